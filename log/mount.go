@@ -20,7 +20,9 @@ func (d *directory) syncMany(work []flush) {
 	}
 	err := d.mount.SyncAll(descriptors)
 	for i := range work {
-		work[i].synced, work[i].err, work[i].lost = true, err, err != nil
+		if w := &work[i]; w.err == nil { // else the redo log has failed for it
+			w.synced, w.err, w.lost = true, err, err != nil
+		}
 	}
 }
 

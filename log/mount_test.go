@@ -3,10 +3,13 @@ package log
 import (
 	"errors"
 	"fmt"
+	"path"
+	"slices"
 	"sync"
 	"syscall"
 	"testing"
 
+	"ottla/log/redo"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )
@@ -14,15 +17,17 @@ import (
 // mountFS is a Mem that is a mount: its files have descriptors, and SyncAll syncs those it is given.
 type mountFS struct {
 	*vfs.Mem
-	mu    sync.Mutex // guards files
-	files map[uintptr]vfs.File
-	calls int
-	err   error
+	mu      sync.Mutex // guards files
+	files   map[uintptr]vfs.File
+	calls   int
+	err     error
+	redoErr error // of writes to the redo log
 }
 
 type mountedFile struct {
 	vfs.File
 	descriptor uintptr
+	err        *error // of writes, if there may be one
 }
 
 func (f *mountFS) Mount(string) vfs.Mount { return f }
@@ -38,18 +43,29 @@ func (f *mountFS) SyncAll(descriptors []uintptr) error {
 	return f.err
 }
 
-func (f *mountFS) Create(name string) (vfs.File, error) { return f.wrap(f.Mem.Create(name)) }
-func (f *mountFS) Open(name string) (vfs.File, error)   { return f.wrap(f.Mem.Open(name)) }
+func (f *mountFS) Create(name string) (vfs.File, error) { return f.wrap(name, f.Mem.Create) }
+func (f *mountFS) Open(name string) (vfs.File, error)   { return f.wrap(name, f.Mem.Open) }
 
-func (f *mountFS) wrap(file vfs.File, err error) (vfs.File, error) {
+func (f *mountFS) wrap(name string, open func(string) (vfs.File, error)) (vfs.File, error) {
+	file, err := open(name)
 	if err != nil {
 		return nil, err
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	fd := uintptr(len(f.files))
-	f.files[fd] = file
-	return &mountedFile{file, fd}, nil
+	m := &mountedFile{File: file, descriptor: uintptr(1<<30 + len(f.files))} // none that the kernel knows
+	f.files[m.descriptor] = file
+	if slices.Contains(redo.Names[:], path.Base(name)) {
+		m.err = &f.redoErr
+	}
+	return m, nil
+}
+
+func (f *mountedFile) WriteAt(p []byte, off int64) (int, error) {
+	if f.err != nil && *f.err != nil {
+		return 0, *f.err
+	}
+	return f.File.WriteAt(p, off)
 }
 
 func (f *mountedFile) FD() (uintptr, bool) { return f.descriptor, true }
@@ -93,5 +109,26 @@ func TestManyFilesAreSyncedAtOnce(t *testing.T) {
 				t.Errorf("%+v: %s was durable up to %d and ends at %d", c, l.tp, l.DurableEndOffset(), again.LogEndOffset())
 			}
 		}
+	}
+}
+
+// What the redo log could not take is not durable because the files of many other logs are.
+func TestASyncOfManyFilesHidesNoFailureOfTheRedoLog(t *testing.T) {
+	fsys := &mountFS{Mem: vfs.NewMem(), files: map[uintptr]vfs.File{}}
+	s := openStore(t, fsys)
+	small := openOther(t, s, 0)
+	durable := small.DurableEndOffset()
+	mustAppend(t, small, records(nowMs(), "a"), 0)
+	for i := range manyFiles + 1 {
+		l, err := s.Open(protocol.TopicPartition{Topic: "t", Partition: int32(i)}, protocol.TopicID{1}, DefaultConfig(), NopObserver{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		mustAppend(t, l, records(nowMs(), "a"), 0)
+	}
+	fsys.redoErr = syscall.EIO
+	s.Pass()
+	if fsys.calls != 1 || small.DurableEndOffset() != durable || !errors.Is(small.Err(), syscall.EIO) {
+		t.Errorf("%d syncs of all; durable up to %d, was %d; %v", fsys.calls, small.DurableEndOffset(), durable, small.Err())
 	}
 }
