@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	// redoBytes is how many bytes of a log the redo log takes in a pass at most: from there on it costs less to sync the log's own file.
-	redoBytes = 64 << 10
+	// redoBytes is how many bytes of a log the redo log takes in a pass at most: from there on it costs less to sync the log's own file. Of one that is alone in its pass it takes half, as no sync is saved.
+	redoBytes = redo.MaxBytes
 	// lapBytes is how long a lap of the redo log is, more or less: what a start after a crash has to put back is no more than two of them. On a small disk it is a part of it, down to leastLap. A long one means that logs'
 	// own files are synced for more bytes at a time, and are done before the next lap ends, so that passes need not do without.
 	lapBytes = 32 << 20
@@ -81,9 +81,12 @@ func (r *redoLog) record(work []flush) {
 		return
 	}
 	var taken []*flush
-	bytes := int64(0)
+	bytes, most := int64(0), int64(redoBytes)
+	if len(work) == 1 {
+		most /= 2
+	}
 	for i := range work {
-		if w := &work[i]; bytes < passBytes && len(taken) < r.logs && w.little() {
+		if w := &work[i]; bytes < passBytes && len(taken) < r.logs && w.little(most) {
 			taken = append(taken, w)
 			bytes += w.size - w.active.Durable()
 		}
@@ -101,8 +104,8 @@ func (r *redoLog) record(work []flush) {
 	if r.file.Size() > before { // also after an error: the frames before it are there, and may count
 		r.note(taken)
 	}
+	r.file.Drop() // what an error has left
 	if err != nil && passing(err) {
-		r.file.Drop()
 		r.pause = time.Now().Add(redoPause)
 		return
 	}
@@ -136,13 +139,13 @@ func (r *redoLog) note(taken []*flush) {
 	}
 }
 
-// little tells whether the redo log can stand for w.
-func (w *flush) little() bool {
+// little tells whether the redo log can stand for w, with most bytes.
+func (w *flush) little(most int64) bool {
 	if w.active == nil || w.folder || w.names || w.newEpochs || len(w.sealed) > 0 || len(w.snapshots) > 0 {
 		return false
 	}
 	from := w.active.Durable()
-	return from >= 0 && from < w.size && w.size-from <= redoBytes
+	return from >= 0 && from < w.size && w.size-from <= most
 }
 
 // ready tells whether this lap takes more, or begins the next if the one before can be overwritten.

@@ -31,7 +31,7 @@ var requests = []request{
 	{name: "Produce/1KB", depth: 5, make: producing("one", 1000), check: produced},
 	{name: "Produce/16KiB", depth: 5, make: producing("one", 16<<10), check: produced},
 	{name: "Produce/128KiB", depth: 5, bursts: 60, make: producing("one", 128<<10), check: produced},
-	{name: "Produce/8partitions", make: producingMany, check: produced},
+	{name: "Produce/8partitions", bursts: 1800, make: producingMany, check: produced}, // a round is a whole piece of what is written behind: the first one fills the pool for that
 	{name: "Fetch/1KB", make: fetching("small", 1), check: fetched},
 	{name: "Fetch/128KiB", make: fetching("large", 1), check: fetched},
 	{name: "Fetch/nothing", make: fetching("empty", 0), check: fetched},

@@ -5,6 +5,8 @@
 // before the last one held must be durable in its own files by then, and forgotten (see Log.Forgetting), because it is overwritten. Overwriting is the point: a file that keeps its size and its blocks is synced without a commit of the file system's journal,
 // which costs two thirds of what a sync of an appended file does.
 //
+// Nobody reads it but after a crash, so it is written past the page cache where that can be (vfs.Direct), in whole blocks: with what the first one had before, and zeros to the end of the last.
+//
 // There are no goroutines; callers order all calls. What is durable when: all entries before a Sync that returned nil. Start reading at Log.Sync, then Replay.
 //
 // A file is a row of frames, each written at once:
@@ -60,11 +62,13 @@ type Log struct {
 	dir   string
 	room  int64
 	files [2]vfs.File // nil until the first lap in it
+	block int64       // writes begin and end on multiples of it: 1, or vfs.DirectBlock
 
 	lap    uint64
 	number uint32 // of the next frame
 	at     int64  // where it goes
-	frame  []byte // under way; its header is written last
+	blocks []byte // the file from the beginning of that block on
+	frame  []byte // under way, in blocks; its header is written last
 }
 
 // New is the redo log of a directory that has none: Replay and Remove come before. For each of its files room bytes are allocated before it is used, so that a full disk does not keep a lap from
@@ -72,7 +76,7 @@ type Log struct {
 //
 // Nobody can guess the number of its first lap: records are clients' bytes, and what an earlier lap has left of them behind the newest frame must not pass for the next one.
 func New(fsys vfs.FS, dir string, room int64) *Log {
-	return &Log{fs: fsys, dir: dir, room: room, lap: rand.Uint64()>>1 | 1}
+	return &Log{fs: fsys, dir: dir, room: room, block: 1, lap: rand.Uint64()>>1 | 1}
 }
 
 // Lap is the number of the lap under way, never 0.
@@ -110,11 +114,11 @@ func (l *Log) Void(folder string) error {
 }
 
 func (l *Log) begin() {
-	if l.frame == nil {
-		l.frame = make([]byte, 0, maxFrame)
+	if l.blocks == nil {
+		l.blocks = vfs.Aligned(vfs.DirectBlock + maxFrame)
 	}
 	if len(l.frame) == 0 {
-		l.frame = l.frame[:frameHeader]
+		l.frame = l.blocks[l.at%l.block:][:frameHeader]
 	}
 }
 
@@ -154,14 +158,22 @@ func (l *Log) write() error {
 	binary.BigEndian.PutUint32(b[8:], l.number)
 	binary.BigEndian.PutUint32(b[12:], uint32(len(b)-frameHeader))
 	binary.BigEndian.PutUint32(b[16:], checksum(b))
-	if _, err := file.WriteAt(b, l.at); err != nil {
+	before := l.at % l.block
+	end := before + int64(len(b))
+	whole := l.blocks[:l.roundUp(end)]
+	clear(whole[end:])
+	if _, err := file.WriteAt(whole, l.at-before); err != nil {
 		return err
 	}
+	copy(l.blocks, whole[end-end%l.block:end])
 	l.number++
 	l.at += int64(len(b))
 	l.frame = l.frame[:0]
 	return nil
 }
+
+// roundUp is the length of the write that has n bytes.
+func (l *Log) roundUp(n int64) int64 { return (n + l.block - 1) / l.block * l.block }
 
 // checksum is that of a frame, but for the field that holds it.
 func checksum(frame []byte) uint32 {
@@ -183,6 +195,9 @@ func (l *Log) open() error {
 			break
 		}
 		err = nil
+		if vfs.Direct(files[i]) {
+			l.block = vfs.DirectBlock
+		}
 	}
 	if err == nil {
 		err = final(l.fs.SyncDir(l.dir))
@@ -202,19 +217,19 @@ func (l *Log) open() error {
 // Forgetting is the call that makes the lap before this one void, durably: all that it stands for is durable in its own files. It may run beside the other calls, but Turn waits for it. Without it the old lap
 // would count until the new one has overwritten it, and in part if a power cut has torn that: with entries that were void, perhaps.
 func (l *Log) Forgetting() func() error {
-	f := l.files[(l.lap+1)%2]
+	f, size := l.files[(l.lap+1)%2], l.roundUp(frameHeader)
 	return func() error {
 		if f == nil {
 			return nil
 		}
-		if _, err := f.WriteAt(make([]byte, frameHeader), 0); err != nil {
+		if _, err := f.WriteAt(vfs.Aligned(int(size)), 0); err != nil {
 			return err
 		}
 		return final(f.SyncData())
 	}
 }
 
-// Turn begins the next lap: the one before the last is overwritten.
+// Turn begins the next lap: the one before the last is overwritten. What was added has been synced or dropped.
 func (l *Log) Turn() { l.lap, l.number, l.at = l.lap+1, 0, 0 }
 
 // Close closes the files and leaves them.

@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"path"
 	"slices"
+	"strings"
 	"testing"
 
 	"ottla/log/vfs"
@@ -82,6 +83,58 @@ func TestWhatWasNotedComesBackInOrder(t *testing.T) {
 	must(t, l.Close())
 	must(t, Remove(disk, "d"))
 	expect(t, disk)
+}
+
+// Frames share blocks. Whatever a power cut leaves of the write of one, those before it in its first block stay.
+func TestWholeBlocksKeepTheFramesBefore(t *testing.T) {
+	rnd := rand.New(rand.NewPCG(1, 1))
+	disk := newDisk(t)
+	must(t, disk.SyncDir("."))
+	l := New(disk, "d", 1<<20)
+	l.block = vfs.DirectBlock
+	var want []string
+	for i := range int64(200) {
+		if i%50 == 49 {
+			l.Turn()
+			must(t, l.Forgetting()())
+			want = nil
+		}
+		add(t, l, "t-0", 0, i, "dropped")
+		l.Drop()
+		text := strings.Repeat(fmt.Sprint(i%10), 1+rnd.IntN(1<<rnd.IntN(15)))
+		add(t, l, "t-0", 0, i, text)
+		must(t, l.write())
+		want = append(want, fmt.Sprintf("t-0/0@%d %s", i, text))
+		if got := replayed(t, disk.CrashClone(rnd, 0.5)); !slices.Equal(got, want) && !slices.Equal(got, want[:len(want)-1]) {
+			t.Fatalf("a power cut in frame %d leaves %d entries of %d, or others", i, len(got), len(want))
+		}
+		must(t, l.Sync())
+		expect(t, disk, want...)
+	}
+}
+
+// The kernel refuses direct writes that are not aligned.
+func TestOnTheMachinesDisk(t *testing.T) {
+	t.Chdir(t.TempDir())
+	disk := vfs.OS{}
+	must(t, disk.MkdirAll("d"))
+	l := New(disk, "d", 1<<20)
+	for range 3 {
+		var want []string
+		const rest = maxFrame - frameHeader - 2*(entryHeader+len("t-0")) - MaxBytes // of a frame that is as long as can be
+		for _, sizes := range [][]int{{1}, {4000}, {MaxBytes, rest, 7}} {
+			for _, n := range sizes {
+				text := strings.Repeat("x", n)
+				add(t, l, "t-0", 0, 0, text)
+				want = append(want, "t-0/0@0 "+text)
+			}
+			must(t, l.Sync())
+			expect(t, disk, want...)
+		}
+		l.Turn()
+		must(t, l.Forgetting()())
+	}
+	must(t, l.Close())
 }
 
 func TestWhatIsVoidStaysAway(t *testing.T) {
