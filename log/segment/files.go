@@ -20,7 +20,7 @@ type Files struct {
 
 // NewFiles returns a cache of at most limit idle files on fs.
 func NewFiles(fs vfs.FS, limit int) *Files {
-	return &Files{fs: fs, limit: limit, behind: new(vfs.Behind)}
+	return &Files{fs: fs, limit: limit, behind: vfs.NewBehind(0, 1, 1)}
 }
 
 // WriteBehind gives memory for .log files that are written later; without it none is. It comes before the first file is opened.

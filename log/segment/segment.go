@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"ottla/log/batch"
+	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -29,10 +30,11 @@ type Segment struct {
 	modified int64        // milliseconds: when the file was last written, for segments without timestamps
 	dirty    *Handle      // the writer's pin while the file has unsynced bytes
 	durable  int64        // so many bytes from the beginning are, here or in a redo log; -1: not known
+	later    bool         // the file was written behind, so the disk may have put blocks by past its end
 	replaced []*Handle    // pins until Close: another segment has taken over the names
 	before   *Handle      // from Shorten to CutOff: the pin of those who may read more than the segment has
 	indexed  int64        // position of the batch that the newest index entry points to; 0 if there is none
-	saved    int64        // position of the last batch for which the indexes were saved
+	saved    int64        // position at which the indexes were saved last
 	noted    int64        // timestamp of the newest time index entry, -1 if there is none
 
 	checked atomic.Bool // the indexes were made here, or looked at
@@ -131,10 +133,13 @@ func (s *Segment) Write(b []byte, later bool) error {
 		return err
 	}
 	at := s.size.Load()
-	if later && h.behind.WriteLater(b, at) {
-		return nil
+	var n int
+	if later {
+		s.later = true
+		n, err = h.behind.WriteLater(b, at)
+	} else {
+		n, err = h.file.WriteAt(b, at)
 	}
-	n, err := h.file.WriteAt(b, at)
 	if err == nil && n == len(b) {
 		return nil
 	}
@@ -165,6 +170,14 @@ func (s *Segment) Written() int64 {
 		h.Release()
 	}
 	return size
+}
+
+// Uncache has durable bytes between two positions leave the page cache (vfs.Uncache). It may come from anywhere.
+func (s *Segment) Uncache(from, to int64) {
+	if h := s.opened(); h != nil {
+		vfs.Uncache(h.behind.File, from, to)
+		h.Release()
+	}
 }
 
 // opened pins the .log file if it is open, as it is while bytes of it wait in memory; else nil.
@@ -207,18 +220,23 @@ func (s *Segment) Added(h *batch.Header, interval int64) {
 	}
 	max, maxAt := s.max, s.maxAt
 	s.mu.Unlock()
+	// A start after a kill goes by the indexes only if the file has what they say. It does where a multiple of saveBytes is reached, as a piece of what is written behind ends there.
+	end := at + int64(h.Size())
+	if end/saveBytes > s.saved/saveBytes && s.inFile(at) {
+		s.saved = end
+		s.offsets.save()
+		s.times.save()
+	}
 	if at-s.indexed > interval {
 		s.indexOffset(h.LastOffset(), at)
 		s.indexTime(max, maxAt)
 		s.indexed = at
 	}
-	if s.indexed-s.saved >= saveBytes && s.WriteOut() == nil { // a start after a kill goes by the indexes only if the file has what they say
-		s.saved = s.indexed
-		s.offsets.save()
-		s.times.save()
-	}
-	s.size.Store(at + int64(h.Size()))
+	s.size.Store(end)
 }
+
+// inFile tells the writer whether none of the first n bytes waits in memory.
+func (s *Segment) inFile(n int64) bool { return s.dirty == nil || s.dirty.behind.Has(n) }
 
 func (s *Segment) indexOffset(last protocol.Offset, position int64) {
 	var e [offsetEntrySize]byte
@@ -251,10 +269,8 @@ func (s *Segment) IndexFull(bytes int64) bool {
 
 // Seal ends writing: all bytes are in the file, and the largest timestamp becomes the time index's last entry. The indexes are not written yet: see SyncIndexes.
 func (s *Segment) Seal(nowMs int64) error {
-	if s.dirty != nil {
-		if err := s.dirty.behind.Trim(); err != nil {
-			return err
-		}
+	if err := s.trim(); err != nil {
+		return err
 	}
 	max, at, err := s.MaxTimestamp()
 	if err != nil {
@@ -263,6 +279,19 @@ func (s *Segment) Seal(nowMs int64) error {
 	s.indexTime(max, at)
 	s.modified = nowMs
 	return nil
+}
+
+// trim ends writing behind.
+func (s *Segment) trim() error {
+	if !s.later {
+		return nil
+	}
+	h, err := s.Acquire()
+	if err != nil {
+		return err
+	}
+	defer h.Release()
+	return h.behind.Trim()
 }
 
 // TakeDirty hands the writer's pin on the unsynced .log file to the caller, who syncs and releases it; nil if all is synced. WriteOut comes before.

@@ -1,6 +1,7 @@
 package segment
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -314,5 +315,25 @@ func TestNames(t *testing.T) {
 	}
 	if n := Name(42, LogSuffix); n != "00000000000000000042.log" {
 		t.Error(n)
+	}
+}
+
+// Blocks that were put by for appends are given back, also if the file was synced and closed since.
+func TestSealGivesRoomBack(t *testing.T) {
+	disk := vfs.NewFaulty(vfs.NewMem())
+	files := NewFiles(disk, 10)
+	files.WriteBehind(vfs.NewBehind(1, 1024, 1024))
+	s, _, _ := filled(t, files, nil, 0, 0)
+	if err := errors.Join(s.Write([]byte("a"), true), s.WriteOut()); err != nil {
+		t.Fatal(err)
+	}
+	s.TakeDirty().Release()
+	for files.Open() > 0 {
+		files.CloseIdle()
+	}
+	trimmed := false
+	disk.Set(vfs.Rule{Ops: vfs.OpTruncate, Before: func() { trimmed = true }})
+	if err := s.Seal(0); err != nil || !trimmed {
+		t.Errorf("trimmed: %v, %v", trimmed, err)
 	}
 }

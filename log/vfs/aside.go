@@ -33,7 +33,16 @@ func Stride(f File, off int64, size int) {
 		return // in the cache, beyond the end, or not to be known
 	}
 	_ = unix.Fadvise(int(fd), next, int64(size), unix.FADV_WILLNEED) // advice: nothing depends on it
-	if before := max(0, off-2*int64(size)); before < off {
-		_ = unix.Fadvise(int(fd), before, off-before, unix.FADV_DONTNEED)
+	Uncache(f, max(0, off-2*int64(size)), off)
+}
+
+// largestFolio is how many bytes the page cache may keep in one piece. Such a piece goes as a whole or not at all.
+const largestFolio = 2 << 20
+
+// Uncache has the page cache forget what lies between two positions and is on the disk, for who goes through a file in order: with the piece that the call before had to leave.
+func Uncache(f File, from, to int64) {
+	if fd, ok := f.FD(); ok && from < to {
+		from -= from % largestFolio
+		_ = unix.Fadvise(int(fd), from, to-from, unix.FADV_DONTNEED) // advice: nothing depends on it
 	}
 }

@@ -1,13 +1,14 @@
 package vfs
 
 import (
+	"cmp"
 	"io"
 	"math"
 	"sync"
 	"sync/atomic"
 )
 
-// Behind is the memory of files that are written behind. They share it, so that a store's part of all memory stays bounded; a file that finds none left writes at once. The zero value has none.
+// Behind is the memory of files that are written behind. They share it, so that a store's part of all memory stays bounded; a file that finds none left writes at once.
 type Behind struct {
 	piece int          // see NewBehind
 	chunk int          // bytes that a file takes at a time
@@ -62,29 +63,37 @@ type WriteBehind struct {
 	room   int64      // so far the disk has put blocks by, 0 if it was not asked
 }
 
-// WriteLater takes over p, which belongs at off, the end of the file. If it does not, WriteAt is the way: p is too long to gain anything, all memory is in use, or the disk does not promise room for it.
-func (w *WriteBehind) WriteLater(p []byte, off int64) bool {
+// WriteLater is WriteAt for p at the end of the file, but writes up to the last boundary that p reaches and no further: that of a piece, or of a chunk if p is longer than one, as then it costs more to copy it.
+// The rest waits in memory, unless all of that is in use or the disk does not promise room. After an error a part of p may be in the file, and none is in memory.
+func (w *WriteBehind) WriteLater(p []byte, off int64) (int, error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if len(p) > w.behind.chunk || w.have+len(p) > 2*w.behind.piece {
-		return false
+	defer w.shrink()
+	unit := int64(w.behind.piece)
+	if len(p) > w.behind.chunk {
+		unit = int64(w.behind.chunk)
 	}
-	if !w.hold(w.have+len(p)) || !w.reserve(off, int64(len(p))) {
-		w.shrink()
-		return false
+	now := int(max((off+int64(len(p)))/unit*unit-off, 0))
+	waiting := len(p) - now
+	if now == 0 {
+		waiting += w.have
+	}
+	if !w.hold(waiting) || !w.reserve(off, int64(len(p))) {
+		now = len(p)
+	}
+	if now > 0 {
+		if n, err := w.write(p[:now], off); err != nil {
+			return n, err
+		}
 	}
 	if w.have == 0 {
-		w.from.Store(off)
+		w.from.Store(off + int64(now))
 	}
-	for len(p) > 0 {
-		n := copy(w.chunkAt(w.have), p)
-		w.have, p = w.have+n, p[n:]
+	for rest := p[now:]; len(rest) > 0; {
+		n := copy(w.chunkAt(w.have), rest)
+		w.have, rest = w.have+n, rest[n:]
 	}
-	if piece := int64(w.behind.piece); w.have >= w.behind.piece {
-		from := w.from.Load()
-		_ = w.write(int((from+int64(w.have))/piece*piece - from)) // who writes next meets what is wrong
-	}
-	return true
+	return len(p), nil
 }
 
 // hold takes chunks for n bytes in all, if there are any left. The caller holds mu.
@@ -130,27 +139,35 @@ func (w *WriteBehind) reserve(off, n int64) bool {
 	return true
 }
 
-// write puts the first n bytes in memory into the file. The caller holds mu.
-func (w *WriteBehind) write(n int) error {
-	from := w.from.Load()
+// write puts the bytes in memory into the file and p, which follows them at off, and tells how many of p. The caller holds mu, and calls shrink.
+func (w *WriteBehind) write(p []byte, off int64) (int, error) {
 	w.vec = w.vec[:0]
-	for i := 0; i < n; i += w.behind.chunk {
-		w.vec = append(w.vec, w.chunkAt(i)[:min(n-i, w.behind.chunk)])
+	for i := 0; i < w.have; i += w.behind.chunk {
+		w.vec = append(w.vec, w.chunkAt(i)[:min(w.have-i, w.behind.chunk)])
 	}
-	_, err := w.File.WriteVecAt(w.vec, from)
+	if len(p) > 0 {
+		w.vec = append(w.vec, p)
+	}
+	n, err := w.File.WriteVecAt(w.vec, off-int64(w.have))
 	clear(w.vec)
-	if err != nil {
-		return err
+	if n < w.have {
+		return 0, cmp.Or(err, io.ErrShortWrite)
 	}
-	rest := 0
-	for i := n; i < w.have; { // fewer bytes than were written, as a rule a part of a chunk
-		m := copy(w.chunkAt(rest), w.chunkAt(i)[:min(w.have-i, len(w.chunkAt(i)))])
-		rest, i = rest+m, i+m
+	n, w.have = n-w.have, 0
+	if n < len(p) {
+		return n, cmp.Or(err, io.ErrShortWrite)
 	}
-	w.have = rest
-	w.from.Store(from + int64(n))
+	return n, err
+}
+
+// writeOut is WriteOut for who holds mu.
+func (w *WriteBehind) writeOut() error {
+	if w.have == 0 {
+		return nil
+	}
+	_, err := w.write(nil, w.from.Load()+int64(w.have))
 	w.shrink()
-	return nil
+	return err
 }
 
 // drop forgets what is in memory. The caller holds mu.
@@ -166,10 +183,7 @@ func (w *WriteBehind) WriteOut() error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.have == 0 {
-		return nil
-	}
-	return w.write(w.have)
+	return w.writeOut()
 }
 
 // Trim is WriteOut, and gives back what the disk has put by: nothing more is appended.
@@ -179,9 +193,6 @@ func (w *WriteBehind) Trim() error {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if w.room == 0 {
-		return nil
-	}
 	size, err := w.File.Size()
 	if err == nil {
 		err = w.File.Truncate(size)
@@ -189,6 +200,9 @@ func (w *WriteBehind) Trim() error {
 	w.room = 0
 	return err
 }
+
+// Has tells whether no byte before position n is in memory alone.
+func (w *WriteBehind) Has(n int64) bool { return n <= w.from.Load() }
 
 // Waiting is how many bytes are in memory alone.
 func (w *WriteBehind) Waiting() int64 {
@@ -268,7 +282,7 @@ func (w *WriteBehind) Truncate(size int64) error {
 		w.have, size = int(size-from), from
 		w.shrink() // a write that has failed may have left more in the file
 	default:
-		if err := w.write(w.have); err != nil {
+		if err := w.writeOut(); err != nil {
 			return err
 		}
 	}

@@ -23,6 +23,28 @@ func (f *fickle) WriteAt(p []byte, off int64) (int, error) {
 	return n, errors.Join(err, syscall.ENOSPC)
 }
 
+func (f *fickle) WriteVecAt(bufs [][]byte, off int64) (int, error) {
+	return f.WriteAt(bytes.Join(bufs, nil), off)
+}
+
+// Writes end on boundaries: those of pieces for short appends, those of chunks for long ones.
+func TestWriteBehindWritesUpToBoundaries(t *testing.T) {
+	below, err := NewMem().Create("f")
+	if err != nil {
+		t.Fatal(err)
+	}
+	w, off := NewBehind(4, 64, 256).Over(below), int64(0)
+	for _, step := range []struct{ appended, written int64 }{{60, 0}, {60, 0}, {100, 192}, {30, 192}, {30, 256}, {1000, 1280}, {1, 1280}} {
+		if _, err := w.WriteLater(make([]byte, step.appended), off); err != nil {
+			t.Fatal(err)
+		}
+		off += step.appended
+		if size, err := below.Size(); err != nil || size != step.written || !w.Has(size) || w.Has(off) != (size == off) {
+			t.Fatalf("of %d bytes the file has %d, want %d (%v)", off, size, step.written, err)
+		}
+	}
+}
+
 // TestWriteBehindIsAFile: whatever is asked of it, it answers as the file would that had been written at once, and WriteOut leaves that one.
 func TestWriteBehindIsAFile(t *testing.T) {
 	for seed := range uint64(300) {
@@ -49,11 +71,13 @@ func TestWriteBehindIsAFile(t *testing.T) {
 			file.full = rnd.IntN(4) == 0
 			switch k := rnd.IntN(20); {
 			case k < 12:
-				p := bytes.Repeat([]byte{byte(rnd.Uint32())}, 1+rnd.IntN(70))
+				p := bytes.Repeat([]byte{byte(rnd.Uint32())}, 1+rnd.IntN(70<<rnd.IntN(3)))
 				off := int64(len(want))
-				if rnd.IntN(4) > 0 && w.WriteLater(p, off) {
-					want = append(want, p...)
-				} else if _, err := w.WriteAt(p, off); err == nil {
+				write := w.WriteLater
+				if rnd.IntN(4) == 0 {
+					write = w.WriteAt
+				}
+				if _, err := write(p, off); err == nil {
 					want = append(want, p...)
 				} else if err := w.Truncate(off); err != nil {
 					t.Fatal(err)
