@@ -73,6 +73,8 @@ func (in *input) setLimit(frameSize int) {
 	if frameSize > largeBuffer {
 		in.limit = min(in.limit, frameSize)
 		in.usual = smallBuffer // the next one's beginning has to be moved too: let it be short
+	} else if frameSize > in.limit/2 {
+		in.limit = min(in.limit, frameSize+peekSize) // a second one like it would not fit
 	}
 }
 
