@@ -29,7 +29,7 @@ type member struct {
 	broker protocol.BrokerID
 	in     bool                 // of the committed set
 	joins  bool                 // it was proposed, and may be of it by now
-	near   bool                 // neither, but it has all that there was when it told its end before
+	near   bool                 // neither, but it has all that there was when this process of it told its end before
 	end    protocol.Offset      // how far it is known to be; -1 until it has told the leader of this epoch
 	start  protocol.Offset      // where its log starts
 	epoch  protocol.BrokerEpoch // of the process that has told; -1: nobody has
@@ -111,7 +111,7 @@ func (s *insync) hear(b protocol.BrokerID, epoch protocol.BrokerEpoch, end, logE
 	if sabotage.On(sabotage.KeepOldVouches) {
 		end = max(end, m.end)
 	}
-	m.near = !m.in && (end >= logEnd || m.end >= 0 && end >= m.thenEnd)
+	m.near = !m.in && (end >= logEnd || epoch == m.epoch && m.end >= 0 && end >= m.thenEnd)
 	m.epoch, m.end, m.heard, m.thenEnd = epoch, end, now, logEnd
 	return true
 }

@@ -173,3 +173,19 @@ func TestWhoIsInSync(t *testing.T) {
 		t.Error("an earlier process, or a stranger, was heard")
 	}
 }
+
+// Who comes back has all that there was when its last process told its end. That may have been gigabytes ago.
+func TestNobodyWaitsForWhoHasJustComeBack(t *testing.T) {
+	now := time.Unix(0, 0)
+	state := image.Partition{Replicas: []protocol.BrokerID{1, 2}, ISR: []protocol.BrokerID{1, 2}}
+	var s insync
+	s.lead(1, &state, 1, true)
+	s.hear(2, 7, 10, 10, now)
+	state.ISR, state.PartitionEpoch = state.ISR[:1], 1
+	s.lead(1, &state, 1, false)
+	s.hear(2, 8, 10, 1000, now)
+	s.reach(1000)
+	if _, high := s.advance(); high != 1000 {
+		t.Errorf("committed up to %d of 1000", high)
+	}
+}
