@@ -35,8 +35,7 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 	}
 	c := l.config.Load()
 	if o.Origin == Replica {
-		l.behind.Store(o.Behind)
-		l.moves.Store(o.Moves)
+		l.lag.Store(uint32(o.Lag))
 		return l.appendReplica(records, o, c, info)
 	}
 	var h batch.Header

@@ -23,8 +23,7 @@ type AppendOptions struct {
 	Origin  Origin
 	Awaited bool // nobody is told of the batch before it is durable, if the topic wants that: a killed process may take it along until then
 	Settles bool // the caller comes to Store.Settle when it has nothing more to append: a flush that somebody waits for is left to it
-	Behind  bool // of a Replica: these are old records, and no producer waits for them. Their flush holds up no other log's
-	Moves   bool // beside Behind: the replica is a new one, which nobody misses until it has everything
+	Lag     Lag  // of a Replica: unless it is Current these are old records, whose flush holds up no other log's
 
 	// Of a transactional batch (KIP-890):
 	Guard      Guard // what Enlisted gave before the coordinator was asked

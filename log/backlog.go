@@ -7,15 +7,33 @@ import (
 	"time"
 )
 
-// After each flush the disk is left to others: for half as long as it took if a replica comes back, which is missed meanwhile, and for much longer if one moves. longestRest bounds that, as a stalled disk may have
-// held the flush up.
+// Lag says why a replica gets old records, and by that how much of the disk they may take.
+type Lag uint32
+
 const (
-	longestRest       = 20 * time.Millisecond
-	restWhileMoving   = 4
-	longestWhileMoves = 100 * time.Millisecond
+	Current   Lag = iota // it does not: producers may wait for these
+	Returning            // it was away, and is missed until it has everything
+	Moving               // it is a new one, which nobody misses
+	Losing               // either, but producers write as fast as it fetches
 )
 
-// backlog flushes the logs of one directory that get old records, megabytes at a time, as nobody is to wait for them: what producers wait for goes in passes of the flusher meanwhile.
+// returnRate is how many bytes a second are enough for who returns. What the disk can do beyond that is for producers.
+const returnRate = 250e6
+
+// rest is how long the disk is left to others after a flush of so many bytes. It is bounded, as a stalled disk may have held the flush up.
+func (g Lag) rest(bytes int64, took time.Duration) time.Duration {
+	rest := took / 2
+	switch g {
+	case Moving:
+		return min(4*took, 100*time.Millisecond)
+	case Returning:
+		spare := time.Duration(float64(bytes)/returnRate*float64(time.Second)) - took
+		rest = max(rest, min(spare, 2*took))
+	}
+	return min(rest, 20*time.Millisecond)
+}
+
+// backlog flushes the logs of one directory that get old records, as nobody is to wait for them: what producers wait for goes in passes of the flusher meanwhile.
 type backlog struct {
 	flusher *flusher
 	wake    chan struct{} // one token: there is something to flush
@@ -27,7 +45,7 @@ type backlog struct {
 
 // take takes a log that is due off the flusher's hands, if it is one of those.
 func (b *backlog) take(l *Log) bool {
-	if !l.behind.Load() {
+	if Lag(l.lag.Load()) == Current {
 		return false
 	}
 	b.mu.Lock()
@@ -66,19 +84,24 @@ func (b *backlog) flush(goOn bool) {
 	due := b.queue
 	b.queue, b.open = nil, goOn
 	b.mu.Unlock()
-	for i := range due {
+	for _, l := range due {
 		began := time.Now()
-		b.flusher.dir.flush(b.flusher.collect(due[i:i+1], nil))
+		bytes := b.flushOne(l)
 		if goOn {
-			time.Sleep(restAfter(time.Since(began), due[i].moves.Load()))
+			time.Sleep(Lag(l.lag.Load()).rest(bytes, time.Since(began)))
 		}
 	}
 }
 
-// restAfter is how long the disk is left to others after a flush.
-func restAfter(took time.Duration, moves bool) time.Duration {
-	if moves {
-		return min(restWhileMoving*took, longestWhileMoves)
+// flushOne tells how many bytes of the active segment were not durable. They leave the page cache: gigabytes that nobody reads would drive out the newest records of all other logs.
+func (b *backlog) flushOne(l *Log) (bytes int64) {
+	work := b.flusher.collect([]*Log{l}, nil)
+	if len(work) > 0 && work[0].active != nil {
+		w := &work[0]
+		from := max(w.active.Durable(), 0)
+		bytes = w.size - from
+		defer w.active.Uncache(from, w.size)
 	}
-	return min(took/2, longestRest)
+	b.flusher.dir.flush(work)
+	return bytes
 }

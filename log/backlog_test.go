@@ -36,7 +36,7 @@ func TestOldRecordsHoldUpNobodysFlush(t *testing.T) {
 		old := records(0, strings.Repeat("b", redoBytes)) // too much for the redo log
 		batch.Place(old, 1, 0)
 		var info AppendInfo
-		if err := a.Append(old, AppendOptions{Origin: Replica, Behind: true}, &info); err != nil {
+		if err := a.Append(old, AppendOptions{Origin: Replica, Lag: Returning}, &info); err != nil {
 			t.Fatal(err)
 		}
 		a.RequestFlush()
@@ -51,6 +51,26 @@ func TestOldRecordsHoldUpNobodysFlush(t *testing.T) {
 		close(free)
 		<-behind.reached
 	})
+}
+
+func TestTheDiskRestsAfterOldRecords(t *testing.T) {
+	const ms = time.Millisecond
+	for _, c := range []struct {
+		lag        Lag
+		took, rest time.Duration
+	}{
+		{Returning, ms, 2 * ms},      // a fast disk has a third of its time taken
+		{Returning, 2 * ms, 2 * ms},  // or what returnRate needs
+		{Returning, 10 * ms, 5 * ms}, // a slow one two thirds
+		{Returning, time.Minute, 20 * ms},
+		{Losing, ms, ms / 2},
+		{Moving, 10 * ms, 40 * ms},
+		{Moving, time.Minute, 100 * ms},
+	} {
+		if rest := c.lag.rest(1e6, c.took); rest != c.rest {
+			t.Errorf("lag %d, a megabyte in %v: %v of rest, want %v", c.lag, c.took, rest, c.rest)
+		}
+	}
 }
 
 // TestWhatIsDurableIsNotSyncedAgain: a log that was queued once more before a pass had its records has nothing for the next one.

@@ -47,8 +47,7 @@ type Log struct {
 	scrubbed atomic.Int64          // milliseconds since 1970: when the scrub had gone through the log; 0 if it has not in this run
 
 	flushAt atomic.Int64  // when the flusher is to come, on its clock; 0: it is not
-	behind  atomic.Bool   // the newest records are old ones, that nobody waits for: see backlog
-	moves   atomic.Bool   // and this replica is a new one
+	lag     atomic.Uint32 // the Lag of the newest records: see backlog
 	seenEnd int64         // the log end that the housekeeper saw last
 	rolled  atomic.Bool   // a new file wants the flusher, whatever the durability
 	turn    chan struct{} // the token of who loads, syncs or reshapes the files
@@ -277,7 +276,7 @@ func (l *Log) BeginEpoch(epoch protocol.LeaderEpoch) (start protocol.Offset, err
 		return protocol.NoOffset, l.over(epoch)
 	}
 	l.reign = epoch
-	l.behind.Store(false)
+	l.lag.Store(uint32(Current))
 	start = protocol.Offset(l.end.Load())
 	l.epochs.assign(epoch, start)
 	if sabotage.On(sabotage.ForgetAtFailover) {

@@ -23,7 +23,7 @@ type follow struct {
 	// The link's goroutine's.
 	begun bool // the log is ready for the leader's records
 	near  bool // it has all that is committed, as far as the leader has told
-	// Of a new replica, see gains:
+	// Of one that lags, see gains:
 	looked time.Time
 	behind protocol.Offset // then
 	loses  bool
@@ -192,12 +192,7 @@ func (f *follow) lower(to protocol.Offset) {
 func (f *follow) append(o *peer.Portion) error {
 	l := f.part.log
 	var info log.AppendInfo
-	f.part.mu.Lock()
-	moves := f.part.copying
-	f.part.mu.Unlock()
-	// Who lacks what is committed is not in sync. With the last of it it will be, which is not to wait for others.
-	behind := o.HighWatermark - l.LogEndOffset()
-	as := log.AppendOptions{Origin: log.Replica, Awaited: f.part.durable.Load(), Behind: behind > 0 && len(o.Records) > few, Moves: moves && f.gains(behind, time.Now())}
+	as := log.AppendOptions{Origin: log.Replica, Awaited: f.part.durable.Load(), Lag: f.lag(o)}
 	err := l.Append(o.Records, as, &info)
 	if errors.Is(err, kerr.OffsetOutOfRange) && l.LogStartOffset() == l.LogEndOffset() {
 		var first batch.Header
@@ -215,12 +210,33 @@ func (f *follow) append(o *peer.Portion) error {
 	return err
 }
 
-// gainWithin is how soon a new replica has to get nearer to its leader's end.
+// lag tells whether a portion is old records. Who lacks what is committed is not in sync; with the last few of them it will be, which is not to wait for others.
+func (f *follow) lag(o *peer.Portion) log.Lag {
+	p := f.part
+	behind := o.HighWatermark - p.log.LogEndOffset()
+	gains := f.gains(behind, time.Now())
+	if behind <= 0 || len(o.Records) <= few {
+		return log.Current
+	}
+	if !gains {
+		return log.Losing
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.copying {
+		return log.Moving
+	}
+	return log.Returning
+}
+
+// gainWithin is how soon a replica has to get nearer to its leader's end.
 const gainWithin = 10 * time.Second
 
-// gains tells whether a replica that is so many offsets behind gets nearer to its leader's end. Once it has not, it never does: producers may write as fast as it is copied, and the move would not end.
+// gains tells whether a replica that is so many offsets behind gets nearer to its leader's end. Once it has not, it does not until it is there: producers may write as fast as it is copied, and it would never be in sync.
 func (f *follow) gains(behind protocol.Offset, now time.Time) bool {
-	if now.Sub(f.looked) >= gainWithin {
+	if behind <= 0 {
+		f.looked, f.loses = time.Time{}, false
+	} else if now.Sub(f.looked) >= gainWithin {
 		f.loses = f.loses || !f.looked.IsZero() && behind >= f.behind
 		f.behind, f.looked = behind, now
 	}

@@ -7,7 +7,7 @@ import (
 	"ottla/protocol"
 )
 
-// TestAMoveThatGainsNothingHurries: for good, as producers may always write faster than a replica is copied that takes its time.
+// TestAMoveThatGainsNothingHurries: until it has caught up, as producers may always write faster than a replica is copied that takes its time.
 func TestAMoveThatGainsNothingHurries(t *testing.T) {
 	var f follow
 	now := time.Now()
@@ -22,5 +22,8 @@ func TestAMoveThatGainsNothingHurries(t *testing.T) {
 			t.Error("it does not wait before it looks again")
 		}
 		now = now.Add(gainWithin / 2)
+	}
+	if !f.gains(0, now) || !f.gains(5000, now.Add(time.Hour)) {
+		t.Error("an earlier time that it was behind still counts")
 	}
 }

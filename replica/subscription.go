@@ -4,6 +4,7 @@ import (
 	"math"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -30,6 +31,9 @@ type Subscription struct {
 	stale  placeQueue // a newer high watermark can be told, when a reply leaves anyway
 	passed int        // replies that old records have waited for
 	turns  int        // of those that wait in old
+	floor  int        // bytes of the reply under way that old records leave free
+	// quickest is the shortest time that the follower has taken from being given new records to having them; 0: it was given none yet.
+	quickest time.Duration
 }
 
 // place is where a follower stands in one partition. The subscription's mutex guards it.
@@ -44,6 +48,7 @@ type place struct {
 	behind    bool            // nobody waits for the follower
 	held      bool            // not before the throttle lets it
 	given     protocol.Offset // what came at it was looked for last; -1: nothing was
+	givenAt   time.Time       // when, if they were new records; else the zero time
 	repeated  int             // how often in a row the follower has asked for the same again
 	told      protocol.Offset // the high watermark that the follower knows
 	started   protocol.Offset // the log start that it knows
@@ -185,6 +190,7 @@ func (at *place) want(w *peer.Want) {
 		behind = at.part.lacks(s.broker)
 	}
 	s.mu.Lock()
+	s.measure(at, w.Offset)
 	if at.repeated++; w.Offset != at.given {
 		at.repeated = 0
 	}
@@ -286,7 +292,9 @@ func (s *Subscription) Next(most int, first bool, p *peer.Portion, r *log.Range)
 		}
 		at.asked = false
 		from, err, d := at.from, at.err, at.diverging
-		at.given = from
+		if at.given = from; !at.behind && err == nil {
+			at.givenAt = time.Now()
+		}
 		at.begin(p)
 		if at.part == nil {
 			s.drop(at)
@@ -321,20 +329,58 @@ const patience = 16
 
 // take takes the place that is served next, nil if there is none, and says how many bytes it may have. It is called under mu.
 func (s *Subscription) take(most int, first bool) (at *place, portion int) {
-	if s.old.first != nil && first {
-		s.passed++
-	}
-	late := s.passed > patience
-	if s.old.first == nil || s.ready.first != nil && !late || !first && most < maxPortion { // a few old ones more cost the follower as much as many
+	if s.old.first == nil || !s.oldsTurn(most, first) {
+		s.floor = math.MaxInt
 		return s.ready.pop(), min(most, maxPortion)
 	}
-	s.passed = 0
+	at = s.old.first
 	if s.turns++; s.turns%patience == 0 {
 		at = s.old.last
-		at.leave()
-		return at, most
 	}
-	return s.old.pop(), most
+	at.leave()
+	return at, most - s.floor
+}
+
+// oldsTurn tells whether old records, of which some wait, come next in a reply that has room for most bytes. It is called under mu.
+func (s *Subscription) oldsTurn(most int, first bool) bool {
+	if first {
+		s.passed++
+	}
+	switch {
+	case s.passed > patience:
+		s.floor = 0
+	case !first && most-s.floor >= leastOldPortion/2: // partitions that lack little share a reply; a few bytes of one that lacks much would cost the follower as much as many
+	case s.ready.first != nil:
+		return false
+	case first, s.passed > 1 && most >= maxPortion: // behind new ones only if the last reply had new ones too: producers wait for all of a reply
+		s.floor = max(0, most-s.oldPortion())
+	default:
+		return false
+	}
+	s.passed = 0
+	return true
+}
+
+// Whatever producers wait for may come behind a portion of old records, at the leader's disk, on the connection and at the follower's disk. So a portion is what takes about as long as new records do anyway, at
+// portionRate bytes a second. Where round trips or syncs are slow it is larger by that, and they do not bound how fast a replica catches up.
+const (
+	leastOldPortion = 512 << 10
+	portionRate     = 250e6
+)
+
+// oldPortion is called under mu.
+func (s *Subscription) oldPortion() int {
+	return max(leastOldPortion, int(s.quickest.Seconds()*portionRate))
+}
+
+// measure notes how long a follower has taken that is at end now. It is called under mu.
+func (s *Subscription) measure(at *place, end protocol.Offset) {
+	if !at.givenAt.IsZero() && end > at.given {
+		if took := time.Since(at.givenAt); s.quickest == 0 || took < s.quickest {
+			s.quickest = took
+		}
+	}
+	at.givenAt = time.Time{}
 }
 
 // Watermark is the next partition of which only the high watermark is new, false if there is none. That hastens no reply, but stands in those that leave.
@@ -382,7 +428,7 @@ func (s *Subscription) putBack(at *place, first bool) bool {
 	return more
 }
 
-// maxPortion is how many bytes of one partition stand in a reply, so that none keeps others waiting; but for old records, which are better read and written many at a time.
+// maxPortion is how many bytes of one partition stand in a reply, so that none keeps others waiting; of old records see oldPortion.
 const maxPortion = 1 << 20
 
 // unlimited is for a read up to the log's end.
