@@ -31,7 +31,7 @@ func (u catchUp) run(ctx context.Context, _ broker, name string) (did work, err 
 		return work{}, err
 	}
 	defer func() { err = errors.Join(err, c.stop()) }()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[0].address, c.nodes[1].address))
+	client, err := kgo.NewClient(kgo.SeedBrokers(c.nodes[0].address, c.nodes[1].address), kgo.MetadataMinAge(lookAtTopics))
 	if err != nil {
 		return work{}, err
 	}
@@ -43,7 +43,7 @@ func (u catchUp) run(ctx context.Context, _ broker, name string) (did work, err 
 		}
 	}
 	did.bytes = int64(u.bytes * *scale)
-	if err := w.await(ctx, clusterSize); err != nil {
+	if err := errors.Join(w.await(ctx, clusterSize), awaitCalm(c.dir)); err != nil {
 		return work{}, err
 	}
 	alone, err := w.produceWhile(ctx, func() error { time.Sleep(undisturbedFor); return nil })
@@ -51,7 +51,7 @@ func (u catchUp) run(ctx context.Context, _ broker, name string) (did work, err 
 		return work{}, err
 	}
 	away := c.nodes[clusterSize-1]
-	if err := errors.Join(away.Stop(ctx), w.await(ctx, clusterSize-1), w.fill(ctx, did.bytes), forgetPages(c.dir)); err != nil {
+	if err := errors.Join(away.Stop(ctx), w.await(ctx, clusterSize-1), w.fill(ctx, did.bytes), forgetPages(c.dir), awaitCalm(c.dir)); err != nil {
 		return work{}, err
 	}
 	meanwhile, err := w.produceWhile(ctx, func() error {
@@ -70,6 +70,25 @@ func (u catchUp) run(ctx context.Context, _ broker, name string) (did work, err 
 	disk, err := writeRate(filepath.Join(c.dir, "plain"), did.bytes)
 	did.figures = []figure{{"MB/s that the disk takes", disk}, {"producer's p99 undisturbed, ms", alone.p99()}, {"producer's p99 meanwhile, ms", meanwhile.p99()}}
 	return did, err
+}
+
+// awaitCalm waits until no sync in dir has stalled for some seconds, or for a minute. A virtual machine that has freed gigabytes hands them back to its host, and its disk may stand still for a tenth of a second again and
+// again meanwhile, whatever runs on it.
+func awaitCalm(dir string) error {
+	const stall, calm = 25 * time.Millisecond, 5 * time.Second
+	f, err := os.Create(filepath.Join(dir, "probe"))
+	if err != nil {
+		return err
+	}
+	began := time.Now()
+	for stalled := began; err == nil && time.Since(stalled) < calm && time.Since(began) < time.Minute; time.Sleep(lookEvery) {
+		asked := time.Now()
+		_, err = f.WriteAt([]byte{0}, 0)
+		if err = errors.Join(err, f.Sync()); time.Since(asked) > stall {
+			stalled = time.Now()
+		}
+	}
+	return errors.Join(err, f.Close())
 }
 
 // writeRate is how many MB/s a file takes that is written from one end to the other, and then synced.
@@ -108,6 +127,9 @@ type watched struct {
 	filled, steady string
 }
 
+// lookAtTopics is the pause between two looks at who is in sync. The client answers from memory for as long, and would for five seconds.
+const lookAtTopics = 50 * time.Millisecond
+
 // await waits until so many replicas of every partition are in sync, and one of them leads.
 func (w watched) await(ctx context.Context, replicas int) error {
 	for ctx.Err() == nil {
@@ -120,7 +142,7 @@ func (w watched) await(ctx context.Context, replicas int) error {
 		if done {
 			return nil
 		}
-		time.Sleep(lookEvery)
+		time.Sleep(lookAtTopics)
 	}
 	return ctx.Err()
 }
