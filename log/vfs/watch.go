@@ -101,7 +101,7 @@ func (w *Watch) wrap(name string, open func(string) (File, error)) (File, error)
 	if err != nil {
 		return nil, err
 	}
-	return &watchedFile{File: f, watch: w, writes: callName{"write", name}, syncs: callName{"fsync", name}}, nil
+	return &watchedFile{File: f, watch: w, writes: callName{"write", name}, syncs: callName{"fsync", name}, allocates: callName{"fallocate", name}}, nil
 }
 
 func (w *Watch) Remove(name string) error {
@@ -134,7 +134,7 @@ type watchedFile struct {
 	File
 	watch *Watch
 
-	writes, syncs callName
+	writes, syncs, allocates callName
 }
 
 func (f *watchedFile) WriteAt(p []byte, off int64) (int, error) {
@@ -172,6 +172,6 @@ func (f *watchedFile) StartSync() {
 }
 
 func (f *watchedFile) Allocate(off, n int64) error {
-	defer f.watch.begin(&callName{"fallocate", f.writes.name}).end()
+	defer f.watch.begin(&f.allocates).end()
 	return f.File.Allocate(off, n)
 }
