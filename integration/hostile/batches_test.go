@@ -38,9 +38,9 @@ var be = binary.BigEndian
 
 // good is a batch of two records that any topic takes.
 func good() []byte {
-	b := batch.NewBuilder()
-	b.Add(time.Now().UnixMilli(), []byte("k"), []byte("v"))
-	b.Add(time.Now().UnixMilli(), []byte("l"), []byte("w"))
+	b, now := batch.NewBuilder(), time.Now().UnixMilli()
+	b.Add(now, []byte("k"), []byte("v"))
+	b.Add(now, []byte("l"), []byte("w"))
 	return b.Build(nil)
 }
 

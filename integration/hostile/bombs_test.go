@@ -28,20 +28,19 @@ func deflated(t *testing.T, b []byte) []byte {
 	return out.Bytes()
 }
 
-// bomb is a batch of one record, valid in all, whose value is so many zeros.
+// bomb is a batch that is valid in all, whose first value is so many zeros. There is a second record, as the time of an only one is found without inflating it.
 func bomb(codec batch.Codec, size int) []byte {
-	b := batch.NewBuilder()
+	b, now := batch.NewBuilder(), time.Now().UnixMilli()
 	b.Codec = codec
-	b.Add(time.Now().UnixMilli(), []byte("k"), make([]byte, size))
+	b.Add(now, []byte("k"), make([]byte, size))
+	b.Add(now, nil, nil)
 	return b.Build(nil)
 }
 
-// packed is a batch that claims one record and has these compressed bytes.
+// packed is a batch that claims two records of one time and has these compressed bytes.
 func packed(codec batch.Codec, body ...byte) []byte {
 	h := append(good()[:recordsAt:recordsAt], body...)
 	be.PutUint16(h[attributesAt:], uint16(codec))
-	be.PutUint32(h[countAt:], 1)
-	be.PutUint32(h[lastOffsetDeltaAt:], 0)
 	return sealed(h)
 }
 
@@ -61,7 +60,7 @@ func zstdRun(blocks int, wide bool) []byte {
 	for range blocks {
 		f = append(f, 0x02, 0x00, 0x10, 0) // a block that repeats one byte
 	}
-	return append(f, 0x09, 0, 0, 0) // the last one, raw: no headers
+	return append(f, 8<<3|1, 0, 0, 0, 12, 0, 0, 2, 1, 1, 0) // the last one, raw: no headers, and a second record of nulls
 }
 
 // byTime asks for the first record at or after a time.
