@@ -30,7 +30,7 @@ type shelf struct {
 // perBatch is the records of every batch of a shelf.
 const perBatch = 2
 
-// shelf makes a topic with so many batches in each partition.
+// shelf makes a topic with so many batches in each partition, and waits until its files have them: what is in the redo log alone would be put back over the damage.
 func (n *node) shelf(partitions int32, batches int, configs ...string) *shelf {
 	n.rig.Helper()
 	s := &shelf{node: n, topic: n.rig.name("shelf"), parts: partitions, run: n.rig.rnd.Uint64(), next: make([]uint64, partitions)}
@@ -39,6 +39,13 @@ func (n *node) shelf(partitions int32, batches int, configs ...string) *shelf {
 		for range batches {
 			n.rig.must(s.put(p), "partition %d", p)
 		}
+	}
+	for p := int32(0); p < partitions && batches > 0; p++ {
+		size := int64(batches * len(s.batch(p)))
+		n.rig.must(poll("all batches in their file", func() bool {
+			info, err := os.Stat(s.segment(p))
+			return err == nil && info.Size() == size
+		}), "partition %d", p)
 	}
 	return s
 }

@@ -137,8 +137,6 @@ func killedInCuts(r *rig) {
 	n.mustStart()
 	s := n.shelf(10, 3)
 	n.kill()
-	n.mustStart() // the redo log may have had the end of a file, which is to be torn
-	n.kill()
 	for p := range s.parts {
 		file, following := s.stored(p)
 		s.write(p, append(file, following[:20+int(p)*8]...))
