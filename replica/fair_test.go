@@ -127,3 +127,27 @@ func TestOldRecordsOfManyPartitionsShareAReply(t *testing.T) {
 		}
 	})
 }
+
+// A batch that is larger than a portion fits behind no new records: it has to come first at some time.
+func TestALargeOldBatchIsSentAtLast(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 2, append(topicOn("t", 1, []int32{1, 2}, []int32{1}, 1), topicOn("u", 1, []int32{1, 2}, []int32{1, 2}, 1)...)...)
+		f.produce(1, 1000*(leastOldPortion/len(records(1000))+2))
+		u, err := f.brokers[1].Leader(topicID("u"), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		s := f.subscribe(2, 1, 1)
+		s.want(wantOf("t", 0, 0))
+		for n := range protocol.Offset(100) {
+			u.mustAppend(t, 1, 1)
+			s.want(wantOf("u", 0, n))
+			for p, ok := s.next(maxReply, true); ok; p, ok = s.next(maxReply, false) {
+				if p.ID == topicID("t") {
+					return
+				}
+			}
+		}
+		t.Error("it is never sent")
+	})
+}

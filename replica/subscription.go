@@ -29,7 +29,7 @@ type Subscription struct {
 	ready  placeQueue // something has to be told
 	old    placeQueue // the same to who lacks what is committed: nobody waits for that, so it is told when nothing else is
 	stale  placeQueue // a newer high watermark can be told, when a reply leaves anyway
-	passed int        // replies that old records have waited for
+	passed int        // replies that have not begun with the old records that wait
 	turns  int        // of those that wait in old
 	floor  int        // bytes of the reply under way that old records leave free
 	// quickest is the shortest time that the follower has taken from being given new records to having them; 0: it was given none yet.
@@ -324,13 +324,16 @@ func (s *Subscription) Next(most int, first bool, p *peer.Portion, r *log.Range)
 	}
 }
 
-// patience is how many replies old records wait for that are full of new ones, and how many turns a partition for others whose followers may never have everything.
+// patience is how many replies may begin with new records while old ones wait, and how many turns a partition for others whose followers may never have everything.
 const patience = 16
+
+// noOld is the floor of a reply whose last portion was new records.
+const noOld = math.MaxInt
 
 // take takes the place that is served next, nil if there is none, and says how many bytes it may have. It is called under mu.
 func (s *Subscription) take(most int, first bool) (at *place, portion int) {
 	if s.old.first == nil || !s.oldsTurn(most, first) {
-		s.floor = math.MaxInt
+		s.floor = noOld
 		return s.ready.pop(), min(most, maxPortion)
 	}
 	at = s.old.first
@@ -352,12 +355,14 @@ func (s *Subscription) oldsTurn(most int, first bool) bool {
 	case !first && most-s.floor >= leastOldPortion/2: // partitions that lack little share a reply; a few bytes of one that lacks much would cost the follower as much as many
 	case s.ready.first != nil:
 		return false
-	case first, s.passed > 1 && most >= maxPortion: // behind new ones only if the last reply had new ones too: producers wait for all of a reply
+	case first, s.floor == noOld && s.passed > 0 && s.passed%2 == 0 && most >= maxPortion: // behind new ones in every second reply that has some: producers wait for all of it
 		s.floor = max(0, most-s.oldPortion())
 	default:
 		return false
 	}
-	s.passed = 0
+	if first { // behind others a batch may not fit
+		s.passed = 0
+	}
 	return true
 }
 
