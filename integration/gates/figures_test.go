@@ -67,6 +67,37 @@ func (f figures) write(t *testing.T) {
 	}
 }
 
+// rounds is how often a request is measured; the least counts. What has risen has risen in all of them, what the background does has not.
+const rounds = 3
+
+// meter sends bursts and tells what one request of them costs.
+type meter func(bursts [][]byte) map[kind]float64
+
+// gate measures all requests and judges them. Each has a node of its own from start: the writes and syncs that one leaves to the background may outlast all rounds of the next.
+func gate(t *testing.T, kinds []kind, start func(*testing.T, *request) (*scene, meter)) {
+	measured := figures{}
+	for i := range requests {
+		q := &requests[i]
+		t.Run(q.name, func(t *testing.T) {
+			s, measure := start(t, q)
+			bursts := q.prepare(t, s)
+			s.awaitWritten(t)
+			per := len(bursts) / rounds
+			for round := range rounds {
+				for k, figure := range measure(bursts[round*per:][:per]) {
+					if before, ok := measured[q.name][k]; !ok || figure < before {
+						measured.set(q.name, k, figure)
+					}
+				}
+			}
+			if !q.fresh {
+				q.confirm(t, s, 0)
+			}
+		})
+	}
+	judge(t, measured, kinds...)
+}
+
 // judge compares what was measured, all of some kinds, with the committed figures, or writes it there.
 func judge(t *testing.T, measured figures, kinds ...kind) {
 	t.Helper()

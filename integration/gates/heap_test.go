@@ -5,7 +5,6 @@ package gates
 import (
 	"context"
 	"log/slog"
-	"math"
 	"runtime"
 	"runtime/debug"
 	"testing"
@@ -13,45 +12,25 @@ import (
 	"ottla"
 )
 
-// rounds is how often a request is measured; the least counts. What has risen has risen in all of them, what the background does has not.
-const rounds = 3
-
-var heapKinds = []kind{allocations, heapBytes, diskBytes, diskWrites, diskSyncs}
-
-// TestHeapAndDisk measures a node in this process, on the machine's file system.
+// TestHeapAndDisk measures nodes in this process, on the machine's file system.
 func TestHeapAndDisk(t *testing.T) {
-	disk := &countedDisk{}
-	n, err := ottla.Start(t.Context(), ottla.Config{
-		Data: t.TempDir(), Listen: "127.0.0.1:0", FS: disk, Logger: slog.New(slog.DiscardHandler),
-		Properties: map[string]string{"group.initial.rebalance.delay.ms": "0"},
-	})
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() {
-		if err := n.Close(context.Background()); err != nil {
-			t.Errorf("close the node: %v", err)
+	gate(t, []kind{allocations, heapBytes, diskBytes, diskWrites, diskSyncs}, func(t *testing.T, q *request) (*scene, meter) {
+		disk := &countedDisk{}
+		n, err := ottla.Start(t.Context(), ottla.Config{
+			Data: t.TempDir(), Listen: "127.0.0.1:0", FS: disk, Logger: slog.New(slog.DiscardHandler),
+			Properties: map[string]string{"group.initial.rebalance.delay.ms": "0"},
+		})
+		if err != nil {
+			t.Fatal(err)
 		}
-	})
-	s := set(t, n.Addr().String())
-	measured := figures{}
-	for i := range requests {
-		q := &requests[i]
-		bursts := q.prepare(t, s)
-		per := len(bursts) / rounds
-		for round := range rounds {
-			for k, figure := range q.heap(t, s, disk, bursts[round*per:][:per]) {
-				if before, ok := measured[q.name][k]; ok {
-					figure = math.Min(before, figure)
-				}
-				measured.set(q.name, k, figure)
+		t.Cleanup(func() {
+			if err := n.Close(context.Background()); err != nil {
+				t.Errorf("close the node: %v", err)
 			}
-		}
-		if !q.fresh {
-			q.confirm(t, s, 0)
-		}
-	}
-	judge(t, measured, heapKinds...)
+		})
+		s := set(t, n.Addr().String())
+		return s, func(bursts [][]byte) map[kind]float64 { return q.heap(t, s, disk, bursts) }
+	})
 }
 
 // heap is what one request of bursts costs. No collection takes pooled memory away meanwhile.
@@ -65,6 +44,7 @@ func (q *request) heap(t *testing.T, s *scene, disk *countedDisk, bursts [][]byt
 		t.Fatal(err)
 	}
 	runtime.ReadMemStats(&after)
+	s.awaitWritten(t)
 	per := float64(len(bursts) * q.size())
 	return map[kind]float64{
 		allocations: float64(after.Mallocs-before.Mallocs) / per,

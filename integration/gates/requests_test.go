@@ -36,7 +36,7 @@ var requests = []request{
 	{name: "Fetch/128KiB", make: fetching("large", 1), check: fetched},
 	{name: "Fetch/nothing", make: fetching("empty", 0), check: fetched},
 	{name: "ListOffsets", make: listing, check: func(r kmsg.Response) int16 { return r.(*kmsg.ListOffsetsResponse).Topics[0].Partitions[0].ErrorCode }},
-	{name: "OffsetCommit", make: committing, check: func(r kmsg.Response) int16 { return r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode }},
+	{name: "OffsetCommit", make: committing, check: offsetCommitted},
 	{name: "OffsetFetch", make: offsetFetching, check: func(r kmsg.Response) int16 { return r.(*kmsg.OffsetFetchResponse).Groups[0].ErrorCode }},
 	{name: "Heartbeat", make: beating, check: func(r kmsg.Response) int16 { return r.(*kmsg.HeartbeatResponse).ErrorCode }},
 	{name: "FindCoordinator", make: finding, check: func(r kmsg.Response) int16 { return r.(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode }},
@@ -194,6 +194,10 @@ func committing(s *scene, _ int) kmsg.Request {
 	r := kmsg.NewPtrOffsetCommitRequest()
 	r.Version, r.Group, r.MemberID, r.Generation, r.Topics = 8, group, s.member, s.generation, append(r.Topics, t)
 	return r
+}
+
+func offsetCommitted(r kmsg.Response) int16 {
+	return r.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode
 }
 
 func offsetFetching(*scene, int) kmsg.Request {

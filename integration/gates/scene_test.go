@@ -3,10 +3,16 @@
 package gates
 
 import (
+	"fmt"
+	"os"
+	"path/filepath"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/log/segment"
 )
 
 // scene is a node with topics and a group of one member, and a connection to it.
@@ -30,7 +36,9 @@ func set(t *testing.T, address string) *scene {
 		s.must(t, produce("small", records(1000), 1), produced)
 		s.must(t, produce("large", records(128<<10), 1), produced)
 	}
+	s.must(t, produce("one", records(1000), 1), produced)
 	s.join(t)
+	s.must(t, committing(s, 0), offsetCommitted)
 	return s
 }
 
@@ -48,6 +56,34 @@ func (s *scene) must(t *testing.T, req kmsg.Request, check func(kmsg.Response) i
 		case kerr.IsRetriable(err) && t.Context().Err() == nil:
 		default:
 			t.Fatalf("%s: %v", kmsg.NameForKey(req.Key()), err)
+		}
+	}
+}
+
+// awaitWritten returns when the logs' files have all records: what is written behind counts for the round that brought it, wherever a timer falls. No log here has a second segment.
+func (s *scene) awaitWritten(t *testing.T) {
+	t.Helper()
+	resp := s.must(t, &kmsg.DescribeLogDirsRequest{Version: 4}, func(r kmsg.Response) int16 { return r.(*kmsg.DescribeLogDirsResponse).Dirs[0].ErrorCode })
+	dir := resp.(*kmsg.DescribeLogDirsResponse).Dirs[0]
+	for _, topic := range dir.Topics {
+		for _, p := range topic.Partitions {
+			if p.Size > 0 {
+				awaitSize(t, filepath.Join(dir.Dir, fmt.Sprint(topic.Topic, "-", p.Partition), segment.Name(0, segment.LogSuffix)), p.Size)
+			}
+		}
+	}
+}
+
+func awaitSize(t *testing.T, file string, size int64) {
+	t.Helper()
+	for began, look := time.Now(), time.Tick(5*time.Millisecond); ; <-look {
+		switch info, err := os.Stat(file); {
+		case err != nil:
+			t.Fatal(err)
+		case info.Size() >= size:
+			return
+		case time.Since(began) > patience:
+			t.Fatalf("%s has %d of %d bytes", file, info.Size(), size)
 		}
 	}
 }

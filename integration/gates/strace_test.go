@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -18,8 +17,6 @@ import (
 
 	"ottla/integration/process"
 )
-
-var callKinds = []kind{ioCalls, syncCalls, waitCalls}
 
 // waiting are the system calls of a scheduler: waiting, waking and asking for the time.
 var waiting = map[string]bool{
@@ -31,33 +28,24 @@ var waiting = map[string]bool{
 
 var syncing = map[string]bool{"fsync": true, "fdatasync": true, "syncfs": true, "sync_file_range": true}
 
-// TestSystemCalls measures a node that is a process of its own.
+// TestSystemCalls measures nodes that are processes of their own.
 func TestSystemCalls(t *testing.T) {
 	if why := cannotTrace(t); why != "" {
 		t.Skip(why)
 	}
-	dir := t.TempDir()
-	node := startNode(t, dir)
-	s := set(t, node.address)
-	measured := figures{}
-	for i := range requests {
-		q := &requests[i]
-		bursts := q.prepare(t, s)
-		per := len(bursts) / rounds
-		for round := range rounds {
-			calls := trace(t, node.ID(), filepath.Join(dir, "strace"), func() error { return q.send(s, bursts[round*per:][:per]) })
-			for k, figure := range calls.perRequest(per * q.size()) {
-				if before, ok := measured[q.name][k]; ok {
-					figure = math.Min(before, figure)
-				}
-				measured.set(q.name, k, figure)
-			}
-		}
-		if !q.fresh {
-			q.confirm(t, s, 0)
-		}
+	binary := filepath.Join(t.TempDir(), "ottla")
+	if out, err := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", binary, "ottla/cmd/ottla").CombinedOutput(); err != nil {
+		t.Fatalf("build: %v\n%s", err, out)
 	}
-	judge(t, measured, callKinds...)
+	gate(t, []kind{ioCalls, syncCalls, waitCalls}, func(t *testing.T, q *request) (*scene, meter) {
+		dir := t.TempDir()
+		node := startNode(t, binary, dir)
+		s := set(t, node.address)
+		return s, func(bursts [][]byte) map[kind]float64 {
+			calls := trace(t, node.ID(), filepath.Join(dir, "strace"), func() error { return q.send(s, bursts) })
+			return calls.perRequest(len(bursts) * q.size())
+		}
+	})
 }
 
 type node struct {
@@ -65,13 +53,9 @@ type node struct {
 	address string
 }
 
-// startNode builds the binary and starts it over a folder in dir.
-func startNode(t *testing.T, dir string) node {
+// startNode starts the binary over a folder in dir.
+func startNode(t *testing.T, binary, dir string) node {
 	t.Helper()
-	binary := filepath.Join(dir, "ottla")
-	if out, err := exec.CommandContext(t.Context(), "go", "build", "-trimpath", "-o", binary, "ottla/cmd/ottla").CombinedOutput(); err != nil {
-		t.Fatalf("build: %v\n%s", err, out)
-	}
 	address, err := process.FreeAddress()
 	if err != nil {
 		t.Fatal(err)
