@@ -95,6 +95,9 @@ func gate(t *testing.T, kinds []kind, start func(*testing.T, *request) (*scene, 
 			}
 		})
 	}
+	if t.Failed() || len(measured) < len(requests) {
+		t.Fatalf("%d of %d requests were measured: figures are judged, and written, all together", len(measured), len(requests))
+	}
 	judge(t, measured, kinds...)
 }
 
