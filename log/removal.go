@@ -3,6 +3,7 @@ package log
 import (
 	"context"
 	"log/slog"
+	"math"
 	"slices"
 	"sync"
 	"time"
@@ -30,7 +31,7 @@ func (r *removals) stir() {
 	}
 }
 
-// next takes the first removal that is due at the given time. If none is, at is when one will be.
+// next takes the first removal that is due at the given time. at is when it was, or if there is none when one will be.
 func (r *removals) next(now time.Time) (path string, at time.Time) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
@@ -42,7 +43,7 @@ func (r *removals) next(now time.Time) (path string, at time.Time) {
 		return "", first.due
 	}
 	r.queue = slices.Delete(r.queue, 0, 1)
-	return first.path, time.Time{}
+	return first.path, first.due
 }
 
 // removeLater has paths removed after delayMs milliseconds, or at once if a disk is full: the delay is for who may still look at the names, and nobody here does.
@@ -88,12 +89,14 @@ func (s *Store) remove(ctx context.Context, now time.Time) time.Time {
 		if path == "" {
 			return at
 		}
-		gently := func() bool {
+		var piece int64
+		gently := func(took time.Duration) int64 {
 			if ctx.Err() != nil || s.Full() {
-				return false
+				return math.MaxInt64
 			}
 			time.Sleep(removalPause)
-			return true
+			piece = nextPiece(piece, took, time.Since(at))
+			return piece
 		}
 		if err := vfs.RemoveGently(s.fs, path, gently); err != nil {
 			s.logger.Warn("deleted file stays", slog.String("path", path), slog.Any("error", err))
@@ -102,5 +105,22 @@ func (s *Store) remove(ctx context.Context, now time.Time) time.Time {
 	return time.Time{}
 }
 
-// removalPause is how long syncs have the file system for themselves between two pieces of what is removed.
-const removalPause = 5 * time.Millisecond
+const (
+	// removalPause is how long syncs have the file system for themselves between two pieces of what is removed.
+	removalPause = 5 * time.Millisecond
+	// pieceTime is how long they should wait for one.
+	pieceTime = time.Millisecond
+	// removalPatience is how long after its time a removal cares about that: files may be written faster than they go so.
+	removalPatience = 10 * time.Second
+)
+
+// nextPiece is how many bytes go next, when the last piece has taken so long and the removal is so late.
+func nextPiece(last int64, took, late time.Duration) int64 {
+	switch {
+	case late > removalPatience:
+		return vfs.LargePiece
+	case took <= 0:
+		return vfs.SmallPiece
+	}
+	return min(max(last*int64(pieceTime)/int64(took), vfs.SmallPiece), vfs.LargePiece)
+}

@@ -3,16 +3,23 @@ package vfs
 import (
 	"errors"
 	"path"
+	"time"
 
 	"golang.org/x/sys/unix"
 )
 
-// shrinkStep is how many bytes of a file go at a time.
-const shrinkStep = 16 << 20
+// How many bytes of a file go at a time.
+const (
+	SmallPiece = 1 << 20
+	LargePiece = 16 << 20
+)
+
+// Pause is called before a piece of a file goes, with the time that the one before has taken (0 before the first), and says how many bytes it has.
+type Pause func(took time.Duration) (piece int64)
 
 // RemoveGently removes a file, or a folder of files, as fsys.RemoveAll does. Large files give back their room piece by piece: a file system that frees hundreds of megabytes in one transaction lets all syncs wait for that,
-// for a tenth of a second and more where it tells the disk of them (the mount option discard). Between two pieces pause is called; after false the rest goes at once.
-func RemoveGently(fsys FS, name string, pause func() bool) error {
+// for a tenth of a second and more where it tells the disk of them (the mount option discard).
+func RemoveGently(fsys FS, name string, pause Pause) error {
 	info, err := fsys.Stat(name)
 	if err != nil {
 		return fsys.RemoveAll(name) // which says whether there is something
@@ -31,8 +38,8 @@ func RemoveGently(fsys FS, name string, pause func() bool) error {
 }
 
 // shrink removes a large file, unless it is somewhere where that makes no difference. Who has it open still reads all of it: then its room comes back when they close it.
-func shrink(fsys FS, name string, size int64, pause func() bool) (err error) {
-	if size <= shrinkStep {
+func shrink(fsys FS, name string, size int64, pause Pause) (err error) {
+	if size <= SmallPiece {
 		return nil
 	}
 	f, err := fsys.Open(name)
@@ -47,11 +54,13 @@ func shrink(fsys FS, name string, size int64, pause func() bool) (err error) {
 	if err := fsys.Remove(name); err != nil || !alone(int(fd)) {
 		return err
 	}
-	for size > shrinkStep && pause() {
-		size -= shrinkStep
+	for took := time.Duration(0); size > 0; {
+		size -= min(size, pause(took))
+		began := time.Now()
 		if err := f.Truncate(size); err != nil {
 			return err
 		}
+		took = time.Since(began)
 	}
 	return nil
 }

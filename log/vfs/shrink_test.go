@@ -3,8 +3,10 @@ package vfs
 import (
 	"errors"
 	"io/fs"
+	"math"
 	"path"
 	"testing"
+	"time"
 )
 
 // Large files go piece by piece; one that somebody reads goes whole, when they are done.
@@ -13,7 +15,7 @@ func TestRemoveGently(t *testing.T) {
 	must(t, OS{}.MkdirAll(dir))
 	large := func(name string) File {
 		f := mustCreate(t, OS{}, name)
-		must(t, f.Truncate(3*shrinkStep))
+		must(t, f.Truncate(3*LargePiece))
 		return f
 	}
 	must(t, large(path.Join(dir, "alone")).Close())
@@ -21,15 +23,15 @@ func TestRemoveGently(t *testing.T) {
 	defer read.Close()
 	must(t, mustCreate(t, OS{}, path.Join(dir, "small")).Close())
 	pieces := 0
-	must(t, RemoveGently(OS{}, dir, func() bool { pieces++; return true }))
+	must(t, RemoveGently(OS{}, dir, func(time.Duration) int64 { pieces++; return LargePiece }))
 	if _, err := (OS{}).Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the folder: %v", err)
 	}
-	if size, err := read.Size(); err != nil || size != 3*shrinkStep || pieces != 2 {
+	if size, err := read.Size(); err != nil || size != 3*LargePiece || pieces != 3 {
 		t.Errorf("who reads finds %d bytes, %v; %d pauses", size, err, pieces)
 	}
 	must(t, large(dir+".log").Close())
-	must(t, RemoveGently(OS{}, dir+".log", func() bool { return false }))
+	must(t, RemoveGently(OS{}, dir+".log", func(time.Duration) int64 { return math.MaxInt64 }))
 	must(t, RemoveGently(OS{}, dir+".log", nil)) // it is gone
 	if _, err := (OS{}).Stat(dir + ".log"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the file: %v", err)
