@@ -4,8 +4,6 @@ import (
 	"bytes"
 	"path/filepath"
 	"testing"
-
-	"golang.org/x/sys/unix"
 )
 
 // TestReadAside: the same bytes as ReadAt gives, cached or not, and the same count at the end of the file.
@@ -56,42 +54,30 @@ func TestBootID(t *testing.T) {
 
 // TestStride: what a reader has gone by leaves the page cache if it came from the disk, and stays if the records ahead are there too, since others read them.
 func TestStride(t *testing.T) {
-	const size = 1 << 20
-	f, err := OS{}.Create(filepath.Join(t.TempDir(), "f"))
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer f.Close()
-	if _, err := f.WriteAt(make([]byte, 4*size), 0); err != nil {
-		t.Fatal(err)
-	}
-	if err := f.Sync(); err != nil {
-		t.Fatal(err)
-	}
-	fd, _ := f.FD()
-	cached := func(off int64) bool {
-		n, err := unix.Preadv2(int(fd), [][]byte{{0}}, off, unix.RWF_NOWAIT)
-		return n == 1 && err == nil
-	}
-	if Stride(f, size, size); !cached(0) {
-		t.Fatal("what others read is gone")
-	}
-	readTwo := func() { // of four portions
-		if err := unix.Fadvise(int(fd), 0, 0, unix.FADV_DONTNEED); err != nil {
-			t.Fatal(err)
-		}
-		if _, err := f.ReadAt(make([]byte, 2*size), 0); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if readTwo(); cached(4*size - 1) {
-		t.Skip("this file system forgets nothing")
-	}
-	if Stride(f, size, size); cached(0) || !cached(size) {
-		t.Errorf("cached before the portion: %t, itself: %t", cached(0), cached(size))
-	}
-	readTwo()
-	if Stride(f, 0, 2*size); !cached(size) { // nothing lies before it
-		t.Error("the first portion is gone")
+	const size, end = LargestFolio, 5 * LargestFolio
+	for name, c := range map[string]struct {
+		cached int64 // bytes from the beginning
+		stays  bool
+	}{
+		"others read it":            {end, true},
+		"it comes from the disk":    {2 * size, false},
+		"the kernel has read ahead": {4 * size, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			f := mustCreate(t, OS{}, filepath.Join(t.TempDir(), "f"))
+			defer f.Close()
+			_, err := f.WriteAt(make([]byte, end), 0)
+			must(t, err)
+			must(t, f.Sync())
+			if Uncache(f, c.cached, end); !Cached(f, 0) || c.cached < end && Cached(f, end-1) {
+				t.Skip("this file system keeps nothing in the page cache, or everything")
+			}
+			if Stride(f, 0, size); !Cached(f, 0) { // nothing lies before it
+				t.Error("the first portion is gone")
+			}
+			if Stride(f, size, size); Cached(f, 0) != c.stays || !Cached(f, size) {
+				t.Errorf("cached before the portion: %t, itself: %t", Cached(f, 0), Cached(f, size))
+			}
+		})
 	}
 }
