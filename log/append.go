@@ -36,6 +36,7 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 	c := l.config.Load()
 	if o.Origin == Replica {
 		l.lag.Store(uint32(o.Lag))
+		l.standby.Store(o.Standby)
 		return l.appendReplica(records, o, c, info)
 	}
 	var h batch.Header

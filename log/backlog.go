@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -12,31 +13,47 @@ type Lag uint32
 
 const (
 	Current   Lag = iota // it does not: producers may wait for these
-	Returning            // it was away, and is missed until it has everything
+	Returning            // it is missed until it has everything: it was away, or there are too few
 	Moving               // it is a new one, which nobody misses
-	Losing               // either, but producers write as fast as it fetches
+	Urgent               // either, but producers write nearly as fast as it fetches, or an administrator has said how fast it may
 )
 
-// returnRate is how many bytes a second are enough for who returns. What the disk can do beyond that is for producers.
-const returnRate = 250e6
+const (
+	// returnRate is how many bytes a second are enough for who returns. What the disk can do beyond that is for producers.
+	returnRate = 170e6
+	// arrears is how much lost time it makes up for.
+	arrears = 200 * time.Millisecond
+	// A rest is bounded, as a stalled disk may have held the flush up.
+	longestRest       = 20 * time.Millisecond
+	longestMovingRest = 100 * time.Millisecond
+	// idleAfter is how long after their last flush a disk counts as one that producers use.
+	idleAfter = 100 * time.Millisecond
+)
 
-// rest is how long the disk is left to others after a flush of so many bytes. It is bounded, as a stalled disk may have held the flush up.
-func (g Lag) rest(bytes int64, took time.Duration) time.Duration {
-	rest := took / 2
-	switch g {
-	case Moving:
-		return min(4*took, 100*time.Millisecond)
-	case Returning:
-		spare := time.Duration(float64(bytes)/returnRate*float64(time.Second)) - took
-		rest = max(rest, min(spare, 2*took))
+// rest is how long the disk is left to others after a flush of so many bytes, which took from began until now.
+func (b *backlog) rest(g Lag, bytes int64, began, now time.Time) time.Duration {
+	took := now.Sub(began)
+	switch {
+	case g == Moving && now.Sub(b.flusher.origin) < time.Duration(b.busyUntil.Load()):
+		return min(24*took, longestMovingRest)
+	case g == Moving:
+		return min(4*took, longestMovingRest)
+	case g == Returning:
+		// By the clock, not flush by flush: a sleep of a millisecond may take two, and the next records may be late.
+		ahead := max(b.due.Sub(began), -arrears) + time.Duration(float64(bytes)/returnRate*float64(time.Second)) - took
+		b.due = now.Add(min(ahead, 3*took))
+		return min(max(b.due.Sub(now), took/2), longestRest)
 	}
-	return min(rest, 20*time.Millisecond)
+	return min(took/2, longestRest)
 }
 
 // backlog flushes the logs of one directory that get old records, as nobody is to wait for them: what producers wait for goes in passes of the flusher meanwhile.
 type backlog struct {
 	flusher *flusher
 	wake    chan struct{} // one token: there is something to flush
+
+	busyUntil atomic.Int64 // see idleAfter; on the flusher's clock
+	due       time.Time    // run's: when all that was flushed for who returns would have been, at returnRate
 
 	mu    sync.Mutex
 	open  bool // run takes logs; else the flusher's passes do it all
@@ -63,44 +80,65 @@ func (b *backlog) take(l *Log) bool {
 	return true
 }
 
-// run works until ctx ends.
+// run flushes one log after the other until ctx ends: a disk that has tens of megabytes to write answers nobody else meanwhile. The long rests of those who move are theirs alone.
 func (b *backlog) run(ctx context.Context) {
 	b.mu.Lock()
 	b.open = true
 	b.mu.Unlock()
+	defer b.close()
+	rested := time.NewTimer(0)
+	defer rested.Stop()
+	var moveAt time.Time
 	for ctx.Err() == nil {
-		select {
-		case <-ctx.Done():
-		case <-b.wake:
-			b.flush(true)
-		}
-	}
-	b.flush(false)
-}
-
-// flush does what there is, one log after the other: a disk that has tens of megabytes to write answers nobody else meanwhile. It takes more afterwards if it is to go on.
-func (b *backlog) flush(goOn bool) {
-	b.mu.Lock()
-	due := b.queue
-	b.queue, b.open = nil, goOn
-	b.mu.Unlock()
-	for _, l := range due {
 		began := time.Now()
-		bytes := b.flushOne(l)
-		if goOn {
-			time.Sleep(Lag(l.lag.Load()).rest(bytes, time.Since(began)))
+		l := b.next(!began.Before(moveAt))
+		if l == nil {
+			select {
+			case <-ctx.Done():
+			case <-b.wake:
+			case <-rested.C:
+			}
+			continue
+		}
+		g, bytes := Lag(l.lag.Load()), b.flushOne(l)
+		now := time.Now()
+		if rest := b.rest(g, bytes, began, now); g == Moving {
+			moveAt = now.Add(rest)
+			rested.Reset(rest)
+		} else {
+			time.Sleep(rest)
 		}
 	}
 }
 
-// flushOne tells how many bytes of the active segment were not durable. They leave the page cache: gigabytes that nobody reads would drive out the newest records of all other logs.
+// next takes the log that has waited longest, but one that moves only if it may. Nil: there is none.
+func (b *backlog) next(mayMove bool) *Log {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	for i, l := range b.queue {
+		if mayMove || Lag(l.lag.Load()) != Moving {
+			b.queue = slices.Delete(b.queue, i, i+1)
+			return l
+		}
+	}
+	return nil
+}
+
+// close flushes what there is, and leaves what comes to the flusher's passes.
+func (b *backlog) close() {
+	b.mu.Lock()
+	b.open = false
+	b.mu.Unlock()
+	for l := b.next(true); l != nil; l = b.next(true) {
+		b.flushOne(l)
+	}
+}
+
+// flushOne tells how many bytes of the active segment were not durable.
 func (b *backlog) flushOne(l *Log) (bytes int64) {
 	work := b.flusher.collect([]*Log{l}, nil)
 	if len(work) > 0 && work[0].active != nil {
-		w := &work[0]
-		from := max(w.active.Durable(), 0)
-		bytes = w.size - from
-		defer w.active.Uncache(from, w.size)
+		bytes = work[0].size - max(work[0].active.Durable(), 0)
 	}
 	b.flusher.dir.flush(work)
 	return bytes

@@ -1,6 +1,7 @@
 package log
 
 import (
+	"math"
 	"strings"
 	"sync"
 	"testing"
@@ -33,13 +34,7 @@ func TestOldRecordsHoldUpNobodysFlush(t *testing.T) {
 		busy, free := make(chan struct{}), make(chan struct{})
 		var once sync.Once
 		disk.Set(vfs.Rule{Ops: vfs.OpSync, Path: "t-0/", Before: func() { once.Do(func() { close(busy) }); <-free }})
-		old := records(0, strings.Repeat("b", redoBytes)) // too much for the redo log
-		batch.Place(old, 1, 0)
-		var info AppendInfo
-		if err := a.Append(old, AppendOptions{Origin: Replica, Lag: Returning}, &info); err != nil {
-			t.Fatal(err)
-		}
-		a.RequestFlush()
+		fetchOld(t, a, Returning)
 		<-busy
 		mustAppend(t, b, records(0, "b"), 0)
 		b.RequestFlush()
@@ -53,22 +48,71 @@ func TestOldRecordsHoldUpNobodysFlush(t *testing.T) {
 	})
 }
 
+// TestWhoReturnsDoesNotWaitForAMoveToRest: its flush comes before one of the move that was asked for earlier.
+func TestWhoReturnsDoesNotWaitForAMoveToRest(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewFaulty(vfs.NewMem())
+		s := openStore(t, disk)
+		defer run(s)()
+		moved, returned := newDurableSignal(), newDurableSignal()
+		moving := openLog(t, s, DefaultConfig(), moved)
+		returning, err := s.Open(protocol.TopicPartition{Topic: "u"}, protocol.TopicID{2}, DefaultConfig(), returned)
+		if err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		disk.Set(vfs.Rule{Ops: vfs.OpSync, Path: "t-0/", Before: func() { time.Sleep(time.Millisecond) }})
+		fetchOld(t, moving, Moving)
+		<-moved.reached
+		fetchOld(t, moving, Moving)
+		fetchOld(t, returning, Returning)
+		if <-returned.reached; moving.DurableEndOffset() > 1 {
+			t.Error("the move came first")
+		}
+		<-moved.reached
+	})
+}
+
+// fetchOld appends an old record, too much for the redo log, and asks for its flush.
+func fetchOld(t *testing.T, l *Log, g Lag) {
+	t.Helper()
+	old := records(0, strings.Repeat("b", redoBytes))
+	batch.Place(old, l.LogEndOffset(), 0)
+	if err := l.Append(old, AppendOptions{Origin: Replica, Lag: g}, &AppendInfo{}); err != nil {
+		t.Fatal(err)
+	}
+	l.RequestFlush()
+}
+
 func TestTheDiskRestsAfterOldRecords(t *testing.T) {
 	const ms = time.Millisecond
 	for _, c := range []struct {
-		lag        Lag
-		took, rest time.Duration
+		name             string
+		lag              Lag
+		producers        bool
+		took, late, rest time.Duration // of what is worth 10 ms at returnRate; how much later than planned each flush begins
 	}{
-		{Returning, ms, 2 * ms},      // a fast disk has a third of its time taken
-		{Returning, 2 * ms, 2 * ms},  // or what returnRate needs
-		{Returning, 10 * ms, 5 * ms}, // a slow one two thirds
-		{Returning, time.Minute, 20 * ms},
-		{Losing, ms, ms / 2},
-		{Moving, 10 * ms, 40 * ms},
-		{Moving, time.Minute, 100 * ms},
+		{"a quarter of a fast disk", Returning, true, ms, 0, 3 * ms},
+		{"what the rate needs", Returning, true, 4 * ms, 0, 6 * ms},
+		{"though sleeps take longer", Returning, true, 4 * ms, ms, 5 * ms},
+		{"two thirds of a slow disk", Returning, true, 10 * ms, 0, 5 * ms},
+		{"a stalled disk", Returning, true, time.Minute, 0, 20 * ms},
+		{"in a hurry", Urgent, true, ms, 0, ms / 2},
+		{"a fifth of an idle disk", Moving, false, 2 * ms, 0, 8 * ms},
+		{"little beside producers", Moving, true, 2 * ms, 0, 48 * ms},
+		{"a stalled disk", Moving, true, time.Minute, 0, 100 * ms},
 	} {
-		if rest := c.lag.rest(1e6, c.took); rest != c.rest {
-			t.Errorf("lag %d, a megabyte in %v: %v of rest, want %v", c.lag, c.took, rest, c.rest)
+		b, now := &newFlusher(nil).behind, time.Now()
+		if c.producers {
+			b.busyUntil.Store(math.MaxInt64)
+		}
+		var rest time.Duration
+		for range 1000 {
+			rest = b.rest(c.lag, returnRate/100, now, now.Add(c.took))
+			now = now.Add(c.took + rest + c.late)
+		}
+		if rest != c.rest {
+			t.Errorf("lag %d, %s: %v of rest, want %v", c.lag, c.name, rest, c.rest)
 		}
 	}
 }

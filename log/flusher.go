@@ -209,6 +209,9 @@ func (f *flusher) pass() {
 	f.due = slices.DeleteFunc(f.due, f.behind.take)
 	f.work = f.collect(f.due, f.work)
 	clear(f.due)
+	if len(f.work) > 0 {
+		f.behind.busyUntil.Store(f.after(idleAfter))
+	}
 	f.dir.redo.record(f.work)
 	f.dir.flush(f.work)
 	f.slow = time.Since(began) > holdUp
@@ -470,6 +473,9 @@ func (w *flush) finish() {
 	if moved {
 		l.dir().changed()
 		l.observer.Durable(l, w.end)
+	}
+	if w.active != nil && !w.recorded {
+		l.uncache(w.active, w.size)
 	}
 }
 

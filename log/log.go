@@ -48,6 +48,7 @@ type Log struct {
 
 	flushAt atomic.Int64  // when the flusher is to come, on its clock; 0: it is not
 	lag     atomic.Uint32 // the Lag of the newest records: see backlog
+	standby atomic.Bool   // nobody is expected to read them: see cache.go
 	seenEnd int64         // the log end that the housekeeper saw last
 	rolled  atomic.Bool   // a new file wants the flusher, whatever the durability
 	turn    chan struct{} // the token of who loads, syncs or reshapes the files
@@ -277,6 +278,7 @@ func (l *Log) BeginEpoch(epoch protocol.LeaderEpoch) (start protocol.Offset, err
 	}
 	l.reign = epoch
 	l.lag.Store(uint32(Current))
+	l.standby.Store(false)
 	start = protocol.Offset(l.end.Load())
 	l.epochs.assign(epoch, start)
 	if sabotage.On(sabotage.ForgetAtFailover) {

@@ -305,6 +305,7 @@ func (l *Log) syncFiles() error {
 	l.mu.Lock()
 	w.active.SetDurable(w.size)
 	l.mu.Unlock()
+	l.uncache(w.active, w.size)
 	return nil
 }
 

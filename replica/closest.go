@@ -56,6 +56,7 @@ func (p *Partition) readFollowed(f *follow, o log.ReadOptions, out *log.ReadResu
 	if err := p.checkEpoch(o.CurrentEpoch, f.epoch); err != nil {
 		return err
 	}
+	f.read.Store(true)
 	out.Offsets = p.Offsets()
 	return p.readCommitted(o, out)
 }

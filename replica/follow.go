@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -19,14 +20,12 @@ type follow struct {
 	part  *Partition
 	link  *link
 	epoch protocol.LeaderEpoch
+	read  atomic.Bool // a consumer has come here
 
 	// The link's goroutine's.
 	begun bool // the log is ready for the leader's records
 	near  bool // it has all that is committed, as far as the leader has told
-	// Of one that lags, see gains:
-	looked time.Time
-	behind protocol.Offset // then
-	loses  bool
+	last  stand
 
 	// Guarded by link.mu.
 	state followState
@@ -192,7 +191,7 @@ func (f *follow) lower(to protocol.Offset) {
 func (f *follow) append(o *peer.Portion) error {
 	l := f.part.log
 	var info log.AppendInfo
-	as := log.AppendOptions{Origin: log.Replica, Awaited: f.part.durable.Load(), Lag: f.lag(o)}
+	as := log.AppendOptions{Origin: log.Replica, Awaited: f.part.durable.Load(), Lag: f.lag(o), Standby: !f.read.Load()}
 	err := l.Append(o.Records, as, &info)
 	if errors.Is(err, kerr.OffsetOutOfRange) && l.LogStartOffset() == l.LogEndOffset() {
 		var first batch.Header
@@ -209,42 +208,6 @@ func (f *follow) append(o *peer.Portion) error {
 	}
 	return err
 }
-
-// lag tells whether a portion is old records. Who lacks what is committed is not in sync; with the last few of them it will be, which is not to wait for others.
-func (f *follow) lag(o *peer.Portion) log.Lag {
-	p := f.part
-	behind := o.HighWatermark - p.log.LogEndOffset()
-	gains := f.gains(behind, time.Now())
-	if behind <= 0 || len(o.Records) <= few {
-		return log.Current
-	}
-	if !gains {
-		return log.Losing
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.copying {
-		return log.Moving
-	}
-	return log.Returning
-}
-
-// gainWithin is how soon a replica has to get nearer to its leader's end.
-const gainWithin = 10 * time.Second
-
-// gains tells whether a replica that is so many offsets behind gets nearer to its leader's end. Once it has not, it does not until it is there: producers may write as fast as it is copied, and it would never be in sync.
-func (f *follow) gains(behind protocol.Offset, now time.Time) bool {
-	if behind <= 0 {
-		f.looked, f.loses = time.Time{}, false
-	} else if now.Sub(f.looked) >= gainWithin {
-		f.loses = f.loses || !f.looked.IsZero() && behind >= f.behind
-		f.behind, f.looked = behind, now
-	}
-	return !f.loses
-}
-
-// few is how many bytes a flush takes along for next to nothing.
-const few = 64 << 10
 
 // pause is how long something waits after so many errors in a row: twice as long each time, a second at most.
 func pause(first time.Duration, tries int) time.Duration {

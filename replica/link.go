@@ -103,6 +103,7 @@ type link struct {
 	wake    chan struct{} // one token: there is something to tell
 	follows atomic.Int64  // partitions
 	memory  memory
+	headway headway // its goroutine's
 
 	mu    sync.Mutex
 	queue []*follow // those that are telling

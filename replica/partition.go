@@ -47,7 +47,7 @@ type Partition struct {
 	unshown int64         // bytes appended above the high watermark
 	watched bool          // the manager looks after its followers
 	written bool          // somebody who follows changes the log
-	copying bool          // it is a new replica, which does not count yet
+	spare   bool          // see isSpare
 	free    chan struct{} // closed when that is over; nil if nobody waits for it
 }
 
@@ -113,7 +113,7 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 	}
 	p.durable.Store(t.log.Durable)
 	p.member.Store(slices.Contains(state.ISR, me))
-	p.copying = isCopy(state, me)
+	p.spare = isSpare(state, me)
 	free := p.paced.Swap(p.pacedAs(state, &t)) && !p.paced.Load()
 	if p.begun.Load() {
 		p.sync.local = p.end() // the other kind of end may be lower; the high watermark stays

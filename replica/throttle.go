@@ -17,20 +17,30 @@ import (
 
 // pace is a number of bytes a second. Who takes some makes all wait for as long as those are worth.
 type pace struct {
-	mu   sync.Mutex
-	rate int64 // math.MaxInt64: any
-	free time.Time
+	mu     sync.Mutex
+	rate   int64 // math.MaxInt64: any
+	chosen bool  // by an administrator
+	free   time.Time
 }
 
 // longestHold bounds a wait, so that another rate counts soon.
 const longestHold = time.Second
 
-func (p *pace) set(rate int64) {
+// set takes the rate from the config of that name.
+func (p *pace) set(v config.Values, name string) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if rate != p.rate {
+	p.chosen = v.IsSet(name)
+	if rate := v.Int(name); rate != p.rate {
 		p.rate, p.free = rate, time.Time{}
 	}
+}
+
+// isChosen tells whether an administrator has said how fast to copy: then the broker does not know better.
+func (p *pace) isChosen() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.chosen
 }
 
 // held is until when nothing is to be taken; the zero time: something may be now.
@@ -78,10 +88,10 @@ type throttles struct {
 // setRates takes the rates that hold for this broker.
 func (m *Manager) setRates(img *image.Image) {
 	v := config.Values{DynamicDefault: img.Config(config.Broker, ""), DynamicBroker: img.Config(config.Broker, m.name)}
-	m.throttles.in.set(v.Int("follower.replication.throttled.rate"))
-	m.throttles.out.set(v.Int("leader.replication.throttled.rate"))
+	m.throttles.in.set(v, "follower.replication.throttled.rate")
+	m.throttles.out.set(v, "leader.replication.throttled.rate")
 	v.Static = m.settings().Static
-	m.throttles.own.set(v.Int("ottla.balance.bytes.per.second"))
+	m.throttles.own.set(v, "ottla.balance.bytes.per.second")
 }
 
 // listed is the partitions whose replica on this broker is listed.

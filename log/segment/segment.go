@@ -37,6 +37,8 @@ type Segment struct {
 	saved    int64        // position at which the indexes were saved last
 	noted    int64        // timestamp of the newest time index entry, -1 if there is none
 
+	uncached atomic.Int64 // see Uncache
+
 	checked atomic.Bool // the indexes were made here, or looked at
 	settled atomic.Bool // the writer has finished: readers may rebuild the indexes
 
@@ -172,8 +174,17 @@ func (s *Segment) Written() int64 {
 	return size
 }
 
-// Uncache has durable bytes between two positions leave the page cache (vfs.Uncache). It may come from anywhere.
-func (s *Segment) Uncache(from, to int64) {
+// maxUncache bounds how many bytes leave the page cache at a time, and by that how long it takes.
+const maxUncache = 32 << 20
+
+// Uncache has bytes before a position leave the page cache, from where the last call ended, once they are worth a call (vfs.Uncache). They are synced. It may come from anywhere.
+func (s *Segment) Uncache(to int64) {
+	to -= to % vfs.LargestFolio
+	from := max(s.uncached.Load(), to-maxUncache)
+	if from >= to {
+		return
+	}
+	s.uncached.Store(to)
 	if h := s.opened(); h != nil {
 		vfs.Uncache(h.behind.File, from, to)
 		h.Release()

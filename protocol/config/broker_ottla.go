@@ -14,7 +14,7 @@ var ottlaRows = []row{
 	{"ottla.memory.budget.bytes", Long, "268435456", ReadOnly, applied, atLeast(1 << 20),
 		"Bytes of requests that the whole node holds at a time; connections wait their turn beyond it."},
 	{"ottla.balance.bytes.per.second", Long, "50000000", ClusterWide, applied, atLeast(1),
-		"Most bytes a second that a broker copies of replicas which come to it without anybody having asked: as nodes join or leave, or load is spread. What administrators throttle has rates of its own."},
+		"Most bytes a second that a broker copies of replicas which come to it without anybody having asked: as nodes join or leave, or load is spread. While it is not set, copying also leaves most of a disk to producers that use it. What administrators throttle has rates of its own."},
 	{"ottla.balance.enable", Boolean, "true", ClusterWide, applied, nil,
 		"Has replicas and leaderships move from brokers with more than their share to others, few at a time. ottla cluster balance --dry-run says what would move."},
 	{"ottla.balance.not.before.ms", Long, "0", ClusterWide, applied, atLeast(0),

@@ -1,0 +1,75 @@
+package replica
+
+import (
+	"time"
+
+	"ottla/controller/image"
+	"ottla/log"
+	"ottla/protocol"
+	"ottla/protocol/peer"
+)
+
+// few is how many bytes a flush takes along for next to nothing.
+const few = 64 << 10
+
+// lag tells whether a portion is old records, and how urgent they are. Who lacks what is committed is not in sync; with the last few of them it will be, which is not to wait for others.
+func (f *follow) lag(o *peer.Portion) log.Lag {
+	p, h := f.part, &f.link.headway
+	at := stand{end: p.log.LogEndOffset(), high: o.HighWatermark, bytes: len(o.Records)}
+	if f.last.lags() {
+		h.note(f.last, at, time.Now())
+	}
+	f.last = at
+	switch {
+	case !at.lags() || at.bytes <= few:
+		return log.Current
+	case h.loses || p.paced.Load() && p.receives().isChosen():
+		return log.Urgent
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.spare {
+		return log.Moving
+	}
+	return log.Returning
+}
+
+// isSpare tells whether a broker's replica is a new one that nobody misses: without it as many are in sync as there are to be. One in the place of a broker that has died is missed.
+func isSpare(state *image.Partition, broker protocol.BrokerID) bool {
+	r := state.Reassignment
+	return isCopy(state, broker) && r != nil && len(state.ISR) >= len(state.Replicas)-len(r.Removing)
+}
+
+// stand is where a replica was when a portion came.
+type stand struct {
+	end, high protocol.Offset // of its log; the leader's high watermark
+	bytes     int             // of the portion
+}
+
+func (s stand) lags() bool { return s.end < s.high }
+
+// headwayTime is how long replicas are watched for one verdict.
+const headwayTime = 10 * time.Second
+
+// headway is whether the replicas that lag behind one leader are copied at least twice as fast as producers write to them: else they would be in sync late, or never. They count together, as most of them fall behind while
+// they wait for their turn.
+type headway struct {
+	since, last     time.Time // of the first and the last portion that are counted
+	copied, written float64   // bytes; what producers write is taken for records of the size of those that are copied
+	loses           bool      // until one of the replicas is there
+}
+
+// note counts what has happened to a replica from one portion to the next.
+func (h *headway) note(was, is stand, now time.Time) {
+	if now.Sub(h.last) > headwayTime {
+		*h = headway{since: now}
+	}
+	h.last, h.loses = now, h.loses && is.lags()
+	if is.end > was.end && is.high >= was.high {
+		h.copied += float64(was.bytes)
+		h.written += float64(was.bytes) * float64(is.high-was.high) / float64(is.end-was.end)
+	}
+	if now.Sub(h.since) >= headwayTime {
+		*h = headway{since: now, last: now, loses: h.loses || h.copied < 2*h.written}
+	}
+}

@@ -1,0 +1,59 @@
+package replica
+
+import (
+	"testing"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/protocol"
+)
+
+func TestHeadway(t *testing.T) {
+	type replica struct{ copied, written protocol.Offset } // with every portion; it is 1000 behind
+	var h headway
+	now := time.Now()
+	for _, c := range []struct {
+		name     string
+		after    time.Duration
+		replicas []replica
+		loses    bool
+	}{
+		{"one gains", 0, []replica{{10, 1}}, false},
+		{"another one waits for its turn", 0, []replica{{10, 0}, {10, 0}, {10, 0}, {10, 12}}, false},
+		{"producers write nearly as fast", 0, []replica{{10, 9}}, true},
+		{"it gains since it hurries", 0, []replica{{10, 1}}, true},
+		{"it is there", 0, []replica{{1000, 0}}, false},
+		{"small records gain, large ones lose", 0, []replica{{900, 0}, {1, 2}}, true},
+		{"that move was called off long ago", time.Hour, []replica{{10, 1}}, false},
+	} {
+		now = now.Add(c.after)
+		for end := now.Add(3 * headwayTime); now.Before(end); now = now.Add(time.Second) {
+			for _, r := range c.replicas {
+				h.note(stand{high: 1000, bytes: 1e6}, stand{end: r.copied, high: 1000 + r.written}, now)
+			}
+		}
+		if h.loses != c.loses {
+			t.Errorf("%s: loses is %v", c.name, h.loses)
+		}
+	}
+}
+
+func TestACopyThatRestoresRedundancyIsMissed(t *testing.T) {
+	type brokers = []protocol.BrokerID
+	replace := &image.Reassignment{Adding: brokers{3}, Removing: brokers{2}}
+	for name, c := range map[string]struct {
+		isr   brokers
+		why   *image.Reassignment
+		spare bool
+	}{
+		"it replaces one that is in sync": {brokers{1, 2}, replace, true},
+		"it replaces one that is dead":    {brokers{1}, replace, false},
+		"there are to be more":            {brokers{1, 2}, nil, false},
+	} {
+		state := &image.Partition{Replicas: brokers{3, 1, 2}, ISR: c.isr, Reassignment: c.why}
+		state.Directories = append(state.Directories, image.Copying)
+		if isSpare(state, 3) != c.spare {
+			t.Errorf("%s: spare is %v", name, !c.spare)
+		}
+	}
+}
