@@ -51,7 +51,7 @@ func (u catchUp) run(ctx context.Context, _ broker, name string) (did work, err 
 		return work{}, err
 	}
 	away := c.nodes[clusterSize-1]
-	if err := errors.Join(away.Stop(ctx), w.await(ctx, clusterSize-1), w.fill(ctx, did.bytes), forgetPages(c.dir), awaitCalm(c.dir)); err != nil {
+	if err := errors.Join(away.Stop(ctx), w.await(ctx, clusterSize-1), w.fillCold(ctx, did.bytes), awaitCalm(c.dir)); err != nil {
 		return work{}, err
 	}
 	meanwhile, err := w.produceWhile(ctx, func() error {
@@ -147,6 +147,17 @@ func (w watched) await(ctx context.Context, replicas int) error {
 	return ctx.Err()
 }
 
+// fillCold is fill for bytes that are on disk alone afterwards. They are forgotten part by part: gigabytes that are freed at once may go back to the host long after it was calm.
+func (w watched) fillCold(ctx context.Context, bytes int64) error {
+	const part = 64 << 20
+	for ; bytes > 0; bytes -= part {
+		if err := errors.Join(w.fill(ctx, min(bytes, part)), forgetPages(w.dir)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // fill sends bytes to the leaders of the topic, over one connection each.
 func (w watched) fill(ctx context.Context, bytes int64) error {
 	topics, err := w.admin.ListTopics(ctx, w.filled)
@@ -176,7 +187,7 @@ func (w watched) fill(ctx context.Context, bytes int64) error {
 			defer conn.Close()
 			l, i := &line{conn: conn, r: bufio.NewReaderSize(conn, 64<<10), depth: 8}, 0
 			return l.send(ctx, func() []byte {
-				if sent.Add(int64(len(raw))) > bytes {
+				if n := int64(len(raw)); sent.Add(n)-n >= bytes {
 					return nil
 				}
 				i++
