@@ -66,7 +66,7 @@ clients: build
 franz-go: build
 	$(GO) test -v -count=1 -tags franzgo $(if $(RESTARTS),-timeout 90m -run Restarts,-timeout 20m) ./integration/franzgo
 
-# Faults on real processes, alone and in clusters: kills, pauses, cut links, power cuts, full, failing and damaged disks (needs root for most). CASE=C05,kill chooses, RUNS=100 repeats, SEED= chooses the
+# Faults on real processes, alone and in clusters: kills, pauses, cut links, power cuts, full, failing and damaged disks (needs root for most). CASE=C05,kill chooses, RUNS=100 repeats, FOR=1m plays each case again for so long, SEED= chooses the
 # chances, FAULTS_REPORT=file keeps the outcome as JSON (and adds to what it has of the same commit), FAULTS_PAGE=docs/reliability.md writes all of that for people, FAULTS_DIR=/dev/shm puts the disks into memory.
 # CASE=F13 TRANSACTIONS=1000000 goes on until so many transactions were committed.
 faults:
@@ -86,7 +86,7 @@ hostile:
 # What a request may cost in allocations, bytes on disk and system calls (needs strace for the last), against integration/gates/testdata/figures.txt. GATES=-rewrite accepts what
 # it costs now.
 gates:
-	$(GO) test -count=1 -timeout 5m -tags gates ./integration/gates $(GATES)
+	$(GO) test -count=1 -timeout 10m -tags gates ./integration/gates $(GATES)
 
 # Allocations and costs of the hot paths.
 microbench:

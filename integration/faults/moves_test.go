@@ -20,16 +20,19 @@ import (
 // moveCases are clusters that nodes join and leave.
 func moveCases() []fault {
 	return []fault{
-		{id: "moves", name: "a fourth node takes its share, every partition moves twice, and a node is taken out for good", runs: 1, run: repeat(3, replicasMove)},
+		{id: "moves", name: "a fourth node takes its share, every partition moves twice, and a node is taken out for good", runs: 1, run: repeat(3, func(c *cluster) {
+			replicasMove(c, durableModes[:2], 80<<20)
+		})},
+		// Four nodes and both producers keep two processors so busy that latencies are those of waiting for one.
+		{id: "moves-steady", name: "the same with more to copy, beside franz-go's producer alone", runs: 1, named: true, run: repeat(3, func(c *cluster) {
+			replicasMove(c, durableModes[:1], 240<<20)
+		})},
 	}
 }
 
-// moving is how many bytes the topic has before anything moves, so that copying takes a while.
-const moving = 240 << 20
-
-// replicasMove measures what 99 of 100 records take at most, before anything moves and in each part.
-func replicasMove(c *cluster) {
-	l := c.loadCopies(12, durableModes[:2], c.nodes)
+// replicasMove measures what 99 of 100 records take at most, before anything moves and in each part. The topic has so many bytes by then, so that copying takes a while.
+func replicasMove(c *cluster, producers []mode, bytes int) {
+	l := c.loadCopies(12, producers, c.nodes)
 	part := func(name string, do func()) {
 		began := time.Now()
 		do()
@@ -37,7 +40,7 @@ func replicasMove(c *cluster) {
 		c.measured("p99_"+name+"_ms", l.most(0, 99, began))
 	}
 	part("undisturbed", func() { elapse(10 * time.Second) })
-	l.fill(moving)
+	l.fill(bytes)
 	elapse(2 * time.Second)
 	part("join", func() { c.join(l) })
 	part("moves", func() {
@@ -117,6 +120,7 @@ func (c *cluster) move(l *load, without func(partition int) *node) {
 	}
 	c.must(err, "move")
 	c.must(poll("the end of all moves", func() bool {
+		elapse(100 * time.Millisecond) // hundreds of these a second would be a load of their own
 		left, err := admin.ListPartitionReassignments(ctx, all)
 		return err == nil && len(left) == 0
 	}), "move")

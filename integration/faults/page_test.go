@@ -31,15 +31,15 @@ the table names.
 This page is written by the suite, at commit %s, on a machine with %d processors that nodes, clients and the suite share%s. Figures are milliseconds, and tell of that machine too. To repeat it:
 
 `+"```sh"+`
-make faults RUNS=10 CASE=%s FAULTS_REPORT=out/faults.json FAULTS_PAGE=docs/reliability.md
+make faults RUNS=3 FOR=1m CASE=%s FAULTS_REPORT=out/faults.json FAULTS_PAGE=docs/reliability.md
 `+"```"+`
 
-| case | what happens | runs | faults | records acknowledged | result | figures |
-|---|---|---|---|---|---|---|
+| case | what happens | runs | seconds | faults | records acknowledged | result | figures |
+|---|---|---|---|---|---|---|---|
 `, s.Commit, runtime.NumCPU(), busy(), strings.Join(s.ids(), ","))
 	for _, id := range s.ids() {
 		r := s.row(id)
-		fmt.Fprintf(&b, "| %s | %s | %d | %d | %d | %s | %s |\n", r.ID, r.Name, r.Runs, r.Faults, r.Counts.Acked, r.result(), r.figures())
+		fmt.Fprintf(&b, "| %s | %s | %d | %.0f | %d | %d | %s | %s |\n", r.ID, r.Name, r.Runs, r.Seconds, r.Faults, r.Counts.Acked, r.result(), r.figures())
 	}
 	b.WriteString(figuresOfPage)
 	return b.Bytes()
@@ -92,6 +92,7 @@ func (s *summary) row(id string) row {
 			r.violations++
 		}
 		r.Runs += o.Runs
+		r.Seconds += o.Seconds
 		r.Faults += o.Faults
 		r.Counts.Add(o.Counts)
 		for name, all := range o.Samples {

@@ -52,8 +52,8 @@ func newSummary(seed uint64) *summary {
 	return &summary{Commit: commit, seed: seed}
 }
 
-func (s *summary) begin(c fault) *outcome {
-	o := &outcome{ID: c.id, Name: c.name, Seed: s.seed, Figures: map[string]float64{}, Samples: map[string][]float64{}, began: time.Now()}
+func (s *summary) begin(c fault, seed uint64) *outcome {
+	o := &outcome{ID: c.id, Name: c.name, Seed: seed, Figures: map[string]float64{}, Samples: map[string][]float64{}, began: time.Now()}
 	s.Cases = append(s.Cases, o)
 	return o
 }

@@ -3,6 +3,7 @@
 package faults
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -27,7 +28,7 @@ func catalogue() []fault {
 	return slices.Concat(killCases(), powerCases(), roomCases(), deviceCases(), tailCases(), fileCases(), folderCases(), stepCases(), quorumCases(), sessionCases(), memberCases(), replicaCases(), directoryCases(), leaderCases(), linkCases(), moveCases(), lossCases(), starvedCases(), damageCases(), startCases(), groupCases(), transactionCases(), plantedCases(), proofCases(), readyCases())
 }
 
-// TestFaults runs the cases that CASE names, without it all but those that have to be named, RUNS times each where repeating makes sense.
+// TestFaults runs the cases that CASE names, without it all but those that have to be named, RUNS times each and for as long as FOR says where repeating makes sense.
 func TestFaults(t *testing.T) {
 	cases := catalogue()
 	wanted := strings.FieldsFunc(os.Getenv("CASE"), func(c rune) bool { return c == ',' || c == ' ' })
@@ -43,17 +44,35 @@ func TestFaults(t *testing.T) {
 			t.Fatalf("SEED: %v", err)
 		}
 	}
+	least, err := time.ParseDuration(cmp.Or(os.Getenv("FOR"), "0"))
+	if err != nil {
+		t.Fatalf("FOR: %v", err)
+	}
 	sum := newSummary(seed)
 	t.Cleanup(func() { sum.write(t) })
 	for _, c := range cases {
 		if len(wanted) == 0 && !c.named || slices.ContainsFunc(wanted, func(w string) bool { return strings.EqualFold(c.id, w) }) {
-			t.Run(c.id, func(t *testing.T) { runFault(t, c, seed, sum) })
+			playFor(t, least, c, seed, sum)
+		}
+	}
+}
+
+// playFor plays a case, and one that can be repeated again and again with the next seeds, until it has taken some time or has not held.
+func playFor(t *testing.T, least time.Duration, c fault, seed uint64, sum *summary) {
+	for began := time.Now(); ; seed++ {
+		played := false // and not skipped
+		held := t.Run(c.id, func(t *testing.T) { runFault(t, c, seed, sum); played = true })
+		if !held {
+			t.Logf("%s: SEED=%d", c.id, seed)
+		}
+		if !held || !played || c.runs == 0 || time.Since(began) >= least {
+			return
 		}
 	}
 }
 
 func runFault(t *testing.T, c fault, seed uint64, sum *summary) {
-	r := &rig{T: t, outcome: sum.begin(c), runs: runsOf(t, c), rnd: rand.New(rand.NewPCG(seed, 0))}
+	r := &rig{T: t, outcome: sum.begin(c, seed), runs: runsOf(t, c), rnd: rand.New(rand.NewPCG(seed, 0))}
 	r.outcome.Runs = r.runs
 	t.Cleanup(func() { sum.end(t, r.outcome) })
 	for _, n := range c.needs {
