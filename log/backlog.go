@@ -30,12 +30,15 @@ const (
 	idleAfter = 100 * time.Millisecond
 )
 
+// unnoticed is the rest after work that has had the disk for so long, if few of the producers' records are to meet such work.
+func unnoticed(took time.Duration) time.Duration { return min(24*took, longestMovingRest) }
+
 // rest is how long the disk is left to others after a flush of so many bytes, which took from began until now.
 func (b *backlog) rest(g Lag, bytes int64, began, now time.Time) time.Duration {
 	took := now.Sub(began)
 	switch {
 	case g == Moving && now.Sub(b.flusher.origin) < time.Duration(b.busyUntil.Load()):
-		return min(24*took, longestMovingRest)
+		return unnoticed(took)
 	case g == Moving:
 		return min(4*took, longestMovingRest)
 	case g == Returning:

@@ -94,8 +94,9 @@ func (s *Store) remove(ctx context.Context, now time.Time) time.Time {
 			if ctx.Err() != nil || s.Full() {
 				return math.MaxInt64
 			}
-			time.Sleep(removalPause)
-			piece = nextPiece(piece, took, time.Since(at))
+			var pause time.Duration
+			piece, pause = nextPiece(piece, took, time.Since(at))
+			time.Sleep(pause)
 			return piece
 		}
 		if err := vfs.RemoveGently(s.fs, path, gently); err != nil {
@@ -106,21 +107,26 @@ func (s *Store) remove(ctx context.Context, now time.Time) time.Time {
 }
 
 const (
-	// removalPause is how long syncs have the file system for themselves between two pieces of what is removed.
-	removalPause = 5 * time.Millisecond
-	// pieceTime is how long they should wait for one.
+	// pieceTime is how long syncs should wait for a piece of what is removed.
 	pieceTime = time.Millisecond
-	// removalPatience is how long after its time a removal cares about that: files may be written faster than they go so.
-	removalPatience = 10 * time.Second
+	// removalPause is how long they have the file system for themselves between two pieces, at least.
+	removalPause = 5 * time.Millisecond
+	// Files may be written faster than they go so. A removal that is late pauses no more than that, and one that is overdue takes large pieces.
+	removalLate    = 10 * time.Second
+	removalOverdue = time.Minute
 )
 
-// nextPiece is how many bytes go next, when the last piece has taken so long and the removal is so late.
-func nextPiece(last int64, took, late time.Duration) int64 {
-	switch {
-	case late > removalPatience:
-		return vfs.LargePiece
-	case took <= 0:
-		return vfs.SmallPiece
+// nextPiece is how many bytes go next and after which pause, when the last piece has taken so long and the removal was due some time ago.
+func nextPiece(last int64, took, ago time.Duration) (piece int64, pause time.Duration) {
+	piece, pause = vfs.SmallPiece, removalPause
+	if ago > removalOverdue {
+		return vfs.LargePiece, pause
 	}
-	return min(max(last*int64(pieceTime)/int64(took), vfs.SmallPiece), vfs.LargePiece)
+	if took > 0 {
+		piece = min(max(last*int64(pieceTime)/int64(took), piece), vfs.LargePiece)
+	}
+	if ago < removalLate {
+		pause = max(pause, unnoticed(took))
+	}
+	return piece, pause
 }

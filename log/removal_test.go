@@ -13,15 +13,17 @@ func TestPiecesAreWhatTheDiskFreesInAMoment(t *testing.T) {
 		last       int64
 		took, late time.Duration
 		next       int64
+		pause      time.Duration
 	}{
-		{"the first", 0, 0, 0, vfs.SmallPiece},
-		{"a fast disk", vfs.SmallPiece, time.Microsecond, 0, vfs.LargePiece},
-		{"a slower one", 8 << 20, 2 * pieceTime, 0, 4 << 20},
-		{"a stalled one", vfs.LargePiece, time.Minute, 0, vfs.SmallPiece},
-		{"removals pile up", vfs.SmallPiece, time.Second, time.Minute, vfs.LargePiece},
+		{"the first", 0, 0, 0, vfs.SmallPiece, removalPause},
+		{"a fast disk", vfs.SmallPiece, time.Microsecond, 0, vfs.LargePiece, removalPause},
+		{"a slower one", 8 << 20, 2 * pieceTime, 0, 4 << 20, 48 * pieceTime},
+		{"a stalled one", vfs.LargePiece, time.Minute, 0, vfs.SmallPiece, longestMovingRest},
+		{"it takes long", 8 << 20, 2 * pieceTime, removalLate, 4 << 20, removalPause},
+		{"removals pile up", vfs.SmallPiece, time.Second, time.Hour, vfs.LargePiece, removalPause},
 	} {
-		if next := nextPiece(c.last, c.took, c.late); next != c.next {
-			t.Errorf("%s: %d bytes, want %d", c.name, next, c.next)
+		if next, pause := nextPiece(c.last, c.took, c.late); next != c.next || pause != c.pause {
+			t.Errorf("%s: %d bytes after %v, want %d after %v", c.name, next, pause, c.next, c.pause)
 		}
 	}
 }
