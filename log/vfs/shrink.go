@@ -37,7 +37,7 @@ func RemoveGently(fsys FS, name string, pause Pause) error {
 	return errors.Join(err, fsys.RemoveAll(name))
 }
 
-// shrink removes a large file, unless it is somewhere where that makes no difference. Who has it open still reads all of it: then its room comes back when they close it.
+// shrink removes a large file, unless it is somewhere where that makes no difference. Who has it open, or under another name, still reads all of it: then its room comes back when they let go.
 func shrink(fsys FS, name string, size int64, pause Pause) (err error) {
 	if size <= SmallPiece {
 		return nil
@@ -65,8 +65,12 @@ func shrink(fsys FS, name string, size int64, pause Pause) (err error) {
 	return nil
 }
 
-// alone tells whether a file is open nowhere else: only then the kernel gives a lease for writing.
+// alone tells whether a file has no name any more and is open nowhere else: only then the kernel gives a lease for writing.
 func alone(fd int) bool {
+	var s unix.Stat_t
+	if unix.Fstat(fd, &s) != nil || s.Nlink > 0 {
+		return false
+	}
 	if _, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
 		return false
 	}

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"math"
+	"os"
 	"path"
 	"testing"
 	"time"
@@ -35,5 +36,20 @@ func TestRemoveGently(t *testing.T) {
 	must(t, RemoveGently(OS{}, dir+".log", nil)) // it is gone
 	if _, err := (OS{}).Stat(dir + ".log"); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the file: %v", err)
+	}
+}
+
+// An import links Apache Kafka's segments, and so may a backup: they are to be whole when retention has taken ours.
+func TestRemoveGentlyLeavesOtherLinksWhole(t *testing.T) {
+	ours := path.Join(t.TempDir(), "ours")
+	theirs := ours + ".link"
+	must(t, os.WriteFile(theirs, nil, 0o644))
+	must(t, os.Truncate(theirs, 2*LargePiece))
+	must(t, os.Link(theirs, ours))
+	must(t, RemoveGently(OS{}, ours, func(time.Duration) int64 { return LargePiece }))
+	info, err := os.Stat(theirs)
+	must(t, err)
+	if info.Size() != 2*LargePiece {
+		t.Errorf("%d bytes are left", info.Size())
 	}
 }
