@@ -3,6 +3,7 @@
 package faults
 
 import (
+	"bytes"
 	"fmt"
 	"os"
 	"path/filepath"
@@ -55,7 +56,7 @@ const perCluster = 60
 // damage harms a replica of each partition, but no more than up to the event last, waits until all are whole again, and gives the next event.
 func (c *cluster) damage(l *load, event, last int, where func(*cluster, *load, int32) *node, ways []func(r *rig, segment string, event int) string) int {
 	c.Helper()
-	before := map[*node]float64{}
+	began, before := time.Now(), map[*node]float64{}
 	for _, n := range c.nodes {
 		before[n] = n.repaired()
 	}
@@ -71,6 +72,7 @@ func (c *cluster) damage(l *load, event, last int, where func(*cluster, *load, i
 	for _, n := range c.nodes {
 		c.must(poll("repair", func() bool { return n.repaired() >= before[n] }), "node %d has repaired %v replicas, not %v\n%s", n.number, n.repaired(), before[n], n.tail())
 	}
+	c.measured("repaired_ms", time.Since(began))
 	c.inSync(l)
 	c.scan(l)
 	return event
@@ -231,13 +233,14 @@ func flipHeader(r *rig, segment string, event int) string {
 	return fmt.Sprintf("byte %d of the header at %d changes in %s", event%batch.HeaderSize, at, place(segment))
 }
 
+// cutSegment takes more than zeros: the next append leaves a hole where those were, and the file is as it should be.
 func cutSegment(r *rig, segment string, _ int) string {
-	info, err := os.Stat(segment)
+	b, err := os.ReadFile(segment)
 	r.must(err, "segment")
-	size := r.rnd.Int64N(info.Size())
+	size := r.rnd.Int64N(int64(len(bytes.TrimRight(b, "\x00"))))
 	r.must(os.Truncate(segment, size), "cut")
 	r.outcome.Faults++
-	return fmt.Sprintf("%s is cut at %d of %d bytes", place(segment), size, info.Size())
+	return fmt.Sprintf("%s is cut at %d of %d bytes", place(segment), size, len(b))
 }
 
 func deleteSegment(r *rig, segment string, _ int) string {

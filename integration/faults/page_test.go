@@ -54,6 +54,7 @@ What the figures are (median, and the largest of all runs):
 - slowest: the longest time that a single acknowledgement took, counted from when it was asked for.
 - closed: until nobody keeps a connection to machines that have vanished without a word.
 - commits back: until members of a group have committed again.
+- repaired: from damage to up to twelve replicas until all are in sync again, with a scrub every second.
 - apart: how long it took to cut the power of all disks, which is begun at one moment.
 `
 
