@@ -2,6 +2,7 @@ package main
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -91,17 +92,18 @@ func awaitCalm(dir string) error {
 	return errors.Join(err, f.Close())
 }
 
-// writeRate is how many MB/s a file takes that is written from one end to the other, and then synced.
+// writeRate is how many MB/s a file takes that is written from one end to the other, and synced and forgotten after every freedAtOnce bytes.
 func writeRate(name string, size int64) (float64, error) {
 	f, err := os.Create(name)
 	if err != nil {
 		return 0, err
 	}
-	began, part := time.Now(), encodeBatch(1<<20)
+	part := bytes.Repeat(encodeBatch(1<<20), freedAtOnce>>20)
+	began := time.Now()
 	for left := size; left > 0 && err == nil; left -= int64(len(part)) {
 		_, err = f.Write(part[:min(left, int64(len(part)))])
+		err = errors.Join(err, forget(f))
 	}
-	err = errors.Join(err, f.Sync())
 	seconds := time.Since(began).Seconds()
 	return float64(size) / 1e6 / seconds, errors.Join(err, f.Close(), os.Remove(name))
 }
@@ -116,9 +118,16 @@ func forgetPages(dir string) error {
 		if err != nil {
 			return err
 		}
-		return errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED), f.Close())
+		return errors.Join(forget(f), f.Close())
 	})
 }
+
+func forget(f *os.File) error {
+	return errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED))
+}
+
+// freedAtOnce is how many bytes of page cache the harness gives back at a time: gigabytes may go back to the host long after it was calm, in the middle of a measurement.
+const freedAtOnce = 64 << 20
 
 // watched is a cluster with a topic that one node will lack, and one that a producer goes on with.
 type watched struct {
@@ -147,11 +156,10 @@ func (w watched) await(ctx context.Context, replicas int) error {
 	return ctx.Err()
 }
 
-// fillCold is fill for bytes that are on disk alone afterwards. They are forgotten part by part: gigabytes that are freed at once may go back to the host long after it was calm.
+// fillCold is fill for bytes that are on disk alone afterwards.
 func (w watched) fillCold(ctx context.Context, bytes int64) error {
-	const part = 64 << 20
-	for ; bytes > 0; bytes -= part {
-		if err := errors.Join(w.fill(ctx, min(bytes, part)), forgetPages(w.dir)); err != nil {
+	for ; bytes > 0; bytes -= freedAtOnce {
+		if err := errors.Join(w.fill(ctx, min(bytes, freedAtOnce)), forgetPages(w.dir)); err != nil {
 			return err
 		}
 	}
