@@ -47,12 +47,13 @@ type redoLog struct {
 	idle  chan struct{} // one token: it is time for what waits in memory
 	late  *time.Timer   // gives that
 
-	turn  chan struct{} // the token of who writes; what follows is theirs
-	file  *redo.Log
-	pause time.Time // nothing is written before
-	waits bool      // late is set
-	now   []*Log    // with records in this lap
-	past  []*Log    // with records in the lap before that may not be durable in their own files
+	turn   chan struct{} // the token of who writes; what follows is theirs
+	file   *redo.Log
+	pause  time.Time // nothing is written before
+	waits  bool      // late is set
+	writes uint      // how often it has come
+	now    []*Log    // with records in this lap
+	past   []*Log    // with records in the lap before that may not be durable in their own files
 }
 
 func newRedoLog(d *directory) *redoLog {
@@ -118,14 +119,33 @@ func (r *redoLog) record(work []flush) {
 	}
 }
 
-// writeOut has the logs' own files take what they have in memory.
+// writeOut has the logs' own files take what they have in memory, and the disk begin with one of them, in turns: the syncs at the end of a lap hold everybody up for as long as there is left to write.
 func (r *redoLog) writeOut() {
 	r.turn <- struct{}{}
 	r.waits = false
+	r.writes++
+	next := r.writes
 	logs := slices.Concat(r.past, r.now)
 	<-r.turn
 	for _, l := range logs {
 		l.writeOut()
+	}
+	if len(logs) > 0 {
+		logs[next%uint(len(logs))].startSync()
+	}
+}
+
+// startSync has the disk begin with what is unsynced of the active segment. Nothing is durable by that.
+func (l *Log) startSync() {
+	var h *segment.Handle
+	l.mu.Lock()
+	if s := l.active(); s != nil {
+		h = s.PinDirty()
+	}
+	l.mu.Unlock()
+	if h != nil {
+		h.StartSync()
+		h.Release()
 	}
 }
 
