@@ -77,7 +77,8 @@ func (r *reader) read(s step) string {
 		return run(exec.CommandContext(ctx, "/usr/bin/python3", append([]string{librdkafka}, args...)...), "") // the one that has Debian's packages
 	default:
 		said, code, err := r.tools.run(ctx, s.stdin, s.tool, args)
-		for tries := 0; err == nil && !strings.Contains(string(said), s.settles) && tries < 20; tries++ {
+		for began, look := time.Now(), time.Tick(50*time.Millisecond); err == nil && !strings.Contains(string(said), s.settles) && time.Since(began) < settleWithin; {
+			<-look
 			said, code, err = r.tools.run(ctx, s.stdin, s.tool, args)
 		}
 		if len(r.nodes) > 1 && changes.MatchString(s.args) {
@@ -254,3 +255,6 @@ func (n nodes) normalise(s string) string {
 	}
 	return s
 }
+
+// settleWithin is how long a step is asked again. It is no count: a warm tool answers in milliseconds, and a throttled move takes its time.
+const settleWithin = 20 * time.Second
