@@ -5,12 +5,18 @@ import (
 	"strings"
 	"testing"
 
+	"golang.org/x/sys/unix"
+
 	"ottla/log/batch"
 	"ottla/log/segment"
 	"ottla/log/vfs"
 )
 
 func TestWhatNobodyReadsLeavesThePageCache(t *testing.T) {
+	var kind unix.Statfs_t
+	if unix.Statfs(t.TempDir(), &kind) != nil || kind.Type != unix.EXT4_SUPER_MAGIC && kind.Type != unix.XFS_SUPER_MAGIC {
+		t.Skip("this file system may keep nothing in the page cache, or everything")
+	}
 	for name, c := range map[string]struct {
 		as       AppendOptions
 		old, new bool // are cached
@@ -36,10 +42,6 @@ func TestWhatNobodyReadsLeavesThePageCache(t *testing.T) {
 			}
 			defer f.Close()
 			old, new := vfs.Cached(f, 0), vfs.Cached(f, l.size()-cachedTail)
-			keeps := vfs.Cached(f, l.size()-1)
-			if vfs.Uncache(f, 0, l.size()); !keeps || vfs.Cached(f, 0) {
-				t.Skip("this file system keeps nothing in the page cache, or everything")
-			}
 			if old != c.old || new != c.new {
 				t.Errorf("old records are cached: %v, new ones: %v", old, new)
 			}

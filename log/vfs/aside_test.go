@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"path/filepath"
 	"testing"
+
+	"golang.org/x/sys/unix"
 )
 
 // TestReadAside: the same bytes as ReadAt gives, cached or not, and the same count at the end of the file.
@@ -54,6 +56,10 @@ func TestBootID(t *testing.T) {
 
 // TestStride: what a reader has gone by leaves the page cache if it came from the disk, and stays if the records ahead are there too, since others read them.
 func TestStride(t *testing.T) {
+	var kind unix.Statfs_t
+	if unix.Statfs(t.TempDir(), &kind) != nil || kind.Type != unix.EXT4_SUPER_MAGIC && kind.Type != unix.XFS_SUPER_MAGIC {
+		t.Skip("this file system may keep nothing in the page cache, or everything")
+	}
 	const size, end = LargestFolio, 5 * LargestFolio
 	for name, c := range map[string]struct {
 		cached int64 // bytes from the beginning
@@ -70,7 +76,7 @@ func TestStride(t *testing.T) {
 			must(t, err)
 			must(t, f.Sync())
 			if Uncache(f, c.cached, end); !Cached(f, 0) || c.cached < end && Cached(f, end-1) {
-				t.Skip("this file system keeps nothing in the page cache, or everything")
+				t.Fatalf("the page cache has not just the first %d bytes", c.cached)
 			}
 			if Stride(f, 0, size); !Cached(f, 0) { // nothing lies before it
 				t.Error("the first portion is gone")
