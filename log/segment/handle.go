@@ -90,6 +90,9 @@ func (h *Handle) Stride(off int64, size int) { vfs.Stride(h.file, off, size) }
 // FD is the descriptor for sendfile; false where there is none.
 func (h *Handle) FD() (uintptr, bool) { return h.file.FD() }
 
+// Buffered tells whether the bytes from a position on are in memory alone: ReadAt costs no system call then, and FD a write.
+func (h *Handle) Buffered(from int64) bool { return h.behind != nil && !h.behind.Has(from+1) }
+
 // SyncData makes the file's bytes durable: those that were written out.
 func (h *Handle) SyncData() error { return h.file.SyncData() }
 

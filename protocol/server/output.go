@@ -149,6 +149,9 @@ func (o *output) sendable(r *sourceRange) (uintptr, bool) {
 	if o.raw == nil || r.size < sendfileFrom {
 		return 0, false
 	}
+	if b, ok := r.source.(bufferedSource); ok && r.size <= gatherSize && b.Buffered(r.pos) {
+		return 0, false
+	}
 	return r.source.FD()
 }
 

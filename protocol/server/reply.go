@@ -7,6 +7,11 @@ type Source interface {
 	Release()
 }
 
+// bufferedSource is a Source whose newest bytes may not be in its file yet. A few of those are copied: FD would have them written one by one.
+type bufferedSource interface {
+	Buffered(from int64) bool
+}
+
 // Reply collects the body of a response: one run of bytes, and ranges of pinned sources that stand between them. Large ranges of files are sent by sendfile.
 // The server writes the length, the correlation id and the header's empty tag section (SetFlexible) itself.
 type Reply struct {

@@ -227,3 +227,29 @@ func TestIPOf(t *testing.T) {
 		}
 	}
 }
+
+// tailSource is a file whose bytes from a position on are in memory.
+type tailSource struct {
+	fileSource
+	from int64
+}
+
+func (s *tailSource) Buffered(from int64) bool { return from >= s.from }
+
+func TestFewBytesInMemoryAreNotWrittenToBeSent(t *testing.T) {
+	file, _ := randomFile(t, 1)
+	raw, err := file.SyscallConn()
+	if err != nil {
+		t.Fatal(err)
+	}
+	o, source := output{raw: raw}, &tailSource{fileSource{file: file}, 100}
+	for r, want := range map[sourceRange]bool{
+		{source: source, pos: 100, size: gatherSize}:     false,
+		{source: source, pos: 99, size: gatherSize}:      true,
+		{source: source, pos: 100, size: gatherSize + 1}: true,
+	} {
+		if _, got := o.sendable(&r); got != want {
+			t.Errorf("%d bytes at %d: sendfile is %t", r.size, r.pos, got)
+		}
+	}
+}
