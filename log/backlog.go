@@ -30,18 +30,26 @@ const (
 	idleAfter = 100 * time.Millisecond
 )
 
-// unnoticed is the rest after work that has had the disk for so long, if few of the producers' records are to meet such work.
-func unnoticed(took time.Duration) time.Duration { return min(24*took, longestMovingRest) }
+// giveWay is the rest after work that nobody waits for and that has had the disk for so long, until now. Beside producers, few of whose records are to meet such work, it is long, and begins when those of others are over:
+// moves and removals have one share of the disk together.
+func (b *backlog) giveWay(took time.Duration, now time.Time) time.Duration {
+	if now.Sub(b.flusher.origin) >= time.Duration(b.busyUntil.Load()) {
+		return min(4*took, longestMovingRest)
+	}
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	rest := min(max(b.rested.Sub(now), 0), longestMovingRest) + min(24*took, longestMovingRest)
+	b.rested = now.Add(rest)
+	return rest
+}
 
 // rest is how long the disk is left to others after a flush of so many bytes, which took from began until now.
 func (b *backlog) rest(g Lag, bytes int64, began, now time.Time) time.Duration {
 	took := now.Sub(began)
-	switch {
-	case g == Moving && now.Sub(b.flusher.origin) < time.Duration(b.busyUntil.Load()):
-		return unnoticed(took)
-	case g == Moving:
-		return min(4*took, longestMovingRest)
-	case g == Returning:
+	switch g {
+	case Moving:
+		return b.giveWay(took, now)
+	case Returning:
 		// By the clock, not flush by flush: a sleep of a millisecond may take two, and the next records may be late.
 		ahead := max(b.due.Sub(began), -arrears) + time.Duration(float64(bytes)/returnRate*float64(time.Second)) - took
 		b.due = now.Add(min(ahead, 3*took))
@@ -58,9 +66,10 @@ type backlog struct {
 	busyUntil atomic.Int64 // see idleAfter; on the flusher's clock
 	due       time.Time    // run's: when all that was flushed for who returns would have been, at returnRate
 
-	mu    sync.Mutex
-	open  bool // run takes logs; else the flusher's passes do it all
-	queue []*Log
+	mu     sync.Mutex
+	open   bool // run takes logs; else the flusher's passes do it all
+	queue  []*Log
+	rested time.Time // when the last rest of giveWay is over
 }
 
 // take takes a log that is due off the flusher's hands, if it is one of those.

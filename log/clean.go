@@ -146,7 +146,7 @@ func (l *Log) cleanGroup(ctx context.Context, p *compact.Pass, group []*segment.
 		return nil, err
 	}
 	l.replace(group, next)
-	l.dir().store.removeLater(c.FileDeleteDelayMs, renamed...)
+	l.dir().removeLater(c.FileDeleteDelayMs, renamed...)
 	return []*segment.Segment{next}, nil
 }
 

@@ -84,7 +84,7 @@ func (d *directory) deleteFolder(tp protocol.TopicPartition) error {
 	delete(d.folders, tp)
 	d.mu.Unlock()
 	d.changed()
-	d.store.removeLater(0, to)
+	d.removeLater(0, to)
 	return nil
 }
 

@@ -278,7 +278,7 @@ func (d *directory) removeDeleted() error {
 	}
 	for _, e := range entries {
 		if _, future := parseFuture(e.Name()); (future || isDeletedFolder(e.Name())) && e.IsDir() {
-			d.store.removeLater(0, d.join(e.Name()))
+			d.removeLater(0, d.join(e.Name()))
 		}
 	}
 	return nil

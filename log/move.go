@@ -284,7 +284,7 @@ func (m *move) abandon() {
 		m.to.mu.Unlock()
 		m.to.changed()
 	}
-	m.to.store.removeLater(0, m.path)
+	m.to.removeLater(0, m.path)
 }
 
 // Moved tells how far the copy of a log is: its bytes, and how many offsets it lacks.

@@ -21,6 +21,7 @@ type removals struct {
 
 type removal struct {
 	due  time.Time
+	dir  *directory
 	path string
 }
 
@@ -31,30 +32,30 @@ func (r *removals) stir() {
 	}
 }
 
-// next takes the first removal that is due at the given time. at is when it was, or if there is none when one will be.
-func (r *removals) next(now time.Time) (path string, at time.Time) {
+// next is the first removal, the zero one if there is none. It is taken if it is due at the given time.
+func (r *removals) next(now time.Time) (first removal, taken bool) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if len(r.queue) == 0 {
-		return "", time.Time{}
+		return removal{}, false
 	}
-	first := r.queue[0]
+	first = r.queue[0]
 	if first.due.After(now) {
-		return "", first.due
+		return first, false
 	}
 	r.queue = slices.Delete(r.queue, 0, 1)
-	return first.path, first.due
+	return first, true
 }
 
 // removeLater has paths removed after delayMs milliseconds, or at once if a disk is full: the delay is for who may still look at the names, and nobody here does.
-func (s *Store) removeLater(delayMs int64, paths ...string) {
+func (d *directory) removeLater(delayMs int64, paths ...string) {
 	if len(paths) == 0 {
 		return
 	}
-	r, due := &s.removals, time.Now().Add(time.Duration(delayMs)*time.Millisecond)
+	r, due := &d.store.removals, time.Now().Add(time.Duration(delayMs)*time.Millisecond)
 	r.mu.Lock()
 	for _, p := range paths {
-		r.queue = append(r.queue, removal{due, p})
+		r.queue = append(r.queue, removal{due, d, p})
 	}
 	slices.SortStableFunc(r.queue, func(a, b removal) int { return a.due.Compare(b.due) })
 	r.mu.Unlock()
@@ -85,22 +86,21 @@ func (s *Store) remove(ctx context.Context, now time.Time) time.Time {
 		if s.Full() {
 			until = now.Add(time.Duration(1<<63 - 1))
 		}
-		path, at := s.removals.next(until)
-		if path == "" {
-			return at
+		r, taken := s.removals.next(until)
+		if !taken {
+			return r.due
 		}
 		var piece int64
 		gently := func(took time.Duration) int64 {
 			if ctx.Err() != nil || s.Full() {
 				return math.MaxInt64
 			}
-			var pause time.Duration
-			piece, pause = nextPiece(piece, took, time.Since(at))
-			time.Sleep(pause)
+			piece = nextPiece(piece, took, time.Since(r.due))
+			time.Sleep(r.pause(took, time.Now()))
 			return piece
 		}
-		if err := vfs.RemoveGently(s.fs, path, gently); err != nil {
-			s.logger.Warn("deleted file stays", slog.String("path", path), slog.Any("error", err))
+		if err := vfs.RemoveGently(s.fs, r.path, gently); err != nil {
+			s.logger.Warn("deleted file stays", slog.String("path", r.path), slog.Any("error", err))
 		}
 	}
 	return time.Time{}
@@ -116,17 +116,21 @@ const (
 	removalOverdue = time.Minute
 )
 
-// nextPiece is how many bytes go next and after which pause, when the last piece has taken so long and the removal was due some time ago.
-func nextPiece(last int64, took, ago time.Duration) (piece int64, pause time.Duration) {
-	piece, pause = vfs.SmallPiece, removalPause
-	if ago > removalOverdue {
-		return vfs.LargePiece, pause
+// nextPiece is how many bytes go next, when the last piece has taken so long and the removal was due some time ago.
+func nextPiece(last int64, took, ago time.Duration) int64 {
+	switch {
+	case ago > removalOverdue:
+		return vfs.LargePiece
+	case took <= 0:
+		return vfs.SmallPiece
 	}
-	if took > 0 {
-		piece = min(max(last*int64(pieceTime)/int64(took), piece), vfs.LargePiece)
+	return min(max(last*int64(pieceTime)/int64(took), vfs.SmallPiece), vfs.LargePiece)
+}
+
+// pause is that after a piece which has taken so long, until now.
+func (r removal) pause(took time.Duration, now time.Time) time.Duration {
+	if now.Sub(r.due) >= removalLate {
+		return removalPause
 	}
-	if ago < removalLate {
-		pause = max(pause, unnoticed(took))
-	}
-	return piece, pause
+	return max(removalPause, r.dir.flusher.behind.giveWay(took, now))
 }

@@ -1,6 +1,7 @@
 package log
 
 import (
+	"math"
 	"testing"
 	"time"
 
@@ -22,8 +23,25 @@ func TestPiecesAreWhatTheDiskFreesInAMoment(t *testing.T) {
 		{"it takes long", 8 << 20, 2 * pieceTime, removalLate, 4 << 20, removalPause},
 		{"removals pile up", vfs.SmallPiece, time.Second, time.Hour, vfs.LargePiece, removalPause},
 	} {
-		if next, pause := nextPiece(c.last, c.took, c.late); next != c.next || pause != c.pause {
+		now := time.Now()
+		r := removal{due: now.Add(-c.late), dir: busyDirectory()}
+		if next, pause := nextPiece(c.last, c.took, c.late), r.pause(c.took, now); next != c.next || pause != c.pause {
 			t.Errorf("%s: %d bytes after %v, want %d after %v", c.name, next, pause, c.next, c.pause)
 		}
+	}
+}
+
+// busyDirectory is one that producers use.
+func busyDirectory() *directory {
+	d := &directory{flusher: newFlusher(nil)}
+	d.flusher.behind.busyUntil.Store(math.MaxInt64)
+	return d
+}
+
+func TestMovesAndRemovalsShareTheDisk(t *testing.T) {
+	d, now := busyDirectory(), time.Now()
+	move := d.flusher.behind.rest(Moving, 1, now.Add(-pieceTime), now)
+	if pause := (removal{due: now, dir: d}).pause(pieceTime, now); pause != 2*move {
+		t.Errorf("a move rests for %v, a removal beside it for %v", move, pause)
 	}
 }

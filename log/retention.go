@@ -168,6 +168,6 @@ func (l *Log) remove(s *segment.Segment) error {
 	} else if ok {
 		renamed = append(renamed, name)
 	}
-	l.dir().store.removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
+	l.dir().removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
 	return nil
 }

@@ -232,7 +232,7 @@ func (l *Log) removeAborted(segs []*segment.Segment) error {
 func (l *Log) removeIndex(s *segment.Segment) error {
 	renamed, err := s.DeleteAborted()
 	if err == nil {
-		l.dir().store.removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
+		l.dir().removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
 	}
 	return err
 }
@@ -267,7 +267,7 @@ func (l *Log) reset(start protocol.Offset) error {
 		if err != nil {
 			return err
 		}
-		l.dir().store.removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
+		l.dir().removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
 	}
 	if err := l.dir().fs.SyncDir(l.path()); err != nil {
 		return err
