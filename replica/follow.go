@@ -17,10 +17,11 @@ import (
 
 // follow is one partition that follows its leader, in one leader epoch: when either changes there is another one, and what is still under way for this one finds that it is over.
 type follow struct {
-	part  *Partition
-	link  *link
-	epoch protocol.LeaderEpoch
-	read  atomic.Bool // a consumer has come here
+	part      *Partition
+	link      *link
+	epoch     protocol.LeaderEpoch
+	read      atomic.Bool // a consumer has come here
+	notBefore time.Time   // see staggered
 
 	// The link's goroutine's.
 	begun bool // the log is ready for the leader's records
@@ -203,8 +204,12 @@ func (f *follow) append(o *peer.Portion) error {
 		}
 		err = l.Append(o.Records, as, &info)
 	}
+	f.link.inMemory = f.link.inMemory || !as.Awaited
 	if err == nil && f.part.durable.Load() {
 		l.WantFlush()
+		if as.Lag == log.Current {
+			f.link.awaited = l
+		}
 	}
 	return err
 }

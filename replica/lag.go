@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"time"
 
 	"ottla/controller/image"
@@ -38,6 +39,20 @@ func (f *follow) lag(o *peer.Portion) log.Lag {
 func isSpare(state *image.Partition, broker protocol.BrokerID) bool {
 	r := state.Reassignment
 	return isCopy(state, broker) && r != nil && len(state.ISR) >= len(state.Replicas)-len(r.Removing)
+}
+
+// The copies of a reassignment begin in so many steps, so far apart: each makes a folder and fetches a portion before any rest paces it, and all nodes hear of them at one moment.
+const (
+	staggerSteps = 16
+	staggerStep  = 10 * time.Millisecond
+)
+
+// staggered is when a broker's replica first asks its leader; the zero time: at once, as somebody may wait for it.
+func staggered(state *image.Partition, broker protocol.BrokerID, topic protocol.TopicID, partition int32) time.Time {
+	if !isSpare(state, broker) || slices.Contains(state.ISR, broker) {
+		return time.Time{}
+	}
+	return time.Now().Add(time.Duration((int(topic[0])+int(partition))%staggerSteps) * staggerStep)
 }
 
 // stand is where a replica was when a portion came.

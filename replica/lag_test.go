@@ -2,6 +2,7 @@ package replica
 
 import (
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"ottla/controller/image"
@@ -56,4 +57,31 @@ func TestACopyThatRestoresRedundancyIsMissed(t *testing.T) {
 			t.Errorf("%s: spare is %v", name, !c.spare)
 		}
 	}
+}
+
+func TestOnlyCopiesThatNobodyWaitsForAreStaggered(t *testing.T) {
+	type brokers = []protocol.BrokerID
+	synctest.Test(t, func(t *testing.T) {
+		for name, c := range map[string]struct {
+			isr     brokers
+			moments int
+		}{
+			"spare":           {brokers{1, 2}, staggerSteps},
+			"missed":          {brokers{1}, 0},
+			"in sync already": {brokers{1, 2, 3}, 0},
+		} {
+			state := &image.Partition{Replicas: brokers{3, 1, 2}, ISR: c.isr, Reassignment: &image.Reassignment{Adding: brokers{3}, Removing: brokers{2}}}
+			state.Directories = append(state.Directories, image.Copying)
+			moments := map[time.Time]bool{}
+			for partition := range int32(1000) {
+				f := follow{part: &Partition{}, notBefore: staggered(state, 3, topicID("t"), partition)}
+				if at := f.held(time.Now().Add(-1)); !at.IsZero() {
+					moments[at] = true
+				}
+			}
+			if len(moments) != c.moments {
+				t.Errorf("%s: they wait for %d moments, want %d", name, len(moments), c.moments)
+			}
+		}
+	})
 }

@@ -2,16 +2,15 @@ package replica
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"ottla/controller/image"
+	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/client"
-	"ottla/protocol/peer"
 )
 
 // Leaders is how this broker reaches those that it follows.
@@ -68,6 +67,9 @@ func (g *following) assign(p *Partition, state *image.Partition) {
 	}
 	l := g.link(state.Leader)
 	f := &follow{part: p, link: l, epoch: state.LeaderEpoch, state: pausing}
+	if old == nil {
+		f.notBefore = staggered(state, g.manager.broker, p.log.TopicID(), p.log.TopicPartition().Partition)
+	}
 	p.follows.Store(f)
 	if l.follows.Add(1) == 1 {
 		l.peer.Wake()
@@ -103,7 +105,11 @@ type link struct {
 	wake    chan struct{} // one token: there is something to tell
 	follows atomic.Int64  // partitions
 	memory  memory
-	headway headway // its goroutine's
+
+	// Its goroutine's.
+	headway  headway
+	awaited  *log.Log // the last that got records in the last reply for whose flush producers wait; nil: none did
+	inMemory bool     // records have come in this session that wait for no disk
 
 	mu    sync.Mutex
 	queue []*follow // those that are telling
@@ -137,11 +143,6 @@ func (m *memory) put(b []byte) {
 	if cap(b) == usual && len(m.free) < maxCalls {
 		m.free = append(m.free, b[:usual])
 	}
-}
-
-type reply struct {
-	body []byte
-	err  error
 }
 
 func newLink(m *Manager, leader protocol.BrokerID) *link {
@@ -186,63 +187,6 @@ func (l *link) stir() {
 	default:
 	}
 }
-
-var errCannotReplicate = errors.New("the node speaks no version of replication that this one speaks")
-
-// use has a connection to the leader for as long as it lasts.
-func (l *link) use(ctx context.Context, c *client.Conn) {
-	version, speaks := c.Version(peer.KeyReplicate)
-	if !speaks {
-		c.End(errCannotReplicate)
-		return
-	}
-	s := l.session()
-	replies := make(chan reply, maxCalls)
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for inFlight := 0; l.follows.Load() > 0; {
-		for inFlight < maxCalls {
-			body := s.Call(inFlight == 0)
-			if body == nil {
-				break
-			}
-			inFlight++
-			ctx, cancel := context.WithTimeout(ctx, maxWait+silence)
-			c.Go(ctx, peer.KeyReplicate, version, body, func(body []byte, err error) {
-				cancel()
-				replies <- reply{body, err}
-			})
-		}
-		if at, any := l.ripen(time.Now()); any { // after the calls: some of them may have to wait
-			timer.Reset(time.Until(at))
-		}
-		select {
-		case r := <-replies:
-			inFlight--
-			if r.err == nil {
-				r.err = s.Take(r.body)
-				l.memory.put(r.body)
-			}
-			if r.err != nil {
-				c.End(r.err)
-				return
-			}
-			l.manager.store.Settle()
-		case <-l.wake:
-		case <-timer.C:
-		case <-c.Done():
-			return
-		case <-ctx.Done():
-			return
-		}
-	}
-	c.End(errNothingToFollow)
-}
-
-// silence is how long a leader may be late with its answer.
-const silence = 5 * time.Second
-
-var errNothingToFollow = errors.New("nothing of this broker is followed any more")
 
 // restart has everything told again: on another connection the leader knows nothing.
 func (l *link) restart() {

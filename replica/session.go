@@ -25,6 +25,7 @@ func (m *Manager) Follow(leader protocol.BrokerID) *Session {
 
 func (l *link) session() *Session {
 	l.restart()
+	l.awaited, l.inMemory = nil, false
 	return &Session{link: l, id: rand.Uint64()}
 }
 
@@ -62,6 +63,12 @@ func (s *Session) Call(needed bool) []byte {
 	return s.body
 }
 
+// flushing tells whether new records of the last reply are on their way to a disk, as the next ones will have to be: there is something to tell soon.
+func (s *Session) flushing() bool {
+	l := s.link.awaited
+	return l != nil && !s.link.inMemory && l.DurableEndOffset() < l.LogEndOffset()
+}
+
 // Resume has those told by the next call whose pause after an error is over, and says when the next one's is.
 func (s *Session) Resume(now time.Time) (at time.Time, any bool) { return s.link.ripen(now) }
 
@@ -77,6 +84,7 @@ func (s *Session) Take(body []byte) error {
 	if err != nil {
 		return err
 	}
+	s.link.awaited = nil
 	var o peer.Portion
 	for portions.Next(&o) {
 		s.link.take(&o)

@@ -146,6 +146,9 @@ func (p *Partition) receives() *pace {
 
 // held is until when a follow is not to ask for more; the zero time: it may. One that has all that is committed may count already, before the image tells: then others would wait for it.
 func (f *follow) held(now time.Time) time.Time {
+	if now.Before(f.notBefore) {
+		return f.notBefore
+	}
 	if !f.part.paced.Load() || f.near {
 		return time.Time{}
 	}
