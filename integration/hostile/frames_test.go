@@ -6,6 +6,7 @@ import (
 	"math/rand/v2"
 	"runtime"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -48,9 +49,25 @@ func (v *victim) eachAPI(t *testing.T, f func(req kmsg.Request)) {
 	}
 }
 
+// awaitCoordinator has the node make and load the groups' topic. The first FindCoordinator of its life sets that off, and whatever request is under way then would seem to allocate for it.
+func (v *victim) awaitCoordinator(t *testing.T) {
+	t.Helper()
+	c := v.dial(t)
+	for began := time.Now(); time.Since(began) < patience; {
+		found, listed := kmsg.NewPtrFindCoordinatorResponse(), kmsg.NewPtrListGroupsResponse()
+		c.ask(t, kmsg.NewPtrFindCoordinatorRequest(), found)
+		c.ask(t, kmsg.NewPtrListGroupsRequest(), listed)
+		if found.ErrorCode == 0 && listed.ErrorCode == 0 {
+			return
+		}
+	}
+	t.Fatal("groups have no coordinator")
+}
+
 // TestJ03Amplification: bodies full of counts that announce far more than they bring close, and allocate little.
 func TestJ03Amplification(t *testing.T) {
 	v := startVictim(t)
+	v.awaitCoordinator(t)
 	const size = 60 << 10 // below the smallest limit of any key
 	huge := make([]byte, size)
 	for i := range huge {
