@@ -151,9 +151,18 @@ func (n *node) state() (s state, err error) {
 
 // quorum asks who leads the quorum and who votes, with their directories. A majority has confirmed that.
 func (n *node) quorum() (leader int32, voters map[int32][16]byte, err error) {
+	p, err := n.describeQuorum()
+	voters = map[int32][16]byte{}
+	for _, v := range p.CurrentVoters {
+		voters[v.ReplicaID] = v.ReplicaDirectoryID
+	}
+	return p.LeaderID, voters, err
+}
+
+func (n *node) describeQuorum() (p kmsg.DescribeQuorumResponseTopicPartition, err error) {
 	c, err := dialRaw(n.kafka)
 	if err != nil {
-		return 0, nil, err
+		return p, err
 	}
 	defer c.close()
 	req, resp := kmsg.NewPtrDescribeQuorumRequest(), kmsg.NewPtrDescribeQuorumResponse()
@@ -163,17 +172,24 @@ func (n *node) quorum() (leader int32, voters map[int32][16]byte, err error) {
 	t.Partitions = append(t.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
 	req.Topics = append(req.Topics, t)
 	if err := c.call(req, resp); err != nil {
-		return 0, nil, err
+		return p, err
 	}
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return 0, nil, err
+		return p, err
 	}
-	p := resp.Topics[0].Partitions[0]
-	voters = map[int32][16]byte{}
+	p = resp.Topics[0].Partitions[0]
+	return p, kerr.ErrorForCode(p.ErrorCode)
+}
+
+// votersHeard tells whether the active controller knows of all voters that they have what is committed. After a cut that may take seconds longer than until brokers are back: TCP repeats ever more rarely.
+func (c *cluster) votersHeard() bool {
+	p, err := c.running()[0].describeQuorum()
 	for _, v := range p.CurrentVoters {
-		voters[v.ReplicaID] = v.ReplicaDirectoryID
+		if v.LogEndOffset < p.HighWatermark {
+			return false
+		}
 	}
-	return p.LeaderID, voters, kerr.ErrorForCode(p.ErrorCode)
+	return err == nil
 }
 
 // active is the active controller: who leads the quorum.

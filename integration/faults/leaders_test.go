@@ -54,6 +54,7 @@ func (c *cluster) freshWrite(l *load, n *node, began time.Time) {
 
 // leaderUnheard: the controller gives its partitions to others, while it goes on to be asked for acknowledgements, and followers still answer it.
 func leaderUnheard(c *cluster, l *load, _ int) {
+	c.must(poll("all voters", c.votersHeard), "before the cut") // else it costs the controller its majority, and the next one hears everybody
 	active := c.active()
 	n := c.any(c.except(active))
 	began := time.Now()
