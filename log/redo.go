@@ -415,7 +415,7 @@ func (d *directory) replay() error {
 
 // change does something to a file, unless it was deleted.
 func (d *directory) change(name string, do func(vfs.File) error) error {
-	f, err := d.fs.Open(name)
+	f, err := d.store.fs.OpenReserved(name) // a node must start on a full disk
 	if gone(err) {
 		return nil
 	}

@@ -100,6 +100,29 @@ func TestNearlyFullDiskRefusesClientsAlone(t *testing.T) {
 	})
 }
 
+// TestTheRedoLogIsReplayedOnAFullDisk: its records were acknowledged, and the room that their file had for them may be gone.
+func TestTheRedoLogIsReplayedOnAFullDisk(t *testing.T) {
+	mem := vfs.NewMem()
+	s := openStore(t, mem)
+	if err := s.dirs[0].room.ballast.Fill(4 * mib); err != nil {
+		t.Fatal(err)
+	}
+	l := openLog(t, s, DefaultConfig(), NopObserver{})
+	mustAppend(t, l, records(nowMs(), "first"), 0)
+	mustFlush(t, l)
+	recorded(t, s, l, string(make([]byte, 50_000)))
+	disk := mem.CrashClone(nil, 0)
+	disk.SetCapacity(1 << 30)
+	space, err := disk.Space(s.dirs[0].path)
+	if err != nil {
+		t.Fatal(err)
+	}
+	disk.SetCapacity(space.Total - space.Free + 10_000) // enough for the small files of a start
+	if end := restarted(t, disk); end != 2 {
+		t.Errorf("the log ends at %d", end)
+	}
+}
+
 // TestWhatMustNotFailGetsTheBallast: on a disk without a byte left, internal topics and checkpoints are written, and clients are refused until what was given up is back.
 func TestWhatMustNotFailGetsTheBallast(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -54,6 +54,15 @@ func (r *Reserve) yields(name string, err error) bool {
 func (r *Reserve) Create(name string) (File, error) { return r.open(name, r.FS.Create) }
 func (r *Reserve) Open(name string) (File, error)   { return r.open(name, r.FS.Open) }
 
+// OpenReserved is Open for writes that must not fail, whatever spare says of the file.
+func (r *Reserve) OpenReserved(name string) (File, error) {
+	f, err := r.Open(name)
+	if err != nil || !r.spare(name) {
+		return f, err
+	}
+	return &reservedFile{File: f, reserve: r, name: name}, nil
+}
+
 func (r *Reserve) open(name string, open func(string) (File, error)) (File, error) {
 	f, err := open(name)
 	for r.yields(name, err) {
