@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/controller/record"
+	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -175,5 +176,24 @@ func TestWhoWasAddedLeadsCleanly(t *testing.T) {
 		if strings.Contains(said.String(), "level=WARN") {
 			t.Error(&said)
 		}
+	})
+}
+
+// A follower is back so soon that it is still taken for in sync, and its disk has lost records. It must not be elected until it has them again.
+func TestWhoLacksWhatIsCommittedIsNotInSync(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 2, topicOn("t", 1, []int32{1, 2}, []int32{1, 2}, 1)...)
+		f.produce(1, 5)
+		f.exchange(2, 1)
+		f.exchange(2, 1)
+		f.expect("committed", [2]protocol.Offset{5, 5})
+		f.restart(2, vfs.NewMem())
+		f.exchange(2, 1)
+		f.brokers[1].Step(time.Now())
+		f.proposed(1, 1)
+		f.insync(1)
+		f.exchange(2, 1)
+		f.brokers[1].Step(time.Now())
+		f.proposed(2, 1, 2)
 	})
 }

@@ -173,7 +173,10 @@ func (s *insync) joiner(m *member, begun protocol.Offset) bool {
 	return !m.in && m.end >= s.high && m.end >= begun
 }
 
-// propose gives the set as it should be, without the leader, if that differs from the committed one and nothing is proposed yet: without those who have been behind since before late, with those who
+// lacks tells whether a follower has said that it does not have all that is committed. Of one in sync that means that its disk has lost records.
+func (s *insync) lacks(m *member) bool { return m.end >= 0 && m.end < s.high }
+
+// propose gives the set as it should be, without the leader, if that differs from the committed one and nothing is proposed yet: without those who have been behind since before late or have lost records, with those who
 // may join. From then on all of both count.
 func (s *insync) propose(begun protocol.Offset, late time.Time, active func(protocol.BrokerID) bool) (set []Member, differs bool) {
 	if s.pending {
@@ -181,7 +184,7 @@ func (s *insync) propose(begun protocol.Offset, late time.Time, active func(prot
 	}
 	for i := range s.others {
 		m := &s.others[i]
-		stays := m.in && !m.caught.Before(late)
+		stays := m.in && !m.caught.Before(late) && !s.lacks(m)
 		joins := s.joiner(m, begun) && active(m.broker)
 		if stays || joins {
 			set = append(set, Member{m.broker, m.epoch})

@@ -25,7 +25,8 @@ type standing struct {
 	online []protocol.DirectoryID
 	// fewer says that a directory that it had is not online, or may not be: replicas that lie nobody knows where may be lost with it.
 	fewer bool
-	// fresh says that the process is another one: what it led it leads in a new leader epoch, as what it lost in between must not pass for the same history.
+	// fresh says that the process is another one. It cannot tell damage in its newest records from a torn end, and followers would cut off what it lacks: so it leads only what nobody else can.
+	// That it does in a new leader epoch, as what it lost in between must not pass for the same history.
 	fresh bool
 	// forgot says that the page cache was lost with the process before; careless, that the broker's own settings let records count that were nowhere else.
 	forgot, careless bool
@@ -147,12 +148,13 @@ func (d *decision) settings(t *image.Topic) config.Values {
 	return v
 }
 
-// elect gives next, which p becomes, a leader if there is one: the one so far, else the first replica that may be.
+// elect gives next, which p becomes, a leader if there is one: the one so far, else the first replica that may be. A fresh process comes last.
 func (s *standing) elect(t *image.Topic, p, next *image.Partition) {
-	may := func(id protocol.BrokerID) bool {
+	can := func(id protocol.BrokerID) bool {
 		vouches := slices.Contains(next.ISR, id) || len(next.ISR) == 0 && slices.Contains(next.ELR, id)
 		return vouches && s.mayLead(next, id)
 	}
+	may := func(id protocol.BrokerID) bool { return can(id) && !(s.fresh && id == s.broker) }
 	next.Leader = protocol.NoBroker
 	if may(p.Leader) {
 		next.Leader = p.Leader
@@ -160,6 +162,8 @@ func (s *standing) elect(t *image.Topic, p, next *image.Partition) {
 		next.Leader = next.Replicas[n]
 	} else if n := slices.IndexFunc(next.Replicas, may); n >= 0 {
 		next.Leader = next.Replicas[n]
+	} else if can(s.broker) {
+		next.Leader = s.broker
 	}
 	if next.Leader != protocol.NoBroker {
 		s.lead(t, next)

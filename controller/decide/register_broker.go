@@ -20,7 +20,7 @@ const (
 )
 
 // registerBroker decides key 62. A new incarnation gets a new epoch, the offset of the record. It is fenced until a heartbeat says that it has applied this (heartbeat.go);
-// what its predecessor led goes to others. The broker of the node that decides has applied it when it is answered: it is in service at once, and leads on what it led,
+// what its predecessor led goes to others. The broker of the node that decides has applied it when it is answered: it is in service at once, stays in sync, and leads on what nobody else can,
 // in new leader epochs. The same incarnation may amend its registration and keeps its epoch.
 func (d *decision) registerBroker(req *kmsg.BrokerRegistrationRequest) (Outcome, error) {
 	resp := req.ResponseKind().(*kmsg.BrokerRegistrationResponse)

@@ -45,6 +45,7 @@ type arrangement struct {
 // stay is a broker's last time in service.
 type stay struct {
 	here  bool
+	epoch protocol.BrokerEpoch
 	since time.Time
 	rest  time.Duration
 }
@@ -65,8 +66,8 @@ func (q *Machine) noteArranged(d *image.Delta) {
 			a.stays[b.ID] = s
 		}
 		switch {
-		case b.Active() && !s.here:
-			s.here, s.since = true, q.now
+		case b.Active() && (!s.here || s.epoch != b.Epoch): // the leader's own broker is not out of service between two processes
+			s.here, s.epoch, s.since = true, b.Epoch, q.now
 		case !b.Active() && s.here:
 			s.here, a.gone = false, q.now
 			if s.rest = min(2*s.rest, maxRest); q.now.Sub(s.since) >= shortStay {

@@ -184,6 +184,24 @@ func TestLeadershipsAreGivenBack(t *testing.T) {
 	}
 }
 
+// The leader's own broker is in service from one process to the next. The new one has only just come all the same.
+func TestANewProcessWaitsForItsLeaderships(t *testing.T) {
+	a := newArranged(t, 22)
+	for id := range protocol.BrokerID(3) {
+		a.serve(id + 1)
+	}
+	a.create("t", 9)
+	a.pass(time.Minute, nil)
+	me := a.leader()
+	a.epochs[me.id] = a.registerProcess(me, 2)
+	if a.pass(rest-time.Second, nil); a.led(me.id) != 0 {
+		t.Fatalf("it leads %d before it has had time to catch up", a.led(me.id))
+	}
+	if a.pass(time.Second+2*arrangeEvery, nil); a.led(me.id) != 3 {
+		t.Errorf("it leads %d of 9", a.led(me.id))
+	}
+}
+
 // TestCoordinatorsMoveBackInCalm: while nodes are restarted one after the other, what they led of internal topics stays with whoever has it; later it is given back.
 func TestCoordinatorsMoveBackInCalm(t *testing.T) {
 	a := newArranged(t, 27)

@@ -13,8 +13,14 @@ import (
 // registerBroker has a node's broker registered.
 func (c *cluster) registerBroker(n *node) protocol.BrokerEpoch {
 	c.t.Helper()
+	return c.registerProcess(n, 1)
+}
+
+// registerProcess registers one process of a broker; they count from 1.
+func (c *cluster) registerProcess(n *node, process byte) protocol.BrokerEpoch {
+	c.t.Helper()
 	req := kmsg.NewPtrBrokerRegistrationRequest()
-	req.Version, req.BrokerID, req.ClusterID, req.IncarnationID = 4, int32(n.id), "the-cluster", [16]byte{1, byte(n.id)}
+	req.Version, req.BrokerID, req.ClusterID, req.IncarnationID = 4, int32(n.id), "the-cluster", [16]byte{process, byte(n.id)}
 	l := kmsg.NewBrokerRegistrationRequestListener()
 	l.Name, l.Host, l.Port = "PLAINTEXT", "localhost", 9092
 	req.Listeners, req.LogDirs = append(req.Listeners, l), append(req.LogDirs, [16]byte{2, byte(n.id)})
