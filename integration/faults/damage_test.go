@@ -85,6 +85,9 @@ func damagedAsleep(r *rig) {
 	for run := range r.runs {
 		elapse(c.between(time.Second, 3*time.Second)) // for some segments
 		n := c.any(c.nodes)
+		if run%4 == 0 {
+			n = c.active() // it may be back before it is missed, and be elected again
+		}
 		n.down(run%2 == 0)
 		for _, name := range redo.Names { // it would put back some of what changes now
 			c.must(os.RemoveAll(filepath.Join(n.data, name)), "remove")

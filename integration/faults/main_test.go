@@ -26,7 +26,9 @@ func TestMain(m *testing.M) {
 		fmt.Println(err)
 		os.Exit(1)
 	}
-	os.Exit(m.Run())
+	code := m.Run()
+	repeatViolations()
+	os.Exit(code)
 }
 
 // runApart gives the exit code of the suite in a namespace of its own; false if there can be none.

@@ -34,6 +34,7 @@ type outcome struct {
 	Seconds float64              `json:"seconds"`
 	Samples map[string][]float64 `json:"samples,omitempty"` // figures of which every run has one
 	began   time.Time
+	failure string // what has ended the case early
 }
 
 // summary is the outcome of runs of the suite over one state of the source.
@@ -69,6 +70,7 @@ func (s *summary) end(t *testing.T, o *outcome) {
 	case t.Failed():
 		o.Verdict = "violation"
 		fmt.Println(strings.Join(o.Events, "\n"))
+		violations = append(violations, o)
 	case t.Skipped():
 		o.Verdict = "skipped"
 	default:
@@ -87,6 +89,25 @@ func (s *summary) end(t *testing.T, o *outcome) {
 		line += fmt.Sprintf(", %s %g", name, o.Figures[name])
 	}
 	fmt.Printf("%s (%.1fs)\n", line, o.Seconds)
+}
+
+// violations are the cases that have not held.
+var violations []*outcome
+
+// repeatViolations says last what went wrong: of a long run's output only the end may be kept.
+func repeatViolations() {
+	for _, o := range violations {
+		fmt.Printf("violation: CASE=%s SEED=%d RUNS=%d\n", o.ID, o.Seed, o.Runs)
+		for _, e := range o.Events[max(0, len(o.Events)-5):] {
+			fmt.Println(e)
+		}
+		for _, v := range o.Judges {
+			fmt.Printf("  judge %s objects %d times: %q\n", v.Judge, v.Violations, v.Witnesses[:min(2, len(v.Witnesses))])
+		}
+		if o.failure != "" {
+			fmt.Printf("  %.500s\n", o.failure)
+		}
+	}
 }
 
 // write makes the report that FAULTS_REPORT asks for.

@@ -58,6 +58,13 @@ func (r *rig) must(err error, format string, args ...any) {
 	}
 }
 
+// Fatalf is the test's, and keeps the words for the end of the suite.
+func (r *rig) Fatalf(format string, args ...any) {
+	r.Helper()
+	r.outcome.failure = fmt.Sprintf(format, args...)
+	r.Fatal(r.outcome.failure)
+}
+
 // shell runs a tool of the system and gives what it prints.
 func shell(name string, args ...string) (string, error) {
 	out, err := exec.Command(name, args...).CombinedOutput()
