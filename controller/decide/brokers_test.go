@@ -16,6 +16,7 @@ import (
 type known struct{ *cluster }
 
 func (k known) Alive(_ time.Time, id protocol.BrokerID) bool { return k.alive[id] }
+func (k known) Guessing(time.Time) bool                      { return k.guessing }
 func (k known) Followed(id protocol.BrokerID) bool           { return !k.behind[id] }
 func (k known) Loads(id protocol.TopicID) []Load             { return k.loads[id] }
 func (k known) Free(protocol.BrokerID) int64                 { return -1 }
@@ -30,7 +31,12 @@ func brokers(l line) map[protocol.BrokerID]bool {
 }
 
 func (c *cluster) setAlive(l line, _ []line) string {
-	c.alive = brokers(l)
+	c.alive, c.guessing = brokers(l), false
+	return ""
+}
+
+func (c *cluster) setUnheard(l line, _ []line) string {
+	c.alive, c.guessing = brokers(l), true
 	return ""
 }
 

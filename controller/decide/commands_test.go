@@ -38,6 +38,7 @@ import (
 //	balance MOST                                   goes on with evening out load
 //	grow MOST [ID …]                               replicas of topics whose number the cluster chose; the same
 //	alive ID …                                     these brokers have a session, and no others
+//	unheard ID …                                   the same, but there was no time yet to hear of them
 //	behind ID …                                    others do not know yet what these brokers in controlled shutdown handed over
 //	heartbeat ID epoch=N [offset=N] [fence] [stop] [offline=A,B]
 //	expire ID epoch=N                              the session is over
@@ -93,6 +94,7 @@ var commands = map[string]func(*cluster, line, []line) string{
 	},
 	"heartbeat":             (*cluster).heartbeat,
 	"alive":                 (*cluster).setAlive,
+	"unheard":               (*cluster).setUnheard,
 	"behind":                (*cluster).setBehind,
 	"expire":                (*cluster).expire,
 	"unregister":            (*cluster).unregister,

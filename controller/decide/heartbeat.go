@@ -95,6 +95,8 @@ func (d *decision) checkBrokerEpoch(id int32, epoch int64) error {
 type Sessions interface {
 	// Alive tells whether the registered incarnation of a broker may be: it has been heard of within its session, or there was hardly time for that since this leadership began.
 	Alive(now time.Time, id protocol.BrokerID) bool
+	// Guessing tells whether a broker in service is Alive for lack of time alone.
+	Guessing(now time.Time) bool
 	// Followed tells whether the other brokers in service have applied the records that moved the leaderships of a broker in controlled shutdown.
 	Followed(id protocol.BrokerID) bool
 	// Loads is what is known of a topic's partitions, by number; of those that are not in it nothing is.
@@ -114,6 +116,7 @@ func (d *decision) sessions() Sessions {
 type strangers struct{}
 
 func (strangers) Alive(time.Time, protocol.BrokerID) bool { return false }
+func (strangers) Guessing(time.Time) bool                 { return false }
 func (strangers) Followed(protocol.BrokerID) bool         { return true }
 func (strangers) Loads(protocol.TopicID) []Load           { return nil }
 func (strangers) Free(protocol.BrokerID) int64            { return -1 }

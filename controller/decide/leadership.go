@@ -25,8 +25,8 @@ type standing struct {
 	online []protocol.DirectoryID
 	// fewer says that a directory that it had is not online, or may not be: replicas that lie nobody knows where may be lost with it.
 	fewer bool
-	// fresh says that the process is another one. It cannot tell damage in its newest records from a torn end, and followers would cut off what it lacks: so it leads only what nobody else can.
-	// That it does in a new leader epoch, as what it lost in between must not pass for the same history.
+	// fresh says that the process is another one. It cannot tell damage in its newest records from a torn end, and followers would cut off what it lacks: so it is not in sync where another replica is up,
+	// and leads only what nobody else can. That it does in a new leader epoch, as what it lost in between must not pass for the same history.
 	fresh bool
 	// forgot says that the page cache was lost with the process before; careless, that the broker's own settings let records count that were nowhere else.
 	forgot, careless bool
@@ -51,7 +51,7 @@ func (s *standing) change(t *image.Topic, n int) *record.PartitionChange {
 		return nil
 	}
 	next := new(*p)
-	if lost := s.lost(t, p.Directories[at]); lost || !s.leads {
+	if lost := s.lost(t, p.Directories[at]); lost || !s.leads || s.fresh && s.outlived(p) {
 		next.ISR, next.ELR = s.leave(t, p, lost)
 	}
 	s.elect(t, p, next)
@@ -67,6 +67,14 @@ func (s *standing) change(t *image.Topic, n int) *record.PartitionChange {
 	}
 	k.TopicId, k.Partition = t.ID[:], int32(n)
 	return k
+}
+
+// outlived tells whether somebody else vouches for a partition who is known to be up.
+func (s *standing) outlived(p *image.Partition) bool {
+	up := func(id protocol.BrokerID) bool {
+		return id != s.broker && s.serves(p, id) && s.sessions().Alive(s.now, id)
+	}
+	return slices.ContainsFunc(p.ISR, up) || slices.ContainsFunc(p.ELR, up)
 }
 
 // move gives a replica whose directory is gone one that its broker has, where it begins anew: the only one, or one that the broker chooses.

@@ -20,7 +20,7 @@ const (
 )
 
 // registerBroker decides key 62. A new incarnation gets a new epoch, the offset of the record. It is fenced until a heartbeat says that it has applied this (heartbeat.go);
-// what its predecessor led goes to others. The broker of the node that decides has applied it when it is answered: it is in service at once, stays in sync, and leads on what nobody else can,
+// what its predecessor led goes to others. The broker of the node that decides has applied it when it is answered: it is in service at once, and leads on what nobody else can,
 // in new leader epochs. The same incarnation may amend its registration and keeps its epoch.
 func (d *decision) registerBroker(req *kmsg.BrokerRegistrationRequest) (Outcome, error) {
 	resp := req.ResponseKind().(*kmsg.BrokerRegistrationResponse)
@@ -35,7 +35,7 @@ func (d *decision) registerBroker(req *kmsg.BrokerRegistrationRequest) (Outcome,
 	if err == nil {
 		err = d.checkAssigned(id, online)
 	}
-	if err == nil && was != nil && !amends && d.sessions().Alive(d.now, id) {
+	if err == nil && was != nil && !amends && d.holds(was) {
 		err = protocol.Errorf(kerr.DuplicateBrokerRegistration, "Another broker is registered with that broker id.")
 	}
 	if err != nil {
@@ -56,7 +56,16 @@ func (d *decision) registerBroker(req *kmsg.BrokerRegistrationRequest) (Outcome,
 		fewer: was == nil || !containsAll(online, was.Dirs),
 		fresh: fresh, forgot: fresh && req.PreviousBrokerEpoch < 0, careless: req.PreviousBrokerEpoch == CacheLostInMemory,
 	}).settle()
+	if fresh && !k.Fenced && len(d.records) > 1 { // in service with the last record: of an entry that is cut only the first part may be committed
+		k.Fenced = true
+		d.records = append(d.records, record.Of(&record.BrokerFencing{Id: req.BrokerID, Epoch: resp.BrokerEpoch}))
+	}
 	return d.divisible(resp)
+}
+
+// holds tells whether a registration keeps another process out. That of the node that decides does until it is known who has outlived it: see standing.fresh.
+func (d *decision) holds(b *image.Broker) bool {
+	return d.sessions().Alive(d.now, b.ID) || b.ID == d.view.ControllerID() && !b.Fenced && d.sessions().Guessing(d.now)
 }
 
 func containsAll(list, wanted []protocol.DirectoryID) bool {

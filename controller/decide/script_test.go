@@ -77,14 +77,15 @@ func runScript(t *testing.T, text string) string {
 
 // cluster is what a script works on: the decisions' environment, the state, and all records so far.
 type cluster struct {
-	t       *testing.T
-	env     Env
-	live    *image.Image
-	entries [][]byte
-	alive   map[protocol.BrokerID]bool
-	behind  map[protocol.BrokerID]bool
-	voters  map[protocol.BrokerID]bool
-	loads   map[protocol.TopicID][]Load
+	t        *testing.T
+	env      Env
+	live     *image.Image
+	entries  [][]byte
+	alive    map[protocol.BrokerID]bool
+	guessing bool
+	behind   map[protocol.BrokerID]bool
+	voters   map[protocol.BrokerID]bool
+	loads    map[protocol.TopicID][]Load
 	// unchecked leaves out what every decision is checked for: it takes long where there are many.
 	unchecked bool
 }

@@ -168,7 +168,22 @@ func (m *Machine) Alive(now time.Time, id protocol.BrokerID) bool {
 	case id == m.self.ID:
 		return s.incarnation == m.self.Incarnation
 	}
-	return s.heard || now.Before(s.began.Add(m.session/unheard))
+	return s.heard || m.expects(now, s)
+}
+
+// expects tells whether there was hardly time yet to hear of a broker.
+func (m *Machine) expects(now time.Time, s *session) bool {
+	return !s.heard && !s.over && now.Before(s.began.Add(m.session/unheard))
+}
+
+// Guessing implements decide.Sessions.
+func (m *Machine) Guessing(now time.Time) bool {
+	for id, s := range m.sessions {
+		if id != m.self.ID && !m.fenced(id, s) && m.expects(now, s) {
+			return true
+		}
+	}
+	return false
 }
 
 // Followed implements decide.Sessions. It is false for as long as it is not known. The broker of this process need not say what it has applied, and in service it does not: an answer leaves when this

@@ -104,6 +104,17 @@ func TestAnotherProcessMayTakeThePlaceOfWhoIsNotHeardOf(t *testing.T) {
 	alive(t, m, 600, 2, 3)
 }
 
+func TestGuessingEndsWhenAllAreHeardOrHadTime(t *testing.T) {
+	m, img := three()
+	m.Heard(at(10), Broker{2, 1}, 0)
+	if !m.Guessing(at(499)) || m.Guessing(at(500)) {
+		t.Error("3 is to be waited for during a quarter of a session")
+	}
+	if m.Published(at(20), fencing(img, 3, true, false)); m.Guessing(at(20)) {
+		t.Error("who is out of service is waited for")
+	}
+}
+
 func TestTheControllersOwnBrokerDoesNotExpire(t *testing.T) {
 	m, img := three()
 	reg, done := kmsg.NewPtrBrokerRegistrationRequest(), kmsg.NewPtrBrokerRegistrationResponse()

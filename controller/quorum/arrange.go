@@ -65,14 +65,14 @@ func (q *Machine) noteArranged(d *image.Delta) {
 			s = &stay{rest: rest}
 			a.stays[b.ID] = s
 		}
-		switch {
-		case b.Active() && (!s.here || s.epoch != b.Epoch): // the leader's own broker is not out of service between two processes
-			s.here, s.epoch, s.since = true, b.Epoch, q.now
-		case !b.Active() && s.here:
+		if s.here && (!b.Active() || b.Epoch != s.epoch) { // no image need show the leader's own broker out of service between two processes
 			s.here, a.gone = false, q.now
 			if s.rest = min(2*s.rest, maxRest); q.now.Sub(s.since) >= shortStay {
 				s.rest = rest
 			}
+		}
+		if b.Active() && !s.here {
+			s.here, s.epoch, s.since = true, b.Epoch, q.now
 		}
 	}
 	q.arrangeSoon()
@@ -111,8 +111,8 @@ func (q *Machine) arrange() {
 		}
 	}
 	rested := func(id protocol.BrokerID) bool {
-		s := a.stays[id]
-		return s != nil && s.here && !q.now.Before(s.since.Add(s.rest)) && q.roomy(id)
+		s, b := a.stays[id], q.speculative.Broker(id)
+		return s != nil && s.here && b != nil && b.Epoch == s.epoch && !q.now.Before(s.since.Add(s.rest)) && q.roomy(id)
 	}
 	settled := a.gone.Add(calm)
 	if settled.After(q.now) {
