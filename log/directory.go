@@ -379,10 +379,12 @@ func (d *directory) checkpoint() error {
 		return d.err()
 	}
 	points, starts := d.offsets()
-	err := checkpoint.WriteOffsets(d.fs, d.path, checkpoint.RecoveryPoints, points)
-	if err == nil && !(d.startsWritten && maps.Equal(starts, d.starts)) {
-		err = checkpoint.WriteOffsets(d.fs, d.path, checkpoint.LogStarts, starts)
-		d.startsWritten = err == nil
+	err := d.writeFirstStarts(starts)
+	if err == nil {
+		err = checkpoint.WriteOffsets(d.fs, d.path, checkpoint.RecoveryPoints, points)
+	}
+	if err == nil {
+		err = d.writeStarts(starts)
 	}
 	if err == nil {
 		err = d.writeBoot()
@@ -403,7 +405,37 @@ func (d *directory) checkpoint() error {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.points, d.starts = points, starts
+	d.points = points
+	return nil
+}
+
+// writeFirstStarts writes down where the logs start that no checkpoint has yet. With a recovery point alone they would pass for Apache Kafka's, whose first segments nobody misses.
+func (d *directory) writeFirstStarts(starts offsetTable) error {
+	first := offsetTable{}
+	for tp, start := range starts {
+		if _, known := d.points[tp]; !known {
+			first[tp] = start
+		}
+	}
+	if len(first) == 0 {
+		return nil
+	}
+	maps.Copy(first, d.starts)
+	return d.writeStarts(first)
+}
+
+// writeStarts makes the file of log starts say that, unless it does. The caller has the checkpoints' turn.
+func (d *directory) writeStarts(starts offsetTable) error {
+	if d.startsWritten && maps.Equal(starts, d.starts) {
+		return nil
+	}
+	err := checkpoint.WriteOffsets(d.fs, d.path, checkpoint.LogStarts, starts)
+	if d.startsWritten = err == nil; err != nil {
+		return err
+	}
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.starts = starts
 	return nil
 }
 

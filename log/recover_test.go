@@ -225,6 +225,34 @@ func TestNobodyIsLedOverAGap(t *testing.T) {
 	}
 }
 
+// Wherever a crash ends a log's first checkpoint: if records are known to have been durable, so is where they began.
+func TestCrashInTheFirstCheckpoint(t *testing.T) {
+	c := DefaultConfig()
+	c.SegmentBytes = 200
+	fsys := &tapped{Mem: vfs.NewMem()}
+	s := openStore(t, fsys)
+	l := openLog(t, s, c, NopObserver{})
+	for range 3 {
+		mustAppend(t, l, records(nowMs(), string(make([]byte, 120))), 0)
+	}
+	mustFlush(t, l)
+	looked := false
+	fsys.before = func(string) {
+		crashed := openLog(t, openStore(t, without(t, fsys.Mem, 0)), c, NopObserver{})
+		if point, _, _ := crashed.dir().checkpointed(crashed.tp); point == 0 {
+			return
+		}
+		if looked = true; crashed.LogStartOffset() != 0 || crashed.Damage() == nil {
+			t.Errorf("without its first segment the log starts at %d: %v", crashed.LogStartOffset(), crashed.Damage())
+		}
+	}
+	s.checkpoint()
+	if fsys.before("the end"); !looked {
+		t.Error("there is no recovery point")
+	}
+	fsys.before = nil
+}
+
 // A reset to the beginning promises nothing of what it removes, wherever a crash ends it.
 func TestCrashInAResetToTheBeginning(t *testing.T) {
 	for _, survive := range []float64{0, 1} {

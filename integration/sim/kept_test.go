@@ -11,8 +11,8 @@ var kept = []uint64{29, 166, 286, 604, 1102, 1214, 1984, 5289, 7245, 9198, 10698
 // keptReplicated is the same of replicated runs: 1 to 5 a process that led in an epoch of its predecessor, 806 in one that had been given to its predecessor since, 20118 the judge's own mistake,
 // 20122 an idle follower that was dropped because another one had called, 3000748 the judge's again: a broker that was put in sync after the second of two power cuts, 603
 // the judge's: a record that was lost and written again at its offset, 693 a first segment that went before its log was in use, 16024 one in the middle, 1002817 a leader whose log
-// began too late, which its follower went by.
-var keptReplicated = []uint64{1, 2, 3, 5, 603, 693, 806, 886, 16024, 20118, 20122, 1002817, 3000748}
+// began too late, which its follower went by, 8019119 a first checkpoint that a power cut had ended between its files.
+var keptReplicated = []uint64{1, 2, 3, 5, 603, 693, 806, 886, 16024, 20118, 20122, 1002817, 3000748, 8019119}
 
 func TestKeptSeeds(t *testing.T) { playKept(t, kept) }
 
