@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 )
 
 func TestConfig(t *testing.T) {
@@ -52,10 +53,7 @@ func TestConfig(t *testing.T) {
 
 func TestCluster(t *testing.T) {
 	b := startBroker(t)
-	var v clusterView
-	if err := json.Unmarshal([]byte(b.ottla(t, "", "cluster", "describe", "-o", "json")), &v); err != nil {
-		t.Fatal(err)
-	}
+	v := b.describeSettled(t)
 	if len(v.ID) != 22 || v.Controller != 1 || len(v.Nodes) != 1 || v.Nodes[0].Address != b.address || v.Nodes[0].Fenced {
 		t.Errorf("%+v", v)
 	}
@@ -66,6 +64,20 @@ func TestCluster(t *testing.T) {
 	for _, want := range []string{"cluster " + v.ID + ", controller 1", "\n1     broker,controller  " + b.address + "  -     live\n", "quorum: leader 1 in epoch", "leader  "} {
 		if !strings.Contains(out, want) {
 			t.Errorf("no %q in\n%s", want, out)
+		}
+	}
+}
+
+// describeSettled describes the cluster when no entry is on its way to the disk. A node that has just started still writes metadata, and its log ends behind what is committed meanwhile.
+func (b broker) describeSettled(t *testing.T) clusterView {
+	t.Helper()
+	for deadline := time.Now().Add(time.Minute); ; {
+		var v clusterView
+		if err := json.Unmarshal([]byte(b.ottla(t, "", "cluster", "describe", "-o", "json")), &v); err != nil {
+			t.Fatal(err)
+		}
+		if q := v.Quorum; len(q.Voters) != 1 || q.Voters[0].LogEnd <= q.HighWatermark || time.Now().After(deadline) {
+			return v
 		}
 	}
 }
