@@ -123,11 +123,12 @@ func TestFollowersBesideSave(t *testing.T) {
 	d := mustOpen(t, vfs.NewMem())
 	var high atomic.Int64
 	var stop atomic.Bool
+	var read [2]atomic.Int64 // entries, by reader
 	high.Store(1)
 	var readers sync.WaitGroup
-	for reader := range 2 {
+	for reader := range read {
 		readers.Go(func() {
-			rng, read := rand.New(rand.NewPCG(uint64(reader), 9)), 0
+			rng := rand.New(rand.NewPCG(uint64(reader), 9))
 			for !stop.Load() {
 				limit := protocol.Offset(high.Load() + 1)
 				from := max(2, limit-1-protocol.Offset(rng.IntN(40)))
@@ -148,7 +149,7 @@ func TestFollowersBesideSave(t *testing.T) {
 				r.Source.Release()
 				if err == nil {
 					err = EachEntry(b, from, func(e Entry) error {
-						if read++; e.Offset >= limit || len(e.Data) > 0 && string(e.Data) != committedData(uint64(e.Offset)) {
+						if read[reader].Add(1); e.Offset >= limit || len(e.Data) > 0 && string(e.Data) != committedData(uint64(e.Offset)) {
 							return fmt.Errorf("entry %d, which is committed up to %d, holds %q", e.Offset, limit, e.Data)
 						}
 						return nil
@@ -159,14 +160,15 @@ func TestFollowersBesideSave(t *testing.T) {
 					return
 				}
 			}
-			if read == 0 {
-				t.Error("nothing was read")
-			}
 		})
 	}
 	rng := rand.New(rand.NewPCG(4, 4))
 	term := uint64(1)
-	for range 300 {
+	// On a busy machine 300 steps may be over before a reader has had a turn.
+	for step := 0; !t.Failed() && (step < 300 || min(read[0].Load(), read[1].Load()) < 100); step++ {
+		if step == 100_000 {
+			t.Error("hardly anything was read")
+		}
 		last, _ := d.LastIndex()
 		committed := uint64(high.Load())
 		switch rng.IntN(12) {
