@@ -35,6 +35,7 @@ import (
 	"io/fs"
 	"math/rand/v2"
 	"path"
+	"slices"
 
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -373,9 +374,7 @@ func (l *lap) each(do func(Entry) error) error {
 		if binary.BigEndian.Uint64(head[:]) != l.number || binary.BigEndian.Uint32(head[8:]) != number || n > maxFrame || at+frameHeader+n > l.size {
 			return nil
 		}
-		if frame == nil {
-			frame = make([]byte, frameHeader+maxFrame)
-		}
+		frame = slices.Grow(frame, int(frameHeader+n))
 		b := frame[:frameHeader+n]
 		if _, err := l.file.ReadAt(b, at); err != nil {
 			return err
