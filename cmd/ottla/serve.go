@@ -112,6 +112,9 @@ func (f *serveFlags) run(c *cobra.Command) error {
 	if c.Flags().Changed("node-id") {
 		f.node.NodeID = &f.nodeID
 	}
+	if err := tuneThreads(); err != nil {
+		logger.Warn("threads are scheduled as any others, which costs some CPU", "error", err)
+	}
 	if err := batch.GiveWay(); err != nil {
 		logger.Warn("large compressed batches may have others wait for milliseconds", "error", err)
 	}
