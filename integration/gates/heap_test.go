@@ -29,6 +29,9 @@ func TestHeapAndDisk(t *testing.T) {
 			}
 		})
 		s := set(t, n.Addr().String())
+		if q.pooled > 0 {
+			s.fillPool(t, q.pooled)
+		}
 		return s, func(bursts [][]byte) map[kind]float64 { return q.heap(t, s, disk, bursts) }
 	})
 }

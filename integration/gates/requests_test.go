@@ -18,8 +18,9 @@ import (
 // request is one that is measured.
 type request struct {
 	name   string
-	depth  int // requests in one burst; 0: one
-	bursts int // that are counted; 0: 400
+	depth  int   // requests in one burst; 0: one
+	bursts int   // that are counted; 0: 400
+	pooled int32 // chunks of what is written behind that it may need at a time, and some more: see scene.fillPool
 	make   func(s *scene, n int) kmsg.Request
 	fresh  bool // the n-th has to differ from the others
 	// check gives the error in an answer.
@@ -31,7 +32,7 @@ var requests = []request{
 	{name: "Produce/1KB", depth: 5, make: producing("one", 1000), check: produced},
 	{name: "Produce/16KiB", depth: 5, make: producing("one", 16<<10), check: produced},
 	{name: "Produce/128KiB", depth: 5, bursts: 60, make: producing("one", 128<<10), check: produced},
-	{name: "Produce/8partitions", bursts: 1800, make: producingMany, check: produced}, // a round is a whole piece of what is written behind: the first one fills the pool for that
+	{name: "Produce/8partitions", bursts: 1800, pooled: 80, make: producingMany, check: produced}, // a round is a whole piece of what is written behind, eight chunks for each partition
 	{name: "Fetch/1KB", make: fetching("small", 1), check: fetched},
 	{name: "Fetch/128KiB", make: fetching("large", 1), check: fetched},
 	{name: "Fetch/nothing", make: fetching("empty", 0), check: fetched},
@@ -44,7 +45,7 @@ var requests = []request{
 	{name: "Metadata/64topics", bursts: 100, make: describing(manyTopics()...), check: described},
 	{name: "ApiVersions", make: versionsOf, check: func(r kmsg.Response) int16 { return r.(*kmsg.ApiVersionsResponse).ErrorCode }},
 	{name: "InitProducerID", make: introducing, check: func(r kmsg.Response) int16 { return r.(*kmsg.InitProducerIDResponse).ErrorCode }},
-	{name: "CreateTopics/1partition", bursts: 100, make: creating, fresh: true, check: func(r kmsg.Response) int16 { return r.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode }},
+	{name: "CreateTopics/1partition", bursts: 100, make: creating, fresh: true, check: created},
 }
 
 const (
@@ -250,6 +251,8 @@ func introducing(*scene, int) kmsg.Request {
 }
 
 func creating(_ *scene, n int) kmsg.Request { return create(fmt.Sprint("created-", n), 1) }
+
+func created(r kmsg.Response) int16 { return r.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode }
 
 func create(name string, partitions int32) kmsg.Request {
 	t := kmsg.NewCreateTopicsRequestTopic()

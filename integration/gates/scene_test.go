@@ -27,10 +27,10 @@ func set(t *testing.T, address string) *scene {
 	t.Helper()
 	s := &scene{conn: dial(t, address)}
 	for name, partitions := range map[string]int32{"one": 1, "eight": 8, "small": 1, "large": 1, "empty": 1} {
-		s.must(t, create(name, partitions), func(r kmsg.Response) int16 { return r.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode })
+		s.must(t, create(name, partitions), created)
 	}
 	for _, name := range manyTopics() {
-		s.must(t, create(name, 1), func(r kmsg.Response) int16 { return r.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode })
+		s.must(t, create(name, 1), created)
 	}
 	for range 2 {
 		s.must(t, produce("small", records(1000), 1), produced)
@@ -40,6 +40,16 @@ func set(t *testing.T, address string) *scene {
 	s.join(t)
 	s.must(t, committing(s, 0), offsetCommitted)
 	return s
+}
+
+// fillPool has the node make so many chunks for what is written behind, by a request to as many partitions. How many a load needs at a time depends on where a timer falls, so left to
+// itself the pool may grow in every round.
+func (s *scene) fillPool(t *testing.T, chunks int32) {
+	t.Helper()
+	s.must(t, create("wide", chunks), created)
+	for range 2 {
+		s.must(t, produce("wide", records(1000), chunks), produced)
+	}
 }
 
 // must repeats a request while its answer says that this will help.
