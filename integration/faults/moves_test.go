@@ -39,6 +39,7 @@ func replicasMove(c *cluster, producers []mode, bytes int) {
 		c.must(l.waitAckedBy(0, 100), "after %s", name)
 		c.measured("p99_"+name+"_ms", l.most(0, 99, began))
 	}
+	c.must(l.waitAckedBy(0, 2000), "begin") // the first records wait for connections and leaders
 	part("undisturbed", func() { elapse(10 * time.Second) })
 	l.fill(bytes)
 	elapse(2 * time.Second)
