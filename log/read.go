@@ -35,6 +35,16 @@ func (l *Log) Read(from, limit protocol.Offset, maxBytes int, atLeastOne bool, o
 	}
 }
 
+// Remaining is how many bytes the log has behind a range that Read has found. It is an estimate if the log was cut or compacted since.
+func (l *Log) Remaining(r *Range) int64 {
+	segs := *l.segments.Load()
+	n := -r.Position - int64(r.Size)
+	for _, s := range segs[max(0, segmentAt(segs, r.Next-1)):] {
+		n += s.Size()
+	}
+	return max(0, n)
+}
+
 // lookAgain bounds how often a reader follows a list of segments that changes under it.
 const lookAgain = 5
 

@@ -32,7 +32,7 @@ func (l *link) use(ctx context.Context, c *client.Conn) {
 	replies := make(chan reply, maxCalls)
 	done := func(body []byte, err error) { replies <- reply{body, err} }
 	calls := context.WithoutCancel(ctx) // they end with the connection
-	f := fetcher{session: l.session(), replies: replies, send: func(body []byte) { c.Go(calls, peer.KeyReplicate, version, body, done) }}
+	f := fetcher{session: l.session(version), replies: replies, send: func(body []byte) { c.Go(calls, peer.KeyReplicate, version, body, done) }}
 	if err := f.run(ctx); err != nil {
 		c.End(err)
 	}

@@ -16,15 +16,15 @@ const few = 64 << 10
 // lag tells whether a portion is old records, and how urgent they are. Who lacks what is committed is not in sync; with the last few of them it will be, which is not to wait for others.
 func (f *follow) lag(o *peer.Portion) log.Lag {
 	p, h := f.part, &f.link.headway
-	at := stand{end: p.log.LogEndOffset(), high: o.HighWatermark, bytes: len(o.Records)}
-	if f.last.lags() {
+	at := stand{lags: p.log.LogEndOffset() < o.HighWatermark, bytes: int64(len(o.Records)), remaining: o.Remaining}
+	if f.last.lags {
 		h.note(f.last, at, time.Now())
 	}
 	f.last = at
 	switch {
-	case !at.lags() || at.bytes <= few:
+	case !at.lags || at.bytes <= few:
 		return log.Current
-	case h.loses || p.paced.Load() && p.receives().isChosen():
+	case h.loses, at.remaining < 0, p.paced.Load() && p.receives().isChosen(): // with a leader that does not tell what remains it might lose unnoticed
 		return log.Urgent
 	}
 	p.mu.Lock()
@@ -57,11 +57,9 @@ func staggered(state *image.Partition, broker protocol.BrokerID, topic protocol.
 
 // stand is where a replica was when a portion came.
 type stand struct {
-	end, high protocol.Offset // of its log; the leader's high watermark
-	bytes     int             // of the portion
+	lags             bool  // it lacked what is committed
+	bytes, remaining int64 // of the portion, and behind it in the leader's log
 }
-
-func (s stand) lags() bool { return s.end < s.high }
 
 // headwayTime is how long replicas are watched for one verdict.
 const headwayTime = 10 * time.Second
@@ -70,7 +68,7 @@ const headwayTime = 10 * time.Second
 // they wait for their turn.
 type headway struct {
 	since, last     time.Time // of the first and the last portion that are counted
-	copied, written float64   // bytes; what producers write is taken for records of the size of those that are copied
+	copied, written int64     // bytes: offsets would not do, as old records may be of another size than new ones
 	loses           bool      // until one of the replicas is there
 }
 
@@ -79,10 +77,10 @@ func (h *headway) note(was, is stand, now time.Time) {
 	if now.Sub(h.last) > headwayTime {
 		*h = headway{since: now}
 	}
-	h.last, h.loses = now, h.loses && is.lags()
-	if is.end > was.end && is.high >= was.high {
-		h.copied += float64(was.bytes)
-		h.written += float64(was.bytes) * float64(is.high-was.high) / float64(is.end-was.end)
+	h.last, h.loses = now, h.loses && is.lags
+	if is.lags {
+		h.copied += is.bytes
+		h.written += max(0, is.bytes+is.remaining-was.remaining) // compaction makes it less
 	}
 	if now.Sub(h.since) >= headwayTime {
 		*h = headway{since: now, last: now, loses: h.loses || h.copied < 2*h.written}

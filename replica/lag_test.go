@@ -1,16 +1,19 @@
 package replica
 
 import (
+	"errors"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"ottla/controller/image"
+	"ottla/log"
+	"ottla/log/batch"
 	"ottla/protocol"
 )
 
 func TestHeadway(t *testing.T) {
-	type replica struct{ copied, written protocol.Offset } // with every portion; it is 1000 behind
+	type replica struct{ copied, written int64 } // bytes with every portion; it is 1000 behind
 	var h headway
 	now := time.Now()
 	for _, c := range []struct {
@@ -24,18 +27,56 @@ func TestHeadway(t *testing.T) {
 		{"producers write nearly as fast", 0, []replica{{10, 9}}, true},
 		{"it gains since it hurries", 0, []replica{{10, 1}}, true},
 		{"it is there", 0, []replica{{1000, 0}}, false},
-		{"small records gain, large ones lose", 0, []replica{{900, 0}, {1, 2}}, true},
+		{"one gains, and the others lose more", 0, []replica{{100, 0}, {1, 40}, {1, 40}}, true},
 		{"that move was called off long ago", time.Hour, []replica{{10, 1}}, false},
 	} {
 		now = now.Add(c.after)
 		for end := now.Add(3 * headwayTime); now.Before(end); now = now.Add(time.Second) {
 			for _, r := range c.replicas {
-				h.note(stand{high: 1000, bytes: 1e6}, stand{end: r.copied, high: 1000 + r.written}, now)
+				left := 1000 - r.copied + r.written
+				h.note(stand{lags: true, remaining: 1000}, stand{lags: left > 0, bytes: r.copied, remaining: left}, now)
 			}
 		}
 		if h.loses != c.loses {
 			t.Errorf("%s: loses is %v", c.name, h.loses)
 		}
+	}
+}
+
+// A copy hurries for the bytes that producers write, however many records those are.
+func TestHeadwayIsInBytes(t *testing.T) {
+	large := func() []byte {
+		b := batch.NewBuilder()
+		b.Add(time.Now().UnixMilli(), nil, make([]byte, 600<<10))
+		return b.Build(nil)
+	}
+	for name, c := range map[string]struct {
+		written func() []byte // for each batch that is copied
+		loses   bool
+	}{
+		"many small records": {func() []byte { return records(100) }, false},
+		"one large record":   {large, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			f := newFleet(t, 2, topicOn("t", 1, []int32{1, 2}, []int32{1}, 1)...)
+			write := func(b []byte) {
+				p := f.part(1)
+				if err := errors.Join(p.Append(b, 1, log.AppendOptions{Origin: log.Client}, new(log.AppendInfo)), p.log.Flush()); err != nil {
+					t.Fatal(err)
+				}
+			}
+			for range 6 {
+				write(large())
+			}
+			for range 4 {
+				f.exchange(2, 1)
+				write(c.written())
+				time.Sleep(headwayTime / 2)
+			}
+			if loses := f.part(2).follows.Load().link.headway.loses; loses != c.loses {
+				t.Errorf("%s: loses is %v", name, loses)
+			}
+		})
 	}
 }
 

@@ -139,7 +139,7 @@ func (f *fleet) answer(from, by protocol.BrokerID, body []byte) []byte {
 		r log.Range
 	)
 	for first := true; s.Next(1<<20, first, &p, &r); first = false {
-		reply = p.Append(reply)
+		reply = p.Append(reply, peer.ReplicateVersion)
 		if r.Source != nil {
 			records := make([]byte, r.Size)
 			if _, err := r.Source.ReadAt(records, r.Position); err != nil && err != io.EOF {
@@ -150,7 +150,7 @@ func (f *fleet) answer(from, by protocol.BrokerID, body []byte) []byte {
 		}
 	}
 	for s.Watermark(&p) {
-		reply = p.Append(reply)
+		reply = p.Append(reply, peer.ReplicateVersion)
 	}
 	return reply
 }

@@ -12,21 +12,22 @@ import (
 
 // Session is what this broker tells one leader on one connection, and what it does with the answers: a machine, which changes logs but knows neither connection nor clock. It belongs to one goroutine.
 type Session struct {
-	link  *link
-	id    uint64
-	begun bool
-	body  []byte
+	link    *link
+	version int16 // of peer.KeyReplicate
+	id      uint64
+	begun   bool
+	body    []byte
 }
 
 // Follow begins a session with a leader. Run does that by itself, for every leader that there is; this is for who brings the bytes from one to the other in another way.
 func (m *Manager) Follow(leader protocol.BrokerID) *Session {
-	return m.following.link(leader).session()
+	return m.following.link(leader).session(peer.ReplicateVersion)
 }
 
-func (l *link) session() *Session {
+func (l *link) session(version int16) *Session {
 	l.restart()
 	l.awaited, l.inMemory = nil, false
-	return &Session{link: l, id: rand.Uint64()}
+	return &Session{link: l, version: version, id: rand.Uint64()}
 }
 
 // Call is the body of the next call (peer.Replicate), good until the one after; nil if there is nothing to tell, unless a call is needed anyway: one should always be with the leader.
@@ -80,7 +81,7 @@ func (l *link) mark(f *follow, state followState) {
 
 // Take does what a reply says. What it appends is told when the disk has it: the caller has it flushed (log.Store.Settle). An error ends the connection.
 func (s *Session) Take(body []byte) error {
-	portions, err := peer.ScanReplicated(body)
+	portions, err := peer.ScanReplicated(body, s.version)
 	if err != nil {
 		return err
 	}

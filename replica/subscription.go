@@ -313,6 +313,9 @@ func (s *Subscription) Next(most int, first bool, p *peer.Portion, r *log.Range)
 		if err == nil {
 			err = at.part.readFor(p.LeaderEpoch, from, portion, first, r)
 			at.part.sent(s.broker, r.Size)
+			if r.Size > 0 && from < p.HighWatermark {
+				p.Remaining = at.part.log.Remaining(r)
+			}
 		}
 		if err != nil || r.Size > 0 {
 			p.ErrorCode, p.Size = protocol.ErrorCode(err), r.Size

@@ -201,7 +201,7 @@ func (c *parked) answer(now bool) bool {
 	const most = 1 << 20
 	for left := most; (left > 0 || !any) && c.sub.Next(left, !any, &p, &found); left -= found.Size {
 		any = true
-		reply = p.Append(reply)
+		reply = p.Append(reply, peer.ReplicateVersion)
 		s.say("%d answers %d: %d-%d %d bytes, error %d, diverging %d at %d", c.to.n.number, c.from.n.number, p.ID[15], p.Partition, p.Size, p.ErrorCode, p.DivergingEpoch, p.DivergingEnd)
 		if p.DivergingEpoch >= 0 {
 			s.cover.Truncations++
@@ -219,7 +219,7 @@ func (c *parked) answer(now bool) bool {
 		}
 	}
 	for (any || now) && c.sub.Watermark(&p) {
-		reply = p.Append(reply)
+		reply = p.Append(reply, peer.ReplicateVersion)
 	}
 	if any || now {
 		c.reply(reply)

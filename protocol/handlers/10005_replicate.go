@@ -1,6 +1,6 @@
 package handlers
 
-// Replicate (key 10005), version 0: a follower asks the leader of partitions for their records, and tells by that how far it is (protocol/peer). Only from nodes.
+// Replicate (key 10005), versions 0 and 1: a follower asks the leader of partitions for their records, and tells by that how far it is (protocol/peer). Only from nodes.
 //
 // It takes the place of Fetch between brokers. A follower tells what has changed since its last call, and the answer has what there is news of: neither side goes through partitions that are idle. The call waits for
 // news until max_wait_ms is over or the follower's next call comes.
@@ -78,13 +78,13 @@ func (r *replicateCall) answer(c *server.Call, now bool) bool {
 	c.Reply.SetBuf(peer.AppendReplicated(c.Reply.Buf(), nil))
 	for left := r.most; (left > 0 || !any) && r.sub.Next(left, !any, &p, &found); left -= found.Size {
 		any = true
-		c.Reply.SetBuf(p.Append(c.Reply.Buf()))
+		c.Reply.SetBuf(p.Append(c.Reply.Buf(), c.Version))
 		if found.Source != nil {
 			c.Reply.Range(found.Source, found.Position, found.Size)
 		}
 	}
 	for n := 0; (any || now) && n < maxWatermarks && r.sub.Watermark(&p); n++ {
-		c.Reply.SetBuf(p.Append(c.Reply.Buf()))
+		c.Reply.SetBuf(p.Append(c.Reply.Buf(), c.Version))
 	}
 	return any || now
 }

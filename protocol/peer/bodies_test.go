@@ -17,7 +17,7 @@ import (
 var (
 	aForward = Forward{Principal: protocol.Principal{Type: "User", Name: "alice"}, ClientID: "admin", Key: 19, Version: 7, TimeLeft: 30 * time.Second, Body: []byte{1, 2, 3}}
 	aWant    = Want{protocol.TopicIDPartition{ID: protocol.TopicID{7}, Partition: 3}, 5, 100, 4, 10}
-	aPortion = Portion{TopicIDPartition: aWant.TopicIDPartition, LeaderEpoch: 5, HighWatermark: 100, LogStart: 10, DivergingEpoch: -1, DivergingEnd: -1, Size: 2}
+	aPortion = Portion{TopicIDPartition: aWant.TopicIDPartition, LeaderEpoch: 5, HighWatermark: 100, LogStart: 10, Remaining: 5 << 30, DivergingEpoch: -1, DivergingEnd: -1, Size: 2}
 	aJoined  = Joined{ClusterID: "c", ID: 4, Nodes: []Endpoint{{protocol.Node{ID: 1, Directory: protocol.DirectoryID{7}, Roles: 3}, "host-1", 9092}, {protocol.Node{ID: 2}, "::1", 1}}}
 )
 
@@ -27,6 +27,7 @@ func TestGoldenBytes(t *testing.T) {
 	prove := Hello{step: stepProve, proof: Proof{0xab}}
 	reply := helloReply{versions: []KeyVersions{{KeyRaft, 0, 1}}, begun: true, who: Identity{"c", protocol.Node{ID: 1, Roles: 3}}}
 	zeros := func(n int) string { return strings.Repeat("00", n) }
+	portion := "0000" + "0000" + "07" + zeros(15) + "00000003" + "00000005" + "0000" + "0000000000000064" + "000000000000000a" + "ffffffff" + "ffffffffffffffff"
 	for name, c := range map[string]struct {
 		got  []byte
 		want string
@@ -44,7 +45,8 @@ func TestGoldenBytes(t *testing.T) {
 		"committed": {(&Committed{Offset: 77}).Append(nil), "0000" + "0000" + "000000000000004d"},
 		"replicate": {aWant.Append((&Replicate{Session: 9, Begins: true, BrokerEpoch: 7, MaxWaitMs: 500, MaxBytes: 1 << 20}).Append(nil)), "0000000000000009" + "01" + "0000000000000007" + "000001f4" + "00100000" +
 			"07" + zeros(15) + "00000003" + "00000005" + "0000000000000064" + "00000004" + "000000000000000a"},
-		"portion":       {aPortion.Append(AppendReplicated(nil, nil)), "0000" + "0000" + "07" + zeros(15) + "00000003" + "00000005" + "0000" + "0000000000000064" + "000000000000000a" + "ffffffff" + "ffffffffffffffff" + "00000002"},
+		"portion 0":     {aPortion.Append(AppendReplicated(nil, nil), 0), portion + "00000002"},
+		"portion 1":     {aPortion.Append(AppendReplicated(nil, nil), 1), portion + "0000000140000000" + "00000002"},
 		"a proof's sum": {proofOf("correct horse battery"), "d5b8cdd2"},
 	} {
 		if name == "a proof's sum" {
@@ -107,19 +109,21 @@ func TestReplication(t *testing.T) {
 			t.Errorf("cut at %d: %v", cut, err)
 		}
 	}
-	reply := append(aPortion.Append(AppendReplicated(nil, nil)), 8, 9)
-	s, err := ScanReplicated(reply)
-	var p Portion
-	if err != nil || !s.Next(&p) || !p.Answers() || string(p.Records) != "\x08\x09" || s.Next(&p) || s.Err() != nil {
-		t.Errorf("%+v, %v, %v", p, err, s.Err())
+	for version, remaining := range map[int16]int64{0: -1, 1: aPortion.Remaining} {
+		reply := append(aPortion.Append(AppendReplicated(nil, nil), version), 8, 9)
+		s, err := ScanReplicated(reply, version)
+		var p Portion
+		if err != nil || !s.Next(&p) || !p.Answers() || p.Remaining != remaining || string(p.Records) != "\x08\x09" || s.Next(&p) || s.Err() != nil {
+			t.Errorf("version %d: %+v, %v, %v", version, p, err, s.Err())
+		}
+		s, _ = ScanReplicated(reply[:len(reply)-1], version)
+		for s.Next(&p) {
+		}
+		if !errors.Is(s.Err(), ErrMalformed) {
+			t.Errorf("version %d, records cut short: %v", version, s.Err())
+		}
 	}
-	s, _ = ScanReplicated(reply[:len(reply)-1])
-	for s.Next(&p) {
-	}
-	if !errors.Is(s.Err(), ErrMalformed) {
-		t.Errorf("records cut short: %v", s.Err())
-	}
-	if _, err := ScanReplicated(AppendReplicated(nil, protocol.Errorf(kerr.StaleBrokerEpoch, "another"))); !errors.Is(err, kerr.StaleBrokerEpoch) {
+	if _, err := ScanReplicated(AppendReplicated(nil, protocol.Errorf(kerr.StaleBrokerEpoch, "another")), ReplicateVersion); !errors.Is(err, kerr.StaleBrokerEpoch) {
 		t.Errorf("refused: %v", err)
 	}
 }
@@ -288,7 +292,7 @@ func FuzzHandshake(f *testing.F) {
 // Calls and replies of followers are read to their end or refused; what is read lies within the body.
 func FuzzReplication(f *testing.F) {
 	f.Add(aWant.Append((&Replicate{Session: 9}).Append(nil)))
-	f.Add(append(aPortion.Append(AppendReplicated(nil, nil)), 8, 9))
+	f.Add(append(aPortion.Append(AppendReplicated(nil, nil), ReplicateVersion), 8, 9))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var w Want
 		_, wants, err := ScanReplicate(body)
@@ -300,7 +304,7 @@ func FuzzReplication(f *testing.F) {
 			t.Errorf("%d wants in %d bytes", n, len(body))
 		}
 		var p Portion
-		s, _ := ScanReplicated(body)
+		s, _ := ScanReplicated(body, ReplicateVersion)
 		read := 0
 		for s.Next(&p) {
 			read += len(p.Records)

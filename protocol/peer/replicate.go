@@ -6,7 +6,7 @@ import (
 	"ottla/protocol"
 )
 
-// Replicate asks the leader of partitions for their records. The body of KeyReplicate, version 0:
+// Replicate asks the leader of partitions for their records. The body of KeyReplicate, versions 0 and 1:
 //
 //	 0  session       8  of the follower's connection: what it has asked for before counts on this one alone
 //	 8  begins        1  1: this is its first call
@@ -108,8 +108,9 @@ func (s *WantScanner) Next(w *Want) bool {
 //	34  log start        8
 //	42  diverging epoch  4  -1: the follower's log is a prefix of the leader's, as far as that knows
 //	46  diverging end    8  where that epoch ends in the leader's log: the follower has nothing of worth beyond (KIP-595)
-//	54  size             4
-//	58  records             whole batches from the one that holds the wanted offset on
+//	54  remaining        8  from version 1 on: bytes of the leader's log behind these records, if they are committed ones; else 0
+//	62  size             4
+//	66  records             whole batches from the one that holds the wanted offset on
 //
 // A portion without records, error or divergence has only news of the high watermark: the want stays.
 type Portion struct {
@@ -120,9 +121,13 @@ type Portion struct {
 	LogStart       protocol.Offset
 	DivergingEpoch protocol.LeaderEpoch
 	DivergingEnd   protocol.Offset
+	Remaining      int64 // -1: the leader speaks version 0
 	Size           int
 	Records        []byte // of a portion that was read; aliases the body
 }
+
+// ReplicateVersion is the newest version of KeyReplicate.
+const ReplicateVersion = 1
 
 // Answers tells whether the want is answered. Else there is news of the high watermark alone.
 func (p *Portion) Answers() bool {
@@ -133,7 +138,7 @@ func (p *Portion) Answers() bool {
 func AppendReplicated(b []byte, err error) []byte { return appendError(b, err) }
 
 // Append appends a portion without its records, of which Size bytes have to follow.
-func (p *Portion) Append(b []byte) []byte {
+func (p *Portion) Append(b []byte, version int16) []byte {
 	b = append(b, p.ID[:]...)
 	b = binary.BigEndian.AppendUint32(b, uint32(p.Partition))
 	b = binary.BigEndian.AppendUint32(b, uint32(p.LeaderEpoch))
@@ -142,15 +147,21 @@ func (p *Portion) Append(b []byte) []byte {
 	b = binary.BigEndian.AppendUint64(b, uint64(p.LogStart))
 	b = binary.BigEndian.AppendUint32(b, uint32(p.DivergingEpoch))
 	b = binary.BigEndian.AppendUint64(b, uint64(p.DivergingEnd))
+	if version >= 1 {
+		b = binary.BigEndian.AppendUint64(b, uint64(p.Remaining))
+	}
 	return binary.BigEndian.AppendUint32(b, uint32(p.Size))
 }
 
 // PortionScanner reads a reply. It allocates nothing.
-type PortionScanner struct{ c cursor }
+type PortionScanner struct {
+	c       cursor
+	version int16
+}
 
 // ScanReplicated begins to read the body of a reply. The error is the leader's word about the whole call, or ErrMalformed.
-func ScanReplicated(body []byte) (s PortionScanner, err error) {
-	s.c.b = body
+func ScanReplicated(body []byte, version int16) (s PortionScanner, err error) {
+	s.c.b, s.version = body, version
 	if err = s.c.err(); err == nil && s.c.bad {
 		err = s.c.end("replicated records")
 	}
@@ -166,6 +177,9 @@ func (s *PortionScanner) Next(p *Portion) bool {
 	p.Partition, p.LeaderEpoch, p.ErrorCode = int32(s.c.uint32()), protocol.LeaderEpoch(s.c.uint32()), int16(s.c.uint16())
 	p.HighWatermark, p.LogStart = protocol.Offset(s.c.uint64()), protocol.Offset(s.c.uint64())
 	p.DivergingEpoch, p.DivergingEnd = protocol.LeaderEpoch(s.c.uint32()), protocol.Offset(s.c.uint64())
+	if p.Remaining = -1; s.version >= 1 {
+		p.Remaining = int64(s.c.uint64())
+	}
 	p.Records = s.c.bytes()
 	p.Size = len(p.Records)
 	return !s.c.bad
