@@ -468,13 +468,16 @@ func (d *directory) offsets() (points, starts offsetTable) {
 	return points, starts
 }
 
-// recoveryPoint is the offset from which on a crash would make the log look at its files: the durable end, or the first segment whose indexes are not synced.
+// recoveryPoint is the offset from which on a crash would make the log look at its files: the durable end, the first segment whose indexes are not synced, or the first record whose epoch may not be written down.
 func (l *Log) recoveryPoint() protocol.Offset {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	point := protocol.Offset(l.durable.Load())
 	if len(l.pending.sealed) > 0 {
 		point = min(point, l.pending.sealed[0].Base())
+	}
+	if l.pending.epochs {
+		point = min(point, l.pending.epochsFrom)
 	}
 	return point
 }

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"io/fs"
 	"log/slog"
+	"slices"
 
 	"ottla/log/batch"
 	"ottla/log/checkpoint"
@@ -18,6 +19,24 @@ func (l *Log) loadEpochs() {
 		l.dir().logger().Warn("leader epoch checkpoint is not used", slog.String("partition", l.tp.String()), slog.Any("error", err))
 	}
 	l.epochs.entries = entries
+}
+
+// saveEpochs writes the history of leader epochs down. The caller has the log's token.
+func (l *Log) saveEpochs() error {
+	l.mu.Lock()
+	entries := slices.Clone(l.epochs.entries)
+	l.epochs.changed = false
+	l.mu.Unlock()
+	err := checkpoint.WriteEpochs(l.dir().fs, l.path(), entries)
+	l.mu.Lock()
+	l.epochs.changed = l.epochs.changed || err != nil
+	held := l.pending.epochs
+	l.pending.epochs = held && err != nil
+	l.mu.Unlock()
+	if held && err == nil {
+		l.dir().changed() // the recovery point moves on
+	}
+	return err
 }
 
 // epochsToCheck is how many of the newest epochs are compared with the batches when a log is loaded: nobody asks for old ones.

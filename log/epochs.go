@@ -7,8 +7,8 @@ import (
 	"ottla/protocol"
 )
 
-// epochs is the log's history of leader epochs (KIP-101): both fields ascend. The log's mutex guards it; the flusher writes it to leader-epoch-checkpoint before the records
-// of a new epoch count as durable.
+// epochs is the log's history of leader epochs (KIP-101): both fields ascend. The log's mutex guards it; it is written to leader-epoch-checkpoint before the recovery point
+// passes a record of a new epoch. From there on recovery learns it from the batches.
 type epochs struct {
 	entries []checkpoint.Epoch
 	changed bool // since it was last written

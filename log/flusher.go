@@ -249,8 +249,8 @@ type flush struct {
 	files     []*segment.Handle // unsynced .log files, pinned
 	sealed    []*segment.Segment
 	snapshots []snapshot
-	epochs    []checkpoint.Epoch
-	newEpochs bool
+	newEpochs bool // their checkpoint is to be written
+	lapEpochs bool // that is left to the end of the redo log's lap
 	folder    bool
 	names     bool
 	synced    bool  // the files are, but not what is beside them
@@ -274,11 +274,13 @@ func (l *Log) collect(w *flush) {
 	}
 	if w.active = l.active(); w.active != nil {
 		w.size = w.active.Size()
-		if w.newEpochs = l.epochs.changed; w.newEpochs {
-			w.epochs = slices.Clone(l.epochs.entries)
-			l.epochs.changed = false
-		}
+		w.newEpochs = l.epochs.changed && (int64(w.end) > l.durable.Load() || !w.plain()) // an epoch without records is nobody's loss
 	}
+}
+
+// plain tells whether there is nothing to do but for records of the active segment, and their epochs.
+func (w *flush) plain() bool {
+	return !w.folder && !w.names && len(w.sealed) == 0 && len(w.snapshots) == 0
 }
 
 // takeActive has the active segment's file synced as well, unless the redo log has what was written to it.
@@ -377,7 +379,7 @@ func (w *flush) sync() {
 		w.retry = passing(w.err)
 		return
 	}
-	if (w.names || w.folder || len(w.sealed) > 0 || len(w.snapshots) > 0) && !sabotage.On(sabotage.SkipDirSync) {
+	if !w.plain() && !sabotage.On(sabotage.SkipDirSync) {
 		w.err = w.l.dir().fs.SyncDir(w.l.path())
 		w.retry = noDescriptor(w.err) // the folder was not even opened
 	}
@@ -399,7 +401,7 @@ func (w *flush) syncBeside() error {
 		}
 	}
 	if w.newEpochs {
-		return checkpoint.WriteEpochs(w.l.dir().fs, w.l.path(), w.epochs)
+		return w.l.saveEpochs()
 	}
 	return nil
 }
@@ -464,6 +466,9 @@ func (w *flush) finish() {
 	if w.active != nil {
 		w.active.SetDurable(w.size)
 	}
+	if w.lapEpochs && !l.pending.epochs {
+		l.pending.epochs, l.pending.epochsFrom = true, protocol.Offset(l.durable.Load())
+	}
 	moved := int64(w.end) > l.durable.Load()
 	if moved {
 		l.durable.Store(int64(w.end))
@@ -486,7 +491,6 @@ func (w *flush) putBack() {
 	defer l.mu.Unlock()
 	l.pending.names = l.pending.names || w.names
 	l.pending.snapshots = append(w.snapshots, l.pending.snapshots...)
-	l.epochs.changed = l.epochs.changed || w.newEpochs
 }
 
 // tryTurn takes the log's token if it is free. If not, its holder will see passedBy: it is set while the token is still taken.

@@ -79,6 +79,9 @@ type pending struct {
 	names     bool               // files in the folder are new
 	sealed    []*segment.Segment // not synced since they were rolled, oldest first
 	snapshots []snapshot         // captured when a segment was rolled
+	// Records from epochsFrom on are durable, and the checkpoint of epochs may not know of theirs: recovery has to read them.
+	epochs     bool
+	epochsFrom protocol.Offset
 }
 
 func newLog(d *directory, tp protocol.TopicPartition, id protocol.TopicID, c Config, o Observer) *Log {
@@ -272,8 +275,8 @@ func (l *Log) BeginEpoch(epoch protocol.LeaderEpoch) (start protocol.Offset, err
 		return protocol.NoOffset, err
 	}
 	l.mu.Lock()
+	defer l.mu.Unlock()
 	if epoch < l.reign {
-		l.mu.Unlock()
 		return protocol.NoOffset, l.over(epoch)
 	}
 	l.reign = epoch
@@ -284,12 +287,6 @@ func (l *Log) BeginEpoch(epoch protocol.LeaderEpoch) (start protocol.Offset, err
 	if sabotage.On(sabotage.ForgetAtFailover) {
 		l.producers = producer.State{}
 		l.noteUnstable()
-	}
-	// A log without a folder keeps the entry in memory until its first append makes one.
-	dirty := l.epochs.changed && len(*l.segments.Load()) > 0
-	l.mu.Unlock()
-	if dirty {
-		l.dir().flusher.touch(l, l.dir().flusher.after(flushDelay))
 	}
 	return start, nil
 }

@@ -112,6 +112,9 @@ func (r *redoLog) record(work []flush) {
 	}
 	for _, w := range taken {
 		w.recorded, w.err, w.lost = true, err, err != nil
+		if w.newEpochs && w.l.lap == r.file.Lap() {
+			w.newEpochs, w.lapEpochs = false, true
+		}
 	}
 	if !r.waits {
 		r.waits = true
@@ -161,7 +164,7 @@ func (r *redoLog) note(taken []*flush) {
 
 // little tells whether the redo log can stand for w, with most bytes.
 func (w *flush) little(most int64) bool {
-	if w.active == nil || w.folder || w.names || w.newEpochs || len(w.sealed) > 0 || len(w.snapshots) > 0 {
+	if w.active == nil || !w.plain() {
 		return false
 	}
 	from := w.active.Durable()
@@ -269,6 +272,9 @@ func (r *redoLog) retire() {
 			r.alarm.Reset(lapTime) // until then passes do without
 			return
 		}
+		if err == nil {
+			err = l.saveLapEpochs()
+		}
 		if err != nil {
 			d.failed(err) // before another flush of the log finds nothing left to sync
 		}
@@ -292,6 +298,20 @@ func (r *redoLog) retire() {
 	if len(r.now) > 0 {
 		r.alarm.Reset(lapTime)
 	}
+}
+
+// saveLapEpochs writes the checkpoint of epochs, if passes have left that to the end of the lap. What cannot be done for want of room or descriptors the next flush finds. The caller has the log's token.
+func (l *Log) saveLapEpochs() error {
+	l.mu.Lock()
+	due := l.pending.epochs
+	l.mu.Unlock()
+	if !due || l.Err() != nil {
+		return nil
+	}
+	if err := l.saveEpochs(); err != nil && !passing(err) {
+		return err
+	}
+	return nil
 }
 
 // errUnwritten says that records are still in memory alone, but for the redo log.

@@ -4,9 +4,11 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"syscall"
 	"testing"
 
+	"ottla/log/checkpoint"
 	"ottla/log/redo"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -66,6 +68,47 @@ func TestALapThatIsOverPutsNothingBack(t *testing.T) {
 			t.Errorf("the log ends at %d, it was cut at 1", end)
 		}
 	}
+}
+
+// TestNewEpochsWaitForTheLap: their records are durable without a sync of the checkpoint, and no crash loses where they began.
+func TestNewEpochsWaitForTheLap(t *testing.T) {
+	mem := vfs.NewMem()
+	setBoot(t, mem, "A")
+	disk := vfs.NewFaulty(mem)
+	s := openStore(t, disk)
+	l := openLog(t, s, indexed(), NopObserver{})
+	mustAppend(t, l, records(nowMs(), "first"), 0)
+	mustFlush(t, l)
+	written := 0
+	disk.Set(vfs.Rule{Ops: vfs.OpRename, Path: checkpoint.EpochsName, Before: func() { written++ }})
+	const epochs = 3
+	for e := range protocol.LeaderEpoch(epochs) {
+		mustAppend(t, l, records(nowMs(), strings.Repeat("x", 5000)), e+1) // each has an index entry, from which recovery could go on
+		l.RequestFlush()
+		s.Pass()
+	}
+	check := func(when string, wantWritten int, wantPoint protocol.Offset) {
+		t.Helper()
+		s.Checkpoint()
+		if point, _, _ := l.dir().checkpointed(l.tp); written != wantWritten || point != wantPoint || l.DurableEndOffset() != epochs+1 {
+			t.Errorf("%s: epochs were written %d times, the recovery point is %d, durable up to %d", when, written, point, l.DurableEndOffset())
+		}
+		for _, survive := range []float64{0, 1} {
+			crashed := mem.CrashClone(nil, survive)
+			if survive == 0 {
+				setBoot(t, crashed, "B")
+			}
+			l := openLog(t, openStore(t, crashed), indexed(), NopObserver{})
+			for e := range protocol.LeaderEpoch(epochs + 1) {
+				if got, end := l.EpochEnd(e); got != e || end != protocol.Offset(e+1) {
+					t.Errorf("%s, %v survives: epoch %d ends at %d of %d: %v", when, survive, e, end, got, l.Err())
+				}
+			}
+		}
+	}
+	check("during the lap", 0, 1)
+	s.Retire()
+	check("after it", 1, epochs+1)
 }
 
 // TestAFullDiskAtASyncIsAFailure: what a sync has not written may be gone, whatever its error.

@@ -7,7 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/log/checkpoint"
 	"ottla/log/producer"
 	"ottla/log/segment"
 	"ottla/protocol"
@@ -145,7 +144,7 @@ func (l *Log) truncate(to protocol.Offset) error {
 	if err := l.cutRanges(0, end); err != nil {
 		return err
 	}
-	if err := checkpoint.WriteEpochs(l.dir().fs, l.path(), l.epochEntries()); err != nil {
+	if err := l.saveEpochs(); err != nil {
 		return err
 	}
 	l.dir().changed()
@@ -286,16 +285,9 @@ func (l *Log) reset(start protocol.Offset) error {
 		return err
 	}
 	l.recent.drop()
-	if err := checkpoint.WriteEpochs(l.dir().fs, l.path(), nil); err != nil {
+	if err := l.saveEpochs(); err != nil {
 		return err
 	}
 	l.dir().changed()
 	return l.dir().fs.SyncDir(l.path())
-}
-
-func (l *Log) epochEntries() []checkpoint.Epoch {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.epochs.changed = false
-	return slices.Clone(l.epochs.entries)
 }
