@@ -184,6 +184,22 @@ func TestScrubPaces(t *testing.T) {
 	})
 }
 
+// TestScrubDoesNotHoldUpACut: it takes minutes for a segment, and a cut would copy all of it rather than wait.
+func TestScrubDoesNotHoldUpACut(t *testing.T) {
+	mem, _ := filled(t, 100, indexed(), 100)
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewFaulty(mem)
+		l := openLog(t, openStore(t, disk), indexed(), NopObserver{})
+		scrubbed := make(chan error)
+		go func() { scrubbed <- l.scrub(t.Context(), 10) }()
+		synctest.Wait()
+		disk.Set(vfs.Rule{Ops: vfs.OpCreate, Path: ".cleaned", Err: errors.New("the segment is copied")})
+		if err := errors.Join(l.Truncate(99), <-scrubbed, l.Damage()); err != nil {
+			t.Error(err)
+		}
+	})
+}
+
 // TestScrubKeepsAShortPeriod: damage done after the first round is found within the next period, not within the next hour.
 func TestScrubKeepsAShortPeriod(t *testing.T) {
 	c := indexed()

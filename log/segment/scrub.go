@@ -5,7 +5,6 @@ import (
 	"io"
 
 	"ottla/log/batch"
-	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -32,13 +31,10 @@ type ScrubOptions struct {
 // Scrub reads the batches and checks all that can be checked. Behind damage it goes on at the next batch that is sound: the following one if only the CRC is wrong, else the next one
 // that the index knows. Gaps between offsets are taken for what compaction has left, which it may have done long ago; but where a batch goes back behind its predecessor, one before may
 // have jumped ahead: then a second walk takes every gap for damage. The page cache holds the same as before.
+//
+// The file is pinned for one read at a time, as a cut waits for who has it: ErrGone if the segment was cut or deleted meanwhile.
 func (s *Segment) Scrub(o ScrubOptions) error {
-	h, err := s.Acquire()
-	if err != nil {
-		return err
-	}
-	defer h.Release()
-	w := scrubber{s: s, h: h, o: &o}
+	w := scrubber{s: s, o: &o}
 	disorder, err := w.walk()
 	if err != nil || !disorder {
 		return err
@@ -85,7 +81,6 @@ func (w *scrubber) walk() (disorder bool, err error) {
 // scrubber is the state of one walk. at is the next batch.
 type scrubber struct {
 	s          *Segment
-	h          *Handle
 	o          *ScrubOptions
 	contiguous bool // offsets have no gaps
 	at         int64
@@ -137,7 +132,10 @@ func (w *scrubber) followed(head *batch.Header) bool {
 	}
 	b := make([]byte, batch.HeaderSize)
 	var following batch.Header
-	if at+batch.HeaderSize > w.o.End || readFull(w.h, b, at) != nil || batch.ParseHeader(b, &following) != nil {
+	if at+batch.HeaderSize > w.o.End {
+		return false
+	}
+	if n, _ := w.read(b, at); n < len(b) || batch.ParseHeader(b, &following) != nil {
 		return false
 	}
 	rec := Recovery{Next: head.NextOffset(), Epoch: head.LeaderEpoch}
@@ -166,7 +164,7 @@ func (w *scrubber) bytes(n int64) ([]byte, error) {
 		w.buf = make([]byte, size)
 	}
 	w.buf, w.from = w.buf[:size], w.at
-	got, err := vfs.ReadAside(w.h.file, w.buf, w.at)
+	got, err := w.read(w.buf, w.at)
 	if got < size && (err == nil || err == io.EOF) {
 		w.buf = w.buf[:got]
 		if int64(got) >= n {
@@ -177,6 +175,15 @@ func (w *scrubber) bytes(n int64) ([]byte, error) {
 		err = nil
 	}
 	return w.buf, err
+}
+
+func (w *scrubber) read(b []byte, at int64) (int, error) {
+	h, err := w.s.Acquire()
+	if err != nil {
+		return 0, err
+	}
+	defer h.Release()
+	return h.ReadAside(b, at)
 }
 
 // soundAfter is the first batch behind position that the index knows and that is what the index says; end if there is none.
