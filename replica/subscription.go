@@ -49,7 +49,7 @@ type place struct {
 	held      bool            // not before the throttle lets it
 	given     protocol.Offset // what came at it was looked for last; -1: nothing was
 	givenAt   time.Time       // when, if they were new records; else the zero time
-	repeated  int             // how often in a row the follower has asked for the same again
+	repeated  int             // how often in a row the follower has asked again for records that it was sent
 	told      protocol.Offset // the high watermark that the follower knows
 	started   protocol.Offset // the log start that it knows
 	err       error
@@ -191,7 +191,7 @@ func (at *place) want(w *peer.Want) {
 	}
 	s.mu.Lock()
 	s.measure(at, w.Offset)
-	if at.repeated++; w.Offset != at.given {
+	if at.repeated++; w.Offset != at.given || w.LeaderEpoch != at.epoch || at.err != nil || at.diverging.Found {
 		at.repeated = 0
 	}
 	if at.repeated == 2 && at.part != nil { // it cannot use what it was sent; once may be for another reason

@@ -3,6 +3,7 @@ package replica
 import (
 	"fmt"
 	"runtime"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -48,6 +49,29 @@ func (s *Subscription) next(most int, first bool) (p peer.Portion, ok bool) {
 		r.Source.Release()
 	}
 	return p, ok
+}
+
+// Who asks again for the records that it was sent cannot use them. Who asks again after an error, or in another epoch, has no complaint: the leader would read a whole segment for it.
+func TestOnlyRecordsThatWereSentAreDoubted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 2, topicOn("t", 1, []int32{1, 2}, []int32{1, 2}, 1)...)
+		f.produce(1, 5)
+		s := f.subscribe(2, 1, 1)
+		ask := func(epoch protocol.LeaderEpoch) (repeated int) {
+			w := wantOf("t", epoch, 0)
+			s.want(w)
+			s.next(1<<20, true)
+			return s.place(w.TopicIDPartition).repeated
+		}
+		for range 3 {
+			if n := ask(1); n > 0 {
+				t.Fatalf("it knows of the next epoch first, and has complained %d times", n)
+			}
+		}
+		if got := []int{ask(0), ask(0), ask(0)}; !slices.Equal(got, []int{0, 1, 2}) {
+			t.Errorf("records that it cannot use: it has complained %v times", got)
+		}
+	})
 }
 
 // A call of an old connection may still be read when the next one has begun. It may neither take that one's place nor take back what the follower has told since: nobody would tell it again.
