@@ -30,7 +30,7 @@ func moveCases() []fault {
 	}
 }
 
-// replicasMove measures what 99 of 100 records take at most, before anything moves and in each part. The topic has so many bytes by then, so that copying takes a while.
+// replicasMove measures what 99 of 100 records take at most, while nothing moves and in each part. The topic has so many bytes by then, so that copying takes a while.
 func replicasMove(c *cluster, producers []mode, bytes int) {
 	l := c.loadCopies(12, producers, c.nodes)
 	part := func(name string, do func()) {
@@ -50,6 +50,12 @@ func replicasMove(c *cluster, producers []mode, bytes int) {
 			c.move(l, func(p int) *node { return c.nodes[(p+turn)%len(c.nodes)] })
 		}
 	})
+	// Four nodes that all follow each other are more work for one machine than three, also when nothing moves.
+	c.must(poll("the removal of what has moved", func() bool {
+		elapse(100 * time.Millisecond)
+		return !slices.ContainsFunc(c.nodes, func(n *node) bool { return len(c.files(n.data, "*-delete")) > 0 })
+	}), "move")
+	part("undisturbed_four", func() { elapse(10 * time.Second) })
 	part("decommission", func() { c.decommission(c.nodes[1]) })
 	l.copies = c.nodes
 }
