@@ -23,6 +23,8 @@ const (
 	returnRate = 170e6
 	// arrears is how much lost time it makes up for.
 	arrears = 200 * time.Millisecond
+	// oversleep is how much of a rest that was too long counts for the next one.
+	oversleep = 2 * time.Millisecond
 	// A rest is bounded, as a stalled disk may have held the flush up.
 	longestRest       = 20 * time.Millisecond
 	longestMovingRest = 100 * time.Millisecond
@@ -46,16 +48,18 @@ func (b *backlog) giveWay(took time.Duration, now time.Time) time.Duration {
 // rest is how long the disk is left to others after a flush of so many bytes, which took from began until now.
 func (b *backlog) rest(g Lag, bytes int64, began, now time.Time) time.Duration {
 	took := now.Sub(began)
-	switch g {
-	case Moving:
+	if g == Moving {
 		return b.giveWay(took, now)
-	case Returning:
-		// By the clock, not flush by flush: a sleep of a millisecond may take two, and the next records may be late.
+	}
+	// By the clock, not flush by flush: a sleep of a millisecond may take two, and the next records may be late.
+	rest := min(max(b.shared.Sub(began), -oversleep)+took/2, longestRest)
+	b.shared = now.Add(rest)
+	if g == Returning {
 		ahead := max(b.due.Sub(began), -arrears) + time.Duration(float64(bytes)/returnRate*float64(time.Second)) - took
 		b.due = now.Add(min(ahead, 3*took))
-		return min(max(b.due.Sub(now), took/2), longestRest)
+		rest = max(rest, b.due.Sub(now))
 	}
-	return min(took/2, longestRest)
+	return min(max(rest, 0), longestRest)
 }
 
 // backlog flushes the logs of one directory that get old records, as nobody is to wait for them: what producers wait for goes in passes of the flusher meanwhile.
@@ -65,6 +69,7 @@ type backlog struct {
 
 	busyUntil atomic.Int64 // see idleAfter; on the flusher's clock
 	due       time.Time    // run's: when all that was flushed for who returns would have been, at returnRate
+	shared    time.Time    // run's: when others will have had a third of the disk's time
 
 	mu     sync.Mutex
 	open   bool // run takes logs; else the flusher's passes do it all

@@ -96,6 +96,7 @@ func TestTheDiskRestsAfterOldRecords(t *testing.T) {
 		{"what the rate needs", Returning, true, 4 * ms, 0, 6 * ms},
 		{"though sleeps take longer", Returning, true, 4 * ms, ms, 5 * ms},
 		{"two thirds of a slow disk", Returning, true, 10 * ms, 0, 5 * ms},
+		{"though sleeps take longer", Returning, true, 10 * ms, ms, 4 * ms},
 		{"a stalled disk", Returning, true, time.Minute, 0, 20 * ms},
 		{"in a hurry", Urgent, true, ms, 0, ms / 2},
 		{"a fifth of an idle disk", Moving, false, 2 * ms, 0, 8 * ms},
