@@ -153,7 +153,7 @@ func (r *recovery) misplaced(s *segment.Segment) *segment.DamageError {
 
 // judge tells whether a bad batch is more than a torn tail: then it is an error, and nothing is cut.
 func (r *recovery) judge(s *segment.Segment, damage *segment.DamageError) error {
-	// Where leader epochs fall the batch before may be the bad one: it is, if the checkpoint of epochs has not come to its epoch.
+	// Where leader epochs fall the batch before may be the bad one, unless the checkpoint of epochs has come to its epoch. That may be late: then nobody can tell, and nothing is cut.
 	before := r.rules.Next == r.floor && damage.MaybeBefore() && r.epoch >= 0 && r.rules.Epoch > r.epoch
 	if r.rules.Next < r.floor || before {
 		return fmt.Errorf("%w, which go up to offset %d: %w", ErrDamaged, r.floor, damage)

@@ -266,14 +266,14 @@ func (r *redoLog) retire() {
 	for _, l := range past {
 		l.takeTurn()
 		err := l.syncFiles()
+		if err == nil {
+			err = l.saveLapEpochs()
+		}
 		d := l.dir() // with the token: it cannot move yet
 		if waits(err) {
 			l.endTurn()
 			r.alarm.Reset(lapTime) // until then passes do without
 			return
-		}
-		if err == nil {
-			err = l.saveLapEpochs()
 		}
 		if err != nil {
 			d.failed(err) // before another flush of the log finds nothing left to sync
@@ -300,7 +300,7 @@ func (r *redoLog) retire() {
 	}
 }
 
-// saveLapEpochs writes the checkpoint of epochs, if passes have left that to the end of the lap. What cannot be done for want of room or descriptors the next flush finds. The caller has the log's token.
+// saveLapEpochs writes the checkpoint of epochs, if passes have left that to the end of the lap. Token and errors are as for syncFiles.
 func (l *Log) saveLapEpochs() error {
 	l.mu.Lock()
 	due := l.pending.epochs
@@ -308,14 +308,14 @@ func (l *Log) saveLapEpochs() error {
 	if !due || l.Err() != nil {
 		return nil
 	}
-	if err := l.saveEpochs(); err != nil && !passing(err) {
-		return err
+	if err := l.saveEpochs(); err != nil {
+		return fmt.Errorf("%w: %w", errUnwritten, err)
 	}
 	return nil
 }
 
-// errUnwritten says that records are still in memory alone, but for the redo log.
-var errUnwritten = errors.New("records could not be written")
+// errUnwritten says that records, or their epochs, are still in memory alone, but for the redo log.
+var errUnwritten = errors.New("a log's own files could not be written")
 
 // waits tells whether syncFiles has failed for want of what comes back, and has lost nothing.
 func waits(err error) bool { return errors.Is(err, errUnwritten) && passing(err) }

@@ -80,7 +80,8 @@ func TestNewEpochsWaitForTheLap(t *testing.T) {
 	mustAppend(t, l, records(nowMs(), "first"), 0)
 	mustFlush(t, l)
 	written := 0
-	disk.Set(vfs.Rule{Ops: vfs.OpRename, Path: checkpoint.EpochsName, Before: func() { written++ }})
+	counted := vfs.Rule{Ops: vfs.OpRename, Path: checkpoint.EpochsName, Before: func() { written++ }}
+	disk.Set(counted)
 	const epochs = 3
 	for e := range protocol.LeaderEpoch(epochs) {
 		mustAppend(t, l, records(nowMs(), strings.Repeat("x", 5000)), e+1) // each has an index entry, from which recovery could go on
@@ -107,6 +108,10 @@ func TestNewEpochsWaitForTheLap(t *testing.T) {
 		}
 	}
 	check("during the lap", 0, 1)
+	disk.Set(vfs.Rule{Ops: vfs.OpCreate, Path: checkpoint.EpochsName, Err: syscall.EMFILE})
+	s.Retire()
+	check("without descriptors", 0, 1)
+	disk.Set(counted)
 	s.Retire()
 	check("after it", 1, epochs+1)
 }
