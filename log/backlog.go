@@ -27,7 +27,7 @@ const (
 	oversleep = 2 * time.Millisecond
 	// A rest is bounded, as a stalled disk may have held the flush up.
 	longestRest       = 20 * time.Millisecond
-	longestMovingRest = 100 * time.Millisecond
+	longestMovingRest = 200 * time.Millisecond
 	// idleAfter is how long after their last flush a disk counts as one that producers use.
 	idleAfter = 100 * time.Millisecond
 )
@@ -40,7 +40,7 @@ func (b *backlog) giveWay(took time.Duration, now time.Time) time.Duration {
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	rest := min(max(b.rested.Sub(now), 0), longestMovingRest) + min(24*took, longestMovingRest)
+	rest := min(max(b.rested.Sub(now), 0), longestMovingRest) + min(39*took, longestMovingRest)
 	b.rested = now.Add(rest)
 	return rest
 }

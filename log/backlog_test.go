@@ -100,8 +100,8 @@ func TestTheDiskRestsAfterOldRecords(t *testing.T) {
 		{"a stalled disk", Returning, true, time.Minute, 0, 20 * ms},
 		{"in a hurry", Urgent, true, ms, 0, ms / 2},
 		{"a fifth of an idle disk", Moving, false, 2 * ms, 0, 8 * ms},
-		{"little beside producers", Moving, true, 2 * ms, 0, 48 * ms},
-		{"a stalled disk", Moving, true, time.Minute, 0, 100 * ms},
+		{"little beside producers", Moving, true, 2 * ms, 0, 78 * ms},
+		{"a stalled disk", Moving, true, time.Minute, 0, 200 * ms},
 	} {
 		b, now := &newFlusher(nil).behind, time.Now()
 		if c.producers {

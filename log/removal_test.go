@@ -18,7 +18,7 @@ func TestPiecesAreWhatTheDiskFreesInAMoment(t *testing.T) {
 	}{
 		{"the first", 0, 0, 0, vfs.SmallPiece, removalPause},
 		{"a fast disk", vfs.SmallPiece, time.Microsecond, 0, vfs.LargePiece, removalPause},
-		{"a slower one", 8 << 20, 2 * pieceTime, 0, 4 << 20, 48 * pieceTime},
+		{"a slower one", 8 << 20, 2 * pieceTime, 0, 4 << 20, 78 * pieceTime},
 		{"a stalled one", vfs.LargePiece, time.Minute, 0, vfs.SmallPiece, longestMovingRest},
 		{"it takes long", 8 << 20, 2 * pieceTime, removalLate, 4 << 20, removalPause},
 		{"removals pile up", vfs.SmallPiece, time.Second, time.Hour, vfs.LargePiece, removalPause},

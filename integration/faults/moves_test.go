@@ -50,7 +50,7 @@ func replicasMove(c *cluster, producers []mode, bytes int) {
 			c.move(l, func(p int) *node { return c.nodes[(p+turn)%len(c.nodes)] })
 		}
 	})
-	// Four nodes that all follow each other are more work for one machine than three, also when nothing moves.
+	// Four nodes that all follow each other are more work for one machine than three, also when nothing moves: hardly while it is fast, half as much again while it is slow.
 	c.must(poll("the removal of what has moved", func() bool {
 		elapse(100 * time.Millisecond)
 		return !slices.ContainsFunc(c.nodes, func(n *node) bool { return len(c.files(n.data, "*-delete")) > 0 })
