@@ -66,10 +66,10 @@ func (n *node) seeds() []string {
 	return seeds
 }
 
-// options are those of every client of franz-go, and then its own.
+// options are those of every client of franz-go, and then its own. A node that is killed during the first request of a connection would pass for one that wants SASL, and the client would give up.
 func (n *node) options(own []kgo.Opt) []kgo.Opt {
 	return append([]kgo.Opt{kgo.SeedBrokers(n.seeds()...), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
-		kgo.MetadataMinAge(50 * time.Millisecond), kgo.DialTimeout(2 * time.Second)}, own...)
+		kgo.MetadataMinAge(50 * time.Millisecond), kgo.DialTimeout(2 * time.Second), kgo.AlwaysRetryEOF()}, own...)
 }
 
 func (n *node) client(opts ...kgo.Opt) *kgo.Client {
