@@ -6,6 +6,7 @@ import (
 	"bytes"
 	"context"
 	"os/exec"
+	"strings"
 	"sync"
 	"syscall"
 	"testing"
@@ -51,7 +52,11 @@ func (m *member) await(t *testing.T, want string) {
 	case <-seen:
 	case err := <-m.ended:
 		m.ended <- err
-		t.Errorf("%s ended before it said %q: %v\n%s", m.cmd.Path, want, err, m)
+		select {
+		case <-seen: // its last words
+		default:
+			t.Errorf("%s ended before it said %q: %v\n%s", m.cmd.Path, want, err, m)
+		}
 	case <-time.After(patience):
 		t.Errorf("%s has not said %q:\n%s", m.cmd.Path, want, m)
 	}
@@ -98,4 +103,13 @@ func (m *member) end(ctx context.Context, t *testing.T, signal syscall.Signal) s
 		t.Errorf("%s does not end:\n%s", m.cmd.Path, m)
 	}
 	return m.String()
+}
+
+// A tool that has said what is waited for may have ended since: a kcat that is fenced does.
+func TestLastWordsAreHeard(t *testing.T) {
+	m := startMember(t, exec.Command("echo", "first", strings.Repeat("last ", 50)), "first")
+	m.ended <- <-m.ended
+	for range 50 {
+		m.await(t, "last")
+	}
 }

@@ -3,6 +3,7 @@
 package clients
 
 import (
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -101,6 +102,22 @@ func (x *exchange) await(kind kmsg.Response, version int16, correlation int32) (
 	}
 	leftOver, err := decodeRaw(kind, version, correlation, b)
 	return kind, leftOver, err
+}
+
+// meanwhile sends a request that has to wait for others, on a connection of its own. What it returns waits for the answer, which has to come.
+func meanwhile[T kmsg.Response](x *exchange, version int16, req kmsg.Request) func() T {
+	other := &exchange{broker: x.broker, known: x.known}
+	other.dial()
+	req.SetVersion(version)
+	sent := other.conn.send(other.conn.frame(headerOf(req), req.AppendTo(nil)))
+	return func() T {
+		defer other.hangUp()
+		resp, _, err := other.await(req.ResponseKind(), version, other.conn.correlation)
+		if err := errors.Join(sent, err); err != nil {
+			panic(setupError{fmt.Errorf("%s: %w", kmsg.NameForKey(req.Key()), err)})
+		}
+		return resp.(T)
+	}
 }
 
 // ask sends req and notes the answer, which is nil when there was none.

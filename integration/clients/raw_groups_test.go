@@ -13,7 +13,7 @@ import (
 
 // groupCases are about the groups of the classic protocol. They come last, as they make groups and the topic that groups live in.
 func groupCases() []rawCase {
-	return slices.Concat(coordinatorCases(), offsetCommitCases(), offsetFetchCases(), offsetDeleteCases(), memberCases(), joinRefusedCases(), staticCases(), listGroupsCases(), deleteGroupsCases())
+	return slices.Concat(coordinatorCases(), offsetCommitCases(), offsetFetchCases(), offsetDeleteCases(), memberCases(), lateSyncCases(), joinRefusedCases(), staticCases(), listGroupsCases(), deleteGroupsCases())
 }
 
 // near is version v of a conversation in the versions that key has.

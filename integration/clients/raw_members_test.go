@@ -5,6 +5,7 @@ package clients
 import (
 	"fmt"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -129,6 +130,61 @@ func (x *exchange) commitAs(v int16, group, topic string, id [16]byte, member st
 		x.ask(v, req)
 	}
 	x.ask(near(9, v), fetchOffsets(v, group, topic, id, 0, 1))
+}
+
+// lateSyncCases are the two ways in which a cooperative rebalance (KIP-429) goes on. A member that gives up partitions joins again as soon as it has its assignment;
+// another, which has not asked for its own by then, never gets it. With real clients it is chance which of them is first.
+func lateSyncCases() []rawCase {
+	return each(14, 0, "sync group: after another has joined again", func(x *exchange, v int16) {
+		const joinVersion = 3 // the last in which a member joins without asking for its id
+		group := fmt.Sprintf("late-sync-%d", v)
+		leader, generation := x.inGroup(group, joinVersion)
+		joining := func(member string) *kmsg.JoinGroupRequest {
+			req := joinOf(group)
+			req.MemberID = member
+			return req
+		}
+		// begin has one member begin a rebalance, and returns its answer's wait once the other is told so.
+		begin := func(one, other string) func() *kmsg.JoinGroupResponse {
+			joined := meanwhile[*kmsg.JoinGroupResponse](x, joinVersion, joining(one))
+			patiently(group+" rebalances", func() error {
+				if code := must[*kmsg.HeartbeatResponse](x, 0, heartbeatOf(group, other, generation)).ErrorCode; code != kerr.RebalanceInProgress.Code {
+					return fmt.Errorf("a heartbeat is answered with %d", code)
+				}
+				return nil
+			})
+			return joined
+		}
+		follow := func(member string) {
+			r := must[*kmsg.JoinGroupResponse](x, joinVersion, joining(member))
+			mustCode("join "+group, r.ErrorCode)
+			generation = r.Generation
+		}
+		joined := begin("", leader)
+		follow(leader)
+		follower := joined().MemberID
+		assign := func() {
+			req := syncOf(group, leader, generation)
+			req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: follower, MemberAssignment: []byte("the rest")})
+			x.ask(v, req)
+		}
+		fetch := func() {
+			req := syncOf(group, follower, generation)
+			req.GroupAssignment = nil
+			x.ask(v, req)
+		}
+
+		assign()
+		joined = begin(leader, follower)
+		fetch() // too late
+		follow(follower)
+		mustCode("join "+group, joined().ErrorCode)
+		assign()
+		fetch() // in time
+
+		x.ask(3, leaveOf(group, kmsg.LeaveGroupRequestMember{MemberID: leader}, kmsg.LeaveGroupRequestMember{MemberID: follower}))
+		x.ask(2, deleteGroup(group))
+	})
 }
 
 func joinRefusedCases() []rawCase {

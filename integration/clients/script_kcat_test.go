@@ -13,7 +13,10 @@ func kcatSteps() []step {
 	return slices.Concat(kcatFill(), kcatCodecs(), kcatPlaces(), kcatGroups(), kcatStatic())
 }
 
-const kcatTopic = "kr"
+const (
+	kcatTopic      = "kr"
+	kcatPartitions = 6
+)
 
 func kcatFill() []step {
 	var keyed strings.Builder
@@ -21,7 +24,7 @@ func kcatFill() []step {
 		fmt.Fprintf(&keyed, "key-%d:value-%d\n", i, i)
 	}
 	return []step{
-		{name: "kcat: topic", tool: topics, args: "--bootstrap-server $B --create --partitions 6 --config retention.ms=-1 --topic " + kcatTopic},
+		{name: "kcat: topic", tool: topics, args: fmt.Sprintf("--bootstrap-server $B --create --partitions %d --config retention.ms=-1 --topic %s", kcatPartitions, kcatTopic)},
 		{name: "kcat: fill by key", tool: kcat, args: "-b $B -P -t " + kcatTopic + " -K: -X topic.partitioner=murmur2 -X enable.idempotence=true", stdin: keyed.String()},
 		{name: "kcat: all of it", tool: kcat, args: "-b $B -C -t " + kcatTopic + " -o beginning -e -q -f %p@%o,%k=%s\\n", unordered: true},
 		{name: "kcat: metadata of all", tool: kcat, args: "-b $B -L -J"},
@@ -83,50 +86,48 @@ func kcatPlaces() []step {
 	)
 }
 
-// How kcat says what a member was given.
-const (
-	allOfKcat  = ": kr [0], kr [1], kr [2], kr [3], kr [4], kr [5]\n"
-	halfOfKcat = "assigned: kr [0], kr [1], kr [2]\n"
-)
-
 // kcatGroups are a group of three for every assignor: one dies, and the others share what it had. The three groups go through it together, so that their sessions end together.
+// Nothing happens to a group until all its members are at rest.
 func kcatGroups() []step {
-	type wait struct{ first, second, third, left, again string }
-	plans := []struct {
-		assignor string
-		a        wait // what a says when it is alone, with b, with c, without c, alone again
-	}{
-		{"range", wait{"assigned" + allOfKcat, halfOfKcat, "assigned: kr [0], kr [1]\n", halfOfKcat, "assigned" + allOfKcat}},
-		{"roundrobin", wait{"assigned" + allOfKcat, "assigned: kr [0], kr [2], kr [4]\n", "assigned: kr [0], kr [3]\n", "assigned: kr [0], kr [2], kr [4]\n", "assigned" + allOfKcat}},
-		{"cooperative-sticky", wait{"COOPERATIVE rebalance protocol)" + allOfKcat, "incremental revoke of 3 partition(s)", "incremental revoke of 1 partition(s)", "incremental assignment of 1 partition(s)", "incremental assignment of 3 partition(s)"}},
-	}
+	const cooperative = "cooperative-sticky"
 	var steps []step
-	phase := func(make func(assignor string, a wait) []step) {
-		for _, p := range plans {
-			steps = append(steps, make(p.assignor, p.a)...)
+	phase := func(of func(assignor string) []step) {
+		for _, assignor := range []string{"range", "roundrobin", cooperative} {
+			steps = append(steps, of(assignor)...)
 		}
 	}
-	join := func(assignor, member, until string) step {
-		return step{name: fmt.Sprintf("kcat: %s: %s joins", assignor, member), tool: kcat, until: until,
+	joins := func(assignor, member string) string { return "kcat: " + assignor + ": " + member + " joins" }
+	join := func(assignor, member string) step {
+		return step{name: joins(assignor, member), tool: kcat, until: "rebalanced",
 			args: fmt.Sprintf("-b $B -G kr-%s -X client.id=%s -X partition.assignment.strategy=%[1]s -X session.timeout.ms=6000 -X heartbeat.interval.ms=300 -X auto.offset.reset=earliest kr", assignor, member)}
 	}
-	a := func(assignor string) string { return "kcat: " + assignor + ": a joins" }
-	phase(func(s string, w wait) []step { return []step{join(s, "a", w.first)} })
-	phase(func(s string, w wait) []step {
-		return []step{join(s, "b", "Reached end"), {name: "kcat: " + s + ": a shares with b", waits: a(s), until: w.second}}
+	share := func(assignor, name string, members ...string) step {
+		s := step{name: "kcat: " + assignor + ": " + name}
+		for _, m := range members {
+			s.share = append(s.share, joins(assignor, m))
+		}
+		return s
+	}
+	// What a member was given and had taken from it. How many rounds a cooperative rebalance takes, and so who gets which partition, is up to chance (lateSyncCases): what counts is how many were taken.
+	story := func(assignor string, s step) step {
+		s.only = "rebalanced"
+		if assignor == cooperative {
+			s.only, s.anywhere = "incremental revoke", true
+		}
+		return s
+	}
+	phase(func(s string) []step { return []step{join(s, "a"), share(s, "a has all", "a")} })
+	phase(func(s string) []step { return []step{join(s, "b"), share(s, "a shares with b", "a", "b")} })
+	phase(func(s string) []step { return []step{join(s, "c"), share(s, "a shares with b and c", "a", "b", "c")} })
+	phase(func(s string) []step {
+		return []step{story(s, step{name: "kcat: " + s + ": c dies", kills: joins(s, "c")})}
 	})
-	phase(func(s string, w wait) []step {
-		return []step{join(s, "c", "Reached end"), {name: "kcat: " + s + ": a shares with b and c", waits: a(s), until: w.third}}
-	})
-	phase(func(s string, w wait) []step {
-		return []step{{name: "kcat: " + s + ": c dies", kills: "kcat: " + s + ": c joins", only: "rebalanced"}}
-	})
-	phase(func(s string, w wait) []step {
+	phase(func(s string) []step {
 		return []step{
-			{name: "kcat: " + s + ": a without c", waits: a(s), until: w.left},
-			{name: "kcat: " + s + ": b ends", ends: "kcat: " + s + ": b joins", only: "rebalanced"},
-			{name: "kcat: " + s + ": a alone", waits: a(s), until: w.again},
-			{name: "kcat: " + s + ": a ends", ends: a(s), only: "rebalanced"},
+			share(s, "a and b without c", "a", "b"),
+			story(s, step{name: "kcat: " + s + ": b ends", ends: joins(s, "b")}),
+			share(s, "a alone", "a"),
+			story(s, step{name: "kcat: " + s + ": a ends", ends: joins(s, "a")}),
 			{name: "kcat: " + s + ": nothing is left to read", tool: kcat, args: "-b $B -G kr-" + s + " -e -q -X auto.offset.reset=earliest -X partition.assignment.strategy=" + s + " kr"},
 		}
 	})
@@ -135,20 +136,24 @@ func kcatGroups() []step {
 
 // kcatStatic restart one of two members with instance ids inside its session, then start its twin.
 func kcatStatic() []step {
-	join := func(name, instance, until string) step {
-		return step{name: "kcat: static: " + name + " joins", tool: kcat, until: until,
-			args: fmt.Sprintf("-b $B -G kr-static -X client.id=%s -X group.instance.id=%s -X partition.assignment.strategy=range -X session.timeout.ms=8000 -X heartbeat.interval.ms=300 -X auto.offset.reset=latest kr", name, instance)}
+	joins := func(name string) string { return "kcat: static: " + name + " joins" }
+	join := func(name, instance string) step {
+		return step{name: joins(name), tool: kcat, until: "rebalanced",
+			args: fmt.Sprintf("-b $B -G kr-static -X client.id=%s -X group.instance.id=%s -X partition.assignment.strategy=range -X session.timeout.ms=60000 -X heartbeat.interval.ms=300 -X auto.offset.reset=latest kr", name, instance)}
 	}
 	return []step{
-		join("a", "one", "assigned"+allOfKcat),
-		join("b", "two", "assigned: kr [3], kr [4], kr [5]\n"),
-		{name: "kcat: static: a shares with b", waits: "kcat: static: a joins", until: halfOfKcat},
-		{name: "kcat: static: b ends", ends: "kcat: static: b joins", only: "rebalanced"},
+		join("a", "one"),
+		{name: "kcat: static: a has all", share: []string{joins("a")}},
+		join("b", "two"),
+		{name: "kcat: static: a shares with b", share: []string{joins("a"), joins("b")}},
+		{name: "kcat: static: b ends", ends: joins("b"), only: "rebalanced"},
 		{name: "kcat: static: the group while b is away", tool: groups, args: onGroup + "kr-static --members --verbose", unordered: true},
-		join("b2", "two", "assigned: kr [3], kr [4], kr [5]\n"),
-		join("twin", "two", "assigned: kr [3], kr [4], kr [5]\n"),
-		{name: "kcat: static: b is fenced", waits: "kcat: static: b2 joins", until: "fenced"},
-		{name: "kcat: static: the twin ends", ends: "kcat: static: twin joins", only: "rebalanced"},
-		{name: "kcat: static: a ends", ends: "kcat: static: a joins", only: "rebalanced"},
+		join("b2", "two"),
+		{name: "kcat: static: a shares with b again", share: []string{joins("a"), joins("b2")}},
+		join("twin", "two"),
+		{name: "kcat: static: a shares with the twin", share: []string{joins("a"), joins("twin")}},
+		{name: "kcat: static: b is fenced", waits: joins("b2"), until: "fenced"},
+		{name: "kcat: static: the twin ends", ends: joins("twin"), only: "rebalanced"},
+		{name: "kcat: static: a ends", ends: joins("a"), only: "rebalanced"},
 	}
 }

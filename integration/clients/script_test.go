@@ -21,21 +21,24 @@ type step struct {
 	unordered bool
 	// anywhere leaves out which partition a line is about: where chance has put it does not matter, but how many there are on each node does.
 	anywhere bool
-	only     string // keeps the lines that have this in them
-	until    string // left running once it has said this; what it said is another's, which
-	ends     string // names the step that was left running
-	kills    string // as ends, without a warning
-	alone    bool   // in a JVM of its own: the tool does something only as that ends
-	settles  string // asked again until this is in the answer: Apache Kafka applies some changes after it has answered them
-	waits    string // names a step that was left running and has to say until
-	stops    int    // the node that ends in good order; the others know when the next step comes
-	crashes  int    // the node that ends without a warning; as above
-	starts   int    // the node that comes back
-	joins    bool   // one more node does
+	only     string   // keeps the lines that have this in them
+	until    string   // left running once it has said this; what it said is another's, which
+	ends     string   // names the step that was left running
+	kills    string   // as ends, without a warning
+	alone    bool     // in a JVM of its own: the tool does something only as that ends
+	settles  string   // asked again until this is in the answer: Apache Kafka applies some changes after it has answered them
+	waits    string   // names a step that was left running and has to say until
+	share    []string // names kcats that were left running and have to come to rest: see awaitShares
+	stops    int      // the node that ends in good order; the others know when the next step comes
+	crashes  int      // the node that ends without a warning; as above
+	starts   int      // the node that comes back
+	joins    bool     // one more node does
 }
 
 // invokes tells whether s says something of its own.
-func (s step) invokes() bool { return s.waits == "" && s.stops+s.crashes+s.starts == 0 && !s.joins }
+func (s step) invokes() bool {
+	return s.waits == "" && s.share == nil && s.stops+s.crashes+s.starts == 0 && !s.joins
+}
 
 const (
 	topics   = "org.apache.kafka.tools.TopicCommand"

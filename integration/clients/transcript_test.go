@@ -98,6 +98,13 @@ func (r *reader) happen(s step) {
 	case s.waits != "":
 		r.members[s.waits].await(r.t, s.until)
 		return
+	case s.share != nil:
+		var members []*member
+		for _, name := range s.share {
+			members = append(members, r.members[name])
+		}
+		awaitShares(r.t, s.name, members)
+		return
 	case s.stops > 0:
 		r.nodes[s.stops-1].stop(r.t)
 	case s.crashes > 0:
@@ -181,7 +188,7 @@ func (s step) arrange(said string) string {
 	return strings.Join(lines, "\n")
 }
 
-var partitionNumber = regexp.MustCompile(`Partition: \d+`)
+var partitionNumber = regexp.MustCompile(`Partition: \d+|\[\d+\]`)
 
 func writeTranscript(t *testing.T, name string, steps []step, said map[string]string) {
 	t.Helper()

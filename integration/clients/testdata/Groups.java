@@ -6,6 +6,9 @@ import java.util.List;
 import java.util.Map;
 import java.util.Set;
 import java.util.TreeSet;
+import java.util.concurrent.CompletableFuture;
+import java.util.concurrent.Future;
+import java.util.concurrent.TimeUnit;
 import java.util.regex.Pattern;
 import org.apache.kafka.clients.admin.ConsumerGroupDescription;
 import org.apache.kafka.clients.consumer.CloseOptions.GroupMembershipOperation;
@@ -57,7 +60,7 @@ final class Groups {
                 f.say("shares " + shares.of(a, b));
                 Set<?> ofA = (Set<?>) a.state(), ofB = (Set<?>) b.state();
                 victim = child(f, topic, settings(group, "c", assignor));
-                int given = given(victim);
+                int given = given(victim, 7 / 3);
                 f.say("c is given " + given);
                 f.await("the group", "Stable with [a, b, c]", () -> described(f, group));
                 f.await("what is left to a and b", 7 - given, () -> shared(a, b));
@@ -73,7 +76,10 @@ final class Groups {
                 if (shares == Shares.OWNED) {
                     f.say("happened to a: " + a.events + ", to b: " + b.events);
                 }
-                f.say("generations are one: " + (a.generation() == b.generation()) + ", " + a.generation());
+                f.await("generations are one", true, () -> a.generation() == b.generation());
+                if (!assignor.equals(COOPERATIVE)) { // there a member that asks late for its assignment costs a round more
+                    f.say("the generation is " + a.generation());
+                }
                 b.close();
                 f.await("a when b has left", Set.of("p0", "p1", "p2", "p3", "p4", "p5", "p6"), a::state);
             }
@@ -103,14 +109,11 @@ final class Groups {
         return Facts.shown(((Set<?>) m.state()).stream().filter(others::contains).toList());
     }
 
-    /** How many partitions a member in a process of its own says that it owns, once it owns some. */
-    private static int given(Process member) throws Exception {
+    /** How many partitions a member in a process of its own says that it owns, once it has its share: a cooperative rebalance may hand that over in several rounds. */
+    private static int given(Process member, int share) throws Exception {
         BufferedReader said = new BufferedReader(new InputStreamReader(member.getInputStream()));
-        String line = said.readLine();
-        while (line != null && line.equals("owns []")) {
-            line = said.readLine();
-        }
-        return line == null ? 0 : line.split(",").length;
+        Future<Integer> given = CompletableFuture.supplyAsync(() -> said.lines().map(line -> line.equals("owns []") ? 0 : line.split(",").length).filter(n -> n >= share).findFirst().orElse(0));
+        return given.get(2 * Facts.PATIENCE_MS, TimeUnit.MILLISECONDS); // a JVM has to start first
     }
 
     private static void fixed(Facts f) throws Exception {
