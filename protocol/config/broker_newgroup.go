@@ -52,4 +52,10 @@ var newGroupRows = []row{
 		"Standby copies of each task of a streams group."},
 	{"group.streams.max.standby.replicas", Int, "2", ReadOnly, inert, atLeast(0),
 		"Most standby copies that a streams group may be given."},
+	{"group.streams.assignors", List, "sticky", ReadOnly, inert, nil,
+		"Task assignors that streams groups may use; the first is the default."},
+	{"group.streams.rack.aware.assignment.tags", List, "", ReadOnly, inert, nil,
+		"Client tags over whose values the standby tasks of a streams group are spread."},
+	{"group.streams.topology.description.plugin.class", Class, null, ReadOnly, inert, nil,
+		"Class that stores the topology descriptions of streams groups."},
 }

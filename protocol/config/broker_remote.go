@@ -52,4 +52,8 @@ var remoteRows = []row{
 		"Where that class is found."},
 	{"remote.log.storage.manager.impl.prefix", String, "rsm.config.", ReadOnly, inert, notEmpty,
 		"Prefix of the settings passed to that class."},
+	{"log.remote.copy.lag.bytes", Long, "-1", ClusterWide, inert, atLeast(-1),
+		"Default of the topic config remote.copy.lag.bytes."},
+	{"log.remote.copy.lag.ms", Long, "0", ClusterWide, inert, atLeast(-1),
+		"Default of the topic config remote.copy.lag.ms."},
 }

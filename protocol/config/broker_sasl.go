@@ -100,4 +100,8 @@ var saslRows = []row{
 		"Claim of a token that holds the user."},
 	{"sasl.oauthbearer.token.endpoint.url", String, null, ReadOnly, inert, nil,
 		"Where tokens are fetched."},
+	{"sasl.oauthbearer.allow.unverified.audience", Boolean, "false", ReadOnly, inert, nil,
+		"Accepts tokens without checking their audience."},
+	{"sasl.oauthbearer.allow.unverified.issuer", Boolean, "false", ReadOnly, inert, nil,
+		"Accepts tokens without checking their issuer."},
 }

@@ -66,4 +66,8 @@ var shareRows = []row{
 		"Threads of the share coordinator. Here each shard has one goroutine."},
 	{"share.coordinator.write.timeout.ms", Int, "5000", ReadOnly, inert, atLeast(1),
 		"How long a write of the share coordinator waits for the replicas. Milliseconds."},
+	{"errors.deadletterqueue.auto.create.topics.enable", Boolean, "false", ClusterWide, inert, nil,
+		"Creates the dead-letter topic of a share group if it does not exist."},
+	{"errors.deadletterqueue.topic.name.prefix", String, "dlq.", ClusterWide, inert, nil,
+		"Prefix that the names of dead-letter topics must have; empty allows any name."},
 }

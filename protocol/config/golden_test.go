@@ -56,7 +56,7 @@ func goldenLines(t *testing.T, name string) [][]string {
 
 func TestTableIsKafkas(t *testing.T) {
 	seen := map[string]bool{}
-	for _, line := range goldenLines(t, "kafka-4.3.1-configs.txt") {
+	for _, line := range goldenLines(t, "kafka-4.4.0-configs.txt") {
 		key := line[0] + " " + line[1]
 		seen[key] = true
 		d := Lookup(scopeNames[line[0]], line[1])
@@ -123,7 +123,7 @@ func TestLayersAreKafkas(t *testing.T) {
 	// A Kafka cluster with ELR begins with this default of all brokers (KIP-966).
 	v := Values{Static: map[string]string{}, DynamicDefault: map[string]string{"min.insync.replicas": "1"}, DynamicBroker: map[string]string{}, Override: map[string]string{}}
 	layers := map[string]map[string]string{"static": v.Static, "default": v.DynamicDefault, "broker": v.DynamicBroker, "topic": v.Override}
-	for _, line := range goldenLines(t, "kafka-4.3.1-layers.txt") {
+	for _, line := range goldenLines(t, "kafka-4.4.0-layers.txt") {
 		if fields := strings.Fields(line[0]); fields[0] == "set" {
 			for _, pair := range fields[2:] {
 				name, value, _ := strings.Cut(pair, "=")

@@ -27,6 +27,12 @@ const (
 	maxInt64 = "9223372036854775807"
 )
 
+// The largest array that Java allocates, as a default and as a bound.
+const (
+	maxArray      = "2147483639"
+	maxArrayBytes = 2147483639
+)
+
 const (
 	mebi    = 1 << 20
 	hoursMs = 3_600_000
