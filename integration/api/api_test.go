@@ -1,0 +1,115 @@
+//go:build api
+
+package api
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+
+	"golang.org/x/exp/apidiff"
+	"golang.org/x/tools/go/packages"
+)
+
+const (
+	released = "5ca6ea7"
+	root     = "../.."
+)
+
+func TestReleasedAPIStillCompiles(t *testing.T) {
+	before, after := load(t, checkout(t, released)), load(t, root)
+	for _, change := range breaks(before, after) {
+		t.Errorf("incompatible with %s: %s", released, change)
+	}
+	t.Logf("compared %d packages of %s", len(before), released)
+}
+
+func TestBreaksAreReportedAndAdditionsAreNot(t *testing.T) {
+	const before = "func F(int) {}; type I interface{ M() }"
+	for after, want := range map[string]int{
+		before + "; func G() {}":                       0,
+		"type I interface{ M() }":                      1,
+		"func F(int, int) {}; type I interface{ M() }": 1,
+		"func F(int) {}; type I interface{ M(); N() }": 1,
+	} {
+		if got := breaks(typeCheck(t, before), typeCheck(t, after)); len(got) != want {
+			t.Errorf("%s: got %q, want %d breaks", after, got, want)
+		}
+	}
+}
+
+// breaks lists the changes that can stop a program from compiling.
+func breaks(before, after []*types.Package) (messages []string) {
+	report := apidiff.ModuleChanges(
+		&apidiff.Module{Path: "ottla", Packages: before},
+		&apidiff.Module{Path: "ottla", Packages: after},
+	)
+	for _, change := range report.Changes {
+		if !change.Compatible {
+			messages = append(messages, change.Message)
+		}
+	}
+	return messages
+}
+
+// checkout extracts a commit into a temporary directory.
+func checkout(t *testing.T, commit string) string {
+	t.Helper()
+	dir := t.TempDir()
+	archive := filepath.Join(dir, "source.tar")
+	if out, err := exec.Command("git", "-C", root, "archive", "-o", archive, commit).CombinedOutput(); err != nil {
+		shallow, _ := exec.Command("git", "-C", root, "rev-parse", "--is-shallow-repository").Output()
+		if strings.TrimSpace(string(shallow)) == "true" {
+			t.Skipf("this shallow clone lacks %s: run git fetch --unshallow", commit)
+		}
+		t.Fatalf("git archive %s: %v\n%s", commit, err, out)
+	}
+	if out, err := exec.Command("tar", "-xf", archive, "-C", dir).CombinedOutput(); err != nil {
+		t.Fatalf("tar: %v\n%s", err, out)
+	}
+	return dir
+}
+
+// load returns the packages that other programs can import from the module in dir.
+func load(t *testing.T, dir string) (public []*types.Package) {
+	t.Helper()
+	listed, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName}, "./...")
+	if err != nil {
+		t.Fatal(err)
+	}
+	var paths []string
+	for _, p := range listed {
+		elements := strings.Split(p.PkgPath, "/")
+		if p.Name != "main" && !slices.Contains(elements, "integration") && !slices.Contains(elements, "internal") {
+			paths = append(paths, p.PkgPath)
+		}
+	}
+	loaded, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes}, paths...)
+	if err != nil || len(paths) == 0 || packages.PrintErrors(loaded) > 0 {
+		t.Fatalf("load %d packages of %s: %v", len(paths), dir, err)
+	}
+	for _, p := range loaded {
+		public = append(public, p.Types)
+	}
+	return public
+}
+
+func typeCheck(t *testing.T, declarations string) []*types.Package {
+	t.Helper()
+	files := token.NewFileSet()
+	file, err := parser.ParseFile(files, "p.go", "package p; "+declarations, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	p, err := new(types.Config).Check("ottla/p", files, []*ast.File{file}, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return []*types.Package{p}
+}
