@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -192,11 +193,14 @@ func TestNobodyAnswers(t *testing.T) {
 	}
 	l.Close()
 	for _, args := range [][]string{{"topic", "create", "t"}, {"topic", "list"}, {"produce", "t"}, {"consume", "t"}} {
-		began := time.Now()
-		_, err := run(t.Context(), strings.NewReader("line\n"), append(args, "-b", l.Addr().String())...)
-		if err == nil || !strings.Contains(err.Error(), "no broker answers at "+l.Addr().String()) || time.Since(began) > 2*reachTimeout {
-			t.Errorf("%v: %v after %v", args, err, time.Since(began))
-		}
+		synctest.Test(t, func(t *testing.T) {
+			began := time.Now()
+			_, err := run(t.Context(), strings.NewReader("line\n"), append(args, "-b", l.Addr().String())...)
+			want := "no broker answers at " + l.Addr().String()
+			if err == nil || !strings.Contains(err.Error(), want) || time.Since(began) > 2*reachTimeout {
+				t.Errorf("%v: %v after %v", args, err, time.Since(began))
+			}
+		})
 	}
 }
 

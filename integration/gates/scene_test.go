@@ -86,13 +86,13 @@ func (s *scene) awaitWritten(t *testing.T) {
 
 func awaitSize(t *testing.T, file string, size int64) {
 	t.Helper()
-	for began, look := time.Now(), time.Tick(5*time.Millisecond); ; <-look {
+	for deadline, look := time.Now().Add(patience), time.Tick(5*time.Millisecond); ; <-look {
 		switch info, err := os.Stat(file); {
 		case err != nil:
 			t.Fatal(err)
 		case info.Size() >= size:
 			return
-		case time.Since(began) > patience:
+		case time.Now().After(deadline):
 			t.Fatalf("%s has %d of %d bytes", file, info.Size(), size)
 		}
 	}

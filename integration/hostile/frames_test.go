@@ -53,7 +53,7 @@ func (v *victim) eachAPI(t *testing.T, f func(req kmsg.Request)) {
 func (v *victim) awaitCoordinator(t *testing.T) {
 	t.Helper()
 	c := v.dial(t)
-	for began := time.Now(); time.Since(began) < patience; {
+	for deadline := time.Now().Add(patience); time.Now().Before(deadline); {
 		found, listed := kmsg.NewPtrFindCoordinatorResponse(), kmsg.NewPtrListGroupsResponse()
 		c.ask(t, kmsg.NewPtrFindCoordinatorRequest(), found)
 		c.ask(t, kmsg.NewPtrListGroupsRequest(), listed)

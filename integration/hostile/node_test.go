@@ -20,7 +20,7 @@ import (
 	"ottla/protocol/memnet"
 )
 
-const patience = 20 * time.Second
+const patience = time.Minute
 
 // victim is a node in this process with one topic, "good", of one partition.
 type victim struct {

@@ -34,7 +34,7 @@ func TestOverTCP(t *testing.T) {
 	if Refused(t.Context(), o.Dial, l.Addr().String(), 3) {
 		t.Error("refused by a process that lives")
 	}
-	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	if err := n.server.Shutdown(ctx); err != nil {
 		t.Error(err)

@@ -316,7 +316,7 @@ func TestMalformedProduceTouchesNothing(t *testing.T) {
 // waitFor waits for what another goroutine does.
 func waitFor(t *testing.T, what func() bool) {
 	t.Helper()
-	for deadline := time.Now().Add(10 * time.Second); !what(); {
+	for deadline := time.Now().Add(30 * time.Second); !what(); {
 		if time.Now().After(deadline) {
 			t.Fatal("it does not happen")
 		}

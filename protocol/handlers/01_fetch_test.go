@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -12,6 +13,7 @@ import (
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
+	"ottla/protocol/memnet"
 )
 
 // asked is one partition of a Fetch request.
@@ -249,10 +251,12 @@ func TestFetchWaitsBesideWhatIsNotThere(t *testing.T) {
 	}
 }
 
-func TestFetchWaitEnds(t *testing.T) {
+func TestFetchWaitEnds(t *testing.T) { synctest.Test(t, fetchWaitEnds) }
+
+func fetchWaitEnds(t *testing.T) {
 	b := newBroker(t)
 	b.p0.fill(t, 1)
-	c := b.dial(t)
+	c := b.dialOver(t, memnet.New())
 	req := fetchRequest(11, fetchOf("t", 0, 0))
 	req.MaxWaitMillis, req.MinBytes = 30, 1<<19
 	began := time.Now()

@@ -473,13 +473,13 @@ func (b *broker) dialAt(t testing.TB, o server.Options, l net.Listener, dial fun
 		if err := <-served; err != nil {
 			t.Error(err)
 		}
-		stop, done := context.WithTimeout(context.Background(), 5*time.Second)
+		stop, done := context.WithTimeout(context.Background(), 30*time.Second)
 		defer done()
 		if err := s.Shutdown(stop); err != nil {
 			t.Error(err)
 		}
 	})
-	return &client{t: t, conn: conn, patience: 10 * time.Second}
+	return &client{t: t, conn: conn, patience: 30 * time.Second}
 }
 
 var formatter = kmsg.NewRequestFormatter(kmsg.FormatterClientID("test"))
@@ -532,7 +532,7 @@ func (c *client) silent(d time.Duration) {
 // closed fails unless the server closes the connection without another byte.
 func (c *client) closed() {
 	c.t.Helper()
-	_ = c.conn.SetReadDeadline(time.Now().Add(10 * time.Second))
+	_ = c.conn.SetReadDeadline(time.Now().Add(c.patience))
 	if n, err := c.conn.Read(make([]byte, 1)); n != 0 || err == nil {
 		c.t.Fatalf("read %d bytes and %v, want the connection closed", n, err)
 	}

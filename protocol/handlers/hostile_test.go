@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"bytes"
+	"math"
 	"runtime"
 	"testing"
 	"time"
@@ -68,7 +69,7 @@ func TestProduceOfTooManyPartitionsCloses(t *testing.T) {
 func TestFetchOfManyPartitionsHoldsNoMoreThanThereIs(t *testing.T) {
 	b := newBroker(t)
 	req := fetchRequest(11)
-	req.MaxWaitMillis = 60_000
+	req.MaxWaitMillis = math.MaxInt32 // a fetch that waits is never answered
 	topic := kmsg.NewFetchRequestTopic()
 	topic.Topic = "t"
 	for range 1000 {
@@ -76,10 +77,9 @@ func TestFetchOfManyPartitionsHoldsNoMoreThanThereIs(t *testing.T) {
 	}
 	req.Topics = append(req.Topics, topic)
 	c := b.dialWith(t, server.Options{MemoryBudget: 1 << 20})
-	start := time.Now()
 	c.send(11, req)
-	if resp := answerTo[*kmsg.FetchResponse](c, 11, req); len(resp.Topics) != 1 || time.Since(start) > 10*time.Second {
-		t.Errorf("%d topics after %v", len(resp.Topics), time.Since(start))
+	if resp := answerTo[*kmsg.FetchResponse](c, 11, req); len(resp.Topics) != 1 {
+		t.Errorf("%d topics", len(resp.Topics))
 	}
 }
 
