@@ -1,8 +1,14 @@
 # ottla: `make run` serves on 9092, `make test` runs every test that needs Go alone.
 GO ?= go
 export CGO_ENABLED ?= 0
+# The binary is built with -trimpath. Tests and linters use it too, so that they share one set of compiled packages.
+export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath)
 
-.PHONY: run cluster build test check lint race fuzz histories sim sabotage clients franz-go faults skew hostile gates microbench bench generate
+# The packages of the unit tests. Those below integration run whole nodes.
+UNITS = $$($(GO) list ./... | grep -v /integration/)
+
+.PHONY: run cluster build test check lint api race race-unit verify fuzz histories sim sabotage clients franz-go
+.PHONY: faults skew hostile gates microbench bench generate
 
 run: build
 	bin/ottla serve
@@ -12,7 +18,7 @@ cluster: build
 	.ci/cluster
 
 build:
-	$(GO) build -trimpath -o bin/ottla ./cmd/ottla
+	$(GO) build -o bin/ottla ./cmd/ottla
 
 test:
 	$(GO) test -timeout 5m ./...
@@ -20,17 +26,31 @@ test:
 
 # For every few minutes: format, vet, staticcheck, import direction, unit tests. Whole nodes are for `make test`.
 check: lint
-	$(GO) test -short -timeout 2m ./integration/tidy $$($(GO) list ./... | grep -v /integration/)
+	$(GO) test -short -timeout 2m ./integration/tidy $(UNITS)
 
-# What check does without running anything.
+# Format, vet and staticcheck, over the suites behind build tags too.
+SUITE_TAGS := api,clients,faults,franzgo,gates,hostile,skew
 lint:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt-ed:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
-	$(GO) vet ./...
-	$(GO) vet -tags failpoint ./...
-	$(GO) tool staticcheck ./...
+	$(GO) vet -tags $(SUITE_TAGS) ./...
+	$(GO) vet -tags failpoint,sabotage $$(git grep -lE '^//go:build (failpoint|sabotage)' | sed 's,^,./,;s,/[^/]*$$,,' | sort -u)
+	$(GO) tool staticcheck -tags $(SUITE_TAGS) ./...
 
+# Checks that programs written for the released Go API still compile (needs the git history).
+api:
+	$(GO) test -v -count=1 -vet=off -tags api ./integration/api
+
+# The race detector over every test, or over the unit tests with fewer seeds (needs a C compiler).
+RACE := CGO_ENABLED=1 $(GO) test -race -vet=off -timeout 20m
 race:
-	CGO_ENABLED=1 $(GO) test -race -timeout 20m ./...
+	$(RACE) -count=1 ./...
+
+race-unit:
+	$(RACE) -short $(UNITS)
+
+# Every long suite, with one summary at the end. SUITES='faults fuzz' chooses some; .ci/verify lists them.
+verify:
+	@.ci/verify $(SUITES)
 
 # Every fuzz target for FUZZTIME.
 FUZZTIME ?= 10s
@@ -62,9 +82,14 @@ sabotage:
 clients: build
 	$(GO) test -count=1 -timeout 20m -tags clients ./integration/clients
 
-# franz-go's own integration tests, against one node and against three. RESTARTS=20s: against three of which one is restarted so often; what fails then has to fail with Apache Kafka as well (needs Java and Maven).
+# franz-go's own integration tests, against one node and against three; NODES=1 or NODES=3 chooses.
+# RESTARTS=20s restarts one of three nodes that often; a test that fails then has to fail with Apache Kafka as well
+# (needs Java and Maven).
+FRANZ_GO_1 := -run '^TestClientsOwnTestsPass$$'
+FRANZ_GO_3 := -run '^TestClientsOwnTestsPassOnThreeNodes$$'
 franz-go: build
-	$(GO) test -v -count=1 -tags franzgo $(if $(RESTARTS),-timeout 90m -run Restarts,-timeout 20m) ./integration/franzgo
+	$(GO) test -v -count=1 -tags franzgo ./integration/franzgo \
+		$(if $(RESTARTS),-timeout 90m -run Restarts,-timeout 20m $(FRANZ_GO_$(NODES)))
 
 # Faults on real processes, alone and in clusters: kills, pauses, cut links, power cuts, full, failing and damaged disks (needs root for most). CASE=C05,kill chooses, RUNS=100 repeats, FOR=1m plays each case again for so long, SEED= chooses the
 # chances, FAULTS_REPORT=file keeps the outcome as JSON (and adds to what it has of the same commit), FAULTS_PAGE=docs/reliability.md writes all of that for people, FAULTS_DIR=/dev/shm puts the disks into memory.

@@ -20,10 +20,9 @@ import (
 )
 
 const (
-	goodEvery  = 10 * time.Millisecond
-	goodSize   = 16 << 10  // bytes of the good client's records: large enough to need the node's memory for frames
-	budget     = 256 << 20 // ottla.memory.budget.bytes as it comes
-	worstRatio = 2.0
+	goodEvery = 10 * time.Millisecond
+	goodSize  = 16 << 10  // bytes of the good client's records: large enough to need the node's memory for frames
+	budget    = 256 << 20 // ottla.memory.budget.bytes as it comes
 )
 
 // besiegedRSS is what the node may need: frames and replies, as much again before the garbage collector has to run, what each connection costs (a stack, a small buffer), and the node itself.
@@ -79,10 +78,16 @@ func produceFor(t *testing.T, cl *kgo.Client, d time.Duration) latencies {
 	return all
 }
 
-// TestSiege: thousands of hostile connections of every kind, and a good client that must hardly notice. DURATION and CONNECTIONS change how long and how many; PROFILES is a folder
-// for the node's profiles of the siege.
+// TestSiege runs thousands of hostile connections of every kind beside a well-behaved client.
+// DURATION and CONNECTIONS set how long and how many. MAX_P99_RATIO bounds the client's p99
+// relative to an undisturbed node; "inf" only reports it, for runs too short to have a stable p99.
+// PROFILES is a directory for the node's profiles.
 func TestSiege(t *testing.T) {
 	duration, err := time.ParseDuration(fromEnv(t, "DURATION", "5m"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	worstRatio, err := strconv.ParseFloat(fromEnv(t, "MAX_P99_RATIO", "2"), 64)
 	if err != nil {
 		t.Fatal(err)
 	}
