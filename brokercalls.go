@@ -47,9 +47,19 @@ type brokerLink struct {
 // waitingCall goes on with the connection, or with why there is none.
 type waitingCall func(*client.Conn, error)
 
-func newBrokerCalls(connection client.Options, locate func(protocol.BrokerID) (client.Target, bool), logger *slog.Logger) *brokerCalls {
-	connection.ClientID = "ottla-transactions"
-	b := &brokerCalls{connection: connection, locate: locate, logger: logger.With(slog.String("purpose", "transactions")), links: map[linkKey]*brokerLink{}}
+// brokerLocator returns the address of a broker, if it is registered.
+type brokerLocator = func(protocol.BrokerID) (client.Target, bool)
+
+// newBrokerCalls returns the connections that transactions use.
+func newBrokerCalls(connection client.Options, locate brokerLocator, logger *slog.Logger) *brokerCalls {
+	return newBrokerCallsFor("transactions", connection, locate, logger)
+}
+
+// newBrokerCallsFor returns a set of connections whose client id and log lines name their purpose.
+func newBrokerCallsFor(purpose string, o client.Options, locate brokerLocator, logger *slog.Logger) *brokerCalls {
+	o.ClientID = "ottla-" + purpose
+	logger = logger.With(slog.String("purpose", purpose))
+	b := &brokerCalls{connection: o, locate: locate, logger: logger, links: map[linkKey]*brokerLink{}}
 	b.ctx, b.end = context.WithCancel(context.Background())
 	return b
 }
@@ -81,6 +91,25 @@ func (b *brokerCalls) ask(to protocol.BrokerID, req kmsg.Request, within time.Du
 			finish(resp, err)
 		})
 	})
+}
+
+// callTimeout is how long a broker may stay silent after call before its connection is replaced.
+const callTimeout = 5 * time.Second
+
+// call is ask for a caller that waits for the response, or until ctx ends.
+func (b *brokerCalls) call(ctx context.Context, to protocol.BrokerID, req kmsg.Request) (kmsg.Response, error) {
+	type result struct {
+		resp kmsg.Response
+		err  error
+	}
+	results := make(chan result, 1)
+	b.ask(to, req, callTimeout, func(resp kmsg.Response, err error) { results <- result{resp, err} })
+	select {
+	case r := <-results:
+		return r.resp, r.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
 }
 
 // errSilent ends a connection that may be one no more, though nobody has said so: the next call has a new one.

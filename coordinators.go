@@ -3,6 +3,7 @@ package ottla
 import (
 	"context"
 	"log/slog"
+	"slices"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -11,7 +12,6 @@ import (
 	"ottla/controller/image"
 	"ottla/group"
 	"ottla/log"
-	"ottla/log/batch"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
 	"ottla/replica"
@@ -19,7 +19,12 @@ import (
 
 // openCoordinators makes the coordinators of groups, which follow the leaderships of __consumer_offsets. It comes before the controller runs, whose image they follow.
 func (n *Node) openCoordinators() {
-	n.groups = group.New(group.Options{Settings: group.SettingsOf(n.values()), Topics: groupTopics{n}, Logger: n.Logger, Metrics: n.metrics.groups, Settle: n.store.Settle, Enlist: n.enlistGroup})
+	leaders := newLagLeaders(n)
+	n.closing = append(n.closing, leaders.calls.close)
+	n.groups = group.New(group.Options{
+		Settings: group.SettingsOf(n.values()), Topics: groupTopics{n}, Logger: n.Logger, Metrics: n.metrics.groups,
+		Settle: n.store.Settle, Enlist: n.enlistGroup, Leaders: leaders,
+	})
 	n.metadata.Subscribe(n.followGroups)
 	var once sync.Once
 	n.endGroups = func(ctx context.Context) (err error) {
@@ -141,51 +146,71 @@ func (g groupTopics) Bounds(tp protocol.TopicPartition) (start, end protocol.Off
 		return 0, 0, false
 	}
 	o := p.Offsets()
-	return o.LogStart, o.HighWatermark, true
+	return o.LogStart, o.HighWatermark, o.HighWatermark >= o.EpochStart // as for ListOffsets (KIP-207)
 }
 
-// maxInflated bounds what a batch may inflate to while a timestamp is looked for.
-const maxInflated = 256 << 20
-
 func (g groupTopics) Timestamp(tp protocol.TopicPartition, at protocol.Offset) (int64, error) {
+	raw, err := g.ReadBatch(tp, at, nil)
+	if err != nil {
+		return protocol.NoTimestamp, err
+	}
+	return group.FirstTimestamp(raw, at)
+}
+
+func (g groupTopics) ReadBatch(tp protocol.TopicPartition, at protocol.Offset, buf []byte) ([]byte, error) {
 	p, err := g.leader(tp)
 	if err != nil {
-		return protocol.NoTimestamp, err
+		return nil, err
 	}
 	var found log.ReadResult
-	if err := p.Read(log.ReadOptions{From: at, AtLeastOne: true, CurrentEpoch: protocol.NoLeaderEpoch, LastFetchedEpoch: protocol.NoLeaderEpoch}, &found); err != nil {
-		return protocol.NoTimestamp, err
-	}
-	if found.Range.Source == nil {
-		return protocol.NoTimestamp, nil
+	err = p.Read(log.ReadOptions{
+		From: at, AtLeastOne: true, CurrentEpoch: protocol.NoLeaderEpoch, LastFetchedEpoch: protocol.NoLeaderEpoch,
+	}, &found)
+	if err != nil || found.Range.Source == nil {
+		return nil, err
 	}
 	defer found.Range.Source.Release()
-	raw := make([]byte, found.Range.Size)
-	if _, err := found.Range.Source.ReadAt(raw, found.Range.Position); err != nil {
-		return protocol.NoTimestamp, err
+	buf = slices.Grow(buf[:0], found.Range.Size)[:found.Range.Size]
+	if _, err := found.Range.Source.ReadAt(buf, found.Range.Position); err != nil {
+		return nil, err
 	}
-	r, err := batch.NewReader(raw, maxInflated)
-	if err != nil {
-		return protocol.NoTimestamp, err
+	return buf, nil
+}
+
+// lagLeaders lets the group coordinator reach partition leaders. It has connections of its own, so
+// that a scrape never delays the requests of transactions.
+type lagLeaders struct {
+	groupTopics
+	calls *brokerCalls
+}
+
+// maxLagResponse leaves room for one batch as large as a request may be by default.
+const maxLagResponse = 128 << 20
+
+func newLagLeaders(n *Node) lagLeaders {
+	connection := n.peers.connection()
+	connection.MaxReply = maxLagResponse
+	return lagLeaders{groupTopics{n}, newBrokerCallsFor("lag", connection, n.locateBroker, n.Logger)}
+}
+
+func (l lagLeaders) Leader(tp protocol.TopicPartition) (group.Leader, bool) {
+	t := l.n.metadata.Image().Topic(tp.Topic)
+	if t == nil || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
+		return group.Leader{}, false
 	}
-	defer r.Close()
-	var rec batch.Record
-	for {
-		more, err := r.Next(&rec)
-		if err != nil || !more {
-			return protocol.NoTimestamp, err
-		}
-		if rec.Offset >= at {
-			return rec.Timestamp, nil
-		}
-	}
+	p := &t.Partitions[tp.Partition]
+	return group.Leader{Broker: p.Leader, Epoch: p.LeaderEpoch, Local: p.Leader == l.n.id}, true
+}
+
+func (l lagLeaders) Call(ctx context.Context, to protocol.BrokerID, req kmsg.Request) (kmsg.Response, error) {
+	return l.calls.call(ctx, to, req)
 }
 
 // explainer shows operators a group in the handlers' words.
 type explainer struct{ groups *group.Coordinator }
 
 func (e explainer) Explain(ctx context.Context, name string) (handlers.GroupExplanation, error) {
-	d, err := e.groups.Describe(ctx, name)
+	d, err := e.groups.View(ctx, name)
 	if err != nil {
 		return handlers.GroupExplanation{}, err
 	}

@@ -2,6 +2,7 @@ package ottla
 
 import (
 	"net/http"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
@@ -36,8 +37,17 @@ func newMetrics() *metrics {
 		groups: runtime.NewMetrics(r, group.Topic), transactions: txn.NewMetrics(r)}
 }
 
+// scrapeTimeout bounds how long a client that stops reading can keep a scrape's result in memory.
+const scrapeTimeout = time.Minute
+
+// handler serves /metrics. Concurrent scrapes share one collection.
 func (m *metrics) handler() http.Handler {
-	return promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{Registry: m.registry})
+	h := promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{Registry: m.registry, CoalesceGather: true})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// This fails only on a closed connection, where the response fails too.
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(scrapeTimeout))
+		h.ServeHTTP(w, r)
+	})
 }
 
 // showLag adds what the groups of a coordinator have not read.

@@ -31,16 +31,23 @@ type Options struct {
 	NewID    func() string    // makes the part of a member's id that tells it from all others; nil: a random UUID
 	// Enlist asks the coordinator of a transaction whether a partition of __consumer_offsets belongs to it, or adds it. done is called once, from any goroutine.
 	Enlist func(e Enlistment, done func(error))
+	// Leaders reaches the partitions that other brokers lead. nil: their lag is unknown.
+	Leaders Leaders
+	// MaxLagSeries returns the most series of each lag metric; every scrape calls it. nil: 5,000.
+	MaxLagSeries func() int
 }
 
 // Coordinator answers for the groups of the partitions of __consumer_offsets that this broker leads. Its methods are safe for concurrent use and never wait, but for Close,
-// Describe and Lags.
+// Describe, View and Lags.
 type Coordinator struct {
 	Options
 	runtime *runtime.Runtime[*Shard]
 	shards  shards // the runtime; in tests a bench where time and commits are set by hand
 	// enlisting is the producers about whom coordinators of transactions are being asked.
 	enlisting lines
+
+	lagTimestamps atomic.Pointer[timestamps] // those that the last scrape used; the map is read-only
+	localLookups  atomic.Int32               // goroutines that read timestamps from local disks
 }
 
 // shards is what answers come from; see runtime.Runtime.

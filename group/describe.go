@@ -29,7 +29,7 @@ type PartitionLag struct {
 	Owner     string         // member id; empty if nobody has it
 	Committed offsets.Commit // Offset is -1 if there is none
 	End       protocol.Offset
-	// Records is how many records the group has not read: 0 or more, Unknown if this broker cannot tell or nothing is committed.
+	// Records is how many records the group has not read: 0 or more, Unknown if the leader does not answer or nothing is committed.
 	Records int64
 	// Age is how long ago the first of them was written, by its timestamp: 0 if there is none, Unknown if that cannot be told.
 	Age time.Duration
@@ -38,8 +38,25 @@ type PartitionLag struct {
 // Unknown stands for a lag that cannot be told.
 const Unknown = -1
 
-// Describe shows a group of this broker. GROUP_ID_NOT_FOUND, or the coordinator's errors. It waits for the group's shard, and may read disks.
+// Describe returns a group of this broker with its lag. It waits for the group's shard and for the
+// leaders of its partitions. Errors: GROUP_ID_NOT_FOUND, or those of the coordinator.
 func (c *Coordinator) Describe(ctx context.Context, group string) (Description, error) {
+	d, now, err := c.view(ctx, group)
+	if err == nil {
+		d.own()
+		c.measure(ctx, d.Partitions, now)
+	}
+	return d, err
+}
+
+// View is Describe without the partitions. It waits only for the group's shard.
+func (c *Coordinator) View(ctx context.Context, group string) (classic.View, error) {
+	d, _, err := c.view(ctx, group)
+	return d.View, err
+}
+
+// view reads a group, its committed offsets and the shard's clock.
+func (c *Coordinator) view(ctx context.Context, group string) (Description, time.Time, error) {
 	type answer struct {
 		d   Description
 		now time.Time
@@ -56,17 +73,14 @@ func (c *Coordinator) Describe(ctx context.Context, group string) (Description, 
 	}, func(err error) { answers <- answer{err: err} })
 	select {
 	case <-ctx.Done():
-		return Description{}, fmt.Errorf("describe group %q: %w", group, ctx.Err())
+		return Description{}, time.Time{}, fmt.Errorf("describe group %q: %w", group, ctx.Err())
 	case a := <-answers:
-		if a.err == nil {
-			a.d.own()
-			c.measure(ctx, a.d.Partitions, a.now)
-		}
-		return a.d, a.err
+		return a.d, a.now, a.err
 	}
 }
 
-// Lags shows every partition of every group of this broker. It waits for the shards, and may read disks. A shard that is not loaded yet makes it an error.
+// Lags returns every partition of every group of this broker, without a limit on their number. It
+// waits for the shards and for the partitions' leaders. A shard that is still loading is an error.
 func (c *Coordinator) Lags(ctx context.Context) ([]PartitionLag, error) {
 	var all []PartitionLag
 	var asOf time.Time
@@ -132,28 +146,4 @@ func (d *Description) own() {
 		}
 	}
 	slices.SortFunc(d.Partitions, byPartition)
-}
-
-// measure fills in the lags. When ctx ends no more disks are read: ages are unknown from there on.
-func (c *Coordinator) measure(ctx context.Context, all []PartitionLag, now time.Time) {
-	for n := range all {
-		p := &all[n]
-		start, end, known := c.Topics.Bounds(p.TopicPartition)
-		p.End, p.Records, p.Age = end, Unknown, Unknown
-		if !known {
-			p.End = protocol.NoOffset
-			continue
-		}
-		if p.Committed.Offset == protocol.NoOffset {
-			continue
-		}
-		next := max(p.Committed.Offset, start) // what was deleted unread is not there to be read
-		if p.Records = int64(max(end-next, 0)); p.Records == 0 {
-			p.Age = 0
-		} else if ctx.Err() != nil {
-			continue
-		} else if ms, err := c.Topics.Timestamp(p.TopicPartition, next); err == nil && ms != protocol.NoTimestamp {
-			p.Age = max(now.Sub(time.UnixMilli(ms)), 0)
-		}
-	}
 }

@@ -2,9 +2,9 @@ package group
 
 import (
 	"context"
-	"log/slog"
+	"crypto/sha256"
+	"fmt"
 	"strconv"
-	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -12,44 +12,78 @@ import (
 )
 
 var (
-	lagRecords = prometheus.NewDesc("ottla_group_lag_records", "Records that a group has not read yet.", []string{"group", "topic", "partition"}, nil)
-	lagSeconds = prometheus.NewDesc("ottla_group_lag_seconds", "Age of the first record that a group has not read yet; 0 if it has read all.", []string{"group", "topic", "partition"}, nil)
+	lagLabels = []string{"group", "topic", "partition"}
+
+	lagRecords = prometheus.NewDesc("ottla_group_lag_records",
+		"Records that a group has not read yet.", lagLabels, nil)
+	lagSeconds = prometheus.NewDesc("ottla_group_lag_seconds",
+		"Age of the first record that a group has not read yet; 0 if it has read all.", lagLabels, nil)
+	lagOmittedSeries = prometheus.NewDesc("ottla_group_lag_omitted_series",
+		"Committed offsets that have no lag series because of ottla.metrics.lag.max.series.", nil, nil)
+	lagOmittedRecords = prometheus.NewDesc("ottla_group_lag_omitted_records",
+		"Sum of the lag in records of the omitted series.", nil, nil)
+	lagUnknownSeries = prometheus.NewDesc("ottla_group_lag_unknown_series",
+		"Lag series that are missing because their value could not be measured.", []string{"unit"}, nil)
+	lagComplete = prometheus.NewDesc("ottla_group_lag_complete",
+		"1 if all groups of this coordinator were read and no lag series is unknown, else 0.", nil, nil)
 )
 
-// lagTimeout bounds a scrape.
-const lagTimeout = 5 * time.Second
-
-// LagCollector shows the lag of every partition of every group that a coordinator has. What cannot be told is left out.
+// LagCollector exports the lag of the groups that a coordinator has, whichever broker leads their
+// partitions. It keeps the Options.MaxLagSeries largest lags, and counts those that it leaves out or
+// cannot measure.
 type LagCollector struct{ Coordinator *Coordinator }
 
 // Describe implements prometheus.Collector.
 func (l LagCollector) Describe(descs chan<- *prometheus.Desc) {
-	descs <- lagRecords
-	descs <- lagSeconds
+	for _, d := range []*prometheus.Desc{
+		lagRecords, lagSeconds, lagOmittedSeries, lagOmittedRecords, lagUnknownSeries, lagComplete,
+	} {
+		descs <- d
+	}
 }
 
 // Collect implements prometheus.Collector.
 func (l LagCollector) Collect(metrics chan<- prometheus.Metric) {
-	ctx, cancel := context.WithTimeout(context.Background(), lagTimeout)
-	defer cancel()
-	lags, err := l.Coordinator.Lags(ctx)
-	if err != nil {
-		l.Coordinator.Logger.Debug("no lags of groups to show", slog.Any("error", err)) // while shards load
-		return
+	gauge := func(of *prometheus.Desc, value float64, labels ...string) {
+		// This panics only for a label that is not UTF-8, which protocol.Printable rules out.
+		metrics <- prometheus.MustNewConstMetric(of, prometheus.GaugeValue, value, labels...)
 	}
-	show := func(of *prometheus.Desc, value float64, p *PartitionLag) {
-		m, err := prometheus.NewConstMetric(of, prometheus.GaugeValue, value, protocol.Printable(p.Group), p.Topic, strconv.Itoa(int(p.Partition)))
-		if err == nil { // else the topic's name is no text, as no broker takes one
-			metrics <- m
+	r := l.Coordinator.reportLag(context.Background())
+	unknownSeconds := r.unknown
+	for _, lag := range r.worst {
+		p := lag.partition
+		labels := []string{groupLabel(lag.group), protocol.Printable(p.Topic), strconv.Itoa(int(p.Partition))}
+		gauge(lagRecords, float64(lag.records), labels...)
+		if lag.age == Unknown {
+			unknownSeconds++
+			continue
+		}
+		gauge(lagSeconds, lag.age.Seconds(), labels...)
+	}
+	gauge(lagOmittedSeries, float64(r.omitted))
+	gauge(lagOmittedRecords, float64(r.omittedRecords))
+	gauge(lagUnknownSeries, float64(r.unknown), "records")
+	gauge(lagUnknownSeries, float64(unknownSeconds), "seconds")
+	complete := 0.0
+	if r.scanned && unknownSeconds == 0 {
+		complete = 1
+	}
+	gauge(lagComplete, complete)
+}
+
+const (
+	maxGroupLabel    = 512 // bytes; clients may use group ids of 32 KiB
+	groupLabelPrefix = 64  // bytes of the id that a shortened label keeps
+)
+
+// groupLabel is a group id as a label value: valid UTF-8, of bounded length, and different for each
+// id. A shortened label begins with a quote and does not end with one, unlike any other label.
+func groupLabel(id string) string {
+	if len(id) <= maxGroupLabel {
+		if label := protocol.Printable(id); len(label) <= maxGroupLabel {
+			return label
 		}
 	}
-	for n := range lags {
-		p := &lags[n]
-		if p.Records != Unknown {
-			show(lagRecords, float64(p.Records), p)
-		}
-		if p.Age != Unknown {
-			show(lagSeconds, p.Age.Seconds(), p)
-		}
-	}
+	sum := sha256.Sum256([]byte(id))
+	return fmt.Sprintf("%q...%x", id[:min(len(id), groupLabelPrefix)], sum[:16])
 }

@@ -148,3 +148,19 @@ func (s *Store) All(committed protocol.Offset, group string) iter.Seq2[protocol.
 	}
 	return of.AllAt(int64(committed))
 }
+
+// Visit calls visit for each offset that All yields, and returns their number. Unlike All it
+// allocates nothing, which matters to a caller that walks every group.
+func (s *Store) Visit(
+	committed protocol.Offset, group string, visit func(group string, tp protocol.TopicPartition, c Commit),
+) (visited int) {
+	of, ok := s.groups.GetAt(int64(committed), group)
+	if !ok {
+		return 0
+	}
+	for tp, c := range of.AllAt(int64(committed)) {
+		visit(group, tp, c)
+		visited++
+	}
+	return visited
+}

@@ -1,0 +1,217 @@
+package group
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ottla/protocol"
+)
+
+const (
+	// lagReadBudget bounds the bytes of batches that one measurement reads, from local disks and from
+	// other leaders together. The reads in progress when it runs out still finish.
+	lagReadBudget = 256 << 20
+	// timestampMaxAge is how long a cached timestamp is used before its record is read again. It
+	// changes only if compaction removes the record.
+	timestampMaxAge = 5 * time.Minute
+	// maxLocalLookups bounds the goroutines that a hanging disk can collect over many scrapes.
+	maxLocalLookups = 4
+)
+
+// recordKey identifies the first record at or after an offset. It includes the leader epoch because
+// an unclean election can give the offset to another record.
+type recordKey struct {
+	topicID   protocol.TopicID
+	partition protocol.TopicPartition
+	epoch     protocol.LeaderEpoch
+	offset    protocol.Offset
+}
+
+func (p *lagPartition) record(at protocol.Offset) recordKey {
+	return recordKey{p.topicID, p.TopicPartition, p.leader.Epoch, at}
+}
+
+// firstUnread identifies the record whose age is the lag in seconds.
+func (l *groupLag) firstUnread() recordKey {
+	return l.partition.record(max(l.committed, l.partition.start))
+}
+
+// timestamp is a record's timestamp in milliseconds since 1970, and when it was read.
+type timestamp struct {
+	ms     int64
+	readAt time.Time
+}
+
+type timestamps map[recordKey]timestamp
+
+// findAges fills in the age of each lag whose records are set. It reads only the timestamps that
+// cached lacks or has had for too long, and returns those that it used: the next call's cache.
+func (c *Coordinator) findAges(ctx context.Context, lags []groupLag, cached timestamps, now time.Time) timestamps {
+	var missing, stale []*groupLag
+	found := timestamps{}
+	for n := range lags {
+		l := &lags[n]
+		if l.records <= 0 {
+			continue
+		}
+		t, ok := cached[l.firstUnread()]
+		if !ok {
+			missing = append(missing, l)
+			continue
+		}
+		found[l.firstUnread()] = t
+		if now.Sub(t.readAt) >= timestampMaxAge {
+			stale = append(stale, l)
+		}
+	}
+	ctx, cancel := context.WithTimeout(ctx, lagStepTimeout)
+	defer cancel()
+	lookup := &timestampLookup{c: c, now: now, found: found}
+	lookup.run(ctx, missing)
+	lookup.run(ctx, stale)
+	lookup.close()
+
+	for n := range lags {
+		l := &lags[n]
+		l.age = Unknown
+		if l.records == 0 {
+			l.age = 0
+		} else if t, ok := found[l.firstUnread()]; ok && l.records > 0 && t.ms != protocol.NoTimestamp {
+			l.age = max(now.Sub(time.UnixMilli(t.ms)), 0) // a producer's clock may be ahead
+		}
+	}
+	return found
+}
+
+// timestampLookup reads record timestamps for one measurement, with one goroutine for each leader.
+type timestampLookup struct {
+	c         *Coordinator
+	now       time.Time
+	bytesRead atomic.Int64
+
+	mu    sync.Mutex
+	found timestamps // nil after close: a disk read may outlast the measurement
+}
+
+// run returns when the first unread records of all lags are looked up, or when ctx ends.
+func (t *timestampLookup) run(ctx context.Context, lags []*groupLag) {
+	if !t.mayRead(ctx) {
+		return
+	}
+	byLeader := searchesByLeader(lags)
+	done := make(chan struct{}, len(byLeader))
+	for _, searches := range byLeader {
+		go func() {
+			if leader := searches[0].partition.leader; leader.Local {
+				t.readLocal(ctx, searches)
+			} else {
+				t.readRemote(ctx, leader.Broker, searches)
+			}
+			done <- struct{}{}
+		}()
+	}
+	for range byLeader {
+		select {
+		case <-done:
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// searchesByLeader makes one search for each partition, in the order of lags.
+func searchesByLeader(lags []*groupLag) map[protocol.BrokerID][]*timestampSearch {
+	byLeader := map[protocol.BrokerID][]*timestampSearch{}
+	byPartition := map[*lagPartition]*timestampSearch{}
+	for _, l := range lags {
+		s := byPartition[l.partition]
+		if s == nil {
+			s = &timestampSearch{partition: l.partition, fetchBytes: minFetchBytes}
+			byPartition[l.partition] = s
+			byLeader[l.partition.leader.Broker] = append(byLeader[l.partition.leader.Broker], s)
+		}
+		s.offsets = append(s.offsets, l.firstUnread().offset)
+	}
+	for _, s := range byPartition {
+		slices.Sort(s.offsets)
+		s.offsets = slices.Compact(s.offsets)
+	}
+	return byLeader
+}
+
+func (t *timestampLookup) mayRead(ctx context.Context) bool {
+	return ctx.Err() == nil && t.bytesRead.Load() < lagReadBudget
+}
+
+func (t *timestampLookup) note(record recordKey, ms int64) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.found != nil {
+		t.found[record] = timestamp{ms: ms, readAt: t.now}
+	}
+}
+
+func (t *timestampLookup) close() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.found = nil
+}
+
+// consume passes the result of a read to its search, and reports whether the search needs another.
+func (t *timestampLookup) consume(s *timestampSearch, batches []byte, err error) bool {
+	t.bytesRead.Add(int64(len(batches)))
+	if err == nil {
+		err = s.consume(batches, t.note)
+	}
+	if err != nil {
+		t.logFailure(s.partition, err)
+	}
+	return err == nil && len(batches) > 0 && !s.done()
+}
+
+func (t *timestampLookup) logFailure(p *lagPartition, err error) {
+	t.c.Logger.Debug("group lag in seconds is unknown: cannot read the first unread record",
+		slog.String("topic", p.Topic), slog.Int("partition", int(p.Partition)), slog.Any("error", err))
+}
+
+// readLocal reads one batch of each partition in turn, so that no partition uses up the budget alone.
+func (t *timestampLookup) readLocal(ctx context.Context, queue []*timestampSearch) {
+	defer t.c.localLookups.Add(-1)
+	if t.c.localLookups.Add(1) > maxLocalLookups {
+		return
+	}
+	if t.c.Leaders == nil {
+		t.askTopics(ctx, queue)
+		return
+	}
+	var buf []byte
+	for ; len(queue) > 0 && t.mayRead(ctx); queue = queue[1:] {
+		s := queue[0]
+		var err error
+		buf, err = t.c.Leaders.ReadBatch(s.partition.TopicPartition, s.position(), buf)
+		if t.consume(s, buf, err) {
+			queue = append(queue, s)
+		}
+	}
+}
+
+// askTopics is readLocal for a coordinator without Options.Leaders.
+func (t *timestampLookup) askTopics(ctx context.Context, searches []*timestampSearch) {
+	for _, s := range searches {
+		for _, at := range s.offsets {
+			if ctx.Err() != nil {
+				return
+			}
+			ms, err := t.c.Topics.Timestamp(s.partition.TopicPartition, at)
+			if err != nil {
+				t.logFailure(s.partition, err)
+				continue
+			}
+			t.note(s.partition.record(at), ms)
+		}
+	}
+}

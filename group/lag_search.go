@@ -1,0 +1,73 @@
+package group
+
+import (
+	"fmt"
+
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+// maxInflated bounds the decompressed size of a batch in which a timestamp is looked up.
+const maxInflated = 256 << 20
+
+// timestampSearch finds the timestamps of the first records at or after some offsets of a partition.
+// One batch answers for all offsets that it covers.
+type timestampSearch struct {
+	partition  *lagPartition
+	offsets    []protocol.Offset // not found yet, ascending
+	passed     protocol.Offset   // the end of the last batch that was seen
+	fetchBytes int32             // the partition's limit in the next Fetch request
+}
+
+// position is where the next read begins. It is beyond offsets[0] if compaction has removed that
+// record and the rest of its batch.
+func (s *timestampSearch) position() protocol.Offset { return max(s.offsets[0], s.passed) }
+
+func (s *timestampSearch) done() bool { return len(s.offsets) == 0 || s.passed >= s.partition.end }
+
+// consume looks through the whole batches that were read from position on.
+func (s *timestampSearch) consume(batches []byte, found func(recordKey, int64)) error {
+	for len(batches) > 0 && len(s.offsets) > 0 {
+		var h batch.Header
+		if err := batch.ParseHeader(batches, &h); err != nil {
+			return err
+		}
+		if h.Size() > len(batches) {
+			return fmt.Errorf("the batch at offset %d is truncated", h.BaseOffset)
+		}
+		if h.LastOffset() >= s.offsets[0] {
+			if err := s.consumeBatch(batches[:h.Size()], h.LastOffset(), found); err != nil {
+				return err
+			}
+		}
+		s.passed, batches = h.NextOffset(), batches[h.Size():]
+	}
+	return nil
+}
+
+func (s *timestampSearch) consumeBatch(b []byte, last protocol.Offset, found func(recordKey, int64)) error {
+	var r batch.Reader
+	if err := r.Reset(b, maxInflated); err != nil {
+		return err
+	}
+	defer r.Close()
+	var record batch.Record
+	for len(s.offsets) > 0 && s.offsets[0] <= last {
+		if more, err := r.Next(&record); err != nil || !more {
+			return err
+		}
+		for ; len(s.offsets) > 0 && s.offsets[0] <= record.Offset; s.offsets = s.offsets[1:] {
+			found(s.partition.record(s.offsets[0]), record.Timestamp)
+		}
+	}
+	return nil
+}
+
+// FirstTimestamp returns the timestamp of the first record at or after an offset in a sequence of
+// whole batches, or protocol.NoTimestamp if there is none. It helps to implement Topics.Timestamp.
+func FirstTimestamp(batches []byte, at protocol.Offset) (int64, error) {
+	ms := int64(protocol.NoTimestamp)
+	s := timestampSearch{partition: &lagPartition{}, offsets: []protocol.Offset{at}}
+	err := s.consume(batches, func(_ recordKey, found int64) { ms = found })
+	return ms, err
+}
