@@ -8,6 +8,6 @@
 //	uvarint  version
 //	…        fields          Kafka's flexible encoding: compact lengths, tagged fields at the end
 //
-// Of the kinds that say something about what is imported, the fields up to the last that matters are read; the others (brokers, quotas, ACLs, credentials and so on) are counted.
+// Of the kinds that say something about what is imported, the fields up to the last that matters are read; quotas, ACLs and credentials are counted.
 // Nothing here starts a goroutine or writes. Start reading at Read.
 package kraft

@@ -45,6 +45,13 @@ func (f *fields) int8() int8 {
 	return 0
 }
 
+func (f *fields) int16() int16 {
+	if b := f.take(2); b != nil {
+		return int16(binary.BigEndian.Uint16(b))
+	}
+	return 0
+}
+
 func (f *fields) int32() int32 {
 	if b := f.take(4); b != nil {
 		return int32(binary.BigEndian.Uint32(b))
@@ -81,16 +88,33 @@ func (f *fields) string() string {
 	return s
 }
 
-// int32s skips a compact list of numbers, which may be null.
-func (f *fields) int32s() {
-	if n := f.uvarint(); n > 0 {
-		if n-1 > uint64(len(f.rest))/4 {
-			f.err = errShort
-			return
-		}
-		f.take(4 * (n - 1))
+// count reads the length of a compact list whose elements have at least size bytes each. A null
+// list has no elements, and present is false.
+func (f *fields) count(size uint64) (n uint64, present bool) {
+	if n = f.uvarint(); n == 0 {
+		return 0, false
 	}
+	if n-1 > uint64(len(f.rest))/size {
+		f.err = errShort
+		return 0, false
+	}
+	return n - 1, true
 }
+
+// brokers reads a compact list of broker ids. Only a null list is nil.
+func (f *fields) brokers() []protocol.BrokerID {
+	n, present := f.count(4)
+	if !present {
+		return nil
+	}
+	ids := make([]protocol.BrokerID, n)
+	for i := range ids {
+		ids[i] = protocol.BrokerID(f.int32())
+	}
+	return ids
+}
+
+func (f *fields) skipTags() { f.tags(func(uint64, *fields) {}) }
 
 // tags calls visit with each tagged field.
 func (f *fields) tags(visit func(tag uint64, value *fields)) {

@@ -31,6 +31,7 @@ func Read(fsys vfs.FS, dir string) (*State, error) {
 		return nil, err
 	}
 	r := reader{files: segment.NewFiles(fsys, 1), dir: dir, state: newState()}
+	defer r.files.CloseIdle()
 	var end protocol.Offset
 	snapshot := ""
 	for _, e := range entries { // sorted by name, which is by offset

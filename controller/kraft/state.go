@@ -14,8 +14,13 @@ type State struct {
 	Configs map[Resource]map[string]string
 	// NextProducerID is the first producer id that no broker was given.
 	NextProducerID protocol.ProducerID
-	// Skipped counts the records that an operator would miss, by what they are.
+	// Skipped counts what the cluster has and Read does not decode, by name: ACLs, SCRAM credentials,
+	// delegation tokens, client quotas, and records of unknown types. Removed entries do not count.
 	Skipped map[string]int
+	// Listeners holds the listeners that each broker registered last.
+	Listeners map[protocol.BrokerID][]Listener
+
+	live map[entry]bool // the entries that Skipped counts
 }
 
 // Topic is one topic. Its partitions are complete and in order once Read has returned.
@@ -23,6 +28,8 @@ type Topic struct {
 	Name       string
 	ID         protocol.TopicID
 	Partitions []Partition
+	// Assignments holds the replicas of each partition, by partition number.
+	Assignments map[int32]Assignment
 }
 
 // Partition is what of a partition's state outlives its replicas.
@@ -39,7 +46,10 @@ type Resource struct {
 const topicResource = 2
 
 func newState() *State {
-	return &State{Topics: map[protocol.TopicID]*Topic{}, Configs: map[Resource]map[string]string{}, Skipped: map[string]int{}}
+	return &State{
+		Topics: map[protocol.TopicID]*Topic{}, Configs: map[Resource]map[string]string{},
+		Skipped: map[string]int{}, Listeners: map[protocol.BrokerID][]Listener{}, live: map[entry]bool{},
+	}
 }
 
 // Sorted are the topics by name.
@@ -57,6 +67,7 @@ func (s *State) Sorted() []*Topic {
 
 // Kafka's API keys of metadata records.
 const (
+	keyRegisterBroker    = 0
 	keyTopic             = 2
 	keyPartition         = 3
 	keyConfig            = 4
@@ -66,21 +77,19 @@ const (
 	keyBeginTransaction  = 23
 	keyEndTransaction    = 24
 	keyAbortTransaction  = 25
-	leaderTag            = 1
-	leaderUnchanged      = -2
+	lastKnownKey         = 29 // UnregisterControllerRecord, the highest key of Kafka 4.4
 	maxPartitionsOfTopic = 1 << 20
 )
-
-// missed are the kinds of records that are about users, and are not taken over.
-var missed = map[uint64]string{10: "delegation tokens", 11: "SCRAM credentials", 14: "client quotas", 18: "ACLs"}
 
 // apply makes one record part of the state.
 func (s *State) apply(kind, version uint64, f *fields) error {
 	switch kind {
+	case keyRegisterBroker:
+		s.registerBroker(version, f)
 	case keyTopic:
 		s.topic(f)
 	case keyPartition:
-		return s.partition(f)
+		return s.partition(version, f)
 	case keyConfig:
 		s.config(f)
 	case keyPartitionChange:
@@ -92,10 +101,7 @@ func (s *State) apply(kind, version uint64, f *fields) error {
 		f.int64()
 		s.NextProducerID = protocol.ProducerID(f.int64())
 	default:
-		// Brokers, controllers, features and eligible leaders are another cluster's; what is removed is not missed.
-		if name := missed[kind]; name != "" {
-			s.Skipped[name]++
-		}
+		s.skip(kind, f)
 		return nil
 	}
 	if f.err != nil {
@@ -111,14 +117,10 @@ func (s *State) topic(f *fields) {
 	}
 }
 
-func (s *State) partition(f *fields) error {
+func (s *State) partition(version uint64, f *fields) error {
 	number := f.int32()
 	id := f.id()
-	for range 4 { // replicas, ISR, removing, adding
-		f.int32s()
-	}
-	f.int32() // leader
-	epoch := f.int32()
+	assignment, epoch := readAssignment(version, f)
 	t := s.Topics[id]
 	switch {
 	case f.err != nil:
@@ -131,28 +133,29 @@ func (s *State) partition(f *fields) error {
 	for int(number) >= len(t.Partitions) {
 		t.Partitions = append(t.Partitions, Partition{LeaderEpoch: protocol.NoLeaderEpoch})
 	}
-	t.Partitions[number] = Partition{LeaderEpoch: protocol.LeaderEpoch(epoch)}
+	t.Partitions[number] = Partition{LeaderEpoch: epoch}
+	t.assign(number, assignment)
 	return nil
 }
 
-// partitionChange counts leader epochs: each change that names a leader begins one.
+// partitionChange updates the assignment. Each change that names a leader begins a leader epoch.
 func (s *State) partitionChange(f *fields) error {
 	number := f.int32()
 	id := f.id()
-	leader := int32(leaderUnchanged)
-	f.tags(func(tag uint64, value *fields) {
-		if tag == leaderTag {
-			leader = value.int32()
-		}
-	})
 	t := s.Topics[id]
+	var assignment Assignment
+	if t != nil {
+		assignment = t.Assignments[number]
+	}
+	elected := assignment.change(f)
 	switch {
 	case f.err != nil:
 		return fmt.Errorf("partition change: %w", f.err)
 	case t == nil || number < 0 || int(number) >= len(t.Partitions):
 		return fmt.Errorf("change of partition %d of topic id %s, which is not known", number, id)
 	}
-	if leader != leaderUnchanged {
+	t.assign(number, assignment)
+	if elected {
 		t.Partitions[number].LeaderEpoch++
 	}
 	return nil
