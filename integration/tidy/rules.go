@@ -42,6 +42,8 @@ var Rules = []Rule{
 	{"controller/decide", []string{"protocol", "protocol/config", "protocol/quota", "controller/record", "controller/image", "controller/placement"}, "decisions are pure: no clock, no I/O, no raft"},
 	{"controller/raftlog", []string{"protocol", "log", "log/...", "controller/sabotage"}, "the raft log is a Kafka log"},
 	{"controller/kraft", []string{"protocol", "log", "log/..."}, "reads what Apache Kafka has left on disk: batches and names, and nothing of our own metadata"},
+	{"controller/importer", []string{"protocol", "protocol/config", "log", "log/...", "controller", "controller/kraft", "controller/record", "controller/image"},
+		"an offline tool: it writes a data directory and bootstraps its quorum, and knows no running node"},
 	{"controller/sabotage", []string{"log/sabotage"}, "the names of bugs; the log's say how they are planted"},
 	{"controller/quorum", []string{"protocol", "protocol/config", "protocol/quota", "log", "log/...", "controller/record", "controller/image", "controller/decide", "controller/liveness", "controller/raftlog", "controller/sabotage"},
 		"a machine: it knows no goroutine, clock or connection; its disk is the raft log"},
