@@ -23,6 +23,9 @@ func (n *Node) identify(context.Context) error {
 	}
 	n.directory = protocol.NewID()
 	for i, dir := range n.dirs {
+		if err := vfs.CheckWritable(n.FS, dir); err != nil && (i == 0 || !vfs.DiskFailed(err)) {
+			return fmt.Errorf("log directory %s: %w", dir, err)
+		}
 		meta, err := checkpoint.ReadMeta(n.FS, dir)
 		if errors.Is(err, fs.ErrNotExist) || i > 0 && vfs.DiskFailed(err) { // the store says so of a disk that cannot be read
 			continue

@@ -16,7 +16,9 @@ import (
 // that is not known, there was a power cut: what was not durable may be anything. The directory's mutex guards the suspects.
 type boot struct {
 	id       string                               // of this run of the machine; empty if it is not known
-	same     bool                                 // the directory was changed last in this run
+	mount    string                               // see remounted; empty if it is not known
+	noted    bool                                 // the mount file has mount
+	same     bool                                 // the directory was changed last in this run, and not remounted since
 	fresh    bool                                 // it was changed last in another one: the page cache has nothing of an earlier process
 	suspects map[protocol.TopicPartition]struct{} // not recovered since a power cut, whatever has happened since
 	broker   protocol.BrokerEpoch                 // see Store.Previous; -1: none
@@ -26,6 +28,10 @@ type boot struct {
 // readBoot compares the run of the machine with the one that the directory remembers. A file that cannot be believed is as good as none. stopped is the epoch of the broker that a clean stop has ended; -1: none.
 func (d *directory) readBoot(stopped protocol.BrokerEpoch) error {
 	d.boot = boot{id: vfs.BootID(d.fs), suspects: map[protocol.TopicPartition]struct{}{}, broker: stopped}
+	remounted, err := d.remounted()
+	if err != nil {
+		return err
+	}
 	last, err := checkpoint.ReadBoot(d.fs, d.path)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
@@ -37,7 +43,12 @@ func (d *directory) readBoot(stopped protocol.BrokerEpoch) error {
 		return err
 	}
 	d.boot.fresh = d.boot.id != "" && d.boot.id != last.ID
-	if d.boot.same = d.boot.id != "" && d.boot.id == last.ID; d.boot.same {
+	sameBoot := d.boot.id != "" && d.boot.id == last.ID
+	if sameBoot && remounted && !d.clean {
+		d.logger().Warn("file system was mounted again after an unclean stop: recovering as after a power cut",
+			slog.String("directory", d.path))
+	}
+	if d.boot.same = sameBoot && !remounted; d.boot.same {
 		for _, tp := range last.Suspects {
 			d.boot.suspects[tp] = struct{}{}
 		}
@@ -46,6 +57,32 @@ func (d *directory) readBoot(stopped protocol.BrokerEpoch) error {
 		}
 	}
 	return nil
+}
+
+// remounted tells whether the file system may have been unmounted since the directory was last
+// changed. A volume that is detached loses its unsynced pages although the boot id stays the same.
+// Without a mount file, which older versions do not write, the boot id alone decides.
+//
+// A remount does not set boot.fresh: some file systems get a new mount id while their page cache
+// lives on, and recovery must still rewrite the pages that a failed fsync has left there.
+func (d *directory) remounted() (bool, error) {
+	if d.boot.id == "" {
+		return false, nil
+	}
+	if id := vfs.MountID(d.store.options.FS, d.path); id != "" {
+		d.boot.mount = d.boot.id + " " + id
+	}
+	last, err := checkpoint.ReadMount(d.fs, d.path)
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		return false, nil
+	case errors.Is(err, checkpoint.ErrMalformed):
+		return true, nil
+	case err != nil:
+		return false, err
+	}
+	d.boot.noted = last == d.boot.mount
+	return !d.boot.noted, nil
 }
 
 // previous is the oldest epoch of all directories with partitions: one that was offline meanwhile may have met a power cut.
@@ -82,11 +119,11 @@ func (s *Store) Registered(as protocol.BrokerEpoch) {
 // noteBoot makes this run of the machine the one in which the directory was changed last; before the first change. Until they are recovered, the partitions that a power cut
 // has met stay suspects: this process may die as well before it comes to them.
 func (d *directory) noteBoot() error {
-	if d.boot.same || d.boot.id == "" {
+	if d.boot.id == "" || d.boot.same && (d.boot.noted || d.boot.mount == "") {
 		return nil
 	}
 	d.mu.Lock()
-	if !d.clean {
+	if !d.clean && !d.boot.same {
 		for tp := range d.folders {
 			d.boot.suspects[tp] = struct{}{}
 		}
@@ -113,6 +150,11 @@ func (d *directory) writeBoot() error {
 		return nil
 	}
 	err := checkpoint.WriteBoot(d.fs, d.path, now)
+	if err == nil && !d.boot.noted && d.boot.mount != "" {
+		// Second, so that a crash in between cannot hide a remount whose suspects are not on disk.
+		err = checkpoint.WriteMount(d.fs, d.path, d.boot.mount)
+		d.boot.noted = err == nil
+	}
 	if err != nil {
 		d.mu.Lock()
 		d.boot.changed = true

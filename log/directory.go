@@ -11,6 +11,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"syscall"
 
 	"ottla/log/checkpoint"
 	"ottla/log/redo"
@@ -242,15 +243,16 @@ func (d *directory) prepare() error {
 	return d.removeDeleted()
 }
 
-// syncParents makes the directory's own name durable, and those of the folders above: all of them may be new.
+// syncParents makes the directory's own name durable, and the names above it: all may be new. A
+// parent that the node may not read (mode 0711) or that is mounted read-only cannot be synced, and
+// the node has created nothing in it.
 func (d *directory) syncParents() error {
 	name := path.Dir(path.Clean(d.path))
-	if err := d.fs.SyncDir(name); err != nil {
+	if err := d.fs.SyncDir(name); err != nil && !errors.Is(err, fs.ErrPermission) && !errors.Is(err, syscall.EROFS) {
 		return err
 	}
 	for up := path.Dir(name); up != name; name, up = up, path.Dir(up) {
-		// Far up there may be folders that we may not open; we have not made those.
-		_ = d.fs.SyncDir(up)
+		_ = d.fs.SyncDir(up) // these may be on other file systems, whose state is not the node's concern
 	}
 	return nil
 }

@@ -59,4 +59,14 @@ func parseFuture(name string) (protocol.TopicPartition, bool) {
 	return parseFolder(name[:at])
 }
 
-func isDeletedFolder(name string) bool { return strings.HasSuffix(name, deletedSuffix) }
+// isDeletedFolder recognizes topic-partition.unique-delete. A directory such as "to-delete" is
+// not the node's, and must stay.
+func isDeletedFolder(name string) bool {
+	name, deleted := strings.CutSuffix(name, deletedSuffix)
+	at := strings.LastIndexByte(name, '.')
+	if !deleted || at < 0 {
+		return false
+	}
+	_, ok := parseFolder(name[:at])
+	return ok
+}

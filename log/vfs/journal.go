@@ -3,6 +3,7 @@ package vfs
 import (
 	"io/fs"
 	"os"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 )
@@ -32,7 +33,7 @@ func journalOf(fsys FS, name string) Journal {
 	return nil
 }
 
-// Journal knows ext4.
+// Journal knows ext4, whose driver also mounts ext2 and ext3. The file is an empty one.
 func (OS) Journal(name string) Journal {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
@@ -43,18 +44,35 @@ func (OS) Journal(name string) Journal {
 		_ = f.Close() // nothing was written
 		return nil
 	}
-	return &osJournal{file: f}
+	return &osJournal{file: f, fallocate: unix.Fallocate}
 }
 
-type osJournal struct{ file *os.File }
+type osJournal struct {
+	file        *os.File
+	fallocate   func(fd int, mode uint32, off, n int64) error
+	noFallocate atomic.Bool // ext3, and ext4 without extents
+}
 
-// Check reserves the file's first block, which it has after the first time: that starts a transaction and changes nothing.
+// Check starts a journal transaction that changes nothing.
 func (j *osJournal) Check() error {
-	err := retry(func() error { return unix.Fallocate(int(j.file.Fd()), unix.FALLOC_FL_KEEP_SIZE, 0, 1) })
-	if err == nil || DiskFull(err) { // without room there was a transaction all the same
+	err := retry(j.startTransaction)
+	if err == nil || DiskFull(err) { // a full disk is found inside the transaction
 		return nil
 	}
 	return &fs.PathError{Op: "check the journal of", Path: j.file.Name(), Err: err}
+}
+
+// startTransaction reserves the file's first block, which it has after the first call. Without
+// fallocate it truncates the file, which is empty, to its own length.
+func (j *osJournal) startTransaction() error {
+	fd := int(j.file.Fd())
+	if !j.noFallocate.Load() {
+		if err := j.fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, 0, 1); !notImplemented(err) {
+			return err
+		}
+		j.noFallocate.Store(true)
+	}
+	return unix.Ftruncate(fd, 0)
 }
 
 func (j *osJournal) Close() error { return j.file.Close() }

@@ -3,7 +3,6 @@ package vfs
 import (
 	"io/fs"
 	"os"
-	"path"
 	"strconv"
 	"strings"
 
@@ -33,9 +32,8 @@ func mountOf(fsys FS, dir string) Mount {
 
 // Mount knows ext4 and XFS: of other kinds it is not known here that syncfs waits for the disk. Before Linux 5.17 syncfs drops errors of the journal.
 func (OS) Mount(dir string) Mount {
-	var here, above unix.Stat_t
 	var kind unix.Statfs_t
-	if !syncfsTells() || unix.Stat(dir, &here) != nil || unix.Stat(path.Join(dir, ".."), &above) != nil || here.Dev == above.Dev || unix.Statfs(dir, &kind) != nil {
+	if !syncfsTells() || !isMountPoint(dir) || unix.Statfs(dir, &kind) != nil {
 		return nil
 	}
 	if kind.Type != unix.EXT4_SUPER_MAGIC && kind.Type != unix.XFS_SUPER_MAGIC {
@@ -46,6 +44,13 @@ func (OS) Mount(dir string) Mount {
 		return nil
 	}
 	return &osMount{dir: f}
+}
+
+// isMountPoint tells whether dir is on another device than its parent. The kernel resolves "..",
+// because the parent of a symbolic link's target is not the directory that holds the link.
+func isMountPoint(dir string) bool {
+	var here, above unix.Stat_t
+	return unix.Stat(dir, &here) == nil && unix.Stat(dir+"/..", &above) == nil && here.Dev != above.Dev
 }
 
 // syncfsTells tells whether the kernel is 5.17 or newer.

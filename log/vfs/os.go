@@ -1,10 +1,14 @@
 package vfs
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
+	"sync/atomic"
 
 	"golang.org/x/sys/unix"
 )
@@ -64,7 +68,22 @@ func (OS) SyncDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(d.Sync(), d.Close())
+	return errors.Join(dirSyncError(d.Sync()), d.Close())
+}
+
+// dirSyncError drops the error of a file system that has no fsync for directories (SMB, vboxsf,
+// some FUSE drivers). There a name is as durable as it can get when the call that made it returns.
+func dirSyncError(err error) error {
+	if notImplemented(err) {
+		return nil
+	}
+	return err
+}
+
+// notImplemented tells whether a system call with valid arguments failed because the kernel or the
+// file system lacks it.
+func notImplemented(err error) bool {
+	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EINVAL)
 }
 
 // Lock takes two locks: flock, and the record lock of fcntl in its open-file-description form. The second is the one that a JVM sees: a Kafka that is running
@@ -82,18 +101,34 @@ func (OS) Lock(name string) (io.Closer, error) {
 }
 
 func lockDescriptor(fd int) error {
-	err := retry(func() error { return unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB) })
-	if err == nil {
-		whole := unix.Flock_t{Type: unix.F_WRLCK, Whence: io.SeekStart}
-		err = retry(func() error { return unix.FcntlFlock(uintptr(fd), unix.F_OFD_SETLK, &whole) })
-		if errors.Is(err, unix.EINVAL) {
-			err = nil // a kernel without such locks: flock alone must do
+	whole := unix.Flock_t{Type: unix.F_WRLCK, Whence: io.SeekStart}
+	return takeLocks(
+		func() error { return unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB) },
+		func() error { return unix.FcntlFlock(uintptr(fd), unix.F_OFD_SETLK, &whole) },
+	)
+}
+
+// takeLocks takes every kind of lock that the file system has. One kind is enough.
+func takeLocks(kinds ...func() error) error {
+	var unsupported error
+	held := false
+	for _, lock := range kinds {
+		switch err := retry(lock); {
+		case err == nil:
+			held = true
+		case errors.Is(err, unix.EAGAIN), errors.Is(err, unix.EACCES):
+			return ErrLocked
+		case notImplemented(err), errors.Is(err, unix.ENOLCK):
+			unsupported = err
+		default:
+			return err
 		}
 	}
-	if errors.Is(err, unix.EAGAIN) || errors.Is(err, unix.EACCES) {
-		return ErrLocked
+	if !held {
+		return fmt.Errorf("%w: the file system has no file locks, so two nodes could write to the directory "+
+			"at once; enable locking on the mount or use another file system", unsupported)
 	}
-	return err
+	return nil
 }
 
 func (OS) Space(dir string) (Space, error) {
@@ -101,8 +136,15 @@ func (OS) Space(dir string) (Space, error) {
 	if err := retry(func() error { return unix.Statfs(dir, &s) }); err != nil {
 		return Space{}, &fs.PathError{Op: "statfs", Path: dir, Err: err}
 	}
-	block := int64(s.Bsize)
-	return Space{Total: int64(s.Blocks) * block, Free: int64(s.Bavail) * block}, nil
+	return spaceOf(&s), nil
+}
+
+// spaceOf converts block counts to bytes. Their unit is f_frsize. f_bsize is the preferred size of
+// a transfer, which is larger on virtiofs and other FUSE mounts.
+func spaceOf(s *unix.Statfs_t) Space {
+	unit := uint64(max(1, cmp.Or(s.Frsize, s.Bsize)))
+	most := math.MaxInt64 / unit // some network file systems report "unlimited" as the largest count
+	return Space{Total: int64(min(s.Blocks, most) * unit), Free: int64(min(s.Bavail, most) * unit)}
 }
 
 // retry repeats a system call that a signal interrupted.
@@ -116,7 +158,8 @@ func retry(call func() error) error {
 
 type osFile struct {
 	*os.File
-	fd int
+	fd          int
+	noFallocate atomic.Bool // the file system has refused it, so appends need not ask again
 }
 
 func (f *osFile) Size() (int64, error) {
@@ -185,16 +228,18 @@ func (f *osFile) SyncData() error {
 func (f *osFile) StartSync() { _ = unix.SyncFileRange(f.fd, 0, 0, unix.SYNC_FILE_RANGE_WRITE) }
 
 func (f *osFile) Allocate(off, n int64) error {
-	for {
-		err := unix.Fallocate(f.fd, unix.FALLOC_FL_KEEP_SIZE, off, n)
-		switch err {
-		case unix.EINTR:
-			continue
-		case nil:
-			return nil
-		}
-		return &fs.PathError{Op: "fallocate", Path: f.Name(), Err: err}
+	if f.noFallocate.Load() {
+		return errors.ErrUnsupported
 	}
+	err := retry(func() error { return unix.Fallocate(f.fd, unix.FALLOC_FL_KEEP_SIZE, off, n) })
+	if err == nil {
+		return nil
+	}
+	if off >= 0 && n > 0 && notImplemented(err) {
+		f.noFallocate.Store(true)
+		err = unix.EOPNOTSUPP
+	}
+	return &fs.PathError{Op: "fallocate", Path: f.Name(), Err: err}
 }
 
 func (f *osFile) FD() (uintptr, bool) { return uintptr(f.fd), true }

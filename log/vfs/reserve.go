@@ -1,13 +1,14 @@
 package vfs
 
 import (
+	"crypto/rand"
 	"errors"
 	"io/fs"
-	"math/rand/v2"
 	"path"
 	"strings"
 	"sync"
 	"sync/atomic"
+	"syscall"
 )
 
 // Reserve is a file system that has put room by: a ballast file in each folder that Add names. What must not fail for want of room (all but the writes of files
@@ -27,6 +28,7 @@ func NewReserve(below FS, spare func(name string) bool) *Reserve {
 func (r *Reserve) Add(dir, name string) (*Ballast, error) {
 	b := &Ballast{fs: r.FS, dir: path.Clean(dir) + "/", name: path.Join(dir, name)}
 	switch info, err := r.FS.Stat(b.name); {
+	case err == nil && hollow(info, info.Size()): // Fill writes it anew
 	case err == nil:
 		b.size.Store(info.Size())
 		b.made.Store(info.Size() > 0)
@@ -211,10 +213,7 @@ func (b *Ballast) Fill(size int64) error {
 		return err
 	}
 	// The size comes last: a crash on the way must not leave a file that looks large and holds no blocks.
-	if err = f.Allocate(old, size-old); errors.Is(err, errors.ErrUnsupported) {
-		err = writeNoise(f, old, size)
-	}
-	if err == nil {
+	if err = b.takeBlocks(f, old, size); err == nil {
 		err = f.Truncate(size)
 	}
 	if err == nil {
@@ -229,12 +228,35 @@ func (b *Ballast) Fill(size int64) error {
 	return f.Close()
 }
 
-// writeNoise takes room on a file system that cannot allocate: bytes that none of them makes smaller.
+// takeBlocks makes f occupy disk blocks up to the position to; it has them up to from. fallocate
+// may be missing (ext3), or succeed and reserve nothing (ZFS), so the block count decides.
+func (b *Ballast) takeBlocks(f File, from, to int64) error {
+	err := f.Allocate(from, to-from)
+	if errors.Is(err, errors.ErrUnsupported) {
+		return writeNoise(f, from, to)
+	}
+	if err != nil {
+		return err
+	}
+	info, err := b.fs.Stat(b.name)
+	if err == nil && hollow(info, to) {
+		return writeNoise(f, from, to)
+	}
+	return err
+}
+
+// hollow tells whether a file is known to occupy fewer than size bytes of its disk.
+func hollow(info fs.FileInfo, size int64) bool {
+	const unit = 512 // of st_blocks, whatever the file system's block size is
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	return ok && stat.Blocks*unit < size
+}
+
+// writeNoise writes random bytes, which neither compression nor deduplication makes smaller.
 func writeNoise(f File, from, to int64) error {
 	noise := make([]byte, 1<<20)
-	dice := rand.NewChaCha8([32]byte{1})
 	for from < to {
-		_, _ = dice.Read(noise) // never fails
+		_, _ = rand.Read(noise) // never fails
 		n, err := f.WriteAt(noise[:min(int64(len(noise)), to-from)], from)
 		if err != nil {
 			return err
