@@ -299,6 +299,9 @@ const flushDelay = 5 * time.Millisecond
 func (l *Log) appended(c *Config, bytes int) {
 	l.dir().metrics().appended(bytes)
 	l.dir().room.appended()
+	if l.dir().store.mustUnpin() {
+		l.syncAndUnpin()
+	}
 	f := l.dir().flusher
 	switch {
 	case c.Durable:

@@ -3,7 +3,6 @@ package log
 import (
 	"errors"
 	"fmt"
-	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -45,9 +44,7 @@ func passing(err error) bool {
 }
 
 // noDescriptor tells whether err is about open files: nothing was done.
-func noDescriptor(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)
-}
+func noDescriptor(err error) bool { return vfs.NoDescriptor(err) }
 
 func outOfRange(o, start, end protocol.Offset) error {
 	return protocol.Errorf(kerr.OffsetOutOfRange, "offset %d is out of range [%d, %d]", o, start, end)

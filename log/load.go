@@ -56,7 +56,7 @@ func (l *Log) load() error {
 	return nil
 }
 
-func (l *Log) loadFolder(c *Config) error {
+func (l *Log) loadFolder(c *Config) (err error) {
 	if !l.dir().knows(l.tp) {
 		return nil // never written to, as all replicas of new topics: 100,000 looks at the disk would find nothing
 	}
@@ -70,6 +70,13 @@ func (l *Log) loadFolder(c *Config) error {
 	if err != nil {
 		return err
 	}
+	defer func(all []*segment.Segment) {
+		if err != nil && passing(err) { // the next attempt opens them anew
+			for _, s := range all {
+				s.Close()
+			}
+		}
+	}(found)
 	point, start, known := l.dir().checkpointed(l.tp)
 	if found, err = l.dropDeleted(found, start); err != nil {
 		return err

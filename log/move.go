@@ -161,6 +161,7 @@ func (m *move) finish(refusing bool) (done bool, err error) {
 		return false, err
 	}
 	l.recent.drop()
+	defer m.to.store.mustOpen()()
 	if err := m.to.fs.SyncDir(m.to.path); err != nil {
 		m.to.fail(err)
 	}
@@ -276,6 +277,7 @@ func (m *move) abandon() {
 		return
 	}
 	if m.adopted {
+		defer m.to.store.mustOpen()()
 		if err := m.to.disown(m.l.tp); err != nil {
 			m.to.fail(err)
 		}

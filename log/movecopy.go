@@ -35,6 +35,14 @@ func (c *copied) read(b []byte) error {
 	return err
 }
 
+// sync makes the copy durable. One that is closed was synced before.
+func (c *copied) sync() error {
+	if c.file == nil {
+		return nil
+	}
+	return c.file.SyncData()
+}
+
 func (c *copied) close() {
 	if c.file != nil {
 		_ = c.file.Close() // it was synced, or goes
@@ -52,7 +60,7 @@ func (m *move) follow(ctx context.Context, paced bool) (total int64, err error) 
 		return 0, m.toFailed(err)
 	}
 	buf := make([]byte, copyChunk)
-	for _, s := range segs {
+	for i, s := range segs {
 		c, err := m.copyOf(s)
 		if err != nil {
 			return total, m.toFailed(err)
@@ -74,6 +82,12 @@ func (m *move) follow(ctx context.Context, paced bool) (total int64, err error) 
 			if err := m.pace(ctx, len(b), paced); err != nil {
 				return total, err
 			}
+		}
+		if i < len(segs)-1 { // sealed: a log may have more segments than the node has descriptors
+			if err := c.sync(); err != nil {
+				return total, m.toFailed(err)
+			}
+			c.close()
 		}
 		m.reached.Store(int64(s.Base()))
 	}
@@ -152,7 +166,7 @@ func (m *move) complete() ([]*segment.Segment, error) {
 	}
 	next := make([]*segment.Segment, 0, len(m.copies))
 	for _, c := range m.copies {
-		if err := c.file.SyncData(); err != nil {
+		if err := c.sync(); err != nil {
 			return nil, err
 		}
 		s := segment.Found(m.to.files, m.path, c.source.Base(), c.size, nowMs())

@@ -107,6 +107,11 @@ func (r *recovery) segment(s *segment.Segment) (*segment.DamageError, error) {
 			return nil, err
 		}
 	}
+	if r.l.dir().store.mustUnpin() {
+		if err := unpinRecovered(s); err != nil {
+			return nil, err
+		}
+	}
 	r.rules.Next, r.rules.Epoch = rec.Next, rec.Epoch
 	r.l.pending.sealed = append(r.l.pending.sealed, s)
 	return rec.Damage, nil

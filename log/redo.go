@@ -61,7 +61,7 @@ func newRedoLog(d *directory) *redoLog {
 	if disk, err := d.fs.Space(d.path); err == nil {
 		bytes = min(max(bytes, disk.Total/lapPart), lapBytes)
 	}
-	r := &redoLog{dir: d, bytes: bytes, logs: lapLogs, wake: make(chan struct{}, 1), idle: make(chan struct{}, 1), turn: make(chan struct{}, 1), file: redo.New(d.fs, d.path, bytes+2*passBytes)}
+	r := &redoLog{dir: d, bytes: bytes, logs: d.store.logsPerLap(), wake: make(chan struct{}, 1), idle: make(chan struct{}, 1), turn: make(chan struct{}, 1), file: redo.New(d.fs, d.path, bytes+2*passBytes)}
 	r.alarm = time.AfterFunc(time.Hour, r.stir)
 	r.alarm.Stop()
 	r.late = time.AfterFunc(time.Hour, func() { r.idle <- struct{}{} })

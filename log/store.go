@@ -28,6 +28,8 @@ type StoreOptions struct {
 	Checkpoint         time.Duration // log.flush.offset.checkpoint.interval.ms, but five seconds at most: what a crash makes us read lies past the recovery points
 	ProducerExpiration time.Duration // producer.id.expiration.ms; 0: a day
 	OpenFiles          int           // idle files that stay open; 0: 1024
+	MaxOpenFiles       int           // descriptors for everything in the log directories (see descriptors.go); 0: no limit
+	WriteBehindBytes   int           // records of all logs that may wait in memory (AppendOptions.Awaited); 0: 16 MiB
 	Scrub              Scrub
 	Room               RoomOptions
 	Failed             func()                // told when a directory has gone offline; nil: nobody is
@@ -55,6 +57,9 @@ func (o *StoreOptions) setDefaults() {
 	if o.OpenFiles <= 0 {
 		o.OpenFiles = 1024
 	}
+	if o.WriteBehindBytes <= 0 {
+		o.WriteBehindBytes = 16 << 20
+	}
 }
 
 // Store is the log directories of this node and the logs in them.
@@ -66,6 +71,8 @@ type Store struct {
 	metrics *Metrics
 	options StoreOptions
 	dirs    []*directory
+
+	descriptors descriptors
 
 	cleaning atomic.Pointer[CleanerOptions]
 	pace     *compact.Pace
@@ -87,9 +94,8 @@ type Store struct {
 }
 
 const (
-	// behindChunks is how many pieces of behindChunk bytes of all logs' records may be in memory alone (AppendOptions.Awaited): 16 MiB.
-	behindChunks = 256
-	behindChunk  = 64 << 10
+	// behindChunk is the unit in which logs take memory of StoreOptions.WriteBehindBytes.
+	behindChunk = 64 << 10
 	// behindPiece is what a write is worth waiting for: bytes that begin and end on such a boundary get large folios in the page cache, which cost a third of what single pages do.
 	behindPiece = 512 << 10
 )
@@ -98,13 +104,15 @@ const (
 func OpenStore(o StoreOptions) (*Store, error) {
 	o.setDefaults()
 	watch := vfs.NewWatch(o.FS)
-	reserve := vfs.NewReserve(watch, bulk)
+	opener := &vfs.Opener{FS: watch}
+	reserve := vfs.NewReserve(opener, bulk)
 	s := &Store{
 		fs: reserve, watch: watch, files: segment.NewFiles(reserve, o.OpenFiles), logger: o.Logger, metrics: o.Metrics, options: o,
 		wake: make(chan struct{}, 1), removals: removals{wake: make(chan struct{}, 1)}, scrubWake: make(chan struct{}, 1), dead: make(chan struct{}), logs: map[protocol.TopicPartition]*Log{}, moves: map[protocol.TopicPartition]*move{}, preferred: map[protocol.TopicPartition]protocol.DirectoryID{},
 		pace: compact.NewPace(0),
 	}
-	s.files.WriteBehind(vfs.NewBehind(behindChunks, behindChunk, behindPiece))
+	s.files.WriteBehind(vfs.NewBehind(o.WriteBehindBytes/behindChunk, behindChunk, behindPiece))
+	s.limitDescriptors(opener)
 	s.SetCleaner(o.Cleaner)
 	if len(o.Dirs) == 0 {
 		return nil, errors.New("no log directories")
@@ -128,7 +136,13 @@ func OpenStore(o StoreOptions) (*Store, error) {
 }
 
 // FS is the disk as everybody is to use it who writes into the log directories: it is watched, and what must not fail for want of room does not.
-func (s *Store) FS() vfs.FS { return s.fs }
+// With StoreOptions.MaxOpenFiles it also waits for a descriptor: the quorum cannot retry its writes.
+func (s *Store) FS() vfs.FS {
+	if s.options.MaxOpenFiles <= 0 {
+		return s.fs
+	}
+	return &vfs.Opener{FS: s.fs, Critical: func(string) bool { return true }}
+}
 
 // check finds directories that do not belong together.
 func (s *Store) check() error {
@@ -266,6 +280,7 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 	wg.Go(func() { s.keepHouse(ctx) })
 	wg.Go(func() { s.runRemovals(ctx) })
+	wg.Go(func() { s.flushPinned(ctx) })
 	wg.Go(func() { s.scrub(ctx) })
 	wg.Go(func() { s.watchStalls(ctx) })
 	if !s.options.CleanerOff {

@@ -70,7 +70,9 @@ func (l *Log) reshape(change func() error) error {
 		err = l.leaveRedo()
 	}
 	if err == nil {
+		done := l.dir().store.mustOpen()
 		err = change()
+		done()
 		var damage *segment.DamageError
 		switch {
 		case errors.As(err, &damage):

@@ -48,6 +48,7 @@ type Manifest struct {
 	last    int64 // where the last line begins that was read
 	changes int   // in the file
 	folders map[protocol.TopicPartition]protocol.TopicID
+	stale   bool  // a rewrite ran out of descriptors, perhaps after its rename: file may not be the manifest
 	failed  error // after a write that failed, other than for want of room, nothing is tried again: what is on disk is not known
 }
 
@@ -250,6 +251,11 @@ func (m *Manifest) append(changes []byte, count int) error {
 	if count == 0 {
 		return nil
 	}
+	if m.stale {
+		if err := m.rewrite(); err != nil {
+			return err
+		}
+	}
 	line := appendLine(nil, changes)
 	_, err := m.file.WriteAt(line, m.size)
 	if err != nil && vfs.DiskFull(err) && m.file.Truncate(m.size) == nil {
@@ -282,6 +288,10 @@ func (m *Manifest) compact() error {
 	if err != nil && vfs.DiskFull(err) {
 		return nil
 	}
+	if vfs.NoDescriptor(err) { // the old file and the new one both have every change so far
+		m.stale = true
+		return nil
+	}
 	if err != nil {
 		m.failed = err
 	}
@@ -295,17 +305,19 @@ func (m *Manifest) rewrite() error {
 		data = appendLine(data, fmt.Appendf(nil, "+%s/%s", f.Partition, f.ID))
 	}
 	err := replace(m.fs, m.dir, ManifestName, data)
-	if err == nil && m.file != nil {
-		err = m.file.Close()
-	}
+	var file vfs.File
 	if err == nil {
-		m.file, err = m.fs.Open(m.name())
+		file, err = m.fs.Open(m.name())
 	}
 	if err != nil {
 		return fmt.Errorf("rewrite %s: %w", m.name(), err)
 	}
-	m.size, m.changes = int64(len(data)), len(m.folders)
-	return nil
+	old := m.file
+	m.file, m.size, m.changes, m.stale = file, int64(len(data)), len(m.folders), false
+	if old == nil {
+		return nil
+	}
+	return old.Close()
 }
 
 // Sync makes durable what was read. A process whose sync failed may have left a line that only the page cache has: the next one would believe it, and a power cut take it. The kernel takes such a line for written;

@@ -1,7 +1,9 @@
 package segment
 
 import (
+	"math"
 	"sync"
+	"sync/atomic"
 
 	"ottla/log/vfs"
 )
@@ -12,6 +14,8 @@ type Files struct {
 	fs     vfs.FS
 	limit  int
 	behind *vfs.Behind
+	budget int64        // see budget.go
+	count  atomic.Int64 // descriptors of all handles, also of those that have left the cache
 
 	mu   sync.Mutex
 	open []*Handle // those that the cache holds a pin on, in no order
@@ -20,7 +24,7 @@ type Files struct {
 
 // NewFiles returns a cache of at most limit idle files on fs.
 func NewFiles(fs vfs.FS, limit int) *Files {
-	return &Files{fs: fs, limit: limit, behind: vfs.NewBehind(0, 1, 1)}
+	return &Files{fs: fs, limit: limit, budget: math.MaxInt32, behind: vfs.NewBehind(0, 1, 1)}
 }
 
 // WriteBehind gives memory for .log files that are written later; without it none is. It comes before the first file is opened.
@@ -53,28 +57,42 @@ func (f *Files) add(s *slot, file vfs.File) (*Handle, error) {
 	}
 	s.handle.Store(h)
 	f.open = append(f.open, h)
-	victim := f.evict()
+	f.count.Add(1)
+	steps := 2 * len(f.open) // twice around: the first visit may only clear the used mark
 	f.mu.Unlock()
-	victim.close()
+	f.shrink(f.limit, steps)
 	return h, nil
 }
 
-// evict picks one idle handle if there are more than limit, in second-chance order; nil if there is none. The caller holds mu, and closes it after letting go.
-func (f *Files) evict() *Handle {
-	if len(f.open) <= f.limit {
-		return nil
+// shrink closes idle files until at most limit files are open or the clock hand has made so many
+// steps. It tells whether it closed any.
+func (f *Files) shrink(limit, steps int) (closed bool) {
+	for {
+		victim, left := f.evict(limit, steps)
+		if victim == nil {
+			return closed
+		}
+		victim.close()
+		closed, steps = true, left
 	}
-	for range 2 * len(f.open) {
+}
+
+// evict takes one idle handle out of the cache, in second-chance order, if more than limit are
+// open. It returns nil if it finds none within steps, and otherwise the steps that are left.
+func (f *Files) evict(limit, steps int) (*Handle, int) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for ; steps > 0 && len(f.open) > limit; steps-- {
 		if f.hand >= len(f.open) {
 			f.hand = 0
 		}
 		if h := f.open[f.hand]; h.idle() {
 			f.remove(f.hand)
-			return h
+			return h, steps - 1
 		}
 		f.hand++
 	}
-	return nil
+	return nil, 0
 }
 
 // idle takes the cache's own pin away if it is the last one and the file was not used since the last call.
@@ -84,11 +102,8 @@ func (h *Handle) idle() bool {
 
 // close ends a handle that idle has taken.
 func (h *Handle) close() {
-	if h == nil {
-		return
-	}
 	h.slot.handle.CompareAndSwap(h, nil)
-	_ = h.file.Close()
+	h.closeFile()
 }
 
 // remove takes entry i out of open. The caller holds mu.

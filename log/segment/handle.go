@@ -2,6 +2,7 @@ package segment
 
 import (
 	"fmt"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -11,13 +12,16 @@ import (
 // Handle is an open file that several holders share: whoever pinned it calls Release once. The bytes stay readable until then, whatever happens to the file's name:
 // a reader's sendfile may outlive the segment. It has the methods of the server's Source.
 type Handle struct {
-	file   vfs.File
+	file   vfs.File         // nil in a detached handle: see ForReply
 	behind *vfs.WriteBehind // file, if that may be written behind; else nil
 	slot   *slot
 	refs   atomic.Int32 // holders, the cache being one of them; 0 is closed
 	used   atomic.Bool  // since the cache's hand last passed
 	bad    atomic.Pointer[error]
 	left   atomic.Pointer[chan struct{}] // closed with the file, if somebody waits for that
+
+	syncing sync.Mutex // held across the fsync of a .log file
+	syncErr error      // of the first one that failed
 }
 
 // pin adds a holder, unless the file is closed already.
@@ -38,13 +42,18 @@ func (h *Handle) pin() bool {
 
 // Release gives one pin back; the last one closes the file.
 func (h *Handle) Release() {
-	if h.refs.Add(-1) == 0 {
+	if h.refs.Add(-1) == 0 && h.file != nil {
 		// No record that is unsynced can be lost here: its file is pinned by its writer until the sync.
-		_ = h.file.Close()
+		h.closeFile()
 		if left := h.left.Load(); left != nil {
 			close(*left)
 		}
 	}
+}
+
+func (h *Handle) closeFile() {
+	_ = h.file.Close() // write errors are reported by the sync
+	h.slot.files.count.Add(-1)
 }
 
 // over gives the caller's pin back and waits until nobody has one any more; false if that takes longer. The file is not to be opened in this slot again.
@@ -62,6 +71,9 @@ func (h *Handle) over(patience time.Duration) bool {
 
 // ReadAt reads as io.ReaderAt does. Holders ask for bytes that the segment has, so one that gives fewer is noted.
 func (h *Handle) ReadAt(p []byte, off int64) (int, error) {
+	if h.file == nil {
+		return h.readDetached(p, off)
+	}
 	n, err := h.file.ReadAt(p, off)
 	if n < len(p) {
 		why := fmt.Errorf("%s: read at %d: %w", h.slot.name, off, err)
@@ -88,13 +100,31 @@ func (h *Handle) ReadAside(p []byte, off int64) (int, error) { return vfs.ReadAs
 func (h *Handle) Stride(off int64, size int) { vfs.Stride(h.file, off, size) }
 
 // FD is the descriptor for sendfile; false where there is none.
-func (h *Handle) FD() (uintptr, bool) { return h.file.FD() }
+func (h *Handle) FD() (uintptr, bool) {
+	if h.file == nil {
+		return 0, false
+	}
+	return h.file.FD()
+}
 
 // Buffered tells whether the bytes from a position on are in memory alone: ReadAt costs no system call then, and FD a write.
 func (h *Handle) Buffered(from int64) bool { return h.behind != nil && !h.behind.Has(from+1) }
 
 // SyncData makes the file's bytes durable: those that were written out.
-func (h *Handle) SyncData() error { return h.file.SyncData() }
+//
+// The kernel reports a write error to one fsync only, and the flusher and an appender may sync a
+// .log file at the same time. So these syncs take turns, and a failure is repeated to later callers.
+func (h *Handle) SyncData() error {
+	if h.behind == nil {
+		return h.file.SyncData()
+	}
+	h.syncing.Lock()
+	defer h.syncing.Unlock()
+	if h.syncErr == nil {
+		h.syncErr = h.file.SyncData()
+	}
+	return h.syncErr
+}
 
 // StartSync says that SyncData follows; see vfs.File.
 func (h *Handle) StartSync() { h.file.StartSync() }

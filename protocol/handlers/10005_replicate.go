@@ -80,7 +80,7 @@ func (r *replicateCall) answer(c *server.Call, now bool) bool {
 		any = true
 		c.Reply.SetBuf(p.Append(c.Reply.Buf(), c.Version))
 		if found.Source != nil {
-			c.Reply.Range(found.Source, found.Position, found.Size)
+			c.Reply.Range(found.Source.ForReply(), found.Position, found.Size)
 		}
 	}
 	for n := 0; (any || now) && n < maxWatermarks && r.sub.Watermark(&p); n++ {

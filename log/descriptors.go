@@ -1,0 +1,169 @@
+package log
+
+import (
+	"context"
+	"path"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"ottla/log/segment"
+	"ottla/log/vfs"
+	"ottla/protocol"
+)
+
+// A store keeps within StoreOptions.MaxOpenFiles however many partitions it has. A file with
+// unsynced writes must stay open until its fsync, or a write error could go unreported, so a store
+// that is short of descriptors syncs earlier. segment/budget.go has the thresholds.
+
+// DescriptorsPerDirectory is what each log directory takes of StoreOptions.MaxOpenFiles for files
+// that are not segments: lock, manifest, redo log, and the checkpoints that a flush writes.
+const DescriptorsPerDirectory = 8 + parallelSyncs
+
+// MinSegmentDescriptors is the least that StoreOptions.MaxOpenFiles should leave for segments.
+const MinSegmentDescriptors = 32
+
+// descriptors is the state of a store's descriptor budget.
+type descriptors struct {
+	segments int           // the budget of segment files; 0: no limit
+	crowded  chan struct{} // one token: flushPinned has work
+	critical atomic.Int32  // operations under way that have called mustOpen
+}
+
+// limitDescriptors puts StoreOptions.MaxOpenFiles in force, before the first file is opened.
+func (s *Store) limitDescriptors(opener *vfs.Opener) {
+	if s.options.MaxOpenFiles <= 0 {
+		return
+	}
+	d := &s.descriptors
+	d.segments = max(MinSegmentDescriptors, s.options.MaxOpenFiles-DescriptorsPerDirectory*len(s.options.Dirs))
+	d.crowded = make(chan struct{}, 1)
+	s.files.SetBudget(d.segments)
+	opener.Reclaim = s.files.CloseUnpinned
+	opener.Critical = func(name string) bool { return d.critical.Load() > 0 || inMetadataLog(name) }
+}
+
+// inMetadataLog tells whether name is the metadata log's directory or a file in it. The node ends
+// when one of those cannot be written.
+func inMetadataLog(name string) bool {
+	const prefix = protocol.MetadataTopic + "-"
+	return strings.HasPrefix(path.Base(name), prefix) || strings.HasPrefix(path.Base(path.Dir(name)), prefix)
+}
+
+// mustOpen is called before steps that cannot be undone or retried. Until done is called, the store
+// waits for a descriptor where it would otherwise fail for lack of one.
+func (s *Store) mustOpen() (done func()) {
+	s.descriptors.critical.Add(1)
+	return func() { s.descriptors.critical.Add(-1) }
+}
+
+// logsPerLap limits the logs of one redo log generation, whose files stay pinned until it ends. Two
+// generations are open at a time and each may overshoot by one flush, so together they pin at most
+// half of the budget.
+func (s *Store) logsPerLap() int {
+	if s.descriptors.segments == 0 {
+		return lapLogs
+	}
+	return max(1, min(lapLogs, s.descriptors.segments/8/len(s.options.Dirs)))
+}
+
+// mustUnpin is called after a write has pinned a file. It wakes flushPinned when descriptors get
+// short, and tells whether they are so short that the caller must sync the file itself.
+func (s *Store) mustUnpin() bool {
+	if !s.files.Crowded() {
+		return false
+	}
+	select {
+	case s.descriptors.crowded <- struct{}{}:
+	default:
+	}
+	return s.files.Exhausted()
+}
+
+// flushPinned has the flushers sync every log with unsynced writes whenever descriptors get short,
+// until ctx ends. Without it a topic with ottla.durability=memory pins its files until they idle.
+func (s *Store) flushPinned(ctx context.Context) {
+	const pause = 100 * time.Millisecond // between two passes over all logs
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.descriptors.crowded:
+		}
+		for _, l := range s.all() {
+			if l.loaded.Load() && l.pinsFile() {
+				l.dir().flusher.touch(l, urgent)
+			}
+		}
+		if wait(ctx, pause) != nil {
+			return
+		}
+	}
+}
+
+// pinsFile tells whether the active segment has writes that its file has not been synced for.
+func (l *Log) pinsFile() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	s := l.stableActive()
+	if s == nil {
+		return false
+	}
+	h := s.PinDirty()
+	if h != nil {
+		h.Release()
+	}
+	return h != nil
+}
+
+// stableActive is the active segment, or nil while it may be replaced or closed. The caller holds mu.
+func (l *Log) stableActive() *segment.Segment {
+	if l.reshaping || l.Err() != nil {
+		return nil
+	}
+	return l.active()
+}
+
+// syncAndUnpin syncs the active segment's file, so that the cache may close it. The durable end
+// offset and the observer are left to the flusher. It does not take the log's token, which a flush
+// holds while it calls observers whose locks the appender may hold.
+func (l *Log) syncAndUnpin() {
+	l.mu.Lock()
+	d, s := l.dir(), l.stableActive()
+	if s == nil || s.WriteOut() != nil { // the flusher meets that error again, and handles it
+		l.mu.Unlock()
+		return
+	}
+	size, h := s.Size(), s.PinDirty()
+	l.mu.Unlock()
+	if h == nil {
+		return
+	}
+	defer h.Release()
+	err := h.SyncData()
+	if err == nil && d.journal != nil {
+		err = d.journal.Check()
+	}
+	if err != nil {
+		d.fail(err)
+		return
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.stableActive() != s || s.Size() != size {
+		return
+	}
+	if writer := s.TakeDirty(); writer != nil {
+		writer.Release()
+	}
+}
+
+// unpinRecovered syncs a segment that recovery has read, so that the cache may close its file.
+func unpinRecovered(s *segment.Segment) error {
+	h := s.TakeDirty()
+	if h == nil {
+		return nil
+	}
+	defer h.Release()
+	return h.SyncData()
+}
