@@ -6,19 +6,17 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ottla/internal/limits"
 )
 
-// descriptors is how many files and connections the process may have open. Go has raised the soft limit to the hard one.
-func descriptors() (uint64, error) {
-	var r unix.Rlimit
-	err := unix.Getrlimit(unix.RLIMIT_NOFILE, &r)
-	return r.Cur, err
-}
+// descriptors is how many files and connections the process may have open.
+func descriptors() (uint64, error) { return limits.OpenFiles() }
 
-// connectionLimit is max.connections, or as many as leave a quarter of the descriptors to files: a node that cannot open its next segment loses a log directory, whereas a
-// connection that is refused tries again.
+// connectionLimit is max.connections, capped so that files and peers keep their descriptors: a client
+// that is refused tries again, but a node that cannot open a segment serves no client.
 func connectionLimit(configured int64, descriptors uint64) int {
-	return int(min(uint64(configured), descriptors/4*3))
+	return int(min(configured, int64(limits.SplitDescriptors(descriptors).Connections)))
 }
 
 // unheard is how long another node's host may leave what it is sent without TCP's acknowledgement.

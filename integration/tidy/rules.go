@@ -61,8 +61,9 @@ var Rules = []Rule{
 	{"group/classic", []string{"protocol", "log/timeline", "group/runtime"}, "a machine knows no log, clock, lock or goroutine; what it wants done it says in the runtime's words"},
 	{"group/txn", []string{"protocol", "protocol/config", "log/timeline", "group/runtime", "group/sabotage"}, "the coordinator of transactions meets partitions and other brokers through interfaces of its own"},
 	{"group", []string{"protocol", "protocol/config", "log", "log/...", "controller/image", "group/..."}, "the coordinator meets replicas and controller through interfaces of its own"},
-	{"", []string{"protocol", "protocol/...", "log", "log/...", "controller", "controller/...", "replica", "group/..."}, "the root package is the wiring: the only one that knows every concrete type"},
-	{"cmd/...", []string{"", "protocol", "protocol/...", "log", "log/...", "controller/record", "controller/image", "controller/placement"}, "the binary starts nodes, reads files and formats for people, and says what balancing would do"},
+	{"internal/limits", []string{"protocol/config", "protocol/session", "log"}, "divides the host's limits into numbers; the wiring hands them to the parts"},
+	{"", []string{"internal/limits", "protocol", "protocol/...", "log", "log/...", "controller", "controller/...", "replica", "group/..."}, "the root package is the wiring: the only one that knows every concrete type"},
+	{"cmd/...", []string{"", "internal/limits", "protocol", "protocol/...", "log", "log/...", "controller/record", "controller/image", "controller/placement"}, "the binary starts nodes, reads files and formats for people, and says what balancing would do"},
 	{"integration/...", []string{"", "protocol", "protocol/...", "log", "log/...", "controller", "controller/...", "replica", "replica/...", "group", "group/...", "cmd/...", "integration/..."}, "suites see everything"},
 }
 
@@ -79,7 +80,7 @@ var ThirdParty = []Rule{
 	{"github.com/pierrec/lz4/v4", []string{"log/batch"}, "codecs only where batches are read"},
 	{"github.com/prometheus/client_golang", []string{"...#metrics.go"}, "measuring may not leak into logic: metrics.go files only"},
 	{"google.golang.org/protobuf", []string{"controller/record", "controller/raftlog", "controller/quorum", "controller/raftnet", "integration/sim"}, "protobuf for metadata records, and raft's own messages"},
-	{"golang.org/x/sys/unix", []string{"log/vfs", "log/batch#turn.go", "protocol/server", "", "cmd/ottla#threads.go", "integration/..."}, "system calls behind two seams: the disk and the socket; the wiring asks for the limit of open files, threads that inflate large batches lower their priority, the binary tunes its threads, and suites for what a process is"},
+	{"golang.org/x/sys/unix", []string{"log/vfs", "log/batch#turn.go", "protocol/server", "", "cmd/ottla#threads.go", "integration/..."}, "system calls behind two seams: the disk and the socket; the wiring sets socket options, threads that inflate large batches lower their priority, the binary tunes its threads, and suites for what a process is"},
 	{"golang.org/x/sync", []string{"integration/..."}, "goroutines that end together, in suites and tools"},
 	{"github.com/spf13/cobra", []string{"cmd/..."}, "the command line is the binary's"},
 }

@@ -1,0 +1,53 @@
+package limits
+
+import (
+	"io/fs"
+	"log/slog"
+	"math"
+	"runtime/debug"
+
+	"ottla/protocol/config"
+)
+
+// Budgets is what a node may use of its host.
+type Budgets struct {
+	Descriptors Descriptors
+	Memory      Memory
+}
+
+// Derive reads the host's limits, divides them for a node with these settings and so many log
+// directories, and logs the result. root is the machine's root directory. The error says that the
+// limit of open files is too low.
+func Derive(root fs.FS, v config.Values, directories int, logger *slog.Logger) (Budgets, error) {
+	files, err := OpenFiles()
+	if err != nil {
+		return Budgets{}, err
+	}
+	d := SplitDescriptors(files)
+	if err := d.Check(directories); err != nil {
+		return Budgets{}, err
+	}
+	limit, err := CgroupMemory(root)
+	if err != nil {
+		logger.Warn("cannot read the cgroup's memory limit: memory budgets keep their defaults", "error", err)
+	}
+	m := SplitMemory(limit, v)
+	const connectionsName = "max.connections"
+	if wanted := v.Int(connectionsName); v.IsSet(connectionsName) && wanted > int64(d.Connections) && wanted < math.MaxInt32 {
+		logger.Warn("max.connections is capped by the limit of open files: raise that limit",
+			"configured", wanted, "in_force", d.Connections, "open_files_limit", d.Limit)
+	}
+	logger.Info("budgets",
+		"open_files_limit", d.Limit, "files", d.Files, "connections", d.Connections, "peer_connections", d.Peers,
+		"memory_limit", orNone(m.Limit), "go_memory_limit", orNone(debug.SetMemoryLimit(-1)),
+		"request_bytes", m.Requests, "cleaner_bytes", m.Cleaner, "write_behind_bytes", m.WriteBehind,
+		"fetch_session_partitions", m.SessionPartitions)
+	return Budgets{Descriptors: d, Memory: m}, nil
+}
+
+func orNone(limit int64) any {
+	if limit == 0 || limit == math.MaxInt64 {
+		return "none"
+	}
+	return limit
+}

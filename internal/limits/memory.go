@@ -1,0 +1,76 @@
+package limits
+
+import (
+	"maps"
+	"os"
+	"runtime/debug"
+	"strconv"
+
+	"ottla/protocol/config"
+	"ottla/protocol/session"
+)
+
+// Memory divides a memory limit. Sizes are in bytes. A limit only ever lowers a default, and a value
+// that the operator has set is kept.
+type Memory struct {
+	Limit             int64 // 0: none
+	Requests          int64 // ottla.memory.budget.bytes; replies and peers take 11/16 as much again
+	Cleaner           int64 // log.cleaner.dedupe.buffer.size
+	WriteBehind       int   // log.StoreOptions.WriteBehindBytes
+	SessionPartitions int   // partitions in all fetch sessions
+}
+
+const (
+	requestsName = "ottla.memory.budget.bytes"
+	cleanerName  = "log.cleaner.dedupe.buffer.size"
+
+	minShare             = 1 << 20 // the lowest value of ottla.memory.budget.bytes
+	maxWriteBehind       = 16 << 20
+	sessionPartitionCost = 200 // bytes, roughly
+)
+
+// SplitMemory divides a limit, or gives the values without one if it is 0. The shares add up to
+// less than 3/8 of the limit, because the garbage collector needs room and the page cache counts
+// against the cgroup too.
+func SplitMemory(limit int64, v config.Values) Memory {
+	share := func(most, divisor int64) int64 {
+		if limit == 0 {
+			return most
+		}
+		return min(most, max(minShare, limit/divisor))
+	}
+	setting := func(name string, divisor int64) int64 {
+		if v.IsSet(name) {
+			return v.Int(name)
+		}
+		return share(v.Int(name), divisor)
+	}
+	return Memory{
+		Limit:             limit,
+		Requests:          setting(requestsName, 8),
+		Cleaner:           setting(cleanerName, 16),
+		WriteBehind:       int(share(maxWriteBehind, 32)),
+		SessionPartitions: int(share(session.DefaultMaxPartitions*sessionPartitionCost, 16) / sessionPartitionCost),
+	}
+}
+
+// Apply returns a copy of a node's static properties with the settings that the limit has lowered.
+// So DescribeConfigs shows the values in force, and a dynamic value still overrides them.
+func (m Memory) Apply(static map[string]string) map[string]string {
+	applied := map[string]string{}
+	maps.Copy(applied, static)
+	for name, value := range map[string]int64{requestsName: m.Requests, cleanerName: m.Cleaner} {
+		if value != (config.Values{Static: static}).Int(name) {
+			applied[name] = strconv.FormatInt(value, 10)
+		}
+	}
+	return applied
+}
+
+// LimitRuntime sets the Go runtime's soft memory limit to 3/4 of limit, unless that is 0 or
+// GOMEMLIMIT is set. It affects the whole process, so only the binary calls it.
+func LimitRuntime(limit int64) {
+	if limit > 0 && os.Getenv("GOMEMLIMIT") == "" {
+		debug.SetMemoryLimit(limit / 4 * 3)
+	}
+}
