@@ -42,7 +42,7 @@ func (s step) invokes() bool {
 
 const (
 	topics   = "org.apache.kafka.tools.TopicCommand"
-	configs  = "kafka.admin.ConfigCommand"
+	configs  = "org.apache.kafka.tools.ConfigCommand"
 	producer = "org.apache.kafka.tools.ConsoleProducer"
 	consumer = "org.apache.kafka.tools.consumer.ConsoleConsumer"
 	offsets  = "org.apache.kafka.tools.GetOffsetShell"

@@ -13,7 +13,7 @@ import (
 )
 
 // Version is the one that answers count against.
-const Version = "4.3.1"
+const Version = "4.4.0"
 
 // pom names what Maven fetches: the broker, its tools, and a logger that keeps quiet.
 const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>
