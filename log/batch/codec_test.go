@@ -137,7 +137,7 @@ func TestSnappyShapes(t *testing.T) {
 	if !bytes.HasPrefix(packed, []byte("\x82SNAPPY\x00\x00\x00\x00\x01\x00\x00\x00\x01")) {
 		t.Fatalf("not a xerial stream: %x", packed[:16])
 	}
-	for _, end := range []int{8, 15, 17, 19, 21, len(packed) - 1} {
+	for _, end := range []int{8, 15, 20, 21, len(packed) - 1} {
 		_, err := inflate(nil, packed[:end], Snappy, len(src))
 		wantKind(t, err, kerr.InvalidRecord)
 	}

@@ -99,6 +99,9 @@ func FuzzWalk(f *testing.F) {
 		f.Add(byte(c), deflate(nil, bytes.Repeat([]byte{12, 0, 0, 0, 1, 1, 0}, 1000), c, DefaultLevel), int32(1000))
 		f.Add(byte(c), deflate(nil, longRecords()[HeaderSize:], c, DefaultLevel), int32(3))
 	}
+	for _, v := range kafkaVerdicts(f) {
+		f.Add(v.batch[attributesAt+1], v.batch[HeaderSize:], int32(1))
+	}
 	const limit, pools = 1 << 20, 1 << 20 // a codec's tables, when its pool has just been emptied
 	f.Fuzz(func(t *testing.T, codec byte, body []byte, count int32) {
 		raw := append(make([]byte, HeaderSize), body...)
@@ -109,7 +112,15 @@ func FuzzWalk(f *testing.F) {
 		if most := int64(4*(len(raw)+limit) + pools); cost > most {
 			t.Fatalf("%d bytes with %s cost %d", len(raw), h.Attributes.Codec(), cost)
 		}
-		if agreed := readsInOrder(raw, count, limit); agreed != (err == nil) {
+		agreed := readsInOrder(raw, count, limit)
+		if agreed && err != nil { // only the stricter rules for producers may be the reason
+			w, opened := openWalker(body, &h, stored, limit)
+			if err = opened; err == nil {
+				_, err = w.walk(&h, &anyOptions)
+				w.release()
+			}
+		}
+		if agreed != (err == nil) {
 			t.Fatalf("the walk says %v, the reader %v", err, agreed)
 		}
 	})

@@ -1,12 +1,9 @@
 package batch
 
 import (
-	"bytes"
 	"errors"
-	"io"
 	"sync"
 
-	"github.com/klauspost/compress/gzip"
 	"github.com/klauspost/compress/zstd"
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -22,6 +19,17 @@ func errTooLarge(limit int) error {
 func errInflate(c Codec, err error) error {
 	return protocol.Errorf(kerr.InvalidRecord, "records do not decompress as %s: %v", c, err)
 }
+
+// origin says where compressed records come from, which decides how strictly they are read.
+type origin bool
+
+const (
+	// produced records come from a client. They must be readable by Kafka's own decoders, or they
+	// would block Java consumers.
+	produced origin = true
+	// stored records are in a log, which may also hold data that only the Go decoders read.
+	stored origin = false
+)
 
 // inflate appends the decompressed src to dst, at most limit bytes. A length that src claims is compared with the limit before it is paid for; where src claims none,
 // memory grows with what has really come out. So it never allocates more than a small multiple of what it returns, or of the limit.
@@ -49,65 +57,21 @@ func grow(dst []byte, start, least, limit int) []byte {
 
 const leastInflate = 4 << 10 // bytes of the first buffer
 
-var gzipReaders = sync.Pool{New: func() any { return new(gzipReader) }}
-
-type gzipReader struct {
-	gzip.Reader
-	src bytes.Reader
-}
-
-func inflateGzip(dst, src []byte, limit int) ([]byte, error) {
-	r := gzipReaders.Get().(*gzipReader)
-	defer gzipReaders.Put(r)
-	r.src.Reset(src)
-	defer r.src.Reset(nil)
-	if err := r.Reset(&r.src); err != nil {
-		return nil, errInflate(Gzip, err)
-	}
-	start := len(dst)
-	for {
-		room := dst[len(dst):cap(dst)]
-		if full := start + limit; len(dst)+len(room) > full {
-			room = dst[len(dst):full]
-		}
-		if len(room) == 0 && len(dst)-start < limit {
-			dst = grow(dst, start, max(leastInflate, 2*len(src)), limit)
-			continue
-		}
-		if len(room) == 0 { // all of the limit is used: whatever comes now is too much
-			var one [1]byte
-			if n, err := r.Read(one[:]); n > 0 {
-				return nil, errTooLarge(limit)
-			} else if err != nil && err != io.EOF {
-				return nil, errInflate(Gzip, err)
-			} else if err == io.EOF {
-				return dst, nil
-			}
-			continue
-		}
-		n, err := r.Read(room)
-		dst = dst[:len(dst)+n]
-		if err == io.EOF {
-			return dst, nil
-		}
-		if err != nil {
-			return nil, errInflate(Gzip, err)
-		}
-	}
-}
-
 // A decoder works on the caller's goroutine and writes straight into the caller's buffer, which is also its window, and never past that buffer's capacity.
 // So a frame that claims a window of 128 MiB (Java at level 22 does, for any size) costs nothing by claiming it.
 var zstdDecoders = &sync.Pool{New: func() any {
 	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
-		zstd.WithDecoderMaxWindow(maxZstdWindow), zstd.WithDecodeAllCapLimit(true))
+		zstd.WithDecoderMaxWindow(widestZstdWindow), zstd.WithDecodeAllCapLimit(true))
 	if err != nil {
 		panic(err) // the options are constants
 	}
 	return d
 }}
 
-const maxZstdWindow = 128 << 20 // what zstd's own decoder accepts by default
+const (
+	maxZstdWindow    = 128 << 20 // what libzstd's streaming decoder accepts by default
+	widestZstdWindow = 1<<32 - 1 // what libzstd accepts in a frame that it decodes in one pass
+)
 
 func inflateZstd(dst, src []byte, limit int) ([]byte, error) {
 	d := zstdDecoders.Get().(*zstd.Decoder)

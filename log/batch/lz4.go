@@ -23,6 +23,7 @@ import (
 //
 // Frames are walked here and only blocks are left to the library, so that every size is compared with the caller's limit before memory is taken.
 // What Kafka's reader refuses (dependent blocks, dictionaries, other versions) is refused: a consumer could not read it.
+// That reader stops at the first block without content and ignores the rest, further frames included.
 const (
 	lz4Magic           = 0x184D2204
 	lz4Version         = 0x40
@@ -39,14 +40,16 @@ const (
 )
 
 var (
-	le          = binary.LittleEndian
-	errLZ4Frame = errors.New("frame header is malformed or not supported")
-	errLZ4Block = errors.New("block is malformed")
-	errLZ4Short = errors.New("frame ends early")
+	le           = binary.LittleEndian
+	errLZ4Frame  = errors.New("frame header is malformed or not supported")
+	errLZ4Block  = errors.New("block is malformed")
+	errLZ4Ending = errors.New("block has a match too close to its end")
+	errLZ4Empty  = errors.New("frame continues after an empty block")
+	errLZ4Short  = errors.New("frame ends early")
 )
 
 func inflateLZ4(dst, src []byte, limit int) ([]byte, error) {
-	frame, err := openLZ4(src)
+	frame, err := openLZ4(src, stored)
 	if err != nil {
 		return nil, errInflate(LZ4, err)
 	}
@@ -82,10 +85,12 @@ type lz4Frame struct {
 	src      []byte // begins with a block's size
 	flags    byte
 	blockMax int // bytes of a block, inflated
+	from     origin
+	gaps     bool // empty blocks do not end this frame
 }
 
 // openLZ4 reads the frame's header.
-func openLZ4(src []byte) (lz4Frame, error) {
+func openLZ4(src []byte, from origin) (lz4Frame, error) {
 	if len(src) < 7 || le.Uint32(src) != lz4Magic {
 		return lz4Frame{}, errLZ4Frame
 	}
@@ -100,7 +105,7 @@ func openLZ4(src []byte) (lz4Frame, error) {
 	if len(src) <= end || src[end] != byte(xxHash32(src[4:end])>>8) {
 		return lz4Frame{}, errLZ4Frame
 	}
-	return lz4Frame{src: src[end+1:], flags: flags, blockMax: 1 << (8 + 2*(bd>>4))}, nil
+	return lz4Frame{src: src[end+1:], flags: flags, blockMax: 1 << (8 + 2*(bd>>4)), from: from}, nil
 }
 
 // lz4Block is one block of a frame.
@@ -110,8 +115,48 @@ type lz4Block struct {
 	most   int // bytes that it can inflate to
 }
 
-// next is the next block; io.EOF at the end mark.
-func (f *lz4Frame) next() (b lz4Block, err error) {
+// empty reports whether the block has no content: it is stored without bytes, or is one token
+// without literals.
+func (b lz4Block) empty() bool {
+	return len(b.src) == 0 || !b.stored && len(b.src) == 1 && b.src[0]>>4 == 0
+}
+
+// next returns the next block with content, or io.EOF at the end of the frame.
+func (f *lz4Frame) next() (lz4Block, error) {
+	for {
+		before := *f
+		b, err := f.block()
+		endMark := len(before.src) >= 4 && le.Uint32(before.src)&^lz4Stored == 0 // as Kafka reads it
+		switch {
+		case !endMark && (err != nil || !b.empty()):
+			return b, err
+		case err == nil && f.gaps:
+		case err == nil && f.continues():
+			if f.from == produced { // Java consumers would stop here, and others would not
+				return b, errLZ4Empty
+			}
+			f.gaps = true
+		case endMark && f.from == produced && f.flags&lz4ContentChecksum != 0 && len(before.src) < 8:
+			return b, errLZ4Short
+		default:
+			return b, io.EOF
+		}
+	}
+}
+
+// continues reports whether the rest of the frame is well formed and has content.
+func (f lz4Frame) continues() bool {
+	for content := false; ; {
+		b, err := f.block()
+		if err != nil {
+			return content && err == io.EOF
+		}
+		content = content || !b.empty()
+	}
+}
+
+// block returns the next block, empty or not, or io.EOF at the end mark.
+func (f *lz4Frame) block() (b lz4Block, err error) {
 	if len(f.src) < 4 {
 		return b, errLZ4Short
 	}
@@ -149,7 +194,7 @@ func (b lz4Block) inflate(dst []byte, start, limit int) ([]byte, error) {
 		}
 		return append(dst, b.src...), nil
 	}
-	n, err := lz4.UncompressBlock(b.src, dst[len(dst):len(dst)+room])
+	n, err := decodeLZ4(b.src, dst[len(dst):len(dst)+room])
 	switch {
 	case err == nil:
 		return dst[:len(dst)+n], nil
@@ -157,6 +202,23 @@ func (b lz4Block) inflate(dst []byte, start, limit int) ([]byte, error) {
 		return nil, errLZ4Limit
 	}
 	return nil, errLZ4Block
+}
+
+// decodeLZ4 decodes one block. Like liblz4 and unlike the library, it ignores the match length in
+// the last token.
+func decodeLZ4(src, dst []byte) (int, error) {
+	n, err := lz4.UncompressBlock(src, dst)
+	if err == nil {
+		return n, nil
+	}
+	last, ok := findLZ4Ending(src, len(dst))
+	if !ok || src[last.token]&0xf == 0 || last.literals > len(dst) {
+		return 0, err
+	}
+	if n, err = lz4.UncompressBlock(src[:last.token], dst[:len(dst)-last.literals]); err != nil {
+		return 0, err
+	}
+	return n + copy(dst[n:], src[len(src)-last.literals:]), nil
 }
 
 type lz4Compressor struct {

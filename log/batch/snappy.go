@@ -2,6 +2,7 @@ package batch
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"io"
 
@@ -15,16 +16,20 @@ import (
 //	compatible  4   1
 //	chunks      …   size 4, then one raw snappy block of that size
 //
-// Others write one raw snappy block, which begins with its decoded length. Both are read; xerial is written, because Kafka's clients read nothing else.
+// Others write one raw snappy block, which begins with its decoded length. Both are read; xerial is
+// written. Like snappy-java, the reader ignores the versions in the first header, accepts further
+// headers between chunks, and ignores a rest that is too short for a chunk size.
 const (
 	xerialHeader = 16
 	xerialChunk  = 32 << 10 // bytes before compression, snappy-java's default
 )
 
 var (
-	xerialMagic    = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0}
-	errSnappyChunk = errors.New("chunk exceeds the stream")
-	errSnappySize  = errors.New("block claims more than its bytes can hold")
+	xerialMagic     = []byte{0x82, 'S', 'N', 'A', 'P', 'P', 'Y', 0}
+	errSnappyChunk  = errors.New("chunk exceeds the stream")
+	errSnappyHeader = errors.New("header of a concatenated stream is malformed")
+	errSnappyBlock  = errors.New("block is corrupt or uses S2 extensions; the producer must write standard snappy")
+	errSnappySize   = errors.New("block claims more than its bytes can hold")
 )
 
 func inflateSnappy(dst, src []byte, limit int) ([]byte, error) {
@@ -41,7 +46,7 @@ func inflateSnappy(dst, src []byte, limit int) ([]byte, error) {
 		if err != nil {
 			return nil, err
 		}
-		if dst, err = snappyBlock(dst, block, start, limit); err != nil {
+		if dst, err = snappyBlock(dst, block, stored, start, limit); err != nil {
 			return nil, err
 		}
 	}
@@ -64,16 +69,20 @@ func openSnappy(src []byte) (snappyChunks, error) {
 	return snappyChunks{src: src[xerialHeader:], xerial: true}, nil
 }
 
-// next is the next raw block, io.EOF behind the last.
+// next returns the next raw block, or io.EOF after the last.
 func (c *snappyChunks) next() ([]byte, error) {
-	switch {
-	case c.done || c.xerial && len(c.src) == 0:
-		return nil, io.EOF
-	case !c.xerial:
+	if !c.xerial {
+		if c.done {
+			return nil, io.EOF
+		}
 		c.done = true
 		return c.src, nil
-	case len(c.src) < 4:
-		return nil, errInflate(Snappy, errSnappyChunk)
+	}
+	if err := c.skipHeaders(); err != nil {
+		return nil, errInflate(Snappy, err)
+	}
+	if len(c.src) < 4 {
+		return nil, io.EOF
 	}
 	size, rest := int64(int32(be.Uint32(c.src))), c.src[4:]
 	if size < 0 || size > int64(len(rest)) {
@@ -81,6 +90,26 @@ func (c *snappyChunks) next() ([]byte, error) {
 	}
 	c.src = rest[size:]
 	return rest[:size], nil
+}
+
+// skipHeaders passes the headers of concatenated streams.
+func (c *snappyChunks) skipHeaders() error {
+	for bytes.HasPrefix(c.src, xerialMagic[:4]) {
+		if len(c.src) < xerialHeader {
+			return errSnappyHeader
+		}
+		header := c.src[:xerialHeader]
+		c.src = c.src[xerialHeader:]
+		if !bytes.HasPrefix(header, xerialMagic) {
+			// Whether snappy-java reads chunks after such a header depends on its caller's buffer.
+			if len(c.src) >= 4 {
+				return errSnappyHeader
+			}
+		} else if version := int32(be.Uint32(header[len(xerialMagic):])); version < 1 {
+			return errSnappyHeader
+		}
+	}
+	return nil
 }
 
 // snappySize is the length that a raw block claims, checked before memory is taken: against what is left of the limit, and against what its bytes can hold.
@@ -98,7 +127,7 @@ func snappySize(block []byte, used, limit int) (int, error) {
 }
 
 // snappyBlock decodes one raw block behind dst, whose first start bytes do not count against the limit.
-func snappyBlock(dst, block []byte, start, limit int) ([]byte, error) {
+func snappyBlock(dst, block []byte, from origin, start, limit int) ([]byte, error) {
 	size, err := snappySize(block, len(dst)-start, limit)
 	if err != nil {
 		return nil, err
@@ -107,7 +136,12 @@ func snappyBlock(dst, block []byte, start, limit int) ([]byte, error) {
 		dst = grow(dst, start, len(dst)-start+size, limit)
 	}
 	end := len(dst) + size
-	if _, err = s2.Decode(dst[len(dst):end], block); err != nil {
+	if from == stored {
+		_, err = s2.Decode(dst[len(dst):end], block)
+	} else if _, n := binary.Uvarint(block); !decodeSnappy(dst[len(dst):end], block[n:]) {
+		err = errSnappyBlock
+	}
+	if err != nil {
 		return nil, errInflate(Snappy, err)
 	}
 	return dst[:end], nil

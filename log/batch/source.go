@@ -16,23 +16,23 @@ type source interface {
 	release()
 }
 
-// openSource begins to inflate src. The reader counts the bytes against the limit; here it only stops a single block that would exceed it.
-func openSource(c Codec, src []byte, limit int) (source, error) {
+// openSource begins to decompress src. The caller counts the output against the limit; the source
+// only stops a single block that would exceed it.
+func openSource(c Codec, src []byte, from origin, limit int) (source, error) {
 	switch c {
 	case Gzip:
 		return openGzip(src)
 	case Zstd:
-		return openZstd(src, limit)
+		return openZstd(src, from, limit)
 	}
-	return openBlocks(c, src, limit)
+	return openBlocks(c, src, from, limit)
 }
 
 // inOnePiece tells whether records need memory for much of what they inflate to at once: zstd at its highest levels, and snappy in blocks beyond those of LZ4.
 func inOnePiece(c Codec, src []byte) bool {
 	switch c {
 	case Zstd:
-		var frame zstd.Header
-		return frame.Decode(src) == nil && frame.WindowSize > zstdNarrow
+		return zstdWindow(src) > zstdNarrow
 	case Snappy:
 		chunks, err := openSnappy(src)
 		for err == nil {
@@ -46,37 +46,10 @@ func inOnePiece(c Codec, src []byte) bool {
 	return false
 }
 
-// gzipSource is a gzipReader with wire errors.
-type gzipSource struct{ gzipReader }
-
-var gzipSources = sync.Pool{New: func() any { return new(gzipSource) }}
-
-func openGzip(src []byte) (source, error) {
-	s := gzipSources.Get().(*gzipSource)
-	s.src.Reset(src)
-	if err := s.Reset(&s.src); err != nil {
-		s.release()
-		return nil, errInflate(Gzip, err)
-	}
-	return s, nil
-}
-
-func (s *gzipSource) Read(p []byte) (int, error) {
-	n, err := s.gzipReader.Read(p)
-	if err != nil && err != io.EOF {
-		err = errInflate(Gzip, err)
-	}
-	return n, err
-}
-
-func (s *gzipSource) release() {
-	s.src.Reset(nil)
-	gzipSources.Put(s)
-}
-
 // blockSource inflates the blocks of snappy and LZ4 one at a time.
 type blockSource struct {
 	codec  Codec
+	from   origin
 	lz4    lz4Frame
 	xs     snappyChunks
 	limit  int
@@ -92,12 +65,12 @@ var (
 	streamBuffers = sync.Pool{New: func() any { return new([]byte) }}
 )
 
-func openBlocks(c Codec, src []byte, limit int) (source, error) {
+func openBlocks(c Codec, src []byte, from origin, limit int) (source, error) {
 	s := blockSources.Get().(*blockSource)
-	s.codec, s.limit, s.rest = c, limit, nil
+	s.codec, s.from, s.limit, s.rest = c, from, limit, nil
 	var err error
 	if c == LZ4 {
-		if s.lz4, err = openLZ4(src); err != nil {
+		if s.lz4, err = openLZ4(src, from); err != nil {
 			err = errInflate(LZ4, err)
 		}
 	} else {
@@ -136,6 +109,9 @@ func (s *blockSource) next() ([]byte, error) {
 			return nil, wireLZ4(err, s.limit)
 		}
 		*buf = out
+		if s.from == produced && !b.stored && !lz4EndsWell(b.src, out, s.lz4.blockMax) {
+			return nil, errInflate(LZ4, errLZ4Ending)
+		}
 		return out, nil
 	}
 	block, err := s.xs.next()
@@ -147,7 +123,7 @@ func (s *blockSource) next() ([]byte, error) {
 		return nil, err
 	}
 	buf := s.bufferFor(size)
-	out, err := snappyBlock((*buf)[:0], block, 0, s.limit)
+	out, err := snappyBlock((*buf)[:0], block, s.from, 0, s.limit)
 	if err != nil {
 		return nil, err
 	}
@@ -197,7 +173,12 @@ const zstdNarrow = 8 << 20 // window up to which frames are streamed; that of le
 
 var zstdSources = sync.Pool{New: func() any { return new(zstdSource) }}
 
-func openZstd(src []byte, limit int) (source, error) {
+func openZstd(src []byte, from origin, limit int) (source, error) {
+	if from == produced {
+		if err := checkZstdFrames(src); err != nil {
+			return nil, errInflate(Zstd, err)
+		}
+	}
 	s := zstdSources.Get().(*zstdSource)
 	if err := s.open(src, limit); err != nil {
 		s.release()

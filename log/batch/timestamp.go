@@ -36,7 +36,7 @@ func Find(b []byte, fits func(*Record) bool, maxDecompressed int) (TimestampOffs
 }
 
 func findUpTo(limit int, records []byte, h *Header, fits func(*Record) bool) (TimestampOffset, bool, error) {
-	w, err := openWalker(records, h, limit)
+	w, err := openWalker(records, h, stored, limit)
 	if err != nil {
 		return TimestampOffset{}, false, err
 	}

@@ -28,12 +28,12 @@ const windowSize = 64 << 10
 var windows = sync.Pool{New: func() any { return new([windowSize]byte) }}
 
 // openWalker begins to walk the records of a batch with header h. release gives its memory back.
-func openWalker(records []byte, h *Header, limit int) (walker, error) {
+func openWalker(records []byte, h *Header, from origin, limit int) (walker, error) {
 	codec := h.Attributes.Codec()
 	if codec == None {
 		return walker{rest: records}, nil
 	}
-	src, err := openSource(codec, records, limit)
+	src, err := openSource(codec, records, from, limit)
 	if err != nil {
 		return walker{}, err
 	}
@@ -64,7 +64,7 @@ func walkSlowly(records []byte, h Header, o ValidateOptions) (newest int64, err 
 }
 
 func walkUpTo(limit int, records []byte, h *Header, o *ValidateOptions) (newest int64, err error) {
-	w, err := openWalker(records, h, limit)
+	w, err := openWalker(records, h, produced, limit)
 	if err != nil {
 		return 0, err
 	}
