@@ -16,9 +16,10 @@ package handlers
 //	v10 a time-out for what has to be looked up in tiered storage (KIP-1075): nothing here waits
 //	v11 timestamp -6, the first offset not tiered yet: -1 (KIP-1023)
 //
-// The replica id counts for nothing: everybody sees what a consumer sees. It is not refused either, as there are consumers that say 0 (kafka-python 3).
+// With replica id -2 any replica answers, up to its log end. Every other id sees what a consumer
+// sees, as there are consumers that say 0 (kafka-python 3).
 //
-// Differs from Apache Kafka: there a replica id lets any client see up to the log end; a partition named twice is answered twice, not once; an unknown isolation level is INVALID_REQUEST instead of UNKNOWN_SERVER_ERROR.
+// Differs from Apache Kafka: there an id from 0 on lets any client see up to the leader's log end; a partition named twice is answered twice, not once; an unknown isolation level is INVALID_REQUEST instead of UNKNOWN_SERVER_ERROR.
 
 import (
 	"errors"
@@ -28,7 +29,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/controller/image"
 	"ottla/log"
 	"ottla/log/purgatory"
 	"ottla/protocol"
@@ -49,6 +49,9 @@ const (
 var timestampSince = map[int64]int16{
 	latestTimestamp: 1, earliestTimestamp: 1, maxTimestamp: 7, earliestLocalTimestamp: 8, latestTieredTimestamp: 9, earliestPendingUpload: 11,
 }
+
+// offsetQuery is one partition of a request.
+type offsetQuery = kmsg.ListOffsetsRequestTopicPartition
 
 const readCommitted = 1
 
@@ -105,7 +108,7 @@ func (p *promisedOffsets) Finish(c *server.Call) {
 }
 
 func foundOffsets(r *request, req *kmsg.ListOffsetsRequest) kmsg.Response {
-	type in = kmsg.ListOffsetsRequestTopicPartition
+	type in = offsetQuery
 	type out = kmsg.ListOffsetsResponseTopicPartition
 	img := r.Controller.Image()
 	whole := checkIsolation(req.IsolationLevel)
@@ -129,29 +132,45 @@ func foundOffsets(r *request, req *kmsg.ListOffsetsRequest) kmsg.Response {
 		}
 		answer := kmsg.NewListOffsetsResponseTopic()
 		answer.Topic = t.Topic
+		topic, allowed := img.Topic(t.Topic), r.mayTopic(protocol.OpDescribe, t.Topic)
+		call := func(p *in) (out, error) {
+			repeated := twice[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}]
+			return listOffset(r, req, topic.ID, p, repeated)
+		}
 		if whole != nil {
 			answer.Partitions = failAll(t.Partitions, whole, fail)
 		} else {
-			call := func(p *in, _ *image.Topic, part Partition) (out, error) {
-				if twice[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}] {
-					return out{}, kerr.InvalidRequest
-				}
-				return listOffset(r, req.IsolationLevel, p, part)
-			}
-			answer.Partitions = walk(r.Handlers, img.Topic(t.Topic), r.mayTopic(protocol.OpDescribe, t.Topic), t.Partitions,
-				func(p *in) int32 { return p.Partition }, call, fail)
+			answer.Partitions = walkReplicas(topic, allowed, t.Partitions, func(p *in) int32 { return p.Partition }, call, fail)
 		}
 		resp.Topics = append(resp.Topics, answer)
 	}
 	return resp
 }
 
-func listOffset(r *request, isolation int8, p *kmsg.ListOffsetsRequestTopicPartition, part Partition) (kmsg.ListOffsetsResponseTopicPartition, error) {
+// listOffset answers for one partition, which the request may have named more than once.
+func listOffset(r *request, req *kmsg.ListOffsetsRequest, id protocol.TopicID, p *offsetQuery,
+	repeated bool) (kmsg.ListOffsetsResponseTopicPartition, error) {
 	o := kmsg.NewListOffsetsResponseTopicPartition()
-	if !r.knowsTimestamp(p.Timestamp) {
-		return o, kerr.UnsupportedVersion
+	replicas, anyReplica := r.Partitions.(Replicas)
+	anyReplica = anyReplica && req.ReplicaID == debuggingReplica
+	var leader Partition
+	var err error
+	if !anyReplica {
+		if leader, err = r.Partitions.Leader(id, p.Partition); err != nil {
+			return o, err
+		}
 	}
-	found, err := lookUp(part, isolation, p)
+	var found log.TimestampOffset
+	switch {
+	case repeated:
+		err = kerr.InvalidRequest
+	case !r.knowsTimestamp(p.Timestamp):
+		err = kerr.UnsupportedVersion
+	case anyReplica:
+		found, err = lookUpReplica(replicas, id, p)
+	default:
+		found, err = lookUp(leader, req.IsolationLevel, p)
+	}
 	if err != nil {
 		return o, err
 	}

@@ -2,6 +2,8 @@ package handlers
 
 // DescribeProducers (key 61), version 0: the idempotent producers that partitions remember, and the transactions that they have open (KIP-664). Tools look for hanging transactions with it.
 //
+// Any replica answers, with what its own log holds.
+//
 // Read on the topic is needed, else its partitions are TOPIC_AUTHORIZATION_FAILED. INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER.
 // Differs from Apache Kafka: producers come by id, where Kafka's order is that of a hash table.
 
@@ -10,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/log/producer"
 	"ottla/protocol"
 )
 
@@ -26,10 +29,10 @@ func describeProducers(r *request, req *kmsg.DescribeProducersRequest) kmsg.Resp
 		o.ErrorMessage = protocol.ErrorMessage(err)
 		return o
 	}
-	call := func(partition *int32, _ *image.Topic, part Partition) (out, error) {
+	describe := func(topic *image.Topic, partition int32) (out, error) {
 		o := kmsg.NewDescribeProducersResponseTopicPartition()
-		o.Partition = *partition
-		producers, err := part.Producers()
+		o.Partition = partition
+		producers, err := r.producers(topic.ID, partition)
 		for _, p := range producers {
 			a := kmsg.NewDescribeProducersResponseTopicPartitionActiveProducer()
 			a.ProducerID, a.ProducerEpoch, a.LastSequence, a.LastTimestamp = int64(p.ID), int32(p.Epoch), int32(p.LastSequence), p.LastTimestamp
@@ -46,11 +49,28 @@ func describeProducers(r *request, req *kmsg.DescribeProducersRequest) kmsg.Resp
 		if topic, err := r.producersOf(img, t.Topic); err != nil {
 			answer.Partitions = failAll(t.Partitions, err, failTopic)
 		} else {
-			answer.Partitions = walk(r.Handlers, topic, true, t.Partitions, func(partition *int32) int32 { return *partition }, call, fail)
+			call := func(partition *int32) (out, error) { return describe(topic, *partition) }
+			answer.Partitions = walkReplicas(topic, true, t.Partitions, func(p *int32) int32 { return *p }, call, fail)
 		}
 		resp.Topics = append(resp.Topics, answer)
 	}
 	return resp
+}
+
+// producers returns the producer state of this broker's replica of a partition.
+func (h *Handlers) producers(id protocol.TopicID, partition int32) ([]producer.Info, error) {
+	if replicas, ok := h.Partitions.(Replicas); ok {
+		l, _, err := replicas.ReplicaLog(id, partition)
+		if err != nil {
+			return nil, err
+		}
+		return l.Producers()
+	}
+	leader, err := h.Partitions.Leader(id, partition)
+	if err != nil {
+		return nil, err
+	}
+	return leader.Producers()
 }
 
 // producersOf is the topic, for a caller who may read it. A name that no topic can have is told to everybody.

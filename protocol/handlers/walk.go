@@ -34,14 +34,22 @@ func walk[In, Out any](h *Handlers, topic *image.Topic, allowed bool, in []In, i
 
 // leader resolves one partition for a caller who may, or may not, know about its topic. topic is nil if there is none of the name asked for.
 func (h *Handlers) leader(topic *image.Topic, allowed bool, partition int32) (Partition, error) {
-	switch {
-	case !allowed:
-		return nil, kerr.TopicAuthorizationFailed
-	case topic == nil || partition < 0 || int(partition) >= len(topic.Partitions):
-		return nil, kerr.UnknownTopicOrPartition
+	if err := checkVisible(topic, allowed, partition); err != nil {
+		return nil, err
 	}
 	p, err := h.Partitions.Leader(topic.ID, partition)
 	return p, deletedMeanwhile(err)
+}
+
+// checkVisible fails unless the caller may know about the topic and the partition exists.
+func checkVisible(topic *image.Topic, allowed bool, partition int32) error {
+	switch {
+	case !allowed:
+		return kerr.TopicAuthorizationFailed
+	case topic == nil || partition < 0 || int(partition) >= len(topic.Partitions):
+		return kerr.UnknownTopicOrPartition
+	}
+	return nil
 }
 
 // deletedMeanwhile is the error for a partition of a topic that the metadata had. Replicas that do not know its id any more hear of a deletion first; who asked by name must not be told of an id.
