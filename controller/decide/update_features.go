@@ -60,6 +60,14 @@ func kindOf(version int16, u *kmsg.UpdateFeaturesRequestFeatureUpdate) int8 {
 // updateFeature adds the record of one update; an error is Kafka's words for what is wrong with it.
 func (d *decision) updateFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, kind int8) error {
 	level, now := u.MaxVersionLevel, d.view.Feature(u.Feature)
+	_, known := Supported()[u.Feature]
+	lowest := int16(0) // that a downgrade can reach
+	switch u.Feature {
+	case record.Feature:
+		lowest = d.view.MetadataLevel()
+	case protocol.MetadataVersion:
+		now, lowest = protocol.CurrentMetadataVersion, protocol.CurrentMetadataVersion
+	}
 	refuse := func(why string) error {
 		return protocol.Errorf(kerr.InvalidUpdateVersion, "Invalid update version %d for feature %s. %s", level, u.Feature, why)
 	}
@@ -72,7 +80,6 @@ func (d *decision) updateFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, kin
 	if lacking := d.unsupported(u.Feature, level); lacking != "" {
 		return refuse(lacking)
 	}
-	_, known := Supported()[u.Feature]
 	switch {
 	case !known && now == 0:
 		return refuse(fmt.Sprintf("Feature %s not found.", u.Feature))
@@ -80,7 +87,7 @@ func (d *decision) updateFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, kin
 		return refuse("Can't downgrade the version of this feature without setting the upgrade type to either safe or unsafe downgrade.")
 	case level > now && kind != upgrade:
 		return refuse("Can't downgrade to a newer version.")
-	case u.Feature == record.Feature && level < d.view.MetadataLevel():
+	case level < lowest:
 		why := "Refusing to perform the requested downgrade because it might delete metadata information."
 		if kind == unsafeDowngrade {
 			why = "Unsafe metadata downgrade is not supported in this version."
@@ -94,8 +101,12 @@ func (d *decision) updateFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, kin
 
 // unsupported tells who does not understand a level, of this node and all that are registered; "" if everybody does.
 func (d *decision) unsupported(feature string, level int16) string {
+	local := fmt.Sprintf("Local controller %d", d.view.ControllerID())
+	if feature == protocol.MetadataVersion { // no node registers it
+		return outside(local, level, protocol.MinMetadataVersion, protocol.CurrentMetadataVersion)
+	}
 	own := Supported()[feature]
-	if why := outside(fmt.Sprintf("Local controller %d", d.view.ControllerID()), level, own.Min, own.Max); why != "" {
+	if why := outside(local, level, own.Min, own.Max); why != "" {
 		return why
 	}
 	for _, b := range d.view.Brokers() {

@@ -13,15 +13,18 @@ package handlers
 // The response's header has no tags in any version. A software name or version that does not match KIP-511's pattern is INVALID_REQUEST, without keys.
 //
 // Features: supported is what this node registered, finalized what the metadata says, with the image's offset as epoch. A feature whose level is 0 is off and not listed.
+// metadata.version is a constant that is listed wherever ottla.metadata is (protocol.MetadataVersion).
 // Differs from Apache Kafka: nothing known.
 
 import (
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/controller/record"
 	"ottla/protocol"
 	"ottla/protocol/server"
 	"ottla/protocol/wire"
@@ -66,9 +69,11 @@ func (r *request) apiVersions(req *kmsg.ApiVersionsRequest) kmsg.Response {
 			resp.ApiKeys = append(resp.ApiKeys, row.advertise())
 		}
 	}
-	resp.SupportedFeatures = r.supportedFeatures(img)
+	supported, finalized := r.features(img)
+	resp.SupportedFeatures = r.supportedFeatures(supported)
 	resp.FinalizedFeaturesEpoch = int64(img.Offset())
-	for name, level := range img.Features() {
+	for _, name := range slices.Sorted(maps.Keys(finalized)) {
+		level := finalized[name]
 		f := kmsg.NewApiVersionsResponseFinalizedFeature()
 		f.Name, f.MaxVersionLevel, f.MinVersionLevel = name, level, level
 		resp.FinalizedFeatures = append(resp.FinalizedFeatures, f)
@@ -105,9 +110,21 @@ func validSoftware(s string) bool {
 	return s != ""
 }
 
-func (r *request) supportedFeatures(img *image.Image) []kmsg.ApiVersionsResponseSupportedFeature {
+// features returns the ranges that this node supports and the cluster's finalized levels.
+func (r *request) features(img *image.Image) (supported map[string]image.FeatureRange, finalized map[string]int16) {
+	supported, finalized = maps.Clone(r.understood(img)), maps.Collect(img.Features())
+	if _, registered := supported[record.Feature]; registered {
+		supported[protocol.MetadataVersion] = image.FeatureRange{
+			Min: protocol.MinMetadataVersion, Max: protocol.CurrentMetadataVersion,
+		}
+		finalized[protocol.MetadataVersion] = protocol.CurrentMetadataVersion
+	}
+	return supported, finalized
+}
+
+func (r *request) supportedFeatures(ranges map[string]image.FeatureRange) []kmsg.ApiVersionsResponseSupportedFeature {
 	var out []kmsg.ApiVersionsResponseSupportedFeature
-	for name, supported := range r.understood(img) {
+	for name, supported := range ranges {
 		if supported.Min == 0 && r.version() < 4 {
 			continue
 		}

@@ -7,6 +7,7 @@ package handlers
 //	v2  no results of each feature (KIP-1022)
 //
 // Alter on the cluster is needed. What is wrong with one feature fails all, with INVALID_UPDATE_VERSION and Kafka's words. A feature that is named twice is changed as the last of them says.
+// metadata.version is a constant: a request for its current level succeeds and stores nothing.
 // Differs from Apache Kafka: features are those of this broker, by its own names; the format of metadata records never goes down; of several features that are wrong the first is named, where Kafka goes by a
 // hash table.
 
