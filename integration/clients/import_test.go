@@ -62,7 +62,7 @@ type partitionLog struct {
 
 func client(t *testing.T, address string, o ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(address)}, o...)...)
+	c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(address), kgo.UnknownTopicRetries(-1)}, o...)...)
 	if err != nil {
 		t.Fatal(err)
 	}

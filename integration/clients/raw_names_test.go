@@ -219,19 +219,16 @@ var rawUUIDs = regexp.MustCompile(`\b[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}\b
 // rawQuorumIDs finds the ids of the cluster and of its voters' directories.
 var rawQuorumIDs = regexp.MustCompile(`(directoryId=|the cluster id ")[\w-]{22}`)
 
-// The feature that is the format of the metadata has a name and levels of each broker's own.
-var (
-	rawFeatures = regexp.MustCompile(strings.Join(metadataFeatures, "|"))
-	rawLevels   = regexp.MustCompile(`\b(from|to|versions?) -?\d+(?:-\d+)?`)
-)
+// rawVoters finds lists of voters, which Kafka prints in the order of a hash set.
+var rawVoters = regexp.MustCompile(`\[ReplicaKey\([^]]*\)]`)
 
-// nameFeature gives the feature one name in words about it, and its levels none.
-func nameFeature(s string) string {
-	named := rawFeatures.ReplaceAllString(s, "FEATURE")
-	if named == s {
-		return s
-	}
-	return rawLevels.ReplaceAllString(named, "$1 SOME")
+// sortVoters sorts every list of voters within s.
+func sortVoters(s string) string {
+	return rawVoters.ReplaceAllStringFunc(s, func(list string) string {
+		voters := strings.Split(list[1:len(list)-2], "), ")
+		slices.Sort(voters)
+		return "[" + strings.Join(voters, "), ") + ")]"
+	})
 }
 
 // ports names the nodes' ports within s.
@@ -270,5 +267,5 @@ func (n *rawNames) text(s string) string {
 	}
 	s = rawUUIDs.ReplaceAllString(s, "UUID")
 	s = rawQuorumIDs.ReplaceAllString(s, "${1}ID")
-	return n.ports(nameFeature(s))
+	return n.ports(sortVoters(s))
 }

@@ -3,6 +3,7 @@
 package clients
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
@@ -21,10 +22,10 @@ func nodesCases() []rawCase {
 			}})
 		}
 	}
-	return slices.Concat(cases, elsewhereCases(), shardCases(), reassignCases())
+	return slices.Concat(cases, elsewhereCases(), followerCases(), shardCases(), reassignCases())
 }
 
-// levelCases are about the feature that both have, if under another name and with levels of its own: the format of their metadata.
+// levelCases try to change metadata.version.
 func levelCases() []rawCase {
 	return each(57, 0, "update the metadata's level", func(x *exchange, v int16) {
 		own := x.metadataFeature()
@@ -45,15 +46,12 @@ func levelCases() []rawCase {
 
 func (x *exchange) metadataFeature() kmsg.ApiVersionsResponseSupportedFeature {
 	for _, f := range must[*kmsg.ApiVersionsResponse](x, 4, versionsOf("raw")).SupportedFeatures {
-		if slices.Contains(metadataFeatures, f.Name) {
+		if f.Name == "metadata.version" {
 			return f
 		}
 	}
-	panic(setupError{fmt.Errorf("none of %v", metadataFeatures)})
+	panic(setupError{errors.New("metadata.version is not among the supported features")})
 }
-
-// metadataFeatures are what the format of the metadata is called.
-var metadataFeatures = []string{"metadata.version", "ottla.metadata"}
 
 func versionsOf(software string) *kmsg.ApiVersionsRequest {
 	req := kmsg.NewPtrApiVersionsRequest()
@@ -83,7 +81,7 @@ func knownVoterCases() []rawCase {
 			}
 		}),
 		each(94, 0, "unregister a controller", func(x *exchange, v int16) {
-			for _, id := range []int32{2, 99, -1} {
+			for _, id := range []int32{1, 99, -1} { // Kafka would unregister a voter that is not the leader
 				req := kmsg.NewPtrUnregisterControllerRequest()
 				req.ControllerID = id
 				x.ask(v, req)

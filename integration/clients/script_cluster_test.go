@@ -18,6 +18,10 @@ func featureSteps() []step {
 	const to = "--bootstrap-server $B "
 	return []step{
 		{name: "features", tool: features, args: to + "describe"},
+		{name: "upgrade metadata.version to what it is", tool: features, args: to + "upgrade --metadata 4.4"},
+		{name: "upgrade metadata.version downwards", tool: features, args: to + "upgrade --metadata 4.3"},
+		{name: "downgrade metadata.version by a release", tool: features, args: to + "downgrade --metadata 4.3"},
+		{name: "downgrade metadata.version by a level", tool: features, args: to + "downgrade --feature metadata.version=32"},
 		{name: "upgrade an unknown feature", tool: features, args: to + "upgrade --feature no.such.feature=1"},
 		{name: "upgrade an unknown feature, dry run", tool: features, args: to + "upgrade --feature no.such.feature=1 --dry-run"},
 		{name: "upgrade an unknown feature to nothing", tool: features, args: to + "upgrade --feature no.such.feature=0"},

@@ -256,7 +256,7 @@ func (n nodes) normalise(s string) string {
 			s = regexp.MustCompile(`\b`+port+`\b`).ReplaceAllString(s, named.port+number)
 		}
 	}
-	s = nameFeature(strings.ReplaceAll(s, "127.0.0.1", "HOST"))
+	s = sortVoters(strings.ReplaceAll(s, "127.0.0.1", "HOST"))
 	for _, n := range noise {
 		s = n.re.ReplaceAllString(s, n.by)
 	}
