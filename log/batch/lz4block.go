@@ -87,8 +87,8 @@ func mayEndInMatch(src, out []byte) bool {
 // mayEndTooSoon is true if src ends in fewer literals than liblz4 needs, and rarely otherwise.
 func mayEndTooSoon(src, out []byte, blockMax int) bool {
 	for literals := 0; literals < lz4MatchMargin-lz4MinMatch && literals < len(src); literals++ {
-		token := len(src) - literals - 1
-		if int(src[token]>>4) != literals {
+		token, end := len(src)-literals-1, len(out)-literals
+		if int(src[token]>>4) != literals || end < 0 || !mayEndInMatch(src[:token], out[:end]) {
 			continue
 		}
 		if literals < lz4LastLiterals {
@@ -96,7 +96,6 @@ func mayEndTooSoon(src, out []byte, blockMax int) bool {
 		}
 		// A match that starts within the margin is short, so only its offset precedes this token.
 		// Before the offset comes the match's own token or its last literal.
-		end := len(out) - literals
 		for start := end - lz4MinMatch; start > blockMax-lz4MatchMargin && token >= 3; start-- {
 			if before := src[token-3]; int(before) == end-start-lz4MinMatch || before == out[start-1] {
 				return true

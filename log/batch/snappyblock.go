@@ -22,11 +22,14 @@ const (
 // decodeSnappy decodes the elements in src and reports whether they are standard snappy and fill
 // dst exactly.
 func decodeSnappy(dst, src []byte) bool {
-	d := 0
-	for s := 0; s < len(src); {
+	s, d := 0, 0
+	for {
+		if s, d = decodeCommonSnappy(dst, src, s, d); s >= len(src) {
+			return s == len(src) && d == len(dst)
+		}
 		var word uint64 // the element's first bytes
 		if s+8 <= len(src) {
-			word = le.Uint64(src[s : s+8])
+			word = le.Uint64(src[s:])
 		} else {
 			var tail [8]byte
 			copy(tail[:], src[s:])
@@ -35,16 +38,10 @@ func decodeSnappy(dst, src []byte) bool {
 		length, offset := int(word&0xff>>2)+1, 0
 		switch word & 3 {
 		case snappyLiteral:
-			s++
-			if length <= 16 && s+16 <= len(src) && d+16 <= len(dst) {
-				*(*[16]byte)(dst[d : d+16]) = *(*[16]byte)(src[s : s+16]) // later elements overwrite the excess
-				s, d = s+length, d+length
-				continue
-			}
 			if size := length - 60; size > 0 {
 				length, s = int(word>>8&(1<<(8*size)-1))+1, s+size
 			}
-			if length <= 0 || length > len(src)-s || length > len(dst)-d {
+			if s++; length <= 0 || length > len(src)-s || length > len(dst)-d {
 				return false
 			}
 			copy(dst[d:], src[s:s+length])
@@ -57,46 +54,61 @@ func decodeSnappy(dst, src []byte) bool {
 		default:
 			offset, s = int(uint32(word>>8)), s+5
 		}
-		if offset <= 0 || offset > d || s > len(src) {
+		if offset <= 0 || offset > d || length > len(dst)-d {
 			return false
 		}
+		for from, end := d-offset, d+length; d < end; { // a copy may overlap its own output
+			d += copy(dst[d:end], dst[from:d])
+		}
+	}
+}
+
+// decodeCommonSnappy decodes from src[s:] to dst[d:] for as long as the elements are short literals
+// or usual copies, and returns the new positions. It moves 8 or 16 bytes at a time; later
+// elements overwrite the excess. The loop makes no calls, so that its state stays in registers.
+func decodeCommonSnappy(dst, src []byte, s, d int) (int, int) {
+	const reach = snappyLongestCopy + 8
+	for s < len(src)-17 && d < len(dst)-reach {
+		in, to := (*[17]byte)(src[s:s+17]), (*[reach]byte)(dst[d:d+reach])
+		tag := int(in[0])
+		length, offset, size := tag>>2+1, int(le.Uint16(in[1:])), 3
 		switch {
-		case offset >= 16 && d+snappyLongestCopy <= len(dst):
-			to, from := dst[d:d+snappyLongestCopy], dst[d-offset:d-offset+snappyLongestCopy]
-			*(*[16]byte)(to) = *(*[16]byte)(from)
+		case tag&3 == snappyCopy2:
+		case tag&3 == snappyCopy1:
+			length, offset, size = tag>>2&7+4, tag&0xe0<<3|offset&0xff, 2
+		case tag&3 == snappyLiteral && length <= 16:
+			*(*[16]byte)(to[:]) = *(*[16]byte)(in[1:])
+			s, d = s+1+length, d+length
+			continue
+		default:
+			return s, d
+		}
+		if offset > d {
+			return s, d
+		}
+		from := (*[snappyLongestCopy]byte)(dst[d-offset : d-offset+snappyLongestCopy])
+		switch {
+		case offset >= 16:
+			*(*[16]byte)(to[:]) = *(*[16]byte)(from[:])
 			if length > 16 {
 				*(*[16]byte)(to[16:]) = *(*[16]byte)(from[16:])
 				*(*[16]byte)(to[32:]) = *(*[16]byte)(from[32:])
 				*(*[16]byte)(to[48:]) = *(*[16]byte)(from[48:])
 			}
-		case length > len(dst)-d:
-			return false
+		case offset > 0 && offset <= 8:
+			pattern := le.Uint64(from[:]) & (1<<(8*offset) - 1)
+			for n := offset; n < 8; n *= 2 {
+				pattern |= pattern << (8 * n)
+			}
+			for at := 0; at < length; at += int(wholePeriods[offset]) {
+				le.PutUint64(to[at:at+8], pattern)
+			}
 		default:
-			repeat(dst[d-offset:], offset, length)
+			return s, d
 		}
-		d += length
+		s, d = s+size, d+length
 	}
-	return d == len(dst)
-}
-
-// repeat continues the first period bytes of b for length more bytes. It may overwrite bytes of b
-// after those.
-func repeat(b []byte, period, length int) {
-	end := period + length
-	if period > 8 || end+8 > len(b) {
-		for at := period; at < end; {
-			at += copy(b[at:end], b[:at])
-		}
-		return
-	}
-	pattern := le.Uint64(b) & (1<<(8*period) - 1)
-	for n := period; n < 8; n *= 2 {
-		pattern |= pattern << (8 * n)
-	}
-	step := int(wholePeriods[period])
-	for at := period; at < end; at += step {
-		le.PutUint64(b[at:at+8], pattern)
-	}
+	return s, d
 }
 
 // wholePeriods[p] is the largest multiple of p that fits into 8 bytes.
