@@ -16,8 +16,8 @@ var nodeRows = []row{
 		"Folders for the logs, usually one per disk."},
 	{"cordoned.log.dirs", List, "", PerBroker, applied, distinct,
 		"Log folders that take no new partitions; * is all of them."},
-	{"metadata.log.dir", String, null, ReadOnly, applied, nil,
-		"Folder of the metadata log; unset takes the first log folder."},
+	{"metadata.log.dir", String, null, ReadOnly, inert, nil,
+		"Directory of the metadata log. Here it is always in the first log directory."},
 	{"log.dir.failure.timeout.ms", Long, "30000", ReadOnly, inert, atLeast(1),
 		"How long a broker that cannot report a failed log folder to the controller goes on before it stops. Milliseconds."},
 	{"num.recovery.threads.per.data.dir", Int, "2", ClusterWide, inert, atLeast(1),
@@ -33,11 +33,13 @@ var nodeRows = []row{
 	{"max.request.partition.size.limit", Int, "2000", ReadOnly, applied, atLeast(1),
 		"Most partitions that one answer to DescribeTopicPartitions lists."},
 	{"broker.heartbeat.interval.ms", Int, "250", ReadOnly, applied, nil,
-		"Time between two heartbeats to the controller; 2000 in Apache Kafka. Milliseconds."},
+		"Time between two heartbeats to the controller; 2000 in Apache Kafka. At most a third of the " +
+			"controller's broker.session.timeout.ms is used. Milliseconds."},
 	{"broker.session.timeout.ms", Int, "2000", ReadOnly, applied, nil,
-		"A broker that is silent for this long is fenced: it leads nothing until it is back; 9000 in Apache Kafka. Milliseconds."},
-	{"initial.broker.registration.timeout.ms", Int, "60000", ReadOnly, applied, nil,
-		"How long a starting broker tries to register with the controller before it gives up. Milliseconds."},
+		"The controller fences a broker that is silent for this long; 9000 in Apache Kafka. If it is not set, " +
+			"it is at least 4.5 times broker.heartbeat.interval.ms. Milliseconds."},
+	{"initial.broker.registration.timeout.ms", Int, "60000", ReadOnly, inert, nil,
+		"How long a starting broker tries to register, in milliseconds. Here it waits until a controller answers."},
 	{"controlled.shutdown.enable", Boolean, "true", ReadOnly, applied, nil,
 		"Hands leaderships to other brokers before stopping."},
 }

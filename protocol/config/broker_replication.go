@@ -4,7 +4,7 @@ package config
 var replicationRows = []row{
 	{"min.insync.replicas", Int, "1", ClusterWide, applied, atLeast(1),
 		"Replicas that must be in sync for acks=all unless the topic says otherwise."},
-	{"unclean.leader.election.enable", Boolean, "false", ClusterWide, inert, nil,
+	{"unclean.leader.election.enable", Boolean, "false", ClusterWide, applied, nil,
 		"Lets a replica that is not in sync lead when no other is left, unless the topic says otherwise."},
 	{"auto.leader.rebalance.enable", Boolean, "true", ReadOnly, applied, nil,
 		"Gives leadership back to preferred replicas, seconds after they are in sync again."},

@@ -41,7 +41,7 @@ const (
 
 func (r row) definition(scope Scope, synonyms []Synonym) *Definition {
 	d := &Definition{
-		Name: r.name, Type: r.kind, Scope: scope, Mode: r.mode, Doc: r.doc, Applied: bool(r.effect),
+		Name: r.name, Type: r.kind, Scope: scope, Mode: r.mode, Doc: r.documentation(), Applied: bool(r.effect),
 		Sensitive: r.kind == Password, Synonyms: synonyms, check: r.check,
 	}
 	if r.initial != null {

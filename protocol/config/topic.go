@@ -60,7 +60,7 @@ var topicRows = []topicRow{
 		"Replicas that must be in sync for a write with acks=all to be accepted, and for the high watermark to move."}, "min.insync.replicas"},
 	{row{"ottla.durability", String, "durable", ClusterWide, applied, oneOf(durabilities...),
 		"When a write counts: 'durable' once it is on the disk of every in-sync replica, 'memory' once it is in their page cache, as in Kafka."}, "ottla.durability"},
-	{row{"preallocate", Boolean, "false", ClusterWide, applied, nil,
+	{row{"preallocate", Boolean, "false", ClusterWide, inert, nil,
 		"Reserves the disk blocks of a new segment at once."}, "log.preallocate"},
 	{row{"remote.copy.lag.bytes", Long, "-1", ClusterWide, inert, atLeast(-1),
 		"Bytes of newer records after which a segment may be copied to remote storage."}, "log.remote.copy.lag.bytes"},
@@ -84,7 +84,7 @@ var topicRows = []topicRow{
 		"Random time taken off segment.ms per segment, so that many partitions do not begin new ones at once. Milliseconds."}, "log.roll.jitter.ms"},
 	{row{"segment.ms", Long, "604800000", ClusterWide, applied, atLeast(1),
 		"Age at which a segment is closed even if it is not full, so that retention can reach it. Milliseconds."}, "log.roll.ms"},
-	{row{"unclean.leader.election.enable", Boolean, "false", ClusterWide, inert, nil,
+	{row{"unclean.leader.election.enable", Boolean, "false", ClusterWide, applied, nil,
 		"Lets a replica that is not in sync lead when no other is left. Records that were acknowledged may be lost."}, "unclean.leader.election.enable"},
 }
 

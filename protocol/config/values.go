@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 )
 
 // Source is the layer that a value comes from; the numbers are DescribeConfigs' wire codes.
@@ -127,8 +128,18 @@ func (v Values) brokerEntries(first string, names []Synonym) []Entry {
 // A name that the table does not have is a bug of ours and panics; so is a value that never passed Validate. Null reads as zero.
 
 // Int reads a Short, Int or Long.
-func (v Values) Int(name string) int64 {
-	value := v.read(name)
+func (v Values) Int(name string) int64 { return parseInt(name, v.read(name)) }
+
+// Forever is the longest duration that Millis returns. Adding it to the current time cannot overflow.
+const Forever = 100 * 365 * 24 * time.Hour
+
+// Millis reads a number of milliseconds. Values such as Long.MAX_VALUE give Forever.
+func (v Values) Millis(name string) time.Duration {
+	limit := Forever.Milliseconds()
+	return time.Duration(min(max(v.Int(name), -limit), limit)) * time.Millisecond
+}
+
+func parseInt(name, value string) int64 {
 	if value == "" {
 		return 0
 	}
@@ -168,7 +179,11 @@ func (v Values) IsSet(name string) bool {
 }
 
 func (v Values) read(name string) string {
-	value, _ := v.Value(definition(name))
+	d := definition(name)
+	value, source := v.Value(d)
+	if observe := observer.Load(); observe != nil {
+		(*observe)(Read{d, value, source})
+	}
 	return strings.TrimSpace(value)
 }
 

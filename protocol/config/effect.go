@@ -1,0 +1,55 @@
+package config
+
+import (
+	"slices"
+	"strings"
+)
+
+// Some applied configs are in force from only some of the layers that accept them.
+var (
+	// startOnly are dynamic in Apache Kafka. A node opens its listener before it has any metadata,
+	// so only the file and the command line count.
+	startOnly = []string{"listeners", "listener.security.protocol.map"}
+	// clusterOnly describe the cluster as a whole: the active controller ignores a value that is
+	// set for one broker.
+	clusterOnly = []string{
+		"ottla.balance.enable", "ottla.balance.not.before.ms", "ottla.decommissioned", "ottla.drained",
+		"ottla.quorum.voters",
+	}
+)
+
+// NoEffect says why a config has no effect when it is set in the given layer, as a phrase that
+// follows the config's name. It returns "" if the config is in force from that layer.
+func NoEffect(layer Source, name string) string {
+	scope := Broker
+	if layer == TopicOverride {
+		scope = Topic
+	}
+	d := Lookup(scope, name)
+	switch {
+	case d == nil && strings.HasPrefix(name, listenerPrefix):
+		return "has no effect: ottla has no settings for single listeners"
+	case d == nil:
+		return "has no effect: ottla does not know this name"
+	case !d.Applied:
+		return "has no effect in ottla"
+	case layer != StaticBroker && slices.Contains(startOnly, name):
+		return "has no effect when set dynamically: set it in the node's properties and restart the node"
+	case layer == DynamicBroker && slices.Contains(clusterOnly, name):
+		return "has no effect when set for one broker: set it for the cluster"
+	}
+	return ""
+}
+
+// documentation is the row's text, and a note if there is a way to set it without effect.
+func (r row) documentation() string {
+	switch {
+	case r.effect == inert:
+		return r.doc + " This setting has no effect in ottla."
+	case slices.Contains(startOnly, r.name):
+		return r.doc + " A dynamic value has no effect in ottla: set it in the node's properties."
+	case slices.Contains(clusterOnly, r.name):
+		return r.doc + " A value for one broker has no effect: set it for the cluster."
+	}
+	return r.doc
+}
