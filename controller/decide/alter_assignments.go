@@ -136,10 +136,15 @@ func (d *decision) revert(t *image.Topic, n int32, next *image.Partition) error 
 	if len(next.ISR) > 0 {
 		return nil
 	}
-	if !d.settings(t).Bool("unclean.leader.election.enable") {
+	allowed := func(id protocol.BrokerID) bool { return d.allowsUnclean(t, id) }
+	at := d.survivorAmong(next, allowed)
+	if at < 0 {
+		at = slices.IndexFunc(next.Replicas, allowed)
+	}
+	if at < 0 {
 		return protocol.Errorf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", t.Name, n)
 	}
-	next.ISR = []protocol.BrokerID{next.Replicas[max(d.survivor(next), 0)]}
+	next.ISR = []protocol.BrokerID{next.Replicas[at]}
 	return nil
 }
 

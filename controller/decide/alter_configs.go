@@ -76,7 +76,7 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource)
 		}
 		changes = append(changes, record.Of(k))
 	}
-	if err := checkResult(scope, r, after); err != nil {
+	if err := d.checkResult(scope, r, after); err != nil {
 		return err
 	}
 	if err := d.checkResource(scope, r.ResourceName); err != nil { // last, as in Kafka: a client that tries out configs learns first what is wrong with them
@@ -197,14 +197,23 @@ func notAList(scope config.Scope, c *kmsg.IncrementalAlterConfigsRequestResource
 }
 
 // checkResult checks the configs that the resource would have.
-func checkResult(scope config.Scope, r *kmsg.IncrementalAlterConfigsRequestResource, after map[string]string) error {
+func (d *decision) checkResult(scope config.Scope, r *kmsg.IncrementalAlterConfigsRequestResource, after map[string]string) error {
 	if scope == config.Topic {
 		if err := config.ValidateTopic(after); err != nil {
 			return kind(kerr.InvalidConfig, err)
 		}
 		return nil
 	}
-	return checkBrokerConfigs(r, after)
+	if err := checkBrokerConfigs(r, after); err != nil {
+		return err
+	}
+	v := config.Values{Static: d.Static, DynamicBroker: after}
+	for _, c := range r.Configs {
+		if err := config.CheckDynamicSecurity(c.Name, after[c.Name], v); err != nil {
+			return kind(kerr.InvalidRequest, err)
+		}
+	}
+	return nil
 }
 
 // checkBrokerConfigs looks at the names that the request touches. A name that is not in the table is a custom config, which anyone may set.

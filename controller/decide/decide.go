@@ -30,6 +30,8 @@ type Env struct {
 	NewTopicID func() protocol.TopicID
 	// Mutations is what callers may still create and delete; nil: as much as they like.
 	Mutations *quota.Buckets
+	// StaticUnclean tells whether a broker's own properties allow unclean elections; nil: none do.
+	StaticUnclean func(protocol.BrokerID) bool
 }
 
 // Outcome is a decision: what to write, none if nothing changes, and what to answer once it is committed.

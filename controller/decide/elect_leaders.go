@@ -79,36 +79,36 @@ func elected(partition int32, err error) kmsg.ElectLeadersResponseTopicPartition
 // electLeader adds the record of one partition, or tells why there is none.
 func (d *decision) electLeader(t *image.Topic, n int32, kind int8) error {
 	p := &t.Partitions[n]
-	next := new(*p)
+	at := 0
 	switch {
 	case kind == preferredElection && p.Leader == p.Replicas[0], kind == uncleanElection && p.Leader != protocol.NoBroker:
 		return errElectionNotNeeded
 	case kind == preferredElection:
-		if next.Leader = p.Replicas[0]; !slices.Contains(p.ISR, next.Leader) || !d.serves(p, next.Leader) {
+		if !slices.Contains(p.ISR, p.Replicas[0]) || !d.serves(p, p.Replicas[0]) {
 			return errNoPreferredLeader
 		}
 	default:
-		at := d.survivor(p)
-		if at < 0 {
+		if at = d.survivor(p); at < 0 {
 			return errNoLeaderAtAll
 		}
-		next.Leader = p.Replicas[at]
 	}
-	d.lead(t, next)
-	next.Directories = d.settled(p, next.ISR).Directories
-	d.change(t, n, next)
+	d.changeLeader(t, n, p.Replicas[at])
 	return nil
 }
 
-// survivor is the place of the replica that leads where nobody is left who has to have what is committed; -1 if none is up. One that has been in sync has more than one that is still being copied.
+// changeLeader adds the record that makes a replica the leader, whether it is in sync or not.
+func (d *decision) changeLeader(t *image.Topic, n int32, leader protocol.BrokerID) {
+	p := &t.Partitions[n]
+	next := new(*p)
+	next.Leader = leader
+	d.lead(t, next)
+	next.Directories = d.settled(p, next.ISR).Directories
+	d.change(t, n, next)
+}
+
+// survivor is survivorAmong all replicas.
 func (d *decision) survivor(p *image.Partition) int {
-	up := func(id protocol.BrokerID) bool { return d.serves(p, id) }
-	if at := slices.IndexFunc(p.Replicas, func(id protocol.BrokerID) bool {
-		return up(id) && p.Directories[slices.Index(p.Replicas, id)] != image.Copying
-	}); at >= 0 {
-		return at
-	}
-	return slices.IndexFunc(p.Replicas, up)
+	return d.survivorAmong(p, func(protocol.BrokerID) bool { return true })
 }
 
 // GiveBack has preferred leaders lead again that are in sync, have rested, and are not to lead nothing, but no more than so many at once; of internal topics only if coordinators may move.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/decide"
 	"ottla/protocol"
 )
 
@@ -38,6 +39,7 @@ func (m *Machine) heartbeat(now time.Time, offset protocol.Offset, req *kmsg.Bro
 		return
 	}
 	s.full = len(req.CordonedLogDirs) > 0
+	s.unclean = decide.StaticUnclean(req)
 	m.told(s, req)
 	switch {
 	case resp.ShouldShutdown:

@@ -34,6 +34,8 @@ type session struct {
 	heard bool      // since then
 	full  bool      // the broker has no room for what clients send
 	free  int64     // bytes on its disks, as far as it has told; 0: it has not
+	// unclean says that the broker's properties have unclean.leader.election.enable=true.
+	unclean bool
 	// incarnation is the process that registered.
 	incarnation protocol.ID
 	// applied is the metadata offset that the broker has applied.
@@ -218,3 +220,12 @@ func (m *Machine) Applied(id protocol.BrokerID) (offset protocol.Offset, at time
 	}
 	return s.applied, s.until.Add(-m.session), true
 }
+
+// StaticUnclean tells whether a broker's last heartbeat said that its properties allow unclean elections.
+func (m *Machine) StaticUnclean(id protocol.BrokerID) bool {
+	s := m.sessions[id]
+	return s != nil && s.unclean
+}
+
+// SessionTimeout is how long a broker may be silent before it is fenced.
+func (m *Machine) SessionTimeout() time.Duration { return m.session }

@@ -76,6 +76,7 @@ type Machine struct {
 	mutations  *quota.Buckets
 
 	arrangement arrangement
+	uncleanDue  bool // an unclean leader election may have become possible
 }
 
 // submission is a request that is to be decided.
@@ -214,6 +215,7 @@ func (q *Machine) Ready(now time.Time) (Ready, error) {
 		q.keepSessions()
 		q.fenceExpired()
 		q.decideWaiting()
+		q.electUnclean()
 		q.askConfirmation()
 		q.endRollCall()
 		q.endJoint()

@@ -53,6 +53,9 @@ func (q *Machine) decideOne(s *submission) {
 		return
 	}
 	outcome, err := decide.Decide(q.env(), q.speculative, q.now, s.by, s.request)
+	if q.o.Liveness != nil {
+		decide.SetSessionTimeout(outcome.Reply, q.o.Liveness.SessionTimeout())
+	}
 	p := pending{reply: outcome.Reply, err: err, done: s.done}
 	switch {
 	case err != nil:
@@ -72,7 +75,7 @@ func (q *Machine) decideOne(s *submission) {
 func (q *Machine) env() decide.Env {
 	env := decide.Env{At: protocol.Offset(q.lastIndex + 1), Static: q.o.Static, Rand: q.o.Rand, NewTopicID: q.o.NewTopicID, Voter: q.isVoter, Mutations: q.mutations}
 	if q.o.Liveness != nil {
-		env.Sessions = q.o.Liveness
+		env.Sessions, env.StaticUnclean = q.o.Liveness, q.o.Liveness.StaticUnclean
 	}
 	return env
 }
@@ -183,7 +186,7 @@ func (q *Machine) dropSpeculation() {
 	dropped := q.pending
 	q.pending, q.inFlight = nil, 0
 	q.barrier = q.lastIndex
-	q.sessions.due = true
+	q.sessions.due, q.uncleanDue = true, true
 	if q.speculative == nil || !sabotage.On(sabotage.KeepSpeculation) {
 		q.speculative = q.committed
 	}

@@ -77,9 +77,15 @@ func (q *Machine) noteDecided(offset protocol.Offset, req kmsg.Request, resp kms
 		return
 	}
 	h, beats := req.(*kmsg.BrokerHeartbeatRequest)
-	was := beats && q.o.Liveness.Roomy(protocol.BrokerID(h.BrokerID))
+	if !beats {
+		q.o.Liveness.Decided(q.now, offset, req, resp)
+		return
+	}
+	id := protocol.BrokerID(h.BrokerID)
+	wasRoomy, wasUnclean := q.o.Liveness.Roomy(id), q.o.Liveness.StaticUnclean(id)
 	q.o.Liveness.Decided(q.now, offset, req, resp)
-	if beats && (!was || !q.o.Liveness.Roomy(protocol.BrokerID(h.BrokerID)) || h.UnknownTags.Len() > 0) { // loads have changed
+	q.uncleanDue = q.uncleanDue || !wasUnclean && q.o.Liveness.StaticUnclean(id)
+	if !wasRoomy || !q.o.Liveness.Roomy(id) || decide.HasLoads(h) {
 		q.arrangeSoon()
 	}
 }

@@ -1,0 +1,68 @@
+package decide
+
+import (
+	"encoding/binary"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+// Brokers and controllers have their own properties files. These tagged fields
+// carry the static configs that the other side needs. A node that does not know a tag ignores it.
+const (
+	// uncleanTag is an empty field of a heartbeat: the broker's properties have
+	// unclean.leader.election.enable=true.
+	uncleanTag = 10_001
+	// sessionTag is a field of the responses to heartbeats and registrations: the controller's
+	// broker.session.timeout.ms as a uvarint.
+	sessionTag = 10_000
+)
+
+// SetStaticUnclean marks a heartbeat of a broker whose properties allow unclean elections.
+func SetStaticUnclean(req *kmsg.BrokerHeartbeatRequest) { req.UnknownTags.Set(uncleanTag, []byte{}) }
+
+// StaticUnclean tells whether SetStaticUnclean marked the heartbeat.
+func StaticUnclean(req *kmsg.BrokerHeartbeatRequest) bool {
+	return hasTag(&req.UnknownTags, uncleanTag)
+}
+
+// HasLoads tells whether TellLoads wrote to the heartbeat.
+func HasLoads(req *kmsg.BrokerHeartbeatRequest) bool { return hasTag(&req.UnknownTags, loadsTag) }
+
+func hasTag(tags *kmsg.Tags, wanted uint32) (found bool) {
+	tags.Each(func(tag uint32, _ []byte) { found = found || tag == wanted })
+	return found
+}
+
+// SetSessionTimeout tells a broker after how long a silence the controller fences it, if resp answers a
+// registration or a heartbeat.
+func SetSessionTimeout(resp kmsg.Response, session time.Duration) {
+	if tags := sessionTags(resp); tags != nil {
+		tags.Set(sessionTag, binary.AppendUvarint(nil, uint64(session.Milliseconds())))
+	}
+}
+
+func sessionTags(resp kmsg.Response) *kmsg.Tags {
+	switch resp := resp.(type) {
+	case *kmsg.BrokerHeartbeatResponse:
+		return &resp.UnknownTags
+	case *kmsg.BrokerRegistrationResponse:
+		return &resp.UnknownTags
+	}
+	return nil
+}
+
+// SessionTimeout is what SetSessionTimeout wrote, or zero if the controller did not say.
+func SessionTimeout(resp kmsg.Response) (session time.Duration) {
+	tags := sessionTags(resp)
+	if tags == nil {
+		return 0
+	}
+	tags.Each(func(tag uint32, b []byte) {
+		if ms, n := binary.Uvarint(b); tag == sessionTag && n > 0 && ms <= math.MaxInt32 {
+			session = time.Duration(ms) * time.Millisecond
+		}
+	})
+	return session
+}
