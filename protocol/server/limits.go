@@ -8,8 +8,10 @@ import (
 
 // connections counts the open connections, all and per address. The server's lock guards it.
 type connections struct {
-	max, maxPerIP int // for clients
-	maxPeers      int // slots of nodes, those that have yet to prove it among them
+	max, maxPerIP int                // for clients
+	hosts         map[string]int     // Limits.PerHost
+	overrides     map[netip.Addr]int // hosts, resolved; these replace maxPerIP
+	maxPeers      int                // slots of nodes, those that have yet to prove it among them
 	open          map[*Conn]struct{}
 	perIP         map[netip.Addr]int // clients
 	clients       int
@@ -33,7 +35,7 @@ func (cs *connections) add(c *Conn) (evicted *Conn, err error) {
 		evicted, err = cs.prove(c, errTooEarly)
 	case cs.clients >= cs.max:
 		evicted, err = cs.prove(c, errTooManyConnections)
-	case cs.perIP[c.ip] >= cs.maxPerIP:
+	case cs.perIP[c.ip] >= cs.limitFor(c.ip):
 		evicted, err = cs.prove(c, errTooManyConnectionsPerIP)
 	default:
 		cs.clients++

@@ -37,7 +37,9 @@ type Options struct {
 	MaxFrame func(key int16) int
 	// MemoryBudget bounds the bytes of frames held by the whole node; half as much again is for replies that have not left. Who waits for either, see pressure.go.
 	MemoryBudget                        int64
-	MaxConnections, MaxConnectionsPerIP int
+	MaxConnections, MaxConnectionsPerIP int // until SetLimits is called
+	// LookupHost resolves the host names of Limits.PerHost; nil means net.DefaultResolver.
+	LookupHost func(ctx context.Context, network, host string) ([]netip.Addr, error)
 	// Early is how much too early a connection from an address comes; zero: it may stay. One that comes early may do nothing but prove that it is a node's, as if there were too many (see MaxPeers), and is closed no sooner
 	// than that: else its client would come again at once. Nil: none is early.
 	Early func(ip netip.Addr) time.Duration
