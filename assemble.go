@@ -11,11 +11,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/controller/image"
 	"ottla/log"
 	"ottla/log/purgatory"
 	"ottla/protocol"
-	"ottla/protocol/config"
 	"ottla/protocol/handlers"
 	"ottla/protocol/peer"
 	"ottla/protocol/quota"
@@ -27,44 +25,12 @@ import (
 
 const clientName = "PLAINTEXT"
 
-// values are this node's configs in force, without a topic's override.
-func (n *Node) values() config.Values {
-	if n.metadata == nil {
-		return config.Values{Static: n.Properties}
-	}
-	return n.valuesIn(n.metadata.Image())
-}
-
-func (n *Node) valuesIn(img *image.Image) config.Values {
-	return config.Values{Static: n.Properties, DynamicDefault: img.Config(config.Broker, ""), DynamicBroker: img.Config(config.Broker, strconv.Itoa(int(n.id)))}
-}
-
-const freeMinName = "ottla.disk.free.min.bytes"
-
-// followConfigs passes on what parts read that know no image.
-func (n *Node) followConfigs(img *image.Image, d *image.Delta) {
-	if len(d.Configs) > 0 {
-		v := n.valuesIn(img)
-		n.freeMin.Store(v.Int(freeMinName))
-		n.store.SetCleaner(cleanerOptions(v))
-	}
-}
-
-func cleanerOptions(v config.Values) log.CleanerOptions {
-	return log.CleanerOptions{Backoff: ms(v, "log.cleaner.backoff.ms"), Buffer: v.Int("log.cleaner.dedupe.buffer.size"), BytesPerSecond: v.Float("log.cleaner.io.max.bytes.per.second")}
-}
-
-// ms reads a setting in milliseconds.
-func ms(v config.Values, name string) time.Duration {
-	return time.Duration(v.Int(name)) * time.Millisecond
-}
-
 // openStore takes the folders, and prepares those that are new.
 func (n *Node) openStore(context.Context) error {
 	v := n.values()
 	n.freeMin.Store(v.Int(freeMinName))
 	store, err := log.OpenStore(log.StoreOptions{FS: n.FS, Dirs: n.dirs, Logger: n.Logger, Metrics: n.metrics.log,
-		RetentionCheck: ms(v, "log.retention.check.interval.ms"), Checkpoint: ms(v, "log.flush.offset.checkpoint.interval.ms"), ProducerExpiration: ms(v, "producer.id.expiration.ms"),
+		RetentionCheck: ms(v, "log.retention.check.interval.ms"), Checkpoint: checkpointInterval(v),
 		Failed: n.broker.wake, Cordoned: n.cordoned,
 		Scrub:      log.Scrub{BytesPerSecond: v.Int("ottla.scrub.bytes.per.second"), Period: ms(v, "ottla.scrub.period.ms")},
 		Room:       log.RoomOptions{FreeMin: n.freeMin.Load, Changed: n.broker.wake, Ballast: v.Int("ottla.ballast.bytes")},
@@ -112,7 +78,7 @@ func (n *Node) openParts(context.Context) error {
 		n.openCoordinators()
 		n.openTransactions()
 	}
-	n.metadata.Subscribe(n.followConfigs)
+	n.metadata.Subscribe(n.followConfigs())
 	n.metadata.Subscribe(n.peers.follow)
 	n.run("peers", n.peers.run)
 	if n.replicas != nil {
@@ -125,29 +91,30 @@ func (n *Node) openParts(context.Context) error {
 
 // listen takes the port, and makes what other nodes need to find this one.
 func (n *Node) listen(ctx context.Context) error {
+	given := n.values()
+	if err := n.reconcileProperties(); err != nil {
+		return err
+	}
 	listener, err := n.ListenFunc(ctx, "tcp", n.Listen)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
 	}
 	n.listener = listener
-	files, err := descriptors()
-	if err != nil {
-		return fmt.Errorf("limit of open files: %w", err)
-	}
 	n.quotas = quota.NewKeeper(quota.Windows{Length: time.Duration(n.values().Int("quota.window.size.seconds")) * time.Second, Count: int(n.values().Int("quota.window.num"))})
 	n.broker = newBroker(n)
+	n.broker.timing.configure(given, n.values())
 	n.peers = newPeers(n)
 	n.doors.handlers.Store(handlers.New(handlers.Options{Nodes: &handlers.Nodes{Secret: n.secret, Identity: n.peers.identity}, Logger: n.Logger}))
 	v := n.values()
 	frame := int(v.Int("socket.request.max.bytes"))
 	n.server = server.New(server.Options{
 		Dispatcher: &n.doors, Settler: &n.doors, Patience: patience{n}, Logger: n.Logger, Metrics: n.metrics.server, MaxFrame: handlers.MaxFrame(frame), MaxPeerFrame: handlers.MaxPeerFrame(frame),
-		MemoryBudget:   v.Int("ottla.memory.budget.bytes"),
-		MaxConnections: connectionLimit(v.Int("max.connections"), files), MaxConnectionsPerIP: int(v.Int("max.connections.per.ip")), MaxPeers: maxPeers,
-		Early: n.doors.early, PeerEnded: n.peers.connectionEnded, IdleTimeout: ms(v, "connections.max.idle.ms"),
+		MemoryBudget: v.Int("ottla.memory.budget.bytes"),
+		MaxPeers:     maxPeers,
+		Early:        n.doors.early, PeerEnded: n.peers.connectionEnded, IdleTimeout: idleTimeout(v),
 	})
 	n.closing = append(n.closing, n.stopServing)
-	return nil
+	return n.limitConnections(v)
 }
 
 // maxPeers is how many connections of nodes have slots of their own: a thousand brokers to the leader of the quorum, with three each.

@@ -19,6 +19,7 @@ import (
 	"ottla/controller/raftnet"
 	"ottla/protocol"
 	"ottla/protocol/client"
+	"ottla/protocol/config"
 )
 
 // broker is this process as the cluster knows it: its registrations, its heartbeats, and how it leaves.
@@ -34,6 +35,7 @@ type broker struct {
 	host string // of the registrations, with port
 	port uint16
 
+	timing   heartbeatTiming
 	loads    *loads
 	full     atomic.Bool // as the quorum on this node was told last
 	stopping atomic.Bool
@@ -160,7 +162,7 @@ const retryDelay = 100 * time.Millisecond
 //
 // The session of an earlier incarnation may last a little longer; whose lasts longer than that is another process.
 func (b *broker) register(ctx context.Context) error {
-	patience := time.Now().Add(2*b.session() + time.Second)
+	began := time.Now()
 	for {
 		epoch, err := b.registerOnce(ctx)
 		if err == nil {
@@ -171,7 +173,7 @@ func (b *broker) register(ctx context.Context) error {
 		}
 		switch {
 		case transient(err):
-		case errors.Is(err, kerr.DuplicateBrokerRegistration) && time.Now().Before(patience):
+		case errors.Is(err, kerr.DuplicateBrokerRegistration) && time.Since(began) < b.timing.registrationPatience():
 		case errors.Is(err, kerr.DuplicateBrokerRegistration):
 			return fmt.Errorf("register: another process runs as node %d, or the node belongs to another directory: %w", b.n.id, err)
 		case errors.Is(err, kerr.UnsupportedVersion):
@@ -191,6 +193,7 @@ func (b *broker) registerOnce(ctx context.Context) (epoch int64, err error) {
 	if err != nil {
 		return -1, err
 	}
+	b.timing.adopt(decide.SessionTimeout(resp), b.n.Logger)
 	r := resp.(*kmsg.BrokerRegistrationResponse)
 	return r.BrokerEpoch, kerr.ErrorForCode(r.ErrorCode)
 }
@@ -219,8 +222,6 @@ func (b *broker) registered() *image.Broker {
 	}
 	return r
 }
-
-func (b *broker) session() time.Duration { return ms(b.n.values(), "broker.session.timeout.ms") }
 
 // run keeps the registrations as they should be, for as long as the node runs. Nothing happens without news.
 func (b *broker) run(ctx context.Context) error {
@@ -311,6 +312,9 @@ func (b *broker) heartbeat() *kmsg.BrokerHeartbeatRequest {
 	for _, d := range b.n.store.OfflineDirectories() {
 		req.OfflineLogDirs = append(req.OfflineLogDirs, d)
 	}
+	if (config.Values{Static: b.n.Properties}).Bool("unclean.leader.election.enable") {
+		decide.SetStaticUnclean(req)
+	}
 	b.loads.tell(b.n.metadata.Image(), req)
 	return req
 }
@@ -332,7 +336,6 @@ func (b *broker) beatHere() {
 
 // beat gives heartbeats to the leader of the quorum on a connection of their own, for as long as it lasts and that node leads (client.PeerOptions.Use).
 func (b *broker) beat(ctx context.Context, c *client.Conn) {
-	interval := ms(b.n.values(), "broker.heartbeat.interval.ms")
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -344,7 +347,8 @@ func (b *broker) beat(ctx context.Context, c *client.Conn) {
 		case <-timer.C:
 		case <-b.pulse:
 		}
-		timer.Reset(interval)
+		began := time.Now()
+		timer.Reset(b.timing.interval())
 		if to, known := b.n.peers.leading(); known && to.Node != c.Node().ID {
 			c.End(errLeadsNot)
 			return
@@ -359,6 +363,7 @@ func (b *broker) beat(ctx context.Context, c *client.Conn) {
 			c.End(err)
 			return
 		}
+		timer.Reset(b.timing.interval() - time.Since(began)) // the response may have changed the interval
 	}
 }
 
@@ -368,7 +373,7 @@ var errLeadsNot = errors.New("the node does not lead the metadata quorum")
 // beatOnce makes one call and waits for its answer, for half a session: a leader that sleeps has a successor by then, which has to be told in time. An error says that the node is not to
 // be asked again.
 func (b *broker) beatOnce(ctx context.Context, c *client.Conn) error {
-	ctx, cancel := context.WithTimeout(ctx, b.session()/2)
+	ctx, cancel := context.WithTimeout(ctx, b.timing.session()/2)
 	defer cancel()
 	sent := time.Now()
 	resp, err := raftnet.Call[*kmsg.BrokerHeartbeatResponse](ctx, c, b.heartbeat())
@@ -376,6 +381,7 @@ func (b *broker) beatOnce(ctx context.Context, c *client.Conn) error {
 		return err
 	}
 	if resp.ErrorCode == 0 {
+		b.timing.adopt(decide.SessionTimeout(resp), b.n.Logger)
 		b.heard.Store(&sent)
 	}
 	return b.answered(resp)
@@ -385,7 +391,7 @@ func (b *broker) beatOnce(ctx context.Context, c *client.Conn) error {
 // quorum that has a successor itself, and does not know that either.
 func (b *broker) confirmed() bool {
 	heard := b.heard.Load()
-	return b.n.leads() || heard != nil && time.Since(*heard) < b.session()/2
+	return b.n.leads() || heard != nil && time.Since(*heard) < b.timing.session()/2
 }
 
 // answered takes the answer to a heartbeat. An error says that the node does not lead.

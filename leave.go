@@ -14,7 +14,8 @@ func (b *broker) leave(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, leaveTimeout)
 	defer cancel()
 	others := slices.ContainsFunc(b.n.metadata.Image().Brokers(), func(o *image.Broker) bool { return o.ID != b.n.id && !o.Fenced })
-	if b.registered() != nil && others && !b.handOver(ctx) {
+	controlled := b.n.values().Bool("controlled.shutdown.enable")
+	if controlled && b.registered() != nil && others && !b.handOver(ctx) {
 		b.n.Logger.Warn("stopping although the cluster has not taken over what this node leads")
 		return nil
 	}

@@ -66,15 +66,21 @@ func (o metadataObserver) Offline(_ *log.Log, err error) {
 }
 
 func (n *Node) openController() error {
-	metadata, err := n.store.Open(protocol.TopicPartition{Topic: protocol.MetadataTopic}, protocol.MetadataTopicID, controller.LogConfig(), metadataObserver{failed: &n.failed})
+	v, logConfig := n.values(), controller.LogConfig()
+	if v.IsSet("metadata.log.segment.bytes") {
+		logConfig.SegmentBytes = v.Int("metadata.log.segment.bytes")
+	}
+	metadata, err := n.store.Open(protocol.TopicPartition{Topic: protocol.MetadataTopic}, protocol.MetadataTopicID,
+		logConfig, metadataObserver{failed: &n.failed})
 	if err != nil {
 		return err
 	}
 	// A founder has its id from the first record on: who joins before it has registered gets another.
 	founding := []*record.Record{record.Of(&record.NodeAssignment{NodeId: int32(n.id), DirectoryId: n.directory[:]})}
 	n.controller, err = controller.Open(controller.Options{Log: metadata, FS: n.FS, Dir: path.Join(n.dirs[0], quorumFolder), NodeID: n.id, ClusterID: n.clusterID,
-		Join: n.mustJoin, Govern: true, Liveness: liveness.New(n.broker.session(), liveness.Self{ID: n.id, Incarnation: n.broker.incarnation}),
+		Join: n.mustJoin, Govern: true, Liveness: liveness.New(n.broker.timing.own, liveness.Self{ID: n.id, Incarnation: n.broker.incarnation}),
 		Features: decide.Founding(), Founding: founding, Send: n.peers.transport.Send, Forward: n.peers.forward,
+		SnapshotBytes: v.Int("metadata.log.max.record.bytes.between.snapshots"),
 		LeaderChanged: n.peers.leaderChanged, Published: n.published, Static: n.Properties, Defaults: foundingDefaults(n.Properties), Logger: n.Logger, Metrics: n.metrics.controller})
 	return err
 }

@@ -19,15 +19,14 @@ type Settings struct {
 
 // SettingsOf reads a configuration.
 func SettingsOf(v config.Values) Settings {
-	ms := func(name string) time.Duration { return time.Duration(v.Int(name)) * time.Millisecond }
 	return Settings{
-		InitialRebalanceDelay: ms("group.initial.rebalance.delay.ms"),
-		MinSession:            ms("group.min.session.timeout.ms"),
-		MaxSession:            ms("group.max.session.timeout.ms"),
-		Linger:                ms("group.coordinator.append.linger.ms"),
+		InitialRebalanceDelay: v.Millis("group.initial.rebalance.delay.ms"),
+		MinSession:            v.Millis("group.min.session.timeout.ms"),
+		MaxSession:            v.Millis("group.max.session.timeout.ms"),
+		Linger:                v.Millis("group.coordinator.append.linger.ms"),
 		MaxSize:               int(v.Int("group.max.size")),
 		MaxMetadata:           int(v.Int("offset.metadata.max.bytes")),
 		Retention:             time.Duration(v.Int("offsets.retention.minutes")) * time.Minute,
-		RetentionCheck:        ms("offsets.retention.check.interval.ms"),
+		RetentionCheck:        v.Millis("offsets.retention.check.interval.ms"),
 	}
 }

@@ -24,12 +24,14 @@ type Config struct {
 	Codec                                    batch.Codec
 	Level                                    int // of Codec
 	Timestamps                               batch.TimestampRule
+	ProducerExpirationMs                     int64 // producer.id.expiration.ms; 0: StoreOptions.ProducerExpiration
 }
 
 // ConfigFrom reads the topic configurations that a log follows.
 func ConfigFrom(v config.Values) Config {
 	c := Config{
-		SegmentBytes: v.Int("segment.bytes"), SegmentMs: v.Int("segment.ms"), SegmentJitterMs: v.Int("segment.jitter.ms"),
+		SegmentBytes: v.Int("segment.bytes"), SegmentJitterMs: v.Int("segment.jitter.ms"),
+		SegmentMs:         max(v.Int("segment.ms"), 1), // log.roll.ms has no lower bound of its own
 		SegmentIndexBytes: v.Int("segment.index.bytes"), IndexIntervalBytes: v.Int("index.interval.bytes"),
 		Durable:       v.String("ottla.durability") != "memory",
 		FlushMessages: v.Int("flush.messages"), FlushMs: v.Int("flush.ms"),
@@ -46,6 +48,9 @@ func ConfigFrom(v config.Values) Config {
 	for _, policy := range v.List("cleanup.policy") {
 		c.Compact = c.Compact || policy == "compact"
 		c.Delete = c.Delete || policy == "delete"
+	}
+	if v.IsSet("producer.id.expiration.ms") {
+		c.ProducerExpirationMs = v.Int("producer.id.expiration.ms")
 	}
 	c.setCompression(v)
 	return c

@@ -1,6 +1,7 @@
 package log
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"slices"
@@ -94,7 +95,7 @@ func (s *Store) retain() {
 			continue
 		}
 		l.rest()
-		segs, err := l.retain(s.options.ProducerExpiration.Milliseconds())
+		segs, err := l.retain(cmp.Or(l.Config().ProducerExpirationMs, s.options.ProducerExpiration.Milliseconds()))
 		if err != nil {
 			s.logger.Warn("retention is not applied", slog.String("partition", l.tp.String()), slog.Any("error", err))
 		}

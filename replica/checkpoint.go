@@ -9,14 +9,13 @@ import (
 	"ottla/protocol"
 )
 
-// checkpointDelay is how long high watermarks may move before they are written down (Kafka's replica.high.watermark.checkpoint.interval.ms).
-const checkpointDelay = 5 * time.Second
-
 // checkpointer tells when the high watermarks are to be written down: lower bounds, at which a new leader begins, and below which a log can only be damaged, not torn.
 type checkpointer struct {
 	// dirty is set by the first move since the last write, which also fills wake. Nothing runs while nothing moves.
 	dirty atomic.Bool
 	wake  chan struct{}
+	// delay is how long a change may wait: replica.high.watermark.checkpoint.interval.ms.
+	delay time.Duration
 }
 
 // moved says that a high watermark is not what is written down.

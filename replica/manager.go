@@ -80,12 +80,13 @@ func New(o Options) *Manager {
 	if o.Confirmed == nil {
 		o.Confirmed = func() bool { return true }
 	}
-	m := &Manager{controller: o.Controller, leaders: o.Leaders, confirmed: o.Confirmed, lag: time.Duration(o.Settings().Int("replica.lag.time.max.ms")) * time.Millisecond, store: o.Store, broker: o.Broker, process: o.Incarnation, name: strconv.Itoa(int(o.Broker)), settings: o.Settings, logger: o.Logger, metrics: o.Metrics, waits: purgatory.New()}
+	m := &Manager{controller: o.Controller, leaders: o.Leaders, confirmed: o.Confirmed, lag: o.Settings().Millis("replica.lag.time.max.ms"), store: o.Store, broker: o.Broker, process: o.Incarnation, name: strconv.Itoa(int(o.Broker)), settings: o.Settings, logger: o.Logger, metrics: o.Metrics, waits: purgatory.New()}
 	m.rackAware = o.Settings().String("replica.selector.class") == rackAware
 	m.drops.all = map[*Partition][]drop{}
 	m.wake = make(chan struct{}, 1)
 	m.deletions = deletions{wake: m.wake, waiting: make(map[protocol.TopicPartition]*log.Log)}
 	m.checkpoint.wake = m.wake
+	m.checkpoint.delay = o.Settings().Millis("replica.high.watermark.checkpoint.interval.ms")
 	m.subscriptions.all = map[protocol.BrokerID]*Subscription{}
 	m.proposals.wake = m.wake
 	m.places, m.moves.wake = places{wake: m.wake}, make(chan struct{}, 1)

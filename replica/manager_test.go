@@ -190,7 +190,7 @@ func TestCheckpoint(t *testing.T) {
 		b := launch(t, fs, topic("t", 3)...)
 		b.leader(t, "t", 0).mustAppend(t, 3, acksAll)
 		b.leader(t, "t", 1).mustAppend(t, 4, acksAll)
-		time.Sleep(checkpointDelay)
+		time.Sleep(5 * time.Second) // the default of replica.high.watermark.checkpoint.interval.ms
 		synctest.Wait()
 		if got := fmt.Sprint(written()); got != "map[t-0:3 t-1:4]" {
 			t.Errorf("after some seconds: %s", got)

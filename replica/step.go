@@ -33,7 +33,7 @@ func (m *Manager) Step(now time.Time) (next time.Time) {
 		m.propose()
 	}
 	if m.agenda.checkpoint.IsZero() && m.checkpoint.dirty.Load() {
-		m.agenda.checkpoint = now.Add(checkpointDelay)
+		m.agenda.checkpoint = now.Add(m.checkpoint.delay)
 	}
 	if at := m.agenda.checkpoint; !at.IsZero() && !now.Before(at) {
 		m.agenda.checkpoint = time.Time{}

@@ -87,10 +87,10 @@ type throttles struct {
 
 // setRates takes the rates that hold for this broker.
 func (m *Manager) setRates(img *image.Image) {
-	v := config.Values{DynamicDefault: img.Config(config.Broker, ""), DynamicBroker: img.Config(config.Broker, m.name)}
+	v := m.settings()
+	v.DynamicDefault, v.DynamicBroker = img.Config(config.Broker, ""), img.Config(config.Broker, m.name)
 	m.throttles.in.set(v, "follower.replication.throttled.rate")
 	m.throttles.out.set(v, "leader.replication.throttled.rate")
-	v.Static = m.settings().Static
 	m.throttles.own.set(v, "ottla.balance.bytes.per.second")
 }
 

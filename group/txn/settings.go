@@ -18,12 +18,11 @@ type Settings struct {
 
 // SettingsOf reads a configuration.
 func SettingsOf(v config.Values) Settings {
-	ms := func(name string) time.Duration { return time.Duration(v.Int(name)) * time.Millisecond }
 	return Settings{
-		MaxTimeout:  ms("transaction.max.timeout.ms"),
-		AbortCheck:  ms("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
-		Expiry:      ms("transactional.id.expiration.ms"),
-		ExpiryCheck: ms("transaction.remove.expired.transaction.cleanup.interval.ms"),
-		Patience:    ms("add.partitions.to.txn.retry.backoff.max.ms"),
+		MaxTimeout:  v.Millis("transaction.max.timeout.ms"),
+		AbortCheck:  v.Millis("transaction.abort.timed.out.transaction.cleanup.interval.ms"),
+		Expiry:      v.Millis("transactional.id.expiration.ms"),
+		ExpiryCheck: v.Millis("transaction.remove.expired.transaction.cleanup.interval.ms"),
+		Patience:    v.Millis("add.partitions.to.txn.retry.backoff.max.ms"),
 	}
 }

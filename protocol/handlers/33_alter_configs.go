@@ -27,7 +27,17 @@ func alterConfigs(r *request, req *kmsg.AlterConfigsRequest) kmsg.Response {
 	}
 	key := func(in *in) configResource { return configResource{in.ResourceType, in.ResourceName} }
 	twice := repeated(req.Resources, key)
-	rest, failed := split(req.Resources, func(in *in) error { return r.alterable(key(in), twice[key(in)]) }, fail)
+	check := func(in *in) error {
+		if err := r.alterable(key(in), twice[key(in)]); err != nil {
+			return err
+		}
+		changes := make(map[string]*string, len(in.Configs))
+		for _, c := range in.Configs {
+			changes[c.Name] = c.Value
+		}
+		return r.checkBrokerChange(key(in), changes, true)
+	}
+	rest, failed := split(req.Resources, check, fail)
 	req.Resources = rest
 
 	resp := kmsg.NewPtrAlterConfigsResponse()

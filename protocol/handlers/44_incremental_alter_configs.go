@@ -8,6 +8,7 @@ package handlers
 // Each resource succeeds or fails by itself. One that is named twice is INVALID_REQUEST, as are broker loggers, client metrics, groups, and types without a meaning.
 // The answer waits until this broker has applied the change.
 // A broker takes its own configs and the defaults of all, and no other broker's. A controller alone takes any broker's.
+// Differs from Apache Kafka: listeners or a protocol map that ask for TLS or SASL are INVALID_REQUEST.
 // Not done: log levels, client metrics and group configs, as long as there is nothing that they would configure.
 
 import (
@@ -30,7 +31,22 @@ func incrementalAlterConfigs(r *request, req *kmsg.IncrementalAlterConfigsReques
 	}
 	key := func(in *in) configResource { return configResource{in.ResourceType, in.ResourceName} }
 	twice := repeated(req.Resources, key)
-	rest, failed := split(req.Resources, func(in *in) error { return r.alterable(key(in), twice[key(in)]) }, fail)
+	check := func(in *in) error {
+		if err := r.alterable(key(in), twice[key(in)]); err != nil {
+			return err
+		}
+		changes := make(map[string]*string, len(in.Configs))
+		for _, c := range in.Configs {
+			switch c.Op {
+			case kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpAppend:
+				changes[c.Name] = c.Value // of a list, only the new elements need a check
+			case kmsg.IncrementalAlterConfigOpDelete:
+				changes[c.Name] = nil
+			}
+		}
+		return r.checkBrokerChange(key(in), changes, false)
+	}
+	rest, failed := split(req.Resources, check, fail)
 	req.Resources = rest
 
 	resp := kmsg.NewPtrIncrementalAlterConfigsResponse()

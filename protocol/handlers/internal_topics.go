@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"math"
 	"strconv"
 	"time"
 
@@ -15,39 +16,45 @@ const (
 // leastSegment is the least segment.bytes that a topic may have, though the broker's configuration may ask for less: Kafka's controller refuses such a topic, and there are no groups or transactions then.
 const leastSegment = 1 << 20
 
-// newTopic is a topic that nobody described: the cluster's defaults, and what Kafka gives to its internal ones. Its replication factor is the cluster's choice unless an
-// administrator set one.
+// newTopic is a topic that the broker creates by itself, with what Kafka gives to its internal
+// topics. The controller chooses whatever this broker's configs leave open.
 func (h *Handlers) newTopic(name string) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
-	t.Topic, t.NumPartitions, t.ReplicationFactor = name, -1, -1
-	settings, compression := "", "producer"
-	switch name {
-	case offsetsTopic:
-		settings = "offsets.topic."
-	case transactionsTopic:
-		settings, compression = "transaction.state.log.", "uncompressed"
-	default:
-		return t
-	}
+	t.Topic = name
 	v := h.Settings()
-	t.NumPartitions = int32(v.Int(settings + "num.partitions"))
-	if v.IsSet(settings + "replication.factor") {
-		t.ReplicationFactor = int16(v.Int(settings + "replication.factor"))
+	ifSet := func(name string) int64 {
+		if v.IsSet(name) {
+			return v.Int(name)
+		}
+		return -1
 	}
 	set := func(name, value string) {
 		k := kmsg.NewCreateTopicsRequestTopicConfig()
 		k.Name, k.Value = name, &value
 		t.Configs = append(t.Configs, k)
 	}
-	set("cleanup.policy", "compact")
-	set("compression.type", compression)
-	set("segment.bytes", strconv.FormatInt(max(v.Int(settings+"segment.bytes"), leastSegment), 10))
-	if name == transactionsTopic {
-		set("unclean.leader.election.enable", "false")
-		if v.IsSet(settings + "min.isr") {
-			set("min.insync.replicas", strconv.FormatInt(v.Int(settings+"min.isr"), 10))
-		}
+	compacted := func(compression string, segmentBytes int64) {
+		set("cleanup.policy", "compact")
+		set("compression.type", compression)
+		set("segment.bytes", strconv.FormatInt(max(segmentBytes, leastSegment), 10))
 	}
+	var partitions, factor int64
+	switch name {
+	case offsetsTopic:
+		partitions, factor = v.Int("offsets.topic.num.partitions"), ifSet("offsets.topic.replication.factor")
+		compacted("producer", v.Int("offsets.topic.segment.bytes"))
+	case transactionsTopic:
+		partitions = v.Int("transaction.state.log.num.partitions")
+		factor = ifSet("transaction.state.log.replication.factor")
+		compacted("uncompressed", v.Int("transaction.state.log.segment.bytes"))
+		set("unclean.leader.election.enable", "false")
+		if minISR := ifSet("transaction.state.log.min.isr"); minISR > 0 {
+			set("min.insync.replicas", strconv.FormatInt(minISR, 10))
+		}
+	default:
+		partitions, factor = ifSet("num.partitions"), ifSet("default.replication.factor")
+	}
+	t.NumPartitions, t.ReplicationFactor = int32(partitions), int16(min(factor, math.MaxInt16))
 	return t
 }
 

@@ -1,7 +1,13 @@
 package handlers
 
 import (
+	"maps"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/controller/image"
+	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
@@ -37,4 +43,31 @@ func (h *Handlers) topicValues(img *image.Image, name string) config.Values {
 	v := h.Settings()
 	v.Override = img.Config(config.Topic, name)
 	return v
+}
+
+// checkBrokerChange checks new dynamic broker configs against this node's static ones, which the
+// controller does not know. A nil value deletes a config; replace deletes all that are not named.
+func (r *request) checkBrokerChange(of configResource, changes map[string]*string, replace bool) error {
+	if of.of != kmsg.ConfigResourceTypeBroker {
+		return nil
+	}
+	after, set := map[string]string{}, map[string]string{}
+	if !replace {
+		maps.Copy(after, r.Controller.Image().Config(config.Broker, of.name))
+	}
+	for name, value := range changes {
+		if delete(after, name); value != nil {
+			after[name], set[name] = *value, *value
+		}
+	}
+	v := r.Settings()
+	if of.name == "" {
+		v.DynamicDefault = after
+	} else {
+		v.DynamicBroker = after
+	}
+	if err := config.CheckDynamic(set, v); err != nil {
+		return protocol.Errorf(kerr.InvalidRequest, "%s", err)
+	}
+	return nil
 }
