@@ -4,12 +4,15 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/protocol/config"
 )
 
 func newConfig() *cobra.Command {
@@ -179,7 +182,7 @@ func newConfigGet(to *connection) *cobra.Command {
 func newConfigSet(to *connection) *cobra.Command {
 	return &cobra.Command{
 		Use: "set TARGET KEY=VALUE...", Short: "Set configs", Args: cobra.MinimumNArgs(2),
-		Example: "  ottla config set topic/orders retention.ms=3600000\n  ottla config set cluster log.retention.hours=24",
+		Example: "  ottla config set topic/orders retention.ms=3600000\n  ottla config set cluster log.retention.ms=86400000",
 		RunE: func(c *cobra.Command, args []string) error {
 			pairs, err := configPairs(args[1:])
 			if err != nil {
@@ -192,8 +195,34 @@ func newConfigSet(to *connection) *cobra.Command {
 			for k, v := range pairs {
 				changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: v})
 			}
-			return withTarget(c, to, args[0], func(ctx context.Context, adm *kadm.Client, t target) error { return t.alter(ctx, adm, changes) })
+			return withTarget(c, to, args[0], func(ctx context.Context, adm *kadm.Client, t target) error {
+				if err := t.alter(ctx, adm, changes); err != nil {
+					return err
+				}
+				warnNoEffect(c, t.layer(), pairs)
+				return nil
+			})
 		},
+	}
+}
+
+// layer is where the target's configs are stored.
+func (t target) layer() config.Source {
+	switch {
+	case t.topic != "":
+		return config.TopicOverride
+	case t.broker != nil:
+		return config.DynamicBroker
+	}
+	return config.DynamicDefault
+}
+
+// warnNoEffect prints a line for each config that the cluster has stored but does not act on.
+func warnNoEffect(c *cobra.Command, layer config.Source, configs map[string]*string) {
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
+		if why := config.NoEffect(layer, name); why != "" {
+			fmt.Fprintf(c.ErrOrStderr(), "warning: %s %s\n", name, why)
+		}
 	}
 }
 

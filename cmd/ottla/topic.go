@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 func newTopic() *cobra.Command {
@@ -63,6 +64,9 @@ func newTopicCreate(to *connection) *cobra.Command {
 					continue
 				}
 				t.rows = append(t.rows, []any{r.Topic, protocol.TopicID(r.ID).String(), r.NumPartitions, r.ReplicationFactor})
+			}
+			if len(t.rows) > 0 {
+				warnNoEffect(c, config.TopicOverride, pairs)
 			}
 			return errors.Join(append(failed, out.print(c, t))...)
 		},
@@ -226,6 +230,7 @@ func newTopicAlter(to *connection) *cobra.Command {
 				if err := alterConfigs(c.Context(), adm, changes, names); err != nil {
 					return err
 				}
+				warnNoEffect(c, config.TopicOverride, pairs)
 			}
 			if partitions > 0 {
 				return growTopics(c.Context(), adm, partitions, names)
