@@ -31,9 +31,13 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 	if err := l.Flush(); err != nil { // a marker that a power cut may take must not have decided yet about records that lie before it
 		return stats, l.cleanFailed(err)
 	}
+	if err := l.allowGaps(d.end); err != nil {
+		return stats, err
+	}
 	stable := l.stable()
 	c := l.config.Load()
 	o := compact.Options{Now: nowMs(), DeleteRetention: c.DeleteRetentionMs, MaxDecompressed: maxDecompressed, Pace: pace}
+	o.End = d.end
 	l.mu.Lock()
 	o.Producers = l.producers.Last(stable)
 	l.mu.Unlock()

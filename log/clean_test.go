@@ -405,7 +405,7 @@ func TestCleaningBesideEverythingElse(t *testing.T) {
 			got[fmt.Sprint("k", n%7)] = v
 		}
 	}
-	if !maps.Equal(got, want) || l.Size() > 60_000 { // of 225 000; an empty batch is left of each small segment
+	if !maps.Equal(got, want) || l.Size() > 60_000 { // of 225 000
 		t.Fatalf("%v, want %v; %d bytes", got, want, l.Size())
 	}
 	if err := s.Close(); err != nil {

@@ -98,6 +98,27 @@ func (l *Log) noteCleaning() error {
 	return err
 }
 
+// allowGaps makes sure that the checkpoints on disk permit gaps between the segments below end, which
+// is not above the recovery point. Recovery would otherwise take such a gap for a lost write, and
+// truncate the log there.
+func (l *Log) allowGaps(end protocol.Offset) error {
+	l.takeTurn()
+	defer l.endTurn()
+	checkpointed := func() bool {
+		point, _, known := l.dir().checkpointed(l.tp)
+		return known && point >= end
+	}
+	if l.Err() == nil && !checkpointed() {
+		if err := l.checkpointNow(); err != nil {
+			return err
+		}
+	}
+	if l.Err() != nil || !checkpointed() {
+		return errReshaped // truncated meanwhile
+	}
+	return nil
+}
+
 // gapless is the offset from which on every segment begins where the one before it ends: past what was durable and what was cleaned. It is out of reach if no checkpoint tells.
 func (l *Log) gapless() protocol.Offset {
 	point, _, known := l.dir().checkpointed(l.tp)

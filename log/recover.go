@@ -63,6 +63,9 @@ func (l *Log) recover(found []*segment.Segment, point protocol.Offset, c *Config
 			return nil, 0, err
 		}
 		if damage == nil {
+			if err := r.keepPointAboveGap(found[i:]); err != nil {
+				return nil, 0, err
+			}
 			continue
 		}
 		if err := r.judge(found[i], damage); err != nil {
@@ -82,6 +85,20 @@ func (l *Log) recover(found []*segment.Segment, point protocol.Offset, c *Config
 	l.dir().logger().Debug("log recovered", slog.String("partition", l.tp.String()), slog.Int64("end", int64(r.rules.Next)), slog.Int64("bytes_read", r.bytes),
 		slog.Int64("bytes_cut", r.cut), slog.Bool("power_cut", !r.whole), slog.Duration("took", time.Since(began)))
 	return found, r.rules.Next, nil
+}
+
+// keepPointAboveGap syncs the indexes of the segment just recovered, rest[0], if compaction left a gap
+// between it and the recovery point. The recovery point falls to the base of a segment whose indexes
+// are not synced, and the next recovery would take a gap above that point for a lost write.
+func (r *recovery) keepPointAboveGap(rest []*segment.Segment) error {
+	if len(rest) < 2 || rest[1].Base() != r.point || r.rules.Next >= r.point || r.rules.Contiguous {
+		return nil
+	}
+	if err := rest[0].Seal(nowMs()); err != nil {
+		return err
+	}
+	r.l.pending.sealed = slices.DeleteFunc(r.l.pending.sealed, func(s *segment.Segment) bool { return s == rest[0] })
+	return rest[0].SyncIndexes()
 }
 
 // setFloor takes the highest bound that is known. A high watermark is one only for records that were durable before it passed them, or that the page cache still has.

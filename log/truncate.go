@@ -104,12 +104,11 @@ func (l *Log) checkpointNow() error {
 func (l *Log) truncate(to protocol.Offset) error {
 	now := nowMs()
 	segs := *l.segments.Load()
-	i := segmentAt(segs, to)
-	kept, dropped := segs[:i+1], segs[i+1:]
-	position, end, err := l.cutAt(kept[i], to)
+	i, position, end, err := l.truncationPoint(segs, to)
 	if err != nil {
 		return err
 	}
+	kept, dropped := segs[:i+1], segs[i+1:]
 	l.mu.Lock()
 	l.publish(slices.Clone(kept)) // readers stay below the new end from here on
 	l.shrink(end)
@@ -166,6 +165,26 @@ func (l *Log) replaceLast(by *segment.Segment, nowMs int64) {
 	l.mu.Unlock()
 	old.Close()
 	l.recent.drop()
+}
+
+// truncationPoint returns the segment that becomes the last one, its new size, and the new log end
+// offset. That is the end of a batch, or at most the log start offset: a log that ended in a gap between
+// cleaned segments would have an end that no follower or consumer could reach.
+func (l *Log) truncationPoint(segs []*segment.Segment, to protocol.Offset) (int, int64, protocol.Offset, error) {
+	i := segmentAt(segs, to)
+	position, end, err := l.cutAt(segs[i], to)
+	for err == nil && position == 0 && i > 0 && int64(end) > l.start.Load() && !l.gapFree() {
+		before := segs[i-1]
+		if l.ranges().among(segs[i-1:i]) != nil {
+			break // a corrupt segment cannot be walked
+		}
+		var next protocol.Offset
+		if next, err = before.NextOffset(); next == end {
+			break
+		}
+		i, position, end = i-1, before.Size(), next
+	}
+	return i, position, end, err
 }
 
 // cutAt is where the batch that holds to begins, and where the one before it ends: in a gap that compaction has left the log then ends before to, at an offset that its files bear out.

@@ -19,6 +19,8 @@ type Options struct {
 	DeleteRetention int64 // delete.retention.ms
 	MaxDecompressed int   // bytes that a batch may inflate to, whatever its size
 	Pace            *Pace // bounds the I/O
+	// End is the offset at which the cleaned range ends. If it is 0, each group is a range of its own.
+	End protocol.Offset
 	// Producers are those whose last sequence, or at least epoch, the log has to remember.
 	Producers map[protocol.ProducerID]producer.Last
 	// Aborted are the transactions that were aborted and have records in what is read, by first offset. All transactions there have ended.

@@ -1,8 +1,10 @@
 // Package compact cleans the closed segments of a log by key: of every key the last record stays (Kafka's LogCleaner).
 //
-// A cleaning is two reads. Build notes the last offset of each key of the dirty section, those segments that no cleaning has seen yet, as far as memory goes. Pass then copies the
-// segments from the log's first one on into drafts, group by group, without the records that the map knows a later one for. Records keep their offsets, batches their first and last
-// offset, and each group its last batch, be it empty: offsets have gaps then, but segments still meet.
+// A cleaning is two reads. Build notes the last offset of each key in the dirty section (the segments
+// that no cleaning has seen yet), as far as memory goes. Pass then copies the segments from the log's
+// first one on into drafts, group by group, without the records that the map knows a later one for.
+// Records keep their offsets, and batches their first and last offset. Offsets then have gaps, inside
+// segments and between them, and a segment may be empty.
 //
 // Tombstones (a key, no value) are removed in two steps (KIP-534): the first cleaning that keeps one writes the time from which it may go into its batch, a later one removes it.
 //

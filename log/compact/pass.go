@@ -2,6 +2,7 @@ package compact
 
 import (
 	"context"
+	"slices"
 
 	"ottla/log/batch"
 	"ottla/log/sabotage"
@@ -33,12 +34,17 @@ func NewPass(m *OffsetMap, covered protocol.Offset, o Options) *Pass {
 	return &Pass{m: m, covered: covered, scan: scanner{o: o, txns: newOutcomes(o.Aborted)}}
 }
 
-// Clean copies what stays of a group of neighbouring segments, the last of which ends before end, into d. False means that nothing would change: all batches are in d byte for byte.
+// Clean copies what stays of a group of neighbouring segments, the last of which ends before end, into
+// d. False means that nothing would change: all batches are in d byte for byte.
+//
+// As in Kafka, a batch that loses all its records stays as a header only if it is the last batch of an
+// active producer, or the last batch below Options.End, which keeps the log's end offset known.
 //
 // Errors: those of Build; those of d, which d.Err then has too.
 func (p *Pass) Clean(ctx context.Context, group []*segment.Segment, end protocol.Offset, d *segment.Draft) (changed bool, err error) {
+	final := p.scan.o.End == 0 || end >= p.scan.o.End
 	for i, s := range group {
-		last := i == len(group)-1
+		last := final && !slices.ContainsFunc(group[i+1:], func(s *segment.Segment) bool { return s.Size() > 0 })
 		err := p.scan.batches(ctx, s, s.Base(), endOf(group, i, end), func(h *batch.Header, b []byte) (bool, error) {
 			keepEmpty := last && p.scan.cursor.Position+int64(len(b)) == s.Size() || p.lastOfProducer(h)
 			out, differs, err := p.filter(h, b, keepEmpty)
@@ -48,6 +54,7 @@ func (p *Pass) Clean(ctx context.Context, group []*segment.Segment, end protocol
 			changed = changed || differs
 			p.Stats.BytesRead += int64(len(b))
 			if len(out) == 0 {
+				d.Drop(h)
 				return true, nil
 			}
 			p.Stats.BytesWritten += int64(len(out))

@@ -15,6 +15,7 @@ type Draft struct {
 	h        *Handle
 	buf      []byte // whole batches that are not in the file yet
 	written  int64
+	trailer  []byte // see Drop
 	interval int64
 	err      error // of the file
 }
@@ -49,13 +50,18 @@ func (d *Draft) Add(b []byte) error {
 	if !d.s.Fits(int64(len(b)), h.LastOffset()) {
 		return fmt.Errorf("%s: %d bytes, offset %d: %w", d.s.Name(), d.s.Size()+int64(len(b)), h.LastOffset(), errUnaddressable)
 	}
-	d.buf = append(d.buf, b...)
+	d.buf, d.trailer = append(d.buf, b...), d.trailer[:0]
 	d.s.Added(&h, d.interval)
 	if len(d.buf) < draftBuffer {
 		return nil
 	}
 	return d.write()
 }
+
+// Drop says that the batch h, which lies behind what was added before, is not copied. If nothing is
+// added after it, the file ends with its bare header, the trailer, until Replace has removed the old
+// segments: after a crash, the last offset in the file tells which segments it replaces.
+func (d *Draft) Drop(h *batch.Header) { d.trailer = batch.AppendEmpty(d.trailer[:0], h) }
 
 func (d *Draft) write() error {
 	if _, d.err = d.h.file.WriteAt(d.buf, d.written); d.err != nil {
@@ -66,8 +72,9 @@ func (d *Draft) write() error {
 	return nil
 }
 
-// Sync makes the content durable.
+// Sync makes the content durable. Nothing may be added after it.
 func (d *Draft) Sync() error {
+	d.buf = append(d.buf, d.trailer...)
 	if err := d.write(); err != nil {
 		return err
 	}

@@ -15,13 +15,16 @@ import (
 //
 //	1  BASE.log.cleaned          written and synced; removed by the next start
 //	2  BASE.log.swap             renamed: from here on the next start finishes what is left
-//	3  the others' files, and the first one's indexes, renamed to .deleted
+//	3  the others' files, and the first one's indexes, renamed to .deleted;
+//	                             then the trailer (see Draft.Drop) is truncated from the swap file
 //	4  BASE.log                  renamed over the old file
 //	5  BASE.index .timeindex     written; rebuilt from the log where they are missing
 //
 // The new segment has no .txnindex: nothing that was aborted is left before its markers.
 //
-// The draft's last batch ends where the last of the old segments does, so the swap file alone says which it replaces. Readers go on with the old files.
+// Until step 3 is durable the file's last batch ends where the last batch of the old segments does, so
+// the swap file alone says which segments it replaces. If a start finishes the swap, the trailer stays
+// as an empty batch until the next cleaning. Readers go on with the old files.
 
 // Replace does steps 2 to 5 for a draft that is synced. old are the segments that it was made of, in order and sealed; they are closed by the caller, who has published the new one.
 // After an error the draft is gone. committed tells whether step 2 may be on disk then; if not, everything is as it was. renamed are the paths that may be removed later.
@@ -44,7 +47,14 @@ func (d *Draft) Replace(old []*Segment, nowMs int64) (next *Segment, renamed []s
 	for _, o := range old {
 		o.shut()
 	}
-	if renamed, err = finishSwap(fsys, s.dir, s.base, bases(old[1:])); err != nil {
+	renamed, err = removeReplaced(fsys, s.dir, s.base, bases(old[1:]))
+	if err == nil && len(d.trailer) > 0 {
+		err = truncateFile(fsys, swap, s.Size())
+	}
+	if err == nil {
+		err = installSwap(fsys, s.dir, s.base)
+	}
+	if err != nil {
 		return nil, nil, true, err
 	}
 	next = newSegment(s.log.files, s.dir, s.base)
@@ -54,6 +64,7 @@ func (d *Draft) Replace(old []*Segment, nowMs int64) (next *Segment, renamed []s
 	next.NoAborted()
 	next.size.Store(s.Size())
 	next.known, next.max, next.maxAt, next.first = true, s.max, s.maxAt, s.first
+	next.filled = s.filled
 	next.indexed, next.noted, next.modified = s.indexed, s.noted, first.modified
 	for _, o := range old {
 		next.modified = max(next.modified, o.modified)
@@ -136,8 +147,9 @@ func (x *index) letGo() {
 	}
 }
 
-// finishSwap does steps 3 and 4 for the swap file at base, which covers the segments at others. Files that are gone already are no error.
-func finishSwap(fsys vfs.FS, dir string, base protocol.Offset, others []protocol.Offset) (renamed []string, err error) {
+// removeReplaced does step 3 for the swap file at base, which covers the segments at others. Files that
+// are gone already are no error.
+func removeReplaced(fsys vfs.FS, dir string, base protocol.Offset, others []protocol.Offset) (renamed []string, err error) {
 	names := []string{Name(base, IndexSuffix), Name(base, TimeIndexSuffix), Name(base, TxnIndexSuffix)}
 	for _, o := range others {
 		for _, suffix := range []string{LogSuffix, IndexSuffix, TimeIndexSuffix, TxnIndexSuffix, SnapshotSuffix} {
@@ -153,14 +165,28 @@ func finishSwap(fsys vfs.FS, dir string, base protocol.Offset, others []protocol
 			return nil, err
 		}
 	}
-	if err := fsys.SyncDir(dir); err != nil {
-		return nil, err
+	return renamed, fsys.SyncDir(dir)
+}
+
+// truncateFile durably shortens a file to size bytes.
+func truncateFile(fsys vfs.FS, name string, size int64) error {
+	f, err := fsys.Open(name)
+	if err != nil {
+		return err
 	}
+	if err = f.Truncate(size); err == nil {
+		err = f.Sync()
+	}
+	return errors.Join(err, f.Close())
+}
+
+// installSwap does step 4 for the swap file at base.
+func installSwap(fsys vfs.FS, dir string, base protocol.Offset) error {
 	name := path.Join(dir, Name(base, LogSuffix))
 	if err := fsys.Rename(name+swapSuffix, name); err != nil {
-		return nil, err
+		return err
 	}
-	return renamed, fsys.SyncDir(dir)
+	return fsys.SyncDir(dir)
 }
 
 // FinishSwaps finishes the swaps that a crash has interrupted in a partition's folder, whose entries are given; it tells whether there were any. A swap file is durable when it has its
@@ -181,7 +207,10 @@ func FinishSwaps(files *Files, dir string, entries []fs.DirEntry) (found bool, e
 				others = append(others, o)
 			}
 		}
-		if _, err := finishSwap(files.fs, dir, base, others); err != nil {
+		if _, err := removeReplaced(files.fs, dir, base, others); err != nil {
+			return found, err
+		}
+		if err := installSwap(files.fs, dir, base); err != nil {
 			return found, err
 		}
 		found = true
