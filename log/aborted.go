@@ -15,12 +15,17 @@ import (
 
 // ReadCommitted is Read for a consumer with isolation.level=read_committed, whose limit is the last stable offset: it also lists the transactions that were aborted and have records in the range, by first offset.
 func (l *Log) ReadCommitted(from, limit protocol.Offset, maxBytes int, atLeastOne bool, out *Range) (aborted []protocol.AbortedTransaction, err error) {
+	return l.runCommitted(&query{from: from, limit: limit, maxBytes: maxBytes, atLeastOne: atLeastOne}, out)
+}
+
+// runCommitted executes q and lists the aborted transactions of its range.
+func (l *Log) runCommitted(q *query, out *Range) (aborted []protocol.AbortedTransaction, err error) {
 	for try := 1; ; try++ {
 		segs := l.segments.Load()
-		if err := l.Read(from, limit, maxBytes, atLeastOne, out); err != nil || out.Source == nil {
+		if err := l.run(q, out); err != nil || out.Source == nil {
 			return nil, err
 		}
-		all, bad, err := abortedIn(*segs, from, out.Next)
+		all, bad, err := abortedIn(*segs, q.from, out.Next)
 		// Compaction removes what was aborted, and forgets it: records of before it and a list of after it do not go together.
 		if l.segments.Load() == segs && err == nil {
 			for _, a := range all {

@@ -267,7 +267,8 @@ func (l *Log) appendReplica(records []byte, o AppendOptions, c *Config, info *Ap
 	return nil
 }
 
-// checkReplica checks every batch of what a leader has sent, and that they follow one another; gaps says that there are some between their offsets.
+// checkReplica checks every batch that a leader has sent, and their order. gaps says that they show
+// traces of compaction: offsets are missing between them, or one holds no record.
 func checkReplica(records []byte) (first, last batch.Header, n int, gaps bool, err error) {
 	if len(records) == 0 {
 		return first, last, 0, false, protocol.Errorf(kerr.CorruptMessage, "nothing to append")
@@ -285,7 +286,7 @@ func checkReplica(records []byte) (first, last batch.Header, n int, gaps bool, e
 		} else if h.BaseOffset <= last.LastOffset() || h.LeaderEpoch < last.LeaderEpoch {
 			return first, last, 0, false, protocol.Errorf(kerr.CorruptMessage, "record batch at offset %d of epoch %d follows offset %d of epoch %d", h.BaseOffset, h.LeaderEpoch, last.LastOffset(), last.LeaderEpoch)
 		}
-		gaps = gaps || n > 0 && h.BaseOffset > last.NextOffset()
+		gaps = gaps || h.Count == 0 || n > 0 && h.BaseOffset > last.NextOffset()
 		last, n = h, n+h.Size()
 		rest = rest[h.Size():]
 	}

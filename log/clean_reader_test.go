@@ -3,6 +3,7 @@ package log
 import (
 	"maps"
 	"math"
+	"slices"
 	"testing"
 
 	"ottla/log/batch"
@@ -63,11 +64,12 @@ func (k *keeper) consumed() (offsets []protocol.Offset) {
 
 // fetch is one answer to a consumer, without what was aborted, as Kafka's CompletedFetch drops it; next is where it goes on, limit if there is nothing more.
 func (k *keeper) fetch(at, limit protocol.Offset) (offsets []protocol.Offset, next protocol.Offset) {
-	var r Range
-	list, err := k.l.ReadCommitted(at, limit, 1+k.rng.IntN(2000), true, &r)
-	if err != nil {
+	var out ReadResult
+	o := ReadOptions{From: at, MaxBytes: 1 + k.rng.IntN(2000), AtLeastOne: true, Isolation: 1, OmitEmpty: true}
+	if err := k.l.Fetch(o, limit, &out); err != nil {
 		k.fatalf("read committed %d: %v", at, err)
 	}
+	r, list := out.Range, out.Aborted
 	if r.Source == nil {
 		return nil, limit
 	}
@@ -76,11 +78,17 @@ func (k *keeper) fetch(at, limit protocol.Offset) (offsets []protocol.Offset, ne
 		k.fatalf("read committed %d: %v", at, err)
 	}
 	r.Source.Release()
+	for _, span := range slices.Backward(out.Omitted) {
+		b = slices.Delete(b, int(span.From-r.Position), int(span.To-r.Position))
+	}
 	aborted := map[protocol.ProducerID]bool{}
 	for len(b) > 0 {
 		var h batch.Header
 		if err := batch.ParseHeader(b, &h); err != nil {
 			k.fatalf("read committed %d: %v", at, err)
+		}
+		if h.Count == 0 && h.NextOffset() < limit {
+			k.fatalf("a consumer at %d was sent the empty batch at %d, before its limit %d", at, h.BaseOffset, limit)
 		}
 		for len(list) > 0 && list[0].FirstOffset <= h.LastOffset() {
 			aborted[list[0].ProducerID], list = true, list[1:]

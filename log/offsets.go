@@ -37,6 +37,7 @@ type ReadOptions struct {
 	AtLeastOne                     bool // one whole batch even when it is larger than MaxBytes
 	Isolation                      int8 // 0 up to the high watermark, 1 up to the last stable offset
 	CurrentEpoch, LastFetchedEpoch protocol.LeaderEpoch
+	OmitEmpty                      bool // skip batches without records: see Log.Fetch
 }
 
 // ReadResult is the answer to ReadOptions. Range is empty when nothing is visible yet, or when the fetcher's log diverges.
@@ -45,6 +46,23 @@ type ReadResult struct {
 	Offsets   Offsets
 	Diverging Diverging
 	Aborted   []protocol.AbortedTransaction // with Isolation 1: those that have records in Range, by first offset
+
+	// Omitted are the parts of Range that are not to be sent, in order. Only OmitEmpty yields any.
+	Omitted []segment.Span
+	// Available is the size in bytes that Range would have without MaxBytes.
+	Available int64
+	// Partial says that later appends cannot add to this read, because it ends at the end of a closed
+	// segment or earlier. A fetch does not wait for its minimum size then.
+	Partial bool
+}
+
+// Size is the number of bytes to send: those of Range without those of Omitted.
+func (r *ReadResult) Size() int {
+	size := r.Range.Size
+	for _, span := range r.Omitted {
+		size -= int(span.Size())
+	}
+	return size
 }
 
 // Diverging tells a fetcher that its log is not a prefix of the leader's: it truncates to EndOffset of Epoch (KIP-595). Found is false in the usual case.

@@ -18,12 +18,30 @@ import (
 //
 // Errors: OFFSET_OUT_OF_RANGE outside [log start, log end], KAFKA_STORAGE_ERROR.
 func (l *Log) Read(from, limit protocol.Offset, maxBytes int, atLeastOne bool, out *Range) error {
+	return l.run(&query{from: from, limit: limit, maxBytes: maxBytes, atLeastOne: atLeastOne}, out)
+}
+
+// query is the arguments of one read, and what the read found besides its range.
+type query struct {
+	from, limit protocol.Offset
+	maxBytes    int
+	atLeastOne  bool
+	omitEmpty   bool // see Fetch
+
+	skipped   protocol.Offset // in the last empty batch that was skipped; NoOffset if none was
+	omitted   []segment.Span  // see ReadResult for these three
+	available int64
+	partial   bool
+}
+
+// run executes q, and retries if the segments change meanwhile.
+func (l *Log) run(q *query, out *Range) error {
 	*out = Range{}
 	if err := l.ensure(); err != nil {
 		return err
 	}
 	for try := 1; ; try++ {
-		err := l.read(from, limit, maxBytes, atLeastOne, out)
+		err := l.read(q, out)
 		if err == nil {
 			return nil
 		}
@@ -71,41 +89,52 @@ func (l *Log) readFailed(err error) error {
 
 func gone(err error) bool { return errors.Is(err, segment.ErrGone) || errors.Is(err, fs.ErrNotExist) }
 
-func (l *Log) read(from, limit protocol.Offset, maxBytes int, atLeastOne bool, out *Range) error {
-	start, end := protocol.Offset(l.start.Load()), protocol.Offset(l.end.Load())
+// read is one attempt at q. It does not change the arguments in q.
+func (l *Log) read(q *query, out *Range) error {
+	q.skipped, q.omitted, q.available, q.partial = protocol.NoOffset, nil, 0, false
+	from, start, end := q.from, protocol.Offset(l.start.Load()), protocol.Offset(l.end.Load())
 	if from < start || from > end {
 		return outOfRange(from, start, end)
 	}
-	limit = min(limit, end)
+	limit := min(q.limit, end)
 	if bad := l.bad.Load(); bad != nil && len(*bad) > 0 {
 		var err error
 		if limit, err = bad.limit(from, limit); err != nil {
 			return err
 		}
 	}
-	if from >= limit || maxBytes <= 0 && !atLeastOne {
+	if from >= limit || q.maxBytes <= 0 && !q.atLeastOne {
 		return nil
 	}
 	segs := *l.segments.Load()
 	if start := protocol.Offset(l.start.Load()); from < start {
 		return outOfRange(from, start, end) // retention took its segment between the two looks
 	}
-	// Compaction may have left nothing at or past from in a segment: then the next one has it. Without it nothing but a lost file leaves such a gap, and nobody may be led over it.
+	// Compaction may have left nothing at or past from in a segment: then a later one has it. In a
+	// log that was never compacted only a lost file leaves such a gap, and no reader may skip it.
 	for i := max(0, segmentAt(segs, from)); i < len(segs) && segs[i].Base() < limit; i++ {
 		last := i == len(segs)-1 || segs[i+1].Base() > limit
 		until := limit
 		if !last {
 			until = segs[i+1].Base()
 		}
-		found, err := l.readSegment(segs[i], from, until, last, maxBytes, atLeastOne, out)
+		found, err := l.readSegment(q, segs[i], until, last, out)
 		if found || err != nil {
 			return err
 		}
 		if !last && l.gapFree() {
-			return &segment.DamageError{Name: segs[i].Name(), Position: segs[i].Size(), Err: fmt.Errorf("records from offset %d on are missing: the next segment begins at %d", from, segs[i+1].Base())}
+			missing := fmt.Errorf("records from offset %d on are missing: the next segment begins at %d", from, until)
+			return &segment.DamageError{Name: segs[i].Name(), Position: segs[i].Size(), Err: missing}
 		}
 	}
-	return nil
+	if q.skipped == protocol.NoOffset {
+		return nil
+	}
+	// Only empty batches are left below the limit. The last one moves the consumer past them all.
+	tail := query{from: q.skipped, limit: limit, maxBytes: q.maxBytes, atLeastOne: q.atLeastOne}
+	err := l.read(&tail, out)
+	q.available, q.partial = tail.available, tail.partial
+	return err
 }
 
 // gapFree tells whether the offsets of a loaded log follow each other without gaps: nothing was ever compacted.
@@ -113,52 +142,65 @@ func (l *Log) gapFree() bool {
 	return !l.config.Load().Compact && l.cleaned.Load() == neverCleaned
 }
 
-// readSegment looks into one segment; partly says that limit lies in it. found is true as well when the batch there is too large for the caller.
-func (l *Log) readSegment(s *segment.Segment, from, limit protocol.Offset, partly bool, maxBytes int, atLeastOne bool, out *Range) (found bool, err error) {
+// readSegment reads q from s, up to offset until. last says that until lies inside s. found is also
+// true if the first batch is too large for the caller.
+func (l *Log) readSegment(q *query, s *segment.Segment, until protocol.Offset, last bool, out *Range) (bool, error) {
 	h, err := s.Acquire()
 	if err != nil {
 		return false, err
 	}
+	defer func() {
+		if out.Source == nil {
+			h.Release()
+		}
+	}()
 	if err := h.Failure(); err != nil {
-		h.Release()
 		l.unreadable(err)
 		return false, storageError(err) // not the end of the log: other segments can be read
 	}
-	position, size, next, err := l.span(s, h, from, limit, partly, maxBytes, atLeastOne)
-	if err != nil || size == 0 {
-		h.Release()
-		return size == 0 && position >= 0 && err == nil, err
+	omitEmpty := q.omitEmpty && !l.gapFree()
+	span, err := l.span(s, h, q.from, until, last)
+	if err == nil && omitEmpty {
+		var skipped protocol.Offset
+		span.From, skipped, err = s.SkipEmpty(h, span)
+		q.skipped = max(q.skipped, skipped)
+	}
+	if err != nil || span.Size() <= 0 {
+		return false, err
+	}
+	q.available, q.partial = span.Size(), !last
+	size, next := span.Size(), until
+	if size > int64(q.maxBytes) {
+		if size, next, err = l.cut(s, h, span.From, span.To, int64(q.maxBytes), q.atLeastOne); err != nil || size == 0 {
+			return err == nil, err
+		}
+	}
+	r := Range{Source: h, Position: span.From, Size: int(size), Next: next}
+	if omitEmpty {
+		if err := q.omit(s, &r); err != nil {
+			return false, err
+		}
 	}
 	l.dir().metrics().read()
-	*out = Range{Source: h, Position: position, Size: int(size), Next: next}
+	*out = r
 	return true, nil
 }
 
-// span is the range of bytes to return, and an offset that no record of it has or is behind. A position of -1 means that the segment holds nothing at or past from.
-func (l *Log) span(s *segment.Segment, h *segment.Handle, from, limit protocol.Offset, partly bool, maxBytes int, atLeastOne bool) (position, size int64, next protocol.Offset, err error) {
+// span locates the batches of s from the one that holds offset from up to offset until. last says
+// that until lies inside s. The size of the span is not positive if there are none.
+func (l *Log) span(s *segment.Segment, h *segment.Handle, from, until protocol.Offset, last bool) (segment.Span, error) {
 	end := s.Size()
-	if partly {
-		if end, err = l.position(s, h, limit, end); err != nil {
-			return 0, 0, 0, err
+	var err error
+	if last {
+		if end, err = l.position(s, h, until, end); err != nil {
+			return segment.Span{}, err
 		}
 	}
-	position, ok := l.recent.find(s, from)
+	position, ok := l.recent.find(s, max(from, s.Base()))
 	if !ok {
-		if position, ok, err = s.Find(h, from, l.ranges().past(s, from), end); err != nil {
-			return 0, 0, 0, err
-		}
-		if !ok {
-			return -1, 0, 0, nil
-		}
+		position, _, err = s.Find(h, from, l.ranges().past(s, from), end)
 	}
-	if position >= end {
-		return -1, 0, 0, nil
-	}
-	if end-position <= int64(maxBytes) {
-		return position, end - position, limit, nil
-	}
-	size, next, err = l.cut(s, h, position, end, int64(maxBytes), atLeastOne)
-	return position, size, next, err
+	return segment.Span{From: position, To: end}, err
 }
 
 // position is where the batch boundary o lies in s, whose first size bytes are considered.

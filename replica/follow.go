@@ -148,10 +148,11 @@ func (f *follow) take(o *peer.Portion) error {
 	if o.HighWatermark != protocol.NoOffset {
 		f.near = o.HighWatermark <= p.log.LogEndOffset()
 	}
-	if high := min(o.HighWatermark, p.log.LogEndOffset()); int64(high) > p.high.Load() {
+	if from, high := protocol.Offset(p.high.Load()), min(o.HighWatermark, p.log.LogEndOffset()); high > from {
 		p.high.Store(int64(high))
-		p.log.LastStable(high)                      // as a leader does
-		p.wake(high, max(1, int64(len(o.Records)))) // readers look again; what became visible is not told by its size
+		p.log.LastStable(high) // as a leader does
+		// The high watermark may arrive later than the records, so their size says nothing about it.
+		p.wake(high, max(1, p.bytesFor(&p.waiters, from, high)))
 		p.manager.checkpoint.moved()
 	}
 	if start := min(o.LogStart, p.log.LogEndOffset()); start > p.log.LogStartOffset() {

@@ -226,6 +226,7 @@ func (p *Partition) begin() error {
 		}
 	}
 	at := floor(p.log, protocol.Offset(p.high.Load()))
+	uncommitted := p.bytesBetween(at, end)
 	p.mu.Lock()
 	if protocol.LeaderEpoch(p.epoch.Load()) != epoch || p.begun.Load() {
 		p.mu.Unlock()
@@ -235,7 +236,9 @@ func (p *Partition) begin() error {
 	p.sync.begin(at, p.end(), time.Now())
 	_, high := p.sync.advance()
 	p.high.Store(int64(high))
-	p.unshown = 0
+	if p.unshown = 0; high < end {
+		p.unshown = uncommitted // inherited from the last leader, and still to become visible
+	}
 	p.begun.Store(true)
 	watch := p.attend()
 	p.mu.Unlock()

@@ -78,12 +78,7 @@ func (p *Partition) readCommitted(o log.ReadOptions, out *log.ReadResult) error 
 		}
 		return nil
 	}
-	if o.Isolation == 0 {
-		return p.log.Read(o.From, limit, o.MaxBytes, o.AtLeastOne, &out.Range)
-	}
-	var err error
-	out.Aborted, err = p.log.ReadCommitted(o.From, limit, o.MaxBytes, o.AtLeastOne, &out.Range)
-	return err
+	return p.log.Fetch(o, limit, out)
 }
 
 // diverging compares the fetcher's last record with this log's history of epochs (KIP-595, as in Kafka's Partition.readRecords).

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"math"
 	"sync"
 
 	"ottla/log/purgatory"
@@ -12,8 +13,8 @@ type stable struct {
 	waiters purgatory.List
 
 	mu   sync.Mutex
-	at   protocol.Offset // the last stable offset that they were told of
-	held int64           // bytes below the high watermark that they were not told of
+	at   protocol.Offset // the last stable offset that the waiters were told of
+	high protocol.Offset // the high watermark at the last call of wake
 }
 
 // StableWaiters are the Waiters of who reads with isolation.level=read_committed: they are advanced when the last stable offset moves. Of a partition that has seen no transaction they are the same.
@@ -26,32 +27,56 @@ func (p *Partition) StableWaiters() *purgatory.List {
 	if at == high {
 		return &p.waiters
 	}
-	p.stable.CompareAndSwap(nil, &stable{at: at}) // what moves in between is found by the read that follows
+	s := &stable{at: at, high: high}
+	s.waiters.EnterSegment(p.log.SegmentBefore(at))
+	p.stable.CompareAndSwap(nil, s) // what moves in between is found by the read that follows
 	return &p.stable.Load().waiters
 }
 
 // wake tells those who wait that the high watermark is at high, and that bytes more lie below it.
 func (p *Partition) wake(high protocol.Offset, bytes int64) {
 	p.waiters.Advance(high, bytes)
+	p.waiters.EnterSegment(p.log.SegmentBefore(high))
 	at := p.log.LastStable(high) // also where nobody waits: transactions that are committed now need not be remembered
 	s := p.stable.Load()
 	if s == nil {
 		return
 	}
 	s.mu.Lock()
-	s.held += bytes
-	if at <= s.at {
-		s.mu.Unlock()
+	from, lagged := s.at, s.at < s.high
+	s.at, s.high = max(s.at, at), high
+	s.mu.Unlock()
+	if at <= from {
 		return
 	}
-	shown := s.held
-	if at < high { // a share by offsets, as in show
-		shown = int64(float64(s.held) * float64(at-s.at) / float64(high-s.at))
+	// bytes is that of the high watermark. It applies only if the two offsets moved together.
+	if lagged || at < high || bytes == unmeasured {
+		bytes = p.bytesFor(&s.waiters, from, at)
 	}
-	s.held -= shown
-	s.at = at
-	s.mu.Unlock()
-	s.waiters.Advance(at, max(1, shown))
+	s.waiters.Advance(at, max(1, bytes))
+	s.waiters.EnterSegment(p.log.SegmentBefore(at))
+}
+
+// unmeasured stands for a number of bytes that is not known. It satisfies every fetch: an early
+// response is harmless, and a late one stalls the consumer.
+const unmeasured = math.MaxInt32
+
+// bytesFor measures the batches between two offsets for the fetches that wait in list. It leaves the
+// log alone if none waits. A fetch that is woken by a failure meets the error in its own read.
+func (p *Partition) bytesFor(list *purgatory.List, from, to protocol.Offset) int64 {
+	if _, waiting := list.Waiting(); !waiting {
+		return unmeasured
+	}
+	return p.bytesBetween(from, to)
+}
+
+// bytesBetween is the size of the batches between two offsets, or unmeasured if the log cannot tell.
+func (p *Partition) bytesBetween(from, to protocol.Offset) int64 {
+	n, err := p.log.BytesBetween(from, to)
+	if err != nil {
+		return unmeasured
+	}
+	return n
 }
 
 // failWaiters is for a leadership, or a log, that is lost.

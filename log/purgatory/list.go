@@ -12,6 +12,8 @@ type List struct {
 	mu     sync.Mutex
 	offset protocol.Offset
 	failed bool // by Fail, until the next Advance
+	// segment is the low bits of the base offset given to EnterSegment. Read without mu, changed under it.
+	segment atomic.Uint32
 	// offsets is sorted by the offset awaited, so an Advance looks only at those that it satisfies; every reader in bytes is told of every Advance.
 	offsets, bytes nodeList
 
@@ -38,7 +40,7 @@ func (l *List) Advance(to protocol.Offset, bytes int64) {
 	if bytes > 0 {
 		l.visible.Add(bytes)
 		for n := l.bytes.head; n != nil; n = n.next {
-			if n.waiter.gain(bytes) {
+			if n.gain(bytes) {
 				fired = fired.add(n.waiter)
 			}
 		}
@@ -46,6 +48,35 @@ func (l *List) Advance(to protocol.Offset, bytes int64) {
 	l.mu.Unlock()
 	fired.call()
 }
+
+// EnterSegment says that the newest visible records lie in the segment that starts at base. If that is
+// another segment than before, every reader is woken: a read ends with its segment, so waiting longer
+// would not enlarge the response. It takes no lock if the segment is the same.
+func (l *List) EnterSegment(base protocol.Offset) {
+	if l.segment.Load() == uint32(base) {
+		return
+	}
+	l.mu.Lock()
+	var fired *wakes
+	if l.segment.Swap(uint32(base)) != uint32(base) {
+		for n := l.bytes.head; n != nil; n = n.next {
+			if n.waiter.complete(Reached) {
+				fired = fired.add(n.waiter)
+			}
+		}
+	}
+	l.mu.Unlock()
+	fired.call()
+}
+
+// Mark is the state of a List before a read.
+type Mark struct {
+	visible int64
+	segment uint32
+}
+
+// Mark returns the state of the list. A reader takes it before the read, for Waiter.BytesSince.
+func (l *List) Mark() Mark { return Mark{l.visible.Load(), l.segment.Load()} }
 
 // Fail settles everything that waits here: leadership lost, partition deleted, log truncated. Until the next Advance, waiters that register are failed at once,
 // so that a reply parked just after a failure does not wait for its deadline. (If a Fail and an Advance both fall between an append and its Offset the new
@@ -107,9 +138,17 @@ type node struct {
 	waiter     *Waiter
 	next, prev *node
 	at         protocol.Offset // offset conditions
+	countable  int64           // byte conditions: how many more bytes of this list count
 	bytes      bool            // which of the list's two queues
 	linked     bool
 	outcome    Reason
+}
+
+// gain counts newly visible bytes for the waiter, and tells whether its waker must be called.
+func (n *node) gain(bytes int64) bool {
+	bytes = min(bytes, n.countable)
+	n.countable -= bytes
+	return n.waiter.gain(bytes)
 }
 
 // nodeList is a doubly linked list through nodes.

@@ -1,6 +1,7 @@
 package purgatory
 
 import (
+	"math"
 	"sync/atomic"
 	"time"
 
@@ -89,8 +90,14 @@ func (w *Waiter) Offset(l *List, at protocol.Offset) {
 
 // Bytes counts what becomes visible in l from the moment when the reader noted l.Visible() == seen, which must be before it read.
 func (w *Waiter) Bytes(l *List, seen int64) {
+	w.BytesSince(l, Mark{visible: seen, segment: l.segment.Load()}, math.MaxInt64)
+}
+
+// BytesSince counts what has become visible in l since the reader took the mark, which must be before
+// it read, up to a total of most bytes. The waiter also fires when l enters another segment.
+func (w *Waiter) BytesSince(l *List, since Mark, most int64) {
 	n := w.take(l)
-	n.bytes = true
+	n.bytes, n.countable = true, max(0, most)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.failed {
@@ -98,7 +105,10 @@ func (w *Waiter) Bytes(l *List, seen int64) {
 		w.complete(Failed)
 		return
 	}
-	w.gain(l.visible.Load() - seen)
+	if l.segment.Load() != since.segment {
+		w.complete(Reached)
+	}
+	n.gain(l.visible.Load() - since.visible)
 	l.bytes.pushBack(n)
 	l.bytesWaiting.Add(1)
 }

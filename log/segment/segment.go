@@ -47,6 +47,8 @@ type Segment struct {
 	max   int64      // the largest timestamp, -1 if there is none
 	maxAt protocol.Offset
 	first int64 // the max timestamp of the first batch, -1 if there is none
+
+	filled filledSpans // guarded by mu
 }
 
 func newSegment(files *Files, dir string, base protocol.Offset) *Segment {
@@ -229,6 +231,7 @@ func (s *Segment) Added(h *batch.Header, interval int64) {
 	if h.MaxTimestamp > s.max && h.Count > 0 { // what compaction has emptied has a time that no record has
 		s.max, s.maxAt = h.MaxTimestamp, h.LastOffset()
 	}
+	s.filled.added(at, h)
 	max, maxAt := s.max, s.maxAt
 	s.mu.Unlock()
 	// A start after a kill goes by the indexes only if the file has what they say. It does where a multiple of saveBytes is reached, as a piece of what is written behind ends there.

@@ -121,14 +121,20 @@ func (s *Segment) Latest(maxDecompressed int) (found Stamp, ok bool, err error) 
 	if err != nil {
 		return Stamp{}, false, err
 	}
+	fits := func(h *batch.Header) bool { return h.MaxTimestamp == ts && h.LastOffset() >= at }
 	var last protocol.Offset
-	return s.scan(near.Position, func(h *batch.Header) bool {
+	found, ok, err = s.scan(near.Position, func(h *batch.Header) bool {
 		last = h.BaseOffset
 		if h.Attributes.LogAppendTime() {
 			last = h.LastOffset()
 		}
-		return h.MaxTimestamp == ts && h.LastOffset() >= at
+		return fits(h)
 	}, func(r *batch.Record) bool { return r.Timestamp == ts && r.Offset >= last }, maxDecompressed)
+	if ok || err != nil {
+		return found, ok, err
+	}
+	// Compaction may have removed the last record of the batch. The first that is left stands for it.
+	return s.scan(near.Position, fits, func(r *batch.Record) bool { return r.Timestamp == ts }, maxDecompressed)
 }
 
 // scan walks the batches from position and looks into those that batchFits for the first record that recordFits.

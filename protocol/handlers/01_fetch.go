@@ -18,9 +18,13 @@ package handlers
 //	v17 a follower's directory id (KIP-853)
 //	v18 a follower's high watermark (KIP-1166)
 //
-// The answer holds at most max_bytes (and fetch.max.bytes) over all and partition_max_bytes of each partition, but always one if there is any to read. With fewer than
-// min_bytes and no error it waits up to max_wait_ms; everything is read again before it leaves, so that a waiting fetch pins no file. That a partition is not there, or not the
-// caller's to read, hastens nothing while there are others to wait for, as in Kafka: clients go on asking for a topic that was deleted until they hear of it, one request after the other.
+// The response holds at most max_bytes (and fetch.max.bytes) in all and partition_max_bytes of each
+// partition, but always one batch if there is any to read. The fetch waits up to max_wait_ms while
+// fewer than min_bytes are available, by the rules of Kafka's DelayedFetch: each partition counts what
+// is visible behind its fetch offset, up to partition_max_bytes, whether or not it fits the response;
+// an error, or a partition that reads from a closed segment, ends the wait. Everything is read again
+// after the wait, so that a waiting fetch pins no file. As in Kafka, an unknown or unauthorized
+// partition does not end the wait for the others: clients keep asking for a deleted topic.
 // With read_committed it ends at the last stable offset, and lists the aborted transactions that have records in what is read: the client drops those.
 //
 // A node of the cluster also gets the log of the metadata (see metadata_log.go); to everybody else there is no such topic, as on Apache Kafka's brokers.
@@ -31,6 +35,7 @@ package handlers
 // the node itself may use its own, and reads what a consumer reads.
 // Differs from Apache Kafka: the answer by which a client goes beyond its quota is sent, where Kafka sends none that would. max_wait_ms beyond five minutes counts as five minutes, and a node that is short of memory does not let a fetch wait. Answers hold whole batches only, where Kafka cuts the last one off at the limit and clients drop the piece. An unknown isolation level is INVALID_REQUEST instead
 // of UNKNOWN_SERVER_ERROR. zstd batches are sent to clients before v10, which cannot read them, where Kafka answers UNSUPPORTED_COMPRESSION_TYPE: batches are not looked at here.
+// Batches that compaction has emptied are omitted, except the last visible one (see log.Log.Fetch).
 
 import (
 	"errors"
@@ -42,6 +47,7 @@ import (
 	"ottla/controller/image"
 	"ottla/log"
 	"ottla/log/purgatory"
+	"ottla/log/segment"
 	"ottla/protocol"
 	"ottla/protocol/server"
 	"ottla/protocol/session"
@@ -70,13 +76,14 @@ type fetchCall struct {
 	postponed []byte // the body of a request whose session was in use; empty if not
 	maxBytes  int
 
-	reads   []fetchRead
-	out     log.ReadResult // here because a Partition is an interface: a local one would be allocated
-	bytes   int            // of all reads
-	found   bool           // there is a partition to wait for
-	urgent  bool           // something besides records has to be told
-	leaders []wire.NodeEndpoint
-	waiter  purgatory.Waiter
+	reads     []fetchRead
+	out       log.ReadResult // here because a Partition is an interface: a local one would be allocated
+	bytes     int            // of all reads
+	available int64          // bytes that count towards minBytes
+	found     bool           // there is a partition to wait for
+	urgent    bool           // the response cannot wait: it reports more than records, or cannot grow
+	leaders   []wire.NodeEndpoint
+	waiter    purgatory.Waiter
 }
 
 // fetchRead is what was found for one partition.
@@ -84,9 +91,11 @@ type fetchRead struct {
 	asked    *session.Partition
 	part     Partition       // nil with an error of before the read
 	waiters  *purgatory.List // of part, for the isolation level
-	seen     int64           // bytes visible there before the read
+	seen     purgatory.Mark  // of waiters, before the read
+	counted  int64           // bytes that count towards minBytes
 	result   wire.FetchResult
 	from     log.Range
+	omitted  []segment.Span // of from
 	included bool
 }
 
@@ -165,7 +174,7 @@ func (f *fetchCall) begin() error {
 	f.maxBytes = min(f.maxBytes, f.mostBytes())
 	f.minBytes = min(int(f.scanner.MinBytes), f.maxBytes)
 	f.read()
-	f.short = !f.urgent && f.bytes < f.minBytes && f.scanner.MaxWaitMs > 0 && f.found && f.holdReads()
+	f.short = !f.urgent && f.available < int64(f.minBytes) && f.scanner.MaxWaitMs > 0 && f.found && f.holdReads()
 	if !f.short {
 		f.answer()
 	}
@@ -247,7 +256,7 @@ func (r *imageResolver) Topic(name []byte) (string, protocol.TopicID) {
 // read reads every partition in the session's order, each within what the ones before it have left of the answer's bytes.
 func (f *fetchCall) read() {
 	f.reads, f.leaders = f.reads[:0], f.leaders[:0]
-	f.bytes, f.found, f.urgent = 0, false, false
+	f.bytes, f.available, f.found, f.urgent = 0, 0, false, false
 	name, allowed := "", false
 	f.session.Each(func(p *session.Partition) {
 		if p.Topic != name {
@@ -302,7 +311,7 @@ func (f *fetchCall) readOne(r *fetchRead) error {
 	if f.scanner.Isolation == readCommitted {
 		r.waiters = r.part.StableWaiters()
 	}
-	r.seen = r.waiters.Visible()
+	r.seen = r.waiters.Mark()
 	p := r.asked
 	if f.rack != "" {
 		if closest := r.part.Closest(f.rack, p.FetchOffset); closest != protocol.NoBroker {
@@ -314,16 +323,21 @@ func (f *fetchCall) readOne(r *fetchRead) error {
 	err := r.part.Read(log.ReadOptions{
 		From: p.FetchOffset, MaxBytes: max(0, min(int(p.MaxBytes), f.maxBytes-f.bytes)), AtLeastOne: f.bytes == 0,
 		Isolation: f.scanner.Isolation, CurrentEpoch: p.CurrentLeaderEpoch, LastFetchedEpoch: p.LastFetchedEpoch,
+		OmitEmpty: true,
 	}, &f.out)
 	if err != nil {
 		return err
 	}
 	out := &f.out
-	r.from = out.Range
-	f.bytes += out.Range.Size
+	size := out.Size()
+	r.from, r.omitted = out.Range, out.Omitted
+	r.counted = max(int64(size), min(out.Available, int64(p.MaxBytes)))
+	f.bytes += size
+	f.available += r.counted
+	f.urgent = f.urgent || out.Partial
 	r.result = wire.FetchResult{
 		Partition: p.Index, HighWatermark: out.Offsets.HighWatermark, LastStable: out.Offsets.LastStable, LogStart: out.Offsets.LogStart,
-		PreferredReadReplica: protocol.NoBroker, RecordsSize: out.Range.Size,
+		PreferredReadReplica: protocol.NoBroker, RecordsSize: size,
 	}
 	if f.scanner.Isolation == readCommitted {
 		if r.result.Aborted = out.Aborted; len(out.Aborted) == 0 {
@@ -372,11 +386,12 @@ func (f *fetchCall) wait() {
 	f.c.Park(f)
 	f.h.Purgatory.Start(&f.waiter, f.c, f.c.Received.Add(min(time.Duration(f.scanner.MaxWaitMs)*time.Millisecond, maxWait)))
 	for i := range f.reads {
-		if list := f.reads[i].waiters; list != nil {
-			f.waiter.Bytes(list, f.reads[i].seen)
+		if r := &f.reads[i]; r.waiters != nil {
+			// The first batch may exceed partition_max_bytes, so one byte counts even if that is 0.
+			f.waiter.BytesSince(r.waiters, r.seen, max(1, int64(r.asked.MaxBytes))-r.counted)
 		}
 	}
-	f.waiter.Ready(int64(f.minBytes - f.bytes))
+	f.waiter.Ready(int64(f.minBytes) - f.available)
 }
 
 // release lets the files go that were found and are not sent.
@@ -385,7 +400,7 @@ func (f *fetchCall) release() {
 		if s := f.reads[i].from.Source; s != nil {
 			s.Release()
 		}
-		f.reads[i].from = log.Range{}
+		f.reads[i].from, f.reads[i].omitted = log.Range{}, nil
 	}
 }
 
@@ -460,7 +475,12 @@ func (f *fetchCall) partition(w wire.FetchWriter, b []byte, r *fetchRead) []byte
 	b, _ = w.Partition(b, &r.result)
 	if r.from.Source != nil {
 		f.c.Reply.SetBuf(b)
-		f.c.Reply.Range(r.from.Source, r.from.Position, r.from.Size)
+		at, end := r.from.Position, r.from.Position+int64(r.from.Size)
+		for _, span := range r.omitted {
+			f.c.Reply.Range(r.from.Source.Share(), at, int(span.From-at))
+			at = span.To
+		}
+		f.c.Reply.Range(r.from.Source, at, int(end-at))
 	}
 	return w.EndPartition(b, &r.result)
 }

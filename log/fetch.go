@@ -1,0 +1,93 @@
+package log
+
+import (
+	"ottla/log/segment"
+	"ottla/protocol"
+)
+
+// Fetch is Read for a consumer, whose limit is the high watermark or, with o.Isolation 1, the last
+// stable offset. It sets out.Range, Aborted, Omitted, Available and Partial. It checks no epoch.
+//
+// With o.OmitEmpty the consumer gets no batch without records, because several clients cannot get
+// past one: the range starts at the first batch that holds a record, in whichever segment, and
+// out.Omitted lists the empty batches inside it. The exception is an empty batch that is the last
+// one below limit. It is sent, as in Kafka, because it moves the consumer's position to the end.
+func (l *Log) Fetch(o ReadOptions, limit protocol.Offset, out *ReadResult) (err error) {
+	q := query{from: o.From, limit: limit, maxBytes: o.MaxBytes, atLeastOne: o.AtLeastOne, omitEmpty: o.OmitEmpty}
+	if o.Isolation > 0 {
+		out.Aborted, err = l.runCommitted(&q, &out.Range)
+	} else {
+		err = l.run(&q, &out.Range)
+	}
+	out.Omitted, out.Available, out.Partial = q.omitted, q.available, q.partial
+	return err
+}
+
+// maxOmitted bounds the spans omitted from one range. Each splits the response's sendfile in two.
+const maxOmitted = 256
+
+// omit lists the empty batches of r, a range of s that starts with a record, in q.omitted. It
+// shortens r if there are too many.
+func (q *query) omit(s *segment.Segment, r *Range) error {
+	whole := segment.Span{From: r.Position, To: r.Position + int64(r.Size)}
+	return s.EachEmpty(r.Source, whole, func(empty segment.Span, base protocol.Offset) bool {
+		switch n := len(q.omitted); {
+		case empty.To == whole.To && r.Next >= q.limit: // the last batch below the limit is sent
+		case n > 0 && q.omitted[n-1].To == empty.From:
+			q.omitted[n-1].To = empty.To
+		case n < maxOmitted:
+			q.omitted = append(q.omitted, empty)
+		default:
+			r.Size, r.Next, q.partial = int(empty.From-r.Position), base, true
+			return false
+		}
+		return true
+	})
+}
+
+// BytesBetween returns the size of the batches from offset from up to offset to. Both are batch
+// boundaries. It reads no file if both were recently appended or read.
+func (l *Log) BytesBetween(from, to protocol.Offset) (n int64, err error) {
+	if err := l.ensure(); err != nil || from >= to {
+		return 0, err
+	}
+	segs := *l.segments.Load()
+	for i := max(0, segmentAt(segs, from)); i < len(segs) && segs[i].Base() < to; i++ {
+		span := segment.Span{To: segs[i].Size()}
+		if i == len(segs)-1 || to < segs[i+1].Base() {
+			if span.To, err = l.boundary(segs[i], to); err != nil {
+				return 0, err
+			}
+		}
+		if from > segs[i].Base() {
+			if span.From, err = l.boundary(segs[i], from); err != nil {
+				return 0, err
+			}
+		}
+		n += span.Size()
+	}
+	return n, nil
+}
+
+// boundary is position for a caller that has not pinned the segment.
+func (l *Log) boundary(s *segment.Segment, o protocol.Offset) (int64, error) {
+	if at, ok := l.recent.find(s, o); ok {
+		return at, nil
+	}
+	h, err := s.Acquire()
+	if err != nil {
+		return 0, err
+	}
+	defer h.Release()
+	return l.position(s, h, o, s.Size())
+}
+
+// SegmentBefore returns the base offset of the segment that holds the records just below offset o.
+// It does not load the log, and returns 0 for one that is not loaded or has no such segment.
+func (l *Log) SegmentBefore(o protocol.Offset) protocol.Offset {
+	segs := *l.segments.Load()
+	if i := segmentAt(segs, o-1); i >= 0 {
+		return segs[i].Base()
+	}
+	return 0
+}
