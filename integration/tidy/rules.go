@@ -74,6 +74,7 @@ var ThirdParty = []Rule{
 		"kmsg's types are how administrative requests travel; the server and the logs' hot paths do without"},
 	{"github.com/twmb/franz-go/pkg/kbin", []string{"protocol/wire", "protocol/handlers", "integration/..."}, "primitives of the encoding"},
 	{"github.com/twmb/franz-go/", []string{"cmd/...", "integration/..."}, "the client belongs to tools and suites"},
+	{"github.com/segmentio/kafka-go", []string{"integration/..."}, "a second, strict client for the compaction tests"},
 	{"go.etcd.io/raft/v3/raftpb", []string{"controller/quorum", "controller/raftlog", "controller/raftnet", "integration/sim"}, "raft's messages also where they are carried"},
 	{"go.etcd.io/raft/v3", []string{"controller/quorum", "controller/raftlog", "integration/sim"}, "raft only in the quorum, and where it is simulated: messages and configurations are raft's"},
 	{"github.com/klauspost/compress", []string{"log/batch"}, "codecs only where batches are read"},
