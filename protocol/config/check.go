@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
@@ -261,39 +260,14 @@ func digits(s string) bool {
 
 // quorumVoters is a list of id@host:port.
 func quorumVoters(value string) error {
-	const form = "Each entry should be in the form `{id}@{host}:{port}`."
-	for _, element := range splitList(value) {
-		id, address, ok := strings.Cut(element, "@")
-		if !ok {
-			return wholeError("Invalid configuration value for controller.quorum.voters. " + form)
-		}
-		if _, err := strconv.ParseInt(id, 10, 32); err != nil {
-			return wholeError("Failed to parse voter ID as an integer from " + id)
-		}
-		if !hostPort(address) {
-			return wholeError("Failed to parse host name from entry " + element + " for the configuration controller.quorum.voters. " + form)
-		}
-	}
-	return nil
+	_, err := ParseVoters(value)
+	return err
 }
 
 // bootstrapServers is a list of host:port.
 func bootstrapServers(value string) error {
-	for _, element := range splitList(value) {
-		if !hostPort(element) {
-			return wholeError("Failed to parse host name from " + element + ` for the configuration controller.quorum.bootstrap.servers. Each entry should be in the form "{host}:{port}"`)
-		}
-	}
-	return nil
-}
-
-func hostPort(address string) bool {
-	host, port, err := net.SplitHostPort(address)
-	if err != nil || host == "" {
-		return false
-	}
-	_, err = strconv.ParseUint(port, 10, 16)
-	return err == nil
+	_, err := ParseBootstrapServers(value)
+	return err
 }
 
 // ValidateTopic checks the overrides of one topic: names, values, and what they say together. The words are Kafka's.

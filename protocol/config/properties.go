@@ -17,8 +17,10 @@ const maxProperties = 1 << 20
 // ErrProperties says that a property file cannot be read as one.
 var ErrProperties = errors.New("malformed properties")
 
-// ParseProperties reads a Java property file such as Kafka's server.properties: "key=value", "key: value" or "key value" lines, comments that begin with # or !,
-// lines continued by a backslash, and the escapes \t \n \r \f \uXXXX. A key that comes again replaces what was before. Files are UTF-8.
+// ParseProperties reads a Java property file such as Kafka's server.properties: "key=value",
+// "key: value" or "key value" lines, comments that begin with # or !, lines continued by a
+// backslash, and the escapes \t \n \r \f \uXXXX. The last line for a key counts. A line is read as
+// UTF-8 if it is valid UTF-8, else as ISO-8859-1; a byte order mark is skipped; UTF-16 is refused.
 func ParseProperties(r io.Reader) (map[string]string, error) {
 	limited := &io.LimitedReader{R: r, N: maxProperties + 1}
 	lines := bufio.NewScanner(limited)
@@ -26,8 +28,11 @@ func ParseProperties(r io.Reader) (map[string]string, error) {
 	lines.Split(scanLine)
 	out := map[string]string{}
 	for number := 1; lines.Scan(); number++ {
-		line := trimBlank(lines.Text())
-		if line == "" || line[0] == '#' || line[0] == '!' {
+		if isUTF16(lines.Text()) {
+			return nil, fmt.Errorf("line %d: %w: UTF-16 or binary data; save the file as UTF-8", number, ErrProperties)
+		}
+		line := decodeLine(lines.Text())
+		if line == "" || line == `\` || line[0] == '#' || line[0] == '!' {
 			continue
 		}
 		first := number
@@ -37,7 +42,7 @@ func ParseProperties(r io.Reader) (map[string]string, error) {
 				break
 			}
 			number++
-			line += trimBlank(lines.Text())
+			line += decodeLine(lines.Text())
 		}
 		key, value, err := property(line)
 		if err != nil {
@@ -67,6 +72,28 @@ func scanLine(data []byte, atEOF bool) (advance int, token []byte, err error) {
 		return len(data), data, nil
 	}
 	return 0, nil, nil
+}
+
+// isUTF16 tells whether a line is UTF-16 or UTF-32, with or without a byte order mark. Read as bytes,
+// it would not set its property, which may be a security setting. Every line is checked, because
+// PowerShell's >> appends UTF-16 to a file of any encoding. Padding of NUL bytes alone passes.
+func isUTF16(line string) bool {
+	return strings.HasPrefix(line, "\xff\xfe") || strings.HasPrefix(line, "\xfe\xff") ||
+		strings.Contains(line[:min(2, len(line))], "\x00") && strings.Trim(line, "\x00") != ""
+}
+
+// decodeLine returns a line as UTF-8, without its leading blanks. Any line may begin with a byte
+// order mark, since files get concatenated.
+func decodeLine(line string) string {
+	line = trimBlank(strings.TrimPrefix(line, "\ufeff"))
+	if utf8.ValidString(line) {
+		return line
+	}
+	runes := make([]rune, len(line))
+	for i := range len(line) {
+		runes[i] = rune(line[i])
+	}
+	return string(runes)
 }
 
 const blanks = " \t\f"
@@ -137,7 +164,7 @@ func unescape(s string) (string, error) {
 func unicodeEscapes(s string) (r rune, used int, err error) {
 	first, ok := unicodeEscape(s)
 	if !ok {
-		return 0, 0, fmt.Errorf(`%w: bad \uxxxx escape`, ErrProperties)
+		return 0, 0, fmt.Errorf(`%w: \u needs four hexadecimal digits; write a backslash as \\`, ErrProperties)
 	}
 	if !utf16.IsSurrogate(first) {
 		return first, 6, nil

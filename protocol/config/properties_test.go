@@ -54,7 +54,7 @@ func FuzzParseProperties(f *testing.F) {
 		for k, v := range got {
 			total += len(k) + len(v)
 		}
-		if total > len(text) {
+		if total > 2*len(text) { // a byte of ISO-8859-1 takes up to two in UTF-8
 			t.Errorf("%d bytes became %d", len(text), total)
 		}
 	})
