@@ -9,11 +9,13 @@ import (
 	"path"
 	"slices"
 	"strconv"
-	"strings"
+	"unicode"
 
+	"ottla/log/checkpoint"
 	"ottla/log/vfs"
 	"ottla/protocol"
 	"ottla/protocol/config"
+	"ottla/protocol/listener"
 )
 
 // Config is what a node is started with. The zero value works: data in ./ottla-data, port 9092 on every address, no HTTP.
@@ -34,7 +36,9 @@ type Config struct {
 	BootstrapExpect int
 	// Secret is what the nodes of a cluster prove to one another: a line of at least 16 characters. Empty means that of the data folder, which is minted when a cluster is founded.
 	Secret string
-	// Properties are Kafka's broker configs by name. A value that is not one of its type is an error; a name that has no effect is logged.
+	// Properties are Kafka's broker configs by name. Blanks around names, values and list items are
+	// ignored. An invalid value is an error, and so is a setting that asks for encryption,
+	// authentication or authorization. A name that has no effect is logged.
 	Properties map[string]string
 	// Logger takes what the node has to say; nil means slog.Default().
 	Logger *slog.Logger
@@ -47,27 +51,25 @@ type Config struct {
 }
 
 const (
-	defaultData   = "ottla-data"
-	defaultListen = ":9092"
-	firstNodeID   = 1
+	defaultData = "ottla-data"
+	firstNodeID = 1
 )
 
 // settings is a Config with everything that Properties decide filled in.
 type settings struct {
 	Config
-	dirs   []string           // log directories; the metadata log lives in the first
-	nodeID *protocol.BrokerID // nil: the data folder's, or the first
-	roles  protocol.Roles
+	dirs      []string           // log directories; the metadata log lives in the first
+	nodeID    *protocol.BrokerID // nil: the data folder's, or the first
+	roles     protocol.Roles
+	addresses listener.Plan
 }
 
+// resolve checks the Config and fills in its defaults. It creates no file and opens no socket, so a
+// refusal leaves nothing behind.
 func (c Config) resolve() (*settings, error) {
 	s := &settings{Config: c}
 	if s.Logger == nil {
 		s.Logger = slog.Default()
-	}
-	var err error
-	if s.FS == nil {
-		s.FS, err = vfs.System()
 	}
 	if s.ListenFunc == nil {
 		s.ListenFunc = (&net.ListenConfig{}).Listen
@@ -75,32 +77,76 @@ func (c Config) resolve() (*settings, error) {
 	if s.DialFunc == nil {
 		s.DialFunc = (&net.Dialer{Control: endUnheard}).DialContext
 	}
+	var err error
+	if s.FS == nil {
+		if s.FS, err = vfs.System(); err != nil {
+			return nil, err
+		}
+	}
+	s.Properties, err = config.Normalize(c.Properties)
+	if err := errors.Join(listener.CheckSecurity(s.Properties), err, config.ValidateProperties(s.Properties)); err != nil {
+		return nil, err
+	}
 	s.resolveRoles()
-	return s, errors.Join(err, s.checkProperties(), s.resolveDirs(), s.resolveListen(), s.resolveNodeID(), s.resolveQuorum(), s.checkJoin())
+	for _, step := range []func() error{s.resolveDirs, s.resolveNodeID, s.resolveAddresses} {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	s.warnUnused(c)
+	return s, nil
 }
 
-// checkProperties refuses values of a wrong type and names what has no effect here.
-func (s *settings) checkProperties() error {
-	var failed []error
-	var idle []string
-	for name, value := range s.Properties {
-		d := config.Lookup(config.Broker, name)
-		if d == nil {
-			idle = append(idle, name)
-			continue
-		}
-		if err := d.Validate(value); err != nil {
-			failed = append(failed, err)
-		}
-		if !d.Applied {
-			idle = append(idle, name)
+// static reads the properties alone. They have passed config.ValidateProperties.
+func (s *settings) static() config.Values { return config.Values{Static: s.Properties} }
+
+// refuse is the error about a property that stops the start.
+func (s *settings) refuse(name, format string, args ...any) error {
+	return config.Refuse(name, s.Properties[name], format, args...)
+}
+
+// warnUnused logs, by cause, every property that has no effect. given is the Config before resolve.
+func (s *settings) warnUnused(given Config) {
+	u := config.FindUnused(s.Properties)
+	dormant := listener.DormantSecurity(s.Properties)
+	isDormant := func(name string) bool { return slices.Contains(dormant, name) }
+	for _, w := range []struct {
+		cause string
+		names []string
+	}{
+		{"every client is admitted, without encryption or authentication", dormant},
+		{"not supported by this version", slices.DeleteFunc(u.Unsupported, isDormant)},
+		{"this version opens one listener, for clients and controllers", s.addresses.Unused},
+		{"overridden by a flag", s.overridden(given)},
+		{"overridden by another property", u.Shadowed},
+		{"topic configs, which are set on a topic", u.TopicLevel},
+		{"unknown names", slices.DeleteFunc(u.Unknown, isDormant)},
+	} {
+		if len(w.names) > 0 {
+			s.Logger.Warn("these properties have no effect", "names", w.names, "cause", w.cause)
 		}
 	}
-	if len(idle) > 0 {
-		slices.Sort(idle)
-		s.Logger.Warn("these properties have no effect", "names", idle)
+}
+
+// overridden lists the properties in whose place a field of the given Config decides.
+func (s *settings) overridden(given Config) (names []string) {
+	add := func(overrides bool, properties ...string) {
+		for _, name := range properties {
+			if overrides && s.Properties[name] != "" {
+				names = append(names, name)
+			}
+		}
 	}
-	return errors.Join(failed...)
+	add(given.Advertise != "", "advertised.listeners")
+	add(len(given.Join) > 0, bootstrapKey, votersKey)
+	add(given.Listen != "", "listeners")
+	for _, name := range []string{"log.dir", "log.dirs"} {
+		add(given.Data != "" && given.Data != s.Properties[name], name)
+	}
+	for _, name := range []string{"broker.id", "node.id"} {
+		add(given.NodeID != nil && int64(*given.NodeID) != s.static().Int(name), name)
+	}
+	return names
 }
 
 func (s *settings) resolveDirs() error {
@@ -117,122 +163,92 @@ func (s *settings) resolveDirs() error {
 	return nil
 }
 
-// listDirs takes the folders that a property names.
+// listDirs takes the directories that a property names.
 func (s *settings) listDirs(name string) error {
-	for dir := range strings.SplitSeq(s.Properties[name], ",") {
-		if dir = strings.TrimSpace(dir); dir == "" {
-			continue
-		}
-		if dir = path.Clean(dir); slices.Contains(s.dirs, dir) {
-			return fmt.Errorf("%s names %s twice", name, dir)
+	for _, dir := range s.static().List(name) {
+		if dir = s.existingSpelling(path.Clean(dir)); slices.Contains(s.dirs, dir) {
+			return s.refuse(name, "the list names %s twice", config.Mask(dir))
 		}
 		s.dirs = append(s.dirs, dir)
 	}
-	if len(s.dirs) == 0 {
-		return fmt.Errorf("%s names no folder", name)
-	}
-	return nil
-}
-
-func (s *settings) resolveListen() error {
-	if s.Listen == "" && s.Properties["listeners"] != "" {
-		a, err := s.clientListener("listeners")
-		if err != nil {
-			return err
-		}
-		s.Listen = a
-	}
-	if s.Listen == "" {
-		s.Listen = defaultListen
-	}
-	if _, _, err := net.SplitHostPort(s.Listen); err != nil {
-		return fmt.Errorf("listen: %w", err)
-	}
-	if s.Advertise == "" && s.Properties["advertised.listeners"] != "" {
-		a, err := s.clientListener("advertised.listeners")
-		if err != nil {
-			return err
-		}
-		s.Advertise = a
-	}
-	if s.Advertise != "" {
-		switch host, port, err := splitAddress(s.Advertise); {
-		case err != nil:
-			return fmt.Errorf("advertised address: %w", err)
-		case host == "" || port == 0:
-			return fmt.Errorf("advertised address %s: no host, or port 0: clients could not connect to it", s.Advertise)
+	cordoned := s.static().List("cordoned.log.dirs")
+	for _, dir := range cordoned {
+		listed := slices.ContainsFunc(s.dirs, func(d string) bool { return absolute(d) == absolute(dir) })
+		if !listed && (dir != "*" || len(cordoned) > 1) {
+			return s.refuse("cordoned.log.dirs", "want either * or directories of %s", name)
 		}
 	}
 	return nil
 }
 
-// clientListener is the address of the one plaintext listener in a list such as "PLAINTEXT://:9092,CONTROLLER://:9093".
-// Listeners of the controller are not clients' business, unless the node is nothing else; other security protocols are not served by this version, and silence about them would be dangerous.
-func (s *settings) clientListener(property string) (string, error) {
-	found := ""
-	for entry := range strings.SplitSeq(s.Properties[property], ",") {
-		name, address, ok := strings.Cut(strings.TrimSpace(entry), "://")
-		switch {
-		case !ok:
-			return "", fmt.Errorf("%s: %q is not NAME://HOST:PORT", property, entry)
-		case s.has(protocol.RoleBroker) && s.isControllers(name):
-			continue
-		case s.securityProtocol(name) != "PLAINTEXT":
-			return "", fmt.Errorf("%s: listener %s wants %s, and this version serves PLAINTEXT alone", property, name, s.securityProtocol(name))
-		case found != "":
-			return "", fmt.Errorf("%s: this version serves one listener for clients", property)
+// existingSpelling returns dir in ISO-8859-1 if only that spelling holds a node's data. An earlier
+// release named the directory with the undecoded bytes of an ISO-8859-1 file.
+func (s *settings) existingSpelling(dir string) string {
+	var latin1 []byte
+	for _, r := range dir {
+		if r > unicode.MaxLatin1 {
+			return dir
 		}
-		found = address
+		latin1 = append(latin1, byte(r))
 	}
-	if found == "" {
-		return "", fmt.Errorf("%s names no listener for clients", property)
+	exists := func(name string) bool {
+		_, err := s.FS.Stat(path.Join(name, checkpoint.MetaName))
+		return err == nil
 	}
-	return found, nil
+	if string(latin1) != dir && !exists(dir) && exists(string(latin1)) {
+		return string(latin1)
+	}
+	return dir
 }
 
-// isControllers tells whether a listener is one of controller.listener.names.
-func (s *settings) isControllers(listener string) bool {
-	return slices.Contains(listOf(s.Properties["controller.listener.names"]), listener)
-}
-
-// securityProtocol is what listener.security.protocol.map says of a listener. Without such a map, those of controllers are plaintext, and others are called after their protocol, as in Kafka.
-func (s *settings) securityProtocol(listener string) string {
-	if s.Properties["listener.security.protocol.map"] == "" && s.isControllers(listener) {
-		return "PLAINTEXT"
-	}
-	for pair := range strings.SplitSeq(s.Properties["listener.security.protocol.map"], ",") {
-		if name, protocol, ok := strings.Cut(strings.TrimSpace(pair), ":"); ok && name == listener {
-			return protocol
-		}
-	}
-	return listener
-}
-
+// resolveNodeID takes NodeID, else node.id, else broker.id. Beside node.id, broker.id=-1 is unset.
 func (s *settings) resolveNodeID() error {
-	if s.NodeID != nil {
-		id := protocol.BrokerID(*s.NodeID)
-		s.nodeID = &id
-	}
-	for _, name := range []string{"node.id", "broker.id"} {
-		if s.nodeID == nil && s.Properties[name] != "" {
-			n, err := strconv.ParseInt(s.Properties[name], 10, 32)
-			if err != nil {
-				return fmt.Errorf("%s: %w", name, err)
-			}
-			id := protocol.BrokerID(n)
-			s.nodeID = &id
+	v := s.static()
+	var id int64
+	switch {
+	case s.NodeID != nil:
+		if id = int64(*s.NodeID); id < 0 {
+			return fmt.Errorf("node id %d: must be at least 0", id)
 		}
+	case v.IsSet("node.id"):
+		if id = v.Int("node.id"); v.Int("broker.id") != -1 && v.Int("broker.id") != id {
+			return s.refuse("broker.id", "differs from node.id=%d: remove broker.id, the older name", id)
+		}
+	case v.IsSet("broker.id"):
+		if id = v.Int("broker.id"); id < 0 {
+			return s.refuse("broker.id", "must be at least 0: remove it to have an id chosen")
+		}
+	default:
+		return nil
 	}
-	if s.nodeID != nil && *s.nodeID < 0 {
-		return fmt.Errorf("node id %d: must be at least 0", *s.nodeID)
-	}
+	s.nodeID = new(protocol.BrokerID(id))
 	return nil
+}
+
+// resolveAddresses decides where the node listens, what it advertises, and which nodes it joins.
+func (s *settings) resolveAddresses() error {
+	quorum, err := parseQuorumSettings(s.Properties)
+	if err != nil {
+		return err
+	}
+	s.addresses, err = listener.Resolve(listener.Options{
+		Properties: s.Properties, Listen: s.Listen, Advertise: s.Advertise, Quorum: slices.Concat(quorum.addresses, s.Join),
+		Broker: s.has(protocol.RoleBroker), Controller: s.has(protocol.RoleController),
+	})
+	if err != nil {
+		return err
+	}
+	s.Listen, s.Advertise = s.addresses.Listen, s.addresses.Advertise
+	if err := s.resolveQuorum(quorum); err != nil {
+		return err
+	}
+	return s.checkJoin()
 }
 
 // checkJoin refuses addresses that nobody can dial, and a founding by fewer nodes than are named: two halves could found one each.
 func (s *settings) checkJoin() error {
 	for _, a := range s.Join {
-		if host, port, err := splitAddress(a); err != nil || host == "" || port == 0 {
+		if !dialable(a) {
 			return fmt.Errorf("--join %s: want HOST:PORT", a)
 		}
 	}
@@ -240,6 +256,12 @@ func (s *settings) checkJoin() error {
 		return fmt.Errorf("--bootstrap-expect %d: it has to be the number of addresses of --join, which names %d; this node's own is one of them", e, len(s.Join))
 	}
 	return nil
+}
+
+// dialable tells whether an address has a host and a port other than 0.
+func dialable(address string) bool {
+	host, port, err := splitAddress(address)
+	return err == nil && host != "" && port != 0
 }
 
 // splitAddress reads HOST:PORT with a numeric port.
@@ -250,7 +272,7 @@ func splitAddress(a string) (host string, port uint16, err error) {
 	}
 	n, err := strconv.ParseUint(text, 10, 16)
 	if err != nil {
-		return "", 0, fmt.Errorf("%s: port: %w", a, err)
+		return "", 0, fmt.Errorf("%s: the port must be a number from 0 to 65535", a)
 	}
 	return host, uint16(n), nil
 }

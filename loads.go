@@ -22,7 +22,7 @@ type loads struct {
 	known  map[protocol.TopicIDPartition]*load
 	untold map[protocol.TopicIDPartition]*load
 	sent   []decide.PartitionLoad // in the heartbeat under way
-	to     listener
+	to     loadReceiver
 }
 
 // load is one partition's.
@@ -32,8 +32,8 @@ type load struct {
 	rate float64 // bytes a second, lately
 }
 
-// listener is who knows what was told: one process that leads the quorum.
-type listener struct {
+// loadReceiver is the process that has received the reported loads: one leader of the quorum.
+type loadReceiver struct {
 	node  protocol.BrokerID
 	epoch protocol.BrokerEpoch
 }
@@ -108,8 +108,8 @@ func (l *loads) tell(img *image.Image, req *kmsg.BrokerHeartbeatRequest) {
 	}
 }
 
-func leaderIn(img *image.Image) listener {
-	to := listener{node: img.ControllerID()}
+func leaderIn(img *image.Image) loadReceiver {
+	to := loadReceiver{node: img.ControllerID()}
 	if b := img.Broker(to.node); b != nil {
 		to.epoch = b.Epoch
 	}

@@ -15,6 +15,7 @@ import (
 	"ottla/log"
 	"ottla/log/purgatory"
 	"ottla/protocol"
+	"ottla/protocol/listener"
 	"ottla/protocol/peer"
 	"ottla/protocol/quota"
 	"ottla/protocol/server"
@@ -75,7 +76,10 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	}
 	began := time.Now()
 	n := &Node{settings: *s, metrics: newMetrics(), failed: failure{done: make(chan struct{})}}
-	for _, step := range []func(context.Context) error{n.openHTTP, n.identify, n.listen, n.form, n.openStore, n.openParts, n.openHandlers, n.enter, n.serve} {
+	for _, step := range []func(context.Context) error{
+		n.openHTTP, n.identify, n.listen, n.completeAdvertised, n.form, n.openStore, n.openParts, n.openHandlers,
+		n.enter, n.serve,
+	} {
 		err := ctx.Err()
 		if err == nil {
 			err = step(ctx)
@@ -86,6 +90,12 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	}
 	n.Logger.Info("ready", "node", n.id, "cluster", n.clusterID, "listen", n.listener.Addr().String(), "took", time.Since(began).Round(time.Millisecond))
 	return n, nil
+}
+
+// completeAdvertised fills in an empty host or port 0 of advertised.listeners, once the port is bound.
+func (n *Node) completeAdvertised(ctx context.Context) (err error) {
+	n.Advertise, err = listener.Complete(ctx, n.Advertise, n.listener.Addr())
+	return err
 }
 
 // Addr is where Kafka clients connect.

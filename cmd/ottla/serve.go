@@ -5,7 +5,9 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
@@ -14,6 +16,7 @@ import (
 	"ottla"
 	"ottla/log/batch"
 	"ottla/protocol/config"
+	"ottla/protocol/listener"
 )
 
 // serveFlags is the command line of `ottla serve`; every other setting is a Kafka property, from --config or --set.
@@ -78,12 +81,37 @@ func (f *serveFlags) properties() (map[string]string, error) {
 	}
 	for _, s := range f.set {
 		k, v, ok := strings.Cut(s, "=")
-		if !ok || k == "" {
-			return nil, fmt.Errorf("--set %q: want KEY=VALUE", s)
+		if k = strings.TrimSpace(k); !ok || k == "" || strings.ContainsAny(k, ": \t") {
+			return nil, fmt.Errorf("--set %q: want KEY=VALUE", config.Mask(s))
 		}
 		props[k] = v
 	}
 	return props, nil
+}
+
+// checkEnvironment looks for the KAFKA_* variables that configure Kafka's container images. The node
+// does not read them, so it warns of them, and refuses to start if they ask for security.
+func checkEnvironment(environ []string, properties map[string]string, logger *slog.Logger) error {
+	variables := config.ContainerVariables(environ)
+	if len(variables) == 0 {
+		return nil
+	}
+	var names []string
+	intended := maps.Clone(properties)
+	for _, v := range variables {
+		names, intended[v.Property] = append(names, v.Name), v.Value
+	}
+	slices.Sort(names)
+	logger.Warn("these environment variables have no effect: use --config or --set", "names", names)
+	intended, err := config.Normalize(intended)
+	if err != nil {
+		return err
+	}
+	// Start reports what the properties ask for themselves.
+	if err := listener.CheckSecurity(intended); err != nil && listener.CheckSecurity(properties) == nil {
+		return fmt.Errorf("with the environment variables %s: %w", strings.Join(names, ", "), err)
+	}
+	return nil
 }
 
 // secretVariable holds the secret of the cluster. There is no flag for it: everybody on a host may read those.
@@ -103,6 +131,9 @@ func (f *serveFlags) run(c *cobra.Command) error {
 		return err
 	}
 	if f.node.Properties, err = f.properties(); err != nil {
+		return err
+	}
+	if err := checkEnvironment(os.Environ(), f.node.Properties, logger); err != nil {
 		return err
 	}
 	f.node.Logger = logger

@@ -17,6 +17,7 @@ var Rules = []Rule{
 	{"protocol/wire", []string{"protocol"}, "framing knows bytes and names, no server and no log"},
 	{"protocol/wire/schemagen", nil, "a generator run by hand reads message definitions and nothing of ours"},
 	{"protocol/config", []string{"protocol"}, "definitions are a table; who uses them reads the values"},
+	{"protocol/listener", []string{"protocol/config"}, "reads listener settings and opens no socket"},
 	{"protocol/quota", nil, "pure: who has which quota and what was used, given the time"},
 	{"protocol/session", []string{"protocol", "protocol/wire"}, "fetch sessions remember what the scanner read; they know no partition"},
 	{"protocol/server", []string{"protocol", "protocol/wire"}, "the server knows only a Dispatcher: no API key, no topic, no log"},
