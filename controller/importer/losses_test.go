@@ -6,6 +6,8 @@ import (
 	"slices"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/log/batch"
 	"ottla/log/checkpoint"
 	"ottla/protocol"
@@ -156,5 +158,26 @@ func TestGroupsOfUnsupportedTypesAreNamed(t *testing.T) {
 	wantLine(t, warnings, "group.protocol=streams", ": app")
 	if hasLine(warnings, "gone") {
 		t.Errorf("a deleted group is named: %q", warnings)
+	}
+}
+
+func TestACommittedOffsetBeyondTheImportedLogIsNamed(t *testing.T) {
+	b := batch.NewBuilder()
+	b.LeaderEpoch = 0
+	for _, c := range []struct {
+		group  string
+		offset int64
+	}{{"ahead", 9}, {"rewound", 9}, {"rewound", 5}} {
+		key := kmsg.OffsetCommitKey{Version: 1, Group: c.group, Topic: "a"}
+		value := kmsg.OffsetCommitValue{Version: 3, Offset: c.offset}
+		b.Add(farAhead, key.AppendTo(nil), value.AppendTo(nil))
+	}
+	k := newKafka(t)
+	k.topic("__consumer_offsets", b.Build(nil))
+	k.topic("a", batches(0, 5, farAhead))
+	warnings := k.imported().Warnings
+	wantLine(t, warnings, "group ahead", "offset 9 of a-0", "ends at 5")
+	if hasLine(warnings, "rewound") {
+		t.Errorf("a group at the end of the log is named: %q", warnings)
 	}
 }
