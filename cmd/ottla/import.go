@@ -54,7 +54,7 @@ func newImport() *cobra.Command {
 	c.Flags().StringVar(&o.Data, "data", "ottla-data", "the directory to make; empty, or not there yet")
 	c.Flags().StringVar(&file, "config", "", "Kafka's server.properties; its topic defaults are stored in the new cluster")
 	c.Flags().BoolVar(&o.Link, "link", false, "share the files of closed segments by hard links instead of copying them")
-	c.Flags().BoolVar(&o.Force, "force", false, "import although something is lost or Kafka crashed, and list what is missing")
+	c.Flags().BoolVar(&o.Force, "force", false, "import despite losses or a crash of Kafka, and list what is missing")
 	return c
 }
 

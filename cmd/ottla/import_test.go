@@ -13,12 +13,13 @@ import (
 
 // The metadata log is Apache Kafka 4.4.0's, with an ACL and keystore passwords. No partition is there.
 func TestImportListsLossesAndPrintsASafeCommand(t *testing.T) {
+	const properties = "log.retention.hours=720\noffsets.retention.minutes=99999\nssl.key.password=hunter2\n"
 	from, data := t.TempDir(), filepath.Join(t.TempDir(), "it's new")
 	file := filepath.Join(t.TempDir(), "server.properties")
 	for _, err := range []error{
 		os.CopyFS(filepath.Join(from, kraft.Folder), os.DirFS("../../controller/kraft/testdata/secured")),
 		checkpoint.WriteMeta(vfs.OS{}, from, checkpoint.Meta{ClusterID: "AAAAAAAAAAAAAAAAAAAAAQ", NodeID: 1}),
-		os.WriteFile(file, []byte("log.retention.hours=720\noffsets.retention.minutes=99999\nssl.key.password=hunter2\n"), 0o600),
+		os.WriteFile(file, []byte(properties), 0o600),
 	} {
 		if err != nil {
 			t.Fatal(err)

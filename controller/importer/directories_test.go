@@ -159,7 +159,8 @@ func TestAKilledImportIsNeitherServedNorOverwritten(t *testing.T) {
 	k.imported()
 	// The state just before the last step.
 	must(t, os.Rename(filepath.Join(k.options.Data, "quorum"), filepath.Join(k.options.Data, "import.incomplete")))
-	if n, err := ottla.Start(t.Context(), ottla.Config{Data: k.options.Data, Listen: "127.0.0.1:0", Logger: quiet}); err == nil {
+	c := ottla.Config{Data: k.options.Data, Listen: "127.0.0.1:0", Logger: quiet}
+	if n, err := ottla.Start(t.Context(), c); err == nil {
 		t.Errorf("the node started; closing it: %v", n.Close(t.Context()))
 	}
 	if _, err := ottla.Import(t.Context(), k.options); err == nil || !strings.Contains(err.Error(), "was killed") {

@@ -146,7 +146,9 @@ func TestASecuredClusterNeedsForce(t *testing.T) {
 func TestGroupsOfUnsupportedTypesAreNamed(t *testing.T) {
 	b := batch.NewBuilder()
 	b.LeaderEpoch = 0
-	for _, key := range []string{"\x00\x03\x00\x03new", "\x00\x0b\x00\x05queue", "\x00\x11\x00\x03app", "\x00\x03\x00\x04gone"} {
+	for _, key := range []string{
+		"\x00\x03\x00\x03new", "\x00\x0b\x00\x05queue", "\x00\x11\x00\x03app", "\x00\x03\x00\x04gone",
+	} {
 		b.Add(farAhead, []byte(key), []byte{0})
 	}
 	b.Add(farAhead, []byte("\x00\x03\x00\x04gone"), nil)
