@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"os"
@@ -26,19 +27,32 @@ func (f *connection) flag(c *cobra.Command) {
 // reachTimeout is how long a command waits for the first broker to answer.
 const reachTimeout = 5 * time.Second
 
-// client returns a client that has reached a broker. One that answers nobody is an error in seconds, and not one retry after the other.
+// client returns a client that has reached a broker, or an error within reachTimeout. The end of ctx
+// fails all requests of the client, including those that wait for a frozen broker.
 func (f *connection) client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
-	cl, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.ClientID("ottla")}, opts...)...)
+	return f.clientUntil(ctx, ctx, opts...)
+}
+
+// clientUntil is client for a command that has work to finish after ctx ends. ctx bounds the wait for
+// the first broker, and the client works until alive ends.
+func (f *connection) clientUntil(ctx, alive context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+	// A request's own context does not interrupt the handshake of a new connection; the client's does.
+	alive, abandon := context.WithCancel(alive)
+	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
+	defer cancel()
+	keep := context.AfterFunc(ctx, abandon)
+	common := []kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.ClientID("ottla"), kgo.WithContext(alive)}
+	cl, err := kgo.NewClient(append(common, opts...)...)
 	if err != nil {
 		return nil, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
-	defer cancel()
-	if err := cl.Ping(ctx); err != nil {
-		cl.Close()
-		return nil, fmt.Errorf("no broker answers at %s: %w", strings.Join(f.brokers, ","), err)
+	if err = cl.Ping(ctx); err == nil && keep() {
+		return cl, nil
 	}
-	return cl, nil
+	err = cmp.Or(ctx.Err(), err)
+	abandon()
+	cl.Close()
+	return nil, fmt.Errorf("no broker answers at %s: %w", strings.Join(f.brokers, ","), err)
 }
 
 // admin returns an administrative client and what closes it.

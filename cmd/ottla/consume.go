@@ -35,10 +35,13 @@ func newConsume() *cobra.Command {
 		Use: "consume TOPIC", Short: "Read a topic's records, alone or as a member of a group", Args: cobra.ExactArgs(1), ValidArgsFunction: f.to.completeTopics,
 		Example: "  ottla consume numbers --exit-at-end\n  ottla consume events --offset @2026-01-02T15:04:05Z --output json\n  ottla consume numbers --group readers",
 		RunE: func(c *cobra.Command, args []string) error {
+			writing, cancel := withGrace(c.Context(), stopGrace)
+			defer cancel()
+			out := interruptibleWriter{writing, c.OutOrStdout()}
 			if f.group != "" {
-				return f.runGroup(c.Context(), c.OutOrStdout(), args[0])
+				return f.runGroup(c.Context(), out, args[0])
 			}
-			return f.run(c.Context(), c.OutOrStdout(), args[0])
+			return f.run(c.Context(), out, args[0])
 		},
 	}
 	f.to.flag(c)

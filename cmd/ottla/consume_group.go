@@ -79,7 +79,11 @@ func (f *consumeFlags) runGroup(ctx context.Context, w io.Writer, topic string) 
 		return nil
 	}
 	a := &audience{owned: map[int32]bool{}}
-	cl, err := f.to.client(ctx, kgo.ConsumerGroup(f.group), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(reset), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),
+	// The last commit has a grace of its own, after that of a blocked write to standard output.
+	alive, abandon := withGrace(ctx, 2*stopGrace)
+	defer abandon()
+	cl, err := f.to.clientUntil(ctx, alive, kgo.ConsumerGroup(f.group), kgo.ConsumeTopics(topic),
+		kgo.ConsumeResetOffset(reset), kgo.AutoCommitMarks(), kgo.BlockRebalanceOnPoll(),
 		kgo.OnPartitionsAssigned(a.own), kgo.OnPartitionsRevoked(a.revoked), kgo.OnPartitionsLost(a.lose))
 	if err != nil {
 		return err
@@ -88,10 +92,18 @@ func (f *consumeFlags) runGroup(ctx context.Context, w io.Writer, topic string) 
 	defer p.end()
 	out := bufio.NewWriterSize(w, 64<<10)
 	err = f.pollGroup(ctx, cl, out, spans, a, p)
-	end, cancel := context.WithTimeout(context.WithoutCancel(ctx), reachTimeout)
-	defer cancel()
-	err = errors.Join(err, cl.CommitMarkedOffsets(end))
-	cl.CloseAllowingRebalance()
+	patience := reachTimeout
+	if ctx.Err() != nil {
+		patience = stopGrace
+	}
+	defer time.AfterFunc(patience, abandon).Stop()
+	defer cl.CloseAllowingRebalance()
+	if failed := cl.CommitMarkedOffsets(alive); failed != nil {
+		if alive.Err() != nil {
+			failed = errors.New("the coordinator does not answer")
+		}
+		return errors.Join(err, fmt.Errorf("commit offsets: %w; the group may read the last records again", failed))
+	}
 	return err
 }
 

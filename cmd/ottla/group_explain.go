@@ -27,7 +27,8 @@ type story struct {
 	Records int64                      `json:"lag"`         // all partitions together
 	Seconds *float64                   `json:"lag_seconds"` // of the partition that is furthest behind in time; null: unknown
 	Worst   *place                     `json:"furthest_behind"`
-	Inside  *handlers.GroupExplanation `json:"coordinator"` // null: the node did not say
+	Unknown int                        `json:"unknown_partitions,omitempty"` // not in lag: the leader has not answered
+	Inside  *handlers.GroupExplanation `json:"coordinator"`                  // null: the node did not say
 }
 
 type place struct {
@@ -87,6 +88,7 @@ func newStory(l *kadm.DescribedGroupLag, first map[protocol.TopicPartition]time.
 	s := &story{Group: l.Group, State: l.State, Members: len(l.Members)}
 	for _, p := range l.Lag.Sorted() {
 		if p.Lag < 0 {
+			s.Unknown++
 			continue
 		}
 		s.Records += p.Lag
@@ -216,8 +218,14 @@ func (s *story) tellRebalance(b *strings.Builder, now time.Time) {
 }
 
 func (s *story) tellLag(b *strings.Builder) {
+	if s.Unknown > 0 {
+		fmt.Fprintf(b, "\nIts lag is unknown in %s, for which no leader reported offsets.\n",
+			count(int64(s.Unknown), "partition"))
+	}
 	if s.Worst == nil {
-		b.WriteString("\nIt has read everything that it has offsets for.\n")
+		if s.Unknown == 0 {
+			b.WriteString("\nIt has read everything that it has offsets for.\n")
+		}
 		return
 	}
 	fmt.Fprintf(b, "\nIt is %s behind", count(s.Records, "record"))

@@ -10,7 +10,8 @@ import (
 	"ottla/protocol"
 )
 
-// unreadPatience bounds the search for the first unread records: a partition may end in records that consumers are not shown, and then there is nothing to wait for.
+// unreadPatience is how long the search for first unread records goes on without finding one. A
+// partition may end in records that consumers are not shown, and then there is nothing to wait for.
 const unreadPatience = 3 * time.Second
 
 // firstUnread reads, of each partition where a group lags, one record: the first that the group has not read, and its time is how far behind it is. A partition that gives none in time is left out.
@@ -42,27 +43,31 @@ func (f *connection) firstUnreadOf(ctx context.Context, l *kadm.DescribedGroupLa
 	if len(missing) == 0 {
 		return times, nil
 	}
-	// One byte of each partition: a broker answers with one batch, however large.
-	cl, err := f.client(ctx, kgo.ConsumePartitions(offsets), kgo.FetchMaxPartitionBytes(1), kgo.FetchMaxWait(100*time.Millisecond))
+	// A broker returns a larger batch too, but only for one partition of each request.
+	cl, err := f.client(ctx, kgo.ConsumePartitions(offsets), kgo.FetchMaxPartitionBytes(32<<10),
+		kgo.FetchMaxWait(100*time.Millisecond))
 	if err != nil {
 		return nil, err
 	}
 	defer cl.Close()
-	ctx, cancel := context.WithTimeout(ctx, unreadPatience)
+	polling, cancel := context.WithCancel(ctx)
 	defer cancel()
-	for len(missing) > 0 && ctx.Err() == nil {
+	patience := time.AfterFunc(unreadPatience, cancel)
+	defer patience.Stop()
+	for len(missing) > 0 && polling.Err() == nil {
 		pause := map[string][]int32{}
-		cl.PollFetches(ctx).EachRecord(func(r *kgo.Record) {
+		cl.PollFetches(polling).EachRecord(func(r *kgo.Record) {
 			tp := protocol.TopicPartition{Topic: r.Topic, Partition: r.Partition}
 			if missing[tp] {
 				times[tp] = r.Timestamp
 				delete(missing, tp)
 				pause[r.Topic] = append(pause[r.Topic], r.Partition)
+				patience.Reset(unreadPatience)
 			}
 		})
 		cl.PauseFetchPartitions(pause)
 	}
-	return times, nil
+	return times, ctx.Err()
 }
 
 // lagTable is one row a partition. What is not known is nil.

@@ -9,11 +9,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
 	"syscall"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func main() {
@@ -21,14 +23,22 @@ func main() {
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
 	err := newRoot().ExecuteContext(ctx)
+	os.Exit(report(os.Stderr, err, ctx.Err() != nil))
+}
+
+// report prints a command's error and returns the exit code: 130 if a signal has stopped the command.
+func report(stderr io.Writer, err error, signaled bool) int {
 	switch {
 	case err == nil:
-	case errors.Is(err, context.Canceled) && ctx.Err() != nil:
-		os.Exit(130)
-	default:
-		fmt.Fprintln(os.Stderr, "ottla:", err)
-		os.Exit(1)
+		return 0
+	case signaled && (errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed)):
+		if interrupted, ok := errors.AsType[*interruptedError](err); ok {
+			fmt.Fprintln(stderr, "ottla:", interrupted)
+		}
+		return 130
 	}
+	fmt.Fprintln(stderr, "ottla:", err)
+	return 1
 }
 
 func newRoot() *cobra.Command {

@@ -1,8 +1,8 @@
 package main
 
 import (
-	"bufio"
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -29,6 +30,7 @@ type produceFlags struct {
 	maxBytes     int32
 	idempotent   bool
 	progress     bool
+	raw          bool
 }
 
 var (
@@ -54,6 +56,8 @@ func newProduce() *cobra.Command {
 	c.Flags().Int32Var(&f.maxBytes, "max-bytes", 1000012, "the largest line and the largest batch, in bytes; the topic's max.message.bytes must allow it")
 	c.Flags().BoolVar(&f.idempotent, "idempotent", true, "write each record exactly once (needs acks=all)")
 	c.Flags().BoolVar(&f.progress, "progress", false, "print progress even if standard error is not a terminal")
+	c.Flags().BoolVar(&f.raw, "raw", false,
+		"split at line feeds and change no byte: keep a byte order mark and carriage returns, convert no UTF-16")
 	return c
 }
 
@@ -70,6 +74,10 @@ func (f *produceFlags) options(topic string) ([]kgo.Opt, error) {
 		kgo.ProducerBatchMaxBytes(f.maxBytes), kgo.BrokerMaxWriteBytes(max(100<<20, 2*f.maxBytes))}
 	if a != kgo.AllISRAcks() || !f.idempotent {
 		opts = append(opts, kgo.DisableIdempotentWrite())
+	} else {
+		// Without this, deliveryTimeout does not apply to a record in flight. The command never sends a
+		// failed record again, so the option causes no duplicates.
+		opts = append(opts, kgo.AllowIdempotentProduceCancellation())
 	}
 	if f.partition >= 0 {
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
@@ -77,130 +85,137 @@ func (f *produceFlags) options(topic string) ([]kgo.Opt, error) {
 	return opts, nil
 }
 
+const (
+	deliveryTimeout = 2 * time.Minute // how long a record may stay without an answer, as in Kafka's clients
+	countTimeout    = time.Second     // how long a command that stops early counts the lines left in a file
+)
+
+// run produces every line of the input and waits until all are acknowledged. A signal or the first
+// failed record stops it: records in flight get stopGrace, and the error has the counts.
 func (f *produceFlags) run(ctx context.Context, in io.Reader, topic string) error {
 	opts, err := f.options(topic)
 	if err != nil {
 		return err
 	}
-	p := startProgress("produced", f.progress)
-	defer p.end()
-	if f.file != "-" {
-		file, err := os.Open(f.file)
-		if err != nil {
-			return err
-		}
-		defer file.Close() // read only: nothing to lose
-		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
-			p.total.Store(info.Size())
-		}
-		in = file
-	}
-	cl, err := f.to.client(ctx, opts...)
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	return f.lines(ctx, cl, in, p)
-}
-
-const (
-	deliveryTimeout = 2 * time.Minute // how long a record may stay without an answer, as in Kafka's clients
-	flushTimeout    = 5 * time.Second // how long an interrupted command waits for the answers of what it sent
-	linesAhead      = 1024            // lines read before the client takes them
-)
-
-// lines produces every line of in and waits until all are acknowledged; the first failure ends it. An interrupt ends the reading: what was read is still written.
-func (f *produceFlags) lines(ctx context.Context, cl *kgo.Client, in io.Reader, p *progress) error {
 	headers, err := f.recordHeaders()
 	if err != nil {
 		return err
 	}
-	sending, cancel := context.WithCancelCause(context.WithoutCancel(ctx))
-	defer cancel(nil)
-	lines := readLines(sending, in, int(f.maxBytes))
-	for {
-		select {
-		case l, more := <-lines:
-			if !more {
-				return flush(sending, cl)
-			}
-			if l.err != nil {
-				return errors.Join(l.err, flush(sending, cl))
-			}
-			size := int64(len(l.text))
-			cl.Produce(sending, f.record(l.text, headers), func(_ *kgo.Record, err error) {
-				if err != nil {
-					cancel(err) // the first one counts
-					return
-				}
-				p.add(1, size)
-				p.done.Add(size + 1)
-			})
-		case <-sending.Done():
-			return context.Cause(sending)
-		case <-ctx.Done():
-			limited, stop := context.WithTimeout(sending, flushTimeout)
-			defer stop()
-			return errors.Join(ctx.Err(), flush(limited, cl))
+	if f.file != "-" {
+		// Opening a named pipe blocks until it has a writer.
+		file, err := interruptibly(ctx, func() (*os.File, error) { return os.Open(f.file) })
+		if err != nil {
+			return err
 		}
+		defer file.Close() // read only: nothing to lose
+		in = file
 	}
+	p := &production{produceFlags: f, parsedHeaders: headers, meter: startProgress("produced", f.progress)}
+	defer p.meter.end()
+	stopping, stop := context.WithCancel(ctx)
+	defer stop()
+	p.stop = stop
+	if size, ok := regularFileSize(in); ok {
+		p.meter.total.Store(size)
+		p.fromFile = true
+	} else {
+		in = &interruptibleReader{ctx: stopping, r: in}
+	}
+	p.input = newLineReader(in, int(f.maxBytes), f.raw)
+
+	err = p.send(stopping, opts)
+	if err == nil && ctx.Err() == nil {
+		return nil
+	}
+	stop()
+	if err == nil || ctx.Err() != nil && errors.Is(err, context.Canceled) {
+		return &interruptedError{p.summary()}
+	}
+	return fmt.Errorf("%w\n%s", err, p.summary())
 }
 
-// flush waits for the answers of everything produced; the failure of a record comes before that of the waiting.
-func flush(ctx context.Context, cl *kgo.Client) error {
-	if err := cl.Flush(ctx); err != nil && ctx.Err() == nil {
+func regularFileSize(in io.Reader) (size int64, regular bool) {
+	if file, ok := in.(*os.File); ok {
+		if info, err := file.Stat(); err == nil && info.Mode().IsRegular() {
+			return info.Size(), true
+		}
+	}
+	return 0, false
+}
+
+// production is one run of produce.
+type production struct {
+	*produceFlags
+	parsedHeaders []kgo.RecordHeader
+	input         *lineReader
+	fromFile      bool      // the input is a regular file
+	meter         *progress // counts the acknowledged records
+	handed        int64     // records given to the client
+	stop          context.CancelFunc
+	failure       atomic.Pointer[error] // of the first record that failed
+}
+
+// send produces lines until the input or ctx ends, and then waits for the acknowledgements.
+func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
+	// The end of the client also ends a Produce call that is blocked by a full buffer.
+	alive, cancel := withGrace(ctx, stopGrace)
+	defer cancel()
+	cl, err := p.to.clientUntil(ctx, alive, opts...)
+	if err != nil {
 		return err
 	}
-	return context.Cause(ctx)
-}
-
-// line is a line in memory of its own, without its end, or why there is none.
-type line struct {
-	text []byte
-	err  error
-}
-
-// readLines reads on a goroutine of its own, which may stay in a read that nothing ends, such as a terminal's, until the process does.
-func readLines(ctx context.Context, in io.Reader, limit int) <-chan line {
-	lines := make(chan line, linesAhead)
-	go func() {
-		defer close(lines)
-		r := bufio.NewReaderSize(in, 1<<20)
-		for {
-			text, err := readLine(r, limit)
-			if err == io.EOF {
-				return
-			}
-			select {
-			case lines <- line{text, err}:
-			case <-ctx.Done():
-				return
-			}
-			if err != nil {
-				return
-			}
-		}
-	}()
-	return lines
-}
-
-// readLine returns the next line in memory of its own, without its end; longer than limit is an error before it is held.
-func readLine(r *bufio.Reader, limit int) ([]byte, error) {
-	var line []byte
-	for {
-		part, err := r.ReadSlice('\n')
-		line = append(line, part...)
-		switch {
-		case len(line) > limit:
-			return nil, fmt.Errorf("a line is longer than --max-bytes %d", limit)
-		case err == bufio.ErrBufferFull:
-			continue
-		case err == io.EOF && len(line) > 0, err == nil:
-			return bytes.TrimSuffix(bytes.TrimSuffix(line, []byte("\n")), []byte("\r")), nil
-		default:
-			return nil, err
+	defer cl.Close()
+	answered := func(size int64, err error) {
+		if err == nil {
+			p.meter.add(1, size)
+			p.meter.done.Add(size + 1)
+		} else if alive.Err() == nil {
+			first := err
+			p.failure.CompareAndSwap(nil, &first)
+			p.stop()
 		}
 	}
+	var readErr error
+	// After a signal, lines that were already taken from a pipe are still sent: they exist nowhere else.
+	for p.failure.Load() == nil && alive.Err() == nil && (ctx.Err() == nil || !p.fromFile) {
+		var line []byte
+		if line, readErr = p.input.next(); readErr != nil {
+			break
+		}
+		p.handed++
+		size := int64(len(line))
+		cl.Produce(context.Background(), p.record(line, p.parsedHeaders),
+			func(_ *kgo.Record, err error) { answered(size, err) })
+	}
+	if errors.Is(readErr, io.EOF) || errors.Is(readErr, context.Canceled) {
+		readErr = nil
+	}
+	flushErr := cl.Flush(alive)
+	if failure := p.failure.Load(); failure != nil {
+		return errors.Join(*failure, readErr)
+	}
+	return cmp.Or(readErr, flushErr)
+}
+
+// summary says what became of the input. It reads no further from a pipe or a terminal.
+func (p *production) summary() string {
+	ctx, cancel := context.WithTimeout(context.Background(), countTimeout)
+	defer cancel()
+	p.input.countRest(ctx)
+	acknowledged, verb := p.meter.records.Load(), "acknowledged"
+	if p.acks == "0" {
+		verb = "written to the connection"
+	}
+	missing := p.input.lines - acknowledged
+	text := fmt.Sprintf("%s %s, %d not %[2]s", count(acknowledged, "record"), verb, missing)
+	if missing > 0 {
+		text += fmt.Sprintf(" (%d not sent, %d may or may not be in the topic)",
+			p.input.lines-p.handed, p.handed-acknowledged)
+	}
+	if !p.input.ended {
+		text += "; any further input was not read"
+	}
+	return text
 }
 
 func (f *produceFlags) recordHeaders() ([]kgo.RecordHeader, error) {

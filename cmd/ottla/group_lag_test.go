@@ -1,0 +1,21 @@
+package main
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+func TestExplainDoesNotTakeAnUnknownLagForZero(t *testing.T) {
+	offline := kadm.GroupMemberLag{Lag: -1, Err: kerr.LeaderNotAvailable}
+	for _, known := range []int64{0, 7} {
+		s := newStory(lagOf(kadm.GroupMemberLag{Lag: known}, offline, offline), nil, noon)
+		words := s.words(noon)
+		if s.Records != known || !strings.Contains(words, "unknown in 2 partitions") ||
+			strings.Contains(words, "has read everything") {
+			t.Errorf("with a known lag of %d: %s", known, words)
+		}
+	}
+}

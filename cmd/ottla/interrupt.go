@@ -1,0 +1,89 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"io"
+	"time"
+)
+
+// stopGrace is how long a command that has to stop still waits for work in flight: records that
+// are not acknowledged yet, the last offset commit, a write to standard output.
+const stopGrace = 2 * time.Second
+
+// withGrace returns a context that ends the given time after ctx does.
+func withGrace(ctx context.Context, grace time.Duration) (context.Context, context.CancelFunc) {
+	later, cancel := context.WithCancel(context.WithoutCancel(ctx))
+	stop := context.AfterFunc(ctx, func() {
+		select {
+		case <-time.After(grace):
+			cancel()
+		case <-later.Done():
+		}
+	})
+	return later, func() {
+		stop()
+		cancel()
+	}
+}
+
+// interruptedError ends a command that a signal has stopped, with a message for the user.
+type interruptedError struct{ message string }
+
+func (e *interruptedError) Error() string { return "interrupted: " + e.message }
+func (e *interruptedError) Unwrap() error { return context.Canceled }
+
+// interruptibly returns the result of a call that may block for good, such as a read from a
+// terminal, or ctx's error if ctx ends first. The call then goes on until the process exits.
+func interruptibly[T any](ctx context.Context, call func() (T, error)) (T, error) {
+	type result struct {
+		value T
+		err   error
+	}
+	var zero T
+	if err := ctx.Err(); err != nil {
+		return zero, err
+	}
+	results := make(chan result, 1)
+	go func() {
+		value, err := call()
+		results <- result{value, err}
+	}()
+	select {
+	case r := <-results:
+		return r.value, r.err
+	case <-ctx.Done():
+		return zero, ctx.Err()
+	}
+}
+
+// interruptibleReader fails every Read once ctx has ended, including one that is blocked.
+type interruptibleReader struct {
+	ctx context.Context
+	r   io.Reader
+	buf []byte // an abandoned read must not write to the caller's memory
+}
+
+func (r *interruptibleReader) Read(p []byte) (int, error) {
+	if len(r.buf) < len(p) {
+		r.buf = make([]byte, len(p))
+	}
+	buf := r.buf[:len(p)]
+	n, err := interruptibly(r.ctx, func() (int, error) { return r.r.Read(buf) })
+	return copy(p, buf[:n]), err
+}
+
+// interruptibleWriter fails every Write once ctx has ended, including one that is blocked by a full
+// pipe. The caller must not change the bytes of a failed Write.
+type interruptibleWriter struct {
+	ctx context.Context
+	w   io.Writer
+}
+
+func (w interruptibleWriter) Write(p []byte) (int, error) {
+	n, err := interruptibly(w.ctx, func() (int, error) { return w.w.Write(p) })
+	if errors.Is(err, context.Canceled) {
+		err = &interruptedError{"standard output is not being read, so the last records were not printed"}
+	}
+	return n, err
+}
