@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"net"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -44,6 +45,11 @@ func (n *Node) loadSecret() error {
 	}
 	if text == "" {
 		text = peer.MintSecret()
+	}
+	// The mark stays part of the secret: all nodes of a running cluster may share the same file.
+	if strings.HasPrefix(text, "\ufeff") || strings.HasPrefix(text, "\xff\xfe") || strings.HasPrefix(text, "\xfe\xff") {
+		n.Logger.Warn("the cluster secret begins with a byte order mark, which counts as part of it; " +
+			"if other nodes refuse the secret, save the file as UTF-8 without a byte order mark")
 	}
 	var err error
 	n.Secret = text

@@ -175,3 +175,18 @@ func TestConcurrentScrapesShareOneCollection(t *testing.T) {
 		scrapes.Wait()
 	})
 }
+
+func TestALogDirectoryWhoseNameIsNotUTF8DoesNotFailTheScrape(t *testing.T) {
+	n, err := Start(t.Context(), Config{
+		Data: "/donn\xe9es", FS: vfs.NewMem(), Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := scrapeLag(t, n); len(got["complete"]) != 1 {
+		t.Errorf("got %v", got)
+	}
+	if err := n.Close(t.Context()); err != nil {
+		t.Error(err)
+	}
+}

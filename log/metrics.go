@@ -1,8 +1,10 @@
 package log
 
 import (
+	"strconv"
 	"sync/atomic"
 	"time"
+	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
 )
@@ -94,15 +96,19 @@ func (m *Metrics) Collect(c chan<- prometheus.Metric) {
 	c <- prometheus.MustNewConstMetric(m.files, prometheus.GaugeValue, float64(s.files.Open()))
 	for _, d := range s.dirs {
 		size, logs := d.figures()
-		c <- prometheus.MustNewConstMetric(m.size, prometheus.GaugeValue, float64(size), d.path)
-		c <- prometheus.MustNewConstMetric(m.logs, prometheus.GaugeValue, float64(logs), d.path)
-		c <- prometheus.MustNewConstMetric(m.offline, prometheus.GaugeValue, one(d.err() != nil), d.path)
-		c <- prometheus.MustNewConstMetric(m.free, prometheus.GaugeValue, float64(d.room.free.Load()), d.path)
-		c <- prometheus.MustNewConstMetric(m.full, prometheus.GaugeValue, one(d.room.refusal.Load() != nil), d.path)
-		if d.room.ballast != nil { // the directory could be read
-			c <- prometheus.MustNewConstMetric(m.ballast, prometheus.GaugeValue, float64(d.room.ballast.Size()), d.path)
+		path := d.path
+		if !utf8.ValidString(path) { // such a label would fail the whole scrape
+			path = strconv.Quote(path)
 		}
-		c <- prometheus.MustNewConstMetric(m.stalled, prometheus.GaugeValue, d.stallIn().Seconds(), d.path)
+		c <- prometheus.MustNewConstMetric(m.size, prometheus.GaugeValue, float64(size), path)
+		c <- prometheus.MustNewConstMetric(m.logs, prometheus.GaugeValue, float64(logs), path)
+		c <- prometheus.MustNewConstMetric(m.offline, prometheus.GaugeValue, one(d.err() != nil), path)
+		c <- prometheus.MustNewConstMetric(m.free, prometheus.GaugeValue, float64(d.room.free.Load()), path)
+		c <- prometheus.MustNewConstMetric(m.full, prometheus.GaugeValue, one(d.room.refusal.Load() != nil), path)
+		if d.room.ballast != nil { // the directory could be read
+			c <- prometheus.MustNewConstMetric(m.ballast, prometheus.GaugeValue, float64(d.room.ballast.Size()), path)
+		}
+		c <- prometheus.MustNewConstMetric(m.stalled, prometheus.GaugeValue, d.stallIn().Seconds(), path)
 	}
 }
 
