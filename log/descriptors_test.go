@@ -173,6 +173,7 @@ func TestUnsyncedLogsAreFlushedWhenDescriptorsGetShort(t *testing.T) {
 			mustAppend(t, l, records(nowMs(), "the first flush creates the directory"), 0)
 			mustFlush(t, l)
 		}
+		time.Sleep(time.Second) // no flush is scheduled after this
 		for _, l := range logs {
 			mustAppend(t, l, records(nowMs(), "x"), 0)
 		}
