@@ -53,6 +53,7 @@ func askReplica(x *exchange, topic string, id [16]byte) {
 		x.ask(4, end)
 		fetch := fetchOf(topic, id, 0)
 		fetch.ReplicaID = replica
+		x.ask(10, fetch)
 		x.ask(11, fetch)
 	}
 }
