@@ -106,7 +106,7 @@ func TestASignalStopsProduceWhoseBufferIsFull(t *testing.T) {
 	write(1)
 	b.ottla(t, "", "consume", "t", "-c", "1")
 	f.frozen.Store(true)
-	write(inputBuffer / 4) // more records than the client buffers
+	write(inputBuffer) // two reads; the client buffers 50,000 records, so the second read fills it
 	<-f.dropped
 	code, said := signal()
 	// The freeze may overtake the first acknowledgement, and the signal may overtake the last read.
