@@ -99,14 +99,14 @@ func TestASignalStopsProduceWhoseBufferIsFull(t *testing.T) {
 	defer pipe.Close()
 	signal := startCommand(t, in, io.Discard, "produce", "t", "-b", b.address)
 	write := func(lines int) {
-		if _, err := io.WriteString(pipe, strings.Repeat("x\n", lines)); err != nil {
+		if _, err := io.WriteString(pipe, strings.Repeat("\n", lines)); err != nil {
 			t.Fatal(err)
 		}
 	}
 	write(1)
 	b.ottla(t, "", "consume", "t", "-c", "1")
 	f.frozen.Store(true)
-	write(inputBuffer) // two reads; the client buffers 50,000 records, so the second read fills it
+	write(inputBuffer) // one read, with more than the 50,000 records that the client buffers
 	<-f.dropped
 	code, said := signal()
 	// The freeze may overtake the first acknowledgement, and the signal may overtake the last read.
