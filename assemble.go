@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"maps"
 	"net/netip"
+	"os"
 	"strconv"
 	"strings"
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/limits"
 	"ottla/log"
 	"ottla/log/purgatory"
 	"ottla/protocol"
@@ -31,6 +33,7 @@ func (n *Node) openStore(context.Context) error {
 	n.freeMin.Store(v.Int(freeMinName))
 	store, err := log.OpenStore(log.StoreOptions{FS: n.FS, Dirs: n.dirs, Logger: n.Logger, Metrics: n.metrics.log,
 		RetentionCheck: ms(v, "log.retention.check.interval.ms"), Checkpoint: checkpointInterval(v),
+		MaxOpenFiles: n.budgets.Descriptors.Files, WriteBehindBytes: n.budgets.Memory.WriteBehind,
 		Failed: n.broker.wake, Cordoned: n.cordoned,
 		Scrub:      log.Scrub{BytesPerSecond: v.Int("ottla.scrub.bytes.per.second"), Period: ms(v, "ottla.scrub.period.ms")},
 		Room:       log.RoomOptions{FreeMin: n.freeMin.Load, Changed: n.broker.wake, Ballast: v.Int("ottla.ballast.bytes")},
@@ -95,6 +98,9 @@ func (n *Node) listen(ctx context.Context) error {
 	if err := n.reconcileProperties(); err != nil {
 		return err
 	}
+	if err := n.deriveBudgets(); err != nil {
+		return err
+	}
 	listener, err := n.ListenFunc(ctx, "tcp", n.Listen)
 	if err != nil {
 		return fmt.Errorf("listen: %w", err)
@@ -110,15 +116,21 @@ func (n *Node) listen(ctx context.Context) error {
 	n.server = server.New(server.Options{
 		Dispatcher: &n.doors, Settler: &n.doors, Patience: patience{n}, Logger: n.Logger, Metrics: n.metrics.server, MaxFrame: handlers.MaxFrame(frame), MaxPeerFrame: handlers.MaxPeerFrame(frame),
 		MemoryBudget: v.Int("ottla.memory.budget.bytes"),
-		MaxPeers:     maxPeers,
+		MaxPeers:     n.budgets.Descriptors.Peers,
 		Early:        n.doors.early, PeerEnded: n.peers.connectionEnded, IdleTimeout: idleTimeout(v),
 	})
 	n.closing = append(n.closing, n.stopServing)
 	return n.limitConnections(v)
 }
 
-// maxPeers is how many connections of nodes have slots of their own: a thousand brokers to the leader of the quorum, with three each.
-const maxPeers = 4096
+// deriveBudgets fits the node into the host's limits, or says why it cannot run there.
+func (n *Node) deriveBudgets() (err error) {
+	if n.budgets, err = limits.Derive(os.DirFS("/"), n.values(), len(n.dirs), n.Logger); err != nil {
+		return err
+	}
+	n.Properties = n.budgets.Memory.Apply(n.Properties)
+	return nil
+}
 
 // startServing answers connections from here on: those of nodes, and when the doors are open those of clients.
 func (n *Node) startServing() {
@@ -180,7 +192,7 @@ func (n *Node) openHandlers(context.Context) error {
 	v := n.values()
 	o := handlers.Options{
 		Broker: n.id, Roles: n.roles, Controller: n.metadata, Authorizer: handlers.AllowAll{}, LogDirs: logDirs{n}, Nodes: n.peers.nodes(),
-		Purgatory: n.purgatory, Sessions: session.NewCache(session.Options{Slots: int(v.Int("max.incremental.fetch.session.cache.slots")), MaxPartitions: session.DefaultMaxPartitions, MinEviction: session.DefaultMinEviction}), Settings: n.values, Quotas: n.quotas,
+		Purgatory: n.purgatory, Sessions: session.NewCache(session.Options{Slots: int(v.Int("max.incremental.fetch.session.cache.slots")), MaxPartitions: n.budgets.Memory.SessionPartitions, MinEviction: session.DefaultMinEviction}), Settings: n.values, Quotas: n.quotas,
 		AnswerLocalAddress: n.Advertise == "", Logger: n.Logger,
 	}
 	// Not in the list above: a nil pointer in an interface is not nil.

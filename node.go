@@ -12,6 +12,7 @@ import (
 	"ottla/controller"
 	"ottla/group"
 	"ottla/group/txn"
+	"ottla/internal/limits"
 	"ottla/log"
 	"ottla/log/purgatory"
 	"ottla/protocol"
@@ -29,6 +30,7 @@ type Node struct {
 	clusterID string
 	metrics   *metrics
 	failed    failure
+	budgets   limits.Budgets
 
 	freeMin      atomic.Int64 // ottla.disk.free.min.bytes in force
 	store        *log.Store

@@ -141,6 +141,7 @@ func (l *Log) cleanGroup(ctx context.Context, p *compact.Pass, group []*segment.
 	if err := l.leaveRedo(); err != nil {
 		return nil, errors.Join(err, draft.Discard())
 	}
+	defer l.dir().store.mustOpen()()
 	next, renamed, committed, err := draft.Replace(group, nowMs())
 	if err != nil {
 		if committed {

@@ -14,6 +14,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla"
+	"ottla/internal/limits"
 	"ottla/log/batch"
 	"ottla/protocol/config"
 	"ottla/protocol/listener"
@@ -148,6 +149,9 @@ func (f *serveFlags) run(c *cobra.Command) error {
 	}
 	if err := batch.GiveWay(); err != nil {
 		logger.Warn("large compressed batches may have others wait for milliseconds", "error", err)
+	}
+	if limit, err := limits.CgroupMemory(os.DirFS("/")); err == nil { // the node logs an error
+		limits.LimitRuntime(limit)
 	}
 	n, err := ottla.Start(c.Context(), f.node)
 	if err != nil && c.Context().Err() != nil && errors.Is(err, context.Canceled) {

@@ -20,7 +20,7 @@ func Groups(segs []*segment.Segment, end protocol.Offset, maxBytes int64) [][]*s
 		if i+1 < len(segs) {
 			next = segs[i+1].Base()
 		}
-		if n := len(out) - 1; n >= 0 && size+s.Size() <= maxBytes && next-1-out[n][0].Base() <= math.MaxInt32 && len(out[n]) < maxMembers {
+		if n := len(out) - 1; n >= 0 && size+s.Size() <= maxBytes && next-1-out[n][0].Base() <= math.MaxInt32 && len(out[n]) < min(maxMembers, s.MaxSwap()) {
 			out[n] = append(out[n], s)
 			size += s.Size()
 			continue

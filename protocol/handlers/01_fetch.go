@@ -331,6 +331,7 @@ func (f *fetchCall) readOne(r *fetchRead) error {
 	out := &f.out
 	size := out.Size()
 	r.from, r.omitted = out.Range, out.Omitted
+	r.from.Source = r.from.Source.ForReply()
 	r.counted = max(int64(size), min(out.Available, int64(p.MaxBytes)))
 	f.bytes += size
 	f.available += r.counted
