@@ -24,6 +24,7 @@ func (n *Node) openCoordinators() {
 	n.groups = group.New(group.Options{
 		Settings: group.SettingsOf(n.values()), Topics: groupTopics{n}, Logger: n.Logger, Metrics: n.metrics.groups,
 		Settle: n.store.Settle, Enlist: n.enlistGroup, Leaders: leaders,
+		MaxLagSeries: func() int { return int(n.values().Int("ottla.metrics.lag.max.series")) },
 	})
 	n.metadata.Subscribe(n.followGroups)
 	var once sync.Once

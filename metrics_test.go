@@ -7,6 +7,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -189,4 +190,23 @@ func TestALogDirectoryWhoseNameIsNotUTF8DoesNotFailTheScrape(t *testing.T) {
 	if err := n.Close(t.Context()); err != nil {
 		t.Error(err)
 	}
+}
+
+func TestTheLagSeriesLimitAppliesWithoutARestart(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := startLagCluster(t)
+		for _, limit := range []int{2, 0, 6} {
+			set := kadm.AlterConfig{Name: "ottla.metrics.lag.max.series", Value: new(strconv.Itoa(limit))}
+			altered, err := c.admin.AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{set})
+			if err != nil || altered[0].Err != nil {
+				t.Fatal(altered, err)
+			}
+			time.Sleep(time.Second) // every node has the new value
+			got := scrapeLag(t, c.nodes...)
+			if len(got["records"]) != limit || len(got["seconds"]) != limit ||
+				slices.Max(got["omitted_records"]) != float64(600-100*limit) {
+				t.Errorf("with a limit of %d: %v", limit, got)
+			}
+		}
+	})
 }

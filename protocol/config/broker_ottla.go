@@ -29,6 +29,8 @@ var ottlaRows = []row{
 		"Bytes of old records that the whole node reads again each second to check them; 0 switches the scrub off."},
 	{"ottla.scrub.period.ms", Long, "604800000", ReadOnly, applied, atLeast(1),
 		"How often every partition's closed segments are read again and checked."},
+	{"ottla.metrics.lag.max.series", Int, "5000", ClusterWide, applied, atLeast(0),
+		"Most series of each consumer lag metric on a broker. The largest lags are kept and the rest are counted."},
 	{"ottla.pprof", Boolean, "false", ReadOnly, applied, nil,
 		"Serves profiles under /debug/pprof on the HTTP address."},
 }
