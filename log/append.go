@@ -113,6 +113,7 @@ func (l *Log) checkSize(h *batch.Header, c *Config) error {
 func (l *Log) validate(records []byte, h *batch.Header, c *Config, now int64, info *AppendInfo) error {
 	err := batch.Validate(records, h, batch.ValidateOptions{
 		Partition: l.tp, KeysRequired: c.Compact, Now: now, Timestamps: c.Timestamps, MaxDecompressed: maxDecompressed,
+		MaxRecordBytes: c.MaxRecordBytes,
 	})
 	if err == nil {
 		return nil // before the variable that follows, which is allocated

@@ -16,6 +16,7 @@ type Config struct {
 	RetentionBytes, RetentionMs              int64 // -1: no limit
 	FileDeleteDelayMs                        int64
 	MaxMessageBytes                          int
+	MaxRecordBytes                           int  // of a compressed batch, after decompression; 0: no limit
 	Compact, Delete                          bool // cleanup.policy
 	MinCleanableRatio                        float64
 	DeleteRetentionMs                        int64 // of tombstones
@@ -38,6 +39,7 @@ func ConfigFrom(v config.Values) Config {
 		RetentionBytes: v.Int("retention.bytes"), RetentionMs: v.Int("retention.ms"),
 		FileDeleteDelayMs: v.Int("file.delete.delay.ms"),
 		MaxMessageBytes:   int(v.Int("max.message.bytes")),
+		MaxRecordBytes:    int(v.Int("max.decompressed.message.bytes")),
 		MinCleanableRatio: v.Float("min.cleanable.dirty.ratio"), DeleteRetentionMs: v.Int("delete.retention.ms"),
 		MinCompactionLagMs: v.Int("min.compaction.lag.ms"), MaxCompactionLagMs: v.Int("max.compaction.lag.ms"),
 		Timestamps: batch.TimestampRule{
@@ -78,7 +80,7 @@ func DefaultConfig() Config {
 		SegmentBytes: 1 << 30, SegmentMs: 7 * 24 * 3600 * 1000, SegmentIndexBytes: 10 << 20, IndexIntervalBytes: 4096,
 		Durable: true, FlushMessages: math.MaxInt64, FlushMs: math.MaxInt64,
 		RetentionBytes: -1, RetentionMs: 7 * 24 * 3600 * 1000, FileDeleteDelayMs: 60_000,
-		MaxMessageBytes: 1<<20 + batch.Overhead, Delete: true,
+		MaxMessageBytes: 1<<20 + batch.Overhead, MaxRecordBytes: math.MaxInt32 - 8, Delete: true,
 		MinCleanableRatio: 0.5, DeleteRetentionMs: 24 * 3600 * 1000, MaxCompactionLagMs: math.MaxInt64,
 		Timestamps: batch.TimestampRule{BeforeMaxMs: math.MaxInt64, AfterMaxMs: 3_600_000},
 	}

@@ -13,6 +13,9 @@ type ValidateOptions struct {
 	Now             int64                   // milliseconds
 	Timestamps      TimestampRule
 	MaxDecompressed int // bytes that the records may inflate to
+	// MaxRecordBytes limits each record of a compressed batch, without its length field
+	// (max.decompressed.message.bytes). 0 means no limit.
+	MaxRecordBytes int
 
 	stamped bool // the client has set the timestamp type to LogAppendTime
 }

@@ -19,6 +19,7 @@ type walker struct {
 	opened   source // src as it was at first
 	inflated int    // bytes that src has given
 	limit    int    // of inflated
+	largest  int    // of one compressed record; 0: no limit
 	err      error  // the first of a long record; here and not there, so that the walker stays on the stack
 }
 
@@ -69,6 +70,9 @@ func walkUpTo(limit int, records []byte, h *Header, o *ValidateOptions) (newest 
 		return 0, err
 	}
 	defer w.release()
+	if w.opened != nil && o.MaxRecordBytes < o.MaxDecompressed {
+		w.largest = o.MaxRecordBytes
+	}
 	return w.walk(h, o)
 }
 
@@ -120,11 +124,15 @@ func (w *walker) end(h *Header) error {
 
 // next checks the next record. Of rec's fields, times, offset and whether the key is null can be relied on.
 func (w *walker) next(h *Header, rec *Record) error {
-	if w.src != nil {
+	if w.src != nil || w.largest > 0 {
 		if err := w.fill(maxVarint); err != nil {
 			return err
 		}
 		if length, n := varint(w.rest); n > 0 && length > 0 {
+			if w.largest > 0 && int(length) > w.largest {
+				return protocol.Errorf(kerr.InvalidRecord,
+					"a record of %d bytes exceeds max.decompressed.message.bytes, which is %d", length, w.largest)
+			}
 			size := int64(n) + int64(length)
 			if size > int64(len(w.window)) {
 				return w.long(h, rec)

@@ -64,6 +64,6 @@ var logRows = []row{
 		"Largest batch that producers may write unless the topic says otherwise, in bytes."},
 	{"producer.id.expiration.ms", Int, "86400000", ClusterWide, applied, atLeast(1),
 		"An idempotent producer that has not written for this long is forgotten. Milliseconds."},
-	{"max.decompressed.message.bytes", Int, maxArray, ClusterWide, inert, between(1, maxArrayBytes),
+	{"max.decompressed.message.bytes", Int, maxArray, ClusterWide, applied, between(1, maxArrayBytes),
 		"Largest record of a compressed batch after decompression unless the topic says otherwise, in bytes."},
 }

@@ -42,7 +42,7 @@ var topicRows = []topicRow{
 		"Milliseconds for which segments of a tiered partition stay on local disk; -2 takes retention.ms."}, "log.local.retention.ms"},
 	{row{"max.compaction.lag.ms", Long, maxInt64, ClusterWide, applied, atLeast(1),
 		"Longest time that a record of a compacted topic may go without being looked at by compaction. Milliseconds."}, "log.cleaner.max.compaction.lag.ms"},
-	{row{"max.decompressed.message.bytes", Int, maxArray, ClusterWide, inert, between(1, maxArrayBytes),
+	{row{"max.decompressed.message.bytes", Int, maxArray, ClusterWide, applied, between(1, maxArrayBytes),
 		"Largest record of a compressed batch after decompression, in bytes."}, "max.decompressed.message.bytes"},
 	{row{"max.message.bytes", Int, "1048588", ClusterWide, applied, atLeast(0),
 		"Largest batch that producers may write, in bytes, as it arrives (compressed)."}, "message.max.bytes"},
