@@ -190,9 +190,14 @@ func (d *doors) Settle()         { d.settler.Load().Settle() }
 
 func (n *Node) openHandlers(context.Context) error {
 	v := n.values()
+	sessions := session.NewCache(session.Options{
+		Slots:         int(v.Int("max.incremental.fetch.session.cache.slots")),
+		MaxPartitions: n.budgets.Memory.SessionPartitions,
+		MinEviction:   session.DefaultMinEviction,
+	})
 	o := handlers.Options{
 		Broker: n.id, Roles: n.roles, Controller: n.metadata, Authorizer: handlers.AllowAll{}, LogDirs: logDirs{n}, Nodes: n.peers.nodes(),
-		Purgatory: n.purgatory, Sessions: session.NewCache(session.Options{Slots: int(v.Int("max.incremental.fetch.session.cache.slots")), MaxPartitions: n.budgets.Memory.SessionPartitions, MinEviction: session.DefaultMinEviction}), Settings: n.values, Quotas: n.quotas,
+		Purgatory: n.purgatory, Sessions: sessions, Settings: n.values, Quotas: n.quotas,
 		AnswerLocalAddress: n.Advertise == "", Logger: n.Logger,
 	}
 	// Not in the list above: a nil pointer in an interface is not nil.
