@@ -1,0 +1,179 @@
+package cluster
+
+import (
+	"runtime"
+	"slices"
+	"strconv"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/protocol/config"
+)
+
+// sampleValues are two values for the configs whose values cannot be made up from the default.
+var sampleValues = map[string][2]string{
+	"cleanup.policy": {"compact,delete", "delete"}, "log.cleanup.policy": {"compact,delete", "delete"},
+	"compression.type": {"gzip", "lz4"}, "compression.gzip.level": {"2", "3"},
+	"message.timestamp.type":                  {"LogAppendTime", "CreateTime"},
+	"log.message.timestamp.type":              {"LogAppendTime", "CreateTime"},
+	"leader.replication.throttled.replicas":   {"7:1", "8:1"},
+	"follower.replication.throttled.replicas": {"7:1", "8:1"},
+	"ottla.durability":                        {"memory", "durable"},
+	"ottla.drained":                           {"77", "78"}, "ottla.decommissioned": {"77", "78"},
+	"ottla.quorum.voters":              {"5", "3"},
+	"cordoned.log.dirs":                {"/none", "/neither"},
+	"max.connections.per.ip.overrides": {"10.9.9.9:1", "10.9.9.9:2"},
+}
+
+// samplesOf is two different valid values of a config.
+func samplesOf(t *testing.T, d *config.Definition) [2]string {
+	if values, ok := sampleValues[d.Name]; ok {
+		return values
+	}
+	switch d.Type {
+	case config.Boolean:
+		return [2]string{"false", "true"}
+	case config.Double:
+		return [2]string{"0.25", "0.75"}
+	case config.Short, config.Int, config.Long:
+		n, err := strconv.ParseInt(d.Default, 10, 64)
+		if err != nil || n < 0 {
+			n = 100_000_000
+		}
+		if n > 1<<30 {
+			n -= 3
+		}
+		return [2]string{strconv.FormatInt(n+1, 10), strconv.FormatInt(n+2, 10)}
+	}
+	t.Fatalf("add two values of %s to sampleValues", d.Name)
+	return [2]string{}
+}
+
+// TestEveryDynamicSettingIsReadAfterAChange sets each applied dynamic config twice, in each layer that
+// accepts it, and waits until a running node has read the new value from that layer. A config that
+// is read once, or from only some of the layers, fails.
+func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 2)
+		c.start(0, c.jbod(0))
+		c.start(1, c.jbod(1, c.address(0)))
+		admin := c.nodes[0].admin(t)
+		if _, err := admin.CreateTopic(t.Context(), 1, 2, nil, "t"); err != nil {
+			t.Fatal(err)
+		}
+		c.fill(c.nodes[0], "t", 0, 10)
+		for _, d := range slices.Concat(config.All(config.Topic), config.All(config.Broker)) {
+			layers := []config.Source{config.TopicOverride}
+			if d.Scope == config.Broker {
+				layers = []config.Source{config.DynamicBroker, config.DynamicDefault}
+			}
+			for _, layer := range layers {
+				switch {
+				case d.Mode == config.ReadOnly, config.NoEffect(layer, d.Name) != "":
+				case d.Mode == config.PerBroker && layer == config.DynamicDefault: // refused
+				case d.Name == "min.insync.replicas" && layer == config.DynamicBroker: // refused
+				case d.Name == "unclean.leader.election.enable":
+					// Read only while a partition is offline: see TestUncleanElectionHoweverItIsEnabled.
+				default:
+					c.expectChangesRead(admin, d, layer)
+				}
+			}
+		}
+	})
+}
+
+func (c *cluster) expectChangesRead(admin *kadm.Client, d *config.Definition, layer config.Source) {
+	t := c.t
+	if codec, ok := strings.CutSuffix(strings.TrimPrefix(d.Name, "compression."), ".level"); ok {
+		mustAlter(t, admin, layer, 1, "compression.type", &codec)
+		defer mustAlter(t, admin, layer, 1, "compression.type", nil)
+	}
+	for _, value := range samplesOf(t, d) {
+		var seen atomic.Bool
+		stop := config.ObserveReads(func(r config.Read) {
+			named := r.Definition.Name == d.Name ||
+				slices.ContainsFunc(r.Definition.Synonyms, func(s config.Synonym) bool { return s.Name == d.Name })
+			if named && r.Value == value && r.Source == layer && !readByValidation() {
+				seen.Store(true)
+			}
+		})
+		mustAlter(t, admin, layer, 1, d.Name, &value)
+		for try := 0; try < 100 && !seen.Load(); try++ {
+			c.exercise(admin, d)
+			time.Sleep(100 * time.Millisecond)
+		}
+		if stop(); !seen.Load() {
+			t.Errorf("%s=%s was set in layer %d, and no node has read it", d.Name, value, layer)
+		}
+	}
+	var original *string
+	if d.Name == "min.insync.replicas" && layer == config.DynamicDefault {
+		original = &d.Default // the cluster's default cannot be removed
+	}
+	mustAlter(t, admin, layer, 1, d.Name, original)
+}
+
+// exercise makes the requests that have a node read the configs that it reads at use.
+func (c *cluster) exercise(admin *kadm.Client, d *config.Definition) {
+	c.lying(0, "/data", "t")
+	c.nodes[0].ask(c.t, kmsg.NewPtrDescribeTopicPartitionsRequest(), 0)
+	if d.Name != "replica.alter.log.dirs.io.max.bytes.per.second" {
+		return
+	}
+	move := kadm.AlterReplicaLogDirsReq{}
+	to := "/data"
+	if len(c.lying(0, to, "t")) > 0 {
+		to = "/more"
+	}
+	move.Add(to, kadm.TopicsSet{"t": {0: {}}})
+	if _, err := admin.AlterBrokerReplicaLogDirs(c.t.Context(), 1, move); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// readByValidation tells whether the read that is being observed was made by package config itself.
+func readByValidation() bool {
+	callers := make([]uintptr, 16)
+	frames := runtime.CallersFrames(callers[:runtime.Callers(3, callers)])
+	for {
+		if f, _ := frames.Next(); !strings.HasPrefix(f.Function, "ottla/protocol/config.Values.") {
+			return strings.HasPrefix(f.Function, "ottla/protocol/config.")
+		}
+	}
+}
+
+// alterOne sets a config of topic "t", of a broker or of the cluster; a nil value deletes it.
+func alterOne(t *testing.T, admin *kadm.Client, layer config.Source, broker int32, name string, value *string) error {
+	t.Helper()
+	change := []kadm.AlterConfig{{Op: kadm.SetConfig, Name: name, Value: value}}
+	if value == nil {
+		change[0].Op = kadm.DeleteConfig
+	}
+	var responses kadm.AlterConfigsResponses
+	var err error
+	switch layer {
+	case config.TopicOverride:
+		responses, err = admin.AlterTopicConfigs(t.Context(), change, "t")
+	case config.DynamicBroker:
+		responses, err = admin.AlterBrokerConfigs(t.Context(), change, broker)
+	default:
+		responses, err = admin.AlterBrokerConfigs(t.Context(), change)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return responses[0].Err
+}
+
+func mustAlter(t *testing.T, admin *kadm.Client, layer config.Source, broker int32, name string, value *string) {
+	t.Helper()
+	if err := alterOne(t, admin, layer, broker, name, value); err != nil {
+		t.Fatalf("%s in layer %d: %v", name, layer, err)
+	}
+}
