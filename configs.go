@@ -111,6 +111,13 @@ func (n *Node) limitConnections(v config.Values) error {
 	if perIP == 0 && len(hosts) == 0 {
 		perIP = math.MaxInt32
 	}
-	n.server.SetLimits(server.Limits{Connections: connectionLimit(total, files), PerIP: int(perIP), PerHost: hosts})
+	limit := connectionLimit(total, files)
+	_, source := v.Value(config.Lookup(config.Broker, "max.connections"))
+	dynamic := source == config.DynamicBroker || source == config.DynamicDefault
+	if dynamic && int64(limit) < total && total < math.MaxInt32 {
+		n.Logger.Warn("max.connections is capped by the limit of open files: raise that limit",
+			"configured", total, "in_force", limit)
+	}
+	n.server.SetLimits(server.Limits{Connections: limit, PerIP: int(perIP), PerHost: hosts})
 	return nil
 }
