@@ -93,14 +93,23 @@ func TestCleaningRemovesEmptyBatchesOfEarlierVersions(t *testing.T) {
 func TestGapsBetweenSegmentsSurviveRepeatedCrashes(t *testing.T) {
 	fsys := vfs.NewMem()
 	_, l := gappedLog(t, fsys)
+	cleaned := readAll(t, l, 0, l.LogEndOffset(), 1000)
+	fsys, s, l := crashAndOpen(t, fsys, compacted())
+	if got := readAll(t, l, 0, l.LogEndOffset(), 1000); !slices.Equal(got, cleaned) {
+		t.Fatalf("the log holds %v, want %v", got, cleaned)
+	}
+	for active := l.active(); l.active() == active; fill(t, l, 1, 1) {
+		s.checkpoint() // last at the base of the next segment: recovery then starts one segment earlier
+	}
 	want := readAll(t, l, 0, l.LogEndOffset(), 1000)
 	for crash := range 10 {
-		var s *Store
-		fsys, s, l = crashAndOpen(t, fsys, compacted())
+		fsys, _, l = crashAndOpen(t, fsys, compacted())
 		if got := readAll(t, l, 0, l.LogEndOffset(), 1000); !slices.Equal(got, want) {
 			t.Fatalf("crash %d: the log holds %v, want %v", crash, got, want)
 		}
-		s.checkpoint()
+		if err := l.checkpointNow(); err != nil { // before a flush has synced the recovered indexes
+			t.Fatal(err)
+		}
 	}
 }
 

@@ -58,7 +58,8 @@ func TestKafkaGoReadsACompactedTopic(t *testing.T) {
 				for _, r := range want {
 					counts[r.Key]++
 				}
-				if counts[kafkago.HotKey] > 6 || counts["key-0"]+counts["key-2"]+counts["key-17"] != 3 {
+				kept := counts["key-0"] + counts["key-2"] + counts["key-17"]
+				if counts[kafkago.HotKey] > kafkago.HotAfterCompaction || kept != 3 {
 					t.Fatalf("records by key after compaction: %v", counts)
 				}
 				n.checkWithKafkaGo(t, want)

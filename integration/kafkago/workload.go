@@ -26,14 +26,21 @@ var Producers = []Producer{Plain, Idempotent, Transactional}
 // HotKey is the key that Fill overwrites.
 const HotKey = "hot"
 
+// HotAfterCompaction bounds the values of HotKey in a compacted topic: one more than a segment holds.
+const HotAfterCompaction = 15
+
 // Fill writes about 6 MB to a topic, nearly all of it overwritten. With segments of 1 MiB, compaction
 // empties whole segments, and the last batches of producers that follow each other. Every fourth
 // transaction is aborted. opts connect the clients.
 func Fill(ctx context.Context, topic string, kind Producer, opts ...kgo.Opt) error {
 	for i := range 30 {
-		records := []*kgo.Record{{Key: []byte(HotKey), Value: make([]byte, 200_000)}}
+		// Three batches each, so that segments also end in the middle of a transaction.
+		batches := make([][]*kgo.Record, 3)
+		for j := range batches {
+			batches[j] = []*kgo.Record{{Key: []byte(HotKey), Value: make([]byte, 70_000)}}
+		}
 		if i == 0 || i == 2 || i == 17 {
-			records = append(records, &kgo.Record{Key: fmt.Append(nil, "key-", i), Value: []byte("stays")})
+			batches[0] = append(batches[0], &kgo.Record{Key: fmt.Append(nil, "key-", i), Value: []byte("stays")})
 		}
 		own := []kgo.Opt{kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(kgo.NoCompression())}
 		switch kind {
@@ -42,28 +49,32 @@ func Fill(ctx context.Context, topic string, kind Producer, opts ...kgo.Opt) err
 		case Transactional:
 			own = append(own, kgo.TransactionalID(fmt.Sprint(topic, i%7)))
 		}
-		if err := produce(ctx, slices.Concat(opts, own), kind, i%4 != 3, records); err != nil {
+		if err := produce(ctx, slices.Concat(opts, own), kind, i%4 != 3, batches); err != nil {
 			return fmt.Errorf("%s producer %d: %w", kind, i, err)
 		}
 	}
 	return nil
 }
 
-// produce writes records with a client of their own.
-func produce(ctx context.Context, opts []kgo.Opt, kind Producer, commit bool, records []*kgo.Record) error {
+// produce writes batches with a client of their own.
+func produce(ctx context.Context, opts []kgo.Opt, kind Producer, commit bool, batches [][]*kgo.Record) error {
 	cl, err := kgo.NewClient(opts...)
 	if err != nil {
 		return err
 	}
 	defer cl.Close()
+	if kind == Transactional {
+		if err := cl.BeginTransaction(); err != nil {
+			return err
+		}
+	}
+	for _, records := range batches {
+		if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
+			return err
+		}
+	}
 	if kind != Transactional {
-		return cl.ProduceSync(ctx, records...).FirstErr()
-	}
-	if err := cl.BeginTransaction(); err != nil {
-		return err
-	}
-	if err := cl.ProduceSync(ctx, records...).FirstErr(); err != nil {
-		return err
+		return nil
 	}
 	return cl.EndTransaction(ctx, kgo.TransactionEndTry(commit))
 }

@@ -115,7 +115,7 @@ func (n *node) awaitCompaction(topic string) {
 	giveUp := time.After(2 * time.Minute)
 	for {
 		hot := slices.DeleteFunc(n.storedRecords(topic), func(r kafkago.Record) bool { return r.Key != kafkago.HotKey })
-		if len(hot) <= 6 {
+		if len(hot) <= kafkago.HotAfterCompaction {
 			return
 		}
 		select {
