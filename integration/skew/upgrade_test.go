@@ -12,7 +12,7 @@ import (
 
 var (
 	// before is the version that clusters are upgraded from: one earlier than this build, as far as formats go.
-	before = flag.String("before", "cd3ed2e", "commit of the earlier nodes")
+	before = flag.String("before", "5ca6ea7", "commit of the earlier nodes")
 	// first is the last commit that writes metadata records of level 1 only. It knows no other nodes.
 	first = flag.String("first", "ca0f824", "commit of the first format")
 )
