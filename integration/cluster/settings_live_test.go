@@ -78,6 +78,8 @@ func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
 				case d.Mode == config.ReadOnly, config.NoEffect(layer, d.Name) != "":
 				case d.Mode == config.PerBroker && layer == config.DynamicDefault: // refused
 				case d.Name == "min.insync.replicas" && layer == config.DynamicBroker: // refused
+				case d.Name == "ottla.metrics.lag.max.series":
+					// Read only by a scrape: see TestTheLagSeriesLimitAppliesWithoutARestart.
 				case d.Name == "unclean.leader.election.enable":
 					// Read only while a partition is offline: see TestUncleanElectionHoweverItIsEnabled.
 				default:
