@@ -227,13 +227,15 @@ func (l *Log) appendReplica(records []byte, o AppendOptions, c *Config, info *Ap
 		}
 	}
 	now := nowMs()
+	skipped := false // the batches are too far ahead for a segment that starts at the log end offset
 	err = func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		if err := l.writable(first.LeaderEpoch); err != nil {
 			return err
 		}
-		if end := protocol.Offset(l.end.Load()); first.BaseOffset < end {
+		end := protocol.Offset(l.end.Load())
+		if first.BaseOffset < end {
 			return protocol.Errorf(kerr.OffsetOutOfRange, "append to %s at offset %d, before its end %d", l.tp, first.BaseOffset, end)
 		}
 		span := first
@@ -247,6 +249,7 @@ func (l *Log) appendReplica(records []byte, o AppendOptions, c *Config, info *Ap
 		if err != nil {
 			return err
 		}
+		skipped = active.Base() > end
 		if err := l.write(active, records, o); err != nil {
 			return err
 		}
@@ -265,6 +268,9 @@ func (l *Log) appendReplica(records []byte, o AppendOptions, c *Config, info *Ap
 		return err
 	}
 	l.appended(c, n)
+	if skipped {
+		return l.keepGap(first.BaseOffset)
+	}
 	return nil
 }
 

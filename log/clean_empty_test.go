@@ -150,3 +150,35 @@ func TestMaxTimestampOfACompactedBatch(t *testing.T) {
 		t.Errorf("got %+v, %v, %v; want offset 0 at 500", got, ok, err)
 	}
 }
+
+// Compaction can leave a gap that is wider than the 2^31 offsets that a segment can address.
+func TestFollowerKeepsTheRecordsAfterAVeryWideGap(t *testing.T) {
+	const far = 1<<31 + 100
+	for _, offsets := range [][]protocol.Offset{{far, far + 1}, {5, far, far + 1}} {
+		fsys := vfs.NewMem()
+		s := openStore(t, fsys)
+		l := openLog(t, s, compacted(), NopObserver{})
+		for _, offset := range offsets {
+			raw := keyedBatch(nowMs(), "key", "value")
+			batch.Place(raw, offset, 0)
+			if err := l.Append(raw, AppendOptions{Origin: Replica}, &AppendInfo{}); err != nil {
+				t.Fatal(err)
+			}
+			if offset < far {
+				s.checkpoint()
+			}
+		}
+		if err := l.Flush(); err != nil {
+			t.Fatal(err)
+		}
+		for crash := range 3 {
+			fsys, _, l = crashAndOpen(t, fsys, compacted())
+			if got := readAll(t, l, 0, l.LogEndOffset(), 1000); len(got) != len(offsets) {
+				t.Fatalf("crash %d: the log holds %v, want batches at %v", crash, got, offsets)
+			}
+			if err := l.checkpointNow(); err != nil {
+				t.Fatal(err)
+			}
+		}
+	}
+}

@@ -119,6 +119,18 @@ func (l *Log) allowGaps(end protocol.Offset) error {
 	return nil
 }
 
+// keepGap makes a follower's new gap between two segments, which ends at base, survive a crash. It
+// runs before the follower can report the records after the gap to its leader.
+func (l *Log) keepGap(base protocol.Offset) error {
+	if err := l.Flush(); err != nil {
+		return err
+	}
+	if err := l.allowGaps(base); err != nil {
+		return storageError(err)
+	}
+	return nil
+}
+
 // gapless is the offset from which on every segment begins where the one before it ends: past what was durable and what was cleaned. It is out of reach if no checkpoint tells.
 func (l *Log) gapless() protocol.Offset {
 	point, _, known := l.dir().checkpointed(l.tp)

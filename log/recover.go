@@ -97,6 +97,9 @@ func (r *recovery) keepPointAboveGap(rest []*segment.Segment) error {
 	if err := rest[0].Seal(nowMs()); err != nil {
 		return err
 	}
+	if err := unpinRecovered(rest[0]); err != nil {
+		return err
+	}
 	r.l.pending.sealed = slices.DeleteFunc(r.l.pending.sealed, func(s *segment.Segment) bool { return s == rest[0] })
 	return rest[0].SyncIndexes()
 }

@@ -14,7 +14,10 @@ import (
 func (l *Log) room(size int64, h *batch.Header, c *Config, now int64) (*segment.Segment, error) {
 	active := l.active()
 	if active == nil {
-		return l.begin(protocol.Offset(l.end.Load()), c, now)
+		var err error
+		if active, err = l.begin(protocol.Offset(l.end.Load()), c, now); err != nil {
+			return nil, err
+		}
 	}
 	if active.Size() == 0 {
 		if active.Fits(size, h.LastOffset()) {

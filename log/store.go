@@ -141,7 +141,8 @@ func (s *Store) FS() vfs.FS {
 	if s.options.MaxOpenFiles <= 0 {
 		return s.fs
 	}
-	return &vfs.Opener{FS: s.fs, Critical: func(string) bool { return true }}
+	// s.fs waits already for the files of the metadata log, and two waits would multiply.
+	return &vfs.Opener{FS: s.fs, Critical: func(name string) bool { return !inMetadataLog(name) }}
 }
 
 // check finds directories that do not belong together.
