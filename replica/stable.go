@@ -47,6 +47,9 @@ func (p *Partition) wake(high protocol.Offset, bytes int64) {
 	s.at, s.high = max(s.at, at), high
 	s.mu.Unlock()
 	if at <= from {
+		if at >= high && bytes > 0 { // the high watermark passed these bytes before their append was counted
+			s.waiters.Advance(from, bytes)
+		}
 		return
 	}
 	// bytes is that of the high watermark. It applies only if the two offsets moved together.

@@ -42,3 +42,19 @@ func TestNewLeaderCountsTheBytesThatItInherits(t *testing.T) {
 		}
 	})
 }
+
+// The flusher can move the high watermark before the appender has counted the batch.
+func TestReadCommittedFetchCountsBytesThatAreReportedLate(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 1, topicOn("t", 1, []int32{1}, []int32{1}, 1)...)
+		f.produce(1, 50)
+		p := f.part(1)
+		s := &stable{at: 50, high: 50}
+		p.stable.Store(s)
+		before := s.waiters.Visible()
+		p.wake(50, 700)
+		if got := s.waiters.Visible() - before; got != 700 {
+			t.Errorf("%d bytes became visible, want 700", got)
+		}
+	})
+}
