@@ -28,7 +28,9 @@ func ElectUnclean(env Env, v *image.Image) (records []*record.Record, elections 
 				continue
 			}
 			at := d.survivorAmong(p, func(id protocol.BrokerID) bool { return d.allowsUnclean(t, id) })
-			if at < 0 {
+			// A copy that was never in sync may be nearly empty, and the cluster may have started it by
+			// itself. Only an operator's ElectLeaders makes it the leader.
+			if at < 0 || p.Directories[at] == image.Copying {
 				continue
 			}
 			d.changeLeader(t, int32(n), p.Replicas[at])
