@@ -25,7 +25,7 @@ type ImportOptions struct {
 	// Properties are the contents of Kafka's server.properties; nil if the file is not at hand. Its
 	// topic defaults are stored in the new cluster.
 	Properties map[string]string
-	// Force imports although records or access control are lost, and lists the losses in
+	// Force imports although records are lost, and lists the losses in
 	// Imported.Missing. Without it they are an error.
 	Force bool
 }

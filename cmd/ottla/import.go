@@ -24,8 +24,8 @@ Give Kafka's server.properties with --config. It holds the retention and the oth
 topics, which are stored in the new cluster.
 
 The import is refused if it would lose something: a replica that is missing, out of sync or corrupt,
-a tiered topic, message format v0 or v1, a crashed node, or a cluster with ACLs, SASL or TLS.
---force imports what there is and lists what is missing.`
+a tiered topic, message format v0 or v1, or a crashed node. --force imports what there is and
+lists what is missing. ACLs, SASL and TLS are not carried over, and a warning says so.`
 
 func newImport() *cobra.Command {
 	var o ottla.ImportOptions

@@ -34,7 +34,7 @@ func TestImportListsLossesAndPrintsASafeCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"missing: access control", "missing: partition old-1", "left out: SCRAM credentials (1)",
+		"warning: access control", "missing: partition old-1", "left out: SCRAM credentials (1)",
 		"left out: broker 1: listener.name.plaintext.ssl.keystore.password",
 		"stored as cluster default: log.retention.ms=2592000000",
 		"serve them with: ottla serve --data '" + filepath.Dir(data) + `/it'\''s new' --listen 127.0.0.1:9092 ` +

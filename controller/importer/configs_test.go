@@ -6,6 +6,7 @@ import (
 	"strings"
 	"testing"
 
+	"ottla"
 	"ottla/protocol/config"
 )
 
@@ -75,7 +76,13 @@ func TestAnUnknownMinISRIsLeftToTheFileOfServe(t *testing.T) {
 	k := newKafka(t)
 	k.topic("a", nil)
 	k.imported()
-	k.serve(settings{"min.insync.replicas": "2"}).wantConfig("a", "min.insync.replicas", "2")
+	first, err := ottla.Start(t.Context(), ottla.Config{
+		Data: k.options.Data, Listen: "127.0.0.1:0", Logger: quiet, Properties: settings{"min.insync.replicas": "2"},
+	})
+	must(t, err)
+	must(t, first.Close(t.Context()))
+	// It is the cluster's default from then on: nodes with other files must not disagree about it.
+	k.serve(nil).wantConfig("a", "min.insync.replicas", "2")
 }
 
 func TestAnInvalidDefaultInTheFileIsRefused(t *testing.T) {
@@ -99,6 +106,8 @@ func TestEveryTopicThatWouldLoseRecordsIsNamed(t *testing.T) {
 	}
 	k.topic("mixed", append(batches(0, 1, farAhead), batches(1, 2, longAgo)...))
 	k.topic("fresh", batches(0, 3, farAhead))
+	k.topic("later", batches(0, 3, farAhead))
+	k.config(config.Topic, "later", "retention.ms", "1000")
 	k.topic("empty", nil)
 	done := k.imported()
 	for topic, want := range map[string]bool{"old": true, "mixed": true, "aged": true, "large": true,
@@ -107,6 +116,7 @@ func TestEveryTopicThatWouldLoseRecordsIsNamed(t *testing.T) {
 			t.Errorf("topic %s: want a warning: %t; got %q", topic, want, done.Warnings)
 		}
 	}
+	wantLine(t, done.Warnings, "topic later will lose records")
 	n := k.serve(done.Properties)
 	n.wantConfig("old", "retention.ms", "-1")
 	n.wantConfig("aged", "cleanup.policy", "")

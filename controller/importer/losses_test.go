@@ -125,7 +125,7 @@ func TestACrashedNodeNeedsForceAndIsRecovered(t *testing.T) {
 	k.serve(nil).wantOffsets("a", 0, 5)
 }
 
-func TestASecuredClusterNeedsForce(t *testing.T) {
+func TestASecuredClusterIsReported(t *testing.T) {
 	for want, secure := range map[string]func(*kafka){
 		"ACLs":                  func(k *kafka) { k.add(record(18, 0).id(protocol.ID{1})) },
 		"authorizer.class.name": func(k *kafka) { k.options.Properties = settings{"authorizer.class.name": "x.Y"} },
@@ -137,8 +137,8 @@ func TestASecuredClusterNeedsForce(t *testing.T) {
 		k := newKafka(t)
 		k.topic("a", nil)
 		secure(k)
-		if !k.forced("access control", want).Secured {
-			t.Errorf("%s: not reported as secured", want)
+		if done := k.imported(); !done.Secured || !hasLine(done.Warnings, "access control", want) {
+			t.Errorf("%s: secured: %t, warnings: %q", want, done.Secured, done.Warnings)
 		}
 	}
 }

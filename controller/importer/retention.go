@@ -53,9 +53,14 @@ func (j *job) checkTopicRetention(partitions []*replica, now time.Time) {
 		}
 		tooOld = false // the setting above keeps them
 	}
-	if !v.IsSet("cleanup.policy") && (tooOld || tooLarge) {
+	switch {
+	case v.IsSet("cleanup.policy"):
+	case tooOld || tooLarge:
 		j.report.Properties["log.cleanup.policy"] = ""
 		j.warn("topic %s would lose records: it is beyond its retention, and the default cleanup policy is "+
 			"delete. Import with --config, or serve with --set log.cleanup.policy=", topic)
+	case v.IsSet("retention.ms") && ms >= 0 || bytes >= 0:
+		j.warn("topic %s will lose records to its own retention: the default cleanup policy is delete. "+
+			"If Kafka's file has another one, import with --config", topic)
 	}
 }

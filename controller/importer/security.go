@@ -7,12 +7,12 @@ import (
 	"ottla/controller/kraft"
 )
 
-// checkSecurity treats access control as something that can be lost: ottla has none, so the data of a
-// cluster that restricted access would be open to every client.
+// checkSecurity warns if Kafka restricted access: ottla has no access control, so the data would be
+// open to every client. It does not ask for --force, which would also waive the checks for lost records.
 func (j *job) checkSecurity(context.Context) error {
 	open := func(format string, args ...any) {
 		j.report.Secured = true
-		j.lose("access control: "+format, args...)
+		j.warn("access control: "+format, args...)
 	}
 	const everyone = "ottla lets every client read, write and delete every topic"
 	if n := j.state.Skipped[kraft.ACLs]; n > 0 {

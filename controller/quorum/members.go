@@ -43,12 +43,23 @@ func (q *Machine) reviewMembers() {
 			q.o.Logger.Warn("level of metadata records was not raised", "error", err)
 		}
 	}
+	q.storeMissingDefaults()
 	if changes := plan(q.Status(), q.committed.Controllers(), q.wantedVoters()); len(changes) > 0 {
 		q.ChangeMembers(changes, func(err error) {
 			if q.review.due = true; err != nil {
 				q.o.Logger.Warn("members of the metadata quorum were not changed", "changes", changes, "error", err)
 			}
 		})
+	}
+}
+
+// storeMissingDefaults proposes those of Options.Defaults that the cluster lacks. An imported cluster
+// may start without min.insync.replicas, on which all nodes must agree.
+func (q *Machine) storeMissingDefaults() {
+	if rs := q.o.defaultsMissingFrom(q.speculative.Config(config.Broker, "")); len(rs) > 0 {
+		if err := q.propose(pending{}, rs); err != nil {
+			q.o.Logger.Warn("cluster defaults were not stored", "error", err)
+		}
 	}
 }
 
