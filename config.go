@@ -233,7 +233,7 @@ func (s *settings) resolveAddresses() error {
 	}
 	s.addresses, err = listener.Resolve(listener.Options{
 		Properties: s.Properties, Listen: s.Listen, Advertise: s.Advertise, Quorum: slices.Concat(quorum.addresses, s.Join),
-		Broker: s.has(protocol.RoleBroker), Controller: s.has(protocol.RoleController),
+		Broker: s.has(protocol.RoleBroker), Controller: s.has(protocol.RoleController), Joins: len(s.Join) > 0,
 	})
 	if err != nil {
 		return err

@@ -224,6 +224,20 @@ func TestAdvertisedPortZeroAndEmptyHostAreFilledIn(t *testing.T) {
 	}
 }
 
+func TestFlagsAcceptWhatKafkaHasNoFlagFor(t *testing.T) {
+	shared := map[string]string{
+		"listeners": "PLAINTEXT://:9092,CONTROLLER://:9092", "controller.listener.names": "CONTROLLER",
+	}
+	for name, c := range map[string]Config{
+		"advertising the wildcard address":         {Advertise: "0.0.0.0:9092"},
+		"one port, and one address of the cluster": {Properties: shared, Join: []string{"a:9092"}},
+	} {
+		if _, _, err := resolveLogged(c); err != nil {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
 func TestQuorumSettingsDecideWhatIsJoined(t *testing.T) {
 	for lines, want := range map[string]string{
 		"listeners=PLAINTEXT://:9092,CONTROLLER://0.0.0.0:9093 | -controller.quorum.voters | " +

@@ -23,6 +23,8 @@ type Options struct {
 	Broker, Controller bool
 	// Quorum is the controllers' addresses according to the properties.
 	Quorum []string
+	// Joins says that the node is told to join other nodes.
+	Joins bool
 }
 
 // Plan is a node's addresses.
@@ -88,15 +90,11 @@ func checkFlags(o Options) error {
 	case err != nil:
 	case host == "" || port == 0:
 		err = errors.New("no host, or port 0: clients could not connect to it")
-	case host == "0.0.0.0":
-		err = errNotRoutable
 	default:
 		return nil
 	}
 	return fmt.Errorf("advertised address %s: %w", config.Mask(o.Advertise), err)
 }
-
-var errNotRoutable = errors.New("clients cannot connect to 0.0.0.0: advertise a routable address or a host name")
 
 // candidates is the endpoints that the node could serve: a broker serves no controller listener.
 func (r *resolver) candidates(endpoints []endpoint) []endpoint {
@@ -151,7 +149,7 @@ func (r *resolver) checkPorts() error {
 				continue
 			}
 			// The nodes of an ottla cluster meet where clients connect, and its files may say so.
-			if a.host == b.host && len(r.Quorum) > 1 && r.isController(a.name) != r.isController(b.name) {
+			if a.host == b.host && (len(r.Quorum) > 1 || r.Joins) && r.isController(a.name) != r.isController(b.name) {
 				continue
 			}
 			return r.refuse(listenersKey, "listeners %s and %s share port %d: each needs its own", b.name, a.name, a.port)
@@ -190,7 +188,7 @@ func (r *resolver) chooseAdvertised() error {
 	}
 	for _, e := range r.advertised {
 		if e.host == "0.0.0.0" {
-			return r.refuse(advertisedKey, "%w", errNotRoutable)
+			return r.refuse(advertisedKey, "clients cannot connect to 0.0.0.0: advertise a routable address or a host name")
 		}
 		if r.Broker && r.served != "" && e.name != r.served && !r.isController(e.name) {
 			return r.refuse(advertisedKey, "listener %s is not in listeners, which has %s for clients", e.name, r.served)
