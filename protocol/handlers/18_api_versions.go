@@ -17,7 +17,7 @@ package handlers
 // Differs from Apache Kafka: nothing known.
 
 import (
-	"maps"
+	"cmp"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -69,15 +69,10 @@ func (r *request) apiVersions(req *kmsg.ApiVersionsRequest) kmsg.Response {
 			resp.ApiKeys = append(resp.ApiKeys, row.advertise())
 		}
 	}
-	supported, finalized := r.features(img)
-	resp.SupportedFeatures = r.supportedFeatures(supported)
+	ranges := r.understood(img)
+	resp.SupportedFeatures = r.supportedFeatures(ranges)
 	resp.FinalizedFeaturesEpoch = int64(img.Offset())
-	for _, name := range slices.Sorted(maps.Keys(finalized)) {
-		level := finalized[name]
-		f := kmsg.NewApiVersionsResponseFinalizedFeature()
-		f.Name, f.MaxVersionLevel, f.MinVersionLevel = name, level, level
-		resp.FinalizedFeatures = append(resp.FinalizedFeatures, f)
-	}
+	resp.FinalizedFeatures = finalizedFeatures(img, hasMetadataVersion(ranges))
 	return resp
 }
 
@@ -110,20 +105,38 @@ func validSoftware(s string) bool {
 	return s != ""
 }
 
-// features returns the ranges that this node supports and the cluster's finalized levels.
-func (r *request) features(img *image.Image) (supported map[string]image.FeatureRange, finalized map[string]int16) {
-	supported, finalized = maps.Clone(r.understood(img)), maps.Collect(img.Features())
-	if _, registered := supported[record.Feature]; registered {
-		supported[protocol.MetadataVersion] = image.FeatureRange{
-			Min: protocol.MinMetadataVersion, Max: protocol.CurrentMetadataVersion,
-		}
-		finalized[protocol.MetadataVersion] = protocol.CurrentMetadataVersion
+// hasMetadataVersion tells whether a node that registered these ranges lists metadata.version.
+func hasMetadataVersion(ranges map[string]image.FeatureRange) bool {
+	_, registered := ranges[record.Feature]
+	return registered
+}
+
+// finalizedFeatures lists the cluster's levels by name.
+func finalizedFeatures(img *image.Image, withMetadataVersion bool) []kmsg.ApiVersionsResponseFinalizedFeature {
+	out := make([]kmsg.ApiVersionsResponseFinalizedFeature, 0, 4)
+	add := func(name string, level int16) {
+		f := kmsg.NewApiVersionsResponseFinalizedFeature()
+		f.Name, f.MaxVersionLevel, f.MinVersionLevel = name, level, level
+		out = append(out, f)
 	}
-	return supported, finalized
+	if withMetadataVersion {
+		add(protocol.MetadataVersion, protocol.CurrentMetadataVersion)
+	}
+	for name, level := range img.Features() {
+		add(name, level)
+	}
+	slices.SortFunc(out, func(a, b kmsg.ApiVersionsResponseFinalizedFeature) int { return cmp.Compare(a.Name, b.Name) })
+	return out
 }
 
 func (r *request) supportedFeatures(ranges map[string]image.FeatureRange) []kmsg.ApiVersionsResponseSupportedFeature {
-	var out []kmsg.ApiVersionsResponseSupportedFeature
+	out := make([]kmsg.ApiVersionsResponseSupportedFeature, 0, len(ranges)+1)
+	if hasMetadataVersion(ranges) {
+		f := kmsg.NewApiVersionsResponseSupportedFeature()
+		f.Name = protocol.MetadataVersion
+		f.MinVersion, f.MaxVersion = protocol.MinMetadataVersion, protocol.CurrentMetadataVersion
+		out = append(out, f)
+	}
 	for name, supported := range ranges {
 		if supported.Min == 0 && r.version() < 4 {
 			continue
