@@ -21,8 +21,8 @@ build:
 	$(GO) build -o bin/ottla ./cmd/ottla
 
 test:
-	$(GO) test -timeout 5m ./...
-	$(GO) test -timeout 1m -tags failpoint -run Failpoint . ./log/vfs
+	$(GO) test -vet=off -timeout 5m ./...
+	$(GO) test -vet=off -timeout 1m -tags failpoint -run Failpoint . ./log/vfs
 
 # For every few minutes: format, vet, staticcheck, import direction, unit tests. Whole nodes are for `make test`.
 check: lint
@@ -33,20 +33,21 @@ SUITE_TAGS := api,clients,faults,franzgo,gates,hostile,skew
 lint:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt-ed:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet -tags $(SUITE_TAGS) ./...
-	$(GO) vet -tags failpoint,sabotage $$(git grep -lE '^//go:build (failpoint|sabotage)' | sed 's,^,./,;s,/[^/]*$$,,' | sort -u)
+	$(GO) vet -tags failpoint . ./log/vfs
+	$(GO) vet -tags sabotage ./log/sabotage
 	$(GO) tool staticcheck -tags $(SUITE_TAGS) ./...
 
 # Checks that programs written for the released Go API still compile (needs the git history).
 api:
 	$(GO) test -v -count=1 -vet=off -tags api ./integration/api
 
-# The race detector over every test, or over the unit tests with fewer seeds (needs a C compiler).
-RACE := CGO_ENABLED=1 $(GO) test -race -vet=off -timeout 20m
+# The race detector over every test (needs a C compiler). RACE=-short plays fewer seeds.
 race:
-	$(RACE) -count=1 ./...
+	CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 30m $(RACE) ./...
 
+# The race detector over the unit tests of concurrent code.
 race-unit:
-	$(RACE) -short $(UNITS)
+	GO=$(GO) .ci/race
 
 # Every long suite, with one summary at the end. SUITES='faults fuzz' chooses some; .ci/verify lists them.
 verify:
@@ -88,7 +89,7 @@ clients: build
 FRANZ_GO_1 := -run '^TestClientsOwnTestsPass$$'
 FRANZ_GO_3 := -run '^TestClientsOwnTestsPassOnThreeNodes$$'
 franz-go: build
-	$(GO) test -v -count=1 -tags franzgo ./integration/franzgo \
+	$(GO) test -v -vet=off -count=1 -tags franzgo ./integration/franzgo \
 		$(if $(RESTARTS),-timeout 90m -run Restarts,-timeout 20m $(FRANZ_GO_$(NODES)))
 
 # Faults on real processes, alone and in clusters: kills, pauses, cut links, power cuts, full, failing and damaged disks (needs root for most). CASE=C05,kill chooses, RUNS=100 repeats, FOR=1m plays each case again for so long, SEED= chooses the
@@ -111,7 +112,7 @@ hostile:
 # What a request may cost in allocations, bytes on disk and system calls (needs strace for the last), against integration/gates/testdata/figures.txt. GATES=-rewrite accepts what
 # it costs now.
 gates:
-	$(GO) test -count=1 -timeout 10m -tags gates ./integration/gates $(GATES)
+	$(GO) test -vet=off -count=1 -timeout 10m -tags gates ./integration/gates $(GATES)
 
 # Allocations and costs of the hot paths.
 microbench:

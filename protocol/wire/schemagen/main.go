@@ -11,14 +11,15 @@ import (
 	"flag"
 	"fmt"
 	"go/ast"
-	"go/build"
 	"go/format"
 	"go/parser"
 	"go/token"
 	"math"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"reflect"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -37,11 +38,12 @@ func main() {
 
 func run(from, out string) error {
 	if from == "" {
-		p, err := build.Import(kmsgPath, ".", build.FindOnly)
+		// go/build cannot do this in a binary built with -trimpath, which does not know its GOROOT.
+		dir, err := exec.Command("go", "list", "-find", "-f", "{{.Dir}}", kmsgPath).Output()
 		if err != nil {
 			return fmt.Errorf("find kmsg: %w", err)
 		}
-		from = p.Dir
+		from = strings.TrimSpace(string(dir))
 	}
 	decoders, err := loadDecoders(filepath.Join(from, "generated.go"))
 	if err != nil {
