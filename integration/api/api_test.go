@@ -20,10 +20,14 @@ import (
 const (
 	released = "5ca6ea7"
 	root     = "../.."
+
+	// The build cache has this tree's packages. Type-checking the released ones is cheaper than compiling them.
+	compiled   = packages.NeedName | packages.NeedTypes
+	fromSource = compiled | packages.NeedImports | packages.NeedDeps | packages.NeedSyntax
 )
 
 func TestReleasedAPIStillCompiles(t *testing.T) {
-	before, after := load(t, checkout(t, released)), load(t, root)
+	before, after := load(t, checkout(t, released), fromSource), load(t, root, compiled)
 	for _, change := range breaks(before, after) {
 		t.Errorf("incompatible with %s: %s", released, change)
 	}
@@ -77,7 +81,7 @@ func checkout(t *testing.T, commit string) string {
 }
 
 // load returns the packages that other programs can import from the module in dir.
-func load(t *testing.T, dir string) (public []*types.Package) {
+func load(t *testing.T, dir string, mode packages.LoadMode) (public []*types.Package) {
 	t.Helper()
 	listed, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName}, "./...")
 	if err != nil {
@@ -90,7 +94,7 @@ func load(t *testing.T, dir string) (public []*types.Package) {
 			paths = append(paths, p.PkgPath)
 		}
 	}
-	loaded, err := packages.Load(&packages.Config{Dir: dir, Mode: packages.NeedName | packages.NeedTypes}, paths...)
+	loaded, err := packages.Load(&packages.Config{Dir: dir, Mode: mode}, paths...)
 	if err != nil || len(paths) == 0 || packages.PrintErrors(loaded) > 0 {
 		t.Fatalf("load %d packages of %s: %v", len(paths), dir, err)
 	}
