@@ -7,7 +7,7 @@ export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath)
 # The packages of the unit tests. Those below integration run whole nodes.
 UNITS = $$($(GO) list ./... | grep -v /integration/)
 
-.PHONY: run cluster build test check lint api race race-without-bombs race-bombs race-unit verify fuzz
+.PHONY: run cluster build test check lint api race race-unit verify fuzz
 .PHONY: histories sim sabotage clients franz-go faults skew hostile gates microbench bench generate
 
 run: build
@@ -41,18 +41,9 @@ lint:
 api:
 	$(GO) test -v -count=1 -vet=off -tags api ./integration/api
 
-# The race detector over every test (needs a C compiler). RACE=-short plays fewer seeds.
-PACKAGES ?= ./...
+# The race detector over every test (needs a C compiler). RACE adds flags of go test, such as -short.
 race:
-	CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 30m $(RACE) $(PACKAGES)
-
-# The same in two parts. A node decompresses large batches on threads of low priority, so under the race detector the
-# tests of decompression bombs need idle CPUs.
-race-without-bombs:
-	$(MAKE) race RACE='-short -skip ^TestJ06'
-
-race-bombs:
-	$(MAKE) race RACE='-run ^TestJ06' PACKAGES=./integration/hostile
+	CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 30m $(RACE) ./...
 
 # The race detector over the unit tests of concurrent code.
 race-unit:
