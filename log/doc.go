@@ -1,21 +1,43 @@
-// Package log keeps the records of this node's partitions on disk: append, read, truncate, roll, retain, recover, in Apache Kafka's formats.
+// Package log stores the records of this node's partitions in Apache Kafka's formats: append, read,
+// flush, truncate, roll, retain, compact and recover.
 //
-// A Log is one partition; a Store is all of them in the log directories of the node. Above sit replica (who may append and read, what is committed) and controller/raftlog;
-// below are segment (one file triple), batch and producer (pure), checkpoint (small text files) and vfs. The package knows nothing of leaders, topics or configurations of
-// the cluster: a Log is given its Config.
+// A Log is one partition, and a Store is all logs in the node's log directories. The packages
+// replica and controller/raftlog own the logs and give each its Config; this package knows nothing
+// of the cluster. DESIGN.md describes the design and lists the files on disk.
 //
-// Goroutines: one flusher per log directory and one housekeeper, all started by Store.Run; none per partition. An idle partition has no goroutine, no timer, no open file, and
-// no folder before its first append.
+// # What is durable when
 //
-// What is durable when. Append returns once the bytes are in the page cache: they survive the process. A flusher then makes them survive the machine and says so with
-// Observer.Durable; for a new partition that includes its folder's files, the folder's name and its line in the manifest. Producer snapshots and indexes of sealed segments
-// are durable before the records after them count as such, the leader-epoch checkpoint before the recovery point passes them; indexes of the active segment are not, and are rebuilt after a crash. Log start
-// offsets become durable within five seconds, and with a clean stop.
+// Append returns once the records are readable. They are then in the page cache and survive a
+// process crash, unless the append is Awaited: such records may wait in memory until their flush.
+// A flush makes records survive a power loss and reports that through Observer.Durable. It syncs
+// either the segment or, for small appends, the directory's redo log, which is replayed into the
+// segments after a crash. For a new partition the flush also covers the partition's directory and
+// its entry in the manifest.
 //
-// Locks. Log.mu orders appends and guards what they change; it is held across write(2) to the page cache, never across an fsync or a channel operation. Log.turn is a token,
-// not a lock, held by whoever syncs or reshapes the files: the flusher skips a log whose token is taken, and comes back. Readers take neither. When a segment is full the next
-// .log file is created under mu: about 20 microseconds once per segment. (A file prepared ahead would have to be renamed there, since its name is its base offset, and a
-// rename costs the same.) Everything else that a roll brings is the flusher's.
+// The indexes and the producer snapshot of a rolled segment are durable before the records after it
+// count as durable. The leader epoch checkpoint is durable before the recovery point passes records
+// of a new epoch. The active segment's indexes are not durable and are rebuilt after a crash. Log
+// start offsets become durable within five seconds, and at a clean shutdown.
 //
-// Start reading at log.go, then append.go, read.go, flusher.go, load.go and store.go.
+// # Goroutines
+//
+// Store.Run starts four goroutines per log directory and six per store. An idle partition has no
+// goroutine, timer or open file, and no directory before its first append.
+//
+// # Locks
+//
+// The package has twelve locks, taken in this order. Locks on one line are never held together.
+//
+//  1. flusher.turn
+//  2. Log.turn
+//  3. redoLog.turn, directory.checkpointTurn, directory.manifestTurn
+//  4. Log.mu, Store.mu
+//  5. directory.mu, flusher.mu, backlog.mu, removals.mu, recent.mu
+//
+// The five named turn are semaphores ("tokens") that are held across disk I/O. The seven mutexes
+// are not held across a flush. Log.mu orders appends and is held across the write to the page
+// cache. Log.turn belongs to the goroutine that loads, syncs or replaces the log's files; the
+// flusher skips a log whose semaphore is taken and returns to it later.
+//
+// Start reading at log.go, then append.go, read.go, flusher.go, redo.go, load.go and store.go.
 package log
