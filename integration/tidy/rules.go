@@ -62,19 +62,21 @@ var Rules = []Rule{
 	{"group/classic", []string{"protocol", "log/timeline", "group/runtime"}, "a machine knows no log, clock, lock or goroutine; what it wants done it says in the runtime's words"},
 	{"group/txn", []string{"protocol", "protocol/config", "log/timeline", "group/runtime", "group/sabotage"}, "the coordinator of transactions meets partitions and other brokers through interfaces of its own"},
 	{"group", []string{"protocol", "protocol/config", "log", "log/...", "controller/image", "group/..."}, "the coordinator meets replicas and controller through interfaces of its own"},
+	{"internal/admin", []string{"protocol", "protocol/handlers", "controller/placement"},
+		"a client of the cluster: it returns data for the CLI and the console to show, and knows no running node"},
 	{"internal/limits", []string{"protocol/config", "protocol/session", "log"}, "divides the host's limits into numbers; the wiring hands them to the parts"},
 	{"", []string{"internal/limits", "protocol", "protocol/...", "log", "log/...", "controller", "controller/...", "replica", "group/..."}, "the root package is the wiring: the only one that knows every concrete type"},
-	{"cmd/...", []string{"", "internal/limits", "protocol", "protocol/...", "log", "log/...", "controller/record", "controller/image", "controller/placement"}, "the binary starts nodes, reads files and formats for people, and says what balancing would do"},
+	{"cmd/...", []string{"", "internal/admin", "internal/limits", "protocol", "protocol/...", "log", "log/...", "controller/record", "controller/image", "controller/placement"}, "the binary starts nodes, reads files and formats for people, and says what balancing would do"},
 	{"integration/...", []string{"", "protocol", "protocol/...", "log", "log/...", "controller", "controller/...", "replica", "replica/...", "group", "group/...", "cmd/...", "integration/..."}, "suites see everything"},
 }
 
 // ThirdParty says which of our packages may import a module that is not ours and not the standard library. A file pattern after "#" narrows it to files of that name.
 var ThirdParty = []Rule{
 	{"github.com/twmb/franz-go/pkg/kerr", []string{"..."}, "wire errors are part of the vocabulary"},
-	{"github.com/twmb/franz-go/pkg/kmsg", []string{"protocol/wire", "protocol/wire/...", "protocol/handlers", "protocol/server#metrics.go", "controller/...", "group/...", "", "cmd/...", "integration/..."},
+	{"github.com/twmb/franz-go/pkg/kmsg", []string{"protocol/wire", "protocol/wire/...", "protocol/handlers", "protocol/server#metrics.go", "internal/admin", "controller/...", "group/...", "", "cmd/...", "integration/..."},
 		"kmsg's types are how administrative requests travel; the server and the logs' hot paths do without"},
 	{"github.com/twmb/franz-go/pkg/kbin", []string{"protocol/wire", "protocol/handlers", "integration/..."}, "primitives of the encoding"},
-	{"github.com/twmb/franz-go/", []string{"cmd/...", "integration/..."}, "the client belongs to tools and suites"},
+	{"github.com/twmb/franz-go/", []string{"cmd/...", "internal/admin", "integration/..."}, "the client belongs to tools and suites"},
 	{"github.com/segmentio/kafka-go", []string{"integration/..."}, "a second, strict client for the compaction tests"},
 	{"go.etcd.io/raft/v3/raftpb", []string{"controller/quorum", "controller/raftlog", "controller/raftnet", "integration/sim"}, "raft's messages also where they are carried"},
 	{"go.etcd.io/raft/v3", []string{"controller/quorum", "controller/raftlog", "integration/sim"}, "raft only in the quorum, and where it is simulated: messages and configurations are raft's"},
