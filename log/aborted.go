@@ -77,7 +77,8 @@ func (l *Log) relearnAborted(s *segment.Segment) error {
 	if i < 0 {
 		return nil // it was replaced: the caller looks at its successor
 	}
-	l.dir().logger().Warn("transaction index is learnt anew", slog.String("partition", l.tp.String()), slog.Int64("base_offset", int64(s.Base())))
+	l.dir().logger().Warn("transaction index is corrupt; rebuilding it from the log",
+		slog.String("partition", l.tp.String()), slog.Int64("base_offset", int64(s.Base())))
 	snapshots, err := l.snapshotOffsets()
 	if err != nil {
 		return err

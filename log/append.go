@@ -94,7 +94,7 @@ func (l *Log) checkInternal(records []byte, h *batch.Header) error {
 		return err
 	}
 	if h.Size() != len(records) || !batch.CheckCRC(records) {
-		return protocol.Errorf(kerr.CorruptMessage, "internal append to %s: not one whole batch", l.tp)
+		return protocol.Errorf(kerr.CorruptMessage, "internal append to %s is not exactly one valid record batch", l.tp)
 	}
 	return nil
 }
@@ -171,7 +171,7 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 
 // over is the error of a leadership that has a successor.
 func (l *Log) over(epoch protocol.LeaderEpoch) error {
-	return protocol.Errorf(kerr.NotLeaderForPartition, "leader epoch %d of %s is over", epoch, l.tp)
+	return protocol.Errorf(kerr.NotLeaderForPartition, "leader epoch %d of %s has been superseded", epoch, l.tp)
 }
 
 // writable is called under mu.
@@ -183,7 +183,8 @@ func (l *Log) writable(epoch protocol.LeaderEpoch) error {
 		return protocol.Errorf(kerr.NotLeaderForPartition, "%s is being truncated", l.tp)
 	}
 	if epoch >= 0 && epoch < l.epochs.latest() {
-		return protocol.Errorf(kerr.NotLeaderForPartition, "leader epoch %d of %s is over: %d has begun", epoch, l.tp, l.epochs.latest())
+		return protocol.Errorf(kerr.NotLeaderForPartition, "leader epoch %d of %s has been superseded by epoch %d",
+			epoch, l.tp, l.epochs.latest())
 	}
 	return nil
 }
@@ -236,14 +237,16 @@ func (l *Log) appendReplica(records []byte, o AppendOptions, c *Config, info *Ap
 		}
 		end := protocol.Offset(l.end.Load())
 		if first.BaseOffset < end {
-			return protocol.Errorf(kerr.OffsetOutOfRange, "append to %s at offset %d, before its end %d", l.tp, first.BaseOffset, end)
+			return protocol.Errorf(kerr.OffsetOutOfRange, "cannot append to %s at offset %d: the log end offset is %d",
+				l.tp, first.BaseOffset, end)
 		}
 		span := first
 		span.LastOffsetDelta = 0
 		if d := last.LastOffset() - first.BaseOffset; d <= math.MaxInt32 {
 			span.LastOffsetDelta = int32(d)
 		} else {
-			return protocol.Errorf(kerr.CorruptMessage, "append to %s spans %d offsets", l.tp, d)
+			return protocol.Errorf(kerr.CorruptMessage, "append to %s spans %d offsets, more than a segment can hold",
+				l.tp, d)
 		}
 		active, err := l.room(int64(n), &span, c, now)
 		if err != nil {
@@ -278,7 +281,7 @@ func (l *Log) appendReplica(records []byte, o AppendOptions, c *Config, info *Ap
 // traces of compaction: offsets are missing between them, or one holds no record.
 func checkReplica(records []byte) (first, last batch.Header, n int, gaps bool, err error) {
 	if len(records) == 0 {
-		return first, last, 0, false, protocol.Errorf(kerr.CorruptMessage, "nothing to append")
+		return first, last, 0, false, protocol.Errorf(kerr.CorruptMessage, "replica append contains no record batch")
 	}
 	for rest := records; len(rest) > 0; {
 		var h batch.Header

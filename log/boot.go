@@ -37,7 +37,8 @@ func (d *directory) readBoot(stopped protocol.BrokerEpoch) error {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case errors.Is(err, checkpoint.ErrMalformed):
-		d.logger().Warn("boot id is not known from before: an unclean stop counts as a power cut", slog.String("directory", d.path), slog.Any("error", err))
+		d.logger().Warn("cannot read the previous boot id; an unclean shutdown is treated as a power loss",
+			slog.String("directory", d.path), slog.Any("error", err))
 		return nil
 	case err != nil:
 		return err
@@ -45,7 +46,7 @@ func (d *directory) readBoot(stopped protocol.BrokerEpoch) error {
 	d.boot.fresh = d.boot.id != "" && d.boot.id != last.ID
 	sameBoot := d.boot.id != "" && d.boot.id == last.ID
 	if sameBoot && remounted && !d.clean {
-		d.logger().Warn("file system was mounted again after an unclean stop: recovering as after a power cut",
+		d.logger().Warn("file system was remounted after an unclean shutdown; recovering as after a power loss",
 			slog.String("directory", d.path))
 	}
 	if d.boot.same = sameBoot && !remounted; d.boot.same {
@@ -133,7 +134,8 @@ func (d *directory) noteBoot() error {
 	err := d.writeBoot()
 	if err != nil && passing(err) {
 		// The old note stays, and says at worst that there was a power cut. The next checkpoint tries again.
-		d.logger().Warn("boot id is not noted", slog.String("directory", d.path), slog.Any("error", err))
+		d.logger().Warn("cannot record the boot id; retrying at the next checkpoint", slog.String("directory", d.path),
+			slog.Any("error", err))
 		d.dirty.Store(true)
 		return nil
 	}

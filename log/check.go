@@ -74,7 +74,7 @@ func checkBatches(b []byte, from, next protocol.Offset, exact func(h *batch.Head
 		case !batch.CheckCRC(b[:h.Size()]):
 			return at, errBadCRC
 		case h.LastOffset() < at, !first && h.BaseOffset < at, h.NextOffset() > next:
-			return at, fmt.Errorf("offsets %d to %d are out of place", h.BaseOffset, h.LastOffset())
+			return at, fmt.Errorf("batch with offsets %d to %d is out of order", h.BaseOffset, h.LastOffset())
 		}
 		if err := exact(&h, at); err != nil {
 			return at, err

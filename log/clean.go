@@ -12,7 +12,7 @@ import (
 )
 
 // errReshaped says that segments were cut, dropped or deleted while they were being cleaned: nothing is wrong, and nothing was changed.
-var errReshaped = errors.New("segments have changed meanwhile")
+var errReshaped = errors.New("segments changed during compaction")
 
 // cleanStats is what one cleaning has done.
 type cleanStats struct {
@@ -59,7 +59,9 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 			covered = d.end
 		}
 		if covered == from {
-			return stats, fmt.Errorf("map of %d bytes has no room for the batch at offset %d", m.Bytes(), from)
+			return stats, fmt.Errorf(
+				"the cleaner's key map of %d bytes is too small for the batch at offset %d; raise log.cleaner.dedupe.buffer.size",
+				m.Bytes(), from)
 		}
 		pass := compact.NewPass(m, covered, o)
 		segs, err = l.pass(ctx, pass, segs, covered, d.end, c)

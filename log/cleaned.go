@@ -21,7 +21,7 @@ func (d *directory) readCleaned() (err error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return nil
 	case errors.Is(err, checkpoint.ErrMalformed):
-		d.logger().Warn("checkpoint is not used", slog.String("directory", d.path), slog.Any("error", err))
+		d.logger().Warn("ignoring malformed checkpoint file", slog.String("directory", d.path), slog.Any("error", err))
 		return nil
 	}
 	return err

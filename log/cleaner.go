@@ -167,5 +167,6 @@ func (c *cleaner) failed(l *Log, err error) {
 	}
 	l.uncompacted.Store(shown)
 	c.store.metrics.cleanFailed()
-	c.store.logger.Warn("log is not compacted", slog.String("partition", l.tp.String()), slog.Int("failures", q.failures), slog.Duration("next_try_in", pause), slog.Any("error", err))
+	c.store.logger.Warn("log compaction failed; retrying later", slog.String("partition", l.tp.String()),
+		slog.Int("failures", q.failures), slog.Duration("next_try_in", pause), slog.Any("error", err))
 }

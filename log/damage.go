@@ -68,7 +68,8 @@ func (l *Log) ranges() ranges {
 func (l *Log) loadRanges() {
 	all, err := checkpoint.ReadDamage(l.dir().fs, l.path())
 	if err != nil {
-		l.dir().logger().Warn("known damage is not remembered", slog.String("partition", l.tp.String()), slog.Any("error", err))
+		l.dir().logger().Warn("cannot read the list of corrupt ranges; the scrubber will find them again",
+			slog.String("partition", l.tp.String()), slog.Any("error", err))
 	}
 	all = slices.DeleteFunc(all, func(d checkpoint.Damage) bool { return d.From >= protocol.Offset(l.end.Load()) || d.From >= d.To })
 	slices.SortFunc(all, func(a, b checkpoint.Damage) int { return int(min(1, max(-1, a.From-b.From))) })
@@ -94,7 +95,8 @@ func (l *Log) missBeginning() error {
 		return nil
 	}
 	l.dir().metrics().foundBadRange()
-	l.dir().logger().Error("records are missing", slog.String("partition", l.tp.String()), slog.Int64("from", int64(start)), slog.Int64("to", int64(base)))
+	l.dir().logger().Error("records are missing: the first segments of the log were removed from disk",
+		slog.String("partition", l.tp.String()), slog.Int64("from", int64(start)), slog.Int64("to", int64(base)))
 	all = slices.Insert(slices.Clone(all), 0, checkpoint.Damage{Base: start, From: start, To: base})
 	l.bad.Store(&all)
 	l.tellDamage()
@@ -138,7 +140,8 @@ func (l *Log) Doubt(at protocol.Offset) {
 // unreadable notes that a file could not be read when its records were to be sent. Others are served as before.
 func (l *Log) unreadable(err error) {
 	if l.unread.CompareAndSwap(nil, &err) {
-		l.dir().logger().Error("records cannot be read", slog.String("partition", l.tp.String()), slog.Any("error", err))
+		l.dir().logger().Error("cannot read records from disk", slog.String("partition", l.tp.String()),
+			slog.Any("error", err))
 		l.tellDamage()
 	}
 }
@@ -155,8 +158,9 @@ func (l *Log) setRanges(s *segment.Segment, found []segment.Extent) error {
 		known := slices.ContainsFunc(before, func(d checkpoint.Damage) bool { return d.Base == s.Base() && d.From <= e.From && e.From < d.To })
 		if !known {
 			l.dir().metrics().foundBadRange()
-			l.dir().logger().Error("records are damaged and not served any more", append([]any{slog.String("partition", l.tp.String()), slog.Int64("from", int64(e.From)),
-				slog.Int64("to", int64(e.To)), slog.Int64("bytes", e.End-e.Position)}, damagePlace(e.Damage)...)...)
+			l.dir().logger().Error("found corrupt records; fetches of these offsets will fail",
+				append([]any{slog.String("partition", l.tp.String()), slog.Int64("from", int64(e.From)),
+					slog.Int64("to", int64(e.To)), slog.Int64("bytes", e.End-e.Position)}, damagePlace(e.Damage)...)...)
 		}
 	}
 	slices.SortFunc(all, func(a, b checkpoint.Damage) int { return int(min(1, max(-1, a.From-b.From))) })

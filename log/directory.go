@@ -152,7 +152,7 @@ func (d *directory) readOffsets(name string) (offsetTable, error) {
 	case errors.Is(err, fs.ErrNotExist):
 		return offsetTable{}, nil
 	case errors.Is(err, checkpoint.ErrMalformed):
-		d.logger().Warn("checkpoint is not used", slog.String("directory", d.path), slog.Any("error", err))
+		d.logger().Warn("ignoring malformed checkpoint file", slog.String("directory", d.path), slog.Any("error", err))
 		d.clean = false
 		d.unsure = true
 		return offsetTable{}, nil

@@ -16,7 +16,8 @@ import (
 func (l *Log) loadEpochs() {
 	entries, err := checkpoint.ReadEpochs(l.dir().fs, l.path())
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		l.dir().logger().Warn("leader epoch checkpoint is not used", slog.String("partition", l.tp.String()), slog.Any("error", err))
+		l.dir().logger().Warn("cannot read the leader epoch checkpoint; rebuilding it from the log",
+			slog.String("partition", l.tp.String()), slog.Any("error", err))
 	}
 	l.epochs.entries = entries
 }
@@ -53,7 +54,8 @@ func (l *Log) checkEpochs(c *Config) error {
 	if err != nil || agree {
 		return err
 	}
-	l.dir().logger().Warn("leader epoch checkpoint does not agree with the log and is built anew", slog.String("partition", l.tp.String()))
+	l.dir().logger().Warn("leader epoch checkpoint does not match the log; rebuilding it",
+		slog.String("partition", l.tp.String()))
 	l.epochs = epochs{changed: true}
 	return nil
 }

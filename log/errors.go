@@ -13,11 +13,11 @@ import (
 
 var (
 	// ErrLost says that a folder which this node has made durable is missing: what it held is gone.
-	ErrLost = errors.New("partition folder is missing")
+	ErrLost = errors.New("partition directory is missing")
 	// ErrDamaged says that records below the recovery point, which were durable, cannot be read any more.
-	ErrDamaged = errors.New("durable records are damaged")
+	ErrDamaged = errors.New("durable records are corrupt")
 	// ErrMismatch says that log directories do not belong together, or not to this node or cluster.
-	ErrMismatch = errors.New("log directory belongs elsewhere")
+	ErrMismatch = errors.New("log directory mismatch; check --data and log.dirs")
 	// ErrOffline says that no log directory is left that can be written to.
 	ErrOffline = errors.New("the last log directory is offline")
 	// ErrClosed says that the log was closed or deleted.

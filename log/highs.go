@@ -27,7 +27,7 @@ func (s *Store) CheckpointHighWatermarks(all []HighWatermark) error {
 			continue
 		}
 		if err := d.writeHighs(all); err != nil {
-			errs = append(errs, fmt.Errorf("high watermarks of %s: %w", d.path, err))
+			errs = append(errs, fmt.Errorf("checkpoint high watermarks in %s: %w", d.path, err))
 		}
 	}
 	return errors.Join(errs...)
@@ -80,7 +80,7 @@ func (d *directory) readHighs() (err error) {
 	d.highs, err = checkpoint.ReadOffsets(d.fs, d.path, checkpoint.HighWatermarks)
 	switch {
 	case errors.Is(err, checkpoint.ErrMalformed):
-		d.logger().Warn("high watermarks are not known from before", "directory", d.path, "error", err)
+		d.logger().Warn("ignoring malformed high watermark checkpoint", "directory", d.path, "error", err)
 		return nil
 	case errors.Is(err, fs.ErrNotExist):
 		return nil

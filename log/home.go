@@ -39,7 +39,8 @@ func (s *Store) home(known protocol.DirectoryID, tp protocol.TopicPartition, id 
 		}
 		switch {
 		case ok && !onDisk.IsZero() && onDisk != id:
-			return nil, protocol.Errorf(kerr.InconsistentTopicID, "folder %s belongs to topic id %s, not %s", d.join(tp.String()), onDisk, id)
+			return nil, protocol.Errorf(kerr.InconsistentTopicID,
+				"partition directory %s belongs to topic id %s, not %s", d.join(tp.String()), onDisk, id)
 		case ok:
 			found = append(found, d)
 		case vouched:
@@ -70,7 +71,9 @@ func (s *Store) newest(known protocol.DirectoryID, tp protocol.TopicPartition, f
 		}
 	}
 	if len(found) > 1 && home.meta.DirectoryID != known {
-		return nil, storageError(fmt.Errorf("it is in %s and in %s, and the cluster does not know in which of them: %w", found[0].path, found[1].path, ErrMismatch))
+		return nil, storageError(fmt.Errorf(
+			"the partition is in both %s and %s, and the cluster metadata names neither: %w", found[0].path,
+			found[1].path, ErrMismatch))
 	}
 	for _, d := range append(found, lost...) {
 		if d != home {
@@ -92,9 +95,11 @@ func (s *Store) removeStale() {
 			continue
 		}
 		f.dir.start()
-		s.logger.Info("replica removed that another log directory has the newer one of", slog.String("partition", f.tp.String()), slog.String("directory", f.dir.path))
+		s.logger.Info("removing stale replica: another log directory has the current copy",
+			slog.String("partition", f.tp.String()), slog.String("directory", f.dir.path))
 		if err := f.dir.deleteFolder(f.tp); err != nil {
-			s.logger.Error("stale replica not removed", slog.String("partition", f.tp.String()), slog.String("directory", f.dir.path), slog.Any("error", err))
+			s.logger.Error("cannot remove stale replica", slog.String("partition", f.tp.String()),
+				slog.String("directory", f.dir.path), slog.Any("error", err))
 		}
 		f.dir.report()
 	}

@@ -72,7 +72,7 @@ func (s *Store) dirty() bool {
 func (s *Store) checkpoint() (late []*directory) {
 	for _, d := range s.dirs {
 		if err := d.checkpoint(); err != nil {
-			s.logger.Warn("checkpoints are not written", slog.String("directory", d.path), slog.Any("error", err))
+			s.logger.Warn("cannot write checkpoint files", slog.String("directory", d.path), slog.Any("error", err))
 			if !vfs.DiskFull(err) {
 				late = append(late, d)
 			}
@@ -97,7 +97,7 @@ func (s *Store) retain() {
 		l.rest()
 		segs, err := l.retain(cmp.Or(l.Config().ProducerExpirationMs, s.options.ProducerExpiration.Milliseconds()))
 		if err != nil {
-			s.logger.Warn("retention is not applied", slog.String("partition", l.tp.String()), slog.Any("error", err))
+			s.logger.Warn("cannot apply retention", slog.String("partition", l.tp.String()), slog.Any("error", err))
 		}
 		if len(segs) > 0 {
 			all = append(all, outdated{l, segs})

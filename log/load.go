@@ -49,7 +49,9 @@ func (l *Log) load() error {
 	l.loadCleaned()
 	l.decide()
 	if !c.Durable && l.dir().suspected(l.tp) {
-		l.dir().logger().Warn("the power was cut: records that were in memory alone may be lost", slog.String("partition", l.tp.String()), slog.Int64("log_end_offset", l.end.Load()))
+		l.dir().logger().Warn(
+			"power loss detected: this partition has ottla.durability=memory and may have lost its newest records",
+			slog.String("partition", l.tp.String()), slog.Int64("log_end_offset", l.end.Load()))
 		l.dir().metrics().maybeLost()
 	}
 	l.lowerHigh() // of a log that is not durable a power cut may have taken committed records
@@ -208,7 +210,8 @@ func (l *Log) dropHeadless(found []*segment.Segment, start protocol.Offset, unwr
 	if lost := base > 0 && !l.dir().vouched(l.tp) || base > start && unwritten; !lost {
 		return found, nil
 	}
-	l.dir().logger().Warn("log without its beginning is dropped: it was never durable", slog.String("partition", l.tp.String()), slog.Int64("base_offset", int64(found[0].Base())))
+	l.dir().logger().Warn("deleting a log that lost its first segment in a crash; none of its records were durable",
+		slog.String("partition", l.tp.String()), slog.Int64("base_offset", int64(found[0].Base())))
 	if err := l.discard(found); err != nil {
 		return nil, err
 	}

@@ -22,7 +22,8 @@ func (s *Store) Meta() (checkpoint.Meta, bool) {
 func (s *Store) Format(clusterID string, node protocol.BrokerID, first protocol.DirectoryID) error {
 	for _, d := range s.dirs {
 		if d.meta.ClusterID != "" && (d.meta.ClusterID != clusterID || d.meta.NodeID != node) {
-			return fmt.Errorf("log directory %s is of cluster %s, node %d, not of cluster %s, node %d: %w", d.path, d.meta.ClusterID, d.meta.NodeID, clusterID, node, ErrMismatch)
+			return fmt.Errorf("log directory %s belongs to cluster %s, node %d, not to cluster %s, node %d: %w", d.path,
+				d.meta.ClusterID, d.meta.NodeID, clusterID, node, ErrMismatch)
 		}
 	}
 	for i, d := range s.dirs {

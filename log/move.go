@@ -78,7 +78,8 @@ func (s *Store) beginMove(l *Log, to protocol.DirectoryID, o MoveOptions) (*move
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if taken || s.moves[l.tp] != nil || s.logs[l.tp] != l {
-		return nil, protocol.Errorf(kerr.ReplicaNotAvailable, "%s is being moved already, or an earlier copy of it is being removed", l.tp)
+		return nil, protocol.Errorf(kerr.ReplicaNotAvailable,
+			"%s is already moving between log directories, or an earlier copy is still being removed", l.tp)
 	}
 	s.moves[l.tp] = m
 	return m, m.to.err()
@@ -107,7 +108,7 @@ func (m *move) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return errors.New("the log rolls faster than it is copied")
+	return errors.New("the log grows faster than it can be copied; retry with less traffic or a higher throttle")
 }
 
 // catchUp copies until only little is missing.

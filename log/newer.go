@@ -18,7 +18,9 @@ func (l *Log) dropNewer(epoch protocol.LeaderEpoch) error {
 		if !found {
 			return nil // another call was faster
 		}
-		l.dir().logger().Warn("log is cut where an epoch begins that is yet to come", slog.String("partition", l.tp.String()), slog.Int64("offset", int64(start)), slog.Int("leader_epoch", int(epoch)))
+		l.dir().logger().Warn("truncating log: found batches with a leader epoch newer than the current one",
+			slog.String("partition", l.tp.String()), slog.Int64("offset", int64(start)),
+			slog.Int("leader_epoch", int(epoch)))
 		before := l.size()
 		if err := l.truncate(start); err != nil {
 			return err

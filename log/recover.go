@@ -77,7 +77,8 @@ func (l *Log) recover(found []*segment.Segment, point protocol.Offset, c *Config
 		break
 	}
 	if bound := max(point, l.demand.floor); r.rules.Next < bound {
-		return nil, 0, fmt.Errorf("%w: they go up to offset %d, the log ends at %d", ErrDamaged, bound, r.rules.Next)
+		return nil, 0, fmt.Errorf("%w: records were durable up to offset %d, but the log ends at %d", ErrDamaged, bound,
+			r.rules.Next)
 	}
 	l.pending.names = true
 	l.durable.Store(int64(point))
@@ -181,7 +182,7 @@ func (r *recovery) judge(s *segment.Segment, damage *segment.DamageError) error 
 	// Where leader epochs fall the batch before may be the bad one, unless the checkpoint of epochs has come to its epoch. That may be late: then nobody can tell, and nothing is cut.
 	before := r.rules.Next == r.floor && damage.MaybeBefore() && r.epoch >= 0 && r.rules.Epoch > r.epoch
 	if r.rules.Next < r.floor || before {
-		return fmt.Errorf("%w, which go up to offset %d: %w", ErrDamaged, r.floor, damage)
+		return fmt.Errorf("%w (durable up to offset %d): %w", ErrDamaged, r.floor, damage)
 	}
 	if !r.l.demand.whole || !r.whole {
 		return nil
@@ -195,7 +196,7 @@ func (r *recovery) judge(s *segment.Segment, damage *segment.DamageError) error 
 		torn = !behind
 	}
 	if !torn {
-		return fmt.Errorf("%w: only the process died, which leaves no such batch: %w", ErrDamaged, damage)
+		return fmt.Errorf("%w: a process crash cannot explain this invalid batch: %w", ErrDamaged, damage)
 	}
 	return nil
 }
@@ -216,8 +217,9 @@ func (r *recovery) cutTail(found []*segment.Segment, i int, damage *segment.Dama
 	for _, s := range found[drop:] {
 		r.cut += s.Size()
 	}
-	l.dir().logger().Warn("log is cut at the first bad batch past its recovery point", append([]any{slog.String("partition", l.tp.String()), slog.Int64("bytes_cut", r.cut),
-		slog.Int("segments_dropped", len(found)-drop)}, damagePlace(damage)...)...)
+	l.dir().logger().Warn("truncating log at the first invalid batch past the recovery point",
+		append([]any{slog.String("partition", l.tp.String()), slog.Int64("bytes_cut", r.cut),
+			slog.Int("segments_dropped", len(found)-drop)}, damagePlace(damage)...)...)
 	l.dir().metrics().cutTail(r.cut)
 	// Durable, all of it, before the log goes on: a second crash could bring back what follows, and it would fit.
 	if err := l.discard(found[drop:]); err != nil {

@@ -315,7 +315,7 @@ func (l *Log) saveLapEpochs() error {
 }
 
 // errUnwritten says that records, or their epochs, are still in memory alone, but for the redo log.
-var errUnwritten = errors.New("a log's own files could not be written")
+var errUnwritten = errors.New("cannot write the partition's files")
 
 // waits tells whether syncFiles has failed for want of what comes back, and has lost nothing.
 func waits(err error) bool { return errors.Is(err, errUnwritten) && passing(err) }
@@ -409,7 +409,7 @@ func (d *directory) replay() error {
 	var bytes int64
 	err := redo.Replay(d.fs, d.path, func(e redo.Entry) error {
 		if _, ok := parseFolder(e.Folder); !ok {
-			return fmt.Errorf("redo log of %s: %q is no partition's folder", d.path, e.Folder)
+			return fmt.Errorf("redo log of %s: %q is not a partition directory", d.path, e.Folder)
 		}
 		name := path.Join(d.path, e.Folder, segment.Name(e.Base, segment.LogSuffix))
 		files[name] = struct{}{}
@@ -428,7 +428,8 @@ func (d *directory) replay() error {
 		}
 	}
 	if len(files) > 0 {
-		d.logger().Info("records put back from the redo log", slog.String("directory", d.path), slog.Int("files", len(files)), slog.Int64("bytes", bytes))
+		d.logger().Info("replayed the redo log", slog.String("directory", d.path), slog.Int("files", len(files)),
+			slog.Int64("bytes", bytes))
 	}
 	return redo.Remove(d.fs, d.path)
 }

@@ -100,7 +100,7 @@ func (s *Store) remove(ctx context.Context, now time.Time) time.Time {
 			return piece
 		}
 		if err := vfs.RemoveGently(s.fs, r.path, gently); err != nil {
-			s.logger.Warn("deleted file stays", slog.String("path", r.path), slog.Any("error", err))
+			s.logger.Warn("cannot remove deleted file", slog.String("path", r.path), slog.Any("error", err))
 		}
 	}
 	return time.Time{}

@@ -100,7 +100,8 @@ func (r *room) refused(size int) error {
 }
 
 func (r *room) noRoom() error {
-	return storageError(fmt.Errorf("the disk of %s is nearly full (ottla.disk.free.min.bytes)", r.dir.path))
+	return storageError(fmt.Errorf("the disk of %s is nearly full: free space is below ottla.disk.free.min.bytes",
+		r.dir.path))
 }
 
 // run looks until ctx ends.
@@ -148,7 +149,8 @@ func (r *room) look() {
 	space, err := r.dir.fs.Space(r.dir.path)
 	if err != nil {
 		if !r.failing {
-			r.dir.logger().Warn("free space is not known", slog.String("directory", r.dir.path), slog.Any("error", err))
+			r.dir.logger().Warn("cannot determine free disk space", slog.String("directory", r.dir.path),
+				slog.Any("error", err))
 		}
 		r.failing = true
 		return
@@ -197,12 +199,14 @@ func (r *room) decide(free, limit int64) {
 	case !refusing && (free < limit || hurried && free < limit+margin):
 		err := r.noRoom()
 		r.refusal.Store(&err)
-		d.logger().Error("disk is nearly full: appends of clients are refused", slog.String("directory", d.path), slog.Int64("free", free), slog.Int64("limit", limit))
+		d.logger().Error("disk is nearly full: rejecting produce requests; free up space or lower retention",
+			slog.String("directory", d.path), slog.Int64("free", free), slog.Int64("limit", limit))
 		d.store.stir() // what may go is to go now
 		r.changed()
 	case refusing && free >= limit+margin:
 		r.refusal.Store(nil)
-		d.logger().Info("disk has room again: appends are taken", slog.String("directory", d.path), slog.Int64("free", free), slog.Int64("limit", limit))
+		d.logger().Info("disk has free space again: accepting produce requests", slog.String("directory", d.path),
+			slog.Int64("free", free), slog.Int64("limit", limit))
 		r.changed()
 	}
 }
@@ -217,10 +221,12 @@ func (r *room) changed() {
 func (r *room) fill(size int64) {
 	was := r.ballast.Size()
 	if err := r.ballast.Fill(size); err != nil {
-		r.dir.logger().Debug("ballast is not made", slog.String("directory", r.dir.path), slog.Any("error", err))
+		r.dir.logger().Debug("cannot allocate the ballast file", slog.String("directory", r.dir.path),
+			slog.Any("error", err))
 		return
 	}
-	r.dir.logger().Debug("ballast made", slog.String("directory", r.dir.path), slog.Int64("bytes", size), slog.Int64("before", was))
+	r.dir.logger().Debug("allocated the ballast file", slog.String("directory", r.dir.path), slog.Int64("bytes", size),
+		slog.Int64("before", was))
 }
 
 // Full tells whether a directory's disk is, as far as clients are concerned: their appends are refused.

@@ -91,7 +91,8 @@ func (s *Store) scrubSuspects(ctx context.Context) {
 
 func (s *Store) tellScrub(ctx context.Context, l *Log, err error) {
 	if err != nil && ctx.Err() == nil {
-		s.logger.Warn("scrub is not complete", slog.String("partition", l.tp.String()), slog.Any("error", err))
+		s.logger.Warn("cannot finish scrubbing the partition", slog.String("partition", l.tp.String()),
+			slog.Any("error", err))
 	}
 }
 

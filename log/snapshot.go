@@ -211,7 +211,8 @@ func (l *Log) loadSnapshot(offset protocol.Offset, into *producer.State) bool {
 		err = into.Load(b)
 	}
 	if err != nil {
-		l.dir().logger().Warn("producer snapshot is not used", slog.String("partition", l.tp.String()), slog.Int64("offset", int64(offset)), slog.Any("error", err))
+		l.dir().logger().Warn("cannot load producer snapshot; rebuilding producer state from the log",
+			slog.String("partition", l.tp.String()), slog.Int64("offset", int64(offset)), slog.Any("error", err))
 		_ = l.dir().fs.Remove(l.snapshotName(offset)) // it will be met again otherwise: no more than that
 		return false
 	}

@@ -110,7 +110,9 @@ func (l *Log) cutAborted(segs []*segment.Segment, offset protocol.Offset) (from 
 	for i := max(0, segmentAt(segs, offset)); i < len(segs); i++ {
 		err := segs[i].CutAborted(offset)
 		if damagedIndex(err) {
-			l.dir().logger().Warn("transaction index is learnt anew", slog.String("partition", l.tp.String()), slog.Int64("base_offset", int64(segs[i].Base())), slog.Any("error", err))
+			l.dir().logger().Warn("transaction index is corrupt; rebuilding it from the log",
+				slog.String("partition", l.tp.String()), slog.Int64("base_offset", int64(segs[i].Base())),
+				slog.Any("error", err))
 			return segs[i].Base(), nil
 		}
 		if err != nil {

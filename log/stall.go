@@ -69,7 +69,7 @@ func (s *Store) noteStall(since time.Time) time.Time {
 		s.logger.Error("disk is stalled", slog.String("call", call.Op), slog.String("path", call.Name), slog.Duration("for", call.For.Round(time.Millisecond)))
 		return time.Now().Add(-call.For)
 	case !stalled && !since.IsZero():
-		s.logger.Warn("disk answers again", slog.Duration("after", time.Since(since).Round(time.Millisecond)))
+		s.logger.Warn("disk is responding again", slog.Duration("after", time.Since(since).Round(time.Millisecond)))
 		return time.Time{}
 	}
 	return since

@@ -157,7 +157,7 @@ func (s *Store) check() error {
 			continue
 		}
 		if d.meta.ClusterID != first.meta.ClusterID || d.meta.NodeID != first.meta.NodeID {
-			return fmt.Errorf("%s is of cluster %s, node %d, but %s of cluster %s, node %d: %w",
+			return fmt.Errorf("%s belongs to cluster %s, node %d, but %s belongs to cluster %s, node %d: %w",
 				first.path, first.meta.ClusterID, first.meta.NodeID, d.path, d.meta.ClusterID, d.meta.NodeID, ErrMismatch)
 		}
 		if d.meta.DirectoryID == first.meta.DirectoryID {
@@ -174,7 +174,7 @@ func (s *Store) unlock() {
 			continue // it could not be read
 		}
 		if err := d.lock.Close(); err != nil {
-			s.logger.Warn("log directory stays locked", slog.String("directory", d.path), slog.Any("error", err))
+			s.logger.Warn("cannot unlock log directory", slog.String("directory", d.path), slog.Any("error", err))
 		}
 	}
 }
@@ -214,7 +214,7 @@ func (s *Store) OpenIn(dir protocol.DirectoryID, tp protocol.TopicPartition, id 
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.logs[tp] != nil {
-		return nil, fmt.Errorf("open log %s: it is open", tp)
+		return nil, fmt.Errorf("open log %s: already open", tp)
 	}
 	if wish := s.preferred[tp]; dir.IsZero() && slices.Contains(s.Directories(), wish) {
 		dir = wish

@@ -37,7 +37,7 @@ func (l *Log) Enlisted(h *batch.Header) (Guard, error) {
 // Errors: TRANSACTION_COORDINATOR_FENCED, INVALID_PRODUCER_EPOCH; those of Append.
 func (l *Log) EndTransaction(e TransactionEnd, epoch protocol.LeaderEpoch, info *AppendInfo) error {
 	if e.ProducerID < 0 || e.ProducerEpoch < 0 {
-		return protocol.Errorf(kerr.InvalidRequest, "marker without a producer")
+		return protocol.Errorf(kerr.InvalidRequest, "transaction marker has no producer id")
 	}
 	b := batch.NewBuilder()
 	b.ProducerID, b.ProducerEpoch, b.Transactional, b.Control = e.ProducerID, e.ProducerEpoch, true, true

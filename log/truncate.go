@@ -53,7 +53,7 @@ func (l *Log) ResetTo(start protocol.Offset) error {
 		return err
 	}
 	if start < 0 {
-		return protocol.Errorf(kerr.OffsetOutOfRange, "%s cannot begin at offset %d", l.tp, start)
+		return protocol.Errorf(kerr.OffsetOutOfRange, "cannot reset %s to the negative offset %d", l.tp, start)
 	}
 	return l.reshape(func() error { return l.reset(start) })
 }

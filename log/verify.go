@@ -122,7 +122,7 @@ func (v *verifier) directory(alone bool) (err error) {
 		}
 	}
 	if _, err := checkpoint.ReadBoot(v.fs, v.dir); errors.Is(err, checkpoint.ErrMalformed) {
-		v.found(Note, checkpoint.BootName, "an unclean stop counts as a power cut: %v", err)
+		v.found(Note, checkpoint.BootName, "an unclean shutdown will be treated as a power loss: %v", err)
 	}
 	if err := v.redo(); err != nil {
 		return err
@@ -143,7 +143,8 @@ func (v *verifier) redo() error {
 		return nil
 	})
 	if bytes > 0 {
-		v.found(Note, redo.Names[0], "the next start puts back what a crash has taken of %d partitions, %d bytes at most", len(v.redone), bytes)
+		v.found(Note, redo.Names[0], "the next start replays the redo log into %d partitions, %d bytes at most",
+			len(v.redone), bytes)
 	}
 	return err
 }
@@ -169,13 +170,13 @@ func (v *verifier) folders(alone bool) error {
 		return err
 	}
 	if torn {
-		v.found(Tail, checkpoint.ManifestName, "its last line is torn")
+		v.found(Tail, checkpoint.ManifestName, "the last line is incomplete")
 	}
 	v.ids = map[protocol.TopicPartition]protocol.TopicID{}
 	for _, f := range listed {
 		v.ids[f.Partition] = f.ID
 		if !alone && !slices.Contains(v.partitions, f.Partition) {
-			v.found(Damage, f.Partition.String(), "%v, although it was made durable", ErrLost)
+			v.found(Damage, f.Partition.String(), "%v, although the manifest lists it", ErrLost)
 		}
 	}
 	return nil

@@ -55,7 +55,7 @@ func (v *abortedVerifier) entry() (a segment.Aborted, ok bool) {
 		return a, false
 	}
 	if a, ok = segment.ParseAborted(v.rest); !ok {
-		v.found(Rebuilt, "holds what is no entry: it is learnt from the batches when it is needed")
+		v.found(Rebuilt, "has an invalid entry; the index is rebuilt from the log when it is needed")
 		return a, false
 	}
 	return a, a.Last < v.upTo
@@ -91,7 +91,8 @@ func (v *abortedVerifier) batch(position int64, h *batch.Header) error {
 	case ok && a.Last == h.LastOffset() && a.ProducerID == h.ProducerID:
 		v.rest = v.rest[segment.AbortedEntrySize:]
 	case open && !v.told:
-		v.found(Damage, "lacks the transaction of producer %d from offset %d on, which the marker at %d has aborted", h.ProducerID, first, h.LastOffset())
+		v.found(Damage, "lacks the transaction of producer %d that starts at offset %d and was aborted at offset %d",
+			h.ProducerID, first, h.LastOffset())
 	}
 	return nil
 }
@@ -99,7 +100,8 @@ func (v *abortedVerifier) batch(position int64, h *batch.Header) error {
 // end reports what no marker has borne out, and leaves the open transactions to the next segment.
 func (v *abortedVerifier) end() {
 	if a, ok := v.entry(); ok {
-		v.found(Damage, "has a transaction of producer %d that was aborted at offset %d: no such marker is there", a.ProducerID, a.Last)
+		v.found(Damage, "lists a transaction of producer %d as aborted at offset %d, but the log has no such marker",
+			a.ProducerID, a.Last)
 	}
 	v.p.open = v.open
 }

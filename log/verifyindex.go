@@ -47,7 +47,7 @@ func (v *indexVerifier) read(suffix string, width int) indexWalk {
 	case err != nil:
 		w.problem = err.Error()
 	case len(b)%width != 0:
-		w.problem = fmt.Sprintf("%d bytes are no whole number of entries", len(b))
+		w.problem = fmt.Sprintf("size of %d bytes is not a multiple of the entry size", len(b))
 	default:
 		w.rest = b
 	}
@@ -66,7 +66,7 @@ func (v *indexVerifier) batch(position int64, h *batch.Header) {
 			break
 		}
 		if at < position || last != h.LastOffset() {
-			w.fail("entry for offset %d at position %d: no batch that ends there begins there", last, at)
+			w.fail("entry for offset %d at position %d does not match a batch", last, at)
 			break
 		}
 	}
@@ -76,7 +76,7 @@ func (v *indexVerifier) batch(position int64, h *batch.Header) {
 			break
 		}
 		if last < h.LastOffset() || at != h.MaxTimestamp {
-			w.fail("entry for time %d: no batch with that largest time ends with offset %d", at, last)
+			w.fail("entry for timestamp %d at offset %d does not match a batch", at, last)
 			break
 		}
 	}
@@ -89,7 +89,7 @@ func (v *indexVerifier) stop() { v.offsets.rest, v.times.rest = nil, nil }
 func (v *indexVerifier) end() {
 	for _, w := range []*indexWalk{&v.offsets, &v.times} {
 		if w.problem == "" && len(w.rest) > 0 {
-			w.fail("%d entries point behind the last batch", len(w.rest)/w.width)
+			w.fail("%d entries point past the last batch", len(w.rest)/w.width)
 		}
 		if w.problem != "" {
 			v.p.found(Rebuilt, w.name, -1, protocol.NoOffset, "%s", w.problem)

@@ -48,7 +48,8 @@ func (p *partitionVerifier) verify() error {
 		p.known = (&epochs{entries: entries}).latest()
 	}
 	for len(segs) > 1 && segs[1].Base() <= start {
-		p.found(Note, path.Base(segs[0].Name()), -1, segs[0].Base(), "lies below the log start offset %d and is deleted by a start", start)
+		p.found(Note, path.Base(segs[0].Name()), -1, segs[0].Base(),
+			"is below the log start offset %d and will be deleted at the next start", start)
 		segs = segs[1:]
 	}
 	p.report.Segments = len(segs)
@@ -68,7 +69,8 @@ func (p *partitionVerifier) verify() error {
 		p.found(Damage, "", -1, start, "records up to offset %d are missing", p.report.Start)
 	}
 	if p.gaps > 0 {
-		p.found(Note, "", -1, protocol.NoOffset, "%d gaps between offsets: right in a topic that is compacted, or was", p.gaps)
+		p.found(Note, "", -1, protocol.NoOffset,
+			"%d gaps between offsets, which is normal if the topic is or was compacted", p.gaps)
 	}
 	return errors.Join(p.checkEpochs(), p.checkSnapshots(), p.checkIdentity(), p.checkKnown())
 }
@@ -78,7 +80,7 @@ func (p *partitionVerifier) segment(s *segment.Segment, last bool, segs []*segme
 	name := path.Base(s.Name())
 	p.report.Bytes += s.Size()
 	if p.cut {
-		p.found(Tail, name, 0, s.Base(), "stands behind the end of the log: %d bytes would be deleted", s.Size())
+		p.found(Tail, name, 0, s.Base(), "is past the end of the log: the next start deletes its %d bytes", s.Size())
 		return nil
 	}
 	if p.next >= 0 && s.Base() != p.next {
@@ -148,7 +150,8 @@ func (p *partitionVerifier) bad(e segment.Extent, s *segment.Segment) {
 		return
 	}
 	p.cut = true
-	p.found(Tail, name, e.Position, e.From, "unflushed end, %d bytes would be cut: %v", s.Size()-e.Position, e.Damage.Err)
+	p.found(Tail, name, e.Position, e.From, "unflushed tail: the next start truncates %d bytes: %v",
+		s.Size()-e.Position, e.Damage.Err)
 }
 
 // checkEpochs compares the checkpoint of leader epochs with the batches.
@@ -169,7 +172,8 @@ func (p *partitionVerifier) checkEpochs() error {
 	have := p.epochs
 	have.cutStart(p.report.Start)
 	if !slices.Equal(in.entries, have.entries) {
-		p.found(Rebuilt, checkpoint.EpochsName, -1, protocol.NoOffset, "says %v, the batches say %v", in.entries, have.entries)
+		p.found(Rebuilt, checkpoint.EpochsName, -1, protocol.NoOffset, "lists the epochs %v, but the log has %v",
+			in.entries, have.entries)
 	}
 	return nil
 }
@@ -185,7 +189,7 @@ func (p *partitionVerifier) checkSnapshots() error {
 		if err := state.Load(b); err != nil {
 			p.found(Rebuilt, name, -1, offset, "%v", err)
 		} else if offset > p.report.End {
-			p.found(Rebuilt, name, -1, offset, "is the state behind the end of the log, %d", p.report.End)
+			p.found(Rebuilt, name, -1, offset, "is past the log end offset %d", p.report.End)
 		}
 	}
 	return nil
@@ -213,7 +217,8 @@ func (p *partitionVerifier) checkKnown() error {
 		return nil
 	}
 	for _, d := range known {
-		p.found(Note, checkpoint.DamageName, d.Position, d.From, "offsets %d to %d are known to be damaged, and not served", d.From, d.To-1)
+		p.found(Note, checkpoint.DamageName, d.Position, d.From,
+			"offsets %d to %d are known to be corrupt and are not served", d.From, d.To-1)
 	}
 	return err
 }

@@ -57,7 +57,8 @@ func (p *Partition) notEnough() error {
 	p.mu.Lock()
 	size, need := p.sync.size, p.sync.need
 	p.mu.Unlock()
-	return protocol.Errorf(kerr.NotEnoughReplicas, "the in-sync set of %s has %d replicas, min.insync.replicas wants %d", p.log.TopicPartition(), size, need)
+	return protocol.Errorf(kerr.NotEnoughReplicas, "the ISR of %s has %d replicas, but min.insync.replicas requires %d",
+		p.log.TopicPartition(), size, need)
 }
 
 // DeleteRecords makes before the first offset that can be read, -1 the high watermark, and returns what the first one is now: lower ones than it is already

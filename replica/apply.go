@@ -134,7 +134,7 @@ func (m *Manager) open(t *image.Topic, partition int32, settings topicSettings) 
 	m.vacate(tp)
 	l, err := m.opened(tp, t, settings, p)
 	if err != nil {
-		m.logger.Error("replica not opened", slog.String("partition", tp.String()), slog.Any("error", err))
+		m.logger.Error("cannot open replica", slog.String("partition", tp.String()), slog.Any("error", err))
 		return nil
 	}
 	p.log = l

@@ -43,7 +43,7 @@ func (m *Manager) writeCheckpoints() {
 		}
 	}
 	if err := m.store.CheckpointHighWatermarks(all); err != nil {
-		m.logger.Error("high watermarks not written", slog.Any("error", err))
+		m.logger.Error("cannot checkpoint high watermarks", slog.Any("error", err))
 	}
 }
 

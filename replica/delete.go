@@ -101,7 +101,8 @@ func (m *Manager) vacate(tp protocol.TopicPartition) {
 
 func (m *Manager) deleteLog(l *log.Log) {
 	if err := m.store.Delete(l); err != nil {
-		m.logger.Error("replica not deleted", slog.String("partition", l.TopicPartition().String()), slog.Any("error", err))
+		m.logger.Error("cannot delete replica", slog.String("partition", l.TopicPartition().String()),
+			slog.Any("error", err))
 	}
 }
 
@@ -115,10 +116,12 @@ func (m *Manager) removeStrays(img *image.Image) {
 		}
 		l, err := m.store.Open(tp, f.ID, log.DefaultConfig(), log.NopObserver{})
 		if err != nil {
-			m.logger.Error("stray replica not removed", slog.String("partition", tp.String()), slog.Any("error", err))
+			m.logger.Error("cannot remove stray replica", slog.String("partition", tp.String()), slog.Any("error", err))
 			continue
 		}
-		m.logger.Warn("stray replica removed", slog.String("partition", tp.String()), slog.String("topic_id", f.ID.String()), slog.String("directory", f.Directory))
+		m.logger.Warn("removing stray replica: the cluster metadata does not assign it to this broker",
+			slog.String("partition", tp.String()), slog.String("topic_id", f.ID.String()),
+			slog.String("directory", f.Directory))
 		m.deletions.add(l)
 	}
 }

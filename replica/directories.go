@@ -90,7 +90,7 @@ func (m *Manager) toldPlaces(sent []*Partition, each []error, err error) {
 		q.again = time.Now().Add(placesPause)
 	}
 	if err != nil {
-		m.logger.Debug("the controller was not told where replicas are", slog.Any("error", err))
+		m.logger.Debug("cannot report the replicas' log directories to the controller", slog.Any("error", err))
 	}
 	if len(q.untold) > 0 {
 		q.stir()

@@ -17,9 +17,9 @@ const (
 )
 
 var (
-	errCannotReplicate = errors.New("the node speaks no version of replication that this one speaks")
-	errNothingToFollow = errors.New("nothing of this broker is followed any more")
-	errSilent          = errors.New("the leader does not answer")
+	errCannotReplicate = errors.New("the leader supports no replication protocol version that this node supports")
+	errNothingToFollow = errors.New("no partitions are left to fetch from this leader")
+	errSilent          = errors.New("the leader is not responding")
 )
 
 // use has a connection to the leader for as long as it lasts.

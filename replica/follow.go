@@ -164,7 +164,9 @@ func (f *follow) take(o *peer.Portion) error {
 // restart begins the log anew where the leader's begins: all that this one has is older.
 func (f *follow) restart(at protocol.Offset) error {
 	l := f.part.log
-	f.part.manager.logger.Info("replica begins anew: what it has is older than its leader's log", slog.String("partition", l.TopicPartition().String()), slog.Int64("log_end", int64(l.LogEndOffset())), slog.Int64("offset", int64(at)))
+	f.part.manager.logger.Info("resetting replica: its log ends before the leader's log start offset",
+		slog.String("partition", l.TopicPartition().String()), slog.Int64("log_end", int64(l.LogEndOffset())),
+		slog.Int64("offset", int64(at)))
 	f.lower(at)
 	return l.ResetTo(at)
 }
@@ -184,7 +186,9 @@ func (f *follow) cut(o *peer.Portion) error {
 func (f *follow) lower(to protocol.Offset) {
 	p := f.part
 	if high := protocol.Offset(p.high.Load()); to < high {
-		p.manager.logger.Warn("committed records are cut off: the leader does not have them", slog.String("partition", p.log.TopicPartition().String()), slog.Int64("high_watermark", int64(high)), slog.Int64("offset", int64(to)))
+		p.manager.logger.Warn("truncating below the high watermark: the leader does not have these committed records",
+			slog.String("partition", p.log.TopicPartition().String()), slog.Int64("high_watermark", int64(high)),
+			slog.Int64("offset", int64(to)))
 		p.high.Store(int64(to))
 	}
 }

@@ -38,7 +38,9 @@ func (p *Partition) hear(s *Subscription, w *peer.Want) (log.Diverging, error) {
 	case w.Offset < start || w.Offset > end:
 		err = p.outOfRange(w.Offset, log.Offsets{LogStart: start, LogEnd: end})
 	case s.ended.Load() || !p.sync.hear(s.broker, s.epoch, w.Offset, end, now):
-		err = protocol.Errorf(kerr.NotLeaderForPartition, "broker %d is no replica of %s, or has another process or connection", s.broker, p.log.TopicPartition())
+		err = protocol.Errorf(kerr.NotLeaderForPartition,
+			"broker %d is not a replica of %s, or has restarted or reconnected since this request", s.broker,
+			p.log.TopicPartition())
 	default:
 		p.sync.starts(s.broker, w.LogStart)
 		p.sync.keepUp(end, now)

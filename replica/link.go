@@ -229,7 +229,9 @@ func (l *link) postpone(f *follow, err error) {
 	at := time.Now().Add(pause(time.Millisecond, f.tries)) // at first the leader may only not have heard yet that it leads, and producers wait for both
 	f.tries++
 	if f.tries == 11 {
-		l.manager.logger.Warn("replica does not follow", slog.String("partition", f.part.log.TopicPartition().String()), slog.Int("leader", int(l.leader)), slog.Any("error", err))
+		l.manager.logger.Warn("replica keeps failing to fetch from its leader; still retrying",
+			slog.String("partition", f.part.log.TopicPartition().String()), slog.Int("leader", int(l.leader)),
+			slog.Any("error", err))
 	}
 	if len(l.later) == 0 || at.Before(l.again) {
 		l.again = at

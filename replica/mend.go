@@ -94,7 +94,7 @@ func (q *mendings) follow(t *image.Topic, n int32) {
 		if e.state != lost {
 			e.state, e.at, e.tries = lost, time.Time{}, 0
 			q.manager.metrics.replaced.Inc()
-			q.manager.logger.Warn("damaged replica is given up, to be fetched again", said...)
+			q.manager.logger.Warn("discarding corrupt replica; it will be copied again from the leader", said...)
 		}
 	case at < 0:
 		delete(q.all, id)
@@ -103,7 +103,8 @@ func (q *mendings) follow(t *image.Topic, n int32) {
 	case e.state == copied && slices.Contains(p.ISR, me):
 		delete(q.all, id)
 		q.manager.metrics.repaired.Inc()
-		q.manager.logger.Info("replica is repaired", append(said, slog.Duration("took", time.Since(e.since)))...)
+		q.manager.logger.Info("replica is repaired and back in the ISR",
+			append(said, slog.Duration("took", time.Since(e.since)))...)
 	}
 	q.count()
 	q.manager.proposals.stir()
@@ -210,7 +211,8 @@ func (q *mendings) replaceable(p *Partition) bool {
 func (q *mendings) tellAlone(e *mending, why error) {
 	if !e.alone {
 		e.alone = true
-		q.manager.logger.Error("damaged replica cannot be replaced: no other one is in sync", slog.String("partition", e.name.String()), slog.Any("error", why))
+		q.manager.logger.Error("cannot repair corrupt replica: no other replica is in sync",
+			slog.String("partition", e.name.String()), slog.Any("error", why))
 	}
 }
 

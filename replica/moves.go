@@ -42,7 +42,7 @@ func (m *Manager) MoveTo(tp protocol.TopicPartition, to protocol.DirectoryID) er
 		if m.exists(tp) { // others could be made up without end
 			m.store.Prefer(tp, to)
 		}
-		return protocol.Errorf(kerr.ReplicaNotAvailable, "there is no replica of %s here", tp)
+		return protocol.Errorf(kerr.ReplicaNotAvailable, "this broker has no replica of %s", tp)
 	}
 	if err := p.log.Err(); err != nil {
 		return kerr.KafkaStorageError
@@ -240,7 +240,9 @@ func (q *moves) agreed(p *Partition) bool {
 // moved has the controller told if the replica is not where it was to be.
 func (m *Manager) moved(k *moving, err error) {
 	if err != nil && !errors.Is(err, errNotYet) {
-		m.logger.Warn("replica has not moved to another log directory", slog.String("partition", k.part.log.TopicPartition().String()), slog.String("directory_id", k.to.String()), slog.Any("error", err))
+		m.logger.Warn("cannot move replica to another log directory",
+			slog.String("partition", k.part.log.TopicPartition().String()), slog.String("directory_id", k.to.String()),
+			slog.Any("error", err))
 	}
 	if state := m.state(k.part); state != nil {
 		m.places.check(k.part, state)
@@ -251,7 +253,8 @@ func (m *Manager) moved(k *moving, err error) {
 func (m *Manager) resumeMoves() {
 	for tp, to := range m.store.Futures() {
 		if err := m.MoveTo(tp, to); err != nil {
-			m.logger.Warn("replica does not go on to another log directory", slog.String("partition", tp.String()), slog.Any("error", err))
+			m.logger.Warn("cannot resume moving replica to another log directory",
+				slog.String("partition", tp.String()), slog.Any("error", err))
 		}
 	}
 }

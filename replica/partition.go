@@ -157,7 +157,9 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 // renew begins another epoch of a leadership that goes on. What is being appended in the one before may still come, until the log knows of this one.
 func (p *Partition) renew(epoch protocol.LeaderEpoch) {
 	if _, err := p.log.BeginEpoch(epoch); err != nil {
-		p.manager.logger.Warn("leader epoch not begun", slog.String("partition", p.log.TopicPartition().String()), slog.Int("epoch", int(epoch)), slog.Any("error", err))
+		p.manager.logger.Warn("cannot start leader epoch; retrying at the next request",
+			slog.String("partition", p.log.TopicPartition().String()), slog.Int("epoch", int(epoch)),
+			slog.Any("error", err))
 		p.begun.Store(false) // the next use tries again
 	}
 }
@@ -243,7 +245,10 @@ func (p *Partition) begin() error {
 	watch := p.attend()
 	p.mu.Unlock()
 	if protocol.LeaderEpoch(p.unclean.Load()) == epoch {
-		p.manager.logger.Warn("this broker leads and was not in sync: what was acknowledged past its log end is lost", slog.String("partition", p.log.TopicPartition().String()), slog.Int("epoch", int(epoch)), slog.Int64("log_end", int64(end)))
+		p.manager.logger.Warn(
+			"became leader by unclean election: acknowledged records past this log end offset are lost",
+			slog.String("partition", p.log.TopicPartition().String()), slog.Int("epoch", int(epoch)),
+			slog.Int64("log_end", int64(end)))
 	}
 	if watch {
 		p.manager.watch(p)
@@ -315,5 +320,5 @@ func (p *Partition) show(from, to protocol.Offset) int64 {
 }
 
 func (p *Partition) notLeader() error {
-	return protocol.Errorf(kerr.NotLeaderForPartition, "this broker does not lead %s", p.log.TopicPartition())
+	return protocol.Errorf(kerr.NotLeaderForPartition, "this broker is not the leader of %s", p.log.TopicPartition())
 }

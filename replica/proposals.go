@@ -134,7 +134,8 @@ func (m *Manager) answered(c change, err error) {
 	case errors.Is(err, kerr.NotController), errors.Is(err, kerr.RequestTimedOut):
 	default:
 		if c.tries == 0 {
-			m.logger.Info("in-sync set refused", slog.String("partition", c.part.log.TopicPartition().String()), slog.Any("error", err))
+			m.logger.Info("controller rejected ISR change",
+				slog.String("partition", c.part.log.TopicPartition().String()), slog.Any("error", err))
 		}
 		c = c.part.voided(c)
 	}

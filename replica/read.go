@@ -27,9 +27,11 @@ func (p *Partition) leads(current protocol.LeaderEpoch) (protocol.LeaderEpoch, e
 func (p *Partition) checkEpoch(current, epoch protocol.LeaderEpoch) error {
 	switch {
 	case current >= 0 && current < epoch:
-		return protocol.Errorf(kerr.FencedLeaderEpoch, "leader epoch %d of %s is over: it is %d", current, p.log.TopicPartition(), epoch)
+		return protocol.Errorf(kerr.FencedLeaderEpoch, "leader epoch %d of %s is older than the current epoch %d",
+			current, p.log.TopicPartition(), epoch)
 	case current > epoch:
-		return protocol.Errorf(kerr.UnknownLeaderEpoch, "leader epoch %d of %s is not known here: it is %d", current, p.log.TopicPartition(), epoch)
+		return protocol.Errorf(kerr.UnknownLeaderEpoch, "leader epoch %d of %s is newer than this broker's epoch %d",
+			current, p.log.TopicPartition(), epoch)
 	}
 	return nil
 }
@@ -172,7 +174,9 @@ func (p *Partition) OffsetForTimestamp(ts int64, isolation int8) (log.TimestampO
 	case ok:
 		return found, nil
 	case o.HighWatermark < protocol.Offset(p.starts.Load()):
-		return none, protocol.Errorf(kerr.OffsetNotAvailable, "%s is led in epoch %d from offset %d on, which is not known to be committed yet", p.log.TopicPartition(), epoch, p.starts.Load())
+		return none, protocol.Errorf(kerr.OffsetNotAvailable,
+			"the high watermark of %s has not yet reached the start of leader epoch %d at offset %d",
+			p.log.TopicPartition(), epoch, p.starts.Load())
 	}
 	return none, nil
 }

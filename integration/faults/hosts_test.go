@@ -43,7 +43,7 @@ func withoutExtents(r *rig) {
 
 // remounted loses unsynced records below the checkpointed high watermark while the boot id stays.
 func remounted(r *rig) {
-	const warning = "file system was mounted again"
+	const warning = "file system was remounted"
 	v := r.volume(256)
 	n := r.started(filepath.Join(v.dir, "data"), "replica.high.watermark.checkpoint.interval.ms=50")
 	n.topic("t", 1, "ottla.durability", "memory")

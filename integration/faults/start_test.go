@@ -39,7 +39,7 @@ func outrunByRetention(c *cluster) {
 	}
 	back()
 	c.inSync(l)
-	if !n.logged("replica begins anew") {
+	if !n.logged("resetting replica") {
 		c.Errorf("node %d has not begun anew\\n%s", n.number, n.tail())
 	}
 	c.endFrom(l)

@@ -179,7 +179,7 @@ func (h *Header) check() error {
 	case h.Count > 0 && h.Length == HeaderSize-Overhead:
 		return protocol.Errorf(kerr.InvalidRecord, "batch declares %d records and holds none", h.Count)
 	case h.Attributes&unusedBits != 0:
-		return protocol.Errorf(kerr.InvalidRecord, "batch sets attributes without a meaning: %#x", uint16(h.Attributes))
+		return protocol.Errorf(kerr.InvalidRecord, "batch sets unknown attribute bits: %#x", uint16(h.Attributes))
 	case h.Attributes.Codec() > Zstd:
 		return protocol.Errorf(kerr.UnsupportedCompressionType, "unknown compression type id: %d", h.Attributes.Codec())
 	}

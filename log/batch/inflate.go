@@ -12,7 +12,7 @@ import (
 
 // errTooLarge says that the records inflate past the caller's limit: MESSAGE_TOO_LARGE.
 func errTooLarge(limit int) error {
-	return protocol.Errorf(kerr.MessageTooLarge, "records inflate to more than %d bytes", limit)
+	return protocol.Errorf(kerr.MessageTooLarge, "records decompress to more than %d bytes", limit)
 }
 
 // errInflate says that the records are not what their codec writes: INVALID_RECORD.

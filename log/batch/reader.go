@@ -34,7 +34,8 @@ func (r *Reader) Reset(b []byte, maxDecompressed int) error {
 		return err
 	}
 	if r.h.Size() > len(b) {
-		return protocol.Errorf(kerr.CorruptMessage, "record batch of %d bytes is cut off after %d", r.h.Size(), len(b))
+		return protocol.Errorf(kerr.CorruptMessage, "record batch of %d bytes is truncated after %d bytes", r.h.Size(),
+			len(b))
 	}
 	r.seen, r.delta = 0, -1
 	r.rest = b[HeaderSize:r.h.Size()]
@@ -67,7 +68,8 @@ func (r *Reader) Header() *Header { return &r.h }
 func (r *Reader) Next(rec *Record) (bool, error) {
 	if r.seen == r.h.Count {
 		if len(r.rest) > 0 {
-			return false, protocol.Errorf(kerr.InvalidRecord, "%d bytes are left behind the %d records that the batch declares", len(r.rest), r.h.Count)
+			return false, protocol.Errorf(kerr.InvalidRecord,
+				"%d bytes remain after the %d records that the batch declares", len(r.rest), r.h.Count)
 		}
 		return false, nil
 	}

@@ -17,7 +17,8 @@ func Recompress(b []byte, to Codec, level int, maxDecompressed int) ([]byte, err
 		return nil, err
 	}
 	if h.Size() > len(b) {
-		return nil, protocol.Errorf(kerr.CorruptMessage, "record batch of %d bytes is cut off after %d", h.Size(), len(b))
+		return nil, protocol.Errorf(kerr.CorruptMessage, "record batch of %d bytes is truncated after %d bytes",
+			h.Size(), len(b))
 	}
 	b = b[:h.Size()]
 	from := h.Attributes.Codec()

@@ -138,7 +138,8 @@ func parseHeaders(b []byte) (Headers, error) {
 		b = b[n:]
 	}
 	if len(b) > 0 {
-		return Headers{}, protocol.Errorf(kerr.InvalidRecord, "invalid record: %d bytes behind its headers", len(b))
+		return Headers{}, protocol.Errorf(kerr.InvalidRecord, "invalid record: %d bytes remain after its headers",
+			len(b))
 	}
 	return h, nil
 }

@@ -22,7 +22,8 @@ func Find(b []byte, fits func(*Record) bool, maxDecompressed int) (TimestampOffs
 		return none, false, err
 	}
 	if h.Size() > len(b) {
-		return none, false, protocol.Errorf(kerr.CorruptMessage, "record batch of %d bytes is cut off after %d", h.Size(), len(b))
+		return none, false, protocol.Errorf(kerr.CorruptMessage, "record batch of %d bytes is truncated after %d bytes",
+			h.Size(), len(b))
 	}
 	records := b[HeaderSize:h.Size()]
 	if h.Count == 0 && len(records) == 0 { // emptied by compaction: the codec's bits may stay

@@ -117,7 +117,7 @@ func (w *walker) end(h *Header) error {
 		return err
 	}
 	if len(w.rest) > 0 {
-		return protocol.Errorf(kerr.InvalidRecord, "bytes are left behind the %d records that the batch declares", h.Count)
+		return protocol.Errorf(kerr.InvalidRecord, "bytes remain after the %d records that the batch declares", h.Count)
 	}
 	return nil
 }
@@ -211,7 +211,7 @@ func (w *walker) long(h *Header, rec *Record) error {
 		l.sized("header value length", nullable)
 	}
 	if l.err == nil && l.left > 0 {
-		l.err = protocol.Errorf(kerr.InvalidRecord, "invalid record: %d bytes behind its headers", l.left)
+		l.err = protocol.Errorf(kerr.InvalidRecord, "invalid record: %d bytes remain after its headers", l.left)
 	}
 	rec.locate(h, delta)
 	return l.err

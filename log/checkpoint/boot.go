@@ -54,7 +54,7 @@ func parseBoot(data []byte) (Boot, error) {
 	if b.ID = id; any {
 		n, err := strconv.ParseInt(epoch, 10, 64)
 		if err != nil {
-			return Boot{}, malformed("the broker epoch is no number")
+			return Boot{}, malformed("the broker epoch is not a number")
 		}
 		b.Broker = protocol.BrokerEpoch(n)
 	}

@@ -80,7 +80,7 @@ func OpenManifest(fsys vfs.FS, dir string) (*Manifest, error) {
 	if m.size < int64(len(data)) {
 		if err := m.cutTail(); err != nil {
 			_ = m.file.Close() // the first error is the one that tells
-			return nil, fmt.Errorf("cut %s: %w", m.name(), err)
+			return nil, fmt.Errorf("truncate %s: %w", m.name(), err)
 		}
 	}
 	return m, nil

@@ -51,7 +51,7 @@ func parseOffsets(data []byte) (map[protocol.TopicPartition]protocol.Offset, err
 			return malformed("offset %q of %s", fields[2], tp)
 		}
 		if _, twice := offsets[tp]; twice {
-			return malformed("%s stands twice", tp)
+			return malformed("%s is listed twice", tp)
 		}
 		offsets[tp] = protocol.Offset(offset)
 		return nil

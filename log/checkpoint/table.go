@@ -42,17 +42,17 @@ func parseTable(data []byte, want int, entry func(fields [][]byte) error) error 
 	for number := int64(0); number < count; number++ {
 		line, ok := t.next()
 		if !ok {
-			return malformed("%d lines, %d announced", number, count)
+			return malformed("%d lines, but the header declares %d", number, count)
 		}
 		if fields = cut(fields[:0], line, want); len(fields) != want {
-			return malformed("line %d has not %d fields", number+1, want)
+			return malformed("line %d does not have %d fields", number+1, want)
 		}
 		if err := entry(fields); err != nil {
 			return err
 		}
 	}
 	if _, more := t.next(); more {
-		return malformed("more lines than the %d announced", count)
+		return malformed("more lines than the %d that the header declares", count)
 	}
 	return nil
 }

@@ -65,7 +65,8 @@ func (c *scanner) batches(ctx context.Context, s *segment.Segment, from, end pro
 		}
 		h := &c.cursor.Header
 		if h.BaseOffset < next || h.NextOffset() > end {
-			return c.damage(fmt.Errorf("offsets %d to %d, expected some from %d to before %d", h.BaseOffset, h.LastOffset(), next, end))
+			return c.damage(fmt.Errorf("batch has offsets %d to %d, outside the expected range [%d, %d)", h.BaseOffset,
+				h.LastOffset(), next, end))
 		}
 		if next = h.NextOffset(); next <= from {
 			continue

@@ -49,7 +49,7 @@ var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 	// ErrSnapshot says that a producer snapshot is damaged or of another version: the state is then rebuilt from an older one, or from the log.
-	ErrSnapshot = errors.New("producer snapshot is damaged")
+	ErrSnapshot = errors.New("producer snapshot is corrupt")
 )
 
 // AppendSnapshot appends the file's bytes to dst, in the order of producer ids: equal states give equal bytes.
@@ -170,7 +170,7 @@ func parseEarlier(b []byte, all []*producer) error {
 		}
 	}
 	if len(b) > 0 {
-		return fmt.Errorf("%w: %d bytes are left", ErrSnapshot, len(b))
+		return fmt.Errorf("%w: %d trailing bytes", ErrSnapshot, len(b))
 	}
 	return nil
 }

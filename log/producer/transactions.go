@@ -160,7 +160,9 @@ func (s *State) checkProof(h *batch.Header, proof Proof) error {
 	p := s.producers[h.ProducerID]
 	switch {
 	case proof.Bumps && h.BaseSequence != 0 && (p == nil || len(p.window) == 0):
-		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "producer %d begins with sequence number %d: expected 0, as nothing is known of it", h.ProducerID, h.BaseSequence)
+		return protocol.Errorf(kerr.OutOfOrderSequenceNumber,
+			"producer %d starts with sequence number %d: expected 0, because the partition has no state for it",
+			h.ProducerID, h.BaseSequence)
 	case h.BaseSequence > c.lowest:
 		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "out of order sequence number for producer %d: %d (incoming seq. number), %d (earliest seen sequence)", h.ProducerID, h.BaseSequence, c.lowest)
 	}
@@ -203,10 +205,13 @@ func (s *State) CheckMarker(id protocol.ProducerID, epoch protocol.ProducerEpoch
 		old = p.txnFirst >= 0 && epoch != math.MaxInt16 // without a transaction it is the last marker once more
 	}
 	if old {
-		return protocol.Errorf(kerr.InvalidProducerEpoch, "marker of producer %d is of epoch %d, the last seen epoch is %d", id, epoch, p.epoch)
+		return protocol.Errorf(kerr.InvalidProducerEpoch,
+			"transaction marker of producer %d has epoch %d, but the last seen epoch is %d", id, epoch, p.epoch)
 	}
 	if p.coordinatorEpoch > coordinatorEpoch {
-		return protocol.Errorf(kerr.TransactionCoordinatorFenced, "marker of producer %d is of coordinator epoch %d, the last seen one is %d", id, coordinatorEpoch, p.coordinatorEpoch)
+		return protocol.Errorf(kerr.TransactionCoordinatorFenced,
+			"transaction marker of producer %d has coordinator epoch %d, but the last seen one is %d", id,
+			coordinatorEpoch, p.coordinatorEpoch)
 	}
 	return nil
 }

@@ -390,7 +390,7 @@ func (l *lap) each(do func(Entry) error) error {
 	return nil
 }
 
-var errMalformed = errors.New("redo log: an entry does not fit its frame, whose checksum is right")
+var errMalformed = errors.New("redo log is malformed: an entry exceeds its frame although the checksum matches")
 
 func entries(b []byte, do func(Entry) error) error {
 	for len(b) > 0 {

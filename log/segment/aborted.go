@@ -43,7 +43,7 @@ func ParseAborted(b []byte) (a Aborted, ok bool) {
 }
 
 // ErrAborted says that the entries of a .txnindex cannot be right: they have to be learnt from the batches.
-var ErrAborted = errors.New("transaction index is damaged")
+var ErrAborted = errors.New("transaction index is corrupt")
 
 // abortedIndex is one such file, and the newest entries, which are not in it. There is no file before the first entry.
 type abortedIndex struct {

@@ -23,7 +23,7 @@ type Draft struct {
 // draftBuffer is how many bytes gather before they are written.
 const draftBuffer = 512 << 10
 
-var errUnaddressable = errors.New("compacted segment cannot address its records")
+var errUnaddressable = errors.New("compacted segment exceeds the size or offset range of a segment")
 
 // NewDraft creates the file, in the place of one that a failed attempt has left. interval is index.interval.bytes.
 func NewDraft(files *Files, dir string, base protocol.Offset, interval int64) (*Draft, error) {

@@ -59,7 +59,7 @@ type index struct {
 // tailSize is the bytes of entries that may wait in memory: one page of file.
 const tailSize = bufferSize
 
-var errIndexDamaged = errors.New("index does not fit its segment")
+var errIndexDamaged = errors.New("index does not match its segment")
 
 // load finds out how many entries the file has, once.
 func (x *index) load() error {

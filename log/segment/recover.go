@@ -88,7 +88,7 @@ func (s *Segment) inPlace(h *batch.Header, rec *Recovery, contiguous bool) error
 	case h.BaseOffset < rec.Next || contiguous && h.BaseOffset > rec.Next:
 		return &orderError{h.BaseOffset, rec.Next}
 	case !s.Fits(int64(h.Size()), h.LastOffset()):
-		return fmt.Errorf("last offset %d is out of reach of base offset %d", h.LastOffset(), s.base)
+		return fmt.Errorf("last offset %d is too far from the segment's base offset %d", h.LastOffset(), s.base)
 	case h.LeaderEpoch < rec.Epoch:
 		return &epochError{h.LeaderEpoch, rec.Epoch}
 	}

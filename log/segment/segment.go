@@ -127,7 +127,7 @@ func (s *Segment) Activate() error {
 }
 
 // errTorn says that a failed write could not be undone.
-var errTorn = errors.New("bytes of a failed write remain")
+var errTorn = errors.New("cannot remove the partial data of a failed write")
 
 // Write appends bytes that are whole batches to the file; Added follows for each of them. After an error the file is as long as it was before, unless Torn(err).
 // If later is set they may wait in memory: the next Write that does not allow that, or WriteOut, has them in the file. A process that dies before takes them along.

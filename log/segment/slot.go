@@ -7,7 +7,7 @@ import (
 )
 
 // ErrGone says that the file was deleted or replaced: the log's list of segments has changed since the caller looked at it.
-var ErrGone = errors.New("segment is gone")
+var ErrGone = errors.New("segment was deleted or replaced")
 
 // slot is the place of one file, open or not.
 type slot struct {
