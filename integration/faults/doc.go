@@ -1,10 +1,14 @@
-// Package faults is the suite of what nodes and clusters must survive: real processes of the built binary, killed, paused, cut off from one another and from power, starved of room, with failing, slow
-// and stalled disks, and with damaged files. Clients load them meanwhile; what they were told becomes a history, and the judges of package history say whether it can be true.
+// Package faults injects faults into real ottla processes, alone and in clusters: kills, pauses,
+// network partitions, power cuts, corrupt files, and full, failing, slow and stalled disks. Clients
+// produce and consume meanwhile. What they were told is recorded, and the checkers of package
+// history compare it with the logs.
 //
-// `make faults` runs all cases, `make faults CASE=C05` some (a comma-separated list); RUNS repeats, SEED chooses, FAULTS_REPORT names a JSON file for the outcome,
-// to which later runs at the same commit add theirs, and FAULTS_PAGE one for people: docs/reliability.md is written that way.
-// Everything needs the build tag faults; most cases need root for loop devices and mounts. A case whose means are missing is skipped and says so: that is not a pass.
+// `make faults` runs the cases and writes a report to bin/faults.md. `make faults CASE=C05,kill`
+// runs some of them. integration/DESIGN.md explains the case ids and the other variables.
+// Everything needs the build tag faults, and most cases need root for loop devices and mounts. A
+// case that lacks what it needs is skipped and says why. A skipped case has not passed.
 //
-// Start reading at suite_test.go, the table of cases; rig_test.go is what they have in their hands. A cluster is made by rig.cluster; trouble_test.go is what can be done to it, by name, and undone;
-// cluster.end undoes it and judges.
+// Start reading at suite_test.go, the table of cases, and rig_test.go, what a case works with.
+// rig.cluster starts a cluster, trouble_test.go has the faults that can be injected into it and
+// undone, and cluster.end undoes them and runs the checkers.
 package faults

@@ -83,7 +83,7 @@ func (s *summary) end(t *testing.T, o *outcome) {
 		line += fmt.Sprintf(" %d faults, %d sent, %d acknowledged, %d unknown, %d read", o.Faults, o.Counts.Sent, o.Counts.Acked, o.Counts.Unknown, o.Counts.Read)
 	}
 	if o.Changes > 0 {
-		line += fmt.Sprintf(", %d changes of metadata", o.Changes)
+		line += fmt.Sprintf(", %d metadata changes", o.Changes)
 	}
 	for _, name := range slices.Sorted(maps.Keys(o.Figures)) {
 		line += fmt.Sprintf(", %s %g", name, o.Figures[name])
@@ -102,7 +102,7 @@ func repeatViolations() {
 			fmt.Println(e)
 		}
 		for _, v := range o.Judges {
-			fmt.Printf("  judge %s objects %d times: %q\n", v.Judge, v.Violations, v.Witnesses[:min(2, len(v.Witnesses))])
+			fmt.Printf("  checker %s found %d violations: %q\n", v.Judge, v.Violations, v.Witnesses[:min(2, len(v.Witnesses))])
 		}
 		if o.failure != "" {
 			fmt.Printf("  %.500s\n", o.failure)
@@ -110,7 +110,7 @@ func repeatViolations() {
 	}
 }
 
-// write makes the report that FAULTS_REPORT asks for.
+// write prints the totals, and writes the Markdown report and, if FAULTS_REPORT is set, the JSON one.
 func (s *summary) write(t *testing.T) {
 	count := map[string]int{}
 	for _, o := range s.Cases {
@@ -122,10 +122,8 @@ func (s *summary) write(t *testing.T) {
 			t.Errorf("FAULTS_REPORT: %v", err)
 		}
 	}
-	if name := os.Getenv("FAULTS_PAGE"); name != "" {
-		if err := os.WriteFile(name, s.page(), 0o644); err != nil {
-			t.Errorf("FAULTS_PAGE: %v", err)
-		}
+	if err := s.writePage(); err != nil {
+		t.Errorf("FAULTS_PAGE: %v", err)
 	}
 }
 

@@ -1,4 +1,6 @@
-// Package hostile attacks a whole node, as clients that mean harm would, while a good client has to be served. Tests are named for the cases of the catalogue of faults.
+// Package hostile sends malformed and abusive traffic to a node that it starts, and checks that a
+// well-behaved client is still served. A prefix such as J06 in a test's name only groups related
+// tests.
 //
-// Start reading at node_test.go: the node, the good client and the connection of an attacker.
+// Start reading at node_test.go: the node, the well-behaved client and a hostile connection.
 package hostile
