@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"golang.org/x/sync/errgroup"
-	"golang.org/x/sys/unix"
 )
 
 // catchUp is one of three nodes that comes back and has to fetch what the others were sent meanwhile, from their disks. A producer goes on all the time. What counts is the time from the start of the process until
@@ -122,10 +121,6 @@ func forgetPages(dir string) error {
 	})
 }
 
-func forget(f *os.File) error {
-	return errors.Join(f.Sync(), unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED))
-}
-
 // freedAtOnce is how many bytes of page cache the harness gives back at a time: gigabytes may go back to the host long after it was calm, in the middle of a measurement.
 const freedAtOnce = 64 << 20
 
@@ -193,7 +188,7 @@ func (w watched) fill(ctx context.Context, bytes int64) error {
 				return err
 			}
 			defer conn.Close()
-			l, i := &line{conn: conn, r: bufio.NewReaderSize(conn, 64<<10), depth: 8}, 0
+			l, i := &line{conn: conn, r: bufio.NewReaderSize(conn, 64<<10), depth: 9}, 0
 			return l.send(ctx, func() []byte {
 				if n := int64(len(raw)); sent.Add(n)-n >= bytes {
 					return nil

@@ -74,7 +74,7 @@ func (n *node) start(ctx context.Context) (err error) {
 		}
 		select {
 		case <-n.Exited():
-			return fmt.Errorf("ottla ended: %w\n%s", errors.Join(errors.New("before it was ready"), n.Err()), n.Said())
+			return fmt.Errorf("ottla exited before it was ready (%v):\n%s", n.Err(), n.Said())
 		case <-ctx.Done():
 			return fmt.Errorf("ottla is not ready: %w", errors.Join(ctx.Err(), err))
 		case <-time.After(lookEvery):
@@ -112,7 +112,7 @@ func (n *node) applied(ctx context.Context) (offset float64, err error) {
 	}
 	_, rest, found := strings.Cut(string(body), name)
 	if !found {
-		return 0, fmt.Errorf("/metrics has no %s", strings.TrimSpace(name))
+		return 0, fmt.Errorf("/metrics lacks the metric %s", strings.TrimSpace(name))
 	}
 	_, err = fmt.Sscan(rest, &offset)
 	return offset, err
@@ -125,13 +125,8 @@ func (c *cluster) awaitVoters(ctx context.Context) error {
 		return err
 	}
 	defer conn.conn.Close()
-	p := kmsg.NewDescribeQuorumRequestTopicPartition()
-	t := kmsg.NewDescribeQuorumRequestTopic()
-	t.Topic, t.Partitions = "__cluster_metadata", append(t.Partitions, p)
-	req := kmsg.NewPtrDescribeQuorumRequest()
-	req.Topics = append(req.Topics, t)
 	for ctx.Err() == nil {
-		answer, err := conn.ask(req)
+		answer, err := conn.ask(describeQuorum())
 		if err != nil {
 			return err
 		}
@@ -197,7 +192,7 @@ func (c *cluster) agree(ctx context.Context) error {
 		}
 		for _, m := range all {
 			if m.Hash != all[0].Hash {
-				return fmt.Errorf("the nodes have different metadata at one offset: %v", all)
+				return fmt.Errorf("the nodes have different metadata at the same offset: %v", all)
 			}
 		}
 		return nil
@@ -206,7 +201,7 @@ func (c *cluster) agree(ctx context.Context) error {
 
 // spent runs f: what all nodes have used meanwhile, and the memory of the largest.
 func (c *cluster) spent(f func() error) (span, error) {
-	sum := func() (u usage, err error) {
+	return spentBy(func() (u usage, err error) {
 		for _, n := range c.nodes {
 			one, err := usageOf(n.broker)
 			if err != nil {
@@ -215,19 +210,7 @@ func (c *cluster) spent(f func() error) (span, error) {
 			u.cpuS, u.rssMB = u.cpuS+one.cpuS, max(u.rssMB, one.rssMB)
 		}
 		return u, nil
-	}
-	before, err := sum()
-	if err != nil {
-		return span{}, err
-	}
-	began := time.Now()
-	if err := f(); err != nil {
-		return span{}, err
-	}
-	seconds := time.Since(began).Seconds()
-	after, err := sum()
-	after.cpuS -= before.cpuS
-	return span{after, seconds}, err
+	}, f)
 }
 
 // stop ends the nodes, the leader of the quorum last, and removes their folders.

@@ -97,7 +97,7 @@ func (o *once) transact(ctx context.Context, more func() bool) error {
 		if _, err := o.conn.Write(first); err != nil {
 			return err
 		}
-		err := readProduced(o.r)
+		_, err := readProduced(o.r)
 		if err == nil {
 			break
 		}
@@ -127,7 +127,7 @@ func (o *once) begin() error {
 	}
 	resp := &kmsg.InitProducerIDResponse{}
 	if err := o.askUntilDone(req, resp, func() int16 { return resp.ErrorCode }); err != nil {
-		return fmt.Errorf("producer id: %w", err)
+		return fmt.Errorf("get a producer id: %w", err)
 	}
 	o.id, o.epoch = resp.ProducerID, resp.ProducerEpoch
 	return nil
@@ -139,7 +139,7 @@ func (o *once) commit() error {
 	req.Version, req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Commit = 5, o.transaction, o.id, o.epoch, true
 	resp := &kmsg.EndTxnResponse{}
 	if err := o.askUntilDone(req, resp, func() int16 { return resp.ErrorCode }); err != nil {
-		return fmt.Errorf("commit: %w", err)
+		return fmt.Errorf("commit the transaction: %w", err)
 	}
 	o.id, o.epoch = resp.ProducerID, resp.ProducerEpoch
 	for i := range o.out {

@@ -88,7 +88,7 @@ func behind(records []byte, at int64) (int64, error) {
 		records = records[n:]
 	}
 	if next == at {
-		return 0, fmt.Errorf("no whole batch at offset %d", at)
+		return 0, fmt.Errorf("the fetch at offset %d returned no complete batch", at)
 	}
 	return next, nil
 }

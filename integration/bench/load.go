@@ -124,7 +124,7 @@ func commitUntilTaken(c *caller, req *kmsg.OffsetCommitRequest) error {
 		case err == nil:
 			return nil
 		case !kerr.IsRetriable(err):
-			return fmt.Errorf("commit: %w", err)
+			return fmt.Errorf("commit offsets: %w", err)
 		}
 	}
 }
@@ -150,13 +150,13 @@ func (l loadOffsets) awaitAll(ctx context.Context, b broker, topic string, group
 		switch err := kerr.ErrorForCode(resp.ErrorCode); {
 		case err == nil:
 			if at := resp.Topics[0].Partitions[0].Offset; last > 0 && at != int64(last) {
-				return fmt.Errorf("group %d has offset %d of partition %d", n, at, last)
+				return fmt.Errorf("group %d: partition %d has committed offset %d, want %d", n, last, at, last)
 			}
 			n++
 		case kerr.IsRetriable(err):
 			time.Sleep(5 * time.Millisecond)
 		default:
-			return fmt.Errorf("fetch: %w", err)
+			return fmt.Errorf("fetch offsets: %w", err)
 		}
 	}
 	return nil

@@ -1,35 +1,52 @@
-// Command bench loads ottla and Apache Kafka in turns, on this machine, and prints what each gigabyte and each request cost the broker.
+// Command bench runs the same workloads against ottla and Apache Kafka on this machine, and prints
+// CPU time, memory, throughput, latency and failover time. `make bench` runs it. It needs Linux,
+// and for Apache Kafka also Java 17 and Maven. docs/performance.md has the method and the results.
 //
-// The client is kept cheap: requests are encoded once and replayed, answers are checked but not decoded. What counts is CPU seconds of the broker's process; on a
-// machine that is shared they are steadier than throughput. Rounds are interleaved, so that whatever disturbs the machine disturbs both, and medians are compared.
+// The main figure is the CPU time of the broker processes, which is steadier than throughput on a
+// shared machine. The brokers take turns within each round, so that a disturbance affects both, and
+// medians are compared.
 //
-// Each broker is measured as it comes (ottla answers when a record is on disk, Apache Kafka when it is in memory) and at the other's durability: ottla with
-// ottla.durability=memory, Apache Kafka with flush.messages=1. `make bench` runs it; Java 17 and Maven must be installed.
+// By default ottla acknowledges a record when it is on disk, and Apache Kafka when it is in the page
+// cache. The single-node produce and group workloads also run each broker at the other's
+// durability: ottla with ottla.durability=memory, Apache Kafka with flush.messages=1.
 package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"os/signal"
+	"runtime"
+	"slices"
 	"strings"
+	"syscall"
+	"time"
 )
 
 var (
-	rounds    = flag.Int("rounds", 5, "rounds of each workload; the first one more is not counted")
-	only      = flag.String("run", "", "comma-separated workloads; all if empty")
-	alone     = flag.Bool("alone", false, "measure ottla alone")
-	server    = flag.String("ottla", "bin/ottla", "the binary")
-	data      = flag.String("data", "", "an empty folder for ottla's data, which is left behind: the root of a file system of its own makes many syncs one; by default it is beside Apache Kafka's")
-	out       = flag.String("json", "", "file for the figures as JSON")
-	operators = flag.String("http", "127.0.0.1:0", "where ottla serves its profiles")
-	scale     = flag.Float64("scale", 1, "size of the workloads")
+	rounds = flag.Int("rounds", 5, "number of counted rounds of each workload")
+	warmup = flag.Duration("warmup", 0, "repeat the uncounted first round of each workload for at least this long")
+	only   = flag.String("run", "", "comma-separated workloads, run in this order (default: all)")
+	list   = flag.Bool("list", false, "list the workloads and exit")
+	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka")
+	server = flag.String("ottla", "bin/ottla", "path of the ottla binary")
+	data   = flag.String("data", "", "empty data directory for the single ottla node, kept afterwards; at the root "+
+		"of its own file system, ottla can use syncfs (default: a temporary directory)")
+	out       = flag.String("json", "", "write the figures of every round to this JSON file")
+	operators = flag.String("http", "127.0.0.1:0", "HTTP address of the single ottla node, for profiles")
+	scale     = flag.Float64("scale", 1, "factor for the size of the workloads")
 )
 
 func main() {
 	flag.Parse()
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
+	if *list {
+		listWorkloads(os.Stdout)
+		return
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if err := compare(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
@@ -37,56 +54,136 @@ func main() {
 	}
 }
 
-func compare(ctx context.Context) error {
+func listWorkloads(to io.Writer) {
+	for _, w := range workloads {
+		fmt.Fprintf(to, "%-21s %s\n", w.name, w.what)
+	}
+}
+
+func compare(ctx context.Context) (err error) {
+	switch {
+	case runtime.GOOS != "linux":
+		return errors.New("the benchmark runs only on Linux, because it reads CPU time and memory from /proc")
+	case *rounds < 1:
+		return errors.New("-rounds must be at least 1")
+	case !(*scale > 0):
+		return errors.New("-scale must be greater than 0")
+	}
 	chosen, err := choose(*only)
 	if err != nil {
 		return err
 	}
-	peers, err := startPeers(ctx)
-	if err != nil {
-		return err
-	}
-	defer peers.stop()
+	running := &brokers{}
+	defer func() { err = errors.Join(err, running.stop()) }()
 	report := newReport()
 	for _, w := range chosen {
-		first := 0 // it warms up, and does not count
-		if w.cold {
-			first = 1
+		if err := running.prepare(ctx, w); err != nil {
+			return fmt.Errorf("start the brokers for %s: %w", w.name, err)
 		}
-		for round := first; round <= *rounds; round++ {
-			for _, v := range w.measured() {
-				m, err := measure(ctx, peers.of(v.broker), w, v)
-				if err != nil {
-					return fmt.Errorf("%s on %s: %w", w.name, v.name, err)
-				}
-				if round > 0 {
-					report.add(w, v, m)
-				}
-			}
+		if err := running.runRounds(ctx, w, report); err != nil {
+			return err
 		}
 		report.printWorkload(os.Stdout, w)
-	}
-	if *out != "" {
-		return report.writeJSON(*out)
+		if *out != "" {
+			if err := report.writeJSON(*out); err != nil {
+				return err
+			}
+		}
 	}
 	return nil
 }
 
-// choose picks workloads by name.
+// brokers are the processes that consecutive workloads share: either one node of each broker, or
+// a three-node cluster of each. The other kind is stopped, so that it takes no CPU time.
+type brokers struct {
+	single   *peers
+	testbeds map[brokerKind]*testbed
+}
+
+// prepare starts what w needs, unless it is running.
+func (b *brokers) prepare(ctx context.Context, w workload) (err error) {
+	if w.replicated == nil && b.single != nil || w.replicated != nil && b.testbeds != nil {
+		return nil
+	}
+	if err := b.stop(); err != nil {
+		return err
+	}
+	if w.replicated == nil {
+		b.single, err = startPeers(ctx)
+		return err
+	}
+	b.testbeds = map[brokerKind]*testbed{}
+	for _, v := range w.measured() {
+		t, err := startTestbed(ctx, v.broker)
+		if err != nil {
+			return fmt.Errorf("%s: %w", v.name, err)
+		}
+		b.testbeds[v.broker] = t
+	}
+	return nil
+}
+
+func (b *brokers) stop() (err error) {
+	if b.single != nil {
+		b.single.stop()
+	}
+	for _, t := range b.testbeds {
+		err = errors.Join(err, t.stop())
+	}
+	*b = brokers{}
+	return err
+}
+
+// runRounds runs the warm-up of w and then its counted rounds.
+func (b *brokers) runRounds(ctx context.Context, w workload, counted *report) error {
+	for began, warm := time.Now(), w.cold; !warm; warm = time.Since(began) >= *warmup {
+		if err := b.runRound(ctx, w, newReport()); err != nil {
+			return err
+		}
+	}
+	for range *rounds {
+		if err := b.runRound(ctx, w, counted); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runRound runs w once on each of its variants.
+func (b *brokers) runRound(ctx context.Context, w workload, to *report) (err error) {
+	for _, v := range w.measured() {
+		var m measured
+		if w.replicated != nil {
+			m, err = b.testbeds[v.broker].measure(ctx, w)
+		} else {
+			m, err = measure(ctx, b.single.of(v.broker), w, v)
+		}
+		if err != nil {
+			return fmt.Errorf("%s on %s: %w", w.name, v.name, err)
+		}
+		to.add(w, v, m)
+	}
+	return nil
+}
+
+// choose returns the workloads of a comma-separated list. One that is named again is reported
+// separately, as "NAME#2" and so on.
 func choose(names string) ([]workload, error) {
 	if names == "" {
 		return workloads, nil
 	}
 	var chosen []workload
+	times := map[string]int{}
 	for name := range strings.SplitSeq(names, ",") {
-		i := 0
-		for i < len(workloads) && workloads[i].name != name {
-			i++
+		i := slices.IndexFunc(workloads, func(w workload) bool { return w.name == name })
+		if i < 0 {
+			return nil, fmt.Errorf("unknown workload %q; -list shows the workloads", name)
 		}
-		if i == len(workloads) {
-			return nil, fmt.Errorf("no workload %q", name)
+		w := workloads[i]
+		if times[name]++; times[name] > 1 {
+			w.name = fmt.Sprintf("%s#%d", name, times[name])
 		}
-		chosen = append(chosen, workloads[i])
+		chosen = append(chosen, w)
 	}
 	return chosen, nil
 }

@@ -135,7 +135,7 @@ func listAll(ctx context.Context, c *cluster, s script) (did work, err error) {
 				return err
 			}
 			if got := len(answer.(*kmsg.MetadataResponse).Topics); got < len(s.names) {
-				return fmt.Errorf("%d topics of %d", got, len(s.names))
+				return fmt.Errorf("the Metadata response has %d of %d topics", got, len(s.names))
 			}
 		}
 		return nil

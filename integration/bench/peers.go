@@ -57,7 +57,7 @@ func startPeers(ctx context.Context) (_ *peers, err error) {
 	if err != nil {
 		return nil, err
 	}
-	fmt.Printf("ottla: listening after %.0f ms (looked every 20 ms), idle memory %.1f MB\n", ready.Seconds()*1000, u.rssMB)
+	fmt.Printf("ottla: listening after %.0f ms (polled every 20 ms), idle memory %.1f MB\n", ready.Seconds()*1000, u.rssMB)
 	return p, nil
 }
 

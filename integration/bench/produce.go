@@ -68,12 +68,13 @@ func (p produce) run(ctx context.Context, b broker, topic string) (work, error) 
 type line struct {
 	conn  net.Conn
 	r     *bufio.Reader
-	depth int
+	depth int                    // the most requests in flight
+	acked func(baseOffset int64) // called for each response, if set
 }
 
-// send sends what next gives until that is nil, l.depth requests ahead of the answers, and waits for all of them.
+// send sends requests until next returns nil, and waits for all responses.
 func (l *line) send(ctx context.Context, next func() []byte) error {
-	window := make(chan struct{}, l.depth)
+	window := make(chan struct{}, l.depth-1) // the reader holds one more while it waits
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error {
 		defer close(window)
@@ -81,7 +82,7 @@ func (l *line) send(ctx context.Context, next func() []byte) error {
 			select {
 			case window <- struct{}{}:
 			case <-ctx.Done():
-				return nil // the reader tells why
+				return ctx.Err() // if the reader failed, Wait returns its error
 			}
 			if _, err := l.conn.Write(request); err != nil {
 				return err
@@ -91,8 +92,12 @@ func (l *line) send(ctx context.Context, next func() []byte) error {
 	})
 	g.Go(func() error {
 		for range window {
-			if err := readProduced(l.r); err != nil {
-				return err
+			baseOffset, err := readProduced(l.r)
+			if err != nil {
+				return fmt.Errorf("produce: %w", err)
+			}
+			if l.acked != nil {
+				l.acked(baseOffset)
 			}
 		}
 		return nil
@@ -117,17 +122,19 @@ func encodeProduce(topic string, partition int32, raw []byte, transaction string
 	return kmsg.NewRequestFormatter(kmsg.FormatterClientID("bench")).AppendRequest(nil, r, 0)
 }
 
-func readProduced(r *bufio.Reader) error {
+// readProduced reads the response to a request with one batch.
+func readProduced(r *bufio.Reader) (baseOffset int64, err error) {
 	body, err := readFrame(r, nil)
 	if err != nil {
-		return err
+		return 0, err
 	}
 	resp := kmsg.NewPtrProduceResponse()
 	resp.Version = produceVersion
 	if err := resp.ReadFrom(body[1:]); err != nil { // one byte of header tags
-		return err
+		return 0, err
 	}
-	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	p := &resp.Topics[0].Partitions[0]
+	return p.BaseOffset, kerr.ErrorForCode(p.ErrorCode)
 }
 
 // readFrame reads a reply's body behind its correlation id, into buf if it is large enough.
@@ -167,10 +174,28 @@ func encodeBatch(size int) []byte {
 		if size <= recordBytes {
 			v = v[:size-100]
 		}
-		r := kmsg.Record{OffsetDelta: int32(n), Value: v}
-		r.Length = int32(len(r.AppendTo(nil)) - 1) // a length of zero takes one byte
-		records = r.AppendTo(records)
+		records = appendRecord(records, n, v)
 	}
+	return wrapRecords(records, n)
+}
+
+// repeatedBatch builds an uncompressed batch of n records with the same value.
+func repeatedBatch(value []byte, n int) []byte {
+	var records []byte
+	for i := range n {
+		records = appendRecord(records, i, value)
+	}
+	return wrapRecords(records, n)
+}
+
+func appendRecord(records []byte, offsetDelta int, value []byte) []byte {
+	r := kmsg.Record{OffsetDelta: int32(offsetDelta), Value: value}
+	r.Length = int32(len(r.AppendTo(nil)) - 1) // a length of zero takes one byte
+	return r.AppendTo(records)
+}
+
+// wrapRecords puts a batch header in front of n encoded records.
+func wrapRecords(records []byte, n int) []byte {
 	now := time.Now().UnixMilli()
 	b := kmsg.RecordBatch{PartitionLeaderEpoch: -1, Magic: 2, LastOffsetDelta: int32(n - 1), FirstTimestamp: now, MaxTimestamp: now,
 		ProducerID: -1, ProducerEpoch: -1, FirstSequence: -1, NumRecords: int32(n), Records: records}

@@ -9,7 +9,7 @@ import (
 	"text/tabwriter"
 )
 
-// report gathers what was measured, by workload and variant.
+// report holds the counted runs, by workload and variant.
 type report struct {
 	runs map[string]map[string][]measured
 }
@@ -23,59 +23,78 @@ func (r *report) add(w workload, v variant, m measured) {
 	r.runs[w.name][v.name] = append(r.runs[w.name][v.name], m)
 }
 
-// median is the middle one of each figure by itself.
-func (r *report) median(w workload, v variant) measured {
-	runs := r.runs[w.name][v.name]
-	middle := func(f func(measured) float64) float64 {
-		var all []float64
-		for _, m := range runs {
-			all = append(all, f(m))
-		}
-		slices.Sort(all)
-		return all[len(all)/2]
+// series returns one figure of every run of a variant.
+func (r *report) series(w workload, v variant, of func(measured) float64) (values []float64) {
+	for _, m := range r.runs[w.name][v.name] {
+		values = append(values, of(m))
 	}
-	m := measured{
-		CPUPerUnit: middle(func(m measured) float64 { return m.CPUPerUnit }),
-		Seconds:    middle(func(m measured) float64 { return m.Seconds }),
-		MBPerS:     middle(func(m measured) float64 { return m.MBPerS }),
-		RSSMB:      middle(func(m measured) float64 { return m.RSSMB }),
-	}
-	for i, f := range runs[0].Figures {
-		m.Figures = append(m.Figures, figure{f.Name, middle(func(m measured) float64 { return m.Figures[i].Value })})
-	}
-	return m
+	return values
 }
 
-// printWorkload prints a table of medians, and how they compare.
-func (r *report) printWorkload(to io.Writer, w workload) {
-	fmt.Fprintf(to, "\n%s: %s (median of %d)\n", w.name, w.what, *rounds)
-	t := tabwriter.NewWriter(to, 0, 0, 2, ' ', tabwriter.AlignRight)
-	fmt.Fprintf(t, "\tCPU s per %s\tseconds\tMB/s\tRSS MB\t\n", w.unit)
-	for _, v := range w.measured() {
-		m := r.median(w, v)
-		fmt.Fprintf(t, "%s\t%.3f\t%.2f\t%.0f\t%.0f\t\n", v.name, m.CPUPerUnit, m.Seconds, m.MBPerS, m.RSSMB)
+func cpuOf(m measured) float64     { return m.CPUPerUnit }
+func secondsOf(m measured) float64 { return m.Seconds }
+func rateOf(m measured) float64    { return m.MBPerS }
+func memoryOf(m measured) float64  { return m.RSSMB }
+
+func figureNamed(name string) func(measured) float64 {
+	return func(m measured) float64 {
+		return m.Figures[slices.IndexFunc(m.Figures, func(f figure) bool { return f.Name == name })].Value
 	}
-	_ = t.Flush() // standard output: a reader that is gone needs no table
-	for _, v := range w.measured() {
-		for _, f := range r.median(w, v).Figures {
-			fmt.Fprintf(to, "  %s: %s: %.2f\n", v.name, f.Name, f.Value)
+}
+
+// printWorkload prints the median of each figure, and how the variants compare.
+func (r *report) printWorkload(to io.Writer, w workload) {
+	middle := func(v variant, of func(measured) float64) float64 { return median(r.series(w, v, of)) }
+	variants := w.measured()
+	fmt.Fprintf(to, "\n%s: %s (median of %d)\n", w.name, w.what, len(r.runs[w.name][variants[0].name]))
+	if w.unit != "" {
+		t := tabwriter.NewWriter(to, 0, 0, 2, ' ', tabwriter.AlignRight)
+		fmt.Fprintf(t, "\tCPU s per %s\tseconds\tMB/s\tRSS MB\t\n", w.unit)
+		for _, v := range variants {
+			fmt.Fprintf(t, "%s\t%.3f\t%.2f\t%.0f\t%.0f\t\n",
+				v.name, middle(v, cpuOf), middle(v, secondsOf), middle(v, rateOf), middle(v, memoryOf))
+		}
+		_ = t.Flush() // standard output: a reader that is gone needs no table
+	}
+	for _, v := range variants {
+		for _, f := range r.runs[w.name][v.name][0].Figures {
+			all := r.series(w, v, figureNamed(f.Name))
+			fmt.Fprintf(to, "  %s: %s: %.2f (%.2f to %.2f)\n", v.name, f.Name, median(all), slices.Min(all), slices.Max(all))
 		}
 	}
 	if w.goalS > 0 {
-		fmt.Fprintf(to, "  %s: %.2f s (goal %.2f s)\n", ottlaDefault.name, r.median(w, ottlaDefault).Seconds, w.goalS)
+		took := middle(ottlaDefault, secondsOf)
+		fmt.Fprintf(to, "  %s: %.2f s%s\n", ottlaDefault.name, took, verdict(took, w.goalS))
 	}
 	if w.goalMB > 0 {
-		fmt.Fprintf(to, "  %s: %.0f MB (goal %.0f MB)\n", ottlaDefault.name, r.median(w, ottlaDefault).RSSMB, w.goalMB)
+		held := middle(ottlaDefault, memoryOf)
+		fmt.Fprintf(to, "  %s: %.0f MB%s\n", ottlaDefault.name, held, verdict(held, w.goalMB))
 	}
 	if *alone {
 		return
 	}
+	name, of := "CPU", cpuOf
+	if w.compared != "" {
+		name, of = w.compared, figureNamed(w.compared)
+	}
 	for _, c := range w.comparisons {
-		fmt.Fprintf(to, "  %s / %s: %.2f (goal %.2f)\n", c.ours.name, c.theirs.name, r.median(w, c.ours).CPUPerUnit/r.median(w, c.theirs).CPUPerUnit, c.goal)
+		ratio := middle(c.ours, of) / middle(c.theirs, of)
+		fmt.Fprintf(to, "  %s / %s (%s): %.3f%s\n", c.ours.name, c.theirs.name, name, ratio, verdict(ratio, c.goal))
 	}
 }
 
-// writeJSON writes every run.
+// verdict says whether a value is within its target. A target of 0 is none.
+func verdict(value, target float64) string {
+	switch {
+	case target == 0:
+		return ""
+	case value <= target:
+		return fmt.Sprintf(" (target %g: met)", target)
+	}
+	return fmt.Sprintf(" (target %g: missed)", target)
+}
+
+// writeJSON writes every counted run.
 func (r *report) writeJSON(path string) error {
 	b, err := json.MarshalIndent(r.runs, "", "  ")
 	if err != nil {

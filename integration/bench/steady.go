@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"slices"
 	"sync"
 	"time"
 
@@ -31,10 +30,7 @@ func (l *latencies) add(d time.Duration, err error) {
 }
 
 // p99 is in milliseconds.
-func (l *latencies) p99() float64 {
-	slices.Sort(l.all)
-	return float64(l.all[len(l.all)*99/100]) / float64(time.Millisecond)
-}
+func (l *latencies) p99() float64 { return milliseconds(percentile(l.all, 990)) }
 
 // produceWhile has a client send a record every few milliseconds, to one partition after the other, for as long as f runs.
 func (w watched) produceWhile(ctx context.Context, f func() error) (*latencies, error) {

@@ -23,9 +23,14 @@ type span struct {
 	seconds float64
 }
 
-// spent runs f.
+// spent runs f and returns what b used meanwhile.
 func spent(b broker, f func() error) (span, error) {
-	before, err := usageOf(b)
+	return spentBy(func() (usage, error) { return usageOf(b) }, f)
+}
+
+// spentBy runs f between two calls of read.
+func spentBy(read func() (usage, error), f func() error) (span, error) {
+	before, err := read()
 	if err != nil {
 		return span{}, err
 	}
@@ -34,7 +39,7 @@ func spent(b broker, f func() error) (span, error) {
 		return span{}, err
 	}
 	seconds := time.Since(began).Seconds()
-	after, err := usageOf(b)
+	after, err := read()
 	after.cpuS -= before.cpuS
 	return span{after, seconds}, err
 }

@@ -45,11 +45,15 @@ type comparison struct {
 // workload is one kind of load.
 type workload struct {
 	name, what  string
-	unit        string // what the cost is per
+	unit        string // what the CPU time is per; empty if only the run's own figures count
 	variants    []variant
 	comparisons []comparison
 	// run loads b and tells what it did.
 	run func(ctx context.Context, b broker, topic string) (work, error)
+	// replicated replaces run in a workload for three-node clusters of both brokers.
+	replicated func(ctx context.Context, t *testbed, topic string) (work, error)
+	// compared names the figure that comparisons are about; empty: the CPU time.
+	compared string
 	// produces is for variants that differ in the kind of their producers: run is made of it.
 	produces produce
 	// partitions is how many the topic has; 0: no topic is made.
@@ -62,9 +66,10 @@ type workload struct {
 	per int64
 	// goalS is the seconds that ottla may take; 0: they are not judged.
 	goalS float64
-	// goalMB is the memory that an ottla process may hold afterwards; 0: it is not judged.
+	// goalMB is the target for ottla's memory after a run: of the largest node, or of all three in a
+	// replicated workload. 0 is no target.
 	goalMB float64
-	// cold is for runs that have processes and data of their own, and are long: the first one counts as well.
+	// cold workloads are long and start a process in every run, so they have no warm-up round.
 	cold bool
 }
 
@@ -115,53 +120,6 @@ func exactlyOnceGoals(ours, theirs variant) []comparison {
 		{ours.by(idempotent), ours, 1.1}, {ours.by(transactional), ours, 1.3},
 		{ours.by(idempotent), theirs.by(idempotent), 0.4}, {ours.by(transactional), theirs.by(transactional), 0.4},
 	}
-}
-
-var workloads = []workload{
-	{name: "produce-128k", what: "batches of 128 KiB, 1 connection, 5 in flight, acks=all", unit: "GB", partitions: 1,
-		variants: bothDurabilities, comparisons: atBothDurabilities(0.5), run: produce{batch: 128 << 10, conns: 1, depth: 5, bytes: 512e6}.run},
-	{name: "produce-16k", what: "batches of 16 KiB, 4 connections, 5 in flight, 8 partitions, acks=all", unit: "GB", partitions: 8,
-		variants: bothDurabilities, comparisons: atBothDurabilities(0.4), run: produce{batch: 16 << 10, conns: 4, depth: 5, bytes: 128e6}.run},
-	{name: "produce-1k", what: "batches of 1 KB, 10 connections, 5 in flight, 10 partitions, acks=all", unit: "GB", partitions: 10,
-		variants: bothDurabilities, comparisons: atBothDurabilities(0.35), run: produce{batch: 1000, conns: 10, depth: 5, bytes: 16e6}.run},
-	{name: "exactly-once", what: "produce-16k by producers that are plain, idempotent, and transactional with a commit every 100 ms", unit: "GB", partitions: 8, internal: transactionsTopic,
-		variants: kindsOf(kafkaDefault, ottlaMemory), comparisons: exactlyOnceGoals(ottlaMemory, kafkaDefault), produces: produce{batch: 16 << 10, conns: 4, depth: 5, bytes: 128e6}},
-	{name: "exactly-once-durable", what: "the same, on disk before it is answered", unit: "GB", partitions: 8, internal: transactionsTopic,
-		variants: kindsOf(kafkaDurable, ottlaDefault), comparisons: exactlyOnceGoals(ottlaDefault, kafkaDurable), produces: produce{batch: 16 << 10, conns: 4, depth: 5, bytes: 128e6}},
-	{name: "fetch-cached", what: "256 MB read 4 times from the page cache, 1 connection", unit: "GB", partitions: 1, fill: 256e6,
-		variants: []variant{kafkaDefault, ottlaDefault}, comparisons: []comparison{{ottlaDefault, kafkaDefault, 1}}, run: fetch{passes: 4}.run},
-	{name: "topics", what: "10,000 partitions in 100 topics created, described and deleted", unit: "request",
-		variants: []variant{kafkaDefault, ottlaDefault}, comparisons: []comparison{{ottlaDefault, kafkaDefault, 1}}, goalS: 1, run: createTopics{topics: 100, partitions: 100}.run},
-	{name: "topic-wide", what: "10,000 partitions in one topic created, described and deleted; Apache Kafka takes no more than 9,999", unit: "request",
-		variants: []variant{ottlaDefault}, goalS: 1, run: createTopics{topics: 1, partitions: 10_000}.run},
-	{name: "topics-many", what: "10,000 topics of one partition created, described and deleted", unit: "request",
-		variants: []variant{kafkaDefault, ottlaDefault}, comparisons: []comparison{{ottlaDefault, kafkaDefault, 1}}, goalS: 1, run: createTopics{topics: 10_000, partitions: 1}.run},
-	{name: "groups", what: "1,000 groups of 5 members that commit once a second and send heartbeats every 3 s, a connection each", unit: "1,000 commits", per: 1000, partitions: 5,
-		internal: offsetsTopic, variants: bothDurabilities, comparisons: atBothDurabilities(0.3), run: commits{groups: 1000, size: 5, seconds: 20}.run},
-	{name: "groups-pooled", what: "the same over 50 connections", unit: "1,000 commits", per: 1000, partitions: 5,
-		internal: offsetsTopic, variants: bothDurabilities, comparisons: atBothDurabilities(0.3), run: commits{groups: 1000, size: 5, seconds: 20, conns: 50}.run},
-	{name: "big-group", what: "500 members join one group at once, heartbeats every 500 ms, until all hold an assignment of one generation", unit: "group",
-		variants: []variant{kafkaDefault, ottlaDefault}, comparisons: []comparison{{ottlaDefault, kafkaDefault, 1}}, goalS: 3, run: crowd{size: 500, interval: 500 * time.Millisecond}.run},
-	{name: "load-offsets", what: "a node with 1,000,000 offsets of 1,000 groups, 10 to a commit, started until every group answers", unit: "start",
-		variants: []variant{ottlaDefault}, goalS: 2, run: loadOffsets{groups: 1000, partitions: 1000, each: 10}.run},
-	{name: "load-commits", what: "the same with an offset to a commit", unit: "start",
-		variants: []variant{ottlaDefault}, goalS: 2, run: loadOffsets{groups: 1000, partitions: 1000, each: 1}.run},
-	{name: "cluster-topics", what: "10,000 topics of 10 partitions created on three nodes, one in a request, until all nodes have them", unit: "1,000 topics", per: 1000,
-		variants: []variant{ottlaDefault}, goalS: 10, goalMB: 300, run: manyTopics{topics: 10_000, partitions: 10, each: 1}.run},
-	{name: "cluster-topics-bulk", what: "the same, 500 in a request", unit: "1,000 topics", per: 1000,
-		variants: []variant{ottlaDefault}, goalS: 10, goalMB: 300, run: manyTopics{topics: 10_000, partitions: 10, each: 500}.run},
-	{name: "cluster-delete", what: "those topics deleted, 500 in a request, until no node has them", unit: "1,000 topics", per: 1000,
-		variants: []variant{ottlaDefault}, goalS: 3, goalMB: 300, run: manyTopics{topics: 10_000, partitions: 10, each: 500, then: deleteAll}.run},
-	{name: "cluster-list", what: "the metadata of all those topics asked of each node", unit: "request",
-		variants: []variant{ottlaDefault}, goalS: 1, goalMB: 300, run: manyTopics{topics: 10_000, partitions: 10, each: 500, then: listAll}.run},
-	{name: "cluster-idle", what: "three nodes with those topics that nobody uses", unit: "second",
-		variants: []variant{ottlaDefault}, goalMB: 300, run: manyTopics{topics: 10_000, partitions: 10, each: 500, then: idle}.run},
-	{name: "cluster-restart", what: "one of three nodes with those topics started again, until it serves and has all metadata", unit: "start",
-		variants: []variant{ottlaDefault}, goalS: 2, goalMB: 300, run: manyTopics{topics: 10_000, partitions: 10, each: 500, then: restart}.run},
-	{name: "cluster-return", what: "the same with a node that was away until it needs a snapshot", unit: "start",
-		variants: []variant{ottlaDefault}, goalS: 2, goalMB: 300, run: manyTopics{topics: 10_000, partitions: 10, each: 500, then: comeBack}.run},
-	{name: "catch-up", what: "one of three nodes comes back and fetches 5 GB, beside a producer; goals: 150 MB/s or 80 % of what the disk takes, p99 twice that undisturbed", unit: "GB",
-		variants: []variant{ottlaDefault}, cold: true, run: catchUp{bytes: 5e9, partitions: 12}.run},
 }
 
 // measured is one run's figures.
@@ -247,10 +205,21 @@ func counted(ctx context.Context, b broker, w workload, topic string) (measured,
 	if did.counted == (span{}) {
 		did.counted = all
 	}
+	return did.measured(w), nil
+}
+
+// measured divides the cost of a run by its size.
+func (did work) measured(w workload) measured {
+	if w.unit == "" {
+		return measured{Figures: did.figures}
+	}
 	units := float64(did.bytes) / 1e9
 	if did.bytes == 0 {
 		units = float64(did.requests) / float64(max(w.per, 1))
 	}
 	s := did.counted
-	return measured{CPUPerUnit: s.cpuS / units, Seconds: s.seconds, MBPerS: float64(did.bytes) / 1e6 / s.seconds, RSSMB: s.rssMB, Figures: did.figures}, nil
+	return measured{
+		CPUPerUnit: s.cpuS / units, Seconds: s.seconds, MBPerS: float64(did.bytes) / 1e6 / s.seconds,
+		RSSMB: s.rssMB, Figures: did.figures,
+	}
 }

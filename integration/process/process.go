@@ -66,9 +66,9 @@ func (p *Process) awaitListener(ctx context.Context, address string) error {
 		}
 		select {
 		case <-p.exited:
-			return fmt.Errorf("%s ended: %w", p.cmd.Path, errors.Join(errors.New("before it answered"), p.err))
+			return fmt.Errorf("%s: %w", p.cmd.Path, errors.Join(errors.New("exited before it accepted a connection"), p.err))
 		case <-ctx.Done():
-			return fmt.Errorf("%s does not answer on %s: %w", p.cmd.Path, address, ctx.Err())
+			return fmt.Errorf("%s accepts no connection on %s: %w", p.cmd.Path, address, ctx.Err())
 		case <-time.After(20 * time.Millisecond):
 		}
 	}
@@ -96,7 +96,7 @@ func (p *Process) Stop(ctx context.Context) error {
 		return nil
 	case <-ctx.Done():
 		p.Kill()
-		return fmt.Errorf("%s does not stop: %w", p.cmd.Path, ctx.Err())
+		return fmt.Errorf("%s did not stop after SIGINT and was killed: %w", p.cmd.Path, ctx.Err())
 	}
 }
 

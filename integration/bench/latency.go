@@ -1,0 +1,142 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
+)
+
+const (
+	// pacedInterval is the time between two records of a paced producer: 1,000 records a second.
+	pacedInterval = time.Millisecond
+	// latencyWarmup is how many records at the start of a latency run are not counted.
+	latencyWarmup = uint64(time.Second / pacedInterval)
+
+	latencyP99 = "end-to-end p99, ms"
+)
+
+// pacedProducer is an idempotent producer that sends records at a fixed rate to the partitions in
+// turn. It never waits for an acknowledgement, so a slow broker does not slow the load down.
+type pacedProducer struct {
+	client *kgo.Client
+	topic  string
+	began  time.Time
+
+	mu   sync.Mutex
+	acks []ack
+	err  error // of the first record that failed
+}
+
+// newPacedProducer returns a producer that is connected to all leaders. The caller closes its client.
+func newPacedProducer(ctx context.Context, t *testbed, topic string) (*pacedProducer, error) {
+	client, err := t.client(kgo.MaxBufferedRecords(1 << 20))
+	if err != nil {
+		return nil, err
+	}
+	if err := writeToAll(ctx, client, topic); err != nil {
+		client.Close()
+		return nil, err
+	}
+	return &pacedProducer{client: client, topic: topic, began: time.Now()}, nil
+}
+
+// due returns when the record with an id is scheduled to be sent.
+func (p *pacedProducer) due(id uint64) time.Time {
+	return p.began.Add(time.Duration(id) * pacedInterval)
+}
+
+// send sends records with the ids 1, 2, ... while more returns true, and waits for all of them.
+func (p *pacedProducer) send(ctx context.Context, more func(id uint64) bool) error {
+	for id := uint64(1); more(id) && ctx.Err() == nil; id++ {
+		time.Sleep(time.Until(p.due(id)))
+		r := &kgo.Record{Topic: p.topic, Partition: int32(id % testbedPartitions), Value: untrackedValue(recordBytes)}
+		setID(r.Value, id)
+		p.client.Produce(ctx, r, p.note)
+	}
+	if err := cmp.Or(p.client.Flush(ctx), ctx.Err()); err != nil {
+		return fmt.Errorf("wait for acknowledgements: %w", err)
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.err
+}
+
+func (p *pacedProducer) note(r *kgo.Record, err error) {
+	now := time.Now()
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err == nil {
+		p.acks = append(p.acks, ack{position{r.Partition, r.Offset}, idOf(r.Value), now})
+	} else if p.err == nil {
+		p.err = fmt.Errorf("produce to partition %d: %w", r.Partition, err)
+	}
+}
+
+// endToEnd measures the time from when a record is due to be sent until a consumer has it.
+type endToEnd struct {
+	records float64 // that are counted, at scale 1
+}
+
+func (e endToEnd) run(ctx context.Context, t *testbed, topic string) (work, error) {
+	consumer, err := t.client(kgo.ConsumeTopics(topic), kgo.FetchMaxWait(500*time.Millisecond))
+	if err != nil {
+		return work{}, err
+	}
+	defer consumer.Close()
+	producer, err := newPacedProducer(ctx, t, topic)
+	if err != nil {
+		return work{}, err
+	}
+	defer producer.client.Close()
+	total := latencyWarmup + max(uint64(e.records**scale), 1)
+	received := contents{}
+	var delays []time.Duration
+	did := work{requests: int64(total)}
+	did.counted, err = t.spent(func() error {
+		g, ctx := errgroup.WithContext(ctx)
+		g.Go(func() error { return producer.send(ctx, func(id uint64) bool { return id <= total }) })
+		g.Go(func() (err error) {
+			delays, err = receive(ctx, consumer, producer.due, total, received)
+			return err
+		})
+		return g.Wait()
+	})
+	if err != nil {
+		return work{}, err
+	}
+	if err := audit(producer.acks, received); err != nil {
+		return work{}, err
+	}
+	did.figures = []figure{
+		{"end-to-end p50, ms", milliseconds(percentile(delays, 500))},
+		{latencyP99, milliseconds(percentile(delays, 990))},
+		{"end-to-end p99.9, ms", milliseconds(percentile(delays, 999))},
+	}
+	return did, nil
+}
+
+// receive consumes total tracked records into received. It returns the delays of those after the
+// warm-up.
+func receive(
+	ctx context.Context, consumer *kgo.Client, due func(id uint64) time.Time, total uint64, received contents,
+) (delays []time.Duration, err error) {
+	for uint64(len(received)) < total {
+		fetches := consumer.PollFetches(ctx)
+		now := time.Now()
+		if err := fetches.Err(); err != nil {
+			return nil, fmt.Errorf("the consumer received %d of %d records: %w", len(received), total, err)
+		}
+		fetches.EachRecord(func(r *kgo.Record) {
+			received.add(r)
+			if id := idOf(r.Value); id > latencyWarmup {
+				delays = append(delays, now.Sub(due(id)))
+			}
+		})
+	}
+	return delays, nil
+}

@@ -1,0 +1,276 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/integration/kafka"
+)
+
+const (
+	// testbedPartitions gives each node two partitions to lead.
+	testbedPartitions = 2 * clusterSize
+	// testbedTimeout turns a start or a run that hangs into an error.
+	testbedTimeout = 5 * time.Minute
+	pollInterval   = 50 * time.Millisecond
+)
+
+// testbed is a three-node cluster of ottla or of Apache Kafka, in which every node is a broker and
+// a controller. It serves many runs, so that Apache Kafka's JVMs can warm up.
+type testbed struct {
+	nodes  []*testbedNode
+	admin  *kadm.Client
+	caller *kgo.Client // the client of admin
+	remove func() error
+}
+
+type testbedNode struct {
+	broker
+	start func(context.Context) (broker, error) // over the same data directory and address
+}
+
+// startTestbed starts a cluster over empty directories and waits until all brokers are unfenced.
+func startTestbed(ctx context.Context, kind brokerKind) (_ *testbed, err error) {
+	ctx, cancel := context.WithTimeout(ctx, testbedTimeout)
+	defer cancel()
+	t := &testbed{}
+	if kind == apacheKafka {
+		err = t.startKafka(ctx)
+	} else {
+		err = t.startOttla(ctx)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if t.caller, err = t.client(); err == nil {
+		t.admin = kadm.NewClient(t.caller)
+		err = t.awaitBrokers(ctx)
+	}
+	if err != nil {
+		return nil, errors.Join(err, t.stop())
+	}
+	return t, nil
+}
+
+func (t *testbed) startOttla(ctx context.Context) error {
+	c, err := startCluster(ctx)
+	if err != nil {
+		return err
+	}
+	for _, n := range c.nodes {
+		start := func(ctx context.Context) (broker, error) {
+			err := n.start(ctx)
+			return n.broker, err
+		}
+		t.nodes = append(t.nodes, &testbedNode{broker: n.broker, start: start})
+	}
+	t.remove = c.stop
+	return nil
+}
+
+func (t *testbed) startKafka(ctx context.Context) error {
+	libs, err := kafka.Fetch(ctx)
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "ottla-bench")
+	if err != nil {
+		return err
+	}
+	c, err := libs.Start(ctx, dir, kafka.Options{Nodes: clusterSize, Replicated: true})
+	if err != nil {
+		return errors.Join(err, os.RemoveAll(dir))
+	}
+	for _, b := range c.Brokers {
+		start := func(ctx context.Context) (broker, error) {
+			err := b.Restart(ctx)
+			return broker{b.Process, b.Address}, err
+		}
+		t.nodes = append(t.nodes, &testbedNode{broker: broker{b.Process, b.Address}, start: start})
+	}
+	t.remove = func() error {
+		c.Kill() // the data is thrown away, so a controlled shutdown would only take time
+		return os.RemoveAll(dir)
+	}
+	return nil
+}
+
+// stop ends the nodes and removes their data.
+func (t *testbed) stop() error {
+	if t.caller != nil {
+		t.caller.Close()
+	}
+	return t.remove()
+}
+
+// client returns a franz-go client that sends at once and retries quickly, so that the figures
+// show the cluster's delays and not the client's back-off.
+func (t *testbed) client(more ...kgo.Opt) (*kgo.Client, error) {
+	var seeds []string
+	for _, n := range t.nodes {
+		seeds = append(seeds, n.address)
+	}
+	return kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(seeds...),
+		kgo.MetadataMinAge(pollInterval),
+		kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
+		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerLinger(0),
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
+	}, more...)...)
+}
+
+// poll calls try until it succeeds. If ctx ends first, the error includes the last failure.
+func poll(ctx context.Context, what string, try func() error) error {
+	for {
+		err := try()
+		if err == nil {
+			return nil
+		}
+		if ended := pause(ctx, pollInterval); ended != nil {
+			return fmt.Errorf("wait for %s: %w (last attempt: %w)", what, ended, err)
+		}
+	}
+}
+
+// pause sleeps for d, or until ctx ends.
+func pause(ctx context.Context, d time.Duration) error {
+	select {
+	case <-ctx.Done():
+		return ctx.Err()
+	case <-time.After(d):
+		return nil
+	}
+}
+
+func (t *testbed) awaitBrokers(ctx context.Context) error {
+	return poll(ctx, "all brokers", func() error {
+		brokers, err := t.admin.ListBrokers(ctx)
+		if err == nil && len(brokers) < clusterSize {
+			err = fmt.Errorf("%d of %d are unfenced", len(brokers), clusterSize)
+		}
+		return err
+	})
+}
+
+// leadership is a node and the partitions of a topic that it leads.
+type leadership struct {
+	*testbedNode
+	partitions []int32
+}
+
+// awaitLeaders waits until every partition has a leader and a full ISR. It returns the leaders by
+// node id.
+func (t *testbed) awaitLeaders(ctx context.Context, topic string) (leaders map[int32]leadership, err error) {
+	err = poll(ctx, "the replicas of "+topic, func() error {
+		md, err := t.admin.Metadata(ctx, topic)
+		if err == nil {
+			leaders, err = t.leadersIn(md, topic)
+		}
+		return err
+	})
+	return leaders, err
+}
+
+func (t *testbed) leadersIn(md kadm.Metadata, topic string) (map[int32]leadership, error) {
+	nodes := map[int32]*testbedNode{}
+	for _, b := range md.Brokers {
+		for _, n := range t.nodes {
+			if n.address == net.JoinHostPort(b.Host, fmt.Sprint(b.Port)) {
+				nodes[b.NodeID] = n
+			}
+		}
+	}
+	leaders := map[int32]leadership{}
+	for partition := range int32(testbedPartitions) {
+		p := md.Topics[topic].Partitions[partition]
+		if nodes[p.Leader] == nil || len(p.ISR) < clusterSize {
+			return nil, fmt.Errorf("partition %d has leader %d and ISR %v", partition, p.Leader, p.ISR)
+		}
+		leaders[p.Leader] = leadership{nodes[p.Leader], append(leaders[p.Leader].partitions, partition)}
+	}
+	return leaders, nil
+}
+
+// activeController returns the node id of the metadata quorum's leader.
+func (t *testbed) activeController(ctx context.Context) (int32, error) {
+	resp, err := describeQuorum().RequestWith(ctx, t.caller)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err != nil {
+		return 0, fmt.Errorf("describe the quorum: %w", err)
+	}
+	p := resp.Topics[0].Partitions[0]
+	return p.LeaderID, kerr.ErrorForCode(p.ErrorCode)
+}
+
+func describeQuorum() *kmsg.DescribeQuorumRequest {
+	topic := kmsg.NewDescribeQuorumRequestTopic()
+	topic.Topic = "__cluster_metadata"
+	topic.Partitions = append(topic.Partitions, kmsg.NewDescribeQuorumRequestTopicPartition())
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	req.Topics = append(req.Topics, topic)
+	return req
+}
+
+// writeToAll writes one untracked record to every partition and waits for the acknowledgements.
+func writeToAll(ctx context.Context, producer *kgo.Client, topic string) error {
+	var records []*kgo.Record
+	for partition := range int32(testbedPartitions) {
+		records = append(records, &kgo.Record{Topic: topic, Partition: partition, Value: make([]byte, idBytes)})
+	}
+	if err := producer.ProduceSync(ctx, records...).FirstErr(); err != nil {
+		return fmt.Errorf("write to every partition: %w", err)
+	}
+	return nil
+}
+
+// spent runs f and returns the CPU time and the memory of all nodes together.
+func (t *testbed) spent(f func() error) (span, error) {
+	return spentBy(func() (sum usage, err error) {
+		for _, n := range t.nodes {
+			u, err := usageOf(n.broker)
+			if err != nil {
+				return usage{}, err
+			}
+			sum.cpuS, sum.rssMB = sum.cpuS+u.cpuS, sum.rssMB+u.rssMB
+		}
+		return sum, nil
+	}, f)
+}
+
+// measure runs w once, on a new topic that is deleted afterwards.
+func (t *testbed) measure(ctx context.Context, w workload) (measured, error) {
+	ctx, cancel := context.WithTimeout(ctx, time.Duration(float64(testbedTimeout)*max(*scale, 1)))
+	defer cancel()
+	topic := fmt.Sprintf("bench-%d", time.Now().UnixNano())
+	config := map[string]*string{"min.insync.replicas": value("2")}
+	if _, err := t.admin.CreateTopic(ctx, testbedPartitions, clusterSize, config, topic); err != nil {
+		return measured{}, fmt.Errorf("create the topic: %w", err)
+	}
+	if _, err := t.awaitLeaders(ctx, topic); err != nil {
+		return measured{}, err
+	}
+	if err := writeToAll(ctx, t.caller, topic); err != nil { // proves that the followers are fetching
+		return measured{}, err
+	}
+	flushPageCache() // so that this run does not pay for what the previous one left unwritten
+	did, err := w.replicated(ctx, t, topic)
+	if err != nil {
+		return measured{}, err
+	}
+	if _, err := t.admin.DeleteTopic(ctx, topic); err != nil {
+		return measured{}, fmt.Errorf("delete the topic: %w", err)
+	}
+	return did.measured(w), nil
+}
