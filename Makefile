@@ -2,12 +2,16 @@
 GO ?= go
 export CGO_ENABLED ?= 0
 # The binary is built with -trimpath. Tests and linters use it too, so that they share one set of compiled packages.
-export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS) -trimpath)
+# TAGS=portable selects, on Linux, the fallbacks that macOS uses. It is in GOFLAGS so that it also reaches the binaries
+# that tests build. A -tags on a command line replaces it, so such a line names $(TAGS) again.
+TAGS =
+export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath $(if $(TAGS),-tags=$(TAGS)))
 
 # The packages of the unit tests. Those below integration run whole nodes.
 UNITS = $$($(GO) list ./... | grep -v /integration/)
 
 .PHONY: run cluster build test check lint api race race-unit verify fuzz
+.PHONY: install uninstall portable cross cross-vet
 .PHONY: histories sim sabotage clients franz-go faults skew hostile gates microbench bench generate
 
 run: build
@@ -17,12 +21,45 @@ run: build
 cluster: build
 	.ci/cluster
 
+# `ottla version` names the commit (see cmd/ottla/version.go), and VERSION=1.2.3 replaces the version. The test for .git
+# keeps a source archive from taking the commit of a repository around it.
+VERSION =
+GIT_COMMIT = $(if $(wildcard .git),$(shell git show -s --no-show-signature --format=%H:%ct HEAD 2>/dev/null))
+GIT_STAMP = $(if $(GIT_COMMIT),$(GIT_COMMIT)$(if $(shell git --no-optional-locks status --porcelain),:dirty))
+BUILD = $(GO) build -buildvcs=false -ldflags "-X 'main.gitStamp=$(GIT_STAMP)' -X 'main.packagedVersion=$(VERSION)'"
 build:
-	$(GO) build -o bin/ottla ./cmd/ottla
+	$(BUILD) -o bin/ottla ./cmd/ottla
+
+# Installs $(DESTDIR)$(PREFIX)/bin/ottla. sudo rarely has go in its PATH, so under sudo a binary that `make build` has
+# left is installed as it is, unless a source file is newer.
+PREFIX ?= /usr/local
+BINDIR = $(DESTDIR)$(patsubst ~/%,$(HOME)/%,$(PREFIX)/bin)
+STALE = $(shell find . \( -name '*.go' -o -name go.mod \) -newer bin/ottla)
+install: $(if $(and $(SUDO_USER),$(wildcard bin/ottla)),$(if $(VERSION)$(TAGS)$(STALE),build),build)
+	mkdir -p "$(BINDIR)"
+	install -m 0755 bin/ottla "$(BINDIR)/ottla"
+
+uninstall:
+	rm -f "$(BINDIR)/ottla"
+
+# The unit tests, and franz-go's suite on one node, with the fallbacks that macOS uses.
+portable:
+	GOFLAGS="$(GOFLAGS) -tags=portable" $(GO) test -vet=off -timeout 5m $(UNITS)
+	$(MAKE) franz-go NODES=1 TAGS=portable
+
+# Builds bin/ottla-OS-ARCH for, or vets every package and test of, the platforms that CI cannot run.
+PLATFORMS = darwin/arm64 linux/arm64
+cross:
+	for p in $(PLATFORMS); do \
+		GOOS=$${p%/*} GOARCH=$${p#*/} $(BUILD) -o bin/ottla-$${p%/*}-$${p#*/} ./cmd/ottla || exit; \
+	done
+
+cross-vet:
+	for p in $(PLATFORMS); do GOOS=$${p%/*} GOARCH=$${p#*/} $(GO) vet ./... || exit; done
 
 test:
 	$(GO) test -vet=off -timeout 5m ./...
-	$(GO) test -vet=off -timeout 1m -tags failpoint -run Failpoint . ./log/vfs
+	$(GO) test -vet=off -timeout 1m -tags failpoint,$(TAGS) -run Failpoint . ./log/vfs
 
 # For every few minutes: format, vet, staticcheck, import direction, unit tests. Whole nodes are for `make test`.
 check: lint
@@ -71,7 +108,7 @@ sim:
 ifeq ($(origin N),file)
 	$(SIM) -seeds 1 -seed $(SEED) -watch
 else
-	$(SIM) -seeds $(N) -seed $(SEED) -shards $(shell nproc) $(if $(TWICE),-twice)
+	$(SIM) -seeds $(N) -seed $(SEED) -shards $(shell getconf _NPROCESSORS_ONLN) $(if $(TWICE),-twice)
 endif
 
 # Histories and simulator with a bug planted, each in turn: every one has to be caught.
@@ -89,7 +126,7 @@ clients: build
 FRANZ_GO_1 := -run '^TestClientsOwnTestsPass$$'
 FRANZ_GO_3 := -run '^TestClientsOwnTestsPassOnThreeNodes$$'
 franz-go: build
-	$(GO) test -v -vet=off -count=1 -tags franzgo ./integration/franzgo \
+	$(GO) test -v -vet=off -count=1 -tags franzgo,$(TAGS) ./integration/franzgo \
 		$(if $(RESTARTS),-timeout 90m -run Restarts,-timeout 20m $(FRANZ_GO_$(NODES)))
 
 # Faults on real processes, alone and in clusters: kills, pauses, cut links, power cuts, full, failing and damaged disks (needs root for most). CASE=C05,kill chooses, RUNS=100 repeats, FOR=1m plays each case again for so long, SEED= chooses the
