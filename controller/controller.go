@@ -148,7 +148,7 @@ func (c *Controller) awaitRoom() bool {
 		return false
 	}
 	if !c.waited {
-		c.o.Logger.Error("metadata waits for room on the disk")
+		c.o.Logger.Error("metadata changes are paused: the disk that holds the metadata log is full; free some space")
 		c.waited = true
 	}
 	select {
@@ -215,7 +215,7 @@ func (c *Controller) ready() error {
 		}
 	}
 	if c.waited {
-		c.o.Logger.Info("metadata is written again")
+		c.o.Logger.Info("metadata changes resumed: the disk has free space again")
 		c.waited = false
 	}
 	if len(rd.Messages) > 0 && c.o.Send != nil {

@@ -51,7 +51,8 @@ func (q *queue) put(s submission) error {
 	case closed:
 		return quorum.ErrNotController
 	case full:
-		return protocol.Errorf(kerr.RequestTimedOut, "%d changes of metadata are waiting already", q.limit)
+		return protocol.Errorf(kerr.RequestTimedOut,
+			"The controller is overloaded: %d metadata requests are already queued. Retry later.", q.limit)
 	}
 	q.wake()
 	return nil

@@ -104,7 +104,8 @@ func (d *decision) target(t *image.Topic, n int32, wanted []int32, fixed bool) (
 		return nil, protocol.Errorf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d", factor, len(wanted))
 	}
 	if len(wanted) > d.mostReplicas() {
-		return nil, protocol.Errorf(kerr.InvalidReplicaAssignment, "Partitions have one replica until every node of the cluster runs a version that replicates.")
+		return nil, protocol.Errorf(kerr.InvalidReplicaAssignment,
+			"The replication factor must be 1 until every node is upgraded to a version that supports replication.")
 	}
 	if factor != len(wanted) && t.ReplicationChosen {
 		d.takeChoice(t)

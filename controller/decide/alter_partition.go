@@ -19,7 +19,8 @@ import (
 // will not be committed any more.
 func (d *decision) alterPartitions(req *kmsg.AlterPartitionRequest) (Outcome, error) {
 	if req.Version < 3 {
-		return Outcome{}, protocol.Errorf(kerr.UnsupportedVersion, "AlterPartition is decided from version 3 on.")
+		return Outcome{}, protocol.Errorf(kerr.UnsupportedVersion,
+			"The controller requires AlterPartition version 3 or later.")
 	}
 	resp := req.ResponseKind().(*kmsg.AlterPartitionResponse)
 	if err := d.checkBrokerEpoch(req.BrokerID, req.BrokerEpoch); err != nil {

@@ -192,7 +192,8 @@ func (d *decision) assign(t *kmsg.CreateTopicsRequestTopic) (assignments []assig
 		factor, chosen = min(brokers, d.mostReplicas()), true
 	}
 	if factor > d.mostReplicas() {
-		return nil, false, protocol.Errorf(kerr.InvalidReplicationFactor, "Partitions have one replica until every node of the cluster runs a version that replicates.")
+		return nil, false, protocol.Errorf(kerr.InvalidReplicationFactor,
+			"The replication factor must be 1 until every node is upgraded to a version that supports replication.")
 	}
 	assignments, err = d.place(partitions, factor)
 	if err != nil {

@@ -85,7 +85,8 @@ func Decide(env Env, v *image.Image, now time.Time, by protocol.Caller, req kmsg
 	case *kmsg.UnregisterControllerRequest:
 		return d.unregisterController(r)
 	}
-	return Outcome{}, protocol.Errorf(kerr.UnsupportedVersion, "The controller does not decide %s.", kmsg.NameForKey(req.Key()))
+	return Outcome{}, protocol.Errorf(kerr.UnsupportedVersion, "The controller does not handle %s requests.",
+		kmsg.NameForKey(req.Key()))
 }
 
 // decision is one call at work.

@@ -52,21 +52,28 @@ func (d *decision) join(req *JoinRequest) (Outcome, error) {
 	}
 	level := d.view.MetadataLevel()
 	if level < 2 {
-		return Outcome{}, protocol.Errorf(kerr.UnsupportedVersion, "Nodes cannot join at level %d of %s.", level, record.Feature)
+		return Outcome{}, protocol.Errorf(kerr.UnsupportedVersion,
+			"Nodes cannot join while the cluster is at level %d of %s. Upgrade the existing nodes first.",
+			level, record.Feature)
 	}
 	id, bound := d.boundTo(req.Directory)
 	switch {
 	case bound && (req.ID == protocol.NoBroker || req.ID == id):
 		return d.outcome(&JoinResponse{ID: id}, false)
 	case bound:
-		return d.outcome(&JoinResponse{Err: protocol.Errorf(kerr.DuplicateBrokerRegistration, "Directory %v belongs to node %d, and cannot be node %d as well.", req.Directory, id, req.ID)}, false)
+		return d.outcome(&JoinResponse{Err: protocol.Errorf(kerr.DuplicateBrokerRegistration,
+			"Directory %v belongs to node %d and cannot join as node %d. Start the node with its original id.",
+			req.Directory, id, req.ID)}, false)
 	}
 	if id = req.ID; id == protocol.NoBroker {
 		id = d.unusedID()
 	}
 	if was, taken := d.directoryOf(id); taken {
 		return d.outcome(&JoinResponse{Err: protocol.Errorf(kerr.DuplicateBrokerRegistration,
-			"Node id %d belongs to directory %v. If that disk is lost, unregister the broker and the controller %d first, or join without a node id.", id, was, id)}, false)
+			"Node id %d belongs to directory %v. "+
+				"If that disk is lost, start this node without a node id so that it joins as a new node. "+
+				"Id %d can be reused once the old node is no longer a voter and has been unregistered.",
+			id, was, id)}, false)
 	}
 	d.records = append(d.records, record.Of(&record.NodeAssignment{NodeId: int32(id), DirectoryId: req.Directory[:]}))
 	return d.outcome(&JoinResponse{ID: id}, false)

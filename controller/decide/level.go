@@ -53,7 +53,9 @@ func (d *decision) checkLevel() error {
 	allowed := d.view.MetadataLevel()
 	for _, r := range d.records {
 		if level := record.Level(r); level > allowed {
-			return protocol.Errorf(kerr.UnsupportedVersion, "This needs level %d of %s, and the cluster is at level %d: a node of an earlier version is registered.",
+			return protocol.Errorf(kerr.UnsupportedVersion,
+				"This operation requires level %d of %s, but the cluster is at level %d. "+
+					"Upgrade or unregister the nodes that run an older version.",
 				level, record.Feature, allowed)
 		}
 	}

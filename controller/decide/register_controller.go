@@ -58,7 +58,8 @@ func (d *decision) controllerRegistration(req *kmsg.ControllerRegistrationReques
 	raftID, directory, ok := member(req)
 	switch {
 	case !ok:
-		return nil, protocol.Errorf(kerr.InvalidRequest, "Controller %d does not say which member of the quorum it is.", req.ControllerID)
+		return nil, protocol.Errorf(kerr.InvalidRequest,
+			"The registration of controller %d has no raft id or directory id.", req.ControllerID)
 	case req.ControllerID < 0 || len(req.Listeners) > maxEndpoints || len(req.Features) > maxFeatures:
 		return nil, kerr.InvalidRequest
 	}

@@ -111,7 +111,7 @@ func (e *editor) apply(r *record.Record) {
 	case *record.Record_ProducerIds:
 		e.next.producers = protocol.ProducerID(k.ProducerIds.Next)
 	default:
-		e.bug("record of no known kind: %v", r)
+		e.bug("record of unknown kind: %v", r)
 	}
 }
 
@@ -161,10 +161,10 @@ func (e *editor) setConfig(c *record.Config) {
 func (e *editor) createTopic(k *record.Topic) {
 	id, hash := protocol.TopicID(k.Id), maphash.String(seed, k.Name)
 	if was := e.topics.shard(hash)[k.Name]; was != nil {
-		e.bug("topic %s created, but it exists with id %v", k.Name, was.ID)
+		e.bug("cannot create topic %s: it already exists with id %v", k.Name, was.ID)
 	}
 	if was := e.byID.shard(hashID(id))[id]; was != nil {
-		e.bug("topic %s created with the id of topic %s", k.Name, was.Name)
+		e.bug("cannot create topic %s: its id belongs to topic %s", k.Name, was.Name)
 	}
 	e.own(&Topic{Name: k.Name, ID: id, ReplicationChosen: k.ReplicationChosen})
 }
@@ -206,7 +206,7 @@ func (e *editor) writable(id []byte) *Topic {
 func (e *editor) createPartition(k *record.Partition) {
 	t := e.writable(k.TopicId)
 	if int(k.Partition) != len(t.Partitions) {
-		e.bug("partition %d of topic %s created, but it has %d", k.Partition, t.Name, len(t.Partitions))
+		e.bug("cannot create partition %d of topic %s, which has %d partitions", k.Partition, t.Name, len(t.Partitions))
 	}
 	p := Partition{
 		Leader:         protocol.BrokerID(k.Leader),
@@ -228,7 +228,7 @@ func (e *editor) createPartition(k *record.Partition) {
 func (e *editor) changePartition(k *record.PartitionChange) {
 	t := e.writable(k.TopicId)
 	if int(k.Partition) >= len(t.Partitions) {
-		e.bug("partition %d of topic %s changed, but it has %d", k.Partition, t.Name, len(t.Partitions))
+		e.bug("cannot change partition %d of topic %s, which has %d partitions", k.Partition, t.Name, len(t.Partitions))
 	}
 	p := &t.Partitions[k.Partition]
 	p.PartitionEpoch++
@@ -269,7 +269,7 @@ func (p *Partition) reassign(adding, removing []int32, unasked bool) {
 func (e *editor) deleteTopic(id protocol.TopicID) {
 	t := e.byID.shard(hashID(id))[id]
 	if t == nil {
-		e.bug("topic of id %v deleted, but there is none", id)
+		e.bug("cannot delete topic with id %v: it does not exist", id)
 	}
 	if was := e.old.TopicByID(id); was != nil {
 		e.deletedTopics = append(e.deletedTopics, was)

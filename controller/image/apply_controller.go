@@ -22,7 +22,7 @@ func (e *editor) unregisterController(k *record.ControllerUnregistration) {
 	id := protocol.BrokerID(k.NodeId)
 	n, found := e.next.searchController(id)
 	if !found {
-		e.bug("controller %d unregistered, but it is not registered", id)
+		e.bug("cannot unregister controller %d: it is not registered", id)
 	}
 	e.next.controllers = slices.Delete(slices.Clone(e.next.controllers), n, n+1)
 	touch(&e.touchedControllers, id)

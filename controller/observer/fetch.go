@@ -24,16 +24,16 @@ const (
 
 var (
 	// errBehind: a member has not come as far as this node. It is never followed backwards.
-	errBehind = errors.New("the member has less of the metadata than this node")
+	errBehind = errors.New("the controller's metadata is behind this node's")
 	// errPanicked: records do not fit the state that they are for, as those that were decided do.
-	errPanicked = errors.New("records that nobody has decided")
+	errPanicked = errors.New("metadata records do not apply to the current image")
 )
 
 // fetch takes what comes next: entries, or a snapshot, or the word that there is nothing new.
 func (b *Observer) fetch(ctx context.Context, c *client.Conn) error {
 	p, err := b.fetchOnce(ctx, c)
 	if err != nil {
-		return fmt.Errorf("fetch metadata at %d: %w", b.nextOffset(), err)
+		return fmt.Errorf("fetch metadata at offset %d: %w", b.nextOffset(), err)
 	}
 	snapshot := raftlog.SnapshotID{End: protocol.Offset(p.SnapshotID.EndOffset), Term: protocol.Term(p.SnapshotID.Epoch)}
 	switch high := protocol.Offset(p.HighWatermark); {
@@ -41,7 +41,7 @@ func (b *Observer) fetch(ctx context.Context, c *client.Conn) error {
 		return errBehind
 	case snapshot.End > b.nextOffset():
 		if err := b.fetchSnapshot(ctx, c, snapshot); err != nil {
-			return fmt.Errorf("fetch snapshot of metadata up to %d: %w", snapshot.End, err)
+			return fmt.Errorf("fetch metadata snapshot with end offset %d: %w", snapshot.End, err)
 		}
 	case snapshot.End >= 0:
 		return errBehind
@@ -76,7 +76,7 @@ func (b *Observer) fetchOnce(ctx context.Context, c *client.Conn) (*kmsg.FetchRe
 	case resp.ErrorCode != 0:
 		return nil, kerr.ErrorForCode(resp.ErrorCode)
 	case len(resp.Topics) != 1 || resp.Topics[0].TopicID != protocol.MetadataTopicID || len(resp.Topics[0].Partitions) != 1 || resp.Topics[0].Partitions[0].Partition != 0:
-		return nil, fmt.Errorf("answer to something else: %w", peer.ErrMalformed)
+		return nil, fmt.Errorf("response does not match the request: %w", peer.ErrMalformed)
 	}
 	got := &resp.Topics[0].Partitions[0]
 	return got, kerr.ErrorForCode(got.ErrorCode)
@@ -108,9 +108,11 @@ func (b *Observer) apply(e raftlog.Entry) (next *image.Image, delta *image.Delta
 	if misplaced != nil {
 		if d := (doubt{e.Offset, e.Term}); misplaced.ID == uint64(e.Offset) && b.doubt != d {
 			b.doubt = d
-			return nil, nil, fmt.Errorf("%w: decided in term %d and stored in term %d", raftlog.ErrDamaged, misplaced.Term, e.Term)
+			return nil, nil, fmt.Errorf("%w: entry was proposed in term %d but is stored in term %d",
+				raftlog.ErrDamaged, misplaced.Term, e.Term)
 		}
-		b.o.Logger.Warn("metadata entry ignored: it was decided for another place", "offset", e.Offset, "term", e.Term, "decided_for", misplaced.ID, "decided_in", misplaced.Term)
+		b.o.Logger.Warn("ignoring metadata entry that was proposed for a different offset or term",
+			"offset", e.Offset, "term", e.Term, "decided_for", misplaced.ID, "decided_in", misplaced.Term)
 	}
 	return next, delta, err
 }
@@ -139,9 +141,10 @@ func (b *Observer) fetchSnapshot(ctx context.Context, c *client.Conn, id raftlog
 		}
 		switch have := int64(len(data) + len(p.Bytes)); {
 		case p.Size > b.o.MaxSnapshot:
-			return fmt.Errorf("it has %d bytes, at most %d are taken", p.Size, b.o.MaxSnapshot)
+			return fmt.Errorf("snapshot of %d bytes exceeds the limit of %d", p.Size, b.o.MaxSnapshot)
 		case p.Position != int64(len(data)) || len(p.Bytes) == 0 || have > p.Size:
-			return fmt.Errorf("%d bytes at %d of %d do not follow %d: %w", len(p.Bytes), p.Position, p.Size, len(data), peer.ErrMalformed)
+			return fmt.Errorf("got %d bytes at position %d of %d, expected data at position %d: %w",
+				len(p.Bytes), p.Position, p.Size, len(data), peer.ErrMalformed)
 		default:
 			data = append(data, p.Bytes...)
 			if have == p.Size {
@@ -168,7 +171,7 @@ func (b *Observer) fetchChunk(ctx context.Context, c *client.Conn, id raftlog.Sn
 	case resp.ErrorCode != 0:
 		return nil, kerr.ErrorForCode(resp.ErrorCode)
 	case len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1:
-		return nil, fmt.Errorf("answer to something else: %w", peer.ErrMalformed)
+		return nil, fmt.Errorf("response does not match the request: %w", peer.ErrMalformed)
 	}
 	got := &resp.Topics[0].Partitions[0]
 	return got, kerr.ErrorForCode(got.ErrorCode)
@@ -194,7 +197,7 @@ func decode(data []byte, id raftlog.SnapshotID) (restored *image.Image, err erro
 		return err
 	})
 	if err == nil && restored.ClusterID() == "" {
-		err = fmt.Errorf("%w: a snapshot of no cluster", raftlog.ErrDamaged)
+		err = fmt.Errorf("%w: snapshot has no cluster id", raftlog.ErrDamaged)
 	}
 	return restored, err
 }

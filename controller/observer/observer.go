@@ -70,7 +70,7 @@ func (b *Observer) Submit(by protocol.Caller, req kmsg.Request, done func(kmsg.R
 func (b *Observer) Wake() { b.peer.Wake() }
 
 // errSilent ends the connection to a member that does not answer.
-var errSilent = errors.New("the member does not answer something else")
+var errSilent = errors.New("the controller did not respond to another request")
 
 // Leave has another member followed than the one that leaves something else unanswered: fetches, which may wait, would find that out later.
 func (b *Observer) Leave(id protocol.BrokerID) {
@@ -85,7 +85,7 @@ func (b *Observer) Run(ctx context.Context) error {
 	defer b.stop()
 	_ = b.peer.Run(ctx) // it has no error but the end of ctx
 	if b.fatal != nil {
-		return fmt.Errorf("follow the metadata: %w", b.fatal)
+		return fmt.Errorf("follow the metadata log: %w", b.fatal)
 	}
 	return nil
 }
@@ -131,7 +131,8 @@ func (b *Observer) use(ctx context.Context, c *client.Conn) {
 		b.stop()
 		return
 	case errors.Is(err, raftlog.ErrDamaged), errors.Is(err, record.ErrMalformed), errors.Is(err, errPanicked):
-		b.o.Logger.Error("metadata that a member has sent cannot be read", "node", c.Node().ID, "at", b.state.Offset()+1, "error", err)
+		b.o.Logger.Error("cannot read metadata fetched from a controller; retrying",
+			"node", c.Node().ID, "at", b.state.Offset()+1, "error", err)
 	}
 	b.rest(ctx)
 }
@@ -185,7 +186,7 @@ func (b *Observer) ask(ctx context.Context, c *client.Conn) error {
 	defer cancel()
 	reply, err := c.Call(ctx, peer.KeyCommitted, version, nil)
 	if err != nil {
-		return fmt.Errorf("ask what is committed: %w", err)
+		return fmt.Errorf("request the committed metadata offset: %w", err)
 	}
 	committed, err := peer.ParseCommitted(reply)
 	switch {
@@ -196,7 +197,7 @@ func (b *Observer) ask(ctx context.Context, c *client.Conn) error {
 		err = peer.ErrMalformed
 	}
 	if err != nil {
-		return fmt.Errorf("ask what is committed: %w", err)
+		return fmt.Errorf("request the committed metadata offset: %w", err)
 	}
 	b.goal = committed.Offset
 	return nil

@@ -66,7 +66,8 @@ func (q *Machine) next(e *pb.Entry) (*image.Image, *image.Delta, error) {
 	}
 	next, delta, misplaced, err := Next(q.committed, at, term, e.GetData())
 	if misplaced != nil {
-		q.o.Logger.Warn("metadata entry ignored: it was decided for another place", "offset", at, "term", term, "decided_for", misplaced.ID, "decided_in", misplaced.Term)
+		q.o.Logger.Warn("ignoring metadata entry that was proposed for a different offset or term",
+			"offset", at, "term", term, "decided_for", misplaced.ID, "decided_in", misplaced.Term)
 	}
 	return next, delta, err
 }

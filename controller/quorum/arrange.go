@@ -190,7 +190,7 @@ func (q *Machine) rearrange(rs []*record.Record) bool {
 	}
 	q.arrangement.at = q.now.Add(arrangeEvery)
 	if err := q.propose(pending{}, rs); err != nil {
-		q.o.Logger.Warn("partitions were not arranged", "error", err)
+		q.o.Logger.Warn("failed to propose automatic leader or replica changes", "error", err)
 	}
 	return true
 }

@@ -88,17 +88,22 @@ func (g *roster) adding(id uint64, candidates []uint64, want int, key string) ([
 		}
 	}
 	if !g.knowsVoters() {
-		return nil, protocol.Errorf(kerr.RequestTimedOut, "New voter %s has to wait until every voter is registered", key)
+		return nil, protocol.Errorf(kerr.RequestTimedOut,
+			"Cannot add voter %s until every current voter has registered. Retry later.", key)
 	}
 	others := slices.DeleteFunc(candidates, func(other uint64) bool { return other == id })
 	switch {
 	case len(voters) >= want:
-		return nil, protocol.Errorf(kerr.InvalidRequest, "Cannot add voter %s: there are %d voters already, as ottla.quorum.voters says. It takes the place of the first one that is lost or removed.",
+		return nil, protocol.Errorf(kerr.InvalidRequest,
+			"Cannot add voter %s: the quorum already has the %d voters that ottla.quorum.voters allows. "+
+				"Raise that setting, or remove a voter so that a learner replaces it.",
 			key, len(voters))
 	case len(voters)%2 == 0:
 		return []Change{{id, Voter}}, nil
 	case len(others) == 0:
-		return nil, protocol.Errorf(kerr.InvalidRequest, "Cannot add voter %s alone: %d voters survive no more failures than %d. Start another controller, and both become voters.",
+		return nil, protocol.Errorf(kerr.InvalidRequest,
+			"Cannot add voter %s alone: %d voters tolerate no more failures than %d. "+
+				"Start another controller, and both will become voters.",
 			key, len(voters)+1, len(voters))
 	}
 	return []Change{{id, Voter}, {others[0], Voter}}, nil
@@ -116,7 +121,9 @@ func (q *Machine) removeVoter(r *kmsg.RemoveRaftVoterRequest) ([]Change, error) 
 	}
 	candidates := g.candidates()
 	if len(candidates) == 0 {
-		return nil, protocol.Errorf(kerr.InvalidRequest, "Cannot remove voter %s: no other controller is ready to take its place, and %d voters would be left. Start one, or set ottla.quorum.voters.",
+		return nil, protocol.Errorf(kerr.InvalidRequest,
+			"Cannot remove voter %s: no other controller is ready to replace it, and %d voters would be left. "+
+				"Start another controller, or lower ottla.quorum.voters.",
 			key, len(g.voters())-1)
 	}
 	return []Change{{candidates[0], Voter}, {c.RaftID, Learner}}, nil

@@ -30,7 +30,7 @@ type Change struct {
 }
 
 // ErrChanging says that a change of the members is under way already, or was when this one came to the log. It may be asked for again.
-var ErrChanging = errors.New("a change of the quorum's members is under way")
+var ErrChanging = errors.New("another quorum membership change is in progress")
 
 // ChangeMembers makes nodes what they are to be, all at once: several of them by a joint configuration, which the leader ends as soon as it is entered. It is for the leader, which
 // hands over before it changes itself away: then done gets ErrNotController. done is called once, when the
@@ -78,7 +78,7 @@ func (q *Machine) proposeChange(changes []Change, done func(error)) error {
 	if err := q.appendChange(entry, func(_ kmsg.Response, err error) { done(err) }); err != nil {
 		return err
 	}
-	q.o.Logger.Info("changing the members of the quorum", "changes", changes, "offset", q.changeIndex)
+	q.o.Logger.Info("changing metadata quorum membership", "changes", changes, "offset", q.changeIndex)
 	return nil
 }
 
@@ -105,7 +105,7 @@ func (q *Machine) endJoint() {
 		q.handOver(func(id uint64) bool { return slices.Contains(q.conf.GetVoters(), id) })
 	default:
 		if err := q.appendChange(&pb.ConfChangeV2{}, nil); err != nil {
-			q.o.Logger.Debug("joint configuration not ended", "error", err)
+			q.o.Logger.Debug("failed to leave the joint raft configuration", "error", err)
 		}
 	}
 }
@@ -136,7 +136,7 @@ func (q *Machine) handOver(may func(raftID uint64) bool) {
 		}
 	}
 	if best != raft.None && status.LeadTransferee == raft.None {
-		q.o.Logger.Info("handing over the metadata leadership", "to", best)
+		q.o.Logger.Info("transferring metadata quorum leadership", "to", best)
 		q.node.TransferLeader(best)
 	}
 }
@@ -182,18 +182,19 @@ func checkChanges(conf *pb.ConfState, changes []Change) error {
 	for n, c := range changes {
 		switch {
 		case c.RaftID == 0:
-			return errors.New("change of members: no raft id")
+			return errors.New("quorum membership change: missing raft id")
 		case slices.ContainsFunc(changes[:n], func(other Change) bool { return other.RaftID == c.RaftID }):
-			return fmt.Errorf("change of members: %x twice", c.RaftID)
+			return fmt.Errorf("quorum membership change: raft id %x is listed twice", c.RaftID)
 		case c.To == Voter && !slices.Contains(conf.GetVoters(), c.RaftID) && !slices.Contains(conf.GetLearners(), c.RaftID):
-			return fmt.Errorf("change of members: %x did not learn", c.RaftID)
+			return fmt.Errorf("quorum membership change: raft id %x must be a learner before it becomes a voter",
+				c.RaftID)
 		}
 	}
 	switch {
 	case len(changes) == 0:
-		return errors.New("change of members: nothing to change")
+		return errors.New("quorum membership change: nothing to change")
 	case len(votersAfter(conf, changes)) == 0:
-		return errors.New("change of members: no voter would be left")
+		return errors.New("quorum membership change: no voter would be left")
 	}
 	return nil
 }

@@ -29,10 +29,10 @@ func (q *Machine) Forget(raftID uint64) {
 		return
 	}
 	if err := q.node.ForgetLeader(); err != nil {
-		q.o.Logger.Debug("leader not forgotten", "error", err)
+		q.o.Logger.Debug("failed to clear the raft leader", "error", err)
 		return
 	}
-	q.o.Logger.Info("the leader of the metadata quorum is gone", "raft_id", raftID)
+	q.o.Logger.Info("active controller is down; starting an election", "raft_id", raftID)
 	successors := slices.DeleteFunc(slices.Sorted(slices.Values(q.conf.GetVoters())), func(id uint64) bool { return id == raftID })
 	turn := slices.Index(successors, q.storage.RaftID())
 	if turn < 0 {
@@ -62,6 +62,6 @@ func (q *Machine) succeed() {
 	}
 	s.ticks, s.rounds = s.every, s.rounds-1
 	if err := q.node.Campaign(); err != nil {
-		q.o.Logger.Debug("no campaign", "error", err)
+		q.o.Logger.Debug("failed to start a raft election", "error", err)
 	}
 }

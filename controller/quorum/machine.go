@@ -26,7 +26,8 @@ var ErrOtherCluster = errors.New("the metadata belongs to another cluster")
 var ErrNotController = protocol.Errorf(kerr.NotController, "%s", kerr.NotController.Description)
 
 // ErrOldCopy says that the folder lacks entries that this node has acknowledged.
-var ErrOldCopy = errors.New("the folder is older than what this node has acknowledged: a copy was put back, or the disk has lost what it had called written")
+var ErrOldCopy = errors.New("the metadata log is missing entries that this node has acknowledged: " +
+	"the data directory was restored from an old copy, or the disk lost synced writes")
 
 // Message is what voters tell one another.
 type Message = pb.Message
@@ -128,7 +129,7 @@ func (q *Machine) begin() error {
 	switch {
 	case !s.Fresh():
 		if id := s.ClusterID(); id != name {
-			return fmt.Errorf("%w: %q, not %q", ErrOtherCluster, id, name)
+			return fmt.Errorf("%w: found cluster id %q, expected %q", ErrOtherCluster, id, name)
 		}
 		return nil
 	case q.o.Join:
@@ -140,7 +141,7 @@ func (q *Machine) begin() error {
 		if err := s.Bootstrap(name); err != nil {
 			return err
 		}
-		q.o.Logger.Info("founded a cluster", "cluster", name, "raft_id", s.RaftID())
+		q.o.Logger.Info("bootstrapped a new cluster", "cluster", name, "raft_id", s.RaftID())
 	}
 	return nil
 }
@@ -153,7 +154,8 @@ func (q *Machine) RaftID() uint64 { return q.storage.RaftID() }
 // Errors: NOT_CONTROLLER, and those of decide.
 func (q *Machine) Submit(by protocol.Caller, req kmsg.Request, done func(kmsg.Response, error)) {
 	if len(q.waiting) >= q.o.MaxWaiting {
-		done(nil, protocol.Errorf(kerr.RequestTimedOut, "%d changes of metadata are waiting already", q.o.MaxWaiting))
+		done(nil, protocol.Errorf(kerr.RequestTimedOut,
+			"The controller is overloaded: %d metadata requests are already queued. Retry later.", q.o.MaxWaiting))
 		return
 	}
 	q.waiting = append(q.waiting, submission{by, req, done})
@@ -167,7 +169,8 @@ func (q *Machine) Step(m *pb.Message) {
 	if m.GetType() == pb.MsgSnap {
 		// What raft has taken has to be installed. Bytes that are not what the leader wrote are sent again.
 		if err := raftlog.CheckSnapshot(m.GetSnapshot()); err != nil {
-			q.o.Logger.Warn("snapshot of the leader refused", "from", m.GetFrom(), "error", err)
+			q.o.Logger.Warn("rejected invalid metadata snapshot from the active controller",
+				"from", m.GetFrom(), "error", err)
 			return
 		}
 	}
@@ -194,7 +197,9 @@ func (q *Machine) checkAcknowledged(m *pb.Message) {
 	}
 	last, err := q.storage.LastIndex()
 	if err == nil && m.GetCommit() > last {
-		err = fmt.Errorf("%w: it ends at entry %d, and the quorum counts on %d. Start the node with an empty folder and without a node id, and have it take the place of this one", ErrOldCopy, last, m.GetCommit())
+		err = fmt.Errorf("%w (the log ends at offset %d, the quorum expects %d). "+
+			"Start the node with an empty data directory and without a node id, so that it joins as a new node and "+
+			"can replace this one", ErrOldCopy, last, m.GetCommit())
 	}
 	q.failed = err
 }
@@ -299,7 +304,7 @@ func (q *Machine) handle(rd raft.Ready) error {
 		if err := q.restore(); err != nil {
 			return err
 		}
-		q.o.Logger.Info("snapshot of the leader installed", "index", q.applied)
+		q.o.Logger.Info("installed metadata snapshot from the active controller", "index", q.applied)
 	}
 	q.noteAppended(rd.Entries)
 	if rd.SoftState != nil {
@@ -341,7 +346,7 @@ func (q *Machine) campaign() error {
 		return nil
 	}
 	if err := q.node.Campaign(); err != nil {
-		return fmt.Errorf("campaign: %w", err)
+		return fmt.Errorf("start raft election: %w", err)
 	}
 	return q.drain()
 }
@@ -369,7 +374,7 @@ func (q *Machine) noteRole(leads bool) {
 	a.crowded, a.unequal, a.begun = time.Time{}, time.Time{}, false // of an earlier leadership, which may be long ago
 	q.noteArranged(nil)
 	q.dropSpeculation()
-	q.o.Logger.Info("metadata leadership", "leads", leads, "term", q.term)
+	q.o.Logger.Info("metadata quorum leadership changed", "leads", leads, "term", q.term)
 }
 
 // Leader is the raft id of who leads; 0: nobody is known.

@@ -40,14 +40,14 @@ func (q *Machine) reviewMembers() {
 	q.review = review{at: q.ticks}
 	if rs := decide.RaiseFormat(q.speculative); len(rs) > 0 {
 		if err := q.propose(pending{}, rs); err != nil {
-			q.o.Logger.Warn("level of metadata records was not raised", "error", err)
+			q.o.Logger.Warn("failed to raise the ottla.metadata feature level", "error", err)
 		}
 	}
 	q.storeMissingDefaults()
 	if changes := plan(q.Status(), q.committed.Controllers(), q.wantedVoters()); len(changes) > 0 {
 		q.ChangeMembers(changes, func(err error) {
 			if q.review.due = true; err != nil {
-				q.o.Logger.Warn("members of the metadata quorum were not changed", "changes", changes, "error", err)
+				q.o.Logger.Warn("failed to change metadata quorum membership", "changes", changes, "error", err)
 			}
 		})
 	}
@@ -58,7 +58,7 @@ func (q *Machine) reviewMembers() {
 func (q *Machine) storeMissingDefaults() {
 	if rs := q.o.defaultsMissingFrom(q.speculative.Config(config.Broker, "")); len(rs) > 0 {
 		if err := q.propose(pending{}, rs); err != nil {
-			q.o.Logger.Warn("cluster defaults were not stored", "error", err)
+			q.o.Logger.Warn("failed to store cluster-wide default configs", "error", err)
 		}
 	}
 }

@@ -20,13 +20,15 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		commit:  gauge("ottla_raft_commit_index", "Last metadata offset known to be committed."),
 		applied: gauge("ottla_raft_applied_index", "Last metadata offset applied on this node."),
 		proposals: prometheus.NewCounter(prometheus.CounterOpts{
-			Name: "ottla_raft_proposals_total", Help: "Changes of metadata that this node proposed as leader.",
+			Name: "ottla_raft_proposals_total",
+			Help: "Metadata log entries that this node proposed as the active controller.",
 		}),
 		commitLatency: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "ottla_raft_apply_seconds", Help: "Time from proposing a change of metadata until it is committed and applied here.",
+			Name:    "ottla_raft_apply_seconds",
+			Help:    "Time from proposing a metadata log entry until it is committed and applied on this node.",
 			Buckets: prometheus.ExponentialBuckets(0.000125, 2, 16),
 		}),
-		snapshotSize: gauge("ottla_raft_snapshot_bytes", "Size of the metadata snapshot written last."),
+		snapshotSize: gauge("ottla_raft_snapshot_bytes", "Size of the latest metadata snapshot that this node wrote."),
 	}
 	if r != nil {
 		r.MustRegister(m.term, m.commit, m.applied, m.proposals, m.commitLatency, m.snapshotSize)

@@ -158,7 +158,7 @@ func (q *Machine) found() {
 		return
 	}
 	if err := q.propose(pending{}, rs); err != nil {
-		q.o.Logger.Warn("metadata leadership was not announced", "error", err)
+		q.o.Logger.Warn("failed to record this node as the active controller", "error", err)
 	}
 }
 

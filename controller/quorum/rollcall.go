@@ -23,7 +23,7 @@ type rollCall struct {
 const rollCallTicks = uint64(promotableSilence / Tick)
 
 // errAbsent is as passing as a voter that is not ready yet.
-var errAbsent = protocol.Errorf(kerr.RequestTimedOut, "Request timed out waiting for the new voters to answer")
+var errAbsent = protocol.Errorf(kerr.RequestTimedOut, "Request timed out waiting for the new voters to respond")
 
 // callRoll writes that entry.
 func (q *Machine) callRoll(changes []Change, done func(error)) error {

@@ -64,10 +64,11 @@ func (q *Machine) fenceExpired() {
 			continue
 		}
 		if err := q.proposeAll(pending{}, rs, true); err != nil {
-			q.o.Logger.Warn("broker was not fenced", "broker", b.ID, "error", err)
+			q.o.Logger.Warn("failed to fence broker", "broker", b.ID, "error", err)
 			continue
 		}
-		q.o.Logger.Info("broker is fenced: it was silent for a session", "broker", b.ID, "epoch", b.Epoch)
+		q.o.Logger.Info("broker is fenced: its session expired or its process is down",
+			"broker", b.ID, "epoch", b.Epoch)
 	}
 }
 

@@ -101,7 +101,8 @@ func (q *Machine) Wrote(w *SnapshotWork) error {
 	if w.err != nil && vfs.DiskFull(w.err) {
 		// The log goes on without it, and keeps what the snapshot would have replaced.
 		q.snapshot.notYet = q.applied + q.o.SnapshotEntries/snapshotRetries
-		q.o.Logger.Warn("metadata snapshot is put off", "index", w.metadata.GetIndex(), "error", w.err)
+		q.o.Logger.Warn("postponing metadata snapshot: the disk is full",
+			"index", w.metadata.GetIndex(), "error", w.err)
 		return nil
 	}
 	if w.err != nil {
@@ -116,6 +117,6 @@ func (q *Machine) Wrote(w *SnapshotWork) error {
 	}
 	q.snapshot.index = max(q.snapshot.index, w.metadata.GetIndex())
 	q.o.Metrics.snapshotSize.Set(float64(w.size))
-	q.o.Logger.Info("metadata snapshot", "index", w.metadata.GetIndex(), "bytes", w.size)
+	q.o.Logger.Info("wrote metadata snapshot", "index", w.metadata.GetIndex(), "bytes", w.size)
 	return q.storage.Compact(compact)
 }

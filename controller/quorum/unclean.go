@@ -35,7 +35,7 @@ func (q *Machine) electUnclean() {
 		return
 	}
 	if err := q.proposeAll(pending{}, records, true); err != nil {
-		q.o.Logger.Warn("unclean leader elections were not proposed", "error", err)
+		q.o.Logger.Warn("failed to propose unclean leader elections", "error", err)
 		return
 	}
 	for _, e := range elections {

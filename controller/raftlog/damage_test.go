@@ -83,7 +83,7 @@ func TestCommittedIsNeverCut(t *testing.T) {
 			if err == nil && lastBatch(whole, at) {
 				continue // a term that was raised, or a length that goes past the end: nothing behind it tells
 			}
-			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "data folder") {
+			if !errors.Is(err, ErrDamaged) || !strings.Contains(err.Error(), "restore the data directory") {
 				t.Fatalf("killed %v, byte %d: %v, last %v", killed, at, err, d)
 			}
 			if got := fileBytes(t, crashed, firstSegment); !bytes.Equal(got, bad) {

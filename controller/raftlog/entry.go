@@ -78,14 +78,15 @@ type item struct {
 // parseItem decodes the batch at the start of b, whole and with its CRC, and demands what appendBatch writes. It trusts nothing.
 func parseItem(b []byte) (item, error) {
 	if !batch.CheckCRC(b) {
-		return item{}, fmt.Errorf("%w: a batch is cut off or its CRC is wrong", ErrDamaged)
+		return item{}, fmt.Errorf("%w: batch is truncated or has a CRC mismatch", ErrDamaged)
 	}
 	var h batch.Header
 	if err := batch.ParseHeader(b, &h); err != nil {
 		return item{}, fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	if h.Attributes.Codec() != batch.None || h.Count != 1 || h.LastOffsetDelta != 0 || h.LeaderEpoch < 0 {
-		return item{}, fmt.Errorf("%w: batch %d is not one plain record with a term", ErrDamaged, h.BaseOffset)
+		return item{}, fmt.Errorf("%w: batch %d is not a single uncompressed record with a term",
+			ErrDamaged, h.BaseOffset)
 	}
 	var r batch.Reader
 	if err := r.Reset(b, 0); err != nil {
@@ -93,10 +94,10 @@ func parseItem(b []byte) (item, error) {
 	}
 	var rec batch.Record
 	if ok, err := r.Next(&rec); err != nil || !ok {
-		return item{}, fmt.Errorf("%w: batch %d: its record: %w", ErrDamaged, h.BaseOffset, err)
+		return item{}, fmt.Errorf("%w: batch %d: invalid record: %w", ErrDamaged, h.BaseOffset, err)
 	}
 	if len(rec.Key) != keySize || rec.Key[0] != 0 || rec.Key[1] != 0 {
-		return item{}, fmt.Errorf("%w: batch %d has the key %x", ErrDamaged, h.BaseOffset, rec.Key)
+		return item{}, fmt.Errorf("%w: batch %d has invalid key %x", ErrDamaged, h.BaseOffset, rec.Key)
 	}
 	return item{
 		offset: h.BaseOffset, term: uint64(h.LeaderEpoch), size: h.Size(),
@@ -116,7 +117,7 @@ func (i item) entry() (*pb.Entry, error) {
 	case kindConfChangeV2:
 		e.Type = pb.EntryConfChangeV2.Enum()
 	default:
-		return nil, fmt.Errorf("%w: batch %d is of kind %d, no raft entry", ErrDamaged, i.offset, i.kind)
+		return nil, fmt.Errorf("%w: batch %d has kind %d, which is not a raft entry", ErrDamaged, i.offset, i.kind)
 	}
 	e.Data = bytes.Clone(i.value)
 	return e, nil
@@ -138,7 +139,7 @@ func EachEntry(b []byte, from protocol.Offset, f func(Entry) error) error {
 		case err != nil:
 			return err
 		case i.offset != next:
-			return fmt.Errorf("%w: offset %d where %d should be", ErrDamaged, i.offset, next)
+			return fmt.Errorf("%w: found offset %d, expected %d", ErrDamaged, i.offset, next)
 		}
 		e := Entry{Offset: i.offset, Term: protocol.Term(i.term)}
 		switch i.kind {
@@ -146,7 +147,7 @@ func EachEntry(b []byte, from protocol.Offset, f func(Entry) error) error {
 			e.Data = i.value
 		case kindBootstrap, kindNoOp, kindConfChange, kindConfChangeV2:
 		default:
-			return fmt.Errorf("%w: batch %d is of kind %d, no raft entry", ErrDamaged, i.offset, i.kind)
+			return fmt.Errorf("%w: batch %d has kind %d, which is not a raft entry", ErrDamaged, i.offset, i.kind)
 		}
 		if err := f(e); err != nil {
 			return err

@@ -36,7 +36,8 @@ func (s *Storage) openSnapshot() error {
 		if !errors.Is(err, ErrDamaged) || malformed != nil || next == 0 {
 			return err
 		}
-		s.logger.Error("snapshot of the metadata is damaged", "snapshot", names[n], "error", err)
+		s.logger.Error("metadata snapshot is corrupt; trying an older snapshot and the log",
+			"snapshot", names[n], "error", err)
 		if s.skipped == nil {
 			s.skipped = &skippedSnapshot{next - 1, err}
 		}
@@ -57,7 +58,8 @@ func (s *Storage) checkSnapshot(name string) (*pb.SnapshotMetadata, error) {
 		return nil, fmt.Errorf("snapshot %s: %w", name, err)
 	}
 	if name != snapshotName(m) {
-		return nil, fmt.Errorf("%w: snapshot %s is that of index %d, term %d", ErrDamaged, name, m.GetIndex(), m.GetTerm())
+		return nil, fmt.Errorf("%w: snapshot %s contains index %d, term %d, which does not match its name",
+			ErrDamaged, name, m.GetIndex(), m.GetTerm())
 	}
 	return m, nil
 }
@@ -72,7 +74,8 @@ func (s *Storage) checkSkipped() error {
 		from = protocol.Offset(s.snapshot.GetIndex() + 1)
 	}
 	if start, end := s.log.LogStartOffset(), s.log.LogEndOffset(); start > from || uint64(end) <= s.skipped.index {
-		return fmt.Errorf("the log, from %d to %d, does not make up for it: %w", start, end, s.skipped.err)
+		return fmt.Errorf("the log (offsets %d to %d) does not cover the corrupt snapshot: %w",
+			start, end, s.skipped.err)
 	}
 	return nil
 }

@@ -120,7 +120,8 @@ func (s *Storage) SyncCommit() error { return s.state.writeSync(s.hard) }
 func (s *Storage) append(entries []*pb.Entry) error {
 	first := entries[0].GetIndex()
 	if first > s.last+1 || first <= s.hard.commit {
-		return fmt.Errorf("entries from %d do not fit a log that ends at %d and is committed up to %d", first, s.last, s.hard.commit)
+		return fmt.Errorf("cannot append at index %d to a log that ends at %d and is committed up to %d",
+			first, s.last, s.hard.commit)
 	}
 	if first <= s.last {
 		if err := s.log.Truncate(protocol.Offset(first)); err != nil {

@@ -22,7 +22,7 @@ func (s *Storage) scan(lo, hi protocol.Offset, f func(item) (more bool, err erro
 			return fmt.Errorf("read metadata log at %d: %w", next, err)
 		}
 		if len(buf) == 0 {
-			return fmt.Errorf("%w: nothing at offset %d", ErrDamaged, next)
+			return fmt.Errorf("%w: no batch at offset %d", ErrDamaged, next)
 		}
 		for rest := buf; len(rest) > 0; {
 			i, err := parseItem(rest)
@@ -30,7 +30,7 @@ func (s *Storage) scan(lo, hi protocol.Offset, f func(item) (more bool, err erro
 				return err
 			}
 			if i.offset != next {
-				return fmt.Errorf("%w: offset %d where %d should be", ErrDamaged, i.offset, next)
+				return fmt.Errorf("%w: found offset %d, expected %d", ErrDamaged, i.offset, next)
 			}
 			if more, err := f(i); err != nil || !more {
 				return err

@@ -94,7 +94,7 @@ func (w *snapshotWriter) write(m *pb.SnapshotMetadata, chunks iter.Seq[[]byte]) 
 func (w *snapshotWriter) add(k kind, value []byte) error {
 	w.buf = appendBatch(w.buf[:0], w.builder, w.next, w.term, k, value)
 	if len(w.buf) > maxSnapshotItem {
-		return fmt.Errorf("a chunk of %d bytes, at most %d fit", len(value), maxSnapshotItem)
+		return fmt.Errorf("snapshot chunk of %d bytes exceeds the limit of %d", len(value), maxSnapshotItem)
 	}
 	n, err := w.file.WriteAt(w.buf, w.size)
 	w.size += int64(n)
@@ -211,7 +211,7 @@ func checkSent(snapshot *pb.Snapshot) (*pb.SnapshotMetadata, error) {
 		return nil, err
 	}
 	if err := m.GetConfState().Equivalent(pb.EnsureConfState(said.GetConfState())); err != nil {
-		return nil, fmt.Errorf("%w: its members: %w", ErrDamaged, err)
+		return nil, fmt.Errorf("%w: invalid quorum membership in snapshot: %w", ErrDamaged, err)
 	}
 	return m, nil
 }
@@ -230,9 +230,10 @@ func readWhole(data []byte, id SnapshotID, f func(chunk []byte) error) (*pb.Snap
 	case err != nil:
 		return nil, err
 	case IDOf(m) != id:
-		return nil, fmt.Errorf("%w: it is that of index %d, term %d", ErrDamaged, m.GetIndex(), m.GetTerm())
+		return nil, fmt.Errorf("%w: snapshot contains index %d, term %d, which does not match its id",
+			ErrDamaged, m.GetIndex(), m.GetTerm())
 	case r.position != int64(len(data)):
-		return nil, fmt.Errorf("%w: %d bytes behind its footer", ErrDamaged, int64(len(data))-r.position)
+		return nil, fmt.Errorf("%w: %d extra bytes after the snapshot footer", ErrDamaged, int64(len(data))-r.position)
 	}
 	return m, nil
 }
@@ -276,7 +277,7 @@ func (r *snapshotReader) read() (item, error) {
 	}
 	size := int64(binary.BigEndian.Uint32(r.buf[8:])) + batch.Overhead
 	if size < batch.HeaderSize || size > maxSnapshotItem {
-		return item{}, fmt.Errorf("%w: a batch of %d bytes", ErrDamaged, size)
+		return item{}, fmt.Errorf("%w: invalid batch size %d", ErrDamaged, size)
 	}
 	if err := r.fill(int(size)); err != nil {
 		return item{}, err
@@ -286,7 +287,7 @@ func (r *snapshotReader) read() (item, error) {
 		return item{}, err
 	}
 	if i.offset != r.next {
-		return item{}, fmt.Errorf("%w: offset %d where %d should be", ErrDamaged, i.offset, r.next)
+		return item{}, fmt.Errorf("%w: found offset %d, expected %d", ErrDamaged, i.offset, r.next)
 	}
 	r.position += size
 	r.next++
@@ -302,7 +303,7 @@ func (r *snapshotReader) fill(n int) error {
 		r.buf = append(r.buf, make([]byte, step)...)
 		if got, err := r.from.ReadAt(r.buf[have:], r.position+int64(have)); got < step {
 			if err == nil || errors.Is(err, io.EOF) {
-				err = fmt.Errorf("%w: it ends early", ErrDamaged)
+				err = fmt.Errorf("%w: snapshot is truncated", ErrDamaged)
 			}
 			return err
 		}
@@ -316,16 +317,17 @@ func (r *snapshotReader) head() (*pb.SnapshotMetadata, error) {
 		return nil, err
 	}
 	if i.kind != kindSnapshotHeader || len(i.value) < snapshotFixed {
-		return nil, fmt.Errorf("%w: it begins with kind %d of %d bytes", ErrDamaged, i.kind, len(i.value))
+		return nil, fmt.Errorf("%w: invalid snapshot header (kind %d, %d bytes)", ErrDamaged, i.kind, len(i.value))
 	}
 	m := &pb.SnapshotMetadata{
 		Index: new(binary.BigEndian.Uint64(i.value)), Term: new(binary.BigEndian.Uint64(i.value[8:])), ConfState: &pb.ConfState{},
 	}
 	if err := proto.Unmarshal(i.value[snapshotFixed:], m.ConfState); err != nil {
-		return nil, fmt.Errorf("%w: its members: %w", ErrDamaged, err)
+		return nil, fmt.Errorf("%w: invalid quorum membership in snapshot: %w", ErrDamaged, err)
 	}
 	if m.GetIndex() == 0 || m.GetTerm() != i.term {
-		return nil, fmt.Errorf("%w: head of index %d, term %d in a batch of term %d", ErrDamaged, m.GetIndex(), m.GetTerm(), i.term)
+		return nil, fmt.Errorf("%w: snapshot header has index %d, term %d, but its batch has term %d",
+			ErrDamaged, m.GetIndex(), m.GetTerm(), i.term)
 	}
 	pb.EnsureConfState(m.ConfState)
 	return m, nil
@@ -342,7 +344,7 @@ func (r *snapshotReader) all(f func(chunk []byte) error) (*pb.SnapshotMetadata, 
 			return nil, err
 		}
 		if i.term != m.GetTerm() { // the CRC does not cover it
-			return nil, fmt.Errorf("%w: batch %d is of term %d", ErrDamaged, i.offset, i.term)
+			return nil, fmt.Errorf("%w: batch %d has unexpected term %d", ErrDamaged, i.offset, i.term)
 		}
 		if i.kind == kindSnapshotFooter {
 			if len(i.value) != 8 || binary.BigEndian.Uint64(i.value) != count {
@@ -351,7 +353,7 @@ func (r *snapshotReader) all(f func(chunk []byte) error) (*pb.SnapshotMetadata, 
 			return m, nil
 		}
 		if i.kind != kindSnapshotChunk {
-			return nil, fmt.Errorf("%w: kind %d among the chunks", ErrDamaged, i.kind)
+			return nil, fmt.Errorf("%w: unexpected batch kind %d in snapshot", ErrDamaged, i.kind)
 		}
 		if err := f(i.value); err != nil {
 			return nil, err

@@ -64,7 +64,8 @@ type stateFile struct {
 // createState makes the file with its first state; it exists, whole and durable, or not at all.
 func createState(fsys vfs.FS, dir string, id identity, hs hardState) error {
 	if len(id.clusterID) > maxClusterID {
-		return fmt.Errorf("create %s: cluster id of %d bytes, at most %d", stateName, len(id.clusterID), maxClusterID)
+		return fmt.Errorf("create %s: cluster id of %d bytes exceeds the limit of %d",
+			stateName, len(id.clusterID), maxClusterID)
 	}
 	b := append(make([]byte, 0, stateSize), stateMagic...)
 	b = binary.BigEndian.AppendUint16(b, stateVersion)
@@ -123,7 +124,7 @@ func (s *stateFile) read() (identity, hardState, error) {
 	if n, err := s.file.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
 		return identity{}, hardState{}, err
 	} else if n != stateSize {
-		return identity{}, hardState{}, fmt.Errorf("%w: %d bytes, want %d", ErrDamaged, n, stateSize)
+		return identity{}, hardState{}, fmt.Errorf("%w: file has %d bytes, expected %d", ErrDamaged, n, stateSize)
 	}
 	id, err := parseIdentity(b[:statePage])
 	if err != nil {
@@ -136,7 +137,7 @@ func (s *stateFile) read() (identity, hardState, error) {
 		}
 	}
 	if s.sequence == 0 {
-		return identity{}, hardState{}, fmt.Errorf("%w: neither slot is whole", ErrDamaged)
+		return identity{}, hardState{}, fmt.Errorf("%w: neither state slot is valid", ErrDamaged)
 	}
 	// The newest slot may be one that only the page cache holds. From here on it is the one to rely on, so it is made durable: written once more, as the kernel takes what a failed sync has left for written.
 	at := (s.synced + 1) * statePage
@@ -151,14 +152,14 @@ func (s *stateFile) read() (identity, hardState, error) {
 
 func parseIdentity(b []byte) (identity, error) {
 	if string(b[:8]) != stateMagic {
-		return identity{}, fmt.Errorf("%w: no magic", ErrDamaged)
+		return identity{}, fmt.Errorf("%w: bad magic number", ErrDamaged)
 	}
 	n := int(binary.BigEndian.Uint16(b[18:]))
 	if n > maxClusterID || crc32.Checksum(b[:20+n], castagnoli) != binary.BigEndian.Uint32(b[20+n:]) {
-		return identity{}, fmt.Errorf("%w: the CRC of the head is wrong", ErrDamaged)
+		return identity{}, fmt.Errorf("%w: header CRC mismatch", ErrDamaged)
 	}
 	if v := binary.BigEndian.Uint16(b[8:]); v != stateVersion {
-		return identity{}, fmt.Errorf("version %d is not one that this build reads", v)
+		return identity{}, fmt.Errorf("format version %d is not supported by this version of ottla", v)
 	}
 	return identity{raftID: binary.BigEndian.Uint64(b[10:]), clusterID: string(b[20 : 20+n])}, nil
 }

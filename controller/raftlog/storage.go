@@ -21,7 +21,7 @@ import (
 
 // ErrDamaged says that what had been committed, or voted, is not as it was written: bytes changed, or files missing. Nothing is cut or repaired: a node without
 // others must get its disk back; one among several can join again as a new incarnation.
-var ErrDamaged = errors.New("the metadata log is damaged")
+var ErrDamaged = errors.New("the metadata log is corrupt")
 
 const temporarySuffix = ".tmp"
 
@@ -76,8 +76,9 @@ func advised(err error) error {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	if errors.Is(err, ErrDamaged) {
-		err = fmt.Errorf("%w (nothing was changed; 'ottla log verify' shows what is damaged. A node alone needs its data folder back from a copy or from a sound disk; "+
-			"one among several can be emptied, and joins again as a new one)", err)
+		err = fmt.Errorf("%w (nothing was changed; 'ottla log verify' shows what is corrupt. "+
+			"On a single node, restore the data directory from a backup; "+
+			"in a cluster, empty it and start the node without a node id, so that it joins as a new node)", err)
 	}
 	return err
 }
@@ -126,7 +127,8 @@ func (s *Storage) open() (err error) {
 // checkFresh accepts a folder without a state file only if nothing was ever decided there: at most a bootstrap that did not come to its end.
 func (s *Storage) checkFresh() error {
 	if s.snapshot != nil || s.log.LogStartOffset() > 0 || s.log.LogEndOffset() > firstEntry+1 {
-		return fmt.Errorf("%w: there are entries, but no %s: it was lost, or Apache Kafka wrote them", ErrDamaged, stateName)
+		return fmt.Errorf("%w: the log has entries but %s is missing: "+
+			"the file was lost, or the log was written by Apache Kafka", ErrDamaged, stateName)
 	}
 	return nil
 }
@@ -140,7 +142,8 @@ func (s *Storage) reconcile() error {
 	if start := s.log.LogStartOffset(); start == next {
 		return nil
 	} else if start > next {
-		return fmt.Errorf("%w: the log starts at %d, the snapshot ends at %d", ErrDamaged, start, index)
+		return fmt.Errorf("%w: gap between the log, which starts at %d, and the snapshot, which ends at %d",
+			ErrDamaged, start, index)
 	}
 	if s.log.LogEndOffset() >= next {
 		at, err := s.readOne(protocol.Offset(index))
@@ -152,9 +155,11 @@ func (s *Storage) reconcile() error {
 		}
 	}
 	if s.hard.commit > index {
-		return fmt.Errorf("%w: committed up to %d, but the log does not go on from the snapshot at %d", ErrDamaged, s.hard.commit, index)
+		return fmt.Errorf("%w: committed up to %d, but the log does not continue from the snapshot at %d",
+			ErrDamaged, s.hard.commit, index)
 	}
-	s.logger.Warn("metadata log replaced by the snapshot that was being installed", "index", index, "end", s.log.LogEndOffset())
+	s.logger.Warn("resetting the metadata log to finish an interrupted snapshot installation",
+		"index", index, "end", s.log.LogEndOffset())
 	return s.log.ResetTo(next)
 }
 
@@ -197,7 +202,8 @@ func (s *Storage) load() error {
 	// is two configurations behind may hold a majority that is none any more, and a founder would elect itself.
 	s.hard.commit = max(s.hard.commit, previous)
 	if s.hard.term < s.terms.at(s.last) {
-		return fmt.Errorf("%w: the last entry is of term %d, the stored term is %d", ErrDamaged, s.terms.at(s.last), s.hard.term)
+		return fmt.Errorf("%w: the last entry has term %d, but the stored term is %d",
+			ErrDamaged, s.terms.at(s.last), s.hard.term)
 	}
 	return nil
 }

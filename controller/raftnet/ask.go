@@ -39,7 +39,8 @@ func Call[Resp kmsg.Response](ctx context.Context, c *client.Conn, req kmsg.Requ
 func decodeReply(key, version int16, body []byte) (resp kmsg.Response, err error) {
 	defer func() {
 		if r := recover(); r != nil {
-			resp, err = nil, fmt.Errorf("reply to key %d, decoder panicked with %v: %w", key, r, peer.ErrMalformed)
+			resp, err = nil, fmt.Errorf("response to API key %d: decoder panicked with %v: %w",
+				key, r, peer.ErrMalformed)
 		}
 	}()
 	if resp = kmsg.ResponseForKey(key); resp == nil {
@@ -47,7 +48,7 @@ func decodeReply(key, version int16, body []byte) (resp kmsg.Response, err error
 	}
 	resp.SetVersion(version)
 	if err := resp.ReadFrom(body); err != nil {
-		return nil, fmt.Errorf("reply to key %d: %w: %w", key, err, peer.ErrMalformed)
+		return nil, fmt.Errorf("response to API key %d: %w: %w", key, err, peer.ErrMalformed)
 	}
 	return resp, nil
 }

@@ -55,7 +55,7 @@ type forwarded struct {
 }
 
 // errNotLeading ends a connection to a node that does not lead any more.
-var errNotLeading = errors.New("the node does not lead the metadata quorum")
+var errNotLeading = errors.New("the node is not the active controller")
 
 // NewForwarder returns a forwarder that sends nothing until Run.
 func NewForwarder(o ForwarderOptions) *Forwarder {
@@ -138,7 +138,8 @@ func (f *Forwarder) begin(s *forwarded, deadline time.Time) error {
 	case f.closed:
 		return kerr.NotController
 	case len(f.underWay) >= f.o.MaxWaiting:
-		return protocol.Errorf(kerr.RequestTimedOut, "%d changes of metadata are waiting already", f.o.MaxWaiting)
+		return protocol.Errorf(kerr.RequestTimedOut,
+			"The controller is overloaded: %d metadata requests are already queued. Retry later.", f.o.MaxWaiting)
 	}
 	ctx, cancel := context.WithDeadline(context.Background(), deadline)
 	stop := context.AfterFunc(ctx, func() { f.finish(s, nil, kerr.RequestTimedOut) })
@@ -175,7 +176,8 @@ func (f *Forwarder) finish(s *forwarded, resp kmsg.Response, err error) {
 func (f *Forwarder) use(ctx context.Context, c *client.Conn) {
 	version, ok := c.Version(peer.KeyForward)
 	if !ok {
-		f.o.Logger.Error("node speaks another version of forwarding", "node", c.Node().ID)
+		f.o.Logger.Error("cannot forward requests: the active controller uses an incompatible protocol version; "+
+			"run the same ottla version on both nodes", "node", c.Node().ID)
 		c.End(peer.ErrVersion)
 		return
 	}
@@ -244,7 +246,8 @@ func (f *Forwarder) answered(c *client.Conn, s *forwarded, reply []byte) {
 	}
 	resp, err := decodeReply(s.call.Key, s.call.Version, d.Body)
 	if err != nil {
-		f.o.Logger.Error("answer of the metadata quorum's leader cannot be read", "node", c.Node().ID, "key", s.call.Key, "version", s.call.Version, "error", err)
+		f.o.Logger.Error("cannot decode the active controller's response to a forwarded request",
+			"node", c.Node().ID, "key", s.call.Key, "version", s.call.Version, "error", err)
 		f.finish(s, nil, kerr.UnknownServerError)
 		return
 	}

@@ -87,7 +87,7 @@ func encode(m *pb.Message) (message, error) {
 func (l *link) put(m *pb.Message) bool {
 	e, err := encode(m)
 	if err != nil {
-		l.t.o.Logger.Error("raft message cannot be encoded", "type", m.GetType().String(), "error", err)
+		l.t.o.Logger.Error("failed to encode raft message", "type", m.GetType().String(), "error", err)
 		return false
 	}
 	l.mu.Lock()
@@ -201,7 +201,8 @@ func (l *link) heard() {
 func (l *link) use(ctx context.Context, c *client.Conn) {
 	version, ok := c.Version(peer.KeyRaft)
 	if !ok {
-		l.t.o.Logger.Error("node speaks another version of raft's messages", "raft_id", l.id, "node", c.Node().ID)
+		l.t.o.Logger.Error("cannot send raft messages: the node uses an incompatible protocol version; "+
+			"run the same ottla version on both nodes", "raft_id", l.id, "node", c.Node().ID)
 		c.End(peer.ErrVersion)
 		return
 	}

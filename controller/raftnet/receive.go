@@ -47,7 +47,8 @@ func (t *Transport) Deliver(from protocol.Node, body []byte) error {
 func (t *Transport) believable(from protocol.Node, m *pb.Message) bool {
 	owner, known := t.o.Locate(m.GetFrom())
 	if known && owner.Node != from.ID {
-		t.o.Logger.Warn("raft message ignored: it is of another node than its sender", "raft_id", m.GetFrom(), "owner", owner.Node, "sender", from.ID)
+		t.o.Logger.Warn("ignoring raft message: its raft id belongs to a different node than the sender",
+			"raft_id", m.GetFrom(), "owner", owner.Node, "sender", from.ID)
 		return false
 	}
 	return true
@@ -61,12 +62,12 @@ func (t *Transport) section(from protocol.Node, s *peer.RaftScanner) (*pb.Messag
 	whole, err := t.incoming.add(from.ID, s.Chunk)
 	switch {
 	case err != nil:
-		t.o.Logger.Warn("raft message in chunks was lost", "sender", from.ID, "error", err)
+		t.o.Logger.Warn("dropped chunked raft message", "sender", from.ID, "error", err)
 		return nil, nil
 	case whole == nil:
 		return nil, nil
 	case len(whole) < streamHeader || int64(binary.BigEndian.Uint32(whole)) > int64(len(whole)-streamHeader):
-		return nil, fmt.Errorf("raft message of %d bytes in chunks: %w", len(whole), peer.ErrMalformed)
+		return nil, fmt.Errorf("chunked raft message of %d bytes: %w", len(whole), peer.ErrMalformed)
 	}
 	size := int(binary.BigEndian.Uint32(whole))
 	return decode(whole[streamHeader:streamHeader+size], whole[streamHeader+size:])
@@ -84,7 +85,7 @@ func decode(b, data []byte) (*pb.Message, error) {
 	switch {
 	case len(data) == 0:
 	case m.GetSnapshot() == nil:
-		return nil, fmt.Errorf("raft message with data and without a snapshot: %w", peer.ErrMalformed)
+		return nil, fmt.Errorf("raft message has snapshot data but no snapshot: %w", peer.ErrMalformed)
 	default:
 		m.Snapshot.Data = data
 	}
@@ -143,7 +144,7 @@ func (in *incoming) add(from protocol.BrokerID, c peer.Chunk) ([]byte, error) {
 	case a == nil && c.Offset > 0:
 		return nil, nil // of a message that was lost
 	case a == nil && len(in.of) >= maxAssemblies:
-		return nil, fmt.Errorf("%d others are sending in chunks", len(in.of))
+		return nil, fmt.Errorf("already receiving chunked messages from %d other nodes", len(in.of))
 	case a == nil:
 		a = &assembly{Assembly: peer.Assembly{Max: in.max}}
 		if in.of == nil {

@@ -10,7 +10,8 @@ func check(r *Record) error {
 	switch k := r.Kind.(type) {
 	case *Record_FeatureLevel:
 		if k.FeatureLevel.Name == Feature && k.FeatureLevel.Level > int32(MaxLevel) {
-			return fmt.Errorf("%s is at level %d, and this build reads up to %d: %w", Feature, k.FeatureLevel.Level, MaxLevel, ErrNewer)
+			return fmt.Errorf("%s is at level %d, but this version of ottla supports only up to %d: %w",
+				Feature, k.FeatureLevel.Level, MaxLevel, ErrNewer)
 		}
 		return within("level", k.FeatureLevel.Level, 0, math.MaxInt16)
 	case *Record_BrokerRegistration:
@@ -32,7 +33,7 @@ func check(r *Record) error {
 		return id("topic id", k.TopicDeletion.TopicId)
 	case *Record_ClientQuota:
 		if q := k.ClientQuota; q.User == nil && q.ClientId == nil && q.Ip == nil {
-			return fmt.Errorf("quota of nobody: %w", ErrMalformed)
+			return fmt.Errorf("client quota without an entity: %w", ErrMalformed)
 		}
 	case *Record_Config:
 		return within("resource type", k.Config.ResourceType, 0, math.MaxInt8)

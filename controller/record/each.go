@@ -143,7 +143,7 @@ func outline(of protoreflect.MessageDescriptor, b []byte) error {
 			}
 		}
 		if again && (!field.IsList() || field.IsPacked()) {
-			return fmt.Errorf("%s, field %d comes twice: %w", of.Name(), number, ErrMalformed)
+			return fmt.Errorf("%s, field %d appears twice: %w", of.Name(), number, ErrMalformed)
 		}
 		b = b[n+size:]
 	}

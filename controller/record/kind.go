@@ -44,5 +44,5 @@ func Of(kind proto.Message) *Record {
 	case *ControllerUnregistration:
 		return &Record{Kind: &Record_ControllerUnregistration{k}}
 	}
-	panic(fmt.Sprintf("record: %T is no kind of metadata record", kind))
+	panic(fmt.Sprintf("record: %T is not a metadata record type", kind))
 }

@@ -34,7 +34,7 @@ var (
 	ErrMalformed = errors.New("malformed metadata records")
 	// ErrNewer says that a record is of a kind, or has a field, that this build does not know. It must not be skipped: the state would differ between
 	// nodes. The finalized feature level keeps newer nodes from writing one while an older node is in the cluster.
-	ErrNewer = errors.New("metadata records of a newer version")
+	ErrNewer = errors.New("metadata records were written by a newer version of ottla; upgrade this node")
 )
 
 // Encode gives the bytes of a list: the same list, the same bytes. A list over the limits is a bug of the caller (see Split) and panics.

@@ -32,7 +32,7 @@ func farBehind(c *cluster) {
 	began := time.Now()
 	c.heal()
 	c.measured("ready_ms", time.Since(began))
-	if !n.logged("snapshot of the leader installed") {
+	if !n.logged("installed metadata snapshot from the active controller") {
 		c.Errorf("node %d was to install a snapshot\n%s", n.number, n.tail())
 	}
 }
@@ -127,7 +127,7 @@ func oldCopy(c *cluster) {
 	n.kill()
 	c.must(errors.Join(os.RemoveAll(n.data), os.Rename(old, n.data)), "bring back")
 	c.did("bring back an old folder of node %d", n.number)
-	c.refuses(n, "a copy was put back")
+	c.refuses(n, "restored from an old copy")
 	c.replaceDisk(n)
 }
 
