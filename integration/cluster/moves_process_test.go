@@ -34,13 +34,13 @@ func TestOperatorsMoveReplicas(t *testing.T) {
 		said := ottla("cluster", "health")
 		return said, strings.Contains(said, "all is well")
 	})
-	matches(t, "a dry run", ottla("cluster", "balance", "--dry-run"), `spread-\d+ +replica +[12] +[34] +node [12] has [12]\d\d% of an equal share, node [34] 0%`)
+	matches(t, "a dry run", ottla("cluster", "balance", "--dry-run"), `spread-\d+ +replica +[12] +[34] +node [12] has [12]\d\d% of an equal share, node [34] has 0%`)
 	matches(t, "balance", ottla("cluster", "balance"), "12 replicas moved")
 	matches(t, "a dry run afterwards", ottla("cluster", "balance", "--dry-run"), "nothing would move")
 
-	matches(t, "drain", ottla("cluster", "drain", "2"), "node 2 leads nothing and gets nothing new; it keeps 6 replicas up to date")
-	matches(t, "health of a drained node", ottla("cluster", "health"), "node 2 is to lead nothing")
-	matches(t, "the end of it", ottla("cluster", "drain", "--end", "2"), "node 2 takes part again")
+	matches(t, "drain", ottla("cluster", "drain", "2"), "node 2 is drained; it keeps 6 replicas in sync\n$")
+	matches(t, "health of a drained node", ottla("cluster", "health"), "node 2 is drained")
+	matches(t, "the end of it", ottla("cluster", "drain", "--end", "2"), "node 2 is back in service")
 
 	if out, complaint, err := running[0].run(t, "cluster", "decommission", "9"); err == nil || !strings.Contains(complaint, "node 9 is not registered") {
 		t.Errorf("%v\n%s\n%s", err, out, complaint)
@@ -48,9 +48,9 @@ func TestOperatorsMoveReplicas(t *testing.T) {
 	running[2].kill()
 	eventually(t, "it is missed", func() (any, bool) {
 		said := ottla("cluster", "health")
-		return said, strings.Contains(said, "node 3 is down, so 6 partitions have one replica less")
+		return said, strings.Contains(said, "node 3 is down, which leaves 6 partitions under-replicated")
 	})
-	matches(t, "decommission", ottla("cluster", "decommission", "3"), `(?s)node 3 has no replicas any more.*node 3 is no longer registered`)
+	matches(t, "decommission", ottla("cluster", "decommission", "3"), `(?s)node 3 holds no replicas.*node 3 is no longer registered`)
 	r, err := http.Get("http://" + running[0].http + "/metrics")
 	if err != nil {
 		t.Fatal(err)

@@ -126,7 +126,7 @@ func damagedAlone(r *rig) {
 	var said string
 	r.must(poll("a word about it", func() bool {
 		said, err = shell(binary, "cluster", "health", "--brokers", n.kafka)
-		return err == nil && strings.Contains(said, s.topic+"-0 is damaged on node")
+		return err == nil && strings.Contains(said, s.topic+"-0 is corrupt on node")
 	}), "%s, %v\n%s", said, err, n.tail())
 	s.putAll("with damage")
 	r.must(s.check(1, 0), "the other partition")

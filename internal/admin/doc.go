@@ -1,0 +1,21 @@
+// Package admin inspects and changes a cluster through the Kafka protocol. It holds the logic that
+// the command line and the web console share: its functions return data and print nothing.
+//
+// The package is an ordinary client (franz-go) and keeps no state. Long operations such as a
+// decommission record their goal in the cluster's configs and the controller does the work, so a
+// caller that was interrupted can call the same function again.
+//
+//	cluster.go        nodes, roles and feature levels
+//	quorum.go         the metadata quorum: its state, adding and removing voters, unregistering
+//	layout.go         a snapshot of brokers, replicas and loads, on which the rest is computed
+//	health.go         findings about brokers and partitions, and waiting until there are none
+//	health_quorum.go  whether the quorum has a leader, asked so that dead nodes cannot block it
+//	health_copy.go    replicas that are catching up, with an estimate of the time left
+//	health_logs.go    corrupt replicas and failed compactions
+//	balance.go        the balancing plan, and reassignments
+//	drain.go          moving leaderships off a broker
+//	decommission.go   the steps that remove a broker for good
+//	group*.go         consumer lag, and why a group rebalances
+//	txn*.go           open transactions, and the consumers that they block
+//	phrases.go        lists, counts and sizes in messages
+package admin

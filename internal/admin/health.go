@@ -1,0 +1,178 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// Kinds of Finding. They are part of the JSON output of `ottla cluster health`.
+const (
+	KindNoQuorum       = "no_quorum"      // no node reaches a leader of the metadata quorum
+	KindIsolated       = "isolated"       // the node that was asked reaches none, but others do
+	KindVoterDown      = "voter_down"     // the quorum's leader does not hear from a voter
+	KindUnavailable    = "unavailable"    // a partition has no leader
+	KindDown           = "down"           // a broker is fenced, or unregistered but still a replica
+	KindUnreachable    = "unreachable"    // a broker counts as live but does not answer this client
+	KindDamaged        = "damaged"        // a replica is corrupt and no other one is in sync
+	KindRepairing      = "repairing"      // corrupt replicas are being fetched again
+	KindCatchingUp     = "catching_up"    // replicas of a live broker are out of sync
+	KindCopying        = "copying"        // a reassignment is copying replicas to a broker
+	KindUncompacted    = "uncompacted"    // compaction of a replica fails
+	KindDrained        = "drained"        // a broker is drained
+	KindDecommissioned = "decommissioned" // a broker is being decommissioned
+)
+
+// Finding is one problem in a cluster, or one operation in progress.
+type Finding struct {
+	Kind       string   `json:"kind"`
+	Node       int32    `json:"node"` // -1: no node in particular
+	Partitions []string `json:"partitions"`
+	// SecondsLeft estimates the time to recovery at the current rate; nil if there is no estimate.
+	SecondsLeft *float64 `json:"seconds_left"`
+	// Message states the problem, its effect and the next step.
+	Message string `json:"says"`
+}
+
+// Seeds says how to reach a cluster. The health check makes its own clients, one for each node
+// that it asks, because a shared client would route requests to nodes that are dead.
+type Seeds struct {
+	Addresses []string
+	Options   []kgo.Opt // for every client, apart from its seed brokers and context
+}
+
+// CheckHealth returns the cluster's problems, the most severe first; none if all is well. Without
+// a metadata quorum that is the only finding, because all other metadata is then out of date.
+func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
+	entry, err := seeds.firstToAnswer(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer entry.close()
+	quorum, err := seeds.checkQuorum(ctx, entry)
+	if err != nil || quorum.via == nil {
+		return quorum.findings, err
+	}
+	via := quorum.via
+	defer via.close()
+	if !via.isBroker {
+		return nil, fmt.Errorf("the metadata quorum has a leader, but the node at %s is only a controller and cannot "+
+			"report on partitions; give --brokers the address of a broker", via.address)
+	}
+	l, err := readLayout(ctx, via.node)
+	if err != nil {
+		return nil, err
+	}
+	voters, err := l.silentVoters(ctx, via.node, quorum.state)
+	if err != nil {
+		return nil, err
+	}
+	l.readLogDirs(ctx, via.client)
+	copies, err := l.outOfSyncReplicas(ctx, via.client)
+	if err != nil {
+		return nil, err
+	}
+	return slices.Concat(
+		quorum.findings, l.offlinePartitions(), l.downBrokers(quorum.state), voters, l.unreachableBrokers(),
+		l.corruptReplicas(), copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
+	), ctx.Err()
+}
+
+// AwaitHealthy repeats CheckHealth until it returns neither findings nor an error, or until timeout
+// has passed, and returns the last result. A check that has begun runs to its end.
+func AwaitHealthy(ctx context.Context, seeds Seeds, timeout time.Duration) ([]Finding, error) {
+	for deadline := time.Now().Add(timeout); ; {
+		findings, err := CheckHealth(ctx, seeds)
+		left := time.Until(deadline)
+		if err == nil && len(findings) == 0 || left <= 0 {
+			return findings, err
+		}
+		if err := sleepFor(ctx, min(pollInterval, left)); err != nil {
+			return nil, err
+		}
+	}
+}
+
+func (l *layout) offlinePartitions() (findings []Finding) {
+	for i := range l.partitions {
+		p := &l.partitions[i]
+		if p.leader >= 0 {
+			continue
+		}
+		candidates := p.isr
+		if len(candidates) == 0 {
+			candidates = p.replicas
+		}
+		findings = append(findings, Finding{
+			Kind: KindUnavailable, Node: -1, Partitions: []string{p.String()},
+			Message: fmt.Sprintf("%s is offline: it has no leader, so it cannot be written or read. "+
+				"Bring back a replica that has all its records, on %s", p, anyOfNodes(candidates)),
+		})
+	}
+	return findings
+}
+
+// downBrokers reports fenced brokers, and unregistered ones that are still assigned replicas.
+// q is nil for a cluster without a metadata quorum.
+func (l *layout) downBrokers(q *Quorum) (findings []Finding) {
+	down := map[int32][]string{}
+	for _, b := range l.brokers {
+		if !b.live {
+			down[b.id] = nil
+		}
+	}
+	for i := range l.partitions {
+		for _, id := range l.partitions[i].replicas {
+			if !l.isLive(id) {
+				down[id] = append(down[id], l.partitions[i].String())
+			}
+		}
+	}
+	for _, id := range slices.Sorted(maps.Keys(down)) {
+		message := fmt.Sprintf("node %d is down", id)
+		if names := down[id]; len(names) > 0 {
+			message += fmt.Sprintf(", which leaves %s under-replicated: %s",
+				quantity(len(names), "partition"), Abbreviate(names))
+		}
+		if q != nil && q.voter(id) != nil {
+			message += fmt.Sprintf(". It is one of the metadata quorum's %d voters", len(q.Voters))
+		}
+		message += fmt.Sprintf(". Restart it, or if it is gone for good run `ottla cluster decommission %d`", id)
+		findings = append(findings, Finding{Kind: KindDown, Node: id, Partitions: down[id], Message: message})
+	}
+	return findings
+}
+
+func (l *layout) unreachableBrokers() (findings []Finding) {
+	for _, b := range l.brokers {
+		if b.logDirsErr != nil {
+			findings = append(findings, Finding{Kind: KindUnreachable, Node: b.id, Message: fmt.Sprintf(
+				"node %d is registered as live but does not answer at %s: %v. "+
+					"Check that it is running and that clients can reach its advertised address",
+				b.id, b.address, b.logDirsErr)})
+		}
+	}
+	return findings
+}
+
+func (l *layout) drainedBrokers() (findings []Finding) {
+	for _, b := range l.brokers {
+		switch {
+		case b.decommissioning:
+			replicas, _ := l.countOn(b.id)
+			findings = append(findings, Finding{Kind: KindDecommissioned, Node: b.id, Message: fmt.Sprintf(
+				"node %d is being decommissioned and holds %s. "+
+					"Finish with `ottla cluster decommission %[1]d`, or cancel with `ottla cluster drain --end %[1]d`",
+				b.id, quantity(replicas, "replica"))})
+		case b.drained:
+			findings = append(findings, Finding{Kind: KindDrained, Node: b.id, Message: fmt.Sprintf(
+				"node %d is drained: it gets no leaderships and no new replicas. "+
+					"Return it to service with `ottla cluster drain --end %[1]d`", b.id)})
+		}
+	}
+	return findings
+}

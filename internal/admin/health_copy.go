@@ -1,0 +1,115 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/protocol"
+)
+
+// copySampleInterval separates the two readings of replica sizes. Sizes are the only measure of a
+// copy's progress in the Kafka protocol.
+const copySampleInterval = 2 * time.Second
+
+// replicaSizes holds bytes by broker and partition.
+type replicaSizes map[int32]map[protocol.TopicPartition]int64
+
+// copySample is the sizes of all replicas at two moments.
+type copySample struct {
+	before, after replicaSizes
+	elapsed       time.Duration
+}
+
+// outOfSyncReplicas reports the replicas on live brokers that are outside the ISR. It follows
+// readLogDirs, and if there are any it reads the sizes again to estimate the time left.
+func (l *layout) outOfSyncReplicas(ctx context.Context, cl *kgo.Client) (findings []Finding, _ error) {
+	behind := map[int32][]*partitionState{}
+	for i := range l.partitions {
+		p := &l.partitions[i]
+		for _, id := range p.replicas {
+			if l.isLive(id) && p.leader >= 0 && !slices.Contains(p.isr, id) {
+				behind[id] = append(behind[id], p)
+			}
+		}
+	}
+	if len(behind) == 0 {
+		return nil, nil
+	}
+	began := time.Now()
+	if err := sleepFor(ctx, copySampleInterval); err != nil {
+		return nil, err
+	}
+	later := layout{brokers: slices.Clone(l.brokers)}
+	later.readLogDirs(ctx, cl)
+	sample := copySample{l.sizes(), later.sizes(), time.Since(began)}
+	for _, id := range slices.Sorted(maps.Keys(behind)) {
+		findings = append(findings, sample.findings(l.broker(id), behind[id])...)
+	}
+	return findings, nil
+}
+
+func (l *layout) sizes() replicaSizes {
+	sizes := replicaSizes{}
+	for _, b := range l.brokers {
+		sizes[b.id] = map[protocol.TopicPartition]int64{}
+		b.eachReplica(func(tp protocol.TopicPartition, replica *replicaLog) { sizes[b.id][tp] = replica.Size })
+	}
+	return sizes
+}
+
+// findings describes one broker's out-of-sync replicas: those under repair, then the others.
+func (s *copySample) findings(b *brokerState, behind []*partitionState) (findings []Finding) {
+	underRepair := map[protocol.TopicPartition]bool{}
+	for _, r := range b.repairs() {
+		underRepair[protocol.TopicPartition{Topic: r.Topic, Partition: r.Partition}] = true
+	}
+	var repairing, others []*partitionState
+	kind, action := KindCatchingUp, "is catching up on"
+	for _, p := range behind {
+		if underRepair[p.TopicPartition] {
+			repairing = append(repairing, p)
+			continue
+		}
+		others = append(others, p)
+		if slices.Contains(p.adding, b.id) {
+			kind, action = KindCopying, "is copying"
+		}
+	}
+	if len(repairing) > 0 {
+		const repairs = "is replacing corrupt or unreadable replicas of"
+		findings = append(findings, s.finding(KindRepairing, b.id, repairs, repairing))
+	}
+	if len(others) > 0 {
+		findings = append(findings, s.finding(kind, b.id, action, others))
+	}
+	return findings
+}
+
+func (s *copySample) finding(kind string, id int32, action string, partitions []*partitionState) Finding {
+	f := Finding{Kind: kind, Node: id}
+	var missing, gained int64
+	for _, p := range partitions {
+		f.Partitions = append(f.Partitions, p.String())
+		missing += max(0, s.after[p.leader][p.TopicPartition]-s.after[id][p.TopicPartition])
+		gained += s.after[id][p.TopicPartition] - s.before[id][p.TopicPartition]
+	}
+	f.Message = fmt.Sprintf("node %d %s %s and is %.1f MB behind: %s. ",
+		id, action, quantity(len(partitions), "partition"), float64(missing)/1e6, Abbreviate(f.Partitions))
+	switch {
+	case gained > 0:
+		left := float64(missing) / float64(gained) * s.elapsed.Seconds()
+		f.SecondsLeft = &left
+		f.Message += fmt.Sprintf("About %s left", roundedDuration(time.Duration(left*float64(time.Second))))
+	case missing == 0:
+		f.Message += "It is waiting to rejoin the ISR"
+	default:
+		f.Message += fmt.Sprintf("No data arrived in the last %s: check replication throttles, its disk and the network",
+			copySampleInterval)
+	}
+	return f
+}

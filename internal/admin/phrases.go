@@ -1,0 +1,52 @@
+package admin
+
+import (
+	"fmt"
+	"strings"
+	"time"
+)
+
+// quantity returns "1 replica" or "2 replicas".
+func quantity(n int, noun string) string {
+	if n == 1 {
+		return "1 " + noun
+	}
+	return fmt.Sprintf("%d %ss", n, noun)
+}
+
+// Abbreviate joins names into a list that fits on a line: the first five, then how many remain.
+func Abbreviate(names []string) string {
+	const shown = 5
+	if len(names) <= shown {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:shown], ", "), len(names)-shown)
+}
+
+// anyOfNodes returns "node 1 or 2".
+func anyOfNodes(ids []int32) string {
+	names := make([]string, len(ids))
+	for i, id := range ids {
+		names[i] = fmt.Sprint(id)
+	}
+	return "node " + strings.Join(names, " or ")
+}
+
+// roundedSize returns a size in the largest binary unit that it fills, rounded down.
+func roundedSize(bytes int64) string {
+	for _, unit := range []string{"bytes", "KiB", "MiB", "GiB"} {
+		if bytes < 1024 {
+			return fmt.Sprint(bytes, " ", unit)
+		}
+		bytes /= 1024
+	}
+	return fmt.Sprint(bytes, " TiB")
+}
+
+// roundedDuration returns a duration to the second, and from an hour on to the minute.
+func roundedDuration(d time.Duration) string {
+	if d < time.Hour {
+		return max(d, 0).Round(time.Second).String()
+	}
+	return fmt.Sprintf("%dh%dm", int(d.Hours()), int(d.Minutes())%60)
+}
