@@ -15,13 +15,13 @@ func TestAuditFindsMissingAndDuplicateRecords(t *testing.T) {
 		stored contents
 		want   string
 	}{
-		"complete":              {contents{{0, 0}: 1, {1, 0}: 2, {1, 1}: 3}, "<nil>"},
-		"unacknowledged record": {contents{{0, 0}: 1, {0, 1}: 4, {1, 0}: 2, {1, 1}: 3}, "<nil>"},
-		"empty":                 {contents{}, "3 of 3 acknowledged records are missing"},
-		"truncated":             {contents{{0, 0}: 1, {1, 0}: 2}, "missing, the first at offset 1 of partition 1"},
-		"overwritten":           {contents{{0, 0}: 9, {1, 0}: 2, {1, 1}: 3}, "1 of 3 acknowledged records are missing"},
-		"reordered":             {contents{{0, 0}: 1, {1, 0}: 3, {1, 1}: 2}, "2 of 3 acknowledged records are missing"},
-		"duplicate":             {contents{{0, 0}: 1, {0, 1}: 1, {1, 0}: 2, {1, 1}: 3}, "1 of 4 stored records are duplicates"},
+		"complete":    {contents{{0, 0}: 1, {1, 0}: 2, {1, 1}: 3}, "<nil>"},
+		"unacked":     {contents{{0, 0}: 1, {0, 1}: 4, {1, 0}: 2, {1, 1}: 3}, "<nil>"},
+		"empty":       {contents{}, "3 of 3 acknowledged records are missing"},
+		"truncated":   {contents{{0, 0}: 1, {1, 0}: 2}, "missing, the first at offset 1 of partition 1"},
+		"overwritten": {contents{{0, 0}: 9, {1, 0}: 2, {1, 1}: 3}, "1 of 3 acknowledged records are missing"},
+		"reordered":   {contents{{0, 0}: 1, {1, 0}: 3, {1, 1}: 2}, "2 of 3 acknowledged records are missing"},
+		"duplicate":   {contents{{0, 0}: 1, {0, 1}: 1, {1, 0}: 2, {1, 1}: 3}, "1 of 4 stored records are duplicates"},
 	} {
 		if got := fmt.Sprint(audit(acks, c.stored)); !strings.Contains(got, c.want) {
 			t.Errorf("%s: audit = %s, want %s", name, got, c.want)

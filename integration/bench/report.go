@@ -59,7 +59,8 @@ func (r *report) printWorkload(to io.Writer, w workload) {
 	for _, v := range variants {
 		for _, f := range r.runs[w.name][v.name][0].Figures {
 			all := r.series(w, v, figureNamed(f.Name))
-			fmt.Fprintf(to, "  %s: %s: %.2f (%.2f to %.2f)\n", v.name, f.Name, median(all), slices.Min(all), slices.Max(all))
+			fmt.Fprintf(to, "  %s: %s: %.2f (%.2f to %.2f)\n",
+				v.name, f.Name, median(all), slices.Min(all), slices.Max(all))
 		}
 	}
 	if w.goalS > 0 {

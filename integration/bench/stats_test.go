@@ -37,10 +37,10 @@ func TestLongestGapIsPerPartition(t *testing.T) {
 		acks []ack
 		want time.Duration
 	}{
-		"no acknowledgement":             {nil, 0},
-		"one for each partition":         {[]ack{at(0, 10), at(1, 900)}, 0},
-		"the longest gap is not last":    {[]ack{at(0, 0), at(0, 5), at(0, 305), at(0, 310)}, 300 * time.Millisecond},
-		"another partition keeps acking": {[]ack{at(0, 0), at(1, 30), at(1, 60), at(1, 90), at(0, 100)}, 100 * time.Millisecond},
+		"none":            {nil, 0},
+		"one of each":     {[]ack{at(0, 10), at(1, 900)}, 0},
+		"in the middle":   {[]ack{at(0, 0), at(0, 5), at(0, 305), at(0, 310)}, 300 * time.Millisecond},
+		"another goes on": {[]ack{at(0, 0), at(1, 30), at(1, 60), at(1, 90), at(0, 100)}, 100 * time.Millisecond},
 	} {
 		if got := longestGap(c.acks); got != c.want {
 			t.Errorf("%s: longestGap = %v, want %v", name, got, c.want)

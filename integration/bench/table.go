@@ -151,21 +151,25 @@ var ownClusterWorkloads = []workload{
 
 // replicatedWorkloads share a three-node cluster of each broker. Their topics have 6 partitions,
 // 3 replicas and min.insync.replicas=2. Each run fails if an acknowledged record is missing.
+// The produce workloads come first because they warm up Apache Kafka's JVMs, and the failover
+// workloads last because they restart one.
 var replicatedWorkloads = []workload{
 	{
-		name: "cluster-latency", what: "three nodes, 1,000 records/s of 1 KB from a producer to a consumer, acks=all",
-		unit: "1,000 records", per: 1000, variants: bothDefaults, compared: latencyP99, comparisons: atDefaults(0.15),
-		replicated: endToEnd{records: 6000}.run,
-	},
-	{
-		name: "cluster-produce-128k", what: "three nodes, 128 KiB batches of 1 KB records, 5 in flight per leader, acks=all",
+		name: "cluster-produce-128k",
+		what: "three nodes, 128 KiB batches of 1 KB records, 5 in flight per leader, acks=all",
 		unit: "GB", variants: bothDefaults, comparisons: atDefaults(0.2), goalMB: 400,
 		replicated: replicatedProduce{batch: 128 << 10, record: recordBytes, bytes: 192e6}.run,
 	},
 	{
-		name: "cluster-produce-16k", what: "three nodes, 16 KiB batches of 100-byte records, 5 in flight per leader, acks=all",
+		name: "cluster-produce-16k",
+		what: "three nodes, 16 KiB batches of 100-byte records, 5 in flight per leader, acks=all",
 		unit: "GB", variants: bothDefaults, comparisons: atDefaults(0.2), goalMB: 400,
 		replicated: replicatedProduce{batch: 16 << 10, record: 100, bytes: 48e6}.run,
+	},
+	{
+		name: "cluster-latency", what: "three nodes, 1,000 records/s of 1 KB from a producer to a consumer, acks=all",
+		unit: "1,000 records", per: 1000, variants: bothDefaults, compared: latencyP99, comparisons: atDefaults(0.15),
+		replicated: endToEnd{records: 6000}.run,
 	},
 	{
 		name: "failover", what: "three nodes, 1,000 records/s, kill -9 of a leader that is not the active controller",
@@ -173,7 +177,8 @@ var replicatedWorkloads = []workload{
 		replicated: failover{}.run,
 	},
 	{
-		name: "failover-controller", what: "three nodes, 1,000 records/s, kill -9 of a leader that is the active controller",
+		name:     "failover-controller",
+		what:     "three nodes, 1,000 records/s, kill -9 of a leader that is the active controller",
 		variants: bothDefaults, compared: failoverGap, comparisons: atDefaults(0), cold: true,
 		replicated: failover{controller: true}.run,
 	},
