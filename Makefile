@@ -129,9 +129,10 @@ franz-go: build
 	$(GO) test -v -vet=off -count=1 -tags franzgo,$(TAGS) ./integration/franzgo \
 		$(if $(RESTARTS),-timeout 90m -run Restarts,-timeout 20m $(FRANZ_GO_$(NODES)))
 
-# Faults on real processes, alone and in clusters: kills, pauses, cut links, power cuts, full, failing and damaged disks (needs root for most). CASE=C05,kill chooses, RUNS=100 repeats, FOR=1m plays each case again for so long, SEED= chooses the
-# chances, FAULTS_REPORT=file keeps the outcome as JSON (and adds to what it has of the same commit), FAULTS_PAGE=docs/reliability.md writes all of that for people, FAULTS_DIR=/dev/shm puts the disks into memory.
-# CASE=F13 TRANSACTIONS=1000000 goes on until so many transactions were committed.
+# Faults on real processes, alone and in clusters: kills, pauses, network partitions, power cuts, and full, failing and
+# corrupt disks (most cases need root). CASE=C05,kill chooses cases, RUNS=100 repeats each fault, and FOR=1m replays each
+# case for that long. The report goes to bin/faults.md, or to FAULTS_PAGE. integration/DESIGN.md says how to list the
+# cases, and has the other variables.
 faults:
 	FAULTS_REPORT=$(abspath $(FAULTS_REPORT)) FAULTS_PAGE=$(abspath $(FAULTS_PAGE)) $(GO) test -v -count=1 -timeout 120m -tags faults -run '^TestFaults$$' ./integration/faults
 
@@ -155,7 +156,8 @@ gates:
 microbench:
 	$(GO) test -run '^$$' -bench . -benchmem ./log/... ./protocol/...
 
-# CPU, memory and time beside Apache Kafka, interleaved (needs Java and Maven).
+# CPU, memory, latency and failover beside Apache Kafka (needs Linux, Java and Maven). BENCH=-list names the workloads,
+# and BENCH='-run failover' chooses some. See docs/performance.md.
 bench: build
 	$(GO) run ./integration/bench -json bin/bench.json $(BENCH)
 
