@@ -1,24 +1,16 @@
 package vfs
 
-import (
-	"unsafe"
-
-	"golang.org/x/sys/unix"
-)
-
 // ReadAside reads as io.ReaderAt does, and leaves in the page cache only what was there before: whoever reads all data once must not drive out what others read again.
 func ReadAside(f File, p []byte, off int64) (int, error) {
 	fd, ok := f.FD()
 	if !ok || len(p) == 0 {
 		return f.ReadAt(p, off)
 	}
-	// What is cached comes at once; everything else is an error or a short count here.
-	n, err := unix.Preadv2(int(fd), [][]byte{p}, off, unix.RWF_NOWAIT)
-	if err == nil && n == len(p) {
-		return n, nil
+	if readCached(int(fd), p, off) {
+		return len(p), nil
 	}
-	n, err = f.ReadAt(p, off)
-	_ = unix.Fadvise(int(fd), off, int64(n), unix.FADV_DONTNEED) // advice: nothing depends on it
+	n, err := f.ReadAt(p, off)
+	evict(int(fd), off, int64(n))
 	return n, err
 }
 
@@ -36,7 +28,7 @@ func Stride(f File, off int64, size int) {
 	next := off + int64(size)
 	missing := !Cached(f, min(next+int64(size), end)-1)
 	if missing {
-		_ = unix.Fadvise(int(fd), next, int64(size), unix.FADV_WILLNEED) // advice: nothing depends on it
+		prefetch(int(fd), next, int64(size))
 	}
 	if missing || !Cached(f, min(next+beyondReadahead, end)-1) {
 		Uncache(f, max(0, off-2*int64(size)), off)
@@ -46,16 +38,7 @@ func Stride(f File, off int64, size int) {
 // Cached tells whether the page cache has the byte at off; true if that is not to be known. Unlike a read that does not wait, asking fetches nothing.
 func Cached(f File, off int64) bool {
 	fd, ok := f.FD()
-	if !ok {
-		return true
-	}
-	page, err := unix.Mmap(int(fd), off-off%int64(unix.Getpagesize()), 1, unix.PROT_READ, unix.MAP_SHARED)
-	if err != nil {
-		return true
-	}
-	var resident byte
-	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&page[0])), 1, uintptr(unsafe.Pointer(&resident)))
-	return unix.Munmap(page) != nil || errno != 0 || resident&1 == 1
+	return !ok || resident(int(fd), off)
 }
 
 // LargestFolio is how many bytes the page cache may keep in one piece. Such a piece goes as a whole or not at all.
@@ -65,6 +48,6 @@ const LargestFolio = 2 << 20
 func Uncache(f File, from, to int64) {
 	if fd, ok := f.FD(); ok && from < to {
 		from -= from % LargestFolio
-		_ = unix.Fadvise(int(fd), from, to-from, unix.FADV_DONTNEED) // advice: nothing depends on it
+		evict(int(fd), from, to-from)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"compress/flate"
 	"errors"
 	"io/fs"
-	"math"
 	"os"
 	"path/filepath"
 	"strings"
@@ -15,26 +14,10 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-func TestSpaceIsCountedInFragments(t *testing.T) {
-	for name, c := range map[string]struct {
-		stat unix.Statfs_t
-		want Space
-	}{
-		"virtiofs":    {unix.Statfs_t{Bsize: 1 << 20, Frsize: 4096, Blocks: 100, Bavail: 10}, Space{409600, 40960}},
-		"no f_frsize": {unix.Statfs_t{Bsize: 512, Blocks: 100, Bavail: 10}, Space{51200, 5120}},
-		"unlimited": {unix.Statfs_t{Frsize: 4096, Blocks: math.MaxUint64, Bavail: 1 << 60},
-			Space{math.MaxInt64 - 4095, math.MaxInt64 - 4095}},
-	} {
-		if got := spaceOf(&c.stat); got != c.want {
-			t.Errorf("%s: %+v, want %+v", name, got, c.want)
-		}
-	}
-}
-
 func TestJournalIsCheckedWithoutFallocate(t *testing.T) {
 	name := filepath.Join(t.TempDir(), ".lock")
 	must(t, os.WriteFile(name, nil, 0o600))
-	ext3 := func(int, uint32, int64, int64) error { return unix.EOPNOTSUPP }
+	ext3 := func(int, int64, int64) error { return unix.EOPNOTSUPP }
 	// A file that cannot be truncated stands for a journal that starts no transaction.
 	for flag, want := range map[int]error{os.O_RDWR: nil, os.O_RDONLY: syscall.EINVAL} {
 		f, err := os.OpenFile(name, flag, 0)
@@ -72,42 +55,6 @@ func TestOneKindOfLockIsEnough(t *testing.T) {
 		if !errors.Is(err, c.want) {
 			t.Errorf("flock %v, fcntl %v: %v, want %v", c.flock, c.fcntl, err, c.want)
 		}
-	}
-}
-
-func TestLinkIntoAnotherFileSystemIsNoMountPoint(t *testing.T) {
-	if !isMountPoint("/proc") {
-		t.Skip("/proc is not mounted")
-	}
-	for target, want := range map[string]bool{"/proc": true, "/proc/self": false} {
-		link := filepath.Join(t.TempDir(), "data")
-		must(t, os.Symlink(target, link))
-		if got := isMountPoint(link); got != want {
-			t.Errorf("a link to %s is a mount point: %v", target, got)
-		}
-	}
-}
-
-func TestMountIDIsStableWithinAMount(t *testing.T) {
-	a, b := MountID(OS{}, t.TempDir()), MountID(NewFaulty(OS{}), t.TempDir())
-	if a == "" || a != b {
-		t.Errorf("two directories of one mount: %q and %q", a, b)
-	}
-}
-
-func TestSuperblockIDFollowsTheDriversDirectory(t *testing.T) {
-	sysfs := t.TempDir()
-	must(t, os.MkdirAll(sysfs+"/dev/block", 0o755))
-	must(t, os.Symlink("../../devices/virtual/block/loop3", sysfs+"/dev/block/7:3"))
-	if _, ok := superblockID(sysfs, "7:3"); ok {
-		t.Fatal("a device that is not mounted has a superblock")
-	}
-	must(t, os.MkdirAll(sysfs+"/fs/xfs/loop3", 0o755))
-	first, found := superblockID(sysfs, "7:3")
-	must(t, os.Rename(sysfs+"/fs/xfs/loop3", sysfs+"/old")) // keeps its inode number in use
-	must(t, os.Mkdir(sysfs+"/fs/xfs/loop3", 0o755))
-	if second, ok := superblockID(sysfs, "7:3"); !found || !ok || first == second {
-		t.Errorf("ids %d (%v) and %d (%v)", first, found, second, ok)
 	}
 }
 

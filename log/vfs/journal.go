@@ -33,6 +33,9 @@ func journalOf(fsys FS, name string) Journal {
 	return nil
 }
 
+// ext4Magic is f_type of ext2, ext3 and ext4. No file system of macOS has it.
+const ext4Magic = 0xef53
+
 // Journal knows ext4, whose driver also mounts ext2 and ext3. The file is an empty one.
 func (OS) Journal(name string) Journal {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
@@ -40,17 +43,17 @@ func (OS) Journal(name string) Journal {
 		return nil
 	}
 	var kind unix.Statfs_t
-	if unix.Fstatfs(int(f.Fd()), &kind) != nil || kind.Type != unix.EXT4_SUPER_MAGIC {
+	if unix.Fstatfs(int(f.Fd()), &kind) != nil || kind.Type != ext4Magic {
 		_ = f.Close() // nothing was written
 		return nil
 	}
-	return &osJournal{file: f, fallocate: unix.Fallocate}
+	return &osJournal{file: f, fallocate: allocate}
 }
 
 type osJournal struct {
 	file        *os.File
-	fallocate   func(fd int, mode uint32, off, n int64) error
-	noFallocate atomic.Bool // ext3, and ext4 without extents
+	fallocate   func(fd int, off, n int64) error
+	noFallocate atomic.Bool // ext3, ext4 without extents, and the portable build
 }
 
 // Check starts a journal transaction that changes nothing.
@@ -59,7 +62,7 @@ func (j *osJournal) Check() error {
 	if err == nil || DiskFull(err) { // a full disk is found inside the transaction
 		return nil
 	}
-	return &fs.PathError{Op: "check the journal of", Path: j.file.Name(), Err: err}
+	return &fs.PathError{Op: "check the file system journal at", Path: j.file.Name(), Err: err}
 }
 
 // startTransaction reserves the file's first block, which it has after the first call. Without
@@ -67,7 +70,7 @@ func (j *osJournal) Check() error {
 func (j *osJournal) startTransaction() error {
 	fd := int(j.file.Fd())
 	if !j.noFallocate.Load() {
-		if err := j.fallocate(fd, unix.FALLOC_FL_KEEP_SIZE, 0, 1); !notImplemented(err) {
+		if err := j.fallocate(fd, 0, 1); !notImplemented(err) {
 			return err
 		}
 		j.noFallocate.Store(true)

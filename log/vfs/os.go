@@ -1,7 +1,6 @@
 package vfs
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -68,7 +67,7 @@ func (OS) SyncDir(dir string) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(dirSyncError(d.Sync()), d.Close())
+	return errors.Join(dirSyncError(syncFile(d)), d.Close())
 }
 
 // dirSyncError drops the error of a file system that has no fsync for directories (SMB, vboxsf,
@@ -86,8 +85,8 @@ func notImplemented(err error) bool {
 	return errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EINVAL)
 }
 
-// Lock takes two locks: flock, and the record lock of fcntl in its open-file-description form. The second is the one that a JVM sees: a Kafka that is running
-// on the folder keeps us out, and we keep it out. Both belong to the open file, so a second holder in this process is refused too.
+// Lock takes a lock that a JVM's FileLock conflicts with, so that ottla and Apache Kafka keep each
+// other out of a directory. It belongs to the open file: a second holder in this process is refused.
 func (OS) Lock(name string) (io.Closer, error) {
 	f, err := os.OpenFile(name, os.O_RDWR|os.O_CREATE, fileMode)
 	if err != nil {
@@ -100,13 +99,7 @@ func (OS) Lock(name string) (io.Closer, error) {
 	return f, nil
 }
 
-func lockDescriptor(fd int) error {
-	whole := unix.Flock_t{Type: unix.F_WRLCK, Whence: io.SeekStart}
-	return takeLocks(
-		func() error { return unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB) },
-		func() error { return unix.FcntlFlock(uintptr(fd), unix.F_OFD_SETLK, &whole) },
-	)
-}
+func flock(fd int) error { return unix.Flock(fd, unix.LOCK_EX|unix.LOCK_NB) }
 
 // takeLocks takes every kind of lock that the file system has. One kind is enough.
 func takeLocks(kinds ...func() error) error {
@@ -139,10 +132,9 @@ func (OS) Space(dir string) (Space, error) {
 	return spaceOf(&s), nil
 }
 
-// spaceOf converts block counts to bytes. Their unit is f_frsize. f_bsize is the preferred size of
-// a transfer, which is larger on virtiofs and other FUSE mounts.
+// spaceOf converts block counts to bytes.
 func spaceOf(s *unix.Statfs_t) Space {
-	unit := uint64(max(1, cmp.Or(s.Frsize, s.Bsize)))
+	unit := uint64(max(1, blockSize(s)))
 	most := math.MaxInt64 / unit // some network file systems report "unlimited" as the largest count
 	return Space{Total: int64(min(s.Blocks, most) * unit), Free: int64(min(s.Bavail, most) * unit)}
 }
@@ -211,31 +203,18 @@ func (f *osFile) writeRest(bufs [][]byte, done int, off int64) (int, error) {
 	return written, nil
 }
 
-func (f *osFile) SyncData() error {
-	for {
-		err := unix.Fdatasync(f.fd)
-		if err == unix.EINTR {
-			continue
-		}
-		if err != nil {
-			return &fs.PathError{Op: "fdatasync", Path: f.Name(), Err: err}
-		}
-		return nil
-	}
-}
-
-// StartSync does not wait, and leaves errors for SyncData: only a sync_file_range that waits takes them.
-func (f *osFile) StartSync() { _ = unix.SyncFileRange(f.fd, 0, 0, unix.SYNC_FILE_RANGE_WRITE) }
+func (f *osFile) Sync() error { return syncFile(f.File) }
 
 func (f *osFile) Allocate(off, n int64) error {
-	if f.noFallocate.Load() {
+	valid := off >= 0 && n > 0
+	if valid && f.noFallocate.Load() {
 		return errors.ErrUnsupported
 	}
-	err := retry(func() error { return unix.Fallocate(f.fd, unix.FALLOC_FL_KEEP_SIZE, off, n) })
+	err := retry(func() error { return allocate(f.fd, off, n) })
 	if err == nil {
 		return nil
 	}
-	if off >= 0 && n > 0 && notImplemented(err) {
+	if valid && notImplemented(err) {
 		f.noFallocate.Store(true)
 		err = unix.EOPNOTSUPP
 	}

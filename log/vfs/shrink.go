@@ -4,8 +4,6 @@ import (
 	"errors"
 	"path"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // How many bytes of a file go at a time.
@@ -63,17 +61,4 @@ func shrink(fsys FS, name string, size int64, pause Pause) (err error) {
 		took = time.Since(began)
 	}
 	return nil
-}
-
-// alone tells whether a file has no name any more and is open nowhere else: only then the kernel gives a lease for writing.
-func alone(fd int) bool {
-	var s unix.Stat_t
-	if unix.Fstat(fd, &s) != nil || s.Nlink > 0 {
-		return false
-	}
-	if _, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_WRLCK); err != nil {
-		return false
-	}
-	_, err := unix.FcntlInt(uintptr(fd), unix.F_SETLEASE, unix.F_UNLCK)
-	return err == nil
 }

@@ -28,7 +28,11 @@ func TestRemoveGently(t *testing.T) {
 	if _, err := (OS{}).Stat(dir); !errors.Is(err, fs.ErrNotExist) {
 		t.Errorf("the folder: %v", err)
 	}
-	if size, err := read.Size(); err != nil || size != 3*LargePiece || pieces != 3 {
+	wantPieces := 3
+	if !linuxCalls {
+		wantPieces = 0 // other readers cannot be ruled out
+	}
+	if size, err := read.Size(); err != nil || size != 3*LargePiece || pieces != wantPieces {
 		t.Errorf("who reads finds %d bytes, %v; %d pauses", size, err, pieces)
 	}
 	must(t, large(dir+".log").Close())

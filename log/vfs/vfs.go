@@ -3,16 +3,20 @@
 // Nothing here interprets bytes. Paths are slash-separated. All implementations are safe for concurrent use; a File's methods too, except that the caller
 // orders WriteAt calls that overlap. No goroutines are started. What is durable when: a file's bytes after Sync or SyncData returned nil, a file's *name* (created,
 // removed, renamed) only after SyncDir of its folder returned nil. Start reading here, then os.go and mem.go.
+//
+// Linux-only system calls are in the files *_linux.go, and their fallbacks in *_portable.go, which macOS
+// and the build tag portable select. kernel_linux.go and kernel_darwin.go go by the system alone.
 package vfs
 
 import (
 	"errors"
 	"io"
 	"io/fs"
+	"slices"
 	"syscall"
 )
 
-// Errors are those of io/fs: fs.ErrNotExist, fs.ErrExist, and on Linux the syscall errors (ENOSPC, EIO, EROFS) wrapped in *fs.PathError.
+// Errors are those of io/fs: fs.ErrNotExist, fs.ErrExist, and the syscall errors (ENOSPC, EIO, EROFS) wrapped in *fs.PathError.
 
 // FS is a file system as the log uses it.
 type FS interface {
@@ -72,10 +76,10 @@ func DiskFailed(err error) bool {
 		return false
 	}
 	switch errno {
-	case syscall.EIO, syscall.EROFS, syscall.ENODEV, syscall.ENXIO, syscall.ESTALE, syscall.EUCLEAN, syscall.ENOTCONN, syscall.ESHUTDOWN:
+	case syscall.EIO, syscall.EROFS, syscall.ENODEV, syscall.ENXIO, syscall.ESTALE, syscall.ENOTCONN, syscall.ESHUTDOWN:
 		return true
 	}
-	return false
+	return slices.Contains(diskErrnos, errno)
 }
 
 // DiskFull tells whether err is about room (ENOSPC, EDQUOT), which comes back.

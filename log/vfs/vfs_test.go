@@ -177,7 +177,11 @@ func conformTruncate(t *testing.T, fsys FS, dir string) {
 func conformAllocate(t *testing.T, fsys FS, dir string) {
 	f := create(t, fsys, path.Join(dir, "a"), "abc")
 	defer f.Close()
-	must(t, f.Allocate(0, 1<<20))
+	if _, isOS := fsys.(OS); isOS && !linuxCalls {
+		wantErr(t, f.Allocate(0, 1<<20), errors.ErrUnsupported)
+	} else {
+		must(t, f.Allocate(0, 1<<20))
+	}
 	if size, err := f.Size(); size != 3 || err != nil {
 		t.Fatalf("size %d %v after an allocation", size, err)
 	}

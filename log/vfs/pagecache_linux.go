@@ -1,0 +1,43 @@
+//go:build linux && !portable
+
+package vfs
+
+import (
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+)
+
+// readCached fills p if the page cache has all of it, without waiting for the disk.
+func readCached(fd int, p []byte, off int64) bool {
+	n, err := unix.Preadv2(fd, [][]byte{p}, off, unix.RWF_NOWAIT)
+	return err == nil && n == len(p)
+}
+
+// prefetch and evict are advice, so their errors do not matter.
+func prefetch(fd int, off, n int64) { _ = unix.Fadvise(fd, off, n, unix.FADV_WILLNEED) }
+func evict(fd int, off, n int64)    { _ = unix.Fadvise(fd, off, n, unix.FADV_DONTNEED) }
+
+// resident tells whether the page cache has the byte at off; true if the kernel does not tell.
+func resident(fd int, off int64) bool {
+	page, err := unix.Mmap(fd, off-off%int64(unix.Getpagesize()), 1, unix.PROT_READ, unix.MAP_SHARED)
+	if err != nil {
+		return true
+	}
+	var state byte
+	_, _, errno := unix.Syscall(unix.SYS_MINCORE, uintptr(unsafe.Pointer(&page[0])), 1, uintptr(unsafe.Pointer(&state)))
+	return unix.Munmap(page) != nil || errno != 0 || state&1 == 1
+}
+
+// bypassCache sets O_DIRECT if the kernel reports that multiples of DirectBlock are aligned.
+func bypassCache(fd uintptr) bool {
+	var s unix.Statx_t
+	if unix.Statx(int(fd), "", unix.AT_EMPTY_PATH, unix.STATX_DIOALIGN, &s) != nil || s.Mask&unix.STATX_DIOALIGN == 0 {
+		return false
+	}
+	if s.Dio_offset_align == 0 || max(s.Dio_offset_align, s.Dio_mem_align) > DirectBlock {
+		return false
+	}
+	_, err := unix.FcntlInt(fd, unix.F_SETFL, unix.O_DIRECT)
+	return err == nil
+}
