@@ -12,8 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"golang.org/x/sys/unix"
-
 	"ottla/protocol"
 )
 
@@ -87,7 +85,8 @@ func newConn(s *Server, nc net.Conn, listener string) *Conn {
 	if tcp, ok := nc.(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
 			c.raw, c.out.raw = raw, raw
-			c.in.readFn, c.out.sendFn, c.out.sendfileFn = c.readReady, c.out.send, c.out.sendfile
+			c.in.readFn, c.out.sendFn = c.readReady, c.out.send
+			c.out.prepareSendfile()
 		}
 	}
 	return c
@@ -237,10 +236,7 @@ func (c *Conn) lookForPeer() {
 		return
 	}
 	gone := false
-	_ = raw.Control(func(fd uintptr) {
-		info, err := unix.GetsockoptTCPInfo(int(fd), unix.IPPROTO_TCP, unix.TCP_INFO)
-		gone = err == nil && info.State != unix.BPF_TCP_ESTABLISHED
-	})
+	_ = raw.Control(func(fd uintptr) { gone = peerClosed(int(fd)) })
 	if gone {
 		c.kill(io.EOF)
 		return
@@ -301,9 +297,9 @@ func (c *Conn) bury() {
 }
 
 var (
-	errDrainTimeout = errors.New("replies did not leave in time")
-	errFrameTimeout = errors.New("frame not complete in time")
-	errWriteTimeout = errors.New("peer takes no bytes")
+	errDrainTimeout = errors.New("timed out sending the remaining responses")
+	errFrameTimeout = errors.New("timed out waiting for the rest of a request")
+	errWriteTimeout = errors.New("timed out sending a response: the client is not reading")
 	errIdle         = errors.New("idle for too long")
 )
 

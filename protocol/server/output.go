@@ -51,13 +51,11 @@ type output struct {
 	header [maxReplyHeader]byte
 
 	// For the callbacks of RawConn.Write, stored so that no call allocates.
-	sendFn, sendfileFn func(fd uintptr) bool
-	bytes              []byte // still to be sent by sendFn
-	flags              int
-	file               uintptr // of sendfileFn
-	filePos            int64
-	fileSize           int
-	err                error
+	sendFn func(fd uintptr) bool
+	bytes  []byte // still to be sent by sendFn
+	more   bool   // other bytes follow them at once
+	err    error
+	sendfileState
 }
 
 // sendAll sends the replies of the claimed calls; size is the sum of their sizes.
@@ -83,7 +81,7 @@ func (o *output) sendAll(size int) error {
 func (o *output) reply(call *Call) error {
 	r := &call.Reply
 	if r.Len() > maxReply {
-		return fmt.Errorf("reply of %d bytes to API key %d: %w", r.Len(), call.Key, errReplyTooLarge)
+		return fmt.Errorf("response of %d bytes for API key %d: %w", r.Len(), call.Key, errReplyTooLarge)
 	}
 	h := binary.BigEndian.AppendUint32(o.header[:0], uint32(r.Len()+4+flexibleSize(r)))
 	h = binary.BigEndian.AppendUint32(h, uint32(call.CorrelationID))
@@ -121,7 +119,7 @@ func flexibleSize(r *Reply) int {
 // maxReply is what the length of a frame can tell.
 const maxReply = math.MaxInt32 - maxReplyHeader
 
-var errReplyTooLarge = errors.New("longer than a frame can be")
+var errReplyTooLarge = errors.New("larger than the protocol's limit of 2 GiB")
 
 // run sends bytes, small ones gathered.
 func (o *output) run(b []byte) error {
@@ -157,14 +155,7 @@ func (o *output) sendable(r *sourceRange) (uintptr, bool) {
 
 // sourceRange sends a range: large ones of files by sendfile on plain TCP, others through the buffer.
 func (o *output) sourceRange(r *sourceRange) error {
-	if fd, ok := o.sendable(r); ok {
-		if err := o.flush(true); err != nil {
-			return err
-		}
-		err := o.writeFile(fd, r.pos, r.size)
-		if errors.Is(err, errShortRange) || errors.Is(err, unix.EIO) {
-			_, _ = r.source.ReadAt(o.buf.b[:1], o.filePos) // so that the source knows what the kernel has told us alone
-		}
+	if sent, err := o.trySendfile(r); sent {
 		return err
 	}
 	for pos, left := r.pos, r.size; left > 0; {
@@ -184,7 +175,7 @@ func (o *output) sourceRange(r *sourceRange) error {
 	return nil
 }
 
-var errShortRange = errors.New("file is shorter than the range pinned in it")
+var errShortRange = errors.New("log segment is shorter than the range being sent")
 
 // flush sends what is gathered. more tells the kernel that other bytes follow at once, so that they share segments; it must be true then only: the peer would wait.
 func (o *output) flush(more bool) error {
@@ -207,10 +198,7 @@ func (o *output) write(b []byte, more bool) error {
 		if o.raw == nil {
 			n, err = o.nc.Write(part)
 		} else {
-			o.bytes, o.flags, o.err = part, unix.MSG_NOSIGNAL, nil
-			if more || len(b) > len(part) {
-				o.flags |= unix.MSG_MORE
-			}
+			o.bytes, o.more, o.err = part, more || len(b) > len(part), nil
 			err = o.callback(o.sendFn)
 			n -= len(o.bytes)
 			o.bytes = nil
@@ -220,25 +208,6 @@ func (o *output) write(b []byte, more bool) error {
 		}
 		b = b[n:]
 		o.sent += n
-	}
-	return nil
-}
-
-// writeFile sends exactly n bytes of a file by sendfile, which neither uses nor moves the file's own position.
-func (o *output) writeFile(fd uintptr, pos int64, n int) error {
-	o.metrics.sent(n)
-	o.file, o.filePos = fd, pos
-	for n > 0 {
-		if err := o.armDeadline(); err != nil {
-			return err
-		}
-		o.fileSize, o.err = min(n, sendAtMost), nil
-		asked := o.fileSize
-		if err := o.callback(o.sendfileFn); err != nil {
-			return writeError(err)
-		}
-		n -= asked - o.fileSize
-		o.sent += asked - o.fileSize
 	}
 	return nil
 }
@@ -254,7 +223,7 @@ func (o *output) callback(f func(uintptr) bool) error {
 func (o *output) send(fd uintptr) bool {
 	progress := false
 	for len(o.bytes) > 0 {
-		n, err := unix.SendmsgN(int(fd), o.bytes, nil, nil, o.flags)
+		n, err := sendBytes(int(fd), o.bytes, o.more)
 		switch {
 		case err == unix.EINTR:
 		case err == unix.EAGAIN:
@@ -264,29 +233,6 @@ func (o *output) send(fd uintptr) bool {
 			return true
 		default:
 			o.bytes = o.bytes[n:]
-			progress = true
-		}
-	}
-	return true
-}
-
-// sendfile is the callback for ranges of files. The count is exact: asking for more would leave the socket corked.
-func (o *output) sendfile(fd uintptr) bool {
-	progress := false
-	for o.fileSize > 0 {
-		n, err := unix.Sendfile(int(fd), int(o.file), &o.filePos, o.fileSize)
-		switch {
-		case err == unix.EINTR:
-		case err == unix.EAGAIN:
-			return progress || o.holdsUp()
-		case err != nil:
-			o.err = err
-			return true
-		case n == 0:
-			o.err = errShortRange
-			return true
-		default:
-			o.fileSize -= n
 			progress = true
 		}
 	}
