@@ -20,7 +20,12 @@ type holdings struct {
 
 func holds(t *testing.T) holdings {
 	t.Helper()
-	fds, err := os.ReadDir("/proc/self/fd")
+	dir, err := os.Open("/dev/fd")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer dir.Close()
+	fds, err := dir.Readdirnames(0)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -38,7 +38,7 @@ func OpenFiles() (uint64, error) {
 	if err := syscall.Getrlimit(syscall.RLIMIT_NOFILE, &r); err != nil {
 		return 0, fmt.Errorf("read the limit of open files: %w", err)
 	}
-	return r.Cur, nil
+	return min(r.Cur, kernelOpenFiles()), nil
 }
 
 // SplitDescriptors divides a limit. The result is usable only if Check accepts it.

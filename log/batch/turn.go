@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"golang.org/x/sys/unix"
 )
 
 // smallWhole is the inflated bytes that anybody may have at any time. Batches are tried with that, which takes a millisecond at most; those that are larger (isLarge) once more, slowly.
@@ -53,34 +52,12 @@ func slowly(gate chan struct{}, do func()) {
 // patient takes work to the threads of GiveWay.
 var patient chan func()
 
-// GiveWay has threads of low priority inflate what is large from now on. It is for the start of a process that serves others: else a few clients with bombs have everybody wait for some milliseconds, as the
-// kernel may let a thread that computes go on until its next tick. They last as long as the process; only root could raise their priority again. If the kernel refuses to lower it, the error says so, and they work all the same.
-func GiveWay() error {
-	work, begun := make(chan func()), make(chan error)
-	var refused error
-	for range patientThreads() {
-		go giveWay(work, begun)
-		refused = errors.Join(refused, <-begun)
-	}
-	patient = work
-	return refused
-}
-
-// giveWay is one of the threads. It never is the process's first one, whose priority tools show as that of the process: if it gets that, it holds it until another goroutine has begun on another.
-func giveWay(work chan func(), begun chan<- error) {
-	runtime.LockOSThread()
-	if unix.Gettid() == os.Getpid() {
-		defer runtime.UnlockOSThread()
-		instead := make(chan error)
-		go giveWay(work, instead)
-		begun <- <-instead
-		return
-	}
-	begun <- os.NewSyscallError("setpriority", unix.Setpriority(unix.PRIO_PROCESS, unix.Gettid(), niceness))
-	for do := range work {
-		do()
-	}
-}
+// GiveWay has threads of low priority decompress large batches from now on. A server calls it at
+// start: otherwise a few clients with decompression bombs delay all others by some milliseconds,
+// because the kernel may let a busy thread run until its next tick. The threads last as long as the
+// process, as only root could raise their priority again. If the kernel refuses to lower it, the
+// error says so and the threads work all the same. GiveWay does nothing outside Linux.
+func GiveWay() error { return startPatientThreads() }
 
 func patientThreads() int { return cap(turns) + cap(streams) }
 
@@ -116,9 +93,6 @@ func (r *schedulerRoom) narrow() {
 	}
 	runtime.GOMAXPROCS(r.usual)
 }
-
-// niceness gives a thread a tenth of the time of another one that wants the same processor, and that one gets it at once.
-const niceness = 10
 
 // keepFor is how long what large batches need outlasts the last of them.
 const keepFor = time.Minute
