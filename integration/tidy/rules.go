@@ -84,7 +84,7 @@ var ThirdParty = []Rule{
 	{"github.com/pierrec/lz4/v4", []string{"log/batch"}, "codecs only where batches are read"},
 	{"github.com/prometheus/client_golang", []string{"...#metrics.go"}, "measuring may not leak into logic: metrics.go files only"},
 	{"google.golang.org/protobuf", []string{"controller/record", "controller/raftlog", "controller/quorum", "controller/raftnet", "integration/sim"}, "protobuf for metadata records, and raft's own messages"},
-	{"golang.org/x/sys/unix", []string{"log/vfs", "log/batch#turn.go", "protocol/server", "", "cmd/ottla#threads.go", "integration/..."}, "system calls behind two seams: the disk and the socket; the wiring sets socket options, threads that inflate large batches lower their priority, the binary tunes its threads, and suites for what a process is"},
+	{"golang.org/x/sys/unix", []string{"log/vfs", "log/batch#turn_linux.go", "protocol/server", "", "cmd/ottla#threads_linux.go", "integration/..."}, "system calls behind two seams: the disk and the socket; the wiring sets socket options, threads that inflate large batches lower their priority, the binary tunes its threads, and suites for what a process is"},
 	{"golang.org/x/sync", []string{"integration/..."}, "goroutines that end together, in suites and tools"},
 	{"github.com/spf13/cobra", []string{"cmd/..."}, "the command line is the binary's"},
 }
