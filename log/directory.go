@@ -95,7 +95,10 @@ func openDirectory(s *Store, name string) (_ *directory, err error) {
 		return nil, fmt.Errorf("log directory %s: %w", name, err)
 	}
 	d.journal = s.fs.Journal(d.join(lockName))
-	if err = d.read(); err == nil {
+	if err = d.guardCase(); err == nil {
+		err = d.read()
+	}
+	if err == nil {
 		d.room.ballast, err = s.fs.Add(name, ballastName)
 	}
 	if err != nil {

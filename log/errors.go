@@ -38,9 +38,9 @@ func damaged(err error) error {
 	return err
 }
 
-// passing tells whether err is about room or about descriptors: nothing is lost, and both come back. Anything else that a write meets is the end of its directory.
+// passing tells whether err is about room, descriptors or a name that is taken: nothing is lost, and all come back. Anything else that a write meets is the end of its directory.
 func passing(err error) bool {
-	return vfs.DiskFull(err) || noDescriptor(err)
+	return vfs.DiskFull(err) || noDescriptor(err) || errors.Is(err, vfs.ErrCaseCollision)
 }
 
 // noDescriptor tells whether err is about open files: nothing was done.
