@@ -489,6 +489,9 @@ func (k *keeper) play() {
 func (k *keeper) reopen() {
 	k.step("reopen")
 	before := k.l.producers.Last(math.MaxInt64)
+	if k.l.LogEndOffset()%2 == 0 {
+		k.s.CloseAsIfCrowded()
+	}
 	if err := k.s.Close(); err != nil {
 		k.fatalf("close: %v", err)
 	}

@@ -2,6 +2,7 @@ package log
 
 import (
 	"maps"
+	"path"
 	"slices"
 
 	"ottla/log/checkpoint"
@@ -9,8 +10,20 @@ import (
 	"ottla/protocol"
 )
 
-// close stops one directory cleanly: all logs are sealed, synced and leave a producer snapshot, so that the next start reads next to nothing. The marker that says so is
-// written only if every log is known to be whole: none is offline, and after a crash none was left unrecovered.
+// Writing a log's indexes and producer snapshot at shutdown takes three new files and four syncs,
+// which adds up to minutes for tens of thousands of logs. These files can be derived from the
+// records, so a shutdown with many changed logs omits them where that is cheap for the next load.
+const (
+	// fullSeals is the most changed logs of a directory for which nothing is omitted.
+	fullSeals = 256
+	// maxRebuildBytes is the largest active segment whose indexes and snapshot may be omitted.
+	// Reading it costs the next load about as much as opening and reading those files.
+	maxRebuildBytes = 256 << 10
+)
+
+// close shuts one directory down cleanly: it seals and syncs all changed logs, so that the next
+// start needs no recovery. The clean-shutdown marker is written only if no log is offline and none
+// is still unrecovered after a crash.
 func (d *directory) close() error {
 	if d.err() != nil {
 		return nil // reported already
@@ -21,7 +34,7 @@ func (d *directory) close() error {
 	unknown := maps.Clone(d.folders)
 	d.mu.Unlock()
 	whole := true
-	var work []flush
+	var changed []*Log
 	for _, l := range slices.SortedFunc(maps.Values(logs), compareLogs) {
 		l.takeTurn()
 		defer func() { <-l.turn }()
@@ -33,14 +46,15 @@ func (d *directory) close() error {
 			continue
 		}
 		delete(unknown, l.tp)
-		if l.active() == nil || l.untouched() {
-			continue
+		if l.active() != nil && !l.untouched() {
+			changed = append(changed, l)
 		}
-		if err := l.seal(); err != nil {
+	}
+	work := make([]flush, len(changed))
+	for i, l := range changed {
+		if err := l.collectLast(&work[i], len(changed) > d.fullSeals); err != nil {
 			return err
 		}
-		work = append(work, flush{})
-		l.collect(&work[len(work)-1])
 	}
 	whole = whole && (d.clean || len(unknown) == 0)
 	if err := d.closeLogs(logs, work); err != nil {
@@ -91,8 +105,22 @@ func (l *Log) untouched() bool {
 	return l.asFound && !l.pending.names && !l.pending.folder && !l.epochs.changed && !slices.ContainsFunc(*l.segments.Load(), (*segment.Segment).Unsaved)
 }
 
-// seal makes everything pending that a later start would have to rebuild.
-func (l *Log) seal() error {
+// collectLast seals the log and notes in w the work of its last flush. The caller holds l.turn.
+func (l *Log) collectLast(w *flush, mayOmit bool) error {
+	if err := l.seal(mayOmit); err != nil {
+		return err
+	}
+	l.collect(w)
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	// The recovery point is about to pass the records whose epochs were left to the redo log.
+	w.newEpochs = w.newEpochs || l.pending.epochs
+	return nil
+}
+
+// seal ends writing, and queues the indexes and the producer snapshot for the last flush. With
+// mayOmit it leaves out those of the active segment if the next load does not need them.
+func (l *Log) seal(mayOmit bool) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	active := l.active()
@@ -100,10 +128,45 @@ func (l *Log) seal() error {
 		return err
 	}
 	for _, s := range *l.segments.Load() {
-		if (s == active || s.Unsaved()) && !slices.Contains(l.pending.sealed, s) {
+		if s != active && s.Unsaved() && !slices.Contains(l.pending.sealed, s) {
 			l.pending.sealed = append(l.pending.sealed, s)
 		}
 	}
-	l.pending.snapshots = append(l.pending.snapshots, snapshot{protocol.Offset(l.end.Load()), l.producers.AppendSnapshot(nil)})
+	switch {
+	case mayOmit && l.asFound && !active.Unsaved():
+		return nil // the files of the previous shutdown are still current
+	case mayOmit && l.cheapToRebuild(active):
+		return l.removeIndexes(active)
+	}
+	if !slices.Contains(l.pending.sealed, active) {
+		l.pending.sealed = append(l.pending.sealed, active)
+	}
+	last := snapshot{protocol.Offset(l.end.Load()), l.producers.AppendSnapshot(nil)}
+	l.pending.snapshots = append(l.pending.snapshots, last)
+	return nil
+}
+
+// cheapToRebuild tells whether the next load can restore the indexes and the producer state from a
+// small active segment alone. The replay also restores aborted transactions that are only in
+// memory, but a .txnindex file is kept in step with a snapshot. The caller holds mu.
+func (l *Log) cheapToRebuild(active *segment.Segment) bool {
+	return active.Size() <= maxRebuildBytes && l.sinceSnapshot <= active.Size() &&
+		!active.HasAborted() && len(l.ranges()) == 0
+}
+
+// removeIndexes removes outdated index files of the active segment. After a clean shutdown a load
+// rebuilds missing indexes but trusts those that exist, so the last flush must make a removal
+// durable. The caller holds mu.
+func (l *Log) removeIndexes(active *segment.Segment) error {
+	for _, suffix := range []string{segment.IndexSuffix, segment.TimeIndexSuffix} {
+		err := l.dir().fs.Remove(path.Join(l.path(), segment.Name(active.Base(), suffix)))
+		if gone(err) {
+			continue
+		}
+		if err != nil {
+			return err
+		}
+		l.pending.names = true
+	}
 	return nil
 }

@@ -41,6 +41,8 @@ type directory struct {
 	mount   vfs.Mount   // nil: files are synced one by one
 	journal vfs.Journal // nil: syncs can be believed
 
+	fullSeals int // see the constant; tests lower it
+
 	manifest     *checkpoint.Manifest // belongs to who has the token below
 	manifestTurn chan struct{}
 
@@ -77,6 +79,7 @@ func newDirectory(s *Store, name string) *directory {
 		logs: map[protocol.TopicPartition]*Log{}, lowered: offsetTable{}, vouch: map[protocol.TopicPartition]protocol.TopicID{},
 	}
 	d.unseated.dir = d
+	d.fullSeals = fullSeals
 	d.flusher = newFlusher(d)
 	d.redo = newRedoLog(d)
 	d.room = newRoom(d)

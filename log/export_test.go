@@ -31,6 +31,13 @@ func (s *Store) ShortLaps(bytes int64, logs int) {
 	}
 }
 
+// CloseAsIfCrowded makes Close treat any number of logs as it treats many: see fullSeals.
+func (s *Store) CloseAsIfCrowded() {
+	for _, d := range s.dirs {
+		d.fullSeals = 0
+	}
+}
+
 // CloseIdle closes the files that nobody has pinned.
 func (s *Store) CloseIdle() { s.files.CloseIdle() }
 

@@ -326,6 +326,10 @@ func (h *history) stop() {
 	h.say("clean stop")
 	h.stops++
 	h.stopMetadata()
+	if h.rng.IntN(2) == 0 {
+		h.say("as with many logs")
+		h.store.CloseAsIfCrowded()
+	}
 	if err := h.store.Close(); err != nil {
 		h.failf("close: %w", err)
 		return
