@@ -170,7 +170,8 @@ func (c *Coordinator) TopicDeleted(name string, id protocol.TopicID) {
 func (c *Coordinator) forgetTopic(shard int32, name string, id protocol.TopicID) {
 	failed := func(err error) {
 		if protocol.ErrorCode(err) != kerr.NotCoordinator.Code {
-			c.Logger.Warn("offsets of a deleted topic stay until they expire", slog.String("topic", name), slog.Int("shard", int(shard)), slog.Any("error", err))
+			c.Logger.Warn("cannot delete the committed offsets of a deleted topic: they remain until they expire",
+				slog.String("topic", name), slog.Int("shard", int(shard)), slog.Any("error", err))
 		}
 	}
 	c.shards.Write(shard, func(s *Shard, _ time.Time) runtime.Effects {

@@ -93,7 +93,7 @@ func (c *Coordinator) Lags(ctx context.Context) ([]PartitionLag, error) {
 	}, func(err error) { read <- err })
 	select {
 	case <-ctx.Done():
-		return nil, fmt.Errorf("lags of groups: %w", ctx.Err())
+		return nil, fmt.Errorf("measure group lag: %w", ctx.Err())
 	case err := <-read:
 		if err != nil {
 			return nil, err

@@ -41,7 +41,8 @@ func (c *Coordinator) join(client protocol.Client, req *kmsg.JoinGroupRequest, d
 		said += len(req.Protocols[n].Name) + len(req.Protocols[n].Metadata)
 	}
 	if said > maxSaid {
-		refuse(protocol.Errorf(kerr.InvalidRequest, "a member's protocols are %d bytes, at most %d are kept", said, maxSaid))
+		refuse(protocol.Errorf(kerr.InvalidRequest,
+			"the member's protocol metadata has %d bytes, more than the limit of %d", said, maxSaid))
 		return
 	}
 	for n := range req.Protocols {

@@ -15,9 +15,9 @@ var (
 	lagLabels = []string{"group", "topic", "partition"}
 
 	lagRecords = prometheus.NewDesc("ottla_group_lag_records",
-		"Records that a group has not read yet.", lagLabels, nil)
+		"Consumer lag in records: the high watermark minus the group's committed offset.", lagLabels, nil)
 	lagSeconds = prometheus.NewDesc("ottla_group_lag_seconds",
-		"Age of the first record that a group has not read yet; 0 if it has read all.", lagLabels, nil)
+		"Consumer lag in seconds: the age of the group's first unread record, or 0 if there is none.", lagLabels, nil)
 	lagOmittedSeries = prometheus.NewDesc("ottla_group_lag_omitted_series",
 		"Committed offsets that have no lag series because of ottla.metrics.lag.max.series.", nil, nil)
 	lagOmittedRecords = prometheus.NewDesc("ottla_group_lag_omitted_records",

@@ -38,7 +38,7 @@ func NewShard(s Settings, topics Topics, newID func() string, t *timeline.Timeli
 // Apply replays a record. Records about other kinds of groups are skipped.
 func (s *Shard) Apply(at protocol.Offset, r runtime.Record) error {
 	if len(r.Key) < 2 {
-		return fmt.Errorf("record %d of __consumer_offsets: key of %d bytes", at, len(r.Key))
+		return fmt.Errorf("record %d of __consumer_offsets: key of %d bytes is too short", at, len(r.Key))
 	}
 	switch version := int16(binary.BigEndian.Uint16(r.Key)); {
 	case version < 0 || version > groupKey:
@@ -62,7 +62,7 @@ func (s *Shard) Apply(at protocol.Offset, r runtime.Record) error {
 // ApplyPending replays a record that counts when its producer's transaction is committed. Only offsets are written in transactions; other records are skipped.
 func (s *Shard) ApplyPending(at protocol.Offset, of protocol.ProducerID, r runtime.Record) error {
 	if len(r.Key) < 2 {
-		return fmt.Errorf("record %d of __consumer_offsets: key of %d bytes", at, len(r.Key))
+		return fmt.Errorf("record %d of __consumer_offsets: key of %d bytes is too short", at, len(r.Key))
 	}
 	if version := int16(binary.BigEndian.Uint16(r.Key)); version < 0 || version >= groupKey {
 		return nil

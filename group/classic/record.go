@@ -39,14 +39,15 @@ func (i *image) changedAt() time.Time {
 // decodeImage reads a value. It keeps none of b.
 func decodeImage(b []byte) (*image, error) {
 	if len(b) < 2 {
-		return nil, fmt.Errorf("metadata of a group in %d bytes", len(b))
+		return nil, fmt.Errorf("group metadata value of %d bytes is too short", len(b))
 	}
 	if version := int16(b[0])<<8 | int16(b[1]); version < 0 || version > maxValueVersion {
-		return nil, fmt.Errorf("metadata of a group in version %d, this broker reads up to %d", version, maxValueVersion)
+		return nil, fmt.Errorf("group metadata value has version %d, but this broker supports versions up to %d",
+			version, maxValueVersion)
 	}
 	i := &image{GroupMetadataValue: kmsg.GroupMetadataValue{CurrentStateTimestamp: unknownTimestamp}}
 	if err := i.UnsafeReadFrom(bytes.Clone(b)); err != nil {
-		return nil, fmt.Errorf("metadata of a group: %w", err)
+		return nil, fmt.Errorf("decode group metadata value: %w", err)
 	}
 	return i, nil
 }
@@ -92,7 +93,7 @@ func (g *group) newGroupRecord() runtime.Record {
 func (s *Groups) Apply(key, value []byte, hasOffsets func(group string) bool) error {
 	var k kmsg.GroupMetadataKey
 	if err := k.UnsafeReadFrom(key); err != nil {
-		return fmt.Errorf("key of a group: %w", err)
+		return fmt.Errorf("decode group metadata key: %w", err)
 	}
 	if value == nil {
 		if hasOffsets(k.Group) {

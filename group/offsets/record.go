@@ -77,13 +77,14 @@ func (e *encoder) key(tp protocol.TopicPartition) []byte {
 func decodeCommit(b []byte) (Commit, error) {
 	v := kmsg.OffsetCommitValue{LeaderEpoch: -1, ExpireTimestamp: protocol.NoTimestamp}
 	if len(b) < 2 {
-		return Commit{}, fmt.Errorf("committed offset of %d bytes", len(b))
+		return Commit{}, fmt.Errorf("offset commit value of %d bytes is too short", len(b))
 	}
 	if version := int16(b[0])<<8 | int16(b[1]); version < 0 || version > topicIDVersion {
-		return Commit{}, fmt.Errorf("committed offset of version %d, this broker reads up to %d", version, topicIDVersion)
+		return Commit{}, fmt.Errorf("offset commit value has version %d, but this broker supports versions up to %d",
+			version, topicIDVersion)
 	}
 	if err := v.UnsafeReadFrom(b); err != nil {
-		return Commit{}, fmt.Errorf("committed offset: %w", err)
+		return Commit{}, fmt.Errorf("decode offset commit value: %w", err)
 	}
 	c := Commit{Offset: protocol.Offset(v.Offset), LeaderEpoch: protocol.NoLeaderEpoch, Metadata: v.Metadata, CommitMs: v.CommitTimestamp,
 		ExpireMs: protocol.NoTimestamp, TopicID: v.TopicID}

@@ -74,7 +74,7 @@ func (s *Store) ApplyEnd(of protocol.ProducerID, commit bool) {
 // decode reads a record; the strings of its key alias key.
 func (s *Store) decode(at protocol.Offset, key, value []byte) (k kmsg.OffsetCommitKey, c Commit, err error) {
 	if err := k.UnsafeReadFrom(key); err != nil {
-		return k, c, fmt.Errorf("key of a committed offset: %w", err)
+		return k, c, fmt.Errorf("decode offset commit key: %w", err)
 	}
 	if value == nil {
 		return k, c, nil

@@ -11,7 +11,7 @@ import (
 
 // notCoordinator is for whoever asks about a shard that this broker does not lead.
 func notCoordinator(topic string, shard int32) error {
-	return protocol.Errorf(kerr.NotCoordinator, "this broker does not coordinate %s-%d", topic, shard)
+	return protocol.Errorf(kerr.NotCoordinator, "this broker is not the coordinator for %s-%d", topic, shard)
 }
 
 // appendError is what a client is told when its records could not be appended, as Kafka's CoordinatorOperationExceptionHelper has it. MESSAGE_TOO_LARGE stays: which answer

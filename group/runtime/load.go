@@ -95,11 +95,14 @@ func (l load[M]) run(buf []byte) {
 		r.Logger.Log(context.Background(), level, "coordinator loaded", append(attrs, slog.Int("records", p.records), slog.Duration("took", took))...)
 		s.ready(v)
 	case lost(err):
-		r.Logger.Warn("coordinator gave up a partition", append(attrs, slog.Any("error", err))...)
+		r.Logger.Warn("coordinator unloaded a partition: leadership lost or log offline",
+			append(attrs, slog.Any("error", err))...)
 		s.ended(l.leadership, idle)
 	default:
 		r.Metrics.loadFailed()
-		r.Logger.Error("coordinator not loaded: its groups have no coordinator until the partition gets another leader", append(attrs, slog.Any("error", err))...)
+		r.Logger.Error("coordinator failed to load a partition: "+
+			"its groups or transactional ids are unavailable until the next leader election",
+			append(attrs, slog.Any("error", err))...)
 		s.ended(l.leadership, broken)
 	}
 }
@@ -153,7 +156,8 @@ func (p *replay[M]) step(buf []byte) error {
 		err = p.chunk(chunk)
 	}
 	if err == nil && p.next == before {
-		err = protocol.Errorf(kerr.KafkaStorageError, "nothing is to be read at offset %d, before the log's end %d", p.next, p.end)
+		err = protocol.Errorf(kerr.KafkaStorageError, "no batch at offset %d, although the log end offset is %d",
+			p.next, p.end)
 	}
 	return err
 }
@@ -162,7 +166,7 @@ func (p *replay[M]) step(buf []byte) error {
 func (p *replay[M]) chunk(b []byte) error {
 	for len(b) > 0 && p.next < p.end {
 		if !batch.CheckCRC(b) {
-			return protocol.Errorf(kerr.CorruptMessage, "batch after offset %d is damaged", p.next)
+			return protocol.Errorf(kerr.CorruptMessage, "batch after offset %d is corrupt", p.next)
 		}
 		if err := p.reader.Reset(b, maxDecompressed); err != nil {
 			return fmt.Errorf("batch after offset %d: %w", p.next, err)

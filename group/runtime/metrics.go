@@ -24,22 +24,36 @@ func NewMetrics(r prometheus.Registerer, topic string) *Metrics {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help, ConstLabels: labels})
 	}
 	m := &Metrics{
-		shards: prometheus.NewGauge(prometheus.GaugeOpts{Name: "ottla_coordinator_partitions", Help: "Partitions whose coordinator is loaded on this broker.", ConstLabels: labels}),
-		loads: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "ottla_coordinator_load_seconds", Help: "Time to load the state of one partition.", ConstLabels: labels, Buckets: prometheus.ExponentialBuckets(0.001, 2, 16),
+		shards: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name:        "ottla_coordinator_partitions",
+			Help:        "Partitions of the internal topic that this broker's coordinator has loaded.",
+			ConstLabels: labels,
 		}),
-		loadedRecords: counter("ottla_coordinator_loaded_records_total", "Records replayed while loading."),
-		loadFailures:  counter("ottla_coordinator_load_failures_total", "Partitions that could not be loaded."),
+		loads: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name:        "ottla_coordinator_load_seconds",
+			Help:        "Time to load the state of one partition.",
+			ConstLabels: labels,
+			Buckets:     prometheus.ExponentialBuckets(0.001, 2, 16),
+		}),
+		loadedRecords: counter("ottla_coordinator_loaded_records_total",
+			"Records replayed while loading partitions of the internal topic."),
+		loadFailures: counter("ottla_coordinator_load_failures_total",
+			"Loads of a partition of the internal topic that failed."),
 		operations: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "ottla_coordinator_writes_total", Help: "Operations that may write, by how they ended.", ConstLabels: labels,
+			Name:        "ottla_coordinator_writes_total",
+			Help:        "Coordinator requests other than reads, by result: committed, failed or refused.",
+			ConstLabels: labels,
 		}, []string{"result"}),
-		batches: counter("ottla_coordinator_appends_total", "Batches appended; those that wait together share one."),
-		records: counter("ottla_coordinator_appended_records_total", "Records appended."),
-		bytes:   counter("ottla_coordinator_appended_bytes_total", "Bytes appended."),
-		fell:    counter("ottla_coordinator_append_failures_total", "Batches that the log refused."),
+		batches: counter("ottla_coordinator_appends_total",
+			"Batches appended to the internal topic. Concurrent requests share a batch."),
+		records: counter("ottla_coordinator_appended_records_total", "Records appended to the internal topic."),
+		bytes:   counter("ottla_coordinator_appended_bytes_total", "Bytes appended to the internal topic."),
+		fell:    counter("ottla_coordinator_append_failures_total", "Appends to the internal topic that failed."),
 		latency: prometheus.NewHistogram(prometheus.HistogramOpts{
-			Name: "ottla_coordinator_commit_seconds", Help: "Time from an operation's decision until the high watermark has passed its records.", ConstLabels: labels,
-			Buckets: prometheus.ExponentialBuckets(0.000125, 2, 16),
+			Name:        "ottla_coordinator_commit_seconds",
+			Help:        "Time from processing a write until the high watermark passes its records.",
+			ConstLabels: labels,
+			Buckets:     prometheus.ExponentialBuckets(0.000125, 2, 16),
 		}),
 	}
 	m.done, m.undone, m.turnedAway = m.operations.WithLabelValues("committed"), m.operations.WithLabelValues("failed"), m.operations.WithLabelValues("refused")

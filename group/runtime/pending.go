@@ -96,7 +96,9 @@ func (w *worker[M]) do(s *shard[M], e Effects, own bool) {
 	}
 	size, most := sizeOf(e.Records), w.runtime.MaxBatch
 	if size > most-batch.HeaderSize {
-		w.fail(s, &e, own, protocol.Errorf(kerr.MessageTooLarge, "an operation on %s-%d writes %d bytes, at most %d are allowed", w.runtime.Topic, s.id, size, most-batch.HeaderSize))
+		w.fail(s, &e, own, protocol.Errorf(kerr.MessageTooLarge,
+			"a write to %s-%d has %d bytes, more than the limit of %d",
+			w.runtime.Topic, s.id, size, most-batch.HeaderSize))
 		return
 	}
 	if len(w.batch.decided) > 0 && (e.Transaction != nil || size > most-w.batch.builder.Size()) {
@@ -125,14 +127,16 @@ func (w *worker[M]) apply(s *shard[M], e *Effects) error {
 		if err == nil {
 			continue
 		}
-		w.runtime.Logger.Error("coordinator cannot apply its own record", slog.String("topic", w.runtime.Topic), slog.Int("partition", int(s.id)), slog.Any("error", err))
+		w.runtime.Logger.Error("coordinator cannot apply a record that it generated: this is a bug in ottla",
+			slog.String("topic", w.runtime.Topic), slog.Int("partition", int(s.id)), slog.Any("error", err))
 		v.timeline.Revert(int64(v.next))
 		for i, r := range w.batch.records {
 			if err := v.machine.Apply(v.next+protocol.Offset(i), r); err != nil {
 				panic(err) // it was applied before
 			}
 		}
-		return protocol.Errorf(kerr.UnknownServerError, "an operation on %s-%d could not be applied", w.runtime.Topic, s.id)
+		return protocol.Errorf(kerr.UnknownServerError, "the coordinator could not apply a write to %s-%d",
+			w.runtime.Topic, s.id)
 	}
 	return nil
 }
@@ -185,7 +189,8 @@ func (w *worker[M]) undo(s *shard[M], err error) error {
 // outOfStep begins again from the log: somebody else has written to the partition, and the machine has not seen it. The pending batch is in the log, but at other offsets
 // than those it was applied at.
 func (w *worker[M]) outOfStep(s *shard[M], base protocol.Offset) error {
-	w.runtime.Logger.Error("coordinator reloads: somebody else wrote to its partition", slog.String("topic", w.runtime.Topic), slog.Int("partition", int(s.id)),
+	w.runtime.Logger.Error("coordinator is reloading a partition: another producer wrote to the internal topic",
+		slog.String("topic", w.runtime.Topic), slog.Int("partition", int(s.id)),
 		slog.Int64("offset", int64(base)), slog.Int64("expected", int64(s.live.next)))
 	v, err := s.live, notCoordinator(w.runtime.Topic, s.id)
 	w.unload(s)

@@ -165,7 +165,9 @@ func (s *shard[M]) enqueue(o operation[M], lingers bool) error {
 	}
 	if s.waiting.Load() >= int64(s.runtime.MaxQueue) {
 		s.mu.Unlock()
-		return protocol.Errorf(kerr.CoordinatorNotAvailable, "%d operations wait for %s-%d already", s.runtime.MaxQueue, s.runtime.Topic, s.id)
+		return protocol.Errorf(kerr.CoordinatorNotAvailable,
+			"the coordinator is overloaded: %d requests are queued for %s-%d",
+			s.runtime.MaxQueue, s.runtime.Topic, s.id)
 	}
 	s.waiting.Add(1)
 	if lingers {
@@ -227,9 +229,11 @@ func (s *shard[M]) release() bool {
 func (s *shard[M]) refusal() error {
 	switch s.phase {
 	case loading:
-		return protocol.Errorf(kerr.CoordinatorLoadInProgress, "%s-%d is being loaded", s.runtime.Topic, s.id)
+		return protocol.Errorf(kerr.CoordinatorLoadInProgress, "the coordinator is loading %s-%d",
+			s.runtime.Topic, s.id)
 	case broken:
-		return protocol.Errorf(kerr.CoordinatorNotAvailable, "%s-%d could not be loaded", s.runtime.Topic, s.id)
+		return protocol.Errorf(kerr.CoordinatorNotAvailable,
+			"the coordinator failed to load %s-%d: see the broker's log", s.runtime.Topic, s.id)
 	}
 	return notCoordinator(s.runtime.Topic, s.id)
 }

@@ -87,7 +87,9 @@ func (w *worker[M]) operate(s *shard[M], o *operation[M]) {
 		o.failed(notCoordinator(w.runtime.Topic, s.id))
 	case o.read != nil && s.live.high < s.live.begins:
 		s.answered()
-		o.failed(protocol.Errorf(kerr.CoordinatorLoadInProgress, "%s-%d is led by this broker from offset %d on, which is not known to be committed yet", w.runtime.Topic, s.id, s.live.begins))
+		o.failed(protocol.Errorf(kerr.CoordinatorLoadInProgress,
+			"the new coordinator for %s-%d is waiting for the high watermark to reach offset %d",
+			w.runtime.Topic, s.id, s.live.begins))
 	case o.read != nil:
 		s.answered()
 		o.read(s.live.machine, protocol.Offset(s.live.timeline.Committed()), w.now)
@@ -146,7 +148,8 @@ func (w *worker[M]) commit(s *shard[M]) bool {
 	o, err := v.leadership.log.Offsets()
 	v.high = max(v.high, o.HighWatermark)
 	if err != nil {
-		w.runtime.Logger.Warn("coordinator gave up a partition", slog.String("topic", w.runtime.Topic), slog.Int("partition", int(s.id)), slog.Any("error", err))
+		w.runtime.Logger.Warn("coordinator unloaded a partition: leadership lost or log offline",
+			slog.String("topic", w.runtime.Topic), slog.Int("partition", int(s.id)), slog.Any("error", err))
 		s.ended(v.leadership, idle)
 		w.unload(s)
 		return false

@@ -87,11 +87,11 @@ func (c *Coordinator) shell(shard int32) shell {
 		aborted: func(id string, t *transaction, err error) {
 			attrs := []any{slog.String("transactional_id", protocol.Printable(id)), slog.Int64("producer_id", int64(t.producer)), slog.Int("timeout_ms", int(t.timeoutMs))}
 			if err != nil {
-				c.Logger.Warn("transaction has run out of time and could not be aborted yet", append(attrs, slog.Any("error", err))...)
+				c.Logger.Warn("cannot abort timed-out transaction: retrying", append(attrs, slog.Any("error", err))...)
 				return
 			}
 			c.Metrics.timedOut.Inc()
-			c.Logger.Info("transaction has run out of time and is aborted", attrs...)
+			c.Logger.Info("aborted transaction that exceeded its transaction.timeout.ms", attrs...)
 		},
 	}
 }

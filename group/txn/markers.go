@@ -110,7 +110,7 @@ func (m *markers) flush(to protocol.BrokerID) {
 		o.underWay--
 		m.mu.Unlock()
 		if err != nil {
-			m.logger.Debug("markers of transactions were not written", "broker", to, "error", err)
+			m.logger.Debug("cannot write transaction markers: retrying", "broker", to, "error", err)
 			resp = &kmsg.WriteTxnMarkersResponse{}
 		}
 		m.answered(to, all, resp)
@@ -186,7 +186,8 @@ func (m *markers) final(by protocol.BrokerID, d *delivery, tp protocol.TopicPart
 	err := kerr.ErrorForCode(code)
 	ended := err == nil || code == kerr.InvalidProducerEpoch.Code // a later transaction is there, so this one is over
 	if err != nil && !kerr.IsRetriable(err) && !d.warned.Swap(true) {
-		m.logger.Warn("partition does not take the end of a transaction", "partition", tp.String(), "broker", by, "transactional_id", protocol.Printable(d.id), "producer_id", d.of.producer,
+		m.logger.Warn("partition leader rejected a transaction marker", "partition", tp.String(), "broker", by,
+			"transactional_id", protocol.Printable(d.id), "producer_id", d.of.producer,
 			"producer_epoch", d.of.epoch, "error", err)
 	}
 	return ended

@@ -18,11 +18,15 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		return prometheus.NewCounter(prometheus.CounterOpts{Name: name, Help: help})
 	}
 	m := &Metrics{
-		Metrics:  runtime.NewMetrics(r, Topic),
-		timedOut: counter("ottla_transactions_timed_out_total", "Transactions that were aborted because their time was over."),
-		markers:  counter("ottla_transaction_markers_total", "Markers that brokers have written for this coordinator, one for each partition of a transaction."),
-		failures: counter("ottla_transaction_marker_failures_total", "Markers that could not be written and are tried again."),
-		orphans:  counter("ottla_transactions_orphaned_total", "Transactions in partitions of this broker that no coordinator knew, and that were aborted."),
+		Metrics: runtime.NewMetrics(r, Topic),
+		timedOut: counter("ottla_transactions_timed_out_total",
+			"Transactions aborted because they exceeded their transaction.timeout.ms."),
+		markers: counter("ottla_transaction_markers_total",
+			"Commit and abort markers written for this coordinator, one per partition of a transaction."),
+		failures: counter("ottla_transaction_marker_failures_total",
+			"Transaction marker writes that failed and are retried."),
+		orphans: counter("ottla_transactions_orphaned_total",
+			"Hanging transactions that this broker aborted because no coordinator knew their producer."),
 	}
 	if r != nil {
 		r.MustRegister(m.timedOut, m.markers, m.failures, m.orphans)

@@ -60,7 +60,7 @@ func byTopic(tps []protocol.TopicPartition, yield func(topic string, partitions 
 // parse reads a record. ok is false for one of a kind that is not known; t is nil for a tombstone.
 func parse(r runtime.Record) (id string, t *transaction, ok bool, err error) {
 	if len(r.Key) < 2 {
-		return "", nil, false, fmt.Errorf("key of %d bytes", len(r.Key))
+		return "", nil, false, fmt.Errorf("key of %d bytes is too short", len(r.Key))
 	}
 	if binary.BigEndian.Uint16(r.Key) != keyVersion {
 		return "", nil, false, nil
@@ -77,10 +77,10 @@ func parse(r runtime.Record) (id string, t *transaction, ok bool, err error) {
 		return "", nil, false, fmt.Errorf("value of %q: %w", k.TransactionalID, err)
 	}
 	if v.Version < 0 || v.Version > valueVersion {
-		return "", nil, false, fmt.Errorf("value of %q: version %d is not known", k.TransactionalID, v.Version)
+		return "", nil, false, fmt.Errorf("value of %q: unsupported version %d", k.TransactionalID, v.Version)
 	}
 	if v.State < kmsg.TransactionStateEmpty || v.State > kmsg.TransactionStateCompleteAbort {
-		return "", nil, false, fmt.Errorf("value of %q: state %d is none that is written", k.TransactionalID, v.State)
+		return "", nil, false, fmt.Errorf("value of %q: invalid transaction state %d", k.TransactionalID, v.State)
 	}
 	return k.TransactionalID, fromValue(&v), true, nil
 }

@@ -20,9 +20,9 @@ var (
 	// ErrClosed is how a connection has ended that its owner closed.
 	ErrClosed = errors.New("connection to the node was closed")
 	// ErrBusy refuses a call: so many are queued or in flight already as the options allow.
-	ErrBusy = errors.New("too much waits for the other node already")
+	ErrBusy = errors.New("too many requests are queued for the other node")
 	// ErrOtherNode: another node has answered than the one that was wanted.
-	ErrOtherNode = errors.New("another node has answered")
+	ErrOtherNode = errors.New("a different node answered at this address")
 )
 
 // Reset tells whether a connection has ended as those of a process do that is no more: closed or reset by the other side. What timed out has not.
@@ -85,7 +85,7 @@ func Dial(ctx context.Context, o Options, to Target) (*Conn, error) {
 	}
 	if err != nil {
 		_ = nc.Close()
-		return nil, fmt.Errorf("hello to %s: %w", to.Address, err)
+		return nil, fmt.Errorf("node handshake with %s: %w", to.Address, err)
 	}
 	c.running.Add(2)
 	go c.readLoop()
@@ -106,7 +106,7 @@ func (c *Conn) hello() error {
 		return err
 	}
 	if c.node, c.versions = caller.Node(), caller.Versions(); c.target.Node != protocol.NoBroker && c.node.ID != c.target.Node {
-		return fmt.Errorf("%w: %d, not %d", ErrOtherNode, c.node.ID, c.target.Node)
+		return fmt.Errorf("%w: node %d, expected node %d", ErrOtherNode, c.node.ID, c.target.Node)
 	}
 	if reply, err = c.ask(version, proof); err != nil {
 		return err
@@ -304,7 +304,7 @@ func (c *Conn) reply(id int32, body []byte) error {
 		done(body, err)
 		return err
 	case !known && !finished:
-		return fmt.Errorf("reply to call %d, which nobody has made: %w", id, errBadReply)
+		return fmt.Errorf("unknown correlation id %d: %w", id, errBadReply)
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ const (
 	readBufferSize = 16 << 10
 )
 
-var errBadReply = errors.New("reply out of place")
+var errBadReply = errors.New("invalid response")
 
 func appendFrame(key, version int16, correlation int32, clientID string, body []byte) []byte {
 	flexible := wire.Flexible(key, version)
@@ -49,7 +49,7 @@ func appendFrame(key, version int16, correlation int32, clientID string, body []
 // withoutTags is a reply's body behind the tags of its header.
 func withoutTags(reply []byte) ([]byte, error) {
 	if len(reply) == 0 || reply[0] != 0 {
-		return nil, fmt.Errorf("reply whose header has tags: %w", errBadReply)
+		return nil, fmt.Errorf("unexpected tagged fields in the header: %w", errBadReply)
 	}
 	return reply[1:], nil
 }
@@ -70,7 +70,7 @@ func readReply(nc net.Conn, r *bufio.Reader, most int, within time.Duration, mem
 	}
 	size := int(int32(binary.BigEndian.Uint32(h[:]))) - 4
 	if size < 0 || size > most {
-		return 0, nil, fmt.Errorf("reply of %d bytes, at most %d are taken: %w", size, most, errBadReply)
+		return 0, nil, fmt.Errorf("response size %d is out of range (limit %d bytes): %w", size, most, errBadReply)
 	}
 	if r.Buffered() < size {
 		if err := nc.SetReadDeadline(time.Now().Add(within + time.Duration(size/frameRate)*time.Second)); err != nil {

@@ -73,7 +73,7 @@ func (p *Peer) Run(ctx context.Context) error {
 	return nil
 }
 
-var errNoAddress = errors.New("its address is not known")
+var errNoAddress = errors.New("the node's address is not known yet")
 
 func (p *Peer) dial(ctx context.Context) (*Conn, error) {
 	to, known := p.o.Target()
@@ -102,9 +102,9 @@ func (p *Peer) tell(to Target, err error) {
 	case err == nil:
 		p.o.Logger.Info("connected to node", "node", to.Node, "address", to.Address)
 	case errors.Is(err, errNoAddress):
-		p.o.Logger.Debug("no connection to node", "node", to.Node, "error", err)
+		p.o.Logger.Debug("cannot connect to node", "node", to.Node, "error", err)
 	default:
-		p.o.Logger.Warn("no connection to node", "node", to.Node, "address", to.Address, "error", err)
+		p.o.Logger.Warn("cannot connect to node", "node", to.Node, "address", to.Address, "error", err)
 	}
 }
 
@@ -128,7 +128,7 @@ func (p *Peer) hold(ctx context.Context, conn *Conn) {
 	if ctx.Err() != nil {
 		return
 	}
-	p.o.Logger.Info("connection to node ended", "node", conn.Node().ID, "address", conn.Address(), "error", cause)
+	p.o.Logger.Info("connection to node closed", "node", conn.Node().ID, "address", conn.Address(), "error", cause)
 }
 
 func (p *Peer) pause(ctx context.Context, d time.Duration) bool {

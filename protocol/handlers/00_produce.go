@@ -92,7 +92,8 @@ func (h *Handlers) produce(row *row, c *server.Call) {
 	p.h, p.row, p.c = h, row, c
 	err := p.scanner.Reset(c.Version, c.Body)
 	if err == nil && p.scanner.AllPartitions > maxProducePartitions {
-		err = fmt.Errorf("produce request with %d partitions: no more than %d are taken", p.scanner.AllPartitions, maxProducePartitions)
+		err = fmt.Errorf("produce request has %d partitions, more than the limit of %d",
+			p.scanner.AllPartitions, maxProducePartitions)
 	}
 	if err != nil {
 		c.Close(err)

@@ -58,7 +58,7 @@ import (
 const leadersSince = 16
 
 // errNoPartitions ends connections that ask a controller alone for anything but the metadata's log.
-var errNoPartitions = errors.New("fetch from a node that is no broker")
+var errNoPartitions = errors.New("fetch request sent to a controller-only node: clients must connect to a broker")
 
 // fetchCall is one Fetch request, read once or, if it waits, twice.
 type fetchCall struct {
@@ -104,7 +104,8 @@ func (h *Handlers) fetch(row *row, c *server.Call) {
 	f.h, f.row, f.c = h, row, c
 	err := f.scanner.Reset(c.Version, c.Body)
 	if err == nil && f.scanner.AllPartitions > keepPartitions && !c.Hold(f.scanner.AllPartitions*fetchCost) {
-		err = fmt.Errorf("no memory left for a fetch of %d partitions", f.scanner.AllPartitions)
+		err = fmt.Errorf("not enough memory for a fetch of %d partitions: raise ottla.memory.budget.bytes",
+			f.scanner.AllPartitions)
 	}
 	if err != nil {
 		c.Close(err)

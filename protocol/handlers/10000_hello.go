@@ -16,8 +16,8 @@ import (
 )
 
 var (
-	errHelloAgain = errors.New("hello on a connection that is a node's already")
-	errNoSlot     = errors.New("hello on a connection that has lost its slot")
+	errHelloAgain = errors.New("node handshake on a connection that is already authenticated")
+	errNoSlot     = errors.New("node handshake on a connection that was evicted by the connection limit")
 )
 
 func (h *Handlers) hello(_ *row, c *server.Call) {
@@ -44,7 +44,7 @@ func (h *Handlers) hello(_ *row, c *server.Call) {
 	c.Reply.SetBuf(reply)
 	if refused != nil {
 		c.Reply.SetError(protocol.ErrorCode(refused))
-		c.DoneThenClose(fmt.Errorf("hello: %w", refused))
+		c.DoneThenClose(fmt.Errorf("node handshake: %w", refused))
 		return
 	}
 	c.Done()

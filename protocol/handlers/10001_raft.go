@@ -8,7 +8,7 @@ import (
 	"ottla/protocol/server"
 )
 
-var errNoQuorum = errors.New("raft messages to a node that has no part in the quorum")
+var errNoQuorum = errors.New("raft messages sent to a node without the controller role")
 
 func (h *Handlers) raft(_ *row, c *server.Call) {
 	if h.Nodes.Raft == nil {

@@ -16,7 +16,8 @@ import (
 
 func (h *Handlers) committed(row *row, c *server.Call) {
 	if len(c.Body) != 0 {
-		c.Close(fmt.Errorf("what is committed was asked in %d bytes: %w", len(c.Body), peer.ErrMalformed))
+		c.Close(fmt.Errorf("metadata high watermark request has an unexpected body of %d bytes: %w",
+			len(c.Body), peer.ErrMalformed))
 		return
 	}
 	r := &request{Handlers: h, call: c, row: row}

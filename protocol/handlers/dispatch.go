@@ -36,11 +36,12 @@ func (h *Handlers) Dispatch(c *server.Call) {
 	inScope := r != nil && (r.scope == everywhere || r.scope&h.scopeOf(c) != 0)
 	switch {
 	case c.Conn.OnProbation() && c.Key != peer.KeyHello:
-		c.Close(fmt.Errorf("api key %d on a connection that is one too many", c.Key))
+		c.Close(fmt.Errorf("API key %d rejected: the connection exceeds max.connections, "+
+			"max.connections.per.ip or the connection_creation_rate quota", c.Key))
 	case r == nil || !inScope && r.refuse == nil:
-		c.Close(fmt.Errorf("api key %d is not served here", c.Key))
+		c.Close(fmt.Errorf("API key %d is not supported by this node", c.Key))
 	case (c.Version < r.min || c.Version > r.max) && c.Key != keyAPIVersions && c.Key != peer.KeyHello:
-		c.Close(fmt.Errorf("%s version %d is not served", kmsg.NameForKey(c.Key), c.Version))
+		c.Close(fmt.Errorf("%s version %d is not supported", kmsg.NameForKey(c.Key), c.Version))
 	case !inScope:
 		r.refuse(c)
 	default:

@@ -56,7 +56,7 @@ func ExplainGroups(e GroupExplainer) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		group := r.URL.Query().Get("group")
 		if group == "" {
-			http.Error(w, "which group? ?group=NAME", http.StatusBadRequest)
+			http.Error(w, "missing query parameter: add ?group=NAME", http.StatusBadRequest)
 			return
 		}
 		explanation, err := e.Explain(r.Context(), group)

@@ -67,7 +67,8 @@ func (r *request) createTopic(name string, timeout time.Duration, answer func() 
 		if created != nil {
 			for _, t := range created.Topics {
 				if t.ErrorCode != 0 && r.Controller.Image().Topic(name) == nil {
-					r.Logger.Warn("internal topic could not be created", "topic", name, "code", t.ErrorCode, "reason", orEmpty(t.ErrorMessage))
+					r.Logger.Warn("cannot create internal topic", "topic", name, "code", t.ErrorCode,
+						"reason", orEmpty(t.ErrorMessage))
 				}
 			}
 		}

@@ -49,8 +49,8 @@ func (p Plan) CheckQuorum(addresses []string) error {
 	for _, address := range addresses {
 		_, port, err := config.ParseAddress(address)
 		if i := slices.IndexFunc(p.unopened, func(e endpoint) bool { return e.port == port }); err == nil && i >= 0 {
-			return fmt.Errorf("the controllers are to meet at %s, but listener %s is not opened in this version: "+
-				"controllers answer where clients connect, so name those addresses", address, p.unopened[i].name)
+			return fmt.Errorf("the quorum settings name %s, but controller listener %s is not opened in this version: "+
+				"controllers use the client listener, so name its addresses instead", address, p.unopened[i].name)
 		}
 	}
 	return nil

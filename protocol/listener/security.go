@@ -56,7 +56,7 @@ func (s settings) inUse() map[string]string {
 }
 
 func (s settings) checkProtocols() (failed []error) {
-	const cause = "and this version serves PLAINTEXT alone"
+	const cause = "but this version serves PLAINTEXT alone"
 	used := s.inUse()
 	for _, name := range slices.Sorted(maps.Keys(used)) {
 		switch protocol := s.protocol(name); {
@@ -68,7 +68,7 @@ func (s settings) checkProtocols() (failed []error) {
 		}
 	}
 	if protocol := strings.ToUpper(s.properties[interProtocolKey]); slices.Contains(securityProtocols[1:], protocol) {
-		failed = append(failed, s.insecure(interProtocolKey, "brokers are to use %s, "+cause, protocol))
+		failed = append(failed, s.insecure(interProtocolKey, "inter-broker connections would use %s, "+cause, protocol))
 	}
 	return failed
 }

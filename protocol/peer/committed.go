@@ -25,5 +25,5 @@ func ParseCommitted(body []byte) (r Committed, err error) {
 	c := cursor{b: body}
 	r.Err = c.err()
 	r.Offset = protocol.Offset(c.uint64())
-	return r, c.end("reply to what is committed")
+	return r, c.end("metadata high watermark response")
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // ErrMalformed: the bytes are not what their key and version say.
-var ErrMalformed = errors.New("malformed call of a node")
+var ErrMalformed = errors.New("malformed inter-node message")
 
 // cursor reads a body. The first read that does not fit sets bad; every later one then gives zero.
 type cursor struct {

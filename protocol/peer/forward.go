@@ -79,5 +79,5 @@ func ParseDecided(body []byte) (d Decided, err error) {
 	d.Err = c.err()
 	d.Offset = protocol.Offset(c.uint64())
 	d.Body = c.take(int64(len(c.b)))
-	return d, c.end("reply to a forwarded request")
+	return d, c.end("response to a forwarded request")
 }

@@ -47,7 +47,7 @@ func (c *Caller) Prove(b, reply []byte) ([]byte, error) {
 	case r.err != nil:
 		return b, known(r.err)
 	case !r.begun:
-		return b, fmt.Errorf("reply to hello without a proof: %w", ErrMalformed)
+		return b, fmt.Errorf("handshake response has no proof of the cluster secret: %w", ErrMalformed)
 	}
 	if err := checkCluster(c.self.ClusterID, r.who.ClusterID); err != nil {
 		return b, err
@@ -82,7 +82,7 @@ type Answerer struct {
 }
 
 // errRepeated is no error on the wire: the connection is closed.
-var errRepeated = errors.New("a hello is said once on a connection, first begin and then prove")
+var errRepeated = errors.New("node handshake step is repeated or out of order")
 
 // Answer takes one call of the caller and appends the reply. known is who called, once it has proved it, and nil until then. An error of answered is told in the reply already: the
 // connection is no node's, and never will be. err means that there is no reply and the connection is to be closed.

@@ -89,7 +89,7 @@ func parseHello(body []byte) (h Hello, err error) {
 	default:
 		c.bad = true
 	}
-	return h, c.end("hello")
+	return h, c.end("handshake request")
 }
 
 // helloReply is the body of the replies to KeyHello. Its front, up to the versions, is the same in all versions, for whoever asked in one that is not served.
@@ -136,7 +136,7 @@ func parseHelloReply(body []byte) (r helloReply, err error) {
 		r.who, r.nonce = c.side()
 		copy(r.proof[:], c.take(int64(len(r.proof))))
 	}
-	return r, c.end("reply to hello")
+	return r, c.end("handshake response")
 }
 
 // Who proves. The two never make the same proof, so that nobody can be shown its own.
@@ -164,9 +164,11 @@ var (
 	// ErrOtherCluster (INCONSISTENT_CLUSTER_ID): both belong to a cluster, and not to the same.
 	ErrOtherCluster = protocol.Errorf(kerr.InconsistentClusterID, "the node belongs to another cluster")
 	// ErrWrongSecret (SASL_AUTHENTICATION_FAILED): the other side does not know our secret.
-	ErrWrongSecret = protocol.Errorf(kerr.SaslAuthenticationFailed, "the other node has not proved that it knows the cluster's secret")
+	ErrWrongSecret = protocol.Errorf(kerr.SaslAuthenticationFailed,
+		"authentication failed: both nodes need the cluster's secret (--secret-file or OTTLA_SECRET)")
 	// ErrVersion (UNSUPPORTED_VERSION): there is no version of Hello that both speak.
-	ErrVersion = protocol.Errorf(kerr.UnsupportedVersion, "the nodes have no version of this call in common")
+	ErrVersion = protocol.Errorf(kerr.UnsupportedVersion,
+		"the nodes have no version of this inter-node request in common: upgrade the older node")
 )
 
 // known gives an error that came over the wire its place among ours, with the words of the other side.
@@ -181,7 +183,7 @@ func known(err error) error {
 
 func checkCluster(ours, theirs string) error {
 	if ours != "" && theirs != "" && ours != theirs {
-		return fmt.Errorf("%w: %q, not %q", ErrOtherCluster, theirs, ours)
+		return fmt.Errorf("%w: its cluster id is %q, expected %q", ErrOtherCluster, theirs, ours)
 	}
 	return nil
 }

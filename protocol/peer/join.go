@@ -22,7 +22,7 @@ func (j *Join) Append(b []byte) []byte { return appendNode(b, j.Node) }
 func ParseJoin(body []byte) (j Join, err error) {
 	c := cursor{b: body}
 	j.Node = c.node()
-	return j, c.end("join")
+	return j, c.end("join request")
 }
 
 // Joined is the reply to a Join:
@@ -76,5 +76,5 @@ func ParseJoined(body []byte) (j Joined, err error) {
 	for ; n > 0 && !c.bad; n-- {
 		j.Nodes = append(j.Nodes, Endpoint{Node: c.node(), Host: c.string(maxHost), Port: c.uint16()})
 	}
-	return j, c.end("reply to join")
+	return j, c.end("join response")
 }

@@ -115,10 +115,12 @@ func (a *Assembly) Add(c Chunk) ([]byte, error) {
 		return nil, nil
 	case c.Total > a.Max:
 		a.Drop()
-		return nil, fmt.Errorf("message of %d bytes in chunks, at most %d are taken: %w", c.Total, a.Max, ErrMalformed)
+		return nil, fmt.Errorf("chunked raft message of %d bytes exceeds the limit of %d: %w",
+			c.Total, a.Max, ErrMalformed)
 	case c.Total != a.total || c.Offset != int64(len(a.have)) || c.Offset+int64(len(c.Bytes)) > c.Total:
 		a.Drop()
-		return nil, fmt.Errorf("chunk at %d of message %d does not follow what came before: %w", c.Offset, c.ID, ErrMalformed)
+		return nil, fmt.Errorf("chunk at offset %d of raft message %d is out of order: %w",
+			c.Offset, c.ID, ErrMalformed)
 	}
 	a.have = append(a.have, c.Bytes...)
 	if int64(len(a.have)) < a.total {

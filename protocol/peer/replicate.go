@@ -82,7 +82,7 @@ func ScanReplicate(body []byte) (r Replicate, s WantScanner, err error) {
 	s.c = c
 	if c.bad || len(c.b)%wantSize != 0 {
 		c.bad = true
-		return r, WantScanner{}, c.end("replicate")
+		return r, WantScanner{}, c.end("replication request")
 	}
 	return r, s, nil
 }
@@ -163,7 +163,7 @@ type PortionScanner struct {
 func ScanReplicated(body []byte, version int16) (s PortionScanner, err error) {
 	s.c.b, s.version = body, version
 	if err = s.c.err(); err == nil && s.c.bad {
-		err = s.c.end("replicated records")
+		err = s.c.end("replication response")
 	}
 	return s, err
 }
@@ -186,4 +186,4 @@ func (s *PortionScanner) Next(p *Portion) bool {
 }
 
 // Err is ErrMalformed if the body could not be read to its end.
-func (s *PortionScanner) Err() error { return s.c.end("replicated records") }
+func (s *PortionScanner) Err() error { return s.c.end("replication response") }

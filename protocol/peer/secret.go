@@ -34,7 +34,8 @@ func ParseSecret(text string) (Secret, error) {
 	text = strings.TrimSpace(text)
 	switch {
 	case len(text) < minSecret:
-		return Secret{}, fmt.Errorf("%w has %d characters: less than %d can be guessed", ErrSecret, len(text), minSecret)
+		return Secret{}, fmt.Errorf("%w has only %d characters and can be guessed: use at least %d",
+			ErrSecret, len(text), minSecret)
 	case len(text) > maxSecret:
 		return Secret{}, fmt.Errorf("%w has more than %d characters", ErrSecret, maxSecret)
 	case strings.ContainsAny(text, "\r\n"):

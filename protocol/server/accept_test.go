@@ -43,7 +43,7 @@ func TestAcceptSurvivesWantOfDescriptors(t *testing.T) {
 		}
 		send(t, c, request(keyEcho, 1, "patience"))
 		wantReply(t, c, 1, "patience")
-		if lines := f.logs.lines(); len(lines) != 1 || !strings.Contains(lines[0], "accept failed") {
+		if lines := f.logs.lines(); len(lines) != 1 || !strings.Contains(lines[0], "cannot accept connection") {
 			t.Errorf("log: %q", lines)
 		}
 		f.shutdown()

@@ -20,9 +20,9 @@ type connections struct {
 }
 
 var (
-	errTooManyConnections      = errors.New("too many connections")
-	errTooManyConnectionsPerIP = errors.New("too many connections from one address")
-	errTooEarly                = errors.New("too many new connections from one address")
+	errTooManyConnections      = errors.New("too many connections (max.connections)")
+	errTooManyConnectionsPerIP = errors.New("too many connections from one address (max.connections.per.ip)")
+	errTooEarly                = errors.New("too many new connections from one address (connection_creation_rate)")
 )
 
 // add gives c a slot. evicted, unless nil, has lost its own and is to be closed.

@@ -40,19 +40,42 @@ type keyMetrics struct {
 func NewMetrics(reg prometheus.Registerer) *Metrics {
 	m := &Metrics{
 		requests: prometheus.NewCounterVec(prometheus.CounterOpts{
-			Name: "ottla_requests_total", Help: "Requests answered, by API key and the first error code of the reply.",
+			Name: "ottla_requests_total",
+			Help: "Requests answered, by API and by the first error code in the response.",
 		}, []string{"api", "error"}),
 		latency: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "ottla_request_duration_seconds", Help: "Time from a complete request frame to its reply having been sent.",
+			Name:    "ottla_request_duration_seconds",
+			Help:    "Time from receiving a complete request to sending its response, including long polls.",
 			Buckets: prometheus.ExponentialBuckets(50e-6, 2.5, 16),
 		}, []string{"api"}),
-		bytesIn:       prometheus.NewCounter(prometheus.CounterOpts{Name: "ottla_network_received_bytes_total", Help: "Bytes read from clients."}),
-		bytesOut:      prometheus.NewCounter(prometheus.CounterOpts{Name: "ottla_network_sent_bytes_total", Help: "Bytes sent to clients."}),
-		open:          prometheus.NewGauge(prometheus.GaugeOpts{Name: "ottla_connections", Help: "Open client connections."}),
-		refused:       prometheus.NewCounter(prometheus.CounterOpts{Name: "ottla_connections_refused_total", Help: "Connections closed at once because of a limit."}),
-		requestMemory: prometheus.NewGauge(prometheus.GaugeOpts{Name: "ottla_request_memory_bytes", Help: "Bytes of the memory budget that hold requests."}),
-		replyMemory:   prometheus.NewGauge(prometheus.GaugeOpts{Name: "ottla_reply_memory_bytes", Help: "Bytes of the memory budget that hold replies and what waits for them."}),
-		throttled:     prometheus.NewCounter(prometheus.CounterOpts{Name: "ottla_throttled_requests_total", Help: "Requests after which a connection was paused."}),
+		bytesIn: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "ottla_network_received_bytes_total",
+			Help: "Bytes received on the Kafka listener, from clients and other nodes.",
+		}),
+		bytesOut: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "ottla_network_sent_bytes_total",
+			Help: "Bytes sent on the Kafka listener, to clients and other nodes.",
+		}),
+		open: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "ottla_connections",
+			Help: "Open connections on the Kafka listener, from clients and other nodes.",
+		}),
+		refused: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "ottla_connections_refused_total",
+			Help: "Connections rejected or evicted because of a connection limit or quota.",
+		}),
+		requestMemory: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "ottla_request_memory_bytes",
+			Help: "Bytes of ottla.memory.budget.bytes in use for client requests.",
+		}),
+		replyMemory: prometheus.NewGauge(prometheus.GaugeOpts{
+			Name: "ottla_reply_memory_bytes",
+			Help: "Bytes in use for unsent responses to clients and for their waiting fetches.",
+		}),
+		throttled: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "ottla_throttled_requests_total",
+			Help: "Requests that were throttled by a client quota.",
+		}),
 	}
 	reg.MustRegister(m.requests, m.latency, m.bytesIn, m.bytesOut, m.open, m.refused, m.requestMemory, m.replyMemory, m.throttled)
 	return m

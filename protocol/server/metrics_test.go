@@ -33,24 +33,24 @@ func TestMetrics(t *testing.T) {
 			wantReply(t, c, i, "12345")
 		}
 		want := `
-# HELP ottla_requests_total Requests answered, by API key and the first error code of the reply.
+# HELP ottla_requests_total Requests answered, by API and by the first error code in the response.
 # TYPE ottla_requests_total counter
 ottla_requests_total{api="Metadata",error="NONE"} 3
 ottla_requests_total{api="Metadata",error="UNKNOWN_TOPIC_OR_PARTITION"} 1
 ottla_requests_total{api="Unknown",error="NONE"} 1
-# HELP ottla_connections Open client connections.
+# HELP ottla_connections Open connections on the Kafka listener, from clients and other nodes.
 # TYPE ottla_connections gauge
 ottla_connections 1
-# HELP ottla_connections_refused_total Connections closed at once because of a limit.
+# HELP ottla_connections_refused_total Connections rejected or evicted because of a connection limit or quota.
 # TYPE ottla_connections_refused_total counter
 ottla_connections_refused_total 1
-# HELP ottla_network_received_bytes_total Bytes read from clients.
+# HELP ottla_network_received_bytes_total Bytes received on the Kafka listener, from clients and other nodes.
 # TYPE ottla_network_received_bytes_total counter
 ottla_network_received_bytes_total 95
-# HELP ottla_network_sent_bytes_total Bytes sent to clients.
+# HELP ottla_network_sent_bytes_total Bytes sent on the Kafka listener, to clients and other nodes.
 # TYPE ottla_network_sent_bytes_total counter
 ottla_network_sent_bytes_total 65
-# HELP ottla_throttled_requests_total Requests after which a connection was paused.
+# HELP ottla_throttled_requests_total Requests that were throttled by a client quota.
 # TYPE ottla_throttled_requests_total counter
 ottla_throttled_requests_total 1
 `

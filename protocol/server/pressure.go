@@ -87,7 +87,8 @@ func giveBack(queues []*budget, n int) {
 	}
 }
 
-var errMemoryWanted = errors.New("too slow while others wait for the memory that it holds")
+var errMemoryWanted = errors.New("client was too slow to send its request or read its response while other " +
+	"connections waited for memory (ottla.memory.budget.bytes)")
 
 // hold is what a connection has of a budget. Its owner writes it, Server.reclaim reads it.
 type hold struct {

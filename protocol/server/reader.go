@@ -25,7 +25,7 @@ const (
 // frameRate is added to the frame time-out: a second per so many bytes of the frame.
 const frameRate = 64 << 10
 
-var errStopped = fmt.Errorf("not read any more: %w", ErrShutdown)
+var errStopped = fmt.Errorf("stopped reading requests: %w", ErrShutdown)
 
 // readLoop runs passes until the connection ends; it always returns an error.
 func (c *Conn) readLoop() error {
@@ -80,14 +80,15 @@ func (c *Conn) frameSize(b []byte) (int, error) {
 	}
 	length := int32(binary.BigEndian.Uint32(b))
 	if length < minLength {
-		return 0, fmt.Errorf("frame length %d is less than a header", length)
+		return 0, fmt.Errorf("request size %d is too small for a Kafka request header", length)
 	}
 	if len(b) < peekSize {
 		return 0, nil
 	}
 	key := int16(binary.BigEndian.Uint16(b[lengthSize:]))
 	if limit := c.maxFrame(key); int64(length) > int64(limit) {
-		return 0, fmt.Errorf("frame length %d is more than the %d bytes allowed for API key %d", length, limit, key)
+		return 0, fmt.Errorf("request size %d exceeds the limit of %d bytes for API key %d: the request is too large, "+
+			"or the client uses TLS or another protocol", length, limit, key)
 	}
 	return lengthSize + int(length), nil
 }

@@ -156,7 +156,7 @@ func (s *Server) Serve(ctx context.Context, l net.Listener, name string) error {
 		case !transient(err):
 			return fmt.Errorf("accept on listener %s: %w", name, err)
 		default:
-			s.refused.warn(s.log, "accept failed", "listener", name, "err", err)
+			s.refused.warn(s.log, "cannot accept connection: retrying", "listener", name, "err", err)
 			s.pause(ctx, acceptRetry)
 		}
 	}
@@ -198,7 +198,7 @@ func (s *Server) accept(nc net.Conn, listener string) {
 	s.mu.Unlock()
 	if err != nil {
 		s.o.Metrics.refuse()
-		s.refused.warn(s.log, "connection refused", "listener", listener, "peer", nc.RemoteAddr().String(), "err", err)
+		s.refused.warn(s.log, "connection rejected", "listener", listener, "peer", nc.RemoteAddr().String(), "err", err)
 		_ = nc.Close()
 		return
 	}

@@ -43,7 +43,8 @@ func (s *Server) Shutdown(ctx context.Context) error {
 	s.eachConn(func(c *Conn) { open++; c.kill(ErrShutdown) })
 	<-done
 	if open > 0 {
-		s.log.Warn("connections cut at shutdown: their clients did not take the replies", "connections", open)
+		s.log.Warn("closed connections at shutdown: their clients did not read the remaining responses",
+			"connections", open)
 	}
 	return nil
 }

@@ -8,13 +8,13 @@ import "fmt"
 // Check allocates nothing; its work is linear in the body and its depth is that of the schema.
 func Check(key, version int16, body []byte) (allocates int, err error) {
 	if version < 0 || version > MaxVersion(key) {
-		return 0, fmt.Errorf("key %d version %d: %w", key, version, ErrUnsupported)
+		return 0, fmt.Errorf("API key %d version %d: %w", key, version, ErrUnsupported)
 	}
 	r := requests[key]
 	w := walk{cursor: cursor{b: body}, version: int8(version), flexible: version >= r.flexible}
 	w.structure(r.root)
 	if w.bad {
-		return 0, fmt.Errorf("key %d version %d, body of %d bytes: %w", key, version, len(body), ErrMalformed)
+		return 0, fmt.Errorf("API key %d version %d, body of %d bytes: %w", key, version, len(body), ErrMalformed)
 	}
 	return int(w.allocates), nil
 }

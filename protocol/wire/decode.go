@@ -16,16 +16,17 @@ func Decode(req kmsg.Request, version int16, body []byte) (err error) {
 		return err
 	}
 	if limit := max(decodeFactor*len(body), decodeFloor); allocates > limit {
-		return fmt.Errorf("key %d version %d, %d bytes for a body of %d: %w", req.Key(), version, allocates, len(body), ErrTooLarge)
+		return fmt.Errorf("API key %d version %d would allocate %d bytes for a body of %d bytes: %w",
+			req.Key(), version, allocates, len(body), ErrTooLarge)
 	}
 	defer func() {
 		if r := recover(); r != nil {
-			err = fmt.Errorf("key %d version %d, decoder panicked with %v: %w", req.Key(), version, r, ErrMalformed)
+			err = fmt.Errorf("API key %d version %d, decoder panicked with %v: %w", req.Key(), version, r, ErrMalformed)
 		}
 	}()
 	req.SetVersion(version)
 	if err := req.ReadFrom(body); err != nil {
-		return fmt.Errorf("key %d version %d, %w: %w", req.Key(), version, err, ErrMalformed)
+		return fmt.Errorf("API key %d version %d, %w: %w", req.Key(), version, err, ErrMalformed)
 	}
 	return nil
 }

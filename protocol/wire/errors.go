@@ -9,5 +9,5 @@ var (
 	// ErrTooLarge: decoding would allocate out of proportion to the frame.
 	ErrTooLarge = errors.New("request too large to decode")
 	// ErrUnsupported: no schema for this key and version.
-	ErrUnsupported = errors.New("unsupported key or version")
+	ErrUnsupported = errors.New("unsupported API key or version")
 )

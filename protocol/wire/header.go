@@ -42,7 +42,7 @@ func ParseHeader(frame []byte) (h Header, body []byte, err error) {
 	if h.Key == keyAPIVersions && h.Version > MaxVersion(keyAPIVersions) {
 		return h, nil, nil
 	}
-	return h, nil, fmt.Errorf("header of key %d version %d: %w", h.Key, h.Version, ErrMalformed)
+	return h, nil, fmt.Errorf("header of API key %d version %d: %w", h.Key, h.Version, ErrMalformed)
 }
 
 // Flexible tells whether a version of a key is flexible (KIP-482): header with tags, compact lengths, tags in the body. Unknown keys, the private ones among them, never are.
