@@ -103,7 +103,7 @@ func (j *job) chooseTopicDefaults() (map[string]bool, error) {
 		name, value := d.Synonyms[0].Name, normalize(d, value)
 		switch err := d.Validate(value); {
 		case err != nil && source == config.StaticBroker:
-			failed = append(failed, fmt.Errorf("--config: the default for %s is not valid here: %w", d.Name, err))
+			failed = append(failed, fmt.Errorf("--config: the default for %s is not valid in ottla: %w", d.Name, err))
 			continue
 		case err != nil:
 			j.lose("the dynamic broker config %s is left out: %v", name, err)
@@ -113,7 +113,7 @@ func (j *job) chooseTopicDefaults() (map[string]bool, error) {
 		j.report.Defaults[name] = value
 		if inFile, set := (config.Values{Static: j.Properties}).Value(d); set != config.Default &&
 			normalize(d, inFile) != value {
-			j.warn("%s is %s, not the file's value: as in Kafka, a dynamic config takes precedence", name, value)
+			j.warn("%s is %s, not the value in --config: as in Kafka, a dynamic config takes precedence", name, value)
 		}
 	}
 	return handled, errors.Join(failed...)
@@ -141,11 +141,11 @@ func (j *job) whyLeftOut(r kraft.Resource, name string) string {
 	case scope == config.Broker && slices.Contains(installationSettings, name):
 		return "specific to the Kafka installation"
 	case scope == config.Broker && d.Mode == config.ReadOnly:
-		return "not a dynamic config here"
+		return "not a dynamic config in ottla"
 	case name == "remote.storage.enable" && !strings.EqualFold(strings.TrimSpace(value), "false"):
 		return "tiered storage is not supported"
 	case d.Validate(value) != nil:
-		return "its value is not valid here"
+		return "its value is not valid in ottla"
 	}
 	return ""
 }
@@ -183,7 +183,8 @@ func (j *job) chooseFileSettings(defaults map[string]bool) error {
 			unknown++
 		case name == "node.id" || name == "broker.id":
 			if id := j.nodeResource().Name; value != id && value != "-1" {
-				j.warn("the file of --config is of another node than the directories, which are of node %s", id)
+				j.warn("--config sets another node id than the log directories have (%s); "+
+					"check that it is this node's file", id)
 			}
 		case d == nil || !d.Applied || !slices.Contains(behaviorSettings, name):
 			left = append(left, name)
@@ -194,10 +195,10 @@ func (j *job) chooseFileSettings(defaults map[string]bool) error {
 		}
 	}
 	if unknown > 0 {
-		left = append(left, fmt.Sprintf("%d with unusual names", unknown))
+		left = append(left, fmt.Sprintf("%d whose names are not shown because they may be parts of secrets", unknown))
 	}
 	if len(left) > 0 {
-		j.warn("these settings of the file are not carried over: %s", strings.Join(left, ", "))
+		j.warn("these settings in --config are not carried over: %s", strings.Join(left, ", "))
 	}
 	return nil
 }

@@ -96,7 +96,8 @@ func (r *replica) importedAs(name string, active bool) (string, int64) {
 
 func linkFile(from, to string) (int64, error) {
 	if err := os.Link(from, to); err != nil {
-		return 0, fmt.Errorf("%w; --link needs one file system and the owner of Kafka's files", err)
+		return 0, fmt.Errorf("%w; with --link, --data must be on the same file system as Kafka's files, "+
+			"and their owner must run the import", err)
 	}
 	info, err := os.Stat(to)
 	if err != nil {

@@ -110,6 +110,6 @@ func (j *job) refuseLosses(context.Context) error {
 	if len(j.refusals) == 0 {
 		return nil
 	}
-	return errors.New("refused, and nothing was written; --force accepts these losses:\n  " +
+	return errors.New("the import would lose data, so nothing was written; --force accepts these losses:\n  " +
 		strings.Join(j.refusals, "\n  "))
 }

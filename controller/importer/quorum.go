@@ -61,7 +61,7 @@ func start(name string, run func(context.Context) error, ended context.CancelCau
 	result := make(chan error, 1)
 	go func() {
 		result <- run(ctx)
-		ended(fmt.Errorf("%s ended", name))
+		ended(fmt.Errorf("the %s stopped unexpectedly", name))
 	}()
 	return func() error {
 		cancel()
@@ -107,7 +107,8 @@ func (j *job) records(dir protocol.DirectoryID) ([]*record.Record, error) {
 		add(record.Of(&record.ProducerIDs{Next: int64(j.state.NextProducerID), BrokerId: node[0], BrokerEpoch: -1}))
 	}
 	if reserve := 1000; len(out) > record.MaxCount-reserve || size > record.MaxSize-reserve*1000 {
-		return nil, fmt.Errorf("%d topics with %d partitions are more than a cluster can be bootstrapped with",
+		return nil, fmt.Errorf("the metadata of %d topics with %d partitions is too large to import; "+
+			"delete unused topics in Kafka first",
 			j.report.Topics, j.report.Partitions)
 	}
 	return out, nil

@@ -77,7 +77,7 @@ func (j *job) locate(r *replica) error {
 			return err
 		}
 		if err == nil && id != r.topic.ID {
-			return fmt.Errorf("%s is of topic id %s, not %s: it is left from a deleted topic; move it away",
+			return fmt.Errorf("%s has topic id %s, not %s: it is left over from a deleted topic; move it away",
 				r.path(), id, r.topic.ID)
 		}
 	}

@@ -18,8 +18,9 @@ func (j *job) checkRetention(context.Context) error {
 		rest = rest[n:]
 	}
 	if j.Properties == nil {
-		j.warn("without --config, what Kafka's server.properties sets is not carried over: retention, cleanup " +
-			"policy, min.insync.replicas, offsets.retention.minutes and more. The default is to delete after 7 days")
+		j.warn("without --config, the settings in Kafka's server.properties are not carried over: retention, " +
+			"cleanup policy, min.insync.replicas, offsets.retention.minutes and more. " +
+			"By default, records are deleted after 7 days")
 	}
 	return nil
 }
@@ -38,7 +39,7 @@ func (j *job) checkTopicRetention(partitions []*replica, now time.Time) {
 	if j.Properties != nil {
 		// Kafka would have deleted such a segment too, unless it was given a retention outside its file.
 		if !v.IsSet("retention.ms") && holds(func(l *logScan) bool { return expired(l.firstSegmentMs) }) {
-			j.warn("topic %s would lose records: the file sets no retention, and the topic has segments older "+
+			j.warn("topic %s would lose records: --config sets no retention, and the topic has segments older "+
 				"than the default of 7 days", topic)
 		}
 		return
@@ -61,6 +62,6 @@ func (j *job) checkTopicRetention(partitions []*replica, now time.Time) {
 			"delete. Import with --config, or serve with --set log.cleanup.policy=", topic)
 	case v.IsSet("retention.ms") && ms >= 0 || bytes >= 0:
 		j.warn("topic %s will lose records to its own retention: the default cleanup policy is delete. "+
-			"If Kafka's file has another one, import with --config", topic)
+			"If Kafka's server.properties sets another policy, import with --config", topic)
 	}
 }

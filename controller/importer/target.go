@@ -27,7 +27,7 @@ const stagingDir = "import.incomplete"
 // checkTarget refuses a data directory that holds anything, or that lies within one of Kafka's.
 func (j *job) checkTarget(context.Context) error {
 	if j.Data == "" {
-		return errors.New("no data directory is given")
+		return errors.New("no data directory is given: set --data")
 	}
 	existing, _, err := splitExisting(j.Data)
 	if err != nil {
@@ -63,7 +63,8 @@ func (j *job) checkEmpty(except string) error {
 		if _, err := os.Stat(filepath.Join(j.Data, stagingDir)); err == nil && except == "" {
 			return fmt.Errorf("%s is not empty: another import is writing to it, or was killed; empty it", j.Data)
 		}
-		return fmt.Errorf("%s is not empty: it holds %s", j.Data, e.Name())
+		return fmt.Errorf("%s is not empty: it contains %s; choose an empty or new directory for --data",
+			j.Data, e.Name())
 	}
 	return nil
 }

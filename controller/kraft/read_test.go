@@ -123,7 +123,7 @@ func TestReadRefusesWhatIsNotWhole(t *testing.T) {
 	for want, values := range map[string][]encoder{
 		"no partitions":          {topic("a", topicA)},
 		"partition 0 of topic a": {topic("a", topicA), partition(topicA, 1, 0)},
-		"not known":              {partition(topicA, 0, 0)},
+		"unknown topic id":       {partition(topicA, 0, 0)},
 		"malformed field":        {topic("a", topicA)[:8]},
 		"not a metadata record":  {{0, 2, 0}},
 	} {

@@ -105,7 +105,7 @@ func (s *State) apply(kind, version uint64, f *fields) error {
 		return nil
 	}
 	if f.err != nil {
-		return fmt.Errorf("record of kind %d, version %d: %w", kind, version, f.err)
+		return fmt.Errorf("metadata record of type %d, version %d: %w", kind, version, f.err)
 	}
 	return nil
 }
@@ -124,9 +124,9 @@ func (s *State) partition(version uint64, f *fields) error {
 	t := s.Topics[id]
 	switch {
 	case f.err != nil:
-		return fmt.Errorf("partition: %w", f.err)
+		return fmt.Errorf("PartitionRecord: %w", f.err)
 	case t == nil:
-		return fmt.Errorf("partition %d of topic id %s, which is not known", number, id)
+		return fmt.Errorf("PartitionRecord for partition %d of unknown topic id %s", number, id)
 	case number < 0 || number >= maxPartitionsOfTopic:
 		return fmt.Errorf("partition %d of topic %s is out of range", number, t.Name)
 	}
@@ -150,9 +150,9 @@ func (s *State) partitionChange(f *fields) error {
 	elected := assignment.change(f)
 	switch {
 	case f.err != nil:
-		return fmt.Errorf("partition change: %w", f.err)
+		return fmt.Errorf("PartitionChangeRecord: %w", f.err)
 	case t == nil || number < 0 || int(number) >= len(t.Partitions):
-		return fmt.Errorf("change of partition %d of topic id %s, which is not known", number, id)
+		return fmt.Errorf("PartitionChangeRecord for unknown partition %d of topic id %s", number, id)
 	}
 	t.assign(number, assignment)
 	if elected {
