@@ -3,6 +3,7 @@ package main
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -21,7 +22,8 @@ func (f *connection) flag(c *cobra.Command) {
 	if env := os.Getenv("OTTLA_BROKERS"); env != "" {
 		start = strings.Split(env, ",")
 	}
-	c.PersistentFlags().StringSliceVarP(&f.brokers, "brokers", "b", start, "brokers to start from, HOST:PORT[,...] (or $OTTLA_BROKERS)")
+	c.PersistentFlags().StringSliceVarP(&f.brokers, "brokers", "b", start,
+		"bootstrap brokers, as `HOST:PORT[,...]`; $OTTLA_BROKERS sets the default")
 }
 
 // reachTimeout is how long a command waits for the first broker to answer.
@@ -44,7 +46,8 @@ func (f *connection) clientUntil(ctx, alive context.Context, opts ...kgo.Opt) (*
 	common := []kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.ClientID("ottla"), kgo.WithContext(alive)}
 	cl, err := kgo.NewClient(append(common, opts...)...)
 	if err != nil {
-		return nil, err
+		abandon()
+		return nil, fmt.Errorf("cannot create a client for --brokers %q: %w", strings.Join(f.brokers, ","), err)
 	}
 	if err = cl.Ping(ctx); err == nil && keep() {
 		return cl, nil
@@ -52,7 +55,11 @@ func (f *connection) clientUntil(ctx, alive context.Context, opts ...kgo.Opt) (*
 	err = cmp.Or(ctx.Err(), err)
 	abandon()
 	cl.Close()
-	return nil, fmt.Errorf("no broker answers at %s: %w", strings.Join(f.brokers, ","), err)
+	if errors.Is(err, context.DeadlineExceeded) {
+		err = fmt.Errorf("no response within %v (%w)", reachTimeout, err)
+	}
+	return nil, fmt.Errorf("no broker answers at %s: %w; check that the broker is running, "+
+		"or give its address with --brokers", strings.Join(f.brokers, ","), err)
 }
 
 // admin returns an administrative client and what closes it.

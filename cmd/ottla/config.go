@@ -18,8 +18,15 @@ import (
 func newConfig() *cobra.Command {
 	var to connection
 	c := &cobra.Command{
-		Use: "config", Short: "Show, set and unset the configuration of topics, brokers and the cluster", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error { return c.Help() },
-		Long: "Show, set and unset configuration. A TARGET is topic/NAME, broker/ID, or cluster: the defaults of all brokers.",
+		Use:   "config",
+		Short: "Show, set and unset the configs of topics, brokers and the cluster",
+		Long: `Show, set and unset configs. A TARGET is one of:
+
+  topic/NAME  one topic
+  broker/ID   one broker
+  cluster     the dynamic defaults of all brokers`,
+		Args: cobra.NoArgs,
+		RunE: showHelp,
 	}
 	to.flag(c)
 	c.AddCommand(newConfigList(&to), newConfigGet(&to), newConfigSet(&to), newConfigUnset(&to))
@@ -45,7 +52,7 @@ func parseTarget(s string) (target, error) {
 			return target{broker: &n}, nil
 		}
 	}
-	return target{}, fmt.Errorf("%q is no target: want topic/NAME, broker/ID or cluster", s)
+	return target{}, fmt.Errorf("invalid target %q: use topic/NAME, broker/ID or cluster", s)
 }
 
 func (t target) String() string {
@@ -70,14 +77,14 @@ func (t target) describe(ctx context.Context, adm *kadm.Client) ([]kadm.Config, 
 		rs, err = adm.DescribeBrokerConfigs(ctx)
 	}
 	if err != nil {
-		return nil, err
+		return nil, t.cannot("describe", err, "")
 	}
 	if len(rs) != 1 {
-		return nil, fmt.Errorf("%s: asked for one resource, got %d", t, len(rs))
+		return nil, fmt.Errorf("cannot describe the configs of %s: the broker returned %d resources", t, len(rs))
 	}
 	r := rs[0]
 	if r.Err != nil {
-		return nil, refused(t.String(), r.Err, r.ErrMessage)
+		return nil, t.cannot("describe", r.Err, r.ErrMessage)
 	}
 	slices.SortFunc(r.Configs, func(a, b kadm.Config) int { return strings.Compare(a.Key, b.Key) })
 	return r.Configs, nil
@@ -95,16 +102,24 @@ func (t target) alter(ctx context.Context, adm *kadm.Client, changes []kadm.Alte
 		rs, err = adm.AlterBrokerConfigs(ctx, changes)
 	}
 	if err != nil {
-		return err
+		return t.cannot("change", err, "")
 	}
-	return allRefused(rs, func(r kadm.AlterConfigsResponse) error { return refused(t.String(), r.Err, r.ErrMessage) })
+	return joinEach(rs, func(r kadm.AlterConfigsResponse) error { return t.cannot("change", r.Err, r.ErrMessage) })
+}
+
+// cannot describes a failure to describe or change the target's configs; nil if err is nil.
+func (t target) cannot(verb string, err error, message string) error {
+	if _, unreachable := errors.AsType[*kadm.ShardErrors](err); unreachable && t.broker != nil {
+		err = fmt.Errorf(`%w; "ottla cluster describe" shows the brokers that are up`, err)
+	}
+	return cannot(fmt.Sprintf("%s the configs of %s", verb, t), err, message)
 }
 
 // withTarget is the frame of the four commands.
 func withTarget(c *cobra.Command, to *connection, name string, do func(ctx context.Context, adm *kadm.Client, t target) error) error {
 	t, err := parseTarget(name)
 	if err != nil {
-		return err
+		return usageErrorf(c, "%w", err)
 	}
 	adm, done, err := to.admin(c.Context())
 	if err != nil {
@@ -118,7 +133,14 @@ func newConfigList(to *connection) *cobra.Command {
 	var out output
 	var all bool
 	c := &cobra.Command{
-		Use: "list TARGET", Aliases: []string{"ls"}, Short: "List what is set", Args: cobra.ExactArgs(1),
+		Use:     "list TARGET",
+		Aliases: []string{"ls"},
+		Short:   "List the configs that are set",
+		Long: `List the configs that are set, and where each value comes from.
+TARGET is topic/NAME, broker/ID or cluster.`,
+		Example: `  ottla config list topic/orders
+  ottla config list broker/1 --all`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			return withTarget(c, to, args[0], func(ctx context.Context, adm *kadm.Client, t target) error {
 				configs, err := t.describe(ctx, adm)
@@ -135,7 +157,7 @@ func newConfigList(to *connection) *cobra.Command {
 			})
 		},
 	}
-	c.Flags().BoolVarP(&all, "all", "a", false, "what is at its default too")
+	c.Flags().BoolVarP(&all, "all", "a", false, "include configs that have their default value")
 	out.flag(c)
 	return c
 }
@@ -151,7 +173,11 @@ func shown(v kadm.Config) string {
 func newConfigGet(to *connection) *cobra.Command {
 	var out output
 	c := &cobra.Command{
-		Use: "get TARGET KEY", Short: "Print the value in force", Args: cobra.ExactArgs(2),
+		Use:     "get TARGET KEY",
+		Short:   "Print the current value of a config",
+		Long:    `Print the current value of a config. TARGET is topic/NAME, broker/ID or cluster.`,
+		Example: `  ottla config get topic/orders retention.ms`,
+		Args:    cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			return withTarget(c, to, args[0], func(ctx context.Context, adm *kadm.Client, t target) error {
 				configs, err := t.describe(ctx, adm)
@@ -169,9 +195,10 @@ func newConfigGet(to *connection) *cobra.Command {
 					}
 				}
 				if t.String() == "cluster" {
-					return fmt.Errorf("%s is not set for the cluster", args[1])
+					return fmt.Errorf("%s is not set for the cluster; "+
+						`"ottla config get broker/ID %[1]s" shows the value that a broker uses`, args[1])
 				}
-				return fmt.Errorf("%s has no config %q", t, args[1])
+				return fmt.Errorf(`%s has no config %q; "ottla config list %[1]s --all" shows its configs`, t, args[1])
 			})
 		},
 	}
@@ -181,15 +208,19 @@ func newConfigGet(to *connection) *cobra.Command {
 
 func newConfigSet(to *connection) *cobra.Command {
 	return &cobra.Command{
-		Use: "set TARGET KEY=VALUE...", Short: "Set configs", Args: cobra.MinimumNArgs(2),
-		Example: "  ottla config set topic/orders retention.ms=3600000\n  ottla config set cluster log.retention.ms=86400000",
+		Use:   "set TARGET KEY=VALUE...",
+		Short: "Set configs",
+		Long:  `Set dynamic configs. The change needs no restart. TARGET is topic/NAME, broker/ID or cluster.`,
+		Example: `  ottla config set topic/orders retention.ms=3600000
+  ottla config set cluster log.retention.ms=86400000`,
+		Args: cobra.MinimumNArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			pairs, err := configPairs(args[1:])
 			if err != nil {
-				return err
+				return usageErrorf(c, "%w", err)
 			}
 			if len(pairs) != len(args)-1 {
-				return errors.New("a key is given twice")
+				return usageErrorf(c, "a key is given twice: give each key once")
 			}
 			var changes []kadm.AlterConfig
 			for k, v := range pairs {
@@ -228,7 +259,12 @@ func warnNoEffect(c *cobra.Command, layer config.Source, configs map[string]*str
 
 func newConfigUnset(to *connection) *cobra.Command {
 	return &cobra.Command{
-		Use: "unset TARGET KEY...", Short: "Take configs back to their defaults", Args: cobra.MinimumNArgs(2),
+		Use:   "unset TARGET KEY...",
+		Short: "Reset configs to their defaults",
+		Long: `Remove dynamic configs, so that their defaults apply again.
+TARGET is topic/NAME, broker/ID or cluster.`,
+		Example: `  ottla config unset topic/orders retention.ms`,
+		Args:    cobra.MinimumNArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			var changes []kadm.AlterConfig
 			for _, k := range args[1:] {

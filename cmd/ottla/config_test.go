@@ -41,8 +41,9 @@ func TestConfig(t *testing.T) {
 		args []string
 		want string
 	}{
-		{[]string{"list", "a"}, "no target"}, {[]string{"list", "broker/x"}, "no target"}, {[]string{"list", "topic/"}, "no target"}, {[]string{"list", "broker/7"}, "broker"},
-		{[]string{"list", "topic/absent"}, "topic/absent: UNKNOWN_TOPIC_OR_PARTITION"}, {[]string{"get", "topic/a", "nope"}, "no config"}, {[]string{"get", "cluster", "nope"}, "not set"},
+		{[]string{"list", "a"}, "invalid target"}, {[]string{"list", "broker/x"}, "invalid target"}, {[]string{"list", "topic/"}, "invalid target"}, {[]string{"list", "broker/7"}, "broker"},
+		{[]string{"list", "topic/absent"}, `topic/absent: the topic does not exist; "ottla topic list" shows the topics (UNKNOWN_TOPIC_OR_PARTITION)`},
+		{[]string{"get", "topic/a", "nope"}, "no config"}, {[]string{"get", "cluster", "nope"}, "not set"},
 		{[]string{"set", "topic/a", "retention.ms=soon"}, "INVALID_CONFIG"}, {[]string{"set", "topic/a", "retention.ms"}, "KEY=VALUE"}, {[]string{"set", "topic/a", "a=1", "a=2"}, "twice"},
 	} {
 		if _, err := run(t.Context(), nil, append(append([]string{"config"}, c.args...), "-b", b.address)...); err == nil || !strings.Contains(err.Error(), c.want) {

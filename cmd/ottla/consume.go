@@ -32,8 +32,21 @@ type consumeFlags struct {
 func newConsume() *cobra.Command {
 	var f consumeFlags
 	c := &cobra.Command{
-		Use: "consume TOPIC", Short: "Read a topic's records, alone or as a member of a group", Args: cobra.ExactArgs(1), ValidArgsFunction: f.to.completeTopics,
-		Example: "  ottla consume numbers --exit-at-end\n  ottla consume events --offset @2026-01-02T15:04:05Z --output json\n  ottla consume numbers --group readers",
+		Use:   "consume TOPIC",
+		Short: "Print the records of a topic",
+		Long: `Print the value of each record of a topic on a line of its own, and wait for more until
+interrupted. With --output json, each line is a JSON object that also has the partition, offset,
+timestamp, key and headers. Records of open and aborted transactions are printed too.
+
+With --group, the command joins a consumer group, starts at the group's committed offsets and
+commits what it has printed. --offset (start or end) then applies only to partitions without a
+committed offset.`,
+		Example: `  ottla consume numbers --exit-at-end
+  ottla consume numbers --offset -10 --keys
+  ottla consume events --offset @2026-01-02T15:04:05Z --output json
+  ottla consume numbers --group readers`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: f.to.completeTopics,
 		RunE: func(c *cobra.Command, args []string) error {
 			writing, cancel := withGrace(c.Context(), stopGrace)
 			defer cancel()
@@ -45,12 +58,17 @@ func newConsume() *cobra.Command {
 		},
 	}
 	f.to.flag(c)
-	c.Flags().StringVarP(&f.offset, "offset", "s", "start", "start, end, a number, -N (the last N of each partition) or @TIME (RFC 3339 or milliseconds)")
-	c.Flags().Int32SliceVarP(&f.partitions, "partition", "p", nil, "only these partitions")
-	c.Flags().Int64VarP(&f.count, "count", "c", 0, "stop after so many records; 0: never")
-	c.Flags().BoolVarP(&f.exitAtEnd, "exit-at-end", "e", false, "stop at what is the end now")
-	c.Flags().StringVarP(&f.group, "group", "g", "", "read as a member of this group, from its committed offsets on, and commit what is printed")
-	c.Flags().BoolVar(&f.keys, "keys", false, "print KEY, a tab and the value")
+	c.Flags().StringVarP(&f.offset, "offset", "s", "start",
+		"`POSITION` to start at: start, end, an offset, -N (the last N offsets of each partition) or @TIME (RFC "+
+			"3339, or Unix milliseconds)")
+	c.Flags().Int32SliceVarP(&f.partitions, "partition", "p", nil, "consume only these `PARTITIONS` (default: all)")
+	c.Flags().Lookup("partition").DefValue = "" // or the help shows "(default [])"
+	c.Flags().Int64VarP(&f.count, "count", "c", 0, "exit after this many records; 0 means no limit")
+	c.Flags().BoolVarP(&f.exitAtEnd, "exit-at-end", "e", false,
+		"exit at the end offsets that the partitions had when the command started")
+	c.Flags().StringVarP(&f.group, "group", "g", "",
+		"consume as a member of this consumer `GROUP`, and commit offsets")
+	c.Flags().BoolVar(&f.keys, "keys", false, "print the key and a tab before each value")
 	c.Flags().BoolVar(&f.progress, "progress", false, "print progress even if standard error is not a terminal")
 	f.out.flag(c)
 	return c
@@ -107,7 +125,7 @@ func (f *consumeFlags) poll(ctx context.Context, cl *kgo.Client, out *bufio.Writ
 		}
 		var failed error
 		fetches.EachError(func(topic string, partition int32, err error) {
-			failed = fmt.Errorf("%s-%d: %w", topic, partition, err)
+			failed = cannot(fmt.Sprintf("consume partition %s-%d", topic, partition), err, "")
 		})
 		if failed != nil {
 			return failed
@@ -160,14 +178,14 @@ func (f *consumeFlags) spans(ctx context.Context, adm *kadm.Client, topic string
 		err = starts.Error()
 	}
 	if err != nil {
-		return nil, err
+		return nil, cannot("list the offsets of topic "+topic, err, "")
 	}
 	ends, err := adm.ListEndOffsets(ctx, topic)
 	if err == nil {
 		err = ends.Error()
 	}
 	if err != nil {
-		return nil, err
+		return nil, cannot("list the offsets of topic "+topic, err, "")
 	}
 	at, err := f.startAt(ctx, adm, topic)
 	if err != nil {
@@ -185,7 +203,8 @@ func (f *consumeFlags) spans(ctx context.Context, adm *kadm.Client, topic string
 	}
 	for p, s := range spans {
 		if s.next > s.end { // a client would take it for lost data, and begin somewhere else
-			return nil, fmt.Errorf("--offset %d is past the end of %s-%d, which is %d", s.next, topic, p, s.end)
+			return nil, fmt.Errorf("--offset %d is past the end of partition %s-%d, whose end offset is %d",
+				s.next, topic, p, s.end)
 		}
 	}
 	return spans, nil
@@ -196,7 +215,7 @@ func (f *consumeFlags) choose(spans map[int32]*span, topic string) (map[int32]*s
 	chosen := map[int32]*span{}
 	for _, p := range f.partitions {
 		if spans[p] == nil {
-			return nil, fmt.Errorf("%s has no partition %d", topic, p)
+			return nil, fmt.Errorf("topic %s has no partition %d: its partitions are 0 to %d", topic, p, len(spans)-1)
 		}
 		chosen[p] = spans[p]
 	}
@@ -220,13 +239,13 @@ func (f *consumeFlags) startAt(ctx context.Context, adm *kadm.Client, topic stri
 			err = at.Error()
 		}
 		if err != nil {
-			return nil, err
+			return nil, cannot("list the offsets of topic "+topic, err, "")
 		}
 		return func(p int32, _, _ int64) int64 { o, _ := at.Lookup(topic, p); return o.Offset }, nil
 	}
 	n, err := strconv.ParseInt(f.offset, 10, 64)
 	if err != nil {
-		return nil, fmt.Errorf("--offset %s: want start, end, a number, -N or @TIME", f.offset)
+		return nil, fmt.Errorf("invalid --offset %q: use start, end, an offset, -N or @TIME", f.offset)
 	}
 	if n < 0 {
 		return func(_ int32, _, end int64) int64 { return end + n }, nil
@@ -240,7 +259,8 @@ func parseTime(s string) (ms int64, err error) {
 	}
 	t, err := time.Parse(time.RFC3339, s)
 	if err != nil {
-		return 0, fmt.Errorf("--offset @%s: %w", s, err)
+		return 0, fmt.Errorf("invalid --offset %q: use an RFC 3339 time such as @2026-01-02T15:04:05Z, "+
+			"or Unix milliseconds", "@"+s)
 	}
 	return t.UnixMilli(), nil
 }

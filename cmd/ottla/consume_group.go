@@ -59,7 +59,8 @@ func (f *consumeFlags) groupOffset() (kgo.Offset, error) {
 	case "end":
 		return kgo.NewOffset().AtEnd(), nil
 	}
-	return kgo.Offset{}, fmt.Errorf("--offset %s: with --group it is start or end, for partitions without a committed offset; 'ottla group reset-offsets' moves the others", f.offset)
+	return kgo.Offset{}, fmt.Errorf("invalid --offset %q: with --group, use start or end; "+
+		`to start elsewhere, run "ottla group reset-offsets" first`, f.offset)
 }
 
 // runGroup reads as a member of a group. What has been printed is committed: at the end, and every few seconds.
@@ -69,7 +70,7 @@ func (f *consumeFlags) runGroup(ctx context.Context, w io.Writer, topic string) 
 		return err
 	}
 	if len(f.partitions) > 0 {
-		return errors.New("--partition: a group shares out all partitions among its members")
+		return errors.New("--partition cannot be used with --group: the group assigns the partitions")
 	}
 	spans, err := f.groupSpans(ctx, topic)
 	if err != nil {
@@ -102,7 +103,8 @@ func (f *consumeFlags) runGroup(ctx context.Context, w io.Writer, topic string) 
 		if alive.Err() != nil {
 			failed = errors.New("the coordinator does not answer")
 		}
-		return errors.Join(err, fmt.Errorf("commit offsets: %w; the group may read the last records again", failed))
+		return errors.Join(err, fmt.Errorf("cannot commit offsets: %w; the group may consume the last records again",
+			failed))
 	}
 	return err
 }

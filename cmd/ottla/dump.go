@@ -32,10 +32,16 @@ func newDump() *cobra.Command {
 	d := dumper{limit: 256 << 20}
 	var out output
 	c := &cobra.Command{
-		Use: "dump FILE|FOLDER...", Short: "Print the files of a partition's folder: batches, records, indexes", Args: cobra.MinimumNArgs(1),
-		Long: "Print .log, .index and .timeindex files of ottla or of Apache Kafka, and snapshots of the metadata (.checkpoint); a folder stands for all of its files.\n" +
-			"Every batch is checked (CRC, and with --records each record); the exit code tells whether all were sound.",
-		Example: "  ottla dump ottla-data/numbers-0\n  ottla dump --records --output json ottla-data/numbers-0/00000000000000000000.log",
+		Use:   "dump FILE|DIR...",
+		Short: "Print the batches, records and index entries of log files",
+		Long: `Print segment files (.log), indexes (.index, .timeindex) and metadata snapshots (.checkpoint) of
+ottla or Apache Kafka. For a directory, print all such files in it and below it.
+
+The command checks the CRC of every batch, and with --records it decodes every record. It marks a
+corrupt batch DAMAGED, and exits with 1 if it finds a corrupt batch or a truncated index.`,
+		Example: `  ottla dump ottla-data/numbers-0
+  ottla dump --records --output json ottla-data/numbers-0/00000000000000000000.log`,
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			d.w = bufio.NewWriterSize(c.OutOrStdout(), 64<<10)
 			if out.json() {
@@ -43,12 +49,12 @@ func newDump() *cobra.Command {
 			}
 			err := errors.Join(d.dump(args), d.w.Flush())
 			if err == nil && d.bad > 0 {
-				err = fmt.Errorf("%d damaged", d.bad)
+				err = fmt.Errorf("found corruption in %s", count(int64(d.bad), "place"))
 			}
 			return err
 		},
 	}
-	c.Flags().BoolVarP(&d.records, "records", "r", false, "every record, not only batches")
+	c.Flags().BoolVarP(&d.records, "records", "r", false, "print every record, not only the batch headers")
 	out.flag(c)
 	return c
 }
@@ -61,7 +67,8 @@ func (d *dumper) dump(args []string) error {
 			}
 			known, err := d.file(name)
 			if err == nil && !known && name == arg {
-				err = fmt.Errorf("%s: want a .log, .checkpoint, .index or .timeindex file, or a folder", name)
+				err = fmt.Errorf("cannot dump %s: give a .log, .index, .timeindex or .checkpoint file, "+
+					"or a directory", name)
 			}
 			return err
 		})
@@ -247,7 +254,7 @@ func (d *dumper) index(name string, r io.Reader, width int) error {
 		}
 		if err == io.ErrUnexpectedEOF {
 			d.bad++
-			_, err = fmt.Fprintf(os.Stderr, "%s: it ends within an entry\n", name)
+			_, err = fmt.Fprintf(os.Stderr, "%s: the index is truncated: its last entry is incomplete\n", name)
 			return err
 		}
 		if err != nil {

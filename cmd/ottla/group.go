@@ -1,22 +1,26 @@
 package main
 
 import (
-	"context"
-	"errors"
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"ottla/internal/admin"
 	"ottla/protocol"
 )
 
 func newGroup() *cobra.Command {
 	var to connection
-	c := &cobra.Command{Use: "group", Short: "List, describe, explain and delete consumer groups, and move their offsets", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
+	c := &cobra.Command{
+		Use:   "group",
+		Short: "Inspect and delete consumer groups, and reset their offsets",
+		Args:  cobra.NoArgs,
+		RunE:  showHelp,
+	}
 	to.flag(c)
-	c.AddCommand(newGroupList(&to), newGroupDescribe(&to), newGroupExplain(&to), newGroupDelete(&to), newGroupResetOffsets(&to))
+	c.AddCommand(newGroupList(&to), newGroupDescribe(&to), newGroupExplain(&to), newGroupDelete(&to),
+		newGroupResetOffsets(&to))
 	return c
 }
 
@@ -24,7 +28,12 @@ func newGroupList(to *connection) *cobra.Command {
 	var states []string
 	var out output
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List groups", Args: cobra.NoArgs,
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List consumer groups",
+		Example: `  ottla group list
+  ottla group list --state Empty`,
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			adm, done, err := to.admin(c.Context())
 			if err != nil {
@@ -42,7 +51,8 @@ func newGroupList(to *connection) *cobra.Command {
 			return out.print(c, t)
 		},
 	}
-	c.Flags().StringSliceVar(&states, "state", nil, "only groups in these states: Stable, Empty, PreparingRebalance, CompletingRebalance, Dead")
+	c.Flags().StringSliceVar(&states, "state", nil,
+		"list only groups in these `STATES`: Stable, Empty, PreparingRebalance, CompletingRebalance, Dead")
 	out.flag(c)
 	return c
 }
@@ -51,49 +61,40 @@ func newGroupDescribe(to *connection) *cobra.Command {
 	var out output
 	var members bool
 	c := &cobra.Command{
-		Use: "describe NAME...", Short: "Describe groups: how far each partition is read, or their members", Args: cobra.MinimumNArgs(1), ValidArgsFunction: to.completeGroups,
+		Use:   "describe NAME...",
+		Short: "Show the committed offsets and lag of groups, or their members",
+		Long: `Show each partition's committed offset, end offset and lag, and the member that it is assigned to.
+LAG is in records. LAG SECONDS is the age of the first record that the group has not consumed.
+A dash means that there is no value, or that it is not known.`,
+		Example: `  ottla group describe billing
+  ottla group describe billing --members`,
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: to.completeGroups,
 		RunE: func(c *cobra.Command, names []string) error {
-			adm, done, err := to.admin(c.Context())
+			cl, err := to.client(c.Context())
 			if err != nil {
 				return err
 			}
-			defer done()
-			lags, err := groupLags(c.Context(), adm, names)
+			defer cl.Close()
+			lags, err := groupLags(c.Context(), cl, names...)
 			if err != nil {
 				return err
 			}
 			if members {
 				return out.print(c, membersTable(lags))
 			}
-			first, err := to.firstUnread(c.Context(), lags)
-			if err != nil {
-				return err
+			unread := map[string]admin.UnreadTimes{}
+			for _, l := range lags {
+				if unread[l.Group], err = admin.FirstUnread(c.Context(), to.client, &l); err != nil {
+					return err
+				}
 			}
-			return out.print(c, lagTable(lags, first))
+			return out.print(c, lagTable(lags, unread))
 		},
 	}
-	c.Flags().BoolVar(&members, "members", false, "the members instead of the partitions")
+	c.Flags().BoolVar(&members, "members", false, "show the members instead of the partitions")
 	out.flag(c)
 	return c
-}
-
-// groupLags describes groups that exist, in the order of their names.
-func groupLags(ctx context.Context, adm *kadm.Client, names []string) ([]kadm.DescribedGroupLag, error) {
-	lags, err := adm.Lag(ctx, names...)
-	if err != nil {
-		return nil, err
-	}
-	var failed []error
-	for _, l := range lags.Sorted() {
-		err := l.Error()
-		if err == nil && l.State == "Dead" {
-			err = errors.New("there is no such group")
-		}
-		if err != nil {
-			failed = append(failed, fmt.Errorf("%s: %w", l.Group, err))
-		}
-	}
-	return lags.Sorted(), errors.Join(failed...)
 }
 
 func membersTable(lags []kadm.DescribedGroupLag) table {
@@ -119,7 +120,8 @@ func assignedTo(m kadm.DescribedGroupMember) any {
 	return n
 }
 
-func optional(s *string) any {
+// optional is a table cell: the value, or nil.
+func optional[T any](s *T) any {
 	if s == nil {
 		return nil
 	}
@@ -128,7 +130,13 @@ func optional(s *string) any {
 
 func newGroupDelete(to *connection) *cobra.Command {
 	return &cobra.Command{
-		Use: "delete NAME...", Aliases: []string{"rm"}, Short: "Delete groups without members, and their offsets", Args: cobra.MinimumNArgs(1), ValidArgsFunction: to.completeGroups,
+		Use:               "delete NAME...",
+		Aliases:           []string{"rm"},
+		Short:             "Delete groups and their committed offsets",
+		Long:              `Delete groups and their committed offsets. A group with active members cannot be deleted.`,
+		Example:           `  ottla group delete billing`,
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: to.completeGroups,
 		RunE: func(c *cobra.Command, names []string) error {
 			adm, done, err := to.admin(c.Context())
 			if err != nil {
@@ -139,7 +147,9 @@ func newGroupDelete(to *connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return allRefused(rs.Sorted(), func(r kadm.DeleteGroupResponse) error { return refused(r.Group, r.Err, "") })
+			return joinEach(rs.Sorted(), func(r kadm.DeleteGroupResponse) error {
+				return cannot("delete group "+r.Group, r.Err, "")
+			})
 		},
 	}
 }

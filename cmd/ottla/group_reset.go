@@ -23,19 +23,30 @@ type resetFlags struct {
 func newGroupResetOffsets(to *connection) *cobra.Command {
 	f := resetFlags{to: to}
 	c := &cobra.Command{
-		Use: "reset-offsets NAME", Short: "Move the offsets of a group without members", Args: cobra.ExactArgs(1), ValidArgsFunction: to.completeGroups,
-		Example: "  ottla group reset-offsets billing --to start --dry-run\n  ottla group reset-offsets billing --topic orders --to @2026-01-02T15:04:05Z",
-		RunE:    func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
+		Use:   "reset-offsets NAME",
+		Short: "Reset the committed offsets of a group",
+		Long: `Reset the committed offsets of a group, and print them before and after. Stop the group's
+consumers first. The change is made at once unless --dry-run is given.`,
+		Example: `  ottla group reset-offsets billing --to start --dry-run
+  ottla group reset-offsets billing --topic orders --to @2026-01-02T15:04:05Z`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: to.completeGroups,
+		RunE:              func(c *cobra.Command, args []string) error { return f.run(c, args[0]) },
 	}
-	c.Flags().StringSliceVarP(&f.topics, "topic", "t", nil, "only these topics (default: all that the group has offsets of)")
-	c.Flags().StringVar(&f.where, "to", "", "start, end, a number, -N (N before the end of each partition) or @TIME (RFC 3339 or milliseconds)")
-	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show what would change, and change nothing")
-	_ = c.MarkFlagRequired("to") // fails only for an unknown flag
+	c.Flags().StringSliceVarP(&f.topics, "topic", "t", nil,
+		"reset only these `TOPICS` (default: every topic for which the group has offsets)")
+	c.Flags().StringVar(&f.where, "to", "",
+		"new `POSITION` (required): start, end, an offset, -N (N before the end of each partition) or @TIME (RFC "+
+			"3339, or Unix milliseconds)")
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "show the new offsets without committing them")
 	f.out.flag(c)
 	return c
 }
 
 func (f *resetFlags) run(c *cobra.Command, group string) error {
+	if f.where == "" {
+		return usageErrorf(c, "missing flag --to: use start, end, an offset, -N or @TIME")
+	}
 	ctx := c.Context()
 	adm, done, err := f.to.admin(ctx)
 	if err != nil {
@@ -47,14 +58,15 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 		return err
 	}
 	if d := described[group]; d.Err == nil && len(d.Members) > 0 {
-		return fmt.Errorf("%s has %s (it is %s): stop them first, as they would overwrite the offsets", group, count(int64(len(d.Members)), "member"), d.State)
+		return fmt.Errorf("cannot reset the offsets of group %s: it has %s (state %s); stop its consumers first, "+
+			"or they would overwrite the new offsets", group, count(int64(len(d.Members)), "active member"), d.State)
 	}
 	before, err := adm.FetchOffsets(ctx, group)
 	if err == nil {
 		err = before.Error()
 	}
 	if err != nil {
-		return err
+		return cannot("fetch the offsets of group "+group, err, "")
 	}
 	topics := f.topics
 	if len(topics) == 0 {
@@ -64,7 +76,8 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 		slices.Sort(topics)
 	}
 	if len(topics) == 0 {
-		return fmt.Errorf("%s has no offsets: name the topics with --topic", group)
+		return fmt.Errorf("group %s does not exist or has no committed offsets: check the name with "+
+			`"ottla group list", or name the topics with --topic`, group)
 	}
 	after, err := f.targets(ctx, adm, topics)
 	if err != nil {
@@ -76,7 +89,7 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 			err = committed.Error()
 		}
 		if err != nil {
-			return err
+			return cannot("commit the offsets of group "+group, err, "")
 		}
 	}
 	return f.out.print(c, resetTable(before, after))

@@ -1,17 +1,14 @@
 package main
 
 import (
-	"context"
-	"net/http/httptest"
 	"reflect"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"ottla/protocol"
+	"ottla/internal/admin"
 	"ottla/protocol/handlers"
 )
 
@@ -32,10 +29,10 @@ func TestLagTable(t *testing.T) {
 		return kadm.GroupMemberLag{Commit: kadm.Offset{At: committed}, End: kadm.ListedOffset{Offset: end}, Lag: end - max(committed, 0)}
 	}
 	l := lagOf(behind(7, 7), behind(3, 9), behind(-1, 4), kadm.GroupMemberLag{Lag: -1, End: kadm.ListedOffset{Err: kerr.UnknownTopicOrPartition}, Commit: kadm.Offset{At: 5}})
-	first := map[protocol.TopicPartition]time.Time{{Topic: "t", Partition: 1}: noon.Add(-90 * time.Second)}
+	first := admin.UnreadTimes{{Topic: "t", Partition: 1}: noon.Add(-90 * time.Second)}
 	var got [][]any
 	for _, p := range l.Lag.Sorted() {
-		got = append(got, []any{p.Partition, lagSeconds(&p, first, noon)})
+		got = append(got, []any{p.Partition, optional(first.LagSeconds(&p, noon))})
 	}
 	if want := [][]any{{int32(0), 0.0}, {int32(1), 90.0}, {int32(2), nil}, {int32(3), nil}}; !reflect.DeepEqual(got, want) {
 		t.Errorf("seconds %v, want %v", got, want)
@@ -47,12 +44,12 @@ func TestLagTable(t *testing.T) {
 	if want := [][]any{{int64(7), int64(7), int64(0)}, {int64(3), int64(9), int64(6)}, {nil, int64(4), int64(4)}, {int64(5), nil, nil}}; !reflect.DeepEqual(got, want) {
 		t.Errorf("rows %v, want %v", got, want)
 	}
-	s := newStory(l, first, noon)
-	if s.Records != 10 || *s.Seconds != 90 || *s.Worst != (place{"t", 1, 6}) {
+	s := admin.NewGroupReport(l, first, noon)
+	if s.Lag != 10 || *s.LagSeconds != 90 || *s.FurthestBehind != (admin.PartitionLag{Topic: "t", Partition: 1, Lag: 6}) {
 		t.Errorf("%+v", s)
 	}
-	ahead := map[protocol.TopicPartition]time.Time{{Topic: "t"}: noon.Add(time.Hour)}
-	if got := lagSeconds(&kadm.GroupMemberLag{Topic: "t", Lag: 1}, ahead, noon); got != 0.0 {
+	ahead := admin.UnreadTimes{{Topic: "t"}: noon.Add(time.Hour)}
+	if got := *ahead.LagSeconds(&kadm.GroupMemberLag{Topic: "t", Lag: 1}, noon); got != 0.0 {
 		t.Errorf("a record from the future: %v seconds", got)
 	}
 }
@@ -70,63 +67,64 @@ func TestExplainInWords(t *testing.T) {
 		return e
 	}
 	for name, c := range map[string]struct {
-		story story
-		want  string
+		report admin.GroupReport
+		want   string
 	}{
-		"stable": {story{Group: "g", State: "Stable", Members: 2, Inside: inside(func(*handlers.GroupExplanation) {})},
-			`Group g is Stable since 2026-01-02 11:59:00 (1m0s ago), with 2 members. Every member has its partitions.
+		"stable": {admin.GroupReport{Group: "g", State: "Stable", Members: 2, Coordinator: inside(func(*handlers.GroupExplanation) {})},
+			`Group g has been Stable since 2026-01-02 11:59:00 (1m0s ago), with 2 members. Every member has its assignment.
 
-Its members, in generation 4:
-  m1, client "app" at 10.0.0.1, a member since 2026-01-02 09:00:00 (3h0m ago)
+Members in generation 4:
+  m1, client "app" at 10.0.0.1, joined 2026-01-02 09:00:00 (3h0m ago)
   m2, client "app" at 10.0.0.2, instance "i1"
 
-The last rebalance began at 2026-01-02 11:58:55 (1m5s ago) and took 5s, because: member m3 left.
+The last rebalance started at 2026-01-02 11:58:55 (1m5s ago) and took 5s. Reason: member m3 left.
 
-It has read everything that it has offsets for.
+The group has no lag.
 `},
-		"waiting": {story{Group: "g", State: "PreparingRebalance", Members: 2, Records: 1, Seconds: &seconds, Worst: &place{"t", 3, 1}, Inside: inside(func(e *handlers.GroupExplanation) {
+		"waiting": {admin.GroupReport{Group: "g", State: "PreparingRebalance", Members: 2, Lag: 1, LagSeconds: &seconds, FurthestBehind: &admin.PartitionLag{Topic: "t", Partition: 3, Lag: 1}, Coordinator: inside(func(e *handlers.GroupExplanation) {
 			e.State, e.Members[1].Awaited = "PreparingRebalance", true
 			e.Rebalance = &handlers.ExplainedRebalance{Reason: "member m1 joined", Began: noon.Add(-time.Minute), Deadline: noon.Add(4 * time.Minute)}
 		})},
-			`Group g is PreparingRebalance since 2026-01-02 11:59:00 (1m0s ago), with 2 members. Nobody reads until all of them have joined, or their time is up.
+			`Group g has been PreparingRebalance since 2026-01-02 11:59:00 (1m0s ago), with 2 members. The coordinator is waiting for the members to join.
 
-It waits for 1 of 2 members:
+The rebalance is waiting for 1 of 2 members:
   m2, client "app" at 10.0.0.2, instance "i1"
-Whoever has not come by 2026-01-02 12:04:00 (in 4m0s) is put out, but for who has an instance, who may come until its session is over.
+Members that have not responded by 2026-01-02 12:04:00 (in 4m0s) are removed from the group.
+A static member stays until its session times out.
 
-It has been rebalancing since 2026-01-02 11:59:00 (1m0s ago), because: member m1 joined.
+The current rebalance started at 2026-01-02 11:59:00 (1m0s ago). Reason: member m1 joined.
 
-It is 1 record behind, 1m15s in time; furthest in t-3 with 1.
+The lag is 1 record, or 1m15s in time. Partition t-3 is furthest behind, by 1 record.
 `},
-		"beginning": {story{Group: "g", State: "PreparingRebalance", Members: 1, Inside: inside(func(e *handlers.GroupExplanation) {
+		"beginning": {admin.GroupReport{Group: "g", State: "PreparingRebalance", Members: 1, Coordinator: inside(func(e *handlers.GroupExplanation) {
 			e.State, e.Members, e.Generation = "PreparingRebalance", e.Members[:1], 0
 			e.Rebalance = &handlers.ExplainedRebalance{Reason: "m1 came", Began: noon.Add(-time.Minute), Deadline: noon.Add(2 * time.Second)}
 		})},
-			`Group g is PreparingRebalance since 2026-01-02 11:59:00 (1m0s ago), with 1 member. Nobody reads until all of them have joined, or their time is up.
+			`Group g has been PreparingRebalance since 2026-01-02 11:59:00 (1m0s ago), with 1 member. The coordinator is waiting for the members to join.
 
-Its members, in generation 0:
-  m1, client "app" at 10.0.0.1, a member since 2026-01-02 09:00:00 (3h0m ago)
-All have joined. Others may still come before it begins, at 2026-01-02 12:00:02 (in 2s) or a little later.
+Members in generation 0:
+  m1, client "app" at 10.0.0.1, joined 2026-01-02 09:00:00 (3h0m ago)
+All have joined. The coordinator waits for more members until at least 2026-01-02 12:00:02 (in 2s).
 
-It has been rebalancing since 2026-01-02 11:59:00 (1m0s ago), because: m1 came.
+The current rebalance started at 2026-01-02 11:59:00 (1m0s ago). Reason: m1 came.
 
-It has read everything that it has offsets for.
+The group has no lag.
 `},
 		// The last member went, and nobody had to be waited for: it took no time, and is over.
-		"left": {story{Group: "g", State: "Empty", Inside: inside(func(e *handlers.GroupExplanation) {
+		"left": {admin.GroupReport{Group: "g", State: "Empty", Coordinator: inside(func(e *handlers.GroupExplanation) {
 			e.State, e.Members = "Empty", nil
 			e.Rebalance = &handlers.ExplainedRebalance{Reason: "removing member m1 on heartbeat expiration.", Began: noon.Add(-time.Minute), Ended: noon.Add(-time.Minute)}
 		})},
-			`Group g is Empty since 2026-01-02 11:59:00 (1m0s ago), with 0 members. Nobody reads.
+			`Group g has been Empty since 2026-01-02 11:59:00 (1m0s ago), with 0 members. No consumer is running.
 
-The last rebalance began at 2026-01-02 11:59:00 (1m0s ago) and took 0s, because: removing member m1 on heartbeat expiration.
+The last rebalance started at 2026-01-02 11:59:00 (1m0s ago) and took 0s. Reason: removing member m1 on heartbeat expiration.
 
-It has read everything that it has offsets for.
+The group has no lag.
 `},
-		"outside": {story{Group: "g", State: "Empty", Records: 5, Worst: &place{"t", 0, 5}},
-			"Group g is Empty, with 0 members. Nobody reads.\n\nIt is 5 records behind; furthest in t-0 with 5.\n"},
+		"outside": {admin.GroupReport{Group: "g", State: "Empty", Lag: 5, FurthestBehind: &admin.PartitionLag{Topic: "t", Partition: 0, Lag: 5}},
+			"Group g is Empty, with 0 members. No consumer is running.\n\nThe lag is 5 records. Partition t-0 is furthest behind, by 5 records.\n"},
 	} {
-		if got := c.story.words(noon); got != c.want {
+		if got := formatGroup(&c.report, noon); got != c.want {
 			t.Errorf("%s:\n%s\nwant:\n%s", name, got, c.want)
 		}
 	}
@@ -137,36 +135,6 @@ func TestLength(t *testing.T) {
 		if got := length(d); got != want {
 			t.Errorf("%v: %s, want %s", d, got, want)
 		}
-	}
-}
-
-// explainer knows one group.
-type explainer struct{}
-
-func (explainer) Explain(_ context.Context, group string) (handlers.GroupExplanation, error) {
-	switch group {
-	case "a/b&c":
-		return handlers.GroupExplanation{Group: group, State: "Empty"}, nil
-	case "elsewhere":
-		return handlers.GroupExplanation{}, kerr.NotCoordinator
-	}
-	return handlers.GroupExplanation{}, kerr.GroupIDNotFound
-}
-
-func TestAskCoordinator(t *testing.T) {
-	s := httptest.NewServer(handlers.ExplainGroups(explainer{}))
-	address := s.Listener.Addr().String()
-	if e, err := askCoordinator(t.Context(), address, "a/b&c"); err != nil || e.Group != "a/b&c" || e.State != "Empty" {
-		t.Errorf("%+v, %v", e, err)
-	}
-	for group, want := range map[string]string{"elsewhere": "does not coordinate elsewhere", "gone": "404"} {
-		if _, err := askCoordinator(t.Context(), address, group); err == nil || !strings.Contains(err.Error(), want) {
-			t.Errorf("%s: %v", group, err)
-		}
-	}
-	s.Close()
-	if _, err := askCoordinator(t.Context(), address, "g"); err == nil || !strings.Contains(err.Error(), "no node serves operators at "+address) {
-		t.Errorf("nobody there: %v", err)
 	}
 }
 

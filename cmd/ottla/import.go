@@ -16,22 +16,25 @@ import (
 	"ottla/protocol/config"
 )
 
-const importHelp = `Make a data directory for "ottla serve" out of the directories of one stopped Apache Kafka node:
-all of log.dirs, and metadata.log.dir if that is another. It gets the same topics, ids, configs,
-records, offsets and committed offsets. Kafka's directories are not changed.
+const importHelp = `Create a data directory for "ottla serve" from the directories of one stopped Apache Kafka node
+in KRaft mode. Name every directory of log.dirs, and metadata.log.dir if it is separate. The new
+one-node cluster has the same topics, topic ids, configs, records and committed offsets. Kafka's
+directories are not changed.
 
-Give Kafka's server.properties with --config. It holds the retention and the other defaults of
-topics, which are stored in the new cluster.
+Pass Kafka's server.properties with --config. It holds the retention and other topic defaults,
+which the import stores in the new cluster.
 
-The import is refused if it would lose something: a replica that is missing, out of sync or corrupt,
-a tiered topic, message format v0 or v1, or a crashed node. --force imports what there is and
-lists what is missing. ACLs, SASL and TLS are not carried over, and a warning says so.`
+The import is refused if it would lose data: a replica that is missing, out of sync or corrupt, a
+topic with tiered storage, message format v0 or v1, or a node that crashed. --force imports what
+is there and lists what is missing. ACLs, SASL and TLS are not carried over, and a warning says so.`
 
 func newImport() *cobra.Command {
 	var o ottla.ImportOptions
 	var file string
 	c := &cobra.Command{
-		Use: "import KAFKA_LOG_DIR...", Short: "Make a data directory out of Apache Kafka's", Args: cobra.MinimumNArgs(1),
+		Use:     "import KAFKA_LOG_DIR...",
+		Short:   "Create a data directory from the log directories of a stopped Apache Kafka node",
+		Args:    cobra.MinimumNArgs(1),
 		Long:    importHelp,
 		Example: "  ottla import /var/lib/kafka/data --config /etc/kafka/server.properties --data /var/lib/ottla",
 		RunE: func(c *cobra.Command, args []string) (err error) {
@@ -51,10 +54,13 @@ func newImport() *cobra.Command {
 			return nil
 		},
 	}
-	c.Flags().StringVar(&o.Data, "data", "ottla-data", "the directory to make; empty, or not there yet")
-	c.Flags().StringVar(&file, "config", "", "Kafka's server.properties; its topic defaults are stored in the new cluster")
-	c.Flags().BoolVar(&o.Link, "link", false, "share the files of closed segments by hard links instead of copying them")
-	c.Flags().BoolVar(&o.Force, "force", false, "import despite losses or a crash of Kafka, and list what is missing")
+	c.Flags().StringVar(&o.Data, "data", "ottla-data",
+		"the data `DIR` to create; it must be empty or not exist")
+	c.Flags().StringVar(&file, "config", "",
+		"Kafka's server.properties `FILE`; its topic defaults are stored in the new cluster")
+	c.Flags().BoolVar(&o.Link, "link", false, "hard-link closed segments instead of copying them")
+	c.Flags().BoolVar(&o.Force, "force", false,
+		"import even if data would be lost or Kafka crashed, and list what is missing")
 	return c
 }
 
@@ -97,15 +103,15 @@ func printImportResult(w io.Writer, o ottla.ImportOptions, done *ottla.Imported)
 		command += " --listen 127.0.0.1:9092"
 	}
 	if len(done.Properties) > 0 && o.Properties == nil {
-		fmt.Fprintln(w, "the command below switches off the default retention; use its --set at every start, "+
+		fmt.Fprintln(w, "the command below turns off the default retention; keep its --set options at every start "+
 			"until you have set the retention that you want")
 	} else if len(done.Properties) > 0 {
-		fmt.Fprintln(w, "the cluster cannot store what the command below gives with --set; use it at every start")
+		fmt.Fprintln(w, "the --set options below are not stored in the cluster; keep them at every start")
 	}
 	for _, name := range slices.Sorted(maps.Keys(done.Properties)) {
 		command += " --set " + shellQuote(name+"="+done.Properties[name])
 	}
-	fmt.Fprintln(w, "serve them with:", command)
+	fmt.Fprintln(w, "start the node with:", command)
 }
 
 var plainShellWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)

@@ -37,7 +37,7 @@ func TestImportListsLossesAndPrintsASafeCommand(t *testing.T) {
 		"warning: access control", "missing: partition old-1", "left out: SCRAM credentials (1)",
 		"left out: broker 1: listener.name.plaintext.ssl.keystore.password",
 		"stored as cluster default: log.retention.ms=2592000000",
-		"serve them with: ottla serve --data '" + filepath.Dir(data) + `/it'\''s new' --listen 127.0.0.1:9092 ` +
+		"start the node with: ottla serve --data '" + filepath.Dir(data) + `/it'\''s new' --listen 127.0.0.1:9092 ` +
 			"--set offsets.retention.minutes=99999\n",
 	} {
 		if !strings.Contains(out, want) {

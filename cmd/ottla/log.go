@@ -13,7 +13,12 @@ import (
 )
 
 func newLog() *cobra.Command {
-	c := &cobra.Command{Use: "log", Short: "Look at data folders", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
+	c := &cobra.Command{
+		Use:   "log",
+		Short: "Check data directories offline",
+		Args:  cobra.NoArgs,
+		RunE:  showHelp,
+	}
 	c.AddCommand(newLogVerify())
 	return c
 }
@@ -21,15 +26,23 @@ func newLog() *cobra.Command {
 func newLogVerify() *cobra.Command {
 	var out output
 	c := &cobra.Command{
-		Use: "verify FOLDER", Short: "Check a data folder, or one partition's folder, without changing it", Args: cobra.ExactArgs(1),
-		Long: "Check everything that a start would believe: batches (CRC, order of offsets and leader epochs), indexes, leader epochs, producer snapshots, the list of folders and\n" +
-			"the checkpoints. Nothing is changed; no process may be using the folder. What is found is one of\n\n" +
-			"  note     worth knowing\n" +
-			"  rebuilt  a start builds it anew from the records\n" +
-			"  tail     an end that was never flushed: a start cuts it off\n" +
-			"  damage   what was durable is not what was written\n\n" +
-			"The exit code tells whether there is damage.",
-		Example: "  ottla log verify ottla-data\n  ottla log verify ottla-data/numbers-0 --output json",
+		Use:   "verify DIR",
+		Short: "Check a data directory or one partition directory for corruption",
+		Long: `Check the files that a node relies on at startup: batches (CRC, order of offsets and leader
+epochs), indexes, leader epoch files, producer snapshots, the list of partition directories and
+the checkpoints. The command changes nothing. Stop the node first.
+
+Each finding has one of these severities:
+
+  note     for information only
+  rebuilt  the node rebuilds the file from the records at its next start
+  tail     the end of a log was never flushed; the node truncates it at its next start
+  damage   data that was durable is corrupt or missing
+
+The command exits with 1 if any finding has the severity "damage".`,
+		Example: `  ottla log verify ottla-data
+  ottla log verify ottla-data/numbers-0 --output json`,
+		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			dir, err := filepath.Abs(args[0])
 			if err != nil {
@@ -37,13 +50,13 @@ func newLogVerify() *cobra.Command {
 			}
 			v, err := log.Verify(vfs.OS{}, filepath.ToSlash(dir))
 			if errors.Is(err, vfs.ErrLocked) {
-				return fmt.Errorf("%w: stop it first", err)
+				return fmt.Errorf("%w: stop the node first", err)
 			}
 			if err == nil {
 				err = printVerification(c, &out, v)
 			}
 			if err == nil && v.Damaged() > 0 {
-				err = fmt.Errorf("%s: %d damaged", args[0], v.Damaged())
+				err = fmt.Errorf(`%s is corrupt: %s of severity "damage"`, args[0], count(int64(v.Damaged()), "finding"))
 			}
 			return err
 		},

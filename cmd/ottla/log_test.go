@@ -23,7 +23,7 @@ func TestLogVerify(t *testing.T) {
 	b := broker{data: data, address: n.Addr().String()}
 	b.ottla(t, "", "topic", "create", "numbers")
 	b.ottla(t, "1\n2\n3\n", "produce", "numbers")
-	if _, err := run(t.Context(), nil, "log", "verify", data); err == nil || !strings.Contains(err.Error(), "stop it first") {
+	if _, err := run(t.Context(), nil, "log", "verify", data); err == nil || !strings.Contains(err.Error(), "stop the node first") {
 		t.Errorf("beside a running node: %v", err)
 	}
 	if err := n.Close(context.Background()); err != nil {
@@ -45,7 +45,7 @@ func TestLogVerify(t *testing.T) {
 		t.Fatal(err)
 	}
 	out, err := run(t.Context(), nil, "log", "verify", data, "--output", "json")
-	if err == nil || !strings.Contains(err.Error(), "1 damaged") {
+	if err == nil || !strings.Contains(err.Error(), `1 finding of severity "damage"`) {
 		t.Errorf("damaged: %v", err)
 	}
 	var v log.Verification

@@ -1,8 +1,8 @@
 // Command ottla is the broker and its tools in one binary.
 //
-// `ottla serve` runs a node; the other commands are clients that speak Kafka's protocol to any broker, or read files of a data folder (dump, log).
-// main.go holds the command tree; one file per command. The commands print tables for people and, with --output json, one JSON value for scripts;
-// what is said about the work itself (progress, warnings, logs) goes to standard error.
+// `ottla serve` runs a node. The other commands are Kafka clients that work against any broker, or
+// offline tools that read a data directory (dump, log, import). Results go to standard output, as
+// tables or, with --output json, as JSON. Progress, warnings and logs go to standard error.
 package main
 
 import (
@@ -19,7 +19,8 @@ import (
 )
 
 func main() {
-	// The first signal asks for an orderly end; after it the default action is back, so that a second one ends the process at once.
+	// The first signal starts a clean shutdown. It also restores the default action, so that a
+	// second signal ends the process at once.
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
 	err := newRoot().ExecuteContext(ctx)
@@ -43,14 +44,24 @@ func report(stderr io.Writer, err error, signaled bool) int {
 
 func newRoot() *cobra.Command {
 	root := &cobra.Command{
-		Use:           "ottla",
-		Short:         "A Kafka broker in one binary, and its tools",
-		Long:          "ottla is a Kafka broker in one binary. `ottla serve` runs a node with no configuration at all;\nthe other commands talk to any Kafka broker.",
+		Use:   "ottla",
+		Short: "A Kafka broker and its command-line tools in one binary",
+		Long: `ottla is a Kafka broker and its command-line tools in one binary.
+
+"ottla serve" runs a node and needs no configuration. The topic, group, txn, config, cluster,
+produce and consume commands connect to the brokers given with --brokers. The dump, log and import
+commands work on files and need no running node.`,
+		Example: `  ottla serve
+  seq 1000 | ottla produce numbers
+  ottla consume numbers --exit-at-end`,
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		Args:          cobra.NoArgs,
-		RunE:          func(c *cobra.Command, _ []string) error { return c.Help() },
+		RunE:          showHelp,
 	}
-	root.AddCommand(newServe(), newTopic(), newGroup(), newTxn(), newConfig(), newCluster(), newProduce(), newConsume(), newDump(), newLog(), newImport(), newVersion())
+	root.AddCommand(newServe(), newTopic(), newGroup(), newTxn(), newConfig(), newCluster(),
+		newProduce(), newConsume(), newDump(), newLog(), newImport(), newVersion())
+	root.SetHelpFunc(printHelp)
+	explainUsageErrors(root)
 	return root
 }

@@ -16,11 +16,11 @@ import (
 type output struct{ format string }
 
 func (o *output) flag(c *cobra.Command) {
-	c.Flags().StringVarP(&o.format, "output", "o", "table", "table or json")
+	c.Flags().StringVarP(&o.format, "output", "o", "table", "output `FORMAT`: table or json")
 	_ = c.RegisterFlagCompletionFunc("output", cobra.FixedCompletions([]string{"table", "json"}, cobra.ShellCompDirectiveNoFileComp)) // fails only for an unknown flag
-	c.PreRunE = func(*cobra.Command, []string) error {
+	c.PreRunE = func(c *cobra.Command, _ []string) error {
 		if o.format != "table" && o.format != "json" {
-			return fmt.Errorf("--output %s: want table or json", o.format)
+			return usageErrorf(c, "invalid --output %q: use table or json", o.format)
 		}
 		return nil
 	}

@@ -41,34 +41,50 @@ var (
 func newProduce() *cobra.Command {
 	var f produceFlags
 	c := &cobra.Command{
-		Use: "produce TOPIC", Short: "Write lines from standard input or a file, a record each", Args: cobra.ExactArgs(1), ValidArgsFunction: f.to.completeTopics,
-		Example: "  seq 1000 | ottla produce numbers\n  ottla produce events --file events.jsonl --compression zstd",
-		RunE:    func(c *cobra.Command, args []string) error { return f.run(c.Context(), c.InOrStdin(), args[0]) },
+		Use:   "produce TOPIC",
+		Short: "Produce one record for each line of standard input or a file",
+		Long: `Produce one record for each line of standard input or a file, and wait until the broker has
+acknowledged them all. A topic that does not exist is created if the broker allows it.
+
+A leading byte order mark and a carriage return at the end of a line are dropped, and UTF-16 or
+UTF-32 text with a byte order mark is converted to UTF-8; --raw turns this off. After a signal or
+a failure, the command prints how many records were acknowledged and how many were not.`,
+		Example: `  seq 1000 | ottla produce numbers
+  echo alice:42 | ottla produce scores --key-separator : --header source=shell
+  ottla produce events --file events.jsonl --compression zstd`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: f.to.completeTopics,
+		RunE:              func(c *cobra.Command, args []string) error { return f.run(c.Context(), c.InOrStdin(), args[0]) },
 	}
 	f.to.flag(c)
-	c.Flags().StringVarP(&f.file, "file", "f", "-", "the file to read; - is standard input")
-	c.Flags().StringVarP(&f.keySeparator, "key-separator", "K", "", "what separates key and value in a line; empty: no keys")
-	c.Flags().StringVarP(&f.key, "key", "k", "", "the key of every record")
-	c.Flags().StringArrayVarP(&f.headers, "header", "H", nil, "NAME=VALUE on every record, repeatable")
-	c.Flags().Int32VarP(&f.partition, "partition", "p", -1, "the partition; -1 spreads by key")
-	c.Flags().StringVar(&f.acks, "acks", "all", "0, 1 or all")
-	c.Flags().StringVarP(&f.codec, "compression", "z", "none", "none, gzip, snappy, lz4 or zstd")
-	c.Flags().Int32Var(&f.maxBytes, "max-bytes", 1000012, "the largest line and the largest batch, in bytes; the topic's max.message.bytes must allow it")
-	c.Flags().BoolVar(&f.idempotent, "idempotent", true, "write each record exactly once (needs acks=all)")
+	c.Flags().StringVarP(&f.file, "file", "f", "-", "`FILE` to read; - is standard input")
+	c.Flags().StringVarP(&f.keySeparator, "key-separator", "K", "",
+		"split each line into key and value at the first `SEPARATOR`")
+	c.Flags().StringVarP(&f.key, "key", "k", "", "`KEY` of every record whose line has none")
+	c.Flags().StringArrayVarP(&f.headers, "header", "H", nil, "header of every record, as `KEY=VALUE`; repeatable")
+	c.Flags().Int32VarP(&f.partition, "partition", "p", -1, "partition to produce to; -1 chooses by key")
+	c.Flags().StringVar(&f.acks, "acks", "all", "`ACKS` to wait for: 0, 1 or all")
+	c.Flags().StringVarP(&f.codec, "compression", "z", "none",
+		"compression `CODEC`: none, gzip, snappy, lz4 or zstd")
+	c.Flags().Int32Var(&f.maxBytes, "max-bytes", 1000012,
+		"largest line and largest batch, in bytes; the topic's max.message.bytes must allow it")
+	c.Flags().BoolVar(&f.idempotent, "idempotent", true,
+		"use the idempotent producer, so that retries write no duplicates; applies only with --acks all")
 	c.Flags().BoolVar(&f.progress, "progress", false, "print progress even if standard error is not a terminal")
 	c.Flags().BoolVar(&f.raw, "raw", false,
-		"split at line feeds and change no byte: keep a byte order mark and carriage returns, convert no UTF-16")
+		"split at line feeds and change no byte: keep a byte order mark and carriage returns, and do not convert "+
+			"UTF-16 or UTF-32")
 	return c
 }
 
 func (f *produceFlags) options(topic string) ([]kgo.Opt, error) {
 	codec, ok := codecs[f.codec]
 	if !ok {
-		return nil, fmt.Errorf("--compression %s: want none, gzip, snappy, lz4 or zstd", f.codec)
+		return nil, fmt.Errorf("invalid --compression %q: use none, gzip, snappy, lz4 or zstd", f.codec)
 	}
 	a, ok := acks[f.acks]
 	if !ok {
-		return nil, fmt.Errorf("--acks %s: want 0, 1 or all", f.acks)
+		return nil, fmt.Errorf("invalid --acks %q: use 0, 1 or all", f.acks)
 	}
 	opts := []kgo.Opt{kgo.DefaultProduceTopic(topic), kgo.ProducerBatchCompression(codec), kgo.RequiredAcks(a), kgo.AllowAutoTopicCreation(), kgo.RecordDeliveryTimeout(deliveryTimeout),
 		kgo.ProducerBatchMaxBytes(f.maxBytes), kgo.BrokerMaxWriteBytes(max(100<<20, 2*f.maxBytes))}
@@ -105,12 +121,13 @@ func (f *produceFlags) run(ctx context.Context, in io.Reader, topic string) erro
 		// Opening a named pipe blocks until it has a writer.
 		file, err := interruptibly(ctx, func() (*os.File, error) { return os.Open(f.file) })
 		if err != nil {
-			return err
+			return fmt.Errorf("cannot read --file: %w", err)
 		}
 		defer file.Close() // read only: nothing to lose
 		in = file
 	}
-	p := &production{produceFlags: f, parsedHeaders: headers, meter: startProgress("produced", f.progress)}
+	p := &production{produceFlags: f, topic: topic, parsedHeaders: headers,
+		meter: startProgress("produced", f.progress)}
 	defer p.meter.end()
 	stopping, stop := context.WithCancel(ctx)
 	defer stop()
@@ -146,6 +163,7 @@ func regularFileSize(in io.Reader) (size int64, regular bool) {
 // production is one run of produce.
 type production struct {
 	*produceFlags
+	topic         string
 	parsedHeaders []kgo.RecordHeader
 	input         *lineReader
 	fromFile      bool      // the input is a regular file
@@ -192,7 +210,7 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 	}
 	flushErr := cl.Flush(alive)
 	if failure := p.failure.Load(); failure != nil {
-		return errors.Join(*failure, readErr)
+		return errors.Join(cannot("produce to topic "+p.topic, *failure, ""), readErr)
 	}
 	return cmp.Or(readErr, flushErr)
 }
@@ -221,7 +239,7 @@ func (p *production) summary() string {
 func (f *produceFlags) recordHeaders() ([]kgo.RecordHeader, error) {
 	pairs, err := configPairs(f.headers)
 	if err != nil {
-		return nil, err
+		return nil, fmt.Errorf("--header: %w", err)
 	}
 	var hs []kgo.RecordHeader
 	for k, v := range pairs {

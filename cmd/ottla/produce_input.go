@@ -63,7 +63,8 @@ func (l *lineReader) next() ([]byte, error) {
 		if len(text) > l.limit {
 			l.lines++
 			l.overlong = more
-			return nil, fmt.Errorf("line %d is longer than --max-bytes %d", l.lines, l.limit)
+			return nil, fmt.Errorf("line %d is longer than --max-bytes %d; raise it, and if necessary "+
+				"the topic's max.message.bytes", l.lines, l.limit)
 		}
 		if !more {
 			l.lines++

@@ -35,30 +35,51 @@ type serveFlags struct {
 func newServe() *cobra.Command {
 	var f serveFlags
 	c := &cobra.Command{
-		Use: "serve", Short: "Run a node", Args: cobra.NoArgs,
-		Example: "  ottla serve\n  ottla serve --data /var/lib/ottla --listen :9092 --advertise broker.example.org:9092\n  ottla serve --config server.properties --set log.retention.hours=24",
-		RunE:    func(c *cobra.Command, _ []string) error { return f.run(c) },
+		Use:   "serve",
+		Short: "Run a node",
+		Long: `Run a node in the foreground. Without flags, the node stores its data in ./ottla-data, accepts
+Kafka clients on port 9092, and serves /readyz, /healthz and /metrics on 127.0.0.1:9080.
+
+A node with an empty data directory starts a new cluster, unless --join names an existing one.
+Every other setting is a Kafka property, given with --config or --set. The log goes to standard
+error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at once.`,
+		Example: `  ottla serve
+  ottla serve --data /var/lib/ottla --listen :9092 --advertise broker.example.org:9092
+  ottla serve --config server.properties --set log.retention.hours=24
+  ottla serve --data d2 --listen :9192 --http "" --join localhost:9092 --secret-file d1/cluster.secret`,
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
 	}
-	c.Flags().StringVar(&f.node.Data, "data", "", "the folder of all data (default \"ottla-data\", or log.dirs of --config)")
-	c.Flags().StringVar(&f.node.Listen, "listen", "", "HOST:PORT for Kafka clients; port 0 chooses one (default \":9092\", or listeners of --config)")
-	c.Flags().StringVar(&f.node.Advertise, "advertise", "", "HOST:PORT that clients are told to connect to (default: the local address of their connection)")
-	c.Flags().StringVar(&f.node.HTTP, "http", "127.0.0.1:9080", "HOST:PORT for /readyz, /healthz and /metrics; port 0 chooses one; empty: none")
-	c.Flags().Int32Var(&f.nodeID, "node-id", 1, "this node's number (if not given: the one in the data folder, else what the cluster gives, else 1)")
-	c.Flags().StringSliceVar(&f.node.Join, "join", nil, "HOST:PORT[,...] of nodes of a cluster to join, if the folder is empty")
-	c.Flags().IntVar(&f.node.BootstrapExpect, "bootstrap-expect", 0, "found a cluster when so many empty nodes of --join see one another, this one among them")
-	c.Flags().StringVar(&f.secretFile, "secret-file", "", "the secret of the cluster to join, as its nodes have it in their data folder's cluster.secret (or the variable "+secretVariable+")")
-	c.Flags().StringVar(&f.file, "config", "", "a Kafka server.properties file")
-	c.Flags().StringArrayVar(&f.set, "set", nil, "KEY=VALUE, a property that overrides the file's; repeatable")
-	c.Flags().StringVar(&f.logLevel, "log-level", "info", "debug, info, warn or error")
-	c.Flags().BoolVar(&f.logJSON, "log-json", false, "log as JSON lines")
-	c.Flags().DurationVar(&f.drain, "drain", 10*time.Second, "how long a stop waits for replies under way")
+	c.Flags().StringVar(&f.node.Data, "data", "", "`DIR` that holds all data (default: log.dirs, or else \"ottla-data\")")
+	c.Flags().StringVar(&f.node.Listen, "listen", "",
+		"`HOST:PORT` for Kafka clients; port 0 picks a free port (default: listeners, or else \":9092\")")
+	c.Flags().StringVar(&f.node.Advertise, "advertise", "",
+		"`HOST:PORT` that clients and other nodes are told to connect to (default: advertised.listeners, or else "+
+			"the address that the client connected to)")
+	c.Flags().StringVar(&f.node.HTTP, "http", "127.0.0.1:9080",
+		"`HOST:PORT` for /readyz, /healthz and /metrics; port 0 picks a free port, and \"\" turns HTTP off")
+	c.Flags().Int32Var(&f.nodeID, "node-id", 1,
+		"this node's `ID`; if not given, it comes from node.id or the data directory, or the cluster assigns one "+
+			"to a joining node")
+	c.Flags().StringSliceVar(&f.node.Join, "join", nil,
+		"nodes of the cluster to join, as `HOST:PORT[,...]`; needed only while the data directory is empty")
+	c.Flags().IntVar(&f.node.BootstrapExpect, "bootstrap-expect", 0,
+		"bootstrap a new cluster once `N` empty nodes of --join, including this one, can reach each other")
+	c.Flags().StringVar(&f.secretFile, "secret-file", "",
+		"`FILE` with the cluster's secret: a copy of cluster.secret from a node's data directory (default: the "+
+			"secret in $OTTLA_SECRET)")
+	c.Flags().StringVar(&f.file, "config", "", "Kafka server.properties `FILE`")
+	c.Flags().StringArrayVar(&f.set, "set", nil, "set a property, as `KEY=VALUE`; overrides --config; repeatable")
+	c.Flags().StringVar(&f.logLevel, "log-level", "info", "log `LEVEL`: debug, info, warn or error")
+	c.Flags().BoolVar(&f.logJSON, "log-json", false, "write the log as JSON lines")
+	c.Flags().DurationVar(&f.drain, "drain", 10*time.Second, "how long a shutdown waits for requests in flight")
 	return c
 }
 
 func (f *serveFlags) logger() (*slog.Logger, error) {
 	var level slog.Level
 	if err := level.UnmarshalText([]byte(f.logLevel)); err != nil {
-		return nil, fmt.Errorf("--log-level: %w", err)
+		return nil, fmt.Errorf("invalid --log-level %q: use debug, info, warn or error", f.logLevel)
 	}
 	o := &slog.HandlerOptions{Level: level}
 	if f.logJSON {
@@ -73,7 +94,7 @@ func (f *serveFlags) properties() (map[string]string, error) {
 	if f.file != "" {
 		file, err := os.Open(f.file)
 		if err != nil {
-			return nil, err
+			return nil, fmt.Errorf("cannot read --config: %w", err)
 		}
 		defer file.Close() // read only: nothing to lose
 		if props, err = config.ParseProperties(file); err != nil {
@@ -83,7 +104,7 @@ func (f *serveFlags) properties() (map[string]string, error) {
 	for _, s := range f.set {
 		k, v, ok := strings.Cut(s, "=")
 		if k = strings.TrimSpace(k); !ok || k == "" || strings.ContainsAny(k, ": \t") {
-			return nil, fmt.Errorf("--set %q: want KEY=VALUE", config.Mask(s))
+			return nil, fmt.Errorf("invalid --set %q: use the form KEY=VALUE", config.Mask(s))
 		}
 		props[k] = v
 	}
@@ -123,7 +144,10 @@ func (f *serveFlags) secret() (string, error) {
 		return strings.TrimSpace(os.Getenv(secretVariable)), nil
 	}
 	text, err := os.ReadFile(f.secretFile)
-	return strings.TrimSpace(string(text)), err
+	if err != nil {
+		return "", fmt.Errorf("cannot read --secret-file: %w", err)
+	}
+	return strings.TrimSpace(string(text)), nil
 }
 
 func (f *serveFlags) run(c *cobra.Command) error {
@@ -145,10 +169,11 @@ func (f *serveFlags) run(c *cobra.Command) error {
 		f.node.NodeID = &f.nodeID
 	}
 	if err := tuneThreads(); err != nil {
-		logger.Warn("threads are scheduled as any others, which costs some CPU", "error", err)
+		logger.Warn("cannot tune thread scheduling; the node may use more CPU", "error", err)
 	}
 	if err := batch.GiveWay(); err != nil {
-		logger.Warn("large compressed batches may have others wait for milliseconds", "error", err)
+		logger.Warn("cannot lower the priority of decompression threads; large compressed batches may delay "+
+			"other requests by milliseconds", "error", err)
 	}
 	if limit, err := limits.CgroupMemory(os.DirFS("/")); err == nil { // the node logs an error
 		limits.LimitRuntime(limit)

@@ -16,7 +16,12 @@ import (
 
 func newTopic() *cobra.Command {
 	var to connection
-	c := &cobra.Command{Use: "topic", Short: "Create, list, describe, alter and delete topics", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
+	c := &cobra.Command{
+		Use:   "topic",
+		Short: "Create, list, describe, alter and delete topics",
+		Args:  cobra.NoArgs,
+		RunE:  showHelp,
+	}
 	to.flag(c)
 	c.AddCommand(newTopicCreate(&to), newTopicList(&to), newTopicDescribe(&to), newTopicAlter(&to), newTopicDelete(&to))
 	return c
@@ -28,7 +33,7 @@ func configPairs(args []string) (map[string]*string, error) {
 	for _, a := range args {
 		k, v, ok := strings.Cut(a, "=")
 		if !ok || k == "" {
-			return nil, fmt.Errorf("%q: want KEY=VALUE", a)
+			return nil, fmt.Errorf("invalid argument %q: use the form KEY=VALUE", a)
 		}
 		m[k] = &v
 	}
@@ -41,17 +46,23 @@ func newTopicCreate(to *connection) *cobra.Command {
 	var configs []string
 	var out output
 	c := &cobra.Command{
-		Use: "create NAME...", Short: "Create topics", Args: cobra.MinimumNArgs(1),
+		Use:   "create NAME...",
+		Short: "Create topics",
+		Long: `Create topics. Without --replication-factor and without default.replication.factor on the brokers,
+an ottla cluster gives each partition up to three replicas, and adds replicas as nodes join.`,
+		Example: `  ottla topic create orders --partitions 6
+  ottla topic create prices --replication-factor 3 --config cleanup.policy=compact`,
+		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
+			pairs, err := configPairs(configs)
+			if err != nil {
+				return usageErrorf(c, "--config: %w", err)
+			}
 			adm, done, err := to.admin(c.Context())
 			if err != nil {
 				return err
 			}
 			defer done()
-			pairs, err := configPairs(configs)
-			if err != nil {
-				return err
-			}
 			rs, err := adm.CreateTopics(c.Context(), partitions, factor, pairs, names...)
 			if err != nil {
 				return err
@@ -60,7 +71,7 @@ func newTopicCreate(to *connection) *cobra.Command {
 			var failed []error
 			for _, r := range rs.Sorted() {
 				if r.Err != nil {
-					failed = append(failed, refused(r.Topic, r.Err, r.ErrMessage))
+					failed = append(failed, cannot("create topic "+r.Topic, r.Err, r.ErrMessage))
 					continue
 				}
 				t.rows = append(t.rows, []any{r.Topic, protocol.TopicID(r.ID).String(), r.NumPartitions, r.ReplicationFactor})
@@ -71,38 +82,25 @@ func newTopicCreate(to *connection) *cobra.Command {
 			return errors.Join(append(failed, out.print(c, t))...)
 		},
 	}
-	c.Flags().Int32VarP(&partitions, "partitions", "p", -1, "how many; -1 is the cluster's default")
-	c.Flags().Int16VarP(&factor, "replication-factor", "r", -1, "copies of each partition; -1 is the cluster's choice")
-	c.Flags().StringArrayVarP(&configs, "config", "c", nil, "KEY=VALUE, repeatable")
+	c.Flags().Int32VarP(&partitions, "partitions", "p", -1,
+		"number of partitions; -1 uses the cluster's num.partitions")
+	c.Flags().Int16VarP(&factor, "replication-factor", "r", -1,
+		"replicas of each partition; -1 uses the cluster's default")
+	c.Flags().StringArrayVarP(&configs, "config", "c", nil, "topic config, as `KEY=VALUE`; repeatable")
 	out.flag(c)
 	return c
-}
-
-// refused is the error of one topic in words, the server's where it sent some; nil without an error.
-func refused(topic string, err error, words string) error {
-	if err == nil {
-		return nil
-	}
-	if words == "" {
-		return fmt.Errorf("%s: %w", topic, err)
-	}
-	return fmt.Errorf("%s: %w (%s)", topic, err, words)
-}
-
-// allRefused joins what went wrong with each answer of a call.
-func allRefused[R any](answers []R, refused func(R) error) error {
-	var failed []error
-	for _, r := range answers {
-		failed = append(failed, refused(r))
-	}
-	return errors.Join(failed...)
 }
 
 func newTopicList(to *connection) *cobra.Command {
 	var internal bool
 	var out output
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List topics", Args: cobra.NoArgs,
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List topics",
+		Example: `  ottla topic list
+  ottla topic list --internal --output json`,
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			adm, done, err := to.admin(c.Context())
 			if err != nil {
@@ -124,7 +122,7 @@ func newTopicList(to *connection) *cobra.Command {
 			return out.print(c, t)
 		},
 	}
-	c.Flags().BoolVar(&internal, "internal", false, "internal topics too")
+	c.Flags().BoolVar(&internal, "internal", false, "include internal topics such as __consumer_offsets")
 	out.flag(c)
 	return c
 }
@@ -133,7 +131,14 @@ func newTopicDescribe(to *connection) *cobra.Command {
 	var out output
 	var configs bool
 	c := &cobra.Command{
-		Use: "describe NAME...", Short: "Describe topics: partitions with leader, replicas and offsets, or configuration", Args: cobra.MinimumNArgs(1), ValidArgsFunction: to.completeTopics,
+		Use:   "describe NAME...",
+		Short: "Show the partitions or the configs of topics",
+		Long: `Show each partition's leader, leader epoch, replicas, in-sync replicas (ISR), and start and end
+offsets. With --configs, show the topic's configs and where each value comes from.`,
+		Example: `  ottla topic describe orders
+  ottla topic describe orders --configs`,
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: to.completeTopics,
 		RunE: func(c *cobra.Command, names []string) error {
 			adm, done, err := to.admin(c.Context())
 			if err != nil {
@@ -151,7 +156,7 @@ func newTopicDescribe(to *connection) *cobra.Command {
 			return out.print(c, t)
 		},
 	}
-	c.Flags().BoolVar(&configs, "configs", false, "the configuration in force instead of the partitions")
+	c.Flags().BoolVar(&configs, "configs", false, "show the configs instead of the partitions")
 	out.flag(c)
 	return c
 }
@@ -162,7 +167,8 @@ func describePartitions(ctx context.Context, adm *kadm.Client, names []string) (
 	if err != nil {
 		return t, err
 	}
-	if err := topics.Error(); err != nil {
+	describeError := func(d kadm.TopicDetail) error { return cannot("describe topic "+d.Topic, d.Err, "") }
+	if err := joinEach(topics.Sorted(), describeError); err != nil {
 		return t, err
 	}
 	starts, err := adm.ListStartOffsets(ctx, names...)
@@ -191,7 +197,7 @@ func describeConfigs(ctx context.Context, adm *kadm.Client, names []string) (tab
 	}
 	for _, r := range rs {
 		if r.Err != nil {
-			return t, refused(r.Name, r.Err, r.ErrMessage)
+			return t, cannot("describe topic "+r.Name, r.Err, r.ErrMessage)
 		}
 		slices.SortFunc(r.Configs, func(a, b kadm.Config) int { return strings.Compare(a.Key, b.Key) })
 		for _, v := range r.Configs {
@@ -201,68 +207,15 @@ func describeConfigs(ctx context.Context, adm *kadm.Client, names []string) (tab
 	return t, nil
 }
 
-func newTopicAlter(to *connection) *cobra.Command {
-	var partitions int
-	var set, unset []string
-	c := &cobra.Command{
-		Use: "alter NAME...", Short: "Add partitions, set and unset configuration", Args: cobra.MinimumNArgs(1), ValidArgsFunction: to.completeTopics,
-		RunE: func(c *cobra.Command, names []string) error {
-			adm, done, err := to.admin(c.Context())
-			if err != nil {
-				return err
-			}
-			defer done()
-			pairs, err := configPairs(set)
-			if err != nil {
-				return err
-			}
-			var changes []kadm.AlterConfig
-			for k, v := range pairs {
-				changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: v})
-			}
-			for _, k := range unset {
-				changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k})
-			}
-			if len(changes) == 0 && partitions == 0 {
-				return errors.New("nothing to do: give --partitions, --set or --unset")
-			}
-			if len(changes) > 0 {
-				if err := alterConfigs(c.Context(), adm, changes, names); err != nil {
-					return err
-				}
-				warnNoEffect(c, config.TopicOverride, pairs)
-			}
-			if partitions > 0 {
-				return growTopics(c.Context(), adm, partitions, names)
-			}
-			return nil
-		},
-	}
-	c.Flags().IntVarP(&partitions, "partitions", "p", 0, "the new number of partitions")
-	c.Flags().StringArrayVar(&set, "set", nil, "KEY=VALUE, repeatable")
-	c.Flags().StringArrayVar(&unset, "unset", nil, "KEY, back to its default; repeatable")
-	return c
-}
-
-func alterConfigs(ctx context.Context, adm *kadm.Client, changes []kadm.AlterConfig, names []string) error {
-	rs, err := adm.AlterTopicConfigs(ctx, changes, names...)
-	if err != nil {
-		return err
-	}
-	return allRefused(rs, func(r kadm.AlterConfigsResponse) error { return refused(r.Name, r.Err, r.ErrMessage) })
-}
-
-func growTopics(ctx context.Context, adm *kadm.Client, partitions int, names []string) error {
-	rs, err := adm.UpdatePartitions(ctx, partitions, names...)
-	if err != nil {
-		return err
-	}
-	return allRefused(rs.Sorted(), func(r kadm.CreatePartitionsResponse) error { return refused(r.Topic, r.Err, r.ErrMessage) })
-}
-
 func newTopicDelete(to *connection) *cobra.Command {
 	return &cobra.Command{
-		Use: "delete NAME...", Aliases: []string{"rm"}, Short: "Delete topics and all their records", Args: cobra.MinimumNArgs(1), ValidArgsFunction: to.completeTopics,
+		Use:               "delete NAME...",
+		Aliases:           []string{"rm"},
+		Short:             "Delete topics and all their records",
+		Long:              `Delete topics and all their records. The command does not ask for confirmation.`,
+		Example:           `  ottla topic delete orders prices`,
+		Args:              cobra.MinimumNArgs(1),
+		ValidArgsFunction: to.completeTopics,
 		RunE: func(c *cobra.Command, names []string) error {
 			adm, done, err := to.admin(c.Context())
 			if err != nil {
@@ -273,7 +226,9 @@ func newTopicDelete(to *connection) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			return allRefused(rs.Sorted(), func(r kadm.DeleteTopicResponse) error { return refused(r.Topic, r.Err, r.ErrMessage) })
+			return joinEach(rs.Sorted(), func(r kadm.DeleteTopicResponse) error {
+				return cannot("delete topic "+r.Topic, r.Err, r.ErrMessage)
+			})
 		},
 	}
 }

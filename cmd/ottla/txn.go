@@ -10,11 +10,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
 )
 
 func newTxn() *cobra.Command {
 	var to connection
-	c := &cobra.Command{Use: "txn", Short: "List, describe, explain and abort transactions", Args: cobra.NoArgs, RunE: func(c *cobra.Command, _ []string) error { return c.Help() }}
+	c := &cobra.Command{
+		Use:   "txn",
+		Short: "List, describe, explain and abort transactions",
+		Args:  cobra.NoArgs,
+		RunE:  showHelp,
+	}
 	to.flag(c)
 	c.AddCommand(newTxnList(&to), newTxnDescribe(&to), newTxnExplain(&to), newTxnAbort(&to))
 	return c
@@ -25,7 +32,12 @@ func newTxnList(to *connection) *cobra.Command {
 	var longer time.Duration
 	var out output
 	c := &cobra.Command{
-		Use: "list", Aliases: []string{"ls"}, Short: "List transactional ids, and since when their transactions are open", Args: cobra.NoArgs,
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List transactional ids and how long their transactions have been open",
+		Example: `  ottla txn list
+  ottla txn list --longer 1m`,
+		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			adm, done, err := to.admin(c.Context())
 			if err != nil {
@@ -45,7 +57,7 @@ func newTxnList(to *connection) *cobra.Command {
 				return err
 			}
 			for _, d := range all.Sorted() {
-				open, isOpen := openFor(&d, time.Now())
+				open, isOpen := admin.TxnOpenFor(&d, time.Now())
 				if d.Err != nil || longer > 0 && (!isOpen || open < longer) {
 					continue // it is gone since, or not asked for
 				}
@@ -58,25 +70,24 @@ func newTxnList(to *connection) *cobra.Command {
 			return out.print(c, t)
 		},
 	}
-	c.Flags().StringSliceVar(&states, "state", nil, "only ids in these states: Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, CompleteAbort")
-	c.Flags().DurationVar(&longer, "longer", 0, "only transactions that are open for longer than this")
+	c.Flags().StringSliceVar(&states, "state", nil,
+		"list only ids in these `STATES`: Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, "+
+			"CompleteAbort")
+	c.Flags().DurationVar(&longer, "longer", 0, "list only transactions that have been open for longer than this")
 	out.flag(c)
 	return c
-}
-
-// openFor is since when a transaction is open; false if none is.
-func openFor(d *kadm.DescribedTransaction, now time.Time) (time.Duration, bool) {
-	switch d.State {
-	case "Ongoing", "PrepareCommit", "PrepareAbort":
-		return max(now.Sub(time.UnixMilli(d.StartTimestamp)), 0), true
-	}
-	return 0, false
 }
 
 func newTxnDescribe(to *connection) *cobra.Command {
 	var out output
 	c := &cobra.Command{
-		Use: "describe ID...", Short: "Describe transactions: the partitions that they write to, and from where on consumers wait for them", Args: cobra.MinimumNArgs(1),
+		Use:   "describe ID...",
+		Short: "Show the partitions of open transactions",
+		Long: `Show the partitions of each transactional id's open transaction. FIRST OFFSET is the transaction's
+first record in the partition. HELD BACK is the number of records, of any producer, that
+read_committed consumers cannot read yet.`,
+		Example: `  ottla txn describe checkout-1`,
+		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, ids []string) error {
 			adm, done, err := to.admin(c.Context())
 			if err != nil {
@@ -85,15 +96,15 @@ func newTxnDescribe(to *connection) *cobra.Command {
 			defer done()
 			t := table{columns: []string{"id", "state", "topic", "partition", "first offset", "held back"}}
 			for _, id := range ids {
-				s, err := tellTxn(c.Context(), adm, id)
+				s, err := admin.ExplainTxn(c.Context(), adm, id)
 				if err != nil {
-					return err
+					return cannot("describe transactional id "+id, err, "")
 				}
 				if len(s.Partitions) == 0 {
 					t.rows = append(t.rows, []any{id, s.State, nil, nil, nil, nil})
 				}
 				for _, p := range s.Partitions {
-					t.rows = append(t.rows, []any{id, s.State, p.Topic, p.Partition, p.First, p.Held})
+					t.rows = append(t.rows, []any{id, s.State, p.Topic, p.Partition, optional(p.FirstOffset), p.HeldBack})
 				}
 			}
 			return out.print(c, t)
@@ -105,7 +116,12 @@ func newTxnDescribe(to *connection) *cobra.Command {
 
 func newTxnAbort(to *connection) *cobra.Command {
 	return &cobra.Command{
-		Use: "abort ID...", Short: "Abort open transactions; their producers are shut out and have to begin again", Args: cobra.MinimumNArgs(1),
+		Use:   "abort ID...",
+		Short: "Abort open transactions and fence their producers",
+		Long: `Abort the open transaction of each transactional id. This fences the id's producer, as a new
+instance of it would: the application has to create a new producer.`,
+		Example: `  ottla txn abort checkout-1`,
+		Args:    cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, ids []string) error {
 			adm, done, err := to.admin(c.Context())
 			if err != nil {
@@ -114,9 +130,9 @@ func newTxnAbort(to *connection) *cobra.Command {
 			defer done()
 			for _, id := range ids {
 				if err := to.abortTxn(c.Context(), adm, id); err != nil {
-					return fmt.Errorf("%s: %w", id, err)
+					return cannot("abort the transaction of "+id, err, "")
 				}
-				fmt.Fprintf(c.OutOrStdout(), "%s is aborted\n", id)
+				fmt.Fprintf(c.OutOrStdout(), "aborted the transaction of %s\n", id)
 			}
 			return nil
 		},
@@ -125,12 +141,12 @@ func newTxnAbort(to *connection) *cobra.Command {
 
 // abortTxn takes the id over, as another instance of its producer would: that aborts what is open.
 func (f *connection) abortTxn(ctx context.Context, adm *kadm.Client, id string) error {
-	d, err := describeTxn(ctx, adm, id)
+	d, err := admin.DescribeTxn(ctx, adm, id)
 	switch {
 	case err != nil:
 		return err
 	case d.State != "Ongoing":
-		return fmt.Errorf("it has no open transaction: its state is %s", d.State)
+		return fmt.Errorf("no transaction is in progress (state %s)", d.State)
 	}
 	cl, err := f.client(ctx)
 	if err != nil {
@@ -159,16 +175,3 @@ func (f *connection) abortTxn(ctx context.Context, adm *kadm.Client, id string) 
 
 // abortTimeout is how long partitions may take to be told.
 const abortTimeout = 30 * time.Second
-
-// describeTxn is what the coordinator knows of an id that exists.
-func describeTxn(ctx context.Context, adm *kadm.Client, id string) (*kadm.DescribedTransaction, error) {
-	all, err := adm.DescribeTransactions(ctx, id)
-	if err != nil {
-		return nil, err
-	}
-	d := all[id]
-	if errors.Is(d.Err, kerr.TransactionalIDNotFound) {
-		return nil, fmt.Errorf("there is no transactional id %s", id)
-	}
-	return &d, d.Err
-}

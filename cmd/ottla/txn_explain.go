@@ -1,7 +1,6 @@
 package main
 
 import (
-	"context"
 	"fmt"
 	"io"
 	"slices"
@@ -9,50 +8,34 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 
+	"ottla/internal/admin"
 	"ottla/protocol"
 )
-
-// txnStory is all that is known of a transactional id.
-type txnStory struct {
-	ID          string         `json:"id"`
-	State       string         `json:"state"`
-	Producer    int64          `json:"producer"`
-	Epoch       int16          `json:"epoch"`
-	Coordinator int32          `json:"coordinator"`
-	Began       *time.Time     `json:"began"`    // null: no transaction is open
-	Deadline    *time.Time     `json:"deadline"` // when it is aborted; null as began
-	Partitions  []txnPartition `json:"partitions"`
-}
-
-// txnPartition is a partition that belongs to the open transaction.
-type txnPartition struct {
-	Topic     string     `json:"topic"`
-	Partition int32      `json:"partition"`
-	First     *int64     `json:"first_offset"` // null: nothing was written there yet, or the transaction has ended there
-	Last      *time.Time `json:"last_written"` // null as first_offset
-	Held      int64      `json:"held_back"`    // records that consumers of committed ones may not read yet, whoever's they are
-}
 
 func newTxnExplain(to *connection) *cobra.Command {
 	var out output
 	c := &cobra.Command{
-		Use: "explain ID", Short: "Say in words how a transaction is: since when it is open, when it is aborted, who waits for it", Args: cobra.ExactArgs(1),
+		Use:   "explain ID",
+		Short: "Explain a transaction's state, timeout and effect on consumers",
+		Long: `Explain the transaction of a transactional id: how long it has been open, when it times out, and
+how many records it holds back from read_committed consumers.`,
+		Example: "  ottla txn explain checkout-1",
+		Args:    cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) error {
 			adm, done, err := to.admin(c.Context())
 			if err != nil {
 				return err
 			}
 			defer done()
-			s, err := tellTxn(c.Context(), adm, args[0])
+			r, err := admin.ExplainTxn(c.Context(), adm, args[0])
 			if err != nil {
-				return err
+				return cannot("describe transactional id "+args[0], err, "")
 			}
 			if out.json() {
-				return out.value(c, s)
+				return out.value(c, r)
 			}
-			_, err = io.WriteString(c.OutOrStdout(), s.words(time.Now()))
+			_, err = io.WriteString(c.OutOrStdout(), formatTxn(r, time.Now()))
 			return err
 		},
 	}
@@ -60,89 +43,53 @@ func newTxnExplain(to *connection) *cobra.Command {
 	return c
 }
 
-// tellTxn gathers what the coordinator and the partitions' leaders say.
-func tellTxn(ctx context.Context, adm *kadm.Client, id string) (*txnStory, error) {
-	d, err := describeTxn(ctx, adm, id)
-	if err != nil {
-		return nil, err
-	}
-	s := &txnStory{ID: id, State: d.State, Producer: d.ProducerID, Epoch: d.ProducerEpoch, Coordinator: d.Coordinator, Partitions: []txnPartition{}}
-	if _, open := openFor(d, time.Now()); !open {
-		return s, nil
-	}
-	began := time.UnixMilli(d.StartTimestamp)
-	deadline := began.Add(time.Duration(d.TimeoutMillis) * time.Millisecond)
-	s.Began, s.Deadline = &began, &deadline
-	if len(d.Topics) == 0 {
-		return s, nil
-	}
-	producers, err := adm.DescribeProducers(ctx, d.Topics)
-	if err != nil {
-		return nil, err
-	}
-	ends, err := adm.ListEndOffsets(ctx, d.Topics.Topics()...)
-	if err != nil {
-		return nil, err
-	}
-	stable, err := adm.ListCommittedOffsets(ctx, d.Topics.Topics()...)
-	if err != nil {
-		return nil, err
-	}
-	for _, t := range d.Topics.Sorted() {
-		for _, n := range t.Partitions {
-			p := txnPartition{Topic: t.Topic, Partition: n}
-			end, _ := ends.Lookup(t.Topic, n)
-			limit, _ := stable.Lookup(t.Topic, n)
-			p.Held = max(end.Offset-limit.Offset, 0)
-			if w, ok := producers[t.Topic].Partitions[n].ActiveProducers[d.ProducerID]; ok && w.CurrentTxnStartOffset >= 0 {
-				last := time.UnixMilli(w.LastTimestamp)
-				p.First, p.Last = &w.CurrentTxnStartOffset, &last
-			}
-			s.Partitions = append(s.Partitions, p)
-		}
-	}
-	return s, nil
-}
-
-// words is the story for people.
-func (s *txnStory) words(now time.Time) string {
+// formatTxn writes the report as text.
+func formatTxn(r *admin.TxnReport, now time.Time) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "Transactional id %s is of producer %d, epoch %d, and coordinated by broker %d.\n", protocol.Printable(s.ID), s.Producer, s.Epoch, s.Coordinator)
-	switch s.State {
+	fmt.Fprintf(&b, "Transactional id %s has producer id %d and epoch %d. Its coordinator is broker %d.\n",
+		protocol.Printable(r.ID), r.Producer, r.Epoch, r.Coordinator)
+	switch r.State {
 	case "Empty":
-		b.WriteString("Its producer has begun no transaction yet.\n")
+		b.WriteString("Its producer has not started a transaction yet.\n")
 	case "CompleteCommit":
 		b.WriteString("No transaction is open. The last one was committed.\n")
 	case "CompleteAbort":
 		b.WriteString("No transaction is open. The last one was aborted.\n")
 	case "Ongoing":
-		fmt.Fprintf(&b, "A transaction is open since %s (%s). ", clock(*s.Began), ago(now.Sub(*s.Began)))
-		if left := s.Deadline.Sub(now); left > 0 {
-			fmt.Fprintf(&b, "It is aborted in %s unless its producer ends it.\n", length(left))
+		fmt.Fprintf(&b, "A transaction has been open since %s. ", pastTime(*r.Began, now))
+		if left := r.Deadline.Sub(now); left > 0 {
+			fmt.Fprintf(&b, "It times out and is aborted in %s unless its producer ends it.\n", length(left))
 		} else {
-			b.WriteString("Its time is over, and it is about to be aborted.\n")
+			b.WriteString("It has timed out and is about to be aborted.\n")
 		}
+	case "PrepareCommit", "PrepareAbort":
+		outcome := map[string]string{"PrepareCommit": "committed", "PrepareAbort": "aborted"}[r.State]
+		fmt.Fprintf(&b, "The transaction that started at %s is being %s. The partitions below are waiting for "+
+			"its marker.\n", pastTime(*r.Began, now), outcome)
 	default:
-		fmt.Fprintf(&b, "A transaction that began at %s (%s) is being %s: the partitions below are yet to be told.\n", clock(*s.Began), ago(now.Sub(*s.Began)), map[string]string{"PrepareCommit": "committed", "PrepareAbort": "aborted"}[s.State])
+		fmt.Fprintf(&b, "Its state is %s.\n", protocol.Printable(r.State))
 	}
-	s.tellPartitions(&b, now)
+	writeTxnPartitions(&b, r, now)
 	return b.String()
 }
 
-func (s *txnStory) tellPartitions(b *strings.Builder, now time.Time) {
-	if len(s.Partitions) == 0 {
+func writeTxnPartitions(b *strings.Builder, r *admin.TxnReport, now time.Time) {
+	if len(r.Partitions) == 0 {
 		return
 	}
-	b.WriteString("\nIts partitions:\n")
-	for _, p := range s.Partitions {
-		fmt.Fprintf(b, "  %s-%d", p.Topic, p.Partition)
-		if p.First == nil {
-			b.WriteString(", where nothing of it is open\n")
+	b.WriteString("\nPartitions:\n")
+	for _, p := range r.Partitions {
+		fmt.Fprintf(b, "  %s-%d: ", p.Topic, p.Partition)
+		if p.FirstOffset == nil {
+			b.WriteString("no uncommitted records of this transaction\n")
 			continue
 		}
-		fmt.Fprintf(b, " from offset %d on, last written %s; consumers of committed records wait for %s there\n", *p.First, ago(now.Sub(*p.Last)), count(p.Held, "record"))
+		fmt.Fprintf(b, "first offset %d, last write %s; %s held back from read_committed consumers\n",
+			*p.FirstOffset, ago(now.Sub(*p.LastWritten)), count(p.HeldBack, "record"))
 	}
-	if slices.ContainsFunc(s.Partitions, func(p txnPartition) bool { return p.Held > 0 }) && s.State == "Ongoing" {
-		fmt.Fprintf(b, "\nottla txn abort %s ends it now, and shuts its producer out.\n", protocol.Printable(s.ID))
+	holdsBack := slices.ContainsFunc(r.Partitions, func(p admin.TxnPartition) bool { return p.HeldBack > 0 })
+	if holdsBack && r.State == "Ongoing" {
+		fmt.Fprintf(b, "\nTo abort it now and fence its producer, run: ottla txn abort %s\n",
+			protocol.Printable(shellQuote(r.ID)))
 	}
 }

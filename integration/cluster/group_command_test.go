@@ -105,14 +105,14 @@ func TestGroupCommands(t *testing.T) {
 	same(t, "describe", p.table(t, []string{"group", "topic", "partition", "committed", "end", "lag"}, "group", "describe", "g"), [][]any{{"g", "t", 0., 10., 15., 5.}, {"g", "t", 1., nil, 0., 0.}})
 	same(t, "members", p.table(t, []string{"group", "instance", "client", "partitions"}, "group", "describe", "g", "--members"), [][]any{{"g", nil, "the-reader", 2.}})
 	text, _, _ := p.run(t, "group", "explain", "g")
-	matches(t, "explain", text, `^Group g is Stable since \S+ \S+ \(\S+ ago\), with 1 member. Every member has its partitions.
+	matches(t, "explain", text, `^Group g has been Stable since \S+ \S+ \(\S+ ago\), with 1 member. Every member has its assignment.
 
-Its members, in generation 1:
-  the-reader-\S+, client "the-reader" at 127.0.0.1, a member since \S+ \S+ \(\S+ ago\)
+Members in generation 1:
+  the-reader-\S+, client "the-reader" at 127.0.0.1, joined \S+ \S+ \(\S+ ago\)
 
-The last rebalance began at \S+ \S+ \(\S+ ago\) and took \S+, because: Adding new member the-reader-\S+ .*
+The last rebalance started at \S+ \S+ \(\S+ ago\) and took \S+. Reason: Adding new member the-reader-\S+ .*
 
-It is 5 records behind, \S+ in time; furthest in t-0 with 5.
+The lag is 5 records, or \S+ in time. Partition t-0 is furthest behind, by 5 records.
 $`)
 	for _, args := range [][]string{{"group", "delete", "g"}, {"group", "reset-offsets", "g", "--to", "start"}} {
 		if _, complaint, err := p.run(t, args...); err == nil {
@@ -126,9 +126,9 @@ $`)
 		return rows, reflect.DeepEqual(rows, [][]any{{"g", "Empty"}})
 	})
 	text, _, _ = p.run(t, "group", "explain", "g")
-	matches(t, "explain of an empty group", text, "^Group g is Empty since \\S+ \\S+ \\(\\S+ ago\\), with 0 members. Nobody reads.\n"+
-		"\nThe last rebalance began at \\S+ \\S+ \\(\\S+ ago\\) and took 0s, because: explicit `LeaveGroup` request for \\(the-reader-\\S+\\) members; client reason: .*\n"+
-		"\nIt is 5 records behind, \\S+ in time; furthest in t-0 with 5.\n$")
+	matches(t, "explain of an empty group", text, "^Group g has been Empty since \\S+ \\S+ \\(\\S+ ago\\), with 0 members. No consumer is running.\n"+
+		"\nThe last rebalance started at \\S+ \\S+ \\(\\S+ ago\\) and took 0s. Reason: explicit `LeaveGroup` request for \\(the-reader-\\S+\\) members; client reason: .*\n"+
+		"\nThe lag is 5 records, or \\S+ in time. Partition t-0 is furthest behind, by 5 records.\n$")
 
 	columns := []string{"topic", "partition", "before", "after"}
 	want := [][]any{{"t", 0., 10., 0.}, {"t", 1., nil, 0.}}

@@ -34,13 +34,13 @@ func TestTxnCommands(t *testing.T) {
 	same(t, "list what takes long", p.table(t, nil, "txn", "list", "--longer", "1h"), [][]any(nil))
 	same(t, "describe", p.table(t, []string{"id", "topic", "partition", "first_offset", "held_back"}, "txn", "describe", "shop"), [][]any{{"shop", "t", 0., 3., 5.}})
 	text, _, _ := p.run(t, "txn", "explain", "shop")
-	matches(t, "explain", text, `^Transactional id shop is of producer \d+, epoch 1, and coordinated by broker 1.
-A transaction is open since \S+ \S+ \(\S+ ago\). It is aborted in \S+ unless its producer ends it.
+	matches(t, "explain", text, `^Transactional id shop has producer id \d+ and epoch 1. Its coordinator is broker 1.
+A transaction has been open since \S+ \S+ \(\S+ ago\). It times out and is aborted in \S+ unless its producer ends it.
 
-Its partitions:
-  t-0 from offset 3 on, last written \S+ ago; consumers of committed records wait for 5 records there
+Partitions:
+  t-0: first offset 3, last write \S+ ago; 5 records held back from read_committed consumers
 
-ottla txn abort shop ends it now, and shuts its producer out.
+To abort it now and fence its producer, run: ottla txn abort shop
 $`)
 	if out, complaint, err := p.run(t, "txn", "abort", "shop"); err != nil {
 		t.Fatalf("%v %q %q", err, out, complaint)

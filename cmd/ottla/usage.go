@@ -1,0 +1,62 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+)
+
+// showHelp is the RunE of a command that only groups other commands. Cobra does not check the
+// arguments of a command without one, so a mistyped subcommand would exit with 0.
+func showHelp(c *cobra.Command, _ []string) error { return c.Help() }
+
+// printHelp is cobra's help with the flag descriptions wrapped. A custom template could do the same,
+// but text/template keeps the linker from dropping unused methods.
+func printHelp(c *cobra.Command, _ []string) {
+	const width = 100
+	usage, local, inherited := c.UsageString(), c.LocalFlags(), c.InheritedFlags()
+	usage = strings.Replace(usage, local.FlagUsages(), local.FlagUsagesWrapped(width), 1)
+	usage = strings.Replace(usage, inherited.FlagUsages(), inherited.FlagUsagesWrapped(width), 1)
+	fmt.Fprintf(c.OutOrStdout(), "%s\n\n%s", strings.TrimSpace(cmp.Or(c.Long, c.Short)), usage)
+}
+
+// usageErrorf reports a wrong command line, and points to the command's help.
+func usageErrorf(c *cobra.Command, format string, args ...any) error {
+	return fmt.Errorf("%w\nSee \"%s --help\"", fmt.Errorf(format, args...), c.CommandPath())
+}
+
+// explainUsageErrors makes c and its subcommands name the wrong argument or flag.
+func explainUsageErrors(c *cobra.Command) {
+	c.SuggestionsMinimumDistance = 2
+	c.SetFlagErrorFunc(func(c *cobra.Command, err error) error { return usageErrorf(c, "%w", err) })
+	if check := c.Args; check != nil {
+		c.Args = func(c *cobra.Command, args []string) error {
+			if err := check(c, args); err != nil {
+				return argumentError(c, args, err)
+			}
+			return nil
+		}
+	}
+	for _, sub := range c.Commands() {
+		explainUsageErrors(sub)
+	}
+}
+
+// argumentError replaces cobra's count of arguments with the name that the usage line gives them.
+func argumentError(c *cobra.Command, args []string, cause error) error {
+	names := strings.Fields(c.Use)[1:]
+	switch {
+	case c.HasSubCommands() && len(args) > 0:
+		if similar := c.SuggestionsFor(args[0]); len(similar) > 0 {
+			return usageErrorf(c, "unknown command %q; did you mean %q?", args[0], similar[0])
+		}
+		return usageErrorf(c, "unknown command %q", args[0])
+	case len(args) < len(names):
+		return usageErrorf(c, "missing argument %s", strings.TrimSuffix(names[len(args)], "..."))
+	case len(args) > len(names) && !strings.Contains(c.Use, "..."):
+		return usageErrorf(c, "unexpected argument %q", args[len(names)])
+	}
+	return usageErrorf(c, "%w", cause)
+}
