@@ -41,7 +41,8 @@ func (d *decision) alterAssignments(req *kmsg.AlterPartitionAssignmentsRequest) 
 		}
 		resp.Topics = append(resp.Topics, reply)
 	}
-	if d.records = slices.DeleteFunc(d.records, func(r *record.Record) bool { return r == nil }); len(d.records) > 0 {
+	d.records = slices.DeleteFunc(d.records, func(r *record.Record) bool { return r == nil })
+	if len(d.records) > 0 && !hasTag(&req.UnknownTags, protocol.KeepBalancingTag) {
 		d.postponeBalancing()
 	}
 	return d.divisible(resp)

@@ -80,6 +80,9 @@ func TestReplicationFactorGoesUpAndDownToOneNode(t *testing.T) {
 	matches(t, "down", stderr, "warning: topic t has min.insync.replicas=2: with 2 replicas")
 	c.wantInSync("t", [3]int{4, 4, 4})
 	same(t, "leaders", c.nodes[0].table(t, []string{"leader"}, "topic", "describe", "t"), leaders)
+	if configs, _ := c.ottla("config", "list", "cluster"); strings.Contains(configs, "ottla.balance.not.before.ms") {
+		t.Errorf("balancing is paused:\n%s", configs)
+	}
 
 	c.ottla("cluster", "drain", "2")
 	c.ottla("cluster", "drain", "3")
