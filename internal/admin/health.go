@@ -60,6 +60,9 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 	via := quorum.via
 	defer via.close()
 	if !via.isBroker {
+		if len(quorum.findings) > 0 {
+			return quorum.findings, nil
+		}
 		return nil, fmt.Errorf("the metadata quorum has a leader, but the node at %s is only a controller and cannot "+
 			"report on partitions; give --brokers the address of a broker", via.address)
 	}
