@@ -2,277 +2,47 @@ package ottla
 
 import (
 	"context"
-	"errors"
-	"fmt"
 	"log/slog"
 	"net"
-	"path"
-	"slices"
-	"strconv"
-	"unicode"
 
-	"ottla/log/checkpoint"
 	"ottla/log/vfs"
-	"ottla/protocol"
-	"ottla/protocol/config"
-	"ottla/protocol/listener"
 )
 
-// Config is what a node is started with. The zero value works: data in ./ottla-data, port 9092 on every address, no HTTP.
+// Config configures a node. The zero value works: data in ./ottla-data, port 9092 on all interfaces,
+// no HTTP. A field that is set overrides the property with the same purpose.
 type Config struct {
-	// Data is the folder of all data; empty means log.dirs of Properties, else "ottla-data".
+	// Data is the data directory. Empty means log.dirs of Properties, else "ottla-data".
 	Data string
-	// Listen is HOST:PORT for Kafka clients (port 0 chooses one); empty means listeners of Properties, else ":9092".
+	// Listen is the HOST:PORT for Kafka clients and other nodes; port 0 picks a free port. Empty means
+	// listeners of Properties, else ":9092".
 	Listen string
-	// Advertise is HOST:PORT that clients are told to connect to; empty means advertised.listeners of Properties, else the local address of each connection.
+	// Advertise is the HOST:PORT that clients and other nodes are told to connect to. Empty means
+	// advertised.listeners of Properties, else the local address of each connection.
 	Advertise string
-	// HTTP is HOST:PORT for readiness, health and metrics; empty means none.
+	// HTTP is the HOST:PORT for readiness, health and metrics. Empty means no HTTP server.
 	HTTP string
-	// NodeID is this node's number; nil means node.id of Properties, else the one in the data folder, else 1.
+	// NodeID is the node's id. Nil means node.id of Properties, else the id in the data directory,
+	// else 1 in a new cluster, else an id that the cluster assigns.
 	NodeID *int32
-	// Join is HOST:PORT of nodes of a cluster that this node joins when its folders are empty: it never founds one alone then.
+	// Join lists the HOST:PORT of nodes of the cluster to join. A node with Join and an empty data
+	// directory never bootstraps a cluster on its own.
 	Join []string
-	// BootstrapExpect founds a cluster when so many nodes with empty folders see one another, this one among them; Join and BootstrapExpect are the same on all of them. Zero: never.
+	// BootstrapExpect bootstraps a cluster once this many nodes with empty data directories, this one
+	// included, see each other. Join and BootstrapExpect must be the same on all of them. Zero: never.
 	BootstrapExpect int
-	// Secret is what the nodes of a cluster prove to one another: a line of at least 16 characters. Empty means that of the data folder, which is minted when a cluster is founded.
+	// Secret authenticates the nodes of a cluster to each other: one line of at least 16 characters.
+	// Empty means the secret in the data directory, which a new cluster generates.
 	Secret string
 	// Properties are Kafka's broker configs by name. Blanks around names, values and list items are
 	// ignored. An invalid value is an error, and so is a setting that asks for encryption,
 	// authentication or authorization. A name that has no effect is logged.
 	Properties map[string]string
-	// Logger takes what the node has to say; nil means slog.Default().
+	// Logger receives the node's log. Nil means slog.Default().
 	Logger *slog.Logger
-	// FS is the disk; nil means the operating system's.
+	// FS is the file system. Nil means the operating system's.
 	FS vfs.FS
-	// DialFunc connects to other nodes; nil means TCP.
+	// DialFunc connects to other nodes. Nil means TCP.
 	DialFunc func(ctx context.Context, network, address string) (net.Conn, error)
-	// ListenFunc opens the listener for Kafka clients; nil means TCP.
+	// ListenFunc opens the listener for Listen. Nil means TCP.
 	ListenFunc func(ctx context.Context, network, address string) (net.Listener, error)
-}
-
-const (
-	defaultData = "ottla-data"
-	firstNodeID = 1
-)
-
-// settings is a Config with everything that Properties decide filled in.
-type settings struct {
-	Config
-	dirs      []string           // log directories; the metadata log lives in the first
-	nodeID    *protocol.BrokerID // nil: the data folder's, or the first
-	roles     protocol.Roles
-	addresses listener.Plan
-}
-
-// resolve checks the Config and fills in its defaults. It creates no file and opens no socket, so a
-// refusal leaves nothing behind.
-func (c Config) resolve() (*settings, error) {
-	s := &settings{Config: c}
-	if s.Logger == nil {
-		s.Logger = slog.Default()
-	}
-	if s.ListenFunc == nil {
-		s.ListenFunc = (&net.ListenConfig{}).Listen
-	}
-	if s.DialFunc == nil {
-		s.DialFunc = (&net.Dialer{Control: endUnheard}).DialContext
-	}
-	var err error
-	if s.FS == nil {
-		if s.FS, err = vfs.System(); err != nil {
-			return nil, err
-		}
-	}
-	s.Properties, err = config.Normalize(c.Properties)
-	if err := errors.Join(listener.CheckSecurity(s.Properties), err, config.ValidateProperties(s.Properties)); err != nil {
-		return nil, err
-	}
-	s.resolveRoles()
-	for _, step := range []func() error{s.resolveDirs, s.resolveNodeID, s.resolveAddresses} {
-		if err := step(); err != nil {
-			return nil, err
-		}
-	}
-	s.warnUnused(c)
-	return s, nil
-}
-
-// static reads the properties alone. They have passed config.ValidateProperties.
-func (s *settings) static() config.Values { return config.Values{Static: s.Properties} }
-
-// refuse is the error about a property that stops the start.
-func (s *settings) refuse(name, format string, args ...any) error {
-	return config.Refuse(name, s.Properties[name], format, args...)
-}
-
-// warnUnused logs, by cause, every property that has no effect. given is the Config before resolve.
-func (s *settings) warnUnused(given Config) {
-	u := config.FindUnused(s.Properties)
-	dormant := listener.DormantSecurity(s.Properties)
-	isDormant := func(name string) bool { return slices.Contains(dormant, name) }
-	for _, w := range []struct {
-		cause string
-		names []string
-	}{
-		{"every client is admitted, without encryption or authentication", dormant},
-		{"not supported by this version", slices.DeleteFunc(u.Unsupported, isDormant)},
-		{"this version opens one listener, for clients and controllers", s.addresses.Unused},
-		{"overridden by a flag", s.overridden(given)},
-		{"overridden by another property", u.Shadowed},
-		{"topic configs, which are set on a topic", u.TopicLevel},
-		{"unknown names", slices.DeleteFunc(u.Unknown, isDormant)},
-	} {
-		if len(w.names) > 0 {
-			s.Logger.Warn("these properties have no effect", "names", w.names, "cause", w.cause)
-		}
-	}
-}
-
-// overridden lists the properties in whose place a field of the given Config decides.
-func (s *settings) overridden(given Config) (names []string) {
-	add := func(overrides bool, properties ...string) {
-		for _, name := range properties {
-			if overrides && s.Properties[name] != "" {
-				names = append(names, name)
-			}
-		}
-	}
-	add(given.Advertise != "", "advertised.listeners")
-	add(len(given.Join) > 0, bootstrapKey, votersKey)
-	add(given.Listen != "", "listeners")
-	for _, name := range []string{"log.dir", "log.dirs"} {
-		add(given.Data != "" && given.Data != s.Properties[name], name)
-	}
-	for _, name := range []string{"broker.id", "node.id"} {
-		add(given.NodeID != nil && int64(*given.NodeID) != s.static().Int(name), name)
-	}
-	return names
-}
-
-func (s *settings) resolveDirs() error {
-	if s.Data != "" {
-		s.dirs = []string{s.Data}
-		return nil
-	}
-	for _, name := range []string{"log.dirs", "log.dir"} {
-		if s.Properties[name] != "" {
-			return s.listDirs(name)
-		}
-	}
-	s.dirs = []string{defaultData}
-	return nil
-}
-
-// listDirs takes the directories that a property names.
-func (s *settings) listDirs(name string) error {
-	for _, dir := range s.static().List(name) {
-		if dir = s.existingSpelling(path.Clean(dir)); slices.Contains(s.dirs, dir) {
-			return s.refuse(name, "the list names %s twice", config.Mask(dir))
-		}
-		s.dirs = append(s.dirs, dir)
-	}
-	cordoned := s.static().List("cordoned.log.dirs")
-	for _, dir := range cordoned {
-		listed := slices.ContainsFunc(s.dirs, func(d string) bool { return absolute(d) == absolute(dir) })
-		if !listed && (dir != "*" || len(cordoned) > 1) {
-			return s.refuse("cordoned.log.dirs", "want either * or directories of %s", name)
-		}
-	}
-	return nil
-}
-
-// existingSpelling returns dir in ISO-8859-1 if only that spelling holds a node's data. An earlier
-// release named the directory with the undecoded bytes of an ISO-8859-1 file.
-func (s *settings) existingSpelling(dir string) string {
-	var latin1 []byte
-	for _, r := range dir {
-		if r > unicode.MaxLatin1 {
-			return dir
-		}
-		latin1 = append(latin1, byte(r))
-	}
-	exists := func(name string) bool {
-		_, err := s.FS.Stat(path.Join(name, checkpoint.MetaName))
-		return err == nil
-	}
-	if string(latin1) != dir && !exists(dir) && exists(string(latin1)) {
-		return string(latin1)
-	}
-	return dir
-}
-
-// resolveNodeID takes NodeID, else node.id, else broker.id. Beside node.id, broker.id=-1 is unset.
-func (s *settings) resolveNodeID() error {
-	v := s.static()
-	var id int64
-	switch {
-	case s.NodeID != nil:
-		if id = int64(*s.NodeID); id < 0 {
-			return fmt.Errorf("node id %d: must be at least 0", id)
-		}
-	case v.IsSet("node.id"):
-		if id = v.Int("node.id"); v.Int("broker.id") != -1 && v.Int("broker.id") != id {
-			return s.refuse("broker.id", "differs from node.id=%d: remove broker.id, the older name", id)
-		}
-	case v.IsSet("broker.id"):
-		if id = v.Int("broker.id"); id < 0 {
-			return s.refuse("broker.id", "must be at least 0: remove it to have an id chosen")
-		}
-	default:
-		return nil
-	}
-	s.nodeID = new(protocol.BrokerID(id))
-	return nil
-}
-
-// resolveAddresses decides where the node listens, what it advertises, and which nodes it joins.
-func (s *settings) resolveAddresses() error {
-	quorum, err := parseQuorumSettings(s.Properties)
-	if err != nil {
-		return err
-	}
-	s.addresses, err = listener.Resolve(listener.Options{
-		Properties: s.Properties, Listen: s.Listen, Advertise: s.Advertise, Quorum: slices.Concat(quorum.addresses, s.Join),
-		Broker: s.has(protocol.RoleBroker), Controller: s.has(protocol.RoleController), Joins: len(s.Join) > 0,
-	})
-	if err != nil {
-		return err
-	}
-	s.Listen, s.Advertise = s.addresses.Listen, s.addresses.Advertise
-	if err := s.resolveQuorum(quorum); err != nil {
-		return err
-	}
-	return s.checkJoin()
-}
-
-// checkJoin refuses addresses that nobody can dial, and a founding by fewer nodes than are named: two halves could found one each.
-func (s *settings) checkJoin() error {
-	for _, a := range s.Join {
-		if !dialable(a) {
-			return fmt.Errorf("--join %s: want HOST:PORT", a)
-		}
-	}
-	if e := s.BootstrapExpect; e != 0 && e != len(s.Join) {
-		return fmt.Errorf("--bootstrap-expect %d: it has to be the number of addresses of --join, which names %d; this node's own is one of them", e, len(s.Join))
-	}
-	return nil
-}
-
-// dialable tells whether an address has a host and a port other than 0.
-func dialable(address string) bool {
-	host, port, err := splitAddress(address)
-	return err == nil && host != "" && port != 0
-}
-
-// splitAddress reads HOST:PORT with a numeric port.
-func splitAddress(a string) (host string, port uint16, err error) {
-	host, text, err := net.SplitHostPort(a)
-	if err != nil {
-		return "", 0, err
-	}
-	n, err := strconv.ParseUint(text, 10, 16)
-	if err != nil {
-		return "", 0, fmt.Errorf("%s: the port must be a number from 0 to 65535", a)
-	}
-	return host, uint16(n), nil
 }

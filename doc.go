@@ -1,7 +1,6 @@
-// Package ottla runs a node of a Kafka-compatible broker: Start wires the packages together, and is the embedding API.
+// Package ottla embeds a Kafka-compatible broker in a Go program or test.
 //
-// It is the only package that knows every concrete type. The parts, in the order in which a node starts them (and, backwards, stops them): the log store (disk),
-// the metadata log and the controller on it, the replica manager that follows the controller's image, the handlers, the server that feeds them, and HTTP for operators.
-// Goroutines belong to the parts; this package starts each part's Run once and ends it (part.go).
-// What is durable when is the log's and the controller's business. Start reading at node.go.
+// [Start] runs a node and returns when it serves clients; [Node.Close] stops it. Any Kafka client can
+// connect to [Node.Addr]. Several nodes can run in one process and form a cluster. [Import] converts
+// the log directories of an Apache Kafka node. The guide is docs/embedding.md.
 package ottla

@@ -6,6 +6,7 @@ import (
 	"log/slog"
 
 	"ottla/controller/importer"
+	"ottla/internal/node"
 	"ottla/protocol"
 )
 
@@ -62,7 +63,7 @@ type Imported struct {
 // would be lost. If it fails, it removes what it has written. If its process is killed, Start refuses
 // the directory.
 func Import(ctx context.Context, o ImportOptions) (*Imported, error) {
-	report, err := importer.Run(ctx, importer.Options(o), quorumFolder)
+	report, err := importer.Run(ctx, importer.Options(o), node.QuorumDir)
 	if err != nil {
 		return nil, fmt.Errorf("import: %w", err)
 	}

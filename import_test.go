@@ -8,6 +8,9 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"ottla/controller/kraft"
 	"ottla/log"
 	"ottla/log/batch"
@@ -96,6 +99,28 @@ func everythingIn(t *testing.T, dir string) string {
 	return out.String()
 }
 
+// checkImportedTopics reads the topics of kafkaFolder from a running node.
+func checkImportedTopics(t *testing.T, n *Node) {
+	t.Helper()
+	client, err := kgo.NewClient(kgo.SeedBrokers(n.Addr().String()),
+		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"a": {0: kgo.NewOffset().AtStart()}}))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer client.Close()
+	topics, err := kadm.NewClient(client).ListTopics(t.Context())
+	if a := topics["a"].Partitions; err != nil || len(a) != 2 || a[0].Leader != 1 || !topics.Has("b") {
+		t.Fatalf("topics %+v, %v", topics, err)
+	}
+	fetches := client.PollFetches(t.Context())
+	if err := fetches.Err(); err != nil || fetches.NumRecords() == 0 {
+		t.Fatalf("fetched %d records: %v", fetches.NumRecords(), err)
+	}
+	if end := fetches[0].Topics[0].Partitions[0].HighWatermark; end != 10 {
+		t.Fatalf("the high watermark is %d, want 10", end)
+	}
+}
+
 func TestImport(t *testing.T) {
 	for _, link := range []bool{false, true} {
 		from := kafkaFolder(t)
@@ -109,20 +134,10 @@ func TestImport(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		img := n.controller.Image()
-		a := img.Topic("a")
-		if n.ClusterID() != kafkaCluster || n.NodeID() != 1 || a == nil || len(a.Partitions) != 2 || a.Partitions[0].Leader != 1 || img.Topic("b") == nil {
-			t.Fatalf("cluster %s, node %d, topic %+v", n.ClusterID(), n.NodeID(), a)
+		if n.ClusterID() != kafkaCluster || n.NodeID() != 1 {
+			t.Fatalf("cluster %s, node %d", n.ClusterID(), n.NodeID())
 		}
-		p, err := n.replicas.Leader(a.ID, 0)
-		if err != nil {
-			t.Fatal(err)
-		}
-		var read log.ReadResult
-		if err := p.Read(log.ReadOptions{From: 0, MaxBytes: 1 << 20, CurrentEpoch: a.Partitions[0].LeaderEpoch, LastFetchedEpoch: -1}, &read); err != nil || read.Offsets.HighWatermark != 10 || read.Range.Size == 0 {
-			t.Fatalf("%+v, %v", read, err)
-		}
-		read.Range.Source.Release()
+		checkImportedTopics(t, n)
 		if err := n.Close(t.Context()); err != nil {
 			t.Fatal(err)
 		}

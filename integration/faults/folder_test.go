@@ -26,7 +26,7 @@ func foreignFolders(r *rig) {
 	b.stop()
 
 	asB := r.node(a.data, "node.id=2")
-	asB.refuses("node 1's")
+	asB.refuses("belongs to node 1")
 	r.edit(filepath.Join(a.data, "meta.properties"), "cluster.id=", "cluster.id=AAAAAAAAAAAAAAAAAAAAAQ")
 	a.refuses("cluster")
 	a.restore()

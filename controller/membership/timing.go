@@ -1,0 +1,58 @@
+package membership
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"ottla/protocol/config"
+)
+
+// heartbeatTiming fits a broker's heartbeats to the session timeout of the active controller, whose
+// properties may differ from the broker's. The controller states its timeout in every response.
+type heartbeatTiming struct {
+	configured time.Duration // broker.heartbeat.interval.ms
+	own        time.Duration // this node's broker.session.timeout.ms, which may be derived
+	// assumed is the timeout of a controller that has not stated one. Releases that never state it do
+	// not derive it from the heartbeat interval either.
+	assumed time.Duration
+	stated  atomic.Int64 // a time.Duration; zero until a controller has stated it
+}
+
+// configure takes the node's properties as they were given, and as config.Reconcile left them.
+func (h *heartbeatTiming) configure(given, reconciled config.Values) {
+	h.configured = reconciled.Millis("broker.heartbeat.interval.ms")
+	h.own = reconciled.Millis("broker.session.timeout.ms")
+	if h.assumed = given.Millis("broker.session.timeout.ms"); h.assumed <= 0 {
+		h.assumed = config.Values{}.Millis("broker.session.timeout.ms")
+	}
+}
+
+// session is the timeout that the broker plans with. It is never longer than the node's own, because
+// the next controller may have a shorter one than the current controller.
+func (h *heartbeatTiming) session() time.Duration {
+	if stated := time.Duration(h.stated.Load()); stated > 0 {
+		return min(stated, h.own)
+	}
+	return h.assumed
+}
+
+// interval is the time between two heartbeats.
+func (h *heartbeatTiming) interval() time.Duration {
+	return min(h.configured, config.LongestHeartbeat(h.session()))
+}
+
+// adopt takes the session timeout from a controller's response; zero if it stated none.
+func (h *heartbeatTiming) adopt(stated time.Duration, logger *slog.Logger) {
+	if was := h.stated.Swap(int64(stated)); was == int64(stated) || stated == 0 || stated == h.own {
+		return
+	}
+	logger.Warn("the controller's broker.session.timeout.ms differs from this node's and is the one in force; "+
+		"give all nodes the same broker.session.timeout.ms and broker.heartbeat.interval.ms",
+		"controller", stated, "node", h.own, "heartbeat_interval", h.interval())
+}
+
+// registrationTimeout is how long a starting broker waits for the session of its previous process to end.
+func (h *heartbeatTiming) registrationTimeout() time.Duration {
+	return 2*max(h.own, time.Duration(h.stated.Load())) + time.Second
+}

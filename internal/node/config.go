@@ -1,0 +1,262 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"net"
+	"path"
+	"slices"
+	"time"
+	"unicode"
+
+	"ottla/controller/membership"
+	"ottla/log/checkpoint"
+	"ottla/log/vfs"
+	"ottla/protocol"
+	"ottla/protocol/config"
+	"ottla/protocol/listener"
+)
+
+// Config has the same fields as ottla.Config, which documents them and is converted to it.
+type Config struct {
+	Data            string
+	Listen          string
+	Advertise       string
+	HTTP            string
+	NodeID          *int32
+	Join            []string
+	BootstrapExpect int
+	Secret          string
+	Properties      map[string]string
+	Logger          *slog.Logger
+	FS              vfs.FS
+	DialFunc        func(ctx context.Context, network, address string) (net.Conn, error)
+	ListenFunc      func(ctx context.Context, network, address string) (net.Listener, error)
+}
+
+const (
+	defaultData = "ottla-data"
+	firstNodeID = 1
+
+	// deadHostTimeout is how soon a connection to a vanished host should end. Raft messages have no
+	// responses that could time out, so TCP would retransmit them for a quarter of an hour, and a
+	// host that returned would hear nothing for up to two minutes.
+	deadHostTimeout = 5 * time.Second
+)
+
+// settings is a Config with everything that Properties decide filled in.
+type settings struct {
+	Config
+	dirs      []string           // log directories; the metadata log lives in the first
+	nodeID    *protocol.BrokerID // nil: the data directory's, or an assigned one
+	roles     protocol.Roles
+	addresses listener.Plan
+	given     config.Values // the properties before any were derived
+}
+
+// resolve checks the Config and fills in its defaults. It creates no file and opens no socket, so a
+// refusal leaves nothing behind.
+func (c Config) resolve() (*settings, error) {
+	s := &settings{Config: c}
+	if s.Logger == nil {
+		s.Logger = slog.Default()
+	}
+	if s.ListenFunc == nil {
+		s.ListenFunc = (&net.ListenConfig{}).Listen
+	}
+	if s.DialFunc == nil {
+		s.DialFunc = nodeDialer().DialContext
+	}
+	var err error
+	if s.FS == nil {
+		if s.FS, err = vfs.System(); err != nil {
+			return nil, err
+		}
+	}
+	s.Properties, err = config.Normalize(c.Properties)
+	err = errors.Join(listener.CheckSecurity(s.Properties), err, config.ValidateProperties(s.Properties))
+	if err != nil {
+		return nil, err
+	}
+	s.given = s.static()
+	s.resolveRoles()
+	for _, step := range []func() error{s.resolveDirs, s.resolveNodeID, s.resolveAddresses} {
+		if err := step(); err != nil {
+			return nil, err
+		}
+	}
+	s.warnUnused(c)
+	return s, nil
+}
+
+// static reads the properties alone. They have passed config.ValidateProperties.
+func (s *settings) static() config.Values { return config.Values{Static: s.Properties} }
+
+// refuse is the error about a property that stops the start.
+func (s *settings) refuse(name, format string, args ...any) error {
+	return config.Refuse(name, s.Properties[name], format, args...)
+}
+
+// warnUnused logs, by cause, every property that has no effect. given is the Config before resolve.
+func (s *settings) warnUnused(given Config) {
+	u := config.FindUnused(s.Properties)
+	dormant := listener.DormantSecurity(s.Properties)
+	isDormant := func(name string) bool { return slices.Contains(dormant, name) }
+	for _, w := range []struct {
+		cause string
+		names []string
+	}{
+		{"every client is admitted, without encryption or authentication", dormant},
+		{"not supported by this version", slices.DeleteFunc(u.Unsupported, isDormant)},
+		{"this version opens one listener, for clients and controllers", s.addresses.Unused},
+		{"overridden by a flag", s.overridden(given)},
+		{"overridden by another property", u.Shadowed},
+		{"topic configs, which are set on a topic", u.TopicLevel},
+		{"unknown names", slices.DeleteFunc(u.Unknown, isDormant)},
+	} {
+		if len(w.names) > 0 {
+			s.Logger.Warn("these properties have no effect", "names", w.names, "cause", w.cause)
+		}
+	}
+}
+
+// overridden lists the properties in whose place a field of the given Config decides.
+func (s *settings) overridden(given Config) (names []string) {
+	add := func(overrides bool, properties ...string) {
+		for _, name := range properties {
+			if overrides && s.Properties[name] != "" {
+				names = append(names, name)
+			}
+		}
+	}
+	add(given.Advertise != "", "advertised.listeners")
+	add(len(given.Join) > 0, bootstrapKey, votersKey)
+	add(given.Listen != "", "listeners")
+	for _, name := range []string{"log.dir", "log.dirs"} {
+		add(given.Data != "" && given.Data != s.Properties[name], name)
+	}
+	for _, name := range []string{"broker.id", "node.id"} {
+		add(given.NodeID != nil && int64(*given.NodeID) != s.static().Int(name), name)
+	}
+	return names
+}
+
+func (s *settings) resolveDirs() error {
+	if s.Data != "" {
+		s.dirs = []string{s.Data}
+		return nil
+	}
+	for _, name := range []string{"log.dirs", "log.dir"} {
+		if s.Properties[name] != "" {
+			return s.listDirs(name)
+		}
+	}
+	s.dirs = []string{defaultData}
+	return nil
+}
+
+// listDirs takes the directories that a property names.
+func (s *settings) listDirs(name string) error {
+	for _, dir := range s.static().List(name) {
+		if dir = s.existingSpelling(path.Clean(dir)); slices.Contains(s.dirs, dir) {
+			return s.refuse(name, "the list names %s twice", config.Mask(dir))
+		}
+		s.dirs = append(s.dirs, dir)
+	}
+	cordoned := s.static().List("cordoned.log.dirs")
+	for _, dir := range cordoned {
+		listed := slices.ContainsFunc(s.dirs, func(d string) bool { return absolute(d) == absolute(dir) })
+		if !listed && (dir != "*" || len(cordoned) > 1) {
+			return s.refuse("cordoned.log.dirs", "want either * or directories of %s", name)
+		}
+	}
+	return nil
+}
+
+// existingSpelling returns dir in ISO-8859-1 if only that spelling holds a node's data. An earlier
+// release named the directory with the undecoded bytes of an ISO-8859-1 file.
+func (s *settings) existingSpelling(dir string) string {
+	var latin1 []byte
+	for _, r := range dir {
+		if r > unicode.MaxLatin1 {
+			return dir
+		}
+		latin1 = append(latin1, byte(r))
+	}
+	exists := func(name string) bool {
+		_, err := s.FS.Stat(path.Join(name, checkpoint.MetaName))
+		return err == nil
+	}
+	if string(latin1) != dir && !exists(dir) && exists(string(latin1)) {
+		return string(latin1)
+	}
+	return dir
+}
+
+// resolveNodeID takes NodeID, else node.id, else broker.id. Beside node.id, broker.id=-1 is unset.
+func (s *settings) resolveNodeID() error {
+	v := s.static()
+	var id int64
+	switch {
+	case s.NodeID != nil:
+		if id = int64(*s.NodeID); id < 0 {
+			return fmt.Errorf("node id %d: must be at least 0", id)
+		}
+	case v.IsSet("node.id"):
+		if id = v.Int("node.id"); v.Int("broker.id") != -1 && v.Int("broker.id") != id {
+			return s.refuse("broker.id", "differs from node.id=%d: remove broker.id, the older name", id)
+		}
+	case v.IsSet("broker.id"):
+		if id = v.Int("broker.id"); id < 0 {
+			return s.refuse("broker.id", "must be at least 0: remove it to have an id chosen")
+		}
+	default:
+		return nil
+	}
+	s.nodeID = new(protocol.BrokerID(id))
+	return nil
+}
+
+// resolveAddresses decides where the node listens, what it advertises, and which nodes it joins.
+func (s *settings) resolveAddresses() error {
+	quorum, err := parseQuorumSettings(s.Properties)
+	if err != nil {
+		return err
+	}
+	s.addresses, err = listener.Resolve(listener.Options{
+		Properties: s.Properties, Listen: s.Listen, Advertise: s.Advertise,
+		Quorum: slices.Concat(quorum.addresses, s.Join), Joins: len(s.Join) > 0,
+		Broker: s.has(protocol.RoleBroker), Controller: s.has(protocol.RoleController),
+	})
+	if err != nil {
+		return err
+	}
+	s.Listen, s.Advertise = s.addresses.Listen, s.addresses.Advertise
+	if err := s.resolveQuorum(quorum); err != nil {
+		return err
+	}
+	return s.checkJoin()
+}
+
+// checkJoin refuses addresses that cannot be dialed. It also refuses a bootstrap by fewer nodes than
+// Join names, because two halves could then bootstrap one cluster each.
+func (s *settings) checkJoin() error {
+	for _, a := range s.Join {
+		if !dialable(a) {
+			return fmt.Errorf("--join %s: want HOST:PORT", a)
+		}
+	}
+	if e := s.BootstrapExpect; e != 0 && e != len(s.Join) {
+		return fmt.Errorf("--bootstrap-expect %d must equal the number of addresses in --join, which is %d; "+
+			"include this node's own address", e, len(s.Join))
+	}
+	return nil
+}
+
+// dialable tells whether an address has a host and a port other than 0.
+func dialable(address string) bool {
+	host, port, err := membership.SplitAddress(address)
+	return err == nil && host != "" && port != 0
+}

@@ -1,0 +1,102 @@
+package node
+
+import (
+	"errors"
+	"net/netip"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/membership"
+	"ottla/group"
+	"ottla/log"
+	"ottla/protocol/handlers"
+	"ottla/protocol/peer"
+	"ottla/protocol/server"
+)
+
+// gate stands between the server and the rest of the node, because the server runs before the rest
+// exists. It admits Hello at any time, other nodes after admitNodes, and clients once open is set.
+type gate struct {
+	handlers atomic.Pointer[handlers.Handlers]
+	backend  atomic.Pointer[backend] // nil until admitNodes
+	open     atomic.Bool
+}
+
+// backend is what the server's callbacks need besides the handlers.
+type backend struct {
+	store  *log.Store
+	peers  *membership.Peers
+	groups *group.Coordinator // nil on a controller-only node
+}
+
+var errNotReady = errors.New("the node is still starting")
+
+func (g *gate) admitNodes(h *handlers.Handlers, b *backend) {
+	g.handlers.Store(h)
+	g.backend.Store(b)
+}
+
+func (g *gate) admitsNodes() bool { return g.backend.Load() != nil }
+
+// Dispatch closes the connection of a caller that is not admitted yet; the caller will retry.
+func (g *gate) Dispatch(c *server.Call) {
+	_, isNode := c.Conn.Peer()
+	if c.Key != peer.KeyHello && !(isNode && g.admitsNodes()) && !g.open.Load() {
+		c.Close(errNotReady)
+		return
+	}
+	g.handlers.Load().Dispatch(c)
+}
+
+// early is server.Options.Early. The handlers can answer it only once they have the metadata.
+func (g *gate) early(ip netip.Addr) time.Duration {
+	if !g.open.Load() {
+		return 0
+	}
+	return g.handlers.Load().Early(ip)
+}
+
+// peerEnded is server.Options.PeerEnded.
+func (g *gate) peerEnded(c *server.Conn, cause error) {
+	if b := g.backend.Load(); b != nil {
+		node, _ := c.Peer()
+		b.peers.ConnectionEnded(node.ID, cause)
+	}
+}
+
+// Unsettled and Settle pass the server's group commit on to the store.
+
+func (g *gate) Unsettled() bool {
+	b := g.backend.Load()
+	return b != nil && b.store.Unsettled()
+}
+
+func (g *gate) Settle() { g.backend.Load().store.Settle() }
+
+// Patient, Worthwhile and Gathered let the server batch the requests of group members while the
+// group coordinator batches offset commits.
+
+func (g *gate) Patient(key int16) bool {
+	return key == int16(kmsg.OffsetCommit) || key == int16(kmsg.Heartbeat)
+}
+
+func (g *gate) Worthwhile() bool {
+	groups := g.groups()
+	return groups != nil && groups.Lingers()
+}
+
+func (g *gate) Gathered() {
+	if groups := g.groups(); groups != nil {
+		groups.Hasten()
+	}
+}
+
+// groups is the group coordinator, or nil if there is none or clients are not admitted yet.
+func (g *gate) groups() *group.Coordinator {
+	if !g.open.Load() {
+		return nil
+	}
+	return g.backend.Load().groups
+}

@@ -1,0 +1,177 @@
+package node
+
+import (
+	"context"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/image"
+	"ottla/group"
+	"ottla/log"
+	"ottla/protocol"
+	"ottla/protocol/client"
+	"ottla/protocol/handlers"
+	"ottla/replica"
+)
+
+// openGroups opens the group coordinator, which follows the leaderships of __consumer_offsets. It
+// must run before the metadata does.
+func (n *Node) openGroups() {
+	configs, topics := n.configs, groupTopics{images: n.metadata, replicas: n.replicas}
+	connection := n.self.Connection()
+	connection.MaxReply = maxLagResponse
+	groups := group.New(group.Options{
+		Settings: group.SettingsOf(configs.values()), Topics: topics, Logger: n.Logger, Metrics: n.metrics.groups,
+		Settle: n.store.Settle, Enlist: transactions{n.transactions}.verifyOffsets,
+		Leaders:      lagLeaders{groupTopics: topics, broker: n.id, pool: n.openPool("lag", connection)},
+		MaxLagSeries: func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
+	})
+	shards := &shardFollower{
+		topic: group.Topic, broker: n.id, replicas: n.replicas, logger: n.Logger, resign: groups.Resign,
+		lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
+			groups.Lead(shard, l.Since(), l) // a new epoch of the same leadership changes nothing
+		},
+	}
+	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
+		shards.apply(img, d)
+		for _, c := range d.Topics {
+			if c.New == nil && c.Old.Name != group.Topic {
+				groups.TopicDeleted(c.Old.Name, c.Old.ID)
+			}
+		}
+	})
+	n.groups = groups
+	n.addCoordinator(groups.Close)
+	n.metrics.showLag(groups)
+	if n.http != nil {
+		n.http.mux.Handle("GET /groups", handlers.ExplainGroups(explainer{groups}))
+	}
+}
+
+// groupTopics implements group.Topics.
+type groupTopics struct {
+	images   imageSource
+	replicas *replica.Manager
+}
+
+func (g groupTopics) ID(name string) (protocol.TopicID, bool) {
+	if t := g.images.Image().Topic(name); t != nil {
+		return t.ID, true
+	}
+	return protocol.TopicID{}, false
+}
+
+func (g groupTopics) Name(id protocol.TopicID) (string, bool) {
+	if t := g.images.Image().TopicByID(id); t != nil {
+		return t.Name, true
+	}
+	return "", false
+}
+
+func (g groupTopics) GroupPartitions() int32 {
+	if t := g.images.Image().Topic(group.Topic); t != nil {
+		return int32(len(t.Partitions))
+	}
+	return 0
+}
+
+// leader is the partition if this broker leads it.
+func (g groupTopics) leader(tp protocol.TopicPartition) (*replica.Partition, error) {
+	t := g.images.Image().Topic(tp.Topic)
+	if t == nil {
+		return nil, kerr.UnknownTopicOrPartition
+	}
+	return g.replicas.Leader(t.ID, tp.Partition)
+}
+
+func (g groupTopics) Bounds(tp protocol.TopicPartition) (start, end protocol.Offset, known bool) {
+	p, err := g.leader(tp)
+	if err != nil {
+		return 0, 0, false
+	}
+	o := p.Offsets()
+	return o.LogStart, o.HighWatermark, o.HighWatermark >= o.EpochStart // as for ListOffsets (KIP-207)
+}
+
+func (g groupTopics) Timestamp(tp protocol.TopicPartition, at protocol.Offset) (int64, error) {
+	raw, err := g.ReadBatch(tp, at, nil)
+	if err != nil {
+		return protocol.NoTimestamp, err
+	}
+	return group.FirstTimestamp(raw, at)
+}
+
+func (g groupTopics) ReadBatch(tp protocol.TopicPartition, at protocol.Offset, buf []byte) ([]byte, error) {
+	p, err := g.leader(tp)
+	if err != nil {
+		return nil, err
+	}
+	var found log.ReadResult
+	err = p.Read(log.ReadOptions{
+		From: at, AtLeastOne: true, CurrentEpoch: protocol.NoLeaderEpoch, LastFetchedEpoch: protocol.NoLeaderEpoch,
+	}, &found)
+	if err != nil || found.Range.Source == nil {
+		return nil, err
+	}
+	defer found.Range.Source.Release()
+	buf = slices.Grow(buf[:0], found.Range.Size)[:found.Range.Size]
+	if _, err := found.Range.Source.ReadAt(buf, found.Range.Position); err != nil {
+		return nil, err
+	}
+	return buf, nil
+}
+
+// lagLeaders lets the group coordinator reach partition leaders. It has connections of its own, so
+// that a scrape never delays the requests of transactions.
+type lagLeaders struct {
+	groupTopics
+	broker protocol.BrokerID
+	pool   *client.Pool
+}
+
+// maxLagResponse leaves room for one batch as large as a request may be by default.
+const maxLagResponse = 128 << 20
+
+func (l lagLeaders) Leader(tp protocol.TopicPartition) (group.Leader, bool) {
+	t := l.images.Image().Topic(tp.Topic)
+	if t == nil || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
+		return group.Leader{}, false
+	}
+	p := &t.Partitions[tp.Partition]
+	return group.Leader{Broker: p.Leader, Epoch: p.LeaderEpoch, Local: p.Leader == l.broker}, true
+}
+
+func (l lagLeaders) Call(ctx context.Context, to protocol.BrokerID, req kmsg.Request) (kmsg.Response, error) {
+	return l.pool.Call(ctx, to, req)
+}
+
+// explainer converts a group's state for GET /groups.
+type explainer struct{ groups *group.Coordinator }
+
+func (e explainer) Explain(ctx context.Context, name string) (handlers.GroupExplanation, error) {
+	d, err := e.groups.View(ctx, name)
+	if err != nil {
+		return handlers.GroupExplanation{}, err
+	}
+	out := handlers.GroupExplanation{
+		Group: d.Group, State: d.State, Since: d.Since, Generation: d.Generation, Leader: d.Leader,
+		Members: []handlers.ExplainedMember{},
+	}
+	for _, m := range d.Members {
+		shown := handlers.ExplainedMember{
+			ID: m.ID, ClientID: m.Client.ID, Host: m.Client.Host, Joined: m.Joined, Awaited: m.Awaited,
+		}
+		if m.Instance != "" {
+			shown.InstanceID = &m.Instance
+		}
+		out.Members = append(out.Members, shown)
+	}
+	if r := d.Rebalance; !r.Began.IsZero() {
+		out.Rebalance = &handlers.ExplainedRebalance{
+			Reason: r.Reason, Began: r.Began, Ended: r.Ended, Deadline: d.Until,
+		}
+	}
+	return out, nil
+}

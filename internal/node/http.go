@@ -1,0 +1,89 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/http/pprof"
+	"sync/atomic"
+	"time"
+
+	"ottla/log/vfs"
+	"ottla/protocol"
+)
+
+// httpServer serves /healthz (the process is alive), /readyz (it serves clients), /metrics and, with
+// ottla.pprof, /debug/pprof. Later steps of Start add /metadata and /groups.
+type httpServer struct {
+	ready    atomic.Bool
+	obstacle atomic.Pointer[func() string] // returns why a serving node is not ready, or ""
+	listener net.Listener
+	mux      *http.ServeMux
+	server   http.Server
+}
+
+func listenHTTP(
+	ctx context.Context, address string, metrics http.Handler, profiles bool, disk vfs.FS,
+) (*httpServer, error) {
+	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
+	if err != nil {
+		return nil, fmt.Errorf("http: %w", err)
+	}
+	mux := http.NewServeMux()
+	h := &httpServer{listener: l, mux: mux}
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
+	mux.HandleFunc("GET /readyz", h.answerReady)
+	mux.Handle("GET /metrics", metrics)
+	if profiles {
+		mux.HandleFunc("GET /debug/pprof/", pprof.Index)
+		mux.HandleFunc("GET /debug/pprof/profile", pprof.Profile)
+		mux.HandleFunc("GET /debug/pprof/symbol", pprof.Symbol)
+		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
+	}
+	serveFailpoints(mux, disk)
+	h.server = http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute}
+	return h, nil
+}
+
+func (h *httpServer) answerReady(w http.ResponseWriter, _ *http.Request) {
+	if !h.ready.Load() {
+		http.Error(w, "not ready", http.StatusServiceUnavailable)
+		return
+	}
+	if f := h.obstacle.Load(); f != nil {
+		if why := (*f)(); why != "" {
+			http.Error(w, "not ready: "+why, http.StatusServiceUnavailable)
+			return
+		}
+	}
+	fmt.Fprintln(w, "ready")
+}
+
+// metadataHandler reports which metadata the node shows to clients. Nodes at the same offset must
+// report the same hash.
+func metadataHandler(id protocol.BrokerID, images imageSource) http.HandlerFunc {
+	return func(w http.ResponseWriter, _ *http.Request) {
+		img := images.Image()
+		w.Header().Set("Content-Type", "application/json")
+		_ = json.NewEncoder(w).Encode(struct { // fails only if the client has gone
+			Node       protocol.BrokerID `json:"node"`
+			Offset     protocol.Offset   `json:"offset"`
+			Term       protocol.Term     `json:"term"`
+			Controller protocol.BrokerID `json:"controller"`
+			Hash       string            `json:"hash"`
+		}{id, img.Offset(), img.Term(), img.ControllerID(), img.Hash()})
+	}
+}
+
+// run serves until ctx ends.
+func (h *httpServer) run(ctx context.Context) error {
+	stop := context.AfterFunc(ctx, func() { _ = h.server.Close() }) // interrupts a scrape at worst
+	defer stop()
+	if err := h.server.Serve(h.listener); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
+}

@@ -1,0 +1,145 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"slices"
+
+	"ottla/controller"
+	"ottla/controller/membership"
+	"ottla/log/checkpoint"
+	"ottla/log/vfs"
+	"ottla/protocol"
+	"ottla/protocol/peer"
+)
+
+// identity is who the node is according to its log directories and, after discovery, its cluster.
+type identity struct {
+	id        protocol.BrokerID
+	clusterID string
+	directory protocol.DirectoryID // of the first log directory
+	formatted bool                 // a log directory had a meta.properties at the start
+	hasQuorum bool                 // the first log directory had the quorum's state at the start
+	seeds     membership.Seeds
+}
+
+// identify reads the node's identity from its log directories, and changes nothing in them.
+func (n *Node) identify(context.Context) error {
+	formatted, err := n.readMeta()
+	if err != nil {
+		return err
+	}
+	if n.seeds, err = membership.ReadSeeds(n.FS, n.dirs[0], n.Join); err != nil {
+		return err
+	}
+	return errors.Join(n.checkQuorumDir(formatted), n.checkRoles(), n.loadSecret())
+}
+
+// readMeta reads each meta.properties, and returns the directories that have one.
+func (n *Node) readMeta() (formatted []string, err error) {
+	n.id, n.directory = firstNodeID, protocol.NewID()
+	if n.nodeID != nil {
+		n.id = *n.nodeID
+	}
+	for i, dir := range n.dirs {
+		if err := vfs.CheckWritable(n.FS, dir); err != nil && (i == 0 || !vfs.DiskFailed(err)) {
+			return nil, fmt.Errorf("log directory %s: %w", dir, err)
+		}
+		meta, err := checkpoint.ReadMeta(n.FS, dir)
+		if errors.Is(err, fs.ErrNotExist) || i > 0 && vfs.DiskFailed(err) { // the store reports a failed disk
+			continue
+		}
+		if err != nil {
+			return nil, fmt.Errorf("log directory %s: %w", dir, err)
+		}
+		if n.nodeID != nil && *n.nodeID != meta.NodeID {
+			return nil, fmt.Errorf("log directory %s belongs to node %d, but the configured node id is %d: "+
+				"check node.id and the directory; nothing was changed", dir, meta.NodeID, *n.nodeID)
+		}
+		n.id, n.clusterID = meta.NodeID, meta.ClusterID
+		if i == 0 && !meta.DirectoryID.IsZero() {
+			n.directory = meta.DirectoryID
+		}
+		formatted = append(formatted, dir)
+	}
+	n.formatted = n.clusterID != ""
+	return formatted, nil
+}
+
+func (n *Node) loadSecret() (err error) {
+	if n.Secret, err = membership.LoadSecret(n.FS, n.dirs[0], n.Secret, n.seeds, n.Logger); err != nil {
+		return err
+	}
+	secret, err := peer.ParseSecret(n.Secret)
+	if err != nil {
+		return err
+	}
+	n.self = membership.NewSelf(n.roles, n.directory, secret, n.DialFunc)
+	return nil
+}
+
+// checkQuorumDir refuses to start unless the quorum's state is in the first directory, with its
+// meta.properties. The node would otherwise bootstrap a second quorum, which knows no topics and
+// would have all partitions deleted.
+func (n *Node) checkQuorumDir(formatted []string) error {
+	for i, dir := range n.dirs {
+		found, err := controller.Founded(n.FS, path.Join(dir, QuorumDir))
+		switch {
+		case i > 0 && vfs.DiskFailed(err):
+		case err != nil:
+			return fmt.Errorf("log directory %s: %w", dir, err)
+		case found && i > 0:
+			return fmt.Errorf("log directory %s holds the metadata quorum: name it first in log.dirs; "+
+				"nothing was changed", dir)
+		case found && !slices.Contains(formatted, dir):
+			return fmt.Errorf("log directory %s holds a metadata quorum, but no %s: restore that file; "+
+				"nothing was changed", dir, checkpoint.MetaName)
+		case i == 0:
+			n.hasQuorum = found
+		}
+	}
+	return nil
+}
+
+// checkRoles refuses a broker-only node that was a quorum member or knows of no controller.
+func (n *Node) checkRoles() error {
+	switch {
+	case n.has(protocol.RoleController):
+		return nil
+	case n.hasQuorum:
+		return fmt.Errorf("log directory %s belongs to a member of the metadata quorum, but process.roles is broker: "+
+			"the quorum would wait for its vote. Start it with both roles, or unregister node %d and start it with "+
+			"an empty directory; nothing was changed", n.dirs[0], n.id)
+	case len(n.seeds.Addresses) == 0:
+		return errors.New("process.roles is broker, but no controller address is set: " +
+			"set --join or controller.quorum.bootstrap.servers")
+	}
+	return nil
+}
+
+// checkPartitions refuses partitions that a controller-only node would not serve, or that a newly
+// bootstrapped cluster would not know. A former broker-only node has partitions and no quorum state,
+// and may gain the controller role: it joins the quorum that it has been following.
+func (n *Node) checkPartitions() error {
+	var problem string
+	switch {
+	case !n.has(protocol.RoleBroker):
+		problem = "process.roles is controller, which serves none: start it with both roles, " +
+			"or reassign the partitions first"
+	case n.hasQuorum || n.formatted && n.discovery.MustJoin():
+		return nil
+	default:
+		problem = n.dirs[0] + " holds no metadata quorum: the quorum's files were lost, " +
+			"or another broker wrote the partitions (use ottla import for Apache Kafka's)"
+	}
+	for _, f := range n.store.Folders() {
+		if f.Topic != protocol.MetadataTopic {
+			return fmt.Errorf("log directory %s holds partitions (%s-%d), but %s",
+				f.Directory, f.Topic, f.Partition, problem)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,120 @@
+package node
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"path"
+	"strconv"
+
+	"ottla/controller"
+	"ottla/controller/decide"
+	"ottla/controller/image"
+	"ottla/controller/liveness"
+	"ottla/controller/membership"
+	"ottla/controller/observer"
+	"ottla/controller/record"
+	"ottla/log"
+	"ottla/protocol"
+	"ottla/protocol/client"
+)
+
+// QuorumDir is the subdirectory of the first log directory that holds raft's vote and snapshots.
+const QuorumDir = "quorum"
+
+// imageSource returns the newest published metadata, which is empty until the node has caught up.
+type imageSource interface{ Image() *image.Image }
+
+// metadataSource is a controller.Controller or, on a broker-only node, an observer.Observer.
+type metadataSource interface {
+	membership.Metadata
+	// Subscribe adds a function that sees every change in order and must not block. Call it before Run.
+	Subscribe(func(*image.Image, *image.Delta))
+	Run(context.Context) error
+}
+
+func (n *Node) openMetadata() error {
+	if n.has(protocol.RoleController) {
+		return n.openController()
+	}
+	o := observer.New(observer.Options{
+		Connection: n.self.Connection(), Members: n.member.Peers.Controllers, Forward: n.member.Peers.Submit,
+		Published: n.member.Published, Logger: n.Logger,
+	})
+	n.metadata = o
+	n.member.AttachObserver(o)
+	return nil
+}
+
+func (n *Node) openController() error {
+	v, logConfig := n.static(), controller.LogConfig()
+	if v.IsSet("metadata.log.segment.bytes") {
+		logConfig.SegmentBytes = v.Int("metadata.log.segment.bytes")
+	}
+	metadataLog, err := n.store.Open(protocol.TopicPartition{Topic: protocol.MetadataTopic}, protocol.MetadataTopicID,
+		logConfig, metadataLogObserver{failure: n.failure})
+	if err != nil {
+		return err
+	}
+	// The first records reserve the id of the bootstrapping node, so that no node that joins before
+	// it has registered gets the same one.
+	assignment := record.Of(&record.NodeAssignment{NodeId: int32(n.id), DirectoryId: n.directory[:]})
+	n.controller, err = controller.Open(controller.Options{
+		Log: metadataLog, FS: n.FS, Dir: path.Join(n.dirs[0], QuorumDir), NodeID: n.id, ClusterID: n.clusterID,
+		Join: n.discovery.MustJoin(), Govern: true,
+		Liveness: liveness.New(n.member.SessionTimeout(), liveness.Self{ID: n.id, Incarnation: n.self.Incarnation()}),
+		Features: decide.Founding(), Founding: []*record.Record{assignment}, Defaults: initialDefaults(n.Properties),
+		Send: n.member.Peers.SendRaft, Forward: n.member.Peers.Submit,
+		LeaderChanged: n.member.LeaderChanged, Published: n.member.Published,
+		SnapshotBytes: v.Int("metadata.log.max.record.bytes.between.snapshots"),
+		Static:        n.Properties, Logger: n.Logger, Metrics: n.metrics.controller,
+	})
+	if err != nil {
+		return err
+	}
+	n.metadata = n.controller
+	n.member.AttachQuorum(n.controller)
+	return nil
+}
+
+// initialDefaults are the cluster-wide configs of a new cluster. Kafka sets the same one when
+// eligible leader replicas are enabled (KIP-966), as they are here, and tools display it.
+func initialDefaults(properties map[string]string) map[string]string {
+	const name = "min.insync.replicas"
+	return map[string]string{name: cmp.Or(properties[name], "1")}
+}
+
+// metadataLogObserver fails the node when the metadata log goes offline: without it the node can
+// neither decide nor learn anything.
+type metadataLogObserver struct {
+	log.NopObserver
+	failure *failure
+}
+
+func (o metadataLogObserver) Offline(_ *log.Log, err error) {
+	o.failure.Report(fmt.Errorf("metadata log: %w", err))
+}
+
+// brokerLocator returns a function that finds the registered address of a broker.
+func brokerLocator(images imageSource) func(protocol.BrokerID) (client.Target, bool) {
+	return func(id protocol.BrokerID) (client.Target, bool) {
+		b := images.Image().Broker(id)
+		if b == nil || len(b.Endpoints) == 0 {
+			return client.Target{}, false
+		}
+		return client.Target{Node: id, Address: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))}, true
+	}
+}
+
+// openPool opens a pool of connections to other brokers, which Close closes in its turn.
+func (n *Node) openPool(purpose string, connection client.Options) *client.Pool {
+	pool := client.NewPool(client.PoolOptions{
+		Connection: connection, Purpose: purpose, Locate: brokerLocator(n.metadata), Logger: n.Logger,
+	})
+	n.onClose(func(context.Context) error {
+		pool.Close()
+		return nil
+	})
+	return pool
+}

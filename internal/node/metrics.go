@@ -1,0 +1,95 @@
+package node
+
+import (
+	"net/http"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/prometheus/client_golang/prometheus/collectors"
+	"github.com/prometheus/client_golang/prometheus/promhttp"
+
+	"ottla/controller/image"
+	"ottla/controller/quorum"
+	"ottla/group"
+	"ottla/group/runtime"
+	"ottla/group/txn"
+	"ottla/log"
+	"ottla/protocol"
+	"ottla/protocol/server"
+	"ottla/replica"
+)
+
+// metrics is the node's own registry: two nodes in one process do not share metrics.
+type metrics struct {
+	registry     *prometheus.Registry
+	log          *log.Metrics
+	controller   *quorum.Metrics
+	replica      *replica.Metrics
+	server       *server.Metrics
+	groups       *runtime.Metrics
+	transactions *txn.Metrics
+}
+
+func newMetrics() *metrics {
+	r := prometheus.NewRegistry()
+	r.MustRegister(collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return &metrics{
+		registry: r, log: log.NewMetrics(r), controller: quorum.NewMetrics(r), replica: replica.NewMetrics(r),
+		server: server.NewMetrics(r), groups: runtime.NewMetrics(r, group.Topic), transactions: txn.NewMetrics(r),
+	}
+}
+
+// scrapeTimeout bounds how long a client that stops reading can keep a scrape's result in memory.
+const scrapeTimeout = time.Minute
+
+// handler serves /metrics. Concurrent scrapes share one collection.
+func (m *metrics) handler() http.Handler {
+	h := promhttp.HandlerFor(m.registry, promhttp.HandlerOpts{Registry: m.registry, CoalesceGather: true})
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		// This fails only on a closed connection, where the response fails too.
+		_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(scrapeTimeout))
+		h.ServeHTTP(w, r)
+	})
+}
+
+// showLag adds the consumer lag of a coordinator's groups.
+func (m *metrics) showLag(c *group.Coordinator) {
+	m.registry.MustRegister(group.LagCollector{Coordinator: c})
+}
+
+// showPartitions adds the cluster's partition counts by state, which each scrape takes from the image.
+func (m *metrics) showPartitions(img func() *image.Image) {
+	m.registry.MustRegister(partitionCollector{img})
+}
+
+type partitionCollector struct{ image func() *image.Image }
+
+var partitionStates = prometheus.NewDesc("ottla_cluster_partitions",
+	"Partitions in the cluster by state (leaderless, under_replicated, reassigning), from this node's metadata.",
+	[]string{"state"}, nil)
+
+func (partitionCollector) Describe(to chan<- *prometheus.Desc) { to <- partitionStates }
+
+func (c partitionCollector) Collect(to chan<- prometheus.Metric) {
+	var leaderless, under, reassigning float64
+	for t := range c.image().Topics() {
+		for n := range t.Partitions {
+			p := &t.Partitions[n]
+			if p.Leader == protocol.NoBroker {
+				leaderless++
+			}
+			if len(p.ISR) < len(p.Replicas) {
+				under++
+			}
+			if p.Reassignment != nil {
+				reassigning++
+			}
+		}
+	}
+	for _, s := range []struct {
+		name  string
+		count float64
+	}{{"leaderless", leaderless}, {"under_replicated", under}, {"reassigning", reassigning}} {
+		to <- prometheus.MustNewConstMetric(partitionStates, prometheus.GaugeValue, s.count, s.name)
+	}
+}

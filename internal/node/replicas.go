@@ -1,0 +1,125 @@
+package node
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/decide"
+	"ottla/controller/membership"
+	"ottla/protocol"
+	"ottla/protocol/handlers"
+	"ottla/protocol/peer"
+	"ottla/replica"
+)
+
+// openReplicas opens the replica manager, which follows the metadata image.
+func (n *Node) openReplicas() {
+	n.replicas = replica.New(replica.Options{
+		Store: n.store, Broker: n.id, Incarnation: n.self.Incarnation(), Settings: n.configs.values,
+		Controller: replicaController{broker: n.id, epoch: n.member.Epoch, metadata: n.metadata},
+		Confirmed:  n.member.SessionValid, Logger: n.Logger, Metrics: n.metrics.replica,
+		Leaders: replica.Leaders{
+			Connection: n.self.Connection(), Locate: brokerLocator(n.metadata), Epoch: n.member.Epoch,
+		},
+	})
+	n.metadata.Subscribe(n.replicas.Apply)
+}
+
+// leaders adapts the replica manager to the handlers' interfaces.
+type leaders struct{ *replica.Manager }
+
+func (l leaders) Leader(id protocol.TopicID, partition int32) (handlers.Partition, error) {
+	p, err := l.Manager.Leader(id, partition)
+	if err != nil {
+		return nil, err // not p: an interface that holds a nil pointer is not nil
+	}
+	return p, nil
+}
+
+func (l leaders) Readable(id protocol.TopicID, partition int32) (handlers.Partition, error) {
+	p, err := l.Manager.Readable(id, partition)
+	if err != nil {
+		return nil, err
+	}
+	return p, nil
+}
+
+// subscribe serves a follower's replication request.
+func (l leaders) subscribe(
+	from protocol.BrokerID, call peer.Replicate, wants peer.WantScanner,
+) (handlers.Subscription, error) {
+	s, err := l.Manager.Subscribe(from, call, wants)
+	if err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// replicaController implements replica.Controller with requests to the active controller.
+type replicaController struct {
+	broker   protocol.BrokerID
+	epoch    func() protocol.BrokerEpoch
+	metadata membership.Metadata
+}
+
+func (c replicaController) AlterISR(proposals []replica.Proposal, done func([]error, error)) {
+	req := kmsg.NewPtrAlterPartitionRequest()
+	req.Version = req.MaxVersion()
+	req.BrokerID, req.BrokerEpoch = int32(c.broker), int64(c.epoch())
+	for i := range proposals {
+		p := &proposals[i]
+		if last := len(req.Topics) - 1; last < 0 || req.Topics[last].TopicID != p.ID {
+			t := kmsg.NewAlterPartitionRequestTopic()
+			t.TopicID = p.ID
+			req.Topics = append(req.Topics, t)
+		}
+		topic := &req.Topics[len(req.Topics)-1]
+		topic.Partitions = append(topic.Partitions, alterPartitionOf(p))
+	}
+	c.metadata.Submit(protocol.Itself, req, func(resp kmsg.Response, err error) {
+		if err == nil {
+			err = kerr.ErrorForCode(resp.(*kmsg.AlterPartitionResponse).ErrorCode)
+		}
+		if err != nil {
+			done(nil, err)
+			return
+		}
+		done(proposalErrors(proposals, resp.(*kmsg.AlterPartitionResponse)), nil)
+	})
+}
+
+func (c replicaController) Assign(
+	to protocol.DirectoryID, replicas []protocol.TopicIDPartition, done func([]error, error),
+) {
+	req := decide.Assignment(c.broker, c.epoch(), to, replicas)
+	c.metadata.Submit(protocol.Itself, req, func(resp kmsg.Response, err error) { done(decide.Assigned(resp, err)) })
+}
+
+func alterPartitionOf(p *replica.Proposal) kmsg.AlterPartitionRequestTopicPartition {
+	k := kmsg.NewAlterPartitionRequestTopicPartition()
+	k.Partition, k.LeaderEpoch, k.PartitionEpoch = p.Partition, int32(p.LeaderEpoch), int32(p.PartitionEpoch)
+	for _, m := range p.ISR {
+		b := kmsg.NewAlterPartitionRequestTopicPartitionNewEpochISR()
+		b.BrokerID, b.BrokerEpoch = int32(m.Broker), int64(m.Epoch)
+		k.NewEpochISR = append(k.NewEpochISR, b)
+	}
+	return k
+}
+
+// proposalErrors has the result of each proposal. One that the response omits may have been applied.
+func proposalErrors(proposals []replica.Proposal, resp *kmsg.AlterPartitionResponse) []error {
+	answered := map[protocol.TopicIDPartition]int16{}
+	for _, t := range resp.Topics {
+		for _, p := range t.Partitions {
+			answered[protocol.TopicIDPartition{ID: t.TopidID, Partition: p.Partition}] = p.ErrorCode
+		}
+	}
+	each := make([]error, len(proposals))
+	for i := range proposals {
+		code, known := answered[proposals[i].TopicIDPartition]
+		if each[i] = kerr.ErrorForCode(code); !known {
+			each[i] = kerr.RequestTimedOut
+		}
+	}
+	return each
+}

@@ -1,0 +1,97 @@
+package node
+
+import (
+	"slices"
+
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+const (
+	votersKey    = "controller.quorum.voters"
+	bootstrapKey = "controller.quorum.bootstrap.servers"
+)
+
+// has tells whether this node has a role.
+func (s *settings) has(r protocol.Roles) bool { return s.roles&r != 0 }
+
+// resolveRoles reads process.roles. Without it the node has both roles.
+func (s *settings) resolveRoles() {
+	named := s.static().List("process.roles")
+	if len(named) == 0 || slices.Contains(named, "broker") {
+		s.roles |= protocol.RoleBroker
+	}
+	if len(named) == 0 || slices.Contains(named, "controller") {
+		s.roles |= protocol.RoleController
+	}
+}
+
+// quorumSettings is where the properties say that the controllers are.
+type quorumSettings struct {
+	key       string         // the setting that decides
+	voters    []config.Voter // empty unless the voters are fixed
+	addresses []string
+}
+
+func parseQuorumSettings(properties map[string]string) (quorumSettings, error) {
+	voters, err := config.ParseVoters(properties[votersKey])
+	if err != nil {
+		return quorumSettings{}, err
+	}
+	if len(voters) == 0 {
+		addresses, err := config.ParseBootstrapServers(properties[bootstrapKey])
+		return quorumSettings{key: bootstrapKey, addresses: addresses}, err
+	}
+	q := quorumSettings{key: votersKey, voters: voters}
+	for _, v := range voters {
+		q.addresses = append(q.addresses, v.Address)
+	}
+	return q, nil
+}
+
+// resolveQuorum turns Kafka's quorum settings into Join, unless Join is given. Fixed voters are the
+// same on every node, so they bootstrap a cluster together, as with BootstrapExpect. The file of a
+// single node names only that node, which leaves nothing to join.
+func (s *settings) resolveQuorum(q quorumSettings) error {
+	if len(s.Join) > 0 {
+		return nil
+	}
+	if err := s.checkVoters(q.voters); err != nil {
+		return err
+	}
+	others := slices.DeleteFunc(slices.Clone(q.addresses), s.addresses.IsOwn)
+	if len(others) == 0 || len(q.voters) == 1 && s.has(protocol.RoleController) {
+		return nil
+	}
+	if err := s.addresses.CheckQuorum(q.addresses); err != nil {
+		return s.refuse(q.key, "%w", err)
+	}
+	for _, address := range q.addresses {
+		if !dialable(address) {
+			return s.refuse(q.key, "no controller can be reached at port 0")
+		}
+	}
+	s.Join = q.addresses
+	if s.has(protocol.RoleController) && s.BootstrapExpect == 0 {
+		s.BootstrapExpect = len(q.voters)
+	}
+	return nil
+}
+
+// checkVoters holds the node's id and roles against a fixed list of voters, as Kafka does.
+func (s *settings) checkVoters(voters []config.Voter) error {
+	if len(voters) == 0 {
+		return nil
+	}
+	if s.nodeID == nil {
+		return s.refuse(votersKey, "voters are named by their ids, and this node has none: set node.id")
+	}
+	named := slices.ContainsFunc(voters, func(v config.Voter) bool { return protocol.BrokerID(v.ID) == *s.nodeID })
+	switch {
+	case named && !s.has(protocol.RoleController):
+		return s.refuse(votersKey, "the list names this node, %d, but process.roles has no controller", *s.nodeID)
+	case !named && s.has(protocol.RoleController):
+		return s.refuse(votersKey, "the list does not name this node, %d, but process.roles has controller", *s.nodeID)
+	}
+	return nil
+}

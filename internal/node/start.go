@@ -1,0 +1,282 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"os"
+	"strconv"
+	"strings"
+	"time"
+
+	"ottla/controller/membership"
+	"ottla/group/txn"
+	"ottla/internal/limits"
+	"ottla/log"
+	"ottla/log/purgatory"
+	"ottla/protocol"
+	"ottla/protocol/config"
+	"ottla/protocol/handlers"
+	"ottla/protocol/listener"
+	"ottla/protocol/quota"
+	"ottla/protocol/server"
+	"ottla/protocol/session"
+)
+
+// This file has the steps of Start, in order; identify is in identity.go. Each step registers what
+// undoes it with onClose.
+
+func (n *Node) openHTTP(ctx context.Context) (err error) {
+	if n.HTTP == "" {
+		return nil
+	}
+	if n.http, err = listenHTTP(ctx, n.HTTP, n.metrics.handler(), n.static().Bool("ottla.pprof"), n.FS); err != nil {
+		return err
+	}
+	n.run("http", n.http.run)
+	return nil
+}
+
+// deriveSettings checks the properties against each other and against the host's limits, and adds
+// the values that follow from them.
+func (n *Node) deriveSettings(context.Context) error {
+	reconciled, notes, err := config.Reconcile(n.Properties)
+	if err != nil {
+		return err
+	}
+	if !n.has(protocol.RoleController) {
+		notes = append(notes, config.BrokerOnlyCaveats(n.Properties)...)
+	}
+	for _, note := range notes {
+		n.Logger.Warn(note)
+	}
+	n.budgets, err = limits.Derive(os.DirFS("/"), config.Values{Static: reconciled}, len(n.dirs), n.Logger)
+	if err != nil {
+		return err
+	}
+	n.setProperties(n.budgets.Memory.Apply(reconciled))
+	return nil
+}
+
+// setProperties replaces the static configs. No other goroutine may be reading them.
+func (n *Node) setProperties(properties map[string]string) {
+	n.Properties, n.configs.static = properties, properties
+}
+
+// listen binds the port and prepares a server that answers only Hello.
+func (n *Node) listen(ctx context.Context) (err error) {
+	if n.listener, err = n.ListenFunc(ctx, "tcp", n.Listen); err != nil {
+		return fmt.Errorf("listen: %w", err)
+	}
+	nodes := &handlers.Nodes{Secret: n.self.Secret(), Identity: n.self.Identity}
+	n.gate.handlers.Store(handlers.New(handlers.Options{Nodes: nodes, Logger: n.Logger}))
+	v := n.static()
+	frame := int(v.Int("socket.request.max.bytes"))
+	n.server = server.New(server.Options{
+		Dispatcher: n.gate, Settler: n.gate, Patience: n.gate, Early: n.gate.early, PeerEnded: n.gate.peerEnded,
+		MaxFrame: handlers.MaxFrame(frame), MaxPeerFrame: handlers.MaxPeerFrame(frame),
+		MemoryBudget: v.Int("ottla.memory.budget.bytes"), MaxPeers: n.budgets.Descriptors.Peers,
+		IdleTimeout: idleTimeout(v), Logger: n.Logger, Metrics: n.metrics.server,
+	})
+	n.stopServing = once(n.drain)
+	n.onClose(n.stopServing)
+	if err := limitConnections(n.server, v, n.Logger); err != nil {
+		return err
+	}
+	// An empty host or port 0 in advertised.listeners can be filled in only now.
+	if n.Advertise, err = listener.Complete(ctx, n.Advertise, n.listener.Addr()); err != nil {
+		return err
+	}
+	return n.self.SetAddress(n.Advertise, n.listener.Addr())
+}
+
+// startServing starts to accept connections, unless it has already. The gate decides what is answered.
+func (n *Node) startServing() {
+	if n.serving == nil {
+		n.serving = startTask("server", n.failure, func(ctx context.Context) error {
+			return n.server.Serve(ctx, n.listener, membership.ListenerName)
+		})
+	}
+}
+
+// drain stops accepting connections and waits for pending responses.
+func (n *Node) drain(ctx context.Context) error {
+	var errs []error
+	if n.serving != nil {
+		errs = append(errs, n.serving.stop())
+	}
+	_ = n.listener.Close() // a server that has run has closed it already
+	for _, c := range n.coordinators {
+		errs = append(errs, c(ctx))
+	}
+	return errors.Join(append(errs, n.server.Shutdown(ctx))...)
+}
+
+// discover finds the node's cluster, or bootstraps one.
+func (n *Node) discover(ctx context.Context) (err error) {
+	n.discovery = membership.NewDiscovery(n.self, membership.DiscoveryOptions{
+		Dir: n.dirs[0], ClusterID: n.clusterID, NodeID: n.id, FixedID: n.nodeID != nil,
+		Seeds: n.seeds, BootstrapExpect: n.BootstrapExpect, Logger: n.Logger,
+	})
+	if n.clusterID, n.id, err = n.discovery.Run(ctx, n.startServing); err != nil {
+		return err
+	}
+	n.configs.broker = strconv.Itoa(int(n.id))
+	n.setProperties(n.resolvedProperties())
+	return nil
+}
+
+// resolvedProperties adds the node's id, directories and addresses to the static configs, where
+// DescribeConfigs finds them.
+func (n *Node) resolvedProperties() map[string]string {
+	static := map[string]string{}
+	maps.Copy(static, n.Properties)
+	static["node.id"] = strconv.Itoa(int(n.id))
+	static["log.dirs"] = strings.Join(n.dirs, ",")
+	static["listeners"] = membership.ListenerName + "://" + n.Listen
+	if n.Advertise != "" {
+		static["advertised.listeners"] = membership.ListenerName + "://" + n.Advertise
+	}
+	return static
+}
+
+// openStore locks the log directories and formats the new ones.
+func (n *Node) openStore(context.Context) error {
+	v := n.static()
+	n.configs.minFree.Store(v.Int(minFreeKey))
+	store, err := log.OpenStore(log.StoreOptions{
+		FS: n.FS, Dirs: n.dirs, Logger: n.Logger, Metrics: n.metrics.log,
+		RetentionCheck: v.Millis("log.retention.check.interval.ms"), Checkpoint: checkpointInterval(v),
+		MaxOpenFiles: n.budgets.Descriptors.Files, WriteBehindBytes: n.budgets.Memory.WriteBehind,
+		Failed: n.self.Wake, Cordoned: n.configs.cordoned,
+		CleanerOff: !v.Bool("log.cleaner.enable"), Cleaner: cleanerOptions(v),
+		Scrub: log.Scrub{
+			BytesPerSecond: v.Int("ottla.scrub.bytes.per.second"), Period: v.Millis("ottla.scrub.period.ms"),
+		},
+		Room: log.RoomOptions{
+			FreeMin: n.configs.minFree.Load, Changed: n.self.Wake, Ballast: v.Int("ottla.ballast.bytes"),
+		},
+	})
+	if err != nil {
+		return err
+	}
+	n.store, n.FS = store, store.FS()
+	n.onClose(func(context.Context) error { return store.Close() })
+	err = errors.Join(n.checkPartitions(), n.discovery.Save(n.FS, n.Secret),
+		store.Format(n.clusterID, n.id, n.directory))
+	if err != nil {
+		return err
+	}
+	n.run("log store", store.Run)
+	return nil
+}
+
+// openComponents opens the metadata and everything that follows it, and runs them.
+func (n *Node) openComponents(context.Context) error {
+	n.member = membership.NewMember(n.discovery, membership.Options{
+		Disks: n.store, Epochs: n.store, Failure: n.failure, Settings: n.configs.values, Given: n.given,
+	})
+	if err := n.openMetadata(); err != nil {
+		return err
+	}
+	n.configs.images = n.metadata
+	n.metrics.showPartitions(n.metadata.Image)
+	if n.http != nil {
+		n.http.mux.Handle("GET /metadata", metadataHandler(n.id, n.metadata))
+	}
+	if n.has(protocol.RoleBroker) {
+		n.openReplicas()
+		n.transactions = new(txn.Router) // the group coordinator calls it only once the metadata runs
+		n.openGroups()
+		n.openTransactions(n.transactions)
+	}
+	n.metadata.Subscribe(n.configs.subscriber(n.store, n.server, n.Logger))
+	n.metadata.Subscribe(n.member.Peers.Apply)
+	n.run("peers", n.member.RunConnections)
+	if n.has(protocol.RoleBroker) {
+		n.run("replicas", n.replicas.Run)
+		n.run("loads", func(ctx context.Context) error { return n.member.SampleLoads(ctx, n.replicas.Sizes) })
+	}
+	n.run("metadata", n.metadata.Run)
+	return nil
+}
+
+// openHandlers admits other nodes.
+func (n *Node) openHandlers(context.Context) error {
+	v, peers := n.configs.values(), n.member.Peers
+	o := handlers.Options{
+		Broker: n.id, Roles: n.roles, Controller: n.metadata, Authorizer: handlers.AllowAll{},
+		Settings: n.configs.values, Purgatory: purgatory.New(), AnswerLocalAddress: n.Advertise == "", Logger: n.Logger,
+		LogDirs: &logDirs{store: n.store, replicas: n.replicas, loads: n.member.Loads, cordoned: n.configs.cordoned},
+		Nodes:   &handlers.Nodes{Secret: n.self.Secret(), Identity: n.self.Identity, Forwarder: peers, Joiner: peers},
+		Sessions: session.NewCache(session.Options{
+			Slots:         int(v.Int("max.incremental.fetch.session.cache.slots")),
+			MaxPartitions: n.budgets.Memory.SessionPartitions,
+			MinEviction:   session.DefaultMinEviction,
+		}),
+		Quotas: quota.NewKeeper(quota.Windows{
+			Length: time.Duration(n.static().Int("quota.window.size.seconds")) * time.Second,
+			Count:  int(n.static().Int("quota.window.num")),
+		}),
+	}
+	// Set by role, because an interface that holds a nil pointer is not nil.
+	if n.has(protocol.RoleBroker) {
+		partitions := leaders{n.replicas}
+		o.Partitions, o.Nodes.Subscribe = partitions, partitions.subscribe
+		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
+	}
+	if n.has(protocol.RoleController) {
+		o.Metadata, o.Nodes.Raft = n.controller, peers.DeliverRaft
+	}
+	n.gate.admitNodes(handlers.New(o), &backend{store: n.store, peers: peers, groups: n.groups})
+	n.onClose(n.stopServing) // again, so that the server stops before what its handlers use
+	return nil
+}
+
+// register waits until the cluster has registered the node and, if it is a broker, unfenced it.
+func (n *Node) register(ctx context.Context) (err error) {
+	mustJoin, broker, alone := n.discovery.MustJoin(), n.has(protocol.RoleBroker), false
+	if n.controller != nil {
+		if alone, err = n.controller.Alone(ctx); err != nil {
+			return fmt.Errorf("register: %w", n.failure.explain(ctx, err))
+		}
+	}
+	if mustJoin || !alone {
+		n.member.Peers.Connect()
+		n.startServing() // the node cannot catch up unless it hears from the others
+	}
+	if mustJoin || !broker {
+		// A new node sees its broker registration only after the quorum has made it a member.
+		n.run("membership", n.member.Run)
+	}
+	if broker {
+		err = n.member.RegisterBroker(ctx)
+	} else {
+		err = n.member.AwaitControllerRegistration(ctx)
+	}
+	switch {
+	case err != nil:
+		return err
+	case mustJoin:
+		return n.discovery.Joined()
+	case broker:
+		n.run("membership", n.member.Run)
+	}
+	return nil
+}
+
+func (n *Node) admitClients(context.Context) error {
+	n.gate.open.Store(true)
+	n.startServing()
+	n.onClose(func(ctx context.Context) error {
+		n.member.Leave(ctx)
+		return nil
+	})
+	if n.http != nil {
+		stalled := n.store.Stalled
+		n.http.obstacle.Store(&stalled)
+		n.http.ready.Store(true)
+	}
+	return nil
+}

@@ -1,0 +1,175 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller"
+	"ottla/controller/record"
+	"ottla/group"
+	"ottla/group/txn"
+	"ottla/protocol"
+	"ottla/protocol/client"
+	"ottla/protocol/handlers"
+	"ottla/replica"
+)
+
+// openTransactions opens the transaction coordinator, which follows the leaderships of
+// __transaction_state, and completes router. It must run before the metadata does.
+func (n *Node) openTransactions(router *txn.Router) {
+	n.producerIDs = controller.NewProducerIDs(n.metadata, n.id)
+	pool := n.openPool("transactions", n.self.Connection())
+	cluster := &txnCluster{broker: n.id, images: n.metadata, pool: pool, gate: n.gate, producerIDs: n.producerIDs}
+	coordinator := txn.New(txn.Options{
+		Settings: txn.SettingsOf(n.configs.values()), Cluster: cluster, Settle: n.store.Settle,
+		Logger: n.Logger, Metrics: n.metrics.transactions,
+	})
+	*router = txn.Router{Broker: n.id, Local: coordinator, Remote: pool, Locator: cluster, Settings: n.configs.values}
+	shards := &shardFollower{
+		topic: txn.Topic, broker: n.id, replicas: n.replicas, logger: n.Logger, resign: coordinator.Resign,
+		lead: func(shard int32, now protocol.LeaderEpoch, l *replica.Leadership) {
+			coordinator.Lead(shard, l.Since(), now, l)
+		},
+	}
+	n.metadata.Subscribe(shards.apply)
+	n.addCoordinator(coordinator.Close)
+	led := ledPartitions{broker: n.id, images: n.metadata, replicas: n.replicas}
+	n.run("hanging transactions", func(ctx context.Context) error {
+		return router.AbortHanging(ctx, led.openTransactions)
+	})
+}
+
+// txnCluster implements txn.Cluster and txn.Locator.
+type txnCluster struct {
+	broker      protocol.BrokerID
+	images      imageSource
+	pool        *client.Pool
+	gate        *gate
+	producerIDs *controller.ProducerIDs
+}
+
+func (c *txnCluster) Partitions(topic string) int32 {
+	if t := c.images.Image().Topic(topic); t != nil {
+		return int32(len(t.Partitions))
+	}
+	return 0
+}
+
+func (c *txnCluster) Leader(tp protocol.TopicPartition) (id protocol.BrokerID, exists bool) {
+	t := c.images.Image().Topic(tp.Topic)
+	if t == nil || int(tp.Partition) >= len(t.Partitions) {
+		return protocol.NoBroker, false
+	}
+	return t.Partitions[tp.Partition].Leader, true
+}
+
+// markersTimeout is longer than a broker takes to answer WriteTxnMarkers.
+const markersTimeout = 15 * time.Second
+
+func (c *txnCluster) WriteMarkers(
+	to protocol.BrokerID, req *kmsg.WriteTxnMarkersRequest, done func(*kmsg.WriteTxnMarkersResponse, error),
+) {
+	switch {
+	case to == c.broker && !c.gate.admitsNodes():
+		done(nil, errNotReady) // the coordinator can resume old transactions before the handlers exist
+	case to == c.broker:
+		c.gate.handlers.Load().WriteMarkers(req, func(resp *kmsg.WriteTxnMarkersResponse) { done(resp, nil) })
+	default:
+		c.pool.Send(to, req, markersTimeout, func(resp kmsg.Response, err error) {
+			if err != nil {
+				done(nil, err)
+				return
+			}
+			done(resp.(*kmsg.WriteTxnMarkersResponse), nil)
+		})
+	}
+}
+
+func (c *txnCluster) NextProducerID(done func(protocol.ProducerID, error)) { c.producerIDs.Next(done) }
+
+func (c *txnCluster) Version() int16 { return c.images.Image().Feature(record.Transactions) }
+
+func (c *txnCluster) CoordinatorOf(transactionalID string) protocol.BrokerID {
+	t := c.images.Image().Topic(txn.Topic)
+	if t == nil {
+		return protocol.NoBroker
+	}
+	return t.Partitions[protocol.Shard(transactionalID, len(t.Partitions))].Leader
+}
+
+func (c *txnCluster) Leaderships() []txn.Leadership {
+	img := c.images.Image()
+	t := img.Topic(txn.Topic)
+	if t == nil {
+		return nil
+	}
+	all := make([]txn.Leadership, len(t.Partitions))
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		if all[i] = (txn.Leadership{Broker: p.Leader, Epoch: p.LeaderEpoch}); img.Broker(p.Leader) == nil {
+			all[i].Broker = protocol.NoBroker
+		}
+	}
+	return all
+}
+
+// transactions implements handlers.Transactions.
+type transactions struct{ router *txn.Router }
+
+func (t transactions) Submit(c protocol.Client, req kmsg.Request, done func(kmsg.Response)) {
+	t.router.Local.Submit(c, req, done)
+}
+
+func (t transactions) Enlist(e handlers.Enlistment, done func([]error)) {
+	t.router.Verify(txn.Verification(e), done)
+}
+
+// verifyOffsets verifies the partition of __consumer_offsets that a producer commits offsets to.
+func (t transactions) verifyOffsets(e group.Enlistment, done func(error)) {
+	t.router.Verify(txn.Verification{
+		TransactionalID: e.TransactionalID, ProducerID: e.ProducerID, ProducerEpoch: e.ProducerEpoch, Add: e.Add,
+		Partitions: []protocol.TopicPartition{{Topic: group.Topic, Partition: e.Shard}},
+	}, func(errs []error) { done(errs[0]) })
+}
+
+// ledPartitions are the partitions that a broker leads.
+type ledPartitions struct {
+	broker   protocol.BrokerID
+	images   imageSource
+	replicas *replica.Manager
+}
+
+// openTransactions lists the transactions that hold back the last stable offset. It skips a
+// partition whose leadership has moved or whose log has failed: the next leader will scan it.
+func (l ledPartitions) openTransactions() txn.OpenTransactions {
+	all := txn.OpenTransactions{}
+	for t := range l.images.Image().Topics() {
+		for i := range t.Partitions {
+			if t.Partitions[i].Leader != l.broker {
+				continue
+			}
+			p, err := l.replicas.Leader(t.ID, int32(i))
+			if err != nil {
+				continue
+			}
+			if at := p.Offsets(); at.LastStable >= at.HighWatermark {
+				continue
+			}
+			producers, err := p.Producers()
+			if err != nil {
+				continue
+			}
+			for _, info := range producers {
+				if info.TxnFirst != protocol.NoOffset {
+					all[txn.OpenTransaction{
+						TopicPartition: protocol.TopicPartition{Topic: t.Name, Partition: int32(i)},
+						ProducerID:     info.ID, ProducerEpoch: info.Epoch, FirstOffset: info.TxnFirst,
+					}] = info.CoordinatorEpoch
+				}
+			}
+		}
+	}
+	return all
+}
