@@ -11,24 +11,83 @@ import (
 )
 
 // addressBook locates controllers. The metadata image is the authority; the book fills the gaps of
-// a node that has not caught up. It is safe for concurrent use.
+// a node that has not caught up, and knows controllers that have moved since. It is safe for
+// concurrent use.
 type addressBook struct {
 	mu       sync.Mutex
 	learned  map[protocol.BrokerID]string // from seeds and Join responses
 	senders  map[uint64]protocol.BrokerID // by raft id, for members that the image does not have yet
 	leader   protocol.BrokerID            // the active controller when this node joined
 	attempts int                          // calls of next
+	moved    map[protocol.BrokerID]move
+	hints    map[protocol.BrokerID][]string // unverified addresses, until the next search
 }
+
+// move says that a controller was found at another address than its registered one. It holds only
+// while the image has that registered address.
+type move struct{ registered, current string }
+
+// maxHints bounds the unverified addresses of one controller.
+const maxHints = 4
 
 func newAddressBook() *addressBook {
 	return &addressBook{
 		learned: map[protocol.BrokerID]string{}, senders: map[uint64]protocol.BrokerID{}, leader: protocol.NoBroker,
+		moved: map[protocol.BrokerID]move{},
 	}
 }
 
 // registeredAddress is the address of a controller, which must have an endpoint.
 func registeredAddress(c *image.Controller) string {
 	return hostPort(c.Endpoints[0].Host, c.Endpoints[0].Port)
+}
+
+// address is where c, which must have an endpoint, is to be dialed.
+func (b *addressBook) address(c *image.Controller) string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	return b.addressLocked(c)
+}
+
+func (b *addressBook) addressLocked(c *image.Controller) string {
+	registered := registeredAddress(c)
+	if m, ok := b.moved[c.ID]; ok && m.registered == registered {
+		return m.current
+	}
+	return registered
+}
+
+// setAddress records where c has answered, and reports whether that is a newly found move.
+func (b *addressBook) setAddress(c *image.Controller, address string) (moved bool) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	m := move{registered: registeredAddress(c), current: address}
+	if m.current == m.registered {
+		delete(b.moved, c.ID)
+		return false
+	}
+	moved = b.moved[c.ID] != m
+	b.moved[c.ID] = m
+	return moved
+}
+
+func (b *addressBook) addHint(id protocol.BrokerID, address string) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.hints == nil {
+		b.hints = map[protocol.BrokerID][]string{}
+	}
+	if len(b.hints[id]) < maxHints && !slices.Contains(b.hints[id], address) {
+		b.hints[id] = append(b.hints[id], address)
+	}
+}
+
+func (b *addressBook) takeHints() map[protocol.BrokerID][]string {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	hints := b.hints
+	b.hints = nil
+	return hints
 }
 
 func (b *addressBook) learn(id protocol.BrokerID, address string) {
@@ -55,7 +114,7 @@ func (b *addressBook) member(img *image.Image, raftID uint64) (client.Target, bo
 	defer b.mu.Unlock()
 	for _, c := range img.Controllers() {
 		if c.RaftID == raftID && len(c.Endpoints) > 0 {
-			return client.Target{Node: c.ID, Address: registeredAddress(c)}, true
+			return client.Target{Node: c.ID, Address: b.addressLocked(c)}, true
 		}
 	}
 	id, known := b.senders[raftID]
@@ -63,20 +122,23 @@ func (b *addressBook) member(img *image.Image, raftID uint64) (client.Target, bo
 	return to, known && to.Address != ""
 }
 
-// controllers locates the controllers of img or, if it has none, those learned while joining.
-func (b *addressBook) controllers(img *image.Image) (all []client.Target) {
+// controllers locates the controllers of img. It adds those learned while joining if img has none, or
+// if img is being replayed and may hold addresses of long ago.
+func (b *addressBook) controllers(img *image.Image, replaying bool) (all []client.Target) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for _, c := range img.Controllers() {
 		if len(c.Endpoints) > 0 {
-			all = append(all, client.Target{Node: c.ID, Address: registeredAddress(c)})
+			all = append(all, client.Target{Node: c.ID, Address: b.addressLocked(c)})
 		}
 	}
-	if len(all) > 0 {
+	if len(all) > 0 && !replaying {
 		return all
 	}
 	for id, address := range b.learned {
-		all = append(all, client.Target{Node: id, Address: address})
+		if to := (client.Target{Node: id, Address: address}); !slices.Contains(all, to) {
+			all = append(all, to)
+		}
 	}
 	return all
 }
@@ -93,7 +155,7 @@ func (b *addressBook) next(img *image.Image, self client.Target) (client.Target,
 	known := maps.Clone(b.learned)
 	for _, c := range img.Controllers() {
 		if len(c.Endpoints) > 0 {
-			known[c.ID] = registeredAddress(c)
+			known[c.ID] = b.addressLocked(c)
 		}
 	}
 	previous, registered := known[self.Node]

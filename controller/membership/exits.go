@@ -104,6 +104,15 @@ func (p *Peers) recheckExited(img *image.Image) {
 	}
 }
 
+// hasMoved reports whether a search has found c at another address than the given one.
+func (p *Peers) hasMoved(c *image.Controller, from string) bool {
+	if len(c.Endpoints) == 0 {
+		return false
+	}
+	current := p.book.address(c)
+	return current != registeredAddress(c) && current != from
+}
+
 // checkProcess dials a node. If that many dials are refused, it reports the exit to the quorum. The
 // report names the broker epoch that was dialed, because a new process may have registered since.
 func (p *Peers) checkProcess(img *image.Image, id protocol.BrokerID, refusals int) {
@@ -115,17 +124,15 @@ func (p *Peers) checkProcess(img *image.Image, id protocol.BrokerID, refusals in
 	case b != nil && !b.Fenced && len(b.Endpoints) > 0:
 		address = hostPort(b.Host, b.Port)
 	case c != nil && len(c.Endpoints) > 0:
-		address = registeredAddress(c)
+		address = p.book.address(c)
 	default:
 		return
 	}
 	probe := func(ctx context.Context) bool { return client.Refused(ctx, p.self.dial, address, refusals) }
 	p.exits.check(id, probe, func() {
-		if c != nil {
+		if c != nil && !p.hasMoved(c, address) {
 			p.quorum.Forget(c.RaftID)
-			if to, known := p.locate(c.RaftID); known {
-				p.exits.remember(to.Node)
-			}
+			p.exits.remember(id)
 		}
 		if b != nil && !b.Fenced && p.quorum.Leads() {
 			p.logger.Info("broker process has exited: its address refuses connections",

@@ -36,7 +36,9 @@ type DiscoveryOptions struct {
 	Seeds   Seeds
 	// BootstrapExpect is how many empty nodes bootstrap a cluster together; zero: they never do.
 	BootstrapExpect int
-	Logger          *slog.Logger
+	// LookupHost resolves a seed that may name several nodes. Nil leaves resolving to the dial.
+	LookupHost func(ctx context.Context, host string) ([]string, error)
+	Logger     *slog.Logger
 }
 
 // Discovery finds out which cluster a node belongs to, and under which id. Only the goroutine that

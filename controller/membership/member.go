@@ -82,12 +82,13 @@ func (m *Member) SessionTimeout() time.Duration { return m.timing.own }
 
 func (m *Member) image() *image.Image { return m.Peers.metadata.Image() }
 
-// RunConnections keeps the connections for raft, forwarding and heartbeats until ctx ends.
+// RunConnections keeps the connections for raft, forwarding and heartbeats until ctx ends, and
+// searches for nodes that have changed their address.
 func (m *Member) RunConnections(ctx context.Context) error {
 	if m.self.has(protocol.RoleBroker) {
-		return m.Peers.run(ctx, m.heartbeats.Run)
+		return m.Peers.run(ctx, m.searchForever, m.heartbeats.Run)
 	}
-	return m.Peers.run(ctx)
+	return m.Peers.run(ctx, m.searchForever)
 }
 
 // Published must be called after each change has become visible in Metadata.Image. A subscriber

@@ -35,6 +35,7 @@ type Peers struct {
 	transport *raftnet.Transport
 	forwarder *raftnet.Forwarder
 	exits     *exitDetector
+	hinted    signal // a controller has announced a new address
 
 	// Set once, by Member.AttachQuorum or Member.AttachObserver.
 	metadata Metadata
@@ -47,7 +48,7 @@ type Peers struct {
 func newPeers(d *Discovery) *Peers {
 	p := &Peers{
 		self: d.self, id: d.id, clusterID: d.clusterID, book: d.book, logger: d.o.Logger,
-		exits: newExitDetector(), needed: make(chan struct{}),
+		exits: newExitDetector(), hinted: newSignal(), needed: make(chan struct{}),
 	}
 	p.transport = raftnet.New(raftnet.Options{
 		Connection: p.self.Connection(), Locate: p.locate, Receive: p.receive, Reset: p.memberReset, Logger: p.logger,
@@ -86,7 +87,8 @@ func (p *Peers) run(ctx context.Context, extra ...func(context.Context) error) e
 
 // Apply is a metadata subscriber. It closes the connections to nodes that have left the quorum.
 func (p *Peers) Apply(img *image.Image, d *image.Delta) {
-	if len(img.Brokers()) > 1 || len(img.Controllers()) > 1 {
+	if brokers := img.Brokers(); len(brokers) > 1 || len(brokers) == 1 && brokers[0].ID != p.id ||
+		len(img.Controllers()) > 1 {
 		p.Connect()
 	}
 	if d.Controller && img.ControllerID() == p.id {
@@ -104,13 +106,23 @@ func (p *Peers) Apply(img *image.Image, d *image.Delta) {
 // leads reports whether this node is the active controller.
 func (p *Peers) leads() bool { return p.quorum != nil && p.quorum.Leads() }
 
+// localImage is the newest metadata that the node has, even if it has not caught up.
+func (p *Peers) localImage() *image.Image {
+	if p.quorum != nil {
+		return p.quorum.Applied()
+	}
+	return p.metadata.Image()
+}
+
 // locate finds a quorum member by what the local log holds, which may be from before a restart.
 func (p *Peers) locate(raftID uint64) (client.Target, bool) {
 	return p.book.member(p.quorum.Applied(), raftID)
 }
 
 // Controllers locates the controllers that a broker-only node can fetch metadata from.
-func (p *Peers) Controllers(img *image.Image) []client.Target { return p.book.controllers(img) }
+func (p *Peers) Controllers(img *image.Image) []client.Target {
+	return p.book.controllers(img, p.metadata.Image().Offset() == protocol.NoOffset)
+}
 
 // leader locates the active controller, if it is known and is another node.
 func (p *Peers) leader() (client.Target, bool) {
@@ -131,14 +143,10 @@ func (p *Peers) leader() (client.Target, bool) {
 
 // leaderOrGuess is leader, except that a node that has just started tries each controller in turn.
 func (p *Peers) leaderOrGuess() (client.Target, bool) {
-	img := p.metadata.Image()
-	if img.Offset() != protocol.NoOffset || p.quorum != nil && p.quorum.Leader() != 0 {
+	if p.metadata.Image().Offset() != protocol.NoOffset || p.quorum != nil && p.quorum.Leader() != 0 {
 		return p.leader()
 	}
-	if p.quorum != nil {
-		img = p.quorum.Applied()
-	}
-	return p.book.next(img, client.Target{Node: p.id, Address: hostPort(p.self.Address())})
+	return p.book.next(p.localImage(), client.Target{Node: p.id, Address: hostPort(p.self.Address())})
 }
 
 // leaderChanged redirects forwarded requests to the new active controller.
@@ -175,6 +183,11 @@ func (p *Peers) Submit(by protocol.Caller, req kmsg.Request, done func(kmsg.Resp
 
 // Forward decides a request that another node has forwarded (handlers.Forwarder).
 func (p *Peers) Forward(by protocol.Caller, req kmsg.Request, done func(kmsg.Response, protocol.Offset, error)) {
+	if r, ok := req.(*kmsg.ControllerRegistrationRequest); ok && len(r.Listeners) > 0 && !p.leads() {
+		if p.hint(protocol.BrokerID(r.ControllerID), hostPort(r.Listeners[0].Host, r.Listeners[0].Port)) {
+			p.hinted.raise()
+		}
+	}
 	if p.quorum == nil {
 		done(nil, protocol.NoOffset, kerr.NotController)
 		return

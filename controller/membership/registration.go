@@ -21,9 +21,10 @@ const retryDelay = 100 * time.Millisecond
 // RegisterBroker registers this incarnation and waits until the controller has unfenced it.
 //
 // The session of the previous incarnation may last a little longer. A session that outlasts
-// heartbeatTiming.registrationTimeout belongs to another running process.
+// heartbeatTiming.registrationTimeout belongs to another running process. That time counts from the
+// first refusal, because the quorum may form long after the node has started.
 func (m *Member) RegisterBroker(ctx context.Context) error {
-	began := time.Now()
+	var firstRefusal time.Time
 	for {
 		epoch, err := m.registerOnce(ctx)
 		if err == nil {
@@ -33,9 +34,12 @@ func (m *Member) RegisterBroker(ctx context.Context) error {
 			return m.awaitUnfenced(ctx)
 		}
 		duplicate := errors.Is(err, kerr.DuplicateBrokerRegistration)
+		if duplicate && firstRefusal.IsZero() {
+			firstRefusal = time.Now()
+		}
 		switch {
 		case errors.Is(err, kerr.NotController), errors.Is(err, kerr.RequestTimedOut):
-		case duplicate && time.Since(began) < m.timing.registrationTimeout():
+		case duplicate && time.Since(firstRefusal) < m.timing.registrationTimeout():
 		case duplicate:
 			return fmt.Errorf("register: another process runs as node %d, or that node id belongs to another "+
 				"log directory: %w", m.id, err)

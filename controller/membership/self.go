@@ -17,6 +17,9 @@ import (
 // ListenerName is the name of the one listener that a node registers.
 const ListenerName = "PLAINTEXT"
 
+// placeholderHost is the host of a node that listens on all interfaces, until it knows a better one.
+const placeholderHost = "localhost"
+
 // Self is this process as other nodes see it. Its methods are safe for concurrent use.
 type Self struct {
 	roles       protocol.Roles
@@ -90,7 +93,7 @@ func (s *Self) SetAddress(advertise string, listener net.Addr) (err error) {
 	}
 	s.host, s.port, err = SplitAddress(listener.String())
 	if s.wildcard = s.host == "" || s.host == "::" || s.host == "0.0.0.0"; s.wildcard {
-		s.host = "localhost"
+		s.host = placeholderHost
 	}
 	return err
 }
@@ -108,7 +111,7 @@ func (s *Self) reachedAt(at net.Addr) {
 	host, port, err := SplitAddress(at.String())
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil && !s.advertised && isLoopback(s.host) && s.host != host {
+	if err == nil && !s.advertised && isBetterHost(host, s.host) {
 		s.host, s.port = host, port
 		s.Wake()
 	}
@@ -123,10 +126,18 @@ func (s *Self) dialedFrom(local net.Addr) {
 	host, _, err := SplitAddress(local.String())
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if err == nil && s.wildcard && isLoopback(s.host) && s.host != host {
+	if err == nil && s.wildcard && isBetterHost(host, s.host) {
 		s.host = host
 		s.Wake()
 	}
+}
+
+// addressIsPlaceholder reports whether the node listens on all interfaces and has not yet learned
+// which address other nodes can reach.
+func (s *Self) addressIsPlaceholder() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.wildcard && s.host == placeholderHost
 }
 
 // connect opens a connection to whichever node is at address, and returns its local end too.
@@ -143,9 +154,9 @@ func (s *Self) connect(ctx context.Context, address string) (c *client.Conn, loc
 	return c, local, err
 }
 
-func isLoopback(host string) bool {
-	ip := net.ParseIP(host)
-	return host == "localhost" || ip != nil && ip.IsLoopback()
+// isBetterHost reports whether more nodes can reach the IP address host than current.
+func isBetterHost(host, current string) bool {
+	return current == placeholderHost || net.ParseIP(current).IsLoopback() && !net.ParseIP(host).IsLoopback()
 }
 
 // SplitAddress parses HOST:PORT with a numeric port.

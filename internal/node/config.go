@@ -54,6 +54,8 @@ type settings struct {
 	roles     protocol.Roles
 	addresses listener.Plan
 	given     config.Values // the properties before any were derived
+	// lookupHost is nil if the caller has its own DialFunc, which may not use the system's names.
+	lookupHost func(ctx context.Context, host string) ([]string, error)
 }
 
 // resolve checks the Config and fills in its defaults. It creates no file and opens no socket, so a
@@ -67,7 +69,7 @@ func (c Config) resolve() (*settings, error) {
 		s.ListenFunc = (&net.ListenConfig{}).Listen
 	}
 	if s.DialFunc == nil {
-		s.DialFunc = nodeDialer().DialContext
+		s.DialFunc, s.lookupHost = nodeDialer().DialContext, net.DefaultResolver.LookupHost
 	}
 	var err error
 	if s.FS == nil {

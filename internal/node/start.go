@@ -117,7 +117,7 @@ func (n *Node) drain(ctx context.Context) error {
 func (n *Node) discover(ctx context.Context) (err error) {
 	n.discovery = membership.NewDiscovery(n.self, membership.DiscoveryOptions{
 		Dir: n.dirs[0], ClusterID: n.clusterID, NodeID: n.id, FixedID: n.nodeID != nil,
-		Seeds: n.seeds, BootstrapExpect: n.BootstrapExpect, Logger: n.Logger,
+		Seeds: n.seeds, BootstrapExpect: n.BootstrapExpect, LookupHost: n.lookupHost, Logger: n.Logger,
 	})
 	if n.clusterID, n.id, err = n.discovery.Run(ctx, n.startServing); err != nil {
 		return err
@@ -246,6 +246,7 @@ func (n *Node) register(ctx context.Context) (err error) {
 		n.member.Peers.Connect()
 		n.startServing() // the node cannot catch up unless it hears from the others
 	}
+	n.member.FindPeers(ctx)
 	if mustJoin || !broker {
 		// A new node sees its broker registration only after the quorum has made it a member.
 		n.run("membership", n.member.Run)

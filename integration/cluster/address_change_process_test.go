@@ -1,0 +1,110 @@
+package cluster
+
+import (
+	"bufio"
+	"net"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// unusedAddresses returns loopback addresses that were free a moment ago.
+func unusedAddresses(t *testing.T, count int) (addresses []string) {
+	t.Helper()
+	for range count {
+		l, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer l.Close()
+		addresses = append(addresses, l.Addr().String())
+	}
+	return addresses
+}
+
+// serveInCluster starts a node that cannot become ready alone. It returns at once; ready waits.
+func serveInCluster(t *testing.T, data, address string, join []string) (p *process, ready func()) {
+	t.Helper()
+	p = &process{kafka: address, stderr: &strings.Builder{}, exited: make(chan struct{})}
+	p.cmd = command(t, "serve", "--data", data, "--listen", address, "--http", "", "--join", strings.Join(join, ","),
+		"--bootstrap-expect", strconv.Itoa(len(join)), "--set", "ottla.ballast.bytes=0")
+	p.cmd.Env, p.cmd.Stderr = append(os.Environ(), "OTTLA_SECRET="+testSecret), p.stderr
+	out, err := p.cmd.StdoutPipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := p.cmd.Start(); err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.kill)
+	listening := make(chan struct{})
+	announce := sync.OnceFunc(func() { close(listening) })
+	go func() {
+		defer close(p.exited)
+		for lines := bufio.NewScanner(out); lines.Scan(); {
+			if strings.HasPrefix(lines.Text(), "listening on ") {
+				announce()
+			}
+		}
+		p.exitErr = p.cmd.Wait()
+	}()
+	return p, func() {
+		t.Helper()
+		select {
+		case <-listening:
+			return
+		case <-p.exited:
+		case <-time.After(time.Minute):
+		}
+		p.kill()
+		t.Fatalf("the node at %s did not become ready: %v\n%s", address, p.exitErr, p.stderr)
+	}
+}
+
+// One process is killed and restarts at a new address; then all three do.
+func TestProcessesRejoinAtNewAddresses(t *testing.T) {
+	data := []string{t.TempDir(), t.TempDir(), t.TempDir()}
+	addresses, running := make([]string, 3), make([]*process, 3)
+	c := &cluster{t: t, nodes: make([]*node, 3)}
+	startElsewhere := func(which ...int) {
+		t.Helper()
+		for k, address := range unusedAddresses(t, len(which)) {
+			if p := running[which[k]]; p != nil {
+				p.kill()
+			}
+			addresses[which[k]] = address
+		}
+		var waits []func()
+		for _, i := range which {
+			p, ready := serveInCluster(t, data[i], addresses[i], addresses)
+			running[i], c.nodes[i], waits = p, p.node(), append(waits, ready)
+		}
+		for _, ready := range waits {
+			ready()
+		}
+		admin := c.nodes[0].admin(t)
+		eventually(t, "three voters, and three brokers at their addresses", func() (any, bool) {
+			m, err := admin.BrokerMetadata(t.Context())
+			var got []string
+			for _, b := range m.Brokers {
+				got = append(got, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
+			}
+			slices.Sort(got)
+			if err != nil || !slices.Equal(got, slices.Sorted(slices.Values(addresses))) {
+				return []any{got, err}, false
+			}
+			_, voters, _ := c.quorum(0)
+			return voters, len(voters) == 3
+		})
+	}
+	startElsewhere(0, 1, 2)
+	c.seedTopic(0)
+	startElsewhere(2)
+	c.useTopic(2, 0, "t", 10, 20)
+	startElsewhere(0, 1, 2)
+	c.useTopic(0, 1, "t", 10, 30)
+}
