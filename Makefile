@@ -59,7 +59,7 @@ cross-vet:
 
 test:
 	$(GO) test -vet=off -timeout 5m ./...
-	$(GO) test -vet=off -timeout 1m -tags failpoint,$(TAGS) -run Failpoint . ./log/vfs
+	$(GO) test -vet=off -timeout 1m -tags failpoint,$(TAGS) -run Failpoint ./internal/node ./log/vfs
 
 # For every few minutes: format, vet, staticcheck, import direction, unit tests. Whole nodes are for `make test`.
 check: lint
@@ -70,7 +70,7 @@ SUITE_TAGS := api,clients,faults,franzgo,gates,hostile,skew
 lint:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt-ed:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet -tags $(SUITE_TAGS) ./...
-	$(GO) vet -tags failpoint . ./log/vfs
+	$(GO) vet -tags failpoint ./internal/node ./log/vfs
 	$(GO) vet -tags sabotage ./log/sabotage
 	$(GO) tool staticcheck -tags $(SUITE_TAGS) ./...
 

@@ -244,7 +244,7 @@ func (f *Forwarder) answered(c *client.Conn, s *forwarded, reply []byte) {
 		f.finish(s, nil, d.Err)
 		return
 	}
-	resp, err := decodeReply(s.call.Key, s.call.Version, d.Body)
+	resp, err := client.DecodeResponse(s.call.Key, s.call.Version, d.Body)
 	if err != nil {
 		f.o.Logger.Error("cannot decode the active controller's response to a forwarded request",
 			"node", c.Node().ID, "key", s.call.Key, "version", s.call.Version, "error", err)

@@ -337,7 +337,7 @@ func TestAsk(t *testing.T) {
 		if err := <-got; !errors.Is(err, kerr.ClusterAuthorizationFailed) {
 			t.Errorf("%v", err)
 		}
-		if _, err := decodeReply(19, 7, []byte{1, 2, 3}); !errors.Is(err, peer.ErrMalformed) {
+		if _, err := client.DecodeResponse(19, 7, []byte{1, 2, 3}); !errors.Is(err, peer.ErrMalformed) {
 			t.Errorf("%v", err)
 		}
 	})

@@ -143,7 +143,7 @@ func foldersSwapped(c *cluster) {
 	another := filepath.Join(c.dir, c.name("copy"))
 	c.must(os.CopyFS(another, os.DirFS(c.nodes[2].data)), "copy")
 	own := n.data
-	for dir, why := range map[string]string{another: "this is to be node", stranger.data: "is a node of another one"} {
+	for dir, why := range map[string]string{another: "but the configured node id is", stranger.data: "is a node of another cluster"} {
 		n.data = dir
 		before := n.folder()
 		c.did("start node %d on %s", n.number, filepath.Base(dir))

@@ -171,7 +171,7 @@ func (r *replicas) checkpoint() {
 	r.n.s.after(r.n.s.about(r.n.s.data.plan.checkpoint), r.checkpoint)
 }
 
-// AlterISR has the quorum decide who is in sync (replica.Controller), as the root package does.
+// AlterISR has the quorum decide who is in sync (replica.Controller), as internal/node does.
 func (r *replicas) AlterISR(proposals []replica.Proposal, done func([]error, error)) {
 	req := kmsg.NewPtrAlterPartitionRequest()
 	req.Version = req.MaxVersion()
