@@ -61,6 +61,8 @@ commands work on files and need no running node.`,
 	}
 	root.AddCommand(newServe(), newTopic(), newGroup(), newTxn(), newConfig(), newCluster(),
 		newProduce(), newConsume(), newDump(), newLog(), newImport(), newVersion())
+	root.Version = versionLine()
+	root.Flags().Bool("version", false, "print the version and commit")
 	root.SetHelpFunc(printHelp)
 	explainUsageErrors(root)
 	return root

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"encoding/json"
 	"runtime/debug"
 	"testing"
 )
@@ -30,5 +31,17 @@ func TestVersionNamesTheCommit(t *testing.T) {
 		if version, commit := describeBuild(c.packaged, c.revisions...); version != c.version || commit != c.commit {
 			t.Errorf("%s: version %s, commit %s; want %s, %s", name, version, commit, c.version, c.commit)
 		}
+	}
+}
+
+func TestVersionFlagAgreesWithTheCommand(t *testing.T) {
+	out, err := run(t.Context(), nil, "version", "--output", "json")
+	var rows []map[string]string
+	if err != nil || json.Unmarshal([]byte(out), &rows) != nil || len(rows) != 1 {
+		t.Fatalf("ottla version: %q, %v", out, err)
+	}
+	want := "ottla version " + rows[0]["version"] + " (commit " + rows[0]["commit"] + ")\n"
+	if got, err := run(t.Context(), nil, "--version"); got != want || err != nil {
+		t.Errorf("ottla --version: %q, %v; want %q", got, err, want)
 	}
 }
