@@ -241,7 +241,8 @@ func TestStartRefuses(t *testing.T) {
 	}
 	defer taken.Close()
 	running := t.TempDir()
-	defer mustClose(t, mustStart(t, Config{Data: running}))
+	// Without fallocate, the ballast would still be growing while the directory is compared.
+	defer mustClose(t, mustStart(t, Config{Data: running, Properties: map[string]string{"ottla.ballast.bytes": "0"}}))
 	other := mustStart(t, Config{Data: t.TempDir()})
 	defer mustClose(t, other)
 	one, seven, minus := int32(1), int32(7), int32(-7)
