@@ -149,7 +149,7 @@ func TestImport(t *testing.T) {
 
 func TestImportRefuses(t *testing.T) {
 	for want, spoil := range map[string]func(t *testing.T, from, data string) error{
-		"was not closed": func(_ *testing.T, from, _ string) error {
+		"was not shut down cleanly": func(_ *testing.T, from, _ string) error {
 			return os.Remove(filepath.Join(from, checkpoint.CleanShutdownName))
 		},
 		"is not empty":        func(_ *testing.T, _, data string) error { return os.MkdirAll(filepath.Join(data, "x"), 0o755) },
@@ -157,8 +157,8 @@ func TestImportRefuses(t *testing.T) {
 		"is of topic id": func(_ *testing.T, from, _ string) error {
 			return os.Rename(filepath.Join(from, "b-1"), filepath.Join(from, "a-1"))
 		},
-		"name the one of":     func(_ *testing.T, from, _ string) error { return os.RemoveAll(filepath.Join(from, kraft.Folder)) },
-		"is no log directory": func(_ *testing.T, from, _ string) error { return os.Remove(filepath.Join(from, checkpoint.MetaName)) },
+		"metadata.log.dir":       func(_ *testing.T, from, _ string) error { return os.RemoveAll(filepath.Join(from, kraft.Folder)) },
+		"is not a log directory": func(_ *testing.T, from, _ string) error { return os.Remove(filepath.Join(from, checkpoint.MetaName)) },
 	} {
 		from, data := kafkaFolder(t), filepath.Join(t.TempDir(), "data")
 		if want == "is of topic id" {

@@ -119,7 +119,7 @@ func TestACrashedNodeNeedsForceAndIsRecovered(t *testing.T) {
 	k.options.Link, k.options.Force = true, true
 	k.refused("leave out --link")
 	k.options.Link, k.options.Force = false, false
-	if done := k.forced("was not closed"); len(done.Missing) != 1 {
+	if done := k.forced("was not shut down cleanly"); len(done.Missing) != 1 {
 		t.Errorf("missing: %q", done.Missing)
 	}
 	k.serve(nil).wantOffsets("a", 0, 5)

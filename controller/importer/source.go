@@ -39,7 +39,7 @@ type logDir struct {
 // readSource reads what Kafka's directories say about themselves, and the metadata log.
 func (j *job) readSource(context.Context) error {
 	if len(j.From) == 0 {
-		return errors.New("no log directory of Apache Kafka is given")
+		return errors.New("no Kafka log directory to import is given")
 	}
 	for _, path := range j.From {
 		if err := j.readLogDir(path); err != nil {
@@ -47,10 +47,11 @@ func (j *job) readSource(context.Context) error {
 		}
 	}
 	if j.state == nil {
-		return fmt.Errorf("none of the directories holds %s: name the one of metadata.log.dir too", kraft.Folder)
+		return fmt.Errorf("no directory contains %s: also name the directory of metadata.log.dir", kraft.Folder)
 	}
 	if j.Link && j.crashed && (j.Unclean || j.Force) {
-		return errors.New("recovery after Kafka's crash may truncate files, so they cannot be shared: leave out --link")
+		return errors.New("cannot hard-link segments after an unclean shutdown of Kafka, " +
+			"because recovery may truncate them: leave out --link")
 	}
 	j.report.ClusterID, j.report.NodeID, j.report.NotImported = j.meta.ClusterID, j.meta.NodeID, j.state.Skipped
 	return nil
@@ -59,10 +60,11 @@ func (j *job) readSource(context.Context) error {
 func (j *job) readLogDir(path string) error {
 	meta, err := checkpoint.ReadMeta(j.fs, path)
 	if err != nil {
-		return fmt.Errorf("%s is no log directory of Apache Kafka in KRaft mode: %w", path, err)
+		return fmt.Errorf("%s is not a log directory of Apache Kafka in KRaft mode: %w", path, err)
 	}
 	if len(j.dirs) > 0 && (meta.ClusterID != j.meta.ClusterID || meta.NodeID != j.meta.NodeID) {
-		return fmt.Errorf("%s is of cluster %s, node %d; %s is of cluster %s, node %d: name the directories of one node",
+		return fmt.Errorf("%s belongs to cluster %s, node %d, but %s to cluster %s, node %d: "+
+			"import the log directories of one node only",
 			path, meta.ClusterID, meta.NodeID, j.dirs[0].path, j.meta.ClusterID, j.meta.NodeID)
 	}
 	d := &logDir{path: path, tables: map[string]offsetTable{}}
@@ -105,7 +107,7 @@ func checkUnlocked(dir string) error {
 		return fmt.Errorf("checking whether a broker runs on %s: %w", dir, err)
 	}
 	if lock.Type != syscall.F_UNLCK {
-		return fmt.Errorf("%s was not closed: a broker is running on it; stop that first", dir)
+		return fmt.Errorf("%s is locked: a broker is running on it; stop the broker first", dir)
 	}
 	return nil
 }
@@ -137,7 +139,7 @@ func (j *job) checkShutdown(d *logDir) error {
 		return nil
 	}
 	d.crashed, j.crashed = true, true
-	const text = "%s was not closed: records that Kafka had not flushed may be missing"
+	const text = "%s was not shut down cleanly: records that Kafka had not flushed may be missing"
 	if j.Unclean {
 		j.report.Missing = append(j.report.Missing, fmt.Sprintf(text, d.path))
 	} else {
@@ -154,7 +156,7 @@ func (j *job) readMetadata(dir string) error {
 	case err != nil:
 		return err
 	case j.state != nil:
-		return fmt.Errorf("%s holds a second metadata log", dir)
+		return fmt.Errorf("%s contains a second metadata log: import only the current metadata.log.dir", dir)
 	}
 	j.state = state
 	return nil
