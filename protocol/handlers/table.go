@@ -14,7 +14,7 @@ import (
 	"ottla/protocol/wire"
 )
 
-// table is the only registry of the API keys that clients use (nodes.go has those of nodes). ApiVersions, dispatch, frame limits, metric labels and the README's table derive from it. A key that is not here, or that needs a
+// table is the only registry of the API keys that clients use (nodes.go has those of nodes). ApiVersions, dispatch, frame limits, metric labels and the manual's table derive from it. A key that is not here, or that needs a
 // part which this broker was made without, is not advertised, and a request for it closes the connection, as in Apache Kafka.
 func table() []row {
 	return []row{
@@ -239,7 +239,7 @@ func MaxFrame(data int) func(key int16) int {
 	}
 }
 
-// SupportTable is the README's table of API keys, in Markdown, for a broker of these parts.
+// SupportTable is the table of API keys in docs/compatibility.md, for a broker of these parts.
 func SupportTable(o Options) string {
 	var b strings.Builder
 	b.WriteString("| key | API | versions | authorised by | answered |\n|---|---|---|---|---|\n")
@@ -257,7 +257,7 @@ func SupportTable(o Options) string {
 	return b.String()
 }
 
-// String is the rules as the README shows them.
+// String is the rules as SupportTable shows them.
 func (a access) String() string {
 	if a.why != "" {
 		return a.why
