@@ -152,16 +152,16 @@ func TestImportRefuses(t *testing.T) {
 		"was not shut down cleanly": func(_ *testing.T, from, _ string) error {
 			return os.Remove(filepath.Join(from, checkpoint.CleanShutdownName))
 		},
-		"is not empty":        func(_ *testing.T, _, data string) error { return os.MkdirAll(filepath.Join(data, "x"), 0o755) },
-		"none of the folders": func(_ *testing.T, from, _ string) error { return os.RemoveAll(filepath.Join(from, "b-1")) },
-		"is of topic id": func(_ *testing.T, from, _ string) error {
+		"is not empty":                func(_ *testing.T, _, data string) error { return os.MkdirAll(filepath.Join(data, "x"), 0o755) },
+		"none of the log directories": func(_ *testing.T, from, _ string) error { return os.RemoveAll(filepath.Join(from, "b-1")) },
+		"has topic id": func(_ *testing.T, from, _ string) error {
 			return os.Rename(filepath.Join(from, "b-1"), filepath.Join(from, "a-1"))
 		},
 		"metadata.log.dir":       func(_ *testing.T, from, _ string) error { return os.RemoveAll(filepath.Join(from, kraft.Folder)) },
 		"is not a log directory": func(_ *testing.T, from, _ string) error { return os.Remove(filepath.Join(from, checkpoint.MetaName)) },
 	} {
 		from, data := kafkaFolder(t), filepath.Join(t.TempDir(), "data")
-		if want == "is of topic id" {
+		if want == "has topic id" {
 			if err := os.RemoveAll(filepath.Join(from, "a-1")); err != nil {
 				t.Fatal(err)
 			}

@@ -93,7 +93,7 @@ func (j *job) checkReplicas(ctx context.Context) (err error) {
 		}
 		assignment := r.topic.Assignments[r.tp.Partition]
 		if r.dir == nil {
-			j.lose("partition %s is in none of the folders, so all its records are missing: %s",
+			j.lose("partition %s is in none of the log directories, so all its records are missing: %s",
 				r.tp, j.explainAbsence(r, assignment))
 			continue
 		}
