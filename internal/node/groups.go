@@ -147,7 +147,7 @@ func (l lagLeaders) Call(ctx context.Context, to protocol.BrokerID, req kmsg.Req
 	return l.pool.Call(ctx, to, req)
 }
 
-// explainer converts a group's state for GET /groups.
+// explainer converts a group's state for GET /groups and for DescribeGroups.
 type explainer struct{ groups *group.Coordinator }
 
 func (e explainer) Explain(ctx context.Context, name string) (handlers.GroupExplanation, error) {

@@ -36,7 +36,7 @@ func describeGroups(r *request, req *kmsg.DescribeGroupsRequest) kmsg.Response {
 	if req.Groups = rest; len(rest) == 0 {
 		return resp
 	}
-	return coordinate(r, req,
+	return submitTo(r, r.describer(req), r.call.Received.Add(defaultTimeout), req,
 		func(err error) kmsg.Response {
 			resp.Groups = append(resp.Groups, failAll(rest, err, fail)...)
 			return resp
@@ -50,7 +50,7 @@ func describeGroups(r *request, req *kmsg.DescribeGroupsRequest) kmsg.Response {
 					g.AuthorizedOperations = r.operations(protocol.Resource{Type: protocol.ResourceGroup, Name: g.Group})
 				}
 			}
-			resp.Groups = append(resp.Groups, described.Groups...)
+			resp.Groups, resp.UnknownTags = append(resp.Groups, described.Groups...), described.UnknownTags
 			return resp
 		})
 }
