@@ -46,11 +46,20 @@ type Spread struct {
 	names   []place
 	moving  int   // copies under way
 	over    []int // reassignments that nothing holds up any more
+
+	arrivals Arrivals // nil unless KeepArrivals was called
 }
+
+// Arrivals lists, for each partition, the brokers to which one round of balancing has moved a replica.
+type Arrivals map[protocol.TopicIDPartition][]protocol.BrokerID
 
 type place struct {
 	topic     *image.Topic
 	partition int32
+}
+
+func (p place) id() protocol.TopicIDPartition {
+	return protocol.TopicIDPartition{ID: p.topic.ID, Partition: p.partition}
 }
 
 // SpreadOf reads the image. What is on its way counts where it goes, and goes elsewhere only if it has to; what is not whole stays as it is. Brokers that have not rested get nothing.
@@ -100,6 +109,19 @@ func (s *Spread) KeepCoordinators() {
 		}
 	}
 }
+
+// KeepArrivals keeps Balance from moving these replicas again, and makes it add those that it moves.
+func (s *Spread) KeepArrivals(arrivals Arrivals) {
+	if s.arrivals = arrivals; len(arrivals) == 0 {
+		return
+	}
+	for n, at := range s.names {
+		s.Held[n].Arrived = arrivals[at.id()]
+	}
+}
+
+// Copying tells whether a replica is being copied to a broker that is in service.
+func (s *Spread) Copying() bool { return s.moving > 0 }
 
 // Vacate moves replicas away from brokers that are to have none, no more than so many at a time. Before that it ends the reassignments that waited for a broker that was forgotten meanwhile.
 func Vacate(env Env, v *image.Image, s *Spread, most int) []*record.Record {
@@ -161,6 +183,9 @@ func (s *Spread) move(env Env, v *image.Image, moves []placement.Move, wanted fu
 		r := next.Reassignment
 		reassign(next, m.Of(s.Held[m.Partition].Replicas), r == nil || r.Unasked)
 		d.change(at.topic, at.partition, next)
+		if s.arrivals != nil {
+			s.arrivals[at.id()] = append(s.arrivals[at.id()], m.To)
+		}
 	}
 	if d.checkLevel() != nil {
 		return nil

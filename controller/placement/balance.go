@@ -25,24 +25,34 @@ type Held struct {
 	Rate     int64 // bytes written to it a second; the same
 	Fixed    bool  // it counts where it is, and stays
 	Moving   bool  // it is on its way there, and goes elsewhere only if it has to
+	// Arrived lists the replicas that this round of balancing has put where they are. They are not moved
+	// for load again, whatever the reported loads do in the meantime.
+	Arrived []protocol.BrokerID
 }
 
 // Move is a replica that changes its broker.
 type Move struct {
 	Partition int // of the list
 	From, To  protocol.BrokerID
-	// FromShare and ToShare are what both had of all load before, as parts of what each would have if all had the same.
+	// FromShare and ToShare are the loads of both brokers before the move, as fractions of an equal
+	// share of whatever the move evens out most: replicas, bytes or write rate.
 	FromShare, ToShare float64
 }
 
-// Nothing moves before two brokers differ by uneven, and then until no two differ by even, as parts of an equal share. In between is room for what changes all the time.
+// Balancing starts when a move would narrow a gap of more than uneven between two brokers, and goes on
+// while one would narrow a gap of more than even. Both are fractions of an equal share. The range between
+// them absorbs ordinary fluctuation.
 const (
 	uneven = 0.25
 	even   = 0.10
 )
 
-// Balance says which replicas had better be elsewhere, the most urgent first, and no more than so many: first those of brokers that leave, then those of brokers with more than their share of replicas, bytes and traffic.
-// begun says that this has gone on since load was uneven. It is the least that does it: each move brings two brokers nearer to each other and passes neither, so the same load never moves back. No partition gets into fewer racks.
+// Balance returns at most that many replica moves, the most urgent first: off brokers that are leaving,
+// or else off brokers with more than their share of replicas, bytes or write rate. begun says that
+// balancing is already in progress.
+//
+// Every move for load lowers the sum of the squares of all brokers' loads, so balancing ends, and
+// unchanged loads never make a move be undone. No such move reduces the number of a partition's racks.
 func Balance(holders []Holder, held []Held, begun bool, most int) (moves []Move) {
 	b := newBalance(holders, held)
 	for len(moves) < most {
@@ -52,7 +62,7 @@ func Balance(holders []Holder, held []Held, begun bool, most int) (moves []Move)
 		}
 		moves = append(moves, m)
 	}
-	if len(moves) > 0 || !begun && !b.isUneven() {
+	if len(moves) > 0 || !begun && !b.worthStarting() {
 		return moves
 	}
 	for len(moves) < most {
@@ -69,18 +79,22 @@ func Balance(holders []Holder, held []Held, begun bool, most int) (moves []Move)
 type balance struct {
 	holders []Holder // by id
 	held    []Held
-	weights []float64 // of one replica of each partition: in equal shares of all load
-	alike   bool      // all weights are the same
+	weights []load    // of one replica of each partition
+	mean    load      // of the holders that take replicas
 	places  [][]int32 // of the replicas of each partition
 	has     [][]int32 // the partitions of each holder, as they were
-	loads   []float64 // of each holder
+	loads   []load    // of each holder
 	racks   []int32   // the same
 	moved   []bool    // partitions
-	looks   int       // partitions that level has looked at
+	looks   int       // partitions that next has examined
 }
 
 func newBalance(holders []Holder, held []Held) *balance {
-	b := &balance{holders: slices.Clone(holders), held: held, has: make([][]int32, len(holders)), loads: make([]float64, len(holders)), racks: make([]int32, len(holders)), places: make([][]int32, len(held)), moved: make([]bool, len(held))}
+	b := &balance{
+		holders: slices.Clone(holders), held: held,
+		has: make([][]int32, len(holders)), loads: make([]load, len(holders)), racks: make([]int32, len(holders)),
+		places: make([][]int32, len(held)), moved: make([]bool, len(held)),
+	}
 	slices.SortFunc(b.holders, func(x, y Holder) int { return cmp.Compare(x.ID, y.ID) })
 	takers, at, racks := 0, make(map[protocol.BrokerID]int32, len(holders)), map[string]int32{}
 	for i, h := range b.holders {
@@ -92,7 +106,7 @@ func newBalance(holders []Holder, held []Held) *balance {
 			takers++
 		}
 	}
-	b.weights, b.alike = weigh(held, takers)
+	b.weights, b.mean = weigh(held, takers)
 	replicas := 0
 	for n := range held {
 		replicas += len(held[n].Replicas)
@@ -105,7 +119,7 @@ func newBalance(holders []Holder, held []Held) *balance {
 			if !known {
 				i = -1
 			} else {
-				b.loads[i] += b.weights[n]
+				b.loads[i] = b.loads[i].plus(b.weights[n])
 				b.has[i] = append(b.has[i], int32(n))
 			}
 			all = append(all, i)
@@ -116,33 +130,6 @@ func newBalance(holders []Holder, held []Held) *balance {
 }
 
 func (h *Holder) takes() bool { return !h.Fenced && !h.Leaving }
-
-// weigh gives each partition's replicas their part of all load: replicas, bytes and traffic count the same, where there are any. All of it together is one share for each broker that takes part.
-func weigh(held []Held, shares int) (weights []float64, alike bool) {
-	var counts, sizes, rates float64
-	for n := range held {
-		k := float64(len(held[n].Replicas))
-		counts, sizes, rates = counts+k, sizes+k*float64(held[n].Size), rates+k*float64(held[n].Rate)
-	}
-	kinds := 1.0
-	for _, sum := range []float64{sizes, rates} {
-		if sum > 0 {
-			kinds++
-		}
-	}
-	weights = make([]float64, len(held))
-	for n := range held {
-		w := 1 / counts
-		if sizes > 0 {
-			w += float64(held[n].Size) / sizes
-		}
-		if rates > 0 {
-			w += float64(held[n].Rate) / rates
-		}
-		weights[n] = w / kinds * float64(shares)
-	}
-	return weights, kinds == 1
-}
 
 // vacate finds the next replica of a broker that leaves, and who has the least to do of those that can take it: in a rack that has none of the partition, if there is one.
 func (b *balance) vacate() (m Move, ok bool) {
@@ -169,7 +156,9 @@ func (b *balance) taker(n, from int) int {
 		if !b.holders[to].takes() || !b.fits(n, to) {
 			continue
 		}
-		if alone := !b.inRack(n, from, b.racks[to]); best < 0 || alone && !apart || alone == apart && b.loads[to] < b.loads[best] {
+		alone := !b.inRack(n, from, b.racks[to])
+		lighter := best >= 0 && b.weights[n].dot(b.loads[to]) < b.weights[n].dot(b.loads[best])
+		if best < 0 || alone && !apart || alone == apart && lighter {
 			best, apart = to, alone
 		}
 	}
@@ -192,93 +181,120 @@ func (b *balance) inRack(n, besides int, rack int32) bool {
 	return false
 }
 
-// isUneven tells whether it is worth while to move anything.
-func (b *balance) isUneven() bool {
-	least, most := b.ends()
-	return most-least > uneven
-}
-
-func (b *balance) ends() (least, most float64) {
-	first := true
-	for i := range b.holders {
-		if !b.holders[i].takes() {
-			continue
-		}
-		l := b.loads[i]
-		if first {
-			least, most, first = l, l, false
-		}
-		least, most = min(least, l), max(most, l)
+// worthStarting tells whether some move would narrow a wide gap. A gap that no move can narrow, such as
+// that caused by one huge partition, does not count: it would keep balancing active for good.
+func (b *balance) worthStarting() bool {
+	if !b.isUneven() {
+		return false
 	}
-	return least, most
+	n, _, _ := b.next(uneven)
+	b.looks = 0
+	return n >= 0
 }
 
-// mostLooks bounds what one Balance may cost where no move is possible, in partitions looked at: a few milliseconds.
-const mostLooks = 1 << 20
-
-// level finds the replica whose move makes two brokers most alike: from who has most to who has least, or the next ones where nothing fits.
-func (b *balance) level() (m Move, ok bool) {
-	var takers []int
+// isUneven tells whether there may be a wide gap between two brokers. It looks at no partition.
+func (b *balance) isUneven() bool {
+	least, most := b.mean, load{}
 	for i := range b.holders {
 		if b.holders[i].takes() {
-			takers = append(takers, i)
+			least, most = least.atMost(b.loads[i]), most.atLeast(b.loads[i])
 		}
 	}
-	slices.SortStableFunc(takers, func(x, y int) int { return cmp.Compare(b.loads[x], b.loads[y]) })
-	for i := len(takers) - 1; i > 0; i-- {
-		from, barred := takers[i], []int32(nil) // racks where nothing of from's can go
-		for _, to := range takers[:i] {
-			if b.loads[from]-b.loads[to] <= even || b.looks > mostLooks {
-				break
-			}
-			if slices.Contains(barred, b.racks[to]) {
-				continue
-			}
-			n, open := b.between(from, to)
-			if n >= 0 {
-				return b.apply(n, from, to), true
-			}
-			if !open {
-				barred = append(barred, b.racks[to])
-			}
-		}
-	}
-	return m, false
+	return most.excessOver(least) > uneven
 }
 
-// between is the partition to move from one broker to another: that which leaves them most alike, and moves least; -1 if there is none. open tells whether any could go to that rack.
-func (b *balance) between(from, to int) (best int, open bool) {
-	best, gain := -1, 0.0
-	difference, rack := b.loads[from]-b.loads[to], b.racks[to]
+// mostLooks bounds the cost of a search for moves, in partitions examined: a few milliseconds.
+const mostLooks = 1 << 20
+
+// level makes the next move for load.
+func (b *balance) level() (m Move, ok bool) {
+	n, from, to := b.next(even)
+	if n < 0 {
+		return m, false
+	}
+	return b.apply(n, from, to), true
+}
+
+// next finds a move that narrows a gap of more than tolerance; n is -1 if there is none. The broker that
+// lacks most is served first, by the broker with the largest surplus that has something suitable. So a
+// new broker is filled directly, and no replica gets there by way of another broker.
+func (b *balance) next(tolerance float64) (n, from, to int) {
+	receivers := b.ranked(func(l load) float64 { return b.mean.excessOver(l) })
+	givers := b.ranked(func(l load) float64 { return l.excessOver(b.mean) })
+	type route struct{ from, rack int32 }
+	barred := map[route]bool{} // no replica of that broker may go to that rack
+	for _, to := range receivers {
+		for _, from := range givers {
+			if b.looks > mostLooks {
+				return -1, 0, 0
+			}
+			r := route{int32(from), b.racks[to]}
+			if b.loads[from].excessOver(b.loads[to]) <= tolerance || barred[r] {
+				continue
+			}
+			n, open := b.between(from, to, tolerance)
+			if n >= 0 {
+				return n, from, to
+			}
+			barred[r] = !open
+		}
+	}
+	return -1, 0, 0
+}
+
+// ranked lists the holders that take part in balancing, by descending key of their load.
+func (b *balance) ranked(key func(load) float64) (list []int) {
+	keys := make([]float64, len(b.holders))
+	for i := range b.holders {
+		if b.holders[i].takes() {
+			list, keys[i] = append(list, i), key(b.loads[i])
+		}
+	}
+	slices.SortStableFunc(list, func(x, y int) int { return cmp.Compare(keys[y], keys[x]) })
+	return list
+}
+
+// between chooses the partition to move from one broker to another, or -1. It prefers the one whose mix
+// of count, bytes and rate is most like the gap between the brokers, so that all three close together.
+// open tells whether any partition could go to that rack.
+func (b *balance) between(from, to int, tolerance float64) (best int, open bool) {
+	best, widest := -1, 0.0
+	gap, rack := b.loads[from].minus(b.loads[to]), b.racks[to]
 	for _, n := range b.has[from] {
 		b.looks++
 		p := &b.held[n]
+		if p.Fixed || p.Moving || b.moved[n] || slices.Contains(p.Arrived, b.holders[from].ID) {
+			continue
+		}
 		// No partition gets into fewer racks: the new one has none of it, or the old one has another replica.
-		if p.Fixed || p.Moving || b.moved[n] || rack != b.racks[from] && b.inRack(int(n), from, rack) && !b.inRack(int(n), from, b.racks[from]) {
+		if rack != b.racks[from] && b.inRack(int(n), from, rack) && !b.inRack(int(n), from, b.racks[from]) {
 			continue
 		}
 		open = true
-		w := b.weights[n]
-		if difference-w <= even/2 || !b.fits(int(n), to) {
-			continue
-		}
-		if g := w * (difference - w); best < 0 || g > gain || g == gain && p.Size < b.held[best].Size {
-			best, gain = int(n), g
-		}
-		if b.alike {
-			break // no other one is better
+		width := narrows(b.weights[n], gap, tolerance)
+		if (width > widest || width == widest && best >= 0 && scatter(int(n)) < scatter(best)) && b.fits(int(n), to) {
+			best, widest = int(n), width
 		}
 	}
 	return best, open
 }
 
-// apply has a move count from now on. Each partition moves once.
+// scatter orders partitions that look alike (Fibonacci hashing). The first k in this order are spread
+// evenly over the list, in which a topic's partitions are adjacent. So every topic gives its share, also
+// while its sizes are unknown or it is still empty.
+func scatter(n int) uint32 { return uint32(n) * 2654435769 }
+
+// apply records a move, so that later ones take it into account. Each partition moves once per Balance.
 func (b *balance) apply(n, from, to int) Move {
-	m := Move{Partition: n, From: b.holders[from].ID, To: b.holders[to].ID, FromShare: b.loads[from], ToShare: b.loads[to]}
+	w := b.weights[n]
+	amount := reason(w, b.loads[from].minus(b.loads[to]))
+	m := Move{
+		Partition: n, From: b.holders[from].ID, To: b.holders[to].ID,
+		FromShare: amount(b.loads[from]) / amount(b.mean), ToShare: amount(b.loads[to]) / amount(b.mean),
+	}
 	b.moved[n] = true
 	b.places[n][slices.Index(b.places[n], int32(from))] = int32(to)
-	b.loads[from] -= b.weights[n]
-	b.loads[to] += b.weights[n]
+	b.loads[from], b.loads[to] = b.loads[from].minus(w), b.loads[to].plus(w)
 	if h := &b.holders[to]; h.Free >= 0 {
 		h.Free -= b.held[n].Size
 	}

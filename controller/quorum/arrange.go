@@ -40,6 +40,8 @@ type arrangement struct {
 	// crowded is since when some brokers have too many replicas, unequal since when some are the preferred leaders of too many partitions; zero: it was not so at the last look.
 	crowded, unequal time.Time
 	begun            bool // to move replicas for that
+	// arrivals is what the current round of balancing has moved. A round lasts as long as begun is true.
+	arrivals decide.Arrivals
 }
 
 // stay is a broker's last time in service.
@@ -151,8 +153,13 @@ func (q *Machine) roomy(id protocol.BrokerID) bool {
 // balance spreads load that has been uneven for some time: replicas first, and then who leads.
 func (q *Machine) balance(spread *decide.Spread) {
 	a := &q.arrangement
+	if !a.begun {
+		a.arrivals = decide.Arrivals{}
+	}
+	spread.KeepArrivals(a.arrivals)
 	replicas, leaders := spread.Uneven(a.begun)
-	a.begun = q.lasts(&a.crowded, replicas)
+	// A partition that is being copied cannot be moved, so the round may have more to do afterwards.
+	a.begun = q.lasts(&a.crowded, replicas || a.begun && spread.Copying())
 	leaders = q.lasts(&a.unequal, leaders)
 	if !(a.begun && q.rearrange(decide.Balance(q.env(), q.speculative, spread, copies))) && leaders {
 		q.rearrange(decide.Lead(q.env(), q.speculative, spread, leadersAStep))
