@@ -141,10 +141,6 @@ func (l *layout) unplaceableWithout(id int32) (remaining int, partitions []proto
 	return remaining, partitions
 }
 
-// voterChangeTimeout is how long a change of the voters may be held up by another one, or by a
-// controller that is still catching up.
-const voterChangeTimeout = 30 * time.Second
-
 // retireBroker takes an empty broker out of the quorum, waits for it to stop and unregisters it.
 func retireBroker(ctx context.Context, cl *kgo.Client, id int32, progress func(DecommissionProgress)) error {
 	if err := releaseVote(ctx, cl, id, progress); err != nil {

@@ -139,8 +139,8 @@ func AddVoter(ctx context.Context, r kmsg.Requestor, id int32) error {
 	return nil
 }
 
-// RemoveVoter gives a voter's vote to another controller. If none has caught up, the error is
-// INVALID_REQUEST.
+// RemoveVoter gives a voter's vote to another controller, and returns when the quorum no longer
+// needs the node. If no other controller has caught up, the error is INVALID_REQUEST.
 func RemoveVoter(ctx context.Context, r kmsg.Requestor, id int32) error {
 	directory, err := quorumDirectory(ctx, r, id)
 	if err != nil {
@@ -152,10 +152,31 @@ func RemoveVoter(ctx context.Context, r kmsg.Requestor, id int32) error {
 	if err == nil {
 		err = errorWithMessage(resp.ErrorCode, resp.ErrorMessage)
 	}
+	if err == nil {
+		err = awaitNonVoter(ctx, r, id)
+	}
 	if err != nil {
 		return fmt.Errorf("remove voter %d: %w", id, err)
 	}
 	return nil
+}
+
+// voterChangeTimeout is how long a change of the voters may be held up by another one, or by a
+// controller that is still catching up.
+const voterChangeTimeout = 30 * time.Second
+
+// awaitNonVoter waits for the end of a voter's removal. The leader answers RemoveRaftVoter when the
+// joint configuration begins, and until that ends the old voters count too.
+func awaitNonVoter(ctx context.Context, r kmsg.Requestor, id int32) error {
+	for deadline := time.Now().Add(voterChangeTimeout); time.Now().Before(deadline); {
+		if q, err := describeQuorum(ctx, r); err != nil || q.voter(id) == nil {
+			return err
+		}
+		if err := sleepFor(ctx, pollInterval); err != nil {
+			return err
+		}
+	}
+	return errors.New("the change has begun but not finished; keep the node running and see `ottla cluster health`")
 }
 
 // Unregister removes a node's controller and broker registrations. The controller goes first: that
