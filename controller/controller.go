@@ -34,6 +34,7 @@ type Controller struct {
 	applied     atomic.Pointer[image.Image]
 	leader      atomic.Uint64
 	follow      follow
+	contact     quorum.ContactReporter
 
 	spare   work
 	writing bool                      // a snapshot
@@ -50,6 +51,7 @@ func Open(o Options) (*Controller, error) {
 	o.setDefaults()
 	c := &Controller{o: o, queue: queue{filled: make(chan struct{}, 1), limit: o.MaxQueued}, written: make(chan *quorum.SnapshotWork, 1)}
 	c.published.Store(image.Empty())
+	c.contact = quorum.ContactReporter{Logger: o.Logger, Metrics: o.Metrics}
 	var err error
 	if c.storage, err = raftlog.Open(raftlog.Options{Log: o.Log, FS: o.FS, Dir: o.Dir, Logger: o.Logger, Full: c.awaitRoom}); err != nil {
 		return nil, fmt.Errorf("open metadata: %w", err)
@@ -222,6 +224,7 @@ func (c *Controller) ready() error {
 		c.o.Send(rd.Messages)
 	}
 	c.follow.show(c.Image().Offset()+1, c.machine.InContact())
+	c.reportContact()
 	if w := rd.Snapshot; w != nil {
 		c.writing = true
 		go func() {

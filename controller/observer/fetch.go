@@ -35,6 +35,7 @@ func (b *Observer) fetch(ctx context.Context, c *client.Conn) error {
 	if err != nil {
 		return fmt.Errorf("fetch metadata at offset %d: %w", b.nextOffset(), err)
 	}
+	b.contact.answered()
 	snapshot := raftlog.SnapshotID{End: protocol.Offset(p.SnapshotID.EndOffset), Term: protocol.Term(p.SnapshotID.Epoch)}
 	switch high := protocol.Offset(p.HighWatermark); {
 	case high < b.nextOffset():

@@ -25,6 +25,7 @@ type Observer struct {
 	peer        *client.Peer
 	subscribers []func(*image.Image, *image.Delta)
 	published   atomic.Pointer[image.Image]
+	contact     *contactWatch
 
 	// The rest is Run's goroutine's.
 
@@ -44,6 +45,7 @@ func New(o Options) *Observer {
 	o.setDefaults()
 	b := &Observer{o: o, state: image.Empty(), tried: map[client.Target]struct{}{}}
 	b.published.Store(b.state)
+	b.contact = newContactWatch(&o)
 	b.peer = client.NewPeer(client.PeerOptions{Options: o.Connection, Target: b.next, Use: b.use, Logger: o.Logger.With("purpose", "observe")})
 	return b
 }
@@ -83,6 +85,8 @@ func (b *Observer) Leave(id protocol.BrokerID) {
 func (b *Observer) Run(ctx context.Context) error {
 	ctx, b.stop = context.WithCancel(ctx)
 	defer b.stop()
+	b.contact.searching()
+	defer b.contact.stop()
 	_ = b.peer.Run(ctx) // it has no error but the end of ctx
 	if b.fatal != nil {
 		return fmt.Errorf("follow the metadata log: %w", b.fatal)
@@ -125,6 +129,7 @@ func (b *Observer) use(ctx context.Context, c *client.Conn) {
 		return
 	}
 	c.End(err)
+	b.contact.searching()
 	switch {
 	case errors.Is(err, record.ErrNewer):
 		b.fatal = err

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/controller/quorum"
 	"ottla/controller/record"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -24,6 +25,7 @@ type Options struct {
 	// Published is told of every change, as subscribers are, but when Image shows it: for those who wake others that look there. It must not block. May be nil.
 	Published func(*image.Image, *image.Delta)
 	Logger    *slog.Logger
+	Metrics   *quorum.Metrics // for ottla_raft_has_leader; may be nil
 
 	// Wait is how long a member may keep a fetch that finds nothing, Patience how much longer an answer may take before another member is asked. Zero: 2 s and 5 s.
 	Wait, Patience time.Duration
@@ -41,6 +43,9 @@ func (o *Options) setDefaults() {
 	setDefault(&o.MaxSnapshot, 256<<20)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Metrics == nil {
+		o.Metrics = quorum.NewMetrics(nil)
 	}
 	if o.Published == nil {
 		o.Published = func(*image.Image, *image.Delta) {}

@@ -8,6 +8,7 @@ type Metrics struct {
 	proposals             prometheus.Counter
 	commitLatency         prometheus.Histogram
 	snapshotSize          prometheus.Gauge
+	hasLeader             prometheus.Gauge
 }
 
 // NewMetrics makes the metrics and registers them; with a nil registerer they are only counted.
@@ -29,9 +30,12 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Buckets: prometheus.ExponentialBuckets(0.000125, 2, 16),
 		}),
 		snapshotSize: gauge("ottla_raft_snapshot_bytes", "Size of the latest metadata snapshot that this node wrote."),
+		hasLeader: gauge("ottla_raft_has_leader",
+			"1 while this node is in contact with a leader of the metadata quorum, "+
+				"0 when a majority of the voters has been down or unreachable for several seconds."),
 	}
 	if r != nil {
-		r.MustRegister(m.term, m.commit, m.applied, m.proposals, m.commitLatency, m.snapshotSize)
+		r.MustRegister(m.term, m.commit, m.applied, m.proposals, m.commitLatency, m.snapshotSize, m.hasLeader)
 	}
 	return m
 }

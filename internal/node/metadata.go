@@ -40,7 +40,7 @@ func (n *Node) openMetadata() error {
 	}
 	o := observer.New(observer.Options{
 		Connection: n.self.Connection(), Members: n.member.Peers.Controllers, Forward: n.member.Peers.Submit,
-		Published: n.member.Published, Logger: n.Logger,
+		Published: n.member.Published, Logger: n.Logger, Metrics: n.metrics.controller,
 	})
 	n.metadata = o
 	n.member.AttachObserver(o)

@@ -1,0 +1,50 @@
+package quorum
+
+import "log/slog"
+
+// ContactReporter publishes whether a node is in contact with a leader of the metadata quorum: as
+// the gauge ottla_raft_has_leader, and as one log line for each change. Members of the quorum and
+// broker-only nodes report alike. It is not safe for concurrent use.
+type ContactReporter struct {
+	Logger  *slog.Logger
+	Metrics *Metrics
+
+	state contactState
+}
+
+type contactState int
+
+const (
+	contactStarting contactState = iota // nothing has been reported yet
+	contactAwaited                      // there has been no contact since the start
+	contactPresent
+	contactLost
+)
+
+// Present reports that the node is in contact with a leader.
+func (r *ContactReporter) Present() {
+	if r.state == contactPresent {
+		return
+	}
+	if r.state == contactLost {
+		r.Logger.Info("contact with the metadata quorum restored")
+	}
+	r.state = contactPresent
+	r.Metrics.hasLeader.Set(1)
+}
+
+// Absent reports that the node has been without a leader for longer than an election takes.
+func (r *ContactReporter) Absent() {
+	switch r.state {
+	case contactStarting:
+		r.state = contactAwaited
+		r.Logger.Warn("waiting for the metadata quorum: no leader has answered since the start; " +
+			"check that a majority of the voters is running and reachable")
+	case contactPresent:
+		r.state = contactLost
+		r.Logger.Error("lost contact with the metadata quorum: a majority of the voters is down or unreachable, " +
+			"so leaders cannot be elected and writes may hang; start the stopped controllers, or repair the network " +
+			"to them; `ottla cluster health` names the nodes that do not answer")
+		r.Metrics.hasLeader.Set(0)
+	}
+}
