@@ -54,7 +54,9 @@ func (q *Machine) beginChange(changes []Change, done func(error)) error {
 	if err := checkChanges(q.conf, changes); err != nil {
 		return err
 	}
-	if q.leavesBy(changes) {
+	// A sole voter has no other voter to hand over to yet. It enters the joint configuration itself,
+	// and endJoint hands over to the new voter.
+	if q.leavesBy(changes) && !q.soleVoter() {
 		q.handOver(func(id uint64) bool { return stays(q.conf, changes, id) })
 		return ErrNotController
 	}
