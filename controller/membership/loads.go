@@ -47,6 +47,8 @@ type load struct {
 	decide.PartitionLoad
 	size int64
 	rate float64 // moving average, in bytes per second
+
+	measured bool // there have been two samples, so rate is known
 }
 
 // loadReceiver is the controller process that has received the reported loads.
@@ -79,17 +81,23 @@ func (r *loadReporter) sample(now time.Time, sizes partitionSizes) bool {
 	for tp, size := range sizes {
 		l := r.known[tp]
 		if l == nil {
+			// One sample gives no rate. Until the next one the controller keeps the previous leader's
+			// figures: a rate of 0 would make it move more partitions to this broker.
 			l = &load{size: size}
-			l.TopicIDPartition = tp
+			l.TopicIDPartition, l.Size = tp, placement.Step(size)
+			next[tp] = l
+			continue
 		}
 		// Retention hides growth from one sample; the following samples correct the average.
-		l.rate += (float64(max(0, size-l.size))/elapsed - l.rate) / 2
-		l.size = size
-		steps := decide.Load{Size: stableStep(l.Size, size), Rate: stableStep(l.Rate, int64(l.rate))}
-		if steps != l.Load {
-			l.Load = steps
+		rate := float64(max(0, size-l.size)) / elapsed
+		if l.measured {
+			rate = (l.rate + rate) / 2
+		}
+		steps := decide.Load{Size: stableStep(l.Size, size), Rate: stableStep(l.Rate, int64(rate))}
+		if steps != l.Load || !l.measured && steps != (decide.Load{}) {
 			r.unreported[tp] = l
 		}
+		l.Load, l.size, l.rate, l.measured = steps, size, rate, true
 		next[tp] = l
 	}
 	r.known = next
