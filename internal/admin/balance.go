@@ -80,7 +80,7 @@ func (l *layout) plannerInput() (holders []placement.Holder, held []placement.He
 	}
 	for i := range l.partitions {
 		p := &l.partitions[i]
-		h := placement.Held{Size: p.size, Rate: p.rate, Fixed: p.reassigning() || p.leader < 0}
+		h := placement.Held{Size: p.size, Rate: p.rate, Arrived: p.arrived, Fixed: p.reassigning() || p.leader < 0}
 		for _, id := range p.replicas {
 			if !slices.Contains(p.removing, id) || len(p.removing) == len(p.replicas) {
 				h.Replicas = append(h.Replicas, protocol.BrokerID(id))
@@ -106,12 +106,15 @@ const (
 // even. It then ends any pause of automatic balancing. It calls moving before each batch of replicas.
 func Balance(ctx context.Context, cl *kgo.Client, moving func(replicas int)) (Balanced, error) {
 	var done Balanced
+	previous := &layout{}
 	for {
 		l, err := readLayout(ctx, cl)
 		if err != nil {
 			return done, err
 		}
 		l.readLogDirs(ctx, cl)
+		l.continueFrom(previous)
+		previous = l
 		replicas, leaders := l.plan(done.Replicas > 0, balanceBatch)
 		targets := map[protocol.TopicPartition][]int32{}
 		retarget := func(partition int, change func([]protocol.BrokerID) []protocol.BrokerID) {
@@ -122,6 +125,7 @@ func Balance(ctx context.Context, cl *kgo.Client, moving func(replicas int)) (Ba
 		case len(replicas) > 0:
 			for _, m := range replicas {
 				retarget(m.Partition, m.Of)
+				l.partitions[m.Partition].arrived = append(l.partitions[m.Partition].arrived, m.To)
 			}
 			done.Replicas += len(replicas)
 			moving(len(replicas))
@@ -135,6 +139,17 @@ func Balance(ctx context.Context, cl *kgo.Client, moving func(replicas int)) (Ba
 		}
 		if err := l.reassign(ctx, cl, targets); err != nil {
 			return done, err
+		}
+	}
+}
+
+// continueFrom keeps the loads and the moved replicas of the previous batch. A move can change a
+// partition's leader, and the new leader takes a minute to measure the write rate.
+func (l *layout) continueFrom(previous *layout) {
+	for i := range l.partitions {
+		p := &l.partitions[i]
+		if was := previous.partition(p.TopicPartition); was != nil {
+			p.size, p.rate, p.arrived = was.size, was.rate, was.arrived
 		}
 	}
 }

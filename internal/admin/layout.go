@@ -47,6 +47,8 @@ type partitionState struct {
 	replicas, isr    []int32
 	adding, removing []int32 // of a reassignment in progress
 	size, rate       int64   // bytes and bytes per second, as rounded for balancing; set by readLogDirs
+
+	arrived []protocol.BrokerID // the replicas that the running Balance has moved
 }
 
 func (p *partitionState) reassigning() bool { return len(p.adding)+len(p.removing) > 0 }
@@ -220,8 +222,12 @@ func (b *brokerState) eachReplica(visit func(protocol.TopicPartition, *replicaLo
 	}
 }
 
-// setLoad takes a partition's size and write rate from the tag that its leader attaches.
+// setLoad takes a partition's size and write rate from the tag that its leader attaches. A leader
+// that has not sampled the partition yet attaches none, and the size of a replica's log stands in.
 func (l *layout) setLoad(tp protocol.TopicPartition, replica *replicaLog) {
+	if p := l.partition(tp); p != nil && p.size == 0 {
+		p.size = placement.Amount(placement.Step(replica.Size))
+	}
 	replica.UnknownTags.Each(func(tag uint32, steps []byte) {
 		if p := l.partition(tp); p != nil && tag == handlers.LoadTag && len(steps) == 2 {
 			p.size, p.rate = placement.Amount(steps[0]), placement.Amount(steps[1])
