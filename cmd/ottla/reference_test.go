@@ -24,7 +24,7 @@ const referenceHead = `# Command reference
 Every command prints its own part of this page with ´--help´ or ´-h´. Results go to standard output;
 progress, warnings and errors go to standard error. For scripts, use ´--output json´ where a command
 has it. [Topics and groups](topics-and-groups.md) and [Operations](operations.md) show the commands
-at work.
+at work. ´ottla --version´ prints the version and the commit.
 
 ## Environment variables
 

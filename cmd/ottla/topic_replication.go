@@ -189,7 +189,7 @@ func (w *replicationWait) run(ctx context.Context, progress io.Writer,
 	for len(w.pending) > 0 {
 		if len(w.pending) != reported {
 			reported = len(w.pending)
-			fmt.Fprintf(progress, "reassigning: %d of %s left\n", reported, count(int64(total), "partition"))
+			fmt.Fprintf(progress, "reassigning %s: %d left\n", count(int64(total), "partition"), reported)
 		}
 		select {
 		case <-ctx.Done():
