@@ -210,10 +210,13 @@ func TestReferenceIgnoresTheEnvironment(t *testing.T) {
 	}
 }
 
-// Every command line in an example names a real command, with flags and arguments that it accepts.
+// Every command has an example, whose command lines have flags and arguments that exist.
 func TestExamplesParse(t *testing.T) {
 	invocation := regexp.MustCompile(`(?m)(?:^ *|\| )ottla ([^|#&>\n]*)`)
 	for _, c := range commandTree(t) {
+		if c.Example == "" && !c.HasSubCommands() && !isCompletion(c) {
+			t.Errorf("%s has no example", c.CommandPath())
+		}
 		for _, m := range invocation.FindAllStringSubmatch(c.Example, -1) {
 			sub, args, err := newRoot().Find(strings.Fields(m[1]))
 			if err == nil {

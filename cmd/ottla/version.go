@@ -89,9 +89,10 @@ func versionLine() string {
 func newVersion() *cobra.Command {
 	var out output
 	c := &cobra.Command{
-		Use:   "version",
-		Short: "Print the version, commit, Go version and platform",
-		Args:  cobra.NoArgs,
+		Use:     "version",
+		Example: "  ottla version --output json",
+		Short:   "Print the version, commit, Go version and platform",
+		Args:    cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
 			version, commit := buildVersion()
 			return out.print(c, table{
