@@ -81,7 +81,7 @@ var saslRows = []row{
 	{"sasl.oauthbearer.expected.issuer", String, null, ReadOnly, inert, nil,
 		"Issuer that a token must name; unset checks nothing."},
 	{"sasl.oauthbearer.jwks.endpoint.refresh.ms", Long, "3600000", ReadOnly, inert, nil,
-		"Time between two readings of the signing keys. Milliseconds."},
+		"Interval between readings of the signing keys. Milliseconds."},
 	{"sasl.oauthbearer.jwks.endpoint.retry.backoff.max.ms", Long, "10000", ReadOnly, inert, nil,
 		"Longest pause between attempts to read the signing keys. Milliseconds."},
 	{"sasl.oauthbearer.jwks.endpoint.retry.backoff.ms", Long, "100", ReadOnly, inert, nil,

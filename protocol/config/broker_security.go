@@ -7,7 +7,7 @@ var securityRows = []row{
 	{"principal.builder.class", Class, "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", PerBroker, inert, nil,
 		"Class that makes a principal of what a connection proved about itself."},
 	{"delegation.token.expiry.check.interval.ms", Long, "3600000", ReadOnly, inert, atLeast(1),
-		"Time between two looks for delegation tokens that have expired. Milliseconds."},
+		"Interval between checks for delegation tokens that have expired. Milliseconds."},
 	{"delegation.token.expiry.time.ms", Long, "86400000", ReadOnly, inert, atLeast(1),
 		"How long a delegation token is valid before it must be renewed. Milliseconds."},
 	{"delegation.token.max.lifetime.ms", Long, "604800000", ReadOnly, inert, atLeast(1),

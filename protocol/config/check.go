@@ -248,7 +248,7 @@ func throttledReplicas(name string) check {
 func nodeIDs(value string) error {
 	for _, element := range splitList(value) {
 		if !digits(element) {
-			return errors.New("each entry has to be the id of a node")
+			return errors.New("each entry must be a node id")
 		}
 	}
 	return distinct(value)
