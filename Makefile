@@ -11,7 +11,7 @@ export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath $(if $
 UNITS = $$($(GO) list ./... | grep -v /integration/)
 
 .PHONY: run cluster build test check lint api race race-unit verify fuzz
-.PHONY: install uninstall portable cross cross-vet
+.PHONY: install uninstall portable cross cross-vet docs
 .PHONY: histories sim sabotage clients franz-go faults skew hostile gates microbench bench generate
 
 run: build
@@ -116,9 +116,11 @@ sabotage:
 	$(GO) test -count=1 -timeout 1h -v -tags sabotage -run '^TestPlantedBugs.*AreCaught$$' ./log
 	$(GO) test -count=1 -timeout 1h -v -tags sabotage -run '^TestPlantedBugs.*AreFound$$' ./integration/sim
 
-# Apache Kafka's own tools and Java clients, kcat and librdkafka, against a node (needs a JDK, Maven, kcat and Debian's python3-confluent-kafka).
+# Apache Kafka's tools and Java clients, kcat and librdkafka against a node, and the manual's client examples (needs a
+# JDK, Maven, kcat, npm and Debian's python3-confluent-kafka).
 clients: build
 	$(GO) test -count=1 -timeout 20m -tags clients ./integration/clients
+	$(GO) test -count=1 -timeout 10m -tags clients -run '^TestClientExample' ./integration/docs
 
 # franz-go's own integration tests, against one node and against three; NODES=1 or NODES=3 chooses.
 # RESTARTS=20s restarts one of three nodes that often; a test that fails then has to fail with Apache Kafka as well
@@ -160,6 +162,10 @@ microbench:
 # and BENCH='-run failover' chooses some. See docs/performance.md.
 bench: build
 	$(GO) run ./integration/bench -json bin/bench.json $(BENCH)
+
+# Rewrites the generated parts of the manual: the configuration, CLI, metrics and API references, and the import graph.
+docs:
+	$(GO) test -vet=off -count=1 -run 'Generated|Reference' ./integration/docs ./integration/tidy ./cmd/ottla -rewrite
 
 generate:
 	$(GO) generate ./...

@@ -1,0 +1,101 @@
+package docs
+
+import (
+	"context"
+	"io"
+	"log/slog"
+	"maps"
+	"net/http"
+	"regexp"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla"
+)
+
+// metric is one metric family of a scrape.
+type metric struct {
+	kind, help string
+	labels     map[string]bool
+}
+
+var (
+	metricComment = regexp.MustCompile(`^# (HELP|TYPE) (ottla_\w+) (.*)`)
+	metricLabel   = regexp.MustCompile(`(\w+)="(?:[^"\\]|\\.)*"`)
+	metricLiteral = regexp.MustCompile(`"(ottla_\w*[a-z])"`)
+)
+
+func TestGeneratedMetricsReference(t *testing.T) {
+	metrics := parseMetrics(scrapeUsedNode(t))
+	// A metric with labels is absent from a scrape until it has a series.
+	for _, file := range files(t, "metrics.go") {
+		for _, m := range metricLiteral.FindAllStringSubmatch(read(t, file), -1) {
+			if metrics[m[1]] == nil {
+				t.Errorf("%s defines %s, which the scrape lacks: give it a series in scrapeUsedNode", file, m[1])
+			}
+		}
+	}
+	rows := newTable("metric", "type", "labels", "description")
+	for _, name := range slices.Sorted(maps.Keys(metrics)) {
+		m := metrics[name]
+		rows.row(code(name), m.kind, code(slices.Sorted(maps.Keys(m.labels))...), m.help)
+	}
+	Generated(t, "docs/metrics.md", "metrics", rows.String())
+}
+
+// parseMetrics reads ottla's own metrics from Prometheus's text format.
+func parseMetrics(scrape string) map[string]*metric {
+	metrics := map[string]*metric{}
+	var current *metric
+	for line := range strings.Lines(scrape) {
+		switch m := metricComment.FindStringSubmatch(line); {
+		case m != nil && m[1] == "HELP":
+			current = &metric{help: m[3], labels: map[string]bool{}}
+			metrics[m[2]] = current
+		case m != nil:
+			current.kind = m[3]
+		case strings.HasPrefix(line, "ottla_"):
+			for _, label := range metricLabel.FindAllStringSubmatch(line, -1) {
+				current.labels[label[1]] = true
+			}
+			delete(current.labels, "le") // the bucket of a histogram
+		}
+	}
+	return metrics
+}
+
+// scrapeUsedNode returns /metrics of a node that has a topic, and a group that lags behind it.
+func scrapeUsedNode(t *testing.T) string {
+	node, err := ottla.Start(t.Context(), ottla.Config{
+		Data: t.TempDir(), Listen: "127.0.0.1:0", HTTP: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
+		Properties: map[string]string{"offsets.topic.num.partitions": "1"},
+	})
+	must(t, err)
+	defer func() { must(t, node.Close(context.Background())) }()
+	client, err := kgo.NewClient(kgo.SeedBrokers(node.Addr().String()), kgo.AllowAutoTopicCreation())
+	must(t, err)
+	defer client.Close()
+
+	must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("one")}).FirstErr())
+	var offsets kadm.Offsets
+	offsets.AddOffset("orders", 0, 0, -1)
+	must(t, kadm.NewClient(client).CommitAllOffsets(t.Context(), "billing", offsets))
+
+	response, err := http.Get("http://" + node.HTTPAddr().String() + "/metrics")
+	must(t, err)
+	defer response.Body.Close()
+	scrape, err := io.ReadAll(response.Body)
+	must(t, err)
+	return string(scrape)
+}
+
+func must(t *testing.T, err error) {
+	t.Helper()
+	if err != nil {
+		t.Fatal(err)
+	}
+}
