@@ -33,7 +33,18 @@ func (q *Machine) describe() *kmsg.DescribeQuorumResponse {
 	t := kmsg.NewDescribeQuorumResponseTopic()
 	t.Topic, t.Partitions = protocol.MetadataTopic, append(t.Partitions, p)
 	resp.Topics = append(resp.Topics, t)
+	if g.votersChanging(q.wantedVoters()) {
+		resp.UnknownTags.Set(protocol.VotersChangingTag, nil)
+	}
 	return resp
+}
+
+// votersChanging tells whether a membership change is in progress, or the number of voters is still
+// to grow or shrink towards want.
+func (g *roster) votersChanging(want int) bool {
+	voters := len(g.voters())
+	step := pair(voters)
+	return g.Changing || voters+step <= min(want, len(g.controllers)) || voters-step >= want
 }
 
 // byNode is the members by node id, the unregistered ones last.

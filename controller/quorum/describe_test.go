@@ -152,3 +152,24 @@ func TestDescribeIsConfirmed(t *testing.T) {
 		t.Errorf("%+v, %v", a.resp, a.err)
 	}
 }
+
+func TestDescribeSaysThatVotersAreChangingUntilAllThreeVote(t *testing.T) {
+	c := of(t, 32, 1)
+	changing := func() bool { resp, _ := c.describe(); return resp.UnknownTags.Len() > 0 }
+	c.register(c.nodes[0])
+	var promotions []Change
+	for _, want := range []bool{false, true} { // two controllers keep one voter, and three are to have three
+		learner := c.add(true)
+		c.change(Change{learner.raftID, Learner})
+		c.register(learner)
+		if got := changing(); got != want {
+			t.Fatalf("with %d controllers and one voter: changing is %v", len(c.nodes), got)
+		}
+		promotions = append(promotions, Change{learner.raftID, Voter})
+	}
+	c.change(promotions...)
+	c.until("the change has ended", func() bool { return c.leader() != nil && !c.leader().changing() })
+	if changing() {
+		t.Error("three voters are described as changing")
+	}
+}

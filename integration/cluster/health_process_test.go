@@ -142,3 +142,14 @@ func TestHealthReportsADeadVoterThatIsNoBroker(t *testing.T) {
 		return out, strings.HasPrefix(out, "node 3, one of the metadata quorum's 3 voters, does not answer")
 	})
 }
+
+func TestANewClusterSurvivesAKillOnceItIsHealthy(t *testing.T) {
+	t.Parallel()
+	c := startProcesses(t, bothRoles, bothRoles, bothRoles)
+	c.nodes[2].mustRun(t, "cluster", "health", "--wait", "1m")
+	c.nodes[0].kill() // the only voter at first
+	eventually(t, "the other nodes fence the first", func() (any, bool) {
+		out := c.nodes[1].mustRun(t, "cluster", "health")
+		return out, strings.Contains(out, "node 1 is down")
+	})
+}

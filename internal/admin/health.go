@@ -12,19 +12,20 @@ import (
 
 // Kinds of Finding. They are part of the JSON output of `ottla cluster health`.
 const (
-	KindNoQuorum       = "no_quorum"      // no node reaches a leader of the metadata quorum
-	KindIsolated       = "isolated"       // the node that was asked reaches none, but others do
-	KindVoterDown      = "voter_down"     // the quorum's leader does not hear from a voter
-	KindUnavailable    = "unavailable"    // a partition has no leader
-	KindDown           = "down"           // a broker is fenced, or unregistered but still a replica
-	KindUnreachable    = "unreachable"    // a broker counts as live but does not answer this client
-	KindDamaged        = "damaged"        // a replica is corrupt and no other one is in sync
-	KindRepairing      = "repairing"      // corrupt replicas are being fetched again
-	KindCatchingUp     = "catching_up"    // replicas of a live broker are out of sync
-	KindCopying        = "copying"        // a reassignment is copying replicas to a broker
-	KindUncompacted    = "uncompacted"    // compaction of a replica fails
-	KindDrained        = "drained"        // a broker is drained
-	KindDecommissioned = "decommissioned" // a broker is being decommissioned
+	KindNoQuorum       = "no_quorum"       // no node reaches a leader of the metadata quorum
+	KindIsolated       = "isolated"        // the node that was asked reaches none, but others do
+	KindVoterDown      = "voter_down"      // the quorum's leader does not hear from a voter
+	KindVotersChanging = "voters_changing" // the quorum does not have its intended voters yet
+	KindUnavailable    = "unavailable"     // a partition has no leader
+	KindDown           = "down"            // a broker is fenced, or unregistered but still a replica
+	KindUnreachable    = "unreachable"     // a broker counts as live but does not answer this client
+	KindDamaged        = "damaged"         // a replica is corrupt and no other one is in sync
+	KindRepairing      = "repairing"       // corrupt replicas are being fetched again
+	KindCatchingUp     = "catching_up"     // replicas of a live broker are out of sync
+	KindCopying        = "copying"         // a reassignment is copying replicas to a broker
+	KindUncompacted    = "uncompacted"     // compaction of a replica fails
+	KindDrained        = "drained"         // a broker is drained
+	KindDecommissioned = "decommissioned"  // a broker is being decommissioned
 )
 
 // Finding is one problem in a cluster, or one operation in progress.
@@ -80,8 +81,8 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 		return nil, err
 	}
 	return slices.Concat(
-		quorum.findings, l.offlinePartitions(), l.downBrokers(quorum.state), voters, l.unreachableBrokers(),
-		l.corruptReplicas(), copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
+		quorum.findings, l.offlinePartitions(), l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
+		l.unreachableBrokers(), l.corruptReplicas(), copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
 	), ctx.Err()
 }
 

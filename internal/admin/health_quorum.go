@@ -268,3 +268,14 @@ func (l *layout) silentVotersIn(q *Quorum) (findings []Finding) {
 	}
 	return findings
 }
+
+// changingVoters reports a quorum that is still choosing its voters. A new cluster of three nodes has
+// one voter for a moment, and would not survive the loss of that node.
+func changingVoters(q *Quorum) []Finding {
+	if q == nil || !q.changing {
+		return nil
+	}
+	return []Finding{{Kind: KindVotersChanging, Node: -1, Message: fmt.Sprintf(
+		"the metadata quorum is changing its voters, and has %d so far. That ends when every controller is up and "+
+			"has caught up; do not stop a node until then", len(q.Voters))}}
+}

@@ -23,6 +23,7 @@ type Quorum struct {
 	Followers     []QuorumReplica `json:"followers"` // all other non-voters
 
 	addresses map[int32]string // of the controllers that the leader lists
+	changing  bool             // the quorum does not have its intended voters yet
 }
 
 // QuorumReplica is one node's copy of the metadata log.
@@ -57,7 +58,9 @@ func describeQuorum(ctx context.Context, r kmsg.Requestor) (*Quorum, error) {
 	if err != nil {
 		return nil, fmt.Errorf("describe quorum: %w", err)
 	}
-	return newQuorum(&resp.Topics[0].Partitions[0], resp.Nodes), nil
+	q := newQuorum(&resp.Topics[0].Partitions[0], resp.Nodes)
+	resp.UnknownTags.Each(func(tag uint32, _ []byte) { q.changing = q.changing || tag == protocol.VotersChangingTag })
+	return q, nil
 }
 
 func newQuorum(p *kmsg.DescribeQuorumResponseTopicPartition, nodes []kmsg.DescribeQuorumResponseNode) *Quorum {

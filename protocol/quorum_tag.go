@@ -1,0 +1,6 @@
+package protocol
+
+// VotersChangingTag is ottla's tagged field, without a value, in a DescribeQuorum response. It says
+// that the quorum does not have its intended voters yet, so it may tolerate fewer failures than the
+// number of controllers suggests.
+const VotersChangingTag = 10_000
