@@ -117,8 +117,10 @@ func (m *Member) planSearch(ctx context.Context) search {
 		return m.planLeaderSearch(ctx, img)
 	}
 	s := search{isolated: !m.inContact()}
+	// A node on all interfaces may regain contact before any probe has revealed its own address.
+	all := s.isolated || m.self.addressIsPlaceholder()
 	for _, c := range m.otherControllers(img) {
-		if s.isolated || len(hints[c.ID]) > 0 {
+		if all || len(hints[c.ID]) > 0 {
 			s.controllers, s.addresses = append(s.controllers, c), append(s.addresses, hints[c.ID]...)
 		}
 	}
