@@ -46,6 +46,9 @@ type Member struct {
 	loads      *loadReporter
 	wasFull    atomic.Bool // whether a disk was full at the last local heartbeat
 
+	maySearch     chan struct{} // closed by FindPeers
+	maySearchOnce sync.Once
+
 	stopping    atomic.Bool
 	mayStop     chan struct{} // closed when the controller has allowed the shutdown
 	mayStopOnce sync.Once
@@ -55,7 +58,7 @@ type Member struct {
 func NewMember(d *Discovery, o Options) *Member {
 	m := &Member{
 		Peers: newPeers(d), o: o, self: d.self, id: d.id, discovery: d, logger: d.o.Logger,
-		loads: newLoadReporter(), mayStop: make(chan struct{}),
+		loads: newLoadReporter(), maySearch: make(chan struct{}), mayStop: make(chan struct{}),
 	}
 	m.epoch.Store(-1)
 	m.timing.configure(o.Given, o.Settings())

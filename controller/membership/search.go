@@ -52,7 +52,9 @@ func (p probe) is(c *image.Controller) bool {
 
 // FindPeers searches once if the node's address differs from its registered one. The caller should
 // call it before it registers, so that a node on all interfaces knows which address to register.
+// A search announces the node's address, so none runs before this call; CheckDuplicate comes first.
 func (m *Member) FindPeers(ctx context.Context) {
+	m.maySearchOnce.Do(func() { close(m.maySearch) })
 	img := m.Peers.localImage()
 	c := img.Controller(m.id)
 	if c == nil || len(c.Endpoints) == 0 || registeredAddress(c) == hostPort(m.self.Address()) {
@@ -76,6 +78,11 @@ func brokerOnlyAddresses(img *image.Image, all bool) (addresses []string) {
 
 // searchForever searches whenever nodes are out of contact, until ctx ends.
 func (m *Member) searchForever(ctx context.Context) error {
+	select {
+	case <-m.maySearch:
+	case <-ctx.Done():
+		return nil
+	}
 	timer := time.NewTimer(searchInterval)
 	defer timer.Stop()
 	var warned time.Time

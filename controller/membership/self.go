@@ -29,6 +29,8 @@ type Self struct {
 	dial        client.DialFunc
 	announced   atomic.Pointer[announcement] // nil: the node belongs to no cluster yet
 
+	reachedItself atomic.Bool // the Hello of Member.CheckDuplicate has arrived at this process
+
 	// Each waiting goroutine has its own signal, so that none consumes another's wake-up.
 	wakeRun, wakeHeartbeat, wakeStart signal
 

@@ -19,6 +19,7 @@ import (
 // gate stands between the server and the rest of the node, because the server runs before the rest
 // exists. It admits Hello at any time, other nodes after admitNodes, and clients once open is set.
 type gate struct {
+	self     *membership.Self // set before the server runs
 	handlers atomic.Pointer[handlers.Handlers]
 	backend  atomic.Pointer[backend] // nil until admitNodes
 	open     atomic.Bool
@@ -46,6 +47,9 @@ func (g *gate) Dispatch(c *server.Call) {
 	if c.Key != peer.KeyHello && !(isNode && g.admitsNodes()) && !g.open.Load() {
 		c.Close(errNotReady)
 		return
+	}
+	if c.Key == peer.KeyHello {
+		g.self.NoteHello(c.ClientID)
 	}
 	g.handlers.Load().Dispatch(c)
 }

@@ -70,6 +70,7 @@ func (n *Node) listen(ctx context.Context) (err error) {
 		return fmt.Errorf("listen: %w", err)
 	}
 	nodes := &handlers.Nodes{Secret: n.self.Secret(), Identity: n.self.Identity}
+	n.gate.self = n.self
 	n.gate.handlers.Store(handlers.New(handlers.Options{Nodes: nodes, Logger: n.Logger}))
 	v := n.static()
 	frame := int(v.Int("socket.request.max.bytes"))
@@ -246,6 +247,9 @@ func (n *Node) register(ctx context.Context) (err error) {
 	if mustJoin || !alone {
 		n.member.Peers.Connect()
 		n.startServing() // the node cannot catch up unless it hears from the others
+		if err := n.member.CheckDuplicate(ctx); err != nil {
+			return err
+		}
 	}
 	n.member.FindPeers(ctx)
 	if mustJoin || !broker {
