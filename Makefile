@@ -48,18 +48,21 @@ portable:
 	$(MAKE) franz-go NODES=1 TAGS=portable
 
 # Builds bin/ottla-OS-ARCH for, or vets every package and test of, the platforms that CI cannot run.
+# CROSS_FLAGS adds flags of go build.
 PLATFORMS = darwin/arm64 linux/arm64
 cross:
 	for p in $(PLATFORMS); do \
-		GOOS=$${p%/*} GOARCH=$${p#*/} $(BUILD) -o bin/ottla-$${p%/*}-$${p#*/} ./cmd/ottla || exit; \
+		GOOS=$${p%/*} GOARCH=$${p#*/} $(BUILD) $(CROSS_FLAGS) -o bin/ottla-$${p%/*}-$${p#*/} ./cmd/ottla || exit; \
 	done
 
 cross-vet:
 	for p in $(PLATFORMS); do GOOS=$${p%/*} GOARCH=$${p#*/} $(GO) vet ./... || exit; done
 
+# The parallel tests run real processes and mostly wait, so more of them run at a time than there are cores.
 test:
-	$(GO) test -vet=off -timeout 5m ./...
+	$(GO) test -vet=off -parallel 4 -timeout 5m ./...
 	$(GO) test -vet=off -timeout 1m -tags failpoint,$(TAGS) -run Failpoint ./internal/node ./log/vfs
+	$(GO) test -vet=off -timeout 2m -short -tags portable ./log/vfs ./protocol/server
 
 # For every few minutes: format, vet, staticcheck, import direction, unit tests. Whole nodes are for `make test`.
 check: lint

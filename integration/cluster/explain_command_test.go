@@ -9,6 +9,7 @@ import (
 )
 
 func TestExplainWorksThroughAnyBroker(t *testing.T) {
+	t.Parallel()
 	c := startCommandCluster(t)
 	c.ottla("topic", "create", "t")
 	first := c.nodes[0].node()

@@ -10,6 +10,7 @@ import (
 
 // An operator looks at a cluster, has a node lead nothing, balances, and takes a node out for good.
 func TestOperatorsMoveReplicas(t *testing.T) {
+	t.Parallel()
 	data := []string{t.TempDir(), t.TempDir(), t.TempDir(), t.TempDir()}
 	running := []*process{serve(t, data[0], "--set", "default.replication.factor=1")}
 	for _, d := range data[1:] {

@@ -60,6 +60,7 @@ func (c *commandCluster) wantInSync(topic string, want [3]int) {
 }
 
 func TestReplicationFactorGoesUpAndDownToOneNode(t *testing.T) {
+	t.Parallel()
 	c := startCommandCluster(t)
 	c.ottla("topic", "create", "t", "--partitions", "6", "--replication-factor", "1", "-c", "min.insync.replicas=2")
 	for partition := range int32(6) {

@@ -61,7 +61,7 @@ func (s suite) run(t *testing.T, seeds []string) (said string, err error) {
 	return string(out), err
 }
 
-// compile builds the tests of pkg/kgo in the module's own folder.
+// compile builds the tests of pkg/kgo. It builds them from this module, whose dependencies are compiled already.
 func compile(t *testing.T) (folder, binary string) {
 	t.Helper()
 	module, err := exec.CommandContext(t.Context(), "go", "list", "-m", "-f", "{{.Dir}}", "github.com/twmb/franz-go").Output()
@@ -69,8 +69,8 @@ func compile(t *testing.T) (folder, binary string) {
 		t.Fatal(err)
 	}
 	folder, binary = filepath.Join(strings.TrimSpace(string(module)), "pkg", "kgo"), filepath.Join(t.TempDir(), "kgo.test")
-	cmd := exec.CommandContext(t.Context(), "go", "test", "-c", "-o", binary)
-	cmd.Dir = folder
+	cmd := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-o", binary,
+		"github.com/twmb/franz-go/pkg/kgo")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("compile franz-go's tests: %v\n%s", err, out)
 	}
