@@ -36,7 +36,7 @@ var forks = []struct {
 	{"epochs without records lie between", []era{{1, 3, 0}, {2, 0, 0}, {1, 0, 2}, {2, 0, 0}, {2, 0, 1}}},
 }
 
-// TestA14LogsThatHaveParted (case A14 of the catalogue of faults): whatever the form, a follower cuts its log where the two parted, no lower, and then has the leader's, byte by byte. It is the same after a restart in between.
+// TestA14LogsThatHaveParted (fault case A14): whatever the form, a follower cuts its log where the two parted, no lower, and then has the leader's, byte by byte. It is the same after a restart in between.
 func TestA14LogsThatHaveParted(t *testing.T) {
 	for _, c := range forks {
 		t.Run(c.name, func(t *testing.T) {

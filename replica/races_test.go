@@ -14,7 +14,7 @@ import (
 	"ottla/protocol/peer"
 )
 
-// TestA08AProposalIsAboutOneProcess (case A08 of the catalogue of faults): a follower has caught up, and loses its power and its disk while the leader's word about that is under way. What the leader has proposed names the
+// TestA08AProposalIsAboutOneProcess (fault case A08): a follower has caught up, and loses its power and its disk while the leader's word about that is under way. What the leader has proposed names the
 // process that is gone, so the controller refuses it (decide, alter_partition.txt); what that process still says is not heard; and the next one joins when it has everything itself.
 func TestA08AProposalIsAboutOneProcess(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
