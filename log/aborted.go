@@ -90,13 +90,13 @@ func (l *Log) relearnAborted(s *segment.Segment) error {
 		end = segs[i+1].Base()
 	}
 	var learnt abortedList
-	_, err = l.applyAll(&state, segs, from, end, func(o protocol.Offset) abortions {
+	r := replayer{l: l, state: &state, segs: segs, end: end, in: func(o protocol.Offset) abortions {
 		if o < s.Base() {
 			return nil // of another segment, whose index is not damaged
 		}
 		return &learnt
-	})
-	if err == nil {
+	}}
+	if err = r.run(from); err == nil {
 		s.ReplaceAborted(learnt)
 	}
 	return err

@@ -132,6 +132,9 @@ func (l *Log) seal(mayOmit bool) error {
 			l.pending.sealed = append(l.pending.sealed, s)
 		}
 	}
+	// The outcome of a transaction must not depend on its marker alone. Writing the snapshot also
+	// writes the aborted transactions that are only in memory.
+	mayOmit = mayOmit && !l.usedTxn
 	switch {
 	case mayOmit && l.asFound && !active.Unsaved():
 		return nil // the files of the previous shutdown are still current
@@ -147,8 +150,7 @@ func (l *Log) seal(mayOmit bool) error {
 }
 
 // cheapToRebuild tells whether the next load can restore the indexes and the producer state from a
-// small active segment alone. The replay also restores aborted transactions that are only in
-// memory, but a .txnindex file is kept in step with a snapshot. The caller holds mu.
+// small active segment alone. A .txnindex file is kept in step with a snapshot. The caller holds mu.
 func (l *Log) cheapToRebuild(active *segment.Segment) bool {
 	return active.Size() <= maxRebuildBytes && l.sinceSnapshot <= active.Size() &&
 		!active.HasAborted() && len(l.ranges()) == 0

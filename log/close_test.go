@@ -152,7 +152,7 @@ func TestShutdownKeepsFilesThatAreCostlyToRebuild(t *testing.T) {
 	}
 }
 
-func TestTransactionsSurviveAShutdownWithoutSnapshots(t *testing.T) {
+func TestTransactionsSurviveAShutdownOfManyLogs(t *testing.T) {
 	c := openCrowd(t, vfs.NewMem())
 	c.produce(0, nowMs())
 	var info AppendInfo
@@ -164,8 +164,8 @@ func TestTransactionsSurviveAShutdownWithoutSnapshots(t *testing.T) {
 	}
 	c.must(c.logs[0].EndTransaction(TransactionEnd{ProducerID: 8}, 0, &info))
 	c, _ = c.restart()
-	if c.has("d/t-0/00000000000000000004.snapshot") {
-		t.Fatal("the shutdown wrote a snapshot")
+	if !c.has("d/t-0/00000000000000000004.snapshot") || c.has("d/t-1/00000000000000000001.snapshot") {
+		t.Fatal("the shutdown must write a snapshot of the log with transactions, and of no other")
 	}
 	var r Range
 	aborted, err := c.logs[0].ReadCommitted(0, 4, mib, true, &r)

@@ -62,6 +62,7 @@ type Log struct {
 	mu        sync.Mutex
 	reshaping bool // segments are being replaced: no appends
 	asFound   bool // nothing was appended or cut since the log was loaded after a clean stop
+	usedTxn   bool // a transactional or control batch was appended or replayed since the start
 	epochs    epochs
 	reign     protocol.LeaderEpoch // the newest that has begun since the start, whoever leads in it: older leaderships change nothing any more
 	producers producer.State

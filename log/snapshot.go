@@ -218,39 +218,3 @@ func (l *Log) loadSnapshot(offset protocol.Offset, into *producer.State) bool {
 	}
 	return true
 }
-
-// replay applies the batches of [from, end) to state and makes it the log's. Until then the last stable offset is the one of before.
-func (l *Log) replay(state *producer.State, segs []*segment.Segment, from, end protocol.Offset) error {
-	bytes, err := l.applyAll(state, segs, from, end, func(o protocol.Offset) abortions { return segs[segmentAt(segs, o)] })
-	if err != nil {
-		return err
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.producers, l.sinceSnapshot = *state, bytes
-	l.noteUnstable()
-	return nil
-}
-
-// applyAll applies the batches of [from, end) to state, and returns how many bytes they are. The segment that in gives for a marker's offset hears of a transaction that it has aborted.
-func (l *Log) applyAll(state *producer.State, segs []*segment.Segment, from, end protocol.Offset, in func(protocol.Offset) abortions) (bytes int64, err error) {
-	if from >= end {
-		return 0, nil
-	}
-	now := nowMs()
-	err = l.headers(segs, from, func(c *segment.Cursor) (more bool, err error) {
-		if c.Header.BaseOffset >= end {
-			return false, nil
-		}
-		var b []byte
-		if c.Header.Attributes.Control() && c.Header.HasProducer() {
-			if b, err = c.Batch(nil); err != nil {
-				return false, err
-			}
-		}
-		apply(state, in(c.Header.BaseOffset), &c.Header, b, now)
-		bytes += int64(c.Header.Size())
-		return true, nil
-	})
-	return bytes, err
-}

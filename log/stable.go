@@ -49,12 +49,18 @@ func (l *Log) noteUnstable() {
 // applied tells the producer state of a batch that was appended to the segment s. The caller holds mu.
 func (l *Log) applied(s *segment.Segment, h *batch.Header, b []byte, now int64) {
 	apply(&l.producers, s, h, b, now)
+	l.usedTxn = l.usedTxn || inTransaction(h)
 	if h.Attributes.Transactional() {
 		if l.producers.Crowded() {
 			l.producers.Committed(protocol.Offset(l.committed.Load()))
 		}
 		l.noteUnstable()
 	}
+}
+
+// inTransaction tells whether the batch may open or end a transaction.
+func inTransaction(h *batch.Header) bool {
+	return h.Attributes.Transactional() || h.Attributes.Control()
 }
 
 // abortions hears of transactions that were aborted: the segment of their markers.

@@ -113,6 +113,11 @@ func (c *Cursor) Batch(b []byte) ([]byte, error) {
 	return b, nil
 }
 
+// Corrupt returns a *DamageError for the batch that Next moved to.
+func (c *Cursor) Corrupt(reason error) error {
+	return &DamageError{Name: c.h.slot.name, Position: c.Position, Offset: protocol.NoOffset, Err: reason}
+}
+
 func (c *Cursor) damage(err error) error {
 	return &DamageError{Name: c.h.slot.name, Position: c.next, Offset: protocol.NoOffset, Err: err}
 }
