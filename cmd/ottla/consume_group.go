@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -115,6 +116,24 @@ func (a *audience) revoked(ctx context.Context, cl *kgo.Client, topics map[strin
 	a.lose(ctx, cl, topics)
 }
 
+// awaitCoordinator repeats a request to a group's coordinator for up to 30 seconds while its error
+// is retriable. Apache Kafka has no coordinator until it has created __consumer_offsets.
+func awaitCoordinator[T any](ctx context.Context, request func() (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	for {
+		result, err := request()
+		if !kerr.IsRetriable(err) {
+			return result, err
+		}
+		select {
+		case <-ctx.Done():
+			return result, err
+		case <-time.After(250 * time.Millisecond):
+		}
+	}
+}
+
 // groupSpans is what the group has not read yet of each partition, up to what is the end now.
 func (f *consumeFlags) groupSpans(ctx context.Context, topic string) (map[int32]*span, error) {
 	adm, done, err := f.to.admin(ctx)
@@ -126,7 +145,9 @@ func (f *consumeFlags) groupSpans(ctx context.Context, topic string) (map[int32]
 	if err != nil {
 		return nil, err
 	}
-	committed, err := adm.FetchOffsetsForTopics(ctx, f.group, topic)
+	committed, err := awaitCoordinator(ctx, func() (kadm.OffsetResponses, error) {
+		return adm.FetchOffsetsForTopics(ctx, f.group, topic)
+	})
 	if err != nil {
 		return nil, err
 	}
