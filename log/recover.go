@@ -271,7 +271,8 @@ func (d *directory) tellRecovered() {
 	d.recoveries = recoveries{}
 	d.mu.Unlock()
 	if n.logs > 0 {
-		d.logger().Info("logs recovered", slog.String("directory", d.path), slog.Int("logs", n.logs), slog.Int64("bytes_read", n.bytes), slog.Int64("bytes_cut", n.cut),
+		d.logger().Info("logs recovered after an unclean shutdown", slog.String("directory", d.path),
+			slog.Int("logs", n.logs), slog.Int64("bytes_read", n.bytes), slog.Int64("bytes_cut", n.cut),
 			slog.Duration("took", n.took), slog.Bool("power_cut", !d.boot.same), slog.Int("left", suspects))
 	}
 }

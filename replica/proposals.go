@@ -133,7 +133,8 @@ func (m *Manager) answered(c change, err error) {
 		return
 	case errors.Is(err, kerr.NotController), errors.Is(err, kerr.RequestTimedOut):
 	default:
-		if c.tries == 0 {
+		// A follower is ineligible for a moment whenever its broker returns, until that is unfenced.
+		if c.tries == 0 && !errors.Is(err, kerr.IneligibleReplica) {
 			m.logger.Info("controller rejected ISR change",
 				slog.String("partition", c.part.log.TopicPartition().String()), slog.Any("error", err))
 		}

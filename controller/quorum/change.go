@@ -80,7 +80,11 @@ func (q *Machine) proposeChange(changes []Change, done func(error)) error {
 	if err := q.appendChange(entry, func(_ kmsg.Response, err error) { done(err) }); err != nil {
 		return err
 	}
-	q.o.Logger.Info("changing metadata quorum membership", "changes", changes, "offset", q.changeIndex)
+	nodes := make([]protocol.BrokerID, len(changes))
+	for i, c := range changes {
+		nodes[i] = q.nodeOf(c.RaftID)
+	}
+	q.o.Logger.Info("changing metadata quorum membership", "nodes", nodes, "changes", changes, "offset", q.changeIndex)
 	return nil
 }
 
@@ -138,7 +142,7 @@ func (q *Machine) handOver(may func(raftID uint64) bool) {
 		}
 	}
 	if best != raft.None && status.LeadTransferee == raft.None {
-		q.o.Logger.Info("transferring metadata quorum leadership", "to", best)
+		q.o.Logger.Info("transferring metadata quorum leadership", "node", q.nodeOf(best), "to", best)
 		q.node.TransferLeader(best)
 	}
 }

@@ -32,7 +32,7 @@ func (q *Machine) Forget(raftID uint64) {
 		q.o.Logger.Debug("failed to clear the raft leader", "error", err)
 		return
 	}
-	q.o.Logger.Info("active controller is down; starting an election", "raft_id", raftID)
+	q.o.Logger.Info("active controller is down; starting an election", "node", q.nodeOf(raftID), "raft_id", raftID)
 	successors := slices.DeleteFunc(slices.Sorted(slices.Values(q.conf.GetVoters())), func(id uint64) bool { return id == raftID })
 	turn := slices.Index(successors, q.storage.RaftID())
 	if turn < 0 {

@@ -374,7 +374,11 @@ func (q *Machine) noteRole(leads bool) {
 	a.crowded, a.unequal, a.begun = time.Time{}, time.Time{}, false // of an earlier leadership, which may be long ago
 	q.noteArranged(nil)
 	q.dropSpeculation()
-	q.o.Logger.Info("metadata quorum leadership changed", "leads", leads, "term", q.term)
+	message := "this node is no longer the active controller"
+	if leads {
+		message = "this node is the active controller"
+	}
+	q.o.Logger.Info(message, "leads", leads, "term", q.term)
 }
 
 // Leader is the raft id of who leads; 0: nobody is known.

@@ -79,6 +79,12 @@ func (q *Machine) isVoter(id protocol.BrokerID) bool {
 	return slices.ContainsFunc(q.controllers(), func(c *image.Controller) bool { return c.ID == id && slices.Contains(q.conf.GetVoters(), c.RaftID) })
 }
 
+// nodeOf is the id of the node that is registered with a raft id, or NoBroker.
+func (q *Machine) nodeOf(raftID uint64) protocol.BrokerID {
+	g := roster{controllers: q.controllers()}
+	return g.nodeID(&Member{RaftID: raftID})
+}
+
 // controllers is who is registered as one, by node id, and this node in any case: one that is alone may not have registered.
 func (q *Machine) controllers() []*image.Controller {
 	list := q.committed.Controllers()

@@ -152,4 +152,9 @@ func TestANewClusterSurvivesAKillOnceItIsHealthy(t *testing.T) {
 		out := c.nodes[1].mustRun(t, "cluster", "health")
 		return out, strings.Contains(out, "node 1 is down")
 	})
+	serve(t, c.data[0], "--listen", c.nodes[0].kafka)
+	c.nodes[1].mustRun(t, "cluster", "health", "--wait", "1m")
+	c.nodes[1].kill() // its log may be read only after it has ended
+	matches(t, "the log of another node", c.nodes[1].stderr.String(),
+		`(?s)msg="broker is down[^"]*" broker=1\n.*msg="broker is in service" broker=1\n`)
 }

@@ -46,7 +46,7 @@ func TestThreeNodesShrinkToOne(t *testing.T) {
 	kept.mustRun(t, "consume", "t", "--group", "g", "--exit-at-end")
 
 	matches(t, "too many replicas", kept.mustFail(t, "cluster", "decommission", fmt.Sprint(other+1)),
-		"`ottla topic alter TOPIC --replication-factor 2` for each of these topics: __consumer_offsets, t\n")
+		"`ottla topic alter TOPIC --replication-factor 2` for each of these topics: t, __consumer_offsets\n")
 	for _, leaving := range []int{other, leader} {
 		kept.mustRun(t, "cluster", "drain", fmt.Sprint(leaving+1))
 	}

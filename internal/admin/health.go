@@ -145,7 +145,8 @@ func (l *layout) downBrokers(q *Quorum) (findings []Finding) {
 		if q != nil && q.voter(id) != nil {
 			message += fmt.Sprintf(". It is one of the metadata quorum's %d voters", len(q.Voters))
 		}
-		message += fmt.Sprintf(". Restart it, or if it is gone for good run `ottla cluster decommission %d`", id)
+		message += fmt.Sprintf(". Restart it. If it is gone for good, add a node in its place and run "+
+			"`ottla cluster decommission %d`", id)
 		findings = append(findings, Finding{Kind: KindDown, Node: id, Partitions: down[id], Message: message})
 	}
 	return findings

@@ -2,6 +2,7 @@ package admin
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 )
@@ -15,8 +16,12 @@ func quantity(n int, noun string) string {
 }
 
 // Abbreviate joins names into a list that fits on a line: the first five, then how many remain.
+// Names of internal topics come last, so that they do not hide the user's.
 func Abbreviate(names []string) string {
 	const shown = 5
+	internal := func(name string) bool { return strings.HasPrefix(name, "__") }
+	names = append(slices.DeleteFunc(slices.Clone(names), internal),
+		slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !internal(name) })...)
 	if len(names) <= shown {
 		return strings.Join(names, ", ")
 	}

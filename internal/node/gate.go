@@ -1,7 +1,6 @@
 package node
 
 import (
-	"errors"
 	"net/netip"
 	"sync/atomic"
 	"time"
@@ -32,8 +31,6 @@ type backend struct {
 	groups *group.Coordinator // nil on a controller-only node
 }
 
-var errNotReady = errors.New("the node is still starting")
-
 func (g *gate) admitNodes(h *handlers.Handlers, b *backend) {
 	g.handlers.Store(h)
 	g.backend.Store(b)
@@ -45,7 +42,7 @@ func (g *gate) admitsNodes() bool { return g.backend.Load() != nil }
 func (g *gate) Dispatch(c *server.Call) {
 	_, isNode := c.Conn.Peer()
 	if c.Key != peer.KeyHello && !(isNode && g.admitsNodes()) && !g.open.Load() {
-		c.Close(errNotReady)
+		c.Close(server.ErrStarting)
 		return
 	}
 	if c.Key == peer.KeyHello {

@@ -30,7 +30,7 @@ func listenHTTP(
 ) (*httpServer, error) {
 	l, err := (&net.ListenConfig{}).Listen(ctx, "tcp", address)
 	if err != nil {
-		return nil, fmt.Errorf("http: %w", err)
+		return nil, fmt.Errorf("cannot serve HTTP: %w; choose another address with --http, or none with --http ''", err)
 	}
 	mux := http.NewServeMux()
 	h := &httpServer{listener: l, mux: mux}

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/limits"
 	"ottla/log"
 	"ottla/log/purgatory"
+	"ottla/log/vfs"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/handlers"
@@ -67,7 +68,7 @@ func (n *Node) setProperties(properties map[string]string) {
 // listen binds the port and prepares a server that answers only Hello.
 func (n *Node) listen(ctx context.Context) (err error) {
 	if n.listener, err = n.ListenFunc(ctx, "tcp", n.Listen); err != nil {
-		return fmt.Errorf("listen: %w", err)
+		return fmt.Errorf("cannot open the Kafka listener: %w; choose another address with --listen", err)
 	}
 	nodes := &handlers.Nodes{Secret: n.self.Secret(), Identity: n.self.Identity}
 	n.gate.self = n.self
@@ -159,6 +160,9 @@ func (n *Node) openStore(context.Context) error {
 			FreeMin: n.configs.minFree.Load, Changed: n.self.Wake, Ballast: v.Int("ottla.ballast.bytes"),
 		},
 	})
+	if errors.Is(err, vfs.ErrLocked) {
+		return fmt.Errorf("%w; stop that process, or choose another directory with --data", err)
+	}
 	if err != nil {
 		return err
 	}
@@ -194,6 +198,7 @@ func (n *Node) openComponents(context.Context) error {
 	}
 	n.metadata.Subscribe(n.configs.subscriber(n.store, n.server, n.Logger))
 	n.metadata.Subscribe(n.member.Peers.Apply)
+	n.metadata.Subscribe(logBrokerChanges(n.Logger))
 	n.run("peers", n.member.RunConnections)
 	if n.has(protocol.RoleBroker) {
 		n.run("replicas", n.replicas.Run)

@@ -13,6 +13,7 @@ import (
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/handlers"
+	"ottla/protocol/server"
 	"ottla/replica"
 )
 
@@ -73,7 +74,7 @@ func (c *txnCluster) WriteMarkers(
 ) {
 	switch {
 	case to == c.broker && !c.gate.admitsNodes():
-		done(nil, errNotReady) // the coordinator can resume old transactions before the handlers exist
+		done(nil, server.ErrStarting) // the coordinator can resume old transactions before the handlers exist
 	case to == c.broker:
 		c.gate.handlers.Load().WriteMarkers(req, func(resp *kmsg.WriteTxnMarkersResponse) { done(resp, nil) })
 	default:

@@ -308,7 +308,9 @@ func (c *Conn) logEnd() {
 	c.mu.Lock()
 	cause := c.cause
 	c.mu.Unlock()
-	for _, normal := range []error{io.EOF, net.ErrClosed, errIdle, ErrShutdown, syscall.ECONNRESET, syscall.EPIPE} {
+	for _, normal := range []error{
+		io.EOF, net.ErrClosed, errIdle, ErrShutdown, ErrStarting, syscall.ECONNRESET, syscall.EPIPE,
+	} {
 		if cause == nil || errors.Is(cause, normal) {
 			return
 		}

@@ -137,6 +137,10 @@ func New(o Options) *Server {
 // ErrShutdown is what Serve returns on a server that was shut down before.
 var ErrShutdown = errors.New("server is shut down")
 
+// ErrStarting is the cause with which a dispatcher closes a connection that has come before the
+// node is ready for it. Clients retry, so the server does not log it.
+var ErrStarting = errors.New("the node is still starting")
+
 // Serve accepts connections of l, which it closes, until ctx ends or Shutdown is called; nil then. The connections live on until Shutdown. name is the listener's name.
 func (s *Server) Serve(ctx context.Context, l net.Listener, name string) error {
 	if !s.addListener(l) {

@@ -1,0 +1,23 @@
+package node
+
+import (
+	"log/slog"
+
+	"ottla/controller/image"
+)
+
+// logBrokerChanges returns a metadata subscriber that logs when a broker leaves or enters service,
+// so that every node's log shows both a failure and its end.
+func logBrokerChanges(logger *slog.Logger) func(*image.Image, *image.Delta) {
+	inService := func(b *image.Broker) bool { return b != nil && !b.Fenced }
+	return func(_ *image.Image, d *image.Delta) {
+		for _, change := range d.Brokers {
+			switch was, is := inService(change.Old), inService(change.New); {
+			case is && !was:
+				logger.Info("broker is in service", "broker", change.New.ID)
+			case was && !is:
+				logger.Info("broker is down; other replicas take over its partitions", "broker", change.Old.ID)
+			}
+		}
+	}
+}
