@@ -38,7 +38,8 @@ func damaged(err error) error {
 	return err
 }
 
-// passing tells whether err is about room, descriptors or a name that is taken: nothing is lost, and all come back. Anything else that a write meets is the end of its directory.
+// passing tells whether err is transient: a lack of space or descriptors, or a name that is taken.
+// Nothing is lost by these. Any other error of a write takes its log directory offline.
 func passing(err error) bool {
 	return vfs.DiskFull(err) || noDescriptor(err) || errors.Is(err, vfs.ErrCaseCollision)
 }

@@ -7,7 +7,8 @@ import (
 
 // PartitionLog is one partition of the internal topic as its leader sees it from one leader epoch on, the one that was given to Lead. When another broker has led, every
 // method fails, also if this broker leads again: nothing that was decided on old state is written into a new leadership.
-// The methods are safe for concurrent use and may load the log at their first use, but never wait for other brokers. internal/node wires it to replica.
+// The methods are safe for concurrent use and may load the log at their first use, but never wait
+// for other brokers. internal/node wires it to replica.
 //
 // Errors carry a wire code: NOT_LEADER_OR_FOLLOWER when the epoch is over, KAFKA_STORAGE_ERROR, for what appends NOT_ENOUGH_REPLICAS and MESSAGE_TOO_LARGE besides.
 type PartitionLog interface {

@@ -182,12 +182,12 @@ func (m *Manifest) replay(changes string) error {
 func parseFolderName(name string) (protocol.TopicPartition, error) {
 	dash := strings.LastIndexByte(name, '-')
 	if dash < 0 {
-		return protocol.TopicPartition{}, malformed("folder name %q", name)
+		return protocol.TopicPartition{}, malformed("partition directory name %q", name)
 	}
 	partition, ok := parseNumber([]byte(name[dash+1:]), math.MaxInt32)
 	tp := protocol.TopicPartition{Topic: name[:dash], Partition: int32(partition)}
 	if !ok || tp.String() != name || protocol.ValidateTopicName(tp.Topic) != nil {
-		return protocol.TopicPartition{}, malformed("folder name %q", name)
+		return protocol.TopicPartition{}, malformed("partition directory name %q", name)
 	}
 	return tp, nil
 }

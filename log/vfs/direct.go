@@ -6,7 +6,8 @@ import "unsafe"
 const DirectBlock = 4 << 10
 
 // Direct has f written past the page cache from now on (O_DIRECT), which is for bytes that nobody reads: it costs a third of the CPU. They still are durable after a sync only.
-// False: nothing has changed, as the kernel does not promise that multiples of DirectBlock will do (macOS, Linux before 6.1, some file systems).
+// It returns false, and changes nothing, if the kernel does not promise that multiples of DirectBlock
+// are aligned well enough (macOS, Linux before 6.1, some file systems).
 func Direct(f File) bool {
 	fd, ok := f.FD()
 	return ok && bypassCache(fd)

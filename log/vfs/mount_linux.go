@@ -11,7 +11,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Mount knows ext4 and XFS: of other kinds it is not known here that syncfs waits for the disk. Before Linux 5.17 syncfs drops errors of the journal.
+// Mount supports ext4 and XFS, whose syncfs is known to wait for the disk. It needs Linux 5.17,
+// because syncfs drops journal errors in earlier kernels.
 func (OS) Mount(dir string) Mount {
 	var kind unix.Statfs_t
 	if !syncfsTells() || !isMountPoint(dir) || unix.Statfs(dir, &kind) != nil {
@@ -51,18 +52,23 @@ func syncfsTells() bool {
 }
 
 type osMount struct {
-	dir *os.File // open since before the first write: the kernel tells each descriptor once of every failed write-back since
+	// dir is opened before the first write. The kernel reports each later write-back error once
+	// per descriptor.
+	dir *os.File
 }
 
-// SyncAll loses no error that fdatasync of each file would give:
+// SyncAll reports every error that an fdatasync of each file would:
 //
-//   - syncfs writes back every dirty page of the file system, waits for them, commits the journal with all changes of sizes and blocks, and has the disk empty its cache. It
-//     returns the errors of the commit, and any write-back error on the file system since dir was opened or the last call.
-//   - sync_file_range then looks at each file as fdatasync does: it finds pages that are dirty still, tries those again, and returns the file's own write-back errors, which are kept
-//     for each open file. It neither commits nor empties caches, so it costs next to nothing where syncfs has done the work.
-//   - What fails for all files at once (the journal was given up, the file system shut down or made read-only) lasts until the next mount: fdatasync of one file finds it.
+//   - syncfs writes back all dirty pages of the file system, waits for them, commits the journal
+//     and flushes the disk's cache. It returns the commit's error, and any write-back error on the
+//     file system since dir was opened or since the last call.
+//   - sync_file_range then checks each file as fdatasync does: it retries pages that are still
+//     dirty, and returns the file's own write-back errors. It neither commits nor flushes caches,
+//     so it is cheap after syncfs.
+//   - A failure of the whole file system (an aborted journal, a shutdown, a read-only remount)
+//     lasts until the next mount, so an fdatasync of one file finds it.
 //
-// Errors of other files, even deleted ones, count too: that disk is not to be trusted.
+// Errors of other files, even deleted ones, count too, because they show that the disk is failing.
 func (m *osMount) SyncAll(descriptors []uintptr) error {
 	fail := func(call string, err error) error { return &fs.PathError{Op: call, Path: m.dir.Name(), Err: err} }
 	if err := retry(func() error { return unix.Syncfs(int(m.dir.Fd())) }); err != nil {

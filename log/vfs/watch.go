@@ -125,7 +125,7 @@ func (w *Watch) MkdirAll(dir string) error {
 }
 
 func (w *Watch) SyncDir(dir string) error {
-	defer w.begin(&callName{"fsync of the folder", dir}).end()
+	defer w.begin(&callName{"fsync of the directory", dir}).end()
 	return w.FS.SyncDir(dir)
 }
 

@@ -12,23 +12,25 @@ import (
 )
 
 const (
-	gatherLeast   = 20 * time.Millisecond // how long what patient connections send gathers
-	gatherMost    = 40 * time.Millisecond // the same while thousands come in a second
+	gatherLeast   = 20 * time.Millisecond // the shortest batching interval
+	gatherMost    = 40 * time.Millisecond // the interval at thousands of events per second
 	eventsAtOnce  = 256
-	visitsAtOnce  = 1000 // beyond so many the readers are woken: they work on all processors
+	visitsAtOnce  = 1000 // further events wake the readers, which can use all CPUs
 	readEvents    = unix.EPOLLIN | unix.EPOLLRDHUP | unix.EPOLLHUP | unix.EPOLLERR
 	writeEvents   = unix.EPOLLOUT | unix.EPOLLHUP | unix.EPOLLERR
 	lobbyInterest = unix.EPOLLIN | unix.EPOLLOUT | unix.EPOLLRDHUP | unix.EPOLLET&0xffffffff
 )
 
-// lobby is where patient connections wait for their peers: in an epoll of its own, that is asked once every gatherTime while that is worth while. Go's own would wake a thread for each
-// of them. It has a goroutine from the first such connection on, which also does what the readers would be woken for, as long as that is little: see visit.go.
+// lobby polls the connections whose requests may be read in batches (see Patience). It has its own
+// epoll, which it checks once per gatherTime while batching pays off; Go's poller would wake a
+// thread for each request. Its goroutine starts with the first such connection, and handles small
+// requests in the readers' place (see visit.go).
 type lobby struct {
 	patience Patience
 	post     post
 
 	once  sync.Once
-	err   error // of opening it; it is not tried again
+	err   error // from open, which is not retried
 	epoll int
 	bell  int // an eventfd that ends the goroutine's wait
 	timer *time.Timer
@@ -38,18 +40,19 @@ type lobby struct {
 	mu      sync.Mutex
 	sockets map[int32]*patientSocket // by descriptor
 
-	events []unix.EpollEvent // the goroutine's
-	up     []*patientSocket  // memory of attend
+	events []unix.EpollEvent // owned by the goroutine
+	up     []*patientSocket  // scratch space of attend
 }
 
-// open makes the epoll and starts the goroutine, the first time.
+// open creates the epoll and starts the goroutine on its first call.
 func (l *lobby) open() error {
 	l.once.Do(func() {
 		if l.epoll, l.err = unix.EpollCreate1(unix.EPOLL_CLOEXEC); l.err != nil {
 			return
 		}
 		if l.bell, l.err = unix.Eventfd(0, unix.EFD_CLOEXEC|unix.EFD_NONBLOCK); l.err == nil {
-			if l.err = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_ADD, l.bell, &unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(l.bell)}); l.err != nil {
+			event := unix.EpollEvent{Events: unix.EPOLLIN, Fd: int32(l.bell)}
+			if l.err = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_ADD, l.bell, &event); l.err != nil {
 				_ = unix.Close(l.bell)
 			}
 		}
@@ -67,7 +70,7 @@ func (l *lobby) open() error {
 	return l.err
 }
 
-// close ends the goroutine. All sockets are closed, and no connection comes any more.
+// close ends the goroutine. The caller has closed all sockets and stopped accepting connections.
 func (l *lobby) close() {
 	l.once.Do(func() { l.err = ErrShutdown })
 	l.post.couriers.Wait()
@@ -94,7 +97,7 @@ func (l *lobby) run() {
 	}
 }
 
-// round waits for events and attends to all that have come.
+// round waits for events and handles all that are pending.
 func (l *lobby) round() (began time.Time, came int) {
 	n := l.poll(0)
 	if n == 0 {
@@ -111,16 +114,17 @@ func (l *lobby) round() (began time.Time, came int) {
 	}
 }
 
-// poll puts into events what has come, and tells how much; it waits if timeout is -1.
+// poll fills l.events and returns their number. It blocks if timeout is -1.
 func (l *lobby) poll(timeout int) int {
 	n, err := unix.EpollWait(l.epoll, l.events, timeout)
 	if err != nil && err != unix.EINTR {
-		panic(err) // EBADF, EFAULT or EINVAL: ours
+		panic(err) // EBADF, EFAULT or EINVAL: a bug here
 	}
 	return max(n, 0)
 }
 
-// gatherTime is how long events are to gather if n came within the time since they began to: the more there are, the more of them share what each gathering costs.
+// gatherTime is how long to collect events, given that n arrived in the last interval. It grows
+// with their rate, so that more requests share the cost of a round.
 func gatherTime(n int, since time.Duration) time.Duration {
 	perSecond := float64(n) / max(since, time.Millisecond).Seconds()
 	return min(max(time.Duration(perSecond)*10*time.Microsecond, gatherLeast), gatherMost)
@@ -135,7 +139,7 @@ func (l *lobby) stopped() bool {
 	}
 }
 
-// gather lets events come.
+// gather sleeps for d, or until the lobby stops.
 func (l *lobby) gather(d time.Duration) {
 	l.timer.Reset(d)
 	select {
@@ -144,7 +148,8 @@ func (l *lobby) gather(d time.Duration) {
 	}
 }
 
-// attend does what has come up, if it is to visit, or wakes who waits for it.
+// attend wakes the goroutines that wait for these events. With visit, it first tries to handle a
+// readable socket itself.
 func (l *lobby) attend(events []unix.EpollEvent, visit bool) {
 	l.mu.Lock()
 	for _, e := range events {
@@ -153,7 +158,7 @@ func (l *lobby) attend(events []unix.EpollEvent, visit bool) {
 	l.mu.Unlock()
 	for i, s := range l.up {
 		if s == nil {
-			continue // the bell, or closed meanwhile
+			continue // the eventfd, or a socket that was closed meanwhile
 		}
 		if events[i].Events&writeEvents != 0 {
 			s.write.wake()
@@ -166,30 +171,34 @@ func (l *lobby) attend(events []unix.EpollEvent, visit bool) {
 	l.up = l.up[:0]
 }
 
-// adopt has the lobby wait for the connection's socket from now on, by another descriptor than Go's, which the caller closes.
+// adopt moves a socket from Go's poller to the lobby, on a duplicate of its descriptor. The caller
+// closes the original.
 func (l *lobby) adopt(raw syscall.RawConn) (*patientSocket, error) {
 	if err := l.open(); err != nil {
 		return nil, err
 	}
 	fd, err := -1, error(nil)
-	if e := raw.Control(func(from uintptr) { fd, err = unix.FcntlInt(from, unix.F_DUPFD_CLOEXEC, 0) }); e != nil || err != nil {
+	duplicate := func(from uintptr) { fd, err = unix.FcntlInt(from, unix.F_DUPFD_CLOEXEC, 0) }
+	if e := raw.Control(duplicate); e != nil || err != nil {
 		return nil, cmp.Or(e, err)
 	}
 	s := newPatientSocket(l, fd)
 	l.mu.Lock()
 	l.sockets[int32(fd)] = s
 	l.mu.Unlock()
-	if err := unix.EpollCtl(l.epoll, unix.EPOLL_CTL_ADD, fd, &unix.EpollEvent{Events: lobbyInterest, Fd: int32(fd)}); err != nil {
+	event := unix.EpollEvent{Events: lobbyInterest, Fd: int32(fd)}
+	if err := unix.EpollCtl(l.epoll, unix.EPOLL_CTL_ADD, fd, &event); err != nil {
 		_ = s.Close()
 		return nil, err
 	}
 	return s, nil
 }
 
-// leave is called before the descriptor is closed. The epoll would keep an entry for its number as long as another descriptor has the socket open, and refuse the number from then on.
+// leave must be called before the descriptor is closed. Otherwise the epoll keeps its entry for as
+// long as another descriptor has the socket open, and refuses that number when it is reused.
 func (l *lobby) leave(s *patientSocket) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	delete(l.sockets, int32(s.fd))
-	_ = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_DEL, s.fd, nil) // ENOENT: it was never in
+	_ = unix.EpollCtl(l.epoll, unix.EPOLL_CTL_DEL, s.fd, nil) // ENOENT: adopt failed to add it
 }
