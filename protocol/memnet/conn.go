@@ -46,8 +46,9 @@ func (c *conn) Close() error {
 	err := c.wrap("close", net.ErrClosed)
 	c.once.Do(func() {
 		err = nil
-		c.out.finish()
+		// In this order, so that a peer that has read EOF can no longer write.
 		c.in.abandon()
+		c.out.finish()
 		n := c.in.network
 		n.mu.Lock()
 		defer n.mu.Unlock()
