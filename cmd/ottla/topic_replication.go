@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/admin"
 	"ottla/protocol"
 )
 
@@ -122,7 +123,7 @@ func startReassignments(ctx context.Context, cl *kgo.Client, plan map[protocol.T
 	}
 	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	req.UnknownTags.Set(protocol.KeepBalancingTag, nil)
-	for _, tp := range slices.SortedFunc(maps.Keys(plan), byTopicAndPartition) {
+	for _, tp := range slices.SortedFunc(maps.Keys(plan), admin.ComparePartitions) {
 		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
 			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: tp.Topic})
 		}
@@ -151,10 +152,6 @@ func startReassignments(ctx context.Context, cl *kgo.Client, plan map[protocol.T
 			failed[0], len(failed), count(int64(len(plan)), "reassignment"))
 	}
 	return nil
-}
-
-func byTopicAndPartition(a, b protocol.TopicPartition) int {
-	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
 const (

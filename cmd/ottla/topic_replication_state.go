@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/admin"
 	"ottla/protocol"
 )
 
@@ -56,7 +57,7 @@ func readReplicaMap(ctx context.Context, cl *kgo.Client) (*replicaMap, error) {
 		}
 	}
 	slices.SortFunc(m.partitions, func(a, b replicaSet) int {
-		return byTopicAndPartition(a.TopicPartition, b.TopicPartition)
+		return admin.ComparePartitions(a.TopicPartition, b.TopicPartition)
 	})
 	return m, nil
 }

@@ -82,7 +82,7 @@ func (q *Machine) isVoter(id protocol.BrokerID) bool {
 // nodeOf is the id of the node that is registered with a raft id, or NoBroker.
 func (q *Machine) nodeOf(raftID uint64) protocol.BrokerID {
 	g := roster{controllers: q.controllers()}
-	return g.nodeID(&Member{RaftID: raftID})
+	return g.nodeID(raftID)
 }
 
 // controllers is who is registered as one, by node id, and this node in any case: one that is alone may not have registered.
@@ -254,7 +254,8 @@ func (g *roster) shrink(want int) func() []Change {
 		}
 		voters = slices.DeleteFunc(voters, func(m *Member) bool { return m.RaftID == g.RaftID })
 		slices.SortStableFunc(voters, func(a, b *Member) int {
-			return cmp.Or(-compareBool(g.lost(a), g.lost(b)), compareBool(a.Active, b.Active), -cmp.Compare(g.nodeID(a), g.nodeID(b)))
+			return cmp.Or(-compareBool(g.lost(a), g.lost(b)), compareBool(a.Active, b.Active),
+				-cmp.Compare(g.nodeID(a.RaftID), g.nodeID(b.RaftID)))
 		})
 		active := 1 // the leader
 		for _, m := range voters[step:] {
@@ -272,8 +273,8 @@ func (g *roster) shrink(want int) func() []Change {
 	}
 }
 
-func (g *roster) nodeID(m *Member) protocol.BrokerID {
-	if c := g.registered(m.RaftID); c != nil {
+func (g *roster) nodeID(raftID uint64) protocol.BrokerID {
+	if c := g.registered(raftID); c != nil {
 		return c.ID
 	}
 	return protocol.NoBroker

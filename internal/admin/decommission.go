@@ -107,7 +107,7 @@ func (l *layout) checkEnoughBrokers(id int32, reread func() (*layout, error)) er
 	partitions := 0
 	var topics []string
 	for _, p := range again {
-		if _, both := slices.BinarySearchFunc(first, p, comparePartitions); both {
+		if _, both := slices.BinarySearchFunc(first, p, ComparePartitions); both {
 			partitions++
 			topics = append(topics, p.Topic)
 		}

@@ -137,12 +137,13 @@ func (l *layout) readPartitions(ctx context.Context, r kmsg.Requestor) error {
 		}
 	}
 	slices.SortFunc(l.partitions, func(a, b partitionState) int {
-		return comparePartitions(a.TopicPartition, b.TopicPartition)
+		return ComparePartitions(a.TopicPartition, b.TopicPartition)
 	})
 	return nil
 }
 
-func comparePartitions(a, b protocol.TopicPartition) int {
+// ComparePartitions orders partitions by topic, then by index.
+func ComparePartitions(a, b protocol.TopicPartition) int {
 	return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
@@ -251,7 +252,7 @@ func (l *layout) isLive(id int32) bool {
 // partition returns the state of a partition, or nil if it does not exist.
 func (l *layout) partition(tp protocol.TopicPartition) *partitionState {
 	i, found := slices.BinarySearchFunc(l.partitions, tp, func(p partitionState, tp protocol.TopicPartition) int {
-		return comparePartitions(p.TopicPartition, tp)
+		return ComparePartitions(p.TopicPartition, tp)
 	})
 	if !found {
 		return nil

@@ -19,9 +19,15 @@ func quantity(n int, noun string) string {
 // Names of internal topics come last, so that they do not hide the user's.
 func Abbreviate(names []string) string {
 	const shown = 5
-	internal := func(name string) bool { return strings.HasPrefix(name, "__") }
-	names = append(slices.DeleteFunc(slices.Clone(names), internal),
-		slices.DeleteFunc(slices.Clone(names), func(name string) bool { return !internal(name) })...)
+	var user, internal []string
+	for _, name := range names {
+		if strings.HasPrefix(name, "__") {
+			internal = append(internal, name)
+		} else {
+			user = append(user, name)
+		}
+	}
+	names = slices.Concat(user, internal)
 	if len(names) <= shown {
 		return strings.Join(names, ", ")
 	}
