@@ -8,35 +8,52 @@ import (
 	"ottla/protocol"
 )
 
-// Supported is the features that this build knows, with the levels it understands: what a node registers, and what UpdateFeatures may finalize. A feature is here
-// once all of it is built: clients change their ways when they see it.
+// Supported returns the features that this build knows, with the levels that it supports. A node
+// registers them, and UpdateFeatures accepts no others.
 func Supported() map[string]image.FeatureRange {
-	return map[string]image.FeatureRange{record.Feature: {Min: record.MinLevel, Max: record.MaxLevel}, record.Transactions: {Max: record.MaxTransactions}}
+	ranges := map[string]image.FeatureRange{record.Feature: {Min: record.MinLevel, Max: record.MaxLevel}}
+	for _, f := range dependentFeatures {
+		ranges[f.name] = image.FeatureRange{Max: f.level}
+	}
+	return ranges
 }
 
-// Founding is the levels that a new cluster begins with.
+// Founding returns the levels that a new cluster starts with: the highest of each feature.
 func Founding() map[string]int16 {
-	return map[string]int16{record.Feature: record.MaxLevel, record.Transactions: record.MaxTransactions}
+	levels := make(map[string]int16)
+	for name, r := range Supported() {
+		levels[name] = r.Max
+	}
+	return levels
 }
 
-// RaiseFormat raises the finalized level of metadata records to the highest one that all registered nodes read, brokers that are down included; nil if that is
-// the level already. It never lowers it. Transactions come with their level: what an administrator makes of them later stays.
+// RaiseFormat returns the records that finalize an upgrade, or nil if there is nothing to finalize.
+// They raise ottla.metadata to the highest level that all registered nodes support, including nodes
+// that are down, and turn on the features that come with the new levels. A feature that came with an
+// earlier level stays as an administrator has set it.
 func RaiseFormat(v *image.Image) []*record.Record {
-	level := record.MaxLevel
-	for _, b := range v.Brokers() {
-		level = min(level, rangeOf(record.Feature, b.Features).Max)
-	}
-	for _, c := range v.Controllers() {
-		level = min(level, rangeOf(record.Feature, c.Features).Max)
-	}
+	level := commonLevel(v, record.Feature, record.MaxLevel)
 	if level <= v.MetadataLevel() || len(v.Brokers())+len(v.Controllers()) == 0 {
 		return nil
 	}
 	rs := []*record.Record{record.Of(&record.FeatureLevel{Name: record.Feature, Level: int32(level)})}
-	if v.MetadataLevel() < record.LevelOfTransactions && level >= record.LevelOfTransactions {
-		rs = append(rs, record.Of(&record.FeatureLevel{Name: record.Transactions, Level: int32(record.MaxTransactions)}))
+	for _, f := range dependentFeatures {
+		if v.MetadataLevel() < f.metadataLevel && f.metadataLevel <= level && v.Feature(f.name) < f.level {
+			rs = append(rs, record.Of(&record.FeatureLevel{Name: f.name, Level: int32(f.level)}))
+		}
 	}
 	return rs
+}
+
+// commonLevel returns the highest level of a feature, up to limit, that all registered nodes support.
+func commonLevel(v *image.Image, feature string, limit int16) int16 {
+	for _, b := range v.Brokers() {
+		limit = min(limit, rangeOf(feature, b.Features).Max)
+	}
+	for _, c := range v.Controllers() {
+		limit = min(limit, rangeOf(feature, c.Features).Max)
+	}
+	return limit
 }
 
 // rangeOf is what a node that registered these ranges understands of a feature. One that says nothing about metadata records was built before there were levels.
@@ -50,14 +67,22 @@ func rangeOf(feature string, ranges map[string]image.FeatureRange) image.Feature
 
 // checkLevel refuses records that a node of this cluster may not be able to read.
 func (d *decision) checkLevel() error {
-	allowed := d.view.MetadataLevel()
 	for _, r := range d.records {
-		if level := record.Level(r); level > allowed {
-			return protocol.Errorf(kerr.UnsupportedVersion,
-				"This operation requires level %d of %s, but the cluster is at level %d. "+
-					"Upgrade or unregister the nodes that run an older version.",
-				level, record.Feature, allowed)
+		if err := RequireLevel(d.view, record.Level(r), "This operation"); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// RequireLevel returns UNSUPPORTED_VERSION, with the operator's next step, if ottla.metadata is below
+// level. what is the subject of the message, such as "This operation".
+func RequireLevel(v *image.Image, level int16, what string) error {
+	if v.MetadataLevel() >= level {
+		return nil
+	}
+	return protocol.Errorf(kerr.UnsupportedVersion,
+		"%s requires level %d of %s, but the cluster is at level %d. "+
+			"Upgrade all nodes, then run `ottla cluster finalize`.",
+		what, level, record.Feature, v.MetadataLevel())
 }

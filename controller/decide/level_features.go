@@ -1,0 +1,19 @@
+package decide
+
+import "ottla/controller/record"
+
+// dependentFeature is a level of a Kafka feature that needs a level of ottla.metadata.
+type dependentFeature struct {
+	name          string
+	level         int16
+	metadataLevel int16
+}
+
+// dependentFeatures says which features come with which level of ottla.metadata. A row makes nodes
+// register the feature, new clusters start with it, and finalization turn it on; UpdateFeatures
+// refuses it below its metadata level. The rows of one feature are in ascending order.
+//
+// Add a row only when the whole feature works, because clients change their behaviour when they see it.
+var dependentFeatures = []dependentFeature{
+	{record.Transactions, record.MaxTransactions, record.LevelOfTransactions},
+}
