@@ -28,6 +28,8 @@ const (
 	ResourceGroup           ResourceType = 3
 	ResourceCluster         ResourceType = 4
 	ResourceTransactionalID ResourceType = 5
+	ResourceDelegationToken ResourceType = 6 // named by the token's id
+	ResourceUser            ResourceType = 7 // named by a principal, such as "User:alice"
 )
 
 // Resource is one thing that a permission is about. The cluster's name is "kafka-cluster".
@@ -43,6 +45,7 @@ var Cluster = Resource{Type: ResourceCluster, Name: "kafka-cluster"}
 type Operation int8
 
 const (
+	OpAll             Operation = 2 // only in an ACL
 	OpRead            Operation = 3
 	OpWrite           Operation = 4
 	OpCreate          Operation = 5
@@ -53,4 +56,32 @@ const (
 	OpDescribeConfigs Operation = 10
 	OpAlterConfigs    Operation = 11
 	OpIdempotentWrite Operation = 12
+	OpCreateTokens    Operation = 13
+	OpDescribeTokens  Operation = 14
+	OpTwoPhaseCommit  Operation = 15
 )
+
+var operationNames = [...]string{
+	"Unknown", "Any", "All", "Read", "Write", "Create", "Delete", "Alter", "Describe", "ClusterAction",
+	"DescribeConfigs", "AlterConfigs", "IdempotentWrite", "CreateTokens", "DescribeTokens", "TwoPhaseCommit",
+}
+
+// Name returns the operation as kafka-acls spells it, such as "DescribeConfigs".
+func (op Operation) Name() string {
+	if op < 0 || int(op) >= len(operationNames) {
+		return operationNames[0]
+	}
+	return operationNames[op]
+}
+
+var resourceTypeNames = [...]string{
+	"Unknown", "Any", "Topic", "Group", "Cluster", "TransactionalId", "DelegationToken", "User",
+}
+
+// Name returns the resource type as Kafka's authorizer log spells it, such as "TransactionalId".
+func (t ResourceType) Name() string {
+	if t < 0 || int(t) >= len(resourceTypeNames) {
+		return resourceTypeNames[0]
+	}
+	return resourceTypeNames[t]
+}

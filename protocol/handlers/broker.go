@@ -11,6 +11,7 @@ import (
 	"ottla/log/producer"
 	"ottla/log/purgatory"
 	"ottla/protocol"
+	"ottla/protocol/audit"
 	"ottla/protocol/config"
 	"ottla/protocol/quota"
 	"ottla/protocol/session"
@@ -148,6 +149,7 @@ type Options struct {
 	Nodes        *Nodes   // nil: this broker knows no secret, and answers no node
 	Metadata     Metadata // nil: this broker has no part in the quorum, and nobody follows it
 	Authorizer   Authorizer
+	Audit        *audit.Log // nil: nothing is audited
 	Purgatory    *purgatory.Purgatory
 	Sessions     *session.Cache
 	// Quotas remembers what clients have used; nil: one as Kafka's defaults say.
