@@ -38,13 +38,19 @@ func (i *Image) edit(at protocol.Offset, term protocol.Term) *editor {
 		next: &Image{
 			term: term, offset: at, clusterID: i.clusterID, controller: i.controller, partitions: i.partitions,
 			brokers: i.brokers, controllers: i.controllers, features: i.features, producers: i.producers, assigned: i.assigned, quotas: i.quotas,
+			acls: i.acls,
 		},
 		topics: edit(i.topics), byID: edit(i.byID), alike: edit(i.alike), configs: edit(i.configs),
+		scram: edit(i.scram), tokens: edit(i.tokens),
 	}
 }
 
 func (e *editor) end() (*Image, *Delta) {
 	e.next.topics, e.next.byID, e.next.alike, e.next.configs = e.topics.table, e.byID.table, e.alike.table, e.configs.table
+	e.next.scram, e.next.tokens = e.scram.table, e.tokens.table
+	if e.acls != nil {
+		e.next.acls = e.acls.finish()
+	}
 	if e.quotas != nil {
 		e.next.quotas = e.quotas.Table()
 	}
@@ -61,6 +67,9 @@ type editor struct {
 	alike   tableEdit[string, *Topic]
 	configs tableEdit[resource, map[string]string]
 	quotas  *quota.Edit // nil: unchanged
+	acls    *aclEdit    // nil: unchanged
+	scram   tableEdit[scramKey, *ScramCredential]
+	tokens  tableEdit[string, *DelegationToken]
 
 	ownedTopics        map[protocol.TopicID]*Topic // copies (or new ones) that only this editor has
 	deletedTopics      []*Topic                    // as they were in old
@@ -108,10 +117,20 @@ func (e *editor) apply(r *record.Record) {
 			e.quotas = e.old.quotas.Edit()
 		}
 		e.quotas.Set(quotaEntity(k.ClientQuota), k.ClientQuota.Key, k.ClientQuota.Value)
+	case *record.Record_AccessControlEntry:
+		e.changeACL(k.AccessControlEntry)
+	case *record.Record_ScramCredential:
+		e.setScramCredential(k.ScramCredential)
+	case *record.Record_ScramCredentialRemoval:
+		e.removeScramCredential(k.ScramCredentialRemoval)
+	case *record.Record_DelegationToken:
+		e.setToken(k.DelegationToken)
+	case *record.Record_DelegationTokenRemoval:
+		e.removeToken(k.DelegationTokenRemoval)
 	case *record.Record_ProducerIds:
 		e.next.producers = protocol.ProducerID(k.ProducerIds.Next)
 	default:
-		e.bug("record of unknown kind: %v", r)
+		e.bug("record of unknown kind: %T", r.Kind)
 	}
 }
 

@@ -33,6 +33,9 @@ type Image struct {
 	producers   protocol.ProducerID // the next one not given out
 	assigned    map[protocol.BrokerID]protocol.DirectoryID
 	quotas      *quota.Table
+	acls        *ACLs
+	scram       table[scramKey, *ScramCredential]
+	tokens      table[string, *DelegationToken]
 
 	// byName is made by the first reader who wants it: a cache, no state.
 	byName atomic.Pointer[[]*Topic]
@@ -197,6 +200,19 @@ func (i *Image) AssignedTo(directory protocol.DirectoryID) (protocol.BrokerID, b
 func (i *Image) Config(scope config.Scope, name string) map[string]string {
 	r := resource{scope, name}
 	return i.configs.shard(r.hash())[r]
+}
+
+// ConfigResources returns the sorted names of the resources of a scope that have at least one
+// config set. It visits every resource with configs.
+func (i *Image) ConfigResources(scope config.Scope) []string {
+	var names []string
+	for r := range i.configs.all() {
+		if r.scope == scope {
+			names = append(names, r.name)
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // Quotas is what clients may use; nil: nobody is limited.

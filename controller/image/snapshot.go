@@ -26,8 +26,11 @@ func (i *Image) Snapshot() iter.Seq[*record.Record] {
 				return
 			}
 		}
-		if each(i.configRecords()) {
-			each(i.quotaRecords())
+		rest := []func() []*record.Record{i.configRecords, i.quotaRecords, i.aclRecords, i.scramRecords, i.tokenRecords}
+		for _, records := range rest {
+			if !each(records()) {
+				return
+			}
 		}
 	}
 }

@@ -35,6 +35,13 @@ func check(r *Record) error {
 		if q := k.ClientQuota; q.User == nil && q.ClientId == nil && q.Ip == nil {
 			return fmt.Errorf("client quota without an entity: %w", ErrMalformed)
 		}
+	case *Record_AccessControlEntry:
+		return checkACL(k.AccessControlEntry)
+	case *Record_ScramCredential:
+		c := k.ScramCredential
+		return first(checkMechanism(c.Mechanism), within("iterations", c.Iterations, 1, math.MaxInt32))
+	case *Record_ScramCredentialRemoval:
+		return checkMechanism(k.ScramCredentialRemoval.Mechanism)
 	case *Record_Config:
 		return within("resource type", k.Config.ResourceType, 0, math.MaxInt8)
 	}

@@ -62,6 +62,7 @@ type decoder struct {
 	endpoints []*Endpoint
 	features  []*FeatureRange
 	lists     [len(listFields)]BrokerList
+	renewers  []string
 	rest      []byte // the fields of a record without its nested messages
 }
 
@@ -175,6 +176,8 @@ func (d *decoder) fill(r decoded, body []byte) error {
 		return d.fillRegistration(c, body, &c.Endpoints, &c.Features)
 	case *Record_PartitionChange:
 		return d.fillChange(k.PartitionChange, body)
+	case *Record_DelegationToken:
+		return d.fillToken(k.DelegationToken, body)
 	}
 	return unmarshal(body, r.message)
 }

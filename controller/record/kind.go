@@ -43,6 +43,16 @@ func Of(kind proto.Message) *Record {
 		return &Record{Kind: &Record_ClientQuota{k}}
 	case *ControllerUnregistration:
 		return &Record{Kind: &Record_ControllerUnregistration{k}}
+	case *AccessControlEntry:
+		return &Record{Kind: &Record_AccessControlEntry{k}}
+	case *ScramCredential:
+		return &Record{Kind: &Record_ScramCredential{k}}
+	case *ScramCredentialRemoval:
+		return &Record{Kind: &Record_ScramCredentialRemoval{k}}
+	case *DelegationToken:
+		return &Record{Kind: &Record_DelegationToken{k}}
+	case *DelegationTokenRemoval:
+		return &Record{Kind: &Record_DelegationTokenRemoval{k}}
 	}
 	panic(fmt.Sprintf("record: %T is not a metadata record type", kind))
 }

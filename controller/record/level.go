@@ -8,6 +8,7 @@ package record
 //	3  no other records, but partitions with more than one replica: builds of level 2 can neither follow nor be followed. (Those of level 1 are alone.)
 //	4  TopicChange; adding, removing and unasked of Partition and PartitionChange; and transactions: builds of level 3 coordinate none, and do not keep what is undecided from consumers
 //	5  ClientQuota
+//	6  ACLs, SCRAM credentials, delegation tokens, and Config records of groups and client metrics
 const Feature = "ottla.metadata"
 
 // Transactions is Kafka's feature of transactions. Producers go by its level: with 2 partitions are added as they are written to, and each transaction has an epoch of its own (KIP-890).
@@ -22,7 +23,21 @@ const (
 // The levels that this build reads and writes.
 const (
 	MinLevel int16 = 1
-	MaxLevel int16 = 5
+	MaxLevel int16 = 6
+)
+
+// The levels of Feature from which a cluster can store ACLs, SCRAM credentials and delegation
+// tokens, the configs of groups, and client metrics subscriptions.
+const (
+	LevelOfSecurity      int16 = 6
+	LevelOfGroupConfigs  int16 = 6
+	LevelOfClientMetrics int16 = 6
+)
+
+// Kafka's codes of the config resources that need a level above MinLevel.
+const (
+	clientMetricsResource = 16
+	groupResource         = 32
 )
 
 // Level is the lowest level of Feature at which r may be written.
@@ -42,6 +57,16 @@ func Level(r *Record) int16 {
 		return 4
 	case *Record_ClientQuota:
 		return 5
+	case *Record_AccessControlEntry, *Record_ScramCredential, *Record_ScramCredentialRemoval,
+		*Record_DelegationToken, *Record_DelegationTokenRemoval:
+		return LevelOfSecurity
+	case *Record_Config:
+		switch k.Config.ResourceType {
+		case groupResource:
+			return LevelOfGroupConfigs
+		case clientMetricsResource:
+			return LevelOfClientMetrics
+		}
 	case *Record_Partition:
 		if len(k.Partition.Adding)+len(k.Partition.Removing) > 0 {
 			return 4

@@ -22,6 +22,10 @@ func TestLevelIsThatOfTheNewestPart(t *testing.T) {
 		2: {"controller_registration", "controller_registration", "controller_unregistration", "node_assignment", "broker_registration", "broker_fencing"},
 		4: {"partition", "partition_change", "topic_change"},
 		5: {"client_quota", "client_quota"},
+		6: {
+			"access_control_entry", "scram_credential", "scram_credential_removal", "delegation_token",
+			"delegation_token_removal", "config", "config",
+		},
 	}
 	if !maps.EqualFunc(later, want, slices.Equal) {
 		t.Errorf("later levels: %v", later)

@@ -69,6 +69,22 @@ func every() []*Record {
 		Of(&TopicChange{TopicId: bytesOf(0x44, 16), ReplicationChosen: true}),
 		Of(&ClientQuota{User: of("alice"), ClientId: of(""), Key: "producer_byte_rate", Value: of(1048576.0)}),
 		Of(&ClientQuota{Ip: of("::1"), Key: "connection_creation_rate"}),
+		Of(&AccessControlEntry{
+			ResourceType: 2, PatternType: 4, ResourceName: "orders", Principal: "User:alice", Host: "10.0.0.0/8",
+			Operation: 3, Permission: 3, Removed: true,
+		}),
+		Of(&ScramCredential{
+			User: "alice", Mechanism: 1, Salt: bytesOf(0x55, 16), StoredKey: bytesOf(0x66, 32),
+			ServerKey: bytesOf(0x77, 32), Iterations: 4096,
+		}),
+		Of(&ScramCredentialRemoval{User: "alice", Mechanism: 2}),
+		Of(&DelegationToken{
+			Id: "token", Owner: "User:alice", Requester: "User:admin", Renewers: []string{"User:bob", "User:eve"},
+			IssueTimestampMs: 1000, MaxTimestampMs: 3000, ExpiryTimestampMs: 2000,
+		}),
+		Of(&DelegationTokenRemoval{Id: "token"}),
+		Of(&Config{ResourceType: 32, ResourceName: "readers", Name: "consumer.session.timeout.ms", Value: of("50000")}),
+		Of(&Config{ResourceType: 16, ResourceName: "all", Name: "interval.ms"}),
 	}
 }
 
@@ -172,6 +188,9 @@ func TestEachRefuses(t *testing.T) {
 		"negative partition":  {frame(marshal(t, Of(&PartitionChange{TopicId: bytesOf(1, 16), Partition: -1}))), ErrMalformed},
 		"resource type":       {frame(marshal(t, Of(&Config{ResourceType: 128}))), ErrMalformed},
 		"not UTF-8":           {frame([]byte{0x0a, 3, 0x0a, 1, 0xff}), ErrMalformed},
+		"ACL without a type":  {frame(marshal(t, Of(&AccessControlEntry{PatternType: 3, Operation: 3, Permission: 3}))), ErrMalformed},
+		"unknown mechanism":   {frame(marshal(t, Of(&ScramCredential{Mechanism: 3, Iterations: 4096}))), ErrMalformed},
+		"too many renewers":   {frame(marshal(t, Of(&DelegationToken{Renewers: make([]string, MaxRenewers+1)}))), ErrMalformed},
 		"quota of nobody":     {frame(marshal(t, Of(&ClientQuota{Key: "producer_byte_rate"}))), ErrMalformed},
 		"short directory id":  {frame(marshal(t, Of(&ControllerRegistration{DirectoryId: bytesOf(1, 15)}))), ErrMalformed},
 		"controller's port":   {frame(marshal(t, Of(&ControllerRegistration{DirectoryId: bytesOf(1, 16), Endpoints: []*Endpoint{{Port: 1 << 31}}}))), ErrMalformed},
@@ -314,6 +333,7 @@ func TestAllocationIsBounded(t *testing.T) {
 		"quota":      Of(&ClientQuota{User: of(""), ClientId: of(""), Ip: of(""), Value: of(0.0)}),
 		"broker":     Of(&BrokerRegistration{IncarnationId: id, Epoch: of(int64(0)), Rack: of(""), Endpoints: []*Endpoint{{}, {}, {}}, Features: []*FeatureRange{{}, {}}}),
 		"controller": Of(&ControllerRegistration{DirectoryId: id, RaftId: 1, Endpoints: []*Endpoint{{}, {}, {}}, Features: []*FeatureRange{{}, {}}}),
+		"token":      Of(&DelegationToken{Renewers: make([]string, 100)}),
 		"long list":  Of(&Partition{TopicId: id, Isr: make([]int32, 100_000)}),
 	} {
 		t.Run(name, func(t *testing.T) {

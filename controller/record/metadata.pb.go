@@ -48,6 +48,11 @@ type Record struct {
 	//	*Record_NodeAssignment
 	//	*Record_TopicChange
 	//	*Record_ClientQuota
+	//	*Record_AccessControlEntry
+	//	*Record_ScramCredential
+	//	*Record_ScramCredentialRemoval
+	//	*Record_DelegationToken
+	//	*Record_DelegationTokenRemoval
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -243,6 +248,51 @@ func (x *Record) GetClientQuota() *ClientQuota {
 	return nil
 }
 
+func (x *Record) GetAccessControlEntry() *AccessControlEntry {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_AccessControlEntry); ok {
+			return x.AccessControlEntry
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetScramCredential() *ScramCredential {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_ScramCredential); ok {
+			return x.ScramCredential
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetScramCredentialRemoval() *ScramCredentialRemoval {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_ScramCredentialRemoval); ok {
+			return x.ScramCredentialRemoval
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetDelegationToken() *DelegationToken {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_DelegationToken); ok {
+			return x.DelegationToken
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetDelegationTokenRemoval() *DelegationTokenRemoval {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_DelegationTokenRemoval); ok {
+			return x.DelegationTokenRemoval
+		}
+	}
+	return nil
+}
+
 type isRecord_Kind interface {
 	isRecord_Kind()
 }
@@ -315,6 +365,26 @@ type Record_ClientQuota struct {
 	ClientQuota *ClientQuota `protobuf:"bytes,17,opt,name=client_quota,json=clientQuota,proto3,oneof"` // from level 5 on
 }
 
+type Record_AccessControlEntry struct {
+	AccessControlEntry *AccessControlEntry `protobuf:"bytes,18,opt,name=access_control_entry,json=accessControlEntry,proto3,oneof"` // from level 6 on
+}
+
+type Record_ScramCredential struct {
+	ScramCredential *ScramCredential `protobuf:"bytes,19,opt,name=scram_credential,json=scramCredential,proto3,oneof"` // from level 6 on
+}
+
+type Record_ScramCredentialRemoval struct {
+	ScramCredentialRemoval *ScramCredentialRemoval `protobuf:"bytes,20,opt,name=scram_credential_removal,json=scramCredentialRemoval,proto3,oneof"` // from level 6 on
+}
+
+type Record_DelegationToken struct {
+	DelegationToken *DelegationToken `protobuf:"bytes,21,opt,name=delegation_token,json=delegationToken,proto3,oneof"` // from level 6 on
+}
+
+type Record_DelegationTokenRemoval struct {
+	DelegationTokenRemoval *DelegationTokenRemoval `protobuf:"bytes,22,opt,name=delegation_token_removal,json=delegationTokenRemoval,proto3,oneof"` // from level 6 on
+}
+
 func (*Record_Cluster) isRecord_Kind() {}
 
 func (*Record_ControllerChange) isRecord_Kind() {}
@@ -348,6 +418,16 @@ func (*Record_NodeAssignment) isRecord_Kind() {}
 func (*Record_TopicChange) isRecord_Kind() {}
 
 func (*Record_ClientQuota) isRecord_Kind() {}
+
+func (*Record_AccessControlEntry) isRecord_Kind() {}
+
+func (*Record_ScramCredential) isRecord_Kind() {}
+
+func (*Record_ScramCredentialRemoval) isRecord_Kind() {}
+
+func (*Record_DelegationToken) isRecord_Kind() {}
+
+func (*Record_DelegationTokenRemoval) isRecord_Kind() {}
 
 // Cluster is the first record of all: the cluster's birth.
 type Cluster struct {
@@ -1331,7 +1411,7 @@ func (x *TopicDeletion) GetTopicId() []byte {
 // Config sets one key of one resource, or unsets it.
 type Config struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
-	ResourceType  int32                  `protobuf:"varint,1,opt,name=resource_type,json=resourceType,proto3" json:"resource_type,omitempty"` // Kafka's code, int8: 2 topic, 4 broker, 32 group
+	ResourceType  int32                  `protobuf:"varint,1,opt,name=resource_type,json=resourceType,proto3" json:"resource_type,omitempty"` // Kafka's code, int8: 2 topic, 4 broker; from level 6 on, 16 client metrics, 32 group
 	ResourceName  string                 `protobuf:"bytes,2,opt,name=resource_name,json=resourceName,proto3" json:"resource_name,omitempty"`  // for a broker its id; "" is the default of the cluster
 	Name          string                 `protobuf:"bytes,3,opt,name=name,proto3" json:"name,omitempty"`
 	Value         *string                `protobuf:"bytes,4,opt,name=value,proto3,oneof" json:"value,omitempty"` // absent: unset
@@ -1711,11 +1791,390 @@ func (x *ClientQuota) GetValue() float64 {
 	return 0
 }
 
+// AccessControlEntry adds one ACL, or removes it. An ACL has no id: its fields identify it. The
+// numbers are Kafka's wire codes. From level 6 on.
+type AccessControlEntry struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	ResourceType  int32                  `protobuf:"varint,1,opt,name=resource_type,json=resourceType,proto3" json:"resource_type,omitempty"`
+	PatternType   int32                  `protobuf:"varint,2,opt,name=pattern_type,json=patternType,proto3" json:"pattern_type,omitempty"` // 3 literal, 4 prefixed
+	ResourceName  string                 `protobuf:"bytes,3,opt,name=resource_name,json=resourceName,proto3" json:"resource_name,omitempty"`
+	Principal     string                 `protobuf:"bytes,4,opt,name=principal,proto3" json:"principal,omitempty"` // "User:alice"
+	Host          string                 `protobuf:"bytes,5,opt,name=host,proto3" json:"host,omitempty"`           // "*", an IP address or a CIDR range
+	Operation     int32                  `protobuf:"varint,6,opt,name=operation,proto3" json:"operation,omitempty"`
+	Permission    int32                  `protobuf:"varint,7,opt,name=permission,proto3" json:"permission,omitempty"` // 2 deny, 3 allow
+	Removed       bool                   `protobuf:"varint,8,opt,name=removed,proto3" json:"removed,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessControlEntry) Reset() {
+	*x = AccessControlEntry{}
+	mi := &file_metadata_proto_msgTypes[21]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessControlEntry) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessControlEntry) ProtoMessage() {}
+
+func (x *AccessControlEntry) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[21]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessControlEntry.ProtoReflect.Descriptor instead.
+func (*AccessControlEntry) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{21}
+}
+
+func (x *AccessControlEntry) GetResourceType() int32 {
+	if x != nil {
+		return x.ResourceType
+	}
+	return 0
+}
+
+func (x *AccessControlEntry) GetPatternType() int32 {
+	if x != nil {
+		return x.PatternType
+	}
+	return 0
+}
+
+func (x *AccessControlEntry) GetResourceName() string {
+	if x != nil {
+		return x.ResourceName
+	}
+	return ""
+}
+
+func (x *AccessControlEntry) GetPrincipal() string {
+	if x != nil {
+		return x.Principal
+	}
+	return ""
+}
+
+func (x *AccessControlEntry) GetHost() string {
+	if x != nil {
+		return x.Host
+	}
+	return ""
+}
+
+func (x *AccessControlEntry) GetOperation() int32 {
+	if x != nil {
+		return x.Operation
+	}
+	return 0
+}
+
+func (x *AccessControlEntry) GetPermission() int32 {
+	if x != nil {
+		return x.Permission
+	}
+	return 0
+}
+
+func (x *AccessControlEntry) GetRemoved() bool {
+	if x != nil {
+		return x.Removed
+	}
+	return false
+}
+
+// ScramCredential sets a user's credential for one mechanism (RFC 5802). From level 6 on.
+type ScramCredential struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Mechanism     int32                  `protobuf:"varint,2,opt,name=mechanism,proto3" json:"mechanism,omitempty"` // Kafka's code: 1 SCRAM-SHA-256, 2 SCRAM-SHA-512
+	Salt          []byte                 `protobuf:"bytes,3,opt,name=salt,proto3" json:"salt,omitempty"`
+	StoredKey     []byte                 `protobuf:"bytes,4,opt,name=stored_key,json=storedKey,proto3" json:"stored_key,omitempty"`
+	ServerKey     []byte                 `protobuf:"bytes,5,opt,name=server_key,json=serverKey,proto3" json:"server_key,omitempty"`
+	Iterations    int32                  `protobuf:"varint,6,opt,name=iterations,proto3" json:"iterations,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScramCredential) Reset() {
+	*x = ScramCredential{}
+	mi := &file_metadata_proto_msgTypes[22]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScramCredential) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScramCredential) ProtoMessage() {}
+
+func (x *ScramCredential) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[22]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScramCredential.ProtoReflect.Descriptor instead.
+func (*ScramCredential) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{22}
+}
+
+func (x *ScramCredential) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *ScramCredential) GetMechanism() int32 {
+	if x != nil {
+		return x.Mechanism
+	}
+	return 0
+}
+
+func (x *ScramCredential) GetSalt() []byte {
+	if x != nil {
+		return x.Salt
+	}
+	return nil
+}
+
+func (x *ScramCredential) GetStoredKey() []byte {
+	if x != nil {
+		return x.StoredKey
+	}
+	return nil
+}
+
+func (x *ScramCredential) GetServerKey() []byte {
+	if x != nil {
+		return x.ServerKey
+	}
+	return nil
+}
+
+func (x *ScramCredential) GetIterations() int32 {
+	if x != nil {
+		return x.Iterations
+	}
+	return 0
+}
+
+// ScramCredentialRemoval deletes a user's credential for one mechanism. From level 6 on.
+type ScramCredentialRemoval struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	User          string                 `protobuf:"bytes,1,opt,name=user,proto3" json:"user,omitempty"`
+	Mechanism     int32                  `protobuf:"varint,2,opt,name=mechanism,proto3" json:"mechanism,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ScramCredentialRemoval) Reset() {
+	*x = ScramCredentialRemoval{}
+	mi := &file_metadata_proto_msgTypes[23]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ScramCredentialRemoval) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ScramCredentialRemoval) ProtoMessage() {}
+
+func (x *ScramCredentialRemoval) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[23]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ScramCredentialRemoval.ProtoReflect.Descriptor instead.
+func (*ScramCredentialRemoval) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{23}
+}
+
+func (x *ScramCredentialRemoval) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *ScramCredentialRemoval) GetMechanism() int32 {
+	if x != nil {
+		return x.Mechanism
+	}
+	return 0
+}
+
+// DelegationToken creates or replaces a token (KIP-48). The token's HMAC is not stored: each node
+// derives it from the id and delegation.token.secret.key. From level 6 on.
+type DelegationToken struct {
+	state             protoimpl.MessageState `protogen:"open.v1"`
+	Id                string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	Owner             string                 `protobuf:"bytes,2,opt,name=owner,proto3" json:"owner,omitempty"`         // a principal: "User:alice"
+	Requester         string                 `protobuf:"bytes,3,opt,name=requester,proto3" json:"requester,omitempty"` // a principal
+	Renewers          []string               `protobuf:"bytes,4,rep,name=renewers,proto3" json:"renewers,omitempty"`   // principals; at most MaxRenewers
+	IssueTimestampMs  int64                  `protobuf:"varint,5,opt,name=issue_timestamp_ms,json=issueTimestampMs,proto3" json:"issue_timestamp_ms,omitempty"`
+	MaxTimestampMs    int64                  `protobuf:"varint,6,opt,name=max_timestamp_ms,json=maxTimestampMs,proto3" json:"max_timestamp_ms,omitempty"`
+	ExpiryTimestampMs int64                  `protobuf:"varint,7,opt,name=expiry_timestamp_ms,json=expiryTimestampMs,proto3" json:"expiry_timestamp_ms,omitempty"`
+	unknownFields     protoimpl.UnknownFields
+	sizeCache         protoimpl.SizeCache
+}
+
+func (x *DelegationToken) Reset() {
+	*x = DelegationToken{}
+	mi := &file_metadata_proto_msgTypes[24]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DelegationToken) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DelegationToken) ProtoMessage() {}
+
+func (x *DelegationToken) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[24]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DelegationToken.ProtoReflect.Descriptor instead.
+func (*DelegationToken) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{24}
+}
+
+func (x *DelegationToken) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *DelegationToken) GetOwner() string {
+	if x != nil {
+		return x.Owner
+	}
+	return ""
+}
+
+func (x *DelegationToken) GetRequester() string {
+	if x != nil {
+		return x.Requester
+	}
+	return ""
+}
+
+func (x *DelegationToken) GetRenewers() []string {
+	if x != nil {
+		return x.Renewers
+	}
+	return nil
+}
+
+func (x *DelegationToken) GetIssueTimestampMs() int64 {
+	if x != nil {
+		return x.IssueTimestampMs
+	}
+	return 0
+}
+
+func (x *DelegationToken) GetMaxTimestampMs() int64 {
+	if x != nil {
+		return x.MaxTimestampMs
+	}
+	return 0
+}
+
+func (x *DelegationToken) GetExpiryTimestampMs() int64 {
+	if x != nil {
+		return x.ExpiryTimestampMs
+	}
+	return 0
+}
+
+// DelegationTokenRemoval deletes a token. From level 6 on.
+type DelegationTokenRemoval struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *DelegationTokenRemoval) Reset() {
+	*x = DelegationTokenRemoval{}
+	mi := &file_metadata_proto_msgTypes[25]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *DelegationTokenRemoval) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*DelegationTokenRemoval) ProtoMessage() {}
+
+func (x *DelegationTokenRemoval) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[25]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use DelegationTokenRemoval.ProtoReflect.Descriptor instead.
+func (*DelegationTokenRemoval) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{25}
+}
+
+func (x *DelegationTokenRemoval) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
 var File_metadata_proto protoreflect.FileDescriptor
 
 const file_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x0emetadata.proto\x12\x0eottla.metadata\"\xe6\t\n" +
+	"\x0emetadata.proto\x12\x0eottla.metadata\"\xa2\r\n" +
 	"\x06Record\x123\n" +
 	"\acluster\x18\x01 \x01(\v2\x17.ottla.metadata.ClusterH\x00R\acluster\x12O\n" +
 	"\x11controller_change\x18\x02 \x01(\v2 .ottla.metadata.ControllerChangeH\x00R\x10controllerChange\x12C\n" +
@@ -1734,7 +2193,12 @@ const file_metadata_proto_rawDesc = "" +
 	"\x19controller_unregistration\x18\x0e \x01(\v2(.ottla.metadata.ControllerUnregistrationH\x00R\x18controllerUnregistration\x12I\n" +
 	"\x0fnode_assignment\x18\x0f \x01(\v2\x1e.ottla.metadata.NodeAssignmentH\x00R\x0enodeAssignment\x12@\n" +
 	"\ftopic_change\x18\x10 \x01(\v2\x1b.ottla.metadata.TopicChangeH\x00R\vtopicChange\x12@\n" +
-	"\fclient_quota\x18\x11 \x01(\v2\x1b.ottla.metadata.ClientQuotaH\x00R\vclientQuotaB\x06\n" +
+	"\fclient_quota\x18\x11 \x01(\v2\x1b.ottla.metadata.ClientQuotaH\x00R\vclientQuota\x12V\n" +
+	"\x14access_control_entry\x18\x12 \x01(\v2\".ottla.metadata.AccessControlEntryH\x00R\x12accessControlEntry\x12L\n" +
+	"\x10scram_credential\x18\x13 \x01(\v2\x1f.ottla.metadata.ScramCredentialH\x00R\x0fscramCredential\x12b\n" +
+	"\x18scram_credential_removal\x18\x14 \x01(\v2&.ottla.metadata.ScramCredentialRemovalH\x00R\x16scramCredentialRemoval\x12L\n" +
+	"\x10delegation_token\x18\x15 \x01(\v2\x1f.ottla.metadata.DelegationTokenH\x00R\x0fdelegationToken\x12b\n" +
+	"\x18delegation_token_removal\x18\x16 \x01(\v2&.ottla.metadata.DelegationTokenRemovalH\x00R\x16delegationTokenRemovalB\x06\n" +
 	"\x04kind\"\x19\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"+\n" +
@@ -1844,7 +2308,42 @@ const file_metadata_proto_rawDesc = "" +
 	"\n" +
 	"_client_idB\x05\n" +
 	"\x03_ipB\b\n" +
-	"\x06_valueB\x19Z\x17ottla/controller/recordb\x06proto3"
+	"\x06_value\"\x8b\x02\n" +
+	"\x12AccessControlEntry\x12#\n" +
+	"\rresource_type\x18\x01 \x01(\x05R\fresourceType\x12!\n" +
+	"\fpattern_type\x18\x02 \x01(\x05R\vpatternType\x12#\n" +
+	"\rresource_name\x18\x03 \x01(\tR\fresourceName\x12\x1c\n" +
+	"\tprincipal\x18\x04 \x01(\tR\tprincipal\x12\x12\n" +
+	"\x04host\x18\x05 \x01(\tR\x04host\x12\x1c\n" +
+	"\toperation\x18\x06 \x01(\x05R\toperation\x12\x1e\n" +
+	"\n" +
+	"permission\x18\a \x01(\x05R\n" +
+	"permission\x12\x18\n" +
+	"\aremoved\x18\b \x01(\bR\aremoved\"\xb5\x01\n" +
+	"\x0fScramCredential\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1c\n" +
+	"\tmechanism\x18\x02 \x01(\x05R\tmechanism\x12\x12\n" +
+	"\x04salt\x18\x03 \x01(\fR\x04salt\x12\x1d\n" +
+	"\n" +
+	"stored_key\x18\x04 \x01(\fR\tstoredKey\x12\x1d\n" +
+	"\n" +
+	"server_key\x18\x05 \x01(\fR\tserverKey\x12\x1e\n" +
+	"\n" +
+	"iterations\x18\x06 \x01(\x05R\n" +
+	"iterations\"J\n" +
+	"\x16ScramCredentialRemoval\x12\x12\n" +
+	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1c\n" +
+	"\tmechanism\x18\x02 \x01(\x05R\tmechanism\"\xf9\x01\n" +
+	"\x0fDelegationToken\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x14\n" +
+	"\x05owner\x18\x02 \x01(\tR\x05owner\x12\x1c\n" +
+	"\trequester\x18\x03 \x01(\tR\trequester\x12\x1a\n" +
+	"\brenewers\x18\x04 \x03(\tR\brenewers\x12,\n" +
+	"\x12issue_timestamp_ms\x18\x05 \x01(\x03R\x10issueTimestampMs\x12(\n" +
+	"\x10max_timestamp_ms\x18\x06 \x01(\x03R\x0emaxTimestampMs\x12.\n" +
+	"\x13expiry_timestamp_ms\x18\a \x01(\x03R\x11expiryTimestampMs\"(\n" +
+	"\x16DelegationTokenRemoval\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02idB\x19Z\x17ottla/controller/recordb\x06proto3"
 
 var (
 	file_metadata_proto_rawDescOnce sync.Once
@@ -1858,7 +2357,7 @@ func file_metadata_proto_rawDescGZIP() []byte {
 	return file_metadata_proto_rawDescData
 }
 
-var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 21)
+var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
 var file_metadata_proto_goTypes = []any{
 	(*Record)(nil),                   // 0: ottla.metadata.Record
 	(*Cluster)(nil),                  // 1: ottla.metadata.Cluster
@@ -1881,6 +2380,11 @@ var file_metadata_proto_goTypes = []any{
 	(*ControllerUnregistration)(nil), // 18: ottla.metadata.ControllerUnregistration
 	(*NodeAssignment)(nil),           // 19: ottla.metadata.NodeAssignment
 	(*ClientQuota)(nil),              // 20: ottla.metadata.ClientQuota
+	(*AccessControlEntry)(nil),       // 21: ottla.metadata.AccessControlEntry
+	(*ScramCredential)(nil),          // 22: ottla.metadata.ScramCredential
+	(*ScramCredentialRemoval)(nil),   // 23: ottla.metadata.ScramCredentialRemoval
+	(*DelegationToken)(nil),          // 24: ottla.metadata.DelegationToken
+	(*DelegationTokenRemoval)(nil),   // 25: ottla.metadata.DelegationTokenRemoval
 }
 var file_metadata_proto_depIdxs = []int32{
 	1,  // 0: ottla.metadata.Record.cluster:type_name -> ottla.metadata.Cluster
@@ -1900,21 +2404,26 @@ var file_metadata_proto_depIdxs = []int32{
 	19, // 14: ottla.metadata.Record.node_assignment:type_name -> ottla.metadata.NodeAssignment
 	13, // 15: ottla.metadata.Record.topic_change:type_name -> ottla.metadata.TopicChange
 	20, // 16: ottla.metadata.Record.client_quota:type_name -> ottla.metadata.ClientQuota
-	5,  // 17: ottla.metadata.BrokerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
-	6,  // 18: ottla.metadata.BrokerRegistration.features:type_name -> ottla.metadata.FeatureRange
-	12, // 19: ottla.metadata.PartitionChange.isr:type_name -> ottla.metadata.BrokerList
-	12, // 20: ottla.metadata.PartitionChange.replicas:type_name -> ottla.metadata.BrokerList
-	12, // 21: ottla.metadata.PartitionChange.elr:type_name -> ottla.metadata.BrokerList
-	12, // 22: ottla.metadata.PartitionChange.last_known_elr:type_name -> ottla.metadata.BrokerList
-	12, // 23: ottla.metadata.PartitionChange.adding:type_name -> ottla.metadata.BrokerList
-	12, // 24: ottla.metadata.PartitionChange.removing:type_name -> ottla.metadata.BrokerList
-	5,  // 25: ottla.metadata.ControllerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
-	6,  // 26: ottla.metadata.ControllerRegistration.features:type_name -> ottla.metadata.FeatureRange
-	27, // [27:27] is the sub-list for method output_type
-	27, // [27:27] is the sub-list for method input_type
-	27, // [27:27] is the sub-list for extension type_name
-	27, // [27:27] is the sub-list for extension extendee
-	0,  // [0:27] is the sub-list for field type_name
+	21, // 17: ottla.metadata.Record.access_control_entry:type_name -> ottla.metadata.AccessControlEntry
+	22, // 18: ottla.metadata.Record.scram_credential:type_name -> ottla.metadata.ScramCredential
+	23, // 19: ottla.metadata.Record.scram_credential_removal:type_name -> ottla.metadata.ScramCredentialRemoval
+	24, // 20: ottla.metadata.Record.delegation_token:type_name -> ottla.metadata.DelegationToken
+	25, // 21: ottla.metadata.Record.delegation_token_removal:type_name -> ottla.metadata.DelegationTokenRemoval
+	5,  // 22: ottla.metadata.BrokerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
+	6,  // 23: ottla.metadata.BrokerRegistration.features:type_name -> ottla.metadata.FeatureRange
+	12, // 24: ottla.metadata.PartitionChange.isr:type_name -> ottla.metadata.BrokerList
+	12, // 25: ottla.metadata.PartitionChange.replicas:type_name -> ottla.metadata.BrokerList
+	12, // 26: ottla.metadata.PartitionChange.elr:type_name -> ottla.metadata.BrokerList
+	12, // 27: ottla.metadata.PartitionChange.last_known_elr:type_name -> ottla.metadata.BrokerList
+	12, // 28: ottla.metadata.PartitionChange.adding:type_name -> ottla.metadata.BrokerList
+	12, // 29: ottla.metadata.PartitionChange.removing:type_name -> ottla.metadata.BrokerList
+	5,  // 30: ottla.metadata.ControllerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
+	6,  // 31: ottla.metadata.ControllerRegistration.features:type_name -> ottla.metadata.FeatureRange
+	32, // [32:32] is the sub-list for method output_type
+	32, // [32:32] is the sub-list for method input_type
+	32, // [32:32] is the sub-list for extension type_name
+	32, // [32:32] is the sub-list for extension extendee
+	0,  // [0:32] is the sub-list for field type_name
 }
 
 func init() { file_metadata_proto_init() }
@@ -1940,6 +2449,11 @@ func file_metadata_proto_init() {
 		(*Record_NodeAssignment)(nil),
 		(*Record_TopicChange)(nil),
 		(*Record_ClientQuota)(nil),
+		(*Record_AccessControlEntry)(nil),
+		(*Record_ScramCredential)(nil),
+		(*Record_ScramCredentialRemoval)(nil),
+		(*Record_DelegationToken)(nil),
+		(*Record_DelegationTokenRemoval)(nil),
 	}
 	file_metadata_proto_msgTypes[4].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[11].OneofWrappers = []any{}
@@ -1951,7 +2465,7 @@ func file_metadata_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_proto_rawDesc), len(file_metadata_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   21,
+			NumMessages:   26,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
