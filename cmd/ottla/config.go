@@ -19,12 +19,14 @@ func newConfig() *cobra.Command {
 	var to connection
 	c := &cobra.Command{
 		Use:   "config",
-		Short: "Show, set and unset the configs of topics, brokers and the cluster",
+		Short: "Show, set and unset the configs of topics, brokers, groups and the cluster",
 		Long: `Show, set and unset configs. A TARGET is one of:
 
-  topic/NAME  one topic
-  broker/ID   one broker
-  cluster     the dynamic defaults of all brokers`,
+  topic/NAME           one topic
+  broker/ID            one broker
+  cluster              the dynamic defaults of all brokers
+  group/ID             one group
+  client-metrics/NAME  one client metrics subscription`,
 		Args: cobra.NoArgs,
 		RunE: showHelp,
 	}
@@ -33,10 +35,12 @@ func newConfig() *cobra.Command {
 	return c
 }
 
-// target is what configs belong to: a topic, one broker, or all brokers (nil broker).
+// target is what configs belong to: a topic, a group, a subscription, one broker, or all brokers (the
+// zero value).
 type target struct {
 	topic  string
 	broker *int32
+	named  *namedTarget
 }
 
 func parseTarget(s string) (target, error) {
@@ -46,17 +50,22 @@ func parseTarget(s string) (target, error) {
 		return target{}, nil
 	case kind == "topic" && name != "":
 		return target{topic: name}, nil
+	case namedScopes[kind] != 0 && name != "":
+		return target{named: &namedTarget{kind: kind, name: name}}, nil
 	case kind == "broker":
 		if id, err := strconv.ParseInt(name, 10, 32); err == nil {
 			n := int32(id)
 			return target{broker: &n}, nil
 		}
 	}
-	return target{}, fmt.Errorf("invalid target %q: use topic/NAME, broker/ID or cluster", s)
+	return target{}, fmt.Errorf(
+		"invalid target %q: use topic/NAME, broker/ID or cluster, or else group/ID or client-metrics/NAME", s)
 }
 
 func (t target) String() string {
 	switch {
+	case t.named != nil:
+		return t.named.kind + "/" + t.named.name
 	case t.topic != "":
 		return "topic/" + t.topic
 	case t.broker != nil:
@@ -69,6 +78,8 @@ func (t target) describe(ctx context.Context, adm *kadm.Client) ([]kadm.Config, 
 	var rs kadm.ResourceConfigs
 	var err error
 	switch {
+	case t.named != nil:
+		rs, err = t.named.describe(ctx)
 	case t.topic != "":
 		rs, err = adm.DescribeTopicConfigs(ctx, t.topic)
 	case t.broker != nil:
@@ -94,6 +105,8 @@ func (t target) alter(ctx context.Context, adm *kadm.Client, changes []kadm.Alte
 	var rs kadm.AlterConfigsResponses
 	var err error
 	switch {
+	case t.named != nil:
+		rs, err = t.named.alter(ctx, changes)
 	case t.topic != "":
 		rs, err = adm.AlterTopicConfigs(ctx, changes, t.topic)
 	case t.broker != nil:
@@ -121,12 +134,15 @@ func withTarget(c *cobra.Command, to *connection, name string, do func(ctx conte
 	if err != nil {
 		return usageErrorf(c, "%w", err)
 	}
-	adm, done, err := to.admin(c.Context())
+	cl, err := to.client(c.Context())
 	if err != nil {
 		return err
 	}
-	defer done()
-	return do(c.Context(), adm, t)
+	defer cl.Close()
+	if t.named != nil {
+		t.named.client = cl
+	}
+	return do(c.Context(), kadm.NewClient(cl), t)
 }
 
 func newConfigList(to *connection) *cobra.Command {
@@ -137,7 +153,7 @@ func newConfigList(to *connection) *cobra.Command {
 		Aliases: []string{"ls"},
 		Short:   "List the configs that are set",
 		Long: `List the configs that are set, and where each value comes from.
-TARGET is topic/NAME, broker/ID or cluster.`,
+TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 		Example: `  ottla config list topic/orders
   ottla config list broker/1 --all`,
 		Args: cobra.ExactArgs(1),
@@ -173,9 +189,10 @@ func shown(v kadm.Config) string {
 func newConfigGet(to *connection) *cobra.Command {
 	var out output
 	c := &cobra.Command{
-		Use:     "get TARGET KEY",
-		Short:   "Print the current value of a config",
-		Long:    `Print the current value of a config. TARGET is topic/NAME, broker/ID or cluster.`,
+		Use:   "get TARGET KEY",
+		Short: "Print the current value of a config",
+		Long: `Print the current value of a config.
+TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 		Example: `  ottla config get topic/orders retention.ms`,
 		Args:    cobra.ExactArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
@@ -210,9 +227,11 @@ func newConfigSet(to *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "set TARGET KEY=VALUE...",
 		Short: "Set configs",
-		Long:  `Set dynamic configs. The change needs no restart. TARGET is topic/NAME, broker/ID or cluster.`,
+		Long: `Set dynamic configs. The change needs no restart.
+TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 		Example: `  ottla config set topic/orders retention.ms=3600000
-  ottla config set cluster log.retention.ms=86400000`,
+  ottla config set cluster log.retention.ms=86400000
+  ottla config set group/billing consumer.session.timeout.ms=60000`,
 		Args: cobra.MinimumNArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			pairs, err := configPairs(args[1:])
@@ -230,7 +249,11 @@ func newConfigSet(to *connection) *cobra.Command {
 				if err := t.alter(ctx, adm, changes); err != nil {
 					return err
 				}
-				warnNoEffect(c, t.layer(), pairs)
+				if t.named != nil {
+					t.named.warnNoEffect(c, pairs)
+				} else {
+					warnNoEffect(c, t.layer(), pairs)
+				}
 				return nil
 			})
 		},
@@ -262,7 +285,7 @@ func newConfigUnset(to *connection) *cobra.Command {
 		Use:   "unset TARGET KEY...",
 		Short: "Reset configs to their defaults",
 		Long: `Remove dynamic configs, so that their defaults apply again.
-TARGET is topic/NAME, broker/ID or cluster.`,
+TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 		Example: `  ottla config unset topic/orders retention.ms`,
 		Args:    cobra.MinimumNArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {

@@ -20,11 +20,12 @@ func (d *decision) alterConfigs(req *kmsg.IncrementalAlterConfigsRequest) (Outco
 	twice := repeated(req.Resources, func(r *kmsg.IncrementalAlterConfigsRequestResource) string {
 		return strconv.Itoa(int(r.ResourceType)) + " " + r.ResourceName
 	})
+	counts := resourceCounts{}
 	for n := range req.Resources {
 		r := &req.Resources[n]
 		err := protocol.Errorf(kerr.InvalidRequest, "Each resource must appear at most once.")
 		if !twice[strconv.Itoa(int(r.ResourceType))+" "+r.ResourceName] {
-			err = d.alterResource(r)
+			err = d.alterResource(r, counts)
 		}
 		reply := kmsg.NewIncrementalAlterConfigsResponseResource()
 		reply.ResourceType, reply.ResourceName = r.ResourceType, r.ResourceName
@@ -38,12 +39,12 @@ func (d *decision) alterConfigs(req *kmsg.IncrementalAlterConfigsRequest) (Outco
 }
 
 // alterResource adds the records of one resource. An error means that no record was added.
-func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource) error {
+func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource, counts resourceCounts) error {
 	if err := checkKeys(r.Configs); err != nil {
 		return err
 	}
 	scope := config.Scope(r.ResourceType)
-	if scope != config.Topic && scope != config.Broker {
+	if scope != config.Topic && scope != config.Broker && !isNamedScope(scope) {
 		return protocol.Errorf(kerr.InvalidRequest, "Unknown resource type %d", scope)
 	}
 	before := d.view.Config(scope, r.ResourceName)
@@ -79,7 +80,14 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource)
 	if err := d.checkResult(scope, r, after); err != nil {
 		return err
 	}
-	if err := d.checkResource(scope, r.ResourceName); err != nil { // last, as in Kafka: a client that tries out configs learns first what is wrong with them
+	// Last, as in Kafka: a client that tries out configs learns first what is wrong with them.
+	var err error
+	if isNamedScope(scope) {
+		err = d.admitNamed(scope, changes, len(before) == 0 && len(after) > 0, counts)
+	} else {
+		err = d.checkResource(scope, r.ResourceName)
+	}
+	if err != nil {
 		return err
 	}
 	d.records = append(d.records, changes...)
@@ -105,8 +113,11 @@ func checkKeys(list []kmsg.IncrementalAlterConfigsRequestResourceConfig) error {
 	return nil
 }
 
-// checkResourceName tells whether a topic or a broker may be called so. A broker without a name is the default of the cluster.
+// checkResourceName tells whether a resource may be called so. A broker without a name is the default of the cluster.
 func checkResourceName(scope config.Scope, name string) error {
+	if isNamedScope(scope) {
+		return checkNamedResource(scope, name)
+	}
 	if scope == config.Topic {
 		if name == "" {
 			return protocol.Errorf(kerr.InvalidRequest, "Default topic resources are not allowed.")
@@ -188,7 +199,7 @@ func alterList(scope config.Scope, set map[string]string, c *kmsg.IncrementalAlt
 
 func notAList(scope config.Scope, c *kmsg.IncrementalAlterConfigsRequestResourceConfig, def *config.Definition) error {
 	switch {
-	case scope == config.Topic:
+	case scope != config.Broker:
 		return protocol.Errorf(kerr.InvalidConfig, "Can't %s to key %s because its type is not LIST.", c.Op, c.Name)
 	case def == nil:
 		return protocol.Errorf(kerr.InvalidConfig, "Unknown config name: %s", c.Name)
@@ -198,6 +209,9 @@ func notAList(scope config.Scope, c *kmsg.IncrementalAlterConfigsRequestResource
 
 // checkResult checks the configs that the resource would have.
 func (d *decision) checkResult(scope config.Scope, r *kmsg.IncrementalAlterConfigsRequestResource, after map[string]string) error {
+	if isNamedScope(scope) {
+		return d.checkNamedConfigs(scope, after)
+	}
 	if scope == config.Topic {
 		if err := config.ValidateTopic(after); err != nil {
 			return kind(kerr.InvalidConfig, err)

@@ -144,14 +144,21 @@ func (j *job) whyLeftOut(r kraft.Resource, name string) string {
 		return "not a dynamic config in ottla"
 	case name == "remote.storage.enable" && !strings.EqualFold(strings.TrimSpace(value), "false"):
 		return "tiered storage is not supported"
+	case scope == config.ClientMetrics && !validSubscription(j.state.Configs[r]):
+		return "the subscription is not valid in ottla, whose patterns have RE2 syntax"
 	case d.Validate(value) != nil:
 		return "its value is not valid in ottla"
 	}
 	return ""
 }
 
+// validSubscription judges a subscription as a whole: without its pattern it would match all clients.
+func validSubscription(configs map[string]string) bool {
+	_, err := config.ParseSubscription(configs)
+	return err == nil
+}
+
 func describeResource(r kraft.Resource) string {
-	const clientMetrics = 16
 	switch {
 	case r == clusterResource:
 		return "cluster default"
@@ -161,7 +168,7 @@ func describeResource(r kraft.Resource) string {
 		return "topic " + r.Name
 	case r.Type == int8(config.Group):
 		return "group " + r.Name
-	case r.Type == clientMetrics:
+	case r.Type == int8(config.ClientMetrics):
 		return "client metrics subscription " + r.Name
 	}
 	return fmt.Sprintf("resource %q of type %d", r.Name, r.Type)

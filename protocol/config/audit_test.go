@@ -26,6 +26,9 @@ func TestAppliedMeansRead(t *testing.T) {
 		if d == nil {
 			d = config.Lookup(config.Broker, r.name)
 		}
+		if d == nil && r.typed {
+			d = config.Lookup(config.Group, r.name)
+		}
 		switch {
 		case d == nil && r.typed:
 			t.Errorf("%s reads %s, which is not in the table", r.at, r.name)
@@ -33,14 +36,17 @@ func TestAppliedMeansRead(t *testing.T) {
 		case r.typed || d.Mode == config.ReadOnly || config.NoEffect(config.DynamicBroker, d.Name) != "":
 			used[d] = r.at.String()
 			for _, s := range d.Synonyms {
-				// Only a topic config falls back to its synonyms: see Values.Value.
-				if d.Scope == config.Topic {
+				// A broker config does not fall back to its synonyms: see Values.Value.
+				if d.Scope != config.Broker {
 					used[config.Lookup(config.Broker, s.Name)] = r.at.String()
 				}
 			}
+			low, high := config.GroupBounds(d.Name) // reading a group config applies its bounds
+			used[config.Lookup(config.Broker, low)] = r.at.String()
+			used[config.Lookup(config.Broker, high)] = r.at.String()
 		}
 	}
-	for _, d := range slices.Concat(config.All(config.Topic), config.All(config.Broker)) {
+	for _, d := range slices.Concat(config.All(config.Topic), config.All(config.Broker), config.All(config.Group)) {
 		switch at, read := used[d]; {
 		case d.Applied && !read:
 			t.Errorf("%s is marked applied, but no code uses its value: put it in force or mark it inert", d.Name)

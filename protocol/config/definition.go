@@ -100,7 +100,7 @@ func Redact(properties map[string]string) map[string]string {
 	return out
 }
 
-var index, sorted = buildTable(topicTable(), brokerTables())
+var index, sorted = buildTable(topicTable(), brokerTables(), groupTable(), clientMetricsTable())
 
 func buildTable(scopes ...[]*Definition) (map[Scope]map[string]*Definition, map[Scope][]*Definition) {
 	byName, all := map[Scope]map[string]*Definition{}, map[Scope][]*Definition{}

@@ -24,7 +24,7 @@ type Values struct {
 	Static         map[string]string // the file, --set
 	DynamicDefault map[string]string // of all brokers
 	DynamicBroker  map[string]string // of this broker
-	Override       map[string]string // of the topic
+	Override       map[string]string // of the topic, the group or the client metrics subscription
 }
 
 // layers are the broker's layers, strongest first.
@@ -40,7 +40,12 @@ type layer struct {
 // Value is what holds for d, in d's unit: the topic's own value, else the first synonym that a layer of the broker sets, else the default.
 // Source Default with d.HasDefault false is Kafka's null.
 func (v Values) Value(d *Definition) (string, Source) {
-	if d.Scope == Topic {
+	switch d.Scope {
+	case Group:
+		return v.groupValue(d)
+	case ClientMetrics:
+		return v.subscriptionValue(d)
+	case Topic:
 		if value, ok := v.Override[d.Name]; ok {
 			return value, TopicOverride
 		}
@@ -86,7 +91,15 @@ type Entry struct {
 // name: retention.ms set through log.retention.hours alone has an empty list.
 func (v Values) Synonyms(d *Definition) []Entry {
 	var out []Entry
-	if d.Scope == Topic {
+	switch d.Scope {
+	case Group:
+		return v.groupSynonyms(d)
+	case ClientMetrics:
+		if value, source := v.subscriptionValue(d); source != Default {
+			out = append(out, Entry{d.Name, value, source})
+		}
+		return out
+	case Topic:
 		if value, ok := v.Override[d.Name]; ok {
 			out = append(out, Entry{d.Name, value, TopicOverride})
 		}
@@ -125,6 +138,8 @@ func (v Values) brokerEntries(first string, names []Synonym) []Entry {
 }
 
 // The typed readers take a topic config's name, else a broker config's: where both scopes have the name, both give the same value unless Override sets it.
+// They also take a group config's name. Override then holds the group's configs, and a value from it
+// is moved into the broker's bounds.
 // A name that the table does not have is a bug of ours and panics; so is a value that never passed Validate. Null reads as zero.
 
 // Int reads a Short, Int or Long.
@@ -181,6 +196,9 @@ func (v Values) IsSet(name string) bool {
 func (v Values) read(name string) string {
 	d := definition(name)
 	value, source := v.Value(d)
+	if source == GroupOverride {
+		value = v.clamp(name, value)
+	}
 	if observe := observer.Load(); observe != nil {
 		(*observe)(Read{d, value, source})
 	}
@@ -192,6 +210,9 @@ func definition(name string) *Definition {
 		return d
 	}
 	if d := Lookup(Broker, name); d != nil {
+		return d
+	}
+	if d := Lookup(Group, name); d != nil {
 		return d
 	}
 	panic("config " + name + " is not in the table")

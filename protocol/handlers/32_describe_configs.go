@@ -1,6 +1,7 @@
 package handlers
 
-// DescribeConfigs (key 32), versions 1 to 4: the configs of topics, of this broker, and the dynamic defaults of all brokers (a broker with an empty name).
+// DescribeConfigs (key 32), versions 1 to 4: the configs of topics, groups, client metrics
+// subscriptions and this broker, and the dynamic defaults of all brokers (a broker with an empty name).
 //
 //	v1  where each value comes from; synonyms, if asked for (KIP-226)
 //	v2  throttling after the response (KIP-219)
@@ -9,7 +10,7 @@ package handlers
 //
 // A topic or this broker lists every config of the table, or those named; the dynamic defaults list what is set. A sensitive value is null. A broker config is read-only if it
 // can only be set at start. UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION; INVALID_REQUEST for another broker's id, which that broker has to be asked.
-// Not done: broker loggers, client metrics and groups are INVALID_REQUEST: there is nothing to describe yet.
+// A group or a subscription need not exist: it then has the defaults. Broker loggers are INVALID_REQUEST.
 // Differs from Apache Kafka: a resource that is named again is answered once, as a megabyte of names would else be gigabytes of answer; a resource type without a meaning
 // fails alone and not the whole request. Configs that belong to Java classes or to ZooKeeper are not in the table.
 
@@ -64,6 +65,20 @@ func (r *request) described(img *image.Image, in *kmsg.DescribeConfigsRequestRes
 		return config.All(config.Topic), r.topicValues(img, in.ResourceName), nil
 	case kmsg.ConfigResourceTypeBroker:
 		return r.describedBroker(img, in.ResourceName)
+	case kmsg.ConfigResourceTypeGroupConfig:
+		if in.ResourceName == "" {
+			return nil, config.Values{}, protocol.Errorf(kerr.InvalidRequest, "Group name must not be empty")
+		}
+		v := r.Settings()
+		v.Override = img.Config(config.Group, in.ResourceName)
+		return config.DescribedGroup(v.Override), v, nil
+	case kmsg.ConfigResourceTypeClientMetrics:
+		if in.ResourceName == "" {
+			return nil, config.Values{}, protocol.Errorf(kerr.InvalidRequest,
+				"Client metrics subscription name must not be empty")
+		}
+		v := config.Values{Override: img.Config(config.ClientMetrics, in.ResourceName)}
+		return config.All(config.ClientMetrics), v, nil
 	}
 	return nil, config.Values{}, protocol.Errorf(kerr.InvalidRequest, "Unsupported resource type: %s", in.ResourceType)
 }

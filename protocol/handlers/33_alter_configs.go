@@ -8,7 +8,7 @@ package handlers
 //	v2  flexible (KIP-482)
 //
 // As for IncrementalAlterConfigs, each resource succeeds or fails by itself, and the answer waits until this broker has applied the change.
-// Not done: log levels, client metrics and group configs, as long as there is nothing that they would configure.
+// Groups and client metrics subscriptions are resources too. Broker loggers are INVALID_REQUEST.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

@@ -5,11 +5,12 @@ package handlers
 //	v0  as above
 //	v1  flexible (KIP-482)
 //
-// Each resource succeeds or fails by itself. One that is named twice is INVALID_REQUEST, as are broker loggers, client metrics, groups, and types without a meaning.
+// Each resource succeeds or fails by itself. One that is named twice is INVALID_REQUEST, as are broker loggers and types without a meaning.
 // The answer waits until this broker has applied the change.
 // A broker takes its own configs and the defaults of all, and no other broker's. A controller alone takes any broker's.
 // Differs from Apache Kafka: listeners or a protocol map that ask for TLS or SASL are INVALID_REQUEST.
-// Not done: log levels, client metrics and group configs, as long as there is nothing that they would configure.
+// Groups and client metrics subscriptions are resources too, from level 6 of ottla.metadata; below it
+// a change to one is UNSUPPORTED_VERSION.
 
 import (
 	"strconv"
@@ -87,7 +88,7 @@ func (r *request) alterable(in configResource, twice bool) error {
 		return err
 	}
 	switch in.of {
-	case kmsg.ConfigResourceTypeTopic:
+	case kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeClientMetrics:
 		return nil
 	case kmsg.ConfigResourceTypeBroker:
 		return r.configuresItself(in.name)

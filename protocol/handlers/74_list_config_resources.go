@@ -2,11 +2,11 @@ package handlers
 
 // ListConfigResources (key 74), versions 0 and 1: the resources that may have configs.
 //
-//	v0  client metrics (KIP-714), of which there are none here yet
+//	v0  client metrics subscriptions (KIP-714)
 //	v1  types to choose by: topics, brokers, broker loggers, client metrics, groups; none is all of them (KIP-1142)
 //
 // DescribeConfigs on the cluster is needed, else CLUSTER_AUTHORIZATION_FAILED. A type without a meaning is UNSUPPORTED_VERSION.
-// Not done: client metrics and groups, as long as there is nothing that they would configure. Differs from Apache Kafka: nothing known.
+// A group or a subscription is listed if it has a config. Differs from Apache Kafka: nothing known.
 
 import (
 	"slices"
@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // listable are the types of resources, in the order of an answer about all of them.
@@ -37,7 +38,7 @@ func listConfigResources(r *request, req *kmsg.ListConfigResourcesRequest) kmsg.
 		wanted[of] = true
 	}
 	if r.version() == 0 {
-		return resp // client metrics: none
+		wanted[kmsg.ConfigResourceTypeClientMetrics] = true
 	}
 	add := func(of kmsg.ConfigResourceType, name string) {
 		o := kmsg.NewListConfigResourcesResponseConfigResource()
@@ -53,6 +54,10 @@ func listConfigResources(r *request, req *kmsg.ListConfigResourcesRequest) kmsg.
 		case kmsg.ConfigResourceTypeTopic:
 			for t := range img.Topics() {
 				add(of, t.Name)
+			}
+		case kmsg.ConfigResourceTypeClientMetrics, kmsg.ConfigResourceTypeGroupConfig:
+			for _, name := range img.ConfigResources(config.Scope(of)) {
+				add(of, name)
 			}
 		case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger:
 			for _, b := range r.liveBrokers(img) {

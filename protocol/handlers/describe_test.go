@@ -193,8 +193,8 @@ func TestDescribeConfigsErrors(t *testing.T) {
 		{kmsg.ConfigResourceTypeBroker, "2", kerr.InvalidRequest},
 		{kmsg.ConfigResourceTypeBroker, "x", kerr.InvalidRequest},
 		{kmsg.ConfigResourceTypeBrokerLogger, "1", kerr.InvalidRequest},
-		{kmsg.ConfigResourceTypeClientMetrics, "1", kerr.InvalidRequest},
-		{kmsg.ConfigResourceTypeGroupConfig, "g", kerr.InvalidRequest},
+		{kmsg.ConfigResourceTypeClientMetrics, "", kerr.InvalidRequest},
+		{kmsg.ConfigResourceTypeGroupConfig, "", kerr.InvalidRequest},
 		{kmsg.ConfigResourceTypeGroupConfig, "denied", kerr.GroupAuthorizationFailed},
 		{77, "", kerr.InvalidRequest},
 	} {
