@@ -1,8 +1,6 @@
 package group
 
 import (
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,7 +17,11 @@ func (c *Coordinator) describe(req *kmsg.DescribeGroupsRequest, done func(kmsg.R
 	whole := gather(len(req.Groups), func() { done(resp) })
 	for n, id := range req.Groups {
 		c.read(id, func(s *Shard, committed protocol.Offset, _ time.Time) {
-			resp.Groups[n] = s.groups.Describe(committed, id, req.Version)
+			g := s.groups.Describe(committed, id, req.Version)
+			if g.ErrorCode != 0 {
+				g.ErrorMessage = protocol.ErrorMessage(s.notOfType(committed, id, classic.GroupType))
+			}
+			resp.Groups[n] = g
 			whole()
 		}, func(err error) {
 			g := kmsg.NewDescribeGroupsResponseGroup()
@@ -33,12 +35,8 @@ func (c *Coordinator) describe(req *kmsg.DescribeGroupsRequest, done func(kmsg.R
 // list answers a ListGroups out of the shards that are led here. One that is still loading makes the answer an error: a list with a part missing would pass for the whole.
 func (c *Coordinator) list(req *kmsg.ListGroupsRequest, done func(kmsg.Response)) {
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
-	if len(req.TypesFilter) > 0 && !slices.ContainsFunc(req.TypesFilter, func(t string) bool { return strings.EqualFold(t, classic.GroupType) }) {
-		done(resp)
-		return
-	}
 	c.shards.ReadAll(func(_ int32, s *Shard, committed protocol.Offset, _ time.Time) {
-		resp.Groups = append(resp.Groups, s.groups.List(committed, req.StatesFilter)...)
+		resp.Groups = append(resp.Groups, s.list(committed, req)...)
 	}, func(err error) {
 		if err != nil {
 			resp.ErrorCode, resp.Groups = protocol.ErrorCode(err), nil
@@ -58,12 +56,11 @@ func (c *Coordinator) deleteGroups(req *kmsg.DeleteGroupsRequest, done func(kmsg
 			whole()
 		}
 		c.write(id, func(s *Shard, _ time.Time) runtime.Effects {
-			if err := s.groups.MayDelete(id); err != nil {
+			if err := s.mayDelete(id); err != nil {
 				answer(err)
 				return runtime.Effects{}
 			}
-			records := append(s.offsets.DeleteGroup(id), classic.Tombstone(id))
-			s.groups.Deleted(id)
+			records := append(s.offsets.DeleteGroup(id), s.typeOf(id).Delete(id)...)
 			return runtime.Effects{Records: records, Committed: func() { answer(nil) }, Failed: func(err error) { answer(appendError(err)) }}
 		}, answer)
 	}

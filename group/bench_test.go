@@ -66,6 +66,7 @@ func newBench(t testing.TB, s Settings) *bench {
 	b := &bench{t: t, now: epoch, topics: newFakeTopics()}
 	newID := func() string { b.ids++; return fmt.Sprint("id", b.ids) }
 	b.c = &Coordinator{Options: Options{Settings: s, Topics: b.topics, NewID: newID, Enlist: func(e Enlistment, done func(error)) { done(b.enlist(e)) }}, shards: b}
+	b.c.Options = b.c.withDefaults()
 	b.enlist = func(Enlistment) error { return nil }
 	b.load()
 	return b
@@ -89,7 +90,7 @@ func (b *bench) load() {
 
 func (b *bench) replay() (*Shard, *timeline.Timeline) {
 	t := timeline.New()
-	s := NewShard(b.c.Settings, b.topics, b.c.NewID, t)
+	s := newShard(b.c.Options, t)
 	for at, e := range b.log {
 		e.Record = lent(e.Record)
 		if err := e.apply(s, at); err != nil {
@@ -154,6 +155,10 @@ func (b *bench) EndTransaction(_ int32, e log.TransactionEnd, done func(error)) 
 }
 
 func (b *bench) do(e runtime.Effects) {
+	if len(e.Records) == 0 && e.Ordered && len(b.parked) > 0 {
+		b.parked = append(b.parked, parkedEffects{len(b.log), e})
+		return
+	}
 	if len(e.Records) == 0 {
 		if e.Committed != nil {
 			e.Committed()

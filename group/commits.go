@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/group/kind"
 	"ottla/group/offsets"
 	"ottla/group/runtime"
 	"ottla/protocol"
@@ -24,7 +25,10 @@ func (c *Coordinator) commit(req *kmsg.OffsetCommitRequest, done func(kmsg.Respo
 		c.identify(&req.Topics[n])
 	}
 	c.writeLater(req.Group, func(s *Shard, now time.Time) runtime.Effects {
-		if err := s.groups.MayCommit(now, req); err != nil {
+		sender := kind.Commit{
+			Group: req.Group, Member: req.MemberID, Instance: req.InstanceID, Epoch: req.Generation, Version: req.Version,
+		}
+		if err := s.checkCommit(now, sender, req.Topics); err != nil {
 			refuse(err)
 			return runtime.Effects{}
 		}
@@ -90,7 +94,9 @@ func (c *Coordinator) fetchGroup(version int16, stable bool, g kmsg.OffsetFetchR
 		}
 	}
 	c.read(g.Group, func(s *Shard, committed protocol.Offset, _ time.Time) {
-		if g.Topics == nil {
+		if err := s.checkFetch(committed, &g); err != nil {
+			done(kmsg.OffsetFetchResponseGroup{Group: g.Group, ErrorCode: protocol.ErrorCode(err)})
+		} else if g.Topics == nil {
 			done(s.offsets.FetchAll(committed, g.Group, c.Topics.ID, byID, stable))
 		} else {
 			done(s.offsets.Fetch(committed, g, stable))
@@ -102,7 +108,7 @@ func (c *Coordinator) fetchGroup(version int16, stable bool, g kmsg.OffsetFetchR
 
 // oldFetch is the request for one group, of versions below 8, as one of many.
 func oldFetch(req *kmsg.OffsetFetchRequest) kmsg.OffsetFetchRequestGroup {
-	g := kmsg.OffsetFetchRequestGroup{Group: req.Group}
+	g := kmsg.OffsetFetchRequestGroup{Group: req.Group, MemberEpoch: -1}
 	if req.Topics == nil {
 		return g
 	}
@@ -150,7 +156,7 @@ func (c *Coordinator) deleteOffsets(req *kmsg.OffsetDeleteRequest, done func(kms
 		return
 	}
 	c.write(req.Group, func(s *Shard, _ time.Time) runtime.Effects {
-		reads, err := s.groups.MayForget(req.Group)
+		reads, err := s.typeOf(req.Group).Subscriptions(req.Group)
 		if err != nil {
 			refuse(err)
 			return runtime.Effects{}

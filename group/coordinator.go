@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/log"
 	"ottla/log/timeline"
@@ -35,6 +36,21 @@ type Options struct {
 	Leaders Leaders
 	// MaxLagSeries returns the most series of each lag metric; every scrape calls it. nil: 5,000.
 	MaxLagSeries func() int
+	// Cluster returns the latest metadata; every heartbeat calls it. nil: only classic groups can form.
+	Cluster func() kind.Cluster
+}
+
+func (o Options) withDefaults() Options {
+	if o.NewID == nil {
+		o.NewID = uuid
+	}
+	if o.Logger == nil {
+		o.Logger = slog.New(slog.DiscardHandler)
+	}
+	if o.Cluster == nil {
+		o.Cluster = func() kind.Cluster { return noCluster{} }
+	}
+	return o
 }
 
 // Coordinator answers for the groups of the partitions of __consumer_offsets that this broker leads. Its methods are safe for concurrent use and never wait, but for Close,
@@ -63,17 +79,19 @@ type shards interface {
 
 // New starts a coordinator that leads nothing; Close ends its goroutines.
 func New(o Options) *Coordinator {
-	if o.NewID == nil {
-		o.NewID = uuid
-	}
+	o = o.withDefaults()
 	c := &Coordinator{Options: o}
 	c.runtime = runtime.New(runtime.Options[*Shard]{
-		Topic:      Topic,
-		NewMachine: func(_ int32, t *timeline.Timeline) *Shard { return NewShard(o.Settings, o.Topics, o.NewID, t) },
-		Logger:     o.Logger,
-		Metrics:    o.Metrics,
-		Linger:     o.Settings.Linger,
-		Settle:     o.Settle,
+		Topic: Topic,
+		NewMachine: func(shard int32, t *timeline.Timeline) *Shard {
+			of := o
+			of.Logger = o.Logger.With(slog.Int("partition", int(shard)))
+			return newShard(of, t)
+		},
+		Logger:  o.Logger,
+		Metrics: o.Metrics,
+		Linger:  o.Settings.Linger,
+		Settle:  o.Settle,
 	})
 	c.shards = c.runtime
 	return c

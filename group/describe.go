@@ -7,10 +7,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
-
 	"ottla/group/classic"
+	"ottla/group/kind"
 	"ottla/group/offsets"
 	"ottla/protocol"
 )
@@ -41,42 +39,73 @@ const Unknown = -1
 // Describe returns a group of this broker with its lag. It waits for the group's shard and for the
 // leaders of its partitions. Errors: GROUP_ID_NOT_FOUND, or those of the coordinator.
 func (c *Coordinator) Describe(ctx context.Context, group string) (Description, error) {
-	d, now, err := c.view(ctx, group)
-	if err == nil {
-		d.own()
-		c.measure(ctx, d.Partitions, now)
+	d, err := c.inspect(ctx, group)
+	if err != nil {
+		return Description{}, err
 	}
-	return d, err
+	d.own(d.view.Members)
+	c.measure(ctx, d.Partitions, d.now)
+	return d.Description, nil
 }
 
 // View is Describe without the partitions. It waits only for the group's shard.
 func (c *Coordinator) View(ctx context.Context, group string) (classic.View, error) {
-	d, _, err := c.view(ctx, group)
+	d, err := c.inspect(ctx, group)
 	return d.View, err
 }
 
-// view reads a group, its committed offsets and the shard's clock.
-func (c *Coordinator) view(ctx context.Context, group string) (Description, time.Time, error) {
+// Explain is View with what only consumer and streams groups have, such as pending revocations.
+func (c *Coordinator) Explain(ctx context.Context, group string) (kind.View, error) {
+	d, err := c.inspect(ctx, group)
+	return d.view, err
+}
+
+// inspection is a group, its committed offsets and the shard's clock.
+type inspection struct {
+	Description
+	view kind.View
+	now  time.Time
+}
+
+func (c *Coordinator) inspect(ctx context.Context, group string) (inspection, error) {
 	type answer struct {
-		d   Description
-		now time.Time
+		inspection
 		err error
 	}
 	answers := make(chan answer, 1)
 	c.read(group, func(s *Shard, committed protocol.Offset, now time.Time) {
-		v, ok := s.groups.View(committed, group)
-		if !ok {
-			answers <- answer{err: protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found.", group)}
+		v, err := s.view(committed, group)
+		if err != nil {
+			answers <- answer{err: err}
 			return
 		}
-		answers <- answer{d: Description{View: v, Partitions: s.partitions(committed, group)}, now: now}
+		detail, ok := s.groups.View(committed, group)
+		if !ok {
+			detail = asClassic(v)
+		}
+		answers <- answer{inspection: inspection{Description{detail, s.partitions(committed, group)}, v, now}}
 	}, func(err error) { answers <- answer{err: err} })
 	select {
 	case <-ctx.Done():
-		return Description{}, time.Time{}, fmt.Errorf("describe group %q: %w", group, ctx.Err())
+		return inspection{}, fmt.Errorf("describe group %q: %w", group, ctx.Err())
 	case a := <-answers:
-		return a.d, a.now, a.err
+		return a.inspection, a.err
 	}
+}
+
+// asClassic fills in the fields of a classic.View that groups of other types have too.
+func asClassic(v kind.View) classic.View {
+	r := v.Rebalance
+	out := classic.View{
+		Group: v.Group, State: v.State, ProtocolType: v.Type, Protocol: v.Assignor, Since: v.Since, Generation: v.Epoch,
+		Rebalance: classic.Rebalance{Reason: r.Reason, Began: r.Began, Ended: r.Ended}, Until: r.Deadline,
+	}
+	for _, m := range v.Members {
+		out.Members = append(out.Members, classic.MemberView{
+			ID: m.ID, Instance: m.Instance, Client: m.Client, Joined: m.Joined, Awaited: m.Awaited,
+		})
+	}
+	return out
 }
 
 // Lags returns every partition of every group of this broker, without a limit on their number. It
@@ -87,7 +116,7 @@ func (c *Coordinator) Lags(ctx context.Context) ([]PartitionLag, error) {
 	read := make(chan error, 1)
 	c.shards.ReadAll(func(_ int32, s *Shard, committed protocol.Offset, now time.Time) {
 		asOf = now
-		for id := range s.groups.IDs() {
+		for id := range s.groupIDs {
 			all = append(all, s.partitions(committed, id)...)
 		}
 	}, func(err error) { read <- err })
@@ -119,30 +148,22 @@ func byPartition(a, b PartitionLag) int {
 	return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 }
 
-// own fills in who has which partition, where members are consumers.
-func (d *Description) own() {
-	if d.ProtocolType != classic.ConsumerType {
-		return
-	}
+// own fills in the owner of each partition, and adds the assigned partitions that have no offset.
+func (d *Description) own(members []kind.Member) {
 	at := make(map[protocol.TopicPartition]int, len(d.Partitions))
 	for n, p := range d.Partitions {
 		at[p.TopicPartition] = n
 	}
-	for _, m := range d.Members {
-		var a kmsg.ConsumerMemberAssignment
-		if len(m.Assignment) == 0 || a.ReadFrom(m.Assignment) != nil {
-			continue // the client's own format: nothing to say about it
-		}
-		for _, topic := range a.Topics {
-			for _, p := range topic.Partitions {
-				tp := protocol.TopicPartition{Topic: topic.Topic, Partition: p}
-				n, ok := at[tp]
-				if !ok {
-					n, at[tp] = len(d.Partitions), len(d.Partitions)
-					d.Partitions = append(d.Partitions, PartitionLag{TopicPartition: tp, Group: d.Group, Committed: offsets.Commit{Offset: protocol.NoOffset}})
-				}
-				d.Partitions[n].Owner = m.ID
+	for _, m := range members {
+		for _, tp := range m.Partitions {
+			n, ok := at[tp]
+			if !ok {
+				n, at[tp] = len(d.Partitions), len(d.Partitions)
+				d.Partitions = append(d.Partitions, PartitionLag{
+					TopicPartition: tp, Group: d.Group, Committed: offsets.Commit{Offset: protocol.NoOffset},
+				})
 			}
+			d.Partitions[n].Owner = m.ID
 		}
 	}
 	slices.SortFunc(d.Partitions, byPartition)

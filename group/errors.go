@@ -28,6 +28,7 @@ func translated(e runtime.Effects) runtime.Effects {
 func both(a, b runtime.Effects) runtime.Effects {
 	return runtime.Effects{
 		Records: append(a.Records, b.Records...),
+		Ordered: a.Ordered || b.Ordered,
 		Committed: func() {
 			for _, f := range []func(){a.Committed, b.Committed} {
 				if f != nil {

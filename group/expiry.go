@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"ottla/group/classic"
 	"ottla/group/offsets"
 	"ottla/group/runtime"
 	"ottla/protocol"
@@ -19,8 +18,9 @@ import (
 func (s *Shard) expireOffsets(now time.Time) []runtime.Record {
 	s.nextCheck = now.Add(s.settings.RetentionCheck)
 	var records []runtime.Record
-	for _, id := range slices.Sorted(s.groups.IDs()) {
-		since, ok := s.groups.EmptySince(id)
+	for _, id := range slices.Sorted(s.groupIDs) {
+		t := s.typeOf(id)
+		since, ok := t.EmptySince(id)
 		if !ok {
 			continue
 		}
@@ -31,8 +31,7 @@ func (s *Shard) expireOffsets(now time.Time) []runtime.Record {
 			break
 		}
 		if len(gone) == s.offsets.Len(id) && !s.offsets.Waits(id) {
-			records = append(records, classic.Tombstone(id))
-			s.groups.Deleted(id)
+			records = append(records, t.Delete(id)...)
 		}
 	}
 	return records

@@ -98,7 +98,7 @@ func (s *shardScan) turn(m *Shard, committed protocol.Offset, now time.Time) err
 		return nil
 	case s.shard == nil:
 		s.shard = m
-		s.next, s.stop = iter.Pull(m.groups.IDs())
+		s.next, s.stop = iter.Pull(m.groupIDs)
 	case s.shard != m:
 		return errShardReloaded
 	}

@@ -49,8 +49,29 @@ func (c *Coordinator) join(client protocol.Client, req *kmsg.JoinGroupRequest, d
 		req.Protocols[n].Metadata = bytes.Clone(req.Protocols[n].Metadata)
 	}
 	c.write(req.Group, func(s *Shard, now time.Time) runtime.Effects {
-		return translated(s.groups.Join(now, client, req, answer))
+		return translated(s.join(now, client, req, answer))
 	}, refuse)
+}
+
+// join decides a JoinGroup. An empty group of another type gives way to a classic one.
+func (s *Shard) join(
+	now time.Time, client protocol.Client, req *kmsg.JoinGroupRequest, answer func(*kmsg.JoinGroupResponse),
+) runtime.Effects {
+	t := s.typeOf(req.Group)
+	if s.isClassic(t) {
+		return s.groups.Join(now, client, req, answer)
+	}
+	if _, empty := t.EmptySince(req.Group); !empty {
+		resp := kmsg.NewPtrJoinGroupResponse()
+		resp.Generation, resp.ErrorCode = -1, kerr.InconsistentGroupProtocol.Code
+		answer(resp)
+		return runtime.Effects{}
+	}
+	e := s.groups.Join(now, client, req, answer)
+	if len(e.Records) > 0 { // else the join was refused
+		e.Records = append(t.Delete(req.Group), e.Records...)
+	}
+	return e
 }
 
 // sync answers a SyncGroup: when the leader's assignment is committed, or at once with an error.

@@ -3,76 +3,101 @@ package group
 import (
 	"encoding/binary"
 	"fmt"
+	"log/slog"
 	"time"
 
 	"ottla/group/classic"
+	"ottla/group/kind"
 	"ottla/group/offsets"
 	"ottla/group/runtime"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
 
-// groupKey is the version of the key of a group; those below are of committed offsets, those above of other kinds of groups.
+// groupKey is the record type of a classic group. Types 0 and 1 are committed offsets.
 const groupKey = 2
 
-// Shard is the machine of one partition of __consumer_offsets.
+// Shard is the state machine of one partition of __consumer_offsets.
 type Shard struct {
 	settings Settings
 	topics   Topics
-	groups   *classic.Groups
+	logger   *slog.Logger
 	offsets  *offsets.Store
-	// nextCheck is when offsets are looked through for expired ones.
-	nextCheck time.Time
+
+	types  []kind.Groups // all of the following
+	groups *classic.Groups
+
+	loadedAt  time.Time         // zero while the log is replayed
+	skipped   map[int16]skipped // by record type, until the load ends
+	shadowed  []string          // see findShadowed
+	nextCheck time.Time         // of expired offsets
 }
 
-// NewShard is a shard whose log is yet to be replayed. newID makes ids that tell members apart.
+// NewShard returns a shard whose log is yet to be replayed. newID generates member ids. The shard
+// has no metadata beyond topics, so only classic groups can form in it.
 func NewShard(s Settings, topics Topics, newID func() string, t *timeline.Timeline) *Shard {
-	return &Shard{
-		settings: s,
-		topics:   topics,
-		groups:   classic.New(t, classic.Options{InitialRebalanceDelay: s.InitialRebalanceDelay, MaxSize: s.MaxSize, NewID: newID}),
-		offsets:  offsets.New(t),
-	}
+	return newShard(Options{Settings: s, Topics: topics, NewID: newID}, t)
 }
 
-// Apply replays a record. Records about other kinds of groups are skipped.
+func newShard(o Options, t *timeline.Timeline) *Shard {
+	o = o.withDefaults()
+	s := &Shard{settings: o.Settings, topics: o.Topics, logger: o.Logger, offsets: offsets.New(t)}
+	s.groups = classic.New(t, classic.Options{
+		InitialRebalanceDelay: o.Settings.InitialRebalanceDelay, MaxSize: o.Settings.MaxSize, NewID: o.NewID,
+	})
+	s.addTypes(o, t)
+	return s
+}
+
+// Apply replays a record. A load skips records of unknown types, and logs a warning when it ends.
 func (s *Shard) Apply(at protocol.Offset, r runtime.Record) error {
 	if len(r.Key) < 2 {
 		return fmt.Errorf("record %d of __consumer_offsets: key of %d bytes is too short", at, len(r.Key))
 	}
-	switch version := int16(binary.BigEndian.Uint16(r.Key)); {
-	case version < 0 || version > groupKey:
-		return nil
-	case version == groupKey:
-		if err := s.groups.Apply(r.Key, r.Value, s.offsets.Has); err != nil {
-			return fmt.Errorf("record %d of __consumer_offsets: %w", at, err)
-		}
-	default:
+	recordType := int16(binary.BigEndian.Uint16(r.Key))
+	if recordType >= 0 && recordType < groupKey {
 		group, err := s.offsets.Apply(at, r.Key, r.Value)
-		if err != nil {
+		return s.offsetApplied(at, r, group, err)
+	}
+	for _, t := range s.types {
+		if !t.Replays(recordType) {
+			continue
+		}
+		group, err := t.Apply(r)
+		switch {
+		case err == nil:
+			s.applied(t, group, r.Value == nil)
+		case s.loadedAt.IsZero() && !s.isClassic(t):
+			s.skip(at, recordType, err.Error()) // for example a newer Kafka's version of the value
+		default:
 			return fmt.Errorf("record %d of __consumer_offsets: %w", at, err)
 		}
-		if r.Value != nil {
-			s.groups.ApplyOffset(group)
-		}
+		return nil
 	}
+	s.skip(at, recordType, "unknown record type")
 	return nil
 }
 
-// ApplyPending replays a record that counts when its producer's transaction is committed. Only offsets are written in transactions; other records are skipped.
+// ApplyPending replays a record that counts once its producer's transaction commits. Only offsets
+// are written in transactions.
 func (s *Shard) ApplyPending(at protocol.Offset, of protocol.ProducerID, r runtime.Record) error {
 	if len(r.Key) < 2 {
 		return fmt.Errorf("record %d of __consumer_offsets: key of %d bytes is too short", at, len(r.Key))
 	}
-	if version := int16(binary.BigEndian.Uint16(r.Key)); version < 0 || version >= groupKey {
+	if recordType := int16(binary.BigEndian.Uint16(r.Key)); recordType < 0 || recordType >= groupKey {
+		s.skip(at, recordType, "a transaction holds a record that is not an offset")
 		return nil
 	}
 	group, err := s.offsets.ApplyPending(at, of, r.Key, r.Value)
+	return s.offsetApplied(at, r, group, err)
+}
+
+func (s *Shard) offsetApplied(at protocol.Offset, r runtime.Record, group string, err error) error {
 	if err != nil {
 		return fmt.Errorf("record %d of __consumer_offsets: %w", at, err)
 	}
 	if r.Value != nil {
-		s.groups.ApplyOffset(group)
+		s.ensureGroup(group)
 	}
 	return nil
 }
@@ -82,26 +107,50 @@ func (s *Shard) ApplyEnd(of protocol.ProducerID, commit bool) { s.offsets.ApplyE
 
 // Loaded starts the sessions of members.
 func (s *Shard) Loaded(now time.Time) runtime.Effects {
-	s.nextCheck = now.Add(s.settings.RetentionCheck)
-	return translated(s.groups.Loaded(now))
-}
-
-// Deadline is when the next session, rebalance or look for expired offsets is due.
-func (s *Shard) Deadline() time.Time {
-	if d := s.groups.Deadline(); !d.IsZero() && d.Before(s.nextCheck) {
-		return d
-	}
-	return s.nextCheck
-}
-
-// Expire does what is due.
-func (s *Shard) Expire(now time.Time) runtime.Effects {
-	e := s.groups.Expire(now)
-	if !now.Before(s.nextCheck) {
-		e = both(e, runtime.Effects{Records: s.expireOffsets(now)})
+	s.loadedAt, s.nextCheck = now, now.Add(s.settings.RetentionCheck)
+	s.logSkipped()
+	s.findShadowed()
+	var e runtime.Effects
+	for _, t := range s.types {
+		e = both(e, t.Loaded(now))
 	}
 	return translated(e)
 }
 
-// Close answers who waits.
+// Deadline is when the next timeout or check for expired offsets is due.
+func (s *Shard) Deadline() time.Time {
+	if len(s.shadowed) > 0 {
+		return s.loadedAt
+	}
+	next := s.nextCheck
+	for _, t := range s.types {
+		if d := t.Deadline(); !d.IsZero() && d.Before(next) {
+			next = d
+		}
+	}
+	return next
+}
+
+// Expire does what is due. It stops at the first step that writes, because the next step has to see
+// those records. The deadline then stays in the past, so the runtime calls again.
+func (s *Shard) Expire(now time.Time) runtime.Effects {
+	if len(s.shadowed) > 0 {
+		return s.deleteShadowed()
+	}
+	var e runtime.Effects
+	for _, t := range s.types {
+		if d := t.Deadline(); d.IsZero() || d.After(now) {
+			continue
+		}
+		if e = both(e, t.Expire(now)); len(e.Records) > 0 {
+			return translated(e)
+		}
+	}
+	if !now.Before(s.nextCheck) {
+		e.Records = s.expireOffsets(now)
+	}
+	return translated(e)
+}
+
+// Close answers the requests that wait in classic groups.
 func (s *Shard) Close(err error) { s.groups.Close(err) }

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/group/kind"
 	"ottla/group/offsets"
 	"ottla/group/runtime"
 	"ottla/log"
@@ -15,9 +16,10 @@ import (
 
 // Versions of TxnOffsetCommit.
 const (
-	versionOfLoading   = 2 // producers from before fall over COORDINATOR_LOAD_IN_PROGRESS
-	versionOfAbortable = 4 // TRANSACTION_ABORTABLE (KIP-890)
-	versionOfEnlisting = 5 // the partition of __consumer_offsets is added to the transaction; before, the producer has done that with AddOffsetsToTxn
+	versionOfLoading    = 2 // producers from before fall over COORDINATOR_LOAD_IN_PROGRESS
+	versionOfAbortable  = 4 // TRANSACTION_ABORTABLE (KIP-890)
+	versionOfEnlisting  = 5 // the partition of __consumer_offsets is added to the transaction; before, the producer has done that with AddOffsetsToTxn
+	versionOfStaleEpoch = 6 // STALE_MEMBER_EPOCH (KIP-1319)
 )
 
 // Enlistment is a producer that writes to a partition of __consumer_offsets in a transaction.
@@ -119,7 +121,11 @@ func (c *Coordinator) writeInTransaction(shard int32, t runtime.Transaction, req
 	refuse := func(err error) { done(refusedInTransaction(req, err)) }
 	commit := c.plainCommit(req)
 	c.shards.Write(shard, func(s *Shard, now time.Time) runtime.Effects {
-		if err := s.groups.MayCommitInTransaction(now, req); err != nil {
+		sender := kind.Commit{
+			Group: req.Group, Member: req.MemberID, Instance: req.InstanceID, Epoch: req.Generation,
+			Version: req.Version, Transactional: true,
+		}
+		if err := s.checkCommit(now, sender, commit.Topics); err != nil {
 			refuse(err)
 			return runtime.Effects{}
 		}
@@ -165,6 +171,8 @@ func refusedInTransaction(req *kmsg.TxnOffsetCommitRequest, err error) *kmsg.Txn
 		code = kerr.CoordinatorNotAvailable.Code
 	case code == kerr.TransactionAbortable.Code && req.Version < versionOfAbortable:
 		code = kerr.InvalidTxnState.Code
+	case code == kerr.StaleMemberEpoch.Code && req.Version < versionOfStaleEpoch:
+		code = kerr.IllegalGeneration.Code
 	}
 	resp := req.ResponseKind().(*kmsg.TxnOffsetCommitResponse)
 	for _, t := range req.Topics {

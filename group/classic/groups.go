@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/log/timeline"
 	"ottla/protocol"
@@ -31,7 +32,7 @@ type Groups struct {
 	live map[string]*group
 	// last is the last rebalance of groups that are not live any more.
 	last      map[string]Rebalance
-	deadlines deadlines
+	deadlines kind.Timers[func(*turn)]
 	// now is when the last operation was: committed and failed writes have no time of their own.
 	now time.Time
 	// answered are members whose request waited for a write. Their sessions begin with the next call of Expire, which is at once: the log may have taken longer than a session.
@@ -63,7 +64,7 @@ func (s *Groups) Deadline() time.Time {
 	if len(s.answered) > 0 {
 		return s.now
 	}
-	return s.deadlines.next()
+	return s.deadlines.Next()
 }
 
 // maxExpired bounds, in bytes, what one call of Expire writes: when a coordinator has been loaded, the members of many groups may be silent at once.
@@ -80,11 +81,11 @@ func (s *Groups) Expire(now time.Time) runtime.Effects {
 	clear(s.answered)
 	s.answered = s.answered[:0]
 	for t.size < maxExpired {
-		due := s.deadlines.pop(now)
+		due := s.deadlines.Pop(now)
 		if due == nil {
 			break
 		}
-		due.fire(t)
+		due.Value(t)
 	}
 	return t.effects()
 }
@@ -97,7 +98,7 @@ func (s *Groups) Close(err error) {
 			m.answerSync(syncError(err))
 		}
 	}
-	s.deadlines.clear()
+	s.deadlines.Clear()
 }
 
 func (s *Groups) begin(now time.Time) *turn {
@@ -195,10 +196,10 @@ func (s *Groups) release(g *group) {
 // forget takes a group in which nobody is out of the soft state.
 func (s *Groups) forget(g *group) {
 	delete(s.live, g.id)
-	s.deadlines.stop(g.joinTimer)
-	s.deadlines.stop(g.syncTimer)
+	s.deadlines.Stop(g.joinTimer)
+	s.deadlines.Stop(g.syncTimer)
 	for _, p := range g.pending {
-		s.deadlines.stop(p.session)
+		s.deadlines.Stop(p.session)
 	}
 }
 

@@ -101,7 +101,7 @@ func (s *Groups) watch(g *group, m *member) {
 }
 
 // heard puts the end of a member's session off.
-func (s *Groups) heard(m *member, d time.Duration) { s.deadlines.set(m.session, s.now.Add(d)) }
+func (s *Groups) heard(m *member, d time.Duration) { s.deadlines.Set(m.session, s.now.Add(d)) }
 
 // sessionEnded removes a member that was silent for too long, unless it waits for us.
 func (s *Groups) sessionEnded(t *turn, g *group, m *member) {

@@ -110,7 +110,7 @@ func (s *Groups) joinUnknown(t *turn, g *group, c protocol.Client, req *kmsg.Joi
 			s.afterLoss(t, g)
 		})}
 		g.pending[id] = p
-		s.deadlines.set(p.session, t.now.Add(millis(req.SessionTimeoutMillis)))
+		s.deadlines.Set(p.session, t.now.Add(millis(req.SessionTimeoutMillis)))
 		done(joinError(id, kerr.MemberIDRequired))
 	default:
 		s.admit(t, g, c, req, id, done)

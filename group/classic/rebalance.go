@@ -26,11 +26,11 @@ func (s *Groups) prepareRebalance(t *turn, g *group, reason string) {
 	case first:
 		g.initialDelay, g.initialLeft = s.InitialRebalanceDelay, max(g.rebalanceTimeout()-s.InitialRebalanceDelay, 0)
 		g.newcomer = false
-		s.deadlines.set(g.joinTimer, t.now.Add(g.initialDelay))
+		s.deadlines.Set(g.joinTimer, t.now.Add(g.initialDelay))
 	case g.allJoined():
 		s.complete(t, g)
 	default:
-		s.deadlines.set(g.joinTimer, t.now.Add(g.rebalanceTimeout()))
+		s.deadlines.Set(g.joinTimer, t.now.Add(g.rebalanceTimeout()))
 	}
 }
 
@@ -58,7 +58,7 @@ func (s *Groups) settleAll(g *group) {
 	for _, m := range g.members {
 		g.settle(m)
 	}
-	s.deadlines.stop(g.syncTimer)
+	s.deadlines.Stop(g.syncTimer)
 }
 
 // maybeComplete ends the joining if everybody has joined. The first members of a group wait for their timer instead.
@@ -78,7 +78,7 @@ func (s *Groups) joinTimeout(t *turn, g *group) {
 		last := g.initialDelay
 		g.initialDelay = min(s.InitialRebalanceDelay, g.initialLeft)
 		g.initialLeft = max(g.initialLeft-last, 0)
-		s.deadlines.set(g.joinTimer, t.now.Add(g.initialDelay))
+		s.deadlines.Set(g.joinTimer, t.now.Add(g.initialDelay))
 		return
 	}
 	s.complete(t, g)
@@ -89,15 +89,15 @@ const leastWait = time.Second
 
 // complete ends the joining. Dynamic members that have not joined are out; static ones stay, until their session ends.
 func (s *Groups) complete(t *turn, g *group) {
-	s.deadlines.stop(g.joinTimer)
+	s.deadlines.Stop(g.joinTimer)
 	for _, m := range slices.Clone(g.members) {
 		if m.join == nil && !m.static() {
-			s.deadlines.stop(m.session)
+			s.deadlines.Stop(m.session)
 			g.drop(m)
 		}
 	}
 	if len(g.members) > 0 && !g.electLeader() {
-		s.deadlines.set(g.joinTimer, t.now.Add(max(g.rebalanceTimeout(), leastWait))) // only static members, none of which came
+		s.deadlines.Set(g.joinTimer, t.now.Add(max(g.rebalanceTimeout(), leastWait))) // only static members, none of which came
 		return
 	}
 	g.generation++
@@ -120,7 +120,7 @@ func (s *Groups) complete(t *turn, g *group) {
 		m.owesSync = true
 	}
 	g.owing = len(g.members)
-	s.deadlines.set(g.syncTimer, t.now.Add(g.rebalanceTimeout()))
+	s.deadlines.Set(g.syncTimer, t.now.Add(g.rebalanceTimeout()))
 }
 
 // electLeader keeps the leader if it has joined, else takes the first who has.
@@ -164,18 +164,18 @@ func (s *Groups) clearAssignments(g *group, err error) {
 
 // remove takes a member out; a JoinGroup that waits gets answer, a SyncGroup that waits UNKNOWN_MEMBER_ID.
 func (s *Groups) remove(g *group, m *member, answer *kmsg.JoinGroupResponse) {
-	s.deadlines.stop(m.session)
+	s.deadlines.Stop(m.session)
 	g.answerJoin(m, answer)
 	m.answerSync(syncError(kerr.UnknownMemberID))
 	g.drop(m)
 	if g.owing == 0 {
-		s.deadlines.stop(g.syncTimer)
+		s.deadlines.Stop(g.syncTimer)
 	}
 }
 
 func (s *Groups) dropPending(g *group, id string) {
 	if p, ok := g.pending[id]; ok {
-		s.deadlines.stop(p.session)
+		s.deadlines.Stop(p.session)
 		delete(g.pending, id)
 	}
 }

@@ -70,7 +70,7 @@ func (s *Groups) swap(g *group, old *member, id string) *member {
 	g.answerJoin(old, joinError(old.id, kerr.FencedInstanceID))
 	old.answerSync(syncError(kerr.FencedInstanceID))
 	g.settle(old)
-	s.deadlines.stop(old.session)
+	s.deadlines.Stop(old.session)
 	m := &member{id: id, instance: old.instance, client: old.client, said: old.said, assignment: old.assignment, came: old.came, since: old.since, heard: old.heard}
 	for n := range g.members {
 		if g.members[n] == old {

@@ -58,7 +58,7 @@ func (s *Groups) syncing(req *kmsg.SyncGroupRequest) (*group, *member, error) {
 func (s *Groups) synced(g *group, m *member) {
 	g.settle(m)
 	if g.owing == 0 {
-		s.deadlines.stop(g.syncTimer)
+		s.deadlines.Stop(g.syncTimer)
 	}
 }
 
@@ -94,7 +94,7 @@ func (s *Groups) assign(t *turn, g *group, req *kmsg.SyncGroupRequest) {
 func (s *Groups) assignFailed(g *group, err error) {
 	s.clearAssignments(g, err)
 	s.interrupt(s.now, g, fmt.Sprintf("Error %v when storing group assignment during SyncGroup", err))
-	s.deadlines.set(g.joinTimer, s.now.Add(g.rebalanceTimeout()))
+	s.deadlines.Set(g.joinTimer, s.now.Add(g.rebalanceTimeout()))
 }
 
 func assigned(g *group, m *member) *kmsg.SyncGroupResponse {

@@ -3,8 +3,13 @@ package classic
 import (
 	"time"
 
+	"ottla/group/kind"
 	"ottla/group/runtime"
 )
+
+type timer = kind.Timer[func(*turn)]
+
+func newTimer(fire func(*turn)) *timer { return &timer{Value: fire} }
 
 // turn gathers what one operation wants done.
 type turn struct {

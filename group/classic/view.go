@@ -57,15 +57,15 @@ func (s *Groups) View(committed protocol.Offset, id string) (v View, ok bool) {
 	}
 	switch {
 	case g.state == preparing:
-		v.Until = g.joinTimer.due
+		v.Until = g.joinTimer.Due()
 	case g.state == completing && g.owing > 0:
-		v.Until = g.syncTimer.due
+		v.Until = g.syncTimer.Due()
 	}
 	for _, m := range g.members {
 		v.Members = append(v.Members, m.view(g))
 	}
 	for id, p := range g.pending {
-		v.Pending = append(v.Pending, PendingView{ID: id, ClientID: p.client, Since: p.since, Until: p.session.due})
+		v.Pending = append(v.Pending, PendingView{ID: id, ClientID: p.client, Since: p.since, Until: p.session.Due()})
 	}
 	slices.SortFunc(v.Pending, func(a, b PendingView) int { return strings.Compare(a.ID, b.ID) })
 	return v, true

@@ -23,6 +23,9 @@ type Effects struct {
 	Records []Record
 	// Transaction is set if the records belong to one: they count when it is committed. The machine is a Participant.
 	Transaction *Transaction
+	// Ordered makes a decision without records wait for all earlier records, and fail with them. A
+	// response that reveals replayed state needs it, because that state may not be committed yet.
+	Ordered bool
 	// Committed is called when the high watermark has passed the records: right away if there are none. Replies leave here. It may be nil.
 	Committed func()
 	// Failed is called instead if the records could not be appended or the leadership was lost before they were committed. The machine's replayed state has gone back to
@@ -35,8 +38,7 @@ type Effects struct {
 //
 // Committed, Failed, Apply, Loaded, Expire and every decision run one after the other. None of them waits.
 type Machine interface {
-	// Apply changes replayed state as a record says: the same code when a log is loaded, and live. offset is the record's. Types of records that it does not know are
-	// skipped (a later version wrote them); a record of a known type that does not parse is an error, which makes the shard fail to load.
+	// Apply changes replayed state as a record says: the same code when a log is loaded, and live. offset is the record's. An error makes the shard fail to load.
 	Apply(offset protocol.Offset, r Record) error
 	// Loaded says that the log was replayed to its end: from now on decisions come. Timers start. What it returns is appended, like a decision's.
 	// Committed is called when everything that was replayed is committed, too.

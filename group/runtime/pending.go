@@ -85,6 +85,9 @@ func sizeOf(records []Record) int {
 // do does what a decision wants: its records are applied, at the offsets that they will have, and gathered.
 func (w *worker[M]) do(s *shard[M], e Effects, own bool) {
 	if len(e.Records) == 0 {
+		if e.Ordered && w.follow(s, e, own) {
+			return
+		}
 		if e.Committed != nil {
 			e.Committed()
 		}
@@ -115,6 +118,19 @@ func (w *worker[M]) do(s *shard[M], e Effects, own bool) {
 	if e.Transaction != nil {
 		_ = w.append(s) // who asked was told
 	}
+}
+
+// follow queues a decision without records behind the uncommitted ones, if there are any.
+func (w *worker[M]) follow(s *shard[M], e Effects, own bool) bool {
+	switch v := s.live; {
+	case len(w.batch.decided) > 0:
+		w.batch.add(e, own, w.now)
+	case !v.parked.empty():
+		v.parked.push(parked{at: v.next, effects: e, since: w.now, own: own})
+	default:
+		return false
+	}
+	return true
 }
 
 // apply changes the machine's replayed state as it will be when the pending batch and then e's records are in the log. An error is a bug of the machine: it wrote what it cannot

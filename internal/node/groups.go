@@ -22,11 +22,13 @@ func (n *Node) openGroups() {
 	configs, topics := n.configs, groupTopics{images: n.metadata, replicas: n.replicas}
 	connection := n.self.Connection()
 	connection.MaxReply = maxLagResponse
+	cluster := newGroupMetadata(configs, n.metadata.Image())
 	groups := group.New(group.Options{
 		Settings: group.SettingsOf(configs.values()), Topics: topics, Logger: n.Logger, Metrics: n.metrics.groups,
 		Settle: n.store.Settle, Enlist: transactions{n.transactions}.verifyOffsets,
 		Leaders:      lagLeaders{groupTopics: topics, broker: n.id, pool: n.openPool("lag", connection)},
 		MaxLagSeries: func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
+		Cluster:      cluster.snapshot,
 	})
 	shards := &shardFollower{
 		topic: group.Topic, broker: n.id, replicas: n.replicas, logger: n.Logger, resign: groups.Resign,
@@ -35,6 +37,7 @@ func (n *Node) openGroups() {
 		},
 	}
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
+		cluster.apply(img, d)
 		shards.apply(img, d)
 		for _, c := range d.Topics {
 			if c.New == nil && c.Old.Name != group.Topic {
@@ -151,26 +154,31 @@ func (l lagLeaders) Call(ctx context.Context, to protocol.BrokerID, req kmsg.Req
 type explainer struct{ groups *group.Coordinator }
 
 func (e explainer) Explain(ctx context.Context, name string) (handlers.GroupExplanation, error) {
-	d, err := e.groups.View(ctx, name)
+	v, err := e.groups.Explain(ctx, name)
 	if err != nil {
 		return handlers.GroupExplanation{}, err
 	}
 	out := handlers.GroupExplanation{
-		Group: d.Group, State: d.State, Since: d.Since, Generation: d.Generation, Leader: d.Leader,
-		Members: []handlers.ExplainedMember{},
+		Group: v.Group, Type: v.Type, State: v.State, Since: v.Since, Generation: v.Epoch, Leader: v.Leader,
+		AssignmentEpoch: v.AssignmentEpoch, Assignor: v.Assignor, Members: []handlers.ExplainedMember{},
 	}
-	for _, m := range d.Members {
+	for _, m := range v.Members {
 		shown := handlers.ExplainedMember{
-			ID: m.ID, ClientID: m.Client.ID, Host: m.Client.Host, Joined: m.Joined, Awaited: m.Awaited,
+			ID: m.ID, ClientID: m.Client.ID, Host: m.Client.Host, Joined: m.Joined, Awaited: m.Awaited, Epoch: m.Epoch,
 		}
 		if m.Instance != "" {
 			shown.InstanceID = &m.Instance
 		}
+		if len(m.Revoking) > 0 || len(m.Awaiting) > 0 {
+			shown.Pending = &handlers.PendingAssignment{
+				Revoking: m.Revoking, Since: m.RevokingSince, Deadline: m.RevokeDeadline, Awaiting: m.Awaiting,
+			}
+		}
 		out.Members = append(out.Members, shown)
 	}
-	if r := d.Rebalance; !r.Began.IsZero() {
+	if r := v.Rebalance; !r.Began.IsZero() {
 		out.Rebalance = &handlers.ExplainedRebalance{
-			Reason: r.Reason, Began: r.Began, Ended: r.Ended, Deadline: d.Until,
+			Reason: r.Reason, Began: r.Began, Ended: r.Ended, Deadline: r.Deadline,
 		}
 	}
 	return out, nil

@@ -29,6 +29,11 @@ type GroupExplanation struct {
 	Members    []ExplainedMember `json:"members"`
 	// Rebalance is the one under way, or the last; nil if this broker has seen none.
 	Rebalance *ExplainedRebalance `json:"rebalance,omitempty"`
+	// Type is classic, consumer or streams. For the last two, Generation is the group epoch, and
+	// AssignmentEpoch the group epoch for which the target assignment was computed.
+	Type            string `json:"type,omitempty"`
+	AssignmentEpoch int32  `json:"assignment_epoch,omitempty"`
+	Assignor        string `json:"assignor,omitempty"`
 }
 
 // ExplainedMember is one member of a group.
@@ -40,6 +45,21 @@ type ExplainedMember struct {
 	Joined     time.Time `json:"joined,omitzero"`
 	// Awaited says that the group cannot go on without it: in PreparingRebalance it has not joined again, in CompletingRebalance it is the leader, whose assignment is missing.
 	Awaited bool `json:"awaited"`
+	// Epoch and Pending are set in consumer and streams groups. Pending is nil if the member has
+	// exactly its target assignment.
+	Epoch   int32              `json:"epoch,omitempty"`
+	Pending *PendingAssignment `json:"pending,omitempty"`
+}
+
+// PendingAssignment is what separates a member from its target assignment, as names of partitions
+// ("orders-3") or of tasks ("0_1").
+type PendingAssignment struct {
+	// Revoking is what the member was told at Since to give up. It is removed at Deadline.
+	Revoking []string  `json:"revoking,omitempty"`
+	Since    time.Time `json:"since,omitzero"`
+	Deadline time.Time `json:"deadline,omitzero"`
+	// Awaiting is what the member has yet to be given.
+	Awaiting []string `json:"awaiting,omitempty"`
 }
 
 // ExplainedRebalance is one rebalance.
