@@ -20,7 +20,8 @@ func newClusterHealth(to *connection) *cobra.Command {
 		Short: "Report a lost quorum, down nodes, and offline, under-replicated or corrupt partitions",
 		Long: `Report a lost metadata quorum, nodes that are down or drained, and partitions that are offline,
 under-replicated, corrupt or not being compacted. Each finding names the next step, or estimates
-the time left. Without findings the command prints "all is well".
+the time left. Without findings the command prints "all is well". Notices, such as the features
+that wait for "ottla cluster finalize", follow that line and do not count as findings.
 
 The exit code is 0 whenever the cluster could be examined. With --check or --wait it is 0 only if
 all is well, and 1 otherwise.`,
@@ -37,8 +38,8 @@ all is well, and 1 otherwise.`,
 			if err == nil {
 				err = printFindings(c, &out, findings)
 			}
-			if err == nil && len(findings) > 0 && (check || c.Flags().Changed("wait")) {
-				err = errors.New("the cluster is not healthy: " + count(int64(len(findings)), "finding"))
+			if problems := admin.Problems(findings); err == nil && problems > 0 && (check || c.Flags().Changed("wait")) {
+				err = errors.New("the cluster is not healthy: " + count(int64(problems), "finding"))
 			}
 			if err != nil && timeout > 0 {
 				return fmt.Errorf("gave up waiting after %s: %w", timeout, err)
@@ -57,7 +58,7 @@ func printFindings(c *cobra.Command, out *output, findings []admin.Finding) erro
 	if out.json() {
 		return out.value(c, findings)
 	}
-	if len(findings) == 0 {
+	if admin.Problems(findings) == 0 {
 		fmt.Fprintln(c.OutOrStdout(), "all is well: every partition has a leader, and all its replicas are in sync")
 	}
 	for _, f := range findings {

@@ -36,6 +36,12 @@ func RaiseFormat(v *image.Image) []*record.Record {
 	if level <= v.MetadataLevel() || len(v.Brokers())+len(v.Controllers()) == 0 {
 		return nil
 	}
+	return raiseTo(v, level)
+}
+
+// raiseTo returns the records that raise ottla.metadata to level, followed by those of the features
+// that come with the new levels.
+func raiseTo(v *image.Image, level int16) []*record.Record {
 	rs := []*record.Record{record.Of(&record.FeatureLevel{Name: record.Feature, Level: int32(level)})}
 	for _, f := range dependentFeatures {
 		if v.MetadataLevel() < f.metadataLevel && f.metadataLevel <= level && v.Feature(f.name) < f.level {
@@ -43,6 +49,16 @@ func RaiseFormat(v *image.Image) []*record.Record {
 		}
 	}
 	return rs
+}
+
+// requiredLevel returns the level of ottla.metadata that a level of another feature needs.
+func requiredLevel(feature string, level int16) int16 {
+	for _, f := range dependentFeatures {
+		if f.name == feature && 0 < level && level <= f.level {
+			return f.metadataLevel
+		}
+	}
+	return record.MinLevel
 }
 
 // commonLevel returns the highest level of a feature, up to limit, that all registered nodes support.

@@ -17,23 +17,36 @@ const (
 	unsafeDowngrade = 3
 )
 
-// updateFeatures decides key 57: all updates or none; of a feature that is named twice the last counts. Before version 1 a flag stands for the kind of the change.
+// updateFeatures decides key 57: all updates or none. If a feature is named twice, the last counts.
+// Raising ottla.metadata finalizes an upgrade, so it also turns on the features that come with the new
+// levels, unless the request names them.
 func (d *decision) updateFeatures(req *kmsg.UpdateFeaturesRequest) (Outcome, error) {
 	resp := req.ResponseKind().(*kmsg.UpdateFeaturesResponse)
 	last := make(map[string]int, len(req.FeatureUpdates))
 	for n := range req.FeatureUpdates {
 		last[req.FeatureUpdates[n].Feature] = n
 	}
+	metadataLevel := d.view.MetadataLevel() // as it will be if the request succeeds
+	if n, named := last[record.Feature]; named {
+		metadataLevel = max(metadataLevel, req.FeatureUpdates[n].MaxVersionLevel)
+	}
 	for n := range req.FeatureUpdates {
 		u := &req.FeatureUpdates[n]
 		if last[u.Feature] != n {
 			continue
 		}
-		if err := d.updateFeature(u, kindOf(req.Version, u)); err != nil {
+		if err := d.updateFeature(u, kindOf(req.Version, u), metadataLevel); err != nil {
 			d.records = nil
 			err = protocol.Errorf(kerr.InvalidUpdateVersion, "The update failed for all features since the following feature had an error: %s", *protocol.ErrorMessage(err))
 			resp.ErrorCode, resp.ErrorMessage = protocol.ErrorCode(err), protocol.ErrorMessage(err)
 			return d.outcome(resp, false)
+		}
+	}
+	for _, r := range raiseTo(d.view, metadataLevel) {
+		if f := r.GetFeatureLevel(); f.Name != record.Feature {
+			if _, named := last[f.Name]; !named {
+				d.records = append(d.records, r)
+			}
 		}
 	}
 	if req.Version < 2 {
@@ -58,7 +71,7 @@ func kindOf(version int16, u *kmsg.UpdateFeaturesRequestFeatureUpdate) int8 {
 }
 
 // updateFeature adds the record of one update; an error is Kafka's words for what is wrong with it.
-func (d *decision) updateFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, kind int8) error {
+func (d *decision) updateFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, kind int8, metadataLevel int16) error {
 	level, now := u.MaxVersionLevel, d.view.Feature(u.Feature)
 	_, known := Supported()[u.Feature]
 	lowest := int16(0) // that a downgrade can reach
@@ -93,6 +106,9 @@ func (d *decision) updateFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, kin
 			why = "Unsafe metadata downgrade is not supported in this version."
 		}
 		return protocol.Errorf(kerr.InvalidUpdateVersion, "Unsupported %s downgrade from %d to %d. %s", u.Feature, now, level, why)
+	case level > now && metadataLevel < requiredLevel(u.Feature, level):
+		return refuse(fmt.Sprintf("%s could not be set to %d because it depends on %s level %d. "+
+			"Run `ottla cluster finalize`.", u.Feature, level, record.Feature, requiredLevel(u.Feature, level)))
 	case level != now:
 		d.records = append(d.records, record.Of(&record.FeatureLevel{Name: u.Feature, Level: int32(level)}))
 	}

@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"ottla/controller"
+	"ottla/controller/decide"
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/log"
@@ -38,7 +39,8 @@ func (j *job) seedQuorum(ctx context.Context) (err error) {
 		return err
 	}
 	c, err := controller.Open(controller.Options{Log: quorumLog, FS: j.fs, Dir: filepath.Join(j.Data, stagingDir),
-		NodeID: j.meta.NodeID, ClusterID: j.meta.ClusterID, Founding: records, Logger: j.Logger})
+		NodeID: j.meta.NodeID, ClusterID: j.meta.ClusterID, Founding: records, Logger: j.Logger,
+		Features: decide.Founding()})
 	if err != nil {
 		return err
 	}

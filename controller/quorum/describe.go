@@ -36,6 +36,7 @@ func (q *Machine) describe() *kmsg.DescribeQuorumResponse {
 	if g.votersChanging(q.wantedVoters()) {
 		resp.UnknownTags.Set(protocol.VotersChangingTag, nil)
 	}
+	q.describeUpgrade(resp)
 	return resp
 }
 

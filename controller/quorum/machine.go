@@ -75,6 +75,7 @@ type Machine struct {
 	review     review
 	sessions   sessions
 	mutations  *quota.Buckets
+	finalizeAt time.Time // when an upgrade is finalized automatically; zero: no time is set
 
 	arrangement arrangement
 	uncleanDue  bool // an unclean leader election may have become possible
@@ -219,6 +220,7 @@ func (q *Machine) Ready(now time.Time) (Ready, error) {
 		q.askQuestions()
 		q.keepSessions()
 		q.fenceExpired()
+		q.reviewUpgrade()
 		q.decideWaiting()
 		q.electUnclean()
 		q.askConfirmation()
@@ -243,7 +245,7 @@ func (q *Machine) Deadline() (first time.Time) {
 	if q.turn.rest {
 		return q.now
 	}
-	for _, at := range []time.Time{q.tick, q.sessionsEnd(), q.arrangeAt()} {
+	for _, at := range []time.Time{q.tick, q.sessionsEnd(), q.arrangeAt(), q.finalizeAt} {
 		if first.IsZero() || !at.IsZero() && at.Before(first) {
 			first = at
 		}

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"ottla/controller/decide"
 	"ottla/controller/image"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -28,7 +27,7 @@ type review struct {
 	due bool   // something was registered or has changed since
 }
 
-// reviewMembers proposes the next change of the members, if one is due, and the level of the records' format that all nodes read by now. It is for a leader with Options.Govern.
+// reviewMembers proposes the next change of the members, if one is due. It is for a leader with Options.Govern.
 func (q *Machine) reviewMembers() {
 	if !q.o.Govern || !q.mayDecide() || q.changing() || q.ending() {
 		return
@@ -38,11 +37,6 @@ func (q *Machine) reviewMembers() {
 		return
 	}
 	q.review = review{at: q.ticks}
-	if rs := decide.RaiseFormat(q.speculative); len(rs) > 0 {
-		if err := q.propose(pending{}, rs); err != nil {
-			q.o.Logger.Warn("failed to raise the ottla.metadata feature level", "error", err)
-		}
-	}
 	q.storeMissingDefaults()
 	if changes := plan(q.Status(), q.committed.Controllers(), q.wantedVoters()); len(changes) > 0 {
 		q.ChangeMembers(changes, func(err error) {

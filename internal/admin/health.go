@@ -26,6 +26,7 @@ const (
 	KindUncompacted    = "uncompacted"     // compaction of a replica fails
 	KindDrained        = "drained"         // a broker is drained
 	KindDecommissioned = "decommissioned"  // a broker is being decommissioned
+	KindNotFinalized   = "not_finalized"   // a notice: features of a new version wait for finalization
 )
 
 // Finding is one problem in a cluster, or one operation in progress.
@@ -37,6 +38,18 @@ type Finding struct {
 	SecondsLeft *float64 `json:"seconds_left"`
 	// Message states the problem, its effect and the next step.
 	Message string `json:"says"`
+	// Notice marks a finding that does not make the cluster unhealthy.
+	Notice bool `json:"notice,omitempty"`
+}
+
+// Problems counts the findings that are not notices.
+func Problems(findings []Finding) (n int) {
+	for _, f := range findings {
+		if !f.Notice {
+			n++
+		}
+	}
+	return n
 }
 
 // Seeds says how to reach a cluster. The health check makes its own clients, one for each node
@@ -46,7 +59,7 @@ type Seeds struct {
 	Options   []kgo.Opt // for every client, apart from its seed brokers and context
 }
 
-// CheckHealth returns the cluster's problems, the most severe first; none if all is well. Without
+// CheckHealth returns the cluster's problems, the most severe first, and then notices. Without
 // a metadata quorum that is the only finding, because all other metadata is then out of date.
 func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 	entry, err := seeds.firstToAnswer(ctx)
@@ -80,19 +93,24 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 	if err != nil {
 		return nil, err
 	}
+	upgrade, err := l.pendingUpgrade(ctx, via.client, quorum.state)
+	if err != nil {
+		return nil, err
+	}
 	return slices.Concat(
 		quorum.findings, l.offlinePartitions(), l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
 		l.unreachableBrokers(), l.corruptReplicas(), copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
+		upgrade,
 	), ctx.Err()
 }
 
-// AwaitHealthy repeats CheckHealth until it returns neither findings nor an error, or until timeout
+// AwaitHealthy repeats CheckHealth until it returns neither problems nor an error, or until timeout
 // has passed, and returns the last result. A check that has begun runs to its end.
 func AwaitHealthy(ctx context.Context, seeds Seeds, timeout time.Duration) ([]Finding, error) {
 	for deadline := time.Now().Add(timeout); ; {
 		findings, err := CheckHealth(ctx, seeds)
 		left := time.Until(deadline)
-		if err == nil && len(findings) == 0 || left <= 0 {
+		if err == nil && Problems(findings) == 0 || left <= 0 {
 			return findings, err
 		}
 		if err := sleepFor(ctx, min(pollInterval, left)); err != nil {

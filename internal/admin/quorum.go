@@ -24,6 +24,7 @@ type Quorum struct {
 
 	addresses map[int32]string // of the controllers that the leader lists
 	changing  bool             // the quorum does not have its intended voters yet
+	upgrade   []byte           // the value of protocol.UpgradeTag; nil without one
 }
 
 // QuorumReplica is one node's copy of the metadata log.
@@ -59,7 +60,14 @@ func describeQuorum(ctx context.Context, r kmsg.Requestor) (*Quorum, error) {
 		return nil, fmt.Errorf("describe quorum: %w", err)
 	}
 	q := newQuorum(&resp.Topics[0].Partitions[0], resp.Nodes)
-	resp.UnknownTags.Each(func(tag uint32, _ []byte) { q.changing = q.changing || tag == protocol.VotersChangingTag })
+	resp.UnknownTags.Each(func(tag uint32, value []byte) {
+		switch tag {
+		case protocol.VotersChangingTag:
+			q.changing = true
+		case protocol.UpgradeTag:
+			q.upgrade = value
+		}
+	})
 	return q, nil
 }
 
