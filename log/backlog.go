@@ -4,7 +4,6 @@ import (
 	"context"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 )
 
@@ -32,24 +31,11 @@ const (
 	idleAfter = 100 * time.Millisecond
 )
 
-// giveWay is the rest after work that nobody waits for and that has had the disk for so long, until now. Beside producers, few of whose records are to meet such work, it is long, and begins when those of others are over:
-// moves and removals have one share of the disk together.
-func (b *backlog) giveWay(took time.Duration, now time.Time) time.Duration {
-	if now.Sub(b.flusher.origin) >= time.Duration(b.busyUntil.Load()) {
-		return min(4*took, longestMovingRest)
-	}
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	rest := min(max(b.rested.Sub(now), 0), longestMovingRest) + min(39*took, longestMovingRest)
-	b.rested = now.Add(rest)
-	return rest
-}
-
 // rest is how long the disk is left to others after a flush of so many bytes, which took from began until now.
 func (b *backlog) rest(g Lag, bytes int64, began, now time.Time) time.Duration {
 	took := now.Sub(began)
 	if g == Moving {
-		return b.giveWay(took, now)
+		return b.flusher.latency.moveRest(took, int64(now.Sub(b.flusher.origin)))
 	}
 	// By the clock, not flush by flush: a sleep of a millisecond may take two, and the next records may be late.
 	rest := min(max(b.shared.Sub(began), -oversleep)+took/2, longestRest)
@@ -67,14 +53,12 @@ type backlog struct {
 	flusher *flusher
 	wake    chan struct{} // one token: there is something to flush
 
-	busyUntil atomic.Int64 // see idleAfter; on the flusher's clock
-	due       time.Time    // run's: when all that was flushed for who returns would have been, at returnRate
-	shared    time.Time    // run's: when others will have had a third of the disk's time
+	due    time.Time // run's: when all that was flushed for who returns would have been, at returnRate
+	shared time.Time // run's: when others will have had a third of the disk's time
 
-	mu     sync.Mutex
-	open   bool // run takes logs; else the flusher's passes do it all
-	queue  []*Log
-	rested time.Time // when the last rest of giveWay is over
+	mu    sync.Mutex
+	open  bool // run takes logs; else the flusher's passes do it all
+	queue []*Log
 }
 
 // take takes a log that is due off the flusher's hands, if it is one of those.

@@ -99,13 +99,13 @@ func TestTheDiskRestsAfterOldRecords(t *testing.T) {
 		{"though sleeps take longer", Returning, true, 10 * ms, ms, 4 * ms},
 		{"a stalled disk", Returning, true, time.Minute, 0, 20 * ms},
 		{"in a hurry", Urgent, true, ms, 0, ms / 2},
-		{"a fifth of an idle disk", Moving, false, 2 * ms, 0, 8 * ms},
-		{"little beside producers", Moving, true, 2 * ms, 0, 78 * ms},
+		{"four fifths of an idle disk", Moving, false, 2 * ms, 0, ms / 2},
+		{"as much beside producers that do not suffer", Moving, true, 2 * ms, 0, ms / 2},
 		{"a stalled disk", Moving, true, time.Minute, 0, 200 * ms},
 	} {
 		b, now := &newFlusher(nil).behind, time.Now()
 		if c.producers {
-			b.busyUntil.Store(math.MaxInt64)
+			b.flusher.latency.lastFlush.Store(math.MaxInt64)
 		}
 		var rest time.Duration
 		for range 1000 {

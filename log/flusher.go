@@ -26,8 +26,9 @@ type flusher struct {
 	wake     chan struct{} // one token: something is due
 	alarm    *time.Timer   // gives that token at the earliest deadline
 
-	wanted atomic.Bool // somebody counts on Settle
-	behind backlog
+	wanted  atomic.Bool // somebody counts on Settle
+	behind  backlog
+	latency flushLatency
 
 	mu    sync.Mutex
 	queue []*Log // those whose flushAt is set
@@ -209,12 +210,13 @@ func (f *flusher) pass() {
 	f.due = slices.DeleteFunc(f.due, f.behind.take)
 	f.work = f.collect(f.due, f.work)
 	clear(f.due)
-	if len(f.work) > 0 {
-		f.behind.busyUntil.Store(f.after(idleAfter))
-	}
 	f.dir.redo.record(f.work)
 	f.dir.flush(f.work)
-	f.slow = time.Since(began) > holdUp
+	took := time.Since(began)
+	f.slow = took > holdUp
+	if len(f.work) > 0 {
+		f.latency.observe(took, int64(began.Sub(f.origin)+took))
+	}
 }
 
 // collect notes what there is to do for logs, in the memory of work.

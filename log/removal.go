@@ -127,10 +127,15 @@ func nextPiece(last int64, took, ago time.Duration) int64 {
 	return min(max(last*int64(pieceTime)/int64(took), vfs.SmallPiece), vfs.LargePiece)
 }
 
-// pause is that after a piece which has taken so long, until now.
+// pause is the rest after a piece that took so long. A removal gets a fifth of an idle disk's time,
+// and a fortieth beside producers.
 func (r removal) pause(took time.Duration, now time.Time) time.Duration {
 	if now.Sub(r.due) >= removalLate {
 		return removalPause
 	}
-	return max(removalPause, r.dir.flusher.behind.giveWay(took, now))
+	rest := 4 * took
+	if f := r.dir.flusher; f.latency.busy(int64(now.Sub(f.origin))) {
+		rest = 39 * took
+	}
+	return min(max(rest, removalPause), longestMovingRest)
 }

@@ -34,14 +34,6 @@ func TestPiecesAreWhatTheDiskFreesInAMoment(t *testing.T) {
 // busyDirectory is one that producers use.
 func busyDirectory() *directory {
 	d := &directory{flusher: newFlusher(nil)}
-	d.flusher.behind.busyUntil.Store(math.MaxInt64)
+	d.flusher.latency.lastFlush.Store(math.MaxInt64)
 	return d
-}
-
-func TestMovesAndRemovalsShareTheDisk(t *testing.T) {
-	d, now := busyDirectory(), time.Now()
-	move := d.flusher.behind.rest(Moving, 1, now.Add(-pieceTime), now)
-	if pause := (removal{due: now, dir: d}).pause(pieceTime, now); pause != 2*move {
-		t.Errorf("a move rests for %v, a removal beside it for %v", move, pause)
-	}
 }

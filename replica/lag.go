@@ -37,8 +37,13 @@ func (f *follow) lag(o *peer.Portion) log.Lag {
 
 // isSpare tells whether a broker's replica is a new one that nobody misses: without it as many are in sync as there are to be. One in the place of a broker that has died is missed.
 func isSpare(state *image.Partition, broker protocol.BrokerID) bool {
+	return isCopy(state, broker) && isCalmMove(state)
+}
+
+// isCalmMove reports whether a partition is being reassigned and has a full ISR meanwhile.
+func isCalmMove(state *image.Partition) bool {
 	r := state.Reassignment
-	return isCopy(state, broker) && r != nil && len(state.ISR) >= len(state.Replicas)-len(r.Removing)
+	return r != nil && len(state.ISR) >= len(state.Replicas)-len(r.Removing)
 }
 
 // The copies of a reassignment begin in so many steps, so far apart: each makes a folder and fetches a portion before any rest paces it, and all nodes hear of them at one moment.

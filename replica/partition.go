@@ -26,12 +26,13 @@ type Partition struct {
 	past    protocol.LeaderEpoch   // the newest that an earlier process of this broker may have led in, -1 if there is none: this one does not, as it may have lost what that one had
 
 	// Read without mu, changed under it.
-	epoch atomic.Int32 // the leader epoch that this broker leads in; -1: it does not lead
-	since atomic.Int32 // the first of the epochs that it has led in up to this one, without a break; changed before epoch
-	begun atomic.Bool  // the log is loaded and the high watermark known: at the first use of a leadership
-	short atomic.Bool  // the in-sync set is smaller than min.insync.replicas
-	paced atomic.Bool  // it is copied slowly
-	own   atomic.Bool  // and that at the cluster's own rate
+	epoch  atomic.Int32 // the leader epoch that this broker leads in; -1: it does not lead
+	since  atomic.Int32 // the first of the epochs that it has led in up to this one, without a break; changed before epoch
+	begun  atomic.Bool  // the log is loaded and the high watermark known: at the first use of a leadership
+	short  atomic.Bool  // the in-sync set is smaller than min.insync.replicas
+	paced  atomic.Bool  // it is copied slowly
+	moving atomic.Bool  // it is being reassigned, and has enough in-sync replicas without the new ones
+	own    atomic.Bool  // and that at the cluster's own rate
 	// unclean is the leader epoch that began without anybody who has to have what is committed; -1: none did.
 	unclean atomic.Int32
 	high    atomic.Int64 // high watermark
@@ -114,6 +115,7 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 	p.durable.Store(t.log.Durable)
 	p.member.Store(slices.Contains(state.ISR, me))
 	p.spare = isSpare(state, me)
+	p.moving.Store(isCalmMove(state))
 	free := p.paced.Swap(p.pacedAs(state, &t)) && !p.paced.Load()
 	if p.begun.Load() {
 		p.sync.local = p.end() // the other kind of end may be lower; the high watermark stays

@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/controller/image"
@@ -79,6 +80,10 @@ func minTime(a, b time.Time) time.Time {
 type throttles struct {
 	in, out pace
 	own     pace // of what the cluster copies by itself; only followers go by it
+
+	// backOffUntil is when the leader may read the next chunk for a reassignment without a throttle.
+	// It is in the future only while producers' flushes are slower than usual.
+	backOffUntil atomic.Pointer[time.Time]
 
 	mu    sync.Mutex
 	held  []*place
@@ -169,11 +174,11 @@ func (l *link) hold(f *follow, at time.Time) {
 // holds lets a follower wait that has had its share; whoever is in sync never waits. True: it is offered again by itself.
 func (s *Subscription) holds(at *place) bool {
 	p := at.part
-	if p == nil || !p.paced.Load() || !p.lacks(s.broker) {
+	if p == nil || !p.paced.Load() && !p.moving.Load() || !p.lacks(s.broker) {
 		return false
 	}
 	t := &s.manager.throttles
-	until := t.out.held(time.Now())
+	until := t.nextChunk(p, time.Now())
 	if until.IsZero() {
 		return false
 	}
@@ -190,10 +195,27 @@ func (s *Subscription) holds(at *place) bool {
 	return true
 }
 
-// sent counts what goes to a follower that the throttle is for.
+// nextChunk is when the leader may send more of p to a follower outside the ISR, or zero for now.
+func (t *throttles) nextChunk(p *Partition, now time.Time) time.Time {
+	if p.paced.Load() {
+		return t.out.held(now)
+	}
+	if until := t.backOffUntil.Load(); until != nil && until.After(now) {
+		return *until
+	}
+	return time.Time{}
+}
+
+// sent accounts for bytes that the leader has sent to a follower outside the ISR.
 func (p *Partition) sent(to protocol.BrokerID, bytes int) {
-	if bytes > 0 && p.paced.Load() && p.lacks(to) {
-		p.manager.throttles.out.took(bytes, time.Now())
+	paced, t := p.paced.Load(), &p.manager.throttles
+	if bytes == 0 || !paced && !p.moving.Load() || !p.lacks(to) {
+		return
+	}
+	if paced {
+		t.out.took(bytes, time.Now())
+	} else if pause := p.log.CopyPause(); pause > 0 {
+		t.backOffUntil.Store(new(time.Now().Add(pause)))
 	}
 }
 

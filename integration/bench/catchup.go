@@ -129,6 +129,7 @@ type watched struct {
 	*cluster
 	admin          *kadm.Client
 	filled, steady string
+	recordBytes    int // of the steady producer; 0 means steadyBytes
 }
 
 // lookAtTopics is the pause between two looks at who is in sync. The client answers from memory for as long, and would for five seconds.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"sync"
@@ -47,7 +48,7 @@ func (w watched) produceWhile(ctx context.Context, f func() error) (*latencies, 
 	}
 	done := make(chan error, 1)
 	go func() { done <- f() }()
-	value, l := encodeBatch(steadyBytes)[:steadyBytes], &latencies{}
+	value, l := encodeBatch(steadyBytes)[:cmp.Or(w.recordBytes, steadyBytes)], &latencies{}
 	for due, n := time.Now(), 0; ; due, n = due.Add(steadyEvery), n+1 {
 		select {
 		case err := <-done:

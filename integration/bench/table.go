@@ -147,6 +147,13 @@ var ownClusterWorkloads = []workload{
 		unit: "GB", variants: ottlaOnly, cold: true,
 		run: catchUp{bytes: 5e9, partitions: 12}.run,
 	},
+	{
+		name: "move",
+		what: "2 GB are reassigned at the default pace beside a producer of 1 MB/s; " +
+			"target: a third of the disk's write rate",
+		unit: "GB", variants: ottlaOnly, cold: true,
+		run: move{bytes: 2e9, partitions: 12}.run,
+	},
 }
 
 // replicatedWorkloads share a three-node cluster of each broker. Their topics have 6 partitions,

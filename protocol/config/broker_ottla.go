@@ -17,10 +17,10 @@ var ottlaRows = []row{
 	{"ottla.memory.budget.bytes", Long, "268435456", ReadOnly, applied, atLeast(1 << 20),
 		"Bytes of requests that the node holds in memory at a time. At the limit, connections wait before they " +
 			"are read. If it is not set, a container's memory limit can lower it."},
-	{"ottla.balance.bytes.per.second", Long, "50000000", ClusterWide, applied, atLeast(1),
+	{"ottla.balance.bytes.per.second", Long, maxInt64, ClusterWide, applied, atLeast(1),
 		"Maximum bytes per second that a broker copies for automatic reassignments: when nodes join or leave, and " +
-			"for balancing. If it is not set, copying also slows down while producers use the disk. Manual " +
-			"reassignments have their own throttles."},
+			"for balancing. If it is not set, copying takes most of the disk's time and backs off as producers' " +
+			"latency rises. Manual reassignments have their own throttles."},
 	{"ottla.balance.enable", Boolean, "true", ClusterWide, applied, nil,
 		"Moves replicas and leaderships away from brokers with more than their share, a few at a time. 'ottla " +
 			"cluster balance --dry-run' shows what would move."},
