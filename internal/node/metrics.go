@@ -15,7 +15,9 @@ import (
 	"ottla/group/txn"
 	"ottla/log"
 	"ottla/protocol"
+	"ottla/protocol/config"
 	"ottla/protocol/server"
+	"ottla/protocol/telemetry"
 	"ottla/replica"
 )
 
@@ -55,6 +57,15 @@ func (m *metrics) handler() http.Handler {
 // showLag adds the consumer lag of a coordinator's groups.
 func (m *metrics) showLag(c *group.Coordinator) {
 	m.registry.MustRegister(group.LagCollector{Coordinator: c})
+}
+
+// showClientMetrics adds what clients push to the returned manager.
+func (m *metrics) showClientMetrics(v config.Values) *telemetry.Manager {
+	manager := telemetry.NewManager(telemetry.Limits{
+		MaxBytes: int(v.Int("telemetry.max.bytes")), MaxSeries: int(v.Int("ottla.telemetry.max.series")),
+	})
+	m.registry.MustRegister(manager)
+	return manager
 }
 
 // showPartitions adds the cluster's partition counts by state, which each scrape takes from the image.

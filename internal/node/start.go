@@ -231,7 +231,7 @@ func (n *Node) openHandlers(context.Context) error {
 		partitions := leaders{n.replicas}
 		o.Partitions, o.Nodes.Subscribe = partitions, partitions.subscribe
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
-		o.Explainer = explainer{n.groups}
+		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
 	}
 	if n.has(protocol.RoleController) {
 		o.Metadata, o.Nodes.Raft = n.controller, peers.DeliverRaft

@@ -34,6 +34,6 @@ var operationRows = []row{
 		"How much is measured: INFO, DEBUG or TRACE."},
 	{"metrics.sample.window.ms", Long, "30000", ReadOnly, inert, atLeast(1),
 		"Length of one sample of a metric. Milliseconds."},
-	{"telemetry.max.bytes", Int, "1048576", ReadOnly, inert, atLeast(1),
+	{"telemetry.max.bytes", Int, "1048576", ReadOnly, applied, atLeast(1),
 		"Largest push of client metrics (KIP-714) that is accepted, in bytes."},
 }

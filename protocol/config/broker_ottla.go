@@ -17,6 +17,8 @@ var ottlaRows = []row{
 	{"ottla.memory.budget.bytes", Long, "268435456", ReadOnly, applied, atLeast(1 << 20),
 		"Bytes of requests that the node holds in memory at a time. At the limit, connections wait before they " +
 			"are read. If it is not set, a container's memory limit can lower it."},
+	{"ottla.telemetry.max.series", Int, "50000", ReadOnly, applied, atLeast(0),
+		"Maximum series of client metrics that a node exports. Further ones are dropped and counted."},
 	{"ottla.balance.bytes.per.second", Long, maxInt64, ClusterWide, applied, atLeast(1),
 		"Maximum bytes per second that a broker copies for automatic reassignments: when nodes join or leave, and " +
 			"for balancing. If it is not set, copying takes most of the disk's time and backs off as producers' " +

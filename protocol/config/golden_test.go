@@ -17,6 +17,7 @@ var differences = map[string]string{
 	"broker ottla.memory.budget.bytes":                      "ours",
 	"broker ottla.quorum.voters":                            "ours",
 	"broker ottla.balance.enable":                           "ours",
+	"broker ottla.telemetry.max.series":                     "ours",
 	"broker ottla.balance.bytes.per.second":                 "ours",
 	"broker ottla.decommissioned":                           "ours",
 	"broker ottla.balance.not.before.ms":                    "ours",

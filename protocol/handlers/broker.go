@@ -15,6 +15,7 @@ import (
 	"ottla/protocol/config"
 	"ottla/protocol/quota"
 	"ottla/protocol/session"
+	"ottla/protocol/telemetry"
 )
 
 // Partitions finds the partitions that this broker leads.
@@ -152,6 +153,8 @@ type Options struct {
 	Audit        *audit.Log // nil: nothing is audited
 	Purgatory    *purgatory.Purgatory
 	Sessions     *session.Cache
+	// Telemetry keeps the metrics that clients push; nil: their keys are not served.
+	Telemetry *telemetry.Manager
 	// Quotas remembers what clients have used; nil: one as Kafka's defaults say.
 	Quotas *quota.Keeper
 	// Settings are this broker's own configs as they are in force now, without a topic's override; never older than Controller.Image.

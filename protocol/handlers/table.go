@@ -78,6 +78,8 @@ func table() []row {
 		api(upTo(0, 0), everywhere, firstFrame, later, asks(onCluster(protocol.OpAlter)), unregisterBroker),
 		api(upTo(0, 0), everywhere, adminFrame, later, asks(onTransactionalID(protocol.OpDescribe), onTopic(protocol.OpDescribe)), describeTransactions).when(hasTransactions),
 		api(upTo(0, 2), everywhere, adminFrame, later, asks(onTransactionalID(protocol.OpDescribe)), listTransactions).when(hasTransactions),
+		api(upTo(0, 0), everywhere, firstFrame, now, open("any client"), getTelemetrySubscriptions).when(hasTelemetry),
+		api(upTo(0, 0), everywhere, metadataFrame, now, open("any client"), pushTelemetry).when(hasTelemetry),
 		api(upTo(0, 1), everywhere, adminFrame, now, asks(onCluster(protocol.OpDescribeConfigs)), listConfigResources).when(hasBroker),
 		api(upTo(0, 0), everywhere, metadataFrame, now, asks(onTopic(protocol.OpDescribe)), describeTopicPartitions).when(hasBroker),
 		api(upTo(0, 1), everywhere, firstFrame, later, asks(onCluster(protocol.OpAlter)), addRaftVoter),
