@@ -29,6 +29,7 @@ type Call struct {
 	ClientID      string    // interned per connection
 	Body          []byte    // after the header; aliases the frame: valid and mutable until Dispatch returns
 	Received      time.Time // when the frame was complete
+	Raw           bool      // Body is a whole frame, and the reply gets no header: see Conn.SetRawFrames
 	Conn          *Conn
 	Reply         Reply // fill in, then Done
 	Scratch       any   // the handler's own: the server does not look at it
@@ -218,7 +219,7 @@ func (c *Call) letGo() {
 // reset makes the slot ready for another request; Conn and Scratch stay. The caller holds the connection's lock; the last reply was reset when it had left.
 func (c *Call) reset() {
 	c.Body, c.finisher, c.closeErr = nil, nil, nil
-	c.answer, c.size = undecided, 0
+	c.answer, c.size, c.Raw = undecided, 0, false
 	c.returned, c.woken, c.finished = false, false, false
 }
 

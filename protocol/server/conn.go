@@ -20,7 +20,9 @@ type Conn struct {
 	server   *Server
 	nc       net.Conn        // as it was accepted: addresses, and bytes where raw is nil
 	socket   socket          // nc, until the connection enters the lobby; the reader's, for others guarded by mu
-	raw      syscall.RawConn // of socket, if it is plain TCP; nil else. Guarded likewise
+	raw      syscall.RawConn // of socket, if it is TCP; nil else. Guarded likewise
+	tls      *tlsStream      // nil on a plaintext listener
+	login    login
 	ip       netip.Addr
 	listener string
 	id       uint64
@@ -92,6 +94,16 @@ func newConn(s *Server, nc net.Conn, listener string) *Conn {
 	return c
 }
 
+// secure applies the listener's options to a new connection.
+func (c *Conn) secure(o *ListenerOptions) {
+	c.login.required = o.LoginRequired
+	c.login.pending.Store(o.LoginRequired)
+	if o.TLS != nil {
+		c.tls = newTLSStream(c.nc, o.TLS)
+		c.out.tls = c.tls
+	}
+}
+
 // ID tells connections of one server apart.
 func (c *Conn) ID() uint64 { return c.id }
 
@@ -151,9 +163,14 @@ func (c *Conn) Metadata() any {
 func (c *Conn) SetMetadata(m any) { c.metadata.Store(&m) }
 
 // run is the connection's goroutine.
-func (c *Conn) run() {
+func (c *Conn) run(listener *ListenerOptions) {
 	accepted := time.Now()
-	err := c.readLoop()
+	err := c.handshake(listener)
+	if err == nil {
+		c.startLoginDeadline()
+		err = c.readLoop()
+		c.stopLoginDeadline()
+	}
 	c.in.drop(c)
 	if c.OnProbation() {
 		c.server.pause(context.Background(), c.early-time.Since(accepted))
@@ -161,6 +178,7 @@ func (c *Conn) run() {
 	if errors.As(err, new(*closeError)) || errors.Is(err, ErrShutdown) {
 		c.drain()
 	}
+	c.sendCloseNotify()
 	c.kill(err)
 	c.tellPeerEnded()
 	c.bury()
@@ -309,7 +327,8 @@ func (c *Conn) logEnd() {
 	cause := c.cause
 	c.mu.Unlock()
 	for _, normal := range []error{
-		io.EOF, net.ErrClosed, errIdle, ErrShutdown, ErrStarting, syscall.ECONNRESET, syscall.EPIPE,
+		io.EOF, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE,
+		errIdle, errHandshake, ErrShutdown, ErrStarting,
 	} {
 		if cause == nil || errors.Is(cause, normal) {
 			return

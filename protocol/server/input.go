@@ -155,6 +155,14 @@ func (in *input) adapt(n int) {
 	}
 }
 
+// readSocket reads without waiting, and decrypts if the connection uses TLS.
+func (c *Conn) readSocket(fd int, b []byte) (int, error) {
+	if c.tls != nil {
+		return c.tls.read(fd, b)
+	}
+	return unix.Read(fd, b)
+}
+
 // readReady is the callback of RawConn.Read: it reads what there is; if that is nothing, it gives the buffer back and has the runtime wait, unless atOnce.
 func (c *Conn) readReady(fd uintptr) bool {
 	in := &c.in
@@ -168,7 +176,7 @@ func (c *Conn) readReady(fd uintptr) bool {
 		in.take(c)
 	}
 	for {
-		n, err := unix.Read(int(fd), in.buf.b[in.have:in.limit])
+		n, err := c.readSocket(int(fd), in.buf.b[in.have:in.limit])
 		switch {
 		case err == unix.EINTR:
 		case err == unix.EAGAIN:

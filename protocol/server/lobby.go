@@ -26,7 +26,8 @@ const patientCalls = 2
 
 // enterLobby moves a connection whose calls are patient to the lobby, unless somebody writes to it at the moment. It runs on the reader's goroutine, between passes.
 func (c *Conn) enterLobby() {
-	if c.in.patient < patientCalls || c.patient != nil || c.raw == nil || !c.server.lobby.patience.Worthwhile() {
+	if c.in.patient < patientCalls || c.patient != nil || c.raw == nil || c.login.pending.Load() ||
+		!c.server.lobby.patience.Worthwhile() {
 		return
 	}
 	s, err := c.server.lobby.adopt(c.raw)

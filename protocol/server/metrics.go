@@ -23,6 +23,7 @@ type Metrics struct {
 	requestMemory prometheus.Gauge
 	replyMemory   prometheus.Gauge
 	throttled     prometheus.Counter
+	handshakes    prometheus.Counter
 
 	keys [knownKeys + 1]atomic.Pointer[keyMetrics] // resolved once: no label look-up per request
 }
@@ -76,8 +77,13 @@ func NewMetrics(reg prometheus.Registerer) *Metrics {
 			Name: "ottla_throttled_requests_total",
 			Help: "Requests that were throttled by a client quota.",
 		}),
+		handshakes: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "ottla_tls_handshake_failures_total",
+			Help: "TLS handshakes on Kafka listeners that failed or timed out.",
+		}),
 	}
-	reg.MustRegister(m.requests, m.latency, m.bytesIn, m.bytesOut, m.open, m.refused, m.requestMemory, m.replyMemory, m.throttled)
+	reg.MustRegister(m.requests, m.latency, m.bytesIn, m.bytesOut, m.open, m.refused, m.requestMemory, m.replyMemory,
+		m.throttled, m.handshakes)
 	return m
 }
 
@@ -152,6 +158,12 @@ func (m *Metrics) setRequestMemory(used int64) {
 func (m *Metrics) setReplyMemory(used int64) {
 	if m != nil {
 		m.replyMemory.Set(float64(used))
+	}
+}
+
+func (m *Metrics) handshakeFailed() {
+	if m != nil {
+		m.handshakes.Inc()
 	}
 }
 

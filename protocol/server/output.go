@@ -34,6 +34,7 @@ type output struct {
 	nc           net.Conn
 	socket       socket
 	raw          syscall.RawConn // nil: only nc.Write
+	tls          *tlsStream      // nil: plaintext
 	writeTimeout time.Duration
 	metrics      *Metrics
 	deadline     time.Time
@@ -60,7 +61,11 @@ type output struct {
 
 // sendAll sends the replies of the claimed calls; size is the sum of their sizes.
 func (o *output) sendAll(size int) error {
-	o.buf, o.have = takeBuffer(min(size, gatherSize)), 0
+	gather := gatherSize
+	if o.tls != nil {
+		gather = sealAtMost // every range is copied, so larger writes pay
+	}
+	o.buf, o.have = takeBuffer(min(size, gather)), 0
 	o.begun, o.sent, o.total = time.Now(), 0, size
 	defer func() {
 		o.hold.blameless()
@@ -83,12 +88,7 @@ func (o *output) reply(call *Call) error {
 	if r.Len() > maxReply {
 		return fmt.Errorf("response of %d bytes for API key %d: %w", r.Len(), call.Key, errReplyTooLarge)
 	}
-	h := binary.BigEndian.AppendUint32(o.header[:0], uint32(r.Len()+4+flexibleSize(r)))
-	h = binary.BigEndian.AppendUint32(h, uint32(call.CorrelationID))
-	if r.flexible {
-		h = append(h, 0)
-	}
-	if err := o.run(h); err != nil {
+	if err := o.run(o.replyHeader(call)); err != nil {
 		return err
 	}
 	var body []byte
@@ -109,11 +109,17 @@ func (o *output) reply(call *Call) error {
 	return o.run(body[sent:])
 }
 
-func flexibleSize(r *Reply) int {
-	if r.flexible {
-		return 1
+// replyHeader returns the bytes that precede the body of a reply.
+func (o *output) replyHeader(call *Call) []byte {
+	h := o.header[:lengthSize]
+	if !call.Raw {
+		h = binary.BigEndian.AppendUint32(h, uint32(call.CorrelationID))
+		if call.Reply.flexible {
+			h = append(h, 0)
+		}
 	}
-	return 0
+	binary.BigEndian.PutUint32(h, uint32(len(h)-lengthSize+call.Reply.Len()))
+	return h
 }
 
 // maxReply is what the length of a frame can tell.
@@ -123,7 +129,7 @@ var errReplyTooLarge = errors.New("larger than the protocol's limit of 2 GiB")
 
 // run sends bytes, small ones gathered.
 func (o *output) run(b []byte) error {
-	if len(b) > copyUpTo {
+	if len(b) > copyUpTo && o.tls == nil {
 		if err := o.flush(true); err != nil {
 			return err
 		}
@@ -144,7 +150,7 @@ func (o *output) run(b []byte) error {
 
 // sendable is the descriptor of a range that sendfile is worth asking for: FD may cost its source something.
 func (o *output) sendable(r *sourceRange) (uintptr, bool) {
-	if o.raw == nil || r.size < sendfileFrom {
+	if o.raw == nil || o.tls != nil || r.size < sendfileFrom {
 		return 0, false
 	}
 	if b, ok := r.source.(bufferedSource); ok && r.size <= gatherSize && b.Buffered(r.pos) {
@@ -189,6 +195,14 @@ func (o *output) flush(more bool) error {
 
 func (o *output) write(b []byte, more bool) error {
 	o.metrics.sent(len(b))
+	if o.tls != nil {
+		return o.writeTLS(b, more)
+	}
+	return o.writeSocket(b, more)
+}
+
+// writeSocket sends b as it is.
+func (o *output) writeSocket(b []byte, more bool) error {
 	for len(b) > 0 {
 		if err := o.armDeadline(); err != nil {
 			return err

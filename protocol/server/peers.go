@@ -138,7 +138,7 @@ func (c *Conn) OnProbation() bool { return c.probation.Load() }
 func (c *Conn) maxFrame(key int16) int {
 	o := &c.server.o
 	switch {
-	case c.probation.Load():
+	case c.probation.Load() || c.login.pending.Load():
 		return min(o.MaxFrame(key), wire.MaxUnauthenticatedFrame)
 	case o.MaxPeerFrame != nil && c.peer.Load() != nil:
 		return o.MaxPeerFrame(key)

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"time"
 
@@ -79,6 +80,9 @@ func (c *Conn) frameSize(b []byte) (int, error) {
 		return 0, nil
 	}
 	length := int32(binary.BigEndian.Uint32(b))
+	if c.login.rawFrames {
+		return rawFrameSize(length)
+	}
 	if length < minLength {
 		return 0, fmt.Errorf("request size %d is too small for a Kafka request header", length)
 	}
@@ -95,6 +99,9 @@ func (c *Conn) frameSize(b []byte) (int, error) {
 
 // dispatch runs the first stage of one request.
 func (c *Conn) dispatch(frame []byte, received time.Time) error {
+	if c.login.rawFrames {
+		return c.dispatchRaw(frame, received)
+	}
 	h, body, err := wire.ParseHeader(frame)
 	if err != nil {
 		return err
@@ -148,19 +155,23 @@ func (c *Conn) read() (int, error) {
 			err = in.err
 		}
 		if c.patient != nil {
-			c.patient.drained = err == nil && in.have < in.limit
+			c.patient.drained = err == nil && in.have < in.limit && !c.tls.failed()
 		}
 		return in.n, err
 	}
+	var stream io.Reader = c.nc
+	if c.tls != nil {
+		stream = c.tls.conn
+	}
 	if in.buf == nil && in.headSize < peekSize {
-		n, err := c.nc.Read(in.head[in.headSize:])
+		n, err := stream.Read(in.head[in.headSize:])
 		in.headSize += n
 		return n, err
 	}
 	if in.buf == nil {
 		in.take(c)
 	}
-	n, err := c.nc.Read(in.buf.b[in.have:in.limit])
+	n, err := stream.Read(in.buf.b[in.have:in.limit])
 	in.have += n
 	return n, err
 }

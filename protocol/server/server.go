@@ -8,12 +8,14 @@
 //
 // A pass: read into a pooled buffer and dispatch every complete frame in it, as long as the socket has more, up to a bound; settle what the calls have left to be done
 // for all of them; send the finished replies with one call. Start reading at reader.go, then pass.go, ring.go and writer.go.
+//
+// A listener can require TLS (handshake.go, tlsstream.go) and a login (login.go). An idle TLS
+// connection keeps the record buffer of crypto/tls, which is as large as two of its largest records.
 package server
 
 import (
 	"context"
 	"errors"
-	"fmt"
 	"log/slog"
 	"math"
 	"net"
@@ -56,6 +58,9 @@ type Options struct {
 	MaxInFlight                             int // calls per connection whose replies have not left
 	// PatientPause is how long a client rests between two requests if it can be patient: who sends the next one sooner may wait for us.
 	PatientPause time.Duration
+	// HandshakeTimeout bounds a TLS handshake. LoginTimeout bounds the time from then until the first
+	// login, on listeners that require one.
+	HandshakeTimeout, LoginTimeout time.Duration
 }
 
 func (o Options) withDefaults() Options {
@@ -66,6 +71,8 @@ func (o Options) withDefaults() Options {
 	setDefault(&o.FrameTimeout, 10*time.Second)
 	setDefault(&o.IdleTimeout, 10*time.Minute)
 	setDefault(&o.WriteTimeout, 30*time.Second)
+	setDefault(&o.HandshakeTimeout, 10*time.Second)
+	setDefault(&o.LoginTimeout, 10*time.Second)
 	setDefault(&o.MaxInFlight, 64)
 	setDefault(&o.PatientPause, 100*time.Millisecond)
 	if o.MaxFrame == nil {
@@ -141,31 +148,6 @@ var ErrShutdown = errors.New("server is shut down")
 // node is ready for it. Clients retry, so the server does not log it.
 var ErrStarting = errors.New("the node is still starting")
 
-// Serve accepts connections of l, which it closes, until ctx ends or Shutdown is called; nil then. The connections live on until Shutdown. name is the listener's name.
-func (s *Server) Serve(ctx context.Context, l net.Listener, name string) error {
-	if !s.addListener(l) {
-		_ = l.Close()
-		return ErrShutdown
-	}
-	defer s.removeListener(l)
-	unhook := context.AfterFunc(ctx, func() { _ = l.Close() })
-	defer unhook()
-	for {
-		nc, err := l.Accept()
-		switch {
-		case err == nil:
-			s.accept(nc, name)
-		case ctx.Err() != nil || s.isStopped():
-			return nil
-		case !transient(err):
-			return fmt.Errorf("accept on listener %s: %w", name, err)
-		default:
-			s.refused.warn(s.log, "cannot accept connection: retrying", "listener", name, "err", err)
-			s.pause(ctx, acceptRetry)
-		}
-	}
-}
-
 // acceptRetry is the pause after an accept that failed for want of descriptors or memory: the listener never closes under load.
 const acceptRetry = 50 * time.Millisecond
 
@@ -185,8 +167,9 @@ func (s *Server) pause(ctx context.Context, d time.Duration) {
 }
 
 // accept starts the connection, or closes it if there are too many.
-func (s *Server) accept(nc net.Conn, listener string) {
-	c := newConn(s, nc, listener)
+func (s *Server) accept(nc net.Conn, listener *ListenerOptions) {
+	c := newConn(s, nc, listener.Name)
+	c.secure(listener)
 	if s.o.Early != nil {
 		c.early = s.o.Early(c.ip)
 	}
@@ -202,7 +185,7 @@ func (s *Server) accept(nc net.Conn, listener string) {
 	s.mu.Unlock()
 	if err != nil {
 		s.o.Metrics.refuse()
-		s.refused.warn(s.log, "connection rejected", "listener", listener, "peer", nc.RemoteAddr().String(), "err", err)
+		s.refused.warn(s.log, "connection rejected", "listener", listener.Name, "peer", nc.RemoteAddr().String(), "err", err)
 		_ = nc.Close()
 		return
 	}
@@ -211,7 +194,7 @@ func (s *Server) accept(nc net.Conn, listener string) {
 		s.o.Metrics.refuse()
 		evicted.kill(errTooManyConnections)
 	}
-	go c.run()
+	go c.run(listener)
 }
 
 // forget is the last act of a connection.

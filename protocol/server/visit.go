@@ -37,11 +37,14 @@ func (c *Conn) visit() (done bool) {
 	in.largest = max(in.largest, in.have)
 	in.drop(c)
 	c.endVisit()
-	return in.failed == nil
+	return in.failed == nil && !c.tls.failed()
 }
 
 // patientFrame tells whether what was read is one frame, of a patient kind, and there is no more.
 func (c *Conn) patientFrame() bool {
+	if c.login.rawFrames {
+		return false
+	}
 	b := c.in.pending()
 	size, err := c.frameSize(b)
 	return err == nil && size == len(b) && size < c.in.limit && c.server.o.Patience.Patient(int16(binary.BigEndian.Uint16(b[lengthSize:])))

@@ -1,0 +1,100 @@
+package certs
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"syscall"
+	"time"
+)
+
+// explained is an error with a message for the operator in place of its cause's.
+type explained struct {
+	message string
+	cause   error
+}
+
+func (e *explained) Error() string { return e.message }
+func (e *explained) Unwrap() error { return e.cause }
+
+// maxMessage bounds an explanation, which can quote what the peer sent.
+const maxMessage = 400
+
+func explain(cause error, format string, args ...any) error {
+	message := fmt.Sprintf(format, args...)
+	if len(message) > maxMessage {
+		message = strings.ToValidUTF8(message[:maxMessage], "") + "…"
+	}
+	return &explained{message, cause}
+}
+
+// ExplainClientFailure rewords the error of a handshake that this side accepted, as one line that
+// names the cause and the setting to check.
+func ExplainClientFailure(err error) error {
+	if rejected := (*tls.CertificateVerificationError)(nil); errors.As(err, &rejected) {
+		return explainCertificate("client", rejected)
+	}
+	switch text := err.Error(); {
+	case isAlert(err):
+		return explain(err, "the client refused the handshake (%v): check that it trusts this node's certificate "+
+			"and connects to a host name in it", err)
+	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET):
+		return explain(err, "the client hung up during the handshake: check that it trusts this node's certificate")
+	case strings.Contains(text, "didn't provide a certificate"):
+		return explain(err, "the client sent no certificate from an authority in the trust store, "+
+			"and ssl.client.auth is required")
+	case strings.Contains(text, "unsupported versions"):
+		return explain(err, "the client offers no TLS version in ssl.enabled.protocols (1.2 is the oldest supported)")
+	}
+	return explain(err, "%v", err)
+}
+
+// ExplainServerFailure is ExplainClientFailure for the side that dialled. It returns errors that are
+// not about TLS, and nil, unchanged.
+func ExplainServerFailure(err error) error {
+	if rejected := (*tls.CertificateVerificationError)(nil); errors.As(err, &rejected) {
+		return explainCertificate("server", rejected)
+	}
+	switch {
+	case isAlert(err):
+		return explain(err, "the server refused the TLS handshake (%v): check ssl.keystore.location, "+
+			"and the server's log for the cause", err)
+	case errors.As(err, new(tls.RecordHeaderError)):
+		return explain(err, "the server does not use TLS on this port: check security.protocol")
+	}
+	return err
+}
+
+// isAlert reports whether the peer sent a TLS alert.
+func isAlert(err error) bool {
+	op := (*net.OpError)(nil)
+	return errors.As(err, &op) && op.Op == "remote error"
+}
+
+func explainCertificate(side string, err *tls.CertificateVerificationError) error {
+	if len(err.UnverifiedCertificates) == 0 {
+		return err
+	}
+	leaf := err.UnverifiedCertificates[0]
+	what := fmt.Sprintf("the %s certificate %.120q", side, subjectOf(leaf))
+	var invalid x509.CertificateInvalidError
+	var host x509.HostnameError
+	isInvalid := errors.As(err, &invalid)
+	switch {
+	case isInvalid && invalid.Reason == x509.Expired && time.Now().After(leaf.NotAfter):
+		return explain(err, "%s expired on %s", what, date(leaf.NotAfter))
+	case isInvalid && invalid.Reason == x509.IncompatibleUsage:
+		return explain(err, "%s lacks the extended key usage %sAuth", what, side)
+	case errors.As(err, &host):
+		return explain(err, "%s has no subject alternative name for %s: issue one that has, or set %s to an empty value",
+			what, host.Host, endpointKey)
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return explain(err, "%s is not signed by a trusted authority: check ssl.truststore.location (issuer %.120q: %v)",
+			what, leaf.Issuer.String(), err.Err)
+	}
+	return explain(err, "%s is not valid: %v", what, err.Err)
+}

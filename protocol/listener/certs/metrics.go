@@ -1,0 +1,45 @@
+package certs
+
+import (
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Metrics describes the stores of a node, by listener. A nil *Metrics counts nothing.
+type Metrics struct {
+	expiry   *prometheus.GaugeVec
+	failures *prometheus.CounterVec
+}
+
+// NewMetrics registers the metrics. Call it once per node.
+func NewMetrics(reg prometheus.Registerer) *Metrics {
+	m := &Metrics{
+		expiry: prometheus.NewGaugeVec(prometheus.GaugeOpts{
+			Name: "ottla_tls_certificate_expiry_timestamp_seconds",
+			Help: "Unix time at which the certificate that a listener uses expires.",
+		}, []string{"listener"}),
+		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
+			Name: "ottla_tls_reload_failures_total",
+			Help: "Changes of a listener's key store or trust store that could not be loaded.",
+		}, []string{"listener"}),
+	}
+	reg.MustRegister(m.expiry, m.failures)
+	return m
+}
+
+func (m *Metrics) loaded(listener string, expires time.Time) {
+	if m == nil {
+		return
+	}
+	m.failures.WithLabelValues(listener) // starts the series at 0, so that an alert sees the first failure
+	if !expires.IsZero() {
+		m.expiry.WithLabelValues(listener).Set(float64(expires.Unix()))
+	}
+}
+
+func (m *Metrics) reloadFailed(listener string) {
+	if m != nil {
+		m.failures.WithLabelValues(listener).Inc()
+	}
+}
