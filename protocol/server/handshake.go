@@ -15,6 +15,14 @@ import (
 // Encrypted reports whether the connection uses TLS.
 func (c *Conn) Encrypted() bool { return c.tls != nil }
 
+// TLSState returns the result of the handshake, and false for a plaintext connection. Dispatch only.
+func (c *Conn) TLSState() (tls.ConnectionState, bool) {
+	if c.tls == nil {
+		return tls.ConnectionState{}, false
+	}
+	return c.tls.conn.ConnectionState(), true
+}
+
 // ChannelBinding returns a value that only the two ends of this TLS connection share, or nil for a
 // plaintext connection. The other end gets it from certs.ChannelBinding. Dispatch only.
 func (c *Conn) ChannelBinding() ([]byte, error) {

@@ -17,18 +17,21 @@ type connections struct {
 	clients       int
 	peers         int
 	proving       []*Conn // oldest first
+
+	maxPerListener, perListener map[string]int // clients, by listener name
 }
 
 var (
 	errTooManyConnections      = errors.New("too many connections (max.connections)")
 	errTooManyConnectionsPerIP = errors.New("too many connections from one address (max.connections.per.ip)")
+	errListenerFull            = errors.New("too many connections on this listener (listener.name.*.max.connections)")
 	errTooEarly                = errors.New("too many new connections from one address (connection_creation_rate)")
 )
 
 // add gives c a slot. evicted, unless nil, has lost its own and is to be closed.
 func (cs *connections) add(c *Conn) (evicted *Conn, err error) {
 	if cs.open == nil {
-		cs.open, cs.perIP = map[*Conn]struct{}{}, map[netip.Addr]int{}
+		cs.open, cs.perIP, cs.perListener = map[*Conn]struct{}{}, map[netip.Addr]int{}, map[string]int{}
 	}
 	switch {
 	case c.early > 0:
@@ -37,8 +40,11 @@ func (cs *connections) add(c *Conn) (evicted *Conn, err error) {
 		evicted, err = cs.prove(c, errTooManyConnections)
 	case cs.perIP[c.ip] >= cs.limitFor(c.ip):
 		evicted, err = cs.prove(c, errTooManyConnectionsPerIP)
+	case cs.listenerFull(c.listener):
+		evicted, err = cs.prove(c, errListenerFull)
 	default:
 		cs.clients++
+		cs.perListener[c.listener]++
 		cs.perIP[c.ip]++
 	}
 	if err == nil {

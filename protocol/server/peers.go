@@ -66,6 +66,7 @@ func (cs *connections) vacate(c *Conn) {
 	switch c.slot {
 	case clientSlot:
 		cs.clients--
+		cs.perListener[c.listener]--
 		if cs.perIP[c.ip]--; cs.perIP[c.ip] == 0 {
 			delete(cs.perIP, c.ip)
 		}

@@ -16,6 +16,9 @@ type Limits struct {
 	// PerHost replaces PerIP for some hosts (max.connections.per.ip.overrides). A key is an IP address
 	// or a host name. The server keeps the map.
 	PerHost map[string]int
+	// PerListener has additional limits for some listeners, by name (listener.name.X.max.connections).
+	// The server keeps the map.
+	PerListener map[string]int
 }
 
 // SetLimits replaces the limits of Options for connections accepted from here on. As in Apache
@@ -24,7 +27,7 @@ type Limits struct {
 func (s *Server) SetLimits(l Limits) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.conns.max, s.conns.maxPerIP = l.Connections, l.PerIP
+	s.conns.max, s.conns.maxPerIP, s.conns.maxPerListener = l.Connections, l.PerIP, l.PerListener
 	if s.stopped || maps.Equal(l.PerHost, s.conns.hosts) {
 		return
 	}
@@ -67,6 +70,12 @@ func (s *Server) resolveHost(host string, limit int, overrides map[netip.Addr]in
 			overrides[ip.Unmap()] = limit
 		}
 	}
+}
+
+// listenerFull reports whether a listener has as many client connections as its own limit allows.
+func (cs *connections) listenerFull(listener string) bool {
+	limit, ok := cs.maxPerListener[listener]
+	return ok && cs.perListener[listener] >= limit
 }
 
 // limitFor is how many connections clients at one address may have.

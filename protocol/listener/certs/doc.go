@@ -8,6 +8,7 @@
 //	material.go   which settings name which files, and the checks on their content
 //	pem.go, pkcs12.go, jks.go
 //	              the three formats; pbe.go and rc2.go decrypt their keys
+//	principal.go  the user behind a certificate
 //	name.go       a distinguished name as Java's X500Principal spells it
 //	rules.go      ssl.principal.mapping.rules
 //	explain.go    handshake errors for operators

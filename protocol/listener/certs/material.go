@@ -23,7 +23,8 @@ type material struct {
 	roots       *x509.CertPool // nil: the system's
 	expires     time.Time      // of the first certificate in keys to expire
 	fingerprint fingerprint
-	server      *tls.Config
+
+	server, serverForNodes *tls.Config
 }
 
 type fingerprint [sha256.Size]byte

@@ -5,13 +5,11 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
-	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"ottla/protocol"
 )
 
 // Options say where a Store finds its settings.
@@ -83,6 +81,11 @@ func (s *Store) load(from *sources) error {
 	}
 	m.server = s.policy.config()
 	m.server.Certificates, m.server.ClientCAs, m.server.ClientAuth = m.keys, m.roots, s.policy.clientAuth
+	m.serverForNodes = m.server
+	if m.roots != nil && s.policy.clientAuth == tls.NoClientCert {
+		m.serverForNodes = m.server.Clone()
+		m.serverForNodes.ClientAuth = tls.RequestClientCert
+	}
 	s.current.Store(m)
 	s.o.Metrics.loaded(s.o.Name, m.expires)
 	return nil
@@ -94,6 +97,9 @@ func (s *Store) ServerConfig() *tls.Config {
 		MinVersion: s.policy.minVersion,
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			s.policy.hideUnlistedSuites(hello)
+			if slices.Contains(hello.SupportedProtos, NodeProtocol) {
+				return s.current.Load().serverForNodes, nil
+			}
 			return s.current.Load().server, nil
 		},
 	}
@@ -109,37 +115,24 @@ func (s *Store) ClientConfig(host string) *tls.Config {
 		// crypto/tls cannot skip only the host name, so the chain is verified here instead.
 		config.InsecureSkipVerify = true
 		config.VerifyConnection = func(state tls.ConnectionState) error {
-			return errors.Join(verifyChain(state.PeerCertificates, m.roots), s.policy.checkSuite(state))
+			if err := verifyChain(state.PeerCertificates, m.roots, x509.ExtKeyUsageServerAuth); err != nil {
+				return err
+			}
+			return s.policy.checkSuite(state)
 		}
 	}
 	return config
 }
 
-func verifyChain(chain []*x509.Certificate, roots *x509.CertPool) error {
+func verifyChain(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) error {
 	if len(chain) == 0 {
-		return errors.New("the server sent no certificate")
+		return errors.New("the peer sent no certificate")
 	}
-	if _, err := chain[0].Verify(x509.VerifyOptions{Roots: roots, Intermediates: poolOf(chain[1:])}); err != nil {
+	options := x509.VerifyOptions{Roots: roots, Intermediates: poolOf(chain[1:]), KeyUsages: []x509.ExtKeyUsage{usage}}
+	if _, err := chain[0].Verify(options); err != nil {
 		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
 	}
 	return nil
-}
-
-// Principal maps a client's verified certificate to a user by ssl.principal.mapping.rules. A client
-// without one is protocol.Anonymous. It is an error if no rule matches.
-func (s *Store) Principal(state tls.ConnectionState) (protocol.Principal, error) {
-	if len(state.VerifiedChains) == 0 {
-		return protocol.Anonymous, nil
-	}
-	subject, err := DistinguishedName(state.VerifiedChains[0][0].RawSubject)
-	if err != nil {
-		return protocol.Principal{}, err
-	}
-	name, ok := s.policy.rules.Apply(subject)
-	if !ok {
-		return protocol.Principal{}, fmt.Errorf("no rule in %s matches the client certificate %q", rulesKey, subject)
-	}
-	return protocol.Principal{Type: "User", Name: name}, nil
 }
 
 // ChannelBinding returns a value that only the two ends of a TLS connection share (RFC 9266).
