@@ -23,6 +23,8 @@ var differences = map[string]string{
 	"broker ottla.balance.not.before.ms":                    "ours",
 	"broker ottla.drained":                                  "ours",
 	"broker ottla.metrics.lag.max.series":                   "ours",
+	"broker ottla.jaas.file":                                "ours",
+	"broker ottla.scram.initial.users":                      "ours",
 	"broker ottla.pprof":                                    "ours",
 	"broker ottla.scrub.bytes.per.second":                   "ours",
 	"broker ottla.scrub.period.ms":                          "ours",

@@ -1,0 +1,118 @@
+package sasl
+
+import (
+	"cmp"
+	"context"
+	"encoding/base64"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"maps"
+	"net/url"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+)
+
+const tokenEndpointSetting = oauthPrefix + "token.endpoint.url"
+
+// tokenSource gets the OAUTHBEARER token with which a node logs in: from a token endpoint by the
+// client credentials grant, from a file, or unsigned from the login module's options.
+type tokenSource struct {
+	endpoint *endpoint // nil: unsigned
+	grant    *post
+
+	unsignedClaims   claims
+	unsignedLifetime time.Duration
+
+	mu      sync.Mutex
+	cached  string
+	renewAt time.Time
+}
+
+func newTokenSource(set *settings, module map[string]string) *tokenSource {
+	if set.text(tokenEndpointSetting) == "" {
+		return newUnsignedSource(set, module)
+	}
+	set.class(oauthPrefix+"jwt.retriever.class", oauthPackage+"DefaultJwtRetriever",
+		oauthPackage+"ClientCredentialsJwtRetriever", oauthPackage+"FileJwtRetriever")
+	s := &tokenSource{endpoint: newEndpoint(set, tokenEndpointSetting, module), grant: &post{
+		form:   url.Values{"grant_type": {"client_credentials"}},
+		id:     cmp.Or(set.text(oauthPrefix+"client.credentials.client.id"), module["clientId"]),
+		secret: cmp.Or(set.text(oauthPrefix+"client.credentials.client.secret"), module["clientSecret"]),
+	}}
+	if scope := cmp.Or(set.text(oauthPrefix+"scope"), module["scope"]); scope != "" {
+		s.grant.form.Set("scope", scope)
+	}
+	if s.endpoint != nil && !s.endpoint.isFile() && (s.grant.id == "" || s.grant.secret == "") {
+		set.fail("%s needs %sclient.credentials.client.id and .secret", tokenEndpointSetting, oauthPrefix)
+	}
+	return s
+}
+
+func newUnsignedSource(set *settings, module map[string]string) *tokenSource {
+	s := &tokenSource{unsignedClaims: claims{}}
+	for option, value := range module {
+		if name, ok := strings.CutPrefix(option, "unsecuredLoginStringClaim_"); ok {
+			s.unsignedClaims[name] = value
+		}
+		if name, ok := strings.CutPrefix(option, "unsecuredLoginListClaim_"); ok && value != "" {
+			s.unsignedClaims[name] = strings.Split(value[1:], value[:1]) // the first character separates
+		}
+	}
+	if len(s.unsignedClaims) == 0 {
+		set.fail("this node has no token to log in to other nodes: set %s", tokenEndpointSetting)
+	}
+	seconds, err := strconv.ParseUint(cmp.Or(module["unsecuredLoginLifetimeSeconds"], "3600"), 10, 31)
+	if err != nil {
+		set.fail("unsecuredLoginLifetimeSeconds must be a number of seconds")
+	}
+	s.unsignedLifetime = time.Duration(seconds) * time.Second
+	return s
+}
+
+func (s *tokenSource) token(ctx context.Context) (string, error) {
+	now := time.Now()
+	if s.endpoint == nil {
+		return s.unsigned(now)
+	}
+	s.mu.Lock()
+	token, fresh := s.cached, now.Before(s.renewAt)
+	s.mu.Unlock()
+	if fresh {
+		return token, nil
+	}
+	document, err := s.endpoint.read(ctx, s.grant)
+	if err != nil {
+		return "", fmt.Errorf("cannot get a token from %s: %w", tokenEndpointSetting, err)
+	}
+	if s.endpoint.isFile() {
+		return strings.TrimSpace(string(document)), nil
+	}
+	var answer claims
+	err = json.Unmarshal(document, &answer)
+	if token, _ = answer["access_token"].(string); err != nil || token == "" {
+		return "", errors.New("the answer of " + tokenEndpointSetting + " has no access_token")
+	}
+	seconds, _ := answer["expires_in"].(float64)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.cached, s.renewAt = token, now.Add(time.Duration(min(seconds/2, 3600))*time.Second)
+	return token, nil
+}
+
+// forget drops a token that was refused.
+func (s *tokenSource) forget() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.renewAt = time.Time{}
+}
+
+func (s *tokenSource) unsigned(now time.Time) (string, error) {
+	c := maps.Clone(s.unsignedClaims)
+	c["iat"], c["exp"] = now.Unix(), now.Add(s.unsignedLifetime).Unix()
+	payload, err := json.Marshal(c)
+	text := base64.RawURLEncoding.EncodeToString
+	return text([]byte(`{"alg":"none"}`)) + "." + text(payload) + ".", err
+}

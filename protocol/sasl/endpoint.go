@@ -1,0 +1,121 @@
+package sasl
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"os"
+	"strings"
+	"time"
+
+	"ottla/protocol/listener/certs"
+)
+
+const (
+	endpointTimeout  = 5 * time.Second
+	maxEndpointBytes = 1 << 20
+)
+
+// endpoint is a URL of an identity provider: https, http or file. Only the node's static settings
+// can name one, so no client can make the node fetch a URL or read a file.
+type endpoint struct {
+	url    *url.URL
+	client *http.Client
+}
+
+// newEndpoint reads a URL setting. As in Kafka, the ssl.* options of the login module configure
+// https; without them the system's certificate authorities are trusted.
+func newEndpoint(set *settings, name string, module map[string]string) *endpoint {
+	u, err := url.Parse(set.text(name))
+	if err != nil || u.Scheme != "https" && u.Scheme != "http" && u.Scheme != "file" {
+		set.fail("%s must be an https, http or file URL", name)
+		return nil
+	}
+	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	if u.Scheme == "https" {
+		store, err := certs.NewClient(certs.Options{Name: set.Listener, Lookup: func(name string) (string, bool) {
+			value, ok := module[name]
+			return value, ok
+		}})
+		if err != nil {
+			set.fail("the ssl options of the OAUTHBEARER login module: %w", err)
+			return nil
+		}
+		transport.TLSClientConfig = store.ClientConfig("") // the transport fills in each request's host
+	}
+	return &endpoint{url: u, client: &http.Client{Transport: transport, CheckRedirect: checkRedirect}}
+}
+
+func checkRedirect(next *http.Request, before []*http.Request) error {
+	switch {
+	case len(before) >= 5:
+		return errors.New("too many redirects")
+	case before[0].URL.Scheme == "https" && next.URL.Scheme != "https":
+		return errors.New("refusing a redirect from https to http")
+	}
+	return nil
+}
+
+func (e *endpoint) isFile() bool { return e.url.Scheme == "file" }
+
+// post is a form that a client sends with its id and secret.
+type post struct {
+	form       url.Values
+	id, secret string
+}
+
+// read returns the document at the URL. With p it posts a form instead of getting the document.
+func (e *endpoint) read(ctx context.Context, p *post) ([]byte, error) {
+	if e.isFile() {
+		f, err := os.Open(cmp.Or(e.url.Path, e.url.Opaque))
+		if err != nil {
+			return nil, err
+		}
+		defer f.Close()
+		return readBounded(f)
+	}
+	ctx, cancel := context.WithTimeout(ctx, endpointTimeout)
+	defer cancel()
+	method, body := http.MethodGet, ""
+	if p != nil {
+		method, body = http.MethodPost, p.form.Encode()
+	}
+	req, err := http.NewRequestWithContext(ctx, method, e.url.String(), strings.NewReader(body))
+	if err != nil {
+		return nil, e.describe(err)
+	}
+	req.Header.Set("Accept", "application/json")
+	if p != nil {
+		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+		req.SetBasicAuth(p.id, p.secret)
+	}
+	resp, err := e.client.Do(req)
+	if err != nil {
+		return nil, e.describe(err)
+	}
+	defer resp.Body.Close()
+	if resp.StatusCode != http.StatusOK {
+		return nil, e.describe(fmt.Errorf("HTTP status %d", resp.StatusCode))
+	}
+	return readBounded(resp.Body)
+}
+
+// describe names the URL without its user and query, which may hold secrets.
+func (e *endpoint) describe(err error) error {
+	if withURL, ok := errors.AsType[*url.Error](err); ok {
+		err = withURL.Err
+	}
+	return fmt.Errorf("%s://%s%s: %w", e.url.Scheme, e.url.Host, e.url.Path, err)
+}
+
+func readBounded(r io.Reader) ([]byte, error) {
+	b, err := io.ReadAll(io.LimitReader(r, maxEndpointBytes+1))
+	if len(b) > maxEndpointBytes {
+		return nil, errors.New("the document is larger than 1 MiB")
+	}
+	return b, err
+}

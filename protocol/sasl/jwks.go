@@ -1,0 +1,186 @@
+package sasl
+
+import (
+	"context"
+	"crypto/rsa"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/go-jose/go-jose/v4"
+)
+
+const (
+	jwksSetting = oauthPrefix + "jwks.endpoint.url"
+	// minRefetchInterval bounds how often tokens with unknown key ids make the node ask the provider.
+	minRefetchInterval = 5 * time.Second
+	minRSABits         = 2048
+)
+
+// keySet holds an identity provider's signing keys (JWKS) and keeps them fresh. When a fetch
+// fails, the keys of the last good one stay in use.
+type keySet struct {
+	endpoint            *endpoint
+	refresh             time.Duration
+	backoff, maxBackoff time.Duration
+	listener            string
+	logger              *slog.Logger
+	metrics             *Metrics
+
+	wanted  chan struct{} // room for one: a login asks for a fetch
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu        sync.Mutex
+	keys      []jose.JSONWebKey
+	lastAsked time.Time
+	fetched   chan struct{} // closed when the fetch that a login asked for is over; nil if there is none
+}
+
+func newKeySet(set *settings, module map[string]string) *keySet {
+	ms := func(name string, least time.Duration) time.Duration {
+		return max(set.duration(oauthPrefix+"jwks.endpoint."+name, time.Millisecond), least)
+	}
+	return &keySet{
+		endpoint: newEndpoint(set, jwksSetting, module), refresh: ms("refresh.ms", time.Second),
+		backoff: ms("retry.backoff.ms", time.Millisecond), maxBackoff: ms("retry.backoff.max.ms", time.Millisecond),
+		listener: set.Listener, logger: set.Logger, metrics: set.Metrics, wanted: make(chan struct{}, 1),
+	}
+}
+
+// start fetches the keys, retrying for maxBackoff in all, and then refreshes them until stop.
+func (k *keySet) start(ctx context.Context) error {
+	deadline := time.Now().Add(k.maxBackoff)
+	for pause := k.backoff; ; pause *= 2 {
+		err := k.fetch(ctx)
+		if err == nil {
+			break
+		}
+		if k.endpoint.isFile() || time.Until(deadline) < pause || waitOn(ctx).sleep(pause) != nil {
+			return fmt.Errorf("cannot load the signing keys from %s: %w", jwksSetting, err)
+		}
+	}
+	ctx, k.cancel = context.WithCancel(context.WithoutCancel(ctx))
+	k.running.Go(func() { k.run(ctx) })
+	return nil
+}
+
+func (k *keySet) stop() {
+	k.cancel()
+	k.running.Wait()
+}
+
+func (k *keySet) run(ctx context.Context) {
+	timer := time.NewTimer(k.refresh)
+	defer timer.Stop()
+	failing, pause := false, k.backoff
+	for {
+		asked := false
+		select {
+		case <-timer.C:
+		case <-k.wanted:
+			asked = true
+		case <-ctx.Done():
+			return
+		}
+		err := k.fetch(ctx)
+		if asked {
+			k.release()
+		}
+		switch {
+		case err != nil && !failing && ctx.Err() == nil:
+			k.logger.Warn("cannot refresh the OAUTHBEARER signing keys: the previous keys stay in use",
+				"listener", k.listener, "error", err)
+		case err == nil && failing:
+			k.logger.Info("refreshed the OAUTHBEARER signing keys again", "listener", k.listener)
+		}
+		if failing = err != nil; failing {
+			timer.Reset(pause)
+			pause = min(2*pause, k.maxBackoff)
+		} else {
+			timer.Reset(k.refresh)
+			pause = k.backoff
+		}
+	}
+}
+
+// release wakes the logins that wait for a fetch.
+func (k *keySet) release() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	close(k.fetched)
+	k.fetched = nil
+}
+
+func (k *keySet) fetch(ctx context.Context) error {
+	document, err := k.endpoint.read(ctx, nil)
+	var keys []jose.JSONWebKey
+	if err == nil {
+		keys, err = parseKeys(document)
+	}
+	k.metrics.keysFetched(k.listener, err == nil)
+	if err != nil {
+		return err
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.keys = keys
+	return nil
+}
+
+// parseKeys returns the public signing keys of a JWKS. It skips others, as RFC 7517 asks.
+func parseKeys(document []byte) (keys []jose.JSONWebKey, _ error) {
+	var set struct{ Keys []json.RawMessage }
+	if json.Unmarshal(document, &set) != nil {
+		return nil, errors.New("the document is not a JSON Web Key Set")
+	}
+	for _, text := range set.Keys {
+		var key jose.JSONWebKey
+		if key.UnmarshalJSON(text) != nil || key.Use != "" && key.Use != "sig" {
+			continue
+		}
+		key = key.Public() // not valid for a symmetric key
+		if public, isRSA := key.Key.(*rsa.PublicKey); key.Valid() && (!isRSA || public.N.BitLen() >= minRSABits) {
+			keys = append(keys, key)
+		}
+	}
+	if len(keys) == 0 {
+		return nil, errors.New("the document has no ECDSA, EdDSA or RSA signing key (RSA needs 2048 bits)")
+	}
+	return keys, nil
+}
+
+// find returns the keys with this id, or all keys if id is empty. An unknown id may belong to a key
+// that the provider has just rotated in, so find then waits for a fetch if one is allowed.
+func (k *keySet) find(id string, wait Wait) ([]jose.JSONWebKey, error) {
+	keys, fetched := k.lookUp(id, true)
+	if fetched == nil {
+		return keys, nil
+	}
+	if err := wait(fetched); err != nil {
+		return nil, err
+	}
+	keys, _ = k.lookUp(id, false)
+	return keys, nil
+}
+
+func (k *keySet) lookUp(id string, mayFetch bool) (keys []jose.JSONWebKey, fetched <-chan struct{}) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	for _, key := range k.keys {
+		if id == "" || key.KeyID == id {
+			keys = append(keys, key)
+		}
+	}
+	if len(keys) > 0 || !mayFetch {
+		return keys, nil
+	}
+	if now := time.Now(); k.fetched == nil && now.Sub(k.lastAsked) >= minRefetchInterval {
+		k.lastAsked, k.fetched = now, make(chan struct{})
+		k.wanted <- struct{}{} // it is empty whenever fetched is nil
+	}
+	return nil, k.fetched
+}

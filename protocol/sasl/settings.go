@@ -1,0 +1,255 @@
+package sasl
+
+import (
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"os"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ottla/protocol/config"
+)
+
+// The mechanisms, by their names on the wire.
+const (
+	Plain       = "PLAIN"
+	ScramSHA256 = "SCRAM-SHA-256"
+	ScramSHA512 = "SCRAM-SHA-512"
+	OAuthBearer = "OAUTHBEARER"
+)
+
+// The login module classes that a JAAS entry may name.
+const (
+	PlainModule       = kafkaSecurity + "plain.PlainLoginModule"
+	ScramModule       = kafkaSecurity + "scram.ScramLoginModule"
+	OAuthBearerModule = kafkaSecurity + "oauthbearer.OAuthBearerLoginModule"
+
+	kafkaSecurity = "org.apache.kafka.common.security."
+)
+
+// moduleOf maps each supported mechanism to its login module.
+var moduleOf = map[string]string{
+	Plain: PlainModule, ScramSHA256: ScramModule, ScramSHA512: ScramModule, OAuthBearer: OAuthBearerModule,
+}
+
+const supportedMechanisms = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
+
+// Options describes one listener. A Client needs only the first three fields.
+type Options struct {
+	Listener string
+	// Lookup returns listener.name.<listener>.<name> if that is set, else <name>, and false if
+	// neither is. A name may begin with a mechanism, as in "plain.sasl.jaas.config".
+	Lookup func(name string) (string, bool)
+	// JavaOptions is the value of KAFKA_OPTS, which may name a JAAS file.
+	JavaOptions string
+
+	// Credentials holds SCRAM users and delegation tokens. Nil means that there are none.
+	Credentials Credentials
+	// Throttle is shared by a node's listeners. Nil gives the listener its own.
+	Throttle *Throttle
+	// OnFailure is called for every failed login, from any goroutine. It may be nil.
+	OnFailure func(*Failure)
+	Metrics   *Metrics
+	Logger    *slog.Logger
+}
+
+// settings reads the settings of one mechanism on one listener and collects their errors.
+type settings struct {
+	Options
+	mechanism string // "" for the listener as a whole
+	errs      []error
+}
+
+func (s *settings) fail(format string, args ...any) {
+	s.errs = append(s.errs, fmt.Errorf(format, args...))
+}
+
+// err returns the collected errors, each with the listener's name.
+func (s *settings) err() error {
+	named := make([]error, len(s.errs))
+	for i, err := range s.errs {
+		named[i] = fmt.Errorf("listener %s: %w", s.Listener, err)
+	}
+	return errors.Join(named...)
+}
+
+// prefixed returns the value that is set for this mechanism alone.
+func (s *settings) prefixed(name string) (string, bool) {
+	if s.mechanism == "" {
+		return "", false
+	}
+	value, set := s.Lookup(strings.ToLower(s.mechanism) + "." + name)
+	return strings.TrimSpace(value), set
+}
+
+// fullName is the most specific name of a setting, for messages.
+func (s *settings) fullName(name string) string {
+	return strings.ToLower("listener.name."+s.Listener+"."+s.mechanism) + "." + name
+}
+
+// text returns the mechanism's value, else the listener's, else the node's, else the default.
+func (s *settings) text(name string) string {
+	if value, set := s.prefixed(name); set {
+		return value
+	}
+	if value, set := s.Lookup(name); set {
+		return strings.TrimSpace(value)
+	}
+	return config.Lookup(config.Broker, name).Default
+}
+
+func (s *settings) list(name string) []string {
+	var items []string
+	for item := range strings.SplitSeq(s.text(name), ",") {
+		if item = strings.TrimSpace(item); item != "" && !slices.Contains(items, item) {
+			items = append(items, item)
+		}
+	}
+	return items
+}
+
+func (s *settings) flag(name string) bool {
+	value := strings.ToLower(s.text(name))
+	if value != "true" && value != "false" {
+		s.fail("%s must be true or false, not %q", name, value)
+	}
+	return value == "true"
+}
+
+func (s *settings) number(name string) int64 {
+	n, err := strconv.ParseInt(s.text(name), 10, 64)
+	if err != nil {
+		s.fail("%s must be a whole number, not %q", name, s.text(name))
+	}
+	return n
+}
+
+// duration reads a number of units. A negative one counts as zero, and a huge one saturates.
+func (s *settings) duration(name string, unit time.Duration) time.Duration {
+	return time.Duration(min(max(s.number(name), 0), math.MaxInt64/int64(unit))) * unit
+}
+
+// class returns a class setting, which must be empty or one of the known classes.
+func (s *settings) class(name string, known ...string) string {
+	class := s.text(name)
+	if class != "" && !slices.Contains(known, class) {
+		s.fail("%s names the class %s, but ottla cannot load Java classes: remove the setting, or use %s",
+			name, class, known[0])
+	}
+	return class
+}
+
+// checkMechanism refuses a mechanism that is not implemented.
+func checkMechanism(mechanism string) error {
+	switch {
+	case mechanism == "GSSAPI":
+		return errors.New("GSSAPI (Kerberos), which is Kafka's default, is not supported: use " + supportedMechanisms)
+	case moduleOf[mechanism] == "":
+		return fmt.Errorf("unknown SASL mechanism %q: use %s", mechanism, supportedMechanisms)
+	}
+	return nil
+}
+
+// modules returns the JAAS entries of the mechanism: its sasl.jaas.config, else the JAAS file's
+// section for the listener, else a sasl.jaas.config without the mechanism's prefix.
+func (s *settings) modules() []LoginModule {
+	const name = "sasl.jaas.config"
+	source := s.fullName(name)
+	text, set := s.prefixed(name)
+	var modules []LoginModule
+	var err error
+	if path := s.jaasPath(); !set && path != "" {
+		source = "JAAS file " + path
+		modules, err = s.readJAASFile(path)
+	}
+	if !set && err == nil && modules == nil {
+		source = name
+		text, set = s.Lookup(name)
+	}
+	if set {
+		if modules, err = ParseJAAS(text); len(modules) > 1 {
+			err = fmt.Errorf("found %d login modules, but the setting takes one", len(modules))
+		}
+	}
+	for _, m := range modules {
+		err = errors.Join(err, checkModule(m.Class))
+	}
+	if err != nil {
+		s.fail("%s: %w", source, err)
+		return nil
+	}
+	return modules
+}
+
+func checkModule(class string) error {
+	switch {
+	case class == PlainModule || class == ScramModule || class == OAuthBearerModule:
+		return nil
+	case strings.HasSuffix(class, "Krb5LoginModule"):
+		return fmt.Errorf("login module %s is for Kerberos, which is not supported: use %s", class, supportedMechanisms)
+	}
+	return fmt.Errorf("unknown login module %s: use %s, %s or %s", class, PlainModule, ScramModule, OAuthBearerModule)
+}
+
+// moduleOptions returns the options of the mechanism's own login module, else those of the first.
+func (s *settings) moduleOptions(modules []LoginModule) map[string]string {
+	if len(modules) == 0 {
+		return nil
+	}
+	own := slices.IndexFunc(modules, func(m LoginModule) bool { return m.Class == moduleOf[s.mechanism] })
+	return modules[max(own, 0)].Options
+}
+
+func (s *settings) jaasPath() string {
+	if path := s.text("ottla.jaas.file"); path != "" {
+		return path
+	}
+	path, _ := s.systemProperty("java.security.auth.login.config")
+	return strings.TrimPrefix(strings.TrimPrefix(path, "="), "file:") // Java allows "==" and a URL
+}
+
+// systemProperty returns the last -Dname=value of JavaOptions.
+func (s *settings) systemProperty(name string) (value string, set bool) {
+	for _, option := range strings.Fields(s.JavaOptions) {
+		if v, ok := strings.CutPrefix(strings.Trim(option, `"'`), "-D"+name+"="); ok {
+			value, set = strings.Trim(v, `"'`), true
+		}
+	}
+	return value, set
+}
+
+var propertyReference = regexp.MustCompile(`\$\{[^}]*\}`)
+
+// readJAASFile returns the section <listener>.KafkaServer, else KafkaServer, else nil. As in Java,
+// ${name} in a value stands for a system property.
+func (s *settings) readJAASFile(path string) ([]LoginModule, error) {
+	text, err := os.ReadFile(path)
+	if err != nil {
+		return nil, err
+	}
+	sections, err := ParseJAASFile(string(text))
+	if err != nil {
+		return nil, err
+	}
+	modules := sections[strings.ToLower(s.Listener)+".KafkaServer"]
+	if modules == nil {
+		modules = sections["KafkaServer"]
+	}
+	for _, m := range modules {
+		for name, value := range m.Options {
+			m.Options[name] = propertyReference.ReplaceAllStringFunc(value, func(reference string) string {
+				expanded, set := s.systemProperty(reference[2 : len(reference)-1])
+				if !set {
+					err = fmt.Errorf("option %s refers to a system property that KAFKA_OPTS does not set", name)
+				}
+				return expanded
+			})
+		}
+	}
+	return modules, err
+}
