@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"log/slog"
 	"slices"
 
@@ -134,7 +135,12 @@ func (m *Manager) open(t *image.Topic, partition int32, settings topicSettings) 
 	m.vacate(tp)
 	l, err := m.opened(tp, t, settings, p)
 	if err != nil {
-		m.logger.Error("cannot open replica", slog.String("partition", tp.String()), slog.Any("error", err))
+		level := slog.LevelError
+		if m.lacksDirectory(&t.Partitions[partition]) {
+			level = slog.LevelDebug // the controller assigns another one, or the node reports the partition as lost
+		}
+		m.logger.Log(context.Background(), level, "cannot open replica",
+			slog.String("partition", tp.String()), slog.Any("error", err))
 		return nil
 	}
 	p.log = l

@@ -109,3 +109,9 @@ func (m *Manager) opened(tp protocol.TopicPartition, t *image.Topic, settings to
 	}
 	return m.store.OpenIn(dir, tp, t.ID, settings.log, (*observer)(p))
 }
+
+// lacksDirectory reports whether the metadata has the replica in a log directory that is not online.
+func (m *Manager) lacksDirectory(state *image.Partition) bool {
+	dir := state.Directories[slices.Index(state.Replicas, m.broker)]
+	return !dir.IsZero() && dir != image.Copying && !slices.Contains(m.store.Directories(), dir)
+}

@@ -24,6 +24,7 @@ func newTopic() *cobra.Command {
 	}
 	to.flag(c)
 	c.AddCommand(newTopicCreate(&to), newTopicList(&to), newTopicDescribe(&to), newTopicAlter(&to), newTopicDelete(&to))
+	c.AddCommand(newTopicAcceptLoss(&to))
 	return c
 }
 

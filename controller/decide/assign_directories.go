@@ -57,6 +57,11 @@ func (d *decision) assignDirectory(b *image.Broker, dir protocol.DirectoryID, to
 	if p.Directories[at] == dir || p.Directories[at] == image.Copying || p.Directories[at] == image.Lost {
 		return nil
 	}
+	// What the broker has found in another directory is an older copy, as on a disk that has returned.
+	// It must not inherit the lost copy's place in the ISR or the ELR.
+	if p.DirectoryGone(d.view, b.ID) && isEligible(p, b.ID) {
+		return nil
+	}
 	assigned[p] = true
 	next := new(*p)
 	next.Directories = slices.Clone(p.Directories)

@@ -26,6 +26,8 @@ type Env struct {
 	Sessions Sessions
 	// Voter tells whether a node is a voter of the quorum; nil: no node is known to be one.
 	Voter func(protocol.BrokerID) bool
+	// Responds tells whether a member of the quorum has been heard from lately; nil: none has.
+	Responds func(raftID uint64) bool
 	// NewTopicID gives the ids of topics: protocol.NewID, or something repeatable.
 	NewTopicID func() protocol.TopicID
 	// Mutations is what callers may still create and delete; nil: as much as they like.

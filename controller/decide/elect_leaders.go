@@ -69,7 +69,15 @@ func (d *decision) electNamed(topic string, n int32, kind int8) error {
 	case d.view.Partition(t.ID, n) == nil:
 		return protocol.Errorf(kerr.UnknownTopicOrPartition, "No such partition as %s-%d", topic, n)
 	}
-	return d.electLeader(t, n, kind)
+	err := d.electLeader(t, n, kind)
+	// Naming a partition in an unclean election is how an operator accepts the loss of all its records.
+	if p := &t.Partitions[n]; err == errNoLeaderAtAll && p.LostWith(d.view) != protocol.NoBroker {
+		if at := d.emptied(p); at >= 0 {
+			d.changeLeader(t, n, p.Replicas[at])
+			return nil
+		}
+	}
+	return err
 }
 
 func elected(partition int32, err error) kmsg.ElectLeadersResponseTopicPartition {
@@ -103,6 +111,13 @@ func (d *decision) changeLeader(t *image.Topic, n int32, leader protocol.BrokerI
 	next.Leader = leader
 	d.lead(t, next)
 	next.Directories = d.settled(p, next.ISR).Directories
+	if p.Leader == protocol.NoBroker {
+		if p.DirectoryGone(d.view, leader) {
+			setDirectory(next, slices.Index(p.Replicas, leader), onlyOf(d.view.Broker(leader).Dirs))
+		}
+		next.ELR = filter(next.ELR, func(id protocol.BrokerID) bool { return !p.DirectoryGone(d.view, id) })
+		d.replaceDirectories(next, protocol.NoBroker)
+	}
 	d.change(t, n, next)
 }
 

@@ -23,6 +23,10 @@ func (d *decision) heartbeat(req *kmsg.BrokerHeartbeatRequest) (Outcome, error) 
 		return d.outcome(resp, false)
 	}
 	b := d.view.Broker(protocol.BrokerID(req.BrokerID))
+	if b.Fenced && d.replaced(b, req.OfflineLogDirs) {
+		resp.ErrorCode = kerr.StaleBrokerEpoch.Code
+		return d.outcome(resp, false)
+	}
 	resp.IsCaughtUp = req.CurrentMetadataOffset >= int64(b.Epoch)
 	resp.IsFenced = b.Fenced
 	switch {
@@ -42,6 +46,12 @@ func (d *decision) heartbeat(req *kmsg.BrokerHeartbeatRequest) (Outcome, error) 
 		d.loseDirectories(b, req.OfflineLogDirs)
 	}
 	return d.divisible(resp)
+}
+
+// replaced reports whether a broker's id has gone to another directory since it registered.
+func (d *decision) replaced(b *image.Broker, offline [][16]byte) bool {
+	bound, ok := d.view.Assigned(b.ID)
+	return ok && !slices.Contains(b.Dirs, bound) && !slices.Contains(offline, [16]byte(bound))
 }
 
 // mayStop answers a broker that wants to stop, and moves what it leads. At once goes who is fenced, who insists, and who is the only broker: nobody could lead in

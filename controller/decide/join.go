@@ -44,8 +44,10 @@ func (*JoinResponse) AppendTo(b []byte) []byte   { return b }
 func (*JoinResponse) ReadFrom([]byte) error      { return kerr.UnsupportedVersion }
 func (*JoinResponse) RequestKind() kmsg.Request  { return new(JoinRequest) }
 
-// join binds a node id to a directory. A directory that has one keeps it. An id that was another directory's can be had by asking for it, once nothing is registered under it any more: its
-// disk was replaced, and the operator has said so by unregistering it.
+// join binds a node id to a directory. A directory that has an id keeps it. A node that asks for the
+// id of another directory gets it once that directory's process has stopped: its disk was replaced,
+// or the disk that was replaced is back. The registrations that follow bring another raft id and other
+// log directories, so the node inherits neither the vote nor the standing of any replica.
 func (d *decision) join(req *JoinRequest) (Outcome, error) {
 	if reserved(req.Directory) || req.ID < protocol.NoBroker {
 		return Outcome{}, kerr.InvalidRequest
@@ -58,41 +60,47 @@ func (d *decision) join(req *JoinRequest) (Outcome, error) {
 	}
 	id, bound := d.boundTo(req.Directory)
 	switch {
-	case bound && (req.ID == protocol.NoBroker || req.ID == id):
-		return d.outcome(&JoinResponse{ID: id}, false)
-	case bound:
+	case bound && req.ID != protocol.NoBroker && req.ID != id:
 		return d.outcome(&JoinResponse{Err: protocol.Errorf(kerr.DuplicateBrokerRegistration,
 			"Directory %v belongs to node %d and cannot join as node %d. Start the node with its original id.",
 			req.Directory, id, req.ID)}, false)
-	}
-	if id = req.ID; id == protocol.NoBroker {
+	case bound && d.checkAssigned(id, []protocol.DirectoryID{req.Directory}) == nil:
+		return d.outcome(&JoinResponse{ID: id}, false)
+	case bound: // it is still registered, but another directory has taken the id since
+	case req.ID == protocol.NoBroker:
 		id = d.unusedID()
+	default:
+		id = req.ID
 	}
-	if was, taken := d.directoryOf(id); taken {
-		return d.outcome(&JoinResponse{Err: protocol.Errorf(kerr.DuplicateBrokerRegistration,
-			"Node id %d belongs to directory %v. "+
-				"If that disk is lost, start this node without a node id so that it joins as a new node. "+
-				"Id %d can be reused once the old node is no longer a voter and has been unregistered.",
-			id, was, id)}, false)
+	if err := d.checkReplaceable(id, req.Node); err != nil {
+		return d.outcome(&JoinResponse{Err: err}, false)
 	}
 	d.records = append(d.records, record.Of(&record.NodeAssignment{NodeId: int32(id), DirectoryId: req.Directory[:]}))
 	return d.outcome(&JoinResponse{ID: id}, false)
 }
 
-// directoryOf is the directory that an id cannot be taken from: its node is registered, or has joined and will be. Nodes that came before there were assignments are found by what they
-// have registered.
-func (d *decision) directoryOf(id protocol.BrokerID) (directory protocol.DirectoryID, taken bool) {
+// checkReplaceable refuses to give an id to a node while a process with another directory may be
+// running under it, or if the node lacks the controller role that the id is registered with.
+func (d *decision) checkReplaceable(id protocol.BrokerID, by protocol.Node) error {
 	b, c := d.view.Broker(id), d.view.Controller(id)
-	assigned, bound := d.view.Assigned(id)
+	var holder protocol.DirectoryID
 	switch {
-	case c != nil:
-		return c.Directory, true
-	case b != nil && bound:
-		return assigned, true
-	case b != nil && len(b.Dirs) > 0:
-		return b.Dirs[0], true
+	case c != nil && c.Directory != by.Directory && d.Responds != nil && d.Responds(c.RaftID):
+		holder = c.Directory
+	case b != nil && !slices.Contains(b.Dirs, by.Directory) && (!b.Fenced || d.holds(b)):
+		if len(b.Dirs) > 0 {
+			holder = b.Dirs[0]
+		}
+	case c != nil && by.Roles == protocol.RoleBroker:
+		return protocol.Errorf(kerr.DuplicateBrokerRegistration,
+			"Node id %d belongs to a controller, but this node is only a broker. "+
+				"Give it the controller role too, or unregister node %d first.", id, id)
+	default:
+		return nil
 	}
-	return directory, b != nil
+	return protocol.Errorf(kerr.DuplicateBrokerRegistration,
+		"Node id %d belongs to directory %v, whose node is running. "+
+			"Stop that node if this one replaces it, or start this one with another node id.", id, holder)
 }
 
 func (d *decision) boundTo(directory protocol.DirectoryID) (protocol.BrokerID, bool) {

@@ -54,13 +54,15 @@ func (s *standing) change(t *image.Topic, n int) *record.PartitionChange {
 	if lost := s.lost(t, p.Directories[at]); lost || !s.leads || s.fresh && s.outlived(p) {
 		next.ISR, next.ELR = s.leave(t, p, lost)
 	}
-	s.elect(t, p, next)
+	if s.fresh {
+		s.pinDirectory(next, at)
+	}
+	if s.elect(t, p, next); s.fresh {
+		s.replaceDirectory(next, at)
+	}
 	k := difference(p, next)
 	if k.Leader == nil && s.fresh && next.Leader == s.broker {
 		k.Leader = (*int32)(&next.Leader)
-	}
-	if s.fresh && !s.has(p.Directories[at]) && p.Directories[at] != image.Lost && !slices.Contains(next.ISR, s.broker) && !slices.Contains(next.ELR, s.broker) {
-		k.Directories = s.move(p, at)
 	}
 	if k.Isr == nil && k.Elr == nil && k.LastKnownElr == nil && k.Leader == nil && k.Directories == nil {
 		return nil
@@ -75,13 +77,6 @@ func (s *standing) outlived(p *image.Partition) bool {
 		return id != s.broker && s.serves(p, id) && s.sessions().Alive(s.now, id)
 	}
 	return slices.ContainsFunc(p.ISR, up) || slices.ContainsFunc(p.ELR, up)
-}
-
-// move gives a replica whose directory is gone one that its broker has, where it begins anew: the only one, or one that the broker chooses.
-func (s *standing) move(p *image.Partition, at int) []byte {
-	directories := slices.Clone(p.Directories)
-	directories[at] = onlyOf(s.online)
-	return directoryBytes(directories)
 }
 
 // onlyOf is the directory of a broker that has one; zero if it has several: it chooses.
@@ -174,7 +169,9 @@ func (s *standing) elect(t *image.Topic, p, next *image.Partition) {
 		next.Leader = s.broker
 	}
 	if next.Leader != protocol.NoBroker {
-		s.lead(t, next)
+		if s.lead(t, next); p.Leader == protocol.NoBroker {
+			s.replaceDirectories(next, s.registering())
+		}
 	} else if p.Leader != protocol.NoBroker {
 		next.LastKnownELR = []protocol.BrokerID{p.Leader}
 	}

@@ -36,6 +36,11 @@ type DiscoveryOptions struct {
 	Seeds   Seeds
 	// BootstrapExpect is how many empty nodes bootstrap a cluster together; zero: they never do.
 	BootstrapExpect int
+	// Expected says that the nodes of an existing cluster could be dialing this one: it was given its
+	// secret and has a fixed port.
+	Expected bool
+	// SessionTimeout is this node's broker.session.timeout.ms.
+	SessionTimeout time.Duration
 	// LookupHost resolves a seed that may name several nodes. Nil leaves resolving to the dial.
 	LookupHost func(ctx context.Context, host string) ([]string, error)
 	Logger     *slog.Logger
@@ -51,6 +56,7 @@ type Discovery struct {
 	id        protocol.BrokerID
 	seeds     []string
 	mustJoin  bool
+	existing  string   // a cluster that has answered a Join; once set, the node never bootstraps
 	disk      vfs.FS   // set by Save
 	saved     []string // what saveControllers wrote last
 }
@@ -80,6 +86,12 @@ func (d *Discovery) Run(ctx context.Context, serve func()) (clusterID string, id
 		}
 		err = d.checkCluster(ctx)
 	case len(d.seeds) == 0:
+		if d.o.Expected {
+			serve()
+			if err := d.checkUnexpected(ctx); err != nil {
+				return "", d.id, err
+			}
+		}
 		d.clusterID = protocol.NewID().String()
 		d.announce(d.clusterID)
 	default:
@@ -103,10 +115,12 @@ func (d *Discovery) join(ctx context.Context) error {
 		}
 		if time.Since(reminder) > joinReminder {
 			reminder = time.Now()
-			d.o.Logger.Info("no cluster found yet: check that the --join addresses are running and reachable",
-				"addresses", d.seeds, "bootstrap_expect", d.o.BootstrapExpect)
+			d.logWaiting()
 		}
 		if !sleep(ctx, joinDelay) {
+			if d.existing != "" {
+				return fmt.Errorf("cluster %s has not admitted this node: %w", d.existing, ctx.Err())
+			}
 			return fmt.Errorf("no cluster was found at %v: %w", d.seeds, ctx.Err())
 		}
 	}
@@ -115,29 +129,36 @@ func (d *Discovery) join(ctx context.Context) error {
 // joinRound asks every seed once. It returns only errors that a retry cannot fix.
 func (d *Discovery) joinRound(ctx context.Context) (joined bool, err error) {
 	empty := map[protocol.DirectoryID]bool{d.self.directory: true}
+	var refusal error
+	mayBootstrap := d.self.has(protocol.RoleController) && d.clusterID == ""
 	for i := 0; i < len(d.seeds); i++ { // askToJoin appends to the seeds
 		node, joined, err := d.askToJoin(ctx, d.seeds[i])
+		taken := errors.Is(err, kerr.DuplicateBrokerRegistration)
+		mayBootstrap = mayBootstrap && node.ClusterID == ""
 		switch {
-		case isPermanent(err):
+		case isPermanent(err), taken && node.ID == d.id:
 			return false, fmt.Errorf("join %s: %w", d.seeds[i], err)
+		case taken: // the previous holder of the id may have stopped only just now
+			refusal = fmt.Errorf("join %s: %w", d.seeds[i], err)
 		case err != nil:
 			d.o.Logger.Debug("join attempt failed", "address", d.seeds[i], "error", err)
 		case joined:
+			d.self.refusals.note(nil)
 			return true, nil
-		case node.ClusterID == "" && node.Roles&protocol.RoleController != 0:
+		case node.ClusterID == "" && node.ID == protocol.NoBroker && node.Roles&protocol.RoleController != 0:
 			empty[node.Directory] = true
 		}
 	}
-	if d.self.has(protocol.RoleController) && d.o.BootstrapExpect > 0 && len(empty) == d.o.BootstrapExpect {
+	if mayBootstrap && d.existing == "" && len(empty) == d.o.BootstrapExpect {
 		return d.bootstrap(ctx, empty), nil
 	}
-	return false, nil
+	d.self.refusals.note(refusal)
+	return false, d.self.refusals.outlasting(d.o.SessionTimeout)
 }
 
 func isPermanent(err error) bool {
 	return errors.Is(err, peer.ErrWrongSecret) || errors.Is(err, peer.ErrVersion) ||
-		errors.Is(err, peer.ErrOtherCluster) || errors.Is(err, kerr.DuplicateBrokerRegistration) ||
-		errors.Is(err, kerr.UnsupportedVersion)
+		errors.Is(err, peer.ErrOtherCluster) || errors.Is(err, kerr.UnsupportedVersion)
 }
 
 // askToJoin asks the node at address for an id, and adds the controllers that it names to the seeds.
@@ -168,7 +189,7 @@ func (d *Discovery) askToJoin(ctx context.Context, address string) (node peer.Id
 
 func (d *Discovery) requestID(ctx context.Context, c *client.Conn, version int16) (peer.Joined, error) {
 	req := peer.Join{Node: d.self.Identity().Node}
-	if d.o.FixedID {
+	if d.o.FixedID || d.clusterID != "" {
 		req.ID = d.o.NodeID
 	}
 	reply, err := c.Call(ctx, peer.KeyJoin, version, req.Append(nil))
@@ -178,6 +199,9 @@ func (d *Discovery) requestID(ctx context.Context, c *client.Conn, version int16
 	answer, err := peer.ParseJoined(reply)
 	if err != nil {
 		return answer, err
+	}
+	if answer.ClusterID != "" {
+		d.existing = answer.ClusterID
 	}
 	for _, e := range answer.Nodes {
 		address := hostPort(e.Host, e.Port)

@@ -170,7 +170,7 @@ func (p *Peers) DeliverRaft(from protocol.Node, body []byte) error {
 }
 
 func (p *Peers) receive(from protocol.Node, m *quorum.Message) {
-	if p.quorum.Image().Offset() == protocol.NoOffset {
+	if c := p.quorum.Image().Controller(from.ID); c == nil || c.RaftID != m.GetFrom() {
 		p.book.learnSender(m.GetFrom(), from.ID)
 	}
 	p.quorum.Receive(m)

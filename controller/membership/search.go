@@ -99,6 +99,7 @@ func (m *Member) searchForever(ctx context.Context) error {
 			inARow = 0
 		}
 		unreachable := m.runSearch(ctx, s)
+		m.failIfReplaced()
 		// One search may coincide with an ordinary election.
 		if s.isolated && inARow > 1 && len(unreachable) > 0 && ctx.Err() == nil &&
 			time.Since(warned) >= isolationReminder {
@@ -313,7 +314,9 @@ func (p *Peers) askForControllers(ctx context.Context, c *client.Conn) error {
 	if err != nil {
 		return err
 	}
+	p.noteJoinResponse(answer.Err)
 	for _, e := range answer.Nodes {
+		p.book.learn(e.ID, hostPort(e.Host, e.Port)) // for a member whose raft id the local log lacks
 		p.hint(e.ID, hostPort(e.Host, e.Port))
 	}
 	return nil

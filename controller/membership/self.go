@@ -31,6 +31,9 @@ type Self struct {
 
 	reachedItself atomic.Bool // the Hello of Member.CheckDuplicate has arrived at this process
 
+	caller   atomic.Pointer[protocol.Node] // see NoteCaller
+	refusals refusals
+
 	// Each waiting goroutine has its own signal, so that none consumes another's wake-up.
 	wakeRun, wakeHeartbeat, wakeStart signal
 

@@ -45,6 +45,7 @@ func (q *Machine) apply(e *pb.Entry) error {
 	q.turn.bytes += len(e.GetData())
 	q.noteRegistered(delta)
 	q.noteArranged(delta)
+	q.noteOutages(delta)
 	q.noteOffline(delta)
 	q.sessions.due = q.sessions.due || len(delta.Brokers) > 0
 	q.publish(delta)

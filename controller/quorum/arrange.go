@@ -125,6 +125,7 @@ func (q *Machine) arrange() {
 	if settings.Bool("auto.leader.rebalance.enable") {
 		q.rearrange(decide.GiveBack(q.env(), q.speculative, leadersAStep+q.speculative.PartitionCount()/100, rested, !settled.After(q.now)))
 	}
+	gone := q.overdueBrokers()
 	if q.rearrange(decide.Grow(q.env(), q.speculative, copies, rested)) || len(q.speculative.Brokers()) < 2 {
 		return
 	}
@@ -132,6 +133,9 @@ func (q *Machine) arrange() {
 		q.o.Liveness.Forget(q.speculative)
 	}
 	spread := decide.SpreadOf(q.env(), q.speculative, rested)
+	if q.rebuild(spread, gone) {
+		return
+	}
 	if q.rearrange(decide.Vacate(q.env(), q.speculative, spread, copies)) || !settings.Bool("ottla.balance.enable") {
 		return
 	}

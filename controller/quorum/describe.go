@@ -37,6 +37,9 @@ func (q *Machine) describe() *kmsg.DescribeQuorumResponse {
 		resp.UnknownTags.Set(protocol.VotersChangingTag, nil)
 	}
 	q.describeUpgrade(resp)
+	if rebuilds := q.describeRebuilds(); len(rebuilds) > 0 {
+		resp.UnknownTags.Set(protocol.RebuildsTag, rebuilds)
+	}
 	return resp
 }
 

@@ -78,6 +78,7 @@ type Machine struct {
 	finalizeAt time.Time // when an upgrade is finalized automatically; zero: no time is set
 
 	arrangement arrangement
+	rebuilding  rebuilding
 	uncleanDue  bool // an unclean leader election may have become possible
 }
 
@@ -199,8 +200,8 @@ func (q *Machine) checkAcknowledged(m *pb.Message) {
 	last, err := q.storage.LastIndex()
 	if err == nil && m.GetCommit() > last {
 		err = fmt.Errorf("%w (the log ends at offset %d, the quorum expects %d). "+
-			"Start the node with an empty data directory and without a node id, so that it joins as a new node and "+
-			"can replace this one", ErrOldCopy, last, m.GetCommit())
+			"Start the node with an empty data directory, its node id and --join; it is then refilled from the others",
+			ErrOldCopy, last, m.GetCommit())
 	}
 	q.failed = err
 }
@@ -375,6 +376,7 @@ func (q *Machine) noteRole(leads bool) {
 	a := &q.arrangement
 	a.crowded, a.unequal, a.begun = time.Time{}, time.Time{}, false // of an earlier leadership, which may be long ago
 	q.noteArranged(nil)
+	q.rebuilding.restart(q.now)
 	q.dropSpeculation()
 	message := "this node is no longer the active controller"
 	if leads {

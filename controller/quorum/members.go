@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/controller/sabotage"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -168,6 +169,9 @@ func (g *roster) candidates() (ids []uint64) {
 }
 
 func (g *roster) promotable(m *Member) bool {
+	if sabotage.On(sabotage.EmptiedNodeVotes) && !g.knowsVoters() {
+		return m.Role == Learner
+	}
 	return m.Role == Learner && m.Active && m.Following && m.Silent <= promotableSilence && m.Match+promotableLag >= g.LastIndex
 }
 

@@ -73,7 +73,10 @@ func (q *Machine) decideOne(s *submission) {
 }
 
 func (q *Machine) env() decide.Env {
-	env := decide.Env{At: protocol.Offset(q.lastIndex + 1), Static: q.o.Static, Rand: q.o.Rand, NewTopicID: q.o.NewTopicID, Voter: q.isVoter, Mutations: q.mutations}
+	env := decide.Env{
+		At: protocol.Offset(q.lastIndex + 1), Static: q.o.Static, Rand: q.o.Rand, NewTopicID: q.o.NewTopicID,
+		Voter: q.isVoter, Responds: q.responds, Mutations: q.mutations,
+	}
 	if q.o.Liveness != nil {
 		env.Sessions, env.StaticUnclean = q.o.Liveness, q.o.Liveness.StaticUnclean
 	}

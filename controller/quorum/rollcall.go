@@ -7,6 +7,7 @@ import (
 	"go.etcd.io/raft/v3"
 	"go.etcd.io/raft/v3/tracker"
 
+	"ottla/controller/sabotage"
 	"ottla/protocol"
 )
 
@@ -38,7 +39,7 @@ func (q *Machine) callRoll(changes []Change, done func(error)) error {
 func (q *Machine) endRollCall() {
 	switch changes, done := q.roll.changes, q.roll.done; {
 	case done == nil:
-	case q.allPresent():
+	case q.allPresent(), sabotage.On(sabotage.EmptiedNodeVotes) && !q.knowsVoters() && q.applied >= q.roll.index:
 		q.roll = rollCall{}
 		if err := q.proposeChange(changes, done); err != nil {
 			done(err)
@@ -46,6 +47,11 @@ func (q *Machine) endRollCall() {
 	case q.ticks >= q.roll.until:
 		q.dismiss(errAbsent)
 	}
+}
+
+// knowsVoters tells whether every voter is registered, which one whose disk was replaced is not.
+func (q *Machine) knowsVoters() bool {
+	return (&roster{Status: q.Status(), controllers: q.controllers()}).knowsVoters()
 }
 
 // allPresent tells whether every new voter has the entry, and a majority of all that there will be.

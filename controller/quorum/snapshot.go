@@ -57,6 +57,7 @@ func (q *Machine) restore() error {
 		return err
 	}
 	q.snapshot.index, q.snapshot.bytes = m.GetIndex(), 0
+	q.rebuilding.countFrom(q.now, restored)
 	q.dropSpeculation()
 	if q.catchUp.done {
 		q.publish(image.Diff(was, restored))

@@ -131,6 +131,17 @@ func (q *Machine) hear(id uint64) {
 	q.heard.members[id] = h
 }
 
+// ReplaceableAfter is how long a member must have been silent before a node with another data
+// directory can take its node id.
+const ReplaceableAfter = time.Second
+
+// responds reports whether the active controller has heard from a member within ReplaceableAfter, or
+// has not led for that long.
+func (q *Machine) responds(raftID uint64) bool {
+	silent := time.Duration(q.ticks-max(q.heard.start, q.heard.members[raftID].at)) * Tick
+	return raftID == q.storage.RaftID() || q.member(raftID) && silent < ReplaceableAfter
+}
+
 // Alone tells whether this node is the only member, as far as applied: there is nobody to wait for, and nobody to tell.
 func (q *Machine) Alone() bool {
 	return q.soleVoter() && len(q.conf.GetLearners()) == 0 && len(q.conf.GetLearnersNext()) == 0

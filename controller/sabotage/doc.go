@@ -26,6 +26,10 @@ const (
 	WipedVotesAgain Bug = "wiped-votes-again"
 	// SkipDelta: a change of configs is not told to subscribers.
 	SkipDelta Bug = "skip-delta"
+	// EmptiedNodeVotes: a node with a new disk gets the vote of its old one before it has the log.
+	EmptiedNodeVotes Bug = "emptied-node-votes"
+	// EmptiedNodeLeads: a replica on a new disk inherits the lost one's place in the ISR or the ELR.
+	EmptiedNodeLeads Bug = "emptied-node-leads"
 )
 
 // Bugs lists all of them.

@@ -86,7 +86,7 @@ func killedInSnapshots(r *rig) {
 	}
 }
 
-// diskWiped: the old id is refused, as the quorum counts on what its node has written. Under a new one it takes that one's place.
+// diskWiped starts a node with an empty disk and without its id. It gets a new one, and takes over the old one's vote.
 func diskWiped(c *cluster) {
 	c.operate()
 	c.replaceDisk(c.any(c.except(c.active())))
@@ -99,8 +99,6 @@ func (c *cluster) replaceDisk(n *node) {
 		n.kill()
 	}
 	c.did("wipe the disk of node %d", n.number)
-	c.must(os.RemoveAll(n.data), "wipe")
-	c.refuses(n, "belongs to directory")
 	c.must(os.RemoveAll(n.data), "wipe")
 	old := n.number
 	n.number = int32(len(c.nodes)) + 1

@@ -88,6 +88,9 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := l.readLost(ctx, via.node); err != nil {
+		return nil, err
+	}
 	l.readLogDirs(ctx, via.client)
 	copies, err := l.outOfSyncReplicas(ctx, via.client)
 	if err != nil {
@@ -123,6 +126,10 @@ func (l *layout) offlinePartitions() (findings []Finding) {
 	for i := range l.partitions {
 		p := &l.partitions[i]
 		if p.leader >= 0 {
+			continue
+		}
+		if len(p.lostOn) > 0 {
+			findings = append(findings, p.lostFinding())
 			continue
 		}
 		candidates := p.isr
@@ -163,9 +170,8 @@ func (l *layout) downBrokers(q *Quorum) (findings []Finding) {
 		if q != nil && q.voter(id) != nil {
 			message += fmt.Sprintf(". It is one of the metadata quorum's %d voters", len(q.Voters))
 		}
-		message += fmt.Sprintf(". Restart it. If it is gone for good, add a node in its place and run "+
-			"`ottla cluster decommission %d`", id)
-		findings = append(findings, Finding{Kind: KindDown, Node: id, Partitions: down[id], Message: message})
+		f := Finding{Kind: KindDown, Node: id, Partitions: down[id], Message: message + ". "}
+		findings = append(findings, q.withRebuildAdvice(f))
 	}
 	return findings
 }

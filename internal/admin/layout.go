@@ -48,6 +48,9 @@ type partitionState struct {
 	adding, removing []int32 // of a reassignment in progress
 	size, rate       int64   // bytes and bytes per second, as rounded for balancing; set by readLogDirs
 
+	offline []int32 // replicas whose broker is down or lacks their log directory
+	lostOn  []int32 // set by readLost
+
 	arrived []protocol.BrokerID // the replicas that the running Balance has moved
 }
 
@@ -132,7 +135,7 @@ func (l *layout) readPartitions(ctx context.Context, r kmsg.Requestor) error {
 		for _, p := range t.Partitions {
 			l.partitions = append(l.partitions, partitionState{
 				TopicPartition: protocol.TopicPartition{Topic: *t.Topic, Partition: p.Partition},
-				leader:         p.Leader, replicas: p.Replicas, isr: p.ISR,
+				leader:         p.Leader, replicas: p.Replicas, isr: p.ISR, offline: p.OfflineReplicas,
 			})
 		}
 	}

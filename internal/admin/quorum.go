@@ -24,7 +24,8 @@ type Quorum struct {
 
 	addresses map[int32]string // of the controllers that the leader lists
 	changing  bool             // the quorum does not have its intended voters yet
-	upgrade   []byte           // the value of protocol.UpgradeTag; nil without one
+	rebuilds  []protocol.Rebuild
+	upgrade   []byte // the value of protocol.UpgradeTag; nil without one
 }
 
 // QuorumReplica is one node's copy of the metadata log.
@@ -68,6 +69,7 @@ func describeQuorum(ctx context.Context, r kmsg.Requestor) (*Quorum, error) {
 			q.upgrade = value
 		}
 	})
+	q.rebuilds = rebuildsIn(resp)
 	return q, nil
 }
 

@@ -61,8 +61,9 @@ func (g *gate) early(ip netip.Addr) time.Duration {
 
 // peerEnded is server.Options.PeerEnded.
 func (g *gate) peerEnded(c *server.Conn, cause error) {
+	node, _ := c.Peer()
+	g.self.NoteCaller(node)
 	if b := g.backend.Load(); b != nil {
-		node, _ := c.Peer()
 		b.peers.ConnectionEnded(node.ID, cause)
 	}
 }

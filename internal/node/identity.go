@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"path"
 	"slices"
+	"strings"
 
 	"ottla/controller"
 	"ottla/controller/membership"
@@ -23,6 +24,7 @@ type identity struct {
 	directory protocol.DirectoryID // of the first log directory
 	formatted bool                 // a log directory had a meta.properties at the start
 	hasQuorum bool                 // the first log directory had the quorum's state at the start
+	expected  bool                 // see membership.DiscoveryOptions.Expected
 	seeds     membership.Seeds
 }
 
@@ -35,7 +37,26 @@ func (n *Node) identify(context.Context) error {
 	if n.seeds, err = membership.ReadSeeds(n.FS, n.dirs[0], n.Join); err != nil {
 		return err
 	}
-	return errors.Join(n.checkQuorumDir(formatted), n.checkRoles(), n.loadSecret())
+	n.expected = n.Secret != "" && !strings.HasSuffix(n.Listen, ":0")
+	if err := errors.Join(n.checkQuorumDir(formatted), n.checkRoles()); err != nil {
+		return err
+	}
+	return errors.Join(n.checkFirstDirectory(formatted), n.loadSecret())
+}
+
+// checkFirstDirectory makes a node rejoin its cluster if only the first of its log directories is
+// empty. That one held its raft state, without which it would bootstrap a second quorum.
+func (n *Node) checkFirstDirectory(formatted []string) error {
+	if len(formatted) == 0 || formatted[0] == n.dirs[0] {
+		return nil
+	}
+	if len(n.seeds.Addresses) == 0 {
+		return fmt.Errorf("log directory %s is empty and holds no metadata quorum, but %s belongs to node %d of "+
+			"cluster %s: mount the right disk or, if it is lost, start with --join and the address of a running "+
+			"node; nothing was changed", n.dirs[0], formatted[0], n.id, n.clusterID)
+	}
+	n.seeds.Stored = true
+	return nil
 }
 
 // readMeta reads each meta.properties, and returns the directories that have one.

@@ -120,6 +120,7 @@ func (n *Node) discover(ctx context.Context) (err error) {
 	n.discovery = membership.NewDiscovery(n.self, membership.DiscoveryOptions{
 		Dir: n.dirs[0], ClusterID: n.clusterID, NodeID: n.id, FixedID: n.nodeID != nil,
 		Seeds: n.seeds, BootstrapExpect: n.BootstrapExpect, LookupHost: n.lookupHost, Logger: n.Logger,
+		Expected: n.expected, SessionTimeout: n.static().Millis("broker.session.timeout.ms"),
 	})
 	if n.clusterID, n.id, err = n.discovery.Run(ctx, n.startServing); err != nil {
 		return err
@@ -199,6 +200,7 @@ func (n *Node) openComponents(context.Context) error {
 	n.metadata.Subscribe(n.configs.subscriber(n.store, n.server, n.Logger))
 	n.metadata.Subscribe(n.member.Peers.Apply)
 	n.metadata.Subscribe(logBrokerChanges(n.Logger))
+	n.metadata.Subscribe(logLostPartitions(n.Logger))
 	n.run("peers", n.member.RunConnections)
 	if n.has(protocol.RoleBroker) {
 		n.run("replicas", n.replicas.Run)

@@ -14,7 +14,7 @@ var (
 	// set for one broker.
 	clusterOnly = []string{
 		"ottla.balance.enable", "ottla.balance.not.before.ms", "ottla.decommissioned", "ottla.drained",
-		"ottla.quorum.voters",
+		"ottla.quorum.voters", "ottla.rebuild.after.ms",
 	}
 )
 

@@ -75,7 +75,8 @@ func brokerTables() []*Definition {
 	var out []*Definition
 	for _, rows := range [][]row{
 		nodeRows, listenerRows, logRows, cleanerRows, replicationRows, quorumRows, groupRows, newGroupRows, shareRows, transactionRows,
-		securityRows, saslRows, remoteRows, operationRows, throttleRows, ottlaRows, recoveryRows,
+		securityRows, saslRows, remoteRows, operationRows, throttleRows, ottlaRows,
+		rebuildRows, recoveryRows,
 	} {
 		for _, r := range rows {
 			out = append(out, r.definition(Broker, synonymsOf(r.name)))

@@ -221,7 +221,8 @@ func (m *metadataAnswer) topic(img *image.Image, w *wanted) kmsg.MetadataRespons
 func (m *metadataAnswer) partition(img *image.Image, index int32, state *image.Partition) kmsg.MetadataResponseTopicPartition {
 	p := kmsg.NewMetadataResponseTopicPartition()
 	p.Partition, p.Leader, p.LeaderEpoch = index, int32(state.Leader), int32(state.LeaderEpoch)
-	p.Replicas, p.ISR, p.OfflineReplicas = brokerIDs(state.Replicas), brokerIDs(state.ISR), offline(img, state.Replicas)
+	p.Replicas, p.OfflineReplicas = brokerIDs(state.Replicas), offline(img, state)
+	p.ISR = withDirectory(img, state, state.ISR)
 	switch {
 	case !alive(img, state.Leader):
 		p.Leader = int32(protocol.NoBroker)

@@ -119,8 +119,10 @@ func (r *request) describeTopic(img *image.Image, t *image.Topic, first, end int
 		if state.Leader == protocol.NoBroker {
 			p.ErrorCode = r.code(kerr.LeaderNotAvailable)
 		}
-		p.Replicas, p.ISR, p.OfflineReplicas = brokerIDs(state.Replicas), brokerIDs(state.ISR), offline(img, state.Replicas)
-		p.EligibleLeaderReplicas, p.LastKnownELR = brokerIDs(state.ELR), brokerIDs(state.LastKnownELR)
+		p.Replicas, p.OfflineReplicas = brokerIDs(state.Replicas), offline(img, state)
+		p.ISR = withDirectory(img, state, state.ISR)
+		p.EligibleLeaderReplicas = withDirectory(img, state, state.ELR)
+		p.LastKnownELR = withDirectory(img, state, state.LastKnownELR)
 		d.Partitions = append(d.Partitions, p)
 	}
 	return d

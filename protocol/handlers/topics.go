@@ -1,6 +1,8 @@
 package handlers
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
@@ -23,18 +25,27 @@ func brokerIDs(ids []protocol.BrokerID) []int32 {
 	return out
 }
 
-// offline is the replicas that cannot serve now: their broker is fenced or gone.
-func offline(img *image.Image, replicas []protocol.BrokerID) []int32 {
+// offline is the replicas that cannot serve now: their broker is fenced or gone, or lacks their log
+// directory.
+func offline(img *image.Image, p *image.Partition) []int32 {
 	out := []int32{}
-	for _, id := range replicas {
-		if !alive(img, id) {
+	for _, id := range p.Replicas {
+		if !alive(img, id) || p.DirectoryGone(img, id) {
 			out = append(out, int32(id))
 		}
 	}
 	return out
 }
 
-// online leaves out what offline lists.
+// withDirectory leaves out the replicas of p whose log directory is gone. The metadata keeps the last
+// of them as eligible in case the directory returns, but the broker that runs now has no such copy.
+func withDirectory(img *image.Image, p *image.Partition, ids []protocol.BrokerID) []int32 {
+	return slices.DeleteFunc(brokerIDs(ids), func(id int32) bool {
+		return p.Leader == protocol.NoBroker && p.DirectoryGone(img, protocol.BrokerID(id))
+	})
+}
+
+// online leaves out the replicas whose broker is fenced or gone.
 func online(img *image.Image, replicas []protocol.BrokerID) []int32 {
 	out := []int32{}
 	for _, id := range replicas {
