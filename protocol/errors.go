@@ -49,5 +49,11 @@ func ErrorMessage(err error) *string {
 	if !errors.As(err, &k) {
 		k = kerr.UnknownServerError
 	}
+	switch k { // kerr words these two as the Java client does, not as the broker does
+	case kerr.TopicAuthorizationFailed:
+		return new("Topic authorization failed.")
+	case kerr.GroupAuthorizationFailed:
+		return new("Group authorization failed.")
+	}
 	return &k.Description
 }

@@ -45,7 +45,7 @@ func TestContainerVariablesAreLoggedByName(t *testing.T) {
 
 func TestContainerVariablesThatAskForSecurityStopTheStart(t *testing.T) {
 	for name, value := range map[string]string{
-		"KAFKA_AUTHORIZER_CLASS_NAME":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"KAFKA_AUTHORIZER_CLASS_NAME":          "com.example.Authorizer",
 		"KAFKA_CFG_LISTENERS":                  "SASL_SSL://:9092",
 		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "PLAINTEXT:SSL",
 	} {

@@ -62,6 +62,10 @@ func Decide(env Env, v *image.Image, now time.Time, by protocol.Caller, req kmsg
 		return d.replaceConfigs(r)
 	case *kmsg.AlterClientQuotasRequest:
 		return d.alterQuotas(r)
+	case *kmsg.CreateACLsRequest:
+		return d.createACLs(r)
+	case *kmsg.DeleteACLsRequest:
+		return d.deleteACLs(r)
 	case *kmsg.BrokerRegistrationRequest:
 		return d.registerBroker(r)
 	case *kmsg.BrokerHeartbeatRequest:

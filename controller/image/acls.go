@@ -53,20 +53,34 @@ func (s *ACLs) Patterns() iter.Seq2[acl.Pattern, []acl.Entry] {
 
 // All yields the ACLs, sorted by pattern and then by entry.
 func (s *ACLs) All() iter.Seq[acl.ACL] {
+	return s.Matching(&acl.Filter{Resource: acl.Any, Type: acl.Any, Operation: acl.Any, Permission: acl.Any})
+}
+
+// Matching yields the ACLs that a filter selects, sorted by pattern and then by entry.
+func (s *ACLs) Matching(f *acl.Filter) iter.Seq[acl.ACL] {
 	return func(yield func(acl.ACL) bool) {
-		var patterns []acl.Pattern
-		for p := range s.Patterns() {
-			patterns = append(patterns, p)
-		}
-		slices.SortFunc(patterns, acl.ComparePatterns)
-		for _, p := range patterns {
+		for _, p := range s.candidates(f) {
 			for _, entry := range s.Entries(p) {
-				if !yield(acl.ACL{Pattern: p, Entry: entry}) {
+				if f.MatchesEntry(entry) && !yield(acl.ACL{Pattern: p, Entry: entry}) {
 					return
 				}
 			}
 		}
 	}
+}
+
+// candidates returns, sorted, the patterns under which the filter may select an ACL.
+func (s *ACLs) candidates(f *acl.Filter) (patterns []acl.Pattern) {
+	if p, only := f.OnlyPattern(); only {
+		return []acl.Pattern{p}
+	}
+	for p, entries := range s.Patterns() {
+		if f.MatchesPattern(p) && slices.ContainsFunc(entries, f.MatchesEntry) {
+			patterns = append(patterns, p)
+		}
+	}
+	slices.SortFunc(patterns, acl.ComparePatterns)
+	return patterns
 }
 
 func hashPattern(p acl.Pattern) uint64 { return maphash.String(seed, p.Name) }

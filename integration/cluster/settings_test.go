@@ -147,7 +147,7 @@ func TestDynamicSecurityIsRefused(t *testing.T) {
 		for name, value := range map[string]string{
 			"listeners":                      "PLAINTEXT://:9092,SASL_SSL://:9093",
 			"listener.security.protocol.map": "PLAINTEXT:SSL",
-			"authorizer.class.name":          "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+			"authorizer.class.name":          "com.example.Authorizer",
 		} {
 			if err := alterOne(t, admin, config.DynamicBroker, 1, name, &value); !errors.Is(err, kerr.InvalidRequest) {
 				t.Errorf("IncrementalAlterConfigs of %s: %v", name, err)

@@ -104,7 +104,7 @@ func TestBlanksAroundAnySettingChangeNothing(t *testing.T) {
 func TestSecuritySettingsStopTheStartBeforeAnythingIsOpened(t *testing.T) {
 	const mapped = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,"
 	for _, lines := range []string{
-		"authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"authorizer.class.name=com.example.Authorizer",
 		"listeners=SASL_PLAINTEXT://:9092,CONTROLLER://:9093",
 		"listeners=PLAINTEXT://:9092,sasl_ssl://:9094,CONTROLLER://:9093",
 		"listeners=SSL://${HOST}:9092",

@@ -42,6 +42,7 @@ type Node struct {
 	metadata   metadataSource
 	controller *controller.Controller // the same as metadata; nil on a broker-only node
 	brokerRole
+	accessControl
 }
 
 // brokerRole holds the components that a controller-only node lacks.
@@ -76,8 +77,8 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	n := &Node{settings: *s, configs: &liveConfigs{static: s.Properties}, metrics: newMetrics(), gate: &gate{}}
 	n.failure = newFailure()
 	for _, step := range []func(context.Context) error{
-		n.openHTTP, n.identify, n.deriveSettings, n.listen, n.discover, n.openStore, n.openComponents,
-		n.openHandlers, n.register, n.admitClients,
+		n.openAuthorizer, n.openHTTP, n.identify, n.deriveSettings, n.listen, n.discover, n.openStore, n.openComponents,
+		n.openHandlers, n.register, n.warnAboutACLs, n.admitClients,
 	} {
 		err := ctx.Err()
 		if err == nil {

@@ -214,7 +214,7 @@ func (n *Node) openComponents(context.Context) error {
 func (n *Node) openHandlers(context.Context) error {
 	v, peers := n.configs.values(), n.member.Peers
 	o := handlers.Options{
-		Broker: n.id, Roles: n.roles, Controller: n.metadata, Authorizer: handlers.AllowAll{},
+		Broker: n.id, Roles: n.roles, Controller: n.metadata, Authorizer: n.attachAuthorizer(), Audit: n.audit,
 		Settings: n.configs.values, Purgatory: purgatory.New(), AnswerLocalAddress: n.Advertise == "", Logger: n.Logger,
 		LogDirs: &logDirs{store: n.store, replicas: n.replicas, loads: n.member.Loads, cordoned: n.configs.cordoned},
 		Nodes:   &handlers.Nodes{Secret: n.self.Secret(), Identity: n.self.Identity, Forwarder: peers, Joiner: peers},

@@ -10,6 +10,7 @@
 package audit
 
 import (
+	"cmp"
 	"context"
 	"log/slog"
 	"net/netip"
@@ -63,6 +64,10 @@ func (l *Log) Denied(c Client, request string, op protocol.Operation, on protoco
 		slog.String("operation", op.Name()), slog.String("resource_type", on.Type.Name()), text("resource", on.Name))
 }
 
+// Unknown is the failure to pass to Changed when the wait for the result has ended, but the change
+// may still take effect. It is logged and limited like a success.
+const Unknown = "UNKNOWN"
+
 // Changed records an administrative change. what describes it, such as "topic orders". failure is
 // empty if the change succeeded, and otherwise names the error, such as "TOPIC_ALREADY_EXISTS".
 // Failed changes have their own rate limit, so that they cannot hide successful ones.
@@ -70,9 +75,9 @@ func (l *Log) Changed(c Client, request, what, failure string) {
 	if l == nil {
 		return
 	}
-	limit, message, outcome := &l.changes, "administrative change", "OK"
-	if failure != "" {
-		limit, message, outcome = &l.fails, "administrative change failed", failure
+	limit, message, outcome := &l.changes, "administrative change", cmp.Or(failure, "OK")
+	if failure != "" && failure != Unknown {
+		limit, message = &l.fails, "administrative change failed"
 	}
 	if limit.admit(c) {
 		l.write(slog.LevelInfo, message, limit, c, text("request", request), text("what", what), text("outcome", outcome))

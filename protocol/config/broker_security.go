@@ -2,8 +2,6 @@ package config
 
 // TLS, authorisation and delegation tokens.
 var securityRows = []row{
-	{"authorizer.class.name", String, "", ReadOnly, inert, nil,
-		"Class that decides who may do what; empty admits everybody."},
 	{"principal.builder.class", Class, "org.apache.kafka.common.security.authenticator.DefaultKafkaPrincipalBuilder", PerBroker, inert, nil,
 		"Class that makes a principal of what a connection proved about itself."},
 	{"delegation.token.expiry.check.interval.ms", Long, "3600000", ReadOnly, inert, atLeast(1),

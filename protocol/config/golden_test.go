@@ -27,6 +27,7 @@ var differences = map[string]string{
 	"broker ottla.jaas.file":                                "ours",
 	"broker ottla.scram.initial.users":                      "ours",
 	"broker ottla.pprof":                                    "ours",
+	"broker ottla.acls.max":                                 "ours",
 	"broker ottla.scrub.bytes.per.second":                   "ours",
 	"broker ottla.scrub.period.ms":                          "ours",
 	"broker leader.replication.throttled.rate":              "Kafka takes it but does not list it",

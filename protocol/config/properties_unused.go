@@ -23,7 +23,7 @@ func FindUnused(properties map[string]string) Unused {
 			u.Unsupported = append(u.Unsupported, name)
 		case broker != nil && broker.shadowed(properties):
 			u.Shadowed = append(u.Shadowed, name)
-		case broker != nil:
+		case broker != nil, name == SuperUsers, name == AllowIfNoACL:
 		case topic != nil && len(topic.Synonyms) > 0:
 			u.TopicLevel = append(u.TopicLevel, name+" (use "+topic.Synonyms[0].Name+")")
 		case topic != nil:

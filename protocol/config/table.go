@@ -77,6 +77,7 @@ func brokerTables() []*Definition {
 		nodeRows, listenerRows, logRows, cleanerRows, replicationRows, quorumRows, groupRows, newGroupRows, shareRows, transactionRows,
 		securityRows, saslRows, remoteRows, operationRows, throttleRows, ottlaRows,
 		rebuildRows, recoveryRows,
+		aclRows,
 	} {
 		for _, r := range rows {
 			out = append(out, r.definition(Broker, synonymsOf(r.name)))

@@ -162,7 +162,7 @@ func (p *produceCall) checkTransactional() error {
 }
 
 func (p *produceCall) allowed(on protocol.ResourceType, name string) bool {
-	return p.h.allowed(&p.row.access, p.c.Conn.Principal(), protocol.OpWrite, protocol.Resource{Type: on, Name: name})
+	return p.h.allowed(p.row, p.c, protocol.OpWrite, protocol.Resource{Type: on, Name: name})
 }
 
 // run appends and writes the answer. whole, if not nil, is everybody's error.

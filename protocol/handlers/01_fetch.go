@@ -203,6 +203,7 @@ const maxWait = 5 * time.Minute
 // check is what fails a request as a whole.
 func (f *fetchCall) check() error {
 	if !isReplica(f.c, f.scanner.ReplicaID) {
+		f.h.auditNodesOnly(f.c)
 		return kerr.TopicAuthorizationFailed
 	}
 	return checkIsolation(f.scanner.Isolation)
@@ -280,7 +281,7 @@ func (f *fetchCall) read() {
 }
 
 func (f *fetchCall) allowed(topic string) bool {
-	return f.h.allowed(&f.row.access, f.c.Conn.Principal(), protocol.OpRead, protocol.Resource{Type: protocol.ResourceTopic, Name: topic})
+	return f.h.allowed(f.row, f.c, protocol.OpRead, protocol.Resource{Type: protocol.ResourceTopic, Name: topic})
 }
 
 // resolve finds the topic for a caller who may, or may not, know that it exists. An id that never was a topic's is no secret.

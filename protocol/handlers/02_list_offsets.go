@@ -80,7 +80,7 @@ func (p *promisedOffsets) await() bool {
 	waits := false
 	img := p.Controller.Image()
 	for _, t := range p.req.Topics {
-		topic, allowed := img.Topic(t.Topic), p.mayTopic(protocol.OpDescribe, t.Topic)
+		topic, allowed := img.Topic(t.Topic), p.maySee(t.Topic) // foundOffsets audits a denial
 		for i := range t.Partitions {
 			part, err := p.leader(topic, allowed, t.Partitions[i].Partition)
 			if err != nil || t.Partitions[i].Timestamp == earliestTimestamp {

@@ -163,7 +163,7 @@ func (m *metadataAnswer) create(missing []string) {
 	for _, name := range missing {
 		req.Topics = append(req.Topics, m.newTopic(name))
 	}
-	m.Controller.Submit(m.caller(), req, func(kmsg.Response, error) {})
+	m.autoCreate(req)
 }
 
 func (m *metadataAnswer) answer(img *image.Image, topics []wanted) kmsg.Response {
@@ -178,7 +178,7 @@ func (m *metadataAnswer) answer(img *image.Image, topics []wanted) kmsg.Response
 	resp.ClusterID, resp.ControllerID = &id, int32(m.controllerFor(img))
 	for i := range topics {
 		w := &topics[i]
-		if w.listed && !m.mayTopic(protocol.OpDescribe, w.name) {
+		if w.listed && !m.maySee(w.name) {
 			continue
 		}
 		resp.Topics = append(resp.Topics, m.topic(img, w))

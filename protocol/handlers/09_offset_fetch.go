@@ -140,7 +140,7 @@ func (f *groupsFetch) visible(topics []groupTopic, all bool) []groupTopic {
 	img := f.Controller.Image()
 	kept := topics[:0]
 	for _, t := range topics {
-		if all && !f.mayTopic(protocol.OpDescribe, t.Topic) {
+		if all && !f.maySee(t.Topic) {
 			continue
 		}
 		if f.version() >= offsetsByID && t.TopicID == (protocol.TopicID{}) {
@@ -196,7 +196,7 @@ func offsetFetchOne(r *request, req *kmsg.OffsetFetchRequest) kmsg.Response {
 			return fail(kerr.ErrorForCode(resp.ErrorCode))
 		}
 		if all {
-			resp.Topics = slices.DeleteFunc(resp.Topics, func(t out) bool { return !r.mayTopic(protocol.OpDescribe, t.Topic) })
+			resp.Topics = slices.DeleteFunc(resp.Topics, func(t out) bool { return !r.maySee(t.Topic) })
 		}
 		resp.Topics = append(resp.Topics, refused...)
 		return resp

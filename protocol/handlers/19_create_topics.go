@@ -38,7 +38,7 @@ func createTopics(r *request, req *kmsg.CreateTopicsRequest) kmsg.Response {
 		case t.Topic == protocol.MetadataTopic:
 			return protocol.Errorf(kerr.InvalidRequest, "Creation of internal topic %s is prohibited.", protocol.MetadataTopic)
 		case !wholeCluster && !r.mayTopic(protocol.OpCreate, t.Topic):
-			return kerr.TopicAuthorizationFailed
+			return protocol.Errorf(kerr.TopicAuthorizationFailed, "Authorization failed.")
 		}
 		told[t.Topic] = r.mayTopic(protocol.OpDescribeConfigs, t.Topic)
 		return nil

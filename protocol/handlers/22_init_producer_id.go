@@ -9,9 +9,12 @@ package handlers
 //	v4  PRODUCER_FENCED (KIP-588)
 //	v5  TRANSACTION_ABORTABLE (KIP-890)
 //
-// IdempotentWrite on the cluster is needed, or Write on the transactional id. Without one any broker answers; with one its coordinator: every instance of the producer before this one is
+// The caller needs Write on the transactional id or, without one, either IdempotentWrite on the
+// cluster or Write on any topic (KIP-679).
+//
+// Without a transactional id any broker answers; with one its coordinator: every instance of the producer before this one is
 // fenced, and its open transaction aborted. An empty transactional id is INVALID_REQUEST, a timeout above transaction.max.timeout.ms INVALID_TRANSACTION_TIMEOUT.
-// Differs from Apache Kafka: Write on any topic is not taken for IdempotentWrite (KIP-679), as the authorizer has no question "any". While a transaction is being ended the answer waits a little,
+// Differs from Apache Kafka: while a transaction is being ended the answer waits a little,
 // where Kafka has the producer ask again with CONCURRENT_TRANSACTIONS. Two-phase commits (KIP-939, version 6) are not done.
 
 import (
@@ -51,7 +54,8 @@ func (r *request) checkProducer(req *kmsg.InitProducerIDRequest) error {
 		if !r.mayTransact(protocol.OpWrite, *id) {
 			return kerr.TransactionalIDAuthorizationFailed
 		}
-	} else if !r.mayCluster(protocol.OpIdempotentWrite) {
+	} else if !r.mayCluster(protocol.OpIdempotentWrite) && !r.mayAnyTopic(protocol.OpWrite) {
+		r.auditDenial(r.call, protocol.OpIdempotentWrite, protocol.Cluster)
 		return kerr.ClusterAuthorizationFailed
 	}
 	switch {

@@ -11,6 +11,7 @@ package handlers
 //
 // Up to version 3 Write on the transactional id and on each topic are needed; all partitions are added or none: those that are in order are OPERATION_NOT_ATTEMPTED if another is not. From version 4
 // on ClusterAction on the cluster, which nodes of the cluster have.
+// A producer can never add an internal topic: that is TOPIC_AUTHORIZATION_FAILED.
 // Differs from Apache Kafka: while the transaction before is ending the answer waits a little, where Kafka has the producer ask again with CONCURRENT_TRANSACTIONS.
 
 import (
@@ -38,7 +39,11 @@ func addPartitionsToTxn(r *request, req *kmsg.AddPartitionsToTxnRequest) kmsg.Re
 	if !r.mayTransact(protocol.OpWrite, req.TransactionalID) {
 		return fail(kerr.TransactionalIDAuthorizationFailed)
 	}
-	if refused := r.checkAdditions(req.Topics, func(topic string) bool { return protocol.IsInternal(topic) || r.mayTopic(protocol.OpWrite, topic) }); refused != nil {
+	writable := make(map[string]bool, len(req.Topics))
+	for _, t := range req.Topics {
+		writable[t.Topic] = !protocol.IsInternal(t.Topic) && r.mayTopic(protocol.OpWrite, t.Topic)
+	}
+	if refused := r.checkAdditions(req.Topics, func(topic string) bool { return writable[topic] }); refused != nil {
 		return &kmsg.AddPartitionsToTxnResponse{Topics: refused}
 	}
 	return transact(r, req, fail, func(resp *kmsg.AddPartitionsToTxnResponse) kmsg.Response {
@@ -54,7 +59,7 @@ func addPartitionsToTxn(r *request, req *kmsg.AddPartitionsToTxnRequest) kmsg.Re
 // addBatches answers a broker. Transactions with partitions that do not exist are answered here, and come first.
 func (r *request) addBatches(req *kmsg.AddPartitionsToTxnRequest) kmsg.Response {
 	resp := kmsg.NewPtrAddPartitionsToTxnResponse()
-	if !r.isNode() && !r.mayCluster(protocol.OpClusterAction) {
+	if !r.mayCluster(protocol.OpClusterAction) {
 		resp.ErrorCode = r.code(kerr.ClusterAuthorizationFailed)
 		return resp
 	}

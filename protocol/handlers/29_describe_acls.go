@@ -1,31 +1,62 @@
 package handlers
 
-// DescribeACLs (key 29), versions 1 to 3: which access rules there are (KIP-140).
+// DescribeACLs (key 29), versions 1 to 3: lists the ACLs that match a filter (KIP-140).
 //
 //	v1  pattern types (KIP-290)
 //	v2  flexible (KIP-482)
-//	v3  users that are delegation tokens (KIP-373)
+//	v3  the resource type User (KIP-373)
 //
-// There are none as long as nobody authorises. Like Apache Kafka without an authorizer this node says so, SECURITY_DISABLED: tools that copy or show rules leave it at that, and take a key that is missing for a failure.
+// A node without an authorizer answers SECURITY_DISABLED. The ACLs come from this node's image.
+//
+// Differs from Apache Kafka: a filter with an unknown code is INVALID_REQUEST, where Kafka closes
+// the connection or finds nothing.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
+	"ottla/protocol/acl"
 )
 
-func describeACLs(r *request, _ *kmsg.DescribeACLsRequest) kmsg.Response {
+func describeACLs(r *request, req *kmsg.DescribeACLsRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeACLsResponse()
-	err := r.withoutRules(protocol.OpDescribe, "No Authorizer is configured on the broker")
-	resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
+	filter := acl.DescribeFilter(req)
+	err := r.checkACLAccess(protocol.OpDescribe, "No Authorizer is configured on the broker")
+	if err == nil {
+		err = filter.Validate()
+	}
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
+		return resp
+	}
+	resp.ErrorMessage = new(string) // empty and not null, as Kafka sends it
+	var current acl.Pattern
+	for a := range r.Controller.Image().ACLs().Matching(&filter) {
+		if a.Pattern != current {
+			current = a.Pattern
+			resp.Resources = append(resp.Resources, kmsg.DescribeACLsResponseResource{
+				ResourceType: kmsg.ACLResourceType(a.Resource), ResourceName: a.Name,
+				ResourcePatternType: kmsg.ACLResourcePatternType(a.Type),
+			})
+		}
+		resource := &resp.Resources[len(resp.Resources)-1]
+		resource.ACLs = append(resource.ACLs, kmsg.DescribeACLsResponseResourceACL{
+			Principal: a.Principal, Host: a.Host,
+			Operation: kmsg.ACLOperation(a.Operation), PermissionType: kmsg.ACLPermissionType(a.Permission),
+		})
+	}
 	return resp
 }
 
-// withoutRules is why access rules can be neither read nor changed; words are Kafka's, which has others for each.
-func (r *request) withoutRules(op protocol.Operation, words string) error {
+// checkACLAccess fails unless the caller may perform op on the cluster and this node enforces ACLs.
+// disabled is the message for the latter, which Kafka words differently for each API.
+func (r *request) checkACLAccess(op protocol.Operation, disabled string) error {
 	if !r.mayCluster(op) {
 		return kerr.ClusterAuthorizationFailed
 	}
-	return protocol.Errorf(kerr.SecurityDisabled, "%s", words)
+	if _, enforced := r.Authorizer.(ACLAuthorizer); !enforced {
+		return protocol.Errorf(kerr.SecurityDisabled, "%s", disabled)
+	}
+	return nil
 }

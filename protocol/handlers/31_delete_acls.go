@@ -1,6 +1,11 @@
 package handlers
 
-// DeleteACLs (key 31), versions 1 to 3, as those of DescribeACLs: removes the access rules that match filters (KIP-140). Each is SECURITY_DISABLED: see DescribeACLs.
+// DeleteACLs (key 31), versions 1 to 3 as DescribeACLs: removes the ACLs that match filters, and
+// lists them (KIP-140). The controller removes them atomically. They are out of force on this node
+// when it answers.
+//
+// Differs from Apache Kafka: a filter with the code UNKNOWN is INVALID_REQUEST, where Kafka closes
+// the connection.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -9,9 +14,24 @@ import (
 )
 
 func deleteACLs(r *request, req *kmsg.DeleteACLsRequest) kmsg.Response {
-	resp := kmsg.NewPtrDeleteACLsResponse()
-	resp.Results = failAll(req.Filters, r.withoutRules(protocol.OpAlter, "No Authorizer is configured."), func(_ *kmsg.DeleteACLsRequestFilter, err error) kmsg.DeleteACLsResponseResult {
-		return kmsg.DeleteACLsResponseResult{ErrorCode: r.code(err), ErrorMessage: protocol.ErrorMessage(err)}
+	fail := func(err error) kmsg.Response {
+		resp := kmsg.NewPtrDeleteACLsResponse()
+		for range req.Filters {
+			resp.Results = append(resp.Results,
+				kmsg.DeleteACLsResponseResult{ErrorCode: r.code(err), ErrorMessage: protocol.ErrorMessage(err)})
+		}
+		return resp
+	}
+	if err := r.checkACLAccess(protocol.OpAlter, "No Authorizer is configured."); err != nil {
+		return fail(err)
+	}
+	return submit(r, int32(defaultTimeout.Milliseconds()), req, func(resp *kmsg.DeleteACLsResponse, err error) kmsg.Response {
+		if err != nil {
+			return fail(err)
+		}
+		for i := range resp.Results {
+			r.call.Reply.SetError(resp.Results[i].ErrorCode)
+		}
+		return resp
 	})
-	return resp
 }

@@ -23,6 +23,9 @@ func createPartitions(r *request, req *kmsg.CreatePartitionsRequest) kmsg.Respon
 	fail := func(t *in, err error) out {
 		o := kmsg.NewCreatePartitionsResponseTopic()
 		o.Topic, o.ErrorCode, o.ErrorMessage = t.Topic, r.code(err), protocol.ErrorMessage(err)
+		if err == kerr.TopicAuthorizationFailed {
+			o.ErrorMessage = nil // as in Kafka
+		}
 		return o
 	}
 	twice := repeated(req.Topics, func(t *in) string { return t.Topic })

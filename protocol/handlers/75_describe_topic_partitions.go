@@ -29,12 +29,15 @@ func describeTopicPartitions(r *request, req *kmsg.DescribeTopicPartitionsReques
 	}
 	var denied []kmsg.DescribeTopicPartitionsResponseTopic
 	names = slices.DeleteFunc(names, func(name string) bool {
+		if len(req.Topics) == 0 {
+			return !r.maySee(name)
+		}
 		if r.mayTopic(protocol.OpDescribe, name) {
 			return false
 		}
-		if len(req.Topics) > 0 {
-			denied = append(denied, r.failedTopic(name, kerr.TopicAuthorizationFailed))
-		}
+		refused := r.failedTopic(name, kerr.TopicAuthorizationFailed)
+		refused.IsInternal = false
+		denied = append(denied, refused)
 		return true
 	})
 	limit := max(1, min(int(req.ResponsePartitionLimit), r.limitsOf(img).partitionsPerAnswer))

@@ -2,58 +2,131 @@ package handlers
 
 import (
 	"fmt"
+	"net/netip"
 
 	"ottla/protocol"
+	"ottla/protocol/server"
 )
 
-// access is what a row of the API table asks of the caller. A row is made by a constructor that wants one, and a handler can only ask what its row declares: so neither can be forgotten.
+// access lists the permissions that a row of the API table may check. Every row must declare them,
+// and a handler can check only what its row declares.
 type access struct {
 	rules []rule
 	why   string // of an open row
 }
 
+// rule is one permission that a handler may check.
 type rule struct {
 	op protocol.Operation
 	on protocol.ResourceType
+	// optional is true if the request succeeds without the permission: another one can take its
+	// place, or it only filters the response. The audit log does not record that it is missing.
+	optional bool
 }
 
-// asks declares every question that the handler may put to the authorizer. Which of them decides about what is the handler's business.
+// asks declares the permissions that the handler may check. The handler decides what each one guards.
 func asks(rules ...rule) access { return access{rules: rules} }
 
-// open declares that everybody may call, and why.
+// open declares that the row needs no permission, and why.
 func open(why string) access { return access{why: why} }
 
-func onTopic(op protocol.Operation) rule   { return rule{op, protocol.ResourceTopic} }
-func onCluster(op protocol.Operation) rule { return rule{op, protocol.ResourceCluster} }
-func onGroup(op protocol.Operation) rule   { return rule{op, protocol.ResourceGroup} }
+func onTopic(op protocol.Operation) rule   { return rule{op: op, on: protocol.ResourceTopic} }
+func onCluster(op protocol.Operation) rule { return rule{op: op, on: protocol.ResourceCluster} }
+func onGroup(op protocol.Operation) rule   { return rule{op: op, on: protocol.ResourceGroup} }
 func onTransactionalID(op protocol.Operation) rule {
-	return rule{op, protocol.ResourceTransactionalID}
+	return rule{op: op, on: protocol.ResourceTransactionalID}
+}
+
+// optional sets rule.optional.
+func optional(r rule) rule {
+	r.optional = true
+	return r
 }
 
 func (a access) declared() bool { return len(a.rules) > 0 || a.why != "" }
 
-// allowed puts one of the row's questions. A question that the row does not declare is a bug.
-func (h *Handlers) allowed(a *access, p protocol.Principal, op protocol.Operation, on protocol.Resource) bool {
+// find returns a declared rule. It panics if there is none, which is a bug in the API table.
+func (a *access) find(op protocol.Operation, on protocol.ResourceType) rule {
 	for _, r := range a.rules {
-		if r.op == op && r.on == on.Type {
-			return h.Authorizer.Allowed(p, op, on)
+		if r.op == op && r.on == on {
+			return r
 		}
 	}
-	panic(fmt.Sprintf("handlers: operation %d on resource type %d is not declared in the API table", op, on.Type))
+	panic(fmt.Sprintf("handlers: operation %d on resource type %d is not declared in the API table", op, on))
 }
 
+// requester is who is connected. Unlike a call, it may be kept after the response.
+type requester struct {
+	authorizer Authorizer
+	principal  protocol.Principal
+	host       netip.Addr
+	node       bool // a node of this cluster, which is not subject to ACLs
+}
+
+func (h *Handlers) requesterOf(c *server.Call) requester {
+	return requester{authorizer: h.Authorizer, principal: c.Conn.Principal(), host: c.Conn.IP(), node: isNode(c)}
+}
+
+// permits asks the authorizer, without the API table and the audit log.
+func (q requester) permits(op protocol.Operation, on protocol.Resource) bool {
+	if acls, ok := q.authorizer.(ACLAuthorizer); ok {
+		return q.node || acls.AllowedFrom(q.principal, q.host, op, on)
+	}
+	return q.node || q.authorizer.Allowed(q.principal, op, on)
+}
+
+// allowed checks one of the row's permissions, and records a denial in the audit log.
+func (h *Handlers) allowed(row *row, c *server.Call, op protocol.Operation, on protocol.Resource) bool {
+	rule := row.access.find(op, on.Type)
+	if h.requesterOf(c).permits(op, on) {
+		return true
+	}
+	if !rule.optional {
+		h.auditDenial(c, op, on)
+	}
+	return false
+}
+
+// may checks one of the row's permissions, and records a denial in the audit log.
+func (r *request) may(op protocol.Operation, of protocol.ResourceType, name string) bool {
+	return r.allowed(r.row, r.call, op, protocol.Resource{Type: of, Name: name})
+}
+
+// maySee reports whether a topic belongs in a listing that the caller did not name it for. Leaving
+// it out is not a denied request, so the audit log does not record it.
+func (r *request) maySee(topic string) bool {
+	rule := r.row.access.find(protocol.OpDescribe, protocol.ResourceTopic)
+	return r.requesterOf(r.call).permits(rule.op, protocol.Resource{Type: rule.on, Name: topic})
+}
+
+// mayAnyTopic reports whether there can be a topic on which the caller may perform op (KIP-679).
+// Only an ACLAuthorizer can answer that.
+func (r *request) mayAnyTopic(op protocol.Operation) bool {
+	rule, q := r.row.access.find(op, protocol.ResourceTopic), r.requesterOf(r.call)
+	acls, ok := q.authorizer.(ACLAuthorizer)
+	return ok && acls.AllowedOnAny(q.principal, q.host, rule.op, rule.on)
+}
+
+// The operations that apply to each type of resource.
 var (
-	topicOperations = []protocol.Operation{protocol.OpRead, protocol.OpWrite, protocol.OpCreate, protocol.OpDelete, protocol.OpAlter, protocol.OpDescribe,
-		protocol.OpDescribeConfigs, protocol.OpAlterConfigs}
-	clusterOperations = []protocol.Operation{protocol.OpCreate, protocol.OpAlter, protocol.OpDescribe, protocol.OpClusterAction, protocol.OpDescribeConfigs,
-		protocol.OpAlterConfigs, protocol.OpIdempotentWrite}
-	groupOperations = []protocol.Operation{protocol.OpRead, protocol.OpDelete, protocol.OpDescribe, protocol.OpDescribeConfigs, protocol.OpAlterConfigs}
+	topicOperations = []protocol.Operation{
+		protocol.OpRead, protocol.OpWrite, protocol.OpCreate, protocol.OpDelete, protocol.OpAlter, protocol.OpDescribe,
+		protocol.OpDescribeConfigs, protocol.OpAlterConfigs,
+	}
+	clusterOperations = []protocol.Operation{
+		protocol.OpCreate, protocol.OpAlter, protocol.OpDescribe, protocol.OpClusterAction, protocol.OpDescribeConfigs,
+		protocol.OpAlterConfigs, protocol.OpIdempotentWrite,
+	}
+	groupOperations = []protocol.Operation{
+		protocol.OpRead, protocol.OpDelete, protocol.OpDescribe, protocol.OpDescribeConfigs, protocol.OpAlterConfigs,
+	}
 )
 
-// operationsNotAsked is what the bit field of authorized operations holds when the client did not ask for it (KIP-430).
+// operationsNotAsked is the bit field of authorized operations when the client did not ask for it.
 const operationsNotAsked = -1 << 31
 
-// operations is KIP-430's bit field: bit n is set if the caller may do operation n. It grants nothing, so no row declares it.
+// operations returns the bit field of authorized operations (KIP-430): bit n is set if the caller
+// may perform operation n. It grants nothing, so no row declares it.
 func (r *request) operations(on protocol.Resource) (bits int32) {
 	ops := topicOperations
 	switch on.Type {
@@ -62,8 +135,9 @@ func (r *request) operations(on protocol.Resource) (bits int32) {
 	case protocol.ResourceGroup:
 		ops = groupOperations
 	}
+	q := r.requesterOf(r.call)
 	for _, op := range ops {
-		if r.Authorizer.Allowed(r.principal(), op, on) {
+		if q.permits(op, on) {
 			bits |= 1 << op
 		}
 	}

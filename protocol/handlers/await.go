@@ -37,7 +37,7 @@ func parkRaw[T any](r *request, deadline time.Time, write func(*server.Call, T, 
 }
 
 func (p *awaited[T]) start(r *request, deadline time.Time) {
-	p.h = r.Handlers
+	p.r = r
 	r.call.Park(p)
 	r.Purgatory.Start(&p.waiter, r.call, deadline)
 	p.waiter.Offset(&p.list, 1)
@@ -45,7 +45,7 @@ func (p *awaited[T]) start(r *request, deadline time.Time) {
 }
 
 type awaited[T any] struct {
-	h      *Handlers
+	r      *request
 	answer func(T, error) kmsg.Response
 	write  func(*server.Call, T, error) // instead of answer
 	waiter purgatory.Waiter
@@ -79,9 +79,9 @@ func (p *awaited[T]) Finish(c *server.Call) {
 	if p.write != nil {
 		p.write(c, value, err)
 	} else {
-		p.h.fill(c, p.answer(value, err))
+		p.r.respond(p.answer(value, err))
 	}
-	p.answer, p.write = nil, nil // whoever has not called back yet holds p, and must not hold the connection and its buffers
+	p.r, p.answer, p.write = nil, nil, nil // whoever has not called back yet holds p, and must not hold the connection and its buffers
 }
 
 // submit gives req to the controller and parks until it is decided. Resp is req's response.

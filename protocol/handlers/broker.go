@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"log/slog"
+	"net/netip"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -127,6 +128,17 @@ type ProducerIDs interface {
 // Authorizer says who may do what.
 type Authorizer interface {
 	Allowed(p protocol.Principal, op protocol.Operation, r protocol.Resource) bool
+}
+
+// ACLAuthorizer is an Authorizer that enforces the ACLs in the cluster's metadata. If
+// Options.Authorizer implements it, the handlers call AllowedFrom in place of Allowed, and serve the
+// APIs that list and change ACLs.
+type ACLAuthorizer interface {
+	Authorizer
+	// AllowedFrom is Allowed for a client that is connected from host.
+	AllowedFrom(p protocol.Principal, host netip.Addr, op protocol.Operation, r protocol.Resource) bool
+	// AllowedOnAny reports whether there can be a resource of that type on which op is allowed.
+	AllowedOnAny(p protocol.Principal, host netip.Addr, op protocol.Operation, of protocol.ResourceType) bool
 }
 
 // AllowAll is the authorizer of a broker without ACLs.

@@ -43,6 +43,7 @@ func (h *Handlers) Dispatch(c *server.Call) {
 	case (c.Version < r.min || c.Version > r.max) && c.Key != keyAPIVersions && c.Key != peer.KeyHello:
 		c.Close(fmt.Errorf("%s version %d is not supported", kmsg.NameForKey(c.Key), c.Version))
 	case !inScope:
+		h.auditNodesOnly(c)
 		r.refuse(c)
 	default:
 		h.work(r, c)
@@ -72,6 +73,8 @@ type request struct {
 	*Handlers
 	call *server.Call
 	row  *row
+	// change is the request if it is an administrative change that respond has to audit.
+	change kmsg.Request
 }
 
 func (r *request) version() int16                { return r.call.Version }
@@ -83,19 +86,19 @@ func (r *request) caller() protocol.Caller {
 }
 
 func (r *request) mayTopic(op protocol.Operation, name string) bool {
-	return r.allowed(&r.row.access, r.principal(), op, protocol.Resource{Type: protocol.ResourceTopic, Name: name})
+	return r.may(op, protocol.ResourceTopic, name)
 }
 
 func (r *request) mayGroup(op protocol.Operation, name string) bool {
-	return r.allowed(&r.row.access, r.principal(), op, protocol.Resource{Type: protocol.ResourceGroup, Name: name})
+	return r.may(op, protocol.ResourceGroup, name)
 }
 
 func (r *request) mayCluster(op protocol.Operation) bool {
-	return r.allowed(&r.row.access, r.principal(), op, protocol.Cluster)
+	return r.allowed(r.row, r.call, op, protocol.Cluster)
 }
 
 func (r *request) mayTransact(op protocol.Operation, id string) bool {
-	return r.allowed(&r.row.access, r.principal(), op, protocol.Resource{Type: protocol.ResourceTransactionalID, Name: id})
+	return r.may(op, protocol.ResourceTransactionalID, id)
 }
 
 // code is err's code on the wire, counted as the reply's error by the metrics.

@@ -62,6 +62,8 @@ func kafkasNodeTable() []row {
 		fromNodes(upTo(0, 2), brokerHeartbeat).when(hasNodes),
 		fromNodes(upTo(0, 0), allocateProducerIDs).when(hasNodes),
 		fromNodes(upTo(0, 0), controllerRegistration).when(hasNodes),
+		forwardedOnly(kmsg.AlterPartition, upTo(2, 3)).when(hasNodes),
+		forwardedOnly(kmsg.AssignReplicasToDirs, upTo(0, 0)).when(hasNodes),
 	}
 }
 
@@ -113,13 +115,7 @@ func fromNodes[T any, P interface {
 			return resp
 		})
 	})
-	r.refuse = func(c *server.Call) {
-		resp := kmsg.ResponseForKey(c.Key).(R)
-		*code(resp) = kerr.ClusterAuthorizationFailed.Code
-		c.Reply.SetError(kerr.ClusterAuthorizationFailed.Code)
-		fill(c, resp)
-		c.Done()
-	}
+	r.refuse = refuseClient
 	return r
 }
 

@@ -541,7 +541,7 @@ func TestNodeTable(t *testing.T) {
 	}
 	for _, r := range kafkasNodeTable() {
 		hidden := r.key == 59 // Apache Kafka's brokers do not serve it at all
-		if r.scope != onPeers || (r.refuse == nil) != hidden || r.max > wire.MaxVersion(r.key) {
+		if r.scope&^onPeers != 0 || (r.refuse == nil) != hidden || r.max > wire.MaxVersion(r.key) {
 			t.Errorf("key %d: %+v", r.key, r)
 		}
 	}

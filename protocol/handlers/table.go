@@ -24,7 +24,8 @@ func table() []row {
 			asks(onTopic(protocol.OpRead)), (*Handlers).fetch),
 		api(upTo(1, 11), everywhere, metadataFrame, later, asks(onTopic(protocol.OpDescribe)), listOffsets).when(hasBroker),
 		api(upTo(0, 13), everywhere, metadataFrame, later,
-			asks(onTopic(protocol.OpDescribe), onTopic(protocol.OpCreate), onCluster(protocol.OpCreate), onCluster(protocol.OpDescribe)), metadata).when(hasBroker),
+			asks(onTopic(protocol.OpDescribe), onTopic(protocol.OpCreate),
+				optional(onCluster(protocol.OpCreate)), optional(onCluster(protocol.OpDescribe))), metadata).when(hasBroker),
 		api(upTo(2, 10), everywhere, metadataFrame, later, asks(onGroup(protocol.OpRead), onTopic(protocol.OpRead)), offsetCommit).when(hasGroups),
 		api(upTo(1, 10), everywhere, adminFrame, later, asks(onGroup(protocol.OpDescribe), onTopic(protocol.OpDescribe)), offsetFetch).when(hasGroups),
 		api(upTo(0, 6), everywhere, adminFrame, later,
@@ -34,26 +35,33 @@ func table() []row {
 		api(upTo(0, 5), everywhere, adminFrame, later, asks(onGroup(protocol.OpRead)), leaveGroup).when(hasGroups),
 		api(upTo(0, 5), everywhere, metadataFrame, later, asks(onGroup(protocol.OpRead)), syncGroup).when(hasGroups),
 		api(upTo(0, 6), everywhere, adminFrame, later, asks(onGroup(protocol.OpDescribe)), describeGroups).when(hasGroups),
-		api(upTo(0, 5), everywhere, adminFrame, later, asks(onCluster(protocol.OpDescribe), onGroup(protocol.OpDescribe)), listGroups).when(hasGroups),
+		api(upTo(0, 5), everywhere, adminFrame, later,
+			asks(optional(onCluster(protocol.OpDescribe)), optional(onGroup(protocol.OpDescribe))), listGroups).when(hasGroups),
 		direct(keyAPIVersions, upTo(0, 5), everywhere, firstFrame, now, open("asked before authentication"), (*Handlers).apiVersions),
 		api(upTo(2, 7), everywhere, adminFrame, later,
-			asks(onCluster(protocol.OpCreate), onTopic(protocol.OpCreate), onTopic(protocol.OpDescribeConfigs)), createTopics),
+			asks(optional(onCluster(protocol.OpCreate)), onTopic(protocol.OpCreate),
+				optional(onTopic(protocol.OpDescribeConfigs))), createTopics),
 		api(upTo(1, 6), everywhere, adminFrame, later,
-			asks(onCluster(protocol.OpDelete), onTopic(protocol.OpDelete), onTopic(protocol.OpDescribe)), deleteTopics),
+			asks(optional(onCluster(protocol.OpDelete)), onTopic(protocol.OpDelete), onTopic(protocol.OpDescribe)),
+			deleteTopics),
 		api(upTo(0, 2), everywhere, metadataFrame, later, asks(onTopic(protocol.OpDelete)), deleteRecords).when(hasBroker),
 		api(upTo(0, 5), everywhere, adminFrame, later,
-			asks(onCluster(protocol.OpIdempotentWrite), onTransactionalID(protocol.OpWrite)), initProducerID).when(hasBroker),
-		api(upTo(2, 4), everywhere, metadataFrame, now, asks(onTopic(protocol.OpDescribe), onCluster(protocol.OpClusterAction)), offsetForLeaderEpoch).when(hasBroker),
+			asks(optional(onCluster(protocol.OpIdempotentWrite)), optional(onTopic(protocol.OpWrite)),
+				onTransactionalID(protocol.OpWrite)), initProducerID).when(hasBroker),
+		api(upTo(2, 4), everywhere, metadataFrame, now,
+			asks(onTopic(protocol.OpDescribe), optional(onCluster(protocol.OpClusterAction))),
+			offsetForLeaderEpoch).when(hasBroker),
 		api(upTo(0, 5), everywhere, metadataFrame, later,
 			asks(onTransactionalID(protocol.OpWrite), onTopic(protocol.OpWrite), onCluster(protocol.OpClusterAction)), addPartitionsToTxn).when(hasTransactions),
 		api(upTo(0, 4), everywhere, adminFrame, later, asks(onTransactionalID(protocol.OpWrite), onGroup(protocol.OpRead)), addOffsetsToTxn).when(hasTransactions),
 		api(upTo(0, 5), everywhere, adminFrame, later, asks(onTransactionalID(protocol.OpWrite)), endTxn).when(hasTransactions),
-		api(upTo(1, 2), everywhere, metadataFrame, later, asks(onCluster(protocol.OpAlter), onCluster(protocol.OpClusterAction)), writeTxnMarkers).when(hasTransactions),
+		api(upTo(1, 2), everywhere, metadataFrame, later,
+			asks(onCluster(protocol.OpAlter), optional(onCluster(protocol.OpClusterAction))), writeTxnMarkers).when(hasTransactions),
 		api(upTo(0, 6), everywhere, metadataFrame, later,
 			asks(onTransactionalID(protocol.OpWrite), onGroup(protocol.OpRead), onTopic(protocol.OpRead)), txnOffsetCommit).when(hasTransactions),
 		api(upTo(1, 3), everywhere, adminFrame, now, asks(onCluster(protocol.OpDescribe)), describeACLs),
-		api(upTo(1, 3), everywhere, adminFrame, now, asks(onCluster(protocol.OpAlter)), createACLs),
-		api(upTo(1, 3), everywhere, adminFrame, now, asks(onCluster(protocol.OpAlter)), deleteACLs),
+		api(upTo(1, 3), everywhere, adminFrame, later, asks(onCluster(protocol.OpAlter)), createACLs),
+		api(upTo(1, 3), everywhere, adminFrame, later, asks(onCluster(protocol.OpAlter)), deleteACLs),
 		api(upTo(1, 4), everywhere, adminFrame, now,
 			asks(onTopic(protocol.OpDescribeConfigs), onCluster(protocol.OpDescribeConfigs), onGroup(protocol.OpDescribeConfigs)), describeConfigs),
 		api(upTo(0, 2), everywhere, adminFrame, later,
@@ -73,11 +81,14 @@ func table() []row {
 		api(upTo(0, 0), everywhere, adminFrame, now, asks(onCluster(protocol.OpDescribe)), describeUserSCRAMCredentials).when(hasBroker),
 		api(upTo(0, 2), everywhere, firstFrame, later, asks(onCluster(protocol.OpDescribe)), describeQuorum),
 		api(upTo(0, 2), everywhere, adminFrame, later, asks(onCluster(protocol.OpAlter)), updateFeatures),
-		api(upTo(0, 2), everywhere, adminFrame, now, asks(onCluster(protocol.OpDescribe), onCluster(protocol.OpAlter)), describeCluster),
+		api(upTo(0, 2), everywhere, adminFrame, now,
+			asks(optional(onCluster(protocol.OpDescribe)), onCluster(protocol.OpAlter)), describeCluster),
 		api(upTo(0, 0), everywhere, adminFrame, now, asks(onTopic(protocol.OpRead)), describeProducers).when(hasBroker),
 		api(upTo(0, 0), everywhere, firstFrame, later, asks(onCluster(protocol.OpAlter)), unregisterBroker),
-		api(upTo(0, 0), everywhere, adminFrame, later, asks(onTransactionalID(protocol.OpDescribe), onTopic(protocol.OpDescribe)), describeTransactions).when(hasTransactions),
-		api(upTo(0, 2), everywhere, adminFrame, later, asks(onTransactionalID(protocol.OpDescribe)), listTransactions).when(hasTransactions),
+		api(upTo(0, 0), everywhere, adminFrame, later,
+			asks(onTransactionalID(protocol.OpDescribe), optional(onTopic(protocol.OpDescribe))),
+			describeTransactions).when(hasTransactions),
+		api(upTo(0, 2), everywhere, adminFrame, later, asks(optional(onTransactionalID(protocol.OpDescribe))), listTransactions).when(hasTransactions),
 		api(upTo(0, 0), everywhere, firstFrame, now, open("any client"), getTelemetrySubscriptions).when(hasTelemetry),
 		api(upTo(0, 0), everywhere, metadataFrame, now, open("any client"), pushTelemetry).when(hasTelemetry),
 		api(upTo(0, 1), everywhere, adminFrame, now, asks(onCluster(protocol.OpDescribeConfigs)), listConfigResources).when(hasBroker),
@@ -185,7 +196,9 @@ func api[T any, P interface {
 	*T
 	kmsg.Request
 }](v versions, s scope, f frame, o order, a access, handle func(*request, P) kmsg.Response) row {
-	return direct(P(new(T)).Key(), v, s, f, o, a, func(h *Handlers, row *row, c *server.Call) {
+	key := P(new(T)).Key()
+	changes := isChange(key, a)
+	return direct(key, v, s, f, o, a, func(h *Handlers, row *row, c *server.Call) {
 		if err := c.AwaitRoom(); err != nil {
 			c.Close(err)
 			return
@@ -196,9 +209,12 @@ func api[T any, P interface {
 			return
 		}
 		r := &request{Handlers: h, call: c, row: row}
+		if changes && h.Audit != nil && !isNode(c) {
+			r.change = req
+		}
 		switch resp := handle(r, req); {
 		case resp != nil:
-			h.fill(c, resp)
+			r.respond(resp)
 			c.Done()
 		case o == now:
 			panic(fmt.Sprintf("handlers: key %d is answered at once, but was not", c.Key))
@@ -266,16 +282,13 @@ func (a access) String() string {
 	}
 	parts := make([]string, len(a.rules))
 	for i, r := range a.rules {
-		parts[i] = operationNames[r.op] + " " + resourceNames[r.on]
+		parts[i] = r.op.Name() + " " + resourceNames[r.on]
 	}
 	return strings.Join(parts, ", ")
 }
 
-var operationNames = map[protocol.Operation]string{
-	protocol.OpRead: "Read", protocol.OpWrite: "Write", protocol.OpCreate: "Create", protocol.OpDelete: "Delete", protocol.OpAlter: "Alter", protocol.OpDescribe: "Describe",
-	protocol.OpClusterAction: "ClusterAction", protocol.OpDescribeConfigs: "DescribeConfigs", protocol.OpAlterConfigs: "AlterConfigs", protocol.OpIdempotentWrite: "IdempotentWrite",
-}
-
 var resourceNames = map[protocol.ResourceType]string{
-	protocol.ResourceTopic: "topic", protocol.ResourceGroup: "group", protocol.ResourceCluster: "cluster", protocol.ResourceTransactionalID: "transactional id",
+	protocol.ResourceTopic: "topic", protocol.ResourceGroup: "group", protocol.ResourceCluster: "cluster",
+	protocol.ResourceTransactionalID: "transactional id", protocol.ResourceDelegationToken: "delegation token",
+	protocol.ResourceUser: "user",
 }

@@ -45,7 +45,7 @@ func TestQuestionThatTheRowDoesNotDeclareIsABug(t *testing.T) {
 			t.Error("no panic")
 		}
 	}()
-	b.allowed(&a, protocol.Anonymous, protocol.OpWrite, protocol.Resource{Type: protocol.ResourceTopic, Name: "t"})
+	b.allowed(&row{access: a}, nil, protocol.OpWrite, protocol.Resource{Type: protocol.ResourceTopic, Name: "t"})
 }
 
 func TestMaxFrame(t *testing.T) {

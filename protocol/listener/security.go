@@ -16,7 +16,6 @@ const principalBuilderKey = "principal.builder.class"
 
 // plugins are the settings that name a Java class which decides who may do what.
 var plugins = []struct{ key, feature string }{
-	{"authorizer.class.name", "authorizer"},
 	{"create.topic.policy.class.name", "topic creation policies"},
 	{"alter.config.policy.class.name", "config change policies"},
 }
@@ -29,6 +28,9 @@ var plugins = []struct{ key, feature string }{
 func CheckSecurity(properties map[string]string) error {
 	s, _ := parseSettings(properties) // Resolve refuses a malformed map; its other entries count here
 	failed := s.checkProtocols()
+	if class := properties[config.AuthorizerClass]; class != "" && class != config.StandardAuthorizer {
+		failed = append(failed, s.insecure(config.AuthorizerClass, "the only authorizer is %s", config.StandardAuthorizer))
+	}
 	for _, p := range plugins {
 		if properties[p.key] != "" {
 			failed = append(failed, s.insecure(p.key, "this version has no %s", p.feature))
@@ -98,7 +100,8 @@ func DormantSecurity(properties map[string]string) []string {
 		dotted := "." + name
 		if strings.Contains(dotted, ".ssl.") || strings.Contains(dotted, ".sasl.") ||
 			strings.HasPrefix(name, "delegation.token.") ||
-			slices.Contains([]string{"super.users", "allow.everyone.if.no.acl.found", "security.protocol"}, name) {
+			name == "security.protocol" ||
+			(name == config.SuperUsers || name == config.AllowIfNoACL) && properties[config.AuthorizerClass] == "" {
 			names = append(names, name)
 		}
 	}

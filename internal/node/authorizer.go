@@ -1,0 +1,65 @@
+package node
+
+import (
+	"context"
+	"sync/atomic"
+
+	"ottla/controller/authz"
+	"ottla/controller/image"
+	"ottla/protocol/audit"
+	"ottla/protocol/config"
+	"ottla/protocol/handlers"
+)
+
+// accessControl holds what decides and records who may do what.
+type accessControl struct {
+	audit      *audit.Log
+	authorizer *authz.Authorizer           // nil if authorizer.class.name is not set
+	aclSource  atomic.Pointer[imageSource] // nil until the metadata is open
+}
+
+// openAuthorizer creates the audit log and, if the settings ask for one, the authorizer. Until
+// attachAuthorizer has run and the metadata is loaded, the authorizer allows only super users.
+func (n *Node) openAuthorizer(context.Context) error {
+	n.audit = audit.New(n.Logger)
+	n.onClose(func(context.Context) error {
+		n.audit.Close()
+		return nil
+	})
+	settings, err := authz.ParseSettings(n.Properties)
+	if err != nil || !settings.Enabled {
+		return err
+	}
+	n.authorizer = authz.New(settings, func() *image.Image {
+		if source := n.aclSource.Load(); source != nil {
+			return (*source).Image()
+		}
+		return nil
+	})
+	return nil
+}
+
+// attachAuthorizer gives the authorizer the metadata, and returns it in the form that the handlers
+// take.
+func (n *Node) attachAuthorizer() handlers.Authorizer {
+	if n.authorizer == nil {
+		return handlers.AllowAll{}
+	}
+	n.aclSource.Store(new(imageSource(n.metadata)))
+	return n.authorizer
+}
+
+// warnAboutACLs reports settings with which the ACLs do not do what an operator would expect. It
+// needs the metadata.
+func (n *Node) warnAboutACLs(context.Context) error {
+	count := n.metadata.Image().ACLs().Len()
+	switch settings, _ := authz.ParseSettings(n.Properties); { // openAuthorizer has checked them
+	case !settings.Enabled && count > 0:
+		n.Logger.Warn("the cluster has ACLs, but this node does not enforce them: set "+
+			config.AuthorizerClass+"="+config.StandardAuthorizer, "acls", count)
+	case settings.Enabled && count == 0 && len(settings.SuperUsers) == 0 && !settings.AllowIfNoACL:
+		n.Logger.Warn("every client request will be denied, because there are no ACLs and no super user to create " +
+			"them: set " + config.SuperUsers)
+	}
+	return nil
+}

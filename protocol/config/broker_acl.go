@@ -1,0 +1,21 @@
+package config
+
+// The settings of the authorizer. SuperUsers and AllowIfNoACL belong to Kafka's authorizer class and
+// not to its broker, so they have no row in the table and DescribeConfigs does not list them.
+const (
+	AuthorizerClass = "authorizer.class.name"
+	SuperUsers      = "super.users"
+	AllowIfNoACL    = "allow.everyone.if.no.acl.found"
+	MaxACLs         = "ottla.acls.max"
+)
+
+// StandardAuthorizer is the value of AuthorizerClass that turns ACLs on.
+const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+
+var aclRows = []row{
+	{AuthorizerClass, String, "", ReadOnly, applied, nil,
+		"Set to " + StandardAuthorizer + " to enforce ACLs, together with super.users and " +
+			"allow.everyone.if.no.acl.found. Empty allows every request. Any other class stops the start."},
+	{MaxACLs, Int, "100000", ClusterWide, applied, atLeast(0),
+		"Maximum number of ACLs in the cluster. A request that would create more fails as a whole."},
+}

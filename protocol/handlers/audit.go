@@ -1,0 +1,102 @@
+package handlers
+
+import (
+	"net"
+	"net/netip"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/protocol"
+	"ottla/protocol/audit"
+	"ottla/protocol/server"
+)
+
+// auditedClient identifies the sender of c in the audit log.
+func auditedClient(c *server.Call) audit.Client {
+	var port uint16
+	if address, ok := c.Conn.RemoteAddr().(*net.TCPAddr); ok {
+		port = uint16(address.Port)
+	}
+	return audit.Client{
+		Principal: c.Conn.Principal(), Address: netip.AddrPortFrom(c.Conn.IP(), port),
+		Listener: c.Conn.Listener(), ClientID: c.ClientID,
+	}
+}
+
+func (h *Handlers) auditDenial(c *server.Call, op protocol.Operation, on protocol.Resource) {
+	if h.Audit != nil {
+		h.Audit.Denied(auditedClient(c), kmsg.NameForKey(c.Key), op, on)
+	}
+}
+
+// auditNodesOnly records a request that only a node of the cluster may send.
+func (h *Handlers) auditNodesOnly(c *server.Call) {
+	h.auditDenial(c, protocol.OpClusterAction, protocol.Cluster)
+}
+
+// isChange reports whether the requests of an API are administrative changes. That is true of every
+// row that checks a permission to create, delete or alter something, so that a new row is audited
+// without further ado.
+func isChange(key int16, a access) bool {
+	switch kmsg.Key(key) {
+	case kmsg.Metadata, kmsg.DescribeCluster, kmsg.StreamsGroupHeartbeat:
+		return false // they only read, apart from the topics that autoCreate records
+	case kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken:
+		return true // the token itself authorizes them
+	}
+	return slices.ContainsFunc(a.rules, func(r rule) bool {
+		switch r.op {
+		case protocol.OpCreate, protocol.OpDelete, protocol.OpAlter, protocol.OpAlterConfigs, protocol.OpCreateTokens:
+			return true
+		}
+		return false
+	})
+}
+
+// respond writes the response, and records it in the audit log if it answers a change.
+func (r *request) respond(resp kmsg.Response) {
+	if r.change != nil {
+		auditChanges(r.Audit, auditedClient(r.call), r.change, resp)
+	}
+	r.fill(r.call, resp)
+}
+
+// autoCreate has the controller create topics on the caller's behalf, and does not wait for it. The
+// audit log records the topics that were created.
+func (r *request) autoCreate(req *kmsg.CreateTopicsRequest) {
+	if r.Audit == nil {
+		r.Controller.Submit(r.caller(), req, func(kmsg.Response, error) {})
+		return
+	}
+	client, api := auditedClient(r.call), kmsg.NameForKey(r.call.Key)
+	r.Controller.Submit(r.caller(), req, func(resp kmsg.Response, err error) {
+		if err != nil {
+			return // the client asks again
+		}
+		for _, t := range resp.(*kmsg.CreateTopicsResponse).Topics {
+			if t.ErrorCode == 0 {
+				r.Audit.Changed(client, api, "create topic "+t.Topic+" automatically", "")
+			}
+		}
+	})
+}
+
+// auditChanges writes one line for each thing that a request has changed or failed to change.
+func auditChanges(log *audit.Log, client audit.Client, req kmsg.Request, resp kmsg.Response) {
+	api := kmsg.NameForKey(req.Key())
+	describeChanges(req, resp, func(what string, code int16) {
+		switch code {
+		case 0:
+			log.Changed(client, api, what, "")
+		case kerr.RequestTimedOut.Code, kerr.CoordinatorNotAvailable.Code:
+			// The wait ended, perhaps because the client hung up, but the change may still happen.
+			log.Changed(client, api, what, audit.Unknown)
+		case kerr.TopicAuthorizationFailed.Code, kerr.GroupAuthorizationFailed.Code, kerr.ClusterAuthorizationFailed.Code:
+			// Recorded as a denial.
+		default:
+			log.Changed(client, api, what, kerr.TypedErrorForCode(code).Message)
+		}
+	})
+}
