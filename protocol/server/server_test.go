@@ -78,25 +78,34 @@ func (l *logBuffer) lines() []string {
 
 // startOn serves on l with o completed by what all tests use.
 func startOn(t *testing.T, o Options, l net.Listener, dial func() net.Conn) *fixture {
+	return startListener(t, o, ListenerOptions{Name: "TEST"}, l, dial)
+}
+
+func startListener(t *testing.T, o Options, lo ListenerOptions, l net.Listener, dial func() net.Conn) *fixture {
 	f := &fixture{t: t, dial: dial, served: make(chan error, 1), logs: &logBuffer{}}
 	o.Logger = slog.New(slog.NewTextHandler(f.logs, nil))
 	if o.MaxFrame == nil {
 		o.MaxFrame = testMaxFrameOf
 	}
 	f.Server = New(o)
-	go func() { f.served <- f.Serve(context.Background(), l, "TEST") }()
+	go func() { f.served <- f.ServeListener(context.Background(), l, lo) }()
 	return f
 }
 
 // startMem serves on a network in memory.
 func startMem(t *testing.T, o Options) *fixture {
 	t.Helper()
+	return startMemListener(t, o, ListenerOptions{Name: "TEST"})
+}
+
+func startMemListener(t *testing.T, o Options, lo ListenerOptions) *fixture {
+	t.Helper()
 	n := memnet.New()
 	l, err := n.Listen("10.0.0.1:9092")
 	if err != nil {
 		t.Fatal(err)
 	}
-	return startOn(t, o, l, func() net.Conn {
+	return startListener(t, o, lo, l, func() net.Conn {
 		c, err := n.Dial(context.Background(), "tcp", "10.0.0.1:9092")
 		if err != nil {
 			t.Fatal(err)
@@ -108,11 +117,16 @@ func startMem(t *testing.T, o Options) *fixture {
 // startTCP serves on the loopback interface and shuts down with the test.
 func startTCP(t *testing.T, o Options) *fixture {
 	t.Helper()
+	return startTCPListener(t, o, ListenerOptions{Name: "TEST"})
+}
+
+func startTCPListener(t *testing.T, o Options, lo ListenerOptions) *fixture {
+	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := startOn(t, o, l, func() net.Conn {
+	f := startListener(t, o, lo, l, func() net.Conn {
 		c, err := net.Dial("tcp", l.Addr().String())
 		if err != nil {
 			t.Fatal(err)
@@ -228,6 +242,9 @@ func networks(t *testing.T, run func(t *testing.T, start func(Options) *fixture)
 	})
 	t.Run("tcp", func(t *testing.T) {
 		run(t, func(o Options) *fixture { return startTCP(t, o) })
+	})
+	t.Run("TLS", func(t *testing.T) {
+		run(t, func(o Options) *fixture { return encrypted(startTCPListener(t, o, tlsListener())) })
 	})
 }
 

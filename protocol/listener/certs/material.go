@@ -46,18 +46,21 @@ type sources struct {
 }
 
 // password is a secret and the setting that it came from.
-type password struct{ setting, value string }
+type password struct {
+	setting, value string
+	inherited      bool // the setting is not set, and value is the store's password
+}
 
 // wrong is the error for a password that does not open something.
 func (p password) wrong() error {
-	if p.value == "" {
+	if p.value == "" || p.inherited {
 		return fmt.Errorf("a password is needed: set %s", p.setting)
 	}
 	return fmt.Errorf("%s is wrong, or the data is corrupt", p.setting)
 }
 
 func readSources(l lookup) *sources {
-	secret := func(name string) password { return password{name, l.text(name)} }
+	secret := func(name string) password { return password{setting: name, value: l.text(name)} }
 	return &sources{
 		keyStore: l.file("ssl.keystore.location"), keyFile: l.file("ottla.ssl.key.location"),
 		inlineKey: l.inline("ssl.keystore.key"), inlineChain: l.inline("ssl.keystore.certificate.chain"),
@@ -172,8 +175,11 @@ func (s *sources) keys(now time.Time) ([]tls.Certificate, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", store.name, err)
 	}
-	// As in Java, the key has the store's password unless it has its own.
-	keys, err := c.usableKeys(password{s.keyPassword.setting, cmp.Or(s.keyPassword.value, s.storePassword.value)}, now)
+	keyPassword := s.keyPassword
+	if keyPassword.value == "" {
+		keyPassword.value, keyPassword.inherited = s.storePassword.value, true
+	}
+	keys, err := c.usableKeys(keyPassword, now)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", store.name, err)
 	}
