@@ -66,6 +66,16 @@ func Decide(env Env, v *image.Image, now time.Time, by protocol.Caller, req kmsg
 		return d.createACLs(r)
 	case *kmsg.DeleteACLsRequest:
 		return d.deleteACLs(r)
+	case *kmsg.AlterUserSCRAMCredentialsRequest:
+		return d.alterScramCredentials(r)
+	case *kmsg.CreateDelegationTokenRequest:
+		return d.createToken(r)
+	case *kmsg.RenewDelegationTokenRequest:
+		return d.renewToken(r)
+	case *kmsg.ExpireDelegationTokenRequest:
+		return d.expireToken(r)
+	case *SweepTokensRequest:
+		return d.sweepTokens(r)
 	case *kmsg.BrokerRegistrationRequest:
 		return d.registerBroker(r)
 	case *kmsg.BrokerHeartbeatRequest:

@@ -60,11 +60,15 @@ func (n *Node) openController() error {
 	// The first records reserve the id of the bootstrapping node, so that no node that joins before
 	// it has registered gets the same one.
 	assignment := record.Of(&record.NodeAssignment{NodeId: int32(n.id), DirectoryId: n.directory[:]})
+	users, err := decide.InitialUsers(n.Properties)
+	if err != nil {
+		return err
+	}
 	n.controller, err = controller.Open(controller.Options{
 		Log: metadataLog, FS: n.FS, Dir: path.Join(n.dirs[0], QuorumDir), NodeID: n.id, ClusterID: n.clusterID,
 		Join: n.discovery.MustJoin(), Govern: true,
 		Liveness: liveness.New(n.member.SessionTimeout(), liveness.Self{ID: n.id, Incarnation: n.self.Incarnation()}),
-		Features: decide.Founding(), Founding: []*record.Record{assignment}, Defaults: initialDefaults(n.Properties),
+		Features: decide.Founding(), Founding: append(users, assignment), Defaults: initialDefaults(n.Properties),
 		Send: n.member.Peers.SendRaft, Forward: n.member.Peers.Submit,
 		LeaderChanged: n.member.LeaderChanged, Published: n.member.Published,
 		SnapshotBytes: v.Int("metadata.log.max.record.bytes.between.snapshots"),

@@ -207,6 +207,7 @@ func (n *Node) openComponents(context.Context) error {
 		n.run("loads", func(ctx context.Context) error { return n.member.SampleLoads(ctx, n.replicas.Sizes) })
 	}
 	n.run("metadata", n.metadata.Run)
+	n.runTokenSweep()
 	return nil
 }
 

@@ -232,12 +232,22 @@ func (p *program) nameRead(n ast.Node) (name ast.Expr, typed bool) {
 			f.FullName() == "(ottla/protocol/config.Values)."+f.Name() {
 			return n.Args[0], true
 		}
+		if of := p.info.TypeOf(n.Fun); of != nil && len(n.Args) == 1 && isLookup(of) {
+			return n.Args[0], false
+		}
 	case *ast.IndexExpr:
 		if of := p.info.TypeOf(n.X); of != nil && of.Underlying().String() == "map[string]string" && !p.assigned(n) {
 			return n.Index, false
 		}
 	}
 	return nil, false
+}
+
+// isLookup tells whether a type is that of a listener's lookup of static settings.
+func isLookup(t types.Type) bool {
+	f, ok := t.Underlying().(*types.Signature)
+	return ok && f.Params().Len() == 1 && f.Params().At(0).Type().String() == "string" && f.Results().Len() == 2 &&
+		f.Results().At(0).Type().String() == "string" && f.Results().At(1).Type().String() == "bool"
 }
 
 // constants follows e back to the string constants that it may be, and tells whether that is all.

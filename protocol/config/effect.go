@@ -9,7 +9,10 @@ import (
 var (
 	// startOnly are dynamic in Apache Kafka. A node opens its listener before it has any metadata,
 	// so only the file and the command line count.
-	startOnly = []string{"listeners", "listener.security.protocol.map"}
+	startOnly = []string{
+		"listeners", "listener.security.protocol.map",
+		"sasl.enabled.mechanisms", "sasl.jaas.config", "sasl.mechanism.inter.broker.protocol",
+	}
 	// clusterOnly describe the cluster as a whole: the active controller ignores a value that is
 	// set for one broker.
 	clusterOnly = []string{

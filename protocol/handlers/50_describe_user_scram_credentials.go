@@ -1,38 +1,54 @@
 package handlers
 
-// DescribeUserSCRAMCredentials (key 50), version 0: how the passwords of users are kept (KIP-554).
+// DescribeUserSCRAMCredentials (key 50), version 0: the mechanisms and iteration counts of SCRAM
+// users (KIP-554). It never returns a salt or a key. It needs Describe on the cluster.
 //
-// There are none as long as nobody logs in. kafka-configs asks for them beside the quotas of users, and fails without an answer.
-// Describe on the cluster is needed. A user that is named has none: RESOURCE_NOT_FOUND, or DUPLICATE_RESOURCE if it is named twice.
+// Without names it describes every user. A named user without a credential gets RESOURCE_NOT_FOUND,
+// and one that is named twice DUPLICATE_RESOURCE.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
+	"ottla/protocol/sasl"
 )
 
 func describeUserSCRAMCredentials(r *request, req *kmsg.DescribeUserSCRAMCredentialsRequest) kmsg.Response {
 	type in = kmsg.DescribeUserSCRAMCredentialsRequestUser
-	type out = kmsg.DescribeUserSCRAMCredentialsResponseResult
+	type info = kmsg.DescribeUserSCRAMCredentialsResponseResultCredentialInfo
 	resp := kmsg.NewPtrDescribeUserSCRAMCredentialsResponse()
 	if !r.mayCluster(protocol.OpDescribe) {
-		resp.ErrorCode, resp.ErrorMessage = r.code(kerr.ClusterAuthorizationFailed), protocol.ErrorMessage(kerr.ClusterAuthorizationFailed)
+		err := kerr.ClusterAuthorizationFailed
+		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
 		return resp
 	}
-	none := "" // as Kafka says it
-	resp.ErrorMessage = &none
-	twice := repeated(req.Users, func(u *in) string { return u.Name })
-	for i := range req.Users {
-		user := req.Users[i].Name
-		err := protocol.Errorf(kerr.ResourceNotFound, "Attempt to describe a user credential that does not exist: %s", user)
-		if twice[user] {
-			err = protocol.Errorf(kerr.DuplicateResource, "Cannot describe SCRAM credentials for the same user twice in a single request: %s", user)
+	resp.ErrorMessage = new("") // Kafka sends an empty message, not null
+	img, users := r.Controller.Image(), req.Users
+	twice := repeated(users, func(u *in) string { return u.Name })
+	if len(users) == 0 {
+		for _, c := range img.ScramCredentials() {
+			users = append(users, in{Name: c.User})
 		}
-		o := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
-		o.User, o.ErrorCode, o.ErrorMessage = user, r.code(err), protocol.ErrorMessage(err)
-		resp.Results = append(resp.Results, o)
 	}
-	resp.Results = onceEach(resp.Results, func(o *out) string { return o.User })
+	for _, user := range onceEach(users, func(u *in) string { return u.Name }) {
+		result := kmsg.NewDescribeUserSCRAMCredentialsResponseResult()
+		result.User, result.ErrorMessage = user.Name, new("")
+		for _, mechanism := range []sasl.ScramMechanism{sasl.SHA256, sasl.SHA512} {
+			if c := img.ScramCredential(user.Name, int8(mechanism)); c != nil && !twice[user.Name] {
+				result.CredentialInfos = append(result.CredentialInfos, info{Mechanism: c.Mechanism, Iterations: c.Iterations})
+			}
+		}
+		if len(result.CredentialInfos) == 0 {
+			err := protocol.Errorf(kerr.ResourceNotFound,
+				"Attempt to describe a user credential that does not exist: %s", user.Name)
+			if twice[user.Name] {
+				err = protocol.Errorf(kerr.DuplicateResource,
+					"Cannot describe SCRAM credentials for the same user twice in a single request: %s", user.Name)
+			}
+			result.ErrorCode, result.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
+		}
+		resp.Results = append(resp.Results, result)
+	}
 	return resp
 }

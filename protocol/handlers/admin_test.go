@@ -66,6 +66,8 @@ func decideAll(req kmsg.Request) (kmsg.Response, error) {
 		return resp, nil
 	case *kmsg.ElectLeadersRequest, *kmsg.AlterPartitionAssignmentsRequest, *kmsg.DescribeQuorumRequest, *kmsg.UpdateFeaturesRequest, *kmsg.UnregisterBrokerRequest, *kmsg.AddRaftVoterRequest, *kmsg.RemoveRaftVoterRequest, *kmsg.UnregisterControllerRequest:
 		return req.ResponseKind(), nil
+	case *kmsg.AlterUserSCRAMCredentialsRequest:
+		return req.ResponseKind(), nil
 	}
 	panic("not administrative")
 }

@@ -15,6 +15,7 @@ import (
 	"ottla/protocol/audit"
 	"ottla/protocol/config"
 	"ottla/protocol/quota"
+	"ottla/protocol/sasl"
 	"ottla/protocol/session"
 	"ottla/protocol/telemetry"
 )
@@ -163,8 +164,10 @@ type Options struct {
 	Metadata     Metadata // nil: this broker has no part in the quorum, and nobody follows it
 	Authorizer   Authorizer
 	Audit        *audit.Log // nil: nothing is audited
-	Purgatory    *purgatory.Purgatory
-	Sessions     *session.Cache
+	// Logins has the mechanisms of each listener that requires a login.
+	Logins    sasl.Servers
+	Purgatory *purgatory.Purgatory
+	Sessions  *session.Cache
 	// Telemetry keeps the metrics that clients push; nil: their keys are not served.
 	Telemetry *telemetry.Manager
 	// Quotas remembers what clients have used; nil: one as Kafka's defaults say.

@@ -37,7 +37,7 @@ func TestKeysOfAControllerAlone(t *testing.T) {
 	for _, k := range resp.ApiKeys {
 		keys = append(keys, k.ApiKey)
 	}
-	if want := []int16{1, 18, 19, 20, 29, 30, 31, 32, 33, 37, 43, 44, 45, 46, 49, 55, 57, 60, 64, 80, 81, 94}; !slices.Equal(keys, want) {
+	if want := []int16{1, 17, 18, 19, 20, 29, 30, 31, 32, 33, 36, 37, 38, 39, 40, 41, 43, 44, 45, 46, 49, 50, 51, 55, 57, 60, 64, 80, 81, 94}; !slices.Equal(keys, want) {
 		t.Errorf("keys %v, want %v", keys, want)
 	}
 	if len(resp.SupportedFeatures) != 1 || resp.SupportedFeatures[0].Name != "of.controllers" {

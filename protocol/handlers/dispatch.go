@@ -35,9 +35,10 @@ func (h *Handlers) Dispatch(c *server.Call) {
 	r := h.row(c.Key)
 	inScope := r != nil && (r.scope == everywhere || r.scope&h.scopeOf(c) != 0)
 	switch {
-	case c.Conn.OnProbation() && c.Key != peer.KeyHello:
+	case c.Conn.OnProbation() && c.Key != peer.KeyHello && !isLoginStep(c):
 		c.Close(fmt.Errorf("API key %d rejected: the connection exceeds max.connections, "+
 			"max.connections.per.ip or the connection_creation_rate quota", c.Key))
+	case c.Conn.LoginRequired() && !h.passLoginGate(c):
 	case r == nil || !inScope && r.refuse == nil:
 		c.Close(fmt.Errorf("API key %d is not supported by this node", c.Key))
 	case (c.Version < r.min || c.Version > r.max) && c.Key != keyAPIVersions && c.Key != peer.KeyHello:
@@ -45,6 +46,8 @@ func (h *Handlers) Dispatch(c *server.Call) {
 	case !inScope:
 		h.auditNodesOnly(c)
 		r.refuse(c)
+	case isLoginStep(c):
+		r.handle(h, r, c) // its delays are not work for a quota
 	default:
 		h.work(r, c)
 	}

@@ -141,7 +141,8 @@ func TestEveryRowAsksTheAuthorizer(t *testing.T) {
 			c.receive(wire.FlexibleResponse(r.key, v))
 			requests := len(b.controller.requests())
 			with(func() {
-				if len(b.authorizer.asked) == 0 {
+				// Token requests are refused on a plaintext listener before the authorizer is asked.
+				if len(b.authorizer.asked) == 0 && r.key != 38 && r.key != 41 {
 					t.Errorf("key %d version %d: nobody was asked", r.key, v)
 				}
 				if b.p0.appends != 0 || b.p0.deleted != 0 || requests != 0 || b.ids.next != 999 || len(b.groups.asked) != 0 && r.key != 16 { // ListGroups lists what its caller may see
@@ -268,6 +269,12 @@ func populated(key, version int16) kmsg.Request {
 		return req
 	case *kmsg.DescribeUserSCRAMCredentialsRequest:
 		req.Users = []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: name}}
+		return req
+	case *kmsg.AlterUserSCRAMCredentialsRequest:
+		req.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: name, Mechanism: 1}}
+		return req
+	case *kmsg.SASLHandshakeRequest, *kmsg.SASLAuthenticateRequest, *kmsg.CreateDelegationTokenRequest,
+		*kmsg.RenewDelegationTokenRequest, *kmsg.ExpireDelegationTokenRequest, *kmsg.DescribeDelegationTokenRequest:
 		return req
 	case *kmsg.AlterClientQuotasRequest:
 		req.Entries = []kmsg.AlterClientQuotasRequestEntry{{Entity: []kmsg.AlterClientQuotasRequestEntryEntity{{Type: "user", Name: &name}}, Ops: []kmsg.AlterClientQuotasRequestEntryOp{{Key: "producer_byte_rate", Value: 1}}}}

@@ -5,11 +5,29 @@ import (
 	"errors"
 	"net/netip"
 	"slices"
+	"strings"
 )
 
 // Servers is the SASL listeners of a node. Its checks serve protocols that carry a password or
 // token themselves, such as HTTP. They throttle, delay, count and report failures as logins do.
 type Servers []*Server
+
+// For returns the server of a listener, or nil.
+func (all Servers) For(listener string) *Server {
+	for _, s := range all {
+		if strings.EqualFold(s.o.Listener, listener) {
+			return s
+		}
+	}
+	return nil
+}
+
+// Close closes every server.
+func (all Servers) Close() {
+	for _, s := range all {
+		s.Close()
+	}
+}
 
 // ErrNoMechanism says that no listener enables a mechanism for this kind of credential.
 var ErrNoMechanism = errors.New("no listener enables a SASL mechanism for this kind of credential")
@@ -24,7 +42,7 @@ func (all Servers) CheckPassword(ctx context.Context, user, password string, fro
 	s, c := all[first], caller{from, waitOn(ctx)}
 	err := s.o.Throttle.attempt(c, user, func() *Failure { return all.verifyPassword(user, password) })
 	if err != nil {
-		return Identity{}, s.fail(c, "", err)
+		return Identity{}, s.failCheck(c, "Basic", err)
 	}
 	return *userIdentity(user), nil
 }
@@ -74,5 +92,13 @@ func (all Servers) CheckToken(ctx context.Context, token string, from netip.Addr
 	if last == nil {
 		return Identity{}, err
 	}
-	return Identity{}, last.fail(c, OAuthBearer, err)
+	return Identity{}, last.failCheck(c, "Bearer", err)
+}
+
+// failCheck is fail for a check, which is reported under the listener name "http".
+func (s *Server) failCheck(c caller, scheme string, err error) error {
+	if f, ok := errors.AsType[*Failure](err); ok {
+		f.Listener = "http"
+	}
+	return s.fail(c, scheme, err)
 }

@@ -95,8 +95,8 @@ func (Credential) LogValue() slog.Value { return slog.StringValue(config.Hidden)
 
 // Credentials is the cluster's SCRAM users and delegation tokens as they are at the moment.
 type Credentials interface {
-	// Loaded is false until the node has any of the cluster's metadata.
-	Loaded() bool
+	// UseInitialUsers is true while the node has no metadata and the initial users stand in for it.
+	UseInitialUsers() bool
 	User(m ScramMechanism, name string) (Credential, bool)
 	// AnyUser returns some user's credential, and the same one while the users stay the same.
 	AnyUser(m ScramMechanism) (Credential, bool)
@@ -108,11 +108,8 @@ type Credentials interface {
 
 type noCredentials struct{}
 
-func (noCredentials) Loaded() bool                                   { return true }
+func (noCredentials) UseInitialUsers() bool                          { return false }
 func (noCredentials) User(ScramMechanism, string) (Credential, bool) { return Credential{}, false }
 func (noCredentials) AnyUser(ScramMechanism) (Credential, bool)      { return Credential{}, false }
 func (noCredentials) Token(string) (string, time.Time, bool)         { return "", time.Time{}, false }
 func (noCredentials) DecoyKey() []byte                               { return nil }
-
-// TokenHMAC returns the secret of a delegation token. Its base64 form is the token's SCRAM password.
-func TokenHMAC(secretKey, tokenID string) []byte { return SHA512.mac([]byte(secretKey), tokenID) }

@@ -41,13 +41,13 @@ type keySet struct {
 }
 
 func newKeySet(set *settings, module map[string]string) *keySet {
-	ms := func(name string, least time.Duration) time.Duration {
-		return max(set.duration(oauthPrefix+"jwks.endpoint."+name, time.Millisecond), least)
-	}
+	const prefix, ms = oauthPrefix + "jwks.endpoint.", time.Millisecond
 	return &keySet{
-		endpoint: newEndpoint(set, jwksSetting, module), refresh: ms("refresh.ms", time.Second),
-		backoff: ms("retry.backoff.ms", time.Millisecond), maxBackoff: ms("retry.backoff.max.ms", time.Millisecond),
-		listener: set.Listener, logger: set.Logger, metrics: set.Metrics, wanted: make(chan struct{}, 1),
+		endpoint:   newEndpoint(set, jwksSetting, module),
+		refresh:    max(set.duration(prefix+"refresh.ms", ms), time.Second),
+		backoff:    max(set.duration(prefix+"retry.backoff.ms", ms), ms),
+		maxBackoff: max(set.duration(prefix+"retry.backoff.max.ms", ms), ms),
+		listener:   set.Listener, logger: set.Logger, metrics: set.Metrics, wanted: make(chan struct{}, 1),
 	}
 }
 

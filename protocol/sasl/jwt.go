@@ -61,11 +61,13 @@ func newTokenValidator(set *settings, module map[string]string) *tokenValidator 
 			jwksSetting, set.fullName(handlerSetting), unsecuredHandler)
 		return v
 	}
-	for _, claim := range []string{"audience", "issuer"} {
-		expected, waiver := oauthPrefix+"expected."+claim, oauthPrefix+"allow.unverified."+claim
-		if !set.flag(waiver) && len(set.list(expected)) == 0 {
-			set.fail("OAUTHBEARER needs %s. To accept tokens of any %s, set %s=true", expected, claim, waiver)
-		}
+	const missing = "OAUTHBEARER needs sasl.oauthbearer.expected.%[1]s. " +
+		"To accept tokens of any %[1]s, set sasl.oauthbearer.allow.unverified.%[1]s=true"
+	if !set.flag(oauthPrefix+"allow.unverified.audience") && len(v.audiences) == 0 {
+		set.fail(missing, "audience")
+	}
+	if !set.flag(oauthPrefix+"allow.unverified.issuer") && v.issuer == "" {
+		set.fail(missing, "issuer")
 	}
 	v.keys = newKeySet(set, module)
 	return v

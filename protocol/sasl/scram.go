@@ -14,7 +14,7 @@ type scramServer struct {
 	hash        ScramMechanism
 	credentials Credentials
 	throttle    *Throttle
-	tokenKey    string                // delegation.token.secret.key; "" disables tokens
+	tokenKey    TokenKey
 	initial     map[string]Credential // counts until the node has metadata
 
 	nodeUser, nodePassword string // with which this node logs in to others
@@ -24,7 +24,7 @@ func newScramServer(set *settings, module map[string]string) *scramServer {
 	hash, _ := ScramMechanismOf(set.mechanism)
 	s := &scramServer{
 		hash: hash, credentials: set.Credentials, throttle: set.Throttle, initial: map[string]Credential{},
-		tokenKey: set.text("delegation.token.secret.key"), nodeUser: module["username"], nodePassword: module["password"],
+		tokenKey: TokenKey(set.text(tokenKeySetting)), nodeUser: module["username"], nodePassword: module["password"],
 	}
 	users, err := ParseInitialUsers(set.text(InitialUsersSetting))
 	if err != nil {
@@ -52,7 +52,7 @@ func (s *scramServer) account(first *clientFirst) account {
 	case first.token:
 		return s.tokenAccount(first.user)
 	case first.node && first.user == s.nodeUser && s.nodePassword != "":
-		a := s.derivedAccount(first.user, s.nodePassword)
+		a := derivedAccount(first.user, s.nodePassword)
 		a.identity.NodeOnly = true
 		return a
 	}
@@ -63,11 +63,11 @@ func (s *scramServer) userAccount(name string) account {
 	a := account{identity: userIdentity(name)}
 	decoy := s.decoy(name)
 	var exists bool
-	if s.credentials.Loaded() {
-		a.Credential, exists = s.credentials.User(s.hash, name)
-	} else {
+	if s.credentials.UseInitialUsers() {
 		a.Credential, exists = s.initial[name]
 		a.identity.NodeOnly = true
+	} else {
+		a.Credential, exists = s.credentials.User(s.hash, name)
 	}
 	switch {
 	case exists:
@@ -83,7 +83,7 @@ func (s *scramServer) userAccount(name string) account {
 }
 
 func (s *scramServer) tokenAccount(id string) account {
-	a := s.derivedAccount(id, encode(TokenHMAC(s.tokenKey, id)))
+	a := derivedAccount(id, encode(s.tokenKey.HMAC(id)))
 	owner, expires, exists := s.credentials.Token(id)
 	a.identity = userIdentity(owner)
 	a.identity.Delegated, a.identity.Expires = true, expires
@@ -98,10 +98,9 @@ func (s *scramServer) tokenAccount(id string) account {
 	return a
 }
 
-func (s *scramServer) derivedAccount(name, password string) account {
-	salt := s.pseudoRandom("derived", name, 24)
+func derivedAccount(name, password string) account {
 	return account{
-		Credential: Credential{Salt: salt, Iterations: MinIterations}, password: password, identity: userIdentity(name),
+		Credential: Credential{Salt: NewSalt(), Iterations: MinIterations}, password: password, identity: userIdentity(name),
 	}
 }
 
@@ -113,7 +112,7 @@ func (s *scramServer) decoy(name string) Credential {
 	if !ok {
 		model = Credential{Salt: bytes.Repeat([]byte{'a'}, 26), Iterations: MinIterations}
 	}
-	salt := s.pseudoRandom("decoy", name, len(model.Salt))
+	salt := s.pseudoRandom(name, len(model.Salt))
 	if len(bytes.Trim(model.Salt, letters)) == 0 {
 		for i, b := range salt {
 			salt[i] = letters[int(b)%len(letters)]
@@ -122,10 +121,10 @@ func (s *scramServer) decoy(name string) Credential {
 	return Credential{Salt: salt, Iterations: model.Iterations}
 }
 
-func (s *scramServer) pseudoRandom(purpose, name string, size int) []byte {
+func (s *scramServer) pseudoRandom(name string, size int) []byte {
 	var b []byte
 	for key := s.credentials.DecoyKey(); len(b) < size; {
-		b = append(b, s.hash.mac(key, fmt.Sprintf("%s %d %s", purpose, len(b), name))...)
+		b = append(b, s.hash.mac(key, fmt.Sprintf("%d %s", len(b), name))...)
 	}
 	return b[:size]
 }
@@ -152,6 +151,7 @@ type scramExchange struct {
 	*scramServer
 	first       *clientFirst
 	nonce       string // the client's and the server's
+	salt        []byte
 	serverFirst string
 }
 
@@ -189,7 +189,7 @@ func (e *scramExchange) challenge(message string) ([]byte, *Identity, error) {
 		return nil, nil, otherAuthorizationID(first.user)
 	}
 	a := e.account(&first)
-	e.first, e.nonce = &first, first.nonce+rand.Text()+rand.Text()
+	e.first, e.salt, e.nonce = &first, a.Salt, first.nonce+rand.Text()+rand.Text()
 	e.serverFirst = fmt.Sprintf("r=%s,s=%s,i=%d", e.nonce, encode(a.Salt), a.Iterations)
 	return []byte(e.serverFirst), nil, nil
 }
@@ -197,6 +197,7 @@ func (e *scramExchange) challenge(message string) ([]byte, *Identity, error) {
 // verify looks the account up again: it may have been changed or deleted since the challenge.
 func (e *scramExchange) verify(final clientFinal) ([]byte, *Identity, *Failure) {
 	a := e.account(e.first)
+	a.Salt = e.salt
 	keys, err := e.keys(a)
 	if err != nil {
 		return nil, nil, failure(InvalidCredentials, e.first.user, "cannot derive the keys: %v", err)

@@ -1,6 +1,7 @@
 package sasl
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -183,8 +184,8 @@ func (s *Server) fail(c caller, mechanism string, err error) error {
 }
 
 func (s *Server) report(from netip.AddrPort, mechanism string, f *Failure) {
-	f.Listener, f.From, f.Mechanism, f.reported = s.o.Listener, from, mechanism, true
-	s.o.Metrics.login(s.o.Listener, mechanism, string(f.Reason))
+	f.Listener, f.From, f.Mechanism, f.reported = cmp.Or(f.Listener, s.o.Listener), from, mechanism, true
+	s.o.Metrics.login(f.Listener, mechanism, string(f.Reason))
 	if s.o.OnFailure != nil {
 		s.o.OnFailure(f)
 	}

@@ -29,7 +29,6 @@ type Session struct {
 	mechanism string
 	exchange  exchange  // non-nil from a handshake until the login succeeds
 	identity  *Identity // nil until the first login succeeds
-	active    bool      // logged in, not NodeOnly, and not in the middle of a re-authentication
 	expires   time.Time // zero: never
 
 	versionRequests int
@@ -43,8 +42,11 @@ func (s *Server) NewSession(from netip.AddrPort) *Session { return &Session{serv
 func (s *Session) Server() *Server { return s.server }
 
 // Active tells whether a request that arrived at this time may be served.
-func (s *Session) Active(at time.Time) bool {
-	return s.active && (s.expires.IsZero() || at.Before(s.expires))
+func (s *Session) Active(at time.Time) bool { return s.Valid(at) && !s.identity.NodeOnly }
+
+// Valid tells whether the session has a login, NodeOnly or not, that has not expired at this time.
+func (s *Session) Valid(at time.Time) bool {
+	return s.Identity() != nil && (s.expires.IsZero() || at.Before(s.expires))
 }
 
 // Identity returns who has logged in, or nil before the first login and during a later one.
@@ -65,8 +67,7 @@ func (s *Session) AllowVersions() bool {
 func (s *Session) Refuse(request string) error {
 	switch id := s.Identity(); {
 	case id != nil && id.NodeOnly:
-		return fmt.Errorf("%s request after a login that permits only the handshake between nodes: "+
-			"this node had no metadata yet", request)
+		return fmt.Errorf("%s request after a login that permits only the handshake between nodes", request)
 	case id != nil:
 		s.server.o.Metrics.sessionExpired(s.server.o.Listener)
 		return fmt.Errorf("the session of %q expired and the client did not re-authenticate",
@@ -101,7 +102,6 @@ func (s *Session) Handshake(name string, wait Wait) error {
 	default:
 		s.mechanism, s.exchange = name, m.begin()
 	}
-	s.active = false
 	return nil
 }
 
@@ -164,7 +164,7 @@ func (s *Session) establish(id *Identity) time.Duration {
 		result = "reauthenticated"
 	}
 	s.server.o.Metrics.login(s.server.o.Listener, s.mechanism, result)
-	s.exchange, s.identity, s.active, s.expires = nil, id, !id.NodeOnly, time.Time{}
+	s.exchange, s.identity, s.expires = nil, id, time.Time{}
 
 	now := time.Now()
 	lifetime := s.server.mechanisms[s.mechanism].maxSession
@@ -187,7 +187,7 @@ func (s *Session) fail(wait Wait, err error) error {
 		f.Message = fmt.Sprintf("Authentication failed during %s due to invalid credentials with SASL mechanism %s",
 			during, s.mechanism)
 	}
-	s.active, s.exchange = false, failedExchange{}
+	s.exchange = failedExchange{}
 	return s.server.fail(caller{s.from, wait}, s.mechanism, err)
 }
 

@@ -1,0 +1,157 @@
+package node
+
+import (
+	"context"
+	"log/slog"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/decide"
+	"ottla/controller/image"
+	"ottla/protocol"
+	"ottla/protocol/audit"
+	"ottla/protocol/peer"
+	"ottla/protocol/sasl"
+)
+
+// loginOptions is what the SASL listeners of a node share.
+type loginOptions struct {
+	Listeners []sasl.Options // with Listener, Lookup and JavaOptions set
+	// Image returns the published metadata, or nil before it is opened. Any goroutine may call it.
+	Image   func() *image.Image
+	Secret  peer.Secret // zero if nodes are admitted by their principal
+	Audit   *audit.Log
+	Metrics *sasl.Metrics
+	Logger  *slog.Logger
+}
+
+// newLogins builds the SASL servers of a node's listeners. The caller closes them.
+func newLogins(ctx context.Context, o loginOptions) (sasl.Servers, error) {
+	credentials := &imageCredentials{
+		image: o.Image, hasSecret: !o.Secret.IsZero(), decoyKey: o.Secret.DeriveKey("SCRAM salts of unknown users"),
+	}
+	throttle := new(sasl.Throttle)
+	var servers sasl.Servers
+	for _, l := range o.Listeners {
+		l.Credentials, l.Throttle, l.Metrics, l.Logger = credentials, throttle, o.Metrics, o.Logger
+		l.OnFailure = func(f *sasl.Failure) {
+			o.Audit.LoginFailed(audit.Client{Address: f.From, Listener: f.Listener}, f.Mechanism, f.User, f.Cause)
+		}
+		server, err := sasl.NewServer(ctx, l)
+		if err != nil {
+			servers.Close()
+			return nil, err
+		}
+		servers = append(servers, server)
+	}
+	return servers, nil
+}
+
+// imageCredentials is sasl.Credentials over the cluster's metadata.
+type imageCredentials struct {
+	image     func() *image.Image
+	hasSecret bool
+	decoyKey  []byte
+
+	mu     sync.Mutex
+	count  int // of all credentials, when models was filled
+	models map[sasl.ScramMechanism]*image.ScramCredential
+}
+
+// current returns the metadata, or nil if the node has none yet.
+func (c *imageCredentials) current() *image.Image {
+	if img := c.image(); img != nil && img.ClusterID() != "" {
+		return img
+	}
+	return nil
+}
+
+// UseInitialUsers requires the cluster secret. Without it a login alone admits a node, and the
+// password of an initial user that was deleted long ago would do so during every restart.
+func (c *imageCredentials) UseInitialUsers() bool { return c.hasSecret && c.current() == nil }
+
+func (c *imageCredentials) User(m sasl.ScramMechanism, name string) (sasl.Credential, bool) {
+	img := c.current()
+	if img == nil {
+		return sasl.Credential{}, false
+	}
+	return saslCredential(img.ScramCredential(name, int8(m)))
+}
+
+// AnyUser returns the first user by name. It lists the users again only when they have changed.
+func (c *imageCredentials) AnyUser(m sasl.ScramMechanism) (sasl.Credential, bool) {
+	img := c.current()
+	if img == nil {
+		return sasl.Credential{}, false
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	model := c.models[m]
+	if c.count != img.ScramCredentialCount() || model != nil && model != img.ScramCredential(model.User, int8(m)) {
+		c.count, c.models = img.ScramCredentialCount(), map[sasl.ScramMechanism]*image.ScramCredential{}
+		for _, stored := range slices.Backward(img.ScramCredentials()) {
+			c.models[sasl.ScramMechanism(stored.Mechanism)] = stored
+		}
+	}
+	return saslCredential(c.models[m])
+}
+
+func saslCredential(stored *image.ScramCredential) (sasl.Credential, bool) {
+	if stored == nil {
+		return sasl.Credential{}, false
+	}
+	return sasl.Credential{
+		Salt: stored.Salt, StoredKey: stored.StoredKey, ServerKey: stored.ServerKey, Iterations: int(stored.Iterations),
+	}, true
+}
+
+func (c *imageCredentials) Token(id string) (owner string, expires time.Time, ok bool) {
+	img := c.current()
+	if img == nil || img.DelegationToken(id) == nil {
+		return "", time.Time{}, false
+	}
+	t := img.DelegationToken(id)
+	owner, ok = strings.CutPrefix(t.Owner, "User:")
+	return owner, time.UnixMilli(min(t.ExpiryTimestampMs, t.MaxTimestampMs)), ok
+}
+
+// DecoyKey includes the cluster id, which only a client that has logged in can ask for, because a
+// cluster may have no secret.
+func (c *imageCredentials) DecoyKey() []byte {
+	if img := c.current(); img != nil {
+		return append(slices.Clip(c.decoyKey), img.ClusterID()...)
+	}
+	return c.decoyKey
+}
+
+// runTokenSweep has expired delegation tokens removed while this node is the active controller.
+// A token stops working when it expires, whether or not it has been removed.
+func (n *Node) runTokenSweep() {
+	if n.controller == nil || sasl.TokenKeyOf(n.Properties) == "" {
+		return
+	}
+	interval := n.static().Millis("delegation.token.expiry.check.interval.ms")
+	n.run("delegation token sweep", func(ctx context.Context) error {
+		ticker := time.NewTicker(interval)
+		defer ticker.Stop()
+		for {
+			select {
+			case <-ticker.C:
+			case <-ctx.Done():
+				return nil
+			}
+			if img := n.controller.Image(); img.ControllerID() != n.id || img.DelegationTokenCount() == 0 {
+				continue
+			}
+			n.controller.Submit(protocol.Itself, decide.NewSweepTokensRequest(), func(_ kmsg.Response, err error) {
+				if err != nil {
+					n.Logger.Info("could not remove expired delegation tokens: the next check tries again", "error", err)
+				}
+			})
+		}
+	})
+}

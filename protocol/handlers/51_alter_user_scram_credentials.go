@@ -1,0 +1,52 @@
+package handlers
+
+// AlterUserSCRAMCredentials (key 51), version 0: sets and deletes SCRAM credentials (KIP-554).
+// It needs Alter on the cluster, and the active controller decides. The response has no error of its
+// own, so an error about the whole request is repeated for each user.
+
+import (
+	"bytes"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/protocol"
+)
+
+func alterUserSCRAMCredentials(r *request, req *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
+	fail := func(err error) kmsg.Response {
+		var users []string
+		for _, d := range req.Deletions {
+			users = append(users, d.Name)
+		}
+		for _, u := range req.Upsertions {
+			users = append(users, u.Name)
+		}
+		slices.Sort(users)
+		resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()
+		for _, user := range slices.Compact(users) {
+			resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{
+				User: user, ErrorCode: r.code(err), ErrorMessage: protocol.ErrorMessage(err),
+			})
+		}
+		return resp
+	}
+	if !r.mayCluster(protocol.OpAlter) {
+		return fail(kerr.ClusterAuthorizationFailed)
+	}
+	for i := range req.Upsertions { // these point into the frame, which is reused
+		u := &req.Upsertions[i]
+		u.Salt, u.SaltedPassword = bytes.Clone(u.Salt), bytes.Clone(u.SaltedPassword)
+	}
+	return submit(r, int32(defaultTimeout.Milliseconds()), req,
+		func(resp *kmsg.AlterUserSCRAMCredentialsResponse, err error) kmsg.Response {
+			if err != nil {
+				return fail(err)
+			}
+			for _, result := range resp.Results {
+				r.call.Reply.SetError(result.ErrorCode)
+			}
+			return resp
+		})
+}
