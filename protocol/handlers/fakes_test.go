@@ -30,6 +30,7 @@ import (
 	"ottla/protocol/memnet"
 	"ottla/protocol/server"
 	"ottla/protocol/session"
+	"ottla/protocol/telemetry"
 )
 
 // The cluster of the tests: brokers 1 (this one), 2 (fenced) and 3; topic "t" with partitions 0 and 1 led here, 2 led by broker 3 and 3 without a leader.
@@ -411,8 +412,9 @@ func newBroker(t testing.TB, extra ...*record.Record) *broker {
 	b.settings = config.Values{Static: map[string]string{"log.retention.ms": "77"}}
 	b.Handlers = New(Options{
 		Broker: self, Partitions: b.partitions, Controller: b.controller, ProducerIDs: b.ids, LogDirs: fakeDisks{}, Groups: b.groups, Authorizer: b.authorizer, Purgatory: purgatory.New(),
-		Sessions: session.NewCache(session.Options{Slots: 10, MaxPartitions: 1000, MinEviction: time.Minute}),
-		Settings: b.values, Logger: slog.New(slog.DiscardHandler),
+		Telemetry: telemetry.NewManager(telemetry.Limits{MaxBytes: 1 << 10, MaxSeries: 10}),
+		Sessions:  session.NewCache(session.Options{Slots: 10, MaxPartitions: 1000, MinEviction: time.Minute}),
+		Settings:  b.values, Logger: slog.New(slog.DiscardHandler),
 	})
 	return b
 }

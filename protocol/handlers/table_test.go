@@ -264,6 +264,11 @@ func populated(key, version int16) kmsg.Request {
 		return req
 	case *kmsg.ListConfigResourcesRequest:
 		return req
+	case *kmsg.GetTelemetrySubscriptionsRequest:
+		return req
+	case *kmsg.PushTelemetryRequest:
+		req.ClientInstanceID, req.Metrics = id, []byte("metrics")
+		return req
 	case *kmsg.DescribeClientQuotasRequest:
 		req.Components = []kmsg.DescribeClientQuotasRequestComponent{{EntityType: "user", MatchType: kmsg.QuotasMatchTypeAny}}
 		return req
