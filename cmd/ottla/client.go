@@ -6,24 +6,57 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/login"
 )
 
-// connection is the flags that say which cluster a command talks to.
-type connection struct{ brokers []string }
+// connection is the flags that say which cluster a command talks to, and how.
+type connection struct {
+	brokers []string
+	chosen  func() bool // whether --brokers or its variable was given
+	login   loginFlags
+	opts    []kgo.Opt // set by options
+}
 
 func (f *connection) flag(c *cobra.Command) {
-	start := []string{"127.0.0.1:9092"}
-	if env := os.Getenv("OTTLA_BROKERS"); env != "" {
+	start, env := []string{"127.0.0.1:9092"}, os.Getenv("OTTLA_BROKERS")
+	if env != "" {
 		start = strings.Split(env, ",")
 	}
 	c.PersistentFlags().StringSliceVarP(&f.brokers, "brokers", "b", start,
-		"bootstrap brokers, as `HOST:PORT[,...]`; $OTTLA_BROKERS sets the default")
+		"bootstrap brokers, as `HOST:PORT[,...]`; $OTTLA_BROKERS or the client properties set the default")
+	f.chosen = func() bool { return env != "" || c.PersistentFlags().Changed("brokers") }
+	f.login.flag(c)
+}
+
+// options returns the options that all clients of the command share, and settles f.brokers. It reads
+// files and asks for a password only the first time.
+func (f *connection) options() ([]kgo.Opt, error) {
+	if f.opts != nil {
+		return f.opts, nil
+	}
+	settings, err := f.login.settings()
+	if err != nil {
+		return nil, err
+	}
+	if servers := settings.Properties["bootstrap.servers"]; servers != "" && !f.chosen() {
+		f.brokers = strings.FieldsFunc(servers, func(r rune) bool { return r == ',' || r == ' ' })
+	}
+	opts, err := settings.Options()
+	if err != nil {
+		return nil, fmt.Errorf("cannot set up the connection: %w", err)
+	}
+	f.opts = append(opts, kgo.ClientID("ottla"))
+	return f.opts, nil
 }
 
 // reachTimeout is how long a command waits for the first broker to answer.
@@ -38,13 +71,16 @@ func (f *connection) client(ctx context.Context, opts ...kgo.Opt) (*kgo.Client, 
 // clientUntil is client for a command that has work to finish after ctx ends. ctx bounds the wait for
 // the first broker, and the client works until alive ends.
 func (f *connection) clientUntil(ctx, alive context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+	shared, err := f.options()
+	if err != nil {
+		return nil, err
+	}
 	// A request's own context does not interrupt the handshake of a new connection; the client's does.
 	alive, abandon := context.WithCancel(alive)
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	keep := context.AfterFunc(ctx, abandon)
-	common := []kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.ClientID("ottla"), kgo.WithContext(alive)}
-	cl, err := kgo.NewClient(append(common, opts...)...)
+	cl, err := kgo.NewClient(slices.Concat(shared, []kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.WithContext(alive)}, opts)...)
 	if err != nil {
 		abandon()
 		return nil, fmt.Errorf("cannot create a client for --brokers %q: %w", strings.Join(f.brokers, ","), err)
@@ -55,11 +91,51 @@ func (f *connection) clientUntil(ctx, alive context.Context, opts ...kgo.Opt) (*
 	err = cmp.Or(ctx.Err(), err)
 	abandon()
 	cl.Close()
+	if rejected := f.rejected(err); rejected != nil {
+		return nil, rejected
+	}
 	if errors.Is(err, context.DeadlineExceeded) {
 		err = fmt.Errorf("no response within %v (%w)", reachTimeout, err)
 	}
 	return nil, fmt.Errorf("no broker answers at %s: %w; check that the broker is running, "+
 		"or give its address with --brokers", strings.Join(f.brokers, ","), err)
+}
+
+// rejected explains an error that comes from TLS or the login, or from their absence. It returns nil
+// for any other.
+func (f *connection) rejected(err error) error {
+	brokers := strings.Join(f.brokers, ",")
+	if handshake, ok := errors.AsType[*login.HandshakeError](err); ok {
+		return fmt.Errorf("cannot connect to %s: %w", brokers, handshake)
+	}
+	if _, closed := errors.AsType[*kgo.ErrFirstReadEOF](err); closed {
+		return fmt.Errorf("no broker answers at %s: the connection was closed; either the node is still starting, or its "+
+			"listener needs TLS or a login: give --command-config, or --tls and --sasl-user", brokers)
+	}
+	for code, cause := range map[*kerr.Error]string{
+		kerr.SaslAuthenticationFailed: "the broker rejected the credentials; its log has the reason",
+		kerr.UnsupportedSaslMechanism: "the listener does not enable this mechanism; choose another --sasl-mechanism",
+		kerr.IllegalSaslState:         "the listener does not use SASL",
+	} {
+		if errors.Is(err, code) {
+			return fmt.Errorf("cannot log in at %s: %w", brokers, &brokerError{code, cause})
+		}
+	}
+	return nil
+}
+
+// ask sends one request on a client of its own. operation names it in an error.
+func ask[R kmsg.Response](ctx context.Context, to *connection, operation string, req kmsg.Request) (resp R, err error) {
+	cl, err := to.client(ctx)
+	if err != nil {
+		return resp, err
+	}
+	defer cl.Close()
+	answer, err := cl.Request(ctx, req)
+	if err != nil {
+		return resp, cannot(operation, err, "")
+	}
+	return answer.(R), nil
 }
 
 // admin returns an administrative client and what closes it.

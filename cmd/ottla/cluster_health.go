@@ -1,12 +1,12 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 )
@@ -33,8 +33,12 @@ all is well, and 1 otherwise.`,
 			if timeout < 0 {
 				return fmt.Errorf("invalid --wait %s: expected a duration that is not negative", timeout)
 			}
-			seeds := admin.Seeds{Addresses: to.brokers, Options: []kgo.Opt{kgo.ClientID("ottla")}}
-			findings, err := admin.AwaitHealthy(c.Context(), seeds, timeout)
+			opts, err := to.options()
+			if err != nil {
+				return err
+			}
+			findings, err := admin.AwaitHealthy(c.Context(), admin.Seeds{Addresses: to.brokers, Options: opts}, timeout)
+			err = cmp.Or(to.rejected(err), err)
 			if err == nil {
 				err = printFindings(c, &out, findings)
 			}

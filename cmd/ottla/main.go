@@ -49,8 +49,8 @@ func newRoot() *cobra.Command {
 		Long: `ottla is a Kafka broker and its command-line tools in one binary.
 
 "ottla serve" runs a node and needs no configuration. The topic, group, txn, config, cluster,
-produce and consume commands connect to the brokers given with --brokers. The dump, log and import
-commands work on files and need no running node.`,
+user, acl, quota, produce and consume commands connect to the brokers given with --brokers. The
+security, dump, log and import commands work on files and need no running node.`,
 		Example: `  ottla serve
   seq 1000 | ottla produce numbers
   ottla consume numbers --exit-at-end`,
@@ -60,6 +60,7 @@ commands work on files and need no running node.`,
 		RunE:          showHelp,
 	}
 	root.AddCommand(newServe(), newTopic(), newGroup(), newTxn(), newConfig(), newCluster(),
+		newSecurity(), newUser(), newACL(), newQuota(),
 		newProduce(), newConsume(), newDump(), newLog(), newImport(), newVersion())
 	root.Version = versionLine()
 	root.Flags().Bool("version", false, "print the version and commit")

@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -31,10 +32,19 @@ at work. ´ottla --version´ prints the version and the commit.
 | variable | meaning |
 |---|---|
 | ´OTTLA_BROKERS´ | default of ´--brokers´ |
+| ´OTTLA_CLIENT_CONFIG´ | default of ´--command-config´ |
+| ´OTTLA_CLIENT_TLS´ | ´true´ stands for ´--tls´ |
+| ´OTTLA_CLIENT_TLS_CA´ | default of ´--tls-ca´ |
+| ´OTTLA_CLIENT_TLS_CERT´ | default of ´--tls-cert´ |
+| ´OTTLA_CLIENT_TLS_KEY´ | default of ´--tls-key´ |
+| ´OTTLA_CLIENT_USER´ | default of ´--sasl-user´ |
+| ´OTTLA_CLIENT_PASSWORD´ | the password, unless ´--sasl-password-file´ is given |
+| ´OTTLA_CLIENT_MECHANISM´ | default of ´--sasl-mechanism´ |
+| ´OTTLA_CLIENT_TOKEN´ | the OAUTHBEARER token, unless ´--sasl-token-file´ is given |
 | ´OTTLA_HTTP´ | default of ´--http´ in ´ottla group explain´ |
 | ´OTTLA_SECRET´ | the cluster's secret for ´ottla serve´, unless ´--secret-file´ is given. No flag takes the secret itself, because other users of a host can read a command line. |
 | ´GOMEMLIMIT´, ´GOMAXPROCS´ | the Go runtime's limits; if set, ´ottla serve´ leaves them as they are |
-| ´KAFKA_*´ | not applied. ´ottla serve´ warns about those that configure Kafka's container images, and refuses to start if they ask for security. |
+| ´KAFKA_*´, other ´OTTLA_*´ | properties for ´ottla serve´: see [Listeners](listeners.md) |
 
 ## Exit codes
 
@@ -92,6 +102,8 @@ func isCompletion(c *cobra.Command) bool {
 func renderReference(commands []*cobra.Command) string {
 	var b strings.Builder
 	b.WriteString(strings.ReplaceAll(referenceHead, "´", "`"))
+	b.WriteString("## Login flags\n\nEvery command with `--brokers` has these too. A flag overrides its variable, and both\n" +
+		"override the properties file. See [Security](security.md).\n\n" + flagHeader + strings.Join(loginRows(), "") + "\n")
 	b.WriteString("## Commands\n\n| command | purpose |\n|---|---|\n")
 	for _, c := range commands[1:] {
 		path := c.CommandPath()
@@ -128,12 +140,25 @@ func renderCommand(b *strings.Builder, c *cobra.Command) {
 	if c.HasSubCommands() {
 		return // each subcommand lists the flags that it inherits
 	}
-	if rows := flagRows(c.LocalFlags().FlagUsages() + c.InheritedFlags().FlagUsages()); rows != "" {
-		fmt.Fprintf(b, "\n| flag | default | meaning |\n|---|---|---|\n%s", rows)
+	rows := flagRows(c.LocalFlags().FlagUsages() + c.InheritedFlags().FlagUsages())
+	for _, row := range loginRows() {
+		rows = strings.Replace(rows, row, "", 1)
+	}
+	if rows != "" {
+		b.WriteString("\n" + flagHeader + rows)
 	}
 	if c.Example != "" {
 		fmt.Fprintf(b, "\n```sh\n%s\n```\n", unindent(c.Example))
 	}
+}
+
+const flagHeader = "| flag | default | meaning |\n|---|---|---|\n"
+
+// loginRows are the rows of the flags that the page lists once for all client commands.
+func loginRows() []string {
+	var c cobra.Command
+	new(loginFlags).flag(&c)
+	return slices.Collect(strings.Lines(flagRows(c.PersistentFlags().FlagUsages())))
 }
 
 // flagLine is a flag as --help prints it: names and value, meaning, and the default unless it is zero.
