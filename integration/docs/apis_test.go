@@ -5,9 +5,12 @@ import (
 
 	"ottla/group"
 	"ottla/protocol/handlers"
+	"ottla/protocol/telemetry"
 )
 
 func TestGeneratedAPITable(t *testing.T) {
-	broker := handlers.Options{Groups: &group.Coordinator{}, Transactions: struct{ handlers.Transactions }{}}
+	broker := handlers.Options{
+		Groups: &group.Coordinator{}, Transactions: struct{ handlers.Transactions }{}, Telemetry: &telemetry.Manager{},
+	}
 	Generated(t, "docs/compatibility.md", "apis", handlers.SupportTable(broker))
 }

@@ -2,6 +2,7 @@ package docs
 
 import (
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,12 +18,8 @@ func TestGeneratedConfigurationReference(t *testing.T) {
 		config.ReadOnly: "read-only", config.PerBroker: "per-broker", config.ClusterWide: "cluster-wide",
 	}
 	for _, d := range config.All(config.Topic) {
-		var fallbacks []string
-		for _, s := range d.Synonyms {
-			fallbacks = append(fallbacks, s.Name)
-		}
 		if d.Applied {
-			topic.row(code(d.Name), typeOf(d), defaultOf(d), code(fallbacks...), d.Doc)
+			topic.row(code(d.Name), typeOf(d), defaultOf(d), code(synonymsOf(d)...), d.Doc)
 		} else {
 			inert.row(code(d.Name), "topic", typeOf(d), defaultOf(d))
 		}
@@ -37,12 +34,27 @@ func TestGeneratedConfigurationReference(t *testing.T) {
 			broker.row(code(d.Name), typeOf(d), defaultOf(d), modes[d.Mode], d.Doc)
 		}
 	}
-	if groups := config.All(config.Group); len(groups) > 0 {
-		t.Errorf("the reference has no section for the %d group settings", len(groups))
+	group := newTable("setting", "type", "default", "broker setting", "bounded by", "description")
+	for _, d := range config.All(config.Group) {
+		if !d.Applied {
+			inert.row(code(d.Name), "group", typeOf(d), defaultOf(d))
+			continue
+		}
+		low, high := config.GroupBounds(d.Name)
+		bounds := slices.DeleteFunc([]string{low, high}, func(name string) bool { return name == "" })
+		group.row(code(d.Name), typeOf(d), defaultOf(d), code(synonymsOf(d)...), code(bounds...), d.Doc)
 	}
-	for section, rows := range map[string]*table{"own": own, "topic": topic, "broker": broker, "inert": inert} {
+	sections := map[string]*table{"own": own, "topic": topic, "group": group, "broker": broker, "inert": inert}
+	for section, rows := range sections {
 		Generated(t, "docs/configuration.md", section, rows.String())
 	}
+}
+
+func synonymsOf(d *config.Definition) (names []string) {
+	for _, s := range d.Synonyms {
+		names = append(names, s.Name)
+	}
+	return names
 }
 
 func defaultOf(d *config.Definition) string {
