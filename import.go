@@ -37,9 +37,9 @@ type Imported struct {
 	NodeID             protocol.BrokerID
 	Topics, Partitions int
 	Bytes              int64 // of the files copied or linked
-	// Ignored are the dynamic configs that were left out, each with its resource and the reason.
+	// Ignored are the dynamic configs, quotas and credentials that were left out, each with the reason.
 	Ignored []string
-	// NotImported counts what is not taken over (quotas, ACLs, credentials), by name.
+	// NotImported counts, by name, the records of Kafka's metadata that cannot be decoded.
 	NotImported map[string]int
 	// Missing lists the losses that Force or Unclean accepted.
 	Missing []string
@@ -51,13 +51,22 @@ type Imported struct {
 	// Properties are the broker configs to start the node with: settings of Kafka's file that a
 	// cluster cannot store or, without the file, those that keep retention from deleting records.
 	Properties map[string]string
-	// Secured is true if Kafka restricted access. The new node does not: keep it off open networks.
+	// Secured is true if Kafka restricted access. The new node does so only if it is started with
+	// the settings in ConfigFile and Properties.
 	Secured bool
+	// Access counts the imported "ACLs", "SCRAM credentials", "delegation tokens" and "client quotas".
+	Access map[string]int
+	// ConfigFile is a properties file in the data directory with Kafka's listeners and their security
+	// settings, including passwords. It is empty if the listeners are not known.
+	ConfigFile string
+	// Listen is a loopback address for the node to listen on if there is no ConfigFile.
+	Listen string
 }
 
 // Import makes a node's data directory out of Apache Kafka's log directories: cluster id, node id,
 // topics with their ids and configs, records, offsets, leader epochs, producer state, committed
-// offsets and transactions. Each partition is left with this one replica. See docs/migrating.md.
+// offsets, transactions, ACLs, SCRAM credentials, delegation tokens and quotas. Each partition is left
+// with this one replica. See docs/migrating.md.
 //
 // Import reads the header of every batch before it writes anything, and names in its error all that
 // would be lost. If it fails, it removes what it has written. If its process is killed, Start refuses

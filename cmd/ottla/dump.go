@@ -38,7 +38,8 @@ func newDump() *cobra.Command {
 ottla or Apache Kafka. For a directory, print all such files in it and below it.
 
 The command checks the CRC of every batch, and with --records it decodes every record. It marks a
-corrupt batch DAMAGED, and exits with 1 if it finds a corrupt batch or a truncated index.`,
+corrupt batch DAMAGED, and exits with 1 if it finds a corrupt batch or a truncated index. In metadata
+records it prints asterisks in place of SCRAM credentials and sensitive configs.`,
 		Example: `  ottla dump ottla-data/numbers-0
   ottla dump --records --output json ottla-data/numbers-0/00000000000000000000.log`,
 		Args: cobra.MinimumNArgs(1),
@@ -198,7 +199,10 @@ func (d *dumper) readRecords(b []byte, l *batchLine) {
 		if err != nil || !more {
 			return
 		}
-		line := recordLine{Offset: int64(rec.Offset), Timestamp: rec.Timestamp, Key: slices.Clone(rec.Key), Value: slices.Clone(rec.Value)}
+		line := recordLine{
+			Offset: int64(rec.Offset), Timestamp: rec.Timestamp,
+			Key: slices.Clone(rec.Key), Value: slices.Clone(withoutSecrets(rec.Key, rec.Value)),
+		}
 		for k, v := range rec.Headers.All() {
 			line.Headers = append(line.Headers, jsonHeader{string(k), slices.Clone(v)})
 		}

@@ -18,15 +18,16 @@ import (
 
 const importHelp = `Create a data directory for "ottla serve" from the directories of one stopped Apache Kafka node
 in KRaft mode. Name every directory of log.dirs, and metadata.log.dir if it is separate. The new
-one-node cluster has the same topics, topic ids, configs, records and committed offsets. Kafka's
-directories are not changed.
+one-node cluster has the same topics, topic ids, configs, records, committed offsets, ACLs, SCRAM
+users, delegation tokens and quotas. Kafka's directories are not changed.
 
 Pass Kafka's server.properties with --config. It holds the retention and other topic defaults,
-which the import stores in the new cluster.
+which the import stores in the new cluster, and the listeners and security settings, which it
+writes to server.properties in the data directory. Without it the node listens on loopback only.
 
 The import is refused if it would lose data: a replica that is missing, out of sync or corrupt, a
 topic with tiered storage, message format v0 or v1, or a node that crashed. --force imports what
-is there and lists what is missing. ACLs, SASL and TLS are not carried over, and a warning says so.`
+is there and lists what is missing.`
 
 func newImport() *cobra.Command {
 	var o ottla.ImportOptions
@@ -57,7 +58,7 @@ func newImport() *cobra.Command {
 	c.Flags().StringVar(&o.Data, "data", "ottla-data",
 		"the data `DIR` to create; it must be empty or not exist")
 	c.Flags().StringVar(&file, "config", "",
-		"Kafka's server.properties `FILE`; its topic defaults are stored in the new cluster")
+		"Kafka's server.properties `FILE`; its topic defaults, listeners and security are carried over")
 	c.Flags().BoolVar(&o.Link, "link", false, "hard-link closed segments instead of copying them")
 	c.Flags().BoolVar(&o.Force, "force", false,
 		"import even if data would be lost or Kafka crashed, and list what is missing")
@@ -89,20 +90,26 @@ func printImportNotes(w io.Writer, done *ottla.Imported) {
 	}
 }
 
-// printImportResult ends with a command that deletes no record that Kafka kept, and that does not open
-// a secured cluster to the network.
+// printImportResult ends with a command that deletes no record that Kafka kept, and that listens no more
+// widely than Kafka did.
 func printImportResult(w io.Writer, o ottla.ImportOptions, done *ottla.Imported) {
 	fmt.Fprintf(w, "imported %d topics with %d partitions, %d bytes, of cluster %s, node %d\n",
 		done.Topics, done.Partitions, done.Bytes, done.ClusterID, done.NodeID)
+	for _, name := range slices.Sorted(maps.Keys(done.Access)) {
+		fmt.Fprintf(w, "imported %s (%d)\n", name, done.Access[name])
+	}
 	for _, name := range slices.Sorted(maps.Keys(done.Defaults)) {
 		fmt.Fprintf(w, "stored as cluster default: %s=%s\n", name, done.Defaults[name])
 	}
 	command := "ottla serve --data " + shellQuote(o.Data)
-	if done.Secured {
-		fmt.Fprintln(w, "the command below listens on loopback only, because ottla has no access control")
-		command += " --listen 127.0.0.1:9092"
+	if done.ConfigFile != "" {
+		fmt.Fprintf(w, "Kafka's listeners and security settings are in %s; use it at every start\n", done.ConfigFile)
+		command += " --config " + shellQuote(done.ConfigFile)
+	} else {
+		fmt.Fprintln(w, "the command below listens on loopback only, because Kafka's listeners are not known")
+		command += " --listen " + done.Listen
 	}
-	if len(done.Properties) > 0 && o.Properties == nil {
+	if done.Properties["log.retention.ms"] == "-1" && o.Properties == nil {
 		fmt.Fprintln(w, "the command below turns off the default retention; keep its --set options at every start "+
 			"until you have set the retention that you want")
 	} else if len(done.Properties) > 0 {

@@ -34,7 +34,8 @@ func TestImportListsLossesAndPrintsASafeCommand(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, want := range []string{
-		"warning: access control", "missing: partition old-1", "left out: SCRAM credentials (1)",
+		"warning: access control", "missing: partition old-1", "imported SCRAM credentials (1)",
+		"imported ACLs (1)", "imported client quotas (1)",
 		"left out: broker 1: listener.name.plaintext.ssl.keystore.password",
 		"stored as cluster default: log.retention.ms=2592000000",
 		"start the node with: ottla serve --data '" + filepath.Dir(data) + `/it'\''s new' --listen 127.0.0.1:9092 ` +

@@ -55,12 +55,12 @@ func (j *job) chooseConfigs(context.Context) error {
 	}
 	for _, r := range sortedResources(j.state.Configs) {
 		for _, name := range slices.Sorted(maps.Keys(j.state.Configs[r])) {
-			if defaults[name] && (r == clusterResource || r == j.nodeResource()) {
+			if (defaults[name] || j.isCarried(name)) && (r == clusterResource || r == j.nodeResource()) {
 				continue
 			}
 			if reason := j.whyLeftOut(r, name); reason != "" {
 				// No value is shown: any broker config may hold a secret, if only within a URL.
-				j.report.Ignored = append(j.report.Ignored, fmt.Sprintf("%s: %s (%s)", describeResource(r), name, reason))
+				j.ignore("%s: %s (%s)", describeResource(r), name, reason)
 				continue
 			}
 			j.store(r, name, j.state.Configs[r][name])
@@ -138,7 +138,7 @@ func (j *job) whyLeftOut(r kraft.Resource, name string) string {
 		return "that broker is not imported"
 	case d == nil, d.Sensitive, scope == config.Broker && !d.Applied:
 		return "not supported"
-	case scope == config.Broker && slices.Contains(installationSettings, name):
+	case scope == config.Broker && (slices.Contains(installationSettings, name) || strings.HasPrefix(name, "ssl.")):
 		return "specific to the Kafka installation"
 	case scope == config.Broker && d.Mode == config.ReadOnly:
 		return "not a dynamic config in ottla"
@@ -185,7 +185,7 @@ func (j *job) chooseFileSettings(defaults map[string]bool) error {
 	for _, name := range slices.Sorted(maps.Keys(j.Properties)) {
 		d, value := config.Lookup(config.Broker, name), strings.TrimSpace(j.Properties[name])
 		switch {
-		case defaults[name]:
+		case defaults[name], j.isCarried(name):
 		case d == nil && !configName.MatchString(name):
 			unknown++
 		case name == "node.id" || name == "broker.id":

@@ -2,9 +2,11 @@
 // It is the implementation of ottla.Import, which documents the options and the report.
 //
 // An import has two phases. The first only reads: it finds the replicas (source.go, replicas.go),
-// scans their batch headers (scan.go), decides the configs (configs.go), and collects what would be
-// lost or left behind (replicas.go, security.go, groups.go, retention.go). A loss ends the import
-// there, unless the caller forces it. The second phase writes the new directory (target.go, copy.go)
+// scans their batch headers (scan.go), decides the listeners, configs and ACLs (listeners.go,
+// configs.go, security.go), and collects what would be lost or left behind (replicas.go, groups.go,
+// retention.go). A loss ends the import there, unless the caller forces it.
+//
+// The second phase writes the new directory (target.go, copy.go)
 // and bootstraps its metadata quorum (quorum.go).
 package importer
 
@@ -16,6 +18,7 @@ import (
 	"strings"
 
 	"ottla/controller/kraft"
+	"ottla/controller/record"
 	"ottla/log/checkpoint"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -45,6 +48,9 @@ type Report struct {
 	Defaults           map[string]string
 	Properties         map[string]string
 	Secured            bool
+	Access             map[string]int
+	ConfigFile         string
+	Listen             string
 }
 
 // job is an import under way.
@@ -59,6 +65,9 @@ type job struct {
 	crashed  bool       // a log directory has no clean-shutdown marker
 	replicas []*replica // one for each partition of the cluster, by topic and number
 	configs  map[kraft.Resource]map[string]string
+	access   []*record.Record // ACLs, credentials, tokens and quotas
+	// fileSettings are the contents of report.ConfigFile; nil if there is no such file.
+	fileSettings map[string]string
 
 	refusals []string // the losses that the options do not accept
 	report   Report
@@ -72,8 +81,8 @@ func Run(ctx context.Context, o Options, quorumDir string) (*Report, error) {
 	}
 	j := &job{Options: o, quorumDir: quorumDir}
 	j.report.Properties = map[string]string{}
-	err := runSteps(ctx, j.readSource, j.checkTarget, j.chooseConfigs, j.checkSecurity, j.findReplicas,
-		j.checkReplicas, j.refuseLosses, j.checkGroups, j.checkRetention, j.write)
+	err := runSteps(ctx, j.readSource, j.checkTarget, j.chooseListeners, j.chooseConfigs, j.chooseAccess,
+		j.findReplicas, j.checkReplicas, j.refuseLosses, j.checkGroups, j.checkRetention, j.write)
 	if err != nil {
 		return nil, err
 	}
@@ -100,6 +109,11 @@ func (j *job) lose(format string, args ...any) {
 	} else {
 		j.refusals = append(j.refusals, text)
 	}
+}
+
+// ignore records something that is left out, and whose absence loses neither data nor protection.
+func (j *job) ignore(format string, args ...any) {
+	j.report.Ignored = append(j.report.Ignored, fmt.Sprintf(format, args...))
 }
 
 func (j *job) warn(format string, args ...any) {

@@ -125,24 +125,6 @@ func TestACrashedNodeNeedsForceAndIsRecovered(t *testing.T) {
 	k.serve(nil).wantOffsets("a", 0, 5)
 }
 
-func TestASecuredClusterIsReported(t *testing.T) {
-	for want, secure := range map[string]func(*kafka){
-		"ACLs":                  func(k *kafka) { k.add(record(18, 0).id(protocol.ID{1})) },
-		"authorizer.class.name": func(k *kafka) { k.options.Properties = settings{"authorizer.class.name": "x.Y"} },
-		"listener OUTSIDE used SASL_SSL": func(k *kafka) {
-			k.add(record(0, 0).int32(1).id(protocol.ID{1}).int32(0).int32(1).
-				bytes(2).string("OUTSIDE").string("host").bytes(0, 1, 0, 3, 0))
-		},
-	} {
-		k := newKafka(t)
-		k.topic("a", nil)
-		secure(k)
-		if done := k.imported(); !done.Secured || !hasLine(done.Warnings, "access control", want) {
-			t.Errorf("%s: secured: %t, warnings: %q", want, done.Secured, done.Warnings)
-		}
-	}
-}
-
 func TestGroupsOfUnsupportedTypesAreNamed(t *testing.T) {
 	b := batch.NewBuilder()
 	b.LeaderEpoch = 0

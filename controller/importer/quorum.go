@@ -82,7 +82,7 @@ type offlineObserver struct {
 
 func (o offlineObserver) Offline(_ *log.Log, err error) { o.end(fmt.Errorf("metadata log: %w", err)) }
 
-// records are the topics, configs and producer ids as ottla's metadata records. Each partition begins a
+// records returns the imported metadata as ottla's records. Each partition begins a
 // new leader epoch, in which this node is its only replica.
 func (j *job) records(dir protocol.DirectoryID) ([]*record.Record, error) {
 	node := []int32{int32(j.meta.NodeID)}
@@ -105,13 +105,16 @@ func (j *job) records(dir protocol.DirectoryID) ([]*record.Record, error) {
 				Value: new(j.configs[r][name])}))
 		}
 	}
+	for _, r := range j.access {
+		add(r)
+	}
 	if j.state.NextProducerID > 0 {
 		add(record.Of(&record.ProducerIDs{Next: int64(j.state.NextProducerID), BrokerId: node[0], BrokerEpoch: -1}))
 	}
 	if reserve := 1000; len(out) > record.MaxCount-reserve || size > record.MaxSize-reserve*1000 {
-		return nil, fmt.Errorf("the metadata of %d topics with %d partitions is too large to import; "+
-			"delete unused topics in Kafka first",
-			j.report.Topics, j.report.Partitions)
+		return nil, fmt.Errorf("the metadata of %d topics with %d partitions and %d ACLs is too large to import; "+
+			"delete unused ones in Kafka first",
+			j.report.Topics, j.report.Partitions, len(j.state.Access.ACLs))
 	}
 	return out, nil
 }

@@ -92,7 +92,8 @@ func (j *job) write(ctx context.Context) (err error) {
 	if err := j.claim(); err != nil {
 		return errors.Join(err, removeAll(absent, os.Remove))
 	}
-	if err := runSteps(ctx, j.copyReplicas, j.writeCheckpoints, j.seedQuorum, j.commit); err != nil {
+	err = runSteps(ctx, j.copyReplicas, j.writeCheckpoints, j.writeConfigFile, j.seedQuorum, j.commit)
+	if err != nil {
 		return errors.Join(err, j.clear(), removeAll(absent, os.Remove))
 	}
 	return nil

@@ -1,4 +1,4 @@
-// Package kraft reads the metadata that an Apache Kafka node in KRaft mode has left in its folder: topics, partitions, configs and producer ids. It is for `ottla import`, and for nothing
+// Package kraft reads the metadata that an Apache Kafka node in KRaft mode has left in its folder: topics, partitions, configs, ACLs, credentials, quotas and producer ids. It is for `ottla import`, and for nothing
 // that runs: ottla's own metadata has a format of its own (controller/record).
 //
 // The folder __cluster_metadata-0 holds a log and snapshots (OFFSET-EPOCH.checkpoint), both made of ordinary batches. Each record's value is one metadata record:
@@ -8,6 +8,6 @@
 //	uvarint  version
 //	…        fields          Kafka's flexible encoding: compact lengths, tagged fields at the end
 //
-// Of the kinds that say something about what is imported, the fields up to the last that matters are read; quotas, ACLs and credentials are counted.
+// Of the kinds that say something about what is imported, the fields up to the last that matters are read.
 // Nothing here starts a goroutine or writes. Start reading at Read.
 package kraft

@@ -12,13 +12,23 @@ import (
 
 // Apache Kafka 4.4.0 wrote testdata/secured: one node that was stopped cleanly, with two ACLs of which
 // one was deleted, a SCRAM user and a quota.
-func TestReadCountsWhatKafkaStillHas(t *testing.T) {
+func TestReadFindsWhatKafkaStillHas(t *testing.T) {
 	s, err := Read(vfs.OS{}, "testdata/secured")
 	if err != nil {
 		t.Fatal(err)
 	}
-	if want := map[string]int{ACLs: 1, scramCredentials: 1, clientQuotas: 1}; !maps.Equal(s.Skipped, want) {
-		t.Errorf("skipped %v, want %v", s.Skipped, want)
+	if a := s.Access; len(a.ACLs) != 1 || len(a.Credentials) != 1 || len(a.Quotas) != 1 || len(s.Skipped) > 0 {
+		t.Errorf("found %v, skipped %v", a, s.Skipped)
+	}
+	for _, a := range s.Access.ACLs {
+		if err := a.Validate(); err != nil {
+			t.Errorf("%v: %v", a, err)
+		}
+	}
+	for _, c := range s.Access.Credentials {
+		if size := 32 * int(c.Mechanism); len(c.StoredKey) != size || len(c.ServerKey) != size || c.Iterations < 4096 {
+			t.Errorf("%v has keys of %d and %d bytes", c, len(c.StoredKey), len(c.ServerKey))
+		}
 	}
 	if got := s.Listeners[1]; !slices.Equal(got, []Listener{{"PLAINTEXT", "PLAINTEXT"}}) {
 		t.Errorf("listeners %v", got)
@@ -66,12 +76,14 @@ func TestOnlyTheLastLeaderIsInSyncWhenTheISRIsEmpty(t *testing.T) {
 	}
 }
 
-func TestRemovedEntriesAreNotCounted(t *testing.T) {
+func TestRemovedEntriesAreGone(t *testing.T) {
 	quota := begin(keyQuota, 0).bytes(2).string("user").bytes(0, 0).string("producer_byte_rate").int64(0)
 	fsys := folder(t)
 	write(t, fsys, segment.Name(0, segment.LogSuffix), 0,
-		begin(keyACL, 0).id(topicA), begin(keyRemoveACL, 0).id(topicA),
-		begin(keySCRAM, 0).string("alice").bytes(1), begin(keyRemoveSCRAM, 0).string("alice").bytes(1),
+		begin(keyACL, 0).id(topicA).bytes(2).string("a").bytes(3).string("User:a").string("*").bytes(3, 3),
+		begin(keyRemoveACL, 0).id(topicA),
+		begin(keySCRAM, 0).string("alice").bytes(1).string("s").string("k").string("k").int32(4096),
+		begin(keyRemoveSCRAM, 0).string("alice").bytes(1),
 		begin(keyToken, 0).string("o").string("r").bytes(2).string("x").int64(0).int64(0).int64(0).string("id"),
 		begin(keyRemoveToken, 0).string("id"),
 		slices.Clone(quota).bytes(0, 0), slices.Clone(quota).bytes(1, 0),
@@ -79,6 +91,9 @@ func TestRemovedEntriesAreNotCounted(t *testing.T) {
 	s, err := Read(fsys, "m")
 	if err != nil {
 		t.Fatal(err)
+	}
+	if a := s.Access; len(a.ACLs)+len(a.Credentials)+len(a.Tokens)+len(a.Quotas) > 0 {
+		t.Errorf("still there: %v", a)
 	}
 	if want := map[string]int{"metadata records of unknown type 77": 1}; !maps.Equal(s.Skipped, want) {
 		t.Errorf("skipped %v, want %v", s.Skipped, want)

@@ -14,13 +14,13 @@ type State struct {
 	Configs map[Resource]map[string]string
 	// NextProducerID is the first producer id that no broker was given.
 	NextProducerID protocol.ProducerID
-	// Skipped counts what the cluster has and Read does not decode, by name: ACLs, SCRAM credentials,
-	// delegation tokens, client quotas, and records of unknown types. Removed entries do not count.
+	// Access holds the ACLs, SCRAM credentials, delegation tokens and client quotas.
+	Access Access
+	// Skipped counts, by name, the records that Read cannot decode: malformed ones of the kinds in
+	// Access, and those of unknown types.
 	Skipped map[string]int
 	// Listeners holds the listeners that each broker registered last.
 	Listeners map[protocol.BrokerID][]Listener
-
-	live map[entry]bool // the entries that Skipped counts
 }
 
 // Topic is one topic. Its partitions are complete and in order once Read has returned.
@@ -48,7 +48,7 @@ const topicResource = 2
 func newState() *State {
 	return &State{
 		Topics: map[protocol.TopicID]*Topic{}, Configs: map[Resource]map[string]string{},
-		Skipped: map[string]int{}, Listeners: map[protocol.BrokerID][]Listener{}, live: map[entry]bool{},
+		Skipped: map[string]int{}, Listeners: map[protocol.BrokerID][]Listener{}, Access: newAccess(),
 	}
 }
 
@@ -101,7 +101,7 @@ func (s *State) apply(kind, version uint64, f *fields) error {
 		f.int64()
 		s.NextProducerID = protocol.ProducerID(f.int64())
 	default:
-		s.skip(kind, f)
+		s.applyAccess(kind, f)
 		return nil
 	}
 	if f.err != nil {
