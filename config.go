@@ -31,11 +31,12 @@ type Config struct {
 	// included, see each other. Join and BootstrapExpect must be the same on all of them. Zero: never.
 	BootstrapExpect int
 	// Secret authenticates the nodes of a cluster to each other: one line of at least 16 characters.
-	// Empty means the secret in the data directory, which a new cluster generates.
+	// Empty means ottla.cluster.secret of Properties, else the secret in the data directory, which a new
+	// cluster generates. With Kafka's quorum settings, nodes can do without; see docs/listeners.md.
 	Secret string
 	// Properties are Kafka's broker configs by name. Blanks around names, values and list items are
-	// ignored. An invalid value is an error, and so is a setting that asks for encryption,
-	// authentication or authorization. A name that has no effect is logged.
+	// ignored, and ${file:PATH:KEY} and ${env:NAME} are resolved. An invalid value is an error, and so
+	// is a security setting that cannot be enforced. A name that has no effect is logged.
 	Properties map[string]string
 	// Logger receives the node's log. Nil means slog.Default().
 	Logger *slog.Logger
@@ -43,6 +44,6 @@ type Config struct {
 	FS vfs.FS
 	// DialFunc connects to other nodes. Nil means TCP.
 	DialFunc func(ctx context.Context, network, address string) (net.Conn, error)
-	// ListenFunc opens the listener for Listen. Nil means TCP.
+	// ListenFunc opens each Kafka listener. Nil means TCP.
 	ListenFunc func(ctx context.Context, network, address string) (net.Listener, error)
 }

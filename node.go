@@ -3,6 +3,7 @@ package ottla
 import (
 	"context"
 	"net"
+	"strings"
 
 	"ottla/internal/node"
 	"ottla/protocol"
@@ -33,8 +34,42 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	return &Node{settings: settings{Config(n.Config)}, running: n}, nil
 }
 
-// Addr is the address at which the node listens for Kafka clients.
+// Addr is the address at which the node listens for Kafka clients. If there are several, it is that of
+// the first one in listeners.
 func (n *Node) Addr() net.Addr { return n.running.Addr() }
+
+// Listener describes one of a node's open listeners.
+type Listener struct {
+	// Name is the listener's name in upper case, such as PLAINTEXT or EXTERNAL.
+	Name string
+	// SecurityProtocol is PLAINTEXT, SSL, SASL_PLAINTEXT or SASL_SSL.
+	SecurityProtocol string
+	// Controller says that the listener answers as a controller, not as a broker.
+	Controller bool
+	// Addr is the address that is bound, with the actual port if port 0 was asked for.
+	Addr net.Addr
+	// Advertised is the HOST:PORT that clients are told. It is empty if they are told the bound address.
+	Advertised string
+}
+
+// Listeners returns the open listeners: the broker's in the order of the setting, then the controller's.
+func (n *Node) Listeners() []Listener {
+	var all []Listener
+	for _, l := range n.running.Listeners() {
+		all = append(all, Listener(l))
+	}
+	return all
+}
+
+// ListenerAddr is the bound address of the listener with a name, in any case, or nil if none is open.
+func (n *Node) ListenerAddr(name string) net.Addr {
+	for _, l := range n.running.Listeners() {
+		if strings.EqualFold(l.Name, name) {
+			return l.Addr
+		}
+	}
+	return nil
+}
 
 // HTTPAddr is the address of the HTTP server, or nil if there is none.
 func (n *Node) HTTPAddr() net.Addr { return n.running.HTTPAddr() }

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"maps"
 	"os"
-	"slices"
 	"strings"
 	"time"
 
@@ -17,7 +15,6 @@ import (
 	"ottla/internal/limits"
 	"ottla/log/batch"
 	"ottla/protocol/config"
-	"ottla/protocol/listener"
 )
 
 // serveFlags is the command line of `ottla serve`; every other setting is a Kafka property, from --config or --set.
@@ -41,7 +38,8 @@ func newServe() *cobra.Command {
 Kafka clients on port 9092, and serves /readyz, /healthz and /metrics on 127.0.0.1:9080.
 
 A node with an empty data directory starts a new cluster, unless --join names an existing one.
-Every other setting is a Kafka property, given with --config or --set. The log goes to standard
+Every other setting is a Kafka property. From weakest to strongest, properties come from --config,
+from variables such as KAFKA_LOG_DIRS or OTTLA_LOG_DIRS, and from --set. The log goes to standard
 error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at once.`,
 		Example: `  ottla serve
   ottla serve --data /var/lib/ottla --listen :9092 --advertise broker.example.org:9092
@@ -69,7 +67,7 @@ error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at onc
 		"`FILE` with the cluster's secret: a copy of cluster.secret from a node's data directory (default: the "+
 			"secret in $OTTLA_SECRET)")
 	c.Flags().StringVar(&f.file, "config", "", "Kafka server.properties `FILE`")
-	c.Flags().StringArrayVar(&f.set, "set", nil, "set a property, as `KEY=VALUE`; overrides --config; repeatable")
+	c.Flags().StringArrayVar(&f.set, "set", nil, "set a property, as `KEY=VALUE`; overrides --config and the environment; repeatable")
 	c.Flags().StringVar(&f.logLevel, "log-level", "info", "log `LEVEL`: debug, info, warn or error")
 	c.Flags().BoolVar(&f.logJSON, "log-json", false, "write the log as JSON lines")
 	c.Flags().DurationVar(&f.drain, "drain", 10*time.Second, "how long a shutdown waits for requests in flight")
@@ -88,7 +86,7 @@ func (f *serveFlags) logger() (*slog.Logger, error) {
 	return slog.New(slog.NewTextHandler(os.Stderr, o)), nil
 }
 
-// properties reads --config and lays --set over it.
+// properties reads --config and lays the environment and then --set over it.
 func (f *serveFlags) properties() (map[string]string, error) {
 	props := map[string]string{}
 	if f.file != "" {
@@ -101,6 +99,10 @@ func (f *serveFlags) properties() (map[string]string, error) {
 			return nil, fmt.Errorf("%s: %w", f.file, err)
 		}
 	}
+	props, err := config.WithEnvironment(props, os.Environ(), os.ReadFile)
+	if err != nil {
+		return nil, err
+	}
 	for _, s := range f.set {
 		k, v, ok := strings.Cut(s, "=")
 		if k = strings.TrimSpace(k); !ok || k == "" || strings.ContainsAny(k, ": \t") {
@@ -109,31 +111,6 @@ func (f *serveFlags) properties() (map[string]string, error) {
 		props[k] = v
 	}
 	return props, nil
-}
-
-// checkEnvironment looks for the KAFKA_* variables that configure Kafka's container images. The node
-// does not read them, so it warns of them, and refuses to start if they ask for security.
-func checkEnvironment(environ []string, properties map[string]string, logger *slog.Logger) error {
-	variables := config.ContainerVariables(environ)
-	if len(variables) == 0 {
-		return nil
-	}
-	var names []string
-	intended := maps.Clone(properties)
-	for _, v := range variables {
-		names, intended[v.Property] = append(names, v.Name), v.Value
-	}
-	slices.Sort(names)
-	logger.Warn("these environment variables have no effect: use --config or --set", "names", names)
-	intended, err := config.Normalize(intended)
-	if err != nil {
-		return err
-	}
-	// Start reports what the properties ask for themselves.
-	if err := listener.CheckSecurity(intended); err != nil && listener.CheckSecurity(properties) == nil {
-		return fmt.Errorf("with the environment variables %s: %w", strings.Join(names, ", "), err)
-	}
-	return nil
 }
 
 // secretVariable holds the secret of the cluster. There is no flag for it: everybody on a host may read those.
@@ -156,9 +133,6 @@ func (f *serveFlags) run(c *cobra.Command) error {
 		return err
 	}
 	if f.node.Properties, err = f.properties(); err != nil {
-		return err
-	}
-	if err := checkEnvironment(os.Environ(), f.node.Properties, logger); err != nil {
 		return err
 	}
 	f.node.Logger = logger
@@ -189,6 +163,11 @@ func (f *serveFlags) run(c *cobra.Command) error {
 	fmt.Fprintf(c.OutOrStdout(), "listening on %s\n", n.Addr())
 	if a := n.HTTPAddr(); a != nil {
 		fmt.Fprintf(c.OutOrStdout(), "http on %s\n", a)
+	}
+	if all := n.Listeners(); len(all) > 1 {
+		for _, l := range all {
+			fmt.Fprintf(c.OutOrStdout(), "listener %s (%s) on %s\n", l.Name, l.SecurityProtocol, l.Addr)
+		}
 	}
 	select {
 	case <-c.Context().Done():

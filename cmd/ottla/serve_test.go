@@ -1,14 +1,10 @@
 package main
 
 import (
-	"errors"
-	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
-
-	"ottla/protocol/listener"
 )
 
 func TestSetOverridesTheFileDespiteBlanks(t *testing.T) {
@@ -30,30 +26,31 @@ func TestMalformedSetPrintsNoSecret(t *testing.T) {
 	}
 }
 
-func TestContainerVariablesAreLoggedByName(t *testing.T) {
-	var log strings.Builder
-	environ := []string{"KAFKA_NODE_ID=1", "KAFKA_CFG_SSL_KEY_PASSWORD=hunter2", "KAFKA_HEAP_OPTS=-Xmx1g",
-		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP=PLAINTEXT:PLAINTEXT,SSL:SSL", "KAFKA_SECURITY_PROTOCOL=SSL", "LISTENERS=SSL://:1"}
-	if err := checkEnvironment(environ, map[string]string{}, slog.New(slog.NewTextHandler(&log, nil))); err != nil {
+func TestSetOverridesTheEnvironmentWhichOverridesTheFile(t *testing.T) {
+	f := serveFlags{file: filepath.Join(t.TempDir(), "server.properties"), set: []string{"node.id=3"}}
+	if err := os.WriteFile(f.file, []byte("node.id=1\nnum.partitions=1\nbroker.rack=a\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	const want = "[KAFKA_CFG_SSL_KEY_PASSWORD KAFKA_LISTENER_SECURITY_PROTOCOL_MAP KAFKA_NODE_ID]"
-	if !strings.Contains(log.String(), want) || strings.Contains(log.String(), "hunter2") {
-		t.Errorf("got %s, want %s", &log, want)
+	t.Setenv("KAFKA_NODE_ID", "2")
+	t.Setenv("KAFKA_NUM_PARTITIONS", "2")
+	got, err := f.properties()
+	if err != nil || got["node.id"] != "3" || got["num.partitions"] != "2" || got["broker.rack"] != "a" {
+		t.Errorf("got %q, %v", got, err)
 	}
 }
 
-func TestContainerVariablesThatAskForSecurityStopTheStart(t *testing.T) {
-	for name, value := range map[string]string{
-		"KAFKA_AUTHORIZER_CLASS_NAME":          "com.example.Authorizer",
-		"KAFKA_CFG_LISTENERS":                  "SASL_SSL://:9092",
-		"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP": "PLAINTEXT:SSL",
+func TestContainerVariablesWithUnusableSecurityStopTheStart(t *testing.T) {
+	for _, c := range []struct{ name, value, cause string }{
+		{"KAFKA_AUTHORIZER_CLASS_NAME", "example.Authorizer", "authorizer.class.name"},
+		{"KAFKA_CFG_LISTENERS", "SASL_PLAINTEXT://:9092", "Kerberos"},
+		{"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP", "PLAINTEXT:SSL", "ssl.keystore.location"},
 	} {
-		t.Run(name, func(t *testing.T) {
-			t.Setenv(name, value)
+		t.Run(c.name, func(t *testing.T) {
+			t.Setenv(c.name, c.value)
 			// Without the check the start fails too, on the address, instead of serving forever.
-			_, err := run(t.Context(), nil, "serve", "--data", t.TempDir(), "--listen", "no port", "--log-level", "error")
-			if !errors.Is(err, listener.ErrSecurity) || !strings.Contains(err.Error(), name) {
+			_, err := run(t.Context(), nil, "serve", "--data", t.TempDir(), "--listen", "127.0.0.1:no-port",
+				"--http", "", "--log-level", "error")
+			if err == nil || !strings.Contains(err.Error(), c.cause) {
 				t.Errorf("got %v", err)
 			}
 		})

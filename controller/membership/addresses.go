@@ -8,12 +8,15 @@ import (
 	"ottla/controller/image"
 	"ottla/protocol"
 	"ottla/protocol/client"
+	"ottla/protocol/listener"
 )
 
 // addressBook locates controllers. The metadata image is the authority; the book fills the gaps of
 // a node that has not caught up, and knows controllers that have moved since. It is safe for
 // concurrent use.
 type addressBook struct {
+	route listener.Route // to controllers; it never changes
+
 	mu       sync.Mutex
 	learned  map[protocol.BrokerID]string // from seeds and Join responses
 	senders  map[uint64]protocol.BrokerID // by raft id, for members that the image does not have yet
@@ -30,16 +33,16 @@ type move struct{ registered, current string }
 // maxHints bounds the unverified addresses of one controller.
 const maxHints = 4
 
-func newAddressBook() *addressBook {
+func newAddressBook(route listener.Route) *addressBook {
 	return &addressBook{
 		learned: map[protocol.BrokerID]string{}, senders: map[uint64]protocol.BrokerID{}, leader: protocol.NoBroker,
-		moved: map[protocol.BrokerID]move{},
+		moved: map[protocol.BrokerID]move{}, route: route,
 	}
 }
 
-// registeredAddress is the address of a controller, which must have an endpoint.
-func registeredAddress(c *image.Controller) string {
-	return hostPort(c.Endpoints[0].Host, c.Endpoints[0].Port)
+// registered is the address in the registration of a controller, which must have an endpoint.
+func (b *addressBook) registered(c *image.Controller) string {
+	return endpointAddress(pickControllerEndpoint(c.Endpoints, b.route))
 }
 
 // address is where c, which must have an endpoint, is to be dialed.
@@ -50,7 +53,7 @@ func (b *addressBook) address(c *image.Controller) string {
 }
 
 func (b *addressBook) addressLocked(c *image.Controller) string {
-	registered := registeredAddress(c)
+	registered := b.registered(c)
 	if m, ok := b.moved[c.ID]; ok && m.registered == registered {
 		return m.current
 	}
@@ -61,7 +64,7 @@ func (b *addressBook) addressLocked(c *image.Controller) string {
 func (b *addressBook) setAddress(c *image.Controller, address string) (moved bool) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	m := move{registered: registeredAddress(c), current: address}
+	m := move{registered: b.registered(c), current: address}
 	if m.current == m.registered {
 		delete(b.moved, c.ID)
 		return false

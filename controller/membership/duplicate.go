@@ -13,12 +13,12 @@ import (
 // because the registered address may be another name for its own.
 func (m *Member) CheckDuplicate(ctx context.Context) error {
 	c := m.Peers.localImage().Controller(m.id)
-	if c == nil || len(c.Endpoints) == 0 || registeredAddress(c) == hostPort(m.self.Address()) {
+	if c == nil || len(c.Endpoints) == 0 || m.Peers.book.registered(c) == hostPort(m.self.Address()) {
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	o, address := m.self.Connection(), registeredAddress(c)
+	o, address := m.self.Connection(), m.Peers.book.registered(c)
 	o.ClientID = m.self.checkClientID()
 	conn, err := client.Dial(ctx, o, client.Target{Node: protocol.NoBroker, Address: address})
 	if err != nil {

@@ -110,7 +110,7 @@ func (p *Peers) hasMoved(c *image.Controller, from string) bool {
 		return false
 	}
 	current := p.book.address(c)
-	return current != registeredAddress(c) && current != from
+	return current != p.book.registered(c) && current != from
 }
 
 // checkProcess dials a node. If that many dials are refused, it reports the exit to the quorum. The

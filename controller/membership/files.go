@@ -69,7 +69,7 @@ func LoadSecret(disk vfs.FS, dir, configured string, seeds Seeds, logger *slog.L
 // Later writes use the same disk.
 func (d *Discovery) Save(disk vfs.FS, secret string) error {
 	d.disk = disk
-	if stored, err := checkpoint.ReadSecret(d.disk, d.o.Dir); err != nil || stored != secret {
+	if stored, err := checkpoint.ReadSecret(d.disk, d.o.Dir); secret != "" && (err != nil || stored != secret) {
 		if err := checkpoint.WriteSecret(d.disk, d.o.Dir, secret); err != nil {
 			return err
 		}
@@ -96,7 +96,7 @@ func (d *Discovery) saveControllers(img *image.Image) error {
 	var addresses []string
 	for _, c := range img.Controllers() {
 		if len(c.Endpoints) > 0 {
-			addresses = append(addresses, registeredAddress(c))
+			addresses = append(addresses, d.book.registered(c))
 		}
 	}
 	if len(addresses) == 0 || slices.Equal(addresses, d.saved) {

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -29,6 +30,8 @@ type DiscoveryOptions struct {
 	Dir string // the first log directory
 	// ClusterID is that of the log directories; empty if they are not formatted.
 	ClusterID string
+	// NewClusterID is the id for a cluster that this node bootstraps; empty means a random one.
+	NewClusterID string
 	// NodeID is the node's id unless a cluster assigns one. If FixedID is set, the node asks the
 	// cluster for exactly this id.
 	NodeID  protocol.BrokerID
@@ -59,12 +62,14 @@ type Discovery struct {
 	existing  string   // a cluster that has answered a Join; once set, the node never bootstraps
 	disk      vfs.FS   // set by Save
 	saved     []string // what saveControllers wrote last
+
+	failures map[string]string // by seed, what logFailure logged last
 }
 
 // NewDiscovery does no I/O; Run does.
 func NewDiscovery(self *Self, o DiscoveryOptions) *Discovery {
 	return &Discovery{
-		o: o, self: self, book: newAddressBook(), clusterID: o.ClusterID, id: o.NodeID,
+		o: o, self: self, book: newAddressBook(self.routes.Quorum.Route), clusterID: o.ClusterID, id: o.NodeID,
 		seeds:    slices.Clone(o.Seeds.Addresses),
 		mustJoin: o.Seeds.Stored || !self.has(protocol.RoleController),
 	}
@@ -92,7 +97,7 @@ func (d *Discovery) Run(ctx context.Context, serve func()) (clusterID string, id
 				return "", d.id, err
 			}
 		}
-		d.clusterID = protocol.NewID().String()
+		d.clusterID = cmp.Or(d.o.NewClusterID, protocol.NewID().String())
 		d.announce(d.clusterID)
 	default:
 		serve()
@@ -141,7 +146,7 @@ func (d *Discovery) joinRound(ctx context.Context) (joined bool, err error) {
 		case taken: // the previous holder of the id may have stopped only just now
 			refusal = fmt.Errorf("join %s: %w", d.seeds[i], err)
 		case err != nil:
-			d.o.Logger.Debug("join attempt failed", "address", d.seeds[i], "error", err)
+			d.logFailure(d.seeds[i], err)
 		case joined:
 			d.self.refusals.note(nil)
 			return true, nil
@@ -182,7 +187,7 @@ func (d *Discovery) askToJoin(ctx context.Context, address string) (node peer.Id
 	d.book.learnLeader(node.ID, address)
 	d.clusterID, d.id, d.mustJoin = answer.ClusterID, answer.ID, true
 	d.announce(d.clusterID)
-	d.self.dialedFrom(local)
+	d.self.learnHost(local)
 	d.o.Logger.Info("joining a cluster", "cluster", d.clusterID, "node", d.id, "through", address)
 	return node, true, nil
 }
@@ -226,7 +231,7 @@ func (d *Discovery) bootstrap(ctx context.Context, seen map[protocol.DirectoryID
 			return false
 		}
 	}
-	cluster := protocol.NewID().String()
+	cluster := cmp.Or(d.o.NewClusterID, protocol.NewID().String())
 	d.announce(cluster)
 	stillEmpty := map[protocol.DirectoryID]bool{d.self.directory: true}
 	for _, address := range d.seeds {

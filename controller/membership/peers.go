@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"ottla/controller/raftnet"
 	"ottla/protocol"
 	"ottla/protocol/client"
+	"ottla/protocol/listener"
 	"ottla/protocol/peer"
 )
 
@@ -87,8 +89,7 @@ func (p *Peers) run(ctx context.Context, extra ...func(context.Context) error) e
 
 // Apply is a metadata subscriber. It closes the connections to nodes that have left the quorum.
 func (p *Peers) Apply(img *image.Image, d *image.Delta) {
-	if brokers := img.Brokers(); len(brokers) > 1 || len(brokers) == 1 && brokers[0].ID != p.id ||
-		len(img.Controllers()) > 1 {
+	if p.showsOthers(img) {
 		p.Connect()
 	}
 	if d.Controller && img.ControllerID() == p.id {
@@ -101,6 +102,14 @@ func (p *Peers) Apply(img *image.Image, d *image.Delta) {
 		}
 		p.transport.Keep(ids)
 	}
+}
+
+// HasOthers reports whether the newest metadata that the node has shows another node.
+func (p *Peers) HasOthers() bool { return p.showsOthers(p.localImage()) }
+
+func (p *Peers) showsOthers(img *image.Image) bool {
+	brokers := img.Brokers()
+	return len(brokers) > 1 || len(brokers) == 1 && brokers[0].ID != p.id || len(img.Controllers()) > 1
 }
 
 // leads reports whether this node is the active controller.
@@ -184,7 +193,7 @@ func (p *Peers) Submit(by protocol.Caller, req kmsg.Request, done func(kmsg.Resp
 // Forward decides a request that another node has forwarded (handlers.Forwarder).
 func (p *Peers) Forward(by protocol.Caller, req kmsg.Request, done func(kmsg.Response, protocol.Offset, error)) {
 	if r, ok := req.(*kmsg.ControllerRegistrationRequest); ok && len(r.Listeners) > 0 && !p.leads() {
-		if p.hint(protocol.BrokerID(r.ControllerID), hostPort(r.Listeners[0].Host, r.Listeners[0].Port)) {
+		if p.hint(protocol.BrokerID(r.ControllerID), p.self.announcedAddress(r)) {
 			p.hinted.raise()
 		}
 	}
@@ -203,7 +212,7 @@ func (p *Peers) Forward(by protocol.Caller, req kmsg.Request, done func(kmsg.Res
 
 // Join assigns a node its id and tells it where the controllers are (handlers.Joiner).
 func (p *Peers) Join(n protocol.Node, at net.Addr, done func(peer.Joined, error)) {
-	p.self.reachedAt(at)
+	p.self.learnHost(at)
 	if p.quorum == nil {
 		done(peer.Joined{ClusterID: p.clusterID, Nodes: p.endpoints(at)}, kerr.NotController)
 		return
@@ -218,17 +227,25 @@ func (p *Peers) Join(n protocol.Node, at net.Addr, done func(peer.Joined, error)
 	})
 }
 
-// endpoints lists the registered controllers. This node appears at the address the caller dialed.
+// endpoints lists the registered controllers, as a node that has dialed the local address at can reach
+// them. This node appears at that address, unless its certificate needs the advertised name.
 func (p *Peers) endpoints(at net.Addr) (out []peer.Endpoint) {
+	route := p.self.routes.Quorum.Route
+	dialed, found := p.self.listenerAt(at)
+	isDialed := func(e image.Endpoint) bool { return e.Listener == dialed.Listener }
+	if found = found && slices.ContainsFunc(p.self.controllerEndpoints(), isDialed); found {
+		route = listener.Route{Name: dialed.Listener, Protocol: listener.Protocol(dialed.SecurityProtocol)}
+	}
 	for _, c := range p.metadata.Image().Controllers() {
 		if len(c.Endpoints) == 0 {
 			continue
 		}
+		registered := pickControllerEndpoint(c.Endpoints, route)
 		e := peer.Endpoint{
 			Node: protocol.Node{ID: c.ID, Directory: c.Directory, Roles: protocol.RoleController},
-			Host: c.Endpoints[0].Host, Port: uint16(c.Endpoints[0].Port),
+			Host: registered.Host, Port: uint16(registered.Port),
 		}
-		if host, port, err := SplitAddress(at.String()); c.ID == p.id && err == nil {
+		if host, port, err := SplitAddress(at.String()); c.ID == p.id && err == nil && found && !route.Protocol.TLS() {
 			e.Host, e.Port = host, port
 		}
 		out = append(out, e)

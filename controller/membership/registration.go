@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -147,7 +148,7 @@ func (m *Member) Run(ctx context.Context) error {
 func (m *Member) updateRegistrations(ctx context.Context) bool {
 	img := m.image()
 	if b := m.registered(); b != nil && !m.stopping.Load() {
-		if host, port := m.self.Address(); b.Host != host || b.Port != int32(port) {
+		if !slices.Equal(b.Endpoints, m.self.brokerEndpoints()) {
 			if _, err := m.registerOnce(ctx); err != nil {
 				m.logger.Debug("updating the broker registration failed; retrying", "error", err)
 				return false
@@ -183,20 +184,16 @@ func (m *Member) controllerIsCurrent(img *image.Image) bool {
 	if img.MetadataLevel() < 2 {
 		return true
 	}
-	host, port := m.self.Address()
-	c, endpoint := img.Controller(m.id), image.Endpoint{Listener: ListenerName, Host: host, Port: int32(port)}
+	c := img.Controller(m.id)
 	return c != nil && c.RaftID == m.Peers.quorum.RaftID() && c.Directory == m.self.directory &&
-		len(c.Endpoints) == 1 && c.Endpoints[0] == endpoint && reflect.DeepEqual(c.Features, decide.Supported())
+		slices.Equal(c.Endpoints, m.self.controllerEndpoints()) && reflect.DeepEqual(c.Features, decide.Supported())
 }
 
 func (m *Member) brokerRegistration() *kmsg.BrokerRegistrationRequest {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.Version = req.MaxVersion()
 	req.BrokerID, req.ClusterID, req.IncarnationID = int32(m.id), m.Peers.clusterID, m.self.incarnation
-	l := kmsg.NewBrokerRegistrationRequestListener()
-	l.Name = ListenerName
-	l.Host, l.Port = m.self.Address()
-	req.Listeners = append(req.Listeners, l)
+	req.Listeners = m.self.brokerListeners()
 	for name, r := range decide.Supported() {
 		f := kmsg.NewBrokerRegistrationRequestFeature()
 		f.Name, f.MinSupportedVersion, f.MaxSupportedVersion = name, r.Min, r.Max
@@ -219,10 +216,7 @@ func (m *Member) brokerRegistration() *kmsg.BrokerRegistrationRequest {
 func (p *Peers) controllerRegistration() *kmsg.ControllerRegistrationRequest {
 	req := kmsg.NewPtrControllerRegistrationRequest()
 	req.ControllerID, req.IncarnationID = int32(p.id), p.self.incarnation
-	l := kmsg.NewControllerRegistrationRequestListener()
-	l.Name = ListenerName
-	l.Host, l.Port = p.self.Address()
-	req.Listeners = append(req.Listeners, l)
+	req.Listeners = p.self.controllerListeners()
 	for name, r := range decide.Supported() {
 		f := kmsg.NewControllerRegistrationRequestFeature()
 		f.Name, f.MinSupportedVersion, f.MaxSupportedVersion = name, r.Min, r.Max

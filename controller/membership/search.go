@@ -2,6 +2,7 @@ package membership
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"net"
@@ -32,6 +33,7 @@ const (
 type search struct {
 	controllers []*image.Controller // the controllers to find
 	addresses   []string            // other addresses to try
+	brokers     []string            // broker-only nodes to tell this node's address
 	seeds       bool                // try the seeds too
 	// isolated: the node has no contact with an active controller, and asks every node that it
 	// reaches where the controllers are.
@@ -57,20 +59,20 @@ func (m *Member) FindPeers(ctx context.Context) {
 	m.maySearchOnce.Do(func() { close(m.maySearch) })
 	img := m.Peers.localImage()
 	c := img.Controller(m.id)
-	if c == nil || len(c.Endpoints) == 0 || registeredAddress(c) == hostPort(m.self.Address()) {
+	if c == nil || len(c.Endpoints) == 0 || m.Peers.book.registered(c) == hostPort(m.self.Address()) {
 		return
 	}
 	s := m.planSearch(ctx)
 	// Told now, the brokers may reach a sole controller again before their sessions expire.
-	s.addresses = append(s.addresses, brokerOnlyAddresses(img, true)...)
+	s.brokers = m.brokerOnlyAddresses(img, true)
 	m.runSearch(ctx, s)
 }
 
 // brokerOnlyAddresses lists the addresses of all broker-only nodes, or of the fenced ones.
-func brokerOnlyAddresses(img *image.Image, all bool) (addresses []string) {
+func (m *Member) brokerOnlyAddresses(img *image.Image, all bool) (addresses []string) {
 	for _, b := range img.Brokers() {
 		if (all || b.Fenced) && img.Controller(b.ID) == nil && len(b.Endpoints) > 0 {
-			addresses = append(addresses, hostPort(b.Host, b.Port))
+			addresses = append(addresses, m.self.BrokerAddress(b))
 		}
 	}
 	return addresses
@@ -116,7 +118,7 @@ func (m *Member) searchForever(ctx context.Context) error {
 	}
 }
 
-func (s search) empty() bool { return len(s.controllers) == 0 && len(s.addresses) == 0 }
+func (s search) empty() bool { return len(s.controllers)+len(s.addresses)+len(s.brokers) == 0 }
 
 // planSearch decides whom to look for. In a healthy cluster the search is empty.
 func (m *Member) planSearch(ctx context.Context) search {
@@ -156,7 +158,7 @@ func (m *Member) planLeaderSearch(ctx context.Context, img *image.Image) search 
 			s.controllers, s.seeds = append(s.controllers, c), true
 		}
 	}
-	s.addresses = brokerOnlyAddresses(img, all)
+	s.brokers = m.brokerOnlyAddresses(img, all)
 	return s
 }
 
@@ -185,7 +187,7 @@ func (m *Member) runSearch(ctx context.Context, s search) (unreachable []string)
 	}
 	book, addresses := m.Peers.book, slices.Clone(s.addresses)
 	for _, c := range s.controllers {
-		addresses = append(addresses, registeredAddress(c), book.address(c))
+		addresses = append(addresses, book.registered(c), book.address(c))
 	}
 	if s.seeds {
 		addresses = append(addresses, m.discovery.resolveSeeds(ctx)...)
@@ -195,7 +197,10 @@ func (m *Member) runSearch(ctx context.Context, s search) (unreachable []string)
 	results := make([]probe, len(addresses))
 	var probing sync.WaitGroup
 	for i, address := range addresses {
-		probing.Go(func() { results[i] = m.Peers.probe(ctx, address, s.isolated) })
+		probing.Go(func() { results[i] = m.Peers.probe(ctx, m.self.Connection(), address, s.isolated) })
+	}
+	for _, address := range s.brokers {
+		probing.Go(func() { m.Peers.probe(ctx, m.self.BrokerConnection(), address, s.isolated) })
 	}
 	probing.Wait()
 	found := map[string]probe{}
@@ -203,14 +208,14 @@ func (m *Member) runSearch(ctx context.Context, s search) (unreachable []string)
 		found[address] = results[i]
 	}
 	for _, c := range s.controllers {
-		address, ok := choose(c, book.address(c), found)
+		address, ok := choose(c, book.registered(c), book.address(c), found)
 		switch {
 		case !ok:
-			unreachable = append(unreachable, describeFailure(c, found[registeredAddress(c)]))
-		case s.leading && address != registeredAddress(c):
+			unreachable = append(unreachable, describeFailure(c, book.registered(c), found))
+		case s.leading && address != book.registered(c):
 		case book.setAddress(c, address):
 			m.logger.Info("found a controller at a new address", "node", c.ID, "address", address,
-				"registered", registeredAddress(c))
+				"registered", book.registered(c))
 			m.heartbeats.Wake()
 		}
 	}
@@ -219,8 +224,8 @@ func (m *Member) runSearch(ctx context.Context, s search) (unreachable []string)
 
 // choose returns an address at which c has answered. The registered one comes first, so that a second
 // process on a copy of c's directory cannot displace a running c. The current one comes next.
-func choose(c *image.Controller, current string, found map[string]probe) (address string, ok bool) {
-	for _, address := range append([]string{registeredAddress(c), current}, slices.Sorted(maps.Keys(found))...) {
+func choose(c *image.Controller, registered, current string, found map[string]probe) (address string, ok bool) {
+	for _, address := range append([]string{registered, current}, slices.Sorted(maps.Keys(found))...) {
 		if p, probed := found[address]; probed && p.is(c) {
 			return address, true
 		}
@@ -228,21 +233,36 @@ func choose(c *image.Controller, current string, found map[string]probe) (addres
 	return "", false
 }
 
-func describeFailure(c *image.Controller, p probe) string {
-	if p.err != nil {
-		return fmt.Sprintf("node %d at %s: %v", c.ID, registeredAddress(c), p.err)
+func describeFailure(c *image.Controller, address string, found map[string]probe) string {
+	if err := found[address].err; err != nil {
+		return fmt.Sprintf("node %d at %s: %v", c.ID, address, err)
 	}
-	return fmt.Sprintf("node %d at %s: another node has this address", c.ID, registeredAddress(c))
+	return fmt.Sprintf("node %d at %s: another node has this address", c.ID, address)
 }
 
-// resolveSeeds returns the seeds, with each host name replaced by all of its current addresses.
+// logFailure logs a failed attempt to join. That a seed is not running yet is usual. A handshake that
+// fails over certificates or credentials needs the operator, and is logged once for each cause.
+func (d *Discovery) logFailure(seed string, err error) {
+	if !errors.Is(err, client.ErrSecurity) && !errors.Is(err, peer.ErrNotANode) || d.failures[seed] == err.Error() {
+		d.o.Logger.Debug("join attempt failed", "address", seed, "error", err)
+		return
+	}
+	if d.failures == nil {
+		d.failures = map[string]string{}
+	}
+	d.failures[seed] = err.Error()
+	d.o.Logger.Warn("cannot join: retrying", "address", seed, "error", err)
+}
+
+// resolveSeeds returns the seeds, with each host name replaced by all of its current addresses. With
+// TLS the names stay, because they are checked against the certificates.
 func (d *Discovery) resolveSeeds(ctx context.Context) (addresses []string) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	for _, seed := range d.seeds {
 		var ips []string
 		host, port, err := SplitAddress(seed)
-		if err == nil && d.o.LookupHost != nil && net.ParseIP(host) == nil {
+		if err == nil && d.o.LookupHost != nil && !d.book.route.Protocol.TLS() && net.ParseIP(host) == nil {
 			ips, err = d.o.LookupHost(ctx, host)
 		}
 		if err != nil || len(ips) == 0 {
@@ -258,16 +278,16 @@ func (d *Discovery) resolveSeeds(ctx context.Context) (addresses []string) {
 
 // probe identifies the node at address and, if that is another node of the cluster, tells it where
 // this one is. With ask, it also asks where the controllers are.
-func (p *Peers) probe(ctx context.Context, address string, ask bool) probe {
+func (p *Peers) probe(ctx context.Context, o client.Options, address string, ask bool) probe {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	c, local, err := p.self.connect(ctx, address)
+	c, local, err := p.self.connectWith(ctx, o, address)
 	if err != nil {
 		return probe{err: err}
 	}
 	defer c.Close()
 	if node := c.Node(); node.ClusterID == p.clusterID && node.ID != p.id {
-		p.self.dialedFrom(local)
+		p.self.learnHost(local)
 		if err = p.announceAddress(ctx, c); err == nil && ask {
 			err = p.askForControllers(ctx, c)
 		}

@@ -8,6 +8,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/protocol"
+	"ottla/protocol/listener"
 	"ottla/protocol/peer"
 )
 
@@ -34,7 +35,7 @@ func TestTheRegisteredAddressWinsWhileItsControllerAnswers(t *testing.T) {
 		"its directory has another id":    {down, answer(3, c.Directory), ""},
 		"nothing answers at either place": {down, down, ""},
 	} {
-		got, ok := choose(c, "new:1", map[string]probe{"old:1": tt.old, "new:1": tt.new})
+		got, ok := choose(c, "old:1", "new:1", map[string]probe{"old:1": tt.old, "new:1": tt.new})
 		if got != tt.want || ok != (tt.want != "") {
 			t.Errorf("%s: chose %q, %t; want %q", name, got, ok, tt.want)
 		}
@@ -42,7 +43,7 @@ func TestTheRegisteredAddressWinsWhileItsControllerAnswers(t *testing.T) {
 }
 
 func TestAFoundAddressHoldsUntilTheRegistrationChanges(t *testing.T) {
-	book, c := newAddressBook(), controllerAt("old")
+	book, c := newAddressBook(listener.Route{}), controllerAt("old")
 	if !book.setAddress(c, "found:1") || book.setAddress(c, "found:1") || book.address(c) != "found:1" {
 		t.Errorf("the move was not recorded exactly once: the address is %s", book.address(c))
 	}

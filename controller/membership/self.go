@@ -14,12 +14,6 @@ import (
 	"ottla/protocol/peer"
 )
 
-// ListenerName is the name of the one listener that a node registers.
-const ListenerName = "PLAINTEXT"
-
-// placeholderHost is the host of a node that listens on all interfaces, until it knows a better one.
-const placeholderHost = "localhost"
-
 // Self is this process as other nodes see it. Its methods are safe for concurrent use.
 type Self struct {
 	roles       protocol.Roles
@@ -37,11 +31,10 @@ type Self struct {
 	// Each waiting goroutine has its own signal, so that none consumes another's wake-up.
 	wakeRun, wakeHeartbeat, wakeStart signal
 
-	mu         sync.Mutex // guards the rest
-	host       string
-	port       uint16
-	advertised bool // the operator chose the address
-	wildcard   bool // the node listens on all interfaces and advertises nothing
+	routes Routes // set before the first connection
+
+	mu        sync.Mutex // guards listeners
+	listeners []ownEndpoint
 }
 
 // announcement is what Hello says about a node that belongs to a cluster.
@@ -73,9 +66,19 @@ func (s *Self) Identity() peer.Identity {
 	return i
 }
 
-// Connection returns the options for a connection to another node.
+// Connection returns the options for a connection to a controller.
 func (s *Self) Connection() client.Options {
-	return client.Options{Dial: s.dial, Secret: s.secret, Self: s.Identity, ClientID: "ottla-join"}
+	o := s.BrokerConnection()
+	o.Secure, o.SecureRedirect = s.routes.Quorum.Secure, o.Secure
+	return o
+}
+
+// BrokerConnection returns the options for a connection to a broker.
+func (s *Self) BrokerConnection() client.Options {
+	return client.Options{
+		Dial: s.dial, Secret: s.secret, Self: s.Identity, ClientID: "ottla-join",
+		Secure: s.routes.InterBroker.Secure, SecretOptional: s.routes.SecretOptional,
+	}
 }
 
 // Wake makes the node check its registration and send a heartbeat. It does not block.
@@ -87,67 +90,14 @@ func (s *Self) Wake() {
 
 func (s *Self) has(r protocol.Roles) bool { return s.roles&r != 0 }
 
-// SetAddress sets the address to register: advertise if it is not empty, else that of the listener.
-// A listener on all interfaces counts as localhost until another node reveals a better address.
-func (s *Self) SetAddress(advertise string, listener net.Addr) (err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.advertised = advertise != ""; s.advertised {
-		s.host, s.port, err = SplitAddress(advertise)
-		return err
-	}
-	s.host, s.port, err = SplitAddress(listener.String())
-	if s.wildcard = s.host == "" || s.host == "::" || s.host == "0.0.0.0"; s.wildcard {
-		s.host = placeholderHost
-	}
-	return err
-}
-
-// Address is the address that the node registers.
-func (s *Self) Address() (host string, port uint16) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.host, s.port
-}
-
-// reachedAt takes the address at which another node has reached this one, if that is better than a
-// loopback address that the node chose itself.
-func (s *Self) reachedAt(at net.Addr) {
-	host, port, err := SplitAddress(at.String())
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err == nil && !s.advertised && isBetterHost(host, s.host) {
-		s.host, s.port = host, port
-		s.Wake()
-	}
-}
-
-// dialedFrom takes the local end of a connection to another node of the cluster as the host of a
-// node that listens on all interfaces.
-func (s *Self) dialedFrom(local net.Addr) {
-	if local == nil {
-		return
-	}
-	host, _, err := SplitAddress(local.String())
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if err == nil && s.wildcard && isBetterHost(host, s.host) {
-		s.host = host
-		s.Wake()
-	}
-}
-
-// addressIsPlaceholder reports whether the node listens on all interfaces and has not yet learned
-// which address other nodes can reach.
-func (s *Self) addressIsPlaceholder() bool {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.wildcard && s.host == placeholderHost
-}
-
-// connect opens a connection to whichever node is at address, and returns its local end too.
+// connect opens a connection to whichever controller is at address, and returns its local end too.
 func (s *Self) connect(ctx context.Context, address string) (c *client.Conn, local net.Addr, err error) {
-	o := s.Connection()
+	return s.connectWith(ctx, s.Connection(), address)
+}
+
+func (s *Self) connectWith(
+	ctx context.Context, o client.Options, address string,
+) (c *client.Conn, local net.Addr, err error) {
 	o.Dial = func(ctx context.Context, network, address string) (net.Conn, error) {
 		nc, err := s.dial(ctx, network, address)
 		if err == nil {
@@ -157,11 +107,6 @@ func (s *Self) connect(ctx context.Context, address string) (c *client.Conn, loc
 	}
 	c, err = client.Dial(ctx, o, client.Target{Node: protocol.NoBroker, Address: address})
 	return c, local, err
-}
-
-// isBetterHost reports whether more nodes can reach the IP address host than current.
-func isBetterHost(host, current string) bool {
-	return current == placeholderHost || net.ParseIP(current).IsLoopback() && !net.ParseIP(host).IsLoopback()
 }
 
 // SplitAddress parses HOST:PORT with a numeric port.

@@ -49,11 +49,16 @@ const (
 // settings is a Config with everything that Properties decide filled in.
 type settings struct {
 	Config
-	dirs      []string           // log directories; the metadata log lives in the first
-	nodeID    *protocol.BrokerID // nil: the data directory's, or an assigned one
-	roles     protocol.Roles
-	addresses listener.Plan
-	given     config.Values // the properties before any were derived
+	dirs       []string           // log directories; the metadata log lives in the first
+	nodeID     *protocol.BrokerID // nil: the data directory's, or an assigned one
+	roles      protocol.Roles
+	addresses  listener.Plan
+	given      config.Values // the properties before any were derived
+	references config.Resolved
+	// kafkaQuorum says that Kafka's settings name the controllers and their listener.
+	kafkaQuorum bool
+	// secretOptional says that nodes may authenticate without the cluster secret; see admission.go.
+	secretOptional bool
 	// lookupHost is nil if the caller has its own DialFunc, which may not use the system's names.
 	lookupHost func(ctx context.Context, host string) ([]string, error)
 }
@@ -77,20 +82,39 @@ func (c Config) resolve() (*settings, error) {
 			return nil, err
 		}
 	}
-	s.Properties, err = config.Normalize(c.Properties)
-	err = errors.Join(listener.CheckSecurity(s.Properties), err, config.ValidateProperties(s.Properties))
-	if err != nil {
-		return nil, err
-	}
-	s.given = s.static()
-	s.resolveRoles()
-	for _, step := range []func() error{s.resolveDirs, s.resolveNodeID, s.resolveAddresses} {
-		if err := step(); err != nil {
-			return nil, err
-		}
+	if err := s.resolveProperties(); err != nil {
+		return nil, s.references.Conceal(err)
 	}
 	s.warnUnused(c)
 	return s, nil
+}
+
+func (s *settings) resolveProperties() error {
+	if err := s.resolveReferences(); err != nil {
+		return err
+	}
+	if err := errors.Join(listener.CheckPlugins(s.Properties), config.ValidateProperties(s.Properties)); err != nil {
+		return err
+	}
+	s.given = s.static()
+	s.resolveRoles()
+	for _, step := range []func() error{s.resolveDirs, s.resolveNodeID, s.resolveAddresses, s.checkSecurityNames} {
+		if err := step(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkSecurityNames looks for security settings that would be ignored by mistake. They stop a node
+// that has security. On any other node they protect nothing either way, and are logged.
+func (s *settings) checkSecurityNames() error {
+	err := errors.Join(append(listener.FindMisspelt(s.Properties, s.addresses), s.unresolved(mayBeDormant))...)
+	if err != nil && !s.secured() {
+		s.Logger.Warn("a setting has no effect", "cause", err)
+		return nil
+	}
+	return err
 }
 
 // static reads the properties alone. They have passed config.ValidateProperties.
@@ -104,15 +128,19 @@ func (s *settings) refuse(name, format string, args ...any) error {
 // warnUnused logs, by cause, every property that has no effect. given is the Config before resolve.
 func (s *settings) warnUnused(given Config) {
 	u := config.FindUnused(s.Properties)
-	dormant := listener.DormantSecurity(s.Properties)
+	dormant := s.addresses.DormantSecurity(s.Properties)
 	isDormant := func(name string) bool { return slices.Contains(dormant, name) }
+	dormantCause := "every client is admitted, without encryption or authentication"
+	if s.secured() {
+		dormantCause = "no listener or authorizer of this node uses them"
+	}
 	for _, w := range []struct {
 		cause string
 		names []string
 	}{
-		{"every client is admitted, without encryption or authentication", dormant},
+		{dormantCause, dormant},
 		{"not supported by this version", slices.DeleteFunc(u.Unsupported, isDormant)},
-		{"this version opens one listener, for clients and controllers", s.addresses.Unused},
+		{"the node does not open this listener", s.addresses.Unused},
 		{"overridden by a flag", s.overridden(given)},
 		{"overridden by another property", u.Shadowed},
 		{"topic configs, which are set on a topic", u.TopicLevel},
@@ -229,13 +257,14 @@ func (s *settings) resolveAddresses() error {
 	}
 	s.addresses, err = listener.Resolve(listener.Options{
 		Properties: s.Properties, Listen: s.Listen, Advertise: s.Advertise,
-		Quorum: slices.Concat(quorum.addresses, s.Join), Joins: len(s.Join) > 0,
+		Quorum: slices.Concat(quorum.addresses, s.Join), Voter: quorum.addressOf(s.nodeID), Joins: len(s.Join) > 0,
 		Broker: s.has(protocol.RoleBroker), Controller: s.has(protocol.RoleController),
 	})
 	if err != nil {
 		return err
 	}
-	s.Listen, s.Advertise = s.addresses.Listen, s.addresses.Advertise
+	s.Listen, s.Advertise = s.addresses.Listeners[0].Listen, s.addresses.Listeners[0].Advertise
+	s.kafkaQuorum = len(s.Join) == 0 && len(quorum.addresses) > 0 && s.addresses.HasControllerListener()
 	if err := s.resolveQuorum(quorum); err != nil {
 		return err
 	}

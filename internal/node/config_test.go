@@ -14,7 +14,6 @@ import (
 
 	"ottla/log/vfs"
 	"ottla/protocol/config"
-	"ottla/protocol/listener"
 )
 
 // baseProperties is the least that Kafka requires.
@@ -101,7 +100,8 @@ func TestBlanksAroundAnySettingChangeNothing(t *testing.T) {
 	}
 }
 
-func TestSecuritySettingsStopTheStartBeforeAnythingIsOpened(t *testing.T) {
+func TestUnusableSecuritySettingsStopTheStartBeforeAnythingIsOpened(t *testing.T) {
+	errListened := errors.New("the node tried to listen")
 	const mapped = "listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,"
 	for _, lines := range []string{
 		"authorizer.class.name=com.example.Authorizer",
@@ -123,14 +123,17 @@ func TestSecuritySettingsStopTheStartBeforeAnythingIsOpened(t *testing.T) {
 		"alter.config.policy.class.name=example.Policy",
 	} {
 		for _, roles := range []string{"broker,controller", "broker", "controller"} {
+			if roles == "controller" && (strings.HasPrefix(lines, "advertised") || strings.Contains(lines, "inter.broker")) {
+				continue // as in Kafka, a controller ignores the settings of brokers
+			}
 			for _, c := range []Config{{}, {Listen: "127.0.0.1:0"},
 				{Listen: "127.0.0.1:0", Advertise: "localhost:9092"}} {
 				c.Properties = withLines(t, baseProperties, "process.roles="+roles+" | "+lines)
 				c.Data, c.Logger = filepath.Join(t.TempDir(), "data"), slog.New(slog.DiscardHandler)
 				c.ListenFunc = func(context.Context, string, string) (net.Listener, error) {
-					return nil, errors.New("the node tried to listen")
+					return nil, errListened
 				}
-				if _, err := Start(t.Context(), c); !errors.Is(err, listener.ErrSecurity) {
+				if _, err := Start(t.Context(), c); err == nil || errors.Is(err, errListened) {
 					t.Errorf("%s as %s with --listen %q: got %v", lines, roles, c.Listen, err)
 				}
 				if _, err := os.Stat(c.Data); !errors.Is(err, os.ErrNotExist) {
@@ -185,10 +188,6 @@ func TestEveryPropertyWithoutEffectIsLogged(t *testing.T) {
 	if strings.Contains(log, "hunter2") || strings.Contains(log, "num.partitions") {
 		t.Errorf("a stray line or a property in force is logged:\n%s", log)
 	}
-	if _, log, _ := resolveLogged(Config{Properties: withLines(t, baseProperties, "")}); !strings.Contains(log,
-		"CONTROLLER://:9093") {
-		t.Errorf("the listener that is not opened is not logged:\n%s", log)
-	}
 }
 
 func TestRefusalsPrintNoSecret(t *testing.T) {
@@ -203,13 +202,6 @@ func TestRefusalsPrintNoSecret(t *testing.T) {
 				t.Errorf("%s followed by %s: got %v", name, swallowed, err)
 			}
 		}
-	}
-}
-
-func TestConfigProviderReferenceIsRefused(t *testing.T) {
-	_, _, err := resolveLogged(Config{Properties: withLines(t, "config.providers=env", "log.dirs=${env:DATA}")})
-	if err == nil || !strings.Contains(err.Error(), "config providers are not supported") {
-		t.Errorf("got %v", err)
 	}
 }
 

@@ -48,7 +48,7 @@ func (c *liveConfigs) cordoned(dir string) bool {
 // subscriber returns the metadata subscriber that passes dynamic configs on to the components that do
 // not see the metadata, and logs the configs that have no effect.
 func (c *liveConfigs) subscriber(
-	store *log.Store, s *server.Server, logger *slog.Logger,
+	store *log.Store, s *server.Server, listeners []boundListener, logger *slog.Logger,
 ) func(*image.Image, *image.Delta) {
 	warnings := configWarnings{logger: logger, previous: image.Empty()}
 	ofBroker := func(change image.ConfigChange) bool { return change.Scope == config.Broker }
@@ -63,7 +63,7 @@ func (c *liveConfigs) subscriber(
 		c.minFree.Store(v.Int(minFreeKey))
 		store.SetCleaner(cleanerOptions(v))
 		warnings.caveats(config.Caveats(v))
-		if err := limitConnections(s, v, logger); err != nil {
+		if err := limitConnections(s, listeners, v, logger); err != nil {
 			logger.Error("updating the connection limits failed; the previous limits stay in force", "error", err)
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
+	"strconv"
+	"strings"
 	"time"
 
 	"ottla/internal/limits"
@@ -21,7 +23,7 @@ func idleTimeout(v config.Values) time.Duration {
 
 // limitConnections puts max.connections and its relatives in force. A limit that would lock out every
 // client, the administrator too, counts as none; config.Caveats reports that and malformed overrides.
-func limitConnections(s *server.Server, v config.Values, logger *slog.Logger) error {
+func limitConnections(s *server.Server, listeners []boundListener, v config.Values, logger *slog.Logger) error {
 	files, err := limits.OpenFiles()
 	if err != nil {
 		return fmt.Errorf("read the limit of open files: %w", err)
@@ -41,8 +43,31 @@ func limitConnections(s *server.Server, v config.Values, logger *slog.Logger) er
 		logger.Warn("max.connections is capped by the limit of open files: raise that limit",
 			"configured", total, "in_force", limit)
 	}
-	s.SetLimits(server.Limits{Connections: limit, PerIP: int(perIP), PerHost: hosts})
+	perListener := map[string]int{}
+	for _, l := range listeners {
+		if most := listenerLimit(v, l.Prefix()+"max.connections", logger); most > 0 {
+			perListener[l.Name] = int(most)
+		}
+		l.socket.perSecond.Store(listenerLimit(v, l.Prefix()+"max.connection.creation.rate", logger))
+	}
+	s.SetLimits(server.Limits{Connections: limit, PerIP: int(perIP), PerHost: hosts, PerListener: perListener})
 	return nil
+}
+
+// listenerLimit reads a limit of one listener. It returns 0 if there is none.
+func listenerLimit(v config.Values, name string, logger *slog.Logger) int64 {
+	for _, layer := range []map[string]string{v.DynamicBroker, v.DynamicDefault, v.Static} {
+		value, set := layer[name]
+		if !set {
+			continue
+		}
+		limit, err := strconv.ParseInt(strings.TrimSpace(value), 10, 32)
+		if err == nil && limit > 0 {
+			return limit
+		}
+		logger.Warn(name + " has no effect: it must be a number from 1 to 2147483647")
+	}
+	return 0
 }
 
 // connectionLimit is max.connections, capped so that files and peers keep their descriptors: a client

@@ -2,6 +2,7 @@ package node
 
 import (
 	"net/netip"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -16,9 +17,13 @@ import (
 )
 
 // gate stands between the server and the rest of the node, because the server runs before the rest
-// exists. It admits Hello at any time, other nodes after admitNodes, and clients once open is set.
+// exists. It admits Hello and logins at any time, other nodes after admitNodes, and clients once open is set.
 type gate struct {
-	self     *membership.Self // set before the server runs
+	// Set before the server runs.
+	self                *membership.Self
+	nodes               handlers.Nodes // the part that answers Hello
+	controllerListeners []string       // empty unless the node has listeners of both kinds
+
 	handlers atomic.Pointer[handlers.Handlers]
 	backend  atomic.Pointer[backend] // nil until admitNodes
 	open     atomic.Bool
@@ -26,13 +31,19 @@ type gate struct {
 
 // backend is what the server's callbacks need besides the handlers.
 type backend struct {
-	store  *log.Store
-	peers  *membership.Peers
-	groups *group.Coordinator // nil on a controller-only node
+	store    *log.Store
+	metadata imageSource
+	// asController answers the clients of controllerListeners.
+	asController *handlers.Handlers
+	peers        *membership.Peers
+	groups       *group.Coordinator // nil on a controller-only node
 }
 
-func (g *gate) admitNodes(h *handlers.Handlers, b *backend) {
-	g.handlers.Store(h)
+func (g *gate) admitNodes(o handlers.Options, b *backend) {
+	if len(g.controllerListeners) > 0 {
+		b.asController = handlers.New(o.ForControllerListener())
+	}
+	g.handlers.Store(handlers.New(o))
 	g.backend.Store(b)
 }
 
@@ -41,14 +52,23 @@ func (g *gate) admitsNodes() bool { return g.backend.Load() != nil }
 // Dispatch closes the connection of a caller that is not admitted yet; the caller will retry.
 func (g *gate) Dispatch(c *server.Call) {
 	_, isNode := c.Conn.Peer()
-	if c.Key != peer.KeyHello && !(isNode && g.admitsNodes()) && !g.open.Load() {
+	open := g.open.Load()
+	switch {
+	case c.Key == peer.KeyHello:
+		g.self.NoteHello(c.ClientID)
+	case !open && !(isNode && g.admitsNodes()) && !isLogin(c):
 		c.Close(server.ErrStarting)
 		return
-	}
-	if c.Key == peer.KeyHello {
-		g.self.NoteHello(c.ClientID)
+	case open && !isNode && slices.Contains(g.controllerListeners, c.Conn.Listener()):
+		g.backend.Load().asController.Dispatch(c)
+		return
 	}
 	g.handlers.Load().Dispatch(c)
+}
+
+// isLogin reports whether c is part of the SASL login with which a node's connection may begin.
+func isLogin(c *server.Call) bool {
+	return c.Conn.LoginRequired() && (c.Key == int16(kmsg.SASLHandshake) || c.Key == int16(kmsg.SASLAuthenticate))
 }
 
 // early is server.Options.Early. The handlers can answer it only once they have the metadata.

@@ -20,7 +20,7 @@ import (
 // must run before the metadata does.
 func (n *Node) openGroups() {
 	configs, topics := n.configs, groupTopics{images: n.metadata, replicas: n.replicas}
-	connection := n.self.Connection()
+	connection := n.self.BrokerConnection()
 	connection.MaxReply = maxLagResponse
 	cluster := newGroupMetadata(configs, n.metadata.Image())
 	groups := group.New(group.Options{

@@ -91,11 +91,11 @@ func (n *Node) readMeta() (formatted []string, err error) {
 }
 
 func (n *Node) loadSecret() (err error) {
-	if n.Secret, err = membership.LoadSecret(n.FS, n.dirs[0], n.Secret, n.seeds, n.Logger); err != nil {
+	if err := n.chooseSecret(); err != nil {
 		return err
 	}
 	secret, err := peer.ParseSecret(n.Secret)
-	if err != nil {
+	if err != nil && n.Secret != "" { // chooseSecret may have chosen none
 		return err
 	}
 	n.self = membership.NewSelf(n.roles, n.directory, secret, n.DialFunc)

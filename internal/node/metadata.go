@@ -4,9 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"path"
-	"strconv"
 
 	"ottla/controller"
 	"ottla/controller/decide"
@@ -43,6 +41,9 @@ func (n *Node) openMetadata() error {
 		Published: n.member.Published, Logger: n.Logger, Metrics: n.metrics.controller,
 	})
 	n.metadata = o
+	if n.Properties[clusterIDKey] == n.clusterID {
+		n.metadata = &sameIDGuard{metadataSource: o, folders: n.store.Folders(), failure: n.failure}
+	}
 	n.member.AttachObserver(o)
 	return nil
 }
@@ -101,20 +102,20 @@ func (o metadataLogObserver) Offline(_ *log.Log, err error) {
 }
 
 // brokerLocator returns a function that finds the registered address of a broker.
-func brokerLocator(images imageSource) func(protocol.BrokerID) (client.Target, bool) {
+func brokerLocator(images imageSource, self *membership.Self) func(protocol.BrokerID) (client.Target, bool) {
 	return func(id protocol.BrokerID) (client.Target, bool) {
 		b := images.Image().Broker(id)
 		if b == nil || len(b.Endpoints) == 0 {
 			return client.Target{}, false
 		}
-		return client.Target{Node: id, Address: net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))}, true
+		return client.Target{Node: id, Address: self.BrokerAddress(b)}, true
 	}
 }
 
 // openPool opens a pool of connections to other brokers, which Close closes in its turn.
 func (n *Node) openPool(purpose string, connection client.Options) *client.Pool {
 	pool := client.NewPool(client.PoolOptions{
-		Connection: connection, Purpose: purpose, Locate: brokerLocator(n.metadata), Logger: n.Logger,
+		Connection: connection, Purpose: purpose, Locate: brokerLocator(n.metadata, n.self), Logger: n.Logger,
 	})
 	n.onClose(func(context.Context) error {
 		pool.Close()

@@ -16,6 +16,7 @@ import (
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
+	"ottla/protocol/listener/certs"
 	"ottla/protocol/server"
 	"ottla/protocol/telemetry"
 	"ottla/replica"
@@ -30,6 +31,7 @@ type metrics struct {
 	server       *server.Metrics
 	groups       *runtime.Metrics
 	transactions *txn.Metrics
+	certs        *certs.Metrics // nil until a key store is loaded
 }
 
 func newMetrics() *metrics {
@@ -39,6 +41,14 @@ func newMetrics() *metrics {
 		registry: r, log: log.NewMetrics(r), controller: quorum.NewMetrics(r), replica: replica.NewMetrics(r),
 		server: server.NewMetrics(r), groups: runtime.NewMetrics(r, group.Topic), transactions: txn.NewMetrics(r),
 	}
+}
+
+// certificates returns the metrics that all key stores share.
+func (m *metrics) certificates() *certs.Metrics {
+	if m.certs == nil {
+		m.certs = certs.NewMetrics(m.registry)
+	}
+	return m.certs
 }
 
 // scrapeTimeout bounds how long a client that stops reading can keep a scrape's result in memory.

@@ -30,9 +30,10 @@ type Node struct {
 	metrics *metrics
 	http    *httpServer // nil without Config.HTTP
 
-	listener net.Listener
-	server   *server.Server
-	gate     *gate
+	listeners []boundListener
+	security  *security
+	server    *server.Server
+	gate      *gate
 
 	self      *membership.Self
 	discovery *membership.Discovery
@@ -60,7 +61,7 @@ type lifecycle struct {
 	// coordinators are closed before the server drains, so that parked requests get their responses.
 	coordinators []closer
 
-	serving     *task // the server's accept loop; nil until it runs
+	serving     []*task // the accept loops; nil until they run
 	stopServing closer
 
 	closeOnce sync.Once
@@ -77,7 +78,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	n := &Node{settings: *s, configs: &liveConfigs{static: s.Properties}, metrics: newMetrics(), gate: &gate{}}
 	n.failure = newFailure()
 	for _, step := range []func(context.Context) error{
-		n.openAuthorizer, n.openHTTP, n.identify, n.deriveSettings, n.listen, n.discover, n.openStore, n.openComponents,
+		n.openAuthorizer, n.openHTTP, n.identify, n.deriveSettings, n.openSecurity, n.listen, n.discover, n.openStore, n.openComponents,
 		n.openHandlers, n.register, n.warnAboutACLs, n.admitClients,
 	} {
 		err := ctx.Err()
@@ -85,16 +86,13 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 			err = step(ctx)
 		}
 		if err != nil {
-			return nil, errors.Join(err, n.close(ctx))
+			return nil, n.references.Conceal(errors.Join(err, n.close(ctx)))
 		}
 	}
 	n.Logger.Info("ready", "node", n.id, "cluster", n.clusterID, "listen", n.Addr().String(),
 		"took", time.Since(began).Round(time.Millisecond))
 	return n, nil
 }
-
-// Addr is the address of the Kafka listener.
-func (n *Node) Addr() net.Addr { return n.listener.Addr() }
 
 // HTTPAddr is the address of the HTTP server, or nil if there is none.
 func (n *Node) HTTPAddr() net.Addr {

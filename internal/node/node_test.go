@@ -292,7 +292,7 @@ func TestStartRefuses(t *testing.T) {
 			Config{Data: t.TempDir(), Properties: map[string]string{"process.roles": "broker"}},
 			"no controller address is set"},
 		{"TLS", Config{Data: founded, Properties: map[string]string{"listeners": "SSL://:9093"}},
-			"serves PLAINTEXT alone"},
+			"set ssl.keystore.location"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			folder := c.Data
@@ -344,7 +344,8 @@ func TestKafkaFile(t *testing.T) {
 	}
 	folder := filepath.Join(t.TempDir(), "kraft-combined-logs")
 	props["log.dirs"] = folder
-	props["listeners"] = "PLAINTEXT://127.0.0.1:0,CONTROLLER://:9093"
+	props["listeners"] = "PLAINTEXT://127.0.0.1:0,CONTROLLER://127.0.0.1:0"
+	props["controller.quorum.bootstrap.servers"] = "localhost:0"
 	said := new(heard)
 	n, err := Start(t.Context(), Config{Properties: props, Logger: slog.New(slog.NewTextHandler(said, nil))})
 	if err != nil {

@@ -19,7 +19,7 @@ func (n *Node) openReplicas() {
 		Controller: replicaController{broker: n.id, epoch: n.member.Epoch, metadata: n.metadata},
 		Confirmed:  n.member.SessionValid, Logger: n.Logger, Metrics: n.metrics.replica,
 		Leaders: replica.Leaders{
-			Connection: n.self.Connection(), Locate: brokerLocator(n.metadata), Epoch: n.member.Epoch,
+			Connection: n.self.BrokerConnection(), Locate: brokerLocator(n.metadata, n.self), Epoch: n.member.Epoch,
 		},
 	})
 	n.metadata.Subscribe(n.replicas.Apply)

@@ -63,9 +63,6 @@ func (s *settings) resolveQuorum(q quorumSettings) error {
 	if len(others) == 0 || len(q.voters) == 1 && s.has(protocol.RoleController) {
 		return nil
 	}
-	if err := s.addresses.CheckQuorum(q.addresses); err != nil {
-		return s.refuse(q.key, "%w", err)
-	}
 	for _, address := range q.addresses {
 		if !dialable(address) {
 			return s.refuse(q.key, "no controller can be reached at port 0")
@@ -73,9 +70,29 @@ func (s *settings) resolveQuorum(q quorumSettings) error {
 	}
 	s.Join = q.addresses
 	if s.has(protocol.RoleController) && s.BootstrapExpect == 0 {
-		s.BootstrapExpect = len(q.voters)
+		s.BootstrapExpect = q.founders(len(q.addresses) - len(others))
 	}
 	return nil
+}
+
+// founders is how many empty controllers bootstrap a cluster together, or 0 if this one only joins.
+// own is how many of the addresses are the node's. Bootstrap servers that include the node take the
+// place of Kafka's `kafka-storage format --initial-controllers`.
+func (q quorumSettings) founders(own int) int {
+	if len(q.voters) > 0 || own == 1 {
+		return len(q.addresses)
+	}
+	return 0
+}
+
+// addressOf is the address of a fixed voter, or "".
+func (q quorumSettings) addressOf(id *protocol.BrokerID) string {
+	for _, v := range q.voters {
+		if id != nil && protocol.BrokerID(v.ID) == *id {
+			return v.Address
+		}
+	}
+	return ""
 }
 
 // checkVoters holds the node's id and roles against a fixed list of voters, as Kafka does.

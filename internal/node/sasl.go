@@ -22,17 +22,20 @@ import (
 type loginOptions struct {
 	Listeners []sasl.Options // with Listener, Lookup and JavaOptions set
 	// Image returns the published metadata, or nil before it is opened. Any goroutine may call it.
-	Image   func() *image.Image
-	Secret  peer.Secret // zero if nodes are admitted by their principal
-	Audit   *audit.Log
-	Metrics *sasl.Metrics
-	Logger  *slog.Logger
+	Image  func() *image.Image
+	Secret peer.Secret // zero if nodes are admitted by their principal
+	// SecretOptional says that a login alone can admit a node although there is a Secret.
+	SecretOptional bool
+	Audit          *audit.Log
+	Metrics        *sasl.Metrics
+	Logger         *slog.Logger
 }
 
 // newLogins builds the SASL servers of a node's listeners. The caller closes them.
 func newLogins(ctx context.Context, o loginOptions) (sasl.Servers, error) {
 	credentials := &imageCredentials{
-		image: o.Image, hasSecret: !o.Secret.IsZero(), decoyKey: o.Secret.DeriveKey("SCRAM salts of unknown users"),
+		image: o.Image, hasSecret: !o.Secret.IsZero() && !o.SecretOptional,
+		decoyKey: o.Secret.DeriveKey("SCRAM salts of unknown users"),
 	}
 	throttle := new(sasl.Throttle)
 	var servers sasl.Servers

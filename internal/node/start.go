@@ -19,7 +19,6 @@ import (
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/handlers"
-	"ottla/protocol/listener"
 	"ottla/protocol/quota"
 	"ottla/protocol/server"
 	"ottla/protocol/session"
@@ -65,14 +64,9 @@ func (n *Node) setProperties(properties map[string]string) {
 	n.Properties, n.configs.static = properties, properties
 }
 
-// listen binds the port and prepares a server that answers only Hello.
-func (n *Node) listen(ctx context.Context) (err error) {
-	if n.listener, err = n.ListenFunc(ctx, "tcp", n.Listen); err != nil {
-		return fmt.Errorf("cannot open the Kafka listener: %w; choose another address with --listen", err)
-	}
-	nodes := &handlers.Nodes{Secret: n.self.Secret(), Identity: n.self.Identity}
+// listen binds the ports and prepares a server that answers only Hello and the logins before it.
+func (n *Node) listen(ctx context.Context) error {
 	n.gate.self = n.self
-	n.gate.handlers.Store(handlers.New(handlers.Options{Nodes: nodes, Logger: n.Logger}))
 	v := n.static()
 	frame := int(v.Int("socket.request.max.bytes"))
 	n.server = server.New(server.Options{
@@ -83,36 +77,14 @@ func (n *Node) listen(ctx context.Context) (err error) {
 	})
 	n.stopServing = once(n.drain)
 	n.onClose(n.stopServing)
-	if err := limitConnections(n.server, v, n.Logger); err != nil {
+	if err := n.bindListeners(ctx); err != nil {
 		return err
 	}
-	// An empty host or port 0 in advertised.listeners can be filled in only now.
-	if n.Advertise, err = listener.Complete(ctx, n.Advertise, n.listener.Addr()); err != nil {
-		return err
-	}
-	return n.self.SetAddress(n.Advertise, n.listener.Addr())
-}
-
-// startServing starts to accept connections, unless it has already. The gate decides what is answered.
-func (n *Node) startServing() {
-	if n.serving == nil {
-		n.serving = startTask("server", n.failure, func(ctx context.Context) error {
-			return n.server.Serve(ctx, n.listener, membership.ListenerName)
-		})
-	}
-}
-
-// drain stops accepting connections and waits for pending responses.
-func (n *Node) drain(ctx context.Context) error {
-	var errs []error
-	if n.serving != nil {
-		errs = append(errs, n.serving.stop())
-	}
-	_ = n.listener.Close() // a server that has run has closed it already
-	for _, c := range n.coordinators {
-		errs = append(errs, c(ctx))
-	}
-	return errors.Join(append(errs, n.server.Shutdown(ctx))...)
+	n.gate.nodes = handlers.Nodes{Secret: n.self.Secret(), Identity: n.self.Identity, Admit: n.admitFunc()}
+	n.gate.handlers.Store(handlers.New(handlers.Options{
+		Nodes: &n.gate.nodes, Logins: n.security.logins, Logger: n.Logger,
+	}))
+	return limitConnections(n.server, n.listeners, v, n.Logger)
 }
 
 // discover finds the node's cluster, or bootstraps one.
@@ -120,11 +92,13 @@ func (n *Node) discover(ctx context.Context) (err error) {
 	n.discovery = membership.NewDiscovery(n.self, membership.DiscoveryOptions{
 		Dir: n.dirs[0], ClusterID: n.clusterID, NodeID: n.id, FixedID: n.nodeID != nil,
 		Seeds: n.seeds, BootstrapExpect: n.BootstrapExpect, LookupHost: n.lookupHost, Logger: n.Logger,
-		Expected: n.expected, SessionTimeout: n.static().Millis("broker.session.timeout.ms"),
+		NewClusterID: n.static().String(clusterIDKey), Expected: n.expected,
+		SessionTimeout: n.static().Millis("broker.session.timeout.ms"),
 	})
 	if n.clusterID, n.id, err = n.discovery.Run(ctx, n.startServing); err != nil {
 		return err
 	}
+	n.warnAboutClusterID()
 	n.configs.broker = strconv.Itoa(int(n.id))
 	n.setProperties(n.resolvedProperties())
 	return nil
@@ -137,10 +111,7 @@ func (n *Node) resolvedProperties() map[string]string {
 	maps.Copy(static, n.Properties)
 	static["node.id"] = strconv.Itoa(int(n.id))
 	static["log.dirs"] = strings.Join(n.dirs, ",")
-	static["listeners"] = membership.ListenerName + "://" + n.Listen
-	if n.Advertise != "" {
-		static["advertised.listeners"] = membership.ListenerName + "://" + n.Advertise
-	}
+	n.describeListeners(static)
 	return static
 }
 
@@ -197,7 +168,7 @@ func (n *Node) openComponents(context.Context) error {
 		n.openGroups()
 		n.openTransactions(n.transactions)
 	}
-	n.metadata.Subscribe(n.configs.subscriber(n.store, n.server, n.Logger))
+	n.metadata.Subscribe(n.configs.subscriber(n.store, n.server, n.listeners, n.Logger))
 	n.metadata.Subscribe(n.member.Peers.Apply)
 	n.metadata.Subscribe(logBrokerChanges(n.Logger))
 	n.metadata.Subscribe(logLostPartitions(n.Logger))
@@ -216,9 +187,11 @@ func (n *Node) openHandlers(context.Context) error {
 	v, peers := n.configs.values(), n.member.Peers
 	o := handlers.Options{
 		Broker: n.id, Roles: n.roles, Controller: n.metadata, Authorizer: n.attachAuthorizer(), Audit: n.audit,
-		Settings: n.configs.values, Purgatory: purgatory.New(), AnswerLocalAddress: n.Advertise == "", Logger: n.Logger,
-		LogDirs: &logDirs{store: n.store, replicas: n.replicas, loads: n.member.Loads, cordoned: n.configs.cordoned},
-		Nodes:   &handlers.Nodes{Secret: n.self.Secret(), Identity: n.self.Identity, Forwarder: peers, Joiner: peers},
+		Settings: n.configs.values, Purgatory: purgatory.New(), Logger: n.Logger,
+		Listeners: n.handlerListeners(), ControllerListeners: n.addresses.Controllers, Logins: n.security.logins,
+		Concealed: n.references.Written,
+		LogDirs:   &logDirs{store: n.store, replicas: n.replicas, loads: n.member.Loads, cordoned: n.configs.cordoned},
+		Nodes:     new(n.gate.nodes),
 		Sessions: session.NewCache(session.Options{
 			Slots:         int(v.Int("max.incremental.fetch.session.cache.slots")),
 			MaxPartitions: n.budgets.Memory.SessionPartitions,
@@ -229,6 +202,7 @@ func (n *Node) openHandlers(context.Context) error {
 			Count:  int(n.static().Int("quota.window.num")),
 		}),
 	}
+	o.Nodes.Forwarder, o.Nodes.Joiner = peers, peers
 	// Set by role, because an interface that holds a nil pointer is not nil.
 	if n.has(protocol.RoleBroker) {
 		partitions := leaders{n.replicas}
@@ -239,7 +213,7 @@ func (n *Node) openHandlers(context.Context) error {
 	if n.has(protocol.RoleController) {
 		o.Metadata, o.Nodes.Raft = n.controller, peers.DeliverRaft
 	}
-	n.gate.admitNodes(handlers.New(o), &backend{store: n.store, peers: peers, groups: n.groups})
+	n.gate.admitNodes(o, &backend{store: n.store, metadata: n.metadata, peers: peers, groups: n.groups})
 	n.onClose(n.stopServing) // again, so that the server stops before what its handlers use
 	return nil
 }

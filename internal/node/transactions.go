@@ -21,7 +21,7 @@ import (
 // __transaction_state, and completes router. It must run before the metadata does.
 func (n *Node) openTransactions(router *txn.Router) {
 	n.producerIDs = controller.NewProducerIDs(n.metadata, n.id)
-	pool := n.openPool("transactions", n.self.Connection())
+	pool := n.openPool("transactions", n.self.BrokerConnection())
 	cluster := &txnCluster{broker: n.id, images: n.metadata, pool: pool, gate: n.gate, producerIDs: n.producerIDs}
 	coordinator := txn.New(txn.Options{
 		Settings: txn.SettingsOf(n.configs.values()), Cluster: cluster, Settle: n.store.Settle,

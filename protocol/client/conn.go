@@ -2,6 +2,7 @@ package client
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -11,7 +12,6 @@ import (
 	"syscall"
 	"time"
 
-	"ottla/protocol"
 	"ottla/protocol/peer"
 	"ottla/protocol/wire"
 )
@@ -38,11 +38,14 @@ func Reset(err error) bool {
 // Conn is a connection to another node whose Hello was right. Its methods may be called from any goroutine.
 type Conn struct {
 	o        Options
-	nc       net.Conn
+	socket   net.Conn // closed directly, because closing a TLS stream may block
+	nc       net.Conn // socket, or the TLS stream over it
 	target   Target
 	node     peer.Identity
 	versions []peer.KeyVersions
 	reader   *bufio.Reader
+
+	encrypted bool
 
 	filled  chan struct{} // room for one: there is something to write
 	done    chan struct{} // closed at the end
@@ -64,66 +67,6 @@ type call struct {
 	flexible bool // the reply's header has tags
 	done     func([]byte, error)
 	stop     func() bool // the end of its context needs no looking after any more; nil in between
-}
-
-// Dial connects and says Hello. Errors: those of the dial; peer.ErrOtherCluster, peer.ErrWrongSecret, peer.ErrVersion; ErrOtherNode.
-func Dial(ctx context.Context, o Options, to Target) (*Conn, error) {
-	o = o.withDefaults()
-	ctx, cancel := context.WithTimeout(ctx, o.HelloTimeout)
-	defer cancel()
-	nc, err := o.Dial(ctx, "tcp", to.Address)
-	if err != nil {
-		return nil, err
-	}
-	c := &Conn{o: o, nc: nc, target: to, reader: bufio.NewReaderSize(nc, readBufferSize), filled: make(chan struct{}, 1), done: make(chan struct{}), pending: map[int32]*call{}}
-	unhook := context.AfterFunc(ctx, func() { _ = nc.Close() })
-	err = c.hello()
-	if !unhook() && err != nil {
-		err = fmt.Errorf("%w: %w", context.Cause(ctx), err)
-	} else if err == nil {
-		err = ctx.Err()
-	}
-	if err != nil {
-		_ = nc.Close()
-		return nil, fmt.Errorf("node handshake with %s: %w", to.Address, err)
-	}
-	c.running.Add(2)
-	go c.readLoop()
-	go c.writeLoop()
-	return c, nil
-}
-
-// hello is said before the goroutines run, one call after the other.
-func (c *Conn) hello() error {
-	const version = 0
-	caller := peer.NewCaller(c.o.Secret, c.o.Self(), peer.NewNonce())
-	reply, err := c.ask(version, caller.Begin(nil))
-	if err != nil {
-		return err
-	}
-	proof, err := caller.Prove(nil, reply)
-	if err != nil {
-		return err
-	}
-	if c.node, c.versions = caller.Node(), caller.Versions(); c.target.Node != protocol.NoBroker && c.node.ID != c.target.Node {
-		return fmt.Errorf("%w: node %d, expected node %d", ErrOtherNode, c.node.ID, c.target.Node)
-	}
-	if reply, err = c.ask(version, proof); err != nil {
-		return err
-	}
-	return caller.Accepted(reply)
-}
-
-func (c *Conn) ask(version int16, body []byte) ([]byte, error) {
-	c.nextID++
-	if _, err := c.nc.Write(appendFrame(peer.KeyHello, version, c.nextID, c.o.ClientID, body)); err != nil {
-		return nil, err
-	}
-	id, reply, err := readReply(c.nc, c.reader, peer.MaxHelloFrame, c.o.HelloTimeout, nil)
-	if err == nil && id != c.nextID {
-		err = errBadReply
-	}
-	return reply, err
 }
 
 // Node is who answered the Hello.
@@ -166,7 +109,7 @@ func (c *Conn) fail(cause error) {
 	c.pending, c.queue = nil, nil
 	c.mu.Unlock()
 	close(c.done)
-	_ = c.nc.Close()
+	_ = c.socket.Close()
 	for _, p := range pending {
 		if p.done != nil {
 			p.stop()
@@ -321,6 +264,9 @@ func (c *Conn) writeLoop() {
 			return
 		}
 		for frames, size := c.take(); size > 0; frames, size = c.take() {
+			if c.encrypted && len(frames) > 1 { // TLS has no writev: each frame would be a system call
+				frames = net.Buffers{bytes.Join(frames, nil)}
+			}
 			err := c.nc.SetWriteDeadline(time.Now().Add(c.o.WriteTimeout + time.Duration(size/frameRate)*time.Second))
 			if err == nil {
 				_, err = frames.WriteTo(c.nc)

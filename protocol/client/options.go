@@ -25,6 +25,12 @@ type Options struct {
 	// Self is what this node tells of itself, as it is at the moment of a Hello.
 	Self     func() peer.Identity
 	ClientID string
+	// Secure prepares each connection for its listener; nil leaves it plaintext.
+	Secure SecureFunc
+	// SecretOptional lets the node rely on the credentials of Secure if it has no Secret, or if the other
+	// node does not know it. SecureRedirect then replaces Secure after a peer.Redirect; nil follows none.
+	SecretOptional bool
+	SecureRedirect SecureFunc
 
 	// MaxQueued bounds the bytes that wait to be written, MaxInFlight the calls whose replies have not come, MaxReply the bytes of one reply.
 	MaxQueued   int64

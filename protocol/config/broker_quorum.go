@@ -1,5 +1,18 @@
 package config
 
+import (
+	"errors"
+	"strings"
+)
+
+// clusterID checks that an id fits meta.properties and the handshake between nodes.
+func clusterID(value string) error {
+	if len(value) > 64 || strings.Trim(value, nameCharacters) != "" || strings.Contains(value, ".") {
+		return errors.New("a cluster id has at most 64 letters, digits, '-' and '_'")
+	}
+	return nil
+}
+
 // The metadata quorum and its log.
 var quorumRows = []row{
 	{"controller.quorum.voters", List, "", ReadOnly, applied, quorumVoters,
@@ -7,7 +20,13 @@ var quorumRows = []row{
 	{"controller.quorum.bootstrap.servers", List, "", ReadOnly, applied, bootstrapServers,
 		"Addresses at which a node looks for the metadata quorum, as HOST:PORT."},
 	{"controller.listener.names", List, null, ReadOnly, applied, filled,
-		"Listeners of the controller. Only a node without the broker role opens one."},
+		"Listeners of the controller. Nodes reach the controllers through the first."},
+	{"ottla.cluster.id", String, null, ReadOnly, applied, clusterID,
+		"Id for a cluster that this node bootstraps; CLUSTER_ID sets it too. If it is not set, the id is random."},
+	{"ottla.cluster.secret", Password, null, ReadOnly, applied, nil,
+		"Secret with which the nodes authenticate each other, if neither --secret-file nor OTTLA_SECRET gives one."},
+	{"ottla.cluster.secret.optional", Boolean, "false", ReadOnly, applied, nil,
+		"Accepts nodes without the secret by the rules for a cluster that has none, while a secret is rolled out."},
 	{"controller.quorum.append.linger.ms", Int, "25", ReadOnly, inert, atLeast(0),
 		"How long the quorum's leader gathers records before it flushes them. Milliseconds."},
 	{"controller.quorum.auto.join.enable", Boolean, "false", ReadOnly, inert, nil,

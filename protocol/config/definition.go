@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 )
@@ -89,11 +90,7 @@ func Redact(properties map[string]string) map[string]string {
 	out := make(map[string]string, len(properties))
 	for name, value := range properties {
 		out[name] = Hidden
-		base := name
-		if rest, ok := strings.CutPrefix(name, listenerPrefix); ok {
-			_, base, _ = strings.Cut(rest, ".")
-		}
-		if d := Lookup(Broker, base); d != nil {
+		if d := cmp.Or(Lookup(Broker, name), ListenerSetting(name)); d != nil {
 			out[name] = d.Print(value)
 		}
 	}

@@ -1,17 +1,19 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
 )
 
-// CheckDynamicSecurity refuses a dynamic broker config that asks for TLS or SASL, which ottla does
-// not have. Storing it would leave the operator believing that the listener is protected. v holds
+// CheckDynamicSecurity refuses a dynamic broker config that puts TLS or SASL on a listener, which
+// takes a restart. Storing it would leave the operator believing that the listener is protected. v holds
 // the broker's configs with the change applied.
 func CheckDynamicSecurity(name, value string, v Values) error {
-	const refusal = "%s asks for %s on listener %s, and this version of ottla serves only PLAINTEXT"
+	const refusal = "%s asks for %s on listener %s, but listeners cannot be changed dynamically: " +
+		"edit the node's properties and restart it"
 	switch name {
 	case "listener.security.protocol.map":
 		protocols := protocolsByListener(value)
@@ -59,6 +61,9 @@ func CheckDynamic(changed map[string]string, v Values) error {
 		if err := CheckDynamicSecurity(name, changed[name], v); err != nil {
 			return err
 		}
+		if err := checkDynamicValue(name, changed[name], v.Static); err != nil {
+			return err
+		}
 	}
 	if n, err := strconv.ParseInt(strings.TrimSpace(changed["log.roll.ms"]), 10, 64); err == nil && n < 1 {
 		return invalid(changed["log.roll.ms"], "log.roll.ms", "Value must be at least 1")
@@ -78,6 +83,32 @@ func CheckDynamic(changed map[string]string, v Values) error {
 		return wholeError(perIPName + " can be set to zero only if " + overridesName + " property is set.")
 	}
 	return nil
+}
+
+// checkDynamicValue refuses a reference to a config provider, and a TLS or SASL setting that a secured
+// node would store but not enforce. Repeating the static value, which makes Kafka reload a store, passes.
+func checkDynamicValue(name, value string, static map[string]string) error {
+	if parts := reference.FindStringSubmatch(value); parts != nil && builtInProviders[parts[1]] != "" {
+		return fmt.Errorf("%s: config providers are resolved only in the node's static properties", name)
+	}
+	d := cmp.Or(Lookup(Broker, name), ListenerSetting(name))
+	if d == nil || !isSecurity(d.Name) || !hasSecuredListener(static) {
+		return nil
+	}
+	inForce, set := static[name]
+	if !set {
+		inForce, set = static[d.Name]
+	}
+	// A password is never compared: the answer would confirm a guess.
+	if d.Sensitive || !set || trim(value) != trim(inForce) {
+		return fmt.Errorf("%s cannot be changed dynamically: edit the node's properties and restart it. "+
+			"Key stores and trust stores are reloaded when their files change", name)
+	}
+	return nil
+}
+
+func hasSecuredListener(static map[string]string) bool {
+	return CheckDynamicSecurity("listeners", static["listeners"], Values{Static: static}) != nil
 }
 
 const (

@@ -13,6 +13,10 @@ var (
 		"listeners", "listener.security.protocol.map",
 		"sasl.enabled.mechanisms", "sasl.jaas.config", "sasl.mechanism.inter.broker.protocol",
 	}
+	// perListener can be set for one listener, as the settings of TLS and SASL can.
+	perListener = []string{
+		"connections.max.reauth.ms", "connection.failed.authentication.delay.ms", "ottla.ssl.key.location",
+	}
 	// clusterOnly describe the cluster as a whole: the active controller ignores a value that is
 	// set for one broker.
 	clusterOnly = []string{
@@ -20,6 +24,41 @@ var (
 		"ottla.quorum.voters", "ottla.rebuild.after.ms",
 	}
 )
+
+const notDynamic = "has no effect when set dynamically: set it in the node's properties and restart the node"
+
+func isStartOnly(name string) bool { return slices.Contains(startOnly, name) || isSecurity(name) }
+
+// isSecurity reports whether a broker config without a listener prefix is about TLS or SASL.
+func isSecurity(name string) bool {
+	return strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.") || name == "principal.builder.class"
+}
+
+// ListenerSetting returns the broker config that listener.name.NAME.[MECHANISM.]CONFIG sets for one
+// listener, or nil if name is no such thing.
+func ListenerSetting(name string) *Definition {
+	rest, ok := strings.CutPrefix(name, listenerPrefix)
+	for ok {
+		if _, rest, ok = strings.Cut(rest, "."); ok && Lookup(Broker, rest) != nil {
+			return Lookup(Broker, rest)
+		}
+	}
+	return nil
+}
+
+func noEffectOnListener(layer Source, name string) string {
+	switch d := ListenerSetting(name); {
+	case d == nil:
+		return "has no effect: ottla does not know this name"
+	case d.Name == "max.connections" || d.Name == "max.connection.creation.rate":
+		return ""
+	case !d.Applied || !isSecurity(d.Name) && !slices.Contains(perListener, d.Name):
+		return "has no effect in ottla when set for one listener"
+	case layer != StaticBroker:
+		return notDynamic
+	}
+	return ""
+}
 
 // NoEffect says why a config has no effect when it is set in the given layer, as a phrase that
 // follows the config's name. It returns "" if the config is in force from that layer.
@@ -31,13 +70,13 @@ func NoEffect(layer Source, name string) string {
 	d := Lookup(scope, name)
 	switch {
 	case d == nil && strings.HasPrefix(name, listenerPrefix):
-		return "has no effect: ottla has no settings for single listeners"
+		return noEffectOnListener(layer, name)
 	case d == nil:
 		return "has no effect: ottla does not know this name"
 	case !d.Applied:
 		return "has no effect in ottla"
-	case layer != StaticBroker && slices.Contains(startOnly, name):
-		return "has no effect when set dynamically: set it in the node's properties and restart the node"
+	case layer != StaticBroker && d.Mode != ReadOnly && isStartOnly(name):
+		return notDynamic
 	case layer == DynamicBroker && slices.Contains(clusterOnly, name):
 		return "has no effect when set for one broker: set it for the cluster"
 	}
@@ -49,7 +88,7 @@ func (r row) documentation() string {
 	switch {
 	case r.effect == inert:
 		return r.doc + " This setting has no effect in ottla."
-	case slices.Contains(startOnly, r.name):
+	case r.mode != ReadOnly && isStartOnly(r.name):
 		return r.doc + " A dynamic value has no effect in ottla: set it in the node's properties."
 	case slices.Contains(clusterOnly, r.name):
 		return r.doc + " A value for one broker has no effect: set it for the cluster."

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"math"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -73,18 +72,11 @@ func ValidateProperties(properties map[string]string) error {
 			continue
 		}
 		value := properties[name]
-		if d.Applied && hasReference(value, splitList(properties["config.providers"])) {
-			failed = append(failed, Refuse(name, value, "config providers are not supported: write the value itself"))
-		} else if err := d.Validate(value); err != nil {
+		if err := d.Validate(value); err != nil {
 			failed = append(failed, d.refusal(value, err))
 		}
 	}
 	return errors.Join(failed...)
-}
-
-// hasReference tells whether Kafka would have one of the providers replace a part of value (KIP-421).
-func hasReference(value string, providers []string) bool {
-	return slices.ContainsFunc(providers, func(p string) bool { return strings.Contains(value, "${"+p+":") })
 }
 
 // refusal completes an error of Validate, so that it names the setting and the value and no secret.

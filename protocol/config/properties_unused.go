@@ -7,7 +7,7 @@ import (
 
 // Unused lists, by cause and sorted, the static properties that have no effect.
 type Unused struct {
-	Unsupported []string // broker configs that are not Applied, and those for a single listener
+	Unsupported []string // broker configs that are not Applied, for the node or for one listener
 	Shadowed    []string // broker configs of which a stronger synonym is set too
 	TopicLevel  []string // topic configs, each with the broker config that sets its default
 	Unknown     []string // Hidden stands for a line that may be a part of a secret
@@ -19,6 +19,8 @@ func FindUnused(properties map[string]string) Unused {
 	for _, name := range sortedKeys(properties) {
 		broker, topic := Lookup(Broker, name), Lookup(Topic, name)
 		switch {
+		case strings.HasPrefix(name, providersName):
+		case strings.HasPrefix(name, listenerPrefix) && NoEffect(StaticBroker, name) == "":
 		case broker != nil && !broker.Applied, strings.HasPrefix(name, listenerPrefix):
 			u.Unsupported = append(u.Unsupported, name)
 		case broker != nil && broker.shadowed(properties):

@@ -316,7 +316,8 @@ func (f *fetchCall) readOne(r *fetchRead) error {
 	r.seen = r.waiters.Mark()
 	p := r.asked
 	if f.rack != "" {
-		if closest := r.part.Closest(f.rack, p.FetchOffset); closest != protocol.NoBroker {
+		if closest := r.part.Closest(f.rack, p.FetchOffset); closest != protocol.NoBroker &&
+			!f.h.lacksListener(f.img, closest, f.c) {
 			f.refer(r, closest)
 			return nil
 		}

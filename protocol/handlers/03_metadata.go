@@ -20,6 +20,9 @@ package handlers
 // Topics that the caller may not Describe are TOPIC_AUTHORIZATION_FAILED whether they exist or not, and left out where all were asked for. A topic without a leader has
 // LEADER_NOT_AVAILABLE at its partition. The list of brokers is never empty.
 //
+// Addresses are those of the listener that the request came in on. A broker that lacks it is left out,
+// its replicas are offline, and its partitions have LISTENER_NOT_FOUND (from v6).
+//
 // A missing topic is created, with the default number of partitions and replicas, if both the request and auto.create.topics.enable allow it and the caller may Create
 // it or topics in the cluster. The answer is UNKNOWN_TOPIC_OR_PARTITION all the same: clients ask again until it is there.
 // Differs from Apache Kafka: the controller named is the node that leads the metadata quorum if that is a broker too, where Kafka names any live broker.
@@ -168,14 +171,14 @@ func (m *metadataAnswer) create(missing []string) {
 
 func (m *metadataAnswer) answer(img *image.Image, topics []wanted) kmsg.Response {
 	resp := kmsg.NewPtrMetadataResponse()
-	for _, b := range m.liveBrokers(img) {
+	for _, b := range m.reachableBrokers(img, m.call) {
 		d := kmsg.NewMetadataResponseBroker()
 		d.NodeID, d.Rack = int32(b.ID), b.Rack
 		d.Host, d.Port = m.address(b, m.call)
 		resp.Brokers = append(resp.Brokers, d)
 	}
 	id := img.ClusterID()
-	resp.ClusterID, resp.ControllerID = &id, int32(m.controllerFor(img))
+	resp.ClusterID, resp.ControllerID = &id, int32(m.controllerFor(img, m.call))
 	for i := range topics {
 		w := &topics[i]
 		if w.listed && !m.maySee(w.name) {
@@ -221,17 +224,20 @@ func (m *metadataAnswer) topic(img *image.Image, w *wanted) kmsg.MetadataRespons
 func (m *metadataAnswer) partition(img *image.Image, index int32, state *image.Partition) kmsg.MetadataResponseTopicPartition {
 	p := kmsg.NewMetadataResponseTopicPartition()
 	p.Partition, p.Leader, p.LeaderEpoch = index, int32(state.Leader), int32(state.LeaderEpoch)
-	p.Replicas, p.OfflineReplicas = brokerIDs(state.Replicas), offline(img, state)
+	p.Replicas, p.OfflineReplicas = brokerIDs(state.Replicas), m.offline(img, state)
 	p.ISR = withDirectory(img, state, state.ISR)
 	switch {
-	case !alive(img, state.Leader):
-		p.Leader = int32(protocol.NoBroker)
-		p.ErrorCode = m.code(kerr.LeaderNotAvailable)
+	case !m.reachable(img, state.Leader, m.call):
+		err := kerr.LeaderNotAvailable
+		if m.version() >= 6 && alive(img, state.Leader) {
+			err = kerr.ListenerNotFound
+		}
+		p.Leader, p.ErrorCode = int32(protocol.NoBroker), m.code(err)
 	case m.version() == 0 && len(p.OfflineReplicas) > 0:
 		p.ErrorCode = m.code(kerr.ReplicaNotAvailable)
 	}
 	if m.version() == 0 {
-		p.Replicas, p.ISR = online(img, state.Replicas), online(img, state.ISR)
+		p.Replicas, p.ISR = m.online(img, state.Replicas), m.online(img, state.ISR)
 	}
 	return p
 }

@@ -3,8 +3,10 @@ package handlers
 // Hello (key 10000), version 0: a node proves that it knows the cluster's secret, and is shown that we do (protocol/peer). Our own: no client knows it, and none is told.
 //
 // It takes two calls on a connection, once. Then the connection is the node's, for as long as it lives: the keys of nodes are served, and its memory and slot are not those of clients.
-// Errors are told and close the connection: INCONSISTENT_CLUSTER_ID, SASL_AUTHENTICATION_FAILED, UNSUPPORTED_VERSION (with what is served, in any version that it is asked in). Without a
-// secret of this node's the key is not served at all.
+// Errors are told and close the connection: INCONSISTENT_CLUSTER_ID, SASL_AUTHENTICATION_FAILED, UNSUPPORTED_VERSION (with what is served, in any version that it is asked in).
+//
+// Over TLS the proofs are bound to the channel. A node without a secret makes one call, and Nodes.Admit
+// decides by the connection's credentials.
 
 import (
 	"errors"
@@ -30,7 +32,7 @@ func (h *Handlers) hello(_ *row, c *server.Call) {
 		state = new(peer.Answerer)
 		c.Conn.SetMetadata(state)
 	}
-	reply, caller, refused, err := state.Answer(c.Reply.Buf(), h.Nodes.Secret, h.Nodes.Identity(), peer.NewNonce(), c.Version, c.Body)
+	reply, caller, refused, err := h.answerHello(state, c)
 	switch {
 	case err != nil:
 		c.Close(err)
@@ -42,10 +44,29 @@ func (h *Handlers) hello(_ *row, c *server.Call) {
 		c.Conn.SetMetadata(nil)
 	}
 	c.Reply.SetBuf(reply)
-	if refused != nil {
+	if _, redirected := errors.AsType[*peer.Redirect](refused); refused != nil && !redirected {
 		c.Reply.SetError(protocol.ErrorCode(refused))
 		c.DoneThenClose(fmt.Errorf("node handshake: %w", refused))
 		return
 	}
 	c.Done()
+}
+
+// answerHello has the results of peer.Answerer.Answer.
+func (h *Handlers) answerHello(
+	a *peer.Answerer, c *server.Call,
+) (reply []byte, caller *peer.Identity, refused, err error) {
+	if peer.IsIntroduction(c.Version, c.Body) {
+		return a.Admit(c.Reply.Buf(), h.Nodes.Identity(), c.Body, func(caller peer.Identity) error {
+			if h.Nodes.Admit == nil {
+				return peer.ErrWrongSecret
+			}
+			return h.Nodes.Admit(c.Conn, caller)
+		})
+	}
+	binding, err := c.Conn.ChannelBinding()
+	if err != nil {
+		return nil, nil, nil, err
+	}
+	return a.Answer(c.Reply.Buf(), h.Nodes.Secret.Bind(binding), h.Nodes.Identity(), peer.NewNonce(), c.Version, c.Body)
 }

@@ -132,7 +132,7 @@ func (f *coordinatorSearch) find(key string) kmsg.FindCoordinatorResponseCoordin
 		return c
 	}
 	leader := img.Broker(t.Partitions[protocol.Shard(key, len(t.Partitions))].Leader)
-	if leader == nil || leader.Fenced {
+	if leader == nil || leader.Fenced || !f.hasListener(leader, f.call) {
 		c.ErrorCode = f.code(kerr.CoordinatorNotAvailable)
 		return c
 	}

@@ -44,7 +44,7 @@ func describeConfigs(r *request, req *kmsg.DescribeConfigsRequest) kmsg.Response
 		}
 		for _, d := range definitions {
 			if len(in.ConfigNames) == 0 || slices.Contains(in.ConfigNames, d.Name) {
-				out.Configs = append(out.Configs, describeConfig(d, values, req, in))
+				out.Configs = append(out.Configs, r.conceal(d, describeConfig(d, values, req, in)))
 			}
 		}
 		resp.Resources = append(resp.Resources, out)

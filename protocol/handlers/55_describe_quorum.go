@@ -9,7 +9,7 @@ package handlers
 // Describe on the cluster is needed, else CLUSTER_AUTHORIZATION_FAILED. Anything but partition 0 of __cluster_metadata, alone, is UNKNOWN_TOPIC_OR_PARTITION. Whichever node is asked, the leader
 // answers, after a majority has confirmed that it is one: what it tells was true after the question came. REQUEST_TIMED_OUT where nobody leads for 30 s.
 // Differs from Apache Kafka: the leader's epoch is the term of raft; offsets count entries, of which each may hold many records; a voter whose disk was lost, and whose node is back with another one, has
-// the node id -1; the nodes' listeners are those that clients use, as the quorum has none of its own.
+// the node id -1; a node without a controller listener is listed with the listener that the request came in on.
 // While the voters are changing, the response has the tagged field protocol.VotersChangingTag.
 
 import (
@@ -34,6 +34,9 @@ func describeQuorum(r *request, req *kmsg.DescribeQuorumRequest) kmsg.Response {
 	return submit(r, int32(defaultTimeout.Milliseconds()), req, func(told *kmsg.DescribeQuorumResponse, err error) kmsg.Response {
 		if err != nil {
 			return fail(err)
+		}
+		for i := range told.Nodes {
+			told.Nodes[i].Listeners = r.quorumListeners(told.Nodes[i].Listeners)
 		}
 		return told
 	})

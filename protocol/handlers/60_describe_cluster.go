@@ -7,10 +7,9 @@ package handlers
 //	v1  endpoint type: 1 brokers, 2 controllers (KIP-919). MISMATCHED_ENDPOINT_TYPE for what this node is not, UNSUPPORTED_ENDPOINT_TYPE for others
 //	v2  fenced brokers as well, if asked for (KIP-1073)
 //
-// A node that is a controller alone describes the controllers, to those who may Alter the cluster (else CLUSTER_AUTHORIZATION_FAILED), and the one that leads the quorum.
+// A controller listener describes the controllers, to those who may Alter the cluster (else CLUSTER_AUTHORIZATION_FAILED), and the one that leads the quorum.
 //
-// Differs from Apache Kafka: the controller that a broker names is the node that leads the metadata quorum if that is a broker too, where Kafka names any live broker. A node that is both describes
-// the brokers: there is one listener for both.
+// Differs from Apache Kafka: the controller that a broker names is the node that leads the metadata quorum if that is a broker too, where Kafka names any live broker.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -38,12 +37,15 @@ func describeCluster(r *request, req *kmsg.DescribeClusterRequest) kmsg.Response
 		r.describeControllers(img, resp)
 		return resp
 	}
-	resp.ControllerID = int32(r.controllerFor(img))
-	brokers := r.liveBrokers(img)
+	resp.ControllerID = int32(r.controllerFor(img, r.call))
+	brokers := r.reachableBrokers(img, r.call)
 	if req.IncludeFencedBrokers && len(img.Brokers()) > 0 {
 		brokers = img.Brokers()
 	}
 	for _, b := range brokers {
+		if !r.hasListener(b, r.call) {
+			continue
+		}
 		d := kmsg.NewDescribeClusterResponseBroker()
 		d.NodeID, d.Rack, d.IsFenced = int32(b.ID), b.Rack, b.Fenced
 		d.Host, d.Port = r.address(b, r.call)

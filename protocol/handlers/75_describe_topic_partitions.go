@@ -122,7 +122,10 @@ func (r *request) describeTopic(img *image.Image, t *image.Topic, first, end int
 		if state.Leader == protocol.NoBroker {
 			p.ErrorCode = r.code(kerr.LeaderNotAvailable)
 		}
-		p.Replicas, p.OfflineReplicas = brokerIDs(state.Replicas), offline(img, state)
+		if r.lacksListener(img, state.Leader, r.call) {
+			p.LeaderID = int32(protocol.NoBroker)
+		}
+		p.Replicas, p.OfflineReplicas = brokerIDs(state.Replicas), r.offline(img, state)
 		p.ISR = withDirectory(img, state, state.ISR)
 		p.EligibleLeaderReplicas = withDirectory(img, state, state.ELR)
 		p.LastKnownELR = withDirectory(img, state, state.LastKnownELR)

@@ -177,6 +177,12 @@ type Options struct {
 	// AnswerLocalAddress makes this broker's address in every answer the one that the asking connection came in on, for as long as it is the only one: for a node that was not told what to
 	// advertise.
 	AnswerLocalAddress bool
+	// Listeners are this node's listeners, and replace AnswerLocalAddress; nil: it has one, in plaintext.
+	Listeners []Listener
+	// ControllerListeners is controller.listener.names.
+	ControllerListeners []string
+	// Concealed has the names of the static configs that a config provider has resolved.
+	Concealed map[string]string
 	// NodeListener names the listener that is reserved for calls from node to node; "" if there is none.
 	NodeListener string
 	Logger       *slog.Logger

@@ -1,6 +1,8 @@
 package handlers
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
@@ -13,24 +15,27 @@ func hasBroker(o *Options) bool { return o.Roles != protocol.RoleController }
 
 // controllerFor is the node that clients are to send requests for the controller to. Every broker passes them on, so it is the leader of the quorum only if that is one: what is no broker would be
 // looked for in vain.
-func (h *Handlers) controllerFor(img *image.Image) protocol.BrokerID {
+func (h *Handlers) controllerFor(img *image.Image, c *server.Call) protocol.BrokerID {
 	leader := img.ControllerID()
-	if alive(img, leader) || len(img.Brokers()) == 0 {
+	if h.reachable(img, leader, c) || len(img.Brokers()) == 0 {
 		return leader
 	}
-	return h.liveBrokers(img)[0].ID
+	return h.reachableBrokers(img, c)[0].ID
 }
 
 // describeControllers fills in the nodes that have a part in the quorum, as its clients connect to them, and who leads it.
 func (r *request) describeControllers(img *image.Image, resp *kmsg.DescribeClusterResponse) {
 	resp.ControllerID = int32(protocol.NoBroker)
 	for _, c := range img.Controllers() {
-		if len(c.Endpoints) == 0 {
+		e, found := r.endpointFor(c.Endpoints, r.call)
+		if !found {
 			continue
 		}
 		d := kmsg.NewDescribeClusterResponseBroker()
-		d.NodeID = int32(c.ID)
-		d.Host, d.Port = r.controllerAddress(img, c, r.call)
+		d.NodeID, d.Host, d.Port = int32(c.ID), e.Host, e.Port
+		if c.ID == r.Broker && !r.listenerOf(r.call).Advertised && len(img.Controllers()) == 1 {
+			d.Host, d.Port = hostPort(r.call.Conn.LocalAddr())
+		}
 		resp.Brokers = append(resp.Brokers, d)
 		if c.ID == img.ControllerID() {
 			resp.ControllerID = d.NodeID
@@ -38,12 +43,26 @@ func (r *request) describeControllers(img *image.Image, resp *kmsg.DescribeClust
 	}
 }
 
-// controllerAddress is address for a controller.
-func (h *Handlers) controllerAddress(img *image.Image, c *image.Controller, call *server.Call) (host string, port int32) {
-	if c.ID == h.Broker && h.AnswerLocalAddress && len(img.Controllers()) == 1 {
-		return hostPort(call.Conn.LocalAddr())
+// ForControllerListener returns the options with which a node that has both roles answers on its
+// controller listeners: as a node that is only a controller does.
+func (o Options) ForControllerListener() Options {
+	o.Roles = protocol.RoleController
+	o.Partitions, o.Groups, o.Explainer, o.Transactions, o.Telemetry = nil, nil, nil, nil, nil
+	return o
+}
+
+type quorumListener = kmsg.DescribeQuorumResponseNodeListener
+
+// quorumListeners keeps those of a controller's listeners that the caller is to use: the controller
+// listeners, as in Kafka, or else the caller's own listener if the quorum meets on the brokers'.
+func (r *request) quorumListeners(all []quorumListener) []quorumListener {
+	for _, names := range [][]string{r.ControllerListeners, {r.call.Conn.Listener()}} {
+		kept := slices.DeleteFunc(slices.Clone(all), func(l quorumListener) bool { return !slices.Contains(names, l.Name) })
+		if len(kept) > 0 {
+			return kept
+		}
 	}
-	return c.Endpoints[0].Host, c.Endpoints[0].Port
+	return all
 }
 
 // understood is the features that this node has registered.

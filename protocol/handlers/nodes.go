@@ -20,6 +20,9 @@ type Nodes struct {
 	// Identity is what this node tells of itself now.
 	Identity  func() peer.Identity
 	Forwarder Forwarder
+	// Admit decides about a caller that relies on its connection's credentials instead of the secret; see
+	// peer.Answerer.Admit. Nil: only the secret counts.
+	Admit func(c *server.Conn, caller peer.Identity) error
 	// Raft takes the body of one KeyRaft call, which is valid until it returns; it must not block. An error closes the connection. Nil: this node has no part in a quorum.
 	Raft func(from protocol.Node, body []byte) error
 	// Joiner nil: this node gives no node ids.

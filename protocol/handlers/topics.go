@@ -26,11 +26,11 @@ func brokerIDs(ids []protocol.BrokerID) []int32 {
 }
 
 // offline is the replicas that cannot serve now: their broker is fenced or gone, or lacks their log
-// directory.
-func offline(img *image.Image, p *image.Partition) []int32 {
+// directory or the caller's listener.
+func (r *request) offline(img *image.Image, p *image.Partition) []int32 {
 	out := []int32{}
 	for _, id := range p.Replicas {
-		if !alive(img, id) || p.DirectoryGone(img, id) {
+		if !r.reachable(img, id, r.call) || p.DirectoryGone(img, id) {
 			out = append(out, int32(id))
 		}
 	}
@@ -45,11 +45,11 @@ func withDirectory(img *image.Image, p *image.Partition, ids []protocol.BrokerID
 	})
 }
 
-// online leaves out the replicas whose broker is fenced or gone.
-func online(img *image.Image, replicas []protocol.BrokerID) []int32 {
+// online leaves out the replicas whose broker is fenced or gone, or lacks the caller's listener.
+func (r *request) online(img *image.Image, replicas []protocol.BrokerID) []int32 {
 	out := []int32{}
 	for _, id := range replicas {
-		if alive(img, id) {
+		if r.reachable(img, id, r.call) {
 			out = append(out, int32(id))
 		}
 	}

@@ -14,16 +14,22 @@ import (
 )
 
 // collectOwn records every address that the settings give the node, even where a flag overrides it.
+// A listener on every interface is also reachable under each host that the node advertises.
 func (r *resolver) collectOwn() {
-	r.plan.own = slices.Concat(r.listeners, r.advertised)
-	for _, address := range []string{r.plan.Listen, r.plan.Advertise} {
-		if host, port, err := config.ParseAddress(address); err == nil {
-			r.plan.own = append(r.plan.own, endpoint{host: host, port: port})
+	named := slices.Concat(r.listeners, r.advertised)
+	for _, l := range r.plan.Listeners {
+		for _, address := range []string{l.Listen, l.Advertise} {
+			if host, port, err := config.ParseAddress(address); err == nil {
+				named = append(named, endpoint{l.Name, host, port})
+			}
 		}
 	}
-	for _, e := range r.listeners {
-		if r.isController(e.name) && e.address() != r.plan.Listen {
-			r.plan.unopened = append(r.plan.unopened, e)
+	r.plan.own = slices.Clone(named)
+	for _, l := range r.listeners {
+		for _, other := range named {
+			if r.isController(l.name) && isWildcard(l.host) && r.Controller && !isWildcard(other.host) {
+				r.plan.own = append(r.plan.own, endpoint{l.name, other.host, l.port})
+			}
 		}
 	}
 }
@@ -37,23 +43,11 @@ func (p Plan) IsOwn(address string) bool {
 	}
 	named := func(e endpoint) bool { return strings.EqualFold(e.host, host) }
 	hostname, err := os.Hostname()
-	thisHost := isLoopback(host) || err == nil && strings.EqualFold(host, hostname)
+	label, _, _ := strings.Cut(host, ".") // a pod's host name is the first label of its DNS name
+	thisHost := isLoopback(host) || err == nil && (strings.EqualFold(host, hostname) || strings.EqualFold(label, hostname))
 	return slices.ContainsFunc(p.own, func(e endpoint) bool {
 		return e.port == port && (named(e) || isLoopback(e.host) && isLoopback(host) || isWildcard(e.host) && thisHost)
 	})
-}
-
-// CheckQuorum refuses controller addresses with the port of a controller listener that the node does
-// not open: the other nodes, with the same file, would not open it either.
-func (p Plan) CheckQuorum(addresses []string) error {
-	for _, address := range addresses {
-		_, port, err := config.ParseAddress(address)
-		if i := slices.IndexFunc(p.unopened, func(e endpoint) bool { return e.port == port }); err == nil && i >= 0 {
-			return fmt.Errorf("the quorum settings name %s, but controller listener %s is not opened in this version: "+
-				"controllers use the client listener, so name its addresses instead", address, p.unopened[i].name)
-		}
-	}
-	return nil
 }
 
 func isLoopback(host string) bool {
@@ -62,7 +56,7 @@ func isLoopback(host string) bool {
 
 func isWildcard(host string) bool { return host == "" || net.ParseIP(host).IsUnspecified() }
 
-// Complete fills in what Plan.Advertise leaves open, as Kafka does: port 0 becomes the port of the
+// Complete fills in what Listener.Advertise leaves open, as Kafka does: port 0 becomes the port of the
 // bound listener, and an empty host becomes the machine's canonical name.
 func Complete(ctx context.Context, advertise string, bound net.Addr) (string, error) {
 	if advertise == "" {

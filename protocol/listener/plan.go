@@ -3,8 +3,6 @@ package listener
 import (
 	"cmp"
 	"errors"
-	"fmt"
-	"net"
 	"slices"
 	"strings"
 
@@ -14,7 +12,7 @@ import (
 // DefaultAddress is where a node listens that is told nothing else.
 const DefaultAddress = ":9092"
 
-// Options is what decides a node's addresses.
+// Options is what decides a node's listeners.
 type Options struct {
 	Properties map[string]string
 	// Listen and Advertise are HOST:PORT from flags. If set, they override the properties.
@@ -23,45 +21,35 @@ type Options struct {
 	Broker, Controller bool
 	// Quorum is the controllers' addresses according to the properties.
 	Quorum []string
-	// Joins says that the node is told to join other nodes.
+	// Voter is the node's own address in controller.quorum.voters, if it has one.
+	Voter string
+	// Joins says that a flag tells the node to join other nodes.
 	Joins bool
 }
 
-// Plan is a node's addresses.
-type Plan struct {
-	// Listen is HOST:PORT of the one listener that the node opens.
-	Listen string
-	// Advertise is HOST:PORT for clients, or empty if there is none. Its host may be empty and its
-	// port 0 until it has passed Complete.
-	Advertise string
-	// Unused is the entries of the properties that are accepted but neither opened nor advertised,
-	// such as "listeners CONTROLLER://:9093". It omits the settings that flags override.
-	Unused []string
-
-	own      []endpoint // every address that the settings give the node, opened or not
-	unopened []endpoint // controller listeners
-}
-
-// Resolve checks the listener settings and chooses the node's addresses. Like Kafka it refuses
+// Resolve checks the listener settings and chooses the node's listeners. Like Kafka it refuses
 // malformed settings and those that contradict one another. Unlike Kafka it requires none of them.
-// The caller runs CheckSecurity first.
 func Resolve(o Options) (Plan, error) {
 	s, err := parseSettings(o.Properties)
 	if err != nil {
 		return Plan{}, err
 	}
-	r := resolver{settings: s, Options: o}
+	r := resolver{settings: s, Options: o, plan: Plan{Controllers: s.names(controllersKey)}}
 	var listenErr, advertiseErr error
 	r.listeners, listenErr = s.endpoints(listenersKey, o.Listen != "")
 	r.advertised, advertiseErr = s.endpoints(advertisedKey, o.Advertise != "")
 	if err := errors.Join(listenErr, advertiseErr, checkFlags(o)); err != nil {
 		return Plan{}, err
 	}
-	for _, step := range []func() error{r.chooseListener, r.chooseAdvertised, r.checkInterBroker, r.checkEarlyStart} {
+	for _, step := range []func() error{
+		r.chooseListeners, r.checkNothingIsLeftOpen, r.chooseAdvertised, r.chooseInterBroker, r.checkEarlyStart,
+	} {
 		if err := step(); err != nil {
 			return Plan{}, err
 		}
 	}
+	r.chooseQuorum()
+	r.deriveAdvertised()
 	r.collectOwn()
 	return r.plan, nil
 }
@@ -71,159 +59,180 @@ type resolver struct {
 	settings
 	Options
 	listeners, advertised []endpoint
-	served                string // the name of the opened listener; empty unless listeners decides it
 	plan                  Plan
 }
 
-func checkFlags(o Options) error {
-	if _, _, err := net.SplitHostPort(cmp.Or(o.Listen, DefaultAddress)); err != nil {
-		return fmt.Errorf("listen: %w", err)
-	}
-	if o.Advertise == "" {
-		return nil
-	}
-	host, port, err := config.ParseAddress(o.Advertise)
-	if err == nil {
-		_, _, err = net.SplitHostPort(o.Advertise) // a flag needs the brackets around an IPv6 address
-	}
-	switch {
-	case err != nil:
-	case host == "" || port == 0:
-		err = errors.New("no host, or port 0: clients could not connect to it")
-	default:
-		return nil
-	}
-	return fmt.Errorf("advertised address %s: %w", config.Mask(o.Advertise), err)
-}
+// named reports whether the setting listeners decides what is opened.
+func (r *resolver) named() bool { return r.Listen == "" && len(r.listeners) > 0 }
 
-// candidates is the endpoints that the node could serve: a broker serves no controller listener.
-func (r *resolver) candidates(endpoints []endpoint) []endpoint {
-	return slices.DeleteFunc(slices.Clone(endpoints), func(e endpoint) bool { return r.Broker && r.isController(e.name) })
-}
-
-// only returns the single candidate of a setting.
-func (r *resolver) only(key string, candidates []endpoint) (endpoint, error) {
-	switch len(candidates) {
-	case 0:
-		return endpoint{}, r.refuse(key, "no listener for clients: all of these are in "+controllersKey)
-	case 1:
-		return candidates[0], nil
-	}
-	return endpoint{}, r.refuse(key, "this version serves one listener for clients: keep either %s or %s",
-		candidates[0].name, candidates[1].name)
-}
-
-func (r *resolver) chooseListener() error {
-	if r.Listen != "" || len(r.listeners) == 0 {
-		r.plan.Listen = cmp.Or(r.Listen, DefaultAddress)
-		return nil
-	}
-	if err := errors.Join(r.checkPorts(), r.checkControllerNames()); err != nil {
-		return err
-	}
-	served, err := r.only(listenersKey, r.candidates(r.listeners))
-	if err != nil {
-		return err
-	}
-	if r.protocol(served.name) == "" {
-		return r.refuseUnmapped(listenersKey, served.name)
-	}
-	r.served, r.plan.Listen = served.name, served.address()
-	for _, e := range r.listeners {
-		if e.address() != served.address() {
-			r.unused(listenersKey, e)
-		}
+// find returns the opened listener with a name, or nil.
+func (r *resolver) find(name string) *Listener {
+	if i := slices.IndexFunc(r.plan.Listeners, func(l Listener) bool { return l.Name == name }); i >= 0 {
+		return &r.plan.Listeners[i]
 	}
 	return nil
+}
+
+// brokerListeners is the opened listeners that answer as a broker.
+func (r *resolver) brokerListeners() []Listener {
+	return slices.DeleteFunc(slices.Clone(r.plan.Listeners), func(l Listener) bool { return l.Controller })
+}
+
+func (r *resolver) open(name, address string) {
+	r.plan.Listeners = append(r.plan.Listeners,
+		Listener{Route: r.route(name), Listen: address, Controller: !r.Broker || r.isController(name)})
 }
 
 func (r *resolver) unused(key string, e endpoint) {
 	r.plan.Unused = append(r.plan.Unused, key+" "+e.name+"://"+e.address())
 }
 
-// checkPorts refuses two listeners on one port, unless one is IPv4 and the other IPv6.
-func (r *resolver) checkPorts() error {
-	for i, a := range r.listeners {
-		for _, b := range r.listeners[:i] {
-			if a.port != b.port || a.port == 0 || differInFamily(a.host, b.host) {
-				continue
-			}
-			// The nodes of an ottla cluster meet where clients connect, and its files may say so.
-			if a.host == b.host && (len(r.Quorum) > 1 || r.Joins) && r.isController(a.name) != r.isController(b.name) {
-				continue
-			}
-			return r.refuse(listenersKey, "listeners %s and %s share port %d: each needs its own", b.name, a.name, a.port)
+func (r *resolver) chooseListeners() error {
+	if !r.named() {
+		return r.chooseSingleListener()
+	}
+	if err := errors.Join(r.checkPorts(), r.checkControllerNames()); err != nil {
+		return err
+	}
+	for _, e := range r.listeners {
+		switch {
+		case r.isController(e.name):
+		case e.name == "CONTROLLER" && len(r.plan.Controllers) == 0 && len(r.listeners) > 1:
+			return r.refuse(listenersKey, "CONTROLLER would be a listener for clients: set "+controllersKey)
+		case !r.Broker && len(r.listeners) > 1:
+			return r.refuse(listenersKey, "%s is not in "+controllersKey+", but process.roles has no broker", e.name)
+		default:
+			r.open(e.name, e.address())
 		}
 	}
-	return nil
+	if r.Broker && len(r.plan.Listeners) == 0 {
+		return r.refuse(listenersKey, "no listener for clients: all of these are in "+controllersKey)
+	}
+	return r.openControllerListeners()
 }
 
-func differInFamily(a, b string) bool {
-	x, y := net.ParseIP(a), net.ParseIP(b)
-	return x != nil && y != nil && (x.To4() == nil) != (y.To4() == nil)
-}
-
-// checkControllerNames holds controller.listener.names against listeners and the node's roles.
-func (r *resolver) checkControllerNames() error {
-	for _, written := range r.list(controllersKey) {
-		name := strings.ToUpper(written)
-		if !slices.Contains(r.names(listenersKey), name) {
+// openControllerListeners adds the controller listeners that are not open yet, in the order of
+// controller.listener.names.
+func (r *resolver) openControllerListeners() error {
+	for _, name := range r.plan.Controllers {
+		i := slices.IndexFunc(r.listeners, func(e endpoint) bool { return e.name == name })
+		if i < 0 || r.find(name) != nil {
 			continue
 		}
-		if !r.Controller {
-			return r.refuse(listenersKey, "%s is a controller listener, but process.roles has no controller", name)
-		}
-		// Kafka wants upper case here. Another spelling passes if listeners has the same.
-		if written != name && !strings.Contains(r.properties[listenersKey], written+"://") {
-			return r.refuse(controllersKey, "write %s in upper case", written)
+		e := r.listeners[i]
+		shared := slices.IndexFunc(r.plan.Listeners, func(l Listener) bool { return l.Listen == e.address() })
+		switch {
+		case r.protocol(name) == "" && (!r.Broker || r.anySecured()):
+			return r.refuseUnmapped(listenersKey, name)
+		case shared < 0 || e.port == 0:
+			r.open(name, e.address())
+		case r.plan.Listeners[shared].Protocol != r.route(name).Protocol:
+			return r.insecure(listenersKey, "listeners %s and %s share an address", r.plan.Listeners[shared].Name, name)
 		}
 	}
 	return nil
+}
+
+// anySecured reports whether any name in listeners has a protocol other than PLAINTEXT.
+func (r *resolver) anySecured() bool {
+	return slices.ContainsFunc(r.names(listenersKey), r.isSecured)
+}
+
+// chooseSingleListener opens --listen, or the default address. The flag replaces the addresses in
+// listeners, never their protocol. A controller listener stays if the quorum needs it.
+func (r *resolver) chooseSingleListener() error {
+	names := slices.DeleteFunc(r.names(listenersKey), func(name string) bool { return r.Broker && r.isController(name) })
+	if len(names) == 0 && !r.Broker && len(r.plan.Controllers) > 0 && r.protocol(r.plan.Controllers[0]) != "" {
+		names = r.plan.Controllers[:1]
+	}
+	name := plaintext
+	switch {
+	case len(names) == 1:
+		name = names[0]
+	case slices.ContainsFunc(names, r.isSecured):
+		return r.insecure(listenersKey, "--listen would replace several listeners with a plaintext one: remove the flag")
+	case len(names) > 1 && r.isSecured(plaintext):
+		name = names[0]
+	}
+	r.open(name, cmp.Or(r.Listen, DefaultAddress))
+	if r.Broker && r.Controller && (r.anySecured() || r.quorumNamesControllerPort()) {
+		return r.openControllerListeners()
+	}
+	return nil
+}
+
+// quorumNamesControllerPort reports whether the quorum settings name other nodes, and the port of one
+// of this node's controller listeners.
+func (r *resolver) quorumNamesControllerPort() bool {
+	own := Plan{own: slices.Concat(r.listeners, r.advertised)}
+	single := r.Voter != "" && len(r.Quorum) == 1
+	if r.Joins || single || !slices.ContainsFunc(r.Quorum, func(address string) bool { return !own.IsOwn(address) }) {
+		return false
+	}
+	return slices.ContainsFunc(r.Quorum, func(address string) bool {
+		_, port, _ := config.ParseAddress(address) // the caller has parsed it
+		return slices.ContainsFunc(own.own, func(e endpoint) bool { return e.port == port && r.isController(e.name) })
+	})
 }
 
 func (r *resolver) chooseAdvertised() error {
-	if r.Advertise != "" || len(r.advertised) == 0 {
-		r.plan.Advertise = r.Advertise
+	first := &r.plan.Listeners[0]
+	if r.Advertise != "" {
+		first.Advertise = r.Advertise
+	} else if err := r.checkAdvertised(); err != nil {
+		return err
+	}
+	for _, e := range r.advertised {
+		if l := r.find(e.name); l != nil && l.Advertise == "" && e.host != "0.0.0.0" {
+			l.Advertise = e.address()
+		}
+	}
+	if r.Advertise != "" {
 		return nil
 	}
-	for _, e := range r.advertised {
-		if e.host == "0.0.0.0" {
-			return r.refuse(advertisedKey, "clients cannot connect to 0.0.0.0: advertise a routable address or a host name")
-		}
-		if r.Broker && r.served != "" && e.name != r.served && !r.isController(e.name) {
-			return r.refuse(advertisedKey, "listener %s is not in listeners, which has %s for clients", e.name, r.served)
-		}
-	}
-	candidates := r.candidates(r.advertised)
-	if !r.Broker {
-		candidates = r.advertisedByController()
-	}
-	var chosen endpoint
-	if r.Broker || len(candidates) > 0 {
-		var err error
-		if chosen, err = r.only(advertisedKey, candidates); err != nil {
-			return err
-		}
-		r.plan.Advertise = chosen.address()
+	if others := r.advertisedUnderAnotherName(); first.Advertise == "" && len(others) > 1 {
+		return r.refuse(advertisedKey, "listeners has one listener for %s and %s: set listeners too",
+			others[0].name, others[1].name)
+	} else if first.Advertise == "" && len(others) == 1 {
+		first.Advertise = others[0].address()
 	}
 	for _, e := range r.advertised {
-		if e.address() != chosen.address() {
+		if !slices.ContainsFunc(r.plan.Listeners, func(l Listener) bool { return l.Advertise == e.address() }) {
 			r.unused(advertisedKey, e)
 		}
 	}
 	return nil
 }
 
-// advertisedByController is the entries that may stand for the listener of a node that is only a
-// controller. Kafka lets such a node's file keep the brokers' entries, and ignores them.
-func (r *resolver) advertisedByController() []endpoint {
-	_, port, _ := config.ParseAddress(r.plan.Listen) // without a numeric port, no entry matches by port
+func (r *resolver) checkAdvertised() error {
+	forClients := false
+	for _, e := range r.advertised {
+		if e.host == "0.0.0.0" {
+			return r.refuse(advertisedKey, "clients cannot connect to 0.0.0.0: advertise a routable address or a host name")
+		}
+		if r.Broker && r.named() && r.find(e.name) == nil && !r.isController(e.name) {
+			return r.refuse(advertisedKey, "listener %s is not in listeners", e.name)
+		}
+		forClients = forClients || !r.isController(e.name)
+	}
+	if r.Broker && len(r.advertised) > 0 && !forClients {
+		return r.refuse(advertisedKey, "no listener for clients: all of these are in "+controllersKey)
+	}
+	return nil
+}
+
+// advertisedUnderAnotherName is the plaintext entries that may stand for the first listener although
+// their name differs. Kafka lets the file of a controller keep the brokers' entries, and ignores them.
+func (r *resolver) advertisedUnderAnotherName() []endpoint {
+	first := r.plan.Listeners[0]
+	_, port, _ := config.ParseAddress(first.Listen) // without a numeric port, no entry matches by port
 	for _, matches := range []func(endpoint) bool{
-		func(e endpoint) bool { return e.name == r.served },
-		func(e endpoint) bool { return r.isController(e.name) },
-		func(e endpoint) bool { return r.served == "" || e.port == port },
+		func(e endpoint) bool { return r.isController(e.name) != r.Broker && (!r.Broker || !r.named()) },
+		func(e endpoint) bool { return !r.Broker && (!r.named() || e.port == port) },
 	} {
-		found := slices.DeleteFunc(slices.Clone(r.advertised), func(e endpoint) bool { return !matches(e) })
+		found := slices.DeleteFunc(slices.Clone(r.advertised), func(e endpoint) bool {
+			return !matches(e) || r.find(e.name) != nil || r.route(e.name).Protocol != first.Protocol
+		})
 		if len(found) > 0 {
 			return found
 		}
@@ -231,24 +240,97 @@ func (r *resolver) advertisedByController() []endpoint {
 	return nil
 }
 
-func (r *resolver) checkInterBroker() error {
-	switch name := strings.ToUpper(r.properties[interBrokerKey]); {
+func (r *resolver) chooseInterBroker() error {
+	name, protocol := strings.ToUpper(r.properties[interBrokerKey]), r.properties[interProtocolKey]
+	switch {
 	case name == "":
+		return r.chooseInterBrokerByProtocol(protocol)
 	case r.isController(name):
-		return r.refuse(interBrokerKey, "this is a controller listener: name the listener for clients")
-	case r.Broker && r.served != "" && name != r.served:
-		return r.refuse(interBrokerKey, "no such listener: listeners has %s for clients", r.served)
+		return r.refuse(interBrokerKey, "this is a controller listener: name one of the broker's listeners")
+	case r.Broker && r.named() && r.find(name) == nil:
+		return r.refuse(interBrokerKey, "no such listener in listeners")
 	case r.protocol(name) == "":
 		return r.refuseUnmapped(interBrokerKey, name)
+	case protocol != "" && protocol != r.protocol(name):
+		return r.insecure(interProtocolKey, "the inter-broker listener %s uses %s: set only one of the two settings",
+			name, r.protocol(name))
+	case r.find(name) != nil || !r.Broker:
+		r.plan.InterBroker = r.route(name)
+	case r.protocol(name) != r.plan.Listeners[0].Protocol.String():
+		return r.insecure(interBrokerKey, "listener %s uses %s, but is not in listeners", name, r.protocol(name))
+	default:
+		r.plan.InterBroker = r.plan.Listeners[0].Route
 	}
 	return nil
 }
 
-func (r *resolver) checkEarlyStart() error {
-	for _, name := range r.names(earlyStartKey) {
-		if r.served != "" && name != r.served && !r.isController(name) {
-			return r.refuse(earlyStartKey, "listener %s is in neither listeners nor "+controllersKey, name)
-		}
+// chooseInterBrokerByProtocol takes the listener that is named after the protocol, as Kafka does, or
+// else the only one that can be meant.
+func (r *resolver) chooseInterBrokerByProtocol(protocol string) error {
+	candidates := slices.DeleteFunc(r.brokerListeners(), func(l Listener) bool {
+		return protocol != "" && l.Protocol.String() != protocol
+	})
+	i := slices.IndexFunc(candidates, func(l Listener) bool { return l.Name == cmp.Or(protocol, plaintext) })
+	switch {
+	case !r.Broker:
+	case i >= 0 || len(candidates) == 1:
+		r.plan.InterBroker = candidates[max(i, 0)].Route
+	case len(candidates) == 0:
+		return r.insecure(interProtocolKey, "no listener in listeners uses this protocol")
+	default:
+		return r.refuse(listenersKey, "brokers could use either %s or %s between them: set "+interBrokerKey,
+			candidates[0].Name, candidates[1].Name)
 	}
 	return nil
+}
+
+// chooseQuorum takes the first of controller.listener.names, as Kafka does.
+//
+// A node with one plaintext listener for clients and a plaintext controller listener is an exception
+// unless its quorum settings name the controller port. Its cluster may meet on the client listeners,
+// and the controller listener may be advertised as localhost, as in Kafka's sample file.
+func (r *resolver) chooseQuorum() {
+	p := &r.plan
+	i := slices.IndexFunc(p.Listeners, func(l Listener) bool { return l.Controller })
+	switch {
+	case !r.Broker:
+		p.Quorum, p.InterBroker = p.Listeners[0].Route, p.Listeners[0].Route
+	case !r.Controller && len(p.Controllers) > 0 && (r.protocol(p.Controllers[0]) != "" || !p.Secured()):
+		p.Quorum = r.route(p.Controllers[0])
+	case i < 0:
+		p.Quorum = p.InterBroker
+	case i > 1 || p.Secured() || r.quorumNamesControllerPort():
+		p.Quorum = p.Listeners[i].Route
+	default:
+		p.Quorum = p.InterBroker
+		for ; i < len(p.Listeners); i++ {
+			p.Listeners[i].Optional = true
+		}
+	}
+}
+
+// deriveAdvertised completes the advertised addresses. Kafka's nodes dial a fixed voter at its address
+// in controller.quorum.voters. A TLS listener needs a name that its certificate can have, so it
+// advertises its configured host, and not the IP address that it is bound to.
+func (r *resolver) deriveAdvertised() {
+	for i := range r.plan.Listeners {
+		l := &r.plan.Listeners[i]
+		host, port, err := config.ParseAddress(l.Listen)
+		if err != nil {
+			continue // binding reports it
+		}
+		voterHost, voterPort, err := config.ParseAddress(r.Voter)
+		advertisedHost, _, _ := config.ParseAddress(l.Advertise) // empty if there is none
+		isVoter := err == nil && voterPort == port && l.Controller && l.Route == r.plan.Quorum && !r.Joins &&
+			(i > 0 || r.Advertise == "")
+		switch {
+		case isVoter && l.Advertise == "" && (l.Protocol.TLS() || !isLoopback(voterHost)),
+			isVoter && isLoopback(advertisedHost) && !isLoopback(voterHost):
+			l.Advertise = r.Voter
+		case l.Advertise == "" && l.Protocol.TLS() && isWildcard(host):
+			l.Advertise = endpoint{port: port}.address()
+		case l.Advertise == "" && l.Protocol.TLS():
+			l.Advertise = l.Listen
+		}
+	}
 }

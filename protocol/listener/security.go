@@ -9,7 +9,7 @@ import (
 	"ottla/protocol/config"
 )
 
-// ErrSecurity marks a setting that asks for a protection which this version cannot give.
+// ErrSecurity marks a setting that asks for a protection which the node cannot give.
 var ErrSecurity = errors.New("refusing to start without the security that this setting asks for")
 
 const principalBuilderKey = "principal.builder.class"
@@ -20,14 +20,11 @@ var plugins = []struct{ key, feature string }{
 	{"alter.config.policy.class.name", "config change policies"},
 }
 
-// CheckSecurity returns an ErrSecurity for each setting with which Kafka would protect something that
-// this node would leave open. It takes neither flags nor roles, so that none can hide a setting.
-//
-// Key stores, SASL mechanisms, ssl.client.auth and super.users pass: without a secured listener or an
-// authorizer they protect nothing in Kafka either. DormantSecurity lists them.
-func CheckSecurity(properties map[string]string) error {
-	s, _ := parseSettings(properties) // Resolve refuses a malformed map; its other entries count here
-	failed := s.checkProtocols()
+// CheckPlugins returns an ErrSecurity for each setting that names a Java class with which Kafka would
+// protect something. The packages for TLS and SASL check their own classes.
+func CheckPlugins(properties map[string]string) error {
+	s, _ := parseSettings(properties) // Resolve refuses a malformed map
+	var failed []error
 	if class := properties[config.AuthorizerClass]; class != "" && class != config.StandardAuthorizer {
 		failed = append(failed, s.insecure(config.AuthorizerClass, "the only authorizer is %s", config.StandardAuthorizer))
 	}
@@ -43,44 +40,22 @@ func (s settings) insecure(key, format string, args ...any) error {
 	return s.refuse(key, format+"; %w", append(args, ErrSecurity)...)
 }
 
-// inUse maps the name of every listener in use to the first setting that names it.
-func (s settings) inUse() map[string]string {
-	used := map[string]string{}
+// inUse lists the names of the listeners in use, sorted.
+func (s settings) inUse() []string {
+	used := slices.Concat(s.names(interBrokerKey), s.names(controllersKey), s.names(advertisedKey), s.names(listenersKey))
 	if len(s.list(listenersKey)) == 0 {
-		used[plaintext] = protocolMapKey // the default listener: only the map can secure it
+		used = append(used, plaintext)
 	}
-	for _, key := range []string{interBrokerKey, controllersKey, advertisedKey, listenersKey} {
-		for _, name := range s.names(key) {
-			used[name] = key
-		}
-	}
-	return used
-}
-
-func (s settings) checkProtocols() (failed []error) {
-	const cause = "but this version serves PLAINTEXT alone"
-	used := s.inUse()
-	for _, name := range slices.Sorted(maps.Keys(used)) {
-		switch protocol := s.protocol(name); {
-		case protocol == "" || protocol == plaintext:
-		case protocol == name:
-			failed = append(failed, s.insecure(used[name], "listener %s needs encryption or authentication, "+cause, name))
-		default:
-			failed = append(failed, s.insecure(protocolMapKey, "listener %s uses %s, "+cause, name, protocol))
-		}
-	}
-	if protocol := strings.ToUpper(s.properties[interProtocolKey]); slices.Contains(securityProtocols[1:], protocol) {
-		failed = append(failed, s.insecure(interProtocolKey, "inter-broker connections would use %s, "+cause, protocol))
-	}
-	return failed
+	slices.Sort(used)
+	return slices.Compact(used)
 }
 
 // checkPrincipalBuilders refuses a custom principal builder. Kafka calls it on PLAINTEXT listeners
 // too, where it can identify or reject a client by its address.
 func (s settings) checkPrincipalBuilders() error {
 	keys := []string{principalBuilderKey}
-	for _, name := range slices.Sorted(maps.Keys(s.inUse())) {
-		keys = append(keys, "listener.name."+strings.ToLower(name)+"."+principalBuilderKey)
+	for _, name := range s.inUse() {
+		keys = append(keys, Route{Name: name}.Prefix()+principalBuilderKey)
 	}
 	var failed []error
 	for _, key := range keys {
@@ -92,18 +67,38 @@ func (s settings) checkPrincipalBuilders() error {
 	return errors.Join(failed...)
 }
 
-// DormantSecurity lists, sorted, the properties that look like protection but give none unless a
-// listener is secured or an authorizer is set.
-func DormantSecurity(properties map[string]string) []string {
+// DormantSecurity lists, sorted, the properties that look like protection but give none, because no
+// listener has TLS or SASL, or no authorizer is set.
+func (p Plan) DormantSecurity(properties map[string]string) []string {
+	routes := p.routes()
+	withTLS := slices.ContainsFunc(routes, func(r Route) bool { return r.Protocol.TLS() })
+	withSASL := slices.ContainsFunc(routes, func(r Route) bool { return r.Protocol.SASL() })
+	withACLs := properties[config.AuthorizerClass] != ""
 	var names []string
 	for _, name := range slices.Sorted(maps.Keys(properties)) {
-		dotted := "." + name
-		if strings.Contains(dotted, ".ssl.") || strings.Contains(dotted, ".sasl.") ||
-			strings.HasPrefix(name, "delegation.token.") ||
-			name == "security.protocol" ||
-			(name == config.SuperUsers || name == config.AllowIfNoACL) && properties[config.AuthorizerClass] == "" {
+		isTLS, isSASL := strings.Contains("."+name, ".ssl."), strings.Contains("."+name, ".sasl.")
+		if rest, ok := strings.CutPrefix(name, settingPrefix); ok {
+			i := slices.IndexFunc(routes, func(r Route) bool { return strings.HasPrefix(name, r.Prefix()) })
+			isTLS, isSASL = strings.Contains(rest, ".ssl."), strings.Contains(rest, ".sasl.")
+			if isTLS && (i < 0 || !routes[i].Protocol.TLS()) || isSASL && (i < 0 || !routes[i].Protocol.SASL()) {
+				names = append(names, name)
+			}
+			continue
+		}
+		if isTLS && !withTLS && !strings.HasPrefix(name, "ottla.http.") || name == "security.protocol" ||
+			(isSASL || strings.HasPrefix(name, "delegation.token.")) && !withSASL ||
+			name == config.AllowIfNoACL && !withACLs || name == config.SuperUsers && !withACLs && !p.Secured() {
 			names = append(names, name)
 		}
 	}
 	return names
+}
+
+// routes lists the node's listeners, and those of other nodes that it connects to.
+func (p Plan) routes() []Route {
+	routes := []Route{p.InterBroker, p.Quorum}
+	for _, l := range p.Listeners {
+		routes = append(routes, l.Route)
+	}
+	return routes
 }

@@ -7,7 +7,7 @@ import (
 )
 
 func TestSettingsThatProtectNothingInKafkaPass(t *testing.T) {
-	err := CheckSecurity(map[string]string{
+	err := CheckPlugins(map[string]string{
 		"listeners":                                   "SSL://:9092",
 		"listener.security.protocol.map":              "SSL:PLAINTEXT,PLAINTEXT:SSL,SASL_SSL:SASL_SSL",
 		"authorizer.class.name":                       "",

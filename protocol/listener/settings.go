@@ -21,9 +21,10 @@ const (
 	earlyStartKey    = "early.start.listeners"
 )
 
-const plaintext = "PLAINTEXT"
-
-var securityProtocols = []string{plaintext, "SSL", "SASL_PLAINTEXT", "SASL_SSL"}
+const (
+	plaintext     = "PLAINTEXT"
+	settingPrefix = "listener.name."
+)
 
 // endpoint is an entry of listeners or advertised.listeners.
 type endpoint struct {
@@ -108,21 +109,31 @@ func (s settings) isController(name string) bool {
 }
 
 // protocol is a listener's security protocol, or "" if the settings give it none. A listener that the
-// map omits has the protocol that it is named after. Without a map, controllers use PLAINTEXT.
+// map omits has the protocol that it is named after. Without a map, controllers use PLAINTEXT,
+// unless another listener is secured: then the operator must say so.
 func (s settings) protocol(name string) string {
 	switch protocol, mapped := s.protocols[name]; {
 	case mapped:
 		return protocol
 	case slices.Contains(securityProtocols, name):
 		return name
-	case len(s.protocols) == 0 && s.isController(name):
+	case len(s.protocols) == 0 && s.isController(name) && !slices.ContainsFunc(s.names(listenersKey), isSecuredName):
 		return plaintext
 	}
 	return ""
 }
 
+func isSecuredName(name string) bool { return slices.Contains(securityProtocols[1:], name) }
+
+// route is a listener name with its protocol. A name without a protocol is PLAINTEXT.
+func (s settings) route(name string) Route {
+	return Route{name, Protocol(max(0, slices.Index(securityProtocols, s.protocol(name))))}
+}
+
+func (s settings) isSecured(name string) bool { return s.route(name).Protocol != Plaintext }
+
 // endpoints parses listeners or advertised.listeners. A setting that a flag has overridden may hold
-// malformed addresses, which are skipped. Its names must still be known to be PLAINTEXT.
+// malformed addresses, which are skipped. Its names must still have a known protocol.
 func (s settings) endpoints(key string, overridden bool) ([]endpoint, error) {
 	var endpoints []endpoint
 	for _, entry := range s.list(key) {

@@ -16,6 +16,7 @@ import (
 //	                                         ←    no error
 //
 // It says nothing about who else hears or changes what follows: without TLS, whoever sits between two nodes can do both.
+// With TLS, both sides use Secret.Bind.
 
 // Caller is the side that has dialed. Its methods are called in their order.
 type Caller struct {

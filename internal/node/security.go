@@ -1,0 +1,204 @@
+package node
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"net"
+	"net/netip"
+	"os"
+	"slices"
+
+	"ottla/controller/image"
+	"ottla/controller/membership"
+	"ottla/protocol"
+	"ottla/protocol/audit"
+	"ottla/protocol/listener"
+	"ottla/protocol/listener/certs"
+	"ottla/protocol/sasl"
+	"ottla/protocol/server"
+)
+
+// security holds the key stores and login servers of the listeners. Start fills it in before the
+// server runs.
+type security struct {
+	stores map[string]*certs.Store // by listener name
+	logins sasl.Servers
+	users  []string // the SASL users as which this node logs in to others
+	audit  *audit.Log
+}
+
+// openSecurity loads what the secured listeners and the routes to other nodes need. A setting that
+// cannot be enforced stops the start, before any Kafka port is open.
+func (n *Node) openSecurity(ctx context.Context) (err error) {
+	n.security = &security{stores: map[string]*certs.Store{}, audit: n.audit}
+	var withLogin []sasl.Options
+	for _, l := range n.addresses.Listeners {
+		if err := n.openKeyStore(l.Route, certs.NewServer); err != nil {
+			return err
+		}
+		if l.Protocol.SASL() {
+			withLogin = append(withLogin, n.saslOptions(l.Route))
+		}
+	}
+	if len(withLogin) > 0 {
+		n.security.logins, err = newLogins(ctx, loginOptions{
+			Listeners: withLogin, Image: n.gate.image, Secret: n.self.Secret(), SecretOptional: n.secretOptional,
+			Audit: n.audit, Metrics: sasl.NewMetrics(n.metrics.registry), Logger: n.Logger,
+		})
+		if err != nil {
+			return err
+		}
+		logins := n.security.logins
+		n.onClose(func(context.Context) error {
+			logins.Close()
+			return nil
+		})
+	}
+	return n.openRoutes()
+}
+
+// openKeyStore loads the stores of a TLS listener or route, and reloads them when their files change.
+func (n *Node) openKeyStore(r listener.Route, load func(certs.Options) (*certs.Store, error)) error {
+	if !r.Protocol.TLS() || n.security.stores[r.Name] != nil {
+		return nil
+	}
+	store, err := load(certs.Options{
+		Name: r.Name, Lookup: r.Lookup(n.Properties), Logger: n.Logger, Metrics: n.metrics.certificates(),
+	})
+	if err != nil {
+		return fmt.Errorf("listener %s: %w", r.Name, err)
+	}
+	n.security.stores[r.Name] = store
+	n.run("key stores of "+r.Name, func(ctx context.Context) error {
+		store.Watch(ctx)
+		return nil
+	})
+	return nil
+}
+
+func (n *Node) saslOptions(r listener.Route) sasl.Options {
+	return sasl.Options{
+		Listener: r.Name, Lookup: r.Lookup(n.Properties), JavaOptions: os.Getenv("KAFKA_OPTS"), Logger: n.Logger,
+	}
+}
+
+// openRoutes prepares the connections to brokers and to controllers.
+func (n *Node) openRoutes() (err error) {
+	routes, v := membership.Routes{SecretOptional: n.secretOptional}, n.static()
+	mechanism := v.String("sasl.mechanism.controller.protocol")
+	if n.has(protocol.RoleBroker) {
+		interBroker := v.String("sasl.mechanism.inter.broker.protocol")
+		if routes.InterBroker, err = n.openRoute(n.addresses.InterBroker, interBroker); err != nil {
+			return err
+		}
+	}
+	if routes.Quorum = routes.InterBroker; n.addresses.Quorum != routes.InterBroker.Route {
+		if routes.Quorum, err = n.openRoute(n.addresses.Quorum, mechanism); err != nil {
+			return err
+		}
+	}
+	if !n.has(protocol.RoleBroker) {
+		routes.InterBroker = routes.Quorum
+	}
+	n.self.SetRoutes(routes)
+	return nil
+}
+
+// openRoute loads the credentials with which the node connects to a listener of other nodes.
+func (n *Node) openRoute(r listener.Route, mechanism string) (membership.Route, error) {
+	route := membership.Route{Route: r}
+	if r.Protocol == listener.Plaintext {
+		return route, nil
+	}
+	if err := n.openKeyStore(r, certs.NewClient); err != nil {
+		return route, err
+	}
+	d := securedRoute{store: n.security.stores[r.Name]}
+	if r.Protocol.SASL() {
+		d.login, d.unusable = sasl.NewNodeClient(n.saslOptions(r), mechanism)
+	}
+	switch {
+	case d.unusable != nil && len(n.seeds.Addresses) > 0:
+		return route, d.unusable
+	case d.unusable != nil:
+		n.Logger.Warn("this node can run alone, but cannot log in to other nodes", "error", d.unusable)
+	case d.login != nil && d.login.User() != "":
+		n.security.users = append(n.security.users, d.login.User())
+	}
+	route.Secure = d.secure
+	return route, nil
+}
+
+// securedRoute secures the connections of one route.
+type securedRoute struct {
+	store    *certs.Store // nil without TLS
+	login    *sasl.Client // nil without SASL
+	unusable error        // why the node cannot log in
+}
+
+// secure is a client.SecureFunc.
+func (r securedRoute) secure(ctx context.Context, nc net.Conn, address string) (_ net.Conn, binding []byte, err error) {
+	if r.unusable != nil {
+		return nil, nil, r.unusable
+	}
+	if r.store != nil {
+		host, _, err := net.SplitHostPort(address)
+		if err != nil {
+			return nil, nil, err
+		}
+		config := r.store.ClientConfig(host)
+		config.NextProtos = []string{certs.NodeProtocol}
+		stream := tls.Client(nc, config)
+		if err := stream.HandshakeContext(ctx); err != nil {
+			return nil, nil, certs.ExplainServerFailure(err)
+		}
+		if binding, err = certs.ChannelBinding(stream.ConnectionState()); err != nil {
+			return nil, nil, err
+		}
+		nc = stream
+	}
+	if r.login != nil {
+		err = certs.ExplainServerFailure(r.login.Login(ctx, nc))
+	}
+	return nc, binding, err
+}
+
+// listenerOptions tells the server how to secure a listener.
+func (s *security) listenerOptions(r listener.Route) server.ListenerOptions {
+	o := server.ListenerOptions{Name: r.Name, LoginRequired: r.Protocol.SASL()}
+	if !r.Protocol.TLS() {
+		return o
+	}
+	store := s.stores[r.Name]
+	o.TLS = store.ServerConfig()
+	o.HandshakeFailed = func(c *server.Conn, cause error) {
+		s.audit.LoginFailed(auditClient(c), "TLS", "", cause.Error())
+	}
+	if r.Protocol == listener.SSL {
+		o.Principal = store.Principal
+	}
+	return o
+}
+
+// isOwn reports whether this node itself presents p to other nodes.
+func (s *security) isOwn(p protocol.Principal, on listener.Route) bool {
+	if on.Protocol.SASL() {
+		return p.Type == protocol.Anonymous.Type && slices.Contains(s.users, p.Name)
+	}
+	own, err := s.stores[on.Name].OwnPrincipal()
+	return err == nil && own == p
+}
+
+func auditClient(c *server.Conn) audit.Client {
+	address, _ := netip.ParseAddrPort(c.RemoteAddr().String()) // zero on a network without IP addresses
+	return audit.Client{Address: address, Listener: c.Listener()}
+}
+
+// image is the published metadata, or nil until the node has its handlers.
+func (g *gate) image() *image.Image {
+	if b := g.backend.Load(); b != nil {
+		return b.metadata.Image()
+	}
+	return nil
+}

@@ -1,0 +1,141 @@
+package client
+
+import (
+	"bufio"
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+
+	"ottla/protocol"
+	"ottla/protocol/peer"
+)
+
+// SecureFunc turns a new connection to address into one that the listener there accepts: it runs the
+// TLS handshake and the SASL login, if the listener has them. binding is the TLS channel binding, or nil.
+type SecureFunc func(ctx context.Context, nc net.Conn, address string) (secured net.Conn, binding []byte, err error)
+
+// ErrSecurity marks an error of Options.Secure other than a connection that ended.
+var ErrSecurity = errors.New("cannot secure the connection")
+
+// Dial connects and says Hello. Errors: those of the dial and of Options.Secure; peer.ErrOtherCluster,
+// peer.ErrWrongSecret, peer.ErrNotANode, peer.ErrVersion; ErrOtherNode.
+func Dial(ctx context.Context, o Options, to Target) (*Conn, error) {
+	o = o.withDefaults()
+	ctx, cancel := context.WithTimeout(ctx, o.HelloTimeout)
+	defer cancel()
+	if !o.SecretOptional || !o.Secret.IsZero() {
+		c, err := open(ctx, o, to, to.Address, (*Conn).proveSecret)
+		if !o.SecretOptional || !errors.Is(err, peer.ErrWrongSecret) {
+			return c, err
+		}
+	}
+	c, err := open(ctx, o, to, to.Address, (*Conn).introduce)
+	var redirect *peer.Redirect
+	if !errors.As(err, &redirect) || o.SecureRedirect == nil {
+		return c, err
+	}
+	host, port, splitErr := net.SplitHostPort(redirect.Address)
+	dialed, _, dialedErr := net.SplitHostPort(to.Address)
+	if splitErr != nil || dialedErr != nil {
+		return nil, errors.Join(err, splitErr, dialedErr)
+	}
+	o.Secure = o.SecureRedirect
+	return open(ctx, o, to, net.JoinHostPort(cmp.Or(host, dialed), port), (*Conn).introduce)
+}
+
+// open makes one connection to address, and runs hello on it before the goroutines start.
+func open(ctx context.Context, o Options, to Target, address string, hello func(*Conn, []byte) error) (*Conn, error) {
+	socket, err := o.Dial(ctx, "tcp", address)
+	if err != nil {
+		return nil, err
+	}
+	c := &Conn{
+		o: o, socket: socket, nc: socket, target: to,
+		filled: make(chan struct{}, 1), done: make(chan struct{}), pending: map[int32]*call{},
+	}
+	unhook := context.AfterFunc(ctx, func() { _ = socket.Close() })
+	var binding []byte
+	if o.Secure != nil {
+		if c.nc, binding, err = o.Secure(ctx, socket, address); err != nil && !Reset(err) {
+			err = fmt.Errorf("%w: %w", ErrSecurity, err)
+		}
+	}
+	if err == nil {
+		c.reader, c.encrypted = bufio.NewReaderSize(c.nc, readBufferSize), binding != nil
+		err = hello(c, binding)
+	}
+	if !unhook() && err != nil {
+		err = fmt.Errorf("%w: %w", context.Cause(ctx), err)
+	} else if err == nil {
+		err = ctx.Err()
+	}
+	if err != nil {
+		_ = socket.Close()
+		return nil, fmt.Errorf("node handshake with %s: %w", address, err)
+	}
+	c.running.Add(2)
+	go c.readLoop()
+	go c.writeLoop()
+	return c, nil
+}
+
+// proveSecret is the Hello in which both nodes prove that they know the cluster secret.
+func (c *Conn) proveSecret(binding []byte) error {
+	caller := peer.NewCaller(c.o.Secret.Bind(binding), c.o.Self(), peer.NewNonce())
+	reply, err := c.ask(caller.Begin(nil))
+	if err != nil {
+		return err
+	}
+	proof, err := caller.Prove(nil, reply)
+	if errors.Is(err, peer.ErrWrongSecret) && binding != nil {
+		return fmt.Errorf("%w, and no proxy may end TLS between them", err)
+	}
+	if err == nil {
+		err = c.identify(caller)
+	}
+	if err != nil {
+		return err
+	}
+	if reply, err = c.ask(proof); err != nil {
+		return err
+	}
+	return caller.Accepted(reply)
+}
+
+// introduce is the Hello of a node that relies on the credentials of its connection.
+func (c *Conn) introduce([]byte) error {
+	caller := peer.NewCaller(peer.Secret{}, c.o.Self(), peer.Nonce{})
+	reply, err := c.ask(caller.Introduce(nil))
+	if err == nil {
+		err = caller.Admitted(reply)
+	}
+	if err != nil {
+		return err
+	}
+	return c.identify(caller)
+}
+
+// identify records which node has answered, and refuses another than the target.
+func (c *Conn) identify(caller *peer.Caller) error {
+	c.node, c.versions = caller.Node(), caller.Versions()
+	if c.target.Node != protocol.NoBroker && c.node.ID != c.target.Node {
+		return fmt.Errorf("%w: node %d, expected node %d", ErrOtherNode, c.node.ID, c.target.Node)
+	}
+	return nil
+}
+
+// ask makes one Hello call.
+func (c *Conn) ask(body []byte) ([]byte, error) {
+	const version = 0
+	c.nextID++
+	if _, err := c.nc.Write(appendFrame(peer.KeyHello, version, c.nextID, c.o.ClientID, body)); err != nil {
+		return nil, err
+	}
+	id, reply, err := readReply(c.nc, c.reader, peer.MaxHelloFrame, c.o.HelloTimeout, nil)
+	if err == nil && id != c.nextID {
+		err = errBadReply
+	}
+	return reply, err
+}
