@@ -25,7 +25,7 @@ func newCluster() *cobra.Command {
 	c.AddCommand(
 		newClusterDescribe(&to), newClusterHealth(&to), newClusterBalance(&to), newClusterDrain(&to),
 		newClusterDecommission(&to), newClusterUnregister(&to), newClusterAddVoter(&to), newClusterRemoveVoter(&to),
-		newClusterFinalize(&to),
+		newClusterFinalize(&to), newClusterRecover(),
 	)
 	return c
 }

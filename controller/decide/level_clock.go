@@ -2,7 +2,6 @@ package decide
 
 import (
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -44,11 +43,15 @@ func stopUpgradeClock(v *image.Image) []*record.Record {
 	return []*record.Record{setUpgradeClock(nil)}
 }
 
-// finalizeAfterMs is the value of ottla.finalize.after.ms: negative for never.
+// finalizeAfterMs is the value of ottla.finalize.after.ms: negative for never. An active controller of
+// the first release stores any text for it, and one that is not a number counts as never.
 func finalizeAfterMs(static map[string]string, v *image.Image) int64 {
-	const longest = math.MaxInt64 / int64(2*time.Millisecond) // 146 years, which a Duration can hold
 	values := config.Values{Static: static, DynamicDefault: v.Config(config.Broker, "")}
-	return min(values.Int("ottla.finalize.after.ms"), longest)
+	const name = "ottla.finalize.after.ms"
+	if text, set := values.DynamicDefault[name]; set && config.Lookup(config.Broker, name).Validate(text) != nil {
+		return -1
+	}
+	return values.Millis(name).Milliseconds()
 }
 
 // ReviewUpgrade returns the records that start or stop the upgrade clock, or that finalize the upgrade

@@ -123,7 +123,7 @@ func TestAutomaticFinalizationWaitsForBrokersThatAreDown(t *testing.T) {
 }
 
 func TestFinalizationCanBeSetToNeverOrAtOnce(t *testing.T) {
-	for _, never := range []string{"-1", "9223372036854775807"} {
+	for _, never := range []string{"-1", "9223372036854775807", "7 days"} {
 		u := newUpgrading(t)
 		u.set(never)
 		u.run(1, record.MaxLevel)

@@ -19,6 +19,7 @@ type Self struct {
 	roles       protocol.Roles
 	directory   protocol.DirectoryID // of the first log directory
 	incarnation protocol.ID
+	meetings    meetings
 	secret      peer.Secret
 	dial        client.DialFunc
 	announced   atomic.Pointer[announcement] // nil: the node belongs to no cluster yet
@@ -106,7 +107,7 @@ func (s *Self) connectWith(
 		return nc, err
 	}
 	c, err = client.Dial(ctx, o, client.Target{Node: protocol.NoBroker, Address: address})
-	return c, local, err
+	return c, local, s.explainRefusal(ctx, o, address, err)
 }
 
 // SplitAddress parses HOST:PORT with a numeric port.

@@ -82,7 +82,7 @@ func (q *Machine) noteArranged(d *image.Delta) {
 
 // arrangeSoon has a look taken.
 func (q *Machine) arrangeSoon() {
-	if a := &q.arrangement; q.o.Govern && len(q.committed.Brokers()) > 1 {
+	if a := &q.arrangement; q.o.Govern && (len(q.committed.Brokers()) > 1 || decide.HasLostNodes(q.committed)) {
 		a.lookAt(q.now.Add(arrangeEvery + time.Duration(q.committed.PartitionCount())*looking))
 	}
 }
@@ -121,6 +121,7 @@ func (q *Machine) arrange() {
 		a.lookAt(settled)
 	}
 	settings := config.Values{Static: q.o.Static, DynamicDefault: q.speculative.Config(config.Broker, "")}
+	q.rearrange(decide.ReplaceLost(q.env(), q.speculative, copies, rested))
 	q.rearrange(decide.Relieve(q.env(), q.speculative, relieved, q.roomy))
 	if settings.Bool("auto.leader.rebalance.enable") {
 		q.rearrange(decide.GiveBack(q.env(), q.speculative, leadersAStep+q.speculative.PartitionCount()/100, rested, !settled.After(q.now)))

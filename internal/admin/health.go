@@ -12,21 +12,23 @@ import (
 
 // Kinds of Finding. They are part of the JSON output of `ottla cluster health`.
 const (
-	KindNoQuorum       = "no_quorum"       // no node reaches a leader of the metadata quorum
-	KindIsolated       = "isolated"        // the node that was asked reaches none, but others do
-	KindVoterDown      = "voter_down"      // the quorum's leader does not hear from a voter
-	KindVotersChanging = "voters_changing" // the quorum does not have its intended voters yet
-	KindUnavailable    = "unavailable"     // a partition has no leader
-	KindDown           = "down"            // a broker is fenced, or unregistered but still a replica
-	KindUnreachable    = "unreachable"     // a broker counts as live but does not answer this client
-	KindDamaged        = "damaged"         // a replica is corrupt and no other one is in sync
-	KindRepairing      = "repairing"       // corrupt replicas are being fetched again
-	KindCatchingUp     = "catching_up"     // replicas of a live broker are out of sync
-	KindCopying        = "copying"         // a reassignment is copying replicas to a broker
-	KindUncompacted    = "uncompacted"     // compaction of a replica fails
-	KindDrained        = "drained"         // a broker is drained
-	KindDecommissioned = "decommissioned"  // a broker is being decommissioned
-	KindNotFinalized   = "not_finalized"   // a notice: features of a new version wait for finalization
+	KindNoQuorum       = "no_quorum"        // no node reaches a leader of the metadata quorum
+	KindIsolated       = "isolated"         // the node that was asked reaches none, but others do
+	KindVoterDown      = "voter_down"       // the quorum's leader does not hear from a voter
+	KindVotersChanging = "voters_changing"  // the quorum does not have its intended voters yet
+	KindUnavailable    = "unavailable"      // a partition has no leader
+	KindDown           = "down"             // a broker is fenced, or unregistered but still a replica
+	KindUnreachable    = "unreachable"      // a broker counts as live but does not answer this client
+	KindDamaged        = "damaged"          // a replica is corrupt and no other one is in sync
+	KindRepairing      = "repairing"        // corrupt replicas are being fetched again
+	KindCatchingUp     = "catching_up"      // replicas of a live broker are out of sync
+	KindCopying        = "copying"          // a reassignment is copying replicas to a broker
+	KindUncompacted    = "uncompacted"      // compaction of a replica fails
+	KindDrained        = "drained"          // a broker is drained
+	KindDecommissioned = "decommissioned"   // a broker is being decommissioned
+	KindOldNode        = "old_node"         // a node runs the cluster from before `ottla cluster recover`
+	KindOldNodeStopped = "old_node_stopped" // a notice: such a node has run, and has stopped
+	KindNotFinalized   = "not_finalized"    // a notice: features of a new version wait for finalization
 )
 
 // Finding is one problem in a cluster, or one operation in progress.
@@ -101,9 +103,10 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 		return nil, err
 	}
 	return slices.Concat(
-		quorum.findings, l.offlinePartitions(), l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
+		quorum.findings, l.runningOldNodes(),
+		l.offlinePartitions(), l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
 		l.unreachableBrokers(), l.corruptReplicas(), copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
-		upgrade,
+		l.stoppedOldNodes(), upgrade,
 	), ctx.Err()
 }
 
@@ -139,7 +142,8 @@ func (l *layout) offlinePartitions() (findings []Finding) {
 		findings = append(findings, Finding{
 			Kind: KindUnavailable, Node: -1, Partitions: []string{p.String()},
 			Message: fmt.Sprintf("%s is offline: it has no leader, so it cannot be written or read. "+
-				"Bring back a replica that has all its records, on %s", p, anyOfNodes(candidates)),
+				"Bring back a replica that has all its records, on %s", p, anyOfNodes(candidates)) +
+				l.offlineSinceRecovery(p),
 		})
 	}
 	return findings
@@ -171,7 +175,11 @@ func (l *layout) downBrokers(q *Quorum) (findings []Finding) {
 			message += fmt.Sprintf(". It is one of the metadata quorum's %d voters", len(q.Voters))
 		}
 		f := Finding{Kind: KindDown, Node: id, Partitions: down[id], Message: message + ". "}
-		findings = append(findings, q.withRebuildAdvice(f))
+		if l.lostInRecovery(id) {
+			findings = append(findings, l.withRecoveryAdvice(f))
+		} else {
+			findings = append(findings, q.withRebuildAdvice(f))
+		}
 	}
 	return findings
 }

@@ -214,7 +214,8 @@ func noQuorum(silent []string) Finding {
 		message += "Not answering: " + Abbreviate(silent) + ". "
 	}
 	message += "Start the stopped controllers on their own data directories, or repair the network between them; " +
-		"the cluster then recovers by itself"
+		"the cluster then recovers by itself. If a majority of the voters is lost for good, stop a surviving " +
+		"controller and run `ottla cluster recover --data DIR` on it"
 	return Finding{Kind: KindNoQuorum, Node: -1, Message: message}
 }
 

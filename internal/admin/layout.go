@@ -24,6 +24,9 @@ import (
 type layout struct {
 	brokers    []brokerState    // sorted by id
 	partitions []partitionState // sorted by topic and index
+
+	clusterID string
+	defaults  map[string]string // the cluster-wide broker configs
 }
 
 type brokerState struct {
@@ -68,7 +71,7 @@ func readLayout(ctx context.Context, r kmsg.Requestor) (*layout, error) {
 	if err != nil {
 		return nil, err
 	}
-	l := &layout{}
+	l := &layout{clusterID: described.ClusterID, defaults: map[string]string{}}
 	for _, b := range described.Brokers {
 		state := brokerState{id: b.NodeID, address: joinHostPort(b.Host, b.Port), live: !b.IsFenced}
 		if b.Rack != nil {
@@ -115,6 +118,7 @@ func (l *layout) readDrains(ctx context.Context, r kmsg.Requestor) error {
 		if c.Value == nil {
 			continue
 		}
+		l.defaults[c.Name] = *c.Value
 		for i := range l.brokers {
 			if b := &l.brokers[i]; slices.Contains(strings.Split(*c.Value, ","), strconv.Itoa(int(b.id))) {
 				b.drained = b.drained || c.Name == drainedConfig

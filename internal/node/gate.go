@@ -3,6 +3,7 @@ package node
 import (
 	"net/netip"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -27,6 +28,8 @@ type gate struct {
 	handlers atomic.Pointer[handlers.Handlers]
 	backend  atomic.Pointer[backend] // nil until admitNodes
 	open     atomic.Bool
+
+	superseded atomic.Bool // a recovered cluster has replaced the node's: clients are shut out again
 }
 
 // backend is what the server's callbacks need besides the handlers.
@@ -52,10 +55,11 @@ func (g *gate) admitsNodes() bool { return g.backend.Load() != nil }
 // Dispatch closes the connection of a caller that is not admitted yet; the caller will retry.
 func (g *gate) Dispatch(c *server.Call) {
 	_, isNode := c.Conn.Peer()
-	open := g.open.Load()
+	open := g.open.Load() && !g.superseded.Load()
 	switch {
 	case c.Key == peer.KeyHello:
 		g.self.NoteHello(c.ClientID)
+		defer g.noteIDExchange(c.Conn, strings.Clone(c.ClientID))
 	case !open && !(isNode && g.admitsNodes()) && !isLogin(c):
 		c.Close(server.ErrStarting)
 		return

@@ -78,8 +78,9 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	n := &Node{settings: *s, configs: &liveConfigs{static: s.Properties}, metrics: newMetrics(), gate: &gate{}}
 	n.failure = newFailure()
 	for _, step := range []func(context.Context) error{
-		n.openAuthorizer, n.openHTTP, n.identify, n.deriveSettings, n.openSecurity, n.listen, n.discover, n.openStore, n.openComponents,
-		n.openHandlers, n.register, n.warnAboutACLs, n.admitClients,
+		n.openAuthorizer, n.openHTTP, n.identify, n.guardRecovery, n.deriveSettings, n.openSecurity, n.listen,
+		n.discover, n.openStore, n.openComponents, n.openHandlers, n.lookForRecovery, n.register, n.warnAboutACLs,
+		n.admitClients,
 	} {
 		err := ctx.Err()
 		if err == nil {

@@ -1,0 +1,68 @@
+package admin
+
+import (
+	"fmt"
+	"slices"
+
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// listedNodes returns one of the lists in which a recovered cluster tracks its old nodes.
+func (l *layout) listedNodes(name string) []protocol.NodeAddress {
+	return protocol.ParseNodeAddresses(l.defaults[name])
+}
+
+// lostInRecovery reports whether `ottla cluster recover` has unregistered a node that has not rejoined.
+func (l *layout) lostInRecovery(id int32) bool {
+	return l.broker(id) == nil && slices.ContainsFunc(l.listedNodes(config.LostNodes),
+		func(n protocol.NodeAddress) bool { return int32(n.ID) == id })
+}
+
+// rejoinCommand is what moves a surviving node into the recovered cluster.
+func (l *layout) rejoinCommand() string {
+	return "`ottla cluster recover --data DIR --join HOST:PORT --cluster-id " + l.clusterID + "`"
+}
+
+// withRecoveryAdvice completes the finding about a node that is lostInRecovery.
+func (l *layout) withRecoveryAdvice(f Finding) Finding {
+	f.Message += "It was lost in a recovery. Start an empty node with --join, which takes over its replicas. " +
+		"If it still has its data, stop it, run " + l.rejoinCommand() + " and start it"
+	return f
+}
+
+// offlineSinceRecovery continues the finding about an offline partition that has replicas on lost nodes.
+func (l *layout) offlineSinceRecovery(p *partitionState) string {
+	if !slices.ContainsFunc(p.replicas, l.lostInRecovery) {
+		return ""
+	}
+	if !slices.ContainsFunc(p.replicas, l.isLive) {
+		return ". If those nodes are lost for good, delete the topic and create it again"
+	}
+	return fmt.Sprintf(". To go on with a replica that may lack records, run "+
+		"`ottla config set topic/%s unclean.leader.election.enable=true`", p.Topic)
+}
+
+// runningOldNodes reports nodes that run a second cluster beside the recovered one.
+func (l *layout) runningOldNodes() (findings []Finding) {
+	for _, n := range l.listedNodes(config.RunningOldNodes) {
+		findings = append(findings, Finding{Kind: KindOldNode, Node: int32(n.ID), Message: fmt.Sprintf(
+			"old node %d is running at %s with the cluster from before the recovery, or with a separate recovery of "+
+				"it. This is a second cluster: records that clients write to it do not reach this one. Stop that "+
+				"node. Then empty its data directory, or keep its partitions with %s",
+			n.ID, n.Address, l.rejoinCommand())})
+	}
+	return findings
+}
+
+// stoppedOldNodes reports old nodes that have come back and are gone again.
+func (l *layout) stoppedOldNodes() (findings []Finding) {
+	for _, n := range l.listedNodes(config.StoppedOldNodes) {
+		findings = append(findings, Finding{Kind: KindOldNodeStopped, Node: int32(n.ID), Notice: true,
+			Message: fmt.Sprintf("old node %d came back at %s with the cluster from before the recovery, and has "+
+				"stopped or is out of reach. Records that clients wrote to it meanwhile are not in this cluster. "+
+				"Empty its data directory, or keep its partitions with %s. `ottla config unset cluster %s` removes "+
+				"this notice", n.ID, n.Address, l.rejoinCommand(), config.StoppedOldNodes)})
+	}
+	return findings
+}

@@ -1,0 +1,54 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"sync"
+
+	"ottla/controller/recovery"
+	"ottla/log/checkpoint"
+	"ottla/protocol"
+	"ottla/protocol/server"
+)
+
+// guardRecovery refuses directories that a recovery has left behind or has not finished, and has the
+// node stop for good when it learns that a recovered cluster has replaced its own.
+func (n *Node) guardRecovery(context.Context) error {
+	if err := recovery.CheckStart(n.FS, n.dirs, n.clusterID); err != nil {
+		return err
+	}
+	disk, dirs, gate, failure, logger := n.FS, n.dirs, n.gate, n.failure, n.Logger
+	var once sync.Once
+	n.self.OnSuperseded(func(by checkpoint.Successor) {
+		once.Do(func() {
+			gate.superseded.Store(true)
+			reason := recovery.SupersededError(dirs, by)
+			logger.Error("stopping: a recovered cluster has replaced this node's", "cluster", by.ClusterID,
+				"address", by.Address)
+			// The mark keeps the node from starting while the recovered cluster is out of reach.
+			failure.Report(errors.Join(reason, checkpoint.WriteSuperseded(disk, dirs[0], by)))
+		})
+	})
+	return nil
+}
+
+// lookForRecovery checks that the node's cluster has not been replaced. In a recovered cluster it also
+// starts the watch for old nodes.
+func (n *Node) lookForRecovery(ctx context.Context) error {
+	n.member.LookForRecovery(ctx, n.startServing)
+	if n.gate.superseded.Load() {
+		<-n.failure.Done()
+		return errors.New("the node cannot start") // Start adds the failure
+	}
+	if _, recovered := protocol.ParseLineage(n.clusterID); recovered {
+		n.run("old nodes", n.member.WatchOldNodes)
+	}
+	return nil
+}
+
+// noteIDExchange must follow each step of a Hello.
+func (g *gate) noteIDExchange(c *server.Conn, clientID string) {
+	if from, proved := c.Peer(); proved {
+		g.self.NoteIDExchange(from, clientID)
+	}
+}
