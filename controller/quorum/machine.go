@@ -413,6 +413,8 @@ func (q *Machine) decideWaiting() {
 		return
 	case !q.mayDecide() || q.ending():
 		return
+	case q.node.BasicStatus().LeadTransferee != raft.None:
+		return // raft drops proposals during a transfer, and the driver would resubmit them in a loop
 	}
 	q.found()
 	q.fenceExpired()
