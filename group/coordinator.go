@@ -127,6 +127,10 @@ func (c *Coordinator) Submit(client protocol.Client, req kmsg.Request, done func
 		c.join(client, req, done)
 	case *kmsg.HeartbeatRequest:
 		c.heartbeat(req, done)
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		c.streamsHeartbeat(client, req, done)
+	case *kmsg.StreamsGroupDescribeRequest:
+		c.describeStreams(req, done)
 	case *kmsg.LeaveGroupRequest:
 		c.leave(req, done)
 	case *kmsg.SyncGroupRequest:

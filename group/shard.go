@@ -10,6 +10,7 @@ import (
 	"ottla/group/kind"
 	"ottla/group/offsets"
 	"ottla/group/runtime"
+	"ottla/group/streams"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -24,8 +25,9 @@ type Shard struct {
 	logger   *slog.Logger
 	offsets  *offsets.Store
 
-	types  []kind.Groups // all of the following
-	groups *classic.Groups
+	types   []kind.Groups // all of the following
+	groups  *classic.Groups
+	streams *streams.Groups
 
 	loadedAt  time.Time         // zero while the log is replayed
 	skipped   map[int16]skipped // by record type, until the load ends

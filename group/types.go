@@ -12,13 +12,16 @@ import (
 	"ottla/group/classic"
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/group/streams"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
 
 // addTypes creates the shard's group types. Classic comes first.
-func (s *Shard) addTypes(_ Options, _ *timeline.Timeline) {
+func (s *Shard) addTypes(o Options, t *timeline.Timeline) {
 	s.types = []kind.Groups{classic.Kind{Groups: s.groups, HasOffsets: s.offsets.Has}}
+	s.streams = streams.New(t, o.Cluster)
+	s.types = append(s.types, s.streams)
 }
 
 // typeOf returns the type that has the group. A group that does not exist counts as classic, because

@@ -1,6 +1,9 @@
 package decide
 
-import "ottla/controller/record"
+import (
+	"ottla/controller/record"
+	"ottla/protocol"
+)
 
 // dependentFeature is a level of a Kafka feature that needs a level of ottla.metadata.
 type dependentFeature struct {
@@ -16,4 +19,5 @@ type dependentFeature struct {
 // Add a row only when the whole feature works, because clients change their behaviour when they see it.
 var dependentFeatures = []dependentFeature{
 	{record.Transactions, record.MaxTransactions, record.LevelOfTransactions},
+	{protocol.StreamsFeature, 1, record.LevelOfGroupConfigs},
 }

@@ -125,6 +125,11 @@ func (c *cluster) expectChangesRead(admin *kadm.Client, d *config.Definition, la
 func (c *cluster) exercise(admin *kadm.Client, d *config.Definition) {
 	c.lying(0, "/data", "t")
 	c.nodes[0].ask(c.t, kmsg.NewPtrDescribeTopicPartitionsRequest(), 0)
+	if strings.HasPrefix(d.Name, "group.streams.") {
+		for _, group := range []string{"s0", "s1", "s2"} { // so that each broker coordinates one
+			c.streamsHeartbeat(streamsJoin(group, "m", "t"))
+		}
+	}
 	if d.Name != "replica.alter.log.dirs.io.max.bytes.per.second" {
 		return
 	}

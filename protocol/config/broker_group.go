@@ -17,7 +17,7 @@ var groupRows = []row{
 		"Threads for the coordinator's background work, such as matching regular expressions with topics."},
 	{"group.coordinator.cached.buffer.max.bytes", Int, "1048588", ClusterWide, inert, atLeast(524288),
 		"Largest write buffer that the group coordinator keeps for the next write."},
-	{"group.coordinator.rebalance.protocols", List, "classic,consumer,streams", ReadOnly, inert, filledListOf("consumer", "classic", "share", "streams"),
+	{"group.coordinator.rebalance.protocols", List, "classic,consumer,streams", ReadOnly, applied, filledListOf("consumer", "classic", "share", "streams"),
 		"Kinds of groups that the broker offers."},
 	{"group.coordinator.threads", Int, "4", ReadOnly, inert, atLeast(1),
 		"Threads of the group coordinator. In ottla, each shard has one goroutine."},

@@ -290,7 +290,7 @@ func TestIncrementalAlterConfigs(t *testing.T) {
 		}
 		invalid := kerr.InvalidRequest.Code
 		expect(t, codesOf(ask[*kmsg.IncrementalAlterConfigsResponse](c, v, req).Resources, name), map[string]int16{
-			"t": 0, "denied": kerr.TopicAuthorizationFailed.Code, "twice": invalid, "twice again": invalid, "": 0, "1": invalid, "m": invalid, "g": invalid, "x": invalid})
+			"t": 0, "denied": kerr.TopicAuthorizationFailed.Code, "twice": invalid, "twice again": invalid, "": 0, "1": invalid, "m": 0, "g": 0, "x": invalid})
 		b.authorizer.deny(protocol.OpAlterConfigs, protocol.ResourceCluster, protocol.Cluster.Name)
 		req.Resources = req.Resources[4:5]
 		expect(t, codesOf(ask[*kmsg.IncrementalAlterConfigsResponse](c, v, req).Resources, name), map[string]int16{"": kerr.ClusterAuthorizationFailed.Code})

@@ -24,6 +24,9 @@ func newBrokerFor(t testing.TB, r *row) *broker {
 	if r.needs != nil && !r.needs(&b.Options) {
 		b.transacts()
 	}
+	if r.key == 88 || r.key == 89 {
+		b.enableStreams()
+	}
 	return b
 }
 

@@ -28,6 +28,11 @@ func populatedGroup(key, version int16) kmsg.Request {
 		g.Group, g.Topics = "g", []kmsg.OffsetFetchRequestGroupTopic{{Topic: name, TopicID: id, Partitions: []int32{0}}}
 		req.Groups = append(req.Groups, g)
 		return req
+	case *kmsg.StreamsGroupHeartbeatRequest:
+		return streamsJoin(name)
+	case *kmsg.StreamsGroupDescribeRequest:
+		req.Groups = []string{"g"}
+		return req
 	case *kmsg.FindCoordinatorRequest:
 		req.CoordinatorKey, req.CoordinatorKeys = "g", []string{"g"}
 		return req

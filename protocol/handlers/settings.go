@@ -2,6 +2,7 @@ package handlers
 
 import (
 	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,6 +20,7 @@ type limits struct {
 	deleteTopics        bool
 	partitionsPerAnswer int // max.request.partition.size.limit
 	verifyTransactions  bool
+	streamsGroups       bool // group.coordinator.rebalance.protocols has streams
 }
 
 func (h *Handlers) limitsOf(img *image.Image) *limits {
@@ -33,6 +35,7 @@ func (h *Handlers) limitsOf(img *image.Image) *limits {
 		deleteTopics:        v.Bool("delete.topic.enable"),
 		partitionsPerAnswer: int(v.Int("max.request.partition.size.limit")),
 		verifyTransactions:  v.Bool("transaction.partition.verification.enable"),
+		streamsGroups:       slices.Contains(v.List("group.coordinator.rebalance.protocols"), "streams"),
 	}
 	h.limits.Store(l) // two callers at once make the same value: harmless
 	return l

@@ -103,6 +103,10 @@ func table() []row {
 		api(upTo(0, 0), everywhere, metadataFrame, now, asks(onTopic(protocol.OpDescribe)), describeTopicPartitions).when(hasBroker),
 		api(upTo(0, 1), everywhere, firstFrame, later, asks(onCluster(protocol.OpAlter)), addRaftVoter),
 		api(upTo(0, 0), everywhere, firstFrame, later, asks(onCluster(protocol.OpAlter)), removeRaftVoter),
+		api(upTo(0, 1), everywhere, adminFrame, later, asks(onGroup(protocol.OpRead), onTopic(protocol.OpDescribe),
+			optional(onCluster(protocol.OpCreate)), onTopic(protocol.OpCreate)), streamsGroupHeartbeat()).when(hasGroups),
+		api(upTo(0, 1), everywhere, adminFrame, later,
+			asks(onGroup(protocol.OpDescribe), onTopic(protocol.OpDescribe)), streamsGroupDescribe).when(hasGroups),
 		api(upTo(0, 0), everywhere, firstFrame, later, asks(onCluster(protocol.OpAlter)), unregisterController),
 	}
 }

@@ -1,0 +1,95 @@
+package group
+
+import (
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/group/runtime"
+	"ottla/group/streams"
+	"ottla/protocol"
+)
+
+// streamsHeartbeat answers a StreamsGroupHeartbeat with a *streams.Response, once the state that the
+// response shows is committed.
+func (c *Coordinator) streamsHeartbeat(
+	client protocol.Client, req *kmsg.StreamsGroupHeartbeatRequest, done func(kmsg.Response),
+) {
+	refuse := func(err error) { done(streams.Refusal(req, err)) }
+	if err := streams.Validate(req); err != nil {
+		refuse(err)
+		return
+	}
+	write := c.write
+	if req.MemberEpoch > 0 && req.ActiveTasks == nil { // most likely it changes nothing
+		write = c.writeLater
+	}
+	write(req.Group, func(s *Shard, now time.Time) runtime.Effects {
+		resp, e, err := s.streamsHeartbeat(now, client, req)
+		if err != nil {
+			resp = streams.Refusal(req, err)
+		}
+		return translated(both(e, runtime.Effects{Ordered: true, Committed: func() { done(resp) }, Failed: refuse}))
+	}, refuse)
+}
+
+// streamsHeartbeat lets a join replace an empty classic group. The committed offsets belong to the
+// group id and not to a type, so they stay.
+func (s *Shard) streamsHeartbeat(
+	now time.Time, client protocol.Client, req *kmsg.StreamsGroupHeartbeatRequest,
+) (*streams.Response, runtime.Effects, error) {
+	var vacated []runtime.Record
+	if t := s.typeOf(req.Group); t != s.streams && t.Has(req.Group) {
+		ok := false
+		// A streams group behind a classic one is about to be deleted: see findShadowed.
+		if req.MemberEpoch == 0 && !s.streams.Has(req.Group) {
+			vacated, ok = s.vacate(req.Group)
+		}
+		if !ok {
+			return nil, runtime.Effects{}, protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a streams group.", req.Group)
+		}
+	}
+	resp, e, err := s.streams.Heartbeat(now, client, req)
+	if err == nil {
+		e.Records = append(vacated, e.Records...)
+	}
+	return resp, e, err
+}
+
+// topologyNotStored is the answer to a request for a topology's description (KIP-1331), which needs a
+// plug-in in Kafka.
+const topologyNotStored = 1
+
+// describeStreams answers a StreamsGroupDescribe. Each group has its own error.
+func (c *Coordinator) describeStreams(req *kmsg.StreamsGroupDescribeRequest, done func(kmsg.Response)) {
+	resp := req.ResponseKind().(*kmsg.StreamsGroupDescribeResponse)
+	resp.Groups = make([]kmsg.StreamsGroupDescribeResponseGroup, len(req.Groups))
+	whole := gather(len(req.Groups), func() { done(resp) })
+	for n, id := range req.Groups {
+		refuse := func(err error) {
+			g := kmsg.NewStreamsGroupDescribeResponseGroup()
+			if g.Group, g.ErrorCode = id, protocol.ErrorCode(err); g.ErrorCode == kerr.GroupIDNotFound.Code {
+				g.ErrorMessage = protocol.ErrorMessage(err)
+			}
+			resp.Groups[n] = g
+			whole()
+		}
+		if id == "" {
+			refuse(kerr.InvalidGroupID)
+			continue
+		}
+		c.read(id, func(s *Shard, committed protocol.Offset, _ time.Time) {
+			g, ok := s.streams.Describe(committed, id)
+			if !ok {
+				refuse(s.notOfType(committed, id, streams.GroupType))
+				return
+			}
+			if req.IncludeTopologyDescription {
+				g.TopologyDescriptionStatus = topologyNotStored
+			}
+			resp.Groups[n] = g
+			whole()
+		}, refuse)
+	}
+}
