@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"net/netip"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -51,12 +52,28 @@ type shell struct {
 // wrapper stands for ottla on the PATH. It moves the default addresses of `serve`; a flag of the
 // manual comes later on the command line, and so wins.
 const wrapper = `#!/bin/sh
-if [ "$1" = serve ]; then shift; set -- serve --listen 127.0.0.1:9092 --http 127.0.0.1:9080 "$@"; fi
+if [ "$1" = serve ] && [ "$2" != --config ]; then shift; set -- serve --listen 127.0.0.1:9092 --http 127.0.0.1:9080 "$@"; fi
 exec "$OTTLA_BINARY" "$@"
 `
 
 // takenPorts keeps the shells of parallel tests apart.
 var takenPorts sync.Map
+
+// takePorts returns a free port whose successor is free too, because a secured node uses both.
+func takePorts(t *testing.T) uint16 {
+	for {
+		address, err := process.FreeAddress()
+		must(t, err)
+		port := netip.MustParseAddrPort(address).Port()
+		if _, taken := takenPorts.LoadOrStore(port/2, true); taken || port%2 != 0 {
+			continue
+		}
+		if next, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port+1)); err == nil {
+			must(t, next.Close())
+			return port
+		}
+	}
+}
 
 // newShell also makes the test parallel, because these tests mostly wait.
 func newShell(t *testing.T) *shell {
@@ -64,14 +81,8 @@ func newShell(t *testing.T) *shell {
 	path, err := binary()
 	must(t, err)
 	var pairs []string
-	for manual := []string{"9092", "9192", "9292", "9080", "9180", "9280"}; len(manual) > 0; {
-		address, err := process.FreeAddress()
-		must(t, err)
-		_, port, err := net.SplitHostPort(address)
-		must(t, err)
-		if _, taken := takenPorts.LoadOrStore(port, true); !taken {
-			pairs, manual = append(pairs, ":"+manual[0], ":"+port), manual[1:]
-		}
+	for _, manual := range []string{"9092", "9192", "9292", "9080", "9180", "9280"} {
+		pairs = append(pairs, ":"+manual, fmt.Sprint(":", takePorts(t)))
 	}
 	s := &shell{dir: t.TempDir(), ports: strings.NewReplacer(pairs...)}
 	bin := t.TempDir()

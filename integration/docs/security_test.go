@@ -1,0 +1,16 @@
+package docs
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestSecurityFromNothingToThreeNodes(t *testing.T) {
+	s := newShell(t)
+	runSections(t, s, "docs/security.md", "Create the cluster", "Add a user", "Keep it running")
+	for _, node := range []string{"1", "2", "3"} {
+		if log := s.run(t, "cat node-"+node+".log"); strings.Contains(log, "level=ERROR") {
+			t.Errorf("node %s logged an error:\n%s", node, log)
+		}
+	}
+}
