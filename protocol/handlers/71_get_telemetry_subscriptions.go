@@ -5,14 +5,12 @@ package handlers
 // Differs from Apache Kafka: the key is always advertised. Kafka needs a metrics reporter plug-in.
 
 import (
-	"net/netip"
-
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol/telemetry"
 )
 
-func hasTelemetry(o *Options) bool { return o.Telemetry != nil }
+func hasTelemetry(o *Options) bool { return o.Telemetry != nil && hasBroker(o) }
 
 func getTelemetrySubscriptions(r *request, req *kmsg.GetTelemetrySubscriptionsRequest) kmsg.Response {
 	resp := kmsg.NewPtrGetTelemetrySubscriptionsResponse()
@@ -30,10 +28,6 @@ func getTelemetrySubscriptions(r *request, req *kmsg.GetTelemetrySubscriptionsRe
 func (r *request) telemetryClient() telemetry.Client {
 	c := telemetry.Client{Principal: r.principal(), ID: r.call.ClientID}
 	c.Software, c.Version = r.call.Conn.Software()
-	var port uint16
-	if remote, err := netip.ParseAddrPort(r.call.Conn.RemoteAddr().String()); err == nil { // not so on a pipe
-		port = remote.Port()
-	}
-	c.Address = netip.AddrPortFrom(r.call.Conn.IP(), port)
+	c.Address = remoteAddrPort(r.call.Conn)
 	return c
 }

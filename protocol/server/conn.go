@@ -110,8 +110,13 @@ func (c *Conn) ID() uint64 { return c.id }
 // Listener is the name of the listener that accepted the connection.
 func (c *Conn) Listener() string { return c.listener }
 
-// RemoteAddr is the client's address.
-func (c *Conn) RemoteAddr() net.Addr { return c.nc.RemoteAddr() }
+// RemoteAddr is the client's address, or nil for the zero Conn.
+func (c *Conn) RemoteAddr() net.Addr {
+	if c.nc == nil {
+		return nil
+	}
+	return c.nc.RemoteAddr()
+}
 
 // IP is the client's address without the port; the zero Addr where the network has none.
 func (c *Conn) IP() netip.Addr { return c.ip }
