@@ -25,7 +25,7 @@ func (f fetch) run(ctx context.Context, b broker, topic string) (work, error) {
 	var did work
 	var buf []byte
 	for range f.passes {
-		conn, err := dial(ctx, b.address)
+		conn, err := b.connect(ctx)
 		if err != nil {
 			return did, err
 		}

@@ -93,7 +93,7 @@ func compare(ctx context.Context) (err error) {
 	return nil
 }
 
-// brokers are the processes that consecutive workloads share: either one node of each broker, or
+// brokers are the processes that consecutive workloads share: either single nodes, or
 // a three-node cluster of each. The other kind is stopped, so that it takes no CPU time.
 type brokers struct {
 	single   *peers
@@ -102,15 +102,20 @@ type brokers struct {
 
 // prepare starts what w needs, unless it is running.
 func (b *brokers) prepare(ctx context.Context, w workload) (err error) {
-	if w.replicated == nil && b.single != nil || w.replicated != nil && b.testbeds != nil {
+	if w.replicated == nil && b.single != nil {
+		return b.single.prepare(ctx, w)
+	}
+	if w.replicated != nil && b.testbeds != nil {
 		return nil
 	}
 	if err := b.stop(); err != nil {
 		return err
 	}
 	if w.replicated == nil {
-		b.single, err = startPeers(ctx)
-		return err
+		if b.single, err = newPeers(); err != nil {
+			return err
+		}
+		return b.single.prepare(ctx, w)
 	}
 	b.testbeds = map[brokerKind]*testbed{}
 	for _, v := range w.measured() {
@@ -156,7 +161,7 @@ func (b *brokers) runRound(ctx context.Context, w workload, to *report) (err err
 		if w.replicated != nil {
 			m, err = b.testbeds[v.broker].measure(ctx, w)
 		} else {
-			m, err = measure(ctx, b.single.of(v.broker), w, v)
+			m, err = measure(ctx, b.single.running[v.broker], w, v)
 		}
 		if err != nil {
 			return fmt.Errorf("%s on %s: %w", w.name, v.name, err)

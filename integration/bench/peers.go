@@ -18,81 +18,115 @@ import (
 type broker struct {
 	*process.Process
 	address string
+	tls     *tlsListener // nil: the load is plaintext
 }
 
-// peers are the two that are compared.
+// peers are the single nodes that are compared. Each starts when a workload first needs it.
 type peers struct {
-	dir          string
-	kafka, ottla broker
+	dir     string
+	running map[brokerKind]broker
 }
 
-// startPeers starts both over empty folders.
-func startPeers(ctx context.Context) (_ *peers, err error) {
-	p := &peers{}
-	if p.dir, err = os.MkdirTemp("", "ottla-bench"); err != nil {
+func newPeers() (*peers, error) {
+	dir, err := os.MkdirTemp("", "ottla-bench")
+	if err != nil {
 		return nil, err
 	}
-	defer func() {
-		if err != nil {
-			p.stop()
-		}
-	}()
+	return &peers{dir: dir, running: map[brokerKind]broker{}}, nil
+}
+
+// prepare starts the nodes that w needs and that are not running, over empty directories.
+func (p *peers) prepare(ctx context.Context, w workload) error {
 	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
-	if !*alone {
-		if p.kafka, err = serveKafka(ctx, p.dir); err != nil {
-			return nil, err
+	for _, v := range w.measured() {
+		if _, ok := p.running[v.broker]; ok {
+			continue
+		}
+		b, err := p.start(ctx, v.broker)
+		p.running[v.broker] = b // even after an error, so that stop ends it
+		if err != nil {
+			return fmt.Errorf("%s: %w", v.name, err)
 		}
 	}
-	address, err := process.FreeAddress()
-	if err != nil {
-		return nil, err
-	}
-	began := time.Now()
-	if p.ottla, err = serve(ctx, cmp.Or(*data, filepath.Join(p.dir, "ottla")), address, *operators); err != nil {
-		return nil, err
-	}
-	ready := time.Since(began)
-	u, err := usageOf(p.ottla)
-	if err != nil {
-		return nil, err
-	}
-	fmt.Printf("ottla: listening after %.0f ms (polled every 20 ms), idle memory %.1f MB\n", ready.Seconds()*1000, u.rssMB)
-	return p, nil
+	return nil
 }
 
-func serveKafka(ctx context.Context, dir string) (broker, error) {
+func (p *peers) start(ctx context.Context, kind brokerKind) (broker, error) {
+	dir, err := os.MkdirTemp(p.dir, "")
+	if err != nil {
+		return broker{}, err
+	}
+	var secured *tlsListener
+	if kind == ottlaWithTLS || kind == kafkaWithTLS {
+		if secured, err = newTLSListener(dir); err != nil {
+			return broker{}, err
+		}
+	}
+	if kind.isKafka() {
+		return serveKafka(ctx, dir, secured)
+	}
+	address, err := process.FreeAddress()
+	switch {
+	case err != nil:
+		return broker{}, err
+	case kind == ottlaWithTLS:
+		return serveTLS(ctx, dir, address, secured)
+	case kind == ottlaWithACLs:
+		return serveWithACLs(ctx, dir, address)
+	}
+	began := time.Now()
+	b, err := serve(ctx, cmp.Or(*data, filepath.Join(dir, "data")), address, *operators)
+	if err != nil {
+		return b, err
+	}
+	ready := time.Since(began)
+	u, err := usageOf(b)
+	if err == nil {
+		fmt.Printf("ottla: listening after %.0f ms (polled every 20 ms), idle memory %.1f MB\n",
+			ready.Seconds()*1000, u.rssMB)
+	}
+	return b, err
+}
+
+func serveKafka(ctx context.Context, dir string, secured *tlsListener) (broker, error) {
 	libs, err := kafka.Fetch(ctx)
 	if err != nil {
 		return broker{}, err
 	}
-	k, err := libs.Start(ctx, dir, kafka.Options{Nodes: 1})
+	o := kafka.Options{Nodes: 1}
+	if secured != nil {
+		o.Listener, o.Properties = "SSL://"+secured.address, secured.properties
+	}
+	k, err := libs.Start(ctx, dir, o)
 	if err != nil {
 		return broker{}, err
 	}
-	return broker{k.Brokers[0].Process, k.Brokers[0].Address}, nil
+	return broker{Process: k.Brokers[0].Process, address: k.Brokers[0].Address, tls: secured}, nil
 }
 
-// serve starts ottla over a data folder. Groups do not wait for their first members (both brokers do, for 3 s, as they come): Apache Kafka is set so, too.
+// serve starts ottla with one listener.
 func serve(ctx context.Context, data, address, http string, more ...string) (broker, error) {
-	args := []string{"serve", "--data", data, "--listen", address, "--http", http, "--set", "group.initial.rebalance.delay.ms=0", "--set", "ottla.pprof=true"}
-	p, err := process.Start(ctx, exec.Command(*server, append(args, more...)...), address)
-	return broker{p, address}, err
+	return launch(ctx, data, address, http, append([]string{"--listen", address}, more...)...)
 }
 
-func (p *peers) of(k brokerKind) broker {
-	if k == apacheKafka {
-		return p.kafka
+// launch starts ottla and waits until address is open. Groups do not wait for more members before
+// their first rebalance, and Apache Kafka has the same setting.
+func launch(ctx context.Context, data, address, http string, more ...string) (broker, error) {
+	args := []string{
+		"serve", "--data", data, "--http", http,
+		"--set", "group.initial.rebalance.delay.ms=0", "--set", "ottla.pprof=true",
 	}
-	return p.ottla
+	p, err := process.Start(ctx, exec.Command(*server, append(args, more...)...), address)
+	return broker{Process: p, address: address}, err
 }
 
-// stop ends both and removes their data.
+// stop ends the nodes and removes their data.
 func (p *peers) stop() {
 	ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
 	defer cancel()
 	var errs []error
-	for _, b := range []broker{p.kafka, p.ottla} {
+	for _, b := range p.running {
 		if b.Process != nil {
 			errs = append(errs, b.Stop(ctx))
 		}

@@ -39,7 +39,7 @@ func (p produce) run(ctx context.Context, b broker, topic string) (work, error) 
 	g, ctx := errgroup.WithContext(ctx)
 	for i := range p.conns {
 		g.Go(func() error {
-			conn, err := dial(ctx, b.address)
+			conn, err := b.connect(ctx)
 			if err != nil {
 				return err
 			}

@@ -71,14 +71,14 @@ func (r *report) printWorkload(to io.Writer, w workload) {
 		held := middle(ottlaDefault, memoryOf)
 		fmt.Fprintf(to, "  %s: %.0f MB%s\n", ottlaDefault.name, held, verdict(held, w.goalMB))
 	}
-	if *alone {
-		return
-	}
 	name, of := "CPU", cpuOf
 	if w.compared != "" {
 		name, of = w.compared, figureNamed(w.compared)
 	}
 	for _, c := range w.comparisons {
+		if *alone && c.theirs.broker.isKafka() {
+			continue
+		}
 		ratio := middle(c.ours, of) / middle(c.theirs, of)
 		fmt.Fprintf(to, "  %s / %s (%s): %.3f%s\n", c.ours.name, c.theirs.name, name, ratio, verdict(ratio, c.goal))
 	}

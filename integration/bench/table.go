@@ -6,7 +6,9 @@ import (
 )
 
 // workloads are all workloads, in the order in which they run by default.
-var workloads = slices.Concat(recordWorkloads, topicAndGroupWorkloads, ownClusterWorkloads, replicatedWorkloads)
+var workloads = slices.Concat(
+	recordWorkloads, topicAndGroupWorkloads, securityWorkloads, ownClusterWorkloads, replicatedWorkloads,
+)
 
 var (
 	bothDefaults = []variant{kafkaDefault, ottlaDefault}

@@ -93,9 +93,10 @@ func (t *testbed) startKafka(ctx context.Context) error {
 	for _, b := range c.Brokers {
 		start := func(ctx context.Context) (broker, error) {
 			err := b.Restart(ctx)
-			return broker{b.Process, b.Address}, err
+			return broker{Process: b.Process, address: b.Address}, err
 		}
-		t.nodes = append(t.nodes, &testbedNode{broker: broker{b.Process, b.Address}, start: start})
+		running := broker{Process: b.Process, address: b.Address}
+		t.nodes = append(t.nodes, &testbedNode{broker: running, start: start})
 	}
 	t.remove = func() error {
 		c.Kill() // the data is thrown away, so a controlled shutdown would only take time

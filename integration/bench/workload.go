@@ -16,7 +16,12 @@ type brokerKind int
 const (
 	ottla brokerKind = iota
 	apacheKafka
+	ottlaWithTLS
+	kafkaWithTLS
+	ottlaWithACLs
 )
+
+func (k brokerKind) isKafka() bool { return k == apacheKafka || k == kafkaWithTLS }
 
 // variant is a broker with the topic configuration that it is measured with.
 type variant struct {
@@ -78,7 +83,7 @@ func (w *workload) measured() []variant {
 	if !*alone {
 		return w.variants
 	}
-	return slices.DeleteFunc(slices.Clone(w.variants), func(v variant) bool { return v.broker == apacheKafka })
+	return slices.DeleteFunc(slices.Clone(w.variants), func(v variant) bool { return v.broker.isKafka() })
 }
 
 // work is what a run did.

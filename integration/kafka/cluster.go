@@ -22,6 +22,10 @@ type Options struct {
 	Two bool
 	// Replicated clusters of three live on when a node stops: internal topics have three replicas, and other nodes soon lead.
 	Replicated bool
+	// Listener is one more listener of a single node, such as "SSL://127.0.0.1:9093".
+	Listener string
+	// Properties are more lines for each node's server.properties.
+	Properties []string
 }
 
 // Cluster is nodes that are broker and controller each, voters of a dynamic quorum from its first moment on.
@@ -162,14 +166,17 @@ func (b *Broker) settings() string {
 	for _, v := range b.cluster.Brokers {
 		controllers = append(controllers, v.Controller)
 	}
+	listeners := strings.TrimSuffix("PLAINTEXT://"+b.Address+",CONTROLLER://"+b.Controller+","+b.cluster.o.Listener, ",")
 	own := fmt.Sprintf(`process.roles=broker,controller
 node.id=%d
 controller.quorum.bootstrap.servers=%s
 controller.listener.names=CONTROLLER
-listeners=PLAINTEXT://%s,CONTROLLER://%s
-advertised.listeners=PLAINTEXT://%[3]s,CONTROLLER://%[4]s
-log.dirs=%[5]s
-`, b.id, strings.Join(controllers, ","), b.Address, b.Controller, strings.TrimSuffix(b.Data+","+b.More, ","))
+listeners=%s
+advertised.listeners=%[3]s
+log.dirs=%[4]s
+%s
+`, b.id, strings.Join(controllers, ","), listeners, strings.TrimSuffix(b.Data+","+b.More, ","),
+		strings.Join(b.cluster.o.Properties, "\n"))
 	if b.cluster.o.Replicated {
 		return own
 	}
