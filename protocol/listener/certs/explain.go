@@ -35,6 +35,9 @@ func explain(cause error, format string, args ...any) error {
 // ExplainClientFailure rewords the error of a handshake that this side accepted, as one line that
 // names the cause and the setting to check.
 func ExplainClientFailure(err error) error {
+	if errors.As(err, new(*explained)) {
+		return err
+	}
 	if rejected := (*tls.CertificateVerificationError)(nil); errors.As(err, &rejected) {
 		return explainCertificate("client", rejected)
 	}
