@@ -22,6 +22,7 @@ type httpServer struct {
 	obstacle atomic.Pointer[func() string] // returns why a serving node is not ready, or ""
 	listener net.Listener
 	mux      *http.ServeMux
+	guard    *httpGuard // nil if the routes are open to everyone; see http_security.go
 	server   http.Server
 }
 

@@ -34,6 +34,7 @@ func (n *Node) openHTTP(ctx context.Context) (err error) {
 	if n.http, err = listenHTTP(ctx, n.HTTP, n.metrics.handler(), n.static().Bool("ottla.pprof"), n.FS); err != nil {
 		return err
 	}
+	n.guardHTTP()
 	n.run("http", n.http.run)
 	return nil
 }

@@ -1,0 +1,116 @@
+package node
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"ottla/protocol/listener"
+	"ottla/protocol/listener/certs"
+)
+
+const (
+	httpSecurityKey       = "ottla.http.security"
+	httpListenerKey       = "ottla.http.tls.listener.name"
+	httpPlaintextLoginKey = "ottla.http.plaintext.login"
+)
+
+// guardHTTP closes all routes but the health checks if they need a login. It runs before the HTTP
+// server does. admitHTTPUsers opens them to the users.
+func (n *Node) guardHTTP() {
+	h, v := n.http, n.static()
+	address, _ := h.listener.Addr().(*net.TCPAddr)
+	exposed := n.secured() && (address == nil || !address.IP.IsLoopback())
+	switch mode := v.String(httpSecurityKey); {
+	case mode == "off" && exposed:
+		n.Logger.Warn("the HTTP address serves everyone without a login, because "+httpSecurityKey+" is off",
+			"address", h.listener.Addr().String())
+		return
+	case mode != "on" && !exposed:
+		return
+	}
+	h.guard = &httpGuard{mux: h.mux, plaintextLogin: v.Bool(httpPlaintextLoginKey)}
+	h.listener = &dualListener{
+		Listener: h.listener, failed: h.guard.handshakeFailed,
+		config: &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: h.guard.configFor},
+	}
+	h.server.Handler, h.server.ConnContext, h.server.MaxHeaderBytes = h.guard, withConn, maxGuardedHeader
+}
+
+// maxGuardedHeader bounds what a client can send before it has logged in, as on a SASL listener.
+const maxGuardedHeader = 64 << 10
+
+// admitHTTPUsers gives the guard the certificate, users and ACLs of the Kafka listeners. If no user
+// can log in, the start continues, because a file written for Kafka says nothing about HTTP.
+func (n *Node) admitHTTPUsers(context.Context) error {
+	if n.http == nil || n.http.guard == nil {
+		return nil
+	}
+	users := &httpUsers{logins: n.security.logins, authorizer: n.authorizer, audit: n.audit}
+	route, err := n.httpRoute()
+	if err != nil {
+		return err
+	}
+	lookup, certificateUsers := route.Lookup(n.Properties), namesUsersByCertificate(route, n.Properties)
+	users.store, err = certs.NewServer(certs.Options{
+		Name: httpListenerName, Logger: n.Logger, Metrics: n.metrics.certificates(),
+		Lookup: func(name string) (string, bool) {
+			if name == clientAuthKey { // a certificate is never required: probes and passwords come without
+				return "requested", certificateUsers
+			}
+			return lookup(name)
+		},
+	})
+	if err == nil {
+		n.run("key stores of HTTP", func(ctx context.Context) error {
+			users.store.Watch(ctx)
+			return nil
+		})
+	}
+	switch {
+	case len(users.logins) == 0 && !certificateUsers:
+		err = errors.New("no listener has SASL or ssl.client.auth, so there are no users")
+	case err != nil && !n.http.guard.plaintextLogin:
+		err = fmt.Errorf("%w, or allow passwords without TLS with %s=true", err, httpPlaintextLoginKey)
+	default:
+		err = nil
+	}
+	if err != nil && n.static().String(httpSecurityKey) == "on" {
+		return fmt.Errorf("%s is on, but nobody could log in: %w", httpSecurityKey, err)
+	}
+	if err != nil {
+		n.Logger.Warn("the HTTP address serves only /healthz and /readyz, because nobody can log in: fix the cause, "+
+			"use a loopback address, or set "+httpSecurityKey+"=off", "cause", err)
+	}
+	n.http.guard.users.Store(users)
+	return nil
+}
+
+const clientAuthKey = "ssl.client.auth"
+
+// namesUsersByCertificate reports whether a listener takes its principals from client certificates.
+// Only then is its trust store a list of who may log in.
+func namesUsersByCertificate(r listener.Route, properties map[string]string) bool {
+	value, _ := r.Lookup(properties)(clientAuthKey)
+	return r.Protocol == listener.SSL &&
+		slices.Contains([]string{"required", "requested"}, strings.ToLower(strings.TrimSpace(value)))
+}
+
+// httpRoute returns the listener whose ssl.* settings HTTP uses: the one that is named, or else the
+// first with TLS. Without any, the zero Route looks up the settings that have no listener prefix.
+func (n *Node) httpRoute() (listener.Route, error) {
+	name := n.static().String(httpListenerKey)
+	for _, l := range n.addresses.Listeners {
+		if l.Protocol.TLS() && (name == "" || strings.EqualFold(name, l.Name)) {
+			return l.Route, nil
+		}
+	}
+	if name != "" {
+		return listener.Route{}, fmt.Errorf("%s=%s: this node has no TLS listener of that name", httpListenerKey, name)
+	}
+	return listener.Route{}, nil
+}
