@@ -40,7 +40,7 @@ func New(s Settings, images func() *image.Image) *Authorizer {
 	for _, p := range s.SuperUsers {
 		a.superUsers[p] = true
 	}
-	a.current.Store(newIndex(nil))
+	a.current.Store(&index{})
 	return a
 }
 
@@ -48,7 +48,8 @@ func New(s Settings, images func() *image.Image) *Authorizer {
 func (a *Authorizer) IsSuperUser(p protocol.Principal) bool { return a.superUsers[p] }
 
 // AllowedFrom reports whether p, connected from host, may perform op on a resource.
-func (a *Authorizer) AllowedFrom(p protocol.Principal, host netip.Addr, op protocol.Operation, on protocol.Resource) bool {
+func (a *Authorizer) AllowedFrom(p protocol.Principal, host netip.Addr, op protocol.Operation,
+	on protocol.Resource) bool {
 	if x := a.index(); x != nil {
 		q := newQuery(p, host, op)
 		if a.permits(x.evaluate(&q, on)) {
@@ -66,14 +67,16 @@ func (a *Authorizer) Allowed(p protocol.Principal, op protocol.Operation, on pro
 
 // AllowedByACL is AllowedFrom without super.users and allow.everyone.if.no.acl.found: an ACL must
 // allow the operation.
-func (a *Authorizer) AllowedByACL(p protocol.Principal, host netip.Addr, op protocol.Operation, on protocol.Resource) bool {
+func (a *Authorizer) AllowedByACL(p protocol.Principal, host netip.Addr, op protocol.Operation,
+	on protocol.Resource) bool {
 	x, q := a.index(), newQuery(p, host, op)
 	return x != nil && x.evaluate(&q, on) == allowed
 }
 
 // AllowedOnAny reports whether there can be a resource of the given type on which p may perform op
 // (KIP-679). The resource need not exist.
-func (a *Authorizer) AllowedOnAny(p protocol.Principal, host netip.Addr, op protocol.Operation, of protocol.ResourceType) bool {
+func (a *Authorizer) AllowedOnAny(p protocol.Principal, host netip.Addr, op protocol.Operation,
+	of protocol.ResourceType) bool {
 	if x := a.index(); x != nil {
 		q := newQuery(p, host, op)
 		if a.permits(x.evaluateAny(&q, of)) {
@@ -98,7 +101,7 @@ func (a *Authorizer) index() *index {
 	defer a.building.Unlock()
 	x, newest := a.current.Load(), a.images().ACLs() // read again, so that an index never replaces a newer one
 	if x.source != newest {
-		x = newIndex(newest)
+		x = newIndex(newest, x)
 		a.current.Store(x)
 	}
 	return x

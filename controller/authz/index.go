@@ -2,6 +2,7 @@ package authz
 
 import (
 	"slices"
+	"sync"
 
 	"ottla/controller/image"
 	"ottla/protocol"
@@ -16,44 +17,68 @@ type index struct {
 
 // typeIndex holds the ACLs of one resource type.
 type typeIndex struct {
-	wildcard      rules
-	literal       map[string]rules
-	prefixed      map[string]rules
+	wildcard      *rules
+	literal       map[string]*rules
+	prefixed      map[string]*rules
 	prefixLengths []int // of the keys of prefixed: sorted, each once
-	// granted lists, for each principal that is named in an Allow, the patterns of those ACLs.
-	granted map[protocol.Principal][]acl.Pattern
+
+	// granted lists, for each principal that an Allow names, the patterns of those ACLs, except the
+	// wildcard. Only evaluateAny needs it, and fills it at its first call.
+	granted     map[protocol.Principal][]acl.Pattern
+	grantedOnce sync.Once
 }
 
-func newIndex(acls *image.ACLs) *index {
+// newIndex takes over from previous the rules of the patterns that have not changed.
+func newIndex(acls *image.ACLs, previous *index) *index {
 	x := &index{source: acls}
-	for pattern, entries := range acls.Patterns() {
-		x.byType[pattern.Resource].add(pattern, compile(entries))
-	}
 	for i := range x.byType {
-		t := &x.byType[i]
-		slices.Sort(t.prefixLengths)
-		t.prefixLengths = slices.Clone(slices.Compact(t.prefixLengths))
+		x.byType[i].literal = make(map[string]*rules, len(previous.byType[i].literal))
+		x.byType[i].prefixed = make(map[string]*rules, len(previous.byType[i].prefixed))
+	}
+	for pattern, entries := range acls.Patterns() {
+		rs := previous.byType[pattern.Resource].get(pattern)
+		if !rs.compiledFrom(entries) {
+			rs = compile(entries)
+		}
+		x.byType[pattern.Resource].add(pattern, rs)
 	}
 	return x
 }
 
-func (t *typeIndex) add(p acl.Pattern, rs rules) {
-	if t.literal == nil {
-		t.literal, t.prefixed, t.granted = map[string]rules{}, map[string]rules{}, map[protocol.Principal][]acl.Pattern{}
+func (t *typeIndex) get(p acl.Pattern) *rules {
+	switch {
+	case p.Type == acl.Prefixed:
+		return t.prefixed[p.Name]
+	case p.Name == acl.Wildcard:
+		return t.wildcard
 	}
+	return t.literal[p.Name]
+}
+
+func (t *typeIndex) add(p acl.Pattern, rs *rules) {
 	switch {
 	case p.Type == acl.Prefixed:
 		t.prefixed[p.Name] = rs
-		t.prefixLengths = append(t.prefixLengths, len(p.Name))
+		if at, found := slices.BinarySearch(t.prefixLengths, len(p.Name)); !found {
+			t.prefixLengths = slices.Insert(t.prefixLengths, at, len(p.Name))
+		}
 	case p.Name == acl.Wildcard:
 		t.wildcard = rs
-		return
 	default:
 		t.literal[p.Name] = rs
 	}
-	for _, r := range rs {
-		if patterns := t.granted[r.principal]; !r.deny && (len(patterns) == 0 || patterns[len(patterns)-1] != p) {
-			t.granted[r.principal] = append(patterns, p)
+}
+
+func (t *typeIndex) listGrants() {
+	t.granted = map[protocol.Principal][]acl.Pattern{}
+	for kind, byName := range map[acl.PatternType]map[string]*rules{acl.Literal: t.literal, acl.Prefixed: t.prefixed} {
+		for name, rs := range byName {
+			p := acl.Pattern{Type: kind, Name: name}
+			for _, r := range slices.Concat(rs.everyone, rs.named) {
+				if listed := t.granted[r.principal]; !r.deny && (len(listed) == 0 || listed[len(listed)-1] != p) {
+					t.granted[r.principal] = append(listed, p)
+				}
+			}
 		}
 	}
 }
@@ -89,6 +114,7 @@ func (x *index) evaluateAny(q *query, of protocol.ResourceType) verdict {
 	if wildcard == allowed || wildcard == denied {
 		return wildcard
 	}
+	t.grantedOnce.Do(t.listGrants)
 	for _, principal := range [...]protocol.Principal{q.principal, everyone} {
 		for _, p := range t.granted[principal] {
 			v := t.evaluatePrefixes(q, p.Name)

@@ -2,7 +2,6 @@ package authz
 
 import (
 	"net/netip"
-	"slices"
 	"strings"
 
 	"ottla/protocol"
@@ -46,21 +45,44 @@ type rule struct {
 	operations operations // including the implied ones
 }
 
-// rules are the entries of one pattern, sorted by the principal's name.
-type rules []rule
+// rules are the entries of one pattern, parsed. They are immutable. A nil *rules has no entries.
+type rules struct {
+	source   []acl.Entry
+	everyone []rule
+	named    []rule
+	// byName holds the rules of named by the principal's name; nil if there are few enough to scan.
+	byName map[string][]rule
+}
 
-func compile(entries []acl.Entry) rules {
-	rs := make(rules, len(entries))
-	for i, e := range entries {
-		r := &rs[i]
+// maxScanned is the number of rules up to which a scan is faster than a map.
+const maxScanned = 8
+
+func compile(entries []acl.Entry) *rules {
+	rs := &rules{source: entries, named: make([]rule, 0, len(entries))}
+	for _, e := range entries {
+		r := rule{anyHost: e.Host == acl.Wildcard, deny: e.Permission == acl.Deny, operations: covered(e)}
 		r.principal.Type, r.principal.Name, _ = strings.Cut(e.Principal, ":")
-		r.deny, r.operations = e.Permission == acl.Deny, covered(e)
-		if r.anyHost = e.Host == acl.Wildcard; !r.anyHost {
+		if !r.anyHost {
 			r.hosts = acl.HostRange(e.Host)
 		}
+		if r.principal == everyone {
+			rs.everyone = append(rs.everyone, r)
+		} else {
+			rs.named = append(rs.named, r)
+		}
 	}
-	slices.SortFunc(rs, func(a, b rule) int { return strings.Compare(a.principal.Name, b.principal.Name) })
+	if len(rs.named) > maxScanned {
+		rs.byName = map[string][]rule{}
+		for _, r := range rs.named {
+			rs.byName[r.principal.Name] = append(rs.byName[r.principal.Name], r)
+		}
+	}
 	return rs
+}
+
+// compiledFrom reports whether rs was compiled from this very list, which images never modify.
+func (rs *rules) compiledFrom(entries []acl.Entry) bool {
+	return rs != nil && len(rs.source) == len(entries) && &rs.source[0] == &entries[0]
 }
 
 // covered returns the operations that an entry allows or denies.
@@ -80,28 +102,23 @@ func covered(e acl.Entry) operations {
 	return ops
 }
 
-func (rs rules) evaluate(q *query) verdict {
-	if len(rs) == 0 {
+func (rs *rules) evaluate(q *query) verdict {
+	if rs == nil {
 		return noACL
 	}
-	return max(rs.evaluateFor(q.principal, q), rs.evaluateFor(everyone, q))
+	named := rs.named
+	if rs.byName != nil {
+		named = rs.byName[q.principal.Name]
+	}
+	return max(evaluateFor(named, &q.principal, q), evaluateFor(rs.everyone, &everyone, q))
 }
 
-// evaluateFor evaluates the rules that name p.
-func (rs rules) evaluateFor(p protocol.Principal, q *query) verdict {
-	// A binary search by hand, because slices.BinarySearchFunc would copy a rule at every step.
-	first, end := 0, len(rs)
-	for first < end {
-		if middle := (first + end) / 2; rs[middle].principal.Name < p.Name {
-			first = middle + 1
-		} else {
-			end = middle
-		}
-	}
+// evaluateFor evaluates those of the rules that name p.
+func evaluateFor(list []rule, p *protocol.Principal, q *query) verdict {
 	v := noMatch
-	for i := first; i < len(rs) && rs[i].principal.Name == p.Name; i++ {
-		switch r := &rs[i]; {
-		case r.operations&q.operation == 0 || r.principal.Type != p.Type || !r.appliesFrom(q.host):
+	for i := range list {
+		switch r := &list[i]; {
+		case r.operations&q.operation == 0 || r.principal != *p || !r.appliesFrom(q.host):
 		case r.deny:
 			return denied
 		default:

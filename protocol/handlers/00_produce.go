@@ -175,9 +175,10 @@ func (p *produceCall) run(whole error) {
 		if p.scanner.Partitions() == 0 {
 			continue // not in the answer, as in Apache Kafka's
 		}
-		topic, err := p.topic(name, id)
-		if whole != nil {
-			err = whole
+		var topic *image.Topic
+		err := whole
+		if err == nil {
+			topic, err = p.topic(name, id)
 		}
 		b = w.Topic(b, name, id, p.scanner.Partitions())
 		for index, records, ok := p.scanner.NextPartition(); ok; index, records, ok = p.scanner.NextPartition() {

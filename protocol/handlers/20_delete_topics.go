@@ -101,7 +101,7 @@ func (d *deletion) dropCrossed(topics []kmsg.DeleteTopicsRequestTopic) []kmsg.De
 		}
 	}
 	for i := range topics {
-		if name := topics[i].Topic; name != nil && (d.wholeCluster || d.mayTopic(protocol.OpDescribe, *name)) {
+		if name := topics[i].Topic; name != nil && (d.wholeCluster || d.maySee(*name)) {
 			if found := d.img.Topic(*name); found != nil && ids[found.ID] {
 				d.crossed[found.ID] = true
 			}
@@ -153,7 +153,7 @@ func (d *deletion) find(t *kmsg.DeleteTopicsRequestTopic) (*image.Topic, error) 
 	if d.wholeCluster || d.mayTopic(protocol.OpDelete, found.Name) {
 		return found, nil
 	}
-	if t.Topic == nil && d.mayTopic(protocol.OpDescribe, found.Name) {
+	if t.Topic == nil && d.maySee(found.Name) {
 		t.Topic = &found.Name
 	}
 	return nil, kerr.TopicAuthorizationFailed

@@ -92,8 +92,8 @@ func (r *request) may(op protocol.Operation, of protocol.ResourceType, name stri
 	return r.allowed(r.row, r.call, op, protocol.Resource{Type: of, Name: name})
 }
 
-// maySee reports whether a topic belongs in a listing that the caller did not name it for. Leaving
-// it out is not a denied request, so the audit log does not record it.
+// maySee checks Describe on a topic without recording a denial. It is for listings, where leaving a
+// topic out does not deny the request.
 func (r *request) maySee(topic string) bool {
 	rule := r.row.access.find(protocol.OpDescribe, protocol.ResourceTopic)
 	return r.requesterOf(r.call).permits(rule.op, protocol.Resource{Type: rule.on, Name: topic})

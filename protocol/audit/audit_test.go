@@ -1,0 +1,55 @@
+package audit
+
+import (
+	"log/slog"
+	"net/netip"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ottla/protocol"
+)
+
+func from(host byte, port uint16) Client {
+	return Client{Address: netip.AddrPortFrom(netip.AddrFrom4([4]byte{10, 0, 0, host}), port), Listener: "CLIENTS"}
+}
+
+func TestAFloodHidesNeitherOtherKindsNorOtherClients(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		l := New(slog.New(slog.NewTextHandler(&out, nil)))
+		for port := range uint16(1000) {
+			l.LoginFailed(from(1, port), "PLAIN", "flood", "wrong password")
+			l.Changed(from(1, port), "CreateTopics", "flood", "TOPIC_ALREADY_EXISTS")
+		}
+		l.LoginFailed(from(2, 1), "PLAIN", "other", "wrong password")
+		l.Denied(from(1, 1), "Fetch", protocol.OpRead, protocol.Cluster)
+		l.Changed(from(1, 1), "DeleteTopics", "delete topic a", "")
+		time.Sleep(window)
+		synctest.Wait()
+		l.LoginFailed(from(1, 1), "PLAIN", "later", "wrong password")
+		for text, want := range map[string]int{
+			"user=flood": 10, "what=flood": 20, "user=other": 1, "audit=denied": 1, "outcome=OK": 1, "user=later": 1,
+			"audit=login_failed suppressed=990\n": 1, "audit=change_failed suppressed=980\n": 1, "suppressed=": 2,
+		} {
+			if got := strings.Count(out.String(), text); got != want {
+				t.Errorf("%q is logged %d times, want %d", text, got, want)
+			}
+		}
+	})
+}
+
+func TestManyClientsTogetherAreLimitedAndCloseReportsThem(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var out strings.Builder
+		l := New(slog.New(slog.NewTextHandler(&out, nil)))
+		for host := range byte(250) {
+			l.Denied(from(host, 1), "Fetch", protocol.OpRead, protocol.Cluster)
+		}
+		l.Close()
+		if got := out.String(); strings.Count(got, "\n") != 201 || !strings.HasSuffix(got, "suppressed=50\n") {
+			t.Errorf("logged:\n%s", got)
+		}
+	})
+}
