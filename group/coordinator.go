@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/group/consumer"
 	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/log"
@@ -62,6 +63,10 @@ type Coordinator struct {
 	// enlisting is the producers about whom coordinators of transactions are being asked.
 	enlisting lines
 
+	consumerSettings consumer.Settings
+	jobs             *backgroundJobs
+	background       func(job func(context.Context)) // jobs.add; tests run the jobs by hand
+
 	lagTimestamps atomic.Pointer[timestamps] // those that the last scrape used; the map is read-only
 	localLookups  atomic.Int32               // goroutines that read timestamps from local disks
 }
@@ -80,7 +85,8 @@ type shards interface {
 // New starts a coordinator that leads nothing; Close ends its goroutines.
 func New(o Options) *Coordinator {
 	o = o.withDefaults()
-	c := &Coordinator{Options: o}
+	c := &Coordinator{Options: o, consumerSettings: consumer.SettingsOf(o.Cluster().Config("")), jobs: newBackgroundJobs()}
+	c.background = c.jobs.add
 	c.runtime = runtime.New(runtime.Options[*Shard]{
 		Topic: Topic,
 		NewMachine: func(shard int32, t *timeline.Timeline) *Shard {
@@ -112,7 +118,10 @@ func (c *Coordinator) Lingers() bool { return c.runtime.Lingers() }
 func (c *Coordinator) Hasten() { c.runtime.Hasten() }
 
 // Close answers whoever waits with NOT_COORDINATOR.
-func (c *Coordinator) Close(ctx context.Context) error { return c.runtime.Close(ctx) }
+func (c *Coordinator) Close(ctx context.Context) error {
+	c.jobs.close()
+	return c.runtime.Close(ctx)
+}
 
 // Submit answers a request of groups; see handlers.Groups.
 func (c *Coordinator) Submit(client protocol.Client, req kmsg.Request, done func(kmsg.Response)) {
@@ -143,6 +152,8 @@ func (c *Coordinator) Submit(client protocol.Client, req kmsg.Request, done func
 		c.deleteGroups(req, done)
 	case *kmsg.OffsetDeleteRequest:
 		c.deleteOffsets(req, done)
+	case *kmsg.ConsumerGroupDescribeRequest:
+		c.describeConsumerGroups(req, done)
 	default:
 		panic(fmt.Sprintf("group: key %d is not one of groups", req.Key()))
 	}

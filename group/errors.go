@@ -24,24 +24,5 @@ func translated(e runtime.Effects) runtime.Effects {
 	return e
 }
 
-// both is the effects of two decisions as one.
-func both(a, b runtime.Effects) runtime.Effects {
-	return runtime.Effects{
-		Records: append(a.Records, b.Records...),
-		Ordered: a.Ordered || b.Ordered,
-		Committed: func() {
-			for _, f := range []func(){a.Committed, b.Committed} {
-				if f != nil {
-					f()
-				}
-			}
-		},
-		Failed: func(err error) {
-			for _, f := range []func(error){a.Failed, b.Failed} {
-				if f != nil {
-					f(err)
-				}
-			}
-		},
-	}
-}
+// both is runtime.Join.
+func both(a, b runtime.Effects) runtime.Effects { return runtime.Join(a, b) }

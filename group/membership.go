@@ -49,23 +49,30 @@ func (c *Coordinator) join(client protocol.Client, req *kmsg.JoinGroupRequest, d
 		req.Protocols[n].Metadata = bytes.Clone(req.Protocols[n].Metadata)
 	}
 	c.write(req.Group, func(s *Shard, now time.Time) runtime.Effects {
-		return translated(s.join(now, client, req, answer))
+		return translated(s.join(now, client, req, answer, refuse))
 	}, refuse)
 }
 
 // join decides a JoinGroup. An empty group of another type gives way to a classic one.
 func (s *Shard) join(
 	now time.Time, client protocol.Client, req *kmsg.JoinGroupRequest, answer func(*kmsg.JoinGroupResponse),
+	refuse func(error),
 ) runtime.Effects {
 	t := s.typeOf(req.Group)
 	if s.isClassic(t) {
 		return s.groups.Join(now, client, req, answer)
 	}
 	if _, empty := t.EmptySince(req.Group); !empty {
-		resp := kmsg.NewPtrJoinGroupResponse()
-		resp.Generation, resp.ErrorCode = -1, kerr.InconsistentGroupProtocol.Code
-		answer(resp)
-		return runtime.Effects{}
+		if !s.isConsumerGroup(req.Group) {
+			refuse(kerr.InconsistentGroupProtocol)
+			return runtime.Effects{}
+		}
+		e, resp, err := s.consumers.ClassicJoin(now, client, req)
+		if err != nil {
+			refuse(err)
+			return runtime.Effects{}
+		}
+		return respond(e, resp, answer, refuse)
 	}
 	e := s.groups.Join(now, client, req, answer)
 	if len(e.Records) > 0 { // else the join was refused
@@ -99,7 +106,15 @@ func (c *Coordinator) sync(req *kmsg.SyncGroupRequest, done func(kmsg.Response))
 		req.GroupAssignment[n].MemberAssignment = bytes.Clone(req.GroupAssignment[n].MemberAssignment)
 	}
 	c.write(req.Group, func(s *Shard, now time.Time) runtime.Effects {
-		return translated(s.groups.Sync(now, req, answer))
+		if !s.isConsumerGroup(req.Group) {
+			return translated(s.groups.Sync(now, req, answer))
+		}
+		resp, err := s.consumers.ClassicSync(now, req)
+		if err != nil {
+			refuse(err)
+			return runtime.Effects{}
+		}
+		return respond(runtime.Effects{Ordered: true}, resp, answer, refuse)
 	}, refuse)
 }
 
@@ -113,7 +128,11 @@ func (c *Coordinator) heartbeat(req *kmsg.HeartbeatRequest, done func(kmsg.Respo
 		return
 	}
 	c.touch(req.Group, func(s *Shard, now time.Time) {
-		answer(s.groups.Heartbeat(now, req))
+		if s.isConsumerGroup(req.Group) {
+			answer(s.consumers.ClassicHeartbeat(now, req))
+		} else {
+			answer(s.groups.Heartbeat(now, req))
+		}
 	}, func(err error) {
 		if protocol.ErrorCode(err) == kerr.CoordinatorLoadInProgress.Code {
 			err = nil // whether the member is known is not known yet: its session begins when the group is loaded
@@ -134,7 +153,11 @@ func (c *Coordinator) leave(req *kmsg.LeaveGroupRequest, done func(kmsg.Response
 		return
 	}
 	c.write(req.Group, func(s *Shard, now time.Time) runtime.Effects {
-		e, resp := s.groups.Leave(now, req)
-		return translated(both(e, runtime.Effects{Committed: func() { done(resp) }, Failed: refuse}))
+		leave := s.groups.Leave
+		if s.isConsumerGroup(req.Group) {
+			leave = s.consumers.ClassicLeave
+		}
+		e, resp := leave(now, req)
+		return respond[kmsg.Response](e, resp, done, refuse)
 	}, refuse)
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/group/classic"
+	"ottla/group/consumer"
 	"ottla/group/kind"
 	"ottla/group/offsets"
 	"ottla/group/runtime"
@@ -25,9 +26,10 @@ type Shard struct {
 	logger   *slog.Logger
 	offsets  *offsets.Store
 
-	types   []kind.Groups // all of the following
-	groups  *classic.Groups
-	streams *streams.Groups
+	types     []kind.Groups // all of the following
+	groups    *classic.Groups
+	consumers *consumer.Groups
+	streams   *streams.Groups
 
 	loadedAt  time.Time         // zero while the log is replayed
 	skipped   map[int16]skipped // by record type, until the load ends

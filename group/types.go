@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/classic"
+	"ottla/group/consumer"
 	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/group/streams"
@@ -19,9 +20,12 @@ import (
 
 // addTypes creates the shard's group types. Classic comes first.
 func (s *Shard) addTypes(o Options, t *timeline.Timeline) {
-	s.types = []kind.Groups{classic.Kind{Groups: s.groups, HasOffsets: s.offsets.Has}}
 	s.streams = streams.New(t, o.Cluster)
-	s.types = append(s.types, s.streams)
+	s.consumers = consumer.New(t, consumer.Options{
+		Settings: consumer.SettingsOf(o.Cluster().Config("")), Cluster: o.Cluster, NewID: o.NewID, Classic: s.groups,
+		Exists: func(group string) bool { return s.typeOf(group).Has(group) }, Vacate: s.vacate,
+	})
+	s.types = []kind.Groups{classic.Kind{Groups: s.groups, HasOffsets: s.offsets.Has}, s.consumers, s.streams}
 }
 
 // typeOf returns the type that has the group. A group that does not exist counts as classic, because

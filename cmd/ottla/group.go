@@ -25,34 +25,37 @@ func newGroup() *cobra.Command {
 }
 
 func newGroupList(to *connection) *cobra.Command {
-	var states []string
+	var states, types []string
 	var out output
 	c := &cobra.Command{
 		Use:     "list",
 		Aliases: []string{"ls"},
-		Short:   "List consumer groups",
+		Short:   "List groups of all types",
 		Example: `  ottla group list
-  ottla group list --state Empty`,
+  ottla group list --state Empty
+  ottla group list --type consumer`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			adm, done, err := to.admin(c.Context())
+			cl, err := to.client(c.Context())
 			if err != nil {
 				return err
 			}
-			defer done()
-			groups, err := adm.ListGroups(c.Context(), states...)
+			defer cl.Close()
+			groups, err := admin.ListGroups(c.Context(), cl, states, types)
 			if err != nil {
 				return err
 			}
-			t := table{columns: []string{"name", "state", "protocol type", "coordinator"}}
-			for _, g := range groups.Sorted() {
-				t.rows = append(t.rows, []any{g.Group, g.State, g.ProtocolType, g.Coordinator})
+			t := table{columns: []string{"name", "state", "protocol type", "coordinator", "type"}}
+			for _, g := range groups {
+				t.rows = append(t.rows, []any{g.Group, g.State, g.ProtocolType, g.Coordinator, g.Type})
 			}
 			return out.print(c, t)
 		},
 	}
 	c.Flags().StringSliceVar(&states, "state", nil,
-		"list only groups in these `STATES`: Stable, Empty, PreparingRebalance, CompletingRebalance, Dead")
+		"list only groups in these `STATES`: Stable, Empty, PreparingRebalance, CompletingRebalance, Assigning, "+
+			"Reconciling, NotReady, Dead")
+	c.Flags().StringSliceVar(&types, "type", nil, "list only groups of these `TYPES`: classic, consumer, streams")
 	out.flag(c)
 	return c
 }
@@ -100,24 +103,21 @@ A dash means that there is no value, or that it is not known.`,
 func membersTable(lags []kadm.DescribedGroupLag) table {
 	t := table{columns: []string{"group", "member", "instance", "client", "host", "partitions"}}
 	for _, l := range lags {
+		owned := map[string]int{}
+		for _, p := range l.Lag.Sorted() {
+			if p.Member != nil {
+				owned[p.Member.MemberID]++
+			}
+		}
 		for _, m := range l.Members {
-			t.rows = append(t.rows, []any{l.Group, m.MemberID, optional(m.InstanceID), m.ClientID, m.ClientHost, assignedTo(m)})
+			var partitions any // unknown in other protocols, such as Kafka Connect's
+			if l.ProtocolType == "consumer" || l.ProtocolType == "streams" {
+				partitions = owned[m.MemberID]
+			}
+			t.rows = append(t.rows, []any{l.Group, m.MemberID, optional(m.InstanceID), m.ClientID, m.ClientHost, partitions})
 		}
 	}
 	return t
-}
-
-// assignedTo counts the partitions of a consumer's assignment; groups of other protocols keep theirs to themselves.
-func assignedTo(m kadm.DescribedGroupMember) any {
-	assigned, ok := m.Assigned.AsConsumer()
-	if !ok {
-		return nil
-	}
-	n := 0
-	for _, t := range assigned.Topics {
-		n += len(t.Partitions)
-	}
-	return n
 }
 
 // optional is a table cell: the value, or nil.

@@ -28,7 +28,8 @@ func newGroupExplain(to *connection) *cobra.Command {
 		Use:   "explain NAME",
 		Short: "Explain a group's state, members, last rebalance and lag",
 		Long: `Explain a consumer group: its state and members, which members a rebalance is waiting for, the
-reason for the last rebalance, and its lag. --brokers may name any node of the cluster.
+reason for the last rebalance, and its lag. For consumer and streams groups it also shows which
+member has not yet revoked which partitions or tasks. --brokers may name any node of the cluster.
 
 Apache Kafka does not report the details of members and rebalances, so against it the command
 prints a warning, the state and the lag.`,
@@ -80,6 +81,9 @@ var groupStates = map[string]string{
 	"Empty":               " No consumer is running.",
 	"PreparingRebalance":  " The coordinator is waiting for the members to join.",
 	"CompletingRebalance": " The group leader is assigning the partitions.",
+	"Assigning":           " The coordinator computes the next assignment at the next heartbeat.",
+	"Reconciling":         " The members are handing over partitions.",
+	"NotReady":            " The topics of its topology are missing or do not fit.",
 	"Stable":              " Every member has its assignment.",
 }
 
@@ -117,11 +121,16 @@ func writeMembers(b *strings.Builder, e *handlers.GroupExplanation, now time.Tim
 			return
 		}
 		fmt.Fprintf(b, "Members that have not responded by %s are removed from the group.\n", deadline)
-		if slices.ContainsFunc(awaited, func(m handlers.ExplainedMember) bool { return m.InstanceID != nil }) {
+		static := func(m handlers.ExplainedMember) bool { return m.InstanceID != nil }
+		if (e.Type == "" || e.Type == "classic") && slices.ContainsFunc(awaited, static) {
 			b.WriteString("A static member stays until its session times out.\n") // KIP-345
 		}
 	case len(e.Members) > 0:
-		fmt.Fprintf(b, "\nMembers in generation %d:\n", e.Generation)
+		if e.Type == "" || e.Type == "classic" {
+			fmt.Fprintf(b, "\nMembers in generation %d:\n", e.Generation)
+		} else {
+			fmt.Fprintf(b, "\nMembers of this %s group in epoch %d:\n", e.Type, e.Generation)
+		}
 		for _, m := range e.Members {
 			writeMember(b, &m, now)
 		}
@@ -140,6 +149,30 @@ func writeMember(b *strings.Builder, m *handlers.ExplainedMember, now time.Time)
 		fmt.Fprintf(b, ", joined %s", pastTime(m.Joined, now))
 	}
 	b.WriteString("\n")
+	p := m.Pending
+	if p == nil {
+		return
+	}
+	if len(p.Revoking) > 0 {
+		fmt.Fprintf(b, "    has not yet revoked %s", abridged(p.Revoking))
+		if !p.Since.IsZero() {
+			fmt.Fprintf(b, ", since %s", pastTime(p.Since, now))
+		}
+		b.WriteString("\n")
+	}
+	if len(p.Awaiting) > 0 {
+		fmt.Fprintf(b, "    is waiting for %s\n", abridged(p.Awaiting))
+	}
+}
+
+// abridged lists the first ten names. The JSON output has all.
+func abridged(names []string) string {
+	const most = 10
+	text := protocol.Printable(strings.Join(names[:min(len(names), most)], ", "))
+	if len(names) > most {
+		text += fmt.Sprintf(" and %d more", len(names)-most)
+	}
+	return text
 }
 
 func writeRebalance(b *strings.Builder, r *handlers.ExplainedRebalance, now time.Time) {

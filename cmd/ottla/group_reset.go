@@ -9,6 +9,9 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/admin"
 )
 
 // resetFlags is where to move a group's offsets.
@@ -48,16 +51,17 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 		return usageErrorf(c, "missing flag --to: use start, end, an offset, -N or @TIME")
 	}
 	ctx := c.Context()
-	adm, done, err := f.to.admin(ctx)
+	cl, err := f.to.client(ctx)
 	if err != nil {
 		return err
 	}
-	defer done()
-	described, err := adm.DescribeGroups(ctx, group)
-	if err != nil {
-		return err
+	defer cl.Close()
+	adm := kadm.NewClient(cl)
+	d, err := admin.DescribeGroup(ctx, cl, group)
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return cannot("describe group "+group, err, "")
 	}
-	if d := described[group]; d.Err == nil && len(d.Members) > 0 {
+	if len(d.Members) > 0 {
 		return fmt.Errorf("cannot reset the offsets of group %s: it has %s (state %s); stop its consumers first, "+
 			"or they would overwrite the new offsets", group, count(int64(len(d.Members)), "active member"), d.State)
 	}

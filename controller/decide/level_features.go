@@ -19,5 +19,6 @@ type dependentFeature struct {
 // Add a row only when the whole feature works, because clients change their behaviour when they see it.
 var dependentFeatures = []dependentFeature{
 	{record.Transactions, record.MaxTransactions, record.LevelOfTransactions},
+	{"group.version", 1, record.LevelOfGroupConfigs},
 	{protocol.StreamsFeature, 1, record.LevelOfGroupConfigs},
 }

@@ -8,7 +8,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const versionOfGroupNotFound = 9 // of OffsetCommit
+const (
+	versionOfGroupNotFound    = 9 // of OffsetCommit
+	versionOfTxnGroupNotFound = 6 // of TxnOffsetCommit
+)
 
 // Heartbeat says that a member is there. The answer is nil, or a wire error: REBALANCE_IN_PROGRESS asks it to join anew. It touches no log.
 func (s *Groups) Heartbeat(now time.Time, req *kmsg.HeartbeatRequest) error {
@@ -77,6 +80,9 @@ func (s *Groups) MayCommitInTransaction(now time.Time, req *kmsg.TxnOffsetCommit
 	switch {
 	case g == nil:
 		if _, ok := s.images.Get(req.Group); !ok && req.Generation >= 0 {
+			if req.Version >= versionOfTxnGroupNotFound {
+				return kerr.GroupIDNotFound
+			}
 			return kerr.IllegalGeneration
 		}
 		if req.Generation >= 0 {

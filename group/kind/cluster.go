@@ -39,7 +39,7 @@ type Topic struct {
 
 // Versions are counters that start at 1 and grow with each change. They are local to a process.
 type Versions struct {
-	Topics  int64 // a topic was created or deleted, or got more partitions
+	Topics  int64 // a topic was created or deleted, or got more partitions, or an ACL changed
 	Configs int64 // a group or broker config changed
 }
 

@@ -34,6 +34,28 @@ type Effects struct {
 	Failed func(error)
 }
 
+// Join returns the effects of two decisions as one, with those of a first. Neither is in a transaction.
+func Join(a, b Effects) Effects {
+	e := Effects{Records: append(a.Records, b.Records...), Ordered: a.Ordered || b.Ordered}
+	switch committed, next := a.Committed, b.Committed; {
+	case committed == nil:
+		e.Committed = next
+	case next == nil:
+		e.Committed = committed
+	default:
+		e.Committed = func() { committed(); next() }
+	}
+	switch failed, next := a.Failed, b.Failed; {
+	case failed == nil:
+		e.Failed = next
+	case next == nil:
+		e.Failed = failed
+	default:
+		e.Failed = func(err error) { failed(err); next(err) }
+	}
+	return e
+}
+
 // Machine is the state of one shard: replayed state, which only Apply changes, and soft state (members that wait, timers), which decisions change as they like.
 //
 // Committed, Failed, Apply, Loaded, Expire and every decision run one after the other. None of them waits.

@@ -77,12 +77,13 @@ func ExplainGroup(ctx context.Context, cl *kgo.Client, coordinator int32,
 	handlers.AskExplanation(req)
 	// The client's own routing of DescribeGroups would drop the tagged field.
 	resp, err := req.RequestWith(ctx, cl.Broker(int(coordinator)))
-	if err == nil && len(resp.Groups) == 1 {
-		err = kerr.ErrorForCode(resp.Groups[0].ErrorCode)
-	}
 	var e *handlers.GroupExplanation
 	if err == nil {
 		e, err = handlers.ReadExplanation(resp)
+	}
+	// A group of another type has an explanation too, although DescribeGroups does not find it.
+	if err == nil && e == nil && len(resp.Groups) == 1 {
+		err = kerr.ErrorForCode(resp.Groups[0].ErrorCode)
 	}
 	switch {
 	case err != nil:

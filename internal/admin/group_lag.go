@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/protocol"
@@ -14,7 +13,7 @@ import (
 // ClientFactory returns a new client of the cluster with the given options. The caller closes it.
 type ClientFactory func(context.Context, ...kgo.Opt) (*kgo.Client, error)
 
-// GroupLags describes the named groups and their lag in records, sorted by name. The error of one
+// GroupLags describes groups of any type and their lag in records, sorted by name. The error of one
 // group is in its Error method; for a group that does not exist it is kerr.GroupIDNotFound.
 func GroupLags(ctx context.Context, cl *kgo.Client, names ...string) ([]kadm.DescribedGroupLag, error) {
 	lags, err := kadm.NewClient(cl).Lag(ctx, names...)
@@ -23,9 +22,8 @@ func GroupLags(ctx context.Context, cl *kgo.Client, names ...string) ([]kadm.Des
 	}
 	sorted := lags.Sorted()
 	for i := range sorted {
-		// Before DescribeGroups v6, a broker describes an unknown group as Dead.
-		if l := &sorted[i]; l.Error() == nil && l.State == "Dead" {
-			l.DescribeErr = kerr.GroupIDNotFound
+		if l := &sorted[i]; notClassic(l.State, l.Error()) {
+			*l = assignedLag(ctx, cl, l.Coordinator, l.Group)
 		}
 	}
 	return sorted, nil

@@ -25,8 +25,9 @@ func (m *groupMetadata) snapshot() kind.Cluster { return m.current.Load() }
 // apply is called by one goroutine at a time, with each new image.
 func (m *groupMetadata) apply(img *image.Image, d *image.Delta) {
 	next := *m.current.Load()
+	aclsChanged := next.img.ACLs() != img.ACLs()
 	next.img = img
-	if slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool {
+	if aclsChanged || slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool {
 		return c.Old == nil || c.New == nil || len(c.Old.Partitions) != len(c.New.Partitions)
 	}) {
 		next.versions.Topics++

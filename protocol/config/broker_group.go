@@ -18,7 +18,7 @@ var groupRows = []row{
 	{"group.coordinator.cached.buffer.max.bytes", Int, "1048588", ClusterWide, inert, atLeast(524288),
 		"Largest write buffer that the group coordinator keeps for the next write."},
 	{"group.coordinator.rebalance.protocols", List, "classic,consumer,streams", ReadOnly, applied, filledListOf("consumer", "classic", "share", "streams"),
-		"Kinds of groups that the broker offers."},
+		"Group protocols that the broker offers. The classic protocol is always on."},
 	{"group.coordinator.threads", Int, "4", ReadOnly, inert, atLeast(1),
 		"Threads of the group coordinator. In ottla, each shard has one goroutine."},
 	{"offset.metadata.max.bytes", Int, "4096", ReadOnly, applied, nil,

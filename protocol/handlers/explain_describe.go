@@ -3,7 +3,11 @@ package handlers
 import (
 	"context"
 	"encoding/json"
+	"errors"
+	"slices"
+	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
@@ -16,26 +20,30 @@ func (r *request) describer(req *kmsg.DescribeGroupsRequest) coordinator {
 	if !asked || len(req.Groups) != 1 || r.Explainer == nil {
 		return r.Groups
 	}
-	return explainingGroups{r.Groups, r.Explainer}
+	return explainingGroups{r.Groups, r.Explainer, r.requesterOf(r.call)}
 }
 
-// explainingGroups adds explainTag to the description of one group. If the explanation fails, its
-// error becomes the group's.
+// explainingGroups adds explainTag to the description of one group, also if that is not found because
+// it is not a classic group. If the explanation fails, its error becomes the group's.
 type explainingGroups struct {
 	groups    Groups
 	explainer GroupExplainer
+	caller    requester
 }
 
 func (e explainingGroups) Submit(c protocol.Client, req kmsg.Request, done func(kmsg.Response)) {
 	e.groups.Submit(c, req, func(resp kmsg.Response) {
 		described := resp.(*kmsg.DescribeGroupsResponse)
-		if g := &described.Groups[0]; g.ErrorCode != 0 || g.State == "Dead" {
+		g := &described.Groups[0]
+		if g.ErrorCode != 0 && g.ErrorCode != kerr.GroupIDNotFound.Code {
 			done(resp)
 			return
 		}
 		// This callback must not block, and Explain waits for the group's shard.
 		go func() {
-			described.Groups[0].ErrorCode = protocol.ErrorCode(e.attach(described))
+			if err := e.attach(described); err != nil && !(g.State == "Dead" && errors.Is(err, kerr.GroupIDNotFound)) {
+				g.ErrorCode, g.ErrorMessage = protocol.ErrorCode(err), nil
+			}
 			done(resp)
 		}()
 	})
@@ -48,9 +56,27 @@ func (e explainingGroups) attach(resp *kmsg.DescribeGroupsResponse) error {
 	if err != nil {
 		return err
 	}
+	if !e.maySee(explanation) {
+		return kerr.TopicAuthorizationFailed
+	}
 	b, err := json.Marshal(explanation)
 	if err == nil {
 		resp.UnknownTags.Set(explainTag, b)
 	}
 	return err
+}
+
+// maySee applies the rule of ConsumerGroupDescribe to the partitions that an explanation names.
+func (e explainingGroups) maySee(explanation GroupExplanation) bool {
+	for _, m := range explanation.Members {
+		if m.Pending == nil || explanation.Type != "consumer" {
+			continue
+		}
+		for _, partition := range slices.Concat(m.Pending.Revoking, m.Pending.Awaiting) {
+			if !e.caller.mayDescribe(partition[:max(strings.LastIndexByte(partition, '-'), 0)]) {
+				return false
+			}
+		}
+	}
+	return true
 }

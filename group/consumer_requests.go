@@ -1,0 +1,191 @@
+package group
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/group/consumer"
+	"ottla/group/runtime"
+	"ottla/protocol"
+)
+
+// checkConsumerProtocol returns UNSUPPORTED_VERSION, as Kafka does, while KIP-848 is switched off.
+func (c *Coordinator) checkConsumerProtocol() error {
+	switch {
+	case !c.consumerSettings.Offered:
+		return protocol.Errorf(kerr.UnsupportedVersion,
+			"The consumer group protocol is disabled by group.coordinator.rebalance.protocols.")
+	case c.Cluster().Feature(consumer.Feature) < 1:
+		return protocol.Errorf(kerr.UnsupportedVersion, "The consumer group protocol requires level 1 of %s. "+
+			"Upgrade all nodes, then run `ottla cluster finalize`.", consumer.Feature)
+	}
+	return nil
+}
+
+// ConsumerHeartbeat is Submit for a ConsumerGroupHeartbeat. mayDescribe limits the topics that the
+// group's regular expressions match; it may be called later, from any goroutine.
+func (c *Coordinator) ConsumerHeartbeat(
+	client protocol.Client, req *kmsg.ConsumerGroupHeartbeatRequest, mayDescribe func(topic string) bool,
+	done func(kmsg.Response),
+) {
+	refuse := func(err error) {
+		done(&kmsg.ConsumerGroupHeartbeatResponse{
+			Version: req.Version, ErrorCode: protocol.ErrorCode(err), ErrorMessage: protocol.ErrorMessage(err),
+		})
+	}
+	err := c.checkConsumerProtocol()
+	if err == nil {
+		err = c.consumerSettings.Validate(req)
+	}
+	if err != nil {
+		refuse(err)
+		return
+	}
+	decide := func(s *Shard, now time.Time) runtime.Effects {
+		if len(s.shadowed) > 0 {
+			refuse(kerr.CoordinatorLoadInProgress)
+			return runtime.Effects{}
+		}
+		out, err := s.consumers.Heartbeat(now, client, req)
+		if err != nil {
+			refuse(err)
+			return runtime.Effects{}
+		}
+		if out.Resolve != nil {
+			c.resolve(out.Resolve, mayDescribe)
+		}
+		if len(out.Effects.Records) == 0 && !out.Effects.Ordered {
+			done(out.Response)
+			return runtime.Effects{}
+		}
+		return respond[kmsg.Response](out.Effects, out.Response, done, refuse)
+	}
+	if req.MemberEpoch > 0 {
+		c.writeLater(req.Group, decide, refuse) // under load, heartbeats share a turn
+	} else {
+		c.write(req.Group, decide, refuse)
+	}
+}
+
+// respond extends effects so that they send resp when they are committed.
+func respond[R any](e runtime.Effects, resp R, done func(R), refuse func(error)) runtime.Effects {
+	return translated(runtime.Join(e, runtime.Effects{Committed: func() { done(resp) }, Failed: refuse}))
+}
+
+// maxResolutionTime bounds the matching of one group's regular expressions against all topics.
+const maxResolutionTime = 30 * time.Second
+
+// resolve matches a group's regular expressions in the background, and writes the result.
+func (c *Coordinator) resolve(r *consumer.Resolution, mayDescribe func(string) bool) {
+	c.background(func(ctx context.Context) {
+		limited, cancel := context.WithTimeout(ctx, maxResolutionTime)
+		defer cancel()
+		if err := r.Run(limited, mayDescribe); err != nil && ctx.Err() == nil {
+			c.Logger.Warn("cannot resolve a consumer group's subscription: it keeps its previous topics",
+				slog.String("group", protocol.Printable(r.Group)), slog.Any("error", err))
+		}
+		c.write(r.Group, func(s *Shard, now time.Time) runtime.Effects { return s.consumers.Resolved(now, r) },
+			func(error) { r.Abandon() })
+	})
+}
+
+// backgroundJobs runs jobs in the order of their arrival, on goroutines that end when none is left.
+type backgroundJobs struct {
+	ctx     context.Context
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	mu      sync.Mutex
+	waiting []func(context.Context)
+	workers int
+}
+
+const maxBackgroundWorkers = 2
+
+func newBackgroundJobs() *backgroundJobs {
+	b := &backgroundJobs{}
+	b.ctx, b.cancel = context.WithCancel(context.Background())
+	return b
+}
+
+func (b *backgroundJobs) add(job func(context.Context)) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.ctx.Err() != nil {
+		return
+	}
+	b.waiting = append(b.waiting, job)
+	if b.workers < maxBackgroundWorkers {
+		b.workers++
+		b.running.Go(func() {
+			for job := b.next(); job != nil; job = b.next() {
+				job(b.ctx)
+			}
+		})
+	}
+}
+
+func (b *backgroundJobs) next() func(context.Context) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if len(b.waiting) == 0 {
+		b.workers--
+		return nil
+	}
+	job := b.waiting[0]
+	b.waiting[0], b.waiting = nil, b.waiting[1:]
+	return job
+}
+
+// close cancels the jobs and waits for those that are running.
+func (b *backgroundJobs) close() {
+	b.mu.Lock()
+	b.cancel()
+	b.waiting = nil
+	b.mu.Unlock()
+	b.running.Wait()
+}
+
+// describeConsumerGroups answers a ConsumerGroupDescribe. Each group has its own error.
+func (c *Coordinator) describeConsumerGroups(req *kmsg.ConsumerGroupDescribeRequest, done func(kmsg.Response)) {
+	resp := req.ResponseKind().(*kmsg.ConsumerGroupDescribeResponse)
+	resp.Groups = make([]kmsg.ConsumerGroupDescribeResponseGroup, len(req.Groups))
+	whole := gather(len(req.Groups), func() { done(resp) })
+	disabled := c.checkConsumerProtocol()
+	for n, id := range req.Groups {
+		refuse := func(err error) {
+			g := kmsg.NewConsumerGroupDescribeResponseGroup()
+			if g.Group, g.ErrorCode = id, protocol.ErrorCode(err); g.ErrorCode == kerr.GroupIDNotFound.Code {
+				g.ErrorMessage = protocol.ErrorMessage(err)
+			}
+			resp.Groups[n] = g
+			whole()
+		}
+		switch {
+		case disabled != nil:
+			refuse(disabled)
+		case id == "":
+			refuse(kerr.InvalidGroupID)
+		default:
+			c.read(id, func(s *Shard, committed protocol.Offset, _ time.Time) {
+				g, ok := s.consumers.Describe(committed, id)
+				if !ok {
+					refuse(s.notOfType(committed, id, consumer.GroupType))
+					return
+				}
+				resp.Groups[n] = g
+				whole()
+			}, refuse)
+		}
+	}
+}
+
+// isConsumerGroup reports whether classic requests for the group go to a consumer group.
+func (s *Shard) isConsumerGroup(group string) bool {
+	return s.consumers.Has(group) && !s.groups.Has(group)
+}
