@@ -63,9 +63,9 @@ type Coordinator struct {
 	// enlisting is the producers about whom coordinators of transactions are being asked.
 	enlisting lines
 
-	consumerSettings consumer.Settings
-	jobs             *backgroundJobs
-	background       func(job func(context.Context)) // jobs.add; tests run the jobs by hand
+	consumerSettings      consumer.Settings
+	regexJobs, expiryJobs *backgroundJobs
+	background            func(job func(context.Context)) // regexJobs.add; tests run the jobs by hand
 
 	lagTimestamps atomic.Pointer[timestamps] // those that the last scrape used; the map is read-only
 	localLookups  atomic.Int32               // goroutines that read timestamps from local disks
@@ -85,14 +85,21 @@ type shards interface {
 // New starts a coordinator that leads nothing; Close ends its goroutines.
 func New(o Options) *Coordinator {
 	o = o.withDefaults()
-	c := &Coordinator{Options: o, consumerSettings: consumer.SettingsOf(o.Cluster().Config("")), jobs: newBackgroundJobs()}
-	c.background = c.jobs.add
+	c := &Coordinator{Options: o, consumerSettings: consumer.SettingsOf(o.Cluster().Config(""))}
+	c.regexJobs, c.expiryJobs = newBackgroundJobs(), newBackgroundJobs()
+	c.background = c.regexJobs.add
 	c.runtime = runtime.New(runtime.Options[*Shard]{
 		Topic: Topic,
 		NewMachine: func(shard int32, t *timeline.Timeline) *Shard {
 			of := o
 			of.Logger = o.Logger.With(slog.Int("partition", int(shard)))
-			return newShard(of, t)
+			s := newShard(of, t)
+			if o.Leaders != nil {
+				s.remote.ask = func(partitions []protocol.TopicPartition) {
+					c.expiryJobs.add(func(ctx context.Context) { c.findDrained(ctx, shard, partitions) })
+				}
+			}
+			return s
 		},
 		Logger:  o.Logger,
 		Metrics: o.Metrics,
@@ -119,7 +126,8 @@ func (c *Coordinator) Hasten() { c.runtime.Hasten() }
 
 // Close answers whoever waits with NOT_COORDINATOR.
 func (c *Coordinator) Close(ctx context.Context) error {
-	c.jobs.close()
+	c.regexJobs.close()
+	c.expiryJobs.close()
 	return c.runtime.Close(ctx)
 }
 

@@ -23,6 +23,3 @@ func translated(e runtime.Effects) runtime.Effects {
 	}
 	return e
 }
-
-// both is runtime.Join.
-func both(a, b runtime.Effects) runtime.Effects { return runtime.Join(a, b) }

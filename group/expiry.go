@@ -28,23 +28,27 @@ func (s *Shard) expireOffsets(now time.Time) []runtime.Record {
 		part, whole := atMost(append(records, gone...))
 		if records = part; !whole {
 			s.nextCheck = now
-			break
+			return records
 		}
 		if len(gone) == s.offsets.Len(id) && !s.offsets.Waits(id) {
 			records = append(records, t.Delete(id)...)
 		}
 	}
+	s.remote.checked()
 	return records
 }
 
-// held tells whether a partition still has data. If this broker cannot tell, it has.
+// held reports whether a partition may still have records.
 func (s *Shard) held(tp protocol.TopicPartition, c offsets.Commit) bool {
 	id, ok := s.topics.ID(tp.Topic)
 	if !ok || !c.Meant(id) {
 		return false
 	}
 	start, end, known := s.topics.Bounds(tp)
-	return !known || start < end
+	if !known {
+		return s.remote.hasRecords(tp, id)
+	}
+	return start < end
 }
 
 // topicDeleted forgets what groups committed for a topic that is gone, or the part of it that goes into one append.

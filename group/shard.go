@@ -35,6 +35,7 @@ type Shard struct {
 	skipped   map[int16]skipped // by record type, until the load ends
 	shadowed  []string          // see findShadowed
 	nextCheck time.Time         // of expired offsets
+	remote    remoteExpiry
 }
 
 // NewShard returns a shard whose log is yet to be replayed. newID generates member ids. The shard
@@ -116,7 +117,7 @@ func (s *Shard) Loaded(now time.Time) runtime.Effects {
 	s.findShadowed()
 	var e runtime.Effects
 	for _, t := range s.types {
-		e = both(e, t.Loaded(now))
+		e = runtime.Join(e, t.Loaded(now))
 	}
 	return translated(e)
 }
@@ -146,7 +147,7 @@ func (s *Shard) Expire(now time.Time) runtime.Effects {
 		if d := t.Deadline(); d.IsZero() || d.After(now) {
 			continue
 		}
-		if e = both(e, t.Expire(now)); len(e.Records) > 0 {
+		if e = runtime.Join(e, t.Expire(now)); len(e.Records) > 0 {
 			return translated(e)
 		}
 	}

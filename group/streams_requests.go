@@ -30,7 +30,7 @@ func (c *Coordinator) streamsHeartbeat(
 		if err != nil {
 			resp = streams.Refusal(req, err)
 		}
-		return translated(both(e, runtime.Effects{Ordered: true, Committed: func() { done(resp) }, Failed: refuse}))
+		return translated(runtime.Join(e, runtime.Effects{Ordered: true, Committed: func() { done(resp) }, Failed: refuse}))
 	}, refuse)
 }
 

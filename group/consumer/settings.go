@@ -75,7 +75,7 @@ func timingOf(v config.Values) timing {
 		heartbeat:  v.Millis("consumer.heartbeat.interval.ms"),
 		assignment: v.Millis("consumer.assignment.interval.ms"),
 	}
-	t.rebalanceHeartbeat = min(t.heartbeat, v.Millis("ottla.group.consumer.rebalance.heartbeat.interval.ms"))
+	t.rebalanceHeartbeat = min(t.heartbeat, v.Millis("ottla.consumer.rebalance.heartbeat.ms"))
 	return t
 }
 

@@ -13,7 +13,7 @@ var newGroupRows = []row{
 			"assignor classes are ignored."},
 	{"group.consumer.heartbeat.interval.ms", Int, "5000", ReadOnly, applied, atLeast(1),
 		"Time between heartbeats that members of a consumer group are told. Milliseconds."},
-	{"ottla.group.consumer.rebalance.heartbeat.interval.ms", Int, "500", ClusterWide, applied, atLeast(1),
+	{"ottla.consumer.rebalance.heartbeat.ms", Int, "500", ClusterWide, applied, atLeast(1),
 		"Time between heartbeats while a consumer group rebalances, if that is shorter than its normal interval. " +
 			"Milliseconds."},
 	{"group.consumer.max.heartbeat.interval.ms", Int, "15000", ReadOnly, applied, atLeast(1),

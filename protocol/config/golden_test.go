@@ -22,6 +22,7 @@ var differences = map[string]string{
 	"broker ottla.decommissioned":                           "ours",
 	"broker ottla.balance.not.before.ms":                    "ours",
 	"broker ottla.rebuild.after.ms":                         "ours",
+	"broker ottla.consumer.rebalance.heartbeat.ms":          "ours",
 	"broker ottla.drained":                                  "ours",
 	"broker ottla.metrics.lag.max.series":                   "ours",
 	"broker ottla.jaas.file":                                "ours",

@@ -35,6 +35,12 @@ func (g *fakeGroups) Submit(c protocol.Client, req kmsg.Request, done func(kmsg.
 	}
 }
 
+func (g *fakeGroups) ConsumerHeartbeat(
+	c protocol.Client, req *kmsg.ConsumerGroupHeartbeatRequest, _ func(string) bool, done func(kmsg.Response),
+) {
+	g.Submit(c, req, done)
+}
+
 func (g *fakeGroups) EndTransaction(_ int32, e log.TransactionEnd, done func(error)) {
 	with(func() { g.ended = append(g.ended, e) })
 	done(nil)

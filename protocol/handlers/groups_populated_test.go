@@ -28,6 +28,12 @@ func populatedGroup(key, version int16) kmsg.Request {
 		g.Group, g.Topics = "g", []kmsg.OffsetFetchRequestGroupTopic{{Topic: name, TopicID: id, Partitions: []int32{0}}}
 		req.Groups = append(req.Groups, g)
 		return req
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		req.Group, req.MemberID, req.SubscribedTopicNames = "g", "m", []string{name}
+		return req
+	case *kmsg.ConsumerGroupDescribeRequest:
+		req.Groups = []string{"g"}
+		return req
 	case *kmsg.StreamsGroupHeartbeatRequest:
 		return streamsJoin(name)
 	case *kmsg.StreamsGroupDescribeRequest:
