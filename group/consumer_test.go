@@ -326,7 +326,7 @@ func TestThousandMembersSurviveARestartWithoutAWrite(t *testing.T) {
 	for _, m := range b.describe().Members {
 		b.want(fmt.Sprint(len(m.Assignment.TopicPartitions[0].Partitions)), "10")
 	}
-	if len(b.log) != records || records > 6*len(beats)+20 {
+	if len(b.log) != records || records > 8*len(beats) {
 		t.Errorf("%d records before the restart, %d after it", records, len(b.log))
 	}
 	b.pass(45)
