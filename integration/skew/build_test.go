@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"log"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,6 +23,23 @@ type build struct {
 	level        int16
 }
 
+// The tests run one after another and share their builds.
+var (
+	binaries string // the directory
+	built    = map[string]build{}
+)
+
+func TestMain(m *testing.M) {
+	var err error
+	if binaries, err = os.MkdirTemp("", "ottla-skew"); err != nil {
+		log.Fatal(err)
+	}
+	m.Run()
+	if err := os.RemoveAll(binaries); err != nil {
+		log.Fatal(err)
+	}
+}
+
 const levelFile = "controller/record/level.go"
 
 var maxLevel = regexp.MustCompile(`MaxLevel int16 = (\d+)`)
@@ -29,6 +47,9 @@ var maxLevel = regexp.MustCompile(`MaxLevel int16 = (\d+)`)
 // past builds a commit. Without the history there is nothing to compare with, and the test is skipped.
 func past(t *testing.T, commit string) build {
 	t.Helper()
+	if b, done := built[commit]; done {
+		return b
+	}
 	root := "../.."
 	if out, err := exec.Command("git", "-C", root, "cat-file", "-e", commit+"^{commit}").CombinedOutput(); err != nil {
 		t.Skipf("the history has no commit %s to build: %v %s", commit, err, out)
@@ -43,7 +64,7 @@ func past(t *testing.T, commit string) build {
 			t.Fatalf("%v: %v\n%s", c.Args, err, out)
 		}
 	}
-	b := build{name: commit, binary: filepath.Join(dir, "ottla"), level: record.MinLevel} // before there were levels
+	b := build{name: commit, binary: filepath.Join(binaries, commit), level: record.MinLevel} // before there were levels
 	text, err := os.ReadFile(filepath.Join(source, levelFile))
 	switch {
 	case errors.Is(err, os.ErrNotExist):
@@ -53,6 +74,7 @@ func past(t *testing.T, commit string) build {
 		b.level = levelIn(t, text)
 	}
 	compile(t, source, b.binary)
+	built[commit] = b
 	return b
 }
 
@@ -72,12 +94,15 @@ func levelIn(t *testing.T, source []byte) int16 {
 // present builds this tree. As long as its format is that of the build before, it is made to know one level more, at which nothing is different: how levels rise does not depend on what they mean.
 func present(t *testing.T, before build) build {
 	t.Helper()
-	b := build{name: "this tree", binary: filepath.Join(t.TempDir(), "ottla"), level: record.MaxLevel}
+	b := build{name: "this tree", binary: filepath.Join(binaries, "ottla"), level: record.MaxLevel}
 	if b.level > before.level {
-		compile(t, "../..", b.binary)
+		if _, done := built[b.name]; !done {
+			compile(t, "../..", b.binary)
+			built[b.name] = b
+		}
 		return b
 	}
-	b.level = before.level + 1
+	b.binary, b.level = filepath.Join(t.TempDir(), "ottla"), before.level+1
 	t.Logf("%s writes level %d as well: this tree is built with a level %d, at which nothing is new", before.name, before.level, b.level)
 	file, err := filepath.Abs(filepath.Join("../..", levelFile))
 	if err != nil {

@@ -25,6 +25,8 @@ type node struct {
 	address string
 	join    []string // further arguments of its first start
 	running *process.Process
+
+	settings []string // further arguments of every start
 }
 
 func newNode(t *testing.T, join ...string) *node {
@@ -52,7 +54,7 @@ func (n *node) joining() []string {
 
 func (n *node) command(ctx context.Context, b build) *exec.Cmd {
 	args := append([]string{"serve", "--data", n.data, "--listen", n.address, "--http", ""}, n.join...)
-	return exec.CommandContext(ctx, b.binary, args...)
+	return exec.CommandContext(ctx, b.binary, append(args, n.settings...)...)
 }
 
 // start serves the folder with a build, and waits until clients are answered.

@@ -33,7 +33,8 @@ func (n *node) refuses(b build) {
 	n.t.Logf("%s says: %s", b.name, refusal.Find(out))
 }
 
-// TestUpgradeOneByOne has two earlier nodes and one of this build in a cluster, and upgrades the others. The level rises with the last of them, and nothing is lost.
+// TestUpgradeOneByOne has two earlier nodes and one of this build in a cluster, and upgrades the others.
+// The cluster is set to finalize at once, so the level rises with the last of them. Nothing is lost.
 func TestUpgradeOneByOne(t *testing.T) {
 	old := past(t, *before)
 	now := present(t, old)
@@ -42,6 +43,7 @@ func TestUpgradeOneByOne(t *testing.T) {
 	b, c := newNode(t, a.joining()...), newNode(t, a.joining()...)
 	b.start(old)
 	c.start(now)
+	a.ottla(now, 0, "", "config", "set", "cluster", "ottla.finalize.after.ms=0")
 	topics := []string{"from-a", "from-b", "from-c"}
 	for i, n := range []*node{a, b, c} {
 		n.fill(topics[i])
@@ -86,6 +88,8 @@ func TestUpgradeFromTheFirstFormat(t *testing.T) {
 	n.fill("old")
 	n.stop()
 	n.start(now)
+	n.awaitClock()
+	n.ottla(now, 0, "the upgrade is finalized", "cluster", "finalize")
 	n.awaitLevel(now.level)
 	n.fill("new")
 	n.check("old", "new")
