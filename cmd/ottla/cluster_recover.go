@@ -2,12 +2,16 @@ package main
 
 import (
 	"bufio"
+	"context"
 	"errors"
 	"fmt"
 	"io"
 	"log/slog"
+	"net"
 	"path/filepath"
 	"strings"
+	"sync"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -105,6 +109,7 @@ func (f *recoverFlags) run(c *cobra.Command) (err error) {
 }
 
 func (f *recoverFlags) confirm(c *cobra.Command, r *recovery.Report) (bool, error) {
+	markListening(c.Context(), r.LostNodes)
 	if !f.out.json() {
 		if err := printRecoveryPlan(c, &f.out, r); err != nil {
 			return false, err
@@ -131,6 +136,20 @@ func (f *recoverFlags) confirm(c *cobra.Command, r *recovery.Report) (bool, erro
 	return false, errors.New("not confirmed, and nothing was changed; answer yes, or pass --yes")
 }
 
+// markListening finds the nodes that may not be lost at all. The recovered node would stop them.
+func markListening(ctx context.Context, nodes []recovery.LostNode) {
+	var dialing sync.WaitGroup
+	for i := range nodes {
+		dialing.Go(func() {
+			if conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", nodes[i].Address); err == nil {
+				nodes[i].Listening = true
+				_ = conn.Close() // nothing was sent
+			}
+		})
+	}
+	dialing.Wait()
+}
+
 // partitionRisks gives the columns "this node" and "after the recovery" for each state.
 var partitionRisks = map[recovery.State][2]string{
 	recovery.WasInSync:   {"in sync until an unconfirmed change", "served; its newest records may be lost"},
@@ -152,6 +171,9 @@ func printRecoveryPlan(c *cobra.Command, out *output, r *recovery.Report) error 
 	fmt.Fprintf(w, "Node %d of cluster %s becomes the only voter of a new quorum.\n", r.Node, r.OldClusterID)
 	for _, n := range r.LostNodes {
 		fmt.Fprintf(w, "Node %d (%s) is unregistered.\n", n.ID, n.Address)
+		if n.Listening {
+			fmt.Fprintln(w, "  Warning: its address accepts connections. If it is running, the recovered node stops it.")
+		}
 	}
 	fmt.Fprintf(w, `
 What may be lost:

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"slices"
 	"strings"
 	"sync"
@@ -61,13 +62,22 @@ func (s *Self) exchangeIDs(ctx context.Context, o client.Options, address string
 	return s.meet(c.Node().ClusterID, protocol.NodeAddress{ID: c.Node().ID, Address: address}), nil
 }
 
-// NoteIDExchange must be called with the client id of each Hello by which a node has proved itself.
-func (s *Self) NoteIDExchange(from protocol.Node, clientID string) {
-	if rest, found := strings.CutPrefix(clientID, exchangePrefix); found {
-		if fields := strings.Fields(rest); len(fields) == 2 {
-			s.meet(fields[0], protocol.NodeAddress{ID: from.ID, Address: fields[1]})
-		}
+// NoteIDExchange must be called with the client id of each Hello by which a node has proved itself. ip is
+// the remote address of its connection.
+func (s *Self) NoteIDExchange(from protocol.Node, ip netip.Addr, clientID string) {
+	rest, found := strings.CutPrefix(clientID, exchangePrefix)
+	fields := strings.Fields(rest)
+	if !found || len(fields) != 2 {
+		return
 	}
+	host, port, err := SplitAddress(fields[1])
+	if err != nil {
+		return
+	}
+	if host == placeholderHost && ip.IsValid() { // the node does not know its own address yet
+		host = ip.String()
+	}
+	s.meet(fields[0], protocol.NodeAddress{ID: from.ID, Address: hostPort(host, port)})
 }
 
 func (s *Self) meet(cluster string, node protocol.NodeAddress) (old bool) {

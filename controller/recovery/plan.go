@@ -52,11 +52,14 @@ type Partition struct {
 type LostNode struct {
 	ID      protocol.BrokerID `json:"id"`
 	Address string            `json:"address"`
+	// Listening is for the caller to set, if it finds the address in use.
+	Listening bool `json:"listening"`
 }
 
 // planner turns the survivor's metadata into that of the recovered cluster.
 type planner struct {
 	self    protocol.BrokerID
+	home    protocol.DirectoryID // of the first log directory
 	history *history
 	disk    *replicas
 	report  *Report
@@ -76,6 +79,7 @@ func (p *planner) records(clusterID string) iter.Seq[*record.Record] {
 	changes = append(changes,
 		record.Of(&record.Cluster{Id: clusterID}),
 		record.Of(&record.ControllerChange{NodeId: int32(p.self)}),
+		record.Of(&record.NodeAssignment{NodeId: int32(p.self), DirectoryId: p.home[:]}),
 		record.Of(&record.ProducerIDs{
 			Next: int64(old.NextProducerID()) + producerIDGap, BrokerId: int32(protocol.NoBroker), BrokerEpoch: -1,
 		}))
@@ -156,7 +160,7 @@ func (p *planner) stateOf(key replicaKey, n int32) State {
 		return NoReplica
 	case !trusted:
 		return OutOfSync
-	case !found && (p.disk.missing[key] || !p.canRead(last.Directories[at])):
+	case p.disk.missing[key] || !p.canRead(last.Directories[at], found):
 		return Unavailable
 	case inSync:
 		return InSync
@@ -164,14 +168,14 @@ func (p *planner) stateOf(key replicaKey, n int32) State {
 	return WasInSync
 }
 
-// canRead reports whether the command was given the log directory of a replica. If the replica's
-// directory is not known, that takes all directories of the broker.
-func (p *planner) canRead(dir protocol.DirectoryID) bool {
-	b := p.history.last().Broker(p.self)
-	if !dir.IsZero() && dir != image.Copying || b == nil {
+// canRead reports whether the command was given the log directory of a replica. If the metadata does not
+// name that directory, it takes the replica's files or all directories of the broker.
+func (p *planner) canRead(dir protocol.DirectoryID, found bool) bool {
+	if !dir.IsZero() && dir != image.Copying {
 		return p.disk.online[dir]
 	}
-	return !slices.ContainsFunc(b.Dirs, func(d protocol.DirectoryID) bool { return !p.disk.online[d] })
+	b := p.history.last().Broker(p.self)
+	return found || b != nil && !slices.ContainsFunc(b.Dirs, func(d protocol.DirectoryID) bool { return !p.disk.online[d] })
 }
 
 // unregisterOthers removes all other nodes, keeps their ids bound to their directories, and lists them
@@ -216,7 +220,7 @@ func (p *planner) unregisterOthers(v *image.Image) (rs []*record.Record) {
 	var list []protocol.NodeAddress
 	for _, id := range slices.Sorted(maps.Keys(lost)) {
 		list = append(list, protocol.NodeAddress{ID: id, Address: lost[id]})
-		p.report.LostNodes = append(p.report.LostNodes, LostNode{id, lost[id]})
+		p.report.LostNodes = append(p.report.LostNodes, LostNode{ID: id, Address: lost[id]})
 	}
 	return append(rs, record.Of(&record.Config{
 		ResourceType: int32(config.Broker), Name: config.LostNodes, Value: new(protocol.FormatNodeAddresses(list)),

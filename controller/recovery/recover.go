@@ -143,7 +143,8 @@ func (n *node) recover(o Options, h *history, report *Report) (err error) {
 	if err != nil {
 		return err
 	}
-	records := (&planner{self: n.id(), history: h, disk: disk, report: report}).records(id.String())
+	plan := planner{self: n.id(), home: n.dirs[0].meta.DirectoryID, history: h, disk: disk, report: report}
+	records := plan.records(id.String())
 	report.Action = ActionRecover
 	if ok, err := o.Confirm(report); !ok || err != nil {
 		return err

@@ -49,6 +49,6 @@ func (n *Node) lookForRecovery(ctx context.Context) error {
 // noteIDExchange must follow each step of a Hello.
 func (g *gate) noteIDExchange(c *server.Conn, clientID string) {
 	if from, proved := c.Peer(); proved {
-		g.self.NoteIDExchange(from, clientID)
+		g.self.NoteIDExchange(from, c.IP(), clientID)
 	}
 }
