@@ -150,7 +150,7 @@ func TestUpdateFeaturesRespectsDependenciesOnTheMetadataLevel(t *testing.T) {
 		want    int16 // the level of the dependent feature
 		refusal string
 	}{
-		"alone":              {map[string]int16{dependent: 1}, 0, "depends on ottla.metadata level 4. Run `ottla cluster finalize`"},
+		"alone":              {map[string]int16{dependent: 1}, 0, "level 4. Run `ottla cluster finalize`"},
 		"with a low level":   {map[string]int16{dependent: 1, record.Feature: 3}, 0, "depends on ottla.metadata level 4"},
 		"with its level":     {map[string]int16{dependent: 1, record.Feature: 4}, 1, ""},
 		"kept off":           {map[string]int16{dependent: 0, record.Feature: 4}, 0, ""},

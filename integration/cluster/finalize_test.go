@@ -96,7 +96,8 @@ func TestAnUpgradedNodeKeepsItsLevelUntilFinalize(t *testing.T) {
 	data := t.TempDir()
 	formatAsReleased(t, vfs.OS{}, data)
 	p := serve(t, data)
-	waits := fmt.Sprintf(`(?s)^all is well.*features wait: ottla.metadata %d \(now 5\).*turned on at 2\d\d\d-`, record.MaxLevel)
+	waits := fmt.Sprintf(`(?s)^all is well.*features wait: ottla.metadata %d \(now 5\).*turned on at 2\d\d\d-`,
+		record.MaxLevel)
 	matches(t, "health", p.mustRun(t, "cluster", "health", "--check"), waits)
 	matches(t, "--dry-run", p.mustRun(t, "cluster", "finalize", "--dry-run"), `(?s)ottla.metadata +5 .*nothing was changed`)
 	p.mustRun(t, "config", "set", "cluster", "ottla.finalize.after.ms=-1")

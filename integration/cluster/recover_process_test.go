@@ -50,7 +50,8 @@ func TestAClusterIsRecoveredFromOneVoter(t *testing.T) {
 		c.nodes[i].kill()
 	}
 
-	matches(t, "an empty directory", first.mustFail(t, "cluster", "recover", "--data", t.TempDir()), "not the data directory")
+	matches(t, "an empty directory", first.mustFail(t, "cluster", "recover", "--data", t.TempDir()),
+		"not the data directory")
 	matches(t, "a broker", first.mustFail(t, "cluster", "recover", "--data", c.data[3]), "only a broker")
 	before := hashFiles(t, c.data[0])
 	matches(t, "--dry-run", first.mustRun(t, append(recoverFirst, "--dry-run")...),
@@ -79,7 +80,8 @@ func TestAClusterIsRecoveredFromOneVoter(t *testing.T) {
 		return out, strings.Contains(out, "old node 2 ") && strings.Contains(out, "lost in a recovery")
 	})
 
-	first.mustRun(t, "cluster", "recover", "--data", c.data[3], "--join", first.kafka, "--cluster-id", string(id[1]), "--yes")
+	first.mustRun(t, "cluster", "recover", "--data", c.data[3], "--join", first.kafka,
+		"--cluster-id", string(id[1]), "--yes")
 	broker := serve(t, c.data[3], "--set", "process.roles=broker")
 	c.add(bothRoles)
 	matches(t, "refilled", first.mustRun(t, "cluster", "health", "--wait", "1m"), "(?s)^all is well.*old node 2 came back")

@@ -112,7 +112,8 @@ func TestASurvivorServesWhatItHadInSyncAndOthersRejoin(t *testing.T) {
 		c.start(0, c.config(0))
 		c.fill(c.nodes[0], "shared", 5, 10)
 		c.expect(c.nodes[0], "shared", 10)
-		if p, id := c.partition(c.nodes[0], "shared"), c.newProducerID(0); p.LeaderEpoch <= oldEpoch+1000 || id <= oldProducer+1e6 {
+		p, id := c.partition(c.nodes[0], "shared"), c.newProducerID(0)
+		if p.LeaderEpoch <= oldEpoch+1000 || id <= oldProducer+1e6 {
 			t.Errorf("leader epoch %d after %d, producer id %d after %d", p.LeaderEpoch, oldEpoch, id, oldProducer)
 		}
 
@@ -252,7 +253,8 @@ func TestRecoveryAndRejoinCanBeRepeatedAfterAPowerFailure(t *testing.T) {
 			_, err := recovery.Recover(recoveryOn(disk))
 			return err
 		}
-		if full := vfs.NewFaulty(survivor, vfs.Rule{Ops: vfs.OpWrite, Path: ".checkpoint", Err: syscall.ENOSPC}); recoverOn(full) == nil {
+		full := vfs.NewFaulty(survivor, vfs.Rule{Ops: vfs.OpWrite, Path: ".checkpoint", Err: syscall.ENOSPC})
+		if recoverOn(full) == nil {
 			t.Error("no error from a full disk")
 		}
 		if _, err := ottla.Start(t.Context(), c.config(1)); err == nil || !strings.Contains(err.Error(), "interrupted") {

@@ -1,5 +1,6 @@
-// Package skew runs nodes of this build beside nodes of earlier commits, and over their folders (build tag skew, make skew): metadata is written in a format that all nodes read,
-// and in the next one once the upgrade is finalized. Until then the earlier build can return.
+// Package skew runs nodes of this build beside nodes of earlier commits, and on their data directories
+// (build tag skew, make skew). Metadata is written in a format that all nodes read, and in the next one
+// once the upgrade is finalized. Until then the earlier build can return.
 //
 // Start reading at upgrade_test.go.
 package skew
