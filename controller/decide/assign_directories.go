@@ -59,7 +59,7 @@ func (d *decision) assignDirectory(b *image.Broker, dir protocol.DirectoryID, to
 	}
 	// What the broker has found in another directory is an older copy, as on a disk that has returned.
 	// It must not inherit the lost copy's place in the ISR or the ELR.
-	if p.DirectoryGone(d.view, b.ID) && isEligible(p, b.ID) {
+	if p.DirectoryGone(d.view, b.ID) && isEligible(p, b.ID) && p.Directories[at] != image.Unlocated {
 		return nil
 	}
 	assigned[p] = true

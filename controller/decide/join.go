@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/protocol"
 )
@@ -87,7 +88,7 @@ func (d *decision) checkReplaceable(id protocol.BrokerID, by protocol.Node) erro
 	switch {
 	case c != nil && c.Directory != by.Directory && d.Responds != nil && d.Responds(c.RaftID):
 		holder = c.Directory
-	case b != nil && !slices.Contains(b.Dirs, by.Directory) && (!b.Fenced || d.holds(b)):
+	case b != nil && !slices.Contains(b.Dirs, by.Directory) && d.mayBeRunning(b):
 		if len(b.Dirs) > 0 {
 			holder = b.Dirs[0]
 		}
@@ -101,6 +102,12 @@ func (d *decision) checkReplaceable(id protocol.BrokerID, by protocol.Node) erro
 	return protocol.Errorf(kerr.DuplicateBrokerRegistration,
 		"Node id %d belongs to directory %v, whose node is running. "+
 			"Stop that node if this one replaces it, or start this one with another node id.", id, holder)
+}
+
+// mayBeRunning reports whether a broker has a session or is yet to be fenced. An earlier process of the
+// active controller's own node is never fenced.
+func (d *decision) mayBeRunning(b *image.Broker) bool {
+	return d.holds(b) || !b.Fenced && b.ID != d.view.ControllerID()
 }
 
 func (d *decision) boundTo(directory protocol.DirectoryID) (protocol.BrokerID, bool) {

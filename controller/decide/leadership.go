@@ -55,7 +55,7 @@ func (s *standing) change(t *image.Topic, n int) *record.PartitionChange {
 		next.ISR, next.ELR = s.leave(t, p, lost)
 	}
 	if s.fresh {
-		s.pinDirectory(next, at)
+		s.markUnlocated(next, at)
 	}
 	if s.elect(t, p, next); s.fresh {
 		s.replaceDirectory(next, at)

@@ -28,16 +28,12 @@ func setDirectory(p *image.Partition, at int, directory protocol.DirectoryID) {
 	p.Directories[at] = directory
 }
 
-// pinDirectory covers a registering broker that has lost a directory and had not reported where a
-// replica is. If no other replica is eligible, the replica counts as having been in the lost
-// directory, because it would otherwise be created anew and lead.
-func (s *standing) pinDirectory(next *image.Partition, at int) {
+// markUnlocated covers a registering broker that has lost a directory and had not reported where a
+// replica is. If no other replica is eligible, the broker must not create this one anew and lead.
+func (s *standing) markUnlocated(next *image.Partition, at int) {
 	was := s.view.Broker(s.broker)
-	if was == nil || !next.Directories[at].IsZero() || !isEligible(next, s.broker) {
-		return
-	}
-	if gone := slices.IndexFunc(was.Dirs, func(d protocol.DirectoryID) bool { return !s.has(d) }); gone >= 0 {
-		setDirectory(next, at, was.Dirs[gone])
+	if was != nil && s.fewer && next.Directories[at].IsZero() && isEligible(next, s.broker) {
+		setDirectory(next, at, image.Unlocated)
 	}
 }
 

@@ -6,6 +6,10 @@ import (
 	"ottla/protocol"
 )
 
+// Unlocated stands in for the directory of a replica that may have been in one that is gone. No broker
+// has this directory, so the broker opens the replica only if it finds it on a disk, and reports where.
+var Unlocated = protocol.DirectoryID{15: 11}
+
 // DirectoryGone reports whether a replica is in a log directory that its broker has registered
 // without, because the disk has failed or was replaced. It is false for an unregistered broker.
 func (p *Partition) DirectoryGone(img *Image, id protocol.BrokerID) bool {

@@ -64,13 +64,13 @@ func (q *Machine) noteArranged(d *image.Delta) {
 	for _, b := range q.committed.Brokers() {
 		s := a.stays[b.ID]
 		if s == nil {
-			s = &stay{rest: rest}
+			s = &stay{rest: q.o.Rest}
 			a.stays[b.ID] = s
 		}
 		if s.here && (!b.Active() || b.Epoch != s.epoch) { // no image need show the leader's own broker out of service between two processes
 			s.here, a.gone = false, q.now
-			if s.rest = min(2*s.rest, maxRest); q.now.Sub(s.since) >= shortStay {
-				s.rest = rest
+			if s.rest = min(2*s.rest, maxRest/rest*q.o.Rest); q.now.Sub(s.since) >= shortStay {
+				s.rest = q.o.Rest
 			}
 		}
 		if b.Active() && !s.here {

@@ -53,6 +53,8 @@ type Options struct {
 	SnapshotBytes   int64
 	// Patience is how long load has to be uneven before replicas move for that alone. Zero means a minute.
 	Patience time.Duration
+	// Rest is how long a broker has to be in service before anything is moved to it. Zero means five seconds.
+	Rest time.Duration
 	// MaxWaiting is how many requests may wait to be decided, and how many to be committed. Zero means 1,000.
 	MaxWaiting int
 }
@@ -62,6 +64,9 @@ const defaultMaxWaiting = 1_000
 func (o *Options) setDefaults() {
 	if o.Patience == 0 {
 		o.Patience = patience
+	}
+	if o.Rest == 0 {
+		o.Rest = rest
 	}
 	if o.MaxWaiting == 0 {
 		o.MaxWaiting = defaultMaxWaiting

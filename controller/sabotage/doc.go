@@ -33,4 +33,7 @@ const (
 )
 
 // Bugs lists all of them.
-var Bugs = []Bug{VoteBeforePersist, CommitUnflushed, StaleProposal, KeepSpeculation, SnapshotWithoutLearners, TwoVotersAtOnce, WipedVotesAgain, SkipDelta}
+var Bugs = []Bug{
+	VoteBeforePersist, CommitUnflushed, StaleProposal, KeepSpeculation, SnapshotWithoutLearners, TwoVotersAtOnce,
+	WipedVotesAgain, SkipDelta, EmptiedNodeVotes, EmptiedNodeLeads,
+}

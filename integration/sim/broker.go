@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
-	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -52,9 +51,11 @@ func (b *broker) beat() {
 		return
 	}
 	b.calls++
-	if b.epoch == noEpoch {
+	switch {
+	case n.replacement.waiting:
+	case b.epoch == noEpoch:
 		b.call(register, b.registration())
-	} else {
+	default:
 		b.call(heartbeat, b.heartbeat())
 	}
 	n.s.after(n.s.plan.session/beatsPerSession, b.beat)
@@ -80,7 +81,7 @@ func (b *broker) registration() kmsg.Request {
 	req := kmsg.NewPtrBrokerRegistrationRequest()
 	req.Version, req.BrokerID, req.ClusterID, req.IncarnationID = 4, int32(n.id), clusterID, n.incarnation()
 	l := kmsg.NewBrokerRegistrationRequestListener()
-	l.Name, l.Host, l.Port = "PLAINTEXT", "node-"+strconv.Itoa(n.number), 9092
+	l.Name, l.Host, l.Port = "PLAINTEXT", n.address(), 9092
 	req.Listeners = append(req.Listeners, l)
 	req.LogDirs = append(req.LogDirs, n.directory())
 	for _, name := range []string{record.Feature, record.Transactions} { // in the same order each time
@@ -177,7 +178,10 @@ func (j *judge) answeredBroker(c *controller, r *request, reply kmsg.Response, a
 			c.heard[b] = heard{r.local, answered}
 			right = is(func(is *image.Broker) bool { return is.Epoch == b.Epoch && is.Incarnation == mine })
 		case kerr.DuplicateBrokerRegistration.Code:
-			right = is(func(b *image.Broker) bool { return b.Incarnation != mine })
+			directory := r.body.(*kmsg.BrokerRegistrationRequest).LogDirs[0]
+			replaced := func(img *image.Image) bool { return boundToAnother(img, r.id, directory) }
+			right = is(func(b *image.Broker) bool { return b.Incarnation != mine }) ||
+				j.sometime(r.asked, answered, replaced)
 		default:
 			return fmt.Errorf("a refusal that nobody expects: %w", kerr.ErrorForCode(resp.ErrorCode))
 		}
@@ -185,7 +189,10 @@ func (j *judge) answeredBroker(c *controller, r *request, reply kmsg.Response, a
 		b := incarnationOf(r.body.(*kmsg.BrokerHeartbeatRequest))
 		switch {
 		case resp.ErrorCode == kerr.StaleBrokerEpoch.Code:
-			right = is(func(is *image.Broker) bool { return is.Epoch != b.Epoch })
+			right = j.sometime(r.asked, answered, func(img *image.Image) bool {
+				is := img.Broker(r.id)
+				return is != nil && (is.Epoch != b.Epoch || is.Fenced && boundToAnother(img, r.id, is.Dirs[0]))
+			})
 		case resp.ErrorCode != 0:
 			return fmt.Errorf("a refusal that nobody expects: %w", kerr.ErrorForCode(resp.ErrorCode))
 		default:
@@ -215,11 +222,14 @@ func (j *judge) brokersChanged(term uint64, next *image.Image, d *image.Delta) {
 		}
 	}
 	if len(d.Brokers)+len(d.Topics) > 0 {
+		j.noEmptyReplicaIsElected(next)
 		j.partitionsAreLedByWhoMay(next)
 	}
+	j.noteOutages(next, d)
 	j.s.data.movesPerEventAreBounded(next, d)
 	for _, c := range d.Topics {
 		j.epochsGrow(c)
+		j.rebuildsAreJustified(next, c)
 		j.s.data.changed(next, c)
 	}
 }

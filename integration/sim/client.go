@@ -3,7 +3,6 @@ package sim
 import (
 	"encoding/binary"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
@@ -90,7 +89,7 @@ func (l *client) keepRegistered() {
 	s.after(registerEvery, func() {
 		img := s.judge.images[s.judge.end()]
 		for _, n := range s.nodes {
-			if n.up && !registeredAs(img, n.raftID()) {
+			if n.up && !n.replacement.waiting && !(registeredAs(img, n.raftID()) && n.hasAddressIn(img)) {
 				l.registerController(n)
 			}
 		}
@@ -149,7 +148,8 @@ func (l *client) body(r *request) kmsg.Request {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.Version = 7
 		t := kmsg.NewCreateTopicsRequestTopic()
-		t.Topic, t.NumPartitions, t.ReplicationFactor = r.name, 1+int32(l.s.dice.IntN(3)), 1
+		t.Topic, t.NumPartitions = r.name, 1+int32(l.s.dice.IntN(3))
+		t.ReplicationFactor = int16(l.factor(r, image.Empty()))
 		c := kmsg.NewCreateTopicsRequestTopicConfig()
 		c.Name, c.Value = marker, kmsg.StringPtr(r.value())
 		t.Configs = append(t.Configs, c)
@@ -341,7 +341,7 @@ func (j *judge) refusalsHaveSeenWhatWasAnswered(r *request, code int16, answered
 			return t != nil && len(t.Partitions) >= int(r.count)
 		}
 	case kerr.InvalidReplicationFactor.Code:
-		right = func(img *image.Image) bool { return !slices.ContainsFunc(img.Brokers(), (*image.Broker).Active) }
+		right = func(img *image.Image) bool { return inService(img) < j.s.client.factor(r, img) }
 	default:
 		return fmt.Errorf("a refusal that nobody expects: %w", kerr.ErrorForCode(code))
 	}

@@ -24,6 +24,8 @@ type controller struct {
 	machine *quorum.Machine
 	raftID  uint64
 
+	found map[*node]int // node.relocations of the moved nodes that this process has found
+
 	tick   time.Time // the deadline that is planned for
 	writes bool      // a snapshot is being written
 
@@ -52,6 +54,7 @@ const clusterID = "simulated"
 // openController opens what is on the disk. The first node founds the cluster, the others join.
 func openController(n *node) (*controller, error) {
 	c := &controller{n: n, shadow: newShadow(), heard: map[liveness.Broker]heard{}, decided: map[uint64]time.Time{}}
+	c.found = map[*node]int{}
 	var err error
 	c.store, err = log.OpenStore(log.StoreOptions{FS: n.disk.fs, Dirs: []string{"data"}, Logger: n.s.logger().With("node", n.number), CleanerOff: true})
 	if err != nil {
@@ -71,8 +74,8 @@ func openController(n *node) (*controller, error) {
 		Storage: c.storage, NodeID: n.id, ClusterID: clusterID, Join: n.joins, Publish: c.publish, Govern: n.s.plan.governed, Features: n.s.plan.features(),
 		Liveness:   liveness.New(n.s.plan.session, liveness.Self{ID: n.id, Incarnation: n.incarnation()}),
 		NewTopicID: n.s.client.newTopicID, Rand: n.s.dice, Logger: quiet, Metrics: n.s.judge.metrics,
-		Static:          map[string]string{"ottla.finalize.after.ms": "0"},
 		SnapshotEntries: n.s.plan.snapshotEntries, SnapshotBytes: 20 << 20, Patience: 2 * time.Second,
+		Static: n.s.plan.static(), Rest: n.s.plan.rest(),
 	})
 	if err != nil {
 		return nil, err

@@ -34,7 +34,13 @@ type Coverage struct {
 	Transactions, LateBatches                      int // that were decided; of one that was over, and refused
 	Reassignments, Drains, Moves                   int // asked for; nodes that were to lead or have nothing; partitions that began to move
 	Damaged, Mended                                int // replicas
-	Uneventful                                     int // runs without a change of a leader or of an in-sync set, in spite of all
+
+	Rejoins, JoinsRefused, DisksReturned, VotesRegained           int // of nodes whose disk was replaced
+	OnlyCopiesLost, OnlyCopiesReturned, LossesAccepted            int // partitions
+	NewAddresses, AddressesFound                                  int
+	Outages, RebuildsStarted, RebuildsCompleted, ReturnsInRebuild int
+
+	Uneventful int // runs without a change of a leader or of an in-sync set, in spite of all
 }
 
 // Add adds what another run has counted.

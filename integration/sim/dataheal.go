@@ -2,7 +2,9 @@ package sim
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io/fs"
 	"math"
 	"path"
 	"strconv"
@@ -76,6 +78,9 @@ func (l *ledger) replicasAreEqual() error {
 func (l *ledger) files(n *node) (all []byte, err error) {
 	dir := path.Join("data", l.String())
 	list, err := n.disk.mem.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) { // a log has no directory before its first append
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}

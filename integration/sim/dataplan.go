@@ -38,7 +38,7 @@ func (t *topicPlan) durability() string {
 	return "durable"
 }
 
-// replicate makes a plan of the quorum one of a replicated run: no disk is lost, all nodes are there from the start, and metadata changes less.
+// replicate makes a plan of the quorum one of a replicated run: all nodes are there from the start, and metadata changes less.
 func (p *plan) replicate(rng *rand.Rand) {
 	r := swarm{rng}
 	const ms, second = time.Millisecond, time.Second

@@ -17,6 +17,7 @@ func (s *simulation) startFaults() {
 	s.fault(p.diskErrors, func() { s.withOne(func(n *node) { n.breakDisk() }) })
 	s.fault(p.diskFull, func() { s.withOne(func(n *node) { n.fillDisk() }) })
 	s.startMembers()
+	s.startHealing()
 }
 
 // fault is often for what keeps a cluster from working. There are plans under which it never gets to work; so faults become rarer when what belongs to every run has not happened for long.

@@ -39,6 +39,9 @@ func (l *client) registerController(n *node) {
 		f.Name, f.MinSupportedVersion, f.MaxSupportedVersion = name, r.Min, r.Max
 		req.Features = append(req.Features, f)
 	}
+	listener := kmsg.NewControllerRegistrationRequestListener()
+	listener.Name, listener.Host, listener.Port = "PLAINTEXT", n.address(), 9092
+	req.Listeners = append(req.Listeners, listener)
 	decide.SetMember(req, n.raftID(), directoryOf(n.raftID()))
 	l.submit(l.leader(), &request{kind: enlist, raftID: n.raftID(), body: req})
 }
@@ -102,7 +105,8 @@ func (j *judge) answeredMembers(r *request, code int16, answered protocol.Offset
 		body := r.body.(*kmsg.ControllerRegistrationRequest)
 		right = j.sometime(r.asked, answered, func(img *image.Image) bool {
 			b := img.Broker(protocol.BrokerID(body.ControllerID))
-			return b != nil && b.Incarnation != protocol.ID(body.IncarnationID)
+			return b != nil && b.Incarnation != protocol.ID(body.IncarnationID) ||
+				boundToAnother(img, protocol.BrokerID(body.ControllerID), directoryOf(r.raftID))
 		})
 	case code != 0:
 		return fmt.Errorf("a refusal that nobody expects: %w", kerr.ErrorForCode(code))

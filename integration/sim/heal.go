@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"time"
@@ -29,6 +30,7 @@ func (s *simulation) heal() {
 	s.plan.jitter, s.plan.delay = 2*time.Millisecond, time.Millisecond
 	s.retire()
 	s.silence()
+	s.keepOneAway()
 	s.calm = s.now
 	for _, n := range s.nodes {
 		if s.data != nil && n.up && n.disk.sick {
@@ -77,6 +79,9 @@ func (s *simulation) heal() {
 func (s *simulation) progress(served int) error {
 	if s.client.served == served {
 		return errors.New("no change was served")
+	}
+	if err := cmp.Or(s.rebuilt(), s.addressesRegistered()); err != nil {
+		return err
 	}
 	end := protocol.Offset(s.judge.end())
 	m := &s.judge.members[len(s.judge.members)-1]

@@ -44,7 +44,7 @@ const ackedLook = 4
 
 // acknowledgedRecordsAreOnAllDisks: what a producer is told of is on the disk of every replica in sync, where a power cut does not take it; unless the topic does not want that.
 func (l *ledger) acknowledgedRecordsAreOnAllDisks(end protocol.Offset) {
-	if l.topic.memory {
+	if l.topic.memory || end == 0 { // a marker, with no values, can be the first batch after an accepted loss
 		return
 	}
 	img := l.s.judge.images[l.s.judge.end()]

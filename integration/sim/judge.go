@@ -31,6 +31,10 @@ type judge struct {
 	effects effects
 	wiped   map[uint64]*controller // by raft id: those whose disk was lost
 	alive   aliveness
+
+	copies     copies
+	downSince  map[protocol.BrokerID]time.Duration // when each fenced broker was fenced
+	rebuilding map[protocol.BrokerID]bool          // fenced brokers whose replicas have begun to move
 }
 
 // vote is who voted in which term.
@@ -61,6 +65,7 @@ func newJudge(s *simulation) judge {
 	return judge{
 		s: s, metrics: quorum.NewMetrics(nil), entries: []*pb.Entry{nil}, images: []*image.Image{image.Empty()}, hashes: []uint64{0}, shadow: newShadow(),
 		members: []members{{}}, leaders: map[uint64]uint64{}, votes: map[vote]uint64{}, effects: newEffects(), wiped: map[uint64]*controller{}, alive: newAliveness(),
+		copies: newCopies(), downSince: map[protocol.BrokerID]time.Duration{}, rebuilding: map[protocol.BrokerID]bool{},
 	}
 }
 

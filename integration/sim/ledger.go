@@ -17,6 +17,8 @@ type ledger struct {
 
 	lossy protocol.LeaderEpoch // the last one in which the power was cut of all who vouched for the partition; -1: none
 
+	abandoned protocol.LeaderEpoch // the last one before the operator accepted the loss of its only copy; -1: none
+
 	rot    *rot                 // of a replica; nil: all are whole
 	acks   int                  // that were given
 	acksIn protocol.LeaderEpoch // the last of them
@@ -50,7 +52,8 @@ type spot struct {
 }
 
 func newLedger(s *simulation, t *topic, partition int32) *ledger {
-	return &ledger{s: s, topic: t, partition: partition, lossy: protocol.NoLeaderEpoch, places: map[value]protocol.Offset{}, outcomes: map[value]outcome{}, leaders: map[protocol.LeaderEpoch]*node{}, appended: map[spot]value{}, shown: map[protocol.LeaderEpoch]protocol.Offset{}}
+	return &ledger{s: s, topic: t, partition: partition, lossy: protocol.NoLeaderEpoch, abandoned: protocol.NoLeaderEpoch,
+		places: map[value]protocol.Offset{}, outcomes: map[value]outcome{}, leaders: map[protocol.LeaderEpoch]*node{}, appended: map[spot]value{}, shown: map[protocol.LeaderEpoch]protocol.Offset{}}
 }
 
 func (l *ledger) String() string { return fmt.Sprintf("%s-%d", l.topic.name, l.partition) }
@@ -60,8 +63,9 @@ func (l *ledger) failf(format string, args ...any) {
 }
 
 // mayLose tells whether what the leader of an epoch has told may be gone: of topics whose records need not be on a disk, once the power was cut of all who vouched for them in that epoch or a later one.
+// Of any topic, once the operator has accepted the loss of the only complete copy.
 func (l *ledger) mayLose(told protocol.LeaderEpoch) bool {
-	return l.topic.memory && l.lossy >= max(told, 0)
+	return l.topic.memory && l.lossy >= max(told, 0) || l.abandoned >= max(told, 0)
 }
 
 // hasLost tells whether that was ever so.

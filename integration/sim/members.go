@@ -27,7 +27,7 @@ func (s *simulation) startMembers() {
 	} else {
 		s.often(p.changes, s.changeMembers)
 	}
-	s.often(p.wipes, s.wipeOne)
+	s.fault(p.wipes, s.wipeOne)
 	s.often(p.joins, func() {
 		if p.spare > 0 {
 			p.spare--
@@ -109,31 +109,6 @@ func (s *simulation) replaceable(voters []uint64) uint64 {
 		}
 	}
 	return voters[s.dice.IntN(len(voters))]
-}
-
-// wipeOne takes a node's disk away, if the others hold what was committed without it: no change of the members is under way, and of the voters hardly any is without its disk.
-func (s *simulation) wipeOne() {
-	n := s.someone()
-	if n == nil {
-		return
-	}
-	m := &s.judge.members[len(s.judge.members)-1]
-	lost := 0
-	for _, id := range m.voters {
-		if id == n.raftID() || s.net.home[id] == nil {
-			lost++
-		}
-	}
-	if len(m.outgoing) > 0 || lost > (len(m.voters)-1)/2 || s.changing() {
-		return
-	}
-	s.cover.Wipes++
-	s.say("%d loses its disk", n.number)
-	delete(s.net.home, n.raftID())
-	s.judge.wiped[n.raftID()] = n.controller
-	n.down()
-	n.controller, n.promised, n.disk, n.joins = nil, newPromises(), newDisk(), true
-	n.restartLater()
 }
 
 // changing tells whether any node has a change of the members in its log that is not committed, or has not applied the last one.

@@ -30,7 +30,7 @@ func (w *network) send(from *node, m *pb.Message) {
 		w.watch(m)
 	}
 	to := w.home[m.GetTo()]
-	if to == nil || w.cut[link{from.number, to.number}] > 0 || !s.healed && s.chance(s.plan.drop) {
+	if to == nil || !from.locates(to) || w.cut[link{from.number, to.number}] > 0 || !s.healed && s.chance(s.plan.drop) {
 		s.cover.Dropped++
 		s.say("%d lost for %d: %s", from.number, numberOf(to), describe(m))
 		from.undelivered(m)

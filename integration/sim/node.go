@@ -20,6 +20,7 @@ type node struct {
 	up        bool
 	silent    bool // its broker says nothing any more
 	gone      bool // for good: it was taken out of service
+	away      bool // for now: it is not restarted
 	starts    int
 	busyUntil time.Duration // it sleeps, or waits for its disk
 	slowUntil time.Duration // its disk takes its time
@@ -28,6 +29,9 @@ type node struct {
 	broker     *broker     // the same
 	replicas   *replicas   // the same; nil: there is nothing but the quorum
 	promised   promises
+
+	replacement replacement
+	relocations int // how often its address has changed
 
 	// observes is what a node without a controller has applied; nil: it has one.
 	observes func() protocol.Offset
@@ -164,12 +168,12 @@ func (n *node) down() {
 }
 
 func (n *node) restartLater() {
-	if n.gone {
+	if n.gone || n.away {
 		return
 	}
 	starts := n.starts
 	n.s.after(n.s.about(n.s.plan.downFor)+time.Millisecond, func() {
-		if n.up || n.starts != starts || n.gone {
+		if n.up || n.starts != starts || n.gone || n.away {
 			return
 		}
 		n.s.cover.Restarts++

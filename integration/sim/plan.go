@@ -48,6 +48,11 @@ type plan struct {
 	segmentBytes      int64
 	badStarts         float64 // how many starts meet a bad disk
 
+	diskReturns  time.Duration // mean time between two returns of a removed disk
+	relocations  time.Duration // the same for restarts at a new address
+	outages      time.Duration // the same for long outages
+	rebuildAfter time.Duration // ottla.rebuild.after.ms; 0: the default
+
 	data dataPlan // of a replicated run
 }
 

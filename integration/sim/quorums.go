@@ -94,6 +94,7 @@ func (j *judge) membersChangeOneAtATime(e *pb.Entry) {
 	}
 	j.s.say("members %v", next)
 	j.votersAreReplacedNeverDropped(was, &next)
+	j.newVotersHaveTheLog(was, &next)
 	j.members = append(j.members, next)
 	switch {
 	case len(next.outgoing) > 0:

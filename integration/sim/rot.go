@@ -34,6 +34,9 @@ func (d *data) rot() {
 	if n == nil || n.disk.sick || t.memory || t.minInSync < 2 || l.rot != nil || p == nil || p.Reassignment != nil || len(p.ISR) < max(2, len(p.Replicas)) || !slices.Contains(p.ISR, n.id) {
 		return
 	}
+	if !s.onRegisteredDisks(p.ISR) {
+		return
+	}
 	old, err := l.atRest(n)
 	if err == nil && len(old) > 0 {
 		err = l.damage(n, old[s.dice.IntN(len(old))])

@@ -23,6 +23,8 @@ var finds = map[sabotage.Bug]string{
 	sabotage.SnapshotWithoutLearners: "SnapshotsKnowEveryMember",
 	sabotage.TwoVotersAtOnce:         "MembersChangeOneAtATime",
 	sabotage.WipedVotesAgain:         "RaftIDsAreNeverUsedAgain",
+	sabotage.EmptiedNodeVotes:        "NewVotersHaveTheLog",
+	sabotage.EmptiedNodeLeads:        "NoEmptyReplicaIsElected",
 	sabotage.SkipDelta:               "DeltasLeadFromImageToImage",
 }
 
@@ -33,7 +35,9 @@ func TestPlantedBugsAreFound(t *testing.T) {
 
 // TestPlantedBugsOfReplicationAreFound does the same to replicated runs.
 func TestPlantedBugsOfReplicationAreFound(t *testing.T) {
-	withReplication(t, func(t *testing.T) { findAll(t, replication.Bugs) })
+	withReplication(t, func(t *testing.T) {
+		findAll(t, append([]sabotage.Bug{sabotage.EmptiedNodeLeads}, replication.Bugs...))
+	})
 }
 
 func findAll(t *testing.T, bugs []sabotage.Bug) {

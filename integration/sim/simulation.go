@@ -63,6 +63,7 @@ func Run(seed uint64, o Options) (r Result) {
 	if o.Replicated {
 		s.plan.replicate(rand.New(rand.NewPCG(seed, 3)))
 	}
+	s.plan.drawHealing(rand.New(rand.NewPCG(seed, 4)))
 	s.net, s.judge, s.client = newNetwork(s), newJudge(s), newClient(s)
 	defer func() {
 		if p := recover(); p != nil {

@@ -93,7 +93,8 @@ func (r *replicas) callLeaders() {
 func (r *replicas) connect(leader *node) *stream {
 	s := r.n.s
 	to := leader.replicas
-	if r.n.broker.epoch == noEpoch || to == nil || to.ended() || s.data.cuts[link{r.n.number, leader.number}]+s.data.cuts[link{leader.number, r.n.number}] > 0 {
+	if r.n.broker.epoch == noEpoch || to == nil || to.ended() || !r.n.locatesBroker(leader) ||
+		s.data.cuts[link{r.n.number, leader.number}]+s.data.cuts[link{leader.number, r.n.number}] > 0 {
 		r.retry[leader] = s.now + s.about(50*time.Millisecond) + time.Millisecond
 		r.plan(r.retry[leader])
 		return nil
