@@ -39,6 +39,7 @@ type rebuilding struct {
 func (q *Machine) noteOutages(d *image.Delta) {
 	for _, c := range d.Brokers {
 		switch {
+		case c.New == nil && c.Old == nil:
 		case c.New == nil:
 			q.rebuilding.noteDown(c.Old.ID, q.now)
 		case c.New.Fenced:

@@ -3,6 +3,7 @@ package sim
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -12,7 +13,6 @@ import (
 	"ottla/controller/decide"
 	"ottla/controller/image"
 	"ottla/controller/liveness"
-	"ottla/controller/record"
 	"ottla/protocol"
 )
 
@@ -84,7 +84,7 @@ func (b *broker) registration() kmsg.Request {
 	l.Name, l.Host, l.Port = "PLAINTEXT", n.address(), 9092
 	req.Listeners = append(req.Listeners, l)
 	req.LogDirs = append(req.LogDirs, n.directory())
-	for _, name := range []string{record.Feature, record.Transactions} { // in the same order each time
+	for _, name := range slices.Sorted(maps.Keys(decide.Supported())) { // in the same order each time
 		f, r := kmsg.NewBrokerRegistrationRequestFeature(), decide.Supported()[name]
 		f.Name, f.MinSupportedVersion, f.MaxSupportedVersion = name, r.Min, r.Max
 		req.Features = append(req.Features, f)

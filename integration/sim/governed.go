@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 
@@ -34,7 +35,7 @@ func directoryOf(raftID uint64) (id protocol.DirectoryID) {
 func (l *client) registerController(n *node) {
 	req := kmsg.NewPtrControllerRegistrationRequest()
 	req.ControllerID, req.IncarnationID = int32(n.id), n.incarnation()
-	for _, name := range []string{record.Feature, record.Transactions} { // in the same order each time
+	for _, name := range slices.Sorted(maps.Keys(decide.Supported())) { // in the same order each time
 		f, r := kmsg.NewControllerRegistrationRequestFeature(), decide.Supported()[name]
 		f.Name, f.MinSupportedVersion, f.MaxSupportedVersion = name, r.Min, r.Max
 		req.Features = append(req.Features, f)
