@@ -39,8 +39,7 @@ type DiscoveryOptions struct {
 	Seeds   Seeds
 	// BootstrapExpect is how many empty nodes bootstrap a cluster together; zero: they never do.
 	BootstrapExpect int
-	// Expected says that the nodes of an existing cluster could be dialing this one: it was given its
-	// secret and has a fixed port.
+	// Expected says that the nodes of an existing cluster could be dialing this one, and be admitted.
 	Expected bool
 	// SessionTimeout is this node's broker.session.timeout.ms.
 	SessionTimeout time.Duration

@@ -37,11 +37,18 @@ func (n *Node) identify(context.Context) error {
 	if n.seeds, err = membership.ReadSeeds(n.FS, n.dirs[0], n.Join); err != nil {
 		return err
 	}
-	n.expected = n.Secret != "" && !strings.HasSuffix(n.Listen, ":0")
+	n.expected = n.mayBeExpected()
 	if err := errors.Join(n.checkQuorumDir(formatted), n.checkRoles()); err != nil {
 		return err
 	}
 	return errors.Join(n.checkFirstDirectory(formatted), n.loadSecret())
+}
+
+// mayBeExpected reports whether the nodes of an existing cluster could reach this one if it is empty:
+// it was given their secret, or is the dedicated controller of Kafka's settings, which have none.
+func (n *Node) mayBeExpected() bool {
+	hasSecret := n.Secret != "" || n.static().String("ottla.cluster.secret") != ""
+	return (hasSecret || n.kafkaQuorum && !n.has(protocol.RoleBroker)) && !strings.HasSuffix(n.Listen, ":0")
 }
 
 // checkFirstDirectory makes a node rejoin its cluster if only the first of its log directories is
