@@ -33,9 +33,9 @@ type loginOptions struct {
 
 // newLogins builds the SASL servers of a node's listeners. The caller closes them.
 func newLogins(ctx context.Context, o loginOptions) (sasl.Servers, error) {
-	credentials := &imageCredentials{
-		image: o.Image, hasSecret: !o.Secret.IsZero() && !o.SecretOptional,
-		decoyKey: o.Secret.DeriveKey("SCRAM salts of unknown users"),
+	credentials := &imageCredentials{image: o.Image, hasSecret: !o.Secret.IsZero() && !o.SecretOptional}
+	if credentials.hasSecret { // an optional secret may differ between nodes
+		credentials.decoyKey = o.Secret.DeriveKey("SCRAM salts of unknown users")
 	}
 	throttle := new(sasl.Throttle)
 	var servers sasl.Servers

@@ -30,6 +30,7 @@ func (h *Handlers) saslAuthenticate(_ *row, c *server.Call) {
 		c.Close(err)
 		return
 	}
+	resp.ErrorMessage = new("") // Kafka sends an empty message, not null
 	step, err := sasl.Step{}, sasl.ErrLoggedIn
 	if session := sessionOf(c.Conn); session != nil {
 		step, err = session.Authenticate(req.SASLAuthBytes, c.Await)

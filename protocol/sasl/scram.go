@@ -17,14 +17,22 @@ type scramServer struct {
 	tokenKey    TokenKey
 	initial     map[string]Credential // counts until the node has metadata
 
-	nodeUser, nodePassword string // with which this node logs in to others
+	nodeUser       string // as which this node logs in to others; "" if its login module has none
+	nodeCredential Credential
 }
 
 func newScramServer(set *settings, module map[string]string) *scramServer {
 	hash, _ := ScramMechanismOf(set.mechanism)
 	s := &scramServer{
 		hash: hash, credentials: set.Credentials, throttle: set.Throttle, initial: map[string]Credential{},
-		tokenKey: TokenKey(set.text(tokenKeySetting)), nodeUser: module["username"], nodePassword: module["password"],
+		tokenKey: TokenKey(set.text(tokenKeySetting)),
+	}
+	if password := module["password"]; password != "" {
+		var err error
+		s.nodeUser = module["username"]
+		if s.nodeCredential, err = s.keys(derivedAccount(s.nodeUser, password)); err != nil {
+			set.fail("cannot derive the keys of the login module's password: %w", err)
+		}
 	}
 	users, err := ParseInitialUsers(set.text(InitialUsersSetting))
 	if err != nil {
@@ -42,17 +50,21 @@ func newScramServer(set *settings, module map[string]string) *scramServer {
 // with refusal set, so that its exchange looks like any other and takes as long.
 type account struct {
 	Credential        // without keys if password is set
-	password   string // of a token or a node: its keys are derived for each login
+	password   string // of a token, whose keys are derived for each login
 	identity   *Identity
 	refusal    *Failure
+}
+
+func (s *scramServer) isOwnNodeUser(first *clientFirst) bool {
+	return first.node && first.user == s.nodeUser
 }
 
 func (s *scramServer) account(first *clientFirst) account {
 	switch {
 	case first.token:
 		return s.tokenAccount(first.user)
-	case first.node && first.user == s.nodeUser && s.nodePassword != "":
-		a := derivedAccount(first.user, s.nodePassword)
+	case s.isOwnNodeUser(first):
+		a := account{Credential: s.nodeCredential, identity: userIdentity(first.user)}
 		a.identity.NodeOnly = true
 		return a
 	}
@@ -211,7 +223,7 @@ func (e *scramExchange) verify(final clientFinal) ([]byte, *Identity, *Failure) 
 		return nil, nil, a.refusal
 	case !matches:
 		f := wrongPassword(e.first.user, true)
-		if a.identity.NodeOnly && a.password == "" {
+		if a.identity.NodeOnly && !e.isOwnNodeUser(e.first) {
 			f.Code = nil // the cluster may know a newer password than the initial one
 		}
 		return nil, nil, f
