@@ -87,7 +87,9 @@ func (d *decision) deleteScramCredential(name string, mechanism int8) (*record.R
 }
 
 // setScramCredential counts a new credential against free, the number that the cluster still takes.
-func (d *decision) setScramCredential(u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion, free *int) (*record.Record, error) {
+func (d *decision) setScramCredential(
+	u *kmsg.AlterUserSCRAMCredentialsRequestUpsertion, free *int,
+) (*record.Record, error) {
 	if err := checkScramUser(u.Name, u.Mechanism); err != nil {
 		return nil, err
 	}

@@ -100,7 +100,10 @@ func TestNothingIsAnsweredBeforeLogin(t *testing.T) {
 		for stage, advance := range map[string]func(*saslConn){
 			"at first":            func(*saslConn) {},
 			"after the handshake": func(c *saslConn) { c.handshake(1, sasl.Plain) },
-			"halfway through":     func(c *saslConn) { _, first := c.begin(1, withScram("bob", "x")); c.authenticate(first) },
+			"halfway through": func(c *saslConn) {
+				_, first := c.begin(1, withScram("bob", "x"))
+				c.authenticate(first)
+			},
 		} {
 			for _, frame := range frames {
 				c := n.dial()

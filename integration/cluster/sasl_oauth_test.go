@@ -5,6 +5,8 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"maps"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 
 	"ottla"
+	"ottla/protocol/sasl"
 )
 
 // identityProvider is an OIDC server on the loopback interface.
@@ -54,7 +57,9 @@ func (p identityProvider) properties() map[string]string {
 // sign returns carol's token with some claims changed. A nil value removes the claim.
 func (p identityProvider) sign(algorithm jose.SignatureAlgorithm, key any, changes map[string]any) string {
 	now := time.Now().Unix()
-	claims := map[string]any{"sub": "carol", "aud": []string{"web", "kafka"}, "iss": p.Issuer(), "iat": now, "exp": now + 3600}
+	claims := map[string]any{
+		"sub": "carol", "aud": []string{"web", "kafka"}, "iss": p.Issuer(), "iat": now, "exp": now + 3600,
+	}
 	maps.Copy(claims, changes)
 	maps.DeleteFunc(claims, func(_ string, v any) bool { return v == nil })
 	payload, err := json.Marshal(claims)
@@ -125,4 +130,34 @@ func TestOnlyTheProvidersTokensForThisClusterLogIn(t *testing.T) {
 		t.Error("a client was served after the error document")
 	}
 	n.expectLog("audit=login_failed", "mechanism=OAUTHBEARER", "not a JWT signed")
+}
+
+func TestANodeLogsInWithEachMechanism(t *testing.T) {
+	p, tokenFile := startIdentityProvider(t), filepath.Join(t.TempDir(), "token")
+	n := startSASLNodeOnLoopback(t, ottla.Config{Properties: p.properties()})
+	for _, valid := range []bool{true, false} {
+		password, token := bobPassword, p.token(nil)
+		if !valid {
+			password, token = "wrong", p.token(map[string]any{"aud": "web"})
+		}
+		if err := os.WriteFile(tokenFile, []byte(token+"\n"), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		settings := map[string]string{
+			"sasl.jaas.config":                    sasl.PlainModule + " required username=bob password=" + password + ";",
+			"sasl.oauthbearer.token.endpoint.url": "file://" + tokenFile,
+		}
+		for _, mechanism := range []string{sasl.Plain, sasl.ScramSHA256, sasl.OAuthBearer} {
+			client, err := sasl.NewNodeClient(sasl.Options{Lookup: func(name string) (string, bool) {
+				return settings[name], settings[name] != ""
+			}}, mechanism)
+			if err != nil {
+				t.Fatal(err)
+			}
+			c := n.dial()
+			if err := client.Login(t.Context(), c); (err == nil) != valid || c.served() != valid {
+				t.Errorf("%s with valid credentials %v: got %v", mechanism, valid, err)
+			}
+		}
+	}
 }

@@ -125,8 +125,9 @@ func TestNoOutputShowsASecret(t *testing.T) {
 	p, data, storePassword := startIdentityProvider(t), t.TempDir(), secrets.plant("key store password")
 	properties := p.properties()
 	maps.Copy(properties, map[string]string{
-		"listeners": "SASL_PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0", "delegation.token.secret.key": secrets.plant("token key"),
-		"ssl.keystore.location": keyStoreWithPassword(t, storePassword), "ssl.keystore.type": "PKCS12",
+		"listeners":                   "SASL_PLAINTEXT://127.0.0.1:0,SSL://127.0.0.1:0",
+		"delegation.token.secret.key": secrets.plant("token key"),
+		"ssl.keystore.location":       keyStoreWithPassword(t, storePassword), "ssl.keystore.type": "PKCS12",
 		"listener.name.ssl.ssl.keystore.password":           storePassword,
 		"sasl.oauthbearer.client.credentials.client.secret": secrets.plant("client secret"),
 	})

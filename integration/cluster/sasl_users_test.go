@@ -50,7 +50,9 @@ func TestScramUsersAreCreatedChangedAndDeleted(t *testing.T) {
 			t.Error("only the exact password and mechanism may log in")
 		}
 		users, err := admin.admin(t).DescribeUserSCRAMs(t.Context())
-		want := []kadm.CredInfo{{Mechanism: kadm.ScramSha256, Iterations: 4096}, {Mechanism: kadm.ScramSha512, Iterations: 5000}}
+		want := []kadm.CredInfo{
+			{Mechanism: kadm.ScramSha256, Iterations: 4096}, {Mechanism: kadm.ScramSha512, Iterations: 5000},
+		}
 		if err != nil || len(users) != 2 || len(users[user].CredInfos) != 1 || !slices.Equal(users["bob"].CredInfos, want) {
 			t.Errorf("got %v, %v", users, err)
 		}
@@ -76,7 +78,9 @@ func TestInvalidScramCredentialsAreRefusedPerUser(t *testing.T) {
 				Name: user, Mechanism: mechanism, Iterations: iterations, Salt: []byte("salt"), SaltedPassword: []byte("x"),
 			})
 		}
-		req.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: "none", Mechanism: 1}, {Name: "bob", Mechanism: 1}}
+		req.Deletions = []kmsg.AlterUserSCRAMCredentialsRequestDeletion{
+			{Name: "none", Mechanism: 1}, {Name: "bob", Mechanism: 1},
+		}
 		set("bob", 2, 4096)
 		set("good", 1, 16384)
 		set("few", 1, 1)
@@ -109,7 +113,8 @@ func scramClusterConfig(c *cluster, i int, nodePassword string, log *saslLog) ot
 	config.Listen, config.Logger = "", log.logger()
 	config.Properties = saslProperties(c.address(i), map[string]string{
 		"sasl.enabled.mechanisms": sasl.ScramSHA256, "sasl.mechanism.inter.broker.protocol": sasl.ScramSHA256,
-		saslPrefix + "scram-sha-256.sasl.jaas.config": sasl.ScramModule + " required username=node password=" + nodePassword + ";",
+		saslPrefix + "scram-sha-256.sasl.jaas.config": sasl.ScramModule +
+			" required username=node password=" + nodePassword + ";",
 		sasl.InitialUsersSetting: "SCRAM-SHA-256=[name=admin,password=first] SCRAM-SHA-256=[name=gone,password=first] " +
 			"SCRAM-SHA-256=[name=node,password=first]",
 		"delegation.token.secret.key": "key", "connections.max.reauth.ms": "5000",
@@ -188,7 +193,8 @@ func withToken(token *kmsg.CreateDelegationTokenResponse) kgosasl.Mechanism {
 func createToken(c *saslConn, owner string, renewers ...string) *kmsg.CreateDelegationTokenResponse {
 	req := &kmsg.CreateDelegationTokenRequest{OwnerPrincipalType: new("User"), OwnerPrincipalName: &owner}
 	for _, name := range renewers {
-		req.Renewers = append(req.Renewers, kmsg.CreateDelegationTokenRequestRenewer{PrincipalType: "User", PrincipalName: name})
+		req.Renewers = append(req.Renewers,
+			kmsg.CreateDelegationTokenRequestRenewer{PrincipalType: "User", PrincipalName: name})
 	}
 	return c.ask(3, req).(*kmsg.CreateDelegationTokenResponse)
 }
@@ -224,7 +230,8 @@ func TestADelegationTokenLivesFromCreationToSweep(t *testing.T) {
 		if token.ErrorCode != 0 || token.PrincipalName != "alice" || token.ExpiryTimestamp != token.IssueTimestamp+20_000 {
 			t.Fatalf("got %+v", token)
 		}
-		expectTokenError(t, "renewal by a stranger", renewToken(bob, private.HMAC).ErrorCode, kerr.DelegationTokenOwnerMismatch)
+		expectTokenError(t, "renewal by a stranger",
+			renewToken(bob, private.HMAC).ErrorCode, kerr.DelegationTokenOwnerMismatch)
 		expectTokenError(t, "expiry by a stranger", expireToken(bob, private.HMAC, -1), kerr.DelegationTokenOwnerMismatch)
 		expectTokenError(t, "another HMAC", renewToken(alice, token.HMAC[1:]).ErrorCode, kerr.DelegationTokenNotFound)
 		expectTokenError(t, "expiry by the owner", expireToken(alice, private.HMAC, -1), nil)
@@ -277,7 +284,9 @@ func TestDelegationTokensFollowTheACLsOfTheirOwner(t *testing.T) {
 			len(describeTokens(bob).TokenDetails) != 2 {
 			t.Errorf("alice sees %d tokens, want only her own", len(seen))
 		}
-		for token, want := range map[*kmsg.CreateDelegationTokenResponse]error{bobs: nil, alices: kerr.ClusterAuthorizationFailed} {
+		for token, want := range map[*kmsg.CreateDelegationTokenResponse]error{
+			bobs: nil, alices: kerr.ClusterAuthorizationFailed,
+		} {
 			resp := n.loggedIn(withToken(token)).ask(0, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
 			expectTokenError(t, token.PrincipalName, resp.(*kmsg.DescribeUserSCRAMCredentialsResponse).ErrorCode, want)
 		}

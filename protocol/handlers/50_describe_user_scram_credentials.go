@@ -36,7 +36,8 @@ func describeUserSCRAMCredentials(r *request, req *kmsg.DescribeUserSCRAMCredent
 		result.User, result.ErrorMessage = user.Name, new("")
 		for _, mechanism := range []sasl.ScramMechanism{sasl.SHA256, sasl.SHA512} {
 			if c := img.ScramCredential(user.Name, int8(mechanism)); c != nil && !twice[user.Name] {
-				result.CredentialInfos = append(result.CredentialInfos, info{Mechanism: c.Mechanism, Iterations: c.Iterations})
+				result.CredentialInfos = append(result.CredentialInfos,
+					info{Mechanism: c.Mechanism, Iterations: c.Iterations})
 			}
 		}
 		if len(result.CredentialInfos) == 0 {

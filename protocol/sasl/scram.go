@@ -101,7 +101,8 @@ func (s *scramServer) tokenAccount(id string) account {
 	a.identity.Delegated, a.identity.Expires = true, expires
 	switch {
 	case s.tokenKey == "":
-		a.refusal = failure(InvalidCredentials, id, "delegation tokens are off: delegation.token.secret.key is not set")
+		a.refusal = failure(InvalidCredentials, id,
+			"delegation tokens are off: delegation.token.secret.key is not set")
 	case !exists:
 		a.refusal = failure(InvalidCredentials, id, "unknown delegation token")
 	case !time.Now().Before(expires):
