@@ -44,7 +44,7 @@ at work. ´ottla --version´ prints the version and the commit.
 | ´OTTLA_HTTP´ | default of ´--http´ in ´ottla group explain´ |
 | ´OTTLA_SECRET´ | the cluster's secret for ´ottla serve´, unless ´--secret-file´ is given. No flag takes the secret itself, because other users of a host can read a command line. |
 | ´GOMEMLIMIT´, ´GOMAXPROCS´ | the Go runtime's limits; if set, ´ottla serve´ leaves them as they are |
-| ´KAFKA_*´, other ´OTTLA_*´ | properties for ´ottla serve´: see [Listeners](listeners.md) |
+| ´KAFKA_*´, other ´OTTLA_*´, ´CLUSTER_ID´ | properties for ´ottla serve´: see [Listeners](listeners.md) |
 
 ## Exit codes
 

@@ -2,19 +2,26 @@ package docs
 
 import (
 	"context"
+	"crypto/ed25519"
+	"encoding/base64"
+	"fmt"
 	"io"
 	"log/slog"
 	"maps"
 	"net/http"
+	"os"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
+	"ottla/protocol/listener/certs"
 )
 
 // metric is one metric family of a scrape.
@@ -71,12 +78,11 @@ func parseMetrics(scrape string) map[string]*metric {
 // scrapeUsedNode returns /metrics of a node that has a topic, and a group that lags behind it.
 func scrapeUsedNode(t *testing.T) string {
 	node, err := ottla.Start(t.Context(), ottla.Config{
-		Data: t.TempDir(), Listen: "127.0.0.1:0", HTTP: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
-		Properties: map[string]string{"offsets.topic.num.partitions": "1"},
+		Data: t.TempDir(), HTTP: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler), Properties: securedProperties(t),
 	})
 	must(t, err)
 	defer func() { must(t, node.Close(context.Background())) }()
-	client, err := kgo.NewClient(kgo.SeedBrokers(node.Addr().String()), kgo.AllowAutoTopicCreation())
+	client, err := kgo.NewClient(kgo.SeedBrokers(node.ListenerAddr("PLAINTEXT").String()), kgo.AllowAutoTopicCreation())
 	must(t, err)
 	defer client.Close()
 
@@ -91,6 +97,30 @@ func scrapeUsedNode(t *testing.T) string {
 	scrape, err := io.ReadAll(response.Body)
 	must(t, err)
 	return string(scrape)
+}
+
+// securedProperties adds a listener that has all the metrics of TLS and SASL.
+func securedProperties(t *testing.T) map[string]string {
+	ca, err := certs.NewAuthority("test", time.Hour)
+	must(t, err)
+	pair, err := ca.Issue(certs.Request{Hosts: []string{"127.0.0.1"}})
+	must(t, err)
+	signer, _, err := ed25519.GenerateKey(nil)
+	must(t, err)
+	keys := filepath.Join(t.TempDir(), "keys.json")
+	must(t, os.WriteFile(keys, fmt.Appendf(nil, `{"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": "1", "x": %q}]}`,
+		base64.RawURLEncoding.EncodeToString(signer)), 0o600))
+	return map[string]string{
+		"offsets.topic.num.partitions":       "1",
+		"listeners":                          "PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0",
+		"ssl.keystore.type":                  "PEM",
+		"ssl.keystore.certificate.chain":     string(pair.Certificate),
+		"ssl.keystore.key":                   string(pair.Key),
+		"sasl.enabled.mechanisms":            "OAUTHBEARER",
+		"sasl.oauthbearer.jwks.endpoint.url": "file://" + keys,
+		"sasl.oauthbearer.expected.issuer":   "test",
+		"sasl.oauthbearer.expected.audience": "test",
+	}
 }
 
 func must(t *testing.T, err error) {
