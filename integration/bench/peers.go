@@ -96,7 +96,9 @@ func serveKafka(ctx context.Context, dir string, secured *tlsListener) (broker, 
 	}
 	o := kafka.Options{Nodes: 1}
 	if secured != nil {
-		o.Listener, o.Properties = "SSL://"+secured.address, secured.properties
+		o.Listener = "SSL://" + secured.address
+		o.Properties = append(secured.properties,
+			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL")
 	}
 	k, err := libs.Start(ctx, dir, o)
 	if err != nil {

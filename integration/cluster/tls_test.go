@@ -194,7 +194,8 @@ func TestBadTLSClientsAreRefusedAndAudited(t *testing.T) {
 				t.Errorf("%s: the request was answered", c.cause)
 			}
 			synctest.Wait()
-			if logged := n.log.take(); strings.Count(logged, "\n") != 1 || !strings.Contains(logged, "audit=login_failed") ||
+			logged := n.log.take()
+			if strings.Count(logged, "\n") != 1 || !strings.Contains(logged, "audit=login_failed") ||
 				!strings.Contains(logged, c.cause) {
 				t.Errorf("want one audit line with %q, got:\n%s", c.cause, logged)
 			}
@@ -226,14 +227,16 @@ func TestANodeServesItsNewCertificateAndKeepsItsConnections(t *testing.T) {
 			replaceFile(t, n.keyStore, step.file)
 			time.Sleep(5 * time.Second)
 			c := tls.Client(n.dial(t), config)
-			if err := askVersions(c); err != nil || c.ConnectionState().PeerCertificates[0].Subject.CommonName != step.want {
+			err := askVersions(c)
+			if err != nil || c.ConnectionState().PeerCertificates[0].Subject.CommonName != step.want {
 				t.Fatalf("the node does not serve %q: %v", step.want, err)
 			}
 		}
 		if err := askVersions(old); err != nil {
 			t.Errorf("the connection from before the change: %v", err)
 		}
-		if err := n.client(t).ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: make([]byte, 500_000)}).FirstErr(); err != nil {
+		large := &kgo.Record{Topic: "t", Value: make([]byte, 500_000)}
+		if err := n.client(t).ProduceSync(t.Context(), large).FirstErr(); err != nil {
 			t.Fatal(err)
 		}
 		n.consumeAll(t, "t", 1)

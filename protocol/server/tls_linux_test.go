@@ -10,7 +10,8 @@ import (
 func TestTLSConnectionsAreAnsweredInTheLobby(t *testing.T) {
 	p := &patient{key: keyEcho}
 	p.on.Store(true)
-	f := encrypted(startTCPListener(t, Options{Dispatcher: dispatcherFunc(echo), Patience: p, PatientPause: 1}, tlsListener()))
+	o := Options{Dispatcher: dispatcherFunc(echo), Patience: p, PatientPause: 1}
+	f := encrypted(startTCPListener(t, o, tlsListener()))
 	c, other := f.dial(), f.dial()
 	defer other.Close()
 	for range entering {

@@ -47,6 +47,8 @@ func ExplainClientFailure(err error) error {
 			"and connects to a host name in it", err)
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET):
 		return explain(err, "the client hung up during the handshake: check that it trusts this node's certificate")
+	case strings.Contains(text, "bad record MAC"): // OpenSSL sends its alert unencrypted at this point
+		return explain(err, "the client broke off the handshake (%v): check that it trusts this node's certificate", err)
 	case strings.Contains(text, "didn't provide a certificate"):
 		return explain(err, "the client sent no certificate from an authority in the trust store, "+
 			"and ssl.client.auth is required")

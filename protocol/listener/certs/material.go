@@ -239,7 +239,7 @@ func decode(data []byte, storePassword password) (contents, error) {
 	case bytes.HasPrefix(data, []byte(jksMagic)):
 		return decodeJKS(data, storePassword)
 	case bytes.HasPrefix(data, []byte(jceksMagic)):
-		return contents{}, errors.New("JCEKS is not supported: convert it with keytool -importkeystore -deststoretype PKCS12")
+		return contents{}, errors.New("JCEKS is not supported: convert it to PKCS12 with keytool -importkeystore")
 	case len(data) > 1 && data[0] == 0x30 && data[1] >= 0x80: // an ASN.1 sequence of 128 bytes or more
 		return decodePKCS12(data, storePassword)
 	case bytes.Contains(data, []byte(pemBegin)):

@@ -99,7 +99,8 @@ func TestANodeProvesItsCertificateWithoutClientAuth(t *testing.T) {
 		if err != nil || must(server.Principal(accepted)) != protocol.Anonymous {
 			t.Fatalf("as a client the node is not anonymous: %v", err)
 		}
-		if p, err := server.NodePrincipal(accepted); genuine != (err == nil) || genuine != (p == must(server.OwnPrincipal())) {
+		p, err := server.NodePrincipal(accepted)
+		if genuine != (err == nil) || genuine != (p == must(server.OwnPrincipal())) {
 			t.Errorf("genuine %v: principal %v, %v", genuine, p, err)
 		}
 		if !bytes.Equal(must(ChannelBinding(accepted)), must(ChannelBinding(dialled))) {
@@ -126,7 +127,8 @@ func TestClientsVerifyTheServer(t *testing.T) {
 	} {
 		client := must(NewClient(inline(issue(ca, "client"), ca, c.more...)))
 		_, _, _, err := connect(must(NewServer(inline(c.key, ca))), client.ClientConfig("node"))
-		if err = ExplainServerFailure(err); (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
+		err = ExplainServerFailure(err)
+		if (err == nil) != (c.want == "") || err != nil && !strings.Contains(err.Error(), c.want) {
 			t.Errorf("got %v, want %q", err, c.want)
 		}
 	}
@@ -142,8 +144,10 @@ func TestOnlyListedVersionsAndSuitesAreNegotiated(t *testing.T) {
 		"cipher.suites=TLS_CHACHA20_POLY1305_SHA256," + suite12:        "TLS 1.3 TLS_CHACHA20_POLY1305_SHA256",
 		"cipher.suites=TLS_DHE_RSA_WITH_AES_256_GCM_SHA384," + suite12: "TLS 1.2 " + suite12,
 	} {
-		state, _, err, _ := connect(must(NewServer(inline(node, ca, setting))), &tls.Config{RootCAs: ca.Pool(), ServerName: "node"})
-		if got := tls.VersionName(state.Version) + " " + tls.CipherSuiteName(state.CipherSuite); err != nil || !strings.HasPrefix(got, want) {
+		server := must(NewServer(inline(node, ca, setting)))
+		state, _, err, _ := connect(server, &tls.Config{RootCAs: ca.Pool(), ServerName: "node"})
+		got := tls.VersionName(state.Version) + " " + tls.CipherSuiteName(state.CipherSuite)
+		if err != nil || !strings.HasPrefix(got, want) {
 			t.Errorf("%s: got %s, %v; want %s", setting, got, err, want)
 		}
 	}
@@ -205,7 +209,8 @@ func (w *watched) expect(polls int, name string, failures int) {
 	w.check(err)
 	leaf := state.PeerCertificates[0]
 	counted := int(testutil.ToFloat64(w.o.Metrics.failures))
-	if logged := strings.Count(w.log.String(), "level=ERROR"); leaf.Subject.CommonName != name || logged != failures || counted != failures {
+	logged := strings.Count(w.log.String(), "level=ERROR")
+	if leaf.Subject.CommonName != name || logged != failures || counted != failures {
 		w.t.Fatalf("serving %s after %d failures, want %s after %d:\n%s", leaf.Subject, counted, name, failures, &w.log)
 	}
 	if got := int64(testutil.ToFloat64(w.o.Metrics.expiry)); got != leaf.NotAfter.Unix() {
