@@ -49,20 +49,20 @@ func (c *Coordinator) join(client protocol.Client, req *kmsg.JoinGroupRequest, d
 		req.Protocols[n].Metadata = bytes.Clone(req.Protocols[n].Metadata)
 	}
 	c.write(req.Group, func(s *Shard, now time.Time) runtime.Effects {
-		return translated(s.join(now, client, req, answer, refuse))
+		return translated(s.join(now, client, req, answer))
 	}, refuse)
 }
 
 // join decides a JoinGroup. An empty group of another type gives way to a classic one.
 func (s *Shard) join(
 	now time.Time, client protocol.Client, req *kmsg.JoinGroupRequest, answer func(*kmsg.JoinGroupResponse),
-	refuse func(error),
 ) runtime.Effects {
 	t := s.typeOf(req.Group)
 	if s.isClassic(t) {
 		return s.groups.Join(now, client, req, answer)
 	}
 	if _, empty := t.EmptySince(req.Group); !empty {
+		refuse := func(err error) { answer(&kmsg.JoinGroupResponse{Generation: -1, ErrorCode: protocol.ErrorCode(err)}) }
 		if !s.isConsumerGroup(req.Group) {
 			refuse(kerr.InconsistentGroupProtocol)
 			return runtime.Effects{}

@@ -43,7 +43,7 @@ func (s Settings) Validate(req *kmsg.ConsumerGroupHeartbeatRequest) error {
 		return invalid("MemberEpoch is invalid.")
 	case req.ServerAssignor != nil && !slices.Contains(s.Assignors, *req.ServerAssignor):
 		return protocol.Errorf(kerr.UnsupportedAssignor, "ServerAssignor %.200s is not supported. Supported assignors: %s.",
-			*req.ServerAssignor, strings.Join(slices.Sorted(slices.Values(s.Assignors)), ", "))
+			*req.ServerAssignor, strings.Join(s.Assignors, ", "))
 	case req.MemberEpoch < joinEpoch:
 		return nil // a member can always leave
 	}
