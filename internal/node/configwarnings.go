@@ -25,6 +25,9 @@ const namedResources = 5
 func (w *configWarnings) changed(img *image.Image, d *image.Delta) {
 	resources := map[string][]string{} // by warning
 	for _, c := range d.Configs {
+		if c.Scope != config.Broker && c.Scope != config.Topic {
+			continue // NoEffect knows only their names
+		}
 		layer, resource := config.DynamicBroker, "broker/"+c.Name
 		if c.Scope == config.Topic {
 			layer, resource = config.TopicOverride, "topic/"+c.Name

@@ -22,7 +22,7 @@ func (n *Node) openGroups() {
 	configs, topics := n.configs, groupTopics{images: n.metadata, replicas: n.replicas}
 	connection := n.self.BrokerConnection()
 	connection.MaxReply = maxLagResponse
-	cluster := newGroupMetadata(configs, n.metadata.Image())
+	cluster := newGroupMetadata(configs, n.metadata)
 	groups := group.New(group.Options{
 		Settings: group.SettingsOf(configs.values()), Topics: topics, Logger: n.Logger, Metrics: n.metrics.groups,
 		Settle: n.store.Settle, Enlist: transactions{n.transactions}.verifyOffsets,

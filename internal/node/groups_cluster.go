@@ -3,6 +3,7 @@ package node
 import (
 	"iter"
 	"slices"
+	"sync"
 	"sync/atomic"
 
 	"ottla/controller/image"
@@ -12,22 +13,41 @@ import (
 )
 
 // groupMetadata keeps the snapshot of the metadata that groups read.
-type groupMetadata struct{ current atomic.Pointer[groupCluster] }
+type groupMetadata struct {
+	images  imageSource
+	mu      sync.Mutex // held to replace current
+	current atomic.Pointer[groupCluster]
+}
 
-func newGroupMetadata(configs *liveConfigs, img *image.Image) *groupMetadata {
-	m := &groupMetadata{}
-	m.current.Store(&groupCluster{img: img, configs: configs, versions: kind.Versions{Topics: 1, Configs: 1}})
+func newGroupMetadata(configs *liveConfigs, images imageSource) *groupMetadata {
+	m, img := &groupMetadata{images: images}, images.Image()
+	m.current.Store(&groupCluster{
+		img: img, acls: img.ACLs(), configs: configs, versions: kind.Versions{Topics: 1, Configs: 1},
+	})
 	return m
 }
 
-func (m *groupMetadata) snapshot() kind.Cluster { return m.current.Load() }
-
-// apply is called by one goroutine at a time, with each new image.
-func (m *groupMetadata) apply(img *image.Image, d *image.Delta) {
+// snapshot looks for changed ACLs itself, because subscribers are not told of them.
+func (m *groupMetadata) snapshot() kind.Cluster {
+	if c := m.current.Load(); c.acls == m.images.Image().ACLs() {
+		return c
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
 	next := *m.current.Load()
-	aclsChanged := next.img.ACLs() != img.ACLs()
+	next.acls = m.images.Image().ACLs()
+	next.versions.Topics++
+	m.current.Store(&next)
+	return &next
+}
+
+// apply is called with each image in which topics, configs or features have changed.
+func (m *groupMetadata) apply(img *image.Image, d *image.Delta) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	next := *m.current.Load()
 	next.img = img
-	if aclsChanged || slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool {
+	if slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool {
 		return c.Old == nil || c.New == nil || len(c.Old.Partitions) != len(c.New.Partitions)
 	}) {
 		next.versions.Topics++
@@ -41,6 +61,7 @@ func (m *groupMetadata) apply(img *image.Image, d *image.Delta) {
 // groupCluster implements kind.Cluster.
 type groupCluster struct {
 	img      *image.Image
+	acls     *image.ACLs // only to notice a change
 	configs  *liveConfigs
 	versions kind.Versions
 }
