@@ -23,8 +23,9 @@ type Route struct {
 // Routes are the node's ways to other nodes.
 type Routes struct {
 	Quorum, InterBroker Route
-	// SecretOptional lets the node rely on the routes' credentials; see client.Options.
-	SecretOptional bool
+	// SecretOptional lets the node rely on the routes' credentials. RedirectRequired says that those of
+	// Quorum are not enough. See client.Options for both.
+	SecretOptional, RedirectRequired bool
 }
 
 // ownEndpoint is one of the node's listeners, with the address that it registers.

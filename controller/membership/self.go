@@ -71,6 +71,7 @@ func (s *Self) Identity() peer.Identity {
 func (s *Self) Connection() client.Options {
 	o := s.BrokerConnection()
 	o.Secure, o.SecureRedirect = s.routes.Quorum.Secure, o.Secure
+	o.RedirectRequired = s.routes.RedirectRequired
 	return o
 }
 

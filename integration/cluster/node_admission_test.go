@@ -153,6 +153,19 @@ func TestSecuredNodeWithoutCredentialsForNodesNeedsASecret(t *testing.T) {
 	})
 }
 
+// A process without credentials has taken the controller port of a node that is down.
+func TestSecuredControllerDoesNotTrustAnAnonymousOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.start(map[int]string{1: soleVoterLines + "listener.security.protocol.map=IN:PLAINTEXT,CONTROLLER:PLAINTEXT"})
+		err := s.refusal(s.config(2, combinedLines+twoPortLines+"controller.quorum.bootstrap.servers=10.0.0.1:9093|"+
+			"TLS|listener.security.protocol.map=IN:SSL,CONTROLLER:PLAINTEXT"))
+		if !errors.Is(err, peer.ErrWrongSecret) {
+			t.Errorf("got %v", err)
+		}
+	})
+}
+
 // The relay has a certificate that both sides trust, and passes every byte on unchanged.
 func TestSecretFailsThroughARelayThatEndsTLS(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -196,7 +209,7 @@ func TestNodesVerifyHostNames(t *testing.T) {
 		const joiner = common + "TLS|controller.quorum.bootstrap.servers=10.0.0.1:9092|"
 		s.start(map[int]string{1: common + "TLS=10.0.0.99"})
 		err := s.refusal(s.config(2, joiner))
-		if n := strings.Count(s.logged(), "cannot join: retrying"); n != 1 || !strings.Contains(s.logged(), "10.0.0.99") {
+		if n := strings.Count(s.logged(), "cannot join: retrying"); n != 1 || !strings.Contains(s.logged(), "name for 10.0.0.1") {
 			t.Errorf("%d lines name the cause of %v", n, err)
 		}
 		s.start(map[int]string{2: joiner + "ssl.endpoint.identification.algorithm="})

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"cmp"
 	"crypto/x509"
 	"errors"
 	"fmt"
@@ -30,9 +29,8 @@ const optionalPrefix = "optional."
 // chooseSecret sets Secret and secretOptional. Kafka's files have no secret, so a node that is
 // configured with them, and has never had one, does without.
 func (n *Node) chooseSecret() (err error) {
-	v := n.static()
-	configured := cmp.Or(n.Secret, v.String("ottla.cluster.secret"))
-	n.secretOptional = v.Bool("ottla.cluster.secret.optional")
+	configured := n.Secret
+	n.secretOptional = n.static().Bool("ottla.cluster.secret.optional")
 	if configured == "" && n.kafkaQuorum {
 		stored, err := checkpoint.ReadSecret(n.FS, n.dirs[0])
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -61,7 +59,8 @@ func (n *Node) checkCredentials() error {
 	case between.Protocol == listener.Plaintext:
 		n.Logger.Warn("the cluster has no secret: as in Kafka, whoever can reach the controller listener or the " +
 			"inter-broker listener can act as a node; set OTTLA_SECRET on all nodes to prevent that")
-	case n.addresses.Quorum.Protocol == listener.Plaintext && !n.has(protocol.RoleController):
+	case n.addresses.Quorum.Protocol == listener.Plaintext && !n.has(protocol.RoleController) &&
+		n.authorizer == nil:
 		n.Logger.Warn("the controller listener is PLAINTEXT: whoever can reach it on a controller without " +
 			"security can change the cluster's metadata; use SSL or SASL on it")
 	}
@@ -136,6 +135,8 @@ func (a *admission) admitAnonymous(l boundListener) error {
 		return nil
 	case l.Route == a.interBroker && (a.joined.Load() || a.hasOthers()):
 		return nil
+	case l.Route == a.interBroker: // the caller may try again: the metadata may not be loaded yet
+		return fmt.Errorf("%w: a node without the secret must join through the controller listener", peer.ErrNotANode)
 	}
 	return peer.ErrWrongSecret
 }

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -97,6 +98,7 @@ func (s *settings) resolveProperties() error {
 		return err
 	}
 	s.given = s.static()
+	s.Secret = cmp.Or(s.Secret, s.given.String("ottla.cluster.secret"))
 	s.resolveRoles()
 	for _, step := range []func() error{s.resolveDirs, s.resolveNodeID, s.resolveAddresses, s.checkSecurityNames} {
 		if err := step(); err != nil {

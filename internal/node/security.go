@@ -86,27 +86,31 @@ func (n *Node) saslOptions(r listener.Route) sasl.Options {
 // openRoutes prepares the connections to brokers and to controllers.
 func (n *Node) openRoutes() (err error) {
 	routes, v := membership.Routes{SecretOptional: n.secretOptional}, n.static()
-	mechanism := v.String("sasl.mechanism.controller.protocol")
 	if n.has(protocol.RoleBroker) {
-		interBroker := v.String("sasl.mechanism.inter.broker.protocol")
-		if routes.InterBroker, err = n.openRoute(n.addresses.InterBroker, interBroker); err != nil {
+		const key = "sasl.mechanism.inter.broker.protocol"
+		if routes.InterBroker, err = n.openRoute(n.addresses.InterBroker, v.String(key), v.IsSet(key)); err != nil {
 			return err
 		}
 	}
 	if routes.Quorum = routes.InterBroker; n.addresses.Quorum != routes.InterBroker.Route {
-		if routes.Quorum, err = n.openRoute(n.addresses.Quorum, mechanism); err != nil {
+		const key = "sasl.mechanism.controller.protocol"
+		if routes.Quorum, err = n.openRoute(n.addresses.Quorum, v.String(key), v.IsSet(key)); err != nil {
 			return err
 		}
 	}
 	if !n.has(protocol.RoleBroker) {
 		routes.InterBroker = routes.Quorum
 	}
+	// Only a broker without ACLs accepts controllers that have no security.
+	routes.RedirectRequired = routes.Quorum.Protocol == listener.Plaintext && n.secured() &&
+		(n.has(protocol.RoleController) || n.authorizer != nil)
 	n.self.SetRoutes(routes)
 	return nil
 }
 
-// openRoute loads the credentials with which the node connects to a listener of other nodes.
-func (n *Node) openRoute(r listener.Route, mechanism string) (membership.Route, error) {
+// openRoute loads the credentials with which the node connects to a listener of other nodes. A node
+// without seeds may never need them, so it starts without, unless it is told to use Kerberos or the like.
+func (n *Node) openRoute(r listener.Route, mechanism string, isWritten bool) (membership.Route, error) {
 	route := membership.Route{Route: r}
 	if r.Protocol == listener.Plaintext {
 		return route, nil
@@ -118,8 +122,10 @@ func (n *Node) openRoute(r listener.Route, mechanism string) (membership.Route, 
 	if r.Protocol.SASL() {
 		d.login, d.unusable = sasl.NewNodeClient(n.saslOptions(r), mechanism)
 	}
+	_, isScram := sasl.ScramMechanismOf(mechanism)
+	isSupported := isScram || mechanism == sasl.Plain || mechanism == sasl.OAuthBearer
 	switch {
-	case d.unusable != nil && len(n.seeds.Addresses) > 0:
+	case d.unusable != nil && (len(n.seeds.Addresses) > 0 || isWritten && !isSupported):
 		return route, d.unusable
 	case d.unusable != nil:
 		n.Logger.Warn("this node can run alone, but cannot log in to other nodes", "error", d.unusable)

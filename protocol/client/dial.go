@@ -32,6 +32,11 @@ func Dial(ctx context.Context, o Options, to Target) (*Conn, error) {
 		}
 	}
 	c, err := open(ctx, o, to, to.Address, (*Conn).introduce)
+	if err == nil && o.RedirectRequired {
+		c.Close()
+		return nil, fmt.Errorf("the node at %s has no credentials to prove that it is one: %w",
+			to.Address, peer.ErrWrongSecret)
+	}
 	var redirect *peer.Redirect
 	if !errors.As(err, &redirect) || o.SecureRedirect == nil {
 		return c, err

@@ -31,6 +31,8 @@ type Options struct {
 	// node does not know it. SecureRedirect then replaces Secure after a peer.Redirect; nil follows none.
 	SecretOptional bool
 	SecureRedirect SecureFunc
+	// RedirectRequired refuses a node that accepts this one without the secret and without a redirect.
+	RedirectRequired bool
 
 	// MaxQueued bounds the bytes that wait to be written, MaxInFlight the calls whose replies have not come, MaxReply the bytes of one reply.
 	MaxQueued   int64

@@ -8,7 +8,7 @@ var operationRows = []row{
 		"Class that may refuse new topics."},
 	{"client.quota.callback.class", Class, null, ReadOnly, inert, nil,
 		"Class that decides the quotas of clients."},
-	{"config.providers", List, "", ClusterWide, inert, distinct,
+	{"config.providers", List, "", ClusterWide, applied, distinct,
 		"Names of the providers that resolve references in this configuration."},
 	{"alter.log.dirs.replication.quota.window.num", Int, "11", ReadOnly, inert, atLeast(1),
 		"Samples kept for the limit on moves between log directories."},

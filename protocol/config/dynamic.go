@@ -91,6 +91,9 @@ func checkDynamicValue(name, value string, static map[string]string) error {
 	if parts := reference.FindStringSubmatch(value); parts != nil && builtInProviders[parts[1]] != "" {
 		return fmt.Errorf("%s: config providers are resolved only in the node's static properties", name)
 	}
+	if (name == SuperUsers || name == AllowIfNoACL) && static[AuthorizerClass] != "" {
+		return fmt.Errorf("%s cannot be changed dynamically: edit the node's properties and restart it", name)
+	}
 	d := cmp.Or(Lookup(Broker, name), ListenerSetting(name))
 	if d == nil || !isSecurity(d.Name) || !hasSecuredListener(static) {
 		return nil

@@ -10,6 +10,7 @@ var (
 	// startOnly are dynamic in Apache Kafka. A node opens its listener before it has any metadata,
 	// so only the file and the command line count.
 	startOnly = []string{
+		"config.providers",
 		"listeners", "listener.security.protocol.map",
 		"sasl.enabled.mechanisms", "sasl.jaas.config", "sasl.mechanism.inter.broker.protocol",
 	}

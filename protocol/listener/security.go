@@ -12,7 +12,10 @@ import (
 // ErrSecurity marks a setting that asks for a protection which the node cannot give.
 var ErrSecurity = errors.New("refusing to start without the security that this setting asks for")
 
-const principalBuilderKey = "principal.builder.class"
+const (
+	principalBuilderKey = "principal.builder.class"
+	providersKey        = "security.providers"
+)
 
 // plugins are the settings that name a Java class which decides who may do what.
 var plugins = []struct{ key, feature string }{
@@ -32,6 +35,9 @@ func CheckPlugins(properties map[string]string) error {
 		if properties[p.key] != "" {
 			failed = append(failed, s.insecure(p.key, "this version has no %s", p.feature))
 		}
+	}
+	if properties[providersKey] != "" && slices.ContainsFunc(s.inUse(), s.isSecured) {
+		failed = append(failed, s.insecure(providersKey, "this version has no Java security providers"))
 	}
 	return errors.Join(append(failed, s.checkPrincipalBuilders())...)
 }
