@@ -3,6 +3,7 @@ package cluster
 import (
 	"context"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -121,7 +122,8 @@ func TestEachListenerAnswersWithItsOwnAddresses(t *testing.T) {
 
 func checkBrokerWithoutListenerIsOffline(t *testing.T, outside *kgo.Client) {
 	topics := askSeed[*kmsg.MetadataResponse](t, outside, kmsg.NewPtrMetadataRequest()).Topics
-	partitions := topics[slices.IndexFunc(topics, func(m kmsg.MetadataResponseTopic) bool { return *m.Topic == siteMarker })].Partitions
+	isMarked := func(m kmsg.MetadataResponseTopic) bool { return *m.Topic == siteMarker }
+	partitions := topics[slices.IndexFunc(topics, isMarked)].Partitions
 	if p := partitions[2]; p.Leader != -1 || p.ErrorCode != kerr.ListenerNotFound.Code {
 		t.Errorf("the partition of a leader without the listener: %+v", p)
 	}
@@ -228,8 +230,8 @@ func TestSingleListenersMatchWhateverTheirNames(t *testing.T) {
 		s := newSite(t)
 		const common = "node.id={id}|ottla.cluster.secret=a secret for this test|"
 		s.start(map[int]string{1: common + "listeners=PLAINTEXT://{host}:9092"})
-		s.start(map[int]string{2: common + "listeners=CLIENT://{host}:9092|listener.security.protocol.map=CLIENT:PLAINTEXT|" +
-			"controller.quorum.bootstrap.servers=10.0.0.1:9092"})
+		s.start(map[int]string{2: common + "listeners=CLIENT://{host}:9092|" +
+			"listener.security.protocol.map=CLIENT:PLAINTEXT|controller.quorum.bootstrap.servers=10.0.0.1:9092"})
 		s.transact("10.0.0.2:9092", 2)
 		s.read("10.0.0.1:9092", 2)
 	})
@@ -245,7 +247,8 @@ func TestConnectionLimitsOfOneListener(t *testing.T) {
 			_, err := s.client("10.0.0.1:" + port).SeedBrokers()[0].Request(t.Context(), kmsg.NewPtrApiVersionsRequest())
 			return err
 		}
-		if first, second, other := connect("9094"), connect("9094"), connect("9092"); first != nil || second == nil || other != nil {
+		first, second, other := connect("9094"), connect("9094"), connect("9092")
+		if first != nil || second == nil || other != nil {
 			t.Errorf("first connection: %v; second: %v; another listener: %v", first, second, other)
 		}
 		began := time.Now()
@@ -272,7 +275,8 @@ func TestResolvedValuesAndDynamicSecurity(t *testing.T) {
 	t.Setenv("RETENTION", "123456789")
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
-		s.start(map[int]string{1: "listeners=PLAINTEXT://{host}:9092,SSL://{host}:9094|TLS|log.retention.ms=${env:RETENTION}"})
+		s.start(map[int]string{1: "listeners=PLAINTEXT://{host}:9092,SSL://{host}:9094|TLS|" +
+			"log.retention.ms=${env:RETENTION}"})
 		cl := s.client("10.0.0.1:9092")
 		s.createTopic(cl, 1, 1)
 		admin := kadm.NewClient(cl)
@@ -359,18 +363,28 @@ func TestClusterMovesToTLSByRollingRestarts(t *testing.T) {
 	}
 }
 
+var controllerListeners = regexp.MustCompile(`,(CONTROLLER|CSSL)://\{host\}:\d+`)
+
 // rollThrough restarts each node with each step's lines. While a node is down, and again when it is back,
 // every partition must take a record with acks=all. The client changes to TLS before the last two steps.
 func rollThrough(s *site, steps []string) {
 	t, acknowledged := s.t, 0
-	s.start(threeAlike(steps[0]))
+	files := func(lines string) map[int]string {
+		all := threeAlike(lines)
+		if strings.Contains(lines, "controller.listener.names") { // add a broker without the controller role
+			all[4] = controllerListeners.ReplaceAllString(lines, "") + "|process.roles=broker"
+		}
+		return all
+	}
+	s.start(files(steps[0]))
+	brokers := len(s.nodes)
 	opts := []kgo.Opt{kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.MetadataMinAge(100 * time.Millisecond)}
 	cl := s.client("10.0.0.1:9092", opts...)
-	s.createTopic(cl, 3, 3)
+	s.createTopic(cl, int32(brokers), 3)
 	produce := func(when string) {
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Second)
 		defer cancel()
-		for p := range int32(3) {
+		for p := range int32(brokers) {
 			r := &kgo.Record{Topic: siteMarker, Partition: p, Value: fmt.Append(nil, siteMarker, acknowledged)}
 			if err := cl.ProduceSync(ctx, r).FirstErr(); err != nil {
 				t.Fatalf("%s: %v", when, err)
@@ -387,10 +401,10 @@ func rollThrough(s *site, steps []string) {
 		case 2:
 			s.leaked.Store(false)
 		}
-		for id := 1; id <= 3; id++ {
+		for id := 1; id <= brokers; id++ {
 			s.stop(id)
 			produce(fmt.Sprintf("step %d without node %d", i+1, id))
-			s.start(map[int]string{id: lines})
+			s.start(map[int]string{id: files(lines)[id]})
 			time.Sleep(3 * time.Second) // for the ISRs to be complete
 			produce(fmt.Sprintf("step %d with node %d", i+1, id))
 		}

@@ -89,7 +89,8 @@ func TestWhoMayActAsANodeWithoutTheSecret(t *testing.T) {
 		"anonymous super user": {open + aclLines + "super.users=User:ANONYMOUS", "", "9093/anonymous 9092/anonymous"},
 		"TLS for clients only": {open + "TLS|listeners=IN://{host}:9092,CONTROLLER://{host}:9093,OUT://{host}:9094", "",
 			"9093/anonymous 9092/anonymous 9094/broker-cert"},
-		"SASL":              {withSASL + "super.users=User:admin", "9092/node 9092/admin", "9092/alice 9092/anonymous 9093/anonymous"},
+		"SASL": {withSASL + "super.users=User:admin", "9092/node 9092/admin",
+			"9092/alice 9092/anonymous 9093/anonymous"},
 		"SASL and a secret": {withSASL + "ottla.cluster.secret=" + siteSecret, "", "9092/node"},
 		"ACLs":              {withSASL + aclLines + "super.users=User:admin", "9092/admin", "9092/node 9092/alice"},
 		"ACLs that allow everyone": {withSASL + aclLines + "allow.everyone.if.no.acl.found=true", "9092/node",
@@ -209,7 +210,8 @@ func TestNodesVerifyHostNames(t *testing.T) {
 		const joiner = common + "TLS|controller.quorum.bootstrap.servers=10.0.0.1:9092|"
 		s.start(map[int]string{1: common + "TLS=10.0.0.99"})
 		err := s.refusal(s.config(2, joiner))
-		if n := strings.Count(s.logged(), "cannot join: retrying"); n != 1 || !strings.Contains(s.logged(), "name for 10.0.0.1") {
+		n := strings.Count(s.logged(), "cannot join: retrying")
+		if n != 1 || !strings.Contains(s.logged(), "name for 10.0.0.1") {
 			t.Errorf("%d lines name the cause of %v", n, err)
 		}
 		s.start(map[int]string{2: joiner + "ssl.endpoint.identification.algorithm="})

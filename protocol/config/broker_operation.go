@@ -9,7 +9,7 @@ var operationRows = []row{
 	{"client.quota.callback.class", Class, null, ReadOnly, inert, nil,
 		"Class that decides the quotas of clients."},
 	{"config.providers", List, "", ClusterWide, applied, distinct,
-		"Names of the providers that resolve references in this configuration."},
+		"Names of the providers that resolve references in the static properties; file and env are built in."},
 	{"alter.log.dirs.replication.quota.window.num", Int, "11", ReadOnly, inert, atLeast(1),
 		"Samples kept for the limit on moves between log directories."},
 	{"alter.log.dirs.replication.quota.window.size.seconds", Int, "1", ReadOnly, inert, atLeast(1),

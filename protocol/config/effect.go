@@ -8,12 +8,8 @@ import (
 // Some applied configs are in force from only some of the layers that accept them.
 var (
 	// startOnly are dynamic in Apache Kafka. A node opens its listener before it has any metadata,
-	// so only the file and the command line count.
-	startOnly = []string{
-		"config.providers",
-		"listeners", "listener.security.protocol.map",
-		"sasl.enabled.mechanisms", "sasl.jaas.config", "sasl.mechanism.inter.broker.protocol",
-	}
+	// so only the static properties count. The same holds for the settings of TLS and SASL.
+	startOnly = []string{"config.providers", "listeners", "listener.security.protocol.map"}
 	// perListener can be set for one listener, as the settings of TLS and SASL can.
 	perListener = []string{
 		"connections.max.reauth.ms", "connection.failed.authentication.delay.ms", "ottla.ssl.key.location",
