@@ -16,7 +16,7 @@ import (
 // TLS handshake and the SASL login, if the listener has them. binding is the TLS channel binding, or nil.
 type SecureFunc func(ctx context.Context, nc net.Conn, address string) (secured net.Conn, binding []byte, err error)
 
-// ErrSecurity marks an error of Options.Secure other than a connection that ended.
+// ErrSecurity marks an error of Options.Secure other than a timeout or a connection that ended.
 var ErrSecurity = errors.New("cannot secure the connection")
 
 // Dial connects and says Hello. Errors: those of the dial and of Options.Secure; peer.ErrOtherCluster,
@@ -63,7 +63,7 @@ func open(ctx context.Context, o Options, to Target, address string, hello func(
 	unhook := context.AfterFunc(ctx, func() { _ = socket.Close() })
 	var binding []byte
 	if o.Secure != nil {
-		if c.nc, binding, err = o.Secure(ctx, socket, address); err != nil && !Reset(err) {
+		if c.nc, binding, err = o.Secure(ctx, socket, address); err != nil && !Reset(err) && ctx.Err() == nil {
 			err = fmt.Errorf("%w: %w", ErrSecurity, err)
 		}
 	}
