@@ -127,8 +127,9 @@ func TestClusterActionACLAdmitsANode(t *testing.T) {
 		s := newSite(t)
 		s.start(map[int]string{1: soleVoterLines + plainLines + aclLines + "super.users=User:admin|" +
 			"listener.security.protocol.map=IN:SASL_PLAINTEXT,CONTROLLER:SASL_PLAINTEXT"})
-		if err := s.hello("10.0.0.1:9093", "", withLogin("alice")); !errors.Is(err, peer.ErrNotANode) ||
-			!strings.Contains(s.logged(), "add it to super.users") {
+		err := s.hello("10.0.0.1:9093", "", withLogin("alice"))
+		synctest.Wait() // the node logs the cause after it has answered
+		if !errors.Is(err, peer.ErrNotANode) || !strings.Contains(s.logged(), "add it to super.users") {
 			t.Errorf("without an ACL: %v", err)
 		}
 		admin := s.client("10.0.0.1:9092", kgo.SASL(plain.Auth{User: "admin", Pass: "admin-pw"}.AsMechanism()))
