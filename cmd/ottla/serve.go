@@ -39,7 +39,7 @@ Kafka clients on port 9092, and serves /readyz, /healthz and /metrics on 127.0.0
 
 A node with an empty data directory starts a new cluster, unless --join names an existing one.
 Every other setting is a Kafka property. From weakest to strongest, properties come from --config,
-from variables such as KAFKA_LOG_DIRS or OTTLA_LOG_DIRS, and from --set. The log goes to standard
+from KAFKA_* and OTTLA_* variables such as KAFKA_LOG_DIRS, and from --set. The log goes to standard
 error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at once.`,
 		Example: `  ottla serve
   ottla serve --data /var/lib/ottla --listen :9092 --advertise broker.example.org:9092
