@@ -57,6 +57,16 @@ func (m *Manager) tellPlaces(now time.Time) (next time.Time) {
 		}
 		return q.again
 	}
+	// Until the broker is in service, the image may not show what its registration has made of a replica.
+	img := m.newest.Load()
+	if b := img.Broker(m.broker); b != nil && (b.Incarnation != m.process || b.Fenced) {
+		q.mu.Unlock()
+		return now.Add(placesPause)
+	}
+	if q.untold = m.withoutUnlocated(img, q.untold); len(q.untold) == 0 {
+		q.mu.Unlock()
+		return time.Time{}
+	}
 	dir := q.untold[0].log.DirectoryID() // the others' turn comes with the answer
 	var sent, rest []*Partition
 	for _, p := range q.untold {
@@ -74,6 +84,27 @@ func (m *Manager) tellPlaces(now time.Time) (next time.Time) {
 	}
 	m.controller.Assign(dir, list, func(each []error, err error) { m.toldPlaces(sent, each, err) })
 	return time.Time{}
+}
+
+// withoutUnlocated drops the replicas that may have been in a lost directory and are on no disk. They
+// were opened anew before the image said so, and the controller would take a report for a find.
+func (m *Manager) withoutUnlocated(img *image.Image, partitions []*Partition) []*Partition {
+	onDisk := sync.OnceValue(func() map[protocol.TopicPartition]bool {
+		found := map[protocol.TopicPartition]bool{}
+		for _, f := range m.store.Folders() {
+			found[protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}] = !f.Missing
+		}
+		return found
+	})
+	return slices.DeleteFunc(partitions, func(p *Partition) bool {
+		tp := p.log.TopicPartition()
+		state := img.Partition(p.log.TopicID(), tp.Partition)
+		if state == nil {
+			return false
+		}
+		at := slices.Index(state.Replicas, m.broker)
+		return at >= 0 && state.Directories[at] == image.Unlocated && !onDisk()[tp]
+	})
 }
 
 // toldPlaces takes the answer. What was refused is told again, if the replica is still here.

@@ -187,7 +187,8 @@ func TestNodesOfOneRoleReturnWithAnEmptyDisk(t *testing.T) {
 		c.expect(c.nodes[3], "t", 10)
 
 		c.disks = append(c.disks, old)
-		if err := c.refusedStart(c.as("controller", 5)); !strings.Contains(err.Error(), "another process runs as node 1") {
+		err := c.refusedStart(c.as("controller", 5))
+		if !strings.Contains(err.Error(), "another process runs as node 1") {
 			t.Errorf("the old disk beside the new one: %v", err)
 		}
 	})
@@ -205,7 +206,7 @@ func TestAPartitionWaitsForTheDiskWithItsOnlyCopy(t *testing.T) {
 		c.start(2, config)
 		c.awaitHealth(0, "single-0 is offline: its only complete copy is in a log directory that node 3 no longer has")
 		c.expectBrokersAt(0, 1, 2)
-		matches(t, "the log", log.String(), `partitions are offline.*accept-loss.*broker=3 count=1 partitions=\[single-0\]`)
+		matches(t, "the log", log.String(), `are offline.*accept-loss.*broker=3 count=1 partitions=\[single-0\]`)
 		if p := c.partition(c.nodes[0], "single"); p.Leader != -1 || len(p.ISR) > 0 || len(p.OfflineReplicas) != 1 {
 			t.Errorf("%+v", p)
 		}

@@ -68,7 +68,8 @@ func TestTheReplicasOfAKilledBrokerAreRebuilt(t *testing.T) {
 	first.mustRun(t, "config", "set", "cluster", "ottla.rebuild.after.ms=100")
 	await(t, time.Minute, "the replica is rebuilt", func() bool {
 		topics, err := first.node().admin(t).ListTopics(t.Context(), "t")
-		return err == nil && slices.Equal(slices.Sorted(slices.Values(topics["t"].Partitions[0].Replicas)), []int32{1, 3})
+		replicas := slices.Sorted(slices.Values(topics["t"].Partitions[0].Replicas))
+		return err == nil && slices.Equal(replicas, []int32{1, 3})
 	})
 	health("node 2 is down. It holds no replicas")
 	first.mustRun(t, "cluster", "decommission", "2")
