@@ -176,7 +176,9 @@ func (d *data) changed(img *image.Image, c image.TopicChange) {
 			}
 		}
 		if is.LeaderEpoch != was.LeaderEpoch || len(is.ISR) != len(was.ISR) {
-			d.s.say("%s-%d: %+v", c.Name(), n, *is)
+			shown := *is
+			shown.Reassignment = nil // an address would differ between two runs of a seed
+			d.s.say("%s-%d: %+v, %+v", c.Name(), n, shown, is.Reassignment)
 		}
 	}
 }
