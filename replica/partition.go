@@ -23,7 +23,6 @@ type Partition struct {
 	log     *log.Log
 	waiters purgatory.List
 	stable  atomic.Pointer[stable] // nil until it is needed
-	past    protocol.LeaderEpoch   // the newest that an earlier process of this broker may have led in, -1 if there is none: this one does not, as it may have lost what that one had
 
 	// Read without mu, changed under it.
 	epoch  atomic.Int32 // the leader epoch that this broker leads in; -1: it does not lead
@@ -31,8 +30,8 @@ type Partition struct {
 	begun  atomic.Bool  // the log is loaded and the high watermark known: at the first use of a leadership
 	short  atomic.Bool  // the in-sync set is smaller than min.insync.replicas
 	paced  atomic.Bool  // it is copied slowly
-	moving atomic.Bool  // it is being reassigned, and has enough in-sync replicas without the new ones
 	own    atomic.Bool  // and that at the cluster's own rate
+	moving atomic.Bool  // it is being reassigned, and has enough in-sync replicas without the new ones
 	// unclean is the leader epoch that began without anybody who has to have what is committed; -1: none did.
 	unclean atomic.Int32
 	high    atomic.Int64 // high watermark
@@ -45,11 +44,14 @@ type Partition struct {
 
 	mu      sync.Mutex
 	sync    insync
-	unshown int64         // bytes appended above the high watermark
-	watched bool          // the manager looks after its followers
-	written bool          // somebody who follows changes the log
-	spare   bool          // see isSpare
-	free    chan struct{} // closed when that is over; nil if nobody waits for it
+	unshown int64 // bytes appended above the high watermark
+	watched bool  // the manager looks after its followers
+	spare   bool  // see isSpare
+	written bool  // a follower's goroutine is changing the log
+	// past is the latest epoch in which an earlier process of this broker may have led, or -1. It
+	// never changes, and stands here to fill the padding.
+	past protocol.LeaderEpoch
+	free chan struct{} // closed when written becomes false; nil if no goroutine waits for that
 }
 
 // observer is the Partition as its log sees it.
