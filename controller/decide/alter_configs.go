@@ -174,7 +174,7 @@ func alter(scope config.Scope, set map[string]string, c *kmsg.IncrementalAlterCo
 // alterList appends to a list what is not in it yet, or takes elements out. A list that is not set begins as the default.
 func alterList(scope config.Scope, set map[string]string, c *kmsg.IncrementalAlterConfigsRequestResourceConfig) (string, error) {
 	def := config.Lookup(scope, c.Name)
-	if def == nil || def.Type != config.List {
+	if def == nil || def.Type != config.List || isNamedScope(scope) { // Kafka knows no lists in those scopes
 		return "", notAList(scope, c, def)
 	}
 	value, ok := set[c.Name]

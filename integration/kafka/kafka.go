@@ -15,11 +15,12 @@ import (
 // Version is the one that answers count against.
 const Version = "4.4.0"
 
-// pom names what Maven fetches: the broker, its tools, and a logger that keeps quiet.
+// pom names what Maven fetches: the broker, its tools, Kafka Streams, and a logger that keeps quiet.
 const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>
 <groupId>peer</groupId><artifactId>peer</artifactId><version>1</version><packaging>pom</packaging><dependencies>
 <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>` + Version + `</version></dependency>
 <dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-tools</artifactId><version>` + Version + `</version></dependency>
+<dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-streams</artifactId><version>` + Version + `</version></dependency>
 <dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.25.4</version></dependency>
 </dependencies></project>
 `
@@ -43,8 +44,8 @@ func Fetch(ctx context.Context) (Libs, error) {
 		return "", err
 	}
 	libs := filepath.Join(cache, "ottla-clients", "kafka-"+Version)
-	done := filepath.Join(libs, ".done")
-	if _, err := os.Stat(done); err == nil {
+	done := filepath.Join(libs, ".done") // holds the pom of the last complete fetch
+	if fetched, err := os.ReadFile(done); err == nil && string(fetched) == pom {
 		return Libs(libs), nil
 	}
 	work, err := os.MkdirTemp("", "ottla-maven")
@@ -62,7 +63,7 @@ func Fetch(ctx context.Context) (Libs, error) {
 	if out, err := cmd.CombinedOutput(); err != nil {
 		return "", fmt.Errorf("fetch Apache Kafka: %w\n%s", err, out)
 	}
-	return Libs(libs), os.WriteFile(done, nil, 0o644)
+	return Libs(libs), os.WriteFile(done, []byte(pom), 0o644)
 }
 
 // Tool is a command that runs one of Kafka's classes, started quickly: little heap ("256m"), one collector, no second compiler.

@@ -75,7 +75,7 @@ var groupConfigRows = []groupRow{
 	follows("streams.initial.rebalance.delay.ms", atLeast(0)),
 	follows(rackTagsName, noEmptyElement),
 	{
-		row: row{assignorName, String, null, ClusterWide, inert, nil,
+		row: row{assignorName, String, "sticky", ClusterWide, inert, nil,
 			"Task assignor of a streams group, one of group.streams.assignors. The default is the first of them."},
 		synonym: "group.streams.assignors",
 	},
@@ -159,6 +159,9 @@ func (v Values) groupValue(d *Definition) (string, Source) {
 func (v Values) groupSynonyms(d *Definition) (out []Entry) {
 	if value, source := v.groupValue(d); source == GroupOverride {
 		out = append(out, Entry{d.Name, value, source})
+	}
+	if groupRowOf(d.Name).internal { // its synonym is undocumented too, and not in the table
+		return append(out, Entry{"group." + d.Name, d.Default, Default})
 	}
 	if len(d.Synonyms) == 0 {
 		return append(out, Entry{d.Name, d.Default, Default})
