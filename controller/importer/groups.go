@@ -25,11 +25,7 @@ const maxGroupBatch = 128 << 20
 // unsupportedGroups holds a warning for each type of group that ottla does not coordinate, by the key
 // type of the group's metadata record in the offsets topic.
 var unsupportedGroups = map[uint16]string{
-	3: "groups that use group.protocol=consumer keep their committed offsets, but their clients must " +
-		"use group.protocol=classic: %s",
 	11: "share groups are not supported, and their delivery state is not used: %s",
-	17: "groups that use group.protocol=streams keep their committed offsets, but their applications must " +
-		"use group.protocol=classic: %s",
 }
 
 // Key types up to this one are of committed offsets.

@@ -129,19 +129,17 @@ func TestGroupsOfUnsupportedTypesAreNamed(t *testing.T) {
 	b := batch.NewBuilder()
 	b.LeaderEpoch = 0
 	for _, key := range []string{
-		"\x00\x03\x00\x03new", "\x00\x0b\x00\x05queue", "\x00\x11\x00\x03app", "\x00\x03\x00\x04gone",
+		"\x00\x03\x00\x03new", "\x00\x0b\x00\x05queue", "\x00\x11\x00\x03app", "\x00\x0b\x00\x04gone",
 	} {
 		b.Add(farAhead, []byte(key), []byte{0})
 	}
-	b.Add(farAhead, []byte("\x00\x03\x00\x04gone"), nil)
+	b.Add(farAhead, []byte("\x00\x0b\x00\x04gone"), nil)
 	k := newKafka(t)
 	k.topic("__consumer_offsets", b.Build(nil))
 	warnings := k.imported().Warnings
-	wantLine(t, warnings, "group.protocol=consumer", ": new")
 	wantLine(t, warnings, "share groups", ": queue")
-	wantLine(t, warnings, "group.protocol=streams", ": app")
-	if hasLine(warnings, "gone") {
-		t.Errorf("a deleted group is named: %q", warnings)
+	if hasLine(warnings, "gone") || hasLine(warnings, ": new") || hasLine(warnings, ": app") {
+		t.Errorf("a deleted, consumer or streams group is named: %q", warnings)
 	}
 }
 

@@ -105,7 +105,8 @@ func (g *gate) Settle() { g.backend.Load().store.Settle() }
 // group coordinator batches offset commits.
 
 func (g *gate) Patient(key int16) bool {
-	return key == int16(kmsg.OffsetCommit) || key == int16(kmsg.Heartbeat) || key == int16(kmsg.ConsumerGroupHeartbeat)
+	return key == int16(kmsg.OffsetCommit) || key == int16(kmsg.Heartbeat) || key == int16(kmsg.ConsumerGroupHeartbeat) ||
+		key == int16(kmsg.StreamsGroupHeartbeat)
 }
 
 func (g *gate) Worthwhile() bool {
