@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -17,6 +18,9 @@ func TestExplainNamesTheStreamsMemberThatHasNotRevokedItsTasks(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer client.Close()
+	if _, err := kadm.NewClient(client).FetchOffsets(t.Context(), "app"); err != nil { // waits for the coordinator
+		t.Fatal(err)
+	}
 	for _, beat := range []struct {
 		member string
 		epoch  int32
@@ -31,7 +35,7 @@ func TestExplainNamesTheStreamsMemberThatHasNotRevokedItsTasks(t *testing.T) {
 				},
 			}
 		}
-		resp, err := req.RequestWith(t.Context(), client)
+		resp, err := req.RequestWith(t.Context(), client.SeedBrokers()[0])
 		if err != nil || resp.ErrorCode != 0 {
 			t.Fatalf("%+v, %v", resp, err)
 		}
@@ -42,7 +46,6 @@ func TestExplainNamesTheStreamsMemberThatHasNotRevokedItsTasks(t *testing.T) {
 		"group describe app --members": {"slow", "waiting"},
 	} {
 		got := b.ottla(t, "", strings.Fields(command)...)
-		t.Log(got)
 		for _, want := range wants {
 			if !strings.Contains(got, want) {
 				t.Errorf("%s does not show %q:\n%s", command, want, got)

@@ -64,7 +64,8 @@ func (gs *Groups) Describe(committed protocol.Offset, id string) (kmsg.StreamsGr
 // describeTopology fills in the internal topics' partition counts if the topology is ready.
 func describeTopology(t *topology, l *layout) *kmsg.StreamsGroupDescribeResponseGroupTopology {
 	topics := func(list []kmsg.TopicInfo) []kmsg.TopicInfo {
-		list = slices.SortedFunc(slices.Values(list), func(a, b kmsg.TopicInfo) int { return strings.Compare(a.Topic, b.Topic) })
+		list = slices.Clone(list)
+		slices.SortFunc(list, func(a, b kmsg.TopicInfo) int { return strings.Compare(a.Topic, b.Topic) })
 		for n := 0; n < len(list) && l != nil && l.problem == nil; n++ {
 			list[n].NumPartitions = l.internal[list[n].Topic]
 		}
@@ -97,8 +98,8 @@ func describeMember(m *member, s *session) kmsg.StreamsGroupDescribeResponseGrou
 		TaskOffsets: s.offsets, TaskEndOffsets: s.endOffsets,
 		Assignment: tasks(m.assigned), TargetAssignment: tasks(m.target),
 	}
-	if m.endpoint.set {
-		out.UserEndpoint = &kmsg.StreamsGroupDescribeResponseGroupMemberUserEndpoint{Host: m.endpoint.host, Port: m.endpoint.port}
+	if e := m.endpoint; e.set {
+		out.UserEndpoint = &kmsg.StreamsGroupDescribeResponseGroupMemberUserEndpoint{Host: e.host, Port: e.port}
 	}
 	for _, tag := range m.tags {
 		out.ClientTags = append(out.ClientTags,

@@ -161,22 +161,21 @@ func TestLimitsAreEnforcedAndRefusalsLeaveNothingBehind(t *testing.T) {
 	for n := range many {
 		many[n] = subtopology{SubtopologyID: fmt.Sprint(n), SourceTopics: []string{"in"}}
 	}
+	only := func(subtopologies ...subtopology) func(*request) {
+		return func(r *request) { r.Topology.Subtopologies = subtopologies }
+	}
 	s := newShard(t)
 	for want, change := range map[string]func(*request){
 		"at most 1024 bytes": func(r *request) { r.MemberID = strings.Repeat("m", 1025) },
 		"at most 64 client":  func(r *request) { r.ClientTags = make([]kmsg.StreamsGroupHeartbeatRequestClientTag, 65) },
 		"at most 20000":      func(r *request) { r.TaskOffsets = make([]kmsg.TaskOffset, maxTasks+1) },
-		"1001 subtopologies": func(r *request) { r.Topology.Subtopologies = many },
-		"5001 topics":        func(r *request) { r.Topology.Subtopologies = []subtopology{{SourceTopics: make([]string, 5001)}} },
-		"more than once":     func(r *request) { r.Topology.Subtopologies = slices.Concat(stateless, stateless) },
-		"never used as a":    func(r *request) { r.Topology.Subtopologies = counting[1:] },
-		"No source topics":   func(r *request) { r.Topology.Subtopologies = []subtopology{{}} },
-		"does not have": func(r *request) {
-			r.Topology.Subtopologies = []subtopology{{CopartitionGroups: []copartitionGroup{{SourceTopics: []int16{0}}}}}
-		},
-		"loops": func(r *request) {
-			r.Topology.Subtopologies = []subtopology{{RepartitionSinkTopics: []string{"r"}, RepartitionSourceTopics: topicsNamed("r")}}
-		},
+		"1001 subtopologies": only(many...),
+		"5001 topics":        only(subtopology{SourceTopics: make([]string, 5001)}),
+		"more than once":     only(stateless[0], stateless[0]),
+		"never used as a":    only(counting[1]),
+		"No source topics":   only(subtopology{}),
+		"does not have":      only(subtopology{CopartitionGroups: []copartitionGroup{{SourceTopics: []int16{0}}}}),
+		"loops":              only(subtopology{RepartitionSinkTopics: []string{"r"}, RepartitionSourceTopics: topicsNamed("r")}),
 	} {
 		req := join("a", stateless)
 		change(req)

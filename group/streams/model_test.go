@@ -255,8 +255,9 @@ func (m *model) converge() {
 		if processes[c.process] = true; actives < tasks/len(m.clients) || actives > tasks/len(m.clients)+1 {
 			m.t.Errorf("%s runs %d of %d tasks among %d clients", c.id, actives, tasks, len(m.clients))
 		}
-		want := (&heartbeat{group: m.mustGroup(), after: *m.member(c.id), layout: m.live["g"].layout, cluster: m.metadata}).endpoints()
-		if !reflect.DeepEqual(c.endpoints, want) {
+		g, _ := m.groups.Get("g")
+		h := heartbeat{group: g, after: *m.member(c.id), layout: m.live["g"].layout, cluster: m.metadata}
+		if want := h.endpoints(); !reflect.DeepEqual(c.endpoints, want) {
 			m.t.Errorf("%s knows the endpoints %v, want %v", c.id, c.endpoints, want)
 		}
 	}
@@ -271,9 +272,4 @@ func (m *model) converge() {
 			}
 		}
 	}
-}
-
-func (m *model) mustGroup() *group {
-	g, _ := m.groups.Get("g")
-	return g
 }

@@ -314,16 +314,19 @@ func groupConfigCases() []rawCase {
 			x.ask(4, described(configsOf(kind, "accepted")))
 			x.ask(1, &kmsg.ListConfigResourcesRequest{ResourceTypes: []int8{int8(kind)}})
 			x.ask(0, kmsg.NewPtrListConfigResourcesRequest())
-			x.ask(2, &kmsg.AlterConfigsRequest{Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kind, ResourceName: "accepted"}}})
+			nothing := []kmsg.AlterConfigsRequestResource{{ResourceType: kind, ResourceName: "accepted"}}
+			x.ask(2, &kmsg.AlterConfigsRequest{Resources: nothing})
 			x.published(fmt.Sprint("replaced-", int(kind)))
 			x.ask(4, configsOf(kind, "accepted"))
 		}
 	}
 	return []rawCase{
-		{"group configs: accepted", accepted(ofGroup, "consumer.session.timeout.ms=50000", "share.isolation.level=read_committed",
+		{"group configs: accepted", accepted(ofGroup,
+			"consumer.session.timeout.ms=50000", "share.isolation.level=read_committed",
 			"streams.rack.aware.assignment.tags=zone", "streams.assignor.name=sticky", "streams.num.warmup.replicas=1",
 			"share.auto.offset.reset=by_duration:PT1H")},
-		{"group configs: refused", refused(ofGroup, "no.such=1", "consumer.session.timeout.ms=1", "consumer.session.timeout.ms=0",
+		{"group configs: refused", refused(ofGroup,
+			"no.such=1", "consumer.session.timeout.ms=1", "consumer.session.timeout.ms=0",
 			"consumer.heartbeat.interval.ms=x", "streams.num.standby.replicas=3", "streams.assignor.name=x",
 			"share.delivery.count.limit=11", "share.auto.offset.reset=none", "share.isolation.level=x",
 			"streams.rack.aware.assignment.tags=a,a", "streams.rack.aware.assignment.tags=a,,b",

@@ -15,7 +15,7 @@ func streamsJoin(group, member, topic string) *kmsg.StreamsGroupHeartbeatRequest
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	req.Group, req.MemberID, req.RebalanceTimeoutMillis = group, member, 60_000
 	req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
-	changelog := kmsg.TopicInfo{Topic: group + "-changelog", Configs: []kmsg.TopicInfoConfig{{Key: "cleanup.policy", Value: "compact"}}}
+	changelog := kmsg.TopicInfo{Topic: group + "-changelog"}
 	req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
 		Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 			{SubtopologyID: "0", SourceTopics: []string{topic}, StateChangelogTopics: []kmsg.TopicInfo{changelog}},
@@ -82,7 +82,8 @@ func TestOffsetsSurviveMigrationToStreamsAndBack(t *testing.T) {
 		if resp := c.streamsHeartbeat(streamsJoin("app", "m", "in")); resp.ErrorCode != kerr.GroupIDNotFound.Code {
 			t.Fatalf("a streams member joined a running classic group: %+v", resp)
 		}
-		c.toCoordinator(&kmsg.LeaveGroupRequest{Group: "app", Members: []kmsg.LeaveGroupRequestMember{{MemberID: classic.MemberID}}})
+		leaving := []kmsg.LeaveGroupRequestMember{{MemberID: classic.MemberID}}
+		c.toCoordinator(&kmsg.LeaveGroupRequest{Group: "app", Members: leaving})
 
 		c.streamsHeartbeat(streamsJoin("app", "m", "in"))
 		time.Sleep(5 * time.Second) // the changelog is created, and the initial delay passes
