@@ -48,8 +48,7 @@ type Partition struct {
 	watched bool  // the manager looks after its followers
 	spare   bool  // see isSpare
 	written bool  // a follower's goroutine is changing the log
-	// past is the latest epoch in which an earlier process of this broker may have led, or -1. It
-	// never changes, and stands here to fill the padding.
+	// past is the latest epoch in which an earlier process of this broker may have led, or -1.
 	past protocol.LeaderEpoch
 	free chan struct{} // closed when written becomes false; nil if no goroutine waits for that
 }
