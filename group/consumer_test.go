@@ -252,7 +252,8 @@ func TestMigrationPolicy(t *testing.T) {
 		down.beat(consumerJoinOf("a", "t"))
 		joined := down.joinClassic()
 		down.beat(beatOf("a", -1))
-		up.want(fmt.Sprintf("upgrade %s, classic join %s, then %s", up.beat(consumerJoinOf("a", "t")), joined, down.listed()), want)
+		upgraded := up.beat(consumerJoinOf("a", "t"))
+		up.want(fmt.Sprintf("upgrade %s, classic join %s, then %s", upgraded, joined, down.listed()), want)
 	}
 }
 

@@ -54,9 +54,7 @@ func (c *Coordinator) findDrained(ctx context.Context, shard int32, partitions [
 	c.findBounds(ctx, all)
 	drained := map[protocol.TopicPartition]protocol.TopicID{}
 	for tp, p := range all {
-		// A leader that has not answered leaves both negative. The two requests run in parallel, so the
-		// start can be the later reading, and then says nothing about records behind the end.
-		if p.start >= 0 && p.start == p.end {
+		if p.start >= 0 && p.start == p.end { // both are negative if the leader has not answered
 			drained[tp] = p.topicID
 		}
 	}

@@ -130,6 +130,17 @@ func (c *cluster) exercise(admin *kadm.Client, d *config.Definition) {
 			c.streamsHeartbeat(streamsJoin(group, "m", "t"))
 		}
 	}
+	if strings.Contains(d.Name, ".consumer.") {
+		for _, group := range []string{"c0", "c1", "c2"} {
+			c.toCoordinator(&kmsg.FindCoordinatorRequest{CoordinatorKey: group, CoordinatorKeys: []string{group}})
+			for _, n := range c.nodes { // one of them is the coordinator
+				n.ask(c.t, &kmsg.ConsumerGroupHeartbeatRequest{
+					Group: group, MemberID: "m", RebalanceTimeoutMillis: 60_000, SubscribedTopicNames: []string{"t"},
+					Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+				}, 1)
+			}
+		}
+	}
 	if d.Name != "replica.alter.log.dirs.io.max.bytes.per.second" {
 		return
 	}

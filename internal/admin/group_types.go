@@ -37,7 +37,8 @@ func ListGroups(ctx context.Context, cl *kgo.Client, states, types []string) ([]
 			if g.GroupType == "" { // a broker from before there were types
 				g.GroupType = "classic"
 			}
-			if len(types) == 0 || slices.ContainsFunc(types, func(t string) bool { return strings.EqualFold(t, g.GroupType) }) {
+			isType := func(t string) bool { return strings.EqualFold(t, g.GroupType) }
+			if len(types) == 0 || slices.ContainsFunc(types, isType) {
 				groups = append(groups, ListedGroup{Type: strings.ToLower(g.GroupType), ListedGroup: kadm.ListedGroup{
 					Coordinator: shard.Meta.NodeID, Group: g.Group, ProtocolType: g.ProtocolType, State: g.GroupState,
 				}})
