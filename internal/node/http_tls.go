@@ -8,6 +8,8 @@ import (
 	"net"
 	"net/http"
 	"sync/atomic"
+
+	"ottla/protocol/listener/certs"
 )
 
 // dualListener serves HTTPS and plain HTTP on one port, so that health probes need no change when a
@@ -56,7 +58,7 @@ func (c *dualConn) choose() error {
 	if first[0] != tlsHandshakeRecord {
 		return nil
 	}
-	encrypted := tls.Server(replayConn{c.Conn, c.reader}, c.listener.config)
+	encrypted := certs.Accept(replayConn{c.Conn, c.reader}, c.listener.config)
 	c.reader = encrypted
 	c.encrypted.Store(encrypted)
 	err := encrypted.Handshake()

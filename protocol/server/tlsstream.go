@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ottla/protocol/listener/certs"
 )
 
 // tlsStream encrypts and decrypts beside a connection's socket. After the handshake, crypto/tls
@@ -23,7 +25,7 @@ type tlsStream struct {
 
 func newTLSStream(nc net.Conn, config *tls.Config) *tlsStream {
 	s := &tlsStream{transport: transport{Conn: nc, handshaking: true, fd: noDescriptor}}
-	s.conn = tls.Server(&s.transport, config)
+	s.conn = certs.Accept(&s.transport, config)
 	return s
 }
 
@@ -35,7 +37,7 @@ func (s *tlsStream) read(fd int, b []byte) (int, error) {
 	total := 0
 	for total < len(b) && s.err == nil {
 		// Before the first byte only EAGAIN may end the loop: a short read can hide the peer's EOF.
-		t.short = t.short && total > 0
+		t.delivered = total > 0
 		n, err := s.conn.Read(b[total:])
 		total += n
 		if err == errWouldBlock {
@@ -104,8 +106,9 @@ type transport struct {
 	heard       bool // the peer has sent a byte of the handshake
 
 	// Owned by the reader.
-	fd    int  // the socket inside a RawConn callback; otherwise noDescriptor, and Read waits on Conn
-	short bool // the last read emptied the socket, so another would only return EAGAIN
+	fd        int  // the socket inside a RawConn callback; otherwise noDescriptor, and Read waits on Conn
+	short     bool // the last read emptied the socket, so another would only return EAGAIN or EOF
+	delivered bool // tlsStream.read has bytes to return, so its caller does not wait for the socket
 
 	mu         sync.Mutex
 	records    []byte // encrypted and not sent yet, in order
@@ -129,7 +132,7 @@ func (t *transport) Read(b []byte) (int, error) {
 		t.heard = t.heard || n > 0
 		return n, err
 	}
-	if t.short {
+	if t.short && t.delivered {
 		t.short = false
 		return 0, errWouldBlock
 	}

@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
+	"net"
 	"regexp"
 	"slices"
 	"strings"
@@ -175,9 +176,35 @@ func (p *policy) checkSuite(state tls.ConnectionState) error {
 // parsed offer that it chooses from. Security does not depend on this: checkSuite has the last word.
 func (p *policy) hideUnlistedSuites(hello *tls.ClientHelloInfo) {
 	const reserved = 0x0a0a // RFC 8701: never a real suite
+	if p.suites13 == nil {
+		return
+	}
+	if c, ok := hello.Conn.(*acceptedConn); ok {
+		c.edited, c.offered = hello.CipherSuites, slices.Clone(hello.CipherSuites)
+	}
 	for i, id := range hello.CipherSuites {
-		if isTLS13 := id>>8 == 0x13; isTLS13 && p.suites13 != nil && !slices.Contains(p.suites13, id) {
+		if isTLS13 := id>>8 == 0x13; isTLS13 && !slices.Contains(p.suites13, id) {
 			hello.CipherSuites[i] = reserved
 		}
 	}
+}
+
+// Accept is tls.Server for a configuration from Store.ServerConfig.
+func Accept(nc net.Conn, config *tls.Config) *tls.Conn {
+	return tls.Server(&acceptedConn{Conn: nc}, config)
+}
+
+// acceptedConn undoes hideUnlistedSuites at the server's first write, when the suite has been chosen.
+// That write may be a HelloRetryRequest, and crypto/tls refuses a second offer that differs from the first.
+type acceptedConn struct {
+	net.Conn
+	edited, offered []uint16
+}
+
+func (c *acceptedConn) Write(b []byte) (int, error) {
+	if c.edited != nil {
+		copy(c.edited, c.offered)
+		c.edited, c.offered = nil, nil
+	}
+	return c.Conn.Write(b)
 }

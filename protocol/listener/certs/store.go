@@ -91,7 +91,8 @@ func (s *Store) load(from *sources) error {
 	return nil
 }
 
-// ServerConfig returns a configuration that uses the current stores at each handshake.
+// ServerConfig returns a configuration that uses the current stores at each handshake. Use it
+// with Accept.
 func (s *Store) ServerConfig() *tls.Config {
 	return &tls.Config{
 		MinVersion: s.policy.minVersion,

@@ -47,7 +47,7 @@ func connect(server *Store, config *tls.Config) (accepted, dialled tls.Connectio
 		_, clientErr = io.ReadAll(c)
 		dialled = c.ConnectionState()
 	}()
-	c := tls.Server(must(l.Accept()), server.ServerConfig())
+	c := Accept(must(l.Accept()), server.ServerConfig())
 	serverErr = c.Handshake()
 	accepted = c.ConnectionState()
 	c.Close()
@@ -156,6 +156,16 @@ func TestOnlyListedVersionsAndSuitesAreNegotiated(t *testing.T) {
 	client := must(NewClient(inline(node, ca, "cipher.suites=TLS_AES_128_GCM_SHA256")))
 	if _, _, _, err := connect(server, client.ClientConfig("node")); err == nil {
 		t.Error("a client accepted a suite that it does not list")
+	}
+}
+
+func TestListedSuiteIsNegotiatedAfterAHelloRetryRequest(t *testing.T) {
+	ca := must(NewAuthority("ca", time.Hour))
+	store := must(NewServer(inline(issue(ca, "node", "node"), ca, "cipher.suites=TLS_AES_256_GCM_SHA384")))
+	store.current.Load().server.CurvePreferences = []tls.CurveID{tls.CurveP384} // the client sends no share for it
+	state, _, err, _ := connect(store, &tls.Config{RootCAs: ca.Pool(), ServerName: "node"})
+	if err != nil || !state.HelloRetryRequest || state.CipherSuite != tls.TLS_AES_256_GCM_SHA384 {
+		t.Errorf("got %s, %v; retried: %t", tls.CipherSuiteName(state.CipherSuite), err, state.HelloRetryRequest)
 	}
 }
 
