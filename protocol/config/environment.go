@@ -16,7 +16,8 @@ const secretsDir = "/etc/kafka/secrets"
 
 // imageVariables configure Kafka's images, scripts and JVM, or ottla's commands. They are no properties.
 var imageVariables = regexp.MustCompile(`^(KAFKA_(VERSION|HOME|DEBUG|(.*_)?OPTS|(TOOLS_)?LOG4J_.*|JMX_.*|` +
-	`(KRAFT_)?CLUSTER_ID|SSL_(KEY|KEYSTORE|TRUSTSTORE)_(FILENAME|CREDENTIALS))|OTTLA_(SECRET|BROKERS|CLIENT_.*))$`)
+	`(KRAFT_)?CLUSTER_ID|SSL_(KEY|KEYSTORE|TRUSTSTORE)_(FILENAME|CREDENTIALS))|` +
+	`OTTLA_(SECRET|BROKERS|HTTP|CLIENT_.*|BINARY|FAILPOINT|SABOTAGE))$`)
 
 // serviceVariables are what Kubernetes injects for a service whose name begins with kafka or ottla.
 var serviceVariables = regexp.MustCompile(`_(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP)(_.*)?)?)$`)
@@ -34,6 +35,9 @@ func WithEnvironment(
 		if name, value, ok := strings.Cut(pair, "="); ok {
 			variables[name] = value
 		}
+	}
+	if strings.EqualFold(variables["KAFKA_COMPRESSION_TYPE"], "none") { // only a producer has this value
+		delete(variables, "KAFKA_COMPRESSION_TYPE")
 	}
 	set, err := imageConventions(variables, readFile)
 	if err != nil {

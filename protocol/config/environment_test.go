@@ -36,6 +36,8 @@ func TestPropertiesFromTheEnvironment(t *testing.T) {
 			"ottla.durability=memory ottla.pprof=true ottla.cluster.id=abc"},
 		"no properties": {"", "KAFKA_HEAP_OPTS=-Xmx1g KAFKA_OPTS=-Da KAFKA_JMX_PORT=1 KAFKA_LOG4J_LOGGERS=a=b " +
 			"KAFKA_VERSION=4 OTTLA_SECRET=s OTTLA_CLIENT_PASSWORD=p OTTLA_BROKERS=b CLUSTER_ID=arn:aws/x", ""},
+		"for clients": {"compression.type=lz4", "KAFKA_COMPRESSION_TYPE=none OTTLA_HTTP=h:1 OTTLA_BINARY=/bin/ottla",
+			"compression.type=lz4"},
 		"Kubernetes": {"", "KAFKA_PORT=tcp://10.0.0.1:9092 KAFKA_SERVICE_HOST=h KAFKA_SERVICE_PORT=1 OTTLA_PORT=tcp://h:1 " +
 			"KAFKA_SERVICE_PORT_TCP_CLIENT=1 KAFKA_PORT_9092_TCP=tcp://h:1 OTTLA_PORT_9092_TCP_ADDR=h KAFKA_UI_PORT=x", ""},
 		"listeners from advertised": {"", "KAFKA_ADVERTISED_LISTENERS=A://a:1,B://[::1]:2 KAFKA_LISTENERS=",
