@@ -109,14 +109,20 @@ func (s *settings) resolveProperties() error {
 }
 
 // checkSecurityNames looks for security settings that would be ignored by mistake. They stop a node
-// that has security. On any other node they protect nothing either way, and are logged.
+// that has security. Any other node must keep starting with such a file, and logs one line for each.
 func (s *settings) checkSecurityNames() error {
-	err := errors.Join(append(listener.FindMisspelt(s.Properties, s.addresses), s.unresolved(mayBeDormant))...)
-	if err != nil && !s.secured() {
-		s.Logger.Warn("a setting has no effect", "cause", err)
-		return nil
+	mistakes, unresolved := listener.FindMisspelt(s.Properties, s.addresses), s.unresolved(mayBeDormant)
+	if s.secured() {
+		return errors.Join(append(mistakes, unresolved)...)
 	}
-	return err
+	for _, mistake := range mistakes {
+		s.Logger.Warn("a security setting is misspelt: the node runs without encryption, logins or ACLs",
+			"cause", mistake)
+	}
+	if unresolved != nil {
+		s.Logger.Warn("a setting has no effect", "cause", unresolved)
+	}
+	return nil
 }
 
 // static reads the properties alone. They have passed config.ValidateProperties.

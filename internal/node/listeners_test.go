@@ -4,6 +4,8 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"ottla/protocol/config"
 )
 
 func TestListenersAndRoutesOfAFile(t *testing.T) {
@@ -68,9 +70,26 @@ func TestMisspeltSecuritySettingStopsASecuredNode(t *testing.T) {
 			t.Errorf("%s: got %v, want %q", name, err, cause)
 		}
 	}
-	_, log, err := resolveLogged(Config{Properties: withLines(t, baseProperties, "authoriser.class.name=x")})
-	if err != nil || !strings.Contains(log, "did you mean authorizer.class.name?") {
-		t.Errorf("on a node without security: %v\n%s", err, log)
+	lines := secured + "authorizer.class=" + config.StandardAuthorizer
+	if _, _, err := resolveLogged(Config{Properties: withLines(t, baseProperties, lines)}); err == nil {
+		t.Error("a secured node starts without the authorizer that an unknown name asks for")
+	}
+}
+
+func TestMisspeltSecuritySettingIsNamedOnAnOpenNode(t *testing.T) {
+	for line, meant := range map[string]string{
+		"authoriser.class.name=x":                         "authorizer.class.name",
+		"authorizer.class=" + config.StandardAuthorizer:   "authorizer.class.name",
+		"listeners.security.protocol.map=PLAINTEXT:SSL":   "listener.security.protocol.map",
+		"security.protocol.map=PLAINTEXT:SSL":             "listener.security.protocol.map",
+		"listener.map=PLAINTEXT:SSL,CONTROLLER:PLAINTEXT": "listener.security.protocol.map",
+		"ottla.cluster.secert=hunter2":                    "ottla.cluster.secret",
+	} {
+		_, log, err := resolveLogged(Config{Properties: withLines(t, baseProperties, line)})
+		if err != nil || strings.Count(log, "did you mean "+meant+"?") != 1 || strings.Contains(log, "hunter2") ||
+			!strings.Contains(log, "the node runs without encryption, logins or ACLs") {
+			t.Errorf("%s: %v\n%s", line, err, log)
+		}
 	}
 }
 

@@ -1,6 +1,7 @@
 package listener
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -32,7 +33,7 @@ func FindMisspelt(properties map[string]string, p Plan) (mistakes []error) {
 		case misspeltPrefix(name):
 			cause = "the settings of one listener begin with " + settingPrefix
 		default:
-			cause = misspelt(name)
+			cause = cmp.Or(misspelt(name), misnamed(name, properties))
 		}
 		if cause != "" {
 			mistakes = append(mistakes, fmt.Errorf("%s: %s", name, cause))
@@ -84,7 +85,7 @@ func misspeltForListener(name string, listeners []string) string {
 // misspelt names the security setting that an unknown name is close to, or returns "".
 func misspelt(name string) string {
 	known := []string{config.SuperUsers, config.AllowIfNoACL, config.AuthorizerClass, protocolMapKey, interBrokerKey,
-		interProtocolKey}
+		interProtocolKey, "ottla.cluster.secret", "ottla.http.security"}
 	if slices.Contains(known, name) || config.Lookup(config.Broker, name) != nil {
 		return ""
 	}
@@ -95,9 +96,28 @@ func misspelt(name string) string {
 	}
 	typos := func(to string) int { return distance(strings.ToLower(name), to) }
 	if closest := slices.MinFunc(known, func(a, b string) int { return typos(a) - typos(b) }); typos(closest) <= maxTypos {
-		return "there is no such setting: did you mean " + closest + "?"
+		return didYouMean(closest)
 	}
 	return ""
+}
+
+// misnamed names the missing security setting whose value an unknown name has, or returns "".
+func misnamed(name string, properties map[string]string) string {
+	value := strings.TrimSpace(properties[name])
+	if value == config.StandardAuthorizer && properties[config.AuthorizerClass] == "" {
+		return didYouMean(config.AuthorizerClass)
+	}
+	// A single entry is too likely to be another product's HOST:SSL or the like.
+	s, err := parseSettings(map[string]string{protocolMapKey: value})
+	if err == nil && len(s.protocols) > 0 && properties[protocolMapKey] == "" &&
+		(len(s.protocols) > 1 || strings.Contains(name, "protocol")) {
+		return didYouMean(protocolMapKey)
+	}
+	return ""
+}
+
+func didYouMean(setting string) string {
+	return "there is no such setting: did you mean " + setting + "?"
 }
 
 // distance is the number of insertions, deletions and replacements that turn a into b, or more than
