@@ -182,14 +182,14 @@ func TestKafkaFilesFormAClusterWithoutASecret(t *testing.T) {
 		}
 	}
 	combined := func(lines string) map[int]string { return threeAlike(combinedLines + twoPortLines + lines) }
-	joined := combinedLines + twoPortLines + oneVoter + plaintext
+	joined := combinedLines + twoPortLines + oneVoter + plaintext + optionalLine
 	for name, c := range map[string]struct {
 		files     map[int]string
 		brokers   int16
 		tls, sasl bool
 	}{
 		"bootstrap servers":         {files: combined(servers + plaintext), brokers: 3},
-		"separate roles":            {files: separate(plaintext), brokers: 2},
+		"separate roles":            {files: separate(plaintext + optionalLine), brokers: 2},
 		"a broker beside one voter": {files: map[int]string{1: joined, 2: joined + broker}, brokers: 2},
 		"SSL without client authentication": {brokers: 3, tls: true,
 			files: combined(voterLines + "TLS|listener.security.protocol.map=IN:SSL,CONTROLLER:SSL")},
@@ -271,6 +271,24 @@ func TestConnectionLimitsOfOneListener(t *testing.T) {
 	})
 }
 
+func TestConnectionRateOfTheBrokerIsSharedByItsClientListeners(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.start(map[int]string{1: soleVoterLines + "max.connection.creation.rate=2|" +
+			"listeners=IN://{host}:9092,CONTROLLER://{host}:9093,A://{host}:9094,B://{host}:9095|" +
+			"listener.security.protocol.map=IN:PLAINTEXT,CONTROLLER:PLAINTEXT,A:PLAINTEXT,B:PLAINTEXT"})
+		for ports, want := range map[string]time.Duration{"9094 9095 ": 2 * time.Second, "9092 9093 ": 0} {
+			began := time.Now()
+			for _, port := range strings.Fields(strings.Repeat(ports, 3)) {
+				askSeed[*kmsg.ApiVersionsResponse](t, s.client("10.0.0.1:"+port), kmsg.NewPtrApiVersionsRequest())
+			}
+			if took := time.Since(began); took != want {
+				t.Errorf("six connections to %stook %v, want %v", ports, took, want)
+			}
+		}
+	})
+}
+
 func TestResolvedValuesAndDynamicSecurity(t *testing.T) {
 	t.Setenv("RETENTION", "123456789")
 	synctest.Test(t, func(t *testing.T) {
@@ -305,7 +323,7 @@ func TestBrokerKeepsItsPartitionsFromANewClusterWithTheSameID(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const common = combinedLines + twoPortLines + "controller.quorum.voters=1@10.0.0.1:9093|ottla.cluster.id=fixed-id|" +
 			"listener.security.protocol.map=IN:PLAINTEXT,CONTROLLER:PLAINTEXT|"
-		const controller = common + "process.roles=controller|listeners=CONTROLLER://{host}:9093"
+		const controller = common + optionalLine + "process.roles=controller|listeners=CONTROLLER://{host}:9093"
 		const broker = common + "process.roles=broker|listeners=IN://{host}:9092"
 		s := newSite(t)
 		s.start(map[int]string{1: controller, 2: broker})

@@ -24,6 +24,7 @@ import (
 const (
 	soleVoterLines = combinedLines + twoPortLines + "controller.quorum.voters=1@10.0.0.1:9093|"
 	siteSecret     = "a secret for this test"
+	optionalLine   = "ottla.cluster.secret.optional=true|"
 )
 
 // hello tries to act as a node at address, with the secret if one is given.
@@ -83,7 +84,8 @@ func TestWhoMayActAsANodeWithoutTheSecret(t *testing.T) {
 	)
 	// Callers are written PORT/WHO.
 	for name, c := range map[string]struct{ lines, admitted, refused string }{
-		"no security":          {open, "9093/anonymous", "9092/anonymous"},
+		"no security":          {open, "", "9093/anonymous 9092/anonymous"},
+		"an optional secret":   {open + optionalLine, "9093/anonymous", "9092/anonymous"},
 		"a configured secret":  {open + "ottla.cluster.secret=" + siteSecret, "", "9093/anonymous 9092/anonymous"},
 		"no quorum settings":   {"listeners=PLAINTEXT://{host}:9092", "", "9092/anonymous"},
 		"anonymous super user": {open + aclLines + "super.users=User:ANONYMOUS", "", "9093/anonymous 9092/anonymous"},
@@ -155,11 +157,39 @@ func TestSecuredNodeWithoutCredentialsForNodesNeedsASecret(t *testing.T) {
 	})
 }
 
+func TestSoleVoterWithoutSecurityRequiresItsGeneratedSecret(t *testing.T) {
+	const (
+		open       = soleVoterLines + "listener.security.protocol.map=IN:PLAINTEXT,CONTROLLER:PLAINTEXT|"
+		controller = open + "process.roles=controller|listeners=CONTROLLER://{host}:9093|"
+		broker     = open + "process.roles=broker|listeners=IN://{host}:9092|"
+		secret     = "ottla.cluster.secret=" + siteSecret
+	)
+	for name, earlier := range map[string]string{
+		"its secret was optional": optionalLine, "it had security": aclLines,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				s := newSite(t)
+				s.start(map[int]string{1: controller + earlier})
+				s.stop(1)
+				s.start(map[int]string{1: controller})
+				err := s.refusal(s.config(2, broker))
+				if !errors.Is(err, peer.ErrWrongSecret) || !strings.Contains(err.Error(), "OTTLA_SECRET on all nodes") {
+					t.Errorf("got %v", err)
+				}
+				s.stop(1)
+				s.start(map[int]string{1: controller + secret, 2: broker + secret})
+			})
+		})
+	}
+}
+
 // A process without credentials has taken the controller port of a node that is down.
 func TestSecuredControllerDoesNotTrustAnAnonymousOne(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
-		s.start(map[int]string{1: soleVoterLines + "listener.security.protocol.map=IN:PLAINTEXT,CONTROLLER:PLAINTEXT"})
+		s.start(map[int]string{1: soleVoterLines + optionalLine +
+			"listener.security.protocol.map=IN:PLAINTEXT,CONTROLLER:PLAINTEXT"})
 		err := s.refusal(s.config(2, combinedLines+twoPortLines+"controller.quorum.bootstrap.servers=10.0.0.1:9093|"+
 			"TLS|listener.security.protocol.map=IN:SSL,CONTROLLER:PLAINTEXT"))
 		if !errors.Is(err, peer.ErrWrongSecret) {

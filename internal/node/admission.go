@@ -22,12 +22,13 @@ import (
 
 // This file decides who may act as a node; see "Who may act as a node" in DESIGN.md.
 
-// optionalPrefix begins a secret that a node with Kafka's quorum settings has generated for itself.
-// Nodes with the same settings and no secret may join that node.
+// optionalPrefix begins a secret that a secured node with Kafka's quorum settings has generated for
+// itself. Nodes without a secret may join that node with their credentials, as long as it has security.
 const optionalPrefix = "optional."
 
 // chooseSecret sets Secret and secretOptional. Kafka's files have no secret, so a node that is
-// configured with them, and has never had one, does without.
+// configured with them, and has never had one, does without. A sole voter without security is the
+// exception: it requires the secret that it generates, because nothing else would protect it.
 func (n *Node) chooseSecret() (err error) {
 	configured := n.Secret
 	n.secretOptional = n.static().Bool("ottla.cluster.secret.optional")
@@ -36,13 +37,19 @@ func (n *Node) chooseSecret() (err error) {
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
-		n.secretOptional = n.secretOptional || stored == "" || strings.HasPrefix(stored, optionalPrefix)
-		if stored == "" && len(n.seeds.Addresses) > 0 {
+		switch {
+		case stored == "" && len(n.seeds.Addresses) > 0:
+			n.secretOptional = true
 			return n.checkCredentials()
+		case stored == "" && n.secured():
+			n.secretOptional, configured = true, optionalPrefix+peer.MintSecret()
+		case strings.HasPrefix(stored, optionalPrefix) && n.secured():
+			n.secretOptional = true
 		}
-		if stored == "" {
-			configured = optionalPrefix + peer.MintSecret()
-		}
+	}
+	if n.secretOptional && !n.secured() {
+		n.Logger.Warn("ottla.cluster.secret.optional is true: whoever can reach the controller listener or the " +
+			"inter-broker listener can act as a node")
 	}
 	n.Secret, err = membership.LoadSecret(n.FS, n.dirs[0], configured, n.seeds, n.Logger)
 	return err

@@ -48,7 +48,10 @@ func limitConnections(s *server.Server, listeners []boundListener, v config.Valu
 		if most := listenerLimit(v, l.Prefix()+"max.connections", logger); most > 0 {
 			perListener[l.Name] = int(most)
 		}
-		l.socket.perSecond.Store(listenerLimit(v, l.Prefix()+"max.connection.creation.rate", logger))
+		l.socket.own.perSecond.Store(listenerLimit(v, l.Prefix()+"max.connection.creation.rate", logger))
+		if l.socket.broker != nil {
+			l.socket.broker.perSecond.Store(v.Int("max.connection.creation.rate"))
+		}
 	}
 	s.SetLimits(server.Limits{Connections: limit, PerIP: int(perIP), PerHost: hosts, PerListener: perListener})
 	return nil

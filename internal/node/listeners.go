@@ -21,6 +21,7 @@ type boundListener struct {
 
 // bindListeners opens every listener of the plan, and gives the node the addresses to register.
 func (n *Node) bindListeners(ctx context.Context) error {
+	brokerRate := new(pacer)
 	for _, l := range n.addresses.Listeners {
 		socket, err := n.ListenFunc(ctx, "tcp", l.Listen)
 		switch {
@@ -35,7 +36,11 @@ func (n *Node) bindListeners(ctx context.Context) error {
 		}
 		// An empty host or port 0 in advertised.listeners can be filled in only now.
 		l.Advertise, err = listener.Complete(ctx, l.Advertise, socket.Addr())
-		n.listeners = append(n.listeners, boundListener{l, newPacedListener(socket)})
+		rate := brokerRate
+		if n.isReservedForNodes(l) {
+			rate = nil
+		}
+		n.listeners = append(n.listeners, boundListener{l, newPacedListener(socket, rate)})
 		if err != nil {
 			return err
 		}
@@ -48,6 +53,13 @@ func (n *Node) bindListeners(ctx context.Context) error {
 	}
 	n.Advertise = n.listeners[0].Advertise
 	return nil
+}
+
+// isReservedForNodes reports whether l is a controller listener, or the inter-broker listener of a
+// broker that has another one for its clients.
+func (n *Node) isReservedForNodes(l listener.Listener) bool {
+	forClients := func(other listener.Listener) bool { return !other.Controller && other.Route != l.Route }
+	return l.Controller || l.Route == n.addresses.InterBroker && slices.ContainsFunc(n.addresses.Listeners, forClients)
 }
 
 // startServing starts to accept connections, unless it has already. The gate decides what is answered.

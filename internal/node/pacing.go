@@ -7,32 +7,58 @@ import (
 	"time"
 )
 
-// pacedListener enforces listener.name.NAME.max.connection.creation.rate. As in Kafka, connections
-// beyond the rate wait in the kernel's backlog. One goroutine calls Accept.
+// pacer enforces one max.connection.creation.rate.
+type pacer struct {
+	perSecond atomic.Int64 // 0: no limit
+
+	mu        sync.Mutex
+	paidUntil time.Time // the accepted connections have used up the rate until then
+}
+
+// charge counts a connection and returns how long to hold it back. It allows a burst of one second's
+// connections. A nil pacer has no limit.
+func (p *pacer) charge() time.Duration {
+	if p == nil {
+		return 0
+	}
+	rate := p.perSecond.Load()
+	if rate == 0 {
+		return 0
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if burst := time.Now().Add(-time.Second); p.paidUntil.Before(burst) {
+		p.paidUntil = burst
+	}
+	p.paidUntil = p.paidUntil.Add(time.Second / time.Duration(rate))
+	return time.Until(p.paidUntil)
+}
+
+// pacedListener enforces the connection rates of a listener and of its broker. As in Kafka, connections
+// beyond a rate wait in the kernel's backlog. One goroutine calls Accept.
 type pacedListener struct {
 	net.Listener
-	perSecond atomic.Int64 // 0: no limit
-	paidUntil time.Time    // the accepted connections have used up the rate until then
+	own       pacer
+	broker    *pacer // shared with other listeners; nil if this one is exempt
 	closed    chan struct{}
 	closeOnce sync.Once
 }
 
-func newPacedListener(l net.Listener) *pacedListener {
-	return &pacedListener{Listener: l, closed: make(chan struct{})}
+func newPacedListener(l net.Listener, broker *pacer) *pacedListener {
+	return &pacedListener{Listener: l, broker: broker, closed: make(chan struct{})}
 }
 
-// Accept allows a burst of one second's connections, and holds each further one back for at most a second.
+// Accept holds a connection back for at most a second for each listener that shares the rate.
 func (l *pacedListener) Accept() (net.Conn, error) {
 	nc, err := l.Listener.Accept()
-	rate := l.perSecond.Load()
-	if err != nil || rate == 0 {
-		return nc, err
+	if err != nil {
+		return nil, err
 	}
-	if burst := time.Now().Add(-time.Second); l.paidUntil.Before(burst) {
-		l.paidUntil = burst
+	wait := max(l.own.charge(), l.broker.charge())
+	if wait <= 0 {
+		return nc, nil
 	}
-	l.paidUntil = l.paidUntil.Add(time.Second / time.Duration(rate))
-	timer := time.NewTimer(time.Until(l.paidUntil))
+	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	select {
 	case <-timer.C:

@@ -116,6 +116,10 @@ func (c *Conn) introduce([]byte) error {
 	if err == nil {
 		err = caller.Admitted(reply)
 	}
+	if errors.Is(err, peer.ErrWrongSecret) && c.o.Secret.IsZero() {
+		return fmt.Errorf("%w; this node has none: set the same OTTLA_SECRET on all nodes, or "+
+			"ottla.cluster.secret.optional=true on the other one", err)
+	}
 	if err != nil {
 		return err
 	}

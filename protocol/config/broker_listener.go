@@ -28,9 +28,9 @@ var listenerRows = []row{
 			"connect."},
 	{"max.connections.per.ip.overrides", String, "", ClusterWide, applied, nil,
 		"Limits for single hosts that differ from max.connections.per.ip, as HOST:COUNT."},
-	{"max.connection.creation.rate", Int, maxInt32, ClusterWide, inert, atLeast(0),
-		"Maximum new connections per second of the whole broker; listener.name.NAME.max.connection.creation.rate " +
-			"limits one listener."},
+	{"max.connection.creation.rate", Int, maxInt32, ClusterWide, applied, atLeast(0),
+		"Maximum new connections per second of the whole broker; 0 is no limit. " +
+			"listener.name.NAME.max.connection.creation.rate limits one listener."},
 	{"socket.listen.backlog.size", Int, "50", ReadOnly, inert, atLeast(1),
 		"Connections that may wait to be accepted; the operating system has a limit of its own."},
 	{"socket.receive.buffer.bytes", Int, "102400", ReadOnly, inert, nil,
