@@ -118,7 +118,7 @@ func (c *Conn) introduce([]byte) error {
 	}
 	if errors.Is(err, peer.ErrWrongSecret) && c.o.Secret.IsZero() {
 		return fmt.Errorf("%w; this node has none: set the same OTTLA_SECRET on all nodes, or "+
-			"ottla.cluster.secret.optional=true on the other one", err)
+			"ottla.cluster.secret.optional=true on the other one", peer.ErrWrongSecret)
 	}
 	if err != nil {
 		return err
