@@ -26,16 +26,22 @@ type Shard struct {
 	logger   *slog.Logger
 	offsets  *offsets.Store
 
-	types     []kind.Groups // all of the following
 	groups    *classic.Groups
 	consumers *consumer.Groups
 	streams   *streams.Groups
 
-	loadedAt  time.Time         // zero while the log is replayed
-	skipped   map[int16]skipped // by record type, until the load ends
-	shadowed  []string          // see findShadowed
-	nextCheck time.Time         // of expired offsets
-	remote    remoteExpiry
+	loadedAt  time.Time // zero while the log is replayed
+	nextCheck time.Time // of expired offsets
+	*shardLists
+}
+
+// shardLists is the slices and maps of a Shard. They are behind a pointer because the released Shard
+// is a comparable type.
+type shardLists struct {
+	types    []kind.Groups     // groups, consumers and streams
+	skipped  map[int16]skipped // by record type, until the load ends
+	shadowed []string          // see findShadowed
+	remote   remoteExpiry
 }
 
 // NewShard returns a shard whose log is yet to be replayed. newID generates member ids. The shard
@@ -47,6 +53,7 @@ func NewShard(s Settings, topics Topics, newID func() string, t *timeline.Timeli
 func newShard(o Options, t *timeline.Timeline) *Shard {
 	o = o.withDefaults()
 	s := &Shard{settings: o.Settings, topics: o.Topics, logger: o.Logger, offsets: offsets.New(t)}
+	s.shardLists = new(shardLists)
 	s.groups = classic.New(t, classic.Options{
 		InitialRebalanceDelay: o.Settings.InitialRebalanceDelay, MaxSize: o.Settings.MaxSize, NewID: o.NewID,
 	})

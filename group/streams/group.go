@@ -12,14 +12,7 @@ import (
 // latest is the offset at which a read sees all records, committed or not.
 const latest = math.MaxInt64
 
-// getAt and allAt read a map as of an offset, which may be latest.
-func getAt[K comparable, V any](m *timeline.Map[K, V], at int64, k K) (V, bool) {
-	if at == latest {
-		return m.Get(k)
-	}
-	return m.GetAt(at, k)
-}
-
+// allAt reads a map as of an offset, which may be latest.
 func allAt[K comparable, V any](m *timeline.Map[K, V], at int64) iter.Seq2[K, V] {
 	if at == latest {
 		return m.All()

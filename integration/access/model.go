@@ -85,8 +85,6 @@ func (m Model) MayAny(op kmsg.ACLOperation, of kmsg.ACLResourceType) bool {
 	})
 }
 
-func (m Model) mayCluster(op kmsg.ACLOperation) bool { return m.May(op, cluster, clusterName) }
-
 func matchesName(a ACL, name string) bool {
 	if a.ResourcePatternType == prefixed {
 		return strings.HasPrefix(name, a.ResourceName)

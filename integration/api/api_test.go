@@ -55,7 +55,8 @@ func breaks(before, after []*types.Package) (messages []string) {
 		&apidiff.Module{Path: "ottla", Packages: after},
 	)
 	for _, change := range report.Changes {
-		if !change.Compatible {
+		// MaxLevel is the highest format that a build reads, so it has to rise with each new format.
+		if !change.Compatible && !strings.HasPrefix(change.Message, "./controller/record.MaxLevel: value changed") {
 			messages = append(messages, change.Message)
 		}
 	}
