@@ -60,9 +60,9 @@ type imageCredentials struct {
 	hasSecret bool
 	decoyKey  []byte
 
-	mu     sync.Mutex
-	count  int // of all credentials, when models was filled
-	models map[sasl.ScramMechanism]*image.ScramCredential
+	mu      sync.Mutex
+	version any // of the credentials that forms came from
+	forms   map[sasl.ScramMechanism][]sasl.Form
 }
 
 // current returns the metadata, or nil if the node has none yet.
@@ -85,22 +85,27 @@ func (c *imageCredentials) User(m sasl.ScramMechanism, name string) (sasl.Creden
 	return saslCredential(img.ScramCredential(name, int8(m)))
 }
 
-// AnyUser returns the first user by name. It lists the users again only when they have changed.
-func (c *imageCredentials) AnyUser(m sasl.ScramMechanism) (sasl.Credential, bool) {
+// Forms looks at the users again only when they have changed.
+func (c *imageCredentials) Forms(m sasl.ScramMechanism) []sasl.Form {
 	img := c.current()
 	if img == nil {
-		return sasl.Credential{}, false
+		return nil
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	model := c.models[m]
-	if c.count != img.ScramCredentialCount() || model != nil && model != img.ScramCredential(model.User, int8(m)) {
-		c.count, c.models = img.ScramCredentialCount(), map[sasl.ScramMechanism]*image.ScramCredential{}
-		for _, stored := range slices.Backward(img.ScramCredentials()) {
-			c.models[sasl.ScramMechanism(stored.Mechanism)] = stored
+	if c.version != img.ScramVersion() {
+		users := map[sasl.ScramMechanism]map[sasl.Form]int{sasl.SHA256: {}, sasl.SHA512: {}}
+		for _, stored := range img.ScramCredentials() {
+			if byForm := users[sasl.ScramMechanism(stored.Mechanism)]; byForm != nil {
+				byForm[sasl.FormOf(stored.Salt, int(stored.Iterations))]++
+			}
+		}
+		c.version, c.forms = img.ScramVersion(), map[sasl.ScramMechanism][]sasl.Form{}
+		for mechanism, byForm := range users {
+			c.forms[mechanism] = sasl.CommonForms(byForm)
 		}
 	}
-	return saslCredential(c.models[m])
+	return c.forms[m]
 }
 
 func saslCredential(stored *image.ScramCredential) (sasl.Credential, bool) {

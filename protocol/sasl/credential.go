@@ -98,8 +98,8 @@ type Credentials interface {
 	// UseInitialUsers is true while the node has no metadata and the initial users stand in for it.
 	UseInitialUsers() bool
 	User(m ScramMechanism, name string) (Credential, bool)
-	// AnyUser returns some user's credential, and the same one while the users stay the same.
-	AnyUser(m ScramMechanism) (Credential, bool)
+	// Forms returns the result of CommonForms for the users of a mechanism. The slice is shared.
+	Forms(m ScramMechanism) []Form
 	// Token returns the user name of a delegation token's owner, and when the token expires.
 	Token(id string) (owner string, expires time.Time, ok bool)
 	// DecoyKey returns a secret that all nodes share. Unknown users get salts derived from it.
@@ -110,6 +110,6 @@ type noCredentials struct{}
 
 func (noCredentials) UseInitialUsers() bool                          { return false }
 func (noCredentials) User(ScramMechanism, string) (Credential, bool) { return Credential{}, false }
-func (noCredentials) AnyUser(ScramMechanism) (Credential, bool)      { return Credential{}, false }
+func (noCredentials) Forms(ScramMechanism) []Form                    { return nil }
 func (noCredentials) Token(string) (string, time.Time, bool)         { return "", time.Time{}, false }
 func (noCredentials) DecoyKey() []byte                               { return nil }

@@ -1,7 +1,6 @@
 package sasl
 
 import (
-	"bytes"
 	"crypto/hmac"
 	"crypto/rand"
 	"crypto/subtle"
@@ -115,31 +114,6 @@ func derivedAccount(name, password string) account {
 	return account{
 		Credential: Credential{Salt: NewSalt(), Iterations: MinIterations}, password: password, identity: userIdentity(name),
 	}
-}
-
-// decoy returns the salt and iteration count of a user that does not exist. They are the same on
-// every node and at every attempt, and have the form of a real user's.
-func (s *scramServer) decoy(name string) Credential {
-	const letters = "0123456789abcdefghijklmnopqrstuvwxyz"
-	model, ok := s.credentials.AnyUser(s.hash)
-	if !ok {
-		model = Credential{Salt: bytes.Repeat([]byte{'a'}, 26), Iterations: MinIterations}
-	}
-	salt := s.pseudoRandom(name, len(model.Salt))
-	if len(bytes.Trim(model.Salt, letters)) == 0 {
-		for i, b := range salt {
-			salt[i] = letters[int(b)%len(letters)]
-		}
-	}
-	return Credential{Salt: salt, Iterations: model.Iterations}
-}
-
-func (s *scramServer) pseudoRandom(name string, size int) []byte {
-	var b []byte
-	for key := s.credentials.DecoyKey(); len(b) < size; {
-		b = append(b, s.hash.mac(key, fmt.Sprintf("%d %s", len(b), name))...)
-	}
-	return b[:size]
 }
 
 // keys returns the account's credential with its keys.
