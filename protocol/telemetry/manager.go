@@ -64,10 +64,12 @@ type instanceKey struct {
 
 type instance struct {
 	instanceKey
-	client  Client
-	request Request
-	version int // of the subscriptions that request came from
-	expires time.Time
+	client    Client
+	selection *selection
+	version   int     // of the subscriptions that selection came from
+	request   Request // without its Metrics
+	anyWanted bool    // request had Metrics
+	expires   time.Time
 
 	lastGet, lastPush time.Time
 	mayPush           bool // the client has asked since its last push, and may push early once
@@ -101,7 +103,7 @@ func (m *Manager) Get(configs Configs, c Client, id InstanceID) (InstanceID, Req
 		return id, Request{}, kerr.ThrottlingQuotaExceeded
 	}
 	in.lastGet, in.mayPush, in.mayAsk = now, true, false
-	return id, in.request, nil
+	return id, in.selection.request(id), nil
 }
 
 // Push is the content of a PushTelemetry request.
@@ -168,7 +170,7 @@ func (m *Manager) admit(configs Configs, c Client, p Push) (in *instance, wanted
 	if in.terminating = in.terminating || p.Terminating; in.terminating {
 		in.expires = now.Add(minLifetime) // long enough for one more scrape
 	}
-	return in, len(in.request.Metrics) > 0, err
+	return in, in.anyWanted, err
 }
 
 // instance finds or creates a client's state, and brings it up to date with the subscriptions.
@@ -193,8 +195,10 @@ func (m *Manager) instance(configs Configs, c Client, id InstanceID, now time.Ti
 	in := e.Value.(*instance)
 	if in.version != m.subscriptions.version {
 		in.version, in.lastGet, in.lastPush = m.subscriptions.version, time.Time{}, time.Time{}
-		in.request = m.subscriptions.requestFor(id, in.client)
-		m.dropSeries(in, func(s *series) bool { return !in.request.wants(s.source) })
+		in.selection = m.subscriptions.selectFor(id, in.client)
+		in.request = in.selection.request(id)
+		in.anyWanted, in.request.Metrics = len(in.request.Metrics) > 0, nil
+		m.dropSeries(in, func(s *series) bool { return !in.selection.wants(s.source) })
 	}
 	in.expires = now.Add(max(minLifetime, 3*in.request.Interval))
 	return in, nil

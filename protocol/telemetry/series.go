@@ -58,7 +58,7 @@ func (m *Manager) store(in *instance, data *otlp.MetricsData) {
 	for _, resource := range data.GetResourceMetrics() {
 		for _, scope := range resource.GetScopeMetrics() {
 			for _, metric := range scope.GetMetrics() {
-				if in.request.wants(metric.GetName()) {
+				if in.selection.wants(metric.GetName()) {
 					m.storeMetric(in, metric, resource.GetResource().GetAttributes())
 				}
 			}
@@ -123,12 +123,19 @@ func newSeries(source string, counter bool, attributes []*common.KeyValue) (s *s
 			labels[name] = value
 		}
 	}
+	const separator = "\xff" // a byte that UTF-8 does not have
 	parts := []string{s.name}
-	s.labels = slices.Sorted(maps.Keys(labels))
-	for _, name := range s.labels {
-		s.values, parts = append(s.values, labels[name]), append(parts, name, labels[name])
+	for _, name := range slices.Sorted(maps.Keys(labels)) {
+		parts = append(parts, name, labels[name])
 	}
-	return s, strings.Join(parts, "\xff") // a byte that UTF-8 does not have
+	// The labels are cut out of the key, whose size is bounded. A trimmed name would keep the
+	// untrimmed one alive.
+	key = strings.Join(parts, separator)
+	s.labels, s.values = make([]string, 0, len(labels)), make([]string, 0, len(labels))
+	for pair := range slices.Chunk(strings.Split(key, separator)[1:], 2) {
+		s.labels, s.values = append(s.labels, pair[0]), append(s.values, pair[1])
+	}
+	return s, key
 }
 
 // identifier replaces what Prometheus does not allow in a name.

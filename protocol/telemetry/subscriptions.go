@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"maps"
+	"math/big"
 	"net/netip"
 	"slices"
 	"strconv"
@@ -70,16 +71,33 @@ type Request struct {
 	Interval time.Duration
 }
 
-// requestFor merges the subscriptions that match a client: all of their metrics, at the shortest interval.
-func (s *subscriptions) requestFor(id InstanceID, c Client) Request {
-	r := Request{Interval: defaultInterval}
+// selection is the subscriptions that match one client. It does not copy their lists of metrics,
+// which would multiply them by the number of clients.
+type selection struct {
+	all     []config.Subscription // shared
+	matched big.Int               // bit i stands for all[i]
+}
+
+func (s *subscriptions) selectFor(id InstanceID, c Client) *selection {
 	properties := map[string]string{
 		config.MatchInstanceID: id.String(), config.MatchClientID: c.ID,
 		config.MatchSoftwareName: c.Software, config.MatchSoftwareVersion: c.Version,
 		config.MatchSourceAddress: c.Address.Addr().String(), config.MatchSourcePort: strconv.Itoa(int(c.Address.Port())),
 	}
-	for _, sub := range s.parsed {
+	selected := &selection{all: s.parsed}
+	for i, sub := range s.parsed {
 		if sub.Matches(properties) {
+			selected.matched.SetBit(&selected.matched, i, 1)
+		}
+	}
+	return selected
+}
+
+// request merges the subscriptions: all of their metrics, at the shortest interval.
+func (s *selection) request(id InstanceID) Request {
+	r := Request{Interval: defaultInterval}
+	for i, sub := range s.all {
+		if s.matched.Bit(i) == 1 {
 			r.Metrics, r.Interval = append(r.Metrics, sub.Metrics...), min(r.Interval, sub.Interval)
 		}
 	}
@@ -91,8 +109,12 @@ func (s *subscriptions) requestFor(id InstanceID, c Client) Request {
 	return r
 }
 
-func (r Request) wants(metric string) bool {
-	return slices.ContainsFunc(r.Metrics, func(prefix string) bool {
-		return prefix == "*" || strings.HasPrefix(metric, prefix)
-	})
+func (s *selection) wants(metric string) bool {
+	covers := func(prefix string) bool { return prefix == "*" || strings.HasPrefix(metric, prefix) }
+	for i, sub := range s.all {
+		if s.matched.Bit(i) == 1 && slices.ContainsFunc(sub.Metrics, covers) {
+			return true
+		}
+	}
+	return false
 }
