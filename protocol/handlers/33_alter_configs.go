@@ -35,6 +35,9 @@ func alterConfigs(r *request, req *kmsg.AlterConfigsRequest) kmsg.Response {
 		for _, c := range in.Configs {
 			changes[c.Name] = c.Value
 		}
+		if err := r.checkOperatorReplacement(key(in), changes); err != nil {
+			return err
+		}
 		return r.checkBrokerChange(key(in), changes, true)
 	}
 	rest, failed := split(req.Resources, check, fail)

@@ -38,6 +38,9 @@ func incrementalAlterConfigs(r *request, req *kmsg.IncrementalAlterConfigsReques
 		}
 		changes := make(map[string]*string, len(in.Configs))
 		for _, c := range in.Configs {
+			if err := r.checkOperatorConfig(key(in), c.Name); err != nil {
+				return err
+			}
 			switch c.Op {
 			case kmsg.IncrementalAlterConfigOpSet, kmsg.IncrementalAlterConfigOpAppend:
 				changes[c.Name] = c.Value // of a list, only the new elements need a check
