@@ -66,14 +66,20 @@ func (r *request) respond(resp kmsg.Response) {
 // autoCreate has the controller create topics on the caller's behalf, and does not wait for it. The
 // audit log records the topics that were created.
 func (r *request) autoCreate(req *kmsg.CreateTopicsRequest) {
+	r.autoCreateThen(req, func(kmsg.Response, error) {}) // after a failure the client asks again
+}
+
+// autoCreateThen is autoCreate with a callback for the controller's answer.
+func (r *request) autoCreateThen(req *kmsg.CreateTopicsRequest, done func(kmsg.Response, error)) {
 	if r.Audit == nil {
-		r.Controller.Submit(r.caller(), req, func(kmsg.Response, error) {})
+		r.Controller.Submit(r.caller(), req, done)
 		return
 	}
 	client, api := auditedClient(r.call), kmsg.NameForKey(r.call.Key)
 	r.Controller.Submit(r.caller(), req, func(resp kmsg.Response, err error) {
+		defer done(resp, err)
 		if err != nil {
-			return // the client asks again
+			return
 		}
 		for _, t := range resp.(*kmsg.CreateTopicsResponse).Topics {
 			if t.ErrorCode == 0 {

@@ -59,7 +59,12 @@ func describeChanges(req kmsg.Request, resp kmsg.Response, add changeFunc) {
 		t := resp.(*kmsg.CreateDelegationTokenResponse)
 		add(fmt.Sprintf("create delegation token %s for %s:%s", t.TokenID, t.PrincipalType, t.PrincipalName), t.ErrorCode)
 	default:
-		add(summarize(req), firstErrorCode(reflect.ValueOf(resp).Elem()))
+		results := reflect.ValueOf(resp).Elem()
+		if code := firstErrorCode(results); code != 0 && anySucceeded(results) {
+			add("part of "+summarize(req), 0) // a part that fails must not hide the others
+		} else {
+			add(summarize(req), code)
+		}
 	}
 }
 

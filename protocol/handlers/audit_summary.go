@@ -78,3 +78,23 @@ func firstErrorCode(v reflect.Value) int16 {
 	}
 	return 0
 }
+
+// anySucceeded reports whether a response has, at any depth, an item with the error code 0 that no
+// error above it overrides.
+func anySucceeded(v reflect.Value) bool {
+	if code := v.FieldByName("ErrorCode"); code.IsValid() && code.Int() != 0 {
+		return false
+	}
+	for _, list := range v.Fields() {
+		if list.Kind() != reflect.Slice || list.Type().Elem().Kind() != reflect.Struct {
+			continue
+		}
+		for i := range list.Len() {
+			item := list.Index(i)
+			if code := item.FieldByName("ErrorCode"); code.IsValid() && code.Int() == 0 || anySucceeded(item) {
+				return true
+			}
+		}
+	}
+	return false
+}

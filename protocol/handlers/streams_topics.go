@@ -63,7 +63,7 @@ func (s *streamsTopics) create(
 		return
 	}
 	pause, topics := 2*time.Duration(resp.HeartbeatIntervalMillis)*time.Millisecond, req.Topics
-	r.Controller.Submit(r.caller(), req, func(created kmsg.Response, err error) {
+	r.autoCreateThen(req, func(created kmsg.Response, err error) {
 		s.end(time.Now().Add(pause), topics, created, err)
 	})
 }
