@@ -31,13 +31,26 @@ func (w *configWarnings) changed(img *image.Image, d *image.Delta) {
 		layer, resource := config.DynamicBroker, "broker/"+c.Name
 		if c.Scope == config.Topic {
 			layer, resource = config.TopicOverride, "topic/"+c.Name
+		} else if c.Scope == config.Group {
+			resource = "group/" + c.Name
+		} else if c.Scope == config.ClientMetrics {
+			resource = "client-metrics/" + c.Name
 		} else if c.Name == "" {
 			layer, resource = config.DynamicDefault, "cluster"
 		}
 		before := w.previous.Config(c.Scope, c.Name)
 		for name, value := range img.Config(c.Scope, c.Name) {
 			was, had := before[name]
-			if why := config.NoEffect(layer, name); why != "" && (!had || was != value) {
+			if had && was == value {
+				continue
+			}
+			var why string
+			if config.IsInvalid(c.Scope, name, value) {
+				why = "is ignored, because its stored value is invalid: set it again, or unset it"
+			} else if c.Scope == config.Topic || c.Scope == config.Broker {
+				why = config.NoEffect(layer, name)
+			}
+			if why != "" {
 				resources[name+" "+why] = append(resources[name+" "+why], resource)
 			}
 		}

@@ -127,7 +127,7 @@ func parseMatch(pair string) (string, *regexp.Regexp, error) {
 
 // subscriptionValue is Value for a config of a subscription.
 func (v Values) subscriptionValue(d *Definition) (string, Source) {
-	if value, ok := v.Override[d.Name]; ok {
+	if value, ok := v.override(d); ok {
 		return d.normalize(value), SubscriptionOverride
 	}
 	return d.Default, Default

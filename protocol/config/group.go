@@ -142,7 +142,7 @@ func DescribedGroup(overrides map[string]string) []*Definition {
 
 // groupValue is Value for a group config.
 func (v Values) groupValue(d *Definition) (string, Source) {
-	if value, ok := v.Override[d.Name]; ok {
+	if value, ok := v.override(d); ok {
 		return d.normalize(value), GroupOverride
 	}
 	if len(d.Synonyms) == 0 {

@@ -19,7 +19,7 @@ const (
 )
 
 // Values finds the value in force of a config among the layers that may set it: names to values, any layer may be nil. The maps are only read.
-// A value in a layer has passed Definition.Validate before it was put there.
+// A static value has passed Definition.Validate. In the other layers, one that fails it counts as not set.
 type Values struct {
 	Static         map[string]string // the file, --set
 	DynamicDefault map[string]string // of all brokers
@@ -46,7 +46,7 @@ func (v Values) Value(d *Definition) (string, Source) {
 	case ClientMetrics:
 		return v.subscriptionValue(d)
 	case Topic:
-		if value, ok := v.Override[d.Name]; ok {
+		if value, ok := v.override(d); ok {
 			return value, TopicOverride
 		}
 		for _, s := range d.Synonyms {
@@ -65,7 +65,7 @@ func (v Values) Value(d *Definition) (string, Source) {
 // broker is the value that a layer sets for exactly this broker config.
 func (v Values) broker(name string) (string, Source, bool) {
 	for _, l := range v.layers() {
-		if value, ok := l.values[name]; ok {
+		if value, ok := l.get(name); ok {
 			return value, l.source, true
 		}
 	}
@@ -100,7 +100,7 @@ func (v Values) Synonyms(d *Definition) []Entry {
 		}
 		return out
 	case Topic:
-		if value, ok := v.Override[d.Name]; ok {
+		if value, ok := v.override(d); ok {
 			out = append(out, Entry{d.Name, value, TopicOverride})
 		}
 		if len(d.Synonyms) == 0 {
@@ -124,7 +124,7 @@ func (v Values) brokerEntries(first string, names []Synonym) []Entry {
 	}
 	for _, l := range v.layers() {
 		for _, s := range names {
-			if value, ok := l.values[s.Name]; ok {
+			if value, ok := l.get(s.Name); ok {
 				add(s.Name, value, l.source)
 			}
 		}
@@ -140,7 +140,8 @@ func (v Values) brokerEntries(first string, names []Synonym) []Entry {
 // The typed readers take a topic config's name, else a broker config's: where both scopes have the name, both give the same value unless Override sets it.
 // They also take a group config's name. Override then holds the group's configs, and a value from it
 // is moved into the broker's bounds.
-// A name that the table does not have is a bug of ours and panics; so is a value that never passed Validate. Null reads as zero.
+// A name that the table does not have is a bug of ours and panics; so is a static value that
+// never passed Validate. Null reads as zero.
 
 // Int reads a Short, Int or Long.
 func (v Values) Int(name string) int64 { return parseInt(name, v.read(name)) }
