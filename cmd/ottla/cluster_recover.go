@@ -2,7 +2,6 @@ package main
 
 import (
 	"bufio"
-	"context"
 	"errors"
 	"fmt"
 	"io"
@@ -10,8 +9,6 @@ import (
 	"net"
 	"path/filepath"
 	"strings"
-	"sync"
-	"time"
 
 	"github.com/spf13/cobra"
 
@@ -25,7 +22,8 @@ is lost for good. If the lost nodes can still be started on their data, start th
 
 The command lists what may be lost and asks before it changes anything. The node then leads every
 partition that it had in sync; the others stay offline. The cluster gets a new id, and nodes of
-the old cluster stop when they meet it. If the command is interrupted, run it again.
+the old cluster stop when they meet it, unless their quorum is serving clients. The command
+refuses while it can reach a working quorum. If it is interrupted, run it again.
 
 Recover one node only. If several controllers have survived, --dry-run on each shows which has the
 newest metadata. Every other survivor, including a broker-only node, joins the recovered cluster
@@ -35,6 +33,7 @@ type recoverFlags struct {
 	data            []string
 	join, clusterID string
 	dryRun, yes     bool
+	force           bool
 	out             output
 }
 
@@ -54,6 +53,7 @@ func newClusterRecover() *cobra.Command {
 		"the node's data directory, or all of log.dirs in their order, as `DIR[,...]`; required")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "list what may be lost, and change nothing")
 	c.Flags().BoolVar(&f.yes, "yes", false, "do not ask for confirmation")
+	c.Flags().BoolVar(&f.force, "force", false, "recover although the quorum does not seem to be lost")
 	c.Flags().StringVar(&f.join, "join", "",
 		"prepare this node to join the recovered cluster that runs at `HOST:PORT`, instead of recovering it")
 	c.Flags().StringVar(&f.clusterID, "cluster-id", "", "with --join: the `ID` of the recovered cluster")
@@ -84,6 +84,7 @@ func (f *recoverFlags) run(c *cobra.Command) (err error) {
 	}
 	o := recovery.Options{
 		FS: vfs.OS{}, Confirm: func(r *recovery.Report) (bool, error) { return f.confirm(c, r) },
+		Dial: new(net.Dialer).DialContext, Force: f.force || f.dryRun,
 		Logger: slog.New(slog.NewTextHandler(c.ErrOrStderr(), &slog.HandlerOptions{Level: slog.LevelWarn})),
 	}
 	for _, dir := range f.data {
@@ -109,7 +110,6 @@ func (f *recoverFlags) run(c *cobra.Command) (err error) {
 }
 
 func (f *recoverFlags) confirm(c *cobra.Command, r *recovery.Report) (bool, error) {
-	markListening(c.Context(), r.LostNodes)
 	if !f.out.json() {
 		if err := printRecoveryPlan(c, &f.out, r); err != nil {
 			return false, err
@@ -136,20 +136,6 @@ func (f *recoverFlags) confirm(c *cobra.Command, r *recovery.Report) (bool, erro
 	return false, errors.New("not confirmed, and nothing was changed; answer yes, or pass --yes")
 }
 
-// markListening finds the nodes that may not be lost at all. The recovered node would stop them.
-func markListening(ctx context.Context, nodes []recovery.LostNode) {
-	var dialing sync.WaitGroup
-	for i := range nodes {
-		dialing.Go(func() {
-			if conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", nodes[i].Address); err == nil {
-				nodes[i].Listening = true
-				_ = conn.Close() // nothing was sent
-			}
-		})
-	}
-	dialing.Wait()
-}
-
 // partitionRisks gives the columns "this node" and "after the recovery" for each state.
 var partitionRisks = map[recovery.State][2]string{
 	recovery.WasInSync:   {"in sync until an unconfirmed change", "served; its newest records may be lost"},
@@ -172,8 +158,11 @@ func printRecoveryPlan(c *cobra.Command, out *output, r *recovery.Report) error 
 	for _, n := range r.LostNodes {
 		fmt.Fprintf(w, "Node %d (%s) is unregistered.\n", n.ID, n.Address)
 		if n.Listening {
-			fmt.Fprintln(w, "  Warning: its address accepts connections. If it is running, the recovered node stops it.")
+			fmt.Fprintln(w, "  Warning: its address accepts connections. If the node is running, stop it.")
 		}
+	}
+	if r.Objection != "" {
+		fmt.Fprintf(w, "\nWarning: %s. This recovery needs --force.\n", r.Objection)
 	}
 	fmt.Fprintf(w, `
 What may be lost:
@@ -205,10 +194,11 @@ func printRejoinPlan(w io.Writer, r *recovery.Report) {
 What may be lost:
 - In partitions that the recovered cluster serves, records that only this node has are truncated.
 - Partitions that the recovered cluster does not know, or has moved to other nodes, are deleted here.
+- Neither is kept anywhere. If they may matter, copy this node's data directory first.
 `, r.Node, r.ClusterID)
 	if r.Ahead > 0 {
 		fmt.Fprintf(w, "- This node's metadata goes on for %s after the recovered node's, so it may well have\n"+
-			"  such records. Copy its data directory first if they matter.\n", count(int64(r.Ahead), "change"))
+			"  such records.\n", count(int64(r.Ahead), "change"))
 	}
 }
 

@@ -8,9 +8,9 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/log/checkpoint"
@@ -38,15 +38,15 @@ var errOldNode = errors.New("the node belongs to the cluster from before the rec
 
 // meetings holds what id exchanges have revealed.
 type meetings struct {
-	superseded func(checkpoint.Successor) // set before the first connection; nil: nothing is told
+	hooks        SuccessorHooks
+	watched      atomic.Bool               // LookForRecovery has begun, so the node's metadata is open
+	servingSince atomic.Pointer[time.Time] // nil until the node admits clients
+	metSuccessor signal
 
-	mu        sync.Mutex
-	sightings []protocol.NodeAddress // of old nodes, until WatchOldNodes takes them
+	mu         sync.Mutex
+	sightings  []protocol.NodeAddress // of old nodes, until WatchOldNodes takes them
+	successors map[string]successor   // by cluster id
 }
-
-// OnSuperseded sets the function that is called, perhaps repeatedly, when the node learns that a
-// recovered cluster has replaced its own.
-func (s *Self) OnSuperseded(f func(checkpoint.Successor)) { s.meetings.superseded = f }
 
 // exchangeIDs tells the node at address which cluster this one belongs to, and learns the same of it.
 // old is true if that node runs a related cluster that does not replace this node's.
@@ -59,7 +59,7 @@ func (s *Self) exchangeIDs(ctx context.Context, o client.Options, address string
 		return false, err
 	}
 	defer c.Close()
-	return s.meet(c.Node().ClusterID, protocol.NodeAddress{ID: c.Node().ID, Address: address}), nil
+	return s.meet(c.Node().ClusterID, protocol.NodeAddress{ID: c.Node().ID, Address: address}, true), nil
 }
 
 // NoteIDExchange must be called with the client id of each Hello by which a node has proved itself. ip is
@@ -77,14 +77,14 @@ func (s *Self) NoteIDExchange(from protocol.Node, ip netip.Addr, clientID string
 	if host == placeholderHost && ip.IsValid() { // the node does not know its own address yet
 		host = ip.String()
 	}
-	s.meet(fields[0], protocol.NodeAddress{ID: from.ID, Address: hostPort(host, port)})
+	s.meet(fields[0], protocol.NodeAddress{ID: from.ID, Address: hostPort(host, port)}, false)
 }
 
-func (s *Self) meet(cluster string, node protocol.NodeAddress) (old bool) {
+func (s *Self) meet(cluster string, node protocol.NodeAddress, dialed bool) (old bool) {
 	m := &s.meetings
 	order, related := protocol.CompareClusters(cluster, s.Identity().ClusterID)
-	if related && order > 0 && m.superseded != nil {
-		m.superseded(checkpoint.Successor{ClusterID: cluster, Address: node.Address})
+	if related && order > 0 {
+		m.noteSuccessor(checkpoint.Successor{ClusterID: cluster, Address: node.Address}, dialed)
 	}
 	if !related || order > 0 {
 		return false
@@ -120,6 +120,7 @@ func (s *Self) explainRefusal(ctx context.Context, o client.Options, address str
 // return together would otherwise serve clients until the recovered cluster finds them. It calls serve
 // first if there is a controller to ask, so that nodes which start together answer each other.
 func (m *Member) LookForRecovery(ctx context.Context, serve func()) {
+	m.self.meetings.watched.Store(true)
 	ctx, cancel := context.WithTimeout(ctx, startCheckTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
@@ -136,7 +137,7 @@ func (m *Member) LookForRecovery(ctx context.Context, serve func()) {
 }
 
 // WatchOldNodes runs on the nodes of a recovered cluster until ctx ends. The active controller
-// exchanges ids at the addresses of the lost nodes, which stops any that has come back. All nodes
+// exchanges ids at the addresses of the lost nodes, which tells any that has come back. All nodes
 // record the old nodes that they meet in the cluster's configs, where `ottla cluster health` finds them.
 func (m *Member) WatchOldNodes(ctx context.Context) error {
 	var unreported []protocol.NodeAddress
@@ -160,7 +161,8 @@ func (m *Member) WatchOldNodes(ctx context.Context) error {
 			}
 			running = append(running, n)
 			m.logger.Error("a node of the cluster from before the recovery has come back; it is refused, and stops "+
-				"unless it runs an older version or was recovered too. See `ottla cluster health`",
+				"unless its quorum was serving clients, it runs an older version, or it was recovered too. "+
+				"See `ottla cluster health`",
 				"node", n.ID, "address", n.Address)
 			if !m.recordOldNode(ctx, n, config.StoppedOldNodes, config.RunningOldNodes) && len(unreported) < maxSightings {
 				unreported = append(unreported, n)
@@ -195,20 +197,10 @@ func (m *Member) exchangeWithAll(ctx context.Context, nodes []protocol.NodeAddre
 
 // recordOldNode moves a node from one cluster-wide list to the other, and reports whether it has.
 func (m *Member) recordOldNode(ctx context.Context, n protocol.NodeAddress, from, to string) bool {
-	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-	req.Resources = []kmsg.IncrementalAlterConfigsRequestResource{{
-		ResourceType: kmsg.ConfigResourceTypeBroker,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
-			{Name: from, Op: kmsg.IncrementalAlterConfigOpSubtract, Value: new(n.String())},
-			{Name: to, Op: kmsg.IncrementalAlterConfigOpAppend, Value: new(n.String())},
-		},
-	}}
-	resp, err := m.submit(ctx, req)
-	if err == nil {
-		for _, r := range resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
-			err = kerr.ErrorForCode(r.ErrorCode)
-		}
-	}
+	type change = kmsg.IncrementalAlterConfigsRequestResourceConfig
+	err := m.alterClusterConfigs(ctx,
+		change{Name: from, Op: kmsg.IncrementalAlterConfigOpSubtract, Value: new(n.String())},
+		change{Name: to, Op: kmsg.IncrementalAlterConfigOpAppend, Value: new(n.String())})
 	if err != nil && ctx.Err() == nil {
 		m.logger.Warn("cannot record an old node in the cluster's configs; retrying", "node", n.ID, "error", err)
 	}

@@ -49,6 +49,7 @@ func NewSelf(roles protocol.Roles, directory protocol.DirectoryID, secret peer.S
 	return &Self{
 		roles: roles, directory: directory, incarnation: protocol.NewID(), secret: secret, dial: dial,
 		wakeRun: newSignal(), wakeHeartbeat: newSignal(), wakeStart: newSignal(),
+		meetings: meetings{metSuccessor: newSignal()},
 	}
 }
 

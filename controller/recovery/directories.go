@@ -210,5 +210,6 @@ func SupersededError(dirs []string, by checkpoint.Successor) error {
 	return fmt.Errorf("this node belongs to the cluster from before a recovery and must not run: `ottla cluster "+
 		"recover` has replaced it with cluster %s, which runs at %s. To join that cluster with this node's "+
 		"partitions, run `ottla cluster recover --data %s --join %[2]s --cluster-id %[1]s`; or empty the data "+
-		"directory and start the node with --join %[2]s", by.ClusterID, by.Address, strings.Join(dirs, ","))
+		"directory and start the node with --join %[2]s. If that cluster is a rehearsal or a mistake, stop it and "+
+		"delete %[4]s", by.ClusterID, by.Address, strings.Join(dirs, ","), path.Join(dirs[0], checkpoint.SupersededName))
 }

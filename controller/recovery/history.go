@@ -35,6 +35,7 @@ type history struct {
 	images []*image.Image
 	// soleVoter is true if the node is the only voter in all of those states.
 	soleVoter bool
+	voters    []uint64 // raft ids, after the last entry
 }
 
 func (h *history) last() *image.Image { return h.images[len(h.images)-1] }
@@ -128,6 +129,7 @@ func replay(s *raftlog.Storage) (*history, error) {
 				slices.Equal(conf.GetVoters(), []uint64{h.raftID})
 		}
 		if index >= last {
+			h.voters = conf.GetVoters()
 			return h, nil
 		}
 		entries, err := s.Entries(index+1, index+2, math.MaxUint64)

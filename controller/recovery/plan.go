@@ -52,7 +52,7 @@ type Partition struct {
 type LostNode struct {
 	ID      protocol.BrokerID `json:"id"`
 	Address string            `json:"address"`
-	// Listening is for the caller to set, if it finds the address in use.
+	// Listening is true if one of the node's addresses accepts connections.
 	Listening bool `json:"listening"`
 }
 
@@ -78,6 +78,7 @@ func (p *planner) records(clusterID string) iter.Seq[*record.Record] {
 	changes = append(changes, p.unregisterOthers(old)...)
 	changes = append(changes,
 		record.Of(&record.Cluster{Id: clusterID}),
+		record.Of(&record.Config{ResourceType: int32(config.Broker), Name: config.SecondClusters}),
 		record.Of(&record.ControllerChange{NodeId: int32(p.self)}),
 		record.Of(&record.NodeAssignment{NodeId: int32(p.self), DirectoryId: p.home[:]}),
 		record.Of(&record.ProducerIDs{

@@ -14,13 +14,16 @@ import (
 	"ottla/log/checkpoint"
 	"ottla/log/vfs"
 	"ottla/protocol"
+	"ottla/protocol/client"
 )
 
-// Options are the arguments of Recover and Rejoin. All are required.
+// Options are the arguments of Recover and Rejoin. All but Force are required.
 type Options struct {
 	FS     vfs.FS
 	Dirs   []string // all log directories of the node, in the order of log.dirs
 	Logger *slog.Logger
+	Dial   client.DialFunc // Recover asks the other nodes whether their quorum is lost
+	Force  bool            // Recover goes on to Confirm in spite of Report.Objection
 	// Confirm is shown the report before anything is changed, unless there is nothing to do. If it
 	// returns false or an error, nothing is changed.
 	Confirm func(*Report) (bool, error)
@@ -53,6 +56,9 @@ type Report struct {
 	Unconfirmed int `json:"unconfirmed_entries"`
 	// Ahead, for ActionRejoin, counts the node's committed entries beyond the recovered metadata.
 	Ahead int `json:"entries_ahead"`
+
+	// Objection, for ActionRecover, says why the quorum does not seem to be lost; usually it is empty.
+	Objection string `json:"objection"`
 
 	// For ActionRecover.
 	LostNodes  []LostNode  `json:"lost_nodes"`
@@ -146,6 +152,12 @@ func (n *node) recover(o Options, h *history, report *Report) (err error) {
 	plan := planner{self: n.id(), home: n.dirs[0].meta.DirectoryID, history: h, disk: disk, report: report}
 	records := plan.records(id.String())
 	report.Action = ActionRecover
+	if err := n.probeOthers(o.Dial, h, report); err != nil {
+		return err
+	}
+	if report.Objection != "" && !o.Force && !resumed { // an interrupted recovery has no way back
+		return fmt.Errorf("%s. Nothing was changed; --force recovers all the same", report.Objection)
+	}
 	if ok, err := o.Confirm(report); !ok || err != nil {
 		return err
 	}

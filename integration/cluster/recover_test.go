@@ -20,11 +20,12 @@ import (
 	"ottla/internal/admin"
 	"ottla/log/vfs"
 	"ottla/protocol"
+	"ottla/protocol/memnet"
 )
 
 func recoveryOn(disk vfs.FS) recovery.Options {
 	return recovery.Options{
-		FS: disk, Dirs: []string{"/data"}, Logger: quiet,
+		FS: disk, Dirs: []string{"/data"}, Logger: quiet, Dial: memnet.New().Dial,
 		Confirm: func(*recovery.Report) (bool, error) { return true, nil },
 	}
 }

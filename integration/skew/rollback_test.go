@@ -271,7 +271,12 @@ func TestHealthReportsAnOldNodeOfTheEarlierReleaseAfterARecovery(t *testing.T) {
 	a.ottla(now, 0, "", "topic", "create", "t", "-p", "1", "-r", "2")
 	a.ottla(now, 0, "^all is well", "cluster", "health", "--wait", "1m")
 	b.running.Kill()
-	if out, err := exec.Command(now.binary, "cluster", "recover", "--data", b.data, "--yes").CombinedOutput(); err != nil {
+	args := []string{"cluster", "recover", "--data", b.data, "--yes"}
+	out, err := exec.Command(now.binary, args...).CombinedOutput()
+	if err == nil || !regexp.MustCompile("node 1 .* is its active controller").Match(out) {
+		t.Fatalf("beside a working quorum: %v\n%s", err, out)
+	}
+	if out, err := exec.Command(now.binary, append(args, "--force")...).CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)
 	}
 	b.start(now)

@@ -28,6 +28,7 @@ const (
 	KindDecommissioned = "decommissioned"   // a broker is being decommissioned
 	KindOldNode        = "old_node"         // a node runs the cluster from before `ottla cluster recover`
 	KindOldNodeStopped = "old_node_stopped" // a notice: such a node has run, and has stopped
+	KindSecondCluster  = "second_cluster"   // a cluster that was recovered from this one runs beside it
 	KindNotFinalized   = "not_finalized"    // a notice: features of a new version wait for finalization
 )
 
@@ -103,7 +104,7 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 		return nil, err
 	}
 	return slices.Concat(
-		quorum.findings, l.runningOldNodes(),
+		quorum.findings, l.secondClusters(), l.runningOldNodes(),
 		l.offlinePartitions(), l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
 		l.unreachableBrokers(), l.corruptReplicas(), copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
 		l.stoppedOldNodes(), upgrade,

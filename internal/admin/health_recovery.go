@@ -3,19 +3,15 @@ package admin
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
-// listedNodes returns one of the lists in which a recovered cluster tracks its old nodes.
-func (l *layout) listedNodes(name string) []protocol.NodeAddress {
-	return protocol.ParseNodeAddresses(l.defaults[name])
-}
-
 // lostInRecovery reports whether `ottla cluster recover` has unregistered a node that has not rejoined.
 func (l *layout) lostInRecovery(id int32) bool {
-	return l.broker(id) == nil && slices.ContainsFunc(l.listedNodes(config.LostNodes),
+	return l.broker(id) == nil && slices.ContainsFunc(protocol.ParseNodeAddresses(l.defaults[config.LostNodes]),
 		func(n protocol.NodeAddress) bool { return int32(n.ID) == id })
 }
 
@@ -45,19 +41,35 @@ func (l *layout) offlineSinceRecovery(p *partitionState) string {
 
 // runningOldNodes reports nodes that run a second cluster beside the recovered one.
 func (l *layout) runningOldNodes() (findings []Finding) {
-	for _, n := range l.listedNodes(config.RunningOldNodes) {
+	for _, n := range protocol.ParseNodeAddresses(l.defaults[config.RunningOldNodes]) {
 		findings = append(findings, Finding{Kind: KindOldNode, Node: int32(n.ID), Message: fmt.Sprintf(
 			"old node %d is running at %s with the cluster from before the recovery, or with a separate recovery of "+
-				"it. This is a second cluster: records that clients write to it do not reach this one. Stop that "+
-				"node. Then empty its data directory, or keep its partitions with %s",
+				"it. This is a second cluster: records that clients write to it do not reach this one. If that "+
+				"is the cluster to keep, as in a rehearsal, stop this one. Otherwise stop that node. Then empty its "+
+				"data directory, or keep its partitions with %s",
 			n.ID, n.Address, l.rejoinCommand())})
+	}
+	return findings
+}
+
+// secondClusters reports clusters that were recovered from this one although its quorum works.
+func (l *layout) secondClusters() (findings []Finding) {
+	for entry := range strings.SplitSeq(l.defaults[config.SecondClusters], ",") {
+		if id, address, found := strings.Cut(entry, "@"); found {
+			findings = append(findings, Finding{Kind: KindSecondCluster, Node: -1, Message: fmt.Sprintf(
+				"cluster %s, which `ottla cluster recover` has made from this one, is running at %s. Records that "+
+					"clients write to it do not reach this cluster. If it is a rehearsal or a mistake, stop it. "+
+					"To keep it instead, stop all nodes here and rejoin them, which discards what only they have. If "+
+					"this message stays after it has stopped, run `ottla config unset cluster %s`",
+				id, address, config.SecondClusters)})
+		}
 	}
 	return findings
 }
 
 // stoppedOldNodes reports old nodes that have come back and are gone again.
 func (l *layout) stoppedOldNodes() (findings []Finding) {
-	for _, n := range l.listedNodes(config.StoppedOldNodes) {
+	for _, n := range protocol.ParseNodeAddresses(l.defaults[config.StoppedOldNodes]) {
 		findings = append(findings, Finding{Kind: KindOldNodeStopped, Node: int32(n.ID), Notice: true,
 			Message: fmt.Sprintf("old node %d came back at %s with the cluster from before the recovery, and has "+
 				"stopped or is out of reach. Records that clients wrote to it meanwhile are not in this cluster. "+

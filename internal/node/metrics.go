@@ -83,6 +83,19 @@ func (m *metrics) showPartitions(img func() *image.Image) {
 	m.registry.MustRegister(partitionCollector{img})
 }
 
+// showSecondCluster adds the gauge that both sides raise while a recovered cluster runs beside its parent.
+func (m *metrics) showSecondCluster(img func() *image.Image) {
+	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "ottla_cluster_split",
+		Help: "1 while a cluster that 'ottla cluster recover' has made runs beside nodes of the one it came from.",
+	}, func() float64 {
+		if set := img().Config(config.Broker, ""); set[config.SecondClusters]+set[config.RunningOldNodes] != "" {
+			return 1
+		}
+		return 0
+	}))
+}
+
 type partitionCollector struct{ image func() *image.Image }
 
 var partitionStates = prometheus.NewDesc("ottla_cluster_partitions",

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"sync"
 
+	"ottla/controller/membership"
 	"ottla/controller/recovery"
 	"ottla/log/checkpoint"
 	"ottla/protocol"
@@ -12,14 +13,14 @@ import (
 )
 
 // guardRecovery refuses directories that a recovery has left behind or has not finished, and has the
-// node stop for good when it learns that a recovered cluster has replaced its own.
+// node stop for good if a recovered cluster has replaced its own.
 func (n *Node) guardRecovery(context.Context) error {
 	if err := recovery.CheckStart(n.FS, n.dirs, n.clusterID); err != nil {
 		return err
 	}
 	disk, dirs, gate, failure, logger := n.FS, n.dirs, n.gate, n.failure, n.Logger
 	var once sync.Once
-	n.self.OnSuperseded(func(by checkpoint.Successor) {
+	stop := func(by checkpoint.Successor) {
 		once.Do(func() {
 			gate.superseded.Store(true)
 			reason := recovery.SupersededError(dirs, by)
@@ -28,22 +29,30 @@ func (n *Node) guardRecovery(context.Context) error {
 			// The mark keeps the node from starting while the recovered cluster is out of reach.
 			failure.Report(errors.Join(reason, checkpoint.WriteSuperseded(disk, dirs[0], by)))
 		})
-	})
+	}
+	n.self.OnSuccessor(membership.SuccessorHooks{Hold: gate.superseded.Store, Stop: stop})
 	return nil
 }
 
-// lookForRecovery checks that the node's cluster has not been replaced. In a recovered cluster it also
-// starts the watch for old nodes.
+// lookForRecovery starts the watch for clusters that were recovered from the node's. In a recovered
+// cluster it also starts the watch for old nodes.
 func (n *Node) lookForRecovery(ctx context.Context) error {
 	n.member.LookForRecovery(ctx, n.startServing)
-	if n.gate.superseded.Load() {
-		<-n.failure.Done()
-		return errors.New("the node cannot start") // Start adds the failure
-	}
+	n.run("recovered clusters", n.member.WatchSuccessors)
+	n.metrics.showSecondCluster(n.metadata.Image)
 	if _, recovered := protocol.ParseLineage(n.clusterID); recovered {
 		n.run("old nodes", n.member.WatchOldNodes)
 	}
 	return nil
+}
+
+// awaitSuccessors keeps a node from serving while a recovered cluster may have replaced its own.
+func (n *Node) awaitSuccessors(ctx context.Context) error {
+	err := n.member.AwaitSuccessors(ctx)
+	if n.failure.Err() != nil {
+		return errors.New("the node cannot start") // Start adds the failure
+	}
+	return err
 }
 
 // noteIDExchange must follow each step of a Hello.

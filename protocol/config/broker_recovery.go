@@ -16,7 +16,14 @@ var recoveryRows = []row{
 	{StoppedOldNodes, List, "", ClusterWide, applied, nil,
 		"Nodes, as ID@HOST:PORT, that came back with the cluster from before 'ottla cluster recover' and have " +
 			"stopped since. Set by the cluster, and reported by 'ottla cluster health'."},
+	{SecondClusters, List, "", ClusterWide, applied, nil,
+		"Clusters, as CLUSTER-ID@HOST:PORT, that 'ottla cluster recover' has made from this one and that run " +
+			"beside it. No node stops for a cluster in this list. Set by the cluster, and reported by 'ottla " +
+			"cluster health'."},
 }
+
+// SecondClusters is the cluster-wide config in which a working cluster lists those recovered from it.
+const SecondClusters = "ottla.recovery.second.clusters"
 
 // The cluster-wide configs in which a recovered cluster keeps track of the nodes that it has lost.
 const (
