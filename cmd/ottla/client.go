@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/login"
+	"ottla/protocol/listener/certs"
 )
 
 // connection is the flags that say which cluster a command talks to, and how.
@@ -107,6 +108,12 @@ func (f *connection) rejected(err error) error {
 	brokers := strings.Join(f.brokers, ",")
 	if handshake, ok := errors.AsType[*login.HandshakeError](err); ok {
 		return fmt.Errorf("cannot connect to %s: %w", brokers, handshake)
+	}
+	if explained := certs.ExplainServerFailure(err); explained != err { // TLS 1.3 refuses after the client's handshake
+		return fmt.Errorf("cannot connect to %s: %w", brokers, explained)
+	}
+	if token, ok := errors.AsType[*login.TokenError](err); ok {
+		return fmt.Errorf("cannot log in at %s: %w", brokers, token)
 	}
 	if _, closed := errors.AsType[*kgo.ErrFirstReadEOF](err); closed {
 		return fmt.Errorf("no broker answers at %s: the connection was closed; either the node is still starting, or its "+

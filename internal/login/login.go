@@ -176,14 +176,17 @@ func (s Settings) oauth() (mechanisms.Mechanism, error) {
 		}
 	}
 	if s.Token != "" {
-		return oauth.Auth{Token: s.Token, Extensions: extensions}.AsMechanism(), nil
+		return bearer{oauth.Auth{Token: s.Token, Extensions: extensions}.AsMechanism()}, nil
 	}
 	fetch, err := sasl.NewTokenSource(s.Properties, s.jaasOptions)
 	if err != nil {
 		return nil, err
 	}
-	return oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
+	return bearer{oauth.Oauth(func(ctx context.Context) (oauth.Auth, error) {
 		token, err := fetch(ctx)
-		return oauth.Auth{Token: token, Extensions: extensions}, err
-	}), nil
+		if err != nil {
+			return oauth.Auth{}, &TokenError{err}
+		}
+		return oauth.Auth{Token: token, Extensions: extensions}, nil
+	})}, nil
 }
