@@ -27,7 +27,7 @@ func userSteps() []securedStep {
 		add     = carol + "--alter --add-config "
 		remove  = carol + "--alter --delete-config "
 		refused = "Authentication failed during authentication"
-		done    = "Completed updating config"
+		done    = "Completed updating"
 	)
 	var steps []securedStep
 	for _, s := range []struct{ name, user, args, shows string }{
@@ -88,7 +88,7 @@ func tokenSteps() []securedStep {
 		{"the owner's", "alice", "--describe --owner-principal User:alice", "{id1} {hmac1} User:alice User:alice"},
 		{"the renewer's", "bob", "--describe --owner-principal User:alice", "tokens : 1"},
 		{"another user's", "eve", "--describe --owner-principal User:alice", "tokens : 0"},
-		{"of the current user", "alice", "--describe", "Total number"},
+		{"of the current user", "alice", "--describe", "tokens : 0"},
 		{"create for another owner", "admin", create + "7200000 --owner-principal User:eve", "User:eve User:admin"},
 		{"create for another without permission", "eve", create + "-1 --owner-principal User:bob", "Authorization"},
 		{"create with a long life", "bob", create + "36000000000", "NOW+168h"},
@@ -96,15 +96,15 @@ func tokenSteps() []securedStep {
 		{"create without a login", "anonymous", create + "-1", notAllowed},
 		{"create with a certificate", "certified", create + "-1", "User:certified"},
 		{"create with a token", "token", create + "-1", notAllowed},
-		{"of two owners", "admin", "--describe --owner-principal User:eve --owner-principal User:bob", "{id2}"},
+		{"of two owners", "admin", "--describe --owner-principal User:eve --owner-principal User:bob", "tokens : 3"},
 		{"describe without a login", "anonymous", "--describe", notAllowed},
 		{"describe with a token", "token", "--describe", notAllowed},
 		{"renew", "alice", renew + "7200000", "NOW+2h"},
 		{"renewed", "alice", "--describe --owner-principal User:alice", "NOW+0h NOW+2h NOW+168h"},
 		{"renew as the renewer", "bob", renew + "-1", "NOW+24h"},
-		{"renew for long", "bob", renew + "36000000000", "Completed"},
+		{"renew for long", "bob", renew + "36000000000", "NOW+24h"},
 		{"renew beyond its life", "eve", "--renew --hmac {hmac2} --renew-time-period -1", "NOW+2h"},
-		{"renew as the requester", "admin", "--renew --hmac {hmac2} --renew-time-period 3600000", ""},
+		{"renew as the requester", "admin", "--renew --hmac {hmac2} --renew-time-period 3600000", "OwnerMismatch"},
 		{"renew as another user", "eve", renew + "-1", "OwnerMismatch"},
 		{"renew as a super user", "admin", renew + "-1", "OwnerMismatch"},
 		{"renew with a token", "token", renew + "-1", notAllowed},
@@ -156,6 +156,9 @@ func (p *securedPair) toolsSayTheSame(t *testing.T, steps []securedStep) {
 var (
 	createdToken = regexp.MustCompile(`(?s)Created delegation token.*MAXDATE\s+(\S+) +(\S+)`)
 	tokenDate    = regexp.MustCompile(`\d{4}-\d\d-\d\dT\d\d:\d\d`)
+
+	// Apache Kafka lists a user's credentials in the order of a hash table.
+	swappedMechanisms = regexp.MustCompile(`(SCRAM-SHA-512=iterations=\d+), (SCRAM-SHA-256=iterations=\d+)`)
 )
 
 // transcript is the function of that name for steps that use tokens which earlier steps have printed.
@@ -183,6 +186,7 @@ func (p *securedPair) transcript(t *testing.T, b *securedBroker, steps []secured
 			need(t, err)
 			return fmt.Sprintf("NOW+%dh", (at.Unix()-time.Now().Unix()+1800)/3600)
 		})
+		said = swappedMechanisms.ReplaceAllString(said, "$2, $1")
 		out[s.name] = s.arrange(p.jvm.nodes.normalise(said))
 	}
 	return out

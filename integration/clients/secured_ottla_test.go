@@ -96,12 +96,15 @@ func (p *securedPair) commandsUseJavaFiles(t *testing.T) {
 			t.Errorf("%s lists:\n%s", user, got)
 		}
 	}
-	wrong := p.java(b, credentials{listener: "SASL_SSL", mechanism: "OAUTHBEARER", user: "service", password: "mistyped"})
-	got := runOttla(t, "topic", "list", "--command-config", writeClientFile(t, dir, "wrong", wrong))
-	if !strings.Contains(got, "401") || strings.Contains(got, "mistyped") || !strings.HasSuffix(got, "exit 1\n") {
-		t.Errorf("with a wrong client secret:\n%s", got)
+	for want, c := range map[string]credentials{
+		"HTTP status 401":          {listener: "SASL_SSL", mechanism: "OAUTHBEARER", user: "service", password: "mistyped"},
+		"rejected the credentials": passwordLogin("SASL_SSL", "OAUTHBEARER", stranger),
+	} {
+		got := runOttla(t, "topic", "list", "--command-config", writeClientFile(t, dir, "wrong", p.java(b, c)))
+		if !strings.HasPrefix(got, "ottla: cannot log in") || !strings.Contains(got, want) || strings.Contains(got, c.password) {
+			t.Errorf("got %q, want a failed login with %q", got, want)
+		}
 	}
-	t.Log(got)
 }
 
 // The subscription and the Java client's series are those of the manual's example.
@@ -136,7 +139,8 @@ func (p *securedPair) pushedMetricsAreExported(t *testing.T) {
 	for _, series := range []string{
 		example[3] + fmt.Sprintf(labels, "billing", "", "") + "3",
 		"kafka_client_producer_topic_record_send_total" + fmt.Sprintf(labels, "billing", "", `,topic="billing"`) + "3",
-		"kafka_client_producer_connection_creation_total" + fmt.Sprintf(labels, "shipping", "", "") + `[1-9]\d*`,
+		// librdkafka does not count the connections that it had before the subscription.
+		"kafka_client_producer_connection_creation_total" + fmt.Sprintf(labels, "shipping", "", "") + `\d+`,
 		"kafka_client_producer_node_request_latency_max" + fmt.Sprintf(labels, "shipping", `node_id="1",`, "") + `\S+`,
 	} {
 		wanted, tick := regexp.MustCompile("(?m)^"+series+"$"), time.Tick(100*time.Millisecond)
@@ -147,6 +151,9 @@ func (p *securedPair) pushedMetricsAreExported(t *testing.T) {
 				t.Fatalf("no series matches %s:\n%s", series, regexp.MustCompile(`(?m)^[^k].*\n`).ReplaceAllString(text, ""))
 			}
 		}
+	}
+	if strings.Contains(b.Said(), "interval.ms has no effect") {
+		t.Error("the node warns that the subscription has no effect")
 	}
 }
 

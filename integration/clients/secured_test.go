@@ -232,7 +232,7 @@ func franzGoJob(ctx context.Context, name string, opts []kgo.Opt) (string, error
 	if err != nil {
 		return "", err
 	}
-	committed, err := kadm.NewClient(writer).FetchOffsets(kadm.RequireStable(ctx), name)
+	offset, err := awaitOffset(ctx, kadm.NewClient(writer), name)
 	if err != nil {
 		return "", err
 	}
@@ -240,7 +240,18 @@ func franzGoJob(ctx context.Context, name string, opts []kgo.Opt) (string, error
 	if !errors.Is(err, kerr.TopicAuthorizationFailed) {
 		return fmt.Sprint("forbidden topic: ", err), nil
 	}
-	return fmt.Sprintf("read %s, then %s, offset %d, forbidden topic denied", before, after, committed[name][0].At), nil
+	return fmt.Sprintf("read %s, then %s, offset %d, forbidden topic denied", before, after, offset), nil
+}
+
+// awaitOffset waits for the group's first offset. A commit is acknowledged before its markers are
+// written, and until then neither broker lists the partition.
+func awaitOffset(ctx context.Context, admin *kadm.Client, name string) (int64, error) {
+	for tick := time.Tick(20 * time.Millisecond); ; <-tick {
+		committed, err := admin.FetchOffsets(ctx, name)
+		if o, listed := committed.Lookup(name, 0); listed || err != nil {
+			return o.At, errors.Join(err, o.Err)
+		}
+	}
 }
 
 func pollValues(ctx context.Context, session *kgo.GroupTransactSession, count int) (string, error) {
