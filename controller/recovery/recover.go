@@ -54,7 +54,7 @@ type Report struct {
 	MetadataTerm   protocol.Term   `json:"metadata_term"`
 	// Unconfirmed counts the last entries, of which the node does not know that they were committed.
 	Unconfirmed int `json:"unconfirmed_entries"`
-	// Ahead, for ActionRejoin, counts the node's committed entries beyond the recovered metadata.
+	// Ahead, for ActionRejoin, counts the node's entries beyond the recovered metadata.
 	Ahead int `json:"entries_ahead"`
 
 	// Objection, for ActionRecover, says why the quorum does not seem to be lost; usually it is empty.
@@ -220,7 +220,7 @@ func Rejoin(o Options, clusterID, address string) (_ *Report, err error) {
 			o.Logger.Warn("cannot compare this node's metadata with the recovered cluster's", "error", err)
 		} else {
 			report.describe(h)
-			report.Ahead = max(0, id.Behind(h.images[0].Offset()))
+			report.Ahead = max(0, id.Behind(h.last().Offset())) // the stored commit index may lag
 		}
 	}
 	report.Action = ActionRejoin

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -37,11 +36,7 @@ func (c *cluster) cutPower(nodes ...int) {
 		c.disks[i] = c.disks[i].(*vfs.Mem).CrashClone(nil, 0)
 	}
 	for _, i := range nodes {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Second)
-		if err := c.nodes[i].Close(ctx); err != nil && !errors.Is(err, context.DeadlineExceeded) {
-			c.t.Fatal(err)
-		}
-		cancel()
+		closeNode(c.t, c.nodes[i].Node) // without a deadline, whose error the cleanup would get again
 	}
 }
 
