@@ -68,6 +68,10 @@ func (c *change) heartbeat(
 	if err != nil {
 		return Outcome{}, err
 	}
+	if known := c.g.member(old.id); known != nil && known.instance != old.instance {
+		// Two members have become one, and the target of the first needs a new owner.
+		reason = fmt.Sprintf("member %s took over instance %s", old.id, old.instance)
+	}
 	sub := updated(old.subscription, client, req)
 	if err := c.checkRegexCount(old.regex, sub.regex); err != nil {
 		return Outcome{}, err
