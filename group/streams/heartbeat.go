@@ -156,6 +156,8 @@ func (h *heartbeat) admit() error {
 	known, rejoins := h.group.members.Get(req.MemberID)
 	former := h.group.static(emptyIfNull(req.InstanceID))
 	switch {
+	case rejoins && known == former && known.epoch != staticLeaveEpoch:
+		h.before = *known // the holder itself was fenced, or the response to its join was lost
 	case former != nil && former.epoch != staticLeaveEpoch:
 		return protocol.Errorf(kerr.UnreleasedInstanceID, "Static member %s with instance id %s cannot join the group "+
 			"because the instance id is owned by %s member.", req.MemberID, *req.InstanceID, former.id)
@@ -285,7 +287,9 @@ func (h *heartbeat) updateTarget(groupEpoch int32) int32 {
 	case age >= 0 && age < h.live.settings.assignmentInterval:
 		delay = "assignment interval"
 	default:
-		h.assign()
+		if !h.assign(groupEpoch) {
+			return target.epoch
+		}
 		h.write(targetEpochRecord, "", targetInfo{groupEpoch, h.now.UnixMilli()}.encode())
 		return groupEpoch
 	}
@@ -302,9 +306,49 @@ func (h *heartbeat) members() []*member {
 	return slices.Insert(members, at, &h.after)
 }
 
-// assign writes the target assignments that change. They are empty while the topology is not ready.
-func (h *heartbeat) assign() {
+// maxTargetBytes bounds the target records of one write.
+const maxTargetBytes = 256 << 10
+
+// unwrittenTargets is a target assignment that takes more than one write.
+type unwrittenTargets struct {
+	groupEpoch int32
+	byMember   map[string]assignment
+}
+
+// assign writes the target assignments that change, and reports whether that was all of them. If not,
+// the next heartbeat goes on. Overlapping targets in between are safe: see reconciler.free.
+func (h *heartbeat) assign(groupEpoch int32) (complete bool) {
 	members := h.members()
+	targets := h.live.unwritten.byMember
+	if h.live.unwritten.groupEpoch != groupEpoch || slices.ContainsFunc(members, func(m *member) bool {
+		_, ok := targets[m.id] // a static member can change its id within an epoch
+		return !ok
+	}) {
+		targets = h.computeTargets(members)
+	}
+	size := 0
+	for _, m := range members {
+		target := targets[m.id]
+		if slices.Equal(target, m.target) && m.records&(1<<memberTargetRecord) != 0 {
+			continue
+		}
+		if size > maxTargetBytes {
+			h.live.unwritten = unwrittenTargets{groupEpoch, targets}
+			return false
+		}
+		value := encodeTarget(target)
+		h.write(memberTargetRecord, m.id, value)
+		size += len(h.group.id) + len(m.id) + len(value) + 40 // with the framing of the key and the record
+		if m == &h.after {
+			h.after.target = target
+		}
+	}
+	h.live.unwritten = unwrittenTargets{}
+	return true
+}
+
+// computeTargets runs the assignor. The targets are empty while the topology is not ready.
+func (h *heartbeat) computeTargets(members []*member) map[string]assignment {
 	candidates := make([]candidate, len(members))
 	for n, m := range members {
 		candidates[n] = candidate{process: m.process, previous: m.target}
@@ -314,15 +358,11 @@ func (h *heartbeat) assign() {
 			candidates[n].offsets = s.offsets
 		}
 	}
+	targets := make(map[string]assignment, len(members))
 	for n, target := range assignSticky(h.layout, candidates, h.live.settings.standbys) {
-		m := members[n]
-		if !slices.Equal(target, m.target) || m.records&(1<<memberTargetRecord) == 0 {
-			h.write(memberTargetRecord, m.id, encodeTarget(target))
-		}
-		if m == &h.after {
-			h.after.target = target
-		}
+		targets[members[n].id] = target
 	}
+	return targets
 }
 
 func (h *heartbeat) renewSession() {

@@ -19,7 +19,8 @@ func (r reconciler) step() progress {
 	case r.owned.mayHold(m.revoking):
 		return m.progress
 	default:
-		return r.advance(m.epoch + 1)
+		// A target that takes several writes changes before its epoch does, so the member may have that epoch.
+		return r.advance(min(m.epoch+1, r.targetEpoch))
 	}
 }
 

@@ -51,6 +51,8 @@ type liveGroup struct {
 	settings settings
 	layout   *layout
 
+	unwritten unwrittenTargets
+
 	delayedUntil  time.Time // the end of the initial rebalance delay
 	shutdownBy    string    // the first member that asked the application to shut down
 	endpointEpoch int32     // changes whenever the answer to interactive queries may have changed
@@ -143,6 +145,7 @@ func (gs *Groups) restore(was *liveGroup, now, expires time.Time, members ...str
 			l = was
 		}
 		l.endpointEpoch++
+		l.unwritten = unwrittenTargets{} // its group epoch may be used again for other members
 		var m *member
 		if exists {
 			m, _ = g.members.Get(id)
