@@ -46,7 +46,8 @@ func ExplainClientFailure(err error) error {
 		return explain(err, "the client refused the handshake (%v): check that it trusts this node's certificate "+
 			"and connects to a host name in it", err)
 	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET):
-		return explain(err, "the client hung up during the handshake: check that it trusts this node's certificate")
+		return explain(err, "the client hung up during the handshake: it has stopped or no longer needs the connection; "+
+			"if it cannot connect, check that it trusts this node's certificate")
 	case strings.Contains(text, "bad record MAC"): // OpenSSL sends its alert unencrypted at this point
 		return explain(err, "the client broke off the handshake (%v): check that it trusts this node's certificate", err)
 	case strings.Contains(text, "didn't provide a certificate"):
