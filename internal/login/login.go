@@ -45,6 +45,9 @@ func FromProperties(properties map[string]string) (Settings, error) {
 		s.Properties[name] = strings.TrimSpace(value)
 	}
 	p := s.Properties
+	if err := findMisspelt(p); err != nil {
+		return s, err
+	}
 	if ca := p["ssl.ca.location"]; ca != "" && p["ssl.truststore.location"] == "" {
 		s.Trust(ca)
 	}
