@@ -35,11 +35,9 @@ func (f *flushLatency) observe(took time.Duration, now int64) {
 	first := f.lastFlush.Swap(now) == 0
 	average := func(a *atomic.Int64, weight int64) { a.Add((int64(took) - a.Load()) / weight) }
 	average(&f.recent, 8)
-	switch {
-	case now < f.copyingUntil.Load():
-	case first:
+	if first { // also during a reassignment, as on a new node: there is nothing better to go by
 		f.usual.Store(int64(took))
-	default:
+	} else if now >= f.copyingUntil.Load() {
 		average(&f.usual, 64)
 	}
 }

@@ -51,3 +51,10 @@ func TestAReassignmentSpeedsUpAgain(t *testing.T) {
 		t.Errorf("pressure %v after the flushes have recovered", p)
 	}
 }
+
+func TestASlowDiskOfANewNodeIsNotTakenForPressure(t *testing.T) {
+	var f flushLatency
+	if p := f.pressure(flushFor(&f, 0, 40*time.Millisecond, true)); p != 0 {
+		t.Errorf("pressure %v, although every flush has taken equally long", p)
+	}
+}
