@@ -17,7 +17,7 @@ import (
 const Password = "acl-password"
 
 // patience turns a hang into a failure.
-const patience = 2 * time.Minute
+const patience = time.Minute
 
 // Conn sends one request at a time, in the version that it is told, and never retries.
 type Conn struct {

@@ -128,7 +128,7 @@ type Result struct {
 	Uncovered []string
 }
 
-// Run plays the matrix against a new broker with Properties, and fails the test wherever the broker
+// Run plays the matrix against a broker with Properties, whose ACLs it replaces. It fails the test wherever the broker
 // and the model disagree. The user without ACLs sends every version of each case, the others take
 // turns.
 func Run(t *testing.T, dial func() net.Conn) Result {
@@ -137,6 +137,9 @@ func Run(t *testing.T, dial func() net.Conn) Result {
 	for i, g := range users {
 		acls = append(acls, g.acls(f, i+i/3)...)
 	}
+	f.admin.MustSucceed(3, &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{
+		{ResourceType: 1, ResourcePatternType: 1, Operation: 1, PermissionType: 1},
+	}})
 	f.admin.MustSucceed(3, &kmsg.CreateACLsRequest{Creations: acls})
 	f.admin.Eventually(3, describeAllACLs(), func(resp kmsg.Response) bool { return countACLs(resp) == len(acls) })
 

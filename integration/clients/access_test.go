@@ -34,7 +34,8 @@ func TestACLsWorkAsOnKafka(t *testing.T) {
 	properties["sasl.enabled.mechanisms"] += ",SCRAM-SHA-256"
 	properties["listener.name.sasl_plaintext.scram-sha-256.sasl.jaas.config"] =
 		"org.apache.kafka.common.security.scram.ScramLoginModule required;"
-	var lines, flags []string
+	lines := []string{"listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,SASL_PLAINTEXT:SASL_PLAINTEXT"}
+	var flags []string
 	for name, value := range properties {
 		lines, flags = append(lines, name+"="+value), append(flags, "--set", name+"="+value)
 	}

@@ -8,7 +8,7 @@ import (
 	"ottla/integration/access"
 )
 
-// aclSteps add, list and remove ACLs with kafka-acls, and leave none. The tool prints hash tables,
+// aclSteps add, list and remove ACLs with kafka-acls. The tool prints hash tables,
 // whose order differs from one JVM to the next.
 func aclSteps() []step {
 	login := func(user string) string {
@@ -38,7 +38,7 @@ func aclSteps() []step {
 		{name: "remove what matches", args: "--remove --force --topic orders --resource-pattern-type match"},
 		{name: "add a marker", args: "--add " + alice + "--operation Read --group marker"},
 		{name: "list the rest", args: "--list", settles: "marker"},
-		{name: "remove the rest", args: "--remove --force --resource-pattern-type any --group app- --group marker " +
+		{name: "remove of several types", args: "--remove --force --resource-pattern-type any --group app- --group marker " +
 			"--cluster --transactional-id pay --user-principal User:bob --delegation-token last"},
 	}
 	for i := range steps {

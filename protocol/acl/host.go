@@ -48,26 +48,26 @@ func parseCIDR(s string) (netip.Prefix, error) {
 }
 
 func parseIPv6CIDR(s string) (netip.Prefix, error) {
-	fail := func(cause string) (netip.Prefix, error) {
-		return netip.Prefix{}, parseError("Could not parse [" + s + "]" + cause)
+	fail := func(text, cause string) (netip.Prefix, error) {
+		return netip.Prefix{}, parseError("Could not parse [" + text + "]" + cause)
 	}
 	host, length, _ := strings.Cut(s, "/")
 	bits, err := strconv.Atoi(length)
 	if err != nil {
-		return fail(" - invalid prefix length")
+		return fail(s, " - invalid prefix length")
 	}
 	if bits < 0 || bits > 128 {
-		return fail(" - prefix length must be between 0 and 128")
+		return fail(s, " - prefix length must be between 0 and 128")
 	}
 	if strings.HasPrefix(host, "[") && strings.HasSuffix(host, "]") {
 		host = host[1 : len(host)-1]
 	}
 	address, err := netip.ParseAddr(host)
 	if err != nil {
-		return fail("")
+		return fail(host, "")
 	}
 	if address.Is4In6() {
-		return fail(" - not an IPv6 address")
+		return fail(host, " - not an IPv6 address")
 	}
 	return netip.PrefixFrom(address, bits), nil
 }
