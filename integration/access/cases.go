@@ -341,7 +341,9 @@ func securityCases(f *fixture) []testCase {
 			Principal: stranger, Host: "*", Operation: read, PermissionType: allow}}}, administer),
 		send("", &kmsg.DeleteACLsRequest{Filters: []kmsg.DeleteACLsRequestFilter{{ResourceType: topic,
 			ResourcePatternType: literal, ResourceName: new("none"), Operation: read, PermissionType: allow}}}, administer),
-		send("", &kmsg.DescribeUserSCRAMCredentialsRequest{}, inspect),
+		// Apache Kafka 4.4 never answers if it denies this request for all users.
+		send("", &kmsg.DescribeUserSCRAMCredentialsRequest{
+			Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{{Name: absent}}}, inspect),
 		send("", &kmsg.AlterUserSCRAMCredentialsRequest{
 			Deletions: []kmsg.AlterUserSCRAMCredentialsRequestDeletion{{Name: absent, Mechanism: 1}}}, administer),
 		send("for another user", createToken(stranger), on(user, stranger, createTokens)).in(3, 0),

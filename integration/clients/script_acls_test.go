@@ -47,8 +47,8 @@ func aclSteps() []step {
 		s.args = "--bootstrap-server $B --command-config $D/admin " + s.args
 	}
 	return append(steps,
-		step{name: "acls: describe a topic without permission", tool: topics, only: "uthoriz",
-			args: "--bootstrap-server $B --command-config $D/nobody --describe --topic orders"},
+		step{name: "acls: describe a topic's configs without permission", tool: configs, only: "Exception: ",
+			args: "--bootstrap-server $B --command-config $D/nobody --describe --all --topic orders"},
 		step{name: "acls: create a topic without permission", tool: topics, only: "uthoriz",
 			args: "--bootstrap-server $B --command-config $D/nobody --create --topic orders"})
 }

@@ -21,6 +21,11 @@ func describeUserSCRAMCredentials(r *request, req *kmsg.DescribeUserSCRAMCredent
 	if !r.mayCluster(protocol.OpDescribe) {
 		err := kerr.ClusterAuthorizationFailed
 		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
+		for range req.Users { // without names, as in Kafka
+			resp.Results = append(resp.Results, kmsg.DescribeUserSCRAMCredentialsResponseResult{
+				ErrorCode: resp.ErrorCode, ErrorMessage: resp.ErrorMessage,
+			})
+		}
 		return resp
 	}
 	resp.ErrorMessage = new("") // Kafka sends an empty message, not null
