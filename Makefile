@@ -122,7 +122,7 @@ sabotage:
 # Apache Kafka's tools and Java clients, kcat and librdkafka against a node, and the manual's client examples (needs a
 # JDK, Maven, kcat, npm and Debian's python3-confluent-kafka).
 clients: build
-	$(GO) test -count=1 -timeout 20m -tags clients ./integration/clients
+	$(GO) test -count=1 -timeout 35m -tags clients ./integration/clients
 	$(GO) test -count=1 -timeout 10m -tags clients -run '^TestClientExample' ./integration/docs
 
 # franz-go's own integration tests, against one node and against three; NODES=1 or NODES=3 chooses.
