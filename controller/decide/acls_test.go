@@ -103,3 +103,18 @@ func TestACLRequestsBeyondALimitChangeNothing(t *testing.T) {
 		}
 	}
 }
+
+func TestTheACLLimitAppliesWithoutARestart(t *testing.T) {
+	alter := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kmsg.ConfigResourceTypeBroker,
+		Configs:      []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config.MaxACLs, Value: new("2")}},
+	}}}
+	img, _, err := decideACLs(imageAtLevel(record.LevelOfSecurity), alter)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, _, err = decideACLs(img, &kmsg.CreateACLsRequest{Creations: readACLs(0, 3)})
+	if !strings.Contains(fmt.Sprint(err), "ottla.acls.max is 2") {
+		t.Errorf("got %v", err)
+	}
+}

@@ -13,13 +13,18 @@ import (
 const gettingStarted = "docs/getting-started.md"
 
 // runSections runs the shell blocks below some headings of a page, in order and in one shell. A
-// "text" block shows the output of the block before it, where "..." stands for any text.
+// "text" block shows the output of the block before it, where "..." stands for any text. page may name
+// several pages, separated by blanks.
 func runSections(t *testing.T, s *shell, page string, headings ...string) {
 	t.Helper()
 	const separator = "--- next block ---"
 	var script strings.Builder
 	var commands, shown []string
-	_, blocks := parse(read(t, page))
+	var blocks []block
+	for name := range strings.FieldsSeq(page) {
+		_, more := parse(read(t, name))
+		blocks = append(blocks, more...)
+	}
 	for _, name := range headings {
 		if !slices.ContainsFunc(blocks, func(b block) bool { return b.heading == name && b.language == "sh" }) {
 			t.Fatalf("%s has no commands below the heading %q", page, name)
