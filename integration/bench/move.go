@@ -44,10 +44,8 @@ func (m move) run(ctx context.Context, _ broker, name string) (did work, err err
 	if err != nil {
 		return work{}, err
 	}
-	meanwhile, err := w.produceWhile(ctx, func() error {
-		began := time.Now()
-		err := m.reassign(ctx, w, target)
-		did.counted.seconds = time.Since(began).Seconds()
+	meanwhile, err := w.produceWhile(ctx, func() (err error) {
+		did.counted, err = c.spent(func() error { return m.reassign(ctx, w, target) })
 		return err
 	})
 	if err != nil {
