@@ -148,7 +148,8 @@ func (p *population) heartbeats() int64 {
 }
 
 // consumerCrowd is one consumer group that many members join at once. The time until each has its
-// share of the partitions counts.
+// share of the partitions counts. The rounds share their topics, which stay, because Apache Kafka needs
+// minutes to create and delete them. Workloads on the same broker therefore come before this one.
 type consumerCrowd struct{ size, share int }
 
 func (c consumerCrowd) run(ctx context.Context, b broker, name string) (did work, err error) {
@@ -162,8 +163,8 @@ func (c consumerCrowd) run(ctx context.Context, b broker, name string) (did work
 	admin, size := kadm.NewClient(client), max(int(float64(c.size)**scale), 2)
 	var names []string
 	for n := range c.share { // one request cannot create 10,000 partitions in Apache Kafka
-		topic := fmt.Sprint(name, "-", n)
-		if _, err := admin.CreateTopic(ctx, int32(size), 1, nil, topic); err != nil {
+		topic := fmt.Sprint("consumer-crowd-", n)
+		if _, err := admin.CreateTopic(ctx, int32(size), 1, nil, topic); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return did, err
 		}
 		names = append(names, topic)
@@ -186,8 +187,7 @@ func (c consumerCrowd) run(ctx context.Context, b broker, name string) (did work
 		did.requests, did.figures = 1, []figure{{sharedAfter, time.Since(began).Seconds()}}
 		return err
 	})
-	_, deleteErr := admin.DeleteTopics(ctx, names...)
-	return did, errors.Join(err, deleteErr)
+	return did, err
 }
 
 const sharedAfter = "seconds until shared"

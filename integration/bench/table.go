@@ -92,14 +92,14 @@ var topicAndGroupWorkloads = []workload{
 		run: crowd{size: 500, interval: 500 * time.Millisecond}.run,
 	},
 	{
-		name: "consumer-crowd", what: "1,000 members join one consumer group (KIP-848), until they share 10,000 partitions",
-		unit: "group", variants: bothDefaults, comparisons: atDefaults(0.5), compared: sharedAfter,
-		run: consumerCrowd{size: 1000, share: 10}.run,
-	},
-	{
 		name: "consumer-heartbeats", what: "1,000 consumer groups (KIP-848) of 5 members send heartbeats for 15 s",
 		unit: "1,000 heartbeats", per: 1000, variants: bothDefaults, comparisons: atDefaults(0.3), partitions: 5,
 		run: consumerHeartbeats{groups: 1000, size: 5, duration: 15 * time.Second}.run,
+	},
+	{
+		name: "consumer-crowd", what: "1,000 members join one consumer group (KIP-848), until they share 10,000 partitions",
+		unit: "group", variants: bothDefaults, comparisons: atDefaults(0.5), compared: sharedAfter,
+		run: consumerCrowd{size: 1000, share: 10}.run,
 	},
 	{
 		name: "load-offsets",
