@@ -7,7 +7,7 @@ import (
 
 // workloads are all workloads, in the order in which they run by default.
 var workloads = slices.Concat(
-	recordWorkloads, topicAndGroupWorkloads, securityWorkloads, ownClusterWorkloads, replicatedWorkloads,
+	recordWorkloads, securityWorkloads, topicAndGroupWorkloads, ownClusterWorkloads, replicatedWorkloads,
 )
 
 var (
