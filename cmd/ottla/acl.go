@@ -12,7 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-const aclArguments = `A PRINCIPAL is a user name, or a principal with its type such as User:CN=billing. User:* is everybody.
+const aclArguments = `A PRINCIPAL is a user name, or a principal with its type such as User:CN=billing. User:* is
+everybody.
 
 OPERATIONS is a comma-separated list of read, write, create, delete, alter, describe,
 describe-configs, alter-configs, cluster-action, idempotent-write, create-tokens, describe-tokens
@@ -129,7 +130,8 @@ func aclTable(acls []acl) table {
 	})
 	t := table{columns: []string{"principal", "permission", "operation", "resource", "host"}}
 	for _, a := range acls {
-		t.rows = append(t.rows, []any{a.Principal, keyword(a.PermissionType), keyword(a.Operation), resourceOf(a), a.Host})
+		t.rows = append(t.rows,
+			[]any{a.Principal, keyword(a.PermissionType), keyword(a.Operation), resourceOf(a), a.Host})
 	}
 	return t
 }
@@ -177,8 +179,9 @@ func newACLList(to *connection) *cobra.Command {
 			for _, r := range resp.Resources {
 				for _, e := range r.ACLs {
 					acls = append(acls, acl{
-						ResourceType: r.ResourceType, ResourceName: r.ResourceName, ResourcePatternType: r.ResourcePatternType,
-						Principal: e.Principal, Host: e.Host, Operation: e.Operation, PermissionType: e.PermissionType,
+						ResourceType: r.ResourceType, ResourceName: r.ResourceName,
+						ResourcePatternType: r.ResourcePatternType,
+						Principal:           e.Principal, Host: e.Host, Operation: e.Operation, PermissionType: e.PermissionType,
 					})
 				}
 			}
@@ -216,7 +219,8 @@ func newACLAdd(to *connection, permission kmsg.ACLPermissionType, short, example
 			var added []acl
 			var failed []error
 			for i, r := range resp.Results {
-				if failed = append(failed, cannotCode("add "+describeACL(acls[i]), r.ErrorCode, r.ErrorMessage)); r.ErrorCode == 0 {
+				failed = append(failed, cannotCode("add "+describeACL(acls[i]), r.ErrorCode, r.ErrorMessage))
+				if r.ErrorCode == 0 {
 					added = append(added, acls[i])
 				}
 			}
@@ -258,8 +262,9 @@ func newACLDelete(to *connection) *cobra.Command {
 			req := &kmsg.DeleteACLsRequest{}
 			for _, a := range acls {
 				req.Filters = append(req.Filters, kmsg.DeleteACLsRequestFilter{
-					ResourceType: a.ResourceType, ResourceName: &a.ResourceName, ResourcePatternType: a.ResourcePatternType,
-					Principal: &a.Principal, Host: &a.Host, Operation: a.Operation, PermissionType: a.PermissionType,
+					ResourceType: a.ResourceType, ResourceName: &a.ResourceName,
+					ResourcePatternType: a.ResourcePatternType,
+					Principal:           &a.Principal, Host: &a.Host, Operation: a.Operation, PermissionType: a.PermissionType,
 				})
 			}
 			resp, err := ask[*kmsg.DeleteACLsResponse](c.Context(), to, "delete ACLs", req)
@@ -288,7 +293,8 @@ func deletedACLs(acls []acl, resp *kmsg.DeleteACLsResponse) (deleted []acl, err 
 		case r.ErrorCode != 0:
 			failed = append(failed, cannotCode(operation, r.ErrorCode, r.ErrorMessage))
 		case len(r.MatchingACLs) == 0:
-			failed = append(failed, fmt.Errorf(`cannot %s: it does not exist; "ottla acl list" shows the ACLs`, operation))
+			failed = append(failed,
+				fmt.Errorf(`cannot %s: it does not exist; "ottla acl list" shows the ACLs`, operation))
 		case r.MatchingACLs[0].ErrorCode != 0:
 			failed = append(failed, cannotCode(operation, r.MatchingACLs[0].ErrorCode, r.MatchingACLs[0].ErrorMessage))
 		default:

@@ -81,7 +81,8 @@ func (f *connection) clientUntil(ctx, alive context.Context, opts ...kgo.Opt) (*
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	keep := context.AfterFunc(ctx, abandon)
-	cl, err := kgo.NewClient(slices.Concat(shared, []kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.WithContext(alive)}, opts)...)
+	own := []kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.WithContext(alive)}
+	cl, err := kgo.NewClient(slices.Concat(shared, own, opts)...)
 	if err != nil {
 		abandon()
 		return nil, fmt.Errorf("cannot create a client for --brokers %q: %w", strings.Join(f.brokers, ","), err)

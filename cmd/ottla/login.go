@@ -31,15 +31,18 @@ func (f *loginFlags) flag(c *cobra.Command) {
 	flags := c.PersistentFlags()
 	flags.StringVar(&f.file, "command-config", "", "Kafka client properties `FILE` ($OTTLA_CLIENT_CONFIG)")
 	flags.BoolVar(&f.tls, "tls", false, "use TLS; the other --tls flags imply it ($OTTLA_CLIENT_TLS)")
-	flags.StringVar(&f.ca, "tls-ca", "", "PEM `FILE` of the authorities to trust, in place of the system's ($OTTLA_CLIENT_TLS_CA)")
+	flags.StringVar(&f.ca, "tls-ca", "",
+		"PEM `FILE` of the authorities to trust, in place of the system's ($OTTLA_CLIENT_TLS_CA)")
 	flags.StringVar(&f.certificate, "tls-cert", "", "PEM `FILE` with a client certificate ($OTTLA_CLIENT_TLS_CERT)")
-	flags.StringVar(&f.key, "tls-key", "", "PEM `FILE` with its key, if that is not in --tls-cert ($OTTLA_CLIENT_TLS_KEY)")
+	flags.StringVar(&f.key, "tls-key", "",
+		"PEM `FILE` with its key, if that is not in --tls-cert ($OTTLA_CLIENT_TLS_KEY)")
 	flags.StringVar(&f.user, "sasl-user", "", "log in as `NAME` ($OTTLA_CLIENT_USER)")
 	flags.StringVar(&f.passwordFile, "sasl-password-file", "",
 		"`FILE` with the password (default: $OTTLA_CLIENT_PASSWORD, or else ask)")
 	flags.StringVar(&f.mechanism, "sasl-mechanism", "",
 		"`MECHANISM`: SCRAM-SHA-512 (the default), SCRAM-SHA-256, PLAIN or OAUTHBEARER ($OTTLA_CLIENT_MECHANISM)")
-	flags.StringVar(&f.tokenFile, "sasl-token-file", "", "`FILE` with an OAUTHBEARER token (default: $OTTLA_CLIENT_TOKEN)")
+	flags.StringVar(&f.tokenFile, "sasl-token-file", "",
+		"`FILE` with an OAUTHBEARER token (default: $OTTLA_CLIENT_TOKEN)")
 }
 
 // orEnv is a flag's value, or else that of its variable.

@@ -45,7 +45,8 @@ func parseEntity(s string) (kadm.ClientQuotaEntity, error) {
 			entity = append(entity, kadm.ClientQuotaEntityComponent{Type: kind})
 		case slices.Contains(quotaEntityTypes, kind) && name != "":
 			entity = append(entity, kadm.ClientQuotaEntityComponent{Type: kind, Name: &name})
-		case last >= 0 && entity[last].Type == "user" && entity[last].Name != nil && strings.Contains(*entity[last].Name, "="):
+		case last >= 0 && entity[last].Type == "user" && entity[last].Name != nil &&
+			strings.Contains(*entity[last].Name, "="):
 			*entity[last].Name += "," + part
 		default:
 			return nil, fmt.Errorf("invalid entity %q: use user=NAME, client-id=ID or ip=ADDRESS", s)

@@ -69,7 +69,8 @@ func printStart(c *cobra.Command, nodes ...setup.Node) {
 			command += fmt.Sprintf(" --data ottla-data-%d --http 127.0.0.1:%d", n.ID, 9079+n.ID)
 		}
 		if installed := filepath.Dir(n.Config); installed != n.Dir {
-			fmt.Fprintf(c.OutOrStdout(), "Copy the files in %s to %s on %s, and start node %d:\n", n.Dir, installed, n.Host, n.ID)
+			fmt.Fprintf(c.OutOrStdout(), "Copy the files in %s to %s on %s, and start node %d:\n",
+				n.Dir, installed, n.Host, n.ID)
 		} else {
 			fmt.Fprintf(c.OutOrStdout(), "Start node %d on %s:\n", n.ID, n.Host)
 		}

@@ -67,7 +67,8 @@ error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at onc
 		"`FILE` with the cluster's secret: a copy of cluster.secret from a node's data directory (default: the "+
 			"secret in $OTTLA_SECRET)")
 	c.Flags().StringVar(&f.file, "config", "", "Kafka server.properties `FILE`")
-	c.Flags().StringArrayVar(&f.set, "set", nil, "set a property, as `KEY=VALUE`; overrides --config and the environment; repeatable")
+	c.Flags().StringArrayVar(&f.set, "set", nil,
+		"set a property, as `KEY=VALUE`; overrides --config and the environment; repeatable")
 	c.Flags().StringVar(&f.logLevel, "log-level", "info", "log `LEVEL`: debug, info, warn or error")
 	c.Flags().BoolVar(&f.logJSON, "log-json", false, "write the log as JSON lines")
 	c.Flags().DurationVar(&f.drain, "drain", 10*time.Second, "how long a shutdown waits for requests in flight")

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -104,7 +105,7 @@ func (p *newPassword) set(c *cobra.Command, adm *kadm.Client, name string, crede
 			{User: name, Mechanism: info.Mechanism, Iterations: info.Iterations, Password: password},
 		})
 		operation := fmt.Sprintf("set the %s password of %s", info.Mechanism, name)
-		if err := errors.Join(cannot(operation, err, ""), cannot(operation, altered[name].Err, altered[name].ErrMessage)); err != nil {
+		if err := cannot(operation, cmp.Or(err, altered[name].Err), altered[name].ErrMessage); err != nil {
 			return err
 		}
 		// The password is in force from here on, even if the next mechanism fails.
@@ -221,12 +222,10 @@ until connections.max.reauth.ms makes them log in again.`,
 				return noSuchUser("delete user", name)
 			}
 			for _, info := range credentials {
-				altered, err := adm.AlterUserSCRAMs(c.Context(), []kadm.DeleteSCRAM{{User: name, Mechanism: info.Mechanism}}, nil)
+				deletion := []kadm.DeleteSCRAM{{User: name, Mechanism: info.Mechanism}}
+				altered, err := adm.AlterUserSCRAMs(c.Context(), deletion, nil)
 				operation := fmt.Sprintf("delete the %s password of %s", info.Mechanism, name)
-				if err != nil {
-					return cannot(operation, err, "")
-				}
-				if err := cannot(operation, altered[name].Err, altered[name].ErrMessage); err != nil {
+				if err := cannot(operation, cmp.Or(err, altered[name].Err), altered[name].ErrMessage); err != nil {
 					return err
 				}
 			}

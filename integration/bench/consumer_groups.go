@@ -164,7 +164,8 @@ func (c consumerCrowd) run(ctx context.Context, b broker, name string) (did work
 	var names []string
 	for n := range c.share { // one request cannot create 10,000 partitions in Apache Kafka
 		topic := fmt.Sprint("consumer-crowd-", n)
-		if _, err := admin.CreateTopic(ctx, int32(size), 1, nil, topic); err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
+		_, err := admin.CreateTopic(ctx, int32(size), 1, nil, topic)
+		if err != nil && !errors.Is(err, kerr.TopicAlreadyExists) {
 			return did, err
 		}
 		names = append(names, topic)

@@ -35,7 +35,8 @@ func (d Directory) authority() (*certs.Authority, error) {
 }
 
 func (d Directory) issue(ca *certs.Authority, subject pkix.Name, hosts ...string) ([]byte, error) {
-	pair, err := ca.Issue(certs.Request{Subject: subject, Hosts: hosts, NotAfter: time.Now().Add(time.Duration(d.Days) * day)})
+	expiry := time.Now().Add(time.Duration(d.Days) * day)
+	pair, err := ca.Issue(certs.Request{Subject: subject, Hosts: hosts, NotAfter: expiry})
 	return pair.KeyStore(), err
 }
 

@@ -100,7 +100,8 @@ func parseNode(address string, others []Node) (Node, error) {
 			continue
 		}
 		if n.SharesHost = true; n.Port >= other.Port-1 && n.Port <= other.Port+1 {
-			return n, fmt.Errorf("the nodes %s and %s overlap: each uses its port and the next one", other.address(0), n.address(0))
+			return n, fmt.Errorf("the nodes %s and %s overlap: each uses its port and the next one",
+				other.address(0), n.address(0))
 		}
 	}
 	return n, nil

@@ -63,7 +63,8 @@ func CommonForms(users map[Form]int) []Form {
 // every node and at every attempt. Each name ranks the forms, so that a new form changes only the
 // decoys that take it.
 func (s *scramServer) decoy(name string) Credential {
-	chosen, seed := Form{alphabet: base32Letters, size: 26, iterations: MinIterations}, s.hash.mac(s.credentials.DecoyKey(), name)
+	chosen := Form{alphabet: base32Letters, size: 26, iterations: MinIterations}
+	seed := s.hash.mac(s.credentials.DecoyKey(), name)
 	var highest [sha256.Size]byte
 	for _, form := range s.credentials.Forms(s.hash) {
 		if rank := sha256.Sum256(fmt.Append(slices.Clip(seed), form)); bytes.Compare(rank[:], highest[:]) > 0 {

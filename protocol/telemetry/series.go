@@ -41,7 +41,8 @@ type series struct {
 
 func decode(raw []byte) (*otlp.MetricsData, error) {
 	var data otlp.MetricsData
-	if err := (proto.UnmarshalOptions{DiscardUnknown: true, RecursionLimit: maxNesting}).Unmarshal(raw, &data); err != nil {
+	options := proto.UnmarshalOptions{DiscardUnknown: true, RecursionLimit: maxNesting}
+	if err := options.Unmarshal(raw, &data); err != nil {
 		return nil, protocol.Errorf(kerr.InvalidRecord, "the payload is not OTLP metrics data: %v", err)
 	}
 	return &data, nil
@@ -109,7 +110,8 @@ func (m *Manager) dropSeries(in *instance, drop func(*series) bool) {
 // newSeries translates a name and its attributes. Two series that Prometheus would take for the
 // same have the same key.
 func newSeries(source string, counter bool, attributes []*common.KeyValue) (s *series, key string) {
-	s = &series{source: source, name: namePrefix + identifier(strings.TrimPrefix(source, standardPrefix)), counter: counter}
+	s = &series{source: source, counter: counter}
+	s.name = namePrefix + identifier(strings.TrimPrefix(source, standardPrefix))
 	// The suffix alone tells the type, so that no two clients can disagree about it.
 	if total := strings.HasSuffix(s.name, "_total"); counter && !total {
 		s.name += "_total"
