@@ -14,7 +14,6 @@ import (
 	"ottla/controller/record"
 	"ottla/log/vfs"
 	"ottla/protocol"
-	"ottla/protocol/config"
 )
 
 // segments are the files of t-0 that a broker has, in order.
@@ -73,7 +72,9 @@ func (f *fleet) assign(id protocol.BrokerID, to protocol.DirectoryID, leader int
 
 // onThree is t-0 with ten batches in several segments, the same on three brokers.
 func onThree(t *testing.T) *fleet {
-	f := newFleet(t, 3, append([]*record.Record{setConfig(config.Topic, "t", "segment.bytes", "300")}, topicOn("t", 1, []int32{1, 2, 3}, []int32{1, 2, 3}, 1)...)...)
+	f := newFleet(t, 3)
+	f.static = map[string]string{"log.segment.bytes": "300"} // a stored config below Kafka's minimum would be ignored
+	f.apply(topicOn("t", 1, []int32{1, 2, 3}, []int32{1, 2, 3}, 1)...)
 	for range 10 {
 		f.produce(1, 1)
 		for range 2 {

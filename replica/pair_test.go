@@ -19,6 +19,7 @@ import (
 
 // fleet is brokers that know the same image. Nothing runs by itself: the test brings calls and answers from one to the other.
 type fleet struct {
+	static  map[string]string // the brokers' properties
 	t       *testing.T
 	image   *image.Image
 	brokers map[protocol.BrokerID]*station
@@ -70,7 +71,7 @@ func (f *fleet) start(id protocol.BrokerID, disk vfs.FS) {
 	}
 	b := &station{store: store, sessions: map[protocol.BrokerID]*Session{}}
 	b.disk, _ = disk.(*vfs.Mem)
-	b.Manager = New(Options{Store: store, Broker: id, Incarnation: f.process, Logger: quiet, Settings: func() config.Values { return config.Values{} }, Controller: b, Leaders: Leaders{Epoch: func() protocol.BrokerEpoch { return b.epoch }}})
+	b.Manager = New(Options{Store: store, Broker: id, Incarnation: f.process, Logger: quiet, Settings: func() config.Values { return config.Values{Static: f.static} }, Controller: b, Leaders: Leaders{Epoch: func() protocol.BrokerEpoch { return b.epoch }}})
 	f.brokers[id] = b
 }
 

@@ -254,8 +254,15 @@ func TestDescribeUserSCRAMCredentials(t *testing.T) {
 		expect(t, codesOf(ask[*kmsg.DescribeUserSCRAMCredentialsResponse](c, v, req).Results, func(o kmsg.DescribeUserSCRAMCredentialsResponseResult) (string, int16) { return o.User, o.ErrorCode }),
 			map[string]int16{"a": kerr.DuplicateResource.Code, "b": kerr.ResourceNotFound.Code})
 		b.authorizer.deny(protocol.OpDescribe, protocol.ResourceCluster, protocol.Cluster.Name)
-		if resp := ask[*kmsg.DescribeUserSCRAMCredentialsResponse](c, v, req); resp.ErrorCode != kerr.ClusterAuthorizationFailed.Code || len(resp.Results) != 0 {
+		denied := kerr.ClusterAuthorizationFailed.Code
+		resp := ask[*kmsg.DescribeUserSCRAMCredentialsResponse](c, v, req)
+		if resp.ErrorCode != denied || len(resp.Results) != len(req.Users) {
 			t.Errorf("denied: %+v", resp)
+		}
+		for _, r := range resp.Results { // as in Kafka: the error once for each user, without a name
+			if r.ErrorCode != denied || r.User != "" || len(r.CredentialInfos) != 0 {
+				t.Errorf("denied: %+v", r)
+			}
 		}
 	})
 }
