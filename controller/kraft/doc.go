@@ -1,5 +1,6 @@
-// Package kraft reads the metadata that an Apache Kafka node in KRaft mode has left in its folder: topics, partitions, configs, ACLs, credentials, quotas and producer ids. It is for `ottla import`, and for nothing
-// that runs: ottla's own metadata has a format of its own (controller/record).
+// Package kraft reads the metadata in the log directory of an Apache Kafka node in KRaft mode: topics,
+// partitions, configs, ACLs, credentials, quotas and producer ids. Only offline tools such as
+// `ottla import` use it, because ottla's own metadata has another format (controller/record).
 //
 // The folder __cluster_metadata-0 holds a log and snapshots (OFFSET-EPOCH.checkpoint), both made of ordinary batches. Each record's value is one metadata record:
 //
