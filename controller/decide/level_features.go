@@ -21,4 +21,5 @@ var dependentFeatures = []dependentFeature{
 	{record.Transactions, record.MaxTransactions, record.LevelOfTransactions},
 	{"group.version", 1, record.LevelOfGroupConfigs},
 	{protocol.StreamsFeature, 1, record.LevelOfGroupConfigs},
+	{protocol.ShareFeature, protocol.DeadLettersLevel, record.LevelOfGroupConfigs},
 }

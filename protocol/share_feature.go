@@ -1,0 +1,10 @@
+package protocol
+
+// ShareFeature is Kafka's feature that enables share groups.
+const ShareFeature = "share.version"
+
+// The levels of ShareFeature.
+const (
+	ShareGroupsLevel int16 = 1 // share groups (KIP-932)
+	DeadLettersLevel int16 = 2 // their dead-letter topics (KIP-1191)
+)
