@@ -1,0 +1,164 @@
+// Package sharestatus defines how the CLI and the console ask a partition's leader about a queue:
+// how many records are ready, delayed, blocked and in flight, and why a record waits.
+//
+// The question travels as a tagged field of ShareAcknowledge, because client libraries cannot send
+// unknown API keys. Such a request uses no share session and acknowledges nothing. It needs Describe
+// on the group and on each topic, and works whether or not the group has members.
+package sharestatus
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/protocol"
+)
+
+// Tag holds a Query in the request, and a Partition in each partition of the response. Both are JSON.
+const Tag = 10_000
+
+// Query says what to report besides the counts. It applies to every partition of the request.
+type Query struct {
+	// Offset asks for the explanation of one record.
+	Offset *int64 `json:"offset,omitempty"`
+	// Key asks for the explanation of the oldest unfinished record with this key. It needs a group
+	// with key order, and Read on the topic, because the answer reveals that the key exists.
+	Key []byte `json:"key,omitempty"`
+}
+
+// Partition is the state of one share partition on its leader.
+type Partition struct {
+	// StartOffset is the first unfinished offset, or -1 if the group has never fetched from the
+	// partition. All counts are then 0.
+	StartOffset int64 `json:"start_offset"`
+	// EndOffset is the high watermark, or the last stable offset with read_committed.
+	EndOffset int64 `json:"end_offset"`
+
+	Ready    int64 `json:"ready"`     // can be delivered now
+	Delayed  int64 `json:"delayed"`   // wait for their delivery time or a retry backoff
+	Blocked  int64 `json:"blocked"`   // wait for an earlier record with the same key
+	InFlight int64 `json:"in_flight"` // acquired by a member
+	// DeadLettering records wait to be written to the dead-letter topic.
+	DeadLettering int64 `json:"dead_lettering"`
+	// Unscanned offsets have not been read by the leader yet, and are in none of the counts above.
+	Unscanned int64 `json:"unscanned"`
+
+	// These three count from the moment when the leader loaded the share partition.
+	DeadLettered     int64 `json:"dead_lettered"`
+	MalformedHeaders int64 `json:"malformed_headers"`
+	LostToRetention  int64 `json:"lost_to_retention"`
+
+	// DeadLetterError is why the last dead-letter write failed, or empty if it succeeded.
+	DeadLetterError string `json:"dead_letter_error,omitempty"`
+	// Explanation answers Query.Offset or Query.Key.
+	Explanation *Explanation `json:"explanation,omitempty"`
+}
+
+// The values of Explanation.State.
+const (
+	Ready         = "ready"
+	Delayed       = "delayed"
+	Blocked       = "blocked"
+	InFlight      = "in-flight"
+	DeadLettering = "dead-lettering"
+	Finished      = "finished"  // accepted, dead-lettered, expired, filtered out or before the start offset
+	Unscanned     = "unscanned" // in the log, but the leader has not read it yet
+	NotFound      = "not-found" // beyond the end of the log, or no unfinished record has the key
+)
+
+// Explanation says what one record waits for.
+type Explanation struct {
+	Offset int64  `json:"offset"` // -1 if no record has the key
+	State  string `json:"state"`
+	// Reason is a sentence for people, such as "waits for offset 17, which has the same key".
+	Reason        string `json:"reason"`
+	DeliveryCount int    `json:"delivery_count,omitempty"`
+	Priority      int    `json:"priority,omitempty"`
+	// Member holds the record while it is in flight.
+	Member string `json:"member,omitempty"`
+	// Until is when a delayed record is due, or when the lock of a record in flight expires.
+	Until time.Time `json:"until,omitzero"`
+	// BlockedBy is the offset that a blocked record waits for.
+	BlockedBy *int64 `json:"blocked_by,omitempty"`
+}
+
+// NewRequest returns a request for partitions that one broker leads. Send it to that broker.
+func NewRequest(group string, partitions map[protocol.TopicID][]int32, q Query) *kmsg.ShareAcknowledgeRequest {
+	req := kmsg.NewPtrShareAcknowledgeRequest()
+	req.GroupID = &group
+	for id, indexes := range partitions {
+		topic := kmsg.ShareAcknowledgeRequestTopic{TopicID: id}
+		for _, index := range indexes {
+			topic.Partitions = append(topic.Partitions, kmsg.ShareAcknowledgeRequestTopicPartition{Partition: index})
+		}
+		req.Topics = append(req.Topics, topic)
+	}
+	body, _ := json.Marshal(q) // a number and bytes always encode
+	req.UnknownTags.Set(Tag, body)
+	return req
+}
+
+// Result is the answer for one partition. Err wraps a *kerr.Error; after a retriable one, such as
+// NOT_LEADER_OR_FOLLOWER, refresh the metadata and ask again.
+type Result struct {
+	Topic  protocol.TopicID
+	Index  int32
+	Status Partition
+	Err    error
+}
+
+// ErrUnsupported means that the broker ignored the question, as Apache Kafka does.
+var ErrUnsupported = errors.New("the broker does not report the state of queues")
+
+// ParseResponse returns the answers in the response to a request from NewRequest.
+func ParseResponse(resp *kmsg.ShareAcknowledgeResponse) ([]Result, error) {
+	if resp.ErrorCode == kerr.InvalidRequest.Code && resp.ErrorMessage != nil &&
+		*resp.ErrorMessage == InvalidMemberID {
+		return nil, ErrUnsupported
+	}
+	if err := errorOf(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		return nil, err
+	}
+	var results []Result
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			r := Result{Topic: topic.TopicID, Index: p.Partition, Err: errorOf(p.ErrorCode, p.ErrorMessage)}
+			if r.Err == nil {
+				body, found := Field(&p.UnknownTags)
+				if !found {
+					return nil, ErrUnsupported
+				}
+				if err := json.Unmarshal(body, &r.Status); err != nil {
+					return nil, fmt.Errorf("decode the state of partition %d: %w", p.Partition, err)
+				}
+			}
+			results = append(results, r)
+		}
+	}
+	return results, nil
+}
+
+// InvalidMemberID is Kafka's message for a share request without a member id, such as ours.
+const InvalidMemberID = "Invalid member id in the request."
+
+// Field returns the contents of Tag.
+func Field(tags *kmsg.Tags) (body []byte, found bool) {
+	tags.Each(func(tag uint32, value []byte) {
+		if tag == Tag {
+			body, found = value, true
+		}
+	})
+	return body, found
+}
+
+func errorOf(code int16, message *string) error {
+	err := kerr.ErrorForCode(code)
+	if err != nil && message != nil && *message != "" {
+		return fmt.Errorf("%s: %w", *message, err)
+	}
+	return err
+}
