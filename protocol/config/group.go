@@ -20,6 +20,7 @@ type groupRow struct {
 	synonym   string
 	low, high string // the broker configs that bound it; empty if there is none
 	internal  bool   // Kafka describes it only for a group that sets it
+	extension bool   // Kafka does not have it
 }
 
 // follows is a config that overrides the broker config "group."+name.
@@ -35,15 +36,15 @@ func ranged(name string, least int64) groupRow {
 	return r
 }
 
-// own is a config without a synonym. None of these has an effect.
+// own is a config without a synonym.
 func own(name string, kind Type, initial string, c check, doc string) groupRow {
-	return groupRow{row: row{name, kind, initial, ClusterWide, inert, c, doc}}
+	return groupRow{row: row{name, kind, initial, ClusterWide, applied, c, doc}}
 }
 
-// hidden is a config that Kafka accepts but does not document.
+// hidden is a config that Kafka accepts but does not document. None of these has an effect.
 func hidden(name string, kind Type, initial string, c check, doc string) groupRow {
 	r := own(name, kind, initial, c, doc)
-	r.internal = true
+	r.internal, r.effect = true, inert
 	return r
 }
 
@@ -55,7 +56,7 @@ const (
 )
 
 // groupConfigRows are in the order in which Kafka checks their bounds.
-var groupConfigRows = []groupRow{
+var groupConfigRows = append([]groupRow{
 	ranged("consumer.heartbeat.interval.ms", 1),
 	ranged("consumer.session.timeout.ms", 1),
 	ranged("consumer.assignment.interval.ms", 0),
@@ -96,7 +97,7 @@ var groupConfigRows = []groupRow{
 	hidden("streams.num.warmup.replicas", Int, "2", atLeast(0), "Maximum warm-up tasks of a streams group."),
 	hidden("streams.acceptable.recovery.lag", Long, "10000", atLeast(0),
 		"Changelog lag up to which a member counts as caught up with a task."),
-}
+}, queueRows...)
 
 func groupTable() []*Definition {
 	brokers := brokerTables()
@@ -136,7 +137,8 @@ func GroupBounds(name string) (low, high string) {
 func DescribedGroup(overrides map[string]string) []*Definition {
 	return slices.DeleteFunc(slices.Clone(All(Group)), func(d *Definition) bool {
 		_, set := overrides[d.Name]
-		return !set && groupRowOf(d.Name).internal
+		r := groupRowOf(d.Name)
+		return !set && (r.internal || r.extension)
 	})
 }
 
@@ -227,7 +229,7 @@ func ValidateGroup(v Values) error {
 	if strings.HasPrefix(trim(v.Override[dlqTopicName]), "__") {
 		return wholeError(dlqTopicName + ": DLQ topic name must not start with '__'")
 	}
-	return nil
+	return v.checkQueueLimits()
 }
 
 func (v Values) checkBounds(r groupRow) error {

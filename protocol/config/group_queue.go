@@ -1,0 +1,70 @@
+package config
+
+import (
+	"fmt"
+
+	"ottla/protocol/filter"
+)
+
+// extension is a group config that Kafka 4.4 lacks. DescribeConfigs shows it only for a group that
+// sets it, so that every other group is described as Kafka describes it.
+func extension(name string, kind Type, initial string, c check, doc string) groupRow {
+	r := own(name, kind, initial, c, doc)
+	r.extension = true
+	return r
+}
+
+// queueRows turn on the queue features of a share group.
+var queueRows = []groupRow{
+	extension("ottla.share.delay.enable", Boolean, "false", nil,
+		"Delays the records that have the header ottla.deliver.at or ottla.delay.ms."),
+	extension("ottla.share.delay.ms", Long, "0", atLeast(0),
+		"Delay of a record that has no delay of its own, from its timestamp. Milliseconds."),
+	extension("ottla.share.delay.max.ms", Long, maxInt64, atLeast(0),
+		"Longest delay, from the record's timestamp; a longer one is shortened to this. Milliseconds."),
+	extension("ottla.share.ttl.enable", Boolean, "false", nil,
+		"Expires the records that have the header ottla.ttl.ms."),
+	extension("ottla.share.ttl.ms", Long, "0", atLeast(0),
+		"Time to live of every record, from its timestamp; a header can shorten it. 0 is no limit. Milliseconds."),
+	extension("ottla.share.ttl.action", String, "dead-letter", oneOf("dead-letter", "drop"),
+		"What happens to an expired record. A group without a dead-letter topic drops it."),
+	extension("share.release.backoff.mode", String, "off", oneOf("off", "fixed", "exponential"),
+		"Whether a record waits before it is delivered again, and whether the wait doubles each time."),
+	extension("share.release.backoff.ms", Long, "1000", atLeast(0),
+		"Wait before the second delivery of a record. Milliseconds."),
+	extension("share.release.backoff.max.ms", Long, "60000", atLeast(0),
+		"Longest exponential backoff. Milliseconds."),
+	extension("ottla.share.priority.enable", Boolean, "false", nil,
+		"Delivers records by their header ottla.priority, from 9 down to 0. A record without it has 0."),
+	extension("ottla.share.priority.aging.ms", Long, "0", atLeast(0),
+		"A waiting record gains one level of priority in this time; 0 turns aging off. Milliseconds."),
+	extension("ottla.share.order", String, "none", oneOf("none", "key"),
+		"With key, a record is delivered only when all earlier records with its key are finished."),
+	extension("ottla.share.order.on.failure", String, "continue", oneOf("continue", "block"),
+		"Whether a key goes on after one of its records is rejected or reaches the delivery limit."),
+	extension("ottla.share.filter", String, "", headerFilter,
+		"Condition on headers, such as region = 'eu'. The group skips the records that do not meet it."),
+}
+
+func headerFilter(value string) error {
+	if value == "" {
+		return nil
+	}
+	_, err := filter.Parse(value)
+	if len(value) > filter.MaxLength { // too long to repeat in the message
+		return elementError{fmt.Sprintf("%.40s...", value), err.Error()}
+	}
+	return err
+}
+
+// checkQueueLimits refuses a delay or a backoff above the maximum that the group sets for it.
+func (v Values) checkQueueLimits() error {
+	for _, prefix := range []string{"ottla.share.delay", "share.release.backoff"} {
+		value, limit := prefix+".ms", prefix+".max.ms"
+		if v.IsSet(value) && v.IsSet(limit) && v.Int(value) > v.Int(limit) {
+			return wholeError(fmt.Sprintf("%s (%d) must not be greater than %s (%d)",
+				value, v.Int(value), limit, v.Int(limit)))
+		}
+	}
+	return nil
+}
