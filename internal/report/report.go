@@ -1,0 +1,100 @@
+// Package report defines what a node reports about itself under protocol.ReportTag: the state of its
+// host, and the last hour of its traffic. It has no I/O. internal/node fills reports in, and
+// internal/admin reads them.
+//
+// Nodes of different versions read each other's reports, so a JSON name never changes its meaning.
+//
+//	report.go     the report
+//	histogram.go  latencies in buckets that add up across nodes
+//	ring.go       a node's samples of the last hour
+//	merge.go      the cluster's history, from the samples of its nodes
+package report
+
+import "time"
+
+// Version is the version that the nodes of this process report. The binary sets it before it starts one.
+var Version = "embedded"
+
+// Node is one node's report.
+type Node struct {
+	ID       int32     `json:"id"`
+	Roles    string    `json:"roles"` // in the syntax of process.roles
+	Version  string    `json:"version"`
+	Clock    time.Time `json:"clock"` // the node's wall clock when it made the report
+	UptimeMs int64     `json:"uptime_ms"`
+
+	Descriptors  Descriptors   `json:"descriptors"`
+	Memory       Memory        `json:"memory"`
+	Disks        []Disk        `json:"disks"`
+	Fsync        Latency       `json:"fsync"` // of all disks, in the last hour
+	Certificates []Certificate `json:"certificates"`
+
+	// Samples cover the last hour without gaps, oldest first. They are sent only on request.
+	Samples []Sample `json:"samples,omitempty"`
+}
+
+// Uptime is how long the node has been running.
+func (n *Node) Uptime() time.Duration { return time.Duration(n.UptimeMs) * time.Millisecond }
+
+// Descriptors is the process's use of file descriptors.
+type Descriptors struct {
+	Limit int `json:"limit"`
+	Open  int `json:"open"` // -1: unknown
+	// Connections are those of clients and nodes. MaxConnections is how many the limit leaves to clients.
+	Connections    int `json:"connections"`
+	MaxConnections int `json:"max_connections"`
+}
+
+// Memory is the process's use of memory.
+type Memory struct {
+	ResidentBytes int64 `json:"resident_bytes"`
+	LimitBytes    int64 `json:"limit_bytes"` // of the cgroup; 0: none
+}
+
+// Disk is a log directory and its file system, as of the node's last look at it.
+type Disk struct {
+	Path       string `json:"path"`
+	TotalBytes int64  `json:"total_bytes"` // 0: unknown, and so is FreeBytes
+	FreeBytes  int64  `json:"free_bytes"`
+	// MinFreeBytes is the free space below which the node refuses produce requests, and Full says that it does.
+	MinFreeBytes int64  `json:"min_free_bytes"`
+	Full         bool   `json:"full"`
+	StalledMs    int64  `json:"stalled_ms"`        // the age of a write or fsync that hangs, else 0
+	Offline      string `json:"offline,omitempty"` // why the directory is offline
+}
+
+// Certificate is the certificate that a listener presents.
+type Certificate struct {
+	Listener string    `json:"listener"`
+	Expires  time.Time `json:"expires"`
+}
+
+// Latency summarizes a Histogram. The quantiles are estimates, and 0 if Count is 0.
+type Latency struct {
+	Count         int64   `json:"count"`
+	MedianSeconds float64 `json:"median_seconds"`
+	P99Seconds    float64 `json:"p99_seconds"`
+}
+
+// Traffic is what clients have produced to a node and fetched from it, without internal topics.
+type Traffic struct {
+	BytesIn    int64 `json:"bi,omitempty"`
+	BytesOut   int64 `json:"bo,omitempty"`
+	RecordsIn  int64 `json:"ri,omitempty"`
+	RecordsOut int64 `json:"ro,omitempty"`
+}
+
+// Sample is what happened on a node from FromMs until ToMs. Both are uptimes, which a monotonic
+// clock measures, so neither a wrong wall clock nor its correction moves a sample.
+type Sample struct {
+	FromMs int64 `json:"from"`
+	ToMs   int64 `json:"to"`
+	Traffic
+	Produce Histogram `json:"produce,omitempty"`
+	Fsync   Histogram `json:"fsync,omitempty"`
+	// Lag is the last measured lag in records of the groups that the node coordinates, or UnknownLag.
+	Lag int64 `json:"lag,omitempty"`
+}
+
+// UnknownLag is the value of a lag that could not be measured.
+const UnknownLag = -1
