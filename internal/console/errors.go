@@ -1,0 +1,95 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+)
+
+// problem is an error as the console shows it.
+type problem struct {
+	Status int
+	Title  string
+	Text   string
+	Hint   string // the next step; may be empty
+}
+
+func (p *problem) Error() string { return p.Text }
+
+// badInput is the error for a value that the person can correct. The message is a sentence.
+func badInput(format string, args ...any) error {
+	return &problem{Status: http.StatusBadRequest, Title: "Check your input", Text: fmt.Sprintf(format, args...)}
+}
+
+// notFound is the error for a page about something that does not exist. The message is a sentence.
+func notFound(format string, args ...any) error {
+	return &problem{Status: http.StatusNotFound, Title: "Not found", Text: fmt.Sprintf(format, args...)}
+}
+
+var errNoBrokers = &problem{
+	Status: http.StatusServiceUnavailable, Title: "No broker is registered",
+	Text: "This node is only a controller, and the cluster has no broker yet.", Hint: "Start a broker.",
+}
+
+// withMessage puts the message of a broker's response, if it has one, in front of its error.
+func withMessage(err error, message string) error {
+	if err == nil || message == "" {
+		return err
+	}
+	return &brokerError{err, message}
+}
+
+type brokerError struct {
+	error
+	message string
+}
+
+func (e *brokerError) Error() string { return e.message }
+func (e *brokerError) Unwrap() error { return e.error }
+
+// denied reports whether err is a refusal by the ACLs.
+func denied(err error) bool {
+	if _, ok := errors.AsType[*kadm.AuthError](err); ok {
+		return true
+	}
+	code, ok := errors.AsType[*kerr.Error](err)
+	return ok && strings.HasSuffix(code.Message, "_AUTHORIZATION_FAILED")
+}
+
+// describeError turns any error into what the page says. It returns nil for nil. A page that can do
+// without one of its parts passes the result to the template "problem".
+func describeError(err error) *problem {
+	if p, ok := errors.AsType[*problem](err); ok || err == nil {
+		return p
+	}
+	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
+		err = shards.Errs[0].Err
+	}
+	code, fromBroker := errors.AsType[*kerr.Error](err)
+	switch {
+	case denied(err):
+		return &problem{http.StatusForbidden, "Permission denied", err.Error(),
+			"The ACLs do not allow you this. The broker's audit log names the missing permission."}
+	case code == kerr.UnknownTopicOrPartition, code == kerr.GroupIDNotFound, code == kerr.TransactionalIDNotFound:
+		return &problem{http.StatusNotFound, "Not found", err.Error(), "It may have been deleted."}
+	case fromBroker && !code.Retriable:
+		return &problem{http.StatusUnprocessableEntity, "The cluster refused the request", err.Error(), ""}
+	case errors.Is(err, context.DeadlineExceeded):
+		return &problem{http.StatusGatewayTimeout, "The cluster did not answer in time", err.Error(),
+			"A change may still take effect. The overview shows which nodes are down."}
+	}
+	return &problem{http.StatusBadGateway, "The request failed", err.Error(), ""}
+}
+
+// showError answers with the error page.
+func (r *request) showError(err error) {
+	r.problem = describeError(err)
+	if err := r.render(page{Template: "error", Title: r.problem.Title, Plain: true}); err != nil {
+		http.Error(r.w, r.problem.Text, r.problem.Status)
+	}
+}

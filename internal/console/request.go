@@ -1,0 +1,193 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+	"ottla/protocol"
+)
+
+const (
+	clientID       = "ottla-console"
+	requestTimeout = 20 * time.Second
+	maxFormBytes   = 4 << 20
+)
+
+// request is one HTTP request, with a Kafka client that lives as long as it and acts as its user.
+type request struct {
+	ctx    context.Context // ends after requestTimeout, or when the browser gives up
+	client *kgo.Client
+	adm    *kadm.Client // over client
+
+	console *Console
+	w       http.ResponseWriter
+	http    *http.Request
+	query   url.Values
+	caller  Caller
+	notice  string   // what the previous action did
+	problem *problem // why this action failed
+}
+
+func (c *Console) newRequest(w http.ResponseWriter, r *http.Request) *request {
+	from, _ := netip.ParseAddrPort(r.RemoteAddr) // the address of a TCP connection always parses
+	from = netip.AddrPortFrom(from.Addr().Unmap().WithZone(""), from.Port())
+	return &request{
+		ctx: r.Context(), console: c, w: w, http: r, query: r.URL.Query(),
+		caller: Caller{Principal: protocol.Anonymous, Address: from},
+	}
+}
+
+// serve runs a route's handler and shows its error.
+func (r *request) serve(route route) {
+	ctx, cancel := context.WithTimeout(r.ctx, requestTimeout)
+	defer cancel()
+	r.ctx, r.notice = ctx, r.takeNotice()
+	r.caller.AfterChange = r.notice != "" || route.method == http.MethodPost
+	err := r.readForm()
+	if err == nil {
+		r.client, err = r.newClient()
+	}
+	if err != nil {
+		r.showError(err)
+		return
+	}
+	defer func() {
+		cancel() // only the client's own context interrupts a handshake with a frozen node
+		r.client.Close()
+	}()
+	r.adm = kadm.NewClient(r.client)
+	if err = route.handle(r); err == nil || errors.Is(err, errAsked) {
+		return
+	}
+	if r.problem = describeError(err); route.form == nil || route.form(r) != nil {
+		r.showError(err)
+	}
+}
+
+func (r *request) readForm() error {
+	if r.http.Method != http.MethodPost {
+		return nil
+	}
+	r.http.Body = http.MaxBytesReader(r.w, r.http.Body, maxFormBytes)
+	if err := r.http.ParseForm(); err != nil {
+		return badInput("The form cannot be read: %v.", err)
+	}
+	return nil
+}
+
+// seeds describes the cluster to the functions of admin that make their own clients.
+func (r *request) seeds() admin.Seeds {
+	cluster, caller := r.console.Cluster, r.caller
+	return admin.Seeds{Addresses: cluster.Seeds(), Options: []kgo.Opt{
+		kgo.ClientID(clientID), kgo.DisableClientMetrics(), kgo.RetryTimeout(3 * time.Second),
+		kgo.MetadataMinAge(100 * time.Millisecond),
+		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
+			return cluster.Dial(ctx, address, caller)
+		}),
+	}}
+}
+
+// newClient returns another client of the user, which the caller closes. It is an admin.ClientFactory.
+func (r *request) newClient(extra ...kgo.Opt) (*kgo.Client, error) {
+	s := r.seeds()
+	if len(s.Addresses) == 0 {
+		return nil, errNoBrokers
+	}
+	own := []kgo.Opt{kgo.SeedBrokers(s.Addresses...), kgo.WithContext(r.ctx)}
+	return kgo.NewClient(slices.Concat(s.Options, own, extra)...)
+}
+
+// arg returns a parameter of the URL's query, byte for byte.
+func (r *request) arg(name string) string { return r.query.Get(name) }
+
+// field returns a field of the posted form, as typed.
+func (r *request) field(name string) string { return r.http.PostForm.Get(name) }
+
+// parseInt reads a number that a person has typed into the field with this label.
+func parseInt(label, text string, least, most int64) (int64, error) {
+	n, err := strconv.ParseInt(strings.TrimSpace(text), 10, 64)
+	if err != nil || n < least || n > most {
+		return 0, badInput("%s must be a whole number from %s to %s.", label, formatCount(least), formatCount(most))
+	}
+	return n, nil
+}
+
+// link returns path with a query made of name and value pairs. It leaves out empty values.
+func link(path string, pairs ...any) string { return withQuery(path, url.Values{}, pairs) }
+
+func withQuery(path string, query url.Values, pairs []any) string {
+	for pair := range slices.Chunk(pairs, 2) {
+		name := fmt.Sprint(pair[0])
+		if query.Del(name); pair[1] != "" {
+			query.Set(name, fmt.Sprint(pair[1]))
+		}
+	}
+	if len(query) == 0 {
+		return path
+	}
+	return path + "?" + query.Encode()
+}
+
+// linkWith returns the request's URL with some parameters replaced, or removed by an empty value.
+func (r *request) linkWith(pairs ...any) string {
+	return withQuery(r.http.URL.Path, r.http.URL.Query(), pairs)
+}
+
+const maxNoticeBytes = 600
+
+// done ends an action: the browser goes to the page at target, which shows the message once.
+func (r *request) done(target, format string, args ...any) error {
+	message := fmt.Sprintf(format, args...)
+	if len(message) > maxNoticeBytes {
+		message = strings.ToValidUTF8(message[:maxNoticeBytes], "") + "…"
+	}
+	r.setCookie("notice", url.QueryEscape(message), time.Minute)
+	http.Redirect(r.w, r.http, target, http.StatusSeeOther)
+	return nil
+}
+
+// takeNotice returns the message of done, unless the request is a script's refresh of an open page.
+func (r *request) takeNotice() string {
+	value := r.cookie("notice")
+	if value == "" || r.http.Method != http.MethodGet || r.fromScript() {
+		return ""
+	}
+	r.setCookie("notice", "", -time.Second)
+	message, _ := url.QueryUnescape(value) // empty if something else has set the cookie
+	return message
+}
+
+func (r *request) fromScript() bool { return r.http.Header.Get("X-Console-Script") != "" }
+
+// cookieName includes the port, because browsers share cookies between the ports of a host.
+func (r *request) cookieName(kind string) string {
+	return "ottla_" + kind + "_" + (&url.URL{Host: r.http.Host}).Port()
+}
+
+func (r *request) cookie(kind string) string {
+	if c, err := r.http.Cookie(r.cookieName(kind)); err == nil {
+		return c.Value
+	}
+	return ""
+}
+
+// setCookie deletes the cookie if lifetime is negative.
+func (r *request) setCookie(kind, value string, lifetime time.Duration) {
+	http.SetCookie(r.w, &http.Cookie{
+		Name: r.cookieName(kind), Value: value, Path: "/", MaxAge: int(lifetime.Seconds()),
+		HttpOnly: true, SameSite: http.SameSiteLaxMode, Secure: r.http.TLS != nil,
+	})
+}

@@ -1,0 +1,54 @@
+package console
+
+import (
+	"net/http"
+	"slices"
+)
+
+// Prefix begins the path of every page but the overview, which is at "/".
+const Prefix = "/console/"
+
+// handler answers one request. If it returns an error, it must not have written anything.
+type handler func(r *request) error
+
+// route is one page or action. Names of topics, groups and the like can be any bytes, so they
+// travel in the query, never in the path or in a hidden form field.
+type route struct {
+	method, path string
+	handle       handler
+	form         handler // of an action: the page that is shown again with the action's error, or nil
+}
+
+// get declares a page. It must not change anything.
+func get(path string, page handler) route {
+	return route{method: http.MethodGet, path: path, handle: page}
+}
+
+// post declares an action, which the read-only mode refuses. If it fails, form is shown with the
+// error and the values that were typed; form sees the action's query. With nil, the error page is.
+func post(path string, action, form handler) route {
+	return route{method: http.MethodPost, path: path, handle: action, form: form}
+}
+
+// routes lists every page and action.
+func routes() []route {
+	return slices.Concat(
+		topicRoutes(),
+	)
+}
+
+// navLink is an entry of the sidebar. Its section is also the name of its icon.
+type navLink struct{ Heading, Section, Label, URL string }
+
+var navigation = []navLink{
+	{"", "overview", "Overview", "/"},
+	{"Data", "topics", "Topics", "/console/topics"},
+	{"", "groups", "Groups", "/console/groups"},
+	{"", "queues", "Queues", "/console/queues"},
+	{"", "transactions", "Transactions", "/console/transactions"},
+	{"Cluster", "nodes", "Nodes", "/console/nodes"},
+	{"", "reassignments", "Reassignments", "/console/reassignments"},
+	{"Access", "users", "Users", "/console/users"},
+	{"", "acls", "ACLs", "/console/acls"},
+	{"", "quotas", "Quotas", "/console/quotas"},
+}
