@@ -14,8 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/admin"
 	"ottla/internal/login"
 	"ottla/protocol/listener/certs"
 )
@@ -126,24 +126,28 @@ func (f *connection) rejected(err error) error {
 		kerr.IllegalSaslState:         "the listener does not use SASL",
 	} {
 		if errors.Is(err, code) {
-			return fmt.Errorf("cannot log in at %s: %w", brokers, &brokerError{code, cause})
+			return fmt.Errorf("cannot log in at %s: %w", brokers, &admin.BrokerError{Code: code, Text: cause})
 		}
 	}
 	return nil
 }
 
-// ask sends one request on a client of its own. operation names it in an error.
-func ask[R kmsg.Response](ctx context.Context, to *connection, operation string, req kmsg.Request) (resp R, err error) {
-	cl, err := to.client(ctx)
+// withClient makes a command's RunE from a function that needs a client of the cluster.
+func (f *connection) withClient(
+	run func(c *cobra.Command, cl *kgo.Client, args []string) error) func(*cobra.Command, []string) error {
+	return func(c *cobra.Command, args []string) error {
+		return f.use(c, func(cl *kgo.Client) error { return run(c, cl, args) })
+	}
+}
+
+// use calls run with a client of the cluster, for a command that checks its arguments first.
+func (f *connection) use(c *cobra.Command, run func(*kgo.Client) error) error {
+	cl, err := f.client(c.Context())
 	if err != nil {
-		return resp, err
+		return err
 	}
 	defer cl.Close()
-	answer, err := cl.Request(ctx, req)
-	if err != nil {
-		return resp, cannot(operation, err, "")
-	}
-	return answer.(R), nil
+	return run(cl)
 }
 
 // admin returns an administrative client and what closes it.

@@ -23,12 +23,7 @@ for a minute. A manual reassignment pauses that for a week. This command balance
 the pause.`,
 		Example: "  ottla cluster balance --dry-run\n  ottla cluster balance",
 		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			cl, err := to.client(c.Context())
-			if err != nil {
-				return err
-			}
-			defer cl.Close()
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
 			if dryRun {
 				return printBalancePlan(c, &out, cl)
 			}
@@ -42,7 +37,7 @@ the pause.`,
 			fmt.Fprintf(w, "%s moved, %s changed: the cluster is balanced\n",
 				count(int64(done.Replicas), "replica"), count(int64(done.PreferredLeaders), "preferred leader"))
 			return nil
-		},
+		}),
 	}
 	c.Flags().BoolVar(&dryRun, "dry-run", false, "list the planned moves with their reasons, and change nothing")
 	out.flag(c)

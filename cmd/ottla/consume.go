@@ -7,13 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"strconv"
-	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
 )
 
 // consumeFlags is what to read and how to print it.
@@ -173,96 +173,12 @@ func (f *consumeFlags) passed(fetches kgo.Fetches, spans map[int32]*span) bool {
 
 // spans resolves --offset and --partition to where each partition starts and where it ends now.
 func (f *consumeFlags) spans(ctx context.Context, adm *kadm.Client, topic string) (map[int32]*span, error) {
-	starts, err := adm.ListStartOffsets(ctx, topic)
-	if err == nil {
-		err = starts.Error()
-	}
-	if err != nil {
-		return nil, cannot("list the offsets of topic "+topic, err, "")
-	}
-	ends, err := adm.ListEndOffsets(ctx, topic)
-	if err == nil {
-		err = ends.Error()
-	}
-	if err != nil {
-		return nil, cannot("list the offsets of topic "+topic, err, "")
-	}
-	at, err := f.startAt(ctx, adm, topic)
-	if err != nil {
-		return nil, err
-	}
+	resolved, err := admin.Position{Text: f.offset, Name: "--offset"}.Resolve(ctx, adm, topic, f.partitions)
 	spans := map[int32]*span{}
-	starts.Each(func(s kadm.ListedOffset) {
-		e, _ := ends.Lookup(topic, s.Partition)
-		spans[s.Partition] = &span{next: max(s.Offset, at(s.Partition, s.Offset, e.Offset)), end: e.Offset}
-	})
-	if len(f.partitions) > 0 {
-		if spans, err = f.choose(spans, topic); err != nil {
-			return nil, err
-		}
+	for p, s := range resolved {
+		spans[p] = &span{s.Next, s.End}
 	}
-	for p, s := range spans {
-		if s.next > s.end { // a client would take it for lost data, and begin somewhere else
-			return nil, fmt.Errorf("--offset %d is past the end of partition %s-%d, whose end offset is %d",
-				s.next, topic, p, s.end)
-		}
-	}
-	return spans, nil
-}
-
-// choose leaves the spans of the partitions asked for.
-func (f *consumeFlags) choose(spans map[int32]*span, topic string) (map[int32]*span, error) {
-	chosen := map[int32]*span{}
-	for _, p := range f.partitions {
-		if spans[p] == nil {
-			return nil, fmt.Errorf("topic %s has no partition %d: its partitions are 0 to %d", topic, p, len(spans)-1)
-		}
-		chosen[p] = spans[p]
-	}
-	return chosen, nil
-}
-
-// startAt reads --offset.
-func (f *consumeFlags) startAt(ctx context.Context, adm *kadm.Client, topic string) (func(partition int32, start, end int64) int64, error) {
-	switch {
-	case f.offset == "start":
-		return func(_ int32, start, _ int64) int64 { return start }, nil
-	case f.offset == "end":
-		return func(_ int32, _, end int64) int64 { return end }, nil
-	case strings.HasPrefix(f.offset, "@"):
-		ms, err := parseTime(f.offset[1:])
-		if err != nil {
-			return nil, err
-		}
-		at, err := adm.ListOffsetsAfterMilli(ctx, ms, topic)
-		if err == nil {
-			err = at.Error()
-		}
-		if err != nil {
-			return nil, cannot("list the offsets of topic "+topic, err, "")
-		}
-		return func(p int32, _, _ int64) int64 { o, _ := at.Lookup(topic, p); return o.Offset }, nil
-	}
-	n, err := strconv.ParseInt(f.offset, 10, 64)
-	if err != nil {
-		return nil, fmt.Errorf("invalid --offset %q: use start, end, an offset, -N or @TIME", f.offset)
-	}
-	if n < 0 {
-		return func(_ int32, _, end int64) int64 { return end + n }, nil
-	}
-	return func(int32, int64, int64) int64 { return n }, nil
-}
-
-func parseTime(s string) (ms int64, err error) {
-	if n, err := strconv.ParseInt(s, 10, 64); err == nil {
-		return n, nil
-	}
-	t, err := time.Parse(time.RFC3339, s)
-	if err != nil {
-		return 0, fmt.Errorf("invalid --offset %q: use an RFC 3339 time such as @2026-01-02T15:04:05Z, "+
-			"or Unix milliseconds", "@"+s)
-	}
-	return t.UnixMilli(), nil
+	return spans, err
 }
 
 // jsonRecord is a record as --output json prints it, one a line.

@@ -76,17 +76,6 @@ func (f *explainFlags) run(c *cobra.Command, group string) error {
 	return err
 }
 
-// groupStates explains Kafka's group states.
-var groupStates = map[string]string{
-	"Empty":               " No consumer is running.",
-	"PreparingRebalance":  " The coordinator is waiting for the members to join.",
-	"CompletingRebalance": " The group leader is assigning the partitions.",
-	"Assigning":           " The coordinator computes the next assignment at the next heartbeat.",
-	"Reconciling":         " The members are handing over partitions.",
-	"NotReady":            " The topics of its topology are missing or do not fit.",
-	"Stable":              " Every member has its assignment.",
-}
-
 // formatGroup writes the report as text, with one paragraph for each subject.
 func formatGroup(r *admin.GroupReport, now time.Time) string {
 	var b strings.Builder
@@ -96,7 +85,8 @@ func formatGroup(r *admin.GroupReport, now time.Time) string {
 	} else {
 		fmt.Fprintf(&b, "Group %s is %s", name, r.State)
 	}
-	fmt.Fprintf(&b, ", with %s.%s\n", count(int64(r.Members), "member"), groupStates[r.State])
+	rest := fmt.Sprintf(", with %s. %s", count(int64(r.Members), "member"), admin.GroupStates[r.State])
+	fmt.Fprintln(&b, strings.TrimSpace(rest))
 	if e != nil {
 		writeMembers(&b, e, now)
 		writeRebalance(&b, e.Rebalance, now)

@@ -1,15 +1,12 @@
 package main
 
 import (
-	"context"
 	"errors"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 )
@@ -50,69 +47,20 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 	if f.where == "" {
 		return usageErrorf(c, "missing flag --to: use start, end, an offset, -N or @TIME")
 	}
-	ctx := c.Context()
-	cl, err := f.to.client(ctx)
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	adm := kadm.NewClient(cl)
-	d, err := admin.DescribeGroup(ctx, cl, group)
-	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return cannot("describe group "+group, err, "")
-	}
-	if len(d.Members) > 0 {
-		return fmt.Errorf("cannot reset the offsets of group %s: it has %s (state %s); stop its consumers first, "+
-			"or they would overwrite the new offsets", group, count(int64(len(d.Members)), "active member"), d.State)
-	}
-	before, err := adm.FetchOffsets(ctx, group)
-	if err == nil {
-		err = before.Error()
-	}
-	if err != nil {
-		return cannot("fetch the offsets of group "+group, err, "")
-	}
-	topics := f.topics
-	if len(topics) == 0 {
-		for topic := range before {
-			topics = append(topics, topic)
+	return f.to.use(c, func(cl *kgo.Client) error {
+		plan, err := admin.PlanReset(c.Context(), cl, group, f.topics, admin.Position{Text: f.where, Name: "--to"})
+		if errors.Is(err, admin.ErrNoOffsets) {
+			return fmt.Errorf("group %s does not exist or has no committed offsets: check the name with "+
+				`"ottla group list", or name the topics with --topic`, group)
 		}
-		slices.Sort(topics)
-	}
-	if len(topics) == 0 {
-		return fmt.Errorf("group %s does not exist or has no committed offsets: check the name with "+
-			`"ottla group list", or name the topics with --topic`, group)
-	}
-	after, err := f.targets(ctx, adm, topics)
-	if err != nil {
-		return err
-	}
-	if !f.dryRun {
-		committed, err := adm.CommitOffsets(ctx, group, after)
-		if err == nil {
-			err = committed.Error()
+		if err == nil && !f.dryRun {
+			err = admin.ApplyReset(c.Context(), cl, group, plan.After)
 		}
 		if err != nil {
-			return cannot("commit the offsets of group "+group, err, "")
+			return err
 		}
-	}
-	return f.out.print(c, resetTable(before, after))
-}
-
-// targets resolves --to for every partition of the topics, between its start and its end.
-func (f *resetFlags) targets(ctx context.Context, adm *kadm.Client, topics []string) (kadm.Offsets, error) {
-	after := kadm.Offsets{}
-	for _, topic := range topics {
-		place := consumeFlags{offset: f.where}
-		spans, err := place.spans(ctx, adm, topic)
-		if err != nil {
-			return nil, errors.New(strings.ReplaceAll(err.Error(), "--offset", "--to"))
-		}
-		for partition, s := range spans {
-			after.Add(kadm.Offset{Topic: topic, Partition: partition, At: s.next, LeaderEpoch: -1})
-		}
-	}
-	return after, nil
+		return f.out.print(c, resetTable(plan.Before, plan.After))
+	})
 }
 
 func resetTable(before kadm.OffsetResponses, after kadm.Offsets) table {

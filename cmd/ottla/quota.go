@@ -1,15 +1,15 @@
 package main
 
 import (
-	"cmp"
-	"fmt"
 	"math"
-	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
 )
 
 const quotaArguments = `An ENTITY is user=NAME, client-id=ID, both with a comma between them, or ip=ADDRESS. Without
@@ -17,8 +17,6 @@ const quotaArguments = `An ENTITY is user=NAME, client-id=ID, both with a comma 
 
 The quotas are producer_byte_rate and consumer_byte_rate (bytes a second, per broker),
 request_percentage, controller_mutation_rate and, for an address, connection_creation_rate.`
-
-var quotaEntityTypes = []string{"user", "client-id", "ip"}
 
 func newQuota() *cobra.Command {
 	var to connection
@@ -34,42 +32,6 @@ func newQuota() *cobra.Command {
 	return c
 }
 
-// parseEntity splits only at a comma that an entity type follows, because the name of a user who
-// logs in with a certificate has commas of its own.
-func parseEntity(s string) (kadm.ClientQuotaEntity, error) {
-	var entity kadm.ClientQuotaEntity
-	for part := range strings.SplitSeq(s, ",") {
-		kind, name, named := strings.Cut(part, "=")
-		switch last := len(entity) - 1; {
-		case slices.Contains(quotaEntityTypes, kind) && !named:
-			entity = append(entity, kadm.ClientQuotaEntityComponent{Type: kind})
-		case slices.Contains(quotaEntityTypes, kind) && name != "":
-			entity = append(entity, kadm.ClientQuotaEntityComponent{Type: kind, Name: &name})
-		case last >= 0 && entity[last].Type == "user" && entity[last].Name != nil &&
-			strings.Contains(*entity[last].Name, "="):
-			*entity[last].Name += "," + part
-		default:
-			return nil, fmt.Errorf("invalid entity %q: use user=NAME, client-id=ID or ip=ADDRESS", s)
-		}
-	}
-	return entity, nil
-}
-
-// formatEntity is the inverse of parseEntity.
-func formatEntity(entity kadm.ClientQuotaEntity) string {
-	var parts []string
-	for _, kind := range quotaEntityTypes {
-		for _, c := range entity {
-			if c.Type == kind && c.Name == nil {
-				parts = append(parts, kind)
-			} else if c.Type == kind {
-				parts = append(parts, kind+"="+*c.Name)
-			}
-		}
-	}
-	return strings.Join(parts, ",")
-}
-
 // quotaValue prints without an exponent, in a table and in JSON.
 type quotaValue float64
 
@@ -82,27 +44,17 @@ func newQuotaList(to *connection) *cobra.Command {
 		Short:   "List all quotas",
 		Example: "  ottla quota list",
 		Args:    cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			adm, done, err := to.admin(c.Context())
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
+			quotas, err := admin.ListQuotas(c.Context(), cl)
 			if err != nil {
 				return err
 			}
-			defer done()
-			quotas, err := adm.DescribeClientQuotas(c.Context(), false, nil)
-			if err != nil {
-				return cannot("list quotas", err, "")
-			}
 			t := table{columns: []string{"entity", "quota", "value"}}
 			for _, q := range quotas {
-				for _, v := range q.Values {
-					t.rows = append(t.rows, []any{formatEntity(q.Entity), v.Key, quotaValue(v.Value)})
-				}
+				t.rows = append(t.rows, []any{admin.FormatEntity(q.Entity), q.Key, quotaValue(q.Value)})
 			}
-			slices.SortFunc(t.rows, func(a, b []any) int {
-				return cmp.Or(cmp.Compare(a[0].(string), b[0].(string)), cmp.Compare(a[1].(string), b[1].(string)))
-			})
 			return out.print(c, t)
-		},
+		}),
 	}
 	out.flag(c)
 	return c
@@ -149,19 +101,9 @@ func newQuotaUnset(to *connection) *cobra.Command {
 }
 
 func alterQuotas(c *cobra.Command, to *connection, name string, ops []kadm.AlterClientQuotaOp) error {
-	entity, err := parseEntity(name)
+	entity, err := admin.ParseEntity(name)
 	if err != nil {
 		return usageErrorf(c, "%w", err)
 	}
-	adm, done, err := to.admin(c.Context())
-	if err != nil {
-		return err
-	}
-	defer done()
-	operation := "change the quotas of " + name
-	altered, err := adm.AlterClientQuotas(c.Context(), []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: ops}})
-	if err != nil {
-		return cannot(operation, err, "")
-	}
-	return joinEach(altered, func(a kadm.AlteredClientQuota) error { return cannot(operation, a.Err, a.ErrMessage) })
+	return to.use(c, func(cl *kgo.Client) error { return admin.AlterQuotas(c.Context(), cl, entity, ops) })
 }

@@ -1,15 +1,12 @@
 package main
 
 import (
-	"context"
-	"errors"
 	"fmt"
 	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 )
@@ -38,12 +35,8 @@ func newTxnList(to *connection) *cobra.Command {
 		Example: `  ottla txn list
   ottla txn list --longer 1m`,
 		Args: cobra.NoArgs,
-		RunE: func(c *cobra.Command, _ []string) error {
-			adm, done, err := to.admin(c.Context())
-			if err != nil {
-				return err
-			}
-			defer done()
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
+			adm := kadm.NewClient(cl)
 			listed, err := adm.ListTransactions(c.Context(), nil, states)
 			if err != nil {
 				return err
@@ -68,7 +61,7 @@ func newTxnList(to *connection) *cobra.Command {
 				t.rows = append(t.rows, []any{d.TxnID, d.State, seconds, len(d.Topics.Sorted()), d.ProducerID, d.Coordinator})
 			}
 			return out.print(c, t)
-		},
+		}),
 	}
 	c.Flags().StringSliceVar(&states, "state", nil,
 		"list only ids in these `STATES`: Empty, Ongoing, PrepareCommit, PrepareAbort, CompleteCommit, "+
@@ -88,15 +81,10 @@ first record in the partition. HELD BACK is the number of records, of any produc
 read_committed consumers cannot read yet.`,
 		Example: `  ottla txn describe checkout-1`,
 		Args:    cobra.MinimumNArgs(1),
-		RunE: func(c *cobra.Command, ids []string) error {
-			adm, done, err := to.admin(c.Context())
-			if err != nil {
-				return err
-			}
-			defer done()
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, ids []string) error {
 			t := table{columns: []string{"id", "state", "topic", "partition", "first offset", "held back"}}
 			for _, id := range ids {
-				s, err := admin.ExplainTxn(c.Context(), adm, id)
+				s, err := admin.ExplainTxn(c.Context(), kadm.NewClient(cl), id)
 				if err != nil {
 					return cannot("describe transactional id "+id, err, "")
 				}
@@ -108,7 +96,7 @@ read_committed consumers cannot read yet.`,
 				}
 			}
 			return out.print(c, t)
-		},
+		}),
 	}
 	out.flag(c)
 	return c
@@ -122,56 +110,14 @@ func newTxnAbort(to *connection) *cobra.Command {
 instance of it would: the application has to create a new producer.`,
 		Example: `  ottla txn abort checkout-1`,
 		Args:    cobra.MinimumNArgs(1),
-		RunE: func(c *cobra.Command, ids []string) error {
-			adm, done, err := to.admin(c.Context())
-			if err != nil {
-				return err
-			}
-			defer done()
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, ids []string) error {
 			for _, id := range ids {
-				if err := to.abortTxn(c.Context(), adm, id); err != nil {
+				if err := admin.AbortTxn(c.Context(), cl, id); err != nil {
 					return cannot("abort the transaction of "+id, err, "")
 				}
 				fmt.Fprintf(c.OutOrStdout(), "aborted the transaction of %s\n", id)
 			}
 			return nil
-		},
+		}),
 	}
 }
-
-// abortTxn takes the id over, as another instance of its producer would: that aborts what is open.
-func (f *connection) abortTxn(ctx context.Context, adm *kadm.Client, id string) error {
-	d, err := admin.DescribeTxn(ctx, adm, id)
-	switch {
-	case err != nil:
-		return err
-	case d.State != "Ongoing":
-		return fmt.Errorf("no transaction is in progress (state %s)", d.State)
-	}
-	cl, err := f.client(ctx)
-	if err != nil {
-		return err
-	}
-	defer cl.Close()
-	req := kmsg.NewPtrInitProducerIDRequest()
-	req.TransactionalID, req.TransactionTimeoutMillis = &id, d.TimeoutMillis
-	ctx, cancel := context.WithTimeout(ctx, abortTimeout)
-	defer cancel()
-	for {
-		resp, err := req.RequestWith(ctx, cl)
-		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
-		}
-		if !errors.Is(err, kerr.ConcurrentTransactions) {
-			return err
-		}
-		select { // partitions are being told
-		case <-time.After(100 * time.Millisecond):
-		case <-ctx.Done():
-			return err
-		}
-	}
-}
-
-// abortTimeout is how long partitions may take to be told.
-const abortTimeout = 30 * time.Second

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/protocol"
@@ -22,13 +24,8 @@ func newTxnExplain(to *connection) *cobra.Command {
 how many records it holds back from read_committed consumers.`,
 		Example: "  ottla txn explain checkout-1",
 		Args:    cobra.ExactArgs(1),
-		RunE: func(c *cobra.Command, args []string) error {
-			adm, done, err := to.admin(c.Context())
-			if err != nil {
-				return err
-			}
-			defer done()
-			r, err := admin.ExplainTxn(c.Context(), adm, args[0])
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
+			r, err := admin.ExplainTxn(c.Context(), kadm.NewClient(cl), args[0])
 			if err != nil {
 				return cannot("describe transactional id "+args[0], err, "")
 			}
@@ -37,7 +34,7 @@ how many records it holds back from read_committed consumers.`,
 			}
 			_, err = io.WriteString(c.OutOrStdout(), formatTxn(r, time.Now()))
 			return err
-		},
+		}),
 	}
 	out.flag(c)
 	return c

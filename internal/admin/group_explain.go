@@ -35,6 +35,17 @@ type GroupReport struct {
 	Coordinator *handlers.GroupExplanation `json:"coordinator"`
 }
 
+// GroupStates explains Kafka's group states.
+var GroupStates = map[string]string{
+	"Empty":               "No consumer is running.",
+	"PreparingRebalance":  "The coordinator is waiting for the members to join.",
+	"CompletingRebalance": "The group leader is assigning the partitions.",
+	"Assigning":           "The coordinator computes the next assignment at the next heartbeat.",
+	"Reconciling":         "The members are handing over partitions.",
+	"NotReady":            "The topics of its topology are missing or do not fit.",
+	"Stable":              "Every member has its assignment.",
+}
+
 // PartitionLag is a group's lag on one partition, in records.
 type PartitionLag struct {
 	Topic     string `json:"topic"`

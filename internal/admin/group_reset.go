@@ -1,0 +1,74 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// ResetPlan is a group's committed offsets before and after a reset.
+type ResetPlan struct {
+	Before kadm.OffsetResponses
+	After  kadm.Offsets
+}
+
+// ErrNoOffsets means that a reset names no topics and the group has committed no offsets.
+var ErrNoOffsets = errors.New("the group does not exist or has no committed offsets; name the topics to reset")
+
+// PlanReset resolves a position for every partition of the topics, or without topics for those in
+// which the group has offsets. It changes nothing.
+func PlanReset(ctx context.Context, cl *kgo.Client, group string, topics []string, to Position) (ResetPlan, error) {
+	if err := checkNoMembers(ctx, cl, group); err != nil {
+		return ResetPlan{}, err
+	}
+	adm := kadm.NewClient(cl)
+	before, err := adm.FetchOffsets(ctx, group)
+	if err := cmp.Or(err, before.Error()); err != nil {
+		return ResetPlan{}, Cannot("fetch the offsets of group "+group, err, "")
+	}
+	if len(topics) == 0 {
+		topics = slices.Sorted(maps.Keys(before))
+	}
+	if len(topics) == 0 {
+		return ResetPlan{}, ErrNoOffsets
+	}
+	after := kadm.Offsets{}
+	for _, topic := range topics {
+		spans, err := to.Resolve(ctx, adm, topic, nil)
+		if err != nil {
+			return ResetPlan{}, err
+		}
+		for partition, s := range spans {
+			after.Add(kadm.Offset{Topic: topic, Partition: partition, At: s.Next, LeaderEpoch: -1})
+		}
+	}
+	return ResetPlan{before, after}, nil
+}
+
+// ApplyReset commits exactly the given offsets, unless the group has members by now.
+func ApplyReset(ctx context.Context, cl *kgo.Client, group string, offsets kadm.Offsets) error {
+	if err := checkNoMembers(ctx, cl, group); err != nil {
+		return err
+	}
+	committed, err := kadm.NewClient(cl).CommitOffsets(ctx, group, offsets)
+	return Cannot("commit the offsets of group "+group, cmp.Or(err, committed.Error()), "")
+}
+
+func checkNoMembers(ctx context.Context, cl *kgo.Client, group string) error {
+	d, err := DescribeGroup(ctx, cl, group)
+	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+		return Cannot("describe group "+group, err, "")
+	}
+	if len(d.Members) > 0 {
+		return fmt.Errorf("cannot reset the offsets of group %s: it has %s (state %s); stop its consumers first, "+
+			"or they would overwrite the new offsets", group, quantity(len(d.Members), "active member"), d.State)
+	}
+	return nil
+}

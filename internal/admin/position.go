@@ -1,0 +1,94 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+)
+
+// Position is a place in each partition of a topic.
+type Position struct {
+	// Text is start, end, an offset, -N (N before the end) or @TIME (RFC 3339 or Unix milliseconds).
+	Text string
+	// Name is what errors call the position, such as the flag that gave it.
+	Name string
+}
+
+// Span is the offsets of a partition from a position up to the end, which is exclusive.
+type Span struct{ Next, End int64 }
+
+// Resolve returns the spans of the given partitions, or of all if none is given. A position before
+// the start of a partition means its start; one past its end is an error.
+func (p Position) Resolve(ctx context.Context, adm *kadm.Client, topic string,
+	partitions []int32) (map[int32]Span, error) {
+	starts, err := adm.ListStartOffsets(ctx, topic)
+	if err := listError(topic, starts, err); err != nil {
+		return nil, err
+	}
+	ends, err := adm.ListEndOffsets(ctx, topic)
+	if err := listError(topic, ends, err); err != nil {
+		return nil, err
+	}
+	at, err := p.locator(ctx, adm, topic)
+	if err != nil {
+		return nil, err
+	}
+	if len(partitions) == 0 {
+		partitions = slices.Sorted(maps.Keys(starts[topic]))
+	}
+	spans := map[int32]Span{}
+	for _, n := range partitions {
+		start, exists := starts.Lookup(topic, n)
+		if !exists {
+			return nil, fmt.Errorf("topic %s has no partition %d: its partitions are 0 to %d",
+				topic, n, len(starts[topic])-1)
+		}
+		end := ends[topic][n].Offset
+		next := max(start.Offset, at(n, end))
+		if next > end { // a client would take it for lost data, and begin somewhere else
+			return nil, fmt.Errorf("%s %d is past the end of partition %s-%d, whose end offset is %d",
+				p.Name, next, topic, n, end)
+		}
+		spans[n] = Span{next, end}
+	}
+	return spans, nil
+}
+
+func listError(topic string, listed kadm.ListedOffsets, err error) error {
+	return Cannot("list the offsets of topic "+topic, cmp.Or(err, listed.Error()), "")
+}
+
+// locator returns the function that gives the position's offset in a partition.
+func (p Position) locator(ctx context.Context, adm *kadm.Client,
+	topic string) (func(partition int32, end int64) int64, error) {
+	if text, isTime := strings.CutPrefix(p.Text, "@"); isTime {
+		ms, err := strconv.ParseInt(text, 10, 64)
+		if t, timeErr := time.Parse(time.RFC3339, text); timeErr == nil {
+			ms = t.UnixMilli()
+		} else if err != nil {
+			return nil, fmt.Errorf("invalid %s %q: use an RFC 3339 time such as @2026-01-02T15:04:05Z, "+
+				"or Unix milliseconds", p.Name, p.Text)
+		}
+		at, err := adm.ListOffsetsAfterMilli(ctx, ms, topic)
+		return func(n int32, _ int64) int64 { return at[topic][n].Offset }, listError(topic, at, err)
+	}
+	n, err := strconv.ParseInt(p.Text, 10, 64)
+	switch {
+	case p.Text == "start":
+		n = 0
+	case p.Text == "end":
+		return func(_ int32, end int64) int64 { return end }, nil
+	case err != nil:
+		return nil, fmt.Errorf("invalid %s %q: use start, end, an offset, -N or @TIME", p.Name, p.Text)
+	case n < 0:
+		return func(_ int32, end int64) int64 { return end + n }, nil
+	}
+	return func(int32, int64) int64 { return n }, nil
+}

@@ -1,0 +1,89 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+var quotaEntityTypes = []string{"user", "client-id", "ip"}
+
+// ParseEntity reads user=NAME, client-id=ID, both, or ip=ADDRESS; a type without a name is its
+// default. It splits only at a comma that an entity type follows, because the name of a user who
+// logs in with a certificate has commas of its own.
+func ParseEntity(s string) (kadm.ClientQuotaEntity, error) {
+	var entity kadm.ClientQuotaEntity
+	for part := range strings.SplitSeq(s, ",") {
+		kind, name, named := strings.Cut(part, "=")
+		switch last := len(entity) - 1; {
+		case slices.Contains(quotaEntityTypes, kind) && !named:
+			entity = append(entity, kadm.ClientQuotaEntityComponent{Type: kind})
+		case slices.Contains(quotaEntityTypes, kind) && name != "":
+			entity = append(entity, kadm.ClientQuotaEntityComponent{Type: kind, Name: &name})
+		case last >= 0 && entity[last].Type == "user" && entity[last].Name != nil &&
+			strings.Contains(*entity[last].Name, "="):
+			*entity[last].Name += "," + part
+		default:
+			return nil, fmt.Errorf("invalid entity %q: use user=NAME, client-id=ID or ip=ADDRESS", s)
+		}
+	}
+	return entity, nil
+}
+
+// FormatEntity is the inverse of ParseEntity.
+func FormatEntity(entity kadm.ClientQuotaEntity) string {
+	var parts []string
+	for _, kind := range quotaEntityTypes {
+		for _, c := range entity {
+			if c.Type == kind && c.Name == nil {
+				parts = append(parts, kind)
+			} else if c.Type == kind {
+				parts = append(parts, kind+"="+*c.Name)
+			}
+		}
+	}
+	return strings.Join(parts, ",")
+}
+
+// Quota is one limit of one entity.
+type Quota struct {
+	Entity kadm.ClientQuotaEntity
+	Key    string
+	Value  float64
+}
+
+// ListQuotas returns all quotas, sorted by entity and key.
+func ListQuotas(ctx context.Context, cl *kgo.Client) ([]Quota, error) {
+	described, err := kadm.NewClient(cl).DescribeClientQuotas(ctx, false, nil)
+	if err != nil {
+		return nil, Cannot("list quotas", err, "")
+	}
+	var quotas []Quota
+	for _, q := range described {
+		for _, v := range q.Values {
+			quotas = append(quotas, Quota{q.Entity, v.Key, v.Value})
+		}
+	}
+	slices.SortFunc(quotas, func(a, b Quota) int {
+		return cmp.Or(cmp.Compare(FormatEntity(a.Entity), FormatEntity(b.Entity)), cmp.Compare(a.Key, b.Key))
+	})
+	return quotas, nil
+}
+
+// AlterQuotas sets and removes quotas of one entity.
+func AlterQuotas(ctx context.Context, cl *kgo.Client, entity kadm.ClientQuotaEntity,
+	ops []kadm.AlterClientQuotaOp) error {
+	operation := "change the quotas of " + FormatEntity(entity)
+	altered, err := kadm.NewClient(cl).AlterClientQuotas(ctx, []kadm.AlterClientQuotaEntry{{Entity: entity, Ops: ops}})
+	failed := []error{Cannot(operation, err, "")}
+	for _, a := range altered {
+		failed = append(failed, Cannot(operation, a.Err, a.ErrMessage))
+	}
+	return errors.Join(failed...)
+}

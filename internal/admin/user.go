@@ -1,0 +1,122 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// scramIterations is what Kafka's own tools choose.
+const scramIterations = 4096
+
+// ParseMechanism reads SCRAM-SHA-256 or SCRAM-SHA-512, in any case.
+func ParseMechanism(name string) (kadm.ScramMechanism, bool) {
+	for _, m := range []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512} {
+		if strings.EqualFold(m.String(), name) {
+			return m, true
+		}
+	}
+	return 0, false
+}
+
+// ListUsers returns the SCRAM users, sorted by name.
+func ListUsers(ctx context.Context, cl *kgo.Client) ([]kadm.DescribedUserSCRAM, error) {
+	described, err := kadm.NewClient(cl).DescribeUserSCRAMs(ctx)
+	if err != nil {
+		return nil, Cannot("list users", err, "")
+	}
+	users := described.Sorted()
+	for _, u := range users {
+		if u.Err != nil {
+			return nil, Cannot("describe user "+u.User, u.Err, u.ErrMessage)
+		}
+	}
+	return users, nil
+}
+
+// Credentials returns a user's SCRAM credentials, or none if the user does not exist.
+func Credentials(ctx context.Context, cl *kgo.Client, name string) ([]kadm.CredInfo, error) {
+	users, err := kadm.NewClient(cl).DescribeUserSCRAMs(ctx, name)
+	if err != nil {
+		return nil, Cannot("describe user "+name, err, "")
+	}
+	u := users[name]
+	if errors.Is(u.Err, kerr.ResourceNotFound) {
+		return nil, nil
+	}
+	return u.CredInfos, Cannot("describe user "+name, u.Err, u.ErrMessage)
+}
+
+// existingCredentials is Credentials for an operation that needs the user to exist.
+func existingCredentials(ctx context.Context, cl *kgo.Client, operation, name string) ([]kadm.CredInfo, error) {
+	credentials, err := Credentials(ctx, cl, name)
+	if err == nil && len(credentials) == 0 {
+		err = fmt.Errorf(`cannot %s %s: the user does not exist; "ottla user list" shows the users`, operation, name)
+	}
+	return credentials, err
+}
+
+// CreateUser creates a user that does not exist yet. inForce reports that the password works for at
+// least one mechanism, which can be so despite an error.
+func CreateUser(ctx context.Context, cl *kgo.Client, name, password string,
+	mechanisms []kadm.ScramMechanism) (inForce bool, _ error) {
+	credentials, err := Credentials(ctx, cl, name)
+	if err != nil {
+		return false, err
+	}
+	if len(credentials) > 0 {
+		return false, fmt.Errorf(`cannot create user %s: it exists; "ottla user set-password" changes its password`, name)
+	}
+	for _, m := range mechanisms {
+		credentials = append(credentials, kadm.CredInfo{Mechanism: m, Iterations: scramIterations})
+	}
+	return storePassword(ctx, cl, name, password, credentials)
+}
+
+// SetPassword changes the password for all mechanisms of a user. inForce is as for CreateUser.
+func SetPassword(ctx context.Context, cl *kgo.Client, name, password string) (inForce bool, _ error) {
+	credentials, err := existingCredentials(ctx, cl, "change the password of", name)
+	if err != nil {
+		return false, err
+	}
+	return storePassword(ctx, cl, name, password, credentials)
+}
+
+// storePassword sends a request for each mechanism, because Kafka refuses one that names a user twice.
+func storePassword(ctx context.Context, cl *kgo.Client, name, password string,
+	credentials []kadm.CredInfo) (inForce bool, _ error) {
+	for _, info := range credentials {
+		altered, err := kadm.NewClient(cl).AlterUserSCRAMs(ctx, nil, []kadm.UpsertSCRAM{
+			{User: name, Mechanism: info.Mechanism, Iterations: info.Iterations, Password: password},
+		})
+		operation := fmt.Sprintf("set the %s password of %s", info.Mechanism, name)
+		if err := Cannot(operation, cmp.Or(err, altered[name].Err), altered[name].ErrMessage); err != nil {
+			return inForce, err
+		}
+		inForce = true
+	}
+	return inForce, nil
+}
+
+// DeleteUser deletes all credentials of a user. Its ACLs and quotas stay.
+func DeleteUser(ctx context.Context, cl *kgo.Client, name string) error {
+	credentials, err := existingCredentials(ctx, cl, "delete user", name)
+	if err != nil {
+		return err
+	}
+	for _, info := range credentials {
+		deletion := []kadm.DeleteSCRAM{{User: name, Mechanism: info.Mechanism}}
+		altered, err := kadm.NewClient(cl).AlterUserSCRAMs(ctx, deletion, nil)
+		operation := fmt.Sprintf("delete the %s password of %s", info.Mechanism, name)
+		if err := Cannot(operation, cmp.Or(err, altered[name].Err), altered[name].ErrMessage); err != nil {
+			return err
+		}
+	}
+	return nil
+}
