@@ -1,0 +1,65 @@
+package queue
+
+import "sync/atomic"
+
+const (
+	// MaxEntries is the most records that one share partition keeps in memory.
+	MaxEntries = 100_000
+	// MinEntries is what every share partition may keep, even when the Budget is exhausted.
+	MinEntries = 512
+	// DefaultBudget suits a node. An entry takes 100 to 200 bytes.
+	DefaultBudget = 1_000_000
+)
+
+// Budget divides a number of entries among the share partitions of a node. Partitions that need more
+// than MinEntries get equal shares. It is safe for concurrent use.
+type Budget struct {
+	total   int64
+	granted atomic.Int64
+	holders atomic.Int64
+
+	// Limits of one partition. Tests lower them.
+	minEntries, maxEntries int
+	pageBits               uint
+}
+
+// NewBudget returns a budget of the given number of entries.
+func NewBudget(entries int) *Budget {
+	return &Budget{total: int64(entries), minEntries: MinEntries, maxEntries: MaxEntries, pageBits: 16}
+}
+
+// grant is one partition's part of a Budget.
+type grant struct {
+	budget  *Budget
+	entries int64
+	holding bool
+}
+
+// adjust moves the grant toward its fair share, or returns it if it is not needed. It returns the
+// number of entries that the partition may keep.
+func (g *grant) adjust(needed bool) int {
+	b := g.budget
+	if needed != g.holding {
+		g.holding = needed
+		if needed {
+			b.holders.Add(1)
+		} else {
+			b.holders.Add(-1)
+		}
+	}
+	var share int64
+	if needed {
+		share = min(b.total/b.holders.Load(), int64(b.maxEntries))
+	}
+	for g.entries != share {
+		granted := b.granted.Load()
+		step := min(share-g.entries, b.total-granted)
+		if step == 0 {
+			break
+		}
+		if b.granted.CompareAndSwap(granted, granted+step) {
+			g.entries += step
+		}
+	}
+	return max(int(g.entries), b.minEntries)
+}
