@@ -36,17 +36,9 @@ func (c *Coordinator) reportLag(ctx context.Context) *lagReport {
 		r.limit = c.MaxLagSeries()
 	}
 	partitions := lagPartitions{}
-	scan := func(visit func(groupLag)) (now time.Time, complete bool) {
-		return c.scanOffsets(ctx, func(group string, tp protocol.TopicPartition, commit offsets.Commit) {
-			p := c.lagPartition(partitions, tp)
-			if p.exists && commit.Offset != protocol.NoOffset && commit.Meant(p.topicID) {
-				visit(groupLag{group: group, partition: p, committed: commit.Offset})
-			}
-		})
-	}
 	var kept []groupLag
 	overflow := false
-	now, scanned := scan(func(l groupLag) {
+	now, scanned := c.scanLags(ctx, partitions, func(l groupLag) {
 		if overflow = len(kept) >= r.limit; !overflow {
 			kept = append(kept, l)
 		}
@@ -55,7 +47,7 @@ func (c *Coordinator) reportLag(ctx context.Context) *lagReport {
 	r.worst = kept[:0] // add never writes beyond the entry that it is given
 	if overflow {
 		var rescanned time.Time
-		if rescanned, scanned = scan(r.add); rescanned.After(now) {
+		if rescanned, scanned = c.scanLags(ctx, partitions, r.add); rescanned.After(now) {
 			now = rescanned
 		}
 	} else {
@@ -73,6 +65,16 @@ func (c *Coordinator) reportLag(ctx context.Context) *lagReport {
 	used := c.findAges(ctx, r.worst, cached, now)
 	c.lagTimestamps.Store(&used)
 	return r
+}
+
+// scanLags visits the committed offsets that can have a lag, and adds their partitions to all.
+func (c *Coordinator) scanLags(ctx context.Context, all lagPartitions, visit func(groupLag)) (time.Time, bool) {
+	return c.scanOffsets(ctx, func(group string, tp protocol.TopicPartition, commit offsets.Commit) {
+		p := c.lagPartition(all, tp)
+		if p.exists && commit.Offset != protocol.NoOffset && commit.Meant(p.topicID) {
+			visit(groupLag{group: group, partition: p, committed: commit.Offset})
+		}
+	})
 }
 
 // add ranks one committed offset.

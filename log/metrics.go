@@ -7,6 +7,8 @@ import (
 	"unicode/utf8"
 
 	"github.com/prometheus/client_golang/prometheus"
+
+	"ottla/log/vfs"
 )
 
 // Metrics are the figures of all logs of a node together: their number does not grow with partitions. nil counts nothing.
@@ -17,10 +19,10 @@ type Metrics struct {
 	cleanings, cleanedRead, cleanedWritten, cleanFailures       prometheus.Counter
 	quarantined                                                 prometheus.Gauge
 
-	flush prometheus.Histogram
-	store atomic.Pointer[Store] // whose sizes are shown
+	flush, fsync prometheus.Histogram
+	store        atomic.Pointer[Store] // whose sizes are shown
 
-	size, logs, files, offline, free, full, ballast, stalled *prometheus.Desc
+	size, logs, files, offline, free, total, full, ballast, stalled *prometheus.Desc
 }
 
 // NewMetrics registers the figures with r.
@@ -70,6 +72,11 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			Help:    "Duration of one group commit in a log directory, not counting the write to the redo log.",
 			Buckets: prometheus.ExponentialBuckets(0.0001, 2, 16),
 		}),
+		fsync: prometheus.NewHistogram(prometheus.HistogramOpts{
+			Name: "ottla_log_fsync_seconds", Help: "Duration of one fsync of a file in a log directory.",
+			Buckets: prometheus.ExponentialBuckets(50e-6, 2.5, 16),
+		}),
+		total: gauge("disk_total_bytes", "Size of the log directory's file system."),
 		size: gauge("size_bytes",
 			"Size of the partitions in the log directory that have been loaded since the node started."),
 		logs: gauge("partitions", "Open partitions in the log directory."),
@@ -84,7 +91,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		stalled: gauge("disk_stalled_seconds",
 			"Age of a write or fsync that has been running for 5 seconds or more, otherwise 0."),
 	}
-	r.MustRegister(m.flush, m.quarantined, m)
+	r.MustRegister(m.flush, m.fsync, m.quarantined, m)
 	return m
 }
 
@@ -95,6 +102,7 @@ func (m *Metrics) Describe(c chan<- *prometheus.Desc) {
 	c <- m.files
 	c <- m.offline
 	c <- m.free
+	c <- m.total
 	c <- m.full
 	c <- m.ballast
 	c <- m.stalled
@@ -117,6 +125,7 @@ func (m *Metrics) Collect(c chan<- prometheus.Metric) {
 		c <- prometheus.MustNewConstMetric(m.logs, prometheus.GaugeValue, float64(logs), path)
 		c <- prometheus.MustNewConstMetric(m.offline, prometheus.GaugeValue, one(d.err() != nil), path)
 		c <- prometheus.MustNewConstMetric(m.free, prometheus.GaugeValue, float64(d.room.free.Load()), path)
+		c <- prometheus.MustNewConstMetric(m.total, prometheus.GaugeValue, float64(d.room.total.Load()), path)
 		c <- prometheus.MustNewConstMetric(m.full, prometheus.GaugeValue, one(d.room.refusal.Load() != nil), path)
 		if d.room.ballast != nil { // the directory could be read
 			c <- prometheus.MustNewConstMetric(m.ballast, prometheus.GaugeValue, float64(d.room.ballast.Size()), path)
@@ -144,7 +153,20 @@ func (d *directory) figures() (size int64, logs int) {
 	return size, len(d.logs)
 }
 
+// Appends is the counter of appends to all partitions.
+func (m *Metrics) Appends() prometheus.Metric { return m.appends }
+
+// Fsyncs is the histogram of the durations of fsync calls.
+func (m *Metrics) Fsyncs() prometheus.Metric { return m.fsync }
+
 // The methods below take a nil receiver.
+
+func (m *Metrics) syncObserver() vfs.SyncObserver {
+	if m == nil {
+		return nil
+	}
+	return m.fsync
+}
 
 func (m *Metrics) observe(s *Store) {
 	if m != nil {

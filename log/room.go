@@ -46,6 +46,7 @@ type room struct {
 	refusal atomic.Pointer[error] // what clients' appends get; nil: there is room
 	left    atomic.Int64          // bytes that clients may append until the next look
 	free    atomic.Int64          // bytes at the last look
+	total   atomic.Int64          // bytes of the file system at the last look
 	busy    atomic.Bool           // something was appended since the last look
 	wake    chan struct{}         // one token: it is the first since a rest
 	hurry   chan struct{}         // one token: nothing is left
@@ -157,26 +158,27 @@ func (r *room) look() {
 	}
 	r.failing = false
 	r.free.Store(space.Free)
+	r.total.Store(space.Total)
 	ballast := r.ballastSize(space)
 	// What was given up belongs to those who must not fail: clients get no part of it.
-	limit := r.freeMin(space) + r.ballast.GivenUp(ballast)
+	limit := r.freeMin(space.Total) + r.ballast.GivenUp(ballast)
 	r.decide(space.Free, limit)
 	if r.left.Store(math.MaxInt64); limit > 0 {
 		r.left.Store(max(0, space.Free-limit))
 	}
 	missing := ballast - r.ballast.Size()
-	if missing > 0 && space.Free-missing >= r.freeMin(space) {
+	if missing > 0 && space.Free-missing >= r.freeMin(space.Total) {
 		r.fill(ballast)
 	}
 }
 
-func (r *room) freeMin(s vfs.Space) int64 {
+func (r *room) freeMin(total int64) int64 {
 	if f := r.dir.store.options.Room.FreeMin; f != nil {
 		if n := f(); n >= 0 {
 			return n
 		}
 	}
-	return min(defaultFreeMin, s.Total/freeMinShare)
+	return DefaultFreeMin(total)
 }
 
 func (r *room) ballastSize(s vfs.Space) int64 {

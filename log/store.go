@@ -104,6 +104,7 @@ const (
 func OpenStore(o StoreOptions) (*Store, error) {
 	o.setDefaults()
 	watch := vfs.NewWatch(o.FS)
+	watch.Syncs = o.Metrics.syncObserver()
 	opener := &vfs.Opener{FS: watch}
 	reserve := vfs.NewReserve(opener, bulk)
 	s := &Store{

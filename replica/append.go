@@ -34,6 +34,7 @@ func (p *Partition) appendIn(epoch protocol.LeaderEpoch, records []byte, acks in
 		}
 		return p.failed(epoch, err)
 	}
+	p.countAppended(info)
 	p.appended(info)
 	if acks == acksAll || p.awaited() {
 		p.flush(o.Settles)

@@ -127,7 +127,7 @@ func moved(img *image.Image, was, is *image.Partition) bool {
 
 // open makes the replica known; its log touches nothing on disk before its first use. Nil if the store refuses it.
 func (m *Manager) open(t *image.Topic, partition int32, settings topicSettings) *Partition {
-	p := &Partition{manager: m, past: protocol.NoLeaderEpoch}
+	p := &Partition{hostedTopic: m.hosted(t), past: protocol.NoLeaderEpoch}
 	p.epoch.Store(int32(protocol.NoLeaderEpoch))
 	p.since.Store(int32(protocol.NoLeaderEpoch))
 	p.unclean.Store(int32(protocol.NoLeaderEpoch))
@@ -151,6 +151,7 @@ func (m *Manager) open(t *image.Topic, partition int32, settings topicSettings) 
 func (m *Manager) deleteTopic(t *image.Topic) {
 	ps := m.table.topic(t.ID)
 	m.mendings.forget(t)
+	m.topics.forget(t.ID)
 	m.table.set(t.ID, nil)
 	for _, p := range ps {
 		if p != nil {

@@ -67,6 +67,7 @@ type Manager struct {
 	places        places
 	moves         moves
 	mendings      mendings
+	topics        hostedTopics
 
 	wake   chan struct{} // one token: Step has something new
 	agenda agenda

@@ -31,3 +31,50 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	}
 	return m
 }
+
+func topicDesc(name, help string) *prometheus.Desc {
+	return prometheus.NewDesc(name, help, []string{"topic"}, nil)
+}
+
+var (
+	topicBytesIn = topicDesc("ottla_topic_bytes_in_total",
+		"Bytes of record batches appended to the topic's partitions that this broker leads.")
+	topicBytesOut = topicDesc("ottla_topic_bytes_out_total",
+		"Bytes of record batches sent to the topic's consumers, without replication.")
+	topicRecordsIn = topicDesc("ottla_topic_records_in_total",
+		"Records appended to the topic's partitions that this broker leads.")
+	topicRecordsOut = topicDesc("ottla_topic_records_out_total",
+		"Records sent to the topic's consumers, counted by their offsets.")
+	topicSize = topicDesc("ottla_topic_size_bytes",
+		"Size of the topic's replicas on this broker that have been loaded since the node started.")
+	topicsOmitted = prometheus.NewDesc("ottla_topic_omitted_series",
+		"Topics that are summed under the name (other) because of ottla.metrics.topic.max.series.", nil, nil)
+)
+
+// TopicCollector exports the traffic and the size of at most Limit topics, and the sum of the others.
+type TopicCollector struct {
+	Manager *Manager
+	Limit   func() int
+}
+
+// Describe implements prometheus.Collector.
+func (TopicCollector) Describe(descs chan<- *prometheus.Desc) {
+	for _, d := range []*prometheus.Desc{
+		topicBytesIn, topicBytesOut, topicRecordsIn, topicRecordsOut, topicSize, topicsOmitted,
+	} {
+		descs <- d
+	}
+}
+
+// Collect implements prometheus.Collector. Topic names are ASCII, so they are valid label values.
+func (c TopicCollector) Collect(metrics chan<- prometheus.Metric) {
+	series, omitted := c.Manager.topicSeries(c.Limit())
+	for _, s := range series {
+		metrics <- prometheus.MustNewConstMetric(topicBytesIn, prometheus.CounterValue, float64(s.BytesIn), s.name)
+		metrics <- prometheus.MustNewConstMetric(topicBytesOut, prometheus.CounterValue, float64(s.BytesOut), s.name)
+		metrics <- prometheus.MustNewConstMetric(topicRecordsIn, prometheus.CounterValue, float64(s.RecordsIn), s.name)
+		metrics <- prometheus.MustNewConstMetric(topicRecordsOut, prometheus.CounterValue, float64(s.RecordsOut), s.name)
+		metrics <- prometheus.MustNewConstMetric(topicSize, prometheus.GaugeValue, float64(s.size), s.name)
+	}
+	metrics <- prometheus.MustNewConstMetric(topicsOmitted, prometheus.GaugeValue, float64(omitted))
+}

@@ -19,7 +19,7 @@ import (
 // Partition is one replica on this broker. Its methods are for the leader: callers get a Partition from Manager.Leader and meet NOT_LEADER_OR_FOLLOWER if
 // leadership has gone since.
 type Partition struct {
-	manager *Manager
+	*hostedTopic
 	log     *log.Log
 	waiters purgatory.List
 	stable  atomic.Pointer[stable] // nil until it is needed

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+
+	nodereport "ottla/internal/report"
 )
 
 // baseVersion is the version of this source tree. A build appends the commit's date and hash.
@@ -79,6 +81,9 @@ func buildVersion() (version, commit string) {
 	}
 	return describeBuild(packagedVersion, parseStamp(gitStamp), parseStamp(archiveStamp), recorded)
 }
+
+// The nodes that this binary runs report its version.
+func init() { nodereport.Version, _ = buildVersion() }
 
 // versionLine is what --version prints after "ottla version".
 func versionLine() string {

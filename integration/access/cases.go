@@ -308,7 +308,10 @@ func clusterCases() []testCase {
 	administer, inspect := onCluster(alter), onCluster(describe)
 	logDirs := &kmsg.DescribeLogDirsRequest{}
 	logDirs.UnknownTags.Set(ottlaTag, nil)
+	report := &kmsg.DescribeClusterRequest{EndpointType: 1}
+	report.UnknownTags.Set(ottlaTag, []byte{1})
 	return []testCase{
+		send("for the node's report", report, inspect).showing("uptime_ms", inspect),
 		send("without an error code", logDirs).in(1, 2).showing(orders, inspect),
 		send("", logDirs, inspect).in(3, 0).showing(orders, inspect),
 		send("", &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{{Dir: "/" + absent,

@@ -80,6 +80,8 @@ func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
 				case d.Name == "min.insync.replicas" && layer == config.DynamicBroker: // refused
 				case d.Name == "ottla.metrics.lag.max.series":
 					// Read only by a scrape: see TestTheLagSeriesLimitAppliesWithoutARestart.
+				case d.Name == "ottla.metrics.topic.max.series":
+					// Read only by a scrape: see TestTopicMetricsCountClientsAndFollowTheLimit.
 				case d.Name == "ottla.finalize.after.ms", strings.HasPrefix(d.Name, "ottla.recovery."):
 					// Read only during an upgrade or after a recovery: see finalize_test.go and recover_live_test.go.
 				case d.Name == config.MaxACLs:

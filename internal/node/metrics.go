@@ -1,18 +1,22 @@
 package node
 
 import (
+	"math"
 	"net/http"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/collectors"
 	"github.com/prometheus/client_golang/prometheus/promhttp"
+	model "github.com/prometheus/client_model/go"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
 	"ottla/controller/quorum"
 	"ottla/group"
 	"ottla/group/runtime"
 	"ottla/group/txn"
+	"ottla/internal/report"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -126,4 +130,41 @@ func (c partitionCollector) Collect(to chan<- prometheus.Metric) {
 	}{{"leaderless", leaderless}, {"under_replicated", under}, {"reassigning", reassigning}} {
 		to <- prometheus.MustNewConstMetric(partitionStates, prometheus.GaugeValue, s.count, s.name)
 	}
+}
+
+// showTopics adds the traffic and the size of at most limit topics.
+func (m *metrics) showTopics(replicas *replica.Manager, limit func() int) {
+	m.registry.MustRegister(replica.TopicCollector{Manager: replicas, Limit: limit})
+}
+
+// The node's report reads these four, so the hot paths count nothing twice.
+
+func (m *metrics) appends() int64 { return int64(valueOf(m.log.Appends()).GetCounter().GetValue()) }
+
+func (m *metrics) connections() int {
+	return int(valueOf(m.server.Connections()).GetGauge().GetValue())
+}
+
+func (m *metrics) produceLatencies() report.Histogram {
+	return latencies(m.server.Latency(int16(kmsg.Produce)))
+}
+
+func (m *metrics) fsyncLatencies() report.Histogram { return latencies(m.log.Fsyncs()) }
+
+// valueOf returns the value of a metric, or no value if it is nil.
+func valueOf(metric prometheus.Metric) *model.Metric {
+	value := new(model.Metric)
+	if metric != nil {
+		_ = metric.Write(value) // counters, gauges and histograms return no error
+	}
+	return value
+}
+
+func latencies(histogram prometheus.Metric) (h report.Histogram) {
+	value, counted := valueOf(histogram).GetHistogram(), uint64(0)
+	for _, b := range value.GetBucket() {
+		h = h.Add(b.GetUpperBound(), int64(b.GetCumulativeCount()-counted))
+		counted = b.GetCumulativeCount()
+	}
+	return h.Add(math.Inf(1), int64(value.GetSampleCount()-counted))
 }

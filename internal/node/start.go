@@ -204,6 +204,7 @@ func (n *Node) openHandlers(context.Context) error {
 		}),
 	}
 	o.Nodes.Forwarder, o.Nodes.Joiner = peers, peers
+	o.Report = n.openReporter()
 	// Set by role, because an interface that holds a nil pointer is not nil.
 	if n.has(protocol.RoleBroker) {
 		partitions := leaders{n.replicas}

@@ -9,6 +9,9 @@ import (
 // A call on a file costs one look at the clock and allocates nothing.
 type Watch struct {
 	FS
+	// Syncs is told how long each fsync of a file has taken. It may be set before the first call.
+	Syncs SyncObserver
+
 	origin time.Time     // of the clock below
 	next   atomic.Uint64 // calls since the start, and places that were looked at in vain
 	calls  [watched]watchedCall
@@ -16,6 +19,9 @@ type Watch struct {
 	resting atomic.Bool // somebody is in Await
 	wake    chan struct{}
 }
+
+// SyncObserver collects the durations of fsync calls.
+type SyncObserver interface{ Observe(seconds float64) }
 
 // watched is how many calls at a time are known; those beyond are not, which can only be when as many are under way.
 const watched = 128
@@ -62,6 +68,13 @@ func (c *watchedCall) end() {
 	if c != nil {
 		c.began.Store(0)
 	}
+}
+
+func (w *Watch) endSync(c *watchedCall) {
+	if c != nil && w.Syncs != nil {
+		w.Syncs.Observe((time.Since(w.origin) - time.Duration(c.began.Load())).Seconds())
+	}
+	c.end()
 }
 
 // Longest is the call that has been under way for the longest time; false if there is none.
@@ -157,12 +170,12 @@ func (f *watchedFile) Truncate(size int64) error {
 }
 
 func (f *watchedFile) Sync() error {
-	defer f.watch.begin(&f.syncs).end()
+	defer f.watch.endSync(f.watch.begin(&f.syncs))
 	return f.File.Sync()
 }
 
 func (f *watchedFile) SyncData() error {
-	defer f.watch.begin(&f.syncs).end()
+	defer f.watch.endSync(f.watch.begin(&f.syncs))
 	return f.File.SyncData()
 }
 

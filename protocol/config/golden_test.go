@@ -30,6 +30,7 @@ var differences = map[string]string{
 	"broker ottla.recovery.second.clusters":                 "ours",
 	"broker ottla.drained":                                  "ours",
 	"broker ottla.metrics.lag.max.series":                   "ours",
+	"broker ottla.metrics.topic.max.series":                 "ours",
 	"broker ottla.jaas.file":                                "ours",
 	"broker ottla.scram.initial.users":                      "ours",
 	"broker ottla.ssl.key.location":                         "ours",

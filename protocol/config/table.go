@@ -76,7 +76,7 @@ func brokerTables() []*Definition {
 	for _, rows := range [][]row{
 		nodeRows, listenerRows, logRows, cleanerRows, replicationRows, quorumRows, groupRows, newGroupRows, shareRows, transactionRows,
 		securityRows, saslRows, remoteRows, operationRows, throttleRows, ottlaRows,
-		rebuildRows, recoveryRows,
+		metricsRows, rebuildRows, recoveryRows,
 		aclRows,
 	} {
 		for _, r := range rows {

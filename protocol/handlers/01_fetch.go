@@ -478,6 +478,7 @@ func (f *fetchCall) withhold(throttleMs int32) {
 func (f *fetchCall) partition(w wire.FetchWriter, b []byte, r *fetchRead) []byte {
 	b, _ = w.Partition(b, &r.result)
 	if r.from.Source != nil {
+		f.countFetched(r)
 		f.c.Reply.SetBuf(b)
 		at, end := r.from.Position, r.from.Position+int64(r.from.Size)
 		for _, span := range r.omitted {

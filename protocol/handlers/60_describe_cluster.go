@@ -10,6 +10,7 @@ package handlers
 // A controller listener describes the controllers, to those who may Alter the cluster (else CLUSTER_AUTHORIZATION_FAILED), and the one that leads the quorum.
 //
 // Differs from Apache Kafka: the controller that a broker names is the node that leads the metadata quorum if that is a broker too, where Kafka names any live broker.
+// A request with protocol.ReportTag gets the node's report instead (report.go).
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,6 +24,9 @@ const brokerEndpoints, controllerEndpoints = 1, 2
 func describeCluster(r *request, req *kmsg.DescribeClusterRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ClusterAuthorizedOperations = operationsNotAsked
+	if r.tellReport(req, resp) {
+		return resp
+	}
 	if err := r.checkEndpointType(req.EndpointType); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
 		return resp

@@ -170,6 +170,8 @@ type Options struct {
 	Sessions  *session.Cache
 	// Telemetry keeps the metrics that clients push; nil: their keys are not served.
 	Telemetry *telemetry.Manager
+	// Report returns the value of protocol.ReportTag in a response; nil: the tagged field is ignored.
+	Report func(history bool) ([]byte, error)
 	// Quotas remembers what clients have used; nil: one as Kafka's defaults say.
 	Quotas *quota.Keeper
 	// Settings are this broker's own configs as they are in force now, without a topic's override; never older than Controller.Image.

@@ -172,3 +172,14 @@ func (m *Metrics) throttle() {
 		m.throttled.Inc()
 	}
 }
+
+// Connections is the gauge of open connections.
+func (m *Metrics) Connections() prometheus.Metric { return m.open }
+
+// Latency is the histogram of the durations of one of Kafka's APIs, or nil before its first request.
+func (m *Metrics) Latency(key int16) prometheus.Metric {
+	if k := m.keys[key].Load(); k != nil {
+		return k.latency.(prometheus.Metric)
+	}
+	return nil
+}

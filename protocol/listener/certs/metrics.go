@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"sync"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -10,6 +11,7 @@ import (
 type Metrics struct {
 	expiry   *prometheus.GaugeVec
 	failures *prometheus.CounterVec
+	expiries sync.Map // of time.Time, by listener
 }
 
 // NewMetrics registers the metrics. Call it once per node.
@@ -35,7 +37,19 @@ func (m *Metrics) loaded(listener string, expires time.Time) {
 	m.failures.WithLabelValues(listener) // starts the series at 0, so that an alert sees the first failure
 	if !expires.IsZero() {
 		m.expiry.WithLabelValues(listener).Set(float64(expires.Unix()))
+		m.expiries.Store(listener, expires)
 	}
+}
+
+// Expiries returns when the certificate of each listener expires.
+func (m *Metrics) Expiries() map[string]time.Time {
+	all := map[string]time.Time{}
+	if m != nil {
+		for listener, expires := range m.expiries.Range {
+			all[listener.(string)] = expires.(time.Time)
+		}
+	}
+	return all
 }
 
 func (m *Metrics) reloadFailed(listener string) {

@@ -1,0 +1,172 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"ottla/group"
+	"ottla/internal/limits"
+	"ottla/internal/report"
+	"ottla/log"
+	"ottla/protocol"
+	"ottla/replica"
+)
+
+// reporter samples the node's counters, and makes its report for admin.ReadReports.
+type reporter struct {
+	id       protocol.BrokerID
+	roles    protocol.Roles
+	started  time.Time
+	budgets  limits.Budgets
+	metrics  *metrics
+	store    *log.Store
+	replicas *replica.Manager // nil on a controller-only node, and so is lag
+	lag      *lagSampler
+
+	mu      sync.Mutex // held from reading the counters until the ring has them, so that no sample is negative
+	ring    report.Ring
+	lastLag int64
+}
+
+// openReporter starts sampling, and returns handlers.Options.Report.
+func (n *Node) openReporter() func(history bool) ([]byte, error) {
+	r := &reporter{
+		id: n.id, roles: n.roles, started: time.Now(), budgets: n.budgets, metrics: n.metrics, store: n.store,
+		replicas: n.replicas,
+	}
+	if n.has(protocol.RoleBroker) {
+		configs, images, logs := n.configs, n.metadata, n.metrics
+		n.metrics.showTopics(n.replicas, func() int {
+			return int(configs.values().Int("ottla.metrics.topic.max.series"))
+		})
+		r.lastLag = report.UnknownLag
+		r.lag = &lagSampler{measure: n.groups.TotalLag, changes: func() int64 {
+			return logs.appends() + int64(images.Image().Offset())
+		}}
+	}
+	n.run("history", r.run)
+	return r.encode
+}
+
+func (r *reporter) run(ctx context.Context) error {
+	ticker := time.NewTicker(report.Step)
+	defer ticker.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-ticker.C:
+		}
+		var lag int64
+		if r.lag != nil {
+			lag = r.lag.sample(ctx)
+		}
+		r.mu.Lock()
+		r.lastLag = lag
+		r.ring.Record(r.totals())
+		r.mu.Unlock()
+	}
+}
+
+// totals reads the counters. The caller holds mu.
+func (r *reporter) totals() report.Totals {
+	t := report.Totals{
+		Uptime: time.Since(r.started), Produce: r.metrics.produceLatencies(), Fsync: r.metrics.fsyncLatencies(),
+		Lag: r.lastLag,
+	}
+	if r.replicas != nil {
+		t.Traffic = report.Traffic(r.replicas.ClientTraffic())
+	}
+	return t
+}
+
+func (r *reporter) encode(history bool) ([]byte, error) {
+	n := report.Node{
+		ID: int32(r.id), Roles: r.roles.String(), Version: report.Version,
+		Descriptors: report.Descriptors{
+			Limit: r.budgets.Descriptors.Limit, Open: limits.OpenDescriptors(),
+			Connections: r.metrics.connections(), MaxConnections: r.budgets.Descriptors.Connections,
+		},
+		Memory: report.Memory{ResidentBytes: limits.ResidentBytes(), LimitBytes: r.budgets.Memory.Limit},
+		Disks:  r.disks(), Certificates: r.certificates(),
+	}
+	r.mu.Lock()
+	now := r.totals()
+	samples := r.ring.Samples(now)
+	r.mu.Unlock()
+	n.Clock, n.UptimeMs, n.Fsync = time.Now().UTC(), now.Uptime.Milliseconds(), report.FsyncLatency(samples)
+	if history {
+		n.Samples = samples
+	}
+	return json.Marshal(n)
+}
+
+func (r *reporter) disks() (disks []report.Disk) {
+	for _, u := range r.store.Usage() {
+		d := report.Disk{
+			Path: absolute(u.Path), TotalBytes: u.Total, FreeBytes: u.Free, MinFreeBytes: u.FreeMin, Full: u.Full,
+			StalledMs: u.Stalled.Milliseconds(),
+		}
+		if u.Err != nil {
+			d.Offline = u.Err.Error()
+		}
+		disks = append(disks, d)
+	}
+	return disks
+}
+
+func (r *reporter) certificates() (all []report.Certificate) {
+	expiries := r.metrics.certs.Expiries()
+	for _, listener := range slices.Sorted(maps.Keys(expiries)) {
+		all = append(all, report.Certificate{Listener: listener, Expires: expiries[listener].UTC()})
+	}
+	return all
+}
+
+const (
+	// offsetsPerStep is how many committed offsets may be measured for each sample, on average.
+	offsetsPerStep = 2000
+	// idleLagFactor stretches the interval while nothing seems to happen.
+	idleLagFactor = 6
+	// maxLagSteps is the longest interval between measurements: five minutes.
+	maxLagSteps = 30
+)
+
+// lagSampler decides when the consumer lag is worth measuring again, because that takes time in
+// proportion to the committed offsets, and requests to other brokers.
+type lagSampler struct {
+	measure func(context.Context) group.LagTotal
+	// changes grows with every append on this broker, commits included, and every metadata change.
+	changes func() int64
+
+	last        group.LagTotal
+	steady      bool  // the last two measurements agreed, and nothing had changed between them
+	seenChanges int64 // before the last measurement
+	age         int   // steps since then
+}
+
+// sample is called once every report.Step, and returns the latest lag in records.
+func (s *lagSampler) sample(ctx context.Context) int64 {
+	s.age++
+	changes := s.changes()
+	interval := 1 + s.last.Offsets/offsetsPerStep
+	if s.steady && changes == s.seenChanges {
+		if !s.last.Remote && s.last.Records != group.Unknown {
+			return s.last.Records // only this broker could have changed it
+		}
+		interval *= idleLagFactor
+	}
+	if s.age >= min(interval, maxLagSteps) {
+		measured := s.measure(ctx)
+		s.steady = measured == s.last && changes == s.seenChanges
+		s.last, s.seenChanges, s.age = measured, changes, 0
+	}
+	if s.last.Records == group.Unknown {
+		return report.UnknownLag
+	}
+	return s.last.Records
+}

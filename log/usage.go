@@ -1,0 +1,33 @@
+package log
+
+import "time"
+
+// LoadedSize is Size without loading the log: 0 until it has been used or checked for retention.
+func (l *Log) LoadedSize() int64 { return l.size() }
+
+// DiskUsage is the state of a log directory's file system at the store's last look, which is at most
+// ten seconds old while the disk responds.
+type DiskUsage struct {
+	Path        string
+	Total, Free int64 // bytes; both 0 if unknown
+	FreeMin     int64 // RoomOptions.FreeMin as it applies to this file system
+	Full        bool  // appends of clients are refused
+	Stalled     time.Duration
+	Err         error // why the directory is offline
+}
+
+// Usage describes every log directory from memory, so it returns even if a disk hangs.
+func (s *Store) Usage() []DiskUsage {
+	all := make([]DiskUsage, len(s.dirs))
+	for i, d := range s.dirs {
+		total := d.room.total.Load()
+		all[i] = DiskUsage{
+			Path: d.path, Total: total, Free: d.room.free.Load(), FreeMin: d.room.freeMin(total),
+			Full: d.room.refusal.Load() != nil, Stalled: d.stallIn(), Err: d.err(),
+		}
+	}
+	return all
+}
+
+// DefaultFreeMin is the free space that a store keeps by default on a file system of total bytes.
+func DefaultFreeMin(total int64) int64 { return min(defaultFreeMin, total/freeMinShare) }
