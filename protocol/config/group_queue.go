@@ -20,12 +20,12 @@ var queueRows = []groupRow{
 		"Delays the records that have the header ottla.deliver.at or ottla.delay.ms."),
 	extension("ottla.share.delay.ms", Long, "0", atLeast(0),
 		"Delay of a record that has no delay of its own, from its timestamp. Milliseconds."),
-	extension("ottla.share.delay.max.ms", Long, maxInt64, atLeast(0),
-		"Longest delay, from the record's timestamp; a longer one is shortened to this. Milliseconds."),
+	extension("ottla.share.delay.max.ms", Long, "0", atLeast(0),
+		"Longest delay, from the record's timestamp; a longer one is shortened to this. 0 is no limit. Milliseconds."),
 	extension("ottla.share.ttl.enable", Boolean, "false", nil,
 		"Expires the records that have the header ottla.ttl.ms."),
 	extension("ottla.share.ttl.ms", Long, "0", atLeast(0),
-		"Time to live of every record, from its timestamp; a header can shorten it. 0 is no limit. Milliseconds."),
+		"Time to live of a record that has none of its own, from its timestamp. 0 is no limit. Milliseconds."),
 	extension("ottla.share.ttl.action", String, "dead-letter", oneOf("dead-letter", "drop"),
 		"What happens to an expired record. A group without a dead-letter topic drops it."),
 	extension("share.release.backoff.mode", String, "off", oneOf("off", "fixed", "exponential"),
@@ -33,7 +33,7 @@ var queueRows = []groupRow{
 	extension("share.release.backoff.ms", Long, "1000", atLeast(0),
 		"Wait before the second delivery of a record. Milliseconds."),
 	extension("share.release.backoff.max.ms", Long, "60000", atLeast(0),
-		"Longest exponential backoff. Milliseconds."),
+		"Longest exponential backoff; 0 is no limit. Milliseconds."),
 	extension("ottla.share.priority.enable", Boolean, "false", nil,
 		"Delivers records by their header ottla.priority, from 9 down to 0. A record without it has 0."),
 	extension("ottla.share.priority.aging.ms", Long, "0", atLeast(0),
@@ -61,7 +61,7 @@ func headerFilter(value string) error {
 func (v Values) checkQueueLimits() error {
 	for _, prefix := range []string{"ottla.share.delay", "share.release.backoff"} {
 		value, limit := prefix+".ms", prefix+".max.ms"
-		if v.IsSet(value) && v.IsSet(limit) && v.Int(value) > v.Int(limit) {
+		if v.IsSet(value) && v.IsSet(limit) && v.Int(limit) > 0 && v.Int(value) > v.Int(limit) {
 			return wholeError(fmt.Sprintf("%s (%d) must not be greater than %s (%d)",
 				value, v.Int(value), limit, v.Int(limit)))
 		}

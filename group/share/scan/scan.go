@@ -1,0 +1,165 @@
+// Package scan turns a share group's configs and record batches into the input of its queue.Machine,
+// and takes single records out of a batch for delivery.
+//
+// It is pure. Its functions take one whole batch from the log, do not check the CRC, and decompress at
+// most maxDecompressed bytes. Batches that decompress to more than 1 MiB take turns (see batch.Visit),
+// so callers must not hold a lock.
+package scan
+
+import (
+	"fmt"
+	"hash/maphash"
+	"math"
+
+	"ottla/group/share/queue"
+	"ottla/log/batch"
+	"ottla/protocol"
+	"ottla/protocol/filter"
+	"ottla/protocol/queueheader"
+)
+
+// keySeed is secret, so that a producer cannot choose a key that waits behind another one.
+var keySeed = maphash.MakeSeed()
+
+// KeyHash returns queue.Entry.Key for a key. It is stable while the process runs.
+func KeyHash(key []byte) uint64 { return maphash.Bytes(keySeed, key) }
+
+// Scanner extracts entries under one group's settings. It is safe for concurrent use.
+type Scanner struct {
+	settings queue.Settings
+	filter   *filter.Filter // nil if the group has none
+}
+
+// New returns a scanner. It fails only for a filter that did not come from Settings.
+func New(settings queue.Settings) (*Scanner, error) {
+	s := &Scanner{settings: settings}
+	if settings.Filter != "" {
+		var err error
+		if s.filter, err = filter.Parse(settings.Filter); err != nil {
+			return nil, fmt.Errorf("ottla.share.filter: %w", err)
+		}
+	}
+	return s, nil
+}
+
+// Entries appends an entry for each record of the batch at the start of b, and none for a control
+// batch. The caller leaves out aborted batches. After an error, dst is as it was.
+func (s *Scanner) Entries(dst []queue.Entry, b []byte, maxDecompressed int) ([]queue.Entry, error) {
+	return s.EntriesIn(dst, b, maxDecompressed, 0, math.MaxInt64, math.MaxInt)
+}
+
+// EntriesIn is Entries for the first limit records with from <= offset < to. A compressed batch can
+// hold millions of records, and limit bounds the memory for them. If it appends limit entries, the
+// scan has reached the offset after the last of them, and not the end of the batch.
+func (s *Scanner) EntriesIn(dst []queue.Entry, b []byte, maxDecompressed int, from, to protocol.Offset,
+	limit int) ([]queue.Entry, error) {
+	var h batch.Header
+	if err := batch.ParseHeader(b, &h); err != nil || h.Attributes.Control() {
+		return dst, err
+	}
+	var values [][]byte
+	if s.filter != nil {
+		values = make([][]byte, s.filter.Slots())
+	}
+	out := dst
+	err := batch.Visit(b, maxDecompressed, func(r *batch.Record) bool {
+		if r.Offset >= to || len(out)-len(dst) >= limit {
+			return false
+		}
+		if r.Offset >= from {
+			out = append(out, s.entry(r, values))
+		}
+		return true
+	})
+	if err != nil {
+		return dst, err
+	}
+	return out, nil
+}
+
+// recordOverhead is about what a record's lengths and deltas take.
+const recordOverhead = 10
+
+// timing holds the values of a record's queue headers; nil is absent. Of several headers with one
+// name the last counts, as in Kafka's Headers.lastHeader.
+type timing struct{ deliverAt, delay, ttl, priority []byte }
+
+// entry uses values as scratch space for the filter.
+func (s *Scanner) entry(r *batch.Record, values [][]byte) queue.Entry {
+	e := queue.Entry{Offset: r.Offset, TimestampMs: r.Timestamp}
+	if r.Key != nil && s.settings.KeyOrder {
+		e.Key, e.Flags = KeyHash(r.Key), queue.HasKey
+	}
+	var t timing
+	size := recordOverhead + len(r.Key) + len(r.Value)
+	clear(values)
+	for name, value := range r.Headers.All() {
+		size += 2 + len(name) + len(value)
+		switch string(name) {
+		case queueheader.DeliverAt:
+			t.deliverAt = value
+		case queueheader.Delay:
+			t.delay = value
+		case queueheader.TTL:
+			t.ttl = value
+		case queueheader.Priority:
+			t.priority = value
+		}
+		if s.filter != nil {
+			if slot, ok := s.filter.Slot(name); ok {
+				values[slot] = value
+			}
+		}
+	}
+	e.Size = int32(min(size, math.MaxInt32))
+	if s.filter != nil && !s.filter.Match(values) {
+		e.Flags |= queue.Filtered
+	}
+	s.schedule(&e, &t)
+	return e
+}
+
+// schedule applies the headers of the features that are on.
+func (s *Scanner) schedule(e *queue.Entry, t *timing) {
+	// A duration must fit behind the timestamp, and means nothing in a record that has none.
+	longest := int64(-1)
+	if e.TimestampMs >= 0 {
+		longest = queue.Never - 1 - e.TimestampMs
+	}
+	if s.settings.DelayHeaders {
+		if delay, ok := number(e, t.delay, longest); ok {
+			e.DeliverAtMs, e.Flags = e.TimestampMs+delay, e.Flags|queue.HasDeliverAt
+		}
+		if at, ok := number(e, t.deliverAt, queue.Never-1); ok {
+			e.DeliverAtMs, e.Flags = at, e.Flags|queue.HasDeliverAt
+		}
+	}
+	if s.settings.TTLHeaders {
+		if ttl, ok := number(e, t.ttl, longest); ok {
+			e.TTLMs, e.Flags = ttl, e.Flags|queue.HasTTL
+		}
+	}
+	if s.settings.Priority {
+		priority, _ := number(e, t.priority, queueheader.MaxPriority)
+		e.Priority = uint8(priority)
+	}
+}
+
+// number reads a header value of decimal digits that is at most limit. Any other value counts as
+// absent, and marks e as malformed.
+func number(e *queue.Entry, value []byte, limit int64) (n int64, ok bool) {
+	if value == nil {
+		return 0, false
+	}
+	ok = len(value) > 0
+	for i := 0; ok && i < len(value); i++ {
+		digit := int64(value[i] - '0')
+		ok = digit <= min(9, limit) && n <= (limit-digit)/10
+		n = n*10 + digit
+	}
+	if !ok {
+		e.Flags |= queue.Malformed
+		return 0, false
+	}
+	return n, true
+}

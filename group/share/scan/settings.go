@@ -1,0 +1,48 @@
+package scan
+
+import (
+	"ottla/group/share/queue"
+	"ottla/protocol/config"
+)
+
+var backoffModes = map[string]queue.BackoffMode{
+	"off": queue.BackoffOff, "fixed": queue.BackoffFixed, "exponential": queue.BackoffExponential,
+}
+
+// Settings reads a share group's settings; v.Override holds the group's configs. The caller clears
+// DeadLetters if share.version does not allow them. Settings parses the filter to check it, so call it
+// when the configs change, not for each fetch.
+func Settings(v config.Values) queue.Settings {
+	s := queue.Settings{
+		LockDurationMs: v.Int("share.record.lock.duration.ms"),
+		DeliveryLimit:  int16(v.Int("share.delivery.count.limit")),
+		MaxLocks:       int(v.Int("share.partition.max.record.locks")),
+		Renew:          v.Bool("share.renew.acknowledge.enable"),
+		ReadCommitted:  v.String("share.isolation.level") == "read_committed",
+		DeadLetters:    v.String("errors.deadletterqueue.topic.name") != "",
+
+		DelayHeaders: v.Bool("ottla.share.delay.enable"),
+		DelayMs:      v.Int("ottla.share.delay.ms"),
+		DelayMaxMs:   v.Int("ottla.share.delay.max.ms"),
+
+		TTLHeaders:  v.Bool("ottla.share.ttl.enable"),
+		TTLMs:       v.Int("ottla.share.ttl.ms"),
+		DropExpired: v.String("ottla.share.ttl.action") == "drop",
+
+		Backoff:      backoffModes[v.String("share.release.backoff.mode")],
+		BackoffMs:    v.Int("share.release.backoff.ms"),
+		BackoffMaxMs: v.Int("share.release.backoff.max.ms"),
+
+		Priority: v.Bool("ottla.share.priority.enable"),
+		AgingMs:  v.Int("ottla.share.priority.aging.ms"),
+
+		KeyOrder:       v.String("ottla.share.order") == "key",
+		BlockOnFailure: v.String("ottla.share.order.on.failure") == "block",
+
+		Filter: v.String("ottla.share.filter"),
+	}
+	if s.BackoffMaxMs > 0 { // the default maximum must not shorten a backoff that the group sets
+		s.BackoffMaxMs = max(s.BackoffMaxMs, s.BackoffMs)
+	}
+	return s
+}

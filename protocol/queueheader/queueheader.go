@@ -1,0 +1,32 @@
+// Package queueheader names the record headers that producers, the broker and the tools of queues
+// agree on. Numbers in their values are decimal text.
+package queueheader
+
+// Headers that a producer sets.
+const (
+	DeliverAt = "ottla.deliver.at" // Unix milliseconds
+	Delay     = "ottla.delay.ms"   // from the record's timestamp
+	TTL       = "ottla.ttl.ms"     // from the record's timestamp
+	Priority  = "ottla.priority"   // 0 to MaxPriority
+)
+
+// MaxPriority is the priority that is delivered first.
+const MaxPriority = 9
+
+// Headers of a dead letter (KIP-1191). All start with DeadLetterPrefix.
+const (
+	DeadLetterPrefix        = "__dlq.errors."
+	DeadLetterTopic         = DeadLetterPrefix + "topic"
+	DeadLetterPartition     = DeadLetterPrefix + "partition"
+	DeadLetterOffset        = DeadLetterPrefix + "offset"
+	DeadLetterGroup         = DeadLetterPrefix + "group"
+	DeadLetterDeliveryCount = DeadLetterPrefix + "delivery.count"
+	DeadLetterMessage       = DeadLetterPrefix + "message"
+)
+
+// RedriveGroup marks a record that was sent back from a dead-letter topic. Its value is the group.
+const RedriveGroup = "ottla.redrive.group"
+
+// IsTiming reports whether a header delays or expires its record. A copy of the record, which gets a
+// new timestamp, leaves such a header out.
+func IsTiming(name string) bool { return name == DeliverAt || name == Delay || name == TTL }
