@@ -1,0 +1,313 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+const (
+	offsetResetConfig      = "share.auto.offset.reset"
+	deadLetterTopicConfig  = "errors.deadletterqueue.topic.name"
+	deadLetterCopyConfig   = "errors.deadletterqueue.copy.record.enable"
+	deadLetterEnableConfig = "errors.deadletterqueue.group.enable" // of a topic
+	deadLetterPrefixConfig = "errors.deadletterqueue.topic.name.prefix"
+)
+
+// QueueSpec is a queue to create.
+type QueueSpec struct {
+	Name  string // of the share group
+	Topic string // empty means Name
+	// Partitions and ReplicationFactor apply to new topics. 0 or less means the cluster's default.
+	Partitions        int32
+	ReplicationFactor int16
+	// DeadLetterTopic defaults to the group's present one, or to the cluster's prefix followed by Name.
+	DeadLetterTopic string
+	NoDeadLetters   bool
+	Configs         map[string]string // of the group
+}
+
+// CreatedQueue is what CreateQueue has set up.
+type CreatedQueue struct {
+	Name            string            `json:"name"`
+	Topic           string            `json:"topic"`
+	DeadLetterTopic string            `json:"dead_letter_topic,omitempty"`
+	NewTopics       []string          `json:"new_topics"` // the others existed
+	Configs         map[string]string `json:"configs"`
+}
+
+// CreateQueue creates the topic, the dead-letter topic and the share group, as far as they do not
+// exist, and sets the group's configs. A new queue starts at the earliest offset, and its dead letters
+// hold whole records. A queue that exists keeps its position and the configs that spec does not name.
+func CreateQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQueue, error) {
+	created, err := planQueue(ctx, cl, spec)
+	if err != nil {
+		return nil, err
+	}
+	configs := map[string]*string{}
+	for name, value := range created.Configs {
+		configs[name] = &value
+	}
+	if spec.NoDeadLetters {
+		configs[deadLetterTopicConfig] = nil
+	}
+	// A bad setting must leave nothing behind, and the group must not name a topic before it exists.
+	if err := alterGroupConfigs(ctx, cl, spec.Name, configs, true); err != nil {
+		return nil, err
+	}
+	if err := created.ensureTopic(ctx, cl, created.Topic, spec.Partitions, spec.ReplicationFactor, nil); err != nil {
+		return nil, err
+	}
+	if topic := created.DeadLetterTopic; topic != "" {
+		enable := map[string]*string{deadLetterEnableConfig: new("true")}
+		if err := created.ensureTopic(ctx, cl, topic, 1, spec.ReplicationFactor, enable); err != nil {
+			return nil, err
+		}
+	}
+	if err := SetGroupConfigs(ctx, cl, spec.Name, configs); err != nil {
+		return nil, err
+	}
+	return created, created.ensureGroup(ctx, cl)
+}
+
+// planQueue chooses the topics and configs, and refuses a queue that could not work.
+func planQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQueue, error) {
+	refuse := func(format string, args ...any) (*CreatedQueue, error) {
+		return nil, fmt.Errorf("cannot create queue %s: %s", spec.Name, fmt.Sprintf(format, args...))
+	}
+	if strings.HasPrefix(spec.Name, redrivePrefix) {
+		return refuse("names that start with %s are reserved", redrivePrefix)
+	}
+	groups, err := ListGroups(ctx, cl, nil, nil)
+	if err != nil {
+		return nil, err
+	}
+	for _, g := range groups {
+		if g.Group == spec.Name && g.Type != "share" {
+			return refuse("a %s group has this name; choose another, and name the topic separately", g.Type)
+		}
+	}
+	existing := &Queue{Name: spec.Name}
+	if err := existing.readConfigs(ctx, cl); err != nil {
+		return nil, err
+	}
+	c := &CreatedQueue{Name: spec.Name, Topic: cmp.Or(spec.Topic, spec.Name), NewTopics: []string{},
+		Configs: map[string]string{offsetResetConfig: "earliest"}}
+	if !spec.NoDeadLetters {
+		c.Configs[deadLetterCopyConfig] = "true"
+	}
+	maps.Copy(c.Configs, existing.Configs)
+	maps.Copy(c.Configs, spec.Configs)
+	if spec.NoDeadLetters {
+		delete(c.Configs, deadLetterTopicConfig)
+		return c, nil
+	}
+	prefix, known := deadLetterPrefix(ctx, cl)
+	c.DeadLetterTopic = cmp.Or(spec.DeadLetterTopic, c.Configs[deadLetterTopicConfig], cmp.Or(prefix, "dlq.")+spec.Name)
+	c.Configs[deadLetterTopicConfig] = c.DeadLetterTopic
+	switch {
+	case c.DeadLetterTopic == c.Topic:
+		return refuse("the dead-letter topic must not be the queue's own topic")
+	case known && !strings.HasPrefix(c.DeadLetterTopic, prefix):
+		return refuse("the name of a dead-letter topic must start with %q (%s)", prefix, deadLetterPrefixConfig)
+	}
+	return c, nil
+}
+
+// deadLetterPrefix reads the prefix from a broker. It is not known to a caller who may create queues
+// but not describe the cluster's configs.
+func deadLetterPrefix(ctx context.Context, cl *kgo.Client) (prefix string, known bool) {
+	brokers, err := kadm.NewClient(cl).ListBrokers(ctx)
+	if err != nil || len(brokers) == 0 {
+		return "", false
+	}
+	_, all, err := readConfigs(ctx, cl, kmsg.ConfigResourceTypeBroker, strconv.Itoa(int(brokers[0].NodeID)))
+	prefix, known = all[deadLetterPrefixConfig]
+	return prefix, known && err == nil
+}
+
+// ensureTopic creates a topic, or gives the configs to the one that exists.
+func (c *CreatedQueue) ensureTopic(ctx context.Context, cl *kgo.Client, topic string, partitions int32, factor int16,
+	configs map[string]*string) error {
+	existing, err := topicLeaders(ctx, cl, topic)
+	if err != nil {
+		return err
+	}
+	if len(existing) == 0 {
+		resp, err := kadm.NewClient(cl).CreateTopic(ctx, cmp.Or(max(partitions, 0), -1), cmp.Or(max(factor, 0), -1),
+			configs, topic)
+		if err == nil {
+			c.NewTopics = append(c.NewTopics, topic)
+		}
+		if !errors.Is(err, kerr.TopicAlreadyExists) {
+			return Cannot("create topic "+topic, err, resp.ErrMessage)
+		}
+	}
+	if len(configs) == 0 {
+		return nil
+	}
+	return Cannot("configure topic "+topic, alterConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic, configs, false), "")
+}
+
+// ensureGroup gives the group its first offsets, so that it is listed and counts records before a
+// consumer joins. A group that has members or offsets is left alone.
+func (c *CreatedQueue) ensureGroup(ctx context.Context, cl *kgo.Client) error {
+	offsets, err := shareOffsets(ctx, cl, c.Name)
+	if err != nil || len(offsets[c.Topic]) > 0 {
+		return err
+	}
+	adm := kadm.NewClient(cl)
+	list := map[string]func(context.Context, ...string) (kadm.ListedOffsets, error){
+		"earliest": adm.ListStartOffsets, "latest": adm.ListEndOffsets,
+	}[c.Configs[offsetResetConfig]]
+	if list == nil { // by_duration counts from the first fetch
+		return nil
+	}
+	starts, err := retrying(ctx, func() (kadm.ListedOffsets, error) {
+		listed, err := list(ctx, c.Topic)
+		if err = cmp.Or(err, listed.Error()); kerr.IsRetriable(err) {
+			cl.PurgeTopicsFromClient(c.Topic) // the client may have cached that it does not exist
+		}
+		return listed, err
+	})
+	if err != nil {
+		return Cannot("list the offsets of topic "+c.Topic, err, "")
+	}
+	if err := setShareOffsets(ctx, cl, c.Name, starts.Offsets()); !errors.Is(err, kerr.NonEmptyGroup) {
+		return err
+	}
+	return nil
+}
+
+// DeleteQueue deletes a share group without members, its configs and the position of its redrive. The
+// topics stay.
+func DeleteQueue(ctx context.Context, cl *kgo.Client, name string) error {
+	q, err := describeShareGroup(ctx, cl, name)
+	if err != nil {
+		return err
+	}
+	if err := q.readConfigs(ctx, cl); err != nil {
+		return err
+	}
+	for _, group := range []string{name, redrivePrefix + name} {
+		deleted, err := kadm.NewClient(cl).DeleteGroup(ctx, group)
+		if err = cmp.Or(err, deleted.Err); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			return Cannot("delete share group "+group, err, "")
+		}
+	}
+	unset := map[string]*string{}
+	for config := range q.Configs {
+		unset[config] = nil
+	}
+	return SetGroupConfigs(ctx, cl, name, unset)
+}
+
+// SetGroupConfigs sets configs of a group, and deletes those whose value is nil.
+func SetGroupConfigs(ctx context.Context, cl *kgo.Client, group string, configs map[string]*string) error {
+	return alterGroupConfigs(ctx, cl, group, configs, false)
+}
+
+func alterGroupConfigs(ctx context.Context, cl *kgo.Client, group string, configs map[string]*string, dry bool) error {
+	return Cannot("configure group "+group, alterConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, group, configs, dry), "")
+}
+
+func alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType, name string,
+	configs map[string]*string, validateOnly bool) error {
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kind, ResourceName: name}
+	for _, config := range slices.Sorted(maps.Keys(configs)) {
+		change := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: config, Value: configs[config]}
+		if change.Value == nil {
+			change.Op = kmsg.IncrementalAlterConfigOpDelete
+		}
+		resource.Configs = append(resource.Configs, change)
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources, req.ValidateOnly = append(req.Resources, resource), validateOnly
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return err
+	}
+	if len(resp.Resources) != 1 {
+		return errors.New("the broker's response does not name the resource")
+	}
+	return configError(resp.Resources[0].ErrorCode, resp.Resources[0].ErrorMessage)
+}
+
+// configError keeps the broker's message where it names the invalid setting.
+func configError(code int16, message *string) error {
+	if (code == kerr.InvalidConfig.Code || code == kerr.InvalidRequest.Code) && message != nil {
+		return &BrokerError{kerr.TypedErrorForCode(code), *message}
+	}
+	return kerr.ErrorForCode(code)
+}
+
+// readConfigs fills in the queue's configs and its dead-letter topic.
+func (q *Queue) readConfigs(ctx context.Context, cl *kgo.Client) (err error) {
+	q.Configs, q.effective, err = readConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, q.Name)
+	q.DeadLetterTopic = q.Configs[deadLetterTopicConfig]
+	return Cannot("read the configs of group "+q.Name, err, "")
+}
+
+// readConfigs returns the configs that a group sets, and all configs of a resource.
+func readConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType,
+	name string) (set, all map[string]string, err error) {
+	set, all = map[string]string{}, map[string]string{}
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return set, all, err
+	}
+	for _, r := range resp.Resources {
+		err = cmp.Or(err, configError(r.ErrorCode, r.ErrorMessage))
+		for _, c := range r.Configs {
+			if c.Value == nil {
+				continue
+			}
+			if all[c.Name] = *c.Value; c.Source == kmsg.ConfigSourceGroupConfig {
+				set[c.Name] = *c.Value
+			}
+		}
+	}
+	return set, all, err
+}
+
+// EnabledForTopic returns those of some boolean group configs that are true for at least one share
+// group of a topic. known is false if the topic has no share group, or the cluster has more than a few.
+func EnabledForTopic(ctx context.Context, cl *kgo.Client, topic string,
+	configs []string) (enabled []string, known bool, err error) {
+	const few = 20
+	groups, err := ListQueues(ctx, cl)
+	if err != nil || len(groups) > few {
+		return nil, false, err
+	}
+	for _, g := range groups {
+		q, err := describeShareGroup(ctx, cl, g.Group)
+		if err != nil {
+			return nil, false, err
+		}
+		if !slices.Contains(q.Topics, topic) {
+			continue
+		}
+		if err := q.readConfigs(ctx, cl); err != nil {
+			return nil, false, err
+		}
+		known = true
+		for _, name := range configs {
+			if strings.EqualFold(q.Configs[name], "true") {
+				enabled = append(enabled, name)
+			}
+		}
+	}
+	return enabled, known, nil
+}

@@ -1,0 +1,176 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/protocol"
+)
+
+// A new topic or coordinator is not known to every broker at once, and leaders move. The functions
+// for queues repeat a request that fails with a retriable code for up to retryTimeout.
+const (
+	retryTimeout = 15 * time.Second
+	retryPause   = 100 * time.Millisecond
+)
+
+func pauseBeforeRetry(ctx context.Context) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(retryPause):
+		return true
+	}
+}
+
+func retrying[T any](ctx context.Context, request func() (T, error)) (T, error) {
+	patience, cancel := context.WithTimeout(ctx, retryTimeout)
+	defer cancel()
+	for {
+		result, err := request()
+		if !kerr.IsRetriable(err) || !pauseBeforeRetry(patience) {
+			return result, err
+		}
+	}
+}
+
+type partitionID struct {
+	topicID protocol.TopicID
+	index   int32
+}
+
+type partitionLeader struct {
+	partitionID
+	topic  string
+	leader int32 // -1 if there is none
+}
+
+// topicLeaders returns the partitions of those topics that exist, in order, from uncached metadata.
+func topicLeaders(ctx context.Context, cl *kgo.Client, topics ...string) ([]partitionLeader, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, topic := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &topic})
+	}
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return nil, Cannot("describe topic "+Abbreviate(topics), err, "")
+	}
+	var leaders []partitionLeader
+	for _, t := range resp.Topics {
+		if t.ErrorCode == kerr.UnknownTopicOrPartition.Code || t.Topic == nil {
+			continue
+		}
+		if err := cannotCode("describe topic "+*t.Topic, t.ErrorCode, nil); err != nil {
+			return nil, err
+		}
+		for _, p := range t.Partitions {
+			leaders = append(leaders, partitionLeader{partitionID{t.TopicID, p.Partition}, *t.Topic, p.Leader})
+		}
+	}
+	slices.SortFunc(leaders, func(a, b partitionLeader) int {
+		return cmp.Or(cmp.Compare(a.topic, b.topic), cmp.Compare(a.index, b.index))
+	})
+	return leaders, nil
+}
+
+// logReader fetches at given offsets. Unlike a consumer, it can tell that a record is gone.
+type logReader struct {
+	cl      *kgo.Client
+	leaders map[string][]partitionLeader
+	last    fetchedRange
+}
+
+// fetchedRange holds every record of a partition with from <= offset < next.
+type fetchedRange struct {
+	topic      string
+	partition  int32
+	from, next int64
+	records    []*kgo.Record
+}
+
+// errNoPartition is not retriable, unlike Kafka's code for it.
+var errNoPartition = errors.New("it does not exist")
+
+func newLogReader(cl *kgo.Client) *logReader {
+	return &logReader{cl: cl, leaders: map[string][]partitionLeader{}}
+}
+
+// fetch returns about 1 MiB of records from an offset on. The range is empty at the end of the log.
+func (r *logReader) fetch(ctx context.Context, topic string, partition int32, from int64) (fetchedRange, error) {
+	got, err := retrying(ctx, func() (fetchedRange, error) {
+		got, err := r.fetchOnce(ctx, topic, partition, from)
+		if kerr.IsRetriable(err) {
+			delete(r.leaders, topic)
+		}
+		return got, err
+	})
+	return got, Cannot(fmt.Sprintf("read offset %d of partition %s-%d", from, topic, partition), err, "")
+}
+
+func (r *logReader) fetchOnce(ctx context.Context, topic string, partition int32, from int64) (fetchedRange, error) {
+	got := fetchedRange{topic: topic, partition: partition, from: from}
+	if r.leaders[topic] == nil {
+		leaders, err := topicLeaders(ctx, r.cl, topic)
+		if err != nil {
+			return got, err
+		}
+		r.leaders[topic] = leaders
+	}
+	if int(partition) >= len(r.leaders[topic]) {
+		return got, errNoPartition
+	}
+	at := r.leaders[topic][partition]
+	if at.leader < 0 {
+		return got, kerr.LeaderNotAvailable
+	}
+	asked := kmsg.NewFetchRequestTopicPartition()
+	asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = partition, from, 1<<20
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.SessionEpoch = -1, -1
+	req.Topics = []kmsg.FetchRequestTopic{
+		{Topic: topic, TopicID: at.topicID, Partitions: []kmsg.FetchRequestTopicPartition{asked}},
+	}
+	answer, err := r.cl.Broker(int(at.leader)).RetriableRequest(ctx, req)
+	if err != nil {
+		return got, err
+	}
+	resp := answer.(*kmsg.FetchResponse)
+	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
+		return got, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), error(kerr.RequestTimedOut)) // throttled
+	}
+	p, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: topic, Partition: partition, Offset: from},
+		&resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
+	got.records, got.next = p.Records, next
+	if p.Err == nil && next <= from && from < p.HighWatermark {
+		return got, kerr.RequestTimedOut // an empty response before the end says nothing
+	}
+	return got, p.Err
+}
+
+// record returns the record at an offset, or nil if retention or compaction has removed it.
+func (r *logReader) record(ctx context.Context, topic string, partition int32, offset int64) (*kgo.Record, error) {
+	if l := r.last; l.topic != topic || l.partition != partition || offset < l.from || offset >= l.next {
+		got, err := r.fetch(ctx, topic, partition, offset)
+		if errors.Is(err, kerr.OffsetOutOfRange) || errors.Is(err, errNoPartition) {
+			return nil, nil
+		}
+		if err != nil {
+			return nil, err
+		}
+		r.last = got
+	}
+	at, found := slices.BinarySearchFunc(r.last.records, offset,
+		func(rec *kgo.Record, offset int64) int { return cmp.Compare(rec.Offset, offset) })
+	if !found {
+		return nil, nil
+	}
+	return r.last.records[at], nil
+}
