@@ -74,6 +74,9 @@ func (n *Node) ListenerAddr(name string) net.Addr {
 // HTTPAddr is the address of the HTTP server, or nil if there is none.
 func (n *Node) HTTPAddr() net.Addr { return n.running.HTTPAddr() }
 
+// ConsoleURL is where a browser on this machine finds the web console, or "" if it is off.
+func (n *Node) ConsoleURL() string { return n.running.ConsoleURL() }
+
 // ClusterID is the id of the node's cluster.
 func (n *Node) ClusterID() string { return n.running.ClusterID() }
 

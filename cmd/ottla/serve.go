@@ -170,6 +170,9 @@ func (f *serveFlags) run(c *cobra.Command) error {
 			fmt.Fprintf(c.OutOrStdout(), "listener %s (%s) on %s\n", l.Name, l.SecurityProtocol, l.Addr)
 		}
 	}
+	if url := n.ConsoleURL(); url != "" {
+		fmt.Fprintf(c.OutOrStdout(), "console at %s\n", url)
+	}
 	select {
 	case <-c.Context().Done():
 	case <-n.Done(): // it ended by itself: Close tells why

@@ -6,6 +6,7 @@ import (
 	"net"
 	"net/http"
 	"net/netip"
+	"time"
 
 	"ottla/protocol"
 )
@@ -15,7 +16,15 @@ type Options struct {
 	Node     protocol.BrokerID // the node that serves the console
 	Cluster  Cluster
 	ReadOnly bool
-	Logger   *slog.Logger
+	// Hosts are the names, besides IP addresses and localhost, that a Host header may have. "*.a.com"
+	// stands for all names under a.com.
+	Hosts []string
+
+	Users           Users // nil: there is no login, and everyone is the anonymous user
+	PlaintextLogin  bool  // other hosts may log in without HTTPS
+	SessionLifetime time.Duration
+
+	Logger *slog.Logger
 }
 
 // Cluster is the console's way to the nodes.
@@ -39,19 +48,41 @@ type Caller struct {
 // Console serves "/" and the paths under Prefix. It runs no goroutine between requests.
 type Console struct {
 	Options
-	mux *http.ServeMux
+	mux      *http.ServeMux
+	origins  http.CrossOriginProtection
+	sessions sessions
+	requests chan struct{} // one element for each request that has a Kafka client
+	scans    chan struct{} // one element for each of those that reads records
 }
+
+const (
+	maxRequests = 24
+	maxScans    = 8
+)
 
 // New returns a console. Templates are parsed when they are first used.
 func New(o Options) *Console {
-	c := &Console{Options: o, mux: http.NewServeMux()}
-	for _, route := range routes() {
-		c.mux.HandleFunc(route.method+" "+route.path, func(w http.ResponseWriter, r *http.Request) {
-			c.newRequest(w, r).serve(route)
-		})
+	c := &Console{
+		Options: o, mux: http.NewServeMux(),
+		requests: make(chan struct{}, maxRequests), scans: make(chan struct{}, maxScans),
 	}
+	for _, route := range routes() {
+		c.handle(route.method+" "+route.path, func(r *request) error { return r.serve(route) })
+	}
+	c.handle("GET "+loginPath, showLogin)
+	c.handle("POST "+loginPath, logIn)
+	c.handle("POST "+Prefix+"logout", logOut)
+	c.handle("/", func(r *request) error { return notFound("The console has no such page.") })
+	c.mux.Handle("GET "+Prefix+"{$}", http.RedirectHandler("/", http.StatusSeeOther))
 	c.mux.HandleFunc("GET "+Prefix+"assets/{name}", serveAsset)
 	return c
 }
 
-func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) { c.mux.ServeHTTP(w, r) }
+func (c *Console) handle(pattern string, h handler) {
+	c.mux.HandleFunc(pattern, func(w http.ResponseWriter, httpRequest *http.Request) {
+		r := c.newRequest(w, httpRequest)
+		if err := h(r); err != nil {
+			r.showError(err)
+		}
+	})
+}

@@ -31,10 +31,14 @@ func notFound(format string, args ...any) error {
 	return &problem{Status: http.StatusNotFound, Title: "Not found", Text: fmt.Sprintf(format, args...)}
 }
 
-var errNoBrokers = &problem{
-	Status: http.StatusServiceUnavailable, Title: "No broker is registered",
-	Text: "This node is only a controller, and the cluster has no broker yet.", Hint: "Start a broker.",
-}
+var (
+	errNoBrokers = &problem{http.StatusServiceUnavailable, "No broker is running",
+		"This node is only a controller, and it knows of no broker that is up.", "Start a broker."}
+	errReadOnly = &problem{http.StatusForbidden, "The console is read-only",
+		"This node's console makes no changes, because ottla.console.read.only is true.", "Use the command line."}
+	errBusy = &problem{http.StatusTooManyRequests, "The console is busy",
+		"Too many pages, searches or live tails are being served by this node.", "Try again in a moment."}
+)
 
 // withMessage puts the message of a broker's response, if it has one, in front of its error.
 func withMessage(err error, message string) error {

@@ -48,6 +48,8 @@ func (v view) ReadOnly() bool          { return v.r.console.ReadOnly }
 func (v view) Node() protocol.BrokerID { return v.r.console.Node }
 func (v view) Notice() string          { return v.r.notice }
 func (v view) Problem() *problem       { return v.r.problem }
+func (v view) HasSession() bool        { return v.r.session }
+func (v view) AnswersAction() bool     { return v.r.http.Method == http.MethodPost }
 func (v view) Navigation() []navLink   { return navigation }
 
 // User is the name of who is logged in, or empty.
@@ -97,7 +99,8 @@ func parsed(name string) (*template.Template, error) {
 	if t, ok := templates.Load(name); ok {
 		return t.(*template.Template), nil
 	}
-	t, err := template.New(name).Funcs(templateFuncs()).ParseFS(files, "templates/shared/*.html", "templates/"+name+".html")
+	t, err := template.New(name).Funcs(templateFuncs()).
+		ParseFS(files, "templates/shared/*.html", "templates/"+name+".html")
 	if err == nil {
 		templates.Store(name, t)
 	}

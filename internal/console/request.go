@@ -37,6 +37,7 @@ type request struct {
 	http    *http.Request
 	query   url.Values
 	caller  Caller
+	session bool     // the caller has logged in on the login page
 	notice  string   // what the previous action did
 	problem *problem // why this action failed
 }
@@ -50,40 +51,52 @@ func (c *Console) newRequest(w http.ResponseWriter, r *http.Request) *request {
 	}
 }
 
-// serve runs a route's handler and shows its error.
-func (r *request) serve(route route) {
+// serve checks who asks, and runs a route's handler with a client of that user.
+func (r *request) serve(route route) error {
+	if ok, err := r.authenticate(); !ok {
+		return err
+	}
+	if route.method != http.MethodGet && r.console.ReadOnly {
+		return errReadOnly
+	}
+	if err := r.readForm(maxFormBytes); err != nil {
+		return err
+	}
 	ctx, cancel := context.WithTimeout(r.ctx, requestTimeout)
 	defer cancel()
+	select {
+	case r.console.requests <- struct{}{}:
+		defer func() { <-r.console.requests }()
+	case <-ctx.Done():
+		return errBusy
+	}
 	r.ctx, r.notice = ctx, r.takeNotice()
 	r.caller.AfterChange = r.notice != "" || route.method == http.MethodPost
-	err := r.readForm()
-	if err == nil {
-		r.client, err = r.newClient()
-	}
+	client, err := r.newClient()
 	if err != nil {
-		r.showError(err)
-		return
+		return err
 	}
 	defer func() {
 		cancel() // only the client's own context interrupts a handshake with a frozen node
-		r.client.Close()
+		client.Close()
 	}()
-	r.adm = kadm.NewClient(r.client)
+	r.client, r.adm = client, kadm.NewClient(client)
 	if err = route.handle(r); err == nil || errors.Is(err, errAsked) {
-		return
+		return nil
 	}
-	if r.problem = describeError(err); route.form == nil || route.form(r) != nil {
-		r.showError(err)
+	if r.problem = describeError(err); route.form != nil && route.form(r) == nil {
+		return nil
 	}
+	return err
 }
 
-func (r *request) readForm() error {
+func (r *request) readForm(maxBytes int64) error {
 	if r.http.Method != http.MethodPost {
 		return nil
 	}
-	r.http.Body = http.MaxBytesReader(r.w, r.http.Body, maxFormBytes)
+	r.http.Body = http.MaxBytesReader(r.w, r.http.Body, maxBytes)
 	if err := r.http.ParseForm(); err != nil {
-		return badInput("The form cannot be read: %v.", err)
+		return badInput("The form cannot be read: %v. It may hold at most %s.", err, formatBytes(float64(maxBytes)))
 	}
 	return nil
 }
@@ -95,7 +108,11 @@ func (r *request) seeds() admin.Seeds {
 		kgo.ClientID(clientID), kgo.DisableClientMetrics(), kgo.RetryTimeout(3 * time.Second),
 		kgo.MetadataMinAge(100 * time.Millisecond),
 		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
-			return cluster.Dial(ctx, address, caller)
+			conn, err := cluster.Dial(ctx, address, caller)
+			if _, ok := errors.AsType[*net.OpError](err); err != nil && !ok {
+				err = &net.OpError{Op: "dial", Net: address, Err: err} // so that the client tries another broker
+			}
+			return conn, err
 		}),
 	}}
 }

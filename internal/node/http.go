@@ -1,6 +1,7 @@
 package node
 
 import (
+	"container/list"
 	"context"
 	"encoding/json"
 	"errors"
@@ -11,19 +12,24 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/console"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
 // httpServer serves /healthz (the process is alive), /readyz (it serves clients), /metrics and, with
-// ottla.pprof, /debug/pprof. Later steps of Start add /metadata and /groups.
+// ottla.pprof, /debug/pprof. Later steps of Start add /metadata, /groups and the console.
 type httpServer struct {
 	ready    atomic.Bool
 	obstacle atomic.Pointer[func() string] // returns why a serving node is not ready, or ""
 	listener net.Listener
 	mux      *http.ServeMux
-	guard    *httpGuard // nil if the routes are open to everyone; see http_security.go
+	guard    *httpGuard   // nil if neither the routes nor the console need a login; see http_security.go
+	routes   http.Handler // mux, or guard if the routes need a login
 	server   http.Server
+
+	console    atomic.Pointer[console.Console] // nil until the node admits clients
+	consoleOff string                          // why there is no console, or ""
 }
 
 func listenHTTP(
@@ -34,7 +40,7 @@ func listenHTTP(
 		return nil, fmt.Errorf("cannot serve HTTP: %w; choose another address with --http, or none with --http ''", err)
 	}
 	mux := http.NewServeMux()
-	h := &httpServer{listener: l, mux: mux}
+	h := &httpServer{listener: l, mux: mux, routes: mux}
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, _ *http.Request) { fmt.Fprintln(w, "ok") })
 	mux.HandleFunc("GET /readyz", h.answerReady)
 	mux.Handle("GET /metrics", metrics)
@@ -45,8 +51,14 @@ func listenHTTP(
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
 	serveFailpoints(mux, disk)
-	h.server = http.Server{Handler: mux, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute}
+	limit := &httpConnections{max: maxHTTPConnections, open: map[net.Conn]*list.Element{}}
+	h.server = http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, ConnState: limit.track}
 	return h, nil
+}
+
+func (h *httpServer) onLoopback() bool {
+	address, ok := h.listener.Addr().(*net.TCPAddr)
+	return ok && address.IP.IsLoopback()
 }
 
 func (h *httpServer) answerReady(w http.ResponseWriter, _ *http.Request) {

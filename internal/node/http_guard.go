@@ -34,6 +34,8 @@ type httpUsers struct {
 	logins     sasl.Servers
 	authorizer *authz.Authorizer // nil: every user may do everything, as on the Kafka listeners
 	audit      *audit.Log
+
+	certificateUsers bool // a client certificate names a user
 }
 
 // permissionFor returns the ACL that a route needs. A route that is not listed, such as a profile or

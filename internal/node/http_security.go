@@ -5,7 +5,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 
@@ -19,18 +18,18 @@ const (
 	httpPlaintextLoginKey = "ottla.http.plaintext.login"
 )
 
-// guardHTTP closes all routes but the health checks if they need a login. It runs before the HTTP
-// server does. admitHTTPUsers opens them to the users.
+// guardHTTP closes all routes but the health checks if they need a login. The console of a node
+// with security always needs one. guardHTTP runs before the HTTP server does; admitHTTPUsers adds the users.
 func (n *Node) guardHTTP() {
 	h, v := n.http, n.static()
-	address, _ := h.listener.Addr().(*net.TCPAddr)
-	exposed := n.secured() && (address == nil || !address.IP.IsLoopback())
-	switch mode := v.String(httpSecurityKey); {
-	case mode == "off" && exposed:
+	h.consoleOff = n.consoleOff()
+	mode, exposed := v.String(httpSecurityKey), n.secured() && !h.onLoopback()
+	if mode == "off" && exposed {
 		n.Logger.Warn("the HTTP address serves everyone without a login, because "+httpSecurityKey+" is off",
 			"address", h.listener.Addr().String())
-		return
-	case mode != "on" && !exposed:
+	}
+	guarded := mode == "on" || mode != "off" && exposed
+	if !guarded && (!n.secured() || h.consoleOff != "") {
 		return
 	}
 	h.guard = &httpGuard{mux: h.mux, plaintextLogin: v.Bool(httpPlaintextLoginKey)}
@@ -38,7 +37,10 @@ func (n *Node) guardHTTP() {
 		Listener: h.listener, failed: h.guard.handshakeFailed,
 		config: &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: h.guard.configFor},
 	}
-	h.server.Handler, h.server.ConnContext, h.server.MaxHeaderBytes = h.guard, withConn, maxGuardedHeader
+	h.server.ConnContext = withConn
+	if guarded {
+		h.routes, h.server.MaxHeaderBytes = h.guard, maxGuardedHeader
+	}
 }
 
 // maxGuardedHeader bounds what a client can send before it has logged in, as on a SASL listener.
@@ -51,11 +53,16 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 		return nil
 	}
 	users := &httpUsers{logins: n.security.logins, authorizer: n.authorizer, audit: n.audit}
+	guarded := n.http.routes == n.http.guard
 	route, err := n.httpRoute()
-	if err != nil {
+	if err != nil && guarded {
 		return err
 	}
+	if err != nil {
+		n.Logger.Warn("the console uses the ssl settings that have no listener prefix", "cause", err)
+	}
 	lookup, certificateUsers := route.Lookup(n.Properties), namesUsersByCertificate(route, n.Properties)
+	users.certificateUsers = certificateUsers
 	users.store, err = certs.NewServer(certs.Options{
 		Name: httpListenerName, Logger: n.Logger, Metrics: n.metrics.certificates(),
 		Lookup: func(name string) (string, bool) {
@@ -82,7 +89,7 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 	if err != nil && n.static().String(httpSecurityKey) == "on" {
 		return fmt.Errorf("%s is on, but nobody could log in: %w", httpSecurityKey, err)
 	}
-	if err != nil {
+	if err != nil && guarded { // otherwise the console's login page names the cause
 		n.Logger.Warn("the HTTP address serves only /healthz and /readyz, because nobody can log in: fix the cause, "+
 			"use a loopback address, or set "+httpSecurityKey+"=off", "cause", err)
 	}

@@ -80,7 +80,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	for _, step := range []func(context.Context) error{
 		n.openAuthorizer, n.openHTTP, n.identify, n.guardRecovery, n.deriveSettings, n.openSecurity, n.admitHTTPUsers, n.listen,
 		n.discover, n.openStore, n.openComponents, n.openHandlers, n.lookForRecovery, n.register, n.warnAboutACLs,
-		n.awaitSuccessors, n.admitClients,
+		n.awaitSuccessors, n.admitClients, n.openConsole,
 	} {
 		err := ctx.Err()
 		if err == nil {

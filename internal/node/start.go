@@ -82,6 +82,7 @@ func (n *Node) listen(ctx context.Context) error {
 		return err
 	}
 	n.gate.nodes = handlers.Nodes{Secret: n.self.Secret(), Identity: n.self.Identity, Admit: n.admitFunc()}
+	n.gate.nodes.Secured = n.secured()
 	n.gate.handlers.Store(handlers.New(handlers.Options{
 		Nodes: &n.gate.nodes, Logins: n.security.logins, Logger: n.Logger,
 	}))

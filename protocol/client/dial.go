@@ -22,6 +22,19 @@ var ErrSecurity = errors.New("cannot secure the connection")
 // Dial connects and says Hello. Errors: those of the dial and of Options.Secure; peer.ErrOtherCluster,
 // peer.ErrWrongSecret, peer.ErrNotANode, peer.ErrVersion; ErrOtherNode.
 func Dial(ctx context.Context, o Options, to Target) (*Conn, error) {
+	c, err := handshake(ctx, o, to)
+	if err != nil {
+		return nil, err
+	}
+	c.running.Add(2)
+	go c.readLoop()
+	go c.writeLoop()
+	return c, nil
+}
+
+// handshake returns a connection whose goroutines have not started. It proves the secret or, if that
+// is optional, relies on the connection's credentials.
+func handshake(ctx context.Context, o Options, to Target) (*Conn, error) {
 	o = o.withDefaults()
 	ctx, cancel := context.WithTimeout(ctx, o.HelloTimeout)
 	defer cancel()
@@ -50,7 +63,7 @@ func Dial(ctx context.Context, o Options, to Target) (*Conn, error) {
 	return open(ctx, o, to, net.JoinHostPort(cmp.Or(host, dialed), port), (*Conn).introduce)
 }
 
-// open makes one connection to address, and runs hello on it before the goroutines start.
+// open makes one connection to address, and runs hello on it.
 func open(ctx context.Context, o Options, to Target, address string, hello func(*Conn, []byte) error) (*Conn, error) {
 	socket, err := o.Dial(ctx, "tcp", address)
 	if err != nil {
@@ -80,9 +93,6 @@ func open(ctx context.Context, o Options, to Target, address string, hello func(
 		_ = socket.Close()
 		return nil, fmt.Errorf("node handshake with %s: %w", address, err)
 	}
-	c.running.Add(2)
-	go c.readLoop()
-	go c.writeLoop()
 	return c, nil
 }
 
@@ -135,9 +145,10 @@ func (c *Conn) identify(caller *peer.Caller) error {
 	return nil
 }
 
-// ask makes one Hello call.
-func (c *Conn) ask(body []byte) ([]byte, error) {
-	const version = 0
+// ask makes one Hello call of the handshake.
+func (c *Conn) ask(body []byte) ([]byte, error) { return c.askInVersion(0, body) }
+
+func (c *Conn) askInVersion(version int16, body []byte) ([]byte, error) {
 	c.nextID++
 	if _, err := c.nc.Write(appendFrame(peer.KeyHello, version, c.nextID, c.o.ClientID, body)); err != nil {
 		return nil, err

@@ -78,6 +78,7 @@ func brokerTables() []*Definition {
 		securityRows, saslRows, remoteRows, operationRows, throttleRows, ottlaRows,
 		metricsRows, rebuildRows, recoveryRows,
 		aclRows,
+		consoleRows,
 	} {
 		for _, r := range rows {
 			out = append(out, r.definition(Broker, synonymsOf(r.name)))

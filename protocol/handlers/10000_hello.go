@@ -22,8 +22,15 @@ var (
 	errNoSlot     = errors.New("node handshake on a connection that was evicted by the connection limit")
 )
 
-func (h *Handlers) hello(_ *row, c *server.Call) {
-	if _, proved := c.Conn.Peer(); proved {
+func (h *Handlers) hello(row *row, c *server.Call) {
+	switch {
+	case c.Conn.ActsAsUser():
+		c.Close(errActsAsUser)
+		return
+	case isNode(c) && c.Version == peer.ActAsVersion:
+		h.actAs(row, c)
+		return
+	case isNode(c):
 		c.Close(errHelloAgain)
 		return
 	}

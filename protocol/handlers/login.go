@@ -45,6 +45,12 @@ func sessionOf(c *server.Conn) *sasl.Session {
 
 // passLoginGate tells whether a request on a SASL listener may be served. If not, it closes c.
 func (h *Handlers) passLoginGate(c *server.Call) bool {
+	if c.Conn.ActsAsUser() { // a node has logged in, and has authenticated the user
+		if isLoginStep(c) {
+			c.Close(errActsAsUser)
+		}
+		return !isLoginStep(c)
+	}
 	session := sessionOf(c.Conn)
 	if session == nil {
 		logins := h.Logins.For(c.Conn.Listener())

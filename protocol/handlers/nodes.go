@@ -23,6 +23,8 @@ type Nodes struct {
 	// Admit decides about a caller that relies on its connection's credentials instead of the secret; see
 	// peer.Answerer.Admit. Nil: only the secret counts.
 	Admit func(c *server.Conn, caller peer.Identity) error
+	// Secured says that the node has TLS, SASL or an authorizer. No console may then act as the anonymous user.
+	Secured bool
 	// Raft takes the body of one KeyRaft call, which is valid until it returns; it must not block. An error closes the connection. Nil: this node has no part in a quorum.
 	Raft func(from protocol.Node, body []byte) error
 	// Joiner nil: this node gives no node ids.
@@ -48,7 +50,7 @@ type Joiner interface {
 func nodeTable() []row {
 	const proved = "a node of the cluster, which has proved it"
 	return []row{
-		direct(peer.KeyHello, ours(peer.KeyHello), everywhere, firstFrame, now, open("proves who calls"), (*Handlers).hello).when(hasNodes),
+		direct(peer.KeyHello, ours(peer.KeyHello), everywhere, firstFrame, later, open("proves who calls"), (*Handlers).hello).when(hasNodes),
 		direct(peer.KeyRaft, ours(peer.KeyRaft), onPeers, raftFrame, now, open(proved), (*Handlers).raft).when(hasNodes),
 		direct(peer.KeyForward, ours(peer.KeyForward), onPeers, forwardFrame, later, open(proved), (*Handlers).forward).when(hasNodes),
 		direct(peer.KeyJoin, ours(peer.KeyJoin), onPeers, joinFrame, later, open(proved), (*Handlers).join).when(hasNodes),

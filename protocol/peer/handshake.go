@@ -91,7 +91,7 @@ func (a *Answerer) Answer(b []byte, s Secret, self Identity, nonce Nonce, versio
 	if a.ended {
 		return nil, nil, nil, errRepeated
 	}
-	if _, served := Highest([]KeyVersions{{KeyHello, version, version}}, KeyHello); !served {
+	if version != 0 { // ActAsVersion follows a handshake
 		b, answered = a.refuse(b, ErrVersion)
 		return b, nil, answered, nil
 	}

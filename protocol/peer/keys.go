@@ -40,7 +40,10 @@ type KeyVersions struct{ Key, Min, Max int16 }
 
 // Versions is what this build speaks, by key.
 func Versions() []KeyVersions {
-	return []KeyVersions{{KeyHello, 0, 0}, {KeyRaft, 0, 0}, {KeyForward, 0, 0}, {KeyJoin, 0, 0}, {KeyCommitted, 0, 0}, {KeyReplicate, 0, ReplicateVersion}}
+	return []KeyVersions{
+		{KeyHello, 0, ActAsVersion}, {KeyRaft, 0, 0}, {KeyForward, 0, 0}, {KeyJoin, 0, 0}, {KeyCommitted, 0, 0},
+		{KeyReplicate, 0, ReplicateVersion},
+	}
 }
 
 // Highest is the highest version of a key that both sides speak, false if there is none.

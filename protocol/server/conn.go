@@ -31,6 +31,7 @@ type Conn struct {
 	software  atomic.Pointer[software]
 	metadata  atomic.Pointer[any]
 	peer      atomic.Pointer[protocol.Node] // nil: a client's
+	user      atomic.Pointer[actedUser]     // nil until ActAs
 	probation atomic.Bool                   // over the limits, and to prove first that it is a node's
 	slot      slot                          // guarded by the server's lock
 	early     time.Duration                 // see Options.Early
@@ -112,6 +113,9 @@ func (c *Conn) Listener() string { return c.listener }
 
 // RemoteAddr is the client's address, or nil for the zero Conn.
 func (c *Conn) RemoteAddr() net.Addr {
+	if u := c.user.Load(); u != nil {
+		return net.TCPAddrFromAddrPort(u.address)
+	}
 	if c.nc == nil {
 		return nil
 	}
@@ -119,7 +123,12 @@ func (c *Conn) RemoteAddr() net.Addr {
 }
 
 // IP is the client's address without the port; the zero Addr where the network has none.
-func (c *Conn) IP() netip.Addr { return c.ip }
+func (c *Conn) IP() netip.Addr {
+	if u := c.user.Load(); u != nil {
+		return u.address.Addr()
+	}
+	return c.ip
+}
 
 // LocalAddr is the address that the client reached; nil of a connection without one, which tests make.
 func (c *Conn) LocalAddr() net.Addr {
@@ -131,6 +140,9 @@ func (c *Conn) LocalAddr() net.Addr {
 
 // Principal is who the connection speaks for: Anonymous until SetPrincipal.
 func (c *Conn) Principal() protocol.Principal {
+	if u := c.user.Load(); u != nil {
+		return u.principal
+	}
 	if p := c.principal.Load(); p != nil {
 		return *p
 	}

@@ -43,14 +43,20 @@ func (cs *connections) add(c *Conn) (evicted *Conn, err error) {
 	case cs.listenerFull(c.listener):
 		evicted, err = cs.prove(c, errListenerFull)
 	default:
-		cs.clients++
-		cs.perListener[c.listener]++
-		cs.perIP[c.ip]++
+		cs.countClient(c)
 	}
 	if err == nil {
 		cs.open[c] = struct{}{}
 	}
 	return evicted, err
+}
+
+// countClient gives c a client's slot.
+func (cs *connections) countClient(c *Conn) {
+	c.slot = clientSlot
+	cs.clients++
+	cs.perListener[c.listener]++
+	cs.perIP[c.ip]++
 }
 
 func (cs *connections) remove(c *Conn) {

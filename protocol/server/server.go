@@ -173,6 +173,13 @@ func (s *Server) accept(nc net.Conn, listener *ListenerOptions) {
 	if s.o.Early != nil {
 		c.early = s.o.Early(c.ip)
 	}
+	if s.admit(c) {
+		go c.run(listener)
+	}
+}
+
+// admit gives c a slot, after which the caller must run it, or closes it.
+func (s *Server) admit(c *Conn) bool {
 	s.mu.Lock()
 	err := ErrShutdown
 	var evicted *Conn
@@ -185,16 +192,16 @@ func (s *Server) accept(nc net.Conn, listener *ListenerOptions) {
 	s.mu.Unlock()
 	if err != nil {
 		s.o.Metrics.refuse()
-		s.refused.warn(s.log, "connection rejected", "listener", listener.Name, "peer", nc.RemoteAddr().String(), "err", err)
-		_ = nc.Close()
-		return
+		s.refused.warn(s.log, "connection rejected", "listener", c.listener, "peer", c.nc.RemoteAddr().String(), "err", err)
+		_ = c.nc.Close()
+		return false
 	}
 	s.o.Metrics.connection(1)
 	if evicted != nil {
 		s.o.Metrics.refuse()
 		evicted.kill(errTooManyConnections)
 	}
-	go c.run(listener)
+	return true
 }
 
 // forget is the last act of a connection.

@@ -1,0 +1,150 @@
+// Progressive enhancement: every page but the live tail works without this script. It inserts only
+// elements that the server has rendered, and sets all other text through textContent.
+"use strict";
+
+const root = document.documentElement;
+root.dataset.script = "";
+try {
+  if (localStorage.theme) root.dataset.theme = localStorage.theme;
+} catch { /* storage is blocked: follow the system */ }
+
+function switchTheme() {
+  const dark = root.dataset.theme ? root.dataset.theme === "dark" : matchMedia("(prefers-color-scheme: dark)").matches;
+  root.dataset.theme = dark ? "light" : "dark";
+  try { localStorage.theme = root.dataset.theme; } catch { /* the choice lasts for this page */ }
+}
+
+const sleep = seconds => new Promise(resolve => setTimeout(resolve, seconds * 1000));
+
+// load fetches a page of the console. It goes to the login page if the session has ended.
+async function load(url, signal) {
+  const response = await fetch(url, { headers: { "X-Console-Script": "1" }, signal });
+  if (response.status === 401) location.reload();
+  const page = new DOMParser().parseFromString(await response.text(), "text/html");
+  if (!response.ok) throw new Error(page.querySelector(".problem p")?.textContent ?? response.statusText);
+  return page;
+}
+
+// inUse reports whether replacing an element would disturb the person.
+function inUse(element) {
+  const selection = getSelection();
+  return element.contains(document.activeElement) || element.querySelector("details[open]") !== null ||
+    !selection.isCollapsed && element.contains(selection.anchorNode);
+}
+
+// refresh keeps the elements that have an id and data-refresh="SECONDS" up to date. A page that
+// answers an action is not refreshed, because its URL is that of the action.
+async function refresh() {
+  for (let live; (live = [...document.querySelectorAll("[data-refresh]")]).length > 0;) {
+    await sleep(Math.min(...live.map(element => Number(element.dataset.refresh))));
+    if (document.hidden) continue;
+    try {
+      const page = await load(location.href);
+      for (const element of live) {
+        const fresh = page.getElementById(element.id);
+        if (!fresh || inUse(element) || fresh.isEqualNode(element)) continue;
+        const scrolled = [...element.querySelectorAll(".scroll")].map(box => box.scrollLeft);
+        element.replaceWith(fresh);
+        fresh.querySelectorAll(".scroll").forEach((box, i) => { box.scrollLeft = scrolled[i] ?? 0; });
+      }
+      document.getElementById("stale").hidden = true;
+    } catch {
+      document.getElementById("stale").hidden = false;
+    }
+  }
+}
+
+const maxTailRows = 200;
+
+// follow continues a live tail or a search. Each response names the URL of the next step.
+async function follow(card) {
+  const tail = card.dataset.follow === "tail";
+  const button = document.getElementById("follow"), status = document.getElementById("scan-status");
+  const rows = card.querySelector("tbody");
+  let running = null, scanned = Number(card.dataset.scanned);
+  const show = () => {
+    button.textContent = running ? button.dataset.stop : button.dataset.start;
+    document.getElementById("following").hidden = !running;
+  };
+  const stop = () => { running?.abort(); running = null; show(); };
+  const step = async signal => {
+    const next = (await load(card.dataset.next, signal)).getElementById(card.id);
+    const found = next.querySelectorAll("tbody tr");
+    if (tail) rows.prepend(...found); else rows.append(...found);
+    while (tail && rows.children.length > maxTailRows) rows.lastElementChild.remove();
+    scanned += Number(next.dataset.scanned);
+    card.dataset.next = next.dataset.next;
+    card.querySelector(".scroll").hidden = rows.children.length === 0;
+    card.querySelector(".empty").replaceWith(next.querySelector(".empty"));
+    card.querySelector(".empty").hidden = rows.children.length > 0;
+    card.querySelector(".card-foot").replaceWith(next.querySelector(".card-foot"));
+    card.querySelector(".notes").replaceWith(next.querySelector(".notes"));
+    status.textContent = `${rows.children.length} shown, ${scanned.toLocaleString("en")} read`;
+  };
+  const start = async () => {
+    const { signal } = running = new AbortController();
+    const enough = rows.children.length + Number(card.dataset.wanted);
+    show();
+    try {
+      while (card.dataset.next && (tail || rows.children.length < enough)) {
+        if (!document.hidden || !tail) await step(signal);
+        if (tail) await sleep(1);
+        signal.throwIfAborted();
+      }
+    } catch (error) {
+      if (signal.aborted) return;
+      status.textContent = error.message;
+    }
+    stop();
+    button.hidden = !card.dataset.next;
+  };
+  button.hidden = false;
+  button.addEventListener("click", () => running ? stop() : start());
+  start();
+}
+
+// inspect shows in a chart's legend the values under the pointer, or else the latest.
+function inspect(svg, x) {
+  const chart = svg.closest(".chart"), cursor = svg.querySelector(".cursor");
+  const points = JSON.parse(chart.dataset.points), box = svg.getBoundingClientRect();
+  const at = (x - box.left) / box.width * svg.viewBox.baseVal.width;
+  const point = x === null ? null : points.reduce((a, b) => Math.abs(b.x - at) < Math.abs(a.x - at) ? b : a, points[0]);
+  cursor.setAttribute("visibility", point ? "visible" : "hidden");
+  for (const end of ["x1", "x2"]) cursor.setAttribute(end, point?.x ?? 0);
+  chart.querySelector(".when").textContent = point?.t ?? "";
+  chart.querySelectorAll(".legend strong").forEach((value, i) => { value.textContent = point?.v[i] ?? value.dataset.latest; });
+}
+
+addEventListener("pointermove", ({ target, clientX }) => {
+  const svg = target.closest?.(".plot svg");
+  if (svg) inspect(svg, clientX);
+});
+addEventListener("pointerout", ({ target }) => {
+  const svg = target.closest?.(".plot svg");
+  if (svg) inspect(svg, null);
+});
+
+addEventListener("click", ({ target }) => {
+  if (target.closest("[data-theme-switch]")) switchTheme();
+  if (target.closest("[data-back]")) history.back();
+  target.closest("[data-menu]")?.setAttribute("aria-expanded", document.querySelector(".sidebar").classList.toggle("open"));
+});
+
+addEventListener("change", ({ target }) => {
+  if (target.matches("form.toolbar:not([method=post], [data-manual]) :is(select, [type=checkbox])")) target.form.requestSubmit();
+});
+
+addEventListener("keydown", event => {
+  if (event.key === "Escape") document.querySelector("[data-escape]")?.click();
+  const search = document.querySelector("input[type=search]");
+  if (event.key === "/" && search && !event.target.matches("input, textarea, select") && !event.ctrlKey && !event.metaKey) {
+    event.preventDefault();
+    search.select();
+  }
+});
+
+addEventListener("DOMContentLoaded", () => {
+  if (!("action" in root.dataset)) refresh();
+  const card = document.querySelector("[data-follow]");
+  if (card) follow(card);
+});

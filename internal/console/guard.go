@@ -1,0 +1,55 @@
+package console
+
+import (
+	"net/http"
+	"net/netip"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+)
+
+// securityHeaders go with every response. The policy allows no inline script or style, so markup
+// that escaped a template could still do nothing.
+var securityHeaders = [][2]string{
+	{"Content-Security-Policy", "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; " +
+		"connect-src 'self'; form-action 'self'; base-uri 'none'; frame-ancestors 'none'"},
+	{"X-Content-Type-Options", "nosniff"},
+	{"Referrer-Policy", "same-origin"},
+	{"Cross-Origin-Resource-Policy", "same-origin"},
+	{"Cache-Control", "no-store"},
+}
+
+// transferTimeout bounds a whole request, so that a slow browser cannot hold one of the maxRequests.
+const transferTimeout = 2 * requestTimeout
+
+// ServeHTTP applies the checks that do not depend on the route.
+func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	for _, header := range securityHeaders {
+		w.Header().Set(header[0], header[1])
+	}
+	control, deadline := http.NewResponseController(w), time.Now().Add(transferTimeout)
+	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline) // they fail if the browser has gone
+	switch {
+	case !c.knowsHost(r.Host):
+		http.Error(w, "The console does not answer under this host name. Add the name to ottla.console.hosts, "+
+			"or use the node's IP address.", http.StatusMisdirectedRequest)
+	case c.origins.Check(r) != nil:
+		http.Error(w, "The console refuses changes that come from another site.", http.StatusForbidden)
+	default:
+		c.mux.ServeHTTP(w, r)
+	}
+}
+
+// knowsHost stops DNS rebinding, in which a foreign site points its own name at this node. No site
+// can do that with an IP address or with localhost.
+func (c *Console) knowsHost(header string) bool {
+	host := strings.ToLower(strings.TrimSuffix((&url.URL{Host: header}).Hostname(), "."))
+	if _, err := netip.ParseAddr(host); err == nil || host == "localhost" {
+		return true
+	}
+	return slices.ContainsFunc(c.Hosts, func(known string) bool {
+		known = strings.ToLower(known)
+		return host == known || strings.HasPrefix(known, "*.") && strings.HasSuffix(host, known[1:])
+	})
+}

@@ -1,0 +1,135 @@
+package console
+
+import (
+	"context"
+	"net/http"
+	"net/netip"
+	"net/url"
+	"strings"
+	"time"
+
+	"ottla/protocol"
+)
+
+// Users authenticates people. Its checks throttle and audit their failures.
+type Users interface {
+	Methods() LoginMethods
+	// OfRequest returns the user of a request's Authorization header or client certificate.
+	OfRequest(r *http.Request) (protocol.Principal, bool)
+	LogIn(ctx context.Context, c Credentials, from netip.AddrPort) (Login, error)
+}
+
+// LoginMethods says what a node accepts.
+type LoginMethods struct{ Password, Token, Certificate, HTTPS bool }
+
+// Credentials holds a token, or else a user and a password.
+type Credentials struct{ User, Password, Token string }
+
+// Login is the result of a successful check of Credentials.
+type Login struct {
+	Principal protocol.Principal
+	Expires   time.Time   // zero if the credentials do not expire
+	Revoked   func() bool // reports whether the password has been changed or deleted since; may be nil
+}
+
+const (
+	loginPath         = Prefix + "login"
+	maxLoginFormBytes = 64 << 10
+)
+
+// authenticate finds the request's user. If there is none, it answers or returns an error.
+func (r *request) authenticate() (ok bool, err error) {
+	users := r.console.Users
+	if users == nil {
+		return true, nil
+	}
+	if r.mayCarryCredentials() {
+		if login, ok := r.console.sessions.find(r.cookie("session"), time.Now()); ok {
+			r.caller.Principal, r.session = login.Principal, true
+			return true, nil
+		}
+		if principal, ok := users.OfRequest(r.http); ok {
+			r.caller.Principal = principal
+			return true, nil
+		}
+	}
+	if r.fromScript() || r.http.Header.Get("Authorization") != "" {
+		return false, &problem{Status: http.StatusUnauthorized, Title: "Not logged in", Text: "Log in to go on."}
+	}
+	next := ""
+	if r.http.Method == http.MethodGet && r.http.URL.Path != "/" {
+		next = r.http.URL.RequestURI()
+	}
+	http.Redirect(r.w, r.http, link(loginPath, "next", next), http.StatusSeeOther)
+	return false, nil
+}
+
+// mayCarryCredentials reports whether the network cannot read the request, or the operator accepts that.
+func (r *request) mayCarryCredentials() bool {
+	return r.http.TLS != nil || r.caller.Address.Addr().IsLoopback() || r.console.PlaintextLogin
+}
+
+func showLogin(r *request) error {
+	if r.console.Users == nil {
+		http.Redirect(r.w, r.http, "/", http.StatusSeeOther)
+		return nil
+	}
+	secure := url.URL{Scheme: "https", Host: r.http.Host, Path: loginPath, RawQuery: r.http.URL.RawQuery}
+	return r.render(page{Template: "login", Title: "Log in", Data: struct {
+		LoginMethods
+		Exposed   bool
+		SecureURL string
+	}{r.console.Users.Methods(), !r.mayCarryCredentials(), secure.String()}})
+}
+
+func logIn(r *request) error {
+	if r.console.Users == nil {
+		return showLogin(r)
+	}
+	login, err := r.checkCredentials()
+	if err != nil {
+		r.problem = describeError(err)
+		return showLogin(r)
+	}
+	now := time.Now()
+	if latest := now.Add(r.console.SessionLifetime); login.Expires.IsZero() || login.Expires.After(latest) {
+		login.Expires = latest
+	}
+	r.console.sessions.remove(r.cookie("session"))
+	r.setCookie("session", r.console.sessions.add(login, now), login.Expires.Sub(now))
+	http.Redirect(r.w, r.http, ownPage(r.arg("next")), http.StatusSeeOther)
+	return nil
+}
+
+func (r *request) checkCredentials() (Login, error) {
+	if !r.mayCarryCredentials() {
+		return Login{}, &problem{Status: http.StatusForbidden, Title: "Login refused", Text: "A login needs HTTPS."}
+	}
+	if err := r.readForm(maxLoginFormBytes); err != nil {
+		return Login{}, err
+	}
+	// The session keeps the name, which must not hold on to the memory of the whole form.
+	credentials := Credentials{strings.Clone(r.field("user")), r.field("password"), strings.TrimSpace(r.field("token"))}
+	login, err := r.console.Users.LogIn(r.ctx, credentials, r.caller.Address)
+	if err != nil { // the cause is in the audit log, and not for someone who has not logged in
+		return Login{}, &problem{Status: http.StatusUnauthorized, Title: "Login failed",
+			Text: "The credentials are wrong, or there were too many failed attempts."}
+	}
+	return login, nil
+}
+
+// ownPage returns target if it is a page of the console, and otherwise the overview.
+func ownPage(target string) string {
+	path, _, _ := strings.Cut(target, "?")
+	if strings.HasPrefix(path, Prefix) && strings.Trim(path, "abcdefghijklmnopqrstuvwxyz/-") == "" {
+		return target
+	}
+	return "/"
+}
+
+func logOut(r *request) error {
+	r.console.sessions.remove(r.cookie("session"))
+	r.setCookie("session", "", -time.Second)
+	http.Redirect(r.w, r.http, loginPath, http.StatusSeeOther)
+	return nil
+}

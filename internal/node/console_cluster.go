@@ -1,0 +1,94 @@
+package node
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strconv"
+
+	"ottla/controller/image"
+	"ottla/controller/membership"
+	"ottla/internal/console"
+	"ottla/protocol"
+	"ottla/protocol/client"
+	"ottla/protocol/peer"
+	"ottla/protocol/server"
+)
+
+// consoleCluster is console.Cluster. It reaches other nodes as this node does, and this node in
+// memory, because a sole node may have neither a reachable address nor credentials for itself.
+type consoleCluster struct {
+	id        protocol.BrokerID
+	self      *membership.Self
+	images    imageSource
+	server    *server.Server
+	listeners []boundListener
+}
+
+// Seeds returns this node if it is a broker, and otherwise all brokers that are not known to be down.
+func (c *consoleCluster) Seeds() (addresses []string) {
+	img := c.images.Image()
+	if b := img.Broker(c.id); b != nil && len(b.Endpoints) > 0 {
+		return []string{c.self.BrokerAddress(b)}
+	}
+	for _, b := range img.Brokers() {
+		if !b.Fenced && len(b.Endpoints) > 0 {
+			addresses = append(addresses, c.self.BrokerAddress(b))
+		}
+	}
+	return addresses
+}
+
+func (c *consoleCluster) Dial(ctx context.Context, address string, as console.Caller) (net.Conn, error) {
+	user := peer.ActAs{Principal: as.Principal, Address: as.Address, CatchUp: as.AfterChange}
+	img := c.images.Image()
+	if l, own := c.ownListener(img, address); own {
+		near, far := net.Pipe()
+		c.server.ServeLocal(localConn{far, l.socket.Addr()}, l.Name)
+		if err := client.ActAs(ctx, near, user); err != nil {
+			return nil, err
+		}
+		return near, nil
+	}
+	o := c.self.BrokerConnection()
+	if !slices.ContainsFunc(img.Brokers(), func(b *image.Broker) bool { return listenerAt(b.Endpoints, address) != "" }) {
+		o = c.self.Connection()
+	}
+	return client.DialAs(ctx, o, client.Target{Node: protocol.NoBroker, Address: address}, user)
+}
+
+// ownListener finds the listener of this node that is registered with address, or bound to it.
+func (c *consoleCluster) ownListener(img *image.Image, address string) (boundListener, bool) {
+	var endpoints []image.Endpoint
+	if b := img.Broker(c.id); b != nil {
+		endpoints = append(endpoints, b.Endpoints...)
+	}
+	if controller := img.Controller(c.id); controller != nil {
+		endpoints = append(endpoints, controller.Endpoints...)
+	}
+	name := listenerAt(endpoints, address)
+	for _, l := range c.listeners {
+		if l.Name == name || name == "" && l.socket.Addr().String() == address {
+			return l, true
+		}
+	}
+	return boundListener{}, false
+}
+
+// listenerAt returns the name of the endpoint with this address, or "".
+func listenerAt(endpoints []image.Endpoint, address string) string {
+	for _, e := range endpoints {
+		if net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port))) == address {
+			return e.Listener
+		}
+	}
+	return ""
+}
+
+// localConn has the address of a listener, which a sole broker gives to its clients as its own.
+type localConn struct {
+	net.Conn
+	address net.Addr
+}
+
+func (c localConn) LocalAddr() net.Addr { return c.address }

@@ -1,0 +1,101 @@
+package node
+
+import (
+	"context"
+	"net"
+	"net/http"
+	"os"
+	"strings"
+
+	"ottla/internal/console"
+)
+
+const consoleKey = "ottla.console"
+
+// consoleOff returns why the node does not serve the console, or "" if it does.
+func (n *Node) consoleOff() string {
+	switch mode := n.static().String(consoleKey); {
+	case mode == "off":
+		return "The console is off on this node. To turn it on, set " + consoleKey + "=on."
+	case mode == "auto" && !n.secured() && !n.http.onLoopback():
+		return "The console is off, because this node has no security and its HTTP address is not a loopback " +
+			"address.\nTo give everyone who can reach this address full control of the cluster, set " + consoleKey +
+			"=on.\nAdd " + consoleKey + ".read.only=true to let them only look."
+	}
+	return ""
+}
+
+// ConsoleURL is where a browser on this machine finds the console, or "" if it is off.
+func (n *Node) ConsoleURL() string {
+	if n.http == nil || n.http.consoleOff != "" {
+		return ""
+	}
+	scheme := "http"
+	host, port, _ := net.SplitHostPort(n.HTTPAddr().String()) // a bound address always parses
+	if net.ParseIP(host).IsUnspecified() {
+		host = "localhost"
+	}
+	if g := n.http.guard; g != nil && !n.http.onLoopback() && g.users.Load().store != nil {
+		scheme = "https"
+	}
+	return scheme + "://" + net.JoinHostPort(host, port) + "/"
+}
+
+// openConsole serves the console. It runs when the node admits clients.
+func (n *Node) openConsole(context.Context) error {
+	if n.http == nil || n.http.consoleOff != "" {
+		return nil
+	}
+	v := n.static()
+	o := console.Options{
+		Cluster:  &consoleCluster{id: n.id, self: n.self, images: n.metadata, server: n.server, listeners: n.listeners},
+		ReadOnly: v.Bool("ottla.console.read.only"), Hosts: append(n.ownHosts(), v.List("ottla.console.hosts")...),
+		SessionLifetime: v.Millis("ottla.console.session.ms"), Node: n.id, Logger: n.Logger,
+	}
+	if g := n.http.guard; g != nil {
+		o.Users, o.PlaintextLogin = consoleUsers{g.users.Load(), n.metadata}, g.plaintextLogin
+	} else if !n.http.onLoopback() && !o.ReadOnly {
+		n.Logger.Warn("the console gives everyone who can reach it full control of the cluster, because "+consoleKey+
+			" is on and the node has no security", "address", n.HTTPAddr().String())
+	}
+	n.http.console.Store(console.New(o))
+	return nil
+}
+
+// ownHosts returns the names under which the node knows itself.
+func (n *Node) ownHosts() (hosts []string) {
+	if name, err := os.Hostname(); err == nil { // without it, ottla.console.hosts has to list the name
+		hosts = append(hosts, name)
+	}
+	addresses := []string{n.HTTP}
+	for _, l := range n.listeners {
+		addresses = append(addresses, l.Advertise, l.Listen)
+	}
+	for _, address := range addresses {
+		if host, _, err := net.SplitHostPort(address); err == nil && host != "" {
+			hosts = append(hosts, host)
+		}
+	}
+	return hosts
+}
+
+// ServeHTTP gives the console its paths, for which it has guards of its own, and the rest to routes.
+func (h *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if r.URL.Path != "/" && !strings.HasPrefix(r.URL.Path+"/", console.Prefix) {
+		h.routes.ServeHTTP(w, r)
+		return
+	}
+	switch c := h.console.Load(); {
+	case h.consoleOff != "":
+		refuseHTTP(w, http.StatusNotFound, h.consoleOff)
+	case c == nil:
+		w.Header().Set("Refresh", "2")
+		refuseHTTP(w, http.StatusServiceUnavailable, "The node is still starting. Its log says what it is waiting for.")
+	default:
+		if state, encrypted := tlsStateOf(r); encrypted {
+			r = r.WithContext(r.Context())
+			r.TLS = &state
+		}
+		c.ServeHTTP(w, r)
+	}
+}

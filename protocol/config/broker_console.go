@@ -1,0 +1,15 @@
+package config
+
+var consoleRows = []row{
+	{"ottla.console", String, "auto", ReadOnly, applied, oneOf("auto", "on", "off"),
+		"Whether the HTTP address serves the web console. With 'auto' it does if the node has TLS, SASL or an " +
+			"authorizer, or if the address is a loopback address. Without security, 'on' gives everyone who can " +
+			"reach the address full control of the cluster."},
+	{"ottla.console.read.only", Boolean, "false", ReadOnly, applied, nil,
+		"Makes this node's console refuse every change, whatever the user's ACLs allow."},
+	{"ottla.console.hosts", List, "", ReadOnly, applied, nil,
+		"Further host names under which browsers may open the console, such as kafka.example.com or *.example.com. " +
+			"IP addresses, localhost, the machine's name and the advertised hosts are always accepted."},
+	{"ottla.console.session.ms", Long, "28800000", ReadOnly, applied, atLeast(1000),
+		"How long a login to the console lasts. Milliseconds."},
+}
