@@ -52,6 +52,7 @@ type brokerRole struct {
 	groups       *group.Coordinator
 	transactions *txn.Router
 	producerIDs  *controller.ProducerIDs
+	shareState   shareState
 }
 
 // lifecycle records what has been started, so that it can be stopped.

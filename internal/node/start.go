@@ -167,6 +167,7 @@ func (n *Node) openComponents(context.Context) error {
 	if n.has(protocol.RoleBroker) {
 		n.openReplicas()
 		n.transactions = new(txn.Router) // the group coordinator calls it only once the metadata runs
+		n.openShareState()
 		n.openGroups()
 		n.openTransactions(n.transactions)
 	}
@@ -210,6 +211,7 @@ func (n *Node) openHandlers(context.Context) error {
 	if n.has(protocol.RoleBroker) {
 		partitions := leaders{n.replicas}
 		o.Partitions, o.Nodes.Subscribe = partitions, partitions.subscribe
+		o.Nodes.ShareCoordinator = n.shareState.coordinator
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
 	}

@@ -23,7 +23,7 @@ var topicRows = []topicRow{
 		"Level used when this broker compresses with zstd, -131072 (fast) to 22 (small)."}, "compression.zstd.level"},
 	{row{"delete.retention.ms", Long, "86400000", ClusterWide, applied, atLeast(0),
 		"How long a compacted topic keeps the tombstone of a deleted key, so that a reader who started before can still see it. Milliseconds."}, "log.cleaner.delete.retention.ms"},
-	{row{"errors.deadletterqueue.group.enable", Boolean, "false", ClusterWide, inert, nil,
+	{row{"errors.deadletterqueue.group.enable", Boolean, "false", ClusterWide, applied, nil,
 		"Lets share groups write the records that they cannot deliver to this topic."}, ""},
 	{row{"file.delete.delay.ms", Long, "60000", ClusterWide, applied, atLeast(0),
 		"How long the files of a deleted segment stay on disk. Milliseconds."}, "log.segment.delete.delay.ms"},

@@ -13,10 +13,17 @@ package handlers
 // Describe on the group or the id is needed. A group's coordinator leads the group's partition of __consumer_offsets, a transactional id's that of __transaction_state. The topic is created when
 // somebody first asks for it; COORDINATOR_NOT_AVAILABLE while the partition has no leader, or the topic cannot be created, and for transactions while a node of an earlier version is registered, which
 // might become the leader and knows none.
-// Not done: share groups are INVALID_REQUEST, as in an Apache Kafka without them: clients take it as final, where COORDINATOR_NOT_AVAILABLE would make them ask until
-// their time-outs. Differs from Apache Kafka: the answer waits until the topic is there, where Kafka answers COORDINATOR_NOT_AVAILABLE and lets the client ask again.
+//
+// Key type 2 names a share partition as "group:topicId:partition" and needs ClusterAction. Its
+// coordinator leads a partition of __share_group_state. Until share.version is finalized the answer is
+// INVALID_REQUEST, which clients take as final.
+//
+// Differs from Apache Kafka: the answer waits until the topic exists, where Kafka answers
+// COORDINATOR_NOT_AVAILABLE and lets the client ask again.
 
 import (
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -70,8 +77,11 @@ func (f *coordinatorSearch) wantsTopic() bool {
 
 // topic is the internal topic whose partitions' leaders coordinate.
 func (f *coordinatorSearch) topic() string {
-	if f.of == transactionKey {
+	switch f.of {
+	case transactionKey:
 		return transactionsTopic
+	case shareKey:
+		return shareStateTopic
 	}
 	return offsetsTopic
 }
@@ -94,8 +104,24 @@ func (f *coordinatorSearch) check(key string) error {
 		return nil
 	case f.of == shareKey && f.version() >= shareKeySince && !f.mayCluster(protocol.OpClusterAction):
 		return kerr.ClusterAuthorizationFailed
+	case f.of == shareKey && f.version() >= shareKeySince && isSharePartitionKey(key) &&
+		f.Controller.Image().Feature(protocol.ShareFeature) >= protocol.ShareGroupsLevel:
+		return nil
 	}
 	return kerr.InvalidRequest
+}
+
+// isSharePartitionKey reports whether key has the form "group:topicId:partition". The group id may
+// contain colons.
+func isSharePartitionKey(key string) bool {
+	last := strings.LastIndexByte(key, ':')
+	middle := strings.LastIndexByte(key[:max(last, 0)], ':')
+	if middle < 0 || strings.TrimSpace(key[:middle]) == "" {
+		return false
+	}
+	_, idErr := protocol.ParseID(key[middle+1 : last])
+	_, partitionErr := strconv.ParseInt(key[last+1:], 10, 32)
+	return idErr == nil && partitionErr == nil
 }
 
 func (f *coordinatorSearch) answer() kmsg.Response {

@@ -6,22 +6,28 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/protocol/config"
 )
 
 const (
 	offsetsTopic      = "__consumer_offsets"
 	transactionsTopic = "__transaction_state"
+	shareStateTopic   = "__share_group_state"
 )
 
 // leastSegment is the least segment.bytes that a topic may have, though the broker's configuration may ask for less: Kafka's controller refuses such a topic, and there are no groups or transactions then.
 const leastSegment = 1 << 20
 
-// newTopic is a topic that the broker creates by itself, with what Kafka gives to its internal
-// topics. The controller chooses whatever this broker's configs leave open.
 func (h *Handlers) newTopic(name string) kmsg.CreateTopicsRequestTopic {
+	return AutomaticTopic(name, h.Settings())
+}
+
+// AutomaticTopic describes a topic that a broker creates by itself, with what Kafka gives to its
+// internal topics. The controller chooses whatever the broker's configs v leave open.
+func AutomaticTopic(name string, v config.Values) kmsg.CreateTopicsRequestTopic {
 	t := kmsg.NewCreateTopicsRequestTopic()
 	t.Topic = name
-	v := h.Settings()
 	ifSet := func(name string) int64 {
 		if v.IsSet(name) {
 			return v.Int(name)
@@ -33,8 +39,8 @@ func (h *Handlers) newTopic(name string) kmsg.CreateTopicsRequestTopic {
 		k.Name, k.Value = name, &value
 		t.Configs = append(t.Configs, k)
 	}
-	compacted := func(compression string, segmentBytes int64) {
-		set("cleanup.policy", "compact")
+	internal := func(policy, compression string, segmentBytes int64) {
+		set("cleanup.policy", policy)
 		set("compression.type", compression)
 		set("segment.bytes", strconv.FormatInt(max(segmentBytes, leastSegment), 10))
 	}
@@ -42,13 +48,22 @@ func (h *Handlers) newTopic(name string) kmsg.CreateTopicsRequestTopic {
 	switch name {
 	case offsetsTopic:
 		partitions, factor = v.Int("offsets.topic.num.partitions"), ifSet("offsets.topic.replication.factor")
-		compacted("producer", v.Int("offsets.topic.segment.bytes"))
+		internal("compact", "producer", v.Int("offsets.topic.segment.bytes"))
 	case transactionsTopic:
 		partitions = v.Int("transaction.state.log.num.partitions")
 		factor = ifSet("transaction.state.log.replication.factor")
-		compacted("uncompressed", v.Int("transaction.state.log.segment.bytes"))
+		internal("compact", "uncompressed", v.Int("transaction.state.log.segment.bytes"))
 		set("unclean.leader.election.enable", "false")
 		if minISR := ifSet("transaction.state.log.min.isr"); minISR > 0 {
+			set("min.insync.replicas", strconv.FormatInt(minISR, 10))
+		}
+	case shareStateTopic:
+		partitions = v.Int("share.coordinator.state.topic.num.partitions")
+		factor = ifSet("share.coordinator.state.topic.replication.factor")
+		internal("delete", "producer", v.Int("share.coordinator.state.topic.segment.bytes"))
+		set("retention.ms", "-1") // only the share coordinator knows which records are redundant
+		set("retention.bytes", "-1")
+		if minISR := ifSet("share.coordinator.state.topic.min.isr"); minISR > 0 {
 			set("min.insync.replicas", strconv.FormatInt(minISR, 10))
 		}
 	default:

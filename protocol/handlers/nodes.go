@@ -31,6 +31,8 @@ type Nodes struct {
 	Joiner Joiner
 	// Subscribe takes what a follower wants of this broker's partitions. An error answers the call as a whole. Nil: this node leads none.
 	Subscribe func(from protocol.BrokerID, call peer.Replicate, wants peer.WantScanner) (Subscription, error)
+	// ShareCoordinator is nil on a node that is no broker.
+	ShareCoordinator ShareCoordinator
 }
 
 // Forwarder decides, on the leader of the metadata quorum, what another node was asked. It never passes the request on: a node that does not lead gives NOT_CONTROLLER.
@@ -69,6 +71,7 @@ func kafkasNodeTable() []row {
 		fromNodes(upTo(0, 0), controllerRegistration).when(hasNodes),
 		forwardedOnly(kmsg.AlterPartition, upTo(2, 3)).when(hasNodes),
 		forwardedOnly(kmsg.AssignReplicasToDirs, upTo(0, 0)).when(hasNodes),
+		writeShareGroupStateRow(),
 	}
 }
 

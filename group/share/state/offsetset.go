@@ -130,3 +130,18 @@ func (s *OffsetSet) Clone() *OffsetSet {
 }
 
 func pageOf(o protocol.Offset) int64 { return int64(o) >> pageBits }
+
+// addPage adds the members of a page that is not empty, and may keep it.
+func (s *OffsetSet) addPage(p *page) {
+	i := s.find(p.number)
+	if i == len(s.pages) || s.pages[i].number != p.number {
+		s.pages = slices.Insert(s.pages, i, p)
+		s.count += int64(p.count)
+		return
+	}
+	for lo := p.nextPresent(0); lo < PageSize; {
+		end := p.nextAbsent(lo)
+		s.count += int64(s.pages[i].add(lo, end-1))
+		lo = p.nextPresent(end)
+	}
+}

@@ -74,16 +74,21 @@ type Update struct {
 	Ranges []Range
 }
 
-// Epochs fence a write. The coordinator rejects it if it has seen a higher value of either.
+// Epochs fence a write; see Stored.Epochs. The coordinator rejects the write if it has seen a later
+// leader, or if the state is no longer the one that the writer read.
 type Epochs struct {
-	Leader protocol.LeaderEpoch // of the topic partition
-	State  int32                // Stored.StateEpoch; it rises when the group's offsets are reset
+	Leader      protocol.LeaderEpoch // of the topic partition
+	State       int32                // Stored.StateEpoch
+	Incarnation int64                // Stored.Incarnation
 }
 
 // Stored is the whole state of a share partition, as a new leader reads it. An offset at or above
 // StartOffset that is in neither Finished nor Pending is available and has never been delivered.
 type Stored struct {
-	StateEpoch int32
+	StateEpoch int32 // rises when the group's offsets are reset
+	// Incarnation is a random number that each initialization chooses. State epochs repeat when a
+	// group is deleted and created again; incarnations do not. It is 0 in state that Kafka wrote.
+	Incarnation int64
 	// StartOffset is NoOffset until a leader has written one; share.auto.offset.reset then applies.
 	// The offset itself may be finished.
 	StartOffset protocol.Offset
@@ -93,6 +98,11 @@ type Stored struct {
 	// Pending holds the Available and Archiving ranges. They ascend, and overlap neither each other
 	// nor Finished.
 	Pending []Range
+}
+
+// Epochs returns the fence for the writes of the leader that read s.
+func (s Stored) Epochs(leader protocol.LeaderEpoch) Epochs {
+	return Epochs{Leader: leader, State: s.StateEpoch, Incarnation: s.Incarnation}
 }
 
 // Initial is the state with which a share partition starts, or starts again after an offset reset.

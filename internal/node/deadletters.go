@@ -1,0 +1,164 @@
+package node
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/group/share/deadletter"
+	"ottla/log"
+	"ottla/protocol"
+	"ottla/protocol/client"
+	"ottla/protocol/config"
+	"ottla/replica"
+)
+
+func (n *Node) openDeadLetters() *deadletter.Writer {
+	return deadletter.NewWriter(deadletter.Options{
+		Cluster: deadLetterCluster{metadata: n.metadata, configs: n.configs},
+		Logs: deadLetterLogs{
+			broker: n.id, images: n.metadata, replicas: n.replicas,
+			pool: n.openPool("dead-letters", n.self.BrokerConnection()),
+		},
+		Logger: n.Logger, Metrics: deadletter.NewMetrics(n.metrics.registry),
+	})
+}
+
+// deadLetterCluster implements deadletter.Cluster.
+type deadLetterCluster struct {
+	metadata metadataSource
+	configs  *liveConfigs
+}
+
+func (c deadLetterCluster) GroupConfig(group string) config.Values {
+	return (&groupCluster{img: c.metadata.Image(), configs: c.configs}).Config(group)
+}
+
+func (c deadLetterCluster) Topic(name string) (deadletter.Topic, bool) {
+	img := c.metadata.Image()
+	t := img.Topic(name)
+	if t == nil {
+		return deadletter.Topic{}, false
+	}
+	v := c.configs.valuesIn(img)
+	v.Override = img.Config(config.Topic, name)
+	return deadletter.Topic{Partitions: int32(len(t.Partitions)), Config: v}, true
+}
+
+func (c deadLetterCluster) TopicName(id protocol.TopicID) (string, bool) {
+	return groupTopics{images: c.metadata}.Name(id)
+}
+
+func (c deadLetterCluster) CreateTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic) error {
+	return awaitError(ctx, func(done func(error)) { createOwnTopic(c.metadata, t, done) })
+}
+
+// awaitError waits until start's callback is called or ctx ends.
+func awaitError(ctx context.Context, start func(done func(error))) error {
+	result := make(chan error, 1)
+	start(func(err error) { result <- err })
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+// deadLetterLogs implements deadletter.Logs.
+type deadLetterLogs struct {
+	broker   protocol.BrokerID
+	images   imageSource
+	replicas *replica.Manager
+	pool     *client.Pool
+}
+
+// led returns a partition that this broker leads, and its present leadership.
+func (l deadLetterLogs) led(id protocol.TopicID, partition int32) (*replica.Partition, *replica.Leadership, error) {
+	p, err := l.replicas.Leader(id, partition)
+	if err != nil {
+		return nil, nil, err
+	}
+	leadership, err := l.replicas.Leadership(id, partition, p.Offsets().Since)
+	return p, leadership, err
+}
+
+// ReadBatch reads above the high watermark too, which on a new leader can be behind what consumers
+// have received.
+func (l deadLetterLogs) ReadBatch(source protocol.TopicIDPartition, at protocol.Offset) ([]byte, error) {
+	_, leadership, err := l.led(source.ID, source.Partition)
+	if err != nil {
+		return nil, err
+	}
+	offsets, err := leadership.Offsets()
+	if at = max(at, offsets.LogStart); err != nil || at >= offsets.LogEnd {
+		return nil, err
+	}
+	return leadership.Read(at, nil)
+}
+
+const (
+	acksAll = -1
+	// deadLetterProduceVersion is the newest version of Produce that names topics.
+	deadLetterProduceVersion = 12
+	deadLetterProduceTimeout = 25 * time.Second
+)
+
+func (l deadLetterLogs) Produce(ctx context.Context, to protocol.TopicPartition, batch []byte) error {
+	t := l.images.Image().Topic(to.Topic)
+	if t == nil || int(to.Partition) >= len(t.Partitions) {
+		return kerr.UnknownTopicOrPartition
+	}
+	switch leader := t.Partitions[to.Partition].Leader; leader {
+	case protocol.NoBroker:
+		return kerr.LeaderNotAvailable
+	case l.broker:
+		return l.append(ctx, t.ID, to.Partition, batch)
+	default:
+		return awaitError(ctx, func(done func(error)) { l.send(leader, to, batch, done) })
+	}
+}
+
+func (l deadLetterLogs) append(ctx context.Context, id protocol.TopicID, partition int32, batch []byte) error {
+	p, leadership, err := l.led(id, partition)
+	if err != nil {
+		return err
+	}
+	var info log.AppendInfo
+	if err := p.Append(batch, acksAll, log.AppendOptions{Origin: log.Client}, &info); err != nil {
+		return err
+	}
+	err = awaitError(ctx, func(done func(error)) { leadership.Await(info.NextOffset, func() { done(nil) }) })
+	if err != nil {
+		return err
+	}
+	offsets, err := leadership.Offsets()
+	if err == nil && offsets.HighWatermark < info.NextOffset {
+		return kerr.NotLeaderForPartition
+	}
+	return err
+}
+
+func (l deadLetterLogs) send(leader protocol.BrokerID, to protocol.TopicPartition, batch []byte, done func(error)) {
+	req := kmsg.NewPtrProduceRequest()
+	req.Version, req.Acks = deadLetterProduceVersion, acksAll
+	req.TimeoutMillis = int32(deadLetterProduceTimeout.Milliseconds())
+	req.Topics = []kmsg.ProduceRequestTopic{{
+		Topic: to.Topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: to.Partition, Records: batch}},
+	}}
+	l.pool.Send(leader, req, deadLetterProduceTimeout+time.Second, func(resp kmsg.Response, err error) {
+		if err != nil {
+			done(err)
+			return
+		}
+		topics := resp.(*kmsg.ProduceResponse).Topics
+		if len(topics) != 1 || len(topics[0].Partitions) != 1 {
+			done(errors.New("the Produce response does not name the partition"))
+			return
+		}
+		done(responseError(topics[0].Partitions[0].ErrorCode, topics[0].Partitions[0].ErrorMessage))
+	})
+}

@@ -1,0 +1,119 @@
+package node
+
+import (
+	"context"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/image"
+	"ottla/group/runtime"
+	"ottla/group/share/deadletter"
+	"ottla/group/share/state"
+	"ottla/protocol"
+	"ottla/protocol/handlers"
+	"ottla/replica"
+)
+
+// shareState holds the components that make the progress of share groups durable.
+type shareState struct {
+	coordinator *state.Coordinator
+	client      *state.Client
+	deadLetters *deadletter.Writer
+}
+
+// openShareState opens the share coordinator, which follows the leaderships of __share_group_state,
+// its client, and the writer of dead letters. It must run before the metadata does.
+func (n *Node) openShareState() {
+	cluster, replicas, metadata, configs := shareStateCluster{n.metadata}, n.replicas, n.metadata, n.configs
+	coordinator := state.NewCoordinator(state.CoordinatorOptions{
+		Cluster: cluster, WriteTimeout: configs.values().Millis("share.coordinator.write.timeout.ms"),
+		Settle: n.store.Settle, Logger: n.Logger, Metrics: runtime.NewMetrics(n.metrics.registry, state.Topic),
+		Prune: func(shard int32, before protocol.Offset) error {
+			p, err := groupTopics{images: metadata, replicas: replicas}.leader(
+				protocol.TopicPartition{Topic: state.Topic, Partition: shard})
+			if err == nil {
+				_, err = p.DeleteRecords(before)
+			}
+			return err
+		},
+	})
+	client := state.NewClient(state.ClientOptions{
+		Broker: n.id, Cluster: cluster, Local: coordinator, Logger: n.Logger,
+		Remote: n.openPool("share-state", n.self.BrokerConnection()),
+		CreateTopic: func(done func(error)) {
+			createOwnTopic(metadata, handlers.AutomaticTopic(state.Topic, configs.values()), done)
+		},
+	})
+	shards := &shardFollower{
+		topic: state.Topic, broker: n.id, replicas: replicas, logger: n.Logger, resign: coordinator.Resign,
+		lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
+			coordinator.Lead(shard, l.Since(), l)
+		},
+	}
+	metadata.Subscribe(func(img *image.Image, d *image.Delta) {
+		shards.apply(img, d)
+		var deleted []protocol.TopicID
+		for _, c := range d.Topics {
+			if c.New == nil {
+				deleted = append(deleted, c.Old.ID)
+			}
+		}
+		coordinator.TopicsDeleted(deleted)
+	})
+	deadLetters := n.openDeadLetters()
+	n.addCoordinator(func(ctx context.Context) error {
+		deadLetters.Close()
+		client.Close()
+		return coordinator.Close(ctx)
+	})
+	n.shareState = shareState{coordinator: coordinator, client: client, deadLetters: deadLetters}
+}
+
+// shareStateCluster implements state.Cluster.
+type shareStateCluster struct{ images imageSource }
+
+func (c shareStateCluster) Enabled() bool {
+	return c.images.Image().Feature(protocol.ShareFeature) >= protocol.ShareGroupsLevel
+}
+
+func (c shareStateCluster) HasPartition(id protocol.TopicID, partition int32) bool {
+	t := c.images.Image().TopicByID(id)
+	return t != nil && partition >= 0 && int(partition) < len(t.Partitions)
+}
+
+func (c shareStateCluster) Locate(key state.Key) (shard int32, leader protocol.BrokerID, exists bool) {
+	t := c.images.Image().Topic(state.Topic)
+	if t == nil {
+		return 0, protocol.NoBroker, false
+	}
+	shard = protocol.Shard(key.String(), len(t.Partitions))
+	return shard, t.Partitions[shard].Leader, true
+}
+
+// createOwnTopic has the controller create a topic for the node itself. It is no error if the topic
+// exists.
+func createOwnTopic(metadata metadataSource, t kmsg.CreateTopicsRequestTopic, done func(error)) {
+	req := kmsg.NewPtrCreateTopicsRequest()
+	req.Version, req.Topics = req.MaxVersion(), []kmsg.CreateTopicsRequestTopic{t}
+	metadata.Submit(protocol.Itself, req, func(resp kmsg.Response, err error) {
+		if err == nil {
+			for _, created := range resp.(*kmsg.CreateTopicsResponse).Topics {
+				err = responseError(created.ErrorCode, created.ErrorMessage)
+			}
+		}
+		if errors.Is(err, kerr.TopicAlreadyExists) {
+			err = nil
+		}
+		done(err)
+	})
+}
+
+// responseError returns the error that a response reports, or nil.
+func responseError(code int16, message *string) error {
+	if code == 0 || message == nil || *message == "" {
+		return kerr.ErrorForCode(code)
+	}
+	return protocol.Errorf(kerr.TypedErrorForCode(code), "%s", *message)
+}
