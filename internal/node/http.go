@@ -22,6 +22,7 @@ import (
 type httpServer struct {
 	ready    atomic.Bool
 	obstacle atomic.Pointer[func() string] // returns why a serving node is not ready, or ""
+	catchUp  *catchUp                      // set before ready
 	listener net.Listener
 	mux      *http.ServeMux
 	guard    *httpGuard   // nil if neither the routes nor the console need a login; see http_security.go
@@ -61,13 +62,19 @@ func (h *httpServer) onLoopback() bool {
 	return ok && address.IP.IsLoopback()
 }
 
-func (h *httpServer) answerReady(w http.ResponseWriter, _ *http.Request) {
+func (h *httpServer) answerReady(w http.ResponseWriter, r *http.Request) {
 	if !h.ready.Load() {
 		http.Error(w, "not ready", http.StatusServiceUnavailable)
 		return
 	}
 	if f := h.obstacle.Load(); f != nil {
 		if why := (*f)(); why != "" {
+			http.Error(w, "not ready: "+why, http.StatusServiceUnavailable)
+			return
+		}
+	}
+	if r.URL.Query().Has("in-sync") {
+		if why := h.catchUp.obstacle(); why != "" {
 			http.Error(w, "not ready: "+why, http.StatusServiceUnavailable)
 			return
 		}

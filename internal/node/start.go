@@ -269,6 +269,7 @@ func (n *Node) admitClients(context.Context) error {
 	if n.http != nil {
 		stalled := n.store.Stalled
 		n.http.obstacle.Store(&stalled)
+		n.http.catchUp = &catchUp{broker: n.id, images: n.metadata}
 		n.http.ready.Store(true)
 	}
 	return nil

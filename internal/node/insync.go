@@ -1,0 +1,47 @@
+package node
+
+import (
+	"fmt"
+	"slices"
+	"sync/atomic"
+
+	"ottla/controller/image"
+	"ottla/protocol"
+)
+
+// catchUp answers /readyz?in-sync, which holds a rolling restart back until this node could take over from the next.
+// Once it has passed, it keeps passing: a follower that lags for a moment still serves the partitions that it leads.
+type catchUp struct {
+	broker protocol.BrokerID
+	images imageSource
+	done   atomic.Bool
+}
+
+// obstacle returns why the node has not caught up since it started, or "".
+func (c *catchUp) obstacle() string {
+	if c.done.Load() {
+		return ""
+	}
+	behind := 0
+	for t := range c.images.Image().Topics() {
+		for i := range t.Partitions {
+			if isCatchingUp(&t.Partitions[i], c.broker) {
+				behind++
+			}
+		}
+	}
+	if behind > 0 {
+		return fmt.Sprintf("replicas that are not in sync yet: %d", behind)
+	}
+	c.done.Store(true)
+	return ""
+}
+
+// isCatchingUp leaves out an offline partition, which waiting would not repair, and a replica that a reassignment is
+// adding, which nothing depends on yet.
+func isCatchingUp(p *image.Partition, broker protocol.BrokerID) bool {
+	if p.Leader == protocol.NoBroker || p.Reassignment != nil && slices.Contains(p.Reassignment.Adding, broker) {
+		return false
+	}
+	return slices.Contains(p.Replicas, broker) && !slices.Contains(p.ISR, broker)
+}
