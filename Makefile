@@ -11,7 +11,7 @@ export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath $(if $
 UNITS = $$($(GO) list ./... | grep -v /integration/)
 
 .PHONY: run cluster build test check lint api race race-unit verify fuzz
-.PHONY: install uninstall portable cross cross-vet docs
+.PHONY: install uninstall portable cross cross-vet docs dist image-root browser deploy
 .PHONY: histories sim sabotage clients franz-go faults skew hostile gates microbench bench generate
 
 run: build
@@ -26,7 +26,8 @@ cluster: build
 VERSION =
 GIT_COMMIT = $(if $(wildcard .git),$(shell git show -s --no-show-signature --format=%H:%ct HEAD 2>/dev/null))
 GIT_STAMP = $(if $(GIT_COMMIT),$(GIT_COMMIT)$(if $(shell git --no-optional-locks status --porcelain),:dirty))
-BUILD = $(GO) build -buildvcs=false -ldflags "-X 'main.gitStamp=$(GIT_STAMP)' -X 'main.packagedVersion=$(VERSION)'"
+STAMP = -X 'main.gitStamp=$(GIT_STAMP)' -X 'main.packagedVersion=$(VERSION)'
+BUILD = $(GO) build -buildvcs=false -ldflags "$(STAMP)"
 build:
 	$(BUILD) -o bin/ottla ./cmd/ottla
 
@@ -41,6 +42,20 @@ install: $(if $(and $(SUDO_USER),$(wildcard bin/ottla)),$(if $(VERSION)$(TAGS)$(
 
 uninstall:
 	rm -f "$(BINDIR)/ottla"
+
+# Writes archives, deb and rpm packages, OCI images and their checksums into DIST. Files get the commit's time.
+DIST = dist
+DIST_PLATFORMS = linux/amd64 linux/arm64 darwin/amd64 darwin/arm64
+DIST_TOOL = $(GO) run ./deploy/dist -ldflags "$(STAMP)" -time $(or $(word 2,$(subst :, ,$(GIT_COMMIT))),0)
+dist: build
+	rm -f "$(DIST)"/ottla_*
+	$(DIST_TOOL) -out "$(DIST)" -version "$$(bin/ottla --version | cut -d ' ' -f 3)" $(DIST_PLATFORMS)
+
+# Unpacks the image's files into ROOT, for deploy/Dockerfile.
+image-root:
+	$(DIST_TOOL) -out bin -rootfs $(DIST_PLATFORMS)
+	mkdir "$(ROOT)"
+	tar -xzpf bin/rootfs.tar.gz -C "$(ROOT)"
 
 # The unit tests, and franz-go's suite on one node, with the fallbacks that macOS uses.
 portable:
@@ -69,7 +84,7 @@ check: lint
 	$(GO) test -short -timeout 2m ./integration/tidy $(UNITS)
 
 # Format, vet and staticcheck, over the suites behind build tags too.
-SUITE_TAGS := api,clients,faults,franzgo,gates,hostile,skew
+SUITE_TAGS := api,browser,clients,deploy,faults,franzgo,gates,hostile,skew
 lint:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt-ed:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet -tags $(SUITE_TAGS) ./...
@@ -124,6 +139,16 @@ sabotage:
 clients: build
 	$(GO) test -count=1 -timeout 35m -tags clients ./integration/clients
 	$(GO) test -count=1 -timeout 10m -tags clients -run '^TestClientExample' ./integration/docs
+
+# The console in headless Chromium, on three nodes (needs chromium). SCREENSHOTS=DIR saves a picture of every page.
+browser: build
+	$(GO) test -v -vet=off -count=1 -timeout 15m -tags browser ./integration/browser
+
+# The packages, the image, the Compose files, the Helm chart, the dashboard and the alerts (needs root, and the programs
+# that `.ci/install verify` installs).
+deploy: build
+	PATH="$$PATH:$(CURDIR)/bin/tools/bin" $(GO) test -v -vet=off -count=1 -timeout 15m -parallel 4 -tags deploy \
+		./integration/deploy
 
 # franz-go's own integration tests, against one node and against three; NODES=1 or NODES=3 chooses.
 # RESTARTS=20s restarts one of three nodes that often; a test that fails then has to fail with Apache Kafka as well

@@ -1,0 +1,74 @@
+package main
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// mountedConfig is where the apache/kafka image looks for a properties file.
+	mountedConfig = "/mnt/shared/config/server.properties"
+	httpPort      = ":9080"
+)
+
+// These match an argument and a NAME=VALUE variable that may say how the node is reached.
+var (
+	addressFlag     = regexp.MustCompile(`^--(listen|advertise|join|config)|listeners=|controller\.|roles=`)
+	addressVariable = regexp.MustCompile(`^(KAFKA|OTTLA)_\w*(LISTENERS|CONTROLLER_\w+|ROLES)=`)
+)
+
+// entryPoint runs a node, another command of ottla, or a program of the image.
+func entryPoint(args []string) error {
+	if len(args) > 0 {
+		if _, err := exec.LookPath(args[0]); err == nil || strings.Contains(args[0], "/") {
+			return become(args)
+		}
+	}
+	_, err := os.Stat(mountedConfig)
+	// If the file cannot be examined, the node reports why.
+	return become(ottlaCommand(args, os.Environ(), !os.IsNotExist(err)))
+}
+
+// ottlaCommand adds the image's defaults to the arguments of a node. They come first, so that the caller's flags win.
+func ottlaCommand(args, environ []string, hasConfig bool) []string {
+	switch {
+	case len(args) > 0 && args[0] == "serve":
+		args = args[1:]
+	case len(args) > 0 && (!strings.HasPrefix(args[0], "-") || args[0] == "--version"):
+		return append([]string{"ottla"}, args...)
+	}
+	command := []string{"ottla", "serve", "--http", httpPort}
+	switch {
+	case hasConfig:
+		command = append(command, "--config", mountedConfig)
+	case !slices.ContainsFunc(args, addressFlag.MatchString) && !slices.ContainsFunc(environ, addressVariable.MatchString):
+		// The container's own address is not reachable from a Docker Desktop host, but a published port is.
+		command = append(command, "--advertise", "localhost:9092")
+	}
+	return append(command, args...)
+}
+
+// ready is the image's health check.
+func ready([]string) error {
+	client := http.Client{Timeout: 3 * time.Second}
+	response, err := client.Get("http://127.0.0.1" + httpPort + "/readyz")
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	if response.StatusCode == http.StatusOK {
+		return nil
+	}
+	reason, err := io.ReadAll(io.LimitReader(response.Body, 1024))
+	if err != nil {
+		return err
+	}
+	return fmt.Errorf("%s", strings.TrimSpace(string(reason)))
+}

@@ -1,0 +1,138 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/signal"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/spf13/pflag"
+	"mvdan.cc/sh/v3/interp"
+	"mvdan.cc/sh/v3/syntax"
+)
+
+const (
+	dialTimeout = 5 * time.Second
+	// stopTimeout is how long a command has to end after the shell has passed a signal on to it.
+	stopTimeout = time.Minute
+)
+
+// shell runs `sh [-eux] -c SCRIPT`, `sh FILE`, or a script on standard input. It is not interactive.
+func shell(args []string) error {
+	flags := pflag.NewFlagSet("sh", pflag.ContinueOnError)
+	flags.SetInterspersed(false)
+	inline := flags.BoolP("command", "c", false, "the first argument is the script")
+	flags.BoolP("login", "l", false, "has no effect")
+	options := flags.StringArrayP("option", "o", nil, "a shell option, such as pipefail")
+	for short, long := range map[string]string{"e": "errexit", "u": "nounset", "x": "xtrace"} {
+		flags.BoolFuncP(long, short, "the shell option "+long, func(string) error {
+			*options = append(*options, long)
+			return nil
+		})
+	}
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	script, args, err := readScript(flags.Args(), *inline)
+	if err != nil {
+		return err
+	}
+	var params []string
+	for _, option := range *options {
+		params = append(params, "-o", option)
+	}
+	runner, err := interp.New(
+		interp.StdIO(os.Stdin, os.Stdout, os.Stderr),
+		interp.Params(append(append(params, "--"), args...)...),
+		interp.OpenHandler(openFileOrSocket),
+		interp.ExecHandlers(func(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
+			return interp.DefaultExecHandler(stopTimeout)
+		}),
+	)
+	if err != nil {
+		return err
+	}
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	return runner.Run(ctx, script)
+}
+
+// readScript parses the script that the shell's arguments name, and returns it with its own arguments.
+func readScript(args []string, inline bool) (*syntax.File, []string, error) {
+	name, source := "sh", io.Reader(os.Stdin)
+	switch {
+	case inline && len(args) == 0:
+		return nil, nil, errors.New("-c needs a script")
+	case inline:
+		source, args = strings.NewReader(args[0]), args[1:]
+		if len(args) > 0 {
+			name, args = args[0], args[1:]
+		}
+	case len(args) > 0:
+		text, err := os.ReadFile(args[0])
+		if err != nil {
+			return nil, nil, err
+		}
+		name, source, args = args[0], strings.NewReader(string(text)), args[1:]
+	}
+	script, err := syntax.NewParser().Parse(source, name)
+	return script, args, err
+}
+
+// openFileOrSocket gives redirections Bash's /dev/tcp/HOST/PORT.
+func openFileOrSocket(ctx context.Context, path string, flag int, mode os.FileMode) (io.ReadWriteCloser, error) {
+	address, isSocket := strings.CutPrefix(path, "/dev/tcp/")
+	if !isSocket {
+		return interp.DefaultOpenHandler()(ctx, path, flag, mode)
+	}
+	host, port, _ := strings.Cut(address, "/")
+	conn, err := net.DialTimeout("tcp", net.JoinHostPort(host, port), dialTimeout)
+	if err != nil {
+		return nil, &os.PathError{Op: "open", Path: path, Err: err} // any other error would end the script
+	}
+	defer conn.Close()
+	return conn.(*net.TCPConn).File() // commands take only files as their standard input
+}
+
+// sleep waits for a number of seconds, a duration such as 5s, or "infinity".
+func sleep(args []string) error {
+	if len(args) != 1 {
+		return errors.New("usage: sleep SECONDS")
+	}
+	text := strings.Replace(args[0], "infinity", "1000000h", 1)
+	if _, err := strconv.ParseFloat(text, 64); err == nil {
+		text += "s"
+	}
+	d, err := time.ParseDuration(text)
+	if err != nil {
+		return fmt.Errorf("invalid time %q", args[0])
+	}
+	time.Sleep(d)
+	return nil
+}
+
+// netcat is `nc -z HOST PORT`, which succeeds if the port accepts a connection.
+func netcat(args []string) error {
+	flags := pflag.NewFlagSet("nc", pflag.ContinueOnError)
+	scan := flags.BoolP("zero", "z", false, "only connect")
+	flags.BoolP("verbose", "v", false, "has no effect")
+	seconds := flags.IntP("wait", "w", int(dialTimeout.Seconds()), "timeout in seconds")
+	if err := flags.Parse(args); err != nil {
+		return err
+	}
+	if !*scan || flags.NArg() != 2 {
+		return errors.New("this image has only nc -z HOST PORT")
+	}
+	conn, err := net.DialTimeout("tcp", net.JoinHostPort(flags.Arg(0), flags.Arg(1)), time.Duration(*seconds)*time.Second)
+	if err != nil {
+		return err
+	}
+	return conn.Close()
+}

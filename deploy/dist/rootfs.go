@@ -1,0 +1,64 @@
+package main
+
+import (
+	"encoding/pem"
+	"fmt"
+	"path/filepath"
+
+	"golang.org/x/crypto/x509roots/fallback/bundle"
+)
+
+// imageUID is the user of the apache/kafka image too, so that volumes and key stores keep their owner.
+const imageUID = 1000
+
+const containerProgram = "/usr/libexec/ottla-container"
+
+// containerLinks are the names under which deploy/container is started.
+var containerLinks = []string{
+	"usr/bin/ottla-entrypoint", "usr/bin/ottla-ready", "usr/bin/sh", "usr/bin/bash", "usr/bin/sleep", "usr/bin/nc",
+	"etc/kafka/docker/run", "opt/kafka/bin/kafka-topics.sh", "opt/kafka/bin/kafka-cluster.sh",
+	"opt/kafka/bin/kafka-broker-api-versions.sh",
+}
+
+// rootFS returns the image's only layer, uncompressed.
+func (r release) rootFS() ([]byte, error) {
+	// Group 0 may write too, for platforms such as OpenShift that choose the user id.
+	owned := func(name string) entry { return entry{name: name, mode: 0o775, uid: imageUID} }
+	entries := []entry{
+		{name: "usr/bin/ottla", source: filepath.Join(r.stage, "ottla"), mode: 0o755},
+		{name: containerProgram[1:], source: filepath.Join(r.stage, "container"), mode: 0o755},
+		{name: "bin", link: "usr/bin"},
+		{name: "tmp/", mode: 0o1777},
+		{name: "etc/passwd", data: fmt.Appendf(nil,
+			"root:x:0:0::/:/bin/sh\nottla:x:%d:%[1]d::/var/lib/kafka:/bin/sh\n", imageUID)},
+		{name: "etc/group", data: fmt.Appendf(nil, "root:x:0:\nottla:x:%d:\n", imageUID)},
+		{name: "etc/ssl/certs/ca-certificates.crt", data: publicAuthorities()},
+		owned("etc/kafka/secrets/"), owned("mnt/shared/config/"), owned("var/lib/kafka/"), owned("var/lib/kafka/data/"),
+		// A node without log.dirs uses ./ottla-data. The link puts that on the volume.
+		{name: "var/lib/kafka/ottla-data", link: "data"},
+	}
+	for _, name := range containerLinks {
+		entries = append(entries, entry{name: name, link: containerProgram})
+	}
+	return tarball(append(entries, r.documents("usr/share/doc/ottla")...), r.time)
+}
+
+// publicAuthorities is Mozilla's root store, for an identity provider's HTTPS address. The build host's own store
+// may contain private authorities. Roots with constraints are left out, because PEM cannot express them.
+func publicAuthorities() []byte {
+	var out []byte
+	for root := range bundle.Roots() {
+		if root.Constraint == nil {
+			out = append(out, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: root.Certificate})...)
+		}
+	}
+	return out
+}
+
+func (r release) writeRootFS(platform) error {
+	layer, err := r.rootFS()
+	if err != nil {
+		return err
+	}
+	return r.writeCompressed("rootfs.tar.gz", layer)
+}
