@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/group/streams"
 	"ottla/protocol"
@@ -47,7 +48,7 @@ func (s *Shard) streamsHeartbeat(
 			vacated, ok = s.vacate(req.Group)
 		}
 		if !ok {
-			return nil, runtime.Effects{}, protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a streams group.", req.Group)
+			return nil, runtime.Effects{}, kind.NotOfType(req.Group, streams.GroupType)
 		}
 	}
 	resp, e, err := s.streams.Heartbeat(now, client, req)

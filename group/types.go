@@ -145,7 +145,7 @@ func (s *Shard) view(committed protocol.Offset, group string) (kind.View, error)
 			return v, nil
 		}
 	}
-	return kind.View{}, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found.", group)
+	return kind.View{}, kind.NotFound(group)
 }
 
 // notOfType is the error for a request that expects a group of another type than the group has, or
@@ -154,7 +154,7 @@ func (s *Shard) notOfType(committed protocol.Offset, group, expected string) err
 	if _, err := s.view(committed, group); err != nil {
 		return err
 	}
-	return protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a %s group.", group, expected)
+	return kind.NotOfType(group, expected)
 }
 
 // mayDelete returns GROUP_ID_NOT_FOUND or NON_EMPTY_GROUP if DeleteGroups must leave the group alone.

@@ -49,6 +49,22 @@ func Compare(a, b Partition) int {
 	return bytes.Compare(a.Topic[:], b.Topic[:])
 }
 
+// ByTopic yields the partition indexes of each topic in a sorted list.
+func ByTopic(list []Partition) func(yield func(protocol.TopicID, []int32) bool) {
+	return func(yield func(protocol.TopicID, []int32) bool) {
+		indexes := make([]int32, len(list))
+		for start, n := 0, 0; n < len(list); n++ {
+			indexes[n] = list[n].Index
+			if end := n + 1; end == len(list) || list[end].Topic != list[n].Topic {
+				if !yield(list[n].Topic, indexes[start:end:end]) {
+					return
+				}
+				start = end
+			}
+		}
+	}
+}
+
 // nobody is the owner of an unassigned partition.
 const nobody = -1
 

@@ -95,7 +95,7 @@ func (s *Groups) Describe(committed protocol.Offset, id string) (kmsg.ConsumerGr
 
 // described names the topics of a sorted list, and leaves out those that have been deleted.
 func described(topics kind.Topics, list []assign.Partition) (a kmsg.Assignment) {
-	for id, indexes := range byTopic(list) {
+	for id, indexes := range assign.ByTopic(list) {
 		if t, ok := topics.TopicByID(id); ok {
 			a.TopicPartitions = append(a.TopicPartitions,
 				kmsg.AssignmentTopicPartition{TopicID: id, Topic: t.Name, Partitions: indexes})

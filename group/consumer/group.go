@@ -145,12 +145,3 @@ func (g *group) subscribed(topic string) bool {
 	}
 	return false
 }
-
-func sortedKeys[V any](m *timeline.Map[string, V]) []string {
-	keys := make([]string, 0, m.Len())
-	for k := range m.All() {
-		keys = append(keys, k)
-	}
-	slices.Sort(keys)
-	return keys
-}

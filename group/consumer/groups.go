@@ -51,15 +51,7 @@ func (s *Groups) group(id string) *group {
 func (s *Groups) Has(id string) bool { return s.group(id) != nil }
 
 // IDs implements kind.Directory.
-func (s *Groups) IDs() iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for id := range s.groups.All() {
-			if !yield(id) {
-				return
-			}
-		}
-	}
-}
+func (s *Groups) IDs() iter.Seq[string] { return kind.Keys(s.groups) }
 
 // Delete implements kind.Directory. The order of the tombstones is the one that Kafka can replay.
 func (s *Groups) Delete(id string) (records []runtime.Record) {
@@ -69,12 +61,12 @@ func (s *Groups) Delete(id string) (records []runtime.Record) {
 			records = append(records, key{recordType, id, name}.record(nil))
 		}
 	}
-	members := sortedKeys(g.members)
+	members := kind.SortedKeys(g.members)
 	tombstones(progressRecord, members...)
-	tombstones(targetRecord, sortedKeys(g.targets)...)
+	tombstones(targetRecord, kind.SortedKeys(g.targets)...)
 	tombstones(targetEpochRecord, "")
 	tombstones(subscriptionRecord, members...)
-	tombstones(regexRecord, sortedKeys(g.matches)...)
+	tombstones(regexRecord, kind.SortedKeys(g.matches)...)
 	if g.epochs.Get().legacyMetadata {
 		tombstones(legacyRecord, "")
 	}

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/group/assign"
+	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/log/timeline"
 	"ottla/protocol"
@@ -37,15 +39,11 @@ func (s *Groups) Heartbeat(
 	case req.MemberEpoch == joinEpoch:
 		return s.create(client, req)
 	case s.Exists(req.Group):
-		return Outcome{}, notConsumerGroup(req.Group)
+		return Outcome{}, kind.NotOfType(req.Group, GroupType)
 	case req.MemberEpoch < joinEpoch:
-		return Outcome{}, protocol.Errorf(kerr.GroupIDNotFound, "Group %s not found.", req.Group)
+		return Outcome{}, kind.NotFound(req.Group)
 	}
 	return Outcome{}, protocol.Errorf(kerr.GroupIDNotFound, "Consumer group %s not found.", req.Group)
-}
-
-func notConsumerGroup(id string) error {
-	return protocol.Errorf(kerr.GroupIDNotFound, "Group %s is not a consumer group.", id)
 }
 
 // create decides the join of a group's first member that uses this protocol.
@@ -98,7 +96,7 @@ func (c *change) heartbeat(
 		(req.SubscribedTopicNames != nil || req.SubscribedTopicRegex != nil)
 	if full || m != old && !samePartitions(old.assigned, m.assigned) {
 		out.Response.Assignment = &kmsg.ConsumerGroupHeartbeatResponseAssignment{}
-		for topic, indexes := range byTopic(partitionsOf(m.assigned)) {
+		for topic, indexes := range assign.ByTopic(partitionsOf(m.assigned)) {
 			out.Response.Assignment.Topics = append(out.Response.Assignment.Topics,
 				kmsg.ConsumerGroupHeartbeatResponseAssignmentTopic{TopicID: topic, Partitions: indexes})
 		}
@@ -148,8 +146,7 @@ func (c *change) identify(req *kmsg.ConsumerGroupHeartbeatRequest) (*member, err
 
 func (c *change) checkRoom(id, instance string) error {
 	if c.g.members.Len() >= c.s.MaxSize && c.g.member(id) == nil && c.g.static(instance) == nil {
-		return protocol.Errorf(kerr.GroupMaxSizeReached,
-			"The consumer group has reached its maximum capacity of %d members.", c.s.MaxSize)
+		return kind.GroupFull(GroupType, c.s.MaxSize)
 	}
 	return nil
 }
@@ -160,7 +157,7 @@ func (c *change) findMember(id, instance string) (*member, error) {
 		if m := c.g.member(id); m != nil {
 			return m, nil
 		}
-		return nil, unknownMember(c.id, id)
+		return nil, kind.UnknownMember(c.id, id)
 	}
 	switch m := c.g.static(instance); {
 	case m == nil:
@@ -173,24 +170,13 @@ func (c *change) findMember(id, instance string) (*member, error) {
 	}
 }
 
-func unknownMember(group, id string) error {
-	return protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", id, group)
-}
-
 // checkEpoch also accepts the previous epoch, if the response with the current one may have been lost.
 func checkEpoch(m *member, req *kmsg.ConsumerGroupHeartbeatRequest) error {
-	relation := "smaller"
-	switch {
-	case req.MemberEpoch == m.epoch:
-		return nil
-	case req.MemberEpoch > m.epoch:
-		relation = "greater"
-	case req.MemberEpoch == m.previousEpoch && report(req.Topics).within(m.assigned):
+	if req.MemberEpoch == m.epoch ||
+		req.MemberEpoch < m.epoch && req.MemberEpoch == m.previousEpoch && report(req.Topics).within(m.assigned) {
 		return nil
 	}
-	return protocol.Errorf(kerr.FencedMemberEpoch,
-		"The consumer group member has a %s member epoch (%d) than the one known by the group coordinator (%d). "+
-			"The member must abandon all its partitions and rejoin.", relation, req.MemberEpoch, m.epoch)
+	return kind.FencedEpoch(GroupType, req.MemberEpoch, m.epoch, "")
 }
 
 // joiner returns the member that joins with an id. If holder has the same instance id, the joiner

@@ -155,19 +155,3 @@ func partitionsOf(list []held) []assign.Partition {
 	}
 	return out
 }
-
-// byTopic yields the runs of a sorted list that belong to one topic.
-func byTopic(list []assign.Partition) func(yield func(protocol.TopicID, []int32) bool) {
-	return func(yield func(protocol.TopicID, []int32) bool) {
-		indexes := make([]int32, len(list))
-		for start, n := 0, 0; n < len(list); n++ {
-			indexes[n] = list[n].Index
-			if end := n + 1; end == len(list) || list[end].Topic != list[n].Topic {
-				if !yield(list[n].Topic, indexes[start:end:end]) {
-					return
-				}
-				start = end
-			}
-		}
-	}
-}

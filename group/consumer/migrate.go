@@ -10,6 +10,7 @@ import (
 
 	"ottla/group/assign"
 	"ottla/group/classic"
+	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/log/timeline"
 	"ottla/protocol"
@@ -20,7 +21,7 @@ const maxMigrationBytes = 700 << 10
 
 func sizeOf(records []runtime.Record) (size int) {
 	for _, r := range records {
-		size += recordSize(r)
+		size += kind.RecordSize(r)
 	}
 	return size
 }
@@ -29,7 +30,7 @@ func sizeOf(records []runtime.Record) (size int) {
 func (s *Groups) upgrade(client protocol.Client, req *kmsg.ConsumerGroupHeartbeatRequest) (Outcome, error) {
 	from, ok := s.Classic.Export(req.Group)
 	if !ok {
-		return Outcome{}, notConsumerGroup(req.Group)
+		return Outcome{}, kind.NotOfType(req.Group, GroupType)
 	}
 	c, obstacle := s.convert(req.Group, from)
 	if obstacle != "" {

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"ottla/group/assign"
+	"ottla/group/kind"
 	"ottla/group/runtime"
 )
 
@@ -31,16 +32,11 @@ func (k key) hasName() bool {
 
 // record returns the record with this key, or its tombstone if value is nil.
 func (k key) record(value []byte) runtime.Record {
-	b := make([]byte, 0, 6+len(k.group)+len(k.name))
-	b = kbin.AppendString(kbin.AppendInt16(b, k.recordType), k.group)
 	if k.hasName() {
-		b = kbin.AppendString(b, k.name)
+		return kind.Record(k.recordType, value, k.group, k.name)
 	}
-	return runtime.Record{Key: b, Value: value}
+	return kind.Record(k.recordType, value, k.group)
 }
-
-// recordSize is an upper bound of the bytes that a record takes in a batch.
-func recordSize(r runtime.Record) int { return len(r.Key) + len(r.Value) + 32 }
 
 func newValue() []byte { return make([]byte, 2, 64) }
 
@@ -99,7 +95,7 @@ func appendPartitions(b []byte, list []assign.Partition, epochs []held) []byte {
 	}
 	b = kbin.AppendCompactArrayLen(b, topics)
 	var field []byte
-	for topic, indexes := range byTopic(list) {
+	for topic, indexes := range assign.ByTopic(list) {
 		b = kbin.AppendCompactArrayLen(kbin.AppendUuid(b, topic), len(indexes))
 		for _, index := range indexes {
 			b = kbin.AppendInt32(b, index)

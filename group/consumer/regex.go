@@ -83,7 +83,7 @@ func (c *change) dropUnusedRegexes() {
 		return
 	}
 	used := c.tally(c.g.regexes, regexOf)
-	for _, regex := range sortedKeys(c.g.matches) {
+	for _, regex := range kind.SortedKeys(c.g.matches) {
 		if used[regex] == 0 {
 			c.write(regexRecord, regex, nil)
 		}
@@ -206,7 +206,7 @@ func (s *Groups) Resolved(now time.Time, r *Resolution) runtime.Effects {
 		}
 		put(&c.matches, regex, topics)
 		c.write(regexRecord, regex, encodeMatches(topics, now.UnixMilli()))
-		size += recordSize(c.records[len(c.records)-1])
+		size += kind.RecordSize(c.records[len(c.records)-1])
 		if !slices.Equal(old, topics) {
 			reason = fmt.Sprintf("the topics that match %s changed", regex)
 		}

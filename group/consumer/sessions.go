@@ -36,6 +36,12 @@ type session struct {
 	revokingSince time.Time
 }
 
+// Member implements kind.Session.
+func (ss *session) Member() (group, member string) { return ss.group.id, ss.member }
+
+// Current implements kind.Session.
+func (ss *session) Current() bool { return ss.group.sessions[ss.member] == ss }
+
 // step is what a member must do within its rebalance timeout.
 type step string
 
@@ -134,8 +140,8 @@ func (s *Groups) resync(group, id string) {
 // Loaded implements kind.Machine.
 func (s *Groups) Loaded(now time.Time) runtime.Effects {
 	s.now = now
-	for _, id := range sortedKeys(s.groups) {
-		for _, member := range sortedKeys(s.group(id).members) {
+	for _, id := range kind.SortedKeys(s.groups) {
+		for _, member := range kind.SortedKeys(s.group(id).members) {
 			s.resync(id, member)
 		}
 	}
@@ -148,48 +154,7 @@ func (s *Groups) Deadline() time.Time { return s.timers.Next() }
 // Expire implements kind.Machine: it removes the members whose session or rebalance timeout is over.
 func (s *Groups) Expire(now time.Time) runtime.Effects {
 	s.now = now
-	order, due := s.popDue()
-	var e runtime.Effects
-	size := 0
-	for _, l := range order {
-		retry := func(error) {
-			for _, t := range due[l] {
-				if t.Value.group.sessions[t.Value.member] == t.Value {
-					s.timers.Set(t, now)
-				}
-			}
-		}
-		if size >= kind.MaxExpireBytes {
-			retry(nil)
-			continue
-		}
-		removal := s.expireMembers(l.id, due[l])
-		for _, r := range removal.Records {
-			size += recordSize(r)
-		}
-		e = runtime.Join(e, runtime.Join(removal, runtime.Effects{Failed: retry}))
-	}
-	return e
-}
-
-// popDue returns the timers that are due, by group, as many as one write can remove members.
-func (s *Groups) popDue() (order []*liveGroup, due map[*liveGroup][]*kind.Timer[*session]) {
-	for size := 0; size < kind.MaxExpireBytes; {
-		t := s.timers.Pop(s.now)
-		if t == nil {
-			break
-		}
-		l := t.Value.group
-		if due == nil {
-			due = map[*liveGroup][]*kind.Timer[*session]{}
-		}
-		if due[l] == nil {
-			order = append(order, l)
-		}
-		due[l] = append(due[l], t)
-		size += 4 * (len(l.id) + len(t.Value.member) + 64)
-	}
-	return order, due
+	return kind.ExpireSessions(&s.timers, now, s.expireMembers)
 }
 
 func (s *Groups) expireMembers(id string, due []*kind.Timer[*session]) runtime.Effects {

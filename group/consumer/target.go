@@ -85,7 +85,7 @@ func (c *change) updateTarget() {
 			return
 		}
 		c.writeTarget(id, target)
-		size += recordSize(c.records[len(c.records)-1])
+		size += kind.RecordSize(c.records[len(c.records)-1])
 	}
 	c.writeTargetEpoch(c.s.now.UnixMilli())
 }

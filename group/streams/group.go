@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"ottla/group/kind"
 	"ottla/log/timeline"
 )
 
@@ -125,11 +126,11 @@ func (g *group) apply(k key, value []byte) (err error) {
 	h := g.header.Get()
 	switch k.recordType {
 	case groupRecord:
-		h.info, err = decodeValue(value, readGroupInfo)
+		h.info, err = kind.DecodeValue(value, readGroupInfo)
 	case targetEpochRecord:
-		h.target, err = decodeValue(value, readTargetInfo)
+		h.target, err = kind.DecodeValue(value, readTargetInfo)
 	case topologyRecord:
-		h.topology, err = decodeValue(value, readTopology)
+		h.topology, err = kind.DecodeValue(value, readTopology)
 	}
 	if err == nil {
 		g.header.Set(h)
@@ -138,8 +139,8 @@ func (g *group) apply(k key, value []byte) (err error) {
 }
 
 // decodeInto sets *part to the value's contents, or to initial for a tombstone.
-func decodeInto[T any](part *T, value []byte, read func(*reader) T, initial T) error {
-	decoded, err := decodeValue(value, read)
+func decodeInto[T any](part *T, value []byte, read func(*kind.Reader) T, initial T) error {
+	decoded, err := kind.DecodeValue(value, read)
 	*part = orDefault(decoded, initial)
 	return err
 }

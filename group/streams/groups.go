@@ -70,15 +70,7 @@ func (gs *Groups) Has(group string) bool {
 }
 
 // IDs implements kind.Directory.
-func (gs *Groups) IDs() iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for id := range gs.groups.All() {
-			if !yield(id) {
-				return
-			}
-		}
-	}
-}
+func (gs *Groups) IDs() iter.Seq[string] { return kind.Keys(gs.groups) }
 
 // Delete implements kind.Directory. The sessions of any members end when their timers find them gone.
 func (gs *Groups) Delete(id string) (records []runtime.Record) {
@@ -90,10 +82,6 @@ func (gs *Groups) Delete(id string) (records []runtime.Record) {
 		records = append(records, key{recordType: recordType, group: id}.record(nil))
 	}
 	return records
-}
-
-func unknownMember(group, member string) error {
-	return protocol.Errorf(kerr.UnknownMemberID, "Member %s is not a member of group %s.", member, group)
 }
 
 // versionOfMemberEpoch is the first version of OffsetCommit whose generation is a member epoch.
@@ -111,7 +99,7 @@ func (gs *Groups) CheckCommit(_ time.Time, c kind.Commit) (kind.PartitionCheck, 
 	t := g.header.Get().topology
 	switch {
 	case !ok:
-		return nil, unknownMember(c.Group, c.Member)
+		return nil, kind.UnknownMember(c.Group, c.Member)
 	case !c.Transactional && c.Version < versionOfMemberEpoch:
 		return nil, kerr.UnsupportedVersion
 	case c.Epoch == m.epoch:
@@ -140,7 +128,7 @@ func (gs *Groups) CheckFetch(committed protocol.Offset, group string, member *st
 	}
 	switch m, ok := g.members.GetAt(int64(committed), emptyIfNull(member)); {
 	case !ok:
-		return unknownMember(group, emptyIfNull(member))
+		return kind.UnknownMember(group, emptyIfNull(member))
 	case m.epoch != epoch:
 		return kerr.StaleMemberEpoch
 	}

@@ -113,7 +113,7 @@ func (h *heartbeat) find() (*member, error) {
 		if m, ok := h.group.members.Get(req.MemberID); ok {
 			return m, nil
 		}
-		return nil, unknownMember(req.Group, req.MemberID)
+		return nil, kind.UnknownMember(req.Group, req.MemberID)
 	}
 	switch m := h.group.static(*req.InstanceID); {
 	case m == nil:
@@ -142,13 +142,7 @@ func (h *heartbeat) identify() error {
 		m.assigned.contains(h.owned.assignment) {
 		return nil
 	}
-	relation := "smaller"
-	if epoch > m.epoch {
-		relation = "greater"
-	}
-	return protocol.Errorf(kerr.FencedMemberEpoch, "The streams group member has a %s member epoch (%d) than the one "+
-		"known by the group coordinator (%d). The member must abandon all its partitions and rejoin.",
-		relation, epoch, m.epoch)
+	return kind.FencedEpoch(GroupType, epoch, m.epoch, "")
 }
 
 func (h *heartbeat) admit() error {
@@ -169,8 +163,7 @@ func (h *heartbeat) admit() error {
 	case rejoins:
 		h.before = *known
 	case h.group.members.Len() >= h.live.settings.maxSize:
-		return protocol.Errorf(kerr.GroupMaxSizeReached,
-			"The streams group has reached its maximum capacity of %d members.", h.live.settings.maxSize)
+		return kind.GroupFull(GroupType, h.live.settings.maxSize)
 	default:
 		h.before = newMember(req.MemberID)
 		h.rebalanceBecause("member %s joined", req.MemberID)
@@ -231,7 +224,7 @@ func (h *heartbeat) resolveTopology() (err error) {
 		t = newTopology(sent.Epoch, sent.Subtopologies)
 		h.write(topologyRecord, "", t.encode())
 	case sent.Epoch >= t.epoch && !bytes.Equal(newTopology(sent.Epoch, sent.Subtopologies).encode(), t.encode()):
-		return invalidRequest("Topology updates are not supported yet.")
+		return kind.InvalidRequest("Topology updates are not supported yet.")
 	}
 	if h.after.topologyEpoch < t.epoch {
 		h.statuses = append(h.statuses, *statusf(staleTopology,
@@ -245,9 +238,9 @@ func (h *heartbeat) resolveTopology() (err error) {
 		case h.before.holds(d), h.before.holds(duty{task: d.task, role: active}):
 			// The coordinator gave it out, and its topic may since have been recreated with fewer partitions.
 		case !ok:
-			return invalidRequest("Subtopology %s does not exist in the topology.", d.subtopology)
+			return kind.InvalidRequest("Subtopology %s does not exist in the topology.", d.subtopology)
 		case d.partition < 0 || d.partition >= tasks:
-			return invalidRequest("Task %d for subtopology %s is invalid. Number of tasks for this subtopology: %d",
+			return kind.InvalidRequest("Task %d for subtopology %s is invalid. Number of tasks for this subtopology: %d",
 				d.partition, d.subtopology, tasks)
 		}
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/group/kind"
 	"ottla/group/runtime"
 )
 
@@ -32,11 +33,10 @@ func (k key) perMember() bool {
 
 // record makes the record with this key; a nil value makes a tombstone.
 func (k key) record(value []byte) runtime.Record {
-	b := kbin.AppendString(kbin.AppendInt16(nil, k.recordType), k.group)
 	if k.perMember() {
-		b = kbin.AppendString(b, k.member)
+		return kind.Record(k.recordType, value, k.group, k.member)
 	}
-	return runtime.Record{Key: b, Value: value}
+	return kind.Record(k.recordType, value, k.group)
 }
 
 func decodeKey(b []byte) (key, error) {
@@ -46,7 +46,7 @@ func decodeKey(b []byte) (key, error) {
 		k.member = r.String()
 	}
 	if !r.Ok() {
-		return key{}, errMalformed
+		return key{}, kind.ErrMalformed
 	}
 	return k, nil
 }
@@ -67,18 +67,18 @@ func sortPairs(pairs []keyValue) []keyValue {
 	return pairs
 }
 
-func (w *writer) pairs(pairs []keyValue) {
-	writeArray(w, pairs, func(p keyValue) {
-		w.string(p.key)
-		w.string(p.value)
-		w.tags()
+func writePairs(w *kind.Writer, pairs []keyValue) {
+	kind.WriteArray(w, pairs, func(p keyValue) {
+		w.String(p.key)
+		w.String(p.value)
+		w.Tags()
 	})
 }
 
-func (r *reader) pairs() []keyValue {
-	return sortPairs(readArray(r, func() keyValue {
+func readPairs(r *kind.Reader) []keyValue {
+	return sortPairs(kind.ReadArray(r, func() keyValue {
 		p := keyValue{r.CompactString(), r.CompactString()}
-		r.tags()
+		r.Tags()
 		return p
 	}))
 }
@@ -93,20 +93,20 @@ type groupInfo struct {
 }
 
 func (g groupInfo) encode() []byte {
-	w := newValue()
-	w.int32(g.epoch)
-	w.int64(g.metadataHash)
-	var validated func(*writer)
+	w := kind.NewValue()
+	w.Int32(g.epoch)
+	w.Int64(g.metadataHash)
+	var validated func(*kind.Writer)
 	if g.validated != -1 {
-		validated = func(w *writer) { w.int32(g.validated) }
+		validated = func(w *kind.Writer) { w.Int32(g.validated) }
 	}
-	w.tags(validated, func(w *writer) { w.pairs(g.configs) })
-	return w.b
+	w.Tags(validated, func(w *kind.Writer) { writePairs(w, g.configs) })
+	return w.Bytes
 }
 
-func readGroupInfo(r *reader) groupInfo {
+func readGroupInfo(r *kind.Reader) groupInfo {
 	g := groupInfo{epoch: r.Int32(), metadataHash: r.Int64(), validated: -1}
-	r.tags(func(r *reader) { g.validated = r.Int32() }, func(r *reader) { g.configs = r.pairs() })
+	r.Tags(func(r *kind.Reader) { g.validated = r.Int32() }, func(r *kind.Reader) { g.configs = readPairs(r) })
 	return g
 }
 
@@ -117,19 +117,19 @@ type targetInfo struct {
 }
 
 func (t targetInfo) encode() []byte {
-	w := newValue()
-	w.int32(t.epoch)
-	var computed func(*writer)
+	w := kind.NewValue()
+	w.Int32(t.epoch)
+	var computed func(*kind.Writer)
 	if t.computedMs != 0 {
-		computed = func(w *writer) { w.int64(t.computedMs) }
+		computed = func(w *kind.Writer) { w.Int64(t.computedMs) }
 	}
-	w.tags(computed)
-	return w.b
+	w.Tags(computed)
+	return w.Bytes
 }
 
-func readTargetInfo(r *reader) targetInfo {
+func readTargetInfo(r *kind.Reader) targetInfo {
 	t := targetInfo{epoch: r.Int32()}
-	r.tags(func(r *reader) { t.computedMs = r.Int64() })
+	r.Tags(func(r *kind.Reader) { t.computedMs = r.Int64() })
 	return t
 }
 
@@ -177,28 +177,28 @@ func emptyIfNull(s *string) string {
 }
 
 func (m *memberInfo) encode() []byte {
-	w := newValue()
-	w.nullableString(nullIfEmpty(m.instance))
-	w.nullableString(nullIfEmpty(m.rack))
-	w.string(m.clientID)
-	w.string(m.clientHost)
-	w.int32(m.rebalanceTimeoutMs)
-	w.int32(m.topologyEpoch)
-	w.string(m.process)
+	w := kind.NewValue()
+	w.NullableString(nullIfEmpty(m.instance))
+	w.NullableString(nullIfEmpty(m.rack))
+	w.String(m.clientID)
+	w.String(m.clientHost)
+	w.Int32(m.rebalanceTimeoutMs)
+	w.Int32(m.topologyEpoch)
+	w.String(m.process)
 	if m.endpoint.set {
-		w.int8(1)
-		w.string(m.endpoint.host)
-		w.int16(int16(m.endpoint.port))
-		w.tags()
+		w.Int8(1)
+		w.String(m.endpoint.host)
+		w.Int16(int16(m.endpoint.port))
+		w.Tags()
 	} else {
-		w.int8(-1)
+		w.Int8(-1)
 	}
-	w.pairs(m.tags)
-	w.tags()
-	return w.b
+	writePairs(w, m.tags)
+	w.Tags()
+	return w.Bytes
 }
 
-func readMemberInfo(r *reader) memberInfo {
+func readMemberInfo(r *kind.Reader) memberInfo {
 	m := memberInfo{
 		instance: emptyIfNull(r.CompactNullableString()), rack: emptyIfNull(r.CompactNullableString()),
 		clientID: r.CompactString(), clientHost: r.CompactString(),
@@ -206,36 +206,36 @@ func readMemberInfo(r *reader) memberInfo {
 	}
 	if r.Int8() >= 0 {
 		m.endpoint = endpoint{true, r.CompactString(), r.Uint16()}
-		r.tags()
+		r.Tags()
 	}
-	m.tags = r.pairs()
-	r.tags()
+	m.tags = readPairs(r)
+	r.Tags()
 	return m
 }
 
 // assignment writes one list per role. withEpochs adds the epochs of the active tasks.
-func (w *writer) assignment(a assignment, withEpochs bool) {
+func writeAssignment(w *kind.Writer, a assignment, withEpochs bool) {
 	for _, role := range roles {
-		writeArray(w, a.bySubtopology(role), func(run assignment) {
-			w.string(run[0].subtopology)
-			writeArray(w, run, func(d duty) { w.int32(d.partition) })
-			var epochs func(*writer)
+		kind.WriteArray(w, a.bySubtopology(role), func(run assignment) {
+			w.String(run[0].subtopology)
+			kind.WriteArray(w, run, func(d duty) { w.Int32(d.partition) })
+			var epochs func(*kind.Writer)
 			if withEpochs && role == active {
-				epochs = func(w *writer) { writeArray(w, run, func(d duty) { w.int32(d.epoch) }) }
+				epochs = func(w *kind.Writer) { kind.WriteArray(w, run, func(d duty) { w.Int32(d.epoch) }) }
 			}
-			w.tags(epochs)
+			w.Tags(epochs)
 		})
 	}
 }
 
 // assignment reads one list per role. An active task without an epoch of its own gets the given one.
-func (r *reader) assignment(epoch int32) assignment {
+func readAssignment(r *kind.Reader, epoch int32) assignment {
 	var duties []duty
 	for _, role := range roles {
 		for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
-			subtopology, partitions := r.CompactString(), readArray(r, r.Int32)
+			subtopology, partitions := r.CompactString(), kind.ReadArray(r, r.Int32)
 			var epochs []int32
-			r.tags(func(r *reader) { epochs = readArray(r, r.Int32) })
+			r.Tags(func(r *kind.Reader) { epochs = kind.ReadArray(r, r.Int32) })
 			for at, p := range partitions {
 				d := duty{task: task{subtopology, p}, role: role}
 				if role == active {
@@ -251,15 +251,15 @@ func (r *reader) assignment(epoch int32) assignment {
 }
 
 func encodeTarget(a assignment) []byte {
-	w := newValue()
-	w.assignment(a, false)
-	w.tags()
-	return w.b
+	w := kind.NewValue()
+	writeAssignment(w, a, false)
+	w.Tags()
+	return w.Bytes
 }
 
-func readTarget(r *reader) assignment {
-	a := r.assignment(0)
-	r.tags()
+func readTarget(r *kind.Reader) assignment {
+	a := readAssignment(r, 0)
+	r.Tags()
 	return a
 }
 
@@ -285,92 +285,92 @@ func (p *progress) equal(o *progress) bool {
 }
 
 func (p *progress) encode() []byte {
-	w := newValue()
-	w.int32(p.epoch)
-	w.int32(p.previousEpoch)
-	w.int8(int8(p.state))
-	w.assignment(p.assigned, true)
-	w.assignment(p.revoking, true)
-	w.tags()
-	return w.b
+	w := kind.NewValue()
+	w.Int32(p.epoch)
+	w.Int32(p.previousEpoch)
+	w.Int8(int8(p.state))
+	writeAssignment(w, p.assigned, true)
+	writeAssignment(w, p.revoking, true)
+	w.Tags()
+	return w.Bytes
 }
 
-func readProgress(r *reader) progress {
+func readProgress(r *kind.Reader) progress {
 	p := progress{epoch: r.Int32(), previousEpoch: r.Int32(), state: memberState(r.Int8())}
-	p.assigned = r.assignment(p.epoch)
-	p.revoking = r.assignment(p.epoch)
-	r.tags()
+	p.assigned = readAssignment(r, p.epoch)
+	p.revoking = readAssignment(r, p.epoch)
+	r.Tags()
 	return p
 }
 
-func (w *writer) topics(topics []kmsg.TopicInfo) {
-	writeArray(w, topics, func(t kmsg.TopicInfo) {
-		w.string(t.Topic)
-		w.int32(t.NumPartitions)
-		w.int16(t.ReplicationFactor)
-		writeArray(w, t.Configs, func(c kmsg.TopicInfoConfig) {
-			w.string(c.Key)
-			w.string(c.Value)
-			w.tags()
+func writeTopics(w *kind.Writer, topics []kmsg.TopicInfo) {
+	kind.WriteArray(w, topics, func(t kmsg.TopicInfo) {
+		w.String(t.Topic)
+		w.Int32(t.NumPartitions)
+		w.Int16(t.ReplicationFactor)
+		kind.WriteArray(w, t.Configs, func(c kmsg.TopicInfoConfig) {
+			w.String(c.Key)
+			w.String(c.Value)
+			w.Tags()
 		})
-		w.tags()
+		w.Tags()
 	})
 }
 
-func (r *reader) topics() []kmsg.TopicInfo {
-	return readArray(r, func() kmsg.TopicInfo {
+func readTopics(r *kind.Reader) []kmsg.TopicInfo {
+	return kind.ReadArray(r, func() kmsg.TopicInfo {
 		t := kmsg.TopicInfo{Topic: r.CompactString(), NumPartitions: r.Int32(), ReplicationFactor: r.Int16()}
-		t.Configs = readArray(r, func() kmsg.TopicInfoConfig {
+		t.Configs = kind.ReadArray(r, func() kmsg.TopicInfoConfig {
 			c := kmsg.TopicInfoConfig{Key: r.CompactString(), Value: r.CompactString()}
-			r.tags()
+			r.Tags()
 			return c
 		})
-		r.tags()
+		r.Tags()
 		return t
 	})
 }
 
 func (t *topology) encode() []byte {
-	w := newValue()
-	w.int32(t.epoch)
-	writeArray(w, t.subtopologies, func(s subtopology) {
-		w.string(s.SubtopologyID)
-		writeArray(w, s.SourceTopics, w.string)
-		writeArray(w, s.SourceTopicRegex, w.string)
-		w.topics(s.StateChangelogTopics)
-		writeArray(w, s.RepartitionSinkTopics, w.string)
-		w.topics(s.RepartitionSourceTopics)
-		writeArray(w, s.CopartitionGroups, func(g copartitionGroup) {
-			writeArray(w, g.SourceTopics, w.int16)
-			writeArray(w, g.SourceTopicRegex, w.int16)
-			writeArray(w, g.RepartitionSourceTopics, w.int16)
-			w.tags()
+	w := kind.NewValue()
+	w.Int32(t.epoch)
+	kind.WriteArray(w, t.subtopologies, func(s subtopology) {
+		w.String(s.SubtopologyID)
+		kind.WriteArray(w, s.SourceTopics, w.String)
+		kind.WriteArray(w, s.SourceTopicRegex, w.String)
+		writeTopics(w, s.StateChangelogTopics)
+		kind.WriteArray(w, s.RepartitionSinkTopics, w.String)
+		writeTopics(w, s.RepartitionSourceTopics)
+		kind.WriteArray(w, s.CopartitionGroups, func(g copartitionGroup) {
+			kind.WriteArray(w, g.SourceTopics, w.Int16)
+			kind.WriteArray(w, g.SourceTopicRegex, w.Int16)
+			kind.WriteArray(w, g.RepartitionSourceTopics, w.Int16)
+			w.Tags()
 		})
-		w.tags()
+		w.Tags()
 	})
-	w.tags()
-	return w.b
+	w.Tags()
+	return w.Bytes
 }
 
-func readTopology(r *reader) topology {
+func readTopology(r *kind.Reader) topology {
 	epoch := r.Int32()
-	subtopologies := readArray(r, func() subtopology {
+	subtopologies := kind.ReadArray(r, func() subtopology {
 		s := subtopology{
-			SubtopologyID: r.CompactString(), SourceTopics: readArray(r, r.CompactString),
-			SourceTopicRegex: readArray(r, r.CompactString), StateChangelogTopics: r.topics(),
-			RepartitionSinkTopics: readArray(r, r.CompactString), RepartitionSourceTopics: r.topics(),
+			SubtopologyID: r.CompactString(), SourceTopics: kind.ReadArray(r, r.CompactString),
+			SourceTopicRegex: kind.ReadArray(r, r.CompactString), StateChangelogTopics: readTopics(r),
+			RepartitionSinkTopics: kind.ReadArray(r, r.CompactString), RepartitionSourceTopics: readTopics(r),
 		}
-		s.CopartitionGroups = readArray(r, func() copartitionGroup {
+		s.CopartitionGroups = kind.ReadArray(r, func() copartitionGroup {
 			g := copartitionGroup{
-				SourceTopics: readArray(r, r.Int16), SourceTopicRegex: readArray(r, r.Int16),
-				RepartitionSourceTopics: readArray(r, r.Int16),
+				SourceTopics: kind.ReadArray(r, r.Int16), SourceTopicRegex: kind.ReadArray(r, r.Int16),
+				RepartitionSourceTopics: kind.ReadArray(r, r.Int16),
 			}
-			r.tags()
+			r.Tags()
 			return g
 		})
-		r.tags()
+		r.Tags()
 		return s
 	})
-	r.tags()
+	r.Tags()
 	return *newTopology(epoch, subtopologies)
 }

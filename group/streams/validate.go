@@ -1,12 +1,9 @@
 package streams
 
 import (
-	"strings"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/protocol"
+	"ottla/group/kind"
 )
 
 // The limits on what a group can make the coordinator keep.
@@ -29,27 +26,18 @@ const (
 	staticLeaveEpoch = -2 // a static member stops and keeps its tasks until its session ends
 )
 
-func invalidRequest(format string, args ...any) error {
-	return protocol.Errorf(kerr.InvalidRequest, format, args...)
-}
-
 // Validate checks what can be checked without the group. A heartbeat must pass it before it is given
 // to Groups.Heartbeat. The order of the checks and their messages are Kafka's.
 func Validate(req *kmsg.StreamsGroupHeartbeatRequest) error {
 	if req.Topology != nil {
 		for _, s := range req.Topology.Subtopologies {
 			if len(s.SourceTopicRegex) > 0 {
-				return invalidRequest("Regular expressions for source topics are not supported yet.")
+				return kind.InvalidRequest("Regular expressions for source topics are not supported yet.")
 			}
 		}
 	}
-	for _, field := range [...]struct {
-		name  string
-		value *string
-	}{{"MemberId", &req.MemberID}, {"GroupId", &req.Group}, {"InstanceId", req.InstanceID}, {"RackId", req.RackID}} {
-		if field.value != nil && strings.TrimFunc(*field.value, func(r rune) bool { return r <= ' ' }) == "" {
-			return invalidRequest("%s can't be empty.", field.name)
-		}
+	if err := kind.CheckIDs(&req.MemberID, &req.Group, req.InstanceID, req.RackID); err != nil {
+		return err
 	}
 	switch {
 	case req.MemberEpoch == joinEpoch:
@@ -57,28 +45,28 @@ func Validate(req *kmsg.StreamsGroupHeartbeatRequest) error {
 			return err
 		}
 	case req.MemberEpoch == staticLeaveEpoch && req.InstanceID == nil:
-		return invalidRequest("InstanceId can't be null.")
+		return kind.InvalidRequest("InstanceId can't be null.")
 	case req.MemberEpoch < staticLeaveEpoch:
-		return invalidRequest("MemberEpoch is %d, but must be greater than or equal to -2.", req.MemberEpoch)
+		return kind.InvalidRequest("MemberEpoch is %d, but must be greater than or equal to -2.", req.MemberEpoch)
 	case (req.ActiveTasks == nil) != (req.StandbyTasks == nil), (req.ActiveTasks == nil) != (req.WarmupTasks == nil):
-		return invalidRequest("If one task-type is non-null, all must be non-null.")
+		return kind.InvalidRequest("If one task-type is non-null, all must be non-null.")
 	case req.Topology != nil:
-		return invalidRequest("Topology can only be provided when (re-)joining.")
+		return kind.InvalidRequest("Topology can only be provided when (re-)joining.")
 	}
 	return checkMemberLimits(req)
 }
 
 func validateJoin(req *kmsg.StreamsGroupHeartbeatRequest) error {
 	if req.RebalanceTimeoutMillis == -1 {
-		return invalidRequest("RebalanceTimeoutMs must be provided in first request.")
+		return kind.InvalidRequest("RebalanceTimeoutMs must be provided in first request.")
 	}
 	for r, list := range reportedTasks(req) {
 		if list == nil || len(list) > 0 {
-			return invalidRequest("%sTasks must be empty when (re-)joining.", [...]string{"Active", "Standby", "Warmup"}[r])
+			return kind.InvalidRequest("%sTasks must be empty when (re-)joining.", [...]string{"Active", "Standby", "Warmup"}[r])
 		}
 	}
 	if req.Topology == nil {
-		return invalidRequest("Topology must be non-null when (re-)joining.")
+		return kind.InvalidRequest("Topology must be non-null when (re-)joining.")
 	}
 	return newTopology(req.Topology.Epoch, req.Topology.Subtopologies).validate()
 }
@@ -100,12 +88,12 @@ func checkMemberLimits(req *kmsg.StreamsGroupHeartbeatRequest) error {
 	}
 	switch {
 	case longest > maxFieldBytes:
-		return invalidRequest("MemberId, InstanceId, RackId, ProcessId and the endpoint's host can have at most "+
+		return kind.InvalidRequest("MemberId, InstanceId, RackId, ProcessId and the endpoint's host can have at most "+
 			"%d bytes each.", maxFieldBytes)
 	case len(req.ClientTags) > maxClientTags || tagBytes > maxTagBytes:
-		return invalidRequest("A member can have at most %d client tags, of %d bytes together.", maxClientTags, maxTagBytes)
+		return kind.InvalidRequest("A member can have at most %d client tags, of %d bytes together.", maxClientTags, maxTagBytes)
 	case max(tasks, len(req.TaskOffsets), len(req.TaskEndOffsets)) > maxTasks:
-		return invalidRequest("A member can report at most %d tasks.", maxTasks)
+		return kind.InvalidRequest("A member can report at most %d tasks.", maxTasks)
 	}
 	return nil
 }
