@@ -3,6 +3,7 @@ package group
 import (
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/classic"
@@ -32,6 +33,33 @@ func (c *Coordinator) describe(req *kmsg.DescribeGroupsRequest, done func(kmsg.R
 	}
 }
 
+// describeOne describes a group for a request that expects one type. describe reports whether it has
+// found the group; if it has not, or cannot be called, refuse gets the error. done is called last.
+func (c *Coordinator) describeOne(
+	id, groupType string, describe func(*Shard, protocol.Offset) bool, refuse func(code int16, message *string),
+	done func(),
+) {
+	fail := func(err error) {
+		if code := protocol.ErrorCode(err); code == kerr.GroupIDNotFound.Code {
+			refuse(code, protocol.ErrorMessage(err))
+		} else {
+			refuse(code, nil)
+		}
+		done()
+	}
+	if id == "" {
+		fail(kerr.InvalidGroupID)
+		return
+	}
+	c.read(id, func(s *Shard, committed protocol.Offset, _ time.Time) {
+		if !describe(s, committed) {
+			fail(s.notOfType(committed, id, groupType))
+			return
+		}
+		done()
+	}, fail)
+}
+
 // list answers a ListGroups out of the shards that are led here. One that is still loading makes the answer an error: a list with a part missing would pass for the whole.
 func (c *Coordinator) list(req *kmsg.ListGroupsRequest, done func(kmsg.Response)) {
 	resp := req.ResponseKind().(*kmsg.ListGroupsResponse)
@@ -56,6 +84,10 @@ func (c *Coordinator) deleteGroups(req *kmsg.DeleteGroupsRequest, done func(kmsg
 			whole()
 		}
 		c.write(id, func(s *Shard, _ time.Time) runtime.Effects {
+			if s.typeOf(id) == s.shares {
+				c.deleteShareGroup(id, answer)
+				return runtime.Effects{}
+			}
 			if err := s.mayDelete(id); err != nil {
 				answer(err)
 				return runtime.Effects{}

@@ -100,30 +100,20 @@ func (c *Coordinator) describeConsumerGroups(req *kmsg.ConsumerGroupDescribeRequ
 	whole := gather(len(req.Groups), func() { done(resp) })
 	disabled := c.checkConsumerProtocol()
 	for n, id := range req.Groups {
-		refuse := func(err error) {
+		refuse := func(code int16, message *string) {
 			g := kmsg.NewConsumerGroupDescribeResponseGroup()
-			if g.Group, g.ErrorCode = id, protocol.ErrorCode(err); g.ErrorCode == kerr.GroupIDNotFound.Code {
-				g.ErrorMessage = protocol.ErrorMessage(err)
-			}
+			g.Group, g.ErrorCode, g.ErrorMessage = id, code, message
 			resp.Groups[n] = g
+		}
+		if disabled != nil {
+			refuse(protocol.ErrorCode(disabled), nil)
 			whole()
+			continue
 		}
-		switch {
-		case disabled != nil:
-			refuse(disabled)
-		case id == "":
-			refuse(kerr.InvalidGroupID)
-		default:
-			c.read(id, func(s *Shard, committed protocol.Offset, _ time.Time) {
-				g, ok := s.consumers.Describe(committed, id)
-				if !ok {
-					refuse(s.notOfType(committed, id, consumer.GroupType))
-					return
-				}
-				resp.Groups[n] = g
-				whole()
-			}, refuse)
-		}
+		c.describeOne(id, consumer.GroupType, func(s *Shard, committed protocol.Offset) (ok bool) {
+			resp.Groups[n], ok = s.consumers.Describe(committed, id)
+			return ok
+		}, refuse, whole)
 	}
 }
 

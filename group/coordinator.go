@@ -39,6 +39,8 @@ type Options struct {
 	MaxLagSeries func() int
 	// Cluster returns the latest metadata; every heartbeat calls it. nil: only classic groups can form.
 	Cluster func() kind.Cluster
+	// ShareState stores the progress of share groups. nil: their members are assigned nothing.
+	ShareState ShareState
 }
 
 func (o Options) withDefaults() Options {
@@ -66,6 +68,7 @@ type Coordinator struct {
 	consumerSettings      consumer.Settings
 	regexJobs, expiryJobs *backgroundJobs
 	background            func(job func(context.Context)) // regexJobs.add; tests run the jobs by hand
+	shareTasks            *shareTasks
 
 	lagTimestamps atomic.Pointer[timestamps] // those that the last scrape used; the map is read-only
 	localLookups  atomic.Int32               // goroutines that read timestamps from local disks
@@ -87,13 +90,14 @@ func New(o Options) *Coordinator {
 	o = o.withDefaults()
 	c := &Coordinator{Options: o, consumerSettings: consumer.SettingsOf(o.Cluster().Config(""))}
 	c.regexJobs, c.expiryJobs = newBackgroundJobs(), newBackgroundJobs()
-	c.background = c.regexJobs.add
+	c.background, c.shareTasks = c.regexJobs.add, newShareTasks()
 	c.runtime = runtime.New(runtime.Options[*Shard]{
 		Topic: Topic,
 		NewMachine: func(shard int32, t *timeline.Timeline) *Shard {
 			of := o
 			of.Logger = o.Logger.With(slog.Int("partition", int(shard)))
 			s := newShard(of, t)
+			s.shares.HasWork = func(group string) { c.syncShareState(group) }
 			if o.Leaders != nil {
 				s.remote.ask = func(partitions []protocol.TopicPartition) {
 					c.expiryJobs.add(func(ctx context.Context) { c.findDrained(ctx, shard, partitions) })
@@ -128,6 +132,7 @@ func (c *Coordinator) Hasten() { c.runtime.Hasten() }
 func (c *Coordinator) Close(ctx context.Context) error {
 	c.regexJobs.close()
 	c.expiryJobs.close()
+	defer c.shareTasks.close()
 	return c.runtime.Close(ctx)
 }
 
@@ -162,6 +167,16 @@ func (c *Coordinator) Submit(client protocol.Client, req kmsg.Request, done func
 		c.deleteOffsets(req, done)
 	case *kmsg.ConsumerGroupDescribeRequest:
 		c.describeConsumerGroups(req, done)
+	case *kmsg.ShareGroupHeartbeatRequest:
+		c.shareHeartbeat(client, req, done)
+	case *kmsg.ShareGroupDescribeRequest:
+		c.describeShareGroups(req, done)
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		c.describeShareOffsets(req, done)
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		c.alterShareOffsets(req, done)
+	case *kmsg.DeleteShareGroupOffsetsRequest:
+		c.deleteShareOffsets(req, done)
 	default:
 		panic(fmt.Sprintf("group: key %d is not one of groups", req.Key()))
 	}

@@ -54,6 +54,9 @@ func (s *Shard) held(tp protocol.TopicPartition, c offsets.Commit) bool {
 // topicDeleted forgets what groups committed for a topic that is gone, or the part of it that goes into one append.
 func (s *Shard) topicDeleted(name string, id protocol.TopicID) runtime.Effects {
 	records, _ := atMost(s.offsets.DeleteTopic(name, id))
+	if len(records) == 0 {
+		records = s.shares.TopicDeleted(id)
+	}
 	return runtime.Effects{Records: records}
 }
 

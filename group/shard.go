@@ -1,6 +1,7 @@
 package group
 
 import (
+	"context"
 	"encoding/binary"
 	"fmt"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"ottla/group/kind"
 	"ottla/group/offsets"
 	"ottla/group/runtime"
+	"ottla/group/share"
 	"ottla/group/streams"
 	"ottla/log/timeline"
 	"ottla/protocol"
@@ -29,6 +31,9 @@ type Shard struct {
 	groups    *classic.Groups
 	consumers *consumer.Groups
 	streams   *streams.Groups
+	shares    *share.Groups
+
+	leadership context.Context // ends with Close
 
 	loadedAt  time.Time // zero while the log is replayed
 	nextCheck time.Time // of expired offsets
@@ -38,10 +43,11 @@ type Shard struct {
 // shardLists is the slices and maps of a Shard. They are behind a pointer because the released Shard
 // is a comparable type.
 type shardLists struct {
-	types    []kind.Groups     // groups, consumers and streams
+	types    []kind.Groups     // groups, consumers, streams and shares
 	skipped  map[int16]skipped // by record type, until the load ends
 	shadowed []string          // see findShadowed
 	remote   remoteExpiry
+	resign   context.CancelFunc // ends Shard.leadership
 }
 
 // NewShard returns a shard whose log is yet to be replayed. newID generates member ids. The shard
@@ -54,6 +60,7 @@ func newShard(o Options, t *timeline.Timeline) *Shard {
 	o = o.withDefaults()
 	s := &Shard{settings: o.Settings, topics: o.Topics, logger: o.Logger, offsets: offsets.New(t)}
 	s.shardLists = new(shardLists)
+	s.leadership, s.resign = context.WithCancel(context.Background())
 	s.groups = classic.New(t, classic.Options{
 		InitialRebalanceDelay: o.Settings.InitialRebalanceDelay, MaxSize: o.Settings.MaxSize, NewID: o.NewID,
 	})
@@ -164,5 +171,8 @@ func (s *Shard) Expire(now time.Time) runtime.Effects {
 	return translated(e)
 }
 
-// Close answers the requests that wait in classic groups.
-func (s *Shard) Close(err error) { s.groups.Close(err) }
+// Close answers the requests that wait in classic groups, and cancels the share groups' calls.
+func (s *Shard) Close(err error) {
+	s.groups.Close(err)
+	s.resign()
+}

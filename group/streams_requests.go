@@ -3,7 +3,6 @@ package group
 import (
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/kind"
@@ -68,29 +67,15 @@ func (c *Coordinator) describeStreams(req *kmsg.StreamsGroupDescribeRequest, don
 	resp.Groups = make([]kmsg.StreamsGroupDescribeResponseGroup, len(req.Groups))
 	whole := gather(len(req.Groups), func() { done(resp) })
 	for n, id := range req.Groups {
-		refuse := func(err error) {
+		c.describeOne(id, streams.GroupType, func(s *Shard, committed protocol.Offset) (ok bool) {
+			if resp.Groups[n], ok = s.streams.Describe(committed, id); req.IncludeTopologyDescription {
+				resp.Groups[n].TopologyDescriptionStatus = topologyNotStored
+			}
+			return ok
+		}, func(code int16, message *string) {
 			g := kmsg.NewStreamsGroupDescribeResponseGroup()
-			if g.Group, g.ErrorCode = id, protocol.ErrorCode(err); g.ErrorCode == kerr.GroupIDNotFound.Code {
-				g.ErrorMessage = protocol.ErrorMessage(err)
-			}
+			g.Group, g.ErrorCode, g.ErrorMessage = id, code, message
 			resp.Groups[n] = g
-			whole()
-		}
-		if id == "" {
-			refuse(kerr.InvalidGroupID)
-			continue
-		}
-		c.read(id, func(s *Shard, committed protocol.Offset, _ time.Time) {
-			g, ok := s.streams.Describe(committed, id)
-			if !ok {
-				refuse(s.notOfType(committed, id, streams.GroupType))
-				return
-			}
-			if req.IncludeTopologyDescription {
-				g.TopologyDescriptionStatus = topologyNotStored
-			}
-			resp.Groups[n] = g
-			whole()
-		}, refuse)
+		}, whole)
 	}
 }

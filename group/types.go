@@ -13,6 +13,7 @@ import (
 	"ottla/group/consumer"
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/group/share"
 	"ottla/group/streams"
 	"ottla/log/timeline"
 	"ottla/protocol"
@@ -20,12 +21,14 @@ import (
 
 // addTypes creates the shard's group types. Classic comes first.
 func (s *Shard) addTypes(o Options, t *timeline.Timeline) {
+	exists := func(group string) bool { return s.typeOf(group).Has(group) }
 	s.streams = streams.New(t, o.Cluster)
+	s.shares = share.New(t, share.Options{Cluster: o.Cluster, Exists: exists, HasWork: func(string) {}})
 	s.consumers = consumer.New(t, consumer.Options{
 		Settings: consumer.SettingsOf(o.Cluster().Config("")), Cluster: o.Cluster, NewID: o.NewID, Classic: s.groups,
-		Exists: func(group string) bool { return s.typeOf(group).Has(group) }, Vacate: s.vacate,
+		Exists: exists, Vacate: s.vacate,
 	})
-	s.types = []kind.Groups{classic.Kind{Groups: s.groups, HasOffsets: s.offsets.Has}, s.consumers, s.streams}
+	s.types = []kind.Groups{classic.Kind{Groups: s.groups, HasOffsets: s.offsets.Has}, s.consumers, s.streams, s.shares}
 }
 
 // typeOf returns the type that has the group. A group that does not exist counts as classic, because
@@ -203,7 +206,7 @@ type skipped struct {
 }
 
 // skip notes a record that the load goes on without. Failing the load instead would take every group
-// of the shard offline for the sake of, say, a share group in a log that was imported from Kafka.
+// of the shard offline for the sake of, say, one record in a newer Kafka's format.
 func (s *Shard) skip(at protocol.Offset, recordType int16, cause string) {
 	if s.skipped == nil {
 		s.skipped = map[int16]skipped{}

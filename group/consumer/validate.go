@@ -33,7 +33,8 @@ func (s Settings) Validate(req *kmsg.ConsumerGroupHeartbeatRequest) error {
 	case joining && (req.Topics == nil || len(req.Topics) > 0):
 		return kind.InvalidRequest("TopicPartitions must be empty when (re-)joining.")
 	case joining && req.SubscribedTopicNames == nil && req.SubscribedTopicRegex == nil:
-		return kind.InvalidRequest("Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
+		return kind.InvalidRequest(
+			"Either SubscribedTopicNames or SubscribedTopicRegex must be non-null when (re-)joining.")
 	case req.MemberEpoch == staticLeaveEpoch && req.InstanceID == nil:
 		return kind.InvalidRequest("InstanceId can't be null.")
 	case req.MemberEpoch < staticLeaveEpoch:

@@ -29,6 +29,7 @@ func (n *Node) openGroups() {
 		Leaders:      lagLeaders{groupTopics: topics, broker: n.id, pool: n.openPool("lag", connection)},
 		MaxLagSeries: func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
 		Cluster:      cluster.snapshot,
+		ShareState:   n.shareState.client,
 	})
 	shards := &shardFollower{
 		topic: group.Topic, broker: n.id, replicas: n.replicas, logger: n.Logger, resign: groups.Resign,

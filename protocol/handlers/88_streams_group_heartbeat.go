@@ -98,7 +98,7 @@ func (r *request) admitStreamsHeartbeat(req *kmsg.StreamsGroupHeartbeatRequest) 
 	return nil
 }
 
-// topicSet holds the topics of a topology, in the order in which it first names them.
+// topicSet holds distinct topic names, in the order in which they were first added.
 type topicSet struct {
 	names []string
 	seen  map[string]bool
@@ -109,6 +109,10 @@ func (s *topicSet) addSubtopology(sources, sinks []string, repartitions, changel
 	for _, t := range slices.Concat(repartitions, changelogs) {
 		names = append(names, t.Topic)
 	}
+	s.add(names...)
+}
+
+func (s *topicSet) add(names ...string) {
 	if s.seen == nil {
 		s.seen = map[string]bool{}
 	}

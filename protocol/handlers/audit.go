@@ -45,6 +45,8 @@ func isChange(key int16, a access) bool {
 		return false // they only read, apart from the topics that autoCreate records
 	case kmsg.RenewDelegationToken, kmsg.ExpireDelegationToken:
 		return true // the token itself authorizes them
+	case kmsg.AlterShareGroupOffsets:
+		return true // it needs only Read
 	}
 	return slices.ContainsFunc(a.rules, func(r rule) bool {
 		switch r.op {

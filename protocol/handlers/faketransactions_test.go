@@ -27,6 +27,9 @@ func newBrokerFor(t testing.TB, r *row) *broker {
 	if r.key == 88 || r.key == 89 {
 		b.enableStreams()
 	}
+	if r.key == 76 || r.key == 77 || r.key >= 90 && r.key <= 92 {
+		b.enableShareGroups()
+	}
 	return b
 }
 

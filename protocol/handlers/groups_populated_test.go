@@ -39,6 +39,9 @@ func populatedGroup(key, version int16) kmsg.Request {
 	case *kmsg.StreamsGroupDescribeRequest:
 		req.Groups = []string{"g"}
 		return req
+	case *kmsg.ShareGroupHeartbeatRequest, *kmsg.ShareGroupDescribeRequest, *kmsg.DescribeShareGroupOffsetsRequest,
+		*kmsg.AlterShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsRequest:
+		return shareGroupRequest(req.Key(), name)
 	case *kmsg.FindCoordinatorRequest:
 		req.CoordinatorKey, req.CoordinatorKeys = "g", []string{"g"}
 		return req

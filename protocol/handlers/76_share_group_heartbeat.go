@@ -1,0 +1,56 @@
+package handlers
+
+// ShareGroupHeartbeat (key 76), version 1: a member of a share group joins, stays or leaves, and learns
+// its assignment (KIP-932).
+//
+// Needs Read on the group and Describe on each topic that it names.
+//
+// Differs from Apache Kafka: the response to a group's first join waits for the partitions' state and
+// already has the assignment, and the heartbeat interval is shorter while an assignment is pending.
+
+import (
+	"unicode/utf8"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/protocol"
+)
+
+// maxShareMemberID is the length of a UUID as text, in characters.
+const maxShareMemberID = 36
+
+// admitShareGroup checks that share groups are enabled, and that the sender may do op to the group.
+func (r *request) admitShareGroup(op protocol.Operation, group string) error {
+	switch {
+	case r.Controller.Image().Feature(protocol.ShareFeature) < protocol.ShareGroupsLevel:
+		return protocol.Errorf(kerr.UnsupportedVersion, "Share groups need level 1 of %s. After an upgrade, "+
+			"run `ottla cluster finalize`.", protocol.ShareFeature)
+	case !r.mayGroup(op, group):
+		return kerr.GroupAuthorizationFailed
+	}
+	return nil
+}
+
+func shareGroupHeartbeat(r *request, req *kmsg.ShareGroupHeartbeatRequest) kmsg.Response {
+	fail := func(err error) kmsg.Response {
+		resp := &kmsg.ShareGroupHeartbeatResponse{ErrorCode: r.code(err)}
+		if resp.ErrorCode == kerr.UnsupportedVersion.Code {
+			resp.ErrorMessage = protocol.ErrorMessage(err)
+		}
+		return resp
+	}
+	if err := r.admitShareGroup(protocol.OpRead, req.GroupID); err != nil {
+		return fail(err)
+	}
+	if req.MemberID == "" || utf8.RuneCountInString(req.MemberID) > maxShareMemberID {
+		return fail(kerr.InvalidRequest)
+	}
+	if !r.mayDescribeAll(topicSet{names: req.SubscribedTopicNames}) {
+		return fail(kerr.TopicAuthorizationFailed)
+	}
+	return coordinate(r, req, fail, func(resp *kmsg.ShareGroupHeartbeatResponse) kmsg.Response {
+		r.call.Reply.SetError(resp.ErrorCode)
+		return resp
+	})
+}
