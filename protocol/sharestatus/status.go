@@ -28,7 +28,16 @@ type Query struct {
 	// Key asks for the explanation of the oldest unfinished record with this key. It needs a group
 	// with key order, and Read on the topic, because the answer reveals that the key exists.
 	Key []byte `json:"key,omitempty"`
+	// Unblock is Retry or Skip. It resolves the Failed record at Offset before the answer is taken. As
+	// it changes the queue, it needs Read on the group and on the topic, like an acknowledgement.
+	Unblock string `json:"unblock,omitempty"`
 }
+
+// The values of Query.Unblock.
+const (
+	Retry = "retry" // deliver the record once more
+	Skip  = "skip"  // dead-letter the record, or archive it if the group has no dead-letter topic
+)
 
 // Partition is the state of one share partition on its leader.
 type Partition struct {
@@ -46,6 +55,8 @@ type Partition struct {
 	DeadLettering int64 `json:"dead_lettering"`
 	// Unscanned offsets have not been read by the leader yet, and are in none of the counts above.
 	Unscanned int64 `json:"unscanned"`
+	// Failed records block their key until an operator resolves them. They are part of Blocked.
+	Failed int64 `json:"failed"`
 
 	// These three count from the moment when the leader loaded the share partition.
 	DeadLettered     int64 `json:"dead_lettered"`
@@ -65,6 +76,7 @@ const (
 	Blocked       = "blocked"
 	InFlight      = "in-flight"
 	DeadLettering = "dead-lettering"
+	Failed        = "failed"    // blocks its key, with ottla.share.order.on.failure=block
 	Finished      = "finished"  // accepted, dead-lettered, expired, filtered out or before the start offset
 	Unscanned     = "unscanned" // in the log, but the leader has not read it yet
 	NotFound      = "not-found" // beyond the end of the log, or no unfinished record has the key
@@ -116,9 +128,8 @@ var ErrUnsupported = errors.New("the broker does not report the state of queues"
 
 // ParseResponse returns the answers in the response to a request from NewRequest.
 func ParseResponse(resp *kmsg.ShareAcknowledgeResponse) ([]Result, error) {
-	if resp.ErrorCode == kerr.InvalidRequest.Code && resp.ErrorMessage != nil &&
-		*resp.ErrorMessage == InvalidMemberID {
-		return nil, ErrUnsupported
+	if resp.ErrorCode == kerr.InvalidRequest.Code && resp.ErrorMessage == nil {
+		return nil, ErrUnsupported // Kafka's answer to a request without a member id
 	}
 	if err := errorOf(resp.ErrorCode, resp.ErrorMessage); err != nil {
 		return nil, err
@@ -141,9 +152,6 @@ func ParseResponse(resp *kmsg.ShareAcknowledgeResponse) ([]Result, error) {
 	}
 	return results, nil
 }
-
-// InvalidMemberID is Kafka's message for a share request without a member id, such as ours.
-const InvalidMemberID = "Invalid member id in the request."
 
 // Field returns the contents of Tag.
 func Field(tags *kmsg.Tags) (body []byte, found bool) {
