@@ -24,6 +24,8 @@ type consumeFlags struct {
 	count      int64
 	exitAtEnd  bool
 	group      string
+	share      bool
+	ack        string
 	keys       bool
 	progress   bool
 	out        output
@@ -40,17 +42,29 @@ timestamp, key and headers. Records of open and aborted transactions are printed
 
 With --group, the command joins a consumer group, starts at the group's committed offsets and
 commits what it has printed. --offset (start or end) then applies only to partitions without a
-committed offset.`,
+committed offset.
+
+With --share, the command joins a queue (a share group): the one that --group names, or else the
+one with the topic's name. It acknowledges each record after printing it, and --exit-at-end exits
+when no record is ready. A share group that "ottla queue create" has not set up starts at the end.`,
 		Example: `  ottla consume numbers --exit-at-end
   ottla consume numbers --offset -10 --keys
   ottla consume events --offset @2026-01-02T15:04:05Z --output json
-  ottla consume numbers --group readers`,
+  ottla consume numbers --group readers
+  ottla consume jobs --share
+  ottla consume orders --share --group billing --count 1 --ack reject`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: f.to.completeTopics,
 		RunE: func(c *cobra.Command, args []string) error {
 			writing, cancel := withGrace(c.Context(), stopGrace)
 			defer cancel()
 			out := interruptibleWriter{writing, c.OutOrStdout()}
+			if f.share {
+				return f.runShare(c, out, args[0])
+			}
+			if c.Flags().Changed("ack") {
+				return usageErrorf(c, "--ack needs --share")
+			}
 			if f.group != "" {
 				return f.runGroup(c.Context(), out, args[0])
 			}
@@ -68,6 +82,8 @@ committed offset.`,
 		"exit at the end offsets that the partitions had when the command started")
 	c.Flags().StringVarP(&f.group, "group", "g", "",
 		"consume as a member of this consumer `GROUP`, and commit offsets")
+	c.Flags().BoolVar(&f.share, "share", false, "consume as a member of a queue, and acknowledge each record")
+	c.Flags().StringVar(&f.ack, "ack", "accept", "with --share, the `ACKNOWLEDGEMENT`: accept, release or reject")
 	c.Flags().BoolVar(&f.keys, "keys", false, "print the key and a tab before each value")
 	c.Flags().BoolVar(&f.progress, "progress", false, "print progress even if standard error is not a terminal")
 	f.out.flag(c)
@@ -190,11 +206,14 @@ type jsonRecord struct {
 	Key       jsonBytes    `json:"key"`
 	Value     jsonBytes    `json:"value"`
 	Headers   []jsonHeader `json:"headers,omitempty"`
+	// DeliveryCount is set with --share only.
+	DeliveryCount int32 `json:"delivery_count,omitempty"`
 }
 
 func (f *consumeFlags) print(w *bufio.Writer, r *kgo.Record) error {
 	if f.out.json() {
 		j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UTC(), Key: r.Key, Value: r.Value}
+		j.DeliveryCount = r.DeliveryCount()
 		for _, h := range r.Headers {
 			j.Headers = append(j.Headers, jsonHeader{h.Key, h.Value})
 		}

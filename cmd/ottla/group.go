@@ -55,7 +55,7 @@ func newGroupList(to *connection) *cobra.Command {
 	c.Flags().StringSliceVar(&states, "state", nil,
 		"list only groups in these `STATES`: Stable, Empty, PreparingRebalance, CompletingRebalance, Assigning, "+
 			"Reconciling, NotReady, Dead")
-	c.Flags().StringSliceVar(&types, "type", nil, "list only groups of these `TYPES`: classic, consumer, streams")
+	c.Flags().StringSliceVar(&types, "type", nil, "list only groups of these `TYPES`: classic, consumer, streams, share")
 	out.flag(c)
 	return c
 }

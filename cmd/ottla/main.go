@@ -48,9 +48,9 @@ func newRoot() *cobra.Command {
 		Short: "A Kafka broker and its command-line tools in one binary",
 		Long: `ottla is a Kafka broker and its command-line tools in one binary.
 
-"ottla serve" runs a node and needs no configuration. The topic, group, txn, config, cluster,
-user, acl, quota, produce and consume commands connect to the brokers given with --brokers. The
-security, dump, log and import commands work on files and need no running node.`,
+"ottla serve" runs a node and needs no configuration. The topic, group, queue, txn, config,
+cluster, user, acl, quota, produce and consume commands connect to the brokers given with --brokers.
+The security, dump, log and import commands work on files and need no running node.`,
 		Example: `  ottla serve
   seq 1000 | ottla produce numbers
   ottla consume numbers --exit-at-end`,
@@ -59,7 +59,7 @@ security, dump, log and import commands work on files and need no running node.`
 		Args:          cobra.NoArgs,
 		RunE:          showHelp,
 	}
-	root.AddCommand(newServe(), newTopic(), newGroup(), newTxn(), newConfig(), newCluster(),
+	root.AddCommand(newServe(), newTopic(), newGroup(), newQueue(), newTxn(), newConfig(), newCluster(),
 		newSecurity(), newUser(), newACL(), newQuota(),
 		newProduce(), newConsume(), newDump(), newLog(), newImport(), newVersion())
 	root.Version = versionLine()

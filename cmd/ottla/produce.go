@@ -31,6 +31,7 @@ type produceFlags struct {
 	idempotent   bool
 	progress     bool
 	raw          bool
+	schedule     scheduleFlags
 }
 
 var (
@@ -51,12 +52,19 @@ UTF-32 text with a byte order mark is converted to UTF-8; --raw turns this off. 
 a failure, the command prints how many records were acknowledged and how many were not.`,
 		Example: `  seq 1000 | ottla produce numbers
   echo alice:42 | ottla produce scores --key-separator : --header source=shell
-  ottla produce events --file events.jsonl --compression zstd`,
+  ottla produce events --file events.jsonl --compression zstd
+  echo reminder | ottla produce mail --delay 10m --ttl 1h --priority 9`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: f.to.completeTopics,
-		RunE:              func(c *cobra.Command, args []string) error { return f.run(c.Context(), c.InOrStdin(), args[0]) },
+		RunE: func(c *cobra.Command, args []string) error {
+			if err := f.applySchedule(c, args[0]); err != nil {
+				return err
+			}
+			return f.run(c.Context(), c.InOrStdin(), args[0])
+		},
 	}
 	f.to.flag(c)
+	f.schedule.flag(c)
 	c.Flags().StringVarP(&f.file, "file", "f", "-", "`FILE` to read; - is standard input")
 	c.Flags().StringVarP(&f.keySeparator, "key-separator", "K", "",
 		"split each line into key and value at the first `SEPARATOR`")

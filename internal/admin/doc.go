@@ -16,6 +16,7 @@
 //	drain.go          moving leaderships off a broker
 //	decommission.go   the steps that remove a broker for good
 //	group*.go         consumer lag, and why a group rebalances
+//	queue*.go         creating, describing and explaining queues, and redriving dead letters
 //	txn*.go           open transactions, and the consumers that they block
 //	phrases.go        lists, counts and sizes in messages
 package admin

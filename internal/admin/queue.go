@@ -65,6 +65,7 @@ func (q *Queue) Total() (sum sharestatus.Partition) {
 		sum.Ready += p.Status.Ready
 		sum.Delayed += p.Status.Delayed
 		sum.Blocked += p.Status.Blocked
+		sum.Failed += p.Status.Failed
 		sum.InFlight += p.Status.InFlight
 		sum.DeadLettering += p.Status.DeadLettering
 		sum.Unscanned += p.Status.Unscanned

@@ -27,7 +27,7 @@ const (
 // QueueSpec is a queue to create.
 type QueueSpec struct {
 	Name  string // of the share group
-	Topic string // empty means Name
+	Topic string // empty means the one that the queue consumes, or Name for a new queue
 	// Partitions and ReplicationFactor apply to new topics. 0 or less means the cluster's default.
 	Partitions        int32
 	ReplicationFactor int16
@@ -57,9 +57,6 @@ func CreateQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQ
 	configs := map[string]*string{}
 	for name, value := range created.Configs {
 		configs[name] = &value
-	}
-	if spec.NoDeadLetters {
-		configs[deadLetterTopicConfig] = nil
 	}
 	// A bad setting must leave nothing behind, and the group must not name a topic before it exists.
 	if err := alterGroupConfigs(ctx, cl, spec.Name, configs, true); err != nil {
@@ -92,26 +89,30 @@ func planQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 	if err != nil {
 		return nil, err
 	}
-	for _, g := range groups {
-		if g.Group == spec.Name && g.Type != "share" {
-			return refuse("a %s group has this name; choose another, and name the topic separately", g.Type)
+	existing := &Queue{Name: spec.Name}
+	if at := slices.IndexFunc(groups, func(g ListedGroup) bool { return g.Group == spec.Name }); at >= 0 {
+		if groups[at].Type != "share" {
+			return refuse("a %s group has this name; choose another, and name the topic separately", groups[at].Type)
+		}
+		if existing, err = describeShareGroup(ctx, cl, spec.Name); err != nil {
+			return nil, err
 		}
 	}
-	existing := &Queue{Name: spec.Name}
+	if spec.Topic == "" && len(existing.Topics) > 0 {
+		spec.Topic = existing.Topics[0]
+	}
 	if err := existing.readConfigs(ctx, cl); err != nil {
 		return nil, err
 	}
 	c := &CreatedQueue{Name: spec.Name, Topic: cmp.Or(spec.Topic, spec.Name), NewTopics: []string{},
 		Configs: map[string]string{offsetResetConfig: "earliest"}}
-	if !spec.NoDeadLetters {
-		c.Configs[deadLetterCopyConfig] = "true"
-	}
 	maps.Copy(c.Configs, existing.Configs)
 	maps.Copy(c.Configs, spec.Configs)
-	if spec.NoDeadLetters {
-		delete(c.Configs, deadLetterTopicConfig)
+	if topic, set := c.Configs[deadLetterTopicConfig]; spec.NoDeadLetters || set && topic+spec.DeadLetterTopic == "" {
+		c.Configs[deadLetterTopicConfig] = "" // stored, so that the next call keeps the choice
 		return c, nil
 	}
+	c.Configs[deadLetterCopyConfig] = cmp.Or(c.Configs[deadLetterCopyConfig], "true")
 	prefix, known := deadLetterPrefix(ctx, cl)
 	c.DeadLetterTopic = cmp.Or(spec.DeadLetterTopic, c.Configs[deadLetterTopicConfig], cmp.Or(prefix, "dlq.")+spec.Name)
 	c.Configs[deadLetterTopicConfig] = c.DeadLetterTopic
@@ -282,32 +283,23 @@ func readConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceTy
 	return set, all, err
 }
 
-// EnabledForTopic returns those of some boolean group configs that are true for at least one share
-// group of a topic. known is false if the topic has no share group, or the cluster has more than a few.
-func EnabledForTopic(ctx context.Context, cl *kgo.Client, topic string,
-	configs []string) (enabled []string, known bool, err error) {
+// ConfigsOfQueues returns the configs of each queue that consumes a topic, for a hint to a producer.
+// known is false if the cluster has too many queues to ask about, or a request fails, as it does for a
+// producer who may not describe groups.
+func ConfigsOfQueues(ctx context.Context, cl *kgo.Client, topic string) (configs []map[string]string, known bool) {
 	const few = 20
 	groups, err := ListQueues(ctx, cl)
 	if err != nil || len(groups) > few {
-		return nil, false, err
+		return nil, false
 	}
 	for _, g := range groups {
 		q, err := describeShareGroup(ctx, cl, g.Group)
-		if err != nil {
-			return nil, false, err
+		if err != nil || q.readConfigs(ctx, cl) != nil {
+			return nil, false
 		}
-		if !slices.Contains(q.Topics, topic) {
-			continue
-		}
-		if err := q.readConfigs(ctx, cl); err != nil {
-			return nil, false, err
-		}
-		known = true
-		for _, name := range configs {
-			if strings.EqualFold(q.Configs[name], "true") {
-				enabled = append(enabled, name)
-			}
+		if slices.Contains(q.Topics, topic) {
+			configs = append(configs, q.Configs)
 		}
 	}
-	return enabled, known, nil
+	return configs, len(configs) > 0 // ACLs may hide the topic's queues
 }

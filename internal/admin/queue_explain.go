@@ -75,12 +75,7 @@ func (q *Queue) explainRecord(ctx context.Context, cl *kgo.Client, question Queu
 	if question.Key != nil && len(q.effective) > 0 && q.Configs["ottla.share.order"] != "key" {
 		return nil, errors.New("only a queue with ottla.share.order=key tracks keys; ask about an offset instead")
 	}
-	topics := q.Topics
-	if question.Topic != "" {
-		topics = []string{question.Topic}
-	}
-	answers, err := askLeaders(ctx, cl, q.Name, topics, question.Partition,
-		sharestatus.Query{Offset: question.Offset, Key: question.Key})
+	answers, err := q.ask(ctx, cl, question)
 	if err != nil {
 		return nil, err
 	}
@@ -107,6 +102,59 @@ func (q *Queue) explainRecord(ctx context.Context, cl *kgo.Client, question Queu
 	return findings, nil
 }
 
+func (q *Queue) ask(ctx context.Context, cl *kgo.Client, question QueueQuestion) ([]QueuePartition, error) {
+	topics := q.Topics
+	if question.Topic != "" {
+		topics = []string{question.Topic}
+	}
+	return askLeaders(ctx, cl, q.Name, topics, question.Partition,
+		sharestatus.Query{Offset: question.Offset, Key: question.Key})
+}
+
+// UnblockQueue retries or gives up the failed record that the question names, and returns its partition
+// with the record's explanation from before.
+func UnblockQueue(ctx context.Context, cl *kgo.Client, name string, question QueueQuestion,
+	retry bool) (*QueuePartition, error) {
+	q, err := describeShareGroup(ctx, cl, name)
+	if err != nil {
+		return nil, err
+	}
+	answers, err := q.ask(ctx, cl, question)
+	if err != nil {
+		return nil, err
+	}
+	var failed []QueuePartition
+	for _, p := range answers {
+		if p.Error != "" {
+			return nil, fmt.Errorf("cannot ask the leader of %s: %s", p.name(), p.Error)
+		}
+		if e := p.Status.Explanation; e != nil && e.State == sharestatus.Failed {
+			failed = append(failed, p)
+		}
+	}
+	if len(failed) == 0 {
+		return nil, errors.New(`no such record has failed; "ottla queue explain" shows what it waits for`)
+	}
+	if len(failed) > 1 {
+		return nil, fmt.Errorf("%s and %s both have such a record; name the topic and the partition",
+			failed[0].name(), failed[1].name())
+	}
+	p := &failed[0]
+	query := sharestatus.Query{Offset: &p.Status.Explanation.Offset, Unblock: sharestatus.Skip}
+	if retry {
+		query.Unblock = sharestatus.Retry
+	}
+	if answers, err = askLeaders(ctx, cl, name, []string{p.Topic}, &p.Partition, query); err != nil {
+		return nil, err
+	}
+	for _, a := range answers {
+		if a.Error != "" {
+			return nil, fmt.Errorf("cannot unblock offset %d of %s: %s", *query.Offset, p.name(), a.Error)
+		}
+	}
+	return p, nil
+}
+
 func (q *Queue) recordFinding(subject string, p *QueuePartition) QueueFinding {
 	e := p.Status.Explanation
 	f := QueueFinding{Problem: fmt.Sprintf("%s %d of %s: %s.", subject, e.Offset, p.name(),
@@ -129,25 +177,21 @@ func (q *Queue) recordFinding(subject string, p *QueuePartition) QueueFinding {
 		}
 		f.Advice = fmt.Sprintf("If it stays there, look at %s. Unless renewed, the lock expires at %s.", holder, until)
 	case sharestatus.Blocked:
-		if e.BlockedBy != nil && *e.BlockedBy != e.Offset {
+		if e.BlockedBy != nil {
 			f.Advice = fmt.Sprintf(`"ottla queue explain %s --topic %s --partition %d --offset %d" shows what holds the key.`,
 				q.Name, p.Topic, p.Partition, *e.BlockedBy)
-		} else {
-			f.Advice = q.unblock()
 		}
+	case sharestatus.Failed:
+		f.Advice = fmt.Sprintf(`"ottla queue unblock %s --topic %s --partition %d --offset %d" with --retry or --skip `+
+			"lets its key go on.", q.Name, p.Topic, p.Partition, e.Offset)
 	case sharestatus.DeadLettering:
 		f.Advice = p.Status.DeadLetterError
 	}
 	return f
 }
 
-func (q *Queue) unblock() string {
-	return fmt.Sprintf(`To let keys go on after a failed record, run "ottla config set group/%s `+
-		`ottla.share.order.on.failure=continue".`, q.Name)
-}
-
 func (q *Queue) startConsumer(topic string) string {
-	return fmt.Sprintf(`Start a share consumer with the group id %s, or try "ottla consume %s --share %[1]s".`, q.Name, topic)
+	return fmt.Sprintf(`Start a share consumer with the group id %s, or try "ottla consume %s --share --group %[1]s".`, q.Name, topic)
 }
 
 func unanswered(p *QueuePartition) QueueFinding {
@@ -181,11 +225,10 @@ func (q *Queue) findings() []QueueFinding {
 		add(backlog, "The consumers have a backlog of %s.",
 			"If it does not shrink, check that they poll and acknowledge, or add more of them.")
 	}
-	advice := "A key's records are delivered one at a time; --key explains one key."
-	if q.Configs["ottla.share.order.on.failure"] == "block" {
-		advice += " " + q.unblock()
-	}
-	add(total.Blocked, "Key order holds back %s.", advice)
+	add(total.Failed, "Keys are blocked by %s that failed.", fmt.Sprintf(`"ottla queue unblock" resolves one, and `+
+		`"ottla queue create %s --on-failure continue" gives all of them up.`, q.Name))
+	add(total.Blocked-total.Failed, "Key order holds back %s.",
+		"A key's records are delivered one at a time; --key explains one key.")
 	add(total.Delayed, "A delay or a retry backoff holds back %s.", "")
 	add(total.InFlight, "Consumers hold %s without having acknowledged yet.", "")
 	if q.DeadLetters != nil {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -96,7 +95,8 @@ func openDeadLetters(ctx context.Context, cl *kgo.Client, name string) (*Queue, 
 		return nil, err
 	}
 	if q.DeadLetterTopic == "" {
-		return nil, fmt.Errorf(`queue %s has no dead-letter topic; "ottla queue create %[1]s" adds one`, name)
+		return nil, fmt.Errorf(`queue %s has no dead-letter topic; `+
+			`"ottla queue create %[1]s --dead-letter-topic dlq.%[1]s" adds one`, name)
 	}
 	return q, nil
 }
@@ -174,11 +174,11 @@ type Redriven struct {
 // again, unless this one fails between the two steps or runs at the same time. The result is never nil.
 func Redrive(ctx context.Context, cl *kgo.Client, newClient ClientFactory, name string,
 	o RedriveOptions) (*Redriven, error) {
-	r := &redrive{RedriveOptions: o, cl: cl, newClient: newClient, producers: map[string]*kgo.Client{},
+	r := &redrive{RedriveOptions: o, cl: cl, newClient: newClient, limits: map[string]int{},
 		originals: newLogReader(cl), result: Redriven{Topics: []string{}}}
 	defer func() {
-		for _, producer := range r.producers {
-			producer.Close()
+		if r.producer != nil {
+			r.producer.Close()
 		}
 	}()
 	var err error
@@ -198,16 +198,13 @@ type redrive struct {
 	RedriveOptions
 	cl        *kgo.Client
 	newClient ClientFactory
-	producers map[string]*kgo.Client // by topic
+	producer  *kgo.Client
+	limits    map[string]int // of sendLimit
 	originals *logReader
 	queue     *Queue
 	result    Redriven
 	mayStore  bool // the position has been stored once
 }
-
-// maxUnsentBytes bounds what a failure can leave sent but not recorded. A larger record is sent alone,
-// so that each run does not repeat its neighbours if the topic refuses it.
-const maxUnsentBytes = 512 << 10
 
 // step sends the dead letters of one fetch.
 func (r *redrive) step(ctx context.Context, letters []DeadLetter, after kadm.Offset) error {
@@ -225,7 +222,8 @@ func (r *redrive) step(ctx context.Context, letters []DeadLetter, after kadm.Off
 			}
 			continue
 		}
-		full := len(unsent) > 0 && (record.Topic != unsent[0].Topic || size+recordBytes(record) > maxUnsentBytes)
+		full := len(unsent) > 0 &&
+			(record.Topic != unsent[0].Topic || size+recordBytes(record) > r.sendLimit(ctx, record.Topic))
 		if full || !r.mayStore { // a caller who may not store the position must fail before the first record
 			if err := r.send(ctx, unsent, before); err != nil {
 				return err
@@ -238,9 +236,10 @@ func (r *redrive) step(ctx context.Context, letters []DeadLetter, after kadm.Off
 }
 
 func recordBytes(r *kgo.Record) int {
-	size := len(r.Key) + len(r.Value)
+	const overhead = 16 // lengths and deltas
+	size := overhead + len(r.Key) + len(r.Value)
 	for _, h := range r.Headers {
-		size += len(h.Key) + len(h.Value)
+		size += overhead + len(h.Key) + len(h.Value)
 	}
 	return size
 }
@@ -280,7 +279,7 @@ func (r *redrive) send(ctx context.Context, records []*kgo.Record, position kadm
 	if len(records) > 0 {
 		topic := records[0].Topic
 		if !r.DryRun {
-			if err := r.produce(ctx, topic, records); err != nil {
+			if err := r.produce(ctx, records); err != nil {
 				return Cannot("produce to topic "+topic, err, "")
 			}
 		}
@@ -296,28 +295,33 @@ func (r *redrive) send(ctx context.Context, records []*kgo.Record, position kadm
 	return setShareOffsets(ctx, r.cl, redrivePrefix+r.queue.Name, kadm.OffsetsList{position}.Offsets())
 }
 
-func (r *redrive) produce(ctx context.Context, topic string, records []*kgo.Record) error {
-	if r.producers[topic] == nil {
-		// The client's limit is on uncompressed bytes, so a batch of this size fits the topic.
-		limit := int64(1_000_012)
-		_, configs, err := readConfigs(ctx, r.cl, kmsg.ConfigResourceTypeTopic, topic)
-		if err == nil {
-			limit, err = strconv.ParseInt(configs["max.message.bytes"], 10, 32)
-		}
-		if err != nil && !errors.Is(err, kerr.TopicAuthorizationFailed) {
-			return err
-		}
-		limit = min(max(limit, 512), 1<<30)
-		opts := []kgo.Opt{kgo.ProducerBatchMaxBytes(int32(limit)), kgo.BrokerMaxWriteBytes(1 << 30),
-			kgo.RecordDeliveryTimeout(2 * time.Minute), kgo.AllowIdempotentProduceCancellation()}
+func (r *redrive) produce(ctx context.Context, records []*kgo.Record) (err error) {
+	if r.producer == nil {
+		// The client's limit is on uncompressed bytes. Only the broker can tell whether a large record fits.
+		opts := []kgo.Opt{kgo.ProducerBatchMaxBytes(1 << 29), kgo.BrokerMaxWriteBytes(1 << 30),
+			kgo.ProducerBatchCompression(kgo.ZstdCompression()), kgo.RecordDeliveryTimeout(2 * time.Minute),
+			kgo.AllowIdempotentProduceCancellation()}
 		if r.To == "" {
 			opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		}
-		producer, err := r.newClient(ctx, opts...)
-		if err != nil {
+		if r.producer, err = r.newClient(ctx, opts...); err != nil {
 			return err
 		}
-		r.producers[topic] = producer
 	}
-	return r.producers[topic].ProduceSync(ctx, records...).FirstErr()
+	return r.producer.ProduceSync(ctx, records...).FirstErr()
+}
+
+// sendLimit is how many bytes of records are sent to a topic at once: few enough to fit in one batch.
+// A larger record goes alone, so that each run does not repeat its neighbours if the topic refuses it.
+func (r *redrive) sendLimit(ctx context.Context, topic string) int {
+	if r.limits[topic] == 0 {
+		r.limits[topic] = 512 << 10
+		// The default also suits a caller who may not read the topic's configs.
+		if _, configs, err := readConfigs(ctx, r.cl, kmsg.ConfigResourceTypeTopic, topic); err == nil {
+			if limit, err := strconv.Atoi(configs["max.message.bytes"]); err == nil {
+				r.limits[topic] = min(r.limits[topic], limit/2+1)
+			}
+		}
+	}
+	return r.limits[topic]
 }

@@ -1,0 +1,298 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+	"ottla/protocol"
+)
+
+func newQueue() *cobra.Command {
+	var to connection
+	c := &cobra.Command{
+		Use:   "queue",
+		Short: "Create and inspect queues, and send their dead letters back",
+		Long: `A queue is a share group and the topic that it consumes. Its consumers acknowledge single records,
+and it can delay, expire, prioritize, order and filter them. The queue's name is the group id.`,
+		Args: cobra.NoArgs,
+		RunE: showHelp,
+	}
+	to.flag(c)
+	c.AddCommand(newQueueCreate(&to), newQueueList(&to), newQueueDescribe(&to), newQueueExplain(&to),
+		newQueueRedrive(&to), newQueueUnblock(&to), newQueueDelete(&to))
+	return c
+}
+
+func newQueueList(to *connection) *cobra.Command {
+	var out output
+	c := &cobra.Command{
+		Use:     "list",
+		Aliases: []string{"ls"},
+		Short:   "List queues",
+		Example: "  ottla queue list",
+		Args:    cobra.NoArgs,
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
+			queues, err := admin.ListQueues(c.Context(), cl)
+			if err != nil {
+				return err
+			}
+			t := table{columns: []string{"name", "state", "coordinator"}}
+			for _, q := range queues {
+				t.rows = append(t.rows, []any{q.Group, q.State, q.Coordinator})
+			}
+			return out.print(c, t)
+		}),
+	}
+	out.flag(c)
+	return c
+}
+
+func newQueueDescribe(to *connection) *cobra.Command {
+	var out output
+	c := &cobra.Command{
+		Use:   "describe NAME",
+		Short: "Count a queue's ready, delayed, blocked and in-flight records, and its dead letters",
+		Long: `Show a queue's configs, consumers and dead letters, and count the unfinished records of each partition.
+
+READY records wait for a consumer; the count includes those that the leader has not examined yet.
+DELAYED records wait for their time or a retry backoff, and BLOCKED ones for an earlier record with
+the same key. Consumers hold the records IN FLIGHT. START is the first unfinished offset.`,
+		Example: `  ottla queue describe jobs
+  ottla queue describe jobs --output json`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: to.completeGroups,
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
+			q, err := admin.DescribeQueue(c.Context(), cl, args[0])
+			if err != nil {
+				return err
+			}
+			if out.json() {
+				return out.value(c, q)
+			}
+			return printQueue(c, &out, q)
+		}),
+	}
+	out.flag(c)
+	return c
+}
+
+func printQueue(c *cobra.Command, out *output, q *admin.Queue) error {
+	w, warnings := c.OutOrStdout(), q.Warnings
+	fmt.Fprintf(w, "Queue %s has %s.\n", cell(q.Name), count(int64(len(q.Members)), "consumer"))
+	if q.DeadLetters != nil {
+		fmt.Fprintf(w, "Topic %s holds %s.\n", cell(q.DeadLetterTopic), count(*q.DeadLetters, "dead letter"))
+	}
+	for _, name := range slices.Sorted(maps.Keys(q.Configs)) {
+		fmt.Fprintf(w, "  %s=%s\n", cell(name), cell(q.Configs[name]))
+	}
+	fmt.Fprintln(w)
+	t := table{columns: []string{"topic", "partition", "start", "end", "ready", "delayed", "blocked", "in flight"}}
+	for _, p := range q.Partitions {
+		row, s := []any{p.Topic, p.Partition, nil, nil, nil, nil, nil, nil}, p.Status
+		if p.Error == "" && s.StartOffset >= 0 {
+			copy(row[2:], []any{s.StartOffset, s.EndOffset, s.Ready + s.Unscanned, s.Delayed, s.Blocked, s.InFlight})
+		}
+		t.rows = append(t.rows, row)
+		if problem := p.Error + s.DeadLetterError; problem != "" {
+			warnings = append(warnings, fmt.Sprintf("%s-%d: %s", p.Topic, p.Partition, problem))
+		}
+	}
+	if s := q.Total(); len(q.Partitions) > 1 {
+		t.rows = append(t.rows, []any{"(total)", nil, nil, nil, s.Ready + s.Unscanned, s.Delayed, s.Blocked, s.InFlight})
+	}
+	err := out.print(c, t)
+	for _, warning := range warnings {
+		fmt.Fprintln(c.ErrOrStderr(), "warning:", protocol.Printable(warning))
+	}
+	return err
+}
+
+// recordFlags name one record of a queue.
+type recordFlags struct {
+	topic, key string
+	partition  int32
+	offset     int64
+}
+
+func (f *recordFlags) flag(c *cobra.Command) {
+	c.Flags().StringVarP(&f.topic, "topic", "t", "", "only this `TOPIC` of the queue")
+	c.Flags().Int32VarP(&f.partition, "partition", "p", -1, "only this partition; -1 means all")
+	c.Flags().Int64Var(&f.offset, "offset", -1, "the record at this offset")
+	c.Flags().Lookup("offset").DefValue = "0" // or the help shows a default
+	c.Flags().StringVarP(&f.key, "key", "k", "", "the oldest unfinished record with this `KEY`; needs key order")
+	c.MarkFlagsMutuallyExclusive("offset", "key")
+}
+
+func (f *recordFlags) question(c *cobra.Command) (admin.QueueQuestion, error) {
+	q := admin.QueueQuestion{Topic: f.topic}
+	if f.partition >= 0 {
+		q.Partition = &f.partition
+	}
+	if c.Flags().Changed("offset") {
+		if q.Offset = &f.offset; f.offset < 0 {
+			return q, usageErrorf(c, "invalid --offset %d: it must not be negative", f.offset)
+		}
+	}
+	if c.Flags().Changed("key") {
+		if q.Key = []byte(f.key); f.key == "" {
+			return q, usageErrorf(c, "--key must not be empty")
+		}
+	}
+	return q, nil
+}
+
+func newQueueExplain(to *connection) *cobra.Command {
+	var record recordFlags
+	var out output
+	c := &cobra.Command{
+		Use:   "explain NAME",
+		Short: "Explain why a queue, an offset or a key is not moving, and what to do",
+		Example: `  ottla queue explain jobs
+  ottla queue explain jobs --partition 0 --offset 17
+  ottla queue explain jobs --key customer-42`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: to.completeGroups,
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
+			question, err := record.question(c)
+			if err != nil {
+				return err
+			}
+			findings, err := admin.ExplainQueue(c.Context(), cl, args[0], question)
+			if err != nil {
+				return err
+			}
+			if out.json() {
+				return out.value(c, findings)
+			}
+			var text strings.Builder
+			for _, f := range findings {
+				fmt.Fprintln(&text, protocol.Printable(f.Problem))
+				if f.Advice != "" {
+					fmt.Fprintln(&text, " ", protocol.Printable(f.Advice))
+				}
+			}
+			_, err = fmt.Fprint(c.OutOrStdout(), text.String())
+			return err
+		}),
+	}
+	record.flag(c)
+	out.flag(c)
+	return c
+}
+
+func newQueueUnblock(to *connection) *cobra.Command {
+	var record recordFlags
+	var retry, skip bool
+	var out output
+	c := &cobra.Command{
+		Use:   "unblock NAME",
+		Short: "Retry or skip a failed record that blocks its key",
+		Long: `With ottla.share.order.on.failure=block, a record that is rejected or reaches the delivery limit
+holds back the later records with its key. This command resolves one such record, which --key or
+--offset names.`,
+		Example: `  ottla queue unblock payments --key account-7 --retry
+  ottla queue unblock payments --partition 0 --offset 17 --skip`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: to.completeGroups,
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
+			question, err := record.question(c)
+			if err != nil {
+				return err
+			}
+			at, err := admin.UnblockQueue(c.Context(), cl, args[0], question, retry)
+			if err != nil {
+				return err
+			}
+			return out.print(c, table{[]string{"topic", "partition", "offset", "retried"},
+				[][]any{{at.Topic, at.Partition, at.Status.Explanation.Offset, retry}}})
+		}),
+	}
+	record.flag(c)
+	c.Flags().BoolVar(&retry, "retry", false, "deliver the record once more")
+	c.Flags().BoolVar(&skip, "skip", false, "give the record up; it goes to the dead-letter topic if there is one")
+	c.MarkFlagsOneRequired("offset", "key")
+	c.MarkFlagsOneRequired("retry", "skip")
+	c.MarkFlagsMutuallyExclusive("retry", "skip")
+	out.flag(c)
+	return c
+}
+
+func newQueueRedrive(to *connection) *cobra.Command {
+	var o admin.RedriveOptions
+	var out output
+	c := &cobra.Command{
+		Use:   "redrive NAME",
+		Short: "Send a queue's dead letters back to its topic",
+		Long: `Produce a queue's dead letters to the partitions that they came from, with their keys, values and
+headers, but without a delay or TTL header. If a dead letter holds only a position, the record is
+read from there. The dead letters stay in their topic, and the next run starts after them.
+
+They become new records, so EVERY GROUP THAT READS THE TOPIC GETS THEM AGAIN. To avoid that, use
+--to with a topic that only this queue's consumers subscribe to. A run that is interrupted may
+have sent a few records that the next one sends again.`,
+		Example: `  ottla queue redrive jobs --dry-run
+  ottla queue redrive jobs --count 100
+  ottla queue redrive billing --to billing-retries`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: to.completeGroups,
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
+			if o.Max < 0 {
+				return usageErrorf(c, "invalid --count %d: it must not be negative", o.Max)
+			}
+			done, err := admin.Redrive(c.Context(), cl, to.client, args[0], o)
+			switch {
+			case err != nil && done.Sent+done.MissingCount == 0:
+				return err
+			case out.json():
+				return errors.Join(err, out.value(c, done))
+			}
+			_, failed := fmt.Fprint(c.OutOrStdout(), formatRedrive(done, o))
+			return errors.Join(err, failed)
+		}),
+	}
+	c.Flags().BoolVarP(&o.DryRun, "dry-run", "n", false, "count the dead letters, and send nothing")
+	c.Flags().Int64VarP(&o.Max, "count", "c", 0, "stop after this many dead letters; 0 means no limit")
+	c.Flags().StringVar(&o.To, "to", "", "send the records to this `TOPIC` instead of their own")
+	out.flag(c)
+	return c
+}
+
+func formatRedrive(done *admin.Redriven, o admin.RedriveOptions) string {
+	text, verb := "No dead letters to send.\n", "Sent"
+	if o.DryRun {
+		verb = "Would send"
+	}
+	if done.Sent > 0 {
+		text = fmt.Sprintf("%s %s to %s.\n", verb, count(done.Sent, "dead letter"), cell(admin.Abbreviate(done.Topics)))
+		if o.To == "" {
+			text += admin.RedriveWarning + "\n"
+		}
+	}
+	if done.MissingCount > 0 {
+		text += fmt.Sprintf("Cannot send %s with only a position, because the original is gone: %s.\n",
+			count(done.MissingCount, "dead letter"), cell(strings.Join(done.Missing, ", ")))
+	}
+	return text
+}
+
+func newQueueDelete(to *connection) *cobra.Command {
+	return &cobra.Command{
+		Use:   "delete NAME",
+		Short: "Delete a queue's share group and configs, and keep its topics",
+		Long: `Delete a queue's share group, which must have no consumers, with its configs and all knowledge of
+which records were acknowledged or sent back. "ottla topic delete" deletes the topics.`,
+		Example:           "  ottla queue delete jobs",
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: to.completeGroups,
+		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
+			return admin.DeleteQueue(c.Context(), cl, args[0])
+		}),
+	}
+}

@@ -1,0 +1,149 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+)
+
+// queueFlag is a flag of "queue create" that sets one group config.
+type queueFlag struct{ name, kind, config, usage string }
+
+var queueFlags = []queueFlag{
+	{"delay", "bool", "ottla.share.delay.enable", "let records set their own delay"},
+	{"default-delay", "duration", "ottla.share.delay.ms", "delay of the records that set none"},
+	{"max-delay", "duration", "ottla.share.delay.max.ms", "shorten longer delays to this"},
+	{"ttl", "bool", "ottla.share.ttl.enable", "let records set their own time to live"},
+	{"default-ttl", "duration", "ottla.share.ttl.ms", "time to live of the records that set none"},
+	{"ttl-action", "string", "ottla.share.ttl.action", "`ACTION` for an expired record: dead-letter (default) or drop"},
+	{"backoff", "duration", "share.release.backoff.ms", "wait before a released record is delivered again"},
+	{"max-backoff", "duration", "share.release.backoff.max.ms", "double the backoff with each delivery, up to this"},
+	{"priority", "bool", "ottla.share.priority.enable", "deliver records by their priority"},
+	{"aging", "duration", "ottla.share.priority.aging.ms", "raise a waiting record's priority by one in this time"},
+	{"order", "string", "ottla.share.order", "`ORDER` of delivery: none (default), or key for one record of a key at a time"},
+	{"on-failure", "string", "ottla.share.order.on.failure",
+		"`ACTION` for a key whose record has failed: continue (default) or block"},
+	{"filter", "string", "ottla.share.filter", "deliver only the records whose headers meet this `CONDITION`"},
+	{"max-deliveries", "int", "share.delivery.count.limit", "give a record up after this many deliveries"},
+	{"lock-duration", "duration", "share.record.lock.duration.ms", "how long a consumer may hold a record"},
+	{"isolation", "string", "share.isolation.level", "isolation `LEVEL`: read_uncommitted (default) or read_committed"},
+}
+
+// impliedConfigs are the configs without which a flag would have no effect. Later rows win.
+var impliedConfigs = []struct{ flag, config, value string }{
+	{"max-delay", "ottla.share.delay.enable", "true"},
+	{"backoff", "share.release.backoff.mode", "fixed"},
+	{"max-backoff", "share.release.backoff.mode", "exponential"},
+	{"aging", "ottla.share.priority.enable", "true"},
+	{"on-failure", "ottla.share.order", "key"},
+}
+
+func newQueueCreate(to *connection) *cobra.Command {
+	var spec admin.QueueSpec
+	var pairs []string
+	var out output
+	c := &cobra.Command{
+		Use:   "create NAME",
+		Short: "Create a queue with its topic and its dead-letter topic",
+		Long: `Create the share group NAME, its topic and its dead-letter topic, as far as they do not exist. A new
+queue starts at the topic's earliest offset, and its dead letters hold whole records.
+
+Run the command again to change a queue: it keeps its position and the settings that are not named.`,
+		Example: `  ottla queue create jobs
+  ottla queue create mail --delay --ttl --priority --backoff 1s --max-backoff 1m
+  ottla queue create eu-billing --topic orders --order key --filter "region = 'eu'"`,
+		Args: cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) (err error) {
+			spec.Name = args[0]
+			if spec.Configs, err = queueConfigs(c, pairs); err != nil {
+				return err
+			}
+			return to.use(c, func(cl *kgo.Client) error { return createQueue(c, cl, spec, &out) })
+		},
+	}
+	flags := c.Flags()
+	flags.StringVarP(&spec.Topic, "topic", "t", "", "`TOPIC` to consume (default: the queue's own, or NAME)")
+	flags.Int32VarP(&spec.Partitions, "partitions", "p", -1, "partitions of a new topic; -1 uses the cluster's default")
+	flags.Int16VarP(&spec.ReplicationFactor, "replication-factor", "r", -1,
+		"replicas of each partition of new topics; -1 uses the cluster's default")
+	flags.StringVar(&spec.DeadLetterTopic, "dead-letter-topic", "", "`TOPIC` for dead letters (default: dlq.NAME)")
+	flags.BoolVar(&spec.NoDeadLetters, "no-dead-letters", false, "drop the records that the queue gives up")
+	c.MarkFlagsMutuallyExclusive("dead-letter-topic", "no-dead-letters")
+	flags.StringArrayVarP(&pairs, "config", "c", nil, "group config, as `KEY=VALUE`; repeatable")
+	for _, f := range queueFlags {
+		switch f.kind {
+		case "bool":
+			flags.Bool(f.name, false, f.usage)
+		case "duration":
+			flags.Duration(f.name, 0, f.usage)
+		case "int":
+			flags.Int(f.name, 0, f.usage)
+		default:
+			flags.String(f.name, "", f.usage)
+		}
+	}
+	out.flag(c)
+	return c
+}
+
+// queueConfigs returns the group configs that the command line sets.
+func queueConfigs(c *cobra.Command, pairs []string) (map[string]string, error) {
+	configs := map[string]string{}
+	for _, implied := range impliedConfigs {
+		if c.Flags().Changed(implied.flag) {
+			configs[implied.config] = implied.value
+		}
+	}
+	for _, f := range queueFlags {
+		flag := c.Flags().Lookup(f.name)
+		if !flag.Changed {
+			continue
+		}
+		configs[f.config] = flag.Value.String()
+		if d, err := c.Flags().GetDuration(f.name); err == nil { // the flag is a duration
+			if configs[f.config], err = milliseconds(f.name, d); err != nil {
+				return nil, usageErrorf(c, "%w", err)
+			}
+		}
+	}
+	named, err := configPairs(pairs)
+	if err != nil {
+		return nil, usageErrorf(c, "--config: %w", err)
+	}
+	for name, value := range named {
+		configs[name] = *value
+	}
+	return configs, nil
+}
+
+// milliseconds rounds a flag's duration up, so that a short one does not turn into "none".
+func milliseconds(flag string, d time.Duration) (string, error) {
+	if d < 0 {
+		return "", fmt.Errorf("invalid --%s %v: it must not be negative", flag, d)
+	}
+	return strconv.FormatInt(d.Milliseconds()+min(int64(d%time.Millisecond), 1), 10), nil
+}
+
+func createQueue(c *cobra.Command, cl *kgo.Client, spec admin.QueueSpec, out *output) error {
+	q, err := admin.CreateQueue(c.Context(), cl, spec)
+	if err != nil {
+		return err
+	}
+	if !slices.Contains(q.NewTopics, q.Topic) && (spec.Partitions > 0 || spec.ReplicationFactor > 0) {
+		fmt.Fprintf(c.ErrOrStderr(), "warning: topic %s exists and keeps its partitions and replicas; "+
+			"\"ottla topic alter\" changes them\n", q.Topic)
+	}
+	if out.json() {
+		return out.value(c, q)
+	}
+	return out.print(c, table{[]string{"name", "topic", "dead letter topic", "created topics"},
+		[][]any{{q.Name, q.Topic, cmp.Or(q.DeadLetterTopic, "-"), cmp.Or(strings.Join(q.NewTopics, ","), "-")}}})
+}
