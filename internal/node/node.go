@@ -11,6 +11,7 @@ import (
 	"ottla/controller"
 	"ottla/controller/membership"
 	"ottla/group"
+	"ottla/group/share/delivery"
 	"ottla/group/txn"
 	"ottla/internal/limits"
 	"ottla/log"
@@ -53,6 +54,7 @@ type brokerRole struct {
 	transactions *txn.Router
 	producerIDs  *controller.ProducerIDs
 	shareState   shareState
+	shares       *delivery.Manager
 }
 
 // lifecycle records what has been started, so that it can be stopped.

@@ -168,6 +168,7 @@ func (n *Node) openComponents(context.Context) error {
 		n.openReplicas()
 		n.transactions = new(txn.Router) // the group coordinator calls it only once the metadata runs
 		n.openShareState()
+		n.openShares()
 		n.openGroups()
 		n.openTransactions(n.transactions)
 	}
@@ -211,7 +212,7 @@ func (n *Node) openHandlers(context.Context) error {
 	if n.has(protocol.RoleBroker) {
 		partitions := leaders{n.replicas}
 		o.Partitions, o.Nodes.Subscribe = partitions, partitions.subscribe
-		o.Nodes.ShareCoordinator = n.shareState.coordinator
+		o.Shares, o.Nodes.ShareCoordinator = n.shares, n.shareState.coordinator
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
 	}

@@ -172,7 +172,7 @@ func (f *fetchCall) begin() error {
 		return err
 	}
 	f.maxBytes = max(0, min(int(f.scanner.MaxBytes), f.h.limitsOf(f.img).fetchMaxBytes))
-	f.maxBytes = min(f.maxBytes, f.mostBytes())
+	f.maxBytes = f.h.mostBytes(f.c, f.img, f.maxBytes)
 	f.minBytes = min(int(f.scanner.MinBytes), f.maxBytes)
 	f.read()
 	f.short = !f.urgent && f.available < int64(f.minBytes) && f.scanner.MaxWaitMs > 0 && f.found && f.holdReads()

@@ -158,6 +158,8 @@ type Options struct {
 	Groups      Groups // nil: this broker coordinates none, and serves none of their keys
 	// Explainer answers AskExplanation in DescribeGroups; nil: the tagged field is ignored.
 	Explainer GroupExplainer
+	// Shares is nil on a node that serves neither ShareFetch nor ShareAcknowledge.
+	Shares Shares
 	// Transactions are nil on a broker that coordinates none, and serves none of their keys.
 	Transactions Transactions
 	Nodes        *Nodes   // nil: this broker knows no secret, and answers no node

@@ -56,15 +56,15 @@ func (f *fetchCall) throttle() (throttleMs int32, denied bool) {
 	return max(f.h.overworkedMs(f.c), pause(f.c, wait)), denied
 }
 
-// mostBytes is how much the client may have at once: what it has for all the time that counts.
-func (f *fetchCall) mostBytes() int {
-	quotas := f.img.Quotas()
-	if !quotas.Any(quota.ConsumerBytes) || isNode(f.c) {
-		return f.maxBytes
+// mostBytes lowers the size of a fetch to what the client's quota allows over all its samples.
+func (h *Handlers) mostBytes(c *server.Call, img *image.Image, maxBytes int) int {
+	quotas := img.Quotas()
+	if !quotas.Any(quota.ConsumerBytes) || isNode(c) {
+		return maxBytes
 	}
-	most, limited := f.h.Quotas.Most(quotas, quota.ConsumerBytes, f.c.Conn.Principal().Name, f.c.ClientID)
-	if !limited || most >= float64(f.maxBytes) {
-		return f.maxBytes
+	most, limited := h.Quotas.Most(quotas, quota.ConsumerBytes, c.Conn.Principal().Name, c.ClientID)
+	if !limited || most >= float64(maxBytes) {
+		return maxBytes
 	}
 	return int(most)
 }

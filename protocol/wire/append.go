@@ -92,7 +92,10 @@ func appendEndpoints(b []byte, endpoints []NodeEndpoint) []byte {
 		size += endpoints[i].size()
 	}
 	b = append(b, 1, 0)
-	b = appendUvarint(b, uint64(size))
+	return appendEndpointArray(appendUvarint(b, uint64(size)), endpoints)
+}
+
+func appendEndpointArray(b []byte, endpoints []NodeEndpoint) []byte {
 	b = appendUvarint(b, uint64(len(endpoints)+1))
 	for i := range endpoints {
 		e := &endpoints[i]

@@ -1,0 +1,64 @@
+package delivery
+
+import (
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ottla/group/kind"
+	"ottla/group/share/queue"
+	"ottla/group/share/scan"
+	"ottla/log"
+	"ottla/protocol"
+)
+
+// groupConfig is a group's configs at one version of the metadata. It does not change.
+type groupConfig struct {
+	version      int64 // kind.Versions.Configs
+	shareVersion int16
+	queue.Settings
+	offsetReset string
+	scanner     func() (*scan.Scanner, error) // parses the filter on first use
+}
+
+// configCache keeps a group's parsed configs until the metadata changes.
+type configCache struct{ cached atomic.Pointer[groupConfig] }
+
+func (c *configCache) get(cluster kind.Cluster, group string) *groupConfig {
+	version, shareVersion := cluster.Versions().Configs, cluster.Feature(protocol.ShareFeature)
+	if g := c.cached.Load(); g != nil && g.version == version && g.shareVersion == shareVersion {
+		return g
+	}
+	values := cluster.Config(group)
+	g := &groupConfig{
+		version: version, shareVersion: shareVersion, Settings: scan.Settings(values),
+		offsetReset: values.String("share.auto.offset.reset"),
+	}
+	g.DeadLetters = g.DeadLetters && shareVersion >= protocol.DeadLettersLevel
+	g.scanner = sync.OnceValues(func() (*scan.Scanner, error) { return scan.New(g.Settings) })
+	c.cached.Store(g)
+	return g
+}
+
+func (g *groupConfig) lockDuration() time.Duration {
+	return time.Duration(g.LockDurationMs) * time.Millisecond
+}
+
+// isolation is the isolation level as log.ReadOptions has it.
+func (g *groupConfig) isolation() int8 {
+	if g.ReadCommitted {
+		return 1
+	}
+	return 0
+}
+
+// end returns the offset up to which the group may read.
+func (g *groupConfig) end(o log.Offsets) protocol.Offset {
+	if g.ReadCommitted {
+		return o.LastStable
+	}
+	return o.HighWatermark
+}
+
+// expires reports whether records can expire, which they do without any consumer.
+func (g *groupConfig) expires() bool { return g.TTLHeaders || g.TTLMs > 0 }

@@ -1,0 +1,93 @@
+package delivery
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/group/share/queue"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// reloadPause is the time between two attempts to load a partition.
+const reloadPause = 200 * time.Millisecond
+
+// load reads the stored state, which fences earlier leaders, and creates the machine.
+func (p *partition) load() {
+	began, tick := time.Now(), p.m.ticks.Load()
+	epoch, resetOffset := p.log.Offsets().Epoch, protocol.NoOffset
+	stored, err := p.m.o.States.Read(p.ctx, p.key, epoch)
+	group := p.configs.get(p.m.o.Cluster(), p.key.Group)
+	if err != nil {
+		err = storageError(err)
+	} else if stored.StartOffset == protocol.NoOffset {
+		resetOffset, err = p.resetOffset(group.offsetReset)
+	}
+	if errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.OffsetNotAvailable) {
+		// The Java consumer fails on the first of these errors, so fetches keep waiting instead.
+		pause(p.ctx, reloadPause)
+		err = errUnloaded
+	}
+
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if err != nil || p.err != nil {
+		p.drop(err)
+		return
+	}
+	p.epochs = stored.Epochs(epoch)
+	if stored.StartOffset != protocol.NoOffset {
+		// Otherwise the write of the start offset confirms the state. Delivering before it is durable
+		// could lose records, because the next leader would choose a later offset.
+		p.confirmed, p.confirmedAt = tick, began
+	}
+	p.machine = queue.New(stored, resetOffset, group.Settings, p.m.budget)
+	if now := time.Now(); p.refresh(now) {
+		p.settle(now)
+		p.wakeAll()
+	}
+}
+
+// resetOffset applies share.auto.offset.reset.
+func (p *partition) resetOffset(strategy string) (protocol.Offset, error) {
+	if strategy == "earliest" {
+		return p.log.Offsets().LogStart, nil
+	}
+	end, err := p.awaitHighWatermark()
+	duration, byDuration := config.ShareResetDuration(strategy)
+	if err != nil || !byDuration {
+		return end, err
+	}
+	found, err := p.log.OffsetForTimestamp(max(0, time.Now().Add(-duration).UnixMilli()), 0)
+	if err != nil || found.Offset == protocol.NoOffset {
+		return end, err
+	}
+	return found.Offset, nil
+}
+
+// awaitHighWatermark returns the high watermark once it covers what producers were told is written.
+// A new leader's may be too low at first (KIP-207).
+func (p *partition) awaitHighWatermark() (protocol.Offset, error) {
+	const step, steps = 5 * time.Millisecond, 200
+	promised := p.log.Promised()
+	for range steps {
+		if o := p.log.Offsets(); o.HighWatermark >= max(promised, o.EpochStart) {
+			return o.HighWatermark, nil
+		}
+		pause(p.ctx, step)
+	}
+	return protocol.NoOffset, kerr.OffsetNotAvailable
+}
+
+// pause waits for d, or until ctx ends.
+func pause(ctx context.Context, d time.Duration) {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-timer.C:
+	case <-ctx.Done():
+	}
+}

@@ -1,0 +1,104 @@
+package delivery
+
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/log"
+	"ottla/log/segment"
+	"ottla/protocol"
+	"ottla/protocol/sharefetch"
+)
+
+// maxDecompressed is the most that a log lets the records of one batch decompress to.
+const maxDecompressed = 256 << 20
+
+// reader walks the batches of one read of the log, which lie in one segment.
+type reader struct {
+	segment.Cursor
+	found log.ReadResult
+	// aborted says that the current batch holds data of an aborted transaction.
+	aborted bool
+	// aborting holds the producers whose aborted transaction covers the current position.
+	aborting map[protocol.ProducerID]struct{}
+}
+
+// open reads at most maxBytes from the batch that holds offset from. If it succeeds, the caller must
+// close r.
+func (r *reader) open(l Log, from protocol.Offset, maxBytes int, atLeastOne bool, isolation int8) error {
+	*r = reader{}
+	err := l.Read(log.ReadOptions{
+		From: from, MaxBytes: maxBytes, AtLeastOne: atLeastOne, Isolation: isolation,
+		CurrentEpoch: protocol.NoLeaderEpoch, LastFetchedEpoch: protocol.NoLeaderEpoch,
+	}, &r.found)
+	if found := &r.found.Range; err == nil && found.Source != nil {
+		r.Start(found.Source, found.Position, found.Position+int64(found.Size))
+	}
+	return err
+}
+
+func (r *reader) close() {
+	r.Close()
+	if source := r.found.Range.Source; source != nil {
+		source.Release()
+	}
+}
+
+// next moves to the next batch, and returns false after the last one.
+func (r *reader) next() (bool, error) {
+	if more, err := r.Next(); err != nil || !more {
+		return false, readError(err)
+	}
+	h := &r.Header
+	for ; len(r.found.Aborted) > 0 && r.found.Aborted[0].FirstOffset <= h.LastOffset(); r.found.Aborted = r.found.Aborted[1:] {
+		if r.aborting == nil {
+			r.aborting = map[protocol.ProducerID]struct{}{}
+		}
+		r.aborting[r.found.Aborted[0].ProducerID] = struct{}{}
+	}
+	_, aborting := r.aborting[h.ProducerID]
+	r.aborted = aborting && h.Attributes.Transactional() && !h.Attributes.Control()
+	if aborting && h.Attributes.Control() { // a producer's next marker ends its transaction
+		delete(r.aborting, h.ProducerID)
+	}
+	return true, nil
+}
+
+func readError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", kerr.KafkaStorageError, err)
+}
+
+// appendFile adds size bytes of the reader's file to chunks. Adjacent batches share one chunk, and so
+// one sendfile.
+func (r *reader) appendFile(chunks []sharefetch.Chunk, position int64, size int) []sharefetch.Chunk {
+	source := r.found.Range.Source
+	if n := len(chunks); n > 0 {
+		if last := &chunks[n-1]; last.Source == sharefetch.Source(source) && last.Position+int64(last.Size) == position {
+			last.Size += size
+			return chunks
+		}
+	}
+	return append(chunks, sharefetch.Chunk{Source: source.Share(), Position: position, Size: size})
+}
+
+// forReply lets go of the chunks' descriptors if the broker is short of them.
+func forReply(chunks []sharefetch.Chunk) []sharefetch.Chunk {
+	for i := range chunks {
+		if h, ok := chunks[i].Source.(*segment.Handle); ok {
+			chunks[i].Source = h.ForReply()
+		}
+	}
+	return chunks
+}
+
+func releaseChunks(chunks []sharefetch.Chunk) {
+	for _, c := range chunks {
+		if c.Source != nil {
+			c.Source.Release()
+		}
+	}
+}

@@ -1,0 +1,141 @@
+package delivery
+
+import (
+	"errors"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/group/share/queue"
+	"ottla/group/share/scan"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+// The bounds of one step of a scan. Between steps, other partitions get their turn.
+const (
+	scanBytes   = 1 << 20
+	scanEntries = 16 << 10
+)
+
+// scanBuffers are the scratch space of one step.
+type scanBuffers struct {
+	entries []queue.Entry
+	batch   []byte
+}
+
+var scanBuffersPool = sync.Pool{New: func() any { return new(scanBuffers) }}
+
+// startScan starts the scan that the machine asks for, if any. The caller holds mu.
+func (p *partition) startScan(now time.Time) {
+	if p.scanning || !p.config.Scans() {
+		return
+	}
+	if s, ok := p.machine.NextScan(now.UnixMilli()); ok {
+		p.scanning = true
+		config := p.config
+		p.m.running.start(func() { p.scan(s, config) })
+	}
+}
+
+// scan decodes one step of the log, outside the partition's lock, and gives it to the machine.
+func (p *partition) scan(s queue.Scan, config *groupConfig) {
+	select {
+	case p.m.scanners <- struct{}{}:
+		defer func() { <-p.m.scanners }()
+	case <-p.ctx.Done():
+		return
+	}
+	buffers := scanBuffersPool.Get().(*scanBuffers)
+	defer buffers.recycle()
+	next, err := buffers.decode(p.log, s.From, s.To, config)
+	p.update(func(now int64) {
+		p.scanning = false
+		if err == nil {
+			p.machine.Scanned(now, s, buffers.entries, next)
+		} else {
+			p.machine.ScanFailed(now, s)
+			p.reportScanFailure(err)
+		}
+		p.wakeStalled()
+	})
+}
+
+// reportScanFailure logs an unreadable log at most once a minute. The caller holds mu.
+func (p *partition) reportScanFailure(err error) {
+	if now := time.Now(); errors.Is(err, kerr.KafkaStorageError) && now.Sub(p.warnedAt) >= time.Minute {
+		p.warnedAt = now
+		p.warn("cannot read the log of a queue; retrying", "error", err)
+	}
+}
+
+func (b *scanBuffers) recycle() {
+	if cap(b.batch) > 2*scanBytes {
+		b.batch = nil
+	}
+	scanBuffersPool.Put(b)
+}
+
+// errNotVisible means that the log ends before the offset that the machine wants to scan.
+var errNotVisible = errors.New("the records are not visible yet")
+
+// decode fills b.entries with the records from offset from on, and returns how far it has got.
+func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfig) (protocol.Offset, error) {
+	b.entries = b.entries[:0]
+	scanner, err := config.scanner()
+	if err != nil {
+		return 0, err
+	}
+	var r reader
+	if err := r.open(l, from, scanBytes, true, config.isolation()); err != nil {
+		return 0, err
+	}
+	defer r.close()
+	if r.found.Range.Source == nil {
+		// Offsets without an entry are finished for good, so an empty read must prove that they are gone.
+		if config.end(r.found.Offsets) < to {
+			return 0, errNotVisible
+		}
+		return to, nil
+	}
+	next := from
+	for next < to {
+		more, err := r.next()
+		if err == nil && more && !r.aborted && !r.Header.Attributes.Control() {
+			err = b.decodeBatch(&r, scanner, from, to)
+		}
+		switch {
+		case err != nil && next == from:
+			return 0, err
+		case err != nil || !more: // the next step meets the error
+			return next, nil
+		case len(b.entries) == scanEntries:
+			return b.entries[scanEntries-1].Offset + 1, nil
+		}
+		next = r.Header.NextOffset()
+	}
+	return next, nil
+}
+
+// decodeBatch appends the entries of the reader's batch, up to scanEntries in all.
+func (b *scanBuffers) decodeBatch(r *reader, scanner *scan.Scanner, from, to protocol.Offset) error {
+	whole, err := r.Batch(b.batch)
+	if err != nil {
+		return readError(err)
+	}
+	b.batch = whole
+	if batch.CheckCRC(whole) {
+		b.entries, err = scanner.EntriesIn(b.entries, whole, maxDecompressed, from, to, scanEntries-len(b.entries))
+		if err == nil {
+			return nil
+		}
+	}
+	// The records of an undecodable batch are delivered as if they had no headers, so that consumers
+	// see the corruption. Leaving them out would finish them.
+	h := &r.Header
+	for o := max(from, h.BaseOffset); o < min(to, h.NextOffset()) && len(b.entries) < scanEntries; o++ {
+		b.entries = append(b.entries, queue.Entry{Offset: o, TimestampMs: h.MaxTimestamp, Flags: queue.Malformed})
+	}
+	return nil
+}

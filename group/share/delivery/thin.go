@@ -1,0 +1,104 @@
+package delivery
+
+import (
+	"slices"
+	"sync"
+
+	"ottla/group/share/queue"
+	"ottla/group/share/scan"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+const (
+	// minThinnedBatch is the size below which sending a whole batch is cheaper than thinning it.
+	minThinnedBatch = 2 << 10
+	// Batches between these sizes are cached; the upper one applies after decompression.
+	minCachedBatch, maxCachedBatch = 16 << 10, 4 << 20
+	// The bounds of the cache.
+	batchCacheBytes, batchCacheSlots = 16 << 20, 64
+)
+
+// thin returns a copy of the reader's batch with only the records in ranges, or nil if the whole batch
+// should be sent. That includes a corrupt batch, so that the client's CRC check finds it.
+func (p *partition) thin(r *reader, ranges []queue.Acquired) ([]byte, error) {
+	h := &r.Header
+	var covered protocol.Offset
+	for i := 0; i < len(ranges) && ranges[i].First <= h.LastOffset(); i++ {
+		covered += min(ranges[i].Last, h.LastOffset()) - max(ranges[i].First, h.BaseOffset) + 1
+	}
+	if h.Size() < minThinnedBatch || 2*int64(covered) > int64(h.LastOffsetDelta) {
+		return nil, nil
+	}
+	key := batchKey{p, h.BaseOffset, h.CRC}
+	whole := p.m.batches.get(key)
+	if whole == nil {
+		var err error
+		if whole, err = r.Batch(nil); err != nil || !batch.CheckCRC(whole) {
+			return nil, readError(err)
+		}
+		// A batch that is too large for the cache is decompressed for each pick.
+		if len(whole) >= minCachedBatch && len(whole) <= maxCachedBatch {
+			if plain, err := batch.Recompress(whole, batch.None, 0, maxCachedBatch); err == nil {
+				whole = plain
+				p.m.batches.put(key, plain)
+			}
+		}
+	}
+	thinned, err := scan.Thin(nil, whole, ranges, maxDecompressed)
+	if err != nil || len(thinned) == 0 || len(thinned) >= h.Size() {
+		return nil, nil // the client gets the original, and reports what is wrong with it
+	}
+	return thinned, nil
+}
+
+// batchKey identifies a batch. Compaction changes its CRC.
+type batchKey struct {
+	partition *partition
+	base      protocol.Offset
+	crc       uint32
+}
+
+// batchCache keeps recently thinned batches decompressed, because key order takes the records of one
+// batch a few at a time.
+type batchCache struct {
+	mu      sync.Mutex
+	entries []cachedBatch // least recently used first
+}
+
+type cachedBatch struct {
+	key   batchKey
+	bytes []byte // never changed
+}
+
+func (c *batchCache) get(key batchKey) []byte {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	i := slices.IndexFunc(c.entries, func(e cachedBatch) bool { return e.key == key })
+	if i < 0 {
+		return nil
+	}
+	e := c.entries[i]
+	c.entries = append(slices.Delete(c.entries, i, i+1), e)
+	return e.bytes
+}
+
+func (c *batchCache) put(key batchKey, bytes []byte) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.entries = append(c.entries, cachedBatch{key, bytes})
+	size, first := 0, len(c.entries)
+	for first > 0 && len(c.entries)-first < batchCacheSlots {
+		if size += cap(c.entries[first-1].bytes); size > batchCacheBytes {
+			break
+		}
+		first--
+	}
+	c.entries = slices.Delete(c.entries, 0, first)
+}
+
+func (c *batchCache) forget(p *partition) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.entries = slices.DeleteFunc(c.entries, func(e cachedBatch) bool { return e.key.partition == p })
+}

@@ -1,0 +1,44 @@
+package node
+
+import (
+	"ottla/controller/image"
+	"ottla/group/share/delivery"
+	"ottla/group/share/queue"
+	"ottla/protocol"
+)
+
+// A loaded share partition takes far more memory than a partition of a fetch session. Its limits are
+// derived from that of the sessions, which follows the node's memory.
+const (
+	sessionPartitionsPerSharePartition = 50
+	minSharePartitions                 = 1000
+)
+
+// openShares opens the delivery of records to share groups. It must run after openReplicas and
+// openShareState, and before the metadata does.
+func (n *Node) openShares() {
+	configs, replicas := n.configs, n.replicas
+	cluster, sessionPartitions := newGroupMetadata(configs, n.metadata), n.budgets.Memory.SessionPartitions
+	shares := delivery.New(delivery.Options{
+		Leader: func(id protocol.TopicIDPartition) (delivery.Log, error) {
+			p, err := replicas.Leader(id.ID, id.Partition)
+			if err != nil {
+				return nil, err // not p: an interface that holds a nil pointer is not nil
+			}
+			return p, nil
+		},
+		Cluster: cluster.snapshot, States: n.shareState.client, DeadLetters: n.shareState.deadLetters,
+		MaxSessions: int(configs.values().Int("group.share.max.share.sessions")), MaxSessionPartitions: sessionPartitions,
+		MaxPartitions: max(sessionPartitions/sessionPartitionsPerSharePartition, minSharePartitions),
+		MaxEntries:    min(sessionPartitions, queue.DefaultBudget),
+		MaxSeries:     func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
+		Logger:        n.Logger,
+	})
+	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
+		cluster.apply(img, d)
+		shares.MetadataChanged()
+	})
+	n.shares = shares
+	n.addCoordinator(shares.Close)
+	n.metrics.registry.MustRegister(shares)
+}

@@ -1,0 +1,97 @@
+package handlers
+
+import (
+	"cmp"
+	"encoding/json"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/protocol"
+	"ottla/protocol/sharefetch"
+	"ottla/protocol/sharestatus"
+)
+
+// shareStatus answers a ShareAcknowledge that carries sharestatus.Tag. It needs Describe on the group
+// and on each topic, Read on the topic to look for a key, and Read on both to unblock a key.
+func shareStatus(r *request, req *kmsg.ShareAcknowledgeRequest, query []byte) kmsg.Response {
+	fail := func(err error) kmsg.Response { return r.shareAcknowledgeResponse(sharefetch.Response{Err: err}) }
+	if err := r.checkShareGroup(protocol.OpDescribe, req.GroupID); err != nil {
+		return fail(err)
+	}
+	var q sharestatus.Query
+	if err := json.Unmarshal(query, &q); err != nil {
+		return fail(protocol.Errorf(kerr.InvalidRequest, "The question about the queue is malformed: %v.", err))
+	}
+	if err := r.checkUnblock(*req.GroupID, q); err != nil {
+		return fail(err)
+	}
+	check := r.partitionChecker(protocol.OpDescribe)
+	if q.Key != nil || q.Unblock != "" {
+		check = r.partitionChecker(protocol.OpRead)
+	}
+	var asked []protocol.TopicIDPartition
+	errs := map[protocol.TopicIDPartition]error{}
+	for _, topic := range req.Topics {
+		for _, p := range topic.Partitions {
+			partition := protocol.TopicIDPartition{ID: topic.TopicID, Partition: p.Partition}
+			if _, repeated := errs[partition]; repeated {
+				continue
+			}
+			if errs[partition] = check(partition); errs[partition] == nil {
+				asked = append(asked, partition)
+			}
+		}
+	}
+	group := *req.GroupID
+	return await(r, defaultTimeout,
+		func(done func([]sharestatus.Result, error)) {
+			r.Shares.Status(group, asked, q, func(results []sharestatus.Result) { done(results, nil) })
+		},
+		func(results []sharestatus.Result, err error) kmsg.Response {
+			if err != nil {
+				return fail(err)
+			}
+			return r.shareStatusResponse(errs, results)
+		})
+}
+
+func (r *request) checkUnblock(group string, q sharestatus.Query) error {
+	switch {
+	case q.Unblock == "":
+	case q.Offset == nil || q.Unblock != sharestatus.Retry && q.Unblock != sharestatus.Skip:
+		return protocol.Errorf(kerr.InvalidRequest, "Unblocking needs an offset, and the action %q or %q.",
+			sharestatus.Retry, sharestatus.Skip)
+	case !r.mayGroup(protocol.OpRead, group):
+		return kerr.GroupAuthorizationFailed
+	}
+	return nil
+}
+
+// shareStatusResponse has every partition of errs, which holds nil for those that have a result.
+func (r *request) shareStatusResponse(
+	errs map[protocol.TopicIDPartition]error, results []sharestatus.Result,
+) kmsg.Response {
+	bodies := map[protocol.TopicIDPartition][]byte{}
+	for _, result := range results {
+		partition := protocol.TopicIDPartition{ID: result.Topic, Partition: result.Index}
+		body, err := json.Marshal(result.Status)
+		if errs[partition] = cmp.Or(result.Err, err); errs[partition] == nil {
+			bodies[partition] = body
+		}
+	}
+	var all sharefetch.Response
+	for partition, err := range errs {
+		all.Partitions = append(all.Partitions, sharefetch.Result{Partition: partition, AcknowledgeErr: err})
+	}
+	resp := r.shareAcknowledgeResponse(all)
+	for _, topic := range resp.Topics {
+		for i := range topic.Partitions {
+			p := &topic.Partitions[i]
+			if body := bodies[protocol.TopicIDPartition{ID: topic.TopicID, Partition: p.Partition}]; body != nil {
+				p.UnknownTags.Set(sharestatus.Tag, body)
+			}
+		}
+	}
+	return resp
+}
