@@ -61,7 +61,7 @@ The security, dump, log and import commands work on files and need no running no
 	}
 	root.AddCommand(newServe(), newTopic(), newGroup(), newQueue(), newTxn(), newConfig(), newCluster(),
 		newSecurity(), newUser(), newACL(), newQuota(),
-		newProduce(), newConsume(), newDump(), newLog(), newImport(), newVersion())
+		newProduce(), newConsume(), newDump(), newLog(), newImport(), newDoctor(), newVersion())
 	root.Version = versionLine()
 	root.Flags().Bool("version", false, "print the version and commit")
 	root.SetHelpFunc(printHelp)
