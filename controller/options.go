@@ -26,6 +26,8 @@ type Options struct {
 	Join bool
 	// Govern has this node, when it leads, make registered controllers members of the quorum, and raise the format of records.
 	Govern bool
+	// Joining counts the nodes that have begun to join and have not registered yet; nil: none.
+	Joining func() int
 	// Liveness keeps the sessions of brokers while this node leads; nil: nobody knows who is alive. It belongs to Run's goroutine.
 	Liveness *liveness.Machine
 	// Send sends messages to other members; it must not block, and may lose them. Nil: there are no others. What comes from them is for Receive.

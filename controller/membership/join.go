@@ -58,6 +58,7 @@ type Discovery struct {
 	id        protocol.BrokerID
 	seeds     []string
 	mustJoin  bool
+	joining   joiningNodes
 	existing  string   // a cluster that has answered a Join; once set, the node never bootstraps
 	disk      vfs.FS   // set by Save
 	saved     []string // what saveControllers wrote last
@@ -132,7 +133,7 @@ func (d *Discovery) join(ctx context.Context) error {
 
 // joinRound asks every seed once. It returns only errors that a retry cannot fix.
 func (d *Discovery) joinRound(ctx context.Context) (joined bool, err error) {
-	empty := map[protocol.DirectoryID]bool{d.self.directory: true}
+	empty := map[protocol.DirectoryID]protocol.Roles{d.self.directory: d.self.Identity().Roles}
 	var refusal error
 	mayBootstrap := d.self.has(protocol.RoleController) && d.clusterID == ""
 	for i := 0; i < len(d.seeds); i++ { // askToJoin appends to the seeds
@@ -150,7 +151,7 @@ func (d *Discovery) joinRound(ctx context.Context) (joined bool, err error) {
 			d.self.refusals.note(nil)
 			return true, nil
 		case node.ClusterID == "" && node.ID == protocol.NoBroker && node.Roles&protocol.RoleController != 0:
-			empty[node.Directory] = true
+			empty[node.Directory] = node.Roles
 		}
 	}
 	if mayBootstrap && d.existing == "" && len(empty) == d.o.BootstrapExpect {
@@ -224,7 +225,7 @@ func (d *Discovery) requestID(ctx context.Context, c *client.Conn, version int16
 // bootstrap creates the cluster if this node has the lowest directory id of the empty nodes seen.
 // The node announces the cluster first, then checks that all the others are still empty. Of two
 // nodes that try at once, at least one sees the other's announcement and withdraws its own.
-func (d *Discovery) bootstrap(ctx context.Context, seen map[protocol.DirectoryID]bool) bool {
+func (d *Discovery) bootstrap(ctx context.Context, seen map[protocol.DirectoryID]protocol.Roles) bool {
 	for id := range seen {
 		if bytes.Compare(id[:], d.self.directory[:]) < 0 {
 			return false
@@ -235,7 +236,7 @@ func (d *Discovery) bootstrap(ctx context.Context, seen map[protocol.DirectoryID
 	stillEmpty := map[protocol.DirectoryID]bool{d.self.directory: true}
 	for _, address := range d.seeds {
 		node, err := d.identify(ctx, address)
-		if err == nil && node.ClusterID == "" && seen[node.Directory] {
+		if err == nil && node.ClusterID == "" && seen[node.Directory] != 0 {
 			stillEmpty[node.Directory] = true
 		}
 	}
@@ -244,6 +245,9 @@ func (d *Discovery) bootstrap(ctx context.Context, seen map[protocol.DirectoryID
 		return false
 	}
 	d.clusterID = cluster
+	for directory, roles := range seen {
+		d.joining.add(directory, roles)
+	}
 	d.o.Logger.Info("bootstrapping a new cluster", "cluster", cluster, "nodes", len(seen))
 	return true
 }

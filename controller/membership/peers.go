@@ -37,6 +37,7 @@ type Peers struct {
 	transport *raftnet.Transport
 	forwarder *raftnet.Forwarder
 	exits     *exitDetector
+	joining   *joiningNodes
 	hinted    signal // a controller has announced a new address
 
 	// Set once, by Member.AttachQuorum or Member.AttachObserver.
@@ -50,7 +51,7 @@ type Peers struct {
 func newPeers(d *Discovery) *Peers {
 	p := &Peers{
 		self: d.self, id: d.id, clusterID: d.clusterID, book: d.book, logger: d.o.Logger,
-		exits: newExitDetector(), hinted: newSignal(), needed: make(chan struct{}),
+		exits: newExitDetector(), joining: &d.joining, hinted: newSignal(), needed: make(chan struct{}),
 	}
 	p.transport = raftnet.New(raftnet.Options{
 		Connection: p.self.Connection(), Locate: p.locate, Receive: p.receive, Reset: p.memberReset, Logger: p.logger,
@@ -89,6 +90,7 @@ func (p *Peers) run(ctx context.Context, extra ...func(context.Context) error) e
 
 // Apply is a metadata subscriber. It closes the connections to nodes that have left the quorum.
 func (p *Peers) Apply(img *image.Image, d *image.Delta) {
+	p.joining.update(img)
 	if p.showsOthers(img) {
 		p.Connect()
 	}
@@ -222,6 +224,10 @@ func (p *Peers) Join(n protocol.Node, at net.Addr, done func(peer.Joined, error)
 		if err == nil {
 			r := resp.(*decide.JoinResponse)
 			joined.ID, err = r.ID, r.Err
+		}
+		if err == nil {
+			p.joining.add(n.Directory, n.Roles)
+			p.joining.update(p.metadata.Image()) // a broker-only node asks again at every start
 		}
 		done(joined, err)
 	})

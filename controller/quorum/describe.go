@@ -36,6 +36,9 @@ func (q *Machine) describe() *kmsg.DescribeQuorumResponse {
 	if g.votersChanging(q.wantedVoters()) {
 		resp.UnknownTags.Set(protocol.VotersChangingTag, nil)
 	}
+	if q.o.Joining != nil && q.o.Joining() > 0 {
+		resp.UnknownTags.Set(protocol.JoiningTag, nil)
+	}
 	q.describeUpgrade(resp)
 	if rebuilds := q.describeRebuilds(); len(rebuilds) > 0 {
 		resp.UnknownTags.Set(protocol.RebuildsTag, rebuilds)

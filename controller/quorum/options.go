@@ -29,6 +29,8 @@ type Options struct {
 	// Govern has the leader look after the members: who is registered as a controller becomes one (members.go), and records are written in the newest format that all nodes read.
 	// Without it, members change by ChangeMembers and by requests only.
 	Govern bool
+	// Joining counts the nodes that have begun to join and have not registered yet; nil: none.
+	Joining func() int
 	// Liveness keeps the sessions of brokers while this node leads: the machine tells it of leaderships and decisions, and fences whom it finds silent. Nil: nobody knows who is alive.
 	// It belongs to the machine.
 	Liveness *liveness.Machine

@@ -16,6 +16,7 @@ const (
 	KindIsolated       = "isolated"         // the node that was asked reaches none, but others do
 	KindVoterDown      = "voter_down"       // the quorum's leader does not hear from a voter
 	KindVotersChanging = "voters_changing"  // the quorum does not have its intended voters yet
+	KindJoining        = "joining"          // a node has begun to join, and has not registered yet
 	KindUnavailable    = "unavailable"      // a partition has no leader
 	KindDown           = "down"             // a broker is fenced, or unregistered but still a replica
 	KindUnreachable    = "unreachable"      // a broker counts as live but does not answer this client
@@ -106,6 +107,7 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 	return slices.Concat(
 		quorum.findings, l.secondClusters(), l.runningOldNodes(),
 		l.offlinePartitions(), l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
+		joiningNodes(quorum.state),
 		l.unreachableBrokers(), l.corruptReplicas(), copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
 		l.stoppedOldNodes(), upgrade,
 	), ctx.Err()

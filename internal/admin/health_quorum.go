@@ -280,3 +280,13 @@ func changingVoters(q *Quorum) []Finding {
 		"the metadata quorum is changing its voters, and has %d so far. That ends when every controller is up and "+
 			"has caught up; do not stop a node until then", len(q.Voters))}}
 }
+
+// joiningNodes reports a cluster that is still forming. Topics that are created meanwhile get fewer
+// replicas than they would a moment later.
+func joiningNodes(q *Quorum) []Finding {
+	if q == nil || !q.joining {
+		return nil
+	}
+	return []Finding{{Kind: KindJoining, Node: -1, Message: "a node is joining the cluster and has not registered " +
+		"yet. That takes a few seconds; if the node does not appear, its log has the reason"}}
+}

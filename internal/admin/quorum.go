@@ -24,6 +24,7 @@ type Quorum struct {
 
 	addresses map[int32]string // of the controllers that the leader lists
 	changing  bool             // the quorum does not have its intended voters yet
+	joining   bool             // a node has begun to join, and has not registered yet
 	rebuilds  []protocol.Rebuild
 	upgrade   []byte // the value of protocol.UpgradeTag; nil without one
 }
@@ -65,6 +66,8 @@ func describeQuorum(ctx context.Context, r kmsg.Requestor) (*Quorum, error) {
 		switch tag {
 		case protocol.VotersChangingTag:
 			q.changing = true
+		case protocol.JoiningTag:
+			q.joining = true
 		case protocol.UpgradeTag:
 			q.upgrade = value
 		}

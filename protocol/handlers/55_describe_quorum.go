@@ -10,7 +10,8 @@ package handlers
 // answers, after a majority has confirmed that it is one: what it tells was true after the question came. REQUEST_TIMED_OUT where nobody leads for 30 s.
 // Differs from Apache Kafka: the leader's epoch is the term of raft; offsets count entries, of which each may hold many records; a voter whose disk was lost, and whose node is back with another one, has
 // the node id -1; a node without a controller listener is listed with the listener that the request came in on.
-// While the voters are changing, the response has the tagged field protocol.VotersChangingTag.
+// While the voters are changing, the response has the tagged field protocol.VotersChangingTag, and while
+// a node is joining, protocol.JoiningTag.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
