@@ -68,7 +68,7 @@ func (c *Conn) handshake(o *ListenerOptions) error {
 
 func (c *Conn) reportHandshake(o *ListenerOptions, cause error) {
 	c.server.o.Metrics.handshakeFailed()
-	if o.HandshakeFailed != nil {
+	if o.HandshakeFailed != nil && !certs.HungUp(cause) { // a peer that hangs up has not failed to log in
 		o.HandshakeFailed(c, cause)
 		return
 	}

@@ -20,8 +20,8 @@ type ListenerOptions struct {
 	// connection. If nil, the principal stays anonymous until Conn.SetPrincipal.
 	Principal func(tls.ConnectionState) (protocol.Principal, error)
 	// HandshakeFailed receives the cause of a failed handshake, on the connection's goroutine. If
-	// nil, the server logs it. Peers that hang up without sending a byte, such as port probes, are
-	// not reported.
+	// nil, or if the peer has hung up midway, the server logs it. Peers that hang up without sending a
+	// byte, such as port probes, are not reported.
 	HandshakeFailed func(c *Conn, cause error)
 	// LoginRequired limits a connection to frames of wire.MaxUnauthenticatedFrame bytes until
 	// Conn.SetLoggedIn, and closes it if that takes longer than Options.LoginTimeout. The Dispatcher

@@ -45,7 +45,7 @@ func ExplainClientFailure(err error) error {
 	case isAlert(err):
 		return explain(err, "the client refused the handshake (%v): check that it trusts this node's certificate "+
 			"and connects to a host name in it", err)
-	case errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET):
+	case HungUp(err):
 		return explain(err, "the client hung up during the handshake: it has stopped or no longer needs the connection; "+
 			"if it cannot connect, check that it trusts this node's certificate")
 	case strings.Contains(text, "bad record MAC"): // OpenSSL sends its alert unencrypted at this point
@@ -73,6 +73,12 @@ func ExplainServerFailure(err error) error {
 		return explain(err, "the server does not use TLS on this port: check security.protocol")
 	}
 	return err
+}
+
+// HungUp reports whether a handshake has failed only because the peer closed the connection.
+func HungUp(err error) bool {
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) ||
+		errors.Is(err, syscall.EPIPE)
 }
 
 // isAlert reports whether the peer sent a TLS alert.
