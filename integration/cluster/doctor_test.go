@@ -86,17 +86,16 @@ func TestDoctorReadsTheDiskAndTheCertificatesOfANode(t *testing.T) {
 		config.FS, config.Listen, config.Properties = disk, "", map[string]string{
 			"listeners":         "PLAINTEXT://" + c.address(0) + ",SSL://" + c.host(0) + ":9093",
 			"ssl.keystore.type": "PEM", "ssl.keystore.certificate.chain": string(pair.Certificate),
-			"ssl.keystore.key": string(pair.Key),
+			"ssl.keystore.key": string(pair.Key), "ottla.disk.free.min.bytes": fmt.Sprint(1 << 30),
 		}
 		c.start(0, config)
 		c.nodes[0].topic(t, "t", 1)
 		disk.Set(vfs.Rule{Ops: vfs.OpSync, Before: func() { time.Sleep(100 * time.Millisecond) }})
 		c.fill(c.nodes[0], "t", 0, 100)
 		disk.Set()
-		memory.SetCapacity(1)
+		memory.SetCapacity(512 << 20)
 		time.Sleep(time.Minute)
 		matches(t, "the findings", c.doctor(nil), `warning certificates: .*listener SSL on node 1 expires.*\n`+
 			`problem disk: /data on node 1 .*refused.*\nwarning fsync: `)
-		memory.SetCapacity(1 << 40)
 	})
 }

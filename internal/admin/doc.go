@@ -12,6 +12,8 @@
 //	health_quorum.go  whether the quorum has a leader, asked so that dead nodes cannot block it
 //	health_copy.go    replicas that are catching up, with an estimate of the time left
 //	health_logs.go    corrupt replicas and failed compactions
+//	reports.go        the nodes' reports on their hosts, and the cluster's last hour
+//	doctor*.go        the checks of `ottla doctor`: cluster, nodes' reports, and a host without a node
 //	balance.go        the balancing plan, and reassignments
 //	drain.go          moving leaderships off a broker
 //	decommission.go   the steps that remove a broker for good

@@ -196,13 +196,15 @@ func diagnoseHealth(findings []Finding, err error, nodes []examined) (all []Diag
 	for _, f := range findings {
 		status := StatusProblem
 		switch {
-		case f.Kind == KindUnreachable &&
-			slices.ContainsFunc(nodes, func(n examined) bool { return n.ID == f.Node && n.unreachable }):
-			continue // the address check says more
+		case f.Kind == KindUnreachable && slices.ContainsFunc(nodes, func(n examined) bool {
+			return n.ID == f.Node && (n.unreachable || n.Report != nil)
+		}):
+			continue // the node's own checks say more, and one wrong address can disturb the health check's client
 		case f.Notice, f.Kind == KindCopying:
 			status = StatusNotice
 		case slices.Contains([]string{
-			KindVotersChanging, KindRepairing, KindCatchingUp, KindDrained, KindDecommissioned, KindUncompacted,
+			KindVotersChanging, KindJoining, KindRepairing, KindCatchingUp, KindDrained, KindDecommissioned,
+			KindUncompacted,
 		}, f.Kind):
 			status = StatusWarning
 		}

@@ -1,0 +1,177 @@
+# promtool test rules alerts_test.yml
+#
+# In each test exactly one alert fires. Any further series are near misses that must not add another.
+rule_files: [alerts.yml]
+tests:
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="ottla", instance="a"}', values: 0x60}
+      - {series: 'up{job="ottla", instance="b"}', values: 1x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaNodeDown"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_raft_has_leader{job="ottla", instance="a"}', values: 0x60}
+      - {series: 'ottla_raft_has_leader{job="ottla", instance="b"}', values: 1x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaQuorumLost"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_cluster_partitions{job="ottla", instance="a", state="leaderless"}', values: 2x60}
+      - {series: 'ottla_cluster_partitions{job="ottla", instance="b", state="leaderless"}', values: 2x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaPartitionsOffline"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_cluster_partitions{job="ottla", instance="a", state="under_replicated"}', values: 5x60}
+      - {series: 'ottla_cluster_partitions{job="ottla", instance="a", state="reassigning"}', values: 2x60}
+      - {series: 'ottla_cluster_partitions{job="moving", instance="c", state="under_replicated"}', values: 3x60}
+      - {series: 'ottla_cluster_partitions{job="moving", instance="c", state="reassigning"}', values: 3x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaPartitionsUnderReplicated"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_cluster_split{job="ottla", instance="a"}', values: 1x60}
+      - {series: 'ottla_cluster_split{job="ottla", instance="b"}', values: 0x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaClusterSplit"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_requests_total{job="ottla", instance="a", api="Produce", error="NOT_ENOUGH_REPLICAS"}', values: 0+9x60}
+      - {series: 'ottla_requests_total{job="ottla", instance="a", api="Produce", error="NONE"}', values: 0+9x60}
+      - {series: 'ottla_requests_total{job="ottla", instance="a", api="Produce", error="NOT_LEADER_OR_FOLLOWER"}', values: 0+9x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaProduceFailing"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_log_directory_offline{job="ottla", instance="a"}', values: 1x60}
+      - {series: 'ottla_log_directory_offline{job="ottla", instance="b"}', values: 0x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaLogDirectoryOffline"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_log_disk_full{job="ottla", instance="a"}', values: 1x60}
+      - {series: 'ottla_log_disk_full{job="ottla", instance="b"}', values: 0x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaDiskFull"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_log_disk_free_bytes{job="ottla", instance="a"}', values: 9x60}
+      - {series: 'ottla_log_disk_total_bytes{job="ottla", instance="a"}', values: 100x60}
+      - {series: 'ottla_log_disk_free_bytes{job="ottla", instance="b"}', values: 11x60}
+      - {series: 'ottla_log_disk_total_bytes{job="ottla", instance="b"}', values: 100x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaDiskSpaceLow"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_log_disk_stalled_seconds{job="ottla", instance="a"}', values: 1x60}
+      - {series: 'ottla_log_disk_stalled_seconds{job="ottla", instance="b"}', values: 0x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaDiskStalled"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_log_fsync_seconds_bucket{job="ottla", instance="a", le="0.03"}', values: 0+1x60}
+      - {series: 'ottla_log_fsync_seconds_bucket{job="ottla", instance="a", le="0.2"}', values: 0+9x60}
+      - {series: 'ottla_log_fsync_seconds_bucket{job="ottla", instance="a", le="+Inf"}', values: 0+9x60}
+      - {series: 'ottla_log_fsync_seconds_bucket{job="ottla", instance="b", le="0.03"}', values: 0+8x60}
+      - {series: 'ottla_log_fsync_seconds_bucket{job="ottla", instance="b", le="0.2"}', values: 0+9x60}
+      - {series: 'ottla_log_fsync_seconds_bucket{job="ottla", instance="b", le="+Inf"}', values: 0+9x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaFsyncSlow"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_replicas_damaged{job="ottla", instance="a"}', values: 1x60}
+      - {series: 'ottla_replicas_damaged{job="ottla", instance="b"}', values: 0x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaReplicasCorrupt"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_log_cleaner_quarantined_partitions{job="ottla", instance="a"}', values: 1x60}
+      - {series: 'ottla_log_cleaner_quarantined_partitions{job="ottla", instance="b"}', values: 0x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaCompactionFailing"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_tls_certificate_expiry_timestamp_seconds{job="ottla", instance="a"}', values: 2505600x60}
+      - {series: 'ottla_tls_certificate_expiry_timestamp_seconds{job="ottla", instance="b"}', values: 2678400x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaCertificateExpiring"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'process_open_fds{job="ottla", instance="a"}', values: 90x60}
+      - {series: 'process_max_fds{job="ottla", instance="a"}', values: 100x60}
+      - {series: 'process_open_fds{job="ottla", instance="b"}', values: 70x60}
+      - {series: 'process_max_fds{job="ottla", instance="b"}', values: 100x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaDescriptorsLow"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_group_lag_seconds{job="ottla", instance="a", group="slow"}', values: 400x60}
+      - {series: 'ottla_group_lag_seconds{job="ottla", instance="a", group="fast"}', values: 200x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaConsumerLagHigh"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_queue_dead_letters_failing{job="ottla", instance="a"}', values: 1x60}
+      - {series: 'ottla_queue_dead_letters_failing{job="ottla", instance="b"}', values: 0x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaDeadLettersFailing"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_queue_records_lost_to_retention_total{job="ottla", instance="a"}', values: 0x40 7x20}
+      - {series: 'ottla_queue_records_lost_to_retention_total{job="earlier", instance="c"}', values: 7x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaQueueRecordsLost"}', value: 1}]
