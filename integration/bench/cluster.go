@@ -34,7 +34,9 @@ type node struct {
 }
 
 // startCluster forms a cluster over empty folders and waits until all are voters.
-func startCluster(ctx context.Context) (_ *cluster, err error) {
+func startCluster(ctx context.Context) (*cluster, error) { return programOf(ottla).startCluster(ctx) }
+
+func (p program) startCluster(ctx context.Context) (_ *cluster, err error) {
 	c := &cluster{}
 	if c.dir, err = os.MkdirTemp("", "ottla-bench"); err != nil {
 		return nil, err
@@ -45,7 +47,7 @@ func startCluster(ctx context.Context) (_ *cluster, err error) {
 		}
 	}()
 	for i := range clusterSize {
-		n := &node{data: filepath.Join(c.dir, fmt.Sprint(i))}
+		n := &node{broker: broker{program: p}, data: filepath.Join(c.dir, fmt.Sprint(i))}
 		if n.address, err = process.FreeAddress(); err != nil {
 			return nil, err
 		}
@@ -65,7 +67,7 @@ func startCluster(ctx context.Context) (_ *cluster, err error) {
 
 // start runs the node's process and waits until it serves clients.
 func (n *node) start(ctx context.Context) (err error) {
-	if n.broker, err = serve(ctx, n.data, n.address, n.http, n.join...); err != nil {
+	if n.broker, err = n.program.serve(ctx, n.data, n.address, n.http, n.join...); err != nil {
 		return err
 	}
 	for {

@@ -29,7 +29,7 @@ import (
 var (
 	rounds = flag.Int("rounds", 5, "number of counted rounds of each workload")
 	warmup = flag.Duration("warmup", 0, "repeat the uncounted first round of each workload for at least this long")
-	only   = flag.String("run", "", "comma-separated workloads, run in this order (default: all)")
+	only   = flag.String("run", "", "comma-separated workloads, run in this order, or \"headline\" (default: all)")
 	list   = flag.Bool("list", false, "list the workloads and exit")
 	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka")
 	server = flag.String("ottla", "bin/ottla", "path of the ottla binary")
@@ -38,6 +38,10 @@ var (
 	out       = flag.String("json", "", "write the figures of every round to this JSON file")
 	operators = flag.String("http", "127.0.0.1:0", "HTTP address of the single ottla node, for profiles")
 	scale     = flag.Float64("scale", 1, "factor for the size of the workloads")
+	patience  = flag.Duration("steady", 0, "go on warming Apache Kafka up until its cost is steady, for at most this long")
+	earlier   = flag.String("before", "", "path of an earlier ottla binary, which takes turns with the others in the "+
+		"headline workloads")
+	manual = flag.String("docs", "", "write the headline figures and charts into performance.md in this directory")
 )
 
 func main() {
@@ -68,6 +72,8 @@ func compare(ctx context.Context) (err error) {
 		return errors.New("-rounds must be at least 1")
 	case !(*scale > 0):
 		return errors.New("-scale must be greater than 0")
+	case *manual != "" && (*only != "headline" || *alone):
+		return errors.New("-docs needs -run headline, and Apache Kafka")
 	}
 	chosen, err := choose(*only)
 	if err != nil {
@@ -90,6 +96,9 @@ func compare(ctx context.Context) (err error) {
 			}
 		}
 	}
+	if *manual != "" {
+		return report.writeManual(*manual)
+	}
 	return nil
 }
 
@@ -106,7 +115,7 @@ func (b *brokers) prepare(ctx context.Context, w workload) (err error) {
 		return b.single.prepare(ctx, w)
 	}
 	if w.replicated != nil && b.testbeds != nil {
-		return nil
+		return b.startTestbeds(ctx, w)
 	}
 	if err := b.stop(); err != nil {
 		return err
@@ -118,7 +127,14 @@ func (b *brokers) prepare(ctx context.Context, w workload) (err error) {
 		return b.single.prepare(ctx, w)
 	}
 	b.testbeds = map[brokerKind]*testbed{}
+	return b.startTestbeds(ctx, w)
+}
+
+func (b *brokers) startTestbeds(ctx context.Context, w workload) error {
 	for _, v := range w.measured() {
+		if b.testbeds[v.broker] != nil {
+			continue
+		}
 		t, err := startTestbed(ctx, v.broker)
 		if err != nil {
 			return fmt.Errorf("%s: %w", v.name, err)
@@ -142,21 +158,26 @@ func (b *brokers) stop() (err error) {
 // runRounds runs the warm-up of w and then its counted rounds.
 func (b *brokers) runRounds(ctx context.Context, w workload, counted *report) error {
 	for began, warm := time.Now(), w.cold; !warm; warm = time.Since(began) >= *warmup {
-		if err := b.runRound(ctx, w, newReport()); err != nil {
+		if err := b.runRound(ctx, w, w.measured(), newReport()); err != nil {
 			return err
 		}
 	}
+	if err := b.warmKafka(ctx, w, counted); err != nil {
+		return err
+	}
+	variants := slices.Clone(w.measured())
 	for range *rounds {
-		if err := b.runRound(ctx, w, counted); err != nil {
+		if err := b.runRound(ctx, w, variants, counted); err != nil {
 			return err
 		}
+		slices.Reverse(variants) // no broker always runs after the same other one
 	}
 	return nil
 }
 
-// runRound runs w once on each of its variants.
-func (b *brokers) runRound(ctx context.Context, w workload, to *report) (err error) {
-	for _, v := range w.measured() {
+// runRound runs w once on each of the variants.
+func (b *brokers) runRound(ctx context.Context, w workload, variants []variant, to *report) (err error) {
+	for _, v := range variants {
 		var m measured
 		if w.replicated != nil {
 			m, err = b.testbeds[v.broker].measure(ctx, w)
@@ -176,6 +197,9 @@ func (b *brokers) runRound(ctx context.Context, w workload, to *report) (err err
 func choose(names string) ([]workload, error) {
 	if names == "" {
 		return workloads, nil
+	}
+	if names == "headline" {
+		return headlineWorkloads(), nil
 	}
 	var chosen []workload
 	times := map[string]int{}

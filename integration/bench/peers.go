@@ -19,6 +19,8 @@ type broker struct {
 	*process.Process
 	address string
 	tls     *tlsListener // nil: the load is plaintext
+	dir     string       // holds its data
+	program program      // empty for Apache Kafka
 }
 
 // peers are the single nodes that are compared. Each starts when a workload first needs it.
@@ -75,6 +77,9 @@ func (p *peers) start(ctx context.Context, kind brokerKind) (broker, error) {
 	case kind == ottlaWithACLs:
 		return serveWithACLs(ctx, dir, address)
 	}
+	if kind == ottlaEarlier {
+		return programOf(kind).serve(ctx, filepath.Join(dir, "data"), address, "127.0.0.1:0")
+	}
 	began := time.Now()
 	b, err := serve(ctx, cmp.Or(*data, filepath.Join(dir, "data")), address, *operators)
 	if err != nil {
@@ -104,23 +109,37 @@ func serveKafka(ctx context.Context, dir string, secured *tlsListener) (broker, 
 	if err != nil {
 		return broker{}, err
 	}
-	return broker{Process: k.Brokers[0].Process, address: k.Brokers[0].Address, tls: secured}, nil
+	return broker{Process: k.Brokers[0].Process, address: k.Brokers[0].Address, tls: secured, dir: dir}, nil
 }
 
-// serve starts ottla with one listener.
+// program is the path of an ottla binary.
+type program string
+
+func programOf(kind brokerKind) program {
+	if kind == ottlaEarlier {
+		return program(*earlier)
+	}
+	return program(*server)
+}
+
+// serve starts the binary of -ottla with one listener.
 func serve(ctx context.Context, data, address, http string, more ...string) (broker, error) {
-	return launch(ctx, data, address, http, append([]string{"--listen", address}, more...)...)
+	return programOf(ottla).serve(ctx, data, address, http, more...)
+}
+
+func (p program) serve(ctx context.Context, data, address, http string, more ...string) (broker, error) {
+	return p.launch(ctx, data, address, http, append([]string{"--listen", address}, more...)...)
 }
 
 // launch starts ottla and waits until address is open. Groups do not wait for more members before
 // their first rebalance, and Apache Kafka has the same setting.
-func launch(ctx context.Context, data, address, http string, more ...string) (broker, error) {
+func (p program) launch(ctx context.Context, data, address, http string, more ...string) (broker, error) {
 	args := []string{
 		"serve", "--data", data, "--http", http,
 		"--set", "group.initial.rebalance.delay.ms=0", "--set", "ottla.pprof=true",
 	}
-	p, err := process.Start(ctx, exec.Command(*server, append(args, more...)...), address)
-	return broker{Process: p, address: address}, err
+	started, err := process.Start(ctx, exec.Command(string(p), append(args, more...)...), address)
+	return broker{Process: started, address: address, dir: data, program: p}, err
 }
 
 // stop ends the nodes and removes their data.

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 	"math/rand/v2"
 	"net"
 	"sync/atomic"
@@ -15,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
+
+	"ottla/log/batch"
 )
 
 // produce replays one encoded batch to the partitions of a topic in turn.
@@ -23,12 +26,18 @@ type produce struct {
 	conns, depth int
 	bytes        float64 // in all, at scale 1
 	as           kind
+	codec        batch.Codec
 }
 
 const recordBytes = 1000
 
 func (p produce) run(ctx context.Context, b broker, topic string) (work, error) {
-	raw := encodeBatch(p.batch)
+	raw, err := encodeBatch(p.batch), error(nil)
+	if p.codec != batch.None {
+		if raw, err = batch.Recompress(raw, p.codec, batch.DefaultLevel, math.MaxInt32); err != nil {
+			return work{}, err
+		}
+	}
 	total := max(int64(p.bytes**scale)/int64(len(raw)), 1)
 	partitions, err := partitionsOf(ctx, b, topic)
 	if err != nil {

@@ -12,6 +12,8 @@ import (
 // report holds the counted runs, by workload and variant.
 type report struct {
 	runs map[string]map[string][]measured
+	// unsteady lists the workloads in which Apache Kafka was still getting cheaper when its warm-up ended.
+	unsteady []string
 }
 
 func newReport() *report { return &report{runs: map[string]map[string][]measured{}} }
@@ -44,7 +46,7 @@ func figureNamed(name string) func(measured) float64 {
 
 // printWorkload prints the median of each figure, and how the variants compare.
 func (r *report) printWorkload(to io.Writer, w workload) {
-	middle := func(v variant, of func(measured) float64) float64 { return median(r.series(w, v, of)) }
+	middle := func(v variant, of func(measured) float64) float64 { return r.middle(w.name, v, of) }
 	variants := w.measured()
 	fmt.Fprintf(to, "\n%s: %s (median of %d)\n", w.name, w.what, len(r.runs[w.name][variants[0].name]))
 	if w.unit != "" {

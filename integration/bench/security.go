@@ -103,7 +103,7 @@ func serveTLS(ctx context.Context, dir, address string, l *tlsListener) (broker,
 	for _, property := range append(l.properties, "listeners=PLAINTEXT://"+address+",SSL://"+l.address) {
 		args = append(args, "--set", property)
 	}
-	b, err := launch(ctx, filepath.Join(dir, "data"), address, *operators, args...)
+	b, err := programOf(ottla).launch(ctx, filepath.Join(dir, "data"), address, *operators, args...)
 	b.tls = l
 	return b, err
 }

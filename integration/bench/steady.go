@@ -33,29 +33,49 @@ func (l *latencies) add(d time.Duration, err error) {
 // p99 is in milliseconds.
 func (l *latencies) p99() float64 { return milliseconds(percentile(l.all, 990)) }
 
-// produceWhile has a client send a record every few milliseconds, to one partition after the other, for as long as f runs.
+// produceWhile has a client send a record every few milliseconds for as long as f runs.
 func (w watched) produceWhile(ctx context.Context, f func() error) (*latencies, error) {
-	client, err := kgo.NewClient(kgo.SeedBrokers(w.nodes[0].address, w.nodes[1].address), kgo.DefaultProduceTopic(w.steady), kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0),
-		kgo.MetadataMinAge(50*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond })) // what counts is how long the cluster takes, not the client
+	return steadyLoad{
+		seeds: []string{w.nodes[0].address, w.nodes[1].address}, topic: w.steady,
+		recordBytes: cmp.Or(w.recordBytes, steadyBytes), every: steadyEvery,
+	}.while(ctx, f)
+}
+
+// steadyLoad is a franz-go producer that sends at a fixed rate, to one of steadyPartitions after the other.
+type steadyLoad struct {
+	seeds       []string
+	topic       string
+	recordBytes int
+	every       time.Duration
+	options     []kgo.Opt
+}
+
+// while produces for as long as f runs, and returns the times until the acknowledgements.
+func (s steadyLoad) while(ctx context.Context, f func() error) (*latencies, error) {
+	client, err := kgo.NewClient(append([]kgo.Opt{
+		kgo.SeedBrokers(s.seeds...), kgo.DefaultProduceTopic(s.topic), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerLinger(0), kgo.MetadataMinAge(50 * time.Millisecond),
+		// The figures are to show the cluster's delays, and not the client's back-off.
+		kgo.RetryBackoffFn(func(int) time.Duration { return 10 * time.Millisecond }),
+	}, s.options...)...)
 	if err != nil {
 		return nil, err
 	}
 	defer client.Close()
-	for partition := range steadyPartitions { // it connects, and learns who leads
-		if err := client.ProduceSync(ctx, &kgo.Record{Partition: int32(partition), Value: []byte{0}}).FirstErr(); err != nil {
+	for partition := range steadyPartitions { // connects to the leaders
+		err := client.ProduceSync(ctx, &kgo.Record{Partition: int32(partition), Value: []byte{0}}).FirstErr()
+		if err != nil {
 			return nil, err
 		}
 	}
 	done := make(chan error, 1)
 	go func() { done <- f() }()
-	value, l := encodeBatch(steadyBytes)[:cmp.Or(w.recordBytes, steadyBytes)], &latencies{}
-	for due, n := time.Now(), 0; ; due, n = due.Add(steadyEvery), n+1 {
-		select {
-		case err := <-done:
-			err = errors.Join(err, client.Flush(ctx))
-			return l, errors.Join(err, l.err)
-		case <-time.After(time.Until(due)):
-			client.Produce(ctx, &kgo.Record{Partition: int32(n % steadyPartitions), Value: value}, func(_ *kgo.Record, err error) { l.add(time.Since(due), err) })
-		}
+	value, l := encodeBatch(steadyBytes)[:s.recordBytes], &latencies{}
+	for due, n := time.Now(), 0; len(done) == 0; due, n = due.Add(s.every), n+1 {
+		time.Sleep(time.Until(due))
+		client.Produce(ctx, &kgo.Record{Partition: int32(n % steadyPartitions), Value: value},
+			func(_ *kgo.Record, err error) { l.add(time.Since(due), err) })
 	}
+	err = errors.Join(<-done, client.Flush(ctx))
+	return l, errors.Join(err, l.err)
 }

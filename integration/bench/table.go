@@ -7,7 +7,7 @@ import (
 
 // workloads are all workloads, in the order in which they run by default.
 var workloads = slices.Concat(
-	recordWorkloads, securityWorkloads, topicAndGroupWorkloads, ownClusterWorkloads, replicatedWorkloads,
+	recordWorkloads, costWorkloads, securityWorkloads, topicAndGroupWorkloads, ownClusterWorkloads, replicatedWorkloads,
 )
 
 var (
@@ -24,17 +24,17 @@ func atDefaults(goal float64) []comparison { return []comparison{{ottlaDefault, 
 var recordWorkloads = []workload{
 	{
 		name: "produce-128k", what: "128 KiB batches, 1 connection, 5 in flight, acks=all",
-		unit: "GB", partitions: 1, variants: bothDurabilities, comparisons: atBothDurabilities(0.5),
+		unit: "GB", partitions: 1, variants: bothDurabilities, comparisons: atBothDurabilities(0.2),
 		run: produce{batch: 128 << 10, conns: 1, depth: inFlight, bytes: 512e6}.run,
 	},
 	{
-		name: "produce-16k", what: "16 KiB batches, 4 connections, 5 in flight, 8 partitions, acks=all",
-		unit: "GB", partitions: 8, variants: bothDurabilities, comparisons: atBothDurabilities(0.4),
+		name: "produce-16k", what: "16 KiB batches, 4 connections, 5 in flight, 16 partitions, acks=all",
+		unit: "GB", partitions: 16, variants: bothDurabilities, comparisons: atBothDurabilities(0.2),
 		run: produce16k.run,
 	},
 	{
 		name: "produce-1k", what: "1 KB batches, 10 connections, 5 in flight, 10 partitions, acks=all",
-		unit: "GB", partitions: 10, variants: bothDurabilities, comparisons: atBothDurabilities(0.35),
+		unit: "GB", partitions: 10, variants: bothDurabilities, comparisons: atBothDurabilities(0.15),
 		run: produce{batch: 1000, conns: 10, depth: inFlight, bytes: 16e6}.run,
 	},
 	{
@@ -50,7 +50,7 @@ var recordWorkloads = []workload{
 	},
 	{
 		name: "fetch-cached", what: "read 256 MB 4 times from the page cache, 1 connection",
-		unit: "GB", partitions: 1, fill: 256e6, variants: bothDefaults, comparisons: atDefaults(1),
+		unit: "GB", partitions: 1, fill: 256e6, variants: bothDefaults, comparisons: atDefaults(0.5),
 		run: fetch{passes: 4}.run,
 	},
 }
@@ -176,7 +176,7 @@ var replicatedWorkloads = []workload{
 	{
 		name: "cluster-produce-128k",
 		what: "three nodes, 128 KiB batches of 1 KB records, 5 in flight per leader, acks=all",
-		unit: "GB", variants: bothDefaults, comparisons: atDefaults(0.2), goalMB: 400,
+		unit: "GB", variants: bothDefaults, comparisons: atDefaults(0.1), goalMB: 400,
 		replicated: replicatedProduce{batch: 128 << 10, record: recordBytes, bytes: 192e6}.run,
 	},
 	{

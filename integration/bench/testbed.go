@@ -46,7 +46,7 @@ func startTestbed(ctx context.Context, kind brokerKind) (_ *testbed, err error) 
 	if kind == apacheKafka {
 		err = t.startKafka(ctx)
 	} else {
-		err = t.startOttla(ctx)
+		err = t.startOttla(ctx, programOf(kind))
 	}
 	if err != nil {
 		return nil, err
@@ -61,8 +61,8 @@ func startTestbed(ctx context.Context, kind brokerKind) (_ *testbed, err error) 
 	return t, nil
 }
 
-func (t *testbed) startOttla(ctx context.Context) error {
-	c, err := startCluster(ctx)
+func (t *testbed) startOttla(ctx context.Context, p program) error {
+	c, err := p.startCluster(ctx)
 	if err != nil {
 		return err
 	}

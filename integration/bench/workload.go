@@ -19,6 +19,7 @@ const (
 	ottlaWithTLS
 	kafkaWithTLS
 	ottlaWithACLs
+	ottlaEarlier // the binary of -before
 )
 
 func (k brokerKind) isKafka() bool { return k == apacheKafka || k == kafkaWithTLS }
@@ -37,6 +38,7 @@ func value(s string) *string { return &s }
 var (
 	ottlaDefault = variant{"ottla", ottla, nil, anything}
 	ottlaMemory  = variant{"ottla in memory", ottla, map[string]*string{"ottla.durability": value("memory")}, anything}
+	ottlaBefore  = variant{"ottla before", ottlaEarlier, nil, anything}
 	kafkaDefault = variant{"kafka", apacheKafka, nil, anything}
 	kafkaDurable = variant{"kafka durable", apacheKafka, map[string]*string{"flush.messages": value("1")}, anything}
 )
@@ -166,6 +168,7 @@ func measure(ctx context.Context, b broker, w workload, v variant) (_ measured, 
 			return measured{}, err
 		}
 	}
+	flushPageCache() // so that this run does not pay for what the previous one left unwritten
 	m, err := counted(ctx, b, w, topic)
 	if err != nil || w.partitions == 0 {
 		return m, err

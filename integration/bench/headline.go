@@ -1,0 +1,194 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+
+	"ottla/integration/kafka"
+)
+
+// row is a line of the manual's main table.
+type row struct {
+	label    string
+	workload string
+	of       func(measured) float64
+	// ratio is the target for ottla's figure over Apache Kafka's, and most that for the figure itself. 0 is none.
+	ratio, most float64
+	charted     bool
+}
+
+// headline is in the order in which its workloads run.
+var headline = []row{
+	{label: "produce, 128 KiB batches, CPU s/GB", workload: "produce-128k", of: cpuOf, ratio: 0.2, charted: true},
+	{label: "the same, MB/s", workload: "produce-128k", of: rateOf},
+	{label: "produce, 16 KiB batches, CPU s/GB", workload: "produce-16k", of: cpuOf, ratio: 0.2, charted: true},
+	{label: "the same over 500 partitions, not 16", workload: "produce-16k-wide", of: cpuOf},
+	{label: "produce, 1 KB batches, CPU s/GB", workload: "produce-1k", of: cpuOf, ratio: 0.15, charted: true},
+	{label: "produce, zstd, CPU s per compressed GB", workload: "produce-zstd", of: cpuOf, ratio: 0.5, charted: true},
+	{label: "fetch from the page cache, CPU s/GB", workload: "fetch-cached", of: cpuOf, ratio: 0.5, charted: true},
+	{label: "fetch seconds behind the producer, CPU s/GB", workload: "fetch-behind", of: cpuOf},
+	{label: "kafka-producer-perf-test, CPU s/GB", workload: "producer-perf-test", of: cpuOf, charted: true},
+	{label: "the same, MB/s", workload: "producer-perf-test", of: figureNamed(toolRate)},
+	{label: "kafka-consumer-perf-test, CPU s/GB", workload: "consumer-perf-test", of: cpuOf, charted: true},
+	{label: "the same, MB/s", workload: "consumer-perf-test", of: figureNamed(toolRate)},
+	{label: "p99 at 10,000 records/s, ms", workload: "latency-curve", of: figureNamed(curveFigure(990, 10_000))},
+	{label: "memory under load, MB", workload: "produce-128k", of: memoryOf, most: 200},
+	{label: "backfill from disk, MB/s", workload: "backfill", of: figureNamed(backfillRate)},
+	{label: "a producer's p99 meanwhile, over its usual", workload: "backfill", of: figureNamed(backfillRatio), most: 1.5},
+	{label: "memory per written partition, KB", workload: "partition-memory", of: figureNamed(memoryPerPartition), most: 4},
+	{label: "three nodes, 128 KiB batches, CPU s/GB", workload: "cluster-produce-128k", of: cpuOf, ratio: 0.1, charted: true},
+	{label: "three nodes, 1,000 records/s, CPU ms each", workload: "cluster-latency", of: cpuOf, ratio: 0.2, charted: true},
+	{label: "the same, end-to-end p50, ms", workload: "cluster-latency", of: figureNamed("end-to-end p50, ms")},
+	{label: "the same, end-to-end p99, ms", workload: "cluster-latency", of: figureNamed(latencyP99), ratio: 0.15},
+}
+
+// headlineWorkloads are the limits and the workloads of the table, with each broker at its defaults.
+func headlineWorkloads() []workload {
+	names := []string{"limits"}
+	for _, r := range headline {
+		if !slices.Contains(names, r.workload) {
+			names = append(names, r.workload)
+		}
+	}
+	var chosen []workload
+	for _, name := range names {
+		w := workloads[slices.IndexFunc(workloads, func(w workload) bool { return w.name == name })]
+		other := func(v variant) bool { return v.config != nil }
+		w.variants = slices.DeleteFunc(slices.Clone(w.variants), other)
+		w.comparisons = slices.DeleteFunc(slices.Clone(w.comparisons),
+			func(c comparison) bool { return other(c.ours) || other(c.theirs) })
+		if *earlier != "" && name != "limits" {
+			w.variants = append(w.variants, ottlaBefore)
+			if len(w.comparisons) > 0 {
+				w.comparisons = append(w.comparisons, comparison{ottlaDefault, ottlaBefore, 1.1})
+			}
+		}
+		chosen = append(chosen, w)
+	}
+	return chosen
+}
+
+// middle is the median of a figure, or 0 if the variant has not run the workload.
+func (r *report) middle(name string, v variant, of func(measured) float64) float64 {
+	values := r.series(workload{name: name}, v, of)
+	if len(values) == 0 {
+		return 0
+	}
+	return median(values)
+}
+
+// number has two or three significant digits. It is empty for 0.
+func number(v float64) string {
+	switch {
+	case v == 0:
+		return ""
+	case v >= 10:
+		return fmt.Sprintf("%.0f", v)
+	case v >= 1:
+		return fmt.Sprintf("%.1f", v)
+	}
+	return fmt.Sprintf("%.2f", v)
+}
+
+func target(text string, met bool) string {
+	if met {
+		return text
+	}
+	return "**" + text + ", missed**"
+}
+
+func (r *report) headlineTable() string {
+	var b strings.Builder
+	b.WriteString("| workload | ottla | Apache Kafka | ratio | target |\n|---|---|---|---|---|\n")
+	for _, h := range headline {
+		ours, theirs := r.middle(h.workload, ottlaDefault, h.of), r.middle(h.workload, kafkaDefault, h.of)
+		ratio, goal := 0.0, ""
+		if theirs > 0 {
+			ratio = ours / theirs
+		}
+		if h.ratio > 0 {
+			goal = target(fmt.Sprint("ratio ", h.ratio), ratio <= h.ratio)
+		} else if h.most > 0 {
+			goal = target(fmt.Sprint(h.most), ours <= h.most)
+		}
+		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", h.label, number(ours), number(theirs), number(ratio), goal)
+	}
+	wide := r.middle("produce-16k-wide", ottlaDefault, cpuOf) / r.middle("produce-16k", ottlaDefault, cpuOf)
+	disk := 0.0
+	for _, l := range limits[:2] { // those with as many bytes in flight as the workload has
+		disk = max(disk, r.middle("limits", ottlaDefault, figureNamed(l.rateFigure())))
+	}
+	share := 100 * r.middle("produce-128k", ottlaDefault, rateOf) / disk
+	fmt.Fprintf(&b, "\n500 partitions cost ottla %.1f times as much as 16 (%s). With 128 KiB batches it\n"+
+		"reaches %.0f %% of the disk's synced rate (%s).\n",
+		wide, target("target 1.3", wide <= 1.3), share, target("target 90 %", share >= 90))
+	if len(r.unsteady) > 0 {
+		fmt.Fprintf(&b, "\nApache Kafka's warm-up ended before its cost was steady in these workloads, which favours ottla:\n`%s`.\n",
+			strings.Join(r.unsteady, "`, `"))
+	}
+	return b.String()
+}
+
+func (r *report) limitsTable() string {
+	table := "| a bare loop in the same run | MB/s | CPU s/GB |\n|---|---|---|\n"
+	for _, l := range limits {
+		table += fmt.Sprintf("| %s | %s | %s |\n", l.name,
+			number(r.middle("limits", ottlaDefault, figureNamed(l.rateFigure()))),
+			number(r.middle("limits", ottlaDefault, figureNamed(l.costFigure()))))
+	}
+	return table
+}
+
+// describeRun names the hardware, the versions and the flags.
+func describeRun() (string, error) {
+	version, err := exec.Command(*server, "--version").Output()
+	if err != nil {
+		return "", fmt.Errorf("ask %s for its version: %w", *server, err)
+	}
+	info, err := os.ReadFile("/proc/cpuinfo")
+	if err != nil {
+		return "", err
+	}
+	_, model, _ := strings.Cut(string(info), "model name\t: ")
+	model, _, _ = strings.Cut(model, "\n")
+	return fmt.Sprintf("ottla %s and Apache Kafka %s on %d cores of %s.\n"+
+		"Median of %d rounds at scale %g, after at most %v of warm-up for each workload.\n",
+		strings.Fields(string(version))[2], kafka.Version, runtime.NumCPU(), cmp.Or(model, runtime.GOARCH),
+		*rounds, *scale, *patience), nil
+}
+
+// writeManual replaces the generated part of performance.md, and its charts.
+func (r *report) writeManual(dir string) error {
+	const begin, end = "<!-- headline: generated -->\n", "<!-- end -->"
+	page := filepath.Join(dir, "performance.md")
+	text, err := os.ReadFile(page)
+	if err != nil {
+		return err
+	}
+	head, rest, _ := strings.Cut(string(text), begin)
+	_, tail, found := strings.Cut(rest, end)
+	if !found {
+		return fmt.Errorf("%s lacks the lines %s and %s", page, strings.TrimSpace(begin), end)
+	}
+	run, err := describeRun()
+	if err != nil {
+		return err
+	}
+	generated := strings.Join([]string{
+		run, "![ottla's CPU time as a share of Apache Kafka's](images/cpu.svg)\n", r.headlineTable(), r.limitsTable(),
+		"![Time until a record is acknowledged, by the rate of records](images/latency.svg)\n",
+	}, "\n")
+	return errors.Join(
+		os.MkdirAll(filepath.Join(dir, "images"), 0o755),
+		os.WriteFile(filepath.Join(dir, "images", "cpu.svg"), r.cpuChart(), 0o644),
+		os.WriteFile(filepath.Join(dir, "images", "latency.svg"), r.latencyChart(), 0o644),
+		os.WriteFile(page, []byte(head+begin+generated+end+tail), 0o644),
+	)
+}

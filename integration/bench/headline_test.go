@@ -1,0 +1,58 @@
+package main
+
+import (
+	"encoding/xml"
+	"strings"
+	"testing"
+)
+
+func TestKafkaIsWarmOnceItStopsGettingCheaper(t *testing.T) {
+	for _, c := range []struct {
+		costs  []float64
+		steady bool
+	}{
+		{[]float64{4, 4, 4, 4, 4}, false},
+		{[]float64{9, 8, 7, 6, 5, 4}, false},
+		{[]float64{9, 6, 5, 4, 4.1, 4, 3.9, 2, 4}, true},
+	} {
+		if got := isSteady(c.costs); got != c.steady {
+			t.Errorf("%v: steady is %v", c.costs, got)
+		}
+	}
+}
+
+func TestTheManualGetsRatiosMissedTargetsAndValidCharts(t *testing.T) {
+	names := []string{toolRate, backfillRate, backfillRatio, memoryPerPartition, latencyP99, "end-to-end p50, ms"}
+	for _, l := range limits {
+		names = append(names, l.rateFigure(), l.costFigure())
+	}
+	for _, rate := range curveRates {
+		names = append(names, curveFigure(500, rate), curveFigure(990, rate))
+	}
+	r := newReport()
+	for _, w := range headlineWorkloads() {
+		for _, v := range w.measured() {
+			value := map[brokerKind]float64{ottla: 3, apacheKafka: 10}[v.broker]
+			m := measured{CPUPerUnit: value, MBPerS: value, RSSMB: value}
+			for _, name := range names {
+				m.Figures = append(m.Figures, figure{name, value})
+			}
+			r.add(w, v, m)
+		}
+	}
+	for _, want := range []string{
+		"| produce, 128 KiB batches, CPU s/GB | 3.0 | 10 | 0.30 | **ratio 0.2, missed** |",
+		"| fetch from the page cache, CPU s/GB | 3.0 | 10 | 0.30 | ratio 0.5 |",
+		"| memory per written partition, KB | 3.0 |  |  | 4 |",
+		"reaches 100 % of the disk's synced rate (target 90 %)",
+	} {
+		if table := r.headlineTable(); !strings.Contains(table, want) {
+			t.Errorf("want %q in:\n%s", want, table)
+		}
+	}
+	for _, svg := range [][]byte{r.cpuChart(), r.latencyChart()} {
+		if err := xml.Unmarshal(svg, new(struct{})); err != nil || strings.Contains(string(svg), "NaN") {
+			t.Errorf("invalid chart (%v):\n%s", err, svg)
+		}
+	}
+}

@@ -1,0 +1,34 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+)
+
+// warmKafka repeats w on Apache Kafka alone until the JVM's compiler has stopped making it cheaper, or -steady is over.
+func (b *brokers) warmKafka(ctx context.Context, w workload, counted *report) error {
+	at := slices.IndexFunc(w.measured(), func(v variant) bool { return v.broker.isKafka() })
+	if *patience == 0 || at < 0 || w.cold || w.unit == "" {
+		return nil
+	}
+	kafka, rounds := w.measured()[at], newReport()
+	for began := time.Now(); !isSteady(rounds.series(w, kafka, cpuOf)); {
+		if time.Since(began) > *patience {
+			counted.unsteady = append(counted.unsteady, w.name)
+			break
+		}
+		if err := b.runRound(ctx, w, []variant{kafka}, rounds); err != nil {
+			return err
+		}
+	}
+	fmt.Printf("\n%s: warm-up of %s, CPU s per %s: %.2f\n", w.name, kafka.name, w.unit, rounds.series(w, kafka, cpuOf))
+	return nil
+}
+
+// isSteady reports whether the median of the last three costs is at most 5 % below that of the three before.
+func isSteady(costs []float64) bool {
+	n := len(costs)
+	return n >= 6 && median(costs[n-3:]) >= 0.95*median(costs[n-6:n-3])
+}
