@@ -21,11 +21,14 @@ type Budget struct {
 	// Limits of one partition. Tests lower them.
 	minEntries, maxEntries int
 	pageBits               uint
+	filterBytesPerEntry    int
 }
 
 // NewBudget returns a budget of the given number of entries.
 func NewBudget(entries int) *Budget {
-	return &Budget{total: int64(entries), minEntries: MinEntries, maxEntries: MaxEntries, pageBits: 16}
+	return &Budget{
+		total: int64(entries), minEntries: MinEntries, maxEntries: MaxEntries, pageBits: 16, filterBytesPerEntry: 200,
+	}
 }
 
 // grant is one partition's part of a Budget.

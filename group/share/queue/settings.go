@@ -1,6 +1,10 @@
 package queue
 
-import "math"
+import (
+	"math"
+
+	"ottla/group/share/state"
+)
 
 // BackoffMode is the value of share.release.backoff.mode.
 type BackoffMode int8
@@ -128,6 +132,14 @@ func (s *Settings) retryAtMs(now int64, count int16) int64 {
 
 // throttleFrom is the delivery count from which records are redelivered in smaller ranges.
 func (s *Settings) throttleFrom() int16 { return max(2, s.DeliveryLimit/2+s.DeliveryLimit%2) }
+
+// likelyCause guesses why a record failed, when that was not stored.
+func (s *Settings) likelyCause(count int16) state.Cause {
+	if count >= s.DeliveryLimit {
+		return state.DeliveryLimit
+	}
+	return state.Rejected
+}
 
 // addMs adds a duration to a time. The sum stays below Never.
 func addMs(t, d int64) int64 {

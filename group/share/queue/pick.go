@@ -1,0 +1,148 @@
+package queue
+
+import (
+	"math"
+	"slices"
+
+	"ottla/protocol"
+)
+
+// Pick is Acquire for a group with queue features. It appends ascending ranges to dst, and the
+// caller then reads their bytes. It never exceeds MaxRecords.
+func (m *Machine) Pick(now int64, r Request, dst []Acquired) []Acquired {
+	m.Tick(now)
+	s := m.scheduler
+	if s == nil {
+		return dst
+	}
+	if m.settings.Priority && s.catchUpTo == protocol.NoOffset {
+		s.catchUpTo = m.logEnd
+	}
+	offsets := s.choose(r)
+	if len(offsets) > 0 || s.scanned >= s.catchUpTo {
+		s.catchUpTo = protocol.NoOffset
+	}
+	slices.Sort(offsets)
+	for i := 0; i < len(offsets); {
+		first, j := offsets[i], i+1
+		next := m.spans.from(first)
+		known := next != nil && next.first <= first
+		for j < len(offsets) && offsets[j] == offsets[j-1]+1 &&
+			(next == nil || offsets[j] < next.first || known && offsets[j] <= next.last) {
+			j++
+		}
+		if !known {
+			m.spans.insert(newSpan(first, offsets[j-1]))
+		}
+		sp := m.spans.cut(first, offsets[j-1])
+		m.lock(sp, r.Member)
+		dst = appendAcquired(dst, sp, i > 0)
+		i = j
+	}
+	return dst
+}
+
+// choose marks the best deliverable records as busy and returns their offsets. As in Acquire, records
+// near the delivery limit travel only with a shrinking part of their own unit.
+func (s *scheduler) choose(r Request) []protocol.Offset {
+	m := s.m
+	var offsets []protocol.Offset
+	var throttled *span
+	allowed, bytes := min(r.MaxRecords, m.settings.MaxLocks-m.spans.locked), 0
+	coldRank := s.bestColdRank()
+	for len(offsets) < allowed {
+		n := s.candidate(coldRank)
+		if n == nil {
+			break
+		}
+		if n.due > m.now { // the clock has stepped back
+			s.place(n)
+			continue
+		}
+		var sp *span
+		if n.class == retry {
+			sp = m.spans.at(n.offset)
+		}
+		limit := m.rangeLimit(sp)
+		if offsets == nil {
+			offsets = make([]protocol.Offset, 0, min(allowed, s.ready.len()+s.retries.len()))
+			if limit < math.MaxInt32 {
+				throttled = sp
+			}
+		}
+		if throttled == nil && limit < math.MaxInt32 ||
+			throttled != nil && (n.offset < throttled.unitFirst || n.offset > throttled.unitLast) {
+			break
+		}
+		allowed, bytes = min(allowed, limit), bytes+int(n.size)
+		if len(offsets) >= allowed || len(offsets) > 0 && r.MaxBytes > 0 && bytes > r.MaxBytes {
+			break
+		}
+		s.unplace(n)
+		n.class = busy
+		s.busy++
+		offsets = append(offsets, n.offset)
+	}
+	s.trim()
+	return offsets
+}
+
+// candidate returns the record to deliver next, or nil. With priority, it waits for the scanner
+// rather than pass over a better cold record, whose rank is coldRank.
+func (s *scheduler) candidate(coldRank int64) *node {
+	m := s.m
+	if !m.outbox.anchored() || m.spans.locked >= m.settings.MaxLocks || s.scanned < min(s.catchUpTo, m.logEnd) {
+		return nil
+	}
+	n := s.retries.top()
+	if s.pinned() >= s.pinnedLimit() {
+		return n
+	}
+	if first := s.ready.best.top(); n == nil || first != nil && byRank(&first.record, &n.record) {
+		n = first
+	}
+	if n == nil || coldRank < n.rank {
+		return nil
+	}
+	return n
+}
+
+// bestColdRank returns the best rank that a deliverable cold record may have.
+func (s *scheduler) bestColdRank() int64 {
+	if !s.m.settings.Priority {
+		return math.MaxInt64
+	}
+	_, best := s.cold.bestPage(s.m.now)
+	if s.cold.reading != nil {
+		return min(best.rank, s.cold.unread.bestAt(s.m.now).rank)
+	}
+	return best.rank
+}
+
+// HoldsUp reports whether records wait for the member's own locks. The caller should then answer
+// the member's fetch within milliseconds, because its acknowledgements may be queued behind it.
+func (m *Machine) HoldsUp(member string) bool {
+	s := m.scheduler
+	if s == nil || m.spans.locked == 0 {
+		return false
+	}
+	outOfLocks := s.ready.len()+s.retries.len() > 0 &&
+		(m.spans.locked >= m.settings.MaxLocks || s.pinned() >= s.pinnedLimit())
+	if !outOfLocks && !m.settings.KeyOrder {
+		return false
+	}
+	for _, sp := range m.spans.list {
+		if !sp.heldBy(member) {
+			continue
+		}
+		if outOfLocks {
+			return true
+		}
+		for o := sp.first; o <= sp.last; o++ {
+			if n := s.nodes[o]; n != nil && n.key != nil && (n.next != nil || n.key.parked) {
+				return true
+			}
+		}
+	}
+	return false
+}
