@@ -33,6 +33,7 @@ func post(path string, action, form handler) route {
 // routes lists every page and action.
 func routes() []route {
 	return slices.Concat(
+		overviewRoutes(),
 		topicRoutes(),
 	)
 }

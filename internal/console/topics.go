@@ -1,43 +1,173 @@
 package console
 
 import (
+	"cmp"
+	"fmt"
+	"math"
 	"slices"
+	"strings"
 
-	"github.com/twmb/franz-go/pkg/kadm"
+	"ottla/internal/admin"
+	"ottla/protocol"
 )
+
+const topicsPath, topicPath = Prefix + "topics", Prefix + "topic"
 
 func topicRoutes() []route {
 	return []route{
-		get("/console/topics", listTopics),
-		post("/console/topic/delete", deleteTopic, nil),
+		get(topicsPath, listTopics),
+		get(topicsPath+"/new", showNewTopic),
+		post(topicsPath+"/new", createTopic, showNewTopic),
+		get(topicPath, showTopic),
+		post(topicPath+"/partitions", addPartitions, showTopic),
+		post(topicPath+"/delete", deleteTopic, nil),
+		get(topicPath+"/consumers", showTopicConsumers),
+		get(topicPath+"/config", showTopicConfig),
+		post(topicPath+"/config", changeTopicConfig, showTopicConfig),
+		get(recordsPath, browseRecords),
+		get(topicPath+"/record", showRecord),
+		get(topicPath+"/record/download", downloadRecord),
+		get(topicPath+"/produce", showProduce),
+		post(topicPath+"/produce", produceRecord, showProduce),
 	}
 }
 
 func listTopics(r *request) error {
-	all, err := r.adm.ListTopics(r.ctx)
+	topics, err := r.readTopics()
 	if err != nil {
 		return err
 	}
+	topics = slices.DeleteFunc(topics, func(t *topicLayout) bool {
+		return t.Internal && r.arg("internal") == "" || !r.matches(t.Name)
+	})
 	var data struct {
-		Rows  []kadm.TopicDetail
+		Rows  []*topicLayout
 		Pager pager
 	}
-	found := slices.DeleteFunc(all.Sorted(), func(t kadm.TopicDetail) bool { return !r.matches(t.Topic) })
-	data.Rows, data.Pager = paginate(r, found)
+	data.Rows, data.Pager = paginate(r, topics)
+	r.readDetails(data.Rows...)
 	return r.render(page{Template: "topics", Section: "topics", Title: "Topics", Data: data})
 }
 
-func deleteTopic(r *request) error {
-	name := r.arg("name")
-	err := r.confirm(confirmation{
-		Section: "topics", Title: "Delete topic " + name + "?", Button: "Delete topic", Type: name,
-		Text: "All its records are deleted. This cannot be undone.", Cancel: "/console/topics",
+// topicPage is the frame of a topic's pages. current is the path of the tab to mark.
+func topicPage(t *topicLayout, template, current string, data any) page {
+	p := page{Template: template, Section: "topics", Title: t.Name, Crumbs: []crumb{{"Topics", topicsPath}}, Data: data}
+	for _, view := range [][2]string{
+		{"Partitions", topicPath}, {"Records", recordsPath}, {"Consumers", topicPath + "/consumers"},
+		{"Configuration", topicPath + "/config"},
+	} {
+		p.Tabs = append(p.Tabs, tab{view[0], link(view[1], "name", t.Name), view[1] == current})
+	}
+	return p
+}
+
+func showTopic(r *request) error {
+	t, err := r.readTopic()
+	if err != nil {
+		return err
+	}
+	r.readDetails(t)
+	rows, pages := paginate(r, t.Partitions)
+	return r.render(topicPage(t, "topic", topicPath, struct {
+		Topic *topicLayout
+		Rows  []*partitionLayout
+		Pager pager
+	}{t, rows, pages}))
+}
+
+func showNewTopic(r *request) error {
+	return r.render(page{
+		Template: "topic_new", Section: "topics", Title: "Create topic", Crumbs: []crumb{{"Topics", topicsPath}},
+	})
+}
+
+func createTopic(r *request) error {
+	name := strings.TrimSpace(r.field("name"))
+	partitions, partitionsErr := intOrDefault("The number of partitions", r.field("partitions"), math.MaxInt32)
+	replicas, replicasErr := intOrDefault("The replication factor", r.field("replicas"), math.MaxInt16)
+	pairs, configsErr := parseNameValueLines("Other configs", r.field("configs"))
+	if err := cmp.Or(partitionsErr, replicasErr, configsErr); err != nil {
+		return err
+	}
+	configs := map[string]*string{}
+	for _, config := range []string{"cleanup.policy", "retention.ms"} {
+		if value := r.field(config); value != "" {
+			configs[config] = &value
+		}
+	}
+	for _, pair := range pairs {
+		configs[pair[0]] = new(strings.TrimSpace(pair[1]))
+	}
+	if created, err := r.adm.CreateTopic(r.ctx, int32(partitions), int16(replicas), configs, name); err != nil {
+		return admin.Cannot("create topic "+protocol.Printable(name), err, created.ErrMessage)
+	}
+	return r.done(link(topicPath, "name", name), "Created topic %s.", name)
+}
+
+// intOrDefault reads a positive number. An empty field gives -1, which asks for the broker's default.
+func intOrDefault(label, text string, most int64) (int64, error) {
+	if strings.TrimSpace(text) == "" {
+		return -1, nil
+	}
+	return parseInt(label, text, 1, most)
+}
+
+// parseNameValueLines reads a text area that has one name=value on each line.
+func parseNameValueLines(label, text string) (pairs [][2]string, _ error) {
+	for i, line := range strings.Split(text, "\n") {
+		if strings.TrimSpace(line) == "" {
+			continue
+		}
+		name, value, found := strings.Cut(strings.TrimSuffix(line, "\r"), "=")
+		if name = strings.TrimSpace(name); !found || name == "" {
+			return nil, badInput("%s: line %d must have the form name=value.", label, i+1)
+		}
+		pairs = append(pairs, [2]string{name, value})
+	}
+	return pairs, nil
+}
+
+func addPartitions(r *request) error {
+	t, err := r.readTopic()
+	if err != nil {
+		return err
+	}
+	total, err := parseInt("The new number of partitions", r.field("total"), int64(len(t.Partitions))+1, math.MaxInt32)
+	if err != nil {
+		return err
+	}
+	back := link(topicPath, "name", t.Name)
+	err = r.confirm(confirmation{
+		Section: "topics", Title: fmt.Sprintf("Grow %s to %s?", t.Name, plural(total, "partition")),
+		Text: "Partitions cannot be removed again. Producers will send many keys to other partitions than before, " +
+			"so the order of a key's records is not kept across this change.",
+		Button: "Add partitions", Cancel: back,
 	})
 	if err != nil {
 		return err
 	}
-	if deleted, err := r.adm.DeleteTopic(r.ctx, name); err != nil {
-		return withMessage(err, deleted.ErrMessage)
+	grown, err := r.adm.UpdatePartitions(r.ctx, int(total), t.Name)
+	if err = cmp.Or(err, grown[t.Name].Err); err != nil {
+		return admin.Cannot("add partitions to topic "+t.Name, err, grown[t.Name].ErrMessage)
 	}
-	return r.done("/console/topics", "Deleted topic %s.", name)
+	return r.done(back, "Topic %s has %s.", t.Name, plural(total, "partition"))
+}
+
+func deleteTopic(r *request) error {
+	t, err := r.readTopic()
+	if err != nil {
+		return err
+	}
+	err = r.confirm(confirmation{
+		Section: "topics", Title: "Delete topic " + t.Name + "?", Button: "Delete topic", Type: t.Name,
+		Text:   "All its records and the offsets that groups have committed for it are deleted. This cannot be undone.",
+		Cancel: link(topicPath, "name", t.Name),
+	})
+	if err != nil {
+		return err
+	}
+	if deleted, err := r.adm.DeleteTopic(r.ctx, t.Name); err != nil {
+		return admin.Cannot("delete topic "+t.Name, err, deleted.ErrMessage)
+	}
+	return r.done(topicsPath, "Deleted topic %s.", t.Name)
 }

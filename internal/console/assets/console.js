@@ -54,6 +54,19 @@ async function refresh() {
   }
 }
 
+// refreshFrom keeps an element up to date whose content is slow, and so comes from another page.
+async function refreshFrom(element) {
+  for (let wait = "pending" in element.dataset ? 0 : 10; ; wait = 10) {
+    await sleep(wait);
+    if (wait > 0 && (document.hidden || inUse(element))) continue;
+    try {
+      element.replaceChildren(...(await load(element.dataset.source)).getElementById(element.id).childNodes);
+    } catch (error) {
+      element.textContent = `This part cannot be refreshed: ${error.message}`;
+    }
+  }
+}
+
 const maxTailRows = 200;
 
 // follow continues a live tail or a search. Each response names the URL of the next step.
@@ -127,6 +140,7 @@ addEventListener("pointerout", ({ target }) => {
 addEventListener("click", ({ target }) => {
   if (target.closest("[data-theme-switch]")) switchTheme();
   if (target.closest("[data-back]")) history.back();
+  if (!target.closest("a") && getSelection().isCollapsed) target.closest(".records tbody tr")?.querySelector("a").click();
   target.closest("[data-menu]")?.setAttribute("aria-expanded", document.querySelector(".sidebar").classList.toggle("open"));
 });
 
@@ -145,6 +159,7 @@ addEventListener("keydown", event => {
 
 addEventListener("DOMContentLoaded", () => {
   if (!("action" in root.dataset)) refresh();
+  document.querySelectorAll("[data-source]").forEach(refreshFrom);
   const card = document.querySelector("[data-follow]");
   if (card) follow(card);
 });

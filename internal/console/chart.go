@@ -1,0 +1,162 @@
+package console
+
+import (
+	"encoding/json"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"ottla/internal/report"
+)
+
+// The size of a chart's SVG view box, which the style sheet stretches.
+const chartWidth, chartHeight = 1000, 100
+
+// chart is a plot of the cluster's history, ready for the template.
+type chart struct {
+	Title  string
+	Series []chartSeries
+	YAxis  [3]string // top to bottom
+	XAxis  [3]string
+	Points string // JSON for the script: position, time and values of each point
+}
+
+type chartSeries struct {
+	Label, Latest string
+	Line, Area    string // SVG paths
+}
+
+// measure is one line of a chart. value returns NaN where the line has a gap.
+type measure struct {
+	label string
+	value func(*report.Point) float64
+}
+
+// scale describes a chart's values.
+type scale struct {
+	format func(float64) string
+	least  float64 // the smallest top of the axis
+	base   float64 // of the units: 1000 or 1024
+}
+
+// historyCharts plots the span before now.
+func historyCharts(history []report.Point, span time.Duration, now time.Time) []chart {
+	for len(history) > 0 && history[0].Time.Before(now.Add(-span)) {
+		history = history[1:]
+	}
+	perSecond := func(format func(float64) string) func(float64) string {
+		return func(v float64) string { return format(v) + "/s" }
+	}
+	seconds := func(v float64) string { return formatDuration(time.Duration(v * float64(time.Second))) }
+	known := func(v float64, ok bool) float64 {
+		if !ok {
+			return math.NaN()
+		}
+		return v
+	}
+	plot := func(title string, s scale, measures ...measure) chart {
+		return newChart(title, s, measures, history, now.Add(-span), span)
+	}
+	return []chart{
+		plot("Throughput", scale{perSecond(formatBytes), 1024, 1024},
+			measure{"In", func(p *report.Point) float64 { return p.BytesIn }},
+			measure{"Out", func(p *report.Point) float64 { return p.BytesOut }}),
+		plot("Records", scale{perSecond(formatCompact), 10, 1000},
+			measure{"In", func(p *report.Point) float64 { return p.RecordsIn }},
+			measure{"Out", func(p *report.Point) float64 { return p.RecordsOut }}),
+		plot("Produce latency", scale{seconds, 0.001, 1000},
+			measure{"Median", func(p *report.Point) float64 { return known(p.Produce.MedianSeconds, p.Produce.Count > 0) }},
+			measure{"p99", func(p *report.Point) float64 { return known(p.Produce.P99Seconds, p.Produce.Count > 0) }}),
+		plot("Consumer lag", scale{formatCompact, 10, 1000},
+			measure{"Records", func(p *report.Point) float64 { return known(float64(p.Lag), p.Lag != report.UnknownLag) }}),
+	}
+}
+
+func newChart(title string, s scale, measures []measure, history []report.Point, from time.Time, span time.Duration) chart {
+	type scriptPoint struct {
+		X      float64  `json:"x"`
+		Time   string   `json:"t"`
+		Values []string `json:"v"`
+	}
+	text := func(v float64) string {
+		if math.IsNaN(v) {
+			return "–"
+		}
+		return s.format(v)
+	}
+	top, points, xs := s.least, []scriptPoint{}, []float64{}
+	for i := range history {
+		x := math.Round(10*chartWidth*float64(history[i].Time.Sub(from))/float64(span)) / 10
+		point := scriptPoint{X: x, Time: history[i].Time.UTC().Format("15:04:05 UTC")}
+		for _, m := range measures {
+			v := m.value(&history[i])
+			if point.Values = append(point.Values, text(v)); v > top {
+				top = v
+			}
+		}
+		points, xs = append(points, point), append(xs, x)
+	}
+	top = roundUp(top, s.base)
+	encoded, _ := json.Marshal(points) // finite numbers and strings cannot fail
+	c := chart{
+		Title: title, Points: string(encoded), YAxis: [3]string{s.format(top), s.format(top / 2), "0"},
+		XAxis: [3]string{formatDuration(span) + " ago", formatDuration(span/2) + " ago", "now"},
+	}
+	for _, m := range measures {
+		series, ys := chartSeries{Label: m.label, Latest: "–"}, make([]float64, len(history))
+		for i := range history {
+			v := m.value(&history[i])
+			ys[i], series.Latest = chartHeight*(1-v/top), text(v)
+		}
+		series.Line, series.Area = svgPaths(xs, ys)
+		c.Series = append(c.Series, series)
+	}
+	return c
+}
+
+// svgPaths joins the points, leaving a gap where y is NaN. A lone point becomes a dot.
+func svgPaths(xs, ys []float64) (line, area string) {
+	var lines, areas strings.Builder
+	for i := 0; i < len(xs); i++ {
+		first := i
+		var run strings.Builder
+		for ; i < len(xs) && !math.IsNaN(ys[i]); i++ {
+			fmt.Fprintf(&run, " %.1f,%.1f", xs[i], ys[i])
+		}
+		if i > first {
+			fmt.Fprintf(&lines, "M%sh0", &run)
+			fmt.Fprintf(&areas, "M%.1f,%d%sV%dZ", xs[first], chartHeight, &run, chartHeight)
+		}
+	}
+	return lines.String(), areas.String()
+}
+
+// roundUp returns a round number of units that is at least v.
+func roundUp(v, base float64) float64 {
+	unit := 1.0
+	for v > unit*base {
+		unit *= base
+	}
+	for v <= unit {
+		unit /= base
+	}
+	for _, round := range []float64{2, 4, 6, 10, 20, 40, 60, 100, 200, 400, 600} {
+		if v <= round*unit {
+			return round * unit
+		}
+	}
+	return base * unit
+}
+
+// formatCompact writes 12500 as "12.5k".
+func formatCompact(n float64) string {
+	suffix := ""
+	for _, larger := range []string{"k", "M", "G", "T"} {
+		if n < 1000 {
+			break
+		}
+		n, suffix = n/1000, larger
+	}
+	return formatShort(n) + suffix
+}

@@ -1,0 +1,227 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"ottla/internal/admin"
+	"ottla/internal/report"
+)
+
+const (
+	healthPath = Prefix + "health"
+	// The health check reads every replica, and takes seconds if nodes are down. So the overview waits
+	// only briefly for it, and only in a small cluster. Its script then loads the health page.
+	inlineHealthTimeout    = 150 * time.Millisecond
+	inlineHealthPartitions = 2000
+	maxShownFindings       = 20
+	// quorumTimeout bounds the wait for the list of controllers, which needs a quorum.
+	quorumTimeout = time.Second
+)
+
+func overviewRoutes() []route {
+	return []route{get("/{$}", showOverview), get(healthPath, showHealth)}
+}
+
+// healthSummary is the argument of the template "health". The zero value means "not checked yet".
+type healthSummary struct {
+	Checked, Denied bool
+	Problems        int
+	Findings        []shownFinding
+	More            int // findings that are left out
+	Failure         *problem
+}
+
+type shownFinding struct {
+	Tone string
+	Text []textToken // commands have the class "code"
+}
+
+func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
+	findings, err := admin.CheckHealth(ctx, r.seeds())
+	h := healthSummary{Checked: true, Denied: denied(err), Problems: admin.Problems(findings), Failure: describeError(err)}
+	h.More = max(0, len(findings)-limit)
+	for _, f := range findings[:len(findings)-h.More] {
+		shown := shownFinding{Tone: "warn"}
+		switch {
+		case f.Notice:
+			shown.Tone = "info"
+		case slices.Contains([]string{admin.KindNoQuorum, admin.KindUnavailable, admin.KindDown, admin.KindDamaged}, f.Kind):
+			shown.Tone = "bad"
+		}
+		if rest, ok := strings.CutPrefix(f.Message, "node "); ok {
+			f.Message = "Node " + rest
+		}
+		for i, text := range strings.Split(f.Message, "`") {
+			shown.Text = append(shown.Text, textToken{[]string{"", "code"}[i%2], text})
+		}
+		h.Findings = append(h.Findings, shown)
+	}
+	return h
+}
+
+// showHealth lists up to ten times as many findings as the overview, whose script also loads it.
+func showHealth(r *request) error {
+	limit := maxShownFindings
+	if r.arg("brief") == "" {
+		limit *= 10
+	}
+	return r.render(page{
+		Template: "health", Section: "overview", Title: "Health", Crumbs: []crumb{{"Overview", "/"}},
+		Data: r.checkHealth(r.ctx, limit),
+	})
+}
+
+// overview is the data of the first page.
+type overview struct {
+	ClusterID                string
+	Health                   healthSummary
+	Nodes                    []*overviewNode
+	Brokers, BrokersUp       int
+	Topics, Partitions       int
+	Offline, UnderReplicated int
+	Groups                   int // -1: not known
+	Charts                   []chart
+	Ranges                   []tab
+	Denied                   bool // the user may not describe the cluster
+}
+
+// overviewNode is a row of the overview's table of nodes.
+type overviewNode struct {
+	admin.NodeReport
+	Controller        bool // the active one
+	ControllerOnly    bool
+	Leaders, Replicas int
+}
+
+func (n *overviewNode) Down() bool { return errors.Is(n.Err, admin.ErrFenced) }
+
+// Silent reports whether the node counts as live, but has not answered.
+func (n *overviewNode) Silent() bool {
+	return n.Err != nil && !n.Down() && !denied(n.Err) && !errors.Is(n.Err, admin.ErrNoReport)
+}
+
+type overviewDisk struct {
+	report.Disk
+	UsedBytes int64
+	Tone      string
+}
+
+func (n *overviewNode) Disks() (disks []overviewDisk) {
+	if n.Report == nil {
+		return nil
+	}
+	for _, d := range n.Report.Disks {
+		disk := overviewDisk{Disk: d, UsedBytes: d.TotalBytes - d.FreeBytes}
+		if d.Full {
+			disk.Tone = "bad"
+		} else if d.FreeBytes < d.TotalBytes/10 {
+			disk.Tone = "warn"
+		}
+		disks = append(disks, disk)
+	}
+	return disks
+}
+
+func showOverview(r *request) error {
+	o := &overview{Groups: -1}
+	var reports *admin.Reports
+	var reportsErr error
+	var cluster *admin.Cluster
+	var reading sync.WaitGroup
+	reading.Go(func() { reports, reportsErr = admin.ReadReports(r.ctx, r.client, true) })
+	reading.Go(func() {
+		ctx, cancel := context.WithTimeout(r.ctx, quorumTimeout)
+		defer cancel()
+		cluster, _ = admin.DescribeCluster(ctx, r.client) // the health check explains a failure
+	})
+	reading.Go(func() {
+		ctx, cancel := context.WithTimeout(r.ctx, quorumTimeout)
+		defer cancel()
+		if groups, err := admin.ListGroups(ctx, r.client, nil, nil); err == nil { // likewise
+			o.Groups = len(groups)
+		}
+	})
+	topics, err := r.readTopics()
+	if o.countPartitions(topics); err == nil && o.Partitions <= inlineHealthPartitions && !r.fromScript() {
+		ctx, cancel := context.WithTimeout(r.ctx, inlineHealthTimeout)
+		if health := r.checkHealth(ctx, maxShownFindings); ctx.Err() == nil {
+			o.Health = health
+		}
+		cancel()
+	}
+	reading.Wait()
+	if err = cmp.Or(err, reportsErr); err != nil {
+		return err
+	}
+	o.addNodes(reports.Nodes, cluster, topics)
+	o.addCharts(r, reports.History)
+	return r.render(page{Template: "overview", Section: "overview", Title: "Overview", Data: o})
+}
+
+func (o *overview) countPartitions(topics []*topicLayout) {
+	for _, t := range topics {
+		totals := t.Totals()
+		o.Partitions += len(t.Partitions)
+		o.Offline += totals.Offline
+		o.UnderReplicated += totals.UnderReplicated
+		if !t.Internal {
+			o.Topics++
+		}
+	}
+}
+
+// addNodes lists the brokers, and the controllers if cluster is not nil.
+func (o *overview) addNodes(brokers []admin.NodeReport, cluster *admin.Cluster, topics []*topicLayout) {
+	byID := map[int32]*overviewNode{}
+	for _, b := range brokers {
+		n := &overviewNode{NodeReport: b}
+		o.Nodes, byID[b.ID], o.Denied = append(o.Nodes, n), n, o.Denied || denied(b.Err)
+		if o.Brokers++; !n.Down() {
+			o.BrokersUp++
+		}
+	}
+	if cluster != nil {
+		o.ClusterID = cluster.ID
+		for _, n := range cluster.Nodes {
+			if byID[n.ID] == nil {
+				byID[n.ID] = &overviewNode{NodeReport: admin.NodeReport{ID: n.ID, Address: n.Address}, ControllerOnly: true}
+				o.Nodes = append(o.Nodes, byID[n.ID])
+			}
+			byID[n.ID].Controller = n.ID == cluster.Controller
+		}
+	}
+	slices.SortFunc(o.Nodes, func(a, b *overviewNode) int { return cmp.Compare(a.ID, b.ID) })
+	for _, t := range topics {
+		for _, p := range t.Partitions {
+			for _, id := range p.Replicas {
+				if n := byID[id]; n != nil {
+					if n.Replicas++; id == p.Leader {
+						n.Leaders++
+					}
+				}
+			}
+		}
+	}
+}
+
+// addCharts shows the span that the parameter "minutes" names, or the shortest that holds the history.
+func (o *overview) addCharts(r *request, history []report.Point) {
+	now, spans := time.Now(), []time.Duration{5 * time.Minute, 15 * time.Minute, report.Span}
+	minutes := func(span time.Duration) string { return formatCount(int64(span.Minutes())) }
+	chosen := slices.IndexFunc(spans, func(span time.Duration) bool { return minutes(span) == r.arg("minutes") })
+	if chosen < 0 {
+		chosen = slices.IndexFunc(spans, func(span time.Duration) bool {
+			return len(history) == 0 || now.Sub(history[0].Time) <= span || span == report.Span
+		})
+	}
+	for i, span := range spans {
+		o.Ranges = append(o.Ranges, tab{formatDuration(span), r.linkWith("minutes", minutes(span)), i == chosen})
+	}
+	o.Charts = historyCharts(history, spans[chosen], now)
+}

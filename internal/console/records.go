@@ -1,0 +1,227 @@
+package console
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+)
+
+const recordsPath = topicPath + "/records"
+
+// How long one request scans. The first step of a search is short, so that the page appears at once;
+// the page's script then asks for further steps until the person stops it.
+const (
+	firstSearchStep = 150 * time.Millisecond
+	scanStep        = time.Second
+	maxScanNotes    = 5
+)
+
+// recordList is one step of browsing, searching or tailing a topic.
+type recordList struct {
+	Topic   *topicLayout
+	Rows    []recordRow
+	Read    int64  // offsets that this step has passed
+	Next    string // the URL of the next step; empty at the end
+	Follow  string // "tail" or "search" if the script is to go on by itself
+	Wanted  int    // how many rows a search looks for before it pauses
+	Notes   []string
+	Newest  bool // newest first
+	Partial bool // this is not the first step
+}
+
+// browseRecords reads the parameters partition, from (newest, oldest, offset, time, live), offset,
+// time, q, in, committed and cursor.
+func browseRecords(r *request) error {
+	t, err := r.readTopic()
+	if err != nil {
+		return err
+	}
+	list := &recordList{Topic: t, Wanted: pageSize, Partial: r.arg("cursor") != ""}
+	if err := r.fillRecordList(list); err != nil {
+		r.problem = describeError(err) // shown above the form, in which the person can correct it
+	}
+	return r.render(topicPage(t, "records", recordsPath, list))
+}
+
+func (r *request) fillRecordList(list *recordList) error {
+	end, err := r.beginScan()
+	if err != nil {
+		return err
+	}
+	defer end()
+	began, budget := time.Now(), scanStep
+	var isolation int8
+	if r.arg("committed") != "" {
+		isolation = readCommitted
+	}
+	s, err := r.planScan(list.Topic, isolation)
+	if err != nil {
+		return err
+	}
+	searching, live := len(s.filter.text) > 0, r.arg("from") == "live"
+	if searching && !r.fromScript() {
+		budget = firstSearchStep
+	}
+	if list.Rows, err = s.run(r.fetcher(s, isolation), func() bool { return time.Since(began) > budget }); err != nil {
+		return err
+	}
+	if s.read == 0 && !list.Partial {
+		if err := r.probeRead(s, isolation); err != nil {
+			return err
+		}
+	}
+	list.Read, list.Newest = s.read, s.backward
+	var cursor []string
+	skipped := false
+	for _, p := range s.partitions {
+		if p.err != nil && len(list.Notes) < maxScanNotes {
+			list.Notes = append(list.Notes, fmt.Sprintf("Partition %d is left out: %v.", p.Partition, p.err))
+		}
+		offset, more := s.resumeAt(p)
+		if live {
+			skipped = skipped || more
+			offset, more = p.End, p.OffsetsErr == nil
+		}
+		if more {
+			cursor = append(cursor, fmt.Sprintf("%d_%d", p.Partition, offset))
+		}
+	}
+	if skipped {
+		list.Notes = append(list.Notes, "Records arrive faster than they can be shown, so the tail skips some.")
+	}
+	if len(cursor) > 0 || live {
+		list.Next = r.linkWith("cursor", strings.Join(cursor, "."))
+	}
+	if live {
+		list.Follow = "tail"
+	} else if searching && list.Next != "" && len(list.Rows) < pageSize {
+		list.Follow = "search"
+	}
+	return nil
+}
+
+// probeRead fetches at the end of a partition, so that a user without the permission Read is told so
+// even if there is nothing to read.
+func (r *request) probeRead(s *recordScan, isolation int8) (err error) {
+	i := slices.IndexFunc(s.partitions, func(p *partitionScan) bool { return p.err == nil })
+	if i < 0 {
+		return nil
+	}
+	p := s.partitions[i]
+	r.fetchRecords([]wantedRecords{{p.partitionLayout, p.End, 1, func(_ fetched, failure error) {
+		if denied(failure) {
+			err = cannotRead(p.topic, failure)
+		}
+	}}}, isolation)
+	return err
+}
+
+// planScan turns the parameters into the range of offsets to read in each partition.
+func (r *request) planScan(t *topicLayout, isolation int8) (*recordScan, error) {
+	partitions := t.Partitions
+	if text := r.arg("partition"); text != "" {
+		p, err := t.partition(text)
+		if err != nil {
+			return nil, err
+		}
+		partitions = []*partitionLayout{p}
+	} else if len(partitions) > maxScanPartitions {
+		return nil, badInput("Choose a partition: the console reads at most %s at once.", plural(maxScanPartitions, "partition"))
+	}
+	from := r.arg("from")
+	if from == "" && r.arg("offset") != "" {
+		from = "offset"
+	}
+	s := &recordScan{
+		backward: from == "" || from == "newest" || from == "live",
+		filter:   recordFilter{bytes.ToLower([]byte(r.arg("q"))), r.arg("in")},
+	}
+	r.readOffsets(partitions, isolation)
+	positions, err := r.startPositions(partitions, cmp.Or(from, "newest"), isolation)
+	for _, p := range partitions {
+		position, listed := positions[p.Partition]
+		switch {
+		case from == "live" && !listed: // a new partition, or one that had no leader
+			s.add(p, p.End, p.End)
+		case !listed:
+		case s.backward && from != "live":
+			s.add(p, 0, position)
+		default:
+			s.add(p, position, p.End)
+		}
+	}
+	return s, err
+}
+
+// startPositions returns where the scan begins in each partition that it has yet to read.
+func (r *request) startPositions(partitions []*partitionLayout, from string, isolation int8) (map[int32]int64, error) {
+	if r.arg("cursor") != "" {
+		return parseCursor(r.arg("cursor"))
+	}
+	var offset int64
+	var err error
+	switch from {
+	case "newest", "live":
+		offset = math.MaxInt64
+	case "oldest":
+	case "offset":
+		offset, err = parseInt("The offset", r.arg("offset"), 0, math.MaxInt64)
+	case "time":
+		return r.positionsAtTime(partitions, isolation)
+	default:
+		err = badInput("Start from newest, oldest, offset, time or live.")
+	}
+	positions := map[int32]int64{}
+	for _, p := range partitions {
+		positions[p.Partition] = offset
+	}
+	return positions, err
+}
+
+func (r *request) positionsAtTime(partitions []*partitionLayout, isolation int8) (map[int32]int64, error) {
+	at, err := parseUTC(r.arg("time"))
+	if err != nil {
+		return nil, err
+	}
+	found := make([]int64, len(partitions[0].topic.Partitions)) // the leaders answer concurrently
+	r.listOffsets(partitions, max(0, at.UnixMilli()), isolation, func(p *partitionLayout, offset int64) {
+		if found[p.Partition] = offset; offset < 0 {
+			found[p.Partition] = p.End
+		}
+	})
+	positions := map[int32]int64{}
+	for _, p := range partitions {
+		positions[p.Partition] = found[p.Partition]
+	}
+	return positions, nil
+}
+
+// parseUTC reads what a datetime-local field sends as UTC, and also RFC 3339.
+func parseUTC(text string) (time.Time, error) {
+	for _, layout := range []string{"2006-01-02T15:04", "2006-01-02T15:04:05", time.RFC3339} {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t, nil
+		}
+	}
+	return time.Time{}, badInput("Enter a date and a time, such as 2026-01-02T15:04:05.")
+}
+
+// parseCursor reads PARTITION_OFFSET pairs with dots between them.
+func parseCursor(text string) (map[int32]int64, error) {
+	positions := map[int32]int64{}
+	for pair := range strings.SplitSeq(text, ".") {
+		left, right, _ := strings.Cut(pair, "_")
+		partition, partitionErr := strconv.ParseInt(left, 10, 32)
+		offset, offsetErr := strconv.ParseInt(right, 10, 64)
+		if partitionErr != nil || offsetErr != nil || offset < 0 || len(positions) == maxScanPartitions {
+			return nil, badInput("The position in this link is damaged. Press Show to start again.")
+		}
+		positions[int32(partition)] = offset
+	}
+	return positions, nil
+}

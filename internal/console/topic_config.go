@@ -1,0 +1,106 @@
+package console
+
+import (
+	"cmp"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// topicConfig is a row of a topic's configuration.
+type topicConfig struct {
+	Name, Value, Doc string
+	Own              bool // set on the topic
+	FromBroker       bool
+}
+
+// Reading puts a number of milliseconds or bytes into a larger unit, or is empty.
+func (c topicConfig) Reading() string {
+	const century = 100 * 365 * 24 * int64(time.Hour/time.Millisecond)
+	n, err := strconv.ParseInt(c.Value, 10, 64)
+	isTime, isSize := strings.HasSuffix(c.Name, ".ms"), strings.HasSuffix(c.Name, ".bytes")
+	switch {
+	case err != nil:
+	case n == -1 && strings.HasPrefix(c.Name, "retention."), isTime && n > century:
+		return "no limit"
+	case isTime && n >= 1000:
+		return formatDuration(time.Duration(n) * time.Millisecond)
+	case isSize && n >= 1024:
+		return formatBytes(float64(n))
+	}
+	return ""
+}
+
+func showTopicConfig(r *request) error {
+	t, err := r.readTopic()
+	if err != nil {
+		return err
+	}
+	described, err := r.adm.DescribeTopicConfigs(r.ctx, t.Name)
+	topic, missing := described.On(t.Name, nil)
+	if err = cmp.Or(err, missing, topic.Err); err != nil {
+		return admin.Cannot("describe the configs of topic "+t.Name, err, topic.ErrMessage)
+	}
+	var data struct {
+		Topic  *topicLayout
+		Rows   []topicConfig
+		Edited *topicConfig
+	}
+	data.Topic = t
+	for _, c := range topic.Configs {
+		row := topicConfig{Name: c.Key, Value: c.MaybeValue(), Own: c.Source == kmsg.ConfigSourceDynamicTopicConfig}
+		row.FromBroker = !row.Own && c.Source != kmsg.ConfigSourceDefaultConfig
+		if definition := config.Lookup(config.Topic, c.Key); definition != nil {
+			row.Doc = definition.Doc
+		}
+		if c.Key == r.arg("edit") && !r.console.ReadOnly {
+			data.Edited = &row
+		}
+		if r.matches(c.Key) {
+			data.Rows = append(data.Rows, row)
+		}
+	}
+	slices.SortFunc(data.Rows, func(a, b topicConfig) int {
+		switch {
+		case a.Own == b.Own:
+			return cmp.Compare(a.Name, b.Name)
+		case a.Own:
+			return -1
+		}
+		return 1
+	})
+	return r.render(topicPage(t, "topic_config", topicPath+"/config", data))
+}
+
+// changeTopicConfig sets the config that the parameter "edit" names or, with the field "reset", removes it.
+func changeTopicConfig(r *request) error {
+	topic, name, value := r.arg("name"), r.arg("edit"), strings.TrimSpace(r.field("value"))
+	change, result := kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value}, name+" to "+value
+	if r.field("reset") != "" {
+		change, result = kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name}, name+" to the default"
+	}
+	back := link(topicPath+"/config", "name", topic)
+	if strings.Contains(name, "retention.") || name == "cleanup.policy" {
+		err := r.confirm(confirmation{
+			Section: "topics", Title: "Set " + result + "?", Button: "Change config", Cancel: back,
+			Text: "Records of topic " + protocol.Printable(topic) + " that the new value does not keep are deleted for good.",
+		})
+		if err != nil {
+			return err
+		}
+	}
+	altered, err := r.adm.AlterTopicConfigs(r.ctx, []kadm.AlterConfig{change}, topic)
+	outcome, missing := altered.On(topic, nil)
+	if err = cmp.Or(err, missing, outcome.Err); err != nil {
+		return admin.Cannot("change the configs of topic "+protocol.Printable(topic), err, outcome.ErrMessage)
+	}
+	return r.done(back, "Set %s.", result)
+}

@@ -1,0 +1,231 @@
+package console
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
+)
+
+// brokerTimeout bounds the wait for one broker, so that a frozen one leaves only a gap in a page.
+const brokerTimeout = 3 * time.Second
+
+// Timestamps of a ListOffsets request that stand for the ends of a partition.
+const latestOffset, earliestOffset = -1, -2
+
+// topicLayout is a topic's metadata.
+type topicLayout struct {
+	Name       string
+	ID         [16]byte
+	Internal   bool
+	Partitions []*partitionLayout // by index
+}
+
+// partitionLayout is a partition's metadata, and what readOffsets and readSizes add.
+type partitionLayout struct {
+	kmsg.MetadataResponseTopicPartition
+	topic *topicLayout
+
+	Start, End int64
+	OffsetsErr error // why Start and End are not known
+	Size       int64 // bytes on the leader; -1 if not known
+}
+
+// readTopics returns the named topics or, without names, all that the user may describe, by name.
+func (r *request) readTopics(names ...string) ([]*topicLayout, error) {
+	req := kmsg.NewPtrMetadataRequest()
+	for _, name := range names {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := req.RequestWith(r.ctx, r.client)
+	if err != nil {
+		return nil, admin.Cannot("read the cluster's metadata", err, "")
+	}
+	topics := make([]*topicLayout, 0, len(resp.Topics))
+	for _, described := range resp.Topics {
+		t := &topicLayout{Name: *described.Topic, ID: described.TopicID, Internal: described.IsInternal}
+		if err := kerr.ErrorForCode(described.ErrorCode); err == kerr.UnknownTopicOrPartition || err == kerr.InvalidTopicException {
+			return nil, notFound("There is no topic %q.", t.Name)
+		} else if err != nil {
+			return nil, admin.Cannot("describe topic "+t.Name, err, "")
+		}
+		for _, p := range described.Partitions {
+			t.Partitions = append(t.Partitions, &partitionLayout{MetadataResponseTopicPartition: p, topic: t, Size: -1})
+		}
+		slices.SortFunc(t.Partitions, func(a, b *partitionLayout) int { return cmp.Compare(a.Partition, b.Partition) })
+		topics = append(topics, t)
+	}
+	slices.SortFunc(topics, func(a, b *topicLayout) int { return cmp.Compare(a.Name, b.Name) })
+	return topics, nil
+}
+
+// readTopic returns the topic that the parameter "name" names.
+func (r *request) readTopic() (*topicLayout, error) {
+	topics, err := r.readTopics(r.arg("name"))
+	if err != nil {
+		return nil, err
+	}
+	return topics[0], nil
+}
+
+// partition returns the partition whose index a person has typed.
+func (t *topicLayout) partition(text string) (*partitionLayout, error) {
+	index, err := parseInt("The partition", text, 0, int64(len(t.Partitions)-1))
+	if err != nil {
+		return nil, err
+	}
+	return t.Partitions[index], nil
+}
+
+// topicTotals sums up partitions. Records and Size are -1 if that of a partition is not known.
+type topicTotals struct {
+	Replicas, Offline, UnderReplicated int
+	Records, Size                      int64
+}
+
+func (t *topicLayout) Totals() (sum topicTotals) {
+	for _, p := range t.Partitions {
+		sum.Replicas = max(sum.Replicas, len(p.Replicas))
+		if p.Leader < 0 {
+			sum.Offline++
+		} else if len(p.ISR) < len(p.Replicas) {
+			sum.UnderReplicated++
+		}
+		if sum.Records >= 0 {
+			if sum.Records += p.Records(); p.OffsetsErr != nil {
+				sum.Records = -1
+			}
+		}
+		if sum.Size >= 0 {
+			if sum.Size += p.Size; p.Size < 0 {
+				sum.Size = -1
+			}
+		}
+	}
+	return sum
+}
+
+// Records is the number of offsets, which includes transaction markers and compacted records.
+func (p *partitionLayout) Records() int64       { return p.End - p.Start }
+func (p *partitionLayout) InSync(id int32) bool { return slices.Contains(p.ISR, id) }
+
+// askBrokers calls ask for all brokers at once, each with its items, and waits.
+func askBrokers[T any](r *request, byBroker map[int32][]T, ask func(context.Context, kmsg.Requestor, []T)) {
+	ctx, cancel := context.WithTimeout(r.ctx, brokerTimeout)
+	defer cancel()
+	var asking sync.WaitGroup
+	for id, items := range byBroker {
+		asking.Go(func() { ask(ctx, r.client.Broker(int(id)), items) })
+	}
+	asking.Wait()
+}
+
+type partitionKey struct {
+	topic string
+	index int32
+}
+
+func (p *partitionLayout) key() partitionKey { return partitionKey{p.topic.Name, p.Partition} }
+
+var errNoLeader = errors.New("it has no leader")
+
+// listOffsets gives store the offset of each partition for a timestamp, which is -1 if no record
+// is that late, or sets OffsetsErr. Partitions of one topic must be adjacent.
+func (r *request) listOffsets(
+	partitions []*partitionLayout, timestamp int64, isolation int8, store func(*partitionLayout, int64),
+) {
+	byLeader := map[int32][]*partitionLayout{}
+	for _, p := range partitions {
+		if p.Leader < 0 {
+			p.OffsetsErr = errNoLeader
+		} else if p.OffsetsErr == nil {
+			byLeader[p.Leader] = append(byLeader[p.Leader], p)
+		}
+	}
+	askBrokers(r, byLeader, func(ctx context.Context, leader kmsg.Requestor, led []*partitionLayout) {
+		req, waiting := kmsg.NewPtrListOffsetsRequest(), map[partitionKey]*partitionLayout{}
+		req.IsolationLevel = isolation
+		for i, p := range led {
+			if i == 0 || p.topic != led[i-1].topic {
+				req.Topics = append(req.Topics, kmsg.ListOffsetsRequestTopic{Topic: p.topic.Name})
+			}
+			t, asked := &req.Topics[len(req.Topics)-1], kmsg.NewListOffsetsRequestTopicPartition()
+			asked.Partition, asked.Timestamp = p.Partition, timestamp
+			t.Partitions, waiting[p.key()] = append(t.Partitions, asked), p
+		}
+		resp, err := req.RequestWith(ctx, leader)
+		if err != nil {
+			for _, p := range led {
+				p.OffsetsErr = fmt.Errorf("its leader, node %d, does not answer: %w", p.Leader, err)
+			}
+			return
+		}
+		for _, t := range resp.Topics {
+			for _, listed := range t.Partitions {
+				if p := waiting[partitionKey{t.Topic, listed.Partition}]; p != nil {
+					p.OffsetsErr = kerr.ErrorForCode(listed.ErrorCode)
+					store(p, listed.Offset)
+				}
+			}
+		}
+	})
+}
+
+// readOffsets sets Start and End, or OffsetsErr. It reads Start first, so that Start <= End.
+func (r *request) readOffsets(partitions []*partitionLayout, isolation int8) {
+	r.listOffsets(partitions, earliestOffset, isolation, func(p *partitionLayout, offset int64) { p.Start = offset })
+	r.listOffsets(partitions, latestOffset, isolation, func(p *partitionLayout, offset int64) { p.End = offset })
+}
+
+// readSizes sets Size where a broker tells it, which takes the permission Describe on the cluster.
+func (r *request) readSizes(partitions []*partitionLayout) {
+	byBroker, byKey := map[int32][]*partitionLayout{}, map[partitionKey]*partitionLayout{}
+	for _, p := range partitions {
+		if byKey[p.key()] = p; p.Leader >= 0 {
+			byBroker[p.Leader] = append(byBroker[p.Leader], p)
+		}
+	}
+	askBrokers(r, byBroker, func(ctx context.Context, leader kmsg.Requestor, led []*partitionLayout) {
+		req := kmsg.NewPtrDescribeLogDirsRequest()
+		for i, p := range led {
+			if i == 0 || p.topic != led[i-1].topic {
+				req.Topics = append(req.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: p.topic.Name})
+			}
+			t := &req.Topics[len(req.Topics)-1]
+			t.Partitions = append(t.Partitions, p.Partition)
+		}
+		resp, err := req.RequestWith(ctx, leader)
+		if err != nil {
+			return // the page shows the sizes as unknown
+		}
+		for _, dir := range resp.Dirs {
+			for _, t := range dir.Topics {
+				for _, log := range t.Partitions {
+					if p := byKey[partitionKey{t.Topic, log.Partition}]; p != nil && !log.IsFuture {
+						p.Size = log.Size
+					}
+				}
+			}
+		}
+	})
+}
+
+// readDetails is readOffsets and readSizes for whole topics.
+func (r *request) readDetails(topics ...*topicLayout) {
+	var partitions []*partitionLayout
+	for _, t := range topics {
+		partitions = append(partitions, t.Partitions...)
+	}
+	var reading sync.WaitGroup
+	reading.Go(func() { r.readSizes(partitions) })
+	r.readOffsets(partitions, 0)
+	reading.Wait()
+}
