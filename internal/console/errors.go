@@ -40,22 +40,6 @@ var (
 		"Too many pages, searches or live tails are being served by this node.", "Try again in a moment."}
 )
 
-// withMessage puts the message of a broker's response, if it has one, in front of its error.
-func withMessage(err error, message string) error {
-	if err == nil || message == "" {
-		return err
-	}
-	return &brokerError{err, message}
-}
-
-type brokerError struct {
-	error
-	message string
-}
-
-func (e *brokerError) Error() string { return e.message }
-func (e *brokerError) Unwrap() error { return e.error }
-
 // denied reports whether err is a refusal by the ACLs.
 func denied(err error) bool {
 	if _, ok := errors.AsType[*kadm.AuthError](err); ok {

@@ -56,7 +56,7 @@ async function refresh() {
 
 // refreshFrom keeps an element up to date whose content is slow, and so comes from another page.
 async function refreshFrom(element) {
-  for (let wait = "pending" in element.dataset ? 0 : 10; ; wait = 10) {
+  for (let wait = element.dataset.loaded === "true" ? 10 : 0; ; wait = 10) {
     await sleep(wait);
     if (wait > 0 && (document.hidden || inUse(element))) continue;
     try {
@@ -158,7 +158,7 @@ addEventListener("keydown", event => {
 });
 
 addEventListener("DOMContentLoaded", () => {
-  if (!("action" in root.dataset)) refresh();
+  if (root.dataset.answersAction !== "true") refresh();
   document.querySelectorAll("[data-source]").forEach(refreshFrom);
   const card = document.querySelector("[data-follow]");
   if (card) follow(card);
