@@ -112,7 +112,7 @@ func DescribeUpgrade(static map[string]string, v *image.Image) *protocol.Upgrade
 		note(c.ID, c.Features)
 	}
 	if target <= v.MetadataLevel() {
-		return nil
+		return describeLateFeatures(v)
 	}
 	u := &protocol.Upgrade{Down: fencedBrokers(v)}
 	for _, r := range raiseTo(v, target) {

@@ -112,6 +112,9 @@ func (d *decision) updateFeature(u *kmsg.UpdateFeaturesRequestFeatureUpdate, kin
 	case level != now:
 		d.records = append(d.records, record.Of(&record.FeatureLevel{Name: u.Feature, Level: int32(level)}))
 	}
+	if level == 0 && metadataLevel >= requiredLevel(u.Feature, 1) {
+		d.records = append(d.records, noteTurnedOff(d.view, u.Feature)...)
+	}
 	return nil
 }
 
