@@ -1,5 +1,5 @@
 // Package kind is the contract between a shard of the group coordinator and its group types:
-// classic, consumer (KIP-848) and streams (KIP-1071).
+// classic, consumer (KIP-848), streams (KIP-1071) and share (KIP-932).
 //
 // A type keeps members and assignments. The shard keeps what all types share: committed offsets,
 // listing, deletion, expiry, lag and explanations. A group id belongs to one type at a time.

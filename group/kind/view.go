@@ -10,7 +10,7 @@ import (
 // this coordinator loaded the group.
 type View struct {
 	Group string
-	Type  string // as in ListGroups: classic, consumer or streams
+	Type  string // as in ListGroups: classic, consumer, streams or share
 	State string
 	Since time.Time // of the state
 	// Epoch is the group epoch, or a classic group's generation.

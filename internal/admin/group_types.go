@@ -95,6 +95,8 @@ func describeAssigned(ctx context.Context, cl *kgo.Client, at kadm.BrokerDetail,
 		err = g.describeConsumers(ctx, coordinator)
 	case "streams":
 		err = g.describeStreams(ctx, coordinator)
+	case "share":
+		err = g.describeShares(ctx, coordinator)
 	case "classic", "": // created a moment ago
 		err = kerr.GroupIDNotFound
 	default:
@@ -168,7 +170,9 @@ func assignedLag(ctx context.Context, cl *kgo.Client, at kadm.BrokerDetail, name
 		Group: name, Coordinator: at, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol,
 		Members: g.Members, DescribeErr: err,
 	}
-	if err == nil {
+	if err == nil && g.ProtocolType == "share" {
+		l.Lag, l.FetchErr = g.shareLag(ctx, cl)
+	} else if err == nil {
 		l.Lag, l.FetchErr = g.lag(ctx, kadm.NewClient(cl))
 	}
 	return l
@@ -179,6 +183,12 @@ func (g *assignedGroup) lag(ctx context.Context, adm *kadm.Client) (kadm.GroupLa
 	if err != nil {
 		return nil, err
 	}
+	return g.lagFrom(ctx, adm, commits)
+}
+
+func (g *assignedGroup) lagFrom(
+	ctx context.Context, adm *kadm.Client, commits kadm.OffsetResponses,
+) (kadm.GroupLag, error) {
 	for _, partitions := range g.partitions {
 		partitions.Each(func(topic string, p int32) {
 			if _, ok := commits.Lookup(topic, p); !ok {

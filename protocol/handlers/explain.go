@@ -29,7 +29,7 @@ type GroupExplanation struct {
 	Members    []ExplainedMember `json:"members"`
 	// Rebalance is the one under way, or the last; nil if this broker has seen none.
 	Rebalance *ExplainedRebalance `json:"rebalance,omitempty"`
-	// Type is classic, consumer or streams. For the last two, Generation is the group epoch, and
+	// Type is classic, consumer, streams or share. For all but classic, Generation is the group epoch, and
 	// AssignmentEpoch the group epoch for which the target assignment was computed.
 	Type            string `json:"type,omitempty"`
 	AssignmentEpoch int32  `json:"assignment_epoch,omitempty"`
