@@ -58,7 +58,7 @@ func (w *Writer) writeBatch(ctx context.Context, j *job, to destination, logger 
 		return fmt.Errorf("read offset %d of %s-%d for its dead letter: %w", c.next, c.source, j.key.Partition, err)
 	}
 	if c.builder.Size() > to.maxBytes { // a single letter, which may have come in a compressed batch
-		c.builder.Codec = batch.Zstd
+		c.builder.Codec = batch.Gzip
 	}
 	var err error
 	if b := c.builder.Build(nil); len(b) > to.maxBytes {
