@@ -70,15 +70,17 @@ func (p *progress) ranges(limit int) (all []Range, ok bool) {
 // merge adds a window, and takes its pages over.
 func (p *progress) merge(w window) {
 	for _, page := range w.pages {
+		before := p.finished.Len()
 		p.finished.addPage(page)
-		p.settle(page.base(), page.base()+PageSize-1)
+		if p.finished.RemoveBelow(p.start); p.finished.Len() > before {
+			p.dropFinished(page.base(), page.base()+PageSize-1)
+		}
 	}
-	p.finished.RemoveBelow(p.start)
 	p.apply(Update{StartOffset: protocol.NoOffset, Ranges: w.pending})
 }
 
-// settle removes the finished offsets from the pending ranges between first and last.
-func (p *progress) settle(first, last protocol.Offset) {
+// dropFinished removes the finished offsets from the pending ranges between first and last.
+func (p *progress) dropFinished(first, last protocol.Offset) {
 	var taken []Range
 	for r, found := p.pending.takeFirst(first, last); found; r, found = p.pending.takeFirst(first, last) {
 		taken = append(taken, r)
