@@ -121,7 +121,7 @@ func (g *group) judge() {
 	g.rig.hear(history.Group(g.commits, final))
 }
 
-// coordinator is who coordinates a group (kind 0) or a transactional id (kind 1), as any node sees it.
+// coordinator returns the coordinator of a group, a transactional id or a share partition.
 func (c *cluster) coordinator(kind int8, name string) *node {
 	c.Helper()
 	var found *node
@@ -132,7 +132,7 @@ func (c *cluster) coordinator(kind int8, name string) *node {
 		}
 		defer conn.close()
 		req, resp := kmsg.NewPtrFindCoordinatorRequest(), kmsg.NewPtrFindCoordinatorResponse()
-		req.Version, req.CoordinatorType, req.CoordinatorKeys = 4, kind, []string{name}
+		req.Version, req.CoordinatorType, req.CoordinatorKeys = 6, kind, []string{name}
 		if conn.call(req, resp) != nil || resp.Coordinators[0].ErrorCode != 0 {
 			return false
 		}
@@ -146,6 +146,7 @@ func (c *cluster) coordinator(kind int8, name string) *node {
 const (
 	ofGroups       = 0
 	ofTransactions = 1
+	ofShareState   = 2
 )
 
 // coordinatorKilled: the members go on with the next one, which knows of every commit that was acknowledged, and of the generation.

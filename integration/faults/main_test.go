@@ -18,6 +18,9 @@ const ownNetwork = "FAULTS_OWN_NETWORK"
 // TestMain runs the suite again in a network namespace of its own, where that is allowed. Bridges, hosts and cuts are made in there, and gone with its last process: however the suite ends, the
 // machine's network is as it was.
 func TestMain(m *testing.M) {
+	if spec := os.Getenv(consumerVariable); spec != "" {
+		runShareConsumer(spec)
+	}
 	if os.Getenv(ownNetwork) == "" {
 		if code, ran := runApart(); ran {
 			os.Exit(code)
