@@ -22,7 +22,7 @@ var unauthorizedKeys = []kmsg.Key{kmsg.SASLHandshake, kmsg.SASLAuthenticate}
 
 func allCases(f *fixture) []testCase {
 	return slices.Concat(recordCases(orders, f.ordersID), recordCases(absent, [16]byte{}), metadataCases(f),
-		topicCases(f), groupCases(), shareGroupCases(), offsetCases(f),
+		topicCases(f), groupCases(), shareGroupCases(), shareDeliveryCases(f), offsetCases(f),
 		transactionCases(f), configCases(), clusterCases(), securityCases(f))
 }
 

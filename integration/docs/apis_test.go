@@ -11,6 +11,7 @@ import (
 func TestGeneratedAPITable(t *testing.T) {
 	broker := handlers.Options{
 		Groups: &group.Coordinator{}, Transactions: struct{ handlers.Transactions }{}, Telemetry: &telemetry.Manager{},
+		Shares: struct{ handlers.Shares }{},
 	}
 	Generated(t, "docs/compatibility.md", "apis", handlers.SupportTable(broker))
 }

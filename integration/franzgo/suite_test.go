@@ -9,7 +9,6 @@ import (
 	"os/exec"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -22,7 +21,8 @@ import (
 	"ottla/integration/process"
 )
 
-// Every test of pkg/kgo passes but those that need what ottla does not have yet. RECORDS says how many records a test produces (50000).
+// Every test of pkg/kgo passes. RECORDS says how many records a test produces (50000), and ONLY is a
+// regular expression that chooses tests.
 func TestClientsOwnTestsPass(t *testing.T) { run(t, 1) }
 
 // On three nodes every topic has three replicas.
@@ -42,19 +42,16 @@ func run(t *testing.T, count int) {
 }
 
 // suite is the tests of pkg/kgo.
-type suite struct {
-	folder, binary string
-	left           []string // which are not run
-}
+type suite struct{ folder, binary string }
 
 func newSuite(t *testing.T) suite {
 	folder, binary := compile(t)
-	return suite{folder, binary, leftOut(t, list(t, binary))}
+	return suite{folder, binary}
 }
 
 // run gives what the tests say. Topics get a replica on each node.
 func (s suite) run(t *testing.T, seeds []string) (said string, err error) {
-	cmd := exec.CommandContext(t.Context(), s.binary, "-test.v", "-test.timeout", "15m", "-test.skip", "^("+strings.Join(s.left, "|")+")$")
+	cmd := exec.CommandContext(t.Context(), s.binary, "-test.v", "-test.timeout", "15m", "-test.run", os.Getenv("ONLY"))
 	cmd.Dir = s.folder // as go test does: one of the tests reads the sources
 	cmd.Env = append(os.Environ(), "KGO_SEEDS="+strings.Join(seeds, ","), "KGO_TEST_RF="+strconv.Itoa(len(seeds)), "KGO_TEST_RECORDS="+cmp.Or(os.Getenv("RECORDS"), "50000"), "KGO_TEST_MAX_TOPIC_PARTS=31")
 	out, err := cmd.CombinedOutput()
@@ -75,38 +72,6 @@ func compile(t *testing.T) (folder, binary string) {
 		t.Fatalf("compile franz-go's tests: %v\n%s", err, out)
 	}
 	return folder, binary
-}
-
-// list is the names of the tests in the binary.
-func list(t *testing.T, binary string) []string {
-	t.Helper()
-	out, err := exec.CommandContext(t.Context(), binary, "-test.list", "^Test").Output()
-	if err != nil {
-		t.Fatal(err)
-	}
-	return strings.Fields(string(out))
-}
-
-// leftOut reads the lines "name: reason" of testdata/left_out.txt; a name that franz-go does not have any more fails.
-func leftOut(t *testing.T, have []string) []string {
-	t.Helper()
-	raw, err := os.ReadFile("testdata/left_out.txt")
-	if err != nil {
-		t.Fatal(err)
-	}
-	var names []string
-	for line := range strings.Lines(string(raw)) {
-		name, reason, ok := strings.Cut(strings.TrimSpace(line), ": ")
-		switch {
-		case !ok || reason == "":
-			t.Fatalf("left_out.txt: %q has no reason", line)
-		case !slices.Contains(have, name):
-			t.Errorf("left_out.txt: franz-go has no %s", name)
-		}
-		t.Logf("left out: %s: %s", name, reason)
-		names = append(names, name)
-	}
-	return names
 }
 
 // node is a process of the binary that `make build` left in bin.

@@ -21,6 +21,9 @@ func (b *broker) transacts() {
 // newBrokerFor is a broker that serves a row of the table.
 func newBrokerFor(t testing.TB, r *row) *broker {
 	b := newBroker(t)
+	if r.key == 78 || r.key == 79 {
+		b.deliverShares(&fakeShares{})
+	}
 	if r.needs != nil && !r.needs(&b.Options) {
 		b.transacts()
 	}

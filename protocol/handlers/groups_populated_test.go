@@ -42,6 +42,8 @@ func populatedGroup(key, version int16) kmsg.Request {
 	case *kmsg.ShareGroupHeartbeatRequest, *kmsg.ShareGroupDescribeRequest, *kmsg.DescribeShareGroupOffsetsRequest,
 		*kmsg.AlterShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsRequest:
 		return shareGroupRequest(req.Key(), name)
+	case *kmsg.ShareFetchRequest, *kmsg.ShareAcknowledgeRequest:
+		return shareDeliveryRequest(key, id)
 	case *kmsg.FindCoordinatorRequest:
 		req.CoordinatorKey, req.CoordinatorKeys = "g", []string{"g"}
 		return req

@@ -1,0 +1,80 @@
+package delivery
+
+import (
+	"errors"
+	"math"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/protocol"
+	"ottla/protocol/sharefetch"
+)
+
+func newSessions(maxPartitions int) *sessions {
+	return &sessions{maxSessions: 10, maxPartitions: maxPartitions, byMember: map[sessionKey]*session{}}
+}
+
+func fetchRequest(user string, epoch int32, added, forgotten []int32) *sharefetch.Request {
+	partitions := func(indexes []int32) (all []protocol.TopicIDPartition) {
+		for _, i := range indexes {
+			all = append(all, protocol.TopicIDPartition{Partition: i})
+		}
+		return all
+	}
+	return &sharefetch.Request{
+		Group: "g", Member: "m", Epoch: epoch, Principal: protocol.Principal{Type: "User", Name: user},
+		Fetch: &sharefetch.Fetch{Added: partitions(added), Forgotten: partitions(forgotten)},
+	}
+}
+
+func mustEnter(t *testing.T, c *sessions, req *sharefetch.Request) entered {
+	t.Helper()
+	e, err := c.enter(req, nil, 1)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return e
+}
+
+func TestAnotherPrincipalCannotUseReplaceOrCloseASession(t *testing.T) {
+	c := newSessions(10)
+	mustEnter(t, c, fetchRequest("alice", 0, nil, nil))
+	for _, epoch := range []int32{1, sharefetch.OpenEpoch, sharefetch.CloseEpoch} {
+		if _, err := c.enter(fetchRequest("mallory", epoch, nil, nil), nil, 1); !errors.Is(err, kerr.ShareSessionNotFound) {
+			t.Errorf("epoch %d: %v", epoch, err)
+		}
+	}
+	mustEnter(t, c, fetchRequest("alice", 1, nil, nil))
+}
+
+func TestSessionsHoldALimitedNumberOfPartitions(t *testing.T) {
+	c := newSessions(3)
+	mustEnter(t, c, fetchRequest("u", 0, []int32{0, 1, 1}, nil))
+	if _, err := c.enter(fetchRequest("u", 1, []int32{2, 3}, nil), nil, 1); !errors.Is(err, kerr.ShareSessionLimitReached) {
+		t.Fatal(err)
+	}
+	e := mustEnter(t, c, fetchRequest("u", 1, []int32{2}, []int32{0})) // the refusal changed nothing
+	if len(e.partitions) != 2 || e.partitions[0].Partition != 1 || e.partitions[1].Partition != 2 {
+		t.Fatalf("%+v", e.partitions)
+	}
+	if _, removed := c.remove(e.session); !removed || c.partitions != 0 {
+		t.Fatalf("%d partitions are still counted", c.partitions)
+	}
+}
+
+func TestSessionEpochWrapsToOne(t *testing.T) {
+	c := newSessions(1)
+	mustEnter(t, c, fetchRequest("u", 0, nil, nil)).epoch = math.MaxInt32
+	mustEnter(t, c, fetchRequest("u", math.MaxInt32, nil, nil))
+	mustEnter(t, c, fetchRequest("u", 1, nil, nil))
+}
+
+func TestReplacedSessionIsNotClosedByItsOldConnection(t *testing.T) {
+	c := newSessions(10)
+	old := mustEnter(t, c, fetchRequest("u", 0, []int32{0}, nil))
+	mustEnter(t, c, fetchRequest("u", 0, []int32{0}, nil))
+	if _, removed := c.remove(old.session); removed || c.count() != 1 || c.partitions != 1 {
+		t.Fatalf("removed: %t; %d sessions with %d partitions", removed, c.count(), c.partitions)
+	}
+}
