@@ -128,16 +128,10 @@ func (g *shareRig) produceBatch(codec kgo.CompressionCodec, count int, record fu
 func TestShareFetchKeepsItsLimitsAndRotatesPartitions(t *testing.T) {
 	withShareRig(t, 4, nil, func(t *testing.T, g *shareRig) {
 		g.n.produce(t, "t", 1, 4)
-		a := g.member("a")
-		a.partitions = 2
-		a.expect("", atMostRecords(0))
-		g.status(sharestatus.Query{})
 		b := g.member("b")
 		b.partitions = 2
-		b.fetch(func(r *kmsg.ShareFetchRequest) { r.MinBytes, r.MaxWaitMillis, r.MaxRecords = 1<<20, 1000, 1 })
-		if first := b.last.Topics[0].Partitions[0].AcquiredRecords; len(first) != 1 || first[0].LastOffset != 0 {
-			t.Fatalf("at its deadline, a fetch below MinBytes got %+v", b.last)
-		}
+		// At its deadline, a fetch takes less than MinBytes.
+		b.expect("0-0#1", func(r *kmsg.ShareFetchRequest) { r.MinBytes, r.MaxWaitMillis, r.MaxRecords = 1<<20, 500, 1 })
 		b.expect("1:0-0#1", atMostRecords(1))
 		b.expect("1-1#1", func(r *kmsg.ShareFetchRequest) { r.MaxBytes = 1 })
 		b.expect("2-2#1 1:1-3#1", atMostRecords(4))
@@ -149,6 +143,9 @@ func TestShareFetchKeepsItsLimitsAndRotatesPartitions(t *testing.T) {
 		if got := <-waiting; got != "3-4#1" || time.Since(began) > 6*time.Second {
 			t.Fatalf("after %v a fetch with MinBytes got %q", time.Since(began), got)
 		}
+		// The wait outlasts the confirmation of the stored state.
+		g.n.produce(t, "t", 0, 1)
+		b.expect("5-5#1", waitingFor(3*time.Second), func(r *kmsg.ShareFetchRequest) { r.MinBytes = 1000 })
 	})
 }
 
@@ -190,8 +187,8 @@ func TestShareFetchOverItsQuotaAcquiresNothing(t *testing.T) {
 }
 
 func TestShareGroupStartsWhereItsConfigSays(t *testing.T) {
-	for strategy, want := range map[string]string{
-		"earliest": "0-4#1", "latest": "4-4#1", "by_duration:PT30M": "2-4#1", "by_duration:PT0.5S": "4-4#1",
+	for strategy, want := range map[string]int64{
+		"earliest": 0, "latest": 4, "by_duration:PT30M": 2, "by_duration:PT0.5S": 4,
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			n := startBubbleNode(t, vfs.NewMem(), smallShareTopics)
@@ -214,8 +211,8 @@ func TestShareGroupStartsWhereItsConfigSays(t *testing.T) {
 			a.client.Close()
 			n.produce(t, "t", 0, 1)
 			g.member("b").fetch()
-			if s := g.status(sharestatus.Query{}); s.StartOffset != int64(want[0]-'0') || s.InFlight != 5-s.StartOffset {
-				t.Fatalf("%s: the status is %+v, want %s in flight", strategy, s, want)
+			if s := g.status(sharestatus.Query{}); s.StartOffset != want || s.InFlight != 5-want {
+				t.Fatalf("%s: the status is %+v, want the start offset %d", strategy, s, want)
 			}
 		})
 	}

@@ -64,7 +64,12 @@ func (g *shareRig) resetTo(offsets ...int64) {
 			kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: int32(i), StartOffset: o})
 	}
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: "g", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{topic}}
-	resp, err := req.RequestWith(g.t.Context(), g.n.client(g.t))
+	cl := g.n.client(g.t)
+	resp, err := req.RequestWith(g.t.Context(), cl)
+	for err == nil && kerr.IsRetriable(kerr.ErrorForCode(resp.ErrorCode)) { // the coordinator is loading
+		time.Sleep(100 * time.Millisecond)
+		resp, err = req.RequestWith(g.t.Context(), cl)
+	}
 	if err != nil || resp.ErrorCode != 0 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 		g.t.Fatalf("reset the offsets: %+v, %v", resp, err)
 	}

@@ -92,7 +92,7 @@ func (r *request) shareFetchLimits(req *kmsg.ShareFetchRequest) *sharefetch.Fetc
 		MinBytes: min(int(req.MinBytes), maxBytes), MaxBytes: maxBytes,
 		MaxRecords: max(0, int(req.MaxRecords)), BatchSize: max(0, int(req.BatchSize)),
 		RecordLimit: req.ShareAcquireMode == recordLimitMode, RenewOnly: req.IsRenewAck,
-		Deadline: r.call.Received.Add(min(time.Duration(req.MaxWaitMillis)*time.Millisecond, maxWait)),
+		Deadline: r.call.Received.Add(min(time.Duration(max(0, req.MaxWaitMillis))*time.Millisecond, maxWait)),
 	}
 }
 

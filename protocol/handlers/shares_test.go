@@ -104,7 +104,7 @@ func TestShareFetchOfAClosedConnectionIsAbandoned(t *testing.T) {
 	c := b.dial(t)
 	c.send(2, shareDeliveryRequest(78, idOf("t")))
 	<-shares.submitted
-	if err := c.Close(); err != nil {
+	if err := c.conn.Close(); err != nil {
 		t.Fatal(err)
 	}
 	select {

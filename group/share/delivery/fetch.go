@@ -48,8 +48,9 @@ func (r *request) prepare(req *sharefetch.Request) {
 	}
 }
 
-// stallGrace is how long a fetch waits for a partition that is loading, confirming or scanning, even
-// if its own deadline is earlier. Without it, a fetch that does not wait might never get a record.
+// stallGrace is how long a fetch waits beyond its deadline for a partition that is loading or
+// confirming, and how long it waits at least for a scan. Without it, a fetch that does not wait might
+// never get a record.
 const stallGrace = 500 * time.Millisecond
 
 // attempt acquires records if it can, and then ends the fetch or parks it. A request that has failed
@@ -74,7 +75,9 @@ func (r *request) attempt() {
 		r.end()
 		return
 	}
-	if grace := r.began.Add(stallGrace); s.stalled && deadline.Before(grace) {
+	if s.unready {
+		deadline = deadline.Add(stallGrace)
+	} else if grace := r.began.Add(stallGrace); s.scanning && deadline.Before(grace) {
 		deadline = grace
 	}
 	r.heldUp.Store(s.holdsUp)
@@ -101,7 +104,7 @@ func (r *request) setAlarm(at time.Time) {
 
 // summary combines the views of a fetch's partitions.
 type summary struct {
-	deliverable, stalled, holdsUp bool
+	deliverable, unready, scanning, holdsUp bool
 }
 
 // survey looks at each partition, and starts to load those that are not in memory.
@@ -128,7 +131,8 @@ func (r *request) survey() (s summary) {
 		}
 		t.examined = !t.view.unready
 		s.deliverable = s.deliverable || t.view.deliverable
-		s.stalled = s.stalled || t.view.unready || t.view.scanning
+		s.unready = s.unready || t.view.unready
+		s.scanning = s.scanning || t.view.scanning
 		s.holdsUp = s.holdsUp || t.view.holdsUp
 	}
 	return s

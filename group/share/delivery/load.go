@@ -17,7 +17,7 @@ const reloadPause = 200 * time.Millisecond
 
 // load reads the stored state, which fences earlier leaders, and creates the machine.
 func (p *partition) load() {
-	began, tick := time.Now(), p.m.ticks.Load()
+	tick := p.m.ticks.Load()
 	epoch, resetOffset := p.log.Offsets().Epoch, protocol.NoOffset
 	stored, err := p.m.o.States.Read(p.ctx, p.key, epoch)
 	group := p.configs.get(p.m.o.Cluster(), p.key.Group)
@@ -42,7 +42,7 @@ func (p *partition) load() {
 	if stored.StartOffset != protocol.NoOffset {
 		// Otherwise the write of the start offset confirms the state. Delivering before it is durable
 		// could lose records, because the next leader would choose a later offset.
-		p.confirmed, p.confirmedAt = tick, began
+		p.confirmed, p.confirmedAt = tick, time.Now()
 	}
 	p.machine = queue.New(stored, resetOffset, group.Settings, p.m.budget)
 	if now := time.Now(); p.refresh(now) {

@@ -21,8 +21,8 @@ type storage struct {
 	writes int // that the machine asked for, and that are under way
 	// answers wait for writes that the machine has not offered yet.
 	answers []answer
-	// confirmed and confirmedAt are the tick and the time at which the latest successful call to the
-	// coordinator started. The state had been neither reset nor deleted by then.
+	// confirmed is the tick at which the latest successful call to the coordinator started: the state
+	// had been neither reset nor deleted by then. confirmedAt is when that call ended.
 	confirmed   uint64
 	confirmedAt time.Time
 	confirming  bool // an empty write is under way
@@ -85,7 +85,7 @@ func (p *partition) startWrites(now time.Time) {
 		p.writes++
 		p.m.o.States.Write(p.key, p.epochs, w.Update, func(err error) {
 			err = storageError(err)
-			p.written(w, tick, now, err)
+			p.written(w, tick, err)
 			for _, a := range answers {
 				a.done(err)
 			}
@@ -93,11 +93,11 @@ func (p *partition) startWrites(now time.Time) {
 	}
 }
 
-func (p *partition) written(w queue.Write, tick uint64, began time.Time, err error) {
+func (p *partition) written(w queue.Write, tick uint64, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.writes--
-	p.heard(tick, began, err)
+	p.heard(tick, err)
 	if now := time.Now(); p.refresh(now) {
 		p.machine.Written(now.UnixMilli(), w, err)
 		p.settle(now)
@@ -118,15 +118,15 @@ func (p *partition) confirm(now time.Time) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.confirming = false
-		p.heard(tick, now, storageError(err))
+		p.heard(tick, storageError(err))
 	})
 }
 
-// heard notes the outcome of a write that began at the given tick and time. The caller holds mu.
-func (p *partition) heard(tick uint64, began time.Time, err error) {
+// heard notes the outcome of a write that began at the given tick. The caller holds mu.
+func (p *partition) heard(tick uint64, err error) {
 	switch {
 	case err == nil:
-		p.confirmed, p.confirmedAt = max(p.confirmed, tick), began
+		p.confirmed, p.confirmedAt = max(p.confirmed, tick), time.Now()
 	case errors.Is(err, kerr.CoordinatorNotAvailable):
 		if p.retryAt = time.Now().Add(reloadPause); p.machine != nil {
 			p.timer.setBy(p.m.timers, p, p.retryAt)
