@@ -396,8 +396,8 @@ func TestGroupLabelsAreShortValidAndDistinct(t *testing.T) {
 	b := newLagBench(t, 0)
 	long := strings.Repeat("é", 16000)
 	ids := []string{
-		"plain", "\xff", `"\xff"`, "a\nb", "", long + "a", long + "b", groupLabel(long + "a"),
-		strings.Repeat("\x00", 400), strings.Repeat("x", maxGroupLabel),
+		"plain", "\xff", `"\xff"`, "a\nb", "", long + "a", long + "b", protocol.GroupLabel(long + "a"),
+		strings.Repeat("\x00", 400), strings.Repeat("x", protocol.MaxGroupLabel),
 	}
 	for _, id := range ids {
 		b.commit(id, 0, 0)
@@ -406,12 +406,12 @@ func TestGroupLabelsAreShortValidAndDistinct(t *testing.T) {
 	for name := range b.scrape() {
 		if label, ok := strings.CutPrefix(name, "records "); ok {
 			series++
-			if len(label) > maxGroupLabel+len(" 0 t") {
+			if len(label) > protocol.MaxGroupLabel+len(" 0 t") {
 				t.Errorf("a label of %d bytes", len(label))
 			}
 		}
 	}
-	if series != len(ids) || groupLabel("plain") != "plain" {
+	if series != len(ids) || protocol.GroupLabel("plain") != "plain" {
 		t.Errorf("%d series for %d groups", series, len(ids))
 	}
 }

@@ -2,8 +2,6 @@ package group
 
 import (
 	"context"
-	"crypto/sha256"
-	"fmt"
 	"strconv"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -52,7 +50,7 @@ func (l LagCollector) Collect(metrics chan<- prometheus.Metric) {
 	unknownSeconds := r.unknown
 	for _, lag := range r.worst {
 		p := lag.partition
-		labels := []string{groupLabel(lag.group), protocol.Printable(p.Topic), strconv.Itoa(int(p.Partition))}
+		labels := []string{protocol.GroupLabel(lag.group), protocol.Printable(p.Topic), strconv.Itoa(int(p.Partition))}
 		gauge(lagRecords, float64(lag.records), labels...)
 		if lag.age == Unknown {
 			unknownSeconds++
@@ -69,21 +67,4 @@ func (l LagCollector) Collect(metrics chan<- prometheus.Metric) {
 		complete = 1
 	}
 	gauge(lagComplete, complete)
-}
-
-const (
-	maxGroupLabel    = 512 // bytes; clients may use group ids of 32 KiB
-	groupLabelPrefix = 64  // bytes of the id that a shortened label keeps
-)
-
-// groupLabel is a group id as a label value: valid UTF-8, of bounded length, and different for each
-// id. A shortened label begins with a quote and does not end with one, unlike any other label.
-func groupLabel(id string) string {
-	if len(id) <= maxGroupLabel {
-		if label := protocol.Printable(id); len(label) <= maxGroupLabel {
-			return label
-		}
-	}
-	sum := sha256.Sum256([]byte(id))
-	return fmt.Sprintf("%q...%x", id[:min(len(id), groupLabelPrefix)], sum[:16])
 }

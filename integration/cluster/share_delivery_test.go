@@ -49,7 +49,7 @@ func TestShareSessionsFollowKafkasEpochs(t *testing.T) {
 		a.mustAcknowledge(1, 1, kgo.AckAccept)
 		a.expect("", inEpoch(-1), acknowledging(2, 2, kgo.AckAccept))
 		a.expect("SHARE_SESSION_NOT_FOUND")
-		g.member("b").expect("3-5#2", waitingFor(time.Second))
+		g.member("b").expect("3-3#2 4-5#2", waitingFor(time.Second))
 	})
 }
 

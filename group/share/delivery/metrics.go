@@ -66,7 +66,7 @@ func (m *Manager) Describe(descs chan<- *prometheus.Desc) {
 
 // Collect implements prometheus.Collector.
 func (m *Manager) Collect(metrics chan<- prometheus.Metric) {
-	// These panic only for a label that is not UTF-8, which protocol.Printable rules out.
+	// These panic only for a label that is not UTF-8, which protocol.GroupLabel rules out.
 	gauge := func(d *prometheus.Desc, value int64, labels ...string) {
 		metrics <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, float64(value), labels...)
 	}
@@ -76,7 +76,7 @@ func (m *Manager) Collect(metrics chan<- prometheus.Metric) {
 	backlogs := m.backlogs()
 	shown := min(len(backlogs), m.o.MaxSeries())
 	for _, b := range backlogs[:shown] {
-		group := protocol.Printable(b.group)
+		group := protocol.GroupLabel(b.group)
 		gauge(queueRecords, b.Ready, group, b.topic, "ready")
 		gauge(queueRecords, b.Delayed, group, b.topic, "delayed")
 		gauge(queueRecords, b.Blocked, group, b.topic, "blocked")
