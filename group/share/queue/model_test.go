@@ -317,15 +317,16 @@ func (w *world) fetch(r Request) (got []Acquired) {
 	}
 	w.logf("%s gets %v", r.Member, got)
 	w.checkDelivery(r, got)
-	if w.oneIn(15) {
+	sent := !w.oneIn(15)
+	if !sent {
 		w.logf("which is not sent")
 		w.m.Unacquire(w.now, r.Member, got)
-		return got
 	}
 	for _, a := range got {
 		for _, n := range w.log[a.First : a.Last+1] {
-			n.holder, n.lockUntil, n.count = r.Member, w.now+w.settings.LockDurationMs, a.DeliveryCount
-			n.retryAt = 0
+			if n.retryAt = 0; sent {
+				n.holder, n.lockUntil, n.count = r.Member, w.now+w.settings.LockDurationMs, a.DeliveryCount
+			}
 		}
 	}
 	return got

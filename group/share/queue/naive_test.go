@@ -70,7 +70,7 @@ func (w *world) ordered(r *naiveRecord) bool { return w.settings.KeyOrder && r.F
 
 // noteReasons records why each record may now be finished or dead-lettered.
 func (w *world) noteReasons() {
-	for _, r := range w.log[max(w.store.start, 0):] {
+	for _, r := range w.log[max(min(w.store.start, w.m.start), 0):] {
 		expired := w.expired(r, w.now)
 		r.passed = r.passed || expired || w.filtered(r)
 		r.mayArchive = r.mayArchive || expired || r.count >= w.settings.DeliveryLimit

@@ -122,12 +122,10 @@ func (s *scheduler) bestColdRank() int64 {
 // HoldsUp reports whether records wait for the member's own locks. The caller should then answer
 // the member's fetch within milliseconds, because its acknowledgements may be queued behind it.
 func (m *Machine) HoldsUp(member string) bool {
-	s := m.scheduler
-	if s == nil || m.spans.locked == 0 {
+	if m.spans.locked == 0 {
 		return false
 	}
-	outOfLocks := s.ready.len()+s.retries.len() > 0 &&
-		(m.spans.locked >= m.settings.MaxLocks || s.pinned() >= s.pinnedLimit())
+	outOfLocks := m.outOfLocks()
 	if !outOfLocks && !m.settings.KeyOrder {
 		return false
 	}
@@ -139,10 +137,19 @@ func (m *Machine) HoldsUp(member string) bool {
 			return true
 		}
 		for o := sp.first; o <= sp.last; o++ {
-			if n := s.nodes[o]; n != nil && n.key != nil && (n.next != nil || n.key.parked) {
+			if n := m.scheduler.nodes[o]; n != nil && n.key != nil && (n.next != nil || n.key.parked) {
 				return true
 			}
 		}
 	}
 	return false
+}
+
+// outOfLocks reports whether records are ready, but cannot be acquired until others are finished.
+func (m *Machine) outOfLocks() bool {
+	s := m.scheduler
+	if s == nil {
+		return m.window() <= 0 && m.end < m.logEnd
+	}
+	return s.ready.len()+s.retries.len() > 0 && (m.spans.locked >= m.settings.MaxLocks || s.pinned() >= s.pinnedLimit())
 }
