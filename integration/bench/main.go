@@ -31,7 +31,7 @@ var (
 	warmup = flag.Duration("warmup", 0, "repeat the uncounted first round of each workload for at least this long")
 	only   = flag.String("run", "", "comma-separated workloads, run in this order, or \"headline\" (default: all)")
 	list   = flag.Bool("list", false, "list the workloads and exit")
-	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka")
+	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka and NATS")
 	server = flag.String("ottla", "bin/ottla", "path of the ottla binary")
 	data   = flag.String("data", "", "empty data directory for the single ottla node, kept afterwards; at the root "+
 		"of its own file system, ottla can use syncfs (default: a temporary directory)")

@@ -220,11 +220,15 @@ func awaitCoordinator(ctx context.Context, address, topic string) error {
 		if topic == transactionsTopic {
 			req.CoordinatorType = 1
 		}
+		if topic == shareStateTopic {
+			req.Version, req.CoordinatorType, req.CoordinatorKeys = 6, 2, []string{"bench:AAAAAAAAAAAAAAAAAAAAAg:0"}
+		}
 		answer, err := c.ask(req)
 		if err != nil {
 			return err
 		}
-		if answer.(*kmsg.FindCoordinatorResponse).ErrorCode == 0 {
+		resp := answer.(*kmsg.FindCoordinatorResponse)
+		if resp.ErrorCode == 0 && (len(resp.Coordinators) == 0 || resp.Coordinators[0].ErrorCode == 0) {
 			return nil
 		}
 		time.Sleep(50 * time.Millisecond)

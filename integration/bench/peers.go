@@ -21,6 +21,7 @@ type broker struct {
 	tls     *tlsListener // nil: the load is plaintext
 	dir     string       // holds its data
 	program program      // empty for Apache Kafka
+	nats    bool         // it speaks NATS, not Kafka's protocol
 }
 
 // peers are the single nodes that are compared. Each starts when a workload first needs it.
@@ -65,6 +66,9 @@ func (p *peers) start(ctx context.Context, kind brokerKind) (broker, error) {
 			return broker{}, err
 		}
 	}
+	if kind.isNATS() {
+		return serveNATS(ctx, dir, kind == natsSynced)
+	}
 	if kind.isKafka() {
 		return serveKafka(ctx, dir, secured)
 	}
@@ -99,10 +103,13 @@ func serveKafka(ctx context.Context, dir string, secured *tlsListener) (broker, 
 	if err != nil {
 		return broker{}, err
 	}
-	o := kafka.Options{Nodes: 1}
+	// A member of a share group gets its first assignment with a later heartbeat.
+	o := kafka.Options{Nodes: 1, Properties: []string{
+		"group.share.min.heartbeat.interval.ms=1000", "group.share.heartbeat.interval.ms=1000",
+	}}
 	if secured != nil {
 		o.Listener = "SSL://" + secured.address
-		o.Properties = append(secured.properties,
+		o.Properties = append(append(o.Properties, secured.properties...),
 			"listener.security.protocol.map=PLAINTEXT:PLAINTEXT,CONTROLLER:PLAINTEXT,SSL:SSL")
 	}
 	k, err := libs.Start(ctx, dir, o)

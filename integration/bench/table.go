@@ -7,7 +7,8 @@ import (
 
 // workloads are all workloads, in the order in which they run by default.
 var workloads = slices.Concat(
-	recordWorkloads, costWorkloads, securityWorkloads, topicAndGroupWorkloads, ownClusterWorkloads, replicatedWorkloads,
+	recordWorkloads, costWorkloads, securityWorkloads, queueWorkloads, topicAndGroupWorkloads,
+	ownClusterWorkloads, replicatedWorkloads,
 )
 
 var (

@@ -20,7 +20,14 @@ const (
 	kafkaWithTLS
 	ottlaWithACLs
 	ottlaEarlier // the binary of -before
+	natsCached   // NATS with its default of an fsync every two minutes
+	natsSynced   // NATS with an fsync after every write
 )
+
+func (k brokerKind) isNATS() bool { return k == natsCached || k == natsSynced }
+
+// isPeer reports whether -alone leaves the broker out.
+func (k brokerKind) isPeer() bool { return k.isKafka() || k.isNATS() }
 
 func (k brokerKind) isKafka() bool { return k == apacheKafka || k == kafkaWithTLS }
 
@@ -85,7 +92,7 @@ func (w *workload) measured() []variant {
 	if !*alone {
 		return w.variants
 	}
-	return slices.DeleteFunc(slices.Clone(w.variants), func(v variant) bool { return v.broker.isKafka() })
+	return slices.DeleteFunc(slices.Clone(w.variants), func(v variant) bool { return v.broker.isPeer() })
 }
 
 // work is what a run did.
@@ -140,13 +147,16 @@ type measured struct {
 
 // measure runs w once on b, over a topic of its own that is gone afterwards.
 func measure(ctx context.Context, b broker, w workload, v variant) (_ measured, err error) {
+	topic := fmt.Sprintf("bench-%d", time.Now().UnixNano())
+	if b.nats {
+		return counted(ctx, b, w, topic)
+	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.address))
 	if err != nil {
 		return measured{}, err
 	}
 	defer client.Close()
 	admin := kadm.NewClient(client)
-	topic := fmt.Sprintf("bench-%d", time.Now().UnixNano())
 	if w.produces.conns > 0 {
 		w.produces.as = v.as
 		w.run = w.produces.run

@@ -1,0 +1,193 @@
+package main
+
+import (
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"golang.org/x/sync/errgroup"
+
+	"ottla/integration/process"
+	"ottla/protocol/queueheader"
+)
+
+// delayedBacklog compares the latency of live records in an empty queue and in one whose backlog is
+// due at random times one to two hours ahead. It starts a node of its own, so that the node's memory
+// shows the cost of the backlog.
+type delayedBacklog struct{ records int }
+
+func (d delayedBacklog) run(ctx context.Context, _ broker, name string) (_ work, err error) {
+	dir, err := os.MkdirTemp("", "ottla-bench")
+	if err != nil {
+		return work{}, err
+	}
+	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
+	address, err := process.FreeAddress()
+	if err != nil {
+		return work{}, err
+	}
+	b, err := serve(ctx, filepath.Join(dir, "data"), address, "127.0.0.1:0")
+	if err != nil {
+		return work{}, err
+	}
+	defer func() { err = errors.Join(err, b.Stop(ctx)) }()
+	empty, full := shareQueue{address, name + "-empty"}, shareQueue{address, name + "-full"}
+	for _, q := range []shareQueue{empty, full} {
+		if err := q.create(ctx, "ottla.share.delay.enable", "true"); err != nil {
+			return work{}, err
+		}
+	}
+	if err := full.fill(ctx, scaledCount(d.records), 256<<10, func(_ int, r *kgo.Record) {
+		delay := strconv.AppendInt(nil, 3_600_000+rand.Int64N(3_600_000), 10)
+		r.Headers = []kgo.RecordHeader{{Key: queueheader.Delay, Value: delay}}
+	}); err != nil {
+		return work{}, err
+	}
+	without, err := empty.live(ctx, b)
+	if err != nil {
+		return work{}, err
+	}
+	with, err := full.live(ctx, b)
+	if err != nil {
+		return work{}, err
+	}
+	return work{figures: []figure{
+		{"live p99 without the backlog, ms", without.p99}, {"live p99 with the backlog, ms", with.p99},
+		{"ratio of the p99s", with.p99 / without.p99}, {"extra memory, MB", with.rssMB - without.rssMB},
+		{"seconds until the first live record", with.firstS},
+	}}, nil
+}
+
+// liveTraffic is what live measures.
+type liveTraffic struct {
+	p99    float64 // from the producer to the consumer, in milliseconds
+	firstS float64 // from the consumer's start to its first record
+	rssMB  float64
+}
+
+// live sends one record through the queue, and then 1,000 a second.
+func (q shareQueue) live(ctx context.Context, b broker) (t liveTraffic, err error) {
+	const records = 4000
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	producer, err := q.producer(kgo.ProducerLinger(0))
+	if err != nil {
+		return t, err
+	}
+	defer producer.Close()
+	consumer, err := kgo.NewClient(kgo.SeedBrokers(q.address), kgo.ShareGroup(q.name), kgo.ConsumeTopics(q.name),
+		kgo.FetchMaxWait(queueFetchWait))
+	if err != nil {
+		return t, err
+	}
+	defer consumer.Close()
+	began := time.Now()
+	var latencies []time.Duration
+	pass := func(n int) error {
+		g, ctx := errgroup.WithContext(ctx)
+		g.Go(func() error { return sendLive(ctx, producer, began, n) })
+		g.Go(func() (err error) {
+			latencies, err = receiveLive(ctx, consumer, began, n)
+			return err
+		})
+		return g.Wait()
+	}
+	if err := pass(1); err != nil {
+		return t, err
+	}
+	t.firstS = time.Since(began).Seconds()
+	if err := pass(records); err != nil {
+		return t, err
+	}
+	u, err := usageOf(b)
+	t.p99, t.rssMB = milliseconds(percentile(latencies, 990)), u.rssMB
+	return t, err
+}
+
+// sendLive produces n records, one a millisecond. Each holds the time since began.
+func sendLive(ctx context.Context, producer *kgo.Client, began time.Time, n int) error {
+	outcome, first := kgo.AbortingFirstErrPromise(producer), time.Now()
+	for i := range n {
+		time.Sleep(time.Until(first.Add(time.Duration(i) * time.Millisecond)))
+		payload := make([]byte, queueRecordBytes)
+		binary.BigEndian.PutUint64(payload, uint64(time.Since(began)))
+		producer.Produce(ctx, &kgo.Record{Value: payload}, outcome.Promise())
+	}
+	return outcome.Err()
+}
+
+func receiveLive(ctx context.Context, consumer *kgo.Client, began time.Time, n int) (latencies []time.Duration, _ error) {
+	for len(latencies) < n {
+		fetches := consumer.PollFetches(ctx)
+		if err := fetches.Err(); err != nil {
+			return nil, fmt.Errorf("fetch live records: %w", err)
+		}
+		for r := range fetches.RecordsAll() {
+			if len(r.Headers) > 0 {
+				return nil, fmt.Errorf("the delayed record at offset %d came early", r.Offset)
+			}
+			latencies = append(latencies, time.Since(began)-time.Duration(binary.BigEndian.Uint64(r.Value)))
+			r.Ack(kgo.AckAccept)
+		}
+	}
+	return latencies, nil
+}
+
+// oneKey consumes a backlog whose records all have one key, so each waits for the durable
+// acknowledgement of the one before.
+type oneKey struct{ records int }
+
+func (o oneKey) run(ctx context.Context, b broker, topic string) (work, error) {
+	q, n := shareQueue{b.address, topic}, scaledCount(o.records)
+	err := errors.Join(q.configure(ctx, "ottla.share.order", "key"),
+		q.fill(ctx, n, 56<<10, func(_ int, r *kgo.Record) { r.Key = []byte("only") }))
+	if err != nil {
+		return work{}, err
+	}
+	return newRace(1, n).run(ctx, b, q.consumer(acceptAll))
+}
+
+// stuckKey compares the rate of many keys alone, and with a record of a blocked key after each of theirs.
+type stuckKey struct{ keys, records int }
+
+func (s stuckKey) run(ctx context.Context, b broker, name string) (work, error) {
+	const stuck = "stuck"
+	verdict := func(r *kgo.Record) kgo.AckStatus {
+		if string(r.Key) == stuck {
+			return kgo.AckReject
+		}
+		return kgo.AckAccept
+	}
+	var rates [2]float64
+	for i := range rates {
+		q, n, stride := shareQueue{b.address, fmt.Sprint(name, "-", i)}, scaledCount(s.records), i+1
+		if err := q.create(ctx, "ottla.share.order", "key", "ottla.share.order.on.failure", "block"); err != nil {
+			return work{}, err
+		}
+		if err := q.fill(ctx, n*stride, 56<<10, func(at int, r *kgo.Record) {
+			if r.Key = []byte(stuck); at%stride == 0 {
+				r.Key = strconv.AppendInt(nil, int64(at/stride%s.keys), 10)
+			}
+		}); err != nil {
+			return work{}, err
+		}
+		// A consumer that waits for the start must not hold prefetched records, which would block their keys.
+		did, err := newRace(4, n).run(ctx, b,
+			q.consumer(verdict, kgo.MaxConcurrentFetches(0), kgo.FetchMaxWait(queueFetchWait)))
+		if err != nil {
+			return work{}, err
+		}
+		rates[i] = did.figures[0].Value
+	}
+	return work{figures: []figure{
+		{"records/s alone", rates[0]}, {"records/s beside the stuck key", rates[1]},
+		{"share of the rate, %", 100 * rates[1] / rates[0]},
+	}}, nil
+}
