@@ -128,7 +128,9 @@ func (c *Contents) add(name string, v reflect.Value) {
 	case (name == "AuthorizedOperations" || name == "ClusterAuthorizedOperations") && v.Int() >= 0:
 		c.Operations = append(c.Operations, int32(v.Int()))
 	case name == "UnknownTags":
-		c.Tags += v.Addr().Interface().(*kmsg.Tags).Len()
+		v.Addr().Interface().(*kmsg.Tags).Each(func(_ uint32, value []byte) {
+			c.Tags, c.Strings = c.Tags+1, append(c.Strings, string(value))
+		})
 	case kind == reflect.String:
 		c.Strings = append(c.Strings, v.String())
 	case kind == reflect.Pointer && !v.IsNil():

@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/ed25519"
 	"encoding/base64"
+	"errors"
 	"fmt"
 	"io"
 	"log/slog"
@@ -75,7 +76,7 @@ func parseMetrics(scrape string) map[string]*metric {
 	return metrics
 }
 
-// scrapeUsedNode returns /metrics of a node that has a topic, and a group that lags behind it.
+// scrapeUsedNode returns /metrics of a node that has a topic, a group that lags behind it, and a queue.
 func scrapeUsedNode(t *testing.T) string {
 	node, err := ottla.Start(t.Context(), ottla.Config{
 		Data: t.TempDir(), HTTP: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler), Properties: securedProperties(t),
@@ -90,6 +91,20 @@ func scrapeUsedNode(t *testing.T) string {
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 0, 0, -1)
 	must(t, kadm.NewClient(client).CommitAllOffsets(t.Context(), "billing", offsets))
+
+	queue, err := kgo.NewClient(kgo.SeedBrokers(node.ListenerAddr("PLAINTEXT").String()),
+		kgo.ShareGroup("shipping"), kgo.ConsumeTopics("orders"))
+	must(t, err)
+	defer queue.Close()
+	for delivered := 0; delivered == 0; { // a share group starts at the end of the log, once it has joined
+		must(t, client.ProduceSync(t.Context(), &kgo.Record{Topic: "orders"}).FirstErr())
+		poll, cancel := context.WithTimeout(t.Context(), 50*time.Millisecond)
+		fetches := queue.PollFetches(poll)
+		cancel()
+		if delivered = fetches.NumRecords(); !errors.Is(fetches.Err(), context.DeadlineExceeded) {
+			must(t, fetches.Err())
+		}
+	}
 
 	response, err := http.Get("http://" + node.HTTPAddr().String() + "/metrics")
 	must(t, err)
@@ -111,7 +126,10 @@ func securedProperties(t *testing.T) map[string]string {
 	must(t, os.WriteFile(keys, fmt.Appendf(nil, `{"keys": [{"kty": "OKP", "crv": "Ed25519", "kid": "1", "x": %q}]}`,
 		base64.RawURLEncoding.EncodeToString(signer)), 0o600))
 	return map[string]string{
-		"offsets.topic.num.partitions":       "1",
+		"offsets.topic.num.partitions": "1",
+
+		"share.coordinator.state.topic.num.partitions": "1",
+
 		"listeners":                          "PLAINTEXT://127.0.0.1:0,SASL_SSL://127.0.0.1:0",
 		"ssl.keystore.type":                  "PEM",
 		"ssl.keystore.certificate.chain":     string(pair.Certificate),
