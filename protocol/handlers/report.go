@@ -35,6 +35,7 @@ func (r *request) tellReport(req *kmsg.DescribeClusterRequest, resp *kmsg.Descri
 		return false
 	}
 	if !r.mayCluster(protocol.OpDescribe) {
+		r.auditDenial(r.call, protocol.OpDescribe, protocol.Cluster) // for other requests of this row it is optional
 		resp.ErrorCode = r.code(kerr.ClusterAuthorizationFailed)
 		return true
 	}
