@@ -10,14 +10,14 @@ import (
 // maxHTTPConnections bounds the descriptors and memory that HTTP clients can take.
 const maxHTTPConnections = 256
 
-// httpConnections bounds an http.Server's connections. A new one displaces the connection that has
-// been without a request for longest, so that idle clients cannot shut out health probes.
+// httpConnections bounds an http.Server's connections. A new one displaces the connection on which no
+// request has begun or ended for longest, so that idle or slow clients cannot shut out health probes.
 type httpConnections struct {
 	max int
 
-	mu   sync.Mutex
-	open map[net.Conn]*list.Element // the element is nil while a request is being served
-	idle list.List                  // of net.Conn, oldest first
+	mu    sync.Mutex
+	open  map[net.Conn]*list.Element
+	order list.List // of net.Conn, the least recently used first
 }
 
 // track is an http.Server's ConnState.
@@ -34,20 +34,18 @@ func (l *httpConnections) track(c net.Conn, state http.ConnState) {
 func (l *httpConnections) update(c net.Conn, state http.ConnState) (victim net.Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	element, known := l.open[c]
-	if element != nil {
-		l.idle.Remove(element)
-	}
-	switch {
-	case state == http.StateNew, state == http.StateIdle && known:
-		l.open[c] = l.idle.PushBack(c)
-	case state == http.StateActive && known:
-		l.open[c] = nil
+	switch element := l.open[c]; {
+	case state == http.StateNew:
+		l.open[c] = l.order.PushBack(c)
+	case element == nil: // displaced already
+	case state == http.StateActive || state == http.StateIdle:
+		l.order.MoveToBack(element)
 	default:
+		l.order.Remove(element)
 		delete(l.open, c)
 	}
-	if len(l.open) > l.max { // so c is new, and idle is not empty
-		victim = l.idle.Remove(l.idle.Front()).(net.Conn)
+	if len(l.open) > l.max {
+		victim = l.order.Remove(l.order.Front()).(net.Conn)
 		delete(l.open, victim)
 	}
 	return victim
