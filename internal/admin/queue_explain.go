@@ -178,12 +178,12 @@ func (q *Queue) recordFinding(subject string, p *QueuePartition) QueueFinding {
 		f.Advice = fmt.Sprintf("If it stays there, look at %s. Unless renewed, the lock expires at %s.", holder, until)
 	case sharestatus.Blocked:
 		if e.BlockedBy != nil {
-			f.Advice = fmt.Sprintf(`"ottla queue explain %s --topic %s --partition %d --offset %d" shows what holds the key.`,
-				q.Name, p.Topic, p.Partition, *e.BlockedBy)
+			f.Advice = fmt.Sprintf(`To see what holds the key, run "ottla queue explain %s --topic %s `+
+				`--partition %d --offset %d".`, q.Name, p.Topic, p.Partition, *e.BlockedBy)
 		}
 	case sharestatus.Failed:
-		f.Advice = fmt.Sprintf(`"ottla queue unblock %s --topic %s --partition %d --offset %d" with --retry or --skip `+
-			"lets its key go on.", q.Name, p.Topic, p.Partition, e.Offset)
+		f.Advice = fmt.Sprintf(`To let its key go on, run "ottla queue unblock %s --topic %s --partition %d `+
+			`--offset %d" with --retry or --skip.`, q.Name, p.Topic, p.Partition, e.Offset)
 	case sharestatus.DeadLettering:
 		f.Advice = p.Status.DeadLetterError
 	}
@@ -196,7 +196,7 @@ func (q *Queue) startConsumer(topic string) string {
 
 func unanswered(p *QueuePartition) QueueFinding {
 	return QueueFinding{fmt.Sprintf("The state of %s is not known: %s.", p.name(), strings.TrimSuffix(p.Error, ".")),
-		`"ottla cluster health" shows whether the partition and __share_group_state are online.`}
+		`Run "ottla cluster health" to see whether the partition and __share_group_state are online.`}
 }
 
 func (q *Queue) notStarted(partitions []string) QueueFinding {
@@ -225,15 +225,15 @@ func (q *Queue) findings() []QueueFinding {
 		add(backlog, "The consumers have a backlog of %s.",
 			"If it does not shrink, check that they poll and acknowledge, or add more of them.")
 	}
-	add(total.Failed, "Keys are blocked by %s that failed.", fmt.Sprintf(`"ottla queue unblock" resolves one, and `+
-		`"ottla queue create %s --on-failure continue" gives all of them up.`, q.Name))
+	add(total.Failed, "Keys are blocked by %s that failed.", fmt.Sprintf(`Resolve one with "ottla queue unblock", or `+
+		`give all of them up with "ottla queue create %s --on-failure continue".`, q.Name))
 	add(total.Blocked-total.Failed, "Key order holds back %s.",
 		"A key's records are delivered one at a time; --key explains one key.")
 	add(total.Delayed, "A delay or a retry backoff holds back %s.", "")
 	add(total.InFlight, "Consumers hold %s without having acknowledged yet.", "")
 	if q.DeadLetters != nil {
 		add(*q.DeadLetters, "The dead-letter topic holds %s.", fmt.Sprintf(
-			`"ottla consume %s --exit-at-end --output json" shows why, and "ottla queue redrive %s" sends them back.`,
+			`See why with "ottla consume %s -e -o json", and send them back with "ottla queue redrive %s".`,
 			q.DeadLetterTopic, q.Name))
 	}
 	add(total.MalformedHeaders, "A malformed ottla.* header was ignored in %s.",
@@ -249,7 +249,7 @@ func (q *Queue) findings() []QueueFinding {
 	}
 	if q.Configs["share.isolation.level"] == "read_committed" {
 		findings = append(findings, QueueFinding{"Records behind an open transaction are neither delivered nor counted.",
-			`"ottla txn list" shows the open transactions.`})
+			`Run "ottla txn list" to see the open transactions.`})
 	}
 	return findings
 }
