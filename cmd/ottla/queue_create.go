@@ -59,7 +59,7 @@ queue starts at the topic's earliest offset, and its dead letters hold whole rec
 Run the command again to change a queue: it keeps its position and the settings that are not named.`,
 		Example: `  ottla queue create jobs
   ottla queue create mail --delay --ttl --priority --backoff 1s --max-backoff 1m
-  ottla queue create eu-billing --topic orders --order key --filter "region = 'eu'"`,
+  ottla queue create eu-billing --topic orders --order key --filter "region='eu'"`,
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			spec.Name = args[0]
