@@ -81,10 +81,15 @@ func TestBackupAndRestore(t *testing.T) {
 // snippet saves the getting-started page's code in a language as a file in the shell's directory.
 func snippet(t *testing.T, s *shell, language, name string) string {
 	t.Helper()
-	_, blocks := parse(read(t, gettingStarted))
+	return snippetOf(t, s, gettingStarted, language, name)
+}
+
+func snippetOf(t *testing.T, s *shell, page, language, name string) string {
+	t.Helper()
+	_, blocks := parse(read(t, page))
 	i := slices.IndexFunc(blocks, func(b block) bool { return b.language == language })
 	if i < 0 {
-		t.Fatalf("%s has no %s code", gettingStarted, language)
+		t.Fatalf("%s has no %s code", page, language)
 	}
 	path := filepath.Join(s.dir, name)
 	must(t, os.WriteFile(path, []byte(s.ports.Replace(blocks[i].text)), 0o644))

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"strings"
 	"testing"
-
-	"ottla/protocol/config"
 )
 
 // spans returns the inline code of a page, and each line of its shell blocks.
@@ -47,7 +45,7 @@ func TestPagesNameSettingsMetricsAndTargetsThatExist(t *testing.T) {
 			}
 		}
 		for _, span := range spans(text) {
-			if m := ownSetting.FindStringSubmatch(span); m != nil && config.Lookup(config.Broker, m[1]) == nil {
+			if m := ownSetting.FindStringSubmatch(span); m != nil && !isOwnName(m[1]) {
 				t.Errorf("%s names the unknown setting %s", page, m[1])
 			}
 			if m := makeTarget.FindStringSubmatch(span); m != nil && !strings.Contains(makefile, "\n"+m[1]+":") {
