@@ -47,7 +47,8 @@ func (g *shareRig) configure(configs ...string) {
 	}
 	for _, c := range configs {
 		name, value, _ := strings.Cut(c, "=")
-		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
+		resource.Configs = append(resource.Configs,
+			kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: &value})
 	}
 	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
 	if r := g.n.ask(g.t, req, 1).(*kmsg.IncrementalAlterConfigsResponse).Resources[0]; r.ErrorCode != 0 {
@@ -64,12 +65,8 @@ func (g *shareRig) resetTo(offsets ...int64) {
 			kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: int32(i), StartOffset: o})
 	}
 	req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: "g", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{topic}}
-	cl := g.n.client(g.t)
-	resp, err := req.RequestWith(g.t.Context(), cl)
-	for err == nil && kerr.IsRetriable(kerr.ErrorForCode(resp.ErrorCode)) { // the coordinator is loading
-		time.Sleep(100 * time.Millisecond)
-		resp, err = req.RequestWith(g.t.Context(), cl)
-	}
+	// franz-go does not repeat this request, so the broker must wait for a coordinator that is loading.
+	resp, err := req.RequestWith(g.t.Context(), g.n.client(g.t))
 	if err != nil || resp.ErrorCode != 0 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
 		g.t.Fatalf("reset the offsets: %+v, %v", resp, err)
 	}
@@ -113,9 +110,9 @@ func waitingFor(d time.Duration) shareFetchOption {
 func acknowledging(first, last int64, how kgo.AckStatus) shareFetchOption {
 	return func(r *kmsg.ShareFetchRequest) {
 		p := &r.Topics[0].Partitions[0]
-		p.AcknowledgementBatches = append(p.AcknowledgementBatches, kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
-			FirstOffset: first, LastOffset: last, AcknowledgeTypes: []int8{int8(how)},
-		})
+		p.AcknowledgementBatches = []kmsg.ShareFetchRequestTopicPartitionAcknowledgementBatch{
+			{FirstOffset: first, LastOffset: last, AcknowledgeTypes: []int8{int8(how)}},
+		}
 	}
 }
 

@@ -32,7 +32,9 @@ func alterShareGroupOffsets(r *request, req *kmsg.AlterShareGroupOffsetsRequest)
 			return out
 		})
 	req.Topics = allowed
-	return coordinate(r, req, fail, func(resp *kmsg.AlterShareGroupOffsetsResponse) kmsg.Response {
+	type response = kmsg.AlterShareGroupOffsetsResponse
+	code := func(resp *response) int16 { return resp.ErrorCode }
+	return coordinatePatiently(r, req.GroupID, req, code, fail, func(resp *response) kmsg.Response {
 		if r.call.Reply.SetError(resp.ErrorCode); resp.ErrorCode == 0 {
 			resp.Topics = append(denied, resp.Topics...)
 		}
