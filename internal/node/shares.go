@@ -28,11 +28,12 @@ func (n *Node) openShares() {
 			return p, nil
 		},
 		Cluster: cluster.snapshot, States: n.shareState.client, DeadLetters: n.shareState.deadLetters,
-		MaxSessions: int(configs.values().Int("group.share.max.share.sessions")), MaxSessionPartitions: sessionPartitions,
-		MaxPartitions: max(sessionPartitions/sessionPartitionsPerSharePartition, minSharePartitions),
-		MaxEntries:    min(sessionPartitions, queue.DefaultBudget),
-		MaxSeries:     func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
-		Logger:        n.Logger,
+		MaxSessions:          int(configs.values().Int("group.share.max.share.sessions")),
+		MaxSessionPartitions: sessionPartitions,
+		MaxPartitions:        max(sessionPartitions/sessionPartitionsPerSharePartition, minSharePartitions),
+		MaxEntries:           min(sessionPartitions, queue.DefaultBudget),
+		MaxSeries:            func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
+		Logger:               n.Logger,
 	})
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
 		cluster.apply(img, d)

@@ -84,7 +84,8 @@ func (r *request) shareFetchLimits(req *kmsg.ShareFetchRequest) *sharefetch.Fetc
 	maxBytes := max(0, min(int(req.MaxBytes), r.limitsOf(img).fetchMaxBytes))
 	maxBytes = r.mostBytes(r.call, img, maxBytes)
 	if quotas := img.Quotas(); quotas.Any(quota.ConsumerBytes) && !isNode(r.call) {
-		if _, denied := r.Quotas.Ask(quotas, quota.ConsumerBytes, r.principal().Name, r.call.ClientID, 0, time.Now()); denied {
+		_, denied := r.Quotas.Ask(quotas, quota.ConsumerBytes, r.principal().Name, r.call.ClientID, 0, time.Now())
+		if denied {
 			maxBytes = 0
 		}
 	}
@@ -116,8 +117,9 @@ func (r *request) writeShareFetch(resp sharefetch.Response) {
 		for i := range results {
 			p := &results[i]
 			b = w.Partition(b, &wire.ShareFetchResult{
-				Partition: p.Partition.Partition, Fetch: r.shareError(p.Err), Acknowledge: r.shareError(p.AcknowledgeErr),
-				Leader: r.shareLeader(p.Partition, p.Err, &endpoints), RecordsSize: p.Size(),
+				Partition: p.Partition.Partition, RecordsSize: p.Size(),
+				Fetch: r.shareError(p.Err), Acknowledge: r.shareError(p.AcknowledgeErr),
+				Leader: r.shareLeader(p.Partition, p.Err, &endpoints),
 			})
 			for _, chunk := range p.Records {
 				if b = append(b, chunk.Bytes...); chunk.Source != nil {

@@ -47,14 +47,16 @@ func shareAcknowledge(r *request, req *kmsg.ShareAcknowledgeRequest) kmsg.Respon
 func (r *request) shareAcknowledgeResponse(from sharefetch.Response) *kmsg.ShareAcknowledgeResponse {
 	e := r.shareError(from.Err)
 	resp := &kmsg.ShareAcknowledgeResponse{
-		ErrorCode: e.Code, ErrorMessage: e.Message, AcquisitionLockTimeoutMillis: int32(from.LockDuration.Milliseconds()),
+		ErrorCode: e.Code, ErrorMessage: e.Message,
+		AcquisitionLockTimeoutMillis: int32(from.LockDuration.Milliseconds()),
 	}
 	var endpoints []wire.NodeEndpoint
 	_, topics := shareTopics(from.Partitions)
 	for results := range topics {
 		topic := kmsg.ShareAcknowledgeResponseTopic{TopicID: results[0].Partition.ID}
 		for _, result := range results {
-			e, leader := r.shareError(result.AcknowledgeErr), r.shareLeader(result.Partition, result.AcknowledgeErr, &endpoints)
+			e := r.shareError(result.AcknowledgeErr)
+			leader := r.shareLeader(result.Partition, result.AcknowledgeErr, &endpoints)
 			p := kmsg.ShareAcknowledgeResponseTopicPartition{
 				Partition: result.Partition.Partition, ErrorCode: e.Code, ErrorMessage: e.Message,
 			}

@@ -49,7 +49,7 @@ func (r *request) newShareRequest(group, member *string, epoch int32) (*sharefet
 	}
 	return &sharefetch.Request{
 		Group: *group, Member: *member, Epoch: epoch, Principal: r.principal(),
-		Disconnected: r.call.Conn.Disconnected(), Check: r.partitionChecker(protocol.OpRead),
+		Disconnected: r.call.Conn.Disconnected(), Check: r.partitionChecker(protocol.OpRead), Hold: r.call.Hold,
 	}, nil
 }
 

@@ -33,6 +33,9 @@ type Request struct {
 	// Check returns an error unless the partition exists and the client may read it. It is called
 	// only until Submit returns.
 	Check func(protocol.TopicIDPartition) error
+	// Hold reserves memory until the response has been sent, and returns false if there is none to
+	// spare. It too is called only until Submit returns.
+	Hold func(bytes int) bool
 
 	Acknowledgements []Acknowledgements
 	// Fetch is nil for a ShareAcknowledge.

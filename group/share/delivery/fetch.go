@@ -30,17 +30,36 @@ type target struct {
 	result    sharefetch.Result
 }
 
+// handOver ends the request's responsibility for the thinned copies in the result.
+func (t *target) handOver() {
+	if len(t.result.Records) > 0 {
+		t.partition.m.copiedBytes.Add(-copiedBytes(t.result.Records))
+	}
+}
+
 // discard drops the records that were found.
 func (t *target) discard() {
 	releaseChunks(t.result.Records)
 	t.result.Records, t.result.Acquired = nil, nil
 }
 
+const (
+	// targetBytes is about what one partition of a fetch takes in memory.
+	targetBytes = 256
+	// freeTargets is how many partitions a fetch may have without reserving memory.
+	freeTargets = 16
+)
+
 // prepare lists the session's partitions. Each fetch starts with another one, so that none starves.
+// If the broker is short of memory, the fetch has only the first few of them.
 func (r *request) prepare(req *sharefetch.Request) {
 	r.limits = *req.Fetch
 	r.limits.Added, r.limits.Forgotten = nil, nil
-	r.targets = make([]target, len(r.partitions))
+	count := len(r.partitions)
+	if count > freeTargets && !req.Hold(count*targetBytes) {
+		count = freeTargets
+	}
+	r.targets = make([]target, count)
 	for i := range r.targets {
 		t := &r.targets[i]
 		t.sessionPartition = r.partitions[(i+r.rotation)%len(r.partitions)]

@@ -74,6 +74,8 @@ type Manager struct {
 	timers   *purgatory.Purgatory // one timer for the deadlines of all partitions and requests
 	batches  batchCache
 	totals   totals
+	// copiedBytes is the size of the thinned copies that wait for their response to be built.
+	copiedBytes atomic.Int64
 	// ticks orders two kinds of event: a partition joins a session, and a call to the coordinator starts.
 	ticks atomic.Uint64
 	// scanners and inquiries are semaphores for the scans and the calls of Status that run at once.

@@ -114,7 +114,8 @@ func (m *Manager) backlogs() []backlog {
 			p.settle(now)
 			b := sums[key]
 			b.group, b.topic = key[0], key[1]
-			b.Lag, b.Ready, b.Delayed, b.Blocked = b.Lag+c.Lag, b.Ready+c.Ready, b.Delayed+c.Delayed, b.Blocked+c.Blocked
+			b.Lag, b.Ready = b.Lag+c.Lag, b.Ready+c.Ready
+			b.Delayed, b.Blocked = b.Delayed+c.Delayed, b.Blocked+c.Blocked
 			b.InFlight, b.DeadLettering = b.InFlight+c.InFlight, b.DeadLettering+c.DeadLettering
 			sums[key] = b
 		}

@@ -161,6 +161,7 @@ func (g *gatherer) add(r *reader) error {
 		return nil
 	case thinned != nil:
 		g.chunks = append(g.chunks, sharefetch.Chunk{Bytes: thinned, Size: size})
+		g.partition.m.copiedBytes.Add(int64(size))
 	default:
 		g.chunks = r.appendFile(g.chunks, r.Position, size)
 	}

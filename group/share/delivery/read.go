@@ -51,11 +51,12 @@ func (r *reader) next() (bool, error) {
 		return false, readError(err)
 	}
 	h := &r.Header
-	for ; len(r.found.Aborted) > 0 && r.found.Aborted[0].FirstOffset <= h.LastOffset(); r.found.Aborted = r.found.Aborted[1:] {
+	for len(r.found.Aborted) > 0 && r.found.Aborted[0].FirstOffset <= h.LastOffset() {
 		if r.aborting == nil {
 			r.aborting = map[protocol.ProducerID]struct{}{}
 		}
 		r.aborting[r.found.Aborted[0].ProducerID] = struct{}{}
+		r.found.Aborted = r.found.Aborted[1:]
 	}
 	_, aborting := r.aborting[h.ProducerID]
 	r.aborted = aborting && h.Attributes.Transactional() && !h.Attributes.Control()
@@ -77,7 +78,8 @@ func readError(err error) error {
 func (r *reader) appendFile(chunks []sharefetch.Chunk, position int64, size int) []sharefetch.Chunk {
 	source := r.found.Range.Source
 	if n := len(chunks); n > 0 {
-		if last := &chunks[n-1]; last.Source == sharefetch.Source(source) && last.Position+int64(last.Size) == position {
+		last := &chunks[n-1]
+		if last.Source == sharefetch.Source(source) && last.Position+int64(last.Size) == position {
 			last.Size += size
 			return chunks
 		}

@@ -145,6 +145,7 @@ func (r *request) Response() sharefetch.Response {
 	resp := sharefetch.Response{LockDuration: r.sessionConfig().lockDuration()}
 	for i := range r.targets {
 		t := &r.targets[i]
+		t.handOver()
 		if len(t.result.Acquired) > 0 && (t.partition.dropped() || r.closed.Load() && !r.replaced.Load()) {
 			t.discard() // the locks are gone, so other members may get these records
 		}
@@ -155,8 +156,8 @@ func (r *request) Response() sharefetch.Response {
 			t.partition.log.CountFetched(int64(t.result.Size()), int64(countOffsets(t.result.Acquired)))
 		}
 	}
-	r.targets = nil // the session still refers to r
 	resp.Partitions = mergeAcknowledgements(resp.Partitions, r.acks)
+	r.targets, r.acks, r.partitions = nil, nil, nil // the session still refers to r
 	return resp
 }
 
@@ -204,6 +205,7 @@ func (r *request) Abandon() {
 	for i := range r.targets {
 		if t := &r.targets[i]; len(t.result.Acquired) > 0 {
 			t.partition.unacquire(r.member, t.result.Acquired)
+			t.handOver()
 			t.discard()
 		}
 	}

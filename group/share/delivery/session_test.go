@@ -41,7 +41,8 @@ func TestAnotherPrincipalCannotUseReplaceOrCloseASession(t *testing.T) {
 	c := newSessions(10)
 	mustEnter(t, c, fetchRequest("alice", 0, nil, nil))
 	for _, epoch := range []int32{1, sharefetch.OpenEpoch, sharefetch.CloseEpoch} {
-		if _, err := c.enter(fetchRequest("mallory", epoch, nil, nil), nil, 1); !errors.Is(err, kerr.ShareSessionNotFound) {
+		_, err := c.enter(fetchRequest("mallory", epoch, nil, nil), nil, 1)
+		if !errors.Is(err, kerr.ShareSessionNotFound) {
 			t.Errorf("epoch %d: %v", epoch, err)
 		}
 	}
@@ -51,7 +52,8 @@ func TestAnotherPrincipalCannotUseReplaceOrCloseASession(t *testing.T) {
 func TestSessionsHoldALimitedNumberOfPartitions(t *testing.T) {
 	c := newSessions(3)
 	mustEnter(t, c, fetchRequest("u", 0, []int32{0, 1, 1}, nil))
-	if _, err := c.enter(fetchRequest("u", 1, []int32{2, 3}, nil), nil, 1); !errors.Is(err, kerr.ShareSessionLimitReached) {
+	_, err := c.enter(fetchRequest("u", 1, []int32{2, 3}, nil), nil, 1)
+	if !errors.Is(err, kerr.ShareSessionLimitReached) {
 		t.Fatal(err)
 	}
 	e := mustEnter(t, c, fetchRequest("u", 1, []int32{2}, []int32{0})) // the refusal changed nothing

@@ -43,9 +43,12 @@ func (m *Manager) Status(
 		defer func() { <-m.inquiries }()
 		ctx, cancel := context.WithTimeout(m.ctx, statusTimeout)
 		defer cancel()
-		i := inquiry{m: m, group: group, query: q, began: time.Now(), tick: m.ticks.Add(1), woken: make(chan struct{}, 1)}
+		i := inquiry{
+			m: m, group: group, query: q, began: time.Now(), tick: m.ticks.Add(1), woken: make(chan struct{}, 1),
+		}
 		for _, result := range i.started(ctx, results) {
-			result.Status, result.Err = i.answer(ctx, protocol.TopicIDPartition{ID: result.Topic, Partition: result.Index})
+			id := protocol.TopicIDPartition{ID: result.Topic, Partition: result.Index}
+			result.Status, result.Err = i.answer(ctx, id)
 		}
 		done(results)
 	})
@@ -258,5 +261,5 @@ var wordings = map[queue.Reason][2]string{
 		"has failed, and blocks its key until 'ottla queue unblock' retries or skips it"},
 	queue.ReasonDeadLettering: {sharestatus.DeadLettering, "is being written to the dead-letter topic"},
 	queue.ReasonExpired:       {sharestatus.DeadLettering, "is past its TTL, and about to be dropped or dead-lettered"},
-	queue.ReasonNotLoaded:     {sharestatus.Unscanned, "is in a part of the log that the leader does not hold in memory"},
+	queue.ReasonNotLoaded:     {sharestatus.Unscanned, "is in a part of the log that is not in memory"},
 }

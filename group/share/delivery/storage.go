@@ -55,7 +55,7 @@ func (p *partition) change(apply func(now int64) (write uint64, err error), done
 		if p.err != nil && p.err != errUnloaded {
 			done(p.err)
 		} else {
-			done(protocol.Errorf(kerr.InvalidRecordState, "The records are no longer acquired: their state was reloaded."))
+			done(protocol.Errorf(kerr.InvalidRecordState, "The locks were lost when the partition was reloaded."))
 		}
 		return
 	}

@@ -8,6 +8,7 @@ import (
 	"ottla/group/share/scan"
 	"ottla/log/batch"
 	"ottla/protocol"
+	"ottla/protocol/sharefetch"
 )
 
 const (
@@ -17,6 +18,8 @@ const (
 	minCachedBatch, maxCachedBatch = 16 << 10, 4 << 20
 	// The bounds of the cache.
 	batchCacheBytes, batchCacheSlots = 16 << 20, 64
+	// maxCopiedBytes bounds Manager.copiedBytes. Beyond it, whole batches are sent from their file.
+	maxCopiedBytes = 64 << 20
 )
 
 // thin returns a copy of the reader's batch with only the records in ranges, or nil if the whole batch
@@ -27,7 +30,8 @@ func (p *partition) thin(r *reader, ranges []queue.Acquired) ([]byte, error) {
 	for i := 0; i < len(ranges) && ranges[i].First <= h.LastOffset(); i++ {
 		covered += min(ranges[i].Last, h.LastOffset()) - max(ranges[i].First, h.BaseOffset) + 1
 	}
-	if h.Size() < minThinnedBatch || 2*int64(covered) > int64(h.LastOffsetDelta) {
+	if h.Size() < minThinnedBatch || 2*int64(covered) > int64(h.LastOffsetDelta) ||
+		p.m.copiedBytes.Load() > maxCopiedBytes {
 		return nil, nil
 	}
 	key := batchKey{p, h.BaseOffset, h.CRC}
@@ -50,6 +54,13 @@ func (p *partition) thin(r *reader, ranges []queue.Acquired) ([]byte, error) {
 		return nil, nil // the client gets the original, and reports what is wrong with it
 	}
 	return thinned, nil
+}
+
+func copiedBytes(chunks []sharefetch.Chunk) (n int64) {
+	for _, c := range chunks {
+		n += int64(len(c.Bytes))
+	}
+	return n
 }
 
 // batchKey identifies a batch. Compaction changes its CRC.
