@@ -44,7 +44,7 @@ func Decommission(ctx context.Context, cl *kgo.Client, id int32, progress func(D
 	}
 	for replicas, _ := l.countOn(id); replicas > 0; replicas, _ = l.countOn(id) {
 		progress(DecommissionProgress{Step: MovingReplicas, Replicas: replicas})
-		if l, err = nextLayout(ctx, cl); err != nil {
+		if l, err = nextDecommissionLayout(ctx, cl, id); err != nil {
 			return err
 		}
 	}
@@ -73,6 +73,18 @@ func beginDecommission(ctx context.Context, cl *kgo.Client, id int32) (*layout, 
 		return nil, err
 	}
 	return l, editNodeList(ctx, cl, decommissionedConfig, kadm.AppendConfig, id)
+}
+
+// nextDecommissionLayout is nextLayout, but fails if another client has ended the decommission. The
+// mark must be missing for several polls, because a broker may answer from older metadata.
+func nextDecommissionLayout(ctx context.Context, cl *kgo.Client, id int32) (*layout, error) {
+	for range 20 {
+		l, err := nextLayout(ctx, cl)
+		if err != nil || l.broker(id) == nil || l.broker(id).decommissioning {
+			return l, err
+		}
+	}
+	return nil, fmt.Errorf("the decommission of node %d was cancelled: the node is back in service", id)
 }
 
 // checkReassignmentLevel fails while the metadata format has no reassignment records.
@@ -151,7 +163,7 @@ func retireBroker(ctx context.Context, cl *kgo.Client, id int32, progress func(D
 		progress(DecommissionProgress{Step: AwaitingShutdown})
 	}
 	for err == nil && l.isLive(id) {
-		l, err = nextLayout(ctx, cl)
+		l, err = nextDecommissionLayout(ctx, cl, id)
 	}
 	if err != nil {
 		return err

@@ -19,17 +19,11 @@ type Drained struct {
 // Drain marks a broker as drained and waits until the controller has moved every leadership that
 // can move. After each check it calls progress with the number of partitions that the broker leads.
 func Drain(ctx context.Context, cl *kgo.Client, id int32, progress func(leaderships int)) (Drained, error) {
+	if err := StartDrain(ctx, cl, id); err != nil {
+		return Drained{}, err
+	}
 	l, err := readLayout(ctx, cl)
-	if err != nil {
-		return Drained{}, err
-	}
-	if l.broker(id) == nil {
-		return Drained{}, errNotRegistered(id)
-	}
-	if err := editNodeList(ctx, cl, drainedConfig, kadm.AppendConfig, id); err != nil {
-		return Drained{}, err
-	}
-	for l, err = readLayout(ctx, cl); err == nil; l, err = nextLayout(ctx, cl) {
+	for ; err == nil; l, err = nextLayout(ctx, cl) {
 		replicas, leaderships := l.countOn(id)
 		if stuck := l.withoutOtherLeader(id); leaderships == len(stuck) {
 			return Drained{replicas, stuck}, nil
@@ -37,6 +31,18 @@ func Drain(ctx context.Context, cl *kgo.Client, id int32, progress func(leadersh
 		progress(leaderships)
 	}
 	return Drained{}, err
+}
+
+// StartDrain marks a broker as drained. The controller then moves its leaderships.
+func StartDrain(ctx context.Context, cl *kgo.Client, id int32) error {
+	l, err := readLayout(ctx, cl)
+	if err != nil {
+		return err
+	}
+	if l.broker(id) == nil {
+		return errNotRegistered(id)
+	}
+	return editNodeList(ctx, cl, drainedConfig, kadm.AppendConfig, id)
 }
 
 // EndDrain returns a broker to service. It also cancels a decommission.

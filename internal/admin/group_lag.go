@@ -2,9 +2,12 @@ package admin
 
 import (
 	"context"
+	"errors"
+	"maps"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/protocol"
@@ -23,7 +26,10 @@ func GroupLags(ctx context.Context, cl *kgo.Client, names ...string) ([]kadm.Des
 	sorted := lags.Sorted()
 	for i := range sorted {
 		if l := &sorted[i]; notClassic(l.State, l.Error()) {
-			*l = assignedLag(ctx, cl, l.Coordinator, l.Group)
+			listed, err := FindGroup(ctx, cl, l.Group)
+			if l.DescribeErr = err; err == nil {
+				*l = DescribeGroups(ctx, cl, listed)[0].DescribedGroupLag
+			}
 		}
 	}
 	return sorted, nil
@@ -37,7 +43,8 @@ type UnreadTimes map[protocol.TopicPartition]time.Time
 const unreadTimeout = 3 * time.Second
 
 // FirstUnread fetches one record from each partition on which the group lags. A partition that
-// returns none in time is left out.
+// returns none in time, or that the caller may not read, is left out. If ctx ends first, the times
+// found so far are returned with its error.
 func FirstUnread(ctx context.Context, newClient ClientFactory, l *kadm.DescribedGroupLag) (UnreadTimes, error) {
 	offsets, missing := map[string]map[int32]kgo.Offset{}, map[protocol.TopicPartition]bool{}
 	for _, p := range l.Lag.Sorted() {
@@ -56,7 +63,7 @@ func FirstUnread(ctx context.Context, newClient ClientFactory, l *kadm.Described
 	}
 	// A broker returns a larger batch too, but only for one partition of each request.
 	cl, err := newClient(ctx, kgo.ConsumePartitions(offsets), kgo.FetchMaxPartitionBytes(32<<10),
-		kgo.FetchMaxWait(100*time.Millisecond))
+		kgo.FetchMaxWait(100*time.Millisecond), kgo.DisableFetchSessions())
 	if err != nil {
 		return nil, err
 	}
@@ -67,7 +74,13 @@ func FirstUnread(ctx context.Context, newClient ClientFactory, l *kadm.Described
 	defer timeout.Stop()
 	for len(missing) > 0 && polling.Err() == nil {
 		pause := map[string][]int32{}
-		cl.PollFetches(polling).EachRecord(func(r *kgo.Record) {
+		fetches := cl.PollFetches(polling)
+		fetches.EachError(func(topic string, _ int32, err error) {
+			if errors.Is(err, kerr.TopicAuthorizationFailed) {
+				maps.DeleteFunc(missing, func(tp protocol.TopicPartition, _ bool) bool { return tp.Topic == topic })
+			}
+		})
+		fetches.EachRecord(func(r *kgo.Record) {
 			tp := protocol.TopicPartition{Topic: r.Topic, Partition: r.Partition}
 			if missing[tp] {
 				times[tp] = r.Timestamp

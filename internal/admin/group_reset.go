@@ -25,11 +25,19 @@ var ErrNoOffsets = errors.New("the group does not exist or has no committed offs
 // PlanReset resolves a position for every partition of the topics, or without topics for those in
 // which the group has offsets. It changes nothing.
 func PlanReset(ctx context.Context, cl *kgo.Client, group string, topics []string, to Position) (ResetPlan, error) {
-	if err := checkNoMembers(ctx, cl, group); err != nil {
+	share, err := checkNoMembers(ctx, cl, group)
+	if err != nil {
 		return ResetPlan{}, err
 	}
 	adm := kadm.NewClient(cl)
-	before, err := adm.FetchOffsets(ctx, group)
+	var before kadm.OffsetResponses
+	if share {
+		var starts kadm.ShareOffsets
+		starts, err = shareOffsets(ctx, cl, group)
+		before = asCommits(starts)
+	} else {
+		before, err = adm.FetchOffsets(ctx, group)
+	}
 	if err := cmp.Or(err, before.Error()); err != nil {
 		return ResetPlan{}, Cannot("fetch the offsets of group "+group, err, "")
 	}
@@ -54,21 +62,35 @@ func PlanReset(ctx context.Context, cl *kgo.Client, group string, topics []strin
 
 // ApplyReset commits exactly the given offsets, unless the group has members by now.
 func ApplyReset(ctx context.Context, cl *kgo.Client, group string, offsets kadm.Offsets) error {
-	if err := checkNoMembers(ctx, cl, group); err != nil {
+	share, err := checkNoMembers(ctx, cl, group)
+	if err != nil {
 		return err
+	}
+	if share {
+		return setShareOffsets(ctx, cl, group, offsets)
 	}
 	committed, err := kadm.NewClient(cl).CommitOffsets(ctx, group, offsets)
 	return Cannot("commit the offsets of group "+group, cmp.Or(err, committed.Error()), "")
 }
 
-func checkNoMembers(ctx context.Context, cl *kgo.Client, group string) error {
-	d, err := DescribeGroup(ctx, cl, group)
+// checkNoMembers passes a group that is empty or does not exist, and reports if it is a share group.
+func checkNoMembers(ctx context.Context, cl *kgo.Client, group string) (share bool, _ error) {
+	described, err := kadm.NewClient(cl).DescribeGroups(ctx, group)
+	d := described[group]
+	state, members, err := d.State, d.Members, cmp.Or(err, d.Err)
+	if notClassic(state, err) {
+		var listed ListedGroup
+		if listed, err = FindGroup(ctx, cl, group); err == nil {
+			g := DescribeMembers(ctx, cl, listed)
+			state, members, share, err = g.State, g.Members, g.Type == "share", g.DescribeErr
+		}
+	}
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-		return Cannot("describe group "+group, err, "")
+		return false, Cannot("describe group "+group, err, "")
 	}
-	if len(d.Members) > 0 {
-		return fmt.Errorf("cannot reset the offsets of group %s: it has %s (state %s); stop its consumers first, "+
-			"or they would overwrite the new offsets", group, quantity(len(d.Members), "active member"), d.State)
+	if len(members) > 0 {
+		return false, fmt.Errorf("cannot reset the offsets of group %s: it has %s (state %s); stop its consumers first, "+
+			"or they would overwrite the new offsets", group, quantity(len(members), "active member"), state)
 	}
-	return nil
+	return share, nil
 }

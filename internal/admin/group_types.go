@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -33,15 +34,10 @@ func ListGroups(ctx context.Context, cl *kgo.Client, states, types []string) ([]
 		if err != nil {
 			return nil, fmt.Errorf("listing the groups of broker %d: %w", shard.Meta.NodeID, err)
 		}
-		for _, g := range shard.Resp.(*kmsg.ListGroupsResponse).Groups {
-			if g.GroupType == "" { // a broker from before there were types
-				g.GroupType = "classic"
-			}
-			isType := func(t string) bool { return strings.EqualFold(t, g.GroupType) }
-			if len(types) == 0 || slices.ContainsFunc(types, isType) {
-				groups = append(groups, ListedGroup{Type: strings.ToLower(g.GroupType), ListedGroup: kadm.ListedGroup{
-					Coordinator: shard.Meta.NodeID, Group: g.Group, ProtocolType: g.ProtocolType, State: g.GroupState,
-				}})
+		for _, listed := range shard.Resp.(*kmsg.ListGroupsResponse).Groups {
+			g := listedGroup(shard.Meta.NodeID, listed)
+			if len(types) == 0 || slices.ContainsFunc(types, func(t string) bool { return strings.EqualFold(t, g.Type) }) {
+				groups = append(groups, g)
 			}
 		}
 	}
@@ -49,24 +45,67 @@ func ListGroups(ctx context.Context, cl *kgo.Client, states, types []string) ([]
 	return slices.CompactFunc(groups, func(a, b ListedGroup) bool { return a.Group == b.Group }), nil
 }
 
-// assignedGroup is a consumer or streams group, with the partitions of each member in the same order.
-type assignedGroup struct {
-	kadm.DescribedGroup
-	partitions []kadm.TopicsSet
+// FindGroup returns the listing of one group. A group that does not exist is kerr.GroupIDNotFound.
+func FindGroup(ctx context.Context, cl *kgo.Client, name string) (ListedGroup, error) {
+	at := kadm.NewClient(cl).FindGroupCoordinators(ctx, name)[name]
+	if at.Err != nil {
+		return ListedGroup{}, at.Err
+	}
+	// A coordinator lists nothing while it loads any of its partitions.
+	listed, err := retrying(ctx, func() (*kmsg.ListGroupsResponse, error) {
+		resp, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, cl.Broker(int(at.NodeID)))
+		if err != nil {
+			return nil, err
+		}
+		return resp, kerr.ErrorForCode(resp.ErrorCode)
+	})
+	if err != nil {
+		return ListedGroup{}, err
+	}
+	for _, g := range listed.Groups {
+		if g.Group == name {
+			return listedGroup(at.NodeID, g), nil
+		}
+	}
+	return ListedGroup{}, kerr.GroupIDNotFound
 }
 
-// DescribeGroup describes a group of any type. A group that does not exist is kerr.GroupIDNotFound.
-func DescribeGroup(ctx context.Context, cl *kgo.Client, name string) (kadm.DescribedGroup, error) {
-	described, err := kadm.NewClient(cl).DescribeGroups(ctx, name)
-	if err != nil {
-		return kadm.DescribedGroup{}, err
+func listedGroup(coordinator int32, g kmsg.ListGroupsResponseGroup) ListedGroup {
+	return ListedGroup{
+		Type: cmp.Or(strings.ToLower(g.GroupType), "classic"), // older brokers name no type
+		ListedGroup: kadm.ListedGroup{
+			Coordinator: coordinator, Group: g.Group, ProtocolType: g.ProtocolType, State: g.GroupState,
+		},
 	}
-	g := described[name]
-	if !notClassic(g.State, g.Err) {
-		return g, g.Err
+}
+
+// Group is a group of any type, with its members and its lag in records. For a share group the
+// committed offset is the start offset, and a partition names one of the members that share it.
+type Group struct {
+	kadm.DescribedGroupLag
+	Type     string
+	Assigned []kadm.TopicsSet // the partitions of each of Members
+}
+
+// DescribeMembers returns a group without its lag. If that fails, DescribeErr is set.
+func DescribeMembers(ctx context.Context, cl *kgo.Client, listed ListedGroup) *Group {
+	g := &Group{Type: listed.Type, DescribedGroupLag: kadm.DescribedGroupLag{
+		Group: listed.Group, State: listed.State, ProtocolType: listed.ProtocolType,
+		Coordinator: kadm.BrokerDetail{NodeID: listed.Coordinator},
+	}}
+	switch coordinator := cl.Broker(int(listed.Coordinator)); g.Type {
+	case "classic":
+		g.DescribeErr = g.describeClassic(ctx, kadm.NewClient(cl))
+	case "consumer":
+		g.DescribeErr = g.describeConsumers(ctx, coordinator)
+	case "streams":
+		g.DescribeErr = g.describeStreams(ctx, coordinator)
+	case "share":
+		g.DescribeErr = g.describeShare(ctx, kadm.NewClient(cl))
+	default:
+		g.DescribeErr = fmt.Errorf("it is a %s group, which this version cannot show", g.Type)
 	}
-	assigned, err := describeAssigned(ctx, cl, g.Coordinator, name)
-	return assigned.DescribedGroup, err
+	return g
 }
 
 // notClassic reports whether DescribeGroups did not find a group. Before version 6 it calls it Dead.
@@ -74,40 +113,41 @@ func notClassic(state string, err error) bool {
 	return errors.Is(err, kerr.GroupIDNotFound) || err == nil && state == "Dead"
 }
 
-// describeAssigned describes a group that is not a classic group.
-func describeAssigned(ctx context.Context, cl *kgo.Client, at kadm.BrokerDetail, name string) (assignedGroup, error) {
-	g := assignedGroup{DescribedGroup: kadm.DescribedGroup{Group: name, Coordinator: at}}
-	coordinator := cl.Broker(int(at.NodeID))
-	listed, err := kmsg.NewPtrListGroupsRequest().RequestWith(ctx, coordinator)
-	if err == nil {
-		err = kerr.ErrorForCode(listed.ErrorCode)
+func (g *Group) describeClassic(ctx context.Context, adm *kadm.Client) error {
+	described, err := adm.DescribeGroups(ctx, g.Group)
+	d := described[g.Group]
+	if err = cmp.Or(err, d.Err); err != nil {
+		return err
 	}
-	if err != nil {
-		return g, err
+	g.State, g.Protocol, g.Members = d.State, d.Protocol, d.Members
+	for _, m := range d.Members {
+		var partitions kadm.TopicsSet
+		if assignment, ok := m.Assigned.AsConsumer(); ok {
+			for _, t := range assignment.Topics {
+				partitions.Add(t.Topic, t.Partitions...)
+			}
+		}
+		g.Assigned = append(g.Assigned, partitions)
 	}
-	n := slices.IndexFunc(listed.Groups, func(l kmsg.ListGroupsResponseGroup) bool { return l.Group == name })
-	if n < 0 {
-		return g, kerr.GroupIDNotFound
+	return nil
+}
+
+func (g *Group) describeShare(ctx context.Context, adm *kadm.Client) error {
+	described, err := adm.DescribeShareGroups(ctx, g.Group)
+	d := described[g.Group]
+	if err = cmp.Or(err, d.Err); err != nil {
+		return err
 	}
-	g.State, g.ProtocolType = listed.Groups[n].GroupState, listed.Groups[n].ProtocolType
-	switch groupType := strings.ToLower(listed.Groups[n].GroupType); groupType {
-	case "consumer":
-		err = g.describeConsumers(ctx, coordinator)
-	case "streams":
-		err = g.describeStreams(ctx, coordinator)
-	case "share":
-		err = g.describeShares(ctx, coordinator)
-	case "classic", "": // created a moment ago
-		err = kerr.GroupIDNotFound
-	default:
-		err = fmt.Errorf("it is a %s group, which this command cannot show", groupType)
+	g.State = d.GroupState
+	for _, m := range d.Members {
+		g.add(m.MemberID, nil, m.ClientID, m.ClientHost, m.Assignment)
 	}
-	return g, err
+	return nil
 }
 
 var errOneGroupExpected = errors.New("the response does not describe exactly one group")
 
-func (g *assignedGroup) describeConsumers(ctx context.Context, coordinator *kgo.Broker) error {
+func (g *Group) describeConsumers(ctx context.Context, coordinator *kgo.Broker) error {
 	resp, err := (&kmsg.ConsumerGroupDescribeRequest{Groups: []string{g.Group}}).RequestWith(ctx, coordinator)
 	if err != nil {
 		return err
@@ -128,7 +168,7 @@ func (g *assignedGroup) describeConsumers(ctx context.Context, coordinator *kgo.
 }
 
 // describeStreams gives each member the input partitions of its active tasks.
-func (g *assignedGroup) describeStreams(ctx context.Context, coordinator *kgo.Broker) error {
+func (g *Group) describeStreams(ctx context.Context, coordinator *kgo.Broker) error {
 	resp, err := (&kmsg.StreamsGroupDescribeRequest{Groups: []string{g.Group}}).RequestWith(ctx, coordinator)
 	if err != nil {
 		return err
@@ -157,68 +197,8 @@ func (g *assignedGroup) describeStreams(ctx context.Context, coordinator *kgo.Br
 	return kerr.ErrorForCode(d.ErrorCode)
 }
 
-func (g *assignedGroup) add(id string, instance *string, client, host string, partitions kadm.TopicsSet) {
+func (g *Group) add(id string, instance *string, client, host string, partitions kadm.TopicsSet) {
 	g.Members = append(g.Members,
 		kadm.DescribedGroupMember{MemberID: id, InstanceID: instance, ClientID: client, ClientHost: host})
-	g.partitions = append(g.partitions, partitions)
-}
-
-// assignedLag is kadm's Lag for a consumer or streams group.
-func assignedLag(ctx context.Context, cl *kgo.Client, at kadm.BrokerDetail, name string) kadm.DescribedGroupLag {
-	g, err := describeAssigned(ctx, cl, at, name)
-	l := kadm.DescribedGroupLag{
-		Group: name, Coordinator: at, State: g.State, ProtocolType: g.ProtocolType, Protocol: g.Protocol,
-		Members: g.Members, DescribeErr: err,
-	}
-	if err == nil && g.ProtocolType == "share" {
-		l.Lag, l.FetchErr = g.shareLag(ctx, cl)
-	} else if err == nil {
-		l.Lag, l.FetchErr = g.lag(ctx, kadm.NewClient(cl))
-	}
-	return l
-}
-
-func (g *assignedGroup) lag(ctx context.Context, adm *kadm.Client) (kadm.GroupLag, error) {
-	commits, err := adm.FetchOffsets(ctx, g.Group)
-	if err != nil {
-		return nil, err
-	}
-	return g.lagFrom(ctx, adm, commits)
-}
-
-func (g *assignedGroup) lagFrom(
-	ctx context.Context, adm *kadm.Client, commits kadm.OffsetResponses,
-) (kadm.GroupLag, error) {
-	for _, partitions := range g.partitions {
-		partitions.Each(func(topic string, p int32) {
-			if _, ok := commits.Lookup(topic, p); !ok {
-				commits.Add(kadm.OffsetResponse{Offset: kadm.Offset{Topic: topic, Partition: p, At: -1, LeaderEpoch: -1}})
-			}
-		})
-	}
-	var starts, ends kadm.ListedOffsets
-	if topics := commits.Partitions().Topics(); len(topics) > 0 {
-		var startErr, endErr error
-		starts, startErr = adm.ListStartOffsets(ctx, topics...)
-		ends, endErr = adm.ListEndOffsets(ctx, topics...)
-		for _, err := range []error{startErr, endErr} {
-			// The partitions of a leader that does not answer are shown with an unknown lag.
-			if _, partial := errors.AsType[*kadm.ShardErrors](err); err != nil && !partial {
-				return nil, err
-			}
-		}
-	}
-	lag := kadm.CalculateGroupLagWithStartOffsets(g.DescribedGroup, commits, starts, ends)
-	for n, partitions := range g.partitions {
-		partitions.Each(func(topic string, p int32) {
-			row := lag[topic][p]
-			row.Member = &g.Members[n]
-			lag[topic][p] = row
-			// A task's number can exceed the partitions of one of its input topics.
-			if _, exists := ends.Lookup(topic, p); !exists && row.Commit.At < 0 && len(ends[topic]) > 0 {
-				delete(lag[topic], p)
-			}
-		})
-	}
-	return lag, nil
+	g.Assigned = append(g.Assigned, partitions)
 }

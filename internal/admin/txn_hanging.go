@@ -1,0 +1,146 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/protocol"
+)
+
+// HangingTxn is a transaction that is open in a partition, although the coordinator of its
+// transactional id has no such transaction and so will never end it (KIP-664).
+type HangingTxn struct {
+	protocol.TopicPartition
+	ID string
+	kmsg.DescribeProducersResponseTopicPartitionActiveProducer
+}
+
+func (h HangingTxn) same(other HangingTxn) bool {
+	return h.TopicPartition == other.TopicPartition && h.ProducerID == other.ProducerID &&
+		h.CurrentTxnStartOffset == other.CurrentTxnStartOffset
+}
+
+// FindHangingTxns checks the given partitions, or all if there are none. unchecked counts those that
+// the caller may not read, or whose leader does not answer.
+//
+// It leaves out producers for which the caller sees no transactional id. The ACLs may hide the id of
+// a healthy transaction, and one that really has no id is aborted by the partition's leader.
+func FindHangingTxns(ctx context.Context, cl *kgo.Client, in kadm.TopicsSet) (_ []HangingTxn, unchecked int, _ error) {
+	adm := kadm.NewClient(cl)
+	if len(in) == 0 {
+		topics, err := adm.ListTopicsWithInternal(ctx)
+		if err != nil {
+			return nil, 0, Cannot("list topics", err, "")
+		}
+		in = topics.TopicsSet()
+	}
+	open, unchecked := openTxns(ctx, cl, in)
+	suspects, err := unknownToCoordinator(ctx, adm, open)
+	if err != nil || len(suspects) == 0 {
+		return nil, unchecked, Cannot("describe transactions", err, "")
+	}
+	// A suspect that is still open was open when its coordinator answered. The others have just ended.
+	var again kadm.TopicsSet
+	for _, h := range suspects {
+		again.Add(h.Topic, h.Partition)
+	}
+	open, _ = openTxns(ctx, cl, again)
+	hanging := slices.DeleteFunc(suspects, func(h HangingTxn) bool { return !slices.ContainsFunc(open, h.same) })
+	slices.SortFunc(hanging, func(a, b HangingTxn) int {
+		return cmp.Or(ComparePartitions(a.TopicPartition, b.TopicPartition), cmp.Compare(a.ProducerID, b.ProducerID))
+	})
+	return hanging, unchecked, nil
+}
+
+// openTxns asks the leaders of partitions for their open transactions.
+func openTxns(ctx context.Context, cl *kgo.Client, in kadm.TopicsSet) (open []HangingTxn, unchecked int) {
+	req := kmsg.NewPtrDescribeProducersRequest()
+	for _, t := range in.IntoList() {
+		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: t.Topic, Partitions: t.Partitions})
+		unchecked += len(t.Partitions)
+	}
+	if unchecked == 0 {
+		return nil, 0
+	}
+	for _, shard := range cl.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			continue
+		}
+		for _, t := range shard.Resp.(*kmsg.DescribeProducersResponse).Topics {
+			for _, p := range t.Partitions {
+				if p.ErrorCode == 0 {
+					unchecked--
+				}
+				for _, producer := range p.ActiveProducers {
+					if producer.CurrentTxnStartOffset >= 0 {
+						open = append(open, HangingTxn{protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}, "", producer})
+					}
+				}
+			}
+		}
+	}
+	return open, unchecked
+}
+
+// unknownToCoordinator returns, with their ids, the open transactions that no coordinator is going to end.
+func unknownToCoordinator(ctx context.Context, adm *kadm.Client, open []HangingTxn) (unknown []HangingTxn, _ error) {
+	var producers []int64
+	for _, h := range open {
+		producers = append(producers, h.ProducerID)
+	}
+	if len(producers) == 0 {
+		return nil, nil
+	}
+	listed, err := adm.ListTransactions(ctx, producers, nil)
+	if err != nil || len(listed) == 0 {
+		return nil, err
+	}
+	described, err := adm.DescribeTransactions(ctx, listed.TransactionalIDs()...)
+	if err != nil {
+		return nil, err
+	}
+	byProducer := map[int64]kadm.DescribedTransaction{}
+	for _, d := range described {
+		if d.Err == nil {
+			byProducer[d.ProducerID] = d
+		}
+	}
+	for _, h := range open {
+		d, known := byProducer[h.ProducerID]
+		ended := d.State == "Empty" || d.State == "CompleteCommit" || d.State == "CompleteAbort"
+		if h.ID = d.TxnID; known && (ended || d.State == "Ongoing" && !d.Topics.Lookup(h.Topic, h.Partition)) {
+			unknown = append(unknown, h)
+		}
+	}
+	return unknown, nil
+}
+
+// AbortHangingTxn writes an abort marker for the transaction that starts at an offset of a partition,
+// if FindHangingTxns still finds it.
+func AbortHangingTxn(ctx context.Context, cl *kgo.Client, tp protocol.TopicPartition, firstOffset int64) error {
+	operation := "abort the transaction in " + tp.String()
+	in := kadm.TopicsSet{tp.Topic: {tp.Partition: {}}}
+	hanging, unchecked, err := FindHangingTxns(ctx, cl, in)
+	at := slices.IndexFunc(hanging, func(h HangingTxn) bool { return h.CurrentTxnStartOffset == firstOffset })
+	switch {
+	case err != nil:
+		return err
+	case unchecked > 0:
+		return Cannot(operation, errors.New("you may not read the partition, or its leader does not answer"), "")
+	case at < 0:
+		return Cannot(operation, &BrokerError{kerr.InvalidTxnState, "it is not hanging any more"}, "")
+	}
+	written, err := kadm.NewClient(cl).WriteTxnMarkers(ctx, kadm.TxnMarkers{
+		ProducerID: hanging[at].ProducerID, ProducerEpoch: int16(hanging[at].ProducerEpoch),
+		CoordinatorEpoch: max(hanging[at].CoordinatorEpoch, 0), Topics: in,
+	})
+	written.EachPartition(func(p kadm.TxnMarkersPartitionResponse) { err = cmp.Or(err, p.Err) })
+	return Cannot(operation, err, "")
+}
