@@ -51,6 +51,7 @@ type Console struct {
 	mux      *http.ServeMux
 	origins  http.CrossOriginProtection
 	sessions sessions
+	jobs     jobs
 	requests chan struct{} // one element for each request that has a Kafka client
 	scans    chan struct{} // one element for each of those that reads records
 }

@@ -1,6 +1,9 @@
 package console
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // Routes returns "METHOD path" for every page and action, so that a suite can check that it drives all.
 func Routes() []string {
@@ -9,4 +12,10 @@ func Routes() []string {
 		all = append(all, r.method+" "+strings.TrimSuffix(r.path, "{$}"))
 	}
 	return all
+}
+
+// clusterRoutes lists the pages about groups, nodes and access.
+func clusterRoutes() []route {
+	return slices.Concat(groupRoutes(), queueRoutes(), transactionRoutes(), nodeRoutes(), reassignmentRoutes(),
+		userRoutes(), aclRoutes(), quotaRoutes())
 }

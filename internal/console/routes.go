@@ -34,6 +34,7 @@ func post(path string, action, form handler) route {
 func routes() []route {
 	return slices.Concat(
 		overviewRoutes(),
+		clusterRoutes(),
 		topicRoutes(),
 	)
 }

@@ -58,7 +58,9 @@ func (n *Node) openConsole(context.Context) error {
 		n.Logger.Warn("the console gives everyone who can reach it full control of the cluster, because "+consoleKey+
 			" is on and the node has no security", "address", n.HTTPAddr().String())
 	}
-	n.http.console.Store(console.New(o))
+	c := console.New(o)
+	n.onClose(func(context.Context) error { c.Close(); return nil })
+	n.http.console.Store(c)
 	return nil
 }
 

@@ -1,0 +1,144 @@
+package console
+
+import (
+	"cmp"
+	"errors"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
+	"ottla/protocol"
+)
+
+func aclRoutes() []route {
+	return []route{
+		get("/console/acls", listACLs),
+		get("/console/acls/new", showNewACL),
+		post("/console/acls/new", addACLs, showNewACL),
+		post("/console/acl/delete", deleteACL, nil),
+	}
+}
+
+type aclRow struct {
+	Principal, Permission, Operation, Resource, Host string
+	Delete                                           string // URL
+}
+
+func listACLs(r *request) error {
+	var data struct {
+		listing[aclRow]
+		NoAuthorizer bool
+	}
+	var acls []admin.ACL
+	filter, err := admin.ParseACLFilter(r.arg("principal"), strings.TrimSpace(r.arg("resource")))
+	if err != nil {
+		r.problem = describeError(badInput("%v.", err))
+	} else if acls, err = admin.ListACLs(r.ctx, r.client, filter); errors.Is(err, kerr.SecurityDisabled) {
+		data.NoAuthorizer = true
+	} else if err != nil {
+		return err
+	}
+	var found []admin.ACL
+	for _, a := range acls {
+		if r.matches(a.Principal + " " + admin.ACLResource(a)) {
+			found = append(found, a)
+		}
+	}
+	admin.SortACLs(found)
+	found, data.Pager = paginate(r, found)
+	for _, a := range found {
+		data.Rows = append(data.Rows, aclRow{
+			a.Principal, admin.Keyword(a.PermissionType), admin.Keyword(a.Operation), admin.ACLResource(a), a.Host,
+			link("/console/acl/delete", "principal", a.Principal, "permission", a.PermissionType, "operation", a.Operation,
+				"type", a.ResourceType, "name", a.ResourceName, "pattern", a.ResourcePatternType, "host", a.Host),
+		})
+	}
+	return r.render(page{Template: "acls", Section: "acls", Title: "ACLs", Data: data})
+}
+
+func showNewACL(r *request) error {
+	return r.render(page{Template: "acl_new", Section: "acls", Title: "Add ACLs", Crumbs: []crumb{{"ACLs", "/console/acls"}},
+		Data: r.checked("operation")})
+}
+
+// checked returns the values of the checked boxes with a name.
+func (r *request) checked(name string) map[string]bool {
+	values := map[string]bool{}
+	for _, value := range r.http.PostForm[name] {
+		values[value] = true
+	}
+	return values
+}
+
+func addACLs(r *request) error {
+	principal, operations := strings.TrimSpace(r.field("principal")), r.http.PostForm["operation"]
+	resource, name := r.field("type"), strings.TrimSpace(r.field("name"))
+	permission, known := map[string]kmsg.ACLPermissionType{
+		"allow": kmsg.ACLPermissionTypeAllow, "deny": kmsg.ACLPermissionTypeDeny,
+	}[r.field("permission")]
+	switch {
+	case principal == "" || !known:
+		return badInput("Name the principal, and choose to allow or to deny.")
+	case len(operations) == 0:
+		return badInput("Choose at least one operation.")
+	case resource != "cluster" && name == "":
+		return badInput("Name the resource, or write * for all.")
+	case resource != "cluster":
+		resource += "/" + name
+	}
+	host := cmp.Or(strings.TrimSpace(r.field("host")), "*")
+	acls, err := admin.ParseACLs(principal, strings.Join(operations, ","), []string{resource}, host, permission)
+	if err != nil {
+		return badInput("%v.", err)
+	}
+	if permission == kmsg.ACLPermissionTypeDeny {
+		question := confirmation{Section: "acls", Title: "Deny these operations?", Button: "Deny", Cancel: "/console/acls",
+			Text: "A denial overrides every ACL that allows, at once, also on open connections."}
+		for _, a := range acls {
+			question.Details = append(question.Details, protocol.Printable(admin.DescribeACL(a)))
+		}
+		if err := r.confirm(question); err != nil {
+			return err
+		}
+	}
+	if _, err := admin.AddACLs(r.ctx, r.client, acls); err != nil {
+		return err
+	}
+	return r.done(link("/console/acls", "principal", acls[0].Principal), "Added %s.", plural(int64(len(acls)), "ACL"))
+}
+
+// aclArg returns the ACL that the query names. It refuses the wildcards of a filter, such as ANY.
+func (r *request) aclArg() (admin.ACL, error) {
+	a := admin.ACL{Principal: r.arg("principal"), ResourceName: r.arg("name"), Host: r.arg("host")}
+	var errs [4]error
+	a.PermissionType, errs[0] = kmsg.ParseACLPermissionType(r.arg("permission"))
+	a.Operation, errs[1] = kmsg.ParseACLOperation(r.arg("operation"))
+	a.ResourceType, errs[2] = kmsg.ParseACLResourceType(r.arg("type"))
+	a.ResourcePatternType, errs[3] = kmsg.ParseACLResourcePatternType(r.arg("pattern"))
+	if errors.Join(errs[:]...) != nil || a.PermissionType <= kmsg.ACLPermissionTypeAny ||
+		a.Operation <= kmsg.ACLOperationAny || a.ResourceType <= kmsg.ACLResourceTypeAny ||
+		a.ResourcePatternType <= kmsg.ACLResourcePatternTypeMatch {
+		return a, badInput("The address does not name one ACL.")
+	}
+	return a, nil
+}
+
+func deleteACL(r *request) error {
+	a, err := r.aclArg()
+	if err != nil {
+		return err
+	}
+	err = r.confirm(confirmation{
+		Section: "acls", Title: "Delete this ACL?", Button: "Delete ACL", Cancel: "/console/acls",
+		Text: "Deleting " + protocol.Printable(admin.DescribeACL(a)) + " applies at once, also to open connections.",
+	})
+	if err != nil {
+		return err
+	}
+	if _, err := admin.DeleteACLs(r.ctx, r.client, []admin.ACL{a}); err != nil {
+		return refusal(err)
+	}
+	return r.done("/console/acls", "Deleted the ACL.")
+}

@@ -1,0 +1,68 @@
+package console
+
+import (
+	"strings"
+
+	"ottla/internal/admin"
+	"ottla/protocol/config"
+)
+
+type groupConfigRow struct {
+	Name, Doc string
+	Value     string // that the group sets
+	Default   string // known only if the group sets none
+}
+
+// groupTypeOf returns the type of the groups to which a group config applies.
+func groupTypeOf(name string) string {
+	if prefix, _, _ := strings.Cut(name, "."); prefix == "consumer" || prefix == "streams" {
+		return prefix
+	}
+	return "share"
+}
+
+func (s groupSection) showConfigs(r *request) error {
+	g, err := r.findGroup()
+	if err != nil {
+		return err
+	}
+	set, all, err := admin.GroupConfigs(r.ctx, r.client, g.Group)
+	if err != nil {
+		return err
+	}
+	var rows []groupConfigRow
+	for _, d := range config.All(config.Group) {
+		value, described := all[d.Name]
+		if _, own := set[d.Name]; own {
+			rows = append(rows, groupConfigRow{Name: d.Name, Doc: d.Doc, Value: value})
+		} else if d.Applied && groupTypeOf(d.Name) == g.Type {
+			if !described {
+				value = d.Default
+			}
+			rows = append(rows, groupConfigRow{Name: d.Name, Doc: d.Doc, Default: value})
+		}
+	}
+	return renderGroup(r, s, "group_configs", g, rows)
+}
+
+// saveConfigs sends only the fields that the person has changed, so that it keeps what others have
+// changed in the meantime. An empty field returns a config to its default.
+func (s groupSection) saveConfigs(r *request) error {
+	changes := map[string]*string{}
+	for _, d := range config.All(config.Group) {
+		switch value := strings.TrimSpace(r.field(d.Name)); value {
+		case strings.TrimSpace(r.field("was." + d.Name)):
+		case "":
+			changes[d.Name] = nil
+		default:
+			changes[d.Name] = &value
+		}
+	}
+	if len(changes) == 0 {
+		return r.done(r.linkWith(), "Nothing was changed.")
+	}
+	if err := admin.SetGroupConfigs(r.ctx, r.client, r.arg("name"), changes); err != nil {
+		return err
+	}
+	return r.done(r.linkWith(), "Saved %s.", plural(int64(len(changes)), "config"))
+}

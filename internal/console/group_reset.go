@@ -1,0 +1,117 @@
+package console
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/internal/admin"
+)
+
+type resetRow struct {
+	kadm.Offset
+	Before       int64 // -1: none
+	Again, Skips int64 // records; one of them is 0
+}
+
+// resetPreview is what a reset would do.
+type resetPreview struct {
+	Rows         []resetRow
+	Pager        pager
+	Again, Skips int64
+	// Offsets holds every new offset as "TOPIC PARTITION OFFSET", with commas between them. The form
+	// posts it back, so that the reset commits what was shown even if the topic has grown since.
+	Offsets string
+}
+
+// showReset shows the form, and with the parameter "to" also the preview.
+func showReset(r *request) error {
+	g, err := r.findGroup()
+	if err != nil {
+		return err
+	}
+	var preview *resetPreview
+	if r.arg("to") != "" && r.problem == nil {
+		preview, err = r.previewReset(g.Group)
+		r.problem = describeError(err)
+	}
+	return r.render(page{
+		Template: "group_reset", Section: "groups", Title: "Reset offsets", Data: preview,
+		Subtitle: "Stop the group's consumers first. Nothing changes until you apply the preview.",
+		Crumbs:   []crumb{{"Groups", "/console/groups"}, {g.Group, link("/console/group", "name", g.Group)}},
+	})
+}
+
+func (r *request) previewReset(group string) (*resetPreview, error) {
+	to, err := resetPosition(r.arg("to"), strings.TrimSpace(r.arg("value")))
+	if err != nil {
+		return nil, err
+	}
+	topics := strings.Fields(strings.ReplaceAll(r.arg("topics"), ",", " "))
+	plan, err := admin.PlanReset(r.ctx, r.client, group, topics, admin.Position{Text: to, Name: "offset"})
+	if errors.Is(err, admin.ErrNoOffsets) {
+		return nil, badInput("The group has no offsets yet. Name the topics to reset.")
+	}
+	if err != nil {
+		return nil, refusal(err)
+	}
+	p := &resetPreview{}
+	var encoded []string
+	for _, o := range plan.After.Sorted() {
+		row := resetRow{Offset: o, Before: -1}
+		if before, ok := plan.Before.Lookup(o.Topic, o.Partition); ok && before.At >= 0 {
+			row.Before, row.Again, row.Skips = before.At, max(before.At-o.At, 0), max(o.At-before.At, 0)
+		}
+		p.Rows, p.Again, p.Skips = append(p.Rows, row), p.Again+row.Again, p.Skips+row.Skips
+		encoded = append(encoded, fmt.Sprintf("%s %d %d", o.Topic, o.Partition, o.At))
+	}
+	p.Offsets = strings.Join(encoded, ",")
+	p.Rows, p.Pager = paginate(r, p.Rows)
+	return p, nil
+}
+
+// resetPosition turns the form's choice into the text of an admin.Position.
+func resetPosition(choice, value string) (string, error) {
+	switch choice {
+	case "start", "end":
+		return choice, nil
+	case "offset":
+		n, err := parseInt("The offset", value, 0, math.MaxInt64)
+		return fmt.Sprint(n), err
+	case "back":
+		n, err := parseInt("The number of records", value, 1, math.MaxInt64)
+		return fmt.Sprint(-n), err
+	case "time":
+		for _, layout := range []string{time.RFC3339, time.DateTime, "2006-01-02 15:04", time.DateOnly} {
+			if t, err := time.Parse(layout, strings.TrimSuffix(value, " UTC")); err == nil && t.Unix() >= 0 {
+				return fmt.Sprint("@", t.UnixMilli()), nil
+			}
+		}
+		return "", badInput("Write the time in UTC, such as 2026-01-02 15:04:05.")
+	}
+	return "", badInput("Choose where to reset the offsets to.")
+}
+
+func applyReset(r *request) error {
+	g, err := r.findGroup()
+	if err != nil {
+		return err
+	}
+	var offsets kadm.OffsetsList
+	for entry := range strings.SplitSeq(r.field("offsets"), ",") {
+		o := kadm.Offset{LeaderEpoch: -1}
+		if _, err := fmt.Sscanf(entry, "%s %d %d", &o.Topic, &o.Partition, &o.At); err != nil || o.At < 0 {
+			return badInput("The form holds no valid preview. Preview the reset again.")
+		}
+		offsets = append(offsets, o)
+	}
+	if err := admin.ApplyReset(r.ctx, r.client, g.Group, offsets.Offsets()); err != nil {
+		return refusal(err)
+	}
+	return r.done(link("/console/group", "name", g.Group), "Reset the offsets of %s.",
+		plural(int64(len(offsets)), "partition"))
+}

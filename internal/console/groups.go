@@ -1,0 +1,222 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+	"ottla/protocol"
+	"ottla/protocol/handlers"
+)
+
+func groupRoutes() []route {
+	return []route{
+		get("/console/groups", listGroups),
+		get("/console/group", showGroup),
+		get("/console/group/members", groupsSection.showMembers),
+		get("/console/group/configs", groupsSection.showConfigs),
+		post("/console/group/configs", groupsSection.saveConfigs, groupsSection.showConfigs),
+		get("/console/group/reset", showReset),
+		post("/console/group/reset", applyReset, showReset),
+		post("/console/group/delete", deleteGroup, nil),
+	}
+}
+
+// groupSection is a part of the console that shows groups: Groups, or Queues for share groups.
+type groupSection struct {
+	name, label string
+	path        string      // of one group's first tab
+	tabs        [][2]string // label, and what follows path
+}
+
+var groupsSection = groupSection{"groups", "Groups", "/console/group",
+	[][2]string{{"Offsets", ""}, {"Members", "/members"}, {"Configs", "/configs"}}}
+
+// groupView is the data of a page about one group. The templates "group-badges" and "group-actions" show Head.
+type groupView[T any] struct {
+	Head admin.ListedGroup
+	Body T
+}
+
+// renderGroup shows one tab of a group.
+func renderGroup[T any](r *request, s groupSection, template string, g admin.ListedGroup, body T) error {
+	p := page{Template: template, Section: s.name, Title: g.Group, Crumbs: []crumb{{s.label, Prefix + s.name}},
+		Data: groupView[T]{g, body}}
+	for _, t := range s.tabs {
+		p.Tabs = append(p.Tabs, tab{t[0], link(s.path+t[1], "name", g.Group), r.http.URL.Path == s.path+t[1]})
+	}
+	return r.render(p)
+}
+
+// findGroup returns the group that the parameter "name" names.
+func (r *request) findGroup() (admin.ListedGroup, error) {
+	name := r.arg("name")
+	g, err := admin.FindGroup(r.ctx, r.client, name)
+	if errors.Is(err, kerr.GroupIDNotFound) {
+		return g, notFound("There is no group %s.", protocol.Printable(name))
+	}
+	return g, admin.Cannot("describe group "+protocol.Printable(name), err, "")
+}
+
+// groupRow is a group in the list.
+type groupRow struct {
+	*admin.GroupReport
+	Type    string
+	Topics  string
+	Known   bool // the lag of at least one partition
+	Problem *problem
+}
+
+func newGroupRow(g *admin.Group, unread admin.UnreadTimes) groupRow {
+	row := groupRow{GroupReport: admin.NewGroupReport(&g.DescribedGroupLag, unread, time.Now()), Type: g.Type,
+		Topics: admin.Abbreviate(slices.Sorted(maps.Keys(g.Lag))), Problem: describeError(g.Error())}
+	partitions := 0
+	for _, ofTopic := range g.Lag {
+		partitions += len(ofTopic)
+	}
+	row.Known = partitions > row.UnknownPartitions
+	return row
+}
+
+// chosen returns a filter's value as a list, which is empty for "all".
+func (r *request) chosen(parameter string) []string { return strings.Fields(r.arg(parameter)) }
+
+func listGroups(r *request) error {
+	all, err := admin.ListGroups(r.ctx, r.client, r.chosen("state"), r.chosen("type"))
+	if err != nil {
+		return err
+	}
+	var data struct {
+		Rows  []groupRow
+		Pager pager
+	}
+	var shown []admin.ListedGroup
+	shown, data.Pager = paginate(r, slices.DeleteFunc(all, func(g admin.ListedGroup) bool { return !r.matches(g.Group) }))
+	for _, g := range admin.DescribeGroups(r.ctx, r.client, shown...) {
+		data.Rows = append(data.Rows, newGroupRow(g, nil))
+	}
+	return r.render(page{Template: "groups", Section: "groups", Title: "Groups", Data: data})
+}
+
+type partitionLagRow struct {
+	kadm.GroupMemberLag
+	Seconds *float64
+}
+
+// groupOffsets is the first tab of a group.
+type groupOffsets struct {
+	groupRow
+	Meaning     string // of the state
+	Assignor    string
+	Awaited     []handlers.ExplainedMember // the first page of those that a rebalance waits for
+	AwaitedAll  int
+	Unexplained *problem
+	Rows        []partitionLagRow
+	Pager       pager
+}
+
+func showGroup(r *request) error {
+	listed, err := r.findGroup()
+	if err != nil {
+		return err
+	}
+	g := admin.DescribeGroups(r.ctx, r.client, listed)[0]
+	if err := g.Error(); err != nil {
+		return admin.Cannot("describe group "+protocol.Printable(g.Group), err, "")
+	}
+	shown, pager := paginate(r, g.Lag.Sorted())
+	unread := r.firstUnread(shown)
+	body := groupOffsets{groupRow: newGroupRow(g, unread), Meaning: admin.GroupStates[g.State], Assignor: g.Protocol,
+		Pager: pager}
+	for _, p := range shown {
+		body.Rows = append(body.Rows, partitionLagRow{p, unread.LagSeconds(&p, time.Now())})
+	}
+	if g.Type != "share" { // share groups do not rebalance in steps
+		body.Coordinator, err = admin.ExplainGroup(r.ctx, r.client, listed.Coordinator, g.Group)
+		body.Unexplained = describeError(err)
+	}
+	if e := body.Coordinator; e != nil {
+		awaited := slices.DeleteFunc(e.Members, func(m handlers.ExplainedMember) bool { return !m.Awaited })
+		body.Awaited, body.AwaitedAll = awaited[:min(len(awaited), pageSize)], len(awaited)
+	}
+	return renderGroup(r, groupsSection, "group", listed, body)
+}
+
+// firstUnread reads one record from each lagging partition. A partition may have none to return, so
+// a page that a person waits for gives up early, and its refresh takes longer. What is missing, for
+// any reason, is shown as unknown.
+func (r *request) firstUnread(partitions []kadm.GroupMemberLag) admin.UnreadTimes {
+	budget := 150 * time.Millisecond
+	if r.fromScript() {
+		budget = 2 * time.Second
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, budget)
+	defer cancel()
+	lag := kadm.GroupLag{}
+	for _, p := range partitions {
+		if lag[p.Topic] == nil {
+			lag[p.Topic] = map[int32]kadm.GroupMemberLag{}
+		}
+		lag[p.Topic][p.Partition] = p
+	}
+	newClient := func(_ context.Context, opts ...kgo.Opt) (*kgo.Client, error) { return r.newClient(opts...) }
+	times, _ := admin.FirstUnread(ctx, newClient, &kadm.DescribedGroupLag{Lag: lag})
+	return times
+}
+
+type memberRow struct {
+	kadm.DescribedGroupMember
+	Topics kadm.TopicsList // the first few
+	More   int
+}
+
+func (s groupSection) showMembers(r *request) error {
+	const topicsShown = 10
+	listed, err := r.findGroup()
+	if err != nil {
+		return err
+	}
+	g := admin.DescribeMembers(r.ctx, r.client, listed)
+	if g.DescribeErr != nil {
+		return admin.Cannot("describe group "+protocol.Printable(g.Group), g.DescribeErr, "")
+	}
+	var body struct {
+		Rows  []memberRow
+		Pager pager
+	}
+	for i, m := range g.Members {
+		if m.ClientHost = strings.TrimPrefix(m.ClientHost, "/"); r.matches(m.ClientID + " " + m.MemberID + " " + m.ClientHost) {
+			topics := g.Assigned[i].Sorted()
+			shown := min(len(topics), topicsShown)
+			body.Rows = append(body.Rows, memberRow{m, topics[:shown], len(topics) - shown})
+		}
+	}
+	slices.SortFunc(body.Rows, func(a, b memberRow) int { return strings.Compare(a.MemberID, b.MemberID) })
+	body.Rows, body.Pager = paginate(r, body.Rows)
+	return renderGroup(r, s, "group_members", listed, body)
+}
+
+func deleteGroup(r *request) error {
+	name := protocol.Printable(r.arg("name"))
+	err := r.confirm(confirmation{
+		Section: "groups", Title: "Delete group " + name + "?", Button: "Delete group",
+		Text: "Its offsets are deleted, so a consumer that joins it later starts where its reset policy says. " +
+			"A group with members cannot be deleted.",
+		Cancel: link("/console/group", "name", r.arg("name")),
+	})
+	if err != nil {
+		return err
+	}
+	if _, err := r.adm.DeleteGroup(r.ctx, r.arg("name")); err != nil {
+		return admin.Cannot("delete group "+name, err, "")
+	}
+	return r.done("/console/groups", "Deleted group %s.", name)
+}

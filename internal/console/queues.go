@@ -1,0 +1,234 @@
+package console
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"sync"
+
+	"ottla/internal/admin"
+	"ottla/protocol"
+	"ottla/protocol/sharestatus"
+)
+
+func queueRoutes() []route {
+	return []route{
+		get("/console/queues", listQueues),
+		get("/console/queues/new", showNewQueue),
+		post("/console/queues/new", createQueue, showNewQueue),
+		get("/console/queue", showQueue),
+		get("/console/queue/explain", explainQueueRecord),
+		post("/console/queue/unblock", unblockKey, nil),
+		get("/console/queue/members", queuesSection.showMembers),
+		get("/console/queue/configs", queuesSection.showConfigs),
+		post("/console/queue/configs", queuesSection.saveConfigs, queuesSection.showConfigs),
+		get("/console/queue/dead-letters", showDeadLetters),
+		post("/console/queue/redrive", redrive, showDeadLetters),
+		post("/console/queue/delete", deleteQueue, nil),
+	}
+}
+
+var queuesSection = groupSection{"queues", "Queues", "/console/queue", [][2]string{
+	{"Overview", ""}, {"Find a record", "/explain"}, {"Dead letters", "/dead-letters"}, {"Members", "/members"},
+	{"Configs", "/configs"},
+}}
+
+type queueRow struct {
+	Name    string
+	Queue   *admin.Queue // nil with a Problem
+	Total   sharestatus.Partition
+	Topics  string
+	Problem *problem
+}
+
+// Incomplete reports whether a partition is missing from Total.
+func (q queueRow) Incomplete() bool {
+	return q.Queue != nil && slices.ContainsFunc(q.Queue.Partitions, func(p admin.QueuePartition) bool { return p.Error != "" })
+}
+
+func (r *request) describeQueue(name string) queueRow {
+	q, err := admin.DescribeQueue(r.ctx, r.client, name)
+	if err != nil {
+		return queueRow{Name: name, Problem: describeError(err)}
+	}
+	return queueRow{Name: name, Queue: q, Total: q.Total(), Topics: admin.Abbreviate(q.Topics)}
+}
+
+func listQueues(r *request) error {
+	all, err := admin.ListQueues(r.ctx, r.client)
+	if err != nil {
+		return err
+	}
+	shown, pages := paginate(r, slices.DeleteFunc(all, func(g admin.ListedGroup) bool { return !r.matches(g.Group) }))
+	rows := make([]queueRow, len(shown))
+	var describing sync.WaitGroup
+	for i, g := range shown {
+		describing.Go(func() { rows[i] = r.describeQueue(g.Group) })
+	}
+	describing.Wait()
+	return r.render(page{Template: "queues", Section: "queues", Title: "Queues", Data: listing[queueRow]{rows, pages},
+		Subtitle: "Share groups, whose consumers take and acknowledge records one by one."})
+}
+
+// findQueue is findGroup for a share group.
+func (r *request) findQueue() (admin.ListedGroup, error) {
+	g, err := r.findGroup()
+	if err == nil && g.Type != "share" {
+		err = notFound("%s is a %s group, not a queue.", protocol.Printable(g.Group), g.Type)
+	}
+	return g, err
+}
+
+func showQueue(r *request) error {
+	g, err := r.findQueue()
+	if err != nil {
+		return err
+	}
+	var body struct {
+		queueRow
+		Findings    []admin.QueueFinding
+		Unexplained *problem
+		Partitions  listing[admin.QueuePartition]
+	}
+	if body.queueRow = r.describeQueue(g.Group); body.Problem != nil {
+		return body.Problem
+	}
+	body.Partitions = paged(r, body.Queue.Partitions)
+	body.Findings, err = admin.ExplainQueue(r.ctx, r.client, g.Group, admin.QueueQuestion{})
+	body.Unexplained = describeError(err)
+	return renderGroup(r, queuesSection, "queue", g, body)
+}
+
+// explainQueueRecord says what the record with an offset or a key is waiting for.
+func explainQueueRecord(r *request) error {
+	g, err := r.findQueue()
+	if err != nil {
+		return err
+	}
+	var findings []admin.QueueFinding
+	var failed int64 // records that block their keys
+	question, err := r.queueQuestion()
+	if err == nil && (question.Offset != nil || question.Key != nil) {
+		findings, err = admin.ExplainQueue(r.ctx, r.client, g.Group, question)
+		failed = r.describeQueue(g.Group).Total.Failed
+	}
+	r.problem = describeError(refusal(err))
+	return renderGroup(r, queuesSection, "queue_explain", g, struct {
+		listing[admin.QueueFinding]
+		Failed int64
+	}{paged(r, findings), failed})
+}
+
+// unblockKey retries or gives up the failed record that the query names.
+func unblockKey(r *request) error {
+	name, retry := r.arg("name"), r.field("retry") != ""
+	question, err := r.queueQuestion()
+	if err == nil && question.Offset == nil && question.Key == nil {
+		err = badInput("Give an offset or a key.")
+	}
+	if err == nil && !retry {
+		err = r.confirm(confirmation{
+			Section: "queues", Title: "Give up the failed record?", Button: "Give up", Cancel: link("/console/queue", "name", name),
+			Text: "It becomes a dead letter if the queue keeps them, and is dropped otherwise. The later records of its " +
+				"key are then delivered.",
+		})
+	}
+	if err != nil {
+		return err
+	}
+	p, err := admin.UnblockQueue(r.ctx, r.client, name, question, retry)
+	if err != nil {
+		return refusal(err)
+	}
+	return r.done(link("/console/queue", "name", name), "Unblocked offset %d of %s-%d.", p.Status.Explanation.Offset,
+		p.Topic, p.Partition)
+}
+
+func (r *request) queueQuestion() (admin.QueueQuestion, error) {
+	question := admin.QueueQuestion{Topic: strings.TrimSpace(r.arg("topic"))}
+	if text := r.arg("partition"); text != "" {
+		n, err := parseInt("The partition", text, 0, math.MaxInt32)
+		if err != nil {
+			return question, err
+		}
+		question.Partition = new(int32(n))
+	}
+	switch offset, key := r.arg("offset"), r.arg("key"); {
+	case offset != "" && key != "":
+		return question, badInput("Give an offset or a key, not both.")
+	case offset != "":
+		n, err := parseInt("The offset", offset, 0, math.MaxInt64)
+		question.Offset = &n
+		return question, err
+	case key != "":
+		question.Key = []byte(key)
+	}
+	return question, nil
+}
+
+func showNewQueue(r *request) error {
+	return r.render(page{Template: "queue_new", Section: "queues", Title: "Create queue",
+		Crumbs: []crumb{{"Queues", "/console/queues"}}})
+}
+
+// queueFeatures maps the checkboxes of the form to group configs.
+var queueFeatures = map[string][2]string{
+	"delay":    {"ottla.share.delay.enable", "true"},
+	"ttl":      {"ottla.share.ttl.enable", "true"},
+	"priority": {"ottla.share.priority.enable", "true"},
+	"order":    {"ottla.share.order", "key"},
+	"backoff":  {"share.release.backoff.mode", "exponential"},
+}
+
+func createQueue(r *request) error {
+	spec := admin.QueueSpec{
+		Name: strings.TrimSpace(r.field("name")), Topic: strings.TrimSpace(r.field("topic")),
+		NoDeadLetters: r.field("dead-letters") == "", Configs: map[string]string{},
+	}
+	if spec.Name == "" {
+		return badInput("The queue needs a name.")
+	}
+	if text := r.field("partitions"); text != "" {
+		n, err := parseInt("Partitions", text, 1, math.MaxInt32)
+		if err != nil {
+			return err
+		}
+		spec.Partitions = int32(n)
+	}
+	for checkbox, setting := range queueFeatures {
+		if r.field(checkbox) != "" {
+			spec.Configs[setting[0]] = setting[1]
+		}
+	}
+	if filter := strings.TrimSpace(r.field("filter")); filter != "" {
+		spec.Configs["ottla.share.filter"] = filter
+	}
+	// CreateQueue would change the configs of a queue that exists.
+	if _, err := admin.FindGroup(r.ctx, r.client, spec.Name); err == nil {
+		return badInput("A group named %s exists.", protocol.Printable(spec.Name))
+	}
+	created, err := admin.CreateQueue(r.ctx, r.client, spec)
+	if err != nil {
+		return refusal(err)
+	}
+	return r.done(link("/console/queue", "name", spec.Name), "Created the queue. Producers write to topic %s.",
+		created.Topic)
+}
+
+func deleteQueue(r *request) error {
+	name := protocol.Printable(r.arg("name"))
+	err := r.confirm(confirmation{
+		Section: "queues", Title: fmt.Sprintf("Delete queue %s?", name), Button: "Delete queue",
+		Text: "Its configs are deleted, and it forgets which records are finished. Its topic and its dead-letter " +
+			"topic stay. A queue with members cannot be deleted.",
+		Cancel: link("/console/queue", "name", r.arg("name")),
+	})
+	if err != nil {
+		return err
+	}
+	if err := admin.DeleteQueue(r.ctx, r.client, r.arg("name")); err != nil {
+		return err
+	}
+	return r.done("/console/queues", "Deleted queue %s.", name)
+}

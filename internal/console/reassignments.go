@@ -1,0 +1,93 @@
+package console
+
+import (
+	"fmt"
+	"slices"
+
+	"ottla/internal/admin"
+)
+
+func reassignmentRoutes() []route {
+	return []route{
+		get("/console/reassignments", listReassignments),
+		post("/console/reassignment/cancel", cancelReassignment, nil),
+		get("/console/balance", showBalancePlan),
+		post("/console/balance", balance, nil),
+		post("/console/balance/stop", stopBalance, nil),
+	}
+}
+
+const balanceKey = "balance"
+
+func listReassignments(r *request) error {
+	all, err := admin.ListReassignments(r.ctx, r.client)
+	if err != nil {
+		return err
+	}
+	found := slices.DeleteFunc(all, func(m admin.Reassignment) bool { return !r.matches(m.String()) })
+	return r.render(page{Template: "reassignments", Section: "reassignments", Title: "Reassignments", Data: struct {
+		listing[admin.Reassignment]
+		Job *jobStatus
+	}{paged(r, found), r.jobStatus(balanceKey)}})
+}
+
+func cancelReassignment(r *request) error {
+	tp, err := r.partitionArg()
+	if err != nil {
+		return err
+	}
+	err = r.confirm(confirmation{
+		Section: "reassignments", Title: "Cancel the reassignment of " + tp.String() + "?",
+		Text:   "The partition keeps its old replicas, and what has been copied so far is deleted.",
+		Button: "Cancel reassignment", Cancel: "/console/reassignments",
+	})
+	if err != nil {
+		return err
+	}
+	if err := admin.CancelReassignment(r.ctx, r.client, tp); err != nil {
+		return err
+	}
+	return r.done("/console/reassignments", "Cancelled the reassignment of %s.", tp)
+}
+
+func showBalancePlan(r *request) error {
+	moves, err := admin.PlanBalance(r.ctx, r.client)
+	if err != nil {
+		return err
+	}
+	return r.render(page{
+		Template: "balance", Section: "reassignments", Title: "Balance the cluster", Data: paged(r, moves),
+		Subtitle: "The moves that would spread replicas and preferred leaders evenly over the brokers.",
+		Crumbs:   []crumb{{"Reassignments", "/console/reassignments"}},
+	})
+}
+
+func balance(r *request) error {
+	err := r.confirm(confirmation{
+		Section: "reassignments", Title: "Balance the cluster?", Button: "Balance", Cancel: "/console/balance",
+		Text: "Replicas are copied between brokers, a few at a time, until the load is even. The plan is made " +
+			"again after each batch. This replaces manual placements, and ends any pause of automatic balancing.",
+	})
+	if err != nil {
+		return err
+	}
+	return r.startJob(balanceKey, "/console/reassignments", "Balancing.", func(j jobRun) (string, error) {
+		moved := 0
+		done, err := admin.Balance(j.ctx, j.client, func(replicas int) {
+			j.report(jobStatus{Text: fmt.Sprintf("Balancing: %s moved, %d more under way.",
+				plural(int64(moved), "replica"), replicas)})
+			moved += replicas
+		})
+		return fmt.Sprintf("The cluster is balanced: %s moved, %s changed.", plural(int64(done.Replicas), "replica"),
+			plural(int64(done.PreferredLeaders), "preferred leader")), err
+	})
+}
+
+// stopBalance lets the reassignments in progress go on, and starts no further ones.
+func stopBalance(r *request) error {
+	if r.jobStatus(balanceKey) == nil {
+		return notFound("You have not started balancing on this node.")
+	}
+	r.console.jobs.stop(balanceKey)
+	return r.done("/console/reassignments", "Stopped balancing. Reassignments that have begun go on.")
+}

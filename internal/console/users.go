@@ -1,0 +1,104 @@
+package console
+
+import (
+	"crypto/rand"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/internal/admin"
+	"ottla/protocol"
+)
+
+func userRoutes() []route {
+	return []route{
+		get("/console/users", listUsers),
+		get("/console/users/new", showNewUser),
+		post("/console/users/new", createUser, showNewUser),
+		get("/console/user/password", showPasswordForm),
+		post("/console/user/password", changePassword, showPasswordForm),
+		post("/console/user/delete", deleteUser, nil),
+	}
+}
+
+var userCrumbs = []crumb{{"Users", "/console/users"}}
+
+func listUsers(r *request) error {
+	users, err := admin.ListUsers(r.ctx, r.client)
+	if err != nil {
+		return err
+	}
+	found := slices.DeleteFunc(users, func(u kadm.DescribedUserSCRAM) bool { return !r.matches(u.User) })
+	return r.render(page{Template: "users", Section: "users", Title: "Users", Data: paged(r, found),
+		Subtitle: "The users that log in with SCRAM."})
+}
+
+func showNewUser(r *request) error {
+	return r.render(page{Template: "user_form", Section: "users", Title: "Create user", Crumbs: userCrumbs})
+}
+
+func showPasswordForm(r *request) error {
+	if r.arg("name") == "" {
+		return notFound("The address names no user.")
+	}
+	return r.render(page{Template: "user_form", Section: "users", Crumbs: userCrumbs, Data: r.arg("name"),
+		Title: "Change the password of " + protocol.Printable(r.arg("name"))})
+}
+
+func createUser(r *request) error {
+	name := strings.TrimSpace(r.field("name"))
+	if name == "" {
+		return badInput("The user needs a name.")
+	}
+	return r.storePassword(name, "Created user", func(password string) (bool, error) {
+		return admin.CreateUser(r.ctx, r.client, name, password, []kadm.ScramMechanism{kadm.ScramSha256, kadm.ScramSha512})
+	})
+}
+
+func changePassword(r *request) error {
+	name := r.arg("name")
+	return r.storePassword(name, "Changed the password of", func(password string) (bool, error) {
+		return admin.SetPassword(r.ctx, r.client, name, password)
+	})
+}
+
+// storePassword stores the typed password, or a generated one. A generated password is shown in the
+// response itself, so that it is never in a URL or a cookie.
+func (r *request) storePassword(name, did string, store func(password string) (inForce bool, _ error)) error {
+	password := r.field("password")
+	generated := password == ""
+	if generated {
+		password = rand.Text()
+	}
+	inForce, err := store(password)
+	message := did + " " + protocol.Printable(name)
+	switch {
+	case generated && inForce:
+		r.problem = describeError(err)
+		return r.render(page{Template: "user_password", Section: "users", Title: message, Crumbs: userCrumbs,
+			Data: struct{ Name, Password string }{name, password}})
+	case err != nil:
+		return refusal(err)
+	}
+	return r.done("/console/users", "%s.", message)
+}
+
+func deleteUser(r *request) error {
+	name := protocol.Printable(r.arg("name"))
+	question := confirmation{
+		Section: "users", Title: "Delete user " + name + "?", Button: "Delete user", Cancel: "/console/users",
+		Text: "The user cannot log in any more. Its ACLs and quotas stay, and so do its open connections " +
+			"until connections.max.reauth.ms makes them log in again.",
+	}
+	if r.arg("name") == r.caller.Principal.Name {
+		question.Details, question.Type = []string{"You are logged in as this user."}, name
+	}
+	if err := r.confirm(question); err != nil {
+		return err
+	}
+	if err := admin.DeleteUser(r.ctx, r.client, r.arg("name")); err != nil {
+		return refusal(err)
+	}
+	return r.done("/console/users", "Deleted user %s.", name)
+}
