@@ -17,6 +17,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -151,10 +152,11 @@ func (c *cluster) stop() {
 
 // errorLog returns the errors and panics that the nodes have logged.
 func (c *cluster) errorLog() string {
+	const enough = 4 << 10
 	var log strings.Builder
 	for i, n := range c.nodes {
 		for line := range strings.Lines(n.Said()) {
-			if strings.Contains(line, "ERROR") || strings.Contains(line, "panic") {
+			if log.Len() < enough && (strings.Contains(line, "level=ERROR") || strings.Contains(line, "panic")) {
 				fmt.Fprintf(&log, "%s node %d: %s", c.name, i+1, line)
 			}
 		}
@@ -188,7 +190,7 @@ func (c *cluster) run(t *testing.T, args ...string) string {
 // client returns a client of the administrator, which is closed when the test ends.
 func (c *cluster) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	opts = append(opts, kgo.SeedBrokers(c.nodes[0].kafka), kgo.MetadataMinAge(patience/600))
+	opts = append(opts, kgo.SeedBrokers(c.nodes[0].kafka), kgo.MetadataMinAge(100*time.Millisecond))
 	if c.secured {
 		login := scram.Auth{User: "admin", Pass: c.adminPassword}
 		opts = append(opts, kgo.DialTLSConfig(c.tls), kgo.SASL(login.AsSha256Mechanism()))

@@ -19,7 +19,7 @@ import (
 )
 
 // patience turns a hang into a failure.
-const patience = time.Minute
+const patience = 30 * time.Second
 
 // What all tests share.
 var (
