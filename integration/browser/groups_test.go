@@ -150,7 +150,7 @@ func TestAStuckRebalanceNamesTheMemberItWaitsFor(t *testing.T) {
 		})
 		b := c.visit(t)
 		b.open("/console/group", "name", "stuck")
-		b.await("The rebalance is waiting for 1 of 2 members", slow+" /127.0.0.1", "Join again", "PreparingRebalance")
+		b.await("The rebalance is waiting for 1 of 2 members", slow+" 127.0.0.1", "Join again", "PreparingRebalance")
 		b.screenshot("group-stuck")
 	})
 }

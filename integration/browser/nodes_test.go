@@ -57,6 +57,7 @@ func stopAndCancelBalancing(b *tab, id string) {
 	c.run(t, "config", "set", "cluster", "leader.replication.throttled.rate=1000")
 	c.run(t, "topic", "alter", "heavy", "--set", "leader.replication.throttled.replicas=*")
 	b.open("/console/reassignments")
+	b.see("No reassignments in progress")
 	b.press("Plan balancing")
 	b.await("heavy", "Node "+id)
 	b.press("Balance now")

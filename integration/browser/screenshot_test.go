@@ -22,6 +22,12 @@ var (
 
 func wideWindow() chromedp.Action[chromedp.Void] { return chromedp.EmulateViewport(1280, 800) }
 
+// hideScrollbars keeps a screenshot of a long page as wide as the window.
+func hideScrollbars(ctx context.Context, _ *chromedp.Target) error {
+	_, err := chromedp.Call(ctx, emulation.SetScrollbarsHidden, emulation.SetScrollbarsHiddenParams{Hidden: true})
+	return err
+}
+
 func colorScheme(scheme string) chromedp.Action[chromedp.Void] {
 	return chromedp.Func(func(ctx context.Context, _ *chromedp.Target) error {
 		_, err := chromedp.Call(ctx, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
@@ -62,7 +68,7 @@ func (b *tab) screenshot(name string) {
 		must(b.t, err)
 		must(b.t, os.WriteFile(filepath.Join(screenshotDir, name+"."+variant+".png"), png, 0o644))
 	}
-	save("dark", colorScheme("dark"))
+	save("dark", chromedp.Func(hideScrollbars), colorScheme("dark"))
 	save("light", colorScheme("light"))
 	save("narrow", chromedp.EmulateViewport(390, 800))
 	if evaluate[bool](b, `() => document.documentElement.scrollWidth > innerWidth`) {

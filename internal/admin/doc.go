@@ -17,8 +17,13 @@
 //	balance.go        the balancing plan, and reassignments
 //	drain.go          moving leaderships off a broker
 //	decommission.go   the steps that remove a broker for good
-//	group*.go         consumer lag, and why a group rebalances
+//	node_states.go    each node with its vote, its drain and its replicas
+//	reassignments.go  reassignments in progress, and cancelling them
+//	group*.go         members and lag of every type of group, why it rebalances, and offset resets
+//	position.go       start, end, an offset or a time, as the offsets of a topic
 //	queue*.go         creating, describing and explaining queues, and redriving dead letters
-//	txn*.go           open transactions, and the consumers that they block
+//	txn*.go           open and hanging transactions, the consumers that they block, and aborts
+//	user.go, acl.go, quota.go  SCRAM users, ACLs and client quotas
+//	errors.go         Kafka's error codes with their cause and the next step
 //	phrases.go        lists, counts and sizes in messages
 package admin

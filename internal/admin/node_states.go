@@ -45,7 +45,8 @@ func DescribeNodes(ctx context.Context, cl *kgo.Client) ([]*NodeState, error) {
 	var nodes []*NodeState
 	byID := map[int32]*NodeState{}
 	for _, n := range c.Nodes {
-		s := &NodeState{Node: n, Registered: true, Voter: c.Quorum.voter(n.ID) != nil, ActiveController: n.ID == c.Controller}
+		s := &NodeState{Node: n, Registered: true,
+			Voter: c.Quorum.voter(n.ID) != nil, ActiveController: n.ID == c.Controller}
 		if b := l.broker(n.ID); b != nil {
 			s.Broker, s.Drained, s.Decommissioning = true, b.drained, b.decommissioning
 		}

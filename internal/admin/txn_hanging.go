@@ -80,7 +80,8 @@ func openTxns(ctx context.Context, cl *kgo.Client, in kadm.TopicsSet) (open []Ha
 				}
 				for _, producer := range p.ActiveProducers {
 					if producer.CurrentTxnStartOffset >= 0 {
-						open = append(open, HangingTxn{protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}, "", producer})
+						tp := protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+						open = append(open, HangingTxn{tp, "", producer})
 					}
 				}
 			}

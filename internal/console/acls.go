@@ -59,8 +59,8 @@ func listACLs(r *request) error {
 }
 
 func showNewACL(r *request) error {
-	return r.render(page{Template: "acl_new", Section: "acls", Title: "Add ACLs", Crumbs: []crumb{{"ACLs", "/console/acls"}},
-		Data: r.checked("operation")})
+	return r.render(page{Template: "acl_new", Section: "acls", Title: "Add ACLs",
+		Crumbs: []crumb{{"ACLs", "/console/acls"}}, Data: r.checked("operation")})
 }
 
 // checked returns the values of the checked boxes with a name.

@@ -146,6 +146,9 @@ func showGroup(r *request) error {
 	if e := body.Coordinator; e != nil {
 		awaited := slices.DeleteFunc(e.Members, func(m handlers.ExplainedMember) bool { return !m.Awaited })
 		body.Awaited, body.AwaitedAll = awaited[:min(len(awaited), pageSize)], len(awaited)
+		for i := range body.Awaited {
+			body.Awaited[i].Host = strings.TrimPrefix(body.Awaited[i].Host, "/")
+		}
 	}
 	return renderGroup(r, groupsSection, "group", listed, body)
 }
@@ -193,7 +196,8 @@ func (s groupSection) showMembers(r *request) error {
 		Pager pager
 	}
 	for i, m := range g.Members {
-		if m.ClientHost = strings.TrimPrefix(m.ClientHost, "/"); r.matches(m.ClientID + " " + m.MemberID + " " + m.ClientHost) {
+		m.ClientHost = strings.TrimPrefix(m.ClientHost, "/")
+		if r.matches(m.ClientID + " " + m.MemberID + " " + m.ClientHost) {
 			topics := g.Assigned[i].Sorted()
 			shown := min(len(topics), topicsShown)
 			body.Rows = append(body.Rows, memberRow{m, topics[:shown], len(topics) - shown})

@@ -44,7 +44,8 @@ type queueRow struct {
 
 // Incomplete reports whether a partition is missing from Total.
 func (q queueRow) Incomplete() bool {
-	return q.Queue != nil && slices.ContainsFunc(q.Queue.Partitions, func(p admin.QueuePartition) bool { return p.Error != "" })
+	failed := func(p admin.QueuePartition) bool { return p.Error != "" }
+	return q.Queue != nil && slices.ContainsFunc(q.Queue.Partitions, failed)
 }
 
 func (r *request) describeQueue(name string) queueRow {
@@ -129,7 +130,8 @@ func unblockKey(r *request) error {
 	}
 	if err == nil && !retry {
 		err = r.confirm(confirmation{
-			Section: "queues", Title: "Give up the failed record?", Button: "Give up", Cancel: link("/console/queue", "name", name),
+			Section: "queues", Title: "Give up the failed record?", Button: "Give up",
+			Cancel: link("/console/queue", "name", name),
 			Text: "It becomes a dead letter if the queue keeps them, and is dropped otherwise. The later records of its " +
 				"key are then delivered.",
 		})

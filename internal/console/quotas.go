@@ -80,7 +80,8 @@ func (r *request) quotaRows() ([]*quotaRow, error) {
 		})
 		query := entityQuery(q.Entity)
 		if byQuery[query] == nil {
-			byQuery[query] = &quotaRow{q.Entity, map[string]float64{}, "/console/quota?" + query, "/console/quota/delete?" + query}
+			byQuery[query] = &quotaRow{q.Entity, map[string]float64{},
+				"/console/quota?" + query, "/console/quota/delete?" + query}
 			rows = append(rows, byQuery[query])
 		}
 		byQuery[query].Values[q.Key] = q.Value
@@ -134,7 +135,8 @@ func showQuotaForm(r *request) error {
 			fields = append(fields, f)
 		}
 	}
-	return r.render(page{Template: "quota_form", Section: "quotas", Title: title, Crumbs: []crumb{{"Quotas", "/console/quotas"}},
+	return r.render(page{Template: "quota_form", Section: "quotas", Title: title,
+		Crumbs: []crumb{{"Quotas", "/console/quotas"}},
 		Data: struct {
 			New    bool
 			Fields []field
