@@ -166,7 +166,8 @@ func TestConsumerAndStreamsGroupsShowAssignmentsAndConfigs(t *testing.T) {
 		consumer.SubscribedTopicNames, consumer.Topics = []string{"words"}, []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		streams := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 		streams.Group, streams.MemberID, streams.RebalanceTimeoutMillis = "modern-streams", "m2", 300_000
-		streams.ActiveTasks, streams.StandbyTasks, streams.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+		none := []kmsg.TaskIDs{}
+		streams.ActiveTasks, streams.StandbyTasks, streams.WarmupTasks = none, none, none
 		streams.ProcessID, streams.Topology = new("process"), &kmsg.StreamsGroupHeartbeatRequestTopology{
 			Subtopologies: []kmsg.StreamsGroupHeartbeatRequestTopologySubtopology{
 				{SubtopologyID: "0", SourceTopics: []string{"words"}},

@@ -22,7 +22,8 @@ func TestAnOpenTransactionIsExplainedAndAborted(t *testing.T) {
 	eachCluster(t, func(t *testing.T, c *cluster) {
 		const id = "checkout " + markup
 		c.createTopic(t, "carts", 1)
-		cl := c.client(t, kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute), kgo.DefaultProduceTopic("carts"))
+		cl := c.client(t, kgo.TransactionalID(id), kgo.TransactionTimeout(10*time.Minute),
+			kgo.DefaultProduceTopic("carts"))
 		must(t, cl.BeginTransaction())
 		must(t, cl.ProduceSync(t.Context(), kgo.StringRecord("a"), kgo.StringRecord("b")).FirstErr())
 		b := c.visit(t)
