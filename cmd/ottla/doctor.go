@@ -120,7 +120,8 @@ func printDiagnoses(w io.Writer, all []admin.Diagnosis) {
 		}
 		same := all[:n]
 		all = all[n:]
-		if len(passed) > 1 && !slices.ContainsFunc(same, func(d admin.Diagnosis) bool { return d.Status != admin.StatusOK }) {
+		finding := func(d admin.Diagnosis) bool { return d.Status != admin.StatusOK }
+		if len(passed) > 1 && !slices.ContainsFunc(same, finding) {
 			fmt.Fprintf(w, format, admin.StatusOK, first.Check, "passed on "+count(int64(len(passed)), "node"))
 			continue
 		}

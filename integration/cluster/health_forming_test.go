@@ -39,7 +39,8 @@ func TestWaitingForHealthWaitsForEveryNodeOfANewCluster(t *testing.T) {
 			defer func() { <-started }()
 			time.Sleep(time.Second)
 			seeds := admin.Seeds{
-				Addresses: []string{c.address(0), c.address(1), c.address(2)}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)},
+				Addresses: []string{c.address(0), c.address(1), c.address(2)},
+				Options:   []kgo.Opt{kgo.Dialer(c.network.Dial)},
 			}
 			if findings, err := admin.AwaitHealthy(t.Context(), seeds, 20*time.Second); err != nil || len(findings) > 0 {
 				t.Fatal(findings, err)

@@ -108,7 +108,8 @@ func TestEachFindingOnAHostWithoutANode(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		diagnose := func(openFiles uint64, rules ...vfs.Rule) []Diagnosis {
 			disk := vfs.NewMem()
-			all, err := DiagnoseHost(t.Context(), Host{FS: vfs.NewFaulty(disk, rules...), Data: "/a/b", OpenFiles: openFiles})
+			all, err := DiagnoseHost(t.Context(),
+				Host{FS: vfs.NewFaulty(disk, rules...), Data: "/a/b", OpenFiles: openFiles})
 			if left, dirErr := disk.ReadDir("/"); err != nil || dirErr != nil || len(left) > 0 {
 				t.Errorf("%v, %v; left behind: %v", err, dirErr, left)
 			}

@@ -41,7 +41,9 @@ func TestNodesThatSampleOutOfStepAddUpWithoutDips(t *testing.T) {
 }
 
 func TestARestartedNodeCountsFromItsStart(t *testing.T) {
-	points := Merge([]Timeline{steadyNode(40*time.Second, 1000, 0.001, 0), steadyNode(15*time.Second, 2000, 0.001, 0)}, noon)
+	points := Merge([]Timeline{
+		steadyNode(40*time.Second, 1000, 0.001, 0), steadyNode(15*time.Second, 2000, 0.001, 0),
+	}, noon)
 	want := []struct {
 		nodes int
 		bytes float64
