@@ -219,7 +219,8 @@ func SetGroupConfigs(ctx context.Context, cl *kgo.Client, group string, configs 
 }
 
 func alterGroupConfigs(ctx context.Context, cl *kgo.Client, group string, configs map[string]*string, dry bool) error {
-	return Cannot("configure group "+group, alterConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, group, configs, dry), "")
+	return Cannot("configure group "+group,
+		alterConfigs(ctx, cl, kmsg.ConfigResourceTypeGroupConfig, group, configs, dry), "")
 }
 
 func alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceType, name string,

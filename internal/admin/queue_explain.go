@@ -191,7 +191,8 @@ func (q *Queue) recordFinding(subject string, p *QueuePartition) QueueFinding {
 }
 
 func (q *Queue) startConsumer(topic string) string {
-	return fmt.Sprintf(`Start a share consumer with the group id %s, or try "ottla consume %s --share --group %[1]s".`, q.Name, topic)
+	return fmt.Sprintf(`Start a share consumer with the group id %s, or try "ottla consume %s --share --group %[1]s".`,
+		q.Name, topic)
 }
 
 func unanswered(p *QueuePartition) QueueFinding {
@@ -278,7 +279,8 @@ func (q *Queue) partitionFindings() (findings []QueueFinding) {
 	}
 	if len(atLimit) > 0 {
 		findings = append(findings, QueueFinding{
-			fmt.Sprintf("Consumers hold the limit of %d records in %s, so no more are delivered.", lockLimit, Abbreviate(atLimit)),
+			fmt.Sprintf("Consumers hold the limit of %d records in %s, so no more are delivered.",
+				lockLimit, Abbreviate(atLimit)),
 			"Acknowledge sooner, or raise the group's share.partition.max.record.locks."})
 	}
 	if len(notStarted) > 0 {
