@@ -131,6 +131,9 @@ func (n *rawNames) fields(b *strings.Builder, indent, name string, v reflect.Val
 	if v.IsZero() && name != "-" {
 		return
 	}
+	if name == "CurrentLeader" && strings.HasPrefix(v.Type().Name(), "Share") && v.FieldByName("LeaderID").Int() < 0 {
+		return // for no leader, Apache Kafka sends zeros, which franz-go takes for broker 0
+	}
 	if name != "" {
 		fmt.Fprintf(b, "%s%s\n", indent, name)
 		indent += "  "

@@ -57,7 +57,7 @@ func TestRawRequestsGetTheSameAnswers(t *testing.T) {
 	answerTheSame(t, rawCases(), nodes{peer}, nodes{ours}, "raw_differences.txt")
 }
 
-// answerTheSame leads both through the cases, side by side. differences is the file of what may differ.
+// answerTheSame leads both through the cases, side by side. differences is the file of what may differ, if anything may.
 func answerTheSame(t *testing.T, cases []rawCase, peer, own nodes, differences string) {
 	t.Helper()
 	var kafka, ottla map[string][]rawTurn
@@ -65,7 +65,10 @@ func answerTheSame(t *testing.T, cases []rawCase, peer, own nodes, differences s
 	both.Go(func() { kafka = minutes(t, cases, peer) })
 	both.Go(func() { ottla = minutes(t, cases, own) })
 	both.Wait()
-	allowed := readDifferences(t, "testdata/"+differences)
+	var allowed map[string]string
+	if differences != "" {
+		allowed = readDifferences(t, "testdata/"+differences)
+	}
 	differ, used := 0, map[string]bool{}
 	for _, c := range cases {
 		difference := difference(kafka[c.name], ottla[c.name])

@@ -24,7 +24,7 @@ func TestStreamsGroupsAndGroupConfigsSayTheSame(t *testing.T) {
 	t.Run("tools", func(t *testing.T) {
 		keepStreamsGroups(t, peer)
 		keepStreamsGroups(t, own)
-		compareStreamsRecords(t, peer[0], own[0])
+		compareGroupRecords(t, peer[0], own[0], streamsRecordTypes)
 		sayTheSame(t, libs, peer, own, slices.Concat(streamsToolSteps(), groupConfigSteps()), nil)
 	})
 	t.Run("requests", func(t *testing.T) { answerTheSame(t, streamsCases(), peer, own, "raw_streams_differences.txt") })

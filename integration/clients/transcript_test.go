@@ -71,8 +71,8 @@ func (r *reader) read(s step) string {
 		return r.members[s.kills].end(ctx, r.t, syscall.SIGKILL)
 	case s.alone:
 		return run(r.tools.libs.Tool(ctx, "256m", s.tool, args...), s.stdin)
-	case s.tool == kcat:
-		return run(exec.CommandContext(ctx, kcat, args...), s.stdin)
+	case s.tool == kcat || filepath.IsAbs(s.tool):
+		return run(exec.CommandContext(ctx, s.tool, args...), s.stdin)
 	case s.tool == librdkafka:
 		return run(exec.CommandContext(ctx, "/usr/bin/python3", append([]string{librdkafka}, args...)...), "") // the one that has Debian's packages
 	default:
@@ -213,6 +213,7 @@ var noise = []struct {
 	{regexp.MustCompile(`(cluster id ")[\w-]{22}"`), `${1}ID"`},
 	{regexp.MustCompile(`(directory id )[\w-]{22}`), "${1}ID"},
 	{regexp.MustCompile(` \(controller\)`), ""}, // Apache Kafka names any broker
+	{regexp.MustCompile(`(?m)^(console +)[\w-]{22}( +/HOST)`), "${1}MEMBER$2"},
 	{regexp.MustCompile(`console-consumer-\d+`), "console-consumer-N"},
 	{regexp.MustCompile(`(directoryId=|"directoryId": ")[\w-]{22}`), "${1}ID"},
 	{regexp.MustCompile(`"endpoints": \["[^"\]]*"\]`), `"endpoints": ENDPOINTS`}, // the quorum of ours has no listeners of its own
