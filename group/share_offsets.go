@@ -219,7 +219,8 @@ func (c *Coordinator) deleteShareOffsets(req *kmsg.DeleteShareGroupOffsetsReques
 				err = protocol.Errorf(kerr.UnknownTopicOrPartition, "There is no offset information to delete.")
 			}
 			resp.Topics = append(resp.Topics, kmsg.DeleteShareGroupOffsetsResponseTopic{
-				Topic: asked.Topic, TopicID: id, ErrorCode: protocol.ErrorCode(err), ErrorMessage: protocol.ErrorMessage(err),
+				Topic: asked.Topic, TopicID: id,
+				ErrorCode: protocol.ErrorCode(err), ErrorMessage: protocol.ErrorMessage(err),
 			})
 		}
 		done(resp)

@@ -212,7 +212,7 @@ func (o *shareOperation) verify(keys []state.Key, d *share.Done) (failure error)
 // administer runs an operation for a request. What it leaves unfinished is done in the background.
 func (c *Coordinator) administer(group string, run func(*shareOperation) error, done func(error)) {
 	if group == "" {
-		done(kerr.InvalidGroupID)
+		done(protocol.Errorf(kerr.InvalidGroupID, "The group id is invalid."))
 		return
 	}
 	c.shareTasks.start(shareStateTimeout, func(ctx context.Context) {
@@ -238,6 +238,8 @@ func (c *Coordinator) deleteShareGroup(group string, done func(error)) {
 		if err != nil {
 			return err
 		}
-		return o.decide(func(gs *share.Groups, _ time.Time) (runtime.Effects, error) { return gs.FinishDeletion(group), nil })
+		return o.decide(func(gs *share.Groups, _ time.Time) (runtime.Effects, error) {
+			return gs.FinishDeletion(group), nil
+		})
 	}, done)
 }

@@ -55,7 +55,8 @@ func (gs *Groups) Describe(committed protocol.Offset, id string) (kmsg.ShareGrou
 					describedTopic{TopicID: topic, Topic: t.Name, Partitions: indexes})
 			}
 		}
-		slices.SortFunc(m.Assignment.TopicPartitions, func(a, b describedTopic) int { return cmp.Compare(a.Topic, b.Topic) })
+		slices.SortFunc(m.Assignment.TopicPartitions,
+			func(a, b describedTopic) int { return cmp.Compare(a.Topic, b.Topic) })
 		out.Members = append(out.Members, m)
 	}
 	return out, true

@@ -79,8 +79,10 @@ func (gs *Groups) Heartbeat(
 		return gs.begin(g, now).heartbeat(client, req)
 	}
 	return Outcome{
-		Effects:  gs.remove(g, now, fmt.Sprintf("member %s left", req.MemberID), req.MemberID),
-		Response: &kmsg.ShareGroupHeartbeatResponse{Version: req.Version, MemberID: &req.MemberID, MemberEpoch: leaveEpoch},
+		Effects: gs.remove(g, now, fmt.Sprintf("member %s left", req.MemberID), req.MemberID),
+		Response: &kmsg.ShareGroupHeartbeatResponse{
+			Version: req.Version, MemberID: &req.MemberID, MemberEpoch: leaveEpoch,
+		},
 	}, nil
 }
 

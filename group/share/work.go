@@ -62,7 +62,8 @@ func (gs *Groups) Work(id string) (w Work) {
 		}
 	}
 	for _, key := range keys(c.partitions.initializing) {
-		w.Initialize = append(w.Initialize, state.Initial{Key: key, StateEpoch: c.info.epoch, StartOffset: protocol.NoOffset})
+		w.Initialize = append(w.Initialize,
+			state.Initial{Key: key, StateEpoch: c.info.epoch, StartOffset: protocol.NoOffset})
 	}
 	if l := gs.live[id]; l != nil && !l.verified {
 		w.Verify = keys(c.partitions.initialized)

@@ -62,7 +62,8 @@ func validateJoin(req *kmsg.StreamsGroupHeartbeatRequest) error {
 	}
 	for r, list := range reportedTasks(req) {
 		if list == nil || len(list) > 0 {
-			return kind.InvalidRequest("%sTasks must be empty when (re-)joining.", [...]string{"Active", "Standby", "Warmup"}[r])
+			return kind.InvalidRequest("%sTasks must be empty when (re-)joining.",
+				[...]string{"Active", "Standby", "Warmup"}[r])
 		}
 	}
 	if req.Topology == nil {
@@ -91,7 +92,8 @@ func checkMemberLimits(req *kmsg.StreamsGroupHeartbeatRequest) error {
 		return kind.InvalidRequest("MemberId, InstanceId, RackId, ProcessId and the endpoint's host can have at most "+
 			"%d bytes each.", maxFieldBytes)
 	case len(req.ClientTags) > maxClientTags || tagBytes > maxTagBytes:
-		return kind.InvalidRequest("A member can have at most %d client tags, of %d bytes together.", maxClientTags, maxTagBytes)
+		return kind.InvalidRequest("A member can have at most %d client tags, of %d bytes together.",
+			maxClientTags, maxTagBytes)
 	case max(tasks, len(req.TaskOffsets), len(req.TaskEndOffsets)) > maxTasks:
 		return kind.InvalidRequest("A member can report at most %d tasks.", maxTasks)
 	}

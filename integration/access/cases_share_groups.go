@@ -10,11 +10,14 @@ func shareGroupCases() []testCase {
 		}, on(group, absent, read), on(topic, orders, describe)),
 		send("", &kmsg.ShareGroupDescribeRequest{GroupIDs: []string{absent}}, on(group, absent, describe)),
 		send(orders, &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{
-			GroupID: absent, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: orders, Partitions: []int32{0}}},
+			GroupID: absent,
+			Topics:  []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{{Topic: orders, Partitions: []int32{0}}},
 		}}}, on(group, absent, describe), on(topic, orders, describe)),
-		send(orders, &kmsg.AlterShareGroupOffsetsRequest{GroupID: absent, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
-			Topic: orders, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{Partition: unknownID}},
-		}}}, on(group, absent, read), on(topic, orders, read)),
+		send(orders, &kmsg.AlterShareGroupOffsetsRequest{
+			GroupID: absent, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{{
+				Topic: orders, Partitions: []kmsg.AlterShareGroupOffsetsRequestTopicPartition{{Partition: unknownID}},
+			}},
+		}, on(group, absent, read), on(topic, orders, read)),
 		send("", &kmsg.DeleteShareGroupOffsetsRequest{GroupID: absent}, on(group, absent, remove)),
 	}
 }

@@ -60,7 +60,8 @@ func describeShareGroupOffsets(r *request, req *kmsg.DescribeShareGroupOffsetsRe
 		for n, g := range described.Groups {
 			r.call.Reply.SetError(g.ErrorCode)
 			if all[n] {
-				g.Topics = slices.DeleteFunc(g.Topics, func(t topic) bool { return !r.mayTopic(protocol.OpDescribe, t.Topic) })
+				g.Topics = slices.DeleteFunc(g.Topics,
+					func(t topic) bool { return !r.mayTopic(protocol.OpDescribe, t.Topic) })
 			} else if g.ErrorCode == 0 {
 				g.Topics = append(g.Topics, denied[n]...)
 			}
