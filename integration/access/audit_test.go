@@ -117,8 +117,9 @@ func TestEveryDenialAndChangeIsAudited(t *testing.T) {
 		}
 		slices.Sort(changes)
 		want := "AddRaftVoter AlterClientQuotas AlterConfigs AlterPartitionAssignments AlterReplicaLogDirs " +
-			"AlterUserSCRAMCredentials CreateACLs CreateDelegationToken CreatePartitions CreateTopics DeleteGroups " +
-			"DeleteRecords DeleteTopics ElectLeaders ExpireDelegationToken IncrementalAlterConfigs OffsetDelete " +
+			"AlterShareGroupOffsets AlterUserSCRAMCredentials CreateACLs CreateDelegationToken CreatePartitions " +
+			"CreateTopics DeleteGroups DeleteRecords DeleteShareGroupOffsets DeleteTopics ElectLeaders " +
+			"ExpireDelegationToken IncrementalAlterConfigs OffsetDelete " +
 			"RemoveRaftVoter RenewDelegationToken UnregisterBroker UnregisterController UpdateFeatures WriteTxnMarkers"
 		if got := strings.Join(slices.Compact(changes), " "); got != want {
 			t.Errorf("audited as changes:\n%s\nwant:\n%s", got, want)
