@@ -8,7 +8,6 @@ import (
 	"maps"
 	"path/filepath"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -22,20 +21,13 @@ const offsetsTopic = "__consumer_offsets"
 // maxGroupBatch bounds the decompressed size of a batch of the offsets topic, in bytes.
 const maxGroupBatch = 128 << 20
 
-// unsupportedGroups holds a warning for each type of group that ottla does not coordinate, by the key
-// type of the group's metadata record in the offsets topic.
-var unsupportedGroups = map[uint16]string{
-	11: "share groups are not supported, and their delivery state is not used: %s",
-}
-
 // Key types up to this one are of committed offsets.
 const offsetCommitKey = 1
 
 // groupScan is what the offsets topic says.
 type groupScan struct {
-	unsupported map[uint16]map[string]bool    // group ids by key type
-	ends        offsetTable                   // of the imported partitions
-	ahead       map[commitKey]protocol.Offset // the committed offsets that are beyond those ends
+	ends  offsetTable                   // of the imported partitions
+	ahead map[commitKey]protocol.Offset // the committed offsets that are beyond those ends
 }
 
 type commitKey struct {
@@ -45,8 +37,7 @@ type commitKey struct {
 
 // checkGroups names the groups that cannot go on as they did under Kafka.
 func (j *job) checkGroups(ctx context.Context) error {
-	groups := &groupScan{unsupported: map[uint16]map[string]bool{}, ends: offsetTable{},
-		ahead: map[commitKey]protocol.Offset{}}
+	groups := &groupScan{ends: offsetTable{}, ahead: map[commitKey]protocol.Offset{}}
 	for _, r := range j.replicas {
 		groups.ends[r.tp] = r.log.end
 	}
@@ -56,11 +47,6 @@ func (j *job) checkGroups(ctx context.Context) error {
 		}
 		if err := groups.readPartition(ctx, r.path()); err != nil {
 			return fmt.Errorf("reading the groups of %s: %w", r.tp, err)
-		}
-	}
-	for _, kind := range slices.Sorted(maps.Keys(groups.unsupported)) {
-		if ids := slices.Sorted(maps.Keys(groups.unsupported[kind])); len(ids) > 0 {
-			j.warn(unsupportedGroups[kind], strings.Join(ids, ", "))
 		}
 	}
 	byName := func(a, b commitKey) int {
@@ -106,25 +92,9 @@ func (g *groupScan) readBatch(b []byte) error {
 		if ok, err := records.Next(&r); err != nil || !ok {
 			return err
 		}
-		g.apply(r.Key, r.Value)
-	}
-}
-
-// apply replays one record. Its key begins with the key type and the length of the group id.
-func (g *groupScan) apply(key, value []byte) {
-	if len(key) < 4 {
-		return
-	}
-	switch kind := binary.BigEndian.Uint16(key); {
-	case kind <= offsetCommitKey:
-		g.applyCommit(key, value)
-	case unsupportedGroups[kind] == "":
-	case value == nil:
-		delete(g.unsupported[kind], string(key[4:]))
-	case g.unsupported[kind] == nil:
-		g.unsupported[kind] = map[string]bool{string(key[4:]): true}
-	default:
-		g.unsupported[kind][string(key[4:])] = true
+		if len(r.Key) >= 2 && binary.BigEndian.Uint16(r.Key) <= offsetCommitKey {
+			g.applyCommit(r.Key, r.Value)
+		}
 	}
 }
 

@@ -125,7 +125,7 @@ func TestACrashedNodeNeedsForceAndIsRecovered(t *testing.T) {
 	k.serve(nil).wantOffsets("a", 0, 5)
 }
 
-func TestGroupsOfUnsupportedTypesAreNamed(t *testing.T) {
+func TestGroupsOfEveryTypeAreImportedWithoutAWarning(t *testing.T) {
 	b := batch.NewBuilder()
 	b.LeaderEpoch = 0
 	for _, key := range []string{
@@ -137,9 +137,9 @@ func TestGroupsOfUnsupportedTypesAreNamed(t *testing.T) {
 	k := newKafka(t)
 	k.topic("__consumer_offsets", b.Build(nil))
 	warnings := k.imported().Warnings
-	wantLine(t, warnings, "share groups", ": queue")
-	if hasLine(warnings, "gone") || hasLine(warnings, ": new") || hasLine(warnings, ": app") {
-		t.Errorf("a deleted, consumer or streams group is named: %q", warnings)
+	if hasLine(warnings, "gone") || hasLine(warnings, ": new") || hasLine(warnings, ": app") ||
+		hasLine(warnings, ": queue") {
+		t.Errorf("a group is named: %q", warnings)
 	}
 }
 
