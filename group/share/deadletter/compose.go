@@ -46,10 +46,14 @@ type job struct {
 	// The topic's leader has the last word on sizes, because it may recompress a batch or have another
 	// limit. When it refuses one, letters go one by one; when it refuses a single copy, that is omitted.
 	oneByOne, omitNext bool
+	maxBytes           int // the topic's limit, for which those two hold
 }
 
 // writeBatch writes the first letters of a job, or notes that they have to be smaller.
 func (w *Writer) writeBatch(ctx context.Context, j *job, to destination, logger *slog.Logger) error {
+	if j.maxBytes != to.maxBytes {
+		j.maxBytes, j.oneByOne, j.omitNext = to.maxBytes, false, false
+	}
 	c := composer{
 		job: j, to: to, source: w.sourceName(j.key), nowMs: time.Now().UnixMilli(), builder: batch.NewBuilder(),
 		rest: j.rest, next: j.rest[0].First,
@@ -62,7 +66,8 @@ func (w *Writer) writeBatch(ctx context.Context, j *job, to destination, logger 
 	}
 	var err error
 	if b := c.builder.Build(nil); len(b) > to.maxBytes {
-		err = protocol.Errorf(kerr.MessageTooLarge, "the letter has %d bytes: raise the topic's max.message.bytes", len(b))
+		err = protocol.Errorf(kerr.MessageTooLarge,
+			"the letter has %d bytes: raise the topic's max.message.bytes", len(b))
 	} else {
 		ctx, cancel := context.WithTimeout(ctx, attemptTimeout)
 		defer cancel()
@@ -218,7 +223,8 @@ func (c *composer) copyHeaders(r *batch.Record) bool {
 			break
 		}
 		name := string(key)
-		if !queueheader.IsTiming(name) && !strings.HasPrefix(name, queueheader.DeadLetterPrefix) && name != OmittedHeader {
+		ofLetter := strings.HasPrefix(name, queueheader.DeadLetterPrefix) || name == OmittedHeader
+		if !ofLetter && !queueheader.IsTiming(name) {
 			c.headers = append(c.headers, batch.RecordHeader{Key: name, Value: value})
 		}
 	}

@@ -47,7 +47,9 @@ func newBroker(t *testing.T) *broker {
 		topic:  map[string]string{"errors.deadletterqueue.group.enable": "true"},
 		refuse: func([]byte) error { return nil },
 	}
-	b.writer = NewWriter(Options{Cluster: b, Logs: b, Logger: slog.New(slog.DiscardHandler), Metrics: NewMetrics(b.registry)})
+	b.writer = NewWriter(Options{
+		Cluster: b, Logs: b, Logger: slog.New(slog.DiscardHandler), Metrics: NewMetrics(b.registry),
+	})
 	t.Cleanup(b.writer.Close)
 	return b
 }
@@ -221,6 +223,17 @@ func TestALargeCopyIsCompressedOrElseOmitted(t *testing.T) {
 				"k:small(5)"+position(0), second, omitted(2, omittedTooLarge), "k:last(4)"+position(3))
 		})
 	}
+}
+
+func TestACopyIsMadeOnceItsTopicsLimitIsRaised(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker(t)
+		b.store(0, [][]byte{[]byte("zero")})
+		b.topic["max.message.bytes"] = "70" // too small even for a letter without a copy
+		result := b.write(t.Context(), rejected(0, 0))
+		b.change(func() { delete(b.topic, "max.message.bytes") })
+		b.expect(result, "k:zero(4)"+position(0))
+	})
 }
 
 func TestLettersWaitAndRaiseTheAlarmUntilTheCauseIsFixed(t *testing.T) {

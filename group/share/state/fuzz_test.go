@@ -13,8 +13,9 @@ import (
 // FuzzDecoders gives the same bytes to every decoder. None may panic, and what one accepts must be
 // safe to apply and must survive its encoder.
 func FuzzDecoders(f *testing.F) {
-	ranges := []Range{accepted(3, 70_000), {First: 1, Last: 1, DeliveryCount: 2, RetryAtMs: 5}, {State: Archiving, Cause: Expired}}
-	u := Update{StartOffset: 0, Ranges: ranges}
+	u := Update{StartOffset: 0, Ranges: []Range{
+		accepted(3, 70_000), {First: 1, Last: 1, DeliveryCount: 2, RetryAtMs: 5}, {State: Archiving, Cause: Expired},
+	}}
 	p := newProgress()
 	p.apply(u)
 	for o := protocol.Offset(3 * PageSize); o < 4*PageSize; o += 50 {

@@ -92,17 +92,15 @@ func (c *Client) send(w *write) {
 // complete tells the callers of the first write of a queue, and starts the next write. The write
 // stays in the queue until they all know, so that no later callback overtakes theirs.
 func (c *Client) complete(w *write, err error) {
-	for told := 0; ; {
-		c.mu.Lock()
-		callers := w.done[told:]
-		if len(callers) == 0 {
-			break
-		}
+	c.mu.Lock()
+	for len(w.done) > 0 { // drained may add to them
+		callers := w.done
+		w.done = nil
 		c.mu.Unlock()
 		for _, done := range callers {
 			done(err)
 		}
-		told += len(callers)
+		c.mu.Lock()
 	}
 	key := w.op.key
 	queue := slices.Delete(c.writes[key], 0, 1)
