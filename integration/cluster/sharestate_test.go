@@ -94,7 +94,8 @@ func TestDeadLettersWaitUntilTheirTopicAcceptsThem(t *testing.T) {
 			time.Sleep(5 * time.Second)
 			n.expectJobsLeft(t, int64(i)+1, 0)
 			letters := n.consumeAll(t, step.topic, 1)
-			if l := letters[0]; len(letters) != 1 || string(l.Value) != "0" || string(l.Headers[2].Value) != strconv.Itoa(i) {
+			if l := letters[0]; len(letters) != 1 || string(l.Value) != "0" ||
+				string(l.Headers[2].Value) != strconv.Itoa(i) {
 				t.Errorf("%d letters in %s, the first: %+v", len(letters), step.topic, l)
 			}
 		}

@@ -82,7 +82,9 @@ func runShareConsumer(encodedSpec string) {
 		for partition := range spec.Partitions {
 			sessions.Go(func() {
 				for ; ; elapse(50 * time.Millisecond) {
-					s := shareSession{group: group, partition: partition, member: protocol.NewID().String(), report: report}
+					s := shareSession{
+						group: group, partition: partition, member: protocol.NewID().String(), report: report,
+					}
 					fmt.Fprintln(os.Stderr, time.Now().Format(time.StampMilli), group, partition, s.run(spec))
 				}
 			})

@@ -107,7 +107,8 @@ func (l *shareLoad) createGroup(group string) {
 	}
 	if group == orderedGroup {
 		configs["ottla.share.order"], configs["ottla.share.delay.enable"] = "key", true
-		configs["share.release.backoff.mode"], configs["share.release.backoff.ms"] = "fixed", shareBackoff.Milliseconds()
+		configs["share.release.backoff.mode"], configs["share.release.backoff.ms"] = "fixed",
+			shareBackoff.Milliseconds()
 	}
 	for name, value := range configs {
 		l.configureGroup(group, name, fmt.Sprint(value))

@@ -180,7 +180,8 @@ func TestACopyKeepsItsHeadersExceptThoseOfTiming(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b := newBroker(t)
 		var headers []batch.RecordHeader
-		for _, name := range []string{"ottla.ttl.ms", "trace", "ottla.delay.ms", "ottla.deliver.at", "__dlq.errors.offset",
+		for _, name := range []string{"ottla.ttl.ms", "trace", "ottla.delay.ms", "ottla.deliver.at",
+			"__dlq.errors.offset",
 			"ottla.priority"} {
 			headers = append(headers, batch.RecordHeader{Key: name, Value: []byte("7")})
 		}

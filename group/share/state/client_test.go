@@ -46,7 +46,8 @@ func TestAFencedWriteChangesNothing(t *testing.T) {
 		w.must(w.client.Initialize(t.Context(), []Initial{{Key: orders, StateEpoch: 2, StartOffset: 3}})...)
 		expectError(t, "write from before a reset", <-w.begin(orders, second, 9), kerr.FencedStateEpoch)
 		expectError(t, "empty write", <-w.begin(orders, second, protocol.NoOffset), kerr.FencedStateEpoch)
-		expectError(t, "older initialization", w.client.Initialize(t.Context(), []Initial{{Key: orders, StateEpoch: 1}})[0],
+		expectError(t, "older initialization",
+			w.client.Initialize(t.Context(), []Initial{{Key: orders, StateEpoch: 1}})[0],
 			kerr.FencedStateEpoch)
 		third := w.read(orders, 2)
 		if third.StartOffset != 3 || third.StateEpoch != 2 {
@@ -146,7 +147,8 @@ func TestAWriteGivesUpWhenTheLogStaysUnavailable(t *testing.T) {
 func TestNothingIsWrittenBeforeShareVersionIsFinalized(t *testing.T) {
 	localAndRemote(t, func(t *testing.T, w *world) {
 		w.set(func() { w.disabled, w.missing = true, true })
-		expectError(t, "initialize", w.client.Initialize(t.Context(), []Initial{{Key: orders}})[0], kerr.UnsupportedVersion)
+		expectError(t, "initialize",
+			w.client.Initialize(t.Context(), []Initial{{Key: orders}})[0], kerr.UnsupportedVersion)
 		got := w.client.Summarize(t.Context(), []Key{orders})[0]
 		if want := (Summary{LeaderEpoch: -1, StartOffset: -1, Finished: -1}); got != want || !w.missing {
 			t.Errorf("summary %+v, topic missing: %t", got, w.missing)
@@ -174,7 +176,8 @@ func TestInvalidUpdatesAreRejected(t *testing.T) {
 func TestDeletedGroupsAndTopicsLeaveNothingBehind(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newWorld(t)
-		announced, missed := Key{Group: "a", TopicID: protocol.TopicID{2}}, Key{Group: "b", TopicID: protocol.TopicID{3}}
+		announced, missed := Key{Group: "a", TopicID: protocol.TopicID{2}}, Key{Group: "b",
+			TopicID: protocol.TopicID{3}}
 		for _, key := range []Key{orders, announced, missed} {
 			w.must(<-w.begin(key, w.open(key, 1, 0), 1, accepted(5, 9)))
 		}

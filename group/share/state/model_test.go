@@ -80,7 +80,8 @@ func randomUpdate(rnd *rand.Rand, start protocol.Offset) Update {
 	for range count {
 		r := Range{First: max(start+protocol.Offset(rnd.IntN(spread))-20, 0), DeliveryCount: int16(rnd.IntN(4))}
 		r.Last = r.First + protocol.Offset(rnd.IntN(length))
-		switch r.State = []DeliveryState{Available, Available, Archiving, Acknowledged, Archived}[rnd.IntN(5)]; r.State {
+		r.State = []DeliveryState{Available, Available, Archiving, Acknowledged, Archived}[rnd.IntN(5)]
+		switch r.State {
 		case Available:
 			r.RetryAtMs = rnd.Int64N(3) * 1_800_000_000_000
 		case Archiving:
@@ -187,7 +188,8 @@ func TestOffsetSetAgreesWithABooleanSlice(t *testing.T) {
 				o := pick()
 				last := min(o+pick(), span)
 				present, found := set.NextPresent(o)
-				if next := slices.Index(has[o:], true); found != (next >= 0) || found && present != o+protocol.Offset(next) ||
+				if next := slices.Index(has[o:], true); found != (next >= 0) ||
+					found && present != o+protocol.Offset(next) ||
 					set.NextAbsent(o) != o+protocol.Offset(slices.Index(has[o:], false)) ||
 					set.Contains(o) != has[o] || set.Count(o, last) != countTrue(has[o:last+1]) {
 					t.Fatalf("the set is wrong from offset %d on", o)

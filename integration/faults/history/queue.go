@@ -89,7 +89,8 @@ func (q *Queue) Judge() Verdict {
 		if f := byPlace[place{d.Partition, d.Offset}]; f != nil && f.Value == d.Value {
 			f.deliveries = append(f.deliveries, d)
 		} else {
-			v.object("phantom", "%v was delivered as %q, which was not produced there", place{d.Partition, d.Offset}, d.Value)
+			v.object("phantom", "%v was delivered as %q, which was not produced there",
+				place{d.Partition, d.Offset}, d.Value)
 		}
 	}
 	for _, l := range q.Letters {

@@ -18,7 +18,9 @@ func goodQueue() *Queue {
 	}
 	return &Queue{
 		DeliveryLimit: 2, Backoff: time.Second, Delays: true, KeyOrder: true,
-		Jobs: []Job{{Key: "k", Value: "v", Due: 1}, {Offset: 1, Key: "k", Value: "v"}, {Offset: 2, Key: "k", Value: "v"}},
+		Jobs: []Job{
+			{Key: "k", Value: "v", Due: 1}, {Offset: 1, Key: "k", Value: "v"}, {Offset: 2, Key: "k", Value: "v"},
+		},
 		Deliveries: []Delivery{
 			delivery(0, 1, Release, 10), delivery(0, 2, Accept, 20), delivery(1, 1, Reject, 30),
 			delivery(2, 1, Release, 40), delivery(2, 2, Release, 50),
@@ -38,10 +40,14 @@ func (q *Queue) repeat(i int, after time.Duration) {
 
 func TestTheQueueJudgeFindsEachViolation(t *testing.T) {
 	for name, spoil := range map[string]func(q *Queue){
-		"valid: as it is":             func(*Queue) {},
-		"valid: unconfirmed accept":   func(q *Queue) { q.Deliveries[1].Outcome = Info; q.repeat(1, time.Second) },
-		"valid: letter after failure": func(q *Queue) { q.Letters, q.BrokersFailed = append(q.Letters, q.Letters[0]), true },
-		"valid: unseen delivery":      func(q *Queue) { q.Deliveries, q.Interrupted = q.Deliveries[1:], map[int32]int{0: 1} },
+		"valid: as it is":           func(*Queue) {},
+		"valid: unconfirmed accept": func(q *Queue) { q.Deliveries[1].Outcome = Info; q.repeat(1, time.Second) },
+		"valid: letter after failure": func(q *Queue) {
+			q.Letters, q.BrokersFailed = append(q.Letters, q.Letters[0]), true
+		},
+		"valid: unseen delivery": func(q *Queue) {
+			q.Deliveries, q.Interrupted = q.Deliveries[1:], map[int32]int{0: 1}
+		},
 
 		"lost: never delivered":       func(q *Queue) { q.Jobs = append(q.Jobs, Job{Offset: 3}) },
 		"lost: accept was refused":    func(q *Queue) { q.KeyOrder, q.Deliveries[1].Outcome = false, Fail },
@@ -64,7 +70,9 @@ func TestTheQueueJudgeFindsEachViolation(t *testing.T) {
 		"order: overtaken":            func(q *Queue) { q.repeat(2, -15*time.Second) },
 		"order: back after the next":  func(q *Queue) { q.Deliveries[1].Outcome = Info; q.repeat(1, time.Minute) },
 		"phantom: other bytes":        func(q *Queue) { q.repeat(0, 0); q.Deliveries[5].Value = "w" },
-		"phantom: letter":             func(q *Queue) { q.Letters = append(q.Letters, DeadLetter{Offset: 2, Key: "k"}) },
+		"phantom: letter": func(q *Queue) {
+			q.Letters = append(q.Letters, DeadLetter{Offset: 2, Key: "k"})
+		},
 	} {
 		q := goodQueue()
 		spoil(q)
