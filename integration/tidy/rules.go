@@ -14,7 +14,8 @@ type Rule struct {
 // Rules are looked up by the longest matching Package. What is not listed may not be imported.
 var Rules = []Rule{
 	{"protocol", nil, "the vocabulary stands below everything"},
-	{"protocol/wire", []string{"protocol"}, "framing knows bytes and names, no server and no log"},
+	{"protocol/wire", []string{"protocol", "protocol/sharefetch"},
+		"framing knows bytes and names, no server and no log"},
 	{"protocol/wire/schemagen", nil, "a generator run by hand reads message definitions and nothing of ours"},
 	{"protocol/config", []string{"protocol", "protocol/filter"},
 		"definitions are a table, and their checks; a filter is parsed when it is set"},
@@ -91,7 +92,7 @@ var Rules = []Rule{
 	{"group/offsets", []string{"protocol", "log/timeline", "group/runtime", "group/sabotage"}, "a machine knows no log, clock, lock or goroutine; what it wants done it says in the runtime's words"},
 	{"group/classic", []string{"protocol", "log/timeline", "group/runtime", "group/kind"},
 		"a machine knows no log, clock, lock or goroutine; what it wants done it says in the runtime's words"},
-	{"group/kind", []string{"protocol", "protocol/config", "group/runtime"},
+	{"group/kind", []string{"protocol", "protocol/config", "log/timeline", "group/runtime"},
 		"the contract of group types knows none of them"},
 	{"group/assign", []string{"protocol"},
 		"assignors are pure functions"},
@@ -154,7 +155,7 @@ var ThirdParty = []Rule{
 		"internal/console"},
 		"kmsg's types are how administrative requests travel; the server and the logs' hot paths do without"},
 	{"github.com/twmb/franz-go/pkg/kbin", []string{"protocol/wire", "protocol/handlers", "integration/...",
-		"group/consumer", "group/streams", "group/share", "group/share/state"}, "primitives of the encoding"},
+		"group/kind", "group/consumer", "group/streams", "group/share", "group/share/state"}, "primitives of the encoding"},
 	{"github.com/twmb/franz-go/", []string{"cmd/...", "internal/admin", "internal/console", "integration/...",
 		"internal/login"},
 		"the client belongs to tools and suites"},
