@@ -59,19 +59,29 @@ func describeError(err error) *problem {
 		err = shards.Errs[0].Err
 	}
 	code, fromBroker := errors.AsType[*kerr.Error](err)
+	text := asSentence(err.Error())
 	switch {
 	case denied(err):
-		return &problem{http.StatusForbidden, "Permission denied", err.Error(),
-			"The ACLs do not allow you this. The broker's audit log names the missing permission."}
+		return &problem{http.StatusForbidden, "Permission denied", text,
+			"The broker's audit log names the missing permission."}
 	case code == kerr.UnknownTopicOrPartition, code == kerr.GroupIDNotFound, code == kerr.TransactionalIDNotFound:
-		return &problem{http.StatusNotFound, "Not found", err.Error(), "It may have been deleted."}
+		return &problem{http.StatusNotFound, "Not found", text, "It may have been deleted."}
 	case fromBroker && !code.Retriable:
-		return &problem{http.StatusUnprocessableEntity, "The cluster refused the request", err.Error(), ""}
+		return &problem{http.StatusUnprocessableEntity, "The cluster refused the request", text, ""}
 	case errors.Is(err, context.DeadlineExceeded):
-		return &problem{http.StatusGatewayTimeout, "The cluster did not answer in time", err.Error(),
+		return &problem{http.StatusGatewayTimeout, "The cluster did not answer in time", text,
 			"A change may still take effect. The overview shows which nodes are down."}
 	}
-	return &problem{http.StatusBadGateway, "The request failed", err.Error(), ""}
+	return &problem{http.StatusBadGateway, "The request failed", text, ""}
+}
+
+// asSentence capitalizes a message, unless it may begin with a name.
+func asSentence(message string) string {
+	switch first, _, _ := strings.Cut(message, " "); first {
+	case "cannot", "node", "the", "no", "unable":
+		return strings.ToUpper(message[:1]) + message[1:]
+	}
+	return message
 }
 
 // showError answers with the error page.

@@ -54,10 +54,7 @@ func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
 		case slices.Contains([]string{admin.KindNoQuorum, admin.KindUnavailable, admin.KindDown, admin.KindDamaged}, f.Kind):
 			shown.Tone = "bad"
 		}
-		if rest, ok := strings.CutPrefix(f.Message, "node "); ok {
-			f.Message = "Node " + rest
-		}
-		for i, text := range strings.Split(f.Message, "`") {
+		for i, text := range strings.Split(asSentence(f.Message), "`") {
 			shown.Text = append(shown.Text, textToken{[]string{"", "code"}[i%2], text})
 		}
 		h.Findings = append(h.Findings, shown)
