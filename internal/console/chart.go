@@ -66,14 +66,20 @@ func historyCharts(history []report.Point, span time.Duration, now time.Time) []
 			measure{"In", func(p *report.Point) float64 { return p.RecordsIn }},
 			measure{"Out", func(p *report.Point) float64 { return p.RecordsOut }}),
 		plot("Produce latency", scale{seconds, 0.001, 1000},
-			measure{"Median", func(p *report.Point) float64 { return known(p.Produce.MedianSeconds, p.Produce.Count > 0) }},
+			measure{"Median", func(p *report.Point) float64 {
+				return known(p.Produce.MedianSeconds, p.Produce.Count > 0)
+			}},
 			measure{"p99", func(p *report.Point) float64 { return known(p.Produce.P99Seconds, p.Produce.Count > 0) }}),
 		plot("Consumer lag", scale{formatCompact, 10, 1000},
-			measure{"Records", func(p *report.Point) float64 { return known(float64(p.Lag), p.Lag != report.UnknownLag) }}),
+			measure{"Records", func(p *report.Point) float64 {
+				return known(float64(p.Lag), p.Lag != report.UnknownLag)
+			}}),
 	}
 }
 
-func newChart(title string, s scale, measures []measure, history []report.Point, from time.Time, span time.Duration) chart {
+func newChart(
+	title string, s scale, measures []measure, history []report.Point, from time.Time, span time.Duration,
+) chart {
 	type scriptPoint struct {
 		X      float64  `json:"x"`
 		Time   string   `json:"t"`

@@ -44,14 +44,15 @@ type shownFinding struct {
 
 func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
 	findings, err := admin.CheckHealth(ctx, r.seeds())
-	h := healthSummary{Checked: true, Denied: denied(err), Problems: admin.Problems(findings), Failure: describeError(err)}
-	h.More = max(0, len(findings)-limit)
+	h := healthSummary{Checked: true, Denied: denied(err), Failure: describeError(err)}
+	h.Problems, h.More = admin.Problems(findings), max(0, len(findings)-limit)
+	severe := []string{admin.KindNoQuorum, admin.KindUnavailable, admin.KindDown, admin.KindDamaged}
 	for _, f := range findings[:len(findings)-h.More] {
 		shown := shownFinding{Tone: "warn"}
 		switch {
 		case f.Notice:
 			shown.Tone = "info"
-		case slices.Contains([]string{admin.KindNoQuorum, admin.KindUnavailable, admin.KindDown, admin.KindDamaged}, f.Kind):
+		case slices.Contains(severe, f.Kind):
 			shown.Tone = "bad"
 		}
 		for i, text := range strings.Split(asSentence(f.Message), "`") {
@@ -187,7 +188,8 @@ func (o *overview) addNodes(brokers []admin.NodeReport, cluster *admin.Cluster, 
 		o.ClusterID = cluster.ID
 		for _, n := range cluster.Nodes {
 			if byID[n.ID] == nil {
-				byID[n.ID] = &overviewNode{NodeReport: admin.NodeReport{ID: n.ID, Address: n.Address}, ControllerOnly: true}
+				described := admin.NodeReport{ID: n.ID, Address: n.Address}
+				byID[n.ID] = &overviewNode{NodeReport: described, ControllerOnly: true}
 				o.Nodes = append(o.Nodes, byID[n.ID])
 			}
 			byID[n.ID].Controller = n.ID == cluster.Controller

@@ -98,12 +98,15 @@ func showRecord(r *request) error {
 		Template: "record", Section: "topics",
 		Title: fmt.Sprintf("Partition %d, offset %d", record.partition.Partition, record.Offset),
 		Crumbs: []crumb{
-			{"Topics", topicsPath}, {topic, link(topicPath, "name", topic)}, {"Records", link(recordsPath, "name", topic)},
+			{"Topics", topicsPath}, {topic, link(topicPath, "name", topic)},
+			{"Records", link(recordsPath, "name", topic)},
 		},
 		Data: struct {
 			*wholeRecord
 			Parts []content
-		}{record, []content{contentOf("key", record.key, r.arg("key")), contentOf("value", record.value, r.arg("value"))}},
+		}{record, []content{
+			contentOf("key", record.key, r.arg("key")), contentOf("value", record.value, r.arg("value")),
+		}},
 	})
 }
 

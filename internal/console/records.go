@@ -131,7 +131,8 @@ func (r *request) planScan(t *topicLayout, isolation int8) (*recordScan, error) 
 		}
 		partitions = []*partitionLayout{p}
 	} else if len(partitions) > maxScanPartitions {
-		return nil, badInput("Choose a partition: the console reads at most %s at once.", plural(maxScanPartitions, "partition"))
+		return nil, badInput("Choose a partition: the console reads at most %s at once.",
+			plural(maxScanPartitions, "partition"))
 	}
 	from := r.arg("from")
 	if from == "" && r.arg("offset") != "" {

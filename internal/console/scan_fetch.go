@@ -61,7 +61,8 @@ func (f fetched) walk(from, to int64, visit func(*batch.Record) bool) (int64, er
 				return !stopped
 			})
 			if err != nil {
-				return from, fmt.Errorf("the batch at offsets %d to %d cannot be read: %w", h.BaseOffset, h.LastOffset(), err)
+				return from, fmt.Errorf("the batch at offsets %d to %d cannot be read: %w",
+					h.BaseOffset, h.LastOffset(), err)
 			}
 		}
 		if from, rest = max(from, min(next, to)), rest[h.Size():]; stopped {
@@ -127,11 +128,12 @@ func (r *request) fetcher(s *recordScan, isolation int8) func([]*partitionScan) 
 	return func(hungry []*partitionScan) error {
 		var wanted []wantedRecords
 		for _, p := range hungry {
-			wanted = append(wanted, wantedRecords{p.partitionLayout, s.fetchOffset(p), p.fetchBytes, func(f fetched, err error) {
+			answer := func(f fetched, err error) {
 				if p.err = err; err == nil {
 					s.consume(p, f)
 				}
-			}})
+			}
+			wanted = append(wanted, wantedRecords{p.partitionLayout, s.fetchOffset(p), p.fetchBytes, answer})
 		}
 		r.fetchRecords(wanted, isolation)
 		for _, p := range hungry {

@@ -91,7 +91,8 @@ func changeTopicConfig(r *request) error {
 	if strings.Contains(name, "retention.") || name == "cleanup.policy" {
 		err := r.confirm(confirmation{
 			Section: "topics", Title: "Set " + result + "?", Button: "Change config", Cancel: back,
-			Text: "Records of topic " + protocol.Printable(topic) + " that the new value does not keep are deleted for good.",
+			Text: "Records of topic " + protocol.Printable(topic) +
+				" that the new value does not keep are deleted for good.",
 		})
 		if err != nil {
 			return err

@@ -52,7 +52,8 @@ func (r *request) readTopics(names ...string) ([]*topicLayout, error) {
 	topics := make([]*topicLayout, 0, len(resp.Topics))
 	for _, described := range resp.Topics {
 		t := &topicLayout{Name: *described.Topic, ID: described.TopicID, Internal: described.IsInternal}
-		if err := kerr.ErrorForCode(described.ErrorCode); err == kerr.UnknownTopicOrPartition || err == kerr.InvalidTopicException {
+		err := kerr.ErrorForCode(described.ErrorCode)
+		if err == kerr.UnknownTopicOrPartition || err == kerr.InvalidTopicException {
 			return nil, notFound("There is no topic %q.", t.Name)
 		} else if err != nil {
 			return nil, admin.Cannot("describe topic "+t.Name, err, "")

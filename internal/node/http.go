@@ -53,7 +53,9 @@ func listenHTTP(
 	}
 	serveFailpoints(mux, disk)
 	limit := &httpConnections{max: maxHTTPConnections, open: map[net.Conn]*list.Element{}}
-	h.server = http.Server{Handler: h, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, ConnState: limit.track}
+	h.server = http.Server{
+		Handler: h, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, ConnState: limit.track,
+	}
 	return h, nil
 }
 
