@@ -66,7 +66,7 @@ var queueWorkloads = []workload{
 	},
 	{
 		name:     "queue-stuck-key",
-		what:     "key order, 4 consumers and 1,000 keys, beside a blocked key with half of the records; target: 90 %",
+		what:     "key order, 4 consumers and 1,000 keys, beside a key with half of the records; target: 90 % when it is stuck",
 		variants: ottlaOnly, cold: true,
 		run: stuckKey{keys: 1000, records: 400_000}.run,
 	},
@@ -183,7 +183,8 @@ func (q shareQueue) create(ctx context.Context, pairs ...string) error {
 
 func (q shareQueue) producer(more ...kgo.Opt) (*kgo.Client, error) {
 	return kgo.NewClient(append(more, kgo.SeedBrokers(q.address), kgo.DefaultProduceTopic(q.name),
-		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(pollInterval))...)
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.MetadataMinAge(pollInterval),
+		kgo.UnknownTopicRetries(200))...) // a new topic takes a moment to reach Apache Kafka's metadata
 }
 
 // fill produces n records in batches of batchBytes. describe may give each a key and headers.
@@ -210,8 +211,10 @@ func (q shareQueue) fill(ctx context.Context, n int, batchBytes int32, describe 
 }
 
 // consumer returns a share consumer's part in a race. It is ready when it has had its first records.
-// verdict says how to acknowledge a record; only accepted ones count.
-func (q shareQueue) consumer(verdict func(*kgo.Record) kgo.AckStatus, more ...kgo.Opt) func(context.Context, *race) error {
+// verdict says how to acknowledge a record, and whether it counts.
+func (q shareQueue) consumer(
+	verdict func(*kgo.Record) (kgo.AckStatus, bool), more ...kgo.Opt,
+) func(context.Context, *race) error {
 	return func(ctx context.Context, r *race) error {
 		ctx, fail := context.WithCancelCause(ctx)
 		defer fail(nil)
@@ -241,14 +244,14 @@ func (q shareQueue) consumer(verdict func(*kgo.Record) kgo.AckStatus, more ...kg
 			if err := fetches.Err(); err != nil && polling.Err() == nil {
 				return fmt.Errorf("fetch: %w", err)
 			}
-			accepted := 0
+			n := 0
 			fetches.EachRecord(func(record *kgo.Record) {
-				status := verdict(record)
-				if record.Ack(status); status == kgo.AckAccept {
-					accepted++
+				status, counts := verdict(record)
+				if record.Ack(status); counts {
+					n++
 				}
 			})
-			if r.add(accepted); !started && fetches.NumRecords() > 0 {
+			if r.add(n); !started && fetches.NumRecords() > 0 {
 				if err := client.FlushAcks(ctx); err != nil {
 					return errors.Join(err, context.Cause(ctx))
 				}
@@ -260,7 +263,7 @@ func (q shareQueue) consumer(verdict func(*kgo.Record) kgo.AckStatus, more ...kg
 	}
 }
 
-func acceptAll(*kgo.Record) kgo.AckStatus { return kgo.AckAccept }
+func acceptAll(*kgo.Record) (kgo.AckStatus, bool) { return kgo.AckAccept, true }
 
 // drainQueue consumes a backlog without queue features. Like the Java consumer, each consumer fetches
 // when it polls, and sends its acknowledgements with the next fetch.

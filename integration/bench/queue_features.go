@@ -123,7 +123,8 @@ func sendLive(ctx context.Context, producer *kgo.Client, began time.Time, n int)
 	return outcome.Err()
 }
 
-func receiveLive(ctx context.Context, consumer *kgo.Client, began time.Time, n int) (latencies []time.Duration, _ error) {
+func receiveLive(ctx context.Context, consumer *kgo.Client, began time.Time, n int) ([]time.Duration, error) {
+	var latencies []time.Duration
 	for len(latencies) < n {
 		fetches := consumer.PollFetches(ctx)
 		if err := fetches.Err(); err != nil {
@@ -154,40 +155,56 @@ func (o oneKey) run(ctx context.Context, b broker, topic string) (work, error) {
 	return newRace(1, n).run(ctx, b, q.consumer(acceptAll))
 }
 
-// stuckKey compares the rate of many keys alone, and with a record of a blocked key after each of theirs.
+// stuckKey measures the rate of many keys when every other record belongs to one hot key, first while
+// that key flows and then while it is blocked. It also measures them in a log without the hot key,
+// where a fetch is one range of offsets and the log is half as long.
 type stuckKey struct{ keys, records int }
 
+const hotKey = "hot"
+
 func (s stuckKey) run(ctx context.Context, b broker, name string) (work, error) {
-	const stuck = "stuck"
-	verdict := func(r *kgo.Record) kgo.AckStatus {
-		if string(r.Key) == stuck {
-			return kgo.AckReject
-		}
-		return kgo.AckAccept
-	}
-	var rates [2]float64
-	for i := range rates {
-		q, n, stride := shareQueue{b.address, fmt.Sprint(name, "-", i)}, scaledCount(s.records), i+1
-		if err := q.create(ctx, "ottla.share.order", "key", "ottla.share.order.on.failure", "block"); err != nil {
-			return work{}, err
-		}
-		if err := q.fill(ctx, n*stride, 56<<10, func(at int, r *kgo.Record) {
-			if r.Key = []byte(stuck); at%stride == 0 {
-				r.Key = strconv.AppendInt(nil, int64(at/stride%s.keys), 10)
-			}
-		}); err != nil {
-			return work{}, err
-		}
-		// A consumer that waits for the start must not hold prefetched records, which would block their keys.
-		did, err := newRace(4, n).run(ctx, b,
-			q.consumer(verdict, kgo.MaxConcurrentFetches(0), kgo.FetchMaxWait(queueFetchWait)))
+	var rates []float64
+	for i, c := range []struct {
+		stride int
+		hot    kgo.AckStatus
+	}{{2, kgo.AckAccept}, {2, kgo.AckReject}, {1, kgo.AckAccept}} {
+		rate, err := s.rate(ctx, b, shareQueue{b.address, fmt.Sprint(name, "-", i)}, c.stride, c.hot)
 		if err != nil {
 			return work{}, err
 		}
-		rates[i] = did.figures[0].Value
+		rates = append(rates, rate)
 	}
 	return work{figures: []figure{
-		{"records/s alone", rates[0]}, {"records/s beside the stuck key", rates[1]},
-		{"share of the rate, %", 100 * rates[1] / rates[0]},
+		{"records/s while the hot key flows", rates[0]}, {"records/s while it is stuck", rates[1]},
+		{"stuck / flowing, %", 100 * rates[1] / rates[0]},
+		{"records/s in a log without it", rates[2]}, {"stuck / without, %", 100 * rates[1] / rates[2]},
 	}}, nil
+}
+
+// rate returns the records a second of the other keys, which have one of every stride records.
+func (s stuckKey) rate(ctx context.Context, b broker, q shareQueue, stride int, hot kgo.AckStatus) (float64, error) {
+	if err := q.create(ctx, "ottla.share.order", "key", "ottla.share.order.on.failure", "block"); err != nil {
+		return 0, err
+	}
+	n := scaledCount(s.records)
+	if err := q.fill(ctx, n*stride, 56<<10, func(at int, r *kgo.Record) {
+		if r.Key = []byte(hotKey); at%stride == 0 {
+			r.Key = strconv.AppendInt(nil, int64(at/stride%s.keys), 10)
+		}
+	}); err != nil {
+		return 0, err
+	}
+	verdict := func(r *kgo.Record) (kgo.AckStatus, bool) {
+		if string(r.Key) == hotKey {
+			return hot, false
+		}
+		return kgo.AckAccept, true
+	}
+	// A consumer that waits for the start must not hold prefetched records, which would block their keys.
+	did, err := newRace(4, n).run(ctx, b,
+		q.consumer(verdict, kgo.MaxConcurrentFetches(0), kgo.FetchMaxWait(queueFetchWait)))
+	if err != nil {
+		return 0, err
+	}
+	return did.figures[0].Value, nil
 }

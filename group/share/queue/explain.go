@@ -83,6 +83,7 @@ func (s *scheduler) explain(x *Explanation, sp *span, e *Entry) {
 	m := s.m
 	var r record
 	var k *key
+	var spilled bool
 	switch n := s.nodes[x.Offset]; {
 	case n != nil:
 		r, k = n.record, n.key
@@ -96,6 +97,7 @@ func (s *scheduler) explain(x *Explanation, sp *span, e *Entry) {
 		r = record{due: m.settings.dueMs(e), expiry: m.settings.expiryMs(e)}
 		if m.settings.KeyOrder && e.Flags&HasKey != 0 {
 			k = s.keys.byHash[e.Key]
+			spilled = k == nil && s.keys.spilled.mayHaveSeveral(e.Key)
 		}
 	}
 	if r.expiry != Never {
@@ -112,6 +114,8 @@ func (s *scheduler) explain(x *Explanation, sp *span, e *Entry) {
 		x.Reason, x.UntilMs = ReasonBackoff, sp.untilMs
 	case r.due > m.now:
 		x.Reason, x.UntilMs = ReasonDelayed, r.due
+	case spilled: // it may or may not be the head of its key
+		x.Reason = ReasonNotLoaded
 	case m.spans.locked >= m.settings.MaxLocks || sp.fresh() && s.pinned() >= s.pinnedLimit():
 		x.Reason = ReasonLockLimit
 	default:

@@ -7,8 +7,13 @@ import (
 	"ottla/protocol"
 )
 
-// maxFollowers is how many records of one key wait in memory behind its head.
-const maxFollowers = 64
+const (
+	// maxFollowers is how many records wait in memory behind the head of a key before it is parked.
+	maxFollowers = 64
+	// maxRefill is how many a parked key may load. Only a key that moves does, and with more room,
+	// more keys can share one read of the log.
+	maxRefill = 4 * maxFollowers
+)
 
 // key holds the oldest unfinished records of one key hash. Only the first, the head, can be delivered.
 //
@@ -71,18 +76,24 @@ func (t *keyTable) endSearch(k *key) {
 	}
 }
 
-// depth returns how many followers each key may have.
-func (s *scheduler) depth() int32 {
-	return int32(min(maxFollowers, max(1, s.followerLimit()/max(1, len(s.keys.byHash)))))
+// depth returns how many followers k may have.
+func (s *scheduler) depth(k *key) int32 {
+	most := maxFollowers
+	if k.parked {
+		most = maxRefill
+	}
+	return int32(min(most, max(1, s.followerLimit()/max(1, len(s.keys.byHash)))))
 }
 
 // hasRoom reports whether k may load another record.
 func (s *scheduler) hasRoom(k *key) bool {
-	return k.nodes == 0 || k.nodes <= s.depth() && s.keys.followers.len() < s.followerLimit()
+	return k.nodes == 0 || k.nodes <= s.depth(k) && s.keys.followers.len() < s.followerLimit()
 }
 
 // isHungry reports whether the log should be read for k.
-func (s *scheduler) isHungry(k *key) bool { return k.parked && k.nodes <= s.depth()/2 && s.hasRoom(k) }
+func (s *scheduler) isHungry(k *key) bool {
+	return k.parked && k.nodes <= max(1, s.depth(k)/4) && s.hasRoom(k)
+}
 
 // park leaves the record of k at o cold, and with it all later ones.
 func (s *scheduler) park(k *key, o protocol.Offset) {
@@ -97,15 +108,26 @@ func (s *scheduler) advance(k *key, o protocol.Offset) {
 	k.resume, k.parked = o, o <= k.lastCold
 }
 
+// continues reports whether the current scan finds the cold records of k in order: it has not begun
+// after one of them, nor left one behind.
+func (s *scheduler) continues(k *key) bool {
+	return k != nil && k.parked && k.stoppedIn != s.pass && k.resume >= s.current.From
+}
+
 // review deletes a key that has no records left, and lists one that needs more.
 func (s *scheduler) review(k *key) {
 	switch {
 	case k.nodes == 0 && !k.parked:
 		s.keys.endSearch(k)
 		delete(s.keys.byHash, k.hash)
-	case !k.listed && s.isHungry(k):
-		k.listed = true
-		s.keys.hungry = append(s.keys.hungry, k)
+	case s.isHungry(k):
+		s.keys.list(k)
+	}
+}
+
+func (t *keyTable) list(k *key) {
+	if !k.listed {
+		k.listed, t.hungry = true, append(t.hungry, k)
 	}
 }
 

@@ -35,7 +35,7 @@ func (u *summary) cover(first, last protocol.Offset) {
 
 // bestAt returns the best offset and rank that a record that is due at now may have, or noRecord.
 func (u *summary) bestAt(now int64) record {
-	if due := (record{offset: u.first, rank: u.timedRank}); u.minDue <= now && byRank(&due, &u.best) {
+	if due := (record{offset: u.first, rank: u.timedRank}); u.minDue <= now && ranksBefore(&due, &u.best) {
 		return due
 	}
 	return u.best
@@ -102,7 +102,7 @@ func (c *coldPages) add(r *record, now int64) {
 		u.timedRank, u.minDue, u.maxDue = min(u.timedRank, r.rank), min(u.minDue, r.due), max(u.maxDue, r.due)
 		return
 	}
-	if u.ready++; byRank(r, &u.best) {
+	if u.ready++; ranksBefore(r, &u.best) {
 		u.best = record{offset: r.offset, rank: r.rank}
 	}
 }
@@ -126,7 +126,7 @@ func (c *coldPages) bestPage(now int64) (*page, record) {
 	var found *page
 	best := noRecord
 	for _, p := range c.pages {
-		if r := p.bestAt(now); byRank(&r, &best) {
+		if r := p.bestAt(now); ranksBefore(&r, &best) {
 			found, best = p, r
 		}
 	}
@@ -136,6 +136,19 @@ func (c *coldPages) bestPage(now int64) (*page, record) {
 func (c *coldPages) beginReading(p *page, now int64) {
 	c.reading, c.unread = p, p.summary
 	p.summary, p.readAt = emptySummary(), now
+}
+
+// endReading gives the page back the records that have not been read. They must be due, with rank 0.
+func (c *coldPages) endReading() {
+	p, u := c.reading, &c.unread
+	if c.reading = nil; u.first > u.last {
+		return
+	}
+	p.cover(u.first, u.last)
+	p.ready, p.minExpiry = p.ready+u.ready+u.timed, min(p.minExpiry, u.minExpiry)
+	if first := (record{offset: u.first}); ranksBefore(&first, &p.best) {
+		p.best = first
+	}
 }
 
 // prune drops the pages that have no cold record at or above start.

@@ -98,7 +98,7 @@ func (s *scheduler) candidate(coldRank int64) *node {
 	if s.pinned() >= s.pinnedLimit() {
 		return n
 	}
-	if first := s.ready.best.top(); n == nil || first != nil && byRank(&first.record, &n.record) {
+	if first := s.ready.best.top(); n == nil || first != nil && ranksBefore(&first.record, &n.record) {
 		n = first
 	}
 	if n == nil || coldRank < n.rank {

@@ -102,10 +102,11 @@ func (s *scheduler) pageScan() Scan {
 	c := &s.cold
 	for {
 		if c.reading != nil {
-			if c.unread.first = s.m.nextUnfinished(c.unread.first); c.unread.first <= c.unread.last {
+			c.unread.first = s.m.nextUnfinished(c.unread.first)
+			if c.unread.first <= c.unread.last && !s.restCanWait() {
 				return Scan{From: c.unread.first, To: c.unread.last + 1}
 			}
-			c.reading = nil
+			c.endReading()
 			s.prune()
 		}
 		p := s.pageToRead()
@@ -116,18 +117,25 @@ func (s *scheduler) pageScan() Scan {
 	}
 }
 
+// restCanWait reports whether all that is left to read of a page is due, and would stay cold.
+func (s *scheduler) restCanWait() bool {
+	u := &s.cold.unread
+	return !s.m.settings.Priority && u.maxDue <= s.m.now && u.minExpiry > s.m.latest && u.best.rank >= 0 &&
+		!s.ready.wants(&record{offset: u.first})
+}
+
 // pageToRead returns a page whose records are needed, or nil. A read leaves a record cold only if its
 // pool is full of better ones, so the page is not chosen again until about half of those have left.
 func (s *scheduler) pageToRead() *page {
 	now := s.m.now
 	if p, best := s.cold.bestPage(now); p != nil &&
-		(s.ready.len() <= s.ready.limit/2 || byRank(&best, &s.ready.best.top().record)) {
+		(s.ready.len() <= s.ready.limit/2 || ranksBefore(&best, &s.ready.best.top().record)) {
 		return p
 	}
 	var soonest, expiring *page
 	for _, p := range s.cold.pages {
 		wanted := p.minDue <= now+leadMs &&
-			(s.timed.len() <= s.timed.limit/2 || p.minDue < s.timed.worst.top().due && now >= p.readAt+leadMs)
+			(s.timed.len() <= s.timed.limit/2 || p.minDue < s.timed.last().due && now >= p.readAt+leadMs)
 		if wanted && (soonest == nil || p.minDue < soonest.minDue) {
 			soonest = p
 		}
@@ -215,13 +223,13 @@ func (s *scheduler) process(entries []Entry, from, end protocol.Offset) {
 	}
 	s.m.passOver(at, end-1)
 	s.moveTo(end)
-	s.sweep[s.source], s.current = end, Scan{}
 	for _, k := range s.keys.hungry {
-		if k.parked && k.stoppedIn != s.pass && from <= k.resume && k.resume < end {
+		if s.continues(k) && k.resume < end {
 			s.advance(k, end)
 			s.review(k)
 		}
 	}
+	s.sweep[s.source], s.current = end, Scan{}
 }
 
 // moveTo records that the current scan has dealt with everything below o.
@@ -238,6 +246,9 @@ func (s *scheduler) moveTo(o protocol.Offset) {
 // returns false if the scan has to stop before the record.
 func (s *scheduler) take(e *Entry) bool {
 	m, tail := s.m, s.source == fromTail
+	if s.seeking() && (e.Flags&HasKey == 0 || !s.continues(s.keys.byHash[e.Key])) {
+		return true
+	}
 	if m.isFinished(e.Offset) || !tail && s.nodes[e.Offset] != nil {
 		return true
 	}
@@ -269,7 +280,7 @@ func (s *scheduler) take(e *Entry) bool {
 		return s.takeKeyed(&r, e.Key, sp)
 	}
 	switch {
-	case s.seeking() || s.expired(&r, sp):
+	case s.expired(&r, sp):
 	case s.wants(&r, sp):
 		s.add(&r, nil)
 	default:
@@ -306,7 +317,7 @@ func (s *scheduler) takeKeyed(r *record, hash uint64, sp *span) bool {
 	k := s.keys.byHash[hash]
 	switch {
 	case k == nil:
-		return s.seeking() || s.takeUnknownKey(r, hash, sp)
+		return s.takeUnknownKey(r, hash, sp)
 	case s.expired(r, sp):
 	case !k.parked:
 		if s.hasRoom(k) {
@@ -316,9 +327,9 @@ func (s *scheduler) takeKeyed(r *record, hash uint64, sp *span) bool {
 		}
 	case s.source == fromTail:
 		k.lastCold = r.offset
-	case k.stoppedIn == s.pass || k.resume < s.current.From:
-		// An earlier record of the key may still be cold.
+	case !s.continues(k):
 	case s.hasRoom(k):
+		s.keys.list(k) // it moves to the end of this scan, and so can share the next one
 		s.advance(k, r.offset+1)
 		s.add(r, k)
 	default:

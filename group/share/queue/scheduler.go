@@ -72,10 +72,10 @@ func newScheduler(m *Machine) *scheduler {
 		nodes:         map[protocol.Offset]*node{},
 		ready:         newPool(byRank),
 		timed:         newPool(byDue),
-		retries:       heap{slot: bestSlot, before: byRank},
-		backoffs:      heap{slot: bestSlot, before: byDue},
-		expiries:      heap{slot: expirySlot, before: byExpiry},
-		keys:          keyTable{byHash: map[uint64]*key{}, followers: heap{slot: worstSlot, before: reversed(byOffset)}},
+		retries:       heap{slot: bestSlot, order: byRank},
+		backoffs:      heap{slot: bestSlot, order: byDue},
+		expiries:      heap{slot: expirySlot, order: byExpiry},
+		keys:          keyTable{byHash: map[uint64]*key{}, followers: heap{slot: worstSlot, order: byOffset, reversed: true}},
 		cold:          coldPages{bits: m.grant.budget.pageBits},
 		scanner:       scanner{scanned: m.start},
 		catchUpTo:     protocol.NoOffset,
@@ -85,9 +85,15 @@ func newScheduler(m *Machine) *scheduler {
 	return s
 }
 
-func (s *scheduler) followerLimit() int { return max(1, s.limit/8) }
-func (s *scheduler) searchLimit() int   { return max(1, s.limit/16) }
-func (s *scheduler) pinnedLimit() int   { return max(s.limit/4, 2*s.m.settings.MaxLocks) }
+func (s *scheduler) followerLimit() int {
+	if !s.m.settings.delays() {
+		return s.limit/8 + s.timed.limit
+	}
+	return max(1, s.limit/8)
+}
+
+func (s *scheduler) searchLimit() int { return max(1, s.limit/16) }
+func (s *scheduler) pinnedLimit() int { return max(s.limit/4, 2*s.m.settings.MaxLocks) }
 
 func (s *scheduler) pinned() int {
 	return s.retries.len() + s.backoffs.len() + s.busy + s.m.spans.archiving
@@ -113,7 +119,7 @@ func (s *scheduler) setLimit(limit int) {
 			&s.ready.best, &s.ready.worst, &s.timed.best, &s.timed.worst,
 			&s.retries, &s.backoffs, &s.expiries, &s.keys.followers,
 		} {
-			h.nodes = append([]*node(nil), h.nodes...)
+			h.items = append([]item(nil), h.items...)
 		}
 	}
 }
@@ -244,7 +250,7 @@ func (s *scheduler) returned(first, last protocol.Offset) {
 func (s *scheduler) trim() {
 	for _, p := range [...]*pool{&s.ready, &s.timed} {
 		for p.len() > p.limit {
-			n := p.worst.top()
+			n := p.last()
 			s.cold.add(&n.record, s.m.now)
 			if n.key != nil {
 				s.spill(n.key)

@@ -79,7 +79,7 @@ func (s *Settings) dueMs(e *Entry) int64 {
 	default:
 		return 0
 	}
-	if s.DelayMaxMs > 0 {
+	if s.DelayMaxMs > 0 && e.TimestampMs >= 0 {
 		due = min(due, addMs(e.TimestampMs, s.DelayMaxMs))
 	}
 	return due

@@ -149,7 +149,7 @@ const (
 	ReasonFailed        Reason = "failed"         // blocks its key until Unblock
 	ReasonDeadLettering Reason = "dead-lettering" // its dead letter is being written
 	ReasonExpired       Reason = "expired"        // past its TTL; about to be dropped or dead-lettered
-	ReasonNotLoaded     Reason = "not-loaded"     // unfinished, and the answer needs its Entry
+	ReasonNotLoaded     Reason = "not-loaded"     // unfinished; the rest is not in memory
 )
 
 // Explanation says why one record is not being delivered. Fields that do not apply are zero, and
