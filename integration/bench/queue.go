@@ -78,6 +78,7 @@ func scaledCount(n int) int { return max(int(float64(n)**scale), 1) }
 type race struct {
 	consumers int
 	left      atomic.Int64
+	refused   atomic.Int64 // acknowledgement requests that failed; their records come again and do not count
 	ready     sync.WaitGroup
 	start     chan struct{}
 	end       chan struct{}
@@ -145,7 +146,10 @@ func (r *race) run(ctx context.Context, b broker, consume func(context.Context, 
 	if err = errors.Join(err, g.Wait()); err == nil && did.requests == 0 {
 		err = errors.New("no record was consumed after the start; raise -scale")
 	}
-	did.figures = []figure{{recordRate, float64(did.requests) / did.counted.seconds}}
+	did.figures = []figure{
+		{recordRate, float64(did.requests) / did.counted.seconds},
+		{"failed acknowledgement requests", float64(r.refused.Load())},
+	}
 	return did, err
 }
 
@@ -216,13 +220,11 @@ func (q shareQueue) consumer(
 	verdict func(*kgo.Record) (kgo.AckStatus, bool), more ...kgo.Opt,
 ) func(context.Context, *race) error {
 	return func(ctx context.Context, r *race) error {
-		ctx, fail := context.WithCancelCause(ctx)
-		defer fail(nil)
 		client, err := kgo.NewClient(append([]kgo.Opt{
 			kgo.SeedBrokers(q.address), kgo.ShareGroup(q.name), kgo.ConsumeTopics(q.name),
 			kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
-				if err := results.Error(); err != nil {
-					fail(fmt.Errorf("acknowledge: %w", err))
+				if !results.Ok() {
+					r.refused.Add(1)
 				}
 			}),
 		}, more...)...)
@@ -247,19 +249,19 @@ func (q shareQueue) consumer(
 			n := 0
 			fetches.EachRecord(func(record *kgo.Record) {
 				status, counts := verdict(record)
-				if record.Ack(status); counts {
+				if record.Ack(status); counts && record.DeliveryCount() == 1 {
 					n++
 				}
 			})
 			if r.add(n); !started && fetches.NumRecords() > 0 {
 				if err := client.FlushAcks(ctx); err != nil {
-					return errors.Join(err, context.Cause(ctx))
+					return fmt.Errorf("acknowledge: %w", err)
 				}
 				started = true
 				r.awaitStart(ctx)
 			}
 		}
-		return context.Cause(ctx)
+		return ctx.Err()
 	}
 }
 
