@@ -133,7 +133,7 @@ func (c *cluster) startNode(address string) error {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
-	p, err := process.Start(ctx, exec.Command(binary, args...), address)
+	p, err := process.Start(ctx, boundToSuite(exec.Command(binary, args...)), address)
 	if err != nil {
 		return err
 	}

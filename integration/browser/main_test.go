@@ -78,6 +78,10 @@ func newBrowser(profile string) (context.Context, func()) {
 	} {
 		options = append(options, chromedp.Flag(name, true))
 	}
+	// These cost CPU time with every window or page load, and change nothing that a page can see.
+	options = append(options, chromedp.Flag("disable-features",
+		"RenderDocument,BackForwardCache,PaintHolding,SpareRendererForSitePerProcess,WebUIOmniboxPopup,"+
+			"WebUIOmniboxAimPopup,InitialWebUI,AutofillServerCommunication,OptimizationHints,Translate"))
 	if os.Getuid() == 0 {
 		options = append(options, chromedp.NoSandbox)
 	}

@@ -20,7 +20,13 @@ var (
 	photographed  sync.Map // names
 )
 
-func wideWindow() chromedp.Action[chromedp.Void] { return chromedp.EmulateViewport(1280, 800) }
+// wideWindow has the desktop layout. Without screenshots it is small, because the CPU paints every pixel.
+func wideWindow() chromedp.Action[chromedp.Void] {
+	if screenshotDir == "" {
+		return chromedp.EmulateViewport(900, 300)
+	}
+	return chromedp.EmulateViewport(1280, 800)
+}
 
 // hideScrollbars keeps a screenshot of a long page as wide as the window.
 func hideScrollbars(ctx context.Context, _ *chromedp.Target) error {

@@ -104,7 +104,7 @@ func TestRecordsAreBrowsedSearchedAndTailed(t *testing.T) {
 	t.Parallel()
 	eachCluster(t, func(t *testing.T, c *cluster) {
 		var records []*kgo.Record
-		first := time.Now().Add(-time.Hour).Truncate(time.Second)
+		first := time.Now().Add(-time.Hour).Truncate(time.Minute).Add(20 * time.Second) // key-100 begins a minute
 		for i := range 120 {
 			records = append(records, &kgo.Record{
 				Partition: int32(i % 3), Timestamp: first.Add(time.Duration(i) * time.Second),
