@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -48,6 +49,9 @@ func TestQueueCommands(t *testing.T) {
 		"describe and explain":                queueDescribeAndExplain,
 		"redrive sends each copy once":        queueRedriveCopies,
 		"redrive reads what a position names": queueRedrivePositions,
+		"redrive ignores a recreated topic":   queueRedriveRecreatedTopic,
+		"redrive sends a record of headers":   queueRedriveHeadersOnly,
+		"redrive allows for a fast clock":     queueRedriveFastClock,
 		"unblock retries or skips":            queueUnblock,
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -155,6 +159,49 @@ func queueRedrivePositions(t *testing.T, b broker) {
 	b.says(t, "", "queue redrive slim", "Sent 1 dead letter", "the original is gone: slim-0@0")
 	b.says(t, "", "queue redrive slim", "No dead letters")
 	b.says(t, "", "consume slim --share --count 1", "kept")
+}
+
+func (b broker) produceRecord(t *testing.T, r *kgo.Record) {
+	t.Helper()
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.address))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	if err := cl.ProduceSync(t.Context(), r).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+}
+
+func queueRedriveRecreatedTopic(t *testing.T, b broker) {
+	b.says(t, "", "queue create reborn --config errors.deadletterqueue.copy.record.enable=false")
+	b.says(t, "old\n", "produce reborn")
+	b.says(t, "", "consume reborn --share --count 1 --ack reject")
+	b.says(t, "", "consume dlq.reborn --count 1")
+	b.says(t, "", "topic delete reborn")
+	b.says(t, "", "queue create reborn")
+	b.says(t, "unrelated\n", "produce reborn")
+	b.says(t, "", "queue redrive reborn", "No dead letters", "the original is gone: reborn-0@0")
+}
+
+func queueRedriveFastClock(t *testing.T, b broker) {
+	b.says(t, "", "queue create ahead --config errors.deadletterqueue.copy.record.enable=false")
+	b.says(t, "first\n", "produce ahead")
+	b.produceRecord(t, &kgo.Record{Topic: "ahead", Value: []byte("second"), Timestamp: time.Now().Add(time.Minute)})
+	b.says(t, "", "consume ahead --share --count 2 --ack reject")
+	b.says(t, "", "consume dlq.ahead --count 2")
+	b.says(t, "", "queue redrive ahead", "Sent 2 dead letters")
+}
+
+func queueRedriveHeadersOnly(t *testing.T, b broker) {
+	b.says(t, "", "queue create signals")
+	b.produceRecord(t, &kgo.Record{Topic: "signals", Headers: []kgo.RecordHeader{{Key: "id", Value: []byte("7")}}})
+	b.says(t, "", "consume signals --share --count 1 --ack reject")
+	b.says(t, "", "consume dlq.signals --count 1")
+	b.says(t, "", "topic delete signals")
+	b.says(t, "", "queue create signals")
+	b.says(t, "", "queue redrive signals", "Sent 1 dead letter")
+	b.says(t, "", "consume signals --count 1 -o json", `"value":null,"headers":[{"key":"id","value":"7"}`)
 }
 
 func queueUnblock(t *testing.T, b broker) {

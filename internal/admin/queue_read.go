@@ -86,6 +86,7 @@ type logReader struct {
 	cl      *kgo.Client
 	leaders map[string][]partitionLeader
 	last    fetchedRange
+	oldest  map[string]time.Time // by partitionName
 }
 
 // fetchedRange holds every record of a partition with from <= offset < next.
@@ -93,6 +94,7 @@ type fetchedRange struct {
 	topic      string
 	partition  int32
 	from, next int64
+	logStart   int64
 	records    []*kgo.Record
 }
 
@@ -100,7 +102,7 @@ type fetchedRange struct {
 var errNoPartition = errors.New("it does not exist")
 
 func newLogReader(cl *kgo.Client) *logReader {
-	return &logReader{cl: cl, leaders: map[string][]partitionLeader{}}
+	return &logReader{cl: cl, leaders: map[string][]partitionLeader{}, oldest: map[string]time.Time{}}
 }
 
 // fetch returns about 1 MiB of records from an offset on. The range is empty at the end of the log.
@@ -148,7 +150,7 @@ func (r *logReader) fetchOnce(ctx context.Context, topic string, partition int32
 	}
 	p, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: topic, Partition: partition, Offset: from},
 		&resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
-	got.records, got.next = p.Records, next
+	got.records, got.next, got.logStart = p.Records, next, p.LogStartOffset
 	if p.Err == nil && next <= from && from < p.HighWatermark {
 		return got, kerr.RequestTimedOut // an empty response before the end says nothing
 	}
@@ -173,4 +175,18 @@ func (r *logReader) record(ctx context.Context, topic string, partition int32, o
 		return nil, nil
 	}
 	return r.last.records[at], nil
+}
+
+// oldestTimestamp returns the timestamp of the first record in the partition that record has last
+// read, or the zero time if the start of its log has none.
+func (r *logReader) oldestTimestamp(ctx context.Context) (time.Time, error) {
+	name := partitionName(r.last.topic, r.last.partition)
+	if at, known := r.oldest[name]; known {
+		return at, nil
+	}
+	got, err := r.fetch(ctx, r.last.topic, r.last.partition, r.last.logStart)
+	if err == nil && len(got.records) > 0 {
+		r.oldest[name] = got.records[0].Timestamp
+	}
+	return r.oldest[name], err
 }

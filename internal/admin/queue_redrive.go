@@ -52,6 +52,14 @@ func parseDeadLetter(r *kgo.Record, group string) (DeadLetter, bool) {
 	return l, header(queueheader.DeadLetterGroup) == group && l.Topic != "" && badPartition == nil && badOffset == nil
 }
 
+// isCopy reports whether the letter holds its record, which may have nothing but headers.
+func (l DeadLetter) isCopy() bool {
+	ofRecord := func(h kgo.RecordHeader) bool {
+		return !strings.HasPrefix(h.Key, queueheader.DeadLetterPrefix) && h.Key != queueheader.CopyOmitted
+	}
+	return l.Record.Key != nil || l.Record.Value != nil || slices.ContainsFunc(l.Record.Headers, ofRecord)
+}
+
 // letterSpan is the part of a partition of the dead-letter topic that no redrive has passed.
 type letterSpan struct {
 	partition int32
@@ -253,12 +261,12 @@ func (r *redrive) restore(ctx context.Context, l DeadLetter) (*kgo.Record, error
 			"consume; name another topic to send it to", l.Record.Offset, l.Record.Topic, l.Record.Partition, l.Topic)
 	}
 	source := l.Record
-	if source.Key == nil && source.Value == nil {
+	if !l.isCopy() {
 		if !consumed {
 			return nil, nil
 		}
 		var err error
-		if source, err = r.originals.record(ctx, l.Topic, l.Partition, l.Offset); source == nil {
+		if source, err = r.original(ctx, l); source == nil {
 			return nil, err
 		}
 	}
@@ -271,6 +279,22 @@ func (r *redrive) restore(ctx context.Context, l DeadLetter) (*kgo.Record, error
 		}
 	}
 	record.Headers = append(record.Headers, kgo.RecordHeader{Key: queueheader.RedriveGroup, Value: []byte(r.queue.Name)})
+	return record, nil
+}
+
+// original returns the record at a letter's position, or nil if it is gone.
+//
+// Kafka's headers name the topic but not its id, so the position may lie in a later topic with that
+// name. All records of such a topic are newer than the letter. One newer record proves nothing, since
+// its producer's clock may be ahead, so the partition's oldest record must be newer too.
+func (r *redrive) original(ctx context.Context, l DeadLetter) (*kgo.Record, error) {
+	record, err := r.originals.record(ctx, l.Topic, l.Partition, l.Offset)
+	if record == nil || !record.Timestamp.After(l.Record.Timestamp) {
+		return record, err
+	}
+	if oldest, err := r.originals.oldestTimestamp(ctx); err != nil || oldest.After(l.Record.Timestamp) {
+		return nil, err
+	}
 	return record, nil
 }
 

@@ -24,6 +24,10 @@ const (
 	DeadLetterMessage       = DeadLetterPrefix + "message"
 )
 
+// CopyOmitted is on a dead letter that should be a copy and holds only the record's position. Its
+// value says why.
+const CopyOmitted = "ottla.dlq.copy.omitted"
+
 // RedriveGroup marks a record that was sent back from a dead-letter topic. Its value is the group.
 const RedriveGroup = "ottla.redrive.group"
 

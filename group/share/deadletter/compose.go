@@ -19,7 +19,7 @@ import (
 
 // OmittedHeader is on a letter that should be a copy and holds only the record's position. Its value
 // says why.
-const OmittedHeader = "ottla.dlq.copy.omitted"
+const OmittedHeader = queueheader.CopyOmitted
 
 const (
 	omittedRemoved     = "The record was removed from the topic."
