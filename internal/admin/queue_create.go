@@ -200,17 +200,27 @@ func DeleteQueue(ctx context.Context, cl *kgo.Client, name string) error {
 	if err := q.readConfigs(ctx, cl); err != nil {
 		return err
 	}
-	for _, group := range []string{name, redrivePrefix + name} {
-		deleted, err := kadm.NewClient(cl).DeleteGroup(ctx, group)
-		if err = cmp.Or(err, deleted.Err); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
-			return Cannot("delete share group "+group, err, "")
-		}
-	}
 	unset := map[string]*string{}
 	for config := range q.Configs {
 		unset[config] = nil
 	}
-	return SetGroupConfigs(ctx, cl, name, unset)
+	// Once the group is gone this cannot be run again, and a new queue would inherit the configs.
+	if err := alterGroupConfigs(ctx, cl, name, unset, true); err != nil {
+		return err
+	}
+	if err := deleteShareGroup(ctx, cl, name); err != nil {
+		return err
+	}
+	return errors.Join(SetGroupConfigs(ctx, cl, name, unset), deleteShareGroup(ctx, cl, redrivePrefix+name))
+}
+
+// deleteShareGroup succeeds if the group does not exist.
+func deleteShareGroup(ctx context.Context, cl *kgo.Client, group string) error {
+	deleted, err := kadm.NewClient(cl).DeleteGroup(ctx, group)
+	if err = cmp.Or(err, deleted.Err); errors.Is(err, kerr.GroupIDNotFound) {
+		return nil
+	}
+	return Cannot("delete share group "+group, err, "")
 }
 
 // SetGroupConfigs sets configs of a group, and deletes those whose value is nil.

@@ -1,0 +1,81 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+// queueUser runs commands as one user of a secured broker.
+type queueUser struct {
+	securedBroker
+	name, password string
+}
+
+// newQueueUser creates a user with ACLs, each given as "OPERATIONS RESOURCE...".
+func newQueueUser(b securedBroker, name string, acls ...string) queueUser {
+	password, _, _ := strings.Cut(b.admin("user create "+name), " ")
+	u := queueUser{b, name, password}
+	for _, acl := range acls {
+		u.allow(acl)
+	}
+	return u
+}
+
+func (u queueUser) allow(acl string) { u.admin("acl allow " + u.name + " " + acl) }
+
+func (u queueUser) says(line, want string) {
+	u.t.Helper()
+	out := u.must(u.as(u.name, u.password, line)...)
+	if !strings.Contains(out, want) || strings.Contains(out, "AUTHORIZATION_FAILED") {
+		u.t.Errorf("%s: ottla %s should say %q, and lack no ACL:\n%s", u.name, line, want, out)
+	}
+}
+
+func (u queueUser) isDenied(line string) {
+	u.t.Helper()
+	u.fails("AUTHORIZATION_FAILED", u.as(u.name, u.password, line)...)
+}
+
+// The ACLs are those of the table in docs/queues.md.
+func TestQueueCommandsNeedTheDocumentedACLs(t *testing.T) {
+	b := startSecuredBroker(t)
+	owner := newQueueUser(b, "owner", "read,alter-configs group/jobs", "create,read topic/work",
+		"create,describe,alter-configs topic/dlq.jobs")
+	owner.says("queue create jobs --topic work", "work,dlq.jobs")
+	owner.says("queue create jobs --on-failure block --delay", "dlq.jobs")
+
+	worker := newQueueUser(b, "worker", "read group/jobs topic/work")
+	newQueueUser(b, "producer", "write topic/work").says("produce work --key k --delay 1ms", "")
+	worker.says("consume work --share --group jobs --count 1 --ack reject", "hello")
+	worker.says("consume work --share --group jobs --exit-at-end", "")
+
+	viewer := newQueueUser(b, "viewer", "describe-configs group/jobs",
+		"describe group/jobs group/ottla.redrive.jobs topic/work topic/dlq.jobs")
+	viewer.says("queue list", "jobs")
+	viewer.says("queue describe jobs", "holds 0 dead letters")
+	viewer.says("queue explain jobs", "Keys are blocked by 1 record")
+	viewer.isDenied("consume work --share --group jobs --count 1")
+	viewer.isDenied("queue unblock jobs --offset 0 --skip")
+	viewer.allow("read topic/work")
+	viewer.says("queue explain jobs --key k", "has failed")
+	worker.says("queue unblock jobs --key k --skip", "false")
+	b.admin("consume dlq.jobs --count 1") // waits for the dead letter
+
+	viewer.allow("read topic/dlq.jobs")
+	viewer.allow("write topic/work")
+	viewer.isDenied("queue redrive jobs") // and sends nothing, since it could not store its position
+	viewer.allow("read group/ottla.redrive.jobs")
+	viewer.says("queue redrive jobs", "Sent 1 dead letter")
+	if got := b.admin("consume work --exit-at-end"); got != "hello hello" {
+		t.Errorf("the topic holds %q", got)
+	}
+
+	viewer.allow("delete group/jobs group/ottla.redrive.jobs")
+	viewer.isDenied("queue delete jobs") // and deletes nothing, since the configs would stay
+	viewer.says("queue list", "jobs")
+	viewer.allow("alter-configs group/jobs")
+	viewer.says("queue delete jobs", "")
+	if got := b.admin("config list group/jobs"); strings.Contains(got, "ottla.share.order") {
+		t.Errorf("left behind: %s", got)
+	}
+}
