@@ -252,7 +252,8 @@ var wordings = map[queue.Reason][2]string{
 	queue.ReasonNotWritten: {sharestatus.NotFound, "is beyond what the group can read"},
 	queue.ReasonReady:      {sharestatus.Ready, "waits for a consumer"},
 	queue.ReasonLockLimit: {sharestatus.Ready,
-		"waits for a lock: the partition has reached share.partition.max.record.locks"},
+		"waits for a lock: the partition has reached share.partition.max.record.locks, " +
+			"or its limit of records that were delivered and are not finished"},
 	queue.ReasonInFlight:  {sharestatus.InFlight, "is held by a consumer"},
 	queue.ReasonDelayed:   {sharestatus.Delayed, "waits for its delivery time"},
 	queue.ReasonBackoff:   {sharestatus.Delayed, "was released, and waits for its retry backoff"},
