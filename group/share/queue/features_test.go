@@ -167,6 +167,18 @@ func TestFilteredRecordsAreFinishedAndMalformedOnesCountedOnce(t *testing.T) {
 	expectEqual(t, "stored start offset", p.store.start, 1)
 }
 
+func TestLockedRecordHoldsBackItsKeyAfterANewFilterExcludesIt(t *testing.T) {
+	p := newPartition(t, func(s *Settings) { s.KeyOrder = true })
+	p.produce(keyed(1), keyed(1))
+	p.expect("a", "0")
+	p.entries[0].Flags |= Filtered
+	p.Configure(p.now, kafkaDefaults(func(s *Settings) { s.KeyOrder, s.Filter = true, "a = 1" }))
+	p.work()
+	p.expect("b", "")
+	p.ack("a", 0, 0, Release)
+	p.expect("b", "1")
+}
+
 func TestRetentionOfWaitingRecordsIsCountedAndFreesTheirKey(t *testing.T) {
 	p := newPartition(t, func(s *Settings) { s.DelayHeaders, s.KeyOrder = true, true })
 	p.produce(Entry{DeliverAtMs: startMs + 1e6, Flags: HasDeliverAt | HasKey}, keyed(0))

@@ -138,7 +138,8 @@ func (w *world) fault(r *naiveRecord, count int16) string {
 		// A record that was passed over under earlier settings may be finished in memory only.
 		sp := w.m.spans.at(p.Offset)
 		passed := p.passed && (w.m.isFinished(p.Offset) || sp != nil && (sp.gone || sp.state == state.Archiving))
-		if !p.absent && !p.aborted && !w.filtered(p) && !w.expired(p, w.now) && !passed {
+		held := p.holder != "" && w.now < p.lockUntil
+		if !p.absent && !p.aborted && (held || !w.filtered(p) && !w.expired(p, w.now) && !passed) {
 			return "an earlier record of its key is unfinished"
 		}
 	}
@@ -164,7 +165,7 @@ func (w *world) best(now int64) (best *naiveRecord, sure bool) {
 		if held && !over {
 			locked++
 		}
-		if over || r.aborted || w.filtered(r) || w.expired(r, now) && !held && !failed {
+		if over || r.aborted || !held && (w.filtered(r) || w.expired(r, now) && !failed) {
 			continue
 		}
 		behind := w.ordered(r) && taken[r.Key]

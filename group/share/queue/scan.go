@@ -261,8 +261,10 @@ func (s *scheduler) take(e *Entry) bool {
 		}
 	}
 	if e.Flags&Filtered != 0 {
-		m.totals.Filtered += m.passOver(e.Offset, e.Offset)
-		return true
+		// A record that was locked before the filter changed holds back its key until it returns.
+		if m.totals.Filtered += m.passOver(e.Offset, e.Offset); m.isFinished(e.Offset) {
+			return true
+		}
 	}
 	sp := m.spans.at(e.Offset)
 	if sp != nil && sp.state == state.Archiving {
