@@ -227,6 +227,14 @@ func (w *Writer) attempt(ctx context.Context, j *job, logger *slog.Logger) error
 	if err != nil {
 		return err
 	}
+	// A record that expires in the dead-letter topic is there already. A letter would expire in turn,
+	// and so on for ever, even without a consumer.
+	if to.Topic == w.sourceName(j.key) {
+		j.rest = slices.DeleteFunc(j.rest, func(r state.Range) bool { return r.Cause == state.Expired })
+		if len(j.rest) == 0 {
+			return nil
+		}
+	}
 	select {
 	case w.slots <- struct{}{}:
 		defer func() { <-w.slots }()

@@ -25,6 +25,8 @@ func (p *partition) load() {
 		err = storageError(err)
 	} else if stored.StartOffset == protocol.NoOffset {
 		resetOffset, err = p.resetOffset(group.offsetReset)
+	} else {
+		err = p.checkTruncation(stored, epoch)
 	}
 	if errors.Is(err, kerr.CoordinatorNotAvailable) || errors.Is(err, kerr.OffsetNotAvailable) {
 		// The Java consumer fails on the first of these errors, so fetches keep waiting instead.

@@ -29,6 +29,7 @@ type Log interface {
 	Read(o log.ReadOptions, out *log.ReadResult) error
 	Offsets() log.Offsets
 	Promised() protocol.Offset
+	EpochEnd(current, wanted protocol.LeaderEpoch) (protocol.LeaderEpoch, protocol.Offset, error)
 	OffsetForTimestamp(ts int64, isolation int8) (log.TimestampOffset, error)
 	Waiters() *purgatory.List
 	StableWaiters() *purgatory.List
@@ -39,6 +40,7 @@ type Log interface {
 type States interface {
 	Read(ctx context.Context, key state.Key, leader protocol.LeaderEpoch) (state.Stored, error)
 	Write(key state.Key, epochs state.Epochs, u state.Update, done func(error))
+	Rewind(ctx context.Context, key state.Key, epochs state.Epochs, to protocol.Offset) error
 	Summarize(ctx context.Context, keys []state.Key) []state.Summary
 }
 

@@ -146,6 +146,7 @@ func (p *partition) refresh(now time.Time) bool {
 		p.drop(errUnloaded)
 		return false
 	}
+	p.epochs.Leader = offsets.Epoch // a write's epoch is at least that of its records; see checkTruncation
 	if end := p.config.end(offsets); changed || offsets.LogStart != p.logStart || end != p.logEnd {
 		p.logStart, p.logEnd = offsets.LogStart, end
 		p.machine.SetLog(now.UnixMilli(), p.logStart, p.logEnd)

@@ -97,7 +97,7 @@ func (c *Client) Peek(ctx context.Context, key Key) (Stored, error) {
 // read fetches one window after the other, and starts again if the state is reset in between.
 func (c *Client) read(ctx context.Context, key Key, leader protocol.LeaderEpoch) (Stored, error) {
 	var epochs Epochs
-	p := newProgress()
+	p, writtenIn := newProgress(), protocol.NoLeaderEpoch
 	for from := protocol.Offset(0); from != endOfOffsets; {
 		op := operation{kind: opRead, key: key, epochs: Epochs{Leader: leader}, Update: Update{StartOffset: from}}
 		res := c.doAll(ctx, []operation{op})[0]
@@ -114,11 +114,11 @@ func (c *Client) read(ctx context.Context, key Key, leader protocol.LeaderEpoch)
 		}
 		p.apply(Update{StartOffset: res.start})
 		p.merge(w)
-		epochs, from = res.epochs, res.next
+		epochs, from, writtenIn = res.epochs, res.next, res.writtenIn
 	}
 	return Stored{
 		StateEpoch: epochs.State, Incarnation: epochs.Incarnation, StartOffset: p.start,
-		Finished: new(p.finished), Pending: slices.Collect(p.pending.from(0)),
+		Finished: new(p.finished), Pending: slices.Collect(p.pending.from(0)), WrittenIn: writtenIn,
 	}, nil
 }
 

@@ -19,6 +19,7 @@ const (
 	opWrite
 	opSummarize
 	opDelete
+	opRewind
 )
 
 // maxWriteRanges bounds the ranges of one operation, and so of one update record.
@@ -32,7 +33,7 @@ type operation struct {
 	// without fencing.
 	epochs Epochs
 	// Update is what opWrite stores. StartOffset is also the first start offset for opInitialize,
-	// and where the window starts for opRead.
+	// where the window starts for opRead, and the first offset that opRewind forgets.
 	Update
 }
 
@@ -44,6 +45,8 @@ type result struct {
 	finished int64
 	window   []byte
 	next     protocol.Offset // where the next window starts
+
+	writtenIn protocol.LeaderEpoch
 }
 
 // noState is the summary of a share partition that is not initialized.
@@ -52,7 +55,7 @@ var noState = result{epochs: Epochs{Leader: protocol.NoLeaderEpoch}, start: prot
 // validate checks what does not depend on the state.
 func (op *operation) validate() error {
 	switch {
-	case op.kind < opInitialize || op.kind > opDelete:
+	case op.kind < opInitialize || op.kind > opRewind:
 		return protocol.Errorf(kerr.InvalidRequest, "unknown share state operation %d", op.kind)
 	case op.key.Group == "" || len(op.key.Group) > math.MaxInt16:
 		return protocol.Errorf(kerr.InvalidRequest, "a share group id must have 1 to %d bytes", math.MaxInt16)
@@ -102,7 +105,7 @@ func (p partition) finishedCount() int64 {
 }
 
 func (p partition) describe(op *operation) result {
-	r := result{epochs: p.epochs, start: p.progress.start, finished: p.finishedCount()}
+	r := result{epochs: p.epochs, start: p.progress.start, finished: p.finishedCount(), writtenIn: p.writtenIn}
 	if op.kind == opRead {
 		r.window, r.next = p.progress.encodeWindow(nil, max(op.StartOffset, 0))
 	}
@@ -136,6 +139,8 @@ func (s *shard) records(op *operation, p partition, exists bool, now time.Time) 
 		u.Update = Update{StartOffset: protocol.NoOffset}
 	} else if op.epochs.State != p.epochs.State || op.epochs.Incarnation != p.epochs.Incarnation {
 		return nil, kerr.FencedStateEpoch
+	} else if op.kind == opRewind {
+		return []runtime.Record{p.rewind(op, now)}, nil
 	}
 	if u.leaderEpoch == p.epochs.Leader && u.StartOffset == protocol.NoOffset && len(u.Ranges) == 0 {
 		return nil, nil
@@ -149,7 +154,7 @@ var errNotInitialized = protocol.Errorf(kerr.InvalidRequest, "the share partitio
 func initialize(op *operation, p partition, exists bool, now time.Time) ([]runtime.Record, error) {
 	v := snapshot{Update: Update{StartOffset: op.StartOffset}, writtenMs: now.UnixMilli()}
 	v.epochs = Epochs{State: op.epochs.State, Incarnation: op.epochs.Incarnation}
-	v.initialStart, v.createdMs = op.StartOffset, now.UnixMilli()
+	v.initialStart, v.createdMs, v.writtenIn = op.StartOffset, now.UnixMilli(), protocol.NoLeaderEpoch
 	if op.StartOffset == protocol.NoOffset {
 		v.finished = -1
 	}

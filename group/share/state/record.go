@@ -22,6 +22,8 @@ const (
 	finishedCountTag = 0
 	originTag        = 10_000
 	partialTag       = 10_001
+	writtenInTag     = 10_002
+	rewindTag        = 10_003
 
 	retryAtTag = 10_000
 	causeTag   = 10_001
@@ -33,6 +35,7 @@ type header struct {
 	epochs        Epochs
 	initialStart  protocol.Offset // the start offset that it was initialized with
 	createdMs     int64
+	writtenIn     protocol.LeaderEpoch // see Stored.WrittenIn
 }
 
 // snapshot is Kafka's ShareSnapshotValue.
@@ -44,6 +47,8 @@ type snapshot struct {
 	// partial says that the ranges did not fit. They follow in window records, and the snapshot adds
 	// to the state that precedes it instead of replacing it.
 	partial bool
+	// rewindTo, if set, removes the offsets from it on from the state that precedes a partial snapshot.
+	rewindTo *protocol.Offset
 }
 
 // update is Kafka's ShareUpdateValue.
@@ -86,6 +91,10 @@ func (s *snapshot) record(k Key) runtime.Record {
 	if s.partial {
 		tags = append(tags, taggedField{partialTag, nil})
 	}
+	tags = append(tags, taggedField{writtenInTag, kbin.AppendInt32(nil, int32(s.writtenIn))})
+	if s.rewindTo != nil {
+		tags = append(tags, taggedField{rewindTag, kbin.AppendInt64(nil, int64(*s.rewindTo))})
+	}
 	r.Value = appendTags(b, tags)
 	return r
 }
@@ -96,7 +105,7 @@ func decodeSnapshot(r *kbin.Reader) (s snapshot, err error) {
 	if s.Ranges, err = readBatches(r); err != nil {
 		return s, err
 	}
-	s.initialStart, s.finished = protocol.NoOffset, -1
+	s.initialStart, s.finished, s.writtenIn = protocol.NoOffset, -1, protocol.NoLeaderEpoch
 	return s, readTags(r, func(tag uint32, field *kbin.Reader) {
 		switch tag {
 		case finishedCountTag:
@@ -105,6 +114,10 @@ func decodeSnapshot(r *kbin.Reader) (s snapshot, err error) {
 			s.epochs.Incarnation, s.initialStart = field.Int64(), protocol.Offset(field.Int64())
 		case partialTag:
 			s.partial = true
+		case writtenInTag:
+			s.writtenIn = protocol.LeaderEpoch(field.Int32())
+		case rewindTag:
+			s.rewindTo = new(protocol.Offset(field.Int64()))
 		}
 	})
 }

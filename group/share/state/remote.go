@@ -193,7 +193,7 @@ func (res result) encode() []byte {
 		return kbin.AppendCompactString(b, *protocol.ErrorMessage(res.err))
 	}
 	b = kbin.AppendInt64(kbin.AppendInt64(appendEpochs(b, res.epochs), int64(res.start)), res.finished)
-	return append(kbin.AppendInt64(b, int64(res.next)), res.window...)
+	return append(kbin.AppendInt32(kbin.AppendInt64(b, int64(res.next)), int32(res.writtenIn)), res.window...)
 }
 
 func decodeResult(b []byte) (res result, err error) {
@@ -202,7 +202,7 @@ func decodeResult(b []byte) (res result, err error) {
 		res.err = protocol.Errorf(kerr.TypedErrorForCode(code), "%s", r.CompactString())
 	} else {
 		res.epochs, res.start, res.finished = readEpochs(&r), protocol.Offset(r.Int64()), r.Int64()
-		res.next = protocol.Offset(r.Int64())
+		res.next, res.writtenIn = protocol.Offset(r.Int64()), protocol.LeaderEpoch(r.Int32())
 		res.window = r.Src
 	}
 	if !r.Ok() {

@@ -114,6 +114,8 @@ func (s *shard) applySnapshot(key Key, value *kbin.Reader) error {
 	}
 	if !exists || !v.partial {
 		p.progress = newProgress()
+	} else if v.rewindTo != nil {
+		p.progress = p.progress.below(*v.rewindTo)
 	}
 	p.header = v.header
 	p.progress.apply(v.Update) // a live partial snapshot only repeats what the progress has
@@ -128,8 +130,13 @@ func (s *shard) applyUpdate(offset protocol.Offset, key Key, value *kbin.Reader)
 	if err != nil || !exists {
 		return err
 	}
-	if v.leaderEpoch > p.epochs.Leader {
-		p.epochs.Leader = v.leaderEpoch
+	before := p.header
+	p.epochs.Leader = max(p.epochs.Leader, v.leaderEpoch)
+	// Kafka, whose state has no incarnation, may write in an older epoch than that of the records.
+	if (v.StartOffset != protocol.NoOffset || len(v.Ranges) > 0) && p.epochs.Incarnation != 0 {
+		p.writtenIn = max(p.writtenIn, v.leaderEpoch)
+	}
+	if p.header != before {
 		s.partitions.Set(key, p)
 	}
 	if s.loading() {

@@ -98,6 +98,9 @@ type Stored struct {
 	// Pending holds the Available and Archiving ranges. They ascend, and overlap neither each other
 	// nor Finished.
 	Pending []Range
+	// WrittenIn is the leader epoch of the latest write, so the state refers to no record of a later
+	// epoch. It is NoLeaderEpoch until the first write after an initialization, and in Kafka's state.
+	WrittenIn protocol.LeaderEpoch
 }
 
 // Epochs returns the fence for the writes of the leader that read s.

@@ -147,8 +147,11 @@ func (s *shard) nextRecord(c *checkpoint, now time.Time) (r runtime.Record, ok b
 	key := c.keys[0]
 	p, exists := s.partitions.Get(key)
 	switch {
-	case !exists, c.large != nil && c.large != p.progress: // deleted or reset since the checkpoint began
+	case !exists:
 		c.large = nil
+	case c.large != nil && c.large != p.progress: // reset or rewound between two windows: start again
+		c.large = nil
+		return r, false
 	case c.large != nil:
 		r, ok = newRecord(windowRecord, key, 0), true
 		if r.Value, c.next = p.progress.encodeWindow(r.Value, c.next); c.next == endOfOffsets {
