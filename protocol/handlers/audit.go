@@ -93,8 +93,13 @@ func (r *request) autoCreateThen(req *kmsg.CreateTopicsRequest, done func(kmsg.R
 
 // auditChanges writes one line for each thing that a request has changed or failed to change.
 func auditChanges(log *audit.Log, client audit.Client, req kmsg.Request, resp kmsg.Response) {
-	api := kmsg.NameForKey(req.Key())
-	describeChanges(req, resp, func(what string, code int16) {
+	describeChanges(req, resp, changeRecorder(log, client, req.Key()))
+}
+
+// changeRecorder returns a function that writes a change's line in the audit log.
+func changeRecorder(log *audit.Log, client audit.Client, key int16) changeFunc {
+	api := kmsg.NameForKey(key)
+	return func(what string, code int16) {
 		switch code {
 		case 0:
 			log.Changed(client, api, what, "")
@@ -106,5 +111,5 @@ func auditChanges(log *audit.Log, client audit.Client, req kmsg.Request, resp km
 		default:
 			log.Changed(client, api, what, kerr.TypedErrorForCode(code).Message)
 		}
-	})
+	}
 }

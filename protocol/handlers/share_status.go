@@ -3,10 +3,12 @@ package handlers
 import (
 	"cmp"
 	"encoding/json"
+	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/image"
 	"ottla/protocol"
 	"ottla/protocol/sharefetch"
 	"ottla/protocol/sharestatus"
@@ -43,10 +45,16 @@ func shareStatus(r *request, req *kmsg.ShareAcknowledgeRequest, query []byte) km
 			}
 		}
 	}
-	group := *req.GroupID
+	group, img := *req.GroupID, r.Controller.Image()
+	record := changeRecorder(r.Audit, auditedClient(r.call), r.call.Key)
 	return await(r, defaultTimeout,
 		func(done func([]sharestatus.Result, error)) {
-			r.Shares.Status(group, asked, q, func(results []sharestatus.Result) { done(results, nil) })
+			r.Shares.Status(group, asked, q, func(results []sharestatus.Result) {
+				if q.Unblock != "" { // here, because the client may have hung up
+					describeUnblocking(img, group, q, results, record)
+				}
+				done(results, nil)
+			})
 		},
 		func(results []sharestatus.Result, err error) kmsg.Response {
 			if err != nil {
@@ -54,6 +62,20 @@ func shareStatus(r *request, req *kmsg.ShareAcknowledgeRequest, query []byte) km
 			}
 			return r.shareStatusResponse(errs, results)
 		})
+}
+
+// describeUnblocking words the outcome of a query with Unblock for the audit log.
+func describeUnblocking(
+	img *image.Image, group string, q sharestatus.Query, results []sharestatus.Result, add changeFunc,
+) {
+	for _, result := range results {
+		topic := result.Topic.String()
+		if t := img.TopicByID(result.Topic); t != nil {
+			topic = t.Name
+		}
+		add(fmt.Sprintf("unblock offset %d of %s-%d for group %s (%s)", *q.Offset, topic, result.Index, group, q.Unblock),
+			protocol.ErrorCode(result.Err))
+	}
 }
 
 func (r *request) checkUnblock(group string, q sharestatus.Query) error {
