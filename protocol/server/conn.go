@@ -344,7 +344,7 @@ func (c *Conn) logEnd() {
 	cause := c.cause
 	c.mu.Unlock()
 	for _, normal := range []error{
-		io.EOF, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE,
+		io.EOF, io.ErrClosedPipe, net.ErrClosed, syscall.ECONNRESET, syscall.EPIPE,
 		errIdle, errHandshake, ErrShutdown, ErrStarting,
 	} {
 		if cause == nil || errors.Is(cause, normal) {
