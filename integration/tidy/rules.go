@@ -120,7 +120,7 @@ var Rules = []Rule{
 	{"group", []string{"protocol", "protocol/config", "log", "log/...", "controller/image", "group/..."}, "the coordinator meets replicas and controller through interfaces of its own"},
 	{"internal/admin", []string{"protocol", "protocol/handlers", "controller/placement", "controller/record",
 		"protocol/config", "protocol/queueheader", "protocol/sharestatus", "protocol/sasl", "protocol/acl",
-		"internal/report", "internal/limits", "log", "log/vfs"},
+		"internal/report", "internal/limits", "log", "log/batch", "log/vfs"},
 		"a client of the cluster: it returns data for the CLI and the console to show, and knows no running node"},
 	{"internal/console", []string{"protocol", "protocol/config", "protocol/queueheader", "protocol/sharestatus",
 		"protocol/handlers", "log/batch", "internal/admin", "internal/report"},

@@ -148,13 +148,28 @@ func (r *logReader) fetchOnce(ctx context.Context, topic string, partition int32
 	if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 {
 		return got, cmp.Or(kerr.ErrorForCode(resp.ErrorCode), error(kerr.RequestTimedOut)) // throttled
 	}
-	p, next := kgo.ProcessFetchPartition(kgo.ProcessFetchPartitionOpts{Topic: topic, Partition: partition, Offset: from},
-		&resp.Topics[0].Partitions[0], kgo.DefaultDecompressor(), nil)
-	got.records, got.next, got.logStart = p.Records, next, p.LogStartOffset
-	if p.Err == nil && next <= from && from < p.HighWatermark {
-		return got, kerr.RequestTimedOut // an empty response before the end says nothing
+	err = got.decode(&resp.Topics[0].Partitions[0])
+	return got, err
+}
+
+const (
+	fetchDecompressBytes = 8 << 20   // for all batches of a fetch; the next fetch returns the rest
+	batchDecompressBytes = 256 << 20 // the most that a broker accepts in one batch
+)
+
+// decode fills the range from the answer to a fetch at from.
+func (f *fetchedRange) decode(answer *kmsg.FetchResponseTopicPartition) error {
+	budget := &DecompressBudget{Bytes: fetchDecompressBytes, FirstBatch: batchDecompressBytes}
+	p, next := kgo.ProcessFetchPartition(
+		kgo.ProcessFetchPartitionOpts{Topic: f.topic, Partition: f.partition, Offset: f.from}, answer, budget, nil)
+	f.records, f.next, f.logStart = p.Records, next, p.LogStartOffset
+	switch {
+	case budget.refused && next > f.from:
+		return nil
+	case p.Err == nil && next <= f.from && f.from < p.HighWatermark:
+		return kerr.RequestTimedOut // an empty response before the end says nothing
 	}
-	return got, p.Err
+	return p.Err
 }
 
 // record returns the record at an offset, or nil if retention or compaction has removed it.

@@ -157,6 +157,11 @@ func showGroup(r *request) error {
 // a page that a person waits for gives up early, and its refresh takes longer. What is missing, for
 // any reason, is shown as unknown.
 func (r *request) firstUnread(partitions []kadm.GroupMemberLag) admin.UnreadTimes {
+	end, err := r.beginScan()
+	if err != nil {
+		return nil
+	}
+	defer end()
 	budget := 150 * time.Millisecond
 	if r.fromScript() {
 		budget = 2 * time.Second
@@ -170,7 +175,9 @@ func (r *request) firstUnread(partitions []kadm.GroupMemberLag) admin.UnreadTime
 		}
 		lag[p.Topic][p.Partition] = p
 	}
-	newClient := func(_ context.Context, opts ...kgo.Opt) (*kgo.Client, error) { return r.newClient(opts...) }
+	newClient := func(_ context.Context, opts ...kgo.Opt) (*kgo.Client, error) {
+		return r.newClient(append(opts, kgo.WithDecompressor(&admin.DecompressBudget{Bytes: maxInflatedBytes}))...)
+	}
 	times, _ := admin.FirstUnread(ctx, newClient, &kadm.DescribedGroupLag{Lag: lag})
 	return times
 }
