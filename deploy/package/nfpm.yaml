@@ -30,7 +30,8 @@ scripts:
   postinstall: deploy/package/postinstall
   preremove: deploy/package/preremove
 overrides:
-  deb: {depends: [passwd]}
   rpm: {depends: [/usr/sbin/useradd]}
+deb:
+  predepends: [passwd] # preinstall runs before ordinary dependencies have to be installed
 rpm:
   buildhost: localhost
