@@ -12,6 +12,7 @@ import (
 	"io"
 	"net"
 	"os/exec"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -52,6 +53,7 @@ type podSpec struct {
 					Path string `yaml:"fieldPath"`
 				} `yaml:"fieldRef"`
 				Secret struct{ Name, Key string } `yaml:"secretKeyRef"`
+				Config struct{ Name, Key string } `yaml:"configMapKeyRef"`
 			} `yaml:"valueFrom"`
 		}
 		Liveness  probe `yaml:"livenessProbe"`
@@ -165,11 +167,18 @@ func (k *kubernetes) startPod(index int, spec podSpec) {
 	pod.env = nil
 	for _, e := range c.Env {
 		value := strings.NewReplacer(references...).Replace(e.Value) +
-			fields[e.From.Field.Path] + k.data[e.From.Secret.Name][e.From.Secret.Key]
+			fields[e.From.Field.Path] + k.data[e.From.Secret.Name][e.From.Secret.Key] +
+			k.data[e.From.Config.Name][e.From.Config.Key]
 		pod.env, references = append(pod.env, e.Name+"="+value), append(references, "$("+e.Name+")", value)
 	}
 	for _, arg := range c.Args {
 		args = append(args, strings.NewReplacer(references...).Replace(arg))
+	}
+	// A pod that the others do not look for could bootstrap a second cluster.
+	if !slices.ContainsFunc(args, func(arg string) bool {
+		return strings.HasPrefix(arg, "--join=") && strings.Contains(arg, pod.hostname+".")
+	}) {
+		k.t.Errorf("%s is missing from its own --join: %q", pod.hostname, args)
 	}
 	pod.start(args...)
 }

@@ -46,7 +46,9 @@ external:
   allowAnonymous: false # permits this listener without SASL
 
 console:
-  mode: auto # auto: only with TLS or SASL; "on": also without a login; "off"
+  # auto: on if there is TLS or SASL. "on": also without either, and then without a login. Or "off".
+  # With TLS or SASL it always asks for a login, which needs sasl.secret.
+  mode: auto
   readOnly: false
   hosts: [] # names under which browsers reach it, other than localhost
 

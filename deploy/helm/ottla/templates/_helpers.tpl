@@ -25,9 +25,9 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ include "ottla.name" . }}-nodes.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}
 {{- end -}}
 
-{{/* The first three pods bootstrap the cluster, and later ones join through them. */}}
+{{/* Every pod. One that the others did not look for could bootstrap a second cluster without their noticing. */}}
 {{- define "ottla.seeds" -}}
-{{- range $i := until (min .Values.replicas 3 | int) -}}
+{{- range $i := until (int .Values.replicas) -}}
 {{ if $i }},{{ end }}{{ include "ottla.name" $ }}-{{ $i }}.{{ include "ottla.domain" $ }}:9093
 {{- end -}}
 {{- end -}}

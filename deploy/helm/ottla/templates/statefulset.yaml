@@ -48,8 +48,8 @@ spec:
             - serve
             - --config=/etc/ottla/server.properties
             - --node-id=$(POD_INDEX)
-            - --join={{ include "ottla.seeds" . }}
-            - --bootstrap-expect={{ min .Values.replicas 3 }}
+            - --join=$(MEMBERS)
+            - --bootstrap-expect=$(MEMBER_COUNT)
             - --set=advertised.listeners={{ include "ottla.advertised" . }}
           env:
             - name: POD_NAME
@@ -58,6 +58,10 @@ spec:
               valueFrom: {fieldRef: {fieldPath: "metadata.labels['apps.kubernetes.io/pod-index']"}}
             - name: HOST_IP
               valueFrom: {fieldRef: {fieldPath: status.hostIP}}
+            - name: MEMBERS
+              valueFrom: {configMapKeyRef: {name: {{ $name }}-members, key: addresses}}
+            - name: MEMBER_COUNT
+              valueFrom: {configMapKeyRef: {name: {{ $name }}-members, key: count}}
             - name: OTTLA_SECRET
               valueFrom:
                 secretKeyRef: {name: {{ .Values.clusterSecret | default (printf "%s-cluster" $name) }}, key: secret}
