@@ -259,7 +259,7 @@ func TestSnapshotThatIsTooLarge(t *testing.T) {
 // TestTheLargestEntry: an entry may be as large as a list of records, and still fits an answer.
 func TestTheLargestEntry(t *testing.T) {
 	inRig(t, func(t *testing.T, r *rig) {
-		const around = 140 // of other records that a cluster is founded with
+		const around = 161 // bytes of the other records that a cluster is bootstrapped with
 		value := strings.Repeat("v", record.MaxSize-around)
 		m := r.start(controller.Options{Founding: []*record.Record{record.Of(&record.Config{ResourceType: int32(config.Broker), Name: "large", Value: &value})}})
 		r.until("the cluster is founded", func() bool { return m.Image().ClusterID() != "" })
