@@ -238,7 +238,8 @@ func diagnoseReplication(ctx context.Context, entry *probe) []Diagnosis {
 		}
 	}
 	if topics = slices.Compact(topics); len(topics) == 0 {
-		return []Diagnosis{wholeCluster.finds(checkReplication, StatusOK, "every partition has at least two replicas")}
+		return []Diagnosis{wholeCluster.finds(checkReplication, StatusOK,
+			"every partition that you may describe has at least two replicas")}
 	}
 	example := topics[max(0, slices.IndexFunc(topics, func(name string) bool { return !protocol.IsInternal(name) }))]
 	return []Diagnosis{wholeCluster.finds(checkReplication, StatusWarning,
