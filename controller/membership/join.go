@@ -246,7 +246,7 @@ func (d *Discovery) bootstrap(ctx context.Context, seen map[protocol.DirectoryID
 	}
 	d.clusterID = cluster
 	for directory, roles := range seen {
-		d.joining.add(directory, roles)
+		d.joining.add(directory, protocol.NoBroker, roles)
 	}
 	d.o.Logger.Info("bootstrapping a new cluster", "cluster", cluster, "nodes", len(seen))
 	return true

@@ -23,17 +23,23 @@ type joiningNodes struct {
 }
 
 type joiningNode struct {
+	id    protocol.BrokerID // NoBroker until it has been given one
 	roles protocol.Roles
 	until time.Time
 }
 
-func (j *joiningNodes) add(directory protocol.DirectoryID, roles protocol.Roles) {
+// add replaces an earlier attempt of the same node, which had another directory id if it crashed before it had
+// stored that one.
+func (j *joiningNodes) add(directory protocol.DirectoryID, id protocol.BrokerID, roles protocol.Roles) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	if j.nodes == nil {
 		j.nodes = map[protocol.DirectoryID]joiningNode{}
 	}
-	j.nodes[directory] = joiningNode{roles: roles, until: time.Now().Add(joiningTimeout)}
+	maps.DeleteFunc(j.nodes, func(_ protocol.DirectoryID, n joiningNode) bool {
+		return id != protocol.NoBroker && n.id == id
+	})
+	j.nodes[directory] = joiningNode{id: id, roles: roles, until: time.Now().Add(joiningTimeout)}
 }
 
 // update forgets the nodes that img shows as registered or that have run out of time, and counts the rest.

@@ -226,7 +226,7 @@ func (p *Peers) Join(n protocol.Node, at net.Addr, done func(peer.Joined, error)
 			joined.ID, err = r.ID, r.Err
 		}
 		if err == nil {
-			p.joining.add(n.Directory, n.Roles)
+			p.joining.add(n.Directory, joined.ID, n.Roles)
 			p.joining.update(p.metadata.Image()) // a broker-only node asks again at every start
 		}
 		done(joined, err)
