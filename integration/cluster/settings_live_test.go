@@ -149,6 +149,16 @@ func (c *cluster) exercise(admin *kadm.Client, d *config.Definition) {
 			}
 		}
 	}
+	if strings.HasPrefix(d.Name, "group.share.") {
+		for _, group := range []string{"q0", "q1", "q2"} {
+			c.toCoordinator(&kmsg.FindCoordinatorRequest{CoordinatorKey: group, CoordinatorKeys: []string{group}})
+			for _, n := range c.nodes {
+				n.ask(c.t, &kmsg.ShareGroupHeartbeatRequest{
+					GroupID: group, MemberID: "m", SubscribedTopicNames: []string{"t"},
+				}, 1)
+			}
+		}
+	}
 	if d.Name != "replica.alter.log.dirs.io.max.bytes.per.second" {
 		return
 	}
