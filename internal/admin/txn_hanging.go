@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -34,14 +35,10 @@ func (h HangingTxn) same(other HangingTxn) bool {
 // a healthy transaction, and one that really has no id is aborted by the partition's leader.
 func FindHangingTxns(ctx context.Context, cl *kgo.Client, in kadm.TopicsSet) (_ []HangingTxn, unchecked int, _ error) {
 	adm := kadm.NewClient(cl)
-	if len(in) == 0 {
-		topics, err := adm.ListTopicsWithInternal(ctx)
-		if err != nil {
-			return nil, 0, Cannot("list topics", err, "")
-		}
-		in = topics.TopicsSet()
+	open, unchecked, err := openTxns(ctx, cl, in)
+	if err != nil {
+		return nil, 0, err
 	}
-	open, unchecked := openTxns(ctx, cl, in)
 	suspects, err := unknownToCoordinator(ctx, adm, open)
 	if err != nil || len(suspects) == 0 {
 		return nil, unchecked, Cannot("describe transactions", err, "")
@@ -51,7 +48,9 @@ func FindHangingTxns(ctx context.Context, cl *kgo.Client, in kadm.TopicsSet) (_ 
 	for _, h := range suspects {
 		again.Add(h.Topic, h.Partition)
 	}
-	open, _ = openTxns(ctx, cl, again)
+	if open, _, err = openTxns(ctx, cl, again); err != nil {
+		return nil, 0, err
+	}
 	hanging := slices.DeleteFunc(suspects, func(h HangingTxn) bool { return !slices.ContainsFunc(open, h.same) })
 	slices.SortFunc(hanging, func(a, b HangingTxn) int {
 		return cmp.Or(ComparePartitions(a.TopicPartition, b.TopicPartition), cmp.Compare(a.ProducerID, b.ProducerID))
@@ -59,35 +58,67 @@ func FindHangingTxns(ctx context.Context, cl *kgo.Client, in kadm.TopicsSet) (_ 
 	return hanging, unchecked, nil
 }
 
-// openTxns asks the leaders of partitions for their open transactions.
-func openTxns(ctx context.Context, cl *kgo.Client, in kadm.TopicsSet) (open []HangingTxn, unchecked int) {
-	req := kmsg.NewPtrDescribeProducersRequest()
-	for _, t := range in.IntoList() {
-		req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: t.Topic, Partitions: t.Partitions})
-		unchecked += len(t.Partitions)
+// openTxns asks the leaders of partitions, or of all partitions, for their open transactions. It finds
+// the leaders itself, because kgo would read the metadata of all topics a second time.
+func openTxns(ctx context.Context, cl *kgo.Client, in kadm.TopicsSet) (open []HangingTxn, unchecked int, _ error) {
+	var l layout
+	if err := l.readPartitions(ctx, cl); err != nil {
+		return nil, 0, Cannot("list topics", err, "")
 	}
-	if unchecked == 0 {
-		return nil, 0
+	for _, partitions := range in {
+		unchecked += len(partitions)
 	}
-	for _, shard := range cl.RequestSharded(ctx, req) {
-		if shard.Err != nil {
-			continue
-		}
-		for _, t := range shard.Resp.(*kmsg.DescribeProducersResponse).Topics {
-			for _, p := range t.Partitions {
-				if p.ErrorCode == 0 {
-					unchecked--
-				}
-				for _, producer := range p.ActiveProducers {
-					if producer.CurrentTxnStartOffset >= 0 {
-						tp := protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}
-						open = append(open, HangingTxn{tp, "", producer})
+	if len(in) == 0 {
+		unchecked = len(l.partitions)
+	}
+	var mu sync.Mutex
+	var requests sync.WaitGroup
+	for leader, req := range l.describeProducers(in) {
+		requests.Go(func() {
+			resp, err := req.RequestWith(ctx, cl.Broker(int(leader)))
+			if err != nil {
+				return // its partitions count as unchecked
+			}
+			mu.Lock()
+			defer mu.Unlock()
+			for _, t := range resp.Topics {
+				for _, p := range t.Partitions {
+					if p.ErrorCode == 0 {
+						unchecked--
+					}
+					for _, producer := range p.ActiveProducers {
+						if producer.CurrentTxnStartOffset >= 0 {
+							tp := protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}
+							open = append(open, HangingTxn{tp, "", producer})
+						}
 					}
 				}
 			}
-		}
+		})
 	}
-	return open, unchecked
+	requests.Wait()
+	return open, unchecked, nil
+}
+
+// describeProducers returns a request for each leader of the given partitions, or of all partitions.
+func (l *layout) describeProducers(in kadm.TopicsSet) map[int32]*kmsg.DescribeProducersRequest {
+	requests := map[int32]*kmsg.DescribeProducersRequest{}
+	for i := range l.partitions {
+		p := &l.partitions[i]
+		if p.leader < 0 || len(in) > 0 && !in.Lookup(p.Topic, p.Partition) {
+			continue
+		}
+		if requests[p.leader] == nil {
+			requests[p.leader] = kmsg.NewPtrDescribeProducersRequest()
+		}
+		req := requests[p.leader]
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != p.Topic {
+			req.Topics = append(req.Topics, kmsg.DescribeProducersRequestTopic{Topic: p.Topic})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, p.Partition)
+	}
+	return requests
 }
 
 // unknownToCoordinator returns, with their ids, the open transactions that no coordinator is going to end.
