@@ -50,6 +50,9 @@ func (d delayedBacklog) run(ctx context.Context, _ broker, name string) (_ work,
 	}); err != nil {
 		return work{}, err
 	}
+	if err := awaitCalm(dir); err != nil { // the fill's stalls would inflate the baseline
+		return work{}, err
+	}
 	without, err := empty.live(ctx, b)
 	if err != nil {
 		return work{}, err
