@@ -70,7 +70,8 @@ func clusterCommand(flags *pflag.FlagSet) func() (translation, error) {
 }
 
 func topicsCommand(flags *pflag.FlagSet) func() (translation, error) {
-	list, create, describe := flags.Bool("list", false, ""), flags.Bool("create", false, ""), flags.Bool("describe", false, "")
+	list, describe := flags.Bool("list", false, ""), flags.Bool("describe", false, "")
+	create := flags.Bool("create", false, "")
 	topic, ifNotExists := flags.String("topic", "", ""), flags.Bool("if-not-exists", false, "")
 	partitions, replicas := flags.String("partitions", "-1", ""), flags.String("replication-factor", "-1", "")
 	configs := flags.StringArray("config", nil, "")

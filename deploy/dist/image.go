@@ -87,7 +87,9 @@ func (r release) writeImage(p platform) error {
 		"org.opencontainers.image.ref.name": tag, "io.containerd.image.name": "docker.io/library/ottla:" + tag,
 	}
 	l.addFile("oci-layout", object{"imageLayoutVersion": "1.0.0"})
-	l.addFile("index.json", object{"schemaVersion": 2, "mediaType": prefix + "index.v1+json", "manifests": []object{manifest}})
+	l.addFile("index.json", object{
+		"schemaVersion": 2, "mediaType": prefix + "index.v1+json", "manifests": []object{manifest},
+	})
 	l.addFile("manifest.json", []object{
 		{"Config": configPath, "RepoTags": []string{"ottla:" + tag}, "Layers": []string{layerPath}},
 	})

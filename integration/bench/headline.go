@@ -43,7 +43,8 @@ var headline = []row{
 	{label: "backfill from disk, MB/s", workload: "backfill", of: figureNamed(backfillRate)},
 	{label: "a producer's p99 meanwhile, over its usual", workload: "backfill", of: figureNamed(backfillRatio), most: 1.5},
 	{label: "memory per written partition, KB", workload: "partition-memory", of: figureNamed(memoryPerPartition), most: 4},
-	{label: "three nodes, 128 KiB batches, CPU s/GB", workload: "cluster-produce-128k", of: cpuOf, ratio: 0.1, charted: true},
+	{label: "three nodes, 128 KiB batches, CPU s/GB", workload: "cluster-produce-128k", of: cpuOf, ratio: 0.1,
+		charted: true},
 	{label: "three nodes, 1,000 records/s, CPU ms each", workload: "cluster-latency", of: cpuOf, ratio: 0.2, charted: true},
 	{label: "the same, end-to-end p50, ms", workload: "cluster-latency", of: figureNamed("end-to-end p50, ms")},
 	{label: "the same, end-to-end p99, ms", workload: "cluster-latency", of: figureNamed(latencyP99), ratio: 0.15},
@@ -130,8 +131,8 @@ func (r *report) headlineTable() string {
 		"reaches %.0f %% of the disk's synced rate (%s).\n",
 		wide, target("target 1.3", wide <= 1.3), share, target("target 90 %", share >= 90))
 	if len(r.unsteady) > 0 {
-		fmt.Fprintf(&b, "\nApache Kafka's warm-up ended before its cost was steady in these workloads, which favours ottla:\n`%s`.\n",
-			strings.Join(r.unsteady, "`, `"))
+		fmt.Fprintf(&b, "\nApache Kafka's warm-up ended before its cost was steady in these workloads, which "+
+			"favours ottla:\n`%s`.\n", strings.Join(r.unsteady, "`, `"))
 	}
 	return b.String()
 }

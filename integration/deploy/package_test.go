@@ -80,7 +80,8 @@ func systemCalls(t *testing.T, filter string) (calls []string) {
 			calls = append(calls, name)
 			continue
 		}
-		members := regexp.MustCompile(`(?m)^ +[^# ].*`).FindAllString(mustRun(t, "systemd-analyze", "syscall-filter", name), -1)
+		listed := mustRun(t, "systemd-analyze", "syscall-filter", name)
+		members := regexp.MustCompile(`(?m)^ +[^# ].*`).FindAllString(listed, -1)
 		calls = append(calls, systemCalls(t, strings.Join(members, " "))...)
 	}
 	return calls
