@@ -268,3 +268,30 @@ func TestRecoveryThatRunsOutOfDescriptorsLeaksNone(t *testing.T) {
 		t.Errorf("the log ends at %d: %v", end, l.Err())
 	}
 }
+
+// The load gives up at each of its opens in turn, and the flusher runs before the next attempt.
+func TestALoadThatRunsOutOfDescriptorsLeavesNothingToFlush(t *testing.T) {
+	mem := vfs.NewMem()
+	fillSegments(t, openLog(t, openStore(t, mem), smallSegments(), NopObserver{}), 4)
+	for nth := 1; ; nth++ {
+		disk := vfs.NewFaulty(mem.CrashClone(nil, 1))
+		s := openStore(t, disk)
+		s.Begin()
+		l := openLog(t, s, smallSegments(), NopObserver{})
+		disk.Set(vfs.Rule{Ops: vfs.OpOpen | vfs.OpReadDir, Path: "t-0", Nth: nth, Since: true, Err: syscall.EMFILE})
+		if l.ensure() == nil {
+			if nth < 4 {
+				t.Fatalf("the load needed only %d opens", nth-1)
+			}
+			return
+		}
+		disk.Set()
+		s.Pass()
+		if durable := l.durable.Load(); durable != 0 {
+			t.Errorf("open %d: a log that is not loaded is durable up to %d", nth, durable)
+		}
+		if end := l.LogEndOffset(); end != 4 || l.Err() != nil {
+			t.Fatalf("open %d: the log ends at %d: %v", nth, end, l.Err())
+		}
+	}
+}

@@ -26,6 +26,7 @@ func (l *Log) loadOnce() error {
 		err = damaged(l.load())
 	}
 	if err != nil && passing(err) {
+		l.abandonLoad()
 		return err
 	}
 	if err != nil {
@@ -37,11 +38,22 @@ func (l *Log) loadOnce() error {
 	return nil
 }
 
+// abandonLoad forgets what a load has found before it failed. Its segments are closed, so the flusher must not see
+// them: it would take their errors for those of the disk. The caller holds turn.
+func (l *Log) abandonLoad() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.pending, l.epochs = pending{}, epochs{}
+	l.segments.Store(&noSegments)
+	l.start.Store(0)
+	l.end.Store(0)
+	l.durable.Store(0)
+}
+
 // load brings the log from disk to where it was. After a clean stop that is a look at names, sizes and the last batches; otherwise it recovers.
 // A failure that does not pass takes the log offline: its files are left as they are.
 func (l *Log) load() error {
 	l.reckonRoll()
-	l.pending, l.epochs = pending{}, epochs{} // an earlier try may have left something
 	c := l.config.Load()
 	if err := l.loadFolder(c); err != nil {
 		return err
