@@ -5,6 +5,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -69,11 +70,11 @@ func (f *fakeShareState) Summarize(_ context.Context, keys []state.Key) []state.
 // fallibleLog refuses appends while it is told to.
 type fallibleLog struct {
 	sliceLog
-	failing bool
+	failing atomic.Bool
 }
 
 func (l *fallibleLog) Append(records []byte, g log.Guard) (protocol.Offset, error) {
-	if l.failing {
+	if l.failing.Load() {
 		return 0, kerr.NotEnoughReplicas
 	}
 	return l.sliceLog.Append(records, g)
@@ -339,7 +340,7 @@ func TestShareAssignmentsFollowTheirTopic(t *testing.T) {
 func TestShareSessionsFollowARollback(t *testing.T) {
 	withShareBench(t, func(b *shareBench) {
 		b.expect("a", 0, 3)
-		b.log.failing = true
+		b.log.failing.Store(true)
 		for member, epoch := range map[string]int32{"a": -1, "b": 0} {
 			resp, _ := b.beat(member, epoch)
 			b.expectError(kerr.ErrorForCode(resp.ErrorCode), kerr.CoordinatorNotAvailable)
@@ -348,7 +349,7 @@ func TestShareSessionsFollowARollback(t *testing.T) {
 		if g := b.describe(); len(g.Members) != 1 || g.Members[0].MemberID != "a" {
 			b.t.Fatalf("while nothing can be written: %+v", g)
 		}
-		b.log.failing = false
+		b.log.failing.Store(false)
 		b.wait(time.Second)
 		if g := b.describe(); g.GroupState != "Empty" {
 			b.t.Fatalf("after the session timeout: %+v", g)
