@@ -307,7 +307,7 @@ func (l *shareLoad) history(group string) *history.Queue {
 	l.Helper()
 	q := &history.Queue{
 		DeliveryLimit: shareLimit, Jobs: l.jobs, Letters: l.deadLetters(group), Interrupted: l.interrupted[group],
-		BrokersFailed: l.brokersFailed,
+		BrokersFailed: l.brokersFailed, Lock: shareLock,
 	}
 	if group == orderedGroup {
 		q.Backoff, q.Delays, q.KeyOrder = shareBackoff, true, true

@@ -20,6 +20,7 @@ const (
 // Times are Unix nanoseconds, because brokers and consumers are processes of one machine.
 type Queue struct {
 	DeliveryLimit int16
+	Lock          time.Duration // how long a consumer holds a record
 	Backoff       time.Duration // after a release
 	Delays        bool          // the group honours Job.Due
 	KeyOrder      bool
@@ -104,6 +105,7 @@ func (q *Queue) Judge() Verdict {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Key, b.Key), cmp.Compare(a.Offset, b.Offset))
 	})
 	for i, f := range fates {
+		q.discountLateAcks(f)
 		q.judgeEnd(&v, f)
 		q.judgeDeliveries(&v, f)
 		if q.KeyOrder && i > 0 && fates[i-1].Partition == f.Partition && fates[i-1].Key == f.Key {
@@ -111,6 +113,23 @@ func (q *Queue) Judge() Verdict {
 		}
 	}
 	return v
+}
+
+// discountLateAcks treats an acknowledgement as refused if it can have had no effect. As in Kafka, the broker answers
+// success for any offset below the start offset, also to a consumer whose lock expired and whose record a later
+// delivery has ended since.
+func (q *Queue) discountLateAcks(f *jobFate) {
+	for i, d := range f.deliveries {
+		endedLater := func(later Delivery) bool {
+			stillHeld := later.Outcome == OK && later.Sent > d.Answered
+			exhausted := later.Count == q.DeliveryLimit && later.Received < d.Sent && !stillHeld
+			ended := exhausted || later.final() && later.Sent < d.Answered
+			return ended && later.Count > d.Count && later.Received >= d.Asked+int64(q.Lock)
+		}
+		if d.Outcome == OK && f.any(endedLater) {
+			f.deliveries[i].Outcome = Fail
+		}
+	}
 }
 
 // judgeEnd checks that a job has exactly one final state.

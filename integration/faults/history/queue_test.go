@@ -17,7 +17,7 @@ func goodQueue() *Queue {
 		}
 	}
 	return &Queue{
-		DeliveryLimit: 2, Backoff: time.Second, Delays: true, KeyOrder: true,
+		DeliveryLimit: 2, Lock: 5 * time.Second, Backoff: time.Second, Delays: true, KeyOrder: true,
 		Jobs: []Job{
 			{Key: "k", Value: "v", Due: 1}, {Offset: 1, Key: "k", Value: "v"}, {Offset: 2, Key: "k", Value: "v"},
 		},
@@ -36,6 +36,31 @@ func (q *Queue) repeat(i int, after time.Duration) {
 	d := q.Deliveries[i]
 	d.Asked, d.Received, d.Ack, d.Outcome = d.Asked+int64(after), d.Received+int64(after), 0, Info
 	q.Deliveries = append(q.Deliveries, d)
+}
+
+// acceptLate makes the first delivery's consumer accept its record after the second's has.
+func (q *Queue) acceptLate() {
+	first, second := &q.Deliveries[0], q.Deliveries[1]
+	first.Ack, first.Sent, first.Answered = Accept, second.Answered+1, second.Answered+2
+}
+
+func TestAnAcceptAfterAnotherConsumersIsExcusedOnlyByAnExpiredLock(t *testing.T) {
+	q := goodQueue()
+	q.acceptLate()
+	if v := q.Judge(); !v.Valid() {
+		t.Errorf("after the lock expired: %q", v.Witnesses)
+	}
+	q.Lock = time.Minute
+	if v := q.Judge(); v.Valid() {
+		t.Error("valid, although the first consumer still held the lock")
+	}
+	q = goodQueue()
+	q.acceptLate()
+	q.Deliveries[1].Sent += int64(time.Second)
+	q.Deliveries[1].Answered += int64(time.Second)
+	if v := q.Judge(); v.Valid() {
+		t.Error("valid, although the accept was confirmed while the second consumer held the record")
+	}
 }
 
 func TestTheQueueJudgeFindsEachViolation(t *testing.T) {
