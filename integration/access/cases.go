@@ -52,6 +52,11 @@ func (c testCase) in(from, to int16) testCase {
 	return c
 }
 
+func (c testCase) asExtension() testCase {
+	c.extension = true
+	return c
+}
+
 func (c testCase) showing(text string, when need) testCase {
 	if c.shows == nil {
 		c.shows = map[string]func(Model) bool{}
@@ -312,7 +317,7 @@ func clusterCases() []testCase {
 	report := &kmsg.DescribeClusterRequest{EndpointType: 1}
 	report.UnknownTags.Set(ottlaTag, []byte{1})
 	return []testCase{
-		send("for the node's report", report, inspect).showing("uptime_ms", inspect),
+		send("for the node's report", report, inspect).showing("uptime_ms", inspect).asExtension(),
 		send("without an error code", logDirs).in(1, 2).showing(orders, inspect),
 		send("", logDirs, inspect).in(3, 0).showing(orders, inspect),
 		send("", &kmsg.AlterReplicaLogDirsRequest{Dirs: []kmsg.AlterReplicaLogDirsRequestDir{{Dir: "/" + absent,

@@ -131,7 +131,16 @@ type Result struct {
 // Run plays the matrix against a broker with Properties, whose ACLs it replaces. It fails the test wherever the broker
 // and the model disagree. The user without ACLs sends every version of each case, the others take
 // turns.
-func Run(t *testing.T, dial func() net.Conn) Result {
+func Run(t *testing.T, dial func() net.Conn) Result { return run(t, dial, allCases) }
+
+// RunOnKafka is Run without the cases for ottla's extensions of the protocol.
+func RunOnKafka(t *testing.T, dial func() net.Conn) Result {
+	return run(t, dial, func(f *fixture) []testCase {
+		return slices.DeleteFunc(allCases(f), func(c testCase) bool { return c.extension })
+	})
+}
+
+func run(t *testing.T, dial func() net.Conn, casesOf func(*fixture) []testCase) Result {
 	f := newFixture(Login(t, dial(), Admin))
 	users, acls := grants(), []ACL(nil)
 	for i, g := range users {
@@ -143,7 +152,7 @@ func Run(t *testing.T, dial func() net.Conn) Result {
 	f.admin.MustSucceed(3, &kmsg.CreateACLsRequest{Creations: acls})
 	f.admin.Eventually(3, describeAllACLs(), func(resp kmsg.Response) bool { return countACLs(resp) == len(acls) })
 
-	cases, result := allCases(f), Result{Denied: map[string][]int16{}}
+	cases, result := casesOf(f), Result{Denied: map[string][]int16{}}
 	uncovered := maps.Clone(f.versions)
 	for _, key := range unauthorizedKeys {
 		delete(uncovered, int16(key))
@@ -183,6 +192,8 @@ type testCase struct {
 	operations func(Model) []int32
 	// restore undoes an allowed request.
 	restore func()
+	// extension marks a request whose tagged fields give it a meaning that Apache Kafka does not know.
+	extension bool
 }
 
 // need is a condition, and the error without it.

@@ -25,9 +25,9 @@ func shareDeliveryCases(f *fixture) []testCase {
 	return []testCase{
 		{request: fetch, needs: []need{member, reader}},
 		send("", &kmsg.ShareAcknowledgeRequest{GroupID: new(absent), MemberID: new("m"), ShareSessionEpoch: 1}, member),
-		send("for the counts", status(sharestatus.Query{}), visible, on(topic, orders, describe)),
-		send("for a key", status(sharestatus.Query{Key: []byte("k")}), visible, reader),
+		send("for the counts", status(sharestatus.Query{}), visible, on(topic, orders, describe)).asExtension(),
+		send("for a key", status(sharestatus.Query{Key: []byte("k")}), visible, reader).asExtension(),
 		send("to unblock", status(sharestatus.Query{Offset: new(int64(0)), Unblock: sharestatus.Skip}),
-			visible, member, reader),
+			visible, member, reader).asExtension(),
 	}
 }

@@ -89,7 +89,7 @@ func (b *broker) dialer(t *testing.T) func() net.Conn {
 func compareMatrix(t *testing.T, peer, own *broker) {
 	var theirs, ours access.Result
 	var both sync.WaitGroup
-	both.Go(func() { t.Run("kafka", func(t *testing.T) { theirs = access.Run(t, peer.dialer(t)) }) })
+	both.Go(func() { t.Run("kafka", func(t *testing.T) { theirs = access.RunOnKafka(t, peer.dialer(t)) }) })
 	both.Go(func() { t.Run("ottla", func(t *testing.T) { ours = access.Run(t, own.dialer(t)) }) })
 	both.Wait()
 	compared := 0
