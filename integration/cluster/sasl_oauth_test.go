@@ -98,6 +98,13 @@ func TestOnlyTheProvidersTokensForThisClusterLogIn(t *testing.T) {
 	if ms := n.dial().login(withBearer(good)).SessionLifetimeMillis; ms <= 0 || ms > 3_600_000 {
 		t.Errorf("the session of a token of one hour lasts %d ms", ms)
 	}
+	// This comes first, because the audit log has only the first ten failures of a client.
+	c := n.dial()
+	_, refused := c.begin(1, withBearer("a.b.c"))
+	if c.authenticate(refused); c.served() {
+		t.Error("a client was served after the error document")
+	}
+	n.expectLog("audit=login_failed", "mechanism=OAUTHBEARER", "not a JWT signed")
 	parts, admin := strings.Split(good, "."), strings.Split(p.token(map[string]any{"sub": "admin"}), ".")
 	for name, token := range map[string]string{
 		"alg none":                 base64.RawURLEncoding.EncodeToString([]byte(`{"alg":"none"}`)) + "." + parts[1] + ".",
@@ -124,12 +131,6 @@ func TestOnlyTheProvidersTokensForThisClusterLogIn(t *testing.T) {
 	if n.accepts(oauth.Auth{Zid: "admin", Token: good}.AsMechanism()) {
 		t.Error("carol logged in with another authorization id")
 	}
-	c := n.dial()
-	_, refused := c.begin(1, withBearer("a.b.c"))
-	if c.authenticate(refused); c.served() {
-		t.Error("a client was served after the error document")
-	}
-	n.expectLog("audit=login_failed", "mechanism=OAUTHBEARER", "not a JWT signed")
 }
 
 func TestANodeLogsInWithEachMechanism(t *testing.T) {
