@@ -22,7 +22,10 @@ import (
 // TestDurableTopic: what is appended is visible, and acks=all answered, when it is on disk and not before.
 func TestDurableTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		b := launch(t, vfs.NewMem(), topic("t", 1)...)
+		disk, synced := vfs.NewFaulty(vfs.NewMem()), make(chan struct{})
+		b := launch(t, disk, topic("t", 1)...)
+		// A waiting reader starts the flush at once, so the test holds it back until it has looked.
+		disk.Set(vfs.Rule{Ops: vfs.OpSync, Glob: "*.log", Before: func() { <-synced }})
 		p := b.leader(t, "t", 0)
 		reader := p.waitBytes(1)
 		info := p.mustAppend(t, 3, 1)
@@ -32,6 +35,7 @@ func TestDurableTopic(t *testing.T) {
 		if o := p.Offsets(); o.HighWatermark != 0 || o.LogEnd != 3 || p.read(t, 0) != nil {
 			t.Errorf("before the flush: %+v", o)
 		}
+		close(synced)
 		synctest.Wait() // the reader waits, so no time has to pass
 		if o := p.Offsets(); o.HighWatermark != 3 || !reader.woken || reader.Finish() != purgatory.Reached {
 			t.Errorf("after the flush: %+v, reader woken %v", o, reader.woken)
