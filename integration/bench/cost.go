@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/integration/kafka"
@@ -61,14 +62,17 @@ var costWorkloads = []workload{
 	},
 }
 
-// produceToExistingLogs leaves the creation of the partitions' files out of the cost.
+// produceToExistingLogs leaves the creation of the partitions' files out of the cost. It writes enough for several
+// generations of ottla's redo log, so that the syncs at the end of a generation are part of the cost.
 func produceToExistingLogs(ctx context.Context, b broker, topic string) (did work, err error) {
 	if err := writeToEach(ctx, b, topic); err != nil {
 		return work{}, err
 	}
 	flushPageCache()
 	counted, err := spent(b, func() (err error) {
-		did, err = produce16k.run(ctx, b, topic)
+		load := produce16k
+		load.bytes = 512e6
+		did, err = load.run(ctx, b, topic)
 		return err
 	})
 	did.counted = counted
@@ -161,22 +165,27 @@ const (
 	backfillRatio = "the producer's p99 meanwhile / undisturbed"
 )
 
-func backfill(ctx context.Context, b broker, topic string) (_ work, err error) {
+// backfillTopic is filled by the first round and read by all of them.
+const backfillTopic = "bench-backfill"
+
+func fillBackfillTopic(ctx context.Context, b broker) error {
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.address))
 	if err != nil {
-		return work{}, err
+		return err
 	}
 	defer client.Close()
-	admin, old := kadm.NewClient(client), topic+"-old"
-	// Apache Kafka would keep each run's gigabytes for a minute after the topic is deleted.
-	if _, err := admin.CreateTopic(ctx, 1, 1, map[string]*string{"file.delete.delay.ms": value("0")}, old); err != nil {
-		return work{}, err
+	_, err = kadm.NewClient(client).CreateTopic(ctx, 1, 1, nil, backfillTopic)
+	if errors.Is(err, kerr.TopicAlreadyExists) {
+		return nil
 	}
-	defer func() {
-		_, failed := admin.DeleteTopic(ctx, old)
-		err = errors.Join(err, failed)
-	}()
-	if _, err := (produce{batch: 128 << 10, conns: 1, depth: 16, bytes: 5e9}).run(ctx, b, old); err != nil {
+	if err == nil {
+		_, err = produce{batch: 128 << 10, conns: 1, depth: 16, bytes: 5e9}.run(ctx, b, backfillTopic)
+	}
+	return err
+}
+
+func backfill(ctx context.Context, b broker, topic string) (work, error) {
+	if err := fillBackfillTopic(ctx, b); err != nil {
 		return work{}, err
 	}
 	if err := errors.Join(forgetPages(b.dir), awaitCalm(filepath.Dir(b.dir))); err != nil {
@@ -190,7 +199,7 @@ func backfill(ctx context.Context, b broker, topic string) (_ work, err error) {
 	var rate float64
 	meanwhile, err := live.while(ctx, func() error {
 		began := time.Now()
-		read, err := fetch{passes: 1}.run(ctx, b, old)
+		read, err := fetch{passes: 1}.run(ctx, b, backfillTopic)
 		rate = float64(read.bytes) / 1e6 / time.Since(began).Seconds()
 		return err
 	})

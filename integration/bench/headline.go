@@ -61,17 +61,7 @@ func headlineWorkloads() []workload {
 	var chosen []workload
 	for _, name := range names {
 		w := workloads[slices.IndexFunc(workloads, func(w workload) bool { return w.name == name })]
-		other := func(v variant) bool { return v.config != nil }
-		w.variants = slices.DeleteFunc(slices.Clone(w.variants), other)
-		w.comparisons = slices.DeleteFunc(slices.Clone(w.comparisons),
-			func(c comparison) bool { return other(c.ours) || other(c.theirs) })
-		if *earlier != "" && name != "limits" {
-			w.variants = append(w.variants, ottlaBefore)
-			if len(w.comparisons) > 0 {
-				w.comparisons = append(w.comparisons, comparison{ottlaDefault, ottlaBefore, 1.1})
-			}
-		}
-		chosen = append(chosen, w)
+		chosen = append(chosen, w.defaultsOnly())
 	}
 	return chosen
 }

@@ -39,8 +39,7 @@ var (
 	operators = flag.String("http", "127.0.0.1:0", "HTTP address of the single ottla node, for profiles")
 	scale     = flag.Float64("scale", 1, "factor for the size of the workloads")
 	patience  = flag.Duration("steady", 0, "go on warming Apache Kafka up until its cost is steady, for at most this long")
-	earlier   = flag.String("before", "", "path of an earlier ottla binary, which takes turns with the others in the "+
-		"headline workloads")
+	earlier   = flag.String("before", "", "path of an earlier ottla binary, which takes turns with the others")
 	manual = flag.String("docs", "", "write the headline figures and charts into performance.md in this directory")
 )
 
@@ -83,6 +82,9 @@ func compare(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, running.stop()) }()
 	report := newReport()
 	for _, w := range chosen {
+		if *earlier != "" {
+			w = w.withEarlier()
+		}
 		if err := running.prepare(ctx, w); err != nil {
 			return fmt.Errorf("start the brokers for %s: %w", w.name, err)
 		}

@@ -182,6 +182,12 @@ var replicatedWorkloads = []workload{
 		replicated: replicatedProduce{batch: 128 << 10, record: recordBytes, bytes: 192e6}.run,
 	},
 	{
+		name: "cluster-produce-1m",
+		what: "three nodes, 1 MB batches of 1 KB records, 5 in flight per leader, acks=all",
+		unit: "GB", variants: bothDefaults, comparisons: atDefaults(0),
+		replicated: replicatedProduce{batch: 1e6, record: recordBytes, bytes: 256e6}.run,
+	},
+	{
 		name: "cluster-produce-16k",
 		what: "three nodes, 16 KiB batches of 100-byte records, 5 in flight per leader, acks=all",
 		unit: "GB", variants: bothDefaults, comparisons: atDefaults(0.2), goalMB: 400,

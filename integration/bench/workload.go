@@ -95,6 +95,29 @@ func (w *workload) measured() []variant {
 	return slices.DeleteFunc(slices.Clone(w.variants), func(v variant) bool { return v.broker.isPeer() })
 }
 
+// defaultsOnly leaves out the variants that configure their topic.
+func (w workload) defaultsOnly() workload {
+	configured := func(v variant) bool { return v.config != nil }
+	w.variants = slices.DeleteFunc(slices.Clone(w.variants), configured)
+	w.comparisons = slices.DeleteFunc(slices.Clone(w.comparisons),
+		func(c comparison) bool { return configured(c.ours) || configured(c.theirs) })
+	return w
+}
+
+// withEarlier adds the binary of -before to a workload that measures ottla with its defaults.
+func (w workload) withEarlier() workload {
+	isDefault := func(v variant) bool { return v.name == ottlaDefault.name }
+	if w.name == "limits" || !slices.ContainsFunc(w.variants, isDefault) {
+		return w
+	}
+	w = w.defaultsOnly()
+	w.variants = append(w.variants, ottlaBefore)
+	if len(w.comparisons) > 0 {
+		w.comparisons = append(w.comparisons, comparison{ottlaDefault, ottlaBefore, 1.1})
+	}
+	return w
+}
+
 // work is what a run did.
 type work struct {
 	bytes, requests int64
