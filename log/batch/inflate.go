@@ -85,7 +85,7 @@ func inflateZstd(dst, src []byte, limit int) ([]byte, error) {
 		return nil, errTooLarge(limit)
 	} else if first.HasFCS {
 		// Believed as far as a block of 128 KiB for each 4 bytes of input (the best that zstd can do) allows.
-		least = int(min(first.FrameContentSize, uint64(len(src))<<15))
+		least = int(min(first.FrameContentSize, uint64(len(src))<<15)) + zstdSlack
 	} else if surely, perhaps := zstdExtent(src); surely > limit {
 		return nil, errTooLarge(limit)
 	} else if perhaps > smallWhole && limit > smallWhole {
@@ -113,6 +113,9 @@ func inflateZstd(dst, src []byte, limit int) ([]byte, error) {
 		least = 4 * max(cap(full)-start, leastInflate)
 	}
 }
+
+// zstdSlack is the spare bytes behind the output that let the decoder copy 16 bytes at a time.
+const zstdSlack = 16
 
 const usualRatio = 32 // of records that are no bomb, at most
 

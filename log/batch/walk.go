@@ -13,7 +13,7 @@ import (
 // walker goes over the records of one batch once, without keeping them. Compressed ones pass through a window of fixed size, so that a record may be as long as it likes:
 // one that the window does not hold is looked at field by field.
 type walker struct {
-	rest     []byte // not yet seen; all records if they are plain, else a part of window
+	rest     []byte // not yet seen: all records if they are in one piece, else a part of window
 	window   []byte
 	src      source // what comes behind rest; nil at the end, and for plain records
 	opened   source // src as it was at first
@@ -39,7 +39,11 @@ func openWalker(records []byte, h *Header, from origin, limit int) (walker, erro
 		return walker{}, err
 	}
 	window := windows.Get().(*[windowSize]byte)
-	return walker{window: window[:], src: src, opened: src, limit: limit}, nil
+	w := walker{window: window[:], src: src, opened: src, limit: limit}
+	if z, ok := src.(*zstdSource); ok && z.whole != nil {
+		w.rest, w.src = z.rest, nil // decompressed already, and within the limit
+	}
+	return w, nil
 }
 
 func (w *walker) release() {
@@ -77,7 +81,7 @@ func walkUpTo(limit int, records []byte, h *Header, o *ValidateOptions) (newest 
 }
 
 func (w *walker) walk(h *Header, o *ValidateOptions) (newest int64, err error) {
-	if s, ok := skim(w.rest, h.Count); ok && w.src == nil && o.accepts(h, s) {
+	if s, ok := skim(w.rest, h.Count); ok && w.src == nil && w.largest == 0 && o.accepts(h, s) {
 		return max(protocol.NoTimestamp, h.BaseTimestamp+s.newest), nil
 	}
 	var (
