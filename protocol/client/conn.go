@@ -38,8 +38,9 @@ func Reset(err error) bool {
 // Conn is a connection to another node whose Hello was right. Its methods may be called from any goroutine.
 type Conn struct {
 	o        Options
-	socket   net.Conn // closed directly, because closing a TLS stream may block
-	nc       net.Conn // socket, or the TLS stream over it
+	socket   net.Conn        // closed directly, because closing a TLS stream may block
+	nc       net.Conn        // socket, or the TLS stream over it
+	raw      syscall.RawConn // of nc if that is plain TCP, else nil
 	target   Target
 	node     peer.Identity
 	versions []peer.KeyVersions
@@ -51,7 +52,7 @@ type Conn struct {
 	done    chan struct{} // closed at the end
 	running sync.WaitGroup
 
-	// mu guards all that follows. Nothing slow is done under it, and no callback called.
+	// mu guards all that follows. Nothing that can block is done under it, and no callback is called.
 	mu       sync.Mutex
 	nextID   int32
 	pending  map[int32]*call
@@ -145,10 +146,13 @@ func (c *Conn) start(ctx context.Context, key, version int16, body []byte, done 
 	return nil
 }
 
-// enqueue puts a frame into the queue. The caller holds mu.
+// enqueue writes a frame, or puts it into the queue. The caller holds mu.
 func (c *Conn) enqueue(key, version int16, body []byte) int32 {
 	c.nextID = max(c.nextID+1, 0) // never negative
 	frame := appendFrame(key, version, c.nextID, c.o.ClientID, body)
+	if frame = c.writeNow(frame); len(frame) == 0 {
+		return c.nextID
+	}
 	c.queue = append(c.queue, frame)
 	c.queued += int64(len(frame))
 	select {
@@ -156,6 +160,21 @@ func (c *Conn) enqueue(key, version int16, body []byte) int32 {
 	default:
 	}
 	return c.nextID
+}
+
+// maxWriteNow is the largest frame that its sender writes itself.
+const maxWriteNow = 4 << 10
+
+// writeNow writes as much of a small frame as an idle plaintext socket takes without waiting, and
+// returns the rest. That saves waking the writer's goroutine, which meets any error again. The caller
+// holds mu.
+func (c *Conn) writeNow(frame []byte) []byte {
+	if c.raw == nil || c.queued > 0 || len(frame) > maxWriteNow {
+		return frame
+	}
+	written := 0
+	_ = c.raw.Control(func(fd uintptr) { written, _ = syscall.Write(int(fd), frame) })
+	return frame[max(written, 0):]
 }
 
 // giveUp answers a call whose context has ended.

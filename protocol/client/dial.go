@@ -93,6 +93,9 @@ func open(ctx context.Context, o Options, to Target, address string, hello func(
 		_ = socket.Close()
 		return nil, fmt.Errorf("node handshake with %s: %w", address, err)
 	}
+	if tcp, ok := c.nc.(*net.TCPConn); ok {
+		c.raw, _ = tcp.SyscallConn() // without it the writer's goroutine writes everything
+	}
 	return c, nil
 }
 
