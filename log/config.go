@@ -17,6 +17,7 @@ type Config struct {
 	FileDeleteDelayMs                        int64
 	MaxMessageBytes                          int
 	MaxRecordBytes                           int  // of a compressed batch, after decompression; 0: no limit
+	TrustHeader                              bool // ottla.validation is "header"
 	Compact, Delete                          bool // cleanup.policy
 	MinCleanableRatio                        float64
 	DeleteRetentionMs                        int64 // of tombstones
@@ -40,6 +41,7 @@ func ConfigFrom(v config.Values) Config {
 		FileDeleteDelayMs: v.Int("file.delete.delay.ms"),
 		MaxMessageBytes:   int(v.Int("max.message.bytes")),
 		MaxRecordBytes:    int(v.Int("max.decompressed.message.bytes")),
+		TrustHeader:       v.String("ottla.validation") == "header",
 		MinCleanableRatio: v.Float("min.cleanable.dirty.ratio"), DeleteRetentionMs: v.Int("delete.retention.ms"),
 		MinCompactionLagMs: v.Int("min.compaction.lag.ms"), MaxCompactionLagMs: v.Int("max.compaction.lag.ms"),
 		Timestamps: batch.TimestampRule{

@@ -16,6 +16,9 @@ type ValidateOptions struct {
 	// MaxRecordBytes limits each record of a compressed batch, without its length field
 	// (max.decompressed.message.bytes). 0 means no limit.
 	MaxRecordBytes int
+	// TrustHeader accepts a compressed batch by its CRC and header, without decompressing it, unless
+	// another option needs the records or the header's timestamps are suspect.
+	TrustHeader bool
 
 	stamped bool // the client has set the timestamp type to LogAppendTime
 }
@@ -25,6 +28,8 @@ type ValidateOptions struct {
 //
 // Two fields are mended instead of refused, in b and h with a new CRC, as Kafka does: the max timestamp (the largest of the records' times, at least NoTimestamp) and a
 // timestamp type that only the leader may set. Under TimestampRule.LogAppendTime the former is left to StampLogAppendTime, and the latter is INVALID_TIMESTAMP for every record.
+//
+// With TrustHeader, what is said here of the records is not checked.
 //
 // Plain records cost a walk over their varints and no allocation; compressed ones are inflated piece by piece through a pooled window, and not kept.
 //
@@ -43,6 +48,9 @@ func Validate(b []byte, h *Header, o ValidateOptions) error {
 		return err
 	}
 	o.stamped = h.Attributes.LogAppendTime()
+	if o.trusts(h) {
+		return nil
+	}
 	h.Attributes &^= logAppendTimeBit // before the walk: each record counts with its own time
 	newest, err := walk(b[HeaderSize:], h, &o)
 	if err != nil {
@@ -54,4 +62,15 @@ func Validate(b []byte, h *Header, o ValidateOptions) error {
 		h.decode(b)
 	}
 	return nil
+}
+
+// trusts tells whether the records of a batch need not be read. Some clients leave the max timestamp
+// unset. Retention goes by it, so it is computed for them as usual.
+func (o *ValidateOptions) trusts(h *Header) bool {
+	limited := o.MaxRecordBytes > 0 && o.MaxRecordBytes < o.MaxDecompressed
+	if !o.TrustHeader || h.Attributes.Codec() == None || o.KeysRequired || limited || o.stamped {
+		return false
+	}
+	return 0 < h.BaseTimestamp && h.BaseTimestamp <= h.MaxTimestamp &&
+		o.Timestamps.allows(o.Now, h.BaseTimestamp) && o.Timestamps.allows(o.Now, h.MaxTimestamp)
 }

@@ -489,3 +489,40 @@ func TestCodecNames(t *testing.T) {
 		t.Fatal("producer is a codec")
 	}
 }
+
+func TestTrustHeaderSkipsTheRecordsOnlyWhereNothingNeedsThem(t *testing.T) {
+	// The header declares one record too many, which only a look at the records shows.
+	miscounted := func(c Codec, maxTimestamp int64) []byte {
+		raw := encodedBy(t, c)
+		be.PutUint32(raw[lastOffsetDeltaAt:], 3)
+		be.PutUint32(raw[countAt:], 4)
+		setMaxTimestamp(raw, maxTimestamp)
+		return raw
+	}
+	badCRC := miscounted(Zstd, 1005)
+	badCRC[len(badCRC)-1]++
+	for name, c := range map[string]struct {
+		raw    []byte
+		change func(*ValidateOptions)
+		want   *kerr.Error
+	}{
+		"trusted":          {raw: miscounted(Zstd, 1005)},
+		"wrong CRC":        {raw: badCRC, want: kerr.CorruptMessage},
+		"uncompressed":     {raw: miscounted(None, 1005), want: kerr.InvalidRecord},
+		"no max timestamp": {raw: miscounted(Zstd, -1), want: kerr.InvalidRecord},
+		"by default":       {miscounted(Zstd, 1005), func(o *ValidateOptions) { o.TrustHeader = false }, kerr.InvalidRecord},
+		"compacted":        {miscounted(Zstd, 1005), func(o *ValidateOptions) { o.KeysRequired = true }, kerr.InvalidRecord},
+		"record limit":     {miscounted(Zstd, 1005), func(o *ValidateOptions) { o.MaxRecordBytes = 100 }, kerr.InvalidRecord},
+		"too far ahead": {
+			encodedBy(t, Zstd), func(o *ValidateOptions) { o.Now, o.Timestamps.AfterMaxMs = 1000, 1 }, kerr.InvalidTimestamp,
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			o := anyOptions
+			if o.TrustHeader = true; c.change != nil {
+				c.change(&o)
+			}
+			wantKind(t, accept(c.raw, new(Header), o), c.want)
+		})
+	}
+}

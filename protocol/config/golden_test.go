@@ -11,6 +11,7 @@ import (
 // differences are where this broker means to differ from the recording, and why.
 var differences = map[string]string{
 	"topic ottla.durability":                                "ours",
+	"topic ottla.validation":                                "ours",
 	"broker ottla.durability":                               "ours",
 	"broker ottla.ballast.bytes":                            "ours",
 	"broker ottla.disk.free.min.bytes":                      "ours",

@@ -67,6 +67,9 @@ var topicRows = []topicRow{
 	{row{"ottla.durability", String, "durable", ClusterWide, applied, oneOf(durabilities...),
 		"When a write is acknowledged and visible: 'durable' once every in-sync replica has synced it to disk, " +
 			"'memory' once it is in their page cache, as in Apache Kafka."}, "ottla.durability"},
+	{row{"ottla.validation", String, "records", ClusterWide, applied, oneOf("records", "header"),
+		"What is checked of a compressed batch: 'records' decompresses it and checks every record, 'header' checks " +
+			"only the header and CRC. With 'header', a faulty producer can store a batch that stops all consumers."}, ""},
 	{row{"preallocate", Boolean, "false", ClusterWide, inert, nil,
 		"Reserves the disk blocks of a new segment at once."}, "log.preallocate"},
 	{row{"remote.copy.lag.bytes", Long, "-1", ClusterWide, inert, atLeast(-1),
