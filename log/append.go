@@ -109,11 +109,11 @@ func (l *Log) checkSize(h *batch.Header, c *Config) error {
 	return nil
 }
 
-// validate looks at every record before anything is written.
+// validate checks the batch before anything is written.
 func (l *Log) validate(records []byte, h *batch.Header, c *Config, now int64, info *AppendInfo) error {
 	err := batch.Validate(records, h, batch.ValidateOptions{
 		Partition: l.tp, KeysRequired: c.Compact, Now: now, Timestamps: c.Timestamps, MaxDecompressed: maxDecompressed,
-		MaxRecordBytes: c.MaxRecordBytes,
+		MaxRecordBytes: c.MaxRecordBytes, TrustHeader: c.TrustHeader && !c.Recompress,
 	})
 	if err == nil {
 		return nil // before the variable that follows, which is allocated
@@ -192,7 +192,13 @@ func (l *Log) writable(epoch protocol.LeaderEpoch) error {
 // write puts bytes of whole batches at the active segment's end. What a failed write leaves is cut off again. A full disk, or no descriptor left, is an answer to the client; anything else, and a
 // cut that fails, takes the whole directory offline. The caller holds mu.
 func (l *Log) write(active *segment.Segment, records []byte, o AppendOptions) error {
-	err := active.Write(records, o.Awaited && l.config.Load().Durable) // as SetConfig has left it by now
+	later := o.Awaited && l.config.Load().Durable // as SetConfig has left it by now
+	var err error
+	if later && o.Standby {
+		err = active.WriteDirect(records)
+	} else {
+		err = active.Write(records, later)
+	}
 	if err == nil {
 		return nil
 	}

@@ -24,7 +24,7 @@ type AppendOptions struct {
 	Awaited bool // nobody is told of the batch before it is durable, if the topic wants that: a killed process may take it along until then
 	Settles bool // the caller comes to Store.Settle when it has nothing more to append: a flush that somebody waits for is left to it
 	Lag     Lag  // of a Replica: unless it is Current these are old records, whose flush holds up no other log's
-	Standby bool // of a Replica: no consumer reads here, so what is synced leaves the page cache, but for the newest megabytes
+	Standby bool // of a Replica: no consumer reads here, so the records need not be in the page cache
 
 	// Of a transactional batch (KIP-890):
 	Guard      Guard // what Enlisted gave before the coordinator was asked

@@ -138,8 +138,8 @@ func (b *backlog) close() {
 // flushOne tells how many bytes of the active segment were not durable.
 func (b *backlog) flushOne(l *Log) (bytes int64) {
 	work := b.flusher.collect([]*Log{l}, nil)
-	if len(work) > 0 && work[0].active != nil {
-		bytes = work[0].size - max(work[0].active.Durable(), 0)
+	if len(work) > 0 {
+		bytes = work[0].newBytes()
 	}
 	b.flusher.dir.flush(work)
 	return bytes

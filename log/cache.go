@@ -1,11 +1,48 @@
 package log
 
-import "ottla/log/segment"
+import (
+	"ottla/log/segment"
+	"ottla/log/vfs"
+)
 
-// Of three replicas two are read by nobody. They would take two thirds of the page cache, and each of their pages would be one that the kernel has to find first; those that were just given back cost it least.
+// Of three replicas, two are normally not read. They would take two thirds of the page cache, and
+// filling it is half of the CPU time of a large append. So a follower without consumers writes large
+// appends past the page cache, and evicts the others once they are synced.
 
-// cachedTail is how many of its newest bytes such a log keeps in the page cache: consumers go on there should it come to lead.
-const cachedTail = 2 << 20
+const (
+	// cachedTail is how many of its newest bytes such a follower does not evict. Consumers continue
+	// there if it becomes the leader.
+	cachedTail = 2 << 20
+	// leastDirectBytes is the smallest append that costs less with direct I/O, which adds a wait for the
+	// disk and a descriptor to each flush.
+	leastDirectBytes = 384 << 10
+)
+
+// directWrites lets appends take so many bytes of memory while they wait for a direct write.
+func directWrites(memory int) vfs.DirectWrites {
+	return vfs.DirectWrites{
+		Buffers: memory / vfs.HugePage, BufferBytes: vfs.HugePage, LeastBytes: leastDirectBytes, Block: vfs.DirectBlock,
+	}
+}
+
+// writeDirect does the direct writes of a pass, side by side. It holds no log's mutex, because these
+// writes wait for the disk. The logs' tokens keep the files' names stable.
+func (d *directory) writeDirect(work []flush) {
+	var direct []*flush
+	for i := range work {
+		if w := &work[i]; w.active != nil && !w.recorded && w.l.standby.Load() && w.active.WaitsForDirect() {
+			direct = append(direct, w)
+		}
+	}
+	if len(direct) == 0 {
+		return
+	}
+	d.flusher.inParallel(len(direct), func(i int) {
+		written, err := direct[i].active.WriteOutDirect()
+		direct[i].unwritten = err
+		d.metrics().wroteDirect(written)
+	})
+}
 
 // uncache is called when the first size bytes of a segment are durable in its own file.
 func (l *Log) uncache(s *segment.Segment, size int64) {

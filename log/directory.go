@@ -30,16 +30,17 @@ type directory struct {
 
 	unseated seat // of logs that have no folder yet
 
-	meta    checkpoint.Meta // zero before Format
-	clean   bool            // the last run ended with a clean stop
-	unsure  bool            // a checkpoint of ours was damaged
-	boot    boot
-	room    *room
-	begin   sync.Once
-	flusher *flusher
-	redo    *redoLog
-	mount   vfs.Mount   // nil: files are synced one by one
-	journal vfs.Journal // nil: syncs can be believed
+	meta       checkpoint.Meta // zero before Format
+	clean      bool            // the last run ended with a clean stop
+	unsure     bool            // a checkpoint of ours was damaged
+	boot       boot
+	room       *room
+	begin      sync.Once
+	flusher    *flusher
+	redo       *redoLog
+	prefetcher *prefetcher
+	mount      vfs.Mount   // nil: files are synced one by one
+	journal    vfs.Journal // nil: syncs can be believed
 
 	fullSeals int // see the constant; tests lower it
 
@@ -83,6 +84,7 @@ func newDirectory(s *Store, name string) *directory {
 	d.flusher = newFlusher(d)
 	d.redo = newRedoLog(d)
 	d.room = newRoom(d)
+	d.prefetcher = &prefetcher{flusher: d.flusher}
 	return d
 }
 

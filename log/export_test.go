@@ -23,11 +23,14 @@ func (s *Store) CleanAll() (failed int) {
 	return len(c.aside)
 }
 
-// ShortLaps makes laps of the redo log end soon, and few logs be written behind, in small pieces.
+// ShortLaps scales the write path down to small batches: generations of the redo log end soon, few logs
+// are written behind, in small pieces, and a follower's appends of a few hundred bytes are direct.
 func (s *Store) ShortLaps(bytes int64, logs int) {
-	s.files.WriteBehind(vfs.NewBehind(5, 800, 1600))
+	behind := vfs.NewBehind(5, 800, 1600)
+	behind.AllowDirect(vfs.DirectWrites{Buffers: 2, BufferBytes: 1024, LeastBytes: 200, Block: 64})
+	s.files.WriteBehind(behind)
 	for _, d := range s.dirs {
-		d.redo.bytes, d.redo.logs = bytes, logs
+		d.redo.bytes, d.redo.longest, d.redo.logs = bytes, 2*bytes, logs
 	}
 }
 

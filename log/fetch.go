@@ -20,6 +20,9 @@ func (l *Log) Fetch(o ReadOptions, limit protocol.Offset, out *ReadResult) (err 
 		err = l.run(&q, &out.Range)
 	}
 	out.Omitted, out.Available, out.Partial = q.omitted, q.available, q.partial
+	if o.Prefetch && err == nil {
+		out.Prefetched = l.prefetch(q.segment, &out.Range)
+	}
 	return err
 }
 

@@ -29,6 +29,7 @@ type flusher struct {
 	wanted  atomic.Bool // somebody counts on Settle
 	behind  backlog
 	latency flushLatency
+	bytes   atomic.Int64 // of active segments that its passes have made durable
 
 	mu    sync.Mutex
 	queue []*Log // those whose flushAt is set
@@ -210,6 +211,9 @@ func (f *flusher) pass() {
 	f.due = slices.DeleteFunc(f.due, f.behind.take)
 	f.work = f.collect(f.due, f.work)
 	clear(f.due)
+	for i := range f.work {
+		f.bytes.Add(f.work[i].newBytes())
+	}
 	f.dir.redo.record(f.work)
 	f.dir.flush(f.work)
 	took := time.Since(began)
@@ -280,6 +284,14 @@ func (l *Log) collect(w *flush) {
 	}
 }
 
+// newBytes is how many bytes of the active segment are not durable yet.
+func (w *flush) newBytes() int64 {
+	if w.active == nil {
+		return 0
+	}
+	return w.size - max(w.active.Durable(), 0)
+}
+
 // plain tells whether there is nothing to do but for records of the active segment, and their epochs.
 func (w *flush) plain() bool {
 	return !w.folder && !w.names && len(w.sealed) == 0 && len(w.snapshots) == 0
@@ -287,7 +299,7 @@ func (w *flush) plain() bool {
 
 // takeActive has the active segment's file synced as well, unless the redo log has what was written to it.
 func (w *flush) takeActive() {
-	if w.active == nil || w.recorded {
+	if w.active == nil || w.recorded || w.unwritten != nil {
 		return
 	}
 	w.l.mu.Lock()
@@ -326,6 +338,7 @@ func (d *directory) flush(work []flush) {
 
 // syncAll does each log's own part, side by side.
 func (d *directory) syncAll(work []flush) {
+	d.writeDirect(work)
 	for i := range work {
 		work[i].takeActive()
 	}
@@ -341,15 +354,22 @@ func (d *directory) syncAll(work []flush) {
 	if len(work) > d.flusher.parallel {
 		startSyncs(work)
 	}
-	var wg sync.WaitGroup
-	var taken atomic.Int64 // of work; not a channel, as who hands out would have to wait for a processor that no sync holds
-	for range min(d.flusher.parallel, len(work)) {
-		wg.Go(func() {
-			for i := taken.Add(1); int(i) <= len(work); i = taken.Add(1) {
-				work[i-1].sync()
-			}
-		})
+	d.flusher.inParallel(len(work), func(i int) { work[i].sync() })
+}
+
+// inParallel calls do for 0 to n-1, f.parallel calls at a time, and waits for all of them.
+func (f *flusher) inParallel(n int, do func(i int)) {
+	var taken atomic.Int64 // not a channel, whose sender would have to wait for a processor that no sync holds
+	work := func() {
+		for i := taken.Add(1); int(i) <= n; i = taken.Add(1) {
+			do(int(i - 1))
+		}
 	}
+	var wg sync.WaitGroup
+	for range min(f.parallel, n) - 1 {
+		wg.Go(work)
+	}
+	work()
 	wg.Wait()
 }
 

@@ -116,8 +116,8 @@ func (h *history) append(p *part) {
 	w, raw := h.batch(p)
 	var info log.AppendInfo
 	o := log.AppendOptions{Epoch: p.epoch, Origin: log.Client, Awaited: h.rng.IntN(4) > 0}
-	if (w.producer < 0 || w.txn) && h.rng.IntN(4) == 0 { // as a follower
-		o.Origin = log.Replica
+	if (w.producer < 0 || w.txn) && h.rng.IntN(2) == 0 { // as a follower
+		o.Origin, o.Standby = log.Replica, h.rng.IntN(4) > 0
 		batch.Place(raw, w.base, w.epoch)
 	} else if w.txn {
 		o.Guard = h.enlisted(l, raw)

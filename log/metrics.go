@@ -17,6 +17,7 @@ type Metrics struct {
 	recoveries, recoveredBytes, recoverySeconds, cuts, cutBytes prometheus.Counter
 	damages, scrubbedBytes, badRanges, losses                   prometheus.Counter
 	cleanings, cleanedRead, cleanedWritten, cleanFailures       prometheus.Counter
+	directBytes, prefetchedBytes                                prometheus.Counter
 	quarantined                                                 prometheus.Gauge
 
 	flush, fsync prometheus.Histogram
@@ -53,6 +54,9 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		scrubbedBytes: counter("scrubbed_bytes_total", "Bytes read and checked by the scrubber."),
 		badRanges: counter("damaged_ranges_total",
 			"Corrupt or missing offset ranges found. The rest of each partition is still served."),
+
+		directBytes:     counter("direct_write_bytes_total", "Bytes that followers have written past the page cache."),
+		prefetchedBytes: counter("prefetched_bytes_total", "Bytes of old records read from the disk for consumers."),
 
 		reads:    counter("reads_total", "Log reads that returned record batches."),
 		failures: counter("directory_failures_total", "Log directories taken offline."),
@@ -178,6 +182,18 @@ func (m *Metrics) appended(bytes int) {
 	if m != nil {
 		m.appends.Inc()
 		m.bytes.Add(float64(bytes))
+	}
+}
+
+func (m *Metrics) wroteDirect(bytes int) {
+	if m != nil {
+		m.directBytes.Add(float64(bytes))
+	}
+}
+
+func (m *Metrics) prefetched(bytes int64) {
+	if m != nil {
+		m.prefetchedBytes.Add(float64(bytes))
 	}
 }
 

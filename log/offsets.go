@@ -38,6 +38,7 @@ type ReadOptions struct {
 	Isolation                      int8 // 0 up to the high watermark, 1 up to the last stable offset
 	CurrentEpoch, LastFetchedEpoch protocol.LeaderEpoch
 	OmitEmpty                      bool // skip batches without records: see Log.Fetch
+	Prefetch                       bool // read what the page cache lacks in the background: see ReadResult.Prefetched
 }
 
 // ReadResult is the answer to ReadOptions. Range is empty when nothing is visible yet, or when the fetcher's log diverges.
@@ -54,6 +55,9 @@ type ReadResult struct {
 	// Partial says that later appends cannot add to this read, because it ends at the end of a closed
 	// segment or earlier. A fetch does not wait for its minimum size then.
 	Partial bool
+	// Prefetched is nil unless ReadOptions.Prefetch is set and Range is being read from the disk. It is
+	// closed when that is over. Range can be sent before, but the sender would wait for the disk.
+	Prefetched <-chan struct{}
 }
 
 // Size is the number of bytes to send: those of Range without those of Omitted.

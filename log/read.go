@@ -32,6 +32,7 @@ type query struct {
 	omitted   []segment.Span  // see ReadResult for these three
 	available int64
 	partial   bool
+	segment   *segment.Segment // of the range
 }
 
 // run executes q, and retries if the segments change meanwhile.
@@ -133,7 +134,7 @@ func (l *Log) read(q *query, out *Range) error {
 	// Only empty batches are left below the limit. The last one moves the consumer past them all.
 	tail := query{from: q.skipped, limit: limit, maxBytes: q.maxBytes, atLeastOne: q.atLeastOne}
 	err := l.read(&tail, out)
-	q.available, q.partial = tail.available, tail.partial
+	q.available, q.partial, q.segment = tail.available, tail.partial, tail.segment
 	return err
 }
 
@@ -182,7 +183,7 @@ func (l *Log) readSegment(q *query, s *segment.Segment, until protocol.Offset, l
 		}
 	}
 	l.dir().metrics().read()
-	*out = r
+	*out, q.segment = r, s
 	return true, nil
 }
 

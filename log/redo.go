@@ -24,10 +24,15 @@ const (
 	lapBytes = 32 << 20
 	leastLap = 8 << 20
 	lapPart  = 512
+	// A generation of many logs goes on until it has lapBytesPerLog for each, up to longestLap, because each
+	// of them costs a sync at its end. It takes disk space for that in steps of lapGrowth.
+	lapBytesPerLog = 256 << 10
+	longestLap     = 128 << 20
+	lapGrowth      = 8 << 20
 	// passBytes is how much it takes of all logs in a pass, more or less.
 	passBytes = 1 << 20
 	// lapLogs is how many logs a lap is for, more or less, and a pass at most: the files of all of them stay open until it is over.
-	lapLogs = 512
+	lapLogs = 2048
 	// lapTime is how long records may be in the redo log without being durable in their own file.
 	lapTime = 5 * time.Second
 	// writeTime is how long records may be in memory and the redo log alone while nothing else is written: backups and tools that read the files are to find them there.
@@ -39,13 +44,14 @@ const (
 // redoLog has the flusher's passes sync one file instead of many: see package redo. A pass writes down there what was appended to logs with few new bytes. When a lap is over, a goroutine
 // syncs the logs' own files; the next lap but one overwrites it, and until these syncs are done passes do without.
 type redoLog struct {
-	dir   *directory
-	bytes int64         // see lapBytes
-	logs  int           // see lapLogs
-	wake  chan struct{} // one token: a lap is over, or has taken long
-	alarm *time.Timer   // gives it some time after a lap has begun
-	idle  chan struct{} // one token: it is time for what waits in memory
-	late  *time.Timer   // gives that
+	dir     *directory
+	bytes   int64         // see lapBytes
+	longest int64         // see longestLap
+	logs    int           // see lapLogs
+	wake    chan struct{} // one token: a lap is over, or has taken long
+	alarm   *time.Timer   // gives it some time after a lap has begun
+	idle    chan struct{} // one token: it is time for what waits in memory
+	late    *time.Timer   // gives that
 
 	turn   chan struct{} // the token of who writes; what follows is theirs
 	file   *redo.Log
@@ -57,11 +63,16 @@ type redoLog struct {
 }
 
 func newRedoLog(d *directory) *redoLog {
-	bytes := int64(leastLap)
+	longest := int64(leastLap)
 	if disk, err := d.fs.Space(d.path); err == nil {
-		bytes = min(max(bytes, disk.Total/lapPart), lapBytes)
+		longest = min(max(longest, disk.Total/lapPart), longestLap)
 	}
-	r := &redoLog{dir: d, bytes: bytes, logs: d.store.logsPerLap(), wake: make(chan struct{}, 1), idle: make(chan struct{}, 1), turn: make(chan struct{}, 1), file: redo.New(d.fs, d.path, bytes+2*passBytes)}
+	bytes := min(longest, lapBytes)
+	r := &redoLog{
+		dir: d, bytes: bytes, longest: longest, logs: d.store.logsPerLap(),
+		wake: make(chan struct{}, 1), idle: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+		file: redo.New(d.fs, d.path, bytes+2*passBytes),
+	}
 	r.alarm = time.AfterFunc(time.Hour, r.stir)
 	r.alarm.Stop()
 	r.late = time.AfterFunc(time.Hour, func() { r.idle <- struct{}{} })
@@ -89,7 +100,7 @@ func (r *redoLog) record(work []flush) {
 	for i := range work {
 		if w := &work[i]; bytes < passBytes && len(taken) < r.logs && w.little(most) {
 			taken = append(taken, w)
-			bytes += w.size - w.active.Durable()
+			bytes += w.newBytes()
 		}
 	}
 	if len(taken) == 0 {
@@ -179,7 +190,7 @@ func (r *redoLog) ready() bool {
 	if len(r.now) == 0 {
 		r.alarm.Reset(lapTime)
 	}
-	if r.file.Size() < r.bytes && len(r.now) < r.logs {
+	if len(r.now) < r.logs && (r.file.Size() < r.bytes || r.lengthen()) {
 		return true
 	}
 	if len(r.past) > 0 {
@@ -188,6 +199,16 @@ func (r *redoLog) ready() bool {
 	r.next()
 	r.stir()
 	return true
+}
+
+// lengthen tells whether a generation of the usual size takes another pass, and reserves the disk
+// space for it. On a disk that is nearly full it does not ask, since that could cost ballast.
+func (r *redoLog) lengthen() bool {
+	size := r.file.Size()
+	if size >= min(int64(len(r.now))*lapBytesPerLog, r.longest) || r.dir.room.left.Load() < r.longest {
+		return false
+	}
+	return r.file.Grow((size/lapGrowth+1)*lapGrowth+2*passBytes) == nil // without the space the generation ends
 }
 
 // next begins a lap. That before the last is over, and nobody needs it.

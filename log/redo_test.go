@@ -299,3 +299,39 @@ func TestAFailedSyncOfAnOfflineLogIsAFailure(t *testing.T) {
 		t.Error("the directory is online")
 	}
 }
+
+func TestAGenerationOfManyLogsIsLongerWhileTheDiskHasSpace(t *testing.T) {
+	for _, c := range []struct {
+		name        string
+		logs        int
+		spare       int64
+		generations uint64
+	}{{"one log", 1, 1 << 40, 1}, {"many logs", 8, 1 << 40, 0}, {"many logs, little space", 8, 1000, 1}} {
+		t.Run(c.name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			s := openStore(t, mem)
+			l := openLog(t, s, DefaultConfig(), NopObserver{})
+			mustAppend(t, l, records(nowMs(), "first"), 0)
+			mustFlush(t, l)
+			d := l.dir()
+			d.redo.bytes = lapBytesPerLog
+			first := d.redo.file.Lap()
+			for i := range c.logs - 1 {
+				recorded(t, s, openOther(t, s, i), "x")
+			}
+			for range 8 {
+				d.room.left.Store(1 << 40)
+				mustAppend(t, l, records(nowMs(), strings.Repeat("v", lapBytesPerLog/5)), 0)
+				d.room.left.Store(c.spare)
+				l.RequestFlush()
+				s.Pass()
+			}
+			if got := d.redo.file.Lap() - first; got != c.generations {
+				t.Errorf("%d generations have ended, want %d", got, c.generations)
+			}
+			if end := restarted(t, mem.CrashClone(nil, 0)); end != 9 {
+				t.Errorf("after a power loss the log ends at %d, want 9", end)
+			}
+		})
+	}
+}

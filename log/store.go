@@ -29,7 +29,7 @@ type StoreOptions struct {
 	ProducerExpiration time.Duration // producer.id.expiration.ms; 0: a day
 	OpenFiles          int           // idle files that stay open; 0: 1024
 	MaxOpenFiles       int           // descriptors for everything in the log directories (see descriptors.go); 0: no limit
-	WriteBehindBytes   int           // records of all logs that may wait in memory (AppendOptions.Awaited); 0: 16 MiB
+	WriteBehindBytes   int           // records that may wait in memory, and as many again for direct writes; 0: 16 MiB
 	Scrub              Scrub
 	Room               RoomOptions
 	Failed             func()                // told when a directory has gone offline; nil: nobody is
@@ -112,7 +112,9 @@ func OpenStore(o StoreOptions) (*Store, error) {
 		wake: make(chan struct{}, 1), removals: removals{wake: make(chan struct{}, 1)}, scrubWake: make(chan struct{}, 1), dead: make(chan struct{}), logs: map[protocol.TopicPartition]*Log{}, moves: map[protocol.TopicPartition]*move{}, preferred: map[protocol.TopicPartition]protocol.DirectoryID{},
 		pace: compact.NewPace(0),
 	}
-	s.files.WriteBehind(vfs.NewBehind(o.WriteBehindBytes/behindChunk, behindChunk, behindPiece))
+	behind := vfs.NewBehind(o.WriteBehindBytes/behindChunk, behindChunk, behindPiece)
+	behind.AllowDirect(directWrites(o.WriteBehindBytes))
+	s.files.WriteBehind(behind)
 	s.limitDescriptors(opener)
 	s.SetCleaner(o.Cleaner)
 	if len(o.Dirs) == 0 {

@@ -61,7 +61,7 @@ var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 type Log struct {
 	fs    vfs.FS
 	dir   string
-	room  int64
+	room  [2]int64    // bytes that are allocated for each file
 	files [2]vfs.File // nil until the first lap in it
 	block int64       // writes begin and end on multiples of it: 1, or vfs.DirectBlock
 
@@ -77,7 +77,7 @@ type Log struct {
 //
 // Nobody can guess the number of its first lap: records are clients' bytes, and what an earlier lap has left of them behind the newest frame must not pass for the next one.
 func New(fsys vfs.FS, dir string, room int64) *Log {
-	return &Log{fs: fsys, dir: dir, room: room, block: 1, lap: rand.Uint64()>>1 | 1}
+	return &Log{fs: fsys, dir: dir, room: [2]int64{room, room}, block: 1, lap: rand.Uint64()>>1 | 1}
 }
 
 // Lap is the number of the lap under way, never 0.
@@ -85,6 +85,19 @@ func (l *Log) Lap() uint64 { return l.lap }
 
 // Size is how many bytes this lap has so far.
 func (l *Log) Size() int64 { return l.at }
+
+// Grow allocates room bytes for the file of the lap under way, which has entries, unless it has them.
+func (l *Log) Grow(room int64) error {
+	i := l.lap % 2
+	if room <= l.room[i] {
+		return nil
+	}
+	if err := l.files[i].Allocate(l.room[i], room-l.room[i]); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		return err
+	}
+	l.room[i] = room
+	return nil
+}
 
 // Add notes n bytes (at most MaxBytes) that lie in the segment named for base of a partition's folder, from position on; read fills in the bytes. They count after Sync.
 func (l *Log) Add(folder string, base protocol.Offset, position int64, n int, read func([]byte) error) error {
@@ -192,7 +205,7 @@ func (l *Log) open() error {
 		if files[i], err = l.fs.Create(path.Join(l.dir, name)); err != nil {
 			break
 		}
-		if err = files[i].Allocate(0, l.room); err != nil && !errors.Is(err, errors.ErrUnsupported) {
+		if err = files[i].Allocate(0, l.room[i]); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			break
 		}
 		err = nil

@@ -132,18 +132,20 @@ var errTorn = errors.New("cannot remove the partial data of a failed write")
 // Write appends bytes that are whole batches to the file; Added follows for each of them. After an error the file is as long as it was before, unless Torn(err).
 // If later is set they may wait in memory: the next Write that does not allow that, or WriteOut, has them in the file. A process that dies before takes them along.
 func (s *Segment) Write(b []byte, later bool) error {
+	s.later = s.later || later
+	if later {
+		return s.write(b, (*vfs.WriteBehind).WriteLater)
+	}
+	return s.write(b, (*vfs.WriteBehind).WriteAt)
+}
+
+func (s *Segment) write(b []byte, writeAt func(*vfs.WriteBehind, []byte, int64) (int, error)) error {
 	h, err := s.writer()
 	if err != nil {
 		return err
 	}
 	at := s.size.Load()
-	var n int
-	if later {
-		s.later = true
-		n, err = h.behind.WriteLater(b, at)
-	} else {
-		n, err = h.file.WriteAt(b, at)
-	}
+	n, err := writeAt(h.behind, b, at)
 	if err == nil && n == len(b) {
 		return nil
 	}
@@ -174,23 +176,6 @@ func (s *Segment) Written() int64 {
 		h.Release()
 	}
 	return size
-}
-
-// maxUncache bounds how many bytes leave the page cache at a time, and by that how long it takes.
-const maxUncache = 32 << 20
-
-// Uncache has bytes before a position leave the page cache, from where the last call ended, once they are worth a call (vfs.Uncache). They are synced. It may come from anywhere.
-func (s *Segment) Uncache(to int64) {
-	to -= to % vfs.LargestFolio
-	from := max(s.uncached.Load(), to-maxUncache)
-	if from >= to {
-		return
-	}
-	s.uncached.Store(to)
-	if h := s.opened(); h != nil {
-		vfs.Uncache(h.behind.File, from, to)
-		h.Release()
-	}
 }
 
 // opened pins the .log file if it is open, as it is while bytes of it wait in memory; else nil.

@@ -41,6 +41,29 @@ func Cached(f File, off int64) bool {
 	return !ok || resident(int(fd), off)
 }
 
+// CachedRange is Cached for all bytes from one position up to another, which the file has.
+func CachedRange(f File, from, to int64) bool {
+	fd, ok := f.FD()
+	return !ok || from >= to || residentRange(int(fd), from, to)
+}
+
+// Prefetch reads the bytes from one position up to another into the page cache, and waits for them.
+// Unlike a read it does not make the kernel read further ahead.
+func Prefetch(f File, from, to int64) error {
+	fd, ok := f.FD()
+	if !ok || from >= to {
+		return nil
+	}
+	// The kernel cuts a request short at the device's limit, which may be this low.
+	const leastLimit = 128 << 10
+	for at := from; at < to; at += leastLimit {
+		prefetch(int(fd), at, to-at)
+	}
+	var last [1]byte
+	_, err := f.ReadAt(last[:], to-1)
+	return err
+}
+
 // LargestFolio is how many bytes the page cache may keep in one piece. Such a piece goes as a whole or not at all.
 const LargestFolio = 2 << 20
 

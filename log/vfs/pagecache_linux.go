@@ -29,6 +29,17 @@ func resident(fd int, off int64) bool {
 	return unix.Munmap(page) != nil || errno != 0 || state&1 == 1
 }
 
+// residentRange tells whether the page cache has the bytes from one position up to another, or is
+// reading them. Without cachestat, which Linux has from 6.5, it goes by the last byte.
+func residentRange(fd int, from, to int64) bool {
+	var stat unix.Cachestat_t
+	if unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(from), Len: uint64(to - from)}, &stat, 0) != nil {
+		return resident(fd, to-1)
+	}
+	page := int64(unix.Getpagesize())
+	return int64(stat.Cache) > (to-1)/page-from/page
+}
+
 // bypassCache sets O_DIRECT if the kernel reports that multiples of DirectBlock are aligned.
 func bypassCache(fd uintptr) bool {
 	var s unix.Statx_t

@@ -10,10 +10,11 @@ import (
 
 // Behind is the memory of files that are written behind. They share it, so that a store's part of all memory stays bounded; a file that finds none left writes at once.
 type Behind struct {
-	piece int          // see NewBehind
-	chunk int          // bytes that a file takes at a time
-	left  atomic.Int64 // chunks
-	free  sync.Pool    // of *[]byte, each a chunk
+	piece  int // see NewBehind
+	chunks *bufferPool
+
+	direct        DirectWrites // zero: see AllowDirect
+	directBuffers *bufferPool
 }
 
 // reserveAhead is how many bytes the disk puts by at most for what is appended next.
@@ -21,28 +22,12 @@ const reserveAhead = 1 << 20
 
 // NewBehind is memory of so many chunks of so many bytes. Files write pieces that begin and end on multiples of piece, which is one of chunk.
 func NewBehind(chunks, chunk, piece int) *Behind {
-	b := &Behind{piece: piece, chunk: chunk}
-	b.free.New = func() any { m := make([]byte, chunk); return &m }
-	b.left.Store(int64(chunks))
-	return b
-}
-
-func (b *Behind) take() *[]byte {
-	if b.left.Add(-1) < 0 {
-		b.left.Add(1)
-		return nil
-	}
-	return b.free.Get().(*[]byte)
-}
-
-func (b *Behind) give(m *[]byte) {
-	b.free.Put(m)
-	b.left.Add(1)
+	return &Behind{piece: piece, chunks: newBufferPool(chunks, chunk, plainBuffer)}
 }
 
 // Over has the end of f written behind, where WriteLater asks for it.
 func (b *Behind) Over(f File) *WriteBehind {
-	w := &WriteBehind{File: f, behind: b}
+	w := &WriteBehind{File: f, behind: b, pool: b.chunks}
 	w.from.Store(math.MaxInt64)
 	return w
 }
@@ -56,11 +41,14 @@ type WriteBehind struct {
 	behind *Behind
 	from   atomic.Int64 // where the bytes in memory begin, MaxInt64 if there are none. The file has all before
 
-	mu     sync.Mutex // held while they are written
-	memory []*[]byte  // chunks, all full but the last
-	have   int        // bytes of them
-	vec    [][]byte   // of a write under way
-	room   int64      // so far the disk has put blocks by, 0 if it was not asked
+	noDirect atomic.Bool // the file system has refused direct I/O
+
+	mu     sync.Mutex  // held while they are written
+	pool   *bufferPool // of memory: the chunks, or the buffers for direct writes
+	memory []*[]byte   // chunks, all full but the last
+	have   int         // bytes of them
+	vec    [][]byte    // of a write under way
+	room   int64       // so far the disk has put blocks by, 0 if it was not asked
 }
 
 // WriteLater is WriteAt for p at the end of the file, but writes up to the last boundary that p reaches and no further: that of a piece, or of a chunk if p is longer than one, as then it costs more to copy it.
@@ -70,8 +58,8 @@ func (w *WriteBehind) WriteLater(p []byte, off int64) (int, error) {
 	defer w.mu.Unlock()
 	defer w.shrink()
 	unit := int64(w.behind.piece)
-	if len(p) > w.behind.chunk {
-		unit = int64(w.behind.chunk)
+	if chunk := w.behind.chunks.size; len(p) > chunk {
+		unit = int64(chunk)
 	}
 	now := int(max((off+int64(len(p)))/unit*unit-off, 0))
 	waiting := len(p) - now
@@ -98,8 +86,8 @@ func (w *WriteBehind) WriteLater(p []byte, off int64) (int, error) {
 
 // hold takes chunks for n bytes in all, if there are any left. The caller holds mu.
 func (w *WriteBehind) hold(n int) bool {
-	for len(w.memory)*w.behind.chunk < n {
-		m := w.behind.take()
+	for len(w.memory)*w.pool.size < n {
+		m := w.pool.take()
 		if m == nil {
 			return false
 		}
@@ -110,19 +98,20 @@ func (w *WriteBehind) hold(n int) bool {
 
 // shrink gives back chunks without bytes. The caller holds mu.
 func (w *WriteBehind) shrink() {
-	for n := len(w.memory); n > 0 && (n-1)*w.behind.chunk >= w.have; n-- {
-		w.behind.give(w.memory[n-1])
+	for n := len(w.memory); n > 0 && (n-1)*w.pool.size >= w.have; n-- {
+		w.pool.give(w.memory[n-1])
 		w.memory[n-1] = nil
 		w.memory = w.memory[:n-1]
 	}
 	if w.have == 0 {
+		w.pool = w.behind.chunks
 		w.from.Store(math.MaxInt64)
 	}
 }
 
 // chunkAt is the rest of the chunk that has the byte i in memory. The caller holds mu.
 func (w *WriteBehind) chunkAt(i int) []byte {
-	return (*w.memory[i/w.behind.chunk])[i%w.behind.chunk:]
+	return (*w.memory[i/w.pool.size])[i%w.pool.size:]
 }
 
 // reserve has the disk put by blocks for n bytes at off, so that it cannot be full when they are written; and some more, a quarter of what the file has at most. The caller holds mu.
@@ -142,8 +131,8 @@ func (w *WriteBehind) reserve(off, n int64) bool {
 // write puts the bytes in memory into the file and p, which follows them at off, and tells how many of p. The caller holds mu, and calls shrink.
 func (w *WriteBehind) write(p []byte, off int64) (int, error) {
 	w.vec = w.vec[:0]
-	for i := 0; i < w.have; i += w.behind.chunk {
-		w.vec = append(w.vec, w.chunkAt(i)[:min(w.have-i, w.behind.chunk)])
+	for i := 0; i < w.have; i += w.pool.size {
+		w.vec = append(w.vec, w.chunkAt(i)[:min(w.have-i, w.pool.size)])
 	}
 	if len(p) > 0 {
 		w.vec = append(w.vec, p)

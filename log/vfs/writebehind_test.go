@@ -27,6 +27,30 @@ func (f *fickle) WriteVecAt(bufs [][]byte, off int64) (int, error) {
 	return f.WriteAt(bytes.Join(bufs, nil), off)
 }
 
+// alignedOnly is a file system whose only file takes whole blocks, as one with O_DIRECT does.
+type alignedOnly struct {
+	FS
+	t     *testing.T
+	file  File
+	block int
+}
+
+func (a alignedOnly) Open(string) (File, error) { return alignedFile{a.file, a}, nil }
+
+type alignedFile struct {
+	File
+	fs alignedOnly
+}
+
+func (alignedFile) Close() error { return nil }
+
+func (f alignedFile) WriteAt(p []byte, off int64) (int, error) {
+	if len(p)%f.fs.block != 0 || int(off)%f.fs.block != 0 {
+		f.fs.t.Errorf("direct write of %d bytes at %d", len(p), off)
+	}
+	return f.File.WriteAt(p, off)
+}
+
 // Writes end on boundaries: those of pieces for short appends, those of chunks for long ones.
 func TestWriteBehindWritesUpToBoundaries(t *testing.T) {
 	below, err := NewMem().Create("f")
@@ -47,6 +71,7 @@ func TestWriteBehindWritesUpToBoundaries(t *testing.T) {
 
 // TestWriteBehindIsAFile: whatever is asked of it, it answers as the file would that had been written at once, and WriteOut leaves that one.
 func TestWriteBehindIsAFile(t *testing.T) {
+	direct := 0
 	for seed := range uint64(300) {
 		rnd := rand.New(rand.NewPCG(seed, 0))
 		disk := NewMem()
@@ -56,6 +81,8 @@ func TestWriteBehindIsAFile(t *testing.T) {
 		}
 		chunks := 1 + int64(seed%5)
 		behind := NewBehind(int(chunks), 64, 128)
+		const directBuffers = 1
+		behind.AllowDirect(DirectWrites{Buffers: directBuffers, BufferBytes: 256, LeastBytes: 40, Block: 16})
 		file := &fickle{File: below}
 		w := behind.Over(file)
 		var want []byte
@@ -76,6 +103,8 @@ func TestWriteBehindIsAFile(t *testing.T) {
 				write := w.WriteLater
 				if rnd.IntN(4) == 0 {
 					write = w.WriteAt
+				} else if rnd.IntN(2) == 0 {
+					write = w.WriteLaterDirect
 				}
 				if _, err := write(p, off); err == nil {
 					want = append(want, p...)
@@ -92,6 +121,12 @@ func TestWriteBehindIsAFile(t *testing.T) {
 					t.Fatal(err)
 				}
 				want = want[:size]
+			case k < 16:
+				before := w.Waiting()
+				n, err := w.WriteOutDirect(alignedOnly{t: t, file: file, block: 16}, "f")
+				if direct += n; w.Waiting() != before-int64(n) || err != nil && !file.full {
+					t.Fatalf("seed %d: wrote %d of %d bytes, and %d wait: %v", seed, n, before, w.Waiting(), err)
+				}
 			default:
 				read()
 			}
@@ -110,8 +145,14 @@ func TestWriteBehindIsAFile(t *testing.T) {
 		if size, err := below.Size(); err != nil || size != int64(len(want)) {
 			t.Fatalf("seed %d: the file has %d bytes, want %d (%v)", seed, size, len(want), err)
 		}
-		if err := w.Close(); err != nil || behind.left.Load() != chunks {
-			t.Fatalf("seed %d: closed (%v), %d chunks are left", seed, err, behind.left.Load())
+		if err := w.Close(); err != nil || behind.chunks.left.Load() != chunks {
+			t.Fatalf("seed %d: closed (%v), %d chunks are left", seed, err, behind.chunks.left.Load())
 		}
+		if left := behind.directBuffers.left.Load(); left != directBuffers {
+			t.Fatalf("seed %d: %d direct buffers are left", seed, left)
+		}
+	}
+	if direct == 0 {
+		t.Error("nothing was written directly")
 	}
 }

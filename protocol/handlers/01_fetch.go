@@ -22,7 +22,8 @@ package handlers
 // partition, but always one batch if there is any to read. The fetch waits up to max_wait_ms while
 // fewer than min_bytes are available, by the rules of Kafka's DelayedFetch: each partition counts what
 // is visible behind its fetch offset, up to partition_max_bytes, whether or not it fits the response;
-// an error, or a partition that reads from a closed segment, ends the wait. Everything is read again
+// an error, or a partition that reads from a closed segment, ends the wait. A fetch also waits while
+// records that the page cache lacks are read from the disk. Everything is read again
 // after the wait, so that a waiting fetch pins no file. As in Kafka, an unknown or unauthorized
 // partition does not end the wait for the others: clients keep asking for a deleted topic.
 // With read_committed it ends at the last stable offset, and lists the aborted transactions that have records in what is read: the client drops those.
@@ -84,6 +85,8 @@ type fetchCall struct {
 	urgent    bool           // the response cannot wait: it reports more than records, or cannot grow
 	leaders   []wire.NodeEndpoint
 	waiter    purgatory.Waiter
+	// prefetches are closed when the records that the page cache lacks have been read from the disk.
+	prefetches []<-chan struct{}
 }
 
 // fetchRead is what was found for one partition.
@@ -132,6 +135,8 @@ func (h *Handlers) fetch(row *row, c *server.Call) {
 		f.end()
 	case f.short:
 		f.wait()
+	case len(f.prefetches) > 0:
+		f.awaitDisk()
 	default:
 		c.Done()
 		f.end()
@@ -174,9 +179,10 @@ func (f *fetchCall) begin() error {
 	f.maxBytes = max(0, min(int(f.scanner.MaxBytes), f.h.limitsOf(f.img).fetchMaxBytes))
 	f.maxBytes = f.h.mostBytes(f.c, f.img, f.maxBytes)
 	f.minBytes = min(int(f.scanner.MinBytes), f.maxBytes)
-	f.read()
+	f.read(len(f.postponed) == 0)
 	f.short = !f.urgent && f.available < int64(f.minBytes) && f.scanner.MaxWaitMs > 0 && f.found && f.holdReads()
-	if !f.short {
+	if !f.short && (len(f.prefetches) == 0 || !f.holdReads()) {
+		f.prefetches = nil
 		f.answer()
 	}
 	return nil
@@ -256,7 +262,8 @@ func (r *imageResolver) Topic(name []byte) (string, protocol.TopicID) {
 }
 
 // read reads every partition in the session's order, each within what the ones before it have left of the answer's bytes.
-func (f *fetchCall) read() {
+// With prefetch the caller can wait for the disk.
+func (f *fetchCall) read(prefetch bool) {
 	f.reads, f.leaders = f.reads[:0], f.leaders[:0]
 	f.bytes, f.available, f.found, f.urgent = 0, 0, false, false
 	name, allowed := "", false
@@ -272,7 +279,7 @@ func (f *fetchCall) read() {
 		}
 		if err == nil {
 			f.found = true
-			err = f.readOne(r)
+			err = f.readOne(r, prefetch)
 		}
 		if err != nil {
 			f.fail(r, topic, err)
@@ -308,7 +315,7 @@ func (f *fetchCall) find(topic *image.Topic, partition int32) (Partition, error)
 const racksSince = 11
 
 // readOne reads one partition. Its range, if any, is pinned until the reply has been sent or the range is released here.
-func (f *fetchCall) readOne(r *fetchRead) error {
+func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 	r.waiters = r.part.Waiters()
 	if f.scanner.Isolation == readCommitted {
 		r.waiters = r.part.StableWaiters()
@@ -326,7 +333,7 @@ func (f *fetchCall) readOne(r *fetchRead) error {
 	err := r.part.Read(log.ReadOptions{
 		From: p.FetchOffset, MaxBytes: max(0, min(int(p.MaxBytes), f.maxBytes-f.bytes)), AtLeastOne: f.bytes == 0,
 		Isolation: f.scanner.Isolation, CurrentEpoch: p.CurrentLeaderEpoch, LastFetchedEpoch: p.LastFetchedEpoch,
-		OmitEmpty: true,
+		OmitEmpty: true, Prefetch: prefetch,
 	}, &f.out)
 	if err != nil {
 		return err
@@ -339,6 +346,9 @@ func (f *fetchCall) readOne(r *fetchRead) error {
 	f.bytes += size
 	f.available += r.counted
 	f.urgent = f.urgent || out.Partial
+	if out.Prefetched != nil {
+		f.prefetches = append(f.prefetches, out.Prefetched)
+	}
 	r.result = wire.FetchResult{
 		Partition: p.Index, HighWatermark: out.Offsets.HighWatermark, LastStable: out.Offsets.LastStable, LogStart: out.Offsets.LogStart,
 		PreferredReadReplica: protocol.NoBroker, RecordsSize: size,
@@ -398,6 +408,21 @@ func (f *fetchCall) wait() {
 	f.waiter.Ready(int64(f.minBytes) - f.available)
 }
 
+// awaitDisk parks the call until its records are in the page cache, so that the connection's next
+// requests do not wait for the disk. As in Kafka, max_wait_ms does not limit that time.
+func (f *fetchCall) awaitDisk() {
+	f.release()
+	f.img = nil
+	c, prefetches := f.c, f.prefetches // f is reused as soon as the connection ends
+	c.Park(f)
+	go func() {
+		for _, done := range prefetches {
+			<-done
+		}
+		c.Wake()
+	}()
+}
+
 // release lets the files go that were found and are not sent.
 func (f *fetchCall) release() {
 	for i := range f.reads {
@@ -417,7 +442,7 @@ func (f *fetchCall) Finish(c *server.Call) {
 	case len(f.postponed) > 0:
 	case c.Alive():
 		f.img = f.h.Controller.Image()
-		f.read()
+		f.read(false)
 		f.answer()
 	default:
 		f.session.End()
@@ -429,6 +454,7 @@ func (f *fetchCall) Finish(c *server.Call) {
 func (f *fetchCall) end() {
 	c := f.c
 	clear(f.reads)
+	f.prefetches = nil
 	if cap(f.reads) > keepPartitions {
 		f.reads, f.waiter = nil, purgatory.Waiter{}
 	}

@@ -251,6 +251,29 @@ func TestFetchWaitsBesideWhatIsNotThere(t *testing.T) {
 	}
 }
 
+func TestAFetchThatWaitsForTheDiskDoesNotHoldUpItsConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newBroker(t)
+		stored := b.p0.fill(t, 2)
+		b.p0.disk = make(chan struct{})
+		c := b.dialOver(t, memnet.New())
+		cold, next := fetchRequest(12, fetchOf("t", 0, 0)), fetchRequest(12, fetchOf("t", 1, 0))
+		next.MaxWaitMillis = 60_000
+		c.send(12, cold)
+		synctest.Wait()
+		stored = append(stored, b.p0.fill(t, 1)...) // in the response only if that has waited
+		c.send(12, next)
+		synctest.Wait()
+		if _, waits := b.p1.waiters.Waiting(); !waits {
+			t.Error("the next request has not been handled")
+		}
+		close(b.p0.disk)
+		if got := fetched(t, answerTo[*kmsg.FetchResponse](c, 12, cold)); !bytes.Equal(got.RecordBatches, stored) {
+			t.Errorf("got %d bytes, want %d", len(got.RecordBatches), len(stored))
+		}
+	})
+}
+
 func TestFetchWaitEnds(t *testing.T) { synctest.Test(t, fetchWaitEnds) }
 
 func fetchWaitEnds(t *testing.T) {

@@ -99,6 +99,7 @@ type fakePartition struct {
 	guard    log.Guard // of every transactional batch
 	ended    []log.TransactionEnd
 	proof    log.AppendOptions // of the last append
+	disk     chan struct{}     // ReadResult.Prefetched of reads that may wait for it
 }
 
 func newFakePartition(t testing.TB) *fakePartition {
@@ -179,6 +180,9 @@ func (p *fakePartition) Read(o log.ReadOptions, out *log.ReadResult) error {
 	}
 	if o.From < p.offsets.LogStart || o.From > p.offsets.LogEnd {
 		return kerr.OffsetOutOfRange
+	}
+	if o.Prefetch && p.disk != nil {
+		out.Prefetched = p.disk
 	}
 	first, size := -1, 0
 	for i, start := range p.starts {

@@ -1,0 +1,156 @@
+package log
+
+import (
+	"slices"
+	"sync"
+	"time"
+
+	"ottla/log/segment"
+)
+
+const (
+	// leastPrefetchBytes is the smallest range that is worth asking the page cache about.
+	leastPrefetchBytes = 64 << 10
+	// maxReadAheadBytes bounds how far past a range the next one is read.
+	maxReadAheadBytes = 16 << 20
+
+	// prefetchWorkers is how many segments of a directory are read at a time.
+	prefetchWorkers = 4
+	// maxPrefetches bounds a directory's queue, and read-ahead may take half of it. Beyond that a range is
+	// read from the disk when it is sent.
+	maxPrefetches = 256
+
+	// A worker reads one piece at a time. A producer's flush may have to wait for a piece.
+	smallPiece, largePiece = 256 << 10, 2 << 20
+	// catchUpFactor is how many times faster than producers write the workers may read without resting.
+	catchUpFactor = 2
+)
+
+// prefetch starts to read r, a range of s, if the page cache lacks it, and then as much again for the
+// consumer's next fetch. The result is ReadResult.Prefetched.
+func (l *Log) prefetch(s *segment.Segment, r *Range) <-chan struct{} {
+	if r.Size < leastPrefetchBytes || s == l.active() && s.Size()-r.Position <= cachedTail {
+		return nil
+	}
+	wanted := segment.Span{From: r.Position, To: r.Position + int64(r.Size)}
+	// The margin holds the batch header that the next fetch reads to find its end.
+	next := segment.Span{From: wanted.To, To: wanted.To + min(wanted.Size(), maxReadAheadBytes) + leastPrefetchBytes}
+	next.To = min(next.To, s.Size())
+	if s.Cached(r.Source, segment.Span{From: wanted.From, To: next.To}) {
+		return nil
+	}
+	p := l.dir().prefetcher
+	var done chan struct{}
+	if !s.Cached(r.Source, wanted) {
+		if done = make(chan struct{}); !p.add(prefetch{s, wanted, done}) {
+			return nil
+		}
+	}
+	p.add(prefetch{s, next, nil})
+	return done
+}
+
+// prefetch is a span to read into the page cache. It pins no file.
+type prefetch struct {
+	segment *segment.Segment
+	span    segment.Span
+	done    chan struct{} // nil for read-ahead, which no fetch waits for
+}
+
+// prefetcher reads old records of one directory into the page cache, so that no connection waits for
+// the disk, and so that a backfill leaves the disk to producers for half of the time. Its workers exist
+// only while there is something to read.
+type prefetcher struct {
+	flusher *flusher
+
+	mu      sync.Mutex
+	queue   []prefetch
+	reading []*segment.Segment // one for each worker
+	flushed int64              // flusher.bytes at the last piece
+}
+
+// add returns false if the queue is full.
+func (p *prefetcher) add(job prefetch) bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case len(p.reading) < prefetchWorkers && !slices.Contains(p.reading, job.segment):
+		p.reading = append(p.reading, job.segment)
+		go p.work(job)
+	case len(p.queue) >= maxPrefetches, job.done == nil && len(p.queue) >= maxPrefetches/2:
+		return false
+	default:
+		p.queue = append(p.queue, job)
+	}
+	return true
+}
+
+func (p *prefetcher) work(job prefetch) {
+	var owed time.Duration
+	for more := true; more; job, more = p.next(job) {
+		owed = p.read(job, owed)
+		if job.done != nil {
+			close(job.done)
+		}
+	}
+}
+
+// next gives a worker the job after the one that it has finished: one that a fetch waits for, else
+// read-ahead. Only one worker reads a segment, or a consumer's reads would compete with each other.
+func (p *prefetcher) next(finished prefetch) (job prefetch, ok bool) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.reading = slices.DeleteFunc(p.reading, func(s *segment.Segment) bool { return s == finished.segment })
+	free := func(j prefetch) bool { return !slices.Contains(p.reading, j.segment) }
+	i := slices.IndexFunc(p.queue, func(j prefetch) bool { return j.done != nil && free(j) })
+	if i < 0 {
+		i = slices.IndexFunc(p.queue, free)
+	}
+	if i < 0 {
+		return prefetch{}, false
+	}
+	job = p.queue[i]
+	p.queue, p.reading = slices.Delete(p.queue, i, i+1), append(p.reading, job.segment)
+	return job, true
+}
+
+// read does a job. owed is the rest that the worker has yet to take, and is negative after a sleep that
+// took too long.
+func (p *prefetcher) read(job prefetch, owed time.Duration) time.Duration {
+	for at := job.span.From; at < job.span.To; {
+		size, rests := p.piece()
+		piece, began := segment.Span{From: at, To: min(at+size, job.span.To)}, time.Now()
+		missed, err := job.segment.Prefetch(piece)
+		if err != nil {
+			break // the fetch reads again, and reports what is wrong
+		}
+		if at = piece.To; !missed {
+			continue
+		}
+		p.flusher.dir.metrics().prefetched(piece.Size())
+		if !rests {
+			continue
+		}
+		read := time.Now()
+		if owed = min(owed+read.Sub(began), longestRest); owed > 0 {
+			time.Sleep(owed)
+			owed = max(owed-time.Since(read), -oversleep)
+		}
+	}
+	return owed
+}
+
+// piece is how many bytes to read next, and whether to rest for as long as that takes. Consumers must be
+// able to catch up, so the faster producers write, the less the workers give way.
+func (p *prefetcher) piece() (size int64, rests bool) {
+	f := p.flusher
+	if !f.latency.busy(f.after(0)) {
+		return largePiece, false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	flushed := f.bytes.Load()
+	earned := catchUpFactor * (flushed - p.flushed)
+	p.flushed = flushed
+	return min(max(earned, smallPiece), largePiece), earned < smallPiece
+}

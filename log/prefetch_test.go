@@ -1,0 +1,99 @@
+package log
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"ottla/log/segment"
+	"ottla/log/vfs"
+	"ottla/protocol"
+)
+
+func TestAFetchOfEvictedRecordsReadsThemAndTheNextOnes(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := openMeasuredLog(t, vfs.OS{}, dir)
+		defer closeStore(t, l.dir().store)
+		for range 16 {
+			mustAppend(t, l, records(nowMs(), strings.Repeat("v", 500_000)), 0)
+		}
+		mustFlush(t, l)
+		fetch := func(from protocol.Offset, prefetch bool) (out ReadResult) {
+			if err := l.Fetch(ReadOptions{From: from, MaxBytes: 1 << 20, Prefetch: prefetch}, 16, &out); err != nil {
+				t.Fatal(err)
+			}
+			t.Cleanup(out.Range.Source.Release)
+			return out
+		}
+		s, first := l.active(), fetch(0, true)
+		if first.Prefetched != nil {
+			t.Error("a fetch of cached records waits")
+		}
+		span := segment.Span{To: int64(first.Range.Size)}
+		if s.Uncache(s.Size()); s.Cached(first.Range.Source, span) {
+			t.Skip("this build or file system does not evict files from the page cache")
+		}
+		if fetch(0, false).Prefetched != nil || fetch(14, true).Prefetched != nil {
+			t.Error("a fetch waits although it cannot, or is at the end of the log")
+		}
+		cold := fetch(0, true)
+		if cold.Prefetched == nil {
+			t.Fatal("a fetch of evicted records does not wait")
+		}
+		if <-cold.Prefetched; !s.Cached(cold.Range.Source, span) {
+			t.Error("the records have not been read")
+		}
+		synctest.Wait()
+		if fetch(cold.Range.Next, true).Prefetched != nil {
+			t.Error("the next records have not been read ahead")
+		}
+		synctest.Wait()
+	})
+}
+
+func TestPrefetchesThatFetchesWaitForComeFirstAndTheQueueIsBounded(t *testing.T) {
+	var segments [prefetchWorkers + 1]segment.Segment
+	p := &prefetcher{}
+	for i := range prefetchWorkers {
+		p.reading = append(p.reading, &segments[i])
+	}
+	busy, free := &segments[1], &segments[prefetchWorkers]
+	for range maxPrefetches {
+		p.add(prefetch{segment: free})
+	}
+	awaited := prefetch{segment: free, done: make(chan struct{})}
+	if !p.add(prefetch{segment: busy, done: make(chan struct{})}) || !p.add(awaited) {
+		t.Fatal("read-ahead has left no room for fetches")
+	}
+	if job, _ := p.next(prefetch{segment: &segments[0]}); job != awaited {
+		t.Errorf("the next job is %+v, want the awaited one of the segment that no worker reads", job)
+	}
+	for range maxPrefetches {
+		p.add(awaited)
+	}
+	if len(p.queue) != maxPrefetches {
+		t.Errorf("%d jobs are queued, want %d", len(p.queue), maxPrefetches)
+	}
+}
+
+func TestABackfillGivesWayOnlyToProducersThatItOutruns(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := openStore(t, vfs.NewMem()).dirs[0]
+		for _, c := range []struct {
+			flushed, size int64
+			rests         bool
+		}{
+			{0, largePiece, false}, {1000, smallPiece, true},
+			{smallPiece, 2 * smallPiece, false}, {1 << 30, largePiece, false},
+		} {
+			if f := d.flusher; c.flushed > 0 {
+				f.bytes.Add(c.flushed)
+				f.latency.observe(1, f.after(0))
+			}
+			if size, rests := d.prefetcher.piece(); size != c.size || rests != c.rests {
+				t.Errorf("after %d flushed bytes: a piece of %d, rests: %v", c.flushed, size, rests)
+			}
+		}
+	})
+}
