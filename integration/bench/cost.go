@@ -32,8 +32,9 @@ var costWorkloads = []workload{
 	},
 	{
 		name: "produce-zstd", what: "produce-128k with zstd, per compressed GB",
-		unit: "GB", partitions: 1, variants: bothDefaults, comparisons: atDefaults(0.5),
-		run: produce{batch: 128 << 10, conns: 1, depth: inFlight, bytes: 128e6, codec: batch.Zstd}.run,
+		unit: "GB", partitions: 1, variants: []variant{kafkaDefault, ottlaDefault, ottlaHeaderOnly},
+		comparisons: atDefaults(0.5),
+		run:         produce{batch: 128 << 10, conns: 1, depth: inFlight, bytes: 128e6, codec: batch.Zstd}.run,
 	},
 	{
 		name: "fetch-behind", what: "read 512 MB once, seconds after they were written",

@@ -22,6 +22,7 @@ type row struct {
 	// ratio is the target for ottla's figure over Apache Kafka's, and most that for the figure itself. 0 is none.
 	ratio, most float64
 	charted     bool
+	headerOnly  bool // the figure is that of ottlaHeaderOnly
 }
 
 // headline is in the order in which its workloads run.
@@ -32,6 +33,7 @@ var headline = []row{
 	{label: "the same over 500 partitions, not 16", workload: "produce-16k-wide", of: cpuOf},
 	{label: "produce, 1 KB batches, CPU s/GB", workload: "produce-1k", of: cpuOf, ratio: 0.15, charted: true},
 	{label: "produce, zstd, CPU s per compressed GB", workload: "produce-zstd", of: cpuOf, ratio: 0.5, charted: true},
+	{label: "the same with `ottla.validation=header`", workload: "produce-zstd", of: cpuOf, headerOnly: true},
 	{label: "fetch from the page cache, CPU s/GB", workload: "fetch-cached", of: cpuOf, ratio: 0.5, charted: true},
 	{label: "fetch seconds behind the producer, CPU s/GB", workload: "fetch-behind", of: cpuOf},
 	{label: "kafka-producer-perf-test, CPU s/GB", workload: "producer-perf-test", of: cpuOf, charted: true},
@@ -45,6 +47,7 @@ var headline = []row{
 	{label: "memory per written partition, KB", workload: "partition-memory", of: figureNamed(memoryPerPartition), most: 4},
 	{label: "three nodes, 128 KiB batches, CPU s/GB", workload: "cluster-produce-128k", of: cpuOf, ratio: 0.1,
 		charted: true},
+	{label: "three nodes, 1 MB batches, CPU s/GB", workload: "cluster-produce-1m", of: cpuOf, charted: true},
 	{label: "three nodes, 1,000 records/s, CPU ms each", workload: "cluster-latency", of: cpuOf, ratio: 0.2, charted: true},
 	{label: "the same, end-to-end p50, ms", workload: "cluster-latency", of: figureNamed("end-to-end p50, ms")},
 	{label: "the same, end-to-end p99, ms", workload: "cluster-latency", of: figureNamed(latencyP99), ratio: 0.15},
@@ -100,6 +103,9 @@ func (r *report) headlineTable() string {
 	b.WriteString("| workload | ottla | Apache Kafka | ratio | target |\n|---|---|---|---|---|\n")
 	for _, h := range headline {
 		ours, theirs := r.middle(h.workload, ottlaDefault, h.of), r.middle(h.workload, kafkaDefault, h.of)
+		if h.headerOnly {
+			ours = r.middle(h.workload, ottlaHeaderOnly, h.of)
+		}
 		ratio, goal := 0.0, ""
 		if theirs > 0 {
 			ratio = ours / theirs

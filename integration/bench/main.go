@@ -40,7 +40,7 @@ var (
 	scale     = flag.Float64("scale", 1, "factor for the size of the workloads")
 	patience  = flag.Duration("steady", 0, "go on warming Apache Kafka up until its cost is steady, for at most this long")
 	earlier   = flag.String("before", "", "path of an earlier ottla binary, which takes turns with the others")
-	manual = flag.String("docs", "", "write the headline figures and charts into performance.md in this directory")
+	manual    = flag.String("docs", "", "write the headline figures and charts into performance.md in this directory")
 )
 
 func main() {

@@ -50,6 +50,11 @@ var (
 	kafkaDurable = variant{"kafka durable", apacheKafka, map[string]*string{"flush.messages": value("1")}, anything}
 )
 
+// ottlaHeaderOnly does not decompress batches. It is measured apart, because Apache Kafka has no such setting.
+var ottlaHeaderOnly = variant{
+	"ottla, header only", ottla, map[string]*string{"ottla.validation": value("header")}, anything,
+}
+
 // comparison is a ratio that a workload is judged by: the first's cost over the second's, and what it should be at most.
 type comparison struct {
 	ours, theirs variant
@@ -95,9 +100,9 @@ func (w *workload) measured() []variant {
 	return slices.DeleteFunc(slices.Clone(w.variants), func(v variant) bool { return v.broker.isPeer() })
 }
 
-// defaultsOnly leaves out the variants that configure their topic.
+// defaultsOnly leaves out the variants that change the durability of their topic.
 func (w workload) defaultsOnly() workload {
-	configured := func(v variant) bool { return v.config != nil }
+	configured := func(v variant) bool { return v.config != nil && v.name != ottlaHeaderOnly.name }
 	w.variants = slices.DeleteFunc(slices.Clone(w.variants), configured)
 	w.comparisons = slices.DeleteFunc(slices.Clone(w.comparisons),
 		func(c comparison) bool { return configured(c.ours) || configured(c.theirs) })

@@ -148,7 +148,7 @@ func stalledDisk(r *rig) {
 // readOnlyDisk makes ext4 meet an error, after which it refuses every write: a broken disk, as far as the node can tell.
 func readOnlyDisk(r *rig) {
 	for range r.runs {
-		v := r.volume(512)
+		v := r.volumeOf("ext4", 512)
 		n := r.started(filepath.Join(v.dir, "data"))
 		n.topic("fixed", 20)
 		l := n.load("fixed", 20, durableModes)

@@ -23,7 +23,7 @@ func hostCases() []fault {
 // withoutExtents runs a node at the root of a volume that has no fallocate, beside its lost+found.
 func withoutExtents(r *rig) {
 	for _, features := range []string{"none,has_journal,filetype,dir_index,sparse_super,large_file", "^extent,^64bit"} {
-		v := r.volume(512, "-O", features)
+		v := r.volumeOf("ext4", 512, "-O", features)
 		n := r.started(v.dir)
 		n.topic("t", 40, "segment.bytes", "1048576")
 		l := n.load("t", 40, durableModes)

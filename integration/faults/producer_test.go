@@ -39,10 +39,17 @@ func sizeOf(rnd *rand.Rand) int {
 	return 64 + rnd.IntN(200)
 }
 
+// largeBytes is enough for a follower to write a record with direct I/O.
+const largeBytes = 400_000
+
 // produceIdempotent sends records at about 2,000 a second while the load runs. What is under way when the node dies is retried until it is back.
 func (l *load) produceIdempotent(cl *kgo.Client, producer uint32, m mode, seed uint64) {
 	rnd := rand.New(rand.NewPCG(seed, 1))
-	pace := time.NewTicker(5 * time.Millisecond)
+	every, count, size := 5*time.Millisecond, 10, sizeOf
+	if m.large {
+		every, count, size = 100*time.Millisecond, 1, func(rnd *rand.Rand) int { return largeBytes + rnd.IntN(4096) }
+	}
+	pace := time.NewTicker(every)
 	defer pace.Stop()
 	for {
 		select {
@@ -50,8 +57,8 @@ func (l *load) produceIdempotent(cl *kgo.Client, producer uint32, m mode, seed u
 			return
 		case <-pace.C:
 		}
-		for range 10 {
-			op, value := l.send(producer, m, rnd.Int32N(l.parts), sizeOf(rnd))
+		for range count {
+			op, value := l.send(producer, m, rnd.Int32N(l.parts), size(rnd))
 			cl.Produce(context.Background(), &kgo.Record{Topic: l.topic, Partition: op.Partition, Value: value}, func(rec *kgo.Record, err error) {
 				if err != nil {
 					l.failed(producer, err)

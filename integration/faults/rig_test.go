@@ -24,6 +24,8 @@ type rig struct {
 	outcome *outcome
 	names   int  // of nodes, volumes and topics made so far
 	network *lan // nil until a cluster wants hosts
+
+	fileSystem string // of its volumes; empty: see volume
 }
 
 // workFolder is a folder for a case: below FAULTS_DIR if that is set, else where the test's own are.

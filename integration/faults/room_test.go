@@ -125,7 +125,7 @@ func topUp(name string) error {
 
 // noFiles takes the means to make files away while segments roll: first inodes, then descriptors. Nothing half-made may be left that a restart stumbles over.
 func noFiles(r *rig) {
-	v := r.volume(256, "-N", "600")
+	v := r.volumeOf("ext4", 256, "-N", "600")
 	n := r.started(filepath.Join(v.dir, "data"), smallDisk()...)
 	n.topic("files", 4, "segment.bytes", "1048576")
 	l := n.load("files", 4, everyMode)

@@ -28,7 +28,8 @@ func catalogue() []fault {
 	return slices.Concat(killCases(), powerCases(), roomCases(), deviceCases(), tailCases(), fileCases(),
 		folderCases(), stepCases(), quorumCases(), sessionCases(), memberCases(), replicaCases(), directoryCases(),
 		leaderCases(), linkCases(), moveCases(), lossCases(), starvedCases(), damageCases(), startCases(),
-		groupCases(), shareCases(), transactionCases(), plantedCases(), proofCases(), readyCases(), hostCases())
+		groupCases(), shareCases(), transactionCases(), plantedCases(), proofCases(), readyCases(), hostCases(),
+		directCases())
 }
 
 // TestFaults runs the cases that CASE names, without it all but those that have to be named, RUNS times each and for as long as FOR says where repeating makes sense.

@@ -3,32 +3,63 @@
 package faults
 
 import (
+	"cmp"
 	"errors"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"unsafe"
 )
 
 // volume is a file system of its own, on a loop device over an image, that faults can be done to without touching the machine's.
 type volume struct {
-	rig   *rig
-	image string
-	dir   string // where it is mounted
+	rig     *rig
+	image   string
+	dir     string // where it is mounted
+	options string // of mount
 }
 
-// volume makes an ext4 of so many MiB and mounts it; more arguments go to mkfs. Its journal is committed each second, so that cuts fall between what the kernel has written
-// back by itself and what it has not.
-func (r *rig) volume(mib int, mkfs ...string) *volume {
+// fileSystem says how a volume is made and mounted.
+type fileSystem struct {
+	mkfs     []string // the command, without the image
+	options  string   // of mount
+	leastMiB int
+}
+
+// fileSystems are the values of FAULTS_FS. The journal of ext4 is committed every second, so that cuts
+// fall between what the kernel has written back by itself and what it has not.
+var fileSystems = map[string]fileSystem{
+	"ext4": {mkfs: mkfsExt4, options: "errors=remount-ro,commit=1"},
+	"xfs":  {mkfs: []string{"mkfs.xfs", "-q", "-f"}, options: "rw", leastMiB: 300},
+	// With data=journal, ext4 has no direct I/O.
+	"buffered": {mkfs: mkfsExt4, options: "errors=remount-ro,commit=1,data=journal"},
+}
+
+var mkfsExt4 = []string{"mkfs.ext4", "-q", "-F", "-m", "0"}
+
+// volume makes and mounts a file system of so many MiB, of the kind that FAULTS_FS names.
+func (r *rig) volume(mib int) *volume {
 	r.Helper()
+	return r.volumeOf(cmp.Or(r.fileSystem, os.Getenv("FAULTS_FS"), "ext4"), mib)
+}
+
+// volumeOf is volume for a given kind. More arguments go to mkfs.
+func (r *rig) volumeOf(kind string, mib int, mkfs ...string) *volume {
+	r.Helper()
+	fs, ok := fileSystems[kind]
+	if !ok {
+		r.Fatalf("FAULTS_FS is %q, want one of %v", kind, slices.Sorted(maps.Keys(fileSystems)))
+	}
 	name := r.name("volume")
-	v := &volume{rig: r, image: filepath.Join(r.dir, name+".img"), dir: filepath.Join(r.dir, name)}
+	v := &volume{rig: r, image: filepath.Join(r.dir, name+".img"), dir: filepath.Join(r.dir, name), options: fs.options}
 	f, err := os.Create(v.image)
 	if err == nil {
-		err = errors.Join(f.Truncate(int64(mib)<<20), f.Close(), os.Mkdir(v.dir, 0o755))
+		err = errors.Join(f.Truncate(int64(max(mib, fs.leastMiB))<<20), f.Close(), os.Mkdir(v.dir, 0o755))
 	}
 	r.must(err, "image")
-	_, err = shell("mkfs.ext4", append([]string{"-q", "-F", "-m", "0"}, append(mkfs, v.image)...)...)
+	_, err = shell(fs.mkfs[0], slices.Concat(fs.mkfs[1:], mkfs, []string{v.image})...)
 	r.must(err, "mkfs")
 	r.Cleanup(v.discard)
 	v.mount()
@@ -37,7 +68,7 @@ func (r *rig) volume(mib int, mkfs ...string) *volume {
 
 func (v *volume) mount() {
 	v.rig.Helper()
-	_, err := shell("mount", "-o", "loop,errors=remount-ro,commit=1", v.image, v.dir)
+	_, err := shell("mount", "-o", "loop,"+v.options, v.image, v.dir)
 	v.rig.must(err, "mount")
 }
 
