@@ -153,6 +153,7 @@ func (f *serveFlags) run(c *cobra.Command) error {
 	if limit, err := limits.CgroupMemory(os.DirFS("/")); err == nil { // the node logs an error
 		limits.LimitRuntime(limit)
 	}
+	limits.TuneGC()
 	n, err := ottla.Start(c.Context(), f.node)
 	if err != nil && c.Context().Err() != nil && errors.Is(err, context.Canceled) {
 		logger.Info("stopped before it was ready", "reason", err)

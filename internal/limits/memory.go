@@ -30,7 +30,7 @@ const (
 )
 
 // SplitMemory divides a limit, or gives the values without one if it is 0. The shares add up to
-// less than 3/8 of the limit, because the garbage collector needs room and the page cache counts
+// less than 2/5 of the limit, because the garbage collector needs room and the page cache counts
 // against the cgroup too.
 func SplitMemory(limit int64, v config.Values) Memory {
 	share := func(most, divisor int64) int64 {

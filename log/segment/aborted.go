@@ -101,7 +101,7 @@ func (x *abortedIndex) entry(h *Handle, i int) (Aborted, error) {
 	}
 	a, ok := ParseAborted(b[:])
 	if !ok {
-		return a, fmt.Errorf("%s: entry %d: %w", x.name, i, ErrAborted)
+		return a, fmt.Errorf("%s: entry %d: %w", x.path(), i, ErrAborted)
 	}
 	return a, nil
 }
@@ -270,7 +270,7 @@ func (x *abortedIndex) eachFiled(filed int, from protocol.Offset, visit func(Abo
 		for at := range n {
 			a, ok := ParseAborted(b[at*AbortedEntrySize:])
 			if !ok {
-				return false, fmt.Errorf("%s: entry %d: %w", x.name, i+at, ErrAborted)
+				return false, fmt.Errorf("%s: entry %d: %w", x.path(), i+at, ErrAborted)
 			}
 			if !visit(a) {
 				return false, nil
@@ -323,7 +323,9 @@ func (s *Segment) HasAborted() bool {
 }
 
 // DeleteAborted is Delete for that file. It goes when the deletion of the others is durable: records that a crash brings back would be believed to have no aborted ones among them.
-func (s *Segment) DeleteAborted() (renamed []string, err error) { return s.deleteFiles(s.aborted.name) }
+func (s *Segment) DeleteAborted() (renamed []string, err error) {
+	return s.deleteFiles(s.aborted.path())
+}
 
 // NoAborted says that there is no file of transactions that were aborted.
 func (s *Segment) NoAborted() {

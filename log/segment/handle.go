@@ -76,7 +76,7 @@ func (h *Handle) ReadAt(p []byte, off int64) (int, error) {
 	}
 	n, err := h.file.ReadAt(p, off)
 	if n < len(p) {
-		why := fmt.Errorf("%s: read at %d: %w", h.slot.name, off, err)
+		why := fmt.Errorf("%s: read at %d: %w", h.slot.path(), off, err)
 		h.bad.CompareAndSwap(nil, &why)
 	}
 	return n, err

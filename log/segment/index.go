@@ -79,7 +79,7 @@ func (x *index) load() error {
 		return err
 	}
 	if size%int64(x.width) != 0 {
-		return fmt.Errorf("%s: %d bytes: %w", x.name, size, errIndexDamaged)
+		return fmt.Errorf("%s: %d bytes: %w", x.path(), size, errIndexDamaged)
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()

@@ -53,10 +53,11 @@ type Segment struct {
 
 func newSegment(files *Files, dir string, base protocol.Offset) *Segment {
 	s := &Segment{base: base, dir: dir, durable: -1, max: protocol.NoTimestamp, maxAt: base, first: protocol.NoTimestamp, noted: protocol.NoTimestamp}
-	s.log.files, s.log.name, s.log.behind = files, path.Join(dir, Name(base, LogSuffix)), true
-	s.offsets.files, s.offsets.name, s.offsets.width = files, path.Join(dir, Name(base, IndexSuffix)), offsetEntrySize
-	s.times.files, s.times.name, s.times.width = files, path.Join(dir, Name(base, TimeIndexSuffix)), timeEntrySize
-	s.aborted.files, s.aborted.name, s.aborted.last = files, path.Join(dir, Name(base, TxnIndexSuffix)), protocol.NoOffset
+	name := path.Join(dir, Name(base, LogSuffix))
+	s.log.files, s.log.name, s.log.behind = files, name, true
+	s.offsets.files, s.offsets.name, s.offsets.kind, s.offsets.width = files, name, offsetIndexFile, offsetEntrySize
+	s.times.files, s.times.name, s.times.kind, s.times.width = files, name, timeIndexFile, timeEntrySize
+	s.aborted.files, s.aborted.name, s.aborted.kind, s.aborted.last = files, name, txnIndexFile, protocol.NoOffset
 	return s
 }
 
@@ -364,7 +365,7 @@ func (s *Segment) seclude() error {
 // Delete renames the files away, but that of DeleteAborted, and returns the new paths, for removal after file.delete.delay.ms. Files that do not exist are no error.
 func (s *Segment) Delete() (renamed []string, err error) {
 	s.Close()
-	return s.deleteFiles(s.log.name, s.offsets.name, s.times.name)
+	return s.deleteFiles(s.log.name, s.offsets.path(), s.times.path())
 }
 
 func (s *Segment) deleteFiles(names ...string) (renamed []string, err error) {

@@ -171,9 +171,9 @@ func TestDamagedIndexes(t *testing.T) {
 	finish(t, s)
 	s.Close()
 	for range 60 {
-		name := s.offsets.name
+		name := s.offsets.path()
 		if rng.IntN(2) == 0 {
-			name = s.times.name
+			name = s.times.path()
 		}
 		f, err := mem.Open(name)
 		if err != nil {

@@ -1,0 +1,45 @@
+package limits
+
+import (
+	"os"
+	"runtime"
+	"runtime/debug"
+	"runtime/metrics"
+	"sync"
+)
+
+// Go lets the heap grow to twice its live size. A node's live heap is mostly state that stays, such as
+// partitions and offsets, and produce and fetch requests leave next to no garbage. So a large heap gets
+// less room to grow.
+const (
+	leastHeadroom  = 48 << 20
+	leastGCPercent = 33
+)
+
+// TuneGC sets GOGC after every collection, unless the environment sets it. It affects the whole process,
+// so only the binary calls it.
+func TuneGC() {
+	if os.Getenv("GOGC") == "" {
+		startTuning()
+	}
+}
+
+var startTuning = sync.OnceFunc(func() { tuneAfterNextGC(100) })
+
+func tuneAfterNextGC(percent int) {
+	type sentinel struct{ _ *byte } // with a pointer, so that it shares no allocation with live objects
+	runtime.AddCleanup(new(sentinel), func(struct{}) {
+		live := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+		metrics.Read(live)
+		next := gcPercent(live[0].Value.Uint64())
+		if next != percent { // the call stops the world
+			debug.SetGCPercent(next)
+		}
+		tuneAfterNextGC(next)
+	}, struct{}{})
+}
+
+// gcPercent is GOGC for a live heap of so many bytes.
+func gcPercent(live uint64) int {
+	return int(max(leastGCPercent, 100*leastHeadroom/max(live, leastHeadroom)))
+}
