@@ -186,8 +186,10 @@ gates:
 microbench:
 	$(GO) test -run '^$$' -bench . -benchmem ./log/... ./protocol/...
 
-# CPU, memory, latency and failover beside Apache Kafka (needs Linux, Java and Maven). BENCH=-list names the workloads,
-# and BENCH='-run failover' chooses some. See docs/performance.md.
+# Measures the main workloads beside Apache Kafka, and rewrites their table and charts in docs/performance.md (needs
+# Linux, Java, Maven, 15 GB of disk and about 40 minutes). BENCH=-list names all workloads, and BENCH='-run failover'
+# runs some without touching the docs.
+BENCH ?= -run headline -rounds 3 -steady 90s -docs docs
 bench: build
 	$(GO) run ./integration/bench -json bin/bench.json $(BENCH)
 

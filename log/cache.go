@@ -10,23 +10,23 @@ import (
 // appends past the page cache, and evicts the others once they are synced.
 
 const (
-	// cachedTail is how many of its newest bytes such a follower does not evict. Consumers continue
-	// there if it becomes the leader.
+	// cachedTail is how many of its newest bytes such a follower does not evict, because
+	// consumers continue there if it becomes the leader.
 	cachedTail = 2 << 20
 	// leastDirectBytes is the smallest append that costs less with direct I/O, which adds a wait for the
 	// disk and a descriptor to each flush.
 	leastDirectBytes = 384 << 10
 )
 
-// directWrites lets appends take so many bytes of memory while they wait for a direct write.
+// directWrites divides a budget, in bytes, into buffers for appends that wait for a direct write.
 func directWrites(memory int) vfs.DirectWrites {
 	return vfs.DirectWrites{
 		Buffers: memory / vfs.HugePage, BufferBytes: vfs.HugePage, LeastBytes: leastDirectBytes, Block: vfs.DirectBlock,
 	}
 }
 
-// writeDirect does the direct writes of a pass, side by side. It holds no log's mutex, because these
-// writes wait for the disk. The logs' tokens keep the files' names stable.
+// writeDirect does the direct writes of a pass, side by side. Log.turn keeps the files' names
+// stable. No append waits for these writes: a follower fetches a partition again only after its flush.
 func (d *directory) writeDirect(work []flush) {
 	var direct []*flush
 	for i := range work {

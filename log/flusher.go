@@ -29,7 +29,7 @@ type flusher struct {
 	wanted  atomic.Bool // somebody counts on Settle
 	behind  backlog
 	latency flushLatency
-	bytes   atomic.Int64 // of active segments that its passes have made durable
+	bytes   atomic.Int64 // of active segments, that its passes have taken on
 
 	mu    sync.Mutex
 	queue []*Log // those whose flushAt is set

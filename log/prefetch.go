@@ -1,8 +1,10 @@
 package log
 
 import (
+	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/log/segment"
@@ -22,14 +24,15 @@ const (
 
 	// A worker reads one piece at a time. A producer's flush may have to wait for a piece.
 	smallPiece, largePiece = 256 << 10, 2 << 20
-	// catchUpFactor is how many times faster than producers write the workers may read without resting.
+	// catchUpFactor is how many times faster than producers write the workers may read without pausing.
 	catchUpFactor = 2
 )
 
 // prefetch starts to read r, a range of s, if the page cache lacks it, and then as much again for the
 // consumer's next fetch. The result is ReadResult.Prefetched.
 func (l *Log) prefetch(s *segment.Segment, r *Range) <-chan struct{} {
-	if r.Size < leastPrefetchBytes || s == l.active() && s.Size()-r.Position <= cachedTail {
+	p := l.dir().prefetcher
+	if r.Size < leastPrefetchBytes || s == l.active() && s.Size()-r.Position <= cachedTail || p.useless() {
 		return nil
 	}
 	wanted := segment.Span{From: r.Position, To: r.Position + int64(r.Size)}
@@ -39,7 +42,6 @@ func (l *Log) prefetch(s *segment.Segment, r *Range) <-chan struct{} {
 	if s.Cached(r.Source, segment.Span{From: wanted.From, To: next.To}) {
 		return nil
 	}
-	p := l.dir().prefetcher
 	var done chan struct{}
 	if !s.Cached(r.Source, wanted) {
 		if done = make(chan struct{}); !p.add(prefetch{s, wanted, done}) {
@@ -62,11 +64,19 @@ type prefetch struct {
 // only while there is something to read.
 type prefetcher struct {
 	flusher *flusher
+	inVain  atomic.Int32 // pieces in a row that were not in the page cache after they had been read
 
 	mu      sync.Mutex
 	queue   []prefetch
 	reading []*segment.Segment // one for each worker
 	flushed int64              // flusher.bytes at the last piece
+}
+
+// useless tells whether the file system keeps no records in the page cache. One piece says little,
+// because the kernel may have been short of memory.
+func (p *prefetcher) useless() bool {
+	const enough = 16
+	return p.inVain.Load() >= enough
 }
 
 // add returns false if the queue is full.
@@ -114,21 +124,25 @@ func (p *prefetcher) next(finished prefetch) (job prefetch, ok bool) {
 	return job, true
 }
 
-// read does a job. owed is the rest that the worker has yet to take, and is negative after a sleep that
+// read does a job. owed is the pause that the worker has yet to take, and is negative after a sleep that
 // took too long.
 func (p *prefetcher) read(job prefetch, owed time.Duration) time.Duration {
 	for at := job.span.From; at < job.span.To; {
-		size, rests := p.piece()
+		size, pauses := p.piece()
 		piece, began := segment.Span{From: at, To: min(at+size, job.span.To)}, time.Now()
 		missed, err := job.segment.Prefetch(piece)
+		if errors.Is(err, errors.ErrUnsupported) {
+			p.inVain.Add(1)
+		}
 		if err != nil {
 			break // the fetch reads again, and reports what is wrong
 		}
 		if at = piece.To; !missed {
 			continue
 		}
+		p.inVain.Store(0)
 		p.flusher.dir.metrics().prefetched(piece.Size())
-		if !rests {
+		if !pauses {
 			continue
 		}
 		read := time.Now()
@@ -140,9 +154,9 @@ func (p *prefetcher) read(job prefetch, owed time.Duration) time.Duration {
 	return owed
 }
 
-// piece is how many bytes to read next, and whether to rest for as long as that takes. Consumers must be
+// piece is how many bytes to read next, and whether to pause for as long as that takes. Consumers must be
 // able to catch up, so the faster producers write, the less the workers give way.
-func (p *prefetcher) piece() (size int64, rests bool) {
+func (p *prefetcher) piece() (size int64, pauses bool) {
 	f := p.flusher
 	if !f.latency.busy(f.after(0)) {
 		return largePiece, false

@@ -82,7 +82,7 @@ func TestABackfillGivesWayOnlyToProducersThatItOutruns(t *testing.T) {
 		d := openStore(t, vfs.NewMem()).dirs[0]
 		for _, c := range []struct {
 			flushed, size int64
-			rests         bool
+			pauses        bool
 		}{
 			{0, largePiece, false}, {1000, smallPiece, true},
 			{smallPiece, 2 * smallPiece, false}, {1 << 30, largePiece, false},
@@ -91,8 +91,8 @@ func TestABackfillGivesWayOnlyToProducersThatItOutruns(t *testing.T) {
 				f.bytes.Add(c.flushed)
 				f.latency.observe(1, f.after(0))
 			}
-			if size, rests := d.prefetcher.piece(); size != c.size || rests != c.rests {
-				t.Errorf("after %d flushed bytes: a piece of %d, rests: %v", c.flushed, size, rests)
+			if size, pauses := d.prefetcher.piece(); size != c.size || pauses != c.pauses {
+				t.Errorf("after %d flushed bytes: a piece of %d, pauses: %v", c.flushed, size, pauses)
 			}
 		}
 	})

@@ -11,8 +11,8 @@ import (
 // they ended need no index search. It has two tables. Appends fill one and reads the other, so that a
 // burst of one kind does not wipe out the other.
 //
-// The tables start with the last two places each, which is enough for a quiet partition. When readers
-// keep missing, they become hash tables, which take 3 KiB.
+// The tables start with the last two places each, which is enough for a quiet partition. After a
+// few misses they become hash tables, which take 3 KiB until the log is idle.
 //
 // An entry names its segment object, not only its base offset: truncation makes a new object, and what
 // a slow reader still adds for the old one is never found.

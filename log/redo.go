@@ -201,8 +201,8 @@ func (r *redoLog) ready() bool {
 	return true
 }
 
-// lengthen tells whether a generation of the usual size takes another pass, and reserves the disk
-// space for it. On a disk that is nearly full it does not ask, since that could cost ballast.
+// lengthen tells whether a generation that has reached the usual size may go on, and reserves disk space
+// for that. It leaves the last space of a disk to the records.
 func (r *redoLog) lengthen() bool {
 	size := r.file.Size()
 	if size >= min(int64(len(r.now))*lapBytesPerLog, r.longest) || r.dir.room.left.Load() < r.longest {

@@ -29,7 +29,8 @@ type ValidateOptions struct {
 // Two fields are mended instead of refused, in b and h with a new CRC, as Kafka does: the max timestamp (the largest of the records' times, at least NoTimestamp) and a
 // timestamp type that only the leader may set. Under TimestampRule.LogAppendTime the former is left to StampLogAppendTime, and the latter is INVALID_TIMESTAMP for every record.
 //
-// With TrustHeader, what is said here of the records is not checked.
+// The exception is TrustHeader. Readers of a log must therefore expect a batch with a valid CRC whose
+// records cannot be decoded.
 //
 // Plain records cost a walk over their varints and no allocation; compressed ones are inflated piece by piece through a pooled window, and not kept.
 //
@@ -69,6 +70,9 @@ func Validate(b []byte, h *Header, o ValidateOptions) error {
 func (o *ValidateOptions) trusts(h *Header) bool {
 	limited := o.MaxRecordBytes > 0 && o.MaxRecordBytes < o.MaxDecompressed
 	if !o.TrustHeader || h.Attributes.Codec() == None || o.KeysRequired || limited || o.stamped {
+		return false
+	}
+	if int64(h.Count) > int64(h.Length) { // a few bytes must not be able to claim billions of offsets
 		return false
 	}
 	return 0 < h.BaseTimestamp && h.BaseTimestamp <= h.MaxTimestamp &&

@@ -499,6 +499,10 @@ func TestTrustHeaderSkipsTheRecordsOnlyWhereNothingNeedsThem(t *testing.T) {
 		setMaxTimestamp(raw, maxTimestamp)
 		return raw
 	}
+	countless := miscounted(Zstd, 1005)
+	be.PutUint32(countless[lastOffsetDeltaAt:], math.MaxInt32-1)
+	be.PutUint32(countless[countAt:], math.MaxInt32)
+	setMaxTimestamp(countless, 1005)
 	badCRC := miscounted(Zstd, 1005)
 	badCRC[len(badCRC)-1]++
 	for name, c := range map[string]struct {
@@ -507,6 +511,7 @@ func TestTrustHeaderSkipsTheRecordsOnlyWhereNothingNeedsThem(t *testing.T) {
 		want   *kerr.Error
 	}{
 		"trusted":          {raw: miscounted(Zstd, 1005)},
+		"absurd count":     {raw: countless, want: kerr.InvalidRecord},
 		"wrong CRC":        {raw: badCRC, want: kerr.CorruptMessage},
 		"uncompressed":     {raw: miscounted(None, 1005), want: kerr.InvalidRecord},
 		"no max timestamp": {raw: miscounted(Zstd, -1), want: kerr.InvalidRecord},

@@ -86,7 +86,7 @@ func (l *Log) Lap() uint64 { return l.lap }
 // Size is how many bytes this lap has so far.
 func (l *Log) Size() int64 { return l.at }
 
-// Grow allocates room bytes for the file of the lap under way, which has entries, unless it has them.
+// Grow extends the space of the current generation's file to room bytes. The file must be open.
 func (l *Log) Grow(room int64) error {
 	i := l.lap % 2
 	if room <= l.room[i] {

@@ -1,5 +1,7 @@
 package vfs
 
+import "errors"
+
 // ReadAside reads as io.ReaderAt does, and leaves in the page cache only what was there before: whoever reads all data once must not drive out what others read again.
 func ReadAside(f File, p []byte, off int64) (int, error) {
 	fd, ok := f.FD()
@@ -49,6 +51,9 @@ func CachedRange(f File, from, to int64) bool {
 
 // Prefetch reads the bytes from one position up to another into the page cache, and waits for them.
 // Unlike a read it does not make the kernel read further ahead.
+//
+// It returns errors.ErrUnsupported if the page cache lacks the bytes afterwards, as on a file system with a
+// cache of its own (ZFS).
 func Prefetch(f File, from, to int64) error {
 	fd, ok := f.FD()
 	if !ok || from >= to {
@@ -60,8 +65,13 @@ func Prefetch(f File, from, to int64) error {
 		prefetch(int(fd), at, to-at)
 	}
 	var last [1]byte
-	_, err := f.ReadAt(last[:], to-1)
-	return err
+	if _, err := f.ReadAt(last[:], to-1); err != nil {
+		return err
+	}
+	if !residentRange(int(fd), to-1, to) {
+		return errors.ErrUnsupported
+	}
+	return nil
 }
 
 // LargestFolio is how many bytes the page cache may keep in one piece. Such a piece goes as a whole or not at all.

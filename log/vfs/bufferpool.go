@@ -5,17 +5,35 @@ import (
 	"sync/atomic"
 )
 
-// bufferPool lends out a bounded number of buffers of one size. The garbage collector frees those
-// that are not in use.
+// bufferPool lends out a bounded number of buffers of one size.
 type bufferPool struct {
 	size int
 	left atomic.Int64
-	free sync.Pool // of *[]byte
+	free freeList
 }
 
-func newBufferPool(count, size int, allocate func(size int) *[]byte) *bufferPool {
-	p := &bufferPool{size: size}
-	p.free.New = func() any { return allocate(size) }
+// freeList holds the buffers, as *[]byte, that are not in use. Get allocates one if it has none.
+type freeList interface {
+	Get() any
+	Put(buffer any)
+}
+
+// newChunkPool has buffers that the garbage collector frees when they are not in use.
+func newChunkPool(count, size int) *bufferPool {
+	return newBufferPool(count, size, &sync.Pool{New: func() any {
+		b := make([]byte, size)
+		return &b
+	}})
+}
+
+// newDirectPool has buffers for direct writes, and keeps them. A sync.Pool may allocate a spare one for
+// each processor, in memory that the garbage collector does not count.
+func newDirectPool(count, size int) *bufferPool {
+	return newBufferPool(count, size, &keptBuffers{size: size, free: make(chan any, count)})
+}
+
+func newBufferPool(count, size int, free freeList) *bufferPool {
+	p := &bufferPool{size: size, free: free}
 	p.left.Store(int64(count))
 	return p
 }
@@ -34,9 +52,20 @@ func (p *bufferPool) give(b *[]byte) {
 	p.left.Add(1)
 }
 
-func plainBuffer(size int) *[]byte {
-	b := make([]byte, size)
-	return &b
+type keptBuffers struct {
+	size int
+	free chan any // with room for all buffers
+}
+
+func (k *keptBuffers) Put(buffer any) { k.free <- buffer }
+
+func (k *keptBuffers) Get() any {
+	select {
+	case buffer := <-k.free:
+		return buffer
+	default:
+		return directBuffer(k.size)
+	}
 }
 
 func alignedBuffer(size int) *[]byte {

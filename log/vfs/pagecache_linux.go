@@ -30,10 +30,12 @@ func resident(fd int, off int64) bool {
 }
 
 // residentRange tells whether the page cache has the bytes from one position up to another, or is
-// reading them. Without cachestat, which Linux has from 6.5, it goes by the last byte.
+// reading them. Without cachestat, which Linux has from 6.5 and a sandbox may deny, it goes by the
+// last byte.
 func residentRange(fd int, from, to int64) bool {
 	var stat unix.Cachestat_t
-	if unix.Cachestat(uint(fd), &unix.CachestatRange{Off: uint64(from), Len: uint64(to - from)}, &stat, 0) != nil {
+	span := unix.CachestatRange{Off: uint64(from), Len: uint64(to - from)}
+	if unix.Cachestat(uint(fd), &span, &stat, 0) != nil {
 		return resident(fd, to-1)
 	}
 	page := int64(unix.Getpagesize())

@@ -13,7 +13,7 @@ type Behind struct {
 	piece  int // see NewBehind
 	chunks *bufferPool
 
-	direct        DirectWrites // zero: see AllowDirect
+	direct        DirectWrites // zero: direct writes are off
 	directBuffers *bufferPool
 }
 
@@ -22,7 +22,7 @@ const reserveAhead = 1 << 20
 
 // NewBehind is memory of so many chunks of so many bytes. Files write pieces that begin and end on multiples of piece, which is one of chunk.
 func NewBehind(chunks, chunk, piece int) *Behind {
-	return &Behind{piece: piece, chunks: newBufferPool(chunks, chunk, plainBuffer)}
+	return &Behind{piece: piece, chunks: newChunkPool(chunks, chunk)}
 }
 
 // Over has the end of f written behind, where WriteLater asks for it.

@@ -27,7 +27,7 @@ type DirectWrites struct {
 
 // AllowDirect enables WriteLaterDirect. It comes before the first file is opened.
 func (b *Behind) AllowDirect(d DirectWrites) {
-	b.direct, b.directBuffers = d, newBufferPool(d.Buffers, d.BufferBytes, directBuffer)
+	b.direct, b.directBuffers = d, newDirectPool(d.Buffers, d.BufferBytes)
 }
 
 // WriteLaterDirect is WriteLater for bytes that are not expected to be read. If p is large enough, it

@@ -166,15 +166,24 @@ func (c *Conn) enqueue(key, version int16, body []byte) int32 {
 const maxWriteNow = 4 << 10
 
 // writeNow writes as much of a small frame as an idle plaintext socket takes without waiting, and
-// returns the rest. That saves waking the writer's goroutine, which meets any error again. The caller
-// holds mu.
+// returns the rest. That saves waking the writer's goroutine. The caller holds mu.
 func (c *Conn) writeNow(frame []byte) []byte {
 	if c.raw == nil || c.queued > 0 || len(frame) > maxWriteNow {
 		return frame
 	}
-	written := 0
-	_ = c.raw.Control(func(fd uintptr) { written, _ = syscall.Write(int(fd), frame) })
-	return frame[max(written, 0):]
+	var written int
+	var err error
+	if closed := c.raw.Control(func(fd uintptr) { written, err = syscall.Write(int(fd), frame) }); closed != nil {
+		err = closed
+	}
+	switch {
+	case err == nil:
+		return frame[written:]
+	case errors.Is(err, syscall.EAGAIN), errors.Is(err, syscall.EINTR):
+		return frame
+	}
+	go c.fail(fmt.Errorf("write to %s: %w", c.target.Address, err)) // it takes mu, and calls callbacks
+	return nil
 }
 
 // giveUp answers a call whose context has ended.

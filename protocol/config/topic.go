@@ -69,7 +69,9 @@ var topicRows = []topicRow{
 			"'memory' once it is in their page cache, as in Apache Kafka."}, "ottla.durability"},
 	{row{"ottla.validation", String, "records", ClusterWide, applied, oneOf("records", "header"),
 		"What is checked of a compressed batch: 'records' decompresses it and checks every record, 'header' checks " +
-			"only the header and CRC. With 'header', a faulty producer can store a batch that stops all consumers."}, ""},
+			"only the header and CRC. With 'header', a faulty producer can store a batch that stops all consumers. " +
+			"Records are always checked if the topic is compacted, or sets compression.type or a lower " +
+			"max.decompressed.message.bytes."}, ""},
 	{row{"preallocate", Boolean, "false", ClusterWide, inert, nil,
 		"Reserves the disk blocks of a new segment at once."}, "log.preallocate"},
 	{row{"remote.copy.lag.bytes", Long, "-1", ClusterWide, inert, atLeast(-1),
