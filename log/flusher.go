@@ -29,7 +29,6 @@ type flusher struct {
 	wanted  atomic.Bool // somebody counts on Settle
 	behind  backlog
 	latency flushLatency
-	bytes   atomic.Int64 // of active segments, that its passes have taken on
 
 	mu    sync.Mutex
 	queue []*Log // those whose flushAt is set
@@ -211,9 +210,6 @@ func (f *flusher) pass() {
 	f.due = slices.DeleteFunc(f.due, f.behind.take)
 	f.work = f.collect(f.due, f.work)
 	clear(f.due)
-	for i := range f.work {
-		f.bytes.Add(f.work[i].newBytes())
-	}
 	f.dir.redo.record(f.work)
 	f.dir.flush(f.work)
 	took := time.Since(began)

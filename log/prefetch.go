@@ -5,7 +5,6 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"ottla/log/segment"
 )
@@ -22,10 +21,9 @@ const (
 	// read from the disk when it is sent.
 	maxPrefetches = 256
 
-	// A worker reads one piece at a time. A producer's flush may have to wait for a piece.
-	smallPiece, largePiece = 256 << 10, 2 << 20
-	// catchUpFactor is how many times faster than producers write the workers may read without pausing.
-	catchUpFactor = 2
+	// A worker reads one piece at a time. A producer's flush may have to wait for a piece, so pieces are
+	// small while producers use the disk.
+	smallPiece, largePiece = 512 << 10, 2 << 20
 )
 
 // prefetch starts to read r, a range of s, if the page cache lacks it, and then as much again for the
@@ -60,8 +58,8 @@ type prefetch struct {
 }
 
 // prefetcher reads old records of one directory into the page cache, so that no connection waits for
-// the disk, and so that a backfill leaves the disk to producers for half of the time. Its workers exist
-// only while there is something to read.
+// the disk and a backfill keeps the disk's queue short. Its workers exist only while there is something
+// to read.
 type prefetcher struct {
 	flusher *flusher
 	inVain  atomic.Int32 // pieces in a row that were not in the page cache after they had been read
@@ -69,7 +67,6 @@ type prefetcher struct {
 	mu      sync.Mutex
 	queue   []prefetch
 	reading []*segment.Segment // one for each worker
-	flushed int64              // flusher.bytes at the last piece
 }
 
 // useless tells whether the file system keeps no records in the page cache. One piece says little,
@@ -96,9 +93,8 @@ func (p *prefetcher) add(job prefetch) bool {
 }
 
 func (p *prefetcher) work(job prefetch) {
-	var owed time.Duration
 	for more := true; more; job, more = p.next(job) {
-		owed = p.read(job, owed)
+		p.read(job)
 		if job.done != nil {
 			close(job.done)
 		}
@@ -124,47 +120,25 @@ func (p *prefetcher) next(finished prefetch) (job prefetch, ok bool) {
 	return job, true
 }
 
-// read does a job. owed is the pause that the worker has yet to take, and is negative after a sleep that
-// took too long.
-func (p *prefetcher) read(job prefetch, owed time.Duration) time.Duration {
+func (p *prefetcher) read(job prefetch) {
+	f := p.flusher
 	for at := job.span.From; at < job.span.To; {
-		size, pauses := p.piece()
-		piece, began := segment.Span{From: at, To: min(at+size, job.span.To)}, time.Now()
+		size := int64(largePiece)
+		if f.latency.busy(f.after(0)) {
+			size = smallPiece
+		}
+		piece := segment.Span{From: at, To: min(at+size, job.span.To)}
 		missed, err := job.segment.Prefetch(piece)
 		if errors.Is(err, errors.ErrUnsupported) {
 			p.inVain.Add(1)
 		}
 		if err != nil {
-			break // the fetch reads again, and reports what is wrong
+			return // the fetch reads again, and reports what is wrong
 		}
-		if at = piece.To; !missed {
-			continue
+		if missed {
+			p.inVain.Store(0)
+			f.dir.metrics().prefetched(piece.Size())
 		}
-		p.inVain.Store(0)
-		p.flusher.dir.metrics().prefetched(piece.Size())
-		if !pauses {
-			continue
-		}
-		read := time.Now()
-		if owed = min(owed+read.Sub(began), longestRest); owed > 0 {
-			time.Sleep(owed)
-			owed = max(owed-time.Since(read), -oversleep)
-		}
+		at = piece.To
 	}
-	return owed
-}
-
-// piece is how many bytes to read next, and whether to pause for as long as that takes. Consumers must be
-// able to catch up, so the faster producers write, the less the workers give way.
-func (p *prefetcher) piece() (size int64, pauses bool) {
-	f := p.flusher
-	if !f.latency.busy(f.after(0)) {
-		return largePiece, false
-	}
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	flushed := f.bytes.Load()
-	earned := catchUpFactor * (flushed - p.flushed)
-	p.flushed = flushed
-	return min(max(earned, smallPiece), largePiece), earned < smallPiece
 }

@@ -76,24 +76,3 @@ func TestPrefetchesThatFetchesWaitForComeFirstAndTheQueueIsBounded(t *testing.T)
 		t.Errorf("%d jobs are queued, want %d", len(p.queue), maxPrefetches)
 	}
 }
-
-func TestABackfillGivesWayOnlyToProducersThatItOutruns(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		d := openStore(t, vfs.NewMem()).dirs[0]
-		for _, c := range []struct {
-			flushed, size int64
-			pauses        bool
-		}{
-			{0, largePiece, false}, {1000, smallPiece, true},
-			{smallPiece, 2 * smallPiece, false}, {1 << 30, largePiece, false},
-		} {
-			if f := d.flusher; c.flushed > 0 {
-				f.bytes.Add(c.flushed)
-				f.latency.observe(1, f.after(0))
-			}
-			if size, pauses := d.prefetcher.piece(); size != c.size || pauses != c.pauses {
-				t.Errorf("after %d flushed bytes: a piece of %d, pauses: %v", c.flushed, size, pauses)
-			}
-		}
-	})
-}
