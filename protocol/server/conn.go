@@ -48,7 +48,7 @@ type Conn struct {
 	late *time.Timer // the reader's: runs settlesLate; nil until needed
 	out  output      // of whoever has the writer's role
 
-	// writeLoopFn is (*Conn).runWriter as a stored value: starting the goroutine allocates nothing.
+	// writeLoopFn is (*Conn).writeFinished as a stored value: starting the goroutine allocates nothing.
 	writeLoopFn func()
 
 	// mu guards all that follows, and the guarded fields of the calls in the ring. Nothing slow is done under it.
@@ -82,7 +82,7 @@ func newConn(s *Server, nc net.Conn, listener string) *Conn {
 	c.in.lastUsed = time.Now()
 	c.change.L = &c.mu
 	c.ring.limit = s.o.MaxInFlight
-	c.writeLoopFn = c.runWriter
+	c.writeLoopFn = c.writeFinished
 	c.out.nc, c.out.socket, c.out.writeTimeout, c.out.metrics = nc, nc, s.o.WriteTimeout, s.o.Metrics
 	resetOnClose(nc, true)
 	if tcp, ok := nc.(*net.TCPConn); ok {

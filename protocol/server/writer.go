@@ -16,21 +16,6 @@ func (c *Conn) writeFinished() {
 	}
 }
 
-// runWriter is writeFinished on a new goroutine.
-func (c *Conn) runWriter() {
-	growStack(0)
-	c.writeFinished()
-}
-
-// growStack gives a new goroutine the stack that finishing a fetch needs. The runtime would otherwise
-// grow it twice, with many frames to move each time, which is 3 % of a node's CPU time at low rates.
-//
-//go:noinline
-func growStack(i int) byte {
-	var frame [5 << 10]byte
-	return frame[i]
-}
-
 // claimFinished notes the calls to send. If there are none, or the connection is dead, the writer's role is given back under the same lock, so that no wake is lost.
 func (c *Conn) claimFinished() bool {
 	c.mu.Lock()
