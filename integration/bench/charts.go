@@ -56,7 +56,7 @@ func (r *report) cpuChart() []byte {
 		c.text(left+width+48, y+13, "end", fmt.Sprintf("%.0f %%", 100*share))
 		y += step
 	}
-	return c.finish("Broker CPU time, as a share of Apache Kafka's. Only ottla syncs before it acknowledges.", y+10)
+	return c.finish("Broker CPU time as a share of Apache Kafka's. Only ottla syncs.", y+10)
 }
 
 // latencyChart has a logarithmic axis of time, over whole powers of ten.
