@@ -37,7 +37,8 @@ func replicate(t *testing.T, l *Log, size int, standby bool) []byte {
 	end := l.LogEndOffset()
 	raw := records(nowMs(), strings.Repeat(string(rune('a'+end)), size))
 	batch.Place(raw, end, 0)
-	if err := l.Append(raw, AppendOptions{Origin: Replica, Awaited: true, Standby: standby}, new(AppendInfo)); err != nil {
+	o := AppendOptions{Origin: Replica, Awaited: true, Standby: standby}
+	if err := l.Append(raw, o, new(AppendInfo)); err != nil {
 		t.Fatal(err)
 	}
 	return raw

@@ -503,23 +503,24 @@ func TestTrustHeaderSkipsTheRecordsOnlyWhereNothingNeedsThem(t *testing.T) {
 	be.PutUint32(countless[lastOffsetDeltaAt:], math.MaxInt32-1)
 	be.PutUint32(countless[countAt:], math.MaxInt32)
 	setMaxTimestamp(countless, 1005)
-	badCRC := miscounted(Zstd, 1005)
+	lying, badCRC := miscounted(Zstd, 1005), miscounted(Zstd, 1005)
 	badCRC[len(badCRC)-1]++
 	for name, c := range map[string]struct {
 		raw    []byte
 		change func(*ValidateOptions)
 		want   *kerr.Error
 	}{
-		"trusted":          {raw: miscounted(Zstd, 1005)},
+		"trusted":          {raw: lying},
 		"absurd count":     {raw: countless, want: kerr.InvalidRecord},
 		"wrong CRC":        {raw: badCRC, want: kerr.CorruptMessage},
 		"uncompressed":     {raw: miscounted(None, 1005), want: kerr.InvalidRecord},
 		"no max timestamp": {raw: miscounted(Zstd, -1), want: kerr.InvalidRecord},
-		"by default":       {miscounted(Zstd, 1005), func(o *ValidateOptions) { o.TrustHeader = false }, kerr.InvalidRecord},
-		"compacted":        {miscounted(Zstd, 1005), func(o *ValidateOptions) { o.KeysRequired = true }, kerr.InvalidRecord},
-		"record limit":     {miscounted(Zstd, 1005), func(o *ValidateOptions) { o.MaxRecordBytes = 100 }, kerr.InvalidRecord},
+		"by default":       {lying, func(o *ValidateOptions) { o.TrustHeader = false }, kerr.InvalidRecord},
+		"compacted":        {lying, func(o *ValidateOptions) { o.KeysRequired = true }, kerr.InvalidRecord},
+		"record limit":     {lying, func(o *ValidateOptions) { o.MaxRecordBytes = 100 }, kerr.InvalidRecord},
 		"too far ahead": {
-			encodedBy(t, Zstd), func(o *ValidateOptions) { o.Now, o.Timestamps.AfterMaxMs = 1000, 1 }, kerr.InvalidTimestamp,
+			raw: encodedBy(t, Zstd), want: kerr.InvalidTimestamp,
+			change: func(o *ValidateOptions) { o.Now, o.Timestamps.AfterMaxMs = 1000, 1 },
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

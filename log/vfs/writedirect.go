@@ -88,7 +88,7 @@ func (w *WriteBehind) directBytes() int {
 func (w *WriteBehind) WriteOutDirect(fsys FS, name string) (written int, err error) {
 	f, err := fsys.Open(name)
 	if err != nil {
-		return 0, nil //nolint:nilerr // WriteOut needs no second descriptor
+		return 0, nil // WriteOut needs no second descriptor, and reports what is wrong with the file
 	}
 	if written, err = w.writeBlocks(f); notImplemented(err) {
 		w.noDirect.Store(true)
