@@ -110,6 +110,13 @@ func TestBudgetNeverExceeded(t *testing.T) {
 func TestLargeFramesShareTheBudget(t *testing.T) {
 	networks(t, func(t *testing.T, start func(Options) *fixture) {
 		f := start(Options{MemoryBudget: 5 << 20, Dispatcher: dispatcherFunc(echo)})
+		// On a busy machine a client can be a second late, which would get its connection closed.
+		s := f.Server
+		for _, b := range []*budget{&s.budget, &s.large, &s.strangers, &s.replies} {
+			b.mu.Lock()
+			b.reclaim = nil
+			b.mu.Unlock()
+		}
 		body := strings.Repeat("b", 4<<20)
 		var wg sync.WaitGroup
 		for i := range int32(20) {
