@@ -31,7 +31,12 @@ func TestAFetchOfEvictedRecordsReadsThemAndTheNextOnes(t *testing.T) {
 			t.Error("a fetch of cached records waits")
 		}
 		span := segment.Span{To: int64(first.Range.Size)}
-		if s.Uncache(s.Size()); s.Cached(first.Range.Source, span) {
+		file, err := vfs.OS{}.OpenReadOnly(s.Name())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer file.Close()
+		if s.Uncache(s.Size()); vfs.Cached(file, 0) { // not s.Cached, which is under test
 			t.Skip("this build or file system does not evict files from the page cache")
 		}
 		if fetch(0, false).Prefetched != nil || fetch(14, true).Prefetched != nil {

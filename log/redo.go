@@ -48,10 +48,10 @@ type redoLog struct {
 	bytes   int64         // see lapBytes
 	longest int64         // see longestLap
 	logs    int           // see lapLogs
-	wake    chan struct{} // one token: a lap is over, or has taken long
-	alarm   *time.Timer   // gives it some time after a lap has begun
-	idle    chan struct{} // one token: it is time for what waits in memory
-	late    *time.Timer   // gives that
+	wake    chan struct{} // signals that a generation is full or too old
+	alarm   *time.Timer   // signals wake some time after a generation has begun
+	idle    chan struct{} // signals that bytes in memory are due to be written
+	late    *time.Timer   // signals idle
 
 	turn   chan struct{} // the token of who writes; what follows is theirs
 	file   *redo.Log
