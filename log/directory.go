@@ -174,6 +174,7 @@ func (d *directory) readNames() error {
 	if err != nil {
 		return err
 	}
+	d.leaveSharedMount(entries)
 	d.folders = map[protocol.TopicPartition]protocol.TopicID{}
 	for _, e := range entries {
 		if tp, ok := parseFolder(e.Name()); ok && e.IsDir() {

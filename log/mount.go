@@ -1,9 +1,58 @@
 package log
 
-// manyFiles is how many files of one pass are synced one by one at most, if the directory is a mount of its own: beyond it one call for all of them is faster on any disk.
+import (
+	"errors"
+	"io/fs"
+	"log/slog"
+	"slices"
+	"strings"
+
+	"ottla/log/checkpoint"
+)
+
+// manyFiles is the most files that a pass syncs one by one if the directory has a file system to itself.
+// Beyond it, one syncfs is faster on any disk.
 const manyFiles = 32
 
-// syncMany syncs the records of all logs at once, if there are many files of them. An error is everybody's.
+// isOwnEntry tells whether a node, or the file system itself, creates this name in a log directory.
+// A name that is missing here costs only speed.
+func isOwnEntry(name string) bool {
+	_, partition := parseFolder(name)
+	_, future := parseFuture(name)
+	name = strings.TrimSuffix(name, ".tmp")
+	return partition || future || isDeletedFolder(name) ||
+		strings.HasPrefix(name, "ottla.") || strings.HasSuffix(name, "-checkpoint") ||
+		slices.Contains([]string{
+			"lost+found", lockName, ".kafka_cleanshutdown", "meta.properties", "quorum",
+			checkpoint.SecretName, checkpoint.JoiningName,
+		}, name)
+}
+
+// leaveSharedMount stops the use of syncfs, and returns true, if entries include one of another program.
+// syncfs would wait for that program's files and report their errors.
+func (d *directory) leaveSharedMount(entries []fs.DirEntry) bool {
+	foreign := slices.IndexFunc(entries, func(e fs.DirEntry) bool { return !isOwnEntry(e.Name()) })
+	if d.mount == nil || foreign < 0 {
+		return false
+	}
+	d.logger().Info("log directory shares its file system with other files: syncing files one by one",
+		slog.String("directory", d.path), slog.String("entry", entries[foreign].Name()))
+	_ = d.mount.Close() // nothing is written through it
+	d.mount = nil
+	return true
+}
+
+// mayBeForeign tells whether an error of SyncAll may be that of a file which another program has put on
+// the file system since the directory was opened. If so, the directory has stopped using syncfs.
+func (d *directory) mayBeForeign(err error) bool {
+	if failed, ok := errors.AsType[*fs.PathError](err); !ok || failed.Op != "syncfs" {
+		return false
+	}
+	entries, err := d.fs.ReadDir(d.path)
+	return err == nil && d.leaveSharedMount(entries)
+}
+
+// syncMany syncs the records of all logs at once, if they have many files. An error fails every log.
 func (d *directory) syncMany(work []flush) {
 	var descriptors []uintptr
 	for i := range work {
@@ -19,6 +68,9 @@ func (d *directory) syncMany(work []flush) {
 		return
 	}
 	err := d.mount.SyncAll(descriptors)
+	if d.mayBeForeign(err) {
+		return // each log syncs its own files, which reports their errors
+	}
 	for i := range work {
 		if w := &work[i]; w.err == nil { // else the redo log has failed for it
 			w.synced, w.err, w.lost = true, err, err != nil

@@ -3,6 +3,7 @@ package log
 import (
 	"errors"
 	"fmt"
+	"io/fs"
 	"path"
 	"slices"
 	"sync"
@@ -130,5 +131,67 @@ func TestASyncOfManyFilesHidesNoFailureOfTheRedoLog(t *testing.T) {
 	s.Pass()
 	if fsys.calls != 1 || small.DurableEndOffset() != durable || !errors.Is(small.Err(), syscall.EIO) {
 		t.Errorf("%d syncs of all; durable up to %d, was %d; %v", fsys.calls, small.DurableEndOffset(), durable, small.Err())
+	}
+}
+
+func TestErrorOfAnotherProgramsFileDoesNotFailTheDirectory(t *testing.T) {
+	for name, c := range map[string]struct {
+		foreignAtOpen, foreignLater bool
+		op                          string
+		calls                       int
+		fails                       bool
+	}{
+		"foreign file from the start": {foreignAtOpen: true, op: "syncfs"},
+		"foreign file later":          {foreignLater: true, op: "syncfs", calls: 1},
+		"no foreign file":             {op: "syncfs", calls: 1, fails: true},
+		"error of a segment":          {foreignLater: true, op: "sync_file_range", calls: 1, fails: true},
+	} {
+		t.Run(name, func(t *testing.T) {
+			fsys := &mountFS{
+				Mem: vfs.NewMem(), files: map[uintptr]vfs.File{}, err: &fs.PathError{Op: c.op, Err: syscall.EIO},
+			}
+			s := openStore(t, fsys)
+			addForeign := func() {
+				if err := fsys.MkdirAll(s.dirs[0].join("postgres")); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if c.foreignAtOpen {
+				addForeign()
+				if err := s.Close(); err != nil {
+					t.Fatal(err)
+				}
+				s = openStore(t, fsys)
+			}
+			var last *Log
+			for i := range manyFiles + 1 {
+				tp := protocol.TopicPartition{Topic: "t", Partition: int32(i)}
+				l, err := s.Open(tp, protocol.TopicID{1}, DefaultConfig(), NopObserver{})
+				if err != nil {
+					t.Fatal(err)
+				}
+				mustAppend(t, l, records(0, "a", "b"), 0)
+				l.WantFlush()
+				last = l
+			}
+			if c.foreignLater {
+				addForeign()
+			}
+			s.Settle()
+			if failed := last.Err() != nil; failed != c.fails || fsys.calls != c.calls {
+				t.Fatalf("%d calls of syncfs, want %d; error %v", fsys.calls, c.calls, last.Err())
+			}
+			if c.fails {
+				return
+			}
+			after := openStore(t, fsys.CrashClone(nil, 0))
+			again, err := after.Open(last.TopicPartition(), last.TopicID(), DefaultConfig(), NopObserver{})
+			if err != nil {
+				t.Fatal(err)
+			}
+			if last.DurableEndOffset() != 2 || again.LogEndOffset() != 2 {
+				t.Errorf("durable up to %d, and ends at %d after a power cut", last.DurableEndOffset(), again.LogEndOffset())
+			}
+		})
 	}
 }

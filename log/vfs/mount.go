@@ -9,7 +9,8 @@ type Mount interface {
 
 // Mounter is an FS that may know mounts. Those that do not are synced file by file.
 type Mounter interface {
-	// Mount is the mount whose root dir is; nil if dir is something else, or if this kernel or kind of file system does not promise what SyncAll needs.
+	// Mount returns the file system whose top directory is dir. It is nil for any other directory, even
+	// one that is a mount point, and if the kernel or the file system does not promise what SyncAll needs.
 	Mount(dir string) Mount
 }
 

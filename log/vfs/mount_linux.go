@@ -15,7 +15,7 @@ import (
 // because syncfs drops journal errors in earlier kernels.
 func (OS) Mount(dir string) Mount {
 	var kind unix.Statfs_t
-	if !syncfsTells() || !isMountPoint(dir) || unix.Statfs(dir, &kind) != nil {
+	if !syncfsTells() || !isFileSystemRoot(dir) || unix.Statfs(dir, &kind) != nil {
 		return nil
 	}
 	if kind.Type != unix.EXT4_SUPER_MAGIC && kind.Type != unix.XFS_SUPER_MAGIC {
@@ -28,11 +28,28 @@ func (OS) Mount(dir string) Mount {
 	return &osMount{dir: f}
 }
 
-// isMountPoint tells whether dir is on another device than its parent. The kernel resolves "..",
-// because the parent of a symbolic link's target is not the directory that holds the link.
-func isMountPoint(dir string) bool {
-	var here, above unix.Stat_t
-	return unix.Stat(dir, &here) == nil && unix.Stat(dir+"/..", &above) == nil && here.Dev != above.Dev
+// isFileSystemRoot tells whether dir is the top directory of its file system. Being a mount point is
+// not enough: a container's volume is usually a bind mount of one directory of the host's disk.
+func isFileSystemRoot(dir string) bool {
+	var x unix.Statx_t
+	if unix.Statx(unix.AT_FDCWD, dir, 0, unix.STATX_MNT_ID, &x) != nil ||
+		x.Mask&unix.STATX_MNT_ID == 0 || x.Attributes&unix.STATX_ATTR_MOUNT_ROOT == 0 {
+		return false
+	}
+	mountinfo, err := os.ReadFile("/proc/self/mountinfo")
+	return err == nil && mountsWholeFileSystem(string(mountinfo), x.Mnt_id)
+}
+
+// mountsWholeFileSystem looks a mount up in the text of /proc/self/mountinfo. A line starts with the
+// mount's id, its parent's id, the device, and the directory of the file system that is mounted.
+func mountsWholeFileSystem(mountinfo string, mountID uint64) bool {
+	id := strconv.FormatUint(mountID, 10)
+	for line := range strings.Lines(mountinfo) {
+		if fields := strings.Fields(line); len(fields) > 3 && fields[0] == id {
+			return fields[3] == "/"
+		}
+	}
+	return false
 }
 
 // syncfsTells tells whether the kernel is 5.17 or newer.
@@ -68,7 +85,8 @@ type osMount struct {
 //   - A failure of the whole file system (an aborted journal, a shutdown, a read-only remount)
 //     lasts until the next mount, so an fdatasync of one file finds it.
 //
-// Errors of other files, even deleted ones, count too, because they show that the disk is failing.
+// syncfs also reports errors of other files, even deleted ones. Such an error has the Op "syncfs", and
+// leaves each file's own error for its next sync to report.
 func (m *osMount) SyncAll(descriptors []uintptr) error {
 	fail := func(call string, err error) error { return &fs.PathError{Op: call, Path: m.dir.Name(), Err: err} }
 	if err := retry(func() error { return unix.Syncfs(int(m.dir.Fd())) }); err != nil {

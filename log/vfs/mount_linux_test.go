@@ -8,15 +8,26 @@ import (
 	"testing"
 )
 
-func TestLinkIntoAnotherFileSystemIsNoMountPoint(t *testing.T) {
-	if !isMountPoint("/proc") {
-		t.Skip("/proc is not mounted")
+func TestLinkIntoAnotherFileSystemIsNotItsRoot(t *testing.T) {
+	if _, err := os.Stat("/proc/self/mountinfo"); err != nil || !syncfsTells() {
+		t.Skip("/proc is not mounted, or the kernel is too old")
 	}
 	for target, want := range map[string]bool{"/proc": true, "/proc/self": false} {
 		link := filepath.Join(t.TempDir(), "data")
 		must(t, os.Symlink(target, link))
-		if got := isMountPoint(link); got != want {
-			t.Errorf("a link to %s is a mount point: %v", target, got)
+		if got := isFileSystemRoot(link); got != want {
+			t.Errorf("a link to %s is the root of a file system: %v", target, got)
+		}
+	}
+}
+
+func TestBindMountOfADirectoryIsNotAWholeFileSystem(t *testing.T) {
+	const mountinfo = `61 60 254:16 / /mnt/disk\0401 rw,relatime shared:1 - xfs /dev/vdb rw
+612 61 254:0 /var/lib/docker/volumes/kafka/_data /var/lib/kafka/data rw,relatime - ext4 /dev/vda rw
+`
+	for id, want := range map[uint64]bool{61: true, 612: false, 6: false, 60: false} {
+		if got := mountsWholeFileSystem(mountinfo, id); got != want {
+			t.Errorf("mount %d holds a whole file system: %v, want %v", id, got, want)
 		}
 	}
 }
