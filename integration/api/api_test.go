@@ -18,20 +18,27 @@ import (
 )
 
 const (
-	released = "5ca6ea7"
-	root     = "../.."
+	root = "../.."
 
 	// The build cache has this tree's packages. Type-checking the released ones is cheaper than compiling them.
 	compiled   = packages.NeedName | packages.NeedTypes
 	fromSource = compiled | packages.NeedImports | packages.NeedDeps | packages.NeedSyntax
 )
 
+// releases are the commits whose programs must keep working, oldest first.
+var releases = []string{"5ca6ea7", "3d1223e"}
+
 func TestReleasedAPIStillCompiles(t *testing.T) {
-	before, after := load(t, checkout(t, released), fromSource), load(t, root, compiled)
-	for _, change := range breaks(before, after) {
-		t.Errorf("incompatible with %s: %s", released, change)
+	after := load(t, root, compiled)
+	for _, release := range releases {
+		t.Run(release, func(t *testing.T) {
+			before := load(t, checkout(t, release), fromSource)
+			for _, change := range breaks(before, after) {
+				t.Errorf("incompatible with %s: %s", release, change)
+			}
+			t.Logf("compared %d packages", len(before))
+		})
 	}
-	t.Logf("compared %d packages of %s", len(before), released)
 }
 
 func TestBreaksAreReportedAndAdditionsAreNot(t *testing.T) {

@@ -1,3 +1,4 @@
-// Package api checks that programs written for the released Go API still compile (build tag api,
-// `make api`). The API is every exported name outside integration, internal and cmd.
+// Package api checks that programs written for a release keep working (build tag api, `make api`).
+// It compares every exported Go name outside integration, internal and cmd, and the names of commands,
+// flags, metrics and settings.
 package api

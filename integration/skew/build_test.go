@@ -40,6 +40,9 @@ func TestMain(m *testing.M) {
 	}
 }
 
+// firstRelease has neither security, group configs nor share groups.
+const firstRelease = "5ca6ea7"
+
 const levelFile = "controller/record/level.go"
 
 var maxLevel = regexp.MustCompile(`MaxLevel int16 = (\d+)`)
@@ -102,7 +105,11 @@ func present(t *testing.T, before build) build {
 		}
 		return b
 	}
-	b.binary, b.level = filepath.Join(t.TempDir(), "ottla"), before.level+1
+	b.name, b.level = fmt.Sprint("this tree at level ", before.level+1), before.level+1
+	b.binary = filepath.Join(binaries, fmt.Sprint("ottla-", b.level))
+	if _, done := built[b.name]; done {
+		return b
+	}
 	t.Logf("%s writes level %d as well: this tree is built with a level %d, at which nothing is new", before.name, before.level, b.level)
 	file, err := filepath.Abs(filepath.Join("../..", levelFile))
 	if err != nil {
@@ -121,6 +128,7 @@ func present(t *testing.T, before build) build {
 		t.Fatal(err)
 	}
 	compile(t, "../..", b.binary, "-overlay", overlay)
+	built[b.name] = b
 	return b
 }
 

@@ -173,9 +173,9 @@ func (l *load) check(n *node) {
 	n.t.Logf("%d records were acknowledged, and all were read", l.acknowledged.Load())
 }
 
-func TestUpgradeRollbackAndFinalizeUnderLoad(t *testing.T) {
-	old := past(t, *before)
-	now := present(t, old)
+func TestUpgradeRollbackAndFinalizeUnderLoad(t *testing.T) { fromEachRelease(t, rollBackUnderLoad) }
+
+func rollBackUnderLoad(t *testing.T, old, now build) {
 	a := newNode(t)
 	a.settings = frequentSnapshots
 	a.start(old)
@@ -205,7 +205,9 @@ func TestUpgradeRollbackAndFinalizeUnderLoad(t *testing.T) {
 	restart(nodes[1], now)
 	firstClock := a.awaitClock()
 	a.ottla(now, 0, "features wait: ottla.metadata.*turned on at", "cluster", "health", "--check")
-	a.ottla(now, 1, "ottla cluster finalize", "config", "set", "group/g", "consumer.session.timeout.ms=50000")
+	if old.name == firstRelease { // it has no group configs
+		a.ottla(now, 1, "ottla cluster finalize", "config", "set", "group/g", "consumer.session.timeout.ms=50000")
+	}
 
 	for _, b := range []build{old, now} {
 		for _, n := range nodes {
@@ -228,9 +230,9 @@ func TestUpgradeRollbackAndFinalizeUnderLoad(t *testing.T) {
 }
 
 // No controller of this build sees the rollback of a single node. The node is killed, not stopped.
-func TestASingleNodeGoesBackUntilItIsFinalized(t *testing.T) {
-	old := past(t, *before)
-	now := present(t, old)
+func TestASingleNodeGoesBackUntilItIsFinalized(t *testing.T) { fromEachRelease(t, rollBackSingleNode) }
+
+func rollBackSingleNode(t *testing.T, old, now build) {
 	n := newNode(t)
 	n.settings = frequentSnapshots
 	var topics []string
@@ -260,9 +262,9 @@ func TestASingleNodeGoesBackUntilItIsFinalized(t *testing.T) {
 	n.check(topics...)
 }
 
-// A node of the earlier release cannot be told to stop, so health has to report it for as long as it runs.
+// A node of the first release cannot be told to stop, so health has to report it for as long as it runs.
 func TestHealthReportsAnOldNodeOfTheEarlierReleaseAfterARecovery(t *testing.T) {
-	old := past(t, *before)
+	old := past(t, firstRelease)
 	now := present(t, old)
 	a := newNode(t)
 	a.start(old)

@@ -14,10 +14,10 @@ import (
 )
 
 // An upgraded cluster refuses share groups, and writes nothing for them, until it is finalized. Then a
-// share group reads what the earlier release has stored.
+// share group reads what the first release has stored.
 func TestShareGroupsComeWithFinalization(t *testing.T) {
 	const topic, group = "jobs", "workers"
-	old := past(t, *before)
+	old := past(t, firstRelease)
 	now := present(t, old)
 	n := newNode(t)
 	n.start(old)

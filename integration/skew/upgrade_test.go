@@ -6,16 +6,27 @@ import (
 	"context"
 	"flag"
 	"regexp"
+	"strings"
 	"testing"
 	"time"
 )
 
 var (
-	// before is the version that clusters are upgraded from: one earlier than this build, as far as formats go.
-	before = flag.String("before", "5ca6ea7", "commit of the earlier nodes")
+	// before lists the versions that clusters are upgraded from: by default, every release.
+	before = flag.String("before", "5ca6ea7,3d1223e", "commits of the earlier nodes, separated by commas")
 	// first is the last commit that writes metadata records of level 1 only. It knows no other nodes.
 	first = flag.String("first", "ca0f824", "commit of the first format")
 )
+
+// fromEachRelease runs test with each earlier build and this tree's.
+func fromEachRelease(t *testing.T, test func(t *testing.T, old, now build)) {
+	for commit := range strings.SplitSeq(*before, ",") {
+		t.Run(commit, func(t *testing.T) {
+			old := past(t, commit)
+			test(t, old, present(t, old))
+		})
+	}
+}
 
 // refusal is how builds say that they are too old for a folder or a cluster. Before they said it of the level itself, they came as far as their registration where nothing was written that is new.
 var refusal = regexp.MustCompile(`newer version|register: UNSUPPORTED_VERSION`)
@@ -35,9 +46,9 @@ func (n *node) refuses(b build) {
 
 // TestUpgradeOneByOne has two earlier nodes and one of this build in a cluster, and upgrades the others.
 // The cluster is set to finalize at once, so the level rises with the last of them. Nothing is lost.
-func TestUpgradeOneByOne(t *testing.T) {
-	old := past(t, *before)
-	now := present(t, old)
+func TestUpgradeOneByOne(t *testing.T) { fromEachRelease(t, upgradeOneByOne) }
+
+func upgradeOneByOne(t *testing.T, old, now build) {
 	a := newNode(t)
 	a.start(old)
 	b, c := newNode(t, a.joining()...), newNode(t, a.joining()...)
