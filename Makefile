@@ -92,13 +92,13 @@ lint:
 	$(GO) vet -tags sabotage ./log/sabotage
 	$(GO) tool staticcheck -tags $(SUITE_TAGS) ./...
 
-# Checks that programs written for the released Go API still compile (needs the git history).
+# Checks that each release's Go API, commands, flags, metrics and settings remain (needs the git history).
 api:
 	$(GO) test -v -count=1 -vet=off -tags api ./integration/api
 
 # The race detector over every test (needs a C compiler). RACE adds flags of go test, such as -short.
 race:
-	CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 30m $(RACE) ./...
+	CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 40m $(RACE) ./...
 
 # The race detector over the unit tests of concurrent code.
 race-unit:
@@ -166,9 +166,10 @@ franz-go: build
 faults:
 	FAULTS_REPORT=$(abspath $(FAULTS_REPORT)) FAULTS_PAGE=$(abspath $(FAULTS_PAGE)) $(GO) test -v -count=1 -timeout 120m -tags faults -run '^TestFaults$$' ./integration/faults
 
-# Nodes of earlier commits beside nodes of this tree, and upgrades of their folders (needs the history). SKEW='-before COMMIT' chooses the commit.
+# Nodes of each release beside nodes of this tree, upgrades and rollbacks (needs the git history).
+# SKEW='-before COMMIT' chooses another commit.
 skew:
-	$(GO) test -v -count=1 -timeout 20m -tags skew ./integration/skew $(SKEW)
+	$(GO) test -v -count=1 -timeout 30m -tags skew ./integration/skew $(SKEW)
 
 # Thousands of hostile connections against a node, a good client beside them: what that notices, and what the node needs for it.
 # The attackers run when nobody else wants to (see integration/DESIGN.md); TMPDIR=/dev/shm takes the disk out of the question, PROFILES=folder keeps the node's profiles.
