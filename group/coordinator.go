@@ -98,6 +98,9 @@ func New(o Options) *Coordinator {
 			of.Logger = o.Logger.With(slog.Int("partition", int(shard)))
 			s := newShard(of, t)
 			s.shares.HasWork = func(group string) { c.syncShareState(group) }
+			s.shareUpkeep.expire = func(groups []string) {
+				c.expiryJobs.add(func(ctx context.Context) { c.expireShareGroups(ctx, s, groups) })
+			}
 			if o.Leaders != nil {
 				s.remote.ask = func(partitions []protocol.TopicPartition) {
 					c.expiryJobs.add(func(ctx context.Context) { c.findDrained(ctx, shard, partitions) })
@@ -131,7 +134,7 @@ func (c *Coordinator) Hasten() { c.runtime.Hasten() }
 // Close answers whoever waits with NOT_COORDINATOR.
 func (c *Coordinator) Close(ctx context.Context) error {
 	c.regexJobs.close()
-	c.expiryJobs.close()
+	defer c.expiryJobs.close() // after the share tasks, because a job may wait for one of their decisions
 	defer c.shareTasks.close()
 	return c.runtime.Close(ctx)
 }

@@ -48,6 +48,8 @@ type shardLists struct {
 	shadowed []string          // see findShadowed
 	remote   remoteExpiry
 	resign   context.CancelFunc // ends Shard.leadership
+
+	shareUpkeep shareUpkeep
 }
 
 // NewShard returns a shard whose log is yet to be replayed. newID generates member ids. The shard
@@ -127,6 +129,7 @@ func (s *Shard) ApplyEnd(of protocol.ProducerID, commit bool) { s.offsets.ApplyE
 // Loaded starts the sessions of members.
 func (s *Shard) Loaded(now time.Time) runtime.Effects {
 	s.loadedAt, s.nextCheck = now, now.Add(s.settings.RetentionCheck)
+	s.scheduleShareUpkeep(now)
 	s.logSkipped()
 	s.findShadowed()
 	var e runtime.Effects
@@ -142,6 +145,9 @@ func (s *Shard) Deadline() time.Time {
 		return s.loadedAt
 	}
 	next := s.nextCheck
+	if due := s.shareUpkeep.due; !due.IsZero() && due.Before(next) {
+		next = due
+	}
 	for _, t := range s.types {
 		if d := t.Deadline(); !d.IsZero() && d.Before(next) {
 			next = d
@@ -165,7 +171,13 @@ func (s *Shard) Expire(now time.Time) runtime.Effects {
 			return translated(e)
 		}
 	}
+	if !s.shareUpkeep.due.IsZero() {
+		if e = runtime.Join(e, s.keepSharesUp(now)); len(e.Records) > 0 {
+			return translated(e)
+		}
+	}
 	if !now.Before(s.nextCheck) {
+		s.checkIdleShares(now)
 		e.Records = s.expireOffsets(now)
 	}
 	return translated(e)

@@ -232,14 +232,19 @@ func (c *Coordinator) administer(group string, run func(*shareOperation) error, 
 func (c *Coordinator) deleteShareGroup(group string, done func(error)) {
 	c.administer(group, func(o *shareOperation) error {
 		err := o.decide(func(gs *share.Groups, _ time.Time) (runtime.Effects, error) { return gs.BeginDeletion(group) })
-		if err == nil {
-			err = o.sync()
-		}
 		if err != nil {
 			return err
 		}
-		return o.decide(func(gs *share.Groups, _ time.Time) (runtime.Effects, error) {
-			return gs.FinishDeletion(group), nil
-		})
+		return o.finishDeletion()
 	}, done)
+}
+
+// finishDeletion follows share.Groups.BeginDeletion.
+func (o *shareOperation) finishDeletion() error {
+	if err := o.sync(); err != nil {
+		return err
+	}
+	return o.decide(func(gs *share.Groups, _ time.Time) (runtime.Effects, error) {
+		return gs.FinishDeletion(o.group), nil
+	})
 }

@@ -23,8 +23,9 @@ import (
 // fakeShareState is a share coordinator that can be away.
 type fakeShareState struct {
 	sync.Mutex
-	away   bool
-	stored map[state.Key]state.Initial
+	away    bool
+	refused map[int32]bool // partitions whose initialization fails
+	stored  map[state.Key]state.Initial
 }
 
 func (f *fakeShareState) each(count int, do func(n int) error) []error {
@@ -41,6 +42,9 @@ func (f *fakeShareState) each(count int, do func(n int) error) []error {
 
 func (f *fakeShareState) Initialize(_ context.Context, starts []state.Initial) []error {
 	return f.each(len(starts), func(n int) error {
+		if f.refused[starts[n].Partition] {
+			return kerr.NotCoordinator
+		}
 		if starts[n].StateEpoch < f.stored[starts[n].Key].StateEpoch {
 			return kerr.FencedStateEpoch
 		}
@@ -233,7 +237,7 @@ func TestShareInitializationIsRetriedWithoutHeartbeatsAndAcrossAFailover(t *test
 	})
 }
 
-func TestAShareGroupOutlivesItsMembersAndTheRetentionOfOffsets(t *testing.T) {
+func TestAShareGroupOutlivesTheRetentionWhileItsBacklogIsUnknown(t *testing.T) {
 	withShareBench(t, func(b *shareBench) {
 		b.expectError(b.reset(7), nil)
 		b.expect("a", 0, 1)
@@ -246,7 +250,7 @@ func TestAShareGroupOutlivesItsMembersAndTheRetentionOfOffsets(t *testing.T) {
 		if g := b.describe(); g.GroupState != "Empty" {
 			b.t.Fatalf("%+v", g)
 		}
-		b.expectStarts(-1, 7, -1)
+		b.expectStarts(0, 7, 0)
 	})
 }
 
@@ -325,7 +329,7 @@ func TestShareAssignmentsFollowTheirTopic(t *testing.T) {
 		b.cluster.topics["jobs"], b.cluster.names.ids["jobs"] = jobs, jobs.ID
 		b.cluster.set("jobs", 4)
 		next(4)
-		b.expectStarts(-1, 7, -1, -1)
+		b.expectStarts(0, 7, 0, 0)
 
 		b.cluster.set("jobs", 0)
 		b.c.TopicDeleted("jobs", jobs.ID)

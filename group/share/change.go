@@ -86,13 +86,13 @@ func (c *change) subscribedTopics() []string {
 }
 
 // startEpoch starts a group epoch. A group without members has nothing to assign, so its target
-// follows at once.
+// follows at once, and the time of that target says since when the group is idle.
 func (c *change) startEpoch(epoch int32, reason string) {
 	topics := c.subscribedTopics()
 	c.info = groupInfo{epoch, kind.MetadataHash(c.cluster, slices.Values(topics))}
 	c.write(groupRecord, c.info.encode())
 	if len(c.subscriptions()) == 0 {
-		c.setTarget(targetInfo{epoch: epoch})
+		c.setTarget(targetInfo{epoch, c.now.UnixMilli()})
 	}
 	if l := c.gs.live[c.g.id]; l != nil {
 		l.reason, l.began = reason, c.now

@@ -109,12 +109,5 @@ func (gs *Groups) Initialized(committed protocol.Offset, id string) (topics []To
 	if !ok {
 		return nil
 	}
-	cluster := gs.Cluster()
-	for topic, entry := range or(g.partitions.GetAt(int64(committed)), partitionStates{}).initialized {
-		if t, ok := cluster.TopicByID(topic); ok {
-			topics = append(topics, Topic{t.Name, topic, entry.partitions})
-		}
-	}
-	slices.SortFunc(topics, func(a, b Topic) int { return cmp.Compare(a.Name, b.Name) })
-	return topics
+	return initializedTopics(gs.Cluster(), g.partitions.GetAt(int64(committed)))
 }

@@ -39,13 +39,19 @@ type Groups struct {
 	// Soft state.
 	live   map[string]*liveGroup // the groups with members
 	timers kind.Timers[*session]
+	// notAdded has, by group, initializing partitions that were not added to their topic, although the
+	// group has state for other partitions of it. See firstOffset.
+	notAdded map[string]topicSet
 }
 
 var _ kind.Groups = (*Groups)(nil)
 
 // New returns the groups of a shard whose log is yet to be replayed.
 func New(t *timeline.Timeline, o Options) *Groups {
-	return &Groups{Options: o, timeline: t, groups: timeline.NewMap[string, *group](t), live: map[string]*liveGroup{}}
+	return &Groups{
+		Options: o, timeline: t, groups: timeline.NewMap[string, *group](t),
+		live: map[string]*liveGroup{}, notAdded: map[string]topicSet{},
+	}
 }
 
 // group is the replayed state of a group, with one field for each record type. Replay therefore does
@@ -181,6 +187,7 @@ func (gs *Groups) IDs() iter.Seq[string] { return kind.Keys(gs.groups) }
 // BeginDeletion.
 func (gs *Groups) Delete(id string) (records []runtime.Record) {
 	g, _ := gs.groups.Get(id)
+	delete(gs.notAdded, id)
 	members := slices.Concat(kind.SortedKeys(g.subscriptions), kind.SortedKeys(g.targets), kind.SortedKeys(g.assignments))
 	slices.Sort(members)
 	for _, member := range slices.Compact(members) {
@@ -205,6 +212,6 @@ func (*Groups) Subscriptions(id string) (func(topic string) bool, error) {
 	return nil, kind.NotOfType(id, "consumer")
 }
 
-// EmptySince implements kind.Offsets. A share group never counts as empty there, because it would lose
-// its state if it expired or gave way to a classic group.
+// EmptySince implements kind.Offsets. A share group never counts as empty there, because it must not
+// give way to a classic group, and expires only together with its state; see Idle.
 func (*Groups) EmptySince(string) (time.Time, bool) { return time.Time{}, false }

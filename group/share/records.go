@@ -66,7 +66,7 @@ func readGroupInfo(r *kind.Reader) groupInfo {
 // targetInfo says for which group epoch, and when, the target assignment was computed.
 type targetInfo struct {
 	epoch        int32
-	assignedAtMs int64 // 0 if the next assignment need not wait
+	assignedAtMs int64 // 0 if unknown; the next assignment then need not wait
 }
 
 func (t targetInfo) encode() []byte {

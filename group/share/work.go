@@ -63,12 +63,40 @@ func (gs *Groups) Work(id string) (w Work) {
 	}
 	for _, key := range keys(c.partitions.initializing) {
 		w.Initialize = append(w.Initialize,
-			state.Initial{Key: key, StateEpoch: c.info.epoch, StartOffset: protocol.NoOffset})
+			state.Initial{Key: key, StateEpoch: c.info.epoch, StartOffset: c.firstOffset(key)})
 	}
 	if l := gs.live[id]; l != nil && !l.verified {
 		w.Verify = keys(c.partitions.initialized)
 	}
 	return w
+}
+
+// firstOffset is where an initializing partition starts. One that was added to a topic that the group
+// already consumes starts at 0, because all its records are new to the group. For the others
+// share.auto.offset.reset decides.
+//
+// A new coordinator has lost notAdded. It then delivers old records rather than skip new ones.
+func (c *change) firstOffset(key state.Key) protocol.Offset {
+	_, consumed := c.partitions.initialized[key.TopicID]
+	if consumed && !c.gs.notAdded[key.Group].has(key.TopicID, key.Partition) {
+		return 0
+	}
+	return protocol.NoOffset
+}
+
+// noteNotAdded remembers the partitions that stay initializing in next because a topic's first
+// initialization has failed in part, or because their state is missing.
+func (c *change) noteNotAdded(next partitionStates) {
+	notAdded := topicSet{}
+	for topic, entry := range next.initializing {
+		notAdded.add(topic, entry.name, slices.DeleteFunc(slices.Clone(entry.partitions), func(p int32) bool {
+			key := state.Key{Group: c.g.id, TopicID: topic, Partition: p}
+			return c.partitions.initializing.has(topic, p) && c.firstOffset(key) == 0
+		}))
+	}
+	if c.gs.notAdded[c.g.id] = notAdded; len(notAdded) == 0 {
+		delete(c.gs.notAdded, c.g.id)
+	}
 }
 
 // Finish records what was done. It also gives up on topics that no longer exist, whose state the share
@@ -92,6 +120,7 @@ func (gs *Groups) Finish(now time.Time, id string, d Done) runtime.Effects {
 			}
 		}
 	}
+	c.noteNotAdded(next)
 	if !bytes.Equal(next.encode(), c.partitions.encode()) {
 		c.setPartitions(next)
 	}

@@ -45,6 +45,11 @@ func (n *Node) openGroups() {
 				groups.TopicDeleted(c.Old.Name, c.Old.ID)
 			}
 		}
+		if slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool {
+			return c.Old != nil && c.New != nil && len(c.New.Partitions) > len(c.Old.Partitions)
+		}) {
+			groups.PartitionsAdded()
+		}
 	})
 	n.groups = groups
 	n.addCoordinator(groups.Close)
