@@ -32,6 +32,10 @@ func (c *Coordinator) commit(req *kmsg.OffsetCommitRequest, done func(kmsg.Respo
 			refuse(err)
 			return runtime.Effects{}
 		}
+		if err := s.admitCommit(now, req); err != nil {
+			refuse(err)
+			return runtime.Effects{}
+		}
 		records, resp := offsets.Decide(now, req, s.settings.MaxMetadata)
 		return runtime.Effects{Records: records, Committed: func() { done(resp) }, Failed: func(err error) { refuse(appendError(err)) }}
 	}, refuse)

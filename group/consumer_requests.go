@@ -51,6 +51,11 @@ func (c *Coordinator) ConsumerHeartbeat(
 			return runtime.Effects{}
 		}
 		out, err := s.consumers.Heartbeat(now, client, req)
+		if err == nil && req.MemberEpoch >= 0 {
+			if err = s.admitEffects(now, req.Group, out.Effects); err != nil && out.Resolve != nil {
+				out.Resolve.Abandon()
+			}
+		}
 		if err != nil {
 			refuse(err)
 			return runtime.Effects{}

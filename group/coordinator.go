@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -41,6 +42,8 @@ type Options struct {
 	Cluster func() kind.Cluster
 	// ShareState stores the progress of share groups. nil: their members are assigned nothing.
 	ShareState ShareState
+	// Registry gets the metrics of the memory budgets. nil: they are shown nowhere.
+	Registry prometheus.Registerer
 }
 
 func (o Options) withDefaults() Options {
@@ -91,12 +94,16 @@ func New(o Options) *Coordinator {
 	c := &Coordinator{Options: o, consumerSettings: consumer.SettingsOf(o.Cluster().Config(""))}
 	c.regexJobs, c.expiryJobs = newBackgroundJobs(), newBackgroundJobs()
 	c.background, c.shareTasks = c.regexJobs.add, newShareTasks()
+	budgets := newBudgets(o)
 	c.runtime = runtime.New(runtime.Options[*Shard]{
 		Topic: Topic,
 		NewMachine: func(shard int32, t *timeline.Timeline) *Shard {
 			of := o
 			of.Logger = o.Logger.With(slog.Int("partition", int(shard)))
 			s := newShard(of, t)
+			for p, b := range budgets {
+				s.ledger.accounts[p] = b.Open()
+			}
 			s.shares.HasWork = func(group string) { c.syncShareState(group) }
 			s.shareUpkeep.expire = func(groups []string) {
 				c.expiryJobs.add(func(ctx context.Context) { c.expireShareGroups(ctx, s, groups) })

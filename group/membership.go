@@ -58,24 +58,32 @@ func (s *Shard) join(
 	now time.Time, client protocol.Client, req *kmsg.JoinGroupRequest, answer func(*kmsg.JoinGroupResponse),
 ) runtime.Effects {
 	t := s.typeOf(req.Group)
-	if s.isClassic(t) {
-		return s.groups.Join(now, client, req, answer)
+	refuse := func(err error) { answer(&kmsg.JoinGroupResponse{Generation: -1, ErrorCode: protocol.ErrorCode(err)}) }
+	joinsClassic := s.isClassic(t)
+	if !joinsClassic {
+		_, joinsClassic = t.EmptySince(req.Group)
 	}
-	if _, empty := t.EmptySince(req.Group); !empty {
-		refuse := func(err error) { answer(&kmsg.JoinGroupResponse{Generation: -1, ErrorCode: protocol.ErrorCode(err)}) }
+	if !joinsClassic {
 		if !s.isConsumerGroup(req.Group) {
 			refuse(kerr.InconsistentGroupProtocol)
 			return runtime.Effects{}
 		}
 		e, resp, err := s.consumers.ClassicJoin(now, client, req)
+		if err == nil {
+			err = s.admitEffects(now, req.Group, e)
+		}
 		if err != nil {
 			refuse(err)
 			return runtime.Effects{}
 		}
 		return respond(e, resp, answer, refuse)
 	}
+	if err := s.admitClassicJoin(now, client, req); err != nil {
+		refuse(err)
+		return runtime.Effects{}
+	}
 	e := s.groups.Join(now, client, req, answer)
-	if len(e.Records) > 0 { // else the join was refused
+	if !s.isClassic(t) && len(e.Records) > 0 { // without records the join was refused
 		e.Records = append(t.Delete(req.Group), e.Records...)
 	}
 	return e

@@ -50,6 +50,7 @@ type shardLists struct {
 	resign   context.CancelFunc // ends Shard.leadership
 
 	shareUpkeep shareUpkeep
+	ledger      ledger
 }
 
 // NewShard returns a shard whose log is yet to be replayed. newID generates member ids. The shard
@@ -61,7 +62,7 @@ func NewShard(s Settings, topics Topics, newID func() string, t *timeline.Timeli
 func newShard(o Options, t *timeline.Timeline) *Shard {
 	o = o.withDefaults()
 	s := &Shard{settings: o.Settings, topics: o.Topics, logger: o.Logger, offsets: offsets.New(t)}
-	s.shardLists = new(shardLists)
+	s.shardLists = &shardLists{ledger: newLedger(t)}
 	s.leadership, s.resign = context.WithCancel(context.Background())
 	s.groups = classic.New(t, classic.Options{
 		InitialRebalanceDelay: o.Settings.InitialRebalanceDelay, MaxSize: o.Settings.MaxSize, NewID: o.NewID,
@@ -88,6 +89,7 @@ func (s *Shard) Apply(at protocol.Offset, r runtime.Record) error {
 		switch {
 		case err == nil:
 			s.applied(t, group, r.Value == nil)
+			s.ledger.apply(r)
 		case s.loadedAt.IsZero() && !s.isClassic(t):
 			s.skip(at, recordType, err.Error()) // for example a newer Kafka's version of the value
 		default:
@@ -139,8 +141,10 @@ func (s *Shard) Loaded(now time.Time) runtime.Effects {
 	return translated(e)
 }
 
-// Deadline is when the next timeout or check for expired offsets is due.
+// Deadline is when the next timeout or check for expired offsets is due. The runtime asks at the end of
+// every turn, so this is also where the shard publishes its size.
 func (s *Shard) Deadline() time.Time {
+	s.publishUsage()
 	if len(s.shadowed) > 0 {
 		return s.loadedAt
 	}
@@ -187,4 +191,5 @@ func (s *Shard) Expire(now time.Time) runtime.Effects {
 func (s *Shard) Close(err error) {
 	s.groups.Close(err)
 	s.resign()
+	s.ledger.close()
 }

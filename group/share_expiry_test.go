@@ -9,6 +9,7 @@ import (
 
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/group/share/state"
 	"ottla/protocol"
 )
 
@@ -114,8 +115,9 @@ func TestAShareGroupDoesNotExpireWhileThatCouldLoseRecords(t *testing.T) {
 				}
 				b.wait(defaultRetention + 3*checkInterval)
 				b.expectExists(change != nil)
-				if b.setAway(false); change != nil {
-					b.expectStarts(7)
+				key := state.Key{Group: "g", TopicID: b.cluster.topics["jobs"].ID, Partition: 1}
+				if kept := b.state.stored[key].StartOffset == 7; kept != (change != nil) {
+					t.Fatalf("the position is kept: %v", kept)
 				}
 			})
 		})

@@ -36,6 +36,9 @@ func (c *Coordinator) shareHeartbeat(
 			return runtime.Effects{}
 		}
 		out, err := s.shares.Heartbeat(now, client, req)
+		if err == nil {
+			err = s.admitEffects(now, req.GroupID, out.Effects)
+		}
 		if err != nil {
 			refuse(err)
 			return runtime.Effects{}

@@ -66,6 +66,9 @@ func (o *shareOperation) decide(decide func(*share.Groups, time.Time) (runtime.E
 			return runtime.Effects{}
 		}
 		e, err := decide(s.shares, now)
+		if err == nil {
+			err = s.admitEffects(now, o.group, e)
+		}
 		if err != nil {
 			fail(err)
 			return runtime.Effects{}

@@ -51,10 +51,14 @@ func (s *Shard) streamsHeartbeat(
 		}
 	}
 	resp, e, err := s.streams.Heartbeat(now, client, req)
-	if err == nil {
-		e.Records = append(vacated, e.Records...)
+	if err == nil && req.MemberEpoch >= 0 {
+		err = s.admitEffects(now, req.Group, e)
 	}
-	return resp, e, err
+	if err != nil {
+		return nil, runtime.Effects{}, err
+	}
+	e.Records = append(vacated, e.Records...)
+	return resp, e, nil
 }
 
 // topologyNotStored is the answer to a request for a topology's description (KIP-1331), which needs a

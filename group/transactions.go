@@ -129,6 +129,10 @@ func (c *Coordinator) writeInTransaction(shard int32, t runtime.Transaction, req
 			refuse(err)
 			return runtime.Effects{}
 		}
+		if err := s.admitCommit(now, commit); err != nil {
+			refuse(err)
+			return runtime.Effects{}
+		}
 		records, answered := offsets.Decide(now, commit, s.settings.MaxMetadata)
 		resp := inTransaction(req, answered)
 		return runtime.Effects{Records: records, Transaction: &t, Committed: func() { done(resp) }, Failed: func(err error) { refuse(appendError(err)) }}

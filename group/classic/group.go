@@ -41,6 +41,9 @@ type group struct {
 	ahead  bool
 
 	rebalance Rebalance
+
+	bytes      int64  // of members and pending; see charge
+	shardBytes *int64 // Groups.memberBytes while the group is live
 }
 
 // Rebalance is why and when a group rebalanced.
@@ -82,7 +85,7 @@ func (g *group) add(m *member, protocolType string) {
 	if m.join != nil {
 		g.joining++
 	}
-	delete(g.pending, m.id)
+	g.deletePending(m.id)
 }
 
 // drop takes a member out. The caller has answered what waits, and stopped its timer.
@@ -112,6 +115,7 @@ func (g *group) settle(m *member) {
 }
 
 func (g *group) count(m *member, by int) {
+	g.charge(int64(by) * m.bytes())
 	for _, p := range m.protocols {
 		if g.supported[p.Name] += by; g.supported[p.Name] == 0 {
 			delete(g.supported, p.Name)

@@ -37,6 +37,8 @@ type Groups struct {
 	now time.Time
 	// answered are members whose request waited for a write. Their sessions begin with the next call of Expire, which is at once: the log may have taken longer than a session.
 	answered []*member
+
+	memberBytes int64 // of the live groups
 }
 
 // New returns the groups of a shard whose log is yet to be replayed.
@@ -178,6 +180,7 @@ func (s *Groups) revive(id string, i *image) *group {
 // adopt makes a group live.
 func (s *Groups) adopt(g *group) {
 	s.live[g.id] = g
+	g.chargeTo(&s.memberBytes)
 	delete(s.last, g.id)
 	g.joinTimer = newTimer(func(t *turn) { s.joinTimeout(t, g) })
 	g.syncTimer = newTimer(func(t *turn) { s.syncTimeout(t, g) })
@@ -196,6 +199,7 @@ func (s *Groups) release(g *group) {
 // forget takes a group in which nobody is out of the soft state.
 func (s *Groups) forget(g *group) {
 	delete(s.live, g.id)
+	g.chargeTo(nil)
 	s.deadlines.Stop(g.joinTimer)
 	s.deadlines.Stop(g.syncTimer)
 	for _, p := range g.pending {

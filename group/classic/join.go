@@ -106,10 +106,11 @@ func (s *Groups) joinUnknown(t *turn, g *group, c protocol.Client, req *kmsg.Joi
 		done(joinError("", kerr.CoordinatorNotAvailable)) // it comes again later
 	case req.InstanceID == nil && req.Version >= versionOfKnownMemberID:
 		p := &pending{client: c.ID, since: t.now, session: newTimer(func(t *turn) {
-			delete(g.pending, id)
+			g.deletePending(id)
 			s.afterLoss(t, g)
 		})}
 		g.pending[id] = p
+		g.charge(p.bytes())
 		s.deadlines.Set(p.session, t.now.Add(millis(req.SessionTimeoutMillis)))
 		done(joinError(id, kerr.MemberIDRequired))
 	default:

@@ -176,7 +176,7 @@ func (s *Groups) remove(g *group, m *member, answer *kmsg.JoinGroupResponse) {
 func (s *Groups) dropPending(g *group, id string) {
 	if p, ok := g.pending[id]; ok {
 		s.deadlines.Stop(p.session)
-		delete(g.pending, id)
+		g.deletePending(id)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 type pending struct {
 	timeline *timeline.Timeline
 	commits  *timeline.Map[protocol.ProducerID, *transaction]
+	bytes    *timeline.Value[int64] // see Store.Bytes
 	// open are the producers that wait, by group and partition: nearly always one. Neither a map nor a list in it is empty. The lists are replaced, never changed.
 	open *timeline.Map[string, *timeline.Map[protocol.TopicPartition, []protocol.ProducerID]]
 }
@@ -26,7 +27,8 @@ type place struct {
 
 func newPending(t *timeline.Timeline) pending {
 	return pending{timeline: t, commits: timeline.NewMap[protocol.ProducerID, *transaction](t),
-		open: timeline.NewMap[string, *timeline.Map[protocol.TopicPartition, []protocol.ProducerID]](t)}
+		bytes: timeline.NewValue[int64](t, 0),
+		open:  timeline.NewMap[string, *timeline.Map[protocol.TopicPartition, []protocol.ProducerID]](t)}
 }
 
 func (p *pending) add(of protocol.ProducerID, group string, tp protocol.TopicPartition, c Commit) {
@@ -43,6 +45,10 @@ func (p *pending) add(of protocol.ProducerID, group string, tp protocol.TopicPar
 	if producers, _ := open.Get(tp); !slices.Contains(producers, of) {
 		open.Set(tp, append(slices.Clone(producers), of))
 	}
+	if before, ok := t.Get(place{group, tp}); ok {
+		charge(p.bytes, -pendingBytes(group, before))
+	}
+	charge(p.bytes, pendingBytes(group, c))
 	t.Set(place{group, tp}, c)
 }
 
@@ -53,7 +59,8 @@ func (p *pending) end(of protocol.ProducerID) *transaction {
 		return nil
 	}
 	p.commits.Delete(of)
-	for at := range t.All() {
+	for at, c := range t.All() {
+		charge(p.bytes, -pendingBytes(at.group, c))
 		open, _ := p.open.Get(at.group)
 		producers, _ := open.Get(at.tp)
 		if len(producers) > 1 {
@@ -75,6 +82,8 @@ func (p *pending) forget(group string, tp protocol.TopicPartition) {
 	producers, _ := open.Get(tp)
 	for _, id := range producers {
 		t, _ := p.commits.Get(id)
+		c, _ := t.Get(place{group, tp})
+		charge(p.bytes, -pendingBytes(group, c))
 		if t.Delete(place{group, tp}); t.Len() == 0 {
 			p.commits.Delete(id)
 		}

@@ -17,6 +17,7 @@ type Store struct {
 	timeline *timeline.Timeline
 	groups   *timeline.Map[string, *partitions] // a group without offsets is not in it
 	pending  pending
+	bytes    *timeline.Value[int64] // of groups; see Bytes
 	// topics has each topic's name once: a million offsets share the names of a few topics.
 	topics map[string]string
 }
@@ -25,7 +26,10 @@ type partitions = timeline.Map[protocol.TopicPartition, Commit]
 
 // New returns an empty store on t.
 func New(t *timeline.Timeline) *Store {
-	return &Store{timeline: t, groups: timeline.NewMap[string, *partitions](t), pending: newPending(t), topics: map[string]string{}}
+	return &Store{
+		timeline: t, groups: timeline.NewMap[string, *partitions](t), pending: newPending(t),
+		bytes: timeline.NewValue[int64](t, 0), topics: map[string]string{},
+	}
 }
 
 // Apply replays a record of the offset key's versions 0 and 1, and names its group; the name aliases key. It keeps none of the bytes itself. A nil value takes the offset away, and
@@ -109,7 +113,13 @@ func (s *Store) set(group string, tp protocol.TopicPartition, c Commit) {
 	if !ok {
 		of = timeline.NewMap[protocol.TopicPartition, Commit](s.timeline)
 		s.groups.Set(strings.Clone(group), of)
+		charge(s.bytes, groupBytes(group))
 	}
+	growth := commitBytes(c.Metadata)
+	if before, ok := of.Get(tp); ok {
+		growth -= commitBytes(before.Metadata)
+	}
+	charge(s.bytes, growth)
 	of.Set(tp, c)
 }
 
@@ -118,7 +128,11 @@ func (s *Store) remove(group string, tp protocol.TopicPartition) {
 	if !ok {
 		return
 	}
+	if before, ok := of.Get(tp); ok {
+		charge(s.bytes, -commitBytes(before.Metadata))
+	}
 	if of.Delete(tp); of.Len() == 0 {
+		charge(s.bytes, -groupBytes(group))
 		s.groups.Delete(strings.Clone(group)) // the timeline keeps it, to bring the group back
 	}
 }

@@ -189,6 +189,21 @@ func (p *partitionStates) encode() []byte {
 	return w.Bytes
 }
 
+// CountPartitions returns how many partitions a ShareGroupStatePartitionMetadata value lists as
+// initializing or initialized, or 0 if the value is malformed.
+func CountPartitions(value []byte) (count int) {
+	p, err := kind.DecodeValue(value, readPartitionStates)
+	if err != nil || p == nil {
+		return 0
+	}
+	for _, set := range []topicSet{p.initializing, p.initialized} {
+		for _, topic := range set {
+			count += len(topic.partitions)
+		}
+	}
+	return count
+}
+
 func readPartitionStates(r *kind.Reader) partitionStates {
 	read := func(withPartitions bool) topicSet {
 		set := topicSet{}

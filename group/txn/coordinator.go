@@ -8,9 +8,11 @@ import (
 	"sync"
 	"time"
 
+	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/group/internal/budget"
 	"ottla/group/runtime"
 	"ottla/log/timeline"
 	"ottla/protocol"
@@ -29,6 +31,9 @@ type Options struct {
 	Logger   *slog.Logger
 	Metrics  *Metrics // nil: shown nowhere
 	Settle   func()   // see runtime.Options
+	// MaxBytes returns ottla.transactional.ids.max.bytes. nil: there is no limit.
+	MaxBytes func() int64
+	Registry prometheus.Registerer // gets the metrics of that limit; nil: they are shown nowhere
 }
 
 // Coordinator answers for the transactional ids of the partitions of __transaction_state that this broker leads. Its methods are safe for concurrent use and never wait, but for Close.
@@ -37,6 +42,7 @@ type Coordinator struct {
 	runtime *runtime.Runtime[*Shard]
 	shards  shards // the runtime; in tests a bench where time and commits are set by hand
 	markers *markers
+	budget  *budget.Budget // nil without MaxBytes
 
 	mu     sync.Mutex // held while the runtime is told of a leadership, so that no machine is made with the epoch of another
 	epochs map[int32]protocol.LeaderEpoch
@@ -56,6 +62,9 @@ func New(o Options) *Coordinator {
 		o.Metrics = NewMetrics(nil)
 	}
 	c := &Coordinator{Options: o, epochs: map[int32]protocol.LeaderEpoch{}, newest: map[int32]protocol.LeaderEpoch{}}
+	if o.MaxBytes != nil {
+		c.budget = newBudget(o)
+	}
 	c.markers = &markers{cluster: o.Cluster, logger: o.Logger, metrics: o.Metrics, told: c.told, out: map[protocol.BrokerID]*outgoing{}}
 	c.runtime = runtime.New(runtime.Options[*Shard]{
 		Topic:      Topic,
@@ -71,6 +80,7 @@ func New(o Options) *Coordinator {
 // newShard makes the machine of the newest leadership. Another one's is dropped before it does anything.
 func (c *Coordinator) newShard(shard int32, t *timeline.Timeline) *Shard {
 	s := newShard(c.Settings, c.shell(shard), t)
+	s.account = c.budget.Open()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s.epoch = c.epochs[shard]

@@ -47,6 +47,12 @@ func (d *decision) on(s *Shard, now time.Time) runtime.Effects {
 	}
 	t, _ := s.all.Get(d.id)
 	n, err := d.take(t, d.fresh, now)
+	if t == nil && n != nil && err == nil {
+		if err := s.admitID(now, d.id, n); err != nil {
+			d.fail(err)
+			return runtime.Effects{}
+		}
+	}
 	answer := func(failed error) {
 		if failed != nil {
 			n, err = nil, failed

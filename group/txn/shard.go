@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"time"
 
+	"ottla/group/internal/budget"
 	"ottla/group/runtime"
 	"ottla/log/timeline"
 	"ottla/protocol"
@@ -16,6 +17,9 @@ type Shard struct {
 	timeline *timeline.Timeline
 	all      *timeline.Map[string, *transaction]
 	open     *timeline.Map[string, struct{}] // ids of all with an open transaction
+
+	bytes   *timeline.Value[int64] // of all; see bytesOf
+	account budget.Account
 
 	shell
 
@@ -37,7 +41,7 @@ type shell struct {
 
 func newShard(s Settings, sh shell, t *timeline.Timeline) *Shard {
 	return &Shard{settings: s, timeline: t, all: timeline.NewMap[string, *transaction](t), open: timeline.NewMap[string, struct{}](t), shell: sh, endings: map[string]*ending{},
-		waiting: line{byID: map[string][]*waiter{}}}
+		waiting: line{byID: map[string][]*waiter{}}, bytes: timeline.NewValue[int64](t, 0)}
 }
 
 // Apply replays a record.
@@ -48,9 +52,12 @@ func (s *Shard) Apply(at protocol.Offset, r runtime.Record) error {
 		return fmt.Errorf("record %d of %s: %w", at, Topic, err)
 	case !ok:
 		return nil
-	case t == nil:
+	}
+	before, _ := s.all.Get(id)
+	s.bytes.Set(s.bytes.Get() + bytesOf(id, t) - bytesOf(id, before))
+	if t == nil {
 		s.all.Delete(id)
-	default:
+	} else {
 		s.all.Set(id, t)
 	}
 	if t != nil && t.open() {
@@ -79,7 +86,9 @@ func (s *Shard) Loaded(now time.Time) runtime.Effects {
 }
 
 // Deadline is when somebody has waited for long enough, or the next look for what is too old is due.
+// The runtime asks at the end of every turn, so this is also where the shard publishes its size.
 func (s *Shard) Deadline() time.Time {
+	s.account.Publish(s.bytes.Get())
 	next := s.waiting.deadline()
 	earlier := func(t time.Time) {
 		if next.IsZero() || t.Before(next) {
@@ -120,6 +129,7 @@ func (s *Shard) Close(err error) {
 		e.stopped.Store(true)
 	}
 	s.waiting.close(err)
+	s.account.Close()
 }
 
 // settled tells whether what is known of an id is committed.

@@ -79,15 +79,22 @@ func TestMemoryLimitLowersDefaultsAndKeepsSettings(t *testing.T) {
 	const mib = 1 << 20
 	defaults := config.Values{}
 	requests, cleaner := defaults.Int(requestsName), defaults.Int(cleanerName)
+	lowered := func(requests string) map[string]string {
+		return map[string]string{
+			requestsName: requests, cleanerName: "16777216",
+			"ottla.groups.max.bytes": "67108864", "ottla.group.members.max.bytes": "33554432",
+			"ottla.share.groups.max.bytes": "16777216", "ottla.transactional.ids.max.bytes": "33554432",
+		}
+	}
 	for _, c := range []struct {
 		static, applied map[string]string
 		want            Memory
 	}{
 		{nil, nil, Memory{0, requests, cleaner, 16 * mib, 1_000_000}},
 		{nil, nil, Memory{64 << 30, requests, cleaner, 16 * mib, 1_000_000}},
-		{nil, map[string]string{requestsName: "33554432", cleanerName: "16777216"},
+		{nil, lowered("33554432"),
 			Memory{256 * mib, 32 * mib, 16 * mib, 8 * mib, 83_886}},
-		{map[string]string{requestsName: "268435456"}, map[string]string{requestsName: "268435456", cleanerName: "16777216"},
+		{map[string]string{requestsName: "268435456"}, lowered("268435456"),
 			Memory{256 * mib, 256 * mib, 16 * mib, 8 * mib, 83_886}},
 	} {
 		got := SplitMemory(c.want.Limit, config.Values{Static: c.static})

@@ -29,6 +29,15 @@ const (
 	sessionPartitionCost = 200 // bytes, roughly
 )
 
+// coordinatorDivisors give the parts of the limit at which the coordinators refuse more state. Unlike
+// the shares of Memory they are not filled in normal operation.
+var coordinatorDivisors = map[string]int64{
+	"ottla.groups.max.bytes":            4,
+	"ottla.group.members.max.bytes":     8,
+	"ottla.share.groups.max.bytes":      16,
+	"ottla.transactional.ids.max.bytes": 8,
+}
+
 // SplitMemory divides a limit, or gives the values without one if it is 0. The shares add up to
 // less than 2/5 of the limit, because the garbage collector needs room and the page cache counts
 // against the cgroup too.
@@ -59,8 +68,15 @@ func SplitMemory(limit int64, v config.Values) Memory {
 func (m Memory) Apply(static map[string]string) map[string]string {
 	applied := map[string]string{}
 	maps.Copy(applied, static)
-	for name, value := range map[string]int64{requestsName: m.Requests, cleanerName: m.Cleaner} {
-		if value != (config.Values{Static: static}).Int(name) {
+	v := config.Values{Static: static}
+	values := map[string]int64{requestsName: m.Requests, cleanerName: m.Cleaner}
+	for name, divisor := range coordinatorDivisors {
+		if m.Limit > 0 && !v.IsSet(name) {
+			values[name] = min(v.Int(name), max(minShare, m.Limit/divisor))
+		}
+	}
+	for name, value := range values {
+		if value != v.Int(name) {
 			applied[name] = strconv.FormatInt(value, 10)
 		}
 	}

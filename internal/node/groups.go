@@ -30,6 +30,7 @@ func (n *Node) openGroups() {
 		MaxLagSeries: func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
 		Cluster:      cluster.snapshot,
 		ShareState:   n.shareState.client,
+		Registry:     n.metrics.registry,
 	})
 	shards := &shardFollower{
 		topic: group.Topic, broker: n.id, replicas: n.replicas, logger: n.Logger, resign: groups.Resign,

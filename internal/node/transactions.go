@@ -23,9 +23,11 @@ func (n *Node) openTransactions(router *txn.Router) {
 	n.producerIDs = controller.NewProducerIDs(n.metadata, n.id)
 	pool := n.openPool("transactions", n.self.BrokerConnection())
 	cluster := &txnCluster{broker: n.id, images: n.metadata, pool: pool, gate: n.gate, producerIDs: n.producerIDs}
+	configs := n.configs
 	coordinator := txn.New(txn.Options{
 		Settings: txn.SettingsOf(n.configs.values()), Cluster: cluster, Settle: n.store.Settle,
-		Logger: n.Logger, Metrics: n.metrics.transactions,
+		Logger: n.Logger, Metrics: n.metrics.transactions, Registry: n.metrics.registry,
+		MaxBytes: func() int64 { return configs.values().Int("ottla.transactional.ids.max.bytes") },
 	})
 	*router = txn.Router{Broker: n.id, Local: coordinator, Remote: pool, Locator: cluster, Settings: n.configs.values}
 	shards := &shardFollower{

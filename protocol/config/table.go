@@ -77,7 +77,7 @@ func brokerTables() []*Definition {
 		nodeRows, listenerRows, logRows, cleanerRows, replicationRows, quorumRows, groupRows, newGroupRows, shareRows, transactionRows,
 		securityRows, saslRows, remoteRows, operationRows, throttleRows, ottlaRows,
 		metricsRows, rebuildRows, recoveryRows,
-		aclRows,
+		aclRows, memoryRows,
 		consoleRows,
 	} {
 		for _, r := range rows {

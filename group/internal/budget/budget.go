@@ -1,0 +1,120 @@
+// Package budget bounds the memory that clients can make a broker's coordinators keep.
+//
+// A Budget is shared by all shards of a broker. Each shard estimates its own state and publishes that
+// through an Account. A budget only refuses growth: a shard always loads, and nothing is evicted.
+package budget
+
+import (
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/protocol"
+)
+
+// Options describe a Budget. All but Registry are required.
+type Options struct {
+	Setting  string       // the broker config that holds the limit
+	Contents string       // what the budget holds, for messages, such as "share groups"
+	Remedy   string       // what frees memory, such as "Delete unused share groups"
+	Limit    func() int64 // the setting's value in bytes
+	Logger   *slog.Logger
+	Registry prometheus.Registerer
+}
+
+// Budget is one limit. It is safe for concurrent use.
+type Budget struct {
+	o        Options
+	used     atomic.Int64
+	refusals atomic.Int64
+	warnedAt atomic.Int64 // Unix seconds
+}
+
+// New returns an empty budget, and registers its metrics.
+func New(o Options) *Budget {
+	b := &Budget{o: o}
+	if o.Registry == nil {
+		return b
+	}
+	opts := func(name, help string) prometheus.Opts {
+		return prometheus.Opts{Name: name, Help: help, ConstLabels: prometheus.Labels{"setting": o.Setting}}
+	}
+	o.Registry.MustRegister(
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("ottla_coordinator_memory_bytes",
+			"Estimated memory of the coordinator state that a setting limits.")),
+			func() float64 { return float64(b.used.Load()) }),
+		prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("ottla_coordinator_memory_limit_bytes",
+			"The value of that setting. New groups are refused from three quarters of it.")),
+			func() float64 { return float64(o.Limit()) }),
+		prometheus.NewCounterFunc(prometheus.CounterOpts(opts("ottla_coordinator_memory_refusals_total",
+			"Requests that were refused because of that setting.")),
+			func() float64 { return float64(b.refusals.Load()) }),
+	)
+	return b
+}
+
+// Account is one shard's part of a Budget. It is used on the shard's turn. The zero value belongs to
+// no budget and admits everything.
+type Account struct {
+	budget    *Budget
+	published int64
+}
+
+// Open returns an empty account. That of a nil Budget admits everything.
+func (b *Budget) Open() Account { return Account{budget: b} }
+
+// Publish sets the size of the shard's state, in bytes.
+func (a *Account) Publish(bytes int64) {
+	if a.budget != nil && bytes != a.published {
+		a.budget.used.Add(bytes - a.published)
+		a.published = bytes
+	}
+}
+
+// Close returns the account's bytes to the budget. Later calls have no effect.
+func (a *Account) Close() {
+	a.Publish(0)
+	a.budget = nil
+}
+
+// Request is a wish for more memory.
+type Request struct {
+	ID    string // of the group or the transactional producer, for the log
+	Bytes int64
+	// NewGroup restricts the request to three quarters of the limit. The rest is kept for existing
+	// groups, so that an application that leaks group ids does not stop the others.
+	NewGroup bool
+	Refusal  *kerr.Error
+}
+
+// warningInterval is the least time between two warnings of one budget, in seconds.
+const warningInterval = 60
+
+// Admit returns r.Refusal, with a message that names the setting, unless the request fits.
+func (a *Account) Admit(now time.Time, r Request) error {
+	b := a.budget
+	if b == nil || r.Bytes <= 0 {
+		return nil
+	}
+	used, limit := b.used.Load(), b.o.Limit()
+	available, note := limit, ""
+	if r.NewGroup {
+		available, note = limit/4*3, ", of which a quarter is reserved for existing groups"
+	}
+	if used+r.Bytes <= available {
+		return nil
+	}
+	b.refusals.Add(1)
+	err := protocol.Errorf(r.Refusal, "The coordinator's %s take %d bytes and the request needs %d more, but %s is %d%s. "+
+		"%s, or raise the setting.", b.o.Contents, used, r.Bytes, b.o.Setting, limit, note, b.o.Remedy)
+	if last := b.warnedAt.Load(); now.Unix()-last >= warningInterval && b.warnedAt.CompareAndSwap(last, now.Unix()) {
+		const maxID = 256
+		b.o.Logger.Warn("coordinator refuses requests at a memory limit", slog.String("setting", b.o.Setting),
+			slog.String("id", protocol.Printable(r.ID[:min(len(r.ID), maxID)])),
+			slog.String("cause", *protocol.ErrorMessage(err)))
+	}
+	return err
+}
