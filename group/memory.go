@@ -29,23 +29,20 @@ const (
 	pools
 )
 
-func newBudgets(o Options) (budgets [pools]*budget.Budget) {
-	for p, b := range [pools]budget.Options{
-		groupPool: {
-			Setting: "ottla.groups.max.bytes", Contents: "groups and committed offsets", Remedy: "Delete unused groups",
-		},
-		memberPool: {
-			Setting: "ottla.group.members.max.bytes", Contents: "group members", Remedy: "Stop unneeded consumers",
-		},
-		sharePool: {
-			Setting: "ottla.share.groups.max.bytes", Contents: "share groups and their partitions",
-			Remedy: "Delete unused share groups",
-		},
-	} {
-		b.Limit, b.Logger, b.Registry = cachedSetting(o, b.Setting), o.Logger, o.Registry
-		budgets[p] = budget.New(b)
+func newBudgets(o Options) [pools]*budget.Budget {
+	return [pools]*budget.Budget{
+		groupPool:  newBudget(o, "ottla.groups.max.bytes", "groups and committed offsets", "Delete unused groups"),
+		memberPool: newBudget(o, "ottla.group.members.max.bytes", "group members", "Stop unneeded consumers"),
+		sharePool: newBudget(o, "ottla.share.groups.max.bytes", "share groups and their partitions",
+			"Delete unused share groups"),
 	}
-	return budgets
+}
+
+func newBudget(o Options, setting, contents, remedy string) *budget.Budget {
+	return budget.New(budget.Options{
+		Setting: setting, Contents: contents, Remedy: remedy, Limit: cachedSetting(o, setting),
+		Logger: o.Logger, Registry: o.Registry,
+	})
 }
 
 // cachedSetting returns a function that reads a broker config, and parses it only after a change.

@@ -160,6 +160,9 @@ func (c *cluster) exercise(admin *kadm.Client, d *config.Definition) {
 			}
 		}
 	}
+	if strings.HasPrefix(d.Name, "ottla.") && strings.HasSuffix(d.Name, "s.max.bytes") {
+		c.growCoordinators("id-" + strconv.FormatInt(time.Now().UnixNano(), 10))
+	}
 	if d.Name != "replica.alter.log.dirs.io.max.bytes.per.second" {
 		return
 	}
@@ -171,6 +174,26 @@ func (c *cluster) exercise(admin *kadm.Client, d *config.Definition) {
 	move.Add(to, kadm.TopicsSet{"t": {0: {}}})
 	if _, err := admin.AlterBrokerReplicaLogDirs(c.t.Context(), 1, move); err != nil {
 		c.t.Fatal(err)
+	}
+}
+
+// growCoordinators creates a consumer group, a share group and a transactional id, which makes their
+// coordinators read their memory limits.
+func (c *cluster) growCoordinators(id string) {
+	for _, n := range c.nodes { // one of them is the coordinator
+		for coordinatorType := range int8(2) {
+			n.ask(c.t, &kmsg.FindCoordinatorRequest{CoordinatorKey: id, CoordinatorType: coordinatorType}, 1)
+		}
+		n.ask(c.t, &kmsg.ConsumerGroupHeartbeatRequest{
+			Group: id, MemberID: "m", RebalanceTimeoutMillis: 60_000, SubscribedTopicNames: []string{"t"},
+			Topics: []kmsg.ConsumerGroupHeartbeatRequestTopic{},
+		}, 1)
+		n.ask(c.t, &kmsg.ShareGroupHeartbeatRequest{
+			GroupID: "share-" + id, MemberID: "m", SubscribedTopicNames: []string{"t"},
+		}, 1)
+		n.ask(c.t, &kmsg.InitProducerIDRequest{
+			TransactionalID: &id, TransactionTimeoutMillis: 1000, ProducerID: -1, ProducerEpoch: -1,
+		}, 4)
 	}
 }
 

@@ -29,15 +29,6 @@ const (
 	sessionPartitionCost = 200 // bytes, roughly
 )
 
-// coordinatorDivisors give the parts of the limit at which the coordinators refuse more state. Unlike
-// the shares of Memory they are not filled in normal operation.
-var coordinatorDivisors = map[string]int64{
-	"ottla.groups.max.bytes":            4,
-	"ottla.group.members.max.bytes":     8,
-	"ottla.share.groups.max.bytes":      16,
-	"ottla.transactional.ids.max.bytes": 8,
-}
-
 // SplitMemory divides a limit, or gives the values without one if it is 0. The shares add up to
 // less than 2/5 of the limit, because the garbage collector needs room and the page cache counts
 // against the cgroup too.
@@ -69,15 +60,19 @@ func (m Memory) Apply(static map[string]string) map[string]string {
 	applied := map[string]string{}
 	maps.Copy(applied, static)
 	v := config.Values{Static: static}
-	values := map[string]int64{requestsName: m.Requests, cleanerName: m.Cleaner}
-	for name, divisor := range coordinatorDivisors {
-		if m.Limit > 0 && !v.IsSet(name) {
-			values[name] = min(v.Int(name), max(minShare, m.Limit/divisor))
-		}
-	}
-	for name, value := range values {
+	for name, value := range map[string]int64{requestsName: m.Requests, cleanerName: m.Cleaner} {
 		if value != v.Int(name) {
 			applied[name] = strconv.FormatInt(value, 10)
+		}
+	}
+	// The parts of the limit at which the coordinators refuse more state. Unlike the shares of Memory,
+	// they are not filled in normal operation.
+	for name, divisor := range map[string]int64{
+		"ottla.groups.max.bytes": 4, "ottla.group.members.max.bytes": 8,
+		"ottla.share.groups.max.bytes": 16, "ottla.transactional.ids.max.bytes": 8,
+	} {
+		if part := max(minShare, m.Limit/divisor); m.Limit > 0 && !v.IsSet(name) && part < v.Int(name) {
+			applied[name] = strconv.FormatInt(part, 10)
 		}
 	}
 	return applied
