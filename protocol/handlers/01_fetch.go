@@ -36,6 +36,7 @@ package handlers
 // the node itself may use its own, and reads what a consumer reads.
 // Differs from Apache Kafka: the answer by which a client goes beyond its quota is sent, where Kafka sends none that would. max_wait_ms beyond five minutes counts as five minutes, and a node that is short of memory does not let a fetch wait. Answers hold whole batches only, where Kafka cuts the last one off at the limit and clients drop the piece. An unknown isolation level is INVALID_REQUEST instead
 // of UNKNOWN_SERVER_ERROR. zstd batches are sent to clients before v10, which cannot read them, where Kafka answers UNSUPPORTED_COMPRESSION_TYPE: batches are not looked at here.
+// Only the principal that opened a fetch session can use or close it.
 // Batches that compaction has emptied are omitted, except the last visible one (see log.Log.Fetch).
 
 import (
@@ -171,7 +172,7 @@ func (f *fetchCall) begin() error {
 	}
 	f.rack = string(f.scanner.RackID) // the frame does not last as long as the wait
 	f.resolver.img = f.img
-	err := f.h.Sessions.Begin(&f.session, &f.scanner, &f.resolver, f.c.Received)
+	err := f.h.Sessions.BeginAs(f.c.Conn.Principal(), &f.session, &f.scanner, &f.resolver, f.c.Received)
 	f.resolver.img = nil
 	if err != nil {
 		return err

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/protocol"
 	"ottla/protocol/wire"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,7 +23,8 @@ type Options struct {
 	MaxPartitions int
 	// MinEviction is how long a session is safe from a larger one, and after how long unused it gives way to any (min.incremental.fetch.session.eviction.ms).
 	MinEviction time.Duration
-	// Random draws session ids; nil is the runtime's generator. An id is all that a request needs to use a session, so it should not be guessable.
+	// Random draws session ids; nil is the runtime's generator.
+	// Clients with the same principal are told apart only by the id, so it should not be guessable.
 	Random func() uint32
 }
 
@@ -48,8 +50,9 @@ type Cache struct {
 // session is what one fetcher's requests share. The request that has it in use owns partitions and resolved; the rest is guarded by Cache.mu.
 type session struct {
 	id         int32
-	epoch      int32 // expected of the next request
-	privileged bool  // a follower's
+	owner      protocol.Principal // to any other, the session does not exist
+	epoch      int32              // expected of the next request
+	privileged bool               // a follower's
 	inUse      bool
 	size       int // partitions
 	created    time.Time
@@ -90,12 +93,12 @@ func (c *Cache) Stats() Stats {
 var ErrInUse = fmt.Errorf("fetch session is in use: %w", kerr.InvalidFetchSessionEpoch)
 
 // claim takes a session into use for an incremental request, and moves its epoch on.
-func (c *Cache) claim(id, epoch int32, byID bool, now time.Time) (*session, error) {
+func (c *Cache) claim(by protocol.Principal, id, epoch int32, byID bool, now time.Time) (*session, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	s := c.sessions[id]
 	switch {
-	case s == nil:
+	case s == nil || s.owner != by:
 		return nil, kerr.FetchSessionIDNotFound
 	case s.inUse:
 		return nil, ErrInUse
@@ -146,10 +149,10 @@ func (c *Cache) release(s *session) {
 }
 
 // remove closes a session. A request that has it in use goes on undisturbed; the next one will not find it.
-func (c *Cache) remove(id int32) {
+func (c *Cache) remove(by protocol.Principal, id int32) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if s := c.sessions[id]; s != nil {
+	if s := c.sessions[id]; s != nil && s.owner == by {
 		c.drop(s)
 	}
 }
@@ -166,14 +169,14 @@ func (c *Cache) drop(s *session) {
 
 // create makes a session out of the partitions of a full request, in use by it; nil if there is no room. A partition named twice counts twice for the decision.
 // (Kafka makes it when the answer is ready; here its id is known before a long poll. It is as old as its first request.)
-func (c *Cache) create(asked []Partition, byID, privileged bool, now time.Time) *session {
+func (c *Cache) create(owner protocol.Principal, asked []Partition, byID, privileged bool, now time.Time) *session {
 	if !c.room(privileged, len(asked), now) {
 		return nil
 	}
 	s := &session{
 		epoch: nextEpoch(wire.InitialSessionEpoch), privileged: privileged, inUse: true, created: now, used: now,
 		partitions: newPartitions(byID, asked), // outside the lock: it may be long
-		places:     [ranks]int{unranked, unranked},
+		places:     [ranks]int{unranked, unranked}, owner: owner,
 	}
 	s.size = s.partitions.len()
 	c.mu.Lock()

@@ -15,6 +15,8 @@ import (
 type Context struct {
 	cache       *Cache
 	session     *session // nil: the request has none
+	principal   protocol.Principal
+	longName    bool // the request has a name that no topic can have, which a session must not keep
 	incremental bool
 	byID        bool
 	asked       []Partition // of a request without a session, in its order
@@ -30,7 +32,13 @@ const keepPartitions = 1024
 // An error is the whole answer, with session id 0 and no partitions: FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH (ErrInUse if an earlier request of the session is not over), or FETCH_SESSION_TOPIC_ID_ERROR for a session
 // that went from names to topic ids or back. End is then not needed.
 func (c *Cache) Begin(x *Context, s *wire.FetchScanner, r Resolver, now time.Time) error {
-	*x = Context{cache: c, byID: s.Version() >= topicIDVersion, asked: x.asked[:0], moved: x.moved[:0]}
+	return c.BeginAs(protocol.Principal{}, x, s, r, now)
+}
+
+// BeginAs is Begin for a client with a principal. Only the principal that has opened a session can use
+// or close it.
+func (c *Cache) BeginAs(p protocol.Principal, x *Context, s *wire.FetchScanner, r Resolver, now time.Time) error {
+	*x = Context{cache: c, principal: p, byID: s.Version() >= topicIDVersion, asked: x.asked[:0], moved: x.moved[:0]}
 	if s.SessionEpoch == wire.InitialSessionEpoch || s.SessionEpoch == wire.FinalSessionEpoch {
 		x.beginFull(s, r, now)
 		return nil
@@ -38,19 +46,22 @@ func (c *Cache) Begin(x *Context, s *wire.FetchScanner, r Resolver, now time.Tim
 	return x.beginIncremental(s, r, now)
 }
 
+// maxTopicName is the length of the longest topic name, in bytes.
+const maxTopicName = 249
+
 // topicIDVersion is the first Fetch version that names topics by id (KIP-516).
 const topicIDVersion = 13
 
 // beginFull closes the session that the request names, whatever its epoch, and opens one if asked to and there is room.
 func (x *Context) beginFull(s *wire.FetchScanner, r Resolver, now time.Time) {
 	if s.SessionID != wire.NoSessionID {
-		x.cache.remove(s.SessionID)
+		x.cache.remove(x.principal, s.SessionID)
 	}
 	x.askAll(s, r)
-	if s.SessionEpoch == wire.FinalSessionEpoch {
+	if s.SessionEpoch == wire.FinalSessionEpoch || x.longName {
 		return
 	}
-	if x.session = x.cache.create(x.asked, x.byID, s.ReplicaID >= 0, now); x.session != nil {
+	if x.session = x.cache.create(x.principal, x.asked, x.byID, s.ReplicaID >= 0, now); x.session != nil {
 		x.session.resolved = r.Version()
 	}
 }
@@ -78,13 +89,14 @@ func (x *Context) topic(name []byte, id protocol.TopicID, r Resolver) Partition 
 	}
 	if p.Topic, p.ID = r.Topic(name); p.Topic == "" {
 		p.Topic, p.Err = string(name), kerr.UnknownTopicOrPartition
+		x.longName = x.longName || len(name) > maxTopicName
 	}
 	return p
 }
 
 func (x *Context) beginIncremental(s *wire.FetchScanner, r Resolver, now time.Time) error {
 	var err error
-	if x.session, err = x.cache.claim(s.SessionID, s.SessionEpoch, x.byID, now); err != nil {
+	if x.session, err = x.cache.claim(x.principal, s.SessionID, s.SessionEpoch, x.byID, now); err != nil {
 		return err
 	}
 	x.incremental = true
@@ -93,7 +105,9 @@ func (x *Context) beginIncremental(s *wire.FetchScanner, r Resolver, now time.Ti
 	x.forget(s)
 	x.resolve(r)
 	after := x.session.partitions.len()
-	if after == before && after > 0 || x.cache.resize(x.session, after) {
+	if x.longName {
+		x.cache.remove(x.principal, x.session.id)
+	} else if after == before && after > 0 || x.cache.resize(x.session, after) {
 		return nil
 	}
 	x.session, x.incremental = nil, false
@@ -191,7 +205,7 @@ func (x *Context) Include(p *Partition, r *wire.FetchResult) bool {
 // answer to a full request for none, and begin anew.
 func (x *Context) Withhold() int32 {
 	if x.session != nil && !x.incremental {
-		x.cache.remove(x.session.id)
+		x.cache.remove(x.principal, x.session.id)
 		return wire.NoSessionID
 	}
 	return x.SessionID()

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"ottla/protocol"
 	"ottla/protocol/wire"
 )
 
@@ -22,7 +23,7 @@ func TestVictimIsWorthLeast(t *testing.T) {
 				t.Fatalf("seed %d: session %v, want %v", seed, idOf(got), idOf(want))
 			}
 			if len(made) == 0 || r.IntN(3) == 0 {
-				if s := c.create(asked(size), false, privileged, now); s != nil {
+				if s := c.create(protocol.Principal{}, asked(size), false, privileged, now); s != nil {
 					c.release(s)
 					made = append(made, s)
 				}
@@ -30,11 +31,11 @@ func TestVictimIsWorthLeast(t *testing.T) {
 			}
 			switch s := made[r.IntN(len(made))]; r.IntN(4) {
 			case 0:
-				c.remove(s.id)
+				c.remove(protocol.Principal{}, s.id)
 			case 1:
 				c.resize(s, r.IntN(9))
 			default:
-				if s, err := c.claim(s.id, s.epoch, false, now); err == nil {
+				if s, err := c.claim(protocol.Principal{}, s.id, s.epoch, false, now); err == nil {
 					c.release(s)
 				}
 			}
