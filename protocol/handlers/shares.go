@@ -95,11 +95,22 @@ type shareCall struct {
 	r       *request
 	pending sharefetch.Pending
 	write   func(*request, sharefetch.Response)
+	group   string
+	topics  []protocol.TopicID // that a fetch was allowed to read when it began
 }
 
 // submitShare parks the call until the request is complete; write then builds the response.
 func (r *request) submitShare(req *sharefetch.Request, write func(*request, sharefetch.Response)) {
-	s := &shareCall{r: r, write: write}
+	s := &shareCall{r: r, write: write, group: req.Group}
+	if check := req.Check; req.Fetch != nil {
+		req.Check = func(p protocol.TopicIDPartition) error {
+			err := check(p)
+			if err == nil && (len(s.topics) == 0 || s.topics[len(s.topics)-1] != p.ID) {
+				s.topics = append(s.topics, p.ID)
+			}
+			return err
+		}
+	}
 	r.call.Park(s)
 	s.pending = r.Shares.Submit(req, r.call.Wake) // Finish cannot run before Dispatch has returned
 }
@@ -110,7 +121,26 @@ func (s *shareCall) Finish(c *server.Call) {
 		s.pending.Abandon()
 		return
 	}
+	if err := s.checkRevoked(); err != nil {
+		s.pending.Abandon() // the records go back to the group, and their delivery does not count
+		s.write(s.r, sharefetch.Response{Err: err})
+		return
+	}
 	s.write(s.r, s.pending.Response())
+}
+
+// checkRevoked fails if the client has lost a permission while its fetch waited.
+func (s *shareCall) checkRevoked() error {
+	if len(s.topics) > 0 && !s.r.mayGroup(protocol.OpRead, s.group) {
+		return kerr.GroupAuthorizationFailed
+	}
+	img := s.r.Controller.Image()
+	for _, id := range s.topics {
+		if t := img.TopicByID(id); t != nil && !s.r.mayTopic(protocol.OpRead, t.Name) {
+			return kerr.TopicAuthorizationFailed
+		}
+	}
+	return nil
 }
 
 // shareError converts an error for a response. As in Kafka, a bare error code has no message.
