@@ -1,6 +1,7 @@
 package quota
 
 import (
+	"crypto/sha256"
 	"net/netip"
 	"sync"
 	"time"
@@ -19,7 +20,15 @@ type Keeper struct {
 type account struct {
 	kind Kind
 	by   Entity
+	// overflow marks the one account of a user's client ids, or of all addresses, that came beyond maxAccounts.
+	overflow bool
 }
+
+// Clients choose their ids, so the accounts are bounded, at about 800 bytes each.
+const (
+	maxAccounts = 100_000
+	maxKeptName = 256 // a longer client id is replaced by its hash
+)
 
 // NewKeeper returns a keeper that remembers as much as w says.
 func NewKeeper(w Windows) *Keeper { return &Keeper{windows: w, used: map[account]*rate{}} }
@@ -32,7 +41,7 @@ func (k *Keeper) Use(t *Table, kind Kind, user, clientID string, amount float64,
 	}
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	r := k.account(account{kind, by}, now)
+	r := k.account(account{kind: kind, by: by}, user, now)
 	r.use(amount, now, k.windows)
 	used, over := r.recent(now, k.windows)
 	return wait(used, limit, over)
@@ -50,7 +59,7 @@ func (k *Keeper) Ask(t *Table, kind Kind, user, clientID string, amount float64,
 	if !ok {
 		return 0, false
 	}
-	return k.ask(account{kind, by}, limit, amount, 0, now)
+	return k.ask(account{kind: kind, by: by}, user, limit, amount, 0, now)
 }
 
 // Connect asks for a connection from an address. One that would be beyond the quota is denied: then it is how long to wait, no longer than a sample as in Kafka.
@@ -59,7 +68,8 @@ func (k *Keeper) Connect(t *Table, ip netip.Addr, now time.Time) time.Duration {
 	if !ok {
 		return 0
 	}
-	wait, denied := k.ask(account{ConnectionCreations, Entity{IP: Named(ip.Unmap().String())}}, limit, 1, 1, now)
+	a := account{kind: ConnectionCreations, by: Entity{IP: Named(ip.Unmap().String())}}
+	wait, denied := k.ask(a, "", limit, 1, 1, now)
 	if !denied {
 		return 0
 	}
@@ -67,10 +77,10 @@ func (k *Keeper) Connect(t *Table, ip netip.Addr, now time.Time) time.Duration {
 }
 
 // ask denies the amount if what was used, and this much of it, is beyond the limit.
-func (k *Keeper) ask(a account, limit, amount, foreseen float64, now time.Time) (time.Duration, bool) {
+func (k *Keeper) ask(a account, user string, limit, amount, foreseen float64, now time.Time) (time.Duration, bool) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	r := k.account(a, now)
+	r := k.account(a, user, now)
 	used, over := r.recent(now, k.windows)
 	if d := wait(used+foreseen, limit, over); d > 0 {
 		return d, true
@@ -86,7 +96,7 @@ func (k *Keeper) Most(t *Table, kind Kind, user, clientID string) (amount float6
 }
 
 // account finds or opens an account. Those that nothing has come to for as long as is remembered are as good as new, and go.
-func (k *Keeper) account(a account, now time.Time) *rate {
+func (k *Keeper) account(a account, user string, now time.Time) *rate {
 	if memory := k.windows.whole() + k.windows.Length; now.Sub(k.swept) >= memory {
 		k.swept = now
 		for other, r := range k.used {
@@ -95,7 +105,15 @@ func (k *Keeper) account(a account, now time.Time) *rate {
 			}
 		}
 	}
+	if id := a.by.ClientID.Name(); len(id) > maxKeptName {
+		hash := sha256.Sum256([]byte(id))
+		a.by.ClientID = Named(string(hash[:]))
+	}
 	r := k.used[a]
+	if r == nil && len(k.used) >= maxAccounts && (a.by.ClientID.Given() || a.by.IP.Given()) {
+		a = account{kind: a.kind, by: Entity{User: Named(user)}, overflow: true}
+		r = k.used[a]
+	}
 	if r == nil {
 		r = &rate{samples: make([]sample, max(k.windows.Count, 2))}
 		r.samples[0].began = now

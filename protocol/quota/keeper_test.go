@@ -3,6 +3,8 @@ package quota
 import (
 	"math"
 	"net/netip"
+	"strconv"
+	"strings"
 	"testing"
 	"time"
 )
@@ -140,5 +142,29 @@ func TestBuckets(t *testing.T) {
 	var none *Buckets
 	if _, denied := none.Take(table, "u", "c", 1e9, true, now); denied {
 		t.Error("no buckets")
+	}
+}
+
+func TestClientIDsBeyondTheBoundShareTheQuotaOfTheirUser(t *testing.T) {
+	table := tableOf(ProducerBytes, map[Entity]float64{{ClientID: Default}: 100})
+	k, now := NewKeeper(KafkasWindows), time.Unix(1e9, 0)
+	use := func(user, id string, amount float64) time.Duration {
+		return k.Use(table, ProducerBytes, user, id, amount, now)
+	}
+	use("leaky", strings.Repeat("x", 30_000), 0)
+	for a := range k.used {
+		if n := len(a.by.ClientID.Name()); n > maxKeptName {
+			t.Fatalf("%d bytes of a client id are kept", n)
+		}
+	}
+	for n := range maxAccounts + 100 {
+		use("leaky", strconv.Itoa(n), 0)
+	}
+	use("leaky", "one more", 1000)
+	if len(k.used) > maxAccounts+1 || use("leaky", "and another", 1000) == 0 {
+		t.Errorf("%d accounts, or a new client id escapes the quota", len(k.used))
+	}
+	if use("leaky", "0", 1000) != 0 || use("other", "new", 1000) != 0 {
+		t.Error("an earlier client id or another user is throttled")
 	}
 }
