@@ -187,6 +187,7 @@ func (s *State) remember(id protocol.ProducerID) *producer {
 		if s.producers == nil {
 			s.producers = make(map[protocol.ProducerID]*producer)
 		}
+		s.evictProducers()
 		p = &producer{txnFirst: protocol.NoOffset, lastMarker: protocol.NoOffset, coordinatorEpoch: -1, epoch: protocol.NoProducerEpoch}
 		s.producers[id] = p
 	}

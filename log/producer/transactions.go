@@ -126,6 +126,7 @@ func (s *State) Enlist(h *batch.Header, nowMs int64) (guard uint64) {
 	c, ok := s.checks[h.ProducerID]
 	switch {
 	case !ok:
+		s.evictChecks()
 		c = check{guard: guards.Add(1), epoch: h.ProducerEpoch, lowest: h.BaseSequence, seenMs: nowMs}
 	case h.ProducerEpoch > c.epoch:
 		c.epoch, c.lowest = h.ProducerEpoch, h.BaseSequence
