@@ -208,7 +208,7 @@ func (s *Groups) Resolved(now time.Time, r *Resolution) runtime.Effects {
 		c.write(regexRecord, regex, encodeMatches(topics, now.UnixMilli()))
 		size += kind.RecordSize(c.records[len(c.records)-1])
 		if !slices.Equal(old, topics) {
-			reason = fmt.Sprintf("the topics that match %s changed", regex)
+			reason = "the topics that match a regular expression changed" // the expression may name a topic
 		}
 	}
 	c.updateEpoch(reason)

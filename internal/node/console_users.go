@@ -8,36 +8,37 @@ import (
 	"net/netip"
 
 	"ottla/internal/console"
+	"ottla/internal/httpserver"
 	"ottla/protocol"
 	"ottla/protocol/sasl"
 )
 
 // consoleUsers is console.Users: the users of this node's Kafka listeners.
 type consoleUsers struct {
-	*httpUsers
+	*httpserver.Users
 	images imageSource
 }
 
 func (u consoleUsers) Methods() console.LoginMethods {
 	return console.LoginMethods{
-		Password: u.logins.AcceptPasswords(), Token: u.logins.AcceptTokens(), Certificate: u.certificateUsers,
-		HTTPS: u.store != nil,
+		Password: u.Logins.AcceptPasswords(), Token: u.Logins.AcceptTokens(), Certificate: u.CertificateUsers,
+		HTTPS: u.Store != nil,
 	}
 }
 
 func (u consoleUsers) OfRequest(r *http.Request) (protocol.Principal, bool) {
-	principal := u.authenticate(r, httpClient(r.RemoteAddr))
+	principal := u.Authenticate(r, httpserver.Client(r.RemoteAddr))
 	return principal, principal != protocol.Principal{}
 }
 
 func (u consoleUsers) LogIn(ctx context.Context, c console.Credentials, from netip.AddrPort) (console.Login, error) {
 	if c.Token != "" {
-		id, err := u.logins.CheckToken(ctx, c.Token, from)
+		id, err := u.Logins.CheckToken(ctx, c.Token, from)
 		return console.Login{Principal: id.Principal, Expires: id.Expires}, u.audited(err, c, from)
 	}
 	// Read before the check, so that a change during the check ends the session too.
 	before := u.passwordVersion(c.User)
-	id, err := u.logins.CheckPassword(ctx, c.User, c.Password, from)
+	id, err := u.Logins.CheckPassword(ctx, c.User, c.Password, from)
 	user := c.User // the closure must not keep the password
 	return console.Login{
 		Principal: id.Principal, Revoked: func() bool { return u.passwordVersion(user) != before },
@@ -47,7 +48,7 @@ func (u consoleUsers) LogIn(ctx context.Context, c console.Credentials, from net
 // audited records the one failure that the checks do not record themselves.
 func (u consoleUsers) audited(err error, c console.Credentials, from netip.AddrPort) error {
 	if errors.Is(err, sasl.ErrNoMechanism) {
-		u.audit.LoginFailed(httpClient(from.String()), "HTTP", c.User, err.Error())
+		u.Audit.LoginFailed(httpserver.Client(from.String()), "HTTP", c.User, err.Error())
 	}
 	return err
 }

@@ -56,7 +56,7 @@ func (n *Node) openGroups() {
 	n.addCoordinator(groups.Close)
 	n.metrics.showLag(groups)
 	if n.http != nil {
-		n.http.mux.Handle("GET /groups", handlers.ExplainGroups(explainer{groups}))
+		n.http.mux.Handle("GET /groups", groupsHandler(explainer{groups}))
 	}
 }
 

@@ -1,7 +1,6 @@
 package node
 
 import (
-	"container/list"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,10 +8,11 @@ import (
 	"net"
 	"net/http"
 	"net/http/pprof"
+	"strings"
 	"sync/atomic"
-	"time"
 
 	"ottla/internal/console"
+	"ottla/internal/httpserver"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )
@@ -25,9 +25,9 @@ type httpServer struct {
 	catchUp  *catchUp                      // set before ready
 	listener net.Listener
 	mux      *http.ServeMux
-	guard    *httpGuard   // nil if neither the routes nor the console need a login; see http_security.go
-	routes   http.Handler // mux, or guard if the routes need a login
-	server   http.Server
+	guard    *httpserver.Guard // nil if neither the routes nor the console need a login
+	routes   http.Handler      // mux, or guard if the routes need a login
+	server   *http.Server
 
 	console    atomic.Pointer[console.Console] // nil until the node admits clients
 	consoleOff string                          // why there is no console, or ""
@@ -52,10 +52,7 @@ func listenHTTP(
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
 	serveFailpoints(mux, disk)
-	limit := &httpConnections{max: maxHTTPConnections, open: map[net.Conn]*list.Element{}}
-	h.server = http.Server{
-		Handler: h, ReadHeaderTimeout: 5 * time.Second, IdleTimeout: time.Minute, ConnState: limit.track,
-	}
+	h.server = httpserver.New(h)
 	return h, nil
 }
 
@@ -71,6 +68,9 @@ func (h *httpServer) answerReady(w http.ResponseWriter, r *http.Request) {
 	}
 	if f := h.obstacle.Load(); f != nil {
 		if why := (*f)(); why != "" {
+			if h.routes != http.Handler(h.mux) {
+				why, _, _ = strings.Cut(why, ": ") // the details name a topic's file, and a probe has no login
+			}
 			http.Error(w, "not ready: "+why, http.StatusServiceUnavailable)
 			return
 		}

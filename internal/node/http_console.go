@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"ottla/internal/console"
+	"ottla/internal/httpserver"
 )
 
 const consoleKey = "ottla.console"
@@ -35,7 +36,7 @@ func (n *Node) ConsoleURL() string {
 	if net.ParseIP(host).IsUnspecified() {
 		host = "localhost"
 	}
-	if g := n.http.guard; g != nil && !n.http.onLoopback() && g.users.Load().store != nil {
+	if g := n.http.guard; g != nil && !n.http.onLoopback() && g.Users.Load().Store != nil {
 		scheme = "https"
 	}
 	return scheme + "://" + net.JoinHostPort(host, port) + "/"
@@ -53,7 +54,7 @@ func (n *Node) openConsole(context.Context) error {
 		SessionLifetime: v.Millis("ottla.console.session.ms"), Node: n.id, Logger: n.Logger,
 	}
 	if g := n.http.guard; g != nil {
-		o.Users, o.PlaintextLogin = consoleUsers{g.users.Load(), n.metadata}, g.plaintextLogin
+		o.Users, o.PlaintextLogin = consoleUsers{g.Users.Load(), n.metadata}, g.PlaintextLogin
 	} else if !n.http.onLoopback() && !o.ReadOnly {
 		n.Logger.Warn("the console gives everyone who can reach it full control of the cluster, because "+consoleKey+
 			" is on and the node has no security", "address", n.HTTPAddr().String())
@@ -89,15 +90,11 @@ func (h *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch c := h.console.Load(); {
 	case h.consoleOff != "":
-		refuseHTTP(w, http.StatusNotFound, h.consoleOff)
+		httpserver.Refuse(w, http.StatusNotFound, h.consoleOff)
 	case c == nil:
 		w.Header().Set("Refresh", "2")
-		refuseHTTP(w, http.StatusServiceUnavailable, "The node is still starting. Its log says what it is waiting for.")
+		httpserver.Refuse(w, http.StatusServiceUnavailable, "The node is still starting. Its log says what it is waiting for.")
 	default:
-		if state, encrypted := tlsStateOf(r); encrypted {
-			r = r.WithContext(r.Context())
-			r.TLS = &state
-		}
-		c.ServeHTTP(w, r)
+		c.ServeHTTP(w, httpserver.WithTLSState(r))
 	}
 }

@@ -2,12 +2,12 @@ package node
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 
+	"ottla/internal/httpserver"
 	"ottla/protocol/listener"
 	"ottla/protocol/listener/certs"
 )
@@ -32,19 +32,12 @@ func (n *Node) guardHTTP() {
 	if !guarded && (!n.secured() || h.consoleOff != "") {
 		return
 	}
-	h.guard = &httpGuard{mux: h.mux, plaintextLogin: v.Bool(httpPlaintextLoginKey)}
-	h.listener = &dualListener{
-		Listener: h.listener, failed: h.guard.handshakeFailed,
-		config: &tls.Config{MinVersion: tls.VersionTLS12, GetConfigForClient: h.guard.configFor},
-	}
-	h.server.ConnContext = withConn
+	h.guard = &httpserver.Guard{Mux: h.mux, PlaintextLogin: v.Bool(httpPlaintextLoginKey)}
+	h.listener = h.guard.Listen(h.listener)
 	if guarded {
-		h.routes, h.server.MaxHeaderBytes = h.guard, maxGuardedHeader
+		h.routes = h.guard
 	}
 }
-
-// maxGuardedHeader bounds what a client can send before it has logged in, as on a SASL listener.
-const maxGuardedHeader = 64 << 10
 
 // admitHTTPUsers gives the guard the certificate, users and ACLs of the Kafka listeners. If no user
 // can log in, the start continues, because a file written for Kafka says nothing about HTTP.
@@ -52,7 +45,7 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 	if n.http == nil || n.http.guard == nil {
 		return nil
 	}
-	users := &httpUsers{logins: n.security.logins, authorizer: n.authorizer, audit: n.audit}
+	users := &httpserver.Users{Logins: n.security.logins, Authorizer: n.authorizer, Audit: n.audit}
 	guarded := n.http.routes == n.http.guard
 	route, err := n.httpRoute()
 	if err != nil && guarded {
@@ -62,9 +55,9 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 		n.Logger.Warn("the console uses the ssl settings that have no listener prefix", "cause", err)
 	}
 	lookup, certificateUsers := route.Lookup(n.Properties), namesUsersByCertificate(route, n.Properties)
-	users.certificateUsers = certificateUsers
-	users.store, err = certs.NewServer(certs.Options{
-		Name: httpListenerName, Logger: n.Logger, Metrics: n.metrics.certificates(),
+	users.CertificateUsers = certificateUsers
+	users.Store, err = certs.NewServer(certs.Options{
+		Name: httpserver.ListenerName, Logger: n.Logger, Metrics: n.metrics.certificates(),
 		Lookup: func(name string) (string, bool) {
 			if name == clientAuthKey { // a certificate is never required: probes and passwords come without
 				return "requested", certificateUsers
@@ -74,14 +67,14 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 	})
 	if err == nil {
 		n.run("key stores of HTTP", func(ctx context.Context) error {
-			users.store.Watch(ctx)
+			users.Store.Watch(ctx)
 			return nil
 		})
 	}
 	switch {
-	case len(users.logins) == 0 && !certificateUsers:
+	case len(users.Logins) == 0 && !certificateUsers:
 		err = errors.New("no listener has SASL or ssl.client.auth, so there are no users")
-	case err != nil && !n.http.guard.plaintextLogin:
+	case err != nil && !n.http.guard.PlaintextLogin:
 		err = fmt.Errorf("%w, or allow passwords without TLS with %s=true", err, httpPlaintextLoginKey)
 	default:
 		err = nil
@@ -93,7 +86,7 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 		n.Logger.Warn("the HTTP address serves only /healthz and /readyz, because nobody can log in: fix the cause, "+
 			"use a loopback address, or set "+httpSecurityKey+"=off", "cause", err)
 	}
-	n.http.guard.users.Store(users)
+	n.http.guard.Users.Store(users)
 	return nil
 }
 

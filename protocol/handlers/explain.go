@@ -93,6 +93,8 @@ func explainStatus(err error) int {
 	switch {
 	case errors.Is(err, kerr.GroupIDNotFound):
 		return http.StatusNotFound
+	case errors.Is(err, kerr.TopicAuthorizationFailed):
+		return http.StatusForbidden
 	case errors.Is(err, kerr.NotCoordinator):
 		return http.StatusMisdirectedRequest
 	case errors.Is(err, kerr.CoordinatorLoadInProgress), errors.Is(err, kerr.CoordinatorNotAvailable), errors.Is(err, context.Canceled):

@@ -66,17 +66,21 @@ func (e explainingGroups) attach(resp *kmsg.DescribeGroupsResponse) error {
 	return err
 }
 
-// maySee applies the rule of ConsumerGroupDescribe to the partitions that an explanation names.
+// maySee applies the rule of ConsumerGroupDescribe to the topics that an explanation names.
 func (e explainingGroups) maySee(explanation GroupExplanation) bool {
-	for _, m := range explanation.Members {
-		if m.Pending == nil || explanation.Type != "consumer" {
+	return !slices.ContainsFunc(explanation.Topics(), func(topic string) bool { return !e.caller.mayDescribe(topic) })
+}
+
+// Topics returns the topics that the explanation names, sorted. Its reader needs Describe on them.
+func (e GroupExplanation) Topics() (topics []string) {
+	for _, m := range e.Members {
+		if m.Pending == nil || e.Type != "consumer" { // a streams group names tasks
 			continue
 		}
 		for _, partition := range slices.Concat(m.Pending.Revoking, m.Pending.Awaiting) {
-			if !e.caller.mayDescribe(partition[:max(strings.LastIndexByte(partition, '-'), 0)]) {
-				return false
-			}
+			topics = append(topics, partition[:max(strings.LastIndexByte(partition, '-'), 0)])
 		}
 	}
-	return true
+	slices.Sort(topics)
+	return slices.Compact(topics)
 }

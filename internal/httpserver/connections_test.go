@@ -1,4 +1,4 @@
-package node
+package httpserver
 
 import (
 	"container/list"
@@ -8,7 +8,7 @@ import (
 )
 
 func TestANewHTTPConnectionDisplacesTheLeastRecentlyUsed(t *testing.T) {
-	l := &httpConnections{max: 2, open: map[net.Conn]*list.Element{}}
+	l := &connections{max: 2, open: map[net.Conn]*list.Element{}}
 	a, b, c, d := new(net.TCPConn), new(net.TCPConn), new(net.TCPConn), new(net.TCPConn)
 	for i, step := range []struct {
 		conn   net.Conn

@@ -1,4 +1,4 @@
-package node
+package httpserver
 
 import (
 	"bytes"
@@ -13,7 +13,7 @@ import (
 )
 
 // dualListener serves HTTPS and plain HTTP on one port, so that health probes need no change when a
-// cluster is secured. httpGuard decides what plain HTTP may ask for.
+// cluster is secured. Guard decides what plain HTTP may ask for.
 type dualListener struct {
 	net.Listener
 	config *tls.Config
@@ -92,6 +92,15 @@ type connKey struct{}
 // withConn is an http.Server's ConnContext. See tlsStateOf.
 func withConn(ctx context.Context, c net.Conn) context.Context {
 	return context.WithValue(ctx, connKey{}, c)
+}
+
+// WithTLSState returns r, or a copy with Request.TLS set if the connection is encrypted.
+func WithTLSState(r *http.Request) *http.Request {
+	if state, encrypted := tlsStateOf(r); encrypted {
+		r = r.WithContext(r.Context())
+		r.TLS = &state
+	}
+	return r
 }
 
 // tlsStateOf replaces Request.TLS, which net/http sets only if Accept has returned a TLS connection.

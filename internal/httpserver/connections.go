@@ -1,4 +1,4 @@
-package node
+package httpserver
 
 import (
 	"container/list"
@@ -7,12 +7,12 @@ import (
 	"sync"
 )
 
-// maxHTTPConnections bounds the descriptors and memory that HTTP clients can take.
-const maxHTTPConnections = 256
+// maxConnections bounds the descriptors and memory that HTTP clients can take.
+const maxConnections = 256
 
-// httpConnections bounds an http.Server's connections. A new one displaces the connection on which no
+// connections bounds an http.Server's connections. A new one displaces the connection on which no
 // request has begun or ended for longest, so that idle or slow clients cannot shut out health probes.
-type httpConnections struct {
+type connections struct {
 	max int
 
 	mu    sync.Mutex
@@ -21,7 +21,7 @@ type httpConnections struct {
 }
 
 // track is an http.Server's ConnState.
-func (l *httpConnections) track(c net.Conn, state http.ConnState) {
+func (l *connections) track(c net.Conn, state http.ConnState) {
 	if victim := l.update(c, state); victim != nil {
 		if dual, ok := victim.(*dualConn); ok {
 			victim = dual.Conn // closing a TLS stream may block
@@ -31,7 +31,7 @@ func (l *httpConnections) track(c net.Conn, state http.ConnState) {
 }
 
 // update records a connection's state, and returns the connection to close, if any.
-func (l *httpConnections) update(c net.Conn, state http.ConnState) (victim net.Conn) {
+func (l *connections) update(c net.Conn, state http.ConnState) (victim net.Conn) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	switch element := l.open[c]; {

@@ -1,0 +1,28 @@
+// Package httpserver has what all routes of a node's HTTP address share: the limits on clients, HTTPS
+// and plain HTTP on one port, logins and ACLs. The node adds the routes.
+package httpserver
+
+import (
+	"container/list"
+	"net"
+	"net/http"
+	"time"
+)
+
+// What a client can make the server keep or wait for. A route may set other deadlines.
+const (
+	maxHeaderBytes = 64 << 10 // as for a request before the login on a SASL listener
+	headerTimeout  = 5 * time.Second
+	readTimeout    = 30 * time.Second // for the whole request, with a body that the route ignores
+	writeTimeout   = 2 * time.Minute  // from the end of the header to the end of the response
+	idleTimeout    = time.Minute
+)
+
+// New returns a server with these limits.
+func New(h http.Handler) *http.Server {
+	limit := &connections{max: maxConnections, open: map[net.Conn]*list.Element{}}
+	return &http.Server{
+		Handler: h, MaxHeaderBytes: maxHeaderBytes, ConnState: limit.track, ConnContext: withConn,
+		ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
+	}
+}
