@@ -99,11 +99,20 @@ func (g *growth) add(t *image.Topic, n int) bool {
 
 // secure sets min.insync.replicas of a topic of the brokers' own as if it had been created with as many replicas as it has by now.
 func (g *growth) secure(t *image.Topic) {
-	small := func(p image.Partition) bool { return len(p.Replicas) < standardFactor || len(p.ISR) < len(p.Replicas) }
-	if _, set := g.view.Config(config.Topic, t.Name)[minISRConfig]; set || !protocol.IsInternal(t.Name) || slices.ContainsFunc(t.Partitions, small) {
+	if !g.lacksMinISR(t) {
 		return
 	}
 	g.records = append(g.records, record.Of(&record.Config{ResourceType: int32(config.Topic), ResourceName: t.Name, Name: minISRConfig, Value: new(internalMinISR)}))
+}
+
+// lacksMinISR reports whether an internal topic has finished growing and has no min.insync.replicas yet.
+func (d *decision) lacksMinISR(t *image.Topic) bool {
+	if _, set := d.view.Config(config.Topic, t.Name)[minISRConfig]; set || !protocol.IsInternal(t.Name) {
+		return false
+	}
+	return !slices.ContainsFunc(t.Partitions, func(p image.Partition) bool {
+		return len(p.Replicas) < standardFactor || len(p.ISR) < len(p.Replicas)
+	})
 }
 
 // placed is a broker as placement sees it. Who is about to stop is as good as gone.

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"slices"
 	"time"
 
 	"ottla/controller/decide"
@@ -12,10 +13,9 @@ import (
 
 // How partitions are arranged: in steps, and never for brokers that have only just come.
 const (
-	// rest is how long a broker has to be in service before anything is moved to it. It doubles, up to maxRest, each time that it is gone again within shortStay: what moves with a broker
-	// that comes and goes would never be still.
+	// rest is how long a broker has to be in service before anything is moved to it. For leaderships and
+	// balancing it doubles each time that the broker fails after that wait and within shortStay.
 	rest      = 5 * time.Second
-	maxRest   = 5 * time.Minute
 	shortStay = time.Minute
 	// calm is how long no broker has to have gone before leaderships of internal topics are given back as well, and their replicas moved for load. With each a coordinator moves, and the new one
 	// does not know which groups were rebalancing, nor who has just left them: while nodes are restarted one after the other, once a node is enough.
@@ -42,6 +42,13 @@ type arrangement struct {
 	begun            bool // to move replicas for that
 	// arrivals is what the current round of balancing has moved. A round lasts as long as begun is true.
 	arrivals decide.Arrivals
+	deferred deferral // as of the last look
+}
+
+// deferral is the time until which uneven load is left alone.
+type deferral struct {
+	until  time.Time
+	paused bool // by a manual reassignment; otherwise the load has not been uneven for long enough
 }
 
 // stay is a broker's last time in service.
@@ -50,6 +57,44 @@ type stay struct {
 	epoch protocol.BrokerEpoch
 	since time.Time
 	rest  time.Duration
+	// replayed says that this node learned of the stay while it caught up, so it may be older than since.
+	replayed bool
+}
+
+// end records that the broker has left service. Only a failure that wastes what was moved to the broker
+// lengthens its next wait. A clean shutdown hands everything over, and nothing moves during the wait.
+func (s *stay) end(now time.Time, clean bool, base time.Duration) {
+	s.here = false
+	switch lasted := now.Sub(s.since); {
+	case lasted >= shortStay:
+		s.rest = base
+	case lasted >= s.rest && !clean && !s.replayed:
+		s.rest *= 2
+	}
+}
+
+// restLeft returns the time until a broker takes the replicas that are needed for safety or by a
+// decommission, and the time until it takes leaderships and replicas for balancing too.
+func (q *Machine) restLeft(id protocol.BrokerID) (first, all time.Duration) {
+	s, b := q.arrangement.stays[id], q.speculative.Broker(id)
+	if s == nil || !s.here || b == nil || b.Epoch != s.epoch {
+		return q.o.Rest, q.o.Rest
+	}
+	lasted := q.now.Sub(s.since)
+	return max(q.o.Rest-lasted, 0), max(s.rest-lasted, 0)
+}
+
+// takesReplicas reports whether growth, rebuilds and decommissions may use a broker. They do not wait
+// longer for one that keeps failing: a copy on it is better than none.
+func (q *Machine) takesReplicas(id protocol.BrokerID) bool {
+	first, _ := q.restLeft(id)
+	return first == 0 && q.roomy(id)
+}
+
+// rested reports whether a broker may get leaderships, and replicas for balancing.
+func (q *Machine) rested(id protocol.BrokerID) bool {
+	_, all := q.restLeft(id)
+	return all == 0 && q.roomy(id)
 }
 
 // noteArranged takes note of brokers that came or went, and has a look taken soon if there may be something to see. Without a delta anything may have changed.
@@ -68,13 +113,11 @@ func (q *Machine) noteArranged(d *image.Delta) {
 			a.stays[b.ID] = s
 		}
 		if s.here && (!b.Active() || b.Epoch != s.epoch) { // no image need show the leader's own broker out of service between two processes
-			s.here, a.gone = false, q.now
-			if s.rest = min(2*s.rest, maxRest/rest*q.o.Rest); q.now.Sub(s.since) >= shortStay {
-				s.rest = q.o.Rest
-			}
+			s.end(q.now, b.InControlledShutdown, q.o.Rest)
+			a.gone = q.now
 		}
 		if b.Active() && !s.here {
-			s.here, s.epoch, s.since = true, b.Epoch, q.now
+			s.here, s.epoch, s.since, s.replayed = true, b.Epoch, q.now, !q.catchUp.done
 		}
 	}
 	q.arrangeSoon()
@@ -106,46 +149,52 @@ func (q *Machine) arrange() {
 		a.at = q.now.Add(arrangeEvery)
 		return
 	}
-	a.at = time.Time{}
+	a.at, a.deferred = time.Time{}, deferral{}
 	for _, s := range a.stays {
-		if ready := s.since.Add(s.rest); s.here && ready.After(q.now) {
-			a.lookAt(ready)
+		for _, ready := range []time.Time{s.since.Add(q.o.Rest), s.since.Add(s.rest)} {
+			if s.here && ready.After(q.now) {
+				a.lookAt(ready)
+			}
 		}
-	}
-	rested := func(id protocol.BrokerID) bool {
-		s, b := a.stays[id], q.speculative.Broker(id)
-		return s != nil && s.here && b != nil && b.Epoch == s.epoch && !q.now.Before(s.since.Add(s.rest)) && q.roomy(id)
 	}
 	settled := a.gone.Add(calm)
 	if settled.After(q.now) {
 		a.lookAt(settled)
 	}
 	settings := config.Values{Static: q.o.Static, DynamicDefault: q.speculative.Config(config.Broker, "")}
-	q.rearrange(decide.ReplaceLost(q.env(), q.speculative, copies, rested))
+	q.rearrange(decide.ReplaceLost(q.env(), q.speculative, copies, q.takesReplicas))
 	q.rearrange(decide.Relieve(q.env(), q.speculative, relieved, q.roomy))
 	if settings.Bool("auto.leader.rebalance.enable") {
-		q.rearrange(decide.GiveBack(q.env(), q.speculative, leadersAStep+q.speculative.PartitionCount()/100, rested, !settled.After(q.now)))
+		most := leadersAStep + q.speculative.PartitionCount()/100
+		q.rearrange(decide.GiveBack(q.env(), q.speculative, most, q.rested, !settled.After(q.now)))
 	}
 	gone := q.overdueBrokers()
-	if q.rearrange(decide.Grow(q.env(), q.speculative, copies, rested)) || len(q.speculative.Brokers()) < 2 {
+	if q.rearrange(decide.Grow(q.env(), q.speculative, copies, q.takesReplicas)) || len(q.speculative.Brokers()) < 2 {
 		return
 	}
 	if q.o.Liveness != nil {
 		q.o.Liveness.Forget(q.speculative)
 	}
-	spread := decide.SpreadOf(q.env(), q.speculative, rested)
+	spread := decide.SpreadOf(q.env(), q.speculative, q.takesReplicas)
 	if q.rebuild(spread, gone) {
 		return
 	}
 	if q.rearrange(decide.Vacate(q.env(), q.speculative, spread, copies)) || !settings.Bool("ottla.balance.enable") {
 		return
 	}
-	if at := time.UnixMilli(settings.Int("ottla.balance.not.before.ms")); q.now.Before(at) {
-		a.lookAt(at)
-		return
+	flapping := func(b *image.Broker) bool { return q.takesReplicas(b.ID) && !q.rested(b.ID) }
+	if slices.ContainsFunc(q.speculative.Brokers(), flapping) {
+		spread = decide.SpreadOf(q.env(), q.speculative, q.rested)
 	}
 	if settled.After(q.now) {
 		spread.KeepCoordinators()
+	}
+	if at := time.UnixMilli(settings.Int("ottla.balance.not.before.ms")); q.now.Before(at) {
+		if replicas, leaders := spread.Uneven(false); replicas || leaders {
+			a.deferred = deferral{until: at, paused: true}
+		}
+		a.lookAt(at)
+		return
 	}
 	q.balance(spread)
 }
@@ -183,6 +232,7 @@ func (q *Machine) lasts(since *time.Time, is bool) bool {
 	begins := since.Add(q.o.Patience)
 	if q.now.Before(begins) {
 		q.arrangement.lookAt(begins)
+		q.arrangement.deferred = deferral{until: begins}
 		return false
 	}
 	return true

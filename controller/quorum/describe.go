@@ -40,9 +40,11 @@ func (q *Machine) describe() *kmsg.DescribeQuorumResponse {
 		resp.UnknownTags.Set(protocol.JoiningTag, nil)
 	}
 	q.describeUpgrade(resp)
-	if rebuilds := q.describeRebuilds(); len(rebuilds) > 0 {
-		resp.UnknownTags.Set(protocol.RebuildsTag, rebuilds)
+	rebuilds := q.describeRebuilds()
+	if len(rebuilds) > 0 {
+		resp.UnknownTags.Set(protocol.RebuildsTag, protocol.AppendRebuilds(nil, rebuilds))
 	}
+	q.describePlannedWork(resp, &g, rebuilds)
 	return resp
 }
 

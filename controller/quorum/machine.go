@@ -375,6 +375,8 @@ func (q *Machine) noteRole(leads bool) {
 	q.review.due = true
 	a := &q.arrangement
 	a.crowded, a.unequal, a.begun = time.Time{}, time.Time{}, false // of an earlier leadership, which may be long ago
+	a.deferred = deferral{}
+	q.o.Metrics.votersChanging.Set(0)
 	q.noteArranged(nil)
 	q.rebuilding.restart(q.now)
 	q.dropSpeculation()

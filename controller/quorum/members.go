@@ -39,7 +39,9 @@ func (q *Machine) reviewMembers() {
 	}
 	q.review = review{at: q.ticks}
 	q.storeMissingDefaults()
-	if changes := plan(q.Status(), q.committed.Controllers(), q.wantedVoters()); len(changes) > 0 {
+	g, want := roster{Status: q.Status(), controllers: q.committed.Controllers()}, q.wantedVoters()
+	q.o.Metrics.showVotersChanging(g.votersChanging(want))
+	if changes := plan(g.Status, g.controllers, want); len(changes) > 0 {
 		q.ChangeMembers(changes, func(err error) {
 			if q.review.due = true; err != nil {
 				q.o.Logger.Warn("failed to change metadata quorum membership", "changes", changes, "error", err)

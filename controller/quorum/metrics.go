@@ -9,6 +9,7 @@ type Metrics struct {
 	commitLatency         prometheus.Histogram
 	snapshotSize          prometheus.Gauge
 	hasLeader             prometheus.Gauge
+	votersChanging        prometheus.Gauge
 }
 
 // NewMetrics makes the metrics and registers them; with a nil registerer they are only counted.
@@ -33,11 +34,25 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		hasLeader: gauge("ottla_raft_has_leader",
 			"1 while this node is in contact with a leader of the metadata quorum, "+
 				"0 when a majority of the voters has been down or unreachable for several seconds."),
+		votersChanging: gauge("ottla_raft_voters_changing",
+			"1 on the active controller while the metadata quorum does not have its intended number of voters."),
 	}
 	if r != nil {
-		r.MustRegister(m.term, m.commit, m.applied, m.proposals, m.commitLatency, m.snapshotSize, m.hasLeader)
+		r.MustRegister(m.term, m.commit, m.applied, m.proposals, m.commitLatency, m.snapshotSize, m.hasLeader,
+			m.votersChanging)
 	}
 	return m
+}
+
+// HasLeader returns the gauge ottla_raft_has_leader.
+func (m *Metrics) HasLeader() prometheus.Metric { return m.hasLeader }
+
+func (m *Metrics) showVotersChanging(changing bool) {
+	if changing {
+		m.votersChanging.Set(1)
+	} else {
+		m.votersChanging.Set(0)
+	}
 }
 
 func (m *Metrics) progress(term, commit, applied uint64) {

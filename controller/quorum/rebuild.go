@@ -115,12 +115,12 @@ func (q *Machine) rebuildStates(outages []decide.Outage, many bool) (states []pr
 	return states
 }
 
-// describeRebuilds is the value of protocol.RebuildsTag; empty if no broker with replicas is down.
-func (q *Machine) describeRebuilds() []byte {
+// describeRebuilds returns the state of each broker that is down and has replicas.
+func (q *Machine) describeRebuilds() []protocol.Rebuild {
 	if !q.o.Govern || len(q.rebuilding.downSince) == 0 {
 		return nil // spares a healthy cluster the pass over all partitions
 	}
-	return protocol.AppendRebuilds(nil, q.rebuildStates(decide.Outages(q.env(), q.speculative, q.now)))
+	return q.rebuildStates(decide.Outages(q.env(), q.speculative, q.now))
 }
 
 // overdueBrokers updates the timers, logs what has changed, and returns the brokers whose replicas

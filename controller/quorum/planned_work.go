@@ -1,0 +1,125 @@
+package quorum
+
+import (
+	"encoding/json"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/decide"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// describePlannedWork adds protocol.PlannedWorkTag to resp while there is any such work.
+func (q *Machine) describePlannedWork(resp *kmsg.DescribeQuorumResponse, g *roster, rebuilds []protocol.Rebuild) {
+	if !q.o.Govern {
+		return
+	}
+	work := slices.Concat(decide.PlannedWork(q.env(), q.speculative, q.pacing(rebuilds)),
+		g.awaitedVoters(q.wantedVoters()), q.awaitedLeaders(), q.awaitedBalance())
+	if len(work) == 0 {
+		return
+	}
+	value, err := json.Marshal(work)
+	if err != nil {
+		q.o.Logger.Error("cannot describe the planned work", "error", err)
+		return
+	}
+	resp.UnknownTags.Set(protocol.PlannedWorkTag, value)
+}
+
+func (q *Machine) pacing(rebuilds []protocol.Rebuild) decide.Pacing {
+	p := decide.Pacing{Starting: map[protocol.BrokerID]time.Duration{}, Copies: copies}
+	for _, b := range q.speculative.Brokers() {
+		if p.Starting[b.ID], _ = q.restLeft(b.ID); !q.roomy(b.ID) {
+			p.Full = append(p.Full, b.ID)
+		}
+	}
+	for _, r := range rebuilds {
+		if r.State == protocol.RebuildRunning {
+			p.Rebuilding = append(p.Rebuilding, r.Broker)
+		}
+	}
+	return p
+}
+
+// waiting returns work that concerns no partitions in particular.
+func waiting(kind string, left time.Duration, format string, args ...any) protocol.PlannedWork {
+	return protocol.PlannedWork{
+		Kind: kind, Node: -1, Waiting: true, Reason: fmt.Sprintf(format, args...), WaitMs: max(left, 0).Milliseconds(),
+	}
+}
+
+// awaitedVoters names the controllers that keep the quorum from growing to want voters.
+func (g *roster) awaitedVoters(want int) (work []protocol.PlannedWork) {
+	if voters := len(g.voters()); voters+pair(voters) > min(want, len(g.controllers)) {
+		return nil
+	}
+	for _, c := range g.controllers {
+		switch m := g.member(c.RaftID); {
+		case m == nil || m.Role != Learner || g.promotable(m):
+		case !m.Active || m.Silent > promotableSilence:
+			work = append(work, waiting(protocol.WorkVoters, 0,
+				"node %d, which is to become a voter, does not answer; start it, or unregister it", c.ID))
+		default:
+			work = append(work, waiting(protocol.WorkVoters, 0,
+				"node %d, which is to become a voter, is still copying the metadata log", c.ID))
+		}
+	}
+	return work
+}
+
+// awaitedLeaders explains the leaderships that stay away from their preferred replicas for longer than
+// the few seconds after a restart.
+func (q *Machine) awaitedLeaders() (work []protocol.PlannedWork) {
+	for _, b := range q.speculative.Brokers() {
+		switch first, all := q.restLeft(b.ID); {
+		case !b.Active():
+		case !q.roomy(b.ID):
+			work = append(work, waiting(protocol.WorkLeaders, 0, "the disk of node %d is full; free some space", b.ID))
+		case all > first:
+			work = append(work, waiting(protocol.WorkLeaders, all,
+				"node %d has failed again soon after its return, and must stay up for longer", b.ID))
+		}
+	}
+	settings := config.Values{Static: q.o.Static, DynamicDefault: q.speculative.Config(config.Broker, "")}
+	left := q.arrangement.gone.Add(calm).Sub(q.now)
+	if left > 0 && settings.Bool("auto.leader.rebalance.enable") && q.coordinatorsDisplaced() {
+		work = append(work, waiting(protocol.WorkLeaders, left,
+			"those of internal topics stay until no broker has left for five minutes, so that coordinators move less"))
+	}
+	return work
+}
+
+// coordinatorsDisplaced reports whether GiveBack would move a leadership of an internal topic.
+func (q *Machine) coordinatorsDisplaced() bool {
+	for t := range q.speculative.Topics() {
+		if !protocol.IsInternal(t.Name) {
+			continue
+		}
+		for n := range t.Partitions {
+			if p := &t.Partitions[n]; p.Leader != p.Replicas[0] && slices.Contains(p.ISR, p.Replicas[0]) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
+// awaitedBalance explains load that was uneven at the last look, and that nothing evens out yet.
+func (q *Machine) awaitedBalance() []protocol.PlannedWork {
+	d := q.arrangement.deferred
+	left := d.until.Sub(q.now)
+	switch {
+	case left <= 0:
+		return nil
+	case d.paused:
+		return []protocol.PlannedWork{waiting(protocol.WorkBalance, left,
+			"a manual reassignment has paused it; `ottla cluster balance` ends the pause")}
+	}
+	return []protocol.PlannedWork{waiting(protocol.WorkBalance, left,
+		"the load has not been uneven for long; `ottla cluster balance` starts at once")}
+}
