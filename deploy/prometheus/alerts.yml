@@ -2,9 +2,29 @@
 #
 # The rules expect one job for each cluster, with "ottla" in its name. Each runbook_url is a path in
 # ottla's source tree: put the address of your copy of the manual in front of it.
+#
+# An alert must not resolve merely because its series is gone. keep_firing_for (Prometheus 2.42 or later)
+# bridges a restart or a change of leaders, and ottla:held_alerts bridges outages of any length.
 groups:
   - name: ottla
     rules:
+      # The firing alerts that cannot be checked at present, with the value 0: those of a node that is down
+      # or reaches no quorum, those of a cluster without a quorum, and those that a partition's leader
+      # reports while partitions are offline.
+      - record: ottla:held_alerts
+        expr: |
+          0 * max without (alertstate, severity) (
+            ALERTS{alertname=~"Ottla.*", alertstate="firing", instance!=""}
+              and on (job, instance) (up == 0 or ottla_raft_has_leader == 0)
+            or
+            ALERTS{alertname=~"Ottla.*", alertstate="firing", instance=""}
+              and on (job) up
+              unless on (job) ottla_raft_has_leader == 1
+            or
+            ALERTS{alertname=~"Ottla(ConsumerLagHigh|DeadLettersFailing|CoordinatorFailing)", alertstate="firing"}
+              and on (job) ottla_cluster_partitions{state="leaderless"} > 0
+          )
+
       - alert: OttlaNodeDown
         expr: up{job=~".*ottla.*"} == 0
         for: 1m
@@ -14,19 +34,25 @@ groups:
           runbook_url: docs/troubleshooting.md#ottlanodedown
 
       - alert: OttlaQuorumLost
-        expr: ottla_raft_has_leader == 0
+        expr: |
+          ottla_raft_has_leader == 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaQuorumLost"}
         for: 1m
+        keep_firing_for: 1m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} reaches no leader of the metadata quorum."
           runbook_url: docs/troubleshooting.md#ottlaquorumlost
 
       - alert: OttlaPartitionsOffline
-        expr: max by (job) (ottla_cluster_partitions{state="leaderless"}) > 0
+        expr: |
+          max by (job) (ottla_cluster_partitions{state="leaderless"}) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaPartitionsOffline"}
         for: 1m
+        keep_firing_for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $value }} partitions have no leader."
+          summary: "{{ or $value `Some` }} partitions have no leader."
           runbook_url: docs/troubleshooting.md#ottlapartitionsoffline
 
       - alert: OttlaPartitionsUnderReplicated
@@ -35,15 +61,46 @@ groups:
             ottla_cluster_partitions{state="under_replicated"}
             - ignoring (state) ottla_cluster_partitions{state="reassigning"}
           ) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaPartitionsUnderReplicated"}
         for: 10m
+        keep_firing_for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $value }} partitions have a replica that is out of sync."
+          summary: "{{ or $value `Some` }} partitions have a replica that is out of sync."
           runbook_url: docs/troubleshooting.md#ottlapartitionsunderreplicated
 
-      - alert: OttlaClusterSplit
-        expr: max by (job) (ottla_cluster_split) > 0
+      # Work advances while the partitions that are left, or the records that new replicas lack, get fewer.
+      - alert: OttlaWorkStuck
+        expr: |
+          max by (job, work) (ottla_cluster_unfinished_partitions) > 0
+            unless on (job, work) resets(ottla_cluster_unfinished_partitions[5m]) > 0
+            unless on (job) delta(ottla_replica_copy_lag_records[5m]) < 0
+          or label_replace(max by (job) (ottla_raft_voters_changing) > 0, "work", "voters", "", "")
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaWorkStuck"}
+        for: 15m
+        keep_firing_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Planned work ({{ $labels.work }}) does not advance. `ottla cluster health` gives the reason."
+          runbook_url: docs/troubleshooting.md#ottlaworkstuck
+
+      - alert: OttlaCoordinatorFailing
+        expr: |
+          sum by (job, topic) (ottla_coordinator_failed_partitions) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaCoordinatorFailing"}
         for: 1m
+        keep_firing_for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Coordinators cannot load {{ or $value `some` }} partitions of {{ $labels.topic }}."
+          runbook_url: docs/troubleshooting.md#ottlacoordinatorfailing
+
+      - alert: OttlaClusterSplit
+        expr: |
+          max by (job) (ottla_cluster_split) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaClusterSplit"}
+        for: 1m
+        keep_firing_for: 5m
         labels: {severity: critical}
         annotations:
           summary: "A recovered cluster runs beside the one that it came from."
@@ -54,98 +111,133 @@ groups:
           sum by (job, instance, error) (
             rate(ottla_requests_total{api="Produce", error=~"NOT_ENOUGH_REPLICAS.*|KAFKA_STORAGE_ERROR|REQUEST_TIMED_OUT"}[2m])
           ) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaProduceFailing"}
         for: 5m
+        keep_firing_for: 5m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.instance }} answers producers with {{ $labels.error }}."
           runbook_url: docs/troubleshooting.md#ottlaproducefailing
 
       - alert: OttlaLogDirectoryOffline
-        expr: ottla_log_directory_offline > 0
+        expr: |
+          ottla_log_directory_offline > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaLogDirectoryOffline"}
         for: 1m
+        keep_firing_for: 5m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.directory }} on {{ $labels.instance }} is offline."
           runbook_url: docs/troubleshooting.md#ottlalogdirectoryoffline
 
       - alert: OttlaDiskFull
-        expr: ottla_log_disk_full > 0
+        expr: |
+          ottla_log_disk_full > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaDiskFull"}
         for: 1m
+        keep_firing_for: 5m
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.directory }} on {{ $labels.instance }} is full, and produce requests are refused."
           runbook_url: docs/troubleshooting.md#ottladiskfull
 
       - alert: OttlaDiskSpaceLow
-        expr: ottla_log_disk_free_bytes / ottla_log_disk_total_bytes < 0.1
+        expr: |
+          ottla_log_disk_free_bytes / ottla_log_disk_total_bytes < 0.1
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaDiskSpaceLow"}
         for: 15m
+        keep_firing_for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.directory }} on {{ $labels.instance }} has {{ $value | humanizePercentage }} free."
+          summary: "{{ $labels.directory }} on {{ $labels.instance }} has {{ with $value }}{{ . | humanizePercentage }}{{ else }}little{{ end }} free."
           runbook_url: docs/troubleshooting.md#ottladiskspacelow
 
       - alert: OttlaDiskStalled
-        expr: ottla_log_disk_stalled_seconds > 0
+        expr: |
+          ottla_log_disk_stalled_seconds > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaDiskStalled"}
         for: 1m
+        keep_firing_for: 5m
         labels: {severity: critical}
         annotations:
           summary: "A write or fsync in {{ $labels.directory }} on {{ $labels.instance }} does not return."
           runbook_url: docs/troubleshooting.md#ottladiskstalled
 
       - alert: OttlaFsyncSlow
-        expr: histogram_quantile(0.5, rate(ottla_log_fsync_seconds_bucket[5m])) > 0.05
+        expr: |
+          histogram_quantile(0.5, rate(ottla_log_fsync_seconds_bucket[5m])) > 0.05
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaFsyncSlow"}
         for: 15m
+        keep_firing_for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The median fsync on {{ $labels.instance }} takes {{ $value | humanizeDuration }}."
+          summary: "The median fsync on {{ $labels.instance }} takes {{ with $value }}{{ . | humanizeDuration }}{{ else }}too long{{ end }}."
           runbook_url: docs/troubleshooting.md#ottlafsyncslow
 
       - alert: OttlaReplicasCorrupt
-        expr: ottla_replicas_damaged > 0
+        expr: |
+          ottla_replicas_damaged > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaReplicasCorrupt"}
         for: 5m
+        keep_firing_for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} has {{ $value }} corrupt replicas."
+          summary: "{{ $labels.instance }} has {{ or $value `some` }} corrupt replicas."
           runbook_url: docs/troubleshooting.md#ottlareplicascorrupt
 
       - alert: OttlaCompactionFailing
-        expr: ottla_log_cleaner_quarantined_partitions > 0
+        expr: |
+          ottla_log_cleaner_quarantined_partitions > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaCompactionFailing"}
         for: 30m
+        keep_firing_for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Compaction of {{ $value }} partitions fails on {{ $labels.instance }}."
+          summary: "Compaction of {{ or $value `some` }} partitions fails on {{ $labels.instance }}."
           runbook_url: docs/troubleshooting.md#ottlacompactionfailing
 
       - alert: OttlaCertificateExpiring
-        expr: ottla_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        expr: |
+          ottla_tls_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaCertificateExpiring"}
         for: 15m
+        keep_firing_for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires in {{ $value | humanizeDuration }}."
+          summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires {{ with $value }}in {{ . | humanizeDuration }}{{ else }}soon{{ end }}."
           runbook_url: docs/troubleshooting.md#ottlacertificateexpiring
 
       - alert: OttlaDescriptorsLow
-        expr: process_open_fds{job=~".*ottla.*"} / process_max_fds > 0.8
+        expr: |
+          process_open_fds{job=~".*ottla.*"} / process_max_fds > 0.8
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaDescriptorsLow"}
         for: 5m
+        keep_firing_for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} uses {{ $value | humanizePercentage }} of its file descriptors."
+          summary: "{{ $labels.instance }} uses {{ with $value }}{{ . | humanizePercentage }}{{ else }}most{{ end }} of its file descriptors."
           runbook_url: docs/troubleshooting.md#ottladescriptorslow
 
       - alert: OttlaConsumerLagHigh
-        expr: max by (job, group) (ottla_group_lag_seconds) > 300
+        expr: |
+          max by (job, group) (ottla_group_lag_seconds) > 300
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaConsumerLagHigh"}
         for: 10m
+        keep_firing_for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Group {{ $labels.group }} is {{ $value | humanizeDuration }} behind."
+          summary: "Group {{ $labels.group }} is {{ with $value }}{{ . | humanizeDuration }}{{ else }}far{{ end }} behind."
           runbook_url: docs/troubleshooting.md#ottlaconsumerlaghigh
 
       - alert: OttlaDeadLettersFailing
-        expr: ottla_queue_dead_letters_failing > 0
+        expr: |
+          sum by (job) (ottla_queue_dead_letters_failing) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaDeadLettersFailing"}
         for: 5m
+        keep_firing_for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} cannot write the dead letters of {{ $value }} share partitions."
+          summary: "The dead letters of {{ or $value `some` }} share partitions cannot be written."
           runbook_url: docs/troubleshooting.md#ottladeadlettersfailing
 
       - alert: OttlaQueueRecordsLost

@@ -1,6 +1,6 @@
 # promtool test rules alerts_test.yml
 #
-# In each test exactly one alert fires. Any further series are near misses that must not add another.
+# Each test lists all alerts that fire. Any further series are near misses that must not add another.
 rule_files: [alerts.yml]
 tests:
   - interval: 1m
@@ -175,3 +175,100 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 45m
         exp_samples: [{labels: '{alertname="OttlaQueueRecordsLost"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_cluster_unfinished_partitions{job="ottla", instance="a", work="reassignment"}', values: 2x60}
+      - {series: 'ottla_replica_copy_lag_records{job="ottla", instance="a"}', values: 100+5x60}
+      - {series: 'ottla_cluster_unfinished_partitions{job="copying", instance="c", work="growth"}', values: 2x60}
+      - {series: 'ottla_replica_copy_lag_records{job="copying", instance="c"}', values: 900-5x60}
+      - {series: 'ottla_cluster_unfinished_partitions{job="finishing", instance="d", work="decommission"}', values: 90-1x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="OttlaWorkStuck"}', value: 1}
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_raft_voters_changing{job="ottla", instance="a"}', values: 1x40 0x20}
+      - {series: 'ottla_raft_voters_changing{job="ottla", instance="b"}', values: 0x41 1x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="OttlaWorkStuck"}', value: 1}
+
+  # The partition moves to another broker, which cannot load it either.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_coordinator_failed_partitions{job="ottla", instance="a", topic="t"}', values: 1x42 0x20}
+      - {series: 'ottla_coordinator_failed_partitions{job="ottla", instance="b", topic="t"}', values: 0x44 1x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 44m
+        exp_samples:
+          - {labels: '{alertname="OttlaCoordinatorFailing"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="OttlaCoordinatorFailing"}', value: 1}
+
+  # Alerts outlast an hour without a quorum, in which the survivor restarts. They resolve once the cluster is well.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="ottla", instance="a"}', values: 1x40 0x9 1x90}
+      - {series: 'ottla_raft_has_leader{job="ottla", instance="a"}', values: 1x29 0x10 stale _x9 0x38 1x50}
+      - {series: 'ottla_cluster_partitions{job="ottla", instance="a", state="leaderless"}', values: 2x40 stale _x48 0x50}
+      - {series: 'ottla_cluster_unfinished_partitions{job="ottla", instance="a", work="growth"}', values: 2x40 stale _x48 0x50}
+      - {series: 'ottla_group_lag_seconds{job="ottla", instance="a", group="g"}', values: 400x29 stale}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="OttlaNodeDown"}', value: 1}
+          - {labels: '{alertname="OttlaQuorumLost"}', value: 1}
+          - {labels: '{alertname="OttlaPartitionsOffline"}', value: 1}
+          - {labels: '{alertname="OttlaWorkStuck"}', value: 1}
+          - {labels: '{alertname="OttlaConsumerLagHigh"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 85m
+        exp_samples:
+          - {labels: '{alertname="OttlaQuorumLost"}', value: 1}
+          - {labels: '{alertname="OttlaPartitionsOffline"}', value: 1}
+          - {labels: '{alertname="OttlaWorkStuck"}', value: 1}
+          - {labels: '{alertname="OttlaConsumerLagHigh"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 110m
+        exp_samples: []
+
+  # A node's alert outlasts the time for which it is down, and the moments after its start.
+  - interval: 1m
+    input_series:
+      - {series: 'up{job="ottla", instance="a"}', values: 1x19 0x29 1x40}
+      - {series: 'ottla_replicas_damaged{job="ottla", instance="a"}', values: 1x19 stale _x29 0 0 1x10 0x30}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="OttlaNodeDown"}', value: 1}
+          - {labels: '{alertname="OttlaReplicasCorrupt"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 53m
+        exp_samples:
+          - {labels: '{alertname="OttlaReplicasCorrupt"}', value: 1}
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 75m
+        exp_samples: []
+
+  # Dead letters do not count as written while their partition is offline.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_queue_dead_letters_failing{job="ottla", instance="a"}', values: 1x19 0x40}
+      - {series: 'ottla_cluster_partitions{job="ottla", instance="a", state="leaderless"}', values: 0x19 1x40}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="OttlaPartitionsOffline"}', value: 1}
+          - {labels: '{alertname="OttlaDeadLettersFailing"}', value: 1}
