@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/protocol"
 )
 
 func newClusterBalance(to *connection) *cobra.Command {
@@ -27,7 +28,8 @@ the pause.`,
 			if dryRun {
 				return printBalancePlan(c, &out, cl)
 			}
-			w := c.OutOrStdout()
+			w, stop := explainWaits(c, cl, protocol.WorkReassignment)
+			defer stop()
 			done, err := admin.Balance(c.Context(), cl, func(replicas int) {
 				fmt.Fprintf(w, "moving %s\n", count(int64(replicas), "replica"))
 			})

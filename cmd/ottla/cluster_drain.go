@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/protocol"
 )
 
 func newClusterDrain(to *connection) *cobra.Command {
@@ -25,7 +26,8 @@ have no other in-sync replica. The drain lasts across restarts, until you end it
 	}
 	end := c.Flags().Bool("end", false, "return the broker to service; also cancels a decommission")
 	return nodeCommand(c, to, func(ctx context.Context, cl *kgo.Client, id int32) error {
-		w := c.OutOrStdout()
+		w, stop := explainWaits(c, cl) // a drain waits for nothing but the controller
+		defer stop()
 		if *end {
 			if err := admin.EndDrain(ctx, cl, id); err != nil {
 				return err
@@ -57,12 +59,15 @@ The controller reassigns the broker's replicas, a few at a time. The command the
 vote in the metadata quorum to another controller, tells you to stop the node, waits until it has
 stopped, and unregisters it. The node may be dead already, or unregistered but still a replica.
 
+While the replicas do not move, the command prints the reason.
+
 If the command is interrupted the reassignments go on; run it again to finish.
 "ottla cluster drain --end" cancels a decommission.`,
 		Example: "  ottla cluster decommission 3",
 	}
 	return nodeCommand(c, to, func(ctx context.Context, cl *kgo.Client, id int32) error {
-		w := c.OutOrStdout()
+		w, stop := explainWaits(c, cl, protocol.WorkDecommission)
+		defer stop()
 		left := countdown{w: w, prefix: fmt.Sprintf("node %d still holds", id), noun: "replica"}
 		return admin.Decommission(ctx, cl, id, func(p admin.DecommissionProgress) {
 			switch p.Step {

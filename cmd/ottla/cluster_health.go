@@ -18,9 +18,11 @@ func newClusterHealth(to *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "health",
 		Short: "Report a lost quorum, down nodes, and offline, under-replicated or corrupt partitions",
-		Long: `Report a lost metadata quorum, nodes that are down or drained, and partitions that are offline,
-under-replicated, corrupt or not being compacted. Each finding names the next step, or estimates
-the time left. Without findings the command prints "all is well". Notices, such as the features
+		Long: `Report a lost metadata quorum, nodes that are down or drained, partitions that are offline,
+under-replicated, corrupt or not being compacted, coordinators that cannot load, and dead letters
+that cannot be written. Planned work counts until it has finished, such as the replicas that topics
+gain when brokers join. Each finding names the next step, the reason for a wait, or the time left.
+Without findings the command prints "all is well". Notices, such as load balancing or the features
 that wait for "ottla cluster finalize", follow that line and do not count as findings.
 
 The exit code is 0 whenever the cluster could be examined. With --check or --wait it is 0 only if

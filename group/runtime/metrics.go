@@ -15,6 +15,7 @@ type Metrics struct {
 	done, undone, turnedAway      prometheus.Counter
 	batches, records, bytes, fell prometheus.Counter
 	latency                       prometheus.Histogram
+	failing                       loadFailures
 }
 
 // NewMetrics makes the metrics and registers them; with a nil registerer they are only counted. Each internal topic has its own, told apart by a label.
@@ -56,9 +57,16 @@ func NewMetrics(r prometheus.Registerer, topic string) *Metrics {
 			Buckets:     prometheus.ExponentialBuckets(0.000125, 2, 16),
 		}),
 	}
+	m.failing.topic, m.failing.byPartition = topic, map[int32]LoadFailure{}
+	unloadable := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name:        "ottla_coordinator_failed_partitions",
+		Help:        "Partitions of the internal topic that this broker leads and its coordinator cannot load.",
+		ConstLabels: labels,
+	}, func() float64 { return float64(len(m.LoadFailures())) })
 	m.done, m.undone, m.turnedAway = m.operations.WithLabelValues("committed"), m.operations.WithLabelValues("failed"), m.operations.WithLabelValues("refused")
 	if r != nil {
 		r.MustRegister(m.shards, m.loads, m.loadedRecords, m.loadFailures, m.operations, m.batches, m.records, m.bytes, m.fell, m.latency)
+		r.MustRegister(unloadable)
 	}
 	return m
 }

@@ -106,6 +106,7 @@ func (s *shard[M]) resign(epoch protocol.LeaderEpoch) {
 	}
 	s.epoch = epoch
 	s.current, s.loaded, s.phase = nil, nil, idle
+	s.runtime.Metrics.failing.clear(s.id)
 	s.hurry()
 	s.mu.Unlock()
 	s.schedule()
@@ -151,6 +152,7 @@ func (s *shard[M]) ready(v *live[M]) {
 	s.mu.Lock()
 	if s.current == v.leadership {
 		s.loaded, s.phase = v, active
+		s.runtime.Metrics.failing.clear(s.id)
 	}
 	s.mu.Unlock()
 	s.schedule()

@@ -204,7 +204,7 @@ func diagnoseHealth(findings []Finding, err error, nodes []examined) (all []Diag
 			status = StatusNotice
 		case slices.Contains([]string{
 			KindVotersChanging, KindJoining, KindRepairing, KindCatchingUp, KindDrained, KindDecommissioned,
-			KindUncompacted,
+			KindUncompacted, KindGrowing, KindWaiting,
 		}, f.Kind):
 			status = StatusWarning
 		}

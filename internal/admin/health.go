@@ -31,6 +31,11 @@ const (
 	KindOldNodeStopped = "old_node_stopped" // a notice: such a node has run, and has stopped
 	KindSecondCluster  = "second_cluster"   // a cluster that was recovered from this one runs beside it
 	KindNotFinalized   = "not_finalized"    // a notice: features of a new version wait for finalization
+
+	KindGrowing            = "growing"              // topics are about to get more replicas, or are getting them
+	KindWaiting            = "waiting"              // a reassignment waits; a notice if only balancing or leaderships do
+	KindCoordinatorFailed  = "coordinator_failed"   // a coordinator cannot load a partition of its internal topic
+	KindDeadLettersFailing = "dead_letters_failing" // a broker cannot write a share group's dead letters
 )
 
 // Finding is one problem in a cluster, or one operation in progress.
@@ -96,7 +101,11 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 		return nil, err
 	}
 	l.readLogDirs(ctx, via.client)
-	copies, err := l.outOfSyncReplicas(ctx, via.client)
+	work, err := quorum.state.plannedWork()
+	if err != nil {
+		return nil, err
+	}
+	copies, err := l.outOfSyncReplicas(ctx, via.client, balancedPartitions(work))
 	if err != nil {
 		return nil, err
 	}
@@ -104,13 +113,14 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	return slices.Concat(
+	return withPlannedWork(slices.Concat(
 		quorum.findings, l.secondClusters(), l.runningOldNodes(),
 		l.offlinePartitions(), l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
 		joiningNodes(quorum.state),
-		l.unreachableBrokers(), l.corruptReplicas(), copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
+		l.unreachableBrokers(), l.corruptReplicas(), l.failingServices(ctx, via.client),
+		copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
 		l.stoppedOldNodes(), upgrade,
-	), ctx.Err()
+	), work), ctx.Err()
 }
 
 // AwaitHealthy repeats CheckHealth until it returns neither problems nor an error, or until timeout

@@ -26,18 +26,25 @@ type copySample struct {
 }
 
 // outOfSyncReplicas reports the replicas on live brokers that are outside the ISR. It follows
-// readLogDirs, and if there are any it reads the sizes again to estimate the time left.
-func (l *layout) outOfSyncReplicas(ctx context.Context, cl *kgo.Client) (findings []Finding, _ error) {
-	behind := map[int32][]*partitionState{}
+// readLogDirs, and if there are any it reads the sizes again to estimate the time left. The new
+// replicas of the balanced partitions are a notice, because those that they replace stay until they are in sync.
+func (l *layout) outOfSyncReplicas(
+	ctx context.Context, cl *kgo.Client, balanced map[string]bool,
+) (findings []Finding, _ error) {
+	behind, balancing := map[int32][]*partitionState{}, map[int32][]*partitionState{}
 	for i := range l.partitions {
 		p := &l.partitions[i]
 		for _, id := range p.replicas {
-			if l.isLive(id) && p.leader >= 0 && !slices.Contains(p.isr, id) {
+			switch {
+			case !l.isLive(id) || p.leader < 0 || slices.Contains(p.isr, id):
+			case slices.Contains(p.adding, id) && balanced[p.String()]:
+				balancing[id] = append(balancing[id], p)
+			default:
 				behind[id] = append(behind[id], p)
 			}
 		}
 	}
-	if len(behind) == 0 {
+	if len(behind)+len(balancing) == 0 {
 		return nil, nil
 	}
 	began := time.Now()
@@ -49,6 +56,11 @@ func (l *layout) outOfSyncReplicas(ctx context.Context, cl *kgo.Client) (finding
 	sample := copySample{l.sizes(), later.sizes(), time.Since(began)}
 	for _, id := range slices.Sorted(maps.Keys(behind)) {
 		findings = append(findings, sample.findings(l.broker(id), behind[id])...)
+	}
+	for _, id := range slices.Sorted(maps.Keys(balancing)) {
+		f := sample.finding(KindCopying, id, "evens out the load by copying", balancing[id])
+		f.Notice = true
+		findings = append(findings, f)
 	}
 	return findings, nil
 }

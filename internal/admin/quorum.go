@@ -26,6 +26,7 @@ type Quorum struct {
 	changing  bool             // the quorum does not have its intended voters yet
 	joining   bool             // a node has begun to join, and has not registered yet
 	rebuilds  []protocol.Rebuild
+	work      []byte // the value of protocol.PlannedWorkTag; nil without one
 	upgrade   []byte // the value of protocol.UpgradeTag; nil without one
 }
 
@@ -70,6 +71,8 @@ func describeQuorum(ctx context.Context, r kmsg.Requestor) (*Quorum, error) {
 			q.joining = true
 		case protocol.UpgradeTag:
 			q.upgrade = value
+		case protocol.PlannedWorkTag:
+			q.work = value
 		}
 	})
 	q.rebuilds = rebuildsIn(resp)

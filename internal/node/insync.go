@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync/atomic"
 
+	"ottla/controller/decide"
 	"ottla/controller/image"
 	"ottla/protocol"
 )
@@ -22,8 +23,8 @@ func (c *catchUp) obstacle() string {
 	if c.done.Load() {
 		return ""
 	}
-	behind := 0
-	for t := range c.images.Image().Topics() {
+	img, behind := c.images.Image(), 0
+	for t := range img.Topics() {
 		for i := range t.Partitions {
 			if isCatchingUp(&t.Partitions[i], c.broker) {
 				behind++
@@ -32,6 +33,9 @@ func (c *catchUp) obstacle() string {
 	}
 	if behind > 0 {
 		return fmt.Sprintf("replicas that are not in sync yet: %d", behind)
+	}
+	if awaited := decide.AwaitedReplicas(img, c.broker); awaited > 0 {
+		return fmt.Sprintf("partitions that are about to get more replicas: %d", awaited)
 	}
 	c.done.Store(true)
 	return ""

@@ -2,9 +2,14 @@ package node
 
 import (
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
 	"ottla/protocol"
+	"ottla/protocol/memnet"
 )
 
 func TestARollingRestartWaitsOnlyForReplicasThatCanAndMustCatchUp(t *testing.T) {
@@ -25,4 +30,25 @@ func TestARollingRestartWaitsOnlyForReplicasThatCanAndMustCatchUp(t *testing.T) 
 			t.Errorf("%s: got %v", name, got)
 		}
 	}
+}
+
+func TestANewNodeIsNotInSyncBeforeItHasItsReplicas(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network := memnet.New()
+		first := startMemoryNode(t, network, 0, nil)
+		topic := kmsg.CreateTopicsRequestTopic{Topic: "t", NumPartitions: 2, ReplicationFactor: -1}
+		create := func(done func(error)) { createOwnTopic(first.metadata, topic, done) }
+		if err := awaitError(t.Context(), create); err != nil {
+			t.Fatal(err)
+		}
+		second := startMemoryNode(t, network, 1, []string{lagHost(0) + ":9092"})
+		probe := &catchUp{broker: second.id, images: second.metadata}
+		if got := probe.obstacle(); got != "partitions that are about to get more replicas: 2" {
+			t.Errorf("before the growth: %q", got)
+		}
+		time.Sleep(15 * time.Second)
+		if got := probe.obstacle(); got != "" {
+			t.Errorf("after the growth: %q", got)
+		}
+	})
 }

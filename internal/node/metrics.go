@@ -18,7 +18,6 @@ import (
 	"ottla/group/txn"
 	"ottla/internal/report"
 	"ottla/log"
-	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/listener/certs"
 	"ottla/protocol/server"
@@ -35,7 +34,8 @@ type metrics struct {
 	server       *server.Metrics
 	groups       *runtime.Metrics
 	transactions *txn.Metrics
-	certs        *certs.Metrics // nil until a key store is loaded
+	shareState   *runtime.Metrics // nil on a controller-only node
+	certs        *certs.Metrics   // nil until a key store is loaded
 }
 
 func newMetrics() *metrics {
@@ -82,11 +82,6 @@ func (m *metrics) showClientMetrics(v config.Values) *telemetry.Manager {
 	return manager
 }
 
-// showPartitions adds the cluster's partition counts by state, which each scrape takes from the image.
-func (m *metrics) showPartitions(img func() *image.Image) {
-	m.registry.MustRegister(partitionCollector{img})
-}
-
 // showSecondCluster adds the gauge that both sides raise while a recovered cluster runs beside its parent.
 func (m *metrics) showSecondCluster(img func() *image.Image) {
 	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
@@ -98,38 +93,6 @@ func (m *metrics) showSecondCluster(img func() *image.Image) {
 		}
 		return 0
 	}))
-}
-
-type partitionCollector struct{ image func() *image.Image }
-
-var partitionStates = prometheus.NewDesc("ottla_cluster_partitions",
-	"Partitions in the cluster by state (leaderless, under_replicated, reassigning), from this node's metadata.",
-	[]string{"state"}, nil)
-
-func (partitionCollector) Describe(to chan<- *prometheus.Desc) { to <- partitionStates }
-
-func (c partitionCollector) Collect(to chan<- prometheus.Metric) {
-	var leaderless, under, reassigning float64
-	for t := range c.image().Topics() {
-		for n := range t.Partitions {
-			p := &t.Partitions[n]
-			if p.Leader == protocol.NoBroker {
-				leaderless++
-			}
-			if len(p.ISR) < len(p.Replicas) {
-				under++
-			}
-			if p.Reassignment != nil {
-				reassigning++
-			}
-		}
-	}
-	for _, s := range []struct {
-		name  string
-		count float64
-	}{{"leaderless", leaderless}, {"under_replicated", under}, {"reassigning", reassigning}} {
-		to <- prometheus.MustNewConstMetric(partitionStates, prometheus.GaugeValue, s.count, s.name)
-	}
 }
 
 // showTopics adds the traffic and the size of at most limit topics.

@@ -36,26 +36,31 @@ type lagCluster struct {
 
 func lagHost(i int) string { return fmt.Sprintf("10.0.0.%d", i+1) }
 
+func startMemoryNode(t *testing.T, network *memnet.Network, i int, join []string) *Node {
+	n, err := Start(t.Context(), Config{
+		Data: "/data", FS: vfs.NewMem(), Listen: lagHost(i) + ":9092", Join: join,
+		Secret: strings.Repeat("secret", 8), Logger: slog.New(slog.DiscardHandler),
+		DialFunc: network.Host(lagHost(i)),
+		ListenFunc: func(_ context.Context, _, address string) (net.Listener, error) {
+			return network.Listen(address)
+		},
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() {
+		if err := n.Close(context.Background()); err != nil {
+			t.Error(err)
+		}
+	})
+	return n
+}
+
 func startLagCluster(t *testing.T) *lagCluster {
 	c := &lagCluster{network: memnet.New()}
 	var join []string
 	for i := range 3 {
-		n, err := Start(t.Context(), Config{
-			Data: "/data", FS: vfs.NewMem(), Listen: lagHost(i) + ":9092", Join: join,
-			Secret: strings.Repeat("secret", 8), Logger: slog.New(slog.DiscardHandler),
-			DialFunc: c.network.Host(lagHost(i)),
-			ListenFunc: func(_ context.Context, _, address string) (net.Listener, error) {
-				return c.network.Listen(address)
-			},
-		})
-		if err != nil {
-			t.Fatal(err)
-		}
-		t.Cleanup(func() {
-			if err := n.Close(context.Background()); err != nil {
-				t.Error(err)
-			}
-		})
+		n := startMemoryNode(t, c.network, i, join)
 		c.nodes, join = append(c.nodes, n), []string{lagHost(0) + ":9092"}
 	}
 	cl, err := kgo.NewClient(kgo.SeedBrokers(join...), kgo.Dialer(c.network.Dial),

@@ -43,6 +43,7 @@ func (n *Node) openReporter() func(history bool) ([]byte, error) {
 		n.metrics.showTopics(n.replicas, func() int {
 			return int(configs.values().Int("ottla.metrics.topic.max.series"))
 		})
+		n.metrics.showCopyLag(n.id, images.Image, n.replicas)
 		r.lastLag = report.UnknownLag
 		r.lag = &lagSampler{measure: n.groups.TotalLag, changes: func() int64 {
 			return logs.appends() + int64(images.Image().Offset())
@@ -92,7 +93,7 @@ func (r *reporter) encode(history bool) ([]byte, error) {
 			Connections: r.metrics.connections(), MaxConnections: r.budgets.Descriptors.Connections,
 		},
 		Memory: report.Memory{ResidentBytes: limits.ResidentBytes(), LimitBytes: r.budgets.Memory.Limit},
-		Disks:  r.disks(), Certificates: r.certificates(),
+		Disks:  r.disks(), Certificates: r.certificates(), LoadFailures: r.loadFailures(),
 	}
 	r.mu.Lock()
 	now := r.totals()
@@ -103,6 +104,17 @@ func (r *reporter) encode(history bool) ([]byte, error) {
 		n.Samples = samples
 	}
 	return json.Marshal(n)
+}
+
+func (r *reporter) loadFailures() (all []report.LoadFailure) {
+	if r.replicas == nil {
+		return nil
+	}
+	m := r.metrics
+	for _, f := range slices.Concat(m.groups.LoadFailures(), m.transactions.LoadFailures(), m.shareState.LoadFailures()) {
+		all = append(all, report.LoadFailure{Topic: f.Topic, Partition: f.Partition, Cause: f.Err.Error()})
+	}
+	return all
 }
 
 func (r *reporter) disks() (disks []report.Disk) {

@@ -27,9 +27,10 @@ type shareState struct {
 // its client, and the writer of dead letters. It must run before the metadata does.
 func (n *Node) openShareState() {
 	cluster, replicas, metadata, configs := shareStateCluster{n.metadata}, n.replicas, n.metadata, n.configs
+	n.metrics.shareState = runtime.NewMetrics(n.metrics.registry, state.Topic)
 	coordinator := state.NewCoordinator(state.CoordinatorOptions{
 		Cluster: cluster, WriteTimeout: configs.values().Millis("share.coordinator.write.timeout.ms"),
-		Settle: n.store.Settle, Logger: n.Logger, Metrics: runtime.NewMetrics(n.metrics.registry, state.Topic),
+		Settle: n.store.Settle, Logger: n.Logger, Metrics: n.metrics.shareState,
 		Prune: func(shard int32, before protocol.Offset) error {
 			p, err := groupTopics{images: metadata, replicas: replicas}.leader(
 				protocol.TopicPartition{Topic: state.Topic, Partition: shard})

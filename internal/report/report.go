@@ -29,6 +29,9 @@ type Node struct {
 	Fsync        Latency       `json:"fsync"` // of all disks, in the last hour
 	Certificates []Certificate `json:"certificates"`
 
+	LoadFailures       []LoadFailure       `json:"load_failures,omitempty"`
+	DeadLetterFailures []DeadLetterFailure `json:"dead_letter_failures,omitempty"`
+
 	// Samples cover the last hour without gaps, oldest first. They are sent only on request.
 	Samples []Sample `json:"samples,omitempty"`
 }
@@ -67,6 +70,22 @@ type Disk struct {
 type Certificate struct {
 	Listener string    `json:"listener"`
 	Expires  time.Time `json:"expires"`
+}
+
+// LoadFailure is a partition of an internal topic that the node leads and its coordinator cannot load.
+type LoadFailure struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Cause     string `json:"cause"`
+}
+
+// DeadLetterFailure lists the partitions of a topic for which the node cannot write a share group's
+// dead letters. Cause is that of the first of them.
+type DeadLetterFailure struct {
+	Group      string  `json:"group"`
+	Topic      string  `json:"topic"`
+	Partitions []int32 `json:"partitions"`
+	Cause      string  `json:"cause"`
 }
 
 // Latency summarizes a Histogram. The quantiles are estimates, and 0 if Count is 0.

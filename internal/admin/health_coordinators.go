@@ -1,0 +1,66 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/report"
+	"ottla/protocol"
+)
+
+// failingServices reports coordinators that cannot load and dead letters that cannot be written. It
+// follows readLogDirs, and asks the brokers that have answered that.
+func (l *layout) failingServices(ctx context.Context, cl *kgo.Client) (findings []Finding) {
+	nodes := make([]NodeReport, len(l.brokers))
+	var asking sync.WaitGroup
+	for i, b := range l.brokers {
+		if nodes[i].ID = b.id; b.logDirs != nil {
+			asking.Go(func() { nodes[i].read(ctx, cl.Broker(int(b.id)), false) })
+		}
+	}
+	asking.Wait()
+	for _, n := range nodes {
+		switch {
+		case n.Report != nil:
+			findings = append(findings, serviceFindings(n.ID, n.Report)...)
+		case n.Err != nil && !errors.Is(n.Err, ErrNoReport) && !errors.Is(n.Err, kerr.ClusterAuthorizationFailed):
+			findings = append(findings, Finding{Kind: KindUnreachable, Node: n.ID, Message: fmt.Sprintf(
+				"node %d does not report on its coordinators and queues: %v", n.ID, n.Err)})
+		}
+	}
+	return findings
+}
+
+// coordinated says what is unavailable while a partition of an internal topic is not loaded.
+var coordinated = map[string]string{
+	"__consumer_offsets":  "its groups cannot rebalance or commit offsets",
+	"__transaction_state": "its transactional producers cannot start or end transactions",
+	"__share_group_state": "its share groups get no records",
+}
+
+func serviceFindings(id int32, r *report.Node) (findings []Finding) {
+	for _, f := range r.LoadFailures {
+		name := protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}.String()
+		findings = append(findings, Finding{
+			Kind: KindCoordinatorFailed, Node: id, Partitions: []string{name},
+			Message: fmt.Sprintf("the coordinator on node %d cannot load %s, so %s: %s. If the partition has another "+
+				"in-sync replica, `ottla cluster drain %[1]d` lets that one try", id, name, coordinated[f.Topic], f.Cause),
+		})
+	}
+	for _, f := range r.DeadLetterFailures {
+		finding := Finding{Kind: KindDeadLettersFailing, Node: id}
+		for _, partition := range f.Partitions {
+			name := protocol.TopicPartition{Topic: f.Topic, Partition: partition}.String()
+			finding.Partitions = append(finding.Partitions, name)
+		}
+		finding.Message = fmt.Sprintf("node %d cannot write the dead letters of share group %q for %s, and keeps "+
+			"the records until it can: %s", id, f.Group, Abbreviate(finding.Partitions), f.Cause)
+		findings = append(findings, finding)
+	}
+	return findings
+}
