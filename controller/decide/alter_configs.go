@@ -83,7 +83,8 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 	// Last, as in Kafka: a client that tries out configs learns first what is wrong with them.
 	var err error
 	if isNamedScope(scope) {
-		err = d.admitNamed(scope, changes, len(before) == 0 && len(after) > 0, counts)
+		growth := namedResourceWeight(r.ResourceName, after) - namedResourceWeight(r.ResourceName, before)
+		err = d.admitNamed(scope, changes, growth, counts)
 	} else {
 		err = d.checkResource(scope, r.ResourceName)
 	}

@@ -46,22 +46,39 @@ func (d *decision) checkNamedConfigs(scope config.Scope, after map[string]string
 	return nil
 }
 
-// resourceCounts holds, during one request, how many resources of a scope have configs.
+// A resource counts against maxNamedResources once for each namedResourceBytes of its name and configs,
+// or part of that, because a name and each value may have 32 KiB.
+const namedResourceBytes = 2 << 10
+
+func namedResourceWeight(name string, configs map[string]string) int {
+	if len(configs) == 0 {
+		return 0
+	}
+	size := len(name)
+	for key, value := range configs {
+		size += len(key) + len(value)
+	}
+	return (size + namedResourceBytes - 1) / namedResourceBytes
+}
+
+// resourceCounts holds, during one request, the weight of the resources of a scope that have configs.
 type resourceCounts map[config.Scope]int
 
 // admitNamed refuses the changes of one group or subscription if some node cannot read them, or if
-// they create one resource too many. Refusing here leaves the request's other resources unaffected.
-func (d *decision) admitNamed(scope config.Scope, changes []*record.Record, created bool, counts resourceCounts) error {
-	if err := (&decision{view: d.view, records: changes}).checkLevel(); err != nil || !created {
+// their growth in weight exceeds the limit. Refusing here leaves the request's other resources unaffected.
+func (d *decision) admitNamed(scope config.Scope, changes []*record.Record, growth int, counts resourceCounts) error {
+	if err := (&decision{view: d.view, records: changes}).checkLevel(); err != nil || growth <= 0 {
 		return err
 	}
 	if _, counted := counts[scope]; !counted {
-		counts[scope] = len(d.view.ConfigResources(scope))
+		for _, name := range d.view.ConfigResources(scope) {
+			counts[scope] += namedResourceWeight(name, d.view.Config(scope, name))
+		}
 	}
-	if limit := maxNamedResources[scope]; counts[scope] >= limit {
-		return protocol.Errorf(kerr.PolicyViolation,
-			"At most %d resources of this type can have configs. Delete the configs of one that is not in use.", limit)
+	if limit := maxNamedResources[scope]; counts[scope]+growth > limit {
+		return protocol.Errorf(kerr.PolicyViolation, "At most %d resources of this type can have configs, where one "+
+			"counts once for each %d bytes. Delete the configs of one that is not in use.", limit, namedResourceBytes)
 	}
-	counts[scope]++
+	counts[scope] += growth
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 // alterQuotas decides key 49. Each entity succeeds or fails as a whole, and is answered once: one that comes again has the changes of its first entry, and an error, as in Kafka.
 func (d *decision) alterQuotas(req *kmsg.AlterClientQuotasRequest) (Outcome, error) {
 	resp := req.ResponseKind().(*kmsg.AlterClientQuotasResponse)
-	answered := map[string]int{}
+	answered, entities := map[string]int{}, d.view.Quotas().Len()
 	for n := range req.Entries {
 		entry := &req.Entries[n]
 		parts := quotaParts(entry.Entity)
@@ -31,7 +31,7 @@ func (d *decision) alterQuotas(req *kmsg.AlterClientQuotasRequest) (Outcome, err
 		}
 		err := protocol.Errorf(kerr.InvalidRequest, "Ignoring duplicate entity %s", words)
 		if !again && len(repeated(entry.Ops, func(o *kmsg.AlterClientQuotasRequestEntryOp) string { return o.Key })) == 0 {
-			err = d.alterEntity(parts, entry.Ops)
+			err = d.alterEntity(parts, entry.Ops, &entities)
 		}
 		resp.Entries[at].ErrorCode, resp.Entries[at].ErrorMessage = protocol.ErrorCode(err), protocol.ErrorMessage(err)
 	}
@@ -72,8 +72,14 @@ func quotaAnswer(parts map[string]*string) kmsg.AlterClientQuotasResponseEntry {
 	return answer
 }
 
-// alterEntity adds the records of one entity. An error means that no record was added.
-func (d *decision) alterEntity(parts map[string]*string, ops []kmsg.AlterClientQuotasRequestEntryOp) error {
+// maxQuotaEntities bounds the users, client ids and addresses that have quotas.
+const maxQuotaEntities = 200_000
+
+// alterEntity adds the records of one entity, and counts it in entities if it is new. An error means that
+// no record was added.
+func (d *decision) alterEntity(
+	parts map[string]*string, ops []kmsg.AlterClientQuotasRequestEntryOp, entities *int,
+) error {
 	entity, err := quotaEntity(parts)
 	if err != nil {
 		return err
@@ -95,6 +101,13 @@ func (d *decision) alterEntity(parts map[string]*string, ops []kmsg.AlterClientQ
 				changes = append(changes, image.QuotaRecord(entity, op.Key, &op.Value))
 			}
 		}
+	}
+	if before == nil && len(changes) > 0 {
+		if *entities >= maxQuotaEntities {
+			return protocol.Errorf(kerr.PolicyViolation,
+				"At most %d entities can have quotas. Delete unused quotas, or use a default quota.", maxQuotaEntities)
+		}
+		*entities++
 	}
 	d.records = append(d.records, changes...)
 	return nil

@@ -98,6 +98,14 @@ func (t *Table) Of(e Entity) Values {
 	return t.entities[e]
 }
 
+// Len is the number of entities that have quotas.
+func (t *Table) Len() int {
+	if t == nil {
+		return 0
+	}
+	return len(t.entities)
+}
+
 // All goes through the entities in an order of its own that is always the same.
 func (t *Table) All() iter.Seq2[Entity, Values] {
 	return func(yield func(Entity, Values) bool) {
