@@ -42,6 +42,7 @@ func (s *Store) DeleteGroup(group string) []runtime.Record {
 // DeleteTopic forgets what any group committed for a topic that was deleted. The topic of that name may exist again with another id: what was committed for that one stays, and so does the old offset that
 // a transaction is about to write it over, as a tombstone would take both.
 func (s *Store) DeleteTopic(name string, id protocol.TopicID) []runtime.Record {
+	delete(s.topics, name) // offsets that remain keep their copy of the name
 	var records []runtime.Record
 	groups := make([]string, 0, s.groups.Len())
 	for group := range s.groups.All() {

@@ -24,6 +24,8 @@ var advice = map[*kerr.Error]string{
 	kerr.TransactionalIDAuthorizationFailed: notAllowed("this transactional id"),
 	kerr.SecurityDisabled: "the cluster has no authorizer; set authorizer.class.name to " +
 		"org.apache.kafka.metadata.authorizer.StandardAuthorizer on every node",
+	kerr.GroupMaxSizeReached: "the group is full, or its coordinator has reached a memory limit such as " +
+		"ottla.share.groups.max.bytes; the broker's log names the limit",
 	kerr.NotEnoughReplicas: "a partition has fewer in-sync replicas than min.insync.replicas; " +
 		`"ottla cluster health" shows why`,
 }
