@@ -8,6 +8,7 @@ const PlannedWorkTag = 10_020
 const (
 	WorkGrowth       = "growth"       // topics gain replicas because brokers have joined
 	WorkDecommission = "decommission" // replicas leave a decommissioned broker
+	WorkDrain        = "drain"        // leaderships leave a drained broker
 	WorkRebuild      = "rebuild"      // replicas leave a broker that has been down for too long
 	WorkReassignment = "reassignment" // an administrator's reassignment
 	WorkBalance      = "balance"      // replicas or preferred leaders move to even out the load
@@ -18,7 +19,7 @@ const (
 // PlannedWork is work that the active controller has not begun or not finished, for one reason.
 type PlannedWork struct {
 	Kind string `json:"kind"`
-	// Node is the broker that a decommission or rebuild empties, and otherwise -1.
+	// Node is the broker that a decommission, drain or rebuild empties, and otherwise -1.
 	Node int32 `json:"node"`
 	// Count is the number of partitions concerned. Partitions names them, or only the first of many.
 	Count      int      `json:"count,omitempty"`

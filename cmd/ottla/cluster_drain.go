@@ -26,7 +26,7 @@ have no other in-sync replica. The drain lasts across restarts, until you end it
 	}
 	end := c.Flags().Bool("end", false, "return the broker to service; also cancels a decommission")
 	return nodeCommand(c, to, func(ctx context.Context, cl *kgo.Client, id int32) error {
-		w, stop := explainWaits(c, cl) // a drain waits for nothing but the controller
+		w, stop := explainWaits(c, cl, protocol.WorkDrain)
 		defer stop()
 		if *end {
 			if err := admin.EndDrain(ctx, cl, id); err != nil {

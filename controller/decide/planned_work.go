@@ -24,8 +24,8 @@ type Pacing struct {
 // maxPartitionsNamed bounds protocol.PlannedWork.Partitions.
 const maxPartitionsNamed = 1000
 
-// PlannedWork lists the changes of replicas that Grow, Rebuild and Vacate have yet to make, and all
-// that are in progress, each with what it waits for. It visits each partition twice.
+// PlannedWork lists the changes that Grow, Rebuild, Vacate and a drain have yet to make, and all that
+// are in progress, each with what it waits for. It visits each partition twice.
 func PlannedWork(env Env, v *image.Image, pacing Pacing) []protocol.PlannedWork {
 	s := newSurvey(env, v, pacing)
 	for t := range v.Topics() {
@@ -36,6 +36,7 @@ func PlannedWork(env Env, v *image.Image, pacing Pacing) []protocol.PlannedWork 
 	for t := range v.Topics() {
 		for n := range t.Partitions {
 			s.visit(t, n)
+			s.visitLeader(t, n)
 		}
 		if t.ReplicationChosen && s.lacksMinISR(t) {
 			for n := range t.Partitions {
@@ -72,12 +73,14 @@ type causeKind int8
 const (
 	startsNext causeKind = iota
 	minISRNext
+	electionNext
 	beingCopied
 	// From here on the work waits.
 	targetStarting
 	targetDown
 	targetFull
 	targetTooSmall
+	successorFull
 	targetDrained
 	noTarget
 	noLeader
@@ -90,6 +93,8 @@ const (
 var causeTexts = map[causeKind]string{
 	startsNext:     "the controller starts the next copies in a moment",
 	minISRNext:     "the controller raises min.insync.replicas of the internal topics in a moment",
+	electionNext:   "the controller elects other leaders in a moment",
+	successorFull:  "the disk of node %d, which is to lead, is full; free some space",
 	beingCopied:    "node %d is copying",
 	targetStarting: "node %d, which is to take replicas, has only just come into service",
 	targetDown:     "node %d, which is to take replicas, is down; start it",
@@ -197,6 +202,29 @@ func (s *survey) visit(t *image.Topic, n int) {
 	}
 }
 
+// visitLeader adds a leadership that a drained broker is to hand over. One that no other replica could
+// take is no planned work.
+func (s *survey) visitLeader(t *image.Topic, n int) {
+	p := &t.Partitions[n]
+	if !slices.Contains(s.drains().leaders, p.Leader) {
+		return
+	}
+	full := protocol.NoBroker
+	for _, id := range p.ISR {
+		switch {
+		case s.drained(id) || !s.serves(p, id):
+		case slices.Contains(s.pacing.Full, id) && !protocol.IsInternal(t.Name):
+			full = id
+		default:
+			s.add(protocol.WorkDrain, p.Leader, cause{kind: electionNext}, t, n)
+			return
+		}
+	}
+	if full != protocol.NoBroker {
+		s.add(protocol.WorkDrain, p.Leader, cause{successorFull, full}, t, n)
+	}
+}
+
 func (s *survey) isDown(id protocol.BrokerID) bool {
 	b := s.view.Broker(id)
 	return b == nil || !b.Active()
@@ -250,8 +278,8 @@ func (s *survey) beforeGrowth(p *image.Partition) cause {
 	best := cause{kind: noTarget}
 	for _, holder := range []bool{false, true} {
 		for _, b := range s.view.Brokers() {
-			kind := s.obstacle(b.ID)
-			if kind != startsNext && kind < min(best.kind, targetDrained) && slices.Contains(p.Replicas, b.ID) == holder {
+			kind, holds := s.obstacle(b.ID), slices.Contains(p.Replicas, b.ID)
+			if kind != startsNext && kind < min(best.kind, targetDrained) && holds == holder {
 				best = cause{kind, b.ID}
 			}
 		}

@@ -111,6 +111,16 @@ func TestADecommissionNamesWhatItWaitsFor(t *testing.T) {
 	}
 }
 
+func TestADrainNamesTheSuccessorWhoseDiskIsFull(t *testing.T) {
+	a := newArrangedWith(t, 47, time.Hour)
+	a.serveAll(2)
+	a.place("t", 3, 1, 2)
+	a.fillDisk(2)
+	a.set("", "ottla.drained", "1")
+	a.pass(2*arrangeEvery, nil)
+	a.expectPlanned("drain 3: the disk of node 2, which is to lead, is full")
+}
+
 func TestAReassignmentNamesTheBrokerThatIsDown(t *testing.T) {
 	a := newArranged(t, 43)
 	a.serveAll(3)

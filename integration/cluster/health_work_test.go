@@ -4,6 +4,9 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/internal/admin"
 	"ottla/log/vfs"
 )
@@ -31,5 +34,23 @@ func TestADiskCanBeReplacedOnceAGrownClusterIsHealthy(t *testing.T) {
 		c.start(0, replaced)
 		c.awaitHealthy(1)
 		c.expect(c.nodes[1], "t", 10)
+	})
+}
+
+func TestHealthReportsFailingDeadLettersUntilTheyAreWritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.start(0, c.withSmallInternalTopics(0))
+		n := c.nodes[0]
+		n.topic(t, "jobs", 1)
+		n.setResourceConfigs(t, kmsg.ConfigResourceTypeGroupConfig, "workers",
+			"errors.deadletterqueue.topic.name", "dlq.missing", "share.auto.offset.reset", "earliest")
+		n.produce(t, "jobs", 0, 1)
+		n.acknowledgeJobs(t, 1, func(*kgo.Record) kgo.AckStatus { return kgo.AckReject })
+		c.awaitHealth(0, `cannot write the dead letters of share group "workers" for jobs-0`)
+		c.awaitHealth(0, "dlq.missing")
+		n.setResourceConfigs(t, kmsg.ConfigResourceTypeBroker, "",
+			"errors.deadletterqueue.auto.create.topics.enable", "true")
+		c.awaitHealthy(0)
 	})
 }

@@ -11,6 +11,8 @@
 //	health.go         findings about brokers and partitions, and waiting until there are none
 //	health_quorum.go  whether the quorum has a leader, asked so that dead nodes cannot block it
 //	health_copy.go    replicas that are catching up, with an estimate of the time left
+//	health_work.go    the controller's planned work, and why it waits
+//	health_coordinators.go  coordinators that cannot load, and failing dead letters
 //	health_logs.go    corrupt replicas and failed compactions
 //	reports.go        the nodes' reports on their hosts, and the cluster's last hour
 //	doctor*.go        the checks of `ottla doctor`: cluster, nodes' reports, and a host without a node

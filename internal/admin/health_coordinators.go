@@ -49,7 +49,8 @@ func serviceFindings(id int32, r *report.Node) (findings []Finding) {
 		findings = append(findings, Finding{
 			Kind: KindCoordinatorFailed, Node: id, Partitions: []string{name},
 			Message: fmt.Sprintf("the coordinator on node %d cannot load %s, so %s: %s. If the partition has another "+
-				"in-sync replica, `ottla cluster drain %[1]d` lets that one try", id, name, coordinated[f.Topic], f.Cause),
+				"in-sync replica, `ottla cluster drain %[1]d` lets that one try",
+				id, name, coordinated[f.Topic], f.Cause),
 		})
 	}
 	for _, f := range r.DeadLetterFailures {

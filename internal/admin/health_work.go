@@ -31,7 +31,7 @@ func describeWork(w protocol.PlannedWork) string {
 		protocol.WorkGrowth: "adding replicas", protocol.WorkDecommission: "the decommission",
 		protocol.WorkRebuild: "the rebuild", protocol.WorkReassignment: "a reassignment",
 		protocol.WorkBalance: "balancing", protocol.WorkLeaders: "the return of leaderships to preferred replicas",
-		protocol.WorkVoters: "the change of voters",
+		protocol.WorkVoters: "the change of voters", protocol.WorkDrain: "the drain",
 	}[w.Kind]
 	if subject == "" {
 		subject = w.Kind // of a newer controller
@@ -77,14 +77,18 @@ func withPlannedWork(findings []Finding, work []protocol.PlannedWork) []Finding 
 	find := func(kind string, node int32) int {
 		return slices.IndexFunc(findings, func(f Finding) bool { return f.Kind == kind && f.Node == node })
 	}
+	copying := func(f Finding) bool { return f.Kind == KindCopying && !f.Notice }
 	reportedAs := map[string]string{
 		protocol.WorkDecommission: KindDecommissioned, protocol.WorkRebuild: KindDown,
-		protocol.WorkVoters: KindVotersChanging, protocol.WorkGrowth: KindGrowing,
+		protocol.WorkVoters: KindVotersChanging, protocol.WorkGrowth: KindGrowing, protocol.WorkDrain: KindDrained,
 	}
 	for _, w := range work {
 		at := find(reportedAs[w.Kind], w.Node)
 		if at < 0 && w.Kind == protocol.WorkDecommission {
 			at = find(KindDown, w.Node) // the broker is no longer registered
+		}
+		if at < 0 && w.Kind == protocol.WorkDrain {
+			at = find(KindDecommissioned, w.Node)
 		}
 		if at < 0 && w.Kind == protocol.WorkGrowth {
 			at, findings = len(findings), append(findings, Finding{Kind: KindGrowing, Node: -1,
@@ -105,7 +109,7 @@ func withPlannedWork(findings []Finding, work []protocol.PlannedWork) []Finding 
 			if f.Notice = true; w.Waiting {
 				findings = append(findings, f)
 			}
-		case w.Waiting || !slices.ContainsFunc(findings, func(f Finding) bool { return f.Kind == KindCopying && !f.Notice }):
+		case w.Waiting || !slices.ContainsFunc(findings, copying):
 			findings = append(findings, f)
 		}
 	}

@@ -15,7 +15,7 @@ var (
 			"A count of 0 is left out while that is stale.",
 		[]string{"state"}, nil)
 	unfinishedWork = prometheus.NewDesc("ottla_cluster_unfinished_partitions",
-		"Partitions whose replicas have yet to change, by work (growth, decommission, reassignment), from this "+
+		"Partitions with planned work that has not finished (growth, decommission, drain, reassignment), from this "+
 			"node's metadata. A count of 0 is left out while that is stale.",
 		[]string{"work"}, nil)
 	metadataStale = prometheus.NewDesc("ottla_cluster_metadata_stale",
@@ -83,7 +83,9 @@ func countPartitionStates(img *image.Image) map[string]int {
 
 // countUnfinished counts the moves of rebuilds and of balancing as reassignments.
 func countUnfinished(img *image.Image) map[string]int {
-	counts := map[string]int{protocol.WorkGrowth: 0, protocol.WorkDecommission: 0, protocol.WorkReassignment: 0}
+	counts := map[string]int{
+		protocol.WorkGrowth: 0, protocol.WorkDecommission: 0, protocol.WorkDrain: 0, protocol.WorkReassignment: 0,
+	}
 	for _, w := range decide.PlannedWork(decide.Env{}, img, decide.Pacing{}) {
 		if _, own := counts[w.Kind]; !own {
 			w.Kind = protocol.WorkReassignment

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -8,7 +10,9 @@ import (
 	"sync"
 	"time"
 
+	"ottla/controller/image"
 	"ottla/group"
+	"ottla/group/share/state"
 	"ottla/internal/limits"
 	"ottla/internal/report"
 	"ottla/log"
@@ -26,6 +30,8 @@ type reporter struct {
 	store    *log.Store
 	replicas *replica.Manager // nil on a controller-only node, and so is lag
 	lag      *lagSampler
+	// deadLetters returns the failing dead letters; nil on a controller-only node.
+	deadLetters func() []report.DeadLetterFailure
 
 	mu      sync.Mutex // held from reading the counters until the ring has them, so that no sample is negative
 	ring    report.Ring
@@ -44,6 +50,10 @@ func (n *Node) openReporter() func(history bool) ([]byte, error) {
 			return int(configs.values().Int("ottla.metrics.topic.max.series"))
 		})
 		n.metrics.showCopyLag(n.id, images.Image, n.replicas)
+		writer := n.shareState.deadLetters
+		r.deadLetters = func() []report.DeadLetterFailure {
+			return deadLetterFailures(writer.AllStalled(), images.Image())
+		}
 		r.lastLag = report.UnknownLag
 		r.lag = &lagSampler{measure: n.groups.TotalLag, changes: func() int64 {
 			return logs.appends() + int64(images.Image().Offset())
@@ -95,6 +105,9 @@ func (r *reporter) encode(history bool) ([]byte, error) {
 		Memory: report.Memory{ResidentBytes: limits.ResidentBytes(), LimitBytes: r.budgets.Memory.Limit},
 		Disks:  r.disks(), Certificates: r.certificates(), LoadFailures: r.loadFailures(),
 	}
+	if r.deadLetters != nil {
+		n.DeadLetterFailures = r.deadLetters()
+	}
 	r.mu.Lock()
 	now := r.totals()
 	samples := r.ring.Samples(now)
@@ -111,8 +124,28 @@ func (r *reporter) loadFailures() (all []report.LoadFailure) {
 		return nil
 	}
 	m := r.metrics
-	for _, f := range slices.Concat(m.groups.LoadFailures(), m.transactions.LoadFailures(), m.shareState.LoadFailures()) {
+	failures := slices.Concat(m.groups.LoadFailures(), m.transactions.LoadFailures(), m.shareState.LoadFailures())
+	for _, f := range failures {
 		all = append(all, report.LoadFailure{Topic: f.Topic, Partition: f.Partition, Cause: f.Err.Error()})
+	}
+	return all
+}
+
+// deadLetterFailures groups the stalled share partitions by group and topic.
+func deadLetterFailures(stalled map[state.Key]string, img *image.Image) (all []report.DeadLetterFailure) {
+	for _, key := range slices.SortedFunc(maps.Keys(stalled), func(a, b state.Key) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), bytes.Compare(a.TopicID[:], b.TopicID[:]),
+			cmp.Compare(a.Partition, b.Partition))
+	}) {
+		t := img.TopicByID(key.TopicID)
+		if t == nil {
+			continue
+		}
+		if last := len(all) - 1; last < 0 || all[last].Group != key.Group || all[last].Topic != t.Name {
+			all = append(all, report.DeadLetterFailure{Group: key.Group, Topic: t.Name, Cause: stalled[key]})
+		}
+		f := &all[len(all)-1]
+		f.Partitions = append(f.Partitions, key.Partition)
 	}
 	return all
 }
