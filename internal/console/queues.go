@@ -198,6 +198,20 @@ func createQueue(r *request) error {
 		}
 		spec.Partitions = int32(n)
 	}
+	if text := r.field("lock-seconds"); text != "" {
+		seconds, err := parseInt("Lock duration", text, 1, 12*60*60)
+		if err != nil {
+			return err
+		}
+		spec.Configs["share.record.lock.duration.ms"] = fmt.Sprint(seconds * 1000)
+	}
+	if text := r.field("max-deliveries"); text != "" {
+		limit, err := parseInt("Deliveries", text, 1, math.MaxInt32)
+		if err != nil {
+			return err
+		}
+		spec.Configs["share.delivery.count.limit"] = fmt.Sprint(limit)
+	}
 	for checkbox, setting := range queueFeatures {
 		if r.field(checkbox) != "" {
 			spec.Configs[setting[0]] = setting[1]

@@ -62,8 +62,8 @@ var groupConfigRows = append([]groupRow{
 	ranged("consumer.assignment.interval.ms", 0),
 	ranged("share.heartbeat.interval.ms", 1),
 	ranged("share.session.timeout.ms", 1),
-	ranged("share.record.lock.duration.ms", 1000),
-	ranged("share.delivery.count.limit", 2),
+	ranged(lockDurationName, 1000),
+	ranged(deliveryLimitName, 1),
 	ranged("share.partition.max.record.locks", 100),
 	ranged("share.assignment.interval.ms", 0),
 	ranged("streams.heartbeat.interval.ms", 1),
@@ -127,7 +127,7 @@ func groupRowOf(name string) groupRow {
 }
 
 // GroupBounds names the broker configs that hold the least and the greatest value of a group config.
-// A name is empty if there is no such bound.
+// A name is empty if there is no such bound. A queue has wider bounds; see IsQueue.
 func GroupBounds(name string) (low, high string) {
 	r := groupRowOf(name)
 	return r.low, r.high
@@ -179,6 +179,12 @@ func (v Values) boundsOf(r groupRow) (low, high int64) {
 	if r.high != "" {
 		high = v.Int(r.high)
 	}
+	switch {
+	case r.name == lockDurationName && IsQueue(v.Override):
+		high = maxQueueLockMs
+	case r.name == deliveryLimitName && IsQueue(v.Override):
+		low, high = 1, math.MaxInt32
+	}
 	return low, high
 }
 
@@ -206,7 +212,11 @@ func ValidateGroup(v Values) error {
 		return wholeError(rackTagsName + " must not contain duplicate tag keys.")
 	}
 	for _, name := range names {
-		if err := Lookup(Group, name).Validate(v.Override[name]); err != nil {
+		d := *Lookup(Group, name)
+		if name == deliveryLimitName && !IsQueue(v.Override) {
+			d.check = atLeast(2) // Kafka's check and message
+		}
+		if err := d.Validate(v.Override[name]); err != nil {
 			return err
 		}
 	}

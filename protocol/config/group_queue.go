@@ -2,9 +2,34 @@ package config
 
 import (
 	"fmt"
+	"slices"
+	"strings"
 
 	"ottla/protocol/filter"
 )
+
+const (
+	lockDurationName  = "share.record.lock.duration.ms"
+	deliveryLimitName = "share.delivery.count.limit"
+	maxQueueLockMs    = 12 * 60 * 60 * 1000
+)
+
+// IsQueue reports whether the configs that a share group sets make it a queue. A queue never hands a
+// consumer more records than it asks for, and may have locks of up to 12 hours and any delivery limit.
+// Every other share group behaves as in Kafka.
+//
+// A group is a queue if it sets a config of a queue feature, or has the configs that every version of
+// `ottla queue create` stores: an offset reset, and either copies in a dead-letter topic or an empty
+// dead-letter topic name. There is no config for this alone, because older nodes would refuse it.
+func IsQueue(configs map[string]string) bool {
+	set := func(name string) bool {
+		_, ok := configs[name]
+		return ok
+	}
+	copies := strings.EqualFold(trim(configs["errors.deadletterqueue.copy.record.enable"]), "true")
+	return set("share.auto.offset.reset") && set(dlqTopicName) && (copies || configs[dlqTopicName] == "") ||
+		slices.ContainsFunc(queueRows, func(r groupRow) bool { return set(r.name) })
+}
 
 // extension is a group config that Kafka 4.4 lacks. DescribeConfigs shows it only for a group that
 // sets it, so that every other group is described as Kafka describes it.

@@ -35,3 +35,28 @@ func TestQueueSettingIsDescribedOnlyWhereItIsSet(t *testing.T) {
 		t.Errorf("described: %v", shown)
 	}
 }
+
+func TestOnlyAQueueHasWiderBounds(t *testing.T) {
+	const created = "share.auto.offset.reset=earliest errors.deadletterqueue.topic.name="
+	const wide = " share.record.lock.duration.ms=43200000 share.delivery.count.limit=100000"
+	for set, want := range map[string]string{
+		created + "dlq.q errors.deadletterqueue.copy.record.enable=true" + wide: "",
+		created + wide:                                      "",
+		"ottla.share.order=none" + wide:                     "",
+		created + " share.delivery.count.limit=1":           "",
+		created + " share.delivery.count.limit=0":           "at least 1",
+		created + " share.record.lock.duration.ms=43200001": "range 15000 to 43200000",
+		created + "dlq.q" + wide:                            "range 15000 to 60000",
+		"share.delivery.count.limit=1":                      "at least 2",
+		"share.delivery.count.limit=11":                     "range 2 to 10",
+	} {
+		v := Values{Override: configsIn(set)}
+		err := ValidateGroup(v)
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", set, err, want)
+		}
+		if lock := v.Int(lockDurationName); err == nil && v.IsSet(lockDurationName) && lock != maxQueueLockMs {
+			t.Errorf("%s: the lock lasts %d ms", set, lock)
+		}
+	}
+}

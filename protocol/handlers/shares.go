@@ -8,6 +8,7 @@ import (
 	"errors"
 	"iter"
 	"slices"
+	"time"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -126,7 +127,9 @@ func (s *shareCall) Finish(c *server.Call) {
 		s.write(s.r, sharefetch.Response{Err: err})
 		return
 	}
-	s.write(s.r, s.pending.Response())
+	resp := s.pending.Response()
+	c.Conn.KeepOpenUntil(time.Now().Add(resp.LockDuration)) // closing it would release the member's records
+	s.write(s.r, resp)
 }
 
 // checkRevoked fails if the client has lost a permission while its fetch waited.

@@ -68,6 +68,8 @@ type Conn struct {
 	hurry    bool        // shutdown: what is parked is not waited for
 	dead     bool
 	cause    error // why it died
+
+	keepUntil time.Time // see KeepOpenUntil
 }
 
 type software struct{ name, version string }

@@ -215,9 +215,9 @@ func (c *Conn) readTimedOut() error {
 		return errFrameTimeout
 	}
 	c.mu.Lock()
-	parked, used := c.ring.len() > 0, c.lastSent
+	inUse, used := c.ring.len() > 0 || time.Now().Before(c.keepUntil), c.lastSent
 	c.mu.Unlock()
-	if parked {
+	if inUse {
 		used = time.Now()
 	}
 	if in.lastUsed.After(used) {

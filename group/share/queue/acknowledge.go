@@ -125,7 +125,7 @@ func (m *Machine) acknowledge(first, last protocol.Offset, ackType int8) {
 			r.State = state.Acknowledged
 		case ackType == Reject:
 			r = m.failure(s, state.Rejected)
-		case ackType == Release && s.count >= m.settings.DeliveryLimit:
+		case ackType == Release && m.settings.exhausted(s.count):
 			r = m.failure(s, state.DeliveryLimit)
 		case ackType == Release:
 			r.State, r.RetryAtMs = state.Available, m.settings.retryAtMs(m.now, s.count)
@@ -214,7 +214,7 @@ func (m *Machine) takeBack(match func(*span) bool) {
 		}
 	}
 	for _, s := range ended {
-		if s.count >= m.settings.DeliveryLimit && !s.gone {
+		if m.settings.exhausted(s.count) && !s.gone {
 			m.propose(s, change{Range: m.failure(s, state.DeliveryLimit)})
 			continue
 		}

@@ -59,6 +59,7 @@ func (m *Machine) Acquire(now int64, r Request, from protocol.Offset, batches []
 			m.passOver(b.First, b.Last)
 		}
 	}
+	r.RecordLimit = r.RecordLimit || m.settings.RecordLimit
 	a := acquisition{Request: r, batches: batches, at: batches[0].First, last: batches[len(batches)-1].Last, ranges: dst}
 	if a.want = min(r.MaxRecords, m.window()); a.want <= 0 {
 		a.want, a.last = r.MaxRecords, min(a.last, m.end-1)

@@ -26,6 +26,14 @@ type Settings struct {
 	ReadCommitted  bool  // share.isolation.level; the caller applies it when it reads the log
 	DeadLetters    bool  // the group has a dead-letter topic, and share.version allows one
 
+	// RecordLimit applies Request.RecordLimit to every request.
+	RecordLimit bool
+	// NoDeliveryLimit is for a limit above the highest delivery count, which stays at math.MaxInt16.
+	NoDeliveryLimit bool
+	// LongHolds says that a record may stay unfinished for longer than Kafka allows. The group then
+	// needs the scheduler, without which one such record would hold up its partition.
+	LongHolds bool
+
 	DelayHeaders bool  // ottla.share.delay.enable: records may set their own delay
 	DelayMs      int64 // ottla.share.delay.ms: the delay of all other records; 0 is none
 	DelayMaxMs   int64 // ottla.share.delay.max.ms: a longer delay is shortened to it; 0 is no limit
@@ -54,8 +62,12 @@ type Settings struct {
 // Scans reports whether any queue feature is on. The machine then works on entries (NextScan,
 // Scanned, Pick). Otherwise it works on batch headers (NextOffset, Acquire).
 func (s Settings) Scans() bool {
-	return s.delays() || s.expires() || s.Backoff != BackoffOff || s.Priority || s.KeyOrder || s.Filter != ""
+	return s.delays() || s.expires() || s.Backoff != BackoffOff || s.Priority || s.KeyOrder || s.Filter != "" ||
+		s.LongHolds
 }
+
+// exhausted reports whether a record with this delivery count must not be delivered again.
+func (s *Settings) exhausted(count int16) bool { return count >= s.DeliveryLimit && !s.NoDeliveryLimit }
 
 func (s *Settings) delays() bool  { return s.DelayHeaders || s.DelayMs > 0 }
 func (s *Settings) expires() bool { return s.TTLHeaders || s.TTLMs > 0 }
@@ -65,6 +77,7 @@ func (s *Settings) blocks() bool  { return s.KeyOrder && s.BlockOnFailure }
 func (s Settings) scheduling() Settings {
 	s.LockDurationMs, s.DeliveryLimit, s.MaxLocks, s.Renew, s.DeadLetters = 0, 0, 0, false, false
 	s.DropExpired, s.BackoffMs, s.BackoffMaxMs = false, 0, 0
+	s.RecordLimit, s.NoDeliveryLimit = false, false
 	return s
 }
 
@@ -135,7 +148,7 @@ func (s *Settings) throttleFrom() int16 { return max(2, s.DeliveryLimit/2+s.Deli
 
 // likelyCause guesses why a record failed, when that was not stored.
 func (s *Settings) likelyCause(count int16) state.Cause {
-	if count >= s.DeliveryLimit {
+	if s.exhausted(count) {
 		return state.DeliveryLimit
 	}
 	return state.Rejected

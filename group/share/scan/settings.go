@@ -1,6 +1,8 @@
 package scan
 
 import (
+	"math"
+
 	"ottla/group/share/queue"
 	"ottla/protocol/config"
 )
@@ -13,9 +15,10 @@ var backoffModes = map[string]queue.BackoffMode{
 // DeadLetters if share.version does not allow them. Settings parses the filter to check it, so call it
 // when the configs change, not for each fetch.
 func Settings(v config.Values) queue.Settings {
+	limit := v.Int("share.delivery.count.limit")
 	s := queue.Settings{
 		LockDurationMs: v.Int("share.record.lock.duration.ms"),
-		DeliveryLimit:  int16(v.Int("share.delivery.count.limit")),
+		DeliveryLimit:  int16(min(limit, math.MaxInt16)),
 		MaxLocks:       int(v.Int("share.partition.max.record.locks")),
 		Renew:          v.Bool("share.renew.acknowledge.enable"),
 		ReadCommitted:  v.String("share.isolation.level") == "read_committed",
@@ -40,6 +43,11 @@ func Settings(v config.Values) queue.Settings {
 		BlockOnFailure: v.String("ottla.share.order.on.failure") == "block",
 
 		Filter: v.String("ottla.share.filter"),
+	}
+	if config.IsQueue(v.Override) {
+		s.RecordLimit, s.NoDeliveryLimit = true, limit > math.MaxInt16
+		s.LongHolds = s.LockDurationMs > v.Int("group.share.max.record.lock.duration.ms") ||
+			limit > v.Int("group.share.max.delivery.count.limit")
 	}
 	if s.BackoffMaxMs > 0 { // the default maximum must not shorten a backoff that the group sets
 		s.BackoffMaxMs = max(s.BackoffMaxMs, s.BackoffMs)
