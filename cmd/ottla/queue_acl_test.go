@@ -3,6 +3,7 @@ package main
 import (
 	"strings"
 	"testing"
+	"time"
 )
 
 // queueUser runs commands as one user of a secured broker.
@@ -77,5 +78,32 @@ func TestQueueCommandsNeedTheDocumentedACLs(t *testing.T) {
 	viewer.says("queue delete jobs", "")
 	if got := b.admin("config list group/jobs"); strings.Contains(got, "ottla.share.order") {
 		t.Errorf("left behind: %s", got)
+	}
+}
+
+func TestDeadLettersWaitWhileTheirOwnerLacksARight(t *testing.T) {
+	b := startSecuredBroker(t)
+	b.admin("topic create salaries")
+	team := newQueueUser(b, "team", "read,alter-configs group/q", "read topic/salaries", "create,write topic/dlq.q")
+	team.says("queue create q --topic salaries --default-ttl 1ms", "dlq.q")
+	b.admin("acl delete team read topic/salaries")
+	b.admin("produce salaries")
+	awaitExplanation := func(want string) {
+		t.Helper()
+		for giveUp := time.Now().Add(time.Minute); ; {
+			if got := b.admin("queue explain q"); strings.Contains(got, want) {
+				return
+			} else if time.Now().After(giveUp) {
+				t.Fatalf("the explanation lacks %q: %s", want, got)
+			}
+		}
+	}
+	awaitExplanation(`User:team, who configured the group's dead letters, lacks Read on topic "salaries"`)
+	if got := b.admin("consume dlq.q --exit-at-end"); got != "" {
+		t.Errorf("the dead letters are %q", got)
+	}
+	b.admin("queue create q") // takes the dead letters over
+	if got := b.admin("consume dlq.q --count 1"); got != "hello" {
+		t.Errorf("the dead letters are %q", got)
 	}
 }

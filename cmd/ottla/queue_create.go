@@ -33,8 +33,8 @@ var queueFlags = []queueFlag{
 	{"on-failure", "string", "ottla.share.order.on.failure",
 		"`ACTION` for a key whose record has failed: continue (default) or block"},
 	{"filter", "string", "ottla.share.filter", "deliver only the records whose headers meet this `CONDITION`"},
-	{"max-deliveries", "int", "share.delivery.count.limit", "give a record up after this many deliveries"},
-	{"lock-duration", "duration", "share.record.lock.duration.ms", "how long a consumer may hold a record"},
+	{"max-deliveries", "int", "share.delivery.count.limit", "give a record up after this many deliveries, from 1"},
+	{"lock-duration", "duration", "share.record.lock.duration.ms", "how long a consumer may hold a record, up to 12h"},
 	{"isolation", "string", "share.isolation.level", "isolation `LEVEL`: read_uncommitted (default) or read_committed"},
 }
 
@@ -141,6 +141,9 @@ func createQueue(c *cobra.Command, cl *kgo.Client, spec admin.QueueSpec, out *ou
 	if !slices.Contains(q.NewTopics, q.Topic) && (spec.Partitions > 0 || spec.ReplicationFactor > 0) {
 		fmt.Fprintf(c.ErrOrStderr(), "warning: topic %s exists and keeps its partitions and replicas; "+
 			"\"ottla topic alter\" changes them\n", q.Topic)
+	}
+	for _, warning := range q.Warnings {
+		fmt.Fprintln(c.ErrOrStderr(), "warning:", warning)
 	}
 	if out.json() {
 		return out.value(c, q)

@@ -64,7 +64,8 @@ func TestQueueCommands(t *testing.T) {
 func queueMistakes(t *testing.T, b broker) {
 	for line, want := range map[string]string{
 		"queue create bad --filter region=eu":       "at position 8",
-		"queue create bad --max-deliveries 99":      "must be in the range 2 to 10",
+		"queue create bad --max-deliveries 0":       "must be at least 1",
+		"queue create bad --lock-duration 13h":      "must be in the range 15000 to 43200000",
 		"queue create bad --backoff -1s":            "must not be negative",
 		"queue create bad --dead-letter-topic dead": `must start with "dlq."`,
 		"queue describe bad":                        "no share group has this name",
@@ -86,7 +87,7 @@ func queueCreateAgain(t *testing.T, b broker) {
 	b.says(t, "", "queue create again --topic other --no-dead-letters --max-backoff 1m")
 	b.says(t, "a\nb\n", "produce other --delay 1h", "warning: --delay has no effect")
 	b.says(t, "", "consume other --share --group again --count 1", "a")
-	b.says(t, "", "queue create again --priority")
+	b.says(t, "", "queue create again --priority --lock-duration 12h --max-deliveries 1000")
 	q := b.queue(t, "again")
 	if q.Configs["share.release.backoff.mode"] != "exponential" || q.Configs["ottla.share.priority.enable"] != "true" ||
 		q.DeadLetterTopic != "" || len(q.Partitions) != 1 || q.Partitions[0].Status.StartOffset != 1 {

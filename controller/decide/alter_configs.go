@@ -92,6 +92,9 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 		return err
 	}
 	d.records = append(d.records, changes...)
+	if scope == config.Group {
+		d.records = append(d.records, d.ownDeadLetters(r, after)...)
+	}
 	return nil
 }
 

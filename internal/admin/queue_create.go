@@ -14,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/protocol/config"
 )
 
 const (
@@ -44,6 +46,7 @@ type CreatedQueue struct {
 	DeadLetterTopic string            `json:"dead_letter_topic,omitempty"`
 	NewTopics       []string          `json:"new_topics"` // the others existed
 	Configs         map[string]string `json:"configs"`
+	Warnings        []string          `json:"warnings,omitempty"`
 }
 
 // CreateQueue creates the topic, the dead-letter topic and the share group, as far as they do not
@@ -68,6 +71,9 @@ func CreateQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQ
 	if topic := created.DeadLetterTopic; topic != "" {
 		enable := map[string]*string{deadLetterEnableConfig: new("true")}
 		if err := created.ensureTopic(ctx, cl, topic, 1, spec.ReplicationFactor, enable); err != nil {
+			return nil, err
+		}
+		if err := created.checkDeadLetterRights(ctx, cl); err != nil {
 			return nil, err
 		}
 	}
@@ -116,6 +122,9 @@ func planQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 	prefix, known := deadLetterPrefix(ctx, cl)
 	c.DeadLetterTopic = cmp.Or(spec.DeadLetterTopic, c.Configs[deadLetterTopicConfig], cmp.Or(prefix, "dlq.")+spec.Name)
 	c.Configs[deadLetterTopicConfig] = c.DeadLetterTopic
+	if !config.IsQueue(c.Configs) { // its dead letters are no copies
+		c.Configs["ottla.share.order"] = "none" // the default, but setting it makes the group a queue
+	}
 	switch {
 	case c.DeadLetterTopic == c.Topic:
 		return refuse("the dead-letter topic must not be the queue's own topic")
@@ -158,6 +167,26 @@ func (c *CreatedQueue) ensureTopic(ctx context.Context, cl *kgo.Client, topic st
 		return nil
 	}
 	return Cannot("configure topic "+topic, alterConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic, configs, false), "")
+}
+
+// checkDeadLetterRights warns a caller whose rights will not do for the dead letters, which the broker
+// writes with them.
+func (c *CreatedQueue) checkDeadLetterRights(ctx context.Context, cl *kgo.Client) error {
+	req := kmsg.NewPtrMetadataRequest()
+	req.Topics, req.IncludeTopicAuthorizedOperations = []kmsg.MetadataRequestTopic{{Topic: &c.DeadLetterTopic}}, true
+	resp, err := req.RequestWith(ctx, cl)
+	if err != nil {
+		return Cannot("describe topic "+c.DeadLetterTopic, err, "")
+	}
+	const sufficient = 1<<kmsg.ACLOperationWrite | 1<<kmsg.ACLOperationAlterConfigs
+	for _, t := range resp.Topics {
+		// A broker that does not know the new topic yet names no operations.
+		if t.ErrorCode == 0 && t.AuthorizedOperations >= 0 && t.AuthorizedOperations&sufficient == 0 {
+			c.Warnings = append(c.Warnings, "dead letters are written with your rights, and will wait until you "+
+				"have Write on topic "+c.DeadLetterTopic)
+		}
+	}
+	return nil
 }
 
 // ensureGroup gives the group its first offsets, so that it is listed and counts records before a

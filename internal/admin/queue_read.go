@@ -92,6 +92,7 @@ type logReader struct {
 // fetchedRange holds every record of a partition with from <= offset < next.
 type fetchedRange struct {
 	topic      string
+	topicID    protocol.TopicID
 	partition  int32
 	from, next int64
 	logStart   int64
@@ -130,7 +131,7 @@ func (r *logReader) fetchOnce(ctx context.Context, topic string, partition int32
 		return got, errNoPartition
 	}
 	at := r.leaders[topic][partition]
-	if at.leader < 0 {
+	if got.topicID = at.topicID; at.leader < 0 {
 		return got, kerr.LeaderNotAvailable
 	}
 	asked := kmsg.NewFetchRequestTopicPartition()

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol/queueheader"
+	"ottla/protocol/sharestatus"
 )
 
 // redrivePrefix, followed by a queue's name, is the share group whose start offsets say how far the
@@ -76,21 +77,48 @@ func pendingLetters(ctx context.Context, cl *kgo.Client, q *Queue) ([]letterSpan
 	if err = cmp.Or(err, ends.Error()); err != nil {
 		return nil, Cannot("list the offsets of dead-letter topic "+topic, err, "")
 	}
-	passed, err := retrying(ctx, func() (kadm.ShareOffsets, error) {
-		offsets, err := shareOffsets(ctx, cl, redrivePrefix+q.Name)
-		return offsets, cmp.Or(err, Cannot("read the position of the last redrive", offsets.Error(), ""))
-	})
+	passed, err := redrivePositions(ctx, cl, q)
 	if err != nil {
 		return nil, err
 	}
 	var spans []letterSpan
 	for p, end := range ends[topic] {
-		if next := max(starts[topic][p].Offset, passed[topic][p].StartOffset); next < end.Offset {
+		if next := max(starts[topic][p].Offset, passed[p]); next < end.Offset {
 			spans = append(spans, letterSpan{p, next, end.Offset})
 		}
 	}
 	slices.SortFunc(spans, func(a, b letterSpan) int { return cmp.Compare(a.partition, b.partition) })
 	return spans, nil
+}
+
+// redrivePositions returns, by partition of the dead-letter topic, where the next redrive starts. It asks
+// the partitions' leaders, because they move a position back if the topic has lost records.
+func redrivePositions(ctx context.Context, cl *kgo.Client, q *Queue) (map[int32]int64, error) {
+	const what = "read the position of the last redrive"
+	group := redrivePrefix + q.Name
+	stored, err := retrying(ctx, func() (kadm.ShareOffsets, error) {
+		offsets, err := shareOffsets(ctx, cl, group)
+		return offsets, cmp.Or(err, Cannot(what, offsets.Error(), ""))
+	})
+	if err != nil || len(stored[q.DeadLetterTopic]) == 0 {
+		return nil, err
+	}
+	answers, err := askLeaders(ctx, cl, group, []string{q.DeadLetterTopic}, nil, sharestatus.Query{})
+	if err != nil {
+		return nil, err
+	}
+	positions := map[int32]int64{}
+	for _, a := range answers {
+		if a.Error != "" {
+			return nil, fmt.Errorf("cannot %s in %s: %s", what, a.name(), a.Error)
+		}
+		// A position beyond the end is one that no leader could check. Starting again may repeat
+		// letters, where keeping it would pass over new ones.
+		if a.Status.StartOffset <= a.Status.EndOffset {
+			positions[a.Partition] = a.Status.StartOffset
+		}
+	}
+	return positions, nil
 }
 
 // openDeadLetters returns a queue that has a dead-letter topic.
@@ -284,13 +312,25 @@ func (r *redrive) restore(ctx context.Context, l DeadLetter) (*kgo.Record, error
 
 // original returns the record at a letter's position, or nil if it is gone.
 //
-// Kafka's headers name the topic but not its id, so the position may lie in a later topic with that
-// name. All records of such a topic are newer than the letter. One newer record proves nothing, since
-// its producer's clock may be ahead, so the partition's oldest record must be newer too.
+// The offset may belong to a later record by now, if the topic has lost records or was created again. A
+// queue's letter tells them apart by its origin. Other letters need a guess: all records of a later topic
+// are newer than the letter. One newer record proves nothing, since its producer's clock may be ahead, so
+// the partition's oldest record must be newer too.
 func (r *redrive) original(ctx context.Context, l DeadLetter) (*kgo.Record, error) {
 	record, err := r.originals.record(ctx, l.Topic, l.Partition, l.Offset)
-	if record == nil || !record.Timestamp.After(l.Record.Timestamp) {
-		return record, err
+	if record == nil {
+		return nil, err
+	}
+	for _, h := range l.Record.Headers {
+		if h.Key == queueheader.DeadLetterOrigin {
+			if string(h.Value) != queueheader.Origin(r.originals.last.topicID, record.LeaderEpoch) {
+				return nil, nil
+			}
+			return record, nil
+		}
+	}
+	if !record.Timestamp.After(l.Record.Timestamp) {
+		return record, nil
 	}
 	if oldest, err := r.originals.oldestTimestamp(ctx); err != nil || oldest.After(l.Record.Timestamp) {
 		return nil, err

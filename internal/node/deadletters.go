@@ -17,14 +17,18 @@ import (
 )
 
 func (n *Node) openDeadLetters() *deadletter.Writer {
-	return deadletter.NewWriter(deadletter.Options{
+	o := deadletter.Options{
 		Cluster: deadLetterCluster{metadata: n.metadata, configs: n.configs},
 		Logs: deadLetterLogs{
 			broker: n.id, images: n.metadata, replicas: n.replicas,
 			pool: n.openPool("dead-letters", n.self.BrokerConnection()),
 		},
 		Logger: n.Logger, Metrics: deadletter.NewMetrics(n.metrics.registry),
-	})
+	}
+	if n.authorizer != nil {
+		o.Authorize = n.authorizer.CheckDeadLetters
+	}
+	return deadletter.NewWriter(o)
 }
 
 // deadLetterCluster implements deadletter.Cluster.

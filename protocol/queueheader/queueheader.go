@@ -2,6 +2,11 @@
 // agree on. Numbers in their values are decimal text.
 package queueheader
 
+import (
+	"encoding/base64"
+	"strconv"
+)
+
 // Headers that a producer sets.
 const (
 	DeliverAt = "ottla.deliver.at" // Unix milliseconds
@@ -23,6 +28,22 @@ const (
 	DeadLetterDeliveryCount = DeadLetterPrefix + "delivery.count"
 	DeadLetterMessage       = DeadLetterPrefix + "message"
 )
+
+// Headers that ottla adds to some dead letters. They have Kafka's prefix, so that whatever removes the
+// headers of a letter removes them too.
+const (
+	// DeadLetterPath is on the letter of a letter. It lists, with commas, the topics that the record was
+	// in before DeadLetterTopic.
+	DeadLetterPath = DeadLetterPrefix + "ottla.path"
+	// DeadLetterOrigin is on a queue's letter that holds only a position. Its value is that of Origin,
+	// which tells the record from a later one at the same offset.
+	DeadLetterOrigin = DeadLetterPrefix + "ottla.origin"
+)
+
+// Origin returns the value of DeadLetterOrigin for a record's topic id and the leader epoch of its batch.
+func Origin(topicID [16]byte, leaderEpoch int32) string {
+	return base64.RawURLEncoding.EncodeToString(topicID[:]) + ":" + strconv.Itoa(int(leaderEpoch))
+}
 
 // CopyOmitted is on a dead letter that should be a copy and holds only the record's position. Its
 // value says why.

@@ -64,6 +64,10 @@ func (w *Writer) writeBatch(ctx context.Context, j *job, to destination, logger 
 	if c.builder.Size() > to.maxBytes { // a single letter, which may have come in a compressed batch
 		c.builder.Codec = batch.Gzip
 	}
+	if c.builder.Count() == 0 { // all its records have come full circle
+		w.finishBatch(&c, logger)
+		return nil
+	}
 	var err error
 	if b := c.builder.Build(nil); len(b) > to.maxBytes {
 		err = protocol.Errorf(kerr.MessageTooLarge,
@@ -81,17 +85,29 @@ func (w *Writer) writeBatch(ctx context.Context, j *job, to destination, logger 
 	case err != nil:
 		return fmt.Errorf("write to dead-letter partition %s: %w", to.TopicPartition, err)
 	default:
-		w.o.Metrics.written.Add(float64(c.builder.Count()))
-		if c.omitted > 0 {
-			w.o.Metrics.omitted.Add(float64(c.omitted))
-			logger.Warn("wrote dead letters without a copy of their records", slog.Int("letters", c.omitted),
-				slog.Int64("from_offset", int64(j.rest[0].First)), slog.String("reason", c.omittedWhy))
-		}
-		if j.rest, j.omitNext = c.rest, false; len(j.rest) > 0 {
-			j.rest[0].First = c.next
-		}
+		w.finishBatch(&c, logger)
 	}
 	return nil
+}
+
+// finishBatch reports a batch that has been written, and takes its letters off the job.
+func (w *Writer) finishBatch(c *composer, logger *slog.Logger) {
+	j := c.job
+	w.o.Metrics.written.Add(float64(c.builder.Count()))
+	if c.omitted > 0 {
+		w.o.Metrics.omitted.Add(float64(c.omitted))
+		logger.Warn("wrote dead letters without a copy of their records", slog.Int("letters", c.omitted),
+			slog.Int64("from_offset", int64(j.rest[0].First)), slog.String("reason", c.omittedWhy))
+	}
+	if c.cycled > 0 {
+		w.o.Metrics.cycles.Add(float64(c.cycled))
+		logger.Warn("dead-letter topics form a cycle: records that the next one has held before stay in this topic, "+
+			"without another letter", slog.Int("records", c.cycled),
+			slog.Int64("from_offset", int64(j.rest[0].First)), slog.String("dead_letter_topic", c.to.Topic))
+	}
+	if j.rest, j.omitNext = c.rest, false; len(j.rest) > 0 {
+		j.rest[0].First = c.next
+	}
 }
 
 // composer builds one batch. It leaves its job unchanged, because the write may fail.
@@ -109,6 +125,9 @@ type composer struct {
 
 	omitted    int
 	omittedWhy string
+	cycled     int // records that get no letter; see pathOf
+
+	epoch protocol.LeaderEpoch // of the source batch that is being read
 }
 
 // wants reports whether the batch takes another letter, for an offset up to last.
@@ -119,7 +138,7 @@ func (c *composer) wants(last protocol.Offset) bool {
 func (c *composer) fill(logs Logs) error {
 	source := protocol.TopicIDPartition{ID: c.job.key.TopicID, Partition: c.job.key.Partition}
 	for !c.full && len(c.rest) > 0 {
-		if !c.to.copies {
+		if !c.to.copies && !c.to.origins && !c.to.chained {
 			c.add(nil, "")
 			continue
 		}
@@ -145,6 +164,7 @@ func (c *composer) copyFrom(b []byte) error {
 	if batch.ParseHeader(b, &h) != nil || !batch.CheckCRC(b) || h.LastOffset() < c.next {
 		return protocol.Errorf(kerr.CorruptMessage, "its batch is corrupt")
 	}
+	c.epoch = h.LeaderEpoch
 	err := batch.Visit(b, maxDecompressed, func(r *batch.Record) bool {
 		if c.omitUpTo(r.Offset-1, omittedRemoved); c.wants(r.Offset) {
 			c.add(r, "")
@@ -164,18 +184,35 @@ func (c *composer) omitUpTo(last protocol.Offset, why string) {
 	}
 }
 
-// add adds the next letter, or finds the batch full. The first letter always fits. original is nil
-// for a letter that is no copy; omittedWhy is set if it should have been one.
+// add adds the next letter, or finds the batch full. The first letter always fits. original is nil if
+// the record was not read; omittedWhy then says why, if it should have been.
 func (c *composer) add(original *batch.Record, omittedWhy string) {
+	path, cycle := c.pathOf(original)
+	if cycle {
+		c.cycled++
+		c.advance()
+		return
+	}
 	var key, value []byte
-	c.setPosition()
-	if original != nil {
-		if !c.job.omitNext && c.copyHeaders(original) {
-			key, value = original.Key, original.Value
-		} else {
-			c.setPosition()
-			omittedWhy = omittedTooLarge
+	c.setPosition(path)
+	copied := false
+	switch {
+	case !c.to.copies:
+		omittedWhy = ""
+	case original == nil:
+	case !c.job.omitNext && c.copyHeaders(original):
+		key, value, copied = original.Key, original.Value, true
+	default:
+		c.setPosition(path)
+		omittedWhy = omittedTooLarge
+	}
+	if c.to.origins && !copied {
+		epoch := protocol.NoLeaderEpoch // matches no record
+		if original != nil {
+			epoch = c.epoch
 		}
+		origin := queueheader.Origin(c.job.key.TopicID, int32(epoch))
+		c.headers = append(c.headers, batch.RecordHeader{Key: queueheader.DeadLetterOrigin, Value: []byte(origin)})
 	}
 	if omittedWhy != "" {
 		c.headers = append(c.headers, batch.RecordHeader{Key: OmittedHeader, Value: []byte(omittedWhy)})
@@ -193,6 +230,11 @@ func (c *composer) add(original *batch.Record, omittedWhy string) {
 		c.omitted, c.omittedWhy = c.omitted+1, omittedWhy
 	}
 	c.full = c.job.oneByOne || c.job.omitNext
+	c.advance()
+}
+
+// advance moves on to the next offset that needs a letter.
+func (c *composer) advance() {
 	if c.next++; c.next > c.rest[0].Last {
 		if c.rest = c.rest[1:]; len(c.rest) > 0 {
 			c.next = c.rest[0].First
@@ -200,8 +242,8 @@ func (c *composer) add(original *batch.Record, omittedWhy string) {
 	}
 }
 
-// setPosition starts the headers of the next letter with Kafka's six.
-func (c *composer) setPosition() {
+// setPosition starts the headers of the next letter with Kafka's six, and its path if it has one.
+func (c *composer) setPosition(path []string) {
 	r := c.rest[0]
 	number := func(n int64) []byte { return strconv.AppendInt(nil, n, 10) }
 	c.headers = append(c.headers[:0],
@@ -212,6 +254,10 @@ func (c *composer) setPosition() {
 		batch.RecordHeader{Key: queueheader.DeadLetterDeliveryCount, Value: number(int64(r.DeliveryCount))},
 		batch.RecordHeader{Key: queueheader.DeadLetterMessage, Value: []byte(message(r, c.to.deliveryLimit))},
 	)
+	if len(path) > 0 {
+		c.headers = append(c.headers,
+			batch.RecordHeader{Key: queueheader.DeadLetterPath, Value: []byte(strings.Join(path, ","))})
+	}
 }
 
 // copyHeaders adds a record's headers, without those of timing and of an earlier dead letter. It

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,6 +44,8 @@ type destination struct {
 	protocol.TopicPartition
 	maxBytes      int // of a batch
 	copies        bool
+	origins       bool // letters that are no copies get queueheader.DeadLetterOrigin
+	chained       bool // the source is a dead-letter topic too, so it can be part of a cycle
 	deliveryLimit int16
 }
 
@@ -63,6 +66,12 @@ func (w *Writer) destination(ctx context.Context, key state.Key) (destination, e
 		return destination{}, fmt.Errorf("dead-letter topic %q does not start with %q: change the group's "+
 			"errors.deadletterqueue.topic.name or the broker's errors.deadletterqueue.topic.name.prefix", name, prefix)
 	}
+	source, copies := w.sourceName(key), v.Bool("errors.deadletterqueue.copy.record.enable")
+	if w.o.Authorize != nil {
+		if err := w.o.Authorize(key.Group, source, name, copies); err != nil {
+			return destination{}, err
+		}
+	}
 	topic, exists := w.o.Cluster.Topic(name)
 	if !exists && v.Bool("errors.deadletterqueue.auto.create.topics.enable") {
 		if err := w.createTopic(ctx, name); err != nil {
@@ -78,11 +87,14 @@ func (w *Writer) destination(ctx context.Context, key state.Key) (destination, e
 		return destination{}, fmt.Errorf("topic %q does not accept dead letters: "+
 			"set errors.deadletterqueue.group.enable=true on it", name)
 	}
+	from, _ := w.o.Cluster.Topic(source)
 	return destination{
 		TopicPartition: protocol.TopicPartition{Topic: name, Partition: key.Partition % topic.Partitions},
 		maxBytes:       int(topic.Config.Int("max.message.bytes")),
-		copies:         v.Bool("errors.deadletterqueue.copy.record.enable"),
-		deliveryLimit:  int16(v.Int("share.delivery.count.limit")),
+		copies:         copies,
+		origins:        config.IsQueue(v.Override),
+		chained:        from.Config.Bool("errors.deadletterqueue.group.enable"),
+		deliveryLimit:  int16(min(v.Int("share.delivery.count.limit"), math.MaxInt16)),
 	}, nil
 }
 

@@ -36,12 +36,15 @@ type Letters struct {
 	Ranges []state.Range
 }
 
-// Options configure a Writer. All are required.
+// Options configure a Writer. All but Authorize are required.
 type Options struct {
 	Cluster Cluster
 	Logs    Logs
 	Logger  *slog.Logger
 	Metrics *Metrics
+	// Authorize is asked before each batch. It returns why the ACLs forbid a group's letters to go from
+	// one topic to another, with the next step for an operator. The letters then wait.
+	Authorize func(group, from, to string, copies bool) error
 }
 
 // Writer writes dead letters. It reads the group's errors.deadletterqueue.* configs and the source
@@ -226,14 +229,6 @@ func (w *Writer) attempt(ctx context.Context, j *job, logger *slog.Logger) error
 	}
 	if err != nil {
 		return err
-	}
-	// A record that expires in the dead-letter topic is there already. A letter would expire in turn,
-	// and so on for ever, even without a consumer.
-	if to.Topic == w.sourceName(j.key) {
-		j.rest = slices.DeleteFunc(j.rest, func(r state.Range) bool { return r.Cause == state.Expired })
-		if len(j.rest) == 0 {
-			return nil
-		}
 	}
 	select {
 	case w.slots <- struct{}{}:

@@ -1,0 +1,109 @@
+package authz
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+
+	"ottla/protocol"
+	"ottla/protocol/acl"
+)
+
+// CheckDeadLetters returns why a share group must not write its dead letters from one topic to another,
+// or nil. copies says that they hold the records. The broker writes them without a client, so two rules
+// take the place of a client's rights:
+//
+//  1. The group's owner (image.DeadLetterOwner), if it has one, must be allowed to write to the
+//     dead-letter topic, and to read the source if the letters are copies.
+//  2. No user may be able to alter the group's configs and read the copies, but not the source. Such a
+//     user could have every record expire into the dead-letter topic.
+//
+// A user has a right if it has it from any host.
+func (a *Authorizer) CheckDeadLetters(group, from, to string, copies bool) error {
+	x := a.index()
+	if x == nil {
+		return fmt.Errorf("the ACLs of dead-letter topic %q are not known yet", to)
+	}
+	theGroup := protocol.Resource{Type: protocol.ResourceGroup, Name: group}
+	source := protocol.Resource{Type: protocol.ResourceTopic, Name: from}
+	letters := protocol.Resource{Type: protocol.ResourceTopic, Name: to}
+	if owner, ok := a.images().DeadLetterOwner(group, to); ok {
+		lacks := func(op protocol.Operation, topic string) error {
+			return fmt.Errorf("%s, who configured the group's dead letters, lacks %s on topic %q: grant it, or set "+
+				"the group's errors.deadletterqueue.topic.name again as a user who has it",
+				protocol.Printable(owner.String()), op.Name(), topic)
+		}
+		if copies && !a.allowedAnywhere(x, owner, protocol.OpRead, source) {
+			return lacks(protocol.OpRead, from)
+		}
+		// A user with AlterConfigs decides whether the topic takes dead letters at all.
+		write := newQuery(owner, otherHost, protocol.OpWrite)
+		if !a.allowedAnywhere(x, owner, protocol.OpWrite, letters) &&
+			(x.evaluate(&write, letters) == denied || !a.allowedAnywhere(x, owner, protocol.OpAlterConfigs, letters)) {
+			return lacks(protocol.OpWrite, to)
+		}
+	}
+	if !copies {
+		return nil
+	}
+	for _, user := range x.usersOf(theGroup, letters, source) {
+		if a.allowedAnywhere(x, user, protocol.OpAlterConfigs, theGroup) &&
+			a.allowedAnywhere(x, user, protocol.OpRead, letters) && !a.allowedAnywhere(x, user, protocol.OpRead, source) {
+			return fmt.Errorf("%s may alter the group's configs and read dead-letter topic %q, but lacks Read on topic "+
+				"%q: grant that, take one of the other two rights away, or choose another dead-letter topic",
+				protocol.Printable(user.String()), to, from)
+		}
+	}
+	return nil
+}
+
+// otherHost stands for the hosts that no ACL names. It is from a range for documentation.
+var otherHost = netip.MustParseAddr("2001:db8::")
+
+// allowedAnywhere reports whether there is a host from which p may perform op.
+func (a *Authorizer) allowedAnywhere(x *index, p protocol.Principal, op protocol.Operation, on protocol.Resource) bool {
+	allowedFrom := func(host netip.Addr) bool {
+		q := newQuery(p, host, op)
+		return a.permits(x.evaluate(&q, on))
+	}
+	if a.superUsers[p] || allowedFrom(otherHost) {
+		return true
+	}
+	for _, e := range x.entriesOf(on) {
+		if hosts := acl.HostRange(e.Host); hosts.IsValid() && e.Permission == acl.Allow && allowedFrom(hosts.Addr()) {
+			return true
+		}
+	}
+	return false
+}
+
+// entriesOf returns the ACLs whose pattern matches a resource.
+func (x *index) entriesOf(on protocol.Resource) (entries []acl.Entry) {
+	t := &x.byType[on.Type]
+	matching := []*rules{t.wildcard, t.literal[on.Name]}
+	for _, length := range t.prefixLengths {
+		if length <= len(on.Name) {
+			matching = append(matching, t.prefixed[on.Name[:length]])
+		}
+	}
+	for _, rs := range matching {
+		if rs != nil {
+			entries = append(entries, rs.source...)
+		}
+	}
+	return entries
+}
+
+// usersOf returns those whom the ACLs of some resources name, and "User:*" for all other users.
+func (x *index) usersOf(resources ...protocol.Resource) []protocol.Principal {
+	users, seen := []protocol.Principal{everyone}, map[string]bool{everyone.String(): true}
+	for _, on := range resources {
+		for _, e := range x.entriesOf(on) {
+			if !seen[e.Principal] {
+				kind, name, _ := strings.Cut(e.Principal, ":")
+				users, seen[e.Principal] = append(users, protocol.Principal{Type: kind, Name: name}), true
+			}
+		}
+	}
+	return users
+}

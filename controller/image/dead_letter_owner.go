@@ -1,0 +1,40 @@
+package image
+
+import (
+	"fmt"
+
+	"ottla/controller/record"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// The owner of a group's dead letters is an internal config under the group's name; see
+// record/FORMAT.md. It names the dead-letter topic too, because a build that does not know the config
+// can change that topic without removing the owner.
+const (
+	internalScope config.Scope = 127
+	ownerName                  = "dead.letter.owner"
+	ownerFormat                = "%q %q %q" // the topic, and the principal's type and name
+)
+
+// DeadLetterOwner returns the user with whose rights a share group writes letters to a topic. ok is false
+// if the group was configured without ACLs, or by a build that stored no owner.
+func (i *Image) DeadLetterOwner(group, topic string) (owner protocol.Principal, ok bool) {
+	var stored string
+	_, err := fmt.Sscanf(i.Config(internalScope, group)[ownerName], ownerFormat, &stored, &owner.Type, &owner.Name)
+	return owner, err == nil && stored == topic
+}
+
+// DeadLetterOwnerRecords returns the records that set the owner, or remove it if topic is empty. There are
+// none if that would change nothing.
+func (i *Image) DeadLetterOwnerRecords(group, topic string, owner protocol.Principal) []*record.Record {
+	k, value := &record.Config{ResourceType: int32(internalScope), ResourceName: group, Name: ownerName}, ""
+	if topic != "" {
+		value = fmt.Sprintf(ownerFormat, topic, owner.Type, owner.Name)
+		k.Value = &value
+	}
+	if value == i.Config(internalScope, group)[ownerName] {
+		return nil
+	}
+	return []*record.Record{record.Of(k)}
+}
