@@ -93,6 +93,21 @@ func (c shareStateCluster) Locate(key state.Key) (shard int32, leader protocol.B
 	return shard, t.Partitions[shard].Leader, true
 }
 
+func (c shareStateCluster) ShardLeader(shard int32) (leader protocol.BrokerID, exists bool) {
+	t := c.images.Image().Topic(state.Topic)
+	if t == nil || int(shard) >= len(t.Partitions) {
+		return protocol.NoBroker, false
+	}
+	return t.Partitions[shard].Leader, true
+}
+
+func (c shareStateCluster) LeaderEpoch(id protocol.TopicID, partition int32) protocol.LeaderEpoch {
+	if p := c.images.Image().Partition(id, partition); p != nil {
+		return p.LeaderEpoch
+	}
+	return protocol.NoLeaderEpoch
+}
+
 // createOwnTopic has the controller create a topic for the node itself. It is no error if the topic
 // exists.
 func createOwnTopic(metadata metadataSource, t kmsg.CreateTopicsRequestTopic, done func(error)) {

@@ -68,7 +68,8 @@ type Options struct {
 	Logger    *slog.Logger
 }
 
-// Manager serves all share groups of one broker. It starts no goroutine until a client uses it.
+// Manager serves all share groups of one broker. It starts no goroutine until a client uses it, or
+// the cluster has share state.
 type Manager struct {
 	o        Options
 	sessions sessions
@@ -86,6 +87,10 @@ type Manager struct {
 	// sweeping is held by the goroutine of MetadataChanged. sweepDue says that another one waits.
 	sweeping sync.Mutex
 	sweepDue atomic.Bool
+
+	resuming atomic.Bool // the resumer has been started
+	// unloadedLag has the lag of the share partitions that wait to be loaded by the resumer.
+	unloadedLag atomic.Pointer[map[state.Key]int64]
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -130,6 +135,7 @@ func (m *Manager) Close(context.Context) error {
 // MetadataChanged makes each loaded partition check its leadership and its group's configs. It does
 // not block.
 func (m *Manager) MetadataChanged() {
+	m.startResuming()
 	if m.loadedCount() > 0 && !m.sweepDue.Swap(true) {
 		m.running.start(func() {
 			m.sweeping.Lock()

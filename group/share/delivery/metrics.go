@@ -10,6 +10,7 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"ottla/group/share/queue"
+	"ottla/group/share/state"
 	"ottla/protocol"
 )
 
@@ -104,22 +105,36 @@ type backlog struct {
 	queue.Counts
 }
 
-// backlogs sums the loaded partitions by group and topic, largest lag first.
+// backlogs sums the partitions by group and topic, largest lag first. The records of a partition that
+// waits to be loaded count as ready.
 func (m *Manager) backlogs() []backlog {
-	sums := map[[2]string]backlog{}
+	counts := map[state.Key]queue.Counts{}
+	if unloaded := m.unloadedLag.Load(); unloaded != nil {
+		for key, lag := range *unloaded {
+			counts[key] = queue.Counts{Lag: lag, Ready: lag}
+		}
+	}
 	for _, p := range m.all() {
 		p.mu.Lock()
 		if now := time.Now(); p.refresh(now) {
-			c, key := p.machine.Counts(now.UnixMilli()), [2]string{p.key.Group, p.topic()}
+			counts[p.key] = p.machine.Counts(now.UnixMilli())
 			p.settle(now)
-			b := sums[key]
-			b.group, b.topic = key[0], key[1]
-			b.Lag, b.Ready = b.Lag+c.Lag, b.Ready+c.Ready
-			b.Delayed, b.Blocked = b.Delayed+c.Delayed, b.Blocked+c.Blocked
-			b.InFlight, b.DeadLettering = b.InFlight+c.InFlight, b.DeadLettering+c.DeadLettering
-			sums[key] = b
 		}
 		p.mu.Unlock()
+	}
+	sums, cluster := map[[2]string]backlog{}, m.o.Cluster()
+	for key, c := range counts {
+		topic, exists := cluster.TopicByID(key.TopicID)
+		if !exists || isRedrivePosition(key.Group) {
+			continue
+		}
+		pair := [2]string{key.Group, topic.Name}
+		b := sums[pair]
+		b.group, b.topic = key.Group, topic.Name
+		b.Lag, b.Ready = b.Lag+c.Lag, b.Ready+c.Ready
+		b.Delayed, b.Blocked = b.Delayed+c.Delayed, b.Blocked+c.Blocked
+		b.InFlight, b.DeadLettering = b.InFlight+c.InFlight, b.DeadLettering+c.DeadLettering
+		sums[pair] = b
 	}
 	return slices.SortedFunc(maps.Values(sums), func(a, b backlog) int {
 		return cmp.Or(cmp.Compare(b.Lag, a.Lag), cmp.Compare(a.group, b.group), cmp.Compare(a.topic, b.topic))

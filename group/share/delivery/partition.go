@@ -3,6 +3,7 @@ package delivery
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -56,9 +57,7 @@ func newPartition(m *Manager, key state.Key, l Log) *partition {
 	return p
 }
 
-func (p *partition) id() protocol.TopicIDPartition {
-	return protocol.TopicIDPartition{ID: p.key.TopicID, Partition: p.key.Partition}
-}
+func (p *partition) id() protocol.TopicIDPartition { return partitionOf(p.key) }
 
 // topic returns the topic's name, or its id if it has been deleted.
 func (p *partition) topic() string {
@@ -180,6 +179,9 @@ func (p *partition) collectTotals() {
 	if t == (queue.Totals{}) {
 		return
 	}
+	if isRedrivePosition(p.key.Group) {
+		return // dead letters that age out without a redrive are no loss
+	}
 	p.m.totals.add(&t)
 	p.totals.DeadLettered += t.DeadLettered
 	p.totals.Malformed += t.Malformed
@@ -197,8 +199,21 @@ const (
 	idleTimeout = 5 * time.Minute
 )
 
+// unloadWhenIdle lets the next idle check unload a partition that no client uses by then.
+func (p *partition) unloadWhenIdle() {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.machine == nil {
+		p.usedAt = time.Time{}
+	}
+}
+
+// isRedrivePosition reports whether a share group only holds the position of `ottla queue redrive`.
+func isRedrivePosition(group string) bool { return strings.HasPrefix(group, "ottla.redrive.") }
+
 // checkIdle unloads a partition that is not used. One with a backlog or a TTL stays while there is
-// space, so that its metrics are exported and its records expire. The caller holds mu.
+// space, so that its metrics are exported and its records expire. The resumer loads it again when it
+// has work to do. The caller holds mu.
 func (p *partition) checkIdle(now time.Time) {
 	if now.Sub(p.confirmedAt) >= idleCheck {
 		p.confirm(now) // its group may have been deleted
@@ -210,7 +225,8 @@ func (p *partition) checkIdle(now time.Time) {
 	if counts.InFlight > 0 || counts.DeadLettering > 0 {
 		return
 	}
-	if crowded := p.m.loadedCount() > p.m.o.MaxPartitions*3/4; crowded || counts.Lag == 0 && !p.config.expires() {
+	crowded := p.m.loadedCount() > p.m.o.MaxPartitions*3/4
+	if crowded || counts.Lag == 0 && !p.config.expires() || isRedrivePosition(p.key.Group) {
 		p.drop(errUnloaded)
 	}
 }

@@ -215,7 +215,9 @@ func (c *Client) attempt(k *call) {
 	}
 	finish := func(res result) { c.finish(k, res) }
 	enabled := c.o.Cluster.Enabled()
-	switch id, leader, exists := c.o.Cluster.Locate(k.op.key); {
+	switch id, leader, exists := k.op.locate(c.o.Cluster); {
+	case k.op.kind == opList && !exists:
+		k.done(result{err: errNoTopic})
 	case !enabled && k.op.kind != opSummarize && k.op.kind != opDelete:
 		k.done(result{err: errDisabled})
 	case !enabled && !exists:

@@ -26,6 +26,12 @@ type Cluster interface {
 	Locate(key Key) (shard int32, leader protocol.BrokerID, exists bool)
 }
 
+// leaderEpochs is an optional part of a Cluster. With it, a start offset that is reset remembers the
+// leader epoch of its partition, so that a later loss of records is noticed; see Stored.WrittenIn.
+type leaderEpochs interface {
+	LeaderEpoch(id protocol.TopicID, partition int32) protocol.LeaderEpoch
+}
+
 // CoordinatorOptions configure a Coordinator. Only Metrics and Settle may be nil.
 type CoordinatorOptions struct {
 	Cluster Cluster

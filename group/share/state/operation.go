@@ -20,12 +20,13 @@ const (
 	opSummarize
 	opDelete
 	opRewind
+	opList
 )
 
 // maxWriteRanges bounds the ranges of one operation, and so of one update record.
 const maxWriteRanges = 1024
 
-// operation is one request about one share partition.
+// operation is one request about one share partition. For opList, see list.go.
 type operation struct {
 	kind operationKind
 	key  Key
@@ -55,6 +56,8 @@ var noState = result{epochs: Epochs{Leader: protocol.NoLeaderEpoch}, start: prot
 // validate checks what does not depend on the state.
 func (op *operation) validate() error {
 	switch {
+	case op.kind == opList && op.StartOffset >= 0 && op.StartOffset <= math.MaxInt32:
+		return nil
 	case op.kind < opInitialize || op.kind > opRewind:
 		return protocol.Errorf(kerr.InvalidRequest, "unknown share state operation %d", op.kind)
 	case op.key.Group == "" || len(op.key.Group) > math.MaxInt16:
@@ -77,6 +80,12 @@ func (op *operation) validate() error {
 // decide runs a valid operation. Every answer waits for the records before it, because it may rest
 // on them.
 func (s *shard) decide(op *operation, now time.Time, done func(result)) runtime.Effects {
+	if op.kind == opList {
+		page := s.list(op)
+		return runtime.Effects{
+			Ordered: true, Failed: func(err error) { done(result{err: err}) }, Committed: func() { done(page) },
+		}
+	}
 	p, exists := s.partitions.Get(op.key)
 	records, err := s.records(op, p, exists, now)
 	return runtime.Effects{
@@ -126,7 +135,7 @@ func (s *shard) records(op *operation, p partition, exists bool, now time.Time) 
 	case !s.cluster.Enabled(): // the caller's metadata is ahead of this broker's
 		return nil, protocol.Errorf(kerr.CoordinatorNotAvailable, "share.version is not finalized on the coordinator")
 	case op.kind == opInitialize:
-		return initialize(op, p, exists, now)
+		return s.initialize(op, p, exists, now)
 	case !exists:
 		return nil, errNotInitialized
 	case op.kind == opRead && op.epochs.Leader == protocol.NoLeaderEpoch:
@@ -151,12 +160,14 @@ func (s *shard) records(op *operation, p partition, exists bool, now time.Time) 
 var errNotInitialized = protocol.Errorf(kerr.InvalidRequest, "the share partition is not initialized")
 
 // initialize does nothing for a repeated request, which would otherwise undo confirmed writes.
-func initialize(op *operation, p partition, exists bool, now time.Time) ([]runtime.Record, error) {
+func (s *shard) initialize(op *operation, p partition, exists bool, now time.Time) ([]runtime.Record, error) {
 	v := snapshot{Update: Update{StartOffset: op.StartOffset}, writtenMs: now.UnixMilli()}
 	v.epochs = Epochs{State: op.epochs.State, Incarnation: op.epochs.Incarnation}
 	v.initialStart, v.createdMs, v.writtenIn = op.StartOffset, now.UnixMilli(), protocol.NoLeaderEpoch
 	if op.StartOffset == protocol.NoOffset {
 		v.finished = -1
+	} else if epochs, ok := s.cluster.(leaderEpochs); ok {
+		v.writtenIn = epochs.LeaderEpoch(op.key.TopicID, op.key.Partition)
 	}
 	if exists {
 		sameStart := op.StartOffset == protocol.NoOffset || op.StartOffset == p.initialStart

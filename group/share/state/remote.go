@@ -57,7 +57,7 @@ type outgoing struct {
 // submit is Coordinator.submit on another broker.
 func (r *remote) submit(to protocol.BrokerID, op *operation, done func(result)) {
 	out := outgoing{encoded: op.encode(), done: done}
-	if out.cost = len(out.encoded) + operationCost; op.kind == opRead {
+	if out.cost = len(out.encoded) + operationCost; op.kind == opRead || op.kind == opList {
 		out.cost += readCost
 	}
 	r.mu.Lock()
@@ -152,7 +152,7 @@ func (c *Coordinator) Serve(req *kmsg.WriteShareGroupStateRequest, done func(*km
 		op, err := decodeOperation(taggedOperation(&req.Topics[i].UnknownTags))
 		if err != nil {
 			answer(result{err: err})
-		} else if id, _, exists := c.o.Cluster.Locate(op.key); !exists {
+		} else if id, _, exists := op.locate(c.o.Cluster); !exists {
 			answer(result{err: kerr.NotCoordinator})
 		} else {
 			c.submit(id, op, answer)

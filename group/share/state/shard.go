@@ -31,6 +31,7 @@ type shard struct {
 	end        *timeline.Value[protocol.Offset] // one past the last record that was applied
 	journal    []journalEntry                   // ascending
 	upkeep     upkeep
+	listing    listing
 }
 
 type journalEntry struct {
@@ -43,7 +44,7 @@ type journalEntry struct {
 func newShard(cluster Cluster, t *timeline.Timeline, prune func(before protocol.Offset)) *shard {
 	return &shard{
 		cluster: cluster, timeline: t, partitions: timeline.NewMap[Key, partition](t),
-		end: timeline.NewValue[protocol.Offset](t, 0), upkeep: upkeep{prune: prune},
+		end: timeline.NewValue[protocol.Offset](t, 0), upkeep: upkeep{prune: prune}, listing: newListing(t),
 	}
 }
 
@@ -82,6 +83,7 @@ func (s *shard) Apply(offset protocol.Offset, r runtime.Record) error {
 	if r.Value == nil {
 		if recordType == snapshotRecord {
 			s.partitions.Delete(key)
+			s.listing.changed()
 		}
 		return nil
 	}
@@ -111,6 +113,9 @@ func (s *shard) applySnapshot(key Key, value *kbin.Reader) error {
 	p, exists := s.partitions.Get(key)
 	if exists {
 		v.epochs.Leader = max(v.epochs.Leader, p.epochs.Leader) // Kafka's reset writes 0
+	}
+	if !exists || v.epochs.Incarnation != p.epochs.Incarnation {
+		s.listing.changed()
 	}
 	if !exists || !v.partial {
 		p.progress = newProgress()

@@ -98,8 +98,9 @@ type Stored struct {
 	// Pending holds the Available and Archiving ranges. They ascend, and overlap neither each other
 	// nor Finished.
 	Pending []Range
-	// WrittenIn is the leader epoch of the latest write, so the state refers to no record of a later
-	// epoch. It is NoLeaderEpoch until the first write after an initialization, and in Kafka's state.
+	// WrittenIn is the leader epoch of the latest write or reset, so the state refers to no record of a
+	// later epoch. It is NoLeaderEpoch without a start offset, in Kafka's state, and after a reset by a
+	// coordinator that did not store it.
 	WrittenIn protocol.LeaderEpoch
 }
 

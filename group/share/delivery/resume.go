@@ -1,0 +1,234 @@
+package delivery
+
+// This file finds the share partitions that have work to do although no client asks for them: records
+// to expire, dead letters to write, or a backlog to export. It polls, because the events that matter
+// happen on other brokers, and a missed one would leave a queue asleep.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/group/share/state"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+const (
+	// The pause between two rounds is resumeInterval, or resumePausePerKey for each share partition in
+	// the cluster if that is longer.
+	resumeInterval    = 2 * time.Second
+	resumePausePerKey = 100 * time.Microsecond
+	// resumeTimeout bounds a round's wait for a share coordinator.
+	resumeTimeout = 5 * time.Second
+	// maxSummaries bounds the summaries that are asked for at once.
+	maxSummaries = 4096
+)
+
+// lister is an optional part of States. Without it, a share partition is loaded only for a client.
+type lister interface {
+	List(ctx context.Context, shard int32, known state.Listing) (state.Listing, error)
+}
+
+// resumer is the state of the goroutine that runs the rounds.
+type resumer struct {
+	m        *Manager
+	lister   lister
+	listings []state.Listing // by partition of state.Topic
+	led      map[state.Key]*dormant
+	warnedAt time.Time
+}
+
+// dormant is what the resumer knows about a share partition that this broker leads.
+type dormant struct {
+	incarnation int64
+	checked     checkpoint // when the summary was taken; zero if another one is needed
+	lag         int64
+	due         bool      // it has to be loaded
+	loadedAt    time.Time // by the resumer
+}
+
+// checkpoint is what an unloaded share partition's work depends on, besides its stored state.
+type checkpoint struct {
+	valid      bool
+	epoch      protocol.LeaderEpoch
+	start, end protocol.Offset
+	configs    int64 // kind.Versions.Configs
+}
+
+// candidate is an unloaded share partition whose summary is out of date.
+type candidate struct {
+	key state.Key
+	log Log
+	now checkpoint
+}
+
+// startResuming starts the rounds once the cluster has share state.
+func (m *Manager) startResuming() {
+	l, ok := m.o.States.(lister)
+	if !ok || m.resuming.Load() {
+		return
+	}
+	if _, exists := m.o.Cluster().Topic(state.Topic); exists && !m.resuming.Swap(true) {
+		m.running.start((&resumer{m: m, lister: l}).run)
+	}
+}
+
+func (r *resumer) run() {
+	for wait := resumeInterval / 4; ; {
+		if pause(r.m.ctx, wait); r.m.ctx.Err() != nil {
+			return
+		}
+		keys := r.list()
+		for part := range slices.Chunk(r.candidates(), maxSummaries) {
+			r.summarize(part)
+		}
+		r.load()
+		wait = max(resumeInterval, time.Duration(keys)*resumePausePerKey)
+	}
+}
+
+// list refreshes the listings, and returns how many keys they have. A listing that fails stays as it was.
+func (r *resumer) list() (keys int) {
+	topic, _ := r.m.o.Cluster().Topic(state.Topic)
+	if len(r.listings) != int(topic.Partitions) {
+		r.listings = make([]state.Listing, topic.Partitions)
+	}
+	ctx, cancel := context.WithTimeout(r.m.ctx, resumeTimeout)
+	defer cancel()
+	errs := make([]error, len(r.listings))
+	var calls sync.WaitGroup
+	for shard, known := range r.listings {
+		calls.Go(func() { r.listings[shard], errs[shard] = r.lister.List(ctx, int32(shard), known) })
+	}
+	calls.Wait()
+	for shard, err := range errs {
+		keys += len(r.listings[shard].Incarnations)
+		// The other errors are those of an unavailable coordinator, which the cluster's health reports.
+		if errors.Is(err, kerr.InvalidRequest) && time.Since(r.warnedAt) >= time.Hour {
+			r.warnedAt = time.Now()
+			r.m.o.Logger.Info("a share coordinator runs an older version: its queues resume with a client's request "+
+				"until it is upgraded", slog.String("topic", state.Topic), slog.Int("partition", shard))
+		}
+	}
+	return keys
+}
+
+// candidates brings r.led up to date, and returns those of its keys that need a new summary.
+func (r *resumer) candidates() (stale []candidate) {
+	led, configs := make(map[state.Key]*dormant, len(r.led)), r.m.o.Cluster().Versions().Configs
+	logs := map[protocol.TopicIDPartition]Log{} // nil if this broker is not the leader
+	for _, listing := range r.listings {
+		for key, incarnation := range listing.Incarnations {
+			id := partitionOf(key)
+			l, asked := logs[id]
+			if !asked {
+				if found, err := r.m.o.Leader(id); err == nil {
+					l = found
+				}
+				logs[id] = l
+			}
+			if l == nil {
+				continue
+			}
+			d := r.led[key]
+			if d == nil || d.incarnation != incarnation {
+				d = &dormant{incarnation: incarnation}
+				r.m.reconfirm(key)
+			}
+			led[key] = d
+			o := l.Offsets()
+			now := checkpoint{valid: true, epoch: o.Epoch, start: o.LogStart, end: o.HighWatermark, configs: configs}
+			if r.m.find(key.Group, id) != nil {
+				d.checked, d.lag, d.due = checkpoint{}, 0, false
+			} else if d.checked != now || d.due {
+				stale = append(stale, candidate{key, l, now})
+			}
+		}
+	}
+	for key := range r.led {
+		if led[key] == nil {
+			r.m.reconfirm(key)
+		}
+	}
+	r.led = led
+	return stale
+}
+
+// reconfirm makes a loaded partition find out whether its state was reset or deleted.
+func (m *Manager) reconfirm(key state.Key) {
+	if p := m.find(key.Group, partitionOf(key)); p != nil {
+		p.update(func(int64) { p.confirm(time.Now()) })
+	}
+}
+
+func partitionOf(key state.Key) protocol.TopicIDPartition {
+	return protocol.TopicIDPartition{ID: key.TopicID, Partition: key.Partition}
+}
+
+// summarize decides which candidates have to be loaded. One whose summary fails is tried again in the
+// next round.
+func (r *resumer) summarize(candidates []candidate) {
+	keys := make([]state.Key, len(candidates))
+	for i, c := range candidates {
+		keys[i] = c.key
+	}
+	ctx, cancel := context.WithTimeout(r.m.ctx, resumeTimeout)
+	defer cancel()
+	for i, s := range r.m.o.States.Summarize(ctx, keys) {
+		if s.Err != nil {
+			continue
+		}
+		c, d := candidates[i], r.led[keys[i]]
+		d.checked, d.lag, d.due = c.now, 0, false
+		if s.StartOffset == protocol.NoOffset {
+			// The first fetch chooses the start offset, except in a queue whose choice is known already.
+			v, exists := r.m.o.Cluster().Config(c.key.Group), s.LeaderEpoch != protocol.NoLeaderEpoch
+			if exists && config.IsQueue(v.Override) && v.String("share.auto.offset.reset") == "earliest" {
+				d.lag = int64(c.now.end - c.now.start)
+				d.due = d.lag > 0
+			}
+			continue
+		}
+		d.lag = int64(c.now.end-s.StartOffset) - s.Finished
+		// The first load in a leader epoch also checks the state against the log; see checkTruncation.
+		d.due = s.LeaderEpoch < c.now.epoch || d.lag > 0 && !isRedrivePosition(c.key.Group)
+		d.lag = min(d.lag, int64(c.now.end-c.now.start))
+	}
+}
+
+// load loads the partitions that are due, and leaves an eighth of the limit to clients. Beyond that
+// they take turns with those that checkIdle unloads, and their lag is exported from their summary.
+func (r *resumer) load() {
+	var due []state.Key
+	for key, d := range r.led {
+		if d.due {
+			due = append(due, key)
+		}
+	}
+	slices.SortFunc(due, func(a, b state.Key) int {
+		return cmp.Or(r.led[a].loadedAt.Compare(r.led[b].loadedAt), cmp.Compare(r.led[b].lag, r.led[a].lag))
+	})
+	waiting := map[state.Key]int64{}
+	for _, key := range due {
+		d := r.led[key]
+		if r.m.loadedCount() < r.m.o.MaxPartitions*7/8 {
+			if p, err := r.m.partition(key.Group, partitionOf(key)); err == nil { // else the leader has changed
+				d.loadedAt = time.Now()
+				if d.lag <= 0 || isRedrivePosition(key.Group) {
+					p.unloadWhenIdle()
+				}
+			}
+		}
+		if d.lag > 0 {
+			waiting[key] = d.lag
+		}
+	}
+	r.m.unloadedLag.Store(&waiting)
+}
