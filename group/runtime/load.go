@@ -99,7 +99,7 @@ func (l load[M]) run(buf []byte) {
 			append(attrs, slog.Any("error", err))...)
 		s.ended(l.leadership, idle)
 	default:
-		r.Metrics.loadFailed()
+		s.loadFailed(l.leadership, err)
 		r.Logger.Error("coordinator failed to load a partition: "+
 			"its groups or transactional ids are unavailable until the next leader election",
 			append(attrs, slog.Any("error", err))...)
