@@ -127,7 +127,7 @@ func TestTruncationEndsAtABatchAndNotInAGapBetweenSegments(t *testing.T) {
 	}
 }
 
-// Under LogAppendTime the last record of a batch stands for its timestamp, and compaction may remove it.
+// Compaction may remove the last record of a batch, which the time index names.
 func TestMaxTimestampOfACompactedBatch(t *testing.T) {
 	l := openLog(t, openStore(t, vfs.NewMem()), compacted(), NopObserver{})
 	whole := records(1, "stays", "goes")

@@ -111,7 +111,8 @@ func (s *Segment) FirstAtOrAfter(ts int64, from protocol.Offset, maxDecompressed
 		func(r *batch.Record) bool { return r.Timestamp >= ts && r.Offset >= from }, maxDecompressed)
 }
 
-// Latest finds the first record that has the segment's largest timestamp; under LogAppendTime, where all records of a batch have it, that is the batch's last (KIP-734).
+// Latest finds the first record that has the segment's largest timestamp (KIP-734). Under
+// LogAppendTime all records of a batch have the same timestamp, so it is the first of its batch.
 func (s *Segment) Latest(maxDecompressed int) (found Stamp, ok bool, err error) {
 	ts, at, err := s.MaxTimestamp()
 	if err != nil {
@@ -122,18 +123,6 @@ func (s *Segment) Latest(maxDecompressed int) (found Stamp, ok bool, err error) 
 		return Stamp{}, false, err
 	}
 	fits := func(h *batch.Header) bool { return h.MaxTimestamp == ts && h.LastOffset() >= at }
-	var last protocol.Offset
-	found, ok, err = s.scan(near.Position, func(h *batch.Header) bool {
-		last = h.BaseOffset
-		if h.Attributes.LogAppendTime() {
-			last = h.LastOffset()
-		}
-		return fits(h)
-	}, func(r *batch.Record) bool { return r.Timestamp == ts && r.Offset >= last }, maxDecompressed)
-	if ok || err != nil {
-		return found, ok, err
-	}
-	// Compaction may have removed the last record of the batch. The first that is left stands for it.
 	return s.scan(near.Position, fits, func(r *batch.Record) bool { return r.Timestamp == ts }, maxDecompressed)
 }
 
