@@ -13,6 +13,7 @@ type CleanerOptions struct {
 	Backoff        time.Duration // log.cleaner.backoff.ms; 0: 15 seconds
 	Buffer         int64         // log.cleaner.dedupe.buffer.size, in bytes: what the keys of one log may take; 0: 128 MiB
 	BytesPerSecond float64       // log.cleaner.io.max.bytes.per.second, read and written; 0: no limit
+	Paused         bool          // log.cleaner.threads is 0
 }
 
 // SetCleaner changes how logs are compacted: the limit of bytes at once, the rest from the next log on.
@@ -74,7 +75,7 @@ func (c *cleaner) backoff() time.Duration { return c.store.cleaning.Load().Backo
 
 // cleanAll cleans until no log is worth it.
 func (c *cleaner) cleanAll(ctx context.Context) {
-	for ctx.Err() == nil {
+	for ctx.Err() == nil && !c.store.cleaning.Load().Paused {
 		l, d := c.dirtiest()
 		if l == nil {
 			return

@@ -24,7 +24,9 @@ const retentionWhenFull = 2 * time.Second
 
 // keepHouse does what no caller waits for: retention at fixed intervals, and checkpoints some time after offsets have moved. Between those there is one timer, for the earliest.
 func (s *Store) keepHouse(ctx context.Context) {
-	retention := time.Now().Add(s.options.RetentionCheck)
+	retention := time.Now().Add(cmp.Or(s.options.RetentionDelay, s.options.RetentionCheck))
+	producerCheck := cmp.Or(s.options.ProducerCheck, s.options.RetentionCheck)
+	producers := time.Now().Add(producerCheck)
 	var checkpoint time.Time // zero: nothing has changed
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -42,6 +44,10 @@ func (s *Store) keepHouse(ctx context.Context) {
 				s.removals.stir() // what waits to be removed goes now
 			}
 		}
+		if !now.Before(producers) {
+			s.expireProducers()
+			producers = now.Add(producerCheck)
+		}
 		if checkpoint.IsZero() && s.dirty() {
 			checkpoint = now.Add(s.options.Checkpoint)
 		}
@@ -51,6 +57,9 @@ func (s *Store) keepHouse(ctx context.Context) {
 		}
 		s.removeStale()
 		next := retention
+		if producers.Before(next) {
+			next = producers
+		}
 		if !checkpoint.IsZero() && checkpoint.Before(next) {
 			next = checkpoint
 		}
@@ -95,7 +104,7 @@ func (s *Store) retain() {
 			continue
 		}
 		l.rest()
-		segs, err := l.retain(cmp.Or(l.Config().ProducerExpirationMs, s.options.ProducerExpiration.Milliseconds()))
+		segs, err := l.retain()
 		if err != nil {
 			s.logger.Warn("cannot apply retention", slog.String("partition", l.tp.String()), slog.Any("error", err))
 		}

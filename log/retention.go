@@ -36,15 +36,11 @@ func (l *Log) AdvanceLogStart(to protocol.Offset) error {
 }
 
 // retain finds what the log may no longer keep, by Kafka's rules: whole segments from the oldest on that are too old, too much, or below the log start offset; and
-// only what is durable, or written for a log that is not. The log starts behind them from now on. The caller makes that durable before it drops them. It also forgets producers that
-// have been silent for producerMs.
-func (l *Log) retain(producerMs int64) ([]*segment.Segment, error) {
+// only what is durable, or written for a log that is not. The log starts behind them from now on. The caller makes that durable before it drops them.
+func (l *Log) retain() ([]*segment.Segment, error) {
 	if err := l.ensure(); err != nil {
 		return nil, err
 	}
-	l.mu.Lock()
-	l.producers.Expire(nowMs(), producerMs)
-	l.mu.Unlock()
 	end, segs := l.end.Load(), *l.segments.Load()
 	n, err := l.expired(segs)
 	if err != nil || n == 0 {

@@ -44,7 +44,7 @@ func TestRetentionOfRecordsInTheRedoLog(t *testing.T) {
 	l.RequestFlush()
 	s.Pass()
 	s.Checkpoint()
-	if segs, err := l.retain(math.MaxInt64); err != nil || len(segs) != 1 {
+	if segs, err := l.retain(); err != nil || len(segs) != 1 {
 		t.Fatal(segs, err)
 	}
 	s.Retire()
@@ -87,7 +87,7 @@ func TestRetentionLeavesTheNextTopicAlone(t *testing.T) {
 	l := openLog(t, s, DefaultConfig(), NopObserver{})
 	mustAppend(t, l, records(old, "old"), 0)
 	mustFlush(t, l)
-	segs, err := l.retain(math.MaxInt64)
+	segs, err := l.retain()
 	if err != nil || len(segs) != 1 {
 		t.Fatal(segs, err)
 	}

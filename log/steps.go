@@ -48,7 +48,7 @@ func (s *Store) Retire() {
 }
 
 // Retain, Checkpoint and RemoveDue are the steps of what nobody waits for.
-func (s *Store) Retain()     { s.retain() }
+func (s *Store) Retain()     { s.retain(); s.expireProducers() }
 func (s *Store) Checkpoint() { s.checkpoint() }
 func (s *Store) RemoveDue()  { s.remove(context.Background(), time.Now()) }
 

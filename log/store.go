@@ -25,6 +25,8 @@ type StoreOptions struct {
 	Metrics *Metrics // nil: not measured
 
 	RetentionCheck     time.Duration // log.retention.check.interval.ms; 0: five minutes
+	RetentionDelay     time.Duration // log.initial.task.delay.ms, before the first check; 0: RetentionCheck
+	ProducerCheck      time.Duration // producer.id.expiration.check.interval.ms; 0: RetentionCheck
 	Checkpoint         time.Duration // log.flush.offset.checkpoint.interval.ms, but five seconds at most: what a crash makes us read lies past the recovery points
 	ProducerExpiration time.Duration // producer.id.expiration.ms; 0: a day
 	OpenFiles          int           // idle files that stay open; 0: 1024

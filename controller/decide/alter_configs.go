@@ -240,6 +240,7 @@ func checkBrokerConfigs(r *kmsg.IncrementalAlterConfigsRequestResource, after ma
 	for _, c := range r.Configs {
 		switch def := config.Lookup(config.Broker, c.Name); {
 		case def == nil:
+		case def.Internal && c.Op == kmsg.IncrementalAlterConfigOpDelete: // an earlier release may have stored it
 		case def.Mode == config.ReadOnly:
 			fixed = append(fixed, c.Name)
 		case def.Mode == config.PerBroker && r.ResourceName == "":

@@ -35,17 +35,12 @@ func Refusal(req *kmsg.StreamsGroupHeartbeatRequest, err error) *Response {
 	return r
 }
 
-// Kafka's defaults for how members report their state. They matter only to warm-up tasks.
-const (
-	taskOffsetIntervalMs  = 60_000
-	acceptableRecoveryLag = 10_000
-)
-
 func (h *heartbeat) respond() *Response {
 	req, l, m := h.req, h.live, &h.after
 	r := newResponse(req)
 	r.MemberID, r.MemberEpoch, r.HeartbeatIntervalMillis = m.id, m.epoch, int32(l.settings.heartbeat.Milliseconds())
-	r.TaskOffsetIntervalMillis, r.AcceptableRecoveryLag = taskOffsetIntervalMs, acceptableRecoveryLag
+	r.TaskOffsetIntervalMillis = int32(l.settings.taskOffsetInterval.Milliseconds())
+	r.AcceptableRecoveryLag = l.settings.acceptableRecoveryLag
 	r.Status, r.missing = h.allStatuses(), h.layout.missing
 
 	joining, changed := req.MemberEpoch == joinEpoch, !slices.Equal(m.assigned, h.before.assigned)

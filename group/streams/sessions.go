@@ -22,6 +22,9 @@ type settings struct {
 	maxSize, standbys    int
 	requiredTags         []string
 	assignmentParameters []keyValue // as groupInfo stores them
+
+	taskOffsetInterval    time.Duration
+	acceptableRecoveryLag int64
 }
 
 func settingsOf(v config.Values) settings {
@@ -33,6 +36,9 @@ func settingsOf(v config.Values) settings {
 		maxSize:            min(int(v.Int("group.streams.max.size")), maxMembers),
 		standbys:           int(v.Int("streams.num.standby.replicas")),
 		requiredTags:       v.List("streams.rack.aware.assignment.tags"),
+
+		taskOffsetInterval:    v.Millis("streams.task.offset.interval.ms"),
+		acceptableRecoveryLag: v.Int("streams.acceptable.recovery.lag"),
 	}
 	s.assignmentParameters = []keyValue{{"num.standby.replicas", strconv.Itoa(s.standbys)}}
 	if len(s.requiredTags) > 0 {

@@ -74,7 +74,25 @@ func cleanerOptions(v config.Values) log.CleanerOptions {
 		Backoff:        v.Millis("log.cleaner.backoff.ms"),
 		Buffer:         v.Int("log.cleaner.dedupe.buffer.size"),
 		BytesPerSecond: v.Float("log.cleaner.io.max.bytes.per.second"),
+		Paused:         v.Int("log.cleaner.threads") == 0,
 	}
+}
+
+// retentionDelay is the time from the start to the first retention check, or 0 for one check interval.
+func retentionDelay(v config.Values) time.Duration {
+	if !v.IsSet("log.initial.task.delay.ms") {
+		return 0
+	}
+	return max(v.Millis("log.initial.task.delay.ms"), time.Millisecond)
+}
+
+// producerCheckInterval is the time between checks for expired producers.
+func producerCheckInterval(v config.Values) time.Duration {
+	interval := v.Millis("producer.id.expiration.check.interval.ms")
+	if v.IsSet("producer.id.expiration.check.interval.ms") {
+		return interval
+	}
+	return min(interval, v.Millis("log.retention.check.interval.ms"))
 }
 
 // checkpointInterval suits recovery points and log start offsets, which the store writes together.

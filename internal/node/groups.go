@@ -32,10 +32,11 @@ func (n *Node) openGroups() {
 		ShareState:   n.shareState.client,
 		Registry:     n.metrics.registry,
 	})
+	codec := configs.values().Int("offsets.topic.compression.codec")
 	shards := &shardFollower{
 		topic: group.Topic, broker: n.id, replicas: n.replicas, logger: n.Logger, resign: groups.Resign,
 		lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
-			groups.Lead(shard, l.Since(), l) // a new epoch of the same leadership changes nothing
+			groups.Lead(shard, l.Since(), compressedWith(codec, l)) // a new epoch of the same leadership changes nothing
 		},
 	}
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {

@@ -25,7 +25,8 @@ func (s *settings) resolveReferences() (err error) {
 // mayBeDormant reports whether a property has no effect on a node without security.
 func mayBeDormant(name string) bool {
 	d := config.Lookup(config.Broker, name)
-	return d == nil || !d.Applied || strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
+	return d == nil || !d.Applied || d.Internal ||
+		strings.HasPrefix(name, "ssl.") || strings.HasPrefix(name, "sasl.")
 }
 
 // unresolved joins the errors of the references that could not be resolved in the selected properties.

@@ -47,10 +47,11 @@ func (n *Node) openShareState() {
 			createOwnTopic(metadata, handlers.AutomaticTopic(state.Topic, configs.values()), done)
 		},
 	})
+	codec := configs.values().Int("share.coordinator.state.topic.compression.codec")
 	shards := &shardFollower{
 		topic: state.Topic, broker: n.id, replicas: replicas, logger: n.Logger, resign: coordinator.Resign,
 		lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
-			coordinator.Lead(shard, l.Since(), l)
+			coordinator.Lead(shard, l.Since(), compressedWith(codec, l))
 		},
 	}
 	metadata.Subscribe(func(img *image.Image, d *image.Delta) {

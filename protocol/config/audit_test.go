@@ -46,6 +46,8 @@ func TestAppliedMeansRead(t *testing.T) {
 			used[config.Lookup(config.Broker, high)] = r.at.String()
 		}
 	}
+	// This bound refuses values although the config that it bounds is inert.
+	used[config.Lookup(config.Broker, "group.streams.max.warmup.replicas")] = "config.ValidateGroup"
 	for _, d := range slices.Concat(config.All(config.Topic), config.All(config.Broker), config.All(config.Group)) {
 		switch at, read := used[d]; {
 		case d.Applied && !read:

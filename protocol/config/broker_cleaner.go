@@ -4,8 +4,8 @@ package config
 var cleanerRows = []row{
 	{"log.cleaner.enable", Boolean, "true", ReadOnly, applied, nil,
 		"Enables log compaction."},
-	{"log.cleaner.threads", Int, "1", ClusterWide, inert, atLeast(0),
-		"Workers that compact logs."},
+	{"log.cleaner.threads", Int, "1", ClusterWide, applied, atLeast(0),
+		"Workers that compact logs. 0 turns compaction off, and ottla uses one worker for any other value."},
 	{"log.cleaner.io.max.bytes.per.second", Double, "1.7976931348623157E308", ClusterWide, applied, nil,
 		"Maximum bytes per second that compaction reads and writes together."},
 	{"log.cleaner.dedupe.buffer.size", Long, "134217728", ClusterWide, applied, nil,

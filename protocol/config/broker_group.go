@@ -23,8 +23,9 @@ var groupRows = []row{
 		"Threads of the group coordinator. In ottla, each shard has one goroutine."},
 	{"offset.metadata.max.bytes", Int, "4096", ReadOnly, applied, nil,
 		"Maximum length of the metadata of a committed offset, in UTF-16 code units as in Apache Kafka."},
-	{"offsets.commit.timeout.ms", Int, "5000", ReadOnly, inert, atLeast(1),
-		"How long a commit waits for the replicas of the offsets topic. Milliseconds."},
+	{"offsets.commit.timeout.ms", Int, "5000", ReadOnly, applied, atLeast(1),
+		"How long a commit or another write of the group coordinator waits for the replicas of the offsets topic. " +
+			"If it is not set, 30 seconds are used, because the replicas sync to disk. Milliseconds."},
 	{"offsets.load.buffer.size", Int, "5242880", ReadOnly, inert, atLeast(1),
 		"Bytes read at a time when committed offsets are loaded."},
 	{"offsets.retention.check.interval.ms", Long, "600000", ReadOnly, applied, atLeast(1),
@@ -32,7 +33,7 @@ var groupRows = []row{
 	{"offsets.retention.minutes", Int, "10080", ReadOnly, applied, atLeast(1),
 		"Minimum minutes for which the offsets of an empty group are kept. Unlike in Apache Kafka, an offset is " +
 			"also kept for as long as its partition has records."},
-	{"offsets.topic.compression.codec", Int, "0", ReadOnly, inert, nil,
+	{"offsets.topic.compression.codec", Int, "0", ReadOnly, applied, nil,
 		"Codec of the offsets topic: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."},
 	{"offsets.topic.num.partitions", Int, "50", ReadOnly, applied, atLeast(1),
 		"Partitions of __consumer_offsets; fixed once the topic exists."},

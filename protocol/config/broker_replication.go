@@ -10,7 +10,8 @@ var replicationRows = []row{
 	{"auto.leader.rebalance.enable", Boolean, "true", ReadOnly, applied, nil,
 		"Returns leadership to the preferred replica a few seconds after it is in sync again."},
 	{"leader.imbalance.check.interval.seconds", Long, "300", ReadOnly, inert, atLeast(1),
-		"Interval between checks for preferred leader elections. Seconds."},
+		"Interval between checks for preferred leader elections, in seconds. In ottla, a preferred replica leads " +
+			"again a few seconds after it is in sync."},
 	{"num.replica.fetchers", Int, "1", ClusterWide, inert, atLeast(1),
 		"Connections per source broker over which partitions are copied."},
 	{"num.replica.alter.log.dirs.threads", Int, null, ReadOnly, inert, nil,

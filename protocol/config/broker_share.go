@@ -52,7 +52,7 @@ var shareRows = []row{
 		"Bytes read at a time when the state of share groups is loaded."},
 	{"share.coordinator.snapshot.update.records.per.snapshot", Int, "500", ReadOnly, inert, between(0, 500),
 		"Updates of a share partition's state between two full pictures of it."},
-	{"share.coordinator.state.topic.compression.codec", Int, "0", ReadOnly, inert, nil,
+	{"share.coordinator.state.topic.compression.codec", Int, "0", ReadOnly, applied, nil,
 		"Codec of the share state topic: 0 none, 1 gzip, 2 snappy, 3 lz4, 4 zstd."},
 	{"share.coordinator.state.topic.min.isr", Short, "2", ReadOnly, applied, atLeast(1),
 		"min.insync.replicas of __share_group_state. If it is not set, the topic gets 2 once it has three replicas."},

@@ -46,7 +46,30 @@ func Caveats(v Values) []string {
 	selector := value("replica.selector.class")
 	note(!slices.Contains([]string{"", "org.apache.kafka.common.replica.RackAwareReplicaSelector"}, selector),
 		"replica.selector.class=%s has no effect: only RackAwareReplicaSelector is built in", selector)
-	return append(notes, overridden(v)...)
+	for _, name := range []string{"offsets.topic.compression.codec", "share.coordinator.state.topic.compression.codec"} {
+		n := number(name)
+		note(n < 0 || n > 4, "%s=%d has no effect: the codecs are 0 none, 1 gzip, 2 snappy, 3 lz4 and 4 zstd", name, n)
+	}
+	threads := number("log.cleaner.threads")
+	note(threads == 0, "log.cleaner.threads=0 turns compaction off: compacted topics grow without limit")
+	note(threads > 1, "log.cleaner.threads=%d has no effect: one log is compacted at a time", threads)
+	return slices.Concat(notes, invalidInternal(v.Static), overridden(v))
+}
+
+// invalidInternal names the internal configs whose static value is ignored.
+func invalidInternal(static map[string]string) (notes []string) {
+	for _, name := range sortedKeys(static) {
+		d := Lookup(Broker, name)
+		if d == nil || !d.Internal {
+			continue
+		}
+		if err := d.Validate(static[name]); err != nil {
+			// Only the cause is kept, since the value may come from a config provider.
+			cause := err.Error()[strings.LastIndex(err.Error(), ": ")+2:]
+			notes = append(notes, fmt.Sprintf("%s has no effect, because its value is invalid: %s", name, cause))
+		}
+	}
+	return notes
 }
 
 // overridden names the static configs that lose to a different dynamic value.
@@ -57,7 +80,7 @@ func overridden(v Values) (notes []string) {
 			continue
 		}
 		value, source := v.Value(d)
-		if source != StaticBroker && strings.TrimSpace(value) != strings.TrimSpace(v.Static[name]) {
+		if source != StaticBroker && source != Default && strings.TrimSpace(value) != strings.TrimSpace(v.Static[name]) {
 			notes = append(notes, fmt.Sprintf("%s=%s in the node's properties has no effect: the dynamic value %s "+
 				"overrides it; change that with ottla config set", name, d.Print(v.Static[name]), d.Print(value)))
 		}

@@ -54,6 +54,8 @@ type Definition struct {
 	Synonyms []Synonym
 	// Applied is false for a config that is known, stored and described but has no effect on this broker.
 	Applied bool
+	// Internal is true for a config that Kafka does not document, and describes only where it is set.
+	Internal bool
 
 	check func(string) error
 }

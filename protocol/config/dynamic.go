@@ -68,6 +68,9 @@ func CheckDynamic(changed map[string]string, v Values) error {
 	if n, err := strconv.ParseInt(strings.TrimSpace(changed["log.roll.ms"]), 10, 64); err == nil && n < 1 {
 		return invalid(changed["log.roll.ms"], "log.roll.ms", "Value must be at least 1")
 	}
+	if n, err := strconv.Atoi(strings.TrimSpace(changed["log.cleaner.threads"])); err == nil && n == 0 {
+		return invalid(changed["log.cleaner.threads"], "log.cleaner.threads", "Value must be at least 1")
+	}
 	_, newLimit := changed[perIPName]
 	_, newOverrides := changed[overridesName]
 	if !newLimit && !newOverrides {

@@ -73,7 +73,8 @@ func NoEffect(layer Source, name string) string {
 		return "has no effect: ottla does not know this name"
 	case !d.Applied:
 		return "has no effect in ottla"
-	case layer != StaticBroker && d.Mode != ReadOnly && isStartOnly(name):
+	case layer != StaticBroker && d.Mode != ReadOnly && isStartOnly(name),
+		layer != StaticBroker && d.Mode == ReadOnly && d.Internal:
 		return notDynamic
 	case layer == DynamicBroker && slices.Contains(clusterOnly, name):
 		return "has no effect when set for one broker: set it for the cluster"

@@ -112,7 +112,7 @@ func TestTableIsKafkas(t *testing.T) {
 		}
 	}
 	for name, scope := range scopeNames {
-		for _, d := range All(scope) {
+		for _, d := range (Values{}).Described(scope) {
 			key := name + " " + d.Name
 			if seen[key] == (differences[key] != "") {
 				t.Errorf("%s: in the recording %v, allowed to differ %q", key, seen[key], differences[key])

@@ -19,7 +19,7 @@ type groupRow struct {
 	row
 	synonym   string
 	low, high string // the broker configs that bound it; empty if there is none
-	internal  bool   // Kafka describes it only for a group that sets it
+	internal  bool   // Kafka describes it only where it is set
 	extension bool   // Kafka does not have it
 }
 
@@ -41,10 +41,17 @@ func own(name string, kind Type, initial string, c check, doc string) groupRow {
 	return groupRow{row: row{name, kind, initial, ClusterWide, applied, c, doc}}
 }
 
-// hidden is a config that Kafka accepts but does not document. None of these has an effect.
+// hidden is a config that Kafka accepts but does not document. It overrides the broker config
+// "group."+name, and has an effect if that has one.
 func hidden(name string, kind Type, initial string, c check, doc string) groupRow {
 	r := own(name, kind, initial, c, doc)
-	r.internal, r.effect = true, inert
+	r.internal, r.synonym = true, "group."+name
+	return r
+}
+
+// within names the broker configs that bound r.
+func (r groupRow) within(low, high string) groupRow {
+	r.low, r.high = low, high
 	return r
 }
 
@@ -93,8 +100,10 @@ var groupConfigRows = append([]groupRow{
 	hidden("share.assignor.offload.enable", Boolean, "true", nil, offloadDoc),
 	hidden("streams.assignor.offload.enable", Boolean, "true", nil, offloadDoc),
 	hidden("streams.task.offset.interval.ms", Int, "60000", atLeast(1),
-		"Time between a streams member's reports of its changelog offsets. Milliseconds."),
-	hidden("streams.num.warmup.replicas", Int, "2", atLeast(0), "Maximum warm-up tasks of a streams group."),
+		"Time between a streams member's reports of its changelog offsets. Milliseconds.").
+		within("group.streams.min.task.offset.interval.ms", ""),
+	hidden("streams.num.warmup.replicas", Int, "2", atLeast(0), "Maximum warm-up tasks of a streams group.").
+		within("", "group.streams.max.warmup.replicas"),
 	hidden("streams.acceptable.recovery.lag", Long, "10000", atLeast(0),
 		"Changelog lag up to which a member counts as caught up with a task."),
 }, queueRows...)
@@ -111,6 +120,7 @@ func groupTable() []*Definition {
 		b := brokers[at]
 		r.mode, r.effect = ClusterWide, effect(b.Applied)
 		d := r.definition(Group, []Synonym{{b.Name, 1}})
+		d.Internal = r.internal
 		if r.doc == "" {
 			d.Type, d.Default, d.HasDefault, d.Doc = b.Type, b.Default, b.HasDefault, b.Doc
 		}
@@ -135,11 +145,7 @@ func GroupBounds(name string) (low, high string) {
 
 // DescribedGroup lists the configs that DescribeConfigs shows for a group with the given overrides.
 func DescribedGroup(overrides map[string]string) []*Definition {
-	return slices.DeleteFunc(slices.Clone(All(Group)), func(d *Definition) bool {
-		_, set := overrides[d.Name]
-		r := groupRowOf(d.Name)
-		return !set && (r.internal || r.extension)
-	})
+	return Values{Override: overrides}.Described(Group)
 }
 
 // groupValue is Value for a group config.
@@ -161,9 +167,6 @@ func (v Values) groupValue(d *Definition) (string, Source) {
 func (v Values) groupSynonyms(d *Definition) (out []Entry) {
 	if value, source := v.groupValue(d); source == GroupOverride {
 		out = append(out, Entry{d.Name, value, source})
-	}
-	if groupRowOf(d.Name).internal { // its synonym is undocumented too, and not in the table
-		return append(out, Entry{"group." + d.Name, d.Default, Default})
 	}
 	if len(d.Synonyms) == 0 {
 		return append(out, Entry{d.Name, d.Default, Default})
@@ -244,13 +247,15 @@ func ValidateGroup(v Values) error {
 
 func (v Values) checkBounds(r groupRow) error {
 	value, set := v.Override[r.name]
-	if !set || r.high == "" {
+	if !set || r.low == "" && r.high == "" {
 		return nil
 	}
 	low, high := v.boundsOf(r)
 	switch n := parseInt(r.name, trim(value)); {
 	case n >= low && n <= high:
 		return nil
+	case r.high == "":
+		return wholeError(fmt.Sprintf("%s must be greater than or equal to %d", r.name, low))
 	case r.low == "":
 		return wholeError(fmt.Sprintf("%s must be less than or equal to %d", r.name, high))
 	}

@@ -63,12 +63,12 @@ func (d *Definition) normalize(value string) string {
 }
 
 // ValidateProperties checks each broker config among normalized properties on its own, and returns
-// every failure. Unknown names pass, as in Kafka.
+// every failure. Unknown names pass, as in Kafka. So do internal configs: see Caveats.
 func ValidateProperties(properties map[string]string) error {
 	var failed []error
 	for _, name := range sortedKeys(properties) {
 		d := Lookup(Broker, name)
-		if d == nil {
+		if d == nil || d.Internal {
 			continue
 		}
 		value := properties[name]

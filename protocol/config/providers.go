@@ -140,7 +140,7 @@ func (p provider) read(path string, from Sources) ([]byte, error) {
 func (r Resolved) Invalid(properties map[string]string) error {
 	var failed []error
 	for _, name := range sortedKeys(r.Written) {
-		if d := Lookup(Broker, name); d != nil && d.Validate(properties[name]) != nil {
+		if d := Lookup(Broker, name); d != nil && !d.Internal && d.Validate(properties[name]) != nil {
 			failed = append(failed, Refuse(name, r.Written[name], "the resolved value is not valid for this setting"))
 		}
 	}

@@ -14,13 +14,19 @@ func (d *Definition) accepts(value string) bool {
 	return d.parse(value) == nil && (d.check == nil || d.check(value) == nil)
 }
 
-// get returns the layer's value of a broker config, unless it is dynamic and invalid.
+// get returns the layer's value of a broker config, unless it is invalid, or is a dynamic value of an
+// internal config that is read-only. Only an internal config can have an invalid static value.
 func (l layer) get(name string) (string, bool) {
 	value, ok := l.values[name]
-	if ok && l.source != StaticBroker && IsInvalid(Broker, name, value) {
+	if !ok {
 		return "", false
 	}
-	return value, ok
+	switch d := Lookup(Broker, name); {
+	case d == nil, l.source == StaticBroker && !d.Internal:
+	case !d.accepts(value), l.source != StaticBroker && d.Internal && d.Mode == ReadOnly:
+		return "", false
+	}
+	return value, true
 }
 
 // override returns the value that the topic, group or subscription has for d, unless it is invalid.

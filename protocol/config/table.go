@@ -84,5 +84,5 @@ func brokerTables() []*Definition {
 			out = append(out, r.definition(Broker, synonymsOf(r.name)))
 		}
 	}
-	return out
+	return append(out, internalTable()...)
 }

@@ -27,7 +27,7 @@ func leaveGroup(r *request, req *kmsg.LeaveGroupRequest) kmsg.Response {
 	if !r.mayGroup(protocol.OpRead, req.Group) {
 		return fail(kerr.GroupAuthorizationFailed)
 	}
-	return coordinate(r, req, fail, func(resp *kmsg.LeaveGroupResponse) kmsg.Response {
+	return coordinateWrite(r, req, fail, func(resp *kmsg.LeaveGroupResponse) kmsg.Response {
 		r.call.Reply.SetError(resp.ErrorCode)
 		for i := range resp.Members {
 			r.call.Reply.SetError(resp.Members[i].ErrorCode)

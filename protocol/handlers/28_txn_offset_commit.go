@@ -49,7 +49,7 @@ func txnOffsetCommit(r *request, req *kmsg.TxnOffsetCommitRequest) kmsg.Response
 	if req.Topics = rest; len(rest) == 0 {
 		return a.inTransaction()
 	}
-	return coordinate(r, req, fail, func(resp *kmsg.TxnOffsetCommitResponse) kmsg.Response {
+	return coordinateWrite(r, req, fail, func(resp *kmsg.TxnOffsetCommitResponse) kmsg.Response {
 		for _, t := range resp.Topics {
 			partitions := make([]commitOut, len(t.Partitions))
 			for i, p := range t.Partitions {

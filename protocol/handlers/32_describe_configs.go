@@ -10,6 +10,7 @@ package handlers
 //
 // A topic or this broker lists every config of the table, or those named; the dynamic defaults list what is set. A sensitive value is null. A broker config is read-only if it
 // can only be set at start. UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION; INVALID_REQUEST for another broker's id, which that broker has to be asked.
+// An internal config of Kafka is listed only where it is set.
 // A group or a subscription need not exist: it then has the defaults. Broker loggers are INVALID_REQUEST.
 // Differs from Apache Kafka: a resource that is named again is answered once, as a megabyte of names would else be gigabytes of answer; a resource type without a meaning
 // fails alone and not the whole request. Configs that belong to Java classes or to ZooKeeper are not in the table.
@@ -71,7 +72,7 @@ func (r *request) described(img *image.Image, in *kmsg.DescribeConfigsRequestRes
 		}
 		v := r.Settings()
 		v.Override = img.Config(config.Group, in.ResourceName)
-		return config.DescribedGroup(v.Override), v, nil
+		return v.Described(config.Group), v, nil
 	case kmsg.ConfigResourceTypeClientMetrics:
 		if in.ResourceName == "" {
 			return nil, config.Values{}, protocol.Errorf(kerr.InvalidRequest,
@@ -88,7 +89,8 @@ func (r *request) describedBroker(img *image.Image, name string) ([]*config.Defi
 		set := config.Values{DynamicDefault: img.Config(config.Broker, "")}
 		defaults := slices.DeleteFunc(slices.Clone(config.All(config.Broker)), func(d *config.Definition) bool {
 			_, ok := set.DynamicDefault[d.Name]
-			return !ok
+			_, source := set.Value(d)
+			return !ok || d.Internal && source == config.Default
 		})
 		return defaults, set, nil
 	}
@@ -99,7 +101,8 @@ func (r *request) describedBroker(img *image.Image, name string) ([]*config.Defi
 	case protocol.BrokerID(id) != r.Broker:
 		return nil, config.Values{}, protocol.Errorf(kerr.InvalidRequest, "Unexpected broker id, expected %d or empty string, but received %s", r.Broker, name)
 	}
-	return config.All(config.Broker), r.Settings(), nil
+	v := r.Settings()
+	return v.Described(config.Broker), v, nil
 }
 
 func describeConfig(d *config.Definition, v config.Values, req *kmsg.DescribeConfigsRequest, in *kmsg.DescribeConfigsRequestResource) kmsg.DescribeConfigsResponseResourceConfig {

@@ -38,7 +38,7 @@ func deleteGroups(r *request, req *kmsg.DeleteGroupsRequest) kmsg.Response {
 		resp.Groups = append(groups, refused...)
 		return resp
 	}
-	return coordinate(r, req,
+	return coordinateWrite(r, req,
 		func(err error) kmsg.Response { return answer(failAll(rest, err, fail)) },
 		func(deleted *kmsg.DeleteGroupsResponse) kmsg.Response {
 			for i := range deleted.Groups {

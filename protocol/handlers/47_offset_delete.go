@@ -34,7 +34,7 @@ func offsetDelete(r *request, req *kmsg.OffsetDeleteRequest) kmsg.Response {
 		}
 	}
 	req.Topics = rest // even if none: the coordinator tells whether there is such a group
-	return coordinate(r, req, fail, func(resp *kmsg.OffsetDeleteResponse) kmsg.Response {
+	return coordinateWrite(r, req, fail, func(resp *kmsg.OffsetDeleteResponse) kmsg.Response {
 		if resp.ErrorCode != 0 {
 			r.call.Reply.SetError(resp.ErrorCode)
 			return resp

@@ -45,7 +45,7 @@ func consumerGroupHeartbeat(r *request, req *kmsg.ConsumerGroupHeartbeatRequest)
 		}
 	}
 	to := &heartbeatSender{r.Groups.(ConsumerGroups), r.requesterOf(r.call)}
-	return submitTo(r, to, r.call.Received.Add(defaultTimeout), req, fail,
+	return submitTo(r, to, r.groupWriteDeadline(), req, fail,
 		func(resp *kmsg.ConsumerGroupHeartbeatResponse) kmsg.Response {
 			r.call.Reply.SetError(resp.ErrorCode)
 			return resp

@@ -47,7 +47,7 @@ func streamsGroupHeartbeat() func(*request, *kmsg.StreamsGroupHeartbeatRequest) 
 		if err := r.admitStreamsHeartbeat(req); err != nil {
 			return fail(err)
 		}
-		return coordinate(r, req, fail, func(decided kmsg.Response) kmsg.Response {
+		return coordinateWrite(r, req, fail, func(decided kmsg.Response) kmsg.Response {
 			resp, missing := streamsParts(decided)
 			r.call.Reply.SetError(resp.ErrorCode)
 			if len(missing) > 0 {

@@ -18,6 +18,17 @@ func coordinate[Resp kmsg.Response](r *request, req kmsg.Request, fail func(erro
 	return coordinateUntil(r, r.call.Received.Add(defaultTimeout), req, fail, answer)
 }
 
+// coordinateWrite is coordinate for a request whose answer waits for a write to __consumer_offsets.
+func coordinateWrite[Resp kmsg.Response](r *request, req kmsg.Request, fail func(error) kmsg.Response,
+	answer func(Resp) kmsg.Response) kmsg.Response {
+	return coordinateUntil(r, r.groupWriteDeadline(), req, fail, answer)
+}
+
+// groupWriteDeadline is when offsets.commit.timeout.ms ends. The write may still succeed afterwards.
+func (r *request) groupWriteDeadline() time.Time {
+	return r.call.Received.Add(r.limitsOf(r.Controller.Image()).groupWriteTimeout)
+}
+
 // noDeadline is for calls that the coordinator lets wait for as long as a rebalance takes. It answers each of them in the end, as members that do not come have time-outs of their own.
 var noDeadline time.Time
 

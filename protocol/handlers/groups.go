@@ -15,7 +15,8 @@ type Groups interface {
 	// not the bytes that its slices alias: those are copied if they are kept.
 	//
 	// In versions that name topics by id, OffsetCommit, TxnOffsetCommit and OffsetFetch come with each topic's name as well, and their answers need no more than the names. In OffsetFetch a group's topics are null for
-	// all of them, and empty for none. Calls other than JoinGroup and SyncGroup that have no answer after 30 s are given up.
+	// all of them, and empty for none. Calls other than JoinGroup and SyncGroup that have no answer after 30 s are given up,
+	// and writes after offsets.commit.timeout.ms if that is set.
 	Submit(c protocol.Client, req kmsg.Request, done func(kmsg.Response))
 	// EndTransaction writes a transaction's marker to a partition of __consumer_offsets that this broker leads, which makes the offsets that waited for it count or drops them. done is called once, with nil
 	// when the marker is committed: from any goroutine, possibly before EndTransaction returns. Errors: INVALID_PRODUCER_EPOCH, TRANSACTION_COORDINATOR_FENCED, those of a coordinator (NOT_COORDINATOR,

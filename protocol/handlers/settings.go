@@ -3,6 +3,7 @@ package handlers
 import (
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,7 +21,8 @@ type limits struct {
 	deleteTopics        bool
 	partitionsPerAnswer int // max.request.partition.size.limit
 	verifyTransactions  bool
-	streamsGroups       bool // group.coordinator.rebalance.protocols has streams
+	streamsGroups       bool          // group.coordinator.rebalance.protocols has streams
+	groupWriteTimeout   time.Duration // offsets.commit.timeout.ms
 }
 
 func (h *Handlers) limitsOf(img *image.Image) *limits {
@@ -36,6 +38,10 @@ func (h *Handlers) limitsOf(img *image.Image) *limits {
 		partitionsPerAnswer: int(v.Int("max.request.partition.size.limit")),
 		verifyTransactions:  v.Bool("transaction.partition.verification.enable"),
 		streamsGroups:       slices.Contains(v.List("group.coordinator.rebalance.protocols"), "streams"),
+		groupWriteTimeout:   defaultTimeout,
+	}
+	if v.IsSet("offsets.commit.timeout.ms") {
+		l.groupWriteTimeout = v.Millis("offsets.commit.timeout.ms")
 	}
 	h.limits.Store(l) // two callers at once make the same value: harmless
 	return l
