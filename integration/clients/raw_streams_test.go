@@ -330,6 +330,7 @@ func groupConfigCases() []rawCase {
 			"consumer.heartbeat.interval.ms=x", "streams.num.standby.replicas=3", "streams.assignor.name=x",
 			"share.delivery.count.limit=11", "share.auto.offset.reset=none", "share.isolation.level=x",
 			"streams.rack.aware.assignment.tags=a,a", "streams.rack.aware.assignment.tags=a,,b",
+			"streams.task.offset.interval.ms=100", "streams.num.warmup.replicas=21",
 			"errors.deadletterqueue.topic.name=__x", "streams.session.timeout.ms+=1", "share.renew.acknowledge.enable=x")},
 		{"subscriptions: accepted", accepted(ofClientMetrics, "metrics=a, b,a", "match=client_id=x.*")},
 		{"subscriptions: refused", refused(ofClientMetrics, "no.such=1", "interval.ms=99", "interval.ms=x", "metrics+=a",

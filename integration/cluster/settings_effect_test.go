@@ -39,8 +39,8 @@ func TestTheFirstRetentionCheckFollowsTheInitialDelay(t *testing.T) {
 	for _, checkMs := range []int{1000, 300_000} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t, 1)
-			c.start(0, c.configured(0, nil,
-				fmt.Sprint("log.retention.ms=1 log.initial.task.delay.ms=20000 log.retention.check.interval.ms=", checkMs)))
+			c.start(0, c.configured(0, nil, "log.retention.ms=1 log.initial.task.delay.ms=20000 "+
+				fmt.Sprint("log.retention.check.interval.ms=", checkMs)))
 			c.nodes[0].topic(t, "t", 1)
 			c.fill(c.nodes[0], "t", 0, 1)
 			for _, want := range []int64{0, 1} {
@@ -195,7 +195,8 @@ func TestNothingIsCompactedWithoutCleanerThreads(t *testing.T) {
 		if first := n.consumeAll(t, "t", 1)[0].Offset; first != 0 {
 			t.Errorf("without threads, the first record is at offset %d", first)
 		}
-		if err := alterOne(t, n.admin(t), config.DynamicDefault, 0, name, new("0")); !errors.Is(err, kerr.InvalidRequest) {
+		err := alterOne(t, n.admin(t), config.DynamicDefault, 0, name, new("0"))
+		if !errors.Is(err, kerr.InvalidRequest) {
 			t.Errorf("a dynamic value of 0: %v", err)
 		}
 		mustAlter(t, n.admin(t), config.DynamicDefault, 0, name, new("1"))

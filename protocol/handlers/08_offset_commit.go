@@ -45,7 +45,8 @@ func offsetCommit(r *request, req *kmsg.OffsetCommitRequest) kmsg.Response {
 	if req.Topics = rest; len(rest) == 0 {
 		return &a.resp
 	}
-	return coordinateWrite(r, req, func(err error) kmsg.Response { return a.failed(req, err) }, func(resp *kmsg.OffsetCommitResponse) kmsg.Response {
+	failed := func(err error) kmsg.Response { return a.failed(req, err) }
+	return coordinateWrite(r, req, failed, func(resp *kmsg.OffsetCommitResponse) kmsg.Response {
 		for i := range resp.Topics {
 			t := &resp.Topics[i]
 			for _, p := range t.Partitions {
