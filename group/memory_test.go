@@ -56,7 +56,8 @@ func (b *shareBench) joinConsumer(group, member string) int16 {
 	req := consumerJoinOf(member, "jobs")
 	req.Group = group
 	answers := make(chan kmsg.Response, 1)
-	b.c.ConsumerHeartbeat(protocol.Client{ID: "client"}, req, func(string) bool { return true }, func(r kmsg.Response) { answers <- r })
+	b.c.ConsumerHeartbeat(protocol.Client{ID: "client"}, req, func(string) bool { return true },
+		func(r kmsg.Response) { answers <- r })
 	defer synctest.Wait()
 	return (<-answers).(*kmsg.ConsumerGroupHeartbeatResponse).ErrorCode
 }

@@ -49,7 +49,8 @@ func TestASessionKeepsNoNameThatIsTooLongForATopic(t *testing.T) {
 	x = c.mustBegin(t, fetch{version: 12, replica: -1, want: []wanted{{name: "absent"}}}, m, 0)
 	next := fetch{version: 12, replica: -1, id: x.SessionID(), epoch: 1, want: long}
 	x.End()
-	if err := c.Begin(x, next.scanner(t), m, start); !errors.Is(err, kerr.FetchSessionIDNotFound) || c.Stats() != (Stats{}) {
+	err := c.Begin(x, next.scanner(t), m, start)
+	if !errors.Is(err, kerr.FetchSessionIDNotFound) || c.Stats() != (Stats{}) {
 		t.Fatalf("error %v, and the cache holds %+v", err, c.Stats())
 	}
 }
