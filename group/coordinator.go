@@ -9,11 +9,11 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/consumer"
+	"ottla/group/internal/budget"
 	"ottla/group/kind"
 	"ottla/group/runtime"
 	"ottla/log"
@@ -42,8 +42,6 @@ type Options struct {
 	Cluster func() kind.Cluster
 	// ShareState stores the progress of share groups. nil: their members are assigned nothing.
 	ShareState ShareState
-	// Registry gets the metrics of the memory budgets. nil: they are shown nowhere.
-	Registry prometheus.Registerer
 }
 
 func (o Options) withDefaults() Options {
@@ -72,6 +70,7 @@ type Coordinator struct {
 	regexJobs, expiryJobs *backgroundJobs
 	background            func(job func(context.Context)) // regexJobs.add; tests run the jobs by hand
 	shareTasks            *shareTasks
+	budgets               [pools]*budget.Budget
 
 	lagTimestamps atomic.Pointer[timestamps] // those that the last scrape used; the map is read-only
 	localLookups  atomic.Int32               // goroutines that read timestamps from local disks
@@ -94,14 +93,14 @@ func New(o Options) *Coordinator {
 	c := &Coordinator{Options: o, consumerSettings: consumer.SettingsOf(o.Cluster().Config(""))}
 	c.regexJobs, c.expiryJobs = newBackgroundJobs(), newBackgroundJobs()
 	c.background, c.shareTasks = c.regexJobs.add, newShareTasks()
-	budgets := newBudgets(o)
+	c.budgets = newBudgets(o)
 	c.runtime = runtime.New(runtime.Options[*Shard]{
 		Topic: Topic,
 		NewMachine: func(shard int32, t *timeline.Timeline) *Shard {
 			of := o
 			of.Logger = o.Logger.With(slog.Int("partition", int(shard)))
 			s := newShard(of, t)
-			for p, b := range budgets {
+			for p, b := range c.budgets {
 				s.ledger.accounts[p] = b.Open()
 			}
 			s.shares.HasWork = func(group string) { c.syncShareState(group) }

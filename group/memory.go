@@ -41,7 +41,7 @@ func newBudgets(o Options) [pools]*budget.Budget {
 func newBudget(o Options, setting, contents, remedy string) *budget.Budget {
 	return budget.New(budget.Options{
 		Setting: setting, Contents: contents, Remedy: remedy, Limit: cachedSetting(o, setting),
-		Logger: o.Logger, Registry: o.Registry,
+		Logger: o.Logger,
 	})
 }
 

@@ -68,3 +68,10 @@ func (l LagCollector) Collect(metrics chan<- prometheus.Metric) {
 	}
 	gauge(lagComplete, complete)
 }
+
+// RegisterMemoryMetrics adds the metrics of the coordinator's memory limits to r.
+func (c *Coordinator) RegisterMemoryMetrics(r prometheus.Registerer) {
+	for _, b := range c.budgets {
+		b.Register(r)
+	}
+}

@@ -8,7 +8,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -33,7 +32,6 @@ type Options struct {
 	Settle   func()   // see runtime.Options
 	// MaxBytes returns ottla.transactional.ids.max.bytes. nil: there is no limit.
 	MaxBytes func() int64
-	Registry prometheus.Registerer // gets the metrics of that limit; nil: they are shown nowhere
 }
 
 // Coordinator answers for the transactional ids of the partitions of __transaction_state that this broker leads. Its methods are safe for concurrent use and never wait, but for Close.

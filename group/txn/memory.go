@@ -17,7 +17,7 @@ const (
 func newBudget(o Options) *budget.Budget {
 	return budget.New(budget.Options{
 		Setting: "ottla.transactional.ids.max.bytes", Contents: "transactional ids",
-		Remedy: "Lower transactional.id.expiration.ms", Limit: o.MaxBytes, Logger: o.Logger, Registry: o.Registry,
+		Remedy: "Lower transactional.id.expiration.ms", Limit: o.MaxBytes, Logger: o.Logger,
 	})
 }
 

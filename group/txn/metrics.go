@@ -36,3 +36,10 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 
 // OrphanAborted counts a transaction that had no coordinator any more.
 func (m *Metrics) OrphanAborted() { m.orphans.Inc() }
+
+// RegisterMemoryMetrics adds the metrics of Options.MaxBytes to r, if there is such a limit.
+func (c *Coordinator) RegisterMemoryMetrics(r prometheus.Registerer) {
+	if c.budget != nil {
+		c.budget.Register(r)
+	}
+}

@@ -30,7 +30,6 @@ func (n *Node) openGroups() {
 		MaxLagSeries: func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
 		Cluster:      cluster.snapshot,
 		ShareState:   n.shareState.client,
-		Registry:     n.metrics.registry,
 	})
 	codec := configs.values().Int("offsets.topic.compression.codec")
 	shards := &shardFollower{
@@ -56,6 +55,7 @@ func (n *Node) openGroups() {
 	n.groups = groups
 	n.addCoordinator(groups.Close)
 	n.metrics.showLag(groups)
+	groups.RegisterMemoryMetrics(n.metrics.registry)
 	if n.http != nil {
 		n.http.mux.Handle("GET /groups", groupsHandler(explainer{groups}))
 	}

@@ -26,9 +26,10 @@ func (n *Node) openTransactions(router *txn.Router) {
 	configs := n.configs
 	coordinator := txn.New(txn.Options{
 		Settings: txn.SettingsOf(n.configs.values()), Cluster: cluster, Settle: n.store.Settle,
-		Logger: n.Logger, Metrics: n.metrics.transactions, Registry: n.metrics.registry,
+		Logger: n.Logger, Metrics: n.metrics.transactions,
 		MaxBytes: func() int64 { return configs.values().Int("ottla.transactional.ids.max.bytes") },
 	})
+	coordinator.RegisterMemoryMetrics(n.metrics.registry)
 	*router = txn.Router{Broker: n.id, Local: coordinator, Remote: pool, Locator: cluster, Settings: n.configs.values}
 	shards := &shardFollower{
 		topic: txn.Topic, broker: n.id, replicas: n.replicas, logger: n.Logger, resign: coordinator.Resign,

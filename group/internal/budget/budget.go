@@ -9,20 +9,18 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/prometheus/client_golang/prometheus"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/protocol"
 )
 
-// Options describe a Budget. All but Registry are required.
+// Options describe a Budget. All are required.
 type Options struct {
 	Setting  string       // the broker config that holds the limit
 	Contents string       // what the budget holds, for messages, such as "share groups"
 	Remedy   string       // what frees memory, such as "Delete unused share groups"
 	Limit    func() int64 // the setting's value in bytes
 	Logger   *slog.Logger
-	Registry prometheus.Registerer
 }
 
 // Budget is one limit. It is safe for concurrent use.
@@ -33,28 +31,8 @@ type Budget struct {
 	warnedAt atomic.Int64 // Unix seconds
 }
 
-// New returns an empty budget, and registers its metrics.
-func New(o Options) *Budget {
-	b := &Budget{o: o}
-	if o.Registry == nil {
-		return b
-	}
-	opts := func(name, help string) prometheus.Opts {
-		return prometheus.Opts{Name: name, Help: help, ConstLabels: prometheus.Labels{"setting": o.Setting}}
-	}
-	o.Registry.MustRegister(
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("ottla_coordinator_memory_bytes",
-			"Estimated memory of the coordinator state that a setting limits.")),
-			func() float64 { return float64(b.used.Load()) }),
-		prometheus.NewGaugeFunc(prometheus.GaugeOpts(opts("ottla_coordinator_memory_limit_bytes",
-			"The value of that setting. New groups are refused from three quarters of it.")),
-			func() float64 { return float64(o.Limit()) }),
-		prometheus.NewCounterFunc(prometheus.CounterOpts(opts("ottla_coordinator_memory_refusals_total",
-			"Requests that were refused because of that setting.")),
-			func() float64 { return float64(b.refusals.Load()) }),
-	)
-	return b
-}
+// New returns an empty budget.
+func New(o Options) *Budget { return &Budget{o: o} }
 
 // Account is one shard's part of a Budget. It is used on the shard's turn. The zero value belongs to
 // no budget and admits everything.
