@@ -42,6 +42,8 @@ type Options struct {
 	Cluster func() kind.Cluster
 	// ShareState stores the progress of share groups. nil: their members are assigned nothing.
 	ShareState ShareState
+	// OutOfContact returns how long the node has been without the metadata quorum, or 0. It may be nil.
+	OutOfContact func() time.Duration
 }
 
 func (o Options) withDefaults() Options {

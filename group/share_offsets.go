@@ -25,6 +25,9 @@ type (
 // shareSummaryTimeout bounds the wait for the share coordinator when offsets are described.
 const shareSummaryTimeout = 10 * time.Second
 
+// withoutQuorumTimeout bounds each step of describing offsets while no dead leader can be replaced.
+const withoutQuorumTimeout = 200 * time.Millisecond
+
 // describeShareOffsets answers a DescribeShareGroupOffsets. As in Kafka, a group that does not exist or
 // has another type has no offsets.
 func (c *Coordinator) describeShareOffsets(req *kmsg.DescribeShareGroupOffsetsRequest, done func(kmsg.Response)) {
@@ -114,10 +117,16 @@ func (c *Coordinator) fillShareOffsets(ctx context.Context, stored []storedOffse
 		keys[n] = s.key
 		ends[n] = c.lagPartition(partitions, protocol.TopicPartition{Topic: s.topic, Partition: s.key.Partition})
 	}
-	limited, cancel := context.WithTimeout(ctx, shareSummaryTimeout)
+	summaryTimeout, boundsTimeout := shareSummaryTimeout, lagStepTimeout
+	if c.OutOfContact != nil && c.OutOfContact() > 0 {
+		summaryTimeout, boundsTimeout = withoutQuorumTimeout, withoutQuorumTimeout
+	}
+	limited, cancel := context.WithTimeout(ctx, summaryTimeout)
 	defer cancel()
 	summaries := c.ShareState.Summarize(limited, keys)
-	c.findBounds(ctx, partitions)
+	limited, cancel = context.WithTimeout(ctx, boundsTimeout)
+	defer cancel()
+	c.findBounds(limited, partitions)
 	for n, s := range summaries {
 		out := stored[n].out
 		if err := shareStateError(s.Err); err != nil {

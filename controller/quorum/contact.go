@@ -1,6 +1,9 @@
 package quorum
 
-import "log/slog"
+import (
+	"log/slog"
+	"time"
+)
 
 // ContactReporter publishes whether a node is in contact with a leader of the metadata quorum: as
 // the gauge ottla_raft_has_leader, and as one log line for each change. Members of the quorum and
@@ -31,10 +34,14 @@ func (r *ContactReporter) Present() {
 	}
 	r.state = contactPresent
 	r.Metrics.hasLeader.Set(1)
+	r.Metrics.contactLost.Store(nil)
 }
 
 // Absent reports that the node has been without a leader for longer than an election takes.
 func (r *ContactReporter) Absent() {
+	if r.Metrics.contactLost.Load() == nil {
+		r.Metrics.contactLost.Store(new(time.Now()))
+	}
 	switch r.state {
 	case contactStarting:
 		r.state = contactAwaited
@@ -47,4 +54,13 @@ func (r *ContactReporter) Absent() {
 			"to them; `ottla cluster health` names the nodes that do not answer")
 		r.Metrics.hasLeader.Set(0)
 	}
+}
+
+// OutOfContact returns how long ago a ContactReporter found the node without a leader, and 0 if the
+// node is in contact. It is safe for concurrent use.
+func (m *Metrics) OutOfContact() time.Duration {
+	if lost := m.contactLost.Load(); lost != nil {
+		return max(time.Since(*lost), time.Millisecond)
+	}
+	return 0
 }

@@ -1,6 +1,11 @@
 package quorum
 
-import "github.com/prometheus/client_golang/prometheus"
+import (
+	"sync/atomic"
+	"time"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
 
 // Metrics of the metadata quorum as this node sees it.
 type Metrics struct {
@@ -10,6 +15,7 @@ type Metrics struct {
 	snapshotSize          prometheus.Gauge
 	hasLeader             prometheus.Gauge
 	votersChanging        prometheus.Gauge
+	contactLost           atomic.Pointer[time.Time] // nil while the node is in contact; see ContactReporter
 }
 
 // NewMetrics makes the metrics and registers them; with a nil registerer they are only counted.

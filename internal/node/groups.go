@@ -30,6 +30,7 @@ func (n *Node) openGroups() {
 		MaxLagSeries: func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
 		Cluster:      cluster.snapshot,
 		ShareState:   n.shareState.client,
+		OutOfContact: n.metrics.controller.OutOfContact,
 	})
 	codec := configs.values().Int("offsets.topic.compression.codec")
 	shards := &shardFollower{

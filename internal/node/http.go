@@ -29,8 +29,9 @@ type httpServer struct {
 	routes   http.Handler      // mux, or guard if the routes need a login
 	server   *http.Server
 
-	console    atomic.Pointer[console.Console] // nil until the node admits clients
-	consoleOff string                          // why there is no console, or ""
+	console      atomic.Pointer[console.Console] // nil until the node admits clients
+	consoleOff   string                          // why there is no console, or ""
+	startingText func() string                   // the page in place of the console until then
 }
 
 func listenHTTP(

@@ -93,7 +93,7 @@ func (h *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		httpserver.Refuse(w, http.StatusNotFound, h.consoleOff)
 	case c == nil:
 		w.Header().Set("Refresh", "2")
-		httpserver.Refuse(w, http.StatusServiceUnavailable, "The node is still starting. Its log says what it is waiting for.")
+		httpserver.Refuse(w, http.StatusServiceUnavailable, h.startingText())
 	default:
 		c.ServeHTTP(w, httpserver.WithTLSState(r))
 	}

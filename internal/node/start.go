@@ -34,6 +34,7 @@ func (n *Node) openHTTP(ctx context.Context) (err error) {
 	if n.http, err = listenHTTP(ctx, n.HTTP, n.metrics.handler(), n.static().Bool("ottla.pprof"), n.FS); err != nil {
 		return err
 	}
+	n.http.startingText = n.startingText
 	n.guardHTTP()
 	n.run("http", n.http.run)
 	return nil
@@ -208,7 +209,7 @@ func (n *Node) openHandlers(context.Context) error {
 		}),
 	}
 	o.Nodes.Forwarder, o.Nodes.Joiner = peers, peers
-	o.Report = n.openReporter()
+	o.Report, o.OutOfContact = n.openReporter(), n.metrics.controller.OutOfContact
 	// Set by role, because an interface that holds a nil pointer is not nil.
 	if n.has(protocol.RoleBroker) {
 		partitions := leaders{n.replicas}

@@ -11,6 +11,7 @@ package handlers
 //
 // Differs from Apache Kafka: the controller that a broker names is the node that leads the metadata quorum if that is a broker too, where Kafka names any live broker.
 // A request with protocol.ReportTag gets the node's report instead (report.go).
+// With protocol.ContactTag, a broker also says whether it is in contact with the quorum (contact.go).
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -41,6 +42,7 @@ func describeCluster(r *request, req *kmsg.DescribeClusterRequest) kmsg.Response
 		r.describeControllers(img, resp)
 		return resp
 	}
+	r.tellContact(img, req, resp)
 	resp.ControllerID = int32(r.controllerFor(img, r.call))
 	brokers := r.reachableBrokers(img, r.call)
 	if req.IncludeFencedBrokers && len(img.Brokers()) > 0 {

@@ -3,6 +3,7 @@ package handlers
 import (
 	"log/slog"
 	"net/netip"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -174,6 +175,9 @@ type Options struct {
 	Telemetry *telemetry.Manager
 	// Report returns the value of protocol.ReportTag in a response; nil: the tagged field is ignored.
 	Report func(history bool) ([]byte, error)
+	// OutOfContact returns how long the node has been without a leader of the metadata quorum, or 0.
+	// With nil, protocol.ContactTag is ignored.
+	OutOfContact func() time.Duration
 	// Quotas remembers what clients have used; nil: one as Kafka's defaults say.
 	Quotas *quota.Keeper
 	// Settings are this broker's own configs as they are in force now, without a topic's override; never older than Controller.Image.
