@@ -82,12 +82,15 @@ func (f *connection) clientUntil(ctx, alive context.Context, opts ...kgo.Opt) (*
 	defer cancel()
 	keep := context.AfterFunc(ctx, abandon)
 	own := []kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.WithContext(alive)}
-	cl, err := kgo.NewClient(slices.Concat(shared, own, opts)...)
+	watch := watchOf(ctx)
+	watched := watch.options(admin.Seeds{Addresses: f.brokers, Options: shared})
+	cl, err := kgo.NewClient(slices.Concat(shared, watched, own, opts)...)
 	if err != nil {
 		abandon()
 		return nil, fmt.Errorf("cannot create a client for --brokers %q: %w", strings.Join(f.brokers, ","), err)
 	}
 	if err = cl.Ping(ctx); err == nil && keep() {
+		watch.start(cl)
 		return cl, nil
 	}
 	err = cmp.Or(ctx.Err(), err)
@@ -117,7 +120,8 @@ func (f *connection) rejected(err error) error {
 		return fmt.Errorf("cannot log in at %s: %w", brokers, token)
 	}
 	if _, closed := errors.AsType[*kgo.ErrFirstReadEOF](err); closed {
-		return fmt.Errorf("no broker answers at %s: the connection was closed; either the node is still starting, or its "+
+		return fmt.Errorf("no broker answers at %s: the connection was closed; either the node is still starting, "+
+			"which lasts for as long as the metadata quorum is lost, or its "+
 			"listener needs TLS or a login: give --command-config, or --tls and --sasl-user", brokers)
 	}
 	for code, cause := range map[*kerr.Error]string{

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"strconv"
 
@@ -61,14 +62,16 @@ func newClusterDescribe(to *connection) *cobra.Command {
 				return err
 			}
 			defer cl.Close()
-			cluster, err := admin.DescribeCluster(c.Context(), cl)
+			outage := watchOf(c.Context()).watch.Survey()
+			cluster, err := admin.DescribeCluster(c.Context(), cl, outage)
 			if err != nil {
 				return err
 			}
+			incomplete := cannot("describe the quorum", outage.Err(), "")
 			if out.json() {
-				return out.value(c, cluster)
+				return errors.Join(out.value(c, cluster), incomplete)
 			}
-			return printCluster(c, &out, cluster)
+			return errors.Join(printCluster(c, &out, cluster), incomplete)
 		},
 	}
 	out.flag(c)
@@ -77,6 +80,10 @@ func newClusterDescribe(to *connection) *cobra.Command {
 
 func printCluster(c *cobra.Command, out *output, cluster *admin.Cluster) error {
 	w := c.OutOrStdout()
+	if cluster.Stale {
+		fmt.Fprintf(w, "cluster %s, controller unknown\n\n", cluster.ID)
+		return out.print(c, nodeTable(cluster.Nodes))
+	}
 	fmt.Fprintf(w, "cluster %s, controller %d\n\n", cluster.ID, cluster.Controller)
 	if err := out.print(c, nodeTable(cluster.Nodes)); err != nil {
 		return err
@@ -107,6 +114,8 @@ func nodeTable(nodes []admin.Node) table {
 		switch {
 		case n.Fenced:
 			state = "fenced"
+		case n.NoAnswer:
+			state = "no answer"
 		case n.Roles == protocol.RoleController.String():
 			state = nil // only brokers are fenced; the quorum table shows a controller's lag
 		}

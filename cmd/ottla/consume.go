@@ -124,6 +124,7 @@ func (f *consumeFlags) run(ctx context.Context, w io.Writer, topic string) error
 		return err
 	}
 	defer cl.Close()
+	watchOf(ctx).persist() // the leaders have answered, and reading needs no quorum
 	out := bufio.NewWriterSize(w, 64<<10)
 	return errors.Join(f.poll(ctx, cl, out, spans, p), out.Flush())
 }

@@ -93,6 +93,7 @@ func (f *consumeFlags) runGroup(ctx context.Context, w io.Writer, topic string) 
 	p := startProgress("consumed", f.progress)
 	defer p.end()
 	out := bufio.NewWriterSize(w, 64<<10)
+	watchOf(ctx).persistIfHealthy()
 	err = f.pollGroup(ctx, cl, out, spans, a, p)
 	patience := reachTimeout
 	if ctx.Err() != nil {
@@ -194,6 +195,9 @@ func (f *consumeFlags) pollGroup(ctx context.Context, cl *kgo.Client, out *bufio
 		}
 		if err := out.Flush(); err != nil {
 			return err
+		}
+		if printed == 0 && len(records) > 0 {
+			watchOf(ctx).persist()
 		}
 		cl.MarkCommitRecords(records...)
 		if printed += int64(len(records)); f.count > 0 && printed >= f.count {

@@ -61,6 +61,7 @@ func (f *consumeFlags) runShare(c *cobra.Command, w io.Writer, topic string) (er
 	if s.cl, err = f.to.clientUntil(ctx, alive, opts...); err != nil {
 		return err
 	}
+	watchOf(ctx).persistIfHealthy()
 	err = s.poll(ctx, bufio.NewWriterSize(w, 64<<10))
 	defer time.AfterFunc(reachTimeout, abandon).Stop()
 	defer s.cl.Close()
@@ -110,6 +111,9 @@ func (s *shareConsumer) poll(ctx context.Context, out *bufio.Writer) error {
 		}
 		if err := out.Flush(); err != nil {
 			return err
+		}
+		if printed == 0 && len(records) > 0 {
+			watchOf(ctx).persist()
 		}
 		s.cl.MarkAcks(ackTypes[s.ack])
 		printed, drained = printed+int64(len(records)), false

@@ -42,14 +42,14 @@ func newGroupList(to *connection) *cobra.Command {
 			}
 			defer cl.Close()
 			groups, err := admin.ListGroups(c.Context(), cl, states, types)
-			if err != nil {
+			if err != nil && !admin.Unavailable(err) {
 				return err
 			}
 			t := table{columns: []string{"name", "state", "protocol type", "coordinator", "type"}}
 			for _, g := range groups {
 				t.rows = append(t.rows, []any{g.Group, g.State, g.ProtocolType, g.Coordinator, g.Type})
 			}
-			return out.print(c, t)
+			return out.printPart(c, t, err)
 		},
 	}
 	c.Flags().StringSliceVar(&states, "state", nil,

@@ -66,5 +66,6 @@ The security, dump, log and import commands work on files and need no running no
 	root.Flags().Bool("version", false, "print the version and commit")
 	root.SetHelpFunc(printHelp)
 	explainUsageErrors(root)
+	explainOutages(root)
 	return root
 }

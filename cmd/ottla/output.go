@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/json"
+	"errors"
 	"fmt"
 	"strings"
 	"text/tabwriter"
@@ -56,6 +57,15 @@ func (o *output) print(c *cobra.Command, t table) error {
 		fmt.Fprintln(w, strings.Join(cells, "\t"))
 	}
 	return w.Flush()
+}
+
+// printPart prints a table that lacks what unavailable brokers hold, if missing is not nil. The
+// command then fails all the same, so that a script does not take the part for the whole.
+func (o *output) printPart(c *cobra.Command, t table, missing error) error {
+	if missing != nil {
+		missing = fmt.Errorf("the output is incomplete: %w", missing)
+	}
+	return errors.Join(o.print(c, t), missing)
 }
 
 // value prints v as JSON.

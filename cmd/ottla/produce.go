@@ -10,6 +10,7 @@ import (
 	"os"
 	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -191,8 +192,10 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 		return err
 	}
 	defer cl.Close()
+	persist := sync.OnceFunc(watchOf(ctx).persist)
 	answered := func(size int64, err error) {
 		if err == nil {
+			persist()
 			p.meter.add(1, size)
 			p.meter.done.Add(size + 1)
 		} else if alive.Err() == nil {

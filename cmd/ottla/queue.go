@@ -40,14 +40,14 @@ func newQueueList(to *connection) *cobra.Command {
 		Args:    cobra.NoArgs,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
 			queues, err := admin.ListQueues(c.Context(), cl)
-			if err != nil {
+			if err != nil && !admin.Unavailable(err) {
 				return err
 			}
 			t := table{columns: []string{"name", "state", "coordinator"}}
 			for _, q := range queues {
 				t.rows = append(t.rows, []any{q.Group, q.State, q.Coordinator})
 			}
-			return out.print(c, t)
+			return out.printPart(c, t, err)
 		}),
 	}
 	out.flag(c)

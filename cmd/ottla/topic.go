@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -10,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 
+	"ottla/internal/admin"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -151,10 +153,10 @@ offsets. With --configs, show the topic's configs and where each value comes fro
 				describe = describeConfigs
 			}
 			t, err := describe(c.Context(), adm, names)
-			if err != nil {
+			if err != nil && (len(t.rows) == 0 || !admin.Unavailable(err)) {
 				return err
 			}
-			return out.print(c, t)
+			return out.printPart(c, t, err)
 		},
 	}
 	c.Flags().BoolVar(&configs, "configs", false, "show the configs instead of the partitions")
@@ -172,22 +174,21 @@ func describePartitions(ctx context.Context, adm *kadm.Client, names []string) (
 	if err := joinEach(topics.Sorted(), describeError); err != nil {
 		return t, err
 	}
-	starts, err := adm.ListStartOffsets(ctx, names...)
-	if err != nil {
-		return t, err
-	}
-	ends, err := adm.ListEndOffsets(ctx, names...)
-	if err != nil {
-		return t, err
+	starts, startsErr := adm.ListStartOffsets(ctx, names...)
+	ends, endsErr := adm.ListEndOffsets(ctx, names...)
+	offset := func(listed kadm.ListedOffsets, p kadm.PartitionDetail) any {
+		if o, found := listed.Lookup(p.Topic, p.Partition); found {
+			return o.Offset
+		}
+		return nil
 	}
 	for _, d := range topics.Sorted() {
 		for _, p := range d.Partitions.Sorted() {
-			s, _ := starts.Lookup(d.Topic, p.Partition)
-			e, _ := ends.Lookup(d.Topic, p.Partition)
-			t.rows = append(t.rows, []any{d.Topic, p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, s.Offset, e.Offset})
+			t.rows = append(t.rows, []any{d.Topic, p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR,
+				offset(starts, p), offset(ends, p)})
 		}
 	}
-	return t, nil
+	return t, cannot("list offsets", cmp.Or(startsErr, endsErr), "")
 }
 
 func describeConfigs(ctx context.Context, adm *kadm.Client, names []string) (table, error) {

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"time"
 
@@ -37,13 +38,13 @@ func newTxnList(to *connection) *cobra.Command {
 		Args: cobra.NoArgs,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
 			adm := kadm.NewClient(cl)
-			listed, err := adm.ListTransactions(c.Context(), nil, states)
-			if err != nil {
-				return err
+			listed, missing := adm.ListTransactions(c.Context(), nil, states)
+			if missing = cannot("list transactions", missing, ""); missing != nil && !admin.Unavailable(missing) {
+				return missing
 			}
 			t := table{columns: []string{"id", "state", "open for seconds", "partitions", "producer", "coordinator"}}
 			if len(listed) == 0 {
-				return out.print(c, t)
+				return out.printPart(c, t, missing)
 			}
 			all, err := adm.DescribeTransactions(c.Context(), listed.TransactionalIDs()...)
 			if err != nil {
@@ -60,7 +61,7 @@ func newTxnList(to *connection) *cobra.Command {
 				}
 				t.rows = append(t.rows, []any{d.TxnID, d.State, seconds, len(d.Topics.Sorted()), d.ProducerID, d.Coordinator})
 			}
-			return out.print(c, t)
+			return out.printPart(c, t, missing)
 		}),
 	}
 	c.Flags().StringSliceVar(&states, "state", nil,
@@ -83,19 +84,25 @@ read_committed consumers cannot read yet.`,
 		Args:    cobra.MinimumNArgs(1),
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, ids []string) error {
 			t := table{columns: []string{"id", "state", "topic", "partition", "first offset", "held back"}}
+			var missing error
 			for _, id := range ids {
 				s, err := admin.ExplainTxn(c.Context(), kadm.NewClient(cl), id)
-				if err != nil {
-					return cannot("describe transactional id "+id, err, "")
+				if err = cannot("describe transactional id "+id, err, ""); s == nil {
+					return err
 				}
+				missing = errors.Join(missing, err)
 				if len(s.Partitions) == 0 {
 					t.rows = append(t.rows, []any{id, s.State, nil, nil, nil, nil})
 				}
 				for _, p := range s.Partitions {
-					t.rows = append(t.rows, []any{id, s.State, p.Topic, p.Partition, optional(p.FirstOffset), p.HeldBack})
+					var heldBack any
+					if p.Error == "" {
+						heldBack = p.HeldBack
+					}
+					t.rows = append(t.rows, []any{id, s.State, p.Topic, p.Partition, optional(p.FirstOffset), heldBack})
 				}
 			}
-			return out.print(c, t)
+			return out.printPart(c, t, missing)
 		}),
 	}
 	out.flag(c)

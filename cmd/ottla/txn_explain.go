@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"slices"
@@ -25,15 +26,15 @@ how many records it holds back from read_committed consumers.`,
 		Example: "  ottla txn explain checkout-1",
 		Args:    cobra.ExactArgs(1),
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
-			r, err := admin.ExplainTxn(c.Context(), kadm.NewClient(cl), args[0])
-			if err != nil {
-				return cannot("describe transactional id "+args[0], err, "")
+			r, missing := admin.ExplainTxn(c.Context(), kadm.NewClient(cl), args[0])
+			if missing = cannot("describe transactional id "+args[0], missing, ""); r == nil {
+				return missing
 			}
 			if out.json() {
-				return out.value(c, r)
+				return errors.Join(out.value(c, r), missing)
 			}
-			_, err = io.WriteString(c.OutOrStdout(), formatTxn(r, time.Now()))
-			return err
+			_, err := io.WriteString(c.OutOrStdout(), formatTxn(r, time.Now()))
+			return errors.Join(err, missing)
 		}),
 	}
 	out.flag(c)
@@ -77,6 +78,10 @@ func writeTxnPartitions(b *strings.Builder, r *admin.TxnReport, now time.Time) {
 	b.WriteString("\nPartitions:\n")
 	for _, p := range r.Partitions {
 		fmt.Fprintf(b, "  %s-%d: ", p.Topic, p.Partition)
+		if p.Error != "" {
+			fmt.Fprintf(b, "unknown, because %s\n", p.Error)
+			continue
+		}
 		if p.FirstOffset == nil {
 			b.WriteString("no uncommitted records of this transaction\n")
 			continue

@@ -22,6 +22,9 @@ type Cluster struct {
 	Nodes      []Node    `json:"nodes"`
 	Quorum     *Quorum   `json:"quorum"`
 	Features   []Feature `json:"features"` // those that the answering broker supports
+	// Stale says that the quorum cannot be reached. Controller is then -1, Quorum is nil, and the nodes
+	// are as the answering broker last knew them.
+	Stale bool `json:"stale,omitempty"`
 }
 
 // Node is a registered broker, a voter of the metadata quorum, or both.
@@ -31,6 +34,8 @@ type Node struct {
 	Address string  `json:"address"`
 	Rack    *string `json:"rack"`
 	Fenced  bool    `json:"fenced"`
+	// NoAnswer marks a broker that is not fenced and does not answer; see Watch.Survey.
+	NoAnswer bool `json:"no_answer,omitempty"`
 }
 
 // Feature is a feature's finalized level and the range that the answering broker supports (KIP-584).
@@ -41,18 +46,25 @@ type Feature struct {
 	Max   int16  `json:"max"`
 }
 
-// DescribeCluster returns the nodes, the metadata quorum and the feature levels.
-func DescribeCluster(ctx context.Context, r kmsg.Requestor) (*Cluster, error) {
+// DescribeCluster returns the nodes, the metadata quorum and the feature levels. o is what a Watch
+// knows; without a quorum the result is Stale.
+func DescribeCluster(ctx context.Context, r kmsg.Requestor, o Outage) (*Cluster, error) {
 	resp, err := describeEndpoints(ctx, r, brokerEndpoints)
 	if err != nil {
 		return nil, err
 	}
-	c := &Cluster{ID: resp.ClusterID, Nodes: []Node{}}
-	if c.Quorum, err = describeQuorum(ctx, r); err != nil {
-		return nil, err
+	c := &Cluster{ID: resp.ClusterID, Nodes: []Node{}, Controller: -1, Stale: o.Stale()}
+	controllers := map[int32]string{}
+	for _, id := range o.controllers {
+		controllers[id] = ""
 	}
-	c.Controller = c.Quorum.Leader
-	c.addNodes(resp.Brokers)
+	if !c.Stale {
+		if c.Quorum, err = describeQuorum(ctx, r); err != nil {
+			return nil, err
+		}
+		c.Controller, controllers = c.Quorum.Leader, maps.Clone(c.Quorum.addresses)
+	}
+	c.addNodes(resp.Brokers, controllers, o)
 	if c.Features, err = describeFeatures(ctx, r); err != nil {
 		return nil, err
 	}
@@ -77,16 +89,16 @@ func describeEndpoints(ctx context.Context, r kmsg.Requestor, kind int8) (*kmsg.
 	return resp, nil
 }
 
-// addNodes merges the brokers with the controllers that the quorum lists.
-func (c *Cluster) addNodes(brokers []kmsg.DescribeClusterResponseBroker) {
-	controllers := maps.Clone(c.Quorum.addresses)
+// addNodes merges the brokers with the controllers and their addresses.
+func (c *Cluster) addNodes(brokers []kmsg.DescribeClusterResponseBroker, controllers map[int32]string, o Outage) {
 	for _, b := range brokers {
 		roles := protocol.RoleBroker
 		if _, both := controllers[b.NodeID]; both {
 			roles |= protocol.RoleController
 			delete(controllers, b.NodeID)
 		}
-		c.Nodes = append(c.Nodes, Node{b.NodeID, roles.String(), joinHostPort(b.Host, b.Port), b.Rack, b.IsFenced})
+		c.Nodes = append(c.Nodes, Node{ID: b.NodeID, Roles: roles.String(), Address: joinHostPort(b.Host, b.Port),
+			Rack: b.Rack, Fenced: b.IsFenced, NoAnswer: o.IsSilent(b.NodeID)})
 	}
 	for id, address := range controllers {
 		c.Nodes = append(c.Nodes, Node{ID: id, Roles: protocol.RoleController.String(), Address: address})

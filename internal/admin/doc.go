@@ -26,6 +26,8 @@
 //	queue*.go         creating, describing and explaining queues, and redriving dead letters
 //	txn*.go           open and hanging transactions, the consumers that they block, and aborts
 //	user.go, acl.go, quota.go  SCRAM users, ACLs and client quotas
+//	outage.go         what is known of an outage, and socket errors in plain words
+//	watch*.go         how one command or page finds an outage, and keeps its requests from waiting on it
 //	errors.go         Kafka's error codes with their cause and the next step
 //	phrases.go        lists, counts and sizes in messages
 package admin

@@ -67,7 +67,7 @@ func (s subject) String() string {
 }
 
 func (s subject) finds(check string, status Status, format string, args ...any) Diagnosis {
-	return Diagnosis{Check: check, Status: status, Node: int32(s), Message: fmt.Sprintf(format, args...)}
+	return Diagnosis{Check: check, Status: status, Node: int32(s), Message: PlainText(fmt.Sprintf(format, args...))}
 }
 
 func (d Diagnosis) advise(format string, args ...any) Diagnosis {
@@ -140,9 +140,9 @@ func (s Seeds) examineAll(ctx context.Context, entry *probe) []examined {
 }
 
 func (s Seeds) examine(ctx context.Context, n *examined) {
-	p, err := s.connect(ctx, n.Address, seedTimeout)
+	p, err := s.connect(ctx, n.Address, reportTimeout)
 	if err != nil {
-		n.Err, n.unreachable = err, true
+		n.Err, n.unreachable = Plain(err), true
 		return
 	}
 	defer p.close()

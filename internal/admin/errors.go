@@ -55,7 +55,7 @@ func Cannot(operation string, err error, message string) error {
 	if code, ok := errors.AsType[*kerr.Error](err); ok && err == error(code) {
 		err = &BrokerError{code, strings.TrimSuffix(cmp.Or(advice[code], message, code.Description), ".")}
 	}
-	return fmt.Errorf("cannot %s: %w", operation, err)
+	return fmt.Errorf("cannot %s: %w", operation, Plain(err))
 }
 
 // cannotCode is Cannot for the error code and message of a raw response.

@@ -21,18 +21,20 @@ type ListedGroup struct {
 }
 
 // ListGroups returns the groups in the given states and of the given types, sorted by name. An empty
-// filter passes all.
+// filter passes all. If a broker fails, the groups of the others are returned with the error.
 func ListGroups(ctx context.Context, cl *kgo.Client, states, types []string) ([]ListedGroup, error) {
 	req := kmsg.NewPtrListGroupsRequest()
 	req.StatesFilter = states
 	var groups []ListedGroup
+	var failure error
 	for _, shard := range cl.RequestSharded(ctx, req) {
 		err := shard.Err
 		if err == nil {
 			err = kerr.ErrorForCode(shard.Resp.(*kmsg.ListGroupsResponse).ErrorCode)
 		}
 		if err != nil {
-			return nil, fmt.Errorf("listing the groups of broker %d: %w", shard.Meta.NodeID, err)
+			failure = cmp.Or(failure, Cannot(fmt.Sprint("list the groups of broker ", shard.Meta.NodeID), err, ""))
+			continue
 		}
 		for _, listed := range shard.Resp.(*kmsg.ListGroupsResponse).Groups {
 			g := listedGroup(shard.Meta.NodeID, listed)
@@ -42,7 +44,7 @@ func ListGroups(ctx context.Context, cl *kgo.Client, states, types []string) ([]
 		}
 	}
 	slices.SortFunc(groups, func(a, b ListedGroup) int { return strings.Compare(a.Group, b.Group) })
-	return slices.CompactFunc(groups, func(a, b ListedGroup) bool { return a.Group == b.Group }), nil
+	return slices.CompactFunc(groups, func(a, b ListedGroup) bool { return a.Group == b.Group }), failure
 }
 
 // FindGroup returns the listing of one group. A group that does not exist is kerr.GroupIDNotFound.

@@ -202,7 +202,7 @@ func (l *layout) readLogDirs(ctx context.Context, cl *kgo.Client) {
 				req.UnknownTags.Set(handlers.LoadTag, nil)
 				handlers.AskRepairs(req)
 				if b.logDirs, b.logDirsErr = req.RequestWith(ctx, cl.Broker(int(b.id))); b.logDirsErr != nil {
-					b.logDirs = nil
+					b.logDirs, b.logDirsErr = nil, Plain(b.logDirsErr)
 				}
 			})
 		}

@@ -16,6 +16,7 @@ type NodeState struct {
 	// Registered is false for a node that only the replica lists of partitions still name.
 	Registered              bool
 	Broker                  bool // registered as a broker
+	Stale                   bool // the quorum cannot be reached, so Voter and ActiveController are not known
 	Voter, ActiveController bool
 	Drained                 bool
 	Decommissioning         bool
@@ -33,8 +34,8 @@ type NodeReplica struct {
 
 // DescribeNodes returns the state of every node, sorted by id. It counts only the replicas of topics
 // that the caller may describe.
-func DescribeNodes(ctx context.Context, cl *kgo.Client) ([]*NodeState, error) {
-	c, err := DescribeCluster(ctx, cl)
+func DescribeNodes(ctx context.Context, cl *kgo.Client, o Outage) ([]*NodeState, error) {
+	c, err := DescribeCluster(ctx, cl, o)
 	if err != nil {
 		return nil, err
 	}
@@ -45,8 +46,8 @@ func DescribeNodes(ctx context.Context, cl *kgo.Client) ([]*NodeState, error) {
 	var nodes []*NodeState
 	byID := map[int32]*NodeState{}
 	for _, n := range c.Nodes {
-		s := &NodeState{Node: n, Registered: true,
-			Voter: c.Quorum.voter(n.ID) != nil, ActiveController: n.ID == c.Controller}
+		s := &NodeState{Node: n, Registered: true, Stale: c.Stale,
+			Voter: !c.Stale && c.Quorum.voter(n.ID) != nil, ActiveController: n.ID == c.Controller}
 		if b := l.broker(n.ID); b != nil {
 			s.Broker, s.Drained, s.Decommissioning = true, b.drained, b.decommissioning
 		}
@@ -71,4 +72,18 @@ func DescribeNodes(ctx context.Context, cl *kgo.Client) ([]*NodeState, error) {
 	}
 	slices.SortFunc(nodes, func(a, b *NodeState) int { return cmp.Compare(a.ID, b.ID) })
 	return nodes, nil
+}
+
+// IsDown reports whether a broker is fenced. It fails if no broker has the id.
+func IsDown(ctx context.Context, cl *kgo.Client, id int32) (bool, error) {
+	described, err := describeEndpoints(ctx, cl, brokerEndpoints)
+	if err != nil {
+		return false, err
+	}
+	for _, b := range described.Brokers {
+		if b.NodeID == id {
+			return b.IsFenced, nil
+		}
+	}
+	return false, errNotRegistered(id)
 }

@@ -29,14 +29,14 @@ type Span struct{ Next, End int64 }
 func (p Position) Resolve(ctx context.Context, adm *kadm.Client, topic string,
 	partitions []int32) (map[int32]Span, error) {
 	starts, err := adm.ListStartOffsets(ctx, topic)
-	if err := listError(topic, starts, err); err != nil {
+	if err := listError(topic, partitions, starts, err); err != nil {
 		return nil, err
 	}
 	ends, err := adm.ListEndOffsets(ctx, topic)
-	if err := listError(topic, ends, err); err != nil {
+	if err := listError(topic, partitions, ends, err); err != nil {
 		return nil, err
 	}
-	at, err := p.locator(ctx, adm, topic)
+	at, err := p.locator(ctx, adm, topic, partitions)
 	if err != nil {
 		return nil, err
 	}
@@ -61,13 +61,21 @@ func (p Position) Resolve(ctx context.Context, adm *kadm.Client, topic string,
 	return spans, nil
 }
 
-func listError(topic string, listed kadm.ListedOffsets, err error) error {
+// listError ignores the failures of other partitions, if some are chosen.
+func listError(topic string, chosen []int32, listed kadm.ListedOffsets, err error) error {
+	missing := func(n int32) bool {
+		offset, found := listed.Lookup(topic, n)
+		return !found || offset.Err != nil
+	}
+	if len(chosen) > 0 && !slices.ContainsFunc(chosen, missing) {
+		return nil
+	}
 	return Cannot("list the offsets of topic "+topic, cmp.Or(err, listed.Error()), "")
 }
 
 // locator returns the function that gives the position's offset in a partition.
 func (p Position) locator(ctx context.Context, adm *kadm.Client,
-	topic string) (func(partition int32, end int64) int64, error) {
+	topic string, partitions []int32) (func(partition int32, end int64) int64, error) {
 	if text, isTime := strings.CutPrefix(p.Text, "@"); isTime {
 		ms, err := strconv.ParseInt(text, 10, 64)
 		if t, timeErr := time.Parse(time.RFC3339, text); timeErr == nil {
@@ -77,7 +85,7 @@ func (p Position) locator(ctx context.Context, adm *kadm.Client,
 				"or Unix milliseconds", p.Name, p.Text)
 		}
 		at, err := adm.ListOffsetsAfterMilli(ctx, ms, topic)
-		return func(n int32, _ int64) int64 { return at[topic][n].Offset }, listError(topic, at, err)
+		return func(n int32, _ int64) int64 { return at[topic][n].Offset }, listError(topic, partitions, at, err)
 	}
 	n, err := strconv.ParseInt(p.Text, 10, 64)
 	switch {

@@ -101,7 +101,7 @@ func (n *NodeReport) read(ctx context.Context, node kmsg.Requestor, history bool
 	sent := time.Now()
 	resp, err := req.RequestWith(ctx, node)
 	n.received = time.Now()
-	if n.Report, n.Err = nil, err; err != nil {
+	if n.Report, n.Err = nil, Plain(err); err != nil {
 		return
 	}
 	if n.Report, n.Err = reportIn(resp); n.Err == nil {

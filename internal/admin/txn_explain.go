@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"time"
 
@@ -30,6 +31,9 @@ type TxnPartition struct {
 	LastWritten *time.Time `json:"last_written"`
 	// HeldBack counts the records, of any producer, between the last stable offset and the end.
 	HeldBack int64 `json:"held_back"`
+	// Error says why the partition's leader has not reported. The three fields above are then not known,
+	// and HeldBack is -1.
+	Error string `json:"error,omitempty"`
 }
 
 // TxnOpenFor returns how long a transaction has been open, and false if none is.
@@ -52,7 +56,7 @@ func DescribeTxn(ctx context.Context, adm *kadm.Client, id string) (*kadm.Descri
 }
 
 // ExplainTxn combines what the coordinator and the partitions' leaders report about an id. It uses
-// only standard Kafka requests.
+// only standard Kafka requests. If a leader is Unavailable, the report is returned with the error.
 func ExplainTxn(ctx context.Context, adm *kadm.Client, id string) (*TxnReport, error) {
 	d, err := DescribeTxn(ctx, adm, id)
 	if err != nil {
@@ -68,29 +72,27 @@ func ExplainTxn(ctx context.Context, adm *kadm.Client, id string) (*TxnReport, e
 	if len(d.Topics) == 0 {
 		return r, nil
 	}
-	producers, err := adm.DescribeProducers(ctx, d.Topics)
-	if err != nil {
+	producers, producersErr := adm.DescribeProducers(ctx, d.Topics)
+	ends, endsErr := adm.ListEndOffsets(ctx, d.Topics.Topics()...)
+	stable, stableErr := adm.ListCommittedOffsets(ctx, d.Topics.Topics()...)
+	if err = cmp.Or(producersErr, endsErr, stableErr); err != nil && !Unavailable(err) {
 		return nil, err
 	}
-	ends, err := adm.ListEndOffsets(ctx, d.Topics.Topics()...)
-	if err != nil {
-		return nil, err
-	}
-	stable, err := adm.ListCommittedOffsets(ctx, d.Topics.Topics()...)
-	if err != nil {
-		return nil, err
-	}
+	var missing error
 	for _, t := range d.Topics.Sorted() {
 		for _, n := range t.Partitions {
-			end, _ := ends.Lookup(t.Topic, n)
-			limit, _ := stable.Lookup(t.Topic, n)
+			end, hasEnd := ends.Lookup(t.Topic, n)
+			limit, hasLimit := stable.Lookup(t.Topic, n)
+			described, isDescribed := producers[t.Topic].Partitions[n]
 			p := TxnPartition{Topic: t.Topic, Partition: n, HeldBack: max(end.Offset-limit.Offset, 0)}
-			w, ok := producers[t.Topic].Partitions[n].ActiveProducers[d.ProducerID]
-			if ok && w.CurrentTxnStartOffset >= 0 {
+			w, ok := described.ActiveProducers[d.ProducerID]
+			if err != nil && !(hasEnd && hasLimit && isDescribed) || Unavailable(cmp.Or(end.Err, limit.Err, described.Err)) {
+				p.HeldBack, p.Error, missing = -1, "its leader is not available", cmp.Or(missing, err)
+			} else if ok && w.CurrentTxnStartOffset >= 0 {
 				p.FirstOffset, p.LastWritten = &w.CurrentTxnStartOffset, new(time.UnixMilli(w.LastTimestamp))
 			}
 			r.Partitions = append(r.Partitions, p)
 		}
 	}
-	return r, nil
+	return r, missing
 }

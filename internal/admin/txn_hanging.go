@@ -29,7 +29,8 @@ func (h HangingTxn) same(other HangingTxn) bool {
 }
 
 // FindHangingTxns checks the given partitions, or all if there are none. unchecked counts those that
-// the caller may not read, or whose leader does not answer.
+// the caller may not read, or whose leader does not answer. If a coordinator is Unavailable, the
+// rest is returned with the error.
 //
 // It leaves out producers for which the caller sees no transactional id. The ACLs may hide the id of
 // a healthy transaction, and one that really has no id is aborted by the partition's leader.
@@ -40,8 +41,9 @@ func FindHangingTxns(ctx context.Context, cl *kgo.Client, in kadm.TopicsSet) (_ 
 		return nil, 0, err
 	}
 	suspects, err := unknownToCoordinator(ctx, adm, open)
-	if err != nil || len(suspects) == 0 {
-		return nil, unchecked, Cannot("describe transactions", err, "")
+	incomplete := Cannot("describe transactions", err, "")
+	if len(suspects) == 0 {
+		return nil, unchecked, incomplete
 	}
 	// A suspect that is still open was open when its coordinator answered. The others have just ended.
 	var again kadm.TopicsSet
@@ -55,7 +57,7 @@ func FindHangingTxns(ctx context.Context, cl *kgo.Client, in kadm.TopicsSet) (_ 
 	slices.SortFunc(hanging, func(a, b HangingTxn) int {
 		return cmp.Or(ComparePartitions(a.TopicPartition, b.TopicPartition), cmp.Compare(a.ProducerID, b.ProducerID))
 	})
-	return hanging, unchecked, nil
+	return hanging, unchecked, incomplete
 }
 
 // openTxns asks the leaders of partitions, or of all partitions, for their open transactions. It finds
@@ -130,9 +132,9 @@ func unknownToCoordinator(ctx context.Context, adm *kadm.Client, open []HangingT
 	if len(producers) == 0 {
 		return nil, nil
 	}
-	listed, err := adm.ListTransactions(ctx, producers, nil)
-	if err != nil || len(listed) == 0 {
-		return nil, err
+	listed, incomplete := adm.ListTransactions(ctx, producers, nil)
+	if incomplete != nil && !Unavailable(incomplete) || len(listed) == 0 {
+		return nil, incomplete
 	}
 	described, err := adm.DescribeTransactions(ctx, listed.TransactionalIDs()...)
 	if err != nil {
@@ -151,7 +153,7 @@ func unknownToCoordinator(ctx context.Context, adm *kadm.Client, open []HangingT
 			unknown = append(unknown, h)
 		}
 	}
-	return unknown, nil
+	return unknown, incomplete
 }
 
 // AbortHangingTxn writes an abort marker for the transaction that starts at an offset of a partition,
@@ -162,7 +164,7 @@ func AbortHangingTxn(ctx context.Context, cl *kgo.Client, tp protocol.TopicParti
 	hanging, unchecked, err := FindHangingTxns(ctx, cl, in)
 	at := slices.IndexFunc(hanging, func(h HangingTxn) bool { return h.CurrentTxnStartOffset == firstOffset })
 	switch {
-	case err != nil:
+	case err != nil && at < 0:
 		return err
 	case unchecked > 0:
 		return Cannot(operation, errors.New("you may not read the partition, or its leader does not answer"), "")

@@ -33,7 +33,11 @@ func showDeadLetters(r *request) error {
 	}{Queue: q, Job: r.jobStatus(redriveKey(g.Group))}
 	var letters []admin.DeadLetter
 	if q.DeadLetterTopic != "" {
-		letters, err = admin.DeadLetters(r.ctx, r.client, g.Group, pageSize+1)
+		var end func()
+		if end, err = r.beginScan(); err == nil {
+			defer end() // the records stay in memory until the page is written
+			letters, err = admin.DeadLetters(r.ctx, r.client, g.Group, pageSize+1)
+		}
 		body.Unreadable = describeError(err)
 	}
 	for i, l := range letters {

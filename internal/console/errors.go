@@ -9,6 +9,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
 )
 
 // problem is an error as the console shows it.
@@ -55,22 +58,21 @@ func describeError(err error) *problem {
 	if p, ok := errors.AsType[*problem](err); ok || err == nil {
 		return p
 	}
-	if shards, ok := errors.AsType[*kadm.ShardErrors](err); ok && len(shards.Errs) > 0 {
-		err = shards.Errs[0].Err
-	}
 	code, fromBroker := errors.AsType[*kerr.Error](err)
-	text := asSentence(err.Error())
+	text := asSentence(admin.PlainText(err.Error()))
 	switch {
 	case denied(err):
 		return &problem{http.StatusForbidden, "Permission denied", text,
 			"The broker's audit log names the missing permission."}
 	case code == kerr.UnknownTopicOrPartition, code == kerr.GroupIDNotFound, code == kerr.TransactionalIDNotFound:
 		return &problem{http.StatusNotFound, "Not found", text, "It may have been deleted."}
-	case fromBroker && !code.Retriable:
-		return &problem{http.StatusUnprocessableEntity, "The cluster refused the request", text, ""}
 	case errors.Is(err, context.DeadlineExceeded):
 		return &problem{http.StatusGatewayTimeout, "The cluster did not answer in time", text,
-			"A change may still take effect. The overview shows which nodes are down."}
+			"The overview shows which nodes are down."}
+	case admin.Unavailable(err), errors.Is(err, context.Canceled), errors.Is(err, kgo.ErrClientClosed):
+		return &problem{http.StatusServiceUnavailable, "A part of the cluster is unavailable", text, ""}
+	case fromBroker && !code.Retriable:
+		return &problem{http.StatusUnprocessableEntity, "The cluster refused the request", text, ""}
 	}
 	return &problem{http.StatusBadGateway, "The request failed", text, ""}
 }

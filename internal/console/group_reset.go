@@ -1,9 +1,12 @@
 package console
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -26,6 +29,8 @@ type resetPreview struct {
 	// Offsets holds every new offset as "TOPIC PARTITION OFFSET", with commas between them. The form
 	// posts it back, so that the reset commits what was shown even if the topic has grown since.
 	Offsets string
+	// TopicIDs holds "TOPIC IDENTITY" for each topic, because the offsets mean nothing in a new topic.
+	TopicIDs []string
 }
 
 // showReset shows the form, and with the parameter "to" also the preview.
@@ -60,6 +65,13 @@ func (r *request) previewReset(group string) (*resetPreview, error) {
 		return nil, refusal(err)
 	}
 	p := &resetPreview{}
+	planned, err := r.readTopics(slices.Collect(maps.Keys(plan.After))...)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range planned {
+		p.TopicIDs = append(p.TopicIDs, t.Name+" "+t.identity())
+	}
 	var encoded []string
 	for _, o := range plan.After.Sorted() {
 		row := resetRow{Offset: o, Before: -1}
@@ -96,6 +108,22 @@ func resetPosition(choice, value string) (string, error) {
 	return "", badInput("Choose where to reset the offsets to.")
 }
 
+func (r *request) checkPreviewedTopics() error {
+	identities := map[string]string{}
+	for _, entry := range r.http.PostForm["topic-id"] {
+		name, identity, _ := strings.Cut(entry, " ")
+		identities[name] = identity
+	}
+	if len(identities) == 0 {
+		return nil
+	}
+	topics, err := r.readTopics(slices.Collect(maps.Keys(identities))...)
+	for _, t := range topics {
+		err = cmp.Or(err, t.checkSame(identities[t.Name], "Nothing was changed. Preview the reset again."))
+	}
+	return err
+}
+
 func applyReset(r *request) error {
 	g, err := r.findGroup()
 	if err != nil {
@@ -108,6 +136,9 @@ func applyReset(r *request) error {
 			return badInput("The form holds no valid preview. Preview the reset again.")
 		}
 		offsets = append(offsets, o)
+	}
+	if err := r.checkPreviewedTopics(); err != nil {
+		return err
 	}
 	if err := admin.ApplyReset(r.ctx, r.client, g.Group, offsets.Offsets()); err != nil {
 		return refusal(err)

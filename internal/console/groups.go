@@ -91,7 +91,7 @@ func (r *request) chosen(parameter string) []string { return strings.Fields(r.ar
 
 func listGroups(r *request) error {
 	all, err := admin.ListGroups(r.ctx, r.client, r.chosen("state"), r.chosen("type"))
-	if err != nil {
+	if err := r.tolerate(err); err != nil {
 		return err
 	}
 	var data struct {

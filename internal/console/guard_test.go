@@ -37,6 +37,8 @@ func (u *anyUser) OfRequest(*http.Request) (protocol.Principal, bool) {
 	return protocol.Principal{}, false
 }
 
+func (*anyUser) Revoked(protocol.Principal) func() bool { return func() bool { return false } }
+
 func (u *anyUser) LogIn(_ context.Context, c Credentials, _ netip.AddrPort) (Login, error) {
 	if u.checks++; c.Password != "right" {
 		return Login{}, errors.New("wrong password")

@@ -15,9 +15,11 @@ import (
 )
 
 const (
-	maxJobs    = 64          // running and finished; a new one replaces a finished one
-	jobWait    = time.Second // how long an action waits, so that a refusal or a short job is its own answer
-	jobRetries = 30 * time.Second
+	maxJobs         = 64 // running and finished; a new one replaces a finished one
+	maxJobsPerUser  = 16 // running, if users log in
+	revocationCheck = time.Second
+	jobWait         = time.Second // how long an action waits, so that a refusal or a short job is its own answer
+	jobRetries      = 30 * time.Second
 )
 
 // jobs are the operations that outlive their request, such as a decommission. A job acts as the user
@@ -58,6 +60,9 @@ type jobRun struct {
 // startJob runs work in the background under a key, of which one job runs at a time. It answers with
 // the page at target, which shows jobStatus(key). work returns its outcome as a sentence.
 func (r *request) startJob(key, target, text string, work func(jobRun) (string, error)) error {
+	if err := r.outage().Err(); err != nil {
+		return admin.Cannot("start the operation", err, "")
+	}
 	js, seeds := &r.console.jobs, r.seeds()
 	ctx, cancel := context.WithCancel(context.Background())
 	run := jobRun{ctx: ctx, newClient: func(ctx context.Context, extra ...kgo.Opt) (*kgo.Client, error) {
@@ -70,10 +75,14 @@ func (r *request) startJob(key, target, text string, work func(jobRun) (string, 
 		defer js.mu.Unlock()
 		j.status, j.status.at = s, time.Now()
 	}
+	var revoked func() bool
+	if users := r.console.Users; users != nil {
+		revoked = users.Revoked(j.owner)
+	}
 	err := js.add(key, j, func() {
 		defer close(j.ended)
 		defer cancel()
-		outcome, err := run.perform(work)
+		outcome, err := run.perform(work, revoked, cancel)
 		run.report(jobStatus{Text: outcome, Finished: true, Problem: describeError(err)})
 	})
 	if err != nil {
@@ -91,7 +100,28 @@ func (r *request) startJob(key, target, text string, work func(jobRun) (string, 
 	}
 }
 
-func (run jobRun) perform(work func(jobRun) (string, error)) (outcome string, err error) {
+var errRevoked = &problem{http.StatusForbidden, "The operation was stopped",
+	"The password of the user who started it has been changed or deleted.", "Start it again to finish it."}
+
+// perform runs work, and calls cancel once revoked, which may be nil, reports true.
+func (run jobRun) perform(work func(jobRun) (string, error), revoked func() bool, cancel func()) (_ string, err error) {
+	if revoked != nil {
+		go func() {
+			for ticks := time.Tick(revocationCheck); !revoked(); {
+				select {
+				case <-ticks:
+				case <-run.ctx.Done():
+					return
+				}
+			}
+			cancel()
+		}()
+		defer func() {
+			if err != nil && revoked() {
+				err = errRevoked
+			}
+		}()
+	}
 	if run.client, err = run.newClient(run.ctx); err != nil {
 		return "", err
 	}
@@ -104,6 +134,16 @@ func (js *jobs) add(key string, j *job, run func()) error {
 	defer js.mu.Unlock()
 	if old := js.byKey[key]; old != nil && !old.status.Finished {
 		return &problem{Status: http.StatusConflict, Title: "Already running", Text: "This operation is in progress."}
+	}
+	own := 0
+	for _, other := range js.byKey {
+		if other.owner == j.owner && !other.status.Finished {
+			own++
+		}
+	}
+	if own >= maxJobsPerUser && j.owner != protocol.Anonymous {
+		return &problem{http.StatusTooManyRequests, "The operation cannot start",
+			"You run too many operations on this node.", "Wait for one of them to finish."}
 	}
 	if len(js.byKey) >= maxJobs {
 		maps.DeleteFunc(js.byKey, func(_ string, j *job) bool { return j.status.Finished })

@@ -17,6 +17,8 @@ type Users interface {
 	// OfRequest returns the user of a request's Authorization header or client certificate.
 	OfRequest(r *http.Request) (protocol.Principal, bool)
 	LogIn(ctx context.Context, c Credentials, from netip.AddrPort) (Login, error)
+	// Revoked returns a function that reports whether the user's password has been changed or deleted since.
+	Revoked(user protocol.Principal) func() bool
 }
 
 // LoginMethods says what a node accepts.

@@ -22,7 +22,7 @@ func nodeRoutes() []route {
 }
 
 func listNodes(r *request) error {
-	nodes, err := admin.DescribeNodes(r.ctx, r.client)
+	nodes, err := admin.DescribeNodes(r.ctx, r.client, r.watch.Survey())
 	if err != nil {
 		return err
 	}
@@ -41,7 +41,7 @@ func showNode(r *request) error {
 	if err != nil {
 		return err
 	}
-	nodes, err := admin.DescribeNodes(r.ctx, r.client)
+	nodes, err := admin.DescribeNodes(r.ctx, r.client, r.watch.Survey())
 	if err != nil {
 		return err
 	}
@@ -108,6 +108,12 @@ func returnNodeToService(r *request) error {
 		return err
 	}
 	r.console.jobs.stop(decommissionKey(id))
+	switch down, err := admin.IsDown(r.ctx, r.client, id); {
+	case err != nil:
+		return refusal(err)
+	case down:
+		return r.done(nodeLink(id), "Node %d is no longer drained, but it is down.", id)
+	}
 	return r.done(nodeLink(id), "Node %d is back in service.", id)
 }
 

@@ -42,8 +42,16 @@ type shownFinding struct {
 	Text []textToken // commands have the class "code"
 }
 
+// findings skips the timeouts of the health check if the request knows already that the quorum is lost.
+func (r *request) findings(ctx context.Context) ([]admin.Finding, error) {
+	if finding, lost := r.outage().LostQuorum(); lost {
+		return []admin.Finding{finding}, nil
+	}
+	return admin.CheckHealth(ctx, r.seeds())
+}
+
 func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
-	findings, err := admin.CheckHealth(ctx, r.seeds())
+	findings, err := r.findings(ctx)
 	h := healthSummary{Checked: true, Denied: denied(err), Failure: describeError(err)}
 	h.Problems, h.More = admin.Problems(findings), max(0, len(findings)-limit)
 	severe := []string{admin.KindNoQuorum, admin.KindUnavailable, admin.KindDown, admin.KindDamaged}
@@ -55,7 +63,7 @@ func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
 		case slices.Contains(severe, f.Kind):
 			shown.Tone = "bad"
 		}
-		for i, text := range strings.Split(asSentence(f.Message), "`") {
+		for i, text := range strings.Split(asSentence(admin.PlainText(f.Message)), "`") {
 			shown.Text = append(shown.Text, textToken{[]string{"", "code"}[i%2], text})
 		}
 		h.Findings = append(h.Findings, shown)
@@ -65,6 +73,7 @@ func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
 
 // showHealth lists up to ten times as many findings as the overview, whose script also loads it.
 func showHealth(r *request) error {
+	r.watch.Persist() // the check has timeouts of its own, and is there to find a lost quorum
 	limit := maxShownFindings
 	if r.arg("brief") == "" {
 		limit *= 10
@@ -83,6 +92,7 @@ type overview struct {
 	Brokers, BrokersUp       int
 	Topics, Partitions       int
 	Offline, UnderReplicated int
+	Unreachable              int
 	Groups                   int // -1: not known
 	Charts                   []chart
 	Ranges                   []tab
@@ -136,7 +146,7 @@ func showOverview(r *request) error {
 	reading.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, quorumTimeout)
 		defer cancel()
-		cluster, _ = admin.DescribeCluster(ctx, r.client) // the health check explains a failure
+		cluster, _ = admin.DescribeCluster(ctx, r.client, r.outage()) // the health check explains a failure
 	})
 	reading.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, quorumTimeout)
@@ -146,7 +156,10 @@ func showOverview(r *request) error {
 		}
 	})
 	topics, err := r.readTopics()
-	if o.countPartitions(topics); err == nil && o.Partitions <= inlineHealthPartitions && !r.fromScript() {
+	for _, t := range topics {
+		o.Partitions += len(t.Partitions)
+	}
+	if err == nil && (o.Partitions <= inlineHealthPartitions || r.outage().Stale()) && !r.fromScript() {
 		ctx, cancel := context.WithTimeout(r.ctx, inlineHealthTimeout)
 		if health := r.checkHealth(ctx, maxShownFindings); ctx.Err() == nil {
 			o.Health = health
@@ -157,6 +170,7 @@ func showOverview(r *request) error {
 	if err = cmp.Or(err, reportsErr); err != nil {
 		return err
 	}
+	o.countPartitions(topics) // after the reports, which find the brokers that do not answer
 	o.addNodes(reports.Nodes, cluster, topics)
 	o.addCharts(r, reports.History)
 	return r.render(page{Template: "overview", Section: "overview", Title: "Overview", Data: o})
@@ -165,7 +179,7 @@ func showOverview(r *request) error {
 func (o *overview) countPartitions(topics []*topicLayout) {
 	for _, t := range topics {
 		totals := t.Totals()
-		o.Partitions += len(t.Partitions)
+		o.Unreachable += totals.Unreachable
 		o.Offline += totals.Offline
 		o.UnderReplicated += totals.UnderReplicated
 		if !t.Internal {
@@ -180,7 +194,7 @@ func (o *overview) addNodes(brokers []admin.NodeReport, cluster *admin.Cluster, 
 	for _, b := range brokers {
 		n := &overviewNode{NodeReport: b}
 		o.Nodes, byID[b.ID], o.Denied = append(o.Nodes, n), n, o.Denied || denied(b.Err)
-		if o.Brokers++; !n.Down() {
+		if o.Brokers++; !n.Down() && !n.Silent() {
 			o.BrokersUp++
 		}
 	}

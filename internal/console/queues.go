@@ -1,11 +1,14 @@
 package console
 
 import (
+	"errors"
 	"fmt"
 	"math"
 	"slices"
 	"strings"
 	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/admin"
 	"ottla/protocol"
@@ -48,6 +51,17 @@ func (q queueRow) Incomplete() bool {
 	return q.Queue != nil && slices.ContainsFunc(q.Queue.Partitions, failed)
 }
 
+// Count shows one of the counts of Total: as a lower bound if a partition is missing from it.
+func (q queueRow) Count(n int64) string {
+	switch {
+	case !q.Incomplete():
+		return formatCount(n)
+	case n == 0:
+		return "–"
+	}
+	return "≥ " + formatCount(n)
+}
+
 func (r *request) describeQueue(name string) queueRow {
 	q, err := admin.DescribeQueue(r.ctx, r.client, name)
 	if err != nil {
@@ -58,7 +72,7 @@ func (r *request) describeQueue(name string) queueRow {
 
 func listQueues(r *request) error {
 	all, err := admin.ListQueues(r.ctx, r.client)
-	if err != nil {
+	if err := r.tolerate(err); err != nil {
 		return err
 	}
 	shown, pages := paginate(r, slices.DeleteFunc(all, func(g admin.ListedGroup) bool { return !r.matches(g.Group) }))
@@ -223,6 +237,8 @@ func createQueue(r *request) error {
 	// CreateQueue would change the configs of a queue that exists.
 	if _, err := admin.FindGroup(r.ctx, r.client, spec.Name); err == nil {
 		return badInput("A group named %s exists.", protocol.Printable(spec.Name))
+	} else if !errors.Is(err, kerr.GroupIDNotFound) && !denied(err) {
+		return admin.Cannot("check that no group is named "+protocol.Printable(spec.Name), err, "")
 	}
 	created, err := admin.CreateQueue(r.ctx, r.client, spec)
 	if err != nil {

@@ -51,6 +51,9 @@ func cancelReassignment(r *request) error {
 }
 
 func showBalancePlan(r *request) error {
+	if err := r.outage().Err(); err != nil { // the plan would count dead brokers as live
+		return admin.Cannot("plan the balancing", err, "")
+	}
 	moves, err := admin.PlanBalance(r.ctx, r.client)
 	if err != nil {
 		return err

@@ -3,11 +3,13 @@ package console
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"encoding/hex"
 	"fmt"
 	"math"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -154,11 +156,16 @@ func produceRecord(r *request) error {
 	}
 	options := []kgo.Opt{
 		kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(2 * maxFormBytes), kgo.RecordDeliveryTimeout(requestTimeout / 2),
+		kgo.AllowIdempotentProduceCancellation(), // or no timeout applies to a record in flight; it is never sent again
 	}
 	if text := strings.TrimSpace(r.field("partition")); text != "" {
 		p, err := t.partition(text)
 		if err != nil {
 			return err
+		}
+		if r.outage().Stale() && r.outage().IsSilent(p.Leader) { // and no other leader can be elected
+			return admin.Cannot(fmt.Sprintf("produce to partition %d, whose leader, node %d, does not answer",
+				p.Partition, p.Leader), r.outage().Err(), "")
 		}
 		record.Partition, options = p.Partition, append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
@@ -166,7 +173,9 @@ func produceRecord(r *request) error {
 	if err != nil {
 		return err
 	}
-	defer producer.Close()
+	closeProducer := sync.OnceFunc(producer.Close)
+	defer closeProducer()
+	defer context.AfterFunc(r.ctx, closeProducer)() // nothing else fails a record whose leader is frozen
 	if err := producer.ProduceSync(r.ctx, record).FirstErr(); err != nil {
 		return admin.Cannot("produce to topic "+t.Name, err, "")
 	}

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"ottla/internal/admin"
 )
 
 const recordsPath = topicPath + "/records"
@@ -35,7 +37,8 @@ type recordList struct {
 }
 
 // browseRecords reads the parameters partition, from (newest, oldest, offset, time, live), offset,
-// time, q, in, committed and cursor.
+// time, q, in, committed and cursor. A step after the first also has topic-id, and
+// missed, the partitions that earlier steps could not read to the end.
 func browseRecords(r *request) error {
 	t, err := r.readTopic()
 	if err != nil {
@@ -49,6 +52,11 @@ func browseRecords(r *request) error {
 }
 
 func (r *request) fillRecordList(list *recordList) error {
+	if list.Partial {
+		if err := list.Topic.checkSame(r.arg("topic-id"), "Press Show to start again."); err != nil {
+			return err
+		}
+	}
 	end, err := r.beginScan()
 	if err != nil {
 		return err
@@ -76,16 +84,42 @@ func (r *request) fillRecordList(list *recordList) error {
 		}
 	}
 	list.Read, list.Newest = s.read, s.backward
-	var cursor []string
+	r.planNextStep(list, s, live)
+	if live {
+		list.Follow = "tail"
+	} else if searching && list.Next != "" && len(list.Rows) < pageSize {
+		list.Follow = "search"
+	}
+	return nil
+}
+
+// planNextStep sets the URL of the next step, and the notes on what the scan has left out so far.
+func (r *request) planNextStep(list *recordList, s *recordScan, live bool) {
+	var cursor, missed []string
+	var previous map[int32]int64
+	if list.Partial {
+		previous, _ = parseCursor(r.arg("cursor")) // planScan has reported an error
+		missed = strings.FieldsFunc(r.arg("missed"), func(c rune) bool { return c < '0' || c > '9' })
+	}
+	if len(missed) > 0 {
+		list.Notes = append(list.Notes, "Records may be missing: an earlier step could not read partition "+
+			admin.Abbreviate(missed)+".")
+	}
 	skipped := false
 	for _, p := range s.partitions {
 		if p.err != nil && len(list.Notes) < maxScanNotes {
 			list.Notes = append(list.Notes, fmt.Sprintf("Partition %d is left out: %v.", p.Partition, p.err))
 		}
 		offset, more := s.resumeAt(p)
-		if live {
+		waits := live && p.OffsetsErr != nil // a tail goes on where it was, once the leader is back
+		if index := fmt.Sprint(p.Partition); p.err != nil && !waits && !slices.Contains(missed, index) {
+			missed = append(missed, index)
+		}
+		if waits {
+			offset, more = previous[p.Partition]
+		} else if live {
 			skipped = skipped || more
-			offset, more = p.End, p.OffsetsErr == nil
+			offset, more = p.End, true
 		}
 		if more {
 			cursor = append(cursor, fmt.Sprintf("%d_%d", p.Partition, offset))
@@ -95,14 +129,9 @@ func (r *request) fillRecordList(list *recordList) error {
 		list.Notes = append(list.Notes, "Records arrive faster than they can be shown, so the tail skips some.")
 	}
 	if len(cursor) > 0 || live {
-		list.Next = r.linkWith("cursor", strings.Join(cursor, "."))
+		list.Next = r.linkWith("cursor", strings.Join(cursor, "."), "missed", strings.Join(missed, "."),
+			"topic-id", list.Topic.identity())
 	}
-	if live {
-		list.Follow = "tail"
-	} else if searching && list.Next != "" && len(list.Rows) < pageSize {
-		list.Follow = "search"
-	}
-	return nil
 }
 
 // probeRead fetches at the end of a partition, so that a user without the permission Read is told so

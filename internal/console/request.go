@@ -28,18 +28,21 @@ const (
 
 // request is one HTTP request, with a Kafka client that lives as long as it and acts as its user.
 type request struct {
-	ctx    context.Context // ends after requestTimeout, or when the browser gives up
-	client *kgo.Client
-	adm    *kadm.Client // over client
+	ctx     context.Context // ends after requestTimeout, or when the browser gives up
+	client  *kgo.Client
+	adm     *kadm.Client // over client
+	brokers []string     // the seeds of its clients
+	watch   *admin.Watch // of all clients of the request; nil before serve has made one
 
-	console *Console
-	w       http.ResponseWriter
-	http    *http.Request
-	query   url.Values
-	caller  Caller
-	session bool     // the caller has logged in on the login page
-	notice  string   // what the previous action did
-	problem *problem // why this action failed
+	console    *Console
+	w          http.ResponseWriter
+	http       *http.Request
+	query      url.Values
+	caller     Caller
+	session    bool     // the caller has logged in on the login page
+	notice     string   // what the previous action did
+	problem    *problem // why this action failed
+	incomplete *problem // why a list lacks entries; see tolerate
 }
 
 func (c *Console) newRequest(w http.ResponseWriter, r *http.Request) *request {
@@ -70,7 +73,10 @@ func (r *request) serve(route route) error {
 	case <-ctx.Done():
 		return errBusy
 	}
-	r.ctx, r.notice = ctx, r.takeNotice()
+	r.brokers = r.console.Cluster.Seeds()
+	r.watch = admin.NewWatch(ctx, r.seeds(), nil)
+	defer r.watch.Close()
+	r.ctx, r.notice = r.watch.Context(), r.takeNotice()
 	r.caller.AfterChange = r.notice != "" || route.method == http.MethodPost
 	client, err := r.newClient()
 	if err != nil {
@@ -81,13 +87,15 @@ func (r *request) serve(route route) error {
 		client.Close()
 	}()
 	r.client, r.adm = client, kadm.NewClient(client)
+	r.watch.Start(client)
 	if err = route.handle(r); err == nil || errors.Is(err, errAsked) {
 		return nil
 	}
-	if r.problem = describeError(err); route.form != nil && route.form(r) == nil {
+	failure := r.explain(err)
+	if r.problem = failure; route.form != nil && route.form(r) == nil {
 		return nil
 	}
-	return err
+	return failure
 }
 
 func (r *request) readForm(maxBytes int64) error {
@@ -103,18 +111,23 @@ func (r *request) readForm(maxBytes int64) error {
 
 // seeds describes the cluster to the functions of admin that make their own clients.
 func (r *request) seeds() admin.Seeds {
-	cluster, caller := r.console.Cluster, r.caller
-	return admin.Seeds{Addresses: cluster.Seeds(), Options: []kgo.Opt{
+	return admin.Seeds{Addresses: r.brokers, Options: []kgo.Opt{
 		kgo.ClientID(clientID), kgo.DisableClientMetrics(), kgo.RetryTimeout(3 * time.Second),
-		kgo.MetadataMinAge(100 * time.Millisecond),
-		kgo.Dialer(func(ctx context.Context, _, address string) (net.Conn, error) {
-			conn, err := cluster.Dial(ctx, address, caller)
-			if _, ok := errors.AsType[*net.OpError](err); err != nil && !ok {
-				err = &net.OpError{Op: "dial", Net: address, Err: err} // so that the client tries another broker
-			}
-			return conn, err
-		}),
+		kgo.MetadataMinAge(100 * time.Millisecond), kgo.Dialer(r.dialer()),
 	}}
+}
+
+// dialer connects as the request's user. It does not keep the request.
+func (r *request) dialer() admin.DialFunc {
+	cluster, caller := r.console.Cluster, r.caller
+	caller.AfterChange = caller.AfterChange && !r.outage().Stale() // there is nothing to catch up with
+	return func(ctx context.Context, _, address string) (net.Conn, error) {
+		conn, err := cluster.Dial(ctx, address, caller)
+		if op, ok := errors.AsType[*net.OpError](err); err != nil && (!ok || op.Op != "dial") {
+			err = &net.OpError{Op: "dial", Net: "tcp", Err: err} // so that the client tries another broker
+		}
+		return conn, err
+	}
 }
 
 // newClient returns another client of the user, which the caller closes. It is an admin.ClientFactory.
@@ -124,7 +137,10 @@ func (r *request) newClient(extra ...kgo.Opt) (*kgo.Client, error) {
 		return nil, errNoBrokers
 	}
 	own := []kgo.Opt{kgo.SeedBrokers(s.Addresses...), kgo.WithContext(r.ctx)}
-	return kgo.NewClient(slices.Concat(s.Options, own, extra)...)
+	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
+		return r.dialer()(ctx, network, address)
+	}
+	return kgo.NewClient(slices.Concat(s.Options, own, r.watch.Options(dial), extra)...)
 }
 
 // arg returns a parameter of the URL's query, byte for byte.

@@ -45,6 +45,9 @@ func (f fetched) walk(from, to int64, visit func(*batch.Record) bool) (int64, er
 		if h.Size() > len(rest) {
 			break
 		}
+		if !batch.CheckCRC(rest) {
+			return from, fmt.Errorf("the batch at offset %d is corrupt: its checksum does not match", h.BaseOffset)
+		}
 		next := int64(h.NextOffset())
 		stopped := false
 		ofThisBatch := func(t kmsg.FetchResponseTopicPartitionAbortedTransaction) bool {
@@ -101,6 +104,8 @@ func (r *request) fetchRecords(wanted []wantedRecords, isolation int8) {
 		resp, err := req.RequestWith(ctx, leader)
 		if err == nil {
 			err = kerr.ErrorForCode(resp.ErrorCode)
+		} else {
+			err = leaderFailure(wanted[0].partition.Leader, err)
 		}
 		if err == nil {
 			err = errThrottled // a response over the quota has no partitions

@@ -37,7 +37,7 @@ func showTopicConsumers(r *request) error {
 		return err
 	}
 	groups, err := admin.ListGroups(r.ctx, r.client, nil, nil)
-	if err != nil {
+	if err = r.tolerate(err); err != nil {
 		return err
 	}
 	r.readOffsets(t.Partitions, 0)
@@ -57,10 +57,10 @@ func showTopicConsumers(r *request) error {
 	})
 	rows, pages := paginate(r, slices.DeleteFunc(consumers, func(c *topicConsumer) bool { return c.Partitions == 0 }))
 	return r.render(topicPage(t, "topic_consumers", topicPath+"/consumers", struct {
-		Topic      *topicLayout
-		Rows       []*topicConsumer
-		Pager      pager
-		Incomplete *problem
+		Topic  *topicLayout
+		Rows   []*topicConsumer
+		Pager  pager
+		Unread *problem
 	}{t, rows, pages, describeError(admin.Cannot("read the offsets of all groups", err, ""))}))
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"slices"
 	"sync"
 	"time"
@@ -13,10 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/protocol"
 )
 
 // brokerTimeout bounds the wait for one broker, so that a frozen one leaves only a gap in a page.
-const brokerTimeout = 3 * time.Second
+// It leaves the request's watch the time to find such a broker.
+const brokerTimeout = 4 * time.Second
 
 // Timestamps of a ListOffsets request that stand for the ends of a partition.
 const latestOffset, earliestOffset = -1, -2
@@ -27,6 +30,8 @@ type topicLayout struct {
 	ID         [16]byte
 	Internal   bool
 	Partitions []*partitionLayout // by index
+
+	outage func() admin.Outage // as far as the request knows when it is called
 }
 
 // partitionLayout is a partition's metadata, and what readOffsets and readSizes add.
@@ -51,7 +56,8 @@ func (r *request) readTopics(names ...string) ([]*topicLayout, error) {
 	}
 	topics := make([]*topicLayout, 0, len(resp.Topics))
 	for _, described := range resp.Topics {
-		t := &topicLayout{Name: *described.Topic, ID: described.TopicID, Internal: described.IsInternal}
+		t := &topicLayout{Name: *described.Topic, ID: described.TopicID, Internal: described.IsInternal,
+			outage: r.outage}
 		err := kerr.ErrorForCode(described.ErrorCode)
 		if err == kerr.UnknownTopicOrPartition || err == kerr.InvalidTopicException {
 			return nil, notFound("There is no topic %q.", t.Name)
@@ -77,6 +83,18 @@ func (r *request) readTopic() (*topicLayout, error) {
 	return topics[0], nil
 }
 
+// identity tells a topic from an earlier one of the same name.
+func (t *topicLayout) identity() string { return protocol.TopicID(t.ID).String() }
+
+// checkSame fails if identity, which an earlier page has given out, is that of another topic.
+func (t *topicLayout) checkSame(identity, hint string) error {
+	if identity == "" || identity == t.identity() {
+		return nil
+	}
+	return &problem{http.StatusConflict, "The topic has been replaced",
+		fmt.Sprintf("Topic %s has been deleted and created again since the previous page.", t.Name), hint}
+}
+
 // partition returns the partition whose index a person has typed.
 func (t *topicLayout) partition(text string) (*partitionLayout, error) {
 	index, err := parseInt("The partition", text, 0, int64(len(t.Partitions)-1))
@@ -90,14 +108,20 @@ func (t *topicLayout) partition(text string) (*partitionLayout, error) {
 type topicTotals struct {
 	Replicas, Offline, UnderReplicated int
 	Records, Size                      int64
+	Unreachable                        int // partitions whose leader counts as live and does not answer
+	Stale                              bool
 }
 
 func (t *topicLayout) Totals() (sum topicTotals) {
+	outage := t.outage()
+	sum.Stale = outage.Stale()
 	for _, p := range t.Partitions {
 		sum.Replicas = max(sum.Replicas, len(p.Replicas))
 		if p.Leader < 0 {
 			sum.Offline++
-		} else if len(p.ISR) < len(p.Replicas) {
+		} else if outage.IsSilent(p.Leader) {
+			sum.Unreachable++
+		} else if len(p.ISR) < len(p.Replicas) || slices.ContainsFunc(p.ISR, outage.IsSilent) {
 			sum.UnderReplicated++
 		}
 		if sum.Records >= 0 {
@@ -138,6 +162,14 @@ func (p *partitionLayout) key() partitionKey { return partitionKey{p.topic.Name,
 
 var errNoLeader = errors.New("it has no leader")
 
+// leaderFailure is the error of a partition whose leader has not answered a request.
+func leaderFailure(leader int32, err error) error {
+	if silent, ok := errors.AsType[*admin.NoAnswerError](err); ok {
+		return fmt.Errorf("its leader is unavailable: %w", silent)
+	}
+	return fmt.Errorf("its leader, node %d, does not answer: %w", leader, admin.Plain(err))
+}
+
 // listOffsets gives store the offset of each partition for a timestamp, which is -1 if no record
 // is that late, or sets OffsetsErr. Partitions of one topic must be adjacent.
 func (r *request) listOffsets(
@@ -165,7 +197,7 @@ func (r *request) listOffsets(
 		resp, err := req.RequestWith(ctx, leader)
 		if err != nil {
 			for _, p := range led {
-				p.OffsetsErr = fmt.Errorf("its leader, node %d, does not answer: %w", p.Leader, err)
+				p.OffsetsErr = leaderFailure(p.Leader, err)
 			}
 			return
 		}

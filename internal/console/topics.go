@@ -127,6 +127,15 @@ func parseNameValueLines(label, text string) (pairs [][2]string, _ error) {
 	return pairs, nil
 }
 
+// confirmFor is confirm for an action on a topic. The answer does not count for a new topic of that name.
+func (r *request) confirmFor(t *topicLayout, c confirmation) error {
+	if err := t.checkSame(r.field("topic-id"), "Nothing was changed."); err != nil {
+		return err
+	}
+	r.http.PostForm.Set("topic-id", t.identity())
+	return r.confirm(c)
+}
+
 func addPartitions(r *request) error {
 	t, err := r.readTopic()
 	if err != nil {
@@ -137,7 +146,7 @@ func addPartitions(r *request) error {
 		return err
 	}
 	back := link(topicPath, "name", t.Name)
-	err = r.confirm(confirmation{
+	err = r.confirmFor(t, confirmation{
 		Section: "topics", Title: fmt.Sprintf("Grow %s to %s?", t.Name, plural(total, "partition")),
 		Text: "Partitions cannot be removed again. Producers will send many keys to other partitions than before, " +
 			"so the order of a key's records is not kept across this change.",
@@ -158,7 +167,7 @@ func deleteTopic(r *request) error {
 	if err != nil {
 		return err
 	}
-	err = r.confirm(confirmation{
+	err = r.confirmFor(t, confirmation{
 		Section: "topics", Title: "Delete topic " + t.Name + "?", Button: "Delete topic", Type: t.Name,
 		Text:   "All its records and the offsets that groups have committed for it are deleted. This cannot be undone.",
 		Cancel: link(topicPath, "name", t.Name),

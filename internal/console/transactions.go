@@ -38,8 +38,8 @@ type transactionRow struct {
 
 func listTransactions(r *request) error {
 	listed, err := r.adm.ListTransactions(r.ctx, nil, r.chosen("state"))
-	if err != nil {
-		return admin.Cannot("list transactions", err, "")
+	if err := r.tolerate(admin.Cannot("list transactions", err, "")); err != nil {
+		return err
 	}
 	var open, others []transactionRow
 	for _, l := range listed.Sorted() {
@@ -81,7 +81,7 @@ func showTransaction(r *request) error {
 	if errors.Is(err, kerr.TransactionalIDNotFound) {
 		return notFound("There is no transactional id %s.", protocol.Printable(id))
 	}
-	if err != nil {
+	if report == nil {
 		return admin.Cannot("describe transactional id "+protocol.Printable(id), err, "")
 	}
 	data := struct {
@@ -91,7 +91,7 @@ func showTransaction(r *request) error {
 		OpenFor, Left time.Duration
 	}{TxnReport: report, Shown: paged(r, report.Partitions)}
 	for _, p := range report.Partitions {
-		data.HeldBack += p.HeldBack
+		data.HeldBack += max(p.HeldBack, 0)
 	}
 	if report.Began != nil {
 		data.OpenFor, data.Left = time.Since(*report.Began), time.Until(*report.Deadline)
@@ -125,7 +125,7 @@ type hangingRow struct {
 
 func listHanging(r *request) error {
 	found, unchecked, err := admin.FindHangingTxns(r.ctx, r.client, nil)
-	if err != nil {
+	if err := r.tolerate(err); err != nil {
 		return err
 	}
 	var rows []hangingRow

@@ -53,6 +53,11 @@ func (u consoleUsers) audited(err error, c console.Credentials, from netip.AddrP
 	return err
 }
 
+func (u consoleUsers) Revoked(user protocol.Principal) func() bool {
+	before := u.passwordVersion(user.Name)
+	return func() bool { return u.passwordVersion(user.Name) != before }
+}
+
 // passwordVersion changes when a user's SCRAM credentials are changed or deleted. PLAIN users change
 // only with a restart, which ends all sessions.
 func (u consoleUsers) passwordVersion(user string) [sha256.Size]byte {

@@ -16,11 +16,14 @@ function switchTheme() {
 
 const sleep = seconds => new Promise(resolve => setTimeout(resolve, seconds * 1000));
 
-// load fetches a page of the console. It goes to the login page if the session has ended.
+// load fetches a page of the console. It goes to the login page if the session has ended. A page
+// with this page's path also brings the current notice of an outage, even if it reports an error.
 async function load(url, signal) {
   const response = await fetch(url, { headers: { "X-Console-Script": "1" }, signal });
   if (response.status === 401) location.reload();
   const page = new DOMParser().parseFromString(await response.text(), "text/html");
+  const outage = page.getElementById("outage"), shown = document.getElementById("outage");
+  if (outage && new URL(url, location).pathname === location.pathname && !outage.isEqualNode(shown)) shown.replaceWith(outage);
   if (!response.ok) throw new Error(page.querySelector(".problem p")?.textContent ?? response.statusText);
   return page;
 }

@@ -1,0 +1,65 @@
+package console
+
+import (
+	"cmp"
+	"errors"
+	"net/http"
+
+	"ottla/internal/admin"
+)
+
+// outageNotice is the banner that every page shows in an outage.
+type outageNotice struct {
+	Cause, Effect string
+	Stale         bool
+}
+
+// outage returns what this request has learned about brokers that do not answer and about the quorum.
+func (r *request) outage() admin.Outage {
+	if r.watch == nil {
+		return admin.Outage{}
+	}
+	return r.watch.Outage()
+}
+
+// Outage is nil if no outage is known.
+func (v view) Outage() *outageNotice {
+	o := v.r.outage()
+	if !o.Any() {
+		return nil
+	}
+	return &outageNotice{asSentence(o.Cause()) + ".", o.Effect(), o.Stale()}
+}
+
+// Stale reports whether the metadata is only the last that is known.
+func (v view) Stale() bool { return v.r.outage().Stale() }
+
+// Silent reports whether a broker counts as live and does not answer.
+func (v view) Silent(id int32) bool { return v.r.outage().IsSilent(id) }
+
+// Incomplete is why a list lacks the entries of some brokers, or nil.
+func (v view) Incomplete() *problem { return v.r.incomplete }
+
+// tolerate returns nil for the error of a list that lacks only what unavailable brokers hold. The
+// page then says that it is incomplete.
+func (r *request) tolerate(err error) error {
+	if !admin.Unavailable(err) || r.ctx.Err() != nil {
+		return err
+	}
+	r.incomplete = cmp.Or(r.incomplete, &problem{Title: "This list is incomplete", Text: describeError(err).Text})
+	return nil
+}
+
+// explain is describeError for a handler's error. If the cluster has failed an action, the result
+// says what became of the change.
+func (r *request) explain(err error) *problem {
+	if p, shown := errors.AsType[*problem](err); shown && r.watch.GaveUp() == nil {
+		return p
+	}
+	err = r.watch.Explain(err)
+	p := *describeError(err)
+	if r.http.Method == http.MethodPost && (admin.Unavailable(err) || r.ctx.Err() != nil) {
+		p.Hint = r.watch.Outcome()
+	}
+	return &p
+}
