@@ -38,7 +38,7 @@ func explainOutages(c *cobra.Command) {
 			ctx, stop := context.WithCancel(outer)
 			defer stop()
 			w := &commandWatch{command: c, stderr: c.ErrOrStderr(), stop: stop}
-			c.SetContext(context.WithValue(ctx, commandWatchKey{}, w))
+			c.SetContext(admin.WithOutage(context.WithValue(ctx, commandWatchKey{}, w), w.outage))
 			return w.finish(outer, run(c, args))
 		}
 	}
@@ -75,6 +75,13 @@ func (w *commandWatch) options(seeds admin.Seeds) []kgo.Opt {
 	return w.watch.Options(w.dial)
 }
 
+func (w *commandWatch) outage() admin.Outage {
+	if w.watch == nil {
+		return admin.Outage{}
+	}
+	return w.watch.Outage()
+}
+
 // start is admin.Watch.Start, for a client that has options.
 func (w *commandWatch) start(cl *kgo.Client) {
 	if w != nil {
@@ -91,7 +98,7 @@ func (w *commandWatch) persist() {
 
 // persistIfHealthy is persist, unless the command has begun without a quorum.
 func (w *commandWatch) persistIfHealthy() {
-	if w != nil && !w.watch.Outage().Stale() {
+	if w != nil && !w.outage().Stale() {
 		w.watch.Persist()
 	}
 }

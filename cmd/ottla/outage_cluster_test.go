@@ -58,7 +58,6 @@ func (n *failingNode) stop(t *testing.T) {
 	if err := n.Close(ended); err != nil && !errors.Is(err, context.Canceled) && !errors.Is(err, net.ErrClosed) {
 		t.Error(err)
 	}
-	<-n.Done()
 }
 
 func (n *failingNode) keep(socket interface{ Close() error }) {

@@ -232,11 +232,11 @@ func askLeader(ctx context.Context, cl *kgo.Client, broker int32, req kmsg.Reque
 	if broker < 0 {
 		return nil, kerr.LeaderNotAvailable
 	}
-	ctx, cancel := context.WithTimeout(ctx, retryTimeout)
+	ctx, cancel := context.WithTimeout(ctx, leaderWait(ctx, retryTimeout))
 	defer cancel()
 	resp, err := cl.Broker(int(broker)).Request(ctx, req)
 	if err != nil {
-		return nil, fmt.Errorf("broker %d does not answer: %w", broker, err)
+		return nil, fmt.Errorf("broker %d does not answer: %w", broker, Plain(err))
 	}
 	return sharestatus.ParseResponse(resp.(*kmsg.ShareAcknowledgeResponse))
 }

@@ -32,7 +32,7 @@ func pauseBeforeRetry(ctx context.Context) bool {
 }
 
 func retrying[T any](ctx context.Context, request func() (T, error)) (T, error) {
-	patience, cancel := context.WithTimeout(ctx, retryTimeout)
+	patience, cancel := context.WithTimeout(ctx, leaderWait(ctx, retryTimeout))
 	defer cancel()
 	for {
 		result, err := request()

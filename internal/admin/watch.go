@@ -64,7 +64,7 @@ type Watch struct {
 func NewWatch(ctx context.Context, seeds Seeds, notify func(Outage)) *Watch {
 	w := &Watch{seeds: seeds, began: time.Now(), notify: notify, probes: map[string]*kgo.Client{},
 		links: map[string]*link{}}
-	w.ctx, w.end = context.WithCancelCause(ctx)
+	w.ctx, w.end = context.WithCancelCause(WithOutage(ctx, w.Outage))
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	w.nextSurvey = time.AfterFunc(surveyInterval, w.keepSurveying)
@@ -175,6 +175,23 @@ func (w *Watch) Outage() Outage {
 	}
 	slices.SortFunc(o.Silent, func(a, b *NoAnswerError) int { return cmp.Compare(a.Node, b.Node) })
 	return o
+}
+
+type outageKey struct{}
+
+// WithOutage lets the functions of this package cut their waits short without a quorum. The context
+// of a Watch has that already.
+func WithOutage(ctx context.Context, outage func() Outage) context.Context {
+	return context.WithValue(ctx, outageKey{}, outage)
+}
+
+// leaderWait returns how long to wait for a leader or a coordinator: usual, unless the quorum is
+// missing, so that no dead one can be replaced.
+func leaderWait(ctx context.Context, usual time.Duration) time.Duration {
+	if outage, ok := ctx.Value(outageKey{}).(func() Outage); ok && outage().Stale() {
+		return 300 * time.Millisecond
+	}
+	return usual
 }
 
 // GaveUp returns why the watch has ended the operation, or nil if it has not.
