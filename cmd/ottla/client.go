@@ -103,7 +103,8 @@ func (f *connection) clientUntil(ctx, alive context.Context, opts ...kgo.Opt) (*
 		err = fmt.Errorf("no response within %v (%w)", reachTimeout, err)
 	}
 	return nil, fmt.Errorf("no broker answers at %s: %w; check that the broker is running, "+
-		"or give its address with --brokers", strings.Join(f.brokers, ","), err)
+		"or give its address with --brokers; a starting node serves clients only once it has reached the metadata "+
+		"quorum", strings.Join(f.brokers, ","), err)
 }
 
 // rejected explains an error that comes from TLS or the login, or from their absence. It returns nil

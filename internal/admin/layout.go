@@ -187,7 +187,25 @@ func (l *layout) readReassignments(ctx context.Context, r kmsg.Requestor) error 
 	return nil
 }
 
-// logDirsTimeout bounds the wait for a broker that is frozen but not fenced yet.
+// checkAnswers tells a frozen broker from one that needs long to list its logs. A request's context
+// may not interrupt the handshake, so the request is left to end with the client.
+func checkAnswers(ctx context.Context, broker kmsg.Requestor) error {
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	answered := make(chan error, 1)
+	go func() {
+		_, err := apiVersions(ctx, broker)
+		answered <- err
+	}()
+	select {
+	case err := <-answered:
+		return Plain(err)
+	case <-ctx.Done():
+		return Plain(ctx.Err())
+	}
+}
+
+// logDirsTimeout bounds the wait for a broker to list its logs.
 const logDirsTimeout = 10 * time.Second
 
 // readLogDirs asks all live brokers for the sizes, loads and repairs of their replicas.
@@ -198,6 +216,10 @@ func (l *layout) readLogDirs(ctx context.Context, cl *kgo.Client) {
 	for i := range l.brokers {
 		if b := &l.brokers[i]; b.live {
 			requests.Go(func() {
+				if b.logDirsErr = checkAnswers(ctx, cl.Broker(int(b.id))); b.logDirsErr != nil {
+					b.logDirs = nil
+					return
+				}
 				req := kmsg.NewPtrDescribeLogDirsRequest()
 				req.UnknownTags.Set(handlers.LoadTag, nil)
 				handlers.AskRepairs(req)
