@@ -88,7 +88,8 @@ type Manager struct {
 	sweeping sync.Mutex
 	sweepDue atomic.Bool
 
-	resuming atomic.Bool // the resumer has been started
+	resuming  atomic.Bool   // the resumer has been started
+	resumeDue chan struct{} // holds a token while the resumer should start a round early
 	// unloadedLag has the lag of the share partitions that wait to be loaded by the resumer.
 	unloadedLag atomic.Pointer[map[state.Key]int64]
 
@@ -113,7 +114,7 @@ func New(o Options) *Manager {
 			maxSessions: o.MaxSessions, maxPartitions: o.MaxSessionPartitions, byMember: map[sessionKey]*session{},
 		},
 		scanners: make(chan struct{}, runtime.GOMAXPROCS(0)), inquiries: make(chan struct{}, maxInquiries),
-		groups: map[string]map[protocol.TopicIDPartition]*partition{},
+		groups: map[string]map[protocol.TopicIDPartition]*partition{}, resumeDue: make(chan struct{}, 1),
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	return m
@@ -135,7 +136,7 @@ func (m *Manager) Close(context.Context) error {
 // MetadataChanged makes each loaded partition check its leadership and its group's configs. It does
 // not block.
 func (m *Manager) MetadataChanged() {
-	m.startResuming()
+	m.resumeSoon()
 	if m.loadedCount() > 0 && !m.sweepDue.Swap(true) {
 		m.running.start(func() {
 			m.sweeping.Lock()

@@ -21,9 +21,10 @@ import (
 )
 
 const (
-	// The pause between two rounds is resumeInterval, or resumePausePerKey for each share partition in
-	// the cluster if that is longer.
+	// Rounds are resumeInterval apart, and one follows a change of the metadata after resumeDelay, by when
+	// the replicas have applied it. A large cluster adds resumePausePerKey for each share partition.
 	resumeInterval    = 2 * time.Second
+	resumeDelay       = 200 * time.Millisecond
 	resumePausePerKey = 100 * time.Microsecond
 	// resumeTimeout bounds a round's wait for a share coordinator.
 	resumeTimeout = 5 * time.Second
@@ -69,8 +70,12 @@ type candidate struct {
 	now checkpoint
 }
 
-// startResuming starts the rounds once the cluster has share state.
-func (m *Manager) startResuming() {
+// resumeSoon brings the next round forward. The rounds start once the cluster has share state.
+func (m *Manager) resumeSoon() {
+	select {
+	case m.resumeDue <- struct{}{}:
+	default:
+	}
 	l, ok := m.o.States.(lister)
 	if !ok || m.resuming.Load() {
 		return
@@ -81,8 +86,12 @@ func (m *Manager) startResuming() {
 }
 
 func (r *resumer) run() {
-	for wait := resumeInterval / 4; ; {
-		if pause(r.m.ctx, wait); r.m.ctx.Err() != nil {
+	for {
+		select {
+		case <-time.After(resumeInterval):
+		case <-r.m.resumeDue:
+			pause(r.m.ctx, resumeDelay)
+		case <-r.m.ctx.Done():
 			return
 		}
 		keys := r.list()
@@ -90,7 +99,7 @@ func (r *resumer) run() {
 			r.summarize(part)
 		}
 		r.load()
-		wait = max(resumeInterval, time.Duration(keys)*resumePausePerKey)
+		pause(r.m.ctx, time.Duration(keys)*resumePausePerKey)
 	}
 }
 

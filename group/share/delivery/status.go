@@ -15,8 +15,9 @@ import (
 )
 
 const (
-	// statusTimeout bounds a call of Status.
-	statusTimeout = 10 * time.Second
+	// statusTimeout bounds a call of Status. Clients give up after 10 s, and would blame this broker for a
+	// share coordinator that is away.
+	statusTimeout = 7 * time.Second
 	// statusScanWait is how long Status waits for scans. After it, the rest counts as unscanned.
 	statusScanWait = 2 * time.Second
 )
