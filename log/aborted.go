@@ -25,7 +25,12 @@ func (l *Log) runCommitted(q *query, out *Range) (aborted []protocol.AbortedTran
 		if err := l.run(q, out); err != nil || out.Source == nil {
 			return nil, err
 		}
-		all, bad, err := abortedIn(*segs, q.from, out.Next)
+		var check func(*segment.Segment) error
+		if q.checked {
+			// Doubting the absence of every later index would mean reading the rest of the log.
+			check = func(s *segment.Segment) error { return l.checkAborted(s, s == q.segment) }
+		}
+		all, bad, err := abortedIn(*segs, q.from, out.Next, check)
 		// Compaction removes what was aborted, and forgets it: records of before it and a list of after it do not go together.
 		if l.segments.Load() == segs && err == nil {
 			for _, a := range all {
@@ -49,10 +54,19 @@ func damagedIndex(err error) bool {
 	return errors.Is(err, segment.ErrAborted) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, fs.ErrNotExist)
 }
 
-// abortedIn lists the transactions that were aborted and have records in [from, upper), by first offset. Their markers may lie far behind the range. An error is that of the segment bad.
-func abortedIn(segs []*segment.Segment, from, upper protocol.Offset) (out []segment.Aborted, bad *segment.Segment, err error) {
+// abortedIn lists the aborted transactions that have records in [from, upper), by first offset. Their
+// markers may lie far behind the range. Unless check is nil, it is called for each segment before its
+// index is used. An error is that of the segment bad.
+func abortedIn(
+	segs []*segment.Segment, from, upper protocol.Offset, check func(*segment.Segment) error,
+) (out []segment.Aborted, bad *segment.Segment, err error) {
 	all := false
 	for i := max(0, segmentAt(segs, from)); i < len(segs) && !all; i++ {
+		if check != nil {
+			if err := check(segs[i]); err != nil {
+				return nil, segs[i], err
+			}
+		}
 		err := segs[i].EachAborted(from, func(a segment.Aborted) bool {
 			if a.First < upper {
 				out = append(out, a)
@@ -68,38 +82,101 @@ func abortedIn(segs []*segment.Segment, from, upper protocol.Offset) (out []segm
 	return out, nil, nil
 }
 
-// relearnAborted makes a transaction index anew that is damaged: from the last producer snapshot before its segment, and the batches since.
+// checkAborted makes sure that s lists the transactions that its markers have aborted, and no others.
+// The first call for a segment with an index file reads the segment's batches. With doubtAbsence, so does
+// the first call for a segment that was loaded without one and has not been compacted.
+func (l *Log) checkAborted(s *segment.Segment, doubtAbsence bool) error {
+	for _, bad := range l.ranges() {
+		if bad.Base == s.Base() && int64(bad.To) <= l.start.Load() {
+			return nil // the operator has given up these corrupt records, and no replay can pass them
+		}
+	}
+	doubtAbsence = doubtAbsence && int64(s.Base()) >= l.cleaned.Load()
+	right, differs, err := s.CheckAborted(doubtAbsence, func() ([]segment.Aborted, error) {
+		l.takeTurn()
+		replay, err := l.prepareAbortedReplay(s)
+		l.endTurn() // flushes go on while the batches are read
+		if err != nil {
+			return nil, err
+		}
+		return replay()
+	})
+	if err != nil || !differs {
+		return err
+	}
+	l.takeTurn()
+	defer l.endTurn()
+	if l.Err() == nil && l.has(s) {
+		l.warnOfAbortedIndex(s)
+		// Transactions that were aborted since may have been written to the file that is replaced.
+		err = s.EachAborted(s.Base(), func(a segment.Aborted) bool {
+			if len(right) == 0 || a.Last > right[len(right)-1].Last {
+				right = append(right, a)
+			}
+			return true
+		})
+		s.ReplaceAborted(right)
+	}
+	return err
+}
+
+func (l *Log) warnOfAbortedIndex(s *segment.Segment) {
+	l.dir().logger().Warn("transaction index is corrupt; rebuilding it from the log",
+		slog.String("partition", l.tp.String()), slog.Int64("base_offset", int64(s.Base())))
+}
+
+// relearnAborted rebuilds a transaction index that cannot be read.
 func (l *Log) relearnAborted(s *segment.Segment) error {
 	l.takeTurn()
 	defer l.endTurn()
-	segs := *l.segments.Load()
-	i := slices.Index(segs, s)
-	if i < 0 {
+	if !l.has(s) {
 		return nil // it was replaced: the caller looks at its successor
 	}
-	l.dir().logger().Warn("transaction index is corrupt; rebuilding it from the log",
-		slog.String("partition", l.tp.String()), slog.Int64("base_offset", int64(s.Base())))
-	snapshots, err := l.snapshotOffsets()
+	l.warnOfAbortedIndex(s)
+	replay, err := l.prepareAbortedReplay(s)
 	if err != nil {
 		return err
 	}
-	var state producer.State
-	from := l.stateBefore(snapshots, segs, s.Base(), &state)
-	end := protocol.Offset(l.end.Load())
-	if i+1 < len(segs) {
-		end = segs[i+1].Base()
-	}
-	var learnt abortedList
-	r := replayer{l: l, state: &state, segs: segs, end: end, in: func(o protocol.Offset) abortions {
-		if o < s.Base() {
-			return nil // of another segment, whose index is not damaged
-		}
-		return &learnt
-	}}
-	if err = r.run(from); err == nil {
+	learnt, err := replay()
+	if err == nil {
 		s.ReplaceAborted(learnt)
 	}
 	return err
+}
+
+// prepareAbortedReplay loads the last producer snapshot before s, for which the caller holds turn. It
+// returns a function that derives the transaction index of s from the batches since.
+func (l *Log) prepareAbortedReplay(s *segment.Segment) (func() ([]segment.Aborted, error), error) {
+	l.mu.Lock()
+	segs, end := *l.segments.Load(), protocol.Offset(l.end.Load())
+	l.mu.Unlock()
+	i := slices.Index(segs, s)
+	if i < 0 || l.Err() != nil {
+		return nil, segment.ErrGone
+	}
+	if i+1 < len(segs) {
+		end = segs[i+1].Base()
+	}
+	snapshots, err := l.snapshotOffsets()
+	if err != nil {
+		return nil, err
+	}
+	var (
+		state  producer.State
+		learnt abortedList
+	)
+	from := l.stateBefore(snapshots, segs, s.Base(), &state)
+	r := replayer{l: l, state: &state, segs: segs[:i+1], end: end, contiguous: l.gapFree()}
+	r.in = func(o protocol.Offset) abortions {
+		if o < s.Base() {
+			return nil // of an earlier segment
+		}
+		return &learnt
+	}
+	return func() ([]segment.Aborted, error) {
+		err := r.run(from)
+		return learnt, l.corruptIn(l.segmentOf(err), err)
+	}, nil
 }
 
 // abortedList is the abortions of a segment, while its index is learnt anew.

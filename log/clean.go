@@ -42,9 +42,10 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 	o.Producers = l.producers.Last(stable)
 	l.mu.Unlock()
 	segs := slices.Clone(d.segs)
+	check := func(s *segment.Segment) error { return l.checkAborted(s, true) }
 	for from := d.from; from < d.end; {
 		var bad *segment.Segment
-		if o.Aborted, bad, err = abortedIn(*l.segments.Load(), segs[0].Base(), d.end); damagedIndex(err) {
+		if o.Aborted, bad, err = abortedIn(*l.segments.Load(), segs[0].Base(), d.end, check); damagedIndex(err) {
 			err = errors.Join(err, l.relearnAborted(bad)) // for the next attempt
 		}
 		if err != nil {

@@ -158,6 +158,7 @@ func (c *cleaner) failed(l *Log, err error) {
 		c.aside[l] = q
 		return
 	}
+	l.suspectIn(err)
 	pause := min(lastPause, firstPause<<min(q.failures, 10))
 	now := time.Now()
 	q.failures, q.until = q.failures+1, now.Add(pause)

@@ -164,6 +164,10 @@ func (l *Log) setRanges(s *segment.Segment, found []segment.Extent) error {
 		}
 	}
 	slices.SortFunc(all, func(a, b checkpoint.Damage) int { return int(min(1, max(-1, a.From-b.From))) })
+	if unread := l.unread.Load(); unread != nil && len(found) > 0 && len(all) > 0 && errors.Is(*unread, ErrDamaged) {
+		// The ranges take the place of a reader's report: they end when their records are deleted.
+		defer l.unread.CompareAndSwap(unread, nil)
+	}
 	if slices.Equal(all, before) {
 		return nil
 	}

@@ -2,6 +2,7 @@ package log
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
 	"log/slog"
 	"slices"
@@ -54,10 +55,29 @@ func (l *Log) checkEpochs(c *Config) error {
 	if err != nil || agree {
 		return err
 	}
+	// If the batches contradict each other, one of them is corrupt and the checkpoint is right.
+	if err := l.corruptEpoch(); errors.As(err, &damage) {
+		_ = l.corruptIn(l.segmentOf(err), err) // the report is what counts: the load goes on
+		return nil
+	} else if err != nil {
+		return err
+	}
 	l.dir().logger().Warn("leader epoch checkpoint does not match the log; rebuilding it",
 		slog.String("partition", l.tp.String()))
 	l.epochs = epochs{changed: true}
 	return nil
+}
+
+// corruptEpoch returns a *segment.DamageError if leader epochs decrease from one batch to a later one.
+func (l *Log) corruptEpoch() error {
+	newest := protocol.NoLeaderEpoch
+	return l.headers(*l.segments.Load(), protocol.Offset(l.start.Load()), func(c *segment.Cursor) (bool, error) {
+		if epoch := c.Header.LeaderEpoch; epoch >= 0 && epoch < newest {
+			return false, c.Corrupt(fmt.Errorf("leader epoch %d follows %d", epoch, newest))
+		}
+		newest = max(newest, c.Header.LeaderEpoch)
+		return true, nil
+	})
 }
 
 // epochsAgree tells whether the newest epochs begin where they should, and whether the last one is that of the last batch. exact is for a log from which nothing was compacted away.

@@ -13,13 +13,17 @@ import (
 // out.Omitted lists the empty batches inside it. The exception is an empty batch that is the last
 // one below limit. It is sent, as in Kafka, because it moves the consumer's position to the end.
 func (l *Log) Fetch(o ReadOptions, limit protocol.Offset, out *ReadResult) (err error) {
-	q := query{from: o.From, limit: limit, maxBytes: o.MaxBytes, atLeastOne: o.AtLeastOne, omitEmpty: o.OmitEmpty}
+	q := query{
+		from: o.From, limit: limit, maxBytes: o.MaxBytes, atLeastOne: o.AtLeastOne,
+		omitEmpty: o.OmitEmpty && !o.Checked, checked: o.Checked,
+	}
 	if o.Isolation > 0 {
 		out.Aborted, err = l.runCommitted(&q, &out.Range)
 	} else {
 		err = l.run(&q, &out.Range)
 	}
 	out.Omitted, out.Available, out.Partial = q.omitted, q.available, q.partial
+	out.start = q.start
 	if o.Prefetch && err == nil {
 		out.Prefetched = l.prefetch(q.segment, &out.Range)
 	}

@@ -39,6 +39,10 @@ type ReadOptions struct {
 	CurrentEpoch, LastFetchedEpoch protocol.LeaderEpoch
 	OmitEmpty                      bool // skip batches without records: see Log.Fetch
 	Prefetch                       bool // read what the page cache lacks in the background: see ReadResult.Prefetched
+	// Checked is for a reader that acts on what it reads, and so must not take corruption for a gap. The
+	// read proves that it has passed over no record and that ReadResult.Aborted is right. The caller gets
+	// the batches through Batches or ReadResult.AppendBatches. It excludes OmitEmpty.
+	Checked bool
 }
 
 // ReadResult is the answer to ReadOptions. Range is empty when nothing is visible yet, or when the fetcher's log diverges.
@@ -58,6 +62,8 @@ type ReadResult struct {
 	// Prefetched is nil unless ReadOptions.Prefetch is set and Range is being read from the disk. It is
 	// closed when that is over. Range can be sent before, but the sender would wait for the disk.
 	Prefetched <-chan struct{}
+
+	start checkedStart // set by a read with ReadOptions.Checked
 }
 
 // Size is the number of bytes to send: those of Range without those of Omitted.

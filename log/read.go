@@ -27,12 +27,15 @@ type query struct {
 	maxBytes    int
 	atLeastOne  bool
 	omitEmpty   bool // see Fetch
+	checked     bool // see ReadOptions.Checked
 
 	skipped   protocol.Offset // in the last empty batch that was skipped; NoOffset if none was
 	omitted   []segment.Span  // see ReadResult for these three
 	available int64
 	partial   bool
 	segment   *segment.Segment // of the range
+	view      segmentView      // what the read has looked at
+	start     checkedStart     // of the range, if checked is set
 }
 
 // run executes q, and retries if the segments change meanwhile.
@@ -43,6 +46,12 @@ func (l *Log) run(q *query, out *Range) error {
 	}
 	for try := 1; ; try++ {
 		err := l.read(q, out)
+		if err == nil && q.checked {
+			if err = l.checkStart(q, out); err != nil && out.Source != nil {
+				out.Source.Release()
+				*out = Range{}
+			}
+		}
 		if err == nil {
 			return nil
 		}
@@ -98,6 +107,7 @@ func (l *Log) read(q *query, out *Range) error {
 		return outOfRange(from, start, end)
 	}
 	limit := min(q.limit, end)
+	q.view = segmentView{end: end}
 	if bad := l.bad.Load(); bad != nil && len(*bad) > 0 {
 		var err error
 		if limit, err = bad.limit(from, limit); err != nil {
@@ -108,6 +118,7 @@ func (l *Log) read(q *query, out *Range) error {
 		return nil
 	}
 	segs := *l.segments.Load()
+	q.view.segs = segs
 	if start := protocol.Offset(l.start.Load()); from < start {
 		return outOfRange(from, start, end) // retention took its segment between the two looks
 	}

@@ -80,12 +80,31 @@ func (l *Log) recover(found []*segment.Segment, point protocol.Offset, c *Config
 		return nil, 0, fmt.Errorf("%w: records were durable up to offset %d, but the log ends at %d", ErrDamaged, bound,
 			r.rules.Next)
 	}
+	if err := r.checkPoint(found); err != nil {
+		return nil, 0, err
+	}
 	l.pending.names = true
 	l.durable.Store(int64(point))
 	l.dir().recovered(&r, time.Since(began))
 	l.dir().logger().Debug("log recovered", slog.String("partition", l.tp.String()), slog.Int64("end", int64(r.rules.Next)), slog.Int64("bytes_read", r.bytes),
 		slog.Int64("bytes_cut", r.cut), slog.Bool("power_cut", !r.whole), slog.Duration("took", time.Since(began)))
 	return found, r.rules.Next, nil
+}
+
+// checkPoint fails if a gap in the last segment spans the recovery point. A batch ended there, and the
+// last segment is never compacted, so that batch's base offset is corrupt. It has no successor to show it.
+func (r *recovery) checkPoint(found []*segment.Segment) error {
+	if r.rules.Contiguous || len(found) == 0 || found[len(found)-1].Base() >= r.point {
+		return nil
+	}
+	last := found[len(found)-1]
+	_, err := walkSegment(last, r.point-1, 0, func(c *segment.Cursor) (bool, error) {
+		if base := c.Header.BaseOffset; base > r.point {
+			return false, c.Corrupt(fmt.Errorf("base offset is %d, but a batch ended at offset %d", base, r.point))
+		}
+		return false, nil
+	})
+	return err
 }
 
 // keepPointAboveGap syncs the indexes of the segment just recovered, rest[0], if compaction left a gap

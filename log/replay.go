@@ -18,7 +18,7 @@ var (
 // replay applies the batches of [from, end) to state and makes it the log's. Until then the last
 // stable offset stays as it was.
 func (l *Log) replay(state *producer.State, segs []*segment.Segment, from, end protocol.Offset) error {
-	r := replayer{l: l, state: state, segs: segs, end: end}
+	r := replayer{l: l, state: state, segs: segs, end: end, toLogEnd: true, contiguous: l.contiguous(l.config.Load())}
 	r.in = func(o protocol.Offset) abortions { return segs[segmentAt(segs, o)] }
 	if !l.loaded.Load() && l.asFound {
 		// The shutdown may have omitted the snapshot, and no recovery has checked these batches.
@@ -43,13 +43,18 @@ type replayer struct {
 	segs  []*segment.Segment
 	end   protocol.Offset
 	in    func(marker protocol.Offset) abortions // who is told of the transaction that a marker aborts
-	// checkAll checks the CRC and order of every batch, and requires that end is the log end offset.
-	// Otherwise only control batches are read beyond their headers.
-	checkAll bool
+	// checkAll checks the CRC of every batch. Otherwise a batch is read beyond its header only if it
+	// does not continue an earlier one.
+	checkAll   bool
+	contiguous bool // offsets have no gaps
+	toLogEnd   bool // no batch follows end
+
+	// previous has the header of each producer's last batch that was applied.
+	previous map[protocol.ProducerID]batch.Header
 
 	bytes   int64           // of the batches replayed
 	usedTxn bool            // one of them was transactional or a control batch
-	next    protocol.Offset // after the last batch that was applied
+	next    protocol.Offset // after the last batch, or NoOffset if that was corrupt
 	buf     []byte
 	now     int64
 }
@@ -58,20 +63,20 @@ func (r *replayer) run(from protocol.Offset) error {
 	if from >= r.end {
 		return nil
 	}
-	r.now = nowMs()
+	r.now, r.next, r.previous = nowMs(), protocol.NoOffset, map[protocol.ProducerID]batch.Header{}
 	return r.l.headers(r.segs, from, r.visit)
 }
 
 func (r *replayer) visit(c *segment.Cursor) (more bool, err error) {
 	h := &c.Header
-	if r.checkAll && (h.BaseOffset < r.next || h.BaseOffset >= r.end) {
+	if r.outOfOrder(c) {
 		return false, c.Corrupt(errReplayOrder)
 	}
 	if h.BaseOffset >= r.end {
 		return false, nil
 	}
 	r.bytes += int64(h.Size())
-	if r.checkAll || h.Attributes.Control() {
+	if r.checkAll || !r.continues(h) {
 		if r.buf, err = c.Batch(r.buf); err != nil {
 			return false, err
 		}
@@ -81,7 +86,38 @@ func (r *replayer) visit(c *segment.Cursor) (more bool, err error) {
 	}
 	apply(r.state, r.in(h.BaseOffset), h, r.buf, r.now)
 	r.next, r.usedTxn = h.NextOffset(), r.usedTxn || inTransaction(h)
+	if h.HasProducer() {
+		r.previous[h.ProducerID] = *h
+	}
 	return true, nil
+}
+
+// outOfOrder reports whether the base offset of the cursor's batch, which no CRC covers, must be wrong.
+func (r *replayer) outOfOrder(c *segment.Cursor) bool {
+	switch base := c.Header.BaseOffset; {
+	case base < r.next, r.toLogEnd && base >= r.end:
+		return true
+	case !r.contiguous:
+		return false
+	case c.Position == 0:
+		return !isBase(r.segs, base)
+	default:
+		return r.next != protocol.NoOffset && base > r.next
+	}
+}
+
+// continues reports whether earlier batches confirm every field of h that producer state depends on, so
+// that its CRC need not be checked. That spares a start from reading nearly all records.
+func (r *replayer) continues(h *batch.Header) bool {
+	if h.Attributes.Control() || h.Count != h.LastOffsetDelta+1 {
+		return false
+	}
+	if !h.HasProducer() {
+		return h.ProducerID == -1 && h.BaseSequence < 0 && !h.Attributes.Transactional()
+	}
+	last, ok := r.previous[h.ProducerID]
+	return ok && !last.Attributes.Control() && last.Attributes.Transactional() == h.Attributes.Transactional() &&
+		last.ProducerEpoch == h.ProducerEpoch && h.BaseSequence > 0 && last.LastSequence() == h.BaseSequence-1
 }
 
 // skip leaves out a batch with a wrong CRC: a corrupt producer id or sequence could make a new batch
@@ -92,5 +128,7 @@ func (r *replayer) skip(c *segment.Cursor) error {
 	}
 	r.l.dir().logger().Warn("batch has a wrong CRC; restoring producer state without it",
 		slog.String("partition", r.l.tp.String()), slog.Int64("offset", int64(c.Header.BaseOffset)))
+	r.l.suspectIn(c.Corrupt(errReplayCRC))
+	r.next = protocol.NoOffset
 	return nil
 }

@@ -44,6 +44,7 @@ func (l *Log) retain() ([]*segment.Segment, error) {
 	end, segs := l.end.Load(), *l.segments.Load()
 	n, err := l.expired(segs)
 	if err != nil || n == 0 {
+		l.suspectIn(err)
 		return nil, err
 	}
 	l.takeTurn()

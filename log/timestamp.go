@@ -1,6 +1,9 @@
 package log
 
 import (
+	"fmt"
+	"slices"
+
 	"ottla/log/segment"
 	"ottla/protocol"
 )
@@ -12,13 +15,13 @@ func (l *Log) OffsetForTimestamp(ts int64, limit protocol.Offset) (TimestampOffs
 		for _, s := range segs {
 			max, _, err := s.MaxTimestamp()
 			if err != nil {
-				return segment.Stamp{}, false, err
+				return segment.Stamp{}, false, l.corruptIn(s, err)
 			}
 			if max < ts {
 				continue
 			}
 			if found, ok, err := s.FirstAtOrAfter(ts, start, maxDecompressed); ok || err != nil {
-				return found, ok, err
+				return found, ok, l.checkStamp(s, found, err)
 			}
 		}
 		return segment.Stamp{}, false, nil
@@ -37,7 +40,7 @@ func (l *Log) MaxTimestamp(limit protocol.Offset) (TimestampOffset, bool, error)
 		for _, s := range segs {
 			max, _, err := s.MaxTimestamp()
 			if err != nil {
-				return segment.Stamp{}, false, err
+				return segment.Stamp{}, false, l.corruptIn(s, err)
 			}
 			if latest == nil || max > newest {
 				latest, newest = s, max
@@ -46,8 +49,33 @@ func (l *Log) MaxTimestamp(limit protocol.Offset) (TimestampOffset, bool, error)
 		if latest == nil {
 			return segment.Stamp{}, false, nil
 		}
-		return latest.Latest(maxDecompressed)
+		found, ok, err := latest.Latest(maxDecompressed)
+		if ok || err != nil {
+			err = l.checkStamp(latest, found, err)
+		}
+		return found, ok, err
 	})
+}
+
+// checkStamp takes the outcome of a search in s. It holds the offset that was found against the
+// segment's limits, which the search does not know, and reports corruption.
+func (l *Log) checkStamp(s *segment.Segment, found segment.Stamp, err error) error {
+	if err != nil {
+		return l.corruptIn(s, err)
+	}
+	l.mu.Lock() // the search may have seen a batch whose append has not moved the log end yet
+	v := segmentView{segs: *l.segments.Load(), end: protocol.Offset(l.end.Load())}
+	l.mu.Unlock()
+	i := slices.Index(v.segs, s)
+	if i < 0 {
+		return segment.ErrGone
+	}
+	at, next, err := l.walkTo(s, found.Offset, l.limits(v, i))
+	if err == nil && next == protocol.NoOffset {
+		beyond := fmt.Errorf("a record claims offset %d, which is beyond the segment", found.Offset)
+		err = &segment.DamageError{Name: s.Name(), Position: at.Position, Offset: at.Offset, Err: beyond}
+	}
+	return l.corruptIn(s, err)
 }
 
 // findStamp searches again if the segments changed under the search.

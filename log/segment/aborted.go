@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sort"
 	"sync"
 
 	"ottla/protocol"
@@ -57,6 +58,9 @@ type abortedIndex struct {
 	last  protocol.Offset
 	tail  []Aborted
 	dirty bool // not all is durable
+
+	absent  bool            // the segment was found on disk without the file
+	checked *checkedAborted // nil until CheckAborted is called
 }
 
 // maxAbortedTail is how many entries wait in memory at most.
@@ -127,6 +131,9 @@ func (x *abortedIndex) search(h *Handle, filed int, offset protocol.Offset) (int
 // add appends an entry, unless it is there: a replay may come by once more.
 func (x *abortedIndex) add(a Aborted) {
 	x.mu.Lock()
+	if c := x.checked; c != nil && (len(c.entries) == 0 || a.Last > c.entries[len(c.entries)-1].Last) {
+		c.entries = append(c.entries, a)
+	}
 	if a.Last <= x.last {
 		x.mu.Unlock()
 		return
@@ -208,7 +215,7 @@ func (x *abortedIndex) cut(offset protocol.Offset) error {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.more = x.more || filed < x.filed
+	x.more, x.checked = x.more || filed < x.filed, nil
 	x.filed, x.dirty = filed, true
 	x.tail = slices.DeleteFunc(slices.Clone(x.tail), func(a Aborted) bool { return a.Last >= offset }) // readers may have the old one
 	if n := len(x.tail); n > 0 {
@@ -223,10 +230,19 @@ func (x *abortedIndex) forget() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	x.known, x.filed, x.more, x.last, x.tail, x.dirty = true, 0, true, protocol.NoOffset, nil, true
+	x.checked = nil
 }
 
 // each visits the entries whose markers are at from or behind it, in order, until visit returns false.
 func (x *abortedIndex) each(from protocol.Offset, visit func(Aborted) bool) error {
+	if entries, ok := x.checkedEntries(); ok {
+		for _, a := range entries[sort.Search(len(entries), func(i int) bool { return entries[i].Last >= from }):] {
+			if !visit(a) {
+				break
+			}
+		}
+		return nil
+	}
 	if err := x.learn(); err != nil {
 		return err
 	}
@@ -331,7 +347,7 @@ func (s *Segment) DeleteAborted() (renamed []string, err error) {
 func (s *Segment) NoAborted() {
 	s.aborted.mu.Lock()
 	defer s.aborted.mu.Unlock()
-	s.aborted.known, s.aborted.last = true, protocol.NoOffset
+	s.aborted.known, s.aborted.absent, s.aborted.last = true, true, protocol.NoOffset
 }
 
 // EachAborted visits the transactions that markers in this segment have aborted, from the marker at or behind from on, until visit returns false.

@@ -107,6 +107,10 @@ func (c *Cursor) Batch(b []byte) ([]byte, error) {
 		b = make([]byte, n) // no more than the file holds: Next has seen its end
 	}
 	b = b[:n]
+	if at := c.Position - c.from; at+int64(n) <= int64(c.have) { // it was read with its header
+		copy(b, c.buf[at:])
+		return b, nil
+	}
 	if err := readFull(c.h, b, c.Position); err != nil {
 		return nil, err
 	}

@@ -133,7 +133,7 @@ func (s *Segment) lookup(f field, key int64) (Boundary, error) {
 			return first, nil
 		}
 		if err := s.rebuild(); err != nil {
-			return Boundary{}, err
+			return first, notDamage(err) // then the batch is corrupt and not the index, and the caller's walk meets it
 		}
 	}
 }

@@ -142,8 +142,9 @@ func (s *Segment) Cut() error {
 	return h.file.Sync()
 }
 
-// rebuild makes the entries of both indexes from the batches' headers, in memory, and replaces what the segment had. Readers may do so for a segment that is no longer
-// written to; the files follow when the log closes.
+// rebuild makes the entries of both indexes from the batches, in memory, and replaces what the segment
+// had. Readers may do so for a segment that is no longer written to; the files follow when the log
+// closes. After a *DamageError the indexes are as they were.
 func (s *Segment) rebuild() error {
 	h, err := s.Acquire()
 	if err != nil {
@@ -152,7 +153,7 @@ func (s *Segment) rebuild() error {
 	defer h.Release()
 	fresh := newSegment(s.log.files, s.dir, s.base)
 	fresh.offsets.held, fresh.times.held = true, true
-	if err := fresh.walk(h, s.Size(), defaultInterval); err != nil {
+	if err := fresh.index(h, s.Size(), s.modified); err != nil {
 		return err
 	}
 	if err := fresh.Seal(0); err != nil {
@@ -165,6 +166,33 @@ func (s *Segment) rebuild() error {
 	defer s.mu.Unlock()
 	s.known, s.max, s.maxAt, s.first = true, fresh.max, fresh.maxAt, fresh.first
 	return nil
+}
+
+// index adds the batches of the first size bytes of h to the empty s, and fails if their offsets are out
+// of order. A batch with a wrong CRC counts as written at modifiedMs, when the file was last written: a
+// corrupt timestamp must not make retention delete the segment early, or a search pass over the batch.
+func (s *Segment) index(h *Handle, size, modifiedMs int64) error {
+	s.forget()
+	var c Cursor
+	c.Start(h, 0, size)
+	defer c.Close()
+	var buf []byte
+	for next := s.base; ; next = c.Header.NextOffset() {
+		if more, err := c.Next(); err != nil || !more {
+			return err
+		}
+		if c.Header.BaseOffset < next {
+			return c.Corrupt(&orderError{c.Header.BaseOffset, next})
+		}
+		var err error
+		if buf, err = c.Batch(buf); err != nil {
+			return err
+		}
+		if !batch.CheckCRC(buf) {
+			c.Header.MaxTimestamp, c.Header.Count = modifiedMs, max(1, c.Header.Count)
+		}
+		s.Added(&c.Header, defaultInterval)
+	}
 }
 
 // defaultInterval is Kafka's default of index.interval.bytes.

@@ -107,7 +107,7 @@ func (s *Segment) FirstAtOrAfter(ts int64, from protocol.Offset, maxDecompressed
 	if err != nil {
 		return Stamp{}, false, err
 	}
-	return s.scan(near.Position, func(h *batch.Header) bool { return h.MaxTimestamp >= ts && h.LastOffset() >= from },
+	return s.scan(near, func(h *batch.Header) bool { return h.MaxTimestamp >= ts && h.LastOffset() >= from },
 		func(r *batch.Record) bool { return r.Timestamp >= ts && r.Offset >= from }, maxDecompressed)
 }
 
@@ -123,20 +123,22 @@ func (s *Segment) Latest(maxDecompressed int) (found Stamp, ok bool, err error) 
 		return Stamp{}, false, err
 	}
 	fits := func(h *batch.Header) bool { return h.MaxTimestamp == ts && h.LastOffset() >= at }
-	return s.scan(near.Position, fits, func(r *batch.Record) bool { return r.Timestamp == ts }, maxDecompressed)
+	return s.scan(near, fits, func(r *batch.Record) bool { return r.Timestamp == ts }, maxDecompressed)
 }
 
-// scan walks the batches from position and looks into those that batchFits for the first record that recordFits.
-func (s *Segment) scan(position int64, batchFits func(*batch.Header) bool, recordFits func(*batch.Record) bool, maxDecompressed int) (Stamp, bool, error) {
+// scan walks the batches from a boundary on, and looks into those that batchFits for the first record
+// that recordFits. It also checks the batches that it passes over, whose timestamps may be corrupt.
+func (s *Segment) scan(
+	from Boundary, batchFits func(*batch.Header) bool, recordFits func(*batch.Record) bool, maxDecompressed int,
+) (Stamp, bool, error) {
 	h, err := s.Acquire()
 	if err != nil {
 		return Stamp{}, false, err
 	}
 	defer h.Release()
-	var c Cursor
-	c.Start(h, position, s.Size())
+	var c CheckedCursor
+	c.Start(s, h, from, s.Size(), noLimits)
 	defer c.Close()
-	var buf []byte
 	for {
 		ok, err := c.Next()
 		if err != nil || !ok {
@@ -150,10 +152,7 @@ func (s *Segment) scan(position int64, batchFits func(*batch.Header) bool, recor
 		} else if single {
 			continue
 		}
-		if buf, err = c.Batch(buf); err != nil {
-			return Stamp{}, false, err
-		}
-		if found, ok, err := batch.Find(buf, recordFits, maxDecompressed); err != nil || ok {
+		if found, ok, err := batch.Find(c.Bytes, recordFits, maxDecompressed); err != nil || ok {
 			return Stamp{Timestamp: found.Timestamp, Offset: found.Offset, Epoch: c.Header.LeaderEpoch}, ok, err
 		}
 	}

@@ -1,0 +1,271 @@
+package log
+
+// This file is the read path of everything in the broker that acts on records: queues, coordinators,
+// dead letters and lag. A consumer's fetch sends batches unchecked, and does not come here.
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"ottla/log/batch"
+	"ottla/log/checkpoint"
+	"ottla/log/segment"
+	"ottla/protocol"
+)
+
+// checkedStart is the proven start of a checked read's range.
+type checkedStart struct {
+	log     *Log
+	segment *segment.Segment
+	at      segment.Boundary
+	limits  segment.Limits
+}
+
+// segmentView is a log's segments, and an end offset that they have reached.
+type segmentView struct {
+	segs []*segment.Segment
+	end  protocol.Offset
+}
+
+func (l *Log) limits(v segmentView, i int) segment.Limits {
+	limits := segment.Limits{End: v.end, Contiguous: l.gapFree()}
+	if i+1 < len(v.segs) {
+		limits.End = v.segs[i+1].Base()
+	}
+	return limits
+}
+
+// errMisplaced means that a lookup was misled by a corrupt header, although the batches that it
+// should have found are intact.
+var errMisplaced = errors.New("the position of the offset is wrong")
+
+// checkStart proves that no record lies between q.from and the range that the read has found, or, if it
+// has found none, between q.from and its limit. The lookup went by unchecked headers, so a corrupt one
+// may have made it pass over records.
+func (l *Log) checkStart(q *query, r *Range) error {
+	v := q.view
+	limit := min(q.limit, v.end)
+	if q.from >= limit || r.Source == nil && (q.available > 0 || q.maxBytes <= 0 && !q.atLeastOne) {
+		return nil // nothing was asked for, or the first batch is too large
+	}
+	if r.Source != nil {
+		limits := l.limits(v, segmentAt(v.segs, q.segment.Base()))
+		q.start = checkedStart{log: l, segment: q.segment, limits: limits}
+		var ok bool
+		if q.start.at, ok = q.segment.Holds(r.Source, r.Position, q.from, limits); ok {
+			return nil
+		}
+	}
+	intact, _ := l.ranges().limit(q.from, limit) // the read has failed if q.from is in a corrupt range
+	for i := max(0, segmentAt(v.segs, q.from)); i < len(v.segs) && v.segs[i].Base() < limit; i++ {
+		s := v.segs[i]
+		at, next, err := l.walkTo(s, q.from, l.limits(v, i))
+		switch {
+		case err != nil:
+			return l.corruptIn(s, err)
+		case next == protocol.NoOffset:
+			continue
+		case r.Source != nil && s == q.segment && at.Position == r.Position:
+			q.start.at = at
+			return nil
+		case r.Source != nil || next <= intact:
+			return l.misplaced(q.from)
+		}
+		break
+	}
+	if r.Source != nil {
+		return l.misplaced(q.from)
+	}
+	if intact < limit { // a gap leads up to a corrupt range
+		_, err := l.ranges().limit(intact, limit)
+		return err
+	}
+	return nil
+}
+
+func (l *Log) misplaced(at protocol.Offset) error {
+	l.recent.drop()
+	l.Doubt(at)
+	return storageError(fmt.Errorf("offset %d: %w", at, errMisplaced))
+}
+
+// walkTo checks the batches of s from the nearest proven boundary up to and including the first one
+// that ends at or after offset. It returns where that batch starts, and the offset after it, which is
+// NoOffset if s has no such batch.
+func (l *Log) walkTo(
+	s *segment.Segment, offset protocol.Offset, limits segment.Limits,
+) (at segment.Boundary, next protocol.Offset, err error) {
+	h, err := s.Acquire()
+	if err != nil {
+		return at, 0, err
+	}
+	defer h.Release()
+	if at, err = s.Floor(offset); err != nil {
+		return at, 0, err
+	}
+	for _, bad := range l.ranges() {
+		if bad.Base == s.Base() && bad.To <= offset && bad.End > at.Position {
+			at = segment.Boundary{Offset: bad.To, Position: bad.End}
+		}
+	}
+	c := takeCheckedCursor()
+	defer freeCheckedCursor(c)
+	c.Start(s, h, at, s.Size(), limits)
+	for at.Offset < limits.End { // later batches were appended after the limits were taken
+		if more, err := c.Next(); err != nil {
+			return at, 0, err
+		} else if !more {
+			break
+		}
+		if c.Header.LastOffset() >= offset {
+			return segment.Boundary{Offset: c.Header.BaseOffset, Position: c.Position}, c.Header.NextOffset(), nil
+		}
+		at = segment.Boundary{Offset: c.Header.NextOffset(), Position: c.Position + int64(c.Header.Size())}
+	}
+	if limits.Contiguous && at.Offset < limits.End {
+		missing := fmt.Errorf("records up to offset %d are missing", limits.End)
+		return at, 0, &segment.DamageError{Name: s.Name(), Position: at.Position, Offset: at.Offset, Err: missing}
+	}
+	return at, protocol.NoOffset, nil
+}
+
+// corruptIn starts the repair if err is corruption in s, and returns the error for the reader. The log
+// stays online: its owner replaces it if it can, and the scrubber excludes the corrupt range. Other
+// errors are returned as they are. s is nil if it has left the log.
+func (l *Log) corruptIn(s *segment.Segment, err error) error {
+	var damage *segment.DamageError
+	if !errors.As(err, &damage) {
+		return err
+	}
+	l.mu.Lock()
+	truncating, current := l.reshaping, s != nil && l.has(s)
+	l.mu.Unlock()
+	// What the reader knew about the segment's offsets may be out of date.
+	switch {
+	case truncating:
+		return storageError(errors.New("the log is being truncated"))
+	case !current:
+		return segment.ErrGone
+	}
+	// damage is not wrapped, because its cause may be an error code that is meant for producers.
+	err = fmt.Errorf("%w: %s", ErrDamaged, damage)
+	if !slices.ContainsFunc(l.ranges(), func(bad checkpoint.Damage) bool {
+		return bad.Base == s.Base() && bad.Position <= damage.Position && damage.Position <= bad.End
+	}) {
+		l.unreadable(err)
+		l.Doubt(s.Base())
+	}
+	return storageError(err)
+}
+
+// segmentOf returns the segment in which err is corruption, or nil.
+func (l *Log) segmentOf(err error) *segment.Segment {
+	var damage *segment.DamageError
+	if !errors.As(err, &damage) {
+		return nil
+	}
+	for _, s := range *l.segments.Load() {
+		if s.Name() == damage.Name {
+			return s
+		}
+	}
+	return nil
+}
+
+// suspectIn has the scrubber look at the segment in which err is corruption, if it is. The scrubber
+// decides: a batch that is intact and cannot be decoded is the same on every replica.
+func (l *Log) suspectIn(err error) {
+	if s := l.segmentOf(err); s != nil {
+		l.Doubt(s.Base())
+	}
+}
+
+var checkedCursors = sync.Pool{New: func() any { return new(segment.CheckedCursor) }}
+
+// maxPooledBatch bounds the buffer that an idle cursor keeps.
+const maxPooledBatch = 4 << 20
+
+func takeCheckedCursor() *segment.CheckedCursor { return checkedCursors.Get().(*segment.CheckedCursor) }
+
+func freeCheckedCursor(c *segment.CheckedCursor) {
+	c.Close()
+	if cap(c.Bytes) > maxPooledBatch {
+		c.Bytes = nil
+	}
+	checkedCursors.Put(c)
+}
+
+// Batches walks the range of a read with ReadOptions.Checked, and checks each batch before it moves to
+// it. So offsets that it passes over were removed by compaction. The caller must close it.
+type Batches struct {
+	Header   batch.Header // of the current batch
+	Position int64        // of the current batch in Range.Source
+	Bytes    []byte       // the whole current batch, valid until Next or Close
+
+	start  checkedStart
+	cursor *segment.CheckedCursor // nil if the range is empty
+}
+
+// Start begins before the first batch of r. It borrows r.Range.Source.
+func (b *Batches) Start(r *ReadResult) {
+	*b = Batches{start: r.start}
+	if found := &r.Range; found.Source != nil {
+		b.cursor = takeCheckedCursor()
+		b.cursor.Start(r.start.segment, found.Source, r.start.at, found.Position+int64(found.Size), r.start.limits)
+	}
+}
+
+// Next moves to the following batch, and returns false after the last one.
+//
+// Errors: KAFKA_STORAGE_ERROR. If it wraps ErrDamaged, the repair of the replica has been started.
+func (b *Batches) Next() (bool, error) {
+	c := b.cursor
+	if c == nil {
+		return false, nil
+	}
+	more, err := c.Next()
+	if err == nil {
+		b.Header, b.Position, b.Bytes = c.Header, c.Position, c.Bytes
+		return more, nil
+	}
+	l := b.start.log
+	switch err = l.corruptIn(b.start.segment, err); {
+	case errors.Is(err, ErrDamaged):
+		return false, err
+	case !gone(err):
+		l.unreadable(err)
+	}
+	return false, storageError(err)
+}
+
+// Close frees the buffers.
+func (b *Batches) Close() {
+	if b.cursor != nil {
+		freeCheckedCursor(b.cursor)
+	}
+	*b = Batches{}
+}
+
+// AppendBatches appends the batches of a read with ReadOptions.Checked to dst, and releases
+// r.Range.Source. It stops before a corrupt batch, and fails as Batches.Next does if that is the first.
+func (r *ReadResult) AppendBatches(dst []byte) ([]byte, error) {
+	if r.Range.Source == nil {
+		return dst, nil
+	}
+	defer r.Range.Source.Release()
+	var b Batches
+	b.Start(r)
+	defer b.Close()
+	for first := true; ; first = false {
+		more, err := b.Next()
+		if err != nil && first {
+			return nil, err
+		}
+		if !more {
+			return dst, nil // after an error, the next read meets it
+		}
+		dst = append(dst, b.Bytes...)
+	}
+}
