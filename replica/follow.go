@@ -27,6 +27,8 @@ type follow struct {
 	begun bool // the log is ready for the leader's records
 	near  bool // it has all that is committed, as far as the leader has told
 	last  stand
+	// questioned says that the last records were refused, so that the leader checks them.
+	questioned bool
 
 	// Guarded by link.mu.
 	state followState
@@ -196,6 +198,9 @@ func (f *follow) lower(to protocol.Offset) {
 // append adds what the leader has sent. Its first batch may begin before an empty log does: where the leader's log starts inside a batch.
 func (f *follow) append(o *peer.Portion) error {
 	l := f.part.log
+	if err := f.questionUnchecked(o); err != nil {
+		return err
+	}
 	var info log.AppendInfo
 	as := log.AppendOptions{Origin: log.Replica, Awaited: f.part.durable.Load(), Lag: f.lag(o), Standby: !f.read.Load()}
 	err := l.Append(o.Records, as, &info)
@@ -217,6 +222,28 @@ func (f *follow) append(o *peer.Portion) error {
 		}
 	}
 	return err
+}
+
+// questionUnchecked refuses, once, records that show a gap or an epoch newer than the leader's at or above
+// the high watermark. The leader sends such records unchecked, and neither field is under the CRC. It
+// checks what it is asked for again, so a gap that comes twice is one that compaction has left.
+func (f *follow) questionUnchecked(o *peer.Portion) error {
+	next := f.part.log.LogEndOffset()
+	if f.questioned || next < o.HighWatermark {
+		f.questioned = false
+		return nil
+	}
+	var h batch.Header
+	for rest := o.Records; batch.ParseHeader(rest, &h) == nil && h.Size() <= len(rest); rest = rest[h.Size():] {
+		if h.BaseOffset > next || h.LeaderEpoch > f.epoch {
+			f.questioned = true
+			return protocol.Errorf(kerr.CorruptMessage,
+				"the leader of epoch %d sent a batch at offset %d of epoch %d, where offset %d was expected",
+				f.epoch, h.BaseOffset, h.LeaderEpoch, next)
+		}
+		next = h.NextOffset()
+	}
+	return nil
 }
 
 // pause is how long something waits after so many errors in a row: twice as long each time, a second at most.

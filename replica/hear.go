@@ -73,14 +73,17 @@ func (p *Partition) divergence(w *peer.Want, end protocol.Offset) log.Diverging 
 	return log.Diverging{Found: epoch < w.LastEpoch || ends < w.Offset, Epoch: epoch, EndOffset: ends}
 }
 
-// readFor finds records for a follower: up to the log's end, committed or not.
-func (p *Partition) readFor(epoch protocol.LeaderEpoch, from protocol.Offset, most int, first bool, r *log.Range) error {
+// readFor finds records for a follower: up to the log's end, committed or not. again says that the
+// follower could not use them the last time.
+func (p *Partition) readFor(
+	epoch protocol.LeaderEpoch, from protocol.Offset, most int, first, again bool, r *log.Range,
+) error {
 	if _, err := p.leads(epoch); err != nil {
 		return err
 	}
 	leads := func() bool { return protocol.LeaderEpoch(p.epoch.Load()) == epoch }
 	err := p.log.Read(from, unlimited, most, first, r)
-	if err == nil && r.Source != nil && int64(from) < p.high.Load() {
+	if err == nil && r.Source != nil && (again || int64(from) < p.high.Load()) {
 		// Who has not caught up gets old records. Damage of theirs must not spread, and a follower cannot tell all of it.
 		if err = p.log.Check(from, r, leads); err != nil {
 			r.Source.Release()

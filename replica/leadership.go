@@ -1,10 +1,7 @@
 package replica
 
 import (
-	"fmt"
 	"time"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log"
 	"ottla/log/batch"
@@ -90,28 +87,23 @@ func (l *Leadership) EndTransaction(e log.TransactionEnd) (base protocol.Offset,
 	return info.BaseOffset, nil
 }
 
-// Read copies whole batches into buf, which it overwrites, and returns them: from the one that holds from on, up to the log's end, which may be above the high watermark.
-// A batch larger than buf comes alone, in new memory. Nothing is the log's end.
+// Read copies whole, intact batches into buf, which it overwrites, and returns them: from the one that
+// holds from on, up to the log's end, which may be above the high watermark. A batch larger than buf
+// comes alone, in new memory. An empty result means that the log has no record from there on.
 //
-// Errors: those of a Leadership; OFFSET_OUT_OF_RANGE outside the log.
+// Errors: those of a Leadership; OFFSET_OUT_OF_RANGE outside the log. A corrupt batch is
+// KAFKA_STORAGE_ERROR, and starts the repair of the replica.
 func (l *Leadership) Read(from protocol.Offset, buf []byte) ([]byte, error) {
 	p := l.partition
 	if _, err := l.now(); err != nil {
 		return nil, err
 	}
-	var r log.Range
-	if err := p.log.Read(from, p.log.LogEndOffset(), cap(buf), true, &r); err != nil || r.Source == nil {
+	var found log.ReadResult
+	o := log.ReadOptions{From: from, MaxBytes: cap(buf), AtLeastOne: true, Checked: true}
+	if err := p.log.Fetch(o, p.log.LogEndOffset(), &found); err != nil || found.Range.Source == nil {
 		return nil, err
 	}
-	defer r.Source.Release()
-	if r.Size > cap(buf) {
-		buf = make([]byte, r.Size)
-	}
-	buf = buf[:r.Size]
-	if n, err := r.Source.ReadAt(buf, r.Position); n < len(buf) {
-		return nil, fmt.Errorf("%w: read %s: %w", kerr.KafkaStorageError, p.log.TopicPartition(), err)
-	}
-	return buf, nil
+	return found.AppendBatches(buf[:0])
 }
 
 // Offsets tells where the partition stands. Errors: those of a Leadership.

@@ -221,6 +221,7 @@ type Repair struct {
 	Partition protocol.TopicPartition
 	Alone     bool   // nobody else can take over: what is sound is served on
 	Why       string // empty once it was given up
+	Offline   bool   // the replica serves no reads and no writes
 }
 
 // Repairs are those that are not whole, in no order.
@@ -232,7 +233,8 @@ func (m *Manager) Repairs() (all []Repair) {
 		r := Repair{Partition: e.name, Alone: e.alone && e.state == damaged}
 		if p := m.table.partition(e.id.ID, e.id.Partition); p != nil && e.state == damaged {
 			if why := p.log.Damage(); why != nil {
-				r.Why = why.Error()
+				// The request that asks may itself have loaded the log, so e.alone may not be set yet.
+				r.Why, r.Offline, r.Alone = why.Error(), p.log.Err() != nil, r.Alone || !q.replaceable(p)
 			}
 		}
 		all = append(all, r)

@@ -140,6 +140,9 @@ func (p *Partition) Promised() protocol.Offset {
 	return end
 }
 
+// Corruption returns why some records of this replica cannot be read, or nil if none is known to be corrupt.
+func (p *Partition) Corruption() error { return p.log.Damage() }
+
 // Waiters is advanced as the high watermark moves, and failed when the leadership or the log is lost; not by another epoch of the same leadership.
 func (p *Partition) Waiters() *purgatory.List { return &p.waiters }
 

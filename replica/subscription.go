@@ -291,7 +291,7 @@ func (s *Subscription) Next(most int, first bool, p *peer.Portion, r *log.Range)
 			return false
 		}
 		at.asked = false
-		from, err, d := at.from, at.err, at.diverging
+		from, err, d, again := at.from, at.err, at.diverging, at.repeated > 0
 		if at.given = from; !at.behind && err == nil {
 			at.givenAt = time.Now()
 		}
@@ -311,7 +311,7 @@ func (s *Subscription) Next(most int, first bool, p *peer.Portion, r *log.Range)
 			at.show(p) // before the records are looked for: what is committed is among them, or before
 		}
 		if err == nil {
-			err = at.part.readFor(p.LeaderEpoch, from, portion, first, r)
+			err = at.part.readFor(p.LeaderEpoch, from, portion, first, again, r)
 			at.part.sent(s.broker, r.Size)
 			if r.Size > 0 && from < p.HighWatermark {
 				p.Remaining = at.part.log.Remaining(r)
