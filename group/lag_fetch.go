@@ -53,6 +53,7 @@ func (t *timestampLookup) readRemote(ctx context.Context, leader protocol.Broker
 func fetchRequest(queue []*timestampSearch) (*kmsg.FetchRequest, map[protocol.TopicPartition]*timestampSearch) {
 	req := kmsg.NewPtrFetchRequest()
 	req.Version, req.ReplicaID, req.SessionEpoch, req.MaxBytes = 12, -1, -1, 0
+	req.UnknownTags.Set(protocol.FetchCheckedTag, nil)
 	asked := map[protocol.TopicPartition]*timestampSearch{}
 	topics := map[string]int{}
 	for _, s := range queue {

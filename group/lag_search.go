@@ -35,6 +35,10 @@ func (s *timestampSearch) consume(batches []byte, found func(recordKey, int64)) 
 		if h.Size() > len(batches) {
 			return fmt.Errorf("the batch at offset %d is truncated", h.BaseOffset)
 		}
+		// A leader of an earlier version sends batches unchecked.
+		if !batch.CheckCRC(batches) || h.LastOffset() < s.passed {
+			return fmt.Errorf("the batch after offset %d is corrupt", s.position())
+		}
 		if h.LastOffset() >= s.offsets[0] {
 			if err := s.consumeBatch(batches[:h.Size()], h.LastOffset(), found); err != nil {
 				return err

@@ -266,6 +266,11 @@ func (q *Queue) partitionFindings() (findings []QueueFinding) {
 				findings = append(findings, unanswered(&p))
 			}
 			reported[p.Error] = true
+		case p.Status.LogError != "":
+			findings = append(findings, QueueFinding{
+				fmt.Sprintf("Some records of %s cannot be read, and the queue waits before them: %s.", p.name(),
+					p.Status.LogError),
+				`Run "ottla cluster health" to see whether another replica can repair the partition.`})
 		case failure != "" && !reported[failure]:
 			reported[failure] = true
 			findings = append(findings, QueueFinding{

@@ -138,6 +138,7 @@ func (r *logReader) fetchOnce(ctx context.Context, topic string, partition int32
 	asked.Partition, asked.FetchOffset, asked.PartitionMaxBytes = partition, from, 1<<20
 	req := kmsg.NewPtrFetchRequest()
 	req.ReplicaID, req.SessionEpoch = -1, -1
+	req.UnknownTags.Set(protocol.FetchCheckedTag, nil) // a corrupt base offset must not look like removed records
 	req.Topics = []kmsg.FetchRequestTopic{
 		{Topic: topic, TopicID: at.topicID, Partitions: []kmsg.FetchRequestTopicPartition{asked}},
 	}

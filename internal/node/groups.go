@@ -123,16 +123,12 @@ func (g groupTopics) ReadBatch(tp protocol.TopicPartition, at protocol.Offset, b
 	var found log.ReadResult
 	err = p.Read(log.ReadOptions{
 		From: at, AtLeastOne: true, CurrentEpoch: protocol.NoLeaderEpoch, LastFetchedEpoch: protocol.NoLeaderEpoch,
+		Checked: true,
 	}, &found)
 	if err != nil || found.Range.Source == nil {
 		return nil, err
 	}
-	defer found.Range.Source.Release()
-	buf = slices.Grow(buf[:0], found.Range.Size)[:found.Range.Size]
-	if _, err := found.Range.Source.ReadAt(buf, found.Range.Position); err != nil {
-		return nil, err
-	}
-	return buf, nil
+	return found.AppendBatches(buf[:0])
 }
 
 // lagLeaders lets the group coordinator reach partition leaders. It has connections of its own, so

@@ -38,6 +38,7 @@ package handlers
 // of UNKNOWN_SERVER_ERROR. zstd batches are sent to clients before v10, which cannot read them, where Kafka answers UNSUPPORTED_COMPRESSION_TYPE: batches are not looked at here.
 // Only the principal that opened a fetch session can use or close it.
 // Batches that compaction has emptied are omitted, except the last visible one (see log.Log.Fetch).
+// With protocol.FetchCheckedTag they are sent, and every batch is checked first.
 
 import (
 	"errors"
@@ -334,8 +335,11 @@ func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 	err := r.part.Read(log.ReadOptions{
 		From: p.FetchOffset, MaxBytes: max(0, min(int(p.MaxBytes), f.maxBytes-f.bytes)), AtLeastOne: f.bytes == 0,
 		Isolation: f.scanner.Isolation, CurrentEpoch: p.CurrentLeaderEpoch, LastFetchedEpoch: p.LastFetchedEpoch,
-		OmitEmpty: true, Prefetch: prefetch,
+		OmitEmpty: true, Prefetch: prefetch, Checked: f.scanner.Checked,
 	}, &f.out)
+	if err == nil && f.scanner.Checked {
+		err = keepIntact(&f.out)
+	}
 	if err != nil {
 		return err
 	}

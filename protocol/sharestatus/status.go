@@ -65,6 +65,8 @@ type Partition struct {
 
 	// DeadLetterError is why the last dead-letter write failed, or empty if it succeeded.
 	DeadLetterError string `json:"dead_letter_error,omitempty"`
+	// LogError is why some records of the leader's log cannot be read, or empty if none is known to be corrupt.
+	LogError string `json:"log_error,omitempty"`
 	// Explanation answers Query.Offset or Query.Key.
 	Explanation *Explanation `json:"explanation,omitempty"`
 }

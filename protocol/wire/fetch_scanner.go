@@ -58,6 +58,7 @@ type FetchScanner struct {
 	Topics          int    // entries of the topics array
 	AllPartitions   int    // of all topics
 	ForgottenTopics int
+	Checked         bool // the request has protocol.FetchCheckedTag
 
 	version    int16
 	c          cursor
@@ -148,6 +149,9 @@ func (s *FetchScanner) readTags() {
 			}
 			s.ReplicaID, s.ReplicaEpoch = protocol.BrokerID(f.int32()), protocol.BrokerEpoch(f.int64())
 			f.skipTags()
+		case protocol.FetchCheckedTag:
+			s.Checked = true
+			continue
 		default:
 			continue
 		}

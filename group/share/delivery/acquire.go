@@ -1,6 +1,6 @@
 package delivery
 
-// This file acquires records for groups without queue features. It reads only batch headers, and the
+// This file acquires records for groups without queue features. It decodes no records, and the
 // response sends the batches from their file.
 
 import (
@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/group/share/queue"
+	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/sharefetch"
 )
@@ -162,13 +163,15 @@ func (p *partition) unacquire(member string, ranges []sharefetch.Acquired) {
 // bytesFrom returns how many bytes count toward a fetch's MinBytes. It is unlimited where waiting
 // would not help: in a queue, in a closed segment, and after an error, which the read then reports.
 func (p *partition) bytesFrom(from protocol.Offset, config *groupConfig) int64 {
-	var r reader
-	if config.Scans() || r.open(p.log, from, math.MaxInt32, true, config.isolation()) != nil {
+	var found log.ReadResult
+	if config.Scans() || p.log.Read(readOptions(from, math.MaxInt32, true, config.isolation()), &found) != nil {
 		return math.MaxInt32
 	}
-	defer r.close()
-	if r.found.Partial {
+	if found.Range.Source != nil {
+		found.Range.Source.Release()
+	}
+	if found.Partial {
 		return math.MaxInt32
 	}
-	return r.found.Available
+	return found.Available
 }

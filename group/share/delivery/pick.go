@@ -127,8 +127,8 @@ func (g *gatherer) readOnce() error {
 			skipped++
 			continue
 		}
-		if err := g.add(&r); err != nil || g.full {
-			return err
+		if g.add(&r); g.full {
+			return nil
 		}
 		g.advance(r.Header.NextOffset())
 		skipped = 0
@@ -147,18 +147,15 @@ func (g *gatherer) advance(to protocol.Offset) {
 }
 
 // add appends the reader's batch, or a thinned copy of it, unless it does not fit.
-func (g *gatherer) add(r *reader) error {
+func (g *gatherer) add(r *reader) {
 	size := r.Header.Size()
-	thinned, err := g.partition.thin(r, g.ranges)
-	if err != nil {
-		return err
-	}
+	thinned := g.partition.thin(r, g.ranges)
 	if thinned != nil {
 		size = len(thinned)
 	}
 	switch g.full = size > g.space && !g.atLeastOne; {
 	case g.full:
-		return nil
+		return
 	case thinned != nil:
 		g.chunks = append(g.chunks, sharefetch.Chunk{Bytes: thinned, Size: size})
 		g.partition.m.copiedBytes.Add(int64(size))
@@ -166,5 +163,4 @@ func (g *gatherer) add(r *reader) error {
 		g.chunks = r.appendFile(g.chunks, r.Position, size)
 	}
 	g.space, g.atLeastOne = g.space-size, false
-	return nil
 }

@@ -1,10 +1,6 @@
 package delivery
 
 import (
-	"fmt"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"ottla/log"
 	"ottla/log/segment"
 	"ottla/protocol"
@@ -14,9 +10,10 @@ import (
 // maxDecompressed is the most that a log lets the records of one batch decompress to.
 const maxDecompressed = 256 << 20
 
-// reader walks the batches of one read of the log, which lie in one segment.
+// reader walks the batches of one read of the log, which lie in one segment. The log checks each of
+// them, so a reader stops at corruption, and the offsets that it passes over were compacted away.
 type reader struct {
-	segment.Cursor
+	log.Batches
 	found log.ReadResult
 	// aborted says that the current batch holds data of an aborted transaction.
 	aborted bool
@@ -28,14 +25,20 @@ type reader struct {
 // close r.
 func (r *reader) open(l Log, from protocol.Offset, maxBytes int, atLeastOne bool, isolation int8) error {
 	*r = reader{}
-	err := l.Read(log.ReadOptions{
+	o := readOptions(from, maxBytes, atLeastOne, isolation)
+	o.Checked = true
+	if err := l.Read(o, &r.found); err != nil {
+		return err
+	}
+	r.Start(&r.found)
+	return nil
+}
+
+func readOptions(from protocol.Offset, maxBytes int, atLeastOne bool, isolation int8) log.ReadOptions {
+	return log.ReadOptions{
 		From: from, MaxBytes: maxBytes, AtLeastOne: atLeastOne, Isolation: isolation,
 		CurrentEpoch: protocol.NoLeaderEpoch, LastFetchedEpoch: protocol.NoLeaderEpoch,
-	}, &r.found)
-	if found := &r.found.Range; err == nil && found.Source != nil {
-		r.Start(found.Source, found.Position, found.Position+int64(found.Size))
 	}
-	return err
 }
 
 func (r *reader) close() {
@@ -48,7 +51,7 @@ func (r *reader) close() {
 // next moves to the next batch, and returns false after the last one.
 func (r *reader) next() (bool, error) {
 	if more, err := r.Next(); err != nil || !more {
-		return false, readError(err)
+		return false, err
 	}
 	h := &r.Header
 	for len(r.found.Aborted) > 0 && r.found.Aborted[0].FirstOffset <= h.LastOffset() {
@@ -66,11 +69,15 @@ func (r *reader) next() (bool, error) {
 	return true, nil
 }
 
-func readError(err error) error {
-	if err == nil {
-		return nil
+// logError returns why some of the partition's records cannot be read, or "" if none is known to be
+// corrupt.
+func (p *partition) logError() string {
+	if l, ok := p.log.(interface{ Corruption() error }); ok {
+		if err := l.Corruption(); err != nil {
+			return err.Error()
+		}
 	}
-	return fmt.Errorf("%w: %w", kerr.KafkaStorageError, err)
+	return ""
 }
 
 // appendFile adds size bytes of the reader's file to chunks. Adjacent batches share one chunk, and so

@@ -9,7 +9,6 @@ import (
 
 	"ottla/group/share/queue"
 	"ottla/group/share/scan"
-	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -22,7 +21,6 @@ const (
 // scanBuffers are the scratch space of one step.
 type scanBuffers struct {
 	entries []queue.Entry
-	batch   []byte
 }
 
 var scanBuffersPool = sync.Pool{New: func() any { return new(scanBuffers) }}
@@ -48,7 +46,7 @@ func (p *partition) scan(s queue.Scan, config *groupConfig) {
 		return
 	}
 	buffers := scanBuffersPool.Get().(*scanBuffers)
-	defer buffers.recycle()
+	defer scanBuffersPool.Put(buffers)
 	next, err := buffers.decode(p.log, s.From, s.To, config)
 	p.update(func(now int64) {
 		p.scanning = false
@@ -70,13 +68,6 @@ func (p *partition) reportScanFailure(err error) {
 	}
 }
 
-func (b *scanBuffers) recycle() {
-	if cap(b.batch) > 2*scanBytes {
-		b.batch = nil
-	}
-	scanBuffersPool.Put(b)
-}
-
 // errNotVisible means that the log ends before the offset that the machine wants to scan.
 var errNotVisible = errors.New("the records are not visible yet")
 
@@ -94,6 +85,7 @@ func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfi
 	defer r.close()
 	if r.found.Range.Source == nil {
 		// Offsets without an entry are finished for good, so an empty read must prove that they are gone.
+		// The log has proven it up to the end that was visible.
 		if config.end(r.found.Offsets) < to {
 			return 0, errNotVisible
 		}
@@ -103,7 +95,7 @@ func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfi
 	for next < to {
 		more, err := r.next()
 		if err == nil && more && !r.aborted && !r.Header.Attributes.Control() {
-			err = b.decodeBatch(&r, scanner, from, to)
+			b.decodeBatch(&r, scanner, from, to)
 		}
 		switch {
 		case err != nil && next == from:
@@ -119,23 +111,16 @@ func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfi
 }
 
 // decodeBatch appends the entries of the reader's batch, up to scanEntries in all.
-func (b *scanBuffers) decodeBatch(r *reader, scanner *scan.Scanner, from, to protocol.Offset) error {
-	whole, err := r.Batch(b.batch)
-	if err != nil {
-		return readError(err)
+func (b *scanBuffers) decodeBatch(r *reader, scanner *scan.Scanner, from, to protocol.Offset) {
+	var err error
+	b.entries, err = scanner.EntriesIn(b.entries, r.Bytes, maxDecompressed, from, to, scanEntries-len(b.entries))
+	if err == nil {
+		return
 	}
-	b.batch = whole
-	if batch.CheckCRC(whole) {
-		b.entries, err = scanner.EntriesIn(b.entries, whole, maxDecompressed, from, to, scanEntries-len(b.entries))
-		if err == nil {
-			return nil
-		}
-	}
-	// The records of an undecodable batch are delivered as if they had no headers, so that consumers
-	// see the corruption. Leaving them out would finish them.
+	// The CRC is right, so the producer wrote the batch like this and no repair can help. Its records are
+	// delivered as if they had no headers, so that consumers see it. Leaving them out would finish them.
 	h := &r.Header
 	for o := max(from, h.BaseOffset); o < min(to, h.NextOffset()) && len(b.entries) < scanEntries; o++ {
 		b.entries = append(b.entries, queue.Entry{Offset: o, TimestampMs: h.MaxTimestamp, Flags: queue.Malformed})
 	}
-	return nil
 }

@@ -197,7 +197,7 @@ func (p *partition) status(q sharestatus.Query) (sharestatus.Partition, error) {
 		return sharestatus.Partition{}, protocol.Errorf(kerr.InvalidRequest,
 			"The group does not track keys, because ottla.share.order is not key. Ask for an offset instead.")
 	}
-	s := sharestatus.Partition{DeadLetterError: p.m.o.DeadLetters.Stalled(p.key)}
+	s := sharestatus.Partition{DeadLetterError: p.m.o.DeadLetters.Stalled(p.key), LogError: p.logError()}
 	var err error = kerr.NotLeaderForPartition
 	p.update(func(now int64) {
 		p.machine.Tick(now)

@@ -23,8 +23,8 @@ const (
 )
 
 // thin returns a copy of the reader's batch with only the records in ranges, or nil if the whole batch
-// should be sent. That includes a corrupt batch, so that the client's CRC check finds it.
-func (p *partition) thin(r *reader, ranges []queue.Acquired) ([]byte, error) {
+// should be sent.
+func (p *partition) thin(r *reader, ranges []queue.Acquired) []byte {
 	h := &r.Header
 	var covered protocol.Offset
 	for i := 0; i < len(ranges) && ranges[i].First <= h.LastOffset(); i++ {
@@ -32,18 +32,16 @@ func (p *partition) thin(r *reader, ranges []queue.Acquired) ([]byte, error) {
 	}
 	if h.Size() < minThinnedBatch || 2*int64(covered) > int64(h.LastOffsetDelta) ||
 		p.m.copiedBytes.Load() > maxCopiedBytes {
-		return nil, nil
+		return nil
 	}
 	key := batchKey{p, h.BaseOffset, h.CRC}
 	whole := p.m.batches.get(key)
 	if whole == nil {
-		var err error
-		if whole, err = r.Batch(nil); err != nil || !batch.CheckCRC(whole) {
-			return nil, readError(err)
-		}
+		whole = r.Bytes
 		// A batch that is too large for the cache is decompressed for each pick.
 		if len(whole) >= minCachedBatch && len(whole) <= maxCachedBatch {
-			if plain, err := batch.Recompress(whole, batch.None, 0, maxCachedBatch); err == nil {
+			// The reader reuses its bytes, and Recompress returns an uncompressed batch as it is.
+			if plain, err := batch.Recompress(slices.Clone(whole), batch.None, 0, maxCachedBatch); err == nil {
 				whole = plain
 				p.m.batches.put(key, plain)
 			}
@@ -51,9 +49,9 @@ func (p *partition) thin(r *reader, ranges []queue.Acquired) ([]byte, error) {
 	}
 	thinned, err := scan.Thin(nil, whole, ranges, maxDecompressed)
 	if err != nil || len(thinned) == 0 || len(thinned) >= h.Size() {
-		return nil, nil // the client gets the original, and reports what is wrong with it
+		return nil // the client gets the original, and reports what is wrong with it
 	}
-	return thinned, nil
+	return thinned
 }
 
 func copiedBytes(chunks []sharefetch.Chunk) (n int64) {
