@@ -28,7 +28,7 @@ func (l *logDirs) Repairs() (all []handlers.Repair) {
 	}
 	for _, r := range l.replicas.Repairs() {
 		all = append(all, handlers.Repair{
-			Topic: r.Partition.Topic, Partition: r.Partition.Partition, Alone: r.Alone, Why: r.Why,
+			Topic: r.Partition.Topic, Partition: r.Partition.Partition, Alone: r.Alone, Why: r.Why, Offline: r.Offline,
 		})
 	}
 	return all

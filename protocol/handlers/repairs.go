@@ -13,6 +13,8 @@ type Repair struct {
 	// Alone says that no other replica is in sync: this one serves what is sound of it, and stays as it is until there is one.
 	Alone bool
 	Why   string // empty once it was given up
+	// Offline says that the replica serves no reads and no writes, not even of its intact records.
+	Offline bool `json:",omitempty"`
 }
 
 // repairsTag is a field of our own in DescribeLogDirs: in a request it asks for the broker's repairs, and in the answer it has them, as JSON. Kafka has no word for them.
