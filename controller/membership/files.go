@@ -21,6 +21,8 @@ type Seeds struct {
 	// Stored is true if the log directory has a joining file: a join was interrupted, or the node
 	// has run as a broker only.
 	Stored bool
+
+	controllers []string // the addresses in that file
 }
 
 // ReadSeeds returns the configured addresses followed by those stored in dir, without duplicates.
@@ -29,7 +31,7 @@ func ReadSeeds(disk vfs.FS, dir string, configured []string) (Seeds, error) {
 	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return Seeds{}, err
 	}
-	s := Seeds{Stored: err == nil}
+	s := Seeds{Stored: err == nil, controllers: stored}
 	for _, a := range slices.Concat(configured, stored) {
 		if !slices.Contains(s.Addresses, a) {
 			s.Addresses = append(s.Addresses, a)

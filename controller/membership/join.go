@@ -1,7 +1,6 @@
 package membership
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -12,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/bootstrap"
 	"ottla/log/vfs"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -41,6 +41,12 @@ type DiscoveryOptions struct {
 	BootstrapExpect int
 	// Expected says that the nodes of an existing cluster could be dialing this one, and be admitted.
 	Expected bool
+	// GeneratedSecret says that the node was given no secret, and SecretChanged that it was given another
+	// than the one in its log directory.
+	GeneratedSecret, SecretChanged bool
+	// HasPeers reports whether the metadata of a formatted controller has other nodes. It may be slow,
+	// and is called only if a seed refuses the node. Nil counts as false.
+	HasPeers func() (bool, error)
 	// SessionTimeout is this node's broker.session.timeout.ms.
 	SessionTimeout time.Duration
 	// LookupHost resolves a seed that may name several nodes. Nil leaves resolving to the dial.
@@ -51,17 +57,19 @@ type DiscoveryOptions struct {
 // Discovery finds out which cluster a node belongs to, and under which id. Only the goroutine that
 // starts the node may call its methods.
 type Discovery struct {
-	o         DiscoveryOptions
-	self      *Self
-	book      *addressBook
-	clusterID string
-	id        protocol.BrokerID
-	seeds     []string
-	mustJoin  bool
-	joining   joiningNodes
-	existing  string   // a cluster that has answered a Join; once set, the node never bootstraps
-	disk      vfs.FS   // set by Save
-	saved     []string // what saveControllers wrote last
+	o            DiscoveryOptions
+	self         *Self
+	book         *addressBook
+	clusterID    string
+	id           protocol.BrokerID
+	seeds        []string
+	mustJoin     bool
+	joining      joiningNodes
+	existing     string    // a cluster that has answered a Join; once set, the node never bootstraps
+	obstacle     error     // why the last round has not bootstrapped a cluster
+	bootstrapped time.Time // when this process has bootstrapped the cluster; zero if it has not
+	disk         vfs.FS    // set by Save
+	saved        []string  // what saveControllers wrote last
 
 	failures map[string]string // by seed, what logFailure logged last
 }
@@ -98,6 +106,7 @@ func (d *Discovery) Run(ctx context.Context, serve func()) (clusterID string, id
 			}
 		}
 		d.clusterID = cmp.Or(d.o.NewClusterID, protocol.NewID().String())
+		d.bootstrapped = time.Now()
 		d.announce(d.clusterID)
 	default:
 		serve()
@@ -133,32 +142,64 @@ func (d *Discovery) join(ctx context.Context) error {
 
 // joinRound asks every seed once. It returns only errors that a retry cannot fix.
 func (d *Discovery) joinRound(ctx context.Context) (joined bool, err error) {
-	empty := map[protocol.DirectoryID]protocol.Roles{d.self.directory: d.self.Identity().Roles}
-	var refusal error
-	mayBootstrap := d.self.has(protocol.RoleController) && d.clusterID == ""
+	var answers []bootstrap.Answer
+	var refused refusal
 	for i := 0; i < len(d.seeds); i++ { // askToJoin appends to the seeds
-		node, joined, err := d.askToJoin(ctx, d.seeds[i])
+		seed, sent := d.seeds[i], time.Now()
+		node, joined, err := d.askToJoin(ctx, seed)
+		answers = append(answers, d.answer(seed, node))
 		taken := errors.Is(err, kerr.DuplicateBrokerRegistration)
-		mayBootstrap = mayBootstrap && node.ClusterID == ""
 		switch {
+		case d.clusterID != "" && !joined && d.isForeign(node, err):
+			d.passOver(ctx, seed, err)
 		case isPermanent(err), taken && node.ID == d.id:
-			return false, fmt.Errorf("join %s: %w", d.seeds[i], err)
+			return false, fmt.Errorf("join %s: %w", seed, err)
 		case taken: // the previous holder of the id may have stopped only just now
-			refusal = fmt.Errorf("join %s: %w", d.seeds[i], err)
+			refused = refusal{err: fmt.Errorf("join %s: %w", seed, err), sent: sent, controller: node.ID}
+			d.self.refusals.note(refused)
 		case err != nil:
-			d.logFailure(d.seeds[i], err)
+			d.logFailure(seed, err)
 		case joined:
-			d.self.refusals.note(nil)
+			d.self.refusals.note(refusal{})
 			return true, nil
-		case node.ClusterID == "" && node.ID == protocol.NoBroker && node.Roles&protocol.RoleController != 0:
-			empty[node.Directory] = node.Roles
 		}
 	}
-	if mayBootstrap && d.existing == "" && len(empty) == d.o.BootstrapExpect {
-		return d.bootstrap(ctx, empty), nil
+	if refused.err == nil {
+		d.self.refusals.note(refusal{})
 	}
-	d.self.refusals.note(refusal)
-	return false, d.self.refusals.outlasting(d.o.SessionTimeout)
+	if d.o.BootstrapExpect > 0 && !d.mustJoin && d.clusterID == "" && d.existing == "" { // brokers must join
+		return d.bootstrap(ctx, answers), nil
+	}
+	return false, d.self.refusals.outlasting(replacementTimeout(d.o.SessionTimeout))
+}
+
+// answer describes what was found at a seed. node is zero if nothing was.
+func (d *Discovery) answer(seed string, node peer.Identity) bootstrap.Answer {
+	return bootstrap.Answer{
+		Reached: !node.Directory.IsZero(), Own: d.self.advertises(seed, false), ClusterID: node.ClusterID, Node: node.Node,
+	}
+}
+
+// isForeign reports whether err shows a seed to be no node of this formatted node's cluster, without being
+// a reason to stop. A cluster that was recovered from the node's is one, and so is a mistyped secret.
+func (d *Discovery) isForeign(seed peer.Identity, err error) bool {
+	if order, recovered := protocol.CompareClusters(seed.ClusterID, d.clusterID); recovered && order > 0 {
+		return false
+	}
+	return errors.Is(err, peer.ErrOtherCluster) && !d.self.meetings.superseded.Load() ||
+		errors.Is(err, peer.ErrWrongSecret) && !d.o.SecretChanged
+}
+
+// passOver reports a foreign seed. If the node knows it as the address of a controller, it makes a claim.
+func (d *Discovery) passOver(ctx context.Context, seed string, cause error) {
+	if !d.self.has(protocol.RoleController) && slices.Contains(d.o.Seeds.controllers, seed) {
+		_, _ = d.self.claim(ctx, d.clusterID, protocol.NoBroker, seed, true) // the next round repeats it
+	}
+	if d.isNewFailure(seed, cause) {
+		d.o.Logger.Error("passing over a seed that has another cluster id or secret. If it has started on an empty "+
+			"data directory, it runs a second cluster: stop it, empty the directory, and start it with --join and "+
+			"this cluster's secret. Otherwise check this node's --join and secret", "address", seed, "error", cause)
+	}
 }
 
 func isPermanent(err error) bool {
@@ -179,6 +220,10 @@ func (d *Discovery) askToJoin(ctx context.Context, address string) (node peer.Id
 	version, supported := c.Version(peer.KeyJoin)
 	if node.ClusterID == "" || !supported || node.Directory == d.self.directory {
 		return node, false, nil
+	}
+	if d.clusterID != "" && d.clusterID != node.ClusterID {
+		return node, false, fmt.Errorf("log directory %s belongs to cluster %s, not to %s: %w",
+			d.o.Dir, d.clusterID, node.ClusterID, peer.ErrOtherCluster)
 	}
 	answer, err := d.requestID(ctx, c, version)
 	if err != nil {
@@ -215,40 +260,31 @@ func (d *Discovery) requestID(ctx context.Context, c *client.Conn, version int16
 			d.seeds = append(d.seeds, address)
 		}
 	}
-	if answer.Err == nil && d.clusterID != "" && d.clusterID != answer.ClusterID {
-		return answer, fmt.Errorf("log directory %s belongs to cluster %s, not to %s: %w",
-			d.o.Dir, d.clusterID, answer.ClusterID, peer.ErrOtherCluster)
-	}
 	return answer, answer.Err
 }
 
-// bootstrap creates the cluster if this node has the lowest directory id of the empty nodes seen.
-// The node announces the cluster first, then checks that all the others are still empty. Of two
-// nodes that try at once, at least one sees the other's announcement and withdraws its own.
-func (d *Discovery) bootstrap(ctx context.Context, seen map[protocol.DirectoryID]protocol.Roles) bool {
-	for id := range seen {
-		if bytes.Compare(id[:], d.self.directory[:]) < 0 {
-			return false
-		}
+// bootstrap creates the cluster if the answers of the seeds make this node the one to do so.
+func (d *Discovery) bootstrap(ctx context.Context, answers []bootstrap.Answer) bool {
+	self := d.self.Identity().Node
+	var founders []protocol.Node
+	if founders, d.obstacle = bootstrap.Founders(self, d.o.BootstrapExpect, answers); d.obstacle != nil {
+		return false
 	}
 	cluster := cmp.Or(d.o.NewClusterID, protocol.NewID().String())
 	d.announce(cluster)
-	stillEmpty := map[protocol.DirectoryID]bool{d.self.directory: true}
-	for _, address := range d.seeds {
-		node, err := d.identify(ctx, address)
-		if err == nil && node.ClusterID == "" && seen[node.Directory] != 0 {
-			stillEmpty[node.Directory] = true
-		}
+	for i, seed := range d.seeds {
+		node, _ := d.identify(ctx, seed) // a seed that fails is not confirmed
+		answers[i] = d.answer(seed, node)
 	}
-	if len(stillEmpty) != len(seen) {
+	if !bootstrap.Confirmed(self, founders, answers) {
 		d.self.announced.Store(nil)
 		return false
 	}
-	d.clusterID = cluster
-	for directory, roles := range seen {
-		d.joining.add(directory, protocol.NoBroker, roles)
+	d.clusterID, d.bootstrapped = cluster, time.Now()
+	for _, n := range founders {
+		d.joining.add(n.Directory, protocol.NoBroker, n.Roles)
 	}
-	d.o.Logger.Info("bootstrapping a new cluster", "cluster", cluster, "nodes", len(seen))
+	d.o.Logger.Info("bootstrapping a new cluster", "cluster", cluster, "nodes", len(founders))
 	return true
 }
 
@@ -264,11 +300,22 @@ func (d *Discovery) identify(ctx context.Context, address string) (peer.Identity
 	return c.Node(), nil
 }
 
-// checkCluster refuses log directories that belong to another cluster than the seeds do. A seed
-// that does not answer is no reason to refuse.
+// checkCluster refuses a changed secret that the seeds do not share, and a single node whose seeds belong
+// to another cluster. A node whose cluster has other nodes starts whatever answers at a seed.
 func (d *Discovery) checkCluster(ctx context.Context) error {
 	for _, address := range d.seeds {
 		node, err := d.identify(ctx, address)
+		foreign := d.isForeign(node, err)
+		if foreign && d.o.HasPeers != nil {
+			hasPeers, readErr := d.o.HasPeers()
+			if readErr != nil {
+				return readErr
+			}
+			if bootstrap.StartsBesideOtherCluster(hasPeers) {
+				d.passOver(ctx, address, err)
+				continue
+			}
+		}
 		switch {
 		case errors.Is(err, peer.ErrOtherCluster):
 			return fmt.Errorf("log directory %s belongs to cluster %s, but %s is a node of another cluster: "+

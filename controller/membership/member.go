@@ -44,6 +44,7 @@ type Member struct {
 	lastAcked  atomic.Pointer[time.Time] // when the last successful heartbeat was sent
 	timing     heartbeatTiming
 	loads      *loadReporter
+	split      *splitState
 	wasFull    atomic.Bool // whether a disk was full at the last local heartbeat
 
 	maySearch     chan struct{} // closed by FindPeers
@@ -60,6 +61,7 @@ func NewMember(d *Discovery, o Options) *Member {
 		Peers: newPeers(d), o: o, self: d.self, id: d.id, discovery: d, logger: d.o.Logger,
 		loads: newLoadReporter(), maySearch: make(chan struct{}), mayStop: make(chan struct{}),
 	}
+	m.split = m.Peers.split
 	m.epoch.Store(-1)
 	m.timing.configure(o.Given, o.Settings())
 	connection := m.self.Connection()
@@ -86,17 +88,18 @@ func (m *Member) SessionTimeout() time.Duration { return m.timing.own }
 func (m *Member) image() *image.Image { return m.Peers.metadata.Image() }
 
 // RunConnections keeps the connections for raft, forwarding and heartbeats until ctx ends, and
-// searches for nodes that have changed their address.
+// looks for nodes that have changed their address or have bootstrapped a second cluster.
 func (m *Member) RunConnections(ctx context.Context) error {
 	if m.self.has(protocol.RoleBroker) {
-		return m.Peers.run(ctx, m.searchForever, m.heartbeats.Run)
+		return m.Peers.run(ctx, m.searchForever, m.watchMissing, m.heartbeats.Run)
 	}
-	return m.Peers.run(ctx, m.searchForever)
+	return m.Peers.run(ctx, m.searchForever, m.watchMissing)
 }
 
 // Published must be called after each change has become visible in Metadata.Image. A subscriber
 // would be too early: the goroutines that Published wakes read the image.
 func (m *Member) Published(img *image.Image, d *image.Delta) {
+	m.split.published(img)
 	m.Peers.forwarder.Published(img.Offset())
 	if m.observer != nil && d.Controller {
 		m.LeaderChanged() // a quorum member learns this from raft instead

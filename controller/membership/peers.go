@@ -38,6 +38,7 @@ type Peers struct {
 	forwarder *raftnet.Forwarder
 	exits     *exitDetector
 	joining   *joiningNodes
+	split     *splitState
 	hinted    signal // a controller has announced a new address
 
 	// Set once, by Member.AttachQuorum or Member.AttachObserver.
@@ -52,6 +53,7 @@ func newPeers(d *Discovery) *Peers {
 	p := &Peers{
 		self: d.self, id: d.id, clusterID: d.clusterID, book: d.book, logger: d.o.Logger,
 		exits: newExitDetector(), joining: &d.joining, hinted: newSignal(), needed: make(chan struct{}),
+		split: &splitState{changed: newSignal()},
 	}
 	p.transport = raftnet.New(raftnet.Options{
 		Connection: p.self.Connection(), Locate: p.locate, Receive: p.receive, Reset: p.memberReset, Logger: p.logger,
@@ -215,6 +217,10 @@ func (p *Peers) Forward(by protocol.Caller, req kmsg.Request, done func(kmsg.Res
 // Join assigns a node its id and tells it where the controllers are (handlers.Joiner).
 func (p *Peers) Join(n protocol.Node, at net.Addr, done func(peer.Joined, error)) {
 	p.self.learnHost(at)
+	if _, known := p.metadata.Image().AssignedTo(n.Directory); !known && p.split.refusing.Load() {
+		done(peer.Joined{ClusterID: p.clusterID}, kerr.NotController) // a second cluster must not grow
+		return
+	}
 	if p.quorum == nil {
 		done(peer.Joined{ClusterID: p.clusterID, Nodes: p.endpoints(at)}, kerr.NotController)
 		return

@@ -42,6 +42,7 @@ type meetings struct {
 	watched      atomic.Bool               // LookForRecovery has begun, so the node's metadata is open
 	servingSince atomic.Pointer[time.Time] // nil until the node admits clients
 	metSuccessor signal
+	superseded   atomic.Bool // a successor has answered at a seed
 
 	mu         sync.Mutex
 	sightings  []protocol.NodeAddress // of old nodes, until WatchOldNodes takes them
@@ -59,32 +60,34 @@ func (s *Self) exchangeIDs(ctx context.Context, o client.Options, address string
 		return false, err
 	}
 	defer c.Close()
-	return s.meet(c.Node().ClusterID, protocol.NodeAddress{ID: c.Node().ID, Address: address}, true), nil
+	return s.meet(c.Node(), address, true), nil
 }
 
 // NoteIDExchange must be called with the client id of each Hello by which a node has proved itself. ip is
 // the remote address of its connection.
 func (s *Self) NoteIDExchange(from protocol.Node, ip netip.Addr, clientID string) {
+	if cluster, address, ok := parseExchange(clientID, ip); ok {
+		s.meet(peer.Identity{ClusterID: cluster, Node: from}, address, false)
+	}
+}
+
+// parseExchange returns the caller's cluster id and address, if clientID is that of an id exchange.
+func parseExchange(clientID string, ip netip.Addr) (cluster, address string, ok bool) {
 	rest, found := strings.CutPrefix(clientID, exchangePrefix)
 	fields := strings.Fields(rest)
 	if !found || len(fields) != 2 {
-		return
+		return "", "", false
 	}
-	host, port, err := SplitAddress(fields[1])
-	if err != nil {
-		return
-	}
-	if host == placeholderHost && ip.IsValid() { // the node does not know its own address yet
-		host = ip.String()
-	}
-	s.meet(fields[0], protocol.NodeAddress{ID: from.ID, Address: hostPort(host, port)}, false)
+	address, ok = callerAddress(fields[1], ip)
+	return fields[0], address, ok
 }
 
-func (s *Self) meet(cluster string, node protocol.NodeAddress, dialed bool) (old bool) {
+func (s *Self) meet(who peer.Identity, address string, dialed bool) (old bool) {
+	cluster, node := who.ClusterID, protocol.NodeAddress{ID: who.ID, Address: address}
 	m := &s.meetings
 	order, related := protocol.CompareClusters(cluster, s.Identity().ClusterID)
 	if related && order > 0 {
-		m.noteSuccessor(checkpoint.Successor{ClusterID: cluster, Address: node.Address}, dialed)
+		m.noteSuccessor(checkpoint.Successor{ClusterID: cluster, Address: address}, who.Directory, dialed)
 	}
 	if !related || order > 0 {
 		return false

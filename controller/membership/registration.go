@@ -22,11 +22,12 @@ const retryDelay = 100 * time.Millisecond
 // RegisterBroker registers this incarnation and waits until the controller has unfenced it.
 //
 // The session of the previous incarnation may last a little longer. A session that outlasts
-// heartbeatTiming.registrationTimeout belongs to another running process. That time counts from the
-// first refusal, because the quorum may form long after the node has started.
+// heartbeatTiming.registrationTimeout belongs to another running process. That time counts only
+// while one active controller keeps refusing; see refusals.
 func (m *Member) RegisterBroker(ctx context.Context) error {
-	var firstRefusal time.Time
+	var refused refusals
 	for {
+		sent := time.Now()
 		epoch, err := m.registerOnce(ctx)
 		if err == nil {
 			m.epoch.Store(epoch)
@@ -35,12 +36,11 @@ func (m *Member) RegisterBroker(ctx context.Context) error {
 			return m.awaitUnfenced(ctx)
 		}
 		duplicate := errors.Is(err, kerr.DuplicateBrokerRegistration)
-		if duplicate && firstRefusal.IsZero() {
-			firstRefusal = time.Now()
-		}
+		img := m.image()
+		refused.note(refusal{err: err, sent: sent, controller: img.ControllerID(), term: img.Term()})
 		switch {
 		case errors.Is(err, kerr.NotController), errors.Is(err, kerr.RequestTimedOut):
-		case duplicate && time.Since(firstRefusal) < m.timing.registrationTimeout():
+		case duplicate && refused.outlasting(m.timing.registrationTimeout()) == nil:
 		case duplicate:
 			return fmt.Errorf("register: another process runs as node %d, or that node id belongs to another "+
 				"log directory: %w", m.id, err)

@@ -10,55 +10,85 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/quorum"
+	"ottla/internal/bootstrap"
 	"ottla/protocol"
 )
 
 // This file has a node's side of a replaced disk; see "Replaced disks" in DESIGN.md.
 
-// listenBeforeBootstrap is longer than the longest pause between two dials of a quorum member.
-const listenBeforeBootstrap = 2 * time.Second
+const (
+	// slowRefusal is how long a request may take until it counts as having waited for a controller.
+	slowRefusal = 2 * time.Second
+	// refusalGap is longer than the pause between any two attempts of a node that is running.
+	refusalGap = 2 * slowSearchInterval
+)
 
-// refusals measures for how long the active controller has refused a node its id.
+// refusal is one answer of the active controller that a node's id is in use.
+type refusal struct {
+	err        error // nil: the attempt had another outcome
+	sent       time.Time
+	controller protocol.BrokerID
+	term       protocol.Term // if the node knows it
+}
+
+// refusals measures for how long one active controller has refused a node its id without interruption.
+// Each new controller gives the previous holder of the id a whole session, and no session expires while
+// there is no controller, so anything else starts the count again.
 type refusals struct {
 	mu          sync.Mutex
 	first, last time.Time
-	err         error
+	latest      refusal
 }
 
-// note takes the outcome of a Join. Any other outcome than that refusal starts the count again.
-func (r *refusals) note(err error) {
+func (r *refusals) note(next refusal) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if !errors.Is(err, kerr.DuplicateBrokerRegistration) {
-		r.first, r.last, r.err = time.Time{}, time.Time{}, nil
-		return
+	if !errors.Is(next.err, kerr.DuplicateBrokerRegistration) {
+		next = refusal{}
 	}
-	if r.last, r.err = time.Now(), err; r.first.IsZero() {
-		r.first = r.last
+	now := time.Now()
+	if next.err == nil || r.latest.err == nil || next.controller != r.latest.controller || next.term != r.latest.term ||
+		now.Sub(next.sent) > slowRefusal || now.Sub(r.last) > refusalGap {
+		r.first = now
+	}
+	r.last, r.latest = now, next
+}
+
+// expectSince starts the count again if there has been no refusal since t.
+func (r *refusals) expectSince(t time.Time) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.last.Before(t) {
+		r.latest = refusal{}
 	}
 }
 
-// outlasting returns the refusal if it has lasted longer than the active controller needs to notice
-// that the previous holder of the id has stopped.
-func (r *refusals) outlasting(session time.Duration) error {
+// outlasting returns the refusal if it has lasted for timeout.
+func (r *refusals) outlasting(timeout time.Duration) error {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if r.last.Sub(r.first) < 2*max(session, quorum.ReplaceableAfter)+time.Second {
+	if r.last.Sub(r.first) < timeout {
 		return nil
 	}
-	return r.err
+	return r.latest.err
 }
 
-// noteJoinResponse takes the error in the response to a Join that a search has repeated.
-func (p *Peers) noteJoinResponse(err error) {
-	if !errors.Is(err, kerr.NotController) { // a search asks all nodes, and only one decides
-		p.self.refusals.note(err)
+// replacementTimeout is longer than the active controller needs to notice that the previous holder of an
+// id has stopped.
+func replacementTimeout(session time.Duration) time.Duration {
+	return 2*max(session, quorum.ReplaceableAfter) + time.Second
+}
+
+// noteJoinResponse takes the response to a Join that a search has repeated.
+func (p *Peers) noteJoinResponse(r refusal) {
+	if !errors.Is(r.err, kerr.NotController) { // a search asks all nodes, and only one decides
+		p.self.refusals.note(r)
 	}
 }
 
 // failIfReplaced stops a node whose id has gone to another directory that is in use.
 func (m *Member) failIfReplaced() {
-	if err := m.self.refusals.outlasting(m.timing.own); err != nil {
+	if err := m.self.refusals.outlasting(replacementTimeout(m.timing.own)); err != nil {
 		m.o.Failure.Report(fmt.Errorf("another process runs as node %d: %w", m.id, err))
 	}
 }
@@ -75,7 +105,7 @@ func (s *Self) NoteCaller(n protocol.Node) {
 // disk. The node must be answering Hello.
 func (d *Discovery) checkUnexpected(ctx context.Context) error {
 	d.announce("") // with the node id, without which a quorum member hangs up before it proves the secret
-	if !sleep(ctx, listenBeforeBootstrap) {
+	if !sleep(ctx, bootstrap.Precautions(true, true).Listen) {
 		return ctx.Err()
 	}
 	if n := d.self.caller.Load(); n != nil {
@@ -88,7 +118,12 @@ func (d *Discovery) checkUnexpected(ctx context.Context) error {
 
 // logWaiting says why the node has not joined yet.
 func (d *Discovery) logWaiting() {
-	if d.existing == "" {
+	switch {
+	case d.existing != "":
+	case errors.Is(d.obstacle, bootstrap.ErrNotListed):
+		d.o.Logger.Warn("no cluster found yet: "+d.obstacle.Error(), "addresses", d.seeds)
+		return
+	default:
 		d.o.Logger.Info("no cluster found yet: check that the --join addresses are running and reachable",
 			"addresses", d.seeds, "bootstrap_expect", d.o.BootstrapExpect)
 		return

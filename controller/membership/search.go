@@ -100,7 +100,9 @@ func (m *Member) searchForever(ctx context.Context) error {
 		if inARow++; s.empty() {
 			inARow = 0
 		}
+		began := time.Now()
 		unreachable := m.runSearch(ctx, s)
+		m.self.refusals.expectSince(began)
 		m.failIfReplaced()
 		// One search may coincide with an ordinary election.
 		if s.isolated && inARow > 1 && len(unreachable) > 0 && ctx.Err() == nil &&
@@ -243,15 +245,21 @@ func describeFailure(c *image.Controller, address string, found map[string]probe
 // logFailure logs a failed attempt to join. That a seed is not running yet is usual. A handshake that
 // fails over certificates or credentials needs the operator, and is logged once for each cause.
 func (d *Discovery) logFailure(seed string, err error) {
-	if !errors.Is(err, client.ErrSecurity) && !errors.Is(err, peer.ErrNotANode) || d.failures[seed] == err.Error() {
-		d.o.Logger.Debug("join attempt failed", "address", seed, "error", err)
+	if (errors.Is(err, client.ErrSecurity) || errors.Is(err, peer.ErrNotANode)) && d.isNewFailure(seed, err) {
+		d.o.Logger.Warn("cannot join: retrying", "address", seed, "error", err)
 		return
 	}
+	d.o.Logger.Debug("join attempt failed", "address", seed, "error", err)
+}
+
+// isNewFailure reports whether err differs from the last failure at a seed that it was asked about.
+func (d *Discovery) isNewFailure(seed string, err error) bool {
 	if d.failures == nil {
 		d.failures = map[string]string{}
 	}
+	previous := d.failures[seed]
 	d.failures[seed] = err.Error()
-	d.o.Logger.Warn("cannot join: retrying", "address", seed, "error", err)
+	return previous != err.Error()
 }
 
 // resolveSeeds returns the seeds, with each host name replaced by all of its current addresses. With
@@ -325,7 +333,7 @@ func (p *Peers) askForControllers(ctx context.Context, c *client.Conn) error {
 	if !supported {
 		return nil
 	}
-	req := peer.Join{Node: p.self.Identity().Node}
+	req, sent := peer.Join{Node: p.self.Identity().Node}, time.Now()
 	reply, err := c.Call(ctx, peer.KeyJoin, version, req.Append(nil))
 	if err != nil {
 		return err
@@ -334,7 +342,7 @@ func (p *Peers) askForControllers(ctx context.Context, c *client.Conn) error {
 	if err != nil {
 		return err
 	}
-	p.noteJoinResponse(answer.Err)
+	p.noteJoinResponse(refusal{err: answer.Err, sent: sent, controller: c.Node().ID})
 	for _, e := range answer.Nodes {
 		p.book.learn(e.ID, hostPort(e.Host, e.Port)) // for a member whose raft id the local log lacks
 		p.hint(e.ID, hostPort(e.Host, e.Port))

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/log/checkpoint"
+	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
@@ -33,8 +34,9 @@ const (
 // successor is what the node knows about one recovered cluster.
 type successor struct {
 	checkpoint.Successor
-	first, last time.Time // when the node has met it
-	dialed      bool      // it has answered where the node expected one of its own cluster
+	first, last time.Time            // when the node has met it
+	dialed      bool                 // it has answered where the node expected one of its own cluster
+	directory   protocol.DirectoryID // of the node that was met
 }
 
 // SuccessorHooks are how a node acts on a successor. Both may be called repeatedly.
@@ -46,8 +48,9 @@ type SuccessorHooks struct {
 // OnSuccessor must be called before the first connection.
 func (s *Self) OnSuccessor(hooks SuccessorHooks) { s.meetings.hooks = hooks }
 
-func (m *meetings) noteSuccessor(by checkpoint.Successor, dialed bool) {
+func (m *meetings) noteSuccessor(by checkpoint.Successor, directory protocol.DirectoryID, dialed bool) {
 	if dialed && !m.watched.Load() && m.hooks.Stop != nil {
+		m.superseded.Store(true)
 		m.hooks.Stop(by) // it has the address of a seed, so the start fails in any case
 		return
 	}
@@ -60,6 +63,7 @@ func (m *meetings) noteSuccessor(by checkpoint.Successor, dialed bool) {
 	if s.Successor, s.last, s.dialed = by, time.Now(), s.dialed || dialed; !known {
 		s.first = s.last
 	}
+	s.directory = directory
 	if m.successors == nil {
 		m.successors = map[string]successor{}
 	}
@@ -131,6 +135,7 @@ func (m *Member) reviewSuccessor(ctx context.Context, s successor, w *successorW
 	logged, known := outlived[s.ClusterID]
 	since := meetings.servingSince.Load()
 	established := since != nil && s.first.Sub(*since) >= establishedAfter
+	copied := !known && !m.listsSuccessor(s) && m.originalRuns(ctx, s)
 	switch {
 	case known && time.Since(s.last) >= successorMemory:
 		if m.recordSuccessor(ctx, s, false) {
@@ -139,7 +144,7 @@ func (m *Member) reviewSuccessor(ctx context.Context, s successor, w *successorW
 			m.logger.Warn("the cluster that was recovered from this one has stopped or is out of reach",
 				"cluster", s.ClusterID, "address", s.Address)
 		}
-	case m.listsSuccessor(s), (known || established) && m.recordSuccessor(ctx, s, true), known:
+	case m.listsSuccessor(s), (known || established || copied) && m.recordSuccessor(ctx, s, true), known:
 		if !known || time.Since(logged) >= successorReminder {
 			outlived[s.ClusterID] = time.Now()
 			m.logger.Error("a second cluster, recovered from this one, is running beside it; this cluster keeps "+
@@ -147,11 +152,28 @@ func (m *Member) reviewSuccessor(ctx context.Context, s successor, w *successorW
 				"cluster", s.ClusterID, "address", s.Address)
 		}
 	case ctx.Err() != nil: // the node is stopping, which says nothing about its quorum
+	case copied:
+		return !established
 	case s.dialed && !established, min(time.Since(s.first), time.Since(w.began)) >= successorGrace:
 		meetings.hooks.Stop(s.Successor)
 		return true
 	default:
 		return !established
+	}
+	return false
+}
+
+// originalRuns reports whether the directory from which s was recovered is still in use in this cluster.
+// A recovery relabels the directory, so s was then made from a copy.
+func (m *Member) originalRuns(ctx context.Context, s successor) bool {
+	if s.directory == m.self.directory {
+		return true
+	}
+	for _, c := range m.otherControllers(m.Peers.localImage()) {
+		if c.Directory == s.directory {
+			node, err := hello(ctx, m.self.Connection(), m.Peers.book.address(c))
+			return err == nil && node.ClusterID == m.Peers.clusterID && node.Directory == c.Directory
+		}
 	}
 	return false
 }
@@ -171,23 +193,11 @@ func (m *Member) listsSuccessor(s successor) bool {
 // sets the whole list, because a controller of the first release cannot append to a config that it does
 // not know.
 func (m *Member) recordSuccessor(ctx context.Context, s successor, running bool) bool {
-	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
-	defer cancel()
 	list := slices.DeleteFunc(m.listedSuccessors(), s.is)
 	if running {
 		list = append(list[max(0, len(list)+1-maxSightings):], s.ClusterID+"@"+s.Address)
 	}
-	change := kmsg.IncrementalAlterConfigsRequestResourceConfig{
-		Name: config.SecondClusters, Op: kmsg.IncrementalAlterConfigOpDelete,
-	}
-	if len(list) > 0 {
-		change.Op, change.Value = kmsg.IncrementalAlterConfigOpSet, new(strings.Join(list, ","))
-	}
-	err := m.alterClusterConfigs(ctx, change)
-	if err != nil {
-		m.logger.Debug("cannot record a recovered cluster in this one's configs", "cluster", s.ClusterID, "error", err)
-	}
-	return err == nil
+	return m.setClusterConfig(ctx, config.SecondClusters, strings.Join(list, ","))
 }
 
 func (m *Member) alterClusterConfigs(

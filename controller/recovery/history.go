@@ -40,6 +40,18 @@ type history struct {
 
 func (h *history) last() *image.Image { return h.images[len(h.images)-1] }
 
+// HasPeers reports whether the metadata log in dir, the first log directory of a controller that is not
+// running, shows other nodes than id. It changes nothing on the disk.
+func HasPeers(fsys vfs.FS, dir string, id protocol.BrokerID) (bool, error) {
+	n := &node{fs: fsys, dirs: []*directory{{path: dir}}}
+	h, err := n.readHistory(slog.New(slog.DiscardHandler))
+	if err != nil {
+		return false, fmt.Errorf("cannot read the metadata in %s: %w", dir, err)
+	}
+	return !h.soleVoter || len(h.last().Controllers()) > 1 ||
+		slices.ContainsFunc(h.last().Brokers(), func(b *image.Broker) bool { return b.ID != id }), nil
+}
+
 // readHistory replays the node's metadata log. Opening a log repairs it and replays the redo log, so it
 // works on a copy in memory, and the disk stays as it is.
 func (n *node) readHistory(logger *slog.Logger) (_ *history, err error) {

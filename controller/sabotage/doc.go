@@ -30,10 +30,17 @@ const (
 	EmptiedNodeVotes Bug = "emptied-node-votes"
 	// EmptiedNodeLeads: a replica on a new disk inherits the lost one's place in the ISR or the ELR.
 	EmptiedNodeLeads Bug = "emptied-node-leads"
+	// FirstNodeBootstrapsAgain: the first node, back with an empty disk, takes writes beside its cluster.
+	FirstNodeBootstrapsAgain Bug = "first-node-bootstraps-again"
+	// MembersRefuseToStart: a node with data does not start if another cluster answers at a seed.
+	MembersRefuseToStart Bug = "members-refuse-to-start"
+	// UnlistedNodeBootstraps: a node that is not in its own --join list counts itself as a founder.
+	UnlistedNodeBootstraps Bug = "unlisted-node-bootstraps"
 )
 
 // Bugs lists all of them.
 var Bugs = []Bug{
 	VoteBeforePersist, CommitUnflushed, StaleProposal, KeepSpeculation, SnapshotWithoutLearners, TwoVotersAtOnce,
 	WipedVotesAgain, SkipDelta, EmptiedNodeVotes, EmptiedNodeLeads,
+	FirstNodeBootstrapsAgain, MembersRefuseToStart, UnlistedNodeBootstraps,
 }

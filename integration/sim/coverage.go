@@ -40,6 +40,9 @@ type Coverage struct {
 	NewAddresses, AddressesFound                                  int
 	Outages, RebuildsStarted, RebuildsCompleted, ReturnsInRebuild int
 
+	UnlistedNodes, FirstNodeWarmReturns, FirstNodeColdReturns int // empty nodes that could bootstrap a second cluster
+	SecondClustersStopped, ForgedClaims                       int
+
 	Uneventful int // runs without a change of a leader or of an in-sync set, in spite of all
 }
 

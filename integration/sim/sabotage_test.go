@@ -16,16 +16,19 @@ const patience = 2000
 
 // finds is the invariant that each bug offends.
 var finds = map[sabotage.Bug]string{
-	sabotage.VoteBeforePersist:       "VotesAreDurableBeforeTheyAreTold",
-	sabotage.CommitUnflushed:         "CommitNeverRunsAheadOfDurableMajority",
-	sabotage.StaleProposal:           "DeltasLeadFromImageToImage",
-	sabotage.KeepSpeculation:         "LeadersDecideOnTheirLog",
-	sabotage.SnapshotWithoutLearners: "SnapshotsKnowEveryMember",
-	sabotage.TwoVotersAtOnce:         "MembersChangeOneAtATime",
-	sabotage.WipedVotesAgain:         "RaftIDsAreNeverUsedAgain",
-	sabotage.EmptiedNodeVotes:        "NewVotersHaveTheLog",
-	sabotage.EmptiedNodeLeads:        "NoEmptyReplicaIsElected",
-	sabotage.SkipDelta:               "DeltasLeadFromImageToImage",
+	sabotage.VoteBeforePersist:        "VotesAreDurableBeforeTheyAreTold",
+	sabotage.CommitUnflushed:          "CommitNeverRunsAheadOfDurableMajority",
+	sabotage.StaleProposal:            "DeltasLeadFromImageToImage",
+	sabotage.KeepSpeculation:          "LeadersDecideOnTheirLog",
+	sabotage.SnapshotWithoutLearners:  "SnapshotsKnowEveryMember",
+	sabotage.TwoVotersAtOnce:          "MembersChangeOneAtATime",
+	sabotage.WipedVotesAgain:          "RaftIDsAreNeverUsedAgain",
+	sabotage.EmptiedNodeVotes:         "NewVotersHaveTheLog",
+	sabotage.EmptiedNodeLeads:         "NoEmptyReplicaIsElected",
+	sabotage.FirstNodeBootstrapsAgain: "SecondClustersTakeNoWrites",
+	sabotage.MembersRefuseToStart:     "NodesWithDataStart",
+	sabotage.UnlistedNodeBootstraps:   "OneClusterIsBootstrapped",
+	sabotage.SkipDelta:                "DeltasLeadFromImageToImage",
 }
 
 // TestPlantedBugsAreFound plants each bug in turn: its invariant must find it.

@@ -71,6 +71,7 @@ func Run(seed uint64, o Options) (r Result) {
 		}
 		r = Result{Hash: s.trace.hash, Coverage: s.cover, Plan: fmt.Sprintf("%+v", s.plan), Err: s.err, Tail: s.trace.tail()}
 	}()
+	s.playForming(rand.New(rand.NewPCG(seed, formingStream)))
 	s.begin()
 	for !s.enough(o.Events) && s.err == nil {
 		s.step()

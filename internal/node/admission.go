@@ -97,6 +97,10 @@ func (n *Node) admitFunc() func(*server.Conn, peer.Identity) error {
 	if !n.secretOptional {
 		return nil
 	}
+	return n.newAdmission().admit
+}
+
+func (n *Node) newAdmission() *admission {
 	gate, seeded := n.gate, len(n.seeds.Addresses) > 0
 	a := &admission{
 		security: n.security, listeners: n.listeners, interBroker: n.addresses.InterBroker, authorizer: n.authorizer,
@@ -109,7 +113,7 @@ func (n *Node) admitFunc() func(*server.Conn, peer.Identity) error {
 	for user := range strings.SplitSeq(n.Properties[config.SuperUsers], ";") {
 		a.superUsers = append(a.superUsers, strings.TrimSpace(user))
 	}
-	return a.admit
+	return a
 }
 
 func (a *admission) admit(c *server.Conn, _ peer.Identity) error {

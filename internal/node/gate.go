@@ -24,12 +24,15 @@ type gate struct {
 	self                *membership.Self
 	nodes               handlers.Nodes // the part that answers Hello
 	controllerListeners []string       // empty unless the node has listeners of both kinds
+	// privileged reports whether a caller without the secret could stop all writes anyway.
+	privileged func(*server.Conn) bool
 
 	handlers atomic.Pointer[handlers.Handlers]
 	backend  atomic.Pointer[backend] // nil until admitNodes
 	open     atomic.Bool
 
-	superseded atomic.Bool // a recovered cluster has replaced the node's: clients are shut out again
+	superseded atomic.Bool               // a recovered cluster has replaced the node's: clients are shut out again
+	writesFrom atomic.Pointer[time.Time] // see holdFirstWrites; nil afterwards
 }
 
 // backend is what the server's callbacks need besides the handlers.
@@ -39,6 +42,7 @@ type backend struct {
 	// asController answers the clients of controllerListeners.
 	asController *handlers.Handlers
 	peers        *membership.Peers
+	member       *membership.Member
 	groups       *group.Coordinator // nil on a controller-only node
 }
 
@@ -54,14 +58,21 @@ func (g *gate) admitsNodes() bool { return g.backend.Load() != nil }
 
 // Dispatch closes the connection of a caller that is not admitted yet; the caller will retry.
 func (g *gate) Dispatch(c *server.Call) {
-	_, isNode := c.Conn.Peer()
+	caller, isNode := c.Conn.Peer()
 	open := g.open.Load() && !g.superseded.Load()
 	switch {
 	case c.Key == peer.KeyHello:
 		g.self.NoteHello(c.ClientID)
-		defer g.noteIDExchange(c.Conn, strings.Clone(c.ClientID))
+		clientID := strings.Clone(c.ClientID)
+		defer g.noteIDExchange(c.Conn, clientID)
+		defer g.noteClaim(c.Conn, clientID)
 	case !open && !(isNode && g.admitsNodes()) && !isLogin(c):
 		c.Close(server.ErrStarting)
+		return
+	case isNode && g.admitsNodes() && g.backend.Load().member.Disowns(caller):
+		c.Close(errSameClusterID)
+		return
+	case open && (!isNode || c.Conn.ActsAsUser()) && !g.admitWrite(c):
 		return
 	case open && !isNode && slices.Contains(g.controllerListeners, c.Conn.Listener()):
 		g.backend.Load().asController.Dispatch(c)

@@ -11,6 +11,7 @@ import (
 
 	"ottla/controller"
 	"ottla/controller/membership"
+	"ottla/internal/bootstrap"
 	"ottla/log/checkpoint"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -19,13 +20,14 @@ import (
 
 // identity is who the node is according to its log directories and, after discovery, its cluster.
 type identity struct {
-	id        protocol.BrokerID
-	clusterID string
-	directory protocol.DirectoryID // of the first log directory
-	formatted bool                 // a log directory had a meta.properties at the start
-	hasQuorum bool                 // the first log directory had the quorum's state at the start
-	expected  bool                 // see membership.DiscoveryOptions.Expected
-	seeds     membership.Seeds
+	id                             protocol.BrokerID
+	clusterID                      string
+	directory                      protocol.DirectoryID // of the first log directory
+	formatted                      bool                 // a log directory had a meta.properties at the start
+	hasQuorum                      bool                 // the first log directory had the quorum's state at the start
+	precaution                     bootstrap.Precaution // of a node that is empty and has no seeds
+	generatedSecret, secretChanged bool                 // see membership.DiscoveryOptions
+	seeds                          membership.Seeds
 }
 
 // identify reads the node's identity from its log directories, and changes nothing in them.
@@ -37,18 +39,20 @@ func (n *Node) identify(context.Context) error {
 	if n.seeds, err = membership.ReadSeeds(n.FS, n.dirs[0], n.Join); err != nil {
 		return err
 	}
-	n.expected = n.mayBeExpected()
+	if !n.formatted && len(n.seeds.Addresses) == 0 {
+		n.precaution = bootstrap.Precautions(!strings.HasSuffix(n.Listen, ":0"), n.admitsOtherNodes())
+	}
 	if err := errors.Join(n.checkQuorumDir(formatted), n.checkRoles()); err != nil {
 		return err
 	}
 	return errors.Join(n.checkFirstDirectory(formatted), n.loadSecret())
 }
 
-// mayBeExpected reports whether the nodes of an existing cluster could reach this one if it is empty:
+// admitsOtherNodes reports whether an empty node would admit the nodes of an existing cluster:
 // it was given their secret, or is the dedicated controller of Kafka's settings, which have none.
-func (n *Node) mayBeExpected() bool {
+func (n *Node) admitsOtherNodes() bool {
 	hasSecret := n.Secret != "" || n.static().String("ottla.cluster.secret") != ""
-	return (hasSecret || n.kafkaQuorum && !n.has(protocol.RoleBroker)) && !strings.HasSuffix(n.Listen, ":0")
+	return hasSecret || n.kafkaQuorum && !n.has(protocol.RoleBroker)
 }
 
 // checkFirstDirectory makes a node rejoin its cluster if only the first of its log directories is
@@ -98,9 +102,12 @@ func (n *Node) readMeta() (formatted []string, err error) {
 }
 
 func (n *Node) loadSecret() (err error) {
+	n.generatedSecret = n.Secret == ""
 	if err := n.chooseSecret(); err != nil {
 		return err
 	}
+	stored, err := checkpoint.ReadSecret(n.FS, n.dirs[0]) // one that cannot be read is replaced
+	n.secretChanged = !n.generatedSecret && (err != nil || strings.TrimSpace(stored) != strings.TrimSpace(n.Secret))
 	secret, err := peer.ParseSecret(n.Secret)
 	if err != nil && n.Secret != "" { // chooseSecret may have chosen none
 		return err

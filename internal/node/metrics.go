@@ -82,13 +82,15 @@ func (m *metrics) showClientMetrics(v config.Values) *telemetry.Manager {
 	return manager
 }
 
-// showSecondCluster adds the gauge that both sides raise while a recovered cluster runs beside its parent.
-func (m *metrics) showSecondCluster(img func() *image.Image) {
+// showSecondCluster adds the gauge that both sides raise while a second cluster runs beside the first.
+func (m *metrics) showSecondCluster(img func() *image.Image, bootstrappedTwice func() bool) {
 	m.registry.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "ottla_cluster_split",
-		Help: "1 while a cluster that 'ottla cluster recover' has made runs beside nodes of the one it came from.",
+		Help: "1 while a second cluster, recovered from the first or bootstrapped in the place of one of its nodes, " +
+			"runs beside it.",
 	}, func() float64 {
-		if set := img().Config(config.Broker, ""); set[config.SecondClusters]+set[config.RunningOldNodes] != "" {
+		set := img().Config(config.Broker, "")
+		if set[config.SecondClusters]+set[config.RunningOldNodes] != "" || bootstrappedTwice() {
 			return 1
 		}
 		return 0

@@ -34,12 +34,13 @@ func (n *Node) guardRecovery(context.Context) error {
 	return nil
 }
 
-// lookForRecovery starts the watch for clusters that were recovered from the node's. In a recovered
-// cluster it also starts the watch for old nodes.
+// lookForRecovery starts the watches for clusters that were recovered from the node's, or bootstrapped
+// beside it. In a recovered cluster it also starts the watch for old nodes.
 func (n *Node) lookForRecovery(ctx context.Context) error {
 	n.member.LookForRecovery(ctx, n.startServing)
 	n.run("recovered clusters", n.member.WatchSuccessors)
-	n.metrics.showSecondCluster(n.metadata.Image)
+	n.run("second clusters", n.member.WatchSplits)
+	n.metrics.showSecondCluster(n.metadata.Image, n.member.Split)
 	if _, recovered := protocol.ParseLineage(n.clusterID); recovered {
 		n.run("old nodes", n.member.WatchOldNodes)
 	}

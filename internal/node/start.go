@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -8,9 +9,11 @@ import (
 	"os"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"ottla/controller/membership"
+	"ottla/controller/recovery"
 	"ottla/group/txn"
 	"ottla/internal/limits"
 	"ottla/log"
@@ -84,6 +87,8 @@ func (n *Node) listen(ctx context.Context) error {
 	}
 	n.gate.nodes = handlers.Nodes{Secret: n.self.Secret(), Identity: n.self.Identity, Admit: n.admitFunc()}
 	n.gate.nodes.Secured = n.secured()
+	n.gate.privileged = n.privilegedFunc()
+	n.gate.holdFirstWrites(n.precaution.HoldWrites)
 	n.gate.handlers.Store(handlers.New(handlers.Options{
 		Nodes: &n.gate.nodes, Logins: n.security.logins, Logger: n.Logger,
 	}))
@@ -95,7 +100,9 @@ func (n *Node) discover(ctx context.Context) (err error) {
 	n.discovery = membership.NewDiscovery(n.self, membership.DiscoveryOptions{
 		Dir: n.dirs[0], ClusterID: n.clusterID, NodeID: n.id, FixedID: n.nodeID != nil,
 		Seeds: n.seeds, BootstrapExpect: n.BootstrapExpect, LookupHost: n.lookupHost, Logger: n.Logger,
-		NewClusterID: n.static().String(clusterIDKey), Expected: n.expected,
+		NewClusterID: n.static().String(clusterIDKey), Expected: n.precaution.Listen > 0,
+		GeneratedSecret: n.generatedSecret, SecretChanged: n.secretChanged,
+		HasPeers:       sync.OnceValues(func() (bool, error) { return recovery.HasPeers(n.FS, n.dirs[0], n.id) }),
 		SessionTimeout: n.static().Millis("broker.session.timeout.ms"),
 	})
 	if n.clusterID, n.id, err = n.discovery.Run(ctx, n.startServing); err != nil {
@@ -221,7 +228,7 @@ func (n *Node) openHandlers(context.Context) error {
 	if n.has(protocol.RoleController) {
 		o.Metadata, o.Nodes.Raft = n.controller, peers.DeliverRaft
 	}
-	n.gate.admitNodes(o, &backend{store: n.store, metadata: n.metadata, peers: peers, groups: n.groups})
+	n.gate.admitNodes(o, &backend{store: n.store, metadata: n.metadata, peers: peers, member: n.member, groups: n.groups})
 	n.onClose(n.stopServing) // again, so that the server stops before what its handlers use
 	return nil
 }
@@ -270,8 +277,8 @@ func (n *Node) admitClients(context.Context) error {
 		return nil
 	})
 	if n.http != nil {
-		stalled := n.store.Stalled
-		n.http.obstacle.Store(&stalled)
+		member, store := n.member, n.store
+		n.http.obstacle.Store(new(func() string { return cmp.Or(member.WriteRefusal(), store.Stalled()) }))
 		n.http.catchUp = &catchUp{broker: n.id, images: n.metadata}
 		n.http.ready.Store(true)
 	}

@@ -1,0 +1,19 @@
+package admin
+
+import (
+	"ottla/internal/bootstrap"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// bootstrappedTwice reports a cluster that was bootstrapped beside another, from either side.
+func (l *layout) bootstrappedTwice() (findings []Finding) {
+	if claimant := l.defaults[config.SplitClaimedBy]; claimant != "" {
+		findings = append(findings, Finding{Kind: KindSecondCluster, Node: -1, Message: bootstrap.ExplainClaim(claimant)})
+	}
+	for _, n := range protocol.ParseNodeAddresses(l.defaults[config.SplitNodes]) {
+		findings = append(findings,
+			Finding{Kind: KindSecondCluster, Node: int32(n.ID), Message: bootstrap.ExplainConflict(n)})
+	}
+	return findings
+}

@@ -1,0 +1,107 @@
+package node
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/protocol/handlers"
+	"ottla/protocol/peer"
+	"ottla/protocol/server"
+)
+
+// This file keeps clients from writing to a second cluster; see "Second clusters" in
+// controller/membership/DESIGN.md.
+
+// maxRefusedProduce bounds the requests that refuseProduce decodes, outside the budget for requests.
+const maxRefusedProduce = 64 << 10
+
+var (
+	errSecondCluster = errors.New("this is a second cluster, which refuses writes; see `ottla cluster health`")
+	errSameClusterID = errors.New("the caller is a node of another cluster with the same configured cluster id")
+)
+
+// holdFirstWrites makes the clients' writes wait for d, in which an existing cluster can claim the node.
+func (g *gate) holdFirstWrites(d time.Duration) {
+	if d > 0 {
+		g.writesFrom.Store(new(time.Now().Add(d)))
+	}
+}
+
+// admitWrite reports whether a client's call may go on. If not, it has answered the call.
+func (g *gate) admitWrite(c *server.Call) bool {
+	member, from := g.backend.Load().member, g.writesFrom.Load()
+	if from == nil && member.WriteRefusal() == "" || c.Raw || !isWrite(kmsg.Key(c.Key)) ||
+		c.Conn.LoginRequired() && !c.Conn.ActsAsUser() && handlers.LoginOf(c.Conn) == nil { // the handlers refuse it
+		return true
+	}
+	if from != nil {
+		time.Sleep(time.Until(*from))
+		g.writesFrom.Store(nil)
+	}
+	if member.WriteRefusal() == "" {
+		return true
+	}
+	if !refuseProduce(c) {
+		c.Close(fmt.Errorf("%s: %w", kmsg.NameForKey(c.Key), errSecondCluster))
+	}
+	return false
+}
+
+// refuseProduce answers a Produce request with POLICY_VIOLATION and the cause. It returns false for any
+// other call, and for one that expects no response.
+func refuseProduce(c *server.Call) bool {
+	req := kmsg.NewPtrProduceRequest()
+	req.Version = c.Version
+	if c.Key != req.Key() || c.Version < 0 || c.Version > req.MaxVersion() || len(c.Body) > maxRefusedProduce ||
+		req.ReadFrom(c.Body) != nil || req.Acks == 0 {
+		return false
+	}
+	resp := req.ResponseKind().(*kmsg.ProduceResponse)
+	for _, t := range req.Topics {
+		topic := kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+		for _, p := range t.Partitions {
+			partition := kmsg.NewProduceResponseTopicPartition()
+			partition.Partition, partition.BaseOffset, partition.ErrorCode = p.Partition, -1, kerr.PolicyViolation.Code
+			partition.ErrorMessage = new(errSecondCluster.Error())
+			topic.Partitions = append(topic.Partitions, partition)
+		}
+		resp.Topics = append(resp.Topics, topic)
+	}
+	c.Reply.SetError(kerr.PolicyViolation.Code)
+	c.Reply.SetFlexible(resp.IsFlexible())
+	c.Reply.SetBuf(resp.AppendTo(c.Reply.Buf()))
+	c.Done()
+	return true
+}
+
+// isWrite is false for what it takes to read records, to check health, to unset the config that refuses
+// the writes, and to get as far as a Produce request, whose response can name the cause.
+func isWrite(key kmsg.Key) bool {
+	switch key {
+	case kmsg.ApiVersions, kmsg.Metadata, kmsg.Fetch, kmsg.OffsetFetch, kmsg.OffsetForLeaderEpoch, kmsg.FindCoordinator,
+		kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry,
+		kmsg.IncrementalAlterConfigs, kmsg.InitProducerID:
+		return false
+	}
+	name := key.Name()
+	return int16(key) < peer.FirstKey && !strings.HasPrefix(name, "List") && !strings.Contains(name, "Describe")
+}
+
+// noteClaim must follow each step of a Hello.
+func (g *gate) noteClaim(c *server.Conn, clientID string) {
+	if b := g.backend.Load(); b != nil {
+		_, proved := c.Peer()
+		b.member.NoteClaim(clientID, c.IP(), proved, func() bool { return g.privileged(c) })
+	}
+}
+
+// privilegedFunc returns gate.privileged.
+func (n *Node) privilegedFunc() func(*server.Conn) bool {
+	a := n.newAdmission()
+	return func(c *server.Conn) bool { return !a.secured || a.admit(c, peer.Identity{}) == nil }
+}
