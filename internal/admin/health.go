@@ -114,7 +114,7 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 		return nil, err
 	}
 	return withPlannedWork(slices.Concat(
-		quorum.findings, l.secondClusters(), l.runningOldNodes(),
+		quorum.findings, l.bootstrappedTwice(), l.secondClusters(), l.runningOldNodes(),
 		l.offlinePartitions(), l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
 		joiningNodes(quorum.state),
 		l.unreachableBrokers(), l.corruptReplicas(), l.failingServices(ctx, via.client),
