@@ -218,13 +218,13 @@ func TestRetentionIgnoresACorruptTimestamp(t *testing.T) {
 		}
 	})
 	f.eachFlip(func(name string, _ placedBatch, l *Log) {
-		if old, _ := l.retain(1 << 40); len(old) > 0 { // an error deletes nothing
+		if old, _ := l.retain(); len(old) > 0 { // an error deletes nothing
 			t.Fatalf("%s: retention deletes %d new segments", name, len(old))
 		}
 	})
 	const maxTimestampAt, yearsBit = 35, 40 // this bit is set in every timestamp from 2004 to 2039
 	l := f.flipped(f.batches[0].file, maxTimestampAt+7-yearsBit/8, yearsBit%8, false)
-	if old, err := l.retain(1 << 40); len(old) > 0 || err != nil {
+	if old, err := l.retain(); len(old) > 0 || err != nil {
 		t.Fatalf("retention deletes %d new segments, %v", len(old), err)
 	}
 }
