@@ -95,6 +95,29 @@ groups:
           summary: "Coordinators cannot load {{ or $value `some` }} partitions of {{ $labels.topic }}."
           runbook_url: docs/troubleshooting.md#ottlacoordinatorfailing
 
+      - alert: OttlaCoordinatorFull
+        expr: |
+          increase(ottla_coordinator_memory_refusals_total[10m]) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaCoordinatorFull"}
+        for: 1m
+        keep_firing_for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses requests because {{ $labels.setting }} is reached."
+          runbook_url: docs/troubleshooting.md#ottlacoordinatorfull
+
+      # New groups are refused from 75 %.
+      - alert: OttlaCoordinatorMemoryHigh
+        expr: |
+          ottla_coordinator_memory_bytes / ottla_coordinator_memory_limit_bytes > 0.6
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaCoordinatorMemoryHigh"}
+        for: 15m
+        keep_firing_for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} uses {{ with $value }}{{ . | humanizePercentage }}{{ else }}most{{ end }} of {{ $labels.setting }}."
+          runbook_url: docs/troubleshooting.md#ottlacoordinatormemoryhigh
+
       - alert: OttlaClusterSplit
         expr: |
           max by (job) (ottla_cluster_split) > 0
@@ -103,7 +126,7 @@ groups:
         keep_firing_for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "A recovered cluster runs beside the one that it came from."
+          summary: "A second cluster runs beside the first. `ottla cluster health` names it."
           runbook_url: docs/troubleshooting.md#ottlaclustersplit
 
       - alert: OttlaProduceFailing

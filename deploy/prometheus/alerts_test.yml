@@ -199,6 +199,26 @@ tests:
         exp_samples:
           - {labels: '{alertname="OttlaWorkStuck"}', value: 1}
 
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_coordinator_memory_refusals_total{job="ottla", instance="a", setting="now"}', values: 0x40 1x20}
+      - {series: 'ottla_coordinator_memory_refusals_total{job="ottla", instance="a", setting="earlier"}', values: 0x9 7x51}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaCoordinatorFull"}', value: 1}]
+
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_coordinator_memory_bytes{job="ottla", instance="a", setting="high"}', values: 65x60}
+      - {series: 'ottla_coordinator_memory_limit_bytes{job="ottla", instance="a", setting="high"}', values: 100x60}
+      - {series: 'ottla_coordinator_memory_bytes{job="ottla", instance="a", setting="low"}', values: 55x60}
+      - {series: 'ottla_coordinator_memory_limit_bytes{job="ottla", instance="a", setting="low"}', values: 100x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaCoordinatorMemoryHigh"}', value: 1}]
+
   # The partition moves to another broker, which cannot load it either.
   - interval: 1m
     input_series:
