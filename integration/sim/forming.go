@@ -86,7 +86,7 @@ func (f *forming) bootstrapTogether() {
 	f.runUntil(5*time.Second, formed)
 	f.drop = 0
 	if !f.runUntil(time.Minute, formed) {
-		f.fail(errors.New("Progress: the empty nodes have not formed a cluster"))
+		f.fail(errors.New("no progress: the empty nodes have not formed a cluster"))
 	}
 }
 
