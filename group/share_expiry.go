@@ -36,7 +36,7 @@ func (s *Shard) keepSharesUp(now time.Time) runtime.Effects {
 	return e
 }
 
-// PartitionsAdded says that a topic has gained partitions, which the queues on it then take up.
+// PartitionsAdded says that a topic was created or has gained partitions, which its queues then take up.
 func (c *Coordinator) PartitionsAdded() {
 	for shard := range c.Topics.GroupPartitions() {
 		c.shards.Write(shard, func(s *Shard, now time.Time) runtime.Effects {

@@ -19,8 +19,9 @@ const redrivePrefix = "ottla.redrive."
 // `ottla queue create` always does.
 func isQueue(cluster kind.Cluster, id string) bool { return len(cluster.Config(id).Override) > 0 }
 
-// Upkeep initializes the partitions that were added to the topics of queues, so that their records are
-// counted and expire before a member joins. It also starts the idle time of empty groups that have none.
+// Upkeep initializes the partitions that were added to the topics of queues, and those of their
+// successors, so that their records are counted and expire before a member joins. It also starts the idle
+// time of empty groups that have none.
 // It returns at most about kind.MaxExpireBytes of records; the caller repeats it until there are none.
 func (gs *Groups) Upkeep(now time.Time) (e runtime.Effects) {
 	var changed []string
@@ -53,15 +54,18 @@ func (gs *Groups) Upkeep(now time.Time) (e runtime.Effects) {
 func (c *change) initializeAdded() bool {
 	var next partitionStates
 	for id, entry := range c.partitions.initialized {
-		t, _ := c.cluster.TopicByID(id)
+		t := c.present(id)
+		if _, deleting := c.partitions.deleting[t.ID]; deleting {
+			continue
+		}
 		var added []int32
-		for p := t.Partitions - 1; p >= 0 && !c.partitions.knows(id, p); p-- {
+		for p := t.Partitions - 1; p >= 0 && !c.partitions.knows(t.ID, p); p-- {
 			added = append(added, p)
 		}
 		if len(added) > 0 && next.initializing == nil {
 			next = c.partitions.clone()
 		}
-		next.initializing.add(id, entry.name, added)
+		next.initializing.add(t.ID, entry.name, added)
 	}
 	if next.initializing == nil || len(next.encode()) > 2*kind.MaxExpireBytes {
 		return false

@@ -72,13 +72,13 @@ func (gs *Groups) Work(id string) (w Work) {
 }
 
 // firstOffset is where an initializing partition starts. One that was added to a topic that the group
-// already consumes starts at 0, because all its records are new to the group. For the others
-// share.auto.offset.reset decides.
+// already consumes, or that belongs to the successor of a queue's topic, starts at 0, because all its
+// records are new to the group. For the others share.auto.offset.reset decides.
 //
 // A new coordinator has lost notAdded. It then delivers old records rather than skip new ones.
 func (c *change) firstOffset(key state.Key) protocol.Offset {
 	_, consumed := c.partitions.initialized[key.TopicID]
-	if consumed && !c.gs.notAdded[key.Group].has(key.TopicID, key.Partition) {
+	if consumed && !c.gs.notAdded[key.Group].has(key.TopicID, key.Partition) || c.isSuccessor(key.TopicID) {
 		return 0
 	}
 	return protocol.NoOffset
@@ -108,10 +108,11 @@ func (gs *Groups) Finish(now time.Time, id string, d Done) runtime.Effects {
 	}
 	c := gs.begin(g, now)
 	next := c.partitions.clone()
+	next.initializing.moveTo(next.initialized, d.Initialized)
+	next.forgetPredecessors(c.cluster)
 	for _, topic := range d.Deleted {
 		delete(next.deleting, topic)
 	}
-	next.initializing.moveTo(next.initialized, d.Initialized)
 	next.initialized.moveTo(next.initializing, d.Missing)
 	for _, set := range []topicSet{next.initializing, next.deleting} {
 		for topic := range set {
@@ -240,12 +241,13 @@ func (gs *Groups) FinishDeletion(id string) runtime.Effects {
 
 // TopicDeleted removes a topic from the groups' lists, as far as that goes into one write.
 //
-// Only this forgets an initialized partition. A topic that is merely absent from the metadata may be
-// one that this broker has not heard of yet, and initializing it again would erase its state.
+// Only this and a successor make a group forget an initialized partition. A topic that is merely absent
+// from the metadata may be one that this broker has not heard of yet, and initializing it again would
+// erase its state.
 func (gs *Groups) TopicDeleted(topic protocol.TopicID) (records []runtime.Record) {
 	size := 0
 	for id, g := range gs.groups.All() {
-		if p := g.partitions.Get(); p != nil && p.hasTopic(topic) {
+		if p := g.partitions.Get(); p != nil && p.hasTopic(topic) && !awaitsSuccessor(gs.Cluster(), id, p, topic) {
 			next := p.clone()
 			next.markDeleting(topic, "")
 			delete(next.deleting, topic)

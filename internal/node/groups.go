@@ -48,7 +48,7 @@ func (n *Node) openGroups() {
 			}
 		}
 		if slices.ContainsFunc(d.Topics, func(c image.TopicChange) bool {
-			return c.Old != nil && c.New != nil && len(c.New.Partitions) > len(c.Old.Partitions)
+			return c.New != nil && (c.Old == nil || len(c.New.Partitions) > len(c.Old.Partitions))
 		}) {
 			groups.PartitionsAdded()
 		}
