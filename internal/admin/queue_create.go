@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -196,15 +197,8 @@ func (c *CreatedQueue) ensureGroup(ctx context.Context, cl *kgo.Client) error {
 	if err != nil || len(offsets[c.Topic]) > 0 {
 		return err
 	}
-	adm := kadm.NewClient(cl)
-	list := map[string]func(context.Context, ...string) (kadm.ListedOffsets, error){
-		"earliest": adm.ListStartOffsets, "latest": adm.ListEndOffsets,
-	}[c.Configs[offsetResetConfig]]
-	if list == nil { // by_duration counts from the first fetch
-		return nil
-	}
 	starts, err := retrying(ctx, func() (kadm.ListedOffsets, error) {
-		listed, err := list(ctx, c.Topic)
+		listed, err := c.listFirstOffsets(ctx, kadm.NewClient(cl))
 		if err = cmp.Or(err, listed.Error()); kerr.IsRetriable(err) {
 			cl.PurgeTopicsFromClient(c.Topic) // the client may have cached that it does not exist
 		}
@@ -217,6 +211,18 @@ func (c *CreatedQueue) ensureGroup(ctx context.Context, cl *kgo.Client) error {
 		return err
 	}
 	return nil
+}
+
+// listFirstOffsets applies share.auto.offset.reset to the queue's topic as it is now.
+func (c *CreatedQueue) listFirstOffsets(ctx context.Context, adm *kadm.Client) (kadm.ListedOffsets, error) {
+	strategy := strings.TrimSpace(c.Configs[offsetResetConfig])
+	if age, byDuration := config.ShareResetDuration(strategy); byDuration {
+		return adm.ListOffsetsAfterMilli(ctx, max(0, time.Now().Add(-age).UnixMilli()), c.Topic)
+	}
+	if strategy == "latest" {
+		return adm.ListEndOffsets(ctx, c.Topic)
+	}
+	return adm.ListStartOffsets(ctx, c.Topic)
 }
 
 // DeleteQueue deletes a share group without members, its configs and the position of its redrive. The
