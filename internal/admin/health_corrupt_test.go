@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/protocol"
 	"ottla/protocol/handlers"
 )
 
@@ -15,10 +16,20 @@ func TestCorruptReplicaMessageTellsTheStateAndTheNextStep(t *testing.T) {
 		{false, false, "kafka-delete-records.sh"}, {true, false, "restore a backup"},
 		{false, true, "--election-type unclean"}, {true, true, "--election-type unclean"},
 	} {
-		got := corruptReplicaMessage("t-0", 1, handlers.Repair{Alone: true, Offline: c.offline}, c.replicated)
+		got := corruptReplicaMessage(protocol.TopicPartition{Topic: "t"}, 1,
+			handlers.Repair{Alone: true, Offline: c.offline}, c.replicated)
 		if strings.Contains(got, "stay readable") == c.offline || strings.Contains(got, "is offline") != c.offline ||
 			!strings.Contains(got, c.next) {
 			t.Errorf("%+v: %s", c, got)
 		}
+	}
+}
+
+// DeleteRecords is refused for internal topics.
+func TestTheAdviceForACorruptInternalTopicCanBeFollowed(t *testing.T) {
+	got := corruptReplicaMessage(protocol.TopicPartition{Topic: "__consumer_offsets"}, 1,
+		handlers.Repair{Alone: true}, false)
+	if strings.Contains(got, "kafka-delete-records.sh") || !strings.Contains(got, "delete the topic, which loses") {
+		t.Error(got)
 	}
 }

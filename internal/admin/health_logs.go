@@ -24,33 +24,36 @@ func (l *layout) corruptReplicas() (findings []Finding) {
 				continue
 			}
 			tp := protocol.TopicPartition{Topic: r.Topic, Partition: r.Partition}
-			p, name := l.partition(tp), tp.String()
+			p := l.partition(tp)
 			findings = append(findings, Finding{
-				Kind: KindDamaged, Node: b.id, Partitions: []string{name},
-				Message: corruptReplicaMessage(name, b.id, r, p != nil && len(p.replicas) > 1),
+				Kind: KindDamaged, Node: b.id, Partitions: []string{tp.String()},
+				Message: corruptReplicaMessage(tp, b.id, r, p != nil && len(p.replicas) > 1),
 			})
 		}
 	}
 	return findings
 }
 
-func corruptReplicaMessage(partition string, node int32, r handlers.Repair, replicated bool) string {
+func corruptReplicaMessage(tp protocol.TopicPartition, node int32, r handlers.Repair, replicated bool) string {
 	message := fmt.Sprintf("%s is corrupt on node %d, and no other replica is in sync to repair it from: %s. Its intact "+
-		"records stay readable and it accepts writes, but queues stop at the corrupt ones. ", partition, node, r.Why)
+		"records stay readable and it accepts writes, but queues stop at the corrupt ones. ", tp, node, r.Why)
 	if r.Offline {
 		message = fmt.Sprintf("%s is offline: its replica on node %d is corrupt, and no other replica is in sync: %s. "+
-			"It serves no reads and no writes, and its files are unchanged. ", partition, node, r.Why)
+			"It serves no reads and no writes, and its files are unchanged. ", tp, node, r.Why)
 	}
 	switch {
 	case replicated:
 		return message + fmt.Sprintf("Start the nodes of its other replicas. If none gets in sync, continue from one "+
 			"of them, which may lack the newest records: stop node %d, run kafka-leader-election.sh --election-type "+
 			"unclean for the partition, and start the node again", node)
+	case protocol.IsInternal(tp.Topic):
+		return message + "It has no other replica: restore a backup, or delete the topic, which loses the state " +
+			"in all its partitions; the cluster creates it again"
 	case r.Offline:
 		return message + "It has no other replica: restore a backup, or delete the topic and create it again"
 	}
 	return message + "It has no other replica: restore a backup, or give up the corrupt records and all earlier ones " +
-		"with kafka-delete-records.sh"
+		"with kafka-delete-records.sh, which needs \"delete\" in the topic's cleanup.policy"
 }
 
 // failedCompactions reports the replicas that the log cleaner has set aside after an error.
