@@ -93,7 +93,9 @@ func DiagnoseCluster(ctx context.Context, seeds Seeds) ([]Diagnosis, error) {
 	var checking sync.WaitGroup
 	checking.Go(func() { findings, healthErr = CheckHealth(bounded, seeds) })
 	all := diagnoseReplication(bounded, entry)
-	nodes := seeds.examineAll(bounded, entry)
+	quorum, _ := entry.askLeader(bounded, firstRoundTimeout) // the health check reports a quorum that does not answer
+	nodes := seeds.examineAll(bounded, entry, quorum)
+	all = append(all, diagnoseVoters(quorum, len(nodes))...)
 	checking.Wait()
 
 	all = slices.Concat(all, diagnoseHealth(findings, healthErr, nodes), diagnoseClocks(nodes), diagnoseVersions(nodes))
@@ -106,6 +108,17 @@ func DiagnoseCluster(ctx context.Context, seeds Seeds) ([]Diagnosis, error) {
 	return all, ctx.Err()
 }
 
+// diagnoseVoters warns of several nodes that all depend on one. q may be nil.
+func diagnoseVoters(q *Quorum, nodes int) []Diagnosis {
+	if q == nil || len(q.Voters) != 1 || q.changing || nodes < 2 {
+		return nil
+	}
+	return []Diagnosis{wholeCluster.finds(checkReplication, StatusWarning,
+		"node %d is the only voter of the metadata quorum, so the cluster stops with it, and needs "+
+			"`ottla cluster recover` or a backup if its disk is lost or replaced", q.Voters[0].ID).
+		advise("Run three nodes with the controller role, and leave ottla.quorum.voters at 3 or more")}
+}
+
 // examined is a node that was asked for its report at the address that it advertises.
 type examined struct {
 	NodeReport
@@ -115,13 +128,12 @@ type examined struct {
 
 // examineAll asks the brokers and the voters. Each gets a client of its own, so that a failure names
 // its cause, and so that the report is not the connection's first request, whose round trip is long.
-func (s Seeds) examineAll(ctx context.Context, entry *probe) []examined {
+func (s Seeds) examineAll(ctx context.Context, entry *probe, q *Quorum) []examined {
 	var nodes []examined
 	for _, n := range nodesToAsk(entry.peers) {
 		nodes = append(nodes, examined{NodeReport: n, controllerOnly: !entry.isBroker})
 	}
-	// The health check reports a quorum that does not answer.
-	if q, err := entry.askLeader(ctx, firstRoundTimeout); err == nil && q != nil {
+	if q != nil {
 		for id, address := range q.addresses {
 			if !slices.ContainsFunc(nodes, func(n examined) bool { return n.ID == id }) {
 				nodes = append(nodes, examined{NodeReport: NodeReport{ID: id, Address: address}, controllerOnly: true})
@@ -193,6 +205,8 @@ func diagnoseHealth(findings []Finding, err error, nodes []examined) (all []Diag
 	if err != nil {
 		return []Diagnosis{wholeCluster.notChecked(checkHealth, "the cluster's health", err)}
 	}
+	// The disk check reports these.
+	findings = slices.DeleteFunc(slices.Clone(findings), func(f Finding) bool { return f.Kind == KindDiskFailing })
 	for _, f := range findings {
 		status := StatusProblem
 		switch {

@@ -36,6 +36,8 @@ const (
 	KindWaiting            = "waiting"              // a reassignment waits; a notice if only balancing or leaderships do
 	KindCoordinatorFailed  = "coordinator_failed"   // a coordinator cannot load a partition of its internal topic
 	KindDeadLettersFailing = "dead_letters_failing" // a broker cannot write a share group's dead letters
+	KindDiskFailing        = "disk_failing"         // a log directory is full, stalled or offline
+	KindCoordinatorFull    = "coordinator_full"     // a notice: a coordinator refuses requests at a memory limit
 )
 
 // Finding is one problem in a cluster, or one operation in progress.
@@ -113,14 +115,15 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 	if err != nil {
 		return nil, err
 	}
+	reports := l.readReports(ctx, via.client)
 	return withPlannedWork(slices.Concat(
 		quorum.findings, l.bootstrappedTwice(), l.secondClusters(), l.runningOldNodes(),
 		l.offlinePartitions(), l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
 		joiningNodes(quorum.state),
-		l.unreachableBrokers(), l.corruptReplicas(), l.failingServices(ctx, via.client),
+		l.unreachableBrokers(), l.corruptReplicas(), failingServices(reports),
 		copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
 		l.stoppedOldNodes(), upgrade,
-	), work), ctx.Err()
+	), withReportedGrowth(work, reports)), ctx.Err()
 }
 
 // AwaitHealthy repeats CheckHealth until it returns neither problems nor an error, or until timeout

@@ -13,9 +13,8 @@ import (
 	"ottla/protocol"
 )
 
-// failingServices reports coordinators that cannot load and dead letters that cannot be written. It
-// follows readLogDirs, and asks the brokers that have answered that.
-func (l *layout) failingServices(ctx context.Context, cl *kgo.Client) (findings []Finding) {
+// readReports follows readLogDirs, and asks the brokers that have answered that for their reports.
+func (l *layout) readReports(ctx context.Context, cl *kgo.Client) []NodeReport {
 	nodes := make([]NodeReport, len(l.brokers))
 	var asking sync.WaitGroup
 	for i, b := range l.brokers {
@@ -24,13 +23,29 @@ func (l *layout) failingServices(ctx context.Context, cl *kgo.Client) (findings 
 		}
 	}
 	asking.Wait()
+	return nodes
+}
+
+// failingServices reports disks that take no writes, coordinators that cannot load, and dead letters
+// that cannot be written.
+func failingServices(nodes []NodeReport) (findings []Finding) {
 	for _, n := range nodes {
 		switch {
 		case n.Report != nil:
+			findings = append(findings, diskFindings(n.ID, n.Report)...)
 			findings = append(findings, serviceFindings(n.ID, n.Report)...)
 		case n.Err != nil && !errors.Is(n.Err, ErrNoReport) && !errors.Is(n.Err, kerr.ClusterAuthorizationFailed):
 			findings = append(findings, Finding{Kind: KindUnreachable, Node: n.ID, Message: fmt.Sprintf(
 				"node %d does not report on its coordinators and queues: %v", n.ID, n.Err)})
+		}
+	}
+	return findings
+}
+
+func diskFindings(id int32, r *report.Node) (findings []Finding) {
+	for _, disk := range r.Disks {
+		if d := subject(id).diagnoseDisk(disk, true); d.Status == StatusProblem {
+			findings = append(findings, Finding{Kind: KindDiskFailing, Node: id, Message: d.Message + ". " + d.Advice})
 		}
 	}
 	return findings
@@ -52,6 +67,15 @@ func serviceFindings(id int32, r *report.Node) (findings []Finding) {
 				"in-sync replica, `ottla cluster drain %[1]d` lets that one try",
 				id, name, coordinated[f.Topic], f.Cause),
 		})
+	}
+	for _, m := range r.MemoryLimits {
+		// Refusals begin near three quarters. Below half, memory has been freed or the limit raised since.
+		if m.Refusals > 0 && m.UsedBytes >= m.LimitBytes/2 {
+			findings = append(findings, Finding{Kind: KindCoordinatorFull, Node: id, Notice: true, Message: fmt.Sprintf(
+				"node %d uses %s of the %s that %s allows, and has refused %s for it since its start. Its log names "+
+					"refused ids. Stop the application that leaks ids, delete unused groups, or raise the setting",
+				id, roundedSize(m.UsedBytes), roundedSize(m.LimitBytes), m.Setting, quantity(int(m.Refusals), "request"))})
+		}
 	}
 	for _, f := range r.DeadLetterFailures {
 		finding := Finding{Kind: KindDeadLettersFailing, Node: id}

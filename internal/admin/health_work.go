@@ -25,6 +25,21 @@ func (q *Quorum) plannedWork() (work []protocol.PlannedWork, _ error) {
 	return work, nil
 }
 
+// withReportedGrowth adds the growth that a broker sees and the active controller does not report,
+// because that controller is of an older version.
+func withReportedGrowth(work []protocol.PlannedWork, nodes []NodeReport) []protocol.PlannedWork {
+	if slices.ContainsFunc(work, func(w protocol.PlannedWork) bool { return w.Kind == protocol.WorkGrowth }) {
+		return work
+	}
+	for _, n := range nodes {
+		if n.Report != nil && n.Report.GrowingPartitions > 0 {
+			return append(work, protocol.PlannedWork{Kind: protocol.WorkGrowth, Node: -1, Reason: fmt.Sprintf(
+				"node %d counts %s left", n.ID, quantity(n.Report.GrowingPartitions, "partition"))})
+		}
+	}
+	return work
+}
+
 // describeWork returns one sentence, without its full stop.
 func describeWork(w protocol.PlannedWork) string {
 	subject := map[string]string{

@@ -90,3 +90,46 @@ func TestFailingCoordinatorsAndDeadLettersAreProblemsWithTheirCause(t *testing.T
 		t.Errorf("%q", got)
 	}
 }
+
+func TestGrowthThatOnlyABrokerReportsIsAProblem(t *testing.T) {
+	nodes := []NodeReport{
+		{ID: 1, Err: ErrNoReport}, {ID: 2, Report: &report.Node{}}, {ID: 3, Report: &report.Node{GrowingPartitions: 53}},
+	}
+	got := withPlannedWork(nil, withReportedGrowth(nil, nodes))
+	if Problems(got) != 1 || got[0].Kind != KindGrowing || !strings.Contains(got[0].Message, "counts 53 partitions") {
+		t.Errorf("%+v", got)
+	}
+	if work := withReportedGrowth(nil, nodes[:2]); len(work) != 0 {
+		t.Errorf("without growth: %+v", work)
+	}
+	if work := withReportedGrowth([]protocol.PlannedWork{{Kind: protocol.WorkGrowth}}, nodes); len(work) != 1 {
+		t.Errorf("with growth that the controller reports: %+v", work)
+	}
+}
+
+func TestADiskThatTakesNoWritesIsAProblem(t *testing.T) {
+	for want, disk := range map[string]report.Disk{
+		"produce requests are refused": {TotalBytes: 100, FreeBytes: 1, MinFreeBytes: 2, Full: true},
+		"has not returned":             {StalledMs: 6000},
+		"is offline: I/O error":        {Offline: "I/O error"},
+	} {
+		low := report.Disk{TotalBytes: 100, FreeBytes: 3, MinFreeBytes: 2}
+		got := failingServices([]NodeReport{{ID: 2, Report: &report.Node{Disks: []report.Disk{low, disk}}}})
+		if len(got) != 1 || Problems(got) != 1 || got[0].Node != 2 || !strings.Contains(got[0].Message, want) {
+			t.Errorf("want %q, got %+v", want, got)
+		} else if all := diagnoseHealth(got, nil, nil); len(all) != 1 || all[0].Status != StatusOK {
+			t.Errorf("the doctor repeats what its disk check says: %+v", all)
+		}
+	}
+}
+
+func TestRefusalsAtAMemoryLimitAreANoticeUntilThereIsRoom(t *testing.T) {
+	got := serviceFindings(2, &report.Node{MemoryLimits: []report.MemoryLimit{
+		{Setting: "reached", UsedBytes: 74, LimitBytes: 100, Refusals: 3},
+		{Setting: "raised", UsedBytes: 74, LimitBytes: 200, Refusals: 3},
+		{Setting: "near", UsedBytes: 74, LimitBytes: 100},
+	}})
+	if len(got) != 1 || !got[0].Notice || !strings.Contains(got[0].Message, "reached allows, and has refused 3 requests") {
+		t.Errorf("%+v", got)
+	}
+}

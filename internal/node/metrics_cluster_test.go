@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"encoding/json"
 	"net/http"
 	"net/http/httptest"
 	"strings"
@@ -10,6 +11,12 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/report"
+	"ottla/protocol"
+	"ottla/protocol/memnet"
 )
 
 func scrapeText(n *Node) string {
@@ -69,5 +76,64 @@ func TestEveryNodeExportsAStuckReassignment(t *testing.T) {
 			expectSeries(t, n, true, `ottla_cluster_unfinished_partitions{work="reassignment"} 2`)
 		}
 		expectSeries(t, leader, true, "ottla_replica_copy_lag_records 300")
+	})
+}
+
+// An active controller of an older version does not report growth, so the health check needs it from here.
+func TestABrokerReportsGrowthUntilItHasFinished(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network, seed := memnet.New(), lagHost(0)+":9092"
+		startMemoryNode(t, network, 0, nil)
+		cl, err := kgo.NewClient(kgo.SeedBrokers(seed), kgo.Dialer(network.Dial))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer cl.Close()
+		if _, err := kadm.NewClient(cl).CreateTopic(t.Context(), 3, -1, nil, "t"); err != nil {
+			t.Fatal(err)
+		}
+		startMemoryNode(t, network, 1, []string{seed})
+		for _, want := range []int{3, 0} {
+			time.Sleep(time.Second)
+			req := kmsg.NewPtrDescribeClusterRequest()
+			req.UnknownTags.Set(protocol.ReportTag, []byte{0})
+			resp, err := req.RequestWith(t.Context(), cl)
+			if err != nil {
+				t.Fatal(err)
+			}
+			var r report.Node
+			resp.UnknownTags.Each(func(tag uint32, value []byte) {
+				if tag == protocol.ReportTag {
+					err = json.Unmarshal(value, &r)
+				}
+			})
+			if err != nil || r.Version == "" || r.GrowingPartitions != want {
+				t.Errorf("want %d growing partitions, got %+v, %v", want, r, err)
+			}
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
+func TestTheReportPairsEachMemoryLimitWithItsUse(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var used int64
+		for _, n := range startLagCluster(t).nodes {
+			limits, err := memoryLimitsOf(n.groups, n.transactions.Local)()
+			if err != nil || len(limits) == 0 {
+				t.Fatal(limits, err)
+			}
+			for _, l := range limits {
+				if l.LimitBytes != n.configs.values().Int(l.Setting) || l.Refusals != 0 {
+					t.Errorf("%+v", l)
+				}
+				if l.Setting == "ottla.groups.max.bytes" {
+					used += l.UsedBytes
+				}
+			}
+		}
+		if used == 0 {
+			t.Error("a group with committed offsets uses no memory")
+		}
 	})
 }

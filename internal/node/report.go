@@ -30,8 +30,10 @@ type reporter struct {
 	store    *log.Store
 	replicas *replica.Manager // nil on a controller-only node, and so is lag
 	lag      *lagSampler
-	// deadLetters returns the failing dead letters; nil on a controller-only node.
-	deadLetters func() []report.DeadLetterFailure
+	// These three are nil on a controller-only node too.
+	deadLetters  func() []report.DeadLetterFailure
+	image        func() *image.Image
+	memoryLimits func() ([]report.MemoryLimit, error)
 
 	mu      sync.Mutex // held from reading the counters until the ring has them, so that no sample is negative
 	ring    report.Ring
@@ -54,7 +56,8 @@ func (n *Node) openReporter() func(history bool) ([]byte, error) {
 		r.deadLetters = func() []report.DeadLetterFailure {
 			return deadLetterFailures(writer.AllStalled(), images.Image())
 		}
-		r.lastLag = report.UnknownLag
+		r.memoryLimits = memoryLimitsOf(n.groups, n.transactions.Local)
+		r.image, r.lastLag = images.Image, report.UnknownLag
 		r.lag = &lagSampler{measure: n.groups.TotalLag, changes: func() int64 {
 			return logs.appends() + int64(images.Image().Offset())
 		}}
@@ -105,8 +108,13 @@ func (r *reporter) encode(history bool) ([]byte, error) {
 		Memory: report.Memory{ResidentBytes: limits.ResidentBytes(), LimitBytes: r.budgets.Memory.Limit},
 		Disks:  r.disks(), Certificates: r.certificates(), LoadFailures: r.loadFailures(),
 	}
-	if r.deadLetters != nil {
+	if r.replicas != nil {
 		n.DeadLetterFailures = r.deadLetters()
+		n.GrowingPartitions = countUnfinished(r.image())[protocol.WorkGrowth]
+		var err error
+		if n.MemoryLimits, err = r.memoryLimits(); err != nil {
+			return nil, err
+		}
 	}
 	r.mu.Lock()
 	now := r.totals()

@@ -31,6 +31,10 @@ type Node struct {
 
 	LoadFailures       []LoadFailure       `json:"load_failures,omitempty"`
 	DeadLetterFailures []DeadLetterFailure `json:"dead_letter_failures,omitempty"`
+	// GrowingPartitions counts those that are about to get more replicas, by this broker's metadata.
+	GrowingPartitions int `json:"growing_partitions,omitempty"`
+	// MemoryLimits are those of the broker's coordinators.
+	MemoryLimits []MemoryLimit `json:"memory_limits,omitempty"`
 
 	// Samples cover the last hour without gaps, oldest first. They are sent only on request.
 	Samples []Sample `json:"samples,omitempty"`
@@ -70,6 +74,14 @@ type Disk struct {
 type Certificate struct {
 	Listener string    `json:"listener"`
 	Expires  time.Time `json:"expires"`
+}
+
+// MemoryLimit is a setting that bounds the state of a coordinator, and how much of it is used.
+type MemoryLimit struct {
+	Setting    string `json:"setting"`
+	UsedBytes  int64  `json:"used_bytes"`
+	LimitBytes int64  `json:"limit_bytes"`
+	Refusals   int64  `json:"refusals"` // requests, since the node's start
 }
 
 // LoadFailure is a partition of an internal topic that the node leads and its coordinator cannot load.
