@@ -2,6 +2,7 @@ package group
 
 import (
 	"bytes"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -36,6 +37,10 @@ func (c *Coordinator) join(client protocol.Client, req *kmsg.JoinGroupRequest, d
 		refuse(kerr.InvalidSessionTimeout)
 		return
 	}
+	if err := checkJoinStrings(req); err != nil {
+		refuse(err)
+		return
+	}
 	said := 0
 	for n := range req.Protocols {
 		said += len(req.Protocols[n].Name) + len(req.Protocols[n].Metadata)
@@ -51,6 +56,23 @@ func (c *Coordinator) join(client protocol.Client, req *kmsg.JoinGroupRequest, d
 	c.write(req.Group, func(s *Shard, now time.Time) runtime.Effects {
 		return translated(s.join(now, client, req, answer))
 	}, refuse)
+}
+
+// checkJoinStrings refuses strings that only a flexible request can carry: a group's record has no space
+// for them, and the coordinator would keep them all the same.
+func checkJoinStrings(req *kmsg.JoinGroupRequest) error {
+	longest := len(req.ProtocolType)
+	if req.InstanceID != nil {
+		longest = max(longest, len(*req.InstanceID))
+	}
+	for n := range req.Protocols {
+		longest = max(longest, len(req.Protocols[n].Name))
+	}
+	if longest > math.MaxInt16 {
+		return protocol.Errorf(kerr.InvalidRequest,
+			"a protocol type, protocol name or instance id has %d bytes, more than the limit of %d", longest, math.MaxInt16)
+	}
+	return nil
 }
 
 // join decides a JoinGroup. An empty group of another type gives way to a classic one.
@@ -115,6 +137,10 @@ func (c *Coordinator) sync(req *kmsg.SyncGroupRequest, done func(kmsg.Response))
 	}
 	c.write(req.Group, func(s *Shard, now time.Time) runtime.Effects {
 		if !s.isConsumerGroup(req.Group) {
+			if err := s.admitClassicSync(now, req); err != nil {
+				refuse(err)
+				return runtime.Effects{}
+			}
 			return translated(s.groups.Sync(now, req, answer))
 		}
 		resp, err := s.consumers.ClassicSync(now, req)

@@ -173,7 +173,8 @@ func (l *ledger) close() {
 }
 
 func (s *Shard) usage() usage {
-	return s.ledger.total.Get().plus(usage{groupPool: s.offsets.Bytes(), memberPool: s.groups.MemberBytes()}, 1)
+	members := s.groups.MemberBytes() + s.streams.TaskOffsetBytes()
+	return s.ledger.total.Get().plus(usage{groupPool: s.offsets.Bytes(), memberPool: members}, 1)
 }
 
 // publishUsage tells the budgets what the shard holds. Only a loaded shard does, because one whose
@@ -221,6 +222,19 @@ func (s *Shard) admitClassicJoin(now time.Time, client protocol.Client, req *kms
 		growth[groupPool] = recordOverhead + 2*int64(len(req.Group))
 	}
 	return s.admit(now, req.Group, growth, kerr.GroupMaxSizeReached)
+}
+
+// admitClassicSync checks the assignments that a group's leader sends.
+func (s *Shard) admitClassicSync(now time.Time, req *kmsg.SyncGroupRequest) error {
+	return s.admit(now, req.Group, usage{memberPool: s.groups.SyncGrowth(req)}, kerr.GroupMaxSizeReached)
+}
+
+// fitTaskOffsets removes the task offsets from a streams heartbeat if they do not fit. They are only hints
+// for the assignor, so the member stays in its group.
+func (s *Shard) fitTaskOffsets(now time.Time, req *kmsg.StreamsGroupHeartbeatRequest) {
+	if s.admit(now, req.Group, usage{memberPool: s.streams.TaskOffsetGrowth(req)}, kerr.GroupMaxSizeReached) != nil {
+		req.TaskOffsets, req.TaskEndOffsets = nil, nil
+	}
 }
 
 // admitCommit refuses only commits for new partitions, or with much longer metadata.

@@ -2,6 +2,7 @@ package group
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -72,7 +73,7 @@ func (b *shareBench) askForMemberID(group string) int16 {
 	return code
 }
 
-func (b *shareBench) joinStreams(group, member string) int16 {
+func (b *shareBench) joinStreams(group, member string, offsets ...kmsg.TaskOffset) int16 {
 	req := kmsg.NewPtrStreamsGroupHeartbeatRequest()
 	req.Group, req.MemberID, req.RebalanceTimeoutMillis, req.ProcessID = group, member, 1000, new("process")
 	req.Topology = &kmsg.StreamsGroupHeartbeatRequestTopology{
@@ -81,6 +82,7 @@ func (b *shareBench) joinStreams(group, member string) int16 {
 		},
 	}
 	req.ActiveTasks, req.StandbyTasks, req.WarmupTasks = []kmsg.TaskIDs{}, []kmsg.TaskIDs{}, []kmsg.TaskIDs{}
+	req.TaskOffsets, req.TaskEndOffsets = offsets, offsets
 	return b.ask(req).(*streams.Response).ErrorCode
 }
 
@@ -170,6 +172,71 @@ func TestLeakedGroupIDsLeaveExistingGroupsAbleToCommit(t *testing.T) {
 		b.failOver()
 		if loaded := b.usage(); rolledBack != before || loaded != before {
 			t.Fatalf("%v bytes, %v after a rollback, %v after a load", before, rolledBack, loaded)
+		}
+	})
+}
+
+func TestTaskOffsetsCountAndAreLeftOutBeyondTheLimit(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		const limit = 1 << 20
+		b.setLimit("ottla.group.members.max.bytes", limit)
+		offsets := slices.Repeat([]kmsg.TaskOffset{{SubtopologyID: "0"}}, 5000)
+		for _, member := range []string{"a", "b", "c", "a"} {
+			b.expectError(kerr.ErrorForCode(b.joinStreams("g", member, offsets...)), nil)
+			if used := b.usage()[memberPool]; used < limit/2 || used > limit {
+				t.Fatalf("%d bytes after %s has joined", used, member)
+			}
+		}
+		b.wait(defaultRetention + 3*checkInterval)
+		if u := b.usage(); u != (usage{}) {
+			t.Fatalf("%v bytes remain after everything has expired", u)
+		}
+	})
+}
+
+func staticJoin(group string) *kmsg.JoinGroupRequest {
+	return &kmsg.JoinGroupRequest{
+		Group: group, InstanceID: new("instance"), SessionTimeoutMillis: 10_000, RebalanceTimeoutMillis: 10_000,
+		ProtocolType: "connect", Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "default"}},
+	}
+}
+
+func TestLargeClassicAssignmentsAreRefusedOnlyIfTheyGrow(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		const setting = "ottla.group.members.max.bytes"
+		join := staticJoin("g")
+		assign := func(size int) error {
+			joined := b.ask(join).(*kmsg.JoinGroupResponse)
+			b.expectError(kerr.ErrorForCode(joined.ErrorCode), nil)
+			join.MemberID = joined.MemberID
+			return kerr.ErrorForCode(b.ask(&kmsg.SyncGroupRequest{
+				Group: "g", Generation: joined.Generation, MemberID: joined.MemberID,
+				ProtocolType: joined.ProtocolType, Protocol: joined.Protocol,
+				GroupAssignment: []kmsg.SyncGroupRequestGroupAssignment{
+					{MemberID: joined.MemberID, MemberAssignment: make([]byte, size)},
+				},
+			}).(*kmsg.SyncGroupResponse).ErrorCode)
+		}
+		b.expectError(assign(100_000), nil)
+		b.setLimit(setting, 1)
+		b.failOver()
+		b.expectError(assign(101_000), nil)
+		b.expectError(assign(500_000), kerr.GroupMaxSizeReached)
+		b.expectError(assign(10_000), nil)
+	})
+}
+
+func TestAJoinWithAStringThatNoRecordHoldsIsRefused(t *testing.T) {
+	long := strings.Repeat("x", 1<<15)
+	withShareBench(t, func(b *shareBench) {
+		for _, spoil := range []func(*kmsg.JoinGroupRequest){
+			func(r *kmsg.JoinGroupRequest) { r.ProtocolType = long },
+			func(r *kmsg.JoinGroupRequest) { r.InstanceID = &long },
+			func(r *kmsg.JoinGroupRequest) { r.Protocols[0].Name = long },
+		} {
+			join := staticJoin("g")
+			spoil(join)
+			b.expectError(kerr.ErrorForCode(b.ask(join).(*kmsg.JoinGroupResponse).ErrorCode), kerr.InvalidRequest)
 		}
 	})
 }

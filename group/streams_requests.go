@@ -50,6 +50,7 @@ func (s *Shard) streamsHeartbeat(
 			return nil, runtime.Effects{}, kind.NotOfType(req.Group, streams.GroupType)
 		}
 	}
+	s.fitTaskOffsets(now, req)
 	resp, e, err := s.streams.Heartbeat(now, client, req)
 	if err == nil && req.MemberEpoch >= 0 {
 		err = s.admitEffects(now, req.Group, e)

@@ -12,6 +12,10 @@ const (
 	protocolOverhead = 128
 )
 
+// freeMetadata is the size up to which a member's metadata or assignment may grow without counting as
+// growth. Both change with the partitions that the member owns.
+const freeMetadata = 16 << 10
+
 // memberBytes estimates a member's memory. The client id or the instance id is also in the member id.
 func memberBytes(clientID string, instance *string, protocols []kmsg.JoinGroupRequestProtocol) int64 {
 	size := memberOverhead + 2*len(clientID)
@@ -55,7 +59,6 @@ func (s *Groups) MemberBytes() int64 { return s.memberBytes }
 // JoinGrowth estimates how many bytes a JoinGroup adds to MemberBytes. It is 0 for a member that joins
 // again with about the same metadata, which changes with the partitions that it owns.
 func (s *Groups) JoinGrowth(c protocol.Client, req *kmsg.JoinGroupRequest) int64 {
-	const freeMetadata = 16 << 10
 	size := memberBytes(c.ID, req.InstanceID, req.Protocols)
 	g := s.live[req.Group]
 	if g == nil {
@@ -72,4 +75,23 @@ func (s *Groups) JoinGrowth(c protocol.Client, req *kmsg.JoinGroupRequest) int64
 		return 0
 	}
 	return max(size-m.bytes(), 0)
+}
+
+// SyncGrowth estimates how many bytes the assignments of a SyncGroup add to the stored ones. It is 0 for
+// small assignments.
+func (s *Groups) SyncGrowth(req *kmsg.SyncGroupRequest) int64 {
+	size := 0
+	for _, a := range req.GroupAssignment {
+		size += len(a.MemberAssignment)
+	}
+	g := s.live[req.Group]
+	if g == nil || size <= freeMetadata*len(g.members) {
+		return 0
+	}
+	if stored, ok := s.images.Get(req.Group); ok {
+		for n := range stored.Members {
+			size -= len(stored.Members[n].Assignment)
+		}
+	}
+	return int64(max(size-freeMetadata, 0))
 }

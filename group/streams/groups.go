@@ -28,6 +28,8 @@ type Groups struct {
 
 	live   map[string]*liveGroup // soft state of the groups that have members
 	timers kind.Timers[*session]
+
+	taskOffsetBytes int64 // of all sessions
 }
 
 var _ kind.Groups = (*Groups)(nil)

@@ -368,10 +368,10 @@ func (h *heartbeat) renewSession() {
 		s.joined = h.now
 	}
 	if req.TaskOffsets != nil {
-		s.offsets = h.knownOffsets(req.TaskOffsets)
+		h.gs.setTaskOffsets(&s.offsets, h.knownOffsets(req.TaskOffsets))
 	}
 	if req.TaskEndOffsets != nil {
-		s.endOffsets = h.knownOffsets(req.TaskEndOffsets)
+		h.gs.setTaskOffsets(&s.endOffsets, h.knownOffsets(req.TaskEndOffsets))
 	}
 	if req.ShutdownApplication {
 		l.shutdownBy = cmp.Or(l.shutdownBy, req.MemberID)

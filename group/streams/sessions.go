@@ -135,6 +135,8 @@ func (gs *Groups) track(l *liveGroup, m *member, now, expires time.Time) *sessio
 func (gs *Groups) untrack(l *liveGroup, member string) {
 	if s := l.sessions[member]; s != nil {
 		gs.timers.Stop(&s.timer)
+		gs.setTaskOffsets(&s.offsets, nil)
+		gs.setTaskOffsets(&s.endOffsets, nil)
 		if delete(l.sessions, member); len(l.sessions) == 0 {
 			delete(gs.live, l.id)
 		}
