@@ -150,6 +150,9 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 			info.BaseOffset, info.NextOffset, info.LogAppendTime = original.FirstOffset(), original.LastOffset+1, original.Timestamp // as Kafka, under CreateTime too
 			return nil
 		}
+		if err := l.producers.Admit(h, now); err != nil {
+			return err
+		}
 	}
 	base := protocol.Offset(l.end.Load())
 	batch.Place(records, base, o.Epoch)

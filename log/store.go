@@ -29,6 +29,7 @@ type StoreOptions struct {
 	ProducerCheck      time.Duration // producer.id.expiration.check.interval.ms; 0: RetentionCheck
 	Checkpoint         time.Duration // log.flush.offset.checkpoint.interval.ms, but five seconds at most: what a crash makes us read lies past the recovery points
 	ProducerExpiration time.Duration // producer.id.expiration.ms; 0: a day
+	MaxProducers       int           // producer ids of all logs, beyond which idle ones expire early; 0: no limit
 	OpenFiles          int           // idle files that stay open; 0: 1024
 	MaxOpenFiles       int           // descriptors for everything in the log directories (see descriptors.go); 0: no limit
 	WriteBehindBytes   int           // records that may wait in memory, and as many again for direct writes; 0: 16 MiB

@@ -18,6 +18,7 @@ type Memory struct {
 	Cleaner           int64 // log.cleaner.dedupe.buffer.size
 	WriteBehind       int   // log.StoreOptions.WriteBehindBytes
 	SessionPartitions int   // partitions in all fetch sessions
+	Producers         int   // producer ids in all partitions
 }
 
 const (
@@ -27,10 +28,12 @@ const (
 	minShare             = 1 << 20 // the lowest value of ottla.memory.budget.bytes
 	maxWriteBehind       = 16 << 20
 	sessionPartitionCost = 200 // bytes, roughly
+	maxProducers         = 4_000_000
+	producerCost         = 150 // bytes, roughly
 )
 
 // SplitMemory divides a limit, or gives the values without one if it is 0. The shares add up to
-// less than 2/5 of the limit, because the garbage collector needs room and the page cache counts
+// less than half of the limit, because the garbage collector needs room and the page cache counts
 // against the cgroup too.
 func SplitMemory(limit int64, v config.Values) Memory {
 	share := func(most, divisor int64) int64 {
@@ -51,6 +54,7 @@ func SplitMemory(limit int64, v config.Values) Memory {
 		Cleaner:           setting(cleanerName, 16),
 		WriteBehind:       int(share(maxWriteBehind, 32)),
 		SessionPartitions: int(share(session.DefaultMaxPartitions*sessionPartitionCost, 16) / sessionPartitionCost),
+		Producers:         int(share(maxProducers*producerCost, 16) / producerCost),
 	}
 }
 

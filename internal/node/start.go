@@ -133,6 +133,7 @@ func (n *Node) openStore(context.Context) error {
 		FS: n.FS, Dirs: n.dirs, Logger: n.Logger, Metrics: n.metrics.log,
 		RetentionCheck: v.Millis("log.retention.check.interval.ms"), Checkpoint: checkpointInterval(v),
 		RetentionDelay: retentionDelay(v), ProducerCheck: producerCheckInterval(v),
+		MaxProducers: n.budgets.Memory.Producers,
 		MaxOpenFiles: n.budgets.Descriptors.Files, WriteBehindBytes: n.budgets.Memory.WriteBehind,
 		Failed: n.self.Wake, Cordoned: n.configs.cordoned,
 		CleanerOff: !v.Bool("log.cleaner.enable"), Cleaner: cleanerOptions(v),

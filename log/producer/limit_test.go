@@ -1,7 +1,10 @@
 package producer
 
 import (
+	"errors"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -26,6 +29,38 @@ func TestThePartitionForgetsItsOldestProducersButNoOpenTransaction(t *testing.T)
 	for id, want := range map[int]Verdict{0: Duplicate, 1: Append, last - maxProducers + evictedAtOnce + 2: Duplicate} {
 		if got, _, err := s.Check(of(id), Proof{}); got != want || err != nil {
 			t.Errorf("a retry of producer %d: verdict %d and error %v, want %d", id, got, err, want)
+		}
+	}
+}
+
+func TestANewProducerWaitsRatherThanEvictOneThatMayRetry(t *testing.T) {
+	var s State
+	of := func(id int) *batch.Header {
+		h := at(protocol.Offset(id), data(0, 0, 1))
+		h.ProducerID = protocol.ProducerID(id)
+		return h
+	}
+	const start = 10 * RetryWindowMs
+	for id := range maxProducers {
+		if err := s.Admit(of(id), start); err != nil {
+			t.Fatal(id, err)
+		}
+		s.Applied(of(id), start)
+	}
+	for _, step := range []struct {
+		id    int
+		nowMs int64
+		want  error
+	}{
+		{maxProducers, start, kerr.ThrottlingQuotaExceeded},
+		{7, start, nil},
+		{maxProducers, start + RetryWindowMs - 1, kerr.ThrottlingQuotaExceeded},
+		{maxProducers, start + RetryWindowMs, nil},
+		{maxProducers, 0, kerr.ThrottlingQuotaExceeded}, // the clock was set back
+		{maxProducers, RetryWindowMs, nil},
+	} {
+		if err := s.Admit(of(step.id), step.nowMs); !errors.Is(err, step.want) {
+			t.Errorf("producer %d at %d: got %v, want %v", step.id, step.nowMs, err, step.want)
 		}
 	}
 }

@@ -55,6 +55,8 @@ type State struct {
 	producers map[protocol.ProducerID]*producer
 	unstable  unstable
 	checks    map[protocol.ProducerID]check
+
+	fullUntilMs int64 // see Admit
 }
 
 // producer is the state of one producer id.
