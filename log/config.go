@@ -56,6 +56,9 @@ func ConfigFrom(v config.Values) Config {
 	if v.IsSet("producer.id.expiration.ms") {
 		c.ProducerExpirationMs = v.Int("producer.id.expiration.ms")
 	}
+	if v.IsSet("internal.segment.bytes") {
+		c.SegmentBytes = v.Int("internal.segment.bytes")
+	}
 	c.setCompression(v)
 	return c
 }

@@ -73,7 +73,7 @@ func (d *decision) growTopic(t *kmsg.CreatePartitionsRequestTopic) error {
 	if err != nil {
 		return err
 	}
-	if err := d.charge(added); err != nil {
+	if err := d.admitPartitions(t.Topic, added); err != nil {
 		return err
 	}
 	for n := range assignments {

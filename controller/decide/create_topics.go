@@ -97,7 +97,7 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 	if _, set := configs[minISRConfig]; !set && protocol.IsInternal(t.Topic) && len(assignments[0].replicas) >= standardFactor {
 		configs[minISRConfig] = internalMinISR
 	}
-	if err := d.charge(len(assignments)); err != nil {
+	if err := d.admitPartitions(t.Topic, len(assignments)); err != nil {
 		return err
 	}
 	id := d.NewTopicID()
@@ -155,7 +155,7 @@ func (d *decision) describeNew(configs map[string]string) []kmsg.CreateTopicsRes
 }
 
 func describe(values config.Values) []kmsg.CreateTopicsResponseTopicConfig {
-	all := config.All(config.Topic)
+	all := values.Described(config.Topic)
 	out := make([]kmsg.CreateTopicsResponseTopicConfig, 0, len(all))
 	for _, def := range all {
 		value, source := values.Value(def)

@@ -118,6 +118,8 @@ type decision struct {
 	standard []kmsg.CreateTopicsResponseTopicConfig // the configs of a topic that sets none; nil until wanted
 	drain    *drains                                // nil until wanted
 	taken    map[protocol.TopicID]bool              // topics whose replication factor this decision makes an administrator's
+
+	newPartitions int // that the records create
 }
 
 // broker is the configuration that the cluster's brokers share, as far as the deciding node can see.

@@ -192,7 +192,7 @@ func printReply(reply kmsg.Response) string {
 
 // printConfigs shows the configs whose value is not the default, with the number of their source. There must be all of them.
 func printConfigs(list []kmsg.CreateTopicsResponseTopicConfig) string {
-	if len(list) != len(config.All(config.Topic)) {
+	if len(list) != len(config.Values{}.Described(config.Topic)) {
 		return fmt.Sprintf(" %d configs", len(list))
 	}
 	var b strings.Builder

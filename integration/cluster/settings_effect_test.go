@@ -3,6 +3,8 @@ package cluster
 import (
 	"errors"
 	"fmt"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -225,6 +227,63 @@ func TestANewLeaderFindsTheLargestAppendTimeAtTheStartOfItsBatch(t *testing.T) {
 		found, err := c.nodes[0].admin(t).ListMaxTimestampOffsets(t.Context(), "t")
 		if got := found["t"][0]; err != nil || got.Err != nil || got.Offset != 3 {
 			t.Errorf("%+v, %v; want offset 3", got, err)
+		}
+	})
+}
+
+func TestInternalSegmentBytesAllowsSmallSegments(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const name = "internal.segment.bytes"
+		c := newCluster(t, 1)
+		c.start(0, c.configured(0, nil, "log.retention.check.interval.ms=1000 log.retention.bytes=1000"))
+		admin := c.nodes[0].admin(t)
+		for topic, configs := range map[string]map[string]*string{"small": {name: new("500")}, "plain": nil} {
+			if _, err := admin.CreateTopic(t.Context(), 1, 1, configs, topic); err != nil {
+				t.Fatal(err)
+			}
+			producer := c.nodes[0].client(t, kgo.DefaultProduceTopic(topic))
+			for range 30 {
+				if err := producer.ProduceSync(t.Context(), kgo.StringRecord("value")).FirstErr(); err != nil {
+					t.Fatal(err)
+				}
+			}
+			time.Sleep(10 * time.Second)
+			starts, err := admin.ListStartOffsets(t.Context(), topic)
+			if start := starts[topic][0].Offset; err != nil || (start > 0) != (configs != nil) {
+				t.Errorf("%s starts at %d, %v", topic, start, err)
+			}
+			described, err := admin.DescribeTopicConfigs(t.Context(), topic)
+			if err != nil {
+				t.Fatal(err)
+			}
+			listed := slices.ContainsFunc(described[0].Configs, func(c kadm.Config) bool { return c.Key == name })
+			if listed != (configs != nil) {
+				t.Errorf("%s: %s is listed: %v", topic, name, listed)
+			}
+		}
+	})
+}
+
+func TestThePartitionLimitIsNamedToAdminsAndLoggedForProducers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const name = "ottla.partitions.max"
+		c, log := newCluster(t, 1), &settingsLog{}
+		c.start(0, c.configured(0, log, name+"=2"))
+		c.nodes[0].topic(t, "t", 2)
+		admin := c.nodes[0].admin(t)
+		created, err := admin.CreateTopic(t.Context(), 1, 1, nil, "u")
+		if !errors.Is(err, kerr.PolicyViolation) || !strings.Contains(created.ErrMessage, name) {
+			t.Errorf("got %v: %s", err, created.ErrMessage)
+		}
+		producer := c.nodes[0].client(t, kgo.DefaultProduceTopic("u"), kgo.AllowAutoTopicCreation())
+		producer.Produce(t.Context(), kgo.StringRecord("value"), nil)
+		time.Sleep(30 * time.Second)
+		if n := log.count("cannot create a topic automatically"); n != 1 {
+			t.Errorf("%d warnings", n)
+		}
+		mustAlter(t, admin, config.DynamicDefault, 0, name, new("3"))
+		if err := producer.ProduceSync(t.Context(), kgo.StringRecord("value")).FirstErr(); err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -1,7 +1,10 @@
 package config
 
-// The limits on what clients can make a broker's coordinators keep.
+// The limits on what clients can make the coordinators and the controller keep.
 var memoryRows = []row{
+	{"ottla.partitions.max", Int, "1000000", ClusterWide, applied, atLeast(0),
+		"Maximum number of partitions in the cluster. Beyond it, new topics and partitions are refused, except " +
+			"those of internal topics."},
 	{"ottla.groups.max.bytes", Long, "1073741824", ClusterWide, applied, atLeast(0),
 		"Estimated memory for the classic, consumer and streams groups that a broker coordinates, with their " +
 			"committed offsets. New groups are refused from three quarters of it. Under a memory limit the " +

@@ -18,7 +18,7 @@ var (
 	// set for one broker.
 	clusterOnly = []string{
 		"ottla.balance.enable", "ottla.balance.not.before.ms", "ottla.decommissioned", "ottla.drained",
-		"ottla.quorum.voters", "ottla.rebuild.after.ms", "ottla.finalize.after.ms",
+		"ottla.quorum.voters", "ottla.rebuild.after.ms", "ottla.finalize.after.ms", "ottla.partitions.max",
 		LostNodes, RunningOldNodes, StoppedOldNodes, SecondClusters, SplitNodes, SplitClaimedBy,
 	}
 )

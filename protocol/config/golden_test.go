@@ -16,6 +16,7 @@ var differences = map[string]string{
 	"broker ottla.ballast.bytes":                            "ours",
 	"broker ottla.disk.free.min.bytes":                      "ours",
 	"broker ottla.memory.budget.bytes":                      "ours",
+	"broker ottla.partitions.max":                           "ours",
 	"broker ottla.groups.max.bytes":                         "ours",
 	"broker ottla.group.members.max.bytes":                  "ours",
 	"broker ottla.share.groups.max.bytes":                   "ours",

@@ -1,5 +1,7 @@
 package config
 
+import "strings"
+
 // topicRow is a row and the broker config that it falls back to.
 type topicRow struct {
 	row
@@ -37,6 +39,8 @@ var topicRows = []topicRow{
 	{row{"index.interval.bytes", Int, "4096", ClusterWide, applied, atLeast(0),
 		"Bytes of log between two entries of the offset index. A smaller value makes lookups read less and the " +
 			"index larger."}, "log.index.interval.bytes"},
+	{row{"internal.segment.bytes", Int, null, ClusterWide, applied, atLeast(1),
+		"Overrides segment.bytes, and may be below 1 MiB. It is meant for tests."}, ""},
 	{row{"leader.replication.throttled.replicas", List, "", ClusterWide, applied, throttledReplicas("leader.replication.throttled.replicas"),
 		"Replicas whose replication is throttled on the leader: PARTITION:BROKER pairs, or * for all."}, ""},
 	{row{"local.retention.bytes", Long, "-2", ClusterWide, inert, atLeast(-2),
@@ -108,7 +112,9 @@ func topicTable() []*Definition {
 		if synonyms == nil && r.fallback != "" {
 			synonyms = []Synonym{{r.fallback, 1}}
 		}
-		out = append(out, r.definition(Topic, synonyms))
+		d := r.definition(Topic, synonyms)
+		d.Internal = strings.HasPrefix(d.Name, "internal.")
+		out = append(out, d)
 	}
 	return out
 }

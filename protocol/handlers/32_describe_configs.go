@@ -63,7 +63,8 @@ func (r *request) described(img *image.Image, in *kmsg.DescribeConfigsRequestRes
 		if img.Topic(in.ResourceName) == nil {
 			return nil, config.Values{}, unknownTopic(in.ResourceName)
 		}
-		return config.All(config.Topic), r.topicValues(img, in.ResourceName), nil
+		v := r.topicValues(img, in.ResourceName)
+		return v.Described(config.Topic), v, nil
 	case kmsg.ConfigResourceTypeBroker:
 		return r.describedBroker(img, in.ResourceName)
 	case kmsg.ConfigResourceTypeGroupConfig:

@@ -1,9 +1,11 @@
 package handlers
 
 import (
+	"log/slog"
 	"net"
 	"net/netip"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -68,7 +70,24 @@ func (r *request) respond(resp kmsg.Response) {
 // autoCreate has the controller create topics on the caller's behalf, and does not wait for it. The
 // audit log records the topics that were created.
 func (r *request) autoCreate(req *kmsg.CreateTopicsRequest) {
-	r.autoCreateThen(req, func(kmsg.Response, error) {}) // after a failure the client asks again
+	h := r.Handlers
+	r.autoCreateThen(req, func(resp kmsg.Response, err error) {
+		if err == nil { // after a failure the client asks again
+			h.warnOfRefusedTopics(resp.(*kmsg.CreateTopicsResponse))
+		}
+	})
+}
+
+// warnOfRefusedTopics logs, at most once a minute, that a limit keeps a topic from being created
+// automatically. The client learns only that the topic does not exist.
+func (h *Handlers) warnOfRefusedTopics(resp *kmsg.CreateTopicsResponse) {
+	for _, t := range resp.Topics {
+		now, last := time.Now().Unix(), h.autoCreateWarnedAt.Load()
+		if t.ErrorCode == kerr.PolicyViolation.Code && now-last >= 60 && h.autoCreateWarnedAt.CompareAndSwap(last, now) {
+			h.Logger.Warn("cannot create a topic automatically", slog.String("topic", t.Topic),
+				slog.String("cause", orEmpty(t.ErrorMessage)))
+		}
+	}
 }
 
 // autoCreateThen is autoCreate with a callback for the controller's answer.

@@ -19,6 +19,8 @@ type Handlers struct {
 	index  index
 	nodes  []row // of the keys from peer.FirstKey on, by key
 	limits atomic.Pointer[limits]
+
+	autoCreateWarnedAt atomic.Int64 // Unix seconds
 }
 
 // New plugs the broker's parts together.
