@@ -32,6 +32,7 @@ func TestConsumerGroupsNeverShareAPartitionAndConverge(t *testing.T) {
 			m.check()
 		}
 		m.converge()
+		m.abandon()
 	}
 	for _, event := range []string{"classic>consumer", "consumer>classic", "mixed", "restart", "lost", "revoked"} {
 		if seen[event] == 0 {
@@ -425,6 +426,16 @@ func (m *consumerModel) check() {
 		types[member.MemberType] = true
 	}
 	m.seen["mixed"] += len(types) / 2
+}
+
+// abandon lets everything expire. Whatever the group has been through, its memory must be given back.
+func (m *consumerModel) abandon() {
+	m.advance(time.Hour)
+	m.c.Submit(protocol.Client{}, &kmsg.DeleteGroupsRequest{Groups: []string{"g"}}, func(kmsg.Response) {})
+	m.commit()
+	if u := m.shard.usage(); u != (usage{}) {
+		m.fatalf("%v bytes remain of a deleted group", u)
+	}
 }
 
 // converge ends the faults. Then every subscribed partition must get exactly one owner.
