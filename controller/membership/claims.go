@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"net"
 	"net/netip"
 	"slices"
 	"sync"
@@ -28,6 +30,28 @@ const (
 	// missingAfter is how long a member must be silent until the active controller looks at its address.
 	missingAfter = 500 * time.Millisecond
 )
+
+// resetControllers holds the controllers whose connection was reset lately. Their addresses are watched
+// at once, because an empty node can be there before they count as silent.
+type resetControllers struct {
+	changed signal
+	mu      sync.Mutex
+	at      map[protocol.BrokerID]time.Time
+}
+
+func (r *resetControllers) note(id protocol.BrokerID) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.at[id] = time.Now()
+	r.changed.raise()
+}
+
+func (r *resetControllers) has(id protocol.BrokerID) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	maps.DeleteFunc(r.at, func(_ protocol.BrokerID, at time.Time) bool { return time.Since(at) >= exitMemory })
+	return !r.at[id].IsZero()
+}
 
 // claim makes a claim at address, and returns who has answered if that node has proved the secret.
 // registered says that address is the missing node's, and not just a seed.
@@ -81,9 +105,13 @@ func (m *Member) watchMissing(ctx context.Context) error {
 	var running sync.WaitGroup
 	defer running.Wait()
 	watches := map[protocol.BrokerID]context.CancelFunc{}
+	ticker := time.NewTicker(missingAfter)
+	defer ticker.Stop()
 	for {
 		missing := map[protocol.BrokerID]bool{}
-		for _, c := range m.missingControllers(ctx) {
+		reset := slices.DeleteFunc(m.otherControllers(m.Peers.localImage()),
+			func(c *image.Controller) bool { return !m.Peers.reset.has(c.ID) })
+		for _, c := range append(m.missingControllers(ctx), reset...) {
 			if missing[c.ID] = true; watches[c.ID] == nil {
 				watching, cancel := context.WithCancel(ctx)
 				watches[c.ID] = cancel
@@ -96,7 +124,10 @@ func (m *Member) watchMissing(ctx context.Context) error {
 				delete(watches, id)
 			}
 		}
-		if !sleep(ctx, missingAfter) {
+		select {
+		case <-ticker.C:
+		case <-m.Peers.reset.changed:
+		case <-ctx.Done():
 			return nil
 		}
 	}
@@ -107,7 +138,7 @@ func (m *Member) watchMissing(ctx context.Context) error {
 func (m *Member) watchAddress(ctx context.Context, id protocol.BrokerID) {
 	seedsAsked, explained := time.Now(), time.Now()
 	for {
-		pause := searchInterval
+		pause, began := searchInterval, time.Now()
 		if c := m.Peers.localImage().Controller(id); c != nil && len(c.Endpoints) > 0 {
 			unknownDisk, err := m.claimAddress(ctx, c)
 			if !unknownDisk {
@@ -115,7 +146,7 @@ func (m *Member) watchAddress(ctx context.Context, id protocol.BrokerID) {
 			} else if time.Since(explained) > 2*replacementTimeout(m.timing.own) { // a returning disk takes less
 				m.split.noteConflict(protocol.NodeAddress{ID: id, Address: m.Peers.book.address(c)})
 			}
-			if errors.Is(err, syscall.ECONNREFUSED) {
+			if errors.Is(err, syscall.ECONNREFUSED) || client.Reset(err) && m.Peers.reset.has(id) {
 				pause = bootstrap.ClaimInterval
 			}
 			if err != nil && time.Since(seedsAsked) >= slowSearchInterval {
@@ -123,7 +154,7 @@ func (m *Member) watchAddress(ctx context.Context, id protocol.BrokerID) {
 				seedsAsked = time.Now()
 			}
 		}
-		if !sleep(ctx, pause) {
+		if !sleep(ctx, max(pause-time.Since(began), bootstrap.ClaimInterval)) {
 			return
 		}
 	}
@@ -137,7 +168,8 @@ func (m *Member) claimAddress(ctx context.Context, c *image.Controller) (unknown
 	otherCluster := errors.Is(err, peer.ErrOtherCluster)
 	// With a configured cluster id, a second cluster differs from this one only by its directory.
 	otherDisk := err == nil && node.ClusterID != "" && node.Directory != c.Directory
-	if !otherCluster && !otherDisk && !errors.Is(err, peer.ErrWrongSecret) {
+	empty := err == nil && node.ClusterID == "" // it may be about to bootstrap a cluster
+	if !otherCluster && !otherDisk && !empty && !errors.Is(err, peer.ErrWrongSecret) {
 		return false, err
 	}
 	_, assigned := m.image().AssignedTo(node.Directory)
@@ -168,14 +200,26 @@ func (m *Member) claimAtSeeds(ctx context.Context, c *image.Controller) {
 	}
 }
 
-// advertises reports whether address is one that the node registers. With anyHost, a listener on all
-// interfaces matches by its port alone.
-func (s *Self) advertises(address string, anyHost bool) bool {
+// advertises reports whether address is one that the node registers.
+func (s *Self) advertises(address string) bool {
+	return s.hasEndpoint(address, func(e ownEndpoint, host string) bool { return !e.wildcard && e.Host == host })
+}
+
+// mayBeAt reports whether a caller that has reached the local address can have dialed address. The node
+// may have had another host name before it lost its disk, and does not resolve one that a caller states.
+func (s *Self) mayBeAt(address string, local net.Addr) bool {
+	return local != nil && address == local.String() || s.hasEndpoint(address, func(e ownEndpoint, host string) bool {
+		return e.wildcard || e.Host == host || net.ParseIP(host) == nil
+	})
+}
+
+// hasEndpoint reports whether the node has an endpoint with the port of address that matches its host.
+func (s *Self) hasEndpoint(address string, matches func(e ownEndpoint, host string) bool) bool {
 	host, port, err := SplitAddress(address)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return err == nil && slices.ContainsFunc(s.listeners, func(e ownEndpoint) bool {
-		return e.Port == int32(port) && (e.wildcard && anyHost || !e.wildcard && e.Host == host)
+		return e.Port == int32(port) && matches(e, host)
 	})
 }
 

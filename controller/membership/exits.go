@@ -92,6 +92,7 @@ func (p *Peers) ConnectionEnded(from protocol.BrokerID, cause error) {
 // memberReset is ConnectionEnded for a connection that this node opened to a member.
 func (p *Peers) memberReset(raftID uint64) {
 	if to, known := p.locate(raftID); known {
+		p.reset.note(to.Node)
 		p.checkProcess(p.quorum.Applied(), to.Node, exitRefusals)
 	}
 }
@@ -133,6 +134,7 @@ func (p *Peers) checkProcess(img *image.Image, id protocol.BrokerID, refusals in
 		if c != nil && !p.hasMoved(c, address) {
 			p.quorum.Forget(c.RaftID)
 			p.exits.remember(id)
+			p.reset.note(id)
 		}
 		if b != nil && !b.Fenced && p.quorum.Leads() {
 			p.logger.Info("broker process has exited: its address refuses connections",

@@ -73,6 +73,11 @@ func (m *Member) hasUnreportedFailure(b *image.Broker) bool {
 func (m *Member) sendHeartbeats(ctx context.Context, c *client.Conn) {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
+	defer func() {
+		if client.Reset(c.Err()) {
+			m.Peers.reset.note(c.Node().ID)
+		}
+	}()
 	for {
 		select {
 		case <-c.Done():

@@ -68,6 +68,7 @@ type Discovery struct {
 	existing     string    // a cluster that has answered a Join; once set, the node never bootstraps
 	obstacle     error     // why the last round has not bootstrapped a cluster
 	bootstrapped time.Time // when this process has bootstrapped the cluster; zero if it has not
+	began        time.Time // when the node began to answer Hello and look for its cluster
 	disk         vfs.FS    // set by Save
 	saved        []string  // what saveControllers wrote last
 
@@ -121,6 +122,7 @@ func (d *Discovery) announce(cluster string) {
 }
 
 func (d *Discovery) join(ctx context.Context) error {
+	d.began = time.Now()
 	d.o.Logger.Info("looking for a cluster to join", "addresses", d.seeds)
 	for reminder := time.Now(); ; {
 		joined, err := d.joinRound(ctx)
@@ -168,7 +170,7 @@ func (d *Discovery) joinRound(ctx context.Context) (joined bool, err error) {
 		d.self.refusals.note(refusal{})
 	}
 	if d.o.BootstrapExpect > 0 && !d.mustJoin && d.clusterID == "" && d.existing == "" { // brokers must join
-		return d.bootstrap(ctx, answers), nil
+		return d.bootstrap(ctx, answers)
 	}
 	return false, d.self.refusals.outlasting(replacementTimeout(d.o.SessionTimeout))
 }
@@ -176,7 +178,7 @@ func (d *Discovery) joinRound(ctx context.Context) (joined bool, err error) {
 // answer describes what was found at a seed. node is zero if nothing was.
 func (d *Discovery) answer(seed string, node peer.Identity) bootstrap.Answer {
 	return bootstrap.Answer{
-		Reached: !node.Directory.IsZero(), Own: d.self.advertises(seed, false), ClusterID: node.ClusterID, Node: node.Node,
+		Reached: !node.Directory.IsZero(), Own: d.self.advertises(seed), ClusterID: node.ClusterID, Node: node.Node,
 	}
 }
 
@@ -264,11 +266,18 @@ func (d *Discovery) requestID(ctx context.Context, c *client.Conn, version int16
 }
 
 // bootstrap creates the cluster if the answers of the seeds make this node the one to do so.
-func (d *Discovery) bootstrap(ctx context.Context, answers []bootstrap.Answer) bool {
+func (d *Discovery) bootstrap(ctx context.Context, answers []bootstrap.Answer) (bool, error) {
 	self := d.self.Identity().Node
 	var founders []protocol.Node
 	if founders, d.obstacle = bootstrap.Founders(self, d.o.BootstrapExpect, answers); d.obstacle != nil {
-		return false
+		return false, nil
+	}
+	if len(founders) == 1 { // a list of itself protects the node no better than none
+		if err := d.checkUnexpected(ctx); err != nil {
+			return false, err
+		}
+	} else if !d.mayBootstrap(ctx) {
+		return false, nil
 	}
 	cluster := cmp.Or(d.o.NewClusterID, protocol.NewID().String())
 	d.announce(cluster)
@@ -278,14 +287,20 @@ func (d *Discovery) bootstrap(ctx context.Context, answers []bootstrap.Answer) b
 	}
 	if !bootstrap.Confirmed(self, founders, answers) {
 		d.self.announced.Store(nil)
-		return false
+		return false, nil
 	}
 	d.clusterID, d.bootstrapped = cluster, time.Now()
 	for _, n := range founders {
 		d.joining.add(n.Directory, protocol.NoBroker, n.Roles)
 	}
 	d.o.Logger.Info("bootstrapping a new cluster", "cluster", cluster, "nodes", len(founders))
-	return true
+	return true, nil
+}
+
+// mayBootstrap reports whether no existing cluster claims this founder's address. It first gives running
+// nodes that the list does not name the time to call.
+func (d *Discovery) mayBootstrap(ctx context.Context) bool {
+	return sleep(ctx, bootstrap.FounderListenTime-time.Since(d.began)) && d.self.currentClaim() == nil
 }
 
 // identify returns the identity of the node at address.

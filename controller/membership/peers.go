@@ -39,6 +39,7 @@ type Peers struct {
 	exits     *exitDetector
 	joining   *joiningNodes
 	split     *splitState
+	reset     *resetControllers
 	hinted    signal // a controller has announced a new address
 
 	// Set once, by Member.AttachQuorum or Member.AttachObserver.
@@ -54,6 +55,7 @@ func newPeers(d *Discovery) *Peers {
 		self: d.self, id: d.id, clusterID: d.clusterID, book: d.book, logger: d.o.Logger,
 		exits: newExitDetector(), joining: &d.joining, hinted: newSignal(), needed: make(chan struct{}),
 		split: &splitState{changed: newSignal()},
+		reset: &resetControllers{changed: newSignal(), at: map[protocol.BrokerID]time.Time{}},
 	}
 	p.transport = raftnet.New(raftnet.Options{
 		Connection: p.self.Connection(), Locate: p.locate, Receive: p.receive, Reset: p.memberReset, Logger: p.logger,

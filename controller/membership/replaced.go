@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
+	"strings"
 	"sync"
 	"time"
 
@@ -100,6 +102,30 @@ func (s *Self) NoteCaller(n protocol.Node) {
 	}
 }
 
+// earlyClaim is a claim with proof that has reached a node without a cluster.
+type earlyClaim struct {
+	cluster, caller string
+	at              time.Time
+}
+
+// NoteEarlyClaim takes the place of Member.NoteClaim while the node has no Member. It must be called only
+// for a caller that has been admitted as a node.
+func (s *Self) NoteEarlyClaim(clientID string, ip netip.Addr) {
+	rest, isClaim := strings.CutPrefix(clientID, claimPrefix)
+	if fields := claimPattern.FindStringSubmatch(rest); isClaim && fields != nil && fields[3] != noAddress {
+		caller, _ := callerAddress(fields[4], ip) // only for the log
+		s.claimant.Store(&earlyClaim{cluster: fields[1], caller: caller, at: time.Now()})
+	}
+}
+
+// currentClaim returns the claim that keeps an empty node from bootstrapping a cluster, or nil.
+func (s *Self) currentClaim() *earlyClaim {
+	if c := s.claimant.Load(); c != nil && time.Since(c.at) < conflictMemory {
+		return c
+	}
+	return nil
+}
+
 // checkUnexpected refuses to bootstrap a cluster at an address that the nodes of an existing one are
 // dialing. That happens when the node that bootstrapped it, and so never needed --join, has lost its
 // disk. The node must be answering Hello.
@@ -118,8 +144,14 @@ func (d *Discovery) checkUnexpected(ctx context.Context) error {
 
 // logWaiting says why the node has not joined yet.
 func (d *Discovery) logWaiting() {
-	switch {
+	switch claim := d.self.currentClaim(); {
 	case d.existing != "":
+	case claim != nil:
+		d.o.Logger.Warn("waiting to join: an existing cluster expects one of its controllers at this address, and "+
+			"this node will not bootstrap another cluster beside it. Add the caller to --join and leave out "+
+			"--bootstrap-expect or, to bootstrap a new cluster, stop the old one's nodes",
+			"cluster", claim.cluster, "caller", claim.caller)
+		return
 	case errors.Is(d.obstacle, bootstrap.ErrNotListed):
 		d.o.Logger.Warn("no cluster found yet: "+d.obstacle.Error(), "addresses", d.seeds)
 		return

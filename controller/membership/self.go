@@ -27,6 +27,7 @@ type Self struct {
 	reachedItself atomic.Bool // the Hello of Member.CheckDuplicate has arrived at this process
 
 	caller   atomic.Pointer[protocol.Node] // see NoteCaller
+	claimant atomic.Pointer[earlyClaim]    // see NoteEarlyClaim
 	refusals refusals
 
 	// Each waiting goroutine has its own signal, so that none consumes another's wake-up.

@@ -3,6 +3,7 @@ package membership
 import (
 	"context"
 	"maps"
+	"net"
 	"net/netip"
 	"regexp"
 	"slices"
@@ -136,11 +137,11 @@ func (m *Member) Disowns(caller protocol.Node) bool {
 	return !assigned && img.Offset() != protocol.NoOffset && m.Peers.leads() && !m.Peers.showsOthers(img)
 }
 
-// NoteClaim must be called after each step of an incoming Hello, with its client id and remote address.
+// NoteClaim must be called after each step of an incoming Hello, with its client id and both addresses.
 // proved says that the caller has been admitted as a node. privileged reports whether a caller that has
 // not been could stop all writes anyway.
-func (m *Member) NoteClaim(clientID string, ip netip.Addr, proved bool, privileged func() bool) {
-	c, claimant, ok := m.parseClaim(clientID, ip, proved)
+func (m *Member) NoteClaim(clientID string, ip netip.Addr, local net.Addr, proved bool, privileged func() bool) {
+	c, claimant, ok := m.parseClaim(clientID, ip, local, proved)
 	img := m.image()
 	if !ok || img.Offset() == protocol.NoOffset { // the caller repeats its claim
 		return
@@ -148,7 +149,8 @@ func (m *Member) NoteClaim(clientID string, ip netip.Addr, proved bool, privileg
 	d := m.discovery
 	s := bootstrap.Standing{
 		ClusterID: m.Peers.clusterID, Node: m.id, Alone: !m.Peers.showsOthers(img), Unused: img.TopicCount() == 0,
-		New: !d.bootstrapped.IsZero() && time.Since(d.bootstrapped) < bootstrap.NewFor, GeneratedSecret: d.o.GeneratedSecret,
+		New:             !d.bootstrapped.IsZero() && time.Since(d.bootstrapped) < bootstrap.NewFor,
+		GeneratedSecret: d.o.GeneratedSecret, ConfiguredID: d.o.NewClusterID == m.Peers.clusterID,
 	}
 	c.Privileged = !proved && s.GeneratedSecret && privileged()
 	value := c.ClusterID + "@" + claimant
@@ -158,24 +160,30 @@ func (m *Member) NoteClaim(clientID string, ip netip.Addr, proved bool, privileg
 	switch verdict := bootstrap.Judge(s, c); {
 	case verdict == bootstrap.RefuseWrites:
 		m.split.refuse(value)
+	case c.Privileged && c.AtAddress && m.split.renew(c.ClusterID):
 	case verdict == bootstrap.Alarm:
 		m.split.noteConflict(protocol.NodeAddress{ID: m.id, Address: claimant})
-	case c.Privileged && c.AtAddress && c.ClusterID != s.ClusterID && m.split.noteIgnored(value):
+	case c.Privileged && c.AtAddress && c.ClusterID != s.ClusterID && m.split.timeToLogIgnored():
 		m.logger.Warn("a caller without the cluster secret says that this address belongs to a node of its cluster. "+
 			"If this node has lost its disk, it runs a second cluster: see `ottla cluster health` on the caller",
 			"cluster", c.ClusterID, "node", c.Node, "caller", claimant)
 	}
 }
 
-// noteIgnored takes a claim that would not stop writes by itself. It renews the same claim if that has
-// stopped them before, and otherwise reports whether it is time to log one.
-func (s *splitState) noteIgnored(claimant string) (log bool) {
+// renew keeps the claim of a cluster that has stopped the writes from lapsing, and reports whether it has.
+func (s *splitState) renew(cluster string) (renewed bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	cluster, _, _ := strings.Cut(claimant, "@")
-	if strings.HasPrefix(s.claimantLocked(), cluster+"@") {
+	if renewed = strings.HasPrefix(s.claimantLocked(), cluster+"@"); renewed {
 		s.lastClaim = time.Now()
-	} else if log = time.Since(s.lastIgnored) >= splitReminder; log {
+	}
+	return renewed
+}
+
+func (s *splitState) timeToLogIgnored() (log bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if log = time.Since(s.lastIgnored) >= splitReminder; log {
 		s.lastIgnored = time.Now()
 	}
 	return log
@@ -183,7 +191,7 @@ func (s *splitState) noteIgnored(claimant string) (log bool) {
 
 // parseClaim returns the claim in the client id of a Hello, and the address of the node that makes it.
 func (m *Member) parseClaim(
-	clientID string, ip netip.Addr, proved bool,
+	clientID string, ip netip.Addr, local net.Addr, proved bool,
 ) (c bootstrap.Claim, claimant string, ok bool) {
 	rest, isClaim := strings.CutPrefix(clientID, claimPrefix)
 	if !isClaim {
@@ -195,7 +203,7 @@ func (m *Member) parseClaim(
 	}
 	id, err := strconv.ParseInt(fields[2], 10, 32)
 	c = bootstrap.Claim{ClusterID: fields[1], Node: protocol.BrokerID(id), Proved: proved}
-	c.AtAddress = fields[3] != noAddress && (proved || m.self.advertises(fields[3], true))
+	c.AtAddress = fields[3] != noAddress && (proved || m.self.mayBeAt(fields[3], local))
 	claimant, ok = callerAddress(fields[4], ip)
 	return c, claimant, ok && err == nil
 }

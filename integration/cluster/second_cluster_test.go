@@ -79,6 +79,9 @@ func TestAnEmptyFirstNodeWithoutTheSecretTakesNoWrite(t *testing.T) {
 		same(t, "takes writes", c.takesWrites(0, "t"), false)
 		c.awaitHealth(0, "refuses writes")
 		c.awaitHealth(1, "a second cluster runs at "+c.address(0))
+		if _, err := c.nodes[0].admin(t).CreateTopic(t.Context(), 1, 1, nil, "u"); !errors.Is(err, kerr.PolicyViolation) {
+			t.Errorf("create a topic: %v", err)
+		}
 
 		closeNode(t, c.nodes[0].Node)
 		c.start(0, c.withoutSecret(0))
@@ -209,6 +212,7 @@ func TestAStrangerCannotStopANode(t *testing.T) {
 		c.start(1, c.withoutSecret(1))
 		c.forgeClaim(1, c.address(1))
 		same(t, "a node in service", c.takesWrites(1, "t"), true)
+		time.Sleep(30 * time.Second) // it cannot tell the stranger from its former cluster, and says so briefly
 		same(t, "its health", c.health(1), "")
 
 		// Whoever reaches a new node without security may change its configs too. The effect does not last.

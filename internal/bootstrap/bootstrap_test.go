@@ -47,13 +47,15 @@ func TestWhatAClaimDoes(t *testing.T) {
 		"proved, a grown cluster":   {func(s *Standing, c *Claim) { c.Proved, s.Alone = true, false }, Alarm},
 		"proved, at a seed":         {func(_ *Standing, c *Claim) { c.Proved, c.AtAddress = true, false }, Alarm},
 		"a replaced disk":           {func(s *Standing, c *Claim) { c.Proved, c.ClusterID, s.Alone = true, "own", false }, Ignore},
-		"unproved, in service":      {func(*Standing, *Claim) {}, Ignore},
+		"unproved, in service":      {func(*Standing, *Claim) {}, Alarm},
+		"unproved, another id":      {func(_ *Standing, c *Claim) { c.Node = 3 }, Ignore},
+		"a replaced disk, alone":    {func(_ *Standing, c *Claim) { c.Proved, c.ClusterID = true, "own" }, Ignore},
 		"unproved, new":             {func(s *Standing, _ *Claim) { s.New = true }, RefuseWrites},
 		"unproved, unused":          {func(s *Standing, _ *Claim) { s.Unused = true }, RefuseWrites},
 		"unproved, given a secret":  {func(s *Standing, _ *Claim) { s.New, s.GeneratedSecret = true, false }, Ignore},
 		"unproved, no credentials":  {func(s *Standing, c *Claim) { s.New, c.Privileged = true, false }, Ignore},
 		"unproved, another address": {func(s *Standing, c *Claim) { s.New, c.AtAddress = true, false }, Ignore},
-		"unproved, a grown cluster": {func(s *Standing, _ *Claim) { s.New, s.Alone = true, false }, Ignore},
+		"unproved, a grown cluster": {func(s *Standing, _ *Claim) { s.New, s.Alone = true, false }, Alarm},
 	} {
 		s := Standing{ClusterID: "own", Node: 1, Alone: true, GeneratedSecret: true}
 		claim := Claim{ClusterID: "other", Node: 1, AtAddress: true, Privileged: true}

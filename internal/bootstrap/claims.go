@@ -12,6 +12,8 @@ const (
 	ClaimInterval = 100 * time.Millisecond
 	// NewFor is how long a cluster counts as new in the process that has bootstrapped it.
 	NewFor = 10 * time.Minute
+	// FounderListenTime is how long an empty node answers Hello before it bootstraps a cluster with others.
+	FounderListenTime = 4 * ClaimInterval
 
 	// listenTime is longer than the longest pause between two dials of a quorum member of any release.
 	listenTime = 2 * time.Second
@@ -21,7 +23,7 @@ const (
 // Precaution is how an empty node without seeds gives an existing cluster the time to call.
 type Precaution struct {
 	Listen     time.Duration // before it bootstraps; a caller that proves the secret ends the start
-	HoldWrites time.Duration // from when its port is open; the node starts at once
+	HoldWrites time.Duration // from when it admits clients; the node starts at once
 }
 
 // Precautions returns those of an empty node without seeds. admitsNodes says that the nodes of an
@@ -65,6 +67,8 @@ type Standing struct {
 	Alone     bool // its cluster has no other node
 	New       bool // this process has bootstrapped the cluster, less than NewFor ago
 	Unused    bool // the cluster has no topic
+	// ConfiguredID says that the cluster id is from the settings, so a second cluster would have it too.
+	ConfiguredID bool
 	// GeneratedSecret says that the node was not given a secret, so no other cluster can prove one to it.
 	GeneratedSecret bool
 }
@@ -87,7 +91,7 @@ func Judge(s Standing, c Claim) Verdict {
 		return Ignore
 	case recovered: // a recovery has its own rules
 		return Ignore
-	case c.ClusterID == s.ClusterID && !s.Alone: // a replaced disk; a node that is alone has a configured cluster id
+	case c.ClusterID == s.ClusterID && !(s.Alone && s.ConfiguredID): // the caller does not know of a replaced disk
 		return Ignore
 	case !c.AtAddress && !sameID:
 		return Ignore
@@ -97,6 +101,8 @@ func Judge(s Standing, c Claim) Verdict {
 		return Alarm
 	case s.GeneratedSecret && s.Alone && (s.New || s.Unused) && c.AtAddress && c.Privileged:
 		return RefuseWrites
+	case s.GeneratedSecret && sameID && c.AtAddress && c.Privileged:
+		return Alarm
 	}
 	return Ignore
 }

@@ -21,8 +21,8 @@ func ExplainClaim(claimant string) string {
 
 // ExplainConflict does the same for an entry of config.SplitNodes.
 func ExplainConflict(n protocol.NodeAddress) string {
-	return fmt.Sprintf("a second cluster runs at %s and also claims node %d. Records that clients write to it do "+
-		"not reach this cluster. If that node has started on an empty data directory, copy the records that you "+
-		"need from it, stop it, empty the directory, and start it with --join, `--node-id %[2]d` and this cluster's "+
-		"secret. If it is left over from an earlier cluster, stop it", n.Address, n.ID)
+	return fmt.Sprintf("a second cluster runs at %s and also claims node %d. Records that clients write to one "+
+		"do not reach the other. If node %[2]d of either cluster has started on an empty data directory, copy the "+
+		"records that you need from it, stop it, empty the directory, and start it with `--node-id %[2]d`, and with "+
+		"--join and the secret of the older cluster. If the nodes of one cluster are left over, stop them", n.Address, n.ID)
 }

@@ -17,8 +17,8 @@ import (
 // This file keeps clients from writing to a second cluster; see "Second clusters" in
 // controller/membership/DESIGN.md.
 
-// maxRefusedProduce bounds the requests that refuseProduce decodes, outside the budget for requests.
-const maxRefusedProduce = 64 << 10
+// maxRefusedRequest bounds the requests that refuseWrite decodes, outside the budget for requests.
+const maxRefusedRequest = 64 << 10
 
 var (
 	errSecondCluster = errors.New("this is a second cluster, which refuses writes; see `ottla cluster health`")
@@ -46,33 +46,50 @@ func (g *gate) admitWrite(c *server.Call) bool {
 	if member.WriteRefusal() == "" {
 		return true
 	}
-	if !refuseProduce(c) {
+	if !refuseWrite(c) {
 		c.Close(fmt.Errorf("%s: %w", kmsg.NameForKey(c.Key), errSecondCluster))
 	}
 	return false
 }
 
-// refuseProduce answers a Produce request with POLICY_VIOLATION and the cause. It returns false for any
-// other call, and for one that expects no response.
-func refuseProduce(c *server.Call) bool {
-	req := kmsg.NewPtrProduceRequest()
-	req.Version = c.Version
-	if c.Key != req.Key() || c.Version < 0 || c.Version > req.MaxVersion() || len(c.Body) > maxRefusedProduce ||
-		req.ReadFrom(c.Body) != nil || req.Acks == 0 {
+// refuseWrite answers a Produce or CreateTopics request with POLICY_VIOLATION and the cause. It returns
+// false for any other call, and for one that expects no response.
+func refuseWrite(c *server.Call) bool {
+	key := kmsg.Key(c.Key)
+	if key != kmsg.Produce && key != kmsg.CreateTopics {
 		return false
 	}
-	resp := req.ResponseKind().(*kmsg.ProduceResponse)
-	for _, t := range req.Topics {
-		topic := kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
-		for _, p := range t.Partitions {
-			partition := kmsg.NewProduceResponseTopicPartition()
-			partition.Partition, partition.BaseOffset, partition.ErrorCode = p.Partition, -1, kerr.PolicyViolation.Code
-			partition.ErrorMessage = new(errSecondCluster.Error())
-			topic.Partitions = append(topic.Partitions, partition)
-		}
-		resp.Topics = append(resp.Topics, topic)
+	req := key.Request()
+	req.SetVersion(c.Version)
+	if c.Version < 0 || c.Version > req.MaxVersion() || len(c.Body) > maxRefusedRequest || req.ReadFrom(c.Body) != nil {
+		return false
 	}
-	c.Reply.SetError(kerr.PolicyViolation.Code)
+	resp, code, cause := req.ResponseKind(), kerr.PolicyViolation.Code, new(errSecondCluster.Error())
+	switch req := req.(type) {
+	case *kmsg.ProduceRequest:
+		if req.Acks == 0 {
+			return false
+		}
+		resp := resp.(*kmsg.ProduceResponse)
+		for _, t := range req.Topics {
+			topic := kmsg.ProduceResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
+			for _, p := range t.Partitions {
+				partition := kmsg.NewProduceResponseTopicPartition()
+				partition.Partition, partition.BaseOffset = p.Partition, -1
+				partition.ErrorCode, partition.ErrorMessage = code, cause
+				topic.Partitions = append(topic.Partitions, partition)
+			}
+			resp.Topics = append(resp.Topics, topic)
+		}
+	case *kmsg.CreateTopicsRequest:
+		resp := resp.(*kmsg.CreateTopicsResponse)
+		for _, t := range req.Topics {
+			topic := kmsg.NewCreateTopicsResponseTopic()
+			topic.Topic, topic.ErrorCode, topic.ErrorMessage = t.Topic, code, cause
+			resp.Topics = append(resp.Topics, topic)
+		}
+	}
+	c.Reply.SetError(code)
 	c.Reply.SetFlexible(resp.IsFlexible())
 	c.Reply.SetBuf(resp.AppendTo(c.Reply.Buf()))
 	c.Done()
@@ -94,9 +111,11 @@ func isWrite(key kmsg.Key) bool {
 
 // noteClaim must follow each step of a Hello.
 func (g *gate) noteClaim(c *server.Conn, clientID string) {
+	_, proved := c.Peer()
 	if b := g.backend.Load(); b != nil {
-		_, proved := c.Peer()
-		b.member.NoteClaim(clientID, c.IP(), proved, func() bool { return g.privileged(c) })
+		b.member.NoteClaim(clientID, c.IP(), c.LocalAddr(), proved, func() bool { return g.privileged(c) })
+	} else if proved {
+		g.self.NoteEarlyClaim(clientID, c.IP())
 	}
 }
 

@@ -88,7 +88,6 @@ func (n *Node) listen(ctx context.Context) error {
 	n.gate.nodes = handlers.Nodes{Secret: n.self.Secret(), Identity: n.self.Identity, Admit: n.admitFunc()}
 	n.gate.nodes.Secured = n.secured()
 	n.gate.privileged = n.privilegedFunc()
-	n.gate.holdFirstWrites(n.precaution.HoldWrites)
 	n.gate.handlers.Store(handlers.New(handlers.Options{
 		Nodes: &n.gate.nodes, Logins: n.security.logins, Logger: n.Logger,
 	}))
@@ -271,6 +270,7 @@ func (n *Node) register(ctx context.Context) (err error) {
 }
 
 func (n *Node) admitClients(context.Context) error {
+	n.gate.holdFirstWrites(n.precaution.HoldWrites)
 	n.gate.open.Store(true)
 	n.startServing()
 	n.onClose(func(ctx context.Context) error {
