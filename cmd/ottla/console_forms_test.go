@@ -68,3 +68,20 @@ func TestTheConsoleRefusesFormsWhoseSubjectIsGone(t *testing.T) {
 		t.Errorf("returning an unknown node to service: status %d", status)
 	}
 }
+
+func TestALiveTailShowsTheFirstRecordsOfANewPartition(t *testing.T) {
+	n := startFailingNode(t)
+	defer n.stop(t)
+	b := broker{address: n.Addr().String()}
+	b.ottla(t, "", "topic", "create", "orders", "-p", "1")
+	b.ottla(t, "before-the-tail\n", "produce", "orders")
+	_, page := n.browse(t, "/console/topic/records?name=orders&from=live", nil)
+	next := html.UnescapeString(regexp.MustCompile(`data-next="([^"]*)"`).FindStringSubmatch(page)[1])
+
+	b.ottla(t, "", "topic", "alter", "orders", "--partitions", "2")
+	b.ottla(t, "in-the-new-partition\n", "produce", "orders", "--partition", "1")
+	_, page = n.browse(t, next, nil)
+	if !strings.Contains(page, "in-the-new-partition") || strings.Contains(page, "before-the-tail") {
+		t.Errorf("the next step of the tail: %s", page)
+	}
+}

@@ -115,7 +115,9 @@ func (r *request) planNextStep(list *recordList, s *recordScan, live bool) {
 		if index := fmt.Sprint(p.Partition); p.err != nil && !waits && !slices.Contains(missed, index) {
 			missed = append(missed, index)
 		}
-		if waits {
+		if waits && !list.Partial {
+			offset, more = math.MaxInt64, true // the end, wherever that is by then
+		} else if waits {
 			offset, more = previous[p.Partition]
 		} else if live {
 			skipped = skipped || more
@@ -176,8 +178,8 @@ func (r *request) planScan(t *topicLayout, isolation int8) (*recordScan, error) 
 	for _, p := range partitions {
 		position, listed := positions[p.Partition]
 		switch {
-		case from == "live" && !listed: // a new partition, or one that had no leader
-			s.add(p, p.End, p.End)
+		case from == "live" && !listed: // a partition that has been added since the previous step
+			s.add(p, 0, p.End)
 		case !listed:
 		case s.backward && from != "live":
 			s.add(p, 0, position)

@@ -57,3 +57,10 @@ func TestATailKeepsItsPositionWhileALeaderIsDown(t *testing.T) {
 		t.Errorf("next step: %v", next)
 	}
 }
+
+func TestATailThatBeginsWithoutALeaderDoesNotTakeThePartitionForANewOne(t *testing.T) {
+	_, next := nextStep(t, "from=live", true, errors.New("down"))
+	if next.Get("cursor") != "0_100.1_9223372036854775807" {
+		t.Errorf("next step: %v", next)
+	}
+}
