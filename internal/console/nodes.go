@@ -52,11 +52,15 @@ func showNode(r *request) error {
 		Moving   int // leaderships that a drain has yet to move
 		StillLed string
 		Job      *jobStatus
+		Waits    []string
 	}{Job: r.jobStatus(decommissionKey(id))}
 	if at := slices.IndexFunc(nodes, func(n *admin.NodeState) bool { return n.ID == id }); at >= 0 {
 		n := nodes[at]
 		data.State, data.Replicas, data.Report = n, paged(r, n.Replicas), r.nodeReport(id)
 		data.Moving, data.StillLed = n.Leaderships-len(n.StillLed), admin.Abbreviate(n.StillLed)
+		if n.Decommissioning || n.Drained && data.Moving > 0 {
+			data.Waits = r.waits(id)
+		}
 	} else if data.Job == nil {
 		return notFound("The cluster has no node %d.", id)
 	}

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"fmt"
 	"slices"
 
@@ -27,8 +28,26 @@ func listReassignments(r *request) error {
 	found := slices.DeleteFunc(all, func(m admin.Reassignment) bool { return !r.matches(m.String()) })
 	return r.render(page{Template: "reassignments", Section: "reassignments", Title: "Reassignments", Data: struct {
 		listing[admin.Reassignment]
-		Job *jobStatus
-	}{paged(r, found), r.jobStatus(balanceKey)}})
+		Job   *jobStatus
+		Waits []string
+	}{paged(r, found), r.jobStatus(balanceKey), r.waits(admin.AnyNode)}})
+}
+
+// waits returns the sentences that say why the controller's work for a node stands still.
+func (r *request) waits(node int32) []string {
+	if r.outage().Stale() { // the banner gives the reason
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, brokerTimeout)
+	defer cancel()
+	sentences, err := admin.ExplainWaits(ctx, r.client, node)
+	if err != nil {
+		sentences = []string{admin.Cannot("ask the active controller whether work is waiting", err, "").Error()}
+	}
+	for i, sentence := range sentences {
+		sentences[i] = asSentence(sentence) + "."
+	}
+	return sentences
 }
 
 func cancelReassignment(r *request) error {
