@@ -156,7 +156,7 @@ var outageCommands = map[string][2]string{
 	"group reset-offsets":  {"GROUP --to start", notDone},
 	"produce":              {"orders", "0 records acknowledged"},
 	"queue list":           {"", "jobs(?s:.*)incomplete"},
-	"queue describe":       {"jobs", "jobs(?s:.*)does not answer"},
+	"queue describe":       {"jobs", `\(total\)( +-){7}\n(?s:.*)does not answer`},
 	"queue explain":        {"jobs", "does not answer"},
 	"quota list":           {"", "user=alice"},
 	"topic accept-loss":    {"orders", "no partition"},
@@ -167,6 +167,7 @@ var outageCommands = map[string][2]string{
 	"txn list":             {"", "TXN +Ongoing(?s:.*)incomplete"},
 	"txn describe":         {"TXN", "TXN +Ongoing(?s:.*)incomplete"},
 	"txn explain":          {"TXN", "unknown, because its leader"},
+	"user create":          {"bob", notDone},
 	"user list":            {"", "alice"},
 	"user delete":          {"alice", notDone},
 }
@@ -175,7 +176,7 @@ var outageCommands = map[string][2]string{
 // of its change.
 var outagePages = map[string]string{
 	"GET /":                             "Brokers up 1 of 3",
-	"GET /console/health":               "ottla cluster recover",
+	"GET /console/health":               `Not answering: node \d \S+ node \d .* ottla cluster recover`,
 	"GET /console/topics":               "orders 2 unreachable",
 	"GET /console/topic":                "Node DEAD No answer",
 	"GET /console/topic/records":        "1 shown.* is left out",
@@ -283,7 +284,7 @@ func TestEveryCommandAndPageExplainsALostQuorum(t *testing.T) {
 		}
 		checks["ottla "+line] = func() error {
 			out, err := l.command(t, line)
-			if err == nil && (strings.Contains(out, "incomplete:") || strings.Contains(pattern, notDone)) {
+			if err == nil && (strings.Contains(out, "output is incomplete:") || strings.Contains(pattern, notDone)) {
 				return fmt.Errorf("exit code 0 after: %s", out)
 			}
 			return l.judge(out, out, pattern)

@@ -106,7 +106,11 @@ func printQueue(c *cobra.Command, out *output, q *admin.Queue) error {
 		}
 	}
 	if s := q.Total(); len(q.Partitions) > 1 {
-		t.rows = append(t.rows, []any{"(total)", nil, nil, nil, s.Ready + s.Unscanned, s.Delayed, s.Blocked, s.InFlight})
+		row := []any{"(total)", nil, nil, nil, nil, nil, nil, nil}
+		if !slices.ContainsFunc(q.Partitions, func(p admin.QueuePartition) bool { return p.Error != "" }) {
+			copy(row[4:], []any{s.Ready + s.Unscanned, s.Delayed, s.Blocked, s.InFlight})
+		}
+		t.rows = append(t.rows, row)
 	}
 	err := out.print(c, t)
 	for _, warning := range warnings {

@@ -98,7 +98,7 @@ func (c *Cluster) addNodes(brokers []kmsg.DescribeClusterResponseBroker, control
 			delete(controllers, b.NodeID)
 		}
 		c.Nodes = append(c.Nodes, Node{ID: b.NodeID, Roles: roles.String(), Address: joinHostPort(b.Host, b.Port),
-			Rack: b.Rack, Fenced: b.IsFenced, NoAnswer: o.IsSilent(b.NodeID)})
+			Rack: b.Rack, Fenced: b.IsFenced, NoAnswer: !b.IsFenced && o.IsSilent(b.NodeID)})
 	}
 	for id, address := range controllers {
 		c.Nodes = append(c.Nodes, Node{ID: id, Roles: protocol.RoleController.String(), Address: address})

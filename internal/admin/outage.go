@@ -23,7 +23,7 @@ type Outage struct {
 	// OutOfContact is how long Via has been without a leader of the metadata quorum; 0 if it has one.
 	OutOfContact time.Duration
 	Isolated     bool             // Via is out of contact, but another broker is not
-	Silent       []*NoAnswerError // the brokers that count as live and do not answer, by id
+	Silent       []*NoAnswerError // the brokers that the operation has seen live and that do not answer, by id
 
 	controllers []int32 // as far as Via knows them; set only if it is out of contact
 }
@@ -78,12 +78,13 @@ func (o Outage) Effect() string {
 		return fmt.Sprintf("What is shown is the last state that node %d knows. It may be stale or incomplete, "+
 			"and topics, configs, users and nodes cannot be changed.", o.Via)
 	}
-	return "The cluster has not recorded a failure, so what is shown may be stale or incomplete."
+	return "What is shown may be stale or incomplete."
 }
 
-// LostQuorum returns what CheckHealth would find after its timeouts, if the quorum is lost.
+// LostQuorum returns what CheckHealth would find after its timeouts, if the quorum is lost. It names no
+// nodes, because a Watch asks neither the fenced brokers nor the nodes that are only controllers.
 func (o Outage) LostQuorum() (_ Finding, lost bool) {
-	return noQuorum(o.silentNames()), o.Stale() && !o.Isolated
+	return noQuorum(nil), o.Stale() && !o.Isolated
 }
 
 // Err is the error of an operation that needs the metadata quorum, or nil if the quorum can be reached.
@@ -145,6 +146,7 @@ const noAnswerInTime = "no answer came in time"
 // jargon lists the wording of franz-go and the network stack, with what an operator is told instead.
 var jargon = [][2]string{
 	{`request \w+ has \d+ separate shard errors, first: |unable to dial: `, ""},
+	{`dial tcp (\S+): connect: connection refused`, "nothing listens at $1"},
 	{`(dial|read|write) (tcp|pipe)( \S+)?: ((connect|read|write): )?`, ""},
 	{`connection refused`, "nothing listens at that address"},
 	{` \(context deadline exceeded\)`, ""},
@@ -163,7 +165,7 @@ var jargonPatterns = sync.OnceValue(func() (patterns []*regexp.Regexp) {
 // PlainText replaces the wording of socket errors and timeouts in a message.
 func PlainText(message string) string {
 	for i, j := range jargon {
-		message = jargonPatterns()[i].ReplaceAllLiteralString(message, j[1])
+		message = jargonPatterns()[i].ReplaceAllString(message, j[1])
 	}
 	return message
 }

@@ -235,7 +235,11 @@ func askLeader(ctx context.Context, cl *kgo.Client, broker int32, req kmsg.Reque
 	ctx, cancel := context.WithTimeout(ctx, leaderWait(ctx, retryTimeout))
 	defer cancel()
 	resp, err := cl.Broker(int(broker)).Request(ctx, req)
-	if err != nil {
+	if silent, ok := errors.AsType[*NoAnswerError](err); ok {
+		return nil, silent
+	} else if errors.Is(err, context.DeadlineExceeded) {
+		return nil, fmt.Errorf("broker %d does not answer, or waits for the share coordinator: %w", broker, Plain(err))
+	} else if err != nil {
 		return nil, fmt.Errorf("broker %d does not answer: %w", broker, Plain(err))
 	}
 	return sharestatus.ParseResponse(resp.(*kmsg.ShareAcknowledgeResponse))

@@ -126,7 +126,7 @@ func UnblockQueue(ctx context.Context, cl *kgo.Client, name string, question Que
 	var failed []QueuePartition
 	for _, p := range answers {
 		if p.Error != "" {
-			return nil, fmt.Errorf("cannot ask the leader of %s: %s", p.name(), p.Error)
+			return nil, fmt.Errorf("cannot ask the leader of %s: %s. Nothing was changed", p.name(), p.Error)
 		}
 		if e := p.Status.Explanation; e != nil && e.State == sharestatus.Failed {
 			failed = append(failed, p)

@@ -167,7 +167,8 @@ func AbortHangingTxn(ctx context.Context, cl *kgo.Client, tp protocol.TopicParti
 	case err != nil && at < 0:
 		return err
 	case unchecked > 0:
-		return Cannot(operation, errors.New("you may not read the partition, or its leader does not answer"), "")
+		return Cannot(operation,
+			errors.New("you may not read the partition, or its leader does not answer. Nothing was changed"), "")
 	case at < 0:
 		return Cannot(operation, &BrokerError{kerr.InvalidTxnState, "it is not hanging any more"}, "")
 	}

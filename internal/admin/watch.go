@@ -30,7 +30,7 @@ type DialFunc = func(ctx context.Context, network, address string) (net.Conn, er
 // Watch follows, for one command or one page, which parts of the cluster can be reached. The
 // operation's clients connect through it, so that in an outage
 //
-//   - a request for a broker that does not answer fails at once, with a NoAnswerError;
+//   - a request for a broker that does not answer fails with a NoAnswerError; see Hurry for how soon;
 //   - a request that any broker can answer goes to one that does;
 //   - a request that needs a lost metadata quorum is not sent;
 //   - an operation that still waits without a quorum is ended;
@@ -51,10 +51,12 @@ type Watch struct {
 	mu          sync.Mutex
 	entry       string // the address of the broker whose view counts; empty until one has answered
 	view        brokerView
+	seen        map[string]int32 // the brokers of all views so far, by address
 	isolated    bool
 	links       map[string]*link // by address
 	changeSent  bool
 	persistent  bool
+	hurried     bool
 	nextSurvey  *time.Timer
 	giveUpTimer *time.Timer // set once all brokers have been surveyed without a quorum
 }
@@ -63,7 +65,7 @@ type Watch struct {
 // watch makes its own clients from seeds. notify, if not nil, is told of each new outage.
 func NewWatch(ctx context.Context, seeds Seeds, notify func(Outage)) *Watch {
 	w := &Watch{seeds: seeds, began: time.Now(), notify: notify, probes: map[string]*kgo.Client{},
-		links: map[string]*link{}}
+		links: map[string]*link{}, seen: map[string]int32{}}
 	w.ctx, w.end = context.WithCancelCause(WithOutage(ctx, w.Outage))
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -121,6 +123,9 @@ func (w *Watch) Start(cl *kgo.Client) {
 // setView takes the view of the broker at address. The caller holds mu.
 func (w *Watch) setView(address string, view brokerView) {
 	w.entry, w.view = address, view
+	for _, b := range view.brokers {
+		w.seen[joinHostPort(b.Host, b.Port)] = b.NodeID
+	}
 	if !view.lostAt.IsZero() {
 		return
 	}
@@ -128,7 +133,13 @@ func (w *Watch) setView(address string, view brokerView) {
 		w.giveUpTimer.Stop()
 	}
 	w.isolated, w.giveUpTimer = false, nil
-	w.persistent = w.persistent || time.Since(w.began) > longOperation
+	long := longOperation
+	for _, l := range w.links {
+		if l.failure != nil { // the operation may be short, and only held up by this broker
+			long = 2 * longOperation
+		}
+	}
+	w.persistent = w.persistent || time.Since(w.began) > long
 }
 
 // scheduleGivingUp follows a survey of all brokers that has found the quorum missing. The caller holds mu.
@@ -151,6 +162,15 @@ func (w *Watch) Persist() {
 	}
 }
 
+// Hurry marks an operation that prefers a partial result to a late one, such as a page. Its requests
+// for a broker fail once that broker has sent nothing for probeTimeout. Other operations wait for a broker
+// that has paused, unless the quorum is lost or the cluster has fenced the broker.
+func (w *Watch) Hurry() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.hurried = true
+}
+
 func (w *Watch) persists() bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -166,11 +186,9 @@ func (w *Watch) Outage() Outage {
 		o.OutOfContact = max(time.Since(w.view.lostAt), 1)
 	}
 	for address, l := range w.links {
-		if l.failure == nil {
-			continue
-		}
-		if b := w.view.liveBrokerAt(address); b != nil {
-			o.Silent = append(o.Silent, &NoAnswerError{b.NodeID, address, l.failure})
+		// A short operation may still use the metadata from before a broker was fenced.
+		if id, seen := w.seen[address]; seen && l.failure != nil && (!w.persistent || w.view.isLive(address)) {
+			o.Silent = append(o.Silent, &NoAnswerError{id, address, l.failure})
 		}
 	}
 	slices.SortFunc(o.Silent, func(a, b *NoAnswerError) int { return cmp.Compare(a.Node, b.Node) })

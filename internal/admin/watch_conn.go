@@ -83,12 +83,12 @@ func (w *Watch) dial(ctx context.Context, dial DialFunc, network, address string
 	w.mu.Lock()
 	w.link(address).failure = err
 	entry, persistent, view := w.entry, w.persistent, w.view
+	id, seen := w.seen[address]
 	w.mu.Unlock()
-	broker := view.liveBrokerAt(address)
-	if broker == nil {
+	if !seen {
 		return nil, err
 	}
-	silent := &NoAnswerError{broker.NodeID, address, err}
+	silent := &NoAnswerError{id, address, err}
 	if persistent || entry == address || !view.tagged { // only the tag tells the stand-in's id
 		return nil, silent
 	}
@@ -182,8 +182,8 @@ func (c *watchedConn) explain(err error) error {
 	}
 	c.watch.mu.Lock()
 	defer c.watch.mu.Unlock()
-	if b := c.watch.view.liveBrokerAt(c.address); b != nil {
-		return &NoAnswerError{Node: b.NodeID, Address: c.address}
+	if id, seen := c.watch.seen[c.address]; seen {
+		return &NoAnswerError{Node: id, Address: c.address}
 	}
 	return errSilent
 }

@@ -22,6 +22,8 @@ const (
 	// probeTimeout is how long a broker may send nothing before it counts as silent. Without a quorum
 	// some broker is likely to be dead, and a wrong verdict costs less.
 	probeTimeout, staleProbeTimeout = 2500 * time.Millisecond, 1500 * time.Millisecond
+	// fencedPatience is how much longer an operation waits for a silent broker that has been fenced.
+	fencedPatience = 1500 * time.Millisecond
 )
 
 // brokerView is what one broker knows without asking another.
@@ -60,14 +62,11 @@ func askView(ctx context.Context, broker kmsg.Requestor) (brokerView, error) {
 	return v, nil
 }
 
-// liveBrokerAt returns the broker that advertises address, or nil. The view lists no fenced brokers.
-func (v *brokerView) liveBrokerAt(address string) *kmsg.DescribeClusterResponseBroker {
-	for i := range v.brokers {
-		if b := &v.brokers[i]; joinHostPort(b.Host, b.Port) == address {
-			return b
-		}
-	}
-	return nil
+// isLive reports whether a broker advertises address. The view lists no fenced brokers.
+func (v *brokerView) isLive(address string) bool {
+	return slices.ContainsFunc(v.brokers, func(b kmsg.DescribeClusterResponseBroker) bool {
+		return joinHostPort(b.Host, b.Port) == address
+	})
 }
 
 // Survey asks every live broker whether it answers, unless Start has done so, and returns the outage.
@@ -137,6 +136,11 @@ type probeResult struct {
 	frozen bool // it has sent nothing in time
 }
 
+// firstAnswer returns the index of the first broker that has answered, or -1.
+func firstAnswer(results []probeResult) int {
+	return slices.IndexFunc(results, func(r probeResult) bool { return r.err == nil })
+}
+
 // survey asks the entry and the suspect brokers, or all, and reports whether what it found calls for
 // a survey of all. The caller holds surveying.
 func (w *Watch) survey(all bool) (more bool) {
@@ -160,6 +164,11 @@ func (w *Watch) survey(all bool) (more bool) {
 		}
 	}
 	probing.Wait()
+	// The answers are as old as the wait for a frozen broker, in which the quorum may have been found lost.
+	frozen := slices.ContainsFunc(results, func(r probeResult) bool { return r.frozen })
+	if first := firstAnswer(results); frozen && first >= 0 && !wasStale {
+		results[first] = probeBroker(w.ctx, w.probes[addresses[first]], timeout)
+	}
 	for i, address := range addresses {
 		if results[i].frozen { // probeBroker has closed it
 			delete(w.probes, address)
@@ -179,12 +188,24 @@ func (w *Watch) probeClient(address string) (*kgo.Client, error) {
 	if cl := w.probes[address]; cl != nil {
 		return cl, nil
 	}
-	own := []kgo.Opt{kgo.SeedBrokers(address), kgo.WithContext(w.ctx), kgo.DisableClientMetrics()}
+	w.mu.Lock()
+	hook := probeHook{w.link(address)}
+	w.mu.Unlock()
+	own := []kgo.Opt{kgo.SeedBrokers(address), kgo.WithContext(w.ctx), kgo.DisableClientMetrics(), kgo.WithHooks(hook)}
 	cl, err := kgo.NewClient(slices.Concat(w.seeds.Options, own)...)
 	if err == nil {
 		w.probes[address] = cl
 	}
 	return cl, err
+}
+
+// probeHook notes each answer to a probe. A login takes several, which add up for a distant broker.
+type probeHook struct{ link *link }
+
+func (h probeHook) OnBrokerRead(_ kgo.BrokerMetadata, _ int16, bytesRead int, _, _ time.Duration, _ error) {
+	if bytesRead > 0 {
+		h.link.heard.Store(time.Now().UnixNano())
+	}
 }
 
 // probeBroker closes the client after the timeout, because nothing else interrupts a handshake.
@@ -205,9 +226,10 @@ func probeBroker(ctx context.Context, cl *kgo.Client, timeout time.Duration) (r 
 // record takes the results of a survey. If no broker has answered, the fault may be this host's, and
 // no connection is cut.
 func (w *Watch) record(addresses []string, results []probeResult, began time.Time, all bool) {
-	first := slices.IndexFunc(results, func(r probeResult) bool { return r.err == nil })
+	first := firstAnswer(results)
 	w.mu.Lock()
 	defer w.mu.Unlock()
+	choosingSeed := w.entry == ""
 	if first >= 0 {
 		w.setView(addresses[first], results[first].view)
 		if all && !w.view.lostAt.IsZero() && w.giveUpTimer == nil {
@@ -225,14 +247,28 @@ func (w *Watch) record(addresses []string, results []probeResult, began time.Tim
 				// Brokers notice a lost quorum at different times.
 				w.isolated = w.isolated || time.Since(w.view.lostAt) > electionGrace
 			}
-		case l.heard.Load() > began.UnixNano(): // it is slow, but it answers the operation
+		case l.heard.Load() > began.UnixNano(): // it is slow, but it answers
 		case r.frozen && first >= 0:
-			if l.failure = r.err; !w.persistent {
+			l.failure = r.err
+			switch {
+			case w.persistent:
+			case w.hurried || choosingSeed || !w.view.lostAt.IsZero():
 				l.cut()
+			case !w.view.isLive(addresses[i]):
+				time.AfterFunc(fencedPatience, func() { w.cutIfSilent(l, began) })
 			}
 		case isDialError(r.err):
 			l.failure = r.err
 		}
+	}
+}
+
+// cutIfSilent closes the connections of a link that has heard nothing since a time.
+func (w *Watch) cutIfSilent(l *link, since time.Time) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if !w.persistent && l.heard.Load() <= since.UnixNano() {
+		l.cut()
 	}
 }
 

@@ -42,16 +42,17 @@ type shownFinding struct {
 	Text []textToken // commands have the class "code"
 }
 
-// findings skips the timeouts of the health check if the request knows already that the quorum is lost.
-func (r *request) findings(ctx context.Context) ([]admin.Finding, error) {
-	if finding, lost := r.outage().LostQuorum(); lost {
+// findings skips the timeouts of the health check for the overview, if the request knows already that
+// the quorum is lost. The health page waits for them, to name every node that does not answer.
+func (r *request) findings(ctx context.Context, brief bool) ([]admin.Finding, error) {
+	if finding, lost := r.outage().LostQuorum(); lost && brief {
 		return []admin.Finding{finding}, nil
 	}
 	return admin.CheckHealth(ctx, r.seeds())
 }
 
 func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
-	findings, err := r.findings(ctx)
+	findings, err := r.findings(ctx, limit == maxShownFindings)
 	h := healthSummary{Checked: true, Denied: denied(err), Failure: describeError(err)}
 	h.Problems, h.More = admin.Problems(findings), max(0, len(findings)-limit)
 	severe := []string{admin.KindNoQuorum, admin.KindUnavailable, admin.KindDown, admin.KindDamaged}

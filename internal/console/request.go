@@ -76,6 +76,9 @@ func (r *request) serve(route route) error {
 	r.brokers = r.console.Cluster.Seeds()
 	r.watch = admin.NewWatch(ctx, r.seeds(), nil)
 	defer r.watch.Close()
+	if route.method == http.MethodGet {
+		r.watch.Hurry()
+	}
 	r.ctx, r.notice = r.watch.Context(), r.takeNotice()
 	r.caller.AfterChange = r.notice != "" || route.method == http.MethodPost
 	client, err := r.newClient()
