@@ -75,33 +75,38 @@ func (g *roster) awaitedVoters(want int) (work []protocol.PlannedWork) {
 // awaitedLeaders explains the leaderships that stay away from their preferred replicas for longer than
 // the few seconds after a restart.
 func (q *Machine) awaitedLeaders() (work []protocol.PlannedWork) {
+	settings := config.Values{Static: q.o.Static, DynamicDefault: q.speculative.Config(config.Broker, "")}
+	if !settings.Bool("auto.leader.rebalance.enable") {
+		return nil
+	}
 	for _, b := range q.speculative.Brokers() {
 		switch first, all := q.restLeft(b.ID); {
 		case !b.Active():
 		case !q.roomy(b.ID):
-			work = append(work, waiting(protocol.WorkLeaders, 0, "the disk of node %d is full; free some space", b.ID))
+			if q.displaced(func(_ string, preferred protocol.BrokerID) bool { return preferred == b.ID }) {
+				work = append(work,
+					waiting(protocol.WorkLeaders, 0, "the disk of node %d is full; free some space", b.ID))
+			}
 		case all > first:
 			work = append(work, waiting(protocol.WorkLeaders, all,
 				"node %d has failed again soon after its return, and must stay up for longer", b.ID))
 		}
 	}
-	settings := config.Values{Static: q.o.Static, DynamicDefault: q.speculative.Config(config.Broker, "")}
 	left := q.arrangement.gone.Add(calm).Sub(q.now)
-	if left > 0 && settings.Bool("auto.leader.rebalance.enable") && q.coordinatorsDisplaced() {
+	internal := func(topic string, _ protocol.BrokerID) bool { return protocol.IsInternal(topic) }
+	if left > 0 && q.displaced(internal) {
 		work = append(work, waiting(protocol.WorkLeaders, left,
 			"those of internal topics stay until no broker has left for five minutes, so that coordinators move less"))
 	}
 	return work
 }
 
-// coordinatorsDisplaced reports whether GiveBack would move a leadership of an internal topic.
-func (q *Machine) coordinatorsDisplaced() bool {
+// displaced reports whether a matching partition has a preferred replica that is in sync and does not lead.
+func (q *Machine) displaced(matches func(topic string, preferred protocol.BrokerID) bool) bool {
 	for t := range q.speculative.Topics() {
-		if !protocol.IsInternal(t.Name) {
-			continue
-		}
 		for n := range t.Partitions {
-			if p := &t.Partitions[n]; p.Leader != p.Replicas[0] && slices.Contains(p.ISR, p.Replicas[0]) {
+			p := &t.Partitions[n]
+			if first := p.Replicas[0]; p.Leader != first && slices.Contains(p.ISR, first) && matches(t.Name, first) {
 				return true
 			}
 		}

@@ -204,6 +204,21 @@ func TestBalancingAndLeadershipsSayWhyTheyWait(t *testing.T) {
 	a.expectPlanned("leaders 0: those of internal topics stay")
 }
 
+func TestOnlyLeadershipsThatWouldReturnWaitForAFullDisk(t *testing.T) {
+	a := newArrangedWith(t, 48, time.Hour)
+	a.serveAll(2)
+	a.set("", "ottla.balance.enable", "false")
+	a.place("alone", 1, 1)
+	a.fillDisk(1)
+	a.pass(2*rest, nil)
+	a.expectPlanned("")
+	a.place("replicated", 1, 1, 2)
+	a.pass(2*rest, nil)
+	a.expectPlanned("leaders 0: the disk of node 1 is full")
+	a.leader().o.Static = map[string]string{"auto.leader.rebalance.enable": "false"}
+	a.expectPlanned("")
+}
+
 func TestAChangeOfVotersNamesTheControllerThatDoesNotAnswer(t *testing.T) {
 	c := governed(t, 2)
 	third := c.add(true)
