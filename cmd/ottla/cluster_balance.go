@@ -28,7 +28,7 @@ the pause.`,
 			if dryRun {
 				return printBalancePlan(c, &out, cl)
 			}
-			w, stop := explainWaits(c, cl, protocol.WorkReassignment)
+			w, stop := explainWaits(c, cl, c.OutOrStdout(), protocol.WorkReassignment)
 			defer stop()
 			done, err := admin.Balance(c.Context(), cl, func(replicas int) {
 				fmt.Fprintf(w, "moving %s\n", count(int64(replicas), "replica"))

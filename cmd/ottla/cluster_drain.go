@@ -26,7 +26,7 @@ have no other in-sync replica. The drain lasts across restarts, until you end it
 	}
 	end := c.Flags().Bool("end", false, "return the broker to service; also cancels a decommission")
 	return nodeCommand(c, to, func(ctx context.Context, cl *kgo.Client, id int32) error {
-		w, stop := explainWaits(c, cl, protocol.WorkDrain)
+		w, stop := explainWaits(c, cl, c.OutOrStdout(), protocol.WorkDrain)
 		defer stop()
 		if *end {
 			if err := admin.EndDrain(ctx, cl, id); err != nil {
@@ -66,7 +66,7 @@ If the command is interrupted the reassignments go on; run it again to finish.
 		Example: "  ottla cluster decommission 3",
 	}
 	return nodeCommand(c, to, func(ctx context.Context, cl *kgo.Client, id int32) error {
-		w, stop := explainWaits(c, cl, protocol.WorkDecommission)
+		w, stop := explainWaits(c, cl, c.OutOrStdout(), protocol.WorkDecommission)
 		defer stop()
 		left := countdown{w: w, prefix: fmt.Sprintf("node %d still holds", id), noun: "replica"}
 		return admin.Decommission(ctx, cl, id, func(p admin.DecommissionProgress) {

@@ -13,14 +13,14 @@ import (
 )
 
 // explainWaits prints to standard error why the controller's work of the given kinds has not finished,
-// until stop is called. Meanwhile the command prints its own output to w.
-func explainWaits(c *cobra.Command, cl *kgo.Client, kinds ...string) (w io.Writer, stop func()) {
+// until stop is called. Meanwhile the command prints to w instead of out.
+func explainWaits(c *cobra.Command, cl *kgo.Client, out io.Writer, kinds ...string) (w io.Writer, stop func()) {
 	ctx, cancel := context.WithCancel(c.Context())
 	var printing sync.Mutex // both streams may be the same writer
 	var watching sync.WaitGroup
 	stderr := lockedWriter{&printing, c.ErrOrStderr()}
 	watching.Go(func() { admin.WatchWork(ctx, cl, func(line string) { fmt.Fprintln(stderr, line) }, kinds...) })
-	return lockedWriter{&printing, c.OutOrStdout()}, func() {
+	return lockedWriter{&printing, out}, func() {
 		cancel()
 		watching.Wait()
 	}

@@ -54,7 +54,9 @@ func changeReplication(c *cobra.Command, cl *kgo.Client, topics []string, factor
 		return err
 	}
 	read := func(ctx context.Context) (*replicaMap, error) { return readReplicaMap(ctx, cl) }
-	err = newReplicationWait(before, topics, plan, factor).run(ctx, c.ErrOrStderr(), read)
+	progress, stop := explainWaits(c, cl, c.ErrOrStderr(), protocol.WorkReassignment)
+	err = newReplicationWait(before, topics, plan, factor).run(ctx, progress, read)
+	stop()
 	if err != nil && ctx.Err() != nil {
 		return &interruptedError{"the reassignment continues in the cluster; run the command again to wait for it"}
 	} else if err != nil {
