@@ -20,8 +20,8 @@ const redrivePrefix = "ottla.redrive."
 func isQueue(cluster kind.Cluster, id string) bool { return len(cluster.Config(id).Override) > 0 }
 
 // Upkeep initializes the partitions that were added to the topics of queues, and those of their
-// successors, so that their records are counted and expire before a member joins. It also starts the idle
-// time of empty groups that have none.
+// successors, so that their records are counted and expire before a member joins. It also starts the
+// idle time of empty groups that have none.
 // It returns at most about kind.MaxExpireBytes of records; the caller repeats it until there are none.
 func (gs *Groups) Upkeep(now time.Time) (e runtime.Effects) {
 	var changed []string
