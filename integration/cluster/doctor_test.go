@@ -50,7 +50,7 @@ func TestDoctorFindsUnreplicatedTopicsWrongAddressesAndStoppedNodes(t *testing.T
 		c.start(1, c.config(1, c.address(0)))
 		c.start(2, c.config(2, c.address(0)))
 		c.nodes[0].topic(t, "scratch", 1)
-		time.Sleep(time.Minute)
+		time.Sleep(2 * time.Minute) // until no balancing is planned
 		matches(t, "three nodes", c.doctor(nil),
 			`^warning replication: 2 topics .*: lonely, scratch.*topic alter lonely --replication-factor 3.*\n$`)
 		if _, err := c.nodes[0].admin(t).DeleteTopics(t.Context(), "lonely", "scratch"); err != nil {
@@ -60,7 +60,7 @@ func TestDoctorFindsUnreplicatedTopicsWrongAddressesAndStoppedNodes(t *testing.T
 		matches(t, "a healthy cluster", c.doctor(nil), `^$`)
 
 		matches(t, "a closed port", c.doctor(map[string]string{c.address(1): c.host(1) + ":1"}),
-			`^problem address: node 2 advertises 10.0.0.2:9092.*refused.*--advertise.*\n$`)
+			`^problem address: node 2 advertises 10.0.0.2:9092.*nothing listens.*--advertise.*\n$`)
 		matches(t, "another node's address", c.doctor(map[string]string{c.address(2): c.address(0)}),
 			`^problem address: node 3 .*node 1 answers there.*\n$`)
 

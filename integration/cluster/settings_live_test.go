@@ -89,6 +89,8 @@ func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
 					// Read only when a dead letter is written: see TestDeadLettersWaitUntilTheirTopicAcceptsThem.
 				case d.Name == "ottla.partitions.max":
 					// Read only when partitions are created: see controller/decide/testdata/partition_limit.txt.
+				case d.Name == config.SplitNodes, d.Name == config.SplitClaimedBy:
+					// Set by the cluster, and they can stop its writes: see second_cluster_test.go.
 				case d.Name == config.MaxACLs:
 					// Read only by CreateACLs with an authorizer: see TestTheACLLimitAppliesWithoutARestart.
 				case d.Name == "unclean.leader.election.enable":

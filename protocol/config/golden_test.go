@@ -34,6 +34,8 @@ var differences = map[string]string{
 	"broker ottla.recovery.running.old.nodes":               "ours",
 	"broker ottla.recovery.stopped.old.nodes":               "ours",
 	"broker ottla.recovery.second.clusters":                 "ours",
+	"broker ottla.split.nodes":                              "ours",
+	"broker ottla.split.claimed.by":                         "ours",
 	"broker ottla.drained":                                  "ours",
 	"broker ottla.metrics.lag.max.series":                   "ours",
 	"broker ottla.metrics.topic.max.series":                 "ours",
