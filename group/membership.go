@@ -70,7 +70,7 @@ func checkJoinStrings(req *kmsg.JoinGroupRequest) error {
 	}
 	if longest > math.MaxInt16 {
 		return protocol.Errorf(kerr.InvalidRequest,
-			"a protocol type, protocol name or instance id has %d bytes, more than the limit of %d", longest, math.MaxInt16)
+			"a protocol type, protocol name or instance id has %d bytes, but the limit is %d", longest, math.MaxInt16)
 	}
 	return nil
 }
