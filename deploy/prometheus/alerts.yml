@@ -241,18 +241,6 @@ groups:
           summary: "{{ $labels.instance }} uses {{ with $value }}{{ . | humanizePercentage }}{{ else }}most{{ end }} of its file descriptors."
           runbook_url: docs/troubleshooting.md#ottladescriptorslow
 
-      # New groups are refused from 75 %.
-      - alert: OttlaCoordinatorFull
-        expr: |
-          ottla_coordinator_memory_bytes / ottla_coordinator_memory_limit_bytes > 0.65
-          or ignoring (alertname) ottla:held_alerts{alertname="OttlaCoordinatorFull"}
-        for: 5m
-        keep_firing_for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.instance }} uses {{ with $value }}{{ . | humanizePercentage }}{{ else }}most{{ end }} of {{ $labels.setting }}."
-          runbook_url: docs/troubleshooting.md#ottlacoordinatorfull
-
       - alert: OttlaConsumerLagHigh
         expr: |
           max by (job, group) (ottla_group_lag_seconds) > 300

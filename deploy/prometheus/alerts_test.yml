@@ -151,17 +151,6 @@ tests:
 
   - interval: 1m
     input_series:
-      - {series: 'ottla_coordinator_memory_bytes{job="ottla", instance="a", setting="full"}', values: 70x60}
-      - {series: 'ottla_coordinator_memory_limit_bytes{job="ottla", instance="a", setting="full"}', values: 100x60}
-      - {series: 'ottla_coordinator_memory_bytes{job="ottla", instance="a", setting="other"}', values: 60x60}
-      - {series: 'ottla_coordinator_memory_limit_bytes{job="ottla", instance="a", setting="other"}', values: 100x60}
-    promql_expr_test:
-      - expr: count by (alertname) (ALERTS{alertstate="firing"})
-        eval_time: 45m
-        exp_samples: [{labels: '{alertname="OttlaCoordinatorFull"}', value: 1}]
-
-  - interval: 1m
-    input_series:
       - {series: 'ottla_group_lag_seconds{job="ottla", instance="a", group="slow"}', values: 400x60}
       - {series: 'ottla_group_lag_seconds{job="ottla", instance="a", group="fast"}', values: 200x60}
     promql_expr_test:
