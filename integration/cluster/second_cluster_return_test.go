@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla"
+	"ottla/log/checkpoint"
 	"ottla/log/vfs"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -137,6 +138,30 @@ func TestARemovedNodeDoesNotStopTheLastNodeOfItsCluster(t *testing.T) {
 		// A node that was removed before node 1 got a new disk finds an unknown directory at its address.
 		c.claimWithProof(0, c.nodes[0].ClusterID())
 		same(t, "takes writes", c.takesWrites(0, "t"), true)
+	})
+}
+
+// preformat gives host i a new disk with nothing but a meta.properties, as kafka-storage writes it.
+func (c *cluster) preformat(i int, cluster string) {
+	c.disks[i] = vfs.NewMem()
+	meta := checkpoint.Meta{ClusterID: cluster, NodeID: protocol.BrokerID(i + 1), DirectoryID: protocol.NewID()}
+	if err := errors.Join(c.disks[i].MkdirAll("/data"), checkpoint.WriteMeta(c.disks[i], "/data", meta)); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+func TestAPreformattedDirectoryRunsNoSecondCluster(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := movingCluster(t)
+		id := c.nodes[0].ClusterID()
+		c.stopAll(0)
+		c.preformat(0, id)
+		if err := c.refusedStart(c.config(0, c.address(1))); !strings.Contains(err.Error(), "but no metadata quorum") {
+			t.Error(err)
+		}
+		c.start(0, c.config(0))
+		same(t, "takes writes without --join", c.takesWrites(0, "t"), false)
+		c.awaitHealth(0, "refuses writes")
 	})
 }
 

@@ -25,6 +25,7 @@ type identity struct {
 	directory                      protocol.DirectoryID // of the first log directory
 	formatted                      bool                 // a log directory had a meta.properties at the start
 	hasQuorum                      bool                 // the first log directory had the quorum's state at the start
+	preformatted                   bool                 // the first log directory had a meta.properties, and no node had opened it
 	precaution                     bootstrap.Precaution // of a node that is empty and has no seeds
 	generatedSecret, secretChanged bool                 // see membership.DiscoveryOptions
 	seeds                          membership.Seeds
@@ -39,13 +40,48 @@ func (n *Node) identify(context.Context) error {
 	if n.seeds, err = membership.ReadSeeds(n.FS, n.dirs[0], n.Join); err != nil {
 		return err
 	}
-	if !n.formatted && len(n.seeds.Addresses) == 0 {
-		n.precaution = bootstrap.Precautions(!strings.HasSuffix(n.Listen, ":0"), n.admitsOtherNodes())
-	}
 	if err := errors.Join(n.checkQuorumDir(formatted), n.checkRoles()); err != nil {
 		return err
 	}
-	return errors.Join(n.checkFirstDirectory(formatted), n.loadSecret())
+	if err := errors.Join(n.checkFirstDirectory(formatted), n.checkPreformatted()); err != nil {
+		return err
+	}
+	if (!n.formatted || n.preformatted) && len(n.seeds.Addresses) == 0 {
+		n.precaution = bootstrap.Precautions(!strings.HasSuffix(n.Listen, ":0"), !n.formatted && n.admitsOtherNodes())
+	}
+	return n.loadSecret()
+}
+
+// checkPreformatted refuses a controller that lists other nodes, and whose directory has a meta.properties
+// but has never been opened. It would bootstrap a quorum of its own under their cluster id. A node that has
+// crashed while it bootstrapped a cluster has a lock file, and lacks the file that kafka-storage adds.
+func (n *Node) checkPreformatted() error {
+	if !n.formatted || n.hasQuorum || n.seeds.Stored || !n.has(protocol.RoleController) {
+		return nil
+	}
+	_, lockErr := n.FS.Stat(path.Join(n.dirs[0], ".lock"))
+	if lockErr != nil && !errors.Is(lockErr, fs.ErrNotExist) {
+		return lockErr
+	}
+	if _, err := n.FS.Stat(path.Join(n.dirs[0], "bootstrap.checkpoint")); lockErr == nil && err != nil {
+		return nil
+	}
+	n.preformatted = true
+	if len(n.seeds.Addresses) == 0 || n.BootstrapExpect == 1 {
+		return nil
+	}
+	return fmt.Errorf("log directory %s has a %s but no metadata quorum, so this node would bootstrap a second "+
+		"cluster: kafka-storage has formatted it, or its other files were lost. ottla formats its directories "+
+		"itself: start with an empty one (use ottla import for Apache Kafka's data); nothing was changed",
+		n.dirs[0], checkpoint.MetaName)
+}
+
+// newClusterID is the id of a cluster that this node bootstraps, or empty for a random one.
+func (n *Node) newClusterID() string {
+	if n.preformatted {
+		return n.clusterID
+	}
+	return n.static().String(clusterIDKey)
 }
 
 // admitsOtherNodes reports whether an empty node would admit the nodes of an existing cluster:

@@ -99,7 +99,7 @@ func (n *Node) discover(ctx context.Context) (err error) {
 	n.discovery = membership.NewDiscovery(n.self, membership.DiscoveryOptions{
 		Dir: n.dirs[0], ClusterID: n.clusterID, NodeID: n.id, FixedID: n.nodeID != nil,
 		Seeds: n.seeds, BootstrapExpect: n.BootstrapExpect, LookupHost: n.lookupHost, Logger: n.Logger,
-		NewClusterID: n.static().String(clusterIDKey), Expected: n.precaution.Listen > 0,
+		NewClusterID: n.newClusterID(), Expected: n.precaution.Listen > 0,
 		GeneratedSecret: n.generatedSecret, SecretChanged: n.secretChanged,
 		HasPeers:       sync.OnceValues(func() (bool, error) { return recovery.HasPeers(n.FS, n.dirs[0], n.id) }),
 		SessionTimeout: n.static().Millis("broker.session.timeout.ms"),
