@@ -155,9 +155,12 @@ func (d *decision) describeNew(configs map[string]string) []kmsg.CreateTopicsRes
 }
 
 func describe(values config.Values) []kmsg.CreateTopicsResponseTopicConfig {
-	all := values.Described(config.Topic)
+	all := config.All(config.Topic)
 	out := make([]kmsg.CreateTopicsResponseTopicConfig, 0, len(all))
 	for _, def := range all {
+		if !values.Describes(def) {
+			continue
+		}
 		value, source := values.Value(def)
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.Source, c.IsSensitive = def.Name, int8(source), def.Sensitive
