@@ -55,6 +55,13 @@ func (c *Controller) ReadCommitted(from protocol.Offset, maxBytes int, out *log.
 		return nil
 	}
 	err := c.o.Log.Read(from, high, maxBytes, true, &out.Range)
+	if err == nil && out.Range.Source != nil {
+		// A broker would ignore an entry whose term is corrupt. Committed entries are never truncated.
+		if err = c.o.Log.Check(from, &out.Range, func() bool { return true }); err != nil {
+			out.Range.Source.Release()
+			out.Range = log.Range{}
+		}
+	}
 	if err != nil {
 		out.Offsets.LogStart = c.o.Log.LogStartOffset() // it may have moved on, and be the reason
 	}

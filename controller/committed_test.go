@@ -190,3 +190,37 @@ func TestFollowersBesideTheDriver(t *testing.T) {
 	readers.Wait()
 	n.stop(t)
 }
+
+func TestReadCommittedSendsNoEntryWithACorruptTerm(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fs := vfs.NewMem()
+		n, err := open(fs, Options{})
+		if err != nil {
+			t.Fatal(err)
+		}
+		n.run()
+		defer n.stop(t)
+		<-n.ready
+		synctest.Wait()
+		n.register(t)
+		synctest.Wait()
+		last := n.Image().Offset()
+		var out log.ReadResult
+		if err := n.ReadCommitted(last, 1, &out); err != nil {
+			t.Fatal(err)
+		}
+		out.Range.Source.Release()
+		f, err := fs.Open("data/__cluster_metadata-0/00000000000000000000.log")
+		if err != nil {
+			t.Fatal(err)
+		}
+		const termByte = 14
+		_, err = f.WriteAt([]byte{1}, out.Range.Position+termByte)
+		if err := errors.Join(err, f.Close()); err != nil {
+			t.Fatal(err)
+		}
+		if entries, _, err := entriesFrom(n, last, 1); !errors.Is(err, log.ErrDamaged) {
+			t.Errorf("got %+v, %v", entries, err)
+		}
+	})
+}

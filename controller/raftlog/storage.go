@@ -189,6 +189,9 @@ func (s *Storage) load() error {
 		if err != nil {
 			return false, err
 		}
+		if before := s.terms.at(s.last); i.term < before { // the CRC does not cover it
+			return false, fmt.Errorf("%w: batch %d has term %d, which follows %d", ErrDamaged, i.offset, i.term, before)
+		}
 		s.noteAppended(e)
 		if e.GetType() != pb.EntryNormal {
 			last, previous = e.GetIndex(), last
@@ -275,6 +278,9 @@ func (s *Storage) Entries(lo, hi, maxSize uint64) ([]*pb.Entry, error) {
 		return out, nil
 	}
 	err := s.scan(protocol.Offset(lo), protocol.Offset(hi), func(i item) (bool, error) {
+		if want := s.terms.at(uint64(i.offset)); i.term != want { // the CRC does not cover it
+			return false, fmt.Errorf("%w: batch %d has term %d, expected %d", ErrDamaged, i.offset, i.term, want)
+		}
 		e, err := i.entry()
 		return err == nil && fits(e), err
 	})
