@@ -206,6 +206,10 @@ type Batches struct {
 
 	start  checkedStart
 	cursor *segment.CheckedCursor // nil if the range is empty
+
+	// The epoch history gives this epoch to the following batches that start below epochEnd.
+	epoch    protocol.LeaderEpoch
+	epochEnd protocol.Offset
 }
 
 // Start begins before the first batch of r. It borrows r.Range.Source.
@@ -226,6 +230,9 @@ func (b *Batches) Next() (bool, error) {
 		return false, nil
 	}
 	more, err := c.Next()
+	if more {
+		err = b.checkEpoch()
+	}
 	if err == nil {
 		b.Header, b.Position, b.Bytes = c.Header, c.Position, c.Bytes
 		return more, nil
@@ -238,6 +245,27 @@ func (b *Batches) Next() (bool, error) {
 		l.unreadable(err)
 	}
 	return false, storageError(err)
+}
+
+// checkEpoch compares the leader epoch of the cursor's batch, which no CRC covers, with the log's epoch
+// history. Dead letters and redrive identify a record by it. In a compacted log the history is not exact.
+func (b *Batches) checkEpoch() error {
+	l, h := b.start.log, &b.cursor.Header
+	if !b.start.limits.Contiguous || h.LeaderEpoch == b.epoch && h.BaseOffset < b.epochEnd {
+		return nil
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	history := l.epochs.entries
+	if err := l.checkEpoch(history, h); err != nil {
+		name := b.start.segment.Name()
+		return &segment.DamageError{Name: name, Position: b.cursor.Position, Offset: h.BaseOffset, Err: err}
+	}
+	b.epoch, b.epochEnd = h.LeaderEpoch, b.start.limits.End
+	if next := slices.IndexFunc(history, func(e checkpoint.Epoch) bool { return e.Start > h.BaseOffset }); next >= 0 {
+		b.epochEnd = history[next].Start
+	}
+	return nil
 }
 
 // Close frees the buffers.

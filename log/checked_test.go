@@ -159,7 +159,7 @@ func TestCheckedReadNeverPassesOverACorruptBatch(t *testing.T) {
 				}
 				got, err := readChecked(l, from, end, []int{1, 200, mib}[from%3])
 				for i := range got {
-					got[i].LeaderEpoch = 0 // no reader acts on it
+					got[i].LeaderEpoch = 0 // a compacted log cannot check it
 				}
 				if len(got) > len(want) || !slices.Equal(got, want[:len(got)]) || err == nil && len(got) < len(want) {
 					t.Fatalf("%s: %s: a read from %d returns %v, %v", layout, name, from, got, err)
@@ -337,5 +337,52 @@ func TestCorruptLeaderEpochDoesNotReplaceTheEpochHistory(t *testing.T) {
 	l := f.flipped(segmentZero, f.batches[3].position+leaderEpochLowByte, 1, false)
 	if epoch, end := l.EpochEnd(2); epoch != 2 || end != 2 || !errors.Is(l.Damage(), ErrDamaged) {
 		t.Errorf("epoch %d ends at %d, and the log reports %v", epoch, end, l.Damage())
+	}
+}
+
+func TestCheckedReadFindsACorruptLeaderEpoch(t *testing.T) {
+	f := newFlipLog(t, DefaultConfig(), func(l *Log) {
+		for _, epoch := range []protocol.LeaderEpoch{2, 2, 3, 3} {
+			mustAppend(t, l, records(nowMs(), "a"), epoch)
+		}
+	})
+	const leaderEpochLowByte = 15
+	for i, b := range f.batches { // 2 becomes 3 and 3 becomes 2, so the order alone does not always tell
+		l := f.flipped(b.file, b.position+leaderEpochLowByte, 0, true)
+		if got, err := readChecked(l, 0, 4, mib); len(got) != i || !errors.Is(err, ErrDamaged) || l.Damage() == nil {
+			t.Errorf("batch %d: the read returns %d batches, %v", i, len(got), err)
+		}
+	}
+}
+
+func TestRetentionDeletesACorruptSegmentWhenItIsDue(t *testing.T) {
+	c := DefaultConfig()
+	c.SegmentBytes, c.RetentionBytes = 100, 1
+	f := newFlipLog(t, c, func(l *Log) {
+		for range 4 {
+			mustAppend(t, l, records(nowMs(), "a"), 0)
+		}
+	})
+	const magicAt = 16
+	l := f.flipped(f.batches[1].file, magicAt, 0, true)
+	if old, err := l.retain(); len(old) != 3 || err != nil {
+		t.Errorf("retention deletes %d of 3 segments, %v", len(old), err)
+	}
+}
+
+func TestSearchByTimeWorksAfterCorruptRecordsAreDeleted(t *testing.T) {
+	f := flipLayouts(t)["contiguous"]
+	end := f.batches[len(f.batches)-1].header.NextOffset()
+	const magicAt, crcAt = 16, 18
+	for _, b := range f.batches[:6] {
+		for _, at := range []int64{magicAt, crcAt} {
+			l := f.flipped(b.file, b.position+at, 0, true)
+			f.must(l.scrub(t.Context(), unpaced))
+			start := l.ranges()[0].To
+			f.must(l.AdvanceLogStart(start))
+			if got, ok, err := l.OffsetForTimestamp(0, end); !ok || got.Offset != start || l.Damage() != nil {
+				t.Errorf("batch %d, byte %d: the search returns %+v, %v", b.header.BaseOffset, at, got, err)
+			}
+		}
 	}
 }

@@ -44,7 +44,6 @@ func (l *Log) retain() ([]*segment.Segment, error) {
 	end, segs := l.end.Load(), *l.segments.Load()
 	n, err := l.expired(segs)
 	if err != nil || n == 0 {
-		l.suspectIn(err)
 		return nil, err
 	}
 	l.takeTurn()
@@ -84,6 +83,13 @@ func (l *Log) expired(segs []*segment.Segment) (n int, err error) {
 		drop := next <= start && i+1 < len(segs)
 		if !drop && c.Delete && c.RetentionMs >= 0 {
 			newest, err := s.Newest()
+			if l.segmentOf(err) == s {
+				// Corruption must not stop retention, or the disk would fill up.
+				if l.ranges().among(segs[i:i+1]) == nil {
+					l.Doubt(s.Base())
+				}
+				newest, err = s.ModifiedMs(), nil
+			}
 			if err != nil {
 				return 0, err
 			}

@@ -12,20 +12,35 @@ import (
 func (l *Log) OffsetForTimestamp(ts int64, limit protocol.Offset) (TimestampOffset, bool, error) {
 	return l.findStamp(limit, func(segs []*segment.Segment) (segment.Stamp, bool, error) {
 		start := protocol.Offset(l.start.Load())
-		for _, s := range segs {
-			max, _, err := s.MaxTimestamp()
-			if err != nil {
-				return segment.Stamp{}, false, l.corruptIn(s, err)
-			}
-			if max < ts {
-				continue
-			}
-			if found, ok, err := s.FirstAtOrAfter(ts, start, maxDecompressed); ok || err != nil {
+		for _, s := range segs[max(0, segmentAt(segs, start)):] {
+			if found, ok, err := l.searchSegment(s, ts, start); ok || err != nil {
 				return found, ok, l.checkStamp(s, found, err)
 			}
 		}
 		return segment.Stamp{}, false, nil
 	})
+}
+
+// searchSegment finds the first record of s at or after the log start offset whose timestamp is at
+// least ts. Corrupt records that were deleted do not fail it.
+func (l *Log) searchSegment(s *segment.Segment, ts int64, start protocol.Offset) (segment.Stamp, bool, error) {
+	var (
+		found segment.Stamp
+		ok    bool
+	)
+	newest, _, err := s.MaxTimestamp()
+	if err == nil && newest >= ts {
+		found, ok, err = s.FirstAtOrAfter(ts, start, maxDecompressed)
+	}
+	if l.segmentOf(err) != s {
+		return found, ok, err
+	}
+	for _, bad := range slices.Backward(l.ranges()) {
+		if bad.Base == s.Base() && bad.To <= start {
+			return s.SearchFrom(segment.Boundary{Offset: bad.To, Position: bad.End}, ts, start, maxDecompressed)
+		}
+	}
+	return found, ok, err
 }
 
 // MaxTimestamp finds the first record that has the largest timestamp of the log, if it lies below limit (KIP-734). As in Kafka whole segments count: the record may lie below a log

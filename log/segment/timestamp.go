@@ -44,6 +44,9 @@ func (s *Segment) Newest() (int64, error) {
 	return max, err
 }
 
+// ModifiedMs is when the file was last written, for a segment that was found on disk.
+func (s *Segment) ModifiedMs() int64 { return s.modified }
+
 // learn reads what a segment that was found on disk does not know yet: first and last batch in time. The index's last entry has the latter, as
 // Seal has left it, if the batches agree.
 func (s *Segment) learn() error {
@@ -107,6 +110,11 @@ func (s *Segment) FirstAtOrAfter(ts int64, from protocol.Offset, maxDecompressed
 	if err != nil {
 		return Stamp{}, false, err
 	}
+	return s.SearchFrom(near, ts, from, maxDecompressed)
+}
+
+// SearchFrom is FirstAtOrAfter without the indexes: it reads every batch from near on.
+func (s *Segment) SearchFrom(near Boundary, ts int64, from protocol.Offset, maxDecompressed int) (Stamp, bool, error) {
 	return s.scan(near, func(h *batch.Header) bool { return h.MaxTimestamp >= ts && h.LastOffset() >= from },
 		func(r *batch.Record) bool { return r.Timestamp >= ts && r.Offset >= from }, maxDecompressed)
 }
