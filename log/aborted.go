@@ -107,7 +107,10 @@ func (l *Log) checkAborted(s *segment.Segment, doubtAbsence bool) error {
 	l.takeTurn()
 	defer l.endTurn()
 	if l.Err() == nil && l.has(s) {
-		l.warnOfAbortedIndex(s)
+		// Compaction removes aborted batches, so an intact index can differ from what the rest implies.
+		if l.cleaned.Load() == neverCleaned {
+			l.warnOfAbortedIndex(s)
+		}
 		// Transactions that were aborted since may have been written to the file that is replaced.
 		err = s.EachAborted(s.Base(), func(a segment.Aborted) bool {
 			if len(right) == 0 || a.Last > right[len(right)-1].Last {

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"fmt"
+	"log/slog"
 	"maps"
 	"math"
 	"math/rand/v2"
@@ -88,8 +89,21 @@ func (k *keeper) step(format string, args ...any) {
 	k.steps = append(k.steps, fmt.Sprintf(format, args...))
 }
 
+// falseAlarms fails the test if an intact log warns of a corrupt transaction index.
+type falseAlarms struct{ t *testing.T }
+
+func (a falseAlarms) Write(line []byte) (int, error) {
+	if strings.Contains(string(line), "transaction index is corrupt") {
+		a.t.Errorf("%s", line)
+	}
+	return len(line), nil
+}
+
 func (k *keeper) start() {
-	s, err := OpenStore(StoreOptions{FS: k.fs, Dirs: []string{"d"}, Logger: quiet, Cleaner: CleanerOptions{Buffer: k.budget}})
+	logger := slog.New(slog.NewTextHandler(falseAlarms{k.t}, &slog.HandlerOptions{Level: slog.LevelWarn}))
+	s, err := OpenStore(StoreOptions{
+		FS: k.fs, Dirs: []string{"d"}, Logger: logger, Cleaner: CleanerOptions{Buffer: k.budget},
+	})
 	if err != nil {
 		k.fatalf("open: %v", err)
 	}

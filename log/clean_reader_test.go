@@ -1,6 +1,7 @@
 package log
 
 import (
+	"errors"
 	"maps"
 	"math"
 	"slices"
@@ -66,6 +67,7 @@ func (k *keeper) consumed() (offsets []protocol.Offset) {
 func (k *keeper) fetch(at, limit protocol.Offset) (offsets []protocol.Offset, next protocol.Offset) {
 	var out ReadResult
 	o := ReadOptions{From: at, MaxBytes: 1 + k.rng.IntN(2000), AtLeastOne: true, Isolation: 1, OmitEmpty: true}
+	o.Checked = o.MaxBytes%4 == 0 // as a queue reads
 	if err := k.l.Fetch(o, limit, &out); err != nil {
 		k.fatalf("read committed %d: %v", at, err)
 	}
@@ -74,10 +76,16 @@ func (k *keeper) fetch(at, limit protocol.Offset) (offsets []protocol.Offset, ne
 		return nil, limit
 	}
 	b := make([]byte, r.Size)
-	if _, err := r.Source.ReadAt(b, r.Position); err != nil {
+	var err error
+	if o.Checked {
+		b, err = out.AppendBatches(nil)
+	} else {
+		_, err = r.Source.ReadAt(b, r.Position)
+		r.Source.Release()
+	}
+	if err := errors.Join(err, k.l.Damage()); err != nil {
 		k.fatalf("read committed %d: %v", at, err)
 	}
-	r.Source.Release()
 	for _, span := range slices.Backward(out.Omitted) {
 		b = slices.Delete(b, int(span.From-r.Position), int(span.To-r.Position))
 	}
@@ -87,7 +95,7 @@ func (k *keeper) fetch(at, limit protocol.Offset) (offsets []protocol.Offset, ne
 		if err := batch.ParseHeader(b, &h); err != nil {
 			k.fatalf("read committed %d: %v", at, err)
 		}
-		if h.Count == 0 && h.NextOffset() < limit {
+		if !o.Checked && h.Count == 0 && h.NextOffset() < limit {
 			k.fatalf("a consumer at %d was sent the empty batch at %d, before its limit %d", at, h.BaseOffset, limit)
 		}
 		for len(list) > 0 && list[0].FirstOffset <= h.LastOffset() {

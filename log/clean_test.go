@@ -2,6 +2,7 @@ package log
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"strings"
@@ -379,6 +380,9 @@ func TestCleaningBesideEverythingElse(t *testing.T) {
 				default:
 				}
 				readAll(t, l, l.LogStartOffset(), l.LogEndOffset(), 500)
+				if _, err := readChecked(l, l.LogStartOffset(), l.LogEndOffset(), 500); errors.Is(err, ErrDamaged) {
+					t.Error(err)
+				}
 			}
 		})
 	}

@@ -30,7 +30,11 @@ func TestReadersBesideWriters(t *testing.T) {
 			for !done.Load() {
 				start, end := l.LogStartOffset(), l.LogEndOffset()
 				if start < end {
-					readAround(t, l, start+protocol.Offset(rng.Int64N(int64(end-start))), rng.IntN(5000))
+					from := start + protocol.Offset(rng.Int64N(int64(end-start)))
+					readAround(t, l, from, rng.IntN(5000))
+					// These may fail beside a truncation, but must not report corruption.
+					_, _ = readChecked(l, from, min(from+20, end), 1000)
+					_, _, _ = l.MaxTimestamp(end)
 				}
 			}
 		})
@@ -58,6 +62,9 @@ func TestReadersBesideWriters(t *testing.T) {
 	}
 	done.Store(true)
 	readers.Wait()
+	if err := l.Damage(); err != nil {
+		t.Error(err)
+	}
 	stop()
 	if err := s.Close(); err != nil {
 		t.Error(err)

@@ -253,6 +253,9 @@ func (h *history) compareRecords(l *log.Log, all []written, start, end protocol.
 	if !bytes.Equal(got, whole) {
 		return fmt.Errorf("records of [%d, %d) are not those that were appended: %d bytes, want %d", start, end, len(got), len(whole))
 	}
+	if got, err := readBytesChecked(l, start, end); err != nil || !bytes.Equal(got, whole) {
+		return fmt.Errorf("a checked read of [%d, %d) finds %d bytes, want %d: %v", start, end, len(got), len(whole), err)
+	}
 	if len(want) == 0 {
 		return nil
 	}
@@ -302,6 +305,22 @@ func readBytes(l *log.Log, from, limit protocol.Offset, maxBytes int) (out []byt
 		}
 	}
 	return out, nil
+}
+
+// readBytesChecked is readBytes as a queue reads. It also fails if the log takes itself for corrupt.
+func readBytesChecked(l *log.Log, from, limit protocol.Offset) (out []byte, err error) {
+	for from < limit {
+		var found log.ReadResult
+		o := log.ReadOptions{From: from, MaxBytes: 2000, AtLeastOne: true, Isolation: 1, Checked: true}
+		if err := l.Fetch(o, limit, &found); err != nil || found.Range.Source == nil {
+			return out, errors.Join(err, l.Damage())
+		}
+		if out, err = found.AppendBatches(out); err != nil {
+			return nil, err
+		}
+		from = found.Range.Next
+	}
+	return out, l.Damage()
 }
 
 func (h *history) compareTimes(l *log.Log, all []written, start, end protocol.Offset, gaps bool) error {
