@@ -254,7 +254,7 @@ func (h *history) compareRecords(l *log.Log, all []written, start, end protocol.
 		return fmt.Errorf("records of [%d, %d) are not those that were appended: %d bytes, want %d", start, end, len(got), len(whole))
 	}
 	if got, err := readBytesChecked(l, start, end); err != nil || !bytes.Equal(got, whole) {
-		return fmt.Errorf("a checked read of [%d, %d) finds %d bytes, want %d: %v", start, end, len(got), len(whole), err)
+		return fmt.Errorf("a checked read from %d finds %d bytes, want %d: %v", start, len(got), len(whole), err)
 	}
 	if len(want) == 0 {
 		return nil
