@@ -164,6 +164,7 @@ var outageCommands = map[string][2]string{
 	"topic delete":         {"orders", notDone},
 	"topic describe":       {"orders", `orders .* 0 +1\n(?s:.*)incomplete`},
 	"topic list":           {"", "orders"},
+	"txn abort":            {"unused", "does not exist|" + anyOutcome}, // the survivor may be its coordinator
 	"txn list":             {"", "TXN +Ongoing(?s:.*)incomplete"},
 	"txn describe":         {"TXN", "TXN +Ongoing(?s:.*)incomplete"},
 	"txn explain":          {"TXN", "unknown, because its leader"},
@@ -194,6 +195,7 @@ var outagePages = map[string]string{
 	"GET /console/quotas":               "alice",
 	"POST /console/topics/new":          notDone,
 	"POST /console/topic/delete":        notDone,
+	"POST /console/queue/unblock":       "no such record|" + notDone, // the survivor may be the leader
 	"POST /console/balance/stop":        "not started",
 }
 
