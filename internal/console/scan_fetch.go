@@ -94,6 +94,7 @@ func (r *request) fetchRecords(wanted []wantedRecords, isolation int8) {
 		topic := wanted[0].partition.topic
 		req := kmsg.NewPtrFetchRequest()
 		req.MaxBytes, req.IsolationLevel, req.SessionEpoch = maxResponseBytes, isolation, -1
+		req.UnknownTags.Set(protocol.FetchCheckedTag, nil) // so the leader notices corruption, and repairs it
 		req.Topics = []kmsg.FetchRequestTopic{{Topic: topic.Name, TopicID: topic.ID}}
 		waiting := map[int32]wantedRecords{}
 		for _, w := range wanted {
@@ -114,7 +115,7 @@ func (r *request) fetchRecords(wanted []wantedRecords, isolation int8) {
 				for _, p := range t.Partitions {
 					if w, ok := waiting[p.Partition]; ok && r.ctx.Err() == nil {
 						delete(waiting, p.Partition)
-						w.answer(fetched{p.RecordBatches, p.AbortedTransactions, first}, kerr.ErrorForCode(p.ErrorCode))
+						w.answer(fetched{p.RecordBatches, p.AbortedTransactions, first}, fetchError(p.ErrorCode))
 					}
 					first = first && len(p.RecordBatches) == 0
 				}
@@ -125,6 +126,17 @@ func (r *request) fetchRecords(wanted []wantedRecords, isolation int8) {
 		}
 	})
 }
+
+// fetchError explains the error code of a partition in a Fetch response.
+func fetchError(code int16) error {
+	if code == kerr.KafkaStorageError.Code {
+		return errUnreadable
+	}
+	return kerr.ErrorForCode(code)
+}
+
+var errUnreadable = errors.New("its leader cannot read the records, because they are corrupt or the disk has failed; " +
+	"see the cluster's health")
 
 var errThrottled = errors.New("your quota for consuming is used up: try again in a moment")
 
