@@ -27,6 +27,8 @@ import (
 type lostQuorum struct {
 	survivor, dead *failingNode
 	group, txn     string
+	// spares has a group for each attempt at a deletion. While one is pending, a second finds no group.
+	spares chan string
 }
 
 func startLostQuorum(t *testing.T) *lostQuorum {
@@ -100,6 +102,12 @@ func (l *lostQuorum) fill(t *testing.T, address string) int32 {
 	if err == nil {
 		err = adm.CommitAllOffsets(t.Context(), l.group, offsets)
 	}
+	l.spares = make(chan string, 4) // the command and the page, in two rounds
+	for i := 0; i < cap(l.spares) && err == nil; i++ {
+		spare := nameOn(fmt.Sprintf("spare%d-", i), adm.FindGroupCoordinators)
+		err = adm.CommitAllOffsets(t.Context(), spare, offsets)
+		l.spares <- spare
+	}
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -107,7 +115,11 @@ func (l *lostQuorum) fill(t *testing.T, address string) int32 {
 }
 
 func (l *lostQuorum) expand(text string) string {
-	return strings.NewReplacer("GROUP", l.group, "TXN", l.txn, "DEAD", fmt.Sprint(l.dead.NodeID())).Replace(text)
+	if strings.Contains(text, "SPARE") {
+		text = strings.ReplaceAll(text, "SPARE", <-l.spares)
+	}
+	return strings.NewReplacer("GROUP", l.group, "TXN", l.txn, "DEAD", fmt.Sprint(l.dead.NodeID()),
+		"HTTP", l.survivor.HTTPAddr().String()).Replace(text)
 }
 
 // outagePatience turns a hang into a failure. It is shorter than the timeouts of franz-go and the broker.
@@ -151,8 +163,8 @@ var outageCommands = map[string][2]string{
 	"doctor":               {"", "problem"},
 	"group list":           {"", "GROUP(?s:.*)incomplete"},
 	"group describe":       {"GROUP", `GROUP +orders +\d +0 +- +- `},
-	"group explain":        {"GROUP", "unknown in 2 partitions"},
-	"group delete":         {"GROUP", "outcome is unknown"},
+	"group explain":        {"GROUP --http HTTP", "unknown in 2 partitions"},
+	"group delete":         {"SPARE", "outcome is unknown"},
 	"group reset-offsets":  {"GROUP --to start", notDone},
 	"produce":              {"orders", "0 records acknowledged"},
 	"queue list":           {"", "jobs(?s:.*)incomplete"},
@@ -207,6 +219,9 @@ func (l *lostQuorum) page(t *testing.T, route string) (text, markup string) {
 		if strings.HasPrefix(path, console.Prefix+prefix) {
 			name = subject
 		}
+	}
+	if path == "/console/group/delete" {
+		name = "SPARE"
 	}
 	confirmation := map[string]string{"/console/topic/delete": name, "/console/node/decommission": id}[path]
 	if strings.Contains(path, "transaction") {
@@ -312,7 +327,8 @@ func TestEveryCommandAndPageExplainsALostQuorum(t *testing.T) {
 	var running sync.WaitGroup
 	for name, check := range checks {
 		running.Go(func() {
-			if check() != nil {
+			if err := check(); err != nil {
+				t.Logf("%s, in the first round: %v", name, err)
 				mu.Lock()
 				defer mu.Unlock()
 				failed = append(failed, name)
@@ -322,7 +338,6 @@ func TestEveryCommandAndPageExplainsALostQuorum(t *testing.T) {
 	running.Wait()
 	slices.Sort(failed)
 	for _, name := range failed {
-		t.Log("repeating", name)
 		if err := checks[name](); err != nil {
 			t.Errorf("%s: %v", name, err)
 		}
