@@ -21,6 +21,7 @@ import (
 // ottla.pprof, /debug/pprof. Later steps of Start add /metadata, /groups and the console.
 type httpServer struct {
 	ready    atomic.Bool
+	unready  atomic.Pointer[func() string] // returns why the node serves no clients; nil early in the start
 	obstacle atomic.Pointer[func() string] // returns why a serving node is not ready, or ""
 	catchUp  *catchUp                      // set before ready
 	listener net.Listener
@@ -62,9 +63,37 @@ func (h *httpServer) onLoopback() bool {
 	return ok && address.IP.IsLoopback()
 }
 
+// Why a node serves no clients. A probe has no login, so these name no address and no cluster.
+const (
+	startingReason = "the node is starting"
+	joiningReason  = "the node is looking for its cluster: check that the nodes of --join are running and have " +
+		"a metadata quorum; the node's log has details"
+	noQuorumReason = "the node waits for the metadata quorum: a majority of the voters is down or unreachable"
+	stoppingReason = "the node is stopping"
+)
+
+// explainUnready sets what /readyz answers while the node serves no clients.
+func (n *Node) explainUnready(why func() string) {
+	if n.http != nil {
+		n.http.unready.Store(&why)
+	}
+}
+
+// startObstacle says why a node that knows its cluster has not started yet.
+func (n *Node) startObstacle() string {
+	if n.metrics.controller.OutOfContact() > 0 {
+		return noQuorumReason
+	}
+	return startingReason
+}
+
 func (h *httpServer) answerReady(w http.ResponseWriter, r *http.Request) {
 	if !h.ready.Load() {
-		http.Error(w, "not ready", http.StatusServiceUnavailable)
+		why := startingReason
+		if f := h.unready.Load(); f != nil {
+			why = (*f)()
+		}
+		http.Error(w, "not ready: "+why, http.StatusServiceUnavailable)
 		return
 	}
 	if f := h.obstacle.Load(); f != nil {

@@ -127,6 +127,7 @@ func (n *Node) Close(ctx context.Context) error {
 }
 
 func (n *Node) close(ctx context.Context) error {
+	n.explainUnready(func() string { return stoppingReason })
 	if n.http != nil {
 		n.http.ready.Store(false)
 	}

@@ -96,6 +96,8 @@ func (n *Node) listen(ctx context.Context) error {
 
 // discover finds the node's cluster, or bootstraps one.
 func (n *Node) discover(ctx context.Context) (err error) {
+	n.explainUnready(func() string { return joiningReason })
+	defer n.explainUnready(n.startObstacle)
 	n.discovery = membership.NewDiscovery(n.self, membership.DiscoveryOptions{
 		Dir: n.dirs[0], ClusterID: n.clusterID, NodeID: n.id, FixedID: n.nodeID != nil,
 		Seeds: n.seeds, BootstrapExpect: n.BootstrapExpect, LookupHost: n.lookupHost, Logger: n.Logger,
