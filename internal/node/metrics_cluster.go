@@ -1,9 +1,13 @@
 package node
 
 import (
+	"slices"
+	"strconv"
+
 	"ottla/controller/decide"
 	"ottla/controller/image"
 	"ottla/protocol"
+	"ottla/protocol/config"
 	"ottla/replica"
 )
 
@@ -26,7 +30,8 @@ func countPartitionStates(img *image.Image) map[string]int {
 	return map[string]int{"leaderless": leaderless, "under_replicated": under, "reassigning": reassigning}
 }
 
-// countUnfinished counts the moves of rebuilds and of balancing as reassignments.
+// countUnfinished counts the moves of rebuilds and of balancing as reassignments. A decommission
+// counts as at least 1 while its broker is registered, so that an abandoned one raises the alert.
 func countUnfinished(img *image.Image) map[string]int {
 	counts := map[string]int{
 		protocol.WorkGrowth: 0, protocol.WorkDecommission: 0, protocol.WorkDrain: 0, protocol.WorkReassignment: 0,
@@ -36,6 +41,12 @@ func countUnfinished(img *image.Image) map[string]int {
 			w.Kind = protocol.WorkReassignment
 		}
 		counts[w.Kind] += w.Count
+	}
+	marked := config.Values{DynamicDefault: img.Config(config.Broker, "")}.List("ottla.decommissioned")
+	for _, b := range img.Brokers() {
+		if slices.Contains(marked, strconv.Itoa(int(b.ID))) {
+			counts[protocol.WorkDecommission] = max(counts[protocol.WorkDecommission], 1)
+		}
 	}
 	return counts
 }

@@ -79,6 +79,27 @@ func TestEveryNodeExportsAStuckReassignment(t *testing.T) {
 	})
 }
 
+func TestADecommissionIsUnfinishedAfterItsLastReplicaHasMoved(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		network, seed := memnet.New(), lagHost(0)+":9092"
+		first := startMemoryNode(t, network, 0, nil)
+		startMemoryNode(t, network, 1, []string{seed})
+		cl, err := kgo.NewClient(kgo.SeedBrokers(seed), kgo.Dialer(network.Dial))
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer cl.Close()
+		for marked, want := range map[string]string{"2": "1", "9": "0", "": "0"} { // node 9 is not registered
+			change := []kadm.AlterConfig{{Name: "ottla.decommissioned", Value: &marked}}
+			if resp, err := kadm.NewClient(cl).AlterBrokerConfigs(t.Context(), change); err != nil || resp[0].Err != nil {
+				t.Fatal(resp, err)
+			}
+			time.Sleep(time.Second)
+			expectSeries(t, first, true, `ottla_cluster_unfinished_partitions{work="decommission"} `+want)
+		}
+	})
+}
+
 // An active controller of an older version does not report growth, so the health check needs it from here.
 func TestABrokerReportsGrowthUntilItHasFinished(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
