@@ -22,6 +22,8 @@ type commandWatch struct {
 	once  sync.Once
 	watch *admin.Watch // nil if the command has made no client
 	dial  admin.DialFunc
+
+	stopCoordinators func() // nil unless the command needs a coordinator and has made a client
 }
 
 type commandWatchKey struct{}
@@ -30,6 +32,9 @@ type commandWatchKey struct{}
 // their changes themselves. After an outage, every other command says what became of its change.
 var readingCommands = []string{"list", "describe", "explain", "get", "consume", "produce"}
 
+// coordinatedCommands are the names of the commands whose subcommands wait for coordinators.
+var coordinatedCommands = []string{"group", "queue", "txn"}
+
 // explainOutages makes c and its subcommands warn of an outage, and name it in their errors.
 func explainOutages(c *cobra.Command) {
 	if run := c.RunE; run != nil && c.Name() != "serve" {
@@ -37,7 +42,7 @@ func explainOutages(c *cobra.Command) {
 			outer := c.Context()
 			ctx, stop := context.WithCancel(outer)
 			defer stop()
-			w := &commandWatch{command: c, stderr: c.ErrOrStderr(), stop: stop}
+			w := &commandWatch{command: c, stderr: lockedWriter{new(sync.Mutex), c.ErrOrStderr()}, stop: stop}
 			c.SetContext(admin.WithOutage(context.WithValue(ctx, commandWatchKey{}, w), w.outage))
 			return w.finish(outer, run(c, args))
 		}
@@ -68,6 +73,11 @@ func (w *commandWatch) options(seeds admin.Seeds) []kgo.Opt {
 		// A signal does not end the watch, because some clients have work to finish after one.
 		w.watch = admin.NewWatch(context.WithoutCancel(w.command.Context()), seeds, w.warn)
 		context.AfterFunc(w.watch.Context(), w.stop)
+		if c := w.command; c.HasParent() && slices.Contains(coordinatedCommands, c.Parent().Name()) {
+			w.stopCoordinators = admin.WatchCoordinators(w.watch.Context(), seeds, func(message string) {
+				fmt.Fprintf(w.stderr, "warning: %s.\n", message)
+			})
+		}
 	})
 	if w.watch == nil {
 		return nil
@@ -111,6 +121,9 @@ func (w *commandWatch) warn(o admin.Outage) {
 func (w *commandWatch) finish(outer context.Context, err error) error {
 	if w.watch == nil {
 		return admin.Plain(err)
+	}
+	if w.stopCoordinators != nil {
+		w.stopCoordinators()
 	}
 	w.watch.Close()
 	if outer.Err() != nil {

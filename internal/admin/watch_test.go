@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -24,6 +25,7 @@ type slowCluster struct {
 	latency  time.Duration // of each answer of broker 2
 	fencedAt time.Duration // when broker 2 is fenced; 0 for never
 	lostFrom time.Duration // when broker 1 finds the quorum lost; 0 for never
+	report   string        // that both brokers give, as JSON
 
 	began   time.Time
 	serving sync.WaitGroup
@@ -77,6 +79,9 @@ func (c *slowCluster) fill(resp kmsg.Response) {
 			{NodeID: 1, Host: "one", Port: 9092}, {NodeID: 2, Host: "two", Port: 9092}}
 		if c.fencedAt > 0 && time.Since(c.began) >= c.fencedAt {
 			resp.Brokers = resp.Brokers[:1]
+		}
+		if c.report != "" {
+			resp.UnknownTags.Set(protocol.ReportTag, []byte(c.report))
 		}
 		var lostFor time.Duration
 		if c.lostFrom > 0 {
@@ -163,5 +168,26 @@ func TestARefusedConnectionNamesItsAddress(t *testing.T) {
 	got := PlainText("cannot describe queue jobs: unable to dial: dial tcp 10.0.0.7:9092: connect: connection refused")
 	if want := "cannot describe queue jobs: nothing listens at 10.0.0.7:9092"; got != want {
 		t.Errorf("got %q, want %q", got, want)
+	}
+}
+
+func TestALongCommandNamesTheCoordinatorsThatCannotLoad(t *testing.T) {
+	const failing = `{"load_failures": [{"topic": "__consumer_offsets", "partition": 7, "cause": "bad record"}]}`
+	for _, test := range []struct {
+		report string
+		runs   time.Duration
+		want   int
+	}{{failing, time.Minute, 2}, {failing, time.Second, 0}, {"{}", time.Minute, 0}, {"", time.Minute, 0}} {
+		c := &slowCluster{report: test.report}
+		c.watch(t, func(t *testing.T, w *Watch, _ *kgo.Client) {
+			var warnings []string
+			stop := WatchCoordinators(w.Context(), w.seeds, func(message string) { warnings = append(warnings, message) })
+			time.Sleep(test.runs)
+			stop()
+			all := strings.Join(warnings, "\n")
+			if len(warnings) != test.want || strings.Count(all, "cannot load __consumer_offsets-7") != test.want {
+				t.Errorf("%+v: %s", test, all)
+			}
+		})
 	}
 }
