@@ -151,6 +151,7 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 			return nil
 		}
 		if err := l.producers.Admit(h, now); err != nil {
+			l.warnOfRefusedProducer(err, now)
 			return err
 		}
 	}

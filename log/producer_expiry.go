@@ -60,3 +60,15 @@ func (l *Log) producerCount() int {
 	defer l.mu.Unlock()
 	return l.producers.Len()
 }
+
+// warnOfRefusedProducer logs that a new producer id was refused, at most once a minute for the store. Its
+// client retries, and may report no more than a timeout.
+func (l *Log) warnOfRefusedProducer(cause error, nowMs int64) {
+	const intervalMs = 60_000
+	s := l.dir().store
+	last := s.producerWarnedMs.Load()
+	if (nowMs-last >= intervalMs || nowMs < last) && s.producerWarnedMs.CompareAndSwap(last, nowMs) {
+		s.logger.Warn("refusing new producer ids; look for an application that creates a producer for each record",
+			slog.String("partition", l.tp.String()), slog.Any("error", cause))
+	}
+}

@@ -2,6 +2,8 @@ package log
 
 import (
 	"errors"
+	"log/slog"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -56,14 +58,27 @@ func TestIdleProducersOfCrowdedLogsExpireEarly(t *testing.T) {
 
 func TestAFloodOfProducersDoesNotMakeARetryADuplicate(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l := openLog(t, openStore(t, vfs.NewMem()), DefaultConfig(), NopObserver{})
+		var logged strings.Builder
+		s, err := OpenStore(StoreOptions{
+			FS: vfs.NewMem(), Dirs: []string{"d"}, Logger: slog.New(slog.NewTextHandler(&logged, nil)),
+		})
+		if err != nil {
+			t.Fatal(err)
+		}
+		l := openLog(t, s, DefaultConfig(), NopObserver{})
 		mustAppend(t, l, firstBatchOf(0), 0)
 		for id := 1; id < 100_000; id++ {
 			l.producers.Applied(&batch.Header{ProducerID: protocol.ProducerID(id), BaseOffset: 1}, nowMs())
 		}
-		err := l.Append(firstBatchOf(100_000), AppendOptions{}, new(AppendInfo))
-		if !errors.Is(err, kerr.ThrottlingQuotaExceeded) {
-			t.Errorf("a new producer got %v", err)
+		for range 3 { // a warning at the first and the third
+			err := l.Append(firstBatchOf(100_000), AppendOptions{}, new(AppendInfo))
+			if !errors.Is(err, kerr.ThrottlingQuotaExceeded) {
+				t.Errorf("a new producer got %v", err)
+			}
+			time.Sleep(40 * time.Second)
+		}
+		if n := strings.Count(logged.String(), "refusing new producer ids"); n != 2 {
+			t.Errorf("%d warnings, want 2:\n%s", n, logged.String())
 		}
 		if !mustAppend(t, l, firstBatchOf(0), 0).Duplicate {
 			t.Error("the retry was written again")

@@ -77,6 +77,8 @@ type Store struct {
 
 	descriptors descriptors
 
+	producerWarnedMs atomic.Int64 // see warnOfRefusedProducer
+
 	cleaning atomic.Pointer[CleanerOptions]
 	pace     *compact.Pace
 
