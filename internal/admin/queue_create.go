@@ -113,6 +113,11 @@ func planQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 	}
 	c := &CreatedQueue{Name: spec.Name, Topic: cmp.Or(spec.Topic, spec.Name), NewTopics: []string{},
 		Configs: map[string]string{offsetResetConfig: "earliest"}}
+	if spec.Topic == "" && existing.State != "" {
+		// No response names a deleted topic, so the queue's name is only a guess.
+		c.Warnings = append(c.Warnings, fmt.Sprintf("queue %[1]s had no topic left and takes the topic %[1]s; if it "+
+			"should consume another one, delete the queue and create it with --topic", spec.Name))
+	}
 	maps.Copy(c.Configs, existing.Configs)
 	maps.Copy(c.Configs, spec.Configs)
 	if topic, set := c.Configs[deadLetterTopicConfig]; spec.NoDeadLetters || set && topic+spec.DeadLetterTopic == "" {
