@@ -101,7 +101,7 @@ func printQueue(c *cobra.Command, out *output, q *admin.Queue) error {
 			copy(row[2:], []any{s.StartOffset, s.EndOffset, s.Ready + s.Unscanned, s.Delayed, s.Blocked, s.InFlight})
 		}
 		t.rows = append(t.rows, row)
-		if problem := p.Error + cmp.Or(s.LogError, s.DeadLetterError); problem != "" {
+		if problem := p.Error + cmp.Or(s.FilterError, s.LogError, s.DeadLetterError); problem != "" {
 			warnings = append(warnings, fmt.Sprintf("%s-%d: %s", p.Topic, p.Partition, problem))
 		}
 	}

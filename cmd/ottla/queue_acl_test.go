@@ -107,3 +107,22 @@ func TestDeadLettersWaitWhileTheirOwnerLacksARight(t *testing.T) {
 		t.Errorf("the dead letters are %q", got)
 	}
 }
+
+func TestAFilterTellsNothingToAUserWhoMayNotReadTheTopic(t *testing.T) {
+	b := startSecuredBroker(t)
+	b.admin("queue create q --topic salaries --delay")
+	b.admin("produce salaries --header pay=7")
+	guest := newQueueUser(b, "guest", "describe,alter-configs group/q",
+		"describe topic/salaries topic/dlq.q group/ottla.redrive.q")
+	for _, filter := range []string{"pay>5", "pay<5"} {
+		guest.says("config set group/q ottla.share.filter="+filter, "")
+		guest.says("queue explain q", `User:guest, who set the group's filter, lacks Read on topic "salaries"`)
+		if got := b.admin("queue explain q --offset 0"); strings.Contains(got, "filtered out") {
+			t.Errorf("the filter %s was applied: %s", filter, got)
+		}
+	}
+	b.admin("queue create q --filter pay=7") // takes the filter over
+	if got := b.admin("consume salaries --share --group q --count 1"); got != "hello" {
+		t.Errorf("the queue delivered %q", got)
+	}
+}

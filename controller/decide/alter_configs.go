@@ -94,6 +94,7 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 	d.records = append(d.records, changes...)
 	if scope == config.Group {
 		d.records = append(d.records, d.ownDeadLetters(r, after)...)
+		d.records = append(d.records, d.ownFilter(r, after)...)
 	}
 	return nil
 }

@@ -7,7 +7,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/record"
-	"ottla/protocol/config"
 )
 
 // ownDeadLetters makes the caller the owner of a group's dead letters if the request names a config that
@@ -21,8 +20,8 @@ func (d *decision) ownDeadLetters(
 		return nil
 	}
 	topic := strings.TrimSpace(after["errors.deadletterqueue.topic.name"])
-	if strings.TrimSpace(d.Static[config.AuthorizerClass]) == "" && d.view.ACLs().Len() == 0 {
-		topic = "" // no owner: this caller may get no rights when ACLs are turned on
+	if !d.usesACLs() {
+		topic = "" // no owner
 	}
 	return d.view.DeadLetterOwnerRecords(r.ResourceName, topic, d.by.Principal)
 }

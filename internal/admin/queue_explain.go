@@ -266,6 +266,13 @@ func (q *Queue) partitionFindings() (findings []QueueFinding) {
 				findings = append(findings, unanswered(&p))
 			}
 			reported[p.Error] = true
+		case p.Status.FilterError != "":
+			if !reported[p.Status.FilterError] {
+				reported[p.Status.FilterError] = true
+				findings = append(findings, QueueFinding{
+					fmt.Sprintf("The filter cannot be applied, and the records wait: %s.", p.Status.FilterError),
+					`Run "ottla queue create" again to take the filter over.`})
+			}
 		case p.Status.LogError != "":
 			findings = append(findings, QueueFinding{
 				fmt.Sprintf("Some records of %s cannot be read, and the queue waits before them: %s.", p.name(),

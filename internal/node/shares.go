@@ -19,6 +19,10 @@ const (
 func (n *Node) openShares() {
 	configs, replicas := n.configs, n.replicas
 	cluster, sessionPartitions := newGroupMetadata(configs, n.metadata), n.budgets.Memory.SessionPartitions
+	var authorizeFilter func(group, topic, filter string) error
+	if n.authorizer != nil {
+		authorizeFilter = n.authorizer.CheckFilter
+	}
 	shares := delivery.New(delivery.Options{
 		Leader: func(id protocol.TopicIDPartition) (delivery.Log, error) {
 			p, err := replicas.Leader(id.ID, id.Partition)
@@ -28,6 +32,7 @@ func (n *Node) openShares() {
 			return p, nil
 		},
 		Cluster: cluster.snapshot, States: n.shareState.client, DeadLetters: n.shareState.deadLetters,
+		AuthorizeFilter:      authorizeFilter,
 		MaxSessions:          int(configs.values().Int("group.share.max.share.sessions")),
 		MaxSessionPartitions: sessionPartitions,
 		MaxPartitions:        max(sessionPartitions/sessionPartitionsPerSharePartition, minSharePartitions),

@@ -58,6 +58,8 @@ type Options struct {
 	Cluster     func() kind.Cluster
 	States      States
 	DeadLetters DeadLetters
+	// AuthorizeFilter returns why a group must not apply a filter to a topic; nil allows every filter.
+	AuthorizeFilter func(group, topic, filter string) error
 
 	MaxSessions          int // group.share.max.share.sessions
 	MaxSessionPartitions int // partitions in all sessions

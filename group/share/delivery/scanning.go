@@ -47,7 +47,10 @@ func (p *partition) scan(s queue.Scan, config *groupConfig) {
 	}
 	buffers := scanBuffersPool.Get().(*scanBuffers)
 	defer scanBuffersPool.Put(buffers)
-	next, err := buffers.decode(p.log, s.From, s.To, config)
+	next, err := s.From, p.checkFilter(config)
+	if err == nil {
+		next, err = buffers.decode(p.log, s.From, s.To, config)
+	}
 	p.update(func(now int64) {
 		p.scanning = false
 		if err == nil {
@@ -60,9 +63,24 @@ func (p *partition) scan(s queue.Scan, config *groupConfig) {
 	})
 }
 
-// reportScanFailure logs an unreadable log at most once a minute. The caller holds mu.
+// filterDenial is why the ACLs do not let a group apply its filter.
+type filterDenial struct{ error }
+
+// checkFilter must pass before a record is decoded. Otherwise the records wait.
+func (p *partition) checkFilter(config *groupConfig) error {
+	if config.Filter == "" || p.m.o.AuthorizeFilter == nil {
+		return nil
+	}
+	if err := p.m.o.AuthorizeFilter(p.key.Group, p.topic(), config.Filter); err != nil {
+		return filterDenial{err}
+	}
+	return nil
+}
+
+// reportScanFailure logs an unreadable log or a denied filter at most once a minute. The caller holds mu.
 func (p *partition) reportScanFailure(err error) {
-	if now := time.Now(); errors.Is(err, kerr.KafkaStorageError) && now.Sub(p.warnedAt) >= time.Minute {
+	_, denied := err.(filterDenial)
+	if now := time.Now(); (denied || errors.Is(err, kerr.KafkaStorageError)) && now.Sub(p.warnedAt) >= time.Minute {
 		p.warnedAt = now
 		p.warn("cannot read the log of a queue; retrying", "error", err)
 	}

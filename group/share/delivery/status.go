@@ -190,14 +190,18 @@ func (i *inquiry) unblock(ctx context.Context, p *partition) error {
 func (p *partition) status(q sharestatus.Query) (sharestatus.Partition, error) {
 	config := p.configs.get(p.m.o.Cluster(), p.key.Group)
 	var entry *queue.Entry
+	denial := p.checkFilter(config)
 	switch {
-	case q.Offset != nil && config.Scans():
+	case q.Offset != nil && config.Scans() && denial == nil:
 		entry = p.entryAt(protocol.Offset(*q.Offset), config)
 	case q.Offset == nil && q.Key != nil && !config.KeyOrder:
 		return sharestatus.Partition{}, protocol.Errorf(kerr.InvalidRequest,
 			"The group does not track keys, because ottla.share.order is not key. Ask for an offset instead.")
 	}
 	s := sharestatus.Partition{DeadLetterError: p.m.o.DeadLetters.Stalled(p.key), LogError: p.logError()}
+	if denial != nil {
+		s.FilterError = denial.Error()
+	}
 	var err error = kerr.NotLeaderForPartition
 	p.update(func(now int64) {
 		p.machine.Tick(now)
