@@ -118,7 +118,7 @@ func TestAFilterTellsNothingToAUserWhoMayNotReadTheTopic(t *testing.T) {
 		guest.says("config set group/q ottla.share.filter="+filter, "")
 		guest.says("queue explain q", `User:guest, who set the group's filter, lacks Read on topic "salaries"`)
 		if got := b.admin("queue explain q --offset 0"); strings.Contains(got, "filtered out") {
-			t.Errorf("the filter %s was applied: %s", filter, got)
+			t.Fatalf("the filter %s was applied: %s", filter, got)
 		}
 	}
 	b.admin("queue create q --filter pay=7") // takes the filter over
