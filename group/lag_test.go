@@ -431,27 +431,29 @@ func (i interleaved) Read(shard int32, read func(*Shard, protocol.Offset, time.T
 }
 
 func TestWritesRunBetweenTheTurnsOfAScan(t *testing.T) {
-	const groups = 4 * scanChunk
-	b := newLagBench(t, 0)
-	var ids []string
-	for n := range groups {
-		ids = append(ids, fmt.Sprint(n))
-		b.commit(ids[n], 0, 0)
-	}
-	b.c.MaxLagSeries = func() int { return 100 * groups }
-	turns := 0
-	b.c.shards = interleaved{b.bench, func() error {
-		if turns++; turns == 3 { // the scan may meet these groups again: that must not duplicate series
-			b.c.Submit(protocol.Client{}, &kmsg.DeleteGroupsRequest{Groups: ids}, func(kmsg.Response) {})
-			for _, id := range ids {
-				b.commit(id, 0, 0)
-			}
+	synctest.Test(t, func(t *testing.T) { // so that a slow machine does not reach lagStepTimeout
+		const groups = 4 * scanChunk
+		b := newLagBench(t, 0)
+		var ids []string
+		for n := range groups {
+			ids = append(ids, fmt.Sprint(n))
+			b.commit(ids[n], 0, 0)
 		}
-		return nil
-	}}
-	if got := b.scrape(); got["complete"] != 1 || turns < 3 {
-		t.Errorf("complete is %v after %d turns", got["complete"], turns)
-	}
+		b.c.MaxLagSeries = func() int { return 100 * groups }
+		turns := 0
+		b.c.shards = interleaved{b.bench, func() error {
+			if turns++; turns == 3 { // the scan may meet these groups again: that must not duplicate series
+				b.c.Submit(protocol.Client{}, &kmsg.DeleteGroupsRequest{Groups: ids}, func(kmsg.Response) {})
+				for _, id := range ids {
+					b.commit(id, 0, 0)
+				}
+			}
+			return nil
+		}}
+		if got := b.scrape(); got["complete"] != 1 || turns < 3 {
+			t.Errorf("complete is %v after %d turns", got["complete"], turns)
+		}
+	})
 }
 
 func TestAShardThatCannotBeReadMakesTheLagIncomplete(t *testing.T) {

@@ -122,6 +122,7 @@ func (b *shareBench) failOver() {
 }
 
 func (b *shareBench) wait(d time.Duration) {
+	b.describe() // a request orders the test's changes before the coordinator's timers, for the race detector
 	time.Sleep(d)
 	synctest.Wait()
 }
