@@ -114,7 +114,11 @@ func (w *commandWatch) persistIfHealthy() {
 }
 
 func (w *commandWatch) warn(o admin.Outage) {
-	fmt.Fprintf(w.stderr, "warning: %s. %s \"ottla cluster health\" shows what to do.\n", o.Cause(), o.Effect())
+	effect := o.Effect()
+	if name := w.command.Name(); !o.Stale() && (name == "produce" || name == "consume") {
+		effect = "Partitions without a leader wait for a new one."
+	}
+	fmt.Fprintf(w.stderr, "warning: %s. %s \"ottla cluster health\" shows what to do.\n", o.Cause(), effect)
 }
 
 // finish returns the command's error with its cause, and for a change with its outcome.

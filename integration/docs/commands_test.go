@@ -40,13 +40,16 @@ func runSections(t *testing.T, s *shell, page string, headings ...string) {
 			shown[len(shown)-1] = s.ports.Replace(b.text)
 		}
 	}
-	outputs := strings.Split(s.run(t, script.String()), separator)
+	outputs := strings.Split(failoverWarning.ReplaceAllString(s.run(t, script.String()), ""), separator)
 	for i, want := range shown {
 		if want != "" && !outputPattern(want).MatchString(squeeze(outputs[i])) {
 			t.Errorf("%s shows for\n%s\nthe output\n%s\nbut it is\n%s", page, commands[i], want, outputs[i])
 		}
 	}
 }
+
+// failoverWarning is printed only by a command that starts before the killed node is fenced.
+var failoverWarning = regexp.MustCompile(`(?m)^warning: node 1 \S+ does not answer\. Partitions without a leader .*$`)
 
 func squeeze(text string) string { return strings.Join(strings.Fields(text), " ") }
 
