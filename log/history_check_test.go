@@ -253,9 +253,6 @@ func (h *history) compareRecords(l *log.Log, all []written, start, end protocol.
 	if !bytes.Equal(got, whole) {
 		return fmt.Errorf("records of [%d, %d) are not those that were appended: %d bytes, want %d", start, end, len(got), len(whole))
 	}
-	if got, err := readBytesChecked(l, start, end); err != nil || !bytes.Equal(got, whole) {
-		return fmt.Errorf("a checked read from %d finds %d bytes, want %d: %v", start, len(got), len(whole), err)
-	}
 	if len(want) == 0 {
 		return nil
 	}
@@ -270,11 +267,17 @@ func (h *history) compareRecords(l *log.Log, all []written, start, end protocol.
 	if err := h.compareTimes(l, all, start, end, gaps); err != nil {
 		return err
 	}
+	if !gaps {
+		if err := h.compareTransactions(l, all, start, end); err != nil {
+			return err
+		}
+	}
+	// This comes later, because a checked read repairs a transaction index that a consumer would be misled by.
+	if got, err := readBytesChecked(l, start, end); err != nil || !bytes.Equal(got, whole) {
+		return fmt.Errorf("a checked read from %d finds %d bytes, want %d: %v", start, len(got), len(whole), err)
+	}
 	if gaps {
 		return nil // an epoch may begin with a record that is gone
-	}
-	if err := h.compareTransactions(l, all, start, end); err != nil {
-		return err
 	}
 	return compareEpochs(l, want, start, end)
 }
