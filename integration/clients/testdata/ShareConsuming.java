@@ -76,7 +76,14 @@ public final class ShareConsuming {
         try (var slow = consumer(EXPLICIT)) {
             var held = poll(slow);
             try (var other = consumer(Map.of())) {
-                read(other, held.size(), null);
+                // The slow client may have a fetch under way, which takes the records once more. So the
+                // delivery count is 2 or 3.
+                for (int left = held.size(); left > 0; other.commitSync()) {
+                    for (var r : poll(other)) {
+                        left--;
+                        System.out.println(r.offset() + " delivered again: " + (r.deliveryCount().get() > 1));
+                    }
+                }
             }
             held.forEach(slow::acknowledge);
             slow.commitSync().values().forEach(e -> System.out.println("late commit: " + e));
