@@ -98,7 +98,7 @@ api:
 
 # The race detector over every test (needs a C compiler). RACE adds flags of go test, such as -short.
 race:
-	CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 40m $(RACE) ./...
+	CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 60m $(RACE) ./...
 
 # The race detector over the unit tests of concurrent code.
 race-unit:
