@@ -15,7 +15,7 @@ type Metrics struct {
 	done, undone, turnedAway      prometheus.Counter
 	batches, records, bytes, fell prometheus.Counter
 	latency                       prometheus.Histogram
-	failing                       loadFailures
+	failing                       *loadFailures
 }
 
 // NewMetrics makes the metrics and registers them; with a nil registerer they are only counted. Each internal topic has its own, told apart by a label.
@@ -57,7 +57,7 @@ func NewMetrics(r prometheus.Registerer, topic string) *Metrics {
 			Buckets:     prometheus.ExponentialBuckets(0.000125, 2, 16),
 		}),
 	}
-	m.failing.topic, m.failing.byPartition = topic, map[int32]LoadFailure{}
+	m.failing = &loadFailures{topic: topic, byPartition: map[int32]LoadFailure{}}
 	unloadable := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name:        "ottla_coordinator_failed_partitions",
 		Help:        "Partitions of the internal topic that this broker leads and its coordinator cannot load.",

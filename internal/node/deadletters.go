@@ -26,7 +26,7 @@ func (n *Node) openDeadLetters() *deadletter.Writer {
 		Logger: n.Logger, Metrics: deadletter.NewMetrics(n.metrics.registry),
 	}
 	if n.authorizer != nil {
-		o.Authorize = n.authorizer.CheckDeadLetters
+		o.Authorizer = n.authorizer
 	}
 	return deadletter.NewWriter(o)
 }

@@ -67,8 +67,8 @@ func (w *Writer) destination(ctx context.Context, key state.Key) (destination, e
 			"errors.deadletterqueue.topic.name or the broker's errors.deadletterqueue.topic.name.prefix", name, prefix)
 	}
 	source, copies := w.sourceName(key), v.Bool("errors.deadletterqueue.copy.record.enable")
-	if w.o.Authorize != nil {
-		if err := w.o.Authorize(key.Group, source, name, copies); err != nil {
+	if w.o.Authorizer != nil {
+		if err := w.o.Authorizer.CheckDeadLetters(key.Group, source, name, copies); err != nil {
 			return destination{}, err
 		}
 	}

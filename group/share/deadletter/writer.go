@@ -36,15 +36,20 @@ type Letters struct {
 	Ranges []state.Range
 }
 
-// Options configure a Writer. All but Authorize are required.
+// Options configure a Writer. All but Authorizer are required.
 type Options struct {
-	Cluster Cluster
-	Logs    Logs
-	Logger  *slog.Logger
-	Metrics *Metrics
-	// Authorize is asked before each batch. It returns why the ACLs forbid a group's letters to go from
-	// one topic to another, with the next step for an operator. The letters then wait.
-	Authorize func(group, from, to string, copies bool) error
+	Cluster    Cluster
+	Logs       Logs
+	Logger     *slog.Logger
+	Metrics    *Metrics
+	Authorizer Authorizer
+}
+
+// Authorizer is asked before each batch of dead letters.
+type Authorizer interface {
+	// CheckDeadLetters returns why the ACLs forbid a group's letters to go from one topic to another, with
+	// the next step for an operator. The letters then wait.
+	CheckDeadLetters(group, from, to string, copies bool) error
 }
 
 // Writer writes dead letters. It reads the group's errors.deadletterqueue.* configs and the source
