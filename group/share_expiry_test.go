@@ -51,6 +51,25 @@ func TestAnAddedPartitionStartsAtZeroAlsoForALaterMemberOfAnotherCoordinator(t *
 	})
 }
 
+func TestAnAddedPartitionGoesToTheLiveMemberAndNotToASilentOne(t *testing.T) {
+	for _, ids := range [][2]string{{"a", "b"}, {"b", "a"}} {
+		withShareBench(t, func(b *shareBench) {
+			silent, live := ids[0], ids[1]
+			b.cluster.set("jobs", 1)
+			b.expect(silent, 0, 1)
+			b.cluster.set("jobs", 2)
+			joined, got := b.beat(live, 0)
+			b.wait(5 * time.Second)
+			if _, later := b.beat(live, joined.MemberEpoch); later != nil {
+				got = later
+			}
+			if len(got) != 1 || got[0] != 1 {
+				t.Errorf("member %s has partitions %v, want the added one", live, got)
+			}
+		})
+	}
+}
+
 func TestAFirstInitializationThatFailsInPartStillFollowsTheResetStrategy(t *testing.T) {
 	withShareBench(t, func(b *shareBench) {
 		b.state.refused = map[int32]bool{2: true}

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"maps"
 	"slices"
 	"time"
@@ -160,6 +161,11 @@ func (c *change) assignTargets() {
 	for _, id := range slices.Sorted(maps.Keys(subscriptions)) {
 		members = append(members, &candidate{id: id, topics: subscriptions[id].topics, current: c.g.targetOf(id)})
 	}
+	// Earlier members keep their partitions first. One that is behind may have died, and a partition that
+	// moved to it would wait for the end of its session.
+	slices.SortStableFunc(members, func(a, b *candidate) int {
+		return cmp.Compare(c.g.epochOf(a.id), c.g.epochOf(b.id))
+	})
 	assignSimply(members, topics, c.assignable(topics))
 	c.targets = map[string][]assign.Partition{}
 	size := 0

@@ -8,6 +8,7 @@ package share
 
 import (
 	"iter"
+	"math"
 	"slices"
 	"time"
 
@@ -100,6 +101,12 @@ func (g *group) hasMember(id string) bool {
 func (g *group) targetOf(member string) []assign.Partition {
 	target, _ := g.targets.Get(member)
 	return or(target, nil)
+}
+
+// epochOf is the epoch that a member was last told. One that is joining counts as the most recent.
+func (g *group) epochOf(member string) int32 {
+	told, _ := g.assignments.Get(member)
+	return or(told, assignment{epoch: math.MaxInt32}).epoch
 }
 
 func (g *group) hasRecords() bool {
