@@ -35,6 +35,9 @@ var readingCommands = []string{"list", "describe", "explain", "get", "consume", 
 // coordinatedCommands are the names of the commands whose subcommands wait for coordinators.
 var coordinatedCommands = []string{"group", "queue", "txn"}
 
+// removingCommands are the names of the commands that take the node of their argument out of the cluster.
+var removingCommands = []string{"decommission", "unregister", "remove-voter"}
+
 // explainOutages makes c and its subcommands warn of an outage, and name it in their errors.
 func explainOutages(c *cobra.Command) {
 	if run := c.RunE; run != nil && c.Name() != "serve" {
@@ -114,11 +117,21 @@ func (w *commandWatch) persistIfHealthy() {
 }
 
 func (w *commandWatch) warn(o admin.Outage) {
+	if w.expects(o) {
+		return
+	}
 	effect := o.Effect()
 	if name := w.command.Name(); !o.Stale() && (name == "produce" || name == "consume") {
 		effect = "Partitions without a leader wait for a new one."
 	}
 	fmt.Fprintf(w.stderr, "warning: %s. %s \"ottla cluster health\" shows what to do.\n", o.Cause(), effect)
+}
+
+// expects reports whether the outage is only that of the node which the command removes, and which the
+// operator has been told to stop.
+func (w *commandWatch) expects(o admin.Outage) bool {
+	return slices.Contains(removingCommands, w.command.Name()) && !o.Stale() && len(o.Silent) == 1 &&
+		w.command.Flags().Arg(0) == fmt.Sprint(o.Silent[0].Node)
 }
 
 // finish returns the command's error with its cause, and for a change with its outcome.
