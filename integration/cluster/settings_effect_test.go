@@ -108,6 +108,7 @@ func TestACommitThatIsNotReplicatedFailsAfterTheCommitTimeout(t *testing.T) {
 		c.start(0, c.configured(0, nil, properties))
 		c.start(1, c.configured(1, nil, properties))
 		c.nodes[0].topic(t, "t", 1)
+		time.Sleep(time.Second) // until the other broker knows the topic
 		c.nodes[0].commitOne(t, 1)
 		coordinator := c.nodes[c.partitions(c.nodes[0], "__consumer_offsets")[0].Leader-1]
 		c.isolate(1)
