@@ -70,6 +70,28 @@ func TestAnAddedPartitionGoesToTheLiveMemberAndNotToASilentOne(t *testing.T) {
 	}
 }
 
+func TestAPartitionThatBothCouldTakeGoesToTheLiveMember(t *testing.T) {
+	for _, ids := range [][2]string{{"a", "b"}, {"b", "a"}} {
+		withShareBench(t, func(b *shareBench) {
+			silent, live := ids[0], ids[1]
+			b.cluster.set("jobs", 2)
+			b.expect(silent, 0, 2)
+			answer, got := b.beat(live, 0)
+			b.cluster.set("jobs", 3)
+			for range 3 {
+				b.wait(5 * time.Second)
+				next, later := b.beat(live, answer.MemberEpoch)
+				if answer = next; later != nil {
+					got = later
+				}
+			}
+			if len(got) != 2 || got[1] != 2 {
+				t.Errorf("member %s has partitions %v, want one and the added one", live, got)
+			}
+		})
+	}
+}
+
 func TestAFirstInitializationThatFailsInPartStillFollowsTheResetStrategy(t *testing.T) {
 	withShareBench(t, func(b *shareBench) {
 		b.state.refused = map[int32]bool{2: true}

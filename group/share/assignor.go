@@ -12,6 +12,7 @@ const assignorName = "simple"
 // candidate is a member as the assignor sees it.
 type candidate struct {
 	id      string
+	epoch   int32              // the last that it was told; a member that is behind may have died
 	topics  []string           // sorted
 	current []assign.Partition // its previous target
 	target  []assign.Partition // the result, sorted
@@ -83,7 +84,9 @@ func spread(members []*candidate, partitions []assign.Partition) {
 		for len(holders[p]) < sharing {
 			idlest := -1
 			for m := range members {
-				if (idlest < 0 || load[m] < load[idlest]) && !slices.Contains(holders[p], m) {
+				better := idlest < 0 || load[m] < load[idlest] ||
+					load[m] == load[idlest] && members[m].epoch > members[idlest].epoch
+				if better && !slices.Contains(holders[p], m) {
 					idlest = m
 				}
 			}

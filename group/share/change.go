@@ -159,13 +159,13 @@ func (c *change) assignTargets() {
 	subscriptions, topics := c.subscriptions(), c.subscribedTopics()
 	var members []*candidate
 	for _, id := range slices.Sorted(maps.Keys(subscriptions)) {
-		members = append(members, &candidate{id: id, topics: subscriptions[id].topics, current: c.g.targetOf(id)})
+		members = append(members, &candidate{
+			id: id, epoch: c.g.epochOf(id), topics: subscriptions[id].topics, current: c.g.targetOf(id),
+		})
 	}
 	// Earlier members keep their partitions first. One that is behind may have died, and a partition that
 	// moved to it would wait for the end of its session.
-	slices.SortStableFunc(members, func(a, b *candidate) int {
-		return cmp.Compare(c.g.epochOf(a.id), c.g.epochOf(b.id))
-	})
+	slices.SortStableFunc(members, func(a, b *candidate) int { return cmp.Compare(a.epoch, b.epoch) })
 	assignSimply(members, topics, c.assignable(topics))
 	c.targets = map[string][]assign.Partition{}
 	size := 0
