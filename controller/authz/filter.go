@@ -8,23 +8,23 @@ import (
 	"ottla/protocol/config"
 )
 
-// CheckFilter returns why a queue must not apply a filter to a topic, or nil. Whoever chooses the filter
-// learns from the queue's counts what the headers hold, so its owner (image.FilterOwner) needs Read on the
-// topic, from any host.
+// CheckFilter returns why a queue must not apply a filter to a topic, or nil. The user who set
+// the filter (image.FilterOwner) learns from the queue's counts what the headers hold, and so needs
+// Read on the topic, from any host.
 func (a *Authorizer) CheckFilter(group, topic, filter string) error {
 	x := a.index()
 	if x == nil {
 		return fmt.Errorf("the ACLs of topic %q are not known yet", topic)
 	}
 	img := a.images()
-	present := config.Values{Override: img.Config(config.Group, group)}.String("ottla.share.filter")
+	present := config.Values{Override: img.Config(config.Group, group)}.String(config.ShareFilter)
 	if filter != present {
 		return errors.New("the filter has just been changed") // and the owner is that of another filter
 	}
 	source := protocol.Resource{Type: protocol.ResourceTopic, Name: topic}
 	if owner, ok := img.FilterOwner(group); ok && !a.allowedAnywhere(x, owner, protocol.OpRead, source) {
 		return fmt.Errorf("%s, who set the group's filter, lacks Read on topic %q: grant it, or set the group's "+
-			"ottla.share.filter again as a user who has it", protocol.Printable(owner.String()), topic)
+			"%s again as a user who has it", protocol.Printable(owner.String()), topic, config.ShareFilter)
 	}
 	return nil
 }

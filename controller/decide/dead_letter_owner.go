@@ -1,7 +1,6 @@
 package decide
 
 import (
-	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -14,8 +13,8 @@ import (
 func (d *decision) ownDeadLetters(
 	r *kmsg.IncrementalAlterConfigsRequestResource, after map[string]string,
 ) []*record.Record {
-	if !slices.ContainsFunc(r.Configs, func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
-		return strings.HasPrefix(c.Name, "errors.deadletterqueue.") || strings.HasPrefix(c.Name, "ottla.share.ttl.")
+	if !namesConfig(r, func(name string) bool {
+		return strings.HasPrefix(name, "errors.deadletterqueue.") || strings.HasPrefix(name, "ottla.share.ttl.")
 	}) {
 		return nil
 	}

@@ -28,13 +28,21 @@ func (i *Image) DeadLetterOwner(group, topic string) (owner protocol.Principal, 
 // DeadLetterOwnerRecords returns the records that set the owner, or remove it if topic is empty. There are
 // none if that would change nothing.
 func (i *Image) DeadLetterOwnerRecords(group, topic string, owner protocol.Principal) []*record.Record {
-	k, value := &record.Config{ResourceType: int32(internalScope), ResourceName: group, Name: ownerName}, ""
-	if topic != "" {
-		value = fmt.Sprintf(ownerFormat, topic, owner.Type, owner.Name)
-		k.Value = &value
+	if topic == "" {
+		return i.ownerRecords(group, ownerName, "")
 	}
-	if value == i.Config(internalScope, group)[ownerName] {
+	return i.ownerRecords(group, ownerName, fmt.Sprintf(ownerFormat, topic, owner.Type, owner.Name))
+}
+
+// ownerRecords returns the record that sets an internal config of a group, or removes it if value is
+// empty. There is none if that would change nothing.
+func (i *Image) ownerRecords(group, name, value string) []*record.Record {
+	if value == i.Config(internalScope, group)[name] {
 		return nil
+	}
+	k := &record.Config{ResourceType: int32(internalScope), ResourceName: group, Name: name}
+	if value != "" {
+		k.Value = &value
 	}
 	return []*record.Record{record.Of(k)}
 }

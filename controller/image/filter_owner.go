@@ -23,13 +23,8 @@ func (i *Image) FilterOwner(group string) (owner protocol.Principal, ok bool) {
 // FilterOwnerRecords returns the records that set the owner, or remove it if owner is nil. There are none
 // if that would change nothing.
 func (i *Image) FilterOwnerRecords(group string, owner *protocol.Principal) []*record.Record {
-	k, value := &record.Config{ResourceType: int32(internalScope), ResourceName: group, Name: filterOwnerName}, ""
-	if owner != nil {
-		value = fmt.Sprintf(filterOwnerFormat, owner.Type, owner.Name)
-		k.Value = &value
+	if owner == nil {
+		return i.ownerRecords(group, filterOwnerName, "")
 	}
-	if value == i.Config(internalScope, group)[filterOwnerName] {
-		return nil
-	}
-	return []*record.Record{record.Of(k)}
+	return i.ownerRecords(group, filterOwnerName, fmt.Sprintf(filterOwnerFormat, owner.Type, owner.Name))
 }

@@ -8,6 +8,9 @@ import (
 	"ottla/protocol/filter"
 )
 
+// ShareFilter names the group config that holds a queue's condition on headers.
+const ShareFilter = "ottla.share.filter"
+
 const (
 	lockDurationName  = "share.record.lock.duration.ms"
 	deliveryLimitName = "share.delivery.count.limit"
@@ -67,7 +70,7 @@ var queueRows = []groupRow{
 		"With key, a record is delivered only when all earlier records with its key are finished."),
 	extension("ottla.share.order.on.failure", String, "continue", oneOf("continue", "block"),
 		"Whether a key goes on after one of its records is rejected or reaches the delivery limit."),
-	extension("ottla.share.filter", String, "", headerFilter,
+	extension(ShareFilter, String, "", headerFilter,
 		"Condition on headers, such as region = 'eu'. The group skips the records that do not meet it."),
 }
 
