@@ -117,6 +117,7 @@ func TestAFilterTellsNothingToAUserWhoMayNotReadTheTopic(t *testing.T) {
 	for _, filter := range []string{"pay>5", "pay<5"} {
 		guest.says("config set group/q ottla.share.filter="+filter, "")
 		guest.says("queue explain q", `User:guest, who set the group's filter, lacks Read on topic "salaries"`)
+		guest.says("queue explain q --offset 0", `User:guest, who set the group's filter, lacks Read`)
 		if got := b.admin("queue explain q --offset 0"); strings.Contains(got, "filtered out") {
 			t.Fatalf("the filter %s was applied: %s", filter, got)
 		}

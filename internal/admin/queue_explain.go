@@ -90,6 +90,10 @@ func (q *Queue) explainRecord(ctx context.Context, cl *kgo.Client, question Queu
 			findings = append(findings, unanswered(&p))
 		case p.Status.StartOffset < 0:
 			findings = append(findings, q.notStarted([]string{p.name()}))
+		case p.Status.FilterError != "" && awaitsScan(&p, question):
+			findings = append(findings, filterDenied(&p))
+		case p.Status.LogError != "" && awaitsScan(&p, question):
+			findings = append(findings, logUnreadable(&p))
 		case e != nil && e.State != sharestatus.NotFound:
 			findings = append(findings, q.recordFinding(subject, &p))
 		case question.Key != nil && p.Status.Unscanned > 0:
@@ -99,7 +103,15 @@ func (q *Queue) explainRecord(ctx context.Context, cl *kgo.Client, question Queu
 	if len(findings) == 0 {
 		findings = append(findings, QueueFinding{Problem: absent})
 	}
-	return findings, nil
+	return slices.Compact(findings), nil // all partitions of a topic have the same filter error
+}
+
+// awaitsScan reports whether the answer lies in records that the partition's leader has not read.
+func awaitsScan(p *QueuePartition, question QueueQuestion) bool {
+	if e := p.Status.Explanation; e != nil && e.State != sharestatus.NotFound {
+		return e.State == sharestatus.Unscanned
+	}
+	return question.Key != nil && p.Status.Unscanned > 0
 }
 
 func (q *Queue) ask(ctx context.Context, cl *kgo.Client, question QueueQuestion) ([]QueuePartition, error) {
@@ -200,6 +212,18 @@ func unanswered(p *QueuePartition) QueueFinding {
 		`Run "ottla cluster health" to see whether the partition and __share_group_state are online.`}
 }
 
+func filterDenied(p *QueuePartition) QueueFinding {
+	return QueueFinding{fmt.Sprintf("The filter cannot be applied, and the records wait: %s.", p.Status.FilterError),
+		`Run "ottla queue create" again to take the filter over.`}
+}
+
+func logUnreadable(p *QueuePartition) QueueFinding {
+	return QueueFinding{
+		fmt.Sprintf("Some records of %s cannot be read, and the queue waits before them: %s.", p.name(),
+			p.Status.LogError),
+		`Run "ottla cluster health" to see whether another replica can repair the partition.`}
+}
+
 func (q *Queue) notStarted(partitions []string) QueueFinding {
 	f := QueueFinding{Problem: "No consumer has fetched from " + Abbreviate(partitions) + " yet."}
 	if q.effective[offsetResetConfig] == "latest" {
@@ -269,15 +293,10 @@ func (q *Queue) partitionFindings() (findings []QueueFinding) {
 		case p.Status.FilterError != "":
 			if !reported[p.Status.FilterError] {
 				reported[p.Status.FilterError] = true
-				findings = append(findings, QueueFinding{
-					fmt.Sprintf("The filter cannot be applied, and the records wait: %s.", p.Status.FilterError),
-					`Run "ottla queue create" again to take the filter over.`})
+				findings = append(findings, filterDenied(&p))
 			}
 		case p.Status.LogError != "":
-			findings = append(findings, QueueFinding{
-				fmt.Sprintf("Some records of %s cannot be read, and the queue waits before them: %s.", p.name(),
-					p.Status.LogError),
-				`Run "ottla cluster health" to see whether another replica can repair the partition.`})
+			findings = append(findings, logUnreadable(&p))
 		case failure != "" && !reported[failure]:
 			reported[failure] = true
 			findings = append(findings, QueueFinding{

@@ -80,9 +80,13 @@ func (p *partition) checkFilter(config *groupConfig) error {
 // reportScanFailure logs an unreadable log or a denied filter at most once a minute. The caller holds mu.
 func (p *partition) reportScanFailure(err error) {
 	_, denied := err.(filterDenial)
+	message := "cannot read the log of a queue; retrying"
+	if denied {
+		message = "cannot apply the filter of a queue; its records wait"
+	}
 	if now := time.Now(); (denied || errors.Is(err, kerr.KafkaStorageError)) && now.Sub(p.warnedAt) >= time.Minute {
 		p.warnedAt = now
-		p.warn("cannot read the log of a queue; retrying", "error", err)
+		p.warn(message, "error", err)
 	}
 }
 
