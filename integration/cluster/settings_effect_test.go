@@ -3,7 +3,6 @@ package cluster
 import (
 	"errors"
 	"fmt"
-	"runtime"
 	"slices"
 	"strings"
 	"testing"
@@ -179,9 +178,6 @@ func TestCoordinatorsWriteAndLoadWithTheirTopicsCodec(t *testing.T) {
 			}
 			c.nodes[0].expectJobsLeft(t, 3, 0)
 		})
-		// A pooled zstd codec has channels that belong to the bubble. Two collections empty the pools.
-		runtime.GC()
-		runtime.GC()
 	}
 }
 

@@ -80,7 +80,7 @@ func deflateZstd(dst, src []byte, level int) []byte {
 	if !ok {
 		e = newZstdEncoder(speed)
 	}
-	defer zstdEncoders[speed].Put(e)
+	defer putZstd(&zstdEncoders[speed], e)
 	return e.EncodeAll(src, dst)
 }
 

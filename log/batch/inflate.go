@@ -59,7 +59,7 @@ const leastInflate = 4 << 10 // bytes of the first buffer
 
 // A decoder works on the caller's goroutine and writes straight into the caller's buffer, which is also its window, and never past that buffer's capacity.
 // So a frame that claims a window of 128 MiB (Java at level 22 does, for any size) costs nothing by claiming it.
-var zstdDecoders = &sync.Pool{New: func() any {
+var zstdDecoders = sync.Pool{New: func() any {
 	d, err := zstd.NewReader(nil, zstd.WithDecoderConcurrency(1), zstd.WithDecoderLowmem(true),
 		zstd.WithDecoderMaxWindow(widestZstdWindow), zstd.WithDecodeAllCapLimit(true))
 	if err != nil {
@@ -75,7 +75,7 @@ const (
 
 func inflateZstd(dst, src []byte, limit int) ([]byte, error) {
 	d := zstdDecoders.Get().(*zstd.Decoder)
-	defer zstdDecoders.Put(d)
+	defer putZstd(&zstdDecoders, d)
 	start := len(dst)
 	var first zstd.Header
 	least := max(leastInflate, 4*len(src))

@@ -263,5 +263,5 @@ func (s *zstdSource) release() {
 	if s.stream != nil {
 		_ = s.stream.Reset(nil) // only lets go of src
 	}
-	zstdSources.Put(s)
+	putZstd(&zstdSources, s)
 }

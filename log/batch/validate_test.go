@@ -5,7 +5,6 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"sync"
 	"testing"
 	"testing/synctest"
 
@@ -300,10 +299,9 @@ func TestWholeBombsTakeTurns(t *testing.T) {
 	for name, f := range all {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				shared, decoders := turns, zstdDecoders
-				defer func() { turns, zstdDecoders = shared, decoders }()
-				turns = make(chan struct{}, 1)               // of the bubble, which so knows who waits for it
-				zstdDecoders = &sync.Pool{New: decoders.New} // likewise: a decoder has channels
+				shared := turns
+				defer func() { turns = shared }()
+				turns = make(chan struct{}, 1) // a channel of the bubble, so that synctest.Wait sees its waiters
 				turns <- struct{}{}
 				ended := make(chan error, 1)
 				go func() { ended <- f() }()
