@@ -18,15 +18,14 @@ var (
 	anyBrokerReads = []kmsg.Key{
 		kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.Metadata, kmsg.FindCoordinator,
 		kmsg.DescribeACLs, kmsg.DescribeClientQuotas, kmsg.DescribeUserSCRAMCredentials,
-		kmsg.ListPartitionReassignments, kmsg.DescribeQuorum,
+		kmsg.ListPartitionReassignments, kmsg.DescribeQuorum, kmsg.ListConfigResources,
 	}
 	// ownReads are, or can be, about the broker that is asked.
 	ownReads = []kmsg.Key{
 		kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetFetch, kmsg.OffsetForLeaderEpoch, kmsg.DescribeGroups, kmsg.ListGroups,
 		kmsg.DescribeConfigs, kmsg.DescribeLogDirs, kmsg.DescribeCluster, kmsg.DescribeProducers,
 		kmsg.DescribeTransactions, kmsg.ListTransactions, kmsg.ConsumerGroupDescribe, kmsg.ShareGroupDescribe,
-		kmsg.StreamsGroupDescribe, kmsg.DescribeShareGroupOffsets, kmsg.ListConfigResources,
-		kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry,
+		kmsg.StreamsGroupDescribe, kmsg.DescribeShareGroupOffsets, kmsg.GetTelemetrySubscriptions, kmsg.PushTelemetry,
 	}
 	// forwarded are passed on to the quorum's leader by any broker.
 	forwarded = []kmsg.Key{
@@ -214,7 +213,7 @@ type standIn struct {
 }
 
 func (s *standIn) Write(request []byte) (int, error) {
-	if key := requestKey(request); slices.Contains(anyBrokerReads, key) || slices.Contains(forwarded, key) {
+	if anyBrokerAnswers(request) {
 		s.unanswered.Add(1)
 		return s.watchedConn.Write(s.readdress(request))
 	}
@@ -225,6 +224,25 @@ func (s *standIn) Write(request []byte) (int, error) {
 		}
 	}
 	return 0, s.silent
+}
+
+// anyBrokerAnswers reports whether it does not matter which broker gets a request.
+func anyBrokerAnswers(request []byte) bool {
+	switch key := requestKey(request); key {
+	case kmsg.DescribeCluster: // a tag asks for the broker's own report or view
+		req := kmsg.NewPtrDescribeClusterRequest()
+		_, ok := parseRequest(request, req)
+		return ok && req.UnknownTags.Len() == 0
+	case kmsg.DescribeConfigs:
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		_, ok := parseRequest(request, req)
+		return ok && !slices.ContainsFunc(req.Resources, func(r kmsg.DescribeConfigsRequestResource) bool {
+			return r.ResourceName != "" &&
+				(r.ResourceType == kmsg.ConfigResourceTypeBroker || r.ResourceType == kmsg.ConfigResourceTypeBrokerLogger)
+		})
+	default:
+		return slices.Contains(anyBrokerReads, key) || slices.Contains(forwarded, key)
+	}
 }
 
 // readdress puts the stand-in's id into an ApiVersions request that names the expected node (KIP-1242).

@@ -25,6 +25,7 @@ type slowCluster struct {
 	latency  time.Duration // of each answer of broker 2
 	fencedAt time.Duration // when broker 2 is fenced; 0 for never
 	lostFrom time.Duration // when broker 1 finds the quorum lost; 0 for never
+	dead     bool          // broker 2 refuses connections
 	report   string        // that both brokers give, as JSON
 
 	began   time.Time
@@ -32,6 +33,9 @@ type slowCluster struct {
 }
 
 func (c *slowCluster) dial(_ context.Context, _, address string) (net.Conn, error) {
+	if c.dead && address == "two:9092" {
+		return nil, &net.OpError{Op: "dial", Err: errors.New("connection refused")}
+	}
 	client, server := net.Pipe()
 	c.serving.Go(func() {
 		defer server.Close()
@@ -68,7 +72,8 @@ func (c *slowCluster) serve(conn net.Conn, slow bool) error {
 func (c *slowCluster) fill(resp kmsg.Response) {
 	switch resp := resp.(type) {
 	case *kmsg.ApiVersionsResponse:
-		for _, key := range []kmsg.Key{kmsg.Produce, kmsg.Metadata, kmsg.ListGroups, kmsg.DescribeCluster} {
+		for _, key := range []kmsg.Key{kmsg.Produce, kmsg.Metadata, kmsg.ListGroups, kmsg.DescribeCluster,
+			kmsg.DescribeConfigs} {
 			resp.ApiKeys = append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: key.Int16(), MaxVersion: 1})
 		}
 	case *kmsg.MetadataResponse:
@@ -113,6 +118,33 @@ func (c *slowCluster) watch(t *testing.T, run func(*testing.T, *Watch, *kgo.Clie
 func askBrokerTwo(w *Watch, cl *kgo.Client) error {
 	_, err := cl.Broker(2).Request(w.Context(), kmsg.NewPtrListGroupsRequest())
 	return err
+}
+
+// franz-go may pick the dead broker for every attempt at a request that any broker can answer.
+func TestAnotherBrokerAnswersForADeadOneUnlessItIsMeant(t *testing.T) {
+	configs := func(kind kmsg.ConfigResourceType, name string) kmsg.Request {
+		return &kmsg.DescribeConfigsRequest{
+			Resources: []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}}
+	}
+	report := kmsg.NewPtrDescribeClusterRequest()
+	report.UnknownTags.Set(protocol.ReportTag, []byte{0})
+	for name, c := range map[string]struct {
+		request  kmsg.Request
+		answered bool
+	}{
+		"the brokers":          {kmsg.NewPtrDescribeClusterRequest(), true},
+		"a topic's configs":    {configs(kmsg.ConfigResourceTypeTopic, "t"), true},
+		"cluster-wide configs": {configs(kmsg.ConfigResourceTypeBroker, ""), true},
+		"its report":           {report, false},
+		"its configs":          {configs(kmsg.ConfigResourceTypeBroker, "2"), false},
+		"its groups":           {kmsg.NewPtrListGroupsRequest(), false},
+	} {
+		(&slowCluster{dead: true}).watch(t, func(t *testing.T, w *Watch, cl *kgo.Client) {
+			if _, err := cl.Broker(2).Request(w.Context(), c.request); (err == nil) != c.answered {
+				t.Errorf("asking dead broker 2 for %s: %v", name, err)
+			}
+		})
+	}
 }
 
 func TestACommandWaitsForABrokerThatPauses(t *testing.T) {
