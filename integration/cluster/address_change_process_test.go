@@ -10,6 +10,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
 )
 
 // unusedAddresses returns loopback addresses that were free a moment ago.
@@ -40,7 +42,11 @@ func serveInCluster(t *testing.T, data, address string, join []string) (p *proce
 	if err := p.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(p.kill)
+	t.Cleanup(func() {
+		if p.kill(); t.Failed() {
+			t.Logf("the log of the node at %s:\n%s", address, p.stderr)
+		}
+	})
 	listening := make(chan struct{})
 	announce := sync.OnceFunc(func() { close(listening) })
 	go func() {
@@ -88,7 +94,7 @@ func TestProcessesRejoinAtNewAddresses(t *testing.T) {
 		}
 		admin := c.nodes[0].admin(t)
 		eventually(t, "three voters, and three brokers at their addresses", func() (any, bool) {
-			m, err := admin.BrokerMetadata(t.Context())
+			m, err := admin.Metadata(kadm.WithAuthorizedOps(t.Context())) // the option bypasses the client's cache
 			var got []string
 			for _, b := range m.Brokers {
 				got = append(got, net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port))))
