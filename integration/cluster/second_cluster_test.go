@@ -215,7 +215,7 @@ func TestAStrangerCannotStopANode(t *testing.T) {
 		time.Sleep(30 * time.Second) // it cannot tell the stranger from its former cluster, and says so briefly
 		same(t, "its health", c.health(1), "")
 
-		// Whoever reaches a new node without security may change its configs too. The effect does not last.
+		// A client that reaches a new node without security may change its configs too. The effect does not last.
 		c.start(2, c.withoutSecret(2))
 		c.forgeClaim(2, c.address(2))
 		time.Sleep(70 * time.Second)

@@ -143,7 +143,7 @@ func Unavailable(err error) bool {
 
 const noAnswerInTime = "no answer came in time"
 
-// jargon lists the wording of franz-go and the network stack, with what an operator is told instead.
+// jargon maps the wording of franz-go and the network stack to the text that replaces it.
 var jargon = [][2]string{
 	{`request \w+ has \d+ separate shard errors, first: |unable to dial: `, ""},
 	{`dial tcp (\S+): connect: connection refused`, "nothing listens at $1"},

@@ -62,7 +62,7 @@ type Watch struct {
 }
 
 // NewWatch starts to watch an operation, which must use Context and Options, and call Close. The
-// watch makes its own clients from seeds. notify, if not nil, is told of each new outage.
+// watch makes its own clients from seeds. It calls notify, if not nil, for each new outage.
 func NewWatch(ctx context.Context, seeds Seeds, notify func(Outage)) *Watch {
 	w := &Watch{seeds: seeds, began: time.Now(), notify: notify, probes: map[string]*kgo.Client{},
 		links: map[string]*link{}, seen: map[string]int32{}}
@@ -246,7 +246,7 @@ func (w *Watch) Outcome() string {
 	return "Nothing was changed."
 }
 
-// Close stops the watch, and gives notify an outage that it has not been told of.
+// Close stops the watch, and calls notify if the outage has changed since the last call.
 func (w *Watch) Close() {
 	w.end(nil)
 	w.surveying.Lock()

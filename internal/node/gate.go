@@ -31,7 +31,7 @@ type gate struct {
 	backend  atomic.Pointer[backend] // nil until admitNodes
 	open     atomic.Bool
 
-	superseded atomic.Bool               // a recovered cluster has replaced the node's: clients are shut out again
+	superseded atomic.Bool               // a recovered cluster has replaced the node's, so clients are refused again
 	writesFrom atomic.Pointer[time.Time] // see holdFirstWrites; nil afterwards
 }
 
