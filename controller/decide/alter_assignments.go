@@ -97,10 +97,7 @@ func (d *decision) target(t *image.Topic, n int32, wanted []int32, fixed bool) (
 	if err := d.checkReplicas(wanted, -1); err != nil {
 		return nil, err
 	}
-	factor := len(next.Replicas)
-	if next.Reassignment != nil {
-		factor -= len(next.Reassignment.Removing)
-	}
+	factor := targetFactor(next)
 	if fixed && factor != len(wanted) {
 		return nil, protocol.Errorf(kerr.InvalidReplicationFactor, "The replication factor is changed from %d to %d", factor, len(wanted))
 	}

@@ -82,9 +82,10 @@ func (d *decision) growTopic(t *kmsg.CreatePartitionsRequestTopic) error {
 	return nil
 }
 
-// assignAdded keeps the replication factor of the topic's first partition.
+// assignAdded keeps the replication factor of the topic's first partition. Unlike in Kafka, the replicas
+// that a reassignment removes do not count: the new partitions would keep the extra ones for good.
 func (d *decision) assignAdded(t *kmsg.CreatePartitionsRequestTopic, topic *image.Topic, added int) ([]assignment, error) {
-	factor := len(topic.Partitions[0].Replicas)
+	factor := targetFactor(&topic.Partitions[0])
 	if t.Assignment == nil {
 		return d.place(added, factor)
 	}
