@@ -76,7 +76,7 @@ func advised(err error) error {
 		err = fmt.Errorf("%w: %w", ErrDamaged, err)
 	}
 	if errors.Is(err, ErrDamaged) {
-		err = fmt.Errorf("%w (nothing was changed; 'ottla log verify' shows what is corrupt. "+
+		err = fmt.Errorf("%w (no record was removed; 'ottla log verify' shows what is corrupt. "+
 			"On a single node, restore the data directory from a backup; "+
 			"in a cluster, empty it and start the node without a node id, so that it joins as a new node)", err)
 	}

@@ -62,8 +62,10 @@ func (n *node) refusesOrKeeps(file string, damage func()) {
 	} else {
 		n.alive()
 		for changed, content := range n.folder() {
-			if content != damaged[changed] && (strings.HasSuffix(changed, ".log") || filepath.Dir(changed) == "quorum") {
-				r.Errorf("%s: a start that was refused has changed %s", name, changed)
+			if strings.HasSuffix(changed, ".log") && !onlyRestored(before[changed], damaged[changed], content) ||
+				filepath.Dir(changed) == "quorum" && content != damaged[changed] {
+				r.Errorf("%s: a start that was refused has changed %s (%d bytes, then %d): %v", name, changed,
+					len(damaged[changed]), len(content), err)
 			}
 		}
 		r.outcome.Figures["refused"]++
@@ -74,6 +76,25 @@ func (n *node) refusesOrKeeps(file string, damage func()) {
 		r.must(os.MkdirAll(filepath.Dir(path), 0o755), "put back")
 		r.must(os.WriteFile(path, []byte(content), 0o644), "put back")
 	}
+}
+
+// onlyRestored reports whether a segment differs from its corrupt form only by original bytes. A start
+// replays the redo log before it reads any segment, which writes acknowledged appends back to their
+// positions, and can leave a hole in a truncated file.
+func onlyRestored(original, corrupt, got string) bool {
+	if len(got) < len(corrupt) || len(got) > max(len(original), len(corrupt)) {
+		return false
+	}
+	for i := range len(got) {
+		var found byte
+		if i < len(corrupt) {
+			found = corrupt[i]
+		}
+		if got[i] != found && (i >= len(original) || got[i] != original[i]) {
+			return false
+		}
+	}
+	return true
 }
 
 // folder is every file of the node with its content.
