@@ -3,6 +3,7 @@
 package faults
 
 import (
+	"errors"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -214,7 +215,12 @@ func markerLost(c *cluster) {
 		open, err = conn.openTransaction(topic)
 		return err == nil && open.CurrentTxnStartOffset >= 0
 	}), "find: %v", err)
-	c.must(conn.abort(topic, open), "abort")
+	// Any replica describes its producers, so the node may not know yet that it leads.
+	c.must(poll("the new leader", func() bool {
+		err = conn.abort(topic, open)
+		return !errors.Is(err, kerr.NotLeaderForPartition)
+	}), "abort")
+	c.must(err, "abort")
 	c.holds(topic)
 	c.heal()
 	c.inSync(l)
