@@ -95,8 +95,7 @@ func (l load[M]) run(buf []byte) {
 		r.Logger.Log(context.Background(), level, "coordinator loaded", append(attrs, slog.Int("records", p.records), slog.Duration("took", took))...)
 		s.ready(v)
 	case lost(err):
-		r.Logger.Warn("coordinator unloaded a partition: leadership lost or log offline",
-			append(attrs, slog.Any("error", err))...)
+		r.logUnloaded(s.id, err)
 		s.ended(l.leadership, idle)
 	default:
 		s.loadFailed(l.leadership, err)
@@ -226,4 +225,15 @@ func (p *replay[M]) marker(h *batch.Header, whole []byte) error {
 		part.ApplyEnd(h.ProducerID, m.Type == batch.MarkerCommit)
 	}
 	return err
+}
+
+// logUnloaded says why a partition's state was dropped. A change of leader is routine: a clean stop causes one for each
+// partition.
+func (r *Runtime[M]) logUnloaded(partition int32, cause error) {
+	level, message := slog.LevelWarn, "coordinator unloaded a partition: its log is offline"
+	if lost(cause) {
+		level, message = slog.LevelDebug, "coordinator unloaded a partition: leadership moved"
+	}
+	r.Logger.Log(context.Background(), level, message,
+		slog.String("topic", r.Topic), slog.Int("partition", int(partition)), slog.Any("error", cause))
 }

@@ -1,7 +1,6 @@
 package runtime
 
 import (
-	"log/slog"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -148,8 +147,7 @@ func (w *worker[M]) commit(s *shard[M]) bool {
 	o, err := v.leadership.log.Offsets()
 	v.high = max(v.high, o.HighWatermark)
 	if err != nil {
-		w.runtime.Logger.Warn("coordinator unloaded a partition: leadership lost or log offline",
-			slog.String("topic", w.runtime.Topic), slog.Int("partition", int(s.id)), slog.Any("error", err))
+		w.runtime.logUnloaded(s.id, err)
 		s.ended(v.leadership, idle)
 		w.unload(s)
 		return false
