@@ -18,16 +18,6 @@ import (
 	"ottla/integration/process"
 )
 
-// waiting are the system calls of a scheduler: waiting, waking and asking for the time.
-var waiting = map[string]bool{
-	"futex": true, "epoll_pwait": true, "epoll_wait": true, "epoll_ctl": true, "nanosleep": true, "clock_nanosleep": true, "sched_yield": true, "tgkill": true, "getpid": true,
-	"rt_sigreturn": true, "rt_sigaction": true, "rt_sigprocmask": true, "madvise": true, "mmap": true, "munmap": true, "clone": true, "clone3": true, "gettid": true,
-	"sigaltstack": true, "restart_syscall": true, "timer_settime": true, "timer_create": true, "timer_delete": true, "prctl": true, "rseq": true, "set_robust_list": true, "mprotect": true,
-	unready: true,
-}
-
-var syncing = map[string]bool{"fsync": true, "fdatasync": true, "syncfs": true, "sync_file_range": true}
-
 // TestSystemCalls measures nodes that are processes of their own.
 func TestSystemCalls(t *testing.T) {
 	if why := cannotTrace(t); why != "" {
@@ -96,9 +86,10 @@ func cannotTrace(t *testing.T) string {
 	return ""
 }
 
-// attach counts the system calls of a process in a file, until stop.
+// attach writes the system calls of a process to a file, until stop.
 func attach(ctx context.Context, pid int, file string) (stop func() error, err error) {
-	cmd := exec.CommandContext(ctx, "strace", "-f", "-c", "-o", file, "-p", strconv.Itoa(pid))
+	cmd := exec.CommandContext(ctx, "strace", "-f", "-e", "raw=all", "-e", "signal=none", "-o", file,
+		"-p", strconv.Itoa(pid))
 	said, err := cmd.StderrPipe()
 	if err != nil {
 		return nil, err
@@ -129,7 +120,7 @@ func attach(ctx context.Context, pid int, file string) (stop func() error, err e
 	return nil, errors.Join(cmd.Wait(), errors.New(strings.TrimSpace(words.String())))
 }
 
-// ended waits for a strace that was interrupted: it writes what it has counted and dies of the same signal.
+// ended waits for a strace that was interrupted: it flushes its file and dies of the same signal.
 func ended(cmd *exec.Cmd) error {
 	err := cmd.Wait()
 	var exit *exec.ExitError
@@ -139,13 +130,13 @@ func ended(cmd *exec.Cmd) error {
 	return err
 }
 
-// calls are system calls by name. Those that failed stand under unready: they found nothing to read, or no room, and tell how busy the machine is.
-type calls map[string]int
-
-const unready = "unready"
-
+// trace counts the system calls that a process makes while f runs.
 func trace(t *testing.T, pid int, file string, f func() error) calls {
 	t.Helper()
+	wakeUps, err := eventDescriptors(pid)
+	if err != nil {
+		t.Fatal(err)
+	}
 	stop, err := attach(t.Context(), pid, file)
 	if err != nil {
 		t.Fatal(err)
@@ -157,74 +148,33 @@ func trace(t *testing.T, pid int, file string, f func() error) calls {
 	if err != nil {
 		t.Fatal(err)
 	}
-	c, err := parseCalls(string(text))
-	if err != nil {
-		t.Fatal(err)
+	c := parseCalls(string(text), wakeUps)
+	if c[ioCalls] == 0 {
+		t.Fatalf("strace has recorded no I/O:\n%s", text)
 	}
 	return c
 }
 
-// parseCalls reads the table of strace -c: share, seconds, microseconds per call, calls, errors if any, name.
-func parseCalls(table string) (calls, error) {
-	c := calls{}
-	for line := range strings.Lines(table) {
-		fields := strings.Fields(line)
-		if len(fields) < 5 || fields[len(fields)-1] == "total" {
-			continue
+// eventDescriptors returns the eventfd descriptors of a process. The Go scheduler wakes its poller through one.
+func eventDescriptors(pid int) ([]int64, error) {
+	dir := fmt.Sprintf("/proc/%d/fd", pid)
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return nil, err
+	}
+	var found []int64
+	for _, entry := range entries {
+		target, err := os.Readlink(filepath.Join(dir, entry.Name()))
+		if err != nil && !errors.Is(err, os.ErrNotExist) { // it may have been closed since the listing
+			return nil, err
 		}
-		if _, err := strconv.ParseFloat(fields[0], 64); err != nil {
-			continue // the head and the lines below it
-		}
-		n, err := strconv.Atoi(fields[3])
-		if err != nil {
-			return nil, fmt.Errorf("strace: %q: %w", line, err)
-		}
-		name, failed := fields[len(fields)-1], 0
-		if len(fields) > 5 {
-			if failed, err = strconv.Atoi(fields[4]); err != nil {
-				return nil, fmt.Errorf("strace: %q: %w", line, err)
+		if target == "anon_inode:[eventfd]" {
+			fd, err := strconv.ParseInt(entry.Name(), 10, 64)
+			if err != nil {
+				return nil, err
 			}
-		}
-		c[name] += n - failed
-		c[unready] += failed
-	}
-	if len(c) == 0 {
-		return nil, fmt.Errorf("strace has counted nothing:\n%s", table)
-	}
-	return c, nil
-}
-
-func (c calls) perRequest(requests int) map[kind]float64 {
-	costs := map[kind]float64{ioCalls: 0, syncCalls: 0, waitCalls: 0}
-	for name, n := range c {
-		switch {
-		case waiting[name]:
-			costs[waitCalls] += float64(n)
-		case syncing[name]:
-			costs[syncCalls] += float64(n)
-			fallthrough
-		default:
-			costs[ioCalls] += float64(n)
+			found = append(found, fd)
 		}
 	}
-	for k := range costs {
-		costs[k] /= float64(requests)
-	}
-	return costs
-}
-
-func TestParseCalls(t *testing.T) {
-	c, err := parseCalls(`% time     seconds  usecs/call     calls    errors syscall
------- ----------- ----------- --------- --------- ----------------
- 60.00    0.001200           6       200        12 read
- 40.00    0.000800           8       100           fdatasync
------- ----------- ----------- --------- --------- ----------------
-100.00    0.002000           6       300        12 total
-`)
-	if err != nil || len(c) != 3 || c["read"] != 188 || c["fdatasync"] != 100 || c[unready] != 12 {
-		t.Fatalf("%v, %v", c, err)
-	}
-	if costs := c.perRequest(100); costs[ioCalls] != 2.88 || costs[syncCalls] != 1 || costs[waitCalls] != 0.12 {
-		t.Errorf("%v", costs)
-	}
+	return found, nil
 }
