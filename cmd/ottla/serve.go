@@ -26,6 +26,7 @@ type serveFlags struct {
 	set        []string
 	logLevel   string
 	logJSON    bool
+	kafkaReady bool
 	drain      time.Duration
 }
 
@@ -71,6 +72,8 @@ error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at onc
 		"set a property, as `KEY=VALUE`; overrides --config and the environment; repeatable")
 	c.Flags().StringVar(&f.logLevel, "log-level", "info", "log `LEVEL`: debug, info, warn or error")
 	c.Flags().BoolVar(&f.logJSON, "log-json", false, "write the log as JSON lines")
+	c.Flags().BoolVar(&f.kafkaReady, "print-kafka-ready", false,
+		"once the node is ready, print the phrases of Kafka's log that tools such as Testcontainers wait for")
 	c.Flags().DurationVar(&f.drain, "drain", 10*time.Second, "how long a shutdown waits for requests in flight")
 	return c
 }
@@ -173,6 +176,9 @@ func (f *serveFlags) run(c *cobra.Command) error {
 	}
 	if url := n.ConsoleURL(); url != "" {
 		fmt.Fprintf(c.OutOrStdout(), "console at %s\n", url)
+	}
+	if f.kafkaReady {
+		fmt.Fprintln(c.OutOrStdout(), kafkaReadyLine(n.NodeID(), f.node.Properties["process.roles"]))
 	}
 	select {
 	case <-c.Context().Done():
