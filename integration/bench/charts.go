@@ -22,13 +22,13 @@ func (c *chart) text(x, y float64, anchor, text string) {
 	c.add(`<text x="%.0f" y="%.0f" text-anchor="%s">%s</text>`, x, y, anchor, html.EscapeString(text))
 }
 
-func (c *chart) bar(x, y, width float64, colour string) {
-	c.add(`<rect x="%.0f" y="%.0f" width="%.0f" height="16" rx="2" fill="%s"/>`, x, y, width, colour)
+func (c *chart) bar(x, y, width, height float64, colour string) {
+	c.add(`<rect x="%.0f" y="%.0f" width="%.0f" height="%.0f" rx="2" fill="%s"/>`, x, y, width, height, colour)
 }
 
 func (c *chart) finish(title string, height float64) []byte {
 	for i, key := range [][2]string{{"ottla", ottlaColour}, {"Apache Kafka", kafkaColour}} {
-		c.bar(20+80*float64(i), 42, 16, key[1])
+		c.bar(20+80*float64(i), 42, 16, 16, key[1])
 		c.text(42+80*float64(i), 55, "start", key[0])
 	}
 	return fmt.Appendf(nil, `<svg xmlns="http://www.w3.org/2000/svg" width="%d" height="%.0f" role="img" `+
@@ -40,23 +40,52 @@ func (c *chart) finish(title string, height float64) []byte {
 `, chartWidth, height, html.EscapeString(title), c.body)
 }
 
-func (r *report) cpuChart() []byte {
+// share is ottla's figure over Apache Kafka's.
+type share struct {
+	label string
+	ratio float64
+}
+
+// comparisonChart leaves out the workloads in which Apache Kafka was not warm, because they favour ottla.
+func (r *report) comparisonChart() []byte {
+	var cpu, throughput []share
+	for _, h := range headline {
+		ratio := ratioOf(r.middle(h.workload, ottlaDefault, h.of), r.middle(h.workload, kafkaDefault, h.of))
+		switch {
+		case slices.Contains(r.unsteady, h.workload):
+		case h.charted:
+			label, _, _ := strings.Cut(h.label, ", CPU")
+			cpu = append(cpu, share{label, ratio})
+		case h.rateLabel != "":
+			throughput = append(throughput, share{h.rateLabel, ratio})
+		}
+	}
+	return drawShares(cpu, throughput)
+}
+
+// drawShares draws a pair of bars for each share, all on one scale that fits the longest.
+func drawShares(cpu, throughput []share) []byte {
 	const left, width, step = 270.0, 390.0, 26.0
+	longest := 1.0
+	for _, s := range slices.Concat(cpu, throughput) {
+		longest = max(longest, s.ratio)
+	}
 	var c chart
 	y := 74.0
-	for _, h := range headline {
-		if !h.charted {
-			continue
-		}
-		share := r.middle(h.workload, ottlaDefault, h.of) / r.middle(h.workload, kafkaDefault, h.of)
-		label, _, _ := strings.Cut(h.label, ", CPU")
-		c.text(left-10, y+13, "end", label)
-		c.bar(left, y, width, kafkaColour)
-		c.bar(left, y, width*min(share, 1), ottlaColour)
-		c.text(left+width+48, y+13, "end", fmt.Sprintf("%.0f %%", 100*share))
+	part := func(heading string, shares []share) {
+		c.add(`<text x="20" y="%.0f" font-weight="600">%s</text>`, y+13, heading)
 		y += step
+		for _, s := range shares {
+			c.text(left-10, y+13, "end", s.label)
+			c.bar(left, y, width*s.ratio/longest, 8, ottlaColour)
+			c.bar(left, y+9, width/longest, 8, kafkaColour)
+			c.text(left+width+48, y+13, "end", fmt.Sprintf("%.0f %%", 100*s.ratio))
+			y += step
+		}
 	}
-	return c.finish("Broker CPU time as a share of Apache Kafka's. Only ottla syncs.", y+10)
+	part("Broker CPU time: less is better", cpu)
+	part("Throughput: more is better", throughput)
+	return c.finish("ottla as a share of Apache Kafka. Only ottla syncs before it acknowledges.", y+10)
 }
 
 // latencyChart has a logarithmic axis of time, over whole powers of ten.

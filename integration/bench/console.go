@@ -119,9 +119,12 @@ func fillForConsole(ctx context.Context, cl *kgo.Client, names []string) error {
 func measureConsoleMemory(ctx context.Context, _ broker, _ string) (work, error) {
 	on, errOn := idleMemory(ctx, "on")
 	off, errOff := idleMemory(ctx, "off")
-	return work{figures: []figure{{"unused, MB", on}, {"off, MB", off}, {"difference, MB", on - off}}},
+	return work{figures: []figure{{idleNodeMemory, on}, {"off, MB", off}, {"difference, MB", on - off}}},
 		errors.Join(errOn, errOff)
 }
+
+// idleNodeMemory names the memory of a node with the default settings, whose console is unused.
+const idleNodeMemory = "unused, MB"
 
 // idleMemory returns the resident memory of a new node with a value of ottla.console.
 func idleMemory(ctx context.Context, mode string) (_ float64, err error) {

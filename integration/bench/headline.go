@@ -21,14 +21,15 @@ type row struct {
 	of       func(measured) float64
 	// ratio is the target for ottla's figure over Apache Kafka's, and most that for the figure itself. 0 is none.
 	ratio, most float64
-	charted     bool
-	headerOnly  bool // the figure is that of ottlaHeaderOnly
+	charted     bool   // the CPU part of the chart has the row
+	rateLabel   string // the row's label in the throughput part of the chart, if it is there
+	headerOnly  bool   // the figure is that of ottlaHeaderOnly
 }
 
 // headline is in the order in which its workloads run.
 var headline = []row{
 	{label: "produce, 128 KiB batches, CPU s/GB", workload: "produce-128k", of: cpuOf, ratio: 0.2, charted: true},
-	{label: "the same, MB/s", workload: "produce-128k", of: rateOf},
+	{label: "the same, MB/s", workload: "produce-128k", of: rateOf, rateLabel: "produce, 128 KiB batches"},
 	{label: "produce, 16 KiB batches, CPU s/GB", workload: "produce-16k", of: cpuOf, ratio: 0.2, charted: true},
 	{label: "the same over 500 partitions, not 16", workload: "produce-16k-wide", of: cpuOf},
 	{label: "produce, 1 KB batches, CPU s/GB", workload: "produce-1k", of: cpuOf, ratio: 0.15, charted: true},
@@ -37,13 +38,17 @@ var headline = []row{
 	{label: "fetch from the page cache, CPU s/GB", workload: "fetch-cached", of: cpuOf, ratio: 0.5, charted: true},
 	{label: "fetch seconds behind the producer, CPU s/GB", workload: "fetch-behind", of: cpuOf},
 	{label: "kafka-producer-perf-test, CPU s/GB", workload: "producer-perf-test", of: cpuOf, charted: true},
-	{label: "the same, MB/s", workload: "producer-perf-test", of: figureNamed(toolRate)},
+	{label: "the same, MB/s", workload: "producer-perf-test", of: figureNamed(toolRate),
+		rateLabel: "kafka-producer-perf-test"},
 	{label: "kafka-consumer-perf-test, CPU s/GB", workload: "consumer-perf-test", of: cpuOf, charted: true},
-	{label: "the same, MB/s", workload: "consumer-perf-test", of: figureNamed(toolRate)},
+	{label: "the same, MB/s", workload: "consumer-perf-test", of: figureNamed(toolRate),
+		rateLabel: "kafka-consumer-perf-test"},
 	{label: "p99 at 10,000 records/s, ms", workload: "latency-curve", of: figureNamed(curveFigure(990, 10_000))},
-	{label: "memory under load, MB", workload: "produce-128k", of: memoryOf, most: 200},
-	{label: "backfill from disk, MB/s", workload: "backfill", of: figureNamed(backfillRate)},
+	{label: "memory after producing 128 KiB batches, MB", workload: "produce-128k", of: memoryOf, most: 200},
+	{label: "backfill from disk, MB/s", workload: "backfill", of: figureNamed(backfillRate),
+		rateLabel: "backfill from disk"},
 	{label: "a producer's p99 meanwhile, over its usual", workload: "backfill", of: figureNamed(backfillRatio), most: 1.5},
+	{label: "memory of an idle node, MB", workload: "console-memory", of: figureNamed(idleNodeMemory)},
 	{label: "memory per written partition, KB", workload: "partition-memory", of: figureNamed(memoryPerPartition), most: 4},
 	{label: "three nodes, 128 KiB batches, CPU s/GB", workload: "cluster-produce-128k", of: cpuOf, ratio: 0.1,
 		charted: true},
@@ -98,6 +103,24 @@ func target(text string, met bool) string {
 	return "**" + text + ", missed**"
 }
 
+// ratioOf is 0 if Apache Kafka has no figure.
+func ratioOf(ours, theirs float64) float64 {
+	if theirs == 0 {
+		return 0
+	}
+	return ours / theirs
+}
+
+// clusterMemory is the most memory, in MB, that three nodes use together in a workload of the table.
+func (r *report) clusterMemory(v variant) (most float64) {
+	for _, h := range headline {
+		if strings.HasPrefix(h.workload, "cluster-") {
+			most = max(most, r.middle(h.workload, v, memoryOf))
+		}
+	}
+	return most
+}
+
 func (r *report) headlineTable() string {
 	var b strings.Builder
 	b.WriteString("| workload | ottla | Apache Kafka | ratio | target |\n|---|---|---|---|---|\n")
@@ -106,10 +129,7 @@ func (r *report) headlineTable() string {
 		if h.headerOnly {
 			ours = r.middle(h.workload, ottlaHeaderOnly, h.of)
 		}
-		ratio, goal := 0.0, ""
-		if theirs > 0 {
-			ratio = ours / theirs
-		}
+		ratio, goal := ratioOf(ours, theirs), ""
 		if h.ratio > 0 {
 			goal = target(fmt.Sprint("ratio ", h.ratio), ratio <= h.ratio)
 		} else if h.most > 0 {
@@ -117,6 +137,9 @@ func (r *report) headlineTable() string {
 		}
 		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", h.label, number(ours), number(theirs), number(ratio), goal)
 	}
+	ours, theirs := r.clusterMemory(ottlaDefault), r.clusterMemory(kafkaDefault)
+	fmt.Fprintf(&b, "| three nodes, highest memory of these workloads, MB | %s | %s | %s |  |\n",
+		number(ours), number(theirs), number(ratioOf(ours, theirs)))
 	wide := r.middle("produce-16k-wide", ottlaDefault, cpuOf) / r.middle("produce-16k", ottlaDefault, cpuOf)
 	disk := 0.0
 	for _, l := range limits[:2] { // those with as many bytes in flight as the workload has
@@ -128,7 +151,7 @@ func (r *report) headlineTable() string {
 		wide, target("target 1.3", wide <= 1.3), share, target("target 90 %", share >= 90))
 	if len(r.unsteady) > 0 {
 		fmt.Fprintf(&b, "\nApache Kafka's warm-up ended before its cost was steady in these workloads, which "+
-			"favours ottla:\n`%s`.\n", strings.Join(r.unsteady, "`, `"))
+			"favours ottla:\n`%s`. The chart leaves them out.\n", strings.Join(r.unsteady, "`, `"))
 	}
 	return b.String()
 }
@@ -155,9 +178,10 @@ func describeRun() (string, error) {
 	}
 	_, model, _ := strings.Cut(string(info), "model name\t: ")
 	model, _, _ = strings.Cut(model, "\n")
+	release, _, _ := strings.Cut(strings.Fields(string(version))[2], "+")
 	return fmt.Sprintf("ottla %s and Apache Kafka %s on %d cores of %s.\n"+
 		"Median of %d rounds at scale %g, after at most %v of warm-up for each workload.\n",
-		strings.Fields(string(version))[2], kafka.Version, runtime.NumCPU(), cmp.Or(model, runtime.GOARCH),
+		release, kafka.Version, runtime.NumCPU(), cmp.Or(model, runtime.GOARCH),
 		*rounds, *scale, *patience), nil
 }
 
@@ -179,12 +203,13 @@ func (r *report) writeManual(dir string) error {
 		return err
 	}
 	generated := strings.Join([]string{
-		run, "![ottla's CPU time as a share of Apache Kafka's](images/cpu.svg)\n", r.headlineTable(), r.limitsTable(),
+		run, "![ottla's CPU time and throughput as a share of Apache Kafka's](images/comparison.svg)\n",
+		r.headlineTable(), r.limitsTable(),
 		"![Time until a record is acknowledged, by the rate of records](images/latency.svg)\n",
 	}, "\n")
 	return errors.Join(
 		os.MkdirAll(filepath.Join(dir, "images"), 0o755),
-		os.WriteFile(filepath.Join(dir, "images", "cpu.svg"), r.cpuChart(), 0o644),
+		os.WriteFile(filepath.Join(dir, "images", "comparison.svg"), r.comparisonChart(), 0o644),
 		os.WriteFile(filepath.Join(dir, "images", "latency.svg"), r.latencyChart(), 0o644),
 		os.WriteFile(page, []byte(head+begin+generated+end+tail), 0o644),
 	)

@@ -22,7 +22,8 @@ func TestKafkaIsWarmOnceItStopsGettingCheaper(t *testing.T) {
 }
 
 func TestTheManualGetsRatiosMissedTargetsAndValidCharts(t *testing.T) {
-	names := []string{toolRate, backfillRate, backfillRatio, memoryPerPartition, latencyP99, "end-to-end p50, ms"}
+	names := []string{toolRate, backfillRate, backfillRatio, memoryPerPartition, latencyP99, "end-to-end p50, ms",
+		idleNodeMemory}
 	for _, l := range limits {
 		names = append(names, l.rateFigure(), l.costFigure())
 	}
@@ -44,13 +45,20 @@ func TestTheManualGetsRatiosMissedTargetsAndValidCharts(t *testing.T) {
 		"| produce, 128 KiB batches, CPU s/GB | 3.0 | 10 | 0.30 | **ratio 0.2, missed** |",
 		"| fetch from the page cache, CPU s/GB | 3.0 | 10 | 0.30 | ratio 0.5 |",
 		"| memory per written partition, KB | 3.0 |  |  | 4 |",
+		"| memory of an idle node, MB | 3.0 |  |  |  |",
+		"| three nodes, highest memory of these workloads, MB | 3.0 | 10 | 0.30 |  |",
 		"reaches 100 % of the disk's synced rate (target 90 %)",
 	} {
 		if table := r.headlineTable(); !strings.Contains(table, want) {
 			t.Errorf("want %q in:\n%s", want, table)
 		}
 	}
-	for _, svg := range [][]byte{r.cpuChart(), r.latencyChart()} {
+	r.unsteady = []string{"cluster-produce-128k"}
+	chart := string(r.comparisonChart())
+	if strings.Contains(chart, "three nodes, 128 KiB") || !strings.Contains(chart, "backfill from disk") {
+		t.Errorf("want a chart with throughput, and without the workload in which Kafka was not warm:\n%s", chart)
+	}
+	for _, svg := range [][]byte{r.comparisonChart(), r.latencyChart()} {
 		if err := xml.Unmarshal(svg, new(struct{})); err != nil || strings.Contains(string(svg), "NaN") {
 			t.Errorf("invalid chart (%v):\n%s", err, svg)
 		}
