@@ -134,8 +134,8 @@ sabotage:
 	$(GO) test -count=1 -timeout 1h -v -tags sabotage -run '^TestPlantedBugs.*AreCaught$$' ./log
 	$(GO) test -count=1 -timeout 1h -v -tags sabotage -run '^TestPlantedBugs.*AreFound$$' ./integration/sim
 
-# Apache Kafka's tools and Java clients, kcat and librdkafka against a node, and the manual's client examples (needs a
-# JDK, Maven, kcat, npm and Debian's python3-confluent-kafka).
+# Apache Kafka's tools and Java clients, kcat and librdkafka against a node, one run each of Flink, Debezium and Spark,
+# and the manual's client examples (needs a JDK, Maven, kcat, npm, and Debian's python3-confluent-kafka and postgresql).
 clients: build
 	$(GO) test -count=1 -timeout 35m -tags clients ./integration/clients
 	$(GO) test -count=1 -timeout 10m -tags clients -run '^TestClientExample' ./integration/docs

@@ -25,7 +25,7 @@ type member struct {
 	seen   chan struct{} // closed once it has said want
 }
 
-// startMember runs cmd until it has said want; it ends with the test at the latest.
+// startMember runs cmd until it has said want, if that is not empty; it ends with the test at the latest.
 func startMember(t *testing.T, cmd *exec.Cmd, want string) *member {
 	t.Helper()
 	m := &member{cmd: cmd, ended: make(chan error, 1)}
@@ -36,7 +36,9 @@ func startMember(t *testing.T, cmd *exec.Cmd, want string) *member {
 	}
 	t.Cleanup(func() { _ = cmd.Process.Kill() }) // it may have ended already
 	go func() { m.ended <- cmd.Wait() }()
-	m.await(t, want)
+	if want != "" {
+		m.await(t, want)
+	}
 	return m
 }
 
@@ -103,6 +105,12 @@ func (m *member) end(ctx context.Context, t *testing.T, signal syscall.Signal) s
 		t.Errorf("%s does not end:\n%s", m.cmd.Path, m)
 	}
 	return m.String()
+}
+
+// stop sends a signal and waits for the process to end. It may be called again.
+func (m *member) stop(signal syscall.Signal) {
+	_ = m.cmd.Process.Signal(signal) // it may have ended already
+	m.ended <- <-m.ended
 }
 
 // A tool that has said what is waited for may have ended since: a kcat that is fenced does.

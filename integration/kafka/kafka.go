@@ -10,20 +10,14 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strings"
 )
 
 // Version is the one that answers count against.
 const Version = "4.4.0"
 
-// pom names what Maven fetches: the broker, its tools, Kafka Streams, and a logger that keeps quiet.
-const pom = `<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>
-<groupId>peer</groupId><artifactId>peer</artifactId><version>1</version><packaging>pom</packaging><dependencies>
-<dependency><groupId>org.apache.kafka</groupId><artifactId>kafka_2.13</artifactId><version>` + Version + `</version></dependency>
-<dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-tools</artifactId><version>` + Version + `</version></dependency>
-<dependency><groupId>org.apache.kafka</groupId><artifactId>kafka-streams</artifactId><version>` + Version + `</version></dependency>
-<dependency><groupId>org.apache.logging.log4j</groupId><artifactId>log4j-slf4j-impl</artifactId><version>2.25.4</version></dependency>
-</dependencies></project>
-`
+// Logger is the artifact that sends SLF4J 1 to Log4j 2, which the commands of Libs keep quiet.
+const Logger = "org.apache.logging.log4j:log4j-slf4j-impl:2.25.4"
 
 const log4j = `appender.out.type=Console
 appender.out.name=out
@@ -37,13 +31,24 @@ rootLogger.appenderRef.out.ref=out
 // Libs is the folder with the jars.
 type Libs string
 
-// Fetch gets the jars unless they are there.
+// Fetch gets the jars of the broker, its tools and Kafka Streams, unless they are in the cache.
 func Fetch(ctx context.Context) (Libs, error) {
+	return FetchArtifacts(ctx, "kafka-"+Version, "org.apache.kafka:kafka_2.13:"+Version,
+		"org.apache.kafka:kafka-tools:"+Version, "org.apache.kafka:kafka-streams:"+Version, Logger)
+}
+
+// FetchArtifacts gets Maven artifacts (GROUP:ARTIFACT:VERSION) and their dependencies into the cache
+// directory called name, unless they are there. The name must change with the versions.
+func FetchArtifacts(ctx context.Context, name string, artifacts ...string) (Libs, error) {
+	pom, err := pomOf(artifacts)
+	if err != nil {
+		return "", err
+	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		return "", err
 	}
-	libs := filepath.Join(cache, "ottla-clients", "kafka-"+Version)
+	libs := filepath.Join(cache, "ottla-clients", name)
 	done := filepath.Join(libs, ".done") // holds the pom of the last complete fetch
 	if fetched, err := os.ReadFile(done); err == nil && string(fetched) == pom {
 		return Libs(libs), nil
@@ -61,9 +66,25 @@ func Fetch(ctx context.Context) (Libs, error) {
 	cmd := exec.CommandContext(ctx, "mvn", "-q", "-B", "dependency:copy-dependencies", "-DoutputDirectory="+libs)
 	cmd.Dir = work
 	if out, err := cmd.CombinedOutput(); err != nil {
-		return "", fmt.Errorf("fetch Apache Kafka: %w\n%s", err, out)
+		return "", fmt.Errorf("fetch %s: %w\n%s", name, err, out)
 	}
 	return Libs(libs), os.WriteFile(done, []byte(pom), 0o644)
+}
+
+func pomOf(artifacts []string) (string, error) {
+	var pom strings.Builder
+	pom.WriteString(`<project xmlns="http://maven.apache.org/POM/4.0.0"><modelVersion>4.0.0</modelVersion>
+<groupId>peer</groupId><artifactId>peer</artifactId><version>1</version><packaging>pom</packaging><dependencies>
+`)
+	const dependency = "<dependency><groupId>%s</groupId><artifactId>%s</artifactId><version>%s</version></dependency>\n"
+	for _, artifact := range artifacts {
+		parts := strings.Split(artifact, ":")
+		if len(parts) != 3 {
+			return "", fmt.Errorf("artifact %q is not GROUP:ARTIFACT:VERSION", artifact)
+		}
+		fmt.Fprintf(&pom, dependency, parts[0], parts[1], parts[2])
+	}
+	return pom.String() + "</dependencies></project>\n", nil
 }
 
 // Tool is a command that runs one of Kafka's classes, started quickly: little heap ("256m"), one collector, no second compiler.
@@ -92,7 +113,12 @@ func (l Libs) Compile(ctx context.Context, classes string, sources ...string) er
 
 // Program is Tool for a class that Compile has put into the folder classes.
 func (l Libs) Program(ctx context.Context, classes, class string, args ...string) *exec.Cmd {
-	return java(ctx, l.jars()+":"+classes, l.quick("256m"), class, args)
+	return l.ProgramWith(ctx, nil, classes, class, args...)
+}
+
+// ProgramWith is Program with more options for the JVM, which override the defaults.
+func (l Libs) ProgramWith(ctx context.Context, options []string, classes, class string, args ...string) *exec.Cmd {
+	return java(ctx, l.jars()+":"+classes, append(l.quick("256m"), options...), class, args)
 }
 
 func java(ctx context.Context, classpath string, options []string, class string, args []string) *exec.Cmd {
