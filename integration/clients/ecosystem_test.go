@@ -179,7 +179,8 @@ func (p *pipeline) produceTo(topic string, values []string) {
 	p.t.Helper()
 	var records []*kgo.Record
 	for i, value := range values {
-		records = append(records, &kgo.Record{Topic: topic, Partition: int32(i % pipelinePartitions), Value: []byte(value)})
+		partition := int32(i % pipelinePartitions)
+		records = append(records, &kgo.Record{Topic: topic, Partition: partition, Value: []byte(value)})
 	}
 	if err := p.client.ProduceSync(p.t.Context(), records...).FirstErr(); err != nil {
 		p.t.Fatal(err)
