@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -103,7 +104,7 @@ func (f *serveFlags) properties() (map[string]string, error) {
 			return nil, fmt.Errorf("%s: %w", f.file, err)
 		}
 	}
-	props, err := config.WithEnvironment(props, os.Environ(), os.ReadFile)
+	props, err := config.ApplyEnvironment(props, os.Environ(), os.ReadFile, cmp.Or(f.node.Logger, slog.Default()))
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +129,11 @@ func (f *serveFlags) secret() (string, error) {
 	if err != nil {
 		return "", fmt.Errorf("cannot read --secret-file: %w", err)
 	}
-	return strings.TrimSpace(string(text)), nil
+	secret := strings.TrimSpace(string(text))
+	if other := strings.TrimSpace(os.Getenv(secretVariable)); other != "" && other != secret {
+		f.node.Logger.Warn("--secret-file overrides a different secret in " + secretVariable)
+	}
+	return secret, nil
 }
 
 func (f *serveFlags) run(c *cobra.Command) error {
@@ -136,10 +141,10 @@ func (f *serveFlags) run(c *cobra.Command) error {
 	if err != nil {
 		return err
 	}
+	f.node.Logger = logger
 	if f.node.Properties, err = f.properties(); err != nil {
 		return err
 	}
-	f.node.Logger = logger
 	if f.node.Secret, err = f.secret(); err != nil {
 		return err
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
+	"log/slog"
 	"maps"
 	"path"
 	"regexp"
@@ -22,54 +24,162 @@ var imageVariables = regexp.MustCompile(`^(KAFKA_(VERSION|HOME|DEBUG|(.*_)?OPTS|
 // serviceVariables are what Kubernetes injects for a service whose name begins with kafka or ottla.
 var serviceVariables = regexp.MustCompile(`_(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP)(_.*)?)?)$`)
 
-// WithEnvironment returns the properties of a file with those from NAME=VALUE pairs laid over them.
-//
-// After its prefix, a variable's name is the property's in upper case, with _ for a dot, __ for an
-// underscore and ___ for a dash. The prefixes are, from weakest to strongest: KAFKA_CFG_ (Bitnami's
-// image), KAFKA_ (Apache's and Confluent's) and OTTLA_. readFile reads the images' password files.
+// WithEnvironment is ApplyEnvironment without a log.
 func WithEnvironment(
 	file map[string]string, environ []string, readFile func(string) ([]byte, error),
 ) (map[string]string, error) {
-	variables := map[string]string{}
+	return ApplyEnvironment(file, environ, readFile, slog.New(slog.DiscardHandler))
+}
+
+// ApplyEnvironment returns the properties of a file with those from NAME=VALUE pairs laid over them.
+//
+// After its prefix, a variable's name is the property's in upper case, with _ for a dot, __ for an
+// underscore and ___ for a dash. The prefixes are, from weakest to strongest: KAFKA_CFG_ (Bitnami's
+// image), KAFKA_ (Apache's and Confluent's) and OTTLA_. The values of the first two have the escapes
+// of a properties file. readFile reads the files that the images' own variables name. The logger is
+// told the names, never the values, of the variables that override a setting or change in reading.
+func ApplyEnvironment(
+	file map[string]string, environ []string, readFile func(string) ([]byte, error), logger *slog.Logger,
+) (map[string]string, error) {
+	e := &environment{variables: map[string]string{}, readFile: readFile, logger: logger}
 	for _, pair := range environ {
 		if name, value, ok := strings.Cut(pair, "="); ok {
-			variables[name] = value
+			e.variables[name] = value
 		}
 	}
-	if strings.EqualFold(variables["KAFKA_COMPRESSION_TYPE"], "none") { // only a producer has this value
-		delete(variables, "KAFKA_COMPRESSION_TYPE")
+	if strings.EqualFold(e.variables["KAFKA_COMPRESSION_TYPE"], "none") { // only a producer has this value
+		delete(e.variables, "KAFKA_COMPRESSION_TYPE")
 	}
-	set, err := imageConventions(variables, readFile)
-	if err != nil {
+	e.readFileVariables()
+	e.readProperties()
+	out := e.overlay(file)
+	e.applyBitnami(out)
+	if err := errors.Join(e.failed...); err != nil {
 		return nil, err
 	}
-	for _, prefix := range []string{"KAFKA_CFG_", "KAFKA_", "OTTLA_"} {
-		for _, name := range sortedKeys(variables) {
+	return out, nil
+}
+
+// environment is the state of one ApplyEnvironment.
+type environment struct {
+	variables map[string]string
+	readFile  func(string) ([]byte, error)
+	logger    *slog.Logger
+
+	assignments []assignment // from weakest to strongest
+	failed      []error
+}
+
+// assignment is a property that a variable sets.
+type assignment struct{ variable, property, value string }
+
+// readProperties fills in the assignments.
+func (e *environment) readProperties() {
+	for _, name := range []string{"KAFKA_KRAFT_CLUSTER_ID", "KAFKA_CLUSTER_ID", "CLUSTER_ID"} {
+		// Other software uses CLUSTER_ID too, so a value that Kafka could not have is not an error.
+		if id := e.variables[name]; id != "" && clusterID(id) == nil {
+			e.assign(name, "ottla.cluster.id", id)
+		}
+	}
+	for _, prefix := range []string{bitnamiPrefix, "KAFKA_", "OTTLA_"} {
+		for _, name := range sortedKeys(e.variables) {
 			if property := propertyOf(name, prefix); property != "" {
-				set[property] = variables[name]
+				e.assign(name, property, e.variables[name])
 			}
 		}
-	}
-	for _, name := range []string{"listeners", "advertised.listeners"} {
-		if strings.TrimSpace(set[name]) == "" { // the images take empty for unset
-			delete(set, name)
+		if prefix == "KAFKA_" {
+			e.readStoreVariables()
 		}
 	}
-	out := maps.Clone(file)
-	if out == nil {
-		out = map[string]string{}
+}
+
+// readStoreVariables reads the variables that name a store or its password file in secretsDir. Apache's
+// and Confluent's images look at them only if an advertised listener's name ends in SSL, and then
+// prefer them to the variables of the settings themselves.
+func (e *environment) readStoreVariables() {
+	withTLS := strings.Contains(e.variables["KAFKA_ADVERTISED_LISTENERS"], "SSL://")
+	withClientAuth := slices.Contains([]string{"required", "requested"}, trim(e.variables["KAFKA_SSL_CLIENT_AUTH"]))
+	isSet := func(property string) bool {
+		return slices.ContainsFunc(e.assignments, func(a assignment) bool { return a.property == property && a.value != "" })
 	}
-	maps.Copy(out, set)
-	if _, has := out["listeners"]; !has && set["advertised.listeners"] != "" && trim(out["process.roles"]) != "controller" {
-		out["listeners"] = onAllInterfaces(set["advertised.listeners"])
-	}
-	for _, name := range sortedKeys(set) {
-		if meant := restoreSeparators(name, out); meant != name {
-			delete(out, name)
-			out[meant] = set[name]
+	for _, store := range []string{"keystore", "truststore", "key"} {
+		prefix, location, password := "KAFKA_SSL_"+strings.ToUpper(store), "ssl."+store+".location", "ssl."+store+".password"
+		required := withTLS && (store != "truststore" || withClientAuth)
+		if name := e.variables[prefix+"_FILENAME"]; name != "" {
+			if file := path.Join(secretsDir, name); !isSet(location) || required && e.exists(file) {
+				e.assign(prefix+"_FILENAME", location, file)
+			}
+		}
+		name := e.variables[prefix+"_CREDENTIALS"]
+		if name == "" || isSet(password) && !required {
+			continue
+		}
+		content, err := e.readFile(path.Join(secretsDir, name))
+		if err == nil {
+			e.assign(prefix+"_CREDENTIALS", password, strings.TrimRight(string(content), "\r\n"))
+			continue
+		}
+		err = fmt.Errorf("%s_CREDENTIALS must name a file in %s: %w", prefix, secretsDir, withoutPath(err))
+		if required && !isSet(password) {
+			e.failed = append(e.failed, err)
+		} else {
+			e.logger.Warn("a variable has no effect", "cause", err)
 		}
 	}
-	return out, nil
+}
+
+func (e *environment) exists(file string) bool {
+	_, err := e.readFile(file)
+	return !errors.Is(err, fs.ErrNotExist)
+}
+
+// withoutPath drops the path from a file error: a variable may hold the password itself by mistake.
+func withoutPath(err error) error { return cmp.Or(errors.Unwrap(err), err) }
+
+// overlay returns the file's properties with the assignments applied.
+func (e *environment) overlay(file map[string]string) map[string]string {
+	// The images take an empty list of listeners for unset.
+	e.assignments = slices.DeleteFunc(e.assignments, func(a assignment) bool {
+		return (a.property == "listeners" || a.property == "advertised.listeners") && trim(a.value) == ""
+	})
+	out := map[string]string{}
+	maps.Copy(out, file)
+	listeners, advertised := maps.Clone(out), ""
+	for _, a := range e.assignments {
+		if listeners[a.property] = a.value; a.property == "advertised.listeners" {
+			advertised = a.value
+		}
+	}
+	if _, has := listeners["listeners"]; !has && advertised != "" && trim(listeners["process.roles"]) != "controller" {
+		out["listeners"] = onAllInterfaces(advertised)
+		listeners["listeners"] = out["listeners"]
+	}
+	sources := map[string]string{}
+	for _, a := range e.assignments {
+		a.property = restoreSeparators(a.property, listeners)
+		if old, has := out[a.property]; has && trim(old) != trim(a.value) {
+			e.logOverride(a, a.property, cmp.Or(sources[a.property], "the file"))
+		} else if d := ListenerSetting(a.property); !has && d != nil {
+			if old, has := file[d.Name]; has && trim(old) != trim(a.value) {
+				e.logOverride(a, d.Name, "the file")
+			}
+		}
+		out[a.property], sources[a.property] = a.value, a.variable
+	}
+	return out
+}
+
+// securityNames matches the settings that decide about encryption, logins or access.
+var securityNames = regexp.MustCompile(
+	`(^|\.)(ssl|sasl|scram|jaas|security|secret|principal|authorizer|acls?|super|token|login|console|pprof|` +
+		`listeners?|providers|policy\.class)(\.|$)`)
+
+func (e *environment) logOverride(a assignment, overridden, source string) {
+	log, message := e.logger.Info, "a variable overrides a setting"
+	if securityNames.MatchString(overridden) {
+		log, message = e.logger.Warn, "a variable overrides a security setting"
+	}
+	log(message, "variable", a.variable, "setting", overridden, "from", source)
 }
 
 // propertyOf returns the property that a variable sets through prefix, or "". With OTTLA_, the
@@ -84,36 +194,11 @@ func propertyOf(variable, prefix string) string {
 	case Lookup(Broker, property) != nil:
 	case prefix == "OTTLA_" && Lookup(Broker, "ottla."+property) != nil:
 		return "ottla." + property
-	case imageVariables.MatchString(variable) || serviceVariables.MatchString(variable):
+	case imageVariables.MatchString(variable) || serviceVariables.MatchString(variable) ||
+		bitnamiVariables.MatchString(variable):
 		return ""
 	}
 	return property
-}
-
-// imageConventions returns the properties that the images derive from variables of their own.
-func imageConventions(variables map[string]string, readFile func(string) ([]byte, error)) (map[string]string, error) {
-	set := map[string]string{}
-	id := cmp.Or(variables["CLUSTER_ID"], variables["KAFKA_CLUSTER_ID"], variables["KAFKA_KRAFT_CLUSTER_ID"])
-	// Other software uses CLUSTER_ID too, so a value that Kafka could not have is not an error.
-	if id != "" && clusterID(id) == nil {
-		set["ottla.cluster.id"] = id
-	}
-	var failed []error
-	for _, store := range []string{"keystore", "truststore", "key"} {
-		variable := "KAFKA_SSL_" + strings.ToUpper(store)
-		if name := variables[variable+"_FILENAME"]; name != "" {
-			set["ssl."+store+".location"] = path.Join(secretsDir, name)
-		}
-		if name := variables[variable+"_CREDENTIALS"]; name != "" && variables[variable+"_PASSWORD"] == "" {
-			password, err := readFile(path.Join(secretsDir, name))
-			if err != nil { // the path is left out: the variable may hold the password itself by mistake
-				failed = append(failed, fmt.Errorf("%s_CREDENTIALS must name a file in %s: %w",
-					variable, secretsDir, cmp.Or(errors.Unwrap(err), err)))
-			}
-			set["ssl."+store+".password"] = strings.TrimRight(string(password), "\r\n")
-		}
-	}
-	return set, errors.Join(failed...)
 }
 
 // onAllInterfaces derives listeners from advertised.listeners, as the images do.

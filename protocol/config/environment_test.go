@@ -61,7 +61,8 @@ func TestPropertiesFromTheEnvironment(t *testing.T) {
 			t.Errorf("%s: got %v, %v", name, got, err)
 		}
 	}
-	_, err := WithEnvironment(nil, []string{"KAFKA_SSL_KEY_CREDENTIALS=hunter2"}, read)
+	_, err := WithEnvironment(nil, []string{"KAFKA_SSL_KEY_CREDENTIALS=hunter2", "KAFKA_ADVERTISED_LISTENERS=SSL://h:1"},
+		read)
 	if err == nil || !strings.Contains(err.Error(), "KAFKA_SSL_KEY_CREDENTIALS") || strings.Contains(err.Error(), "hunter2") {
 		t.Errorf("a missing password file: %v", err)
 	}

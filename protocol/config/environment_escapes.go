@@ -1,0 +1,103 @@
+package config
+
+import (
+	"fmt"
+	"regexp"
+	"strings"
+)
+
+// Kafka's images write NAME=VALUE into a properties file without quoting the value, so Kafka reads
+// the file's escapes in it.
+
+// assign records the property that a variable sets. The value is literal if no image of Kafka's knows
+// the variable or the setting.
+func (e *environment) assign(variable, property, value string) {
+	if strings.HasPrefix(variable, "OTTLA_") || strings.HasPrefix(property, "ottla.") || !isKafkaSetting(property) {
+		e.assignments = append(e.assignments, assignment{variable, property, value})
+		return
+	}
+	written := value
+	if strings.HasPrefix(variable, bitnamiPrefix) {
+		value = undoSedEscapes(property, value)
+	}
+	text, rest := cutValue(property, value)
+	value, err := unescape(text)
+	if err != nil {
+		e.failed = append(e.failed, fmt.Errorf("%s: %w", variable, err))
+		return
+	}
+	// Releases up to ottla.metadata 6 took the backslashes literally. They refused such PEM text.
+	if value != text && !isPEM(property) {
+		e.logger.Warn(`backslashes in a variable are read as the escapes of a properties file, as in Kafka's images: `+
+			`\\ is one backslash, and a single one is dropped; for a literal value, use the prefix OTTLA_`,
+			"variable", variable, "setting", property)
+	} else if value == text && strings.HasSuffix(written, `\`) {
+		e.logger.Warn(`the backslash at the end of a variable is dropped, as in Kafka's images; write it as \\`,
+			"variable", variable, "setting", property)
+	}
+	e.assignments = append(e.assignments, assignment{variable, property, value})
+	if rest != "" {
+		e.assignFurtherLines(variable, rest)
+	}
+}
+
+// assignFurtherLines reads the lines after a variable's value, which are properties of their own.
+func (e *environment) assignFurtherLines(variable, lines string) {
+	further, err := ParseProperties(strings.NewReader(lines))
+	if err != nil {
+		e.failed = append(e.failed, fmt.Errorf("%s, after its first line: %w", variable, err))
+	}
+	if len(further) > 0 {
+		e.logger.Warn("the value of a variable ends at its first line break, as in Kafka's images; to continue it, "+
+			"end the line with a backslash, or use the prefix OTTLA_", "variable", variable)
+	}
+	for _, name := range sortedKeys(further) {
+		if isKafkaSetting(name) { // any other name may be a part of a password
+			e.assignments = append(e.assignments, assignment{variable, name, further[name]})
+		}
+	}
+}
+
+func isKafkaSetting(name string) bool {
+	return Lookup(Broker, name) != nil || name == SuperUsers || name == AllowIfNoACL ||
+		strings.HasPrefix(name, listenerPrefix) || strings.HasPrefix(name, providersName)
+}
+
+func isPEM(property string) bool {
+	return strings.HasSuffix(property, "ssl.keystore.key") || strings.HasSuffix(property, "ssl.keystore.certificate.chain") ||
+		strings.HasSuffix(property, "ssl.truststore.certificates")
+}
+
+// undoSedEscapes halves the backslashes that are doubled for Bitnami's image, which passes a value
+// through sed before Kafka reads it. A lone pair stays: the image would drop it altogether.
+func undoSedEscapes(property, value string) string {
+	if isPEM(property) {
+		return strings.ReplaceAll(value, `\\n`, `\n`)
+	}
+	return strings.ReplaceAll(value, `\\\\`, `\\`)
+}
+
+var lineBreak = regexp.MustCompile(`\r\n|\r|\n`)
+
+// cutValue joins the continued lines of a value, and returns the lines after it. An unescaped line
+// break ends the value, except where Kafka would refuse the part before it: in JAAS and PEM text, and
+// at a comma of a list. Lists that grant privileges never get more entries than they have in Kafka.
+func cutValue(property, value string) (text, rest string) {
+	isBlock := isPEM(property) || strings.HasSuffix(property, "sasl.jaas.config")
+	grants := property == SuperUsers || strings.HasSuffix(property, "ssl.principal.mapping.rules")
+	lines := lineBreak.Split(strings.TrimLeft(value, blanks+"\r\n"), -1)
+	for i, line := range lines {
+		line = trimBlank(line)
+		if continued(line) {
+			text += line[:len(line)-1]
+			continue
+		}
+		text, rest = text+line, strings.TrimSpace(strings.Join(lines[i+1:], "\n"))
+		atComma := strings.HasSuffix(trim(text), ",") || strings.HasPrefix(rest, ",")
+		if rest == "" || !isBlock && (grants || !atComma) {
+			return text, rest
+		}
+		text += "\n"
+	}
+	return text, ""
+}
