@@ -167,11 +167,14 @@ func TestParseSettings(t *testing.T) {
 	if s, err := ParseSettings(on(config.AllowIfNoACL, "TRUE ")); err != nil || !s.AllowIfNoACL {
 		t.Errorf("%v, %v", s, err)
 	}
+	if s, err := ParseSettings(on(config.AllowIfNoACL, "yes")); err != nil || s.AllowIfNoACL {
+		t.Errorf("a value other than true: %v, %v", s, err)
+	}
 	if s, err := ParseSettings(map[string]string{config.SuperUsers: "admin"}); err != nil || s.Enabled {
 		t.Errorf("without a class: %v, %v", s, err)
 	}
 	for name, value := range map[string]string{
-		config.AuthorizerClass: "kafka.security.authorizer.AclAuthorizer", config.SuperUsers: "admin", config.AllowIfNoACL: "ture",
+		config.AuthorizerClass: "kafka.security.authorizer.AclAuthorizer", config.SuperUsers: "admin",
 	} {
 		if _, err := ParseSettings(on(name, value)); err == nil || !strings.HasPrefix(err.Error(), name) {
 			t.Errorf("%s=%s: %v", name, value, err)

@@ -41,12 +41,7 @@ func ParseSettings(properties map[string]string) (Settings, error) {
 		}
 		s.SuperUsers = append(s.SuperUsers, protocol.Principal{Type: kind, Name: name})
 	}
-	switch value := properties[config.AllowIfNoACL]; strings.ToLower(strings.TrimSpace(value)) {
-	case "true":
-		s.AllowIfNoACL = true
-	case "false", "":
-	default:
-		return Settings{}, config.Refuse(config.AllowIfNoACL, value, "the value must be true or false")
-	}
+	// As in Kafka, every other value means false, which is the safe one.
+	s.AllowIfNoACL = strings.EqualFold(strings.TrimSpace(properties[config.AllowIfNoACL]), "true")
 	return s, nil
 }

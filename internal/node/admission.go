@@ -22,56 +22,96 @@ import (
 
 // This file decides who may act as a node; see "Who may act as a node" in DESIGN.md.
 
-// optionalPrefix begins a secret that a secured node with Kafka's quorum settings has generated for
-// itself. Nodes without a secret may join that node with their credentials, as long as it has security.
-const optionalPrefix = "optional."
+// A sole voter with Kafka's quorum settings marks the secret that it generates for itself, if nodes
+// may join it without that secret.
+const (
+	// optionalPrefix admits nodes by their credentials, as long as the voter has security.
+	optionalPrefix = "optional."
+	// openPrefix also admits anonymous nodes, as long as the voter's settings trust anonymous callers.
+	openPrefix = "open."
+)
 
-// chooseSecret sets Secret and secretOptional. Kafka's files have no secret, so a node that is
-// configured with them, and has never had one, does without. A sole voter without security is the
-// exception: it requires the secret that it generates, because nothing else would protect it.
+// chooseSecret sets Secret, secretOptional and anonymousNodes. Kafka's files have no secret, so a node
+// that is configured with them, and has never had one, does without. A sole voter that is also a broker
+// is the exception: it is a whole cluster, so it admits no anonymous node unless it is told to.
 func (n *Node) chooseSecret() (err error) {
 	configured := n.Secret
 	n.secretOptional = n.static().Bool("ottla.cluster.secret.optional")
+	n.anonymousNodes = n.secretOptional && n.trustsAnonymous()
 	if configured == "" && n.kafkaQuorum {
 		stored, err := checkpoint.ReadSecret(n.FS, n.dirs[0])
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err
 		}
+		awaitsBrokers := !n.has(protocol.RoleBroker) && !n.secretOptional && n.trustsAnonymous()
 		switch {
 		case stored == "" && len(n.seeds.Addresses) > 0:
-			n.secretOptional = true
+			n.secretOptional, n.anonymousNodes = true, n.trustsAnonymous()
 			return n.checkCredentials()
+		case stored == "" && awaitsBrokers:
+			n.secretOptional, n.anonymousNodes, configured = true, true, openPrefix+peer.MintSecret()
 		case stored == "" && n.secured():
 			n.secretOptional, configured = true, optionalPrefix+peer.MintSecret()
+		case strings.HasPrefix(stored, openPrefix) && !n.has(protocol.RoleBroker):
+			n.secretOptional, n.anonymousNodes = true, n.trustsAnonymous()
 		case strings.HasPrefix(stored, optionalPrefix) && n.secured():
 			n.secretOptional = true
 		}
 	}
-	if n.secretOptional && !n.secured() {
-		n.Logger.Warn("ottla.cluster.secret.optional is true: whoever can reach the controller listener or the " +
-			"inter-broker listener can act as a node")
+	if n.anonymousNodes && n.plaintextBetweenNodes() {
+		n.Logger.Warn("the cluster secret is optional: as in Kafka, whoever can reach the controller listener or " +
+			"the inter-broker listener can act as a node; to prevent that, set OTTLA_SECRET on all nodes, " +
+			"without ottla.cluster.secret.optional")
 	}
 	n.Secret, err = membership.LoadSecret(n.FS, n.dirs[0], configured, n.seeds, n.Logger)
 	return err
 }
 
-// checkCredentials refuses a node without a secret that could not tell other nodes from anonymous
-// clients, although it has something to protect.
+// trustsAnonymous reports whether the settings let an anonymous caller do everything: there are no
+// ACLs, or User:ANONYMOUS is a super user.
+func (s *settings) trustsAnonymous() bool {
+	acls, err := authz.ParseSettings(s.Properties) // openAuthorizer reports an error
+	return err == nil && (!acls.Enabled || slices.Contains(acls.SuperUsers, protocol.Anonymous))
+}
+
+// plaintextBetweenNodes reports whether nodes reach both brokers and controllers without credentials.
+func (s *settings) plaintextBetweenNodes() bool {
+	return s.addresses.InterBroker.Protocol == listener.Plaintext && s.addresses.Quorum.Protocol == listener.Plaintext
+}
+
+// checkCredentials refuses a node without a secret if admitting its anonymous peers would give anonymous
+// clients more than the settings do.
 func (n *Node) checkCredentials() error {
+	const remedy = "give all nodes the same secret of at least 16 characters (OTTLA_SECRET or --secret-file), " +
+		"or use SSL or SASL on that listener"
 	switch between := n.addresses.InterBroker; {
-	case between.Protocol == listener.Plaintext && n.secured():
-		return fmt.Errorf("this node has security, but other nodes reach it on the PLAINTEXT listener %s, where "+
-			"it cannot tell them from anonymous clients: give all nodes the same secret of at least 16 characters "+
-			"(OTTLA_SECRET or --secret-file), or use SSL or SASL on that listener", between.Name)
+	case between.Protocol == listener.Plaintext && !n.anonymousNodes:
+		return fmt.Errorf("this node has ACLs and User:ANONYMOUS is not in super.users, but other nodes reach it on "+
+			"the PLAINTEXT listener %s, where it cannot tell them from anonymous clients: %s", between.Name, remedy)
+	case between.Protocol == listener.Plaintext && !n.plaintextBetweenNodes():
+		return fmt.Errorf("the controller listener %s uses %s, but whoever acts as a node on the PLAINTEXT "+
+			"inter-broker listener %s would get past it: %s",
+			n.addresses.Quorum.Name, n.addresses.Quorum.Protocol, between.Name, remedy)
 	case between.Protocol == listener.Plaintext:
 		n.Logger.Warn("the cluster has no secret: as in Kafka, whoever can reach the controller listener or the " +
 			"inter-broker listener can act as a node; set OTTLA_SECRET on all nodes to prevent that")
-	case n.addresses.Quorum.Protocol == listener.Plaintext && !n.has(protocol.RoleController) &&
-		n.authorizer == nil:
+	case n.addresses.Quorum.Protocol == listener.Plaintext && !n.requiresRedirect():
 		n.Logger.Warn("the controller listener is PLAINTEXT: whoever can reach it on a controller without " +
 			"security can change the cluster's metadata; use SSL or SASL on it")
 	}
 	return nil
+}
+
+// requiresRedirect reports whether the node refuses a controller that it reaches without credentials.
+// A controller with a secured inter-broker listener redirects its callers there.
+func (s *settings) requiresRedirect() bool {
+	switch {
+	case s.addresses.Quorum.Protocol != listener.Plaintext || !s.secured():
+		return false
+	case s.plaintextBetweenNodes() && s.anonymousNodes:
+		return false
+	}
+	return s.has(protocol.RoleController) || !s.trustsAnonymous()
 }
 
 // secured reports whether the node has encryption, logins or ACLs.
@@ -86,7 +126,9 @@ type admission struct {
 	interBroker listener.Route
 	authorizer  *authz.Authorizer // nil without ACLs
 	superUsers  []string          // as TYPE:NAME
-	secured     bool
+	// anonymous says that the settings trust anonymous callers, and open that nodes have no credentials either.
+	anonymous, open bool
+	secured         bool
 	// hasOthers reports whether the node has reason to expect other nodes on its inter-broker listener.
 	hasOthers func() bool
 	joined    atomic.Bool // an anonymous node has come to a controller listener
@@ -104,7 +146,7 @@ func (n *Node) newAdmission() *admission {
 	gate, seeded := n.gate, len(n.seeds.Addresses) > 0
 	a := &admission{
 		security: n.security, listeners: n.listeners, interBroker: n.addresses.InterBroker, authorizer: n.authorizer,
-		secured: n.secured(),
+		secured: n.secured(), anonymous: n.anonymousNodes, open: n.anonymousNodes && n.plaintextBetweenNodes(),
 		hasOthers: func() bool {
 			b := gate.backend.Load()
 			return seeded || b != nil && b.peers.HasOthers()
@@ -134,13 +176,13 @@ func (a *admission) admit(c *server.Conn, _ peer.Identity) error {
 	return fmt.Errorf("%w: if %q is a node, add it to super.users", peer.ErrNotANode, p.Type+":"+p.Name)
 }
 
-// admitAnonymous admits a caller without credentials only if the node has no security at all. On the
+// admitAnonymous admits a caller without credentials only if the node is open to them. On the
 // controller listener of a secured broker, it sends the caller to the inter-broker listener instead.
 func (a *admission) admitAnonymous(l boundListener) error {
 	switch {
 	case l.Controller && a.interBroker.Protocol != listener.Plaintext:
 		return &peer.Redirect{Address: findListener(a.listeners, a.interBroker.Name).redirectAddress()}
-	case a.secured:
+	case !a.open:
 	case l.Controller:
 		a.joined.Store(true)
 		return nil
@@ -177,11 +219,13 @@ func (a *admission) principal(c *server.Conn, on listener.Route) (p protocol.Pri
 // allows reports whether an authenticated principal is a node. allow.everyone.if.no.acl.found counts
 // only for the node's own principal: otherwise every client could become a node and ignore the ACLs.
 func (a *admission) allows(p protocol.Principal, c *server.Conn, l boundListener, isServer bool) bool {
+	betweenNodes := l.Controller || l.Route == a.interBroker
 	if a.authorizer != nil {
-		return a.authorizer.IsSuperUser(p) ||
+		// On a listener that asks for no certificate, Kafka's nodes are the super user User:ANONYMOUS.
+		asAnonymous := a.anonymous && isServer && betweenNodes && c.Principal() == protocol.Anonymous
+		return asAnonymous || a.authorizer.IsSuperUser(p) ||
 			a.authorizer.AllowedByACL(p, c.IP(), protocol.OpClusterAction, protocol.Cluster) ||
 			a.isOwn(p, l.Route) && a.authorizer.AllowedFrom(p, c.IP(), protocol.OpClusterAction, protocol.Cluster)
 	}
-	betweenNodes := l.Controller || l.Route == a.interBroker
 	return a.isOwn(p, l.Route) || slices.Contains(a.superUsers, p.Type+":"+p.Name) || isServer && betweenNodes
 }

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"strings"
 	"sync/atomic"
 
 	"ottla/controller/authz"
@@ -29,6 +30,10 @@ func (n *Node) openAuthorizer(context.Context) error {
 	settings, err := authz.ParseSettings(n.Properties)
 	if err != nil || !settings.Enabled {
 		return err
+	}
+	if value := strings.TrimSpace(n.Properties[config.AllowIfNoACL]); value != "" && !settings.AllowIfNoACL &&
+		!strings.EqualFold(value, "false") {
+		n.Logger.Warn(config.AllowIfNoACL+" is neither true nor false, and counts as false", "value", config.Mask(value))
 	}
 	n.authorizer = authz.New(settings, func() *image.Image {
 		if source := n.aclSource.Load(); source != nil {

@@ -9,6 +9,7 @@ import (
 	"net"
 	"path"
 	"slices"
+	"strings"
 	"time"
 	"unicode"
 
@@ -40,6 +41,7 @@ type Config struct {
 const (
 	defaultData = "ottla-data"
 	firstNodeID = 1
+	secretKey   = "ottla.cluster.secret"
 
 	// deadHostTimeout is how soon a connection to a vanished host should end. Raft messages have no
 	// responses that could time out, so TCP would retransmit them for a quarter of an hour, and a
@@ -60,6 +62,8 @@ type settings struct {
 	kafkaQuorum bool
 	// secretOptional says that nodes may authenticate without the cluster secret; see admission.go.
 	secretOptional bool
+	// anonymousNodes says that they may do without credentials too, where their listeners ask for none.
+	anonymousNodes bool
 	// lookupHost is nil if the caller has its own DialFunc, which may not use the system's names.
 	lookupHost func(ctx context.Context, host string) ([]string, error)
 }
@@ -98,7 +102,7 @@ func (s *settings) resolveProperties() error {
 		return err
 	}
 	s.given = s.static()
-	s.Secret = cmp.Or(s.Secret, s.given.String("ottla.cluster.secret"))
+	s.Secret = cmp.Or(s.Secret, s.given.String(secretKey))
 	s.resolveRoles()
 	for _, step := range []func() error{s.resolveDirs, s.resolveNodeID, s.resolveAddresses, s.checkSecurityNames} {
 		if err := step(); err != nil {
@@ -109,20 +113,27 @@ func (s *settings) resolveProperties() error {
 }
 
 // checkSecurityNames looks for security settings that would be ignored by mistake. They stop a node
-// that has security. Any other node must keep starting with such a file, and logs one line for each.
+// that has security, if they weaken it. The others are logged, one line for each.
 func (s *settings) checkSecurityNames() error {
-	mistakes, unresolved := listener.FindMisspelt(s.Properties, s.addresses), s.unresolved(mayBeDormant)
-	if s.secured() {
-		return errors.Join(append(mistakes, unresolved)...)
+	var failed []error
+	for _, mistake := range listener.FindMisspelt(s.Properties, s.addresses) {
+		switch {
+		case !s.secured():
+			s.Logger.Warn("a security setting is misspelt: the node runs without encryption, logins or ACLs",
+				"cause", mistake)
+		case errors.Is(mistake, listener.ErrSecurity):
+			failed = append(failed, mistake)
+		default:
+			s.Logger.Warn("a security setting is misspelt and has no effect", "cause", mistake)
+		}
 	}
-	for _, mistake := range mistakes {
-		s.Logger.Warn("a security setting is misspelt: the node runs without encryption, logins or ACLs",
-			"cause", mistake)
+	u := config.FindUnused(s.Properties)
+	idle := slices.Concat(s.addresses.DormantSecurity(s.Properties), u.Unsupported, u.TopicLevel, u.Unknown)
+	isIdle := func(name string) bool { return !s.secured() || slices.Contains(idle, name) }
+	if err := s.unresolved(isIdle); err != nil {
+		s.Logger.Warn("a setting has no effect", "cause", err)
 	}
-	if unresolved != nil {
-		s.Logger.Warn("a setting has no effect", "cause", unresolved)
-	}
-	return nil
+	return errors.Join(append(failed, s.unresolved(func(name string) bool { return !isIdle(name) }))...)
 }
 
 // static reads the properties alone. They have passed config.ValidateProperties.
@@ -142,6 +153,10 @@ func (s *settings) warnUnused(given Config) {
 	if s.secured() {
 		dormantCause = "no listener or authorizer of this node uses them"
 	}
+	var secrets []string
+	if own := strings.TrimSpace(s.Properties[secretKey]); own != "" && own != strings.TrimSpace(s.Secret) {
+		secrets = []string{secretKey}
+	}
 	for _, w := range []struct {
 		cause string
 		names []string
@@ -150,6 +165,7 @@ func (s *settings) warnUnused(given Config) {
 		{"not supported by this version", slices.DeleteFunc(u.Unsupported, isDormant)},
 		{"the node does not open this listener", s.addresses.Unused},
 		{"overridden by a flag", s.overridden(given)},
+		{"overridden by another secret, from OTTLA_SECRET or --secret-file", secrets},
 		{"overridden by another property", u.Shadowed},
 		{"topic configs, which are set on a topic", u.TopicLevel},
 		{"unknown names", slices.DeleteFunc(u.Unknown, isDormant)},

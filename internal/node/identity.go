@@ -144,6 +144,11 @@ func (n *Node) loadSecret() (err error) {
 	}
 	stored, err := checkpoint.ReadSecret(n.FS, n.dirs[0]) // one that cannot be read is replaced
 	n.secretChanged = !n.generatedSecret && (err != nil || strings.TrimSpace(stored) != strings.TrimSpace(n.Secret))
+	if n.secretChanged && stored != "" {
+		n.Logger.Warn("the secret from OTTLA_SECRET, --secret-file or ottla.cluster.secret overrides a different one "+
+			"in the data directory: nodes that have only that one cannot connect",
+			"file", path.Join(n.dirs[0], checkpoint.SecretName))
+	}
 	secret, err := peer.ParseSecret(n.Secret)
 	if err != nil && n.Secret != "" { // chooseSecret may have chosen none
 		return err

@@ -52,7 +52,6 @@ func TestMisspeltSecuritySettingStopsASecuredNode(t *testing.T) {
 		"ssl.client.auht":                                 "did you mean ssl.client.auth?",
 		"sasl.enabled.mechanism":                          "did you mean sasl.enabled.mechanisms?",
 		"authoriser.class.name":                           "did you mean authorizer.class.name?",
-		"Super.Users":                                     "did you mean super.users?",
 		"listener.name.out.ssl.truststore.locaton":        "did you mean ssl.truststore.location?",
 		"listener.name.out.plain.sasl.jass.config":        "did you mean sasl.jaas.config?",
 		"listener.name.outer.ssl.client.auth":             "no listener is called OUTER",
@@ -64,7 +63,12 @@ func TestMisspeltSecuritySettingStopsASecuredNode(t *testing.T) {
 		"ssl.keystore.filename":                           "",
 		"confluent.metrics.reporter.ssl.key.password":     "",
 	} {
-		_, _, err := resolveLogged(Config{Properties: withLines(t, baseProperties, secured+name+"=hunter2")})
+		const enabled = "listener.name.out.sasl.enabled.mechanisms=PLAIN,SCRAM-SHA-256 | "
+		lines := secured + name + "=hunter2"
+		if strings.HasSuffix(name, ".config") {
+			lines = enabled + lines
+		}
+		_, _, err := resolveLogged(Config{Properties: withLines(t, baseProperties, lines)})
 		if text := fmt.Sprint(err); (err == nil) != (cause == "") || !strings.Contains(text, cause) ||
 			strings.Contains(text, "hunter2") || strings.Contains(text, "\n") {
 			t.Errorf("%s: got %v, want %q", name, err, cause)

@@ -101,9 +101,7 @@ func (n *Node) openRoutes() (err error) {
 	if !n.has(protocol.RoleBroker) {
 		routes.InterBroker = routes.Quorum
 	}
-	// Only a broker without ACLs accepts controllers that have no security.
-	routes.RedirectRequired = routes.Quorum.Protocol == listener.Plaintext && n.secured() &&
-		(n.has(protocol.RoleController) || n.authorizer != nil)
+	routes.RedirectRequired = n.requiresRedirect()
 	n.self.SetRoutes(routes)
 	return nil
 }

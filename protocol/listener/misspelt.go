@@ -16,8 +16,20 @@ var mechanisms = []string{"plain", "scram-sha-256", "scram-sha-512", "oauthbeare
 // maxTypos is how many edits may turn an unknown name into a security setting for it to count as one.
 const maxTypos = 2
 
+// mistake is a property that is meant as a security setting, but would be ignored because of its name.
+type mistake struct {
+	name, cause string
+	meant       string // the setting, without a listener's prefix but with a mechanism's
+	listener    string // in upper case; empty if the property is for the whole node
+	weakens     bool   // the node would be less safe than the property asks for
+}
+
+func (m mistake) Error() string        { return m.name + ": " + m.cause }
+func (m mistake) Is(target error) bool { return m.weakens && target == ErrSecurity }
+
 // FindMisspelt returns one error for each property that is meant as a security setting, but would be
-// ignored because of its name. Other unknown names may belong to another product, and pass.
+// ignored because of its name. The error matches ErrSecurity if that leaves the node less safe than the
+// property asks for. Other unknown names may belong to another product, and pass.
 func FindMisspelt(properties map[string]string, p Plan) (mistakes []error) {
 	s, _ := parseSettings(properties) // Resolve has checked the map
 	names := slices.Concat(s.inUse(), slices.Sorted(maps.Keys(s.protocols)), securityProtocols)
@@ -25,18 +37,23 @@ func FindMisspelt(properties map[string]string, p Plan) (mistakes []error) {
 		names = append(names, r.Name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(properties)) {
-		var cause string
+		var m mistake
 		switch {
 		case config.Lookup(config.Broker, name) != nil:
 		case strings.HasPrefix(name, settingPrefix):
-			cause = misspeltForListener(name, names)
+			m = misspeltForListener(strings.TrimPrefix(name, settingPrefix), names)
 		case misspeltPrefix(name):
-			cause = "the settings of one listener begin with " + settingPrefix
+			rest := strings.SplitN(name, ".", 3)[2]
+			m = misspeltForListener(rest, names)
+			m.cause = "the settings of one listener begin with " + settingPrefix
 		default:
-			cause = cmp.Or(misspelt(name), misnamed(name, properties))
+			m.meant = cmp.Or(closestSetting(name), misnamed(name, properties))
+			m.cause = didYouMean(m.meant)
 		}
-		if cause != "" {
-			mistakes = append(mistakes, fmt.Errorf("%s: %s", name, cause))
+		if m.cause != "" {
+			m.name = name
+			m.weakens = s.weakenedBy(m, p, slices.Contains(names, m.listener))
+			mistakes = append(mistakes, m)
 		}
 	}
 	return mistakes
@@ -53,37 +70,47 @@ func isSecurity(name string) bool {
 	return strings.Contains(name, ".ssl.") || strings.Contains(name, ".sasl.") || strings.Contains(name, ".principal.")
 }
 
-// misspeltForListener returns what is wrong with the name of a listener's setting, or "".
-func misspeltForListener(name string, listeners []string) string {
+// misspeltForListener reads LISTENER.[MECHANISM.]SETTING. The result has no cause if nothing is wrong.
+func misspeltForListener(name string, listeners []string) mistake {
+	var m mistake
 	var setting string
 	for _, l := range listeners { // a listener's name may contain dots: take the longest
-		if rest, ok := strings.CutPrefix(name, Route{Name: l}.Prefix()); ok && (setting == "" || len(rest) < len(setting)) {
-			setting = rest
+		if rest, ok := strings.CutPrefix(name, strings.ToLower(l)+"."); ok && len(l) > len(m.listener) {
+			m.listener, setting = l, rest
 		}
 	}
-	written, rest, _ := strings.Cut(strings.TrimPrefix(name, settingPrefix), ".")
-	switch {
-	case setting == "" && !isSecurity(rest):
-		return ""
-	case setting == "" && slices.Contains(listeners, strings.ToUpper(written)):
-		return "write the listener's name in lower case"
-	case setting == "":
-		return fmt.Sprintf("no listener is called %s: use a name from listeners", strings.ToUpper(written))
+	if m.listener == "" {
+		written, rest, _ := strings.Cut(name, ".")
+		m.listener, setting = strings.ToUpper(written), rest
+		switch {
+		case !isSecurity(setting):
+			return mistake{}
+		case slices.Contains(listeners, m.listener):
+			m.cause = "write the listener's name in lower case"
+		default:
+			m.cause = fmt.Sprintf("no listener is called %s: use a name from listeners", m.listener)
+		}
 	}
+	m.meant = setting
 	mechanism, rest, _ := strings.Cut(setting, ".")
 	switch {
 	case config.Lookup(config.Broker, setting) != nil:
-		return ""
 	case slices.Contains(mechanisms, mechanism):
-		return misspelt(rest)
+		m.meant = mechanism + "." + cmp.Or(closestSetting(rest), rest)
+		m.cause = cmp.Or(m.cause, didYouMean(closestSetting(rest)))
 	case strings.HasPrefix(rest, "sasl.") && config.Lookup(config.Broker, rest) != nil:
-		return fmt.Sprintf("%q is not a SASL mechanism: use %s", mechanism, strings.Join(mechanisms[:4], ", "))
+		m.meant = closest(mechanism, mechanisms) + "." + rest
+		m.cause = cmp.Or(m.cause,
+			fmt.Sprintf("%q is not a SASL mechanism: use %s", mechanism, strings.Join(mechanisms[:4], ", ")))
+	default:
+		m.meant = cmp.Or(closestSetting(setting), setting)
+		m.cause = cmp.Or(m.cause, didYouMean(closestSetting(setting)))
 	}
-	return misspelt(setting)
+	return m
 }
 
-// misspelt names the security setting that an unknown name is close to, or returns "".
-func misspelt(name string) string {
+// closestSetting returns the security setting that an unknown name is close to, or "".
+func closestSetting(name string) string {
 	known := []string{config.SuperUsers, config.AllowIfNoACL, config.AuthorizerClass, protocolMapKey, interBrokerKey,
 		interProtocolKey, "ottla.cluster.secret", "ottla.http.security"}
 	if slices.Contains(known, name) || config.Lookup(config.Broker, name) != nil {
@@ -94,29 +121,37 @@ func misspelt(name string) string {
 			known = append(known, d.Name)
 		}
 	}
-	typos := func(to string) int { return distance(strings.ToLower(name), to) }
-	if closest := slices.MinFunc(known, func(a, b string) int { return typos(a) - typos(b) }); typos(closest) <= maxTypos {
-		return didYouMean(closest)
+	if meant := closest(name, known); distance(strings.ToLower(name), meant) <= maxTypos {
+		return meant
 	}
 	return ""
 }
 
-// misnamed names the missing security setting whose value an unknown name has, or returns "".
+// closest returns the candidate that takes the fewest edits.
+func closest(name string, candidates []string) string {
+	name = strings.ToLower(name)
+	return slices.MinFunc(candidates, func(a, b string) int { return distance(name, a) - distance(name, b) })
+}
+
+// misnamed returns the missing security setting whose value an unknown name has, or "".
 func misnamed(name string, properties map[string]string) string {
 	value := strings.TrimSpace(properties[name])
 	if value == config.StandardAuthorizer && properties[config.AuthorizerClass] == "" {
-		return didYouMean(config.AuthorizerClass)
+		return config.AuthorizerClass
 	}
 	// A single entry is too likely to be another product's HOST:SSL or the like.
 	s, err := parseSettings(map[string]string{protocolMapKey: value})
 	if err == nil && len(s.protocols) > 0 && properties[protocolMapKey] == "" &&
 		(len(s.protocols) > 1 || strings.Contains(name, "protocol")) {
-		return didYouMean(protocolMapKey)
+		return protocolMapKey
 	}
 	return ""
 }
 
 func didYouMean(setting string) string {
+	if setting == "" {
+		return ""
+	}
 	return "there is no such setting: did you mean " + setting + "?"
 }
 
