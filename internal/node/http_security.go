@@ -55,6 +55,11 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 		n.Logger.Warn("the console uses the ssl settings that have no listener prefix", "cause", err)
 	}
 	lookup, certificateUsers := route.Lookup(n.Properties), namesUsersByCertificate(route, n.Properties)
+	if certificateUsers {
+		if lookup, err = n.withJVMTrustStore(lookup); err != nil {
+			return err
+		}
+	}
 	users.CertificateUsers = certificateUsers
 	users.Store, err = certs.NewServer(certs.Options{
 		Name: httpserver.ListenerName, Logger: n.Logger, Metrics: n.metrics.certificates(),

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"net"
 	"net/netip"
-	"os"
 	"slices"
 
 	"ottla/controller/image"
@@ -26,12 +25,13 @@ type security struct {
 	logins sasl.Servers
 	users  []string // the SASL users as which this node logs in to others
 	audit  *audit.Log
+	read   map[string]bool // the properties that the SASL servers and clients have read
 }
 
 // openSecurity loads what the secured listeners and the routes to other nodes need. A setting that
 // cannot be enforced stops the start, before any Kafka port is open.
 func (n *Node) openSecurity(ctx context.Context) (err error) {
-	n.security = &security{stores: map[string]*certs.Store{}, audit: n.audit}
+	n.security = &security{stores: map[string]*certs.Store{}, audit: n.audit, read: map[string]bool{}}
 	var withLogin []sasl.Options
 	for _, l := range n.addresses.Listeners {
 		if err := n.openKeyStore(l.Route, certs.NewServer); err != nil {
@@ -55,7 +55,11 @@ func (n *Node) openSecurity(ctx context.Context) (err error) {
 			return nil
 		})
 	}
-	return n.openRoutes()
+	if err := n.openRoutes(); err != nil {
+		return err
+	}
+	n.warnUnusedLoginSettings()
+	return nil
 }
 
 // openKeyStore loads the stores of a TLS listener or route, and reloads them when their files change.
@@ -63,8 +67,12 @@ func (n *Node) openKeyStore(r listener.Route, load func(certs.Options) (*certs.S
 	if !r.Protocol.TLS() || n.security.stores[r.Name] != nil {
 		return nil
 	}
+	lookup, err := n.withJVMTrustStore(r.Lookup(n.Properties))
+	if err != nil {
+		return fmt.Errorf("listener %s: %w", r.Name, err)
+	}
 	store, err := load(certs.Options{
-		Name: r.Name, Lookup: r.Lookup(n.Properties), Logger: n.Logger, Metrics: n.metrics.certificates(),
+		Name: r.Name, Lookup: lookup, Logger: n.Logger, Metrics: n.metrics.certificates(),
 	})
 	if err != nil {
 		return fmt.Errorf("listener %s: %w", r.Name, err)
@@ -77,24 +85,18 @@ func (n *Node) openKeyStore(r listener.Route, load func(certs.Options) (*certs.S
 	return nil
 }
 
-func (n *Node) saslOptions(r listener.Route) sasl.Options {
-	return sasl.Options{
-		Listener: r.Name, Lookup: r.Lookup(n.Properties), JavaOptions: os.Getenv("KAFKA_OPTS"), Logger: n.Logger,
-	}
-}
-
 // openRoutes prepares the connections to brokers and to controllers.
 func (n *Node) openRoutes() (err error) {
 	routes, v := membership.Routes{SecretOptional: n.secretOptional}, n.static()
 	if n.has(protocol.RoleBroker) {
 		const key = "sasl.mechanism.inter.broker.protocol"
-		if routes.InterBroker, err = n.openRoute(n.addresses.InterBroker, v.String(key), v.IsSet(key)); err != nil {
+		if routes.InterBroker, err = n.openRoute(n.addresses.InterBroker, v.String(key)); err != nil {
 			return err
 		}
 	}
 	if routes.Quorum = routes.InterBroker; n.addresses.Quorum != routes.InterBroker.Route {
 		const key = "sasl.mechanism.controller.protocol"
-		if routes.Quorum, err = n.openRoute(n.addresses.Quorum, v.String(key), v.IsSet(key)); err != nil {
+		if routes.Quorum, err = n.openRoute(n.addresses.Quorum, v.String(key)); err != nil {
 			return err
 		}
 	}
@@ -107,8 +109,8 @@ func (n *Node) openRoutes() (err error) {
 }
 
 // openRoute loads the credentials with which the node connects to a listener of other nodes. A node
-// without seeds may never need them, so it starts without, unless it is told to use Kerberos or the like.
-func (n *Node) openRoute(r listener.Route, mechanism string, isWritten bool) (membership.Route, error) {
+// without seeds may never need them, so it starts without.
+func (n *Node) openRoute(r listener.Route, mechanism string) (membership.Route, error) {
 	route := membership.Route{Route: r}
 	if r.Protocol == listener.Plaintext {
 		return route, nil
@@ -120,10 +122,8 @@ func (n *Node) openRoute(r listener.Route, mechanism string, isWritten bool) (me
 	if r.Protocol.SASL() {
 		d.login, d.unusable = sasl.NewNodeClient(n.saslOptions(r), mechanism)
 	}
-	_, isScram := sasl.ScramMechanismOf(mechanism)
-	isSupported := isScram || mechanism == sasl.Plain || mechanism == sasl.OAuthBearer
 	switch {
-	case d.unusable != nil && (len(n.seeds.Addresses) > 0 || isWritten && !isSupported):
+	case d.unusable != nil && len(n.seeds.Addresses) > 0:
 		return route, d.unusable
 	case d.unusable != nil:
 		n.Logger.Warn("this node can run alone, but cannot log in to other nodes", "error", d.unusable)

@@ -15,6 +15,9 @@ var ErrSecurity = errors.New("refusing to start without the security that this s
 const (
 	principalBuilderKey = "principal.builder.class"
 	providersKey        = "security.providers"
+	// strimziBuilder differs from the default only after a login through one of Strimzi's callback
+	// handlers, and those switch their mechanism off.
+	strimziBuilder = "io.strimzi.kafka.oauth.server.OAuthKafkaPrincipalBuilder"
 )
 
 // plugins are the settings that name a Java class which decides who may do what.
@@ -66,7 +69,7 @@ func (s settings) checkPrincipalBuilders() error {
 	var failed []error
 	for _, key := range keys {
 		class := strings.TrimSpace(s.properties[key])
-		if class != "" && class != config.Lookup(config.Broker, principalBuilderKey).Default {
+		if class != "" && class != config.Lookup(config.Broker, principalBuilderKey).Default && class != strimziBuilder {
 			failed = append(failed, s.insecure(key, "this version has no custom principal builders"))
 		}
 	}

@@ -44,7 +44,11 @@ func NewNodeClient(o Options, mechanism string) (*Client, error) {
 			"sasl.mechanism.controller.protocol): %w", err)
 		return nil, set.err()
 	}
-	module := set.moduleOptions(set.modules())
+	jaas := set.readJAAS()
+	if err := jaas.checkClasses(mechanism); err != nil {
+		set.fail("%w", err)
+	}
+	module := jaas.options(mechanism)
 	checkLoginClasses(set)
 	c := &Client{mechanism: mechanism, user: module["username"], password: module["password"]}
 	switch {
@@ -52,8 +56,9 @@ func NewNodeClient(o Options, mechanism string) (*Client, error) {
 	case mechanism == OAuthBearer:
 		c.tokens = newTokenSource(set, module)
 	case c.user == "" || c.password == "":
-		set.fail(`this node has no credentials to log in to other nodes: set %s=%s required `+
-			`username="NAME" password="PASSWORD";`, set.fullName("sasl.jaas.config"), moduleOf[mechanism])
+		set.fail(`this node has no credentials to log in to other nodes, because %s: set %s=%s required `+
+			`username="NAME" password="PASSWORD";`,
+			jaas.lack("username or no password"), set.fullName(jaasSetting), moduleOf[mechanism])
 	}
 	if err := set.err(); err != nil {
 		return nil, err
@@ -63,13 +68,12 @@ func NewNodeClient(o Options, mechanism string) (*Client, error) {
 
 // checkLoginClasses refuses the classes with which Kafka would fetch credentials in its own way.
 func checkLoginClasses(set *settings) {
-	set.class("sasl.login.class", kafkaSecurity+"authenticator.DefaultLogin",
+	set.requireClass("sasl.login.class", kafkaSecurity+"authenticator.DefaultLogin",
 		oauthPackage+"internals.OAuthBearerRefreshingLogin")
-	set.class("sasl.client.callback.handler.class", kafkaSecurity+"authenticator.SaslClientCallbackHandler",
+	set.requireClass("sasl.client.callback.handler.class", kafkaSecurity+"authenticator.SaslClientCallbackHandler",
 		oauthPackage+"internals.OAuthBearerSaslClientCallbackHandler")
-	set.class("sasl.login.callback.handler.class", oauthPackage+"OAuthBearerLoginCallbackHandler",
-		oauthPackage+"secured.OAuthBearerLoginCallbackHandler",
-		oauthPackage+"internals.unsecured.OAuthBearerUnsecuredLoginCallbackHandler")
+	set.requireClass(loginHandlerSetting, oauthPackage+"OAuthBearerLoginCallbackHandler",
+		oauthPackage+"secured.OAuthBearerLoginCallbackHandler", unsecuredLoginHandler)
 }
 
 // User returns the user name that the node logs in with. It is "" for OAUTHBEARER.

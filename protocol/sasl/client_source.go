@@ -3,6 +3,8 @@ package sasl
 import (
 	"context"
 	"errors"
+	"net/url"
+	"strings"
 )
 
 // NewTokenSource returns a function that gets OAUTHBEARER tokens as a Kafka client does, from the
@@ -16,5 +18,8 @@ func NewTokenSource(settingsByName, module map[string]string) (func(context.Cont
 		return nil, errors.New("OAUTHBEARER needs a token, or " + tokenEndpointSetting)
 	}
 	source := newTokenSource(set, module)
+	if source.grant != nil && strings.EqualFold(strings.TrimSpace(settingsByName[oauthPrefix+"header.urlencode"]), "true") {
+		source.grant.id, source.grant.secret = url.QueryEscape(source.grant.id), url.QueryEscape(source.grant.secret)
+	}
 	return source.token, errors.Join(set.errs...)
 }

@@ -15,7 +15,11 @@ import (
 	"time"
 )
 
-const tokenEndpointSetting = oauthPrefix + "token.endpoint.url"
+const (
+	tokenEndpointSetting  = oauthPrefix + "token.endpoint.url"
+	loginHandlerSetting   = "sasl.login.callback.handler.class"
+	unsecuredLoginHandler = oauthPackage + "internals.unsecured.OAuthBearerUnsecuredLoginCallbackHandler"
+)
 
 // tokenSource gets the OAUTHBEARER token with which a node logs in: from a token endpoint by the
 // client credentials grant, from a file, or unsigned from the login module's options.
@@ -32,23 +36,37 @@ type tokenSource struct {
 }
 
 func newTokenSource(set *settings, module map[string]string) *tokenSource {
-	if set.text(tokenEndpointSetting) == "" {
+	if set.text(loginHandlerSetting) == unsecuredLoginHandler || set.text(tokenEndpointSetting) == "" {
 		return newUnsignedSource(set, module)
 	}
-	set.class(oauthPrefix+"jwt.retriever.class", oauthPackage+"DefaultJwtRetriever",
+	set.requireClass(oauthPrefix+"jwt.retriever.class", oauthPackage+"DefaultJwtRetriever",
 		oauthPackage+"ClientCredentialsJwtRetriever", oauthPackage+"FileJwtRetriever")
-	s := &tokenSource{endpoint: newEndpoint(set, tokenEndpointSetting, module), grant: &post{
+	s := &tokenSource{endpoint: newEndpoint(set, tokenEndpointSetting, module)}
+	if s.endpoint == nil || s.endpoint.isFile() {
+		return s
+	}
+	s.endpoint.setTimeouts(loginTimeout(set, "sasl.login.connect.timeout.ms"), loginTimeout(set, "sasl.login.read.timeout.ms"))
+	s.grant = &post{
 		form:   url.Values{"grant_type": {"client_credentials"}},
 		id:     cmp.Or(set.text(oauthPrefix+"client.credentials.client.id"), module["clientId"]),
 		secret: cmp.Or(set.text(oauthPrefix+"client.credentials.client.secret"), module["clientSecret"]),
-	}}
+	}
 	if scope := cmp.Or(set.text(oauthPrefix+"scope"), module["scope"]); scope != "" {
 		s.grant.form.Set("scope", scope)
 	}
-	if s.endpoint != nil && !s.endpoint.isFile() && (s.grant.id == "" || s.grant.secret == "") {
-		set.fail("%s needs %sclient.credentials.client.id and .secret", tokenEndpointSetting, oauthPrefix)
+	if s.grant.id == "" || s.grant.secret == "" {
+		set.fail("%s needs %sclient.credentials.client.id and .secret; signed assertions are not supported",
+			tokenEndpointSetting, oauthPrefix)
 	}
 	return s
+}
+
+// loginTimeout reads a timeout for the token endpoint. Zero, which is no limit in Java, is an hour.
+func loginTimeout(set *settings, name string) time.Duration {
+	if set.text(name) == "" {
+		return endpointTimeout
+	}
+	return min(cmp.Or(set.duration(name, time.Millisecond), time.Hour), time.Hour)
 }
 
 func newUnsignedSource(set *settings, module map[string]string) *tokenSource {
@@ -56,6 +74,13 @@ func newUnsignedSource(set *settings, module map[string]string) *tokenSource {
 	for option, value := range module {
 		if name, ok := strings.CutPrefix(option, "unsecuredLoginStringClaim_"); ok {
 			s.unsignedClaims[name] = value
+		}
+		if name, ok := strings.CutPrefix(option, "unsecuredLoginNumberClaim_"); ok {
+			number, err := strconv.ParseFloat(value, 64)
+			if err != nil {
+				set.fail("%s must be a number", option)
+			}
+			s.unsignedClaims[name] = number
 		}
 		if name, ok := strings.CutPrefix(option, "unsecuredLoginListClaim_"); ok && value != "" {
 			s.unsignedClaims[name] = strings.Split(value[1:], value[:1]) // the first character separates
@@ -92,7 +117,9 @@ func (s *tokenSource) token(ctx context.Context) (string, error) {
 	}
 	var answer claims
 	err = json.Unmarshal(document, &answer)
-	if token, _ = answer["access_token"].(string); err != nil || token == "" {
+	accessToken, _ := answer["access_token"].(string)
+	idToken, _ := answer["id_token"].(string)
+	if token = cmp.Or(accessToken, idToken); err != nil || token == "" {
 		return "", errors.New("the answer of " + tokenEndpointSetting + " has no access_token")
 	}
 	seconds, _ := answer["expires_in"].(float64)

@@ -3,21 +3,25 @@ package sasl
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"strings"
 	"time"
 
+	"ottla/internal/jvm"
 	"ottla/protocol/listener/certs"
 )
 
 const (
 	endpointTimeout  = 5 * time.Second
 	maxEndpointBytes = 1 << 20
+	allowedURLs      = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
 )
 
 // endpoint is a URL of an identity provider: https, http or file. Only the node's static settings
@@ -25,29 +29,64 @@ const (
 type endpoint struct {
 	url    *url.URL
 	client *http.Client
+	// timeout bounds a whole request.
+	timeout time.Duration
 }
 
 // newEndpoint reads a URL setting. As in Kafka, the ssl.* options of the login module configure
-// https; without them the system's certificate authorities are trusted.
+// https; without them the JVM's trust store applies, or else the system's certificate authorities.
 func newEndpoint(set *settings, name string, module map[string]string) *endpoint {
 	u, err := url.Parse(set.text(name))
 	if err != nil || u.Scheme != "https" && u.Scheme != "http" && u.Scheme != "file" {
 		set.fail("%s must be an https, http or file URL", name)
 		return nil
 	}
-	transport := &http.Transport{Proxy: http.ProxyFromEnvironment, DisableKeepAlives: true}
+	java := jvm.Parse(set.JavaOptions)
+	if allowed, restricted := java[allowedURLs]; restricted && !isListed(u, allowed) {
+		set.fail("%s is not among the URLs in -D%s", name, allowedURLs)
+		return nil
+	}
+	transport := &http.Transport{Proxy: java.Proxy, DisableKeepAlives: true}
 	if u.Scheme == "https" {
-		store, err := certs.NewClient(certs.Options{Name: set.Listener, Lookup: func(name string) (string, bool) {
+		lookup, err := java.WithTrustStore(func(name string) (string, bool) {
 			value, ok := module[name]
 			return value, ok
-		}})
+		})
+		if err != nil {
+			set.fail("%s: %w", name, err)
+			return nil
+		}
+		store, err := certs.NewClient(certs.Options{Name: set.Listener, Lookup: lookup})
 		if err != nil {
 			set.fail("the ssl options of the OAUTHBEARER login module: %w", err)
 			return nil
 		}
 		transport.TLSClientConfig = store.ClientConfig("") // the transport fills in each request's host
 	}
-	return &endpoint{url: u, client: &http.Client{Transport: transport, CheckRedirect: checkRedirect}}
+	client := &http.Client{Transport: transport, CheckRedirect: checkRedirect}
+	return &endpoint{url: u, client: client, timeout: endpointTimeout}
+}
+
+// isListed reports whether a comma-separated list has the URL or "*".
+func isListed(u *url.URL, list string) bool {
+	for item := range strings.SplitSeq(list, ",") {
+		listed, err := url.Parse(strings.TrimSpace(item))
+		if err != nil {
+			continue
+		}
+		listed.OmitHost = u.OmitHost // file:/path is file:///path
+		if listed.Path == "*" || listed.String() == u.String() {
+			return true
+		}
+	}
+	return false
+}
+
+// setTimeouts limits the time to connect and the time to wait for the answer.
+func (e *endpoint) setTimeouts(connect, read time.Duration) {
+	transport := e.client.Transport.(*http.Transport)
+	transport.DialContext, transport.ResponseHeaderTimeout = (&net.Dialer{Timeout: connect}).DialContext, read
+	e.timeout = connect + read
 }
 
 func checkRedirect(next *http.Request, before []*http.Request) error {
@@ -78,7 +117,7 @@ func (e *endpoint) read(ctx context.Context, p *post) ([]byte, error) {
 		defer f.Close()
 		return readBounded(f)
 	}
-	ctx, cancel := context.WithTimeout(ctx, endpointTimeout)
+	ctx, cancel := context.WithTimeout(ctx, e.timeout)
 	defer cancel()
 	method, body := http.MethodGet, ""
 	if p != nil {
@@ -108,6 +147,10 @@ func (e *endpoint) read(ctx context.Context, p *post) ([]byte, error) {
 func (e *endpoint) describe(err error) error {
 	if withURL, ok := errors.AsType[*url.Error](err); ok {
 		err = withURL.Err
+	}
+	if _, untrusted := errors.AsType[x509.UnknownAuthorityError](err); untrusted {
+		err = fmt.Errorf("%w: name its authority in the ssl.truststore.location option of the OAUTHBEARER "+
+			"login module, or with -D%s in KAFKA_OPTS", err, jvm.TrustStore)
 	}
 	return fmt.Errorf("%s://%s%s: %w", e.url.Scheme, e.url.Host, e.url.Path, err)
 }

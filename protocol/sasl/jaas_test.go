@@ -10,7 +10,8 @@ import (
 
 func TestJAASLinesFollowJavasSyntax(t *testing.T) {
 	for text, want := range map[string]map[string]string{
-		`a.B required;`: {},
+		`a.B required;`:                                      {},
+		`a.B required p=a{b}$c; / comment`:                   {"p": "a{b}$c"},
 		`a.B REQUIRED user_a-b="x y" n=5 bare=word ;`:        {"user_a-b": "x y", "n": "5", "bare": "word"},
 		"a.B optional // one\n /* two; */ p='it\"s;{}=' ;":   {"p": `it"s;{}=`},
 		`a.B required p="a\"b\\c\td\101\400" empty="";`:      {"p": "a\"b\\c\tdA 0", "empty": ""},
@@ -26,13 +27,15 @@ func TestJAASLinesFollowJavasSyntax(t *testing.T) {
 
 func TestJAASErrorsGiveAPositionAndNoText(t *testing.T) {
 	for text, want := range map[string]string{
-		``:                                   "names no login module",
-		`a.B hunter2;`:                       "line 1, column 5: expected required",
-		`a.B required password="hunter2"`:    "expected ';'",
-		"a.B required\n password=\"hunter2;": "line 2, column 11: expected a closing quote",
-		`a.B required password=a hunter2;`:   "expected '='",
-		`a.B required password=;`:            "expected the option's value",
-		`a.B required password=a/hunter2;`:   "expected quotes",
+		``:             "names no login module",
+		`a.B hunter2;`: "line 1, column 5: expected required",
+		`KafkaServer { a.B required password=hunter2; };`: "takes no section",
+		`"a.BLoginModule required password=hunter2;"`:     "remove the quotes",
+		`a.B required password="hunter2"`:                 "expected ';'",
+		"a.B required\n password=\"hunter2;":              "line 2, column 11: expected a closing quote",
+		`a.B required password=a hunter2;`:                "expected '='",
+		`a.B required password=;`:                         "expected the option's value",
+		`a.B required password=a/hunter2;`:                "expected quotes",
 	} {
 		_, err := ParseJAAS(text)
 		if err == nil || !strings.Contains(err.Error(), want) || strings.Contains(err.Error(), "hunter2") {

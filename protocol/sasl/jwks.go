@@ -2,22 +2,20 @@ package sasl
 
 import (
 	"context"
-	"crypto/rsa"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
-
-	"github.com/go-jose/go-jose/v4"
 )
 
 const (
 	jwksSetting = oauthPrefix + "jwks.endpoint.url"
 	// minRefetchInterval bounds how often tokens with unknown key ids make the node ask the provider.
 	minRefetchInterval = 5 * time.Second
-	minRSABits         = 2048
+	// maxSkippedLogged bounds the log lines about one key set.
+	maxSkippedLogged = 20
 )
 
 // keySet holds an identity provider's signing keys (JWKS) and keeps them fresh. When a fetch
@@ -33,9 +31,10 @@ type keySet struct {
 	wanted  chan struct{} // room for one: a login asks for a fetch
 	cancel  context.CancelFunc
 	running sync.WaitGroup
+	logged  []string // the notes of the last fetch; only the fetching goroutine uses it
 
 	mu        sync.Mutex
-	keys      []jose.JSONWebKey
+	keys      []signingKey
 	lastAsked time.Time
 	fetched   chan struct{} // closed when the fetch that a login asked for is over; nil if there is none
 }
@@ -117,7 +116,7 @@ func (k *keySet) release() {
 
 func (k *keySet) fetch(ctx context.Context) error {
 	document, err := k.endpoint.read(ctx, nil)
-	var keys []jose.JSONWebKey
+	var keys []signingKey
 	if err == nil {
 		keys, err = parseKeys(document)
 	}
@@ -125,37 +124,42 @@ func (k *keySet) fetch(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	k.logSkipped(keys)
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.keys = keys
 	return nil
 }
 
-// parseKeys returns the public signing keys of a JWKS. It skips others, as RFC 7517 asks.
-func parseKeys(document []byte) (keys []jose.JSONWebKey, _ error) {
-	var set struct{ Keys []json.RawMessage }
-	if json.Unmarshal(document, &set) != nil {
-		return nil, errors.New("the document is not a JSON Web Key Set")
+// logSkipped names each key that cannot be used, unless the previous fetch has done so.
+func (k *keySet) logSkipped(keys []signingKey) {
+	var notes []string
+	note := func(level slog.Level, message string, attributes ...any) {
+		text := fmt.Sprint(message, attributes)
+		if notes = append(notes, text); !slices.Contains(k.logged, text) {
+			k.logger.With("listener", k.listener).Log(context.Background(), level, message, attributes...)
+		}
 	}
-	for _, text := range set.Keys {
-		var key jose.JSONWebKey
-		if key.UnmarshalJSON(text) != nil || key.Use != "" && key.Use != "sig" {
+	for i, key := range keys {
+		if key.unusable == nil || len(notes) == maxSkippedLogged {
 			continue
 		}
-		key = key.Public() // not valid for a symmetric key
-		if public, isRSA := key.Key.(*rsa.PublicKey); key.Valid() && (!isRSA || public.N.BitLen() >= minRSABits) {
-			keys = append(keys, key)
+		level := slog.LevelWarn
+		if errors.Is(key.unusable, errNotForSignatures) {
+			level = slog.LevelInfo
 		}
+		note(level, "skipping a key of the JWKS", "kid", shorten(key.id), "position", i+1, "cause", key.unusable)
 	}
-	if len(keys) == 0 {
-		return nil, errors.New("the document has no ECDSA, EdDSA or RSA signing key (RSA needs 2048 bits)")
+	if !slices.ContainsFunc(keys, func(key signingKey) bool { return key.unusable == nil }) {
+		note(slog.LevelWarn, "nobody can log in with OAUTHBEARER: the JWKS has no usable signing key")
 	}
-	return keys, nil
+	k.logged = notes
 }
 
 // find returns the keys with this id, or all keys if id is empty. An unknown id may belong to a key
-// that the provider has just rotated in, so find then waits for a fetch if one is allowed.
-func (k *keySet) find(id string, wait Wait) ([]jose.JSONWebKey, error) {
+// that the provider has just rotated in, so find then waits for a fetch if one is allowed. If the id
+// is still unknown, it returns the keys that have no id.
+func (k *keySet) find(id string, wait Wait) ([]signingKey, error) {
 	keys, fetched := k.lookUp(id, true)
 	if fetched == nil {
 		return keys, nil
@@ -167,20 +171,28 @@ func (k *keySet) find(id string, wait Wait) ([]jose.JSONWebKey, error) {
 	return keys, nil
 }
 
-func (k *keySet) lookUp(id string, mayFetch bool) (keys []jose.JSONWebKey, fetched <-chan struct{}) {
+func (k *keySet) lookUp(id string, mayFetch bool) (keys []signingKey, fetched <-chan struct{}) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
+	var unnamed []signingKey
+	usable := false
 	for _, key := range k.keys {
-		if id == "" || key.KeyID == id {
-			keys = append(keys, key)
+		switch {
+		case id == "" && key.unusable == nil, id != "" && key.id == id:
+			keys, usable = append(keys, key), usable || key.unusable == nil
+		case key.id == "" && key.unusable == nil:
+			unnamed = append(unnamed, key)
 		}
 	}
-	if len(keys) > 0 || !mayFetch {
+	if len(keys) == 0 {
+		keys = unnamed
+	}
+	if usable || !mayFetch {
 		return keys, nil
 	}
 	if now := time.Now(); k.fetched == nil && now.Sub(k.lastAsked) >= minRefetchInterval {
 		k.lastAsked, k.fetched = now, make(chan struct{})
 		k.wanted <- struct{}{} // it is empty whenever fetched is nil
 	}
-	return nil, k.fetched
+	return keys, k.fetched
 }

@@ -54,10 +54,15 @@ func (p *provider) settings() []string {
 	}
 }
 
-func (p *provider) token() string {
+func (p *provider) signer() *ecdsa.PrivateKey { return p.key.Key.(*ecdsa.PrivateKey) }
+
+func (p *provider) token() string { return signedToken(jose.ES256, p.key, nil) }
+
+// signedToken returns a token that provider.settings accept, but for the changes.
+func signedToken(algorithm jose.SignatureAlgorithm, key jose.JSONWebKey, changes jwk) string {
 	now := time.Now().Unix()
-	payload := must(json.Marshal(claims{"sub": "alice", "aud": "kafka", "iss": "me", "iat": now, "exp": now + 86400}))
-	signer := must(jose.NewSigner(jose.SigningKey{Algorithm: jose.ES256, Key: p.key}, nil))
+	payload := must(json.Marshal(jwk{"sub": "alice", "aud": "kafka", "iss": "me", "iat": now, "exp": now + 86400}.changed(changes)))
+	signer := must(jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: key}, nil))
 	return must(must(signer.Sign(payload)).CompactSerialize())
 }
 

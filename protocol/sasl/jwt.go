@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/base64"
 	"encoding/json"
+	"errors"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -45,39 +47,72 @@ type tokenValidator struct {
 	requiredScopes []string
 }
 
-func newTokenValidator(set *settings, module map[string]string) *tokenValidator {
+// newTokenValidator returns an error if OAUTHBEARER must be switched off.
+func newTokenValidator(set *settings, module map[string]string) (*tokenValidator, error) {
+	handler, err := set.class(handlerSetting, bearerHandlers...)
+	if strings.HasPrefix(handler, "io.strimzi.") {
+		err = fmt.Errorf("%w; in place of Strimzi's oauth.* options, set %s, %[3]sexpected.issuer and "+
+			"%[3]sexpected.audience", err, jwksSetting, oauthPrefix)
+	}
+	if err != nil {
+		return nil, err
+	}
 	v := &tokenValidator{
 		audiences: set.list(oauthPrefix + "expected.audience"), issuer: set.text(oauthPrefix + "expected.issuer"),
-		userClaim: set.text(oauthPrefix + "sub.claim.name"),
-		skew:      set.duration(oauthPrefix+"clock.skew.seconds", time.Second),
 	}
-	if set.class(handlerSetting, bearerHandlers...) == unsecuredHandler {
+	if handler == unsecuredHandler {
 		v.allowUnsigned(set, module)
-		return v
+		warnUnusedOptions(set, module, "unsecuredValidator", "ssl.")
+		return v, nil
 	}
-	set.class(oauthPrefix+"jwt.validator.class", oauthPackage+"DefaultJwtValidator", oauthPackage+"BrokerJwtValidator")
+	if _, err := set.class(oauthPrefix+"jwt.validator.class",
+		oauthPackage+"DefaultJwtValidator", oauthPackage+"BrokerJwtValidator"); err != nil {
+		return nil, err
+	}
 	if set.text(jwksSetting) == "" {
-		set.fail("OAUTHBEARER needs %s to verify tokens. For tests with unsigned tokens, set %s=%s",
+		return nil, fmt.Errorf("OAUTHBEARER needs %s to verify tokens. For tests with unsigned tokens, set %s=%s",
 			jwksSetting, set.fullName(handlerSetting), unsecuredHandler)
-		return v
 	}
+	used := []string{"ssl."}
+	switch err := v.checkExpectations(set); {
+	case err != nil && handler == "":
+		return nil, err // Kafka starts, with its handler for unsigned tokens
+	case err != nil:
+		set.fail("%w", err)
+	case handler == "": // that handler would demand the scopes
+		v.requireScopes(module)
+		used = append(used, "unsecuredValidatorRequiredScope", "unsecuredValidatorScopeClaimName")
+	}
+	v.userClaim, v.skew = set.text(oauthPrefix+"sub.claim.name"), set.duration(oauthPrefix+"clock.skew.seconds", time.Second)
+	v.keys = newKeySet(set, module)
+	warnUnusedOptions(set, module, used...)
+	return v, nil
+}
+
+// checkExpectations demands an expected audience and issuer, unless they are waived.
+func (v *tokenValidator) checkExpectations(set *settings) error {
 	const missing = "OAUTHBEARER needs sasl.oauthbearer.expected.%[1]s. " +
 		"To accept tokens of any %[1]s, set sasl.oauthbearer.allow.unverified.%[1]s=true"
+	var errs []error
 	if !set.flag(oauthPrefix+"allow.unverified.audience") && len(v.audiences) == 0 {
-		set.fail(missing, "audience")
+		errs = append(errs, fmt.Errorf(missing, "audience"))
 	}
 	if !set.flag(oauthPrefix+"allow.unverified.issuer") && v.issuer == "" {
-		set.fail(missing, "issuer")
+		errs = append(errs, fmt.Errorf(missing, "issuer"))
 	}
-	v.keys = newKeySet(set, module)
-	return v
+	return errors.Join(errs...)
+}
+
+func (v *tokenValidator) requireScopes(module map[string]string) {
+	v.scopeClaim = cmp.Or(strings.TrimSpace(module["unsecuredValidatorScopeClaimName"]), "scope")
+	v.requiredScopes = strings.Fields(module["unsecuredValidatorRequiredScope"])
 }
 
 // allowUnsigned configures Kafka's validator for development, whose options are in the login module.
 func (v *tokenValidator) allowUnsigned(set *settings, module map[string]string) {
 	option := func(name string) string { return strings.TrimSpace(module["unsecuredValidator"+name]) }
-	v.userClaim, v.scopeClaim = cmp.Or(option("PrincipalClaimName"), "sub"), cmp.Or(option("ScopeClaimName"), "scope")
-	v.requiredScopes = strings.Fields(option("RequiredScope"))
+	v.userClaim = cmp.Or(option("PrincipalClaimName"), "sub")
+	v.requireScopes(module)
 	skewMs, err := strconv.ParseUint(cmp.Or(option("AllowableClockSkewMs"), "0"), 10, 31)
 	if err != nil {
 		set.fail("unsecuredValidatorAllowableClockSkewMs must be a number of milliseconds")
@@ -128,18 +163,22 @@ func (v *tokenValidator) signedPayload(token string, wait Wait) ([]byte, error) 
 	if err != nil {
 		return nil, err
 	}
-	if len(keys) == 0 {
-		return nil, failure(InvalidCredentials, "", "the token's key %q is not in the JWKS", shorten(header.KeyID))
-	}
+	cause := fmt.Sprintf("the token's key %q is not in the JWKS", shorten(header.KeyID))
 	for _, key := range keys {
-		if key.Algorithm != "" && key.Algorithm != header.Algorithm {
-			continue
-		}
-		if payload, err := signed.Verify(key.Key); err == nil {
-			return payload, nil
+		switch {
+		case key.unusable != nil:
+			cause = fmt.Sprintf("the token's key %q cannot be used: %v", shorten(key.id), key.unusable)
+		case key.algorithm != "" && key.algorithm != header.Algorithm:
+			cause = fmt.Sprintf("the token is signed with %s, but key %q is for %s",
+				header.Algorithm, shorten(key.id), key.algorithm)
+		default:
+			if payload, err := signed.Verify(key.public); err == nil {
+				return payload, nil
+			}
+			cause = "the token's signature is invalid"
 		}
 	}
-	return nil, failure(InvalidCredentials, "", "the token's signature is invalid")
+	return nil, failure(InvalidCredentials, "", "%s", cause)
 }
 
 func unsignedPayload(token string) ([]byte, error) {
@@ -185,7 +224,7 @@ func (v *tokenValidator) checkRecipient(c claims, user string) *Failure {
 			shorten(strings.Join(audiences, ",")), oauthPrefix)
 	}
 	for _, scope := range v.requiredScopes {
-		if !slices.Contains(c.list(v.scopeClaim), scope) {
+		if !slices.Contains(strings.Fields(strings.Join(c.list(v.scopeClaim), " ")), scope) {
 			return failure(InvalidCredentials, user, "the token lacks the scope %q", scope)
 		}
 	}

@@ -12,10 +12,11 @@ import (
 type plainUsers map[string][sha256.Size]byte
 
 // newPlainUsers collects the user_<name> options of the PLAIN login modules. The first one counts.
-func newPlainUsers(set *settings, modules []LoginModule) plainUsers {
+// The error says that there is no such module.
+func newPlainUsers(set *settings, jaas jaasEntries) (plainUsers, error) {
 	users := plainUsers{}
 	found := false
-	for _, m := range modules {
+	for _, m := range jaas.modules {
 		if m.Class != PlainModule {
 			continue
 		}
@@ -29,13 +30,13 @@ func newPlainUsers(set *settings, modules []LoginModule) plainUsers {
 	}
 	switch {
 	case !found:
-		set.fail(`PLAIN is enabled but has no users: set %s=%s required user_NAME="PASSWORD";`,
-			set.fullName("sasl.jaas.config"), PlainModule)
+		return nil, fmt.Errorf(`PLAIN is enabled but has no users, because %s: set %s=%s required user_NAME="PASSWORD";`,
+			jaas.lack("PlainLoginModule"), set.fullName(jaasSetting), PlainModule)
 	case len(users) == 0:
 		set.Logger.Warn("nobody can log in with PLAIN: the login module has no user_NAME option",
-			"listener", set.Listener)
+			"listener", set.Listener, "source", jaas.source)
 	}
-	return users
+	return users, nil
 }
 
 func (u plainUsers) verify(user, password string) (exists, matches bool) {

@@ -4,9 +4,10 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/netip"
-	"slices"
+	"strings"
 	"time"
 
 	"ottla/protocol"
@@ -72,7 +73,8 @@ type mechanism struct {
 // Server authenticates the clients of one listener. Its methods may be called from any goroutine.
 type Server struct {
 	o            Options
-	names        []string
+	names        []string         // of the mechanisms that are served
+	switchedOff  map[string]error // why the other enabled mechanisms are not
 	mechanisms   map[string]mechanism
 	failureDelay time.Duration
 	maxMessage   int64
@@ -83,7 +85,8 @@ type Server struct {
 }
 
 // NewServer reads the listener's SASL settings, and fetches the signing keys if OAUTHBEARER is
-// enabled. It returns an error for a setting that it cannot enforce. The caller must call Close.
+// enabled. It switches off, with a warning, a mechanism that it cannot serve as configured, even the
+// last one: then nobody can log in. Invalid settings are an error. The caller must call Close.
 func NewServer(ctx context.Context, o Options) (*Server, error) {
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)
@@ -96,21 +99,11 @@ func NewServer(ctx context.Context, o Options) (*Server, error) {
 	}
 	set := &settings{Options: o}
 	s := &Server{
-		o: o, names: set.list("sasl.enabled.mechanisms"), mechanisms: map[string]mechanism{},
+		o: o, mechanisms: map[string]mechanism{}, switchedOff: map[string]error{},
 		failureDelay: set.duration("connection.failed.authentication.delay.ms", time.Millisecond),
 		maxMessage:   set.number("sasl.server.max.receive.size"),
 	}
-	if len(s.names) == 0 {
-		set.fail("sasl.enabled.mechanisms is empty: use %s", supportedMechanisms)
-	}
-	for _, name := range s.names {
-		if err := checkMechanism(name); err != nil {
-			set.fail("sasl.enabled.mechanisms: %w", err)
-			continue
-		}
-		set.mechanism = name
-		s.enable(set)
-	}
+	s.enableAll(set)
 	if err := set.err(); err != nil {
 		return nil, err
 	}
@@ -124,40 +117,89 @@ func NewServer(ctx context.Context, o Options) (*Server, error) {
 	return s, nil
 }
 
-const handlerSetting = "sasl.server.callback.handler.class"
+const (
+	handlerSetting = "sasl.server.callback.handler.class"
+	plainHandler   = kafkaSecurity + "plain.internals.PlainServerCallbackHandler"
+	scramHandler   = kafkaSecurity + "scram.internals.ScramServerCallbackHandler"
+)
 
-// enable adds the mechanism that set is about.
-func (s *Server) enable(set *settings) {
-	m := mechanism{maxSession: set.duration("connections.max.reauth.ms", time.Millisecond)}
-	before := len(set.errs)
-	modules := set.modules()
-	if len(set.errs) > before {
-		return
+// enableAll sorts sasl.enabled.mechanisms into those that are served and those that are switched off.
+func (s *Server) enableAll(set *settings) {
+	enabled := set.list("sasl.enabled.mechanisms")
+	if len(enabled) == 0 {
+		set.fail("sasl.enabled.mechanisms is empty: use %s", supportedMechanisms)
 	}
-	checkLoginClasses(set)
-	switch set.mechanism {
-	case Plain:
-		checkHandler(set, kafkaSecurity+"plain.internals.PlainServerCallbackHandler")
-		s.plain = newPlainUsers(set, modules)
-		m.begin = func() exchange { return plainExchange{s} }
-	case OAuthBearer:
-		s.bearer = newTokenValidator(set, set.moduleOptions(modules))
-		m.begin = func() exchange { return &bearerExchange{server: s} }
-	default:
-		checkHandler(set, kafkaSecurity+"scram.internals.ScramServerCallbackHandler")
-		scram := newScramServer(set, set.moduleOptions(modules))
-		s.scram = append(s.scram, scram)
-		m.begin = func() exchange { return &scramExchange{scramServer: scram} }
+	hasJAAS := false
+	for _, name := range enabled {
+		set.mechanism = name
+		before := len(set.errs)
+		jaas := set.readJAAS()
+		if len(set.errs) > before {
+			return // the other mechanisms may share the JAAS file, and would repeat its error
+		}
+		hasJAAS = hasJAAS || jaas.modules != nil
+		if err := s.enable(set, jaas); err != nil {
+			s.switchedOff[name] = err
+		} else {
+			s.names = append(s.names, name)
+		}
 	}
-	s.mechanisms[set.mechanism] = m
+	// Kafka does not start without a JAAS entry either, so this is an unfinished configuration.
+	unfinished := len(s.names) == 0 && !hasJAAS
+	for _, name := range enabled {
+		switch cause := s.switchedOff[name]; {
+		case cause != nil && unfinished:
+			set.fail("%w", cause)
+		case cause != nil:
+			set.Logger.Warn("a SASL mechanism is switched off", "listener", set.Listener, "mechanism", name, "cause", cause)
+		}
+	}
+	if len(s.names) == 0 && !unfinished {
+		set.Logger.Warn("nobody can log in on this listener: all its SASL mechanisms are switched off",
+			"listener", set.Listener)
+	}
 }
 
-// checkHandler refuses a callback handler other than Kafka's own. An OAUTHBEARER handler that is
-// set for the whole listener or node does not concern the other mechanisms.
-func checkHandler(set *settings, builtIn string) {
-	if _, own := set.prefixed(handlerSetting); own || !slices.Contains(bearerHandlers, set.text(handlerSetting)) {
-		set.class(handlerSetting, builtIn)
+// enable adds the mechanism that set is about, or returns why it is switched off.
+func (s *Server) enable(set *settings, jaas jaasEntries) (err error) {
+	if err := checkMechanism(set.mechanism); err != nil {
+		return fmt.Errorf("sasl.enabled.mechanisms: %w", err)
 	}
+	if err := jaas.checkClasses(set.mechanism); err != nil {
+		return err
+	}
+	m := mechanism{maxSession: set.duration("connections.max.reauth.ms", time.Millisecond)}
+	switch set.mechanism {
+	case Plain:
+		if err = checkHandler(set, plainHandler); err == nil {
+			s.plain, err = newPlainUsers(set, jaas)
+		}
+		m.begin = func() exchange { return plainExchange{s} }
+	case OAuthBearer:
+		s.bearer, err = newTokenValidator(set, jaas.options(OAuthBearer))
+		m.begin = func() exchange { return &bearerExchange{server: s} }
+	default:
+		if err = checkHandler(set, scramHandler); err == nil {
+			scram := newScramServer(set, jaas.options(set.mechanism))
+			s.scram = append(s.scram, scram)
+			m.begin = func() exchange { return &scramExchange{scramServer: scram} }
+		}
+	}
+	if err == nil {
+		s.mechanisms[set.mechanism] = m
+	}
+	return err
+}
+
+// checkHandler returns an error for a callback handler other than Kafka's own. A handler that is set
+// for the whole listener or node passes if it is evidently for another mechanism.
+func checkHandler(set *settings, builtIn string) error {
+	class, err := set.class(handlerSetting, builtIn)
+	forAnother := class == plainHandler || class == scramHandler || strings.Contains(strings.ToLower(class), "oauth")
+	if _, own := set.prefixed(handlerSetting); forAnother && !own {
+		return nil
+	}
+	return err
 }
 
 // Close stops refreshing the signing keys.
@@ -167,7 +209,7 @@ func (s *Server) Close() {
 	}
 }
 
-// Mechanisms returns the enabled mechanisms. The slice is shared.
+// Mechanisms returns the mechanisms that are served. The slice is shared.
 func (s *Server) Mechanisms() []string { return s.names }
 
 // fail reports a failed login and holds its answer back, once. Any other error passes through.

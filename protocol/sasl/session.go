@@ -95,6 +95,9 @@ func (s *Session) Handshake(name string, wait Wait) error {
 	switch {
 	case !enabled:
 		f := failure(UnsupportedMechanism, "", "mechanism %q is not in sasl.enabled.mechanisms", shorten(name))
+		if cause := s.server.switchedOff[name]; cause != nil {
+			f = failure(UnsupportedMechanism, "", "mechanism %s is switched off: %v", name, cause)
+		}
 		f.Code = kerr.UnsupportedSaslMechanism
 		return s.fail(wait, f)
 	case s.identity != nil && name != s.mechanism:

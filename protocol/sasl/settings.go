@@ -5,8 +5,6 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -45,7 +43,8 @@ type Options struct {
 	// Lookup returns listener.name.<listener>.<name> if that is set, else <name>, and false if
 	// neither is. A name may begin with a mechanism, as in "plain.sasl.jaas.config".
 	Lookup func(name string) (string, bool)
-	// JavaOptions is the value of KAFKA_OPTS, which may name a JAAS file.
+	// JavaOptions holds JVM options, such as the value of KAFKA_OPTS. They may name a JAAS file, and
+	// the trust store and proxy for an identity provider.
 	JavaOptions string
 
 	// Credentials holds SCRAM users and delegation tokens. Nil means that there are none.
@@ -134,12 +133,21 @@ func (s *settings) duration(name string, unit time.Duration) time.Duration {
 	return time.Duration(min(max(s.number(name), 0), math.MaxInt64/int64(unit))) * unit
 }
 
-// class returns a class setting, which must be empty or one of the known classes.
-func (s *settings) class(name string, known ...string) string {
+// class returns a class setting, and an error unless it is empty or one of the known classes.
+func (s *settings) class(name string, known ...string) (string, error) {
 	class := s.text(name)
-	if class != "" && !slices.Contains(known, class) {
-		s.fail("%s names the class %s, but ottla cannot load Java classes: remove the setting, or use %s",
-			name, class, known[0])
+	if class == "" || slices.Contains(known, class) {
+		return class, nil
+	}
+	return class, fmt.Errorf("%s names the class %s, but ottla cannot load Java classes: remove the setting, or use %s",
+		name, class, known[0])
+}
+
+// requireClass is class for a setting without which the caller cannot work.
+func (s *settings) requireClass(name string, known ...string) string {
+	class, err := s.class(name, known...)
+	if err != nil {
+		s.fail("%w", err)
 	}
 	return class
 }
@@ -153,103 +161,4 @@ func checkMechanism(mechanism string) error {
 		return fmt.Errorf("unknown SASL mechanism %q: use %s", mechanism, supportedMechanisms)
 	}
 	return nil
-}
-
-// modules returns the JAAS entries of the mechanism: its sasl.jaas.config, else the JAAS file's
-// section for the listener, else a sasl.jaas.config without the mechanism's prefix.
-func (s *settings) modules() []LoginModule {
-	const name = "sasl.jaas.config"
-	source := s.fullName(name)
-	text, set := s.prefixed(name)
-	var modules []LoginModule
-	var err error
-	if path := s.jaasPath(); !set && path != "" {
-		source = "JAAS file " + path
-		modules, err = s.readJAASFile(path)
-	}
-	if !set && err == nil && modules == nil {
-		source = name
-		text, set = s.Lookup(name)
-	}
-	if set {
-		if modules, err = ParseJAAS(text); len(modules) > 1 {
-			err = fmt.Errorf("found %d login modules, but the setting takes one", len(modules))
-		}
-	}
-	for _, m := range modules {
-		err = errors.Join(err, checkModule(m.Class))
-	}
-	if err != nil {
-		s.fail("%s: %w", source, err)
-		return nil
-	}
-	return modules
-}
-
-func checkModule(class string) error {
-	switch {
-	case class == PlainModule || class == ScramModule || class == OAuthBearerModule:
-		return nil
-	case strings.HasSuffix(class, "Krb5LoginModule"):
-		return fmt.Errorf("login module %s is for Kerberos, which is not supported: use %s", class, supportedMechanisms)
-	}
-	return fmt.Errorf("unknown login module %s: use %s, %s or %s", class, PlainModule, ScramModule, OAuthBearerModule)
-}
-
-// moduleOptions returns the options of the mechanism's own login module, else those of the first.
-func (s *settings) moduleOptions(modules []LoginModule) map[string]string {
-	if len(modules) == 0 {
-		return nil
-	}
-	own := slices.IndexFunc(modules, func(m LoginModule) bool { return m.Class == moduleOf[s.mechanism] })
-	return modules[max(own, 0)].Options
-}
-
-func (s *settings) jaasPath() string {
-	if path := s.text("ottla.jaas.file"); path != "" {
-		return path
-	}
-	path, _ := s.systemProperty("java.security.auth.login.config")
-	return strings.TrimPrefix(strings.TrimPrefix(path, "="), "file:") // Java allows "==" and a URL
-}
-
-// systemProperty returns the last -Dname=value of JavaOptions.
-func (s *settings) systemProperty(name string) (value string, set bool) {
-	for _, option := range strings.Fields(s.JavaOptions) {
-		if v, ok := strings.CutPrefix(strings.Trim(option, `"'`), "-D"+name+"="); ok {
-			value, set = strings.Trim(v, `"'`), true
-		}
-	}
-	return value, set
-}
-
-var propertyReference = regexp.MustCompile(`\$\{[^}]*\}`)
-
-// readJAASFile returns the section <listener>.KafkaServer, else KafkaServer, else nil. As in Java,
-// ${name} in a value stands for a system property.
-func (s *settings) readJAASFile(path string) ([]LoginModule, error) {
-	text, err := os.ReadFile(path)
-	if err != nil {
-		return nil, err
-	}
-	sections, err := ParseJAASFile(string(text))
-	if err != nil {
-		return nil, err
-	}
-	modules := sections[strings.ToLower(s.Listener)+".KafkaServer"]
-	if modules == nil {
-		modules = sections["KafkaServer"]
-	}
-	for _, m := range modules {
-		for name, value := range m.Options {
-			m.Options[name] = propertyReference.ReplaceAllStringFunc(value, func(reference string) string {
-				expanded, set := s.systemProperty(reference[2 : len(reference)-1])
-				if !set {
-					err = fmt.Errorf("option %s refers to a system property that KAFKA_OPTS does not set", name)
-				}
-				return expanded
-			})
-		}
-	}
-	return modules, err
 }

@@ -2,6 +2,7 @@ package sasl
 
 import (
 	"bytes"
+	"log/slog"
 	"net/netip"
 	"os"
 	"path/filepath"
@@ -19,9 +20,19 @@ func optionsOf(lines ...string) Options {
 		properties[name] = value
 	}
 	return Options{Listener: "OUT", Lookup: func(name string) (string, bool) {
+		if value, ok := properties["listener.name.out."+name]; ok {
+			return value, true
+		}
 		value, ok := properties[name]
 		return value, ok
 	}}
+}
+
+// logged adds a logger to the options.
+func logged(o Options) (Options, *bytes.Buffer) {
+	log := new(bytes.Buffer)
+	o.Logger = slog.New(slog.NewTextHandler(log, nil))
+	return o, log
 }
 
 func serverOf(t testing.TB, o Options) *Server {
@@ -56,13 +67,9 @@ func TestUnusableSettingsStopTheStart(t *testing.T) {
 		`unknown SASL mechanism "plain"`:    {"sasl.enabled.mechanisms=plain"},
 		"sasl.enabled.mechanisms is empty":  {"sasl.enabled.mechanisms="},
 		"listener.name.out.plain.sasl.jaas": {plain},
-		"is for Kerberos":                   {plain, jaas + "com.sun.security.auth.module.Krb5LoginModule required;"},
-		"unknown login module x.Ldap":       {plain, jaas + `x.Ldap required password="hunter2";`},
 		"the setting takes one":             {plain, users + PlainModule + " required;"},
 		"expected ';'":                      {plain, strings.TrimSuffix(users, ";")},
-		"names the class x.Check":           {plain, users, "plain." + handlerSetting + "=x.Check"},
 		"names the class x.All":             {scram, handlerSetting + "=x.All"},
-		"names the class x.Login":           {scram, "sasl.login.class=x.Login"},
 		"JAAS file /nonexistent":            {scram, "ottla.jaas.file=/nonexistent"},
 		"connections.max.reauth.ms must be": {scram, "scram-sha-256.connections.max.reauth.ms=1h"},
 		"entry 1: iterations must be": {scram,
