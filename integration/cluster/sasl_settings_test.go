@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla"
 	"ottla/protocol/config"
 	"ottla/protocol/listener/certs"
 	"ottla/protocol/sasl"
@@ -70,6 +71,21 @@ func TestAListenerWhoseMechanismsAreAllSwitchedOffServesNobody(t *testing.T) {
 			t.Errorf("a client was served, or the handshake's answer is wrong: %+v", resp)
 		}
 	})
+}
+
+func TestANodeCannotJoinWithAMechanismThatIsSwitchedOff(t *testing.T) {
+	n, err := ottla.Start(t.Context(), ottla.Config{Data: t.TempDir(), Properties: saslProperties("127.0.0.1:0", map[string]string{
+		"node.id": "1", "controller.quorum.voters": "1@127.0.0.1:1,2@127.0.0.1:2", "ottla.cluster.secret": "0123456789abcdef",
+		"sasl.enabled.mechanisms": "OAUTHBEARER", "sasl.mechanism.inter.broker.protocol": "OAUTHBEARER",
+		"listener.name.sasl_plaintext.oauthbearer.sasl.jaas.config": sasl.OAuthBearerModule +
+			" required unsecuredLoginStringClaim_sub=node;",
+	})})
+	if err == nil {
+		closeNode(t, n)
+	}
+	if err == nil || !strings.Contains(err.Error(), "OAUTHBEARER, which is switched off") {
+		t.Errorf("got %v", err)
+	}
 }
 
 func TestEveryOAuthSettingThatANodeDoesNotUseIsNamed(t *testing.T) {

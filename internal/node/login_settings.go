@@ -1,6 +1,7 @@
 package node
 
 import (
+	"fmt"
 	"maps"
 	"os"
 	"slices"
@@ -26,6 +27,22 @@ func (n *Node) saslOptions(r listener.Route) sasl.Options {
 			return lookup(name)
 		},
 	}
+}
+
+// newNodeLogin prepares the node's login on a listener of other nodes. If this node has switched the
+// mechanism off on that listener, the others cannot log in to it, and no cluster can form.
+func (n *Node) newNodeLogin(r listener.Route, mechanism string) (*sasl.Client, error) {
+	client, err := sasl.NewNodeClient(n.saslOptions(r), mechanism)
+	if err != nil {
+		return nil, err
+	}
+	list, _ := r.Lookup(n.Properties)("sasl.enabled.mechanisms")
+	enabled := slices.Contains(strings.Fields(strings.ReplaceAll(list, ",", " ")), mechanism)
+	if own := n.security.logins.For(r.Name); own != nil && enabled && !slices.Contains(own.Mechanisms(), mechanism) {
+		return nil, fmt.Errorf("listener %s: nodes log in to each other with %s, which is switched off: "+
+			"the warning before this line has the cause", r.Name, mechanism)
+	}
+	return client, nil
 }
 
 // withJVMTrustStore completes a listener's TLS settings with the trust store of the JVM options.

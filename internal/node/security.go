@@ -120,7 +120,7 @@ func (n *Node) openRoute(r listener.Route, mechanism string) (membership.Route, 
 	}
 	d := securedRoute{store: n.security.stores[r.Name]}
 	if r.Protocol.SASL() {
-		d.login, d.unusable = sasl.NewNodeClient(n.saslOptions(r), mechanism)
+		d.login, d.unusable = n.newNodeLogin(r, mechanism)
 	}
 	switch {
 	case d.unusable != nil && len(n.seeds.Addresses) > 0:
