@@ -68,3 +68,15 @@ func TestOverriddenSecretIsNamedButNotShown(t *testing.T) {
 		}
 	}
 }
+
+func TestVotersOnOtherLoopbackAddressesAreOtherNodes(t *testing.T) {
+	s, _, err := resolveLogged(Config{Properties: withLines(t, baseProperties,
+		"listeners=PLAINTEXT://127.0.0.1:9092,CONTROLLER://127.0.0.1:9093 | "+
+			"controller.quorum.voters=1@127.0.0.1:9093,2@127.0.0.2:9093,3@127.0.0.3:9093")})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if len(s.Join) != 3 || s.BootstrapExpect != 3 {
+		t.Errorf("the node joins %q and bootstraps with %d nodes", s.Join, s.BootstrapExpect)
+	}
+}

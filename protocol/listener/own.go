@@ -46,8 +46,15 @@ func (p Plan) IsOwn(address string) bool {
 	label, _, _ := strings.Cut(host, ".") // a pod's host name is the first label of its DNS name
 	thisHost := isLoopback(host) || err == nil && (strings.EqualFold(host, hostname) || strings.EqualFold(label, hostname))
 	return slices.ContainsFunc(p.own, func(e endpoint) bool {
-		return e.port == port && (named(e) || isLoopback(e.host) && isLoopback(host) || isWildcard(e.host) && thisHost)
+		return e.port == port && (named(e) || sameLoopback(e.host, host) || isWildcard(e.host) && thisHost)
 	})
+}
+
+// sameLoopback reports whether two hosts may be one loopback interface. 127.0.0.1 and 127.0.0.2 are not:
+// the nodes of a cluster on one machine can use them with the same port.
+func sameLoopback(a, b string) bool {
+	x, y := net.ParseIP(a).To4(), net.ParseIP(b).To4()
+	return isLoopback(a) && isLoopback(b) && (x == nil || y == nil || x.Equal(y))
 }
 
 func isLoopback(host string) bool {
