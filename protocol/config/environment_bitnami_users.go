@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -39,6 +40,16 @@ func (b bitnami) clients() (clients []account) {
 	return clients
 }
 
+var jaasOption = regexp.MustCompile(`-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)`)
+
+// hasJAASOption reports whether the JVM's options name a JAAS file that exists. The image starts with one
+// that does not, since it never reads it.
+func (b bitnami) hasJAASOption() bool {
+	options := b.variables["JAVA_TOOL_OPTIONS"] + " " + b.variables["JDK_JAVA_OPTIONS"] + " " + b.variables["KAFKA_OPTS"]
+	return slices.ContainsFunc(jaasOption.FindAllStringSubmatch(options, -1),
+		func(match []string) bool { return b.exists(match[1]) })
+}
+
 func (b bitnami) applyLogins() {
 	listeners := b.listenersWith("SASL_PLAINTEXT", "SASL_SSL")
 	if len(listeners) == 0 {
@@ -48,8 +59,7 @@ func (b bitnami) applyLogins() {
 	before := maps.Clone(b.properties)
 	defer b.logDerived(before)
 	_, hasModules := b.properties["sasl.jaas.config"]
-	hasModules = hasModules || b.properties["ottla.jaas.file"] != "" ||
-		strings.Contains(b.variables["KAFKA_OPTS"], "java.security.auth.login.config")
+	hasModules = hasModules || b.properties["ottla.jaas.file"] != "" || b.hasJAASOption()
 	if b.isImage && !hasModules {
 		b.derive("", "ottla.jaas.file", b.find("kafka_jaas.conf"))
 		hasModules = b.properties["ottla.jaas.file"] != ""

@@ -6,7 +6,7 @@ import (
 	"testing"
 )
 
-// applyLogged returns the properties and the log of an environment. No test value but "hunter2" is a secret.
+// applyLogged returns the properties and the log of an environment. Secrets contain "hunter2".
 func applyLogged(t *testing.T, file string, files map[string]string, environ ...string) (map[string]string, string) {
 	t.Helper()
 	var log strings.Builder
@@ -101,7 +101,9 @@ func TestSettingsFromTheImagesOwnVariables(t *testing.T) {
 		{users, "listener.name.c.plain.sasl.jaas.config", plain + ";", "set KAFKA_CONTROLLER_PASSWORD"},
 		{logins, out, "", "set KAFKA_CLIENT_PASSWORDS"},
 		{users + "KAFKA_CFG_LISTENER_NAME_OUT_PLAIN_SASL_JAAS_CONFIG=own", out, "own", "sasl.jaas.config decides"},
-		{users + "KAFKA_OPTS=-Djava.security.auth.login.config=/j", out, "", "sasl.jaas.config decides"},
+		{users + "KAFKA_OPTS=-Djava.security.auth.login.config=/mounted/kafka_jaas.conf", out, "", "config decides"},
+		{users + "KAFKA_OPTS=-Djava.security.auth.login.config=/missing", out,
+			plain + ` "user_a"="hunter2a" "user_b"="hunter\"2";`, ""},
 		{users + "KAFKA_MOUNTED_CONF_DIR=/mounted", "ottla.jaas.file", "/mounted/kafka_jaas.conf", ""},
 		{"KAFKA_CLIENT_USERS=a KAFKA_CLIENT_PASSWORDS=hunter2", "ottla.scram.initial.users", "", "no listener uses SASL"},
 		{withTLS, "ssl.client.auth", "required", "ssl.client.auth"},
