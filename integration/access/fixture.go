@@ -17,6 +17,14 @@ type fixture struct {
 
 func newFixture(admin *Conn) *fixture {
 	f := &fixture{admin: admin, versions: map[int16]kmsg.ApiVersionsResponseApiKey{}}
+	// ottla advertises the keys of client metrics only while a subscription exists.
+	subscription := kmsg.IncrementalAlterConfigsRequestResource{
+		ResourceType: kmsg.ConfigResourceTypeClientMetrics, ResourceName: "acl_subscription",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "interval.ms", Value: new("60000")}},
+	}
+	admin.MustSucceed(1, &kmsg.IncrementalAlterConfigsRequest{
+		Resources: []kmsg.IncrementalAlterConfigsRequestResource{subscription},
+	})
 	for _, k := range admin.MustSucceed(0, &kmsg.ApiVersionsRequest{}).(*kmsg.ApiVersionsResponse).ApiKeys {
 		f.versions[k.ApiKey] = k
 	}

@@ -185,10 +185,12 @@ func (a attacker) ask(t *testing.T, req kmsg.Request, resp kmsg.Response) {
 	}
 }
 
-// apis is every key and version that the node says it serves.
+// apis is every key and version that the node serves. It advertises the two for client metrics only
+// while a subscription exists.
 func (v *victim) apis(t *testing.T) []kmsg.ApiVersionsResponseApiKey {
 	t.Helper()
 	resp := kmsg.NewPtrApiVersionsResponse()
 	v.dial(t).ask(t, kmsg.NewPtrApiVersionsRequest(), resp)
-	return resp.ApiKeys
+	return append(resp.ApiKeys, kmsg.ApiVersionsResponseApiKey{ApiKey: kmsg.GetTelemetrySubscriptions.Int16()},
+		kmsg.ApiVersionsResponseApiKey{ApiKey: kmsg.PushTelemetry.Int16()})
 }

@@ -14,7 +14,7 @@ package handlers
 //
 // Features: supported is what this node registered, finalized what the metadata says, with the image's offset as epoch. A feature whose level is 0 is off and not listed.
 // metadata.version is a constant that is listed wherever ottla.metadata is (protocol.MetadataVersion).
-// Differs from Apache Kafka: nothing known.
+// Differs from Apache Kafka: keys 71 and 72 are listed while a client metrics subscription exists.
 
 import (
 	"cmp"
@@ -65,7 +65,7 @@ func (r *request) apiVersions(req *kmsg.ApiVersionsRequest) kmsg.Response {
 	scope := r.scopeOf(r.call)
 	resp.ApiKeys = make([]kmsg.ApiVersionsResponseApiKey, 0, len(r.index))
 	for _, row := range r.index {
-		if row != nil && row.scope&scope != 0 {
+		if row != nil && row.scope&scope != 0 && !r.hidesKey(img, row.key) {
 			resp.ApiKeys = append(resp.ApiKeys, row.advertise())
 		}
 	}

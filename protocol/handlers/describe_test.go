@@ -3,6 +3,7 @@ package handlers
 import (
 	"math"
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -14,10 +15,12 @@ import (
 func TestAPIVersions(t *testing.T) {
 	each(t, 18, func(t *testing.T, b *broker, c *client, v int16) {
 		resp := ask[*kmsg.ApiVersionsResponse](c, v, populated(18, v))
-		if resp.ErrorCode != 0 || len(resp.ApiKeys) != len(served(table(), &b.Options)) {
+		// The cluster has no client metrics subscription.
+		rows := slices.DeleteFunc(served(table(), &b.Options), func(r row) bool { return r.key == 71 || r.key == 72 })
+		if resp.ErrorCode != 0 || len(resp.ApiKeys) != len(rows) {
 			t.Fatalf("got %+v", resp)
 		}
-		for i, r := range served(table(), &b.Options) {
+		for i, r := range rows {
 			if k := resp.ApiKeys[i]; k.ApiKey != r.key || k.MinVersion != r.advertised || k.MaxVersion != r.max {
 				t.Errorf("key %+v, want %+v", k, r.versions)
 			}

@@ -20,6 +20,7 @@ type Handlers struct {
 	nodes  []row // of the keys from peer.FirstKey on, by key
 	limits atomic.Pointer[limits]
 
+	subscriptions      atomic.Pointer[subscriptionCheck]
 	autoCreateWarnedAt atomic.Int64 // Unix seconds
 }
 
