@@ -11,13 +11,14 @@ import (
 )
 
 const aclArguments = `A PRINCIPAL is a user name, or a principal with its type such as User:CN=billing. User:* is
-everybody.
+everybody. Case matters, and a name is neither a pattern nor a list. No ACL denies anything to
+a principal in super.users.
 
 OPERATIONS is a comma-separated list of read, write, create, delete, alter, describe,
 describe-configs, alter-configs, cluster-action, idempotent-write, create-tokens, describe-tokens
 and all. To allow read, write, delete or alter also allows describe.
 
-A RESOURCE is topic/NAME, group/NAME, txn/ID, token/ID, user/PRINCIPAL or cluster. A name that
+A RESOURCE is topic/NAME, group/NAME, txn/ID, token/ID, user/User:NAME or cluster. A name that
 ends in * is a prefix, and * alone is every name.`
 
 func newACL() *cobra.Command {
@@ -67,6 +68,7 @@ func newACLList(to *connection) *cobra.Command {
 				if err != nil {
 					return err
 				}
+				warnOfUnmatchable(c, filter.Principal, acls)
 				return out.print(c, aclTable(acls))
 			})
 		},
@@ -75,6 +77,21 @@ func newACLList(to *connection) *cobra.Command {
 	c.Flags().StringVar(&resource, "resource", "", "only the ACLs that apply to this `RESOURCE`, by name, prefix or *")
 	out.flag(c)
 	return c
+}
+
+// warnOfUnmatchable names the listed ACLs that can match nothing, which other tools add without a
+// word, or else a principal that explains an empty list.
+func warnOfUnmatchable(c *cobra.Command, principal *string, acls []admin.ACL) {
+	if principal != nil && len(acls) == 0 {
+		if err := admin.CheckPrincipal(*principal); err != nil {
+			warnf(c, "%v", err)
+		}
+	}
+	for _, a := range acls {
+		if err := admin.CheckACL(a); err != nil {
+			warnf(c, "%s is ineffective: %v", cell(admin.DescribeACL(a)), err)
+		}
+	}
 }
 
 func newACLAdd(to *connection, permission kmsg.ACLPermissionType, short, example string) *cobra.Command {
@@ -91,8 +108,16 @@ func newACLAdd(to *connection, permission kmsg.ACLPermissionType, short, example
 			if err != nil {
 				return usageErrorf(c, "%w", err)
 			}
+			warnings, err := admin.CheckNewACLs(acls)
+			if err != nil {
+				return usageErrorf(c, "%w", err)
+			}
 			return to.use(c, func(cl *kgo.Client) error {
+				if err := admin.CheckPrincipalType(c.Context(), cl, acls[0].Principal); err != nil {
+					return err
+				}
 				added, err := admin.AddACLs(c.Context(), cl, acls)
+				warnEach(c, append(warnings, admin.ACLConflicts(c.Context(), cl, added)...))
 				return errors.Join(err, printACLs(c, out, added))
 			})
 		},

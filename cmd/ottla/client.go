@@ -26,6 +26,7 @@ type connection struct {
 	chosen  func() bool // whether --brokers or its variable was given
 	login   loginFlags
 	opts    []kgo.Opt // set by options
+	user    string    // likewise: the SASL user, unless a token stands for it
 }
 
 func (f *connection) flag(c *cobra.Command) {
@@ -56,6 +57,9 @@ func (f *connection) options() ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot set up the connection: %w", err)
 	}
+	if !settings.Delegated {
+		f.user = settings.User
+	}
 	f.opts = append(opts, kgo.ClientID("ottla"))
 	return f.opts, nil
 }
@@ -83,7 +87,7 @@ func (f *connection) clientUntil(ctx, alive context.Context, opts ...kgo.Opt) (*
 	keep := context.AfterFunc(ctx, abandon)
 	own := []kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.WithContext(alive)}
 	watch := watchOf(ctx)
-	watched := watch.options(admin.Seeds{Addresses: f.brokers, Options: shared})
+	watched := watch.options(admin.Seeds{Addresses: f.brokers, Options: shared}, f.user)
 	cl, err := kgo.NewClient(slices.Concat(shared, watched, own, opts)...)
 	if err != nil {
 		abandon()

@@ -28,13 +28,22 @@ the pause.`,
 			if dryRun {
 				return printBalancePlan(c, &out, cl)
 			}
-			w, stop := explainWaits(c, cl, c.OutOrStdout(), protocol.WorkReassignment)
+			progress := c.OutOrStdout()
+			if out.json() {
+				progress = c.ErrOrStderr()
+			}
+			w, stop := explainWaits(c, cl, progress, protocol.WorkReassignment)
 			defer stop()
 			done, err := admin.Balance(c.Context(), cl, func(replicas int) {
 				fmt.Fprintf(w, "moving %s\n", count(int64(replicas), "replica"))
 			})
 			if err != nil {
 				return err
+			}
+			if out.json() {
+				return out.value(c, map[string]int{
+					"replicas_moved": done.Replicas, "preferred_leaders_changed": done.PreferredLeaders,
+				})
 			}
 			fmt.Fprintf(w, "%s moved, %s changed: the cluster is balanced\n",
 				count(int64(done.Replicas), "replica"), count(int64(done.PreferredLeaders), "preferred leader"))

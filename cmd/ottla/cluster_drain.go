@@ -29,8 +29,16 @@ have no other in-sync replica. The drain lasts across restarts, until you end it
 		w, stop := explainWaits(c, cl, c.OutOrStdout(), protocol.WorkDrain)
 		defer stop()
 		if *end {
+			wasOut, err := admin.IsOutOfService(ctx, cl, id)
+			if err != nil {
+				return err
+			}
+			// Also if it was not: the broker that has answered may not know of a recent drain.
 			if err := admin.EndDrain(ctx, cl, id); err != nil {
 				return err
+			}
+			if !wasOut {
+				warnf(c, "node %d was neither drained nor being decommissioned", id)
 			}
 			fmt.Fprintf(w, "node %d is back in service\n", id)
 			return nil

@@ -33,9 +33,6 @@ all is well, and 1 otherwise.`,
 			"  ottla cluster health --wait 5m --brokers broker1:9092",
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			if timeout < 0 {
-				return fmt.Errorf("invalid --wait %s: expected a duration that is not negative", timeout)
-			}
 			opts, err := to.options()
 			if err != nil {
 				return err

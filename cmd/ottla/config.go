@@ -163,6 +163,9 @@ TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 				if err != nil {
 					return err
 				}
+				if all && t.String() == "cluster" {
+					warnf(c, `--all adds nothing for the cluster; "ottla config list broker/ID --all" has defaults`)
+				}
 				rows := table{columns: []string{"config", "value", "source"}}
 				for _, v := range configs {
 					if all || v.Source.String() != "DEFAULT_CONFIG" {
@@ -230,11 +233,11 @@ func newConfigSet(to *connection) *cobra.Command {
 		Long: `Set dynamic configs. The change needs no restart.
 TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 		Example: `  ottla config set topic/orders retention.ms=3600000
-  ottla config set cluster log.retention.ms=86400000
+  ottla config set cluster log.retention.ms=7d
   ottla config set group/billing consumer.session.timeout.ms=60000`,
 		Args: cobra.MinimumNArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
-			pairs, err := configPairs(args[1:])
+			pairs, err := configPairs(c, args[1:])
 			if err != nil {
 				return usageErrorf(c, "%w", err)
 			}
@@ -251,6 +254,7 @@ TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 				}
 				if t.named != nil {
 					t.named.warnNoEffect(c, pairs)
+					t.named.warnIfUnused(c, pairs)
 				} else {
 					warnNoEffect(c, t.layer(), pairs)
 				}
@@ -293,7 +297,12 @@ TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 			for _, k := range args[1:] {
 				changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k})
 			}
-			return withTarget(c, to, args[0], func(ctx context.Context, adm *kadm.Client, t target) error { return t.alter(ctx, adm, changes) })
+			return withTarget(c, to, args[0], func(ctx context.Context, adm *kadm.Client, t target) error {
+				if err := t.checkUnset(c, adm, args[1:]); err != nil {
+					return err
+				}
+				return t.alter(ctx, adm, changes)
+			})
 		},
 	}
 }

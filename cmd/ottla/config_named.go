@@ -10,6 +10,7 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol/config"
@@ -21,7 +22,7 @@ var namedScopes = map[string]config.Scope{"group": config.Group, "client-metrics
 // namedTarget is a group or a client metrics subscription.
 type namedTarget struct {
 	kind, name string
-	client     kmsg.Requestor // set once the command has connected
+	client     *kgo.Client // set once the command has connected
 }
 
 func (t *namedTarget) resourceType() kmsg.ConfigResourceType {

@@ -56,6 +56,9 @@ when no record is ready. A share group that "ottla queue create" has not set up 
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: f.to.completeTopics,
 		RunE: func(c *cobra.Command, args []string) error {
+			if f.count < -1 {
+				return usageErrorf(c, "invalid --count %d: use a number of records, or 0 for no limit", f.count)
+			}
 			writing, cancel := withGrace(c.Context(), stopGrace)
 			defer cancel()
 			out := interruptibleWriter{writing, c.OutOrStdout()}
@@ -66,7 +69,7 @@ when no record is ready. A share group that "ottla queue create" has not set up 
 				return usageErrorf(c, "--ack needs --share")
 			}
 			if f.group != "" {
-				return f.runGroup(c.Context(), out, args[0])
+				return f.runGroup(c, out, args[0])
 			}
 			return f.run(c.Context(), out, args[0])
 		},

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -65,7 +66,8 @@ func (f *consumeFlags) groupOffset() (kgo.Offset, error) {
 }
 
 // runGroup reads as a member of a group. What has been printed is committed: at the end, and every few seconds.
-func (f *consumeFlags) runGroup(ctx context.Context, w io.Writer, topic string) error {
+func (f *consumeFlags) runGroup(c *cobra.Command, w io.Writer, topic string) error {
+	ctx := c.Context()
 	reset, err := f.groupOffset()
 	if err != nil {
 		return err
@@ -73,7 +75,7 @@ func (f *consumeFlags) runGroup(ctx context.Context, w io.Writer, topic string) 
 	if len(f.partitions) > 0 {
 		return errors.New("--partition cannot be used with --group: the group assigns the partitions")
 	}
-	spans, err := f.groupSpans(ctx, topic)
+	spans, err := f.groupSpans(c, topic)
 	if err != nil {
 		return err
 	}
@@ -136,7 +138,8 @@ func awaitCoordinator[T any](ctx context.Context, request func() (T, error)) (T,
 }
 
 // groupSpans is what the group has not read yet of each partition, up to what is the end now.
-func (f *consumeFlags) groupSpans(ctx context.Context, topic string) (map[int32]*span, error) {
+func (f *consumeFlags) groupSpans(c *cobra.Command, topic string) (map[int32]*span, error) {
+	ctx := c.Context()
 	adm, done, err := f.to.admin(ctx)
 	if err != nil {
 		return nil, err
@@ -152,11 +155,17 @@ func (f *consumeFlags) groupSpans(ctx context.Context, topic string) (map[int32]
 	if err != nil {
 		return nil, err
 	}
+	var resumed int64
 	committed.Each(func(o kadm.OffsetResponse) {
 		if s := spans[o.Partition]; s != nil && o.At >= 0 {
 			s.next = o.At
+			resumed++
 		}
 	})
+	if resumed > 0 && c.Flags().Changed("offset") {
+		warnf(c, `--offset has no effect on %s with a committed offset; "ottla group reset-offsets" moves the group`,
+			count(resumed, "partition"))
+	}
 	for partition, s := range spans {
 		if s.next >= s.end {
 			delete(spans, partition)

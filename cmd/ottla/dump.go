@@ -62,12 +62,13 @@ records it prints asterisks in place of SCRAM credentials and sensitive configs.
 
 func (d *dumper) dump(args []string) error {
 	for _, arg := range args {
+		found := false
 		err := filepath.WalkDir(arg, func(name string, e fs.DirEntry, err error) error {
 			if err != nil || e.IsDir() {
 				return err
 			}
 			known, err := d.file(name)
-			if err == nil && !known && name == arg {
+			if found = found || known; err == nil && !known && name == arg {
 				err = fmt.Errorf("cannot dump %s: give a .log, .index, .timeindex or .checkpoint file, "+
 					"or a directory", name)
 			}
@@ -75,6 +76,9 @@ func (d *dumper) dump(args []string) error {
 		})
 		if err != nil {
 			return err
+		}
+		if !found {
+			return fmt.Errorf("cannot dump %s: it has no .log, .index, .timeindex or .checkpoint file", arg)
 		}
 	}
 	return nil

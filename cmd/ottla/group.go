@@ -36,6 +36,15 @@ func newGroupList(to *connection) *cobra.Command {
   ottla group list --type consumer`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			states, err := chooseFrom(c, "state", states, "Stable", "Empty", "PreparingRebalance", "CompletingRebalance",
+				"Assigning", "Reconciling", "NotReady", "Dead")
+			if err != nil {
+				return err
+			}
+			types, err := chooseFrom(c, "type", types, "classic", "consumer", "streams", "share")
+			if err != nil {
+				return err
+			}
 			cl, err := to.client(c.Context())
 			if err != nil {
 				return err
@@ -68,7 +77,8 @@ func newGroupDescribe(to *connection) *cobra.Command {
 		Short: "Show the committed offsets and lag of groups, or their members",
 		Long: `Show each partition's committed offset, end offset and lag, and the member that it is assigned to.
 LAG is in records. LAG SECONDS is the age of the first record that the group has not consumed.
-A dash means that there is no value, or that it is not known.`,
+A dash means that there is no value, or that it is not known. A group that has members but no
+partitions, such as Kafka Connect's workers or a schema registry, has a row for each member.`,
 		Example: `  ottla group describe billing
   ottla group describe billing --members`,
 		Args:              cobra.MinimumNArgs(1),
@@ -145,7 +155,7 @@ func newGroupDelete(to *connection) *cobra.Command {
 			defer done()
 			rs, err := adm.DeleteGroups(c.Context(), names...)
 			if err != nil {
-				return err
+				return cannot("delete group "+strings.Join(names, ", "), err, "")
 			}
 			return joinEach(rs.Sorted(), func(r kadm.DeleteGroupResponse) error {
 				return cannot("delete group "+r.Group, r.Err, "")

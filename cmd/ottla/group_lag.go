@@ -21,13 +21,20 @@ func groupLags(ctx context.Context, cl *kgo.Client, names ...string) ([]kadm.Des
 	})
 }
 
-// lagTable has one row for each partition. A value that is not known is nil.
+// lagTable has one row for each partition, and for each member of a group without assigned partitions.
+// A value that is not known is nil.
 func lagTable(lags []kadm.DescribedGroupLag, unread map[string]admin.UnreadTimes) table {
 	t := table{columns: []string{
 		"group", "topic", "partition", "committed", "end", "lag", "lag seconds", "member", "client", "host",
 	}}
 	now := time.Now()
 	for _, l := range lags {
+		if len(l.Lag) == 0 || admin.HasOtherProtocol(l.ProtocolType) {
+			for _, m := range l.Members {
+				t.rows = append(t.rows,
+					[]any{l.Group, nil, nil, nil, nil, nil, nil, m.MemberID, m.ClientID, m.ClientHost})
+			}
+		}
 		for _, p := range l.Lag.Sorted() {
 			var committed, end, lag, member, client, host any
 			if p.Commit.At >= 0 {

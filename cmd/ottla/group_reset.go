@@ -47,6 +47,9 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 	if f.where == "" {
 		return usageErrorf(c, "missing flag --to: use start, end, an offset, -N or @TIME")
 	}
+	if c.Flags().Changed("topic") && len(f.topics) == 0 {
+		return usageErrorf(c, "--topic is empty: name the topics, or leave the flag out to reset all")
+	}
 	return f.to.use(c, func(cl *kgo.Client) error {
 		plan, err := admin.PlanReset(c.Context(), cl, group, f.topics, admin.Position{Text: f.where, Name: "--to"})
 		if errors.Is(err, admin.ErrNoOffsets) {
@@ -58,6 +61,10 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 		}
 		if err != nil {
 			return err
+		}
+		if len(plan.Before) == 0 {
+			warnf(c, `group %s had no committed offsets; if it is not new, check its name with "ottla group list"`,
+				cell(group))
 		}
 		return f.out.print(c, resetTable(plan.Before, plan.After))
 	})

@@ -6,13 +6,12 @@ import (
 	"log/slog"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 
 	"ottla"
+	"ottla/internal/admin"
 	"ottla/protocol/config"
 )
 
@@ -101,10 +100,10 @@ func printImportResult(w io.Writer, o ottla.ImportOptions, done *ottla.Imported)
 	for _, name := range slices.Sorted(maps.Keys(done.Defaults)) {
 		fmt.Fprintf(w, "stored as cluster default: %s=%s\n", name, done.Defaults[name])
 	}
-	command := "ottla serve --data " + shellQuote(o.Data)
+	command := "ottla serve --data " + admin.ShellQuote(o.Data)
 	if done.ConfigFile != "" {
 		fmt.Fprintf(w, "Kafka's listeners and security settings are in %s; use it at every start\n", done.ConfigFile)
-		command += " --config " + shellQuote(done.ConfigFile)
+		command += " --config " + admin.ShellQuote(done.ConfigFile)
 	} else {
 		fmt.Fprintln(w, "the command below listens on loopback only, because Kafka's listeners are not known")
 		command += " --listen " + done.Listen
@@ -116,16 +115,7 @@ func printImportResult(w io.Writer, o ottla.ImportOptions, done *ottla.Imported)
 		fmt.Fprintln(w, "the --set options below are not stored in the cluster; keep them at every start")
 	}
 	for _, name := range slices.Sorted(maps.Keys(done.Properties)) {
-		command += " --set " + shellQuote(name+"="+done.Properties[name])
+		command += " --set " + admin.ShellQuote(name+"="+done.Properties[name])
 	}
 	fmt.Fprintln(w, "start the node with:", command)
-}
-
-var plainShellWord = regexp.MustCompile(`^[\w@%+=:,./-]+$`)
-
-func shellQuote(word string) string {
-	if plainShellWord.MatchString(word) {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }

@@ -52,6 +52,9 @@ The command exits with 1 if any finding has the severity "damage".`,
 			if errors.Is(err, vfs.ErrLocked) {
 				return fmt.Errorf("%w: stop the node first", err)
 			}
+			if err == nil && len(v.Partitions)+len(v.All()) == 0 {
+				return fmt.Errorf("nothing to verify: %s has no partitions and no log files", args[0])
+			}
 			if err == nil {
 				err = printVerification(c, &out, v)
 			}

@@ -23,7 +23,9 @@ func main() {
 	// second signal ends the process at once.
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGINT, syscall.SIGTERM)
 	context.AfterFunc(ctx, stop)
-	err := newRoot().ExecuteContext(ctx)
+	root := newRoot()
+	checkBuiltInCommands(root)
+	err := root.ExecuteContext(ctx)
 	os.Exit(report(os.Stderr, err, ctx.Err() != nil))
 }
 
@@ -50,7 +52,10 @@ func newRoot() *cobra.Command {
 
 "ottla serve" runs a node and needs no configuration. The topic, group, queue, txn, config,
 cluster, user, acl, quota, produce and consume commands connect to the brokers given with --brokers.
-The security, dump, log and import commands work on files and need no running node.`,
+The security, dump, log and import commands work on files and need no running node.
+
+A duration is written as 500ms, 30s, 10m, 12h, 7d or 1d12h. So can the value of a config whose
+name ends in a unit of time, such as retention.ms=7d.`,
 		Example: `  ottla serve
   seq 1000 | ottla produce numbers
   ottla consume numbers --exit-at-end`,
@@ -67,5 +72,6 @@ The security, dump, log and import commands work on files and need no running no
 	root.SetHelpFunc(printHelp)
 	explainUsageErrors(root)
 	explainOutages(root)
+	checkFlags(root)
 	return root
 }

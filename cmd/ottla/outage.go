@@ -22,6 +22,7 @@ type commandWatch struct {
 	once  sync.Once
 	watch *admin.Watch // nil if the command has made no client
 	dial  admin.DialFunc
+	user  string // the name that the command logs in with, if it is known
 
 	stopCoordinators func() // nil unless the command needs a coordinator and has made a client
 }
@@ -47,7 +48,8 @@ func explainOutages(c *cobra.Command) {
 			defer stop()
 			w := &commandWatch{command: c, stderr: lockedWriter{new(sync.Mutex), c.ErrOrStderr()}, stop: stop}
 			c.SetContext(admin.WithOutage(context.WithValue(ctx, commandWatchKey{}, w), w.outage))
-			return w.finish(outer, run(c, args))
+			err := w.finish(outer, run(c, args))
+			return explainDenial(c, w.user, err)
 		}
 	}
 	for _, sub := range c.Commands() {
@@ -62,11 +64,12 @@ func watchOf(ctx context.Context) *commandWatch {
 }
 
 // options starts the watch if necessary, and returns the options that connect a client through it.
-func (w *commandWatch) options(seeds admin.Seeds) []kgo.Opt {
+func (w *commandWatch) options(seeds admin.Seeds, user string) []kgo.Opt {
 	if w == nil {
 		return nil
 	}
 	w.once.Do(func() {
+		w.user = user
 		configured, err := kgo.NewClient(append(slices.Clone(seeds.Options), kgo.SeedBrokers(seeds.Addresses...))...)
 		if err != nil {
 			return // the caller's own client fails with the same error

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -61,14 +60,21 @@ a failure, the command prints how many records were acknowledged and how many we
 			if err := f.applySchedule(c, args[0]); err != nil {
 				return err
 			}
-			return f.run(c.Context(), c.InOrStdin(), args[0])
+			if f.partition < -1 {
+				return usageErrorf(c, "invalid --partition %d: use a partition's number, or -1", f.partition)
+			}
+			if c.Flags().Changed("idempotent") && f.idempotent && (f.acks == "0" || f.acks == "1") {
+				warnf(c, "--idempotent has no effect with --acks %s, so a retry may write duplicates", f.acks)
+			}
+			return f.run(c, args[0])
 		},
 	}
 	f.to.flag(c)
 	f.schedule.flag(c)
 	c.Flags().StringVarP(&f.file, "file", "f", "-", "`FILE` to read; - is standard input")
 	c.Flags().StringVarP(&f.keySeparator, "key-separator", "K", "",
-		"split each line into key and value at the first `SEPARATOR`")
+		"split each line into key and value at the first `SEPARATOR`, which may have the escapes "+
+			`\t, \r, \0, \xHH and \\`)
 	c.Flags().StringVarP(&f.key, "key", "k", "", "`KEY` of every record whose line has none")
 	c.Flags().StringArrayVarP(&f.headers, "header", "H", nil, "header of every record, as `KEY=VALUE`; repeatable")
 	c.Flags().Int32VarP(&f.partition, "partition", "p", -1, "partition to produce to; -1 chooses by key")
@@ -117,12 +123,17 @@ const (
 
 // run produces every line of the input and waits until all are acknowledged. A signal or the first
 // failed record stops it: records in flight get stopGrace, and the error has the counts.
-func (f *produceFlags) run(ctx context.Context, in io.Reader, topic string) error {
+func (f *produceFlags) run(c *cobra.Command, topic string) error {
+	ctx, in := c.Context(), c.InOrStdin()
 	opts, err := f.options(topic)
 	if err != nil {
 		return err
 	}
 	headers, err := f.recordHeaders()
+	if err != nil {
+		return err
+	}
+	separator, err := parseSeparator(f.keySeparator)
 	if err != nil {
 		return err
 	}
@@ -135,7 +146,8 @@ func (f *produceFlags) run(ctx context.Context, in io.Reader, topic string) erro
 		defer file.Close() // read only: nothing to lose
 		in = file
 	}
-	p := &production{produceFlags: f, topic: topic, parsedHeaders: headers,
+	p := &production{produceFlags: f, topic: topic, parsedHeaders: headers, separator: separator,
+		warnf: func(format string, args ...any) { warnf(c, format, args...) },
 		meter: startProgress("produced", f.progress)}
 	defer p.meter.end()
 	stopping, stop := context.WithCancel(ctx)
@@ -150,6 +162,7 @@ func (f *produceFlags) run(ctx context.Context, in io.Reader, topic string) erro
 	p.input = newLineReader(in, int(f.maxBytes), f.raw)
 
 	err = p.send(stopping, opts)
+	p.warnOfInput()
 	if err == nil && ctx.Err() == nil {
 		return nil
 	}
@@ -174,6 +187,9 @@ type production struct {
 	*produceFlags
 	topic         string
 	parsedHeaders []kgo.RecordHeader
+	separator     []byte // of key and value; empty: lines are not split
+	unsplit       int64  // lines without the separator
+	warnf         func(format string, args ...any)
 	input         *lineReader
 	fromFile      bool      // the input is a regular file
 	meter         *progress // counts the acknowledged records
@@ -213,7 +229,7 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 		}
 		p.handed++
 		size := int64(len(line))
-		cl.Produce(context.Background(), p.record(line, p.parsedHeaders),
+		cl.Produce(context.Background(), p.record(line),
 			func(_ *kgo.Record, err error) { answered(size, err) })
 	}
 	if errors.Is(readErr, io.EOF) || errors.Is(readErr, context.Canceled) {
@@ -247,28 +263,16 @@ func (p *production) summary() string {
 	return text
 }
 
+// recordHeaders returns the headers sorted by key. Those with the same key keep their order.
 func (f *produceFlags) recordHeaders() ([]kgo.RecordHeader, error) {
-	pairs, err := configPairs(f.headers)
-	if err != nil {
-		return nil, fmt.Errorf("--header: %w", err)
-	}
-	var hs []kgo.RecordHeader
-	for k, v := range pairs {
-		hs = append(hs, kgo.RecordHeader{Key: k, Value: []byte(*v)})
-	}
-	slices.SortFunc(hs, func(a, b kgo.RecordHeader) int { return strings.Compare(a.Key, b.Key) })
-	return hs, nil
-}
-
-func (f *produceFlags) record(line []byte, headers []kgo.RecordHeader) *kgo.Record {
-	r := &kgo.Record{Value: line, Headers: headers, Partition: f.partition}
-	if f.key != "" {
-		r.Key = []byte(f.key)
-	}
-	if f.keySeparator != "" {
-		if key, value, ok := bytes.Cut(line, []byte(f.keySeparator)); ok {
-			r.Key, r.Value = key, value
+	var headers []kgo.RecordHeader
+	for _, header := range f.headers {
+		key, value, err := cutPair(header)
+		if err != nil {
+			return nil, fmt.Errorf("--header: %w", err)
 		}
+		headers = append(headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
 	}
-	return r
+	slices.SortStableFunc(headers, func(a, b kgo.RecordHeader) int { return strings.Compare(a.Key, b.Key) })
+	return headers, nil
 }

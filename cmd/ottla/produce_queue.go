@@ -33,14 +33,9 @@ func (f *scheduleFlags) headers(c *cobra.Command) (headers []string, err error) 
 		flag, header string
 		value        time.Duration
 	}{{"delay", queueheader.Delay, f.delay}, {"ttl", queueheader.TTL, f.ttl}} {
-		if !c.Flags().Changed(d.flag) {
-			continue
+		if c.Flags().Changed(d.flag) {
+			headers = append(headers, d.header+"="+milliseconds(d.value))
 		}
-		ms, err := milliseconds(d.flag, d.value)
-		if err != nil {
-			return nil, err
-		}
-		headers = append(headers, d.header+"="+ms)
 	}
 	switch {
 	case c.Flags().Changed("ttl") && f.ttl <= f.delay:

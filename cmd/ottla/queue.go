@@ -137,6 +137,9 @@ func (f *recordFlags) flag(c *cobra.Command) {
 
 func (f *recordFlags) question(c *cobra.Command) (admin.QueueQuestion, error) {
 	q := admin.QueueQuestion{Topic: f.topic}
+	if f.partition < -1 {
+		return q, usageErrorf(c, "invalid --partition %d: use a partition's number, or -1", f.partition)
+	}
 	if f.partition >= 0 {
 		q.Partition = &f.partition
 	}
@@ -211,6 +214,9 @@ holds back the later records with its key. This command resolves one such record
 			if err != nil {
 				return err
 			}
+			if !retry && !skip { // --retry=false must not give the record up
+				return usageErrorf(c, "give --retry or --skip")
+			}
 			at, err := admin.UnblockQueue(c.Context(), cl, args[0], question, retry)
 			if err != nil {
 				return err
@@ -250,6 +256,9 @@ have sent a few records that the next one sends again.`,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
 			if o.Max < 0 {
 				return usageErrorf(c, "invalid --count %d: it must not be negative", o.Max)
+			}
+			if c.Flags().Changed("to") && o.To == "" {
+				return usageErrorf(c, "--to is empty: name a topic, or leave the flag out to use the records' own")
 			}
 			done, err := admin.Redrive(c.Context(), cl, to.client, args[0], o)
 			switch {

@@ -64,6 +64,9 @@ Run the command again to change a queue: it keeps its position and the settings 
 		Args: cobra.ExactArgs(1),
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			spec.Name = args[0]
+			if p, r := spec.Partitions, spec.ReplicationFactor; p < -1 || p == 0 || r < -1 || r == 0 {
+				return usageErrorf(c, "--partitions and --replication-factor must be at least 1, or -1 for the default")
+			}
 			if spec.Configs, err = queueConfigs(c, pairs); err != nil {
 				return err
 			}
@@ -110,27 +113,50 @@ func queueConfigs(c *cobra.Command, pairs []string) (map[string]string, error) {
 		}
 		configs[f.config] = flag.Value.String()
 		if d, err := c.Flags().GetDuration(f.name); err == nil { // the flag is a duration
-			if configs[f.config], err = milliseconds(f.name, d); err != nil {
-				return nil, usageErrorf(c, "%w", err)
-			}
+			configs[f.config] = milliseconds(d)
 		}
 	}
-	named, err := configPairs(pairs)
+	named, err := configPairs(c, pairs)
 	if err != nil {
 		return nil, usageErrorf(c, "--config: %w", err)
 	}
 	for name, value := range named {
+		if byFlag, set := configs[name]; set && byFlag != *value {
+			warnf(c, "--config %s overrides the value %s, which another flag sets", name, cell(byFlag))
+		}
 		configs[name] = *value
 	}
 	return configs, nil
 }
 
 // milliseconds rounds a flag's duration up, so that a short one does not turn into "none".
-func milliseconds(flag string, d time.Duration) (string, error) {
-	if d < 0 {
-		return "", fmt.Errorf("invalid --%s %v: it must not be negative", flag, d)
+func milliseconds(d time.Duration) string {
+	return strconv.FormatInt(d.Milliseconds()+min(int64(d%time.Millisecond), 1), 10)
+}
+
+// warnOfIdleFlags names the flags that the queue's other configs leave without effect.
+func warnOfIdleFlags(c *cobra.Command, configs map[string]string) {
+	on := func(name string) bool { return strings.EqualFold(configs[name], "true") }
+	number := func(name string) int64 {
+		n, _ := strconv.ParseInt(configs[name], 10, 64) // 0 if it is not set; the broker has checked any value
+		return n
 	}
-	return strconv.FormatInt(d.Milliseconds()+min(int64(d%time.Millisecond), 1), 10), nil
+	for _, f := range []struct {
+		flag, needs string
+		met         bool
+	}{
+		{"ttl-action", "--ttl or --default-ttl", on("ottla.share.ttl.enable") || number("ottla.share.ttl.ms") > 0},
+		{"max-delay", "--delay", on("ottla.share.delay.enable") || number("ottla.share.delay.ms") > 0},
+		{"aging", "--priority", on("ottla.share.priority.enable")},
+		{"on-failure", "--order key", configs["ottla.share.order"] == "key"},
+	} {
+		if c.Flags().Changed(f.flag) && !f.met {
+			warnf(c, "--%s has no effect without %s", f.flag, f.needs)
+		}
+	}
+	if ttl := number("ottla.share.ttl.ms"); ttl > 0 && ttl <= number("ottla.share.delay.ms") {
+		warnf(c, "the default TTL is not longer than the default delay, so records expire before they are due")
+	}
 }
 
 func createQueue(c *cobra.Command, cl *kgo.Client, spec admin.QueueSpec, out *output) error {
@@ -142,9 +168,14 @@ func createQueue(c *cobra.Command, cl *kgo.Client, spec admin.QueueSpec, out *ou
 		fmt.Fprintf(c.ErrOrStderr(), "warning: topic %s exists and keeps its partitions and replicas; "+
 			"\"ottla topic alter\" changes them\n", q.Topic)
 	}
-	for _, warning := range q.Warnings {
-		fmt.Fprintln(c.ErrOrStderr(), "warning:", warning)
+	warnEach(c, q.Warnings)
+	warnOfIdleFlags(c, q.Configs)
+	given := map[string]*string{}
+	for name, value := range spec.Configs {
+		given[name] = &value
 	}
+	(&namedTarget{kind: "group"}).warnNoEffect(c, given)
+	warnOfOtherType(c, q.Name, "share", given)
 	if out.json() {
 		return out.value(c, q)
 	}

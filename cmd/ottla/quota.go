@@ -1,7 +1,9 @@
 package main
 
 import (
+	"context"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -17,6 +19,9 @@ const quotaArguments = `An ENTITY is user=NAME, client-id=ID, both with a comma 
 
 The quotas are producer_byte_rate and consumer_byte_rate (bytes a second, per broker),
 request_percentage, controller_mutation_rate and, for an address, connection_creation_rate.`
+
+var quotaNames = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage",
+	"controller_mutation_rate", "connection_creation_rate"}
 
 func newQuota() *cobra.Command {
 	var to connection
@@ -93,6 +98,9 @@ func newQuotaUnset(to *connection) *cobra.Command {
 		RunE: func(c *cobra.Command, args []string) error {
 			var ops []kadm.AlterClientQuotaOp
 			for _, key := range args[1:] {
+				if !slices.Contains(quotaNames, key) {
+					return usageErrorf(c, "unknown quota %q: use one of %s", key, strings.Join(quotaNames, ", "))
+				}
 				ops = append(ops, kadm.AlterClientQuotaOp{Key: key, Remove: true})
 			}
 			return alterQuotas(c, to, args[0], ops)
@@ -105,5 +113,38 @@ func alterQuotas(c *cobra.Command, to *connection, name string, ops []kadm.Alter
 	if err != nil {
 		return usageErrorf(c, "%w", err)
 	}
-	return to.use(c, func(cl *kgo.Client) error { return admin.AlterQuotas(c.Context(), cl, entity, ops) })
+	var warnings []string
+	if !ops[0].Remove {
+		if warnings, err = admin.CheckEntity(entity); err != nil {
+			return usageErrorf(c, "%w", err)
+		}
+	}
+	return to.use(c, func(cl *kgo.Client) error {
+		if ops[0].Remove {
+			warnings = absentQuotas(c.Context(), cl, admin.FormatEntity(entity), ops)
+		}
+		if err := admin.AlterQuotas(c.Context(), cl, entity, ops); err != nil {
+			return err
+		}
+		warnEach(c, warnings)
+		return nil
+	})
+}
+
+// absentQuotas returns a warning for each quota that the entity does not have, if the caller may list them.
+func absentQuotas(ctx context.Context, cl *kgo.Client, entity string, ops []kadm.AlterClientQuotaOp) []string {
+	ctx, cancel := context.WithTimeout(ctx, hintTimeout)
+	defer cancel()
+	quotas, err := admin.ListQuotas(ctx, cl)
+	if err != nil {
+		return nil
+	}
+	var warnings []string
+	for _, op := range ops {
+		same := func(q admin.Quota) bool { return q.Key == op.Key && admin.FormatEntity(q.Entity) == entity }
+		if !slices.ContainsFunc(quotas, same) {
+			warnings = append(warnings, cell(entity)+" has no "+op.Key+`; "ottla quota list" shows the quotas`)
+		}
+	}
+	return warnings
 }

@@ -6,6 +6,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"ottla/internal/admin"
 	"ottla/internal/setup"
 )
 
@@ -23,7 +24,8 @@ func newSecurity() *cobra.Command {
 // securityFlags adds the flags that all security commands have.
 func securityFlags(c *cobra.Command, d *setup.Directory) {
 	c.Flags().StringVar(&d.Path, "dir", "security", "`DIR` of the certificate authority and the generated files")
-	c.Flags().IntVar(&d.Days, "days", 730, "a new certificate is valid for `N` days")
+	d.Days = 730
+	c.Flags().Var((*dayCount)(&d.Days), "days", "a new certificate is valid for `N` days")
 }
 
 const installDirUsage = "`DIR` that a node's files are copied to on its host (default: they stay where they are)"
@@ -50,7 +52,7 @@ The command works offline and never overwrites a file. The settings are for a ne
 			fmt.Fprintf(c.OutOrStdout(), "Created %s. Keep it private, and copy ca.key to no node.\n\n", d.Path)
 			printStart(c, nodes...)
 			fmt.Fprintf(c.OutOrStdout(), "\nThen connect as %s:\n  export OTTLA_CLIENT_CONFIG=%s\n  ottla cluster health\n",
-				cluster.Admin, shellQuote(filepath.Join(d.Path, setup.AdminFile)))
+				cluster.Admin, admin.ShellQuote(filepath.Join(d.Path, setup.AdminFile)))
 			return nil
 		},
 	}
@@ -64,7 +66,7 @@ The command works offline and never overwrites a file. The settings are for a ne
 
 func printStart(c *cobra.Command, nodes ...setup.Node) {
 	for _, n := range nodes {
-		command := "ottla serve --config " + shellQuote(n.Config)
+		command := "ottla serve --config " + admin.ShellQuote(n.Config)
 		if n.SharesHost {
 			command += fmt.Sprintf(" --data ottla-data-%d --http 127.0.0.1:%d", n.ID, 9079+n.ID)
 		}

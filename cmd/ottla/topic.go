@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -30,19 +29,6 @@ func newTopic() *cobra.Command {
 	return c
 }
 
-// configPairs reads KEY=VALUE arguments.
-func configPairs(args []string) (map[string]*string, error) {
-	m := make(map[string]*string, len(args))
-	for _, a := range args {
-		k, v, ok := strings.Cut(a, "=")
-		if !ok || k == "" {
-			return nil, fmt.Errorf("invalid argument %q: use the form KEY=VALUE", a)
-		}
-		m[k] = &v
-	}
-	return m, nil
-}
-
 func newTopicCreate(to *connection) *cobra.Command {
 	var partitions int32
 	var factor int16
@@ -57,7 +43,7 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
   ottla topic create prices --replication-factor 3 --config cleanup.policy=compact`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
-			pairs, err := configPairs(configs)
+			pairs, err := configPairs(c, configs)
 			if err != nil {
 				return usageErrorf(c, "--config: %w", err)
 			}
@@ -68,7 +54,7 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
 			defer done()
 			rs, err := adm.CreateTopics(c.Context(), partitions, factor, pairs, names...)
 			if err != nil {
-				return err
+				return cannot("create topic "+strings.Join(names, ", "), err, "")
 			}
 			t := table{columns: []string{"name", "id", "partitions", "replication factor"}}
 			var failed []error
@@ -168,7 +154,7 @@ func describePartitions(ctx context.Context, adm *kadm.Client, names []string) (
 	t := table{columns: []string{"topic", "partition", "leader", "epoch", "replicas", "isr", "start", "end"}}
 	topics, err := adm.ListTopicsWithInternal(ctx, names...)
 	if err != nil {
-		return t, err
+		return t, cannot("describe topic "+strings.Join(names, ", "), err, "")
 	}
 	describeError := func(d kadm.TopicDetail) error { return cannot("describe topic "+d.Topic, d.Err, "") }
 	if err := joinEach(topics.Sorted(), describeError); err != nil {
@@ -195,11 +181,11 @@ func describeConfigs(ctx context.Context, adm *kadm.Client, names []string) (tab
 	t := table{columns: []string{"topic", "config", "value", "source"}}
 	rs, err := adm.DescribeTopicConfigs(ctx, names...)
 	if err != nil {
-		return t, err
+		return t, cannot("describe the configs of topic "+strings.Join(names, ", "), err, "")
 	}
 	for _, r := range rs {
 		if r.Err != nil {
-			return t, cannot("describe topic "+r.Name, r.Err, r.ErrMessage)
+			return t, cannot("describe the configs of topic "+r.Name, r.Err, r.ErrMessage)
 		}
 		slices.SortFunc(r.Configs, func(a, b kadm.Config) int { return strings.Compare(a.Key, b.Key) })
 		for _, v := range r.Configs {
@@ -226,7 +212,7 @@ func newTopicDelete(to *connection) *cobra.Command {
 			defer done()
 			rs, err := adm.DeleteTopics(c.Context(), names...)
 			if err != nil {
-				return err
+				return cannot("delete topic "+strings.Join(names, ", "), err, "")
 			}
 			return joinEach(rs.Sorted(), func(r kadm.DeleteTopicResponse) error {
 				return cannot("delete topic "+r.Topic, r.Err, r.ErrMessage)

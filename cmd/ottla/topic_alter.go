@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -29,7 +30,7 @@ is complete. New replicas go to unused racks first, and then to the nodes with t
 are removed in this order: on nodes that are down, out of sync, on decommissioned or drained
 nodes, other followers. If the command is interrupted, the change continues in the cluster.`,
 		Example: `  ottla topic alter orders --partitions 12
-  ottla topic alter orders --set retention.ms=86400000 --unset segment.ms
+  ottla topic alter orders --set retention.ms=7d --unset segment.ms
   ottla topic alter orders --replication-factor 3
   ottla topic alter --all --replication-factor 1`,
 		Args: func(c *cobra.Command, names []string) error {
@@ -53,7 +54,7 @@ nodes, other followers. If the command is interrupted, the change continues in t
 func (f *alterFlags) check(c *cobra.Command, names []string) error {
 	others := f.partitions != 0 || len(f.set)+len(f.unset) > 0
 	switch {
-	case f.partitions < 0:
+	case c.Flags().Changed("partitions") && f.partitions < 1:
 		return usageErrorf(c, "invalid --partitions %d: give the new total number of partitions", f.partitions)
 	case c.Flags().Changed("replication-factor") && f.factor < 1:
 		return usageErrorf(c, "invalid --replication-factor %d: it must be at least 1", f.factor)
@@ -71,7 +72,7 @@ func (f *alterFlags) run(c *cobra.Command, names []string) error {
 	if err := f.check(c, names); err != nil {
 		return err
 	}
-	pairs, err := configPairs(f.set)
+	pairs, err := configPairs(c, f.set)
 	if err != nil {
 		return usageErrorf(c, "--set: %w", err)
 	}
@@ -88,6 +89,14 @@ func (f *alterFlags) run(c *cobra.Command, names []string) error {
 	}
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
+	for _, name := range names {
+		if len(f.unset) == 0 {
+			break
+		}
+		if err := (target{topic: name}).checkUnset(c, adm, f.unset); err != nil {
+			return err
+		}
+	}
 	if len(changes) > 0 {
 		if err := alterConfigs(c.Context(), adm, changes, names); err != nil {
 			return err
@@ -109,7 +118,7 @@ func (f *alterFlags) run(c *cobra.Command, names []string) error {
 func alterConfigs(ctx context.Context, adm *kadm.Client, changes []kadm.AlterConfig, names []string) error {
 	rs, err := adm.AlterTopicConfigs(ctx, changes, names...)
 	if err != nil {
-		return err
+		return cannot("change the configs of topic "+strings.Join(names, ", "), err, "")
 	}
 	return joinEach(rs, func(r kadm.AlterConfigsResponse) error {
 		return cannot("change the configs of topic "+r.Name, r.Err, r.ErrMessage)
@@ -119,7 +128,7 @@ func alterConfigs(ctx context.Context, adm *kadm.Client, changes []kadm.AlterCon
 func growTopics(ctx context.Context, adm *kadm.Client, partitions int, names []string) error {
 	rs, err := adm.UpdatePartitions(ctx, partitions, names...)
 	if err != nil {
-		return err
+		return cannot("add partitions to topic "+strings.Join(names, ", "), err, "")
 	}
 	return joinEach(rs.Sorted(), func(r kadm.CreatePartitionsResponse) error {
 		return cannot("add partitions to topic "+r.Topic, r.Err, r.ErrMessage)

@@ -37,6 +37,11 @@ func newTxnList(to *connection) *cobra.Command {
   ottla txn list --longer 1m`,
 		Args: cobra.NoArgs,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
+			states, err := chooseFrom(c, "state", states, "Empty", "Ongoing", "PrepareCommit", "PrepareAbort",
+				"CompleteCommit", "CompleteAbort", "PrepareEpochFence", "Dead")
+			if err != nil {
+				return err
+			}
 			adm := kadm.NewClient(cl)
 			listed, missing := adm.ListTransactions(c.Context(), nil, states)
 			if missing = cannot("list transactions", missing, ""); missing != nil && !admin.Unavailable(missing) {

@@ -60,3 +60,25 @@ func argumentError(c *cobra.Command, args []string, cause error) error {
 	}
 	return usageErrorf(c, "%w", cause)
 }
+
+// checkBuiltInCommands adds cobra's help and completion commands, and makes them refuse an unknown
+// command or shell. The completion scripts go to the output that root has at this point.
+func checkBuiltInCommands(root *cobra.Command) {
+	root.InitDefaultHelpCmd()
+	root.InitDefaultCompletionCmd()
+	for _, c := range root.Commands() {
+		switch c.Name() {
+		case "completion":
+			c.RunE = showHelp
+			explainUsageErrors(c)
+		case "help":
+			c.Args = func(_ *cobra.Command, args []string) error {
+				found, rest, err := root.Find(args)
+				if err == nil && len(rest) > 0 && found.HasSubCommands() {
+					return argumentError(found, rest, nil)
+				}
+				return err
+			}
+		}
+	}
+}

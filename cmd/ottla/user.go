@@ -3,6 +3,7 @@ package main
 import (
 	"crypto/rand"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -95,6 +96,9 @@ nothing until "ottla acl allow" allows it.`,
 			}
 			if len(chosen) == 0 {
 				return usageErrorf(c, "--mechanisms is empty")
+			}
+			if name, typed := strings.CutPrefix(args[0], "User:"); typed {
+				warnf(c, "the user will have to log in as %q, and ACLs for %q do not apply to it", args[0], name)
 			}
 			return to.use(c, func(cl *kgo.Client) error {
 				err := password.set(c, func(password string) (bool, error) {

@@ -5,9 +5,11 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // Drained is the state of a broker after Drain.
@@ -53,6 +55,22 @@ func EndDrain(ctx context.Context, cl *kgo.Client, id int32) error {
 		}
 	}
 	return nil
+}
+
+// IsOutOfService reports whether a node is drained or being decommissioned. It fails for a node that
+// is neither of these nor a broker.
+func IsOutOfService(ctx context.Context, cl *kgo.Client, id int32) (bool, error) {
+	_, configs, err := readConfigs(ctx, cl, kmsg.ConfigResourceTypeBroker, "")
+	if err != nil {
+		return false, Cannot("read which nodes are drained", err, "")
+	}
+	for listed := range strings.SplitSeq(configs[drainedConfig]+","+configs[decommissionedConfig], ",") {
+		if strings.TrimSpace(listed) == strconv.Itoa(int(id)) {
+			return true, nil
+		}
+	}
+	_, err = IsDown(ctx, cl, id)
+	return false, err
 }
 
 func errNotRegistered(id int32) error {

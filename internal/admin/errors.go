@@ -13,25 +13,17 @@ import (
 // advice replaces Kafka's generic description of the errors that users meet most with the cause and
 // the next step.
 var advice = map[*kerr.Error]string{
-	kerr.UnknownTopicOrPartition:            `the topic does not exist; "ottla topic list" shows the topics`,
-	kerr.GroupIDNotFound:                    `the group does not exist; "ottla group list" shows the groups`,
-	kerr.TransactionalIDNotFound:            `the transactional id does not exist; "ottla txn list" shows the ids`,
-	kerr.NonEmptyGroup:                      "the group has active members; stop its consumers first",
-	kerr.LeaderNotAvailable:                 `a partition has no leader; "ottla cluster health" shows why`,
-	kerr.TopicAuthorizationFailed:           notAllowed("this topic"),
-	kerr.GroupAuthorizationFailed:           notAllowed("this group"),
-	kerr.ClusterAuthorizationFailed:         notAllowed("the cluster"),
-	kerr.TransactionalIDAuthorizationFailed: notAllowed("this transactional id"),
+	kerr.UnknownTopicOrPartition: `the topic does not exist; "ottla topic list" shows the topics`,
+	kerr.GroupIDNotFound:         `the group does not exist; "ottla group list" shows the groups`,
+	kerr.TransactionalIDNotFound: `the transactional id does not exist; "ottla txn list" shows the ids`,
+	kerr.NonEmptyGroup:           "the group has active members; stop its consumers first",
+	kerr.LeaderNotAvailable:      `a partition has no leader; "ottla cluster health" shows why`,
 	kerr.SecurityDisabled: "the cluster has no authorizer; set authorizer.class.name to " +
 		"org.apache.kafka.metadata.authorizer.StandardAuthorizer on every node",
 	kerr.GroupMaxSizeReached: "the group is full, or its coordinator has reached a memory limit such as " +
 		"ottla.share.groups.max.bytes; the broker's log names the limit",
 	kerr.NotEnoughReplicas: "a partition has fewer in-sync replicas than min.insync.replicas; " +
 		`"ottla cluster health" shows why`,
-}
-
-func notAllowed(resource string) string {
-	return "no ACL allows you that on " + resource + `; an administrator can add one with "ottla acl allow"`
 }
 
 // BrokerError is a Kafka error code with the best description that is known for it.
@@ -44,7 +36,8 @@ func (e *BrokerError) Error() string { return fmt.Sprintf("%s (%s)", e.Text, e.C
 func (e *BrokerError) Unwrap() error { return e.Code }
 
 // Cannot describes a failed operation, such as "delete topic orders". message is the broker's error
-// message, if it sent one. The result is nil if err is nil.
+// message, if it sent one. The result is nil if err is nil. For a missing permission, the words of
+// operation decide which ACL the error suggests; see neededOperations.
 func Cannot(operation string, err error, message string) error {
 	if err == nil {
 		return nil
@@ -52,8 +45,12 @@ func Cannot(operation string, err error, message string) error {
 	if denied, ok := errors.AsType[*kadm.AuthError](err); ok {
 		err = denied.Err
 	}
+	_, explained := errors.AsType[*BrokerError](err)
 	if code, ok := errors.AsType[*kerr.Error](err); ok && err == error(code) {
-		err = &BrokerError{code, strings.TrimSuffix(cmp.Or(advice[code], message, code.Description), ".")}
+		text := cmp.Or(denialText(code, operation), advice[code], message, code.Description)
+		err = &BrokerError{code, strings.TrimSuffix(text, ".")}
+	} else if ok && !explained && denialText(code, operation) != "" {
+		err = explainDenial(err, &BrokerError{code, denialText(code, operation)})
 	}
 	return fmt.Errorf("cannot %s: %w", operation, Plain(err))
 }

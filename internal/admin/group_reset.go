@@ -66,11 +66,13 @@ func ApplyReset(ctx context.Context, cl *kgo.Client, group string, offsets kadm.
 	if err != nil {
 		return err
 	}
+	topics := slices.Sorted(maps.Keys(offsets))
 	if share {
-		return setShareOffsets(ctx, cl, group, offsets)
+		return Needs(setShareOffsets(ctx, cl, group, offsets), "read", "topic", topics...)
 	}
 	committed, err := kadm.NewClient(cl).CommitOffsets(ctx, group, offsets)
-	return Cannot("commit the offsets of group "+group, cmp.Or(err, committed.Error()), "")
+	err = Cannot("commit the offsets of group "+group, cmp.Or(err, committed.Error()), "")
+	return Needs(err, "read", "topic", topics...)
 }
 
 // checkNoMembers passes a group that is empty or does not exist, and reports if it is a share group.

@@ -204,3 +204,17 @@ func (g *Group) add(id string, instance *string, client, host string, partitions
 		kadm.DescribedGroupMember{MemberID: id, InstanceID: instance, ClientID: client, ClientHost: host})
 	g.Assigned = append(g.Assigned, partitions)
 }
+
+// GroupTypeOfConfig returns the type of the groups to which a group config applies.
+func GroupTypeOfConfig(name string) string {
+	if prefix, _, _ := strings.Cut(name, "."); prefix == "consumer" || prefix == "streams" {
+		return prefix
+	}
+	return "share"
+}
+
+// HasOtherProtocol reports whether a group's members share work other than partitions, as Kafka
+// Connect's workers and schema registries do.
+func HasOtherProtocol(protocolType string) bool {
+	return !slices.Contains([]string{"", "consumer", "streams", "share"}, protocolType)
+}

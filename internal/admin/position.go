@@ -79,8 +79,8 @@ func (p Position) locator(ctx context.Context, adm *kadm.Client,
 	if text, isTime := strings.CutPrefix(p.Text, "@"); isTime {
 		ms, err := strconv.ParseInt(text, 10, 64)
 		if t, timeErr := time.Parse(time.RFC3339, text); timeErr == nil {
-			ms = t.UnixMilli()
-		} else if err != nil {
+			ms = max(t.UnixMilli(), 0)
+		} else if err != nil || ms < 0 { // ListOffsets gives negative timestamps other meanings
 			return nil, fmt.Errorf("invalid %s %q: use an RFC 3339 time such as @2026-01-02T15:04:05Z, "+
 				"or Unix milliseconds", p.Name, p.Text)
 		}

@@ -213,7 +213,7 @@ func (c *CreatedQueue) ensureGroup(ctx context.Context, cl *kgo.Client) error {
 		return Cannot("list the offsets of topic "+c.Topic, err, "")
 	}
 	if err := setShareOffsets(ctx, cl, c.Name, starts.Offsets()); !errors.Is(err, kerr.NonEmptyGroup) {
-		return err
+		return Needs(err, "read", "topic", c.Topic)
 	}
 	return nil
 }

@@ -22,6 +22,8 @@ func ParseEntity(s string) (kadm.ClientQuotaEntity, error) {
 	for part := range strings.SplitSeq(s, ",") {
 		kind, name, named := strings.Cut(part, "=")
 		switch last := len(entity) - 1; {
+		case slices.ContainsFunc(entity, func(c kadm.ClientQuotaEntityComponent) bool { return c.Type == kind }):
+			return nil, fmt.Errorf("invalid entity %q: name one %s at a time", s, kind)
 		case slices.Contains(quotaEntityTypes, kind) && !named:
 			entity = append(entity, kadm.ClientQuotaEntityComponent{Type: kind})
 		case slices.Contains(quotaEntityTypes, kind) && name != "":
@@ -34,6 +36,28 @@ func ParseEntity(s string) (kadm.ClientQuotaEntity, error) {
 		}
 	}
 	return entity, nil
+}
+
+// CheckEntity examines an entity that is about to get a quota. It returns an error if the entity
+// cannot be what its author means, and warnings if it may not be.
+func CheckEntity(entity kadm.ClientQuotaEntity) (warnings []string, _ error) {
+	for _, c := range entity {
+		if c.Name == nil {
+			continue
+		}
+		switch kind, bare, typed := strings.Cut(*c.Name, ":"); {
+		case *c.Name == "*" || *c.Name == "<default>":
+			return nil, fmt.Errorf("%s=%s matches no client: leave out the name to set the default", c.Type, *c.Name)
+		case c.Type == "user" && typed && strings.EqualFold(kind, "User"):
+			return nil, fmt.Errorf("the user %q matches no client: a quota names the user without a type, as %q",
+				*c.Name, bare)
+		case c.Type == "user" && userNameWarning(*c.Name) != "":
+			warnings = append(warnings, userNameWarning(*c.Name))
+		case c.Type == "client-id" && strings.Contains(*c.Name, "*"):
+			warnings = append(warnings, fmt.Sprintf("the client id %q is taken literally, not as a pattern", *c.Name))
+		}
+	}
+	return warnings, nil
 }
 
 // FormatEntity is the inverse of ParseEntity.

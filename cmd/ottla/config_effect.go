@@ -1,0 +1,121 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
+	"ottla/protocol/config"
+)
+
+// hintTimeout bounds the requests that only serve a warning.
+const hintTimeout = 3 * time.Second
+
+// configPairs reads KEY=VALUE arguments, and converts a duration such as 7d to the unit of its key.
+func configPairs(c *cobra.Command, args []string) (map[string]*string, error) {
+	pairs := make(map[string]*string, len(args))
+	for _, arg := range args {
+		key, value, err := cutPair(arg)
+		if err != nil {
+			return nil, err
+		}
+		if value = admin.ConfigValue(key, value); pairs[key] != nil && *pairs[key] != value {
+			warnf(c, "%s is given more than once, and only the last value counts", cell(key))
+		}
+		pairs[key] = &value
+	}
+	return pairs, nil
+}
+
+func cutPair(arg string) (key, value string, _ error) {
+	key, value, ok := strings.Cut(arg, "=")
+	if !ok || key == "" {
+		return "", "", fmt.Errorf("invalid argument %q: use the form KEY=VALUE", arg)
+	}
+	return key, value, nil
+}
+
+// scope is the kind of the target's configs, and the source that DescribeConfigs gives its own values.
+func (t target) scope() (config.Scope, kmsg.ConfigSource) {
+	switch {
+	case t.named != nil && t.named.kind == "group":
+		return config.Group, kmsg.ConfigSourceGroupConfig
+	case t.named != nil:
+		return config.ClientMetrics, kmsg.ConfigSourceClientMetricsConfig
+	case t.topic != "":
+		return config.Topic, kmsg.ConfigSourceDynamicTopicConfig
+	case t.broker != nil:
+		return config.Broker, kmsg.ConfigSourceDynamicBrokerConfig
+	}
+	return config.Broker, kmsg.ConfigSourceDynamicDefaultBrokerConfig
+}
+
+// checkUnset examines keys that are about to be unset. A name that is no config is an error. A config
+// that the target does not set is only a warning, so that a script can run twice. If the configs cannot
+// be read, the change itself reports what is wrong.
+func (t target) checkUnset(c *cobra.Command, adm *kadm.Client, keys []string) error {
+	ctx, cancel := context.WithTimeout(c.Context(), hintTimeout)
+	defer cancel()
+	described, err := t.describe(ctx, adm)
+	if err != nil {
+		return nil
+	}
+	scope, own := t.scope()
+	for _, key := range keys {
+		at := slices.IndexFunc(described, func(d kadm.Config) bool { return d.Key == key })
+		switch {
+		case at >= 0 && described[at].Source == own:
+		case at >= 0 && described[at].Source != kmsg.ConfigSourceDefaultConfig:
+			warnf(c, "%s does not set %s, so its value stays; it comes from %s", cell(t), key, described[at].Source)
+		case at < 0 && config.Lookup(scope, key) == nil && (scope != config.Broker || strings.Contains(key, "=")):
+			return fmt.Errorf(`cannot unset %q: %s has no such config; "ottla config list %[2]s" shows what is set`,
+				key, cell(t))
+		default: // a broker also stores names that it does not know, and need not describe them
+			warnf(c, "%s does not set %s", cell(t), cell(key))
+		}
+	}
+	return nil
+}
+
+// warnIfUnused warns if no group or client will act on configs that were just set.
+func (t *namedTarget) warnIfUnused(c *cobra.Command, configs map[string]*string) {
+	ctx, cancel := context.WithTimeout(c.Context(), hintTimeout)
+	defer cancel()
+	if t.kind != "group" {
+		described, err := t.describe(ctx)
+		asks := func(d kadm.Config) bool { return d.Key == "metrics" && d.MaybeValue() != "" }
+		if configs["metrics"] == nil && err == nil && len(described) == 1 && described[0].Err == nil &&
+			!slices.ContainsFunc(described[0].Configs, asks) {
+			warnf(c, "subscription %s asks for no metrics until you set metrics=PREFIX", cell(t.name))
+		}
+		return
+	}
+	groups, err := admin.ListGroups(ctx, t.client, nil, nil)
+	if err != nil {
+		return
+	}
+	at := slices.IndexFunc(groups, func(g admin.ListedGroup) bool { return g.Group == t.name })
+	if at < 0 {
+		warnf(c, "you can see no group %s; the configs apply once a group has exactly this name", cell(t.name))
+		return
+	}
+	warnOfOtherType(c, t.name, groups[at].Type, configs)
+}
+
+// warnOfOtherType names the configs that do not apply to a group of this type.
+func warnOfOtherType(c *cobra.Command, group, groupType string, configs map[string]*string) {
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
+		if wanted := admin.GroupTypeOfConfig(name); wanted != groupType {
+			warnf(c, "%s has no effect while %s is a %s group: it applies to %s groups",
+				name, cell(group), groupType, wanted)
+		}
+	}
+}

@@ -1,0 +1,73 @@
+package main
+
+import (
+	"cmp"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"ottla/internal/admin"
+)
+
+// clusterOperations are the operations on the cluster that commands need, where one request does not
+// tell. A command that is not listed takes the entry of its parent.
+var clusterOperations = map[string]string{
+	"cluster":              "alter",
+	"cluster describe":     "describe",
+	"cluster health":       "describe,describe-configs",
+	"cluster balance":      "alter,alter-configs",
+	"cluster drain":        "alter,alter-configs",
+	"cluster decommission": "alter,alter-configs",
+	"doctor":               "describe,describe-configs",
+	"topic accept-loss":    "alter,describe-configs",
+	"topic alter":          "alter,describe-configs",
+	"user":                 "alter",
+	"user list":            "describe",
+}
+
+// explainDenial makes a missing permission name the resource, and the ACL that the whole command needs
+// on it. user is the name with which the command has logged in, if any.
+func explainDenial(c *cobra.Command, user string, err error) error {
+	if err == nil {
+		return nil
+	}
+	path, args := strings.TrimPrefix(c.CommandPath(), "ottla "), c.Flags().Args()
+	parent, _, _ := strings.Cut(path, " ")
+	if operations := cmp.Or(clusterOperations[path], clusterOperations[parent]); operations != "" {
+		err = admin.Needs(err, operations, "cluster")
+	}
+	switch path {
+	case "produce":
+		err = admin.NeedsWrite(err, args[0])
+	case "consume":
+		err = admin.Needs(err, "read", "topic", args[0])
+		err = admin.Needs(err, "read", "group", cmp.Or(c.Flag("group").Value.String(), args[0]))
+	case "group reset-offsets":
+		err = admin.Needs(err, "read", "group", args[0])
+	case "group describe", "group explain":
+		err = admin.Needs(err, "describe", "group", args...)
+	case "queue create":
+		err = admin.Needs(err, "read,alter-configs", "group", args[0])
+	case "topic accept-loss":
+		err = admin.Needs(err, "describe", "topic", args[0])
+	}
+	if user == "" || !strings.Contains(err.Error(), admin.AnyPrincipal) {
+		return err
+	}
+	if strings.Contains(user, ":") {
+		user = "User:" + user
+	}
+	return &personalError{err, user}
+}
+
+// personalError puts a user's name into the command that its cause suggests.
+type personalError struct {
+	cause error
+	user  string
+}
+
+func (e *personalError) Unwrap() error { return e.cause }
+
+func (e *personalError) Error() string {
+	return strings.ReplaceAll(e.cause.Error(), admin.AnyPrincipal, "ottla acl allow "+admin.ShellQuote(e.user)+" ")
+}

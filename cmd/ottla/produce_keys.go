@@ -1,0 +1,59 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"regexp"
+	"strconv"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+var separatorEscape = regexp.MustCompile(`\\([tnr\\]|x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|[0-3][0-7]{2}|0)`)
+
+// parseSeparator replaces the escapes of --key-separator. Any other backslash stands for itself.
+func parseSeparator(text string) ([]byte, error) {
+	separator := separatorEscape.ReplaceAllStringFunc(text, func(escape string) string {
+		if escape == `\0` {
+			return "\x00"
+		}
+		if plain, err := strconv.Unquote(`"` + escape + `"`); err == nil {
+			return plain
+		}
+		return escape // half of a surrogate pair
+	})
+	if strings.Contains(separator, "\n") {
+		return nil, errors.New("invalid --key-separator: a line feed ends the record, so no line contains one")
+	}
+	return []byte(separator), nil
+}
+
+// record makes the record of the line that was read last.
+func (p *production) record(line []byte) *kgo.Record {
+	r := &kgo.Record{Value: line, Headers: p.parsedHeaders, Partition: p.partition}
+	if p.key != "" {
+		r.Key = []byte(p.key)
+	}
+	if len(p.separator) == 0 {
+		return r
+	}
+	if key, value, ok := bytes.Cut(line, p.separator); ok {
+		r.Key, r.Value = key, value
+	} else if p.unsplit++; p.unsplit == 1 && p.key == "" { // at once, because the input may never end
+		p.warnf("line %d does not contain the --key-separator %q, so its record has no key", p.input.lines, p.separator)
+	}
+	return r
+}
+
+// warnOfInput reports, at the end, an input that was empty or lacked the separator.
+func (p *production) warnOfInput() {
+	switch {
+	case p.input.ended && p.input.lines == 0:
+		p.warnf("the input is empty, so nothing was produced")
+	case p.key == "" && p.unsplit > 1:
+		p.warnf("%d of %d lines did not contain the --key-separator, and their records have no key", p.unsplit, p.handed)
+	case p.key != "" && p.unsplit > 0 && p.unsplit == p.handed:
+		p.warnf("no line contained the --key-separator %q, so every record has the key of --key", p.separator)
+	}
+}

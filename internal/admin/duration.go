@@ -1,0 +1,48 @@
+package admin
+
+import (
+	"errors"
+	"math"
+	"regexp"
+	"strconv"
+	"strings"
+	"time"
+)
+
+var leadingDays = regexp.MustCompile(`^([+-]?)(\d+(?:\.\d+)?)d(\d.*)?$`)
+
+// ParseDuration is time.ParseDuration with the unit d, which is 24 hours and comes first: 7d, 1d12h.
+func ParseDuration(text string) (time.Duration, error) {
+	invalid := errors.New("use a number with a unit (ms, s, m, h or d), such as 30s, 7d or 1d12h, of at most 292 years")
+	m := leadingDays.FindStringSubmatch(text)
+	if m == nil {
+		m = []string{text, "", "0", text}
+	} else if m[3] == "" {
+		m[3] = "0"
+	}
+	daysAsHours, daysErr := time.ParseDuration(m[2] + "h")
+	rest, restErr := time.ParseDuration(m[3])
+	if daysErr != nil || restErr != nil || daysAsHours > (math.MaxInt64-max(rest, 0))/24 {
+		return 0, invalid
+	}
+	if m[1] == "-" {
+		return -(24*daysAsHours + rest), nil
+	}
+	return 24*daysAsHours + rest, nil
+}
+
+var configUnits = map[string]time.Duration{
+	"ms": time.Millisecond, "seconds": time.Second, "secs": time.Second, "minutes": time.Minute, "hours": time.Hour,
+}
+
+// ConfigValue converts a duration such as 7d to the unit that ends the config's name, as in
+// retention.ms. It returns any other value unchanged, for the broker to accept or refuse. That includes
+// a negative duration, which could turn into -1 (no limit), and one that is not a whole number of units.
+func ConfigValue(name, value string) string {
+	unit := configUnits[name[strings.LastIndex(name, ".")+1:]]
+	d, err := ParseDuration(value)
+	if unit == 0 || err != nil || d < 0 || d%unit != 0 {
+		return value
+	}
+	return strconv.FormatInt(int64(d/unit), 10)
+}
