@@ -24,6 +24,7 @@ func aclRoutes() []route {
 type aclRow struct {
 	Principal, Permission, Operation, Resource, Host string
 	Delete                                           string // URL
+	Ineffective                                      error  // why the ACL matches nothing
 }
 
 func listACLs(r *request) error {
@@ -53,6 +54,7 @@ func listACLs(r *request) error {
 			a.Principal, admin.Keyword(a.PermissionType), admin.Keyword(a.Operation), admin.ACLResource(a), a.Host,
 			link("/console/acl/delete", "principal", a.Principal, "permission", a.PermissionType, "operation", a.Operation,
 				"type", a.ResourceType, "name", a.ResourceName, "pattern", a.ResourcePatternType, "host", a.Host),
+			admin.CheckACL(a),
 		})
 	}
 	return r.render(page{Template: "acls", Section: "acls", Title: "ACLs", Data: data})
@@ -85,6 +87,8 @@ func addACLs(r *request) error {
 		return badInput("Choose at least one operation.")
 	case resource != "cluster" && name == "":
 		return badInput("Name the resource, or write * for all.")
+	case resource == "cluster" && name != "" && name != "*" && name != "kafka-cluster":
+		return badInput("The cluster has no name. Clear the name, or choose another resource type.")
 	case resource != "cluster":
 		resource += "/" + name
 	}
@@ -92,6 +96,13 @@ func addACLs(r *request) error {
 	acls, err := admin.ParseACLs(principal, strings.Join(operations, ","), []string{resource}, host, permission)
 	if err != nil {
 		return badInput("%v.", err)
+	}
+	warnings, err := admin.CheckNewACLs(acls)
+	if err != nil {
+		return badInput("%s.", asSentence(err.Error()))
+	}
+	if err := admin.CheckPrincipalType(r.ctx, r.client, acls[0].Principal); err != nil {
+		return refusal(err)
 	}
 	if permission == kmsg.ACLPermissionTypeDeny {
 		question := confirmation{Section: "acls", Title: "Deny these operations?", Button: "Deny", Cancel: "/console/acls",
@@ -106,7 +117,17 @@ func addACLs(r *request) error {
 	if _, err := admin.AddACLs(r.ctx, r.client, acls); err != nil {
 		return err
 	}
-	return r.done(link("/console/acls", "principal", acls[0].Principal), "Added %s.", plural(int64(len(acls)), "ACL"))
+	warnings = append(warnings, admin.ACLConflicts(r.ctx, r.client, acls)...)
+	return r.done(link("/console/acls", "principal", acls[0].Principal), "Added %s.%s",
+		plural(int64(len(acls)), "ACL"), warningText(warnings))
+}
+
+// warningText continues the notice of an action.
+func warningText(warnings []string) string {
+	if len(warnings) == 0 {
+		return ""
+	}
+	return " Warning: " + strings.Join(warnings, "; ") + "."
 }
 
 // aclArg returns the ACL that the query names. It refuses the wildcards of a filter, such as ANY.

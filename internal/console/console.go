@@ -16,6 +16,8 @@ type Options struct {
 	Node     protocol.BrokerID // the node that serves the console
 	Cluster  Cluster
 	ReadOnly bool
+	// Endpoints returns the listeners of a broker, with the inter-broker one last. It may be nil.
+	Endpoints func(protocol.BrokerID) []Endpoint
 	// Hosts are the names, besides IP addresses and localhost, that a Host header may have. "*.a.com"
 	// stands for all names under a.com.
 	Hosts []string

@@ -63,7 +63,7 @@ func describeError(err error) *problem {
 	switch {
 	case denied(err):
 		return &problem{http.StatusForbidden, "Permission denied", text,
-			"The broker's audit log names the missing permission."}
+			"The broker's audit log has the denied request."}
 	case code == kerr.UnknownTopicOrPartition, code == kerr.GroupIDNotFound, code == kerr.TransactionalIDNotFound:
 		return &problem{http.StatusNotFound, "Not found", text, "It may have been deleted."}
 	case errors.Is(err, context.DeadlineExceeded):

@@ -13,14 +13,6 @@ type groupConfigRow struct {
 	Default   string // known only if the group sets none
 }
 
-// groupTypeOf returns the type of the groups to which a group config applies.
-func groupTypeOf(name string) string {
-	if prefix, _, _ := strings.Cut(name, "."); prefix == "consumer" || prefix == "streams" {
-		return prefix
-	}
-	return "share"
-}
-
 func (s groupSection) showConfigs(r *request) error {
 	g, err := r.findGroup()
 	if err != nil {
@@ -35,7 +27,7 @@ func (s groupSection) showConfigs(r *request) error {
 		value, described := all[d.Name]
 		if _, own := set[d.Name]; own {
 			rows = append(rows, groupConfigRow{Name: d.Name, Doc: d.Doc, Value: value})
-		} else if d.Applied && groupTypeOf(d.Name) == g.Type {
+		} else if d.Applied && admin.GroupTypeOfConfig(d.Name) == g.Type {
 			if !described {
 				value = d.Default
 			}
@@ -55,7 +47,7 @@ func (s groupSection) saveConfigs(r *request) error {
 		case "":
 			changes[d.Name] = nil
 		default:
-			changes[d.Name] = &value
+			changes[d.Name] = new(admin.ConfigValue(d.Name, value))
 		}
 	}
 	if len(changes) == 0 {

@@ -120,7 +120,10 @@ type groupOffsets struct {
 	AwaitedAll  int
 	Unexplained *problem
 	Rows        []partitionLagRow
-	Pager       pager
+	// ProtocolType is set, and Workers has the first page of the members, if they consume no partitions.
+	ProtocolType string
+	Workers      []kadm.DescribedGroupMember
+	Pager        pager
 }
 
 func showGroup(r *request) error {
@@ -138,6 +141,12 @@ func showGroup(r *request) error {
 		Pager: pager}
 	for _, p := range shown {
 		body.Rows = append(body.Rows, partitionLagRow{p, unread.LagSeconds(&p, time.Now())})
+	}
+	if admin.HasOtherProtocol(g.ProtocolType) {
+		body.ProtocolType, body.Workers = g.ProtocolType, g.Members[:min(len(g.Members), pageSize)]
+		for i := range body.Workers {
+			body.Workers[i].ClientHost = strings.TrimPrefix(body.Workers[i].ClientHost, "/")
+		}
 	}
 	if g.Type != "share" { // share groups do not rebalance in steps
 		body.Coordinator, err = admin.ExplainGroup(r.ctx, r.client, listed.Coordinator, g.Group)

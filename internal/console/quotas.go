@@ -178,10 +178,15 @@ func saveQuota(r *request) error {
 	if len(ops) == 0 {
 		return badInput("Fill in at least one limit.")
 	}
+	warnings, err := admin.CheckEntity(entity)
+	if err != nil {
+		return badInput("%s.", asSentence(err.Error()))
+	}
 	if err := admin.AlterQuotas(r.ctx, r.client, entity, ops); err != nil {
 		return err
 	}
-	return r.done("/console/quotas", "Saved the quotas of %s.", protocol.Printable(admin.FormatEntity(entity)))
+	return r.done("/console/quotas", "Saved the quotas of %s.%s", protocol.Printable(admin.FormatEntity(entity)),
+		warningText(warnings))
 }
 
 func deleteQuota(r *request) error {

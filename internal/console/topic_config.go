@@ -83,6 +83,7 @@ func showTopicConfig(r *request) error {
 // changeTopicConfig sets the config that the parameter "edit" names or, with the field "reset", removes it.
 func changeTopicConfig(r *request) error {
 	topic, name, value := r.arg("name"), r.arg("edit"), strings.TrimSpace(r.field("value"))
+	value = admin.ConfigValue(name, value)
 	change, result := kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: &value}, name+" to "+value
 	if r.field("reset") != "" {
 		change, result = kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name}, name+" to the default"

@@ -96,7 +96,7 @@ func createTopic(r *request) error {
 		}
 	}
 	for _, pair := range pairs {
-		configs[pair[0]] = new(strings.TrimSpace(pair[1]))
+		configs[pair[0]] = new(admin.ConfigValue(pair[0], strings.TrimSpace(pair[1])))
 	}
 	if created, err := r.adm.CreateTopic(r.ctx, int32(partitions), int16(replicas), configs, name); err != nil {
 		return admin.Cannot("create topic "+protocol.Printable(name), err, created.ErrMessage)

@@ -11,6 +11,7 @@ import (
 	"ottla/internal/console"
 	"ottla/protocol"
 	"ottla/protocol/client"
+	"ottla/protocol/listener"
 	"ottla/protocol/peer"
 	"ottla/protocol/server"
 )
@@ -55,6 +56,39 @@ func (c *consoleCluster) Dial(ctx context.Context, address string, as console.Ca
 		o = c.self.Connection()
 	}
 	return client.DialAs(ctx, o, client.Target{Node: protocol.NoBroker, Address: address}, user)
+}
+
+// endpoints is console.Options.Endpoints. A broker registers its inter-broker listener first.
+func (c *consoleCluster) endpoints(id protocol.BrokerID) (endpoints []console.Endpoint) {
+	img := c.images.Image()
+	b := img.Broker(id)
+	if b == nil {
+		return nil
+	}
+	for i, e := range b.Endpoints {
+		shown := console.Endpoint{Listener: e.Listener, Host: e.Host, Port: e.Port}
+		shown.InterBroker = i == 0 && len(b.Endpoints) > 1
+		if p := listener.Protocol(e.SecurityProtocol); p >= listener.Plaintext && p <= listener.SASLSSL {
+			shown.Protocol = p.String()
+		}
+		if id == c.id && len(img.Brokers()) == 1 && c.answersOnAnyAddress(e.Listener) {
+			shown.Host = ""
+		}
+		endpoints = append(endpoints, shown)
+	}
+	if len(endpoints) > 1 {
+		endpoints = append(endpoints[1:], endpoints[0])
+	}
+	return endpoints
+}
+
+// answersOnAnyAddress reports whether a listener is bound to all addresses and advertises none. A sole
+// broker then gives each client the address that the client has connected to.
+func (c *consoleCluster) answersOnAnyAddress(name string) bool {
+	return slices.ContainsFunc(c.listeners, func(l boundListener) bool {
+		bound, isTCP := l.socket.Addr().(*net.TCPAddr)
+		return l.Name == name && l.Advertise == "" && isTCP && bound.IP.IsUnspecified()
+	})
 }
 
 // ownListener finds the listener of this node that is registered with address, or bound to it.

@@ -48,8 +48,9 @@ func (n *Node) openConsole(context.Context) error {
 		return nil
 	}
 	v := n.static()
+	cluster := &consoleCluster{id: n.id, self: n.self, images: n.metadata, server: n.server, listeners: n.listeners}
 	o := console.Options{
-		Cluster:  &consoleCluster{id: n.id, self: n.self, images: n.metadata, server: n.server, listeners: n.listeners},
+		Cluster: cluster, Endpoints: cluster.endpoints,
 		ReadOnly: v.Bool("ottla.console.read.only"), Hosts: append(n.ownHosts(), v.List("ottla.console.hosts")...),
 		SessionLifetime: v.Millis("ottla.console.session.ms"), Node: n.id, Logger: n.Logger,
 	}
