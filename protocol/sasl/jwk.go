@@ -15,8 +15,6 @@ import (
 	"math/big"
 	"slices"
 	"strings"
-
-	"github.com/go-jose/go-jose/v4"
 )
 
 // This file reads a JSON Web Key Set (RFC 7517). Identity providers bend that format, and Kafka's
@@ -27,7 +25,7 @@ const minRSABits = 2048
 // signingKey is one entry of a key set.
 type signingKey struct {
 	id        string // may be empty
-	algorithm string // "" if the entry names no signature algorithm
+	algorithm string // "" if the entry names none that fits the key
 	public    crypto.PublicKey
 	unusable  error // why public is nil
 }
@@ -55,12 +53,23 @@ func parseKeys(document []byte) ([]signingKey, error) {
 		members, _ := entry.(map[string]any)
 		k := jwk(members)
 		keys[i].id = k.text("kid")
-		if alg := k.text("alg"); slices.Contains(signatureAlgorithms, jose.SignatureAlgorithm(alg)) {
+		keys[i].public, keys[i].unusable = k.verificationKey()
+		if alg := k.text("alg"); canVerify(keys[i].public, alg) {
 			keys[i].algorithm = alg
 		}
-		keys[i].public, keys[i].unusable = k.verificationKey()
 	}
 	return keys, nil
+}
+
+// canVerify reports whether a key is of the kind that an algorithm needs.
+func canVerify(key crypto.PublicKey, algorithm string) bool {
+	switch key := key.(type) {
+	case *rsa.PublicKey:
+		return slices.Contains([]string{"RS256", "RS384", "RS512", "PS256", "PS384", "PS512"}, algorithm)
+	case *ecdsa.PublicKey:
+		return algorithm == map[string]string{"P-256": "ES256", "P-384": "ES384", "P-521": "ES512"}[key.Params().Name]
+	}
+	return algorithm == "EdDSA"
 }
 
 // repairJSON removes what hand-written files have and encoding/json refuses: a byte order mark,

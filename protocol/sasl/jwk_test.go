@@ -78,6 +78,7 @@ func TestLooselyWrittenKeysVerifyTokensAndUnusableOnesAreNamed(t *testing.T) {
 		"line breaks":               {jose.RS256, jwk{"n": urlBase64(n)[:64] + "\r\n " + urlBase64(n)[64:]}, ""},
 		"no use or kid":             {jose.RS256, jwk{"use": nil, "kid": nil}, ""},
 		"alg is a label":            {jose.RS256, jwk{"alg": "RSA"}, ""},
+		"alg of another key type":   {jose.ES512, jwk{"alg": "RS256"}, ""},
 		"odd thumbprints":           {jose.RS256, jwk{"x5t": "AB:CD==", "x5t#S256": "", "x5u": "::"}, ""},
 		"unreadable certificate":    {jose.RS256, jwk{"x5c": []string{"AAAA"}}, ""},
 		"certificate":               {jose.RS256, jwk{"x5c": []string{stdBase64(certificateOf(rsaKey))}}, ""},
