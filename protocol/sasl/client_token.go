@@ -45,7 +45,8 @@ func newTokenSource(set *settings, module map[string]string) *tokenSource {
 	if s.endpoint == nil || s.endpoint.isFile() {
 		return s
 	}
-	s.endpoint.setTimeouts(loginTimeout(set, "sasl.login.connect.timeout.ms"), loginTimeout(set, "sasl.login.read.timeout.ms"))
+	s.endpoint.setTimeouts(loginTimeout(set, "sasl.login.connect.timeout.ms"),
+		loginTimeout(set, "sasl.login.read.timeout.ms"))
 	s.grant = &post{
 		form:   url.Values{"grant_type": {"client_credentials"}},
 		id:     cmp.Or(set.text(oauthPrefix+"client.credentials.client.id"), module["clientId"]),

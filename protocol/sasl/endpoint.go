@@ -101,6 +101,21 @@ func checkRedirect(next *http.Request, before []*http.Request) error {
 
 func (e *endpoint) isFile() bool { return e.url.Scheme == "file" }
 
+func (e *endpoint) path() string { return cmp.Or(e.url.Path, e.url.Opaque) }
+
+// modified returns when the file was last written. It is zero for HTTP, and for a file that is
+// missing, which read reports.
+func (e *endpoint) modified() time.Time {
+	if !e.isFile() {
+		return time.Time{}
+	}
+	info, err := os.Stat(e.path())
+	if err != nil {
+		return time.Time{}
+	}
+	return info.ModTime()
+}
+
 // post is a form that a client sends with its id and secret.
 type post struct {
 	form       url.Values
@@ -110,7 +125,7 @@ type post struct {
 // read returns the document at the URL. With p it posts a form instead of getting the document.
 func (e *endpoint) read(ctx context.Context, p *post) ([]byte, error) {
 	if e.isFile() {
-		f, err := os.Open(cmp.Or(e.url.Path, e.url.Opaque))
+		f, err := os.Open(e.path())
 		if err != nil {
 			return nil, err
 		}

@@ -109,7 +109,8 @@ func (p *jaasParser) module() LoginModule {
 	switch {
 	case slices.Contains([]string{"required", "requisite", "sufficient", "optional"}, strings.ToLower(p.value)):
 	case p.kind == '=':
-		p.failAt(p.previous, "expected a login module class, but found an option: only a module's last option ends with ';'")
+		p.failAt(p.previous, "expected a login module class, but found an option: "+
+			"only a module's last option ends with ';'")
 	case p.kind == '{':
 		p.failAt(p.previous, "expected '};' at the end of the previous section")
 	case strings.HasPrefix(p.value, "{") || strings.HasSuffix(m.Class, "{"):
@@ -181,7 +182,8 @@ func (p *jaasParser) failAt(offset int, cause string) {
 // describeSlip explains a character of another syntax in the word that text begins with, or returns "".
 func describeSlip(text string) string {
 	word := text
-	if end := strings.IndexFunc(text, func(r rune) bool { return isBlank(r) || strings.ContainsRune(`"'=;`, r) }); end >= 0 {
+	endsWord := func(r rune) bool { return isBlank(r) || strings.ContainsRune(`"'=;`, r) }
+	if end := strings.IndexFunc(text, endsWord); end >= 0 {
 		word = text[:end]
 	}
 	switch {

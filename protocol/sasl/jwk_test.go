@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"maps"
 	"math/big"
+	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -134,15 +135,18 @@ func TestKeySetsAsPeopleWriteThem(t *testing.T) {
 	}
 }
 
-func TestAProviderCanWithdrawItsLastKey(t *testing.T) {
+func TestEmptyingTheKeyFileWithdrawsTheLastKeyAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newProvider(t)
 		o, log := logged(optionsOf(p.settings()...))
 		all := Servers{serverOf(t, o)}
 		writeFile(t, p.path, `{"keys":[]}`)
-		time.Sleep(time.Hour + time.Second)
-		if cause := causeOf(all.CheckToken(t.Context(), p.token(), somewhere)); !strings.Contains(cause, "not in the JWKS") ||
-			strings.Count(log.String(), "no usable signing key") != 1 {
+		if err := os.Chtimes(p.path, time.Now(), time.Now()); err != nil { // the disk's clock may not have ticked
+			t.Fatal(err)
+		}
+		time.Sleep(2 * filePollInterval)
+		cause := causeOf(all.CheckToken(t.Context(), p.token(), somewhere))
+		if !strings.Contains(cause, "not in the JWKS") || strings.Count(log.String(), "no usable signing key") != 1 {
 			t.Errorf("the login's result is %q, and the log is\n%s", cause, log)
 		}
 	})

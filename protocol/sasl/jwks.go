@@ -14,6 +14,8 @@ const (
 	jwksSetting = oauthPrefix + "jwks.endpoint.url"
 	// minRefetchInterval bounds how often tokens with unknown key ids make the node ask the provider.
 	minRefetchInterval = 5 * time.Second
+	// filePollInterval is how often a key set in a file is checked for changes.
+	filePollInterval = time.Second
 	// maxSkippedLogged bounds the log lines about one key set.
 	maxSkippedLogged = 20
 )
@@ -31,7 +33,10 @@ type keySet struct {
 	wanted  chan struct{} // room for one: a login asks for a fetch
 	cancel  context.CancelFunc
 	running sync.WaitGroup
-	logged  []string // the notes of the last fetch; only the fetching goroutine uses it
+
+	// Only the fetching goroutine uses these two.
+	logged   []string  // the notes of the last fetch
+	modified time.Time // of the file at the last fetch
 
 	mu        sync.Mutex
 	keys      []signingKey
@@ -75,11 +80,19 @@ func (k *keySet) stop() {
 func (k *keySet) run(ctx context.Context) {
 	timer := time.NewTimer(k.refresh)
 	defer timer.Stop()
+	var poll <-chan time.Time
+	if k.endpoint.isFile() {
+		poll = time.Tick(filePollInterval)
+	}
 	failing, pause := false, k.backoff
 	for {
 		asked := false
 		select {
 		case <-timer.C:
+		case <-poll:
+			if k.endpoint.modified().Equal(k.modified) {
+				continue
+			}
 		case <-k.wanted:
 			asked = true
 		case <-ctx.Done():
@@ -115,6 +128,7 @@ func (k *keySet) release() {
 }
 
 func (k *keySet) fetch(ctx context.Context) error {
+	k.modified = k.endpoint.modified()
 	document, err := k.endpoint.read(ctx, nil)
 	var keys []signingKey
 	if err == nil {

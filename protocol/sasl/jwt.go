@@ -83,7 +83,8 @@ func newTokenValidator(set *settings, module map[string]string) (*tokenValidator
 		v.requireScopes(module)
 		used = append(used, "unsecuredValidatorRequiredScope", "unsecuredValidatorScopeClaimName")
 	}
-	v.userClaim, v.skew = set.text(oauthPrefix+"sub.claim.name"), set.duration(oauthPrefix+"clock.skew.seconds", time.Second)
+	v.userClaim = set.text(oauthPrefix + "sub.claim.name")
+	v.skew = set.duration(oauthPrefix+"clock.skew.seconds", time.Second)
 	v.keys = newKeySet(set, module)
 	warnUnusedOptions(set, module, used...)
 	return v, nil

@@ -7,6 +7,7 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -47,7 +48,8 @@ func TestEachValidatorSettingChangesTheVerdictWithEachPrefix(t *testing.T) {
 			return causeOf(all.CheckToken(t.Context(), token, somewhere)) == ""
 		}
 		for _, prefix := range settingPrefixes {
-			if lines := prefixed(prefix+oauthPrefix, c.lines...); accepts(nil) == c.accepted || accepts(lines) != c.accepted {
+			lines := prefixed(prefix+oauthPrefix, c.lines...)
+			if accepts(nil) == c.accepted || accepts(lines) != c.accepted {
 				t.Errorf("%q has no effect", lines)
 			}
 		}
@@ -58,17 +60,25 @@ func TestTheRefreshSettingsTimeTheFetchesWithEachPrefix(t *testing.T) {
 	for _, prefix := range settingPrefixes {
 		synctest.Test(t, func(t *testing.T) {
 			p := newProvider(t)
+			hideChange := func() { // from the poll of the file's time
+				if err := os.Chtimes(p.path, time.Unix(1, 0), time.Unix(1, 0)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			hideChange()
 			all := Servers{serverOf(t, optionsOf(append(p.settings(), prefixed(prefix+oauthPrefix+"jwks.endpoint.",
 				"refresh.ms=60000", "retry.backoff.ms=20000", "retry.backoff.max.ms=30000")...)...))}
 			token := p.token()
 			writeFile(t, p.path, "<html>")
-			time.Sleep(81 * time.Second) // the fetches at 60 s and 80 s fail
+			hideChange()
+			time.Sleep(81500 * time.Millisecond) // the fetches at 60 s and 80 s fail
 			p.rotate()
+			hideChange()
 			time.Sleep(28 * time.Second)
 			before := causeOf(all.CheckToken(t.Context(), token, somewhere))
 			time.Sleep(2 * time.Second)
 			if after := causeOf(all.CheckToken(t.Context(), token, somewhere)); before != "" || after == "" {
-				t.Errorf("%q: the old key's result is %q after 109 s, and %q after 111 s", prefix, before, after)
+				t.Errorf("%q: the old key's result is %q before 110 s, and %q after", prefix, before, after)
 			}
 		})
 	}
