@@ -28,6 +28,9 @@
 //	user.go, acl.go, quota.go  SCRAM users, ACLs and client quotas
 //	outage.go         what is known of an outage, and socket errors in plain words
 //	watch*.go         how one command or page finds an outage, and keeps its requests from waiting on it
+//	acl_check.go      ACLs that would not do what their author means
+//	denied.go         the ACL that a refused operation needs
+//	duration.go       durations with days, in flags and in the values of configs
 //	errors.go         Kafka's error codes with their cause and the next step
 //	phrases.go        lists, counts and sizes in messages
 package admin
