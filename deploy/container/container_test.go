@@ -1,54 +1,138 @@
 package main
 
 import (
+	"errors"
+	"fmt"
 	"strings"
 	"testing"
+	"testing/fstest"
+	"testing/synctest"
 )
 
 func TestTheEntryPointAddsDefaultsOnlyWhereNothingElseIsSaid(t *testing.T) {
-	const serve, published = "ottla serve --http :9080", " --advertise localhost:9092"
+	const serve, published = "ottla serve --http :9080 --print-kafka-ready", " --advertise localhost:9092"
 	for _, c := range []struct {
 		args, environ string
-		hasConfig     bool
+		found         mounts
 		want          string
 	}{
-		{"", "PATH=/usr/bin KAFKA_NUM_PARTITIONS=3 OTTLA_SECRET=listen", false, serve + published},
-		{"--log-json", "", false, serve + published + " --log-json"},
-		{"serve --http :80", "", false, serve + published + " --http :80"},
-		{"serve --join a:1", "", false, serve + " --join a:1"},
-		{"--set=advertised.listeners=A://a:1", "", false, serve + " --set=advertised.listeners=A://a:1"},
-		{"", "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1", false, serve},
-		{"", "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=1@a:1", false, serve},
-		{"", "HOSTNAME=controller", false, serve + published},
-		{"", "", true, serve + " --config " + mountedConfig},
-		{"topic list", "", true, "ottla topic list"},
-		{"--version", "", false, "ottla --version"},
+		{"", "PATH=/usr/bin KAFKA_NUM_PARTITIONS=3 OTTLA_SECRET=listen", mounts{}, serve + published},
+		{"--log-json", "", mounts{}, serve + published + " --log-json"},
+		{"serve --http :80", "", mounts{}, serve + published + " --http :80"},
+		{"serve --join a:1", "", mounts{}, serve + " --join a:1"},
+		{"--set=advertised.listeners=A://a:1", "", mounts{}, serve + " --set=advertised.listeners=A://a:1"},
+		{"", "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1", mounts{}, serve},
+		{"", "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=1@a:1", mounts{}, serve},
+		{"", "HOSTNAME=controller", mounts{}, serve + published},
+		{"", "", mounts{config: true}, serve + " --config " + mountedConfig},
+		{"", "", mounts{bitnami: true}, serve + " --data " + bitnamiData + published},
+		{"", "KAFKA_CFG_LOG_DIRS=/d", mounts{bitnami: true}, serve + published},
+		{"--set log.dirs=/d", "", mounts{bitnami: true}, serve + published + " --set log.dirs=/d"},
+		{"topic list", "", mounts{config: true}, "ottla topic list"},
+		{"--version", "", mounts{}, "ottla --version"},
 	} {
-		got := strings.Join(ottlaCommand(strings.Fields(c.args), strings.Fields(c.environ), c.hasConfig), " ")
+		got := strings.Join(ottlaCommand(strings.Fields(c.args), strings.Fields(c.environ), c.found), " ")
 		if got != c.want {
 			t.Errorf("%+v: got %s", c, got)
 		}
 	}
 }
 
-func TestKafkaTopicsIsTranslatedOrRefused(t *testing.T) {
-	for args, want := range map[string]string{
-		"--list --bootstrap-server=a:1 --command-config f": "topic list --internal --output json --brokers a:1 " +
-			"--command-config f",
-		"--create --topic t --config a=b,c --bootstrap-server a:1": "topic create t --partitions=-1 " +
-			"--replication-factor=-1 --config a=b,c --brokers a:1",
-		"--describe --topic t --bootstrap-server a:1": "topic describe t --brokers a:1",
-		"--list":                          "--bootstrap-server is required",
-		"--delete --bootstrap-server a:1": "unknown flag: --delete",
-		"--create --bootstrap-server a:1": "expected --list, --describe, or --create with --topic",
+func TestBitnamisVolumeIsUsedUnlessTheImagesOwnHasData(t *testing.T) {
+	for point, want := range map[string]bool{
+		"/bitnami": true, "/bitnami/kafka": true, "/bitnami/kafka/data": true, "/bitnami/kafka/config": false,
 	} {
-		command, err := translate(topicsCommand, strings.Fields(args))
-		got := strings.Join(command.args, " ")
-		if err != nil {
-			got = err.Error()
+		root := fstest.MapFS{"proc/self/mounts": {Data: []byte("overlay / overlay rw\n/dev/vda " + point + " ext4 rw\n")}}
+		if got := findMounts(root).bitnami; got != want {
+			t.Errorf("with a volume at %s: got %v", point, got)
 		}
-		if got != want {
-			t.Errorf("%s: got %q, want %q", args, got, want)
+		root["var/lib/kafka/data/meta.properties"] = &fstest.MapFile{}
+		if findMounts(root).bitnami {
+			t.Errorf("with a volume at %s, the existing data is abandoned", point)
 		}
+	}
+}
+
+func TestKafkasScriptsAreCarriedOutOrRefused(t *testing.T) {
+	answers := map[string]string{
+		"topic list --internal=true --brokers a:1 --output json": `[{"name":"t","partitions":1,"replication_factor":2},
+			{"name":"t2"}]`,
+		"topic describe t --brokers a:1 --output json":                                       `[{"partition":0,"leader":-1,"replicas":[1,2],"isr":[2]}]`,
+		"topic create u --partitions=3 --replication-factor=-1 --config a=b,c --brokers a:1": "",
+		"topic delete t --brokers a:1":                                                       "",
+		"cluster describe --brokers a:1 --output json": `{"id":"X","quorum":null,"nodes":[
+			{"id":1,"roles":"broker","address":"a:1"}, {"id":2,"roles":"broker","fenced":true},
+			{"id":3,"roles":"controller"}]}`,
+	}
+	for _, c := range []struct {
+		script     script
+		args, want string
+	}{
+		{topicsCommand, "--list --bootstrap-server=PLAINTEXT://a:1", "t\nt2\nok"},
+		{topicsCommand, "--list --topic t -b a:1", "t\nok"},
+		{topicsCommand, "--list -b b:1 --command-config f", "unexpected topic list --internal=true --brokers b:1 --command"},
+		{topicsCommand, "--create --topic u --partitions 3 --config a=b,c -b a:1", "Created topic u.\nok"},
+		{topicsCommand, "--describe --topic t -b a:1", "Topic: t\tPartitionCount: 1\tReplicationFactor: 2\n" +
+			"\tTopic: t\tPartition: 0\tLeader: none\tReplicas: 1,2\tIsr: 2\nok"},
+		{topicsCommand, "--describe --topic u -b a:1", `topic "u" does not exist`},
+		{topicsCommand, "--delete --topic t -b a:1", "ok"},
+		{topicsCommand, "--delete --topic u --if-exists -b a:1", "ok"},
+		{topicsCommand, "--delete -b a:1", "expected --list"},
+		{topicsCommand, "--list --create --topic u -b a:1", "expected --list"},
+		{topicsCommand, "--alter -b a:1", "unknown flag: --alter"},
+		{topicsCommand, "--list", "--bootstrap-server is required"},
+		{clusterCommand, "cluster-id -b a:1", "Cluster ID: X\nok"},
+		{apiVersionsCommand, "-b a:1", "a:1 (id: 1 rack: null isFenced: false) -> ("},
+		{quorumCommand, "-b a:1 describe --status", "the metadata quorum has no leader"},
+		{kafkaReadyCommand, "kafka-ready -b a:1 1 20", "ok"},
+		{kafkaReadyCommand, "kafka-ready 2 20 -b a:1", "expected 2 brokers, but found only 1"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			var out strings.Builder
+			s := session{out: &out, ottla: func(args ...string) ([]byte, error) {
+				if answer, ok := answers[strings.Join(args, " ")]; ok {
+					return []byte(answer), nil
+				}
+				return nil, errors.New("unexpected " + strings.Join(args, " "))
+			}}
+			if err := s.call(c.script, strings.Fields(c.args)); err != nil {
+				fmt.Fprint(&out, err)
+			} else {
+				fmt.Fprint(&out, "ok")
+			}
+			if !strings.HasPrefix(out.String(), c.want) {
+				t.Errorf("%s: got %q, want %q", c.args, &out, c.want)
+			}
+		})
+	}
+}
+
+func TestGrepSelectsLines(t *testing.T) {
+	const text = "orders\norders-dlq\nb (id: 1)\nreorders\n"
+	for args, want := range map[string]string{
+		"^orders$": "orders\n", "-x orders": "orders\n", "-w orders": "orders\norders-dlq\n", "-ci ORDERS": "3\n",
+		"(id:": "b (id: 1)\n", `dlq\|^re`: "orders-dlq\nreorders\n", "-E dlq|^re": "orders-dlq\nreorders\n",
+		"[(]": "b (id: 1)\n", "-v orders": "b (id: 1)\n", "-F .": "", "-q orders": "",
+	} {
+		var out strings.Builder
+		if _, err := search(strings.Fields(args), strings.NewReader(text), &out); err != nil || out.String() != want {
+			t.Errorf("grep %s: got %q, %v, want %q", args, &out, err, want)
+		}
+	}
+}
+
+func TestAnySecretGivesANodePasswordThatFitsIntoJAAS(t *testing.T) {
+	for secret, want := range map[string]string{"abc": "abc", "abc\r\n": "abc", `a\b`: `a\b`} {
+		if got := nodePassword(secret); got != want {
+			t.Errorf("%q: got %q, want %q", secret, got, want)
+		}
+	}
+	seen := map[string]bool{}
+	for _, secret := range []string{`a"b`, `ab\`, "a\nb", "a\\\nb"} {
+		got := nodePassword(secret)
+		if seen[got] || strings.ContainsAny(got, "\"\\\n") {
+			t.Errorf("%q: got %q", secret, got)
+		}
+		seen[got] = true
 	}
 }

@@ -1,8 +1,9 @@
 package main
 
 import (
-	"fmt"
+	"errors"
 	"io"
+	"io/fs"
 	"net/http"
 	"os"
 	"os/exec"
@@ -15,6 +16,7 @@ import (
 const (
 	// mountedConfig is where the apache/kafka image looks for a properties file.
 	mountedConfig = "/mnt/shared/config/server.properties"
+	bitnamiData   = "/bitnami/kafka/data"
 	httpPort      = ":9080"
 )
 
@@ -24,6 +26,13 @@ var (
 	addressVariable = regexp.MustCompile(`^(KAFKA|OTTLA)_\w*(LISTENERS|CONTROLLER_\w+|ROLES)=`)
 )
 
+var (
+	// dataSetting matches an argument or a NAME=VALUE variable that may say where the data is.
+	dataSetting = regexp.MustCompile(`^--(data|config)|log\.dirs?=|^(KAFKA|KAFKA_CFG|OTTLA)_LOG_DIRS?=`)
+	// bitnamiMount matches a line of /proc/self/mounts whose file system holds bitnamiData.
+	bitnamiMount = regexp.MustCompile(`(?m)^\S+ /bitnami(/kafka(/data)?)? `)
+)
+
 // entryPoint runs a node, another command of ottla, or a program of the image.
 func entryPoint(args []string) error {
 	if len(args) > 0 {
@@ -31,22 +40,46 @@ func entryPoint(args []string) error {
 			return become(args)
 		}
 	}
-	_, err := os.Stat(mountedConfig)
-	// If the file cannot be examined, the node reports why.
-	return become(ottlaCommand(args, os.Environ(), !os.IsNotExist(err)))
+	if err := quoteChartSecrets(); err != nil {
+		return err
+	}
+	return become(ottlaCommand(args, os.Environ(), findMounts(os.DirFS("/"))))
+}
+
+// mounts is what the entry point finds in the container's file system.
+type mounts struct {
+	config bool // mountedConfig exists
+	// bitnami is true if a volume is where Bitnami's image keeps its data, and the image's own volume has none.
+	bitnami bool
+}
+
+func findMounts(root fs.FS) mounts {
+	// A file that cannot be examined counts as present, and the node reports why.
+	exists := func(path string) bool {
+		_, err := fs.Stat(root, path[1:])
+		return !errors.Is(err, fs.ErrNotExist)
+	}
+	table, err := fs.ReadFile(root, "proc/self/mounts")
+	return mounts{
+		config:  exists(mountedConfig),
+		bitnami: err == nil && bitnamiMount.Match(table) && !exists("/var/lib/kafka/data/meta.properties"),
+	}
 }
 
 // ottlaCommand adds the image's defaults to the arguments of a node. They come first, so that the caller's flags win.
-func ottlaCommand(args, environ []string, hasConfig bool) []string {
+func ottlaCommand(args, environ []string, found mounts) []string {
 	switch {
 	case len(args) > 0 && args[0] == "serve":
 		args = args[1:]
 	case len(args) > 0 && (!strings.HasPrefix(args[0], "-") || args[0] == "--version"):
 		return append([]string{"ottla"}, args...)
 	}
-	command := []string{"ottla", "serve", "--http", httpPort}
+	command := []string{"ottla", "serve", "--http", httpPort, "--print-kafka-ready"}
+	if found.bitnami && !found.config && !slices.ContainsFunc(slices.Concat(args, environ), dataSetting.MatchString) {
+		command = append(command, "--data", bitnamiData)
+	}
 	switch {
-	case hasConfig:
+	case found.config:
 		command = append(command, "--config", mountedConfig)
 	case !slices.ContainsFunc(args, addressFlag.MatchString) && !slices.ContainsFunc(environ, addressVariable.MatchString):
 		// The container's own address is not reachable from a Docker Desktop host, but a published port is.
@@ -54,6 +87,11 @@ func ottlaCommand(args, environ []string, hasConfig bool) []string {
 	}
 	return append(command, args...)
 }
+
+// notReadyError is the answer of a node that runs but serves no clients.
+type notReadyError string
+
+func (e notReadyError) Error() string { return string(e) }
 
 // ready is the image's health check.
 func ready([]string) error {
@@ -70,5 +108,5 @@ func ready([]string) error {
 	if err != nil {
 		return err
 	}
-	return fmt.Errorf("%s", strings.TrimSpace(string(reason)))
+	return notReadyError(strings.TrimSpace(string(reason)))
 }

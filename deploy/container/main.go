@@ -1,6 +1,6 @@
 // Command container is the second program of ottla's image. It is the entry point, and under other names it stands in
-// for the programs that Compose files written for the apache/kafka image call in health checks and set-up jobs: a
-// shell, sleep, nc -z and three of Kafka's scripts. The image has no operating system that could provide them.
+// for the programs that Testcontainers, health checks and set-up jobs call in Apache's, Confluent's and Bitnami's Kafka
+// images: a shell, a few Unix tools and some of Kafka's scripts. The image has no operating system to provide them.
 package main
 
 import (
@@ -9,28 +9,37 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"strings"
 	"syscall"
 
 	"mvdan.cc/sh/v3/interp"
 )
 
-// programs maps the name under which this binary is started to what it does. The image links each name to it.
+// programs maps the name under which this binary is started, without ".sh", to what it does. Any other name is the
+// entry point. deploy/dist links the names to the binary.
 var programs = map[string]func(args []string) error{
-	"ottla-entrypoint":             entryPoint,
-	"run":                          entryPoint,
-	"ottla-ready":                  ready,
-	"sh":                           shell,
-	"bash":                         shell,
-	"sleep":                        sleep,
-	"nc":                           netcat,
-	"kafka-topics.sh":              kafkaScript(topicsCommand),
-	"kafka-cluster.sh":             kafkaScript(clusterCommand),
-	"kafka-broker-api-versions.sh": kafkaScript(apiVersionsCommand),
+	"ottla-ready":               ready,
+	"sh":                        shell,
+	"bash":                      shell,
+	"cat":                       cat,
+	"grep":                      grep,
+	"hostname":                  hostname,
+	"nc":                        netcat,
+	"sed":                       sed,
+	"sleep":                     sleep,
+	"timeout":                   timeout,
+	"cub":                       cub,
+	"kafka-topics":              kafkaScript(topicsCommand),
+	"kafka-cluster":             kafkaScript(clusterCommand),
+	"kafka-broker-api-versions": kafkaScript(apiVersionsCommand),
+	"kafka-metadata-quorum":     kafkaScript(quorumCommand),
+	"kafka-storage":             storage,
+	"zookeeper-server-start":    zookeeper,
 }
 
 func main() {
 	name := filepath.Base(os.Args[0])
-	program, ok := programs[name]
+	program, ok := programs[strings.TrimSuffix(name, ".sh")]
 	if !ok {
 		program = entryPoint
 	}

@@ -2,127 +2,241 @@ package main
 
 import (
 	"bytes"
+	"crypto/rand"
+	"encoding/base64"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"os"
 	"os/exec"
+	"regexp"
 	"slices"
+	"strconv"
+	"strings"
+	"time"
 
 	"github.com/spf13/pflag"
 )
 
-// translation is the ottla command that stands for a call of one of Kafka's scripts.
-type translation struct {
-	args []string
-	// listsTopics prints only the names of the command's JSON output, one on each line, as kafka-topics.sh does.
-	listsTopics bool
-	// tolerated is an error code that counts as success.
-	tolerated string
+const retryInterval = 250 * time.Millisecond
+
+// session is one call of one of Kafka's scripts, which ottla's commands carry out.
+type session struct {
+	brokers, config string
+	out             io.Writer
+	ottla           func(args ...string) ([]byte, error)
 }
 
-// translator declares a script's flags, and returns a function that is called once they are parsed.
-type translator func(flags *pflag.FlagSet) func() (translation, error)
+func newSession() *session { return &session{out: os.Stdout, ottla: runOttla} }
 
-func kafkaScript(t translator) func(args []string) error {
-	return func(args []string) error {
-		command, err := translate(t, args)
-		if err != nil {
-			return fmt.Errorf("%w; this image has only the forms that health checks and set-up jobs use, "+
-				"so run `ottla --help`, or the script of the apache/kafka image", err)
-		}
-		return command.run()
+func runOttla(args ...string) ([]byte, error) {
+	output, err := exec.Command("ottla", args...).Output()
+	if failed := (*exec.ExitError)(nil); errors.As(err, &failed) && len(failed.Stderr) > 0 {
+		return nil, errors.New(string(bytes.TrimSpace(failed.Stderr)))
 	}
+	return output, err
 }
 
-func translate(t translator, args []string) (translation, error) {
-	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
-	flags.SetOutput(io.Discard)
-	brokers := flags.StringP("bootstrap-server", "b", "", "")
-	config := flags.String("command-config", "", "")
-	finish := t(flags)
-	if err := flags.Parse(args); err != nil {
-		return translation{}, err
+// run runs a command of ottla. Unless result is nil, it decodes the command's JSON output into it.
+func (s *session) run(result any, args ...string) error {
+	args = append(args, "--brokers", s.brokers)
+	if s.config != "" {
+		args = append(args, "--command-config", s.config)
 	}
-	if *brokers == "" {
-		return translation{}, errors.New("--bootstrap-server is required")
+	if result == nil {
+		_, err := s.ottla(args...)
+		return err
 	}
-	command, err := finish()
-	command.args = append(command.args, "--brokers", *brokers)
-	if *config != "" {
-		command.args = append(command.args, "--command-config", *config)
-	}
-	return command, err
-}
-
-func apiVersionsCommand(*pflag.FlagSet) func() (translation, error) {
-	return func() (translation, error) { return translation{args: []string{"cluster", "describe"}}, nil }
-}
-
-func clusterCommand(flags *pflag.FlagSet) func() (translation, error) {
-	return func() (translation, error) {
-		if flags.Arg(0) != "cluster-id" {
-			return translation{}, errors.New("expected cluster-id")
-		}
-		return apiVersionsCommand(flags)()
-	}
-}
-
-func topicsCommand(flags *pflag.FlagSet) func() (translation, error) {
-	list, describe := flags.Bool("list", false, ""), flags.Bool("describe", false, "")
-	create := flags.Bool("create", false, "")
-	topic, ifNotExists := flags.String("topic", "", ""), flags.Bool("if-not-exists", false, "")
-	partitions, replicas := flags.String("partitions", "-1", ""), flags.String("replication-factor", "-1", "")
-	configs := flags.StringArray("config", nil, "")
-	return func() (translation, error) {
-		switch {
-		case (*list || *describe) && *topic == "":
-			return translation{args: []string{"topic", "list", "--internal", "--output", "json"}, listsTopics: true}, nil
-		case *describe:
-			return translation{args: []string{"topic", "describe", *topic}}, nil
-		case !*create || *topic == "":
-			return translation{}, errors.New("expected --list, --describe, or --create with --topic")
-		}
-		command := translation{args: []string{
-			"topic", "create", *topic, "--partitions=" + *partitions, "--replication-factor=" + *replicas,
-		}}
-		for _, config := range *configs {
-			command.args = append(command.args, "--config", config)
-		}
-		if *ifNotExists {
-			command.tolerated = "TOPIC_ALREADY_EXISTS"
-		}
-		return command, nil
-	}
-}
-
-func (t translation) run() error {
-	if !t.listsTopics && t.tolerated == "" {
-		return become(slices.Concat([]string{"ottla"}, t.args))
-	}
-	output, err := exec.Command("ottla", t.args...).Output()
-	if failed := (*exec.ExitError)(nil); errors.As(err, &failed) {
-		if t.tolerated != "" && bytes.Contains(failed.Stderr, []byte(t.tolerated)) {
-			return nil
-		}
-		return fmt.Errorf("%s", bytes.TrimSpace(failed.Stderr))
-	}
+	output, err := s.ottla(append(args, "--output", "json")...)
 	if err != nil {
 		return err
 	}
-	if !t.listsTopics {
-		_, err = os.Stdout.Write(output)
+	return json.Unmarshal(output, result)
+}
+
+// script declares the flags of one of Kafka's scripts, and returns what runs once they are parsed.
+type script func(flags *pflag.FlagSet) func(*session) error
+
+func kafkaScript(declare script) func(args []string) error {
+	return func(args []string) error { return newSession().call(declare, args) }
+}
+
+// listenerPrefix matches the PLAINTEXT:// that Kafka's clients allow in front of a bootstrap address.
+var listenerPrefix = regexp.MustCompile(`[\w-]+://`)
+
+func (s *session) call(declare script, args []string) error {
+	flags := pflag.NewFlagSet("", pflag.ContinueOnError)
+	flags.SetOutput(io.Discard)
+	flags.StringVarP(&s.brokers, "bootstrap-server", "b", "", "")
+	flags.StringVarP(&s.config, "command-config", "c", "", "")
+	run := declare(flags)
+	if err := flags.Parse(args); err != nil {
+		return unsupported(err.Error())
+	}
+	if s.brokers = listenerPrefix.ReplaceAllString(s.brokers, ""); s.brokers == "" {
+		return unsupported("--bootstrap-server is required")
+	}
+	return run(s)
+}
+
+func unsupported(why string) error {
+	return fmt.Errorf("%s; this image has only the forms that health checks and set-up jobs use, "+
+		"so run `ottla --help`, or the script of the apache/kafka image", why)
+}
+
+// cluster is the output of `ottla cluster describe`.
+type cluster struct {
+	ID    string
+	Nodes []struct {
+		ID             int
+		Roles, Address string
+		Rack           *string
+		Fenced         bool
+	}
+	Quorum *struct {
+		Leader, Epoch int
+		HighWatermark int64 `json:"high_watermark"`
+		Voters        []struct{ ID int }
+	}
+}
+
+func (s *session) describeCluster() (c cluster, err error) {
+	err = s.run(&c, "cluster", "describe")
+	return c, err
+}
+
+// liveBrokers returns the line with which kafka-broker-api-versions.sh begins each broker that serves clients.
+func (s *session) liveBrokers() (lines []string, err error) {
+	c, err := s.describeCluster()
+	for _, n := range c.Nodes {
+		if n.Fenced || !strings.Contains(n.Roles, "broker") {
+			continue
+		}
+		rack := "null"
+		if n.Rack != nil {
+			rack = *n.Rack
+		}
+		lines = append(lines, fmt.Sprintf("%s (id: %d rack: %s isFenced: false)", n.Address, n.ID, rack))
+	}
+	return lines, err
+}
+
+func apiVersionsCommand(*pflag.FlagSet) func(*session) error {
+	return func(s *session) error {
+		brokers, err := s.liveBrokers()
+		if err == nil && len(brokers) == 0 {
+			return errors.New("no broker is in service")
+		}
+		for _, line := range brokers {
+			fmt.Fprintf(s.out, "%s -> (\n\tApiVersions are not listed by this image\n)\n", line)
+		}
 		return err
 	}
-	var topics []struct {
-		Name string `json:"name"`
-	}
-	if err := json.Unmarshal(output, &topics); err != nil {
+}
+
+func clusterCommand(flags *pflag.FlagSet) func(*session) error {
+	return func(s *session) error {
+		if flags.Arg(0) != "cluster-id" {
+			return unsupported("expected cluster-id")
+		}
+		c, err := s.describeCluster()
+		if err == nil {
+			fmt.Fprintln(s.out, "Cluster ID:", c.ID)
+		}
 		return err
 	}
-	for _, row := range topics {
-		fmt.Println(row.Name)
+}
+
+func quorumCommand(flags *pflag.FlagSet) func(*session) error {
+	status := flags.Bool("status", false, "")
+	return func(s *session) error {
+		if flags.Arg(0) != "describe" || !*status {
+			return unsupported("expected describe --status")
+		}
+		c, err := s.describeCluster()
+		if err != nil {
+			return err
+		}
+		q := c.Quorum
+		if q == nil || q.Leader < 0 {
+			return errors.New("the metadata quorum has no leader; `ottla cluster health` has details")
+		}
+		var voters []int
+		for _, v := range q.Voters {
+			voters = append(voters, v.ID)
+		}
+		_, err = fmt.Fprintf(s.out, "ClusterId:              %s\nLeaderId:               %d\n"+
+			"LeaderEpoch:            %d\nHighWatermark:          %d\nCurrentVoters:          [%s]\n",
+			c.ID, q.Leader, q.Epoch, q.HighWatermark, joinIDs(voters))
+		return err
 	}
-	return nil
+}
+
+func joinIDs(ids []int) string {
+	return strings.ReplaceAll(strings.Trim(fmt.Sprint(ids), "[]"), " ", ",")
+}
+
+// cub is Confluent's `cub kafka-ready -b ADDRESS BROKERS SECONDS`, which waits for that many brokers.
+func cub(args []string) error { return newSession().call(kafkaReadyCommand, args) }
+
+func kafkaReadyCommand(flags *pflag.FlagSet) func(*session) error {
+	return func(s *session) error {
+		want, countErr := strconv.Atoi(flags.Arg(1))
+		limit, limitErr := parseSeconds(flags.Arg(2))
+		if flags.Arg(0) != "kafka-ready" || countErr != nil || limitErr != nil {
+			return unsupported("expected kafka-ready -b ADDRESS BROKERS SECONDS")
+		}
+		return retryFor(limit, func() error {
+			brokers, err := s.liveBrokers()
+			if err == nil && len(brokers) < want {
+				err = fmt.Errorf("expected %d brokers, but found only %d", want, len(brokers))
+			}
+			return err
+		})
+	}
+}
+
+// retryFor calls f until it succeeds or the time is up, and returns its last error.
+func retryFor(limit time.Duration, f func() error) error {
+	deadline := time.Now().Add(limit)
+	for {
+		if err := f(); err == nil || !time.Now().Before(deadline) {
+			return err
+		}
+		time.Sleep(retryInterval)
+	}
+}
+
+// storage stands in for kafka-storage.sh, which start-up scripts call before they start Kafka.
+func storage(args []string) error {
+	switch {
+	case slices.Equal(args, []string{"random-uuid"}):
+		id := make([]byte, 16)
+		rand.Read(id)
+		id[0] &= 0x7f // so that the text does not begin with a dash
+		_, err := fmt.Println(base64.RawURLEncoding.EncodeToString(id))
+		return err
+	case len(args) == 0 || args[0] != "format":
+		return unsupported("expected random-uuid or format")
+	case slices.ContainsFunc(args, func(arg string) bool { return arg == "-S" || strings.HasPrefix(arg, "--add-scram") }):
+		return errors.New("cannot add users: put the values of --add-scram into OTTLA_SCRAM_INITIAL_USERS")
+	}
+	_, err := fmt.Println("nothing to format: a node formats its directories itself, with the id in CLUSTER_ID")
+	return err
+}
+
+// zookeeper is for Testcontainers' modules that start ZooKeeper in the broker's container. Node's module waits until
+// ZooKeeper's port is open, and never uses it.
+func zookeeper([]string) error {
+	fmt.Println("ottla does not use ZooKeeper: port 2181 only accepts connections and closes them")
+	listener, err := net.Listen("tcp", ":2181")
+	for err == nil {
+		var conn net.Conn
+		if conn, err = listener.Accept(); err == nil {
+			err = conn.Close()
+		}
+	}
+	return err
 }

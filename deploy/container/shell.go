@@ -3,12 +3,10 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"net"
 	"os"
 	"os/signal"
-	"strconv"
 	"strings"
 	"syscall"
 	"time"
@@ -93,46 +91,10 @@ func openFileOrSocket(ctx context.Context, path string, flag int, mode os.FileMo
 		return interp.DefaultOpenHandler()(ctx, path, flag, mode)
 	}
 	host, port, _ := strings.Cut(address, "/")
-	conn, err := net.DialTimeout("tcp", net.JoinHostPort(host, port), dialTimeout)
+	conn, err := dialPort(host, port, dialTimeout)
 	if err != nil {
 		return nil, &os.PathError{Op: "open", Path: path, Err: err} // any other error would end the script
 	}
 	defer conn.Close()
 	return conn.(*net.TCPConn).File() // commands take only files as their standard input
-}
-
-// sleep waits for a number of seconds, a duration such as 5s, or "infinity".
-func sleep(args []string) error {
-	if len(args) != 1 {
-		return errors.New("usage: sleep SECONDS")
-	}
-	text := strings.Replace(args[0], "infinity", "1000000h", 1)
-	if _, err := strconv.ParseFloat(text, 64); err == nil {
-		text += "s"
-	}
-	d, err := time.ParseDuration(text)
-	if err != nil {
-		return fmt.Errorf("invalid time %q", args[0])
-	}
-	time.Sleep(d)
-	return nil
-}
-
-// netcat is `nc -z HOST PORT`, which succeeds if the port accepts a connection.
-func netcat(args []string) error {
-	flags := pflag.NewFlagSet("nc", pflag.ContinueOnError)
-	scan := flags.BoolP("zero", "z", false, "only connect")
-	flags.BoolP("verbose", "v", false, "has no effect")
-	seconds := flags.IntP("wait", "w", int(dialTimeout.Seconds()), "timeout in seconds")
-	if err := flags.Parse(args); err != nil {
-		return err
-	}
-	if !*scan || flags.NArg() != 2 {
-		return errors.New("this image has only nc -z HOST PORT")
-	}
-	conn, err := net.DialTimeout("tcp", net.JoinHostPort(flags.Arg(0), flags.Arg(1)), time.Duration(*seconds)*time.Second)
-	if err != nil {
-		return err
-	}
-	return conn.Close()
 }

@@ -13,11 +13,22 @@ const imageUID = 1000
 
 const containerProgram = "/usr/libexec/ottla-container"
 
-// containerLinks are the names under which deploy/container is started.
-var containerLinks = []string{
-	"usr/bin/ottla-entrypoint", "usr/bin/ottla-ready", "usr/bin/sh", "usr/bin/bash", "usr/bin/sleep", "usr/bin/nc",
-	"etc/kafka/docker/run", "opt/kafka/bin/kafka-topics.sh", "opt/kafka/bin/kafka-cluster.sh",
-	"opt/kafka/bin/kafka-broker-api-versions.sh",
+// containerLinks returns the paths under which deploy/container is started.
+func containerLinks() []string {
+	links := []string{
+		"etc/kafka/docker/run", "etc/confluent/docker/run", "etc/confluent/docker/launch",
+		"opt/bitnami/scripts/kafka/entrypoint.sh", "opt/bitnami/scripts/kafka/run.sh",
+	}
+	for _, name := range []string{
+		"ottla-entrypoint", "ottla-ready", "sh", "bash", "cat", "grep", "hostname", "nc", "sed", "sleep", "timeout",
+		"cub", "zookeeper-server-start",
+	} {
+		links = append(links, "usr/bin/"+name)
+	}
+	for _, name := range []string{"topics", "cluster", "broker-api-versions", "metadata-quorum", "storage"} {
+		links = append(links, "opt/kafka/bin/kafka-"+name+".sh", "usr/bin/kafka-"+name) // Apache's name, and Confluent's
+	}
+	return links
 }
 
 // rootFS returns the image's only layer, uncompressed.
@@ -36,8 +47,18 @@ func (r release) rootFS() ([]byte, error) {
 		owned("etc/kafka/secrets/"), owned("mnt/shared/config/"), owned("var/lib/kafka/"), owned("var/lib/kafka/data/"),
 		// A node without log.dirs uses ./ottla-data. The link puts that on the volume.
 		{name: "var/lib/kafka/ottla-data", link: "data"},
+		owned("bitnami/"), owned("bitnami/kafka/"), owned("bitnami/kafka/data/"),
+		{name: "opt/bitnami/kafka/bin", link: "/opt/kafka/bin"},
+		// Apache's image works in /, so health checks written for it may call ./opt/kafka/bin.
+		{name: "var/lib/kafka/opt", link: "/opt"},
 	}
-	for _, name := range containerLinks {
+	// Testcontainers edits and runs these steps of Confluent's start-up. A node needs none of them.
+	for _, name := range []string{"bash-config", "configure", "ensure"} {
+		script := owned("etc/confluent/docker/" + name)
+		script.data = []byte("#!/bin/sh\n")
+		entries = append(entries, script)
+	}
+	for _, name := range containerLinks() {
 		entries = append(entries, entry{name: name, link: containerProgram})
 	}
 	return tarball(append(entries, r.documents("usr/share/doc/ottla")...), r.time)
