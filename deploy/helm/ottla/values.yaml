@@ -13,8 +13,8 @@ image:
 config: {}
 
 storage:
-  size: 20Gi
-  className: "" # the cluster's default if empty
+  size: 20Gi # an upgrade that changes it stops, and prints the commands that grow the volumes
+  className: "" # the cluster's default if empty; it cannot change after the install
 
 resources:
   requests: {cpu: 250m, memory: 512Mi}

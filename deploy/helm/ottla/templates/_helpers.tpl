@@ -55,8 +55,8 @@ sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256
 sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512
 listener.name.internal.sasl.enabled.mechanisms=SCRAM-SHA-512
 listener.name.internal.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule \
-  required username="ottla-node" password="${env:OTTLA_SECRET}";
-ottla.scram.initial.users=SCRAM-SHA-512=[name={{ .admin }},password="${env:OTTLA_CLIENT_PASSWORD}"]
+  required username="ottla-node" password="${env:CHART_NODE_PASSWORD}";
+ottla.scram.initial.users=SCRAM-SHA-512=[name={{ .admin }},${env:CHART_ADMIN_CREDENTIAL}]
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:{{ .admin }}
 {{- end }}{{ end }}
@@ -91,5 +91,24 @@ CLIENT://{{ $pod }}:9092,INTERNAL://{{ $pod }}:9093
 {{- if .Values.external.enabled -}}
 ,EXTERNAL://{{ if .Values.external.hosts }}${file:/etc/ottla/external.properties:host.$(POD_INDEX)}
 {{- else }}$(HOST_IP){{ end }}:${file:/etc/ottla/external.properties:port.$(POD_INDEX)}
+{{- end -}}
+{{- end -}}
+
+{{/* Kubernetes refuses to change a StatefulSet's claim template, and would not resize the existing claims anyway. */}}
+{{- define "ottla.checkStorageSize" -}}
+{{- $name := include "ottla.name" . -}}
+{{- $size := .Values.storage.size -}}
+{{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $installed := dig "metadata" "annotations" "ottla/storage-size" $size $set -}}
+{{- if ne $installed $size -}}
+{{- $kubectl := printf "\n  kubectl -n %s" .Release.Namespace -}}
+{{- $steps := "" -}}
+{{- range $i := until (int $set.spec.replicas) -}}
+{{- $patch := dict "spec" (dict "resources" (dict "requests" (dict "storage" $size))) | toJson -}}
+{{- $steps = printf "%s%s patch pvc data-%s-%d -p '%s'" $steps $kubectl $name $i $patch -}}
+{{- end -}}
+{{- $steps = printf "%s%s delete statefulset %s --cascade=orphan" $steps $kubectl $name -}}
+{{- $why := printf "storage.size is %s, and Helm cannot change it to %s by itself." $installed $size -}}
+{{- fail (printf "%s To grow the volumes while the pods keep running, run these and upgrade again:%s" $why $steps) -}}
 {{- end -}}
 {{- end -}}

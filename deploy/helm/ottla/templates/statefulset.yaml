@@ -1,9 +1,12 @@
 {{- $name := include "ottla.name" . -}}
+{{- include "ottla.checkStorageSize" . -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "ottla.labels" . | nindent 4 }}
+  annotations:
+    ottla/storage-size: {{ .Values.storage.size | quote }} # as written: Kubernetes may respell the one below
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
@@ -78,6 +81,11 @@ spec:
             - name: OTTLA_CLIENT_PASSWORD
               valueFrom:
                 secretKeyRef: {name: {{ .Values.sasl.secret }}, key: password}
+            # server.properties refers to these. The image's entry point makes any secret safe to paste there.
+            - name: CHART_NODE_PASSWORD
+              value: $(OTTLA_SECRET)
+            - name: CHART_ADMIN_CREDENTIAL
+              value: password="$(OTTLA_CLIENT_PASSWORD)"
             {{- end }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
