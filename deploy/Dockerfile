@@ -1,14 +1,15 @@
 # Builds the image that `make dist` writes as a file. From the repository's root:
 #
 #   docker build -f deploy/Dockerfile -t ottla:0.1.0-dev .
-FROM --platform=$BUILDPLATFORM golang:1.26 AS build
+#
+# It uses no feature of BuildKit, so Docker's classic builder and podman work too.
+FROM docker.io/library/golang:1.26 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download
 COPY . .
-ARG TARGETARCH
 ARG VERSION
-RUN make image-root ROOT=/image DIST_PLATFORMS=linux/${TARGETARCH:-$(go env GOARCH)} VERSION=$VERSION
+RUN make image-root ROOT=/image DIST_PLATFORMS=linux/$(go env GOARCH) VERSION=$VERSION
 
 FROM scratch
 COPY --from=build /image/ /
