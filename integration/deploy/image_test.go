@@ -11,126 +11,169 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// testImageDefaults is `docker run -p 9092:9092 ottla`.
-func testImageDefaults(t *testing.T, image *unpackedImage) {
-	n := newNetwork(t)
-	c := n.addContainer(image, "0123456789ab")
-	resolveNames("", c)
-	if out, err := c.exec(image.Config.Healthcheck.Test[1:]...); err == nil {
-		t.Errorf("the health check passes without a node: %s", out)
+// readyPhrase is what most of Testcontainers' modules wait for.
+const readyPhrase = "Transitioning from RECOVERY to RUNNING"
+
+// testImageWithVolume is the manual's `docker run`, with a memory limit that the records exceed.
+func testImageWithVolume(t *testing.T, archive string) {
+	e := newEngine(t, archive)
+	flags := []string{
+		"-p", "127.0.0.1:9092:9092", "-p", "127.0.0.1:9080:9080", "-v", "data:/var/lib/kafka/data", "--memory", "128m",
+		imageName,
 	}
-	c.start()
-	c.awaitHealthy(image.Config.Healthcheck.Test)
-	dial := n.dialer(map[string]string{"localhost:9092": c.address + ":9092", "localhost:9080": c.address + ":9080"})
-	exercise(t, "kept", 1, kgo.SeedBrokers("localhost:9092"), kgo.Dialer(dial))
-	noError(t, fetchOK(dial, "http://localhost:9080/metrics"))
-	if fetchOK(dial, "http://localhost:9080/console/topics") == nil {
+	c := e.start("first", flags...)
+	c.awaitHealthy(imageCheck)
+	wantText(t, c.log(), "memory_limit=134217728")
+	noError(t, fetchOK(e.dial, "http://localhost:9080/metrics"))
+	if fetchOK(e.dial, "http://localhost:9080/console/topics") == nil {
 		t.Error("the console is open without security and without being turned on")
 	}
-	wantText(t, mustRun(t, "stat", "-c", "uid %u", c.root+"/var/lib/kafka/data/meta.properties"), "uid 1000")
-
+	client := newTopic(t, "kept", 1, kgo.SeedBrokers("localhost:9092"), kgo.Dialer(e.dial),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerLinger(0))
+	values := slices.Repeat([]string{strings.Repeat("x", 800_000)}, 200)
+	for _, value := range values {
+		noError(t, produceToEach(t.Context(), client, 1, value))
+	}
 	c.stop()
-	c.start("serve", "--log-level", "warn") // other arguments, the same data
-	c.awaitHealthy(image.Config.Healthcheck.Test)
-	wantText(t, c.mustExec(slices.Concat(image.Config.Entrypoint, []string{"consume", "kept", "--exit-at-end"})...), "hello")
+
+	c = e.start("second", append(flags, "serve", "--log-level", "warn")...) // other arguments, the same data
+	c.awaitHealthy(imageCheck)
+	wantInEach(t, client, "kept", 1, values...)
+	wantText(t, e.podman("run", "--rm", "--network", "container:second", imageName, "topic", "list"), "kept")
+	c.stop()
+	wantText(t, c.log(), readyPhrase)
 }
 
-// testDockerfile runs the Dockerfile's build step, and compares its files and instructions with the image's.
-func testDockerfile(t *testing.T, image *unpackedImage) {
+// testImageWithBindMount keeps the data in a directory of the machine, at this image's path and at Bitnami's.
+func testImageWithBindMount(t *testing.T, archive string) {
+	e := newEngine(t, archive)
+	dir := e.dir + "/mounted"
+	noError(t, os.Mkdir(dir, 0o755))
+	_, err := outputOf(e.command("podman", "run", "--rm", "-v", dir+":/var/lib/kafka/data", imageName))
+	wantText(t, fmt.Sprint(err), "permission denied")
+
+	noError(t, os.Chown(dir, 1000, 1000))
+	c := e.start("bitnami", "-v", dir+":/bitnami/kafka", imageName)
+	c.awaitHealthy(imageCheck)
+	c.mustExec("sh", "-c", "echo hello | ottla produce kept")
+	e.podman("rm", "--force", "--volumes", "--time", "0", c.name) // SIGKILL
+	wantText(t, mustRun(t, "stat", "-c", "uid %u", dir+"/data/meta.properties"), "uid 1000")
+
+	c = e.start("apache", "--read-only", "-v", dir+"/data:/var/lib/kafka/data", imageName)
+	c.awaitHealthy(imageCheck)
+	wantText(t, c.mustExec("ottla", "consume", "kept", "--exit-at-end"), "hello")
+}
+
+// healthChecks are the common forms in Compose files for Apache's, Confluent's and Bitnami's images.
+var healthChecks = []string{
+	"ottla-ready",
+	"nc -z localhost 9092",
+	"nc -vz -w 1 $(hostname -i) 9092",
+	"timeout $WAIT bash -c '</dev/tcp/127.0.0.1/9092'",
+	"kafka-topics --bootstrap-server localhost:9092 --list",
+	"kafka-topics.sh --list --bootstrap-server=localhost:9092",
+	"/opt/bitnami/kafka/bin/kafka-topics.sh --bootstrap-server 127.0.0.1:9092 --describe",
+	"/usr/bin/kafka-topics --bootstrap-server localhost:9092 --create --if-not-exists --topic health",
+	"kafka-broker-api-versions --bootstrap-server localhost:9092 | grep -q 'id: 1'",
+	"./opt/kafka/bin/kafka-broker-api-versions.sh --bootstrap-server localhost:9092",
+	"/bin/kafka-cluster cluster-id --bootstrap-server localhost:9092 | grep '^Cluster ID: .'",
+	"kafka-metadata-quorum.sh --bootstrap-server localhost:9092 describe --status | grep LeaderId",
+	"cub kafka-ready -b localhost:9092 1 $WAIT",
+}
+
+// testHealthChecks wants every check to fail, and the ready line to be missing, while a node waits for its cluster.
+func testHealthChecks(t *testing.T, archive string) {
+	e := newEngine(t, archive)
+	start := func(id int, network string) container {
+		return e.start(fmt.Sprint("node", id), "--network", network,
+			"-e", fmt.Sprint("KAFKA_NODE_ID=", id), "-e", "KAFKA_PROCESS_ROLES=broker,controller",
+			"-e", fmt.Sprintf("KAFKA_LISTENERS=PLAINTEXT://:9%d92,CONTROLLER://:9%[1]d93", id-1),
+			"-e", fmt.Sprintf("KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9%d92", id-1),
+			"-e", "KAFKA_CONTROLLER_LISTENER_NAMES=CONTROLLER",
+			"-e", "KAFKA_CONTROLLER_QUORUM_VOTERS=1@localhost:9093,2@localhost:9193",
+			imageName, "--http", fmt.Sprintf(":9%d80", id-1))
+	}
+	c := start(1, "bridge")
+	c.awaitHealthy([]string{"CMD-SHELL", "nc -z localhost 9093 && nc -z localhost 9080"})
+	// runChecks runs all checks at once, and returns those that pass (&&) or fail (||) within the time.
+	runChecks := func(operator, seconds string) string {
+		script := `export WAIT=$0
+			for check; do (timeout $WAIT sh -c "$check" &>/dev/null ` + operator + ` echo "$check") & done; wait`
+		return c.mustExec(slices.Concat([]string{"sh", "-c", script, seconds}, healthChecks)...)
+	}
+	if passed := runChecks("&&", "3"); passed != "" {
+		t.Errorf("these pass although the node serves no clients:\n%s", passed)
+	}
+	if strings.Contains(c.log(), "started") || strings.Contains(c.log(), readyPhrase) {
+		t.Error("the log says that the node has started")
+	}
+
+	// A set-up job that starts too early waits for the broker, as with Kafka's script.
+	job := e.start("job", "--network", "container:node1", imageName,
+		"kafka-topics", "--bootstrap-server", "localhost:9092", "--create", "--topic", "early")
+	start(2, "container:node1")
+	retry(t, "ready line", func() error {
+		if !strings.Contains(c.log(), readyPhrase) {
+			return fmt.Errorf("the log lacks %q", readyPhrase)
+		}
+		return nil
+	})
+	if failed := runChecks("||", "120"); failed != "" {
+		t.Errorf("these fail although the node is ready:\n%s", failed)
+	}
+	e.podman("wait", job.name)
+	wantText(t, job.log(), "Created topic early.")
+	e.podman("rm", "--force", "--time", "0", job.name, "node2") // before the container whose network they use
+}
+
+// testDockerfile runs the Dockerfile's build step, and compares its files and instructions with the image's. A whole
+// build would have to pull Go's image.
+func testDockerfile(t *testing.T, archive string) {
 	root := filepath.Join(t.TempDir(), "image")
 	mustRun(t, "make", "-C", repository, "image-root", "ROOT="+root, "DIST_PLATFORMS=linux/$(shell go env GOARCH)")
+	e := newEngine(t, archive)
 	list := func(dir string) string {
-		return mustRun(t, "sh", "-c", `cd "$0" && find . -mindepth 1 -printf '%p %M %U %G %l\n' | sort`, dir)
+		return e.run("sh", "-c", `cd "$0" && find . -mindepth 1 -printf '%p %M %U %G %l\n' | sort`, dir)
 	}
-	if got, want := list(root), list(image.root); got != want {
+	if got, want := list(root), list(e.podman("image", "mount", imageName)); got != want {
 		t.Errorf("the Dockerfile's files:\n%s\nthe image's:\n%s", got, want)
+	}
+	e.podman("image", "unmount", imageName)
+	// podman has loaded the OCI manifest. This is the one that `docker load` reads.
+	var image struct {
+		Config struct {
+			User, WorkingDir      string
+			Env, Entrypoint       []string
+			ExposedPorts, Volumes map[string]struct{}
+			Healthcheck           struct {
+				Test                  []string
+				Interval, StartPeriod time.Duration
+			}
+		}
+	}
+	config := mustRun(t, "skopeo", "inspect", "--config", "--raw", "docker-archive:"+archive)
+	noError(t, json.Unmarshal([]byte(config), &image))
+	c := image.Config
+	if !slices.Equal(c.Healthcheck.Test, imageCheck) {
+		t.Fatalf("the image's health check is %q, but the tests run %q", c.Healthcheck.Test, imageCheck)
 	}
 	text, err := os.ReadFile(repository + "/deploy/Dockerfile")
 	noError(t, err)
 	quoted := func(list []string) string { return strings.ReplaceAll(fmt.Sprintf("%q", list), " ", ", ") }
-	c := image.Config
 	wantText(t, string(text), "RUN make image-root ROOT=/image ", "\nUSER "+c.User+"\n", "\nWORKDIR "+c.WorkingDir+"\n",
 		"\nENV "+strings.Join(c.Env, " ")+"\n", "\nENTRYPOINT "+quoted(c.Entrypoint)+"\n",
 		"\nEXPOSE "+strings.Join(slices.Sorted(maps.Keys(c.ExposedPorts)), " ")+"\n",
 		"\nVOLUME "+quoted(slices.Sorted(maps.Keys(c.Volumes)))+"\n",
 		fmt.Sprintf("\nHEALTHCHECK --interval=%v --start-period=%v CMD %s\n",
 			c.Healthcheck.Interval, c.Healthcheck.StartPeriod, quoted(c.Healthcheck.Test[1:])))
-}
-
-type composeService struct {
-	Environment map[string]string
-	Command     []string
-	Healthcheck struct{ Test []string }
-	Ports       []struct {
-		Target    int
-		Published string
-	}
-}
-
-// composeUp starts the services that have no command, as Docker Compose itself has read them. It returns every
-// service's container and definition, and a dialer for the published ports.
-func composeUp(
-	t *testing.T, image *unpackedImage, file string,
-) (map[string]*container, map[string]composeService, dialFunc) {
-	var project struct{ Services map[string]composeService }
-	noError(t, json.Unmarshal([]byte(mustRun(t, "docker-compose", "-f", file, "config", "--format", "json")), &project))
-	n, containers, published := newNetwork(t), map[string]*container{}, map[string]string{}
-	for name, s := range project.Services {
-		c := n.addContainer(image, name)
-		containers[name] = c
-		for name, value := range s.Environment {
-			c.env = append(c.env, name+"="+value)
+	for _, feature := range []string{"BUILDPLATFORM", "TARGETARCH", "--mount", "--chmod", "--link", "<<", "# syntax"} {
+		if strings.Contains(string(text), feature) {
+			t.Errorf("the Dockerfile uses %s, which needs BuildKit", feature)
 		}
-		for _, p := range s.Ports {
-			published["localhost:"+p.Published] = fmt.Sprint(c.address, ":", p.Target)
-		}
-	}
-	resolveNames("", slices.Collect(maps.Values(containers))...)
-	for name, s := range project.Services {
-		if s.Command == nil {
-			containers[name].start()
-		}
-	}
-	for name, s := range project.Services {
-		if s.Healthcheck.Test != nil {
-			containers[name].awaitHealthy(s.Healthcheck.Test)
-		} else if s.Command == nil {
-			containers[name].awaitHealthy(image.Config.Healthcheck.Test)
-		}
-	}
-	return containers, project.Services, n.dialer(published)
-}
-
-func testCompose(t *testing.T, image *unpackedImage, file string, brokers int) {
-	containers, _, dial := composeUp(t, image, repository+"/deploy/compose/"+file)
-	exercise(t, "greetings", brokers, kgo.SeedBrokers("localhost:9092"), kgo.Dialer(dial))
-	noError(t, fetchOK(dial, "http://localhost:9080/console/topics"))
-	for name, c := range containers {
-		wantText(t, c.mustExec("ottla", "consume", "greetings", "--exit-at-end", "-b", name+":19092"), "hello")
-	}
-}
-
-// testComposeForKafka runs a file in the style of those for the apache/kafka image, with health checks and a set-up job.
-func testComposeForKafka(t *testing.T, image *unpackedImage) {
-	containers, services, dial := composeUp(t, image, "testdata/kafka-compose.yaml")
-	exercise(t, "greetings", 2, kgo.SeedBrokers("localhost:29092"), kgo.Dialer(dial))
-	for range 2 { // the second time, the topic exists
-		out := containers["setup"].mustExec(slices.Concat(image.Config.Entrypoint, services["setup"].Command)...)
-		wantText(t, out, "greetings\norders\n")
-	}
-	broker := containers["broker-1"]
-	wantText(t, broker.mustExec("ottla", "config", "list", "topic/orders", "-b", "broker-2:19092"), "compact")
-	wantText(t, broker.mustExec("kafka-cluster.sh", "cluster-id", "-b", "broker-2:19092"), "b3R0bGEtZXhhbXBsZS1pZA")
-	broker.mustExec("bash", "-c", "echo > /dev/tcp/localhost/9092")
-	for _, check := range []string{
-		"nc -z localhost 1", "echo > /dev/tcp/localhost/1", "kafka-topics.sh --list --bootstrap-server localhost:1",
-		"kafka-topics.sh --create --topic orders --bootstrap-server broker-1:19092",
-		"kafka-topics.sh --delete --topic orders --bootstrap-server broker-1:19092",
-	} {
-		wantText(t, broker.mustExec("sh", "-c", check+" || echo failed"), "failed")
 	}
 }

@@ -5,6 +5,7 @@ package deploy
 import (
 	"bytes"
 	"context"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -15,15 +16,24 @@ import (
 	"time"
 )
 
-const repository = "../.."
+const (
+	repository = "../.."
+	// hangTimeout only turns a hang into a failure.
+	hangTimeout = 2 * time.Minute
+)
+
+var distFlag = flag.String("dist", "", "test the release files in this absolute `path`, and do not build them")
 
 // TestRelease builds this platform's release files once, and installs and runs each of them.
 func TestRelease(t *testing.T) {
 	if os.Geteuid() != 0 {
-		t.Skip("needs root, for mount and network namespaces")
+		t.Skip("needs root, for containers and network namespaces")
 	}
-	dist := t.TempDir()
-	mustRun(t, "make", "-C", repository, "dist", "DIST="+dist, "DIST_PLATFORMS=linux/"+runtime.GOARCH)
+	dist := *distFlag
+	if dist == "" {
+		dist = t.TempDir()
+		mustRun(t, "make", "-C", repository, "dist", "DIST="+dist, "DIST_PLATFORMS=linux/"+runtime.GOARCH)
+	}
 	file := func(extension string) string {
 		found, err := filepath.Glob(filepath.Join(dist, "ottla_*"+extension))
 		if err != nil || len(found) != 1 {
@@ -34,23 +44,32 @@ func TestRelease(t *testing.T) {
 	if out := mustRun(t, "sh", "-c", `cd "$0" && sha256sum -c SHA256SUMS`, dist); strings.Count(out, ": OK") != 4 {
 		t.Errorf("want checksums of four files:\n%s", out)
 	}
-	archive, deb, rpm, image := file(".tar.gz"), file(".deb"), file(".rpm"), unpackImage(t, file(".oci.tar"))
-	for name, test := range map[string]func(*testing.T){
-		"archive":             func(t *testing.T) { testArchive(t, archive) },
-		"deb":                 func(t *testing.T) { testDeb(t, deb) },
-		"rpm":                 func(t *testing.T) { testRPM(t, rpm) },
-		"dockerfile":          func(t *testing.T) { testDockerfile(t, image) },
-		"image-defaults":      func(t *testing.T) { testImageDefaults(t, image) },
-		"compose-one-node":    func(t *testing.T) { testCompose(t, image, "one-node.yaml", 1) },
-		"compose-three-nodes": func(t *testing.T) { testCompose(t, image, "three-nodes.yaml", 3) },
-		"compose-for-kafka":   func(t *testing.T) { testComposeForKafka(t, image) },
-		"chart-defaults":      func(t *testing.T) { testChartDefaults(t, image) },
-		"chart-grows":         func(t *testing.T) { testChartGrows(t, image) },
-		"chart-secured":       func(t *testing.T) { testChartSecured(t, image) },
+	for _, c := range []struct {
+		name, extension string
+		test            func(t *testing.T, file string)
+	}{
+		{"compose-three-nodes", ".oci.tar", testComposeThreeNodes},
+		{"chart-defaults", ".oci.tar", testChartDefaults},
+		{"chart-grows", ".oci.tar", testChartGrows},
+		{"chart-secured", ".oci.tar", testChartSecured},
+		{"testcontainers-java", ".oci.tar", testTestcontainersJava},
+		{"testcontainers-python", ".oci.tar", testTestcontainersPython},
+		{"testcontainers-node", ".oci.tar", testTestcontainersNode},
+		{"testcontainers-go", ".oci.tar", testTestcontainersGo},
+		{"compose-one-node", ".oci.tar", testComposeOneNode},
+		{"compose-for-kafka", ".oci.tar", testComposeForKafka},
+		{"image-volume", ".oci.tar", testImageWithVolume},
+		{"image-bind-mount", ".oci.tar", testImageWithBindMount},
+		{"health-checks", ".oci.tar", testHealthChecks},
+		{"dockerfile", ".oci.tar", testDockerfile},
+		{"archive", ".tar.gz", testArchive},
+		{"deb", ".deb", testDeb},
+		{"rpm", ".rpm", testRPM},
 	} {
-		t.Run(name, func(t *testing.T) {
+		path := file(c.extension)
+		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			test(t)
+			c.test(t, path)
 		})
 	}
 }
@@ -82,10 +101,10 @@ func noError(t *testing.T, err error) {
 	}
 }
 
-// retry calls f until it succeeds. Its deadline only turns a hang into a failure.
+// retry calls f until it succeeds.
 func retry(t *testing.T, what string, f func() error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
 	defer cancel()
 	for err := f(); err != nil; err = f() {
 		if ctx.Err() != nil {
