@@ -104,7 +104,8 @@ func (f *serveFlags) properties() (map[string]string, error) {
 			return nil, fmt.Errorf("%s: %w", f.file, err)
 		}
 	}
-	props, err := config.ApplyEnvironment(props, os.Environ(), os.ReadFile, cmp.Or(f.node.Logger, slog.Default()))
+	logger := cmp.Or(f.node.Logger, slog.Default())
+	props, err := config.ApplyEnvironment(props, os.Environ(), os.ReadFile, logger)
 	if err != nil {
 		return nil, err
 	}
@@ -112,6 +113,9 @@ func (f *serveFlags) properties() (map[string]string, error) {
 		k, v, ok := strings.Cut(s, "=")
 		if k = strings.TrimSpace(k); !ok || k == "" || strings.ContainsAny(k, ": \t") {
 			return nil, fmt.Errorf("invalid --set %q: use the form KEY=VALUE", config.Mask(s))
+		}
+		if old, has := props[k]; has && strings.TrimSpace(old) != strings.TrimSpace(v) {
+			logger.Warn("--set overrides a setting", "setting", k)
 		}
 		props[k] = v
 	}

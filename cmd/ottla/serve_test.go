@@ -1,6 +1,7 @@
 package main
 
 import (
+	"log/slog"
 	"os"
 	"path/filepath"
 	"strings"
@@ -54,5 +55,22 @@ func TestContainerVariablesWithUnusableSecurityStopTheStart(t *testing.T) {
 				t.Errorf("got %v", err)
 			}
 		})
+	}
+}
+
+func TestFlagsThatOverrideASecretSaySo(t *testing.T) {
+	var log strings.Builder
+	f := serveFlags{secretFile: filepath.Join(t.TempDir(), "secret"), set: []string{"ssl.key.password=hunter2 a"}}
+	f.node.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	if err := os.WriteFile(f.secretFile, []byte("hunter2 b"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("KAFKA_SSL_KEY_PASSWORD", "hunter2 c")
+	t.Setenv(secretVariable, "hunter2 d")
+	_, propertiesErr := f.properties()
+	_, secretErr := f.secret()
+	if got := log.String(); propertiesErr != nil || secretErr != nil || strings.Contains(got, "hunter2") ||
+		!strings.Contains(got, "ssl.key.password") || !strings.Contains(got, secretVariable) {
+		t.Errorf("%v, %v\n%s", propertiesErr, secretErr, got)
 	}
 }

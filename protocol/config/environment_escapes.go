@@ -35,6 +35,13 @@ func (e *environment) assign(variable, property, value string) {
 		e.logger.Warn(`the backslash at the end of a variable is dropped, as in Kafka's images; write it as \\`,
 			"variable", variable, "setting", property)
 	}
+	// Compose keeps the quotes of NAME="". Kafka starts with them, but they turn no check off.
+	if strings.HasSuffix(property, "ssl.endpoint.identification.algorithm") && trim(value) != "" &&
+		strings.Trim(value, `"' `) == "" {
+		e.logger.Warn("a variable holds only quotes, so host names are still checked; to turn that off, leave it empty",
+			"variable", variable)
+		value = "https"
+	}
 	e.assignments = append(e.assignments, assignment{variable, property, value})
 	if rest != "" {
 		e.assignFurtherLines(variable, rest)

@@ -33,6 +33,7 @@ func TestVariablesHaveTheEscapesOfTheirImage(t *testing.T) {
 		{"KAFKA_SSL_PRINCIPAL_MAPPING_RULES=RULE:a/b/,\nDEFAULT", rules, "RULE:a/b/,", "first line break"},
 		{"KAFKA_NUM_PARTITIONS=3\n# three", "num.partitions", "3", ""},
 		{"KAFKA_NUM_PARTITIONS=3\nssl.client.auth=required", "ssl.client.auth", "required", "first line break"},
+		{`KAFKA_SSL_ENDPOINT_IDENTIFICATION_ALGORITHM=""`, "ssl.endpoint.identification.algorithm", "https", "only quotes"},
 		{"KAFKA_AUTHORIZER_CLASS_NAME=\n a", AuthorizerClass, "a", ""},
 		{"KAFKA_LISTENERS=A://:1,\nB://:2\n,C://:3", "listeners", "A://:1,\nB://:2\n,C://:3", ""},
 		{"KAFKA_SASL_JAAS_CONFIG=M required \\\n  a=\"b\";\n", jaas, `M required a="b";`, ""},
