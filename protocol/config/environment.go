@@ -100,10 +100,13 @@ func (e *environment) readStoreVariables() {
 	withTLS := strings.Contains(e.variables["KAFKA_ADVERTISED_LISTENERS"], "SSL://")
 	withClientAuth := slices.Contains([]string{"required", "requested"}, trim(e.variables["KAFKA_SSL_CLIENT_AUTH"]))
 	isSet := func(property string) bool {
-		return slices.ContainsFunc(e.assignments, func(a assignment) bool { return a.property == property && a.value != "" })
+		return slices.ContainsFunc(e.assignments, func(a assignment) bool {
+			return a.property == property && a.value != ""
+		})
 	}
 	for _, store := range []string{"keystore", "truststore", "key"} {
-		prefix, location, password := "KAFKA_SSL_"+strings.ToUpper(store), "ssl."+store+".location", "ssl."+store+".password"
+		prefix := "KAFKA_SSL_" + strings.ToUpper(store)
+		location, password := "ssl."+store+".location", "ssl."+store+".password"
 		required := withTLS && (store != "truststore" || withClientAuth)
 		if name := e.variables[prefix+"_FILENAME"]; name != "" {
 			if file := path.Join(secretsDir, name); !isSet(location) || required && e.exists(file) {

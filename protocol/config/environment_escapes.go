@@ -71,7 +71,8 @@ func isKafkaSetting(name string) bool {
 }
 
 func isPEM(property string) bool {
-	return strings.HasSuffix(property, "ssl.keystore.key") || strings.HasSuffix(property, "ssl.keystore.certificate.chain") ||
+	return strings.HasSuffix(property, "ssl.keystore.key") ||
+		strings.HasSuffix(property, "ssl.keystore.certificate.chain") ||
 		strings.HasSuffix(property, "ssl.truststore.certificates")
 }
 
