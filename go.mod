@@ -2,6 +2,9 @@ module ottla
 
 go 1.26.0
 
+// Java accepts certificates with a negative serial number, and some authorities have issued them.
+godebug x509negativeserial=1
+
 require (
 	github.com/chromedp/cdproto v0.161.4
 	github.com/chromedp/chromedp v0.24.8

@@ -227,7 +227,7 @@ groups:
         keep_firing_for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "The certificate of {{ $labels.listener }} on {{ $labels.instance }} expires {{ with $value }}in {{ . | humanizeDuration }}{{ else }}soon{{ end }}."
+          summary: "A certificate in the chain of {{ $labels.listener }} on {{ $labels.instance }} expires {{ with $value }}in {{ . | humanizeDuration }}{{ else }}soon{{ end }}."
           runbook_url: docs/troubleshooting.md#ottlacertificateexpiring
 
       - alert: OttlaDescriptorsLow

@@ -119,11 +119,17 @@ func (s subject) diagnoseFsync(l report.Latency) Diagnosis {
 }
 
 func (s subject) diagnoseCertificate(c report.Certificate, now time.Time) Diagnosis {
-	const renew = "Replace its key store, as with `ottla security renew`. The node reloads it without a restart"
+	renew := "Replace its key store, as with `ottla security renew`. The node reloads it without a restart"
 	what, date := fmt.Sprintf("the certificate of listener %s on %s", c.Listener, s), c.Expires.Format(time.DateOnly)
+	refusing := "clients"
+	if c.Authority != "" {
+		what = fmt.Sprintf("the authority %q in the chain of listener %s on %s", c.Authority, c.Listener, s)
+		renew = "Renew or replace the authority in the key stores and trust stores. Nodes reload them without a restart"
+		refusing = "clients that check its dates"
+	}
 	switch left := c.Expires.Sub(now); {
 	case left <= 0:
-		return s.finds(checkCertificates, StatusProblem, "%s expired on %s, and clients refuse it", what, date).
+		return s.finds(checkCertificates, StatusProblem, "%s expired on %s, and %s refuse it", what, date, refusing).
 			advise(renew)
 	case left < certificateNotice:
 		return s.finds(checkCertificates, StatusWarning, "%s expires on %s, in less than %s",

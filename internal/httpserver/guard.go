@@ -153,12 +153,15 @@ func (users *Users) Authenticate(r *http.Request, client audit.Client) protocol.
 
 func (users *Users) byCertificate(r *http.Request, client audit.Client) protocol.Principal {
 	state, _ := tlsStateOf(r)
-	if len(state.VerifiedChains) == 0 {
+	if len(state.PeerCertificates) == 0 {
 		return protocol.Principal{}
 	}
 	principal, err := users.Store.Principal(state)
 	if err != nil {
 		users.Audit.LoginFailed(client, "TLS", "", err.Error())
+		return protocol.Principal{}
+	}
+	if principal == protocol.Anonymous { // the certificate was not verified
 		return protocol.Principal{}
 	}
 	return principal

@@ -163,6 +163,9 @@ func (a *admission) admit(c *server.Conn, _ peer.Identity) error {
 	if l.Protocol == listener.Plaintext {
 		return a.admitAnonymous(l)
 	}
+	if a.admitsServerCertificate(c, l) {
+		return nil
+	}
 	p, isServer, err := a.principal(c, l.Route)
 	switch {
 	case err != nil:
@@ -194,6 +197,25 @@ func (a *admission) admitAnonymous(l boundListener) error {
 	return peer.ErrWrongSecret
 }
 
+// admitsServerCertificate is the rule for an SSL listener between nodes that asks for no client
+// certificate. Kafka's nodes are anonymous there, so their certificates may be for servers only. The
+// caller needs a trusted server certificate, and gets the rights of User:ANONYMOUS, not of its subject.
+func (a *admission) admitsServerCertificate(c *server.Conn, l boundListener) bool {
+	state, _ := c.TLSState()
+	if l.Protocol != listener.SSL || !l.Controller && l.Route != a.interBroker ||
+		!a.stores[l.Name].IsAnonymousServer(state) {
+		return false
+	}
+	if a.authorizer == nil || a.authorizer.IsSuperUser(protocol.Anonymous) ||
+		a.authorizer.AllowedByACL(protocol.Anonymous, c.IP(), protocol.OpClusterAction, protocol.Cluster) {
+		return true
+	}
+	// allow.everyone.if.no.acl.found counts only for a certificate that no client could use.
+	p, err := a.stores[l.Name].NodePrincipal(state)
+	return (err != nil || p == protocol.Anonymous) &&
+		a.authorizer.AllowedFrom(protocol.Anonymous, c.IP(), protocol.OpClusterAction, protocol.Cluster)
+}
+
 // principal returns who has authenticated on a secured listener. isServer says that it has shown a
 // certificate that a broker's listener could use.
 func (a *admission) principal(c *server.Conn, on listener.Route) (p protocol.Principal, isServer bool, err error) {
@@ -205,7 +227,13 @@ func (a *admission) principal(c *server.Conn, on listener.Route) (p protocol.Pri
 		return login.Principal, false, nil
 	}
 	state, _ := c.TLSState()
-	if p, err = a.stores[on.Name].NodePrincipal(state); err != nil {
+	p, err = a.stores[on.Name].NodePrincipal(state)
+	if (err != nil || p == protocol.Anonymous) && a.stores[on.Name].IsAnonymousServer(state) {
+		return p, false, errors.New("its certificate is trusted only for servers, so it is User:ANONYMOUS, which must " +
+			"use the inter-broker or controller listener and be allowed ClusterAction: give all nodes the same " +
+			"OTTLA_SECRET, or certificates with the extended key usage clientAuth")
+	}
+	if err != nil {
 		return p, false, err
 	}
 	if p == protocol.Anonymous {

@@ -54,28 +54,18 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 	if err != nil {
 		n.Logger.Warn("the console uses the ssl settings that have no listener prefix", "cause", err)
 	}
-	lookup, certificateUsers := route.Lookup(n.Properties), namesUsersByCertificate(route, n.Properties)
-	if certificateUsers {
-		if lookup, err = n.withJVMTrustStore(lookup); err != nil {
-			return err
-		}
-	}
+	certificateUsers := namesUsersByCertificate(route, n.Properties)
 	users.CertificateUsers = certificateUsers
-	users.Store, err = certs.NewServer(certs.Options{
-		Name: httpserver.ListenerName, Logger: n.Logger, Metrics: n.metrics.certificates(),
-		Lookup: func(name string) (string, bool) {
+	users.Store, err = n.security.keys.Load(httpserver.ListenerName, route, func(o certs.Options) (*certs.Store, error) {
+		lookup := o.Lookup
+		o.Lookup = func(name string) (string, bool) {
 			if name == clientAuthKey { // a certificate is never required: probes and passwords come without
 				return "requested", certificateUsers
 			}
 			return lookup(name)
-		},
+		}
+		return certs.NewServer(o)
 	})
-	if err == nil {
-		n.run("key stores of HTTP", func(ctx context.Context) error {
-			users.Store.Watch(ctx)
-			return nil
-		})
-	}
 	switch {
 	case len(users.Logins) == 0 && !certificateUsers:
 		err = errors.New("no listener has SASL or ssl.client.auth, so there are no users")

@@ -175,7 +175,9 @@ func (r *reporter) disks() (disks []report.Disk) {
 func (r *reporter) certificates() (all []report.Certificate) {
 	expiries := r.metrics.certs.Expiries()
 	for _, listener := range slices.Sorted(maps.Keys(expiries)) {
-		all = append(all, report.Certificate{Listener: listener, Expires: expiries[listener].UTC()})
+		all = append(all, report.Certificate{
+			Listener: listener, Expires: expiries[listener].UTC(), Authority: r.metrics.certs.ExpiringAuthority(listener),
+		})
 	}
 	return all
 }

@@ -10,8 +10,10 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/membership"
+	"ottla/internal/keystores"
 	"ottla/protocol"
 	"ottla/protocol/audit"
+	"ottla/protocol/config"
 	"ottla/protocol/listener"
 	"ottla/protocol/listener/certs"
 	"ottla/protocol/sasl"
@@ -21,7 +23,8 @@ import (
 // security holds the key stores and login servers of the listeners. Start fills it in before the
 // server runs.
 type security struct {
-	stores map[string]*certs.Store // by listener name
+	keys   *keystores.Set
+	stores map[string]*certs.Store // those of keys, by listener name
 	logins sasl.Servers
 	users  []string // the SASL users as which this node logs in to others
 	audit  *audit.Log
@@ -32,6 +35,13 @@ type security struct {
 // cannot be enforced stops the start, before any Kafka port is open.
 func (n *Node) openSecurity(ctx context.Context) (err error) {
 	n.security = &security{stores: map[string]*certs.Store{}, audit: n.audit, read: map[string]bool{}}
+	n.security.keys, err = keystores.Open(keystores.Options{
+		FS: n.FS, Dir: n.dirs[0], Static: n.Properties, Plan: n.addresses, Logger: n.Logger,
+		Metrics: n.metrics.certificates,
+	})
+	if err != nil {
+		return err
+	}
 	var withLogin []sasl.Options
 	for _, l := range n.addresses.Listeners {
 		if err := n.openKeyStore(l.Route, certs.NewServer); err != nil {
@@ -62,26 +72,36 @@ func (n *Node) openSecurity(ctx context.Context) (err error) {
 	return nil
 }
 
-// openKeyStore loads the stores of a TLS listener or route, and reloads them when their files change.
-func (n *Node) openKeyStore(r listener.Route, load func(certs.Options) (*certs.Store, error)) error {
+// openKeyStore loads the stores of a TLS listener or route.
+func (n *Node) openKeyStore(r listener.Route, load keystores.LoadFunc) (err error) {
 	if !r.Protocol.TLS() || n.security.stores[r.Name] != nil {
 		return nil
 	}
-	lookup, err := n.withJVMTrustStore(r.Lookup(n.Properties))
-	if err != nil {
+	if n.security.stores[r.Name], err = n.security.keys.Load(r.Name, r, load); err != nil {
 		return fmt.Errorf("listener %s: %w", r.Name, err)
 	}
-	store, err := load(certs.Options{
-		Name: r.Name, Lookup: lookup, Logger: n.Logger, Metrics: n.metrics.certificates(),
-	})
-	if err != nil {
-		return fmt.Errorf("listener %s: %w", r.Name, err)
+	return nil
+}
+
+// watchKeyStores reloads the stores when they change. It follows the last step that loads one.
+func (n *Node) watchKeyStores(context.Context) error {
+	if !n.security.keys.Idle() {
+		n.run("key stores", n.security.keys.Run)
 	}
-	n.security.stores[r.Name] = store
-	n.run("key stores of "+r.Name, func(ctx context.Context) error {
-		store.Watch(ctx)
-		return nil
-	})
+	return nil
+}
+
+// followKeyStores passes the node's dynamic configs to its stores.
+func (n *Node) followKeyStores() {
+	keys, broker := n.security.keys, n.configs.broker
+	n.metadata.Subscribe(func(img *image.Image, _ *image.Delta) { keys.Update(img.Config(config.Broker, broker)) })
+}
+
+// checkKeyStores is handlers.Options.CheckStores.
+func (n *Node) checkKeyStores(after map[string]string, touched []string) error {
+	if err := n.security.keys.Check(after, touched); err != nil {
+		return n.references.Conceal(err)
+	}
 	return nil
 }
 

@@ -184,6 +184,7 @@ func (n *Node) openComponents(context.Context) error {
 		n.openTransactions(n.transactions)
 	}
 	n.metadata.Subscribe(n.configs.subscriber(n.store, n.server, n.listeners, n.Logger))
+	n.followKeyStores()
 	n.metadata.Subscribe(n.member.Peers.Apply)
 	n.metadata.Subscribe(logBrokerChanges(n.Logger))
 	n.metadata.Subscribe(logLostPartitions(n.Logger))
@@ -204,9 +205,9 @@ func (n *Node) openHandlers(context.Context) error {
 		Broker: n.id, Roles: n.roles, Controller: n.metadata, Authorizer: n.attachAuthorizer(), Audit: n.audit,
 		Settings: n.configs.values, Purgatory: purgatory.New(), Logger: n.Logger,
 		Listeners: n.handlerListeners(), ControllerListeners: n.addresses.Controllers, Logins: n.security.logins,
-		Concealed: n.references.Written,
-		LogDirs:   &logDirs{store: n.store, replicas: n.replicas, loads: n.member.Loads, cordoned: n.configs.cordoned},
-		Nodes:     new(n.gate.nodes),
+		Concealed: n.references.Written, CheckStores: n.checkKeyStores,
+		LogDirs: &logDirs{store: n.store, replicas: n.replicas, loads: n.member.Loads, cordoned: n.configs.cordoned},
+		Nodes:   new(n.gate.nodes),
 		Sessions: session.NewCache(session.Options{
 			Slots:         int(v.Int("max.incremental.fetch.session.cache.slots")),
 			MaxPartitions: n.budgets.Memory.SessionPartitions,

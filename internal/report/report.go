@@ -73,7 +73,9 @@ type Disk struct {
 // Certificate is the certificate that a listener presents.
 type Certificate struct {
 	Listener string    `json:"listener"`
-	Expires  time.Time `json:"expires"`
+	Expires  time.Time `json:"expires"` // of the first certificate in the chain to expire
+	// Authority is that certificate's subject, unless it is the listener's own.
+	Authority string `json:"authority,omitempty"`
 }
 
 // MemoryLimit is a setting that bounds the state of a coordinator, and how much of it is used.

@@ -1,5 +1,10 @@
 package config
 
+import (
+	"slices"
+	"strings"
+)
+
 // Described lists the configs of a scope that DescribeConfigs shows.
 func (v Values) Described(scope Scope) []*Definition {
 	out := make([]*Definition, 0, len(All(scope)))
@@ -8,7 +13,34 @@ func (v Values) Described(scope Scope) []*Definition {
 			out = append(out, d)
 		}
 	}
+	if scope == Broker {
+		out = append(out, v.listenerDefinitions()...)
+	}
 	return out
+}
+
+// listenerDefinitions describes the configs that a layer sets for one listener, sorted by name. As in
+// Kafka, they are marked read-only, and one with an unknown name is sensitive: it may be a password.
+func (v Values) listenerDefinitions() []*Definition {
+	var names []string
+	for _, l := range v.layers() {
+		for name := range l.values {
+			if strings.HasPrefix(name, listenerPrefix) {
+				names = append(names, name)
+			}
+		}
+	}
+	slices.Sort(names)
+	var all []*Definition
+	for _, name := range slices.Compact(names) {
+		d := &Definition{Name: name, Scope: Broker, Mode: ReadOnly, Sensitive: true}
+		if base := ListenerSetting(name); base != nil {
+			d.Type, d.Sensitive, d.Doc = base.Type, base.Sensitive, base.Doc
+			d.Synonyms = []Synonym{{name, 1}, {base.Name, 1}}
+		}
+		all = append(all, d)
+	}
+	return all
 }
 
 // Describes reports whether DescribeConfigs shows a config. As in Kafka, an internal config is shown only

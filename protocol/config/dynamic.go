@@ -89,7 +89,7 @@ func CheckDynamic(changed map[string]string, v Values) error {
 }
 
 // checkDynamicValue refuses a reference to a config provider, and a TLS or SASL setting that a secured
-// node would store but not enforce. Repeating the static value, which makes Kafka reload a store, passes.
+// node would store but not enforce. Repeating the static value passes. The node checks store settings.
 func checkDynamicValue(name, value string, static map[string]string) error {
 	if parts := reference.FindStringSubmatch(value); parts != nil && builtInProviders[parts[1]] != "" {
 		return fmt.Errorf("%s: config providers are resolved only in the node's static properties", name)
@@ -98,7 +98,7 @@ func checkDynamicValue(name, value string, static map[string]string) error {
 		return fmt.Errorf("%s cannot be changed dynamically: edit the node's properties and restart it", name)
 	}
 	d := cmp.Or(Lookup(Broker, name), ListenerSetting(name))
-	if d == nil || !isSecurity(d.Name) || !hasSecuredListener(static) {
+	if d == nil || !isSecurity(d.Name) || IsStoreSetting(name) || !hasSecuredListener(static) {
 		return nil
 	}
 	inForce, set := static[name]
@@ -106,11 +106,28 @@ func checkDynamicValue(name, value string, static map[string]string) error {
 		inForce, set = static[d.Name]
 	}
 	// A password is never compared: the answer would confirm a guess.
-	if d.Sensitive || !set || trim(value) != trim(inForce) {
-		return fmt.Errorf("%s cannot be changed dynamically: edit the node's properties and restart it. "+
-			"Key stores and trust stores are reloaded when their files change", name)
+	switch {
+	case !d.Sensitive && set && trim(value) == trim(inForce):
+		return nil
+	case slices.Contains(storeSettings, name):
+		return fmt.Errorf("%s can be changed dynamically only for one listener of one broker: set %sNAME.%[1]s",
+			name, listenerPrefix)
 	}
-	return nil
+	return fmt.Errorf("%s cannot be changed dynamically: edit the node's properties and restart it", name)
+}
+
+// storeSettings say where a listener's key store and trust store are, and how to open them.
+var storeSettings = []string{
+	"ssl.keystore.type", "ssl.keystore.location", "ssl.keystore.password", "ssl.key.password", "ssl.keystore.key",
+	"ssl.keystore.certificate.chain", "ottla.ssl.key.location",
+	"ssl.truststore.type", "ssl.truststore.location", "ssl.truststore.password", "ssl.truststore.certificates",
+}
+
+// IsStoreSetting reports whether name is listener.name.NAME.CONFIG for a key store or trust store. As
+// in Kafka, these are the TLS settings that can be changed dynamically, for one broker.
+func IsStoreSetting(name string) bool {
+	d := ListenerSetting(name)
+	return d != nil && slices.Contains(storeSettings, d.Name)
 }
 
 func hasSecuredListener(static map[string]string) bool {

@@ -52,7 +52,7 @@ func noEffectOnListener(layer Source, name string) string {
 		return ""
 	case !d.Applied || !isSecurity(d.Name) && !slices.Contains(perListener, d.Name):
 		return "has no effect in ottla when set for one listener"
-	case layer != StaticBroker:
+	case layer != StaticBroker && (layer != DynamicBroker || !IsStoreSetting(name)):
 		return notDynamic
 	}
 	return ""
@@ -87,6 +87,8 @@ func (r row) documentation() string {
 	switch {
 	case r.effect == inert:
 		return r.doc + " This setting has no effect in ottla."
+	case r.mode != ReadOnly && slices.Contains(storeSettings, r.name):
+		return r.doc + " A dynamic value has no effect without the prefix listener.name.NAME."
 	case r.mode != ReadOnly && isStartOnly(r.name):
 		return r.doc + " A dynamic value has no effect in ottla: set it in the node's properties."
 	case slices.Contains(clusterOnly, r.name):

@@ -10,7 +10,7 @@ package handlers
 //
 // A topic or this broker lists every config of the table, or those named; the dynamic defaults list what is set. A sensitive value is null. A broker config is read-only if it
 // can only be set at start. UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION; INVALID_REQUEST for another broker's id, which that broker has to be asked.
-// An internal config of Kafka is listed only where it is set.
+// An internal config of Kafka, and a config for one listener, are listed only where they are set.
 // A group or a subscription need not exist: it then has the defaults. Broker loggers are INVALID_REQUEST.
 // Differs from Apache Kafka: a resource that is named again is answered once, as a megabyte of names would else be gigabytes of answer; a resource type without a meaning
 // fails alone and not the whole request. Configs that belong to Java classes or to ZooKeeper are not in the table.
@@ -88,7 +88,7 @@ func (r *request) described(img *image.Image, in *kmsg.DescribeConfigsRequestRes
 func (r *request) describedBroker(img *image.Image, name string) ([]*config.Definition, config.Values, error) {
 	if name == "" {
 		set := config.Values{DynamicDefault: img.Config(config.Broker, "")}
-		defaults := slices.DeleteFunc(slices.Clone(config.All(config.Broker)), func(d *config.Definition) bool {
+		defaults := slices.DeleteFunc(set.Described(config.Broker), func(d *config.Definition) bool {
 			_, ok := set.DynamicDefault[d.Name]
 			_, source := set.Value(d)
 			return !ok || d.Internal && source == config.Default

@@ -182,6 +182,9 @@ type Options struct {
 	Quotas *quota.Keeper
 	// Settings are this broker's own configs as they are in force now, without a topic's override; never older than Controller.Image.
 	Settings func() config.Values
+	// CheckStores returns why this node must not have the dynamic broker configs after, in which the
+	// request has set or deleted the key store and trust store settings touched; nil: it has no stores.
+	CheckStores func(after map[string]string, touched []string) error
 	// AnswerLocalAddress makes this broker's address in every answer the one that the asking connection came in on, for as long as it is the only one: for a node that was not told what to
 	// advertise.
 	AnswerLocalAddress bool

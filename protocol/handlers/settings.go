@@ -3,6 +3,8 @@ package handlers
 import (
 	"maps"
 	"slices"
+	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -77,6 +79,37 @@ func (r *request) checkBrokerChange(of configResource, changes map[string]*strin
 	}
 	if err := config.CheckDynamic(set, v); err != nil {
 		return protocol.Errorf(kerr.InvalidRequest, "%s", err)
+	}
+	touched := slices.Collect(maps.Keys(changes))
+	if replace {
+		touched = slices.AppendSeq(touched, maps.Keys(r.Controller.Image().Config(config.Broker, of.name)))
+	}
+	return r.checkStoreChange(of.name, after, touched)
+}
+
+// checkStoreChange has the node try out the key stores and trust stores that a change names. Only the
+// node that has the files can do that.
+func (r *request) checkStoreChange(broker string, after map[string]string, touched []string) error {
+	touched = slices.DeleteFunc(touched, func(name string) bool { return !config.IsStoreSetting(name) })
+	slices.Sort(touched)
+	touched = slices.Compact(touched)
+	if broker == strconv.Itoa(int(r.Broker)) && r.CheckStores != nil {
+		if err := r.CheckStores(after, touched); err != nil {
+			return protocol.Errorf(kerr.InvalidRequest, "%s", err)
+		}
+		return nil
+	}
+	set := slices.DeleteFunc(touched, func(name string) bool {
+		_, kept := after[name]
+		return !kept
+	})
+	switch {
+	case len(set) > 0 && broker == "":
+		return protocol.Errorf(kerr.InvalidRequest, "Cannot update these configs at default cluster level, "+
+			"broker id must be specified: [%s]", strings.Join(set, ", "))
+	case len(set) > 0 && broker != strconv.Itoa(int(r.Broker)):
+		return protocol.Errorf(kerr.InvalidRequest, "Only node %s can check its stores: send it the change of %s",
+			broker, strings.Join(set, ", "))
 	}
 	return nil
 }

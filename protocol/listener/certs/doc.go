@@ -6,8 +6,11 @@
 //	store.go      the Store: loading, reloading, and the tls.Config for each side
 //	settings.go   protocols, cipher suites, client authentication
 //	material.go   which settings name which files, and the checks on their content
+//	trust.go      verification of peers, as Java does it
+//	refused.go    the algorithms that are refused, and warnings about a store's content
+//	change.go     Kafka's checks on a dynamic change of the stores
 //	pem.go, pkcs12.go, jks.go
-//	              the three formats; pbe.go and rc2.go decrypt their keys
+//	              the three formats; pbe.go and rc2.go decrypt their keys, and ber.go reads BER
 //	principal.go  the user behind a certificate
 //	name.go       a distinguished name as Java's X500Principal spells it
 //	rules.go      ssl.principal.mapping.rules

@@ -52,7 +52,14 @@ func ExplainClientFailure(err error) error {
 		return explain(err, "the client broke off the handshake (%v): check that it trusts this node's certificate", err)
 	case strings.Contains(text, "didn't provide a certificate"):
 		return explain(err, "the client sent no certificate from an authority in the trust store, "+
-			"and ssl.client.auth is required")
+			"and ssl.client.auth is required (a client does not send one with a DSA key)")
+	case strings.Contains(text, "failed to parse client certificate"):
+		return explain(err, "the client certificate is malformed or has an unsupported key (%v): %v", err, errUnsupportedKey)
+	case strings.Contains(text, "unsupported public key of type *dsa."):
+		return explain(err, "the client certificate is refused: %v", unsupportedKey("DSA"))
+	case strings.Contains(text, "no cipher suite supported"):
+		return explain(err, "the client offers no cipher suite that fits ssl.cipher.suites and this node's key "+
+			"(TLS 1.2 needs ECDHE)")
 	case strings.Contains(text, "unsupported versions"):
 		return explain(err, "the client offers no TLS version in ssl.enabled.protocols (1.2 is the oldest supported)")
 	}
@@ -99,14 +106,34 @@ func explainCertificate(side string, err *tls.CertificateVerificationError) erro
 	switch {
 	case isInvalid && invalid.Reason == x509.Expired && time.Now().After(leaf.NotAfter):
 		return explain(err, "%s expired on %s", what, date(leaf.NotAfter))
+	case isInvalid && invalid.Reason == x509.Expired && time.Now().After(invalid.Cert.NotAfter):
+		return explain(err, "%s has the authority %.120q in its chain, which expired on %s",
+			what, subjectOf(invalid.Cert), date(invalid.Cert.NotAfter))
+	case isInvalid && invalid.Reason == x509.IncompatibleUsage && permits(leaf, usageOf[side]):
+		return explain(err, "%s has an authority in its chain that lacks the extended key usage %sAuth", what, side)
 	case isInvalid && invalid.Reason == x509.IncompatibleUsage:
 		return explain(err, "%s lacks the extended key usage %sAuth", what, side)
 	case errors.As(err, &host):
 		return explain(err, "%s has no subject alternative name for %s: issue one that has, or set %s to an empty value",
 			what, host.Host, endpointKey)
 	case errors.As(err, new(x509.UnknownAuthorityError)):
-		return explain(err, "%s is not signed by a trusted authority: check ssl.truststore.location (issuer %.120q: %v)",
-			what, leaf.Issuer.String(), err.Err)
+		return explainUnknownAuthority(what, err)
 	}
 	return explain(err, "%s is not valid: %v", what, err.Err)
+}
+
+var usageOf = map[string]x509.ExtKeyUsage{"client": x509.ExtKeyUsageClientAuth, "server": x509.ExtKeyUsageServerAuth}
+
+// explainUnknownAuthority looks for the causes that crypto/x509 reports as an unknown authority.
+func explainUnknownAuthority(what string, err *tls.CertificateVerificationError) error {
+	chain := err.UnverifiedCertificates
+	if cause := checkSignatures(chain); cause != nil {
+		return explain(err, "%s cannot be verified: %v", what, cause)
+	}
+	if strings.Contains(err.Err.Error(), x509.ConstraintViolationError{}.Error()) {
+		return explain(err, "%s has an issuer that may not sign certificates: an authority needs the basic constraint "+
+			"CA:true and, if it has a key usage, keyCertSign (issuer %.120q)", what, chain[0].Issuer.String())
+	}
+	return explain(err, "%s is not signed by a trusted authority: check ssl.truststore.location (issuer %.120q: %v)",
+		what, chain[0].Issuer.String(), err.Err)
 }

@@ -1,8 +1,10 @@
 package certs
 
 import (
+	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
+	"errors"
 	"os"
 	"path/filepath"
 	"slices"
@@ -116,8 +118,13 @@ func TestAKeyStoreUsedAsTrustStoreDoesNotTrustTheIssuersOfItsKeys(t *testing.T) 
 
 func TestAClientNeedsNoStores(t *testing.T) {
 	config := must(NewClient(settings())).ClientConfig("example.com")
-	if config.RootCAs != nil || config.Certificates != nil || config.InsecureSkipVerify {
+	if config.RootCAs != nil || config.Certificates != nil {
 		t.Errorf("the configuration is not that for the system's authorities: %+v", config)
+	}
+	ca := must(NewAuthority("private", time.Hour))
+	_, _, _, err := connect(must(NewServer(inline(issue(ca, "node", "example.com"), ca))), config)
+	if !errors.As(err, new(*tls.CertificateVerificationError)) {
+		t.Errorf("a server with a private authority: got %v", err)
 	}
 }
 

@@ -19,12 +19,19 @@ import (
 
 // material is one usable version of the stores. It does not change once it is published.
 type material struct {
-	keys        []tls.Certificate
-	roots       *x509.CertPool // nil: the system's
-	expires     time.Time      // of the first certificate in keys to expire
+	keys []tls.Certificate
+	trust
+	expiry
 	fingerprint fingerprint
 
 	server, serverForNodes *tls.Config
+	serverWithPins         *tls.Config // see trust.pinsIrregularClient; nil if ssl.client.auth is none
+}
+
+// expiry describes the first certificate to expire among those of the keys and their issuers.
+type expiry struct {
+	expires   time.Time // zero without keys
+	authority string    // the certificate's subject if it is an issuer
 }
 
 type fingerprint [sha256.Size]byte
@@ -96,6 +103,9 @@ func (l lookup) file(name string) source {
 const maxFileSize = 8 << 20
 
 func readFile(path string) ([]byte, error) {
+	if info, err := os.Stat(path); err == nil && info.Mode()&(fs.ModeNamedPipe|fs.ModeDevice) != 0 {
+		return nil, errors.New("not a regular file") // reading it could block for ever
+	}
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -130,16 +140,23 @@ func (s *sources) parse(now time.Time) (*material, error) {
 	}
 	m := &material{fingerprint: s.fingerprint()}
 	var err error
-	if m.keys, err = s.keys(now); err != nil {
+	if m.trust, err = s.trust(); err != nil {
+		return nil, err
+	}
+	if m.keys, err = s.keys(now, m.trust); err != nil {
 		return nil, err
 	}
 	for _, key := range m.keys {
-		if m.expires.IsZero() || key.Leaf.NotAfter.Before(m.expires) {
-			m.expires = key.Leaf.NotAfter
+		for _, cert := range m.path(key) {
+			if m.expires.IsZero() || cert.NotAfter.Before(m.expires) {
+				m.expiry = expiry{expires: cert.NotAfter}
+				if cert != key.Leaf {
+					m.authority = subjectOf(cert)
+				}
+			}
 		}
 	}
-	m.roots, err = s.roots()
-	return m, err
+	return m, nil
 }
 
 // either returns the one that is set, if any.
@@ -154,7 +171,7 @@ func either(a, b source) (source, error) {
 }
 
 // keys returns the usable entries of the key store, or nil if none is configured.
-func (s *sources) keys(now time.Time) ([]tls.Certificate, error) {
+func (s *sources) keys(now time.Time, t trust) ([]tls.Certificate, error) {
 	store, err := either(s.keyStore, s.inlineChain)
 	if err != nil {
 		return nil, err
@@ -179,50 +196,47 @@ func (s *sources) keys(now time.Time) ([]tls.Certificate, error) {
 	if keyPassword.value == "" {
 		keyPassword.value, keyPassword.inherited = s.storePassword.value, true
 	}
-	keys, err := c.usableKeys(keyPassword, now)
+	keys, err := c.usableKeys(keyPassword, now, t)
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", store.name, err)
 	}
 	return keys, nil
 }
 
-func (s *sources) roots() (*x509.CertPool, error) {
+func (s *sources) trust() (trust, error) {
 	store, err := either(s.trustStore, s.inlineTrust)
 	if err != nil || !store.set() {
-		return nil, err
+		return trust{}, err
 	}
 	c, err := decode(store.data, s.trustPassword)
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", store.name, err)
+		return trust{}, fmt.Errorf("%s: %w", store.name, err)
 	}
-	var trusted []*x509.Certificate
-	var unreadable error
+	var anchors []*x509.Certificate
+	var skipped []error
 	for _, der := range c.trusted {
 		// Public bundles hold old certificates that Go rejects. Skipping one only narrows the trust.
 		if cert, err := x509.ParseCertificate(der); err != nil {
-			unreadable = err
+			skipped = append(skipped, err)
 		} else {
-			trusted = append(trusted, cert)
+			anchors = append(anchors, cert)
 		}
 	}
-	if len(trusted) == 0 {
-		return nil, fmt.Errorf("%s: %w", store.name, cmp.Or(unreadable, errors.New("found no certificate to trust")))
+	if c.unread != nil {
+		skipped = append(skipped, c.unread)
 	}
-	return poolOf(trusted), nil
-}
-
-func poolOf(certs []*x509.Certificate) *x509.CertPool {
-	pool := x509.NewCertPool()
-	for _, cert := range certs {
-		pool.AddCert(cert)
+	if len(anchors) == 0 {
+		cause := cmp.Or(append(skipped, errors.New("found no certificate to trust"))...)
+		return trust{}, fmt.Errorf("%s: %w", store.name, cause)
 	}
-	return pool
+	return newTrust(anchors, skipped), nil
 }
 
 // contents is a store of any format. Certificates are DER.
 type contents struct {
 	keys    []keyEntry
 	trusted [][]byte // what counts when the store is a trust store
+	unread  error    // why some certificates are missing from trusted
 }
 
 // keyEntry is a private key that may still be encrypted, so that a trust store needs no key password.
@@ -241,6 +255,9 @@ func decode(data []byte, storePassword password) (contents, error) {
 	case bytes.HasPrefix(data, []byte(jceksMagic)):
 		return contents{}, errors.New("JCEKS is not supported: convert it to PKCS12 with keytool -importkeystore")
 	case len(data) > 1 && data[0] == 0x30 && data[1] >= 0x80: // an ASN.1 sequence of 128 bytes or more
+		if _, err := x509.ParseCertificate(data); err == nil { // as keytool -exportcert writes it
+			return contents{trusted: [][]byte{data}}, nil
+		}
 		return decodePKCS12(data, storePassword)
 	case bytes.Contains(data, []byte(pemBegin)):
 		return decodePEM(data)
@@ -250,19 +267,21 @@ func decode(data []byte, storePassword password) (contents, error) {
 
 var errNotYetValid = errors.New("is not valid until")
 
-// usableKeys leaves out entries whose certificate is not valid now. It is an error if none remains.
-func (c contents) usableKeys(keyPassword password, now time.Time) ([]tls.Certificate, error) {
-	var keys []tls.Certificate
+// usableKeys leaves out entries whose algorithm is not supported or whose certificate is not valid now.
+// It is an error if none remains, unless the trust store holds the certificate itself: peers with
+// that trust store ignore its dates.
+func (c contents) usableKeys(keyPassword password, now time.Time, t trust) ([]tls.Certificate, error) {
+	var keys, pinned []tls.Certificate
 	invalid := errors.New("found no private key")
 	for _, entry := range c.keys {
-		private, err := entry.open(keyPassword)
-		if err != nil {
-			return nil, fmt.Errorf("cannot read the private key: %w", err)
-		}
-		key, err := withChain(private, entry.certificates)
+		key, err := entry.load(keyPassword)
 		switch {
+		case errors.Is(err, errUnsupportedKey):
+			invalid = err
 		case err != nil:
 			return nil, err
+		case now.After(key.Leaf.NotAfter) && t.pins(key.Leaf):
+			pinned = append(pinned, key)
 		case now.After(key.Leaf.NotAfter):
 			invalid = fmt.Errorf("certificate %q expired on %s: renew it", subjectOf(key.Leaf), date(key.Leaf.NotAfter))
 		case now.Before(key.Leaf.NotBefore):
@@ -272,10 +291,25 @@ func (c contents) usableKeys(keyPassword password, now time.Time) ([]tls.Certifi
 			keys = append(keys, key)
 		}
 	}
-	if len(keys) == 0 {
-		return nil, invalid
+	switch {
+	case len(keys) > 0:
+		return keys, nil
+	case len(pinned) > 0:
+		return pinned, nil
 	}
-	return keys, nil
+	return nil, invalid
+}
+
+func (e keyEntry) load(keyPassword password) (tls.Certificate, error) {
+	private, err := e.open(keyPassword)
+	if err != nil {
+		return tls.Certificate{}, fmt.Errorf("cannot read the private key: %w", err)
+	}
+	key, err := withChain(private, e.certificates)
+	if err != nil {
+		return key, err
+	}
+	return key, checkKey(key.Leaf.PublicKey)
 }
 
 func date(t time.Time) string { return t.UTC().Format(time.RFC3339) }
@@ -284,7 +318,7 @@ func date(t time.Time) string { return t.UTC().Format(time.RFC3339) }
 func withChain(private crypto.PrivateKey, candidates [][]byte) (tls.Certificate, error) {
 	signer, ok := private.(crypto.Signer)
 	if !ok {
-		return tls.Certificate{}, errors.New("the private key cannot sign: use an RSA, EC or Ed25519 key")
+		return tls.Certificate{}, fmt.Errorf("the private key cannot sign: %w", errUnsupportedKey)
 	}
 	public, _ := signer.Public().(interface{ Equal(crypto.PublicKey) bool })
 	key := tls.Certificate{PrivateKey: private}

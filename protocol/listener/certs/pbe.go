@@ -11,7 +11,6 @@ import (
 	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/sha512"
-	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"encoding/binary"
@@ -104,7 +103,7 @@ func encryptedKey(der []byte) keyEntry {
 		if !parseDER(plain, new([]asn1.RawValue)) { // one wrong password in 256 gives valid padding
 			return nil, p.wrong()
 		}
-		return x509.ParsePKCS8PrivateKey(plain)
+		return parsePKCS8(plain)
 	}}
 }
 

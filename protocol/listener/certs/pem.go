@@ -34,8 +34,14 @@ func decodePEM(data []byte) (contents, error) {
 		switch label {
 		case "CERTIFICATE", "X509 CERTIFICATE":
 			c.trusted = append(c.trusted, der)
+		case "DSA PRIVATE KEY":
+			refuse := func([]byte) (crypto.PrivateKey, error) { return nil, unsupportedKey("DSA") }
+			c.keys = append(c.keys, plainKey(der, refuse))
+		case "TRUSTED CERTIFICATE", "PKCS7":
+			c.unread = fmt.Errorf("PEM blocks of type %s are not supported: convert them to CERTIFICATE with "+
+				"openssl x509 or openssl pkcs7 -print_certs", label)
 		case "PRIVATE KEY":
-			c.keys = append(c.keys, plainKey(der, x509.ParsePKCS8PrivateKey))
+			c.keys = append(c.keys, plainKey(der, parsePKCS8))
 		case "RSA PRIVATE KEY":
 			c.keys = append(c.keys, plainKey(der, x509.ParsePKCS1PrivateKey))
 		case "EC PRIVATE KEY":

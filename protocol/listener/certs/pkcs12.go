@@ -2,7 +2,6 @@ package certs
 
 import (
 	"crypto/hmac"
-	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"errors"
@@ -34,7 +33,7 @@ type (
 		Info    struct {
 			Type      asn1.ObjectIdentifier
 			Algorithm pkix.AlgorithmIdentifier
-			Data      []byte `asn1:"tag:0,optional"`
+			Data      asn1.RawValue `asn1:"tag:0,optional"`
 		}
 	}
 	safeBag struct {
@@ -63,8 +62,7 @@ const (
 	oidPBMAC1         = "1.2.840.113549.1.5.14"
 )
 
-var errCorruptPKCS12 = errors.New("the file is not complete DER-encoded PKCS12: " +
-	"if keytool can read it, rewrite it with keytool -importkeystore")
+var errCorruptPKCS12 = errors.New("the file is not complete PKCS12: it is truncated or corrupt, or in another format")
 
 // parseDER reports whether der is exactly one value of out's type.
 func parseDER(der []byte, out any) bool {
@@ -77,7 +75,7 @@ func decodePKCS12(data []byte, storePassword password) (contents, error) {
 	var file pfx
 	var body []byte
 	var parts []contentInfo
-	if !parseDER(data, &file) || !parseDER(file.AuthSafe.Content.Bytes, &body) || !parseDER(body, &parts) {
+	if !parseBER(data, &file) || !parseDER(file.AuthSafe.Content.Bytes, &body) || !parseBER(body, &parts) {
 		return contents{}, errCorruptPKCS12
 	}
 	if storePassword.value != "" && len(file.MAC.Digest.Value) > 0 {
@@ -127,7 +125,7 @@ func (c contentInfo) bags(p password) ([]safeBag, error) {
 	switch c.Type.String() {
 	case oidData:
 		var der []byte
-		if !parseDER(c.Content.Bytes, &der) || !parseDER(der, &bags) {
+		if !parseDER(c.Content.Bytes, &der) || !parseBER(der, &bags) {
 			return nil, errCorruptPKCS12
 		}
 	case oidEncryptedData:
@@ -135,11 +133,15 @@ func (c contentInfo) bags(p password) ([]safeBag, error) {
 		if !parseDER(c.Content.Bytes, &encrypted) {
 			return nil, errCorruptPKCS12
 		}
-		der, err := decrypt(encrypted.Info.Algorithm, encrypted.Info.Data, p)
+		data, ok := joinPieces(encrypted.Info.Data)
+		if !ok {
+			return nil, errCorruptPKCS12
+		}
+		der, err := decrypt(encrypted.Info.Algorithm, data, p)
 		if err != nil {
 			return nil, err
 		}
-		if !parseDER(der, &bags) {
+		if !parseBER(der, &bags) {
 			return nil, p.wrong()
 		}
 	default:
@@ -156,7 +158,7 @@ func sortBags(bags []safeBag) (contents, error) {
 	for _, bag := range bags {
 		switch bag.Type.String() {
 		case oidKeyBag:
-			c.keys = append(c.keys, plainKey(bag.Value.Bytes, x509.ParsePKCS8PrivateKey))
+			c.keys = append(c.keys, plainKey(bag.Value.Bytes, parsePKCS8))
 		case oidShroudedKeyBag:
 			c.keys = append(c.keys, encryptedKey(bag.Value.Bytes))
 		case oidCertBag:

@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -34,6 +35,11 @@ func (l lookup) oneOf(name string, values ...string) error {
 	return fmt.Errorf("%s=%s is not supported: use %s", name, value, strings.Join(values, " or "))
 }
 
+func (l lookup) checkStoreTypes() error {
+	return cmp.Or(l.oneOf("ssl.keystore.type", "JKS", "PKCS12", "PEM"),
+		l.oneOf("ssl.truststore.type", "JKS", "PKCS12", "PEM"))
+}
+
 // policy is the settings that stay the same when the stores are reloaded.
 type policy struct {
 	minVersion, maxVersion uint16
@@ -55,8 +61,7 @@ func readPolicy(l lookup) (policy, error) {
 	for _, err := range []error{
 		l.oneOf(clientAuthKey, "required", "requested", "none"),
 		l.oneOf(endpointKey, "https", "none"),
-		l.oneOf("ssl.keystore.type", "JKS", "PKCS12", "PEM"),
-		l.oneOf("ssl.truststore.type", "JKS", "PKCS12", "PEM"),
+		l.checkStoreTypes(),
 		// Other values of these four are Java plug-ins, which may check what this package would not.
 		l.oneOf("ssl.engine.factory.class", "org.apache.kafka.common.security.ssl.DefaultSslEngineFactory"),
 		l.oneOf("ssl.provider", "SunJSSE"),

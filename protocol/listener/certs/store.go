@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -68,27 +69,61 @@ func newStore(o Options, server bool) (*Store, error) {
 
 // load replaces the material if the sources are usable.
 func (s *Store) load(from *sources) error {
+	m, err := s.prepare(from)
+	if err != nil {
+		return err
+	}
+	s.current.Store(m)
+	s.o.Metrics.loaded(s.o.Name, m.expiry)
+	s.warnAboutContent(m)
+	return nil
+}
+
+func (s *Store) prepare(from *sources) (*material, error) {
 	m, err := from.parse(time.Now())
 	switch {
 	case err != nil:
-		return err
+		return nil, err
 	case s.server && len(m.keys) == 0:
-		return errors.New("TLS needs a private key and certificate: set ssl.keystore.location")
+		return nil, errors.New("TLS needs a private key and certificate: set ssl.keystore.location")
 	case s.server && m.roots == nil && s.policy.clientAuth != tls.NoClientCert:
 		// Java falls back to its public authorities, any of whose customers could then log in.
-		return errors.New("ssl.client.auth needs the authorities that sign client certificates: " +
+		return nil, errors.New("ssl.client.auth needs the authorities that sign client certificates: " +
 			"set ssl.truststore.location")
 	}
 	m.server = s.policy.config()
 	m.server.Certificates, m.server.ClientCAs, m.server.ClientAuth = m.keys, m.roots, s.policy.clientAuth
-	m.serverForNodes = m.server
-	if m.roots != nil && s.policy.clientAuth == tls.NoClientCert {
-		m.serverForNodes = m.server.Clone()
-		m.serverForNodes.ClientAuth = tls.RequestClientCert
+	if s.policy.clientAuth != tls.NoClientCert {
+		m.serverForNodes, m.serverWithPins = m.server, s.verifyingClients(m)
+		return m, nil
 	}
-	s.current.Store(m)
-	s.o.Metrics.loaded(s.o.Name, m.expires)
-	return nil
+	m.serverForNodes = m.server.Clone()
+	m.serverForNodes.ClientAuth = tls.RequestClientCert
+	if len(m.keys) == 1 {
+		// The list of authorities only helps a node to choose among keys. It would make a node withhold
+		// a certificate that the trust store holds without its issuer.
+		m.serverForNodes.ClientCAs = nil
+	}
+	return m, nil
+}
+
+// verifyingClients returns m.server with trust.verify in place of the verification in crypto/tls. It is
+// used only where the two can differ, because its alerts do not tell a client why it was refused.
+func (s *Store) verifyingClients(m *material) *tls.Config {
+	config := m.server.Clone()
+	config.ClientAuth = tls.RequireAnyClientCert
+	if s.policy.clientAuth == tls.VerifyClientCertIfGiven {
+		config.ClientAuth = tls.RequestClientCert
+	}
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		if len(state.PeerCertificates) > 0 {
+			if err := m.verify(state.PeerCertificates, x509.ExtKeyUsageClientAuth, ""); err != nil {
+				return err
+			}
+		}
+		return s.policy.checkSuite(state)
+	}
+	return config
 }
 
 // ServerConfig returns a configuration that uses the current stores at each handshake. Use it
@@ -98,42 +133,40 @@ func (s *Store) ServerConfig() *tls.Config {
 		MinVersion: s.policy.minVersion,
 		GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 			s.policy.hideUnlistedSuites(hello)
-			if slices.Contains(hello.SupportedProtos, NodeProtocol) {
-				return s.current.Load().serverForNodes, nil
+			switch m := s.current.Load(); {
+			case m.serverWithPins != nil && m.pinsIrregularClient(time.Now()):
+				return m.serverWithPins, nil
+			case slices.Contains(hello.SupportedProtos, NodeProtocol):
+				return m.serverForNodes, nil
+			default:
+				return m.server, nil
 			}
-			return s.current.Load().server, nil
 		},
 	}
 }
 
 // ClientConfig returns a configuration for a connection to host, a name or IP address without a
-// port. It holds the stores as they are at the call, so call it for every dial.
+// port. It holds the stores as they are at the call, so call it for every dial. If host is empty, the
+// caller sets ServerName, and the server's common name does not count as a host name.
 func (s *Store) ClientConfig(host string) *tls.Config {
 	m := s.current.Load()
 	config := s.policy.config()
 	config.ServerName, config.Certificates, config.RootCAs = host, m.keys, m.roots
-	if !s.policy.checkHost {
-		// crypto/tls cannot skip only the host name, so the chain is verified here instead.
-		config.InsecureSkipVerify = true
-		config.VerifyConnection = func(state tls.ConnectionState) error {
-			if err := verifyChain(state.PeerCertificates, m.roots, x509.ExtKeyUsageServerAuth); err != nil {
-				return err
-			}
-			return s.policy.checkSuite(state)
+	if s.policy.checkHost && host == "" {
+		return config // only crypto/tls knows the host: the connection's state leaves out an IP address
+	}
+	config.InsecureSkipVerify = true // VerifyConnection takes its place
+	config.VerifyConnection = func(state tls.ConnectionState) error {
+		var expected string
+		if s.policy.checkHost {
+			expected = cmp.Or(state.ServerName, host)
 		}
+		if err := m.verify(state.PeerCertificates, x509.ExtKeyUsageServerAuth, expected); err != nil {
+			return err
+		}
+		return s.policy.checkSuite(state)
 	}
 	return config
-}
-
-func verifyChain(chain []*x509.Certificate, roots *x509.CertPool, usage x509.ExtKeyUsage) error {
-	if len(chain) == 0 {
-		return errors.New("the peer sent no certificate")
-	}
-	options := x509.VerifyOptions{Roots: roots, Intermediates: poolOf(chain[1:]), KeyUsages: []x509.ExtKeyUsage{usage}}
-	if _, err := chain[0].Verify(options); err != nil {
-		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
-	}
-	return nil
 }
 
 // ChannelBinding returns a value that only the two ends of a TLS connection share (RFC 9266).
@@ -177,8 +210,28 @@ func (s *Store) poll() {
 	}
 	if m := s.current.Load(); m != s.expired && len(m.keys) > 0 && time.Now().After(m.expires) {
 		s.expired = m
-		s.o.Logger.Error("TLS certificate has expired: replace the key store, which is then reloaded",
-			"listener", s.o.Name, "expired", m.expires)
+		s.logExpiry(m.expiry)
+	}
+}
+
+func (s *Store) logExpiry(e expiry) {
+	if e.authority != "" {
+		s.o.Logger.Error("an authority in the TLS certificate's chain has expired, and clients may refuse the chain: "+
+			"renew the authority in the key store and the trust stores",
+			"listener", s.o.Name, "authority", e.authority, "expired", e.expires)
+		return
+	}
+	s.o.Logger.Error("TLS certificate has expired: replace the key store, which is then reloaded",
+		"listener", s.o.Name, "expired", e.expires)
+}
+
+// Reload is for a change of the settings: it does at once what Watch would do within two seconds.
+func (s *Store) Reload() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	from := readSources(s.o.Lookup)
+	if sum := from.fingerprint(); sum != s.current.Load().fingerprint {
+		s.reload(from, sum)
 	}
 }
 

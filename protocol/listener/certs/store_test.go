@@ -120,7 +120,7 @@ func TestClientsVerifyTheServer(t *testing.T) {
 	}{
 		{issue(ca, "x", "node"), nil, ""},
 		{issue(ca, "x", "elsewhere"), nil, "no subject alternative name for node"},
-		{issue(ca, "node"), nil, "no subject alternative name for node"},
+		{issue(ca, "node", "elsewhere"), nil, "no subject alternative name for node"},
 		{issue(ca, "x", "elsewhere"), []string{anyHost}, ""},
 		{issue(other, "x", "node"), nil, "not signed by a trusted authority"},
 		{issue(other, "x", "node"), []string{anyHost}, "not signed by a trusted authority"},

@@ -1,0 +1,206 @@
+// Package keystores holds the key stores and trust stores of a node's listeners. It combines the static
+// settings with the dynamic broker configs listener.name.NAME.ssl.* (KIP-226).
+//
+// A node needs its stores to reach the metadata that holds those configs, and after a renewal the
+// static settings may name a file that has expired or is gone. The node therefore keeps a copy of the
+// configs in its first log directory. The metadata replaces the copy as soon as the node has it.
+package keystores
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"log/slog"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ottla/log/checkpoint"
+	"ottla/log/vfs"
+	"ottla/protocol/config"
+	"ottla/protocol/listener"
+	"ottla/protocol/listener/certs"
+)
+
+// Options describe the node.
+type Options struct {
+	FS      vfs.FS
+	Dir     string            // the first log directory
+	Static  map[string]string // the node's properties
+	Plan    listener.Plan
+	Logger  *slog.Logger
+	Metrics func() *certs.Metrics // called only if a store is loaded
+}
+
+// Set is the stores of one node. Every call of Load must come before Run and Check.
+type Set struct {
+	o       Options
+	entries []*entry
+	saved   map[string]string // the content of the copy; Run owns it
+
+	wanted  atomic.Pointer[map[string]string] // the dynamic configs in the metadata
+	changed chan struct{}
+}
+
+// entry is a store and the listener whose settings it uses.
+type entry struct {
+	*certs.Store
+	name       string
+	route      listener.Route
+	properties atomic.Pointer[map[string]string] // static and dynamic
+}
+
+// Open reads the node's copy of the dynamic configs.
+func Open(o Options) (*Set, error) {
+	saved, err := checkpoint.ReadTLSConfigs(o.FS, o.Dir)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return nil, fmt.Errorf("%w; delete the file to start with the static TLS settings", err)
+	}
+	return &Set{o: o, saved: saved, changed: make(chan struct{}, 1)}, nil
+}
+
+// LoadFunc is certs.NewServer or certs.NewClient.
+type LoadFunc func(certs.Options) (*certs.Store, error)
+
+// Load loads a store with the settings of a listener. name is the listener's, or that of another user
+// of its settings, such as the HTTP server.
+func (s *Set) Load(name string, r listener.Route, load LoadFunc) (*certs.Store, error) {
+	e := &entry{name: name, route: r}
+	try := func(dynamic map[string]string) (err error) {
+		e.properties.Store(new(s.withStatic(dynamic)))
+		e.Store, err = load(certs.Options{
+			Name: name, Logger: s.o.Logger, Metrics: s.o.Metrics(),
+			Lookup: func(setting string) (string, bool) { return r.Lookup(*e.properties.Load())(setting) },
+		})
+		return err
+	}
+	dynamic := selected(s.saved, func(name string) bool { return strings.HasPrefix(name, r.Prefix()) })
+	err := try(dynamic)
+	if err != nil && len(dynamic) > 0 {
+		// The static key store lets the node start, so that the config can be corrected. The static trust
+		// store is no substitute: it may trust an authority that the operator has removed.
+		ofTrustStore := func(name string) bool { return strings.HasPrefix(name, r.Prefix()+"ssl.truststore.") }
+		if try(selected(dynamic, ofTrustStore)) != nil {
+			return nil, fmt.Errorf("%w (with the dynamic configs %s; delete %s to start with the static settings)", err,
+				strings.Join(slices.Sorted(maps.Keys(dynamic)), ", "), path.Join(s.o.Dir, checkpoint.TLSConfigsName))
+		}
+		s.o.Logger.Error("cannot load the dynamically configured key store: using the static one",
+			"listener", name, "err", err)
+		e.properties.Store(new(s.withStatic(dynamic))) // the store keeps trying
+		err = nil
+	}
+	if err != nil {
+		return nil, err
+	}
+	s.entries = append(s.entries, e)
+	return e.Store, nil
+}
+
+func (s *Set) withStatic(dynamic map[string]string) map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, s.o.Static)
+	maps.Copy(all, dynamic)
+	return all
+}
+
+func selected(configs map[string]string, keep func(name string) bool) map[string]string {
+	kept := maps.Clone(configs)
+	maps.DeleteFunc(kept, func(name, _ string) bool { return !keep(name) })
+	return kept
+}
+
+// inUse reports whether a dynamic config is a store setting of one of the node's TLS listeners.
+func (s *Set) inUse(name string) bool {
+	return slices.ContainsFunc(s.entries, func(e *entry) bool { return e.owns(name) })
+}
+
+func (e *entry) owns(name string) bool {
+	d := config.ListenerSetting(name)
+	return config.IsStoreSetting(name) && e.name == e.route.Name && name == e.route.Prefix()+d.Name
+}
+
+// Check returns why the node must not have the dynamic configs after. touched names the configs that
+// the request sets or deletes: one that keeps its value makes the node read the file again, as in Kafka.
+func (s *Set) Check(after map[string]string, touched []string) error {
+	for _, name := range touched {
+		if _, set := after[name]; set && config.IsStoreSetting(name) && !s.inUse(name) && s.o.Plan.Secured() {
+			return fmt.Errorf("%s: this node has no TLS listener of that name, which must be in lower case", name)
+		}
+	}
+	properties := s.withStatic(selected(after, s.inUse))
+	for _, e := range s.entries {
+		names := slices.DeleteFunc(slices.Clone(touched), func(name string) bool { return !e.owns(name) })
+		if len(names) == 0 {
+			continue
+		}
+		if err := e.CheckChange(e.route.Lookup(properties), s.isBetweenNodes(e.route)); err != nil {
+			return fmt.Errorf("cannot change %s: %w", strings.Join(names, ", "), err)
+		}
+	}
+	return nil
+}
+
+func (s *Set) isBetweenNodes(r listener.Route) bool {
+	return r == s.o.Plan.InterBroker || r == s.o.Plan.Quorum ||
+		slices.ContainsFunc(s.o.Plan.Listeners, func(l listener.Listener) bool { return l.Route == r && l.Controller })
+}
+
+// Update passes the node's dynamic broker configs to Run. It does not block, and only reads the map.
+func (s *Set) Update(dynamic map[string]string) {
+	if previous := s.wanted.Swap(&dynamic); previous != nil && maps.Equal(*previous, dynamic) {
+		return
+	}
+	select {
+	case s.changed <- struct{}{}:
+	default:
+	}
+}
+
+// saveRetry is the time between attempts to write the copy, for example on a full disk.
+const saveRetry = 10 * time.Second
+
+// Run reloads the stores when their files or their dynamic configs change, until ctx ends.
+func (s *Set) Run(ctx context.Context) error {
+	var watching sync.WaitGroup
+	defer watching.Wait()
+	for _, e := range s.entries {
+		watching.Go(func() { e.Watch(ctx) })
+	}
+	var retry <-chan time.Time
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-s.changed:
+		case <-retry:
+		}
+		if err := s.apply(selected(*s.wanted.Load(), s.inUse)); err != nil {
+			s.o.Logger.Error("cannot save the dynamic TLS configs: a restart would begin with the previous ones",
+				"err", err)
+			retry = time.After(saveRetry)
+		}
+	}
+}
+
+// apply saves the configs first, so that a node that serves the new certificate also restarts with it.
+func (s *Set) apply(dynamic map[string]string) (err error) {
+	if !maps.Equal(dynamic, s.saved) {
+		if err = checkpoint.WriteTLSConfigs(s.o.FS, s.o.Dir, dynamic); err == nil {
+			s.saved = dynamic
+		}
+	}
+	properties := s.withStatic(dynamic)
+	for _, e := range s.entries {
+		e.properties.Store(&properties)
+		e.Reload()
+	}
+	return err
+}
+
+// Idle reports whether Run would have nothing to do.
+func (s *Set) Idle() bool { return len(s.entries) == 0 && len(s.saved) == 0 }
