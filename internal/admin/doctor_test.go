@@ -58,6 +58,9 @@ func TestEachFindingInANodesReport(t *testing.T) {
 		"warning certificates: less than 7 days": func(n *report.Node) {
 			n.Clock = n.Certificates[0].Expires.Add(-150 * time.Hour)
 		},
+		`problem certificates: the authority "CN=ca" in the chain of listener SSL`: func(n *report.Node) {
+			n.Certificates[0].Authority, n.Clock = "CN=ca", n.Clock.AddDate(2, 0, 0)
+		},
 		"problem certificates: expired on 2031-01-01": func(n *report.Node) { n.Clock = n.Clock.AddDate(2, 0, 0) },
 	} {
 		n := laptop()

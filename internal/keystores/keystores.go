@@ -172,6 +172,7 @@ func (s *Set) Run(ctx context.Context) error {
 		watching.Go(func() { e.Watch(ctx) })
 	}
 	var retry <-chan time.Time
+	var logged map[string]string
 	for {
 		select {
 		case <-ctx.Done():
@@ -179,10 +180,26 @@ func (s *Set) Run(ctx context.Context) error {
 		case <-s.changed:
 		case <-retry:
 		}
-		if err := s.apply(selected(*s.wanted.Load(), s.inUse)); err != nil {
+		dynamic := selected(*s.wanted.Load(), config.IsStoreSetting)
+		if !maps.Equal(dynamic, logged) {
+			logged = dynamic
+			s.logConfigs(dynamic)
+		}
+		if err := s.apply(selected(dynamic, s.inUse)); err != nil {
 			s.o.Logger.Error("cannot save the dynamic TLS configs: a restart would begin with the previous ones",
 				"err", err)
 			retry = time.After(saveRetry)
+		}
+	}
+}
+
+// logConfigs logs no values, because they can be passwords.
+func (s *Set) logConfigs(dynamic map[string]string) {
+	for _, name := range slices.Sorted(maps.Keys(dynamic)) {
+		if s.inUse(name) {
+			s.o.Logger.Info("a dynamic config takes precedence over the node's properties", "config", name)
+		} else {
+			s.o.Logger.Warn(name + " has no effect: this node has no TLS listener of that name")
 		}
 	}
 }
@@ -201,6 +218,3 @@ func (s *Set) apply(dynamic map[string]string) (err error) {
 	}
 	return err
 }
-
-// Idle reports whether Run would have nothing to do.
-func (s *Set) Idle() bool { return len(s.entries) == 0 && len(s.saved) == 0 }

@@ -85,9 +85,7 @@ func (n *Node) openKeyStore(r listener.Route, load keystores.LoadFunc) (err erro
 
 // watchKeyStores reloads the stores when they change. It follows the last step that loads one.
 func (n *Node) watchKeyStores(context.Context) error {
-	if !n.security.keys.Idle() {
-		n.run("key stores", n.security.keys.Run)
-	}
+	n.run("key stores", n.security.keys.Run)
 	return nil
 }
 

@@ -35,7 +35,7 @@ func (v Values) listenerDefinitions() []*Definition {
 	for _, name := range slices.Compact(names) {
 		d := &Definition{Name: name, Scope: Broker, Mode: ReadOnly, Sensitive: true}
 		if base := ListenerSetting(name); base != nil {
-			d.Type, d.Sensitive, d.Doc = base.Type, base.Sensitive, base.Doc
+			d.Type, d.Sensitive = base.Type, base.Sensitive
 			d.Synonyms = []Synonym{{name, 1}, {base.Name, 1}}
 		}
 		all = append(all, d)

@@ -157,6 +157,9 @@ func shownConfig(of kmsg.ConfigResourceType, name string, value *string) string 
 	if d := config.Lookup(config.Scope(of), name); d != nil {
 		return name + "=" + config.Mask(d.Print(*value))
 	}
+	if of == kmsg.ConfigResourceTypeBroker && config.IsStoreSetting(name) {
+		return name + "=" + config.Mask(config.ListenerSetting(name).Print(*value))
+	}
 	return name + "=" + config.Hidden
 }
 

@@ -1,6 +1,7 @@
 package certs
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
@@ -83,7 +84,7 @@ func refusedSignature(cert *x509.Certificate) string {
 	case x509.DSAWithSHA1, x509.DSAWithSHA256:
 		return "DSA"
 	case x509.UnknownSignatureAlgorithm:
-		return "an unsupported algorithm (such as SHA-224, SHA-3, Ed448, or RSASSA-PSS with an unusual salt length)"
+		return "SHA-224, SHA-3, Ed448, RSASSA-PSS with an unusual salt length or an unknown algorithm"
 	}
 	return ""
 }
@@ -104,7 +105,14 @@ func checkSignatures(chain []*x509.Certificate) error {
 func (s *Store) warnAboutContent(m *material) {
 	log := s.o.Logger.With("listener", s.o.Name)
 	for _, key := range m.keys {
-		if err := checkSignatures(m.path(key)); err != nil && !m.pins(key.Leaf) {
+		path := m.path(key)
+		if i := slices.IndexFunc(path, m.pins); i >= 0 {
+			path = path[:i] // nothing verifies the signature of a certificate in the trust store
+		}
+		if len(path) == 0 {
+			continue
+		}
+		if err := cmp.Or(checkSignatures(path), m.checkIssuerName(path[len(path)-1])); err != nil {
 			log.Warn("other nodes, ottla's commands and many clients will refuse the TLS certificate", "cause", err)
 		}
 	}

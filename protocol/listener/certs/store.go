@@ -94,6 +94,12 @@ func (s *Store) prepare(from *sources) (*material, error) {
 	m.server = s.policy.config()
 	m.server.Certificates, m.server.ClientCAs, m.server.ClientAuth = m.keys, m.roots, s.policy.clientAuth
 	if s.policy.clientAuth != tls.NoClientCert {
+		m.server.VerifyConnection = func(state tls.ConnectionState) error {
+			if len(state.PeerCertificates) == 0 {
+				return s.policy.checkSuite(state)
+			}
+			return cmp.Or(m.checkClientUsage(state.PeerCertificates), s.policy.checkSuite(state))
+		}
 		m.serverForNodes, m.serverWithPins = m.server, s.verifyingClients(m)
 		return m, nil
 	}

@@ -2,13 +2,16 @@ package certs
 
 import (
 	"bytes"
+	"cmp"
 	"crypto/tls"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/asn1"
 	"errors"
+	"fmt"
 	"net"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -41,7 +44,7 @@ func newTrust(anchors []*x509.Certificate, skipped []error) trust {
 func asAnchor(cert *x509.Certificate) *x509.Certificate {
 	anchor := *cert
 	anchor.NotBefore, anchor.NotAfter = time.Time{}, endOfTime
-	anchor.ExtKeyUsage, anchor.UnknownExtKeyUsage = nil, nil
+	anchor.ExtKeyUsage, anchor.UnknownExtKeyUsage, anchor.UnhandledCriticalExtensions = nil, nil, nil
 	return &anchor
 }
 
@@ -81,12 +84,58 @@ func (t trust) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage, host st
 		options.Intermediates.AddCert(cert)
 	}
 	if _, err := leaf.Verify(options); err != nil {
+		if errors.As(err, new(x509.UnknownAuthorityError)) {
+			err = cmp.Or(t.checkIssuerName(chain[len(chain)-1]), err)
+		}
 		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
+	}
+	if usage == x509.ExtKeyUsageClientAuth {
+		return t.checkClientUsage(chain)
 	}
 	return nil
 }
 
-var oidSubjectAltName = asn1.ObjectIdentifier{2, 5, 29, 17}
+var (
+	oidSubjectAltName   = asn1.ObjectIdentifier{2, 5, 29, 17}
+	oidNetscapeCertType = asn1.ObjectIdentifier{2, 16, 840, 1, 113730, 1, 1}
+)
+
+// checkClientUsage applies the two older ways to say that a certificate is not for clients, which
+// crypto/x509 ignores.
+func (t trust) checkClientUsage(chain []*x509.Certificate) error {
+	leaf := chain[0]
+	var cause error
+	if leaf.KeyUsage != 0 && leaf.KeyUsage&x509.KeyUsageDigitalSignature == 0 {
+		cause = errors.New("its key usage lacks digitalSignature")
+	}
+	for _, extension := range leaf.Extensions {
+		const sslClient = 0
+		var types asn1.BitString
+		if extension.Id.Equal(oidNetscapeCertType) && parseDER(extension.Value, &types) && types.At(sslClient) == 0 {
+			cause = errors.New("its Netscape certificate type (nsCertType) lacks client")
+		}
+	}
+	if cause == nil || t.pins(leaf) {
+		return nil
+	}
+	return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: cause}
+}
+
+// checkIssuerName reports an authority that Java would take for the issuer of cert, and crypto/x509
+// does not, because it compares names byte by byte.
+func (t trust) checkIssuerName(cert *x509.Certificate) error {
+	if slices.ContainsFunc(t.anchors, func(a *x509.Certificate) bool { return hasIssued(a, cert) }) {
+		return nil
+	}
+	for _, anchor := range t.anchors {
+		if strings.EqualFold(anchor.Subject.String(), cert.Issuer.String()) &&
+			anchor.CheckSignature(cert.SignatureAlgorithm, cert.RawTBSCertificate, cert.Signature) == nil {
+			return fmt.Errorf("the trust store has the issuer of %.120q, but its name differs in case or string type: "+
+				"add the authority's original certificate", subjectOf(cert))
+		}
+	}
+	return nil
+}
 
 // withCommonName returns a copy that has its common name as a subject alternative name, so that the
 // name constraints of its issuers apply to it. As in Java, a common name never matches an IP address.
