@@ -80,6 +80,16 @@ func TestAServerOnlyCertificateHasOnlyTheRightsOfAnonymous(t *testing.T) {
 	}
 }
 
+func TestAServerOnlyCertificateDoesNotBypassTheControllerListener(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.start(map[int]string{1: soleVoterLines + sslBetweenNodes + "listener.name.controller.ssl.client.auth=required"})
+		if s.hello("10.0.0.1:9092", "", s.withCertificate(s.issueServerOnly("node7", siteHost(7)))) == nil {
+			t.Error("admitted on the inter-broker listener")
+		}
+	})
+}
+
 // renewal is a node whose listener OUT has a key store file that dynamic configs replace.
 type renewal struct {
 	*site

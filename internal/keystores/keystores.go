@@ -35,7 +35,12 @@ type Options struct {
 	Plan    listener.Plan
 	Logger  *slog.Logger
 	Metrics func() *certs.Metrics // called only if a store is loaded
+	// Complete adds defaults from outside the properties to the settings of a TLS listener.
+	Complete func(Lookup) (Lookup, error)
 }
+
+// Lookup returns the value of a setting, and false if it is not set.
+type Lookup = func(name string) (string, bool)
 
 // Set is the stores of one node. Every call of Load must come before Run and Check.
 type Set struct {
@@ -73,10 +78,13 @@ func (s *Set) Load(name string, r listener.Route, load LoadFunc) (*certs.Store, 
 	e := &entry{name: name, route: r}
 	try := func(dynamic map[string]string) (err error) {
 		e.properties.Store(new(s.withStatic(dynamic)))
-		e.Store, err = load(certs.Options{
-			Name: name, Logger: s.o.Logger, Metrics: s.o.Metrics(),
-			Lookup: func(setting string) (string, bool) { return r.Lookup(*e.properties.Load())(setting) },
-		})
+		lookup := func(setting string) (string, bool) { return r.Lookup(*e.properties.Load())(setting) }
+		if r.Protocol.TLS() {
+			if lookup, err = s.o.Complete(lookup); err != nil {
+				return err
+			}
+		}
+		e.Store, err = load(certs.Options{Name: name, Lookup: lookup, Logger: s.o.Logger, Metrics: s.o.Metrics()})
 		return err
 	}
 	dynamic := selected(s.saved, func(name string) bool { return strings.HasPrefix(name, r.Prefix()) })
@@ -138,7 +146,11 @@ func (s *Set) Check(after map[string]string, touched []string) error {
 		if len(names) == 0 {
 			continue
 		}
-		if err := e.CheckChange(e.route.Lookup(properties), s.isBetweenNodes(e.route)); err != nil {
+		lookup, err := s.o.Complete(e.route.Lookup(properties))
+		if err == nil {
+			err = e.CheckChange(lookup, s.isBetweenNodes(e.route))
+		}
+		if err != nil {
 			return fmt.Errorf("cannot change %s: %w", strings.Join(names, ", "), err)
 		}
 	}

@@ -129,6 +129,8 @@ type admission struct {
 	// anonymous says that the settings trust anonymous callers, and open that nodes have no credentials either.
 	anonymous, open bool
 	secured         bool
+	// quorumAuthenticates says that the controller listener asks for a login or a client certificate.
+	quorumAuthenticates bool
 	// hasOthers reports whether the node has reason to expect other nodes on its inter-broker listener.
 	hasOthers func() bool
 	joined    atomic.Bool // an anonymous node has come to a controller listener
@@ -147,6 +149,8 @@ func (n *Node) newAdmission() *admission {
 	a := &admission{
 		security: n.security, listeners: n.listeners, interBroker: n.addresses.InterBroker, authorizer: n.authorizer,
 		secured: n.secured(), anonymous: n.anonymousNodes, open: n.anonymousNodes && n.plaintextBetweenNodes(),
+		quorumAuthenticates: n.addresses.Quorum.Protocol.SASL() ||
+			namesUsersByCertificate(n.addresses.Quorum, n.Properties),
 		hasOthers: func() bool {
 			b := gate.backend.Load()
 			return seeded || b != nil && b.peers.HasOthers()
@@ -200,10 +204,11 @@ func (a *admission) admitAnonymous(l boundListener) error {
 // admitsServerCertificate is the rule for an SSL listener between nodes that asks for no client
 // certificate. Kafka's nodes are anonymous there, so their certificates may be for servers only. The
 // caller needs a trusted server certificate, and gets the rights of User:ANONYMOUS, not of its subject.
+// The inter-broker listener must not be a way around a controller listener that asks for more.
 func (a *admission) admitsServerCertificate(c *server.Conn, l boundListener) bool {
 	state, _ := c.TLSState()
-	if l.Protocol != listener.SSL || !l.Controller && l.Route != a.interBroker ||
-		!a.stores[l.Name].IsAnonymousServer(state) {
+	betweenNodes := l.Controller || l.Route == a.interBroker && !a.quorumAuthenticates
+	if l.Protocol != listener.SSL || !betweenNodes || !a.stores[l.Name].IsAnonymousServer(state) {
 		return false
 	}
 	if a.authorizer == nil || a.authorizer.IsSuperUser(protocol.Anonymous) ||
@@ -229,9 +234,9 @@ func (a *admission) principal(c *server.Conn, on listener.Route) (p protocol.Pri
 	state, _ := c.TLSState()
 	p, err = a.stores[on.Name].NodePrincipal(state)
 	if (err != nil || p == protocol.Anonymous) && a.stores[on.Name].IsAnonymousServer(state) {
-		return p, false, errors.New("its certificate is trusted only for servers, so it is User:ANONYMOUS, which must " +
-			"use the inter-broker or controller listener and be allowed ClusterAction: give all nodes the same " +
-			"OTTLA_SECRET, or certificates with the extended key usage clientAuth")
+		return p, false, errors.New("its certificate is trusted only for servers and so names no user, but the " +
+			"listeners or ACLs of this node ask for one: give all nodes the same OTTLA_SECRET, or certificates " +
+			"with the extended key usage clientAuth")
 	}
 	if err != nil {
 		return p, false, err

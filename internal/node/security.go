@@ -37,7 +37,7 @@ func (n *Node) openSecurity(ctx context.Context) (err error) {
 	n.security = &security{stores: map[string]*certs.Store{}, audit: n.audit, read: map[string]bool{}}
 	n.security.keys, err = keystores.Open(keystores.Options{
 		FS: n.FS, Dir: n.dirs[0], Static: n.Properties, Plan: n.addresses, Logger: n.Logger,
-		Metrics: n.metrics.certificates,
+		Metrics: n.metrics.certificates, Complete: n.withJVMTrustStore,
 	})
 	if err != nil {
 		return err
