@@ -7,6 +7,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"ottla/protocol/listener/certs"
 )
 
 func TestPropertiesComeFromEveryVariableInJavasOrder(t *testing.T) {
@@ -33,6 +35,28 @@ func TestATrustStoreThatCannotBeUsedIsRefusedOrNamed(t *testing.T) {
 	p := Parse("-Djavax.net.ssl.trustStore=/nonexistent/cacerts -Djavax.net.ssl.keyStore=a -Djava.awt.headless=true")
 	if _, err := p.WithTrustStore(none); err != nil || !slices.Equal(p.Ignored(), []string{"javax.net.ssl.keyStore", TrustStore}) {
 		t.Errorf("got %v, and %q are ignored", err, p.Ignored())
+	}
+}
+
+func TestTheTrustStoreIsOpenedWithItsPassword(t *testing.T) {
+	const options = "-Djavax.net.ssl.trustStore=../../protocol/listener/certs/testdata/trust-pkcs12.jks " +
+		"-Djavax.net.ssl.trustStoreType=jks -Djavax.net.ssl.trustStorePassword="
+	own := func(name string) (string, bool) {
+		return map[string]string{"ssl.truststore.password": "of another store"}[name], name == "ssl.truststore.password"
+	}
+	lookup, err := Parse(options + "store-secret").WithTrustStore(own)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if _, err := certs.NewClient(certs.Options{Lookup: lookup}); err != nil {
+		t.Errorf("the settings cannot be loaded: %v", err)
+	}
+	if location, _ := lookup("ssl.truststore.location"); !strings.HasSuffix(location, "trust-pkcs12.jks") {
+		t.Errorf("the trust store is %q", location)
+	}
+	_, err = Parse(options + "hunter2").WithTrustStore(own)
+	if got := fmt.Sprint(err); !strings.Contains(got, "trustStorePassword is wrong") || strings.Contains(got, "hunter2") {
+		t.Errorf("with a wrong password: %s", got)
 	}
 }
 

@@ -14,7 +14,6 @@ import (
 	"fmt"
 	"maps"
 	"math/big"
-	"os"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -141,9 +140,6 @@ func TestEmptyingTheKeyFileWithdrawsTheLastKeyAtOnce(t *testing.T) {
 		o, log := logged(optionsOf(p.settings()...))
 		all := Servers{serverOf(t, o)}
 		writeFile(t, p.path, `{"keys":[]}`)
-		if err := os.Chtimes(p.path, time.Now(), time.Now()); err != nil { // the disk's clock may not have ticked
-			t.Fatal(err)
-		}
 		time.Sleep(2 * filePollInterval)
 		cause := causeOf(all.CheckToken(t.Context(), p.token(), somewhere))
 		if !strings.Contains(cause, "not in the JWKS") || strings.Count(log.String(), "no usable signing key") != 1 {

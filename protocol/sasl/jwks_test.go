@@ -11,6 +11,7 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
+	"os"
 	"path/filepath"
 	"strings"
 	"sync/atomic"
@@ -43,8 +44,15 @@ func must[T any](v T, err error) T {
 
 func (p *provider) rotate() {
 	p.key = jose.JSONWebKey{Key: must(ecdsa.GenerateKey(elliptic.P256(), rand.Reader)), KeyID: rand.Text()}
-	writeFile(p.t, p.path, fmt.Sprintf(`{"keys":[{"kty":"future"},{"kty":"oct","k":"c2VjcmV0"},%s]}`,
+	p.publish(fmt.Sprintf(`{"keys":[{"kty":"future"},{"kty":"oct","k":"c2VjcmV0"},%s]}`,
 		must(p.key.Public().MarshalJSON())))
+}
+
+// publish keeps the file's time, so that a node cannot tell that it has changed, as with HTTP.
+func (p *provider) publish(document string) {
+	if err := os.Chtimes(writeFile(p.t, p.path, document), time.Unix(1, 0), time.Unix(1, 0)); err != nil {
+		p.t.Fatal(err)
+	}
 }
 
 func (p *provider) settings() []string {
@@ -61,7 +69,8 @@ func (p *provider) token() string { return signedToken(jose.ES256, p.key, nil) }
 // signedToken returns a token that provider.settings accept, but for the changes.
 func signedToken(algorithm jose.SignatureAlgorithm, key jose.JSONWebKey, changes jwk) string {
 	now := time.Now().Unix()
-	payload := must(json.Marshal(jwk{"sub": "alice", "aud": "kafka", "iss": "me", "iat": now, "exp": now + 86400}.changed(changes)))
+	usual := jwk{"sub": "alice", "aud": "kafka", "iss": "me", "iat": now, "exp": now + 86400}
+	payload := must(json.Marshal(usual.changed(changes)))
 	signer := must(jose.NewSigner(jose.SigningKey{Algorithm: algorithm, Key: key}, nil))
 	return must(must(signer.Sign(payload)).CompactSerialize())
 }
@@ -87,7 +96,7 @@ func TestSigningKeysFollowTheProvider(t *testing.T) {
 		third := p.token()
 		expect("that key later", third, true)
 
-		writeFile(t, p.path, "<html>")
+		p.publish("<html>")
 		time.Sleep(time.Hour + time.Second)
 		expect("a known key while the provider is broken", third, true)
 		p.rotate()

@@ -7,7 +7,6 @@ import (
 	"log"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -60,20 +59,12 @@ func TestTheRefreshSettingsTimeTheFetchesWithEachPrefix(t *testing.T) {
 	for _, prefix := range settingPrefixes {
 		synctest.Test(t, func(t *testing.T) {
 			p := newProvider(t)
-			hideChange := func() { // from the poll of the file's time
-				if err := os.Chtimes(p.path, time.Unix(1, 0), time.Unix(1, 0)); err != nil {
-					t.Fatal(err)
-				}
-			}
-			hideChange()
 			all := Servers{serverOf(t, optionsOf(append(p.settings(), prefixed(prefix+oauthPrefix+"jwks.endpoint.",
 				"refresh.ms=60000", "retry.backoff.ms=20000", "retry.backoff.max.ms=30000")...)...))}
 			token := p.token()
-			writeFile(t, p.path, "<html>")
-			hideChange()
+			p.publish("<html>")
 			time.Sleep(81500 * time.Millisecond) // the fetches at 60 s and 80 s fail
 			p.rotate()
-			hideChange()
 			time.Sleep(28 * time.Second)
 			before := causeOf(all.CheckToken(t.Context(), token, somewhere))
 			time.Sleep(2 * time.Second)
