@@ -57,9 +57,11 @@ func TestKafkasScriptsAreCarriedOutOrRefused(t *testing.T) {
 	answers := map[string]string{
 		"topic list --internal=true --brokers a:1 --output json": `[{"name":"t","partitions":1,"replication_factor":2},
 			{"name":"t2"}]`,
-		"topic describe t --brokers a:1 --output json":                                       `[{"partition":0,"leader":-1,"replicas":[1,2],"isr":[2]}]`,
+		"topic describe t --brokers a:1 --output json": `[
+			{"partition":0,"leader":-1,"replicas":[1,2],"isr":[2]}]`,
 		"topic create u --partitions=3 --replication-factor=-1 --config a=b,c --brokers a:1": "",
-		"topic delete t --brokers a:1":                                                       "",
+
+		"topic delete t --brokers a:1": "",
 		"cluster describe --brokers a:1 --output json": `{"id":"X","quorum":null,"nodes":[
 			{"id":1,"roles":"broker","address":"a:1"}, {"id":2,"roles":"broker","fenced":true},
 			{"id":3,"roles":"controller"}]}`,
@@ -70,7 +72,8 @@ func TestKafkasScriptsAreCarriedOutOrRefused(t *testing.T) {
 	}{
 		{topicsCommand, "--list --bootstrap-server=PLAINTEXT://a:1", "t\nt2\nok"},
 		{topicsCommand, "--list --topic t -b a:1", "t\nok"},
-		{topicsCommand, "--list -b b:1 --command-config f", "unexpected topic list --internal=true --brokers b:1 --command"},
+		{topicsCommand, "--list -b b:1 --command-config f",
+			"unexpected topic list --internal=true --brokers b:1 --command-config f"},
 		{topicsCommand, "--create --topic u --partitions 3 --config a=b,c -b a:1", "Created topic u.\nok"},
 		{topicsCommand, "--describe --topic t -b a:1", "Topic: t\tPartitionCount: 1\tReplicationFactor: 2\n" +
 			"\tTopic: t\tPartition: 0\tLeader: none\tReplicas: 1,2\tIsr: 2\nok"},

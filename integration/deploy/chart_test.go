@@ -133,8 +133,8 @@ func TestChartExplainsHowToResizeTheVolumes(t *testing.T) {
 	writeFile(t, dir+"/config", "")
 	render := func(namespace, size string) error {
 		helm := exec.Command("helm", "template", "ottla", chart, "--dry-run=server", "--disable-openapi-validation",
-			"--take-ownership",
-			"--kubeconfig", dir+"/config", "--kube-apiserver", api.URL, "--namespace", namespace, "--set", "storage.size="+size)
+			"--take-ownership", "--kubeconfig", dir+"/config", "--kube-apiserver", api.URL,
+			"--namespace", namespace, "--set", "storage.size="+size)
 		helm.Env = append(helm.Environ(), "KUBECACHEDIR="+dir)
 		_, err := outputOf(helm)
 		return err

@@ -156,9 +156,8 @@ func (k *kubernetes) startPod(index int) container {
 	c.Ports = slices.DeleteFunc(c.Ports, func(p object) bool { return p["hostPort"] == nil }) // podman would publish them
 	const mostPods = 4
 	for i := range mostPods {
-		spec.HostAliases = append(spec.HostAliases, object{
-			"ip": podAddress(i), "hostnames": []string{k.podName(i) + "." + k.set.Spec.ServiceName + ".shop.svc.cluster.local"},
-		})
+		host := k.podName(i) + "." + k.set.Spec.ServiceName + ".shop.svc.cluster.local"
+		spec.HostAliases = append(spec.HostAliases, object{"ip": podAddress(i), "hostnames": []string{host}})
 	}
 	// podman shares a config map's or a secret's volume between pods and does not update it, so each pod gets a directory.
 	for i, v := range spec.Volumes {

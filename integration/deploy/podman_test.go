@@ -30,9 +30,14 @@ type engine struct {
 	dir, machine string
 }
 
-// podman's default limits are above what a sandbox may grant.
+// podman's default limits are above what a sandbox may grant. Its bridge takes the lowest MAC address of the
+// containers that come and go, so they must not cache the gateway's for long: DNS would stall for up to a minute.
 const containersConf = `[containers]
 default_ulimits = ["nofile=4096:4096", "nproc=4096:4096"]
+default_sysctls = [
+  "net.ipv4.neigh.eth0.base_reachable_time_ms=200", "net.ipv4.neigh.eth0.delay_first_probe_time=0",
+  "net.ipv4.neigh.eth0.ucast_solicit=0",
+]
 log_driver = "k8s-file"
 [network]
 network_backend = "netavark"
