@@ -227,3 +227,10 @@ func TestTheConsoleShowsTheAddressesOfClients(t *testing.T) {
 		}
 	}
 }
+
+func TestServeSetTakesDurations(t *testing.T) {
+	props, err := (&serveFlags{set: []string{"log.retention.hours=7d"}}).properties()
+	if err != nil || props["log.retention.hours"] != "168" {
+		t.Errorf("got %v, %v", props, err)
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla"
+	"ottla/internal/admin"
 	"ottla/internal/limits"
 	"ottla/log/batch"
 	"ottla/protocol/config"
@@ -114,6 +115,7 @@ func (f *serveFlags) properties() (map[string]string, error) {
 		if k = strings.TrimSpace(k); !ok || k == "" || strings.ContainsAny(k, ": \t") {
 			return nil, fmt.Errorf("invalid --set %q: use the form KEY=VALUE", config.Mask(s))
 		}
+		v = admin.ConfigValue(k, v)
 		if old, has := props[k]; has && strings.TrimSpace(old) != strings.TrimSpace(v) {
 			logger.Warn("--set overrides a setting", "setting", k)
 		}
