@@ -8,6 +8,7 @@ import (
 
 // Each command is run by a user without ACLs, and works once the suggested ones have been added.
 func TestARefusalSuggestsTheACLThatHelps(t *testing.T) {
+	t.Parallel()
 	b := startSecuredBroker(t)
 	b.admin("topic create orders")
 	b.admin("produce orders")
@@ -58,6 +59,7 @@ func TestARefusalSuggestsTheACLThatHelps(t *testing.T) {
 }
 
 func TestACLsThatMatchNothingAreRefusedOrWarnedOf(t *testing.T) {
+	t.Parallel()
 	b := startSecuredBroker(t)
 	b.admin("user create alice")
 	for line, want := range map[string]string{

@@ -49,6 +49,7 @@ func TestKeySeparatorsHaveEscapes(t *testing.T) {
 }
 
 func TestNoArgumentIsIgnoredInSilence(t *testing.T) {
+	t.Parallel()
 	n := startFailingNode(t)
 	defer n.stop(t)
 	b := broker{address: n.Addr().String()}
@@ -144,6 +145,7 @@ func testClient(t *testing.T, address string) *kgo.Client {
 }
 
 func TestMembersOfOtherProtocolsAreShown(t *testing.T) {
+	t.Parallel()
 	n := startFailingNode(t)
 	defer n.stop(t)
 	b, cl := broker{address: n.Addr().String()}, testClient(t, n.Addr().String())
@@ -171,6 +173,7 @@ func TestMembersOfOtherProtocolsAreShown(t *testing.T) {
 }
 
 func TestTelemetryIsAdvertisedOnlyWhileASubscriptionExists(t *testing.T) {
+	t.Parallel()
 	n := startFailingNode(t)
 	defer n.stop(t)
 	b, cl := broker{address: n.Addr().String()}, testClient(t, n.Addr().String())
