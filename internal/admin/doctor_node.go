@@ -130,10 +130,10 @@ func (s subject) diagnoseCertificate(c report.Certificate, now time.Time) Diagno
 	switch left := c.Expires.Sub(now); {
 	case left <= 0:
 		return s.finds(checkCertificates, StatusProblem, "%s expired on %s, and %s refuse it", what, date, refusing).
-			advise(renew)
+			advise("%s", renew)
 	case left < certificateNotice:
 		return s.finds(checkCertificates, StatusWarning, "%s expires on %s, in less than %s",
-			what, date, quantity(int(left.Hours())/24+1, "day")).advise(renew)
+			what, date, quantity(int(left.Hours())/24+1, "day")).advise("%s", renew)
 	}
 	return s.finds(checkCertificates, StatusOK, "%s is valid until %s", what, date)
 }
