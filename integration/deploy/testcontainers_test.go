@@ -48,8 +48,10 @@ func testTestcontainersPython(t *testing.T, archive string) {
 	runTestcontainers(t, archive, 2, venv+"/bin/python", programs+"start.py", imageName, confluentTag)
 }
 
+// testTestcontainersNode uses version 10. Later ones wait until every port binding has a host port, and podman 4.3 lists
+// the ports that an image only exposes among the bindings.
 func testTestcontainersNode(t *testing.T, archive string) {
-	dir := install(t, `npm install --silent --ignore-scripts --prefix "$0" "@testcontainers/kafka@$1"`, "11.8.1")
+	dir := install(t, `npm install --silent --ignore-scripts --prefix "$0" "@testcontainers/kafka@$1"`, "10.28.0")
 	runTestcontainers(t, archive, 2, "env", "NODE_PATH="+dir+"/node_modules",
 		"node", programs+"start.js", imageName, confluentTag)
 }
