@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -135,6 +136,12 @@ func testComposeForKafka(t *testing.T, archive string) {
 	}
 	wantText(t, job.log(), "Created topic orders.\n")
 	wantText(t, p.podman("start", "--attach", job.name), "greetings\norders") // this time the topic exists
+
+	controller := p.container("controller")
+	controller.awaitLog("Kafka Server started")
+	if strings.Contains(controller.log(), readyPhrase) {
+		t.Error("the controller, which serves no clients, prints a broker's ready line")
+	}
 
 	broker := p.container("broker-1")
 	wantText(t, broker.mustExec("ottla", "config", "list", "topic/orders", "-b", "broker-2:19092"), "compact")

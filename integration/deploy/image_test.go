@@ -117,12 +117,7 @@ func testHealthChecks(t *testing.T, archive string) {
 	job := e.start("job", "--network", "container:node1", imageName,
 		"kafka-topics", "--bootstrap-server", "localhost:9092", "--create", "--topic", "early")
 	start(2, "container:node1")
-	retry(t, "ready line", func() error {
-		if !strings.Contains(c.log(), readyPhrase) {
-			return fmt.Errorf("the log lacks %q", readyPhrase)
-		}
-		return nil
-	})
+	c.awaitLog(readyPhrase)
 	if failed := runChecks("||", "120"); failed != "" {
 		t.Errorf("these fail although the node is ready:\n%s", failed)
 	}

@@ -202,6 +202,16 @@ func (c container) log() string {
 	return string(out)
 }
 
+func (c container) awaitLog(text string) {
+	c.t.Helper()
+	retry(c.t, "log of "+c.name, func() error {
+		if !strings.Contains(c.log(), text) {
+			return fmt.Errorf("it lacks %q", text)
+		}
+		return nil
+	})
+}
+
 // stop wants the container to end cleanly on SIGTERM.
 func (c container) stop() {
 	c.t.Helper()

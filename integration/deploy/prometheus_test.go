@@ -27,6 +27,7 @@ func TestEveryAlertCanFire(t *testing.T) {
 }
 
 func TestPrometheusWatchesACluster(t *testing.T) {
+	t.Parallel()
 	c := startMonitoredCluster(t)
 	c.startLoad(t)
 	p := startPrometheus(t, c.httpAddresses)

@@ -26,6 +26,7 @@ var distFlag = flag.String("dist", "", "test the release files in this absolute 
 
 // TestRelease builds this platform's release files once, and installs and runs each of them.
 func TestRelease(t *testing.T) {
+	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("needs root, for containers and network namespaces")
 	}
