@@ -84,13 +84,23 @@ func TestWhoMayActAsANodeWithoutTheSecret(t *testing.T) {
 	)
 	// Callers are written PORT/WHO.
 	for name, c := range map[string]struct{ lines, admitted, refused string }{
-		"no security":          {open, "", "9093/anonymous 9092/anonymous"},
+		"no security":          {open, "9093/anonymous", "9092/anonymous"},
 		"an optional secret":   {open + optionalLine, "9093/anonymous", "9092/anonymous"},
 		"a configured secret":  {open + "ottla.cluster.secret=" + siteSecret, "", "9093/anonymous 9092/anonymous"},
 		"no quorum settings":   {"listeners=PLAINTEXT://{host}:9092", "", "9092/anonymous"},
-		"anonymous super user": {open + aclLines + "super.users=User:ANONYMOUS", "", "9093/anonymous 9092/anonymous"},
-		"TLS for clients only": {open + "TLS|listeners=IN://{host}:9092,CONTROLLER://{host}:9093,OUT://{host}:9094", "",
-			"9093/anonymous 9092/anonymous 9094/broker-cert"},
+		"anonymous super user": {open + aclLines + "super.users=User:ANONYMOUS", "9093/anonymous", "9092/anonymous"},
+		"everyone is allowed":  {open + allowAllLines, "9093/anonymous", "9092/anonymous"},
+		"nobody is allowed":    {open + aclLines, "", "9093/anonymous 9092/anonymous"},
+		"a secured controller listener": {soleVoterLines + plainLines + optionalLine +
+			"listener.security.protocol.map=IN:PLAINTEXT,CONTROLLER:SASL_PLAINTEXT", "9093/node",
+			"9092/anonymous 9093/anonymous 9093/alice"},
+		"an anonymous super user behind a login": {withSSL + plainLines + anonymousRootLines +
+			"listener.security.protocol.map=IN:SSL,CONTROLLER:SASL_PLAINTEXT,OUT:SSL", "",
+			"9092/broker-cert 9092/server-cert 9092/no-cert"},
+		"an anonymous super user with SSL": {withSSL + anonymousRootLines, "9093/broker-cert 9093/server-cert",
+			"9092/server-cert 9093/no-cert 9093/client-cert 9093/foreign-cert 9094/server-cert"},
+		"TLS for clients only": {open + "TLS|listeners=IN://{host}:9092,CONTROLLER://{host}:9093,OUT://{host}:9094",
+			"9093/anonymous", "9092/anonymous 9094/broker-cert"},
 		"SASL": {withSASL + "super.users=User:admin", "9092/node 9092/admin",
 			"9092/alice 9092/anonymous 9093/anonymous"},
 		"SASL and a secret": {withSASL + "ottla.cluster.secret=" + siteSecret, "", "9092/node"},
@@ -110,6 +120,7 @@ func TestWhoMayActAsANodeWithoutTheSecret(t *testing.T) {
 					"anonymous": nil, "node": withLogin("node"), "admin": withLogin("admin"), "alice": withLogin("alice"),
 					"no-cert": s.withCertificate(), "client-cert": s.withCertificate(s.issue("client")),
 					"broker-cert":  s.withCertificate(s.issue("node7", siteHost(7))),
+					"server-cert":  s.withCertificate(s.issueServerOnly("node7", siteHost(7))),
 					"foreign-cert": s.withCertificate(newSite(t).issue("node1", siteHost(1))),
 				}
 				for _, caller := range strings.Fields(c.refused + " " + c.admitted) {
