@@ -1,7 +1,9 @@
 package node
 
 import (
+	"net"
 	"slices"
+	"strings"
 
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -60,7 +62,8 @@ func (s *settings) resolveQuorum(q quorumSettings) error {
 		return err
 	}
 	others := slices.DeleteFunc(slices.Clone(q.addresses), s.addresses.IsOwn)
-	if len(others) == 0 || len(q.voters) == 1 && s.has(protocol.RoleController) {
+	alone := len(others) == 0 && !q.namesSeveralNodes()
+	if alone || len(q.voters) == 1 && s.has(protocol.RoleController) {
 		return nil
 	}
 	for _, address := range q.addresses {
@@ -75,11 +78,36 @@ func (s *settings) resolveQuorum(q quorumSettings) error {
 	return nil
 }
 
+// namesSeveralNodes reports whether the settings name more than one node, even if every address could
+// be this node's. Voters have different ids. Hosts such as kafka.east and kafka.west, or localhost and
+// 127.0.0.2, differ too, although one host name or listener matches both.
+func (q quorumSettings) namesSeveralNodes() bool {
+	domains := map[string]string{} // by first label
+	for _, address := range q.addresses {
+		host, _, _ := config.ParseAddress(address) // parseQuorumSettings has checked it
+		host = strings.TrimSuffix(strings.ToLower(host), ".")
+		if host == "localhost" {
+			host = "127.0.0.1"
+		}
+		label, domain, qualified := strings.Cut(host, ".")
+		if !qualified || net.ParseIP(host) != nil && label != "127" {
+			continue
+		}
+		// A search domain may complete a name.
+		if seen, ok := domains[label]; ok && !strings.HasPrefix(seen+".", domain+".") &&
+			!strings.HasPrefix(domain+".", seen+".") {
+			return true
+		}
+		domains[label] = domain
+	}
+	return len(q.voters) > 1
+}
+
 // founders is how many empty controllers bootstrap a cluster together, or 0 if this one only joins.
 // own is how many of the addresses are the node's. Bootstrap servers that include the node take the
 // place of Kafka's `kafka-storage format --initial-controllers`.
 func (q quorumSettings) founders(own int) int {
-	if len(q.voters) > 0 || own == 1 {
+	if len(q.voters) > 0 || own == 1 || own == len(q.addresses) {
 		return len(q.addresses)
 	}
 	return 0
