@@ -1,14 +1,17 @@
 package cluster
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/log/checkpoint"
+	"ottla/protocol/peer"
 )
 
 const allowAllLines = aclLines + "allow.everyone.if.no.acl.found=true|"
@@ -143,4 +146,28 @@ func TestBrokersKeepTheirDataWhenTheirOpenSoleVoterReturnsEmpty(t *testing.T) {
 			s.read("10.0.0.2:9092", 3)
 		})
 	}
+}
+
+func TestClusterACLEndsTheConnectionsOfAnonymousNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		s.start(withTwoBrokers(plaintextNodeLines+allowAllLines, ""))
+		acl := kadm.NewACLs().Allow("User:*").AllowHosts("*").Clusters().Operations(kadm.OpDescribe).
+			ResourcePatternType(kadm.ACLPatternLiteral)
+		admin := kadm.NewClient(s.client("10.0.0.1:9092"))
+		if created, err := admin.CreateACLs(t.Context(), acl); err != nil || created[0].Err != nil {
+			t.Fatal(err, created)
+		}
+		time.Sleep(time.Minute)
+		if err := s.hello("10.0.0.1:9093", "", nil); !errors.Is(err, peer.ErrNotANode) {
+			t.Errorf("a new connection: %v", err)
+		}
+		described, err := kadm.NewClient(s.client("10.0.0.1:9092")).BrokerMetadata(t.Context())
+		if err != nil || len(described.Brokers) != 1 || !strings.Contains(s.logged(), "lacks ClusterAction") {
+			t.Errorf("brokers: %v, %v; or the log lacks the cause", described.Brokers, err)
+		}
+		s.stop(1) // the brokers cannot shut down in order without a controller
+		s.start(map[int]string{1: soleVoterLines + plaintextNodeLines + anonymousRootLines})
+		time.Sleep(time.Minute)
+	})
 }

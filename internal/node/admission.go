@@ -43,7 +43,25 @@ func (n *Node) admitFunc() func(*server.Conn, peer.Identity) error {
 	if !n.secretOptional {
 		return nil
 	}
-	return n.newAdmission().admit
+	a := n.newAdmission()
+	return func(c *server.Conn, _ peer.Identity) error {
+		anonymous, err := a.decide(c)
+		if err == nil && anonymous && a.authorizer != nil && !a.authorizer.IsSuperUser(protocol.Anonymous) {
+			c.SetSession(a) // see revoked; these listeners have no login that would use the session
+		}
+		return err
+	}
+}
+
+// revoked reports whether the ACLs have admitted c as an anonymous node, and no longer do. The first ACL
+// on the cluster resource ends what allow.everyone.if.no.acl.found has allowed. Dispatch only.
+func revoked(c *server.Conn) bool {
+	a, byACL := c.Session().(*admission)
+	if !byACL || a.anonymousMayAct(c) {
+		return false
+	}
+	a.logDenied(c, protocol.Anonymous)
+	return true
 }
 
 func (n *Node) newAdmission() *admission {
@@ -64,22 +82,23 @@ func (n *Node) newAdmission() *admission {
 	return a
 }
 
-func (a *admission) admit(c *server.Conn, _ peer.Identity) error {
+// decide returns why a caller may not act as a node, and whether it counts as User:ANONYMOUS.
+func (a *admission) decide(c *server.Conn) (anonymous bool, _ error) {
 	l := findListener(a.listeners, c.Listener())
 	if l.Protocol == listener.Plaintext {
-		return a.admitPlaintext(c, l)
+		return true, a.admitPlaintext(c, l)
 	}
 	p, isServer, err := a.principal(c, l.Route)
 	switch {
 	case err == nil && a.allows(p, c, l, isServer):
-		return nil
+		return false, nil
 	case a.countsAsAnonymous(c, l, err == nil):
-		return a.admitAnonymous(c, l)
+		return true, a.admitAnonymous(c, l)
 	case err != nil:
-		return fmt.Errorf("%w: %w", peer.ErrNotANode, err)
+		return false, fmt.Errorf("%w: %w", peer.ErrNotANode, err)
 	}
 	a.logDenied(c, p)
-	return fmt.Errorf("%w: if %q is a node, add it to super.users", peer.ErrNotANode, p.Type+":"+p.Name)
+	return false, fmt.Errorf("%w: if %q is a node, add it to super.users", peer.ErrNotANode, p.Type+":"+p.Name)
 }
 
 func (a *admission) logDenied(c *server.Conn, p protocol.Principal) {

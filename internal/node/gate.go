@@ -61,6 +61,9 @@ func (g *gate) Dispatch(c *server.Call) {
 	caller, isNode := c.Conn.Peer()
 	open := g.open.Load() && !g.superseded.Load()
 	switch {
+	case revoked(c.Conn):
+		c.Close(errAnonymousDenied)
+		return
 	case c.Key == peer.KeyHello:
 		g.self.NoteHello(c.ClientID)
 		clientID := strings.Clone(c.ClientID)

@@ -122,5 +122,11 @@ func (g *gate) noteClaim(c *server.Conn, clientID string) {
 // privilegedFunc returns gate.privileged.
 func (n *Node) privilegedFunc() func(*server.Conn) bool {
 	a := n.newAdmission()
-	return func(c *server.Conn) bool { return !a.secured || a.admit(c, peer.Identity{}) == nil }
+	return func(c *server.Conn) bool {
+		if !a.secured {
+			return true
+		}
+		_, err := a.decide(c)
+		return err == nil
+	}
 }
