@@ -62,6 +62,7 @@ when no record is ready. A share group that "ottla queue create" has not set up 
 			writing, cancel := withGrace(c.Context(), stopGrace)
 			defer cancel()
 			out := interruptibleWriter{writing, c.OutOrStdout()}
+			f.progress = f.progress || progressFitsOutput(c.ErrOrStderr(), c.OutOrStdout())
 			if f.share {
 				return f.runShare(c, out, args[0])
 			}
@@ -88,7 +89,8 @@ when no record is ready. A share group that "ottla queue create" has not set up 
 	c.Flags().BoolVar(&f.share, "share", false, "consume as a member of a queue, and acknowledge each record")
 	c.Flags().StringVar(&f.ack, "ack", "accept", "with --share, the `ACKNOWLEDGEMENT`: accept, release or reject")
 	c.Flags().BoolVar(&f.keys, "keys", false, "print the key and a tab before each value")
-	c.Flags().BoolVar(&f.progress, "progress", false, "print progress even if standard error is not a terminal")
+	c.Flags().BoolVar(&f.progress, "progress", false,
+		"always print progress; by default it goes only to a terminal, while the records go to a file")
 	f.out.flag(c)
 	return c
 }

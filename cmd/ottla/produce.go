@@ -85,7 +85,8 @@ a failure, the command prints how many records were acknowledged and how many we
 		"largest line and largest batch, in bytes; the topic's max.message.bytes must allow it")
 	c.Flags().BoolVar(&f.idempotent, "idempotent", true,
 		"use the idempotent producer, so that retries write no duplicates; applies only with --acks all")
-	c.Flags().BoolVar(&f.progress, "progress", false, "print progress even if standard error is not a terminal")
+	c.Flags().BoolVar(&f.progress, "progress", false,
+		"always print progress; by default it goes only to a terminal on which the records are not typed")
 	c.Flags().BoolVar(&f.raw, "raw", false,
 		"split at line feeds and change no byte: keep a byte order mark and carriage returns, and do not convert "+
 			"UTF-16 or UTF-32")
@@ -148,7 +149,7 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 	}
 	p := &production{produceFlags: f, topic: topic, parsedHeaders: headers, separator: separator,
 		warnf: func(format string, args ...any) { warnf(c, format, args...) },
-		meter: startProgress("produced", f.progress)}
+		meter: startProgress("produced", f.progress || progressFitsInput(c.ErrOrStderr(), in))}
 	defer p.meter.end()
 	stopping, stop := context.WithCancel(ctx)
 	defer stop()

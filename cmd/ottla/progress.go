@@ -21,15 +21,40 @@ type progress struct {
 	ended   chan struct{}
 }
 
-func isTerminal(f *os.File) bool {
+// fileMode returns the mode of a stream that is an open file other than the null device, or else 0.
+func fileMode(stream any) os.FileMode {
+	f, ok := stream.(*os.File)
+	if !ok {
+		return 0
+	}
 	info, err := f.Stat()
-	return err == nil && info.Mode()&os.ModeCharDevice != 0
+	if err != nil {
+		return 0
+	}
+	if null, err := os.Stat(os.DevNull); err == nil && os.SameFile(info, null) {
+		return 0
+	}
+	return info.Mode()
 }
 
-// startProgress begins to print to standard error when that is a terminal or always is set. Call end when the work is done.
-func startProgress(verb string, always bool) *progress {
+func isTerminal(stream any) bool { return fileMode(stream)&os.ModeCharDevice != 0 }
+
+// progressFitsInput reports whether stderr is a terminal on which the user does not type the
+// records, because each progress line erases the line that it is printed on.
+func progressFitsInput(stderr io.Writer, records io.Reader) bool {
+	return isTerminal(stderr) && !isTerminal(records)
+}
+
+// progressFitsOutput reports whether stderr is a terminal that the records do not reach. Those in a
+// pipe may, through a program such as grep.
+func progressFitsOutput(stderr, records io.Writer) bool {
+	return isTerminal(stderr) && fileMode(records)&(os.ModeCharDevice|os.ModeNamedPipe|os.ModeSocket) == 0
+}
+
+// startProgress begins to print to standard error if show is set. Call end when the work is done.
+func startProgress(verb string, show bool) *progress {
 	p := &progress{verb: verb, started: time.Now(), stop: make(chan struct{}), ended: make(chan struct{}), w: io.Discard}
-	if always || isTerminal(os.Stderr) {
+	if show {
 		p.w = os.Stderr
 	}
 	go p.run()
@@ -65,7 +90,8 @@ func (p *progress) run() {
 // line is "produced 1200000 records, 240000/s, 48.0 MB/s, 12s left".
 func (p *progress) line(since time.Duration) string {
 	s := since.Seconds()
-	text := fmt.Sprintf("%s %d records, %.0f/s, %.1f MB/s", p.verb, p.records.Load(), float64(p.records.Load())/s, float64(p.bytes.Load())/1e6/s)
+	text := fmt.Sprintf("%s %s, %.0f/s, %.1f MB/s", p.verb, count(p.records.Load(), "record"),
+		float64(p.records.Load())/s, float64(p.bytes.Load())/1e6/s)
 	total, done := p.total.Load(), p.done.Load()
 	if total > 0 && done > 0 && done <= total {
 		left := time.Duration(float64(since) * float64(total-done) / float64(done))

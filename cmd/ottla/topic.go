@@ -68,6 +68,9 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
 			if len(t.rows) > 0 {
 				warnNoEffect(c, config.TopicOverride, pairs)
 			}
+			if len(t.rows) == 0 && !out.json() {
+				return errors.Join(failed...)
+			}
 			return errors.Join(append(failed, out.print(c, t))...)
 		},
 	}

@@ -62,7 +62,7 @@ func newTxnList(to *connection) *cobra.Command {
 				}
 				var seconds any
 				if isOpen {
-					seconds = open.Truncate(time.Millisecond).Seconds()
+					seconds = float64(open.Milliseconds()) / 1000 // Seconds can give 3.8529999999999998
 				}
 				t.rows = append(t.rows, []any{d.TxnID, d.State, seconds, len(d.Topics.Sorted()), d.ProducerID, d.Coordinator})
 			}

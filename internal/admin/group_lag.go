@@ -104,5 +104,6 @@ func (u UnreadTimes) LagSeconds(p *kadm.GroupMemberLag, now time.Time) *float64 
 	case !known:
 		return nil
 	}
-	return new(max(0, now.Sub(at).Round(time.Millisecond).Seconds())) // a producer's clock may be ahead
+	age := max(0, now.Sub(at).Round(time.Millisecond)) // a producer's clock may be ahead
+	return new(float64(age.Milliseconds()) / 1000)     // Seconds can give 3.8529999999999998
 }
