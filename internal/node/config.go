@@ -98,6 +98,7 @@ func (s *settings) resolveProperties() error {
 	if err := s.resolveReferences(); err != nil {
 		return err
 	}
+	s.resolveAuthorizer()
 	if err := errors.Join(listener.CheckPlugins(s.Properties), config.ValidateProperties(s.Properties)); err != nil {
 		return err
 	}
@@ -249,7 +250,8 @@ func (s *settings) existingSpelling(dir string) string {
 	return dir
 }
 
-// resolveNodeID takes NodeID, else node.id, else broker.id. Beside node.id, broker.id=-1 is unset.
+// resolveNodeID takes NodeID, else node.id, else broker.id. Beside node.id or ZooKeeper,
+// broker.id=-1 is unset.
 func (s *settings) resolveNodeID() error {
 	v := s.static()
 	var id int64
@@ -262,7 +264,7 @@ func (s *settings) resolveNodeID() error {
 		if id = v.Int("node.id"); v.Int("broker.id") != -1 && v.Int("broker.id") != id {
 			return s.refuse("broker.id", "differs from node.id=%d: remove broker.id, the older name", id)
 		}
-	case v.IsSet("broker.id"):
+	case v.IsSet("broker.id") && !(s.usesZooKeeper() && v.Int("broker.id") == -1):
 		if id = v.Int("broker.id"); id < 0 {
 			return s.refuse("broker.id", "must be at least 0: remove it to have an id chosen")
 		}

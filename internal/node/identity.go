@@ -46,6 +46,11 @@ func (n *Node) identify(context.Context) error {
 	if err := errors.Join(n.checkFirstDirectory(formatted), n.checkPreformatted()); err != nil {
 		return err
 	}
+	if len(n.seeds.Addresses) == 0 {
+		if err := n.checkUnknownPeers(!n.formatted); err != nil {
+			return err
+		}
+	}
 	if (!n.formatted || n.preformatted) && len(n.seeds.Addresses) == 0 {
 		n.precaution = bootstrap.Precautions(!strings.HasSuffix(n.Listen, ":0"), !n.formatted && n.admitsOtherNodes())
 	}

@@ -15,7 +15,8 @@ const StandardAuthorizer = "org.apache.kafka.metadata.authorizer.StandardAuthori
 var aclRows = []row{
 	{AuthorizerClass, String, "", ReadOnly, applied, nil,
 		"Set to " + StandardAuthorizer + " to enforce ACLs, together with super.users and " +
-			"allow.everyone.if.no.acl.found. Empty allows every request. Any other class stops the start."},
+			"allow.everyone.if.no.acl.found. Empty allows every request. Kafka's earlier authorizers mean the same, " +
+			"and a class with rules of its own stops the start."},
 	{MaxACLs, Int, "100000", ClusterWide, applied, atLeast(0),
 		"Maximum number of ACLs in the cluster. A request that would create more fails as a whole."},
 }
