@@ -110,6 +110,12 @@ func (f *serveFlags) properties() (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	// The node reads the JVM's options from the environment. ApplyEnvironment has reported a missing file.
+	if options, err := os.ReadFile(os.Getenv("KAFKA_OPTS_FILE")); err == nil {
+		if err := os.Setenv("KAFKA_OPTS", strings.TrimSpace(string(options))); err != nil {
+			return nil, fmt.Errorf("KAFKA_OPTS_FILE: %w", err)
+		}
+	}
 	for _, s := range f.set {
 		k, v, ok := strings.Cut(s, "=")
 		if k = strings.TrimSpace(k); !ok || k == "" || strings.ContainsAny(k, ": \t") {

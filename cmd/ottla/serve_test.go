@@ -74,3 +74,16 @@ func TestFlagsThatOverrideASecretSaySo(t *testing.T) {
 		t.Errorf("%v, %v\n%s", propertiesErr, secretErr, got)
 	}
 }
+
+func TestJVMOptionsComeFromTheFileThatBitnamisVariableNames(t *testing.T) {
+	const options = "-Djavax.net.ssl.trustStore=/ca.jks"
+	file := filepath.Join(t.TempDir(), "options")
+	if err := os.WriteFile(file, []byte(options+"\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	t.Setenv("KAFKA_OPTS", "")
+	t.Setenv("KAFKA_OPTS_FILE", file)
+	if _, err := new(serveFlags).properties(); err != nil || os.Getenv("KAFKA_OPTS") != options {
+		t.Errorf("KAFKA_OPTS is %q, %v", os.Getenv("KAFKA_OPTS"), err)
+	}
+}

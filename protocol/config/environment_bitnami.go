@@ -24,7 +24,7 @@ const (
 // bitnamiVariables are the image's own variables that ottla reads. They are no properties.
 var bitnamiVariables = regexp.MustCompile(`^KAFKA_((CLIENT_(USERS|PASSWORDS)|(INTER_BROKER|CONTROLLER)_(USER|PASSWORD)|` +
 	`CERTIFICATE_PASSWORD|TLS_(TYPE|TRUSTSTORE_FILE|(.*_)?CLIENT_AUTH)|MOUNTED_CONF_DIR)(_FILE)?|` +
-	`((KRAFT_)?CLUSTER_ID|CFG_SASL_ENABLED_MECHANISMS)_FILE)$`)
+	`(OPTS|(KRAFT_)?CLUSTER_ID|CFG_SASL_ENABLED_MECHANISMS)_FILE)$`)
 
 // readFileVariables gives each of the image's variables the content of the file that NAME_FILE names.
 func (e *environment) readFileVariables() {
@@ -60,12 +60,32 @@ type bitnami struct {
 }
 
 func (e *environment) applyBitnami(properties map[string]string) {
-	b := bitnami{environment: e, properties: properties, protocols: protocolsInUse(properties)}
+	b := bitnami{environment: e, properties: properties}
 	for name := range e.variables {
 		b.isImage = b.isImage || strings.HasPrefix(name, bitnamiPrefix)
 	}
+	if b.isImage {
+		b.applyFormerDefaults()
+	}
+	b.protocols = protocolsInUse(properties)
+	if allow := strings.ToLower(e.variables["ALLOW_PLAINTEXT_LISTENER"]); (allow == "no" || allow == "false") &&
+		(len(b.protocols) == 0 || len(b.listenersWith("PLAINTEXT")) > 0) {
+		b.warnUnused("plaintext listeners are opened nevertheless", "ALLOW_PLAINTEXT_LISTENER")
+	}
 	b.applyTLS()
 	b.applyLogins()
+}
+
+// applyFormerDefaults serves the files that were written for the image up to Kafka 3.4.
+func (b bitnami) applyFormerDefaults() {
+	// These are the former names of the client variables, and no properties.
+	delete(b.properties, "broker.user")
+	delete(b.properties, "broker.password")
+	// The image's own server.properties named the controller listener.
+	if protocolsInUse(b.properties)["CONTROLLER"] != "" && b.properties["zookeeper.connect"] == "" &&
+		len(splitList(b.properties["listeners"])) > 1 {
+		b.derive("", "controller.listener.names", "CONTROLLER")
+	}
 }
 
 // protocolsInUse returns the security protocol of each listener that a node opens or reaches controllers on.
@@ -123,11 +143,18 @@ func (b bitnami) find(name string) string {
 	return ""
 }
 
+var listenerAuthVariable = regexp.MustCompile(`^KAFKA_TLS_(.+)_CLIENT_AUTH$`)
+
 func (b bitnami) applyTLS() {
 	const typeVariable, passwordVariable = "KAFKA_TLS_TYPE", "KAFKA_CERTIFICATE_PASSWORD"
 	const trustVariable, authVariable = "KAFKA_TLS_TRUSTSTORE_FILE", "KAFKA_TLS_CLIENT_AUTH"
 	all := []string{typeVariable, passwordVariable, trustVariable, authVariable}
 	listeners := b.listenersWith("SSL", "SASL_SSL")
+	for _, name := range sortedKeys(b.variables) {
+		if match := listenerAuthVariable.FindStringSubmatch(name); match != nil && !slices.Contains(listeners, match[1]) {
+			b.warnUnused("no listener with TLS is called "+match[1], name)
+		}
+	}
 	if len(listeners) == 0 {
 		b.warnUnused("no listener uses TLS", all...)
 		return

@@ -24,6 +24,9 @@ func (b bitnami) clients() (clients []account) {
 		if !b.isImage { // applications have variables with the former names
 			formerName = variable
 		}
+		if former := b.variables[formerName]; former != "" && former != cmp.Or(b.variables[variable], former) {
+			b.warnUnused(variable+" is set too", formerName)
+		}
 		return strings.FieldsFunc(cmp.Or(b.variables[variable], b.variables[formerName], fallback),
 			func(r rune) bool { return strings.ContainsRune(",; \t\r\n", r) })
 	}
@@ -54,6 +57,9 @@ func (b bitnami) applyLogins() {
 	listeners := b.listenersWith("SASL_PLAINTEXT", "SASL_SSL")
 	if len(listeners) == 0 {
 		b.warnUnused("no listener uses SASL", loginVariables...)
+		if b.isImage {
+			b.warnUnused("no listener uses SASL", "KAFKA_BROKER_USER", "KAFKA_BROKER_PASSWORD")
+		}
 		return
 	}
 	before := maps.Clone(b.properties)
@@ -80,6 +86,7 @@ func (b bitnami) applyLogins() {
 	interBroker := strings.ToUpper(trim(cmp.Or(b.properties["inter.broker.listener.name"],
 		b.properties["security.inter.broker.protocol"], "INTERNAL")))
 	var scram []string
+	unused := []string{"KAFKA_CONTROLLER_PASSWORD", "KAFKA_INTER_BROKER_PASSWORD"}
 	for _, listener := range listeners {
 		l := login{listener: listener, users: clients, passwordVariable: "KAFKA_CLIENT_PASSWORDS", hasModules: hasModules}
 		switch {
@@ -94,9 +101,17 @@ func (b bitnami) applyLogins() {
 			l.nodeMechanism = trim(b.properties["sasl.mechanism.inter.broker.protocol"])
 		}
 		scram = append(scram, b.deriveLogin(l, hasPasswords)...)
+		unused = slices.DeleteFunc(unused, func(name string) bool { return name == l.passwordVariable })
 	}
+	b.warnUnused("the listener between these nodes does not use SASL", unused...)
 	b.deriveScramUsers(scram, clients)
+	if _, had := before[initialUsers]; !had && b.properties[initialUsers] != "" {
+		b.logger.Warn("Bitnami's variables create SCRAM users only in a new cluster, as in the image: to add or " +
+			"remove a user later, or to change a password, also run `ottla user`")
+	}
 }
+
+const initialUsers = "ottla.scram.initial.users"
 
 // login is what one SASL listener gets.
 type login struct {
@@ -129,6 +144,9 @@ func (b bitnami) deriveLogin(l login, hasPasswords bool) (scram []string) {
 		}
 		if derived = true; hasPasswords {
 			b.properties[property] = l.module(mechanism)
+			if mechanism == "PLAIN" {
+				b.logger.Info("Bitnami's variables admit these PLAIN users", "listener", l.listener, "users", l.names())
+			}
 		}
 	}
 	if lacksPassword && (derived || !hasPasswords && !l.hasModules && len(b.mechanismsOf(l.listener)) == 0) {
@@ -139,6 +157,16 @@ func (b bitnami) deriveLogin(l login, hasPasswords bool) (scram []string) {
 		scram = append(scram, b.scramEntry(l.nodeMechanism, l.node))
 	}
 	return scram
+}
+
+// names lists the users that can log in.
+func (l login) names() (names []string) {
+	for _, u := range append(slices.Clone(l.users), l.node) {
+		if u.password != "" {
+			names = append(names, u.name)
+		}
+	}
+	return names
 }
 
 func isScram(mechanism string) bool {
@@ -192,7 +220,7 @@ func (b bitnami) deriveScramUsers(entries []string, clients []account) {
 		seen[user] = true
 		return repeated
 	})
-	b.derive("KAFKA_CLIENT_PASSWORDS", "ottla.scram.initial.users", strings.Join(entries, ";"))
+	b.derive("KAFKA_CLIENT_PASSWORDS", initialUsers, strings.Join(entries, ";"))
 }
 
 // scramEntry writes an account in the syntax of kafka-storage's --add-scram, which has no escapes.

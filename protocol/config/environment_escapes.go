@@ -1,6 +1,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -26,15 +27,7 @@ func (e *environment) assign(variable, property, value string) {
 		e.failed = append(e.failed, fmt.Errorf("%s: %w", variable, err))
 		return
 	}
-	// Releases up to ottla.metadata 6 took the backslashes literally. They refused such PEM text.
-	if value != text && !isPEM(property) {
-		e.logger.Warn(`backslashes in a variable are read as the escapes of a properties file, as in Kafka's images: `+
-			`\\ is one backslash, and a single one is dropped; for a literal value, use the prefix OTTLA_`,
-			"variable", variable, "setting", property)
-	} else if value == text && strings.HasSuffix(written, `\`) {
-		e.logger.Warn(`the backslash at the end of a variable is dropped, as in Kafka's images; write it as \\`,
-			"variable", variable, "setting", property)
-	}
+	e.logEscapes(variable, property, written, text, value)
 	// Compose keeps the quotes of NAME="". Kafka starts with them, but they turn no check off.
 	if strings.HasSuffix(property, "ssl.endpoint.identification.algorithm") && trim(value) != "" &&
 		strings.Trim(value, `"' `) == "" {
@@ -45,6 +38,28 @@ func (e *environment) assign(variable, property, value string) {
 	e.assignments = append(e.assignments, assignment{variable, property, value})
 	if rest != "" {
 		e.assignFurtherLines(variable, rest)
+	}
+}
+
+// logEscapes reports a value that reading has changed, since releases up to ottla.metadata 6 took it
+// literally. text is the written value with its lines joined, and value is text without the escapes.
+func (e *environment) logEscapes(variable, property, written, text, value string) {
+	const literal = "for a literal value, use the prefix OTTLA_"
+	logger := e.logger.With("variable", variable, "setting", property)
+	d := cmp.Or(Lookup(Broker, property), ListenerSetting(property))
+	hasSingle := strings.Contains(strings.ReplaceAll(text, `\\`, ""), `\`)
+	switch {
+	case value == text && strings.HasSuffix(written, `\`):
+		logger.Warn(`the backslash at the end of a variable is dropped, as in Kafka's images; write it as \\`)
+	case value == text, isPEM(property): // those releases refused such PEM text
+	case hasSingle && (property == SuperUsers || strings.HasSuffix(property, "ssl.principal.mapping.rules")):
+		logger.Warn(`single backslashes in a variable are dropped, as in Kafka's images, so clients may get the rights ` +
+			`of another principal: \s matches the letter s; write each backslash as \\, or, ` + literal)
+	case hasSingle || d != nil && d.Type == Password || strings.HasSuffix(property, "sasl.jaas.config"):
+		logger.Warn(`backslashes in a variable are read as the escapes of a properties file, as in Kafka's images: ` +
+			`\\ is one backslash, and a single one is dropped; ` + literal)
+	default: // written for the images
+		logger.Info(`doubled backslashes in a variable are read as one, as in Kafka's images; ` + literal)
 	}
 }
 

@@ -20,8 +20,9 @@ func applyLogged(t *testing.T, file string, files map[string]string, environ ...
 func TestVariablesHaveTheEscapesOfTheirImage(t *testing.T) {
 	const rules, jaas, key = "ssl.principal.mapping.rules", "sasl.jaas.config", "ssl.keystore.key"
 	for _, c := range []struct{ variable, property, want, warning string }{
-		{`KAFKA_SSL_PRINCIPAL_MAPPING_RULES=[\\s]`, rules, `[\s]`, "backslashes"},
-		{`KAFKA_SSL_PRINCIPAL_MAPPING_RULES=[\s]`, rules, `[s]`, "backslashes"},
+		{`KAFKA_SSL_PRINCIPAL_MAPPING_RULES=[\\s]`, rules, `[\s]`, `INFO msg="doubled backslashes`},
+		{`KAFKA_SSL_PRINCIPAL_MAPPING_RULES=[\s]`, rules, `[s]`, "rights of another principal"},
+		{`KAFKA_SSL_KEY_PASSWORD=hunter2\\a`, "ssl.key.password", `hunter2\a`, `WARN msg="backslashes`},
 		{`KAFKA_CFG_SSL_PRINCIPAL_MAPPING_RULES=[\\s]`, rules, `[\s]`, "backslashes"},
 		{`KAFKA_CFG_SSL_PRINCIPAL_MAPPING_RULES=[\\\\s]`, rules, `[\s]`, "backslashes"},
 		{`OTTLA_SSL_PRINCIPAL_MAPPING_RULES=[\\s]`, rules, `[\\s]`, ""},
@@ -91,6 +92,7 @@ func TestSettingsFromTheImagesOwnVariables(t *testing.T) {
 	files := map[string]string{
 		"/passwords": "hunter2a,hunter\"2\n", certs + "keystore.jks": "", certs + "keystore.pem": "",
 		certs + "keystore.key": "", secretsDir + "/k.jks": "", "/mounted/kafka_jaas.conf": "",
+		"/options": "-Djava.security.auth.login.config=/mounted/kafka_jaas.conf\n",
 	}
 	for _, c := range []struct{ environ, property, want, logged string }{
 		{nodes, out, plain + ` "user_a"="hunter2a" "user_b"="hunter\"2";`, out},
@@ -107,6 +109,16 @@ func TestSettingsFromTheImagesOwnVariables(t *testing.T) {
 			plain + ` "user_a"="hunter2a" "user_b"="hunter\"2";`, ""},
 		{users + "KAFKA_MOUNTED_CONF_DIR=/mounted", "ottla.jaas.file", "/mounted/kafka_jaas.conf", ""},
 		{"KAFKA_CLIENT_USERS=a KAFKA_CLIENT_PASSWORDS=hunter2", "ottla.scram.initial.users", "", "no listener uses SASL"},
+		{nodes, "sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", `listener=OUT users="[a b]"`},
+		{nodes, "sasl.jaas.config", "", "SCRAM users only in a new cluster"},
+		{nodes + "KAFKA_CFG_LISTENER_SECURITY_PROTOCOL_MAP=INTERNAL:SASL_PLAINTEXT,OUT:SASL_PLAINTEXT,C:PLAINTEXT",
+			"listener.name.c.plain.sasl.jaas.config", "", "names=[KAFKA_CONTROLLER_PASSWORD]"},
+		{logins + "KAFKA_BROKER_USER=a KAFKA_BROKER_PASSWORD=hunter2", "broker.password", "", "listener=OUT users=[a]"},
+		{users + "KAFKA_BROKER_USER=c", "broker.user", "", "names=[KAFKA_BROKER_USER]"},
+		{users + "KAFKA_OPTS_FILE=/options", out, "", "config decides"},
+		{"ALLOW_PLAINTEXT_LISTENER=no", "listeners", "", "plaintext listeners are opened"},
+		{"KAFKA_CFG_LISTENERS=PLAINTEXT://:1,CONTROLLER://:2", "controller.listener.names", "CONTROLLER", ""},
+		{withTLS + "KAFKA_TLS_OUT_CLIENT_AUTH=required", "listener.name.out.ssl.client.auth", "", "is called OUT"},
 		{withTLS, "ssl.client.auth", "required", "ssl.client.auth"},
 		{withTLS, "ssl.truststore.location", certs + "truststore.jks", ""},
 		{withTLS + "KAFKA_TLS_CLIENT_AUTH=none", "ssl.client.auth", "none", ""},
