@@ -132,7 +132,11 @@ func tokenSteps() []securedStep {
 // securityVersionSteps compare the advertised versions of the APIs of logins and client metrics.
 func securityVersionSteps() (steps []securedStep) {
 	for _, api := range []string{"Sasl", "ScramCredentials", "DelegationToken", "Telemetry"} {
-		steps = append(steps, securedStep{step{name: "versions: " + api, tool: versions, only: api}, "eve", "usable"})
+		shows := "usable"
+		if api == "Telemetry" { // Kafka has no metrics receiver, and ottla no subscription yet
+			shows = "UNSUPPORTED"
+		}
+		steps = append(steps, securedStep{step{name: "versions: " + api, tool: versions, only: api}, "eve", shows})
 	}
 	return steps
 }
