@@ -2,6 +2,7 @@ package main
 
 import (
 	"errors"
+	"slices"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -113,11 +114,12 @@ func newACLAdd(to *connection, permission kmsg.ACLPermissionType, short, example
 				return usageErrorf(c, "%w", err)
 			}
 			return to.use(c, func(cl *kgo.Client) error {
-				if err := admin.CheckPrincipalType(c.Context(), cl, acls[0].Principal); err != nil {
+				ofType, err := admin.CheckPrincipalType(c.Context(), cl, acls[0])
+				if err != nil {
 					return err
 				}
-				added, err := admin.AddACLs(c.Context(), cl, acls)
-				warnEach(c, append(warnings, admin.ACLConflicts(c.Context(), cl, added)...))
+				added, ofBroker, err := admin.AddACLs(c.Context(), cl, acls)
+				warnEach(c, slices.Concat(warnings, ofType, ofBroker, admin.ACLConflicts(c.Context(), cl, added)))
 				return errors.Join(err, printACLs(c, out, added))
 			})
 		},

@@ -249,8 +249,12 @@ TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 				changes = append(changes, kadm.AlterConfig{Op: kadm.SetConfig, Name: k, Value: v})
 			}
 			return withTarget(c, to, args[0], func(ctx context.Context, adm *kadm.Client, t target) error {
+				first := t.named != nil && t.named.isFirstSubscription(ctx)
 				if err := t.alter(ctx, adm, changes); err != nil {
 					return err
+				}
+				if first {
+					warnf(c, "the cluster had no subscription, so running clients push no metrics until they restart")
 				}
 				if t.named != nil {
 					t.named.warnNoEffect(c, pairs)
@@ -298,7 +302,7 @@ TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 				changes = append(changes, kadm.AlterConfig{Op: kadm.DeleteConfig, Name: k})
 			}
 			return withTarget(c, to, args[0], func(ctx context.Context, adm *kadm.Client, t target) error {
-				if err := t.checkUnset(c, adm, args[1:]); err != nil {
+				if err := t.checkUnset(c, adm, args[1:], true); err != nil {
 					return err
 				}
 				return t.alter(ctx, adm, changes)

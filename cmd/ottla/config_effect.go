@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -58,10 +59,10 @@ func (t target) scope() (config.Scope, kmsg.ConfigSource) {
 	return config.Broker, kmsg.ConfigSourceDynamicDefaultBrokerConfig
 }
 
-// checkUnset examines keys that are about to be unset. A name that is no config is an error. A config
-// that the target does not set is only a warning, so that a script can run twice. If the configs cannot
-// be read, the change itself reports what is wrong.
-func (t target) checkUnset(c *cobra.Command, adm *kadm.Client, keys []string) error {
+// checkUnset examines keys that are about to be unset. It fails if none of them is a config and they
+// are the command's only change (alone). A config that the target does not set is only a warning, so that
+// a script can run twice. If the configs cannot be read, the change itself reports what is wrong.
+func (t target) checkUnset(c *cobra.Command, adm *kadm.Client, keys []string, alone bool) error {
 	ctx, cancel := context.WithTimeout(c.Context(), hintTimeout)
 	defer cancel()
 	described, err := t.describe(ctx, adm)
@@ -69,6 +70,7 @@ func (t target) checkUnset(c *cobra.Command, adm *kadm.Client, keys []string) er
 		return nil
 	}
 	scope, own := t.scope()
+	var unknown []error
 	for _, key := range keys {
 		at := slices.IndexFunc(described, func(d kadm.Config) bool { return d.Key == key })
 		switch {
@@ -76,13 +78,34 @@ func (t target) checkUnset(c *cobra.Command, adm *kadm.Client, keys []string) er
 		case at >= 0 && described[at].Source != kmsg.ConfigSourceDefaultConfig:
 			warnf(c, "%s does not set %s, so its value stays; it comes from %s", cell(t), key, described[at].Source)
 		case at < 0 && config.Lookup(scope, key) == nil && (scope != config.Broker || strings.Contains(key, "=")):
-			return fmt.Errorf(`cannot unset %q: %s has no such config; "ottla config list %[2]s" shows what is set`,
-				key, cell(t))
+			unknown = append(unknown, fmt.Errorf(
+				`cannot unset %q: %s has no such config; "ottla config list %[2]s" shows what is set`, key, cell(t)))
 		default: // a broker also stores names that it does not know, and need not describe them
 			warnf(c, "%s does not set %s", cell(t), cell(key))
 		}
 	}
+	if alone && len(unknown) == len(keys) {
+		return errors.Join(unknown...)
+	}
+	for _, err := range unknown {
+		warnf(c, "%v", err)
+	}
 	return nil
+}
+
+// isFirstSubscription reports whether t is a subscription of a cluster that tells its clients that it
+// takes no metrics. A client that has been told so does not ask again.
+func (t *namedTarget) isFirstSubscription(ctx context.Context) bool {
+	if t.kind == "group" {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, hintTimeout)
+	defer cancel()
+	req := kmsg.NewPtrApiVersionsRequest()
+	req.ClientSoftwareName, req.ClientSoftwareVersion = "ottla", "1"
+	resp, err := req.RequestWith(ctx, t.client)
+	return err == nil && resp.ErrorCode == 0 && !slices.ContainsFunc(resp.ApiKeys,
+		func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.PushTelemetry.Int16() })
 }
 
 // warnIfUnused warns if no group or client will act on configs that were just set.

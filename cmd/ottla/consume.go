@@ -57,7 +57,7 @@ when no record is ready. A share group that "ottla queue create" has not set up 
 		ValidArgsFunction: f.to.completeTopics,
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.count < -1 {
-				return usageErrorf(c, "invalid --count %d: use a number of records, or 0 for no limit", f.count)
+				warnf(c, "--count %d is negative, which means no limit; --offset %[1]d starts before the end", f.count)
 			}
 			writing, cancel := withGrace(c.Context(), stopGrace)
 			defer cancel()

@@ -33,7 +33,11 @@ func explainDenial(c *cobra.Command, user string, err error) error {
 	}
 	path, args := strings.TrimPrefix(c.CommandPath(), "ottla "), c.Flags().Args()
 	parent, _, _ := strings.Cut(path, " ")
-	if operations := cmp.Or(clusterOperations[path], clusterOperations[parent]); operations != "" {
+	operations := cmp.Or(clusterOperations[path], clusterOperations[parent])
+	if path == "cluster balance" && c.Flag("dry-run").Value.String() == "true" {
+		operations = "describe,describe-configs"
+	}
+	if operations != "" {
 		err = admin.Needs(err, operations, "cluster")
 	}
 	switch path {
@@ -51,11 +55,8 @@ func explainDenial(c *cobra.Command, user string, err error) error {
 	case "topic accept-loss":
 		err = admin.Needs(err, "describe", "topic", args[0])
 	}
-	if user == "" || !strings.Contains(err.Error(), admin.AnyPrincipal) {
+	if admin.NamePrincipal(err.Error(), user) == err.Error() {
 		return err
-	}
-	if strings.Contains(user, ":") {
-		user = "User:" + user
 	}
 	return &personalError{err, user}
 }
@@ -68,6 +69,4 @@ type personalError struct {
 
 func (e *personalError) Unwrap() error { return e.cause }
 
-func (e *personalError) Error() string {
-	return strings.ReplaceAll(e.cause.Error(), admin.AnyPrincipal, "ottla acl allow "+admin.ShellQuote(e.user)+" ")
-}
+func (e *personalError) Error() string { return admin.NamePrincipal(e.cause.Error(), e.user) }

@@ -32,6 +32,7 @@ func TestARefusalSuggestsTheACLThatHelps(t *testing.T) {
 		{"acl list", "the cluster"},
 		{"user create bob", "the cluster"},
 		{"cluster describe", "the cluster"},
+		{"cluster balance --dry-run", "the cluster"},
 		{"cluster drain --end 1", "the cluster"},
 	} {
 		added := map[string]bool{}
@@ -56,6 +57,14 @@ func TestARefusalSuggestsTheACLThatHelps(t *testing.T) {
 		}
 	}
 	b.fails("ottla acl allow alice describe txn/shop", b.as(u.name, u.password, "txn describe shop")...)
+	for line, want := range map[string]string{
+		"cluster balance --dry-run": `alice describe,describe-configs cluster" (`,
+		"user create carol":         "also lets you change all ACLs",
+		"group describe *":          `describe group/NAME"`,
+		"group describe $(a);'b":    `describe 'group/$(a);'\''b'"`,
+	} {
+		b.fails(want, b.as(u.name, u.password, line)...)
+	}
 }
 
 func TestACLsThatMatchNothingAreRefusedOrWarnedOf(t *testing.T) {
@@ -91,6 +100,12 @@ func TestACLsThatMatchNothingAreRefusedOrWarnedOf(t *testing.T) {
 		{"acl deny alice read topic/sal*", ""},
 		{"acl allow alice read topic/salaries", "stays denied"},
 		{"acl allow alice read,write topic/a group/g", "write does not apply to group/g"},
+		{"acl deny admin read,write topic/a", "no effect while User:admin is in super.users"},
+		{"acl allow admin read topic/b", ""},
+		{"acl allow Group:ops read topic/b", "every client has the type User"},
+		{"acl deny alice read topic/c topic/d,e", "matches no topic"},
+		{"acl deny alice read group/a,b", "one name with a comma"},
+		{"acl deny alice read topic/.*", "begin with a dot"},
 		{"acl deny Alice read topic/a", "case-sensitive"},
 		{"acl deny anonymous read topic/a", "in capitals"},
 		{"acl deny app-* read topic/a", "not a pattern"},

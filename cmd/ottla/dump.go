@@ -48,7 +48,7 @@ records it prints asterisks in place of SCRAM credentials and sensitive configs.
 			if out.json() {
 				d.json = json.NewEncoder(d.w)
 			}
-			err := errors.Join(d.dump(args), d.w.Flush())
+			err := errors.Join(d.dump(c, args), d.w.Flush())
 			if err == nil && d.bad > 0 {
 				err = fmt.Errorf("found corruption in %s", count(int64(d.bad), "place"))
 			}
@@ -60,7 +60,8 @@ records it prints asterisks in place of SCRAM credentials and sensitive configs.
 	return c
 }
 
-func (d *dumper) dump(args []string) error {
+func (d *dumper) dump(c *cobra.Command, args []string) error {
+	var empty []error
 	for _, arg := range args {
 		found := false
 		err := filepath.WalkDir(arg, func(name string, e fs.DirEntry, err error) error {
@@ -78,8 +79,15 @@ func (d *dumper) dump(args []string) error {
 			return err
 		}
 		if !found {
-			return fmt.Errorf("cannot dump %s: it has no .log, .index, .timeindex or .checkpoint file", arg)
+			empty = append(empty,
+				fmt.Errorf("cannot dump %s: it has no .log, .index, .timeindex or .checkpoint file", arg))
 		}
+	}
+	if len(empty) == len(args) {
+		return errors.Join(empty...)
+	}
+	for _, err := range empty {
+		warnf(c, "%v", err)
 	}
 	return nil
 }

@@ -30,6 +30,7 @@ func warnEach(c *cobra.Command, warnings []string) {
 type singleValue struct {
 	pflag.Value
 	given, replaced bool
+	mayBeNegative   bool // the command takes a negative duration as 0
 }
 
 func (v *singleValue) Set(text string) error {
@@ -38,7 +39,7 @@ func (v *singleValue) Set(text string) error {
 		if err != nil {
 			return err
 		}
-		if d < 0 {
+		if d < 0 && !v.mayBeNegative {
 			return errors.New("it must not be negative")
 		}
 		text = d.String()
@@ -56,7 +57,8 @@ func checkFlags(c *cobra.Command) {
 		if _, list := f.Value.(pflag.SliceValue); list || f.Value.Type() == "bool" {
 			return
 		}
-		if f.Value = (&singleValue{Value: f.Value}); f.DefValue == "0s" {
+		f.Value = &singleValue{Value: f.Value, mayBeNegative: f.Name == "longer" || f.Name == "drain"}
+		if f.DefValue == "0s" {
 			f.DefValue = "0" // or the help shows it
 		}
 	}
@@ -74,7 +76,7 @@ func checkFlags(c *cobra.Command) {
 }
 
 // emptyIsChecked lists the flags whose command gives an empty value a meaning, or refuses it.
-var emptyIsChecked = []string{"create --filter", "explain --key", "unblock --key", "redrive --to", "import --config",
+var emptyIsChecked = []string{"create --filter", "explain --key", "unblock --key", "import --config",
 	"reset-offsets --topic", "reset-offsets --to"}
 
 func warnIfIgnored(c *cobra.Command, f *pflag.Flag) {
@@ -84,6 +86,8 @@ func warnIfIgnored(c *cobra.Command, f *pflag.Flag) {
 	switch {
 	case single != nil && single.replaced:
 		warnf(c, "--%s takes one value, so only the last one counts", f.Name)
+	case single != nil && single.mayBeNegative && strings.HasPrefix(single.String(), "-"):
+		warnf(c, "--%s is negative, and counts as 0", f.Name)
 	case empty && c.Name() != "serve" && !slices.Contains(emptyIsChecked, c.Name()+" --"+f.Name):
 		warnf(c, "--%s is empty and has no effect", f.Name)
 	case f.Name == "sasl-token-file" && c.Flags().Changed("sasl-user") && !c.Flags().Changed("sasl-mechanism"):
@@ -93,17 +97,23 @@ func warnIfIgnored(c *cobra.Command, f *pflag.Flag) {
 	}
 }
 
-// chooseFrom returns the values of a list flag in the spelling of known, and refuses any other value.
+// chooseFrom returns the values of a list flag in the spelling of known. It warns of other values,
+// and refuses a list that has only such values.
 func chooseFrom(c *cobra.Command, flag string, values []string, known ...string) ([]string, error) {
-	var chosen []string
+	var chosen, unknown []string
 	for _, value := range values {
 		plain := strings.ReplaceAll(strings.TrimSpace(value), "_", "")
 		at := slices.IndexFunc(known, func(k string) bool { return strings.EqualFold(k, plain) })
 		if at < 0 {
-			return nil, usageErrorf(c, "invalid --%s %q: use one of %s", flag, value, strings.Join(known, ", "))
+			unknown = append(unknown, fmt.Sprintf("invalid --%s %q: use one of %s", flag, value, strings.Join(known, ", ")))
+			continue
 		}
 		chosen = append(chosen, known[at])
 	}
+	if len(chosen) == 0 && len(unknown) > 0 {
+		return nil, usageErrorf(c, "%s", unknown[0])
+	}
+	warnEach(c, unknown)
 	return chosen, nil
 }
 

@@ -48,7 +48,7 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 		return usageErrorf(c, "missing flag --to: use start, end, an offset, -N or @TIME")
 	}
 	if c.Flags().Changed("topic") && len(f.topics) == 0 {
-		return usageErrorf(c, "--topic is empty: name the topics, or leave the flag out to reset all")
+		warnf(c, "--topic is empty, which means every topic for which the group has offsets")
 	}
 	return f.to.use(c, func(cl *kgo.Client) error {
 		plan, err := admin.PlanReset(c.Context(), cl, group, f.topics, admin.Position{Text: f.where, Name: "--to"})

@@ -6,9 +6,12 @@ import (
 	"io"
 	"log/slog"
 	"net/url"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -16,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
+	"ottla/internal/admin"
 	"ottla/log/vfs"
 )
 
@@ -53,11 +57,11 @@ func TestNoArgumentIsIgnoredInSilence(t *testing.T) {
 	n := startFailingNode(t)
 	defer n.stop(t)
 	b := broker{address: n.Addr().String()}
-	if out := b.says(t, "k\tv\n", `produce t -K \t -H a=1 -H a=2`); out != "" {
+	if out := b.says(t, "k\tv\n", `produce t -K \t -H a=2`); out != "" {
 		t.Errorf("produce says %q", out)
 	}
 	b.says(t, "", "consume t -e -o json -g g", `"key":"k","value":"v"`,
-		`{"key":"a","value":"1"},{"key":"a","value":"2"}`)
+		`{"key":"a","value":"2"}`)
 	b.says(t, "a:1\nb\nc\n", "produce t -K :", "line 2 does not contain", "2 of 3 lines")
 	b.says(t, "b\n", "produce t -K : -k x", "no line contained")
 	b.says(t, "", "topic alter t --set retention.ms=7d")
@@ -73,7 +77,9 @@ func TestNoArgumentIsIgnoredInSilence(t *testing.T) {
 		{"config unset broker/1 log.retention.ms", "does not set log.retention.ms"},
 		{"config set group/g-* consumer.session.timeout.ms=1m", "no group g-*"},
 		{"config set group/g consumer.session.timeout.ms=1m", "while g is a classic group"},
+		{"config set client-metrics/first metrics=a", "push no metrics until they restart"},
 		{"config set client-metrics/m interval.ms=1m", "asks for no metrics"},
+		{"queue create q4 --no-dead-letters --ttl --ttl-action dead-letter", "expired records are dropped"},
 		{"quota unset user=a producer_byte_rate", "user=a has no producer_byte_rate"},
 		{"queue create q --ttl-action drop", "no effect without --ttl"},
 		{"queue create q3 --default-delay 1d --default-ttl 1h", "expire before they are due"},
@@ -94,21 +100,14 @@ func TestNoArgumentIsIgnoredInSilence(t *testing.T) {
 		}
 	}
 	for line, want := range map[string]string{
-		`produce t -K \n`:                          "no line contains one",
-		"produce t -p -2":                          "invalid --partition",
 		"consume t -s @-2":                         "invalid --offset",
-		"consume t -c -2":                          "invalid --count",
 		"topic alter t --unset retention":          "no such config",
-		"topic alter t -p 0 --set flush.ms=1":      "invalid --partitions",
 		"config unset topic/t retention.ms=5":      "no such config",
 		"quota unset user=a producer_bytes":        "unknown quota",
 		"group list --state active":                "invalid --state",
 		"group list --type connect":                "invalid --type",
-		"group reset-offsets g --topic= --to 0":    "--topic is empty",
 		"txn list --state open":                    "invalid --state",
-		"txn list --longer -1m":                    "must not be negative",
-		"queue create q2 -p 0":                     "at least 1",
-		"queue redrive q --to=":                    "--to is empty",
+		"queue create q2 --backoff -1m":            "must not be negative",
 		"queue unblock q --offset 0 --retry=false": "give --retry or --skip",
 		"cluster drain --end 9":                    "not registered",
 	} {
@@ -132,6 +131,67 @@ func TestNoArgumentIsIgnoredInSilence(t *testing.T) {
 		if status, page := n.browse(t, target, form); status != 400 || !strings.Contains(page, "matches no client") {
 			t.Errorf("%s answers %d:\n%s", target, status, page)
 		}
+	}
+	n.browse(t, "/console/queues/new", url.Values{"name": {"slow"}, "lock-seconds": {"5m"}})
+	b.says(t, "", "config get group/slow share.record.lock.duration.ms", "300000")
+}
+
+func TestACommandThatAlsoDoesSomethingUsefulOnlyWarns(t *testing.T) {
+	t.Parallel()
+	n := startFailingNode(t)
+	defer n.stop(t)
+	b := broker{address: n.Addr().String()}
+	for i, c := range []struct{ flags, input, warning, want string }{
+		{`-K \t`, "k\\tv\tw\n", "as it is written", `"key":"k","value":"v\tw"`},
+		{`-K \t`, "k\tv\\tw\na\\tb\tc\n", "", `"key":"a\\tb","value":"c"`},
+		{`-K \\`, `k\\v`, "as it is written", `"key":"k","value":"v"`},
+		{`-K \n`, `k\nv`, "", `"key":"k","value":"v"`},
+		{"-H a=1 -H a=2", "v", "only the last value counts", `[{"key":"a","value":"2"}]`},
+		{"-p -2", "v", "is negative", `"value":"v"`},
+	} {
+		b.says(t, c.input, fmt.Sprint("produce t", i, " ", c.flags), c.warning)
+		b.says(t, "", fmt.Sprint("consume -e -o json -g g t", i), c.want)
+	}
+	for _, c := range [][]string{
+		{"consume t5 -e -c -2", "means no limit"},
+		{"group reset-offsets g --topic= --to start", "--topic is empty", "t0", "t5"},
+		{"group list --state Empty,active", `invalid --state "active"`, "g Empty"},
+		{"txn list --longer -1m", "counts as 0"},
+		{"topic alter t0 -p 0 --set flush.ms=1234 --unset retention", "--partitions 0", "no such config"},
+		{"config get topic/t0 flush.ms", "1234"},
+		{"config unset topic/t0 flush.ms retention", "no such config"},
+		{"quota set user=a producer_byte_rate=1"},
+		{"quota unset user=a producer_byte_rate producer_bytes", "has no producer_bytes"},
+		{"queue create q -p 0", "the cluster's default", "dlq.q"},
+		{"queue redrive q --to=", "--to is empty", "No dead letters"},
+	} {
+		b.says(t, "", c[0], c[1:]...)
+	}
+	full := t.TempDir()
+	if err := os.WriteFile(filepath.Join(full, "00000000000000000000.log"), nil, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := run(t.Context(), strings.NewReader(""), "dump", t.TempDir(), full); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestATopicWithoutAQueueIsKnownToHaveNone(t *testing.T) {
+	t.Parallel()
+	n := startFailingNode(t)
+	defer n.stop(t)
+	configs, known := admin.ConfigsOfQueues(t.Context(), testClient(t, n.Addr().String()), "t")
+	if len(configs) > 0 || !known {
+		t.Errorf("got %v, %v", configs, known)
+	}
+}
+
+func TestTheAdviceToAbortQuotesATransactionalID(t *testing.T) {
+	var b strings.Builder
+	report := &admin.TxnReport{ID: "$(a)\x01", State: "Ongoing", Partitions: []admin.TxnPartition{{HeldBack: 1}}}
+	writeTxnPartitions(&b, report, time.Time{})
+	if want := `abort '"$(a)\x01"'`; !strings.Contains(b.String(), want) {
+		t.Errorf("got %s, want %s", &b, want)
 	}
 }
 

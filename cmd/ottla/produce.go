@@ -61,7 +61,7 @@ a failure, the command prints how many records were acknowledged and how many we
 				return err
 			}
 			if f.partition < -1 {
-				return usageErrorf(c, "invalid --partition %d: use a partition's number, or -1", f.partition)
+				warnf(c, "--partition %d is negative, which means that the key chooses the partition", f.partition)
 			}
 			if c.Flags().Changed("idempotent") && f.idempotent && (f.acks == "0" || f.acks == "1") {
 				warnf(c, "--idempotent has no effect with --acks %s, so a retry may write duplicates", f.acks)
@@ -130,7 +130,7 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 	if err != nil {
 		return err
 	}
-	headers, err := f.recordHeaders()
+	headers, err := f.recordHeaders(c)
 	if err != nil {
 		return err
 	}
@@ -159,6 +159,9 @@ func (f *produceFlags) run(c *cobra.Command, topic string) error {
 		p.fromFile = true
 	} else {
 		in = &interruptibleReader{ctx: stopping, r: in}
+	}
+	if string(separator) != f.keySeparator {
+		p.asTyped = []byte(f.keySeparator)
 	}
 	p.input = newLineReader(in, int(f.maxBytes), f.raw)
 
@@ -189,6 +192,7 @@ type production struct {
 	topic         string
 	parsedHeaders []kgo.RecordHeader
 	separator     []byte // of key and value; empty: lines are not split
+	asTyped       []byte // the separator with its escapes, until a line has shown which form the input has
 	unsplit       int64  // lines without the separator
 	warnf         func(format string, args ...any)
 	input         *lineReader
@@ -264,16 +268,20 @@ func (p *production) summary() string {
 	return text
 }
 
-// recordHeaders returns the headers sorted by key. Those with the same key keep their order.
-func (f *produceFlags) recordHeaders() ([]kgo.RecordHeader, error) {
+// recordHeaders returns the headers sorted by key. Of those with the same key, the last one counts.
+func (f *produceFlags) recordHeaders(c *cobra.Command) ([]kgo.RecordHeader, error) {
 	var headers []kgo.RecordHeader
 	for _, header := range f.headers {
 		key, value, err := cutPair(header)
 		if err != nil {
 			return nil, fmt.Errorf("--header: %w", err)
 		}
+		if at := slices.IndexFunc(headers, func(h kgo.RecordHeader) bool { return h.Key == key }); at >= 0 {
+			warnf(c, "the header %s is given more than once, and only the last value counts", cell(key))
+			headers = slices.Delete(headers, at, at+1)
+		}
 		headers = append(headers, kgo.RecordHeader{Key: key, Value: []byte(value)})
 	}
-	slices.SortStableFunc(headers, func(a, b kgo.RecordHeader) int { return strings.Compare(a.Key, b.Key) })
+	slices.SortFunc(headers, func(a, b kgo.RecordHeader) int { return strings.Compare(a.Key, b.Key) })
 	return headers, nil
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-var separatorEscape = regexp.MustCompile(`\\([tnr\\]|x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|[0-3][0-7]{2}|0)`)
+var separatorEscape = regexp.MustCompile(`\\([tr\\]|x[[:xdigit:]]{2}|u[[:xdigit:]]{4}|[0-3][0-7]{2}|0)`)
 
 // parseSeparator replaces the escapes of --key-separator. Any other backslash stands for itself.
 func parseSeparator(text string) ([]byte, error) {
@@ -18,10 +18,10 @@ func parseSeparator(text string) ([]byte, error) {
 		if escape == `\0` {
 			return "\x00"
 		}
-		if plain, err := strconv.Unquote(`"` + escape + `"`); err == nil {
+		if plain, err := strconv.Unquote(`"` + escape + `"`); err == nil && plain != "\n" {
 			return plain
 		}
-		return escape // half of a surrogate pair
+		return escape // a line feed, which no line contains, or half of a surrogate pair
 	})
 	if strings.Contains(separator, "\n") {
 		return nil, errors.New("invalid --key-separator: a line feed ends the record, so no line contains one")
@@ -38,12 +38,29 @@ func (p *production) record(line []byte) *kgo.Record {
 	if len(p.separator) == 0 {
 		return r
 	}
+	if p.asTyped != nil {
+		p.chooseSeparator(line)
+	}
 	if key, value, ok := bytes.Cut(line, p.separator); ok {
 		r.Key, r.Value = key, value
 	} else if p.unsplit++; p.unsplit == 1 && p.key == "" { // at once, because the input may never end
 		p.warnf("line %d does not contain the --key-separator %q, so its record has no key", p.input.lines, p.separator)
 	}
 	return r
+}
+
+// chooseSeparator decides between the separator as it was typed and with its escapes replaced. The
+// form that comes first in the input splits all lines.
+func (p *production) chooseSeparator(line []byte) {
+	typed, replaced := bytes.Index(line, p.asTyped), bytes.Index(line, p.separator)
+	if typed >= 0 && (replaced < 0 || typed <= replaced) {
+		p.warnf("line %d contains the --key-separator %s as it is written, so lines are split there and not at %q",
+			p.input.lines, cell(string(p.asTyped)), p.separator)
+		p.separator = p.asTyped
+	}
+	if typed >= 0 || replaced >= 0 {
+		p.asTyped = nil
+	}
 }
 
 // warnOfInput reports, at the end, an input that was empty or lacked the separator.

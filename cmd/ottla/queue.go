@@ -138,7 +138,7 @@ func (f *recordFlags) flag(c *cobra.Command) {
 func (f *recordFlags) question(c *cobra.Command) (admin.QueueQuestion, error) {
 	q := admin.QueueQuestion{Topic: f.topic}
 	if f.partition < -1 {
-		return q, usageErrorf(c, "invalid --partition %d: use a partition's number, or -1", f.partition)
+		warnf(c, "--partition %d is negative, which means all partitions", f.partition)
 	}
 	if f.partition >= 0 {
 		q.Partition = &f.partition
@@ -256,9 +256,6 @@ have sent a few records that the next one sends again.`,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
 			if o.Max < 0 {
 				return usageErrorf(c, "invalid --count %d: it must not be negative", o.Max)
-			}
-			if c.Flags().Changed("to") && o.To == "" {
-				return usageErrorf(c, "--to is empty: name a topic, or leave the flag out to use the records' own")
 			}
 			done, err := admin.Redrive(c.Context(), cl, to.client, args[0], o)
 			switch {

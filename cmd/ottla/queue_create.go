@@ -65,7 +65,7 @@ Run the command again to change a queue: it keeps its position and the settings 
 		RunE: func(c *cobra.Command, args []string) (err error) {
 			spec.Name = args[0]
 			if p, r := spec.Partitions, spec.ReplicationFactor; p < -1 || p == 0 || r < -1 || r == 0 {
-				return usageErrorf(c, "--partitions and --replication-factor must be at least 1, or -1 for the default")
+				warnf(c, "--partitions or --replication-factor is less than 1, which means the cluster's default")
 			}
 			if spec.Configs, err = queueConfigs(c, pairs); err != nil {
 				return err
@@ -170,6 +170,9 @@ func createQueue(c *cobra.Command, cl *kgo.Client, spec admin.QueueSpec, out *ou
 	}
 	warnEach(c, q.Warnings)
 	warnOfIdleFlags(c, q.Configs)
+	if q.DeadLetterTopic == "" && c.Flag("ttl-action").Value.String() == "dead-letter" {
+		warnf(c, "--ttl-action dead-letter has no effect without a dead-letter topic: expired records are dropped")
+	}
 	given := map[string]*string{}
 	for name, value := range spec.Configs {
 		given[name] = &value

@@ -97,10 +97,10 @@ func newQuotaUnset(to *connection) *cobra.Command {
 		Args:    cobra.MinimumNArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			var ops []kadm.AlterClientQuotaOp
+			if !slices.ContainsFunc(args[1:], func(key string) bool { return slices.Contains(quotaNames, key) }) {
+				return usageErrorf(c, "unknown quota %q: use one of %s", args[1], strings.Join(quotaNames, ", "))
+			}
 			for _, key := range args[1:] {
-				if !slices.Contains(quotaNames, key) {
-					return usageErrorf(c, "unknown quota %q: use one of %s", key, strings.Join(quotaNames, ", "))
-				}
 				ops = append(ops, kadm.AlterClientQuotaOp{Key: key, Remove: true})
 			}
 			return alterQuotas(c, to, args[0], ops)

@@ -54,7 +54,7 @@ nodes, other followers. If the command is interrupted, the change continues in t
 func (f *alterFlags) check(c *cobra.Command, names []string) error {
 	others := f.partitions != 0 || len(f.set)+len(f.unset) > 0
 	switch {
-	case c.Flags().Changed("partitions") && f.partitions < 1:
+	case f.partitions < 0:
 		return usageErrorf(c, "invalid --partitions %d: give the new total number of partitions", f.partitions)
 	case c.Flags().Changed("replication-factor") && f.factor < 1:
 		return usageErrorf(c, "invalid --replication-factor %d: it must be at least 1", f.factor)
@@ -71,6 +71,9 @@ func (f *alterFlags) check(c *cobra.Command, names []string) error {
 func (f *alterFlags) run(c *cobra.Command, names []string) error {
 	if err := f.check(c, names); err != nil {
 		return err
+	}
+	if c.Flags().Changed("partitions") && f.partitions == 0 {
+		warnf(c, "--partitions 0 has no effect")
 	}
 	pairs, err := configPairs(c, f.set)
 	if err != nil {
@@ -93,7 +96,8 @@ func (f *alterFlags) run(c *cobra.Command, names []string) error {
 		if len(f.unset) == 0 {
 			break
 		}
-		if err := (target{topic: name}).checkUnset(c, adm, f.unset); err != nil {
+		alone := len(f.set) == 0 && f.partitions == 0 && f.factor == 0
+		if err := (target{topic: name}).checkUnset(c, adm, f.unset, alone); err != nil {
 			return err
 		}
 	}

@@ -92,6 +92,6 @@ func writeTxnPartitions(b *strings.Builder, r *admin.TxnReport, now time.Time) {
 	holdsBack := slices.ContainsFunc(r.Partitions, func(p admin.TxnPartition) bool { return p.HeldBack > 0 })
 	if holdsBack && r.State == "Ongoing" {
 		fmt.Fprintf(b, "\nTo abort it now and fence its producer, run: ottla txn abort %s\n",
-			protocol.Printable(admin.ShellQuote(r.ID)))
+			admin.ShellQuote(protocol.Printable(r.ID)))
 	}
 }

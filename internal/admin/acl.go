@@ -10,6 +10,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/protocol"
 )
 
 // ACL is one access control entry with its resource pattern.
@@ -146,23 +148,26 @@ func ListACLs(ctx context.Context, cl *kgo.Client, filter *kmsg.DescribeACLsRequ
 	return acls, cannotCode("list ACLs", resp.ErrorCode, resp.ErrorMessage)
 }
 
-// AddACLs returns the ACLs that it has added, and an error for the others.
-func AddACLs(ctx context.Context, cl *kgo.Client, acls []ACL) (added []ACL, _ error) {
+// AddACLs returns the ACLs that it has added, the broker's warnings about them, and an error for the others.
+func AddACLs(ctx context.Context, cl *kgo.Client, acls []ACL) (added []ACL, warnings []string, _ error) {
 	resp, err := (&kmsg.CreateACLsRequest{Creations: acls}).RequestWith(ctx, cl)
 	if err != nil {
-		return nil, Cannot("add ACLs", err, "")
+		return nil, nil, Cannot("add ACLs", err, "")
 	}
 	if len(resp.Results) != len(acls) {
-		return nil, fmt.Errorf("cannot add ACLs: the broker answered %d of %d", len(resp.Results), len(acls))
+		return nil, nil, fmt.Errorf("cannot add ACLs: the broker answered %d of %d", len(resp.Results), len(acls))
 	}
 	var failed []error
 	for i, r := range resp.Results {
 		failed = append(failed, cannotCode("add "+DescribeACL(acls[i]), r.ErrorCode, r.ErrorMessage))
 		if r.ErrorCode == 0 {
 			added = append(added, acls[i])
+			if r.ErrorMessage != nil && *r.ErrorMessage != "" {
+				warnings = append(warnings, protocol.Printable(*r.ErrorMessage))
+			}
 		}
 	}
-	return added, errors.Join(failed...)
+	return added, slices.Compact(warnings), errors.Join(failed...)
 }
 
 // DeleteACLs deletes exactly the given ACLs. It returns those that are gone, and an error for the others.

@@ -108,13 +108,30 @@ func userNameWarning(name string) string {
 	return fmt.Sprintf("%q matches only a user with exactly this name: %s", name, why)
 }
 
-// CheckNewACLs examines the result of one call of ParseACLs. It returns an error if the ACLs should not
-// be added, and warnings about those that may not do what their author means.
+// resourceNameWarning says why a resource's name is probably not what its author means, or is empty.
+func resourceNameWarning(a ACL) string {
+	switch {
+	case a.ResourceName == "." && a.ResourcePatternType == kmsg.ACLResourcePatternTypePrefixed:
+		return fmt.Sprintf("%q matches only names that begin with a dot: * alone is every name", ACLResource(a))
+	case a.ResourceType != kmsg.ACLResourceTypeUser && strings.Contains(a.ResourceName, ","):
+		return fmt.Sprintf("%q is one name with a comma: give each name as a resource of its own", ACLResource(a))
+	}
+	return ""
+}
+
+// CheckNewACLs examines the result of one call of ParseACLs. It returns an error if none of them has
+// an effect, and else warnings about those that may not do what their author means.
 func CheckNewACLs(acls []ACL) (warnings []string, _ error) {
 	effective := false
 	for _, a := range acls {
 		if err := CheckACL(a); err != nil {
-			return nil, err
+			if !slices.Contains(warnings, err.Error()) {
+				warnings = append(warnings, err.Error())
+			}
+			continue
+		}
+		if warning := resourceNameWarning(a); warning != "" && !slices.Contains(warnings, warning) {
+			warnings = append(warnings, warning)
 		}
 		applies := operationApplies(a.Operation, a.ResourceType)
 		if effective = effective || applies || allowsDescribe(a); applies {
@@ -136,18 +153,24 @@ func CheckNewACLs(acls []ACL) (warnings []string, _ error) {
 	return warnings, nil
 }
 
-// CheckPrincipalType refuses a type other than User, unless the cluster is not ottla: Apache Kafka
-// can have a plug-in that gives its clients other types.
-func CheckPrincipalType(ctx context.Context, cl *kgo.Client, principal string) error {
-	if strings.HasPrefix(principal, "User:") {
-		return nil
+// CheckPrincipalType examines a type other than User, unless the cluster is not ottla: Apache Kafka
+// can have a plug-in that gives its clients other types. It refuses a denial, which would protect nothing.
+// An ACL that allows gets a warning, because it still takes its resource out of
+// allow.everyone.if.no.acl.found.
+func CheckPrincipalType(ctx context.Context, cl *kgo.Client, a ACL) (warnings []string, _ error) {
+	if strings.HasPrefix(a.Principal, "User:") {
+		return nil, nil
 	}
 	features, err := describeFeatures(ctx, cl)
 	if err != nil || !slices.ContainsFunc(features, func(f Feature) bool { return f.Name == record.Feature }) {
-		return err
+		return nil, err
 	}
-	return fmt.Errorf("the principal %q matches no client: every client has the type User; write User:NAME, also "+
-		"if the name has a colon, or User:* for everybody", principal)
+	err = fmt.Errorf("the principal %q matches no client: every client has the type User; write User:NAME, also "+
+		"if the name has a colon, or User:* for everybody", a.Principal)
+	if a.PermissionType == kmsg.ACLPermissionTypeDeny {
+		return nil, err
+	}
+	return []string{err.Error()}, nil
 }
 
 // hintTimeout bounds the requests that only serve a warning.

@@ -4,11 +4,13 @@ import (
 	"errors"
 	"fmt"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/protocol"
+	"ottla/protocol/acl"
 )
 
 // deniedKind is a type of resource, with Kafka's error for a missing permission on it. The error names
@@ -42,8 +44,20 @@ var neededOperations = []struct {
 	{regexp.MustCompile(`^(describe|list|read|fetch|examine|check|ask|plan)`), "describe"},
 }
 
-// AnyPrincipal stands for the caller in the command that a refusal suggests.
-const AnyPrincipal = "ottla acl allow PRINCIPAL "
+// anyPrincipal stands for the caller in the command that a refusal suggests.
+const anyPrincipal = "ottla acl allow PRINCIPAL "
+
+// NamePrincipal puts a user's name into the commands that a message suggests. It leaves the placeholder
+// for a name that would allow everybody.
+func NamePrincipal(message, user string) string {
+	if user == "" || user == acl.Wildcard || user == protocol.Anonymous.Name {
+		return message
+	}
+	if strings.Contains(user, ":") || strings.HasPrefix(user, "-") {
+		user = "User:" + user
+	}
+	return strings.ReplaceAll(message, anyPrincipal, "ottla acl allow "+ShellQuote(protocol.Printable(user))+" ")
+}
 
 // denialText explains a missing permission for an operation of Cannot. It is empty for any other error.
 func denialText(code *kerr.Error, operation string) string {
@@ -76,12 +90,19 @@ func (k deniedKind) text(operations string, names []string) string {
 	default:
 		var words []string
 		for _, name := range names {
+			if strings.Contains(name, "*") { // "ottla acl" would read it as a pattern, and allow more
+				name = "NAME"
+			}
 			words = append(words, ShellQuote(k.prefix+"/"+protocol.Printable(name)))
 		}
 		subject, resources = k.noun+" "+protocol.Printable(strings.Join(names, " or ")), strings.Join(words, " ")
 	}
-	return fmt.Sprintf(`no ACL allows you that on %s, or one denies it; an administrator can allow it with "%s%s %s"`,
-		subject, AnyPrincipal, operations, resources)
+	text := fmt.Sprintf(`no ACL allows you that on %s, or one denies it; an administrator can allow it with "%s%s %s"`,
+		subject, anyPrincipal, operations, resources)
+	if k.named == nil && slices.Contains(strings.Split(operations, ","), "alter") {
+		text += ", which also lets you change all ACLs and users"
+	}
+	return text
 }
 
 // Needs explains err if it is a missing permission on a type of resource (topic, group, txn or cluster):

@@ -352,5 +352,13 @@ func ConfigsOfQueues(ctx context.Context, cl *kgo.Client, topic string) (configs
 			configs = append(configs, q.Configs)
 		}
 	}
-	return configs, len(configs) > 0 // ACLs may hide the topic's queues
+	return configs, len(configs) > 0 || seesAllGroups(ctx, cl) // ACLs may hide the topic's queues
+}
+
+// seesAllGroups reports whether the caller may describe the cluster, and so list every group.
+func seesAllGroups(ctx context.Context, cl *kgo.Client) bool {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.IncludeClusterAuthorizedOperations = true
+	resp, err := req.RequestWith(ctx, cl)
+	return err == nil && resp.ErrorCode == 0 && resp.ClusterAuthorizedOperations&(1<<kmsg.ACLOperationDescribe) != 0
 }

@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"errors"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -101,7 +102,8 @@ func addACLs(r *request) error {
 	if err != nil {
 		return badInput("%s.", asSentence(err.Error()))
 	}
-	if err := admin.CheckPrincipalType(r.ctx, r.client, acls[0].Principal); err != nil {
+	ofType, err := admin.CheckPrincipalType(r.ctx, r.client, acls[0])
+	if err != nil {
 		return refusal(err)
 	}
 	if permission == kmsg.ACLPermissionTypeDeny {
@@ -114,10 +116,11 @@ func addACLs(r *request) error {
 			return err
 		}
 	}
-	if _, err := admin.AddACLs(r.ctx, r.client, acls); err != nil {
+	_, ofBroker, err := admin.AddACLs(r.ctx, r.client, acls)
+	if err != nil {
 		return err
 	}
-	warnings = append(warnings, admin.ACLConflicts(r.ctx, r.client, acls)...)
+	warnings = slices.Concat(warnings, ofType, ofBroker, admin.ACLConflicts(r.ctx, r.client, acls))
 	return r.done(link("/console/acls", "principal", acls[0].Principal), "Added %s.%s",
 		plural(int64(len(acls)), "ACL"), warningText(warnings))
 }

@@ -38,7 +38,7 @@ func showDeadLetters(r *request) error {
 			defer end() // the records stay in memory until the page is written
 			letters, err = admin.DeadLetters(r.ctx, r.client, g.Group, pageSize+1)
 		}
-		body.Unreadable = describeError(err)
+		body.Unreadable = r.problemOf(err)
 	}
 	for i, l := range letters {
 		if i == pageSize {

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/protocol"
 )
 
 // problem is an error as the console shows it.
@@ -77,6 +78,19 @@ func describeError(err error) *problem {
 	return &problem{http.StatusBadGateway, "The request failed", text, ""}
 }
 
+// problemOf is describeError with the user's name in the ACL that a refusal suggests.
+func (r *request) problemOf(err error) *problem { return problemFor(r.caller.Principal, err) }
+
+func problemFor(user protocol.Principal, err error) *problem {
+	p := describeError(err)
+	if p == nil || p.Status != http.StatusForbidden {
+		return p
+	}
+	named := *p
+	named.Text = admin.NamePrincipal(p.Text, user.Name)
+	return &named
+}
+
 // asSentence capitalizes a message, unless it may begin with a name.
 func asSentence(message string) string {
 	switch first, _, _ := strings.Cut(message, " "); first {
@@ -88,7 +102,7 @@ func asSentence(message string) string {
 
 // showError answers with the error page.
 func (r *request) showError(err error) {
-	r.problem = describeError(err)
+	r.problem = r.problemOf(err)
 	if err := r.render(page{Template: "error", Title: r.problem.Title, Plain: true}); err != nil {
 		http.Error(r.w, r.problem.Text, r.problem.Status)
 	}

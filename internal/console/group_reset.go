@@ -42,7 +42,7 @@ func showReset(r *request) error {
 	var preview *resetPreview
 	if r.arg("to") != "" && r.problem == nil {
 		preview, err = r.previewReset(g.Group)
-		r.problem = describeError(err)
+		r.problem = r.problemOf(err)
 	}
 	return r.render(page{
 		Template: "group_reset", Section: "groups", Title: "Reset offsets", Data: preview,

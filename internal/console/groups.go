@@ -150,7 +150,7 @@ func showGroup(r *request) error {
 	}
 	if g.Type != "share" { // share groups do not rebalance in steps
 		body.Coordinator, err = admin.ExplainGroup(r.ctx, r.client, listed.Coordinator, g.Group)
-		body.Unexplained = describeError(err)
+		body.Unexplained = r.problemOf(err)
 	}
 	if e := body.Coordinator; e != nil {
 		awaited := slices.DeleteFunc(e.Members, func(m handlers.ExplainedMember) bool { return !m.Awaited })

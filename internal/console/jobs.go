@@ -83,7 +83,7 @@ func (r *request) startJob(key, target, text string, work func(jobRun) (string, 
 		defer close(j.ended)
 		defer cancel()
 		outcome, err := run.perform(work, revoked, cancel)
-		run.report(jobStatus{Text: outcome, Finished: true, Problem: describeError(err)})
+		run.report(jobStatus{Text: outcome, Finished: true, Problem: problemFor(j.owner, err)})
 	})
 	if err != nil {
 		cancel()

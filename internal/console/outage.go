@@ -46,7 +46,7 @@ func (r *request) tolerate(err error) error {
 	if !admin.Unavailable(err) || r.ctx.Err() != nil {
 		return err
 	}
-	r.incomplete = cmp.Or(r.incomplete, &problem{Title: "This list is incomplete", Text: describeError(err).Text})
+	r.incomplete = cmp.Or(r.incomplete, &problem{Title: "This list is incomplete", Text: r.problemOf(err).Text})
 	return nil
 }
 
@@ -57,7 +57,7 @@ func (r *request) explain(err error) *problem {
 		return p
 	}
 	err = r.watch.Explain(err)
-	p := *describeError(err)
+	p := *r.problemOf(err)
 	if r.http.Method == http.MethodPost && (admin.Unavailable(err) || r.ctx.Err() != nil) {
 		p.Hint = r.watch.Outcome()
 	}

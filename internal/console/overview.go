@@ -53,7 +53,7 @@ func (r *request) findings(ctx context.Context, brief bool) ([]admin.Finding, er
 
 func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
 	findings, err := r.findings(ctx, limit == maxShownFindings)
-	h := healthSummary{Checked: true, Denied: denied(err), Failure: describeError(err)}
+	h := healthSummary{Checked: true, Denied: denied(err), Failure: r.problemOf(err)}
 	h.Problems, h.More = admin.Problems(findings), max(0, len(findings)-limit)
 	severe := []string{admin.KindNoQuorum, admin.KindUnavailable, admin.KindDown, admin.KindDamaged}
 	for _, f := range findings[:len(findings)-h.More] {

@@ -65,7 +65,7 @@ func (q queueRow) Count(n int64) string {
 func (r *request) describeQueue(name string) queueRow {
 	q, err := admin.DescribeQueue(r.ctx, r.client, name)
 	if err != nil {
-		return queueRow{Name: name, Problem: describeError(err)}
+		return queueRow{Name: name, Problem: r.problemOf(err)}
 	}
 	return queueRow{Name: name, Queue: q, Total: q.Total(), Topics: admin.Abbreviate(q.Topics)}
 }
@@ -111,7 +111,7 @@ func showQueue(r *request) error {
 	}
 	body.Partitions = paged(r, body.Queue.Partitions)
 	body.Findings, err = admin.ExplainQueue(r.ctx, r.client, g.Group, admin.QueueQuestion{})
-	body.Unexplained = describeError(err)
+	body.Unexplained = r.problemOf(err)
 	return renderGroup(r, queuesSection, "queue", g, body)
 }
 
@@ -128,7 +128,7 @@ func explainQueueRecord(r *request) error {
 		findings, err = admin.ExplainQueue(r.ctx, r.client, g.Group, question)
 		failed = r.describeQueue(g.Group).Total.Failed
 	}
-	r.problem = describeError(refusal(err))
+	r.problem = r.problemOf(refusal(err))
 	return renderGroup(r, queuesSection, "queue_explain", g, struct {
 		listing[admin.QueueFinding]
 		Failed int64
@@ -213,7 +213,7 @@ func createQueue(r *request) error {
 		spec.Partitions = int32(n)
 	}
 	if text := r.field("lock-seconds"); text != "" {
-		seconds, err := parseInt("Lock duration", text, 1, 12*60*60)
+		seconds, err := parseInt("The lock duration in seconds", admin.ConfigValue("seconds", text), 1, 12*60*60)
 		if err != nil {
 			return err
 		}

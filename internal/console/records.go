@@ -46,7 +46,7 @@ func browseRecords(r *request) error {
 	}
 	list := &recordList{Topic: t, Wanted: pageSize, Partial: r.arg("cursor") != ""}
 	if err := r.fillRecordList(list); err != nil {
-		r.problem = describeError(err) // shown above the form, in which the person can correct it
+		r.problem = r.problemOf(err) // shown above the form, in which the person can correct it
 	}
 	return r.render(topicPage(t, "records", recordsPath, list))
 }

@@ -61,7 +61,7 @@ func showTopicConsumers(r *request) error {
 		Rows   []*topicConsumer
 		Pager  pager
 		Unread *problem
-	}{t, rows, pages, describeError(admin.Cannot("read the offsets of all groups", err, ""))}))
+	}{t, rows, pages, r.problemOf(admin.Cannot("read the offsets of all groups", err, ""))}))
 }
 
 // groupError ignores a group that the user may not describe, or that was deleted after the listing.

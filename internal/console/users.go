@@ -75,7 +75,7 @@ func (r *request) storePassword(name, did string, store func(password string) (i
 	message := did + " " + protocol.Printable(name)
 	switch {
 	case generated && inForce:
-		r.problem = describeError(err)
+		r.problem = r.problemOf(err)
 		return r.render(page{Template: "user_password", Section: "users", Title: message, Crumbs: userCrumbs,
 			Data: struct{ Name, Password string }{name, password}})
 	case err != nil:

@@ -4,9 +4,12 @@ package handlers
 // each one and adds the valid ones atomically. They are in force on this node when it answers.
 //
 // Differs from Apache Kafka: an ACL with the code ANY, MATCH or an unknown one is INVALID_REQUEST,
-// where Kafka fails the whole request with UNKNOWN_SERVER_ERROR or closes the connection.
+// where Kafka fails the whole request with UNKNOWN_SERVER_ERROR or closes the connection. A denial for a
+// super user succeeds with a message that it has no effect, which Kafka's clients ignore.
 
 import (
+	"strings"
+
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
@@ -31,6 +34,29 @@ func createACLs(r *request, req *kmsg.CreateACLsRequest) kmsg.Response {
 		for i := range resp.Results {
 			r.call.Reply.SetError(resp.Results[i].ErrorCode)
 		}
+		r.warnOfSuperUsers(req, resp)
 		return resp
 	})
+}
+
+// warnOfSuperUsers marks the added denials whose principal is in this node's super.users, and logs the
+// first. This reveals nothing to the caller, who may alter the cluster and so may do everything.
+func (r *request) warnOfSuperUsers(req *kmsg.CreateACLsRequest, resp *kmsg.CreateACLsResponse) {
+	authorizer, ok := r.Authorizer.(interface{ IsSuperUser(protocol.Principal) bool })
+	if !ok || len(resp.Results) != len(req.Creations) {
+		return
+	}
+	logged := false
+	for i, a := range req.Creations {
+		kind, name, _ := strings.Cut(a.Principal, ":")
+		if a.PermissionType != kmsg.ACLPermissionTypeDeny || resp.Results[i].ErrorCode != 0 ||
+			!authorizer.IsSuperUser(protocol.Principal{Type: kind, Name: name}) {
+			continue
+		}
+		resp.Results[i].ErrorMessage = new("the denial has no effect while " + a.Principal + " is in super.users")
+		if !logged {
+			logged = true
+			r.Logger.Warn("a new ACL denies nothing while its principal is in super.users", "principal", a.Principal)
+		}
+	}
 }
