@@ -53,6 +53,20 @@ func TestBitnamisVolumeIsUsedUnlessTheImagesOwnHasData(t *testing.T) {
 	}
 }
 
+func TestPropertiesFileOfBitnamisImageIsRead(t *testing.T) {
+	for _, file := range []string{"/bitnami/kafka/config/server.properties", "/opt/bitnami/kafka/config/server.properties"} {
+		root := fstest.MapFS{file[1:]: {}}
+		command := func() string { return strings.Join(ottlaCommand(nil, nil, findMounts(root)), " ") }
+		if got := command(); !strings.HasSuffix(got, "-ready --config "+file) {
+			t.Errorf("got %s", got)
+		}
+		root["var/lib/kafka/data/meta.properties"] = &fstest.MapFile{}
+		if got := command(); !strings.HasSuffix(got, "--data "+ownData+" --config "+file) {
+			t.Errorf("with existing data: got %s", got)
+		}
+	}
+}
+
 func TestKafkasScriptsAreCarriedOutOrRefused(t *testing.T) {
 	answers := map[string]string{
 		"topic list --internal=true --brokers a:1 --output json": `[{"name":"t","partitions":1,"replication_factor":2},

@@ -17,6 +17,7 @@ const (
 	// mountedConfig is where the apache/kafka image looks for a properties file.
 	mountedConfig = "/mnt/shared/config/server.properties"
 	bitnamiData   = "/bitnami/kafka/data"
+	ownData       = "/var/lib/kafka/data"
 	httpPort      = ":9080"
 )
 
@@ -51,6 +52,9 @@ type mounts struct {
 	config bool // mountedConfig exists
 	// bitnami is true if a volume is where Bitnami's image keeps its data, and the image's own volume has none.
 	bitnami bool
+	// bitnamiConfig is the properties file that is mounted where Bitnami's image looks for one, or "".
+	bitnamiConfig string
+	hasData       bool // the image's own volume has a node's data
 }
 
 func findMounts(root fs.FS) mounts {
@@ -60,10 +64,14 @@ func findMounts(root fs.FS) mounts {
 		return !errors.Is(err, fs.ErrNotExist)
 	}
 	table, err := fs.ReadFile(root, "proc/self/mounts")
-	return mounts{
-		config:  exists(mountedConfig),
-		bitnami: err == nil && bitnamiMount.Match(table) && !exists("/var/lib/kafka/data/meta.properties"),
+	found := mounts{config: exists(mountedConfig), hasData: exists(ownData + "/meta.properties")}
+	found.bitnami = err == nil && bitnamiMount.Match(table) && !found.hasData
+	for _, file := range []string{"/opt/bitnami/kafka/config/server.properties", "/bitnami/kafka/config/server.properties"} {
+		if exists(file) {
+			found.bitnamiConfig = file
+		}
 	}
+	return found
 }
 
 // ottlaCommand adds the image's defaults to the arguments of a node. They come first, so that the caller's flags win.
@@ -75,12 +83,18 @@ func ottlaCommand(args, environ []string, found mounts) []string {
 		return append([]string{"ottla"}, args...)
 	}
 	command := []string{"ottla", "serve", "--http", httpPort, "--print-kafka-ready"}
-	if found.bitnami && !found.config && !slices.ContainsFunc(slices.Concat(args, environ), dataSetting.MatchString) {
+	switch {
+	case found.config || slices.ContainsFunc(slices.Concat(args, environ), dataSetting.MatchString):
+	case found.bitnami:
 		command = append(command, "--data", bitnamiData)
+	case found.bitnamiConfig != "" && found.hasData: // the file's log.dirs must not replace existing data
+		command = append(command, "--data", ownData)
 	}
 	switch {
 	case found.config:
 		command = append(command, "--config", mountedConfig)
+	case found.bitnamiConfig != "":
+		command = append(command, "--config", found.bitnamiConfig)
 	case !slices.ContainsFunc(args, addressFlag.MatchString) && !slices.ContainsFunc(environ, addressVariable.MatchString):
 		// The container's own address is not reachable from a Docker Desktop host, but a published port is.
 		command = append(command, "--advertise", "localhost:9092")
