@@ -17,7 +17,11 @@ func (s *Store) CheckChange(settings func(name string) (string, bool), betweenNo
 	if err := l.checkStoreTypes(); err != nil {
 		return err
 	}
-	next, err := s.prepare(readSources(l))
+	from := readSources(l, readRegularFile)
+	if err := s.checkFiles(from); err != nil {
+		return err
+	}
+	next, err := s.prepare(from)
 	if err != nil {
 		return err
 	}
@@ -37,6 +41,26 @@ func (s *Store) CheckChange(settings func(name string) (string, bool), betweenNo
 		return nil
 	}
 	return s.checkMutualTrust(current, next)
+}
+
+// checkFiles gives one answer for every path that is not a store, so that, as in Kafka, a user who may
+// alter configs cannot find out which other files the machine has.
+func (s *Store) checkFiles(from *sources) error {
+	for _, file := range []source{from.keyStore, from.keyFile, from.trustStore} {
+		cause := file.err
+		if cause == nil && file.set() {
+			if _, err := decode(file.data, password{}); errors.Is(err, errEmpty) || errors.Is(err, errUnknownFormat) {
+				cause = err
+			}
+		}
+		if cause != nil {
+			s.o.Logger.Warn("refused a dynamic change of the TLS stores", "listener", s.o.Name, "file", file.name,
+				"cause", cause)
+			return fmt.Errorf("%s is not a PEM, PKCS12 or JKS file that the node can read: its log has the cause",
+				file.name)
+		}
+	}
+	return nil
 }
 
 // checkSuccessor requires that one of the new keys has the names of an old certificate.

@@ -66,12 +66,13 @@ func (p password) wrong() error {
 	return fmt.Errorf("%s is wrong, or the data is corrupt", p.setting)
 }
 
-func readSources(l lookup) *sources {
+func readSources(l lookup, read func(path string) ([]byte, error)) *sources {
+	file := func(name string) source { return l.file(name, read) }
 	secret := func(name string) password { return password{setting: name, value: l.text(name)} }
 	return &sources{
-		keyStore: l.file("ssl.keystore.location"), keyFile: l.file("ottla.ssl.key.location"),
+		keyStore: file("ssl.keystore.location"), keyFile: file("ottla.ssl.key.location"),
 		inlineKey: l.inline("ssl.keystore.key"), inlineChain: l.inline("ssl.keystore.certificate.chain"),
-		trustStore: l.file("ssl.truststore.location"), inlineTrust: l.inline("ssl.truststore.certificates"),
+		trustStore: file("ssl.truststore.location"), inlineTrust: l.inline("ssl.truststore.certificates"),
 		storePassword: secret("ssl.keystore.password"), keyPassword: secret("ssl.key.password"),
 		trustPassword: secret("ssl.truststore.password"),
 	}
@@ -84,7 +85,7 @@ func (l lookup) inline(name string) source {
 	return source{}
 }
 
-func (l lookup) file(name string) source {
+func (l lookup) file(name string, read func(path string) ([]byte, error)) source {
 	path := l.text(name)
 	switch {
 	case path == "":
@@ -92,7 +93,7 @@ func (l lookup) file(name string) source {
 	case strings.Contains(path, pemBegin): // may be a private key, so it stays out of the error
 		return source{name: name, err: errors.New("expected a path, found PEM text")}
 	}
-	data, err := readFile(path)
+	data, err := read(path)
 	if pathErr := (*fs.PathError)(nil); errors.As(err, &pathErr) {
 		err = pathErr.Err
 	}
@@ -102,10 +103,15 @@ func (l lookup) file(name string) source {
 // maxFileSize bounds a store. Java's whole list of public authorities has about 200 KiB.
 const maxFileSize = 8 << 20
 
-func readFile(path string) ([]byte, error) {
+// readRegularFile is for every read but the first, which may be from a pipe such as /dev/stdin.
+func readRegularFile(path string) ([]byte, error) {
 	if info, err := os.Stat(path); err == nil && info.Mode()&(fs.ModeNamedPipe|fs.ModeDevice) != 0 {
 		return nil, errors.New("not a regular file") // reading it could block for ever
 	}
+	return readFile(path)
+}
+
+func readFile(path string) ([]byte, error) {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil, err
@@ -245,11 +251,16 @@ type keyEntry struct {
 	certificates [][]byte // the key's certificate and its issuers are among these, in any order
 }
 
+var (
+	errEmpty         = errors.New("the file is empty")
+	errUnknownFormat = errors.New("the content is not PEM, PKCS12 or JKS")
+)
+
 // decode recognises the format by the first bytes, because Java writes PKCS12 into files named .jks.
 func decode(data []byte, storePassword password) (contents, error) {
 	switch {
 	case len(data) == 0:
-		return contents{}, errors.New("the file is empty")
+		return contents{}, errEmpty
 	case bytes.HasPrefix(data, []byte(jksMagic)):
 		return decodeJKS(data, storePassword)
 	case bytes.HasPrefix(data, []byte(jceksMagic)):
@@ -262,7 +273,7 @@ func decode(data []byte, storePassword password) (contents, error) {
 	case bytes.Contains(data, []byte(pemBegin)):
 		return decodePEM(data)
 	}
-	return contents{}, errors.New("the content is not PEM, PKCS12 or JKS")
+	return contents{}, errUnknownFormat
 }
 
 var errNotYetValid = errors.New("is not valid until")

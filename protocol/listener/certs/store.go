@@ -57,7 +57,7 @@ func newStore(o Options, server bool) (*Store, error) {
 		return nil, err
 	}
 	s := &Store{o: o, server: server, policy: p}
-	if err := s.load(readSources(o.Lookup)); err != nil {
+	if err := s.load(readSources(o.Lookup, readFile)); err != nil {
 		return nil, err
 	}
 	if len(p.unavailable) > 0 {
@@ -94,12 +94,6 @@ func (s *Store) prepare(from *sources) (*material, error) {
 	m.server = s.policy.config()
 	m.server.Certificates, m.server.ClientCAs, m.server.ClientAuth = m.keys, m.roots, s.policy.clientAuth
 	if s.policy.clientAuth != tls.NoClientCert {
-		m.server.VerifyConnection = func(state tls.ConnectionState) error {
-			if len(state.PeerCertificates) == 0 {
-				return s.policy.checkSuite(state)
-			}
-			return cmp.Or(m.checkClientUsage(state.PeerCertificates), s.policy.checkSuite(state))
-		}
 		m.serverForNodes, m.serverWithPins = m.server, s.verifyingClients(m)
 		return m, nil
 	}
@@ -204,7 +198,7 @@ func (s *Store) Watch(ctx context.Context) {
 func (s *Store) poll() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	from := readSources(s.o.Lookup)
+	from := readSources(s.o.Lookup, readRegularFile)
 	sum := from.fingerprint()
 	stable := sum == s.seen
 	s.seen = sum
@@ -235,7 +229,7 @@ func (s *Store) logExpiry(e expiry) {
 func (s *Store) Reload() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	from := readSources(s.o.Lookup)
+	from := readSources(s.o.Lookup, readRegularFile)
 	if sum := from.fingerprint(); sum != s.current.Load().fingerprint {
 		s.reload(from, sum)
 	}

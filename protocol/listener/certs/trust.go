@@ -21,6 +21,8 @@ import (
 //     (RFC 5280, 6.1.1 d), also if it is the peer's own certificate.
 //   - A certificate without a DNS name among its subject alternative names is valid for the host name
 //     in its common name (RFC 6125, 6.4.4).
+//
+// Unlike Java, it ignores a client's key usage and nsCertType, because earlier releases do.
 
 // trust is the content of a trust store. The zero value trusts the system's authorities.
 type trust struct {
@@ -74,7 +76,7 @@ func (t trust) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage, host st
 	if t.pins(leaf) {
 		leaf = asAnchor(leaf)
 	}
-	if host != "" && len(leaf.DNSNames) == 0 {
+	if host != "" && len(leaf.DNSNames) == 0 && leaf.VerifyHostname(host) != nil {
 		leaf = withCommonName(leaf)
 	}
 	options := x509.VerifyOptions{
@@ -89,36 +91,7 @@ func (t trust) verify(chain []*x509.Certificate, usage x509.ExtKeyUsage, host st
 		}
 		return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: err}
 	}
-	if usage == x509.ExtKeyUsageClientAuth {
-		return t.checkClientUsage(chain)
-	}
 	return nil
-}
-
-var (
-	oidSubjectAltName   = asn1.ObjectIdentifier{2, 5, 29, 17}
-	oidNetscapeCertType = asn1.ObjectIdentifier{2, 16, 840, 1, 113730, 1, 1}
-)
-
-// checkClientUsage applies the two older ways to say that a certificate is not for clients, which
-// crypto/x509 ignores.
-func (t trust) checkClientUsage(chain []*x509.Certificate) error {
-	leaf := chain[0]
-	var cause error
-	if leaf.KeyUsage != 0 && leaf.KeyUsage&x509.KeyUsageDigitalSignature == 0 {
-		cause = errors.New("its key usage lacks digitalSignature")
-	}
-	for _, extension := range leaf.Extensions {
-		const sslClient = 0
-		var types asn1.BitString
-		if extension.Id.Equal(oidNetscapeCertType) && parseDER(extension.Value, &types) && types.At(sslClient) == 0 {
-			cause = errors.New("its Netscape certificate type (nsCertType) lacks client")
-		}
-	}
-	if cause == nil || t.pins(leaf) {
-		return nil
-	}
-	return &tls.CertificateVerificationError{UnverifiedCertificates: chain, Err: cause}
 }
 
 // checkIssuerName reports an authority that Java would take for the issuer of cert, and crypto/x509
@@ -136,6 +109,8 @@ func (t trust) checkIssuerName(cert *x509.Certificate) error {
 	}
 	return nil
 }
+
+var oidSubjectAltName = asn1.ObjectIdentifier{2, 5, 29, 17}
 
 // withCommonName returns a copy that has its common name as a subject alternative name, so that the
 // name constraints of its issuers apply to it. As in Java, a common name never matches an IP address.

@@ -7,6 +7,9 @@ import (
 	"crypto/x509/pkix"
 	"fmt"
 	"log/slog"
+	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -81,9 +84,11 @@ func TestCertificatesAreVerifiedAsInJava(t *testing.T) {
 	})
 	pinnedExpired, pinnedServer := certify("node", nil, expired), certify("node", nil, serverOnly)
 	netscapeServer := func(c *x509.Certificate) {
-		c.ExtraExtensions = []pkix.Extension{{Id: oidNetscapeCertType, Value: []byte{3, 2, 6, 0x40}}}
+		c.ExtraExtensions = []pkix.Extension{{Id: []int{2, 16, 840, 1, 113730, 1, 1}, Value: []byte{3, 2, 6, 0x40}}}
 	}
 	encipherOnly := func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageKeyEncipherment }
+	atAddress := func(c *x509.Certificate) { c.IPAddresses = []net.IP{net.IPv4(10, 0, 0, 1)} }
+	leaf, leafOfOld := certify("leaf", &ca), certify("leaf", &old)
 	const noName, noClient = "no subject alternative name", "lacks the extended key usage clientAuth"
 	for name, c := range map[string]struct {
 		key, trusted             Pair
@@ -105,8 +110,16 @@ func TestCertificatesAreVerifiedAsInJava(t *testing.T) {
 		"impostor of a pinned one":  {certify("node", nil), pinnedServer, "", "CA:true", "CA:true"},
 		"server-only":               {certify("node", &ca, serverOnly), ca, "", "", noClient},
 		"server-only, old CA":       {certify("node", &old, serverOnly), old, "", "", noClient},
-		"server-only for Netscape":  {certify("node", &ca, netscapeServer), ca, "", "", "nsCertType"},
-		"not for signatures":        {certify("node", &ca, encipherOnly), ca, "", "", "digitalSignature"},
+		"server-only for Netscape":  {certify("node", &ca, netscapeServer), ca, "", "", ""},
+		"not for signatures":        {certify("node", &ca, encipherOnly), ca, "", "", ""},
+		"constrained IP address":    {certify("Node One", &constrained, atAddress), ca, "10.0.0.1", "", ""},
+		"another IP address":        {certify("node", &ca, atAddress), ca, "10.0.0.2", noName, ""},
+		"wildcard for two labels":   {certify("*.org", &ca), ca, "a.example.org", noName, ""},
+		"wildcard for no label":     {certify("*.example.org", &ca), ca, "example.org", noName, ""},
+		"wildcard alone":            {certify("*", &ca), ca, "", noName, ""},
+		"leaf as an intermediate":   {certify("node", &leaf), ca, "", "CA:true", "CA:true"},
+		"leaf under an old CA":      {certify("node", &leafOfOld), old, "", "CA:true", "CA:true"},
+		"expired leaf as the root":  {certify("x", &pinnedExpired, named("node")), pinnedExpired, "", "CA:true", "CA:true"},
 	} {
 		asServer, asClient := useAtBothEnds(trusting(c.key, c.trusted), cmp.Or(c.host, "node"))
 		expectError(t, name+", as server", asServer, c.asServer)
@@ -201,4 +214,56 @@ func TestADynamicChangeIsCheckedAsInKafka(t *testing.T) {
 	}
 	untrusting := must(NewServer(trusting(node, Pair{})))
 	expectError(t, "a first trust store", untrusting.CheckChange(trusting(node, ca).Lookup, false), "cannot be added")
+}
+
+func TestADynamicChangeDoesNotRevealOtherFiles(t *testing.T) {
+	dir, ca := t.TempDir(), certify("ca", nil, authority)
+	for name, content := range map[string]string{"empty": "", "text": "root:x:0:0"} {
+		if err := os.WriteFile(filepath.Join(dir, name), []byte(content), 0o600); err != nil {
+			t.Fatal(err)
+		}
+	}
+	var log lockedLog
+	o := trusting(certify("node", &ca), ca)
+	o.Logger = slog.New(slog.NewTextHandler(&log, nil))
+	store := must(NewServer(o))
+	for _, setting := range []string{"ssl.keystore.location", "ottla.ssl.key.location", "ssl.truststore.location"} {
+		for _, name := range []string{"absent", "empty", "text", "text/below", "."} {
+			path := filepath.Join(dir, name)
+			err := store.CheckChange(func(name string) (string, bool) {
+				if name == setting {
+					return path, true
+				}
+				return "", false
+			}, false)
+			expectError(t, name, err, setting+"="+path+" is not a PEM, PKCS12 or JKS file that the node can read")
+		}
+	}
+	if !strings.Contains(log.String(), "no such file") {
+		t.Errorf("the log lacks the cause: %s", &log)
+	}
+}
+
+func TestOnlyTheFirstReadOfAStoreMayBeFromAPipe(t *testing.T) {
+	r, w, err := os.Pipe()
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	must(w.Write(certify("ca", nil, authority).Certificate))
+	w.Close()
+	piped := func(name string) (string, bool) {
+		if name == "ssl.truststore.location" {
+			return fmt.Sprint("/dev/fd/", r.Fd()), true
+		}
+		return "", false
+	}
+	var log lockedLog
+	store, err := NewClient(Options{Lookup: piped, Logger: slog.New(slog.NewTextHandler(&log, nil))})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if store.Reload(); !strings.Contains(log.String(), "not a regular file") {
+		t.Errorf("the pipe was read again: %s", &log)
+	}
 }
