@@ -102,6 +102,9 @@ func TestListenersAndTheirSecurityAreCarriedOverInAFile(t *testing.T) {
 	})
 	k.config(config.Broker, "1", "ssl.key.password", "new")
 	want["ssl.key.password"] = "new"
+	const renewed = "listener.name.outside.ssl.keystore.location"
+	k.options.Properties[renewed], want[renewed] = "old.p12", "renewed.p12"
+	k.config(config.Broker, "1", renewed, "renewed.p12")
 
 	done := k.imported()
 	if done.ConfigFile != filepath.Join(k.options.Data, "server.properties") || done.Listen != "" || !done.Secured {

@@ -217,7 +217,7 @@ func TestUnusableDynamicStoresAreRefused(t *testing.T) {
 		good := "keystore.location=" + r.write("good", "node")
 		for change, want := range map[string]string{
 			outPrefix + "keystore.location=" + r.write("other", "other"): "distinguished name",
-			outPrefix + "truststore.location=" + r.dir + "/absent":       "no such file",
+			outPrefix + "truststore.location=" + r.dir + "/absent":       "that the node can read",
 			outPrefix + "client.auth=required":                           "cannot be changed dynamically",
 			"listener.name.in.ssl." + good:                               "no TLS listener",
 			"ssl." + good:                                                "only for one listener",
@@ -238,5 +238,77 @@ func TestUnusableDynamicStoresAreRefused(t *testing.T) {
 		if err := r.refusal(r.config(1, r.lines)); !strings.Contains(err.Error(), "ottla.tls-configs") {
 			t.Errorf("a start without the dynamic trust store: %v", err)
 		}
+	})
+}
+
+// An earlier release stores such configs without applying them, and so without writing the file.
+func TestAStoreConfigThatTheNodeHasNotAcceptedStaysWithoutEffect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := startRenewal(t)
+		const location = outPrefix + "keystore.location"
+		stale := r.write("stale", "node")
+		r.set(location + "=" + stale)
+		r.expectServed("stale")
+		r.stop(1)
+		if err := r.disks[1].RemoveAll("/data/ottla.tls-configs"); err != nil {
+			t.Fatal(err)
+		}
+		r.restart()
+		r.expectServed("static")
+		if !strings.Contains(r.logged(), location+" has no effect, because an earlier release has stored it") {
+			t.Error("the operator is not told")
+		}
+
+		validated, err := kadm.NewClient(r.client("10.0.0.1:9092")).ValidateAlterBrokerConfigs(t.Context(),
+			[]kadm.AlterConfig{{Name: location, Value: &stale}}, 1)
+		if err != nil || validated[0].Err != nil {
+			t.Fatal(err, validated)
+		}
+		r.set(outPrefix + "keystore.type=PEM")
+		r.restart()
+		r.expectServed("static")
+
+		r.set(location + "=" + stale)
+		r.expectServed("stale")
+		r.restart()
+		r.expectServed("stale")
+	})
+}
+
+func TestAClusterRestartsWithStoresThatWereRenewedBetweenNodes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s, dir := newSite(t), t.TempDir()
+		write := func(file string, id int) string {
+			pair := s.issue(fmt.Sprint("node", id), siteHost(id))
+			return replaceFile(t, filepath.Join(dir, fmt.Sprint(file, id)), pair.KeyStore())
+		}
+		lines := threeAlike(combinedLines + voterLines + twoPortLines + "ssl.client.auth=required|" +
+			"listener.security.protocol.map=IN:SSL,CONTROLLER:SSL|ssl.truststore.location=" +
+			replaceFile(t, filepath.Join(dir, "ca"), s.ca.Certificate))
+		for id := range lines {
+			lines[id] += "|ssl.keystore.location=" + write("static", id)
+		}
+		s.start(lines)
+		secure := kgo.Dialer(s.dialTLS(s.issue("admin")))
+		admin := s.client("10.0.0.1:9092", secure)
+		for id := range lines {
+			renewed := write("renewed", id)
+			altered, err := kadm.NewClient(admin).AlterBrokerConfigs(t.Context(), []kadm.AlterConfig{
+				{Name: "listener.name.in.ssl.keystore.location", Value: &renewed},
+				{Name: "listener.name.controller.ssl.keystore.location", Value: &renewed},
+			}, int32(id))
+			if err != nil || altered[0].Err != nil {
+				t.Fatal(err, altered)
+			}
+		}
+		admin.Close()
+		for id := range lines {
+			s.stop(id)
+			if err := os.Remove(filepath.Join(dir, fmt.Sprint("static", id))); err != nil {
+				t.Fatal(err)
+			}
+		}
+		s.start(lines)
+		s.transact("10.0.0.1:9092", 3, secure)
 	})
 }

@@ -8,9 +8,7 @@ package keystores
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"log/slog"
 	"maps"
 	"path"
@@ -42,11 +40,11 @@ type Options struct {
 // Lookup returns the value of a setting, and false if it is not set.
 type Lookup = func(name string) (string, bool)
 
-// Set is the stores of one node. Every call of Load must come before Run and Check.
+// Set is the stores of one node. Every call of Load must come before Run, Check and Accept.
 type Set struct {
 	o       Options
 	entries []*entry
-	saved   map[string]string // the content of the copy; Run owns it
+	local   *localCopy
 
 	wanted  atomic.Pointer[map[string]string] // the dynamic configs in the metadata
 	changed chan struct{}
@@ -62,11 +60,11 @@ type entry struct {
 
 // Open reads the node's copy of the dynamic configs.
 func Open(o Options) (*Set, error) {
-	saved, err := checkpoint.ReadTLSConfigs(o.FS, o.Dir)
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return nil, fmt.Errorf("%w; delete the file to start with the static TLS settings", err)
+	local, err := openCopy(o.FS, o.Dir)
+	if err != nil {
+		return nil, err
 	}
-	return &Set{o: o, saved: saved, changed: make(chan struct{}, 1)}, nil
+	return &Set{o: o, local: local, changed: make(chan struct{}, 1)}, nil
 }
 
 // LoadFunc is certs.NewServer or certs.NewClient.
@@ -87,7 +85,7 @@ func (s *Set) Load(name string, r listener.Route, load LoadFunc) (*certs.Store, 
 		e.Store, err = load(certs.Options{Name: name, Lookup: lookup, Logger: s.o.Logger, Metrics: s.o.Metrics()})
 		return err
 	}
-	dynamic := selected(s.saved, func(name string) bool { return strings.HasPrefix(name, r.Prefix()) })
+	dynamic := selected(s.local.saved, func(name string) bool { return strings.HasPrefix(name, r.Prefix()) })
 	err := try(dynamic)
 	if err != nil && len(dynamic) > 0 {
 		// The static key store lets the node start, so that the config can be corrected. The static trust
@@ -140,7 +138,8 @@ func (s *Set) Check(after map[string]string, touched []string) error {
 			return fmt.Errorf("%s: this node has no TLS listener of that name, which must be in lower case", name)
 		}
 	}
-	properties := s.withStatic(selected(after, s.inUse))
+	properties := s.withStatic(s.inForce(after))
+	maps.Copy(properties, s.requested(after, touched))
 	for _, e := range s.entries {
 		names := slices.DeleteFunc(slices.Clone(touched), func(name string) bool { return !e.owns(name) })
 		if len(names) == 0 {
@@ -157,6 +156,23 @@ func (s *Set) Check(after map[string]string, touched []string) error {
 	return nil
 }
 
+// Accept makes the node apply a change that has passed Check, once it is in the metadata.
+func (s *Set) Accept(after map[string]string, touched []string) {
+	if err := s.local.accept(s.requested(after, touched)); err != nil { // a full disk must not prevent a renewal
+		s.logSaveFailure(err)
+	}
+	s.wake() // the metadata does not change if it has these values already
+}
+
+func (s *Set) requested(after map[string]string, touched []string) map[string]string {
+	return selected(after, func(name string) bool { return s.inUse(name) && slices.Contains(touched, name) })
+}
+
+// inForce returns those of the dynamic configs that override the node's properties.
+func (s *Set) inForce(dynamic map[string]string) map[string]string {
+	return selected(dynamic, func(name string) bool { return s.inUse(name) && s.local.applies(name, dynamic[name]) })
+}
+
 func (s *Set) isBetweenNodes(r listener.Route) bool {
 	return r == s.o.Plan.InterBroker || r == s.o.Plan.Quorum ||
 		slices.ContainsFunc(s.o.Plan.Listeners, func(l listener.Listener) bool { return l.Route == r && l.Controller })
@@ -164,9 +180,12 @@ func (s *Set) isBetweenNodes(r listener.Route) bool {
 
 // Update passes the node's dynamic broker configs to Run. It does not block, and only reads the map.
 func (s *Set) Update(dynamic map[string]string) {
-	if previous := s.wanted.Swap(&dynamic); previous != nil && maps.Equal(*previous, dynamic) {
-		return
+	if previous := s.wanted.Swap(&dynamic); previous == nil || !maps.Equal(*previous, dynamic) {
+		s.wake()
 	}
+}
+
+func (s *Set) wake() {
 	select {
 	case s.changed <- struct{}{}:
 	default:
@@ -192,37 +211,45 @@ func (s *Set) Run(ctx context.Context) error {
 		case <-s.changed:
 		case <-retry:
 		}
-		dynamic := selected(*s.wanted.Load(), config.IsStoreSetting)
+		wanted := s.wanted.Load()
+		if wanted == nil {
+			continue
+		}
+		dynamic := selected(*wanted, config.IsStoreSetting)
+		inForce := s.inForce(dynamic)
 		if !maps.Equal(dynamic, logged) {
 			logged = dynamic
-			s.logConfigs(dynamic)
+			s.logConfigs(dynamic, inForce)
 		}
-		if err := s.apply(selected(dynamic, s.inUse)); err != nil {
-			s.o.Logger.Error("cannot save the dynamic TLS configs: a restart would begin with the previous ones",
-				"err", err)
+		if err := s.apply(inForce); err != nil {
+			s.logSaveFailure(err)
 			retry = time.After(saveRetry)
 		}
 	}
 }
 
+func (s *Set) logSaveFailure(err error) {
+	s.o.Logger.Error("cannot save the dynamic TLS configs: a restart would begin with the previous ones", "err", err)
+}
+
 // logConfigs logs no values, because they can be passwords.
-func (s *Set) logConfigs(dynamic map[string]string) {
+func (s *Set) logConfigs(dynamic, inForce map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(dynamic)) {
-		if s.inUse(name) {
+		switch _, applied := inForce[name]; {
+		case applied:
 			s.o.Logger.Info("a dynamic config takes precedence over the node's properties", "config", name)
-		} else {
+		case s.inUse(name):
+			s.o.Logger.Warn(name + " has no effect, because an earlier release has stored it or " +
+				checkpoint.TLSConfigsName + " was deleted: set it again, or unset it")
+		default:
 			s.o.Logger.Warn(name + " has no effect: this node has no TLS listener of that name")
 		}
 	}
 }
 
 // apply saves the configs first, so that a node that serves the new certificate also restarts with it.
-func (s *Set) apply(dynamic map[string]string) (err error) {
-	if !maps.Equal(dynamic, s.saved) {
-		if err = checkpoint.WriteTLSConfigs(s.o.FS, s.o.Dir, dynamic); err == nil {
-			s.saved = dynamic
-		}
-	}
+func (s *Set) apply(dynamic map[string]string) error {
+	err := s.local.save(dynamic)
 	properties := s.withStatic(dynamic)
 	for _, e := range s.entries {
 		e.properties.Store(&properties)

@@ -205,7 +205,7 @@ func (n *Node) openHandlers(context.Context) error {
 		Broker: n.id, Roles: n.roles, Controller: n.metadata, Authorizer: n.attachAuthorizer(), Audit: n.audit,
 		Settings: n.configs.values, Purgatory: purgatory.New(), Logger: n.Logger,
 		Listeners: n.handlerListeners(), ControllerListeners: n.addresses.Controllers, Logins: n.security.logins,
-		Concealed: n.references.Written, CheckStores: n.checkKeyStores,
+		Concealed: n.references.Written, CheckStores: n.checkKeyStores, AcceptStores: n.security.keys.Accept,
 		LogDirs: &logDirs{store: n.store, replicas: n.replicas, loads: n.member.Loads, cordoned: n.configs.cordoned},
 		Nodes:   new(n.gate.nodes),
 		Sessions: session.NewCache(session.Options{

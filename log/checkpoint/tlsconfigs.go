@@ -8,34 +8,53 @@ import (
 	"ottla/log/vfs"
 )
 
-// TLSConfigsName is a file in the first log directory: a JSON object with a copy of the node's dynamic
-// key store and trust store configs. It exists only while there are any, and can hold passwords.
+// TLSConfigsName is a file in the first log directory with the node's dynamic key store and trust store
+// configs. It exists only while there are any, and can hold passwords. It is JSON:
+//
+//	{"version": 1, "configs": {NAME: VALUE}, "pending": {NAME: VALUE}}
+//
+// It needs no feature level: only its own node reads it, the metadata log has the same configs in
+// ordinary records, and earlier releases leave it alone and log that those configs have no effect.
 const TLSConfigsName = "ottla.tls-configs"
 
-const maxTLSConfigs = 16 << 20
+const (
+	tlsConfigsVersion = 1
+	maxTLSConfigs     = 16 << 20
+)
 
-// ReadTLSConfigs returns the configs by name, or fs.ErrNotExist.
-func ReadTLSConfigs(fsys vfs.FS, dir string) (map[string]string, error) {
+type tlsConfigs struct {
+	Version int               `json:"version"`
+	Configs map[string]string `json:"configs,omitempty"`
+	Pending map[string]string `json:"pending,omitempty"`
+}
+
+// ReadTLSConfigs returns the configs in force, and those that the node has accepted but not yet seen in
+// the metadata. The error is fs.ErrNotExist if there are none.
+func ReadTLSConfigs(fsys vfs.FS, dir string) (configs, pending map[string]string, err error) {
 	data, err := read(fsys, dir, TLSConfigsName, maxTLSConfigs)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	var configs map[string]string
-	if json.Unmarshal(data, &configs) != nil { // the cause could quote a password
-		return nil, fmt.Errorf("%s: %w", path.Join(dir, TLSConfigsName), malformed("not a JSON object of strings"))
+	var file tlsConfigs
+	switch err := json.Unmarshal(data, &file); {
+	case file.Version > tlsConfigsVersion:
+		return nil, nil, fmt.Errorf("%s has version %d, which a later release has written",
+			path.Join(dir, TLSConfigsName), file.Version)
+	case err != nil || file.Version != tlsConfigsVersion: // the cause could quote a password
+		return nil, nil, fmt.Errorf("%s: %w", path.Join(dir, TLSConfigsName), malformed("not JSON with a version"))
 	}
-	return configs, nil
+	return file.Configs, file.Pending, nil
 }
 
 // WriteTLSConfigs replaces the file, or removes it if there are no configs.
-func WriteTLSConfigs(fsys vfs.FS, dir string, configs map[string]string) error {
-	if len(configs) == 0 {
+func WriteTLSConfigs(fsys vfs.FS, dir string, configs, pending map[string]string) error {
+	if len(configs)+len(pending) == 0 {
 		if err := fsys.RemoveAll(path.Join(dir, TLSConfigsName)); err != nil {
 			return err
 		}
 		return fsys.SyncDir(dir)
 	}
-	data, err := json.MarshalIndent(configs, "", "  ")
+	data, err := json.MarshalIndent(tlsConfigs{tlsConfigsVersion, configs, pending}, "", "  ")
 	if err != nil {
 		return err
 	}

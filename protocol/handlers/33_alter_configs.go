@@ -38,7 +38,7 @@ func alterConfigs(r *request, req *kmsg.AlterConfigsRequest) kmsg.Response {
 		if err := r.checkOperatorReplacement(key(in), changes); err != nil {
 			return err
 		}
-		return r.checkBrokerChange(key(in), changes, true)
+		return r.checkBrokerChange(key(in), changes, true, req.ValidateOnly)
 	}
 	rest, failed := split(req.Resources, check, fail)
 	req.Resources = rest

@@ -48,7 +48,7 @@ func incrementalAlterConfigs(r *request, req *kmsg.IncrementalAlterConfigsReques
 				changes[c.Name] = nil
 			}
 		}
-		return r.checkBrokerChange(key(in), changes, false)
+		return r.checkBrokerChange(key(in), changes, false, req.ValidateOnly)
 	}
 	rest, failed := split(req.Resources, check, fail)
 	req.Resources = rest

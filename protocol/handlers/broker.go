@@ -185,6 +185,8 @@ type Options struct {
 	// CheckStores returns why this node must not have the dynamic broker configs after, in which the
 	// request has set or deleted the key store and trust store settings touched; nil: it has no stores.
 	CheckStores func(after map[string]string, touched []string) error
+	// AcceptStores follows a CheckStores that has passed, unless the request only validates.
+	AcceptStores func(after map[string]string, touched []string)
 	// AnswerLocalAddress makes this broker's address in every answer the one that the asking connection came in on, for as long as it is the only one: for a node that was not told what to
 	// advertise.
 	AnswerLocalAddress bool

@@ -58,7 +58,7 @@ func (h *Handlers) topicValues(img *image.Image, name string) config.Values {
 
 // checkBrokerChange checks new dynamic broker configs against this node's static ones, which the
 // controller does not know. A nil value deletes a config; replace deletes all that are not named.
-func (r *request) checkBrokerChange(of configResource, changes map[string]*string, replace bool) error {
+func (r *request) checkBrokerChange(of configResource, changes map[string]*string, replace, validateOnly bool) error {
 	if of.of != kmsg.ConfigResourceTypeBroker {
 		return nil
 	}
@@ -84,18 +84,21 @@ func (r *request) checkBrokerChange(of configResource, changes map[string]*strin
 	if replace {
 		touched = slices.AppendSeq(touched, maps.Keys(r.Controller.Image().Config(config.Broker, of.name)))
 	}
-	return r.checkStoreChange(of.name, after, touched)
+	return r.checkStoreChange(of.name, after, touched, validateOnly)
 }
 
 // checkStoreChange has the node try out the key stores and trust stores that a change names. Only the
 // node that has the files can do that.
-func (r *request) checkStoreChange(broker string, after map[string]string, touched []string) error {
+func (r *request) checkStoreChange(broker string, after map[string]string, touched []string, validateOnly bool) error {
 	touched = slices.DeleteFunc(touched, func(name string) bool { return !config.IsStoreSetting(name) })
 	slices.Sort(touched)
 	touched = slices.Compact(touched)
 	if broker == strconv.Itoa(int(r.Broker)) && r.CheckStores != nil {
 		if err := r.CheckStores(after, touched); err != nil {
 			return protocol.Errorf(kerr.InvalidRequest, "%s", err)
+		}
+		if !validateOnly && r.AcceptStores != nil {
+			r.AcceptStores(after, touched)
 		}
 		return nil
 	}
