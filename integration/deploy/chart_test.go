@@ -102,8 +102,6 @@ func testChartSecured(t *testing.T, archive string) {
 
 // TestChartExplainsHowToResizeTheVolumes lets Helm look the installed StatefulSet up in a mock of Kubernetes' API.
 func TestChartExplainsHowToResizeTheVolumes(t *testing.T) {
-	rendered := mustRun(t, "helm", "template", "ottla", chart, "--set", "storage.size=1024Mi")
-	wantText(t, rendered, `ottla/storage-size: "1024Mi"`)
 	resources := func(groupVersion string, kinds ...string) string {
 		for i, kind := range kinds {
 			kinds[i] = fmt.Sprintf(`{"name":"%ss","namespaced":true,"kind":%q}`, strings.ToLower(kind), kind)
@@ -119,7 +117,8 @@ func TestChartExplainsHowToResizeTheVolumes(t *testing.T) {
 		"/apis/apps/v1":   resources("apps/v1", "StatefulSet"),
 		"/apis/policy/v1": resources("policy/v1", "PodDisruptionBudget"),
 		"/apis/apps/v1/namespaces/shop/statefulsets/ottla": `{"apiVersion":"apps/v1","kind":"StatefulSet",
-			"metadata":{"name":"ottla","annotations":{"ottla/storage-size":"1024Mi"}},"spec":{"replicas":2}}`,
+			"metadata":{"name":"ottla"},
+			"spec":{"replicas":2,"volumeClaimTemplates":[{"spec":{"resources":{"requests":{"storage":"1536Mi"}}}}]}}`,
 	}
 	api := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		w.Header().Set("Content-Type", "application/json")
@@ -134,14 +133,17 @@ func TestChartExplainsHowToResizeTheVolumes(t *testing.T) {
 	render := func(namespace, size string) error {
 		helm := exec.Command("helm", "template", "ottla", chart, "--dry-run=server", "--disable-openapi-validation",
 			"--take-ownership", "--kubeconfig", dir+"/config", "--kube-apiserver", api.URL,
-			"--namespace", namespace, "--set", "storage.size="+size)
+			"--namespace", namespace, "--set-string", "storage.size="+size)
 		helm.Env = append(helm.Environ(), "KUBECACHEDIR="+dir)
 		_, err := outputOf(helm)
 		return err
 	}
-	noError(t, render("shop", "1024Mi"))
+	for _, same := range []string{"1536Mi", "1.5Gi", "1610612736", "1610.612736M"} {
+		noError(t, render("shop", same))
+	}
+	wantText(t, fmt.Sprint(render("shop", "1Gi")), "cannot shrink")
 	noError(t, render("without-the-statefulset", "2Gi"))
-	wantText(t, fmt.Sprint(render("shop", "2Gi")), "storage.size is 1024Mi",
-		`kubectl -n shop patch pvc data-ottla-1 -p '{"spec":{"resources":{"requests":{"storage":"2Gi"}}}}'`,
+	wantText(t, fmt.Sprint(render("shop", "2Gi")), "storage.size is 1536Mi",
+		`kubectl -n shop patch pvc data-ottla-1 -p '{"spec":{"resources":{"requests":{"storage":"2Gi"}}}}' &&`,
 		"kubectl -n shop delete statefulset ottla --cascade=orphan")
 }

@@ -94,21 +94,34 @@ CLIENT://{{ $pod }}:9092,INTERNAL://{{ $pod }}:9093
 {{- end -}}
 {{- end -}}
 
+{{/* The bytes of a quantity. Kubernetes respells them: 1024Mi is stored as 1Gi. */}}
+{{- define "ottla.bytes" -}}
+{{- $units := dict "k" 1e3 "M" 1e6 "G" 1e9 "T" 1e12 "P" 1e15 "m" 1e-3 -}}
+{{- $units = merge $units (dict "Ki" 0x1p10 "Mi" 0x1p20 "Gi" 0x1p30 "Ti" 0x1p40 "Pi" 0x1p50) -}}
+{{- $unit := regexFind "[A-Za-z]*$" . -}}
+{{- mulf (trimSuffix $unit .) (get $units $unit | default 1) | ceil | int64 -}}
+{{- end -}}
+
 {{/* Kubernetes refuses to change a StatefulSet's claim template, and would not resize the existing claims anyway. */}}
 {{- define "ottla.checkStorageSize" -}}
 {{- $name := include "ottla.name" . -}}
 {{- $size := .Values.storage.size -}}
 {{- $set := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
-{{- $installed := dig "metadata" "annotations" "ottla/storage-size" $size $set -}}
-{{- if ne $installed $size -}}
-{{- $kubectl := printf "\n  kubectl -n %s" .Release.Namespace -}}
+{{- range dig "spec" "volumeClaimTemplates" list $set -}}
+{{- $installed := toString .spec.resources.requests.storage -}}
+{{- $growth := sub (include "ottla.bytes" $size) (include "ottla.bytes" $installed) -}}
+{{- if lt $growth 0 -}}
+{{- fail (printf "storage.size is %s, and Kubernetes cannot shrink a volume to %s." $installed $size) -}}
+{{- else if gt $growth 0 -}}
+{{- $kubectl := printf "\n  kubectl -n %s" $.Release.Namespace -}}
+{{- $patch := dict "spec" (dict "resources" (dict "requests" (dict "storage" $size))) | toJson -}}
 {{- $steps := "" -}}
 {{- range $i := until (int $set.spec.replicas) -}}
-{{- $patch := dict "spec" (dict "resources" (dict "requests" (dict "storage" $size))) | toJson -}}
-{{- $steps = printf "%s%s patch pvc data-%s-%d -p '%s'" $steps $kubectl $name $i $patch -}}
+{{- $steps = printf "%s%s patch pvc data-%s-%d -p '%s' &&" $steps $kubectl $name $i $patch -}}
 {{- end -}}
 {{- $steps = printf "%s%s delete statefulset %s --cascade=orphan" $steps $kubectl $name -}}
 {{- $why := printf "storage.size is %s, and Helm cannot change it to %s by itself." $installed $size -}}
 {{- fail (printf "%s To grow the volumes while the pods keep running, run these and upgrade again:%s" $why $steps) -}}
+{{- end -}}
 {{- end -}}
 {{- end -}}

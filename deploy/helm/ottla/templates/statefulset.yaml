@@ -5,8 +5,6 @@ kind: StatefulSet
 metadata:
   name: {{ $name }}
   labels: {{- include "ottla.labels" . | nindent 4 }}
-  annotations:
-    ottla/storage-size: {{ .Values.storage.size | quote }} # as written: Kubernetes may respell the one below
 spec:
   replicas: {{ .Values.replicas }}
   serviceName: {{ $name }}-nodes
