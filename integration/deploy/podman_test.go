@@ -47,6 +47,7 @@ runtime = "runc"
 cgroup_manager = "cgroupfs"
 events_logger = "file"
 lock_type = "file"
+exit_command_delay = 1 # seconds for which conmon outlives an exec through the API
 tmp_dir = "DIR/tmp"
 `
 
