@@ -24,11 +24,9 @@ func TestTheEntryPointAddsDefaultsOnlyWhereNothingElseIsSaid(t *testing.T) {
 		{"", "KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://a:1", mounts{}, serve},
 		{"", "KAFKA_CFG_CONTROLLER_QUORUM_VOTERS=1@a:1", mounts{}, serve},
 		{"", "HOSTNAME=controller", mounts{}, serve + published},
-		{"", "", mounts{config: true}, serve + " --config " + mountedConfig},
-		{"", "", mounts{bitnami: true}, serve + " --data " + bitnamiData + published},
-		{"", "KAFKA_CFG_LOG_DIRS=/d", mounts{bitnami: true}, serve + published},
-		{"--set log.dirs=/d", "", mounts{bitnami: true}, serve + published + " --set log.dirs=/d"},
-		{"topic list", "", mounts{config: true}, "ottla topic list"},
+		{"", "", mounts{config: mountedConfig}, serve + " --config " + mountedConfig},
+		{"", "", mounts{data: "/d"}, serve + " --data /d" + published},
+		{"topic list", "", mounts{config: mountedConfig}, "ottla topic list"},
 		{"--version", "", mounts{}, "ottla --version"},
 	} {
 		got := strings.Join(ottlaCommand(strings.Fields(c.args), strings.Fields(c.environ), c.found), " ")
@@ -38,25 +36,66 @@ func TestTheEntryPointAddsDefaultsOnlyWhereNothingElseIsSaid(t *testing.T) {
 	}
 }
 
-func TestBitnamisVolumeIsUsedUnlessTheImagesOwnHasData(t *testing.T) {
-	for point, want := range map[string]bool{
-		"/bitnami": true, "/bitnami/kafka": true, "/bitnami/kafka/data": true, "/bitnami/kafka/config": false,
+func TestAnotherImagesVolumeHoldsTheData(t *testing.T) {
+	const bitnami, apache, combined = "/bitnami/kafka/data", "/tmp/kafka-logs", "/tmp/kraft-combined-logs"
+	for _, c := range []struct{ points, file, text, args, environ, want, warning string }{
+		{points: ownData},
+		{points: "/bitnami", want: bitnami},
+		{points: "/bitnami/kafka", want: bitnami},
+		{points: bitnami, want: bitnami},
+		{points: "/bitnami/kafka/config"},
+		{points: apache, want: apache},
+		{points: combined, want: combined},
+		{points: bitnami, environ: "KAFKA_CFG_LOG_DIRS=/d"},
+		{points: bitnami, environ: "KAFKA_LOG_DIRS= KAFKA_OPTS=-Dkafka.log.dir=/d", want: bitnami},
+		{points: bitnami, args: "--set log.dirs=/d"},
+		{points: apache, file: mountedConfig, text: "a=b\n log.dirs = /d"},
+		{points: apache, file: mountedConfig, text: "#log.dirs=/d", want: apache},
+		{points: bitnami, file: ownData + "/meta.properties", warning: bitnami + " is not used"},
+		{points: apache + " " + combined, file: combined + "/meta.properties", want: combined, warning: apache},
+		{file: "/opt/kafka/config/server.properties", warning: "is not read"},
+		{file: "/etc/kafka/server.properties", args: "--config /etc/kafka/server.properties"},
 	} {
-		root := fstest.MapFS{"proc/self/mounts": {Data: []byte("overlay / overlay rw\n/dev/vda " + point + " ext4 rw\n")}}
-		if got := findMounts(root).bitnami; got != want {
-			t.Errorf("with a volume at %s: got %v", point, got)
+		table := "overlay / overlay rw\n"
+		for point := range strings.FieldsSeq(c.points) {
+			table += "/dev/vda " + point + " ext4 rw\n"
 		}
-		root["var/lib/kafka/data/meta.properties"] = &fstest.MapFile{}
-		if findMounts(root).bitnami {
-			t.Errorf("with a volume at %s, the existing data is abandoned", point)
+		root := fstest.MapFS{"proc/self/mounts": {Data: []byte(table)}}
+		if c.file != "" {
+			root[c.file[1:]] = &fstest.MapFile{Data: []byte(c.text)}
+		}
+		got := findMounts(root, strings.Fields(c.args), strings.Fields(c.environ))
+		warnings := strings.Join(got.warnings, "\n")
+		if got.data != c.want || !strings.Contains(warnings, c.warning) || (warnings == "") != (c.warning == "") {
+			t.Errorf("%+v: got %+v", c, got)
+		}
+	}
+}
+
+func TestAScriptFailsIfAKafkaToolDidNothing(t *testing.T) {
+	t.Setenv("PATH", t.TempDir())
+	for script, fails := range map[string]bool{
+		"kafka-acls --add; true": true, "true | /missing/kafka-configs.sh || true": true, "curl || true": false,
+	} {
+		if err := shell([]string{"-c", "{ " + script + "; } 2>/dev/null"}); errors.Is(err, errUnsupported) != fails {
+			t.Errorf("%s: got %v", script, err)
+		}
+	}
+}
+
+func TestSeqCounts(t *testing.T) {
+	for args, want := range map[string]string{"2": "1\n2\n", "0 1": "0\n1\n", "x": "", "1 2 3": ""} {
+		var out strings.Builder
+		if err := seq(strings.Fields(args), &out); out.String() != want || (err != nil) != (want == "") {
+			t.Errorf("seq %s: got %q, %v", args, &out, err)
 		}
 	}
 }
 
 func TestPropertiesFileOfBitnamisImageIsRead(t *testing.T) {
 	for _, file := range []string{"/bitnami/kafka/config/server.properties", "/opt/bitnami/kafka/config/server.properties"} {
-		root := fstest.MapFS{file[1:]: {}}
-		command := func() string { return strings.Join(ottlaCommand(nil, nil, findMounts(root)), " ") }
+		root := fstest.MapFS{file[1:]: {Data: []byte("log.dirs=/d")}}
+		command := func() string { return strings.Join(ottlaCommand(nil, nil, findMounts(root, nil, nil)), " ") }
 		if got := command(); !strings.HasSuffix(got, "-ready --config "+file) {
 			t.Errorf("got %s", got)
 		}

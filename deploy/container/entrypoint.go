@@ -1,9 +1,8 @@
 package main
 
 import (
-	"errors"
+	"fmt"
 	"io"
-	"io/fs"
 	"net/http"
 	"os"
 	"os/exec"
@@ -16,8 +15,6 @@ import (
 const (
 	// mountedConfig is where the apache/kafka image looks for a properties file.
 	mountedConfig = "/mnt/shared/config/server.properties"
-	bitnamiData   = "/bitnami/kafka/data"
-	ownData       = "/var/lib/kafka/data"
 	httpPort      = ":9080"
 )
 
@@ -25,13 +22,6 @@ const (
 var (
 	addressFlag     = regexp.MustCompile(`^--(listen|advertise|join|config)|listeners=|controller\.|roles=`)
 	addressVariable = regexp.MustCompile(`^(KAFKA|OTTLA)_\w*(LISTENERS|CONTROLLER_\w+|ROLES)=`)
-)
-
-var (
-	// dataSetting matches an argument or a NAME=VALUE variable that may say where the data is.
-	dataSetting = regexp.MustCompile(`^--(data|config)|log\.dirs?=|^(KAFKA|KAFKA_CFG|OTTLA)_LOG_DIRS?=`)
-	// bitnamiMount matches a line of /proc/self/mounts whose file system holds bitnamiData.
-	bitnamiMount = regexp.MustCompile(`(?m)^\S+ /bitnami(/kafka(/data)?)? `)
 )
 
 // entryPoint runs a node, another command of ottla, or a program of the image.
@@ -44,34 +34,14 @@ func entryPoint(args []string) error {
 	if err := quoteChartSecrets(); err != nil {
 		return err
 	}
-	return become(ottlaCommand(args, os.Environ(), findMounts(os.DirFS("/"))))
-}
-
-// mounts is what the entry point finds in the container's file system.
-type mounts struct {
-	config bool // mountedConfig exists
-	// bitnami is true if a volume is where Bitnami's image keeps its data, and the image's own volume has none.
-	bitnami bool
-	// bitnamiConfig is the properties file that is mounted where Bitnami's image looks for one, or "".
-	bitnamiConfig string
-	hasData       bool // the image's own volume has a node's data
-}
-
-func findMounts(root fs.FS) mounts {
-	// A file that cannot be examined counts as present, and the node reports why.
-	exists := func(path string) bool {
-		_, err := fs.Stat(root, path[1:])
-		return !errors.Is(err, fs.ErrNotExist)
-	}
-	table, err := fs.ReadFile(root, "proc/self/mounts")
-	found := mounts{config: exists(mountedConfig), hasData: exists(ownData + "/meta.properties")}
-	found.bitnami = err == nil && bitnamiMount.Match(table) && !found.hasData
-	for _, file := range []string{"/opt/bitnami/kafka/config/server.properties", "/bitnami/kafka/config/server.properties"} {
-		if exists(file) {
-			found.bitnamiConfig = file
+	found := findMounts(os.DirFS("/"), args, os.Environ())
+	command := ottlaCommand(args, os.Environ(), found)
+	if command[1] == "serve" {
+		for _, warning := range found.warnings {
+			fmt.Fprintln(os.Stderr, "warning:", warning)
 		}
 	}
-	return found
+	return become(command)
 }
 
 // ottlaCommand adds the image's defaults to the arguments of a node. They come first, so that the caller's flags win.
@@ -83,18 +53,12 @@ func ottlaCommand(args, environ []string, found mounts) []string {
 		return append([]string{"ottla"}, args...)
 	}
 	command := []string{"ottla", "serve", "--http", httpPort, "--print-kafka-ready"}
-	switch {
-	case found.config || slices.ContainsFunc(slices.Concat(args, environ), dataSetting.MatchString):
-	case found.bitnami:
-		command = append(command, "--data", bitnamiData)
-	case found.bitnamiConfig != "" && found.hasData: // the file's log.dirs must not replace existing data
-		command = append(command, "--data", ownData)
+	if found.data != "" {
+		command = append(command, "--data", found.data)
 	}
 	switch {
-	case found.config:
-		command = append(command, "--config", mountedConfig)
-	case found.bitnamiConfig != "":
-		command = append(command, "--config", found.bitnamiConfig)
+	case found.config != "":
+		command = append(command, "--config", found.config)
 	case !slices.ContainsFunc(args, addressFlag.MatchString) && !slices.ContainsFunc(environ, addressVariable.MatchString):
 		// The container's own address is not reachable from a Docker Desktop host, but a published port is.
 		command = append(command, "--advertise", "localhost:9092")

@@ -26,6 +26,7 @@ var programs = map[string]func(args []string) error{
 	"hostname":                  hostname,
 	"nc":                        netcat,
 	"sed":                       sed,
+	"seq":                       func(args []string) error { return seq(args, os.Stdout) },
 	"sleep":                     sleep,
 	"timeout":                   timeout,
 	"cub":                       cub,
@@ -50,6 +51,9 @@ func main() {
 		os.Exit(int(status))
 	case err != nil:
 		fmt.Fprintf(os.Stderr, "%s: %v\n", name, err)
+		if errors.Is(err, errUnsupported) {
+			os.Exit(int(notFound))
+		}
 		os.Exit(1)
 	}
 }

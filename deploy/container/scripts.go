@@ -81,10 +81,10 @@ func (s *session) call(declare script, args []string) error {
 	return run(s)
 }
 
-func unsupported(why string) error {
-	return fmt.Errorf("%s; this image has only the forms that health checks and set-up jobs use, "+
-		"so run `ottla --help`, or the script of the apache/kafka image", why)
-}
+var errUnsupported = errors.New("this image has only the forms that health checks and set-up jobs use, " +
+	"so run `ottla --help`, or the script of the apache/kafka image")
+
+func unsupported(why string) error { return fmt.Errorf("%s; %w", why, errUnsupported) }
 
 // cluster is the output of `ottla cluster describe`.
 type cluster struct {
@@ -221,7 +221,7 @@ func storage(args []string) error {
 	case len(args) == 0 || args[0] != "format":
 		return unsupported("expected random-uuid or format")
 	case slices.ContainsFunc(args, func(arg string) bool { return arg == "-S" || strings.HasPrefix(arg, "--add-scram") }):
-		return errors.New("cannot add users: put the values of --add-scram into OTTLA_SCRAM_INITIAL_USERS")
+		return unsupported("cannot add users: put the values of --add-scram into OTTLA_SCRAM_INITIAL_USERS")
 	}
 	_, err := fmt.Println("nothing to format: a node formats its directories itself, with the id in CLUSTER_ID")
 	return err

@@ -7,7 +7,9 @@ import (
 	"net"
 	"os"
 	"os/signal"
+	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 
@@ -20,6 +22,8 @@ const (
 	dialTimeout = 5 * time.Second
 	// stopTimeout is how long a command has to end after the shell has passed a signal on to it.
 	stopTimeout = time.Minute
+	// notFound is the status of a command that the image lacks, or of a form of it that the image lacks.
+	notFound = interp.ExitStatus(127)
 )
 
 // shell runs `sh [-eux] -c SCRIPT`, `sh FILE`, or a script on standard input. It is not interactive.
@@ -46,11 +50,12 @@ func shell(args []string) error {
 	for _, option := range *options {
 		params = append(params, "-o", option)
 	}
+	var skipped atomic.Pointer[string]
 	runner, err := interp.New(
 		interp.StdIO(os.Stdin, os.Stdout, os.Stderr),
 		interp.Params(append(append(params, "--"), args...)...),
 		interp.OpenHandler(openFileOrSocket),
-		interp.ExecHandlers(func(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
+		interp.ExecHandlers(noteSkippedTools(&skipped), func(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
 			return interp.DefaultExecHandler(stopTimeout)
 		}),
 	)
@@ -59,7 +64,24 @@ func shell(args []string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	return runner.Run(ctx, script)
+	if err := runner.Run(ctx, script); err != nil || skipped.Load() == nil {
+		return err
+	}
+	return unsupported("the script fails because " + *skipped.Load() + " did nothing")
+}
+
+// noteSkippedTools stores the name of a Kafka tool that the image lacks, or that refused its options. Set-up jobs rarely
+// check each command, and one that has not created its ACLs or configs must not succeed.
+func noteSkippedTools(skipped *atomic.Pointer[string]) func(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
+	return func(next interp.ExecHandlerFunc) interp.ExecHandlerFunc {
+		return func(ctx context.Context, args []string) error {
+			err := next(ctx, args)
+			if name := filepath.Base(args[0]); errors.Is(err, notFound) && strings.HasPrefix(name, "kafka-") {
+				skipped.CompareAndSwap(nil, &name)
+			}
+			return err
+		}
+	}
 }
 
 // readScript parses the script that the shell's arguments name, and returns it with its own arguments.

@@ -42,6 +42,23 @@ func sleep(args []string) error {
 	return err
 }
 
+// seq counts for the loops that retry a command. Without it they would run no turn, and succeed.
+func seq(args []string, out io.Writer) error {
+	if len(args) == 1 {
+		args = []string{"1", args[0]}
+	}
+	if len(args) != 2 {
+		return errors.New("this image has only seq [FIRST] LAST")
+	}
+	first, firstErr := strconv.Atoi(args[0])
+	last, lastErr := strconv.Atoi(args[1])
+	err := errors.Join(firstErr, lastErr)
+	for i := first; err == nil && i <= last; i++ {
+		_, err = fmt.Fprintln(out, i)
+	}
+	return err
+}
+
 // timeout runs a command, and ends it with the status 124 if it takes too long.
 func timeout(args []string) error {
 	if len(args) < 2 {
@@ -109,8 +126,10 @@ func dialPort(host, port string, limit time.Duration) (net.Conn, error) {
 // isControllerPort reports whether the quorum's settings, in the variables or the mounted file, name the port.
 func isControllerPort(port string) bool {
 	settings := os.Environ()
-	if text, err := os.ReadFile(mountedConfig); err == nil { // the node reports a file that cannot be read
-		settings = append(settings, strings.Split(string(text), "\n")...)
+	for _, file := range configFiles {
+		if text, err := os.ReadFile(file); err == nil { // the node reports a file that cannot be read
+			settings = append(settings, strings.Split(string(text), "\n")...)
+		}
 	}
 	quorum := regexp.MustCompile(`(?i)controller[._]quorum[._].*:` + regexp.QuoteMeta(port) + `\b`)
 	return slices.ContainsFunc(settings, quorum.MatchString)

@@ -20,8 +20,8 @@ func containerLinks() []string {
 		"opt/bitnami/scripts/kafka/entrypoint.sh", "opt/bitnami/scripts/kafka/run.sh",
 	}
 	for _, name := range []string{
-		"ottla-entrypoint", "ottla-ready", "sh", "bash", "cat", "grep", "hostname", "nc", "sed", "sleep", "timeout",
-		"cub", "zookeeper-server-start",
+		"ottla-entrypoint", "ottla-ready", "sh", "bash", "cat", "grep", "hostname", "nc", "sed", "seq", "sleep",
+		"timeout", "cub", "zookeeper-server-start",
 	} {
 		links = append(links, "usr/bin/"+name)
 	}
@@ -48,6 +48,9 @@ func (r release) rootFS() ([]byte, error) {
 		// A node without log.dirs uses ./ottla-data. The link puts that on the volume.
 		{name: "var/lib/kafka/ottla-data", link: "data"},
 		owned("bitnami/"), owned("bitnami/kafka/"), owned("bitnami/kafka/data/"),
+		// A new volume takes the mode of its mount point. Any user may write to these, as to the rest of /tmp.
+		{name: "tmp/kafka-logs/", mode: 0o1777, uid: imageUID},
+		{name: "tmp/kraft-combined-logs/", mode: 0o1777, uid: imageUID},
 		{name: "opt/bitnami/kafka/bin", link: "/opt/kafka/bin"},
 		// Apache's image works in /, so health checks written for it may call ./opt/kafka/bin.
 		{name: "var/lib/kafka/opt", link: "/opt"},

@@ -153,8 +153,9 @@ func testComposeForKafka(t *testing.T, archive string) {
 		"nc -z localhost 1", "echo > /dev/tcp/localhost/1", "cub kafka-ready -b broker-1:19092 3 0",
 		"kafka-topics.sh --create --topic orders --bootstrap-server broker-1:19092",
 		"kafka-topics.sh --describe --topic greetings --bootstrap-server broker-1:19092",
-		"kafka-topics.sh --alter --topic orders --bootstrap-server broker-1:19092",
 	} {
 		wantText(t, broker.mustExec("sh", "-c", check+" || echo failed"), "failed")
 	}
+	_, err := broker.exec("kafka-topics.sh", "--alter", "--topic", "orders", "--bootstrap-server", "broker-1:19092")
+	wantText(t, fmt.Sprint(err), "unknown flag: --alter")
 }

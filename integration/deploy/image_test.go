@@ -69,6 +69,21 @@ func testImageWithBindMount(t *testing.T, archive string) {
 	wantText(t, c.mustExec("ottla", "consume", "kept", "--exit-at-end"), "hello")
 }
 
+// testImageWithApachesVolumes mounts a new named volume where Apache's image keeps its data by default.
+func testImageWithApachesVolumes(t *testing.T, archive string) {
+	e := newEngine(t, archive)
+	c := e.start("first", "-v", "data:/tmp/kraft-combined-logs", imageName)
+	c.awaitHealthy(imageCheck)
+	c.mustExec("sh", "-c", "for i in $(seq 2); do echo hello $i; done | ottla produce kept")
+	e.podman("rm", "--force", "--volumes", "--time", "0", c.name)
+
+	c = e.start("second", "-v", "data:/tmp/kafka-logs", imageName)
+	c.awaitHealthy(imageCheck)
+	wantText(t, c.mustExec("ottla", "consume", "kept", "--exit-at-end"), "hello 2")
+	_, err := c.exec("sh", "-c", "kafka-topics --alter --topic kept -b localhost:9092; echo done")
+	wantText(t, fmt.Sprint(err), "kafka-topics did nothing")
+}
+
 // healthChecks are the common forms in Compose files for Apache's, Confluent's and Bitnami's images.
 var healthChecks = []string{
 	"ottla-ready",

@@ -61,6 +61,7 @@ func TestRelease(t *testing.T) {
 		{"compose-for-kafka", ".oci.tar", testComposeForKafka},
 		{"image-volume", ".oci.tar", testImageWithVolume},
 		{"image-bind-mount", ".oci.tar", testImageWithBindMount},
+		{"image-apache-volumes", ".oci.tar", testImageWithApachesVolumes},
 		{"health-checks", ".oci.tar", testHealthChecks},
 		{"dockerfile", ".oci.tar", testDockerfile},
 		{"archive", ".tar.gz", testArchive},
