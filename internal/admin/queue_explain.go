@@ -191,11 +191,11 @@ func (q *Queue) recordFinding(subject string, p *QueuePartition) QueueFinding {
 	case sharestatus.Blocked:
 		if e.BlockedBy != nil {
 			f.Advice = fmt.Sprintf(`To see what holds the key, run "ottla queue explain %s --topic %s `+
-				`--partition %d --offset %d".`, q.Name, p.Topic, p.Partition, *e.BlockedBy)
+				`--partition %d --offset %d".`, shellName(q.Name), p.Topic, p.Partition, *e.BlockedBy)
 		}
 	case sharestatus.Failed:
 		f.Advice = fmt.Sprintf(`To let its key go on, run "ottla queue unblock %s --topic %s --partition %d `+
-			`--offset %d" with --retry or --skip.`, q.Name, p.Topic, p.Partition, e.Offset)
+			`--offset %d" with --retry or --skip.`, shellName(q.Name), p.Topic, p.Partition, e.Offset)
 	case sharestatus.DeadLettering:
 		f.Advice = p.Status.DeadLetterError
 	}
@@ -204,7 +204,7 @@ func (q *Queue) recordFinding(subject string, p *QueuePartition) QueueFinding {
 
 func (q *Queue) startConsumer(topic string) string {
 	return fmt.Sprintf(`Start a share consumer with the group id %s, or try "ottla consume %s --share --group %[1]s".`,
-		q.Name, topic)
+		shellName(q.Name), topic)
 }
 
 func unanswered(p *QueuePartition) QueueFinding {
@@ -228,7 +228,7 @@ func (q *Queue) notStarted(partitions []string) QueueFinding {
 	f := QueueFinding{Problem: "No consumer has fetched from " + Abbreviate(partitions) + " yet."}
 	if q.effective[offsetResetConfig] == "latest" {
 		f.Advice = fmt.Sprintf(`The first fetch skips the records that are there. To get them, run `+
-			`"ottla config set group/%s %s=earliest" before it.`, q.Name, offsetResetConfig)
+			`"ottla config set %s %s=earliest" before it.`, shellName("group/"+q.Name), offsetResetConfig)
 	}
 	return f
 }
@@ -251,7 +251,7 @@ func (q *Queue) findings() []QueueFinding {
 			"If it does not shrink, check that they poll and acknowledge, or add more of them.")
 	}
 	add(total.Failed, "Keys are blocked by %s that failed.", fmt.Sprintf(`Resolve one with "ottla queue unblock", or `+
-		`give all of them up with "ottla queue create %s --on-failure continue".`, q.Name))
+		`give all of them up with "ottla queue create %s --on-failure continue".`, shellName(q.Name)))
 	add(total.Blocked-total.Failed, "Key order holds back %s.",
 		"A key's records are delivered one at a time; --key explains one key.")
 	add(total.Delayed, "A delay or a retry backoff holds back %s.", "")
@@ -259,7 +259,7 @@ func (q *Queue) findings() []QueueFinding {
 	if q.DeadLetters != nil {
 		add(*q.DeadLetters, "The dead-letter topic holds %s.", fmt.Sprintf(
 			`See why with "ottla consume %s -e -o json", and send them back with "ottla queue redrive %s".`,
-			q.DeadLetterTopic, q.Name))
+			q.DeadLetterTopic, shellName(q.Name)))
 	}
 	add(total.MalformedHeaders, "A malformed ottla.* header was ignored in %s.",
 		"Producers must write these values as decimal text, and priorities from 0 to 9.")

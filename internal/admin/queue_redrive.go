@@ -132,7 +132,7 @@ func openDeadLetters(ctx context.Context, cl *kgo.Client, name string) (*Queue, 
 	}
 	if q.DeadLetterTopic == "" {
 		return nil, fmt.Errorf(`queue %s has no dead-letter topic; `+
-			`"ottla queue create %[1]s --dead-letter-topic dlq.%[1]s" adds one`, name)
+			`"ottla queue create %s --dead-letter-topic %s" adds one`, name, shellName(name), shellName("dlq."+name))
 	}
 	return q, nil
 }
