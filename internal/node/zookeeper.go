@@ -71,7 +71,9 @@ func (s *settings) checkUnknownPeers(isEmpty bool) error {
 // signOfOtherBrokers returns a setting that a lone broker is unlikely to have, or "".
 func (s *settings) signOfOtherBrokers() string {
 	v := s.static()
-	for _, name := range []string{"default.replication.factor", "offsets.topic.replication.factor", "min.insync.replicas"} {
+	for _, name := range []string{
+		"default.replication.factor", "offsets.topic.replication.factor", "min.insync.replicas",
+	} {
 		if v.IsSet(name) && v.Int(name) > 1 {
 			return fmt.Sprintf("%s=%d", name, v.Int(name))
 		}

@@ -76,7 +76,10 @@ func (b bitnami) applyLogins() {
 		cmp.Or(b.variables["KAFKA_CONTROLLER_USER"], "controller_user"), b.variables["KAFKA_CONTROLLER_PASSWORD"],
 	}
 	hasPasswords := len(clients) > 0 || broker.password != "" || controller.password != ""
-	if hasPasswords || b.isImage && hasModules {
+	hasListenerModule := slices.ContainsFunc(sortedKeys(b.properties), func(name string) bool {
+		return strings.HasSuffix(name, ".sasl.jaas.config")
+	})
+	if hasPasswords || b.isImage && (hasModules || hasListenerModule) {
 		b.derive("", "sasl.enabled.mechanisms", "PLAIN,SCRAM-SHA-256,SCRAM-SHA-512")
 	}
 	if !hasPasswords && !b.isImage {
@@ -142,7 +145,8 @@ func (b bitnami) deriveLogin(l login, hasPasswords bool) (scram []string) {
 			}
 			continue
 		}
-		if derived = true; hasPasswords {
+		derived = derived || l.node.name == "" || mechanism == "PLAIN" || mechanism == l.nodeMechanism
+		if hasPasswords {
 			b.properties[property] = l.module(mechanism)
 			if mechanism == "PLAIN" {
 				b.logger.Info("Bitnami's variables admit these PLAIN users", "listener", l.listener, "users", l.names())

@@ -103,6 +103,8 @@ func TestSettingsFromTheImagesOwnVariables(t *testing.T) {
 			`SCRAM-SHA-512=[name="a",password="hunter2i"];SCRAM-SHA-512=[name="b",password=hunter"2]`, ""},
 		{users, "listener.name.c.plain.sasl.jaas.config", plain + ";", "set KAFKA_CONTROLLER_PASSWORD"},
 		{logins, out, "", "set KAFKA_CLIENT_PASSWORDS"},
+		{logins + "KAFKA_CFG_LISTENER_NAME_OUT_PLAIN_SASL_JAAS_CONFIG=own", "sasl.enabled.mechanisms",
+			"PLAIN,SCRAM-SHA-256,SCRAM-SHA-512", ""},
 		{users + "KAFKA_CFG_LISTENER_NAME_OUT_PLAIN_SASL_JAAS_CONFIG=own", out, "own", "sasl.jaas.config decides"},
 		{users + "KAFKA_OPTS=-Djava.security.auth.login.config=/mounted/kafka_jaas.conf", out, "", "config decides"},
 		{users + "KAFKA_OPTS=-Djava.security.auth.login.config=/missing", out,
