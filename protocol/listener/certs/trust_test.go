@@ -89,6 +89,7 @@ func TestCertificatesAreVerifiedAsInJava(t *testing.T) {
 	encipherOnly := func(c *x509.Certificate) { c.KeyUsage = x509.KeyUsageKeyEncipherment }
 	atAddress := func(c *x509.Certificate) { c.IPAddresses = []net.IP{net.IPv4(10, 0, 0, 1)} }
 	leaf, leafOfOld := certify("leaf", &ca), certify("leaf", &old)
+	belowPinned := certify("x", &pinnedExpired, named("node"))
 	const noName, noClient = "no subject alternative name", "lacks the extended key usage clientAuth"
 	for name, c := range map[string]struct {
 		key, trusted             Pair
@@ -119,7 +120,7 @@ func TestCertificatesAreVerifiedAsInJava(t *testing.T) {
 		"wildcard alone":            {certify("*", &ca), ca, "", noName, ""},
 		"leaf as an intermediate":   {certify("node", &leaf), ca, "", "CA:true", "CA:true"},
 		"leaf under an old CA":      {certify("node", &leafOfOld), old, "", "CA:true", "CA:true"},
-		"expired leaf as the root":  {certify("x", &pinnedExpired, named("node")), pinnedExpired, "", "CA:true", "CA:true"},
+		"expired leaf as the root":  {belowPinned, pinnedExpired, "", "CA:true", "CA:true"},
 	} {
 		asServer, asClient := useAtBothEnds(trusting(c.key, c.trusted), cmp.Or(c.host, "node"))
 		expectError(t, name+", as server", asServer, c.asServer)
