@@ -21,6 +21,7 @@ import (
 func TestAListenerWithoutATrustStoreUsesThatOfTheJVMOptions(t *testing.T) {
 	path := filepath.Join(t.TempDir(), "ca.pem")
 	t.Setenv("KAFKA_OPTS", "-Djavax.net.ssl.trustStore="+path+" -Djdk.tls.namedGroups=x25519")
+	t.Setenv("JAVA_TOOL_OPTIONS", "-Dcom.sun.net.ssl.checkRevocation=true")
 	synctest.Test(t, func(t *testing.T) {
 		ca, err := certs.NewAuthority("test", time.Hour)
 		if err != nil {
@@ -52,6 +53,8 @@ func TestAListenerWithoutATrustStoreUsesThatOfTheJVMOptions(t *testing.T) {
 			t.Errorf("the client is %q", user)
 		}
 		n.expectLog("Java system properties have no effect", "[jdk.tls.namedGroups]")
+		n.expectLog("admitting clients", "listener=SSL", path)
+		n.expectLog("may be meant for other programs", "[com.sun.net.ssl.checkRevocation]")
 	})
 }
 

@@ -6,14 +6,13 @@ package jvm
 import (
 	"errors"
 	"fmt"
-	"io/fs"
+	"log/slog"
 	"maps"
 	"net"
 	"net/http"
 	"net/url"
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -27,13 +26,24 @@ var variables = []string{
 	"KAFKA_JMX_OPTS", "KAFKA_LOG4J_OPTS", "KAFKA_OPTS", "EXTRA_ARGS", "_JAVA_OPTIONS",
 }
 
-// Options returns the JVM options of an environment as one command line.
-func Options(getenv func(string) string) string {
-	var options []string
+// imageVariables show that the environment is written for one of Kafka's images.
+var imageVariables = []string{"LISTENERS", "ADVERTISED_LISTENERS", "NODE_ID", "PROCESS_ROLES"}
+
+// Options returns the JVM options of an environment as one command line. A host may set the variables
+// without the prefix KAFKA_ for other programs, so they count only in the environment of an image.
+// Otherwise their options are returned as foreign.
+func Options(getenv func(string) string) (options, foreign string) {
+	inImage := slices.ContainsFunc(imageVariables, func(name string) bool {
+		return getenv("KAFKA_"+name)+getenv("KAFKA_CFG_"+name) != ""
+	})
 	for _, name := range variables {
-		options = append(options, getenv(name))
+		if inImage || strings.HasPrefix(name, "KAFKA_") {
+			options += " " + getenv(name)
+		} else {
+			foreign += " " + getenv(name)
+		}
 	}
-	return strings.Join(options, " ")
+	return options, foreign
 }
 
 // Properties are Java's system properties, by name.
@@ -95,63 +105,98 @@ const (
 	checkRevocation    = "com.sun.net.ssl.checkRevocation"
 )
 
+// The properties that name the JAAS file, and the files and URLs that OAUTHBEARER may read.
+const (
+	LoginConfig  = "java.security.auth.login.config"
+	AllowedURLs  = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
+	AllowedFiles = "org.apache.kafka.sasl.oauthbearer.allowed.files"
+)
+
 // Lookup finds a setting such as ssl.truststore.location, and reports whether it is set.
 type Lookup = func(name string) (string, bool)
 
 // WithTrustStore returns TLS settings that fall back to the JVM's trust store if they have none of
-// their own, as they do in Kafka. The error says why that trust store cannot be used.
-func (p Properties) WithTrustStore(own Lookup) (Lookup, error) {
+// their own, as they do in Kafka, and logs that. An option that cannot be followed is an error if the
+// settings ask for client certificates. Otherwise it is a warning, and the system's authorities
+// apply, as in Java when the file is missing.
+func (p Properties) WithTrustStore(own Lookup, logger *slog.Logger) (Lookup, error) {
+	text := func(name string) string {
+		value, _ := own(name)
+		return strings.ToLower(strings.TrimSpace(value))
+	}
+	admitsClients := text("ssl.client.auth") == "required" || text("ssl.client.auth") == "requested"
 	if strings.EqualFold(p[checkRevocation], "true") {
-		return nil, fmt.Errorf("-D%s=true: ottla cannot check whether a certificate is revoked", checkRevocation)
+		err := fmt.Errorf("-D%s=true: ottla cannot check whether a certificate is revoked", checkRevocation)
+		if admitsClients {
+			return nil, err
+		}
+		logger.Warn("a JVM option has no effect", "cause", err)
 	}
-	hasOwn := func() bool {
-		location, _ := own("ssl.truststore.location")
-		inline, _ := own("ssl.truststore.certificates")
-		return strings.TrimSpace(location+inline) != ""
-	}
-	if p[TrustStore] == "" || p.namesJavasOwnTrustStore() || hasOwn() {
+	if p[TrustStore] == "" {
 		return own, nil
 	}
-	fallback := func(name string) (string, bool) {
-		switch name {
-		case "ssl.truststore.location":
-			return p[TrustStore], true
-		case "ssl.truststore.password":
-			return p[trustStorePassword], true
+	hasOwn := func() bool { return text("ssl.truststore.location")+text("ssl.truststore.certificates") != "" }
+	if !hasOwn() {
+		switch err := p.checkTrustStore(); {
+		case err != nil && admitsClients:
+			return nil, err
+		case err != nil:
+			logger.Warn("cannot use the JVM's trust store: trusting the system's authorities", "cause", err)
+			return own, nil
+		case admitsClients:
+			logger.Warn("admitting clients whose certificates the JVM's trust store accepts", "file", p[TrustStore])
+		default:
+			logger.Info("verifying servers with the JVM's trust store", "file", p[TrustStore])
 		}
-		return "", false // the type is recognised by the content
-	}
-	if _, err := certs.NewClient(certs.Options{Lookup: fallback}); err != nil {
-		return nil, errors.New(strings.NewReplacer("ssl.truststore.location", "-D"+TrustStore,
-			"ssl.truststore.password", "-D"+trustStorePassword).Replace(err.Error()))
 	}
 	return func(name string) (string, bool) {
-		if strings.HasPrefix(name, "ssl.truststore.") && !hasOwn() { // a reload may bring a store of its own
-			return fallback(name)
+		if strings.HasPrefix(name, "ssl.truststore.") && !hasOwn() { // a reload may add or remove a store
+			return p.trustStoreSetting(name)
 		}
 		return own(name)
 	}, nil
 }
 
-// namesJavasOwnTrustStore reports whether the trust store is the list of public authorities of a
-// Java that is not installed. The system's authorities then take its place.
-func (p Properties) namesJavasOwnTrustStore() bool {
-	if filepath.Base(p[TrustStore]) != "cacerts" {
-		return false
+// trustStoreSetting is a Lookup for the JVM's trust store.
+func (p Properties) trustStoreSetting(name string) (string, bool) {
+	switch name {
+	case "ssl.truststore.location":
+		return p[TrustStore], true
+	case "ssl.truststore.password":
+		return p[trustStorePassword], true
 	}
-	_, err := os.Stat(p[TrustStore])
-	return errors.Is(err, fs.ErrNotExist)
+	return "", false // the type is recognised by the content
+}
+
+func (p Properties) checkTrustStore() error {
+	if _, err := certs.NewClient(certs.Options{Lookup: p.trustStoreSetting}); err != nil {
+		return errors.New(strings.NewReplacer("ssl.truststore.location", "-D"+TrustStore,
+			"ssl.truststore.password", "-D"+trustStorePassword).Replace(err.Error()))
+	}
+	return nil
+}
+
+// supported are the properties for TLS and logins that ottla reads.
+var supported = []string{
+	TrustStore, trustStorePassword, trustStoreType, checkRevocation, LoginConfig, AllowedURLs, AllowedFiles,
+	"http.proxyHost", "https.proxyHost",
+}
+
+// Supported lists, sorted, the properties for TLS and logins that ottla reads.
+func (p Properties) Supported() []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(p)), func(name string) bool {
+		return !slices.Contains(supported, name)
+	})
 }
 
 // Ignored lists, sorted, the properties that configure TLS or logins in Java and have no effect here.
 func (p Properties) Ignored() []string {
 	prefixes := []string{"javax.net.ssl.", "jdk.tls.", "java.security.properties", "https.protocols",
-		"https.cipherSuites", "socksProxy", "oauth.", "org.apache.kafka.allowed.", "org.apache.kafka.disallowed."}
+		"https.cipherSuites", "socksProxy", "http.proxyUser", "https.proxyUser", "oauth.",
+		"org.apache.kafka.allowed.", "org.apache.kafka.disallowed."}
 	return slices.DeleteFunc(slices.Sorted(maps.Keys(p)), func(name string) bool {
-		if name == TrustStore || name == trustStorePassword || name == trustStoreType {
-			return !p.namesJavasOwnTrustStore()
-		}
-		return !slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+		return slices.Contains(supported, name) ||
+			!slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
 	})
 }
 
@@ -171,6 +216,10 @@ func (p Properties) Proxy(r *http.Request) (*url.URL, error) {
 		if matches, err := path.Match(pattern, strings.ToLower(r.URL.Hostname())); err == nil && matches {
 			return nil, nil
 		}
+	}
+	if strings.Contains(host, "@") { // a failure to connect would quote the password
+		return nil, fmt.Errorf("-D%s.proxyHost takes only a host name: for a proxy with a password, set %s_PROXY instead",
+			scheme, strings.ToUpper(scheme))
 	}
 	if port == "" {
 		port = map[string]string{"http": "80", "https": "443"}[scheme]

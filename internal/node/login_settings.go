@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"log/slog"
 	"maps"
 	"os"
 	"slices"
@@ -17,7 +18,7 @@ import (
 func (n *Node) saslOptions(r listener.Route) sasl.Options {
 	lookup := r.Lookup(n.Properties)
 	return sasl.Options{
-		Listener: r.Name, JavaOptions: jvm.Options(os.Getenv), Logger: n.Logger,
+		Listener: r.Name, JavaOptions: javaOptions(), Logger: n.Logger,
 		Lookup: func(name string) (string, bool) {
 			if _, own := n.Properties[r.Prefix()+name]; own {
 				n.security.read[r.Prefix()+name] = true
@@ -45,20 +46,49 @@ func (n *Node) newNodeLogin(r listener.Route, mechanism string) (*sasl.Client, e
 	return client, nil
 }
 
-// withJVMTrustStore completes a listener's TLS settings with the trust store of the JVM options.
-func (n *Node) withJVMTrustStore(lookup jvm.Lookup) (jvm.Lookup, error) {
-	return jvm.Parse(jvm.Options(os.Getenv)).WithTrustStore(lookup)
+func javaOptions() string {
+	options, _ := jvm.Options(os.Getenv)
+	return options
 }
 
-// warnUnusedLoginSettings names the login settings that ottla supports but this node has not read,
-// and the JVM options for security that it does not support. warnUnused has named the rest.
+// withJVMTrustStore completes a listener's TLS settings with the trust store of the JVM options. It runs
+// for every use of the settings, so it leaves the log to logJVMOptions.
+func (n *Node) withJVMTrustStore(lookup jvm.Lookup) (jvm.Lookup, error) {
+	return jvm.Parse(javaOptions()).WithTrustStore(lookup, slog.New(slog.DiscardHandler))
+}
+
+// logJVMOptions says which listeners use the JVM's trust store, and which JVM options for security have
+// no effect.
+func (n *Node) logJVMOptions() {
+	options, foreign := jvm.Options(os.Getenv)
+	java := jvm.Parse(options)
+	if names := java.Ignored(); len(names) > 0 {
+		n.Logger.Warn("these Java system properties have no effect", "names", names)
+	}
+	if names := jvm.Parse(foreign).Supported(); len(names) > 0 {
+		n.Logger.Warn("ignoring Java system properties that may be meant for other programs: to apply them, "+
+			"set them in KAFKA_OPTS", "names", names)
+	}
+	routes := []listener.Route{n.addresses.Quorum}
+	for _, l := range n.addresses.Listeners {
+		if l.Route != routes[0] {
+			routes = append(routes, l.Route)
+		}
+	}
+	for _, r := range routes {
+		if r.Protocol.TLS() { // loading the store has reported any error
+			_, _ = java.WithTrustStore(r.Lookup(n.Properties), n.Logger.With("listener", r.Name))
+		}
+	}
+}
+
+// warnUnusedLoginSettings names the login settings that ottla supports but this node has not read.
+// warnUnused has named the rest.
 func (n *Node) warnUnusedLoginSettings() {
 	if !n.addresses.Secured() {
 		return
 	}
-	if names := jvm.Parse(jvm.Options(os.Getenv)).Ignored(); len(names) > 0 {
-		n.Logger.Warn("these Java system properties have no effect", "names", names)
-	}
+	n.logJVMOptions()
 	dormant := n.addresses.DormantSecurity(n.Properties)
 	unread := slices.DeleteFunc(slices.Sorted(maps.Keys(n.Properties)), func(name string) bool {
 		isForLogins := slices.ContainsFunc([]string{"sasl.oauthbearer.", "sasl.login.", "sasl.jaas.", ".callback.handler."},

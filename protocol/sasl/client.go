@@ -1,6 +1,7 @@
 package sasl
 
 import (
+	"cmp"
 	"context"
 	"crypto/hmac"
 	"crypto/rand"
@@ -10,6 +11,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"log/slog"
 	"net"
 	"strconv"
 	"strings"
@@ -38,6 +40,7 @@ type Client struct {
 // NewNodeClient reads the credentials from the listener's login module for the mechanism, as a
 // Kafka broker does: username and password, or the settings of an OAuth token endpoint.
 func NewNodeClient(o Options, mechanism string) (*Client, error) {
+	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	set := &settings{Options: o, mechanism: mechanism}
 	if err := checkMechanism(mechanism); err != nil {
 		set.fail("the mechanism between nodes (sasl.mechanism.inter.broker.protocol or "+

@@ -3,6 +3,7 @@ package sasl
 import (
 	"context"
 	"errors"
+	"log/slog"
 	"net/url"
 	"strings"
 )
@@ -10,7 +11,7 @@ import (
 // NewTokenSource returns a function that gets OAUTHBEARER tokens as a Kafka client does, from the
 // client's settings and the options of its login module.
 func NewTokenSource(settingsByName, module map[string]string) (func(context.Context) (string, error), error) {
-	set := &settings{Options: Options{Lookup: func(name string) (string, bool) {
+	set := &settings{Options: Options{Logger: slog.New(slog.DiscardHandler), Lookup: func(name string) (string, bool) {
 		value, ok := settingsByName[name]
 		return value, ok
 	}}}

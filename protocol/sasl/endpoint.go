@@ -21,14 +21,14 @@ import (
 const (
 	endpointTimeout  = 5 * time.Second
 	maxEndpointBytes = 1 << 20
-	allowedURLs      = "org.apache.kafka.sasl.oauthbearer.allowed.urls"
 )
 
 // endpoint is a URL of an identity provider: https, http or file. Only the node's static settings
 // can name one, so no client can make the node fetch a URL or read a file.
 type endpoint struct {
-	url    *url.URL
-	client *http.Client
+	url       *url.URL
+	transport *http.Transport
+	store     *certs.Store // nil unless the URL is https
 	// timeout bounds a whole request.
 	timeout time.Duration
 }
@@ -42,29 +42,45 @@ func newEndpoint(set *settings, name string, module map[string]string) *endpoint
 		return nil
 	}
 	java := jvm.Parse(set.JavaOptions)
-	if allowed, restricted := java[allowedURLs]; restricted && !isListed(u, allowed) {
-		set.fail("%s is not among the URLs in -D%s", name, allowedURLs)
+	if allowed, restricted := java[jvm.AllowedURLs]; restricted && !isListed(u, allowed) {
+		set.fail("%s is not among the URLs in -D%s", name, jvm.AllowedURLs)
 		return nil
 	}
-	transport := &http.Transport{Proxy: java.Proxy, DisableKeepAlives: true}
+	e := &endpoint{url: u, timeout: endpointTimeout}
+	e.transport = &http.Transport{Proxy: java.Proxy, DisableKeepAlives: true}
+	logger := set.Logger.With("listener", set.Listener, "setting", name)
+	if java[u.Scheme+".proxyHost"] != "" {
+		if proxy, err := java.Proxy(&http.Request{URL: u}); err == nil && proxy != nil { // a request reports err
+			logger.Info("reaching the identity provider through the JVM's proxy", "proxy", proxy.Host)
+		}
+	}
 	if u.Scheme == "https" {
 		lookup, err := java.WithTrustStore(func(name string) (string, bool) {
 			value, ok := module[name]
 			return value, ok
-		})
+		}, logger)
 		if err != nil {
 			set.fail("%s: %w", name, err)
 			return nil
 		}
-		store, err := certs.NewClient(certs.Options{Name: set.Listener, Lookup: lookup})
+		e.store, err = certs.NewClient(certs.Options{Name: set.Listener, Lookup: lookup})
 		if err != nil {
 			set.fail("the ssl options of the OAUTHBEARER login module: %w", err)
 			return nil
 		}
-		transport.TLSClientConfig = store.ClientConfig("") // the transport fills in each request's host
 	}
-	client := &http.Client{Transport: transport, CheckRedirect: checkRedirect}
-	return &endpoint{url: u, client: client, timeout: endpointTimeout}
+	return e
+}
+
+// RoundTrip verifies the provider's certificate by the rules for the certificates of nodes. They need
+// the host, which a redirect may change.
+func (e *endpoint) RoundTrip(r *http.Request) (*http.Response, error) {
+	transport := e.transport.Clone()
+	if e.store != nil {
+		transport.TLSClientConfig = e.store.ClientConfig(r.URL.Hostname())
+		transport.TLSClientConfig.ServerName = "" // the transport fills it in, also for an https proxy
+	}
+	return transport.RoundTrip(r)
 }
 
 // isListed reports whether a comma-separated list has the URL or "*".
@@ -84,8 +100,7 @@ func isListed(u *url.URL, list string) bool {
 
 // setTimeouts limits the time to connect and the time to wait for the answer.
 func (e *endpoint) setTimeouts(connect, read time.Duration) {
-	transport := e.client.Transport.(*http.Transport)
-	transport.DialContext, transport.ResponseHeaderTimeout = (&net.Dialer{Timeout: connect}).DialContext, read
+	e.transport.DialContext, e.transport.ResponseHeaderTimeout = (&net.Dialer{Timeout: connect}).DialContext, read
 	e.timeout = connect + read
 }
 
@@ -147,7 +162,7 @@ func (e *endpoint) read(ctx context.Context, p *post) ([]byte, error) {
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
 		req.SetBasicAuth(p.id, p.secret)
 	}
-	resp, err := e.client.Do(req)
+	resp, err := (&http.Client{Transport: e, CheckRedirect: checkRedirect}).Do(req)
 	if err != nil {
 		return nil, e.describe(err)
 	}

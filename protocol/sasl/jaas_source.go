@@ -32,7 +32,8 @@ type jaasEntries struct {
 }
 
 // readJAAS returns the mechanism's sasl.jaas.config, else the JAAS file's section for the listener,
-// else a sasl.jaas.config without the mechanism's prefix.
+// else a sasl.jaas.config without the mechanism's prefix. Bitnami's file, which the operator has not
+// named, comes last.
 func (s *settings) readJAAS() (e jaasEntries) {
 	var err error
 	text, set := s.prefixed(jaasSetting)
@@ -44,6 +45,12 @@ func (s *settings) readJAAS() (e jaasEntries) {
 	if !set && err == nil && e.modules == nil {
 		e.source = jaasSetting
 		text, set = s.Lookup(jaasSetting)
+	}
+	if path := bitnamiJAASFile(); !set && path != "" && s.jaasPath() == "" {
+		if e, err = s.readJAASFile(path); e.modules != nil {
+			s.Logger.Warn("using the JAAS file of Bitnami's image, because no setting names another",
+				"listener", s.Listener, "mechanism", s.mechanism, "file", path)
+		}
 	}
 	if set {
 		if e.modules, err = ParseJAAS(text); len(e.modules) > 1 {
@@ -92,19 +99,24 @@ func (s *settings) jaasPath() string {
 		return path
 	}
 	java := jvm.Parse(s.JavaOptions)
-	path := strings.TrimPrefix(java["java.security.auth.login.config"], "=") // Java allows "=="
+	path := strings.TrimPrefix(java[jvm.LoginConfig], "=") // Java allows "=="
 	if expanded, complete := java.Expand(path); complete {
 		path = expanded
 	}
 	if u, err := url.Parse(path); err == nil && u.Scheme == "file" && u.Path != "" {
 		return u.Path
 	}
-	for _, mounted := range bitnamiJAASFiles {
-		if _, err := os.Stat(mounted); path == "" && err == nil {
-			return mounted
+	return strings.TrimPrefix(path, "file:")
+}
+
+// bitnamiJAASFile returns the first of bitnamiJAASFiles that exists, or "".
+func bitnamiJAASFile() string {
+	for _, path := range bitnamiJAASFiles {
+		if _, err := os.Stat(path); err == nil {
+			return path
 		}
 	}
-	return strings.TrimPrefix(path, "file:")
+	return ""
 }
 
 // readJAASFile returns the section <listener>.KafkaServer, else KafkaServer, else no modules.

@@ -69,3 +69,17 @@ func TestJAASFileErrorsNameTheFileTheLineAndTheCause(t *testing.T) {
 		t.Errorf("no credentials: got %v", err)
 	}
 }
+
+func TestBitnamisJAASFileAppliesOnlyIfNoSettingDoes(t *testing.T) {
+	usual := bitnamiJAASFiles
+	t.Cleanup(func() { bitnamiJAASFiles = usual })
+	path := writeFile(t, filepath.Join(t.TempDir(), "jaas.conf"), "KafkaServer { "+PlainModule+" required user_file=a; };")
+	bitnamiJAASFiles = []string{path + "x", path}
+	for line, fromFile := range map[string]bool{"": true, jaasSetting + "=" + PlainModule + " required user_own=a;": false} {
+		o, log := logged(optionsOf("sasl.enabled.mechanisms=PLAIN", line))
+		_, err := Servers{serverOf(t, o)}.CheckPassword(t.Context(), "file", "a", somewhere)
+		if (err == nil) != fromFile || strings.Contains(log.String(), path) != fromFile {
+			t.Errorf("%q: got %v, and the log is\n%s", line, err, log)
+		}
+	}
+}

@@ -109,6 +109,11 @@ func (k jwk) verificationKey() (crypto.PublicKey, error) {
 	if len(operations) > 0 && !slices.Contains(operations, "verify") && !slices.Contains(operations, "sign") {
 		return nil, fmt.Errorf("%w: its key_ops lack verify", errNotForSignatures)
 	}
+	alg := strings.ToUpper(k.text("alg"))
+	forEncryption := alg == "RSA1_5" || strings.HasPrefix(alg, "RSA-OAEP") || strings.HasPrefix(alg, "ECDH-")
+	if forEncryption && k.text("use") == "" && len(operations) == 0 {
+		return nil, fmt.Errorf("%w: its alg %q is for encryption", errNotForSignatures, shorten(alg))
+	}
 	key, err := k.bareKey()
 	switch certified := k.certifiedKey(); {
 	case certified == nil:
@@ -122,6 +127,9 @@ func (k jwk) verificationKey() (crypto.PublicKey, error) {
 	}
 	if public, isRSA := key.(*rsa.PublicKey); isRSA && public.N.BitLen() < minRSABits {
 		return nil, fmt.Errorf("an RSA key needs %d bits, and it has %d", minRSABits, public.N.BitLen())
+	}
+	if public, isEC := key.(*ecdsa.PublicKey); isEC && public.Curve == elliptic.P224() { // from a certificate
+		return nil, errors.New(`its curve "P-224" is not supported: use P-256, P-384 or P-521`)
 	}
 	return key, nil
 }

@@ -59,6 +59,7 @@ func causeOf(_ Identity, err error) string {
 func TestLooselyWrittenKeysVerifyTokensAndUnusableOnesAreNamed(t *testing.T) {
 	rsaKey := must(rsa.GenerateKey(rand.Reader, 2048))
 	_, edKey, _ := ed25519.GenerateKey(nil)
+	smallKey := must(ecdsa.GenerateKey(elliptic.P224(), rand.Reader))
 	var ecKey *ecdsa.PrivateKey
 	var point []byte
 	for point == nil || point[1] != 0 { // every second x on this curve begins with a zero
@@ -89,6 +90,8 @@ func TestLooselyWrittenKeysVerifyTokensAndUnusableOnesAreNamed(t *testing.T) {
 
 		"for encryption":      {jose.RS256, jwk{"use": "enc"}, "not for signatures"},
 		"for key wrapping":    {jose.RS256, jwk{"key_ops": []string{"wrapKey"}}, "not for signatures"},
+		"alg for encryption":  {jose.RS256, jwk{"use": nil, "alg": "RSA-OAEP-256"}, "not for signatures"},
+		"small curve":         {jose.ES512, jwk{"x": nil, "x5c": stdBase64(certificateOf(smallKey))}, "is not supported"},
 		"too short":           {jose.RS256, jwk{"n": urlBase64(n[128:])}, "needs 2048 bits"},
 		"no exponent":         {jose.RS256, jwk{"e": nil}, "its e is missing"},
 		"exponent one":        {jose.RS256, jwk{"e": "AQ"}, "its e is not"},

@@ -1,10 +1,15 @@
 package sasl
 
 import (
+	"crypto/rand"
+	"crypto/tls"
+	"crypto/x509"
+	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
 	"io"
 	"log"
+	"math/big"
 	"net/http"
 	"net/http/httptest"
 	"path/filepath"
@@ -15,6 +20,8 @@ import (
 	"time"
 
 	"github.com/go-jose/go-jose/v4"
+
+	"ottla/internal/jvm"
 )
 
 var settingPrefixes = []string{"", "listener.name.out.", "listener.name.out.oauthbearer."}
@@ -121,13 +128,13 @@ func TestJVMOptionsApplyToTheProvidersEndpoints(t *testing.T) {
 		text := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})
 		return writeFile(t, filepath.Join(t.TempDir(), "ca.pem"), string(text))
 	}
-	const trust, allow = "-Djavax.net.ssl.trustStore=", " -D" + allowedURLs + "="
+	const trust, allow = "-Djavax.net.ssl.trustStore=", " -D" + jvm.AllowedURLs + "="
 	right, wrong := store(site.Certificate().Raw), store(certificateOf(p.signer()))
 	proxyPort := proxy.URL[strings.LastIndexByte(proxy.URL, ':')+1:]
 	for _, c := range []struct{ url, options, module, want string }{
 		{site.URL, trust + right, "", ""},
 		{site.URL, trust + wrong, "", "unknown authority: name its authority"},
-		{site.URL, trust + right + "x", "", trust + right + "x: no such file"},
+		{site.URL, trust + right + "x", "", "name its authority"},
 		{site.URL, trust + wrong, fmt.Sprintf("ssl.truststore.location=%q", right), ""},
 		{site.URL, trust + right + allow + "file:/a," + site.URL, "", ""},
 		{site.URL, trust + right + allow + "file:/a", "", "is not among the URLs"},
@@ -151,6 +158,30 @@ func TestJVMOptionsApplyToTheProvidersEndpoints(t *testing.T) {
 			if (err == nil) != (c.want == "") || !strings.Contains(fmt.Sprint(err), c.want) {
 				t.Errorf("%s %s: got %v, want %q", c.options, c.module, err, c.want)
 			}
+		}
+	}
+}
+
+func TestAProviderMayHaveItsHostInTheCommonName(t *testing.T) {
+	p := newProvider(t)
+	for name, accepted := range map[string]bool{"localhost": true, "other.test": false} {
+		template := &x509.Certificate{SerialNumber: big.NewInt(1), Subject: pkix.Name{CommonName: name}}
+		der := must(x509.CreateCertificate(rand.Reader, template, template, p.signer().Public(), p.signer()))
+		site := httptest.NewUnstartedServer(http.FileServer(http.Dir(filepath.Dir(p.path))))
+		site.TLS = &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: p.signer()}}}
+		site.Config.ErrorLog = log.New(io.Discard, "", 0)
+		site.StartTLS()
+		defer site.Close()
+		o := optionsOf(append(p.settings(), oauthPrefix+"jwks.endpoint.retry.backoff.max.ms=1",
+			jwksSetting+"="+strings.Replace(site.URL, "127.0.0.1", "localhost", 1)+"/"+filepath.Base(p.path))...)
+		o.JavaOptions = "-D" + jvm.TrustStore + "=" + writeFile(t, filepath.Join(t.TempDir(), "ca.pem"),
+			string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: der})))
+		s, err := NewServer(t.Context(), o)
+		if err == nil {
+			s.Close()
+		}
+		if (err == nil) != accepted {
+			t.Errorf("CN=%s: got %v", name, err)
 		}
 	}
 }

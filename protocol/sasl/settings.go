@@ -37,7 +37,7 @@ var moduleOf = map[string]string{
 
 const supportedMechanisms = "PLAIN, SCRAM-SHA-256, SCRAM-SHA-512 or OAUTHBEARER"
 
-// Options describes one listener. A Client needs only the first three fields.
+// Options describes one listener. A Client needs only the first three fields and the Logger.
 type Options struct {
 	Listener string
 	// Lookup returns listener.name.<listener>.<name> if that is set, else <name>, and false if
