@@ -1,6 +1,7 @@
 package node
 
 import (
+	"context"
 	"fmt"
 	"log/slog"
 	"maps"
@@ -37,6 +38,10 @@ func (n *Node) newNodeLogin(r listener.Route, mechanism string) (*sasl.Client, e
 	if err != nil {
 		return nil, err
 	}
+	n.onClose(func(context.Context) error {
+		client.Close()
+		return nil
+	})
 	list, _ := r.Lookup(n.Properties)("sasl.enabled.mechanisms")
 	enabled := slices.Contains(strings.Fields(strings.ReplaceAll(list, ",", " ")), mechanism)
 	if own := n.security.logins.For(r.Name); own != nil && enabled && !slices.Contains(own.Mechanisms(), mechanism) {

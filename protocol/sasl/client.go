@@ -38,7 +38,8 @@ type Client struct {
 }
 
 // NewNodeClient reads the credentials from the listener's login module for the mechanism, as a
-// Kafka broker does: username and password, or the settings of an OAuth token endpoint.
+// Kafka broker does: username and password, or the settings of an OAuth token endpoint. The caller
+// must call Close.
 func NewNodeClient(o Options, mechanism string) (*Client, error) {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	set := &settings{Options: o, mechanism: mechanism}
@@ -77,6 +78,13 @@ func checkLoginClasses(set *settings) {
 		oauthPackage+"internals.OAuthBearerSaslClientCallbackHandler")
 	set.requireClass(loginHandlerSetting, oauthPackage+"OAuthBearerLoginCallbackHandler",
 		oauthPackage+"secured.OAuthBearerLoginCallbackHandler", unsecuredLoginHandler)
+}
+
+// Close stops renewing the token.
+func (c *Client) Close() {
+	if c.tokens != nil && c.tokens.cache != nil {
+		c.tokens.cache.close()
+	}
 }
 
 // User returns the user name that the node logs in with. It is "" for OAUTHBEARER.
@@ -137,7 +145,9 @@ func (c *Client) bearerLogin(ctx context.Context, conn *loginConn) error {
 	}
 	answer, err := conn.authenticate("n,,\x01auth=Bearer " + token + "\x01\x01")
 	if err == nil && answer != "" {
-		c.tokens.forget()
+		if c.tokens.cache != nil {
+			c.tokens.cache.forget()
+		}
 		return errors.New("the other node refused the token: its audit log has the cause")
 	}
 	return err

@@ -5,13 +5,10 @@ import (
 	"context"
 	"encoding/base64"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"maps"
-	"net/url"
 	"strconv"
 	"strings"
-	"sync"
 	"time"
 )
 
@@ -21,44 +18,37 @@ const (
 	unsecuredLoginHandler = oauthPackage + "internals.unsecured.OAuthBearerUnsecuredLoginCallbackHandler"
 )
 
-// tokenSource gets the OAUTHBEARER token with which a node logs in: from a token endpoint by the
-// client credentials grant, from a file, or unsigned from the login module's options.
+// tokenSource gets the OAUTHBEARER token with which a node logs in: from a token endpoint, from a
+// file, or unsigned from the login module's options.
 type tokenSource struct {
-	endpoint *endpoint // nil: unsigned
-	grant    *post
+	endpoint *endpoint   // nil: unsigned
+	grant    *grant      // nil unless the endpoint is HTTP
+	cache    *tokenCache // likewise
 
 	unsignedClaims   claims
 	unsignedLifetime time.Duration
-
-	mu      sync.Mutex
-	cached  string
-	renewAt time.Time
 }
 
 func newTokenSource(set *settings, module map[string]string) *tokenSource {
 	if set.text(loginHandlerSetting) == unsecuredLoginHandler || set.text(tokenEndpointSetting) == "" {
 		return newUnsignedSource(set, module)
 	}
-	set.requireClass(oauthPrefix+"jwt.retriever.class", oauthPackage+"DefaultJwtRetriever",
-		oauthPackage+"ClientCredentialsJwtRetriever", oauthPackage+"FileJwtRetriever")
+	retriever := set.requireClass(oauthPrefix+"jwt.retriever.class", oauthPackage+"DefaultJwtRetriever",
+		oauthPackage+"ClientCredentialsJwtRetriever", oauthPackage+"FileJwtRetriever", bearerRetriever)
 	s := &tokenSource{endpoint: newEndpoint(set, tokenEndpointSetting, module)}
 	if s.endpoint == nil || s.endpoint.isFile() {
 		return s
 	}
 	s.endpoint.setTimeouts(loginTimeout(set, "sasl.login.connect.timeout.ms"),
 		loginTimeout(set, "sasl.login.read.timeout.ms"))
-	s.grant = &post{
-		form:   url.Values{"grant_type": {"client_credentials"}},
-		id:     cmp.Or(set.text(oauthPrefix+"client.credentials.client.id"), module["clientId"]),
-		secret: cmp.Or(set.text(oauthPrefix+"client.credentials.client.secret"), module["clientSecret"]),
-	}
-	if scope := cmp.Or(set.text(oauthPrefix+"scope"), module["scope"]); scope != "" {
-		s.grant.form.Set("scope", scope)
-	}
-	if s.grant.id == "" || s.grant.secret == "" {
-		set.fail("%s needs %sclient.credentials.client.id and .secret; signed assertions are not supported",
-			tokenEndpointSetting, oauthPrefix)
-	}
+	s.grant = newGrant(set, retriever, module)
+	s.cache = newTokenCache(set, func(ctx context.Context) ([]byte, error) {
+		request, err := s.grant.request()
+		if err != nil {
+			return nil, err
+		}
+		return s.endpoint.read(ctx, request)
+	})
 	return s
 }
 
@@ -98,43 +88,21 @@ func newUnsignedSource(set *settings, module map[string]string) *tokenSource {
 	return s
 }
 
-func (s *tokenSource) token(ctx context.Context) (string, error) {
-	now := time.Now()
-	if s.endpoint == nil {
-		return s.unsigned(now)
+func (s *tokenSource) token(ctx context.Context) (token string, err error) {
+	switch {
+	case s.endpoint == nil:
+		return s.unsigned(time.Now())
+	case s.cache != nil:
+		token, err = s.cache.get(ctx)
+	default:
+		var text []byte
+		text, err = s.endpoint.read(ctx, nil)
+		token = strings.TrimSpace(string(text))
 	}
-	s.mu.Lock()
-	token, fresh := s.cached, now.Before(s.renewAt)
-	s.mu.Unlock()
-	if fresh {
-		return token, nil
-	}
-	document, err := s.endpoint.read(ctx, s.grant)
 	if err != nil {
 		return "", fmt.Errorf("cannot get a token from %s: %w", tokenEndpointSetting, err)
 	}
-	if s.endpoint.isFile() {
-		return strings.TrimSpace(string(document)), nil
-	}
-	var answer claims
-	err = json.Unmarshal(document, &answer)
-	accessToken, _ := answer["access_token"].(string)
-	idToken, _ := answer["id_token"].(string)
-	if token = cmp.Or(accessToken, idToken); err != nil || token == "" {
-		return "", errors.New("the answer of " + tokenEndpointSetting + " has no access_token")
-	}
-	seconds, _ := answer["expires_in"].(float64)
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.cached, s.renewAt = token, now.Add(time.Duration(min(seconds/2, 3600))*time.Second)
 	return token, nil
-}
-
-// forget drops a token that was refused.
-func (s *tokenSource) forget() {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.renewAt = time.Time{}
 }
 
 func (s *tokenSource) unsigned(now time.Time) (string, error) {

@@ -101,7 +101,7 @@ func isListed(u *url.URL, list string) bool {
 // setTimeouts limits the time to connect and the time to wait for the answer.
 func (e *endpoint) setTimeouts(connect, read time.Duration) {
 	e.transport.DialContext, e.transport.ResponseHeaderTimeout = (&net.Dialer{Timeout: connect}).DialContext, read
-	e.timeout = connect + read
+	e.transport.TLSHandshakeTimeout, e.timeout = connect, connect+read
 }
 
 func checkRedirect(next *http.Request, before []*http.Request) error {
@@ -131,7 +131,7 @@ func (e *endpoint) modified() time.Time {
 	return info.ModTime()
 }
 
-// post is a form that a client sends with its id and secret.
+// post is a form that a client sends, with its id and secret unless they are empty.
 type post struct {
 	form       url.Values
 	id, secret string
@@ -160,6 +160,8 @@ func (e *endpoint) read(ctx context.Context, p *post) ([]byte, error) {
 	req.Header.Set("Accept", "application/json")
 	if p != nil {
 		req.Header.Set("Content-Type", "application/x-www-form-urlencoded")
+	}
+	if p != nil && p.id != "" {
 		req.SetBasicAuth(p.id, p.secret)
 	}
 	resp, err := (&http.Client{Transport: e, CheckRedirect: checkRedirect}).Do(req)
@@ -168,10 +170,15 @@ func (e *endpoint) read(ctx context.Context, p *post) ([]byte, error) {
 	}
 	defer resp.Body.Close()
 	if resp.StatusCode != http.StatusOK {
-		return nil, e.describe(fmt.Errorf("HTTP status %d", resp.StatusCode))
+		return nil, e.describe(httpStatus(resp.StatusCode))
 	}
 	return readBounded(resp.Body)
 }
+
+// httpStatus is the error for an answer other than 200 OK.
+type httpStatus int
+
+func (s httpStatus) Error() string { return fmt.Sprintf("HTTP status %d", int(s)) }
 
 // describe names the URL without its user and query, which may hold secrets.
 func (e *endpoint) describe(err error) error {

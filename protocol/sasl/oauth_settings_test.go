@@ -98,7 +98,7 @@ func TestTheTokenRequestFollowsItsSettingsWithEachPrefix(t *testing.T) {
 		"a b c": nil,
 		"x y z": prefixed(oauthPrefix, "client.credentials.client.id=x", "client.credentials.client.secret=y", "scope=z"),
 		"timeout awaiting response headers": {oauthPrefix + "scope=silent", "sasl.login.read.timeout.ms=1",
-			"sasl.login.connect.timeout.ms=0"},
+			"sasl.login.connect.timeout.ms=0", "sasl.login.retry.backoff.max.ms=0"},
 		urlBase64([]byte(`{"alg":"none"}`)): {loginHandlerSetting + "=" + unsecuredLoginHandler},
 	} {
 		for _, prefix := range settingPrefixes {

@@ -128,6 +128,14 @@ func (s *settings) number(name string) int64 {
 	return n
 }
 
+func (s *settings) fraction(name string) float64 {
+	x, err := strconv.ParseFloat(s.text(name), 64)
+	if inRange := 0 <= x && x <= 1; err != nil || !inRange {
+		s.fail("%s must be a number from 0 to 1, not %q", name, s.text(name))
+	}
+	return x
+}
+
 // duration reads a number of units. A negative one counts as zero, and a huge one saturates.
 func (s *settings) duration(name string, unit time.Duration) time.Duration {
 	return time.Duration(min(max(s.number(name), 0), math.MaxInt64/int64(unit))) * unit
