@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"strings"
@@ -38,8 +39,11 @@ func TestTheEntryPointAddsDefaultsOnlyWhereNothingElseIsSaid(t *testing.T) {
 
 func TestAnotherImagesVolumeHoldsTheData(t *testing.T) {
 	const bitnami, apache, combined = "/bitnami/kafka/data", "/tmp/kafka-logs", "/tmp/kraft-combined-logs"
-	for _, c := range []struct{ points, file, text, args, environ, want, warning string }{
+	for _, c := range []struct{ points, workDir, file, text, args, environ, want, warning string }{
 		{points: ownData},
+		{workDir: "/tmp", want: ownData},
+		{workDir: "/tmp", points: apache, file: "/tmp/ottla-data/meta.properties"},
+		{workDir: "/data/node", points: "/data"},
 		{points: "/bitnami", want: bitnami},
 		{points: "/bitnami/kafka", want: bitnami},
 		{points: bitnami, want: bitnami},
@@ -64,7 +68,7 @@ func TestAnotherImagesVolumeHoldsTheData(t *testing.T) {
 		if c.file != "" {
 			root[c.file[1:]] = &fstest.MapFile{Data: []byte(c.text)}
 		}
-		got := findMounts(root, strings.Fields(c.args), strings.Fields(c.environ))
+		got := findMounts(root, cmp.Or(c.workDir, "/var/lib/kafka"), strings.Fields(c.args), strings.Fields(c.environ))
 		warnings := strings.Join(got.warnings, "\n")
 		if got.data != c.want || !strings.Contains(warnings, c.warning) || (warnings == "") != (c.warning == "") {
 			t.Errorf("%+v: got %+v", c, got)
@@ -93,9 +97,13 @@ func TestSeqCounts(t *testing.T) {
 }
 
 func TestPropertiesFileOfBitnamisImageIsRead(t *testing.T) {
-	for _, file := range []string{"/bitnami/kafka/config/server.properties", "/opt/bitnami/kafka/config/server.properties"} {
+	for _, file := range []string{
+		"/bitnami/kafka/config/server.properties", "/opt/bitnami/kafka/config/server.properties",
+	} {
 		root := fstest.MapFS{file[1:]: {Data: []byte("log.dirs=/d")}}
-		command := func() string { return strings.Join(ottlaCommand(nil, nil, findMounts(root, nil, nil)), " ") }
+		command := func() string {
+			return strings.Join(ottlaCommand(nil, nil, findMounts(root, "/var/lib/kafka", nil, nil)), " ")
+		}
 		if got := command(); !strings.HasSuffix(got, "-ready --config "+file) {
 			t.Errorf("got %s", got)
 		}
@@ -135,6 +143,7 @@ func TestKafkasScriptsAreCarriedOutOrRefused(t *testing.T) {
 		{topicsCommand, "--delete --topic u --if-exists -b a:1", "ok"},
 		{topicsCommand, "--delete -b a:1", "expected --list"},
 		{topicsCommand, "--list --create --topic u -b a:1", "expected --list"},
+		{topicsCommand, "--create --topic t --topic u -b a:1", `invalid argument "u" for "--topic" flag`},
 		{topicsCommand, "--alter -b a:1", "unknown flag: --alter"},
 		{topicsCommand, "--list", "--bootstrap-server is required"},
 		{clusterCommand, "cluster-id -b a:1", "Cluster ID: X\nok"},

@@ -34,7 +34,11 @@ func entryPoint(args []string) error {
 	if err := quoteChartSecrets(); err != nil {
 		return err
 	}
-	found := findMounts(os.DirFS("/"), args, os.Environ())
+	workDir, err := os.Getwd()
+	if err != nil {
+		return err
+	}
+	found := findMounts(os.DirFS("/"), workDir, args, os.Environ())
 	command := ottlaCommand(args, os.Environ(), found)
 	if command[1] == "serve" {
 		for _, warning := range found.warnings {

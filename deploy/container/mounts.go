@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"regexp"
 	"slices"
 	"strings"
@@ -47,10 +48,10 @@ type mounts struct {
 
 // findMounts chooses the volume that was mounted for another image's data, unless a setting names a directory or that
 // would abandon a node's data.
-func findMounts(root fs.FS, args, environ []string) (found mounts) {
+func findMounts(root fs.FS, workDir string, args, environ []string) (found mounts) {
 	// A file that cannot be examined counts as present, and the node reports why.
-	exists := func(path string) bool {
-		_, err := fs.Stat(root, path[1:])
+	exists := func(name string) bool {
+		_, err := fs.Stat(root, name[1:])
 		return !errors.Is(err, fs.ErrNotExist)
 	}
 	warn := func(format string, args ...any) {
@@ -79,6 +80,17 @@ func findMounts(root fs.FS, args, environ []string) (found mounts) {
 		return found
 	}
 	isMounted := func(point string) bool { return strings.Contains(string(table), " "+point+" ") }
+	defaultData := path.Join(workDir, "ottla-data") // in the image's working directory, a link to ownData
+	if hasData(defaultData) && !hasData(ownData) {
+		return found
+	}
+	point := workDir
+	for point != "/" && !isMounted(point) {
+		point = path.Dir(point)
+	}
+	if point == "/" && workDir != path.Dir(ownData) && !hasData(defaultData) {
+		found.data = ownData // the default would be in the container's own layer
+	}
 	var volumes []string
 	for _, other := range otherData {
 		if slices.ContainsFunc(other.points, isMounted) {

@@ -9,6 +9,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -51,12 +52,17 @@ func shell(args []string) error {
 		params = append(params, "-o", option)
 	}
 	var skipped atomic.Pointer[string]
+	var running sync.RWMutex // each command holds it for reading
 	runner, err := interp.New(
 		interp.StdIO(os.Stdin, os.Stdout, os.Stderr),
 		interp.Params(append(append(params, "--"), args...)...),
 		interp.OpenHandler(openFileOrSocket),
 		interp.ExecHandlers(noteSkippedTools(&skipped), func(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
-			return interp.DefaultExecHandler(stopTimeout)
+			return func(ctx context.Context, args []string) error {
+				running.RLock()
+				defer running.RUnlock()
+				return interp.DefaultExecHandler(stopTimeout)(ctx, args)
+			}
 		}),
 	)
 	if err != nil {
@@ -64,14 +70,18 @@ func shell(args []string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := runner.Run(ctx, script); err != nil || skipped.Load() == nil {
+	err = runner.Run(ctx, script)
+	if ctx.Err() != nil {
+		running.Lock() // the container ends with the shell, so a node in the background must finish its shutdown first
+	}
+	if err != nil || skipped.Load() == nil {
 		return err
 	}
 	return unsupported("the script fails because " + *skipped.Load() + " did nothing")
 }
 
-// noteSkippedTools stores the name of a Kafka tool that the image lacks, or that refused its options. Set-up jobs rarely
-// check each command, and one that has not created its ACLs or configs must not succeed.
+// noteSkippedTools stores the name of a Kafka tool that is missing or has refused its options.
+// Set-up jobs rarely check each command, and one that has not created its ACLs must not succeed.
 func noteSkippedTools(skipped *atomic.Pointer[string]) func(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
 	return func(next interp.ExecHandlerFunc) interp.ExecHandlerFunc {
 		return func(ctx context.Context, args []string) error {

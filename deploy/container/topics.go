@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -28,7 +29,13 @@ func topicsCommand(flags *pflag.FlagSet) func(*session) error {
 	for name := range actions {
 		flags.Bool(name, false, "")
 	}
-	flags.StringVar(&f.topic, "topic", "", "")
+	flags.Func("topic", "", func(topic string) error {
+		if f.topic != "" {
+			return errors.New("it can be given only once")
+		}
+		f.topic = topic
+		return nil
+	})
 	flags.StringVar(&f.partitions, "partitions", "-1", "")
 	flags.StringVar(&f.replicas, "replication-factor", "-1", "")
 	flags.StringArrayVar(&f.configs, "config", nil, "")

@@ -77,11 +77,13 @@ func testImageWithApachesVolumes(t *testing.T, archive string) {
 	c.mustExec("sh", "-c", "for i in $(seq 2); do echo hello $i; done | ottla produce kept")
 	e.podman("rm", "--force", "--volumes", "--time", "0", c.name)
 
-	c = e.start("second", "-v", "data:/tmp/kafka-logs", imageName)
+	c = e.start("second", "-v", "data:/tmp/kafka-logs", imageName, "sh", "-c", "/etc/kafka/docker/run & wait")
 	c.awaitHealthy(imageCheck)
 	wantText(t, c.mustExec("ottla", "consume", "kept", "--exit-at-end"), "hello 2")
 	_, err := c.exec("sh", "-c", "kafka-topics --alter --topic kept -b localhost:9092; echo done")
 	wantText(t, fmt.Sprint(err), "kafka-topics did nothing")
+	c.podman("stop", "--time", "120", c.name)
+	wantText(t, c.log(), "msg=stopped") // the shell has waited for the node
 }
 
 // healthChecks are the common forms in Compose files for Apache's, Confluent's and Bitnami's images.
