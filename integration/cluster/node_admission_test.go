@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 
 	"ottla/protocol"
@@ -29,6 +30,14 @@ const (
 
 // hello tries to act as a node at address, with the secret if one is given.
 func (s *site) hello(address, secret string, secure client.SecureFunc) error {
+	c, err := s.dialAsNode(address, secret, secure)
+	if err == nil {
+		c.Close()
+	}
+	return err
+}
+
+func (s *site) dialAsNode(address, secret string, secure client.SecureFunc) (*client.Conn, error) {
 	o := client.Options{
 		Dial: s.network.Dial, Secure: secure, SecretOptional: secret == "",
 		Self: func() peer.Identity {
@@ -38,14 +47,10 @@ func (s *site) hello(address, secret string, secure client.SecureFunc) error {
 	if secret != "" {
 		var err error
 		if o.Secret, err = peer.ParseSecret(secret); err != nil {
-			return err
+			return nil, err
 		}
 	}
-	c, err := client.Dial(s.t.Context(), o, client.Target{Node: protocol.NoBroker, Address: address})
-	if err == nil {
-		c.Close()
-	}
-	return err
+	return client.Dial(s.t.Context(), o, client.Target{Node: protocol.NoBroker, Address: address})
 }
 
 func (s *site) withCertificate(pairs ...certs.Pair) client.SecureFunc {
@@ -135,7 +140,7 @@ func TestWhoMayActAsANodeWithoutTheSecret(t *testing.T) {
 	}
 }
 
-func TestClusterActionACLAdmitsANode(t *testing.T) {
+func TestClusterActionACLAdmitsANodeUntilItIsDeleted(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := newSite(t)
 		s.start(map[int]string{1: soleVoterLines + plainLines + aclLines + "super.users=User:admin|" +
@@ -151,8 +156,20 @@ func TestClusterActionACLAdmitsANode(t *testing.T) {
 		if created, err := kadm.NewClient(admin).CreateACLs(t.Context(), acl); err != nil || created[0].Err != nil {
 			t.Fatal(err, created)
 		}
-		if err := s.hello("10.0.0.1:9093", "", withLogin("alice")); err != nil {
-			t.Errorf("with an ACL: %v", err)
+		c, err := s.dialAsNode("10.0.0.1:9093", "", withLogin("alice"))
+		if err != nil {
+			t.Fatalf("with an ACL: %v", err)
+		}
+		defer c.Close()
+		apiVersions := kmsg.ApiVersions.Int16()
+		if _, err := c.Call(t.Context(), apiVersions, 0, nil); err != nil {
+			t.Errorf("a request with the ACL: %v", err)
+		}
+		if deleted, err := kadm.NewClient(admin).DeleteACLs(t.Context(), acl); err != nil || len(deleted[0].Deleted) != 1 {
+			t.Fatal(err, deleted)
+		}
+		if _, err := c.Call(t.Context(), apiVersions, 0, nil); err == nil {
+			t.Error("the connection outlives the ACL")
 		}
 	})
 }

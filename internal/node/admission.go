@@ -45,23 +45,12 @@ func (n *Node) admitFunc() func(*server.Conn, peer.Identity) error {
 	}
 	a := n.newAdmission()
 	return func(c *server.Conn, _ peer.Identity) error {
-		anonymous, err := a.decide(c)
-		if err == nil && anonymous && a.authorizer != nil && !a.authorizer.IsSuperUser(protocol.Anonymous) {
-			c.SetSession(a) // see revoked; these listeners have no login that would use the session
+		g, err := a.decide(c)
+		if err == nil && g.holds != nil && a.authorizer != nil && !a.authorizer.IsSuperUser(g.to) {
+			c.SetRecheck(func() error { return a.recheck(c, g) })
 		}
 		return err
 	}
-}
-
-// revoked reports whether the ACLs have admitted c as an anonymous node, and no longer do. The first ACL
-// on the cluster resource ends what allow.everyone.if.no.acl.found has allowed. Dispatch only.
-func revoked(c *server.Conn) bool {
-	a, byACL := c.Session().(*admission)
-	if !byACL || a.anonymousMayAct(c) {
-		return false
-	}
-	a.logDenied(c, protocol.Anonymous)
-	return true
 }
 
 func (n *Node) newAdmission() *admission {
@@ -82,23 +71,44 @@ func (n *Node) newAdmission() *admission {
 	return a
 }
 
-// decide returns why a caller may not act as a node, and whether it counts as User:ANONYMOUS.
-func (a *admission) decide(c *server.Conn) (anonymous bool, _ error) {
+// grant is the right by which a caller acts as a node.
+type grant struct {
+	to    protocol.Principal
+	holds func() bool // asks the ACLs again; nil for the node's own principal
+}
+
+// decide returns the right by which a caller may act as a node, or why it may not.
+func (a *admission) decide(c *server.Conn) (grant, error) {
 	l := findListener(a.listeners, c.Listener())
+	anonymous := grant{to: protocol.Anonymous, holds: func() bool { return a.anonymousMayAct(c) }}
 	if l.Protocol == listener.Plaintext {
-		return true, a.admitPlaintext(c, l)
+		return anonymous, a.admitPlaintext(c, l)
 	}
 	p, isServer, err := a.principal(c, l.Route)
+	allowed := func() bool { return a.allows(p, c, l, isServer) }
 	switch {
-	case err == nil && a.allows(p, c, l, isServer):
-		return false, nil
+	case err == nil && allowed():
+		if a.isOwn(p, l.Route) {
+			return grant{to: p}, nil
+		}
+		return grant{to: p, holds: allowed}, nil
 	case a.countsAsAnonymous(c, l, err == nil):
-		return true, a.admitAnonymous(c, l)
+		return anonymous, a.admitAnonymous(c, l)
 	case err != nil:
-		return false, fmt.Errorf("%w: %w", peer.ErrNotANode, err)
+		return grant{}, fmt.Errorf("%w: %w", peer.ErrNotANode, err)
 	}
 	a.logDenied(c, p)
-	return false, fmt.Errorf("%w: if %q is a node, add it to super.users", peer.ErrNotANode, p.Type+":"+p.Name)
+	return grant{}, fmt.Errorf("%w: if %q is a node, add it to super.users", peer.ErrNotANode, p.Type+":"+p.Name)
+}
+
+// recheck fails once the ACLs no longer give g. The first ACL on the cluster resource ends what
+// allow.everyone.if.no.acl.found has allowed.
+func (a *admission) recheck(c *server.Conn, g grant) error {
+	if g.holds() {
+		return nil
+	}
+	a.logDenied(c, g.to)
+	return fmt.Errorf("%w: %s no longer has ClusterAction", peer.ErrNotANode, g.to)
 }
 
 func (a *admission) logDenied(c *server.Conn, p protocol.Principal) {

@@ -58,12 +58,13 @@ func (g *gate) admitsNodes() bool { return g.backend.Load() != nil }
 
 // Dispatch closes the connection of a caller that is not admitted yet; the caller will retry.
 func (g *gate) Dispatch(c *server.Call) {
+	if err := c.Conn.Recheck(); err != nil {
+		c.Close(err)
+		return
+	}
 	caller, isNode := c.Conn.Peer()
 	open := g.open.Load() && !g.superseded.Load()
 	switch {
-	case revoked(c.Conn):
-		c.Close(errAnonymousDenied)
-		return
 	case c.Key == peer.KeyHello:
 		g.self.NoteHello(c.ClientID)
 		clientID := strings.Clone(c.ClientID)

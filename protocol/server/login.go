@@ -17,6 +17,7 @@ type login struct {
 	// Owned by the reader.
 	deadline  *time.Timer // closes the connection while pending
 	session   any
+	recheck   func() error
 	rawFrames bool
 }
 
@@ -43,6 +44,17 @@ func (c *Conn) Session() any { return c.login.session }
 
 // SetSession stores the dispatcher's state of the login. Dispatch only.
 func (c *Conn) SetSession(session any) { c.login.session = session }
+
+// SetRecheck stores a test of whether the caller still has the right by which it was admitted. Dispatch only.
+func (c *Conn) SetRecheck(recheck func() error) { c.login.recheck = recheck }
+
+// Recheck runs the test that SetRecheck stored, if there is one. Dispatch only.
+func (c *Conn) Recheck() error {
+	if c.login.recheck == nil {
+		return nil
+	}
+	return c.login.recheck()
+}
 
 // SetRawFrames switches to and from the framing that follows SaslHandshake v0, in which requests and
 // responses are a length and a token, without a header. See Call.Raw. Dispatch only.
