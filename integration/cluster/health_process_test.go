@@ -104,7 +104,8 @@ func TestHealthCheckSetsTheExitCode(t *testing.T) {
 	matches(t, "--check as JSON", first.mustFail(t, "cluster", "health", "--check", "-o", "json"), `"kind": "unavailable"`)
 	matches(t, "--wait", first.mustFail(t, "cluster", "health", "--wait", "100ms"), offline+".*gave up waiting after 100ms")
 	matches(t, "--wait for a stopped node", second.mustFail(t, "cluster", "health", "--wait", "100ms"), "no broker answers")
-	matches(t, "a negative --wait", first.mustFail(t, "cluster", "health", "--wait", "-1s"), "invalid --wait")
+	matches(t, "a negative --wait", first.mustFail(t, "cluster", "health", "--wait", "-1s"),
+		`"--wait" flag: it must not be negative`)
 
 	// The node starts only after the waiting command has failed on its address once.
 	listener, err := net.Listen("tcp", second.kafka)
