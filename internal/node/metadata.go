@@ -38,7 +38,7 @@ func (n *Node) openMetadata() error {
 	}
 	o := observer.New(observer.Options{
 		Connection: n.self.Connection(), Members: n.member.Peers.Controllers, Forward: n.member.Peers.Submit,
-		Published: n.member.Published, Logger: n.Logger, Metrics: n.metrics.controller,
+		Published: n.member.Published, Logger: n.clusterLogger(), Metrics: n.metrics.controller,
 	})
 	n.metadata = o
 	if n.Properties[clusterIDKey] == n.clusterID {
@@ -73,7 +73,7 @@ func (n *Node) openController() error {
 		Send: n.member.Peers.SendRaft, Forward: n.member.Peers.Submit,
 		LeaderChanged: n.member.LeaderChanged, Published: n.member.Published,
 		SnapshotBytes: v.Int("metadata.log.max.record.bytes.between.snapshots"),
-		Static:        n.Properties, Logger: n.Logger, Metrics: n.metrics.controller,
+		Static:        n.Properties, Logger: n.clusterLogger(), Metrics: n.metrics.controller,
 	})
 	if err != nil {
 		return err
@@ -115,7 +115,7 @@ func brokerLocator(images imageSource, self *membership.Self) func(protocol.Brok
 // openPool opens a pool of connections to other brokers, which Close closes in its turn.
 func (n *Node) openPool(purpose string, connection client.Options) *client.Pool {
 	pool := client.NewPool(client.PoolOptions{
-		Connection: connection, Purpose: purpose, Locate: brokerLocator(n.metadata, n.self), Logger: n.Logger,
+		Connection: connection, Purpose: purpose, Locate: brokerLocator(n.metadata, n.self), Logger: n.clusterLogger(),
 	})
 	n.onClose(func(context.Context) error {
 		pool.Close()

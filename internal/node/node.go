@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/controller"
@@ -67,6 +68,7 @@ type lifecycle struct {
 	serving     []*task // the accept loops; nil until they run
 	stopServing closer
 
+	stopping  atomic.Bool
 	closeOnce sync.Once
 	closeErr  error
 }
@@ -119,6 +121,7 @@ func (n *Node) Done() <-chan struct{} { return n.failure.Done() }
 func (n *Node) Close(ctx context.Context) error {
 	n.closeOnce.Do(func() {
 		began := time.Now()
+		n.stopping.Store(true)
 		n.Logger.Info("stopping", "node", n.id)
 		n.closeErr = n.close(ctx)
 		n.Logger.Info("stopped", "node", n.id, "took", time.Since(began).Round(time.Millisecond))

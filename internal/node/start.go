@@ -100,7 +100,7 @@ func (n *Node) discover(ctx context.Context) (err error) {
 	defer n.explainUnready(n.startObstacle)
 	n.discovery = membership.NewDiscovery(n.self, membership.DiscoveryOptions{
 		Dir: n.dirs[0], ClusterID: n.clusterID, NodeID: n.id, FixedID: n.nodeID != nil,
-		Seeds: n.seeds, BootstrapExpect: n.BootstrapExpect, LookupHost: n.lookupHost, Logger: n.Logger,
+		Seeds: n.seeds, BootstrapExpect: n.BootstrapExpect, LookupHost: n.lookupHost, Logger: n.clusterLogger(),
 		NewClusterID: n.newClusterID(), Expected: n.precaution.Listen > 0,
 		GeneratedSecret: n.generatedSecret, SecretChanged: n.secretChanged,
 		HasPeers:       sync.OnceValues(func() (bool, error) { return recovery.HasPeers(n.FS, n.dirs[0], n.id) }),
