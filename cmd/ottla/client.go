@@ -26,7 +26,7 @@ type connection struct {
 	chosen  func() bool // whether --brokers or its variable was given
 	login   loginFlags
 	opts    []kgo.Opt // set by options
-	user    string    // likewise: the SASL user, unless a token stands for it
+	user    loginName // likewise
 }
 
 func (f *connection) flag(c *cobra.Command) {
@@ -57,8 +57,10 @@ func (f *connection) options() ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot set up the connection: %w", err)
 	}
-	if !settings.Delegated {
-		f.user = settings.User
+	if subject := settings.Subject(); subject != "" {
+		f.user = loginName{name: subject, isSubject: true}
+	} else if !settings.Delegated {
+		f.user = loginName{name: settings.User}
 	}
 	f.opts = append(opts, kgo.ClientID("ottla"))
 	return f.opts, nil

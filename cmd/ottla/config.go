@@ -262,6 +262,9 @@ TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 				} else {
 					warnNoEffect(c, t.layer(), pairs)
 				}
+				if t.topic != "" {
+					warnIfPolicyIgnores(c, adm, pairs, t.topic)
+				}
 				return nil
 			})
 		},

@@ -142,3 +142,44 @@ func warnOfOtherType(c *cobra.Command, group, groupType string, configs map[stri
 		}
 	}
 }
+
+// policyOfConfig is the cleanup policy under which a topic's config has an effect.
+var policyOfConfig = map[string]string{
+	"retention.ms": "delete", "retention.bytes": "delete",
+	"delete.retention.ms": "compact", "min.cleanable.dirty.ratio": "compact",
+	"min.compaction.lag.ms": "compact", "max.compaction.lag.ms": "compact",
+}
+
+// warnOfOtherPolicy names the configs that a topic with this cleanup.policy ignores.
+func warnOfOtherPolicy(c *cobra.Command, topic string, policy kadm.Config, configs map[string]*string) {
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
+		wanted := policyOfConfig[name]
+		if policy.Value != nil && !strings.Contains(*policy.Value, wanted) && *configs[name] != "-1" {
+			warnf(c, "%s has no effect on topic %s while its cleanup.policy does not include %s", name, topic, wanted)
+		}
+	}
+}
+
+// warnIfPolicyIgnores is warnOfOtherPolicy for configs that were just set on existing topics.
+func warnIfPolicyIgnores(c *cobra.Command, adm *kadm.Client, configs map[string]*string, topics ...string) {
+	if policy := configs["cleanup.policy"]; policy != nil { // a broker may still describe the old one
+		for _, topic := range topics {
+			warnOfOtherPolicy(c, topic, kadm.Config{Value: policy}, configs)
+		}
+		return
+	}
+	if !slices.ContainsFunc(slices.Collect(maps.Keys(configs)), func(k string) bool { return policyOfConfig[k] != "" }) {
+		return
+	}
+	ctx, cancel := context.WithTimeout(c.Context(), hintTimeout)
+	defer cancel()
+	described, err := adm.DescribeTopicConfigs(ctx, topics...)
+	if err != nil {
+		return // the change is made, and only the warning is missing
+	}
+	for _, topic := range described {
+		if at := slices.IndexFunc(topic.Configs, func(d kadm.Config) bool { return d.Key == "cleanup.policy" }); at >= 0 {
+			warnOfOtherPolicy(c, topic.Name, topic.Configs[at], configs)
+		}
+	}
+}

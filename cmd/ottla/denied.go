@@ -25,9 +25,15 @@ var clusterOperations = map[string]string{
 	"user list":            "describe",
 }
 
+// loginName is the name with which a command logs in. It is empty if that is not known, as with a token.
+type loginName struct {
+	name      string
+	isSubject bool // of a certificate, which the broker may map to another name
+}
+
 // explainDenial makes a missing permission name the resource, and the ACL that the whole command needs
-// on it. user is the name with which the command has logged in, if any.
-func explainDenial(c *cobra.Command, user string, err error) error {
+// on it.
+func explainDenial(c *cobra.Command, user loginName, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -55,7 +61,7 @@ func explainDenial(c *cobra.Command, user string, err error) error {
 	case "topic accept-loss":
 		err = admin.Needs(err, "describe", "topic", args[0])
 	}
-	if admin.NamePrincipal(err.Error(), user) == err.Error() {
+	if admin.NamePrincipal(err.Error(), user.name) == err.Error() {
 		return err
 	}
 	return &personalError{err, user}
@@ -64,9 +70,16 @@ func explainDenial(c *cobra.Command, user string, err error) error {
 // personalError puts a user's name into the command that its cause suggests.
 type personalError struct {
 	cause error
-	user  string
+	user  loginName
 }
 
 func (e *personalError) Unwrap() error { return e.cause }
 
-func (e *personalError) Error() string { return admin.NamePrincipal(e.cause.Error(), e.user) }
+func (e *personalError) Error() string {
+	text := admin.NamePrincipal(e.cause.Error(), e.user.name)
+	if e.user.isSubject {
+		text += "; the principal is your certificate's subject, unless the listener asks for no certificate or " +
+			"ssl.principal.mapping.rules changes it"
+	}
+	return text
+}

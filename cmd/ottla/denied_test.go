@@ -1,6 +1,7 @@
 package main
 
 import (
+	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
@@ -65,6 +66,9 @@ func TestARefusalSuggestsTheACLThatHelps(t *testing.T) {
 	} {
 		b.fails(want, b.as(u.name, u.password, line)...)
 	}
+	b.fails(`delete 'group/a, b'"`, append(b.as(u.name, u.password, "group delete"), "a, b")...)
+	b.fails(`alter-configs 'group/a, b'"`,
+		append(b.as(u.name, u.password, "config set"), "group/a, b", "consumer.session.timeout.ms=1m")...)
 }
 
 func TestACLsThatMatchNothingAreRefusedOrWarnedOf(t *testing.T) {
@@ -117,4 +121,22 @@ func TestACLsThatMatchNothingAreRefusedOrWarnedOf(t *testing.T) {
 			t.Errorf("ottla %s: got %q, want the warning %q", c[0], got, c[1])
 		}
 	}
+}
+
+func TestARefusalNamesTheSubjectOfACertificate(t *testing.T) {
+	t.Parallel()
+	b := startSecuredBrokerWith(t, map[string]string{"listener.security.protocol.map": "CLIENT:SSL,NODES:SSL",
+		"listener.name.client.ssl.client.auth": "required", "super.users": "User:CN=root"})
+	as := func(name string) func(line string) []string {
+		file := strings.TrimSpace(b.must("security", "issue", name, "--dir", b.dir))
+		return func(line string) []string {
+			return append(strings.Fields(line), "-b", b.address, "--tls-ca", filepath.Join(b.dir, "ca.pem"),
+				"--tls-cert", file)
+		}
+	}
+	root, billing := as("root"), as("billing")
+	b.fails(`"ottla acl allow CN=billing create topic/orders"`, billing("topic create orders")...)
+	b.fails("ssl.principal.mapping.rules", billing("topic create orders")...)
+	b.must(root("acl allow CN=billing create topic/orders")...)
+	b.must(billing("topic create orders")...)
 }

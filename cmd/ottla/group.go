@@ -102,7 +102,7 @@ partitions, such as Kafka Connect's workers or a schema registry, has a row for 
 					return err
 				}
 			}
-			return out.print(c, lagTable(lags, unread))
+			return printLag(c, out, lagTable(lags, unread))
 		},
 	}
 	c.Flags().BoolVar(&members, "members", false, "show the members instead of the partitions")
@@ -155,7 +155,7 @@ func newGroupDelete(to *connection) *cobra.Command {
 			defer done()
 			rs, err := adm.DeleteGroups(c.Context(), names...)
 			if err != nil {
-				return cannot("delete group "+strings.Join(names, ", "), err, "")
+				return admin.Needs(cannot("delete group "+strings.Join(names, ", "), err, ""), "delete", "group", names...)
 			}
 			return joinEach(rs.Sorted(), func(r kadm.DeleteGroupResponse) error {
 				return cannot("delete group "+r.Group, r.Err, "")

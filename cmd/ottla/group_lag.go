@@ -2,8 +2,10 @@ package main
 
 import (
 	"context"
+	"slices"
 	"time"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -54,4 +56,15 @@ func lagTable(lags []kadm.DescribedGroupLag, unread map[string]admin.UnreadTimes
 		}
 	}
 	return t
+}
+
+// printLag prints a lagTable. JSON has only the rows of partitions, because scripts rely on a topic in each.
+func printLag(c *cobra.Command, out output, t table) error {
+	if all := len(t.rows); out.json() {
+		topic := slices.Index(t.columns, "topic")
+		if t.rows = slices.DeleteFunc(t.rows, func(row []any) bool { return row[topic] == nil }); len(t.rows) < all {
+			warnf(c, "members without partitions are left out; --members lists them")
+		}
+	}
+	return out.print(c, t)
 }

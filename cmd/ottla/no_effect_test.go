@@ -84,11 +84,25 @@ func TestNoArgumentIsIgnoredInSilence(t *testing.T) {
 		{"queue create q --ttl-action drop", "no effect without --ttl"},
 		{"queue create q3 --default-delay 1d --default-ttl 1h", "expire before they are due"},
 		{"group reset-offsets typo --topic t --to start", "had no committed offsets"},
+		{"consume t -e -s @-2", "v 1 b"},
+		{"group reset-offsets typo --topic= --to @-1 --dry-run", "--topic is empty, which means every topic"},
+		{"group reset-offsets typo --topic t --to @-1", "t 0 0 5"},
+		{"topic create c --config cleanup.policy=compact --config retention.ms=1d", "retention.ms has no effect on"},
+		{"topic alter c --set retention.bytes=1000", "retention.bytes has no effect on topic c"},
+		{"config set topic/c retention.ms=2d", "does not include delete"},
+		{"config set topic/t max.compaction.lag.ms=2d", "does not include compact"},
 		{"cluster drain --end 1", "neither drained nor"},
 		{"cluster balance -o json", `"replicas_moved": 0`},
 		{"group list --state empty --type Classic", "g Empty"},
 	} {
 		b.says(t, "", c[0], c[1])
+	}
+	for _, line := range []string{
+		"topic alter c --set retention.ms=-1", "config set topic/c cleanup.policy=compact,delete retention.ms=1d",
+	} {
+		if out := b.says(t, "", line); out != "" {
+			t.Errorf("ottla %s says %q", line, out)
+		}
 	}
 	for _, target := range [][2]string{
 		{"topic/t", "flush.ms"}, {"broker/1", "log.retention.ms"}, {"cluster", "log.retention.ms"},
@@ -100,7 +114,7 @@ func TestNoArgumentIsIgnoredInSilence(t *testing.T) {
 		}
 	}
 	for line, want := range map[string]string{
-		"consume t -s @-2":                         "invalid --offset",
+		"consume t -s @-3600000":                   "invalid --offset",
 		"topic alter t --unset retention":          "no such config",
 		"config unset topic/t retention.ms=5":      "no such config",
 		"quota unset user=a producer_bytes":        "unknown quota",

@@ -22,7 +22,7 @@ type commandWatch struct {
 	once  sync.Once
 	watch *admin.Watch // nil if the command has made no client
 	dial  admin.DialFunc
-	user  string // the name that the command logs in with, if it is known
+	user  loginName
 
 	stopCoordinators func() // nil unless the command needs a coordinator and has made a client
 }
@@ -64,7 +64,7 @@ func watchOf(ctx context.Context) *commandWatch {
 }
 
 // options starts the watch if necessary, and returns the options that connect a client through it.
-func (w *commandWatch) options(seeds admin.Seeds, user string) []kgo.Opt {
+func (w *commandWatch) options(seeds admin.Seeds, user loginName) []kgo.Opt {
 	if w == nil {
 		return nil
 	}

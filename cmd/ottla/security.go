@@ -68,7 +68,7 @@ func printStart(c *cobra.Command, nodes ...setup.Node) {
 	for _, n := range nodes {
 		command := "ottla serve --config " + admin.ShellQuote(n.Config)
 		if n.SharesHost {
-			command += fmt.Sprintf(" --data ottla-data-%d --http 127.0.0.1:%d", n.ID, 9079+n.ID)
+			command += fmt.Sprintf(" --data ottla-data-%d --http 127.0.0.1:%d", n.ID, 9080+100*(n.ID-1))
 		}
 		if installed := filepath.Dir(n.Config); installed != n.Dir {
 			fmt.Fprintf(c.OutOrStdout(), "Copy the files in %s to %s on %s, and start node %d:\n",

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"os"
 	"path/filepath"
@@ -38,7 +39,9 @@ func adjacentListeners(t *testing.T) (port int, byPort map[string]net.Listener) 
 	return 0, nil
 }
 
-func startSecuredBroker(t *testing.T) securedBroker {
+func startSecuredBroker(t *testing.T) securedBroker { return startSecuredBrokerWith(t, nil) }
+
+func startSecuredBrokerWith(t *testing.T, overrides map[string]string) securedBroker {
 	port, listeners := adjacentListeners(t)
 	b := securedBroker{t, filepath.Join(t.TempDir(), "security"), fmt.Sprint("127.0.0.1:", port)}
 	b.must("security", "init", "--dir", b.dir, "--nodes", b.address)
@@ -52,6 +55,7 @@ func startSecuredBroker(t *testing.T) securedBroker {
 		t.Fatal(err)
 	}
 	properties["connection.failed.authentication.delay.ms"] = "0"
+	maps.Copy(properties, overrides)
 	n, err := ottla.Start(t.Context(), ottla.Config{
 		Data: t.TempDir(), Properties: properties, Logger: slog.New(slog.DiscardHandler),
 		ListenFunc: func(_ context.Context, _, address string) (net.Listener, error) { return listeners[address], nil },
@@ -170,4 +174,14 @@ func TestQuotasAreSetListedAndUnset(t *testing.T) {
 	fails("the cluster has no authorizer", "acl", "list", "-b", b.address)
 	fails("only at the end", "acl", "allow", "a", "read", "topic/*.x", "-b", b.address)
 	fails("unknown operation", "acl", "allow", "a", "any", "topic/x", "-b", b.address)
+}
+
+func TestInitSuggestsTheHTTPPortsOfTheManual(t *testing.T) {
+	out := securedBroker{t: t}.must("security", "init", "--dir", filepath.Join(t.TempDir(), "security"),
+		"--nodes", "localhost:9092,localhost:9192,localhost:9292")
+	for _, port := range []string{"9080", "9180", "9280"} {
+		if !strings.Contains(out, "--http 127.0.0.1:"+port) {
+			t.Errorf("no node gets port %s:\n%s", port, out)
+		}
+	}
 }

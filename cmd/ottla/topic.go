@@ -63,6 +63,7 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
 					failed = append(failed, cannot("create topic "+r.Topic, r.Err, r.ErrMessage))
 					continue
 				}
+				warnOfOtherPolicy(c, r.Topic, r.Configs["cleanup.policy"], pairs)
 				t.rows = append(t.rows, []any{r.Topic, protocol.TopicID(r.ID).String(), r.NumPartitions, r.ReplicationFactor})
 			}
 			if len(t.rows) > 0 {

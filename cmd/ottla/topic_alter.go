@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -106,6 +107,9 @@ func (f *alterFlags) run(c *cobra.Command, names []string) error {
 			return err
 		}
 		warnNoEffect(c, config.TopicOverride, pairs)
+		if !slices.Contains(f.unset, "cleanup.policy") { // a broker may still describe the old one
+			warnIfPolicyIgnores(c, adm, pairs, names...)
+		}
 	}
 	// New partitions get as many replicas as the existing ones, so they are added last.
 	if f.factor > 0 {

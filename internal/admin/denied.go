@@ -68,7 +68,10 @@ func denialText(code *kerr.Error, operation string) string {
 		var names []string
 		if kind.named != nil {
 			if m := kind.named.FindStringSubmatch(operation); m != nil {
-				names = strings.Split(strings.Join(m[1:], ""), ", ")
+				names = []string{strings.Join(m[1:], "")}
+				if kind.prefix == "topic" { // only a topic's name cannot contain the separator
+					names = strings.Split(names[0], ", ")
+				}
 			}
 		}
 		for _, needed := range neededOperations {

@@ -21,6 +21,10 @@ type Position struct {
 	Name string
 }
 
+// lowestSpecialTimestamp is the last of the negative timestamps to which ListOffsets gives a meaning,
+// such as -1 for the end and -2 for the start.
+const lowestSpecialTimestamp = -6
+
 // Span is the offsets of a partition from a position up to the end, which is exclusive.
 type Span struct{ Next, End int64 }
 
@@ -80,7 +84,7 @@ func (p Position) locator(ctx context.Context, adm *kadm.Client,
 		ms, err := strconv.ParseInt(text, 10, 64)
 		if t, timeErr := time.Parse(time.RFC3339, text); timeErr == nil {
 			ms = max(t.UnixMilli(), 0)
-		} else if err != nil || ms < 0 { // ListOffsets gives negative timestamps other meanings
+		} else if err != nil || ms < lowestSpecialTimestamp {
 			return nil, fmt.Errorf("invalid %s %q: use an RFC 3339 time such as @2026-01-02T15:04:05Z, "+
 				"or Unix milliseconds", p.Name, p.Text)
 		}

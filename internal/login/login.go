@@ -104,10 +104,7 @@ func (s *Settings) replace(prefix string, values map[string]string) {
 func (s Settings) Options() ([]kgo.Opt, error) {
 	var opts []kgo.Opt
 	if s.TLS {
-		store, err := certs.NewClient(certs.Options{Lookup: func(name string) (string, bool) {
-			value, ok := s.Properties[name]
-			return value, ok
-		}})
+		store, err := s.store()
 		if err != nil {
 			return nil, err
 		}
@@ -127,6 +124,34 @@ func (s Settings) Options() ([]kgo.Opt, error) {
 		opts = append(opts, kgo.SASL(mechanism))
 	}
 	return opts, nil
+}
+
+func (s Settings) store() (*certs.Store, error) {
+	return certs.NewClient(certs.Options{Lookup: func(name string) (string, bool) {
+		value, ok := s.Properties[name]
+		return value, ok
+	}})
+}
+
+// Subject returns the subject of the certificate that is the client's only login, as ACLs spell it.
+// It is empty if there is no such certificate, or a choice of subjects. Options reports unusable stores.
+func (s Settings) Subject() string {
+	if !s.TLS || s.Mechanism != "" {
+		return ""
+	}
+	store, err := s.store()
+	if err != nil {
+		return ""
+	}
+	var subject string
+	for _, key := range store.ClientConfig("").Certificates {
+		name, err := certs.DistinguishedName(key.Leaf.RawSubject)
+		if err != nil || subject != "" && name != subject {
+			return ""
+		}
+		subject = name
+	}
+	return subject
 }
 
 // HandshakeError says that the broker was reached, but the TLS handshake failed.
