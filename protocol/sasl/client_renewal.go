@@ -25,6 +25,8 @@ type tokenCache struct {
 	backoff, maxBackoff time.Duration
 	schedule            renewalSchedule
 	logger              *slog.Logger
+	// onDemand leaves the renewal to the next get, for an owner that cannot call close to stop a timer.
+	onDemand bool
 
 	ctx     context.Context // ends with close
 	cancel  context.CancelFunc
@@ -92,6 +94,8 @@ func (c *tokenCache) fetch() {
 	switch {
 	case c.ctx.Err() != nil:
 		c.err = c.ctx.Err()
+	case err == nil && c.onDemand:
+		c.token, c.expires = token, time.Now().Add(min(lifetime, c.schedule.delay(lifetime)))
 	case err == nil:
 		if c.token, c.expires = token, time.Now().Add(lifetime); lifetime > 0 {
 			c.renewAfter(c.schedule.delay(lifetime))

@@ -19,8 +19,11 @@ func NewTokenSource(settingsByName, module map[string]string) (func(context.Cont
 		return nil, errors.New("OAUTHBEARER needs a token, or " + tokenEndpointSetting)
 	}
 	source := newTokenSource(set, module)
-	if _, retries := settingsByName["sasl.login.retry.backoff.max.ms"]; source.cache != nil && !retries {
-		source.cache.maxBackoff = 0 // a command reports a failure at once
+	if source.cache != nil {
+		source.cache.onDemand = true
+		if _, retries := settingsByName["sasl.login.retry.backoff.max.ms"]; !retries {
+			source.cache.maxBackoff = 0 // a command reports a failure at once
+		}
 	}
 	if source.grant != nil && strings.EqualFold(strings.TrimSpace(settingsByName[oauthPrefix+"header.urlencode"]), "true") {
 		source.grant.id, source.grant.secret = url.QueryEscape(source.grant.id), url.QueryEscape(source.grant.secret)

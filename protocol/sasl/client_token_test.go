@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -82,6 +83,28 @@ func TestATokenIsRenewedWhenTheRefreshSettingsSay(t *testing.T) {
 	if low, high := slices.Min(delays), slices.Max(delays); low == high || low < 30*time.Minute || high > 45*time.Minute {
 		t.Errorf("with jitter the delays are from %s to %s", low, high)
 	}
+}
+
+func TestAClientAsksForNoTokenUntilItNeedsOne(t *testing.T) {
+	var requests atomic.Int32
+	site := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+		text, _ := hourToken(int(requests.Add(1)))
+		fmt.Fprint(w, text)
+	}))
+	defer site.Close()
+	synctest.Test(t, func(t *testing.T) {
+		fetch := must(NewTokenSource(map[string]string{tokenEndpointSetting: site.URL},
+			map[string]string{"clientId": "a", "clientSecret": "b"}))
+		for i, step := range []struct {
+			pause time.Duration
+			want  string
+		}{{0, "t1"}, {40 * time.Minute, "t1"}, {15 * time.Minute, "t2"}, {24 * time.Hour, "t3"}} {
+			time.Sleep(step.pause)
+			if got := must(fetch(t.Context())); got != step.want {
+				t.Errorf("step %d: got %s, want %s", i, got, step.want)
+			}
+		}
+	})
 }
 
 func TestATokensLifetimeEndsWithItsExpiryClaim(t *testing.T) {
