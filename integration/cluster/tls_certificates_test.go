@@ -241,6 +241,22 @@ func TestUnusableDynamicStoresAreRefused(t *testing.T) {
 	})
 }
 
+// described returns the value that DescribeConfigs gives, or "" if it lists none.
+func (r *renewal) described(name string) string {
+	cl := r.client("10.0.0.1:9092")
+	defer cl.Close()
+	resources, err := kadm.NewClient(cl).DescribeBrokerConfigs(r.t.Context(), 1)
+	if err != nil || resources[0].Err != nil {
+		r.t.Fatal(err, resources)
+	}
+	for _, c := range resources[0].Configs {
+		if c.Key == name {
+			return c.MaybeValue()
+		}
+	}
+	return ""
+}
+
 // An earlier release stores such configs without applying them, and so without writing the file.
 func TestAStoreConfigThatTheNodeHasNotAcceptedStaysWithoutEffect(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -258,6 +274,9 @@ func TestAStoreConfigThatTheNodeHasNotAcceptedStaysWithoutEffect(t *testing.T) {
 		if !strings.Contains(r.logged(), location+" has no effect, because an earlier release has stored it") {
 			t.Error("the operator is not told")
 		}
+		if got := r.described(location); got != "" {
+			t.Errorf("%s is described as if it were in force", got)
+		}
 
 		validated, err := kadm.NewClient(r.client("10.0.0.1:9092")).ValidateAlterBrokerConfigs(t.Context(),
 			[]kadm.AlterConfig{{Name: location, Value: &stale}}, 1)
@@ -272,6 +291,35 @@ func TestAStoreConfigThatTheNodeHasNotAcceptedStaysWithoutEffect(t *testing.T) {
 		r.expectServed("stale")
 		r.restart()
 		r.expectServed("stale")
+		if got := r.described(location); got != stale {
+			t.Errorf("the config in force is described as %q", got)
+		}
+	})
+}
+
+func TestANodeThatReturnsEmptyWarnsOfTheStoreConfigsThatItApplies(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const warning = "keystore.location overrides the properties of this node"
+		r := startRenewal(t)
+		r.stop(1)
+		clear(r.disks)
+		nodes := withTwoBrokers(plaintextNodeLines, "")
+		nodes[2] += "listeners=IN://{host}:9092,OUT://{host}:9094|ssl.keystore.location=" + r.write("static", "node") +
+			"|listener.security.protocol.map=IN:PLAINTEXT,CONTROLLER:PLAINTEXT,OUT:SSL|ssl.allow.san.changes=true"
+		r.start(nodes)
+		if refusal := r.alter([]int32{2}, outPrefix+"keystore.location="+r.write("new", "node")); refusal != "" {
+			t.Fatal(refusal)
+		}
+		r.stop(2)
+		if strings.Contains(r.logged(), warning) {
+			t.Error("a change that the node has checked causes the warning")
+		}
+		delete(r.disks, 2)
+		r.start(map[int]string{2: nodes[2]})
+		synctest.Wait()
+		if !strings.Contains(r.logged(), warning) {
+			t.Error("the operator is not told")
+		}
 	})
 }
 

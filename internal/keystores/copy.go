@@ -41,12 +41,14 @@ func openCopy(fsys vfs.FS, dir string) (*localCopy, error) {
 }
 
 // applies reports whether a config in the metadata is one that the node acts on.
-func (c *localCopy) applies(name, value string) bool {
+func (c *localCopy) applies(name, value string) bool { return c.empty || c.hasAccepted(name, value) }
+
+func (c *localCopy) hasAccepted(name, value string) bool {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	_, saved := c.saved[name]
 	last, accepted := c.accepted[name]
-	return c.empty || saved || accepted && last == value
+	return saved || accepted && last == value
 }
 
 // accept records configs before they are committed, so that a crash in between does not lose them.

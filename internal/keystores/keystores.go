@@ -40,7 +40,8 @@ type Options struct {
 // Lookup returns the value of a setting, and false if it is not set.
 type Lookup = func(name string) (string, bool)
 
-// Set is the stores of one node. Every call of Load must come before Run, Check and Accept.
+// Set is the stores of one node. Every call of Load must come before Run, Check, Accept and
+// WithoutIgnored.
 type Set struct {
 	o       Options
 	entries []*entry
@@ -173,6 +174,14 @@ func (s *Set) inForce(dynamic map[string]string) map[string]string {
 	return selected(dynamic, func(name string) bool { return s.inUse(name) && s.local.applies(name, dynamic[name]) })
 }
 
+// WithoutIgnored removes the dynamic configs for the node's stores that are not in force.
+func (s *Set) WithoutIgnored(v config.Values) config.Values {
+	own := v.DynamicBroker
+	v.DynamicBroker = selected(own, func(name string) bool { return !s.inUse(name) || s.local.applies(name, own[name]) })
+	v.DynamicDefault = selected(v.DynamicDefault, func(name string) bool { return !s.inUse(name) })
+	return v
+}
+
 func (s *Set) isBetweenNodes(r listener.Route) bool {
 	return r == s.o.Plan.InterBroker || r == s.o.Plan.Quorum ||
 		slices.ContainsFunc(s.o.Plan.Listeners, func(l listener.Listener) bool { return l.Route == r && l.Controller })
@@ -236,6 +245,9 @@ func (s *Set) logSaveFailure(err error) {
 func (s *Set) logConfigs(dynamic, inForce map[string]string) {
 	for _, name := range slices.Sorted(maps.Keys(dynamic)) {
 		switch _, applied := inForce[name]; {
+		case applied && !s.local.hasAccepted(name, dynamic[name]):
+			s.o.Logger.Warn(name + " overrides the properties of this node, which has started with an empty " +
+				"directory: if the value is out of date, unset it")
 		case applied:
 			s.o.Logger.Info("a dynamic config takes precedence over the node's properties", "config", name)
 		case s.inUse(name):

@@ -206,6 +206,8 @@ func (n *Node) openHandlers(context.Context) error {
 		Settings: n.configs.values, Purgatory: purgatory.New(), Logger: n.Logger,
 		Listeners: n.handlerListeners(), ControllerListeners: n.addresses.Controllers, Logins: n.security.logins,
 		Concealed: n.references.Written, CheckStores: n.checkKeyStores, AcceptStores: n.security.keys.Accept,
+		WithoutIgnoredStores: n.security.keys.WithoutIgnored,
+
 		LogDirs: &logDirs{store: n.store, replicas: n.replicas, loads: n.member.Loads, cordoned: n.configs.cordoned},
 		Nodes:   new(n.gate.nodes),
 		Sessions: session.NewCache(session.Options{

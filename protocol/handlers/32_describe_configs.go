@@ -103,6 +103,9 @@ func (r *request) describedBroker(img *image.Image, name string) ([]*config.Defi
 		return nil, config.Values{}, protocol.Errorf(kerr.InvalidRequest, "Unexpected broker id, expected %d or empty string, but received %s", r.Broker, name)
 	}
 	v := r.Settings()
+	if r.WithoutIgnoredStores != nil {
+		v = r.WithoutIgnoredStores(v)
+	}
 	return v.Described(config.Broker), v, nil
 }
 

@@ -187,6 +187,8 @@ type Options struct {
 	CheckStores func(after map[string]string, touched []string) error
 	// AcceptStores follows a CheckStores that has passed, unless the request only validates.
 	AcceptStores func(after map[string]string, touched []string)
+	// WithoutIgnoredStores removes the dynamic store configs that this node does not apply; nil: it applies all.
+	WithoutIgnoredStores func(config.Values) config.Values
 	// AnswerLocalAddress makes this broker's address in every answer the one that the asking connection came in on, for as long as it is the only one: for a node that was not told what to
 	// advertise.
 	AnswerLocalAddress bool
