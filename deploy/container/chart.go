@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// The Helm chart's server.properties pastes these variables into settings that have a syntax of their own. Helm never
+// The Helm chart's pod template pastes these variables into settings that have a syntax of their own. Helm never
 // sees the secrets behind them, so the entry point makes them safe to paste.
 const (
 	nodePasswordVariable    = "CHART_NODE_PASSWORD"    // OTTLA_SECRET, inside a JAAS string

@@ -100,6 +100,29 @@ func testChartSecured(t *testing.T, archive string) {
 	}
 }
 
+// TestChartSharesNoSettingThatAnEarlierPodCannotResolve covers a container that restarts during an upgrade: it reads
+// the new ConfigMap with the variables of its old pod.
+func TestChartSharesNoSettingThatAnEarlierPodCannotResolve(t *testing.T) {
+	render := func(template, values string) string {
+		return mustRun(t, "helm", "template", chart, "-s", "templates/"+template, "--set", "sasl.secret=s"+values)
+	}
+	shared := strings.NewReplacer("${env:OTTLA_SECRET}", "", "${env:OTTLA_CLIENT_PASSWORD}", "").
+		Replace(render("configmap.yaml", ",tls.secret=t,external.enabled=true"))
+	if strings.Contains(shared, "${env:") {
+		t.Errorf("the ConfigMap needs a variable that earlier pods lack:\n%s", shared)
+	}
+	for values, want := range map[string]int{
+		"":                                       2,
+		`,config.ottla\.scram\.initial\.users=x`: 1,
+		",extraEnv[0].name=OTTLA_SCRAM_INITIAL_USERS,extraEnv[0].value=x":       1,
+		`,config.listener\.name\.internal\.scram-sha-512\.sasl\.jaas\.config=x`: 1,
+	} {
+		if got := strings.Count(render("statefulset.yaml", values), "${env:CHART_"); got != want {
+			t.Errorf("%q: the pod's flags replace %d settings, want %d", values, got, want)
+		}
+	}
+}
+
 // TestChartExplainsHowToResizeTheVolumes lets Helm look the installed StatefulSet up in a mock of Kubernetes' API.
 func TestChartExplainsHowToResizeTheVolumes(t *testing.T) {
 	resources := func(groupVersion string, kinds ...string) string {

@@ -36,6 +36,7 @@ app.kubernetes.io/managed-by: {{ .Release.Service }}
 {{ if .Values.sasl.secret }}SASL_{{ end }}{{ if .Values.tls.secret }}SSL{{ else }}PLAINTEXT{{ end }}
 {{- end -}}
 
+{{/* A pod of an earlier chart reads this too if its container restarts, so it must not need a new variable. */}}
 {{- define "ottla.properties" -}}
 {{- $protocol := include "ottla.protocol" . -}}
 log.dirs=/var/lib/kafka/data
@@ -55,14 +56,29 @@ sasl.enabled.mechanisms=SCRAM-SHA-512,SCRAM-SHA-256
 sasl.mechanism.inter.broker.protocol=SCRAM-SHA-512
 listener.name.internal.sasl.enabled.mechanisms=SCRAM-SHA-512
 listener.name.internal.scram-sha-512.sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule \
-  required username="ottla-node" password="${env:CHART_NODE_PASSWORD}";
-ottla.scram.initial.users=SCRAM-SHA-512=[name={{ .admin }},${env:CHART_ADMIN_CREDENTIAL}]
+  required username="ottla-node" password="${env:OTTLA_SECRET}";
+ottla.scram.initial.users=SCRAM-SHA-512=[name={{ .admin }},password="${env:OTTLA_CLIENT_PASSWORD}"]
 authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
 super.users=User:{{ .admin }}
 {{- end }}{{ end }}
 {{- range $name, $value := .Values.config }}
 {{- /* toJson keeps a large number from being printed with an exponent. */}}
 {{ $name }}={{ kindIs "string" $value | ternary $value (toJson $value) | replace "\\" "\\\\" | replace "\n" "\\n" }}
+{{- end }}
+{{- end -}}
+
+{{/* Flags that replace the two logins above with forms that take any secret, unless config or extraEnv sets them. */}}
+{{- define "ottla.loginFlags" -}}
+{{- $config := .Values.config | default dict -}}
+{{- $variables := toJson .Values.extraEnv -}}
+{{- $jaas := "listener.name.internal.scram-sha-512.sasl.jaas.config" -}}
+{{- if not (or (hasKey $config $jaas) (regexMatch "_INTERNAL_SCRAM_+SHA_+512_SASL_JAAS_CONFIG" $variables)) }}
+- >-
+  --set={{ $jaas }}=org.apache.kafka.common.security.scram.ScramLoginModule
+  required username="ottla-node" password="${env:CHART_NODE_PASSWORD}";
+{{- end }}
+{{- if not (or (hasKey $config "ottla.scram.initial.users") (contains "_SCRAM_INITIAL_USERS" $variables)) }}
+- --set=ottla.scram.initial.users=SCRAM-SHA-512=[name={{ .Values.sasl.admin }},${env:CHART_ADMIN_CREDENTIAL}]
 {{- end }}
 {{- end -}}
 

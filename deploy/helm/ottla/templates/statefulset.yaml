@@ -52,6 +52,7 @@ spec:
             - --join=$(MEMBERS)
             - --bootstrap-expect=$(MEMBER_COUNT)
             - --set=advertised.listeners={{ include "ottla.advertised" . }}
+            {{- if .Values.sasl.secret }}{{ include "ottla.loginFlags" . | trim | nindent 12 }}{{ end }}
           env:
             - name: POD_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}
@@ -79,7 +80,7 @@ spec:
             - name: OTTLA_CLIENT_PASSWORD
               valueFrom:
                 secretKeyRef: {name: {{ .Values.sasl.secret }}, key: password}
-            # server.properties refers to these. The image's entry point makes any secret safe to paste there.
+            # The flags refer to these. The image's entry point makes any secret safe to paste there.
             - name: CHART_NODE_PASSWORD
               value: $(OTTLA_SECRET)
             - name: CHART_ADMIN_CREDENTIAL
