@@ -43,7 +43,7 @@ func TestSetOverridesTheEnvironmentWhichOverridesTheFile(t *testing.T) {
 func TestContainerVariablesWithUnusableSecurityStopTheStart(t *testing.T) {
 	for _, c := range []struct{ name, value, cause string }{
 		{"KAFKA_AUTHORIZER_CLASS_NAME", "example.Authorizer", "authorizer.class.name"},
-		{"KAFKA_CFG_LISTENERS", "SASL_PLAINTEXT://:9092", "Kerberos"},
+		{"KAFKA_CFG_LISTENERS", "SASL_PLAINTEXT://:9092", "set KAFKA_CLIENT_PASSWORDS, "},
 		{"KAFKA_LISTENER_SECURITY_PROTOCOL_MAP", "PLAINTEXT:SSL", "ssl.keystore.location"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

@@ -146,6 +146,16 @@ func (s *Server) enableAll(set *settings) {
 	}
 	// Kafka does not start without a JAAS entry either, so this is an unfinished configuration.
 	unfinished := len(s.names) == 0 && !hasJAAS
+	const bitnami = "With Bitnami's variables, set KAFKA_CLIENT_PASSWORDS, KAFKA_INTER_BROKER_PASSWORD and " +
+		"KAFKA_CONTROLLER_PASSWORD: they have no default"
+	if _, chosen := set.Lookup("sasl.enabled.mechanisms"); unfinished && !chosen {
+		set.fail("no logins are configured: set sasl.enabled.mechanisms to %s, and define their users. %s",
+			supportedMechanisms, bitnami)
+		return
+	}
+	if unfinished && s.switchedOff[Plain] != nil {
+		s.switchedOff[Plain] = fmt.Errorf("%w %s", s.switchedOff[Plain], bitnami)
+	}
 	for _, name := range enabled {
 		switch cause := s.switchedOff[name]; {
 		case cause != nil && unfinished:

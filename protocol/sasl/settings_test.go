@@ -63,7 +63,9 @@ func TestUnusableSettingsStopTheStart(t *testing.T) {
 		users        = jaas + PlainModule + ` required user_a="hunter2";`
 	)
 	for want, lines := range map[string][]string{
-		"GSSAPI (Kerberos)":                 {},
+		"GSSAPI (Kerberos)":                 {"sasl.enabled.mechanisms=GSSAPI"},
+		"no logins are configured":          {},
+		"set KAFKA_CLIENT_PASSWORDS":        {"sasl.enabled.mechanisms=PLAIN"},
 		`unknown SASL mechanism "plain"`:    {"sasl.enabled.mechanisms=plain"},
 		"sasl.enabled.mechanisms is empty":  {"sasl.enabled.mechanisms="},
 		"listener.name.out.plain.sasl.jaas": {plain},
