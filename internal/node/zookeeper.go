@@ -61,7 +61,8 @@ func (s *settings) checkUnknownPeers(isEmpty bool) error {
 	}
 	if sign := s.signOfOtherBrokers(); isEmpty && sign != "" {
 		return s.refuse(zooKeeperKey, "ottla does not use ZooKeeper, and %s suggests several brokers, each of which "+
-			"would bootstrap a cluster of its own. %s. For a single node, remove this setting", sign, remedy)
+			"would bootstrap a cluster of its own. If this is the only broker, remove this setting (in a container, "+
+			"KAFKA_ZOOKEEPER_CONNECT or KAFKA_CFG_ZOOKEEPER_CONNECT). %s", sign, remedy)
 	}
 	s.Logger.Warn("ottla does not use ZooKeeper: this node does not find the other brokers of " + zooKeeperKey +
 		", nor the topics, users and ACLs stored there, and forms a cluster of its own. " + remedy)

@@ -38,6 +38,8 @@ func TestBrokersOfOneZooKeeperDoNotBecomeSeparateClustersSilently(t *testing.T) 
 		{zooKeeper + "broker.id=-1", "", warning},
 		{zooKeeper + "broker.id=1001", "", warning},
 		{zooKeeper + "broker.id=2", "the broker id 2", ""},
+		{zooKeeper + "broker.id=2", "If this is the only broker, remove this setting", ""},
+		{"zookeeper.connect= | broker.id=2", "", ""},
 		{zooKeeper + "broker.id=103", "the broker id 103", ""},
 		{zooKeeper + "broker.id=1 | default.replication.factor=3", "default.replication.factor=3", ""},
 		{zooKeeper + "node.id=2 | process.roles=broker,controller", "", ""},
