@@ -111,6 +111,10 @@ func TestPropertiesFileOfBitnamisImageIsRead(t *testing.T) {
 		if got := command(); !strings.HasSuffix(got, "--data "+ownData+" --config "+file) {
 			t.Errorf("with existing data: got %s", got)
 		}
+		got := findMounts(root, "/var/lib/kafka", nil, nil).warnings
+		if !strings.Contains(fmt.Sprint(got), "log.dirs") {
+			t.Errorf("no warning about the unused log.dirs: %q", got)
+		}
 	}
 }
 

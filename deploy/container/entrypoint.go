@@ -41,7 +41,8 @@ func entryPoint(args []string) error {
 	found := findMounts(os.DirFS("/"), workDir, args, os.Environ())
 	command := ottlaCommand(args, os.Environ(), found)
 	if command[1] == "serve" {
-		for _, warning := range found.warnings {
+		dataLoss := warnAboutDataLoss(os.DirFS("/"), workDir, command, os.Environ())
+		for _, warning := range append(found.warnings, dataLoss...) {
 			fmt.Fprintln(os.Stderr, "warning:", warning)
 		}
 	}

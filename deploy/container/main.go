@@ -28,6 +28,7 @@ var programs = map[string]func(args []string) error{
 	"sed":                       sed,
 	"seq":                       func(args []string) error { return seq(args, os.Stdout) },
 	"sleep":                     sleep,
+	"tail":                      tail,
 	"timeout":                   timeout,
 	"cub":                       cub,
 	"kafka-topics":              kafkaScript(topicsCommand),

@@ -71,6 +71,7 @@ func findMounts(root fs.FS, workDir string, args, environ []string) (found mount
 	if text, err := fs.ReadFile(root, strings.TrimPrefix(found.config, "/")); err == nil && dataProperty.Match(text) {
 		if found.config != mountedConfig && hasData(ownData) { // from a release that did not read Bitnami's file
 			found.data = ownData
+			warn("the data stays in %s, whatever log.dirs in %s says; keep it on a named volume", ownData, found.config)
 		}
 		return found
 	}

@@ -6,12 +6,10 @@ import (
 	"io"
 	"net"
 	"os"
-	"os/signal"
 	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/spf13/pflag"
@@ -53,11 +51,19 @@ func shell(args []string) error {
 	}
 	var skipped atomic.Pointer[string]
 	var running sync.RWMutex // each command holds it for reading
+	var traps signalTraps
 	runner, err := interp.New(
 		interp.StdIO(os.Stdin, os.Stdout, os.Stderr),
 		interp.Params(append(append(params, "--"), args...)...),
 		interp.OpenHandler(openFileOrSocket),
-		interp.ExecHandlers(noteSkippedTools(&skipped), func(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
+		interp.CallHandler(func(_ context.Context, args []string) ([]string, error) {
+			if args[0] == "ulimit" {
+				return append([]string{ulimitCommand}, args[1:]...), nil
+			}
+			return traps.rewrite(args), nil
+		}),
+		interp.ExecHandlers(withUlimit, noteSkippedTools(&skipped)),
+		interp.ExecHandlers(func(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
 			return func(ctx context.Context, args []string) error {
 				running.RLock()
 				defer running.RUnlock()
@@ -68,11 +74,15 @@ func shell(args []string) error {
 	if err != nil {
 		return err
 	}
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	ctx, stop := traps.notify()
 	defer stop()
 	err = runner.Run(ctx, script)
 	if ctx.Err() != nil {
-		running.Lock() // the container ends with the shell, so a node in the background must finish its shutdown first
+		// The container ends with the shell, so a node in the background must finish its shutdown first.
+		running.Lock()
+		traps.stopped.Store(true)
+		running.Unlock()
+		err = traps.run(runner, err)
 	}
 	if err != nil || skipped.Load() == nil {
 		return err

@@ -42,6 +42,14 @@ func sleep(args []string) error {
 	return err
 }
 
+// tail keeps a container running, and reads nothing.
+func tail(args []string) error {
+	if !slices.Contains([]string{"-f /dev/null", "-F /dev/null", "/dev/null -f"}, strings.Join(args, " ")) {
+		return errors.New("this image has only tail -f /dev/null")
+	}
+	return sleep([]string{"infinity"})
+}
+
 // seq counts for the loops that retry a command. Without it they would run no turn, and succeed.
 func seq(args []string, out io.Writer) error {
 	if len(args) == 1 {

@@ -84,6 +84,12 @@ func testImageWithApachesVolumes(t *testing.T, archive string) {
 	wantText(t, fmt.Sprint(err), "kafka-topics did nothing")
 	c.podman("stop", "--time", "120", c.name)
 	wantText(t, c.log(), "msg=stopped") // the shell has waited for the node
+
+	c = e.start("third", "-v", "above:/var/lib/kafka", imageName, "sh", "-ec",
+		`ulimit -n 2048; trap 'kill $node; wait $node; exit 0' TERM; /etc/kafka/docker/run & node=$!; tail -f /dev/null`)
+	c.awaitHealthy(imageCheck)
+	c.stop()
+	wantText(t, c.log(), "msg=stopped", "not on the volume at /var/lib/kafka,")
 }
 
 // healthChecks are the common forms in Compose files for Apache's, Confluent's and Bitnami's images.
