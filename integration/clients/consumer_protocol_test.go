@@ -180,9 +180,12 @@ var consumerScenes = map[string]func(s *scene){
 	},
 	"kill": func(s *scene) {
 		s.setSessionTimeout("5000")
+		// Kafka's broker applies the config after it has answered, but before it assigns a later topic.
+		topic := s.name + "-later"
+		s.createTopic(topic, 6)
 		doomed := &scene{t: s.t, name: s.name, host: startConsumerHost(s.t, s.broker, s.command)}
-		doomed.start("a", s.name, "group.protocol=consumer")
-		s.start("b", s.name, "group.protocol=consumer")
+		doomed.start("a", topic, "group.protocol=consumer")
+		s.start("b", topic, "group.protocol=consumer")
 		s.await("a has 3 partitions", func() bool { return doomed.count("a") == 3 })
 		s.shares("b", 3)
 		if err := doomed.host.cmd.Process.Kill(); err != nil {
