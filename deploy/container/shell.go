@@ -62,7 +62,7 @@ func shell(args []string) error {
 			}
 			return traps.rewrite(args), nil
 		}),
-		interp.ExecHandlers(withUlimit, noteSkippedTools(&skipped)),
+		interp.ExecHandlers(withUlimit, awaitCopiedScripts, noteSkippedTools(&skipped)),
 		interp.ExecHandlers(func(interp.ExecHandlerFunc) interp.ExecHandlerFunc {
 			return func(ctx context.Context, args []string) error {
 				running.RLock()
