@@ -25,8 +25,8 @@ type connection struct {
 	brokers []string
 	chosen  func() bool // whether --brokers or its variable was given
 	login   loginFlags
-	opts    []kgo.Opt // set by options
-	user    loginName // likewise
+	opts    []kgo.Opt      // set by options
+	user    login.Settings // likewise
 }
 
 func (f *connection) flag(c *cobra.Command) {
@@ -57,11 +57,7 @@ func (f *connection) options() ([]kgo.Opt, error) {
 	if err != nil {
 		return nil, fmt.Errorf("cannot set up the connection: %w", err)
 	}
-	if subject := settings.Subject(); subject != "" {
-		f.user = loginName{name: subject, isSubject: true}
-	} else if !settings.Delegated {
-		f.user = loginName{name: settings.User}
-	}
+	f.user = settings
 	f.opts = append(opts, kgo.ClientID("ottla"))
 	return f.opts, nil
 }

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -16,9 +15,6 @@ import (
 	"ottla/internal/admin"
 	"ottla/protocol/config"
 )
-
-// hintTimeout bounds the requests that only serve a warning.
-const hintTimeout = 3 * time.Second
 
 // configPairs reads KEY=VALUE arguments, and converts a duration such as 7d to the unit of its key.
 func configPairs(c *cobra.Command, args []string) (map[string]*string, error) {
@@ -63,7 +59,7 @@ func (t target) scope() (config.Scope, kmsg.ConfigSource) {
 // are the command's only change (alone). A config that the target does not set is only a warning, so that
 // a script can run twice. If the configs cannot be read, the change itself reports what is wrong.
 func (t target) checkUnset(c *cobra.Command, adm *kadm.Client, keys []string, alone bool) error {
-	ctx, cancel := context.WithTimeout(c.Context(), hintTimeout)
+	ctx, cancel := context.WithTimeout(c.Context(), admin.HintTimeout)
 	defer cancel()
 	described, err := t.describe(ctx, adm)
 	if err != nil {
@@ -99,7 +95,7 @@ func (t *namedTarget) isFirstSubscription(ctx context.Context) bool {
 	if t.kind == "group" {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, hintTimeout)
+	ctx, cancel := context.WithTimeout(ctx, admin.HintTimeout)
 	defer cancel()
 	req := kmsg.NewPtrApiVersionsRequest()
 	req.ClientSoftwareName, req.ClientSoftwareVersion = "ottla", "1"
@@ -110,7 +106,7 @@ func (t *namedTarget) isFirstSubscription(ctx context.Context) bool {
 
 // warnIfUnused warns if no group or client will act on configs that were just set.
 func (t *namedTarget) warnIfUnused(c *cobra.Command, configs map[string]*string) {
-	ctx, cancel := context.WithTimeout(c.Context(), hintTimeout)
+	ctx, cancel := context.WithTimeout(c.Context(), admin.HintTimeout)
 	defer cancel()
 	if t.kind != "group" {
 		described, err := t.describe(ctx)
@@ -171,7 +167,7 @@ func warnIfPolicyIgnores(c *cobra.Command, adm *kadm.Client, configs map[string]
 	if !slices.ContainsFunc(slices.Collect(maps.Keys(configs)), func(k string) bool { return policyOfConfig[k] != "" }) {
 		return
 	}
-	ctx, cancel := context.WithTimeout(c.Context(), hintTimeout)
+	ctx, cancel := context.WithTimeout(c.Context(), admin.HintTimeout)
 	defer cancel()
 	described, err := adm.DescribeTopicConfigs(ctx, topics...)
 	if err != nil {

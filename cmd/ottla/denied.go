@@ -7,6 +7,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/admin"
+	"ottla/internal/login"
 )
 
 // clusterOperations are the operations on the cluster that commands need, where one request does not
@@ -31,9 +32,20 @@ type loginName struct {
 	isSubject bool // of a certificate, which the broker may map to another name
 }
 
+// loginNameOf may read the key store again, so it is called only for a command that has failed.
+func loginNameOf(settings login.Settings) loginName {
+	if subject := settings.Subject(); subject != "" {
+		return loginName{name: subject, isSubject: true}
+	}
+	if settings.Delegated {
+		return loginName{}
+	}
+	return loginName{name: settings.User}
+}
+
 // explainDenial makes a missing permission name the resource, and the ACL that the whole command needs
 // on it.
-func explainDenial(c *cobra.Command, user loginName, err error) error {
+func explainDenial(c *cobra.Command, settings login.Settings, err error) error {
 	if err == nil {
 		return nil
 	}
@@ -61,6 +73,7 @@ func explainDenial(c *cobra.Command, user loginName, err error) error {
 	case "topic accept-loss":
 		err = admin.Needs(err, "describe", "topic", args[0])
 	}
+	user := loginNameOf(settings)
 	if admin.NamePrincipal(err.Error(), user.name) == err.Error() {
 		return err
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/internal/login"
 )
 
 // commandWatch holds the admin.Watch of a running command, from its first client on.
@@ -22,7 +23,7 @@ type commandWatch struct {
 	once  sync.Once
 	watch *admin.Watch // nil if the command has made no client
 	dial  admin.DialFunc
-	user  loginName
+	user  login.Settings
 
 	stopCoordinators func() // nil unless the command needs a coordinator and has made a client
 }
@@ -64,7 +65,7 @@ func watchOf(ctx context.Context) *commandWatch {
 }
 
 // options starts the watch if necessary, and returns the options that connect a client through it.
-func (w *commandWatch) options(seeds admin.Seeds, user loginName) []kgo.Opt {
+func (w *commandWatch) options(seeds admin.Seeds, user login.Settings) []kgo.Opt {
 	if w == nil {
 		return nil
 	}

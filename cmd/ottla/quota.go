@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/protocol/quota"
 )
 
 const quotaArguments = `An ENTITY is user=NAME, client-id=ID, both with a comma between them, or ip=ADDRESS. Without
@@ -19,9 +20,6 @@ const quotaArguments = `An ENTITY is user=NAME, client-id=ID, both with a comma 
 
 The quotas are producer_byte_rate and consumer_byte_rate (bytes a second, per broker),
 request_percentage, controller_mutation_rate and, for an address, connection_creation_rate.`
-
-var quotaNames = []string{"producer_byte_rate", "consumer_byte_rate", "request_percentage",
-	"controller_mutation_rate", "connection_creation_rate"}
 
 func newQuota() *cobra.Command {
 	var to connection
@@ -97,8 +95,8 @@ func newQuotaUnset(to *connection) *cobra.Command {
 		Args:    cobra.MinimumNArgs(2),
 		RunE: func(c *cobra.Command, args []string) error {
 			var ops []kadm.AlterClientQuotaOp
-			if !slices.ContainsFunc(args[1:], func(key string) bool { return slices.Contains(quotaNames, key) }) {
-				return usageErrorf(c, "unknown quota %q: use one of %s", args[1], strings.Join(quotaNames, ", "))
+			if !slices.ContainsFunc(args[1:], func(key string) bool { return slices.Contains(quota.Keys[:], key) }) {
+				return usageErrorf(c, "unknown quota %q: use one of %s", args[1], strings.Join(quota.Keys[:], ", "))
 			}
 			for _, key := range args[1:] {
 				ops = append(ops, kadm.AlterClientQuotaOp{Key: key, Remove: true})
@@ -133,7 +131,7 @@ func alterQuotas(c *cobra.Command, to *connection, name string, ops []kadm.Alter
 
 // absentQuotas returns a warning for each quota that the entity does not have, if the caller may list them.
 func absentQuotas(ctx context.Context, cl *kgo.Client, entity string, ops []kadm.AlterClientQuotaOp) []string {
-	ctx, cancel := context.WithTimeout(ctx, hintTimeout)
+	ctx, cancel := context.WithTimeout(ctx, admin.HintTimeout)
 	defer cancel()
 	quotas, err := admin.ListQuotas(ctx, cl)
 	if err != nil {

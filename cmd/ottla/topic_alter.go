@@ -93,13 +93,12 @@ func (f *alterFlags) run(c *cobra.Command, names []string) error {
 	}
 	defer cl.Close()
 	adm := kadm.NewClient(cl)
-	for _, name := range names {
-		if len(f.unset) == 0 {
-			break
-		}
+	if len(f.unset) > 0 {
 		alone := len(f.set) == 0 && f.partitions == 0 && f.factor == 0
-		if err := (target{topic: name}).checkUnset(c, adm, f.unset, alone); err != nil {
-			return err
+		for _, name := range names {
+			if err := (target{topic: name}).checkUnset(c, adm, f.unset, alone); err != nil {
+				return err
+			}
 		}
 	}
 	if len(changes) > 0 {

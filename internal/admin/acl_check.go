@@ -173,8 +173,8 @@ func CheckPrincipalType(ctx context.Context, cl *kgo.Client, a ACL) (warnings []
 	return []string{err.Error()}, nil
 }
 
-// hintTimeout bounds the requests that only serve a warning.
-const hintTimeout = 3 * time.Second
+// HintTimeout bounds the requests that only serve a warning.
+const HintTimeout = 3 * time.Second
 
 // ACLConflicts returns warnings about new ACLs of one principal and permission that the cluster's
 // denials or user names make ineffective. It skips what the caller cannot read.
@@ -182,7 +182,7 @@ func ACLConflicts(ctx context.Context, cl *kgo.Client, acls []ACL) (warnings []s
 	if len(acls) == 0 {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(ctx, hintTimeout)
+	ctx, cancel := context.WithTimeout(ctx, HintTimeout)
 	defer cancel()
 	principal := acls[0].Principal
 	if acls[0].PermissionType == kmsg.ACLPermissionTypeAllow {
