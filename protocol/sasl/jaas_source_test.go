@@ -36,23 +36,25 @@ func TestJAASFilesThatKafkaStartsWithAreAccepted(t *testing.T) {
 
 func TestJAASFileErrorsNameTheFileTheLineAndTheCause(t *testing.T) {
 	for text, want := range map[string]string{
-		"KafkaServer {\nMODULE\nuser_a=\"hunter2\"\n};":                 "line 4, column 1: expected ';'",
-		"KafkaServer {\nMODULE\nuser_a=\"hunter2\";\n}\n":               "line 4, column 1: expected ';' after '}', but the text ends",
-		"KafkaServer {\nMODULE\nuser_a=\"hunter2\";\n":                  "expected '}' at the end of the section",
-		"KafkaServer {\nMODULE\nuser_a=\"hunter2\";\nuser_b=\"b\";\n};": "line 4, column 1: expected a login module class, but found an option",
-		"KafkaServer {\nMODULE\nuser_a=\"hunter2\"\nMODULE;\n};":        "line 4, column 1: expected ';' before the next login module",
-		"KafkaServer {\nMODULE;\nClient {\nMODULE;\n};":                 "line 3, column 1: expected '};'",
-		"KafkaServer {\r\nMODULE\r\nuser_a=\"hunter2;\r\n};":            "line 3, column 8: expected a closing quote",
-		"KafkaServer {\rMODULE\ruser_a=hunter2/b\ruser_b=b;};":          "line 3, column 15: expected quotes",
-		"# hunter2\nKafkaServer { MODULE; };":                           "line 1, column 1: '#' does not begin a comment",
-		"KafkaServer { MODULE\n# hunter2\nuser_a=a; };":                 "line 2, column 1: '#' does not begin a comment",
-		"KafkaServer { MODULE\n\\\nuser_a=hunter2; };":                  "line 2, column 1: found a backslash",
-		"KafkaServer { MODULE\nuser_a=\"hunter2\", user_b=b; };":        "line 2, column 17: options are separated by spaces",
-		"KafkaServer {\n\u00a0 MODULE user_a=hunter2; };":               "line 2, column 1: found a non-breaking",
-		"KafkaServer { MODULE\nuser_a=\"${hunter2}\"; };":               "line 2, column 8: the value has a ${NAME}",
-		"MODULE user_a=hunter2;":                                        "login modules stand in a section",
-		"\xff\xfeK\x00a\x00":                                            "if it is UTF-16",
-		"KafkaClient { MODULE password=hunter2; };":                     `section KafkaServer or out.KafkaServer (its sections are ["KafkaClient"])`,
+		"KafkaServer {\nMODULE\nuser_a=\"hunter2\"\n};":   "line 4, column 1: expected ';'",
+		"KafkaServer {\nMODULE\nuser_a=\"hunter2\";\n}\n": "line 4, column 1: expected ';' after '}', but the text ends",
+		"KafkaServer {\nMODULE\nuser_a=\"hunter2\";\n":    "expected '}' at the end of the section",
+		"KafkaServer {\nMODULE\nuser_a=\"hunter2\";\nuser_b=\"b\";\n};": "line 4, column 1: " +
+			"expected a login module class, but found an option",
+		"KafkaServer {\nMODULE\nuser_a=\"hunter2\"\nMODULE;\n};": "line 4, column 1: expected ';' before the next login module",
+		"KafkaServer {\nMODULE;\nClient {\nMODULE;\n};":          "line 3, column 1: expected '};'",
+		"KafkaServer {\r\nMODULE\r\nuser_a=\"hunter2;\r\n};":     "line 3, column 8: expected a closing quote",
+		"KafkaServer {\rMODULE\ruser_a=hunter2/b\ruser_b=b;};":   "line 3, column 15: expected quotes",
+		"# hunter2\nKafkaServer { MODULE; };":                    "line 1, column 1: '#' does not begin a comment",
+		"KafkaServer { MODULE\n# hunter2\nuser_a=a; };":          "line 2, column 1: '#' does not begin a comment",
+		"KafkaServer { MODULE\n\\\nuser_a=hunter2; };":           "line 2, column 1: found a backslash",
+		"KafkaServer { MODULE\nuser_a=\"hunter2\", user_b=b; };": "line 2, column 17: options are separated by spaces",
+		"KafkaServer {\n\u00a0 MODULE user_a=hunter2; };":        "line 2, column 1: found a non-breaking",
+		"KafkaServer { MODULE\nuser_a=\"${hunter2}\"; };":        "line 2, column 8: the value has a ${NAME}",
+		"MODULE user_a=hunter2;":                                 "login modules stand in a section",
+		"\xff\xfeK\x00a\x00":                                     "if it is UTF-16",
+		"KafkaClient { MODULE password=hunter2; };": "section KafkaServer or out.KafkaServer " +
+			`(its sections are ["KafkaClient"])`,
 	} {
 		o, path := jaasFileOptions(t, text)
 		_, err := NewServer(t.Context(), o)
