@@ -20,7 +20,7 @@ import (
 
 // brokers is a cluster in which partitions have leaders, and refuse markers for a while.
 type brokers struct {
-	mu      sync.Mutex                   // of leaders
+	mu      sync.Mutex                   // guards the fields: timers that fire together run in parallel
 	leaders map[string]protocol.BrokerID // of partitions; those that are missing were deleted
 	refuse  map[string][]*kerr.Error     // what a partition answers before it takes a marker
 	silent  map[protocol.BrokerID]int    // how often a broker does not answer
@@ -47,6 +47,7 @@ func (b *brokers) elect(partition string, id protocol.BrokerID) {
 }
 
 func (b *brokers) WriteMarkers(to protocol.BrokerID, req *kmsg.WriteTxnMarkersRequest, done func(*kmsg.WriteTxnMarkersResponse, error)) {
+	b.mu.Lock()
 	resp := req.ResponseKind().(*kmsg.WriteTxnMarkersResponse)
 	var said []string
 	for _, m := range req.Markers {
@@ -63,9 +64,13 @@ func (b *brokers) WriteMarkers(to protocol.BrokerID, req *kmsg.WriteTxnMarkersRe
 		resp.Markers = append(resp.Markers, answer)
 	}
 	b.asked = append(b.asked, fmt.Sprintf("%d %s", to, strings.Join(said, " ")))
-	switch {
-	case b.silent[to] > 0:
+	silent := b.silent[to] > 0
+	if silent {
 		b.silent[to]--
+	}
+	b.mu.Unlock()
+	switch {
+	case silent:
 		done(nil, errors.New("the connection ended"))
 	case b.slow[to]:
 		time.AfterFunc(time.Second, func() { done(resp, nil) })
@@ -87,8 +92,18 @@ func newBrokers(leaders map[string]protocol.BrokerID) *brokers {
 	return &brokers{leaders: leaders, refuse: map[string][]*kerr.Error{}, silent: map[protocol.BrokerID]int{}, slow: map[protocol.BrokerID]bool{}, written: map[string]int{}}
 }
 
+// sender returns markers that call told for one transaction at a time, although responses arrive in parallel.
 func sender(b *brokers, told func(*ending)) *markers {
-	return &markers{cluster: b, logger: slog.New(slog.DiscardHandler), metrics: NewMetrics(nil), told: told, out: map[protocol.BrokerID]*outgoing{}}
+	var mu sync.Mutex
+	return &markers{
+		cluster: b, logger: slog.New(slog.DiscardHandler), metrics: NewMetrics(nil),
+		out: map[protocol.BrokerID]*outgoing{},
+		told: func(e *ending) {
+			mu.Lock()
+			defer mu.Unlock()
+			told(e)
+		},
+	}
 }
 
 func endingOf(producer protocol.ProducerID, partitions ...string) *ending {
