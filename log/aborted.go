@@ -15,14 +15,16 @@ import (
 
 // ReadCommitted is Read for a consumer with isolation.level=read_committed, whose limit is the last stable offset: it also lists the transactions that were aborted and have records in the range, by first offset.
 func (l *Log) ReadCommitted(from, limit protocol.Offset, maxBytes int, atLeastOne bool, out *Range) (aborted []protocol.AbortedTransaction, err error) {
-	return l.runCommitted(&query{from: from, limit: limit, maxBytes: maxBytes, atLeastOne: atLeastOne}, out)
+	q := logReader{log: l, from: from, limit: limit, maxBytes: maxBytes, atLeastOne: atLeastOne}
+	return q.runCommitted(out)
 }
 
 // runCommitted executes q and lists the aborted transactions of its range.
-func (l *Log) runCommitted(q *query, out *Range) (aborted []protocol.AbortedTransaction, err error) {
+func (q *logReader) runCommitted(out *Range) (aborted []protocol.AbortedTransaction, err error) {
+	l := q.log
 	for try := 1; ; try++ {
 		segs := l.segments.Load()
-		if err := l.run(q, out); err != nil || out.Source == nil {
+		if err := q.run(out); err != nil || out.Source == nil {
 			return nil, err
 		}
 		var check func(*segment.Segment) error
@@ -40,6 +42,33 @@ func (l *Log) runCommitted(q *query, out *Range) (aborted []protocol.AbortedTran
 		}
 		out.Source.Release()
 		*out = Range{}
+		if damagedIndex(err) && try < lookAgain {
+			err = l.relearnAborted(bad)
+		}
+		if err != nil && (try >= lookAgain || !gone(err)) {
+			return nil, storageError(err)
+		}
+	}
+}
+
+// AbortedBetween lists the aborted transactions that overlap the offsets [from, to), by first offset. The
+// transaction indexes are checked as for ReadOptions.Checked. to is at most the last stable offset.
+//
+// Errors: those of Read.
+func (l *Log) AbortedBetween(from, to protocol.Offset) ([]segment.Aborted, error) {
+	if err := l.ensure(); err != nil || from >= to {
+		return nil, err
+	}
+	for try := 1; ; try++ {
+		segs := l.segments.Load()
+		if end := protocol.Offset(l.end.Load()); from < l.start.local() || from > end {
+			return nil, l.start.notLocal(from, end)
+		}
+		check := func(s *segment.Segment) error { return l.checkAborted(s, s.Base() < to) }
+		all, bad, err := abortedIn(*segs, from, to, check)
+		if err == nil && l.segments.Load() == segs {
+			return all, nil
+		}
 		if damagedIndex(err) && try < lookAgain {
 			err = l.relearnAborted(bad)
 		}
@@ -86,8 +115,8 @@ func abortedIn(
 // The first call for a segment with an index file reads the segment's batches. With doubtAbsence, so does
 // the first call for a segment that was loaded without one and has not been compacted.
 func (l *Log) checkAborted(s *segment.Segment, doubtAbsence bool) error {
-	for _, bad := range l.ranges() {
-		if bad.Base == s.Base() && int64(bad.To) <= l.start.Load() {
+	for _, bad := range l.corruption.ranges() {
+		if bad.Base == s.Base() && bad.To <= l.start.local() {
 			return nil // the operator has given up these corrupt records, and no replay can pass them
 		}
 	}
@@ -168,7 +197,10 @@ func (l *Log) prepareAbortedReplay(s *segment.Segment) (func() ([]segment.Aborte
 		state  producer.State
 		learnt abortedList
 	)
-	from := l.stateBefore(snapshots, segs, s.Base(), &state)
+	from, err := l.stateBefore(snapshots, segs, s.Base(), &state)
+	if err != nil {
+		return nil, err
+	}
 	r := replayer{l: l, state: &state, segs: segs[:i+1], end: end, contiguous: l.gapFree()}
 	r.in = func(o protocol.Offset) abortions {
 		if o < s.Base() {
@@ -178,7 +210,7 @@ func (l *Log) prepareAbortedReplay(s *segment.Segment) (func() ([]segment.Aborte
 	}
 	return func() ([]segment.Aborted, error) {
 		err := r.run(from)
-		return learnt, l.corruptIn(l.segmentOf(err), err)
+		return learnt, l.corruption.corruptIn(l.corruption.segmentOf(err), err)
 	}, nil
 }
 
@@ -187,13 +219,19 @@ type abortedList []segment.Aborted
 
 func (l *abortedList) AddAborted(a segment.Aborted) { *l = append(*l, a) }
 
-// stateBefore loads the newest producer snapshot that is not past offset, and returns where it stands; without one that is the log's first batch.
-func (l *Log) stateBefore(snapshots []protocol.Offset, segs []*segment.Segment, offset protocol.Offset, state *producer.State) protocol.Offset {
+// stateBefore loads the newest producer snapshot that is not past offset, and returns its offset. Without
+// one it returns the base offset of the first segment.
+func (l *Log) stateBefore(
+	snapshots []protocol.Offset, segs []*segment.Segment, offset protocol.Offset, state *producer.State,
+) (protocol.Offset, error) {
 	*state = producer.State{}
 	for _, at := range slices.Backward(snapshots) {
-		if at <= offset && l.loadSnapshot(at, state) {
-			return at
+		if at > offset {
+			continue
+		}
+		if found, err := l.loadSnapshot(at, state); found || err != nil {
+			return at, err
 		}
 	}
-	return segs[0].Base()
+	return segs[0].Base(), nil
 }

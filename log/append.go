@@ -27,7 +27,7 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 	if err := l.ensure(); err != nil {
 		return err
 	}
-	info.reset(protocol.Offset(l.start.Load()))
+	info.reset(l.start.log())
 	if o.Origin == Client {
 		if err := l.dir().room.refused(len(records)); err != nil {
 			return err
@@ -35,8 +35,8 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 	}
 	c := l.config.Load()
 	if o.Origin == Replica {
-		l.lag.Store(uint32(o.Lag))
-		l.standby.Store(o.Standby)
+		l.flushing.lag.Store(uint32(o.Lag))
+		l.flushing.standby.Store(o.Standby)
 		return l.appendReplica(records, o, c, info)
 	}
 	var h batch.Header
@@ -329,7 +329,7 @@ func (l *Log) appended(c *Config, bytes int) {
 		f.touch(l, f.after(flushDelay))
 	case c.FlushMessages < math.MaxInt64 && l.unflushed() >= c.FlushMessages:
 		f.touch(l, urgent)
-	case l.rolled.Load() && l.rolled.Swap(false):
+	case l.flushing.rolled.Load() && l.flushing.rolled.Swap(false):
 		f.touch(l, f.after(flushDelay))
 	case c.FlushMs < math.MaxInt64:
 		f.touch(l, f.after(time.Duration(min(c.FlushMs, math.MaxInt64/int64(time.Millisecond)))*time.Millisecond))

@@ -51,7 +51,7 @@ func TestAwaitedRecordsMayBeInMemoryAlone(t *testing.T) {
 	if got, want := readAll(t, l, 0, 3, 1<<20), []string{"0@0 first", "1@0 a", "2@0 b"}; !slices.Equal(got, want) {
 		t.Errorf("read %q, want %q", got, want)
 	}
-	if l.checkFiles(); l.Err() != nil {
+	if (logScrub{log: l}).checkFiles(); l.Err() != nil {
 		t.Errorf("a file is taken for cut short: %v", l.Err())
 	}
 	for _, survive := range []float64{0, 1} {

@@ -63,7 +63,7 @@ type backlog struct {
 
 // take takes a log that is due off the flusher's hands, if it is one of those.
 func (b *backlog) take(l *Log) bool {
-	if Lag(l.lag.Load()) == Current {
+	if Lag(l.flushing.lag.Load()) == Current {
 		return false
 	}
 	b.mu.Lock()
@@ -101,7 +101,7 @@ func (b *backlog) run(ctx context.Context) {
 			}
 			continue
 		}
-		g, bytes := Lag(l.lag.Load()), b.flushOne(l)
+		g, bytes := Lag(l.flushing.lag.Load()), b.flushOne(l)
 		now := time.Now()
 		if rest := b.rest(g, bytes, began, now); g == Moving {
 			moveAt = now.Add(rest)
@@ -117,7 +117,7 @@ func (b *backlog) next(mayMove bool) *Log {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	for i, l := range b.queue {
-		if mayMove || Lag(l.lag.Load()) != Moving {
+		if mayMove || Lag(l.flushing.lag.Load()) != Moving {
 			b.queue = slices.Delete(b.queue, i, i+1)
 			return l
 		}

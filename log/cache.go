@@ -30,7 +30,7 @@ func directWrites(memory int) vfs.DirectWrites {
 func (d *directory) writeDirect(work []flush) {
 	var direct []*flush
 	for i := range work {
-		if w := &work[i]; w.active != nil && !w.recorded && w.l.standby.Load() && w.active.WaitsForDirect() {
+		if w := &work[i]; w.active != nil && !w.recorded && w.l.flushing.standby.Load() && w.active.WaitsForDirect() {
 			direct = append(direct, w)
 		}
 	}
@@ -47,9 +47,9 @@ func (d *directory) writeDirect(work []flush) {
 // uncache is called when the first size bytes of a segment are durable in its own file.
 func (l *Log) uncache(s *segment.Segment, size int64) {
 	switch {
-	case Lag(l.lag.Load()) != Current:
+	case Lag(l.flushing.lag.Load()) != Current:
 		s.Uncache(size)
-	case l.standby.Load():
+	case l.flushing.standby.Load():
 		s.Uncache(size - cachedTail)
 	}
 }

@@ -28,7 +28,7 @@ func (l *Log) Check(from protocol.Offset, r *Range, stands func() bool) error {
 		*buf = nil // one of a rare size
 	}
 	if n, err := r.Source.ReadAt(b, r.Position); n < len(b) {
-		l.unreadable(err)
+		l.corruption.unreadable(err)
 		return storageError(err)
 	}
 	l.mu.Lock()
@@ -48,7 +48,7 @@ func (l *Log) Check(from protocol.Offset, r *Range, stands func() bool) error {
 	}
 	l.Doubt(at)
 	err = fmt.Errorf("%w: offset %d: %w", ErrDamaged, at, err)
-	l.unreadable(err)
+	l.corruption.unreadable(err)
 	return fmt.Errorf("%w: %s", storageError(ErrDamaged), err) // why the bytes are no batch would be an answer to a producer
 }
 

@@ -6,6 +6,7 @@ package log
 import (
 	"errors"
 	"fmt"
+	"io"
 	"slices"
 	"sync"
 
@@ -29,8 +30,8 @@ type segmentView struct {
 	end  protocol.Offset
 }
 
-func (l *Log) limits(v segmentView, i int) segment.Limits {
-	limits := segment.Limits{End: v.end, Contiguous: l.gapFree()}
+func (v segmentView) limits(i int, contiguous bool) segment.Limits {
+	limits := segment.Limits{End: v.end, Contiguous: contiguous}
 	if i+1 < len(v.segs) {
 		limits.End = v.segs[i+1].Base()
 	}
@@ -44,58 +45,59 @@ var errMisplaced = errors.New("the position of the offset is wrong")
 // checkStart proves that no record lies between q.from and the range that the read has found, or, if it
 // has found none, between q.from and its limit. The lookup went by unchecked headers, so a corrupt one
 // may have made it pass over records.
-func (l *Log) checkStart(q *query, r *Range) error {
+func (q *logReader) checkStart(r *Range) error {
+	l := q.log
 	v := q.view
 	limit := min(q.limit, v.end)
 	if q.from >= limit || r.Source == nil && (q.available > 0 || q.maxBytes <= 0 && !q.atLeastOne) {
 		return nil // nothing was asked for, or the first batch is too large
 	}
 	if r.Source != nil {
-		limits := l.limits(v, segmentAt(v.segs, q.segment.Base()))
+		limits := v.limits(segmentAt(v.segs, q.segment.Base()), l.gapFree())
 		q.start = checkedStart{log: l, segment: q.segment, limits: limits}
 		var ok bool
 		if q.start.at, ok = q.segment.Holds(r.Source, r.Position, q.from, limits); ok {
 			return nil
 		}
 	}
-	intact, _ := l.ranges().limit(q.from, limit) // the read has failed if q.from is in a corrupt range
+	intact, _ := l.corruption.ranges().limit(q.from, limit) // the read has failed if q.from is in a corrupt range
 	for i := max(0, segmentAt(v.segs, q.from)); i < len(v.segs) && v.segs[i].Base() < limit; i++ {
 		s := v.segs[i]
-		at, next, err := l.walkTo(s, q.from, l.limits(v, i))
+		at, next, err := walkTo(s, l.corruption.ranges(), q.from, v.limits(i, l.gapFree()))
 		switch {
 		case err != nil:
-			return l.corruptIn(s, err)
+			return l.corruption.corruptIn(s, err)
 		case next == protocol.NoOffset:
 			continue
 		case r.Source != nil && s == q.segment && at.Position == r.Position:
 			q.start.at = at
 			return nil
 		case r.Source != nil || next <= intact:
-			return l.misplaced(q.from)
+			return q.misplaced(q.from)
 		}
 		break
 	}
 	if r.Source != nil {
-		return l.misplaced(q.from)
+		return q.misplaced(q.from)
 	}
 	if intact < limit { // a gap leads up to a corrupt range
-		_, err := l.ranges().limit(intact, limit)
+		_, err := l.corruption.ranges().limit(intact, limit)
 		return err
 	}
 	return nil
 }
 
-func (l *Log) misplaced(at protocol.Offset) error {
-	l.recent.drop()
-	l.Doubt(at)
+func (q *logReader) misplaced(at protocol.Offset) error {
+	q.log.recent.drop()
+	q.log.Doubt(at)
 	return storageError(fmt.Errorf("offset %d: %w", at, errMisplaced))
 }
 
 // walkTo checks the batches of s from the nearest proven boundary up to and including the first one
 // that ends at or after offset. It returns where that batch starts, and the offset after it, which is
 // NoOffset if s has no such batch.
-func (l *Log) walkTo(
-	s *segment.Segment, offset protocol.Offset, limits segment.Limits,
+func walkTo(
+	s *segment.Segment, corrupt ranges, offset protocol.Offset, limits segment.Limits,
 ) (at segment.Boundary, next protocol.Offset, err error) {
 	h, err := s.Acquire()
 	if err != nil {
@@ -105,7 +107,7 @@ func (l *Log) walkTo(
 	if at, err = s.Floor(offset); err != nil {
 		return at, 0, err
 	}
-	for _, bad := range l.ranges() {
+	for _, bad := range corrupt {
 		if bad.Base == s.Base() && bad.To <= offset && bad.End > at.Position {
 			at = segment.Boundary{Offset: bad.To, Position: bad.End}
 		}
@@ -131,57 +133,6 @@ func (l *Log) walkTo(
 	return at, protocol.NoOffset, nil
 }
 
-// corruptIn starts the repair if err is corruption in s, and returns the error for the reader. The log
-// stays online: its owner replaces it if it can, and the scrubber excludes the corrupt range. Other
-// errors are returned as they are. s is nil if it has left the log.
-func (l *Log) corruptIn(s *segment.Segment, err error) error {
-	var damage *segment.DamageError
-	if !errors.As(err, &damage) {
-		return err
-	}
-	l.mu.Lock()
-	truncating, current := l.reshaping, s != nil && l.has(s)
-	l.mu.Unlock()
-	// What the reader knew about the segment's offsets may be out of date.
-	switch {
-	case truncating:
-		return storageError(errors.New("the log is being truncated"))
-	case !current:
-		return segment.ErrGone
-	}
-	// damage is not wrapped, because its cause may be an error code that is meant for producers.
-	err = fmt.Errorf("%w: %s", ErrDamaged, damage)
-	if !slices.ContainsFunc(l.ranges(), func(bad checkpoint.Damage) bool {
-		return bad.Base == s.Base() && bad.Position <= damage.Position && damage.Position <= bad.End
-	}) {
-		l.unreadable(err)
-		l.Doubt(s.Base())
-	}
-	return storageError(err)
-}
-
-// segmentOf returns the segment in which err is corruption, or nil.
-func (l *Log) segmentOf(err error) *segment.Segment {
-	var damage *segment.DamageError
-	if !errors.As(err, &damage) {
-		return nil
-	}
-	for _, s := range *l.segments.Load() {
-		if s.Name() == damage.Name {
-			return s
-		}
-	}
-	return nil
-}
-
-// suspectIn has the scrubber look at the segment in which err is corruption, if it is. The scrubber
-// decides: a batch that is intact and cannot be decoded is the same on every replica.
-func (l *Log) suspectIn(err error) {
-	if s := l.segmentOf(err); s != nil {
-		l.Doubt(s.Base())
-	}
-}
-
 var checkedCursors = sync.Pool{New: func() any { return new(segment.CheckedCursor) }}
 
 // maxPooledBatch bounds the buffer that an idle cursor keeps.
@@ -205,7 +156,8 @@ type Batches struct {
 	Bytes    []byte       // the whole current batch, valid until Next or Close
 
 	start  checkedStart
-	cursor *segment.CheckedCursor // nil if the range is empty
+	cursor *segment.CheckedCursor // nil if the range is empty or in memory
+	memory []byte                 // of a range in memory: the source's bytes up to the range's end
 
 	// The epoch history gives this epoch to the following batches that start below epochEnd.
 	epoch    protocol.LeaderEpoch
@@ -215,10 +167,17 @@ type Batches struct {
 // Start begins before the first batch of r. It borrows r.Range.Source.
 func (b *Batches) Start(r *ReadResult) {
 	*b = Batches{start: r.start}
-	if found := &r.Range; found.Source != nil {
-		b.cursor = takeCheckedCursor()
-		b.cursor.Start(r.start.segment, found.Source, r.start.at, found.Position+int64(found.Size), r.start.limits)
+	found := &r.Range
+	if found.Source == nil {
+		return
 	}
+	end := found.Position + int64(found.Size)
+	if all, ok := found.Source.Memory(); ok {
+		b.memory, b.Position = all[:end], found.Position
+		return
+	}
+	b.cursor = takeCheckedCursor()
+	b.cursor.Start(r.start.segment, found.Source, r.start.at, end, r.start.limits)
 }
 
 // Next moves to the following batch, and returns false after the last one.
@@ -227,7 +186,7 @@ func (b *Batches) Start(r *ReadResult) {
 func (b *Batches) Next() (bool, error) {
 	c := b.cursor
 	if c == nil {
-		return false, nil
+		return b.nextInMemory()
 	}
 	more, err := c.Next()
 	if more {
@@ -238,13 +197,32 @@ func (b *Batches) Next() (bool, error) {
 		return more, nil
 	}
 	l := b.start.log
-	switch err = l.corruptIn(b.start.segment, err); {
+	switch err = l.corruption.corruptIn(b.start.segment, err); {
 	case errors.Is(err, ErrDamaged):
 		return false, err
 	case !gone(err):
-		l.unreadable(err)
+		l.corruption.unreadable(err)
 	}
 	return false, storageError(err)
+}
+
+// nextInMemory is Next for a range from tiered storage, whose checksums were verified when it was loaded.
+func (b *Batches) nextInMemory() (bool, error) {
+	at := b.Position + int64(len(b.Bytes))
+	rest := b.memory[at:]
+	if len(rest) == 0 {
+		return false, nil
+	}
+	err := batch.ParseHeader(rest, &b.Header)
+	if err == nil && b.Header.Size() > len(rest) {
+		err = io.ErrUnexpectedEOF
+	}
+	if err != nil {
+		// err is not wrapped, because it may be an error code that is meant for producers.
+		return false, storageError(fmt.Errorf("invalid batch in tiered storage: %s", err))
+	}
+	b.Position, b.Bytes = at, rest[:b.Header.Size():b.Header.Size()]
+	return true, nil
 }
 
 // checkEpoch compares the leader epoch of the cursor's batch, which no CRC covers, with the log's epoch

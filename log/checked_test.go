@@ -168,7 +168,7 @@ func TestCheckedReadNeverPassesOverACorruptBatch(t *testing.T) {
 					t.Fatalf("%s: %s: %v", layout, name, err)
 				}
 			}
-			if failed && l.Damage() == nil && l.suspect.Load() == 0 {
+			if failed && l.Damage() == nil && l.corruption.suspect.Load() == 0 {
 				t.Fatalf("%s: %s: reads fail, and no repair has started", layout, name)
 			}
 		})
@@ -218,13 +218,13 @@ func TestRetentionIgnoresACorruptTimestamp(t *testing.T) {
 		}
 	})
 	f.eachFlip(func(name string, _ placedBatch, l *Log) {
-		if old, _ := l.retain(); len(old) > 0 { // an error deletes nothing
+		if old, _ := (retention{l}).advance(); len(old) > 0 { // an error deletes nothing
 			t.Fatalf("%s: retention deletes %d new segments", name, len(old))
 		}
 	})
 	const maxTimestampAt, yearsBit = 35, 40 // this bit is set in every timestamp from 2004 to 2039
 	l := f.flipped(f.batches[0].file, maxTimestampAt+7-yearsBit/8, yearsBit%8, false)
-	if old, err := l.retain(); len(old) > 0 || err != nil {
+	if old, err := (retention{l}).advance(); len(old) > 0 || err != nil {
 		t.Fatalf("retention deletes %d new segments, %v", len(old), err)
 	}
 }
@@ -297,7 +297,7 @@ func TestCompactionKeepsACorruptLogAndStartsItsRepair(t *testing.T) {
 		}
 		size := l.Size()
 		if cleanNow(t, l.dir().store); l.Size() == size {
-			if l.suspect.Load() == 0 {
+			if l.corruption.suspect.Load() == 0 {
 				t.Fatalf("%s: compaction fails, and no repair has started", name)
 			}
 		} else if got := readAll(t, l, 0, 4, mib); len(got) != 2 || got[0][0] != '2' || got[1][0] != '3' {
@@ -365,7 +365,7 @@ func TestRetentionDeletesACorruptSegmentWhenItIsDue(t *testing.T) {
 	})
 	const magicAt = 16
 	l := f.flipped(f.batches[1].file, magicAt, 0, true)
-	if old, err := l.retain(); len(old) != 3 || err != nil {
+	if old, err := (retention{l}).advance(); len(old) != 3 || err != nil {
 		t.Errorf("retention deletes %d of 3 segments, %v", len(old), err)
 	}
 }
@@ -377,8 +377,8 @@ func TestSearchByTimeWorksAfterCorruptRecordsAreDeleted(t *testing.T) {
 	for _, b := range f.batches[:6] {
 		for _, at := range []int64{magicAt, crcAt} {
 			l := f.flipped(b.file, b.position+at, 0, true)
-			f.must(l.scrub(t.Context(), unpaced))
-			start := l.ranges()[0].To
+			f.must((logScrub{l, unpaced}).run(t.Context()))
+			start := l.corruption.ranges()[0].To
 			f.must(l.AdvanceLogStart(start))
 			if got, ok, err := l.OffsetForTimestamp(0, end); !ok || got.Offset != start || l.Damage() != nil {
 				t.Errorf("batch %d, byte %d: the search returns %+v, %v", b.header.BaseOffset, at, got, err)

@@ -25,7 +25,7 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 	if err := l.noteCleaning(); err != nil {
 		return stats, err
 	}
-	if err := l.ranges().among(d.segs); err != nil {
+	if err := l.corruption.ranges().among(d.segs); err != nil {
 		return stats, err
 	}
 	if err := l.Flush(); err != nil { // a marker that a power cut may take must not have decided yet about records that lie before it
@@ -127,7 +127,10 @@ func (l *Log) cleanGroup(ctx context.Context, p *compact.Pass, group []*segment.
 	l.takeTurn()
 	defer l.endTurn()
 	if err == nil {
-		err = l.ranges().among(group) // the scrub may have found them meanwhile
+		err = l.corruption.ranges().among(group) // the scrub may have found them meanwhile
+	}
+	if err == nil && l.config.Load().Tiering.Enabled {
+		err = errReshaped // its records may be on their way to the bucket
 	}
 	switch {
 	case l.Err() != nil:
@@ -169,7 +172,7 @@ func (l *Log) cleanBroke(err error) {
 func (l *Log) draft(group []*segment.Segment, c *Config) (*segment.Draft, error) {
 	l.takeTurn()
 	defer l.endTurn()
-	if l.Err() != nil || !l.holds(group) {
+	if l.Err() != nil || !l.holds(group) || l.config.Load().Tiering.Enabled {
 		return nil, errReshaped
 	}
 	d, err := segment.NewDraft(l.dir().files, l.path(), group[0].Base(), c.IndexIntervalBytes)

@@ -32,7 +32,7 @@ func BenchmarkCompaction(b *testing.B) {
 				go func() { peak <- highest(stop) }()
 				b.StartTimer()
 				if c := cleanNow(b, s); len(c.aside) > 0 {
-					b.Fatal(l.uncompacted.Load().Err)
+					b.Fatal(l.cleaning.failure.Load().Err)
 				}
 				b.StopTimer()
 				close(stop)

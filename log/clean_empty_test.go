@@ -35,7 +35,7 @@ func gappedLog(t *testing.T, fsys vfs.FS) (*Store, *Log) {
 	}
 	fill(t, l, 30, 1)
 	if c := cleanNow(t, s); len(c.aside) > 0 {
-		t.Fatal(l.uncompacted.Load().Err)
+		t.Fatal(l.cleaning.failure.Load().Err)
 	}
 	return s, l
 }

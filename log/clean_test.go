@@ -416,3 +416,30 @@ func TestCleaningBesideEverythingElse(t *testing.T) {
 		t.Fatal(err)
 	}
 }
+
+// A batch has one delete horizon, so none of its tombstones may go in the cleaning that first covers it,
+// even if that takes several passes.
+func TestTombstonesOutliveAFullKeyMap(t *testing.T) {
+	const keys = 500
+	s, c := openStore(t, vfs.NewMem()), compacted()
+	c.SegmentBytes, c.DeleteRetentionMs = 8000, 0
+	l := openLog(t, s, c, NopObserver{})
+	b := batch.NewBuilder()
+	for i := range keys {
+		b.Add(nowMs(), fmt.Append(nil, "k", keys-1-i), nil) // the last key is written again below
+	}
+	mustAppend(t, l, b.Build(nil), 0)
+	fill(t, l, 200, 1)
+	for _, want := range []int32{keys - 1, 0} {
+		d, err := l.cleanable(&c, nowMs())
+		noError(t, err)
+		_, err = l.clean(t.Context(), d, 4000, s.pace)
+		noError(t, err)
+		h, _, err := l.batchAt(0)
+		if left := h.Count; err != nil || (h.BaseOffset == 0) != (want > 0) || want > 0 && left != want {
+			t.Fatalf("the first batch is at offset %d and has %d records (%v), want %d tombstones",
+				h.BaseOffset, left, err, want)
+		}
+		fill(t, l, 200, 1)
+	}
+}

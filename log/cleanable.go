@@ -24,7 +24,7 @@ func (d *dirty) worthwhile(c *Config) bool {
 
 // cleanable looks what of the log is dirty. A log that was not used since the start is left alone, unless the last run has left it dirty: nothing was appended to it. Files are read only for the lags.
 func (l *Log) cleanable(c *Config, now int64) (d dirty, err error) {
-	if !c.Compact || l.Err() != nil || !l.loaded.Load() && (!l.leftDirty(c) || l.ensure() != nil) {
+	if !c.cleanedLocally() || l.Err() != nil || !l.loaded.Load() && (!l.leftDirty(c) || l.ensure() != nil) {
 		return d, nil
 	}
 	segs := *l.segments.Load()
@@ -32,6 +32,9 @@ func (l *Log) cleanable(c *Config, now int64) (d dirty, err error) {
 		return d, nil
 	}
 	limit := l.settled()
+	if l.CleaningPaused() { // checked after the limit, which may have risen since the pause began
+		return d, nil
+	}
 	n := 0
 	for n+1 < len(segs) && segs[n+1].Base() <= limit {
 		n++
@@ -66,10 +69,10 @@ func (l *Log) cleanable(c *Config, now int64) (d dirty, err error) {
 
 // leftDirty tells whether a log that is not loaded may be worth a cleaning, by the names and sizes of its files. It looks once: they do not change before somebody uses the log. What goes wrong is met by who does.
 func (l *Log) leftDirty(c *Config) bool {
-	if l.glanced {
+	if l.cleaning.inspected {
 		return false
 	}
-	l.glanced = true
+	l.cleaning.inspected = true
 	l.dir().mu.Lock()
 	_, there := l.dir().folders[l.tp]
 	cleaned := l.dir().cleans[l.tp]

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync/atomic"
 	"time"
 )
 
@@ -32,6 +33,13 @@ func (s *Store) SetCleaner(o CleanerOptions) {
 type cleaner struct {
 	store *Store
 	aside map[*Log]quarantine
+}
+
+// cleanerState is what the cleaner keeps in each log.
+type cleanerState struct {
+	failure   atomic.Pointer[Uncompacted] // nil unless the log is quarantined
+	paused    atomic.Bool                 // see Log.PauseCleaning
+	inspected bool                        // the cleaner has looked at the files of the log before it was loaded
 }
 
 // quarantine is a log that could not be cleaned. Its records stay as they are, and readers notice nothing.
@@ -111,13 +119,13 @@ func (c *cleaner) compacted() []*Log {
 	defer s.mu.Unlock()
 	var out []*Log
 	for _, l := range s.logs {
-		if l.config.Load().Compact {
+		if l.config.Load().cleanedLocally() {
 			out = append(out, l)
 		}
 	}
 	slices.SortFunc(out, compareLogs) // of equally dirty ones always the same is next
 	for l := range c.aside {
-		if s.logs[l.tp] != l || !l.config.Load().Compact {
+		if s.logs[l.tp] != l || !l.config.Load().cleanedLocally() {
 			c.acquit(l)
 		}
 	}
@@ -147,7 +155,7 @@ func (c *cleaner) clean(ctx context.Context, l *Log, d dirty) {
 
 func (c *cleaner) acquit(l *Log) {
 	delete(c.aside, l)
-	l.uncompacted.Store(nil)
+	l.cleaning.failure.Store(nil)
 }
 
 // failed sets a log aside for a while. Segments that went away are no failure.
@@ -158,16 +166,16 @@ func (c *cleaner) failed(l *Log, err error) {
 		c.aside[l] = q
 		return
 	}
-	l.suspectIn(err)
+	l.corruption.suspectIn(err)
 	pause := min(lastPause, firstPause<<min(q.failures, 10))
 	now := time.Now()
 	q.failures, q.until = q.failures+1, now.Add(pause)
 	c.aside[l] = q
 	shown := &Uncompacted{Since: now, Next: q.until, Err: err}
-	if before := l.uncompacted.Load(); before != nil {
+	if before := l.cleaning.failure.Load(); before != nil {
 		shown.Since = before.Since
 	}
-	l.uncompacted.Store(shown)
+	l.cleaning.failure.Store(shown)
 	c.store.metrics.cleanFailed()
 	c.store.logger.Warn("log compaction failed; retrying later", slog.String("partition", l.tp.String()),
 		slog.Int("failures", q.failures), slog.Duration("next_try_in", pause), slog.Any("error", err))

@@ -153,7 +153,7 @@ func (l *Log) seal(mayOmit bool) error {
 // small active segment alone. A .txnindex file is kept in step with a snapshot. The caller holds mu.
 func (l *Log) cheapToRebuild(active *segment.Segment) bool {
 	return active.Size() <= maxRebuildBytes && l.sinceSnapshot <= active.Size() &&
-		!active.HasAborted() && len(l.ranges()) == 0
+		!active.HasAborted() && len(l.corruption.ranges()) == 0
 }
 
 // removeIndexes removes outdated index files of the active segment. After a clean shutdown a load

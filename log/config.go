@@ -27,6 +27,7 @@ type Config struct {
 	Level                                    int // of Codec
 	Timestamps                               batch.TimestampRule
 	ProducerExpirationMs                     int64 // producer.id.expiration.ms; 0: StoreOptions.ProducerExpiration
+	Tiering                                  Tiering
 }
 
 // ConfigFrom reads the topic configurations that a log follows.
@@ -60,7 +61,31 @@ func ConfigFrom(v config.Values) Config {
 		c.SegmentBytes = v.Int("internal.segment.bytes")
 	}
 	c.setCompression(v)
+	c.setTiering(v)
 	return c
+}
+
+// cleanedLocally tells whether the local cleaner compacts the log. A tiered log is compacted in the bucket.
+func (c *Config) cleanedLocally() bool { return c.Compact && !c.Tiering.Enabled }
+
+// likeRetention is the value of a local retention limit that stands for the topic's retention.
+const likeRetention = -2
+
+func (c *Config) setTiering(v config.Values) {
+	if !v.Bool("remote.storage.enable") {
+		return
+	}
+	c.Tiering = Tiering{
+		Enabled: true, CopyDisabled: v.Bool("remote.log.copy.disable"),
+		LocalRetentionMs: v.Int("local.retention.ms"), LocalRetentionBytes: v.Int("local.retention.bytes"),
+		CopyLagMs: v.Int("remote.copy.lag.ms"), CopyLagBytes: v.Int("remote.copy.lag.bytes"),
+	}
+	if c.Tiering.LocalRetentionMs == likeRetention {
+		c.Tiering.LocalRetentionMs = c.RetentionMs
+	}
+	if c.Tiering.LocalRetentionBytes == likeRetention {
+		c.Tiering.LocalRetentionBytes = c.RetentionBytes
+	}
 }
 
 func (c *Config) setCompression(v config.Values) {

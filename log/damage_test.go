@@ -387,7 +387,7 @@ func TestDamageInADroppedSegment(t *testing.T) {
 	s := openStore(t, vfs.NewMem())
 	l := openLog(t, s, compacted(), NopObserver{})
 	fill(t, l, 20, 2)
-	_ = l.readFailed(&segment.DamageError{Name: l.path() + "/" + segment.Name(7777, segment.LogSuffix), Err: fmt.Errorf("bad")})
+	_ = l.corruption.readFailed(&segment.DamageError{Name: l.path() + "/" + segment.Name(7777, segment.LogSuffix), Err: fmt.Errorf("bad")})
 	if l.Err() != nil {
 		t.Error(l.Err())
 	}
@@ -403,7 +403,7 @@ func TestRetentionForgetsBadRanges(t *testing.T) {
 	fill(t, l, 40, 40)
 	segs := *l.segments.Load()
 	l.takeTurn()
-	err := l.setRanges(segs[0], []segment.Extent{{From: 1, To: 2, Position: 72, End: 144, Damage: &segment.DamageError{Err: fmt.Errorf("x")}}})
+	err := l.corruption.setRanges(segs[0], []segment.Extent{{From: 1, To: 2, Position: 72, End: 144, Damage: &segment.DamageError{Err: fmt.Errorf("x")}}})
 	l.endTurn()
 	if err != nil {
 		t.Fatal(err)
@@ -413,7 +413,7 @@ func TestRetentionForgetsBadRanges(t *testing.T) {
 	}
 	s.retain()
 	got, err := checkpoint.ReadDamage(mem, l.path())
-	if len(l.ranges()) != 0 || err != nil || len(got) != 0 {
-		t.Errorf("%v, %v, %v", l.ranges(), got, err)
+	if len(l.corruption.ranges()) != 0 || err != nil || len(got) != 0 {
+		t.Errorf("%v, %v, %v", l.corruption.ranges(), got, err)
 	}
 }

@@ -41,7 +41,7 @@ func (s *Store) Describe() []DirectoryInfo {
 		}
 		d.mu.Unlock()
 		for _, l := range logs {
-			i.Logs = append(i.Logs, LogInfo{l.tp, l.Size(), l.uncompacted.Load()})
+			i.Logs = append(i.Logs, LogInfo{l.tp, l.Size(), l.cleaning.failure.Load()})
 		}
 		list = append(list, i)
 	}

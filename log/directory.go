@@ -56,7 +56,7 @@ type directory struct {
 
 	mu      sync.Mutex
 	points  offsetTable                                  // recovery points as the checkpoint has them
-	starts  offsetTable                                  // log start offsets as the checkpoint has them
+	starts  startTables                                  // as the checkpoints have them
 	highs   offsetTable                                  // high watermarks as the checkpoint has them
 	lowered offsetTable                                  // high watermarks that are not as high any more as the checkpoint has them
 	cleans  offsetTable                                  // see cleaned.go, as the checkpoint has them
@@ -80,6 +80,7 @@ func newDirectory(s *Store, name string) *directory {
 		logs: map[protocol.TopicPartition]*Log{}, lowered: offsetTable{}, vouch: map[protocol.TopicPartition]protocol.TopicID{},
 	}
 	d.unseated.dir = d
+	d.starts = startTables{offsetTable{}, offsetTable{}}
 	d.fullSeals = fullSeals
 	d.flusher = newFlusher(d)
 	d.redo = newRedoLog(d)
@@ -138,7 +139,10 @@ func (d *directory) read() (err error) {
 	if d.points, err = d.readOffsets(checkpoint.RecoveryPoints); err != nil {
 		return err
 	}
-	if d.starts, err = d.readOffsets(checkpoint.LogStarts); err != nil {
+	if d.starts.log, err = d.readOffsets(checkpoint.LogStarts); err != nil {
+		return err
+	}
+	if d.starts.local, err = d.readOffsets(localStartsName); err != nil {
 		return err
 	}
 	if err := d.readHighs(); err != nil {
@@ -321,7 +325,24 @@ func (d *directory) checkpointed(tp protocol.TopicPartition) (point, start proto
 		return 0, 0, false
 	}
 	point, known = d.points[tp]
-	return point, d.starts[tp], known
+	start, _, _ = d.starts.of(tp)
+	return point, start, known
+}
+
+// checkpointedStarts returns the start offsets with which a log is loaded. If it is not tiered any more,
+// its log start offset is its local one.
+func (d *directory) checkpointedStarts(tp protocol.TopicPartition, c *Config) (log, local protocol.Offset, known bool) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, vouched := d.vouch[tp]; !vouched {
+		return 0, 0, false
+	}
+	log, local, known = d.starts.of(tp)
+	if log < local && !c.Tiering.Enabled {
+		log = local
+		d.changed()
+	}
+	return log, local, known
 }
 
 // record notes the folders of new partitions in the manifest, durably. The checkpoints must not know their names from deleted topics any more: from here on they are believed.
@@ -357,7 +378,7 @@ func (d *directory) remembered(w *flush) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	_, point := d.points[w.l.tp]
-	_, start := d.starts[w.l.tp]
+	_, _, start := d.starts.of(w.l.tp)
 	_, cleaned := d.cleans[w.l.tp]
 	return point || start || cleaned
 }
@@ -390,7 +411,7 @@ func (d *directory) checkpoint() error {
 		return d.err()
 	}
 	points, starts := d.offsets()
-	err := d.writeFirstStarts(starts)
+	err := d.writeFirstStarts(starts.log)
 	if err == nil {
 		err = checkpoint.WriteOffsets(d.fs, d.path, checkpoint.RecoveryPoints, points)
 	}
@@ -420,47 +441,17 @@ func (d *directory) checkpoint() error {
 	return nil
 }
 
-// writeFirstStarts writes down where the logs start that no checkpoint has yet. With a recovery point alone they would pass for Apache Kafka's, whose first segments nobody misses.
-func (d *directory) writeFirstStarts(starts offsetTable) error {
-	first := offsetTable{}
-	for tp, start := range starts {
-		if _, known := d.points[tp]; !known {
-			first[tp] = start
-		}
-	}
-	if len(first) == 0 {
-		return nil
-	}
-	maps.Copy(first, d.starts)
-	return d.writeStarts(first)
-}
-
-// writeStarts makes the file of log starts say that, unless it does. The caller has the checkpoints' turn.
-func (d *directory) writeStarts(starts offsetTable) error {
-	if d.startsWritten && maps.Equal(starts, d.starts) {
-		return nil
-	}
-	err := checkpoint.WriteOffsets(d.fs, d.path, checkpoint.LogStarts, starts)
-	if d.startsWritten = err == nil; err != nil {
-		return err
-	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	d.starts = starts
-	return nil
-}
-
 // offsets are the checkpoints' contents: what the logs say, and what was read for those that were not loaded.
-func (d *directory) offsets() (points, starts offsetTable) {
+func (d *directory) offsets() (points offsetTable, starts startTables) {
 	d.mu.Lock()
 	logs := maps.Clone(d.logs)
-	points, starts = offsetTable{}, offsetTable{}
+	points, starts = offsetTable{}, startTables{offsetTable{}, offsetTable{}}
 	for tp := range d.folders {
 		if o, ok := d.points[tp]; ok {
 			points[tp] = o
 		}
-		if o, ok := d.starts[tp]; ok {
-			starts[tp] = o
+		if log, local, ok := d.starts.of(tp); ok {
+			starts.put(tp, log, local)
 		}
 	}
 	d.mu.Unlock()
@@ -470,11 +461,12 @@ func (d *directory) offsets() (points, starts offsetTable) {
 		}
 		if l.end.Load() == 0 && len(*l.segments.Load()) == 0 { // never written, or just reset
 			delete(points, tp)
-			delete(starts, tp)
+			starts.remove(tp)
 			continue
 		}
-		points[tp] = l.recoveryPoint()
-		starts[tp] = protocol.Offset(l.start.Load()) // also where a segment begins: those before it may be going, or somebody takes them
+		point, log, local := l.checkpointOffsets(starts.local[tp])
+		points[tp] = point
+		starts.put(tp, log, local)
 	}
 	return points, starts
 }

@@ -57,7 +57,7 @@ func (l *Log) checkEpochs(c *Config) error {
 	}
 	// If the batches contradict each other, one of them is corrupt and the checkpoint is right.
 	if err := l.corruptEpoch(); errors.As(err, &damage) {
-		_ = l.corruptIn(l.segmentOf(err), err) // the report is what counts: the load goes on
+		_ = l.corruption.corruptIn(l.corruption.segmentOf(err), err) // the report is what counts: the load goes on
 		return nil
 	} else if err != nil {
 		return err
@@ -71,7 +71,7 @@ func (l *Log) checkEpochs(c *Config) error {
 // corruptEpoch returns a *segment.DamageError if leader epochs decrease from one batch to a later one.
 func (l *Log) corruptEpoch() error {
 	newest := protocol.NoLeaderEpoch
-	return l.headers(*l.segments.Load(), protocol.Offset(l.start.Load()), func(c *segment.Cursor) (bool, error) {
+	return l.headers(*l.segments.Load(), l.start.local(), func(c *segment.Cursor) (bool, error) {
 		if epoch := c.Header.LeaderEpoch; epoch >= 0 && epoch < newest {
 			return false, c.Corrupt(fmt.Errorf("leader epoch %d follows %d", epoch, newest))
 		}
@@ -82,7 +82,7 @@ func (l *Log) corruptEpoch() error {
 
 // epochsAgree tells whether the newest epochs begin where they should, and whether the last one is that of the last batch. exact is for a log from which nothing was compacted away.
 func (l *Log) epochsAgree(exact bool) (bool, error) {
-	start, end := protocol.Offset(l.start.Load()), protocol.Offset(l.end.Load())
+	start, end := l.start.local(), protocol.Offset(l.end.Load())
 	entries := l.epochs.entries
 	if len(entries) == 0 || start >= end {
 		return true, nil
@@ -135,7 +135,7 @@ func (l *Log) batchAt(offset protocol.Offset) (h batch.Header, ok bool, err erro
 // completeEpochs learns from the batches what the checkpoint of epochs does not know: all, if it was missing or damaged; or the oldest, if it was cut for a log start offset that
 // a crash has taken back.
 func (l *Log) completeEpochs() error {
-	start, known := protocol.Offset(l.start.Load()), protocol.Offset(l.end.Load())
+	start, known := l.start.local(), protocol.Offset(l.end.Load())
 	if len(l.epochs.entries) > 0 {
 		known = l.epochs.entries[0].Start
 	}

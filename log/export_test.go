@@ -1,7 +1,6 @@
 package log
 
 import (
-	"context"
 	"flag"
 
 	"ottla/log/vfs"
@@ -15,13 +14,6 @@ var (
 )
 
 // What follows lets the histories (package log_test, which also needs the metadata log) take more of the steps of the store's goroutines: see steps.go.
-
-// CleanAll cleans until nothing is dirty, and tells how many logs could not be cleaned.
-func (s *Store) CleanAll() (failed int) {
-	c := newCleaner(s)
-	c.cleanAll(context.Background())
-	return len(c.aside)
-}
 
 // ShortLaps scales the write path down to small batches: generations of the redo log end soon, few logs
 // are written behind, in small pieces, and a follower's appends of a few hundred bytes are direct.

@@ -13,19 +13,19 @@ import (
 // out.Omitted lists the empty batches inside it. The exception is an empty batch that is the last
 // one below limit. It is sent, as in Kafka, because it moves the consumer's position to the end.
 func (l *Log) Fetch(o ReadOptions, limit protocol.Offset, out *ReadResult) (err error) {
-	q := query{
-		from: o.From, limit: limit, maxBytes: o.MaxBytes, atLeastOne: o.AtLeastOne,
+	q := logReader{
+		log: l, from: o.From, limit: limit, maxBytes: o.MaxBytes, atLeastOne: o.AtLeastOne,
 		omitEmpty: o.OmitEmpty && !o.Checked, checked: o.Checked,
 	}
 	if o.Isolation > 0 {
-		out.Aborted, err = l.runCommitted(&q, &out.Range)
+		out.Aborted, err = q.runCommitted(&out.Range)
 	} else {
-		err = l.run(&q, &out.Range)
+		err = q.run(&out.Range)
 	}
 	out.Omitted, out.Available, out.Partial = q.omitted, q.available, q.partial
 	out.start = q.start
 	if o.Prefetch && err == nil {
-		out.Prefetched = l.prefetch(q.segment, &out.Range)
+		out.Prefetched = q.prefetch(&out.Range)
 	}
 	return err
 }
@@ -35,7 +35,7 @@ const maxOmitted = 256
 
 // omit lists the empty batches of r, a range of s that starts with a record, in q.omitted. It
 // shortens r if there are too many.
-func (q *query) omit(s *segment.Segment, r *Range) error {
+func (q *logReader) omit(s *segment.Segment, r *Range) error {
 	whole := segment.Span{From: r.Position, To: r.Position + int64(r.Size)}
 	return s.EachEmpty(r.Source, whole, func(empty segment.Span, base protocol.Offset) bool {
 		switch n := len(q.omitted); {
@@ -58,16 +58,16 @@ func (l *Log) BytesBetween(from, to protocol.Offset) (n int64, err error) {
 	if err := l.ensure(); err != nil || from >= to {
 		return 0, err
 	}
-	segs := *l.segments.Load()
+	q, segs := logReader{log: l}, *l.segments.Load()
 	for i := max(0, segmentAt(segs, from)); i < len(segs) && segs[i].Base() < to; i++ {
 		span := segment.Span{To: segs[i].Size()}
 		if i == len(segs)-1 || to < segs[i+1].Base() {
-			if span.To, err = l.boundary(segs[i], to); err != nil {
+			if span.To, err = q.boundary(segs[i], to); err != nil {
 				return 0, err
 			}
 		}
 		if from > segs[i].Base() {
-			if span.From, err = l.boundary(segs[i], from); err != nil {
+			if span.From, err = q.boundary(segs[i], from); err != nil {
 				return 0, err
 			}
 		}
@@ -77,8 +77,8 @@ func (l *Log) BytesBetween(from, to protocol.Offset) (n int64, err error) {
 }
 
 // boundary is position for a caller that has not pinned the segment.
-func (l *Log) boundary(s *segment.Segment, o protocol.Offset) (int64, error) {
-	if at, ok := l.recent.find(s, o); ok {
+func (q *logReader) boundary(s *segment.Segment, o protocol.Offset) (int64, error) {
+	if at, ok := q.log.recent.find(s, o); ok {
 		return at, nil
 	}
 	h, err := s.Acquire()
@@ -86,7 +86,7 @@ func (l *Log) boundary(s *segment.Segment, o protocol.Offset) (int64, error) {
 		return 0, err
 	}
 	defer h.Release()
-	return l.position(s, h, o, s.Size())
+	return q.position(s, h, o, s.Size())
 }
 
 // SegmentBefore returns the base offset of the segment that holds the records just below offset o.

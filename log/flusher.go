@@ -31,13 +31,23 @@ type flusher struct {
 	latency flushLatency
 
 	mu    sync.Mutex
-	queue []*Log // those whose flushAt is set
+	queue []*Log // those whose flushing.at is set
 	next  int64  // the earliest of them, 0 if there is none
 
 	turn chan struct{} // the token of who runs a pass; what follows is theirs
 	due  []*Log
 	work []flush
 	slow bool // the last pass took longer than a caller should be held up
+}
+
+// flushState is what decides when and how a log is flushed.
+type flushState struct {
+	at      atomic.Int64  // the deadline, on the flusher's clock; 0: the log is not queued
+	lag     atomic.Uint32 // the Lag of the newest records: see backlog
+	standby atomic.Bool   // no consumer is expected to read them: see cache.go
+	rolled  atomic.Bool   // a new file needs a flush, whatever the durability
+	skipped atomic.Bool   // a pass found Log.turn taken
+	seenEnd int64         // the log end at the housekeeper's last visit: see Log.rest
 }
 
 // urgent is the deadline that is always over.
@@ -63,7 +73,7 @@ func (f *flusher) after(d time.Duration) int64 {
 }
 
 // touch asks for a flush of l at the deadline, or at an earlier one that is already set. Records that were in the log before the call are in the pass that follows: the pass
-// resets flushAt before it looks at the log.
+// resets flushing.at before it looks at the log.
 func (f *flusher) touch(l *Log, deadline int64) {
 	if f.put(l, deadline) && deadline == urgent {
 		f.stir()
@@ -78,17 +88,17 @@ func (f *flusher) want(l *Log) {
 
 // put queues l and tells whether its deadline is the earliest now; then the alarm is set, unless it is over.
 func (f *flusher) put(l *Log, deadline int64) (earliest bool) {
-	if at := l.flushAt.Load(); at != 0 && at <= deadline {
+	if at := l.flushing.at.Load(); at != 0 && at <= deadline {
 		return false
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	at := l.flushAt.Load()
+	at := l.flushing.at.Load()
 	if at == 0 {
 		f.queue = append(f.queue, l)
 	}
 	if at == 0 || deadline < at {
-		l.flushAt.Store(deadline)
+		l.flushing.at.Store(deadline)
 	}
 	if f.next != 0 && f.next <= deadline {
 		return false
@@ -184,9 +194,9 @@ func (f *flusher) take() {
 	kept := f.queue[:0]
 	f.next = 0
 	for _, l := range f.queue {
-		at := l.flushAt.Load()
+		at := l.flushing.at.Load()
 		if at <= now || l.config.Load().Durable {
-			l.flushAt.Store(0)
+			l.flushing.at.Store(0)
 			f.due = append(f.due, l)
 			continue
 		}
@@ -226,7 +236,7 @@ func (f *flusher) collect(logs []*Log, work []flush) []flush {
 		if !l.tryTurn() {
 			continue
 		}
-		l.passedBy.Store(false)
+		l.flushing.skipped.Store(false)
 		if d := l.dir(); d != f.dir { // it has moved since it was queued
 			<-l.turn
 			d.flusher.touch(l, urgent)
@@ -511,9 +521,9 @@ func (w *flush) putBack() {
 	l.pending.snapshots = append(w.snapshots, l.pending.snapshots...)
 }
 
-// tryTurn takes the log's token if it is free. If not, its holder will see passedBy: it is set while the token is still taken.
+// tryTurn takes Log.turn if it is free. If not, the holder sees flushing.skipped, which is set first.
 func (l *Log) tryTurn() bool {
-	l.passedBy.Store(true)
+	l.flushing.skipped.Store(true)
 	select {
 	case l.turn <- struct{}{}:
 		return true
@@ -528,7 +538,7 @@ func (l *Log) takeTurn() { l.turn <- struct{}{} }
 // endTurn gives it back, and calls the flusher if it has passed by meanwhile, or if something came up.
 func (l *Log) endTurn() {
 	<-l.turn
-	if l.passedBy.Swap(false) {
+	if l.flushing.skipped.Swap(false) {
 		l.dir().flusher.touch(l, urgent)
 	} else if l.unsynced() {
 		l.dir().flusher.touch(l, l.dir().flusher.after(flushDelay))

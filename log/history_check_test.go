@@ -129,7 +129,7 @@ func (r *restarted) folders() error {
 }
 
 // state is what a second recovery may not change.
-type state struct{ start, end protocol.Offset }
+type state struct{ start, local, end protocol.Offset }
 
 // again crashes the restarted node at once, as a killed process or by a power cut, and starts it once more; now and then it is stopped cleanly instead.
 func (r *restarted) again(names []protocol.TopicPartition) error {
@@ -200,7 +200,7 @@ func (r *restarted) picture(names []protocol.TopicPartition) (map[string]uint64,
 				return nil, nil, err
 			}
 		}
-		states[tp] = state{r.logs[tp].LogStartOffset(), r.logs[tp].LogEndOffset()}
+		states[tp] = state{r.logs[tp].LogStartOffset(), r.logs[tp].LocalStartOffset(), r.logs[tp].LogEndOffset()}
 	}
 	return files, states, nil
 }
@@ -208,9 +208,13 @@ func (r *restarted) picture(names []protocol.TopicPartition) (map[string]uint64,
 // compare checks a loaded log against what was promised and what is possible.
 func (h *history) compare(p *part, l *log.Log) error {
 	h.checks++
-	start, end := l.LogStartOffset(), l.LogEndOffset()
+	p = p.outcome(l)
+	start, end := l.LocalStartOffset(), l.LogEndOffset()
 	if err := errors.Join(l.Err(), l.Damage()); err != nil {
 		return fmt.Errorf("it is offline or damaged: %w", err)
+	}
+	if err := compareTiering(p, l); err != nil {
+		return err
 	}
 	all := upTo(p.possible(), end)
 	ends := end == p.first && len(all) == 0 || len(all) > 0 && all[len(all)-1].next == end
@@ -278,6 +282,9 @@ func (h *history) compareRecords(l *log.Log, all []written, start, end protocol.
 	}
 	if gaps {
 		return nil // an epoch may begin with a record that is gone
+	}
+	if l.LogStartOffset() < start {
+		return nil // compareTiering checks the epochs
 	}
 	return compareEpochs(l, want, start, end)
 }
@@ -348,8 +355,9 @@ func (h *history) compareTimes(l *log.Log, all []written, start, end protocol.Of
 	newest, want := int64(-1), protocol.NoOffset
 	for _, w := range from(all, l.Bases()[0]) {
 		for i, at := range w.times {
-			if at > newest {
-				newest, want = at, w.base+protocol.Offset(i)
+			o := w.base + protocol.Offset(i)
+			if inBucket := o < start && l.LogStartOffset() < start; at > newest && !inBucket {
+				newest, want = at, o
 			}
 		}
 	}
@@ -369,7 +377,12 @@ func compareEpochs(l *log.Log, all []written, start, end protocol.Offset) error 
 				want = max(w.base, start)
 			}
 		}
-		if _, got := l.EpochEnd(wanted); got != want {
+		_, got := l.EpochEnd(wanted)
+		// A tiered log keeps epochs below its log start offset, and so may know that one ended there.
+		if endedBelow := l.Config().Tiering.Enabled && want == start && 0 <= got && got < start; endedBelow {
+			continue
+		}
+		if got != want {
 			return fmt.Errorf("epoch %d ends at %d, want %d", wanted, got, want)
 		}
 	}
@@ -378,9 +391,15 @@ func compareEpochs(l *log.Log, all []written, start, end protocol.Offset) error 
 
 // resend is what clients do after a restart: they repeat the batches that they had in flight, and go on. The log is written to.
 func (h *history) resend(p *part, l *log.Log) error {
-	start, end := l.LogStartOffset(), l.LogEndOffset()
+	p = p.outcome(l)
+	start, end := l.LocalStartOffset(), l.LogEndOffset()
 	all, removed, err := h.present(p, l, upTo(p.possible(), end), start, end)
-	if start == end || len(all) == 0 || err != nil {
+	// A tiered log also remembers the producers of the records that only the bucket has.
+	remembered := min(start, max(l.LogStartOffset(), p.deleted, p.starting))
+	if p.resetting || p.deleting {
+		remembered = start
+	}
+	if remembered == end || len(all) == 0 || err != nil {
 		return err
 	}
 	epoch := max(p.epoch, l.LatestEpoch())
@@ -393,7 +412,7 @@ func (h *history) resend(p *part, l *log.Log) error {
 		snapshot = stored[len(stored)-1]
 	}
 	for _, id := range producersOf(all) {
-		if err := h.resendOf(l, lastOf(all, id), start, snapshot, epoch); err != nil {
+		if err := h.resendOf(l, lastOf(all, id), remembered, snapshot, epoch); err != nil {
 			return fmt.Errorf("producer %d: %w", id, err)
 		}
 	}

@@ -45,7 +45,7 @@ type part struct {
 	config  log.Config
 	batches []written       // oldest first, with those that retention has deleted
 	first   protocol.Offset // the log ends here at least: behind the last record that is left, there may be a gap
-	start   protocol.Offset // log start offset
+	start   protocol.Offset // local start offset
 	// What has been promised: records below durable survive, unless something is under way that takes them; the log start does not fall below kept.
 	durable, kept protocol.Offset
 	high          protocol.Offset // high watermark as the checkpoint may have it
@@ -53,6 +53,7 @@ type part struct {
 	removed       []written       // batches that compaction has removed whole: what their producers send next comes after them
 	epoch         protocol.LeaderEpoch
 	vouched       bool // a flush has said that something is durable: the folder stays
+	tiering
 
 	// What is under way, so that a crash may have done it or not.
 	cutting   bool            // down to cut
@@ -132,6 +133,7 @@ func from(all []written, offset protocol.Offset) []written { return all[len(upTo
 
 // clear ends what is under way.
 func (p *part) clear() {
+	p.restarted = nil
 	p.cutting, p.resetting, p.deleting, p.before, p.starting = false, false, false, nil, protocol.NoOffset
 }
 

@@ -26,6 +26,9 @@ func (h *history) pickConfig() log.Config {
 	case 4:
 		c.Compact, c.Delete, c.MinCleanableRatio = true, false, 0
 	}
+	if h.rng.IntN(8) == 0 {
+		c.Tiering = h.pickTiering()
+	}
 	return c
 }
 
@@ -41,6 +44,10 @@ func (h *history) step() {
 	p := h.pick()
 	l := h.logs[p.tp]
 	switch k := h.rng.IntN(100); {
+	case k%4 == 0 && p.config.Tiering.Enabled:
+		h.stepTiering(p, l)
+	case k < 2:
+		h.switchTiering(p, l)
 	case k < 44:
 		h.touch(p.tp)
 		for range 1 + h.rng.IntN(4) {
@@ -202,6 +209,7 @@ func (h *history) truncate(p *part, l *log.Log) {
 	p.batches = upTo(p.batches, end)
 	p.first = end
 	p.durable, p.start, p.kept = min(p.durable, end), min(p.start, end), min(p.kept, end)
+	p.truncate(end)
 	p.clear()
 	if p.end() != end {
 		h.failf("%s was truncated to %d, not to %d", p.tp, end, p.end())
@@ -222,8 +230,9 @@ func (h *history) reset(p *part, l *log.Log) {
 	}
 	p.batches, p.first, p.start = nil, to, to
 	p.durable, p.kept, p.cleaned, p.removed = 0, 0, 0, nil
+	p.tiering = tiering{logStart: to, deleted: to}
 	if p.vouched {
-		p.durable, p.kept = to, to
+		p.durable, p.kept, p.logKept = to, to, to
 	}
 	p.clear()
 }
@@ -233,17 +242,18 @@ func (h *history) deleteRecords(p *part, l *log.Log) {
 	if !p.config.Durable {
 		limit = p.end()
 	}
-	if limit <= p.start {
+	if limit <= p.logStart {
 		return
 	}
-	to := p.start + 1 + protocol.Offset(h.rng.Int64N(int64(limit-p.start)))
+	to := p.logStart + 1 + protocol.Offset(h.rng.Int64N(int64(limit-p.logStart)))
 	h.say("%s: delete records before %d", p.tp, to)
 	h.touch(p.tp)
 	if err := l.AdvanceLogStart(to); err != nil {
 		h.failf("delete records of %s: %w", p.tp, err)
 		return
 	}
-	p.start = to
+	p.start = max(p.start, to)
+	p.raiseLogStart(to)
 }
 
 // retain applies retention to all; any log start may move.
@@ -256,7 +266,8 @@ func (h *history) retain() {
 	h.store.Retain()
 	for _, tp := range h.names() {
 		p := h.parts[tp]
-		start := h.logs[tp].LogStartOffset()
+		start := h.logs[tp].LocalStartOffset()
+		h.retained(p, h.logs[tp])
 		if start < p.start {
 			h.failf("retention took the start of %s back from %d to %d", tp, p.start, start)
 		}
@@ -273,7 +284,7 @@ func (h *history) clean() {
 	h.say("clean")
 	h.cleanings++
 	for _, q := range h.parts {
-		if q.config.Compact {
+		if q.config.Compact && !q.config.Tiering.Enabled {
 			q.cleaned = max(q.cleaned, q.high)
 		}
 	}
@@ -294,7 +305,7 @@ func (h *history) checkpoint() {
 	var high []log.HighWatermark
 	for tp, p := range h.parts {
 		if p.vouched && h.left == nil {
-			p.kept = max(p.kept, p.start)
+			p.kept, p.logKept = max(p.kept, p.logStart, p.released), max(p.logKept, p.logStart)
 			p.high = p.durable // from here on no leader asks for a truncation below it
 		}
 		if p.high > 0 {
@@ -340,6 +351,7 @@ func (h *history) stop() {
 	for _, p := range h.parts {
 		if len(p.batches) > 0 {
 			p.durable, p.vouched, p.kept = max(p.durable, p.end()), true, max(p.kept, p.start)
+			p.logKept = max(p.logKept, p.logStart)
 		}
 	}
 }

@@ -34,7 +34,10 @@ const everyPoint = 16
 var quiet = slog.New(slog.NewTextHandler(io.Discard, nil))
 
 // tally is what was done.
-type tally struct{ steps, cuts, reopens, crashes, stops, cleanings, filtered, checks, resends int64 }
+type tally struct {
+	steps, cuts, reopens, crashes, stops, cleanings, filtered, checks, resends int64
+	restarts, localDeletions                                                   int64
+}
 
 func (t *tally) add(o tally) {
 	atomic.AddInt64(&t.steps, o.steps)
@@ -46,6 +49,8 @@ func (t *tally) add(o tally) {
 	atomic.AddInt64(&t.filtered, o.filtered)
 	atomic.AddInt64(&t.checks, o.checks)
 	atomic.AddInt64(&t.resends, o.resends)
+	atomic.AddInt64(&t.restarts, o.restarts)
+	atomic.AddInt64(&t.localDeletions, o.localDeletions)
 }
 
 func TestHistories(t *testing.T) {
@@ -130,6 +135,9 @@ func newHistory(seed uint64, base *starting) *history {
 	names := h.names()
 	for range 5 {
 		h.hot = append(h.hot, names[h.rng.IntN(len(names))])
+	}
+	for _, tp := range h.hot[1:3] {
+		h.parts[tp].config.Tiering = h.pickTiering()
 	}
 	if compacted := slices.DeleteFunc(names, func(tp protocol.TopicPartition) bool { return !h.parts[tp].config.Compact }); len(compacted) > 0 {
 		h.hot[0] = compacted[h.rng.IntN(len(compacted))] // the cleaner is to have something to do
@@ -300,7 +308,8 @@ func (h *history) resume() {
 		if h.err != nil || h.left != nil {
 			return
 		}
-		if p := h.parts[tp]; p.vouched || p.end() > 0 || p.possible() != nil || p.resetting || h.rng.IntN(8) == 0 {
+		p := h.parts[tp]
+		if p.vouched || p.end() > 0 || p.possible() != nil || p.resetting || p.restarted != nil || h.rng.IntN(8) == 0 {
 			h.touch(tp)
 			h.adopt(p, h.logs[tp])
 		}
@@ -333,10 +342,11 @@ func (h *history) replace(p *part) *part {
 
 // adopt compares a log that was loaded after a crash, and takes what it has for what there is.
 func (h *history) adopt(p *part, l *log.Log) {
-	start, end := l.LogStartOffset(), l.LogEndOffset()
+	start, end := l.LocalStartOffset(), l.LogEndOffset()
 	if h.left != nil {
 		return // the power was cut during recovery
 	}
+	*p = *p.outcome(l)
 	if err := h.compare(p, l); err != nil {
 		h.failf("%s after the restart: %w", p.tp, err)
 		return
@@ -353,6 +363,9 @@ func (h *history) adopt(p *part, l *log.Log) {
 	}
 	p.epoch = max(p.epoch, l.LatestEpoch())
 	p.durable, p.kept = min(p.durable, end), min(p.kept, start)
+	p.deleted = max(p.deleted, p.starting, l.LogStartOffset())
+	p.logStart, p.released = l.LogStartOffset(), 0
+	p.logKept = min(p.logKept, p.logStart)
 	p.clear()
 }
 

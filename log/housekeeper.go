@@ -44,6 +44,9 @@ func (s *Store) keepHouse(ctx context.Context) {
 				s.removals.stir() // what waits to be removed goes now
 			}
 		}
+		if due := s.localChecks.take(now); len(due) > 0 {
+			s.applyRetention(due)
+		}
 		if !now.Before(producers) {
 			s.expireProducers()
 			producers = now.Add(producerCheck)
@@ -63,6 +66,9 @@ func (s *Store) keepHouse(ctx context.Context) {
 		if !checkpoint.IsZero() && checkpoint.Before(next) {
 			next = checkpoint
 		}
+		if local, ok := s.localChecks.next(); ok && local.Before(next) {
+			next = local
+		}
 		timer.Reset(time.Until(next))
 		select {
 		case <-ctx.Done():
@@ -77,34 +83,45 @@ func (s *Store) dirty() bool {
 	return slices.ContainsFunc(s.dirs, func(d *directory) bool { return d.dirty.Load() && d.err() == nil })
 }
 
-// checkpoint tells which directories have old checkpoints still, for another reason than a full disk.
-func (s *Store) checkpoint() (late []*directory) {
+// checkpoint writes the checkpoints of all directories, and returns the errors of those that failed.
+func (s *Store) checkpoint() map[*directory]error {
+	failed := map[*directory]error{}
 	for _, d := range s.dirs {
 		if err := d.checkpoint(); err != nil {
 			s.logger.Warn("cannot write checkpoint files", slog.String("directory", d.path), slog.Any("error", err))
-			if !vfs.DiskFull(err) {
-				late = append(late, d)
-			}
+			failed[d] = err
 		}
 		d.tellRecovered()
 	}
-	return late
+	return failed
 }
 
-// retain applies every log's retention, and closes files that nobody has used since the last time. The logs start behind what goes first, then one checkpoint makes that durable, then the segments
-// go: so a crash leaves no hole that a log would have to explain. Only a full disk does not wait for the checkpoint: what goes makes the room for it.
+// retain applies every log's retention, and closes files that have not been used since the last time.
 func (s *Store) retain() {
+	logs := s.all()
+	for _, l := range logs {
+		if l.Err() == nil {
+			l.rest()
+		}
+	}
+	s.applyRetention(logs)
+	s.files.CloseIdle()
+}
+
+// applyRetention advances the logs' start offsets, makes them durable with one checkpoint, and then drops
+// the segments, so that a crash leaves no hole. Only a full disk does not wait for the checkpoint, because
+// the deletions make the room for it. The next check finds the segments that stay.
+func (s *Store) applyRetention(logs []*Log) {
 	type outdated struct {
 		l    *Log
 		segs []*segment.Segment
 	}
 	var all []outdated
-	for _, l := range s.all() {
+	for _, l := range logs {
 		if l.Err() != nil {
 			continue
 		}
-		l.rest()
-		segs, err := l.retain()
+		segs, err := retention{l}.advance()
 		if err != nil {
 			s.logger.Warn("cannot apply retention", slog.String("partition", l.tp.String()), slog.Any("error", err))
 		}
@@ -112,21 +129,23 @@ func (s *Store) retain() {
 			all = append(all, outdated{l, segs})
 		}
 	}
-	if len(all) > 0 {
-		late := s.checkpoint()
-		all = slices.DeleteFunc(all, func(d outdated) bool { return slices.Contains(late, d.l.dir()) }) // the next check finds them again
+	if len(all) == 0 {
+		return
 	}
+	failed := s.checkpoint()
 	for _, d := range all {
-		d.l.drop(d.segs)
+		r := retention{d.l}
+		if err := failed[d.l.dir()]; err == nil || vfs.DiskFull(err) && r.mayDropEarly() {
+			r.drop(d.segs)
+		}
 	}
-	s.files.CloseIdle()
 }
 
 // rest lets go of what a log holds that nothing was appended to since the last call. Bytes that no durability asks for are synced, so that the file may be closed.
 func (l *Log) rest() {
 	end := l.end.Load()
-	if end != l.seenEnd {
-		l.seenEnd = end
+	if end != l.flushing.seenEnd {
+		l.flushing.seenEnd = end
 		return
 	}
 	l.recent.drop()

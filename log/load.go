@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"path"
 	"slices"
+	"strings"
 
 	"ottla/log/segment"
 	"ottla/protocol"
@@ -25,7 +26,7 @@ func (l *Log) loadOnce() error {
 	if err == nil {
 		err = damaged(l.load())
 	}
-	if err != nil && passing(err) {
+	if err != nil && passing(err) && !l.loaded.Load() {
 		l.abandonLoad()
 		return err
 	}
@@ -35,6 +36,7 @@ func (l *Log) loadOnce() error {
 		l.dir().acquit(l.tp)
 	}
 	l.loaded.Store(true)
+	l.followTiering() // the configuration may have changed during the load
 	return nil
 }
 
@@ -45,7 +47,7 @@ func (l *Log) abandonLoad() {
 	defer l.mu.Unlock()
 	l.pending, l.epochs = pending{}, epochs{}
 	l.segments.Store(&noSegments)
-	l.start.Store(0)
+	l.start.set(0, 0)
 	l.end.Store(0)
 	l.durable.Store(0)
 }
@@ -55,7 +57,7 @@ func (l *Log) abandonLoad() {
 func (l *Log) load() error {
 	l.reckonRoll()
 	c := l.config.Load()
-	if err := l.loadFolder(c); err != nil {
+	if err := l.loadFolder(c); err != nil || l.loaded.Load() { // see resumeRestart
 		return err
 	}
 	l.loadCleaned()
@@ -74,7 +76,7 @@ func (l *Log) loadFolder(c *Config) (err error) {
 	if !l.dir().knows(l.tp) {
 		return nil // never written to, as all replicas of new topics: 100,000 looks at the disk would find nothing
 	}
-	found, err := l.find()
+	found, restarting, err := l.find()
 	if errors.Is(err, fs.ErrNotExist) {
 		if l.dir().vouched(l.tp) {
 			return fmt.Errorf("%s: %w", l.path(), ErrLost)
@@ -91,21 +93,31 @@ func (l *Log) loadFolder(c *Config) (err error) {
 			}
 		}
 	}(found)
-	point, start, known := l.dir().checkpointed(l.tp)
+	if restarting {
+		if err := resumeRestart(l, found); err != nil || l.loaded.Load() {
+			return err
+		}
+	}
+	point, _, known := l.dir().checkpointed(l.tp)
+	logStart, start, startKnown := l.dir().checkpointedStarts(l.tp, c)
 	if found, err = l.dropDeleted(found, start); err != nil {
 		return err
 	}
 	if found, err = l.dropHeadless(found, start, known && point <= start); err != nil {
 		return err
 	}
-	if point <= start {
+	// Segments that were deleted above the recovery point may have had epochs that were never saved.
+	unsavedEpochs := logStart == start && len(found) > 0 && point < found[0].Base()
+	if logStart < start {
+		point = max(point, start) // it is lower only just after a restart at the tiered end
+	} else if point <= start {
 		point = 0 // what was durable has been deleted: nothing is left to miss
 	}
 	if len(found) == 0 {
 		if point > 0 {
 			return fmt.Errorf("%s: no segments, but records up to offset %d were durable: %w", l.path(), point, ErrDamaged)
 		}
-		return l.loadEmpty(c)
+		return l.loadEmpty(start)
 	}
 	l.loadEpochs()
 	end, clean, err := l.loadClean(found, point, known)
@@ -118,31 +130,38 @@ func (l *Log) loadFolder(c *Config) (err error) {
 	} else if found, end, err = l.recover(found, point, c); err != nil {
 		return err
 	}
-	if err := l.settle(found, end, c); err != nil || point == 0 {
+	if err := l.settle(found, logStart, start, end, c); err != nil {
 		return err
 	}
-	return l.missBeginning()
+	if unsavedEpochs && !clean {
+		l.epochs.cutStart(l.start.log())
+	}
+	if point == 0 || !startKnown {
+		return nil
+	}
+	return l.corruption.checkFirstSegment(logStart, start)
 }
 
-// find lists the segments on disk, and removes what interrupted operations have left.
-func (l *Log) find() ([]*segment.Segment, error) {
+// find lists the segments on disk, and removes what interrupted operations have left. restarting tells
+// whether the intent file of a restart is there.
+func (l *Log) find() (out []*segment.Segment, restarting bool, err error) {
 	entries, err := l.dir().fs.ReadDir(l.path())
 	if err != nil {
-		return nil, err
+		return nil, false, err
 	}
 	if swapped, err := segment.FinishSwaps(l.dir().files, l.path(), entries); err != nil {
-		return nil, swapFailed(err)
+		return nil, false, swapFailed(err)
 	} else if swapped {
 		if entries, err = l.dir().fs.ReadDir(l.path()); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 	}
-	var out []*segment.Segment
 	aborted := map[protocol.Offset]bool{}
 	for _, e := range entries {
-		if segment.Leftover(e.Name()) {
+		restarting = restarting || e.Name() == restartName
+		if leftover(e.Name()) {
 			if err := l.dir().fs.Remove(path.Join(l.path(), e.Name())); err != nil {
-				return nil, err
+				return nil, false, err
 			}
 			continue
 		}
@@ -155,7 +174,7 @@ func (l *Log) find() ([]*segment.Segment, error) {
 		}
 		info, err := e.Info()
 		if err != nil {
-			return nil, err
+			return nil, false, err
 		}
 		out = append(out, segment.Found(l.dir().files, l.path(), base, info.Size(), info.ModTime().UnixMilli()))
 	}
@@ -167,11 +186,16 @@ func (l *Log) find() ([]*segment.Segment, error) {
 	}
 	for base := range aborted { // a crash has left it of a segment that was deleted
 		if err := l.dir().fs.Remove(path.Join(l.path(), segment.Name(base, segment.TxnIndexSuffix))); err != nil {
-			return nil, err
+			return nil, false, err
 		}
 	}
 	slices.SortFunc(out, func(a, b *segment.Segment) int { return int(min(1, max(-1, a.Base()-b.Base()))) })
-	return out, nil
+	return out, restarting, nil
+}
+
+// leftover tells whether a file in a partition directory is left from an interrupted operation.
+func leftover(name string) bool {
+	return segment.Leftover(name) || name == restartName+".tmp" || strings.HasSuffix(name, segment.SnapshotSuffix+".tmp")
 }
 
 // swapFailed tells damage, which is of records that were durable, from a disk that fails.
@@ -183,8 +207,9 @@ func swapFailed(err error) error {
 	return err
 }
 
-// dropDeleted deletes the segments that lie below the log start offset as a whole. A crash may have left any of them. What no producer snapshot stands for yet is kept for the next check
-// of retention: the newest batches of a producer may be among them.
+// dropDeleted deletes the segments that lie wholly below the local start offset. A crash may have left any
+// of them. Those that no producer snapshot covers yet stay until the next retention check, because they may
+// hold a producer's newest batches.
 func (l *Log) dropDeleted(found []*segment.Segment, start protocol.Offset) ([]*segment.Segment, error) {
 	if len(found) < 2 || found[1].Base() > start {
 		return found, nil
@@ -232,13 +257,12 @@ func (l *Log) dropHeadless(found []*segment.Segment, start protocol.Offset, unwr
 }
 
 // loadEmpty is a folder whose first segment never became durable: nothing was ever vouched for.
-func (l *Log) loadEmpty(c *Config) error {
+func (l *Log) loadEmpty(start protocol.Offset) error {
 	// A reset that was cut short may have left snapshots of what is gone.
 	if err := l.dropAllSnapshots(); err != nil {
 		return err
 	}
-	_, start, _ := l.dir().checkpointed(l.tp)
-	l.start.Store(int64(start))
+	l.start.set(start, start)
 	l.end.Store(int64(start))
 	l.durable.Store(int64(start))
 	l.mu.Lock()
@@ -262,7 +286,7 @@ func (l *Log) loadClean(found []*segment.Segment, point protocol.Offset, known b
 }
 
 // settle makes the segments the log's.
-func (l *Log) settle(found []*segment.Segment, end protocol.Offset, c *Config) error {
+func (l *Log) settle(found []*segment.Segment, logStart, start, end protocol.Offset, c *Config) error {
 	active := found[len(found)-1]
 	if n := len(l.pending.sealed); n > 0 && l.pending.sealed[n-1] == active {
 		l.pending.sealed = l.pending.sealed[:n-1]
@@ -274,23 +298,24 @@ func (l *Log) settle(found []*segment.Segment, end protocol.Offset, c *Config) e
 			return err
 		}
 	}
-	l.createdMs = nowMs()
+	l.rolling.createdMs = nowMs()
 	l.segments.Store(&found)
 	l.end.Store(int64(end))
-	_, start, _ := l.dir().checkpointed(l.tp)
+	// Without checkpoints a tiered log's start is not known. Its leader learns that from the catalog.
+	if logStart == start && !c.Tiering.Enabled {
+		logStart = max(start, found[0].Base())
+	}
 	start = max(start, found[0].Base())
-	l.start.Store(int64(min(start, end)))
+	l.start.set(min(logStart, end), min(start, end))
 	l.pending.folder = !l.dir().vouched(l.tp)
 	l.epochs.cutEnd(end)
-	l.epochs.cutStart(protocol.Offset(l.start.Load()))
+	l.trimEpochs()
 	if start > end {
 		// Records were deleted up to a point that a crash has taken from the log: what is left is deleted as well.
-		if err := l.reset(start); err != nil {
-			return err
-		}
-		return nil
+		r := restarter{log: l, Restart: Restart{LogStart: logStart, Offset: logStart}}
+		return r.reset()
 	}
-	l.loadRanges()
+	l.corruption.load()
 	if err := l.checkEpochs(c); err != nil {
 		return err
 	}

@@ -29,33 +29,22 @@ type Log struct {
 	offline atomic.Pointer[error]
 
 	segments atomic.Pointer[[]*segment.Segment] // ascending and immutable; the last one is written to; empty before the first append
-	start    atomic.Int64                       // log start offset
-	end      atomic.Int64                       // log end offset; stored after everything below it is readable
-	durable  atomic.Int64                       // durable end offset
-	cleaned  atomic.Int64                       // see cleaned.go
+	start    startOffsets
+	end      atomic.Int64 // log end offset; stored after everything below it is readable
+	durable  atomic.Int64 // durable end offset
+	cleaned  atomic.Int64 // see cleaned.go
 	recent   recent
 
-	uncompacted atomic.Pointer[Uncompacted] // why compaction has set the log aside; nil: it has not
-	glanced     bool                        // the cleaner's: it has looked for what the last run has left
+	corruption corruption
+	cleaning   cleanerState
+	flushing   flushState
 
 	unstable  atomic.Pointer[unstable] // see stable.go; nil: no transaction holds the last stable offset back
 	committed atomic.Int64             // the high watermark that LastStable was last asked for, while one does
 
-	bad      atomic.Pointer[ranges]
-	suspect  atomic.Int64          // one more than an offset where a read has met damage: the scrub comes at once; 0: none has
-	unread   atomic.Pointer[error] // why records could not be read that were to be sent; nil: all could
-	scrubbed atomic.Int64          // milliseconds since 1970: when the scrub had gone through the log; 0 if it has not in this run
-
-	flushAt atomic.Int64  // when the flusher is to come, on its clock; 0: it is not
-	lag     atomic.Uint32 // the Lag of the newest records: see backlog
-	standby atomic.Bool   // nobody is expected to read them: see cache.go
-	seenEnd int64         // the log end that the housekeeper saw last
-	rolled  atomic.Bool   // a new file wants the flusher, whatever the durability
-	turn    chan struct{} // the token of who loads, syncs or reshapes the files
+	turn chan struct{} // the token of who loads, syncs or reshapes the files
 
 	newestSnapshot protocol.Offset // of the producer snapshots on disk; belongs to who has the token
-
-	passedBy atomic.Bool // the flusher came while the token was taken
 
 	lap uint64 // the newest lap of the redo log that has records of this log, 0 if none has; belongs to who writes there
 
@@ -69,9 +58,8 @@ type Log struct {
 	pending   pending
 	appends   int64 // records since the last flush
 
+	rolling       rollTimer
 	sinceSnapshot int64 // bytes appended since a producer snapshot was captured
-	rollMs        int64 // segment.ms less this segment's jitter
-	createdMs     int64 // when the active segment was made
 }
 
 // pending is what the next flush has to do besides the active segment's bytes.
@@ -87,6 +75,7 @@ type pending struct {
 
 func newLog(d *directory, tp protocol.TopicPartition, id protocol.TopicID, c Config, o Observer) *Log {
 	l := &Log{tp: tp, id: id, observer: o, turn: make(chan struct{}, 1)}
+	l.corruption.log = l
 	l.seat.Store(&d.unseated)
 	l.config.Store(d.store.shared(c))
 	l.segments.Store(&noSegments)
@@ -129,7 +118,7 @@ func (l *Log) DirectoryID() protocol.DirectoryID { return l.dir().meta.Directory
 // LogStartOffset is the first offset that may be read.
 func (l *Log) LogStartOffset() protocol.Offset {
 	_ = l.ensure() // a log that cannot be loaded is empty; whoever uses it meets the error
-	return protocol.Offset(l.start.Load())
+	return l.start.log()
 }
 
 // LogEndOffset is one past the last record.
@@ -163,10 +152,19 @@ func (l *Log) size() (n int64) {
 // Config is the configuration in force.
 func (l *Log) Config() Config { return *l.config.Load() }
 
-// SetConfig changes the configuration, from the next append on.
+// SetConfig changes the configuration, from the next append on. When tiering is switched off, the log start
+// offset rises to the local start offset. When it is switched on, compaction changes no segment once the
+// call has returned.
 func (l *Log) SetConfig(c Config) {
-	l.config.Store(l.dir().store.shared(c))
+	old := l.config.Swap(l.dir().store.shared(c))
 	l.reckonRoll()
+	if old.Tiering != c.Tiering && l.loaded.Load() {
+		l.followTiering()
+		if old.cleanedLocally() && c.Tiering.Enabled {
+			l.takeTurn() // waits for a swap that the cleaner has begun
+			l.endTurn()
+		}
+	}
 	if !c.Durable {
 		l.writeOut() // what was awaited until now is told of at once from here on
 	}
@@ -185,7 +183,7 @@ func (l *Log) writeOut() {
 func (l *Log) reckonRoll() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.rollMs = l.segmentMs(l.config.Load())
+	l.rolling.maxAgeMs = l.segmentMs(l.config.Load())
 }
 
 // Err is why the log is offline, nil if it is not.
@@ -281,8 +279,8 @@ func (l *Log) BeginEpoch(epoch protocol.LeaderEpoch) (start protocol.Offset, err
 		return protocol.NoOffset, l.over(epoch)
 	}
 	l.reign = epoch
-	l.lag.Store(uint32(Current))
-	l.standby.Store(false)
+	l.flushing.lag.Store(uint32(Current))
+	l.flushing.standby.Store(false)
 	start = protocol.Offset(l.end.Load())
 	l.epochs.assign(epoch, start)
 	if sabotage.On(sabotage.ForgetAtFailover) {

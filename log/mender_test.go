@@ -48,7 +48,7 @@ func TestScrubReadsTheActiveSegment(t *testing.T) {
 		time.Sleep(2 * time.Minute)
 		synctest.Wait()
 		defer stop()
-		bad := l.ranges()
+		bad := l.corruption.ranges()
 		if len(bad) != 1 || l.Err() != nil || !errors.Is(l.Damage(), ErrDamaged) || m.told.Load() == 0 {
 			t.Fatalf("%+v, %v, %v, told %d times", bad, l.Err(), l.Damage(), m.told.Load())
 		}
@@ -104,13 +104,13 @@ func TestMissingBeginning(t *testing.T) {
 	for run := range 3 {
 		s, m := openStore(t, mem), &mender{}
 		l := openLog(t, s, c, m)
-		if l.LogEndOffset() != 200 || l.Err() != nil || !errors.Is(l.Damage(), ErrDamaged) || len(l.ranges()) != 1 || m.told.Load() == 0 {
-			t.Fatalf("run %d: %v, %v, told %d times", run, l.Damage(), l.ranges(), m.told.Load())
+		if l.LogEndOffset() != 200 || l.Err() != nil || !errors.Is(l.Damage(), ErrDamaged) || len(l.corruption.ranges()) != 1 || m.told.Load() == 0 {
+			t.Fatalf("run %d: %v, %v, told %d times", run, l.Damage(), l.corruption.ranges(), m.told.Load())
 		}
 		if l.LogStartOffset() != 0 {
 			t.Errorf("run %d: it starts at %d: followers would delete what lies below", run, l.LogStartOffset())
 		}
-		checkAround(t, "missing", l, l.ranges()[0], want)
+		checkAround(t, "missing", l, l.corruption.ranges()[0], want)
 		if run == 2 {
 			if err := l.AdvanceLogStart(l.Bases()[0]); err != nil || l.Damage() != nil {
 				t.Errorf("%v; what is missing was deleted: %v", err, l.Damage())
@@ -153,7 +153,7 @@ func TestMissingMiddle(t *testing.T) {
 		t.Fatal(l.Err())
 	}
 	s.Scrub()
-	bad := l.ranges()
+	bad := l.corruption.ranges()
 	if len(bad) != 1 || bad[0].From != from || bad[0].To != to || m.told.Load() == 0 {
 		t.Fatalf("%+v, told %d times; want %d to %d", bad, m.told.Load(), from, to)
 	}

@@ -11,18 +11,22 @@ import (
 	"ottla/protocol"
 )
 
-// checkFiles looks whether the log still has its files, in their full length. Those that are open can be read and written long after somebody has removed them, until the next start.
-func (l *Log) checkFiles() {
+// checkFiles takes the log offline if one of its files has been removed or has shrunk. An open file
+// would hide that until the next start.
+func (c logScrub) checkFiles() {
+	l := c.log
 	l.takeTurn()
-	err := l.missing(*l.segments.Load())
+	err := c.missing(*l.segments.Load())
 	l.endTurn()
 	if err != nil && l.Err() == nil {
 		l.fail(err)
 	}
 }
 
-// missing is the error of a segment that is not there as it should be, nil if all are. The log's token is taken, so that no file is replaced meanwhile.
-func (l *Log) missing(segs []*segment.Segment) error {
+// missing returns the error of the first such segment, or nil. The caller holds Log.turn, so that no
+// file is replaced meanwhile.
+func (c logScrub) missing(segs []*segment.Segment) error {
+	l := c.log
 	sizes := make([]int64, len(segs))
 	for i, s := range segs {
 		sizes[i] = s.Written() // before the look at the folder: files grow

@@ -230,23 +230,27 @@ func (d *directory) adopt(l *Log) error {
 	if err != nil {
 		return err
 	}
-	committed, point, start, cleaned := l.Committed(), l.recoveryPoint(), protocol.Offset(l.start.Load()), protocol.Offset(l.cleaned.Load())
+	committed, cleaned := l.Committed(), protocol.Offset(l.cleaned.Load())
+	_, previous, _ := l.dir().checkpointedStarts(l.tp, l.config.Load())
+	point, start, local := l.checkpointOffsets(previous)
 	d.checkpointTurn <- struct{}{}
 	defer func() { <-d.checkpointTurn }()
 	d.mu.Lock()
 	d.vouch[l.tp], d.folders[l.tp] = l.id, l.id
-	d.points[l.tp], d.starts[l.tp] = point, start
+	d.points[l.tp] = point
 	highs, cleans := maps.Clone(d.highs), maps.Clone(d.cleans)
 	delete(d.lowered, l.tp)
 	d.mu.Unlock()
 	points, starts := d.offsets()
+	starts.put(l.tp, start, local)
 	highs, cleans = with(highs, l.tp, committed), with(cleans, l.tp, cleaned)
-	err = errors.Join(checkpoint.WriteOffsets(d.fs, d.path, checkpoint.RecoveryPoints, points), checkpoint.WriteOffsets(d.fs, d.path, checkpoint.LogStarts, starts), checkpoint.WriteOffsets(d.fs, d.path, checkpoint.Cleaned, cleans))
+	err = errors.Join(checkpoint.WriteOffsets(d.fs, d.path, checkpoint.RecoveryPoints, points), d.writeStarts(starts),
+		checkpoint.WriteOffsets(d.fs, d.path, checkpoint.Cleaned, cleans))
 	if err != nil {
 		return err
 	}
 	d.mu.Lock()
-	d.points, d.starts, d.cleans = points, starts, cleans
+	d.points, d.cleans = points, cleans
 	d.mu.Unlock()
 	return d.replaceHighs(highs)
 }

@@ -36,7 +36,8 @@ func (l *Log) newer(epoch protocol.LeaderEpoch) (start protocol.Offset, found bo
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	start = l.epochs.newerThan(epoch)
-	found = !l.epochs.begun && start >= protocol.Offset(l.durable.Load()) && start != protocol.NoOffset
+	found = !l.epochs.begun && start >= protocol.Offset(l.durable.Load()) && start != protocol.NoOffset &&
+		(start >= l.start.local() || !l.start.split())
 	l.epochs.begun = l.epochs.begun || !found
 	return start, found
 }

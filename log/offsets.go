@@ -13,6 +13,8 @@ type Offsets struct {
 	Since protocol.LeaderEpoch
 	// EpochStart is the log end when the leader epoch began. A high watermark below it is not known yet (KIP-207).
 	EpochStart protocol.Offset
+	// LocalStart is the local start offset. The records from LogStart up to it are in tiered storage only.
+	LocalStart protocol.Offset
 }
 
 // TimestampOffset is the answer to "which record by time": the record's timestamp (milliseconds since 1970), offset and the leader epoch it was written in.

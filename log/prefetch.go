@@ -26,11 +26,12 @@ const (
 	smallPiece, largePiece = 512 << 10, 2 << 20
 )
 
-// prefetch starts to read r, a range of s, if the page cache lacks it, and then as much again for the
+// prefetch starts to read r, the range found, if the page cache lacks it, and then as much again for the
 // consumer's next fetch. The result is ReadResult.Prefetched.
-func (l *Log) prefetch(s *segment.Segment, r *Range) <-chan struct{} {
-	p := l.dir().prefetcher
-	if r.Size < leastPrefetchBytes || s == l.active() && s.Size()-r.Position <= cachedTail || p.useless() {
+func (q *logReader) prefetch(r *Range) <-chan struct{} {
+	s := q.segment
+	p := q.log.dir().prefetcher
+	if r.Size < leastPrefetchBytes || s == q.log.active() && s.Size()-r.Position <= cachedTail || p.useless() {
 		return nil
 	}
 	wanted := segment.Span{From: r.Position, To: r.Position + int64(r.Size)}

@@ -4,9 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"syscall"
-
-	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log/segment"
 	"ottla/protocol"
@@ -16,13 +13,18 @@ import (
 // even if it is larger. A range ends on a batch boundary, so a fetch inside a batch returns the batch from its start and the next fetch hits a boundary. out is pinned: the
 // caller calls out.Source.Release once if Source is not nil. It is empty when there is nothing between from and limit. Nothing is allocated.
 //
-// Errors: OFFSET_OUT_OF_RANGE outside [log start, log end], KAFKA_STORAGE_ERROR.
+// Errors: OFFSET_OUT_OF_RANGE outside [log start, log end], OFFSET_MOVED_TO_TIERED_STORAGE in
+// [log start, local start), KAFKA_STORAGE_ERROR.
 func (l *Log) Read(from, limit protocol.Offset, maxBytes int, atLeastOne bool, out *Range) error {
-	return l.run(&query{from: from, limit: limit, maxBytes: maxBytes, atLeastOne: atLeastOne}, out)
+	q := logReader{log: l, from: from, limit: limit, maxBytes: maxBytes, atLeastOne: atLeastOne}
+	return q.run(out)
 }
 
-// query is the arguments of one read, and what the read found besides its range.
-type query struct {
+// logReader is one read of a log: its arguments, and what it has found besides its range. It lives on the
+// caller's stack.
+type logReader struct {
+	log *Log
+
 	from, limit protocol.Offset
 	maxBytes    int
 	atLeastOne  bool
@@ -39,15 +41,15 @@ type query struct {
 }
 
 // run executes q, and retries if the segments change meanwhile.
-func (l *Log) run(q *query, out *Range) error {
+func (q *logReader) run(out *Range) error {
 	*out = Range{}
-	if err := l.ensure(); err != nil {
+	if err := q.log.ensure(); err != nil {
 		return err
 	}
 	for try := 1; ; try++ {
-		err := l.read(q, out)
+		err := q.read(out)
 		if err == nil && q.checked {
-			if err = l.checkStart(q, out); err != nil && out.Source != nil {
+			if err = q.checkStart(out); err != nil && out.Source != nil {
 				out.Source.Release()
 				*out = Range{}
 			}
@@ -55,11 +57,11 @@ func (l *Log) run(q *query, out *Range) error {
 		if err == nil {
 			return nil
 		}
-		// The segment went away between the look at the list and the opening of the file: the new list knows better.
+		// The segment was removed before its file was opened, and the list has changed.
 		if try < lookAgain && gone(err) {
 			continue
 		}
-		return l.readFailed(err)
+		return q.log.corruption.readFailed(err)
 	}
 }
 
@@ -76,39 +78,19 @@ func (l *Log) Remaining(r *Range) int64 {
 // lookAgain bounds how often a reader follows a list of segments that changes under it.
 const lookAgain = 5
 
-// readFailed makes err one for clients. What cannot be read any more takes the log offline; too many open files, or an answer to the client, does not, nor does damage in one place.
-func (l *Log) readFailed(err error) error {
-	var (
-		wire   *kerr.Error
-		damage *segment.DamageError
-	)
-	switch {
-	case errors.As(err, &damage): // first: why the bytes are no batch would be an answer to a producer
-		if fatal := l.met(err); fatal != nil {
-			l.fail(fatal)
-		}
-		return storageError(fmt.Errorf("%w: %s", ErrDamaged, damage))
-	case errors.As(err, &wire):
-		return err
-	case errors.Is(err, syscall.EMFILE), errors.Is(err, syscall.ENFILE):
-	default:
-		l.fail(err)
-	}
-	return storageError(err)
-}
-
 func gone(err error) bool { return errors.Is(err, segment.ErrGone) || errors.Is(err, fs.ErrNotExist) }
 
 // read is one attempt at q. It does not change the arguments in q.
-func (l *Log) read(q *query, out *Range) error {
+func (q *logReader) read(out *Range) error {
+	l := q.log
 	q.skipped, q.omitted, q.available, q.partial = protocol.NoOffset, nil, 0, false
-	from, start, end := q.from, protocol.Offset(l.start.Load()), protocol.Offset(l.end.Load())
-	if from < start || from > end {
-		return outOfRange(from, start, end)
+	from, end := q.from, protocol.Offset(l.end.Load())
+	if from < l.start.local() || from > end {
+		return l.start.notLocal(from, end)
 	}
 	limit := min(q.limit, end)
 	q.view = segmentView{end: end}
-	if bad := l.bad.Load(); bad != nil && len(*bad) > 0 {
+	if bad := l.corruption.ranges(); len(bad) > 0 {
 		var err error
 		if limit, err = bad.limit(from, limit); err != nil {
 			return err
@@ -119,8 +101,8 @@ func (l *Log) read(q *query, out *Range) error {
 	}
 	segs := *l.segments.Load()
 	q.view.segs = segs
-	if start := protocol.Offset(l.start.Load()); from < start {
-		return outOfRange(from, start, end) // retention took its segment between the two looks
+	if from < l.start.local() {
+		return l.start.notLocal(from, end) // retention took its segment between the two looks
 	}
 	// Compaction may have left nothing at or past from in a segment: then a later one has it. In a
 	// log that was never compacted only a lost file leaves such a gap, and no reader may skip it.
@@ -130,7 +112,7 @@ func (l *Log) read(q *query, out *Range) error {
 		if !last {
 			until = segs[i+1].Base()
 		}
-		found, err := l.readSegment(q, segs[i], until, last, out)
+		found, err := q.readSegment(segs[i], until, last, out)
 		if found || err != nil {
 			return err
 		}
@@ -143,8 +125,8 @@ func (l *Log) read(q *query, out *Range) error {
 		return nil
 	}
 	// Only empty batches are left below the limit. The last one moves the consumer past them all.
-	tail := query{from: q.skipped, limit: limit, maxBytes: q.maxBytes, atLeastOne: q.atLeastOne}
-	err := l.read(&tail, out)
+	tail := logReader{log: l, from: q.skipped, limit: limit, maxBytes: q.maxBytes, atLeastOne: q.atLeastOne}
+	err := tail.read(out)
 	q.available, q.partial, q.segment = tail.available, tail.partial, tail.segment
 	return err
 }
@@ -156,7 +138,8 @@ func (l *Log) gapFree() bool {
 
 // readSegment reads q from s, up to offset until. last says that until lies inside s. found is also
 // true if the first batch is too large for the caller.
-func (l *Log) readSegment(q *query, s *segment.Segment, until protocol.Offset, last bool, out *Range) (bool, error) {
+func (q *logReader) readSegment(s *segment.Segment, until protocol.Offset, last bool, out *Range) (bool, error) {
+	l := q.log
 	h, err := s.Acquire()
 	if err != nil {
 		return false, err
@@ -167,11 +150,11 @@ func (l *Log) readSegment(q *query, s *segment.Segment, until protocol.Offset, l
 		}
 	}()
 	if err := h.Failure(); err != nil {
-		l.unreadable(err)
+		l.corruption.unreadable(err)
 		return false, storageError(err) // not the end of the log: other segments can be read
 	}
 	omitEmpty := q.omitEmpty && !l.gapFree()
-	span, err := l.span(s, h, q.from, until, last)
+	span, err := q.span(s, h, until, last)
 	if err == nil && omitEmpty {
 		var skipped protocol.Offset
 		span.From, skipped, err = s.SkipEmpty(h, span)
@@ -183,7 +166,7 @@ func (l *Log) readSegment(q *query, s *segment.Segment, until protocol.Offset, l
 	q.available, q.partial = span.Size(), !last
 	size, next := span.Size(), until
 	if size > int64(q.maxBytes) {
-		if size, next, err = l.cut(s, h, span.From, span.To, int64(q.maxBytes), q.atLeastOne); err != nil || size == 0 {
+		if size, next, err = q.cut(s, h, span); err != nil || size == 0 {
 			return err == nil, err
 		}
 	}
@@ -198,47 +181,52 @@ func (l *Log) readSegment(q *query, s *segment.Segment, until protocol.Offset, l
 	return true, nil
 }
 
-// span locates the batches of s from the one that holds offset from up to offset until. last says
+// span locates the batches of s from the one that holds q.from up to offset until. last says
 // that until lies inside s. The size of the span is not positive if there are none.
-func (l *Log) span(s *segment.Segment, h *segment.Handle, from, until protocol.Offset, last bool) (segment.Span, error) {
-	end := s.Size()
+func (q *logReader) span(s *segment.Segment, h *segment.Handle, until protocol.Offset, last bool) (segment.Span, error) {
+	from, end := q.from, s.Size()
 	var err error
 	if last {
-		if end, err = l.position(s, h, until, end); err != nil {
+		if end, err = q.position(s, h, until, end); err != nil {
 			return segment.Span{}, err
 		}
 	}
-	position, ok := l.recent.find(s, max(from, s.Base()))
+	position, ok := q.log.recent.find(s, max(from, s.Base()))
 	if !ok {
-		position, _, err = s.Find(h, from, l.ranges().past(s, from), end)
+		position, _, err = s.Find(h, from, q.log.corruption.ranges().past(s, from), end)
 	}
 	return segment.Span{From: position, To: end}, err
 }
 
 // position is where the batch boundary o lies in s, whose first size bytes are considered.
-func (l *Log) position(s *segment.Segment, h *segment.Handle, o protocol.Offset, size int64) (int64, error) {
+func (q *logReader) position(s *segment.Segment, h *segment.Handle, o protocol.Offset, size int64) (int64, error) {
+	l := q.log
 	if at, ok := l.recent.find(s, o); ok {
 		return at, nil
 	}
-	if at, ok := l.ranges().position(s, o); ok {
+	if at, ok := l.corruption.ranges().position(s, o); ok {
 		return at, nil
 	}
-	at, _, err := s.Find(h, o, l.ranges().past(s, o), size)
+	at, _, err := s.Find(h, o, l.corruption.ranges().past(s, o), size)
 	if err == nil {
 		l.recent.add(visited, s, o, at)
 	}
 	return at, err
 }
 
-// cut shortens [position, end) to at most maxBytes, on a batch boundary: one that the index knows if there is one in reach, else the last that a walk over the headers meets.
-// The boundary is remembered, because the same reader comes back for it.
-func (l *Log) cut(s *segment.Segment, h *segment.Handle, position, end, maxBytes int64, atLeastOne bool) (size int64, next protocol.Offset, err error) {
+// cut shortens span to at most maxBytes, on a batch boundary: one that the index knows if
+// there is one in reach, else the last that a walk over the headers meets. It remembers the boundary,
+// because the same consumer comes back for it.
+func (q *logReader) cut(
+	s *segment.Segment, h *segment.Handle, span segment.Span,
+) (size int64, next protocol.Offset, err error) {
+	position, end, maxBytes := span.From, span.To, int64(q.maxBytes)
 	at, err := s.FloorPosition(position + maxBytes)
 	if err != nil {
 		return 0, 0, err
 	}
 	if at.Position > position {
-		l.recent.add(visited, s, at.Offset, at.Position)
+		q.log.recent.add(visited, s, at.Offset, at.Position)
 		return at.Position - position, at.Offset, nil
 	}
 	var c segment.Cursor
@@ -250,13 +238,13 @@ func (l *Log) cut(s *segment.Segment, h *segment.Handle, position, end, maxBytes
 			return 0, 0, err
 		}
 		n := c.Position - position + int64(c.Header.Size())
-		if !ok || n > maxBytes && (size > 0 || !atLeastOne) {
+		if !ok || n > maxBytes && (size > 0 || !q.atLeastOne) {
 			break
 		}
 		size, next = n, c.Header.NextOffset()
 	}
 	if size > 0 {
-		l.recent.add(visited, s, next, position+size)
+		q.log.recent.add(visited, s, next, position+size)
 	}
 	return size, next, nil
 }
@@ -264,7 +252,8 @@ func (l *Log) cut(s *segment.Segment, h *segment.Handle, position, end, maxBytes
 // headers calls visit for each batch from the one that holds offset from on, until it returns false or the log ends.
 func (l *Log) headers(segs []*segment.Segment, from protocol.Offset, visit func(c *segment.Cursor) (bool, error)) error {
 	for i := max(0, segmentAt(segs, from)); i < len(segs); i++ {
-		if more, err := walkSegment(segs[i], from, l.ranges().past(segs[i], from), visit); err != nil || !more {
+		least := l.corruption.ranges().past(segs[i], from)
+		if more, err := walkSegment(segs[i], from, least, visit); err != nil || !more {
 			return err
 		}
 	}

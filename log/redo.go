@@ -245,7 +245,7 @@ func (r *redoLog) add(w *flush) (readable bool, err error) {
 		return unreadable
 	})
 	if unreadable != nil {
-		w.l.unreadable(unreadable)
+		w.l.corruption.unreadable(unreadable)
 		return false, nil
 	}
 	return true, err

@@ -128,7 +128,7 @@ func (r *replayer) skip(c *segment.Cursor) error {
 	}
 	r.l.dir().logger().Warn("batch has a wrong CRC; restoring producer state without it",
 		slog.String("partition", r.l.tp.String()), slog.Int64("offset", int64(c.Header.BaseOffset)))
-	r.l.suspectIn(c.Corrupt(errReplayCRC))
+	r.l.corruption.suspectIn(c.Corrupt(errReplayCRC))
 	r.next = protocol.NoOffset
 	return nil
 }

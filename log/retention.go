@@ -20,10 +20,10 @@ func (l *Log) AdvanceLogStart(to protocol.Offset) error {
 		return err
 	}
 	l.mu.Lock()
-	start, end := protocol.Offset(l.start.Load()), protocol.Offset(l.end.Load())
+	start, end := l.start.log(), protocol.Offset(l.end.Load())
 	if to > start && to <= end {
-		l.start.Store(int64(to))
-		l.epochs.cutStart(to)
+		l.start.raiseLog(to)
+		l.trimEpochs()
 	}
 	l.mu.Unlock()
 	if to > end {
@@ -35,14 +35,42 @@ func (l *Log) AdvanceLogStart(to protocol.Offset) error {
 	return nil
 }
 
-// retain finds what the log may no longer keep, by Kafka's rules: whole segments from the oldest on that are too old, too much, or below the log start offset; and
-// only what is durable, or written for a log that is not. The log starts behind them from now on. The caller makes that durable before it drops them.
-func (l *Log) retain() ([]*segment.Segment, error) {
+// retention deletes the oldest segments of one log, in three steps: advance moves the start offsets past
+// them, the caller checkpoints that, and drop removes the files.
+type retention struct {
+	log *Log
+}
+
+// advance applies the topic's retention and then its local retention. It returns the segments that lie
+// below the local start offset afterwards.
+func (r retention) advance() ([]*segment.Segment, error) {
+	l := r.log
 	if err := l.ensure(); err != nil {
 		return nil, err
 	}
+	old, err := r.advanceLogStart()
+	if c := l.config.Load(); c.Tiering.Enabled && err == nil {
+		err = localRetention{l, c.Tiering, nowMs()}.advance()
+		if l.start.split() {
+			old = r.belowLocalStart()
+		}
+	}
+	if len(old) > 0 {
+		l.dir().dirty.Store(true)
+	}
+	return old, err
+}
+
+// advanceLogStart applies Kafka's rules: whole segments go, from the oldest on, if they are too old, too
+// much or below the log start offset. If the oldest records are in tiered storage only, retention is the
+// job of the partition's leader instead.
+func (r retention) advanceLogStart() ([]*segment.Segment, error) {
+	l := r.log
+	if l.start.split() {
+		return nil, nil
+	}
 	end, segs := l.end.Load(), *l.segments.Load()
-	n, err := l.expired(segs)
+	n, err := r.expired(segs)
 	if err != nil || n == 0 {
 		return nil, err
 	}
@@ -51,25 +79,20 @@ func (l *Log) retain() ([]*segment.Segment, error) {
 	if l.Err() != nil {
 		return nil, nil
 	}
-	old, err := l.startBehind(segs, n, end)
-	l.dir().report()
-	if len(old) > 0 {
-		l.dir().dirty.Store(true)
-	}
-	return old, err
+	defer l.dir().report()
+	return r.startAfter(segs, n, end)
 }
 
-// expired counts the segments, from the oldest on, that may go.
-func (l *Log) expired(segs []*segment.Segment) (n int, err error) {
+// expired counts the segments, from the oldest on, that may go. Their records must be durable, unless the
+// topic is not.
+func (r retention) expired(segs []*segment.Segment) (n int, err error) {
+	l := r.log
 	c, now := l.config.Load(), nowMs()
-	start, limit := protocol.Offset(l.start.Load()), protocol.Offset(l.durable.Load())
+	start, limit := l.start.log(), protocol.Offset(l.durable.Load())
 	if !c.Durable {
 		limit = protocol.Offset(l.end.Load())
 	}
-	excess := -c.RetentionBytes // what is left to drop by size
-	for _, s := range segs {
-		excess += s.Size()
-	}
+	excess := l.size() - c.RetentionBytes // what is left to drop by size
 	for i, s := range segs {
 		next := protocol.Offset(l.end.Load())
 		if i+1 < len(segs) {
@@ -82,14 +105,7 @@ func (l *Log) expired(segs []*segment.Segment) (n int, err error) {
 		}
 		drop := next <= start && i+1 < len(segs)
 		if !drop && c.Delete && c.RetentionMs >= 0 {
-			newest, err := s.Newest()
-			if l.segmentOf(err) == s {
-				// Corruption must not stop retention, or the disk would fill up.
-				if l.ranges().among(segs[i:i+1]) == nil {
-					l.Doubt(s.Base())
-				}
-				newest, err = s.ModifiedMs(), nil
-			}
+			newest, err := r.newest(s)
 			if err != nil {
 				return 0, err
 			}
@@ -107,16 +123,32 @@ func (l *Log) expired(segs []*segment.Segment) (n int, err error) {
 	return n, nil
 }
 
-// startBehind moves the log's start behind the first n of the segments that were looked at, when the log ended at end, and returns them. If that is all there are, a new one is made first, so that the log's end stays known.
-func (l *Log) startBehind(looked []*segment.Segment, n int, end int64) ([]*segment.Segment, error) {
+// newest returns the time from which the age of s counts.
+func (r retention) newest(s *segment.Segment) (int64, error) {
+	l := r.log
+	newest, err := s.Newest()
+	if l.corruption.segmentOf(err) != s {
+		return newest, err
+	}
+	// Corruption must not stop retention, or the disk would fill up.
+	if l.corruption.ranges().among([]*segment.Segment{s}) == nil {
+		l.Doubt(s.Base())
+	}
+	return s.ModifiedMs(), nil
+}
+
+// startAfter moves the log start offset past the first n of the segments that were looked at when the log
+// ended at end, and returns them. If those are all, it rolls first, so that the log end stays known.
+func (r retention) startAfter(looked []*segment.Segment, n int, end int64) ([]*segment.Segment, error) {
+	l := r.log
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if n == len(looked) && l.end.Load() != end {
-		n-- // what came since the look is new, and keeps its segment, which may be full by now
+		n-- // records were appended since the look, and keep their segment
 	}
 	segs := *l.segments.Load()
-	if n == 0 || n > len(segs) || segs[n-1] != looked[n-1] {
-		return nil, nil // reshaped meanwhile; the next check looks again
+	if n == 0 || n > len(segs) || segs[n-1] != looked[n-1] || l.start.split() {
+		return nil, nil // changed meanwhile; the next check looks again
 	}
 	if n == len(segs) {
 		if _, err := l.roll(protocol.Offset(l.end.Load()), l.config.Load(), nowMs()); err != nil {
@@ -124,31 +156,53 @@ func (l *Log) startBehind(looked []*segment.Segment, n int, end int64) ([]*segme
 		}
 		segs = *l.segments.Load()
 	}
-	start := segs[n].Base()
-	if int64(start) > l.start.Load() {
-		l.start.Store(int64(start))
-		l.epochs.cutStart(start)
+	if start := segs[n].Base(); start > l.start.log() {
+		l.start.raiseLog(start)
+		l.trimEpochs()
 	}
 	return segs[:n], nil
 }
 
-// drop takes the oldest segments, which are those given, out of the log and removes their files. Until then they are synced like others: a crash may have brought the old start back.
-func (l *Log) drop(old []*segment.Segment) {
+// belowLocalStart returns the segments that the next checkpoint releases: see Log.checkpointOffsets.
+func (r retention) belowLocalStart() []*segment.Segment {
+	segs := *r.log.segments.Load()
+	return segs[:max(0, segmentAt(segs, min(r.log.start.local(), r.log.recoveryPoint())))]
+}
+
+// mayDropEarly tells whether segments may go although the checkpoints on disk have the old start offsets.
+// After a crash, a load must not take the log for one that was never durable (see Log.dropHeadless), nor
+// the missing offsets for tiered ones.
+func (r retention) mayDropEarly() bool {
+	l, c := r.log, r.log.config.Load()
+	point, start, pointKnown := l.dir().checkpointed(l.tp)
+	if pointKnown && point <= start {
+		return false
+	}
+	_, _, startKnown := l.dir().checkpointedStarts(l.tp, c)
+	return !c.Tiering.Enabled || pointKnown && startKnown
+}
+
+// drop takes old, the oldest segments, out of the log and removes their files. Until then they are synced
+// like others, because a crash may bring the old start offsets back.
+func (r retention) drop(old []*segment.Segment) {
+	l := r.log
 	l.takeTurn()
 	defer l.endTurn()
 	l.mu.Lock()
 	segs, n := *l.segments.Load(), len(old)
 	if l.Err() != nil || n >= len(segs) || segs[n-1] != old[n-1] {
 		l.mu.Unlock()
-		return // deleted, and the names are another log's, or reshaped meanwhile; the next check looks again
+		return // deleted, so that the names may be another log's, or changed meanwhile
 	}
 	segs = slices.Clone(segs[n:])
 	l.publish(segs)
-	l.pending.sealed = slices.DeleteFunc(l.pending.sealed, func(s *segment.Segment) bool { return s.Base() < segs[0].Base() })
+	l.pending.sealed = slices.DeleteFunc(l.pending.sealed, func(s *segment.Segment) bool {
+		return s.Base() < segs[0].Base()
+	})
 	l.mu.Unlock()
-	err := l.cutRanges(segs[0].Base(), math.MaxInt64)
+	err := l.corruption.keepRanges(segs[0].Base(), math.MaxInt64)
 	if err != nil && passing(err) {
-		err = nil // they do no harm
+		err = nil // outdated ranges do no harm
 	}
 	for _, s := range old {
 		err = errors.Join(err, l.remove(s), l.removeIndex(s))
@@ -157,20 +211,11 @@ func (l *Log) drop(old []*segment.Segment) {
 		l.dir().fail(err)
 		return
 	}
-	l.dir().logger().Info("segments deleted", slog.String("partition", l.tp.String()), slog.Int("count", n), slog.Int64("log_start_offset", l.start.Load()))
-}
-
-// remove renames a segment's files, and the producer snapshot at its base, and has them deleted after file.delete.delay.ms.
-func (l *Log) remove(s *segment.Segment) error {
-	renamed, err := s.Delete()
-	if err != nil {
-		return err
+	if l.start.split() { // frequent, and no record is lost
+		l.dir().logger().Debug("tiered segments deleted from the local log", slog.String("partition", l.tp.String()),
+			slog.Int("count", n), slog.Int64("local_start_offset", int64(l.start.local())))
+		return
 	}
-	if name, ok, err := l.retireSnapshot(s.Base()); err != nil {
-		return err
-	} else if ok {
-		renamed = append(renamed, name)
-	}
-	l.dir().removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
-	return nil
+	l.dir().logger().Info("segments deleted", slog.String("partition", l.tp.String()), slog.Int("count", n),
+		slog.Int64("log_start_offset", int64(l.start.log())))
 }

@@ -21,13 +21,13 @@ func TestRetentionBesideAppends(t *testing.T) {
 		mustAppend(t, l, records(old, "old"), 0)
 		mustFlush(t, l)
 		end, segs := l.end.Load(), *l.segments.Load()
-		if n, err := l.expired(segs); n != 1 || err != nil {
+		if n, err := (retention{l}).expired(segs); n != 1 || err != nil {
 			t.Fatal(n, err)
 		}
 		for range more {
 			mustAppend(t, l, records(nowMs(), "new"), 0)
 		}
-		if gone, err := l.startBehind(segs, 1, end); len(gone) > 0 || l.LogStartOffset() > 0 || err != nil {
+		if gone, err := (retention{l}).startAfter(segs, 1, end); len(gone) > 0 || l.LogStartOffset() > 0 || err != nil {
 			t.Errorf("%d new records: %d segments go, the log starts at %d, %v", more, len(gone), l.LogStartOffset(), err)
 		}
 	}
@@ -44,7 +44,7 @@ func TestRetentionOfRecordsInTheRedoLog(t *testing.T) {
 	l.RequestFlush()
 	s.Pass()
 	s.Checkpoint()
-	if segs, err := l.retain(); err != nil || len(segs) != 1 {
+	if segs, err := (retention{l}).advance(); err != nil || len(segs) != 1 {
 		t.Fatal(segs, err)
 	}
 	s.Retire()
@@ -80,6 +80,52 @@ func TestRetentionWaitsForTheCheckpoint(t *testing.T) {
 	}
 }
 
+// On a full disk retention does not wait for the checkpoint, unless a crash would then cost records.
+func TestRetentionOnAFullDiskKeepsTheRestOfTheLog(t *testing.T) {
+	for name, checkpointed := range map[string]int{"checkpoint of an empty log": 0, "checkpoint of records": 10} {
+		t.Run(name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			full := vfs.NewFaulty(mem)
+			s := openStore(t, full)
+			c := DefaultConfig()
+			c.SegmentBytes = 300
+			l := openLog(t, s, c, NopObserver{})
+			fill(t, l, 5, 20)
+			if err := l.AdvanceLogStart(5); err != nil {
+				t.Fatal(err)
+			}
+			fill(t, l, checkpointed, 20)
+			s.Retain()
+			s.Checkpoint()
+
+			full.Set(vfs.Rule{Ops: vfs.OpCreate, Path: "offset-checkpoint", Err: syscall.ENOSPC})
+			fill(t, l, 20, 20)
+			bases, end := l.Bases(), l.LogEndOffset()
+			start := bases[len(bases)-2]
+			if err := l.AdvanceLogStart(start); err != nil {
+				t.Fatal(err)
+			}
+			s.Retain()
+			if dropped := l.Bases()[0] == start; dropped != (checkpointed > 0) {
+				t.Errorf("the log starts at %d, its files at %d", start, l.Bases()[0])
+			}
+			if err := mem.SyncDir(l.path()); err != nil {
+				t.Fatal(err)
+			}
+			again := openLog(t, openStore(t, mem.CrashClone(nil, 1)), c, NopObserver{})
+			if again.LogEndOffset() != end || again.LogStartOffset() > start {
+				t.Errorf("after a crash the log has offsets %d to %d, want at least %d to %d",
+					again.LogStartOffset(), again.LogEndOffset(), start, end)
+			}
+
+			full.Set()
+			if s.Retain(); l.Bases()[0] != start {
+				t.Errorf("with free space again, the log starts at %d, its files at %d", start, l.Bases()[0])
+			}
+		})
+	}
+}
+
 // TestRetentionLeavesTheNextTopicAlone: its folder has the names of the one that was deleted meanwhile.
 func TestRetentionLeavesTheNextTopicAlone(t *testing.T) {
 	mem := vfs.NewMem()
@@ -87,7 +133,7 @@ func TestRetentionLeavesTheNextTopicAlone(t *testing.T) {
 	l := openLog(t, s, DefaultConfig(), NopObserver{})
 	mustAppend(t, l, records(old, "old"), 0)
 	mustFlush(t, l)
-	segs, err := l.retain()
+	segs, err := (retention{l}).advance()
 	if err != nil || len(segs) != 1 {
 		t.Fatal(segs, err)
 	}
@@ -97,7 +143,7 @@ func TestRetentionLeavesTheNextTopicAlone(t *testing.T) {
 	next := openLog(t, s, DefaultConfig(), NopObserver{})
 	mustAppend(t, next, records(old, "new"), 0)
 	mustFlush(t, next)
-	l.drop(segs)
+	retention{l}.drop(segs)
 	if end := restarted(t, mem.CrashClone(nil, 1)); end != 1 {
 		t.Errorf("the next log ends at %d", end)
 	}

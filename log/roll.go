@@ -10,6 +10,12 @@ import (
 	"ottla/protocol"
 )
 
+// rollTimer decides when the active segment is rolled by age. Log.mu guards it.
+type rollTimer struct {
+	createdMs int64 // when the active segment was created
+	maxAgeMs  int64 // segment.ms less this partition's jitter
+}
+
 // room is the segment that takes the next write of size bytes, whose offsets are those of h: the active one, or a new one. The caller holds mu.
 func (l *Log) room(size int64, h *batch.Header, c *Config, now int64) (*segment.Segment, error) {
 	active := l.active()
@@ -50,9 +56,9 @@ func (l *Log) full(active *segment.Segment, size int64, h *batch.Header, c *Conf
 		return false, storageError(err)
 	}
 	if first >= 0 && h.MaxTimestamp >= 0 {
-		return h.MaxTimestamp-first > l.rollMs, nil
+		return h.MaxTimestamp-first > l.rolling.maxAgeMs, nil
 	}
-	return now-l.createdMs > l.rollMs, nil
+	return now-l.rolling.createdMs > l.rolling.maxAgeMs, nil
 }
 
 // begin makes the folder and its first segment. The caller holds mu.
@@ -61,7 +67,7 @@ func (l *Log) begin(base protocol.Offset, c *Config, now int64) (*segment.Segmen
 		return nil, l.fileFailed(err)
 	}
 	l.pending.folder = true
-	l.rolled.Store(true)
+	l.flushing.rolled.Store(true)
 	return l.add(base, c, now)
 }
 
@@ -80,7 +86,7 @@ func (l *Log) roll(base protocol.Offset, c *Config, now int64) (*segment.Segment
 	l.sinceSnapshot = 0
 	l.dir().metrics().rolled()
 	l.dir().logger().Debug("segment rolled", slog.String("partition", l.tp.String()), slog.Int64("base_offset", int64(base)))
-	l.rolled.Store(true)
+	l.flushing.rolled.Store(true)
 	return next, nil
 }
 
@@ -91,7 +97,7 @@ func (l *Log) add(base protocol.Offset, c *Config, now int64) (*segment.Segment,
 		return nil, l.fileFailed(err)
 	}
 	l.pending.names = true
-	l.createdMs, l.rollMs = now, l.segmentMs(c)
+	l.rolling.createdMs, l.rolling.maxAgeMs = now, l.segmentMs(c)
 	l.publish(append(slices.Clip(*l.segments.Load()), s))
 	return s, nil
 }

@@ -31,19 +31,26 @@ const (
 // within shortens a wait to the period: every log is to be read once in each.
 func (o *Scrub) within(d time.Duration) time.Duration { return min(d, max(o.Period, scrubBreak)) }
 
-// stirScrub has the scrub look at logs where a read has met damage.
-func (s *Store) stirScrub() {
+// scrubber rereads the records of a store's logs, so that corruption is found while another replica may
+// still have a good copy.
+type scrubber struct {
+	store *Store
+	wake  chan struct{} // capacity one: a log has a suspect offset
+}
+
+// wakeUp has the scrubber check the suspect offsets.
+func (s *scrubber) wakeUp() {
 	select {
-	case s.scrubWake <- struct{}{}:
+	case s.wake <- struct{}{}:
 	default:
 	}
 }
 
-// scrub goes through the logs, one after the other, until ctx ends. Data that is not read is checked as well: that is when a second copy may still be good.
-func (s *Store) scrub(ctx context.Context) {
-	timer := time.NewTimer(s.options.Scrub.within(scrubDelay))
+// run checks the logs, one at a time, until ctx ends.
+func (s *scrubber) run(ctx context.Context) {
+	timer := time.NewTimer(s.store.options.Scrub.within(scrubDelay))
 	defer timer.Stop()
-	if s.options.Scrub.BytesPerSecond <= 0 {
+	if s.store.options.Scrub.BytesPerSecond <= 0 {
 		timer.Stop()
 	}
 	for {
@@ -51,83 +58,93 @@ func (s *Store) scrub(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-timer.C:
-			s.scrubDue(ctx)
-			timer.Reset(s.options.Scrub.within(scrubPause))
-		case <-s.scrubWake:
-			s.scrubSuspects(ctx)
+			s.checkDue(ctx)
+			timer.Reset(s.store.options.Scrub.within(scrubPause))
+		case <-s.wake:
+			s.checkSuspects(ctx)
 		}
 	}
 }
 
-// scrubDue looks whether the logs in use have their files, and reads those that are due.
-func (s *Store) scrubDue(ctx context.Context) {
-	for _, l := range s.all() {
+// checkDue checks that the loaded logs have their files, and reads the logs that are due.
+func (s *scrubber) checkDue(ctx context.Context) {
+	for _, l := range s.store.all() {
 		if ctx.Err() != nil {
 			return
 		}
 		if l.loaded.Load() && l.Err() == nil {
-			l.checkFiles()
+			logScrub{log: l}.checkFiles()
 		}
-		if nowMs()-l.scrubbed.Load() < s.options.Scrub.Period.Milliseconds() || l.Err() != nil {
+		if nowMs()-l.corruption.scrubbedMs.Load() < s.store.options.Scrub.Period.Milliseconds() || l.Err() != nil {
 			continue
 		}
-		s.tellScrub(ctx, l, l.scrub(ctx, s.options.Scrub.BytesPerSecond))
+		s.report(ctx, l, logScrub{l, s.store.options.Scrub.BytesPerSecond}.run(ctx))
 		select {
-		case <-s.scrubWake: // they do not wait for the end of the round
-			s.scrubSuspects(ctx)
+		case <-s.wake: // they do not wait for the end of the round
+			s.checkSuspects(ctx)
 		default:
 		}
 	}
 }
 
-// scrubSuspects reads the segments where damage was met.
-func (s *Store) scrubSuspects(ctx context.Context) {
-	for _, l := range s.all() {
-		if at := l.suspect.Swap(0); at > 0 && l.Err() == nil && ctx.Err() == nil {
-			s.tellScrub(ctx, l, l.scrubAt(ctx, protocol.Offset(at-1), max(suspectRate, s.options.Scrub.BytesPerSecond)))
+// checkSuspects reads the segments in which readers have met corruption.
+func (s *scrubber) checkSuspects(ctx context.Context) {
+	for _, l := range s.store.all() {
+		if at := l.corruption.suspect.Swap(0); at > 0 && l.Err() == nil && ctx.Err() == nil {
+			scrub := logScrub{l, max(suspectRate, s.store.options.Scrub.BytesPerSecond)}
+			s.report(ctx, l, scrub.checkAt(ctx, protocol.Offset(at-1)))
 		}
 	}
 }
 
-func (s *Store) tellScrub(ctx context.Context, l *Log, err error) {
+func (s *scrubber) report(ctx context.Context, l *Log, err error) {
 	if err != nil && ctx.Err() == nil {
-		s.logger.Warn("cannot finish scrubbing the partition", slog.String("partition", l.tp.String()),
+		s.store.logger.Warn("cannot finish scrubbing the partition", slog.String("partition", l.tp.String()),
 			slog.Any("error", err))
 	}
 }
 
-// scrub checks all of the log, at rate bytes a second.
-func (l *Log) scrub(ctx context.Context, rate int64) error {
+// logScrub checks the records of one log.
+type logScrub struct {
+	log  *Log
+	rate int64 // bytes a second, or unpaced
+}
+
+// run checks the whole log.
+func (c logScrub) run(ctx context.Context) error {
+	l := c.log
 	if err := l.ensure(); err != nil {
 		return err
 	}
 	for _, s := range *l.segments.Load() {
-		if err := l.scrubAt(ctx, s.Base(), rate); err != nil {
+		if err := c.checkAt(ctx, s.Base()); err != nil {
 			return err
 		}
 	}
-	l.unread.Store(nil) // all of it was read now
-	l.scrubbed.Store(nowMs())
+	l.corruption.readError.Store(nil) // all of it was read now
+	l.corruption.scrubbedMs.Store(nowMs())
 	return nil
 }
 
-// scrubAt checks the segment that holds an offset.
-func (l *Log) scrubAt(ctx context.Context, at protocol.Offset, rate int64) error {
-	segs := *l.segments.Load()
+// checkAt checks the segment that holds an offset.
+func (c logScrub) checkAt(ctx context.Context, at protocol.Offset) error {
+	segs := *c.log.segments.Load()
 	i := max(0, segmentAt(segs, at))
 	switch {
 	case i >= len(segs):
 		return nil
 	case i == len(segs)-1:
-		return l.scrubActive(ctx, segs[i], rate)
-	case int64(segs[i+1].Base()) > l.durable.Load():
+		return c.checkActive(ctx, segs[i])
+	case int64(segs[i+1].Base()) > c.log.durable.Load():
 		return nil // what a crash may still take is not known to be damaged
 	}
-	return l.scrubSegment(ctx, segs[i], segs[i+1].Base(), rate)
+	return c.checkSegment(ctx, segs[i], segs[i+1].Base())
 }
 
-// scrubActive checks the segment that is written to, up to where it ends now. If there is damage in it, another one is begun: then it is a segment like the others, and what is sound in it is served on.
-func (l *Log) scrubActive(ctx context.Context, s *segment.Segment, rate int64) error {
+// checkActive checks the active segment up to its present end. If it finds corruption it rolls the log,
+// so that the range can be excluded like any other.
+func (c logScrub) checkActive(ctx context.Context, s *segment.Segment) error {
+	l := c.log
 	l.mu.Lock()
 	size, end := s.Size(), protocol.Offset(l.end.Load())
 	current := l.active() == s
@@ -135,7 +152,7 @@ func (l *Log) scrubActive(ctx context.Context, s *segment.Segment, rate int64) e
 	if !current || size == 0 {
 		return nil
 	}
-	found, err := l.badOf(ctx, s, size, end, rate)
+	found, err := c.findCorrupt(ctx, s, size, end)
 	if err != nil || len(found) == 0 {
 		return err
 	}
@@ -152,12 +169,13 @@ func (l *Log) scrubActive(ctx context.Context, s *segment.Segment, rate int64) e
 	if err != nil {
 		return err
 	}
-	return l.scrubAt(ctx, s.Base(), rate)
+	return c.checkAt(ctx, s.Base())
 }
 
-// scrubSegment checks one segment, which ends before the offset next.
-func (l *Log) scrubSegment(ctx context.Context, s *segment.Segment, next protocol.Offset, rate int64) error {
-	found, err := l.badOf(ctx, s, s.Size(), next, rate)
+// checkSegment checks one segment, which ends before the offset next.
+func (c logScrub) checkSegment(ctx context.Context, s *segment.Segment, next protocol.Offset) error {
+	l := c.log
+	found, err := c.findCorrupt(ctx, s, s.Size(), next)
 	if err != nil {
 		return err
 	}
@@ -166,17 +184,21 @@ func (l *Log) scrubSegment(ctx context.Context, s *segment.Segment, next protoco
 	if l.Err() != nil || !l.has(s) {
 		return nil
 	}
-	return l.setRanges(s, found)
+	return l.corruption.setRanges(s, found)
 }
 
-// badOf finds what is damaged in the first size bytes of a segment, which end before the offset next, and what is missing between the two. One that has left the log meanwhile does not matter.
-func (l *Log) badOf(ctx context.Context, s *segment.Segment, size int64, next protocol.Offset, rate int64) (found []segment.Extent, err error) {
+// findCorrupt returns the corrupt and missing ranges in the first size bytes of s, which end before the
+// offset next. It ignores the errors of a segment that has left the log meanwhile.
+func (c logScrub) findCorrupt(
+	ctx context.Context, s *segment.Segment, size int64, next protocol.Offset,
+) (found []segment.Extent, err error) {
+	l := c.log
 	pace := func(bytes int) error {
 		l.dir().metrics().scrubbed(int64(bytes))
-		if rate == unpaced {
+		if c.rate == unpaced {
 			return nil
 		}
-		return wait(ctx, time.Duration(int64(bytes)*int64(time.Second)/rate))
+		return wait(ctx, time.Duration(int64(bytes)*int64(time.Second)/c.rate))
 	}
 	l.mu.Lock()
 	epochs := slices.Clone(l.epochs.entries)
@@ -185,23 +207,33 @@ func (l *Log) badOf(ctx context.Context, s *segment.Segment, size int64, next pr
 	visit := func(position int64, h *batch.Header) error {
 		reached = h.NextOffset()
 		if err := l.checkEpoch(epochs, h); err != nil {
-			found = append(found, segment.Extent{From: h.BaseOffset, To: h.NextOffset(), Position: position, End: position + int64(h.Size()),
-				Damage: &segment.DamageError{Name: s.Name(), Position: position, Offset: h.BaseOffset, Err: err}})
+			found = append(found, segment.Extent{
+				From: h.BaseOffset, To: h.NextOffset(), Position: position, End: position + int64(h.Size()),
+				Damage: &segment.DamageError{Name: s.Name(), Position: position, Offset: h.BaseOffset, Err: err},
+			})
 		}
 		return nil
 	}
-	err = s.Scrub(segment.ScrubOptions{End: size, Next: next, Pace: pace, Visit: visit, Bad: func(e segment.Extent) { found = append(found, e) }, Again: func() { found, reached = nil, s.Base() }})
+	err = s.Scrub(segment.ScrubOptions{
+		End: size, Next: next, Pace: pace, Visit: visit,
+		Bad:   func(e segment.Extent) { found = append(found, e) },
+		Again: func() { found, reached = nil, s.Base() },
+	})
 	if len(found) > 0 {
 		reached = max(reached, found[len(found)-1].To)
 	}
-	if err == nil && reached < next && l.gapFree() { // somebody has taken a segment while the log was not in use
-		found = append(found, segment.Extent{From: reached, To: next, Position: size, End: size, Damage: &segment.DamageError{Name: s.Name(), Position: size, Offset: reached, Err: fmt.Errorf("records up to offset %d are missing", next)}})
+	if err == nil && reached < next && l.gapFree() { // a segment was removed while the log was not loaded
+		missing := fmt.Errorf("records up to offset %d are missing", next)
+		found = append(found, segment.Extent{
+			From: reached, To: next, Position: size, End: size,
+			Damage: &segment.DamageError{Name: s.Name(), Position: size, Offset: reached, Err: missing},
+		})
 	}
 	if err == nil || !l.has(s) || errors.Is(err, segment.ErrGone) {
 		return found, nil
 	}
 	if ctx.Err() == nil && !noDescriptor(err) {
-		l.unreadable(err)
+		l.corruption.unreadable(err)
 	}
 	return nil, err
 }

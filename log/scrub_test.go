@@ -58,20 +58,20 @@ func TestScrub(t *testing.T) {
 			time.Sleep(2 * time.Minute)
 			synctest.Wait()
 			stop()
-			bad := l.ranges()
+			bad := l.corruption.ranges()
 			if len(bad) != 1 || bad[0].To-bad[0].From > 8 || l.Err() != nil {
 				t.Fatalf("%s: %+v, %v", name, bad, l.Err())
 			}
 			checkAround(t, name, l, bad[0], want)
 			again := openLog(t, openStore(t, broken.CrashClone(nil, 0)), c, NopObserver{})
-			if again.LogEndOffset() != 200 || len(again.ranges()) != 1 {
-				t.Fatalf("%s: after a restart: %+v %v", name, again.ranges(), again.Err())
+			if again.LogEndOffset() != 200 || len(again.corruption.ranges()) != 1 {
+				t.Fatalf("%s: after a restart: %+v %v", name, again.corruption.ranges(), again.Err())
 			}
 			checkAround(t, name+", after a restart", again, bad[0], want)
 			if err := l.Truncate(bad[0].From); err != nil {
 				t.Fatal(err)
 			}
-			if left := l.ranges(); len(left) != 0 {
+			if left := l.corruption.ranges(); len(left) != 0 {
 				t.Errorf("%s: after a truncation: %+v", name, left)
 			}
 		})
@@ -152,7 +152,7 @@ func TestReadMeetsDamage(t *testing.T) {
 		time.Sleep(time.Second)
 		synctest.Wait()
 		stop()
-		bad := l.ranges()
+		bad := l.corruption.ranges()
 		if len(bad) != 1 || l.Err() != nil {
 			t.Fatalf("%+v, %v", bad, l.Err())
 		}
@@ -174,7 +174,7 @@ func TestScrubPaces(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		defer cancel()
 		began := time.Now()
-		if err := l.scrub(ctx, 10_000); err != nil {
+		if err := (logScrub{l, 10_000}).run(ctx); err != nil {
 			t.Fatal(err)
 		}
 		closed := l.Size() - l.active().Size()
@@ -191,7 +191,7 @@ func TestScrubDoesNotHoldUpACut(t *testing.T) {
 		disk := vfs.NewFaulty(mem)
 		l := openLog(t, openStore(t, disk), indexed(), NopObserver{})
 		scrubbed := make(chan error)
-		go func() { scrubbed <- l.scrub(t.Context(), 10) }()
+		go func() { scrubbed <- (logScrub{l, 10}).run(t.Context()) }()
 		synctest.Wait()
 		disk.Set(vfs.Rule{Ops: vfs.OpCreate, Path: ".cleaned", Err: errors.New("the segment is copied")})
 		if err := errors.Join(l.Truncate(99), <-scrubbed, l.Damage()); err != nil {
@@ -226,7 +226,7 @@ func TestScrubKeepsAShortPeriod(t *testing.T) {
 		}
 		time.Sleep(15 * time.Second)
 		synctest.Wait()
-		if bad := l.ranges(); len(bad) != 1 {
+		if bad := l.corruption.ranges(); len(bad) != 1 {
 			t.Fatalf("%+v, %v", bad, l.Err())
 		}
 	})

@@ -53,7 +53,11 @@ func (l *Log) writeSnapshots(all []snapshot) error {
 		}
 	}
 	for _, s := range all {
-		if err := writeFile(l.dir().fs, l.snapshotName(s.offset), s.bytes); err != nil {
+		write := writeFile
+		if l.config.Load().Tiering.Enabled && (s.offset == l.newestSnapshot || l.onlySnapshot(s.offset)) {
+			write = replaceFile // the records that it stands for may be in tiered storage only
+		}
+		if err := write(l.dir().fs, l.snapshotName(s.offset), s.bytes); err != nil {
 			return err
 		}
 		if l.newestSnapshot < s.offset && !isBase(*l.segments.Load(), l.newestSnapshot) {
@@ -64,6 +68,22 @@ func (l *Log) writeSnapshots(all []snapshot) error {
 		l.newestSnapshot = s.offset
 	}
 	return nil
+}
+
+// onlySnapshot tells whether the snapshot at offset stands for records that are in tiered storage only, so
+// that it cannot be rebuilt from the segments.
+func (l *Log) onlySnapshot(offset protocol.Offset) bool {
+	segs := *l.segments.Load()
+	return len(segs) > 0 && offset == segs[0].Base() && l.start.log() < offset
+}
+
+// replaceFile is writeFile in one step: a crash leaves the old contents or the new. The caller syncs the
+// directory.
+func replaceFile(fsys vfs.FS, name string, b []byte) error {
+	if err := writeFile(fsys, name+".tmp", b); err != nil {
+		return err
+	}
+	return fsys.Rename(name+".tmp", name)
 }
 
 // writeFile makes or replaces a small file.
@@ -148,7 +168,7 @@ func (l *Log) restoreProducers(end protocol.Offset) error {
 			beyond = true
 			err = l.dir().fs.Remove(l.snapshotName(offset))
 		case !found:
-			if found = l.loadSnapshot(offset, &state); found {
+			if found, err = l.loadSnapshot(offset, &state); found {
 				from, l.newestSnapshot = offset, offset
 			}
 		case !isBase(segs, offset):
@@ -195,7 +215,9 @@ func (l *Log) readyAborted(segs []*segment.Segment, snapshots []protocol.Offset,
 		if err != nil || begin == from {
 			return from, err
 		}
-		from = l.stateBefore(snapshots, segs, begin, state)
+		if from, err = l.stateBefore(snapshots, segs, begin, state); err != nil {
+			return 0, err
+		}
 	}
 }
 
@@ -204,17 +226,25 @@ func isBase(segs []*segment.Segment, offset protocol.Offset) bool {
 	return i >= 0 && segs[i].Base() == offset
 }
 
-// loadSnapshot reads one; a bad one is removed.
-func (l *Log) loadSnapshot(offset protocol.Offset, into *producer.State) bool {
+// loadSnapshot reads a snapshot, and removes it if it is invalid. It fails only for lack of a descriptor:
+// the file may be intact then, and a tiered log has no other source of the state.
+func (l *Log) loadSnapshot(offset protocol.Offset, into *producer.State) (found bool, err error) {
 	b, err := vfs.ReadFile(l.dir().fs, l.snapshotName(offset), maxSnapshotBytes)
+	if noDescriptor(err) {
+		return false, err
+	}
 	if err == nil {
 		err = into.Load(b)
 	}
-	if err != nil {
+	switch {
+	case err == nil:
+		return true, nil
+	case l.onlySnapshot(offset):
+		l.corruption.lostProducers(offset, err)
+	default:
 		l.dir().logger().Warn("cannot load producer snapshot; rebuilding producer state from the log",
 			slog.String("partition", l.tp.String()), slog.Int64("offset", int64(offset)), slog.Any("error", err))
-		_ = l.dir().fs.Remove(l.snapshotName(offset)) // it will be met again otherwise: no more than that
-		return false
 	}
-	return true
+	_ = l.dir().fs.Remove(l.snapshotName(offset)) // it will be met again otherwise: no more than that
+	return false, nil
 }

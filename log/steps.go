@@ -52,15 +52,23 @@ func (s *Store) Retain()     { s.retain(); s.expireProducers() }
 func (s *Store) Checkpoint() { s.checkpoint() }
 func (s *Store) RemoveDue()  { s.remove(context.Background(), time.Now()) }
 
+// CleanAll cleans until nothing is dirty, and tells how many logs could not be cleaned.
+func (s *Store) CleanAll() (failed int) {
+	c := newCleaner(s)
+	c.cleanAll(context.Background())
+	return len(c.aside)
+}
+
 // Scrub reads all logs that are in use once, without a pause.
 func (s *Store) Scrub() {
 	for _, l := range s.all() {
 		if !l.loaded.Load() || l.Err() != nil {
 			continue
 		}
-		if l.checkFiles(); l.Err() == nil {
-			l.suspect.Store(0)
-			s.tellScrub(context.Background(), l, l.scrub(context.Background(), unpaced))
+		scrub := logScrub{l, unpaced}
+		if scrub.checkFiles(); l.Err() == nil {
+			l.corruption.suspect.Store(0)
+			s.scrubber.report(context.Background(), l, scrub.run(context.Background()))
 		}
 	}
 }

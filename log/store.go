@@ -76,18 +76,19 @@ type Store struct {
 	dirs    []*directory
 
 	descriptors descriptors
+	localChecks localChecks
+	scrubber    scrubber
 
 	producerWarnedMs atomic.Int64 // see warnOfRefusedProducer
 
 	cleaning atomic.Pointer[CleanerOptions]
 	pace     *compact.Pace
 
-	wake      chan struct{}          // one token: the housekeeper has something new
-	scrubWake chan struct{}          // one token: a read has met damage
-	dead      chan struct{}          // closed when the last directory is offline
-	config    atomic.Pointer[Config] // see shared
-	ended     sync.Once              // closes dead
-	before    protocol.BrokerEpoch   // see Previous
+	wake   chan struct{}          // one token: the housekeeper has something new
+	dead   chan struct{}          // closed when the last directory is offline
+	config atomic.Pointer[Config] // see shared
+	ended  sync.Once              // closes dead
+	before protocol.BrokerEpoch   // see Previous
 
 	mu       sync.Mutex
 	logs     map[protocol.TopicPartition]*Log
@@ -114,9 +115,11 @@ func OpenStore(o StoreOptions) (*Store, error) {
 	reserve := vfs.NewReserve(opener, bulk)
 	s := &Store{
 		fs: reserve, watch: watch, files: segment.NewFiles(reserve, o.OpenFiles), logger: o.Logger, metrics: o.Metrics, options: o,
-		wake: make(chan struct{}, 1), removals: removals{wake: make(chan struct{}, 1)}, scrubWake: make(chan struct{}, 1), dead: make(chan struct{}), logs: map[protocol.TopicPartition]*Log{}, moves: map[protocol.TopicPartition]*move{}, preferred: map[protocol.TopicPartition]protocol.DirectoryID{},
+		wake: make(chan struct{}, 1), removals: removals{wake: make(chan struct{}, 1)}, dead: make(chan struct{}), logs: map[protocol.TopicPartition]*Log{}, moves: map[protocol.TopicPartition]*move{}, preferred: map[protocol.TopicPartition]protocol.DirectoryID{},
 		pace: compact.NewPace(0),
 	}
+	s.localChecks.store = s
+	s.scrubber = scrubber{s, make(chan struct{}, 1)}
 	behind := vfs.NewBehind(o.WriteBehindBytes/behindChunk, behindChunk, behindPiece)
 	behind.AllowDirect(directWrites(o.WriteBehindBytes))
 	s.files.WriteBehind(behind)
@@ -290,7 +293,7 @@ func (s *Store) Run(ctx context.Context) error {
 	wg.Go(func() { s.keepHouse(ctx) })
 	wg.Go(func() { s.runRemovals(ctx) })
 	wg.Go(func() { s.flushPinned(ctx) })
-	wg.Go(func() { s.scrub(ctx) })
+	wg.Go(func() { s.scrubber.run(ctx) })
 	wg.Go(func() { s.watchStalls(ctx) })
 	if !s.options.CleanerOff {
 		wg.Go(func() { newCleaner(s).run(ctx) })

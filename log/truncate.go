@@ -5,15 +5,15 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/twmb/franz-go/pkg/kerr"
-
-	"ottla/log/producer"
 	"ottla/log/segment"
 	"ottla/protocol"
 )
 
 // Truncate removes all records at to and after; inside a batch, that batch goes as well. It is durable when it returns. Appends meanwhile are refused; readers keep the bytes
 // that they have pinned: a cut inside a segment waits for them, and if they take too long it copies what is kept into a file of its own.
+//
+// Below the local start offset the producer state is not known, so the log becomes empty at its log start
+// offset, or at to if that is lower.
 func (l *Log) Truncate(to protocol.Offset) error {
 	if err := l.ensure(); err != nil {
 		return err
@@ -21,10 +21,15 @@ func (l *Log) Truncate(to protocol.Offset) error {
 	if to >= protocol.Offset(l.end.Load()) {
 		return nil
 	}
-	if to < protocol.Offset(l.start.Load()) {
-		return l.ResetTo(to)
+	if to < 0 {
+		return l.ResetTo(to) // which refuses it
 	}
-	return l.reshape(func() error { return l.truncate(to) })
+	return l.reshape(func() error {
+		if to < l.start.local() { // retention cannot raise it any more
+			return l.resetTo(min(to, l.start.log()))
+		}
+		return l.truncate(to)
+	})
 }
 
 // Follow makes the log ready for the records of a broker that leads in epoch: what this one still wants to append as an earlier leader is refused from now on, and an epoch that began here without a record has never
@@ -45,17 +50,6 @@ func (l *Log) Follow(epoch protocol.LeaderEpoch) error {
 	l.producers.DropChecks() // the new leader's markers end transactions, and do not say which checks
 	l.epochs.cutEnd(protocol.Offset(l.end.Load()))
 	return nil
-}
-
-// ResetTo removes everything and begins anew at start, as a replica does that is too far behind. It is durable when it returns.
-func (l *Log) ResetTo(start protocol.Offset) error {
-	if err := l.ensure(); err != nil {
-		return err
-	}
-	if start < 0 {
-		return protocol.Errorf(kerr.OffsetOutOfRange, "cannot reset %s to the negative offset %d", l.tp, start)
-	}
-	return l.reshape(func() error { return l.reset(start) })
 }
 
 // reshape runs change with the log's token and without appends, so that it may be slow. If it fails nobody knows what is on disk: the directory is done, or,
@@ -142,7 +136,7 @@ func (l *Log) truncate(to protocol.Offset) error {
 		return err
 	}
 	l.decide()
-	if err := l.cutRanges(0, end); err != nil {
+	if err := l.corruption.keepRanges(0, end); err != nil {
 		return err
 	}
 	if err := l.saveEpochs(); err != nil {
@@ -160,7 +154,7 @@ func (l *Log) replaceLast(by *segment.Segment, nowMs int64) {
 	old := segs[len(segs)-1]
 	segs[len(segs)-1] = by
 	l.publish(segs)
-	l.createdMs = nowMs
+	l.rolling.createdMs = nowMs
 	l.pending.sealed = slices.DeleteFunc(l.pending.sealed, func(s *segment.Segment) bool { return s == old })
 	l.mu.Unlock()
 	old.Close()
@@ -173,9 +167,9 @@ func (l *Log) replaceLast(by *segment.Segment, nowMs int64) {
 func (l *Log) truncationPoint(segs []*segment.Segment, to protocol.Offset) (int, int64, protocol.Offset, error) {
 	i := segmentAt(segs, to)
 	position, end, err := l.cutAt(segs[i], to)
-	for err == nil && position == 0 && i > 0 && int64(end) > l.start.Load() && !l.gapFree() {
+	for err == nil && position == 0 && i > 0 && end > l.start.local() && !l.gapFree() {
 		before := segs[i-1]
-		if l.ranges().among(segs[i-1:i]) != nil {
+		if l.corruption.ranges().among(segs[i-1:i]) != nil {
 			break // a corrupt segment cannot be walked
 		}
 		var next protocol.Offset
@@ -190,14 +184,14 @@ func (l *Log) truncationPoint(segs []*segment.Segment, to protocol.Offset) (int,
 // cutAt is where the batch that holds to begins, and where the one before it ends: in a gap that compaction has left the log then ends before to, at an offset that its files bear out.
 func (l *Log) cutAt(s *segment.Segment, to protocol.Offset) (int64, protocol.Offset, error) {
 	damaged := false
-	for _, bad := range l.ranges() {
+	for _, bad := range l.corruption.ranges() {
 		if bad.Base == s.Base() && bad.From <= to && to < bad.To {
 			return bad.Position, bad.From, nil
 		}
 		damaged = damaged || bad.Base == s.Base()
 	}
 	position, end := s.Size(), to
-	_, err := walkSegment(s, to, l.ranges().past(s, to), func(c *segment.Cursor) (bool, error) {
+	_, err := walkSegment(s, to, l.corruption.ranges().past(s, to), func(c *segment.Cursor) (bool, error) {
 		position, end = c.Position, min(to, c.Header.BaseOffset)
 		return false, nil
 	})
@@ -212,7 +206,7 @@ func (l *Log) cutAt(s *segment.Segment, to protocol.Offset) (int64, protocol.Off
 func (l *Log) shrink(end protocol.Offset) {
 	l.end.Store(int64(end))
 	l.durable.Store(min(l.durable.Load(), int64(end)))
-	l.start.Store(min(l.start.Load(), int64(end)))
+	l.start.truncate(end)
 	l.cleaned.Store(min(l.cleaned.Load(), int64(end)))
 	l.committed.Store(min(l.committed.Load(), int64(end)))
 	l.epochs.cutEnd(end)
@@ -230,6 +224,22 @@ func (l *Log) discard(segs []*segment.Segment) error {
 		}
 	}
 	return l.removeAborted(segs)
+}
+
+// remove renames a segment's files, and the producer snapshot at its base, and has them deleted after
+// file.delete.delay.ms.
+func (l *Log) remove(s *segment.Segment) error {
+	renamed, err := s.Delete()
+	if err != nil {
+		return err
+	}
+	if name, ok, err := l.retireSnapshot(s.Base()); err != nil {
+		return err
+	} else if ok {
+		renamed = append(renamed, name)
+	}
+	l.dir().removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
+	return nil
 }
 
 // removeAborted deletes the transaction indexes of segments that were deleted.
@@ -255,60 +265,4 @@ func (l *Log) removeIndex(s *segment.Segment) error {
 		l.dir().removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
 	}
 	return err
-}
-
-// reset replaces all segments by an empty one.
-func (l *Log) reset(start protocol.Offset) error {
-	segs := *l.segments.Load()
-	l.mu.Lock()
-	l.publish(nil)
-	l.pending.sealed, l.pending.snapshots = nil, nil
-	l.end.Store(int64(start))
-	l.start.Store(int64(start))
-	l.durable.Store(min(l.durable.Load(), int64(start)))
-	l.cleaned.Store(neverCleaned)
-	l.committed.Store(0)
-	l.epochs.entries, l.epochs.changed = nil, true
-	l.producers, l.asFound = producer.State{}, false
-	l.noteUnstable()
-	l.mu.Unlock()
-	if err := l.checkpointNow(); err != nil {
-		return err
-	}
-	if err := l.dir().fs.MkdirAll(l.path()); err != nil {
-		return err
-	}
-	if err := l.cutRanges(0, 0); err != nil {
-		return err
-	}
-	// The segments go durably first: without the snapshots what a crash leaves of them could not be told its producers. Then the snapshots: the log that begins anew would believe them.
-	for _, s := range slices.Backward(segs) {
-		renamed, err := s.Delete()
-		if err != nil {
-			return err
-		}
-		l.dir().removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
-	}
-	if err := l.dir().fs.SyncDir(l.path()); err != nil {
-		return err
-	}
-	if err := l.removeAborted(segs); err != nil {
-		return err
-	}
-	if err := l.dropAllSnapshots(); err != nil {
-		return err
-	}
-	l.mu.Lock()
-	l.pending.folder = l.pending.folder || !l.dir().vouched(l.tp)
-	_, err := l.add(start, l.config.Load(), nowMs())
-	l.mu.Unlock()
-	if err != nil {
-		return err
-	}
-	l.recent.drop()
-	if err := l.saveEpochs(); err != nil {
-		return err
-	}
-	l.dir().changed()
-	return l.dir().fs.SyncDir(l.path())
 }

@@ -66,10 +66,11 @@ type verifier struct {
 	dir    string
 	report *Verification
 
-	partitions            []protocol.TopicPartition // with a folder
-	ids                   map[protocol.TopicPartition]protocol.TopicID
-	points, starts, highs offsetTable
-	redone                map[string]protocol.Offset // by folder: from where on the next start puts back what is missing
+	partitions    []protocol.TopicPartition // with a folder
+	ids           map[protocol.TopicPartition]protocol.TopicID
+	points, highs offsetTable
+	starts        startTables
+	redone        map[string]protocol.Offset // by folder: from where on the next start puts back what is missing
 }
 
 // lone tells whether the folder is that of one partition: it has the name of one (as a data folder may have, data-7), and is not a log directory.
@@ -113,7 +114,10 @@ func (v *verifier) directory(alone bool) (err error) {
 	}
 	_, err = checkpoint.ReadCleanShutdown(v.fs, v.dir)
 	v.report.Clean = err == nil || errors.Is(err, checkpoint.ErrMalformed)
-	for name, table := range map[string]*offsetTable{checkpoint.RecoveryPoints: &v.points, checkpoint.LogStarts: &v.starts, checkpoint.HighWatermarks: &v.highs} {
+	for name, table := range map[string]*offsetTable{
+		checkpoint.RecoveryPoints: &v.points, checkpoint.HighWatermarks: &v.highs,
+		checkpoint.LogStarts: &v.starts.log, localStartsName: &v.starts.local,
+	} {
 		if *table, err = checkpoint.ReadOffsets(v.fs, v.dir, name); errors.Is(err, checkpoint.ErrMalformed) {
 			v.found(Damage, name, "%v", err)
 			v.report.Clean = false

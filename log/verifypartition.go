@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"path"
 	"slices"
 
@@ -38,18 +39,27 @@ func (p *partitionVerifier) found(s Severity, file string, position int64, offse
 }
 
 func (p *partitionVerifier) verify() error {
+	if restarting, err := p.checkRestart(); restarting || err != nil {
+		return err
+	}
 	segs, err := p.segments()
 	if err != nil {
 		return err
 	}
-	start := p.v.starts[p.tp]
+	logStart, start, startKnown := p.v.starts.of(p.tp)
+	startName := "log start offset"
+	if logStart < start {
+		startName = "local start offset"
+		p.found(Note, "", -1, logStart, "offsets %d to %d are in tiered storage only, and are not checked",
+			logStart, start-1)
+	}
 	p.known = protocol.NoLeaderEpoch
 	if entries, err := checkpoint.ReadEpochs(p.v.fs, p.folder); err == nil {
 		p.known = (&epochs{entries: entries}).latest()
 	}
 	for len(segs) > 1 && segs[1].Base() <= start {
 		p.found(Note, path.Base(segs[0].Name()), -1, segs[0].Base(),
-			"is below the log start offset %d and will be deleted at the next start", start)
+			"is below the %s %d and will be deleted at the next start", startName, start)
 		segs = segs[1:]
 	}
 	p.report.Segments = len(segs)
@@ -62,10 +72,10 @@ func (p *partitionVerifier) verify() error {
 		}
 	}
 	p.report.End = max(0, p.next)
-	if p.report.End < p.point && p.point > start {
+	if p.report.End < p.point && p.point > logStart {
 		p.found(Damage, "", -1, p.report.End, "records up to offset %d were durable, the log ends at %d", p.point, p.report.End)
 	}
-	if start, known := p.v.starts[p.tp]; known && start < p.report.Start && start < p.point {
+	if startKnown && start < p.report.Start && start < p.point {
 		p.found(Damage, "", -1, start, "records up to offset %d are missing", p.report.Start)
 	}
 	if p.gaps > 0 {
@@ -73,6 +83,25 @@ func (p *partitionVerifier) verify() error {
 			"%d gaps between offsets, which is normal if the topic is or was compacted", p.gaps)
 	}
 	return errors.Join(p.checkEpochs(), p.checkSnapshots(), p.checkIdentity(), p.checkKnown())
+}
+
+// checkRestart looks for the intent file of a restart, which makes the other files irrelevant.
+func (p *partitionVerifier) checkRestart() (restarting bool, err error) {
+	b, err := vfs.ReadFile(p.v.fs, path.Join(p.folder, restartName), math.MaxInt32)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	if err != nil {
+		return false, err
+	}
+	var r restarter
+	if _, err := r.parseIntent(b); err != nil {
+		p.found(Damage, restartName, -1, protocol.NoOffset, "%v", err)
+		return true, nil
+	}
+	p.report.Start, p.report.End = r.Offset, r.Offset
+	p.found(Note, restartName, -1, r.Offset, "the next start replaces the log by an empty one at offset %d", r.Offset)
+	return true, nil
 }
 
 // segment checks one segment and its indexes.

@@ -106,7 +106,7 @@ func (p *Pass) filter(h *batch.Header, b []byte, keepEmpty bool) (out []byte, ch
 	expired := h.Attributes.DeleteHorizon() && h.BaseTimestamp <= p.scan.o.Now && !p.pending
 	p.out, did, err = batch.Filter(p.out[:0], b, batch.FilterOptions{
 		Horizon: p.scan.o.Now + p.scan.o.DeleteRetention, KeepEmpty: keepEmpty, MaxDecompressed: p.scan.o.inflatable(h),
-	}, func(r *batch.Record) batch.Verdict { return p.judge(r, expired) })
+	}, func(r *batch.Record) batch.Verdict { return p.judge(r, expired, h.NextOffset() <= p.covered) })
 	if tooLarge(err) {
 		p.keep(h, true)
 		return b, false, nil
@@ -142,8 +142,9 @@ func (p *Pass) keep(h *batch.Header, valued bool) {
 	p.Stats.Kept += int64(h.Count)
 }
 
-// judge decides about one record; expired says that its batch's delete horizon is over.
-func (p *Pass) judge(r *batch.Record, expired bool) batch.Verdict {
+// judge decides about one record. expired says that its batch's delete horizon is over, and whole that the
+// key map covers all of the batch.
+func (p *Pass) judge(r *batch.Record, expired, whole bool) batch.Verdict {
 	switch {
 	case r.Offset >= p.covered:
 		return batch.Keep
@@ -156,6 +157,8 @@ func (p *Pass) judge(r *batch.Record, expired bool) batch.Verdict {
 		return batch.Keep
 	case expired, sabotage.On(sabotage.EarlyTombstones):
 		return batch.Drop
+	case !whole:
+		return batch.Keep // a batch has one horizon, which would begin too early for its later tombstones
 	}
 	return batch.Bury
 }

@@ -49,6 +49,14 @@ func (l *List) Advance(to protocol.Offset, bytes int64) {
 	fired.call()
 }
 
+// Rewind takes back the offsets above to: the records that had them are gone, and a waiter for one of
+// their successors has to wait for a later Advance.
+func (l *List) Rewind(to protocol.Offset) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.offset = min(l.offset, to)
+}
+
 // EnterSegment says that the newest visible records lie in the segment that starts at base. If that is
 // another segment than before, every reader is woken: a read ends with its segment, so waiting longer
 // would not enlarge the response. It takes no lock if the segment is the same.

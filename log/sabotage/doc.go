@@ -28,6 +28,10 @@ const (
 	LoseAborted Bug = "lose-aborted"
 	// ReadOpen: the last stable offset does not wait for the transactions that are open.
 	ReadOpen Bug = "read-open"
+	// ForgetLocalStart: local retention deletes segments although the local start offset is not checkpointed.
+	ForgetLocalStart Bug = "forget-local-start"
+	// RestartEarly: a restart at the tiered end changes the log's files before its intent file is durable.
+	RestartEarly Bug = "restart-early"
 )
 
 // Bugs of compaction, which histories of compacted logs are to find.
@@ -45,7 +49,10 @@ const MarkerTwice Bug = "marker-twice"
 const ForgetAtFailover Bug = "forget-at-failover"
 
 // Bugs lists all that a log alone can be caught at.
-var Bugs = []Bug{SkipFsync, AckEarly, SkipDirSync, TrustIndex, AcceptTorn, KeepRedo, EndLapEarly, ForgetProducers, LoseAborted, ReadOpen}
+var Bugs = []Bug{
+	SkipFsync, AckEarly, SkipDirSync, TrustIndex, AcceptTorn, KeepRedo, EndLapEarly, ForgetProducers, LoseAborted,
+	ReadOpen, ForgetLocalStart, RestartEarly,
+}
 
 // Compaction lists those of the cleaner.
 var Compaction = []Bug{KeepAborted, EarlyTombstones}

@@ -54,7 +54,7 @@ func (s *Segment) MaxSwap() int { return int(max(2, s.log.files.budget/8/4)) }
 // supports only ReadAt, FD, Buffered and Release. Each of its reads opens the file through the
 // cache, and fails once the segment has been deleted or replaced: the client then fetches again.
 func (h *Handle) ForReply() *Handle {
-	if h == nil || !h.slot.files.above(replyEighths) {
+	if h == nil || h.memory != nil || !h.slot.files.above(replyEighths) {
 		return h
 	}
 	detached := &Handle{slot: h.slot}

@@ -30,11 +30,21 @@ type CheckedCursor struct {
 	segment *Segment
 	limits  Limits
 	next    protocol.Offset // where the previous batch ends
+
+	window    *window // a later Start reuses it
+	aheadFrom int64   // the position from which small batches are read into window
 }
+
+// A walk that has passed aheadAfter bytes reads windowSize bytes at once, while its batches are smaller than
+// smallBatch. That spares about two system calls for each bufferSize bytes, or for each batch.
+const aheadAfter, windowSize, smallBatch = 32 << 10, 128 << 10, 32 << 10
+
+type window [windowSize]byte
 
 // Start walks s from a boundary that is known to be right, up to the byte at end. It borrows h.
 func (c *CheckedCursor) Start(s *Segment, h *Handle, from Boundary, end int64, limits Limits) {
 	c.segment, c.limits, c.next = s, limits, from.Offset
+	c.aheadFrom = from.Position + aheadAfter
 	c.cursor.Start(h, from.Position, end)
 }
 
@@ -47,6 +57,7 @@ func (c *CheckedCursor) Close() {
 // Next moves to the following batch, and returns false at the end. Corruption is a *DamageError whose
 // Offset is the first offset that cannot be trusted. Any other error comes from the file.
 func (c *CheckedCursor) Next() (bool, error) {
+	c.readAhead()
 	more, err := c.cursor.Next()
 	if more {
 		err = c.check()
@@ -59,6 +70,19 @@ func (c *CheckedCursor) Next() (bool, error) {
 	}
 	c.Header, c.Position, c.next = c.cursor.Header, c.cursor.Position, c.cursor.Header.NextOffset()
 	return true, nil
+}
+
+func (c *CheckedCursor) readAhead() {
+	at := &c.cursor
+	if at.next < c.aheadFrom || at.end-at.next <= bufferSize || at.Header.Size() >= smallBatch || at.hasNextHeader() {
+		return
+	}
+	if c.window == nil {
+		c.window = new(window)
+	}
+	if !at.readAhead(c.window) {
+		c.aheadFrom = at.next + windowSize
+	}
 }
 
 func (c *CheckedCursor) check() error {

@@ -43,8 +43,9 @@ type Cursor struct {
 	h         *Handle
 	next, end int64
 	buf       *buffer
-	from      int64 // position of buf[0]
-	have      int   // bytes in buf
+	window    *window // if set, the latest read is here and not in buf
+	from      int64   // position of the latest read
+	have      int     // its size
 }
 
 // Start walks from the batch that begins at from up to the byte at end. The cursor borrows h: it stays pinned by the caller.
@@ -56,7 +57,7 @@ func (c *Cursor) Start(h *Handle, from, end int64) {
 func (c *Cursor) Close() {
 	if c.buf != nil {
 		c.buf.free()
-		c.buf = nil
+		c.buf, c.window, c.have = nil, nil, 0
 	}
 }
 
@@ -85,10 +86,10 @@ func (c *Cursor) bytes() ([]byte, error) {
 	if c.end-c.next < batch.HeaderSize {
 		return nil, c.damage(io.ErrUnexpectedEOF)
 	}
-	if at := c.next - c.from; c.have > 0 && at+batch.HeaderSize <= int64(c.have) {
-		return c.buf[at:c.have], nil
+	if c.hasNextHeader() {
+		return c.data()[c.next-c.from:], nil
 	}
-	c.from, c.have = c.next, 0
+	c.from, c.window, c.have = c.next, nil, 0
 	n := int(min(bufferSize, c.end-c.next))
 	if err := readFull(c.h, c.buf[:n], c.next); err != nil {
 		if err == io.ErrUnexpectedEOF {
@@ -100,6 +101,30 @@ func (c *Cursor) bytes() ([]byte, error) {
 	return c.buf[:n], nil
 }
 
+// data returns the latest read.
+func (c *Cursor) data() []byte {
+	if c.window != nil {
+		return c.window[:c.have]
+	}
+	return c.buf[:c.have]
+}
+
+func (c *Cursor) hasNextHeader() bool {
+	return c.have > 0 && c.next-c.from+batch.HeaderSize <= int64(c.have)
+}
+
+// readAhead fills w from the next batch on, and reports whether it could. If not, Next reads for
+// itself, and so fails only at the batch that is unreadable.
+func (c *Cursor) readAhead(w *window) bool {
+	n := int(min(windowSize, c.end-c.next))
+	c.from, c.window, c.have = c.next, nil, 0
+	if readFull(c.h, w[:n], c.next) != nil {
+		return false
+	}
+	c.window, c.have = w, n
+	return true
+}
+
 // Batch reads the whole batch that Next moved to, into b if it is large enough.
 func (c *Cursor) Batch(b []byte) ([]byte, error) {
 	n := c.Header.Size()
@@ -108,7 +133,7 @@ func (c *Cursor) Batch(b []byte) ([]byte, error) {
 	}
 	b = b[:n]
 	if at := c.Position - c.from; at+int64(n) <= int64(c.have) { // it was read with its header
-		copy(b, c.buf[at:])
+		copy(b, c.data()[at:])
 		return b, nil
 	}
 	if err := readFull(c.h, b, c.Position); err != nil {

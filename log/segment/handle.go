@@ -14,6 +14,7 @@ import (
 type Handle struct {
 	file   vfs.File         // nil in a detached handle: see ForReply
 	behind *vfs.WriteBehind // file, if that may be written behind; else nil
+	memory *memory          // nil unless the bytes are in memory: see NewMemoryHandle
 	slot   *slot
 	refs   atomic.Int32 // holders, the cache being one of them; 0 is closed
 	used   atomic.Bool  // since the cache's hand last passed
@@ -42,7 +43,13 @@ func (h *Handle) pin() bool {
 
 // Release gives one pin back; the last one closes the file.
 func (h *Handle) Release() {
-	if h.refs.Add(-1) == 0 && h.file != nil {
+	if h.refs.Add(-1) != 0 {
+		return
+	}
+	if h.memory != nil && h.memory.release != nil {
+		h.memory.release()
+	}
+	if h.file != nil {
 		// No record that is unsynced can be lost here: its file is pinned by its writer until the sync.
 		h.closeFile()
 		if left := h.left.Load(); left != nil {
@@ -71,6 +78,9 @@ func (h *Handle) over(patience time.Duration) bool {
 
 // ReadAt reads as io.ReaderAt does. Holders ask for bytes that the segment has, so one that gives fewer is noted.
 func (h *Handle) ReadAt(p []byte, off int64) (int, error) {
+	if h.memory != nil {
+		return h.memory.readAt(p, off)
+	}
 	if h.file == nil {
 		return h.readDetached(p, off)
 	}
@@ -94,10 +104,19 @@ func (h *Handle) Failure() error {
 }
 
 // ReadAside is ReadAt of who reads all data once (vfs.ReadAside).
-func (h *Handle) ReadAside(p []byte, off int64) (int, error) { return vfs.ReadAside(h.file, p, off) }
+func (h *Handle) ReadAside(p []byte, off int64) (int, error) {
+	if h.memory != nil {
+		return h.memory.readAt(p, off)
+	}
+	return vfs.ReadAside(h.file, p, off)
+}
 
 // Stride says that a portion was read and that the next one follows (vfs.Stride).
-func (h *Handle) Stride(off int64, size int) { vfs.Stride(h.file, off, size) }
+func (h *Handle) Stride(off int64, size int) {
+	if h.memory == nil {
+		vfs.Stride(h.file, off, size)
+	}
+}
 
 // FD is the descriptor for sendfile; false where there is none.
 func (h *Handle) FD() (uintptr, bool) {
