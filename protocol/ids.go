@@ -52,10 +52,14 @@ const MetadataTopic = "__cluster_metadata"
 // MetadataTopicID is its fixed id, as in Kafka.
 var MetadataTopicID = TopicID{15: 1}
 
+// CatalogTopic lists the objects of tiered topics. A cluster from before level 7 of ottla.metadata may
+// have an ordinary topic of this name; the metadata image tells them apart.
+const CatalogTopic = "__ottla_objects"
+
 // IsInternal tells the topics that brokers themselves write; clients hide them, and write nothing to them.
 func IsInternal(topic string) bool {
 	switch topic {
-	case "__consumer_offsets", "__transaction_state", "__share_group_state":
+	case "__consumer_offsets", "__transaction_state", "__share_group_state", CatalogTopic:
 		return true
 	}
 	return false

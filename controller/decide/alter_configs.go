@@ -21,6 +21,7 @@ func (d *decision) alterConfigs(req *kmsg.IncrementalAlterConfigsRequest) (Outco
 		return strconv.Itoa(int(r.ResourceType)) + " " + r.ResourceName
 	})
 	counts := resourceCounts{}
+	d.dry = req.ValidateOnly
 	for n := range req.Resources {
 		r := &req.Resources[n]
 		err := protocol.Errorf(kerr.InvalidRequest, "Each resource must appear at most once.")
@@ -92,6 +93,13 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 		return err
 	}
 	d.records = append(d.records, changes...)
+	if scope == config.Broker && r.ResourceName == "" && after[config.StorageID] != before[config.StorageID] {
+		d.admitStoreWriters()
+	}
+	if scope == config.Topic && config.Tiered(after) && !config.Tiered(before) {
+		n := d.view.TieringActivations(r.ResourceName) + 1
+		d.records = append(d.records, d.view.TieringActivationRecords(r.ResourceName, n)...)
+	}
 	if scope == config.Group {
 		d.records = append(d.records, d.ownDeadLetters(r, after)...)
 		d.records = append(d.records, d.ownFilter(r, after)...)
@@ -221,9 +229,17 @@ func (d *decision) checkResult(scope config.Scope, r *kmsg.IncrementalAlterConfi
 		if err := config.ValidateTopic(after); err != nil {
 			return kind(kerr.InvalidConfig, err)
 		}
-		return nil
+		if r.ResourceName == protocol.CatalogTopic && d.view.Catalog() != nil {
+			if err := checkCatalogConfigs(after); err != nil {
+				return err
+			}
+		}
+		return d.checkTiering(r.ResourceName, after)
 	}
 	if err := checkBrokerConfigs(r, after); err != nil {
+		return err
+	}
+	if err := d.checkStoreChange(r.ResourceName, after); err != nil {
 		return err
 	}
 	v := config.Values{Static: d.Static, DynamicBroker: after}

@@ -148,6 +148,9 @@ func (c *cluster) register(l line, items []line) string {
 		req.ClusterID = l.args["cluster"]
 	}
 	req.IncarnationID, req.PreviousBrokerEpoch = id("i"+l.args["incarnation"]), l.number("previous", CacheLost)
+	if l.has("store") {
+		SetSeenStore(req, l.args["store"])
+	}
 	if l.has("rack") {
 		rack := l.args["rack"]
 		req.Rack = &rack

@@ -57,6 +57,9 @@ func (d *decision) growTopic(t *kmsg.CreatePartitionsRequestTopic) error {
 	if topic == nil {
 		return kerr.UnknownTopicOrPartition
 	}
+	if topic == d.view.Catalog() {
+		return errGrowCatalog
+	}
 	before := len(topic.Partitions)
 	switch {
 	case int(t.Count) == before:

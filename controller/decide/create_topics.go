@@ -18,7 +18,7 @@ import (
 // createTopics decides key 19. Each topic succeeds or fails on its own. The answers are in the order of the request; a name given twice is answered once.
 func (d *decision) createTopics(req *kmsg.CreateTopicsRequest) (Outcome, error) {
 	resp := req.ResponseKind().(*kmsg.CreateTopicsResponse)
-	d.strict = req.Version >= 6
+	d.strict, d.dry = req.Version >= 6, req.ValidateOnly
 	if d.countNew(req.Topics) > maxPartitions {
 		return Outcome{}, errTooManyPartitions
 	}
@@ -90,6 +90,14 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 	if err != nil {
 		return err
 	}
+	if err := d.checkTiering(t.Topic, configs); err != nil {
+		return err
+	}
+	if t.Topic == protocol.CatalogTopic {
+		if err := d.configureCatalog(configs); err != nil {
+			return err
+		}
+	}
 	assignments, chosen, err := d.assign(t)
 	if err != nil {
 		return err
@@ -110,6 +118,9 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 		d.records = append(d.records, record.Of(&record.Config{
 			ResourceType: int32(config.Topic), ResourceName: t.Topic, Name: name, Value: &value,
 		}))
+	}
+	if t.Topic == protocol.CatalogTopic {
+		d.records = append(d.records, image.CatalogMark())
 	}
 	reply.TopicID = id
 	reply.NumPartitions = int32(len(assignments))

@@ -113,6 +113,7 @@ type decision struct {
 	by      protocol.Caller
 	records []*record.Record
 	strict  bool          // the caller knows THROTTLING_QUOTA_EXCEEDED
+	dry     bool          // CreateTopics or a change of configs only validates
 	wait    time.Duration // until the caller may create or delete more partitions
 
 	standard []kmsg.CreateTopicsResponseTopicConfig // the configs of a topic that sets none; nil until wanted

@@ -34,12 +34,16 @@ func (d *decision) deleteTopics(req *kmsg.DeleteTopicsRequest) (Outcome, error) 
 		reply := kmsg.NewDeleteTopicsResponseTopic()
 		reply.Topic, reply.TopicID = t.Topic, t.TopicID
 		topic, err := del.resolve(t)
+		if err == nil && topic == d.view.Catalog() {
+			err = errDeleteCatalog
+		}
 		if err == nil {
 			err = d.charge(len(topic.Partitions))
 		}
 		if err == nil {
 			reply.Topic, reply.TopicID = &topic.Name, topic.ID
 			d.records = append(d.records, record.Of(&record.TopicDeletion{TopicId: topic.ID[:]}))
+			d.records = append(d.records, d.view.TieringActivationRecords(topic.Name, 0)...)
 		}
 		reply.ErrorCode, reply.ErrorMessage = protocol.ErrorCode(err), words(err)
 		resp.Topics = append(resp.Topics, reply)

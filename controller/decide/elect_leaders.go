@@ -37,7 +37,7 @@ func (d *decision) electLeaders(req *kmsg.ElectLeadersRequest) (Outcome, error) 
 		for t := range d.view.Topics() {
 			reply := kmsg.ElectLeadersResponseTopic{Topic: t.Name}
 			for n := range t.Partitions {
-				if err := d.electLeader(t, int32(n), req.ElectionType); !errors.Is(err, kerr.ElectionNotNeeded) {
+				if err := d.electUnnamed(t, int32(n), req.ElectionType); !errors.Is(err, kerr.ElectionNotNeeded) {
 					reply.Partitions = append(reply.Partitions, elected(int32(n), err))
 				}
 			}
@@ -59,6 +59,14 @@ func (d *decision) electLeaders(req *kmsg.ElectLeadersRequest) (Outcome, error) 
 		resp.Topics = append(resp.Topics, reply)
 	}
 	return d.divisible(resp)
+}
+
+// electUnnamed is electLeader for a request that asks for all partitions.
+func (d *decision) electUnnamed(t *image.Topic, n int32, kind int8) error {
+	if kind == uncleanElection && t == d.view.Catalog() && t.Partitions[n].Leader == protocol.NoBroker {
+		return errUncleanCatalog
+	}
+	return d.electLeader(t, n, kind)
 }
 
 func (d *decision) electNamed(topic string, n int32, kind int8) error {

@@ -107,7 +107,7 @@ func (g *growth) secure(t *image.Topic) {
 
 // lacksMinISR reports whether an internal topic has finished growing and has no min.insync.replicas yet.
 func (d *decision) lacksMinISR(t *image.Topic) bool {
-	if _, set := d.view.Config(config.Topic, t.Name)[minISRConfig]; set || !protocol.IsInternal(t.Name) {
+	if _, set := d.view.Config(config.Topic, t.Name)[minISRConfig]; set || !d.view.IsInternal(t.Name) {
 		return false
 	}
 	return !slices.ContainsFunc(t.Partitions, func(p image.Partition) bool {

@@ -78,6 +78,7 @@ const (
 	// From here on the work waits.
 	targetStarting
 	targetDown
+	targetLost
 	targetFull
 	targetTooSmall
 	successorFull
@@ -98,6 +99,7 @@ var causeTexts = map[causeKind]string{
 	beingCopied:    "node %d is copying",
 	targetStarting: "node %d, which is to take replicas, has only just come into service",
 	targetDown:     "node %d, which is to take replicas, is down; start it",
+	targetLost:     "node %d was lost with the old cluster; start an empty node with --join to take its place",
 	targetFull:     "the disk of node %d, which is to take replicas, is full; free some space",
 	targetTooSmall: "a replica would take more than half of the free space of node %d; free some space or add a node",
 	targetDrained:  "node %d, which could take replicas, is drained or decommissioned; end that or add a node",
@@ -240,6 +242,8 @@ func (s *survey) progress(p *image.Partition) cause {
 		added := p.Directories[at] == image.Copying || r != nil && slices.Contains(r.Adding, id)
 		switch {
 		case slices.Contains(p.ISR, id) || r != nil && slices.Contains(r.Removing, id):
+		case added && IsLost(s.view, id):
+			return cause{targetLost, id}
 		case added && s.isDown(id):
 			return cause{targetDown, id}
 		case added && slices.Contains(s.pacing.Full, id):

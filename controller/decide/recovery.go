@@ -48,6 +48,13 @@ func ReleaseLost(p *image.Partition, lost func(protocol.BrokerID) bool) *image.P
 // HasLostNodes reports whether ReplaceLost may have work to do.
 func HasLostNodes(v *image.Image) bool { return v.Config(config.Broker, "")[config.LostNodes] != "" }
 
+// IsLost reports whether a node id only holds the place of replicas since a recovery or a restore.
+func IsLost(v *image.Image, id protocol.BrokerID) bool {
+	return v.Broker(id) == nil && slices.ContainsFunc(
+		protocol.ParseNodeAddresses(v.Config(config.Broker, "")[config.LostNodes]),
+		func(n protocol.NodeAddress) bool { return n.ID == id })
+}
+
 // ReplaceLost releases the lost replicas of each partition that has a leader, and moves them to live
 // brokers, with at most the given number of copies at a time. A partition without a leader keeps them,
 // since one of them may be its only complete copy. A node that registers is no longer lost.

@@ -35,6 +35,9 @@ func (d *decision) registerBroker(req *kmsg.BrokerRegistrationRequest) (Outcome,
 	if err == nil {
 		err = d.checkAssigned(id, online)
 	}
+	if err == nil && !amends {
+		err = d.checkBrokerStore(req, resp)
+	}
 	if err == nil && was != nil && !amends && d.holds(was) {
 		err = protocol.Errorf(kerr.DuplicateBrokerRegistration, "Another broker is registered with that broker id.")
 	}
@@ -59,6 +62,9 @@ func (d *decision) registerBroker(req *kmsg.BrokerRegistrationRequest) (Outcome,
 	if fresh && !k.Fenced && len(d.records) > 1 { // in service with the last record: of an entry that is cut only the first part may be committed
 		k.Fenced = true
 		d.records = append(d.records, record.Of(&record.BrokerFencing{Id: req.BrokerID, Epoch: resp.BrokerEpoch}))
+	}
+	if d.view.StorageID() != "" {
+		d.records = append(d.records, d.view.StoreWriterRecords(d.At, req.IncarnationID)...)
 	}
 	return d.divisible(resp)
 }

@@ -42,6 +42,9 @@ func member(req *kmsg.ControllerRegistrationRequest) (raftID uint64, directory p
 func (d *decision) registerController(req *kmsg.ControllerRegistrationRequest) (Outcome, error) {
 	resp := req.ResponseKind().(*kmsg.ControllerRegistrationResponse)
 	k, err := d.controllerRegistration(req)
+	if err == nil {
+		err = d.checkControllerStore(req, resp, k.RaftId)
+	}
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = protocol.ErrorCode(err), protocol.ErrorMessage(err)
 		return d.outcome(resp, false)

@@ -41,7 +41,7 @@ func (d *decision) replacement(r *kmsg.AlterConfigsRequestResource) kmsg.Increme
 		add(c.Name, c.Value, kmsg.IncrementalAlterConfigOpSet)
 	}
 	for _, name := range sortedKeys(d.view.Config(config.Scope(r.ResourceType), r.ResourceName)) {
-		if !kept[name] {
+		if !kept[name] && name != config.StorageID { // the cluster's own, which no client would repeat
 			add(name, nil, kmsg.IncrementalAlterConfigOpDelete)
 		}
 	}

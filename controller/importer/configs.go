@@ -143,7 +143,7 @@ func (j *job) whyLeftOut(r kraft.Resource, name string) string {
 	case scope == config.Broker && d.Mode == config.ReadOnly:
 		return "not a dynamic config in ottla"
 	case name == "remote.storage.enable" && !strings.EqualFold(strings.TrimSpace(value), "false"):
-		return "tiered storage is not supported"
+		return "Kafka's remote segments are not imported; switch tiering on again afterwards"
 	case scope == config.ClientMetrics && !validSubscription(j.state.Configs[r]):
 		return "the subscription is not valid in ottla, whose patterns have RE2 syntax"
 	case d.Validate(value) != nil:

@@ -13,7 +13,7 @@ import (
 	"ottla/protocol/config"
 )
 
-// Options are what a Member needs from the rest of the node. All are required.
+// Options are what a Member needs from the rest of the node. All but CheckStore are required.
 type Options struct {
 	Disks   Disks
 	Epochs  Epochs
@@ -22,6 +22,9 @@ type Options struct {
 	Settings func() config.Values
 	// Given are the node's properties before config.Reconcile added derived values.
 	Given config.Values
+	// CheckStore returns nil if this broker sees the object store with the given id. Without it, the
+	// broker cannot register while a topic is tiered.
+	CheckStore func(ctx context.Context, id string) error
 }
 
 // Member keeps a node registered: as a broker, as a controller, or as both.

@@ -57,9 +57,20 @@ func (m *Member) RegisterBroker(ctx context.Context) error {
 }
 
 func (m *Member) registerOnce(ctx context.Context) (epoch int64, err error) {
-	resp, err := m.submit(ctx, m.brokerRegistration())
+	req := m.brokerRegistration()
+	resp, err := m.submit(ctx, req)
 	if err != nil {
 		return -1, err
+	}
+	if id := decide.RequiredStore(resp.(*kmsg.BrokerRegistrationResponse)); id != "" && m.o.CheckStore != nil {
+		if err := m.o.CheckStore(ctx, id); err != nil {
+			return -1, err
+		}
+		req = m.brokerRegistration()
+		decide.SetSeenStore(req, id)
+		if resp, err = m.submit(ctx, req); err != nil {
+			return -1, err
+		}
 	}
 	m.timing.adopt(decide.SessionTimeout(resp), m.logger)
 	r := resp.(*kmsg.BrokerRegistrationResponse)
@@ -165,14 +176,36 @@ func (m *Member) updateRegistrations(ctx context.Context) bool {
 	if m.controllerIsCurrent(img) {
 		return true
 	}
-	resp, err := m.submit(ctx, m.Peers.controllerRegistration())
-	if err == nil {
-		err = kerr.ErrorForCode(resp.(*kmsg.ControllerRegistrationResponse).ErrorCode)
-	}
+	err := m.registerController(ctx, "")
 	if err != nil {
 		m.logger.Debug("controller registration failed; retrying", "error", err)
 	}
 	return err == nil
+}
+
+// registerController fails the node if its broker, which has yet to register, does not see the cluster's
+// object store. seenStore is the id of the store that it has seen, or "".
+func (m *Member) registerController(ctx context.Context, seenStore string) error {
+	req := m.Peers.controllerRegistration()
+	if m.self.has(protocol.RoleBroker) && m.o.CheckStore != nil && m.Epoch() < 0 {
+		decide.SetStoreSeenByController(req, seenStore)
+	}
+	answer, err := m.submit(ctx, req)
+	if err != nil {
+		return err
+	}
+	resp := answer.(*kmsg.ControllerRegistrationResponse)
+	id := decide.StoreRequiredOfController(resp)
+	if id == "" || seenStore != "" {
+		return kerr.ErrorForCode(resp.ErrorCode)
+	}
+	if err := m.o.CheckStore(ctx, id); err != nil {
+		if ctx.Err() == nil {
+			m.o.Failure.Report(err)
+		}
+		return err
+	}
+	return m.registerController(ctx, id)
 }
 
 // controllerIsCurrent reports whether img has the controller registration that this node would

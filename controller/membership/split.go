@@ -151,6 +151,7 @@ func (m *Member) NoteClaim(clientID string, ip netip.Addr, local net.Addr, prove
 		ClusterID: m.Peers.clusterID, Node: m.id, Alone: !m.Peers.showsOthers(img), Unused: img.TopicCount() == 0,
 		New:             !d.bootstrapped.IsZero() && time.Since(d.bootstrapped) < bootstrap.NewFor,
 		GeneratedSecret: d.o.GeneratedSecret, ConfiguredID: d.o.NewClusterID == m.Peers.clusterID,
+		Restored: img.Restored(),
 	}
 	c.Privileged = !proved && s.GeneratedSecret && privileged()
 	value := c.ClusterID + "@" + claimant

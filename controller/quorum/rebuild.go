@@ -135,7 +135,10 @@ func (q *Machine) overdueBrokers() (gone []protocol.BrokerID) {
 	down := map[protocol.BrokerID]bool{}
 	for _, o := range outages {
 		down[o.Broker] = true
-		r.noteDown(o.Broker, q.now)
+		// A fencing that is only proposed starts no timer: if it were never committed, nothing would stop it.
+		if b := q.committed.Broker(o.Broker); b == nil || b.Fenced {
+			r.noteDown(o.Broker, q.now)
+		}
 	}
 	maps.DeleteFunc(r.downSince, func(id protocol.BrokerID, _ time.Time) bool {
 		return !down[id] && q.speculative.Broker(id) == nil
@@ -183,6 +186,11 @@ func (q *Machine) logRebuilds(outages []decide.Outage, states []protocol.Rebuild
 			continue
 		}
 		fields := []any{"broker", s.Broker, "replicas", outages[n].Replicas}
+		if decide.IsLost(q.speculative, s.Broker) {
+			q.o.Logger.Warn("node was lost with the old cluster: start an empty node with --join to take its place",
+				fields...)
+			continue
+		}
 		if s.State == protocol.RebuildWaiting {
 			fields = append(fields, "in", s.Wait.Round(time.Second))
 		}

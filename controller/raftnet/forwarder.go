@@ -252,7 +252,7 @@ func (f *Forwarder) answered(c *client.Conn, s *forwarded, reply []byte) {
 		return
 	}
 	f.mu.Lock()
-	early := d.Offset > f.published
+	early := d.Offset > f.published && !refusesController(resp)
 	if _, ours := f.underWay[s]; ours && early {
 		s.resp, s.offset = resp, d.Offset
 		f.applying = append(f.applying, s)
@@ -261,6 +261,13 @@ func (f *Forwarder) answered(c *client.Conn, s *forwarded, reply []byte) {
 	if !early {
 		f.finish(s, resp, nil)
 	}
+}
+
+// refusesController reports whether resp keeps this node out of the quorum, so that its image may never
+// reach the offset of the decision.
+func refusesController(resp kmsg.Response) bool {
+	r, ok := resp.(*kmsg.ControllerRegistrationResponse)
+	return ok && r.ErrorCode != 0
 }
 
 // Published says that this node's image has everything up to at: who waited for that is answered.

@@ -9,6 +9,7 @@ package record
 //	4  TopicChange; adding, removing and unasked of Partition and PartitionChange; and transactions: builds of level 3 coordinate none, and do not keep what is undecided from consumers
 //	5  ClientQuota
 //	6  ACLs, SCRAM credentials, delegation tokens, and Config records of groups and client metrics
+//	7  no other records, but tiered topics: earlier builds would take a local log for the whole partition
 const Feature = "ottla.metadata"
 
 // Transactions is Kafka's feature of transactions. Producers go by its level: with 2 partitions are added as they are written to, and each transaction has an epoch of its own (KIP-890).
@@ -23,7 +24,7 @@ const (
 // The levels that this build reads and writes.
 const (
 	MinLevel int16 = 1
-	MaxLevel int16 = 6
+	MaxLevel int16 = 7
 )
 
 // The levels of Feature from which a cluster can store ACLs, SCRAM credentials and delegation
@@ -33,6 +34,9 @@ const (
 	LevelOfGroupConfigs  int16 = 6
 	LevelOfClientMetrics int16 = 6
 )
+
+// LevelOfTiering is the level of Feature from which a cluster can use an object store.
+const LevelOfTiering int16 = 7
 
 // Kafka's codes of the config resources that need a level above MinLevel.
 const (

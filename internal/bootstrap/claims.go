@@ -71,6 +71,8 @@ type Standing struct {
 	ConfiguredID bool
 	// GeneratedSecret says that the node was not given a secret, so no other cluster can prove one to it.
 	GeneratedSecret bool
+	// Restored says that the cluster was built from an object store, on purpose and in place of another.
+	Restored bool
 }
 
 // Verdict is what a node does about a claim.
@@ -95,11 +97,13 @@ func Judge(s Standing, c Claim) Verdict {
 		return Ignore
 	case !c.AtAddress && !sameID:
 		return Ignore
+	case c.Proved && s.Restored: // the caller is left over, and has lost the store
+		return Alarm
 	case c.Proved && (s.New || s.Alone && sameID && c.AtAddress):
 		return RefuseWrites
 	case c.Proved:
 		return Alarm
-	case s.GeneratedSecret && s.Alone && (s.New || s.Unused) && c.AtAddress && c.Privileged:
+	case s.GeneratedSecret && s.Alone && (s.New || s.Unused) && !s.Restored && c.AtAddress && c.Privileged:
 		return RefuseWrites
 	case s.GeneratedSecret && sameID && c.AtAddress && c.Privileged:
 		return Alarm

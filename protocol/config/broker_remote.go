@@ -2,17 +2,18 @@ package config
 
 // Tiered storage.
 var remoteRows = []row{
-	{"remote.log.storage.system.enable", Boolean, "false", ReadOnly, inert, nil,
-		"Runs tiered storage on this broker."},
-	{"remote.fetch.max.wait.ms", Int, "500", ClusterWide, inert, atLeast(1),
+	{"remote.log.storage.system.enable", Boolean, "true", ReadOnly, applied, nil,
+		"Allows tiered storage on this node. The store is not used until a topic is tiered or " +
+			"ottla.storage.url is set."},
+	{"remote.fetch.max.wait.ms", Int, "500", ClusterWide, applied, atLeast(1),
 		"How long a fetch may wait for data from remote storage. Milliseconds."},
-	{"remote.list.offsets.request.timeout.ms", Long, "30000", ClusterWide, inert, atLeast(1),
+	{"remote.list.offsets.request.timeout.ms", Long, "30000", ClusterWide, applied, atLeast(1),
 		"How long a search for an offset by time may wait for remote storage. Milliseconds."},
 	{"remote.log.index.file.cache.total.size.bytes", Long, "1073741824", ClusterWide, inert, atLeast(1),
 		"Disk space for copies of remote indexes."},
 	{"remote.log.manager.copier.thread.pool.size", Int, "10", ClusterWide, inert, atLeast(1),
 		"Workers that copy segments to remote storage."},
-	{"remote.log.manager.copy.max.bytes.per.second", Long, maxInt64, ClusterWide, inert, atLeast(1),
+	{"remote.log.manager.copy.max.bytes.per.second", Long, maxInt64, ClusterWide, applied, atLeast(1),
 		"Bytes per second copied to remote storage."},
 	{"remote.log.manager.copy.quota.window.num", Int, "11", ReadOnly, inert, atLeast(1),
 		"Samples kept for the limit on copying to remote storage."},
@@ -20,7 +21,7 @@ var remoteRows = []row{
 		"Length of one sample for the limit on copying to remote storage. Seconds."},
 	{"remote.log.manager.expiration.thread.pool.size", Int, "10", ClusterWide, inert, atLeast(1),
 		"Workers that delete expired remote segments."},
-	{"remote.log.manager.fetch.max.bytes.per.second", Long, maxInt64, ClusterWide, inert, atLeast(1),
+	{"remote.log.manager.fetch.max.bytes.per.second", Long, maxInt64, ClusterWide, applied, atLeast(1),
 		"Bytes per second fetched from remote storage."},
 	{"remote.log.manager.fetch.quota.window.num", Int, "11", ReadOnly, inert, atLeast(1),
 		"Samples kept for the limit on fetching from remote storage."},
@@ -52,8 +53,8 @@ var remoteRows = []row{
 		"Where that class is found."},
 	{"remote.log.storage.manager.impl.prefix", String, "rsm.config.", ReadOnly, inert, notEmpty,
 		"Prefix of the settings passed to that class."},
-	{"log.remote.copy.lag.bytes", Long, "-1", ClusterWide, inert, atLeast(-1),
+	{"log.remote.copy.lag.bytes", Long, "-1", ClusterWide, applied, atLeast(-1),
 		"Default of the topic config remote.copy.lag.bytes."},
-	{"log.remote.copy.lag.ms", Long, "0", ClusterWide, inert, atLeast(-1),
+	{"log.remote.copy.lag.ms", Long, "0", ClusterWide, applied, atLeast(-1),
 		"Default of the topic config remote.copy.lag.ms."},
 }

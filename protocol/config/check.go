@@ -283,9 +283,6 @@ func ValidateTopic(overrides map[string]string) error {
 		}
 	}
 	v := Values{Override: overrides}
-	if v.Bool("remote.storage.enable") {
-		return wholeError("Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.")
-	}
 	if low, high := v.Int("min.compaction.lag.ms"), v.Int("max.compaction.lag.ms"); low > high {
 		return fmt.Errorf("conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", low, high)
 	}

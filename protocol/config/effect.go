@@ -19,7 +19,7 @@ var (
 	clusterOnly = []string{
 		"ottla.balance.enable", "ottla.balance.not.before.ms", "ottla.decommissioned", "ottla.drained",
 		"ottla.quorum.voters", "ottla.rebuild.after.ms", "ottla.finalize.after.ms", "ottla.partitions.max",
-		LostNodes, RunningOldNodes, StoppedOldNodes, SecondClusters, SplitNodes, SplitClaimedBy,
+		LostNodes, RunningOldNodes, StoppedOldNodes, SecondClusters, SplitNodes, SplitClaimedBy, StorageID,
 	}
 )
 

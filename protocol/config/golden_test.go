@@ -52,6 +52,18 @@ var differences = map[string]string{
 	"broker ottla.cluster.id":                               "ours",
 	"broker ottla.cluster.secret":                           "ours",
 	"broker ottla.cluster.secret.optional":                  "ours",
+	"broker ottla.storage.url":                              "ours",
+	"broker ottla.storage.endpoint":                         "ours",
+	"broker ottla.storage.region":                           "ours",
+	"broker ottla.storage.credentials":                      "ours",
+	"broker ottla.storage.access.key":                       "ours",
+	"broker ottla.storage.secret.key":                       "ours",
+	"broker ottla.storage.object.bytes":                     "ours",
+	"broker ottla.storage.upload.interval.ms":               "ours",
+	"broker ottla.storage.journal.interval.ms":              "ours",
+	"broker ottla.storage.delete.delay.ms":                  "ours",
+	"broker ottla.storage.cache.bytes":                      "ours",
+	"broker ottla.storage.id":                               "ours",
 	"broker ottla.pprof":                                    "ours",
 	"broker ottla.acls.max":                                 "ours",
 	"broker ottla.scrub.bytes.per.second":                   "ours",
@@ -63,8 +75,9 @@ var differences = map[string]string{
 
 // otherDefaults are Kafka's defaults where ours are others, and why.
 var otherDefaults = map[string]struct{ kafkas, why string }{
-	"broker broker.heartbeat.interval.ms": {"2000", "a dead broker's partitions have another leader sooner"},
-	"broker broker.session.timeout.ms":    {"9000", "as for broker.heartbeat.interval.ms"},
+	"broker broker.heartbeat.interval.ms":     {"2000", "a dead broker's partitions have another leader sooner"},
+	"broker broker.session.timeout.ms":        {"9000", "as for broker.heartbeat.interval.ms"},
+	"broker remote.log.storage.system.enable": {"false", "tiered storage needs no plugin"},
 }
 
 var scopeNames = map[string]Scope{"topic": Topic, "broker": Broker}

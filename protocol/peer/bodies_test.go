@@ -123,7 +123,7 @@ func TestReplication(t *testing.T) {
 			t.Errorf("version %d, records cut short: %v", version, s.Err())
 		}
 	}
-	if _, err := ScanReplicated(AppendReplicated(nil, protocol.Errorf(kerr.StaleBrokerEpoch, "another")), ReplicateVersion); !errors.Is(err, kerr.StaleBrokerEpoch) {
+	if _, err := ScanReplicated(AppendReplicated(nil, protocol.Errorf(kerr.StaleBrokerEpoch, "another")), TieredReplicateVersion); !errors.Is(err, kerr.StaleBrokerEpoch) {
 		t.Errorf("refused: %v", err)
 	}
 }
@@ -292,7 +292,7 @@ func FuzzHandshake(f *testing.F) {
 // Calls and replies of followers are read to their end or refused; what is read lies within the body.
 func FuzzReplication(f *testing.F) {
 	f.Add(aWant.Append((&Replicate{Session: 9}).Append(nil)))
-	f.Add(append(aPortion.Append(AppendReplicated(nil, nil), ReplicateVersion), 8, 9))
+	f.Add(append(aPortion.Append(AppendReplicated(nil, nil), TieredReplicateVersion), 8, 9))
 	f.Fuzz(func(t *testing.T, body []byte) {
 		var w Want
 		_, wants, err := ScanReplicate(body)
@@ -304,7 +304,7 @@ func FuzzReplication(f *testing.F) {
 			t.Errorf("%d wants in %d bytes", n, len(body))
 		}
 		var p Portion
-		s, _ := ScanReplicated(body, ReplicateVersion)
+		s, _ := ScanReplicated(body, TieredReplicateVersion)
 		read := 0
 		for s.Next(&p) {
 			read += len(p.Records)

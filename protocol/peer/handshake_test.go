@@ -232,7 +232,7 @@ func TestHighest(t *testing.T) {
 		}
 	}
 	for i, v := range Versions() {
-		if v.Key != FirstKey+int16(i) {
+		if v.Key < FirstKey || i > 0 && v.Key <= Versions()[i-1].Key {
 			t.Errorf("key %d at %d", v.Key, i)
 		}
 	}

@@ -14,8 +14,10 @@ const (
 	KeyCommitted int16 = 10_004
 	// KeyReplicate asks the leader of partitions for their records.
 	KeyReplicate int16 = 10_005
+	// KeyCatalog brings a request to the catalog of tiered storage. Key 10006 is reserved.
+	KeyCatalog int16 = 10_007
 
-	// FirstKey is where the range of our own begins; KeysEnd is one past the last.
+	// FirstKey is where the range of our own begins; KeysEnd is one past the last of its consecutive keys.
 	FirstKey = KeyHello
 	KeysEnd  = KeyReplicate + 1
 )
@@ -33,6 +35,8 @@ const (
 	MaxCommittedFrame = 4 << 10
 	// MaxReplicateFrame holds what a follower wants of some ten thousand partitions.
 	MaxReplicateFrame = 1 << 20
+	// MaxCatalogFrame holds a request that names as many objects as the catalog accepts.
+	MaxCatalogFrame = 1 << 20
 )
 
 // KeyVersions is the range of versions of one key.
@@ -42,7 +46,7 @@ type KeyVersions struct{ Key, Min, Max int16 }
 func Versions() []KeyVersions {
 	return []KeyVersions{
 		{KeyHello, 0, ActAsVersion}, {KeyRaft, 0, 0}, {KeyForward, 0, 0}, {KeyJoin, 0, 0}, {KeyCommitted, 0, 0},
-		{KeyReplicate, 0, ReplicateVersion},
+		{KeyReplicate, 0, TieredReplicateVersion}, {KeyCatalog, 0, 0},
 	}
 }
 

@@ -6,7 +6,7 @@ import (
 	"ottla/protocol"
 )
 
-// Replicate asks the leader of partitions for their records. The body of KeyReplicate, versions 0 and 1:
+// Replicate asks the leader of partitions for their records. The body of KeyReplicate, versions 0 to 2:
 //
 //	 0  session       8  of the follower's connection: what it has asked for before counts on this one alone
 //	 8  begins        1  1: this is its first call
@@ -109,8 +109,9 @@ func (s *WantScanner) Next(w *Want) bool {
 //	42  diverging epoch  4  -1: the follower's log is a prefix of the leader's, as far as that knows
 //	46  diverging end    8  where that epoch ends in the leader's log: the follower has nothing of worth beyond (KIP-595)
 //	54  remaining        8  from version 1 on: bytes of the leader's log behind these records, if they are committed ones; else 0
-//	62  size             4
-//	66  records             whole batches from the one that holds the wanted offset on
+//	62  tiering         1+  from version 2 on: Tier and Restart; one byte if there is neither
+//	63  size             4
+//	67  records             whole batches from the one that holds the wanted offset on
 //
 // A portion without records, error or divergence has only news of the high watermark: the want stays.
 type Portion struct {
@@ -124,10 +125,15 @@ type Portion struct {
 	Remaining      int64 // -1: the leader speaks version 0
 	Size           int
 	Records        []byte // of a portion that was read; aliases the body
+	Tier           Tier
+	Restart        *Restart // nil in all but the answer that starts a follower at the tiered end
 }
 
-// ReplicateVersion is the newest version of KeyReplicate.
-const ReplicateVersion = 1
+// Versions of KeyReplicate. Versions says which one is the newest.
+const (
+	ReplicateVersion       = 1 // adds Portion.Remaining
+	TieredReplicateVersion = 2 // adds Portion.Tier and Portion.Restart
+)
 
 // Answers tells whether the want is answered. Else there is news of the high watermark alone.
 func (p *Portion) Answers() bool {
@@ -150,10 +156,13 @@ func (p *Portion) Append(b []byte, version int16) []byte {
 	if version >= 1 {
 		b = binary.BigEndian.AppendUint64(b, uint64(p.Remaining))
 	}
+	if version >= 2 {
+		b = p.appendTiering(b)
+	}
 	return binary.BigEndian.AppendUint32(b, uint32(p.Size))
 }
 
-// PortionScanner reads a reply. It allocates nothing.
+// PortionScanner reads a reply. It allocates nothing but a Restart.
 type PortionScanner struct {
 	c       cursor
 	version int16
@@ -179,6 +188,9 @@ func (s *PortionScanner) Next(p *Portion) bool {
 	p.DivergingEpoch, p.DivergingEnd = protocol.LeaderEpoch(s.c.uint32()), protocol.Offset(s.c.uint64())
 	if p.Remaining = -1; s.version >= 1 {
 		p.Remaining = int64(s.c.uint64())
+	}
+	if p.Tier, p.Restart = (Tier{}), nil; s.version >= 2 {
+		p.Tier, p.Restart = s.c.tiering()
 	}
 	p.Records = s.c.bytes()
 	p.Size = len(p.Records)

@@ -164,6 +164,11 @@ func (o *output) sourceRange(r *sourceRange) error {
 	if sent, err := o.trySendfile(r); sent {
 		return err
 	}
+	if m, ok := r.source.(memorySource); ok {
+		if b, ok := m.Memory(); ok && r.pos+int64(r.size) <= int64(len(b)) {
+			return o.run(b[r.pos:][:r.size])
+		}
+	}
 	for pos, left := r.pos, r.size; left > 0; {
 		if o.have == len(o.buf.b) {
 			if err := o.flush(true); err != nil {

@@ -98,7 +98,7 @@ func TestANodeTakesNoClientsSlot(t *testing.T) {
 		ask(t, node, "node")
 		ask(t, f.dial(), "client")
 		other := f.dial()
-		send(t, other, request(keyEcho, 1, "node"))
+		_, _ = other.Write(request(keyEcho, 1, "node")) // fails if the server has closed it already
 		wantClosed(t, other)
 		ask(t, node, "still there")
 		f.shutdown()

@@ -12,6 +12,11 @@ type bufferedSource interface {
 	Buffered(from int64) bool
 }
 
+// memorySource is a Source that may have all its bytes in memory, so that they can be sent without a copy.
+type memorySource interface {
+	Memory() (b []byte, ok bool)
+}
+
 // Reply collects the body of a response: one run of bytes, and ranges of pinned sources that stand between them. Large ranges of files are sent by sendfile.
 // The server writes the length, the correlation id and the header's empty tag section (SetFlexible) itself.
 type Reply struct {

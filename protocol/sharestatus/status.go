@@ -65,7 +65,8 @@ type Partition struct {
 
 	// DeadLetterError is why the last dead-letter write failed, or empty if it succeeded.
 	DeadLetterError string `json:"dead_letter_error,omitempty"`
-	// LogError is why some records of the leader's log cannot be read, or empty if none is known to be corrupt.
+	// LogError is why some records of the leader's log cannot be read, or empty if none is known to be corrupt
+	// or unavailable in tiered storage.
 	LogError string `json:"log_error,omitempty"`
 	// FilterError is why the ACLs do not let the group apply its filter, or empty if they do.
 	FilterError string `json:"filter_error,omitempty"`

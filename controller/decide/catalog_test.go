@@ -1,0 +1,49 @@
+package decide
+
+import (
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/protocol"
+)
+
+func TestAnEarlierTopicWithTheCatalogsNameStaysTheUsers(t *testing.T) {
+	id := protocol.TopicID{1}
+	v, _ := image.Empty().Apply(0, 0, []*record.Record{
+		record.Of(&record.FeatureLevel{Name: record.Feature, Level: int32(record.LevelOfTiering)}),
+		record.Of(&record.Topic{Name: protocol.CatalogTopic, Id: id[:]}),
+	})
+	if v.Topic(protocol.CatalogTopic) == nil || v.Catalog() != nil || v.IsInternal(protocol.CatalogTopic) {
+		t.Fatal("the user's topic is missing, or counts as the catalog")
+	}
+	if err := (&decision{view: v}).mayTier("orders"); err != errCatalogNameTaken {
+		t.Errorf("tiering a topic: %v", err)
+	}
+	req := &kmsg.DeleteTopicsRequest{TopicNames: []string{protocol.CatalogTopic}}
+	if outcome, err := Decide(Env{}, v, time.Time{}, protocol.Itself, req); err != nil || len(outcome.Records) != 1 {
+		t.Errorf("deleting the user's topic: %+v, %v", outcome, err)
+	}
+}
+
+func TestAnUncleanElectionOfTheCatalogMustNameIt(t *testing.T) {
+	v, env := threeBrokers()
+	id, directory := protocol.TopicID{9}, protocol.ID{0: 'b', 15: 1}
+	v, _ = v.Apply(v.Offset()+1, 0, []*record.Record{
+		image.CatalogMark(), record.Of(&record.Topic{Name: protocol.CatalogTopic, Id: id[:]}),
+		record.Of(&record.Partition{
+			TopicId: id[:], Replicas: []int32{1}, Directories: directory[:], Leader: int32(protocol.NoBroker),
+		}),
+	})
+	d := &decision{Env: env, view: v}
+	if _, err := d.electLeaders(&kmsg.ElectLeadersRequest{ElectionType: uncleanElection}); err != nil ||
+		len(d.records) > 0 {
+		t.Errorf("electing all partitions: %v, %v", d.records, err)
+	}
+	if err := d.electNamed(protocol.CatalogTopic, 0, uncleanElection); err != nil || len(d.records) != 1 {
+		t.Errorf("electing it by name: %v, %v", d.records, err)
+	}
+}

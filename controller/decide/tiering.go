@@ -1,0 +1,157 @@
+package decide
+
+// This file keeps all brokers of a cluster with tiered topics on one object store. A broker asks the
+// others which store they see, and records its id in the cluster-wide config ottla.storage.id. No topic
+// can be tiered before that. From then on a registration must name the same id.
+
+import (
+	"cmp"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/record"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// storeTag is a tagged field of BrokerRegistration and ControllerRegistration. In a refusal it is the id of
+// the store that the broker must see, and in the next request the broker's word that it does.
+const storeTag = 10_002
+
+// noStoreSeen is the storeTag of a controller that is also a broker, and has not looked at its store.
+const noStoreSeen = "-"
+
+// checkTiering checks the tiered storage settings among the overrides that a topic is to have.
+func (d *decision) checkTiering(topic string, overrides map[string]string) error {
+	wasTiered := config.Tiered(d.view.Config(config.Topic, topic))
+	v := d.broker()
+	v.Override = overrides
+	if config.Tiered(overrides) && !wasTiered {
+		if err := d.mayTier(topic); err != nil {
+			return err
+		}
+	}
+	if wasTiered && !config.Tiered(overrides) && d.compacted(topic) {
+		return protocol.Errorf(kerr.InvalidConfig, "Switching tiered storage off deletes every record that has been "+
+			"compacted in the object store, whatever the local retention. To keep them, leave it on and set "+
+			"`remote.log.copy.disable=true`. To accept the loss, first set `cleanup.policy=delete`.")
+	}
+	if wasTiered && !config.Tiered(overrides) && !v.Bool("remote.log.delete.on.disable") {
+		return protocol.Errorf(kerr.InvalidConfig, "Switching tiered storage off deletes the records that are only "+
+			"in the object store. To keep them readable, set `remote.storage.enable=true,remote.log.copy.disable=true`. "+
+			"To delete them, set `remote.storage.enable=false,remote.log.delete.on.disable=true`.")
+	}
+	if err := config.ValidateTiering(v); err != nil {
+		return kind(kerr.InvalidConfig, err)
+	}
+	return nil
+}
+
+// compacted tells whether a topic's cleanup.policy includes compact before the request.
+func (d *decision) compacted(topic string) bool {
+	v := d.broker()
+	v.Override = d.view.Config(config.Topic, topic)
+	return slices.Contains(v.List("cleanup.policy"), "compact")
+}
+
+func (d *decision) mayTier(topic string) error {
+	switch {
+	case !d.broker().Bool("remote.log.storage.system.enable"):
+		return protocol.Errorf(kerr.InvalidConfig,
+			"Tiered Storage functionality is disabled in the broker. Topic cannot be configured with remote log storage.")
+	case protocol.IsInternal(topic):
+		return protocol.Errorf(kerr.InvalidConfig, "The internal topic %s cannot be tiered.", topic)
+	case d.view.Topic(protocol.CatalogTopic) != nil && d.view.Catalog() == nil:
+		return errCatalogNameTaken
+	}
+	if err := RequireLevel(d.view, record.LevelOfTiering, "Tiered storage"); err != nil {
+		return err
+	}
+	if d.view.StorageID() == "" && !d.dry { // a broker adopts no store for a dry run
+		return protocol.Errorf(kerr.InvalidConfig,
+			"The brokers have not yet confirmed that they see the same object store. Run `ottla storage check`.")
+	}
+	return nil
+}
+
+// checkStoreChange checks the configs that a broker, or with an empty name the cluster, is to have.
+func (d *decision) checkStoreChange(broker string, after map[string]string) error {
+	id := after[config.StorageID]
+	if broker != "" || id == d.view.StorageID() {
+		return nil
+	}
+	if topic := d.view.FirstTieredTopic(); topic != "" {
+		return protocol.Errorf(kerr.InvalidRequest, "%s cannot change while topics are tiered, such as %s.",
+			config.StorageID, topic)
+	}
+	if id == "" {
+		return nil
+	}
+	return RequireLevel(d.view, record.LevelOfTiering, "An object store")
+}
+
+// admitStoreWriters lets the registered brokers write the store. Later ones are admitted as they register.
+func (d *decision) admitStoreWriters() {
+	var incarnations []protocol.ID
+	for _, b := range d.view.Brokers() {
+		incarnations = append(incarnations, b.Incarnation)
+	}
+	d.records = append(d.records, d.view.StoreWriterRecords(d.At, incarnations...)...)
+}
+
+// checkBrokerStore refuses a broker that has not said that it sees the store of the tiered topics, and
+// tells it which store that is.
+func (d *decision) checkBrokerStore(req *kmsg.BrokerRegistrationRequest, resp *kmsg.BrokerRegistrationResponse) error {
+	id := d.view.StorageID()
+	if tagValue(&req.UnknownTags, storeTag) == id || d.view.FirstTieredTopic() == "" {
+		return nil
+	}
+	resp.UnknownTags.Set(storeTag, []byte(id))
+	return protocol.Errorf(kerr.InvalidRegistration, "The broker must see the object store %s.", id)
+}
+
+// checkControllerStore keeps a node out of the quorum until its broker can register. Otherwise it could
+// become a voter and then exit. A controller that is not a broker sends no tag, and needs no store.
+func (d *decision) checkControllerStore(
+	req *kmsg.ControllerRegistrationRequest, resp *kmsg.ControllerRegistrationResponse, raftID uint64,
+) error {
+	id, seen := d.view.StorageID(), tagValue(&req.UnknownTags, storeTag)
+	was := d.view.Controller(protocol.BrokerID(req.ControllerID))
+	if seen == "" || seen == id || was != nil && was.RaftID == raftID || d.view.FirstTieredTopic() == "" {
+		return nil
+	}
+	resp.UnknownTags.Set(storeTag, []byte(id))
+	return protocol.Errorf(kerr.InvalidRegistration, "The node's broker must see the object store %s.", id)
+}
+
+// StoreRequiredOfController is RequiredStore for the controller of a node that is also a broker.
+func StoreRequiredOfController(resp *kmsg.ControllerRegistrationResponse) string {
+	return tagValue(&resp.UnknownTags, storeTag)
+}
+
+// SetStoreSeenByController has a registration say that the node is also a broker, which sees the object
+// store with this id, or with "" that it has not looked.
+func SetStoreSeenByController(req *kmsg.ControllerRegistrationRequest, id string) {
+	req.UnknownTags.Set(storeTag, []byte(cmp.Or(id, noStoreSeen)))
+}
+
+// RequiredStore returns the id of the object store for whose sake a registration was refused, or "".
+func RequiredStore(resp *kmsg.BrokerRegistrationResponse) string {
+	return tagValue(&resp.UnknownTags, storeTag)
+}
+
+// SetSeenStore has a registration say that the broker sees the object store with this id.
+func SetSeenStore(req *kmsg.BrokerRegistrationRequest, id string) {
+	req.UnknownTags.Set(storeTag, []byte(id))
+}
+
+func tagValue(tags *kmsg.Tags, wanted uint32) (value string) {
+	tags.Each(func(tag uint32, b []byte) {
+		if tag == wanted {
+			value = string(b)
+		}
+	})
+	return value
+}

@@ -1,0 +1,48 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ottla/protocol"
+)
+
+// CallOwn makes a call with one of ottla's own keys, and waits for the reply until ctx ends. After an
+// error the broker may still have executed it.
+func (p *Pool) CallOwn(ctx context.Context, to protocol.BrokerID, key, version int16, body []byte) ([]byte, error) {
+	began, l := time.Now(), p.link(linkKey{to: to})
+	c, err := p.connection(ctx, l)
+	if err != nil {
+		return nil, err
+	}
+	if highest, ok := c.Version(key); !ok || highest < version {
+		return nil, fmt.Errorf("broker %d does not support version %d of API key %d", to, version, key)
+	}
+	reply, err := c.Call(ctx, key, version, body)
+	if err == nil {
+		l.touch()
+	} else if waited := time.Since(began); errors.Is(err, context.DeadlineExceeded) && l.silentFor() >= waited {
+		c.End(errUnresponsive)
+	}
+	return reply, err
+}
+
+// connection waits for a link's connection, or for the next attempt to open it to fail.
+func (p *Pool) connection(ctx context.Context, l *link) (*Conn, error) {
+	type result struct {
+		conn *Conn
+		err  error
+	}
+	results := make(chan result, 1)
+	l.withConn(func(c *Conn, err error) { results <- result{c, err} })
+	select {
+	case r := <-results:
+		return r.conn, r.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	case <-p.ctx.Done():
+		return nil, ErrClosed
+	}
+}

@@ -1,0 +1,38 @@
+package config
+
+// StorageID is the cluster-wide config that holds the id of the object store that the cluster uses.
+const StorageID = "ottla.storage.id"
+
+// storageRows are the settings of the object store. Kafka's own are in broker_remote.go.
+var storageRows = []row{
+	{"ottla.storage.url", String, "", ReadOnly, applied, nil,
+		"The object store of tiered topics: file:///DIR or s3://BUCKET/PREFIX. All brokers must see the same " +
+			"store. If it is not set, it is the directory ottla.objects in the first log directory."},
+	{"ottla.storage.endpoint", String, "", ReadOnly, applied, nil,
+		"URL of an S3-compatible service, which gets path-style requests. If it is not set, it is Amazon S3."},
+	{"ottla.storage.region", String, "", ReadOnly, applied, nil,
+		"Region of the bucket. If it is not set, requests are signed for us-east-1."},
+	{"ottla.storage.credentials", String, "static", ReadOnly, applied, oneOf("static", "environment", "instance"),
+		"The only source of the credentials for S3: 'static' is ottla.storage.access.key and " +
+			"ottla.storage.secret.key, 'environment' the AWS_* variables, and 'instance' the role of the " +
+			"machine, container or service account."},
+	{"ottla.storage.access.key", Password, null, ReadOnly, applied, nil, "Access key id of static credentials."},
+	{"ottla.storage.secret.key", Password, null, ReadOnly, applied, nil, "Secret key of static credentials."},
+	{"ottla.storage.object.bytes", Long, "67108864", ClusterWide, applied, between(1024, 1<<30),
+		"A partition's records are uploaded when this many bytes wait. Under a memory limit the default is at " +
+			"most 1/32 of that limit."},
+	{"ottla.storage.upload.interval.ms", Long, "900000", ClusterWide, applied, atLeast(1),
+		"A partition's records are uploaded when the oldest has waited this long. Milliseconds."},
+	{"ottla.storage.journal.interval.ms", Long, "10000", ClusterWide, applied, atLeast(100),
+		"How often changes to metadata, committed offsets, queue positions and the list of objects are " +
+			"uploaded for 'ottla cluster restore'. Milliseconds."},
+	{"ottla.storage.delete.delay.ms", Long, "600000", ClusterWide, applied, atLeast(0),
+		"How long an object stays in the store after retention or compaction has dropped it, so that reads in " +
+			"progress can finish. Milliseconds."},
+	{"ottla.storage.cache.bytes", Long, "268435456", ReadOnly, applied, atLeast(1 << 20),
+		"Memory for records that are read from the object store. Under a memory limit the default is at most " +
+			"an eighth of that limit."},
+	{StorageID, String, "", ClusterWide, applied, nil,
+		"Id of the object store that all brokers have seen. While a topic is tiered, a broker that does not see " +
+			"this store cannot register. Set by the cluster."},
+}

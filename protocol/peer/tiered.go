@@ -1,0 +1,103 @@
+package peer
+
+import (
+	"encoding/binary"
+
+	"ottla/protocol"
+)
+
+// Tier is what the leader of a tiered partition announces about tiered storage.
+type Tier struct {
+	Enabled   bool            // the topic is tiered in the leader's metadata; valid with a high watermark
+	Announced bool            // false: End and Cleaned are not known
+	End       protocol.Offset // the records below it are in tiered storage
+	Cleaned   protocol.Offset // tiered storage is compacted up to it
+}
+
+// Restart tells a follower to replace its log by an empty one that begins at the tiered end. Its
+// portion has the error OFFSET_MOVED_TO_TIERED_STORAGE, and the new log's start offset.
+type Restart struct {
+	Offset    protocol.Offset // the tiered end, or else the leader's log start offset
+	Epochs    []EpochStart    // of the records below Offset, in ascending order
+	Producers []byte          // a producer snapshot as of Offset; when read, it aliases the body
+}
+
+// EpochStart is the offset at which a leader epoch began.
+type EpochStart struct {
+	Epoch protocol.LeaderEpoch
+	Start protocol.Offset
+}
+
+const epochStartSize = 4 + 8
+
+// Size returns the number of bytes that r adds to its portion; 0 if r is nil.
+func (r *Restart) Size() int {
+	if r == nil {
+		return 0
+	}
+	return 8 + 4 + len(r.Epochs)*epochStartSize + 4 + len(r.Producers)
+}
+
+// The tiering field of a portion is a byte of flags, followed by the parts that it names:
+//
+//	hasTier     tiered end 8, cleaned offset 8
+//	hasRestart  offset 8, size of the epochs 4, epochs (epoch 4, start 8), size of the snapshot 4, snapshot
+//	isTiered    nothing
+const (
+	hasTier = 1 << iota
+	hasRestart
+	isTiered
+)
+
+func (p *Portion) appendTiering(b []byte) []byte {
+	flags := len(b)
+	b = append(b, 0)
+	if p.Tier.Enabled {
+		b[flags] |= isTiered
+	}
+	if p.Tier.Announced {
+		b[flags] |= hasTier
+		b = binary.BigEndian.AppendUint64(b, uint64(p.Tier.End))
+		b = binary.BigEndian.AppendUint64(b, uint64(p.Tier.Cleaned))
+	}
+	if r := p.Restart; r != nil {
+		b[flags] |= hasRestart
+		b = binary.BigEndian.AppendUint64(b, uint64(r.Offset))
+		b = binary.BigEndian.AppendUint32(b, uint32(len(r.Epochs)*epochStartSize))
+		for _, e := range r.Epochs {
+			b = binary.BigEndian.AppendUint32(b, uint32(e.Epoch))
+			b = binary.BigEndian.AppendUint64(b, uint64(e.Start))
+		}
+		b = binary.BigEndian.AppendUint32(b, uint32(len(r.Producers)))
+		b = append(b, r.Producers...)
+	}
+	return b
+}
+
+func (c *cursor) tiering() (tier Tier, restart *Restart) {
+	flags := c.uint8()
+	if flags&hasTier != 0 {
+		tier = Tier{Announced: true, End: protocol.Offset(c.uint64()), Cleaned: protocol.Offset(c.uint64())}
+	}
+	tier.Enabled = flags&isTiered != 0
+	if flags&hasRestart != 0 {
+		restart = c.restart()
+	}
+	if flags&^(hasTier|hasRestart|isTiered) != 0 {
+		c.b, c.bad = nil, true
+	}
+	return tier, restart
+}
+
+func (c *cursor) restart() *Restart {
+	r := &Restart{Offset: protocol.Offset(c.uint64())}
+	epochs := cursor{b: c.bytes()}
+	for len(epochs.b) > 0 {
+		e := EpochStart{Epoch: protocol.LeaderEpoch(epochs.uint32()), Start: protocol.Offset(epochs.uint64())}
+		r.Epochs = append(r.Epochs, e)
+	}
+	if r.Producers = c.bytes(); epochs.bad {
+		c.b, c.bad = nil, true
+	}
+	return r
+}
