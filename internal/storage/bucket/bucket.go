@@ -1,0 +1,87 @@
+// Package bucket stores immutable objects under keys, in an S3-compatible store or in a directory.
+package bucket
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"io"
+	"strings"
+	"time"
+)
+
+// Bucket is the part of a store that belongs to one cluster: its keys are relative to the prefix in
+// the store's URL, and use "/" as the separator. Its methods block and are safe for concurrent use.
+//
+// The buckets of Open give each request a deadline, and retry transient failures a few times. A Put or
+// Delete that fails may still take effect, even much later. No method uses the caller's body or
+// buffer after it has returned.
+type Bucket interface {
+	// Put stores the first size bytes of body. When it returns nil, the object is durable and whole.
+	Put(ctx context.Context, key string, body io.ReaderAt, size int64) error
+	// Get fills p with the object's bytes from position on. It fails with ErrNotFound, or with ErrShort
+	// if the object ends earlier.
+	Get(ctx context.Context, key string, position int64, p []byte) error
+	// List calls visit for each object whose key begins with prefix, in no particular order, and stops
+	// at visit's first error.
+	List(ctx context.Context, prefix string, visit func(Info) error) error
+	// Delete removes the objects. A missing one is no error.
+	Delete(ctx context.Context, keys []string) error
+}
+
+// Checksummed is a body of Put that knows its checksum, which spares a pass over its bytes.
+type Checksummed interface {
+	// CRC32C returns the checksum of the first size bytes, if it is known.
+	CRC32C(size int64) (crc uint32, ok bool)
+}
+
+// Info describes an object.
+type Info struct {
+	Key      string
+	Size     int64
+	Modified time.Time // by the store's clock
+}
+
+var (
+	// ErrNotFound says that the store works and has no object under the key.
+	ErrNotFound = errors.New("object not found")
+	// ErrShort says that an object is shorter than the bytes that were asked for.
+	ErrShort = errors.New("object is too short")
+)
+
+// Op names a kind of request.
+type Op string
+
+// The operations of a Bucket.
+const (
+	OpPut    Op = "put"
+	OpGet    Op = "get"
+	OpList   Op = "list"
+	OpDelete Op = "delete"
+)
+
+// ValidKey reports whether every store can hold the key: none of its "/"-separated elements is empty
+// or begins with a dot. List skips whatever else is in the store.
+func ValidKey(key string) bool {
+	for element := range strings.SplitSeq(key, "/") {
+		if element == "" || element[0] == '.' {
+			return false
+		}
+	}
+	return true
+}
+
+// PutBytes stores data under key.
+func PutBytes(ctx context.Context, b Bucket, key string, data []byte) error {
+	return b.Put(ctx, key, bytes.NewReader(data), int64(len(data)))
+}
+
+// ReadAll returns the object that List described. It allocates info.Size bytes, so the caller checks
+// that size first.
+func ReadAll(ctx context.Context, b Bucket, info Info) ([]byte, error) {
+	data := make([]byte, info.Size)
+	if err := b.Get(ctx, info.Key, 0, data); err != nil {
+		return nil, err
+	}
+	return data, nil
+}

@@ -1,0 +1,371 @@
+package bucket
+
+import (
+	"cmp"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash"
+	"hash/crc32"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+)
+
+const (
+	defaultRegion = "us-east-1"
+	maxPutBytes   = 5 << 30
+	// maxIdleConnections covers the parallel GETs of remote reads, so that each block needs no handshake.
+	maxIdleConnections = 128
+	crc32cHeader       = "x-amz-checksum-crc32c"
+)
+
+// s3 is a prefix of a bucket in an S3-compatible store.
+type s3 struct {
+	client      *minio.Core
+	bucket      string
+	prefix      string // empty, or ends with "/"
+	endpoint    *url.URL
+	region      string
+	lookup      minio.BucketLookupType
+	transport   *http.Transport
+	credentials *credentialSource
+
+	useMD5        atomic.Bool // the store refuses CRC32C, or ignores it on an exposed connection
+	singleDeletes atomic.Bool // the store has no bulk delete
+}
+
+func newS3(c Config, name, prefix string, stallTimeout time.Duration) (backend, error) {
+	if err := s3utils.CheckValidBucketName(name); err != nil {
+		return nil, fmt.Errorf("ottla.storage.url has an invalid bucket name: %w", err)
+	}
+	if prefix != "" {
+		if !ValidKey(prefix) {
+			return nil, errors.New("the prefix in ottla.storage.url has an element that is empty or begins with a dot")
+		}
+		prefix += "/"
+	}
+	endpoint, err := parseEndpoint(cmp.Or(c.Endpoint, "https://s3.amazonaws.com"))
+	if err != nil {
+		return nil, err
+	}
+	if strings.ContainsAny(c.Region, "/:@?#, \t\r\n") {
+		return nil, errors.New("ottla.storage.region is not the name of a region, such as eu-west-1")
+	}
+	s := &s3{bucket: name, prefix: prefix, endpoint: endpoint}
+	s.region = cmp.Or(c.Region, s3utils.GetRegionFromURL(*endpoint), defaultRegion)
+	transport := newTransport(c, stallTimeout)
+	if s.credentials, err = newCredentialSource(c, s.region, transport, stallTimeout); err != nil {
+		return nil, err
+	}
+	s.transport = transport
+	if c.Endpoint != "" {
+		s.lookup = minio.BucketLookupPath
+	}
+	if s.client, err = s.newClient(checkedTransport{next: transport}); err != nil {
+		return nil, fmt.Errorf("ottla.storage.endpoint is invalid: %w", err)
+	}
+	if s3utils.IsGoogleEndpoint(*endpoint) {
+		s.useMD5.Store(true)
+		s.singleDeletes.Store(true)
+	}
+	return s, nil
+}
+
+func (s *s3) newClient(transport http.RoundTripper) (*minio.Core, error) {
+	client, err := minio.NewCore(s.endpoint.Host, &minio.Options{
+		Creds: s.credentials.forClient(), Secure: s.endpoint.Scheme == "https", Region: s.region,
+		BucketLookup: s.lookup, Transport: transport, MaxRetries: 1,
+	})
+	if err == nil {
+		client.SetS3EnableDualstack(false) // only the regional name is reachable from every private network
+	}
+	return client, err
+}
+
+// parseEndpoint never quotes the endpoint in its errors, because a wrong one may hold a secret.
+func parseEndpoint(text string) (*url.URL, error) {
+	if strings.Contains(text, "@") {
+		return nil, errors.New("ottla.storage.endpoint must not contain credentials: " +
+			"set ottla.storage.access.key and ottla.storage.secret.key")
+	}
+	u, err := url.Parse(text)
+	switch {
+	case err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "":
+		return nil, errors.New("ottla.storage.endpoint must have the form https://HOST[:PORT] or http://HOST[:PORT]")
+	case strings.Trim(u.Path, "/") != "" || strings.ContainsAny(text, "?#"):
+		return nil, errors.New("ottla.storage.endpoint must not have a path or a query: " +
+			"the bucket belongs in ottla.storage.url, as in s3://BUCKET/PREFIX")
+	}
+	return &url.URL{Scheme: u.Scheme, Host: u.Host}, nil
+}
+
+// newTransport speaks HTTP/1.1 only, so that parallel requests have connections of their own and a stall
+// closes just one. It trusts the system's certificate authorities, which SSL_CERT_FILE selects.
+func newTransport(c Config, stallTimeout time.Duration) *http.Transport {
+	t := &http.Transport{
+		DialContext:         c.Dial,
+		TLSHandshakeTimeout: stallTimeout,
+		MaxIdleConnsPerHost: maxIdleConnections,
+		IdleConnTimeout:     15 * time.Second, // before the store closes them
+		DisableCompression:  true,
+		WriteBufferSize:     64 << 10,
+	}
+	if c.Dial == nil {
+		t.Proxy = http.ProxyFromEnvironment
+		t.DialContext = (&net.Dialer{Timeout: stallTimeout / 3}).DialContext
+	}
+	dial := t.DialContext
+	t.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		conn, err := dial(ctx, network, address)
+		if tcp, ok := conn.(*net.TCPConn); ok && err == nil {
+			return uploadConn{tcp}, nil
+		}
+		return conn, err
+	}
+	return t
+}
+
+// uploadConn sends the body of a plain HTTP request with an eighth of the system calls of a *net.TCPConn.
+type uploadConn struct{ net.Conn }
+
+// ReadFrom implements io.ReaderFrom.
+func (c uploadConn) ReadFrom(r io.Reader) (int64, error) { return copyInChunks(c.Conn, r) }
+
+// request signs and sends one request, and explains its failure.
+func (s *s3) request(a *attempt, op Op, send func(context.Context) error) error {
+	if err := s.credentials.refresh(a.ctx); err != nil {
+		return err
+	}
+	var r reply
+	if err := send(context.WithValue(a.ctx, replyKey{}, &r)); err != nil {
+		return s.explain(a, op, r, err)
+	}
+	return nil
+}
+
+func (s *s3) put(a *attempt, key string, body io.ReaderAt, size int64) error {
+	if size > maxPutBytes {
+		return fmt.Errorf("an object of %d bytes exceeds S3's limit of 5 GiB: lower ottla.storage.object.bytes", size)
+	}
+	useMD5 := s.useMD5.Load()
+	err := s.putWith(a, key, body, size, useMD5)
+	if !useMD5 && (errors.Is(err, errChecksumRefused) || errors.Is(err, errChecksumIgnored)) {
+		if err = s.putWith(a, key, body, size, true); err == nil {
+			s.useMD5.Store(true)
+		}
+	}
+	return err
+}
+
+// putWith does not sign the payload, which would cost a SHA-256 of it. A checksum in a signed header lets
+// the store detect corruption in transit.
+func (s *s3) putWith(a *attempt, key string, body io.ReaderAt, size int64, useMD5 bool) error {
+	sum, err := checksumOf(body, size, useMD5)
+	if err != nil {
+		return cmp.Or(context.Cause(a.ctx), err)
+	}
+	checksum := base64.StdEncoding.EncodeToString(sum)
+	options, contentMD5 := minio.PutObjectOptions{DisableContentSha256: true}, checksum
+	if !useMD5 {
+		options.UserMetadata, contentMD5 = map[string]string{crc32cHeader: checksum}, ""
+	}
+	var stored minio.UploadInfo
+	err = s.request(a, OpPut, func(ctx context.Context) (err error) {
+		reader := io.NewSectionReader(body, 0, size)
+		stored, err = s.client.PutObject(ctx, s.bucket, s.prefix+key, reader, size, contentMD5, "", options)
+		return err
+	})
+	switch {
+	case err != nil || useMD5 || stored.ChecksumCRC32C == checksum:
+		return err
+	case stored.ChecksumCRC32C != "":
+		return s.errNotIntact("its CRC32C differs")
+	case s.exposed():
+		return errChecksumIgnored
+	}
+	return nil
+}
+
+// checksumOf returns the MD5 or the CRC32C of the first size bytes of body.
+func checksumOf(body io.ReaderAt, size int64, useMD5 bool) ([]byte, error) {
+	var sum hash.Hash = crc32.New(crc32.MakeTable(crc32.Castagnoli))
+	if useMD5 {
+		sum = md5.New()
+	} else if body, ok := body.(Checksummed); ok {
+		if crc, ok := body.CRC32C(size); ok {
+			return binary.BigEndian.AppendUint32(nil, crc), nil
+		}
+	}
+	_, err := copyInChunks(sum, io.NewSectionReader(body, 0, size))
+	return sum.Sum(nil), err
+}
+
+// copyInChunks is io.Copy through a large buffer from the pool.
+func copyInChunks(to io.Writer, from io.Reader) (int64, error) {
+	chunk := chunks.Get().(*[chunkBytes]byte)
+	defer chunks.Put(chunk)
+	return io.CopyBuffer(struct{ io.Writer }{to}, from, chunk[:]) // hides ReadFrom, which would ignore the buffer
+}
+
+// exposed reports whether bytes cross a network without the integrity check of TLS. Only then is MD5,
+// which costs far more CPU time than CRC32C, worth sending to a store that ignores CRC32C.
+func (s *s3) exposed() bool {
+	host := s.endpoint.Hostname()
+	return s.endpoint.Scheme == "http" && host != "localhost" && !net.ParseIP(host).IsLoopback()
+}
+
+func (s *s3) get(a *attempt, key string, position int64, p []byte) error {
+	// A range cannot be empty, so an empty read asks for the byte before its position.
+	empty := len(p) == 0
+	if empty {
+		p = make([]byte, 1)
+		position--
+	}
+	var options minio.GetObjectOptions
+	first := max(position, 0)
+	options.Set("Range", fmt.Sprintf("bytes=%d-%d", first, first+int64(len(p))-1))
+	err := s.request(a, OpGet, func(ctx context.Context) error {
+		body, info, header, err := s.client.GetObject(ctx, s.bucket, s.prefix+key, options)
+		if err != nil {
+			return err
+		}
+		defer body.Close()
+		if err := checkRange(header.Get("Content-Range"), info.Size, first, int64(len(p))); err != nil {
+			return err
+		}
+		if _, err := io.ReadFull(progressReader{a, body}, p); err != nil {
+			return err
+		}
+		// The connection is reused only once the end of a chunked body has been read.
+		_, _ = body.Read(make([]byte, 1))
+		return nil
+	})
+	if position < 0 && errors.Is(err, ErrShort) {
+		return nil // an empty read of an empty object
+	}
+	return err
+}
+
+// checkRange makes sure that a response of the given length begins with the bytes that were asked for.
+func checkRange(contentRange string, length, position, size int64) error {
+	var first, last int64
+	if contentRange == "" && length >= 0 {
+		// This is the whole object.
+		if position+size > length {
+			return ErrShort
+		}
+		last = length - 1
+	} else if _, err := fmt.Sscanf(contentRange, "bytes %d-%d/", &first, &last); err != nil {
+		return errWrongRange
+	}
+	switch {
+	case first != position:
+		return errWrongRange
+	case last < position+size-1:
+		return ErrShort
+	}
+	return nil
+}
+
+type progressReader struct {
+	*attempt
+	io.Reader
+}
+
+func (r progressReader) Read(p []byte) (int, error) {
+	if err := r.progress(); err != nil {
+		return 0, err
+	}
+	return r.Reader.Read(p)
+}
+
+func (s *s3) list(prefix string) func(*attempt) (page, error) {
+	token := ""
+	return func(a *attempt) (p page, err error) {
+		err = s.request(a, OpList, func(ctx context.Context) error {
+			result, err := s.listPage(ctx, s.prefix+prefix, token)
+			if err != nil {
+				return err
+			}
+			for _, o := range result.Contents {
+				key, ours := strings.CutPrefix(o.Key, s.prefix)
+				if ours && ValidKey(key) && strings.HasPrefix(key, prefix) {
+					p.objects = append(p.objects, Info{Key: key, Size: o.Size, Modified: o.LastModified})
+				}
+			}
+			p.more, token = result.IsTruncated, result.NextContinuationToken
+			return nil
+		})
+		return p, err
+	}
+}
+
+// listPage fetches one page. minio-go's call for that takes no context, and its iterator hides the pages.
+// So each page has a client whose transport supplies the context.
+func (s *s3) listPage(ctx context.Context, prefix, token string) (minio.ListBucketV2Result, error) {
+	client, err := s.newClient(checkedTransport{next: s.transport, ctx: ctx})
+	if err != nil {
+		return minio.ListBucketV2Result{}, err
+	}
+	result, err := client.ListObjectsV2(s.bucket, prefix, "", token, "", maxPageKeys)
+	if err == nil && result.Name == "" {
+		err = errNotS3 // any XML document decodes as an empty list
+	}
+	return result, err
+}
+
+func (s *s3) deleteLimit() int {
+	if s.singleDeletes.Load() {
+		return 1
+	}
+	return maxPageKeys
+}
+
+func (s *s3) delete(a *attempt, keys []string) error {
+	if len(keys) == 1 {
+		return s.request(a, OpDelete, func(ctx context.Context) error {
+			return unlessMissing(s.client.RemoveObject(ctx, s.bucket, s.prefix+keys[0], minio.RemoveObjectOptions{}))
+		})
+	}
+	objects := make(chan minio.ObjectInfo, len(keys))
+	for _, key := range keys {
+		objects <- minio.ObjectInfo{Key: s.prefix + key}
+	}
+	close(objects)
+	return s.request(a, OpDelete, func(ctx context.Context) (err error) {
+		confirmed := 0
+		for result := range s.client.RemoveObjectsWithResult(ctx, s.bucket, objects, minio.RemoveObjectsOptions{}) {
+			err = cmp.Or(err, unlessMissing(result.Err))
+			confirmed++
+		}
+		unsupported := []int{http.StatusBadRequest, http.StatusMethodNotAllowed, http.StatusNotImplemented}
+		refusal := minio.ToErrorResponse(err)
+		// minio-go drops some errors of single keys, which then are missing from the results.
+		if err == nil && confirmed < len(keys) ||
+			slices.Contains(unsupported, refusal.StatusCode) && s.cause(OpDelete, reply{}, refusal) == nil {
+			s.singleDeletes.Store(true)
+			return errNoBulkDelete
+		}
+		return err
+	})
+}
+
+// unlessMissing ignores the error that some stores give for deleting a missing object.
+func unlessMissing(err error) error {
+	if minio.ToErrorResponse(err).Code == minio.NoSuchKey {
+		return nil
+	}
+	return err
+}

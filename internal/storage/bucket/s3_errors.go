@@ -1,0 +1,239 @@
+package bucket
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"encoding/xml"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"syscall"
+	"time"
+	"unicode"
+
+	"github.com/minio/minio-go/v7"
+)
+
+var (
+	errNotS3           = errors.New("the answer is not that of an S3 API")
+	errPlainToTLS      = errors.New("the server expects TLS")
+	errWrongRange      = errors.New("the store answered a ranged GET with other bytes than were asked for")
+	errChecksumRefused = errors.New("the store refuses the request's checksum header")
+	errChecksumIgnored = errors.New("the store does not verify CRC32C")
+)
+
+// reply is what the transport saw of a response, for explaining an error.
+type reply struct {
+	status int
+	skew   time.Duration // this node's clock minus the store's
+	broken error         // why there was no usable response; minio-go rewrites some of these
+}
+
+type replyKey struct{}
+
+// checkedTransport fails on responses that do not come from an S3 API. minio-go would take any web
+// server's 404 for a missing object, and its 200 for a stored one.
+type checkedTransport struct {
+	next http.RoundTripper
+	ctx  context.Context // if set, replaces the request's
+}
+
+// RoundTrip implements http.RoundTripper.
+func (t checkedTransport) RoundTrip(request *http.Request) (*http.Response, error) {
+	if t.ctx != nil {
+		request = request.WithContext(t.ctx)
+	}
+	r := request.Context().Value(replyKey{}).(*reply)
+	response, err := t.next.RoundTrip(request)
+	if err == nil {
+		r.status = response.StatusCode
+		if date, err := http.ParseTime(response.Header.Get("Date")); err == nil {
+			r.skew = time.Since(date)
+		}
+		if err = checkResponse(request.Method, response); err != nil {
+			response.Body.Close()
+			response = nil
+		}
+	}
+	r.broken = err
+	return response, err
+}
+
+func checkResponse(method string, response *http.Response) error {
+	if response.StatusCode < http.StatusMultipleChoices {
+		html := strings.HasPrefix(response.Header.Get("Content-Type"), "text/html")
+		if response.Header.Get("ETag") == "" && (html && response.ContentLength != 0 || method == http.MethodPut) {
+			return errNotS3
+		}
+		return nil
+	}
+	switch response.StatusCode {
+	case http.StatusRequestedRangeNotSatisfiable, http.StatusMethodNotAllowed, http.StatusNotImplemented:
+		return nil // the status says it all
+	}
+	body, err := io.ReadAll(io.LimitReader(response.Body, 64<<10))
+	if err != nil {
+		return err
+	}
+	response.Body.Close()
+	response.Body = io.NopCloser(bytes.NewReader(body))
+	var refusal minio.ErrorResponse
+	switch {
+	case xml.Unmarshal(body, &refusal) == nil && refusal.Code != "":
+		return nil
+	case response.StatusCode == http.StatusBadRequest && bytes.Contains(body, []byte("HTTPS")):
+		return errPlainToTLS
+	}
+	return errNotS3
+}
+
+// explain turns the failure of a request into one line that names the cause and the setting to check.
+func (s *s3) explain(a *attempt, op Op, r reply, err error) error {
+	var refusal minio.ErrorResponse
+	switch cause := context.Cause(a.ctx); {
+	case errors.Is(err, ErrShort), errors.Is(err, errWrongRange), errors.Is(err, errNoBulkDelete):
+		return err
+	case errors.Is(cause, context.DeadlineExceeded):
+		return transientError{fmt.Errorf("%s does not respond (%w): check the store, the network and "+
+			"ottla.storage.endpoint", s.endpoint, cause)}
+	case cause != nil:
+		return cause
+	case r.broken != nil || !errors.As(err, &refusal):
+		return s.explainConnection(r, cmp.Or(r.broken, err))
+	}
+	if err := s.cause(op, r, refusal); err != nil {
+		return err
+	}
+	text := oneLine(s.credentials.redact(refusal.Code + ": " + refusal.Message))
+	lower := strings.ToLower(text)
+	switch status := refusal.StatusCode; {
+	case op == OpPut && (status == http.StatusNotImplemented ||
+		status == http.StatusBadRequest && (strings.Contains(lower, "checksum") || strings.Contains(lower, "header"))):
+		return fmt.Errorf("%w (%s)", errChecksumRefused, text)
+	case busy(status), refusal.Code == "InternalError", refusal.Code == "OperationAborted":
+		return transientError{fmt.Errorf("the store at %s has failed (%s)", s.endpoint, text)}
+	}
+	return fmt.Errorf("the store at %s refused the request (%s)", s.endpoint, text)
+}
+
+// busy reports whether an HTTP status asks the client to try again.
+func busy(status int) bool {
+	return status >= http.StatusInternalServerError && status != http.StatusNotImplemented ||
+		status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
+}
+
+// cause explains the S3 errors that have a known cause, and returns nil for the others.
+func (s *s3) cause(op Op, r reply, e minio.ErrorResponse) error {
+	keys := s.credentials
+	regional := e.Code == "PermanentRedirect" || e.Code == "InvalidRegion" ||
+		e.Code == "IllegalLocationConstraintException" ||
+		e.Code == "AuthorizationHeaderMalformed" && (e.Region != "" || strings.Contains(e.Message, "region"))
+	switch {
+	case op == OpGet && e.Code == "NoSuchKey":
+		return ErrNotFound
+	case op == OpGet && e.StatusCode == http.StatusRequestedRangeNotSatisfiable:
+		return ErrShort
+	case e.Code == "NoSuchBucket":
+		return fmt.Errorf("bucket %s does not exist at %s: create it, or correct ottla.storage.url",
+			s.bucket, s.endpoint)
+	case e.Code == "InvalidBucketName":
+		return fmt.Errorf("%s does not allow the bucket name %s: correct ottla.storage.url", s.endpoint, s.bucket)
+	case (regional || e.Code == "TemporaryRedirect") && e.Region != "" && e.Region != s.region:
+		return fmt.Errorf("bucket %s is in region %s, not %s: set ottla.storage.region=%[2]s",
+			s.bucket, oneLine(e.Region), s.region)
+	case regional:
+		return fmt.Errorf("bucket %s is not in region %s: set ottla.storage.region to its region", s.bucket, s.region)
+	case e.Code == "RequestTimeTooSkewed", e.StatusCode == http.StatusForbidden && r.skew.Abs() > 15*time.Minute:
+		amount := "too much"
+		if r.skew.Abs() > time.Minute {
+			amount = r.skew.Abs().Round(time.Minute).String()
+		}
+		return fmt.Errorf("this node's clock differs from the store's by %s, so the store refuses its signatures: "+
+			"synchronize both clocks", amount)
+	case e.Code == "InvalidAccessKeyId":
+		return fmt.Errorf("%s does not know the access key: check %s", s.endpoint, keys.accessKeyName)
+	case e.Code == "SignatureDoesNotMatch":
+		return fmt.Errorf("the secret key does not match the access key: check %s", keys.secretKeyName)
+	case e.Code == "ExpiredToken", e.Code == "InvalidToken", e.Code == "TokenRefreshRequired":
+		return errors.New("the session token has expired or is invalid: renew the credentials that " +
+			"ottla.storage.credentials selects")
+	case e.Code == "AccessDenied":
+		permission := map[Op]string{
+			OpPut: "s3:PutObject", OpGet: "s3:GetObject and s3:ListBucket",
+			OpList: "s3:ListBucket", OpDelete: "s3:DeleteObject",
+		}[op]
+		return fmt.Errorf("access denied: the identity behind %s needs %s on bucket %s (%s)",
+			keys.accessKeyName, permission, s.bucket, oneLine(keys.redact(e.Message)))
+	case e.Code == "BadDigest", e.Code == "XAmzContentChecksumMismatch", e.Code == "IncompleteBody",
+		e.Code == "RequestTimeout":
+		return s.errNotIntact(e.Code)
+	case e.Code == "SlowDown":
+		return transientError{fmt.Errorf("the store at %s is throttling requests (SlowDown)", s.endpoint)}
+	}
+	return nil
+}
+
+func (s *s3) errNotIntact(evidence string) error {
+	return transientError{fmt.Errorf("the request did not reach %s intact (%s): check the network",
+		s.endpoint, evidence)}
+}
+
+// explainConnection explains a failure without an S3 error.
+func (s *s3) explainConnection(r reply, err error) error {
+	if urlErr := (*url.Error)(nil); errors.As(err, &urlErr) {
+		err = urlErr.Err
+	}
+	var (
+		certificate *tls.CertificateVerificationError
+		dns         *net.DNSError
+	)
+	text := oneLine(s.credentials.redact(err.Error()))
+	switch {
+	case errors.Is(err, errPlainToTLS), strings.Contains(text, `malformed HTTP response "\x15\x03`):
+		return fmt.Errorf("%s expects TLS: use https:// in ottla.storage.endpoint", s.endpoint.Host)
+	case errors.As(err, new(tls.RecordHeaderError)), errors.Is(err, http.ErrSchemeMismatch):
+		return fmt.Errorf("%s does not speak TLS: use http:// in ottla.storage.endpoint, or correct its port",
+			s.endpoint.Host)
+	case errors.As(err, new(x509.UnknownAuthorityError)):
+		return fmt.Errorf("the certificate of %s is signed by an unknown authority: set the environment variable "+
+			"SSL_CERT_FILE to a file with that authority's certificate", s.endpoint)
+	case errors.As(err, &certificate):
+		return fmt.Errorf("the certificate of %s is not valid (%s): check ottla.storage.endpoint",
+			s.endpoint, oneLine(certificate.Err.Error()))
+	case errors.As(err, &dns) && dns.IsNotFound:
+		return fmt.Errorf("host %s is unknown: check ottla.storage.endpoint and ottla.storage.region", dns.Name)
+	case errors.Is(err, syscall.ECONNREFUSED):
+		return transientError{fmt.Errorf("%s refuses connections: start the store, or correct ottla.storage.endpoint",
+			s.endpoint)}
+	case errors.Is(err, errNotS3) && busy(r.status):
+		return transientError{fmt.Errorf("the store at %s is unavailable (HTTP %d)", s.endpoint, r.status)}
+	case errors.Is(err, errNotS3), strings.Contains(text, "malformed HTTP"):
+		return fmt.Errorf("%s does not answer like an S3 API%s: check the host, port and scheme in "+
+			"ottla.storage.endpoint", s.endpoint, statusNote(r.status))
+	}
+	return transientError{fmt.Errorf("the request to %s failed (%s): check the store, the network and "+
+		"ottla.storage.endpoint", s.endpoint, text)}
+}
+
+func statusNote(status int) string {
+	if status == 0 {
+		return ""
+	}
+	return fmt.Sprintf(" (HTTP %d)", status)
+}
+
+// oneLine makes a server's text fit for a log line.
+func oneLine(text string) string {
+	text = strings.Join(strings.FieldsFunc(text, func(r rune) bool { return r == ' ' || !unicode.IsPrint(r) }), " ")
+	if runes := []rune(text); len(runes) > 300 {
+		return string(runes[:300]) + "..."
+	}
+	return text
+}

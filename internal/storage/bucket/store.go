@@ -1,0 +1,166 @@
+package bucket
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"math/rand/v2"
+	"slices"
+	"time"
+)
+
+const (
+	maxAttempts  = 4
+	firstBackOff = 100 * time.Millisecond // tripled after each attempt
+	maxPageKeys  = 1000                   // of a list or a delete, as in S3
+)
+
+// backend makes single requests. Each returns soon after its attempt's context has ended.
+type backend interface {
+	put(a *attempt, key string, body io.ReaderAt, size int64) error
+	get(a *attempt, key string, position int64, p []byte) error
+	// list returns a function that fetches the next page. After an error it fetches the same page again.
+	list(prefix string) func(*attempt) (page, error)
+	// deleteLimit is the most keys that delete should be given.
+	deleteLimit() int
+	delete(a *attempt, keys []string) error
+}
+
+type page struct {
+	objects []Info
+	more    bool
+}
+
+// transientError marks a failure that another attempt may not have.
+type transientError struct{ error }
+
+func (e transientError) Unwrap() error { return e.error }
+
+// errNoBulkDelete says that the backend has lowered its deleteLimit, and that the keys must be sent again.
+var errNoBulkDelete = errors.New("the store has no bulk delete")
+
+// store adds deadlines, retries and counters to a backend.
+type store struct {
+	url          string
+	backend      backend
+	stallTimeout time.Duration
+	metrics      *Metrics
+}
+
+// Put implements Bucket.
+func (s *store) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
+	if !ValidKey(key) || size < 0 {
+		return fmt.Errorf("put %q of %d bytes: invalid key or size", key, size)
+	}
+	return s.call(ctx, OpPut, key, size, func(a *attempt) error {
+		return s.backend.put(a, key, attemptBody{a, body}, size)
+	})
+}
+
+// Get implements Bucket.
+func (s *store) Get(ctx context.Context, key string, position int64, p []byte) error {
+	if !ValidKey(key) || position < 0 {
+		return fmt.Errorf("get %q at position %d: invalid key or position", key, position)
+	}
+	return s.call(ctx, OpGet, key, int64(len(p)), func(a *attempt) error { return s.backend.get(a, key, position, p) })
+}
+
+// List implements Bucket. Deadlines apply to each page, so visit may take any time.
+func (s *store) List(ctx context.Context, prefix string, visit func(Info) error) error {
+	if !ValidKey(prefix + "x") {
+		return fmt.Errorf("list %q: invalid prefix", prefix)
+	}
+	next := s.backend.list(prefix)
+	for p := (page{more: true}); p.more; {
+		err := s.call(ctx, OpList, prefix+"*", 0, func(a *attempt) (err error) {
+			p, err = next(a)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		for _, info := range p.objects {
+			if err := visit(info); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Delete implements Bucket.
+func (s *store) Delete(ctx context.Context, keys []string) error {
+	if i := slices.IndexFunc(keys, func(key string) bool { return !ValidKey(key) }); i >= 0 {
+		return fmt.Errorf("delete %q: invalid key", keys[i])
+	}
+	for len(keys) > 0 {
+		batch := slices.Clone(keys[:min(len(keys), s.backend.deleteLimit())])
+		subject := batch[0]
+		if len(batch) > 1 {
+			subject = fmt.Sprintf("%d objects", len(batch))
+		}
+		err := s.call(ctx, OpDelete, subject, 0, func(a *attempt) error { return s.backend.delete(a, batch) })
+		if err == nil {
+			keys = keys[len(batch):]
+		} else if !errors.Is(err, errNoBulkDelete) {
+			return err
+		}
+	}
+	return nil
+}
+
+// call makes a request that moves size bytes, and repeats it after transient failures. A request that
+// timed out is repeated only once.
+func (s *store) call(ctx context.Context, op Op, subject string, size int64, request func(*attempt) error) error {
+	timeouts := 0
+	for attempts, backOff := 1, firstBackOff; ; attempts, backOff = attempts+1, backOff*3 {
+		if err := ctx.Err(); err != nil {
+			return fmt.Errorf("%s %s in %s: %w", op, subject, s.url, err)
+		}
+		a := beginAttempt(ctx, s.stallTimeout, size)
+		err := request(a)
+		if bodyErr := a.end(); err != nil && bodyErr != nil {
+			s.metrics.count(op, Canceled, 0)
+			return fmt.Errorf("%s %s in %s: read the body: %w", op, subject, s.url, bodyErr)
+		}
+		outcome := outcomeOf(ctx, err)
+		s.metrics.count(op, outcome, size)
+		if outcome == TimedOut {
+			timeouts++
+		}
+		transient := errors.As(err, new(transientError))
+		if transient && attempts < maxAttempts && timeouts < 2 && pause(ctx, backOff/2+rand.N(backOff)) {
+			continue
+		}
+		if err != nil {
+			err = fmt.Errorf("%s %s in %s: %w", op, subject, s.url, err)
+		}
+		s.metrics.finish(op, outcome, err)
+		return err
+	}
+}
+
+func outcomeOf(ctx context.Context, err error) Outcome {
+	switch {
+	case err == nil:
+		return Succeeded
+	case errors.Is(err, ErrNotFound), errors.Is(err, ErrShort):
+		return NotFound
+	case errors.Is(ctx.Err(), context.Canceled), errors.Is(err, errNoBulkDelete):
+		return Canceled
+	case errors.Is(err, context.DeadlineExceeded):
+		return TimedOut
+	}
+	return Failed
+}
+
+// pause returns false if ctx ends first.
+func pause(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-time.After(d):
+		return true
+	case <-ctx.Done():
+		return false
+	}
+}

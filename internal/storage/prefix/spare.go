@@ -1,0 +1,38 @@
+package prefix
+
+import (
+	"context"
+	"fmt"
+	"strconv"
+	"strings"
+
+	"ottla/internal/storage/bucket"
+)
+
+// SpareDir holds an object for each generation that began with a catalog that may be incomplete. The
+// operator deletes them to let the unlisted objects go.
+const SpareDir = "keep-unlisted/"
+
+// Spare asks every later owner to keep the unlisted objects of the generations before g.
+func Spare(ctx context.Context, b bucket.Bucket, g Generation) error {
+	text := fmt.Sprintf("While this object exists, ottla keeps the objects from before generation %d that its "+
+		"catalog does not list.\n", g)
+	if err := bucket.PutBytes(ctx, b, fmt.Sprint(SpareDir, g), []byte(text)); err != nil {
+		return fmt.Errorf("protect the objects of earlier generations: %w", err)
+	}
+	return nil
+}
+
+// SparedBefore returns the highest generation that was passed to Spare, or 0.
+func SparedBefore(ctx context.Context, b bucket.Bucket) (g Generation, _ error) {
+	err := b.List(ctx, SpareDir, func(info bucket.Info) error {
+		if n, err := strconv.ParseInt(strings.TrimPrefix(info.Key, SpareDir), 10, 32); err == nil {
+			g = max(g, Generation(n))
+		}
+		return nil
+	})
+	if err != nil {
+		return 0, fmt.Errorf("list %s: %w", SpareDir, err)
+	}
+	return g, nil
+}

@@ -1,0 +1,171 @@
+// Package status defines what the tools and other nodes ask a broker about tiered storage, and what it
+// answers. Both travel as JSON in a tagged field of DescribeCluster; see protocol.StorageStatusTag.
+// A reader ignores fields that it does not know.
+package status
+
+// Op is the kind of a Request.
+type Op string
+
+// Describe does no I/O, and is the only operation that protocol.StorageStatusTag takes.
+const Describe Op = "describe"
+
+// The operations of protocol.StorageCommandTag.
+const (
+	// Identify reads the id of the store that the broker sees.
+	Identify Op = "identify"
+	// Adopt has the broker compare the stores of all brokers, and record theirs as the cluster's.
+	Adopt Op = "adopt"
+	// Reclaim takes the store back from a stopped cluster that was restored or recovered from this one.
+	Reclaim Op = "reclaim"
+	// WriteProbe writes the broker's probe object for Request.Probe.
+	WriteProbe Op = "write-probe"
+	// ReadProbes lists and reads the probe objects of all brokers for Request.Probe.
+	ReadProbes Op = "read-probes"
+	// DeleteProbes deletes the broker's probe object for Request.Probe, and its old ones.
+	DeleteProbes Op = "delete-probes"
+	// Flush uploads the records of the partitions that the broker leads.
+	Flush Op = "flush"
+	// FlushJournal uploads the broker's journal. It follows the Flush of all brokers, because the
+	// catalog of a partition is led by another one.
+	FlushJournal Op = "flush-journal"
+	// Verify compares the catalog with the objects, for the partitions that the broker leads.
+	Verify Op = "verify"
+)
+
+// Request is a question or command for one broker.
+type Request struct {
+	Op    Op     `json:"op"`
+	Topic string `json:"topic,omitempty"` // for Describe, Flush and Verify; empty for all
+	Deep  bool   `json:"deep,omitempty"`  // Verify reads every batch
+	Probe string `json:"probe,omitempty"` // names one check: up to 64 letters and digits
+	// Verify leaves out the partitions below Partition, and that one's objects up to Offset.
+	Partition int32 `json:"partition,omitempty"`
+	Offset    int64 `json:"offset,omitempty"`
+}
+
+// Response has the fields that belong to the request's operation.
+type Response struct {
+	StoreID  string     `json:"store_id,omitempty"` // Identify; empty if the store has no id
+	Probes   []int32    `json:"probes,omitempty"`   // ReadProbes: the brokers whose probes are intact
+	Broker   *Broker    `json:"broker,omitempty"`   // Describe
+	Flushed  []Flushed  `json:"flushed,omitempty"`
+	Verified []Verified `json:"verified,omitempty"`
+
+	// Generation answers Identify. It is the last in which the broker's process was allowed to write, or 0.
+	Generation int32 `json:"generation,omitempty"`
+}
+
+// Broker is one broker's view of tiered storage.
+type Broker struct {
+	URL        string      `json:"url"`
+	InUse      bool        `json:"in_use"` // the cluster has adopted a store
+	Store      Store       `json:"store"`
+	Journal    Journal     `json:"journal"`
+	Garbage    Garbage     `json:"garbage"`
+	Partitions []Partition `json:"partitions,omitempty"` // the tiered partitions that it leads
+
+	// Disabled says that the broker's settings or the cluster's ottla.metadata level allow no store.
+	Disabled bool `json:"disabled,omitempty"`
+	// DefaultDirectory says that ottla.storage.url is not set, so that URL is in the first log directory.
+	DefaultDirectory bool `json:"default_directory,omitempty"`
+}
+
+// Store describes a broker's requests since it started.
+type Store struct {
+	ElapsedMs    int64            `json:"elapsed_ms"`
+	Requests     map[string]int64 `json:"requests,omitempty"` // by put, get, list and delete
+	BytesWritten int64            `json:"bytes_written"`
+	BytesRead    int64            `json:"bytes_read"`
+	// Error says why the broker cannot use the store: it fails, is another one, or belongs to another
+	// cluster. It is empty while the store works.
+	Error     string `json:"error,omitempty"`
+	FailingMs int64  `json:"failing_ms,omitempty"`
+}
+
+// Journal describes the uploads from which a cluster is restored.
+type Journal struct {
+	AgeMs      int64  `json:"age_ms"` // since the store last had all that the broker journals
+	IntervalMs int64  `json:"interval_ms"`
+	Error      string `json:"error,omitempty"`
+	// OmittedSecrets counts the credentials that a restore would lack, because the cluster has no secret.
+	OmittedSecrets int `json:"omitted_secrets,omitempty"`
+}
+
+// Garbage describes the deletion of objects, for the catalog's partitions that a broker leads.
+type Garbage struct {
+	Objects int    `json:"objects"`        // that wait for deletion
+	Wait    string `json:"wait,omitempty"` // what some of them wait for
+	// Spared counts unlisted objects that are kept, because they may be the only copy of records.
+	Spared int    `json:"spared,omitempty"`
+	Error  string `json:"error,omitempty"`
+}
+
+// Partition describes a tiered partition, as its leader sees it.
+type Partition struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Held      bool   `json:"held,omitempty"` // it serves no client until it has been compared with the catalog
+	Claimed   bool   `json:"claimed"`        // the leader knows the next three fields
+
+	TieredEnd   int64 `json:"tiered_end"`
+	Objects     int   `json:"objects"`
+	RemoteBytes int64 `json:"remote_bytes"`
+
+	LogStart      int64 `json:"log_start"`
+	LocalStart    int64 `json:"local_start"`
+	HighWatermark int64 `json:"high_watermark"`
+	LagBytes      int64 `json:"lag_bytes"`
+	LagMs         int64 `json:"lag_ms"`
+	Overdue       bool  `json:"overdue,omitempty"` // planned waiting is never overdue
+
+	Wait      string    `json:"wait,omitempty"`
+	Error     string    `json:"error,omitempty"`
+	FailingMs int64     `json:"failing_ms,omitempty"`
+	Damaged   []Finding `json:"damaged,omitempty"`
+}
+
+// The values of Wait that the tools tell apart. Others are shown as they are.
+const (
+	WaitTransaction  = "open transaction"
+	WaitCopyDisabled = "copy disabled"
+	WaitStore        = "store failing"
+	WaitCatalog      = "catalog unavailable"
+	WaitLog          = "local log failing"
+	WaitMissing      = "records missing"
+	WaitDiverged     = "log diverges from the bucket"
+	WaitDamaged      = "object missing or corrupt"
+	WaitCompaction   = "compaction failing"
+)
+
+// Finding says that the records from Base up to Next cannot be read.
+type Finding struct {
+	Key   string `json:"key,omitempty"`
+	Base  int64  `json:"base"`
+	Next  int64  `json:"next"`
+	Error string `json:"error"`
+}
+
+// Flushed is the outcome of Flush for one partition. An offset of -1 is not known.
+type Flushed struct {
+	Topic         string `json:"topic"`
+	Partition     int32  `json:"partition"`
+	TieredEnd     int64  `json:"tiered_end"`
+	LastStable    int64  `json:"last_stable"` // at the start of the flush, like HighWatermark
+	HighWatermark int64  `json:"high_watermark"`
+	Wait          string `json:"wait,omitempty"`
+	Error         string `json:"error,omitempty"`     // empty if TieredEnd has reached LastStable
+	TimedOut      bool   `json:"timed_out,omitempty"` // Error is the broker's time limit for one command
+}
+
+// Verified is the outcome of Verify for one partition.
+type Verified struct {
+	Topic     string    `json:"topic"`
+	Partition int32     `json:"partition"`
+	Objects   int       `json:"objects"`
+	Bytes     int64     `json:"bytes"`
+	Findings  []Finding `json:"findings,omitempty"`
+	Error     string    `json:"error,omitempty"` // why not all objects were checked
+	Retry     bool      `json:"retry,omitempty"` // Error is a leader change or the broker's time limit
+	// ResumeAt is the next request's Offset if the broker has ended this one first, without an error.
+	ResumeAt *int64 `json:"resume_at,omitempty"`
+}
