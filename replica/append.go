@@ -68,11 +68,15 @@ func (p *Partition) notEnough() error {
 // Errors: OFFSET_OUT_OF_RANGE beyond the high watermark, POLICY_VIOLATION for a topic that is compacted and never deletes, NOT_LEADER_OR_FOLLOWER,
 // KAFKA_STORAGE_ERROR.
 func (p *Partition) DeleteRecords(before protocol.Offset) (low protocol.Offset, err error) {
-	if _, err := p.leads(protocol.NoLeaderEpoch); err != nil {
+	held, end := p.awaitsDeletion()
+	if _, err := p.leads(protocol.NoLeaderEpoch); err != nil && held == nil {
 		return 0, err
 	}
 	if c := p.log.Config(); c.Compact && !c.Delete {
 		return 0, protocol.Errorf(kerr.PolicyViolation, "records of %s can not be deleted due to its cleanup.policy", p.log.TopicPartition())
+	}
+	if held != nil {
+		return end, held.deleteRecords(before, end)
 	}
 	high := protocol.Offset(p.high.Load())
 	if (before == protocol.NoOffset || before > high) && p.Promised() > high {

@@ -106,9 +106,15 @@ func (m *Manager) updateTopic(img *image.Image, was, t *image.Topic) {
 		if p == nil {
 			continue
 		}
-		if was != nil && n < len(was.Partitions) && unclean(img, &was.Partitions[n], &t.Partitions[n]) {
+		var before *image.Partition
+		if was != nil && n < len(was.Partitions) {
+			before = &was.Partitions[n]
+		}
+		if before != nil && unclean(img, before, &t.Partitions[n]) {
 			p.unclean.Store(int32(t.Partitions[n].LeaderEpoch))
 		}
+		p.noteElection(img, before, &t.Partitions[n], &settings)
+		p.configureTiering(&settings.log)
 		p.update(&t.Partitions[n], settings)
 		m.places.check(p, &t.Partitions[n])
 	}
@@ -202,6 +208,7 @@ func (m *Manager) reconfigureTopic(img *image.Image, t *image.Topic) {
 	settings := m.topicSettings(img, t.Name)
 	for n, p := range ps {
 		if p != nil {
+			p.configureTiering(&settings.log)
 			p.log.SetConfig(settings.log)
 			p.update(&t.Partitions[n], settings)
 		}

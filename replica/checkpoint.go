@@ -49,5 +49,5 @@ func (m *Manager) writeCheckpoints() {
 
 // floor is where the high watermark of a new leadership is at least: never beyond the log, whose end may have been lost.
 func floor(l *log.Log, high protocol.Offset) protocol.Offset {
-	return min(max(high, l.Committed(), l.LogStartOffset()), l.LogEndOffset())
+	return min(max(high, l.Committed(), l.LocalStartOffset()), l.LogEndOffset())
 }

@@ -32,6 +32,9 @@ func (p *Partition) Closest(rack string, from protocol.Offset) protocol.BrokerID
 	if p.epoch.Load() == int32(protocol.NoLeaderEpoch) || rack == "" || !m.rackAware {
 		return protocol.NoBroker
 	}
+	if p.tiered.Load() != nil && from < p.log.TierState().End {
+		return protocol.NoBroker // a follower may have deleted its copy
+	}
 	img := m.image.Load()
 	in := func(id protocol.BrokerID) bool {
 		b := img.Broker(id)

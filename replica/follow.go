@@ -67,7 +67,7 @@ func (f *follow) want(w *peer.Want) (ready bool, err error) {
 			}
 		}
 	}
-	if err := p.log.Damage(); err != nil && !p.member.Load() {
+	if err := p.log.Damage(); err != nil && !p.flags.has(inISR) {
 		return false, err // it is not to come in sync before it is whole
 	}
 	end := p.log.LogEndOffset()
@@ -101,8 +101,10 @@ func (f *follow) enter() bool {
 	return true
 }
 
-func (f *follow) exit() {
-	p := f.part
+func (f *follow) exit() { f.part.endWrite() }
+
+// endWrite gives up the right to change the log.
+func (p *Partition) endWrite() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.written = false
@@ -133,8 +135,10 @@ func (p *Partition) awaitFree() {
 func (f *follow) take(o *peer.Portion) error {
 	p := f.part
 	err := kerr.ErrorForCode(o.ErrorCode)
-	start, end := p.log.LogStartOffset(), p.log.LogEndOffset()
+	start, end := p.log.LocalStartOffset(), p.log.LogEndOffset()
 	switch {
+	case o.Restart != nil:
+		err = f.restartTiered(o)
 	case errors.Is(err, kerr.OffsetOutOfRange) && (o.LogStart > end || o.LogStart >= 0 && start == end): // nothing less costs a replica all that it has
 		err = f.restart(o.LogStart)
 	case err != nil:
@@ -145,6 +149,9 @@ func (f *follow) take(o *peer.Portion) error {
 		err = f.append(o)
 	}
 	if err != nil {
+		return err
+	}
+	if err := f.takeTierState(o); err != nil {
 		return err
 	}
 	if o.HighWatermark != protocol.NoOffset {
@@ -180,6 +187,9 @@ func (f *follow) cut(o *peer.Portion) error {
 	if epoch, end := l.EpochEnd(o.DivergingEpoch); epoch != protocol.NoLeaderEpoch {
 		to = min(to, end)
 	}
+	if to < l.LocalStartOffset() {
+		to = min(to, l.LogStartOffset()) // no local record is left: the empty log then starts at the tiered end
+	}
 	f.lower(to)
 	return l.Truncate(to)
 }
@@ -192,6 +202,7 @@ func (f *follow) lower(to protocol.Offset) {
 			slog.String("partition", p.log.TopicPartition().String()), slog.Int64("high_watermark", int64(high)),
 			slog.Int64("offset", int64(to)))
 		p.high.Store(int64(to))
+		p.rewindWaiters(to)
 	}
 }
 

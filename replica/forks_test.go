@@ -197,3 +197,17 @@ func TestWhoLacksWhatIsCommittedIsNotInSync(t *testing.T) {
 		f.proposed(2, 1, 2)
 	})
 }
+
+// An emptied log has no leader epoch that would show its divergence.
+func TestEmptyFollowerGoesBackToTheStartOfAnUncleanLeader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := newFleet(t, 3)
+		f.apply(topicOn("t", 1, []int32{1, 2, 3}, []int32{1}, 1)...)
+		f.produceAt(1, 10, 20, 30)
+		f.must(f.part(1).log.ResetTo(3))
+		f.change(2, 2)
+		f.produceAt(2, 40, 50, 60, 70)
+		f.catchUp(2, 1)
+		f.expectLog("after the unclean election", 1, 0, 0, 4)
+	})
+}

@@ -35,7 +35,7 @@ func (p *Partition) hear(s *Subscription, w *peer.Want) (log.Diverging, error) {
 	case protocol.LeaderEpoch(p.epoch.Load()) != epoch: // and the log may have been cut before we looked at it
 		d, err = none, p.notLeader()
 	case d.Found:
-	case w.Offset < start || w.Offset > end:
+	case w.Offset < start || w.Offset > end || p.hasUnprovenStart(s.broker, w, start):
 		err = p.outOfRange(w.Offset, log.Offsets{LogStart: start, LogEnd: end})
 	case s.ended.Load() || !p.sync.hear(s.broker, s.epoch, w.Offset, end, now):
 		err = protocol.Errorf(kerr.NotLeaderForPartition,
@@ -175,4 +175,15 @@ func (p *Partition) tell() {
 	for _, at := range p.followers() {
 		at.sub.tell(at)
 	}
+}
+
+// hasUnprovenStart reports whether an empty follower outside the ISR starts above its leader, and has no
+// leader epoch to show that it got there in the leader's history. It must not join the ISR like that,
+// because as a leader it would delete the records in between. The caller holds p.mu.
+func (p *Partition) hasUnprovenStart(follower protocol.BrokerID, w *peer.Want, leaderStart protocol.Offset) bool {
+	if w.LastEpoch >= 0 || w.Offset != w.LogStart || w.LogStart <= leaderStart {
+		return false
+	}
+	m := p.sync.find(follower)
+	return m != nil && !m.in && !m.joins
 }

@@ -92,7 +92,8 @@ func (l *Leadership) EndTransaction(e log.TransactionEnd) (base protocol.Offset,
 // comes alone, in new memory. An empty result means that the log has no record from there on.
 //
 // Errors: those of a Leadership; OFFSET_OUT_OF_RANGE outside the log. A corrupt batch is
-// KAFKA_STORAGE_ERROR, and starts the repair of the replica.
+// KAFKA_STORAGE_ERROR, and starts the repair of the replica. Below the local start offset: a
+// *log.PendingError, or another error of tiered storage.
 func (l *Leadership) Read(from protocol.Offset, buf []byte) ([]byte, error) {
 	p := l.partition
 	if _, err := l.now(); err != nil {
@@ -100,7 +101,7 @@ func (l *Leadership) Read(from protocol.Offset, buf []byte) ([]byte, error) {
 	}
 	var found log.ReadResult
 	o := log.ReadOptions{From: from, MaxBytes: cap(buf), AtLeastOne: true, Checked: true}
-	if err := p.log.Fetch(o, p.log.LogEndOffset(), &found); err != nil || found.Range.Source == nil {
+	if err := p.fetch(o, p.log.LogEndOffset(), &found); err != nil || found.Range.Source == nil {
 		return nil, err
 	}
 	return found.AppendBatches(buf[:0])

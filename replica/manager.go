@@ -17,7 +17,7 @@ import (
 	"ottla/protocol/config"
 )
 
-// Options of a Manager. All but Metrics are needed.
+// Options of a Manager. All but Metrics and Tier are needed.
 type Options struct {
 	Store  *log.Store
 	Broker protocol.BrokerID
@@ -30,8 +30,11 @@ type Options struct {
 	Leaders    Leaders
 	// Confirmed tells whether nobody else can have been given yet what this broker leads: the cluster has heard of it a moment ago. Nil: always.
 	Confirmed func() bool
-	Logger    *slog.Logger
-	Metrics   *Metrics // nil: counted, but shown nowhere
+	// Tier is called when this broker begins to lead a tiered partition, or a partition that it leads becomes
+	// tiered. It runs on the controller's goroutine and must not block. Nil: the broker has no tiered storage.
+	Tier    func(*TieredLeader) Remote
+	Logger  *slog.Logger
+	Metrics *Metrics // nil: counted, but shown nowhere
 }
 
 // Manager keeps the partitions of this broker as the image wants them.
@@ -68,6 +71,7 @@ type Manager struct {
 	moves         moves
 	mendings      mendings
 	topics        hostedTopics
+	tiered        tieredLeaders
 
 	wake   chan struct{} // one token: Step has something new
 	agenda agenda
@@ -83,6 +87,7 @@ func New(o Options) *Manager {
 	}
 	m := &Manager{controller: o.Controller, leaders: o.Leaders, confirmed: o.Confirmed, lag: o.Settings().Millis("replica.lag.time.max.ms"), store: o.Store, broker: o.Broker, process: o.Incarnation, name: strconv.Itoa(int(o.Broker)), settings: o.Settings, logger: o.Logger, metrics: o.Metrics, waits: purgatory.New()}
 	m.rackAware = o.Settings().String("replica.selector.class") == rackAware
+	m.tiered.attach = o.Tier
 	m.drops.all = map[*Partition][]drop{}
 	m.wake = make(chan struct{}, 1)
 	m.deletions = deletions{wake: m.wake, waiting: make(map[protocol.TopicPartition]*log.Log)}
@@ -116,6 +121,7 @@ func (m *Manager) Run(ctx context.Context) error {
 		}
 	}
 	followers.Wait()
+	m.stopTiering()
 	m.writeCheckpoints()
 	return nil
 }

@@ -24,6 +24,7 @@ type fleet struct {
 	image   *image.Image
 	brokers map[protocol.BrokerID]*station
 	process protocol.ID // of those that are started; zero is who is registered
+	bucket  fakeBucket
 }
 
 // station is one broker of a fleet.
@@ -36,6 +37,7 @@ type station struct {
 	refusal   error // of every proposal
 	assigned  []assignment
 	sessions  map[protocol.BrokerID]*Session
+	remotes   []*fakeRemote // all that it has attached
 }
 
 func (b *station) AlterISR(ps []Proposal, done func([]error, error)) {
@@ -71,7 +73,16 @@ func (f *fleet) start(id protocol.BrokerID, disk vfs.FS) {
 	}
 	b := &station{store: store, sessions: map[protocol.BrokerID]*Session{}}
 	b.disk, _ = disk.(*vfs.Mem)
-	b.Manager = New(Options{Store: store, Broker: id, Incarnation: f.process, Logger: quiet, Settings: func() config.Values { return config.Values{Static: f.static} }, Controller: b, Leaders: Leaders{Epoch: func() protocol.BrokerEpoch { return b.epoch }}})
+	b.Manager = New(Options{
+		Store: store, Broker: id, Incarnation: f.process, Logger: quiet, Controller: b,
+		Settings: func() config.Values { return config.Values{Static: f.static} },
+		Leaders:  Leaders{Epoch: func() protocol.BrokerEpoch { return b.epoch }},
+		Tier: func(leader *TieredLeader) Remote {
+			r := &fakeRemote{fakeBucket: &f.bucket, leader: leader}
+			b.remotes = append(b.remotes, r)
+			return r
+		},
+	})
 	f.brokers[id] = b
 }
 
@@ -140,7 +151,7 @@ func (f *fleet) answer(from, by protocol.BrokerID, body []byte) []byte {
 		r log.Range
 	)
 	for first := true; s.Next(1<<20, first, &p, &r); first = false {
-		reply = p.Append(reply, peer.ReplicateVersion)
+		reply = p.Append(reply, peer.TieredReplicateVersion)
 		if r.Source != nil {
 			records := make([]byte, r.Size)
 			if _, err := r.Source.ReadAt(records, r.Position); err != nil && err != io.EOF {
@@ -151,7 +162,7 @@ func (f *fleet) answer(from, by protocol.BrokerID, body []byte) []byte {
 		}
 	}
 	for s.Watermark(&p) {
-		reply = p.Append(reply, peer.ReplicateVersion)
+		reply = p.Append(reply, peer.TieredReplicateVersion)
 	}
 	return reply
 }

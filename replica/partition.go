@@ -25,29 +25,28 @@ type Partition struct {
 	stable  atomic.Pointer[stable] // nil until it is needed
 
 	// Read without mu, changed under it.
-	epoch  atomic.Int32 // the leader epoch that this broker leads in; -1: it does not lead
-	since  atomic.Int32 // the first of the epochs that it has led in up to this one, without a break; changed before epoch
-	begun  atomic.Bool  // the log is loaded and the high watermark known: at the first use of a leadership
-	short  atomic.Bool  // the in-sync set is smaller than min.insync.replicas
-	paced  atomic.Bool  // it is copied slowly
-	own    atomic.Bool  // and that at the cluster's own rate
-	moving atomic.Bool  // it is being reassigned, and has enough in-sync replicas without the new ones
-	// unclean is the leader epoch that began without anybody who has to have what is committed; -1: none did.
-	unclean atomic.Int32
-	high    atomic.Int64 // high watermark
-	starts  atomic.Int64 // where the leader epoch began
+	epoch atomic.Int32 // the leader epoch that this broker leads in; -1: it does not lead
+	since atomic.Int32 // the first of the epochs that it has led in up to this one, without a break; changed before epoch
+	begun atomic.Bool  // the log is loaded and the high watermark known: at the first use of a leadership
+	short atomic.Bool  // the in-sync set is smaller than min.insync.replicas
+	paced atomic.Bool  // it is copied slowly
+	flags flags
 	// durable tells which end counts: that of the durable part, or of the log.
 	durable atomic.Bool
-	member  atomic.Bool              // of the in-sync set
-	places  atomic.Pointer[[]*place] // followers that want its records; nil if there are none
-	follows atomic.Pointer[follow]   // whom this broker follows; nil if it leads, or nobody does
+	// unclean is the leader epoch that began without anybody who has to have what is committed; -1: none did.
+	unclean atomic.Int32
+	high    atomic.Int64                 // high watermark
+	starts  atomic.Int64                 // where the leader epoch began
+	places  atomic.Pointer[[]*place]     // followers that want its records; nil if there are none
+	follows atomic.Pointer[follow]       // whom this broker follows; nil if it leads, or nobody does
+	tiered  atomic.Pointer[TieredLeader] // nil unless this broker leads and the topic is tiered
 
 	mu      sync.Mutex
 	sync    insync
 	unshown int64 // bytes appended above the high watermark
 	watched bool  // the manager looks after its followers
 	spare   bool  // see isSpare
-	written bool  // a follower's goroutine is changing the log
+	written bool  // a follower's goroutine, or TieredLeader.Confirm, is changing the log
 	// past is the latest epoch in which an earlier process of this broker may have led, or -1.
 	past protocol.LeaderEpoch
 	free chan struct{} // closed when written becomes false; nil if no goroutine waits for that
@@ -76,6 +75,7 @@ func (o *observer) Offline(l *log.Log, _ error) {
 	p := (*Partition)(o)
 	p.manager.metrics.offline.Inc()
 	p.failWaiters()
+	p.detachOffline()
 	o.Damaged(l)
 }
 
@@ -114,9 +114,9 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 		p.since.Store(int32(epoch))
 	}
 	p.durable.Store(t.log.Durable)
-	p.member.Store(slices.Contains(state.ISR, me))
+	p.flags.set(inISR, slices.Contains(state.ISR, me))
 	p.spare = isSpare(state, me)
-	p.moving.Store(isCalmMove(state))
+	p.flags.set(calmMove, isCalmMove(state))
 	free := p.paced.Swap(p.pacedAs(state, &t)) && !p.paced.Load()
 	if p.begun.Load() {
 		p.sync.local = p.end() // the other kind of end may be lower; the high watermark stays
@@ -129,12 +129,14 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 		p.sync.calm(time.Now()) // followers tell again where they are
 	}
 	p.short.Store(!p.sync.enough())
+	ended, begun := p.changeTiering(epoch, goesOn, t.log.Tiering.Enabled)
 	p.epoch.Store(int32(epoch))
 	watch := p.begun.Load() && p.attend() // who has caught up while another change was decided may join now
 	p.mu.Unlock()
 	if renewed {
 		p.renew(epoch)
 	}
+	p.manager.tiered.replace(ended, begun)
 	if watch {
 		p.manager.watch(p)
 	}
@@ -173,7 +175,9 @@ func (p *Partition) resign() {
 	p.since.Store(int32(protocol.NoLeaderEpoch))
 	p.epoch.Store(int32(protocol.NoLeaderEpoch))
 	p.begun.Store(false)
+	ended := p.tiered.Swap(nil)
 	p.mu.Unlock()
+	p.manager.tiered.replace(ended, nil)
 	p.unfollow()
 	p.dismiss(func(protocol.BrokerID) bool { return false })
 	p.checkDrops()
@@ -219,6 +223,9 @@ func (p *Partition) begin() error {
 	if epoch == protocol.NoLeaderEpoch {
 		return p.notLeader()
 	}
+	if p.flags.has(heldLeader) && p.log.Err() == nil {
+		return p.heldError(kerr.NotLeaderForPartition)
+	}
 	p.awaitFree() // what this broker has begun as a follower
 	end, err := p.log.BeginEpoch(epoch)
 	if err != nil {
@@ -233,7 +240,7 @@ func (p *Partition) begin() error {
 	at := floor(p.log, protocol.Offset(p.high.Load()))
 	uncommitted := p.bytesBetween(at, end)
 	p.mu.Lock()
-	if protocol.LeaderEpoch(p.epoch.Load()) != epoch || p.begun.Load() {
+	if protocol.LeaderEpoch(p.epoch.Load()) != epoch || p.begun.Load() || p.flags.has(heldLeader) {
 		p.mu.Unlock()
 		return p.ready()
 	}
@@ -241,6 +248,7 @@ func (p *Partition) begin() error {
 	p.sync.begin(at, p.end(), time.Now())
 	_, high := p.sync.advance()
 	p.high.Store(int64(high))
+	p.rewindWaiters(high) // before any append: the log may have been truncated or replaced since the last wake
 	if p.unshown = 0; high < end {
 		p.unshown = uncommitted // inherited from the last leader, and still to become visible
 	}

@@ -40,6 +40,8 @@ func (p *Partition) checkEpoch(current, epoch protocol.LeaderEpoch) error {
 // fetcher's log diverges from this one, which out.Diverging then tells. In steady state it allocates nothing.
 //
 // Errors: those of leadership; OFFSET_OUT_OF_RANGE before the log start, beyond the log end, or for a last fetched epoch that this log does not know.
+// Below the local start offset: a *log.PendingError or another error of tiered storage, and on a follower
+// NOT_LEADER_OR_FOLLOWER.
 func (p *Partition) Read(o log.ReadOptions, out *log.ReadResult) error {
 	*out = log.ReadResult{}
 	if f := p.follows.Load(); f != nil {
@@ -80,7 +82,7 @@ func (p *Partition) readCommitted(o log.ReadOptions, out *log.ReadResult) error 
 		}
 		return nil
 	}
-	return p.log.Fetch(o, limit, out)
+	return p.fetch(o, limit, out)
 }
 
 // diverging compares the fetcher's last record with this log's history of epochs (KIP-595, as in Kafka's Partition.readRecords).
@@ -115,10 +117,13 @@ func (p *Partition) outOfRange(at protocol.Offset, s log.Offsets) error {
 func (p *Partition) Offsets() log.Offsets {
 	// In this order each is at most the next, whatever moves meanwhile; retention may pass a high watermark that an under-replicated partition cannot move.
 	high := protocol.Offset(p.high.Load())
+	local := p.log.LocalStartOffset()
 	start := p.log.LogStartOffset()
-	high = max(high, start)
+	local = max(local, start)
+	high = max(high, local)
 	return log.Offsets{
-		LogStart: start, HighWatermark: high, LastStable: max(p.log.LastStable(high), start), LogEnd: max(p.log.LogEndOffset(), high),
+		LogStart: start, LocalStart: local, HighWatermark: high,
+		LastStable: max(p.log.LastStable(high), start), LogEnd: max(p.log.LogEndOffset(), high),
 		Epoch: protocol.LeaderEpoch(p.epoch.Load()), Since: protocol.LeaderEpoch(p.since.Load()), EpochStart: protocol.Offset(p.starts.Load()),
 	}
 }
@@ -145,44 +150,6 @@ func (p *Partition) Corruption() error { return p.log.Damage() }
 
 // Waiters is advanced as the high watermark moves, and failed when the leadership or the log is lost; not by another epoch of the same leadership.
 func (p *Partition) Waiters() *purgatory.List { return &p.waiters }
-
-// maxTimestamp asks for the record with the highest timestamp (KIP-734).
-const maxTimestamp = -3
-
-// OffsetForTimestamp finds the first record at or after ts (milliseconds since 1970), or with ts -3 the one with the highest timestamp, among those that the
-// isolation level shows. All its fields are -1 if there is none.
-//
-// Errors: OFFSET_NOT_AVAILABLE while a new leader does not know yet what is committed (KIP-207); those of leadership.
-func (p *Partition) OffsetForTimestamp(ts int64, isolation int8) (log.TimestampOffset, error) {
-	none := log.TimestampOffset{Timestamp: protocol.NoTimestamp, Offset: protocol.NoOffset, LeaderEpoch: protocol.NoLeaderEpoch}
-	epoch, err := p.leads(protocol.NoLeaderEpoch)
-	if err != nil {
-		return none, err
-	}
-	o := p.Offsets()
-	limit := o.HighWatermark
-	if isolation > 0 {
-		limit = o.LastStable
-	}
-	var found log.TimestampOffset
-	var ok bool
-	if ts == maxTimestamp {
-		found, ok, err = p.log.MaxTimestamp(limit)
-	} else {
-		found, ok, err = p.log.OffsetForTimestamp(ts, limit)
-	}
-	switch {
-	case err != nil:
-		return none, err
-	case ok:
-		return found, nil
-	case o.HighWatermark < protocol.Offset(p.starts.Load()):
-		return none, protocol.Errorf(kerr.OffsetNotAvailable,
-			"the high watermark of %s has not yet reached the start of leader epoch %d at offset %d",
-			p.log.TopicPartition(), epoch, p.starts.Load())
-	}
-	return none, nil
-}
 
 // EpochEnd is where the records of the leader epoch wanted end here, with the largest epoch up to it that this log has; (-1, -1) if that is not known (KIP-320).
 // current is the epoch that the caller believes in, -1 for any. Errors: those of leadership.

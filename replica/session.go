@@ -21,7 +21,7 @@ type Session struct {
 
 // Follow begins a session with a leader. Run does that by itself, for every leader that there is; this is for who brings the bytes from one to the other in another way.
 func (m *Manager) Follow(leader protocol.BrokerID) *Session {
-	return m.following.link(leader).session(peer.ReplicateVersion)
+	return m.following.link(leader).session(peer.TieredReplicateVersion)
 }
 
 func (l *link) session(version int16) *Session {

@@ -82,6 +82,17 @@ func (p *Partition) bytesBetween(from, to protocol.Offset) int64 {
 	return n
 }
 
+// rewindWaiters makes the waiter lists forget any high watermark above high. It wakes no waiter, so the
+// caller may hold mu.
+func (p *Partition) rewindWaiters(high protocol.Offset) {
+	p.waiters.Rewind(high)
+	if s := p.stable.Load(); s != nil {
+		s.mu.Lock()
+		s.at = protocol.NoOffset // the last stable offset may have fallen further than the high watermark
+		s.mu.Unlock()
+	}
+}
+
 // failWaiters is for a leadership, or a log, that is lost.
 func (p *Partition) failWaiters() {
 	p.waiters.Fail()

@@ -20,6 +20,7 @@ func (m *Manager) Step(now time.Time) (next time.Time) {
 		plan(at)
 	}
 	m.propose()
+	m.tiered.closeOffline()
 	if at := m.tellPlaces(now); !at.IsZero() {
 		plan(at)
 	}

@@ -32,6 +32,7 @@ type Subscription struct {
 	passed int        // replies that have not begun with the old records that wait
 	turns  int        // of those that wait in old
 	floor  int        // bytes of the reply under way that old records leave free
+	full   bool       // the reply under way takes no further portion
 	// quickest is the shortest time that the follower has taken from being given new records to having them; 0: it was given none yet.
 	quickest time.Duration
 }
@@ -54,6 +55,7 @@ type place struct {
 	started   protocol.Offset // the log start that it knows
 	err       error
 	diverging log.Diverging
+	tiered    tieredPlace
 
 	queue      *placeQueue // that it is in
 	next, prev *place
@@ -197,6 +199,7 @@ func (at *place) want(w *peer.Want) {
 	if at.repeated == 2 && at.part != nil { // it cannot use what it was sent; once may be for another reason
 		defer at.part.log.Doubt(w.Offset)
 	}
+	at.tiered.requested(w, at.from)
 	at.from, at.started, at.epoch, at.asked, at.behind, at.err, at.diverging = w.Offset, w.LogStart, w.LeaderEpoch, true, behind, err, d
 	s.mu.Unlock()
 	if at.part != nil {
@@ -244,7 +247,8 @@ func (s *Subscription) offer(at *place) {
 
 // enqueue is called under mu. Old records come of a few partitions at a time, until the follower has all of them: the disk reads in order, and those are in sync while others wait.
 func (s *Subscription) enqueue(at *place) {
-	if at.behind && at.err == nil && !at.diverging.Found && int64(at.from) < at.part.high.Load() {
+	old := at.behind && at.err == nil && !at.diverging.Found && int64(at.from) < at.part.high.Load()
+	if old || at.outOfTieredRange(at.err) {
 		s.old.unshift(at)
 		return
 	}
@@ -254,10 +258,17 @@ func (s *Subscription) enqueue(at *place) {
 // tell notes that there is a high watermark, or a log start, that the follower does not know. One whose log is no prefix of the leader's has no use for it: it would take its own records for committed.
 func (s *Subscription) tell(at *place) {
 	s.mu.Lock()
-	if at.queue == nil && at.asked && at.err == nil && !at.diverging.Found && (protocol.Offset(at.part.high.Load()) > at.told || at.part.log.LogStartOffset() > at.started) && !s.ended.Load() {
+	if at.queue == nil && at.asked && at.err == nil && !at.diverging.Found && at.hasNews() && !s.ended.Load() {
 		s.stale.push(at)
 	}
 	s.mu.Unlock()
+}
+
+// hasNews reports whether the follower lacks the high watermark, the log start offset or the state of
+// tiered storage. The caller holds the subscription's mutex.
+func (at *place) hasNews() bool {
+	p := at.part
+	return protocol.Offset(p.high.Load()) > at.told || p.log.LogStartOffset() > at.started || at.hasTierNews()
 }
 
 // forget drops a place whose partition is not there any more, or not the follower's. Who waits there hears of that: it may know more than this broker, and has to ask again.
@@ -310,6 +321,14 @@ func (s *Subscription) Next(most int, first bool, p *peer.Portion, r *log.Range)
 		if at.part != nil {
 			at.show(p) // before the records are looked for: what is committed is among them, or before
 		}
+		replaced := at.outOfTieredRange(err)
+		answered := (err == nil || replaced) && at.answerWithRestart(from, p)
+		if replaced || p.Restart != nil {
+			s.endReply()
+		}
+		if answered {
+			return true
+		}
 		if err == nil {
 			err = at.part.readFor(p.LeaderEpoch, from, portion, first, again, r)
 			at.part.sent(s.broker, r.Size)
@@ -335,6 +354,9 @@ const noOld = math.MaxInt
 
 // take takes the place that is served next, nil if there is none, and says how many bytes it may have. It is called under mu.
 func (s *Subscription) take(most int, first bool) (at *place, portion int) {
+	if s.full = s.full && !first; s.full {
+		return nil, 0
+	}
 	if s.old.first == nil || !s.oldsTurn(most, first) {
 		s.floor = noOld
 		return s.ready.pop(), min(most, maxPortion)
@@ -408,11 +430,17 @@ func (s *Subscription) Watermark(p *peer.Portion) bool {
 	}
 }
 
-// show has p tell the high watermark.
+// show adds the high watermark, the log start offset and the state of tiered storage to p.
 func (at *place) show(p *peer.Portion) {
+	state := at.part.announcement() // first, so that the check of the epoch covers it
 	p.HighWatermark, p.LogStart = at.part.shown(p.LeaderEpoch)
+	if state != nil && p.HighWatermark != protocol.NoOffset {
+		p.Tier = peer.Tier{Announced: true, End: state.End, Cleaned: state.Cleaned}
+	}
+	// Read last, so that a high watermark without the flag is one from before tiering was switched on.
+	p.Tier.Enabled = p.HighWatermark != protocol.NoOffset && at.part.log.Config().Tiering.Enabled
 	at.sub.mu.Lock()
-	at.told, at.started = p.HighWatermark, p.LogStart
+	at.told, at.started, at.tiered.told = p.HighWatermark, p.LogStart, state
 	at.sub.mu.Unlock()
 }
 

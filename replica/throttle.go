@@ -124,7 +124,7 @@ func (p *Partition) pacedAs(state *image.Partition, t *topicSettings) bool {
 	n := p.log.TopicPartition().Partition
 	if me := p.manager.broker; state.Leader != me {
 		listed, own := t.receiving.has(n) && !slices.Contains(state.ISR, me), unasked(state, me)
-		p.own.Store(own && !listed)
+		p.flags.set(ownRate, own && !listed)
 		return listed || own
 	}
 	return t.sending.has(n)
@@ -143,7 +143,7 @@ func isCopy(state *image.Partition, broker protocol.BrokerID) bool {
 
 // receives is the rate at which the replica here is copied.
 func (p *Partition) receives() *pace {
-	if p.own.Load() {
+	if p.flags.has(ownRate) {
 		return &p.manager.throttles.own
 	}
 	return &p.manager.throttles.in
@@ -174,7 +174,7 @@ func (l *link) hold(f *follow, at time.Time) {
 // holds lets a follower wait that has had its share; whoever is in sync never waits. True: it is offered again by itself.
 func (s *Subscription) holds(at *place) bool {
 	p := at.part
-	if p == nil || !p.paced.Load() && !p.moving.Load() || !p.lacks(s.broker) {
+	if p == nil || !p.paced.Load() && !p.flags.has(calmMove) || !p.lacks(s.broker) {
 		return false
 	}
 	t := &s.manager.throttles
@@ -209,7 +209,7 @@ func (t *throttles) nextChunk(p *Partition, now time.Time) time.Time {
 // sent accounts for bytes that the leader has sent to a follower outside the ISR.
 func (p *Partition) sent(to protocol.BrokerID, bytes int) {
 	paced, t := p.paced.Load(), &p.manager.throttles
-	if bytes == 0 || !paced && !p.moving.Load() || !p.lacks(to) {
+	if bytes == 0 || !paced && !p.flags.has(calmMove) || !p.lacks(to) {
 		return
 	}
 	if paced {
