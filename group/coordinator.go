@@ -75,7 +75,8 @@ type Coordinator struct {
 	budgets               [pools]*budget.Budget
 
 	lagTimestamps atomic.Pointer[timestamps] // those that the last scrape used; the map is read-only
-	localLookups  atomic.Int32               // goroutines that read timestamps from local disks
+	tieredAges    tieredAges
+	localLookups  atomic.Int32 // goroutines that read timestamps from local disks
 }
 
 // shards is what answers come from; see runtime.Runtime.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -30,6 +31,10 @@ type Leader struct {
 	Broker protocol.BrokerID // protocol.NoBroker while the partition is offline
 	Epoch  protocol.LeaderEpoch
 	Local  bool // the leader is this broker
+	// Tiered says that the topic has tiered storage. Only then are the next fields set.
+	Tiered     bool
+	Compacted  bool
+	LocalStart protocol.Offset // the local start offset, if Local is set
 }
 
 // lagStepTimeout bounds each step of a lag measurement: a scan of the shards (at most two), the
@@ -45,6 +50,9 @@ type lagPartition struct {
 	exists  bool
 	// The log start offset and the high watermark; protocol.NoOffset until the leader has answered.
 	start, end protocol.Offset
+	// localStart is where the leader's disk begins. It is 0 unless the topic is tiered, and
+	// protocol.NoOffset until the leader has answered.
+	localStart protocol.Offset
 }
 
 // lag counts the records from a committed offset on. Records that were deleted unread do not count.
@@ -71,6 +79,9 @@ func (c *Coordinator) lagPartition(all lagPartitions, tp protocol.TopicPartition
 	} else {
 		p.leader.Local, p.exists = true, true
 	}
+	if p.localStart = p.leader.LocalStart; p.leader.Tiered && !p.leader.Local {
+		p.localStart = protocol.NoOffset
+	}
 	all[tp] = p
 	return p
 }
@@ -90,6 +101,7 @@ func (c *Coordinator) measure(ctx context.Context, all []PartitionLag, now time.
 	lags := make([]groupLag, len(all))
 	for n := range all {
 		lags[n] = groupLag{
+			group:     all[n].Group,
 			partition: c.lagPartition(partitions, all[n].TopicPartition),
 			committed: all[n].Committed.Offset,
 		}
@@ -104,8 +116,9 @@ func (c *Coordinator) measure(ctx context.Context, all []PartitionLag, now time.
 	}
 }
 
-// findBounds fills in start and end, with two ListOffsets requests to each other leader. Leaders
-// are asked in parallel, so one that does not answer affects only its own partitions.
+// findBounds fills in start and end, with two ListOffsets requests to each other leader, and
+// localStart with a third if it has tiered partitions. Leaders are asked in parallel, so one that does
+// not answer affects only its own partitions.
 func (c *Coordinator) findBounds(ctx context.Context, all lagPartitions) {
 	remote := map[protocol.BrokerID][]*lagPartition{}
 	for _, p := range all {
@@ -123,7 +136,13 @@ func (c *Coordinator) findBounds(ctx context.Context, all lagPartitions) {
 	defer cancel()
 	var calls sync.WaitGroup
 	for leader, partitions := range remote {
-		for _, timestamp := range []int64{earliestTimestamp, latestTimestamp} {
+		tiered := slices.DeleteFunc(slices.Clone(partitions), func(p *lagPartition) bool { return !p.leader.Tiered })
+		for timestamp, partitions := range map[int64][]*lagPartition{
+			earliestTimestamp: partitions, latestTimestamp: partitions, earliestLocalTimestamp: tiered,
+		} {
+			if len(partitions) == 0 {
+				continue
+			}
 			calls.Go(func() {
 				if err := c.listOffsets(ctx, leader, partitions, timestamp, all); err != nil {
 					c.Logger.Debug("group lag is unknown: ListOffsets failed",
@@ -135,18 +154,22 @@ func (c *Coordinator) findBounds(ctx context.Context, all lagPartitions) {
 	calls.Wait()
 }
 
-// The timestamps by which ListOffsets asks for the high watermark and the log start offset.
+// The timestamps by which ListOffsets asks for the high watermark and the two start offsets.
 const (
-	latestTimestamp   = -1
-	earliestTimestamp = -2
+	latestTimestamp        = -1
+	earliestTimestamp      = -2
+	earliestLocalTimestamp = -4
 )
 
-// listOffsets sets either start or end of the partitions of one leader. It only reads the map.
+// listOffsets sets start, end or localStart of the partitions of one leader. It only reads the map.
 func (c *Coordinator) listOffsets(
 	ctx context.Context, leader protocol.BrokerID, partitions []*lagPartition, timestamp int64, all lagPartitions,
 ) error {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.Version, req.ReplicaID = 6, -1
+	if timestamp == earliestLocalTimestamp {
+		req.Version = 8
+	}
 	topics := map[string]int{}
 	for _, p := range partitions {
 		n, ok := topics[p.Topic]
@@ -175,6 +198,8 @@ func (c *Coordinator) listOffsets(
 				}
 			case timestamp == earliestTimestamp:
 				p.start = protocol.Offset(answer.Offset)
+			case timestamp == earliestLocalTimestamp:
+				p.localStart = protocol.Offset(answer.Offset)
 			default:
 				p.end = protocol.Offset(answer.Offset)
 			}

@@ -2,12 +2,14 @@ package group
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"ottla/log"
 	"ottla/protocol"
 )
 
@@ -20,6 +22,9 @@ const (
 	timestampMaxAge = 5 * time.Minute
 	// maxLocalLookups bounds the goroutines that a hanging disk can collect over many scrapes.
 	maxLocalLookups = 4
+	// lagLoadWait is how long a lookup waits for tiered storage, reading again at least every lagLoadPoll.
+	// The loads go on afterwards, so the next measurement finds their records in the cache.
+	lagLoadWait, lagLoadPoll = 500 * time.Millisecond, 100 * time.Millisecond
 )
 
 // recordKey identifies the first record at or after an offset. It includes the leader epoch because
@@ -51,7 +56,7 @@ type timestamps map[recordKey]timestamp
 // findAges fills in the age of each lag whose records are set. It reads only the timestamps that
 // cached lacks or has had for too long, and returns those that it used: the next call's cache.
 func (c *Coordinator) findAges(ctx context.Context, lags []groupLag, cached timestamps, now time.Time) timestamps {
-	var missing, stale []*groupLag
+	var missing, stale, tiered []*groupLag
 	found := timestamps{}
 	for n := range lags {
 		l := &lags[n]
@@ -59,21 +64,30 @@ func (c *Coordinator) findAges(ctx context.Context, lags []groupLag, cached time
 			continue
 		}
 		t, ok := cached[l.firstUnread()]
+		if ok {
+			found[l.firstUnread()] = t
+		}
+		if l.inTieredStorage() {
+			tiered = append(tiered, l)
+			continue
+		}
 		if !ok {
 			missing = append(missing, l)
 			continue
 		}
-		found[l.firstUnread()] = t
 		if now.Sub(t.readAt) >= timestampMaxAge {
 			stale = append(stale, l)
 		}
 	}
+	due := c.tieredAges.plan(tiered, found, now)
 	ctx, cancel := context.WithTimeout(ctx, lagStepTimeout)
 	defer cancel()
 	lookup := &timestampLookup{c: c, now: now, found: found}
 	lookup.run(ctx, missing)
+	lookup.run(ctx, due)
 	lookup.run(ctx, stale)
 	lookup.close()
+	c.tieredAges.record(tiered, found)
 
 	for n := range lags {
 		l := &lags[n]
@@ -188,15 +202,39 @@ func (t *timestampLookup) readLocal(ctx context.Context, queue []*timestampSearc
 		t.askTopics(ctx, queue)
 		return
 	}
+	loading, ready := t.readCached(ctx, queue)
+	if len(loading) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, lagLoadWait)
+	defer cancel()
+	for len(loading) > 0 && ctx.Err() == nil {
+		select {
+		case <-ready:
+		case <-time.After(lagLoadPoll): // another load may have ended first
+		case <-ctx.Done():
+		}
+		loading, ready = t.readCached(ctx, loading)
+	}
+}
+
+// readCached advances the searches as far as it can without waiting for tiered storage. It returns those
+// that have to wait, and a channel that is closed when one of them can go on.
+func (t *timestampLookup) readCached(
+	ctx context.Context, queue []*timestampSearch,
+) (loading []*timestampSearch, ready <-chan struct{}) {
 	var buf []byte
 	for ; len(queue) > 0 && t.mayRead(ctx); queue = queue[1:] {
 		s := queue[0]
 		var err error
 		buf, err = t.c.Leaders.ReadBatch(s.partition.TopicPartition, s.position(), buf)
-		if t.consume(s, buf, err) {
+		if pending, ok := errors.AsType[*log.PendingError](err); ok {
+			loading, ready = append(loading, s), pending.Ready
+		} else if t.consume(s, buf, err) {
 			queue = append(queue, s)
 		}
 	}
+	return loading, ready
 }
 
 // askTopics is readLocal for a coordinator without Options.Leaders.

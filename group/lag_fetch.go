@@ -33,11 +33,16 @@ func (t *timestampLookup) readRemote(ctx context.Context, leader protocol.Broker
 		}
 		first := queue[0]
 		queue = queue[len(asked):]
+		var loading []*timestampSearch
+		progress := false
 		for _, topic := range resp.(*kmsg.FetchResponse).Topics {
 			for _, p := range topic.Partitions {
 				s := asked[protocol.TopicPartition{Topic: topic.Topic, Partition: p.Partition}]
+				progress = progress || len(p.RecordBatches) > 0
 				switch {
 				case s == nil:
+				case p.ErrorCode == kerr.OffsetNotAvailable.Code:
+					loading = append(loading, s)
 				case p.ErrorCode == 0 && len(p.RecordBatches) == 0 && s != first:
 					s.fetchBytes = min(4*s.fetchBytes, maxFetchBytes)
 					queue = append(queue, s)
@@ -45,6 +50,10 @@ func (t *timestampLookup) readRemote(ctx context.Context, leader protocol.Broker
 					queue = append(queue, s)
 				}
 			}
+		}
+		// The leader waits for tiered storage only if it has nothing else to send. Then once is enough.
+		if progress {
+			queue = append(queue, loading...)
 		}
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -40,6 +41,8 @@ type fakePartition struct {
 	start, end protocol.Offset
 	batches    [][]byte
 	err        *kerr.Error
+	localStart protocol.Offset // above 0 if the topic is tiered
+	loaded     chan struct{}   // if set, reads are pending until it is closed
 }
 
 // append adds a batch. The record at offset n is 1000-n seconds old when the bench begins.
@@ -71,6 +74,15 @@ func (p *fakePartition) read(from protocol.Offset, maxBytes int, atLeastOne bool
 	return out
 }
 
+func (p *fakePartition) loading() bool {
+	select {
+	case <-p.loaded:
+		return false
+	default:
+		return p.loaded != nil
+	}
+}
+
 func (f *fakeLeaders) count(what string, bytes int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
@@ -95,7 +107,11 @@ func (f *fakeLeaders) Leader(tp protocol.TopicPartition) (Leader, bool) {
 		return Leader{}, false
 	}
 	p := f.partitions[tp.Partition]
-	return Leader{Broker: p.leader, Epoch: p.epoch, Local: p.leader == 0}, true
+	l := Leader{Broker: p.leader, Epoch: p.epoch, Local: p.leader == 0, Tiered: p.localStart > 0}
+	if l.Local {
+		l.LocalStart = p.localStart
+	}
+	return l, true
 }
 
 func (f *fakeLeaders) Bounds(tp protocol.TopicPartition) (start, end protocol.Offset, known bool) {
@@ -104,6 +120,9 @@ func (f *fakeLeaders) Bounds(tp protocol.TopicPartition) (start, end protocol.Of
 }
 
 func (f *fakeLeaders) ReadBatch(tp protocol.TopicPartition, at protocol.Offset, _ []byte) ([]byte, error) {
+	if p := f.partitions[tp.Partition]; p.loading() {
+		return nil, &log.PendingError{Ready: p.loaded}
+	}
 	b := f.partitions[tp.Partition].read(at, 0, true)
 	f.count("disk", len(b))
 	if f.diskHangs != nil {
@@ -127,6 +146,9 @@ func (f *fakeLeaders) Call(ctx context.Context, to protocol.BrokerID, req kmsg.R
 			if asked.Timestamp == -2 {
 				answer.Offset = int64(p.start)
 			}
+			if asked.Timestamp == -4 {
+				answer.Offset = int64(p.localStart)
+			}
 			if p.err != nil {
 				answer.ErrorCode, answer.Offset = p.err.Code, 0
 			}
@@ -136,6 +158,12 @@ func (f *fakeLeaders) Call(ctx context.Context, to protocol.BrokerID, req kmsg.R
 	case *kmsg.FetchRequest:
 		topic, size := kmsg.FetchResponseTopic{Topic: "t"}, 0
 		for _, asked := range req.Topics[0].Partitions {
+			if f.partitions[asked.Partition].loading() {
+				topic.Partitions = append(topic.Partitions, kmsg.FetchResponseTopicPartition{
+					Partition: asked.Partition, ErrorCode: kerr.OffsetNotAvailable.Code,
+				})
+				continue
+			}
 			limit := min(int(asked.PartitionMaxBytes), int(req.MaxBytes)-size)
 			b := f.partitions[asked.Partition].read(protocol.Offset(asked.FetchOffset), limit, size == 0)
 			size += len(b)
@@ -273,6 +301,30 @@ func TestLagInSecondsFindsLargeBatchesAndSkipsCompactedRecords(t *testing.T) {
 			"unknown_series seconds": 1, "complete": 0,
 		})
 	}
+}
+
+func TestLagInSecondsIsUnknownOnlyWhileTieredStorageIsSlow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := newLagBench(t, 0, 0, 0, 1, 1)
+		for n, p := range b.partitions {
+			p.append(5, 1, batch.None)
+			b.commit("g", n, 1)
+		}
+		slow, fast := make(chan struct{}), make(chan struct{})
+		b.partitions[0].loaded, b.partitions[1].loaded, b.partitions[3].loaded = fast, slow, slow
+		time.AfterFunc(50*time.Millisecond, func() { close(fast) })
+		got := b.scrape()
+		for n, known := range []bool{true, false, true, false, true} {
+			if age := got[fmt.Sprintf("seconds g %d t", n)]; (age > 0) != known || got["unknown_series seconds"] != 2 {
+				t.Errorf("partition %d: %v", n, got)
+			}
+		}
+		close(slow)
+		time.Sleep(time.Minute)
+		if got := b.scrape(); got["unknown_series seconds"] != 0 || got["complete"] != 1 {
+			t.Errorf("after the loads: %v", got)
+		}
+	})
 }
 
 func TestLagThatCannotBeMeasuredIsCountedAndNotZero(t *testing.T) {

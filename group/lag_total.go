@@ -10,7 +10,7 @@ type LagTotal struct {
 }
 
 // TotalLag sums the lag in records. Unlike a scrape it reads no records: it costs two scans of the
-// committed offsets and two ListOffsets requests to each other leader, and nothing more.
+// committed offsets and up to three ListOffsets requests to each other leader, and nothing more.
 func (c *Coordinator) TotalLag(ctx context.Context) LagTotal {
 	var total LagTotal
 	partitions := lagPartitions{}

@@ -106,6 +106,10 @@ func (l load[M]) run(buf []byte) {
 	}
 }
 
+// assembler is a machine that completes its replayed state at the end of the log. It cannot do that in
+// Loaded, because a failed append would undo it.
+type assembler interface{ Replayed() }
+
 // replay is the loading of one log into a new machine.
 type replay[M Machine] struct {
 	load[M]
@@ -131,6 +135,9 @@ func (p *replay[M]) run(buf []byte) (*live[M], error) {
 		if err := p.step(buf); err != nil {
 			return nil, err
 		}
+	}
+	if m, ok := any(p.machine).(assembler); ok {
+		m.Replayed()
 	}
 	end := max(p.next, p.end)
 	t.Mark(int64(end))

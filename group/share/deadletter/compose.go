@@ -58,7 +58,8 @@ func (w *Writer) writeBatch(ctx context.Context, j *job, to destination, logger 
 		job: j, to: to, source: w.sourceName(j.key), nowMs: time.Now().UnixMilli(), builder: batch.NewBuilder(),
 		rest: j.rest, next: j.rest[0].First,
 	}
-	if err := c.fill(w.o.Logs); err != nil {
+	// Letters that are ready do not wait for tiered storage, whose cache might drop their records meanwhile.
+	if err := c.fill(w.o.Logs); err != nil && (pendingUntil(err) == nil || c.builder.Count()+c.cycled == 0) {
 		return fmt.Errorf("read offset %d of %s-%d for its dead letter: %w", c.next, c.source, j.key.Partition, err)
 	}
 	if c.builder.Size() > to.maxBytes { // a single letter, which may have come in a compressed batch

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"ottla/group/share/state"
+	"ottla/log"
 	"ottla/protocol"
 )
 
@@ -189,6 +190,13 @@ func (w *Writer) writeAll(ctx context.Context, q *queue, j *job) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
+		if ready := pendingUntil(err); ready != nil { // no failure, and the wait takes no slot
+			select {
+			case <-ready:
+			case <-ctx.Done():
+			}
+			continue
+		}
 		w.o.Metrics.failures.Inc()
 		if failures++; failures >= alarmAfter {
 			w.setStalled(q, err.Error())
@@ -204,6 +212,14 @@ func (w *Writer) writeAll(ctx context.Context, q *queue, j *job) error {
 		case <-ctx.Done():
 			return ctx.Err()
 		}
+	}
+	return nil
+}
+
+// pendingUntil returns the channel that a read of tiered storage waits for, and nil for other errors.
+func pendingUntil(err error) <-chan struct{} {
+	if pending, ok := errors.AsType[*log.PendingError](err); ok {
+		return pending.Ready
 	}
 	return nil
 }

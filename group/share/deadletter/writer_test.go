@@ -36,6 +36,7 @@ type broker struct {
 	group, static, topic map[string]string // topic is nil while the dead-letter topic is missing
 	source               [][]byte
 	refuse               func(b []byte) error
+	unreadable           func(at protocol.Offset) error // may be nil
 	letters              []string
 	batches              int
 }
@@ -83,6 +84,11 @@ func (b *broker) CreateTopic(_ context.Context, t kmsg.CreateTopicsRequestTopic)
 }
 
 func (b *broker) ReadBatch(_ protocol.TopicIDPartition, at protocol.Offset) ([]byte, error) {
+	if b.unreadable != nil {
+		if err := b.unreadable(at); err != nil {
+			return nil, err
+		}
+	}
 	for _, raw := range b.source {
 		var h batch.Header
 		if err := batch.ParseHeader(raw, &h); err != nil || h.LastOffset() >= at {

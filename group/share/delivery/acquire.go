@@ -84,11 +84,16 @@ func (p *partition) nextRead() (from, frontier protocol.Offset, config *groupCon
 func (p *partition) acquireFrom(
 	d *demand, h *headers, from, frontier protocol.Offset, config *groupConfig, result *sharefetch.Result,
 ) error {
+	maxBytes := d.MaxBytes
+	if p.copiesExhausted(from) {
+		maxBytes = 0
+	}
 	var r reader
-	if err := r.open(p.log, from, d.MaxBytes, d.atLeastOne, config.isolation()); err != nil {
-		return err
+	if err := r.open(p.log, from, maxBytes, d.atLeastOne, config.isolation()); err != nil {
+		return p.readFailed(from, err)
 	}
 	defer r.close()
+	p.readSucceeded(from)
 	// Offsets below the frontier may be locked or finished, so they do not count toward the demand.
 	if err := h.read(&r, max(from, frontier), min(d.MaxRecords, config.MaxLocks)); err != nil || len(h.batches) == 0 {
 		return err
@@ -117,7 +122,7 @@ func (p *partition) acquireFrom(
 			result.Records = r.appendFile(result.Records, h.positions[i], int(h.positions[i+1]-h.positions[i]))
 		}
 	}
-	result.Records, result.Acquired = forReply(result.Records), responseRanges(h.acquired)
+	result.Records, result.Acquired = p.forReply(result.Records), responseRanges(h.acquired)
 	return nil
 }
 
@@ -161,10 +166,12 @@ func (p *partition) unacquire(member string, ranges []sharefetch.Acquired) {
 }
 
 // bytesFrom returns how many bytes count toward a fetch's MinBytes. It is unlimited where waiting
-// would not help: in a queue, in a closed segment, and after an error, which the read then reports.
+// would not help: in a queue, in a closed segment, in tiered storage, and after an error, which the read
+// then reports.
 func (p *partition) bytesFrom(from protocol.Offset, config *groupConfig) int64 {
 	var found log.ReadResult
-	if config.Scans() || p.log.Read(readOptions(from, math.MaxInt32, true, config.isolation()), &found) != nil {
+	if config.Scans() || from < p.log.Offsets().LocalStart ||
+		p.log.Read(readOptions(from, math.MaxInt32, true, config.isolation()), &found) != nil {
 		return math.MaxInt32
 	}
 	if found.Range.Source != nil {

@@ -30,7 +30,7 @@ type target struct {
 	result    sharefetch.Result
 }
 
-// handOver ends the request's responsibility for the thinned copies in the result.
+// handOver ends the request's responsibility for the copied batches in the result.
 func (t *target) handOver() {
 	if len(t.result.Records) > 0 {
 		t.partition.m.copiedBytes.Add(-copiedBytes(t.result.Records))

@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/group/share/queue"
+	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -63,7 +64,15 @@ func (p *partition) resetOffset(strategy string) (protocol.Offset, error) {
 	if err != nil || !byDuration {
 		return end, err
 	}
-	found, err := p.log.OffsetForTimestamp(max(0, time.Now().Add(-duration).UnixMilli()), 0)
+	since := max(0, time.Now().Add(-duration).UnixMilli())
+	var found log.TimestampOffset
+	err = untilLoaded(p.ctx, func() (err error) {
+		found, err = p.log.OffsetForTimestamp(since, 0)
+		return err
+	})
+	if errors.Is(err, kerr.KafkaStorageError) {
+		pause(p.ctx, failurePause) // the next fetch loads the partition again
+	}
 	if err != nil || found.Offset == protocol.NoOffset {
 		return end, err
 	}

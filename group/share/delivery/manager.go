@@ -79,7 +79,7 @@ type Manager struct {
 	timers   *purgatory.Purgatory // one timer for the deadlines of all partitions and requests
 	batches  batchCache
 	totals   totals
-	// copiedBytes is the size of the thinned copies that wait for their response to be built.
+	// copiedBytes is the size of the thinned or tiered batches that wait for their response to be built.
 	copiedBytes atomic.Int64
 	// ticks orders two kinds of event: a partition joins a session, and a call to the coordinator starts.
 	ticks atomic.Uint64

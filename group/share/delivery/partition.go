@@ -45,8 +45,9 @@ type partition struct {
 	frontier protocol.Offset
 	scanning bool
 	usedAt   time.Time // of the last request
-	warnedAt time.Time // of the last log line about a failed scan
+	warnedAt time.Time // of the last log line about a failed read
 	totals   queue.Totals
+	tiered   tieredReads
 	storage
 	waiting
 }

@@ -45,12 +45,15 @@ func (p *partition) pick(d *demand, result *sharefetch.Result) error {
 	// A client acknowledges an acquired offset without bytes as a gap, so only ranges below g.next,
 	// whose batches are all in the response, may be sent.
 	sent, unsent := splitRanges(picked, g.next)
+	if err != nil {
+		err = p.readFailed(g.next, err) // first, so that the records are not picked again at once
+	}
 	if len(unsent) > 0 {
 		p.update(func(now int64) { p.machine.Unacquire(now, d.Member, unsent) })
 	}
 	switch {
 	case len(g.chunks) > 0:
-		result.Records, result.Acquired = forReply(g.chunks), responseRanges(sent)
+		result.Records, result.Acquired = p.forReply(g.chunks), responseRanges(sent)
 		return nil // the next fetch meets err
 	case len(sent) > 0:
 		p.finishCompacted(d.Member, sent)
@@ -118,6 +121,7 @@ func (g *gatherer) readOnce() error {
 		return err
 	}
 	defer r.close()
+	g.partition.readSucceeded(g.next)
 	for skipped := 0; len(g.ranges) > 0 && skipped < maxSkipped; {
 		if more, err := r.next(); err != nil || !more {
 			return err
@@ -152,6 +156,9 @@ func (g *gatherer) add(r *reader) {
 	thinned := g.partition.thin(r, g.ranges)
 	if thinned != nil {
 		size = len(thinned)
+	}
+	if g.partition.copiesExhausted(g.next) {
+		g.space = 0
 	}
 	switch g.full = size > g.space && !g.atLeastOne; {
 	case g.full:

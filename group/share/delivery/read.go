@@ -1,6 +1,9 @@
 package delivery
 
 import (
+	"bytes"
+	"time"
+
 	"ottla/log"
 	"ottla/log/segment"
 	"ottla/protocol"
@@ -70,12 +73,16 @@ func (r *reader) next() (bool, error) {
 }
 
 // logError returns why some of the partition's records cannot be read, or "" if none is known to be
-// corrupt.
+// corrupt or unavailable in tiered storage.
 func (p *partition) logError() string {
 	if l, ok := p.log.(interface{ Corruption() error }); ok {
 		if err := l.Corruption(); err != nil {
 			return err.Error()
 		}
+	}
+	if f := p.tiered.failure.Load(); f != nil && f.offset >= p.log.Offsets().LogStart &&
+		time.Since(f.at) < failureShown {
+		return f.err.Error()
 	}
 	return ""
 }
@@ -94,10 +101,25 @@ func (r *reader) appendFile(chunks []sharefetch.Chunk, position int64, size int)
 	return append(chunks, sharefetch.Chunk{Source: source.Share(), Position: position, Size: size})
 }
 
-// forReply lets go of the chunks' descriptors if the broker is short of them.
-func forReply(chunks []sharefetch.Chunk) []sharefetch.Chunk {
-	for i := range chunks {
-		if h, ok := chunks[i].Source.(*segment.Handle); ok {
+// copiesExhausted reports whether records at the offset would have to be copied from tiered storage while
+// responses hold too many copies already. A response then takes them only as its first batch.
+func (p *partition) copiesExhausted(offset protocol.Offset) bool {
+	return p.m.copiedBytes.Load() > maxCopiedBytes && offset < p.log.Offsets().LocalStart
+}
+
+// forReply lets go of the chunks' descriptors if the broker is short of them. It copies what comes from
+// tiered storage, so that a slow client does not pin blocks of the cache.
+func (p *partition) forReply(chunks []sharefetch.Chunk) []sharefetch.Chunk {
+	for i, c := range chunks {
+		h, ok := c.Source.(*segment.Handle)
+		if !ok {
+			continue
+		}
+		if block, ok := h.Memory(); ok {
+			chunks[i] = sharefetch.Chunk{Bytes: bytes.Clone(block[c.Position:][:c.Size]), Size: c.Size}
+			p.m.copiedBytes.Add(int64(c.Size))
+			h.Release()
+		} else {
 			chunks[i].Source = h.ForReply()
 		}
 	}

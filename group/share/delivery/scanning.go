@@ -1,6 +1,7 @@
 package delivery
 
 import (
+	"context"
 	"errors"
 	"sync"
 	"time"
@@ -37,30 +38,48 @@ func (p *partition) startScan(now time.Time) {
 	}
 }
 
-// scan decodes one step of the log, outside the partition's lock, and gives it to the machine.
+// scan decodes one step of the log, outside the partition's lock, and gives it to the machine. While it
+// waits for tiered storage it holds neither a scanner nor buffers.
 func (p *partition) scan(s queue.Scan, config *groupConfig) {
+	ctx, cancel := context.WithTimeout(p.ctx, scanLoadWait)
+	defer cancel()
+	if err := untilLoaded(ctx, func() error { return p.tryScan(s, config) }); err != nil {
+		p.update(func(now int64) {
+			p.scanning = false
+			p.machine.ScanFailed(now, s)
+			if pendingUntil(err) == nil {
+				p.noteFailure(s.From, err)
+				p.reportScanFailure(err)
+			}
+			p.wakeStalled()
+		})
+	}
+}
+
+// tryScan ends the scan, unless it returns an error.
+func (p *partition) tryScan(s queue.Scan, config *groupConfig) error {
 	select {
 	case p.m.scanners <- struct{}{}:
 		defer func() { <-p.m.scanners }()
 	case <-p.ctx.Done():
-		return
+		return p.ctx.Err()
+	}
+	if err := p.checkFilter(config); err != nil {
+		return err
 	}
 	buffers := scanBuffersPool.Get().(*scanBuffers)
 	defer scanBuffersPool.Put(buffers)
-	next, err := s.From, p.checkFilter(config)
-	if err == nil {
-		next, err = buffers.decode(p.log, s.From, s.To, config)
+	next, err := buffers.decode(p.log, s.From, s.To, config)
+	if err != nil {
+		return err
 	}
+	p.readSucceeded(s.From)
 	p.update(func(now int64) {
 		p.scanning = false
-		if err == nil {
-			p.machine.Scanned(now, s, buffers.entries, next)
-		} else {
-			p.machine.ScanFailed(now, s)
-			p.reportScanFailure(err)
-		}
+		p.machine.Scanned(now, s, buffers.entries, next)
 		p.wakeStalled()
 	})
+	return nil
 }
 
 // filterDenial is why the ACLs do not let a group apply its filter.
@@ -107,7 +126,10 @@ func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfi
 	defer r.close()
 	if r.found.Range.Source == nil {
 		// Offsets without an entry are finished for good, so an empty read must prove that they are gone.
-		// The log has proven it up to the end that was visible.
+		// The log has proven it up to the end that was visible, and tiered storage up to the local log.
+		if local := r.found.Offsets.LocalStart; from < local {
+			to = min(to, local)
+		}
 		if config.end(r.found.Offsets) < to {
 			return 0, errNotVisible
 		}

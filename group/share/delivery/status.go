@@ -223,8 +223,14 @@ func (p *partition) status(q sharestatus.Query) (sharestatus.Partition, error) {
 
 // entryAt returns nil if the log has no readable record at the offset.
 func (p *partition) entryAt(offset protocol.Offset, config *groupConfig) *queue.Entry {
+	ctx, cancel := context.WithTimeout(p.ctx, scanLoadWait)
+	defer cancel()
 	var b scanBuffers
-	if _, err := b.decode(p.log, offset, offset+1, config); err != nil || len(b.entries) == 0 {
+	err := untilLoaded(ctx, func() error {
+		_, err := b.decode(p.log, offset, offset+1, config)
+		return err
+	})
+	if err != nil || len(b.entries) == 0 {
 		return nil
 	}
 	return &b.entries[0]

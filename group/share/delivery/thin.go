@@ -18,7 +18,8 @@ const (
 	minCachedBatch, maxCachedBatch = 16 << 10, 4 << 20
 	// The bounds of the cache.
 	batchCacheBytes, batchCacheSlots = 16 << 20, 64
-	// maxCopiedBytes bounds Manager.copiedBytes. Beyond it, whole batches are sent from their file.
+	// maxCopiedBytes bounds Manager.copiedBytes. Beyond it, whole batches are sent from their file,
+	// and those of tiered storage one at a time.
 	maxCopiedBytes = 64 << 20
 )
 

@@ -40,7 +40,7 @@ type view struct {
 	events uint64
 	// unready says that the partition is loading, or waits for the confirmation of its state.
 	unready     bool
-	scanning    bool
+	scanning    bool // or loading records from tiered storage
 	deliverable bool
 	holdsUp     bool // see queue.Machine.HoldsUp
 	config      *groupConfig
@@ -57,7 +57,10 @@ func (p *partition) look(member string, added uint64) view {
 		return view{err: p.err, events: p.events, unready: p.err == nil}
 	}
 	p.settle(now)
-	v := view{events: p.events, scanning: p.scanning, config: p.config, deliverable: p.machine.Deliverable()}
+	v := view{
+		events: p.events, scanning: p.scanning || p.tiered.loading, config: p.config,
+		deliverable: !p.tiered.paused && p.machine.Deliverable(),
+	}
 	age := now.Sub(p.confirmedAt)
 	if v.unready = p.confirmed < added || v.deliverable && age > deliveryLease; v.unready || age > idleLease {
 		p.confirm(now)

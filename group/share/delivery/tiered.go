@@ -1,0 +1,122 @@
+package delivery
+
+// This file waits for records that are only in tiered storage.
+
+import (
+	"context"
+	"errors"
+	"sync/atomic"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/log"
+	"ottla/protocol"
+)
+
+const (
+	// failurePause is how long a partition offers no records after the store has failed. Clients repeat
+	// a failed fetch at once.
+	failurePause = 500 * time.Millisecond
+	// failureShown is how long the status reports a failure that no later read has repeated.
+	failureShown = time.Minute
+	// scanLoadWait is how long a scan waits for a load. A queue has one scan at a time, and the next one
+	// may need only local records.
+	scanLoadWait = time.Second
+)
+
+// tieredReads is the state of a partition's reads from tiered storage. partition.mu guards the flags.
+type tieredReads struct {
+	// paused says that fetches get no records, because the next ones cannot be read yet. loading says that
+	// the reason is a load, and not a failure.
+	paused, loading bool
+	failure         atomic.Pointer[readFailure]
+}
+
+type readFailure struct {
+	offset protocol.Offset
+	err    error
+	at     time.Time
+}
+
+// pendingUntil returns the channel that a pending read waits for, and nil after any other outcome.
+func pendingUntil(err error) <-chan struct{} {
+	if pending, ok := errors.AsType[*log.PendingError](err); ok {
+		return pending.Ready
+	}
+	return nil
+}
+
+// untilLoaded repeats read while it is pending. If ctx ends first, the error is the pending one. The
+// caller holds no lock.
+func untilLoaded(ctx context.Context, read func() error) error {
+	for {
+		err := read()
+		ready := pendingUntil(err)
+		if ready == nil || ctx.Err() != nil {
+			return err
+		}
+		select {
+		case <-ready:
+		case <-ctx.Done():
+			return err
+		}
+	}
+}
+
+// readFailed takes the error of a fetch's read at an offset, and returns the error for the client, which
+// is nil if the read is pending. If the cause is in tiered storage, it pauses the partition until another
+// read makes sense.
+func (p *partition) readFailed(offset protocol.Offset, err error) error {
+	ready := pendingUntil(err)
+	if ready != nil {
+		err = nil
+	} else if !p.noteFailure(offset, err) {
+		return err
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if now := time.Now(); err != nil && now.Sub(p.warnedAt) >= time.Minute {
+		p.warnedAt = now
+		p.warn("cannot read the records of a share group from tiered storage; they wait", "offset", offset, "error", err)
+	}
+	if !p.tiered.paused {
+		p.tiered.paused, p.tiered.loading = true, ready != nil
+		p.wakeStalled() // the fetch has to look again, to learn that it waits for a load
+		p.m.running.start(func() { p.resumeReads(ready) })
+	}
+	return err
+}
+
+// resumeReads ends a pause when ready is closed, or after failurePause if it is nil.
+func (p *partition) resumeReads(ready <-chan struct{}) {
+	if ready == nil {
+		pause(p.ctx, failurePause)
+	} else {
+		select {
+		case <-ready:
+		case <-p.ctx.Done():
+		}
+	}
+	p.update(func(int64) {
+		p.tiered.paused, p.tiered.loading = false, false
+		p.wakeStalled()
+	})
+}
+
+// noteFailure keeps the error of a read for the status if it comes from tiered storage, and reports
+// whether it does.
+func (p *partition) noteFailure(offset protocol.Offset, err error) bool {
+	if !errors.Is(err, kerr.KafkaStorageError) || offset >= p.log.Offsets().LocalStart {
+		return false
+	}
+	p.tiered.failure.Store(&readFailure{offset: offset, err: err, at: time.Now()})
+	return true
+}
+
+// readSucceeded forgets the failure of an earlier read at the same offset.
+func (p *partition) readSucceeded(offset protocol.Offset) {
+	if f := p.tiered.failure.Load(); f != nil && f.offset == offset {
+		p.tiered.failure.CompareAndSwap(f, nil)
+	}
+}
