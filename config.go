@@ -34,6 +34,9 @@ type Config struct {
 	// Empty means ottla.cluster.secret of Properties, else the secret in the data directory, which a new
 	// cluster generates. With Kafka's quorum settings, nodes can do without; see docs/listeners.md.
 	Secret string
+	// Storage is the object store of tiered topics: file:///DIR or s3://BUCKET/PREFIX. Empty means
+	// ottla.storage.url of Properties, else the directory ottla.objects in the data directory.
+	Storage string
 	// Properties are Kafka's broker configs by name. Blanks around names, values and list items are
 	// ignored, and ${file:PATH:KEY} and ${env:NAME} are resolved. An invalid value is an error, and so
 	// is a security setting that cannot be enforced. A name that has no effect is logged.
@@ -42,7 +45,7 @@ type Config struct {
 	Logger *slog.Logger
 	// FS is the file system. Nil means the operating system's.
 	FS vfs.FS
-	// DialFunc connects to other nodes. Nil means TCP.
+	// DialFunc connects to other nodes and to the object store. Nil means TCP.
 	DialFunc func(ctx context.Context, network, address string) (net.Conn, error)
 	// ListenFunc opens each Kafka listener. Nil means TCP.
 	ListenFunc func(ctx context.Context, network, address string) (net.Listener, error)

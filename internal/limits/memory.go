@@ -69,11 +69,12 @@ func (m Memory) Apply(static map[string]string) map[string]string {
 			applied[name] = strconv.FormatInt(value, 10)
 		}
 	}
-	// The parts of the limit at which the coordinators refuse more state. Unlike the shares of Memory,
-	// they are not filled in normal operation.
+	// The parts of the limit at which the coordinators refuse more state, and those of tiered storage.
+	// Unlike the shares of Memory, they are not filled on every node.
 	for name, divisor := range map[string]int64{
 		"ottla.groups.max.bytes": 4, "ottla.group.members.max.bytes": 8,
 		"ottla.share.groups.max.bytes": 16, "ottla.transactional.ids.max.bytes": 8,
+		"ottla.storage.cache.bytes": 8, "ottla.storage.object.bytes": 32,
 	} {
 		if part := max(minShare, m.Limit/divisor); m.Limit > 0 && !v.IsSet(name) && part < v.Int(name) {
 			applied[name] = strconv.FormatInt(part, 10)

@@ -31,6 +31,7 @@ type Config struct {
 	Join            []string
 	BootstrapExpect int
 	Secret          string
+	Storage         string
 	Properties      map[string]string
 	Logger          *slog.Logger
 	FS              vfs.FS
@@ -95,6 +96,7 @@ func (c Config) resolve() (*settings, error) {
 }
 
 func (s *settings) resolveProperties() error {
+	s.resolveStorage()
 	if err := s.resolveReferences(); err != nil {
 		return err
 	}
@@ -158,11 +160,17 @@ func (s *settings) warnUnused(given Config) {
 	if own := strings.TrimSpace(s.Properties[secretKey]); own != "" && own != strings.TrimSpace(s.Secret) {
 		secrets = []string{secretKey}
 	}
+	plugin := slices.DeleteFunc(slices.Concat(u.Unsupported, u.Unknown), func(name string) bool {
+		return !isStoragePluginSetting(name)
+	})
+	u.Unsupported = slices.DeleteFunc(u.Unsupported, isStoragePluginSetting)
+	u.Unknown = slices.DeleteFunc(u.Unknown, isStoragePluginSetting)
 	for _, w := range []struct {
 		cause string
 		names []string
 	}{
 		{dormantCause, dormant},
+		{s.storagePluginCause(), plugin},
 		{"not supported by this version", slices.DeleteFunc(u.Unsupported, isDormant)},
 		{"the node does not open this listener", s.addresses.Unused},
 		{"overridden by a flag", s.overridden(given)},

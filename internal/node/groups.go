@@ -12,6 +12,7 @@ import (
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/client"
+	"ottla/protocol/config"
 	"ottla/protocol/handlers"
 	"ottla/replica"
 )
@@ -26,7 +27,7 @@ func (n *Node) openGroups() {
 	groups := group.New(group.Options{
 		Settings: group.SettingsOf(configs.values()), Topics: topics, Logger: n.Logger, Metrics: n.metrics.groups,
 		Settle: n.store.Settle, Enlist: transactions{n.transactions}.verifyOffsets,
-		Leaders:      lagLeaders{groupTopics: topics, broker: n.id, pool: n.openPool("lag", connection)},
+		Leaders:      lagLeaders{groupTopics: topics, configs: configs, broker: n.id, pool: n.openPool("lag", connection)},
 		MaxLagSeries: func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
 		Cluster:      cluster.snapshot,
 		ShareState:   n.shareState.client,
@@ -135,20 +136,31 @@ func (g groupTopics) ReadBatch(tp protocol.TopicPartition, at protocol.Offset, b
 // that a scrape never delays the requests of transactions.
 type lagLeaders struct {
 	groupTopics
-	broker protocol.BrokerID
-	pool   *client.Pool
+	configs *liveConfigs
+	broker  protocol.BrokerID
+	pool    *client.Pool
 }
 
 // maxLagResponse leaves room for one batch as large as a request may be by default.
 const maxLagResponse = 128 << 20
 
 func (l lagLeaders) Leader(tp protocol.TopicPartition) (group.Leader, bool) {
-	t := l.images.Image().Topic(tp.Topic)
+	img := l.images.Image()
+	t := img.Topic(tp.Topic)
 	if t == nil || tp.Partition < 0 || int(tp.Partition) >= len(t.Partitions) {
 		return group.Leader{}, false
 	}
 	p := &t.Partitions[tp.Partition]
-	return group.Leader{Broker: p.Leader, Epoch: p.LeaderEpoch, Local: p.Leader == l.broker}, true
+	leader := group.Leader{Broker: p.Leader, Epoch: p.LeaderEpoch, Local: p.Leader == l.broker}
+	if overrides := img.Config(config.Topic, t.Name); config.Tiered(overrides) {
+		values := l.configs.valuesIn(img)
+		values.Override = overrides
+		leader.Tiered, leader.Compacted = true, slices.Contains(values.List("cleanup.policy"), "compact")
+		if led, err := l.replicas.Leader(t.ID, tp.Partition); err == nil {
+			leader.LocalStart = led.Offsets().LocalStart
+		}
+	}
+	return leader, true
 }
 
 func (l lagLeaders) Call(ctx context.Context, to protocol.BrokerID, req kmsg.Request) (kmsg.Response, error) {

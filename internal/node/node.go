@@ -56,6 +56,7 @@ type brokerRole struct {
 	producerIDs  *controller.ProducerIDs
 	shareState   shareState
 	shares       *delivery.Manager
+	storage      *tieredStorage
 }
 
 // lifecycle records what has been started, so that it can be stopped.
@@ -83,9 +84,10 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 	n := &Node{settings: *s, configs: &liveConfigs{static: s.Properties}, metrics: newMetrics(), gate: &gate{}}
 	n.failure = newFailure()
 	for _, step := range []func(context.Context) error{
-		n.openAuthorizer, n.openHTTP, n.identify, n.guardRecovery, n.deriveSettings, n.openSecurity, n.admitHTTPUsers,
-		n.watchKeyStores, n.listen, n.discover, n.openStore, n.openComponents, n.openHandlers, n.lookForRecovery,
-		n.register, n.warnAboutACLs, n.awaitSuccessors, n.admitClients, n.openConsole,
+		n.checkStorage, n.openAuthorizer, n.openHTTP, n.identify, n.guardRecovery, n.deriveSettings, n.openSecurity,
+		n.admitHTTPUsers, n.watchKeyStores, n.listen, n.discover, n.openStore, n.openComponents, n.openHandlers,
+		n.lookForRecovery, n.register, n.warnAboutACLs, n.awaitSuccessors, n.admitClients, n.startJournal,
+		n.openConsole,
 	} {
 		err := ctx.Err()
 		if err == nil {

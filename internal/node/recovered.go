@@ -15,7 +15,7 @@ import (
 // guardRecovery refuses directories that a recovery has left behind or has not finished, and has the
 // node stop for good if a recovered cluster has replaced its own.
 func (n *Node) guardRecovery(context.Context) error {
-	if err := recovery.CheckStart(n.FS, n.dirs, n.clusterID); err != nil {
+	if err := errors.Join(recovery.CheckStart(n.FS, n.dirs, n.clusterID), n.checkRestored()); err != nil {
 		return err
 	}
 	disk, dirs, gate, failure, logger := n.FS, n.dirs, n.gate, n.failure, n.Logger

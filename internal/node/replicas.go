@@ -17,7 +17,7 @@ func (n *Node) openReplicas() {
 	n.replicas = replica.New(replica.Options{
 		Store: n.store, Broker: n.id, Incarnation: n.self.Incarnation(), Settings: n.configs.values,
 		Controller: replicaController{broker: n.id, epoch: n.member.Epoch, metadata: n.metadata},
-		Confirmed:  n.member.SessionValid, Logger: n.Logger, Metrics: n.metrics.replica,
+		Confirmed:  n.member.SessionValid, Logger: n.Logger, Metrics: n.metrics.replica, Tier: n.storage.lead,
 		Leaders: replica.Leaders{
 			Connection: n.self.BrokerConnection(), Locate: brokerLocator(n.metadata, n.self), Epoch: n.member.Epoch,
 		},
@@ -32,6 +32,14 @@ func (l leaders) Leader(id protocol.TopicID, partition int32) (handlers.Partitio
 	p, err := l.Manager.Leader(id, partition)
 	if err != nil {
 		return nil, err // not p: an interface that holds a nil pointer is not nil
+	}
+	return p, nil
+}
+
+func (l leaders) Deletable(id protocol.TopicID, partition int32) (handlers.Partition, error) {
+	p, err := l.Manager.Deletable(id, partition)
+	if err != nil {
+		return nil, err
 	}
 	return p, nil
 }

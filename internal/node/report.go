@@ -34,6 +34,7 @@ type reporter struct {
 	deadLetters  func() []report.DeadLetterFailure
 	image        func() *image.Image
 	memoryLimits func() ([]report.MemoryLimit, error)
+	namesStore   bool // ottla.storage.url is set
 
 	mu      sync.Mutex // held from reading the counters until the ring has them, so that no sample is negative
 	ring    report.Ring
@@ -57,6 +58,7 @@ func (n *Node) openReporter() func(history bool) ([]byte, error) {
 			return deadLetterFailures(writer.AllStalled(), images.Image())
 		}
 		r.memoryLimits = memoryLimitsOf(n.groups, n.transactions.Local)
+		r.namesStore = n.static().String(storageURLKey) != ""
 		r.image, r.lastLag = images.Image, report.UnknownLag
 		r.lag = &lagSampler{measure: n.groups.TotalLag, changes: func() int64 {
 			return logs.appends() + int64(images.Image().Offset())
@@ -111,6 +113,7 @@ func (r *reporter) encode(history bool) ([]byte, error) {
 	if r.replicas != nil {
 		n.DeadLetterFailures = r.deadLetters()
 		n.GrowingPartitions = countUnfinished(r.image())[protocol.WorkGrowth]
+		n.HasStore = r.namesStore || r.image().StorageID() != ""
 		var err error
 		if n.MemoryLimits, err = r.memoryLimits(); err != nil {
 			return nil, err
@@ -132,7 +135,8 @@ func (r *reporter) loadFailures() (all []report.LoadFailure) {
 		return nil
 	}
 	m := r.metrics
-	failures := slices.Concat(m.groups.LoadFailures(), m.transactions.LoadFailures(), m.shareState.LoadFailures())
+	failures := slices.Concat(m.groups.LoadFailures(), m.transactions.LoadFailures(), m.shareState.LoadFailures(),
+		m.catalog.LoadFailures())
 	for _, f := range failures {
 		all = append(all, report.LoadFailure{Topic: f.Topic, Partition: f.Partition, Cause: f.Err.Error()})
 	}

@@ -166,6 +166,7 @@ func (n *Node) openStore(context.Context) error {
 func (n *Node) openComponents(context.Context) error {
 	n.member = membership.NewMember(n.discovery, membership.Options{
 		Disks: n.store, Epochs: n.store, Failure: n.failure, Settings: n.configs.values, Given: n.given,
+		CheckStore: n.storage.checkStore(n.static().Bool("remote.log.storage.system.enable")),
 	})
 	if err := n.openMetadata(); err != nil {
 		return err
@@ -182,6 +183,9 @@ func (n *Node) openComponents(context.Context) error {
 		n.openShares()
 		n.openGroups()
 		n.openTransactions(n.transactions)
+		if err := n.openStorage(); err != nil {
+			return err
+		}
 	}
 	n.metadata.Subscribe(n.configs.subscriber(n.store, n.server, n.listeners, n.Logger))
 	n.followKeyStores()
@@ -191,6 +195,7 @@ func (n *Node) openComponents(context.Context) error {
 	n.run("peers", n.member.RunConnections)
 	if n.has(protocol.RoleBroker) {
 		n.run("replicas", n.replicas.Run)
+		n.onClose(n.storage.close)
 		n.run("loads", func(ctx context.Context) error { return n.member.SampleLoads(ctx, n.replicas.Sizes) })
 	}
 	n.run("metadata", n.metadata.Run)
@@ -228,6 +233,7 @@ func (n *Node) openHandlers(context.Context) error {
 		o.Partitions, o.Nodes.Subscribe = partitions, partitions.subscribe
 		o.Shares, o.Nodes.ShareCoordinator = n.shares, n.shareState.coordinator
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
+		o.Storage, o.Nodes.Catalog = n.storage.service, n.storage.catalog.coordinator
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
 	}
 	if n.has(protocol.RoleController) {

@@ -80,3 +80,39 @@ func (t *task) stop() error {
 	<-t.ended
 	return t.err
 }
+
+// optionalTask is a task that starts once it is both allowed and wanted, so that an unused feature has no
+// goroutine. It is safe for concurrent use.
+type optionalTask struct {
+	start func() *task
+
+	mu                       sync.Mutex
+	allowed, wanted, stopped bool
+	running                  *task
+}
+
+func newOptionalTask(name string, f *failure, run func(context.Context) error) *optionalTask {
+	return &optionalTask{start: func() *task { return startTask(name, f, run) }}
+}
+
+func (o *optionalTask) allow() { o.set(&o.allowed) }
+
+func (o *optionalTask) want() { o.set(&o.wanted) }
+
+func (o *optionalTask) set(condition *bool) {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	*condition = true
+	if o.allowed && o.wanted && !o.stopped && o.running == nil {
+		o.running = o.start()
+	}
+}
+
+// stop ends the task, if it has started, and keeps it from starting.
+func (o *optionalTask) stop() error {
+	o.set(&o.stopped)
+	if o.running == nil {
+		return nil
+	}
+	return o.running.stop()
+}

@@ -35,6 +35,8 @@ type Node struct {
 	GrowingPartitions int `json:"growing_partitions,omitempty"`
 	// MemoryLimits are those of the broker's coordinators.
 	MemoryLimits []MemoryLimit `json:"memory_limits,omitempty"`
+	// HasStore says that the cluster uses an object store, or that the broker's settings name one.
+	HasStore bool `json:"has_store,omitempty"`
 
 	// Samples cover the last hour without gaps, oldest first. They are sent only on request.
 	Samples []Sample `json:"samples,omitempty"`

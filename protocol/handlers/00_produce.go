@@ -197,8 +197,10 @@ func (p *produceCall) topic(name []byte, id protocol.TopicID) (*image.Topic, err
 		return nil, kerr.TopicAuthorizationFailed
 	case t == nil && err == nil:
 		return nil, kerr.UnknownTopicOrPartition
-	case t != nil && protocol.IsInternal(t.Name) && p.c.ClientID != adminClient:
+	case t != nil && p.img.IsInternal(t.Name) && (p.c.ClientID != adminClient || t.Name == protocol.CatalogTopic):
 		return nil, kerr.InvalidTopicException
+	case t != nil && p.h.superseded(p.img, t):
+		return nil, errSuperseded
 	}
 	return t, err
 }

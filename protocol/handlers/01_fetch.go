@@ -28,6 +28,12 @@ package handlers
 // partition does not end the wait for the others: clients keep asking for a deleted topic.
 // With read_committed it ends at the last stable offset, and lists the aborted transactions that have records in what is read: the client drops those.
 //
+// Records that are only in tiered storage load in the background, for all partitions at once. A fetch
+// that has nothing else to send waits for the first of them, up to remote.fetch.max.wait.ms whatever
+// max_wait_ms is, and local records end that wait as usual. A partition that is still loading is answered
+// empty, or with OFFSET_NOT_AVAILABLE under protocol.FetchCheckedTag. A failure of the store is
+// KAFKA_STORAGE_ERROR, after the shorter of the two waits unless there are records to send.
+//
 // A node of the cluster also gets the log of the metadata (see metadata_log.go); to everybody else there is no such topic, as on Apache Kafka's brokers.
 //
 // Who has a quota (consumer_byte_rate) gets no more at once than what it has for ten seconds. Beyond it answers are empty. Both tell how long to wait, and the connection is not read until then.
@@ -89,6 +95,8 @@ type fetchCall struct {
 	waiter    purgatory.Waiter
 	// prefetches are closed when the records that the page cache lacks have been read from the disk.
 	prefetches []<-chan struct{}
+	tiered     *tieredFetch // nil unless a read of tiered storage was pending or has failed
+	inMemory   bool         // some read is from tiered storage
 }
 
 // fetchRead is what was found for one partition.
@@ -101,7 +109,10 @@ type fetchRead struct {
 	result   wire.FetchResult
 	from     log.Range
 	omitted  []segment.Span // of from
+	inline   []byte         // the records, if from has no source any more; see unpinCache
 	included bool
+	stalled  bool // the read is pending, or tiered storage has failed
+	inMemory bool // from comes from tiered storage
 }
 
 func (h *Handlers) fetch(row *row, c *server.Call) {
@@ -182,7 +193,8 @@ func (f *fetchCall) begin() error {
 	f.maxBytes = f.h.mostBytes(f.c, f.img, f.maxBytes)
 	f.minBytes = min(int(f.scanner.MinBytes), f.maxBytes)
 	f.read(len(f.postponed) == 0)
-	f.short = !f.urgent && f.available < int64(f.minBytes) && f.scanner.MaxWaitMs > 0 && f.found && f.holdReads()
+	wantsMore := f.available < int64(f.minBytes) && f.scanner.MaxWaitMs > 0 || f.awaitsLoads()
+	f.short = !f.urgent && wantsMore && f.found && f.holdReads()
 	if !f.short && (len(f.prefetches) == 0 || !f.holdReads()) {
 		f.prefetches = nil
 		f.answer()
@@ -267,7 +279,10 @@ func (r *imageResolver) Topic(name []byte) (string, protocol.TopicID) {
 // With prefetch the caller can wait for the disk.
 func (f *fetchCall) read(prefetch bool) {
 	f.reads, f.leaders = f.reads[:0], f.leaders[:0]
-	f.bytes, f.available, f.found, f.urgent = 0, 0, false, false
+	f.bytes, f.available, f.found, f.urgent, f.inMemory = 0, 0, false, false, false
+	if f.tiered != nil {
+		f.tiered.pending = nil
+	}
 	name, allowed := "", false
 	f.session.Each(func(p *session.Partition) {
 		if p.Topic != name {
@@ -327,16 +342,21 @@ func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 	if f.rack != "" {
 		if closest := r.part.Closest(f.rack, p.FetchOffset); closest != protocol.NoBroker &&
 			!f.h.lacksListener(f.img, closest, f.c) {
-			f.refer(r, closest)
+			f.urgent = true
+			f.answerEmpty(r, r.part.Offsets(), closest)
 			return nil
 		}
 	}
 	f.out = log.ReadResult{}
-	err := r.part.Read(log.ReadOptions{
+	o := log.ReadOptions{
 		From: p.FetchOffset, MaxBytes: max(0, min(int(p.MaxBytes), f.maxBytes-f.bytes)), AtLeastOne: f.bytes == 0,
 		Isolation: f.scanner.Isolation, CurrentEpoch: p.CurrentLeaderEpoch, LastFetchedEpoch: p.LastFetchedEpoch,
 		OmitEmpty: true, Prefetch: prefetch, Checked: f.scanner.Checked,
-	}, &f.out)
+	}
+	err := r.part.Read(o, &f.out)
+	if err != nil && f.stall(r, o, err) {
+		return nil
+	}
 	if err == nil && f.scanner.Checked {
 		err = keepIntact(&f.out)
 	}
@@ -350,7 +370,11 @@ func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 	r.counted = max(int64(size), min(out.Available, int64(p.MaxBytes)))
 	f.bytes += size
 	f.available += r.counted
-	f.urgent = f.urgent || out.Partial
+	if r.from.Source != nil {
+		_, r.inMemory = r.from.Source.Memory()
+	}
+	f.inMemory = f.inMemory || r.inMemory
+	f.urgent = f.urgent || out.Partial || r.inMemory
 	if out.Prefetched != nil {
 		f.prefetches = append(f.prefetches, out.Prefetched)
 	}
@@ -370,11 +394,13 @@ func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 	return nil
 }
 
-// refer sends a consumer to a replica that is closer to it. It gets no records here.
-func (f *fetchCall) refer(r *fetchRead, to protocol.BrokerID) {
-	f.urgent = true
-	at := r.part.Offsets()
-	r.result = wire.FetchResult{Partition: r.asked.Index, HighWatermark: at.HighWatermark, LastStable: at.LastStable, LogStart: at.LogStart, PreferredReadReplica: to}
+// answerEmpty gives a partition its offsets and no records. preferred is a replica that is closer to the
+// consumer, or NoBroker.
+func (f *fetchCall) answerEmpty(r *fetchRead, at log.Offsets, preferred protocol.BrokerID) {
+	r.result = wire.FetchResult{
+		Partition: r.asked.Index, HighWatermark: at.HighWatermark, LastStable: at.LastStable, LogStart: at.LogStart,
+		PreferredReadReplica: preferred,
+	}
 	if f.scanner.Isolation == readCommitted {
 		r.result.Aborted = noAborted
 	}
@@ -401,16 +427,26 @@ func (f *fetchCall) fail(r *fetchRead, topic *image.Topic, err error) {
 // wait parks the call until enough bytes became visible, counted from before each read, so that none in between is missed.
 func (f *fetchCall) wait() {
 	f.release()
+	wait, need := min(time.Duration(f.scanner.MaxWaitMs)*time.Millisecond, maxWait), int64(f.minBytes)-f.available
+	if f.tiered != nil {
+		wait, need = f.tieredWait(wait, need)
+	}
 	f.img = nil
 	f.c.Park(f)
-	f.h.Purgatory.Start(&f.waiter, f.c, f.c.Received.Add(min(time.Duration(f.scanner.MaxWaitMs)*time.Millisecond, maxWait)))
+	deadline := f.c.Received.Add(wait)
+	f.h.Purgatory.Start(&f.waiter, f.c, deadline)
 	for i := range f.reads {
-		if r := &f.reads[i]; r.waiters != nil {
+		if r := &f.reads[i]; r.stalled {
+			f.waiter.BytesSince(r.waiters, r.seen, 0) // appends do not help, but a lost leadership ends the wait
+		} else if r.waiters != nil {
 			// The first batch may exceed partition_max_bytes, so one byte counts even if that is 0.
 			f.waiter.BytesSince(r.waiters, r.seen, max(1, int64(r.asked.MaxBytes))-r.counted)
 		}
 	}
-	f.waiter.Ready(int64(f.minBytes) - f.available)
+	if f.tiered != nil {
+		f.tiered.follow(&f.waiter, deadline)
+	}
+	f.waiter.Ready(need)
 }
 
 // awaitDisk parks the call until its records are in the page cache, so that the connection's next
@@ -458,8 +494,11 @@ func (f *fetchCall) Finish(c *server.Call) {
 // end lets go of what a pooled call should not keep alive, and gives f back.
 func (f *fetchCall) end() {
 	c := f.c
+	if f.tiered != nil {
+		f.tiered.watch.stop()
+	}
 	clear(f.reads)
-	f.prefetches = nil
+	f.prefetches, f.tiered = nil, nil
 	if cap(f.reads) > keepPartitions {
 		f.reads, f.waiter = nil, purgatory.Waiter{}
 	}
@@ -472,6 +511,9 @@ func (f *fetchCall) end() {
 
 // answer writes the reply. Records are not copied: the reply takes over the pinned ranges.
 func (f *fetchCall) answer() {
+	if f.inMemory {
+		f.unpinCache()
+	}
 	throttleMs, denied := f.throttle()
 	if denied {
 		f.withhold(throttleMs)
@@ -517,6 +559,9 @@ func (f *fetchCall) partition(w wire.FetchWriter, b []byte, r *fetchRead) []byte
 			at = span.To
 		}
 		f.c.Reply.Range(r.from.Source, at, int(end-at))
+	} else if len(r.inline) > 0 {
+		f.countFetched(r)
+		b = append(b, r.inline...)
 	}
 	return w.EndPartition(b, &r.result)
 }

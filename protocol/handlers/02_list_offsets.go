@@ -11,13 +11,17 @@ package handlers
 //	v5  OFFSET_NOT_AVAILABLE while a new leader's high watermark catches up; before that LEADER_NOT_AVAILABLE (KIP-207)
 //	v6  flexible (KIP-482)
 //	v7  timestamp -3 (KIP-734)
-//	v8  timestamp -4, the local log start: the log start, as there is no tiering (KIP-405)
-//	v9  timestamp -5, the last tiered offset: -1 (KIP-1005)
-//	v10 a time-out for what has to be looked up in tiered storage (KIP-1075): nothing here waits
-//	v11 timestamp -6, the first offset not tiered yet: -1 (KIP-1023)
+//	v8  timestamp -4, the local log start (KIP-405)
+//	v9  timestamp -5, the last tiered offset, or -1 (KIP-1005)
+//	v10 a time-out for what has to be looked up in tiered storage (KIP-1075)
+//	v11 timestamp -6, the first offset not tiered yet, or -1 (KIP-1023)
+//
+// Lookups in tiered storage run in parallel while the call is parked. Those that outlast the request's
+// timeout, or without one remote.list.offsets.request.timeout.ms, are REQUEST_TIMED_OUT.
 //
 // With replica id -2 any replica answers, up to its log end. Every other id sees what a consumer
-// sees, as there are consumers that say 0 (kafka-python 3).
+// sees, as there are consumers that say 0 (kafka-python 3). Only the leader searches tiered storage,
+// so a follower that lacks some records refuses a search by time with NOT_LEADER_OR_FOLLOWER.
 //
 // Differs from Apache Kafka: there an id from 0 on lets any client see up to the leader's log end; a partition named twice is answered twice, not once; an unknown isolation level is INVALID_REQUEST instead of UNKNOWN_SERVER_ERROR.
 
@@ -61,58 +65,78 @@ var noTimestampOffset = log.TimestampOffset{Timestamp: protocol.NoTimestamp, Off
 const promiseTimeout = time.Second
 
 func listOffsets(r *request, req *kmsg.ListOffsetsRequest) kmsg.Response {
-	p := &promisedOffsets{request: r, req: req}
+	p := &parkedOffsets{request: r, req: req, twice: repeatedPartitions(req.Topics)}
 	if p.await() {
 		return nil
 	}
-	return foundOffsets(r, req)
+	return p.response()
 }
 
-// promisedOffsets is a ListOffsets that waits until everything is committed that a producer with acks=1 was told of before.
-type promisedOffsets struct {
+// parkedOffsets is a ListOffsets that may wait: for tiered storage, and until everything is committed
+// that a producer with acks=1 was told of before.
+type parkedOffsets struct {
 	*request
-	req    *kmsg.ListOffsetsRequest
-	waiter purgatory.Waiter
+	req     *kmsg.ListOffsetsRequest
+	twice   map[protocol.TopicPartition]bool // the partitions that req names more than once
+	waiter  purgatory.Waiter                 // for the promises
+	lookups map[*offsetQuery]*tieredLookup
+	tiered  *lookupWait // nil without lookups
 }
 
 // await parks the call if there is something to wait for.
-func (p *promisedOffsets) await() bool {
-	waits := false
+func (p *parkedOffsets) await() bool {
+	type promise struct {
+		waiters *purgatory.List
+		end     protocol.Offset
+	}
+	var promises []promise
 	img := p.Controller.Image()
 	for _, t := range p.req.Topics {
-		topic, allowed := img.Topic(t.Topic), p.maySee(t.Topic) // foundOffsets audits a denial
+		topic, allowed := img.Topic(t.Topic), p.maySee(t.Topic) // response audits a denial
 		for i := range t.Partitions {
-			part, err := p.leader(topic, allowed, t.Partitions[i].Partition)
-			if err != nil || t.Partitions[i].Timestamp == earliestTimestamp {
+			q := &t.Partitions[i]
+			part, err := p.leader(topic, allowed, q.Partition)
+			if err != nil || q.Timestamp == earliestTimestamp ||
+				p.twice[protocol.TopicPartition{Topic: t.Topic, Partition: q.Partition}] {
 				continue
 			}
 			if end := part.Promised(); end > part.Offsets().HighWatermark {
-				if !waits {
-					p.call.Park(p)
-					p.Purgatory.Start(&p.waiter, p.call, p.call.Received.Add(promiseTimeout))
-				}
-				waits = true
-				p.waiter.Offset(part.Waiters(), end)
+				promises = append(promises, promise{part.Waiters(), end})
 			}
+			p.startLookup(part, q)
 		}
 	}
-	if waits {
-		p.waiter.Ready(0)
+	if len(promises) == 0 && len(p.lookups) == 0 {
+		return false
 	}
-	return waits
+	p.call.Park(p)
+	var waker purgatory.Waker = p.call
+	if len(p.lookups) > 0 {
+		waker = p.followLookups()
+	}
+	p.Purgatory.Start(&p.waiter, waker, p.call.Received.Add(promiseTimeout))
+	for _, promised := range promises {
+		p.waiter.Offset(promised.waiters, promised.end)
+	}
+	p.waiter.Ready(0)
+	return true
 }
 
-func (p *promisedOffsets) Finish(c *server.Call) {
+func (p *parkedOffsets) Finish(c *server.Call) {
 	p.waiter.Finish()
-	p.fill(c, foundOffsets(p.request, p.req))
+	if p.tiered != nil {
+		p.tiered.waiter.Finish()
+		p.tiered.watch.stop()
+	}
+	p.fill(c, p.response())
 }
 
-func foundOffsets(r *request, req *kmsg.ListOffsetsRequest) kmsg.Response {
+func (p *parkedOffsets) response() kmsg.Response {
+	r, req, twice, listOffset := p.request, p.req, p.twice, p.listOffset
 	type in = offsetQuery
 	type out = kmsg.ListOffsetsResponseTopicPartition
 	img := r.Controller.Image()
 	whole := checkIsolation(req.IsolationLevel)
-	twice := repeatedPartitions(req.Topics)
 	fail := func(p *in, err error) out {
 		o := kmsg.NewListOffsetsResponseTopicPartition()
 		if r.version() < 5 && errors.Is(err, kerr.OffsetNotAvailable) {
@@ -135,7 +159,7 @@ func foundOffsets(r *request, req *kmsg.ListOffsetsRequest) kmsg.Response {
 		topic, allowed := img.Topic(t.Topic), r.mayTopic(protocol.OpDescribe, t.Topic)
 		call := func(p *in) (out, error) {
 			repeated := twice[protocol.TopicPartition{Topic: t.Topic, Partition: p.Partition}]
-			return listOffset(r, req, topic.ID, p, repeated)
+			return listOffset(topic.ID, p, repeated)
 		}
 		if whole != nil {
 			answer.Partitions = failAll(t.Partitions, whole, fail)
@@ -148,15 +172,16 @@ func foundOffsets(r *request, req *kmsg.ListOffsetsRequest) kmsg.Response {
 }
 
 // listOffset answers for one partition, which the request may have named more than once.
-func listOffset(r *request, req *kmsg.ListOffsetsRequest, id protocol.TopicID, p *offsetQuery,
+func (p *parkedOffsets) listOffset(id protocol.TopicID, q *offsetQuery,
 	repeated bool) (kmsg.ListOffsetsResponseTopicPartition, error) {
+	r, req := p.request, p.req
 	o := kmsg.NewListOffsetsResponseTopicPartition()
 	replicas, anyReplica := r.Partitions.(Replicas)
 	anyReplica = anyReplica && req.ReplicaID == debuggingReplica
 	var leader Partition
 	var err error
 	if !anyReplica {
-		if leader, err = r.Partitions.Leader(id, p.Partition); err != nil {
+		if leader, err = r.Partitions.Leader(id, q.Partition); err != nil {
 			return o, err
 		}
 	}
@@ -164,17 +189,20 @@ func listOffset(r *request, req *kmsg.ListOffsetsRequest, id protocol.TopicID, p
 	switch {
 	case repeated:
 		err = kerr.InvalidRequest
-	case !r.knowsTimestamp(p.Timestamp):
+	case !r.knowsTimestamp(q.Timestamp):
 		err = kerr.UnsupportedVersion
 	case anyReplica:
-		found, err = lookUpReplica(replicas, id, p)
+		found, err = lookUpReplica(replicas, r.Partitions, id, q)
 	default:
-		found, err = lookUp(leader, req.IsolationLevel, p)
+		found, err = lookUp(leader, req.IsolationLevel, q)
+	}
+	if pendingUntil(err) != nil {
+		found, err = p.outcome(q)
 	}
 	if err != nil {
 		return o, err
 	}
-	o.Partition = p.Partition
+	o.Partition = q.Partition
 	o.Timestamp, o.Offset, o.LeaderEpoch = found.Timestamp, int64(found.Offset), int32(found.LeaderEpoch)
 	return o, nil
 }
@@ -203,9 +231,8 @@ func lookUp(part Partition, isolation int8, p *kmsg.ListOffsetsRequestTopicParti
 		if isolation == readCommitted {
 			found.Offset = at.LastStable
 		}
-	case earliestTimestamp, earliestLocalTimestamp:
+	case earliestTimestamp:
 		found.Offset, found.LeaderEpoch = at.LogStart, epochAt(part, at)
-	case latestTieredTimestamp, earliestPendingUpload:
 	default:
 		return part.OffsetForTimestamp(p.Timestamp, isolation)
 	}

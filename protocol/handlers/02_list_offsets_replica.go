@@ -12,7 +12,9 @@ const debuggingReplica = -2
 
 // lookUpReplica is lookUp for debuggingReplica. Neither the high watermark nor the isolation level
 // limits the answer.
-func lookUpReplica(replicas Replicas, id protocol.TopicID, p *offsetQuery) (log.TimestampOffset, error) {
+func lookUpReplica(
+	replicas Replicas, leaders Partitions, id protocol.TopicID, p *offsetQuery,
+) (log.TimestampOffset, error) {
 	found := noTimestampOffset
 	l, epoch, err := replicas.ReplicaLog(id, p.Partition)
 	if err == nil {
@@ -21,24 +23,60 @@ func lookUpReplica(replicas Replicas, id protocol.TopicID, p *offsetQuery) (log.
 	if err != nil {
 		return found, err
 	}
-	ok := true
+	start, tieredEnd := l.LogStartOffset(), l.TierState().End
 	switch p.Timestamp {
 	case latestTimestamp:
 		found.Offset, found.LeaderEpoch = l.LogEndOffset(), epoch
-	case earliestTimestamp, earliestLocalTimestamp:
-		found.Offset = l.LogStartOffset()
-		found.LeaderEpoch = protocol.LeaderEpoch(sort.Search(int(epoch), func(e int) bool {
-			_, end := l.EpochEnd(protocol.LeaderEpoch(e))
-			return end > found.Offset
-		}))
+		return found, nil
+	case earliestTimestamp:
+		found.Offset = start
+	case earliestLocalTimestamp:
+		found.Offset = l.LocalStartOffset()
 	case latestTieredTimestamp, earliestPendingUpload:
-	case maxTimestamp:
-		found, ok, err = l.MaxTimestamp(l.LogEndOffset())
+		if leader, err := leaders.Leader(id, p.Partition); err == nil {
+			return leader.OffsetForTimestamp(p.Timestamp, 0)
+		}
+		if tieredEnd == 0 {
+			return found, nil
+		}
+		if found.Offset = max(tieredEnd, start); p.Timestamp == latestTieredTimestamp {
+			found.Offset = tieredEnd - 1
+		}
 	default:
+		return searchReplica(l, leaders, id, p)
+	}
+	found.LeaderEpoch = protocol.LeaderEpoch(sort.Search(int(epoch), func(e int) bool {
+		_, end := l.EpochEnd(protocol.LeaderEpoch(e))
+		return end > found.Offset
+	}))
+	return found, nil
+}
+
+// searchReplica looks up a time or the highest timestamp. The local log alone would give a wrong answer
+// if some records are only in tiered storage, which only the leader can search.
+func searchReplica(l *log.Log, leaders Partitions, id protocol.TopicID, p *offsetQuery) (log.TimestampOffset, error) {
+	var found log.TimestampOffset
+	var ok bool
+	var err error
+	if p.Timestamp == maxTimestamp {
+		found, ok, err = l.MaxTimestamp(l.LogEndOffset())
+	} else {
 		found, ok, err = l.OffsetForTimestamp(p.Timestamp, l.LogEndOffset())
 	}
 	if !ok {
 		found = noTimestampOffset
 	}
-	return found, err
+	if err != nil || l.LocalStartOffset() <= l.LogStartOffset() {
+		return found, err
+	}
+	leader, err := leaders.Leader(id, p.Partition)
+	if err != nil {
+		return noTimestampOffset, err
+	}
+	committed, err := leader.OffsetForTimestamp(p.Timestamp, 0)
+	if err == nil && (committed.Offset == protocol.NoOffset ||
+		p.Timestamp == maxTimestamp && found.Timestamp > committed.Timestamp) {
+		return found, nil
+	}
+	return committed, err
 }

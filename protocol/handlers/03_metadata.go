@@ -202,7 +202,7 @@ func (m *metadataAnswer) topic(img *image.Image, w *wanted) kmsg.MetadataRespons
 	if w.byID {
 		t.TopicID = w.id
 	}
-	t.IsInternal = w.err != kerr.TopicAuthorizationFailed && protocol.IsInternal(w.name)
+	t.IsInternal = w.err != kerr.TopicAuthorizationFailed && img.IsInternal(w.name)
 	t.Partitions = []kmsg.MetadataResponseTopicPartition{}
 	if m.req.IncludeTopicAuthorizedOperations && w.err != kerr.TopicAuthorizationFailed && (w.found != nil || !w.byID) {
 		t.AuthorizedOperations = m.operations(protocol.Resource{Type: protocol.ResourceTopic, Name: w.name})

@@ -33,10 +33,13 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		o.Partition, o.ErrorCode, o.LowWatermark = p.Partition, r.code(err), -1
 		return o
 	}
-	call := func(p *in, t *image.Topic, part Partition) (out, error) {
+	call := func(p *in, t *image.Topic) (out, error) {
 		o := kmsg.NewDeleteRecordsResponseTopicPartition()
+		part, err := r.deletable(t.ID, p.Partition)
 		switch {
-		case protocol.IsInternal(t.Name):
+		case err != nil:
+			return o, deletedMeanwhile(err)
+		case img.IsInternal(t.Name):
 			return o, kerr.InvalidTopicException
 		case p.Offset < -1:
 			return o, kerr.OffsetOutOfRange
@@ -57,8 +60,9 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		}
 		answer := kmsg.NewDeleteRecordsResponseTopic()
 		answer.Topic = t.Topic
-		answer.Partitions = walk(r.Handlers, img.Topic(t.Topic), r.mayTopic(protocol.OpDelete, t.Topic), t.Partitions,
-			func(p *in) int32 { return p.Partition }, call, fail)
+		topic := img.Topic(t.Topic)
+		answer.Partitions = walkReplicas(topic, r.mayTopic(protocol.OpDelete, t.Topic), t.Partitions,
+			func(p *in) int32 { return p.Partition }, func(p *in) (out, error) { return call(p, topic) }, fail)
 		resp.Topics = append(resp.Topics, answer)
 	}
 	if len(waits) == 0 {
@@ -68,6 +72,19 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		settleDeletions(r, resp, waits)
 		return resp
 	})
+}
+
+// deletablePartitions is an optional part of Partitions. Deletable is Leader, but also finds a tiered
+// partition that serves nobody until the records of a damaged object are deleted.
+type deletablePartitions interface {
+	Deletable(id protocol.TopicID, partition int32) (Partition, error)
+}
+
+func (h *Handlers) deletable(id protocol.TopicID, partition int32) (Partition, error) {
+	if all, ok := h.Partitions.(deletablePartitions); ok {
+		return all.Deletable(id, partition)
+	}
+	return h.Partitions.Leader(id, partition)
 }
 
 // pendingDeletion is a partition whose replicas have to follow.

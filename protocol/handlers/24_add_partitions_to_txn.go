@@ -41,7 +41,7 @@ func addPartitionsToTxn(r *request, req *kmsg.AddPartitionsToTxnRequest) kmsg.Re
 	}
 	writable := make(map[string]bool, len(req.Topics))
 	for _, t := range req.Topics {
-		writable[t.Topic] = !protocol.IsInternal(t.Topic) && r.mayTopic(protocol.OpWrite, t.Topic)
+		writable[t.Topic] = !r.Controller.Image().IsInternal(t.Topic) && r.mayTopic(protocol.OpWrite, t.Topic)
 	}
 	if refused := r.checkAdditions(req.Topics, func(topic string) bool { return writable[topic] }); refused != nil {
 		return &kmsg.AddPartitionsToTxnResponse{Topics: refused}

@@ -47,6 +47,9 @@ func incrementalAlterConfigs(r *request, req *kmsg.IncrementalAlterConfigsReques
 			case kmsg.IncrementalAlterConfigOpDelete:
 				changes[c.Name] = nil
 			}
+			if err := r.checkStorageID(key(in), c.Name, changes[c.Name]); err != nil {
+				return err
+			}
 		}
 		return r.checkBrokerChange(key(in), changes, false, req.ValidateOnly)
 	}

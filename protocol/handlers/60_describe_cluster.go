@@ -28,6 +28,12 @@ func describeCluster(r *request, req *kmsg.DescribeClusterRequest) kmsg.Response
 	if r.tellReport(req, resp) {
 		return resp
 	}
+	if r.tellTieredTopics(req, resp) {
+		return resp
+	}
+	if body, command, ok := storageRequest(req); ok && r.Storage != nil {
+		return r.askStorage(body, command, resp)
+	}
 	if err := r.checkEndpointType(req.EndpointType); err != nil {
 		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
 		return resp

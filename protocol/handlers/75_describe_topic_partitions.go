@@ -113,7 +113,7 @@ func nextCursor(topic string, partition int32) *kmsg.DescribeTopicPartitionsResp
 
 func (r *request) describeTopic(img *image.Image, t *image.Topic, first, end int) kmsg.DescribeTopicPartitionsResponseTopic {
 	d := kmsg.NewDescribeTopicPartitionsResponseTopic()
-	d.Topic, d.TopicID, d.IsInternal = &t.Name, t.ID, protocol.IsInternal(t.Name)
+	d.Topic, d.TopicID, d.IsInternal = &t.Name, t.ID, img.IsInternal(t.Name)
 	d.AuthorizedOperations = r.operations(protocol.Resource{Type: protocol.ResourceTopic, Name: t.Name})
 	for i := first; i < end; i++ {
 		state := &t.Partitions[i]

@@ -87,7 +87,7 @@ func (p *awaited[T]) Finish(c *server.Call) {
 // submit gives req to the controller and parks until it is decided. Resp is req's response.
 func submit[Resp kmsg.Response](r *request, timeoutMs int32, req kmsg.Request, answer func(Resp, error) kmsg.Response) kmsg.Response {
 	return await(r, time.Duration(timeoutMs)*time.Millisecond,
-		func(done func(kmsg.Response, error)) { r.Controller.Submit(r.caller(), req, done) },
+		func(done func(kmsg.Response, error)) { r.submitWithStore(req, done) },
 		func(resp kmsg.Response, err error) kmsg.Response {
 			var typed Resp
 			if err == nil {

@@ -47,6 +47,7 @@ type Partition interface {
 	// StableWaiters are for who reads up to the last stable offset: advanced when that moves.
 	StableWaiters() *purgatory.List
 	// OffsetForTimestamp finds the first record at or after ts (milliseconds), or the one with the highest timestamp for -3; its Offset is -1 if there is none below the isolation's limit.
+	// It also answers -4, -5 and -6. Like Read, a search may fail with a *log.PendingError.
 	OffsetForTimestamp(ts int64, isolation int8) (log.TimestampOffset, error)
 	// EpochEnd is the largest epoch up to wanted and where it ends; -1, -1 if unknown. current is checked first, -1 is not.
 	EpochEnd(current, wanted protocol.LeaderEpoch) (protocol.LeaderEpoch, protocol.Offset, error)
@@ -175,6 +176,8 @@ type Options struct {
 	Telemetry *telemetry.Manager
 	// Report returns the value of protocol.ReportTag in a response; nil: the tagged field is ignored.
 	Report func(history bool) ([]byte, error)
+	// Storage is the broker's tiered storage; nil: its tagged fields are ignored.
+	Storage Storage
 	// OutOfContact returns how long the node has been without a leader of the metadata quorum, or 0.
 	// With nil, protocol.ContactTag is ignored.
 	OutOfContact func() time.Duration

@@ -17,8 +17,11 @@ import (
 type Handlers struct {
 	Options
 	index  index
-	nodes  []row // of the keys from peer.FirstKey on, by key
+	nodes  []row // of the keys from peer.FirstKey on
 	limits atomic.Pointer[limits]
+	// Unsent Fetch responses hold tieredCopies bytes of records from tiered storage, and borrow tieredLoans
+	// bytes of its cache.
+	tieredCopies, tieredLoans atomic.Int64
 
 	subscriptions      atomic.Pointer[subscriptionCheck]
 	autoCreateWarnedAt atomic.Int64 // Unix seconds
@@ -58,8 +61,8 @@ func (h *Handlers) Dispatch(c *server.Call) {
 
 // row is nil for a key that is not served.
 func (h *Handlers) row(key int16) *row {
-	if i := int(key) - int(peer.FirstKey); i >= 0 && i < len(h.nodes) {
-		return &h.nodes[i]
+	if r := nodeRow(h.nodes, key); r != nil {
+		return r
 	}
 	return h.index.row(key)
 }

@@ -100,6 +100,7 @@ type fakePartition struct {
 	ended    []log.TransactionEnd
 	proof    log.AppendOptions // of the last append
 	disk     chan struct{}     // ReadResult.Prefetched of reads that may wait for it
+	store    fakeStore         // has the records below offsets.LocalStart
 }
 
 func newFakePartition(t testing.TB) *fakePartition {
@@ -181,6 +182,9 @@ func (p *fakePartition) Read(o log.ReadOptions, out *log.ReadResult) error {
 	if o.From < p.offsets.LogStart || o.From > p.offsets.LogEnd {
 		return kerr.OffsetOutOfRange
 	}
+	if o.From < p.offsets.LocalStart {
+		return p.store.read(out)
+	}
 	if o.Prefetch && p.disk != nil {
 		out.Prefetched = p.disk
 	}
@@ -242,6 +246,17 @@ func (p *fakePartition) OffsetForTimestamp(ts int64, isolation int8) (log.Timest
 	defer fakes.Unlock()
 	if p.err != nil {
 		return log.TimestampOffset{}, p.err
+	}
+	switch {
+	case ts == earliestLocalTimestamp:
+		local := max(p.offsets.LogStart, p.offsets.LocalStart)
+		return log.TimestampOffset{Timestamp: -1, Offset: local, LeaderEpoch: 1}, nil
+	case ts < earliestLocalTimestamp && p.offsets.LocalStart == 0:
+		return noTimestampOffset, nil
+	case p.offsets.LocalStart > p.offsets.LogStart:
+		if err := p.store.state(); err != nil {
+			return log.TimestampOffset{}, err
+		}
 	}
 	return log.TimestampOffset{Timestamp: ts + 1000, Offset: 7, LeaderEpoch: 4}, nil
 }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
@@ -14,6 +15,13 @@ const (
 	offsetsTopic      = "__consumer_offsets"
 	transactionsTopic = "__transaction_state"
 	shareStateTopic   = "__share_group_state"
+)
+
+// The catalog gets a few records for each object, so it needs few partitions. Small segments are
+// compacted sooner, and so load faster.
+const (
+	catalogPartitions   = 8
+	catalogSegmentBytes = 16 << 20
 )
 
 // leastSegment is the least segment.bytes that a topic may have, though the broker's configuration may ask for less: Kafka's controller refuses such a topic, and there are no groups or transactions then.
@@ -66,6 +74,9 @@ func AutomaticTopic(name string, v config.Values) kmsg.CreateTopicsRequestTopic 
 		if minISR := ifSet("share.coordinator.state.topic.min.isr"); minISR > 0 {
 			set("min.insync.replicas", strconv.FormatInt(minISR, 10))
 		}
+	case protocol.CatalogTopic: // the controller adds the configs that the catalog depends on
+		partitions, factor = catalogPartitions, ifSet("offsets.topic.replication.factor")
+		internal("compact", "producer", catalogSegmentBytes)
 	default:
 		partitions, factor = ifSet("num.partitions"), ifSet("default.replication.factor")
 	}

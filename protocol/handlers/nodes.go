@@ -33,6 +33,8 @@ type Nodes struct {
 	Subscribe func(from protocol.BrokerID, call peer.Replicate, wants peer.WantScanner) (Subscription, error)
 	// ShareCoordinator is nil on a node that is no broker.
 	ShareCoordinator ShareCoordinator
+	// Catalog is nil on a node that is no broker.
+	Catalog Catalog
 }
 
 // Forwarder decides, on the leader of the metadata quorum, what another node was asked. It never passes the request on: a node that does not lead gives NOT_CONTROLLER.
@@ -58,6 +60,8 @@ func nodeTable() []row {
 		direct(peer.KeyJoin, ours(peer.KeyJoin), onPeers, joinFrame, later, open(proved), (*Handlers).join).when(hasNodes),
 		direct(peer.KeyCommitted, ours(peer.KeyCommitted), onPeers, committedFrame, later, open(proved), (*Handlers).committed).when(hasNodes),
 		direct(peer.KeyReplicate, ours(peer.KeyReplicate), onPeers, replicateFrame, later, open(proved), (*Handlers).replicate).when(hasNodes),
+		direct(peer.KeyCatalog, ours(peer.KeyCatalog), onPeers, catalogFrame, later, open(proved),
+			(*Handlers).catalog).when(hasCatalog),
 	}
 }
 
@@ -76,16 +80,27 @@ func kafkasNodeTable() []row {
 }
 
 func ours(key int16) versions {
-	v := peer.Versions()[key-peer.FirstKey]
+	all := peer.Versions()
+	v := all[slices.IndexFunc(all, func(v peer.KeyVersions) bool { return v.Key == key })]
 	return upTo(v.Min, v.Max)
+}
+
+// nodeRow returns the row of a key among those of nodeTable, or nil.
+func nodeRow(rows []row, key int16) *row {
+	for i := 0; key >= peer.FirstKey && i < len(rows); i++ {
+		if rows[i].key == key {
+			return &rows[i]
+		}
+	}
+	return nil
 }
 
 // MaxPeerFrame is MaxFrame for connections of nodes.
 func MaxPeerFrame(data int) func(key int16) int {
 	x, clients, nodes := newIndex(kafkasNodeTable()), MaxFrame(data), nodeTable()
 	return func(key int16) int {
-		if i := int(key) - int(peer.FirstKey); i >= 0 && i < len(nodes) {
-			return frameSizes[nodes[i].frame]
+		if r := nodeRow(nodes, key); r != nil {
+			return frameSizes[r.frame]
 		}
 		if r := x.row(key); r != nil {
 			return frameSizes[r.frame]

@@ -535,7 +535,7 @@ func TestMaxPeerFrame(t *testing.T) {
 
 func TestNodeTable(t *testing.T) {
 	for i, r := range nodeTable() {
-		if r.key != peer.FirstKey+int16(i) || !r.access.declared() || r.scope != onPeers && r.key != peer.KeyHello {
+		if r.key != peer.Versions()[i].Key || !r.access.declared() || r.scope != onPeers && r.key != peer.KeyHello {
 			t.Errorf("row %d: %+v", i, r)
 		}
 	}

@@ -25,6 +25,10 @@ type limits struct {
 	verifyTransactions  bool
 	streamsGroups       bool          // group.coordinator.rebalance.protocols has streams
 	groupWriteTimeout   time.Duration // offsets.commit.timeout.ms
+
+	remoteFetchWait          time.Duration // remote.fetch.max.wait.ms
+	remoteListOffsetsTimeout time.Duration // remote.list.offsets.request.timeout.ms
+	maxTieredLoans           int64         // a share of ottla.storage.cache.bytes
 }
 
 func (h *Handlers) limitsOf(img *image.Image) *limits {
@@ -41,6 +45,10 @@ func (h *Handlers) limitsOf(img *image.Image) *limits {
 		verifyTransactions:  v.Bool("transaction.partition.verification.enable"),
 		streamsGroups:       slices.Contains(v.List("group.coordinator.rebalance.protocols"), "streams"),
 		groupWriteTimeout:   defaultTimeout,
+
+		remoteFetchWait:          min(v.Millis("remote.fetch.max.wait.ms"), maxWait),
+		remoteListOffsetsTimeout: v.Millis("remote.list.offsets.request.timeout.ms"),
+		maxTieredLoans:           v.Int("ottla.storage.cache.bytes") / loanDivisor,
 	}
 	if v.IsSet("offsets.commit.timeout.ms") {
 		l.groupWriteTimeout = v.Millis("offsets.commit.timeout.ms")

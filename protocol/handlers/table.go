@@ -91,7 +91,7 @@ func table() []row {
 		api(upTo(0, 0), everywhere, adminFrame, later, asks(onCluster(protocol.OpAlter)), alterUserSCRAMCredentials),
 		api(upTo(0, 2), everywhere, firstFrame, later, asks(onCluster(protocol.OpDescribe)), describeQuorum),
 		api(upTo(0, 2), everywhere, adminFrame, later, asks(onCluster(protocol.OpAlter)), updateFeatures),
-		api(upTo(0, 2), everywhere, adminFrame, now,
+		api(upTo(0, 2), everywhere, adminFrame, later,
 			asks(optional(onCluster(protocol.OpDescribe)), onCluster(protocol.OpAlter)), describeCluster),
 		api(upTo(0, 0), everywhere, adminFrame, now, asks(onTopic(protocol.OpRead)), describeProducers).when(hasBroker),
 		api(upTo(0, 0), everywhere, firstFrame, later, asks(onCluster(protocol.OpAlter)), unregisterBroker),
@@ -170,6 +170,7 @@ const (
 	joinFrame
 	committedFrame
 	replicateFrame
+	catalogFrame
 )
 
 var frameSizes = [...]int{
@@ -182,6 +183,7 @@ var frameSizes = [...]int{
 	joinFrame:      peer.MaxJoinFrame,
 	committedFrame: peer.MaxCommittedFrame,
 	replicateFrame: peer.MaxReplicateFrame,
+	catalogFrame:   peer.MaxCatalogFrame,
 }
 
 // row is one API key.

@@ -1,0 +1,120 @@
+package node
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/group/runtime"
+	"ottla/internal/storage/catalog"
+	"ottla/protocol"
+	"ottla/protocol/config"
+	"ottla/protocol/handlers"
+	"ottla/protocol/peer"
+	"ottla/replica"
+)
+
+// objectCatalog holds the components of the catalog of tiered storage.
+type objectCatalog struct {
+	coordinator *catalog.Coordinator // implements handlers.Catalog
+	client      *catalog.Client
+	collector   *catalog.Collector
+	metrics     *runtime.Metrics
+}
+
+// openCatalog opens the catalog, which follows the leaderships of __ottla_objects. Of collect, the caller
+// sets Bucket, Owner and Journaled. It must run after openReplicas, and before the metadata does. No
+// goroutine starts until the broker leads a shard.
+func (n *Node) openCatalog(collect catalog.CollectorOptions) objectCatalog {
+	cluster, metadata, configs := catalogCluster{n.metadata}, n.metadata, n.configs
+	c := objectCatalog{metrics: runtime.NewMetrics(n.metrics.registry, catalog.Topic)}
+	c.coordinator = catalog.NewCoordinator(catalog.CoordinatorOptions{
+		Cluster: cluster, Settle: n.store.Settle, Logger: n.Logger, Metrics: c.metrics,
+	})
+	pool := n.openPool("catalog", n.self.BrokerConnection())
+	c.client = catalog.NewClient(catalog.ClientOptions{
+		Broker: n.id, Cluster: cluster, Local: c.coordinator,
+		Remote: func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {
+			return pool.CallOwn(ctx, to, peer.KeyCatalog, 0, request)
+		},
+		CreateTopic: func(done func(error)) {
+			createOwnTopic(metadata, handlers.AutomaticTopic(catalog.Topic, configs.values()), done)
+		},
+	})
+	collect.Host = collectedShards{c.coordinator, metadata}
+	collect.Logger, collect.Metrics = n.Logger, catalog.NewMetrics(n.metrics.registry)
+	collect.Metadata = func() catalog.Metadata { return catalogImage{metadata.Image()} }
+	collect.Delay = func() time.Duration { return configs.values().Millis("ottla.storage.delete.delay.ms") }
+	c.collector = catalog.NewCollector(collect)
+
+	lifetime, stop := context.WithCancel(context.Background())
+	var start sync.Once
+	var running sync.WaitGroup
+	shards := &shardFollower{
+		topic: catalog.Topic, broker: n.id, replicas: n.replicas, logger: n.Logger, resign: c.coordinator.Resign,
+		lead: func(shard int32, _ protocol.LeaderEpoch, l *replica.Leadership) {
+			c.coordinator.Lead(shard, l.Since(), l)
+			start.Do(func() { running.Go(func() { c.collector.Run(lifetime) }) })
+		},
+	}
+	metadata.Subscribe(func(img *image.Image, d *image.Delta) {
+		if img.Catalog() != nil {
+			shards.apply(img, d)
+		}
+	})
+	n.addCoordinator(func(ctx context.Context) error {
+		stop()
+		start.Do(func() {}) // the collector must not start later
+		running.Wait()
+		return c.coordinator.Close(ctx)
+	})
+	return c
+}
+
+// collectedShards leaves the collector nothing to do while the cluster uses no store.
+type collectedShards struct {
+	*catalog.Coordinator
+	images imageSource
+}
+
+func (c collectedShards) Led() []int32 {
+	if c.images.Image().StorageID() == "" {
+		return nil
+	}
+	return c.Coordinator.Led()
+}
+
+// catalogCluster implements catalog.Cluster.
+type catalogCluster struct{ images imageSource }
+
+func (c catalogCluster) Enabled() bool {
+	return c.images.Image().MetadataLevel() >= record.LevelOfTiering
+}
+
+func (c catalogCluster) Locate(id protocol.TopicID) (shard int32, leader protocol.BrokerID, exists bool) {
+	t := c.images.Image().Catalog()
+	if t == nil {
+		return 0, protocol.NoBroker, false
+	}
+	shard = catalog.ShardOf(id, len(t.Partitions))
+	return shard, t.Partitions[shard].Leader, true
+}
+
+// catalogImage implements catalog.Metadata.
+type catalogImage struct{ image *image.Image }
+
+func (c catalogImage) Offset() protocol.Offset { return c.image.Offset() }
+
+func (c catalogImage) Topic(id protocol.TopicID) (exists, tiered bool) {
+	t := c.image.TopicByID(id)
+	return t != nil, t != nil && config.Tiered(c.image.Config(config.Topic, t.Name))
+}
+
+func (c catalogImage) Shards() int {
+	if t := c.image.Catalog(); t != nil {
+		return len(t.Partitions)
+	}
+	return 0
+}

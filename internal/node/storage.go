@@ -1,0 +1,264 @@
+package node
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"maps"
+	"math/rand/v2"
+	"path"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/image"
+	"ottla/internal/storage"
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/journal"
+	"ottla/internal/storage/remote"
+	"ottla/internal/storage/status"
+	"ottla/internal/storage/tier"
+	"ottla/protocol"
+	"ottla/protocol/client"
+	"ottla/protocol/config"
+	"ottla/replica"
+)
+
+const (
+	storageURLKey = "ottla.storage.url"
+	// scratchDirectory, in the first log directory, holds the objects that compaction works on.
+	scratchDirectory = "ottla.scratch"
+)
+
+// tieredStorage holds a broker's components of tiered storage. None has a goroutine until the cluster
+// uses a store.
+type tieredStorage struct {
+	bucket  bucket.Config
+	store   *storage.Store
+	tier    *tier.Manager
+	catalog objectCatalog
+	service *storage.Service
+
+	uploads *optionalTask // the uploader and the cache
+	journal *optionalTask
+}
+
+// resolveStorage makes Config.Storage a property, so that it is checked and described like one.
+func (s *settings) resolveStorage() {
+	if s.Storage == "" {
+		return
+	}
+	properties := map[string]string{}
+	maps.Copy(properties, s.Properties)
+	properties[storageURLKey] = s.Storage
+	s.Properties = properties
+}
+
+// isStoragePluginSetting reports whether a property is for the plugins of Kafka's tiered storage.
+func isStoragePluginSetting(name string) bool {
+	prefixes := []string{"remote.log.storage.manager.", "remote.log.metadata.manager.", "rsm.config.", "rlmm.config."}
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(name, prefix) })
+}
+
+// storagePluginCause says where records go instead of a plugin's store.
+func (s *settings) storagePluginCause() string {
+	const cause = "ottla loads no storage plugin, and keeps tiered topics in "
+	if s.static().String(storageURLKey) != "" {
+		return cause + "the store that ottla.storage.url names"
+	}
+	return cause + "the directory " + storage.DefaultDirectory + " of the first log directory, on the local disk; " +
+		"for a bucket, set ottla.storage.url=s3://BUCKET/PREFIX"
+}
+
+// checkStorage refuses settings of the store that cannot work. It does no I/O. It must run before
+// openStore wraps the file system for the log directories.
+func (n *Node) checkStorage(context.Context) (err error) {
+	if !n.has(protocol.RoleBroker) {
+		return nil
+	}
+	c := storage.BucketConfig(n.static())
+	if c.URL == "" {
+		if c.URL, err = storage.DefaultURL(n.dirs[0]); err != nil {
+			return err
+		}
+	}
+	c.FS, c.Metrics = n.FS, bucket.NewMetrics(n.metrics.registry)
+	if n.lookupHost == nil { // the caller has its own DialFunc
+		c.Dial = n.DialFunc
+	}
+	n.storage = &tieredStorage{bucket: c}
+	_, err = bucket.Open(c)
+	return err
+}
+
+// openStorage opens tiered storage. It must run after openReplicas, and before the metadata does.
+func (n *Node) openStorage() (err error) {
+	t, configs, registry := n.storage, n.configs, n.metrics.registry
+	journalOptions := n.journalOptions()
+	newestImage := journalOptions.Broker.Image
+	cluster := storageCluster{n.metadata, n.openPool("storage", n.self.BrokerConnection())}
+	t.store, err = storage.OpenStore(storage.StoreOptions{
+		Config: t.bucket, Default: n.static().String(storageURLKey) == "", LogDir: n.dirs[0], ClusterID: n.clusterID,
+		Incarnation: n.self.Incarnation(), Controller: n.has(protocol.RoleController),
+		Image: newestImage, CatchUp: cluster.catchUp, Ask: cluster.Ask, Logger: n.Logger,
+	})
+	if err != nil {
+		return err
+	}
+	journalOptions.Bucket, journalOptions.Owner = t.store.Bucket, t.store
+	journalOptions.BeforeUpload = t.store.RecordProgress
+	journalOptions.Metrics = journal.NewMetrics(registry)
+	journalOptions.Interval = func() time.Duration { return configs.values().Millis("ottla.storage.journal.interval.ms") }
+	j := journal.New(journalOptions)
+	t.catalog = n.openCatalog(catalog.CollectorOptions{
+		Bucket: t.store.Bucket, Owner: t.store,
+		Journaled: func(shard int32) protocol.Offset { return j.Journaled(catalog.Topic, shard) },
+	})
+	n.metrics.catalog = t.catalog.metrics
+	cacheBytes := n.static().Int("ottla.storage.cache.bytes")
+	cache := remote.NewCache(remote.Options{
+		Bucket: t.store.Bucket, Bytes: cacheBytes, Metrics: remote.NewMetrics(registry),
+	})
+	t.tier = tier.New(tier.Options{
+		Bucket: t.store.Bucket, Owner: t.store, Catalog: t.catalog.client, Cache: cache,
+		Settings:   func() tier.Settings { return storage.TierSettings(configs.values()) },
+		Activation: func(id protocol.TopicID) (int32, protocol.Offset) { return storage.Activation(newestImage(), id) },
+		FS:         t.bucket.FS, ScratchDir: path.Join(n.dirs[0], scratchDirectory),
+		Logger: n.Logger, Metrics: tier.NewMetrics(registry), FirstSequence: rand.Int64N(1e9) * 1e6,
+	})
+	t.service = storage.NewService(storage.Options{
+		Broker: n.id, Cluster: cluster,
+		Store: t.store, Tier: t.tier, Journal: j, Collector: t.catalog.collector, Settings: configs.values,
+		Logger: n.Logger,
+	})
+	t.journal = newOptionalTask("journal", n.failure, func(ctx context.Context) error {
+		return t.store.WhileInUse(ctx, j.Run)
+	})
+	t.uploads = newOptionalTask("tiered storage", n.failure, func(ctx context.Context) error {
+		var caching sync.WaitGroup
+		defer caching.Wait()
+		caching.Go(func() { cache.Run(ctx) })
+		return t.tier.Run(ctx)
+	})
+	t.uploads.allow()
+	n.metadata.Subscribe(func(img *image.Image, _ *image.Delta) {
+		t.store.Follow(img.StorageID())
+		if img.StorageID() != "" {
+			cache.SetLimits(cacheBytes, configs.valuesIn(img).Int("remote.log.manager.fetch.max.bytes.per.second"))
+			t.uploads.want()
+			t.journal.want()
+		}
+	})
+	return nil
+}
+
+// close stops what uses the replicas.
+func (t *tieredStorage) close(context.Context) error {
+	t.service.Close()
+	return t.uploads.stop()
+}
+
+// lead implements replica.Options.Tier.
+func (t *tieredStorage) lead(l *replica.TieredLeader) replica.Remote {
+	return t.tier.Lead(tier.Leadership{
+		Leader: l, Partition: l.Partition(), Epoch: l.Epoch(), MetadataOffset: l.MetadataOffset(), Held: l.Held(),
+	})
+}
+
+// checkStore implements membership.Options.CheckStore.
+func (t *tieredStorage) checkStore(enabled bool) func(context.Context, string) error {
+	return func(ctx context.Context, id string) error {
+		if !enabled {
+			return errors.New("remote.log.storage.system.enable is false, but the cluster has tiered topics")
+		}
+		return t.store.CheckBeforeRegistering(ctx, id)
+	}
+}
+
+// startJournal lets the journal run from now until just before the broker gives up its leaderships, and
+// has the cluster adopt a store that the operator has named.
+func (n *Node) startJournal(context.Context) error {
+	t := n.storage
+	if t == nil {
+		return nil
+	}
+	t.journal.allow()
+	n.onClose(func(context.Context) error { return t.journal.stop() })
+	if n.static().String(storageURLKey) != "" {
+		n.run("store adoption", t.service.AdoptConfigured)
+	}
+	return nil
+}
+
+// storageCluster implements storage.Cluster.
+type storageCluster struct {
+	metadata metadataSource
+	brokers  *client.Pool
+}
+
+func (c storageCluster) Image() *image.Image { return c.metadata.Image() }
+
+func (c storageCluster) Ask(ctx context.Context, to protocol.BrokerID, r status.Request) (status.Response, error) {
+	var answer status.Response
+	body, err := json.Marshal(r)
+	if err != nil {
+		return answer, err
+	}
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(protocol.StorageCommandTag, body)
+	raw, err := c.brokers.Call(ctx, to, req)
+	if err != nil {
+		return answer, err
+	}
+	resp := raw.(*kmsg.DescribeClusterResponse)
+	if resp.ErrorCode != 0 && resp.ErrorMessage != nil {
+		return answer, errors.New(*resp.ErrorMessage)
+	}
+	if err := responseError(resp.ErrorCode, nil); err != nil {
+		return answer, err
+	}
+	err = errors.New("its version has no tiered storage")
+	resp.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == protocol.StorageCommandTag {
+			err = json.Unmarshal(value, &answer)
+		}
+	})
+	return answer, err
+}
+
+func (c storageCluster) SetStoreID(ctx context.Context, id string) error {
+	change := kmsg.NewIncrementalAlterConfigsRequestResourceConfig()
+	change.Name, change.Value, change.Op = config.StorageID, &id, kmsg.IncrementalAlterConfigOpSet
+	resource := kmsg.NewIncrementalAlterConfigsRequestResource()
+	resource.ResourceType = kmsg.ConfigResourceTypeBroker
+	resource.Configs = append(resource.Configs, change)
+	return c.alterConfigs(ctx, resource)
+}
+
+// catchUp implements storage.StoreOptions.CatchUp. The answer to a request that changes nothing waits
+// for all earlier changes.
+func (c storageCluster) catchUp(ctx context.Context) error { return c.alterConfigs(ctx) }
+
+func (c storageCluster) alterConfigs(ctx context.Context, list ...kmsg.IncrementalAlterConfigsRequestResource) error {
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Version, req.Resources = req.MaxVersion(), list
+	result := make(chan error, 1)
+	c.metadata.Submit(protocol.Itself, req, func(resp kmsg.Response, err error) {
+		if err == nil {
+			for _, r := range resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
+				err = responseError(r.ErrorCode, r.ErrorMessage)
+			}
+		}
+		result <- err
+	})
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,183 @@
+package storage
+
+// The cluster id does not tell a cluster from a backup of itself, and offsets catch up. So each process
+// puts the marker writers/GENERATION-INCARNATION into the store before anything else, and the metadata
+// lists the incarnations that have registered. A marker that the metadata does not list is the work of
+// another copy of the cluster. The verdict is not stored: a refused broker never removes its cause.
+
+import (
+	"context"
+	"encoding/hex"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/prefix"
+	"ottla/internal/storage/status"
+	"ottla/protocol"
+)
+
+const writersPrefix = "writers/"
+
+// askTimeout bounds a question to another broker.
+const askTimeout = 5 * time.Second
+
+// errBehind is wrapped by the errors about a store that has been written by another copy of the cluster.
+var errBehind = errors.New("the store is newer than this cluster's data")
+
+type marker struct {
+	generation  prefix.Generation
+	incarnation protocol.ID
+}
+
+func (m marker) key() string {
+	return fmt.Sprintf("%s%d-%x", writersPrefix, m.generation, m.incarnation[:])
+}
+
+func parseMarker(key string) (m marker, ok bool) {
+	number, name, _ := strings.Cut(strings.TrimPrefix(key, writersPrefix), "-")
+	generation, _ := strconv.ParseInt(number, 10, 32) // the comparison below catches every error
+	incarnation, _ := hex.DecodeString(name)
+	m.generation = prefix.Generation(generation)
+	copy(m.incarnation[:], incarnation)
+	return m, m.key() == key
+}
+
+func (s *Store) behind(evidence string) error {
+	return fmt.Errorf("%w, so nothing is written or deleted there: %s. This cluster was started from an older "+
+		"backup, or a second copy of it uses %s. Stop it, and either run `ottla cluster restore`, or set "+
+		"ottla.storage.url to a copy of the store from the time of the backup", errBehind, evidence, s.url)
+}
+
+// checkMarkers returns the store's markers, unless one of them is another copy's.
+func (s *Store) checkMarkers(ctx context.Context, g prefix.Generation) (markers []marker, _ error) {
+	err := s.Bucket.List(ctx, writersPrefix, func(info bucket.Info) error {
+		if m, ok := parseMarker(info.Key); ok {
+			markers = append(markers, m)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list %s: %w", writersPrefix, err)
+	}
+	unknown := func(m marker) bool { return m.generation == g && !s.o.Image().IsStoreWriter(m.incarnation) }
+	if !slices.ContainsFunc(markers, unknown) {
+		return markers, nil
+	}
+	if err := s.o.CatchUp(ctx); err != nil { // the writer may have registered just now
+		return nil, fmt.Errorf("ask the controller about a new writer of the store: %w", err)
+	}
+	if i := slices.IndexFunc(markers, unknown); i >= 0 {
+		return nil, s.behind("a broker process that this cluster does not know has written it (" + markers[i].key() + ")")
+	}
+	return markers, nil
+}
+
+// checkHistory returns nil if this process may write generation g, which the cluster owns.
+func (s *Store) checkHistory(ctx context.Context, g prefix.Generation) error {
+	if prefix.Generation(s.entered.Load()) != g {
+		select {
+		case s.entering <- struct{}{}:
+			defer func() { <-s.entering }()
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+		if prefix.Generation(s.entered.Load()) != g {
+			return s.enter(ctx, g)
+		}
+	}
+	markers, err := s.checkMarkers(ctx, g)
+	if err == nil {
+		s.removeEnded(ctx, g, markers, slog.LevelDebug) // enter has warned
+	}
+	return err
+}
+
+// enter puts this process's marker. Of two copies that do so at once, at least one sees the other's.
+func (s *Store) enter(ctx context.Context, g prefix.Generation) error {
+	if !s.o.Image().IsStoreWriter(s.o.Incarnation) {
+		return errors.New("the broker has not registered yet")
+	}
+	if _, err := s.checkMarkers(ctx, g); err != nil {
+		return err
+	}
+	if err := s.checkProgress(ctx, g); err != nil {
+		return err
+	}
+	own := marker{g, s.o.Incarnation}.key()
+	if err := bucket.PutBytes(ctx, s.Bucket, own, []byte(own)); err != nil {
+		return err
+	}
+	markers, err := s.checkMarkers(ctx, g)
+	if errors.Is(err, errBehind) { // let the other copy go on
+		return errors.Join(err, s.Bucket.Delete(ctx, []string{own}))
+	}
+	if err != nil {
+		return err
+	}
+	s.entered.Store(int32(g))
+	s.removeEnded(ctx, g, markers, slog.LevelWarn)
+	return nil
+}
+
+// removeEnded deletes the markers of ended processes before the metadata forgets those. A backup of stopped
+// nodes knows no running process, so this one's marker stands for theirs. The next check repeats a failure.
+func (s *Store) removeEnded(ctx context.Context, g prefix.Generation, markers []marker, level slog.Level) {
+	running := map[protocol.ID]bool{s.o.Incarnation: true}
+	for _, b := range s.o.Image().Brokers() {
+		running[b.Incarnation] = true
+	}
+	var ended []string
+	for _, m := range markers {
+		if m.generation < g || m.generation == g && !running[m.incarnation] {
+			ended = append(ended, m.key())
+		}
+	}
+	if len(ended) > 0 {
+		if err := s.Bucket.Delete(ctx, ended); err != nil {
+			s.o.Logger.Log(ctx, level, "cannot delete the markers of ended processes from the object store", "error", err)
+		}
+	}
+}
+
+// checkProgress detects a copy of a running node, such as a disk snapshot. Its metadata lists the process
+// that went on writing. A node that is only a broker takes its state from the others, so it is not behind
+// if one of those may write. If none may, the whole cluster is a copy.
+func (s *Store) checkProgress(ctx context.Context, g prefix.Generation) error {
+	p, found := s.progress.read()
+	if !found || p.Generation > g {
+		return nil
+	}
+	if p.Generation < g { // by this file, that process has written nothing since the store was reclaimed
+		p.Generation, p.Sequence, p.Heartbeats = g, 0, 0
+	}
+	exceeded, err := p.Exceeded(ctx, s.Bucket)
+	if !exceeded || !s.o.Controller && s.anotherHasEntered(ctx, g) {
+		return err
+	}
+	return s.behind("its journal went on after this node's data directory was copied")
+}
+
+// anotherHasEntered asks the other brokers. Their markers prove nothing: in a copy's metadata, the original's
+// processes are registered until their sessions expire.
+func (s *Store) anotherHasEntered(ctx context.Context, g prefix.Generation) bool {
+	for _, b := range s.o.Image().Brokers() {
+		if b.Fenced || b.Incarnation == s.o.Incarnation {
+			continue
+		}
+		limited, cancel := context.WithTimeout(ctx, askTimeout)
+		resp, err := s.o.Ask(limited, b.ID, status.Request{Op: status.Identify})
+		cancel()
+		if err != nil {
+			s.o.Logger.Debug("cannot ask whether a broker writes the object store", "broker", b.ID, "error", err)
+		} else if prefix.Generation(resp.Generation) == g {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,329 @@
+// Package journal copies to the store what a restore needs besides range objects: the metadata, the
+// internal topics, and where each partition ends. A Journal writes it on each broker, and a View reads
+// it. DESIGN.md has the invariants and the formats.
+package journal
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/prefix"
+	"ottla/log"
+	"ottla/protocol"
+)
+
+// topics are the internal topics that are journaled. __transaction_state is left out on purpose; see
+// DESIGN.md.
+var topics = []string{"__consumer_offsets", "__ottla_objects", "__share_group_state"}
+
+// Copies reports whether the journal holds the records of a topic. It holds none of a user's topic that
+// had its name before that was reserved.
+func Copies(img *image.Image, topic string) bool {
+	return slices.Contains(topics, topic) && img.IsInternal(topic)
+}
+
+const (
+	copyInterval   = time.Hour        // between the full copies of a partition that changes
+	pruneInterval  = 10 * time.Minute // between the searches for superseded objects
+	maxHeartbeat   = 10 * time.Second // between signs of life
+	farewellLimit  = 2 * time.Second  // for the last uploads of a broker that stops
+	defaultObjects = 8 << 20          // bytes of batches in one object
+)
+
+// Rounds that meet errNotReady are no failures during readyGrace, and are repeated after readyPause. That
+// state follows every start and leader change.
+const readyGrace, readyPause = 15 * time.Second, time.Second
+
+// Log is a partition that this broker leads; replica.Leadership implements it.
+type Log interface {
+	Offsets() (log.Offsets, error)
+	// Unused returns a lower bound of the high watermark, if Offsets may have to load the log.
+	Unused() (committed protocol.Offset, unused bool)
+	// Read returns whole, checked batches from the one that holds from on, in buf if they fit.
+	Read(from protocol.Offset, buf []byte) ([]byte, error)
+}
+
+// Broker gives the journal what it copies.
+type Broker interface {
+	// Image returns the newest metadata that any part of this broker has acted on; nil if there is none.
+	Image() *image.Image
+	// Leadership returns a partition that this broker leads in the given epoch.
+	Leadership(p protocol.TopicIDPartition, epoch protocol.LeaderEpoch) (Log, error)
+	// DeleteRetention returns how long compaction keeps the tombstones of a partition.
+	DeleteRetention(p protocol.TopicIDPartition) (time.Duration, error)
+}
+
+// Options are the arguments of New. Secret, Security and Metrics are optional.
+type Options struct {
+	Bucket      bucket.Bucket
+	Owner       prefix.Owner
+	Broker      Broker
+	BrokerID    protocol.BrokerID
+	Incarnation protocol.ID          // with which this process registers
+	Interval    func() time.Duration // ottla.storage.journal.interval.ms
+	// Secret is the cluster secret. Without one, the secret parts of the metadata are not uploaded.
+	Secret   string
+	Security Security
+	Logger   *slog.Logger
+	Metrics  *Metrics
+	// BeforeUpload, unless it is nil, must succeed before an object or a heartbeat is uploaded. The
+	// count of the other kind is 0.
+	BeforeUpload func(Progress) error
+}
+
+// Status says how current a broker's journal is.
+type Status struct {
+	// Age is the time since the store last had everything that this broker journals, or since Run began.
+	Age time.Duration
+	Err error // of the latest attempt, unless that only waits briefly for a new leadership
+	// OmittedSecrets counts the SCRAM credentials, delegation tokens and passwords that a restore would
+	// lack, because the cluster has no secret. Only a broker that has uploaded the metadata knows it.
+	OmittedSecrets int
+}
+
+// Journal writes one broker's part of the journal.
+type Journal struct {
+	o Options
+
+	turn   chan struct{} // a semaphore for writer and pruner, which is held across requests to the store
+	writer writer
+	pruner pruner
+
+	mu       sync.Mutex
+	durable  map[protocol.TopicIDPartition]chain // of the last durable manifest; replaced, never changed
+	beat     heartbeat
+	current  time.Time // see Status.Age; zero before Run
+	err      error
+	unready  time.Time // when the first round that met errNotReady began; zero after a complete round
+	pruneErr error
+	omitted  int
+}
+
+// New returns a journal that does nothing until Run or Flush is called.
+func New(o Options) *Journal {
+	if o.Metrics == nil {
+		o.Metrics = NewMetrics(nil)
+	}
+	j := &Journal{o: o, turn: make(chan struct{}, 1), beat: heartbeat{StoredImage: int64(protocol.NoOffset)}}
+	j.writer = writer{j: j, objectBytes: defaultObjects, images: imageWriter{secret: o.Secret, security: o.Security}}
+	o.Metrics.journal.Store(j)
+	return j
+}
+
+// Run journals until ctx ends, and then once more. It reports failures through Status and the log, and
+// always returns nil. It may be called again.
+func (j *Journal) Run(ctx context.Context) error {
+	j.mu.Lock()
+	j.current = time.Now()
+	j.mu.Unlock()
+	var heart sync.WaitGroup
+	heart.Go(func() { // apart from the rounds, which may take long
+		for period := time.Duration(0); wait(ctx, period); {
+			period = min(j.o.Interval(), maxHeartbeat)
+			j.sendHeartbeat(ctx, period)
+		}
+	})
+	nextPrune := time.Now().Add(pruneInterval)
+	for pause := time.Duration(0); wait(ctx, pause); {
+		began := time.Now()
+		err := j.round(ctx, false)
+		if err == nil && !began.Before(nextPrune) {
+			nextPrune = began.Add(pruneInterval)
+			j.prune(ctx)
+		}
+		pause = j.o.Interval() - time.Since(began)
+		if errors.Is(err, errNotReady) && !errors.Is(j.Status().Err, errNotReady) {
+			pause = min(pause, readyPause)
+		}
+	}
+	heart.Wait()
+	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewellLimit)
+	defer cancel()
+	if err := j.round(last, true); err != nil {
+		j.o.Logger.Info("stopping without a last upload of the journal", "error", err)
+	}
+	j.sendHeartbeat(last, 0)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.current, j.unready, j.err, j.pruneErr = time.Time{}, time.Time{}, nil, nil
+	return nil
+}
+
+func wait(ctx context.Context, d time.Duration) bool {
+	timer := time.NewTimer(d)
+	defer timer.Stop()
+	select {
+	case <-ctx.Done():
+	case <-timer.C:
+	}
+	return ctx.Err() == nil
+}
+
+// Flush returns once the store has this broker's metadata, and all that was committed in the internal
+// partitions that it leads.
+func (j *Journal) Flush(ctx context.Context) error { return j.round(ctx, true) }
+
+// Journaled returns the offset below which every restore has the records of an internal partition that
+// this broker leads, and metadata at least as new as that by which they were decided. It returns
+// NoOffset until the current leadership has uploaded a full copy. It does not wait for the store.
+func (j *Journal) Journaled(topic string, partition int32) protocol.Offset {
+	img := j.o.Broker.Image()
+	if img == nil || img.Topic(topic) == nil {
+		return protocol.NoOffset
+	}
+	p := protocol.TopicIDPartition{ID: img.Topic(topic).ID, Partition: partition}
+	j.mu.Lock()
+	c, found := j.durable[p]
+	j.mu.Unlock()
+	state := img.Partition(p.ID, partition)
+	if !found || state == nil {
+		return protocol.NoOffset
+	}
+	if _, o, err := j.lead(p, state); err != nil || o.Since != c.epoch {
+		return protocol.NoOffset
+	}
+	return c.end
+}
+
+func (j *Journal) lead(p protocol.TopicIDPartition, state *image.Partition) (Log, log.Offsets, error) {
+	l, err := j.o.Broker.Leadership(p, state.LeaderEpoch)
+	if err != nil {
+		return nil, log.Offsets{}, err
+	}
+	o, err := l.Offsets()
+	return l, o, err
+}
+
+// Status returns the zero value before Run.
+func (j *Journal) Status() Status {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	s := Status{Err: j.err, OmittedSecrets: j.omitted}
+	if s.Err == nil {
+		s.Err = j.pruneErr
+	}
+	if !j.current.IsZero() {
+		s.Age = time.Since(j.current)
+	}
+	return s
+}
+
+func (j *Journal) acquire(ctx context.Context) error {
+	select {
+	case j.turn <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
+
+func (j *Journal) release() { <-j.turn }
+
+// round uploads what has changed. withImage includes the metadata, even if that is another broker's job.
+func (j *Journal) round(ctx context.Context, withImage bool) error {
+	if err := j.acquire(ctx); err != nil {
+		return err
+	}
+	defer j.release()
+	began := time.Now()
+	err := j.writer.round(ctx, withImage)
+	if err != nil && ctx.Err() != nil {
+		return err
+	}
+	j.noteRound(began, err)
+	return err
+}
+
+// noteRound records the result of a round for Status, and logs a change.
+func (j *Journal) noteRound(began time.Time, err error) {
+	j.mu.Lock()
+	before := j.err
+	switch {
+	case err == nil:
+		j.current, j.unready, j.beat.CheckedMs = began, time.Time{}, began.UnixMilli()
+	case errors.Is(err, errNotReady):
+		if j.unready.IsZero() {
+			j.unready = began
+		}
+		if before == nil && began.Sub(j.unready) < readyGrace {
+			err = nil
+		}
+	}
+	j.err = err
+	j.mu.Unlock()
+	if err != nil {
+		j.o.Metrics.failures.Inc()
+	}
+	switch {
+	case err != nil && before == nil:
+		j.o.Logger.Warn("cannot upload the journal, so a restore would lack recent changes; retrying", "error", err)
+	case err == nil && before != nil:
+		j.o.Logger.Info("the journal is up to date again")
+	}
+}
+
+func (j *Journal) prune(ctx context.Context) {
+	if j.acquire(ctx) != nil {
+		return
+	}
+	defer j.release()
+	var err error
+	if img := j.o.Broker.Image(); j.designated(img) {
+		// What was journaled for a deleted topic stays until the store's metadata lacks the topic too.
+		if err = j.writer.storeImage(ctx, img); err == nil {
+			err = j.pruner.run(ctx, j.o.Bucket, j.o.Owner, img)
+		}
+	}
+	if err != nil && ctx.Err() == nil {
+		err = fmt.Errorf("delete superseded journal objects: %w", err)
+		j.o.Logger.Warn("cannot delete superseded journal objects; retrying later", "error", err)
+	}
+	j.mu.Lock()
+	j.pruneErr = err
+	j.mu.Unlock()
+}
+
+// designated reports whether this broker uploads the metadata and prunes: it is the first that is not
+// fenced. It does no harm if two brokers think so.
+func (j *Journal) designated(img *image.Image) bool {
+	for _, b := range img.Brokers() {
+		if !b.Fenced {
+			return b.ID == j.o.BrokerID
+		}
+	}
+	return true
+}
+
+func (j *Journal) sendHeartbeat(ctx context.Context, period time.Duration) {
+	generation, err := j.o.Owner.Generation(ctx)
+	if err == nil {
+		j.mu.Lock()
+		j.beat.Count++
+		j.beat.PeriodMs = (period + time.Millisecond - 1).Milliseconds()
+		beat := j.beat
+		j.mu.Unlock()
+		key := sessionID{generation, j.o.BrokerID, j.o.Incarnation}.heartbeatKey()
+		if err = j.announce(generation, 0, beat.Count); err == nil {
+			err = j.put(ctx, key, beat.encode(key))
+		}
+	}
+	if err != nil && ctx.Err() == nil { // a round reports the same cause
+		j.o.Metrics.failures.Inc()
+		j.o.Logger.Debug("cannot upload the journal's heartbeat", "error", err)
+	}
+}
+
+func (j *Journal) put(ctx context.Context, key string, object []byte) error {
+	if err := bucket.PutBytes(ctx, j.o.Bucket, key, object); err != nil {
+		return fmt.Errorf("upload %s: %w", key, err)
+	}
+	j.o.Metrics.bytes.Add(float64(len(object)))
+	return nil
+}

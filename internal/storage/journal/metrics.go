@@ -1,0 +1,40 @@
+package journal
+
+import (
+	"sync/atomic"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// Metrics of a broker's journal.
+type Metrics struct {
+	bytes, failures prometheus.Counter
+	journal         atomic.Pointer[Journal]
+}
+
+// NewMetrics makes the metrics and registers them; with a nil registerer they are only counted.
+func NewMetrics(r prometheus.Registerer) *Metrics {
+	m := &Metrics{
+		bytes: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "ottla_storage_journal_bytes_total",
+			Help: "Bytes of metadata and internal topics that this broker has uploaded for a restore.",
+		}),
+		failures: prometheus.NewCounter(prometheus.CounterOpts{
+			Name: "ottla_storage_journal_failures_total",
+			Help: "Attempts to upload the journal that failed or were incomplete.",
+		}),
+	}
+	age := prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+		Name: "ottla_storage_journal_age_seconds",
+		Help: "Time since this broker's journal in the store was last up to date; 0 while the store is not in use.",
+	}, func() float64 {
+		if j := m.journal.Load(); j != nil {
+			return j.Status().Age.Seconds()
+		}
+		return 0
+	})
+	if r != nil {
+		r.MustRegister(m.bytes, m.failures, age)
+	}
+	return m
+}

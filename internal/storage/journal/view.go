@@ -1,0 +1,419 @@
+package journal
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/prefix"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+// session is what the store has of one run of a broker.
+type session struct {
+	id        sessionID
+	objects   map[int64]bucket.Info
+	beatInfo  bucket.Info // without a key if there is no heartbeat
+	beat      heartbeat
+	manifest  *manifest // of the last readable object; nil if there is none
+	manifestN int64     // that object's sequence
+}
+
+// View is the journal as it was listed at one time. For each partition it selects the chain and the mark
+// of the newest generation and, within that, of the newest leadership.
+type View struct {
+	// Problems describes each missing or corrupt object that the view's methods have met.
+	Problems []string
+
+	bucket   bucket.Bucket
+	sessions []*session
+	images   []listedImage
+	chains   map[protocol.TopicIDPartition]*session
+	marks    map[protocol.TopicIDPartition]*session
+	// estimates has the session with the highest estimated mark. Such marks never displace one in marks.
+	estimates map[protocol.TopicIDPartition]*session
+}
+
+func listSessions(ctx context.Context, b bucket.Bucket) (map[sessionID]*session, error) {
+	all := map[sessionID]*session{}
+	err := b.List(ctx, sessionsPrefix, func(info bucket.Info) error {
+		id, sequence, ok := parseSessionKey(info.Key)
+		if !ok {
+			return nil
+		}
+		if all[id] == nil {
+			all[id] = &session{id: id, objects: map[int64]bucket.Info{}}
+		}
+		if sequence == 0 {
+			all[id].beatInfo = info
+		} else {
+			all[id].objects[sequence] = info
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, fmt.Errorf("list %s: %w", sessionsPrefix, err)
+	}
+	return all, nil
+}
+
+func readHeartbeat(ctx context.Context, b bucket.Bucket, info bucket.Info) (heartbeat, error) {
+	d, err := readObject(ctx, b, info)
+	if err != nil {
+		return heartbeat{}, err
+	}
+	return decodeHeartbeat(d)
+}
+
+// Open lists the journal and reads each session's last manifest. It writes nothing.
+//
+// It reads heartbeats before it lists objects, and objects before it lists images. So whatever one of
+// them refers to is listed, even while brokers write.
+func Open(ctx context.Context, b bucket.Bucket) (*View, error) {
+	v := &View{bucket: b, chains: map[protocol.TopicIDPartition]*session{},
+		marks: map[protocol.TopicIDPartition]*session{}, estimates: map[protocol.TopicIDPartition]*session{}}
+	earlier, err := listSessions(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	for _, s := range earlier {
+		if s.beatInfo.Key == "" {
+			continue
+		}
+		if s.beat, err = readHeartbeat(ctx, b, s.beatInfo); v.note(err) != nil {
+			return nil, err
+		}
+	}
+	all, err := listSessions(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	v.sessions = slices.SortedFunc(maps.Values(all), func(a, b *session) int {
+		return strings.Compare(a.id.directory(), b.id.directory())
+	})
+	for _, s := range v.sessions {
+		if e := earlier[s.id]; e != nil {
+			s.beat = e.beat
+		}
+		if err := v.readManifest(ctx, s); err != nil {
+			return nil, err
+		}
+	}
+	v.images, err = listImages(ctx, b)
+	return v, err
+}
+
+// note records an error that is about an object, and returns any other.
+func (v *View) note(err error) error {
+	if !unreadable(err) {
+		return err
+	}
+	v.problem("%v", err)
+	return nil
+}
+
+func (v *View) problem(format string, args ...any) {
+	if text := fmt.Sprintf(format, args...); !slices.Contains(v.Problems, text) {
+		v.Problems = append(v.Problems, text)
+	}
+}
+
+func (v *View) readManifest(ctx context.Context, s *session) error {
+	sequences := slices.Sorted(maps.Keys(s.objects))
+	if s.beat.Sequence > 0 && (len(sequences) == 0 || sequences[len(sequences)-1] < s.beat.Sequence) {
+		v.problem("%s is missing", s.id.key(s.beat.Sequence))
+	}
+	for _, n := range slices.Backward(sequences) {
+		m, _, err := v.readJournal(ctx, s.objects[n])
+		if err == nil {
+			s.manifest, s.manifestN = m, n
+			choose(v.chains, s, m.chains, func(s *session, p protocol.TopicIDPartition) protocol.LeaderEpoch {
+				return s.manifest.chains[p].epoch
+			})
+			v.chooseMarks(s)
+			return nil
+		}
+		if v.note(err) != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *View) chooseMarks(s *session) {
+	exact := map[protocol.TopicIDPartition]mark{}
+	for p, k := range s.manifest.marks {
+		if !k.estimated() {
+			exact[p] = k
+		} else if other := v.estimates[p]; other == nil || cmp.Or(cmp.Compare(k.end, other.manifest.marks[p].end),
+			cmp.Compare(s.manifest.writtenMs, other.manifest.writtenMs)) > 0 {
+			v.estimates[p] = s
+		}
+	}
+	choose(v.marks, s, exact, func(s *session, p protocol.TopicIDPartition) protocol.LeaderEpoch {
+		return s.manifest.marks[p].epoch
+	})
+}
+
+// choose makes s the best session for those of its partitions in which it has the newest leadership.
+func choose[V any](best map[protocol.TopicIDPartition]*session, s *session, has map[protocol.TopicIDPartition]V,
+	epoch func(*session, protocol.TopicIDPartition) protocol.LeaderEpoch,
+) {
+	for p := range has {
+		other := best[p]
+		if other == nil ||
+			cmp.Or(cmp.Compare(s.id.generation, other.id.generation), cmp.Compare(epoch(s, p), epoch(other, p))) > 0 {
+			best[p] = s
+		}
+	}
+}
+
+func (v *View) readJournal(ctx context.Context, info bucket.Info) (*manifest, []chunk, error) {
+	d, err := readObject(ctx, v.bucket, info)
+	if err != nil {
+		return nil, nil, err
+	}
+	m, chunks := decodeManifest(d), decodeChunks(d)
+	return m, chunks, d.err()
+}
+
+// ErrNoMetadata says that the store has no image that can be read.
+var ErrNoMetadata = errors.New("the store has no copy of a cluster's metadata")
+
+// Metadata returns the newest image that can be read.
+func (v *View) Metadata(ctx context.Context) (*Metadata, error) {
+	for _, listed := range v.images {
+		d, err := readObject(ctx, v.bucket, listed.info)
+		var m *Metadata
+		if err == nil {
+			m, err = decodeMetadata(listed.id, d)
+		}
+		if err == nil {
+			v.checkNewest(m)
+			return m, nil
+		}
+		if v.note(err) != nil {
+			return nil, err
+		}
+	}
+	if len(v.Problems) > 0 {
+		return nil, fmt.Errorf("%w: %s", ErrNoMetadata, v.Problems[len(v.Problems)-1])
+	}
+	return nil, ErrNoMetadata
+}
+
+// checkNewest reports an image that a broker has seen in the store, and that is newer than m.
+func (v *View) checkNewest(m *Metadata) {
+	for _, s := range v.sessions {
+		stored := protocol.NoOffset
+		if s.beat.Count > 0 {
+			stored = protocol.Offset(s.beat.StoredImage)
+		}
+		if s.manifest != nil {
+			stored = max(stored, s.manifest.storedImage)
+		}
+		used := m.Image.Offset()
+		if stored >= 0 && cmp.Or(cmp.Compare(s.id.generation, m.Generation), cmp.Compare(stored, used)) > 0 {
+			v.problem("the metadata of offset %d in generation %d is missing from %s, so that of offset %d in "+
+				"generation %d is used", stored, s.id.generation, imagesPrefix, used, m.Generation)
+		}
+	}
+}
+
+// Position is where a partition last stood, as far as the journal knows.
+type Position struct {
+	LogStart, HighWatermark protocol.Offset
+	At                      time.Time // by the leader's clock
+}
+
+// Position returns false if no leader of the partition has journaled it.
+func (v *View) Position(p protocol.TopicIDPartition) (Position, bool) {
+	s := cmp.Or(v.marks[p], v.estimates[p])
+	if s == nil {
+		return Position{}, false
+	}
+	k := s.manifest.marks[p]
+	if e := v.estimates[p]; e != nil && e.id.generation >= s.id.generation {
+		k.end = max(k.end, e.manifest.marks[p].end)
+	}
+	at := s.manifest.writtenMs
+	if s.beat.Sequence == s.manifestN {
+		at = max(at, s.beat.CheckedMs)
+	}
+	return Position{LogStart: k.start, HighWatermark: k.end, At: time.UnixMilli(cmp.Or(k.untilMs, at))}, true
+}
+
+// NeverCopied reports whether an internal partition lacks a chain although nothing was lost: it has had only
+// one leader, and the store has that leader's session.
+func (v *View) NeverCopied(m *Metadata, p protocol.TopicIDPartition) bool {
+	state := m.Image.Partition(p.ID, p.Partition)
+	leader := m.Image.Broker(state.Leader)
+	if v.chains[p] != nil || state.LeaderEpoch != 0 || leader == nil {
+		return false
+	}
+	id := sessionID{m.Generation, leader.ID, leader.Incarnation}
+	return slices.ContainsFunc(v.sessions, func(s *session) bool { return s.id == id })
+}
+
+// Replay calls apply with each batch of the given internal partitions, in the order of each partition's
+// offsets. It holds one object at a time, and a batch is valid only during the call. A partition whose
+// batches are missing ends before the gap, which is added to Problems under its name.
+func (v *View) Replay(ctx context.Context, names map[protocol.TopicIDPartition]string,
+	apply func(p protocol.TopicIDPartition, h *batch.Header, b []byte) error,
+) error {
+	bySession := map[*session][]*replay{}
+	for _, p := range slices.SortedFunc(maps.Keys(names), comparePartitions) {
+		if s := v.chains[p]; s == nil {
+			v.problem("the journal has no copy of %s", names[p])
+		} else {
+			c := s.manifest.chains[p]
+			bySession[s] = append(bySession[s], &replay{chain: c, partition: p, next: c.start, after: c.first - 1})
+		}
+	}
+	for _, s := range v.sessions {
+		if err := v.replaySession(ctx, s, bySession[s], apply); err != nil {
+			return err
+		}
+		for _, r := range bySession[s] {
+			if r.next < r.end {
+				v.problem("%s lacks its offsets from %d to %d, because %s is missing or corrupt", names[r.partition],
+					r.next, r.end-1, s.id.key(r.firstUnread(s)))
+			}
+		}
+	}
+	return nil
+}
+
+// replay is the progress through one chain.
+type replay struct {
+	chain
+	partition protocol.TopicIDPartition
+	next      protocol.Offset
+	after     int64 // the sequence of the last object that has added to it
+}
+
+// firstUnread returns the first object that could have continued the chain.
+func (r *replay) firstUnread(s *session) int64 {
+	n := r.after + 1
+	for n < r.last && s.objects[n].Key != "" {
+		n++
+	}
+	return n
+}
+
+func (v *View) replaySession(ctx context.Context, s *session, replays []*replay,
+	apply func(protocol.TopicIDPartition, *batch.Header, []byte) error,
+) error {
+	byChain := map[int64]*replay{}
+	for _, r := range replays {
+		byChain[r.id] = r
+	}
+	for _, n := range slices.Sorted(maps.Keys(s.objects)) {
+		if !slices.ContainsFunc(replays, func(r *replay) bool { return r.first <= n && n <= r.last && r.next < r.end }) {
+			continue
+		}
+		_, chunks, err := v.readJournal(ctx, s.objects[n])
+		if err != nil {
+			if v.note(err) != nil {
+				return err
+			}
+			delete(s.objects, n)
+			continue
+		}
+		for _, k := range chunks {
+			if r := byChain[k.chain]; r != nil && k.from <= r.next && r.next < k.next {
+				if err := r.apply(k, apply); err != nil {
+					return fmt.Errorf("%s: %w", s.id.key(n), err)
+				}
+				r.after = n
+			}
+		}
+	}
+	return nil
+}
+
+func (r *replay) apply(k chunk, apply func(protocol.TopicIDPartition, *batch.Header, []byte) error) error {
+	for b := k.batches; len(b) > 0; {
+		var h batch.Header
+		if err := batch.ParseHeader(b, &h); err != nil || h.Size() > len(b) || !batch.CheckCRC(b) {
+			return fmt.Errorf("the batch after offset %d is %w", r.next, ErrCorrupt)
+		}
+		if h.NextOffset() > r.next && h.NextOffset() <= r.end {
+			if err := apply(r.partition, &h, b[:h.Size()]); err != nil {
+				return err
+			}
+			r.next = h.NextOffset()
+		}
+		b = b[h.Size():]
+	}
+	r.next = min(k.next, r.end)
+	return nil
+}
+
+// Watch waits for a sign of life from the brokers of a generation, and returns the first broker that gives
+// one. It compares heartbeats, not clocks, and so takes a little more than two of their periods unless all
+// brokers have stopped cleanly. It calls waiting with that time before it waits.
+func Watch(ctx context.Context, b bucket.Bucket, g prefix.Generation, waiting func(time.Duration)) (
+	broker protocol.BrokerID, alive bool, err error,
+) {
+	before, period, err := pulses(ctx, b, g)
+	if err != nil || period == 0 {
+		return protocol.NoBroker, false, err
+	}
+	limit := 2*period + time.Second
+	waiting(limit)
+	for deadline := time.Now().Add(limit); time.Now().Before(deadline); {
+		if !wait(ctx, min(max(period/4, 50*time.Millisecond), time.Until(deadline))) {
+			return protocol.NoBroker, false, ctx.Err()
+		}
+		now, _, err := pulses(ctx, b, g)
+		if err != nil {
+			return protocol.NoBroker, false, err
+		}
+		for id, p := range now {
+			if p != before[id] {
+				return id.broker, true, nil
+			}
+		}
+	}
+	return protocol.NoBroker, false, nil
+}
+
+// pulse changes whenever a session writes.
+type pulse struct{ beats, sequence int64 }
+
+// pulses also returns the longest heartbeat period of the sessions that have not stopped.
+func pulses(ctx context.Context, b bucket.Bucket, g prefix.Generation) (map[sessionID]pulse, time.Duration, error) {
+	sessions, err := listSessions(ctx, b)
+	if err != nil {
+		return nil, 0, err
+	}
+	all, longest := map[sessionID]pulse{}, time.Duration(0)
+	for id, s := range sessions {
+		if id.generation != g {
+			continue
+		}
+		beat := heartbeat{PeriodMs: maxHeartbeat.Milliseconds()} // for a heartbeat that is missing or corrupt
+		if s.beatInfo.Key != "" {
+			if read, err := readHeartbeat(ctx, b, s.beatInfo); err == nil {
+				beat = read
+			} else if !unreadable(err) {
+				return nil, 0, err
+			}
+		}
+		p := pulse{beats: beat.Count}
+		for n := range s.objects {
+			p.sequence = max(p.sequence, n)
+		}
+		all[id] = p
+		longest = max(longest, time.Duration(min(beat.PeriodMs, maxHeartbeat.Milliseconds()))*time.Millisecond)
+	}
+	return all, longest, nil
+}

@@ -1,0 +1,137 @@
+package restore
+
+import (
+	"fmt"
+	"iter"
+	"maps"
+	"math"
+	"slices"
+
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// The old cluster went on after its last image, and clients and objects remember what it handed out. The
+// new cluster skips these gaps once for each generation since the image's, so it also passes a cluster that
+// was restored from the same image.
+const (
+	offsetGap     = 10_000_000 // metadata offsets, which are also broker epochs
+	epochGap      = 1_000_000  // leader and partition epochs
+	producerIDGap = 1_000_000_000
+)
+
+// nodeConfigs are the dynamic broker configs that describe the old nodes or their disks.
+var nodeConfigs = []string{
+	config.LostNodes, config.RunningOldNodes, config.StoppedOldNodes, config.SecondClusters, config.SplitNodes,
+	config.SplitClaimedBy, "ottla.drained", "ottla.decommissioned", "cordoned.log.dirs",
+}
+
+func (p *plan) checkEpochs() error {
+	for t := range p.image.Topics() {
+		for n, state := range t.Partitions {
+			if max(int64(state.LeaderEpoch), int64(state.PartitionEpoch))+(p.gaps+1)*epochGap > math.MaxInt32 {
+				return fmt.Errorf("%s-%d has run out of leader epochs, after too many restores and recoveries", t.Name, n)
+			}
+		}
+	}
+	return nil
+}
+
+// restoreEpoch is the leader epoch of the records that the restore adds to a partition.
+func (p *plan) restoreEpoch(id protocol.TopicIDPartition) protocol.LeaderEpoch {
+	return p.image.Partition(id.ID, id.Partition).LeaderEpoch + protocol.LeaderEpoch(p.gaps*epochGap) - 1
+}
+
+// replicas returns a partition's replicas with this node among them. A reassignment counts as complete.
+func (p *plan) replicas(state *image.Partition) []protocol.BrokerID {
+	replicas := slices.Clone(state.Replicas)
+	if r := state.Reassignment; r != nil {
+		replicas = slices.DeleteFunc(replicas, func(id protocol.BrokerID) bool { return slices.Contains(r.Removing, id) })
+	}
+	if !slices.Contains(replicas, p.o.NodeID) {
+		replicas = append([]protocol.BrokerID{p.o.NodeID}, replicas[min(1, len(replicas)):]...)
+	}
+	return replicas
+}
+
+func (p *plan) lostNodes() []protocol.BrokerID {
+	lost := map[protocol.BrokerID]bool{}
+	for t := range p.image.Topics() {
+		for n := range t.Partitions {
+			for _, id := range p.replicas(&t.Partitions[n]) {
+				lost[id] = true
+			}
+		}
+	}
+	delete(lost, p.o.NodeID)
+	return append([]protocol.BrokerID{}, slices.Sorted(maps.Keys(lost))...)
+}
+
+// records returns the new cluster's metadata. It has no node but this one, whose log directory is dir.
+func (p *plan) records(clusterID string, dir protocol.DirectoryID) iter.Seq[*record.Record] {
+	return func(yield func(*record.Record) bool) {
+		own := []*record.Record{
+			record.Of(&record.Cluster{Id: clusterID}), image.RestoredMark(),
+			record.Of(&record.NodeAssignment{NodeId: int32(p.o.NodeID), DirectoryId: dir[:]}),
+			record.Of(&record.ProducerIDs{
+				Next: int64(p.image.NextProducerID()) + p.gaps*producerIDGap, BrokerId: int32(protocol.NoBroker),
+				BrokerEpoch: -1,
+			}),
+		}
+		// The controller hands the replicas of lost nodes to those that join. The list has no addresses: the
+		// new cluster must not call on the old one, from whose store it may be a rehearsal's copy.
+		var lost []protocol.NodeAddress
+		for _, id := range p.report.LostNodes {
+			lost = append(lost, protocol.NodeAddress{ID: id})
+		}
+		if len(lost) > 0 {
+			own = append(own, record.Of(&record.Config{
+				ResourceType: int32(config.Broker), Name: config.LostNodes, Value: new(protocol.FormatNodeAddresses(lost)),
+			}))
+		}
+		for _, r := range own {
+			if !yield(r) {
+				return
+			}
+		}
+		for r := range p.image.Snapshot() {
+			if k := r.GetPartition(); k != nil {
+				r = record.Of(p.partitionRecord(k, dir))
+			}
+			if !aboutOldNodes(r) && !yield(r) {
+				return
+			}
+		}
+	}
+}
+
+func aboutOldNodes(r *record.Record) bool {
+	switch k := r.Kind.(type) {
+	case *record.Record_Cluster, *record.Record_ControllerChange, *record.Record_BrokerRegistration,
+		*record.Record_ControllerRegistration, *record.Record_NodeAssignment, *record.Record_ProducerIds:
+		return true
+	case *record.Record_Config:
+		return config.Scope(k.Config.ResourceType) == config.Broker && slices.Contains(nodeConfigs, k.Config.Name)
+	}
+	return false
+}
+
+// partitionRecord makes this node the leader. The other replicas are copies that have yet to catch up, so
+// they cannot lead, and min.insync.replicas does not count them.
+func (p *plan) partitionRecord(old *record.Partition, dir protocol.DirectoryID) *record.Partition {
+	self, gap := int32(p.o.NodeID), int32(p.gaps*epochGap)
+	k := &record.Partition{
+		TopicId: old.TopicId, Partition: old.Partition, Isr: []int32{self}, Leader: self,
+		LeaderEpoch: old.LeaderEpoch + gap, PartitionEpoch: old.PartitionEpoch + gap,
+	}
+	for _, id := range p.replicas(p.image.Partition(protocol.TopicID(old.TopicId), old.Partition)) {
+		in := image.Copying
+		if id == p.o.NodeID {
+			in = dir
+		}
+		k.Replicas, k.Directories = append(k.Replicas, int32(id)), append(k.Directories, in[:]...)
+	}
+	return k
+}

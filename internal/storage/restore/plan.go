@@ -1,0 +1,347 @@
+package restore
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/group/runtime"
+	"ottla/group/share/state"
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/journal"
+	"ottla/internal/storage/prefix"
+	"ottla/log/batch"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// maxDecompressed bounds what one batch of an internal topic may inflate to, as in the coordinators.
+const maxDecompressed = 256 << 20
+
+// plan is one reading of the journal.
+type plan struct {
+	o        Options
+	target   *target // nil: nothing is written
+	view     *journal.View
+	metadata *journal.Metadata
+	image    *image.Image
+	gaps     int64 // see metadata.go
+	now      time.Time
+
+	offsets  map[protocol.TopicIDPartition]*commits
+	shares   map[protocol.TopicIDPartition]*state.Replay
+	catalogs map[protocol.TopicIDPartition]*catalog.Replay
+
+	partitions map[protocol.TopicIDPartition]Partition
+	groups     map[string]bool
+	incomplete bool // the catalog may lack objects that are the only copy of records
+	report     *Report
+}
+
+// readPlan reads the journal for the cluster of the given generation, and writes its logs to t, if any.
+func readPlan(ctx context.Context, o Options, generation prefix.Generation, t *target) (*plan, error) {
+	p := &plan{
+		o: o, target: t, now: time.Now(), groups: map[string]bool{},
+		offsets:    map[protocol.TopicIDPartition]*commits{},
+		shares:     map[protocol.TopicIDPartition]*state.Replay{},
+		catalogs:   map[protocol.TopicIDPartition]*catalog.Replay{},
+		partitions: map[protocol.TopicIDPartition]Partition{},
+		report: &Report{Node: o.NodeID, Generation: generation, Partitions: []Partition{}, Moved: []Move{},
+			Objections: []Objection{}, Warnings: []string{}},
+	}
+	for _, step := range []func(context.Context) error{
+		p.readMetadata, p.checkStore, p.unseal, p.replay, p.placePartitions, p.fitCommits, p.fitShares,
+	} {
+		if err := cmp.Or(ctx.Err(), step(ctx)); err != nil {
+			return nil, err
+		}
+	}
+	p.summarize()
+	return p, nil
+}
+
+func (p *plan) object(flag, format string, args ...any) {
+	p.report.Objections = append(p.report.Objections, Objection{fmt.Sprintf(format, args...), flag})
+}
+
+func (p *plan) warn(format string, args ...any) {
+	p.report.Warnings = append(p.report.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (p *plan) readMetadata(ctx context.Context) (err error) {
+	if p.view, err = journal.Open(ctx, p.o.Bucket); err != nil {
+		return err
+	}
+	if p.metadata, err = p.view.Metadata(ctx); err != nil {
+		return fmt.Errorf("%s: %w", p.o.URL, err)
+	}
+	p.image, p.gaps = p.metadata.Image, int64(p.report.Generation-p.metadata.Generation)
+	if level := p.image.MetadataLevel(); level > record.MaxLevel {
+		return fmt.Errorf("the metadata has level %d of %s: it was %w", level, record.Feature, journal.ErrNewer)
+	}
+	if p.gaps < 1 {
+		return fmt.Errorf("%s has metadata of generation %d, but no claim of that generation: it is an incomplete "+
+			"copy of the store, or another restore is under way", p.o.URL, p.metadata.Generation)
+	}
+	return p.checkEpochs()
+}
+
+// checkStore makes sure that the restored broker will be allowed to register.
+func (p *plan) checkStore(ctx context.Context) error {
+	id, err := prefix.ReadID(ctx, p.o.Bucket)
+	switch want := p.image.StorageID(); {
+	case err != nil && !errors.Is(err, bucket.ErrNotFound):
+		return err
+	case want != "" && (err != nil || id.String() != want):
+		return fmt.Errorf("%s lacks the id %s of the cluster's store: it is an incomplete copy", p.o.URL, want)
+	}
+	return nil
+}
+
+// unseal adds the secret records. ACLs are not among them, so a cluster without them admits fewer users.
+func (p *plan) unseal(context.Context) (err error) {
+	const what = "SCRAM credentials, delegation tokens and password configs"
+	switch m := p.metadata; {
+	case m.Secrets == 0:
+	case !m.Sealed():
+		p.warn("the store lacks the %s (%d), because the cluster had no secret to encrypt them with: create them "+
+			"again", what, m.Secrets)
+	case p.o.Secret == "":
+		p.object(secretFlag, "the %s (%d) are encrypted: pass the old cluster's secret, which is the file "+
+			"cluster.secret of any of its nodes, with --secret-file or OTTLA_SECRET. Without it they are lost, and "+
+			"the ACLs stay", what, m.Secrets)
+	default:
+		if p.image, err = m.Unseal(p.o.Secret); err != nil {
+			return fmt.Errorf("cannot decrypt the %s: %w", what, err)
+		}
+	}
+	return nil
+}
+
+// replay reads the internal partitions. The catalog is written later, as a snapshot; the others are
+// copied as they are.
+func (p *plan) replay(ctx context.Context) error {
+	names := map[protocol.TopicIDPartition]string{}
+	for t := range p.image.Topics() {
+		uncopied := 0
+		for n := 0; journal.Copies(p.image, t.Name) && n < len(t.Partitions); n++ {
+			id := protocol.TopicIDPartition{ID: t.ID, Partition: int32(n)}
+			if p.view.NeverCopied(p.metadata, id) {
+				uncopied++
+				continue
+			}
+			names[id] = fmt.Sprintf("%s-%d", t.Name, n)
+			switch t.Name {
+			case offsetsTopic:
+				p.offsets[id] = newCommits()
+			case state.Topic:
+				p.shares[id] = state.NewReplay()
+			case catalog.Topic:
+				p.catalogs[id] = catalog.NewReplay()
+			}
+		}
+		if uncopied > 0 {
+			p.incomplete = p.incomplete || t.Name == catalog.Topic
+			p.warn("%d of the %d partitions of %s come back empty, because the cluster was lost before it had first "+
+				"journaled them", uncopied, len(t.Partitions), t.Name)
+		}
+	}
+	return p.view.Replay(ctx, names, func(id protocol.TopicIDPartition, h *batch.Header, b []byte) (err error) {
+		switch {
+		case p.offsets[id] != nil:
+			err = p.offsets[id].apply(h, b)
+		case p.shares[id] != nil:
+			err = eachRecord(b, func(r *batch.Record) error {
+				return p.shares[id].Apply(r.Offset, runtime.Record{Key: r.Key, Value: r.Value})
+			})
+		case p.catalogs[id] != nil:
+			err = eachRecord(b, func(r *batch.Record) error { return p.catalogs[id].Apply(r.Offset, r.Key, r.Value) })
+		}
+		if err == nil && p.target != nil && p.catalogs[id] == nil {
+			err = p.target.copyBatch(p.image, id, h, b)
+		}
+		if err != nil {
+			return fmt.Errorf("%s, offset %d: %w", names[id], h.BaseOffset, err)
+		}
+		return nil
+	})
+}
+
+func eachRecord(b []byte, visit func(*batch.Record) error) (err error) {
+	malformed := batch.Visit(b, maxDecompressed, func(r *batch.Record) bool {
+		err = visit(r)
+		return err == nil
+	})
+	return cmp.Or(malformed, err)
+}
+
+// inOrder returns the partitions of one internal topic in ascending order.
+func inOrder[V any](m map[protocol.TopicIDPartition]V) []protocol.TopicIDPartition {
+	return slices.SortedFunc(maps.Keys(m), func(a, b protocol.TopicIDPartition) int {
+		return cmp.Compare(a.Partition, b.Partition)
+	})
+}
+
+// append adds records to an internal partition.
+func (p *plan) append(id protocol.TopicIDPartition, records []runtime.Record) error {
+	if p.target == nil {
+		return nil
+	}
+	return p.target.appendRecords(p.image, id, p.restoreEpoch(id), records, p.now)
+}
+
+// readCatalog returns the entries of all shards.
+func (p *plan) readCatalog() (map[protocol.TopicIDPartition]catalog.Entry, error) {
+	all := map[protocol.TopicIDPartition]catalog.Entry{}
+	for _, id := range inOrder(p.catalogs) {
+		entries, err := p.catalogs[id].Entries()
+		if err != nil {
+			p.object(damageFlag, "%s-%d is incomplete, so the topics that it lists would come back empty: %v",
+				catalog.Topic, id.Partition, err)
+			p.incomplete = true
+			continue
+		}
+		for partition := range entries {
+			// The metadata may be too old to know the topic, or that it is tiered.
+			t := p.image.TopicByID(partition.ID)
+			if len(p.view.Problems) > 0 && (t == nil || !config.Tiered(p.image.Config(config.Topic, t.Name))) {
+				p.catalogs[id].Forget(partition)
+			}
+		}
+		maps.Copy(all, entries)
+		if err := p.append(id, p.catalogs[id].Records()); err != nil {
+			return nil, err
+		}
+	}
+	return all, nil
+}
+
+// placePartitions decides where the partitions of the users' topics begin and end.
+func (p *plan) placePartitions(ctx context.Context) error {
+	entries, err := p.readCatalog()
+	if err != nil {
+		return err
+	}
+	for t := range p.image.Topics() {
+		if p.image.IsInternal(t.Name) {
+			continue
+		}
+		p.report.Topics++
+		tiered := config.Tiered(p.image.Config(config.Topic, t.Name))
+		for n := range int32(len(t.Partitions)) {
+			id := protocol.TopicIDPartition{ID: t.ID, Partition: n}
+			last, known := p.view.Position(id)
+			e := entries[id]
+			if e.Activation < p.image.TieringActivations(t.Name) {
+				e.Ranges = nil // tiering was off since, so the first leader's claim drops them
+			}
+			part, logStart := place(tiered, e, last)
+			if part.Start < part.End && e.End < e.InitialEnd {
+				p.warn("%s-%d was compacted before it was tiered, and its first upload had not finished: a key whose "+
+					"latest record is lost may have no value at all", t.Name, n)
+			}
+			if part.Topic, part.Partition = t.Name, n; known {
+				part.AsOf = &last.At
+			}
+			p.partitions[id], p.report.Partitions = part, append(p.report.Partitions, part)
+			if p.target != nil && logStart > 0 {
+				if err := cmp.Or(ctx.Err(), p.target.startAt(p.image, id, logStart)); err != nil {
+					return err
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// place also returns the offset at which the partition's empty log starts. Where the store has records,
+// that is below their end, and the first leader restarts the log there. Any other partition continues
+// at the highest offset that it is known to have reached.
+func place(tiered bool, e catalog.Entry, last journal.Position) (_ Partition, logStart protocol.Offset) {
+	part := Partition{Tiered: tiered}
+	if start := max(e.Start, last.LogStart); tiered && len(e.Ranges) > 0 && start < e.End {
+		part.Start, part.End = start, e.End
+		part.LostFrom, part.LostTo = e.End, max(e.End, e.InitialEnd, last.HighWatermark)
+		if start > e.Start { // DeleteRecords had not reached the catalog
+			logStart = start
+		}
+		return part, logStart
+	}
+	end := max(last.HighWatermark, e.End, e.InitialEnd, e.Discarded)
+	part.Start, part.End = end, end
+	part.LostFrom, part.LostTo = max(last.LogStart, e.Start), end
+	return part, end
+}
+
+// fitShares makes the share groups forget the offsets that new records will take.
+func (p *plan) fitShares(context.Context) error {
+	for _, id := range inOrder(p.shares) {
+		var records []runtime.Record
+		for _, key := range p.shares[id].Keys() {
+			part, exists := p.partitions[protocol.TopicIDPartition{ID: key.TopicID, Partition: key.Partition}]
+			t := p.image.TopicByID(key.TopicID)
+			if t == nil || !exists && int(key.Partition) < len(t.Partitions) { // deleted, or internal
+				continue
+			}
+			p.groups[key.Group] = true
+			// A partition that the metadata does not have yet starts at 0 when it is added again.
+			if r, from, moved := p.shares[id].Rewind(key, part.End, p.now); moved {
+				records = append(records, r)
+				p.report.Moved = append(p.report.Moved, Move{key.Group, true, t.Name, key.Partition, from, part.End})
+			}
+		}
+		if err := p.append(id, records); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (p *plan) summarize() {
+	r, users := p.report, map[string]bool{}
+	for _, c := range p.image.ScramCredentials() {
+		users[c.User] = true
+	}
+	r.OldClusterID, r.MetadataTime = p.image.ClusterID(), p.metadata.Written
+	r.Users, r.ACLs, r.Groups = len(users), p.image.ACLs().Len(), len(p.groups)
+	r.NeedsAuthorizer, r.NeedsSecuredListener = p.metadata.Security.Authorizer, p.metadata.Security.Listeners
+	r.LostNodes = p.lostNodes()
+	for _, problem := range p.view.Problems {
+		p.object(damageFlag, "%s", problem)
+	}
+	if p.incomplete = p.incomplete || len(p.view.Problems) > 0; p.incomplete {
+		p.warn("the store may have records that the journal does not list. The new cluster does not serve them, "+
+			"and keeps their objects until you delete %s in the store", prefix.SpareDir)
+	}
+	p.warnOfLostState()
+	if p.gaps > 1 {
+		p.warn("an earlier restore or recovery has claimed the store, but has not written to it. Do not start its " +
+			"data directory after this restore: it can no longer use the store")
+	}
+	slices.SortFunc(r.Moved, func(a, b Move) int {
+		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+}
+
+// warnOfLostState names the changelog topics of Kafka Streams that come back empty. Their applications
+// create them without tiering, and would go on from their positions with empty state, and no error.
+func (p *plan) warnOfLostState() {
+	var topics []string
+	for _, part := range p.report.Partitions {
+		if !part.Tiered && part.End > 0 && strings.HasSuffix(part.Topic, "-changelog") {
+			topics = append(topics, part.Topic)
+		}
+	}
+	if topics = slices.Compact(topics); len(topics) > 0 {
+		p.warn("these changelog topics were not tiered, so their Kafka Streams applications would go on with empty "+
+			"state: %s. Reset those applications before they start", strings.Join(topics, ", "))
+	}
+}

@@ -1,0 +1,202 @@
+// Package restore implements `ottla cluster restore`: it builds the data directory of one node from the
+// journal in an object store. DESIGN.md says what the new cluster gets, and why.
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"time"
+
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/journal"
+	"ottla/internal/storage/prefix"
+	"ottla/log/vfs"
+	"ottla/protocol"
+)
+
+// Options are the arguments of Run. Secret and the flags are optional.
+type Options struct {
+	Bucket bucket.Bucket
+	URL    string // of Bucket
+	FS     vfs.FS
+	Data   string // the absolute path of the data directory
+	NodeID protocol.BrokerID
+	Secret string // the old cluster's secret, which the new one keeps
+	DryRun bool   // write nothing, and return the report even if it has objections
+	// Each of these overrides one kind of objection: a cluster that is still writing, a journal with missing
+	// or corrupt objects, and a missing secret.
+	Force, AcceptDamage, WithoutSecret bool
+
+	Logger *slog.Logger
+	// Waiting is told how long at most Run is about to watch for the old cluster's signs of life.
+	Waiting func(time.Duration)
+}
+
+// Report describes a restore. Its JSON form is the output of `ottla cluster restore`.
+type Report struct {
+	Done         bool              `json:"done"` // false after a dry run
+	Node         protocol.BrokerID `json:"node"`
+	OldClusterID string            `json:"old_cluster_id"`
+	ClusterID    string            `json:"cluster_id"` // empty after a dry run
+	Generation   prefix.Generation `json:"generation"` // that the new cluster claims
+	MetadataTime time.Time         `json:"metadata_time"`
+
+	Topics int `json:"topics"`
+	Users  int `json:"users"` // with a SCRAM credential
+	ACLs   int `json:"acls"`
+	Groups int `json:"groups"` // with a committed offset or a share position
+
+	// The old cluster's static settings, without which the new node does not start.
+	NeedsAuthorizer      bool `json:"needs_authorizer"`
+	NeedsSecuredListener bool `json:"needs_secured_listener"`
+	// LostNodes are the ids that hold the place of replicas until other nodes join.
+	LostNodes []protocol.BrokerID `json:"lost_nodes"`
+
+	Partitions []Partition `json:"partitions"` // all but those of internal topics
+	Moved      []Move      `json:"moved_positions"`
+	Aborted    int         `json:"aborted_offset_transactions"`
+
+	Objections []Objection `json:"objections"`
+	Warnings   []string    `json:"warnings"`
+}
+
+// Objection is a reason to refuse the restore, unless a flag overrides it.
+type Objection struct {
+	Problem string `json:"problem"`
+	Flag    string `json:"flag"`
+}
+
+func (o Objection) String() string { return o.Problem + ". " + o.Flag + " restores all the same" }
+
+// The flags of Options.Force, AcceptDamage and WithoutSecret.
+const (
+	forceFlag  = "--force"
+	damageFlag = "--accept-damage"
+	secretFlag = "--without-secret"
+)
+
+// Partition says what a partition has after the restore, and what it has lost.
+type Partition struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Tiered    bool   `json:"tiered"`
+	// The partition has the offsets from Start up to End.
+	Start protocol.Offset `json:"start_offset"`
+	End   protocol.Offset `json:"end_offset"`
+	// At the time AsOf it also had those from LostFrom up to LostTo. Later records are lost too. AsOf is
+	// nil if the journal does not say where the partition ended.
+	LostFrom protocol.Offset `json:"lost_from"`
+	LostTo   protocol.Offset `json:"lost_to"`
+	AsOf     *time.Time      `json:"as_of"`
+}
+
+// Move is a group's position that did not fit the restored partition.
+type Move struct {
+	Group     string          `json:"group"`
+	Share     bool            `json:"share_group"`
+	Topic     string          `json:"topic"`
+	Partition int32           `json:"partition"`
+	From      protocol.Offset `json:"from"`
+	To        protocol.Offset `json:"to"` // -1: removed, because the partition is not restored
+}
+
+// Run restores. It changes nothing until it has read the whole journal and found no objection. If it fails
+// or is killed later, a node refuses to start on the directory, and Run can be called again.
+func Run(ctx context.Context, o Options) (*Report, error) {
+	if err := checkTarget(o); err != nil {
+		return nil, err
+	}
+	latest, owner, err := prefix.Latest(ctx, o.Bucket)
+	if err != nil {
+		return nil, err
+	}
+	if latest == 0 {
+		return nil, fmt.Errorf("no cluster has used %s: --from takes the old cluster's ottla.storage.url, with its "+
+			"whole prefix, or a copy of the directory %s", o.URL, defaultStore)
+	}
+	p, err := readPlan(ctx, o, latest+1, nil)
+	if err != nil {
+		return nil, err
+	}
+	if !o.DryRun {
+		if err := refuse(o, p.report); err != nil { // without the wait
+			return nil, err
+		}
+	}
+	if o.DryRun || !o.Force {
+		broker, alive, err := journal.Watch(ctx, o.Bucket, latest, o.Waiting)
+		if err != nil {
+			return nil, err
+		}
+		if alive {
+			p.object(forceFlag, "cluster %s is still running: its node %d has just written to the store. Stop it; "+
+				"a restore would take the store away from it", owner, broker)
+		}
+	}
+	if o.DryRun {
+		return p.report, nil
+	}
+	if err := refuse(o, p.report); err != nil {
+		return nil, err
+	}
+	return write(ctx, o, latest)
+}
+
+func refuse(o Options, r *Report) error {
+	given := map[string]bool{forceFlag: o.Force, damageFlag: o.AcceptDamage, secretFlag: o.WithoutSecret}
+	var standing []string
+	for _, objection := range r.Objections {
+		if !given[objection.Flag] {
+			standing = append(standing, objection.String())
+		}
+	}
+	if len(standing) == 0 {
+		return nil
+	}
+	return errors.New(strings.Join(standing, "\n  "))
+}
+
+// errOvertaken must not advise to run the command again, which would take the store from the winner.
+var errOvertaken = errors.New("another restore or recovery has claimed the store meanwhile; use its cluster")
+
+// write claims the store, and only then reads the journal from which it builds the directory. The old
+// cluster confirms its ownership before it deletes an object, so it deletes none that this journal lists.
+func write(ctx context.Context, o Options, latest prefix.Generation) (_ *Report, err error) {
+	clusterID := protocol.NewID().String()
+	t, err := openTarget(o, clusterID)
+	if err != nil {
+		return nil, err
+	}
+	defer func() {
+		if err = errors.Join(err, t.close()); err != nil && !errors.Is(err, errOvertaken) {
+			err = fmt.Errorf("%w; fix the cause and run the same command again", err)
+		}
+	}()
+	generation, err := prefix.Claim(ctx, o.Bucket, latest, clusterID)
+	if errors.Is(err, prefix.ErrForeign) {
+		return nil, errOvertaken
+	}
+	if err != nil {
+		return nil, err
+	}
+	p, err := readPlan(ctx, o, generation, t)
+	if err != nil {
+		return nil, err
+	}
+	if err := refuse(o, p.report); err != nil {
+		return nil, err
+	}
+	if p.incomplete {
+		if err := prefix.Spare(ctx, o.Bucket, generation); err != nil {
+			return nil, err
+		}
+	}
+	if err := t.commit(p); err != nil {
+		return nil, err
+	}
+	p.report.Done, p.report.ClusterID = true, clusterID
+	return p.report, nil
+}

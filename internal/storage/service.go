@@ -1,0 +1,173 @@
+package storage
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/controller/image"
+	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/journal"
+	"ottla/internal/storage/status"
+	"ottla/internal/storage/tier"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// Cluster is the rest of the cluster, as a Service needs it.
+type Cluster interface {
+	Image() *image.Image
+	// Ask sends a command to another broker.
+	Ask(ctx context.Context, to protocol.BrokerID, r status.Request) (status.Response, error)
+	// SetStoreID sets ottla.storage.id, and returns once this broker's image has it.
+	SetStoreID(ctx context.Context, id string) error
+}
+
+// Options are the parts of a Service.
+type Options struct {
+	Broker    protocol.BrokerID
+	Cluster   Cluster
+	Store     *Store
+	Tier      *tier.Manager
+	Journal   *journal.Journal
+	Collector *catalog.Collector
+	Settings  func() config.Values
+	Logger    *slog.Logger
+}
+
+const (
+	// commandTimeout bounds a flush or verification. It is a little below the longest wait of a request.
+	commandTimeout = 4*time.Minute + 50*time.Second
+	// verifyPage is how long one request of a verification begins further objects.
+	verifyPage = 30 * time.Second
+	// checkTimeout bounds the commands that make a few small requests.
+	checkTimeout = 20 * time.Second
+	// maxCommands is how many commands a broker runs at a time.
+	maxCommands = 16
+)
+
+// Service implements handlers.Storage. It has goroutines only while it answers.
+type Service struct {
+	o        Options
+	ctx      context.Context
+	cancel   context.CancelFunc
+	adopting chan struct{} // a semaphore for one adoption
+
+	mu       sync.Mutex
+	commands int
+	running  sync.WaitGroup
+}
+
+// NewService returns a service, which the caller must close.
+func NewService(o Options) *Service {
+	s := &Service{o: o, adopting: make(chan struct{}, 1)}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	return s
+}
+
+// Close cancels the commands, and waits for them.
+func (s *Service) Close() {
+	s.mu.Lock()
+	s.cancel()
+	s.mu.Unlock()
+	s.running.Wait()
+}
+
+// start runs command in a goroutine, unless the broker stops or runs too many.
+func (s *Service) start(timeout time.Duration, command func(context.Context)) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.ctx.Err() != nil:
+		return protocol.Errorf(kerr.BrokerNotAvailable, "broker %d is stopping", s.o.Broker)
+	case s.commands >= maxCommands:
+		return protocol.Errorf(kerr.ThrottlingQuotaExceeded,
+			"broker %d is running %d storage commands already; try again later", s.o.Broker, s.commands)
+	}
+	s.commands++
+	s.running.Go(func() {
+		ctx, cancel := context.WithTimeout(s.ctx, timeout)
+		defer cancel()
+		command(ctx)
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.commands--
+	})
+	return nil
+}
+
+// Ask answers an encoded status.Request.
+func (s *Service) Ask(request []byte, command bool, done func([]byte, error)) {
+	var r status.Request
+	if err := json.Unmarshal(request, &r); err != nil {
+		done(nil, protocol.Errorf(kerr.InvalidRequest, "malformed storage request: %v", err))
+		return
+	}
+	if r.Op == status.Describe {
+		done(json.Marshal(status.Response{Broker: s.describe(r.Topic)}))
+		return
+	}
+	if !command {
+		done(nil, protocol.Errorf(kerr.InvalidRequest, "the storage operation %q is not a question", r.Op))
+		return
+	}
+	timeout := checkTimeout
+	if r.Op == status.Flush || r.Op == status.FlushJournal || r.Op == status.Verify || r.Op == status.Reclaim {
+		timeout = commandTimeout
+	}
+	err := s.start(timeout, func(ctx context.Context) {
+		resp, err := s.run(ctx, r)
+		if err != nil {
+			done(nil, protocol.Errorf(kerr.KafkaStorageError, "%v", err))
+			return
+		}
+		done(json.Marshal(resp))
+	})
+	if err != nil {
+		done(nil, err)
+	}
+}
+
+func (s *Service) run(ctx context.Context, r status.Request) (resp status.Response, err error) {
+	switch r.Op {
+	case status.Identify:
+		resp.StoreID, err = s.o.Store.id(ctx)
+		resp.Generation = s.o.Store.entered.Load()
+	case status.Adopt:
+		if err = s.checkAllowed(); err == nil {
+			err = s.adopt(ctx, false)
+		}
+	case status.Reclaim:
+		err = s.o.Store.reclaim(ctx)
+	case status.WriteProbe:
+		err = s.writeProbe(ctx, r.Probe)
+	case status.ReadProbes:
+		resp.Probes, err = s.readProbes(ctx, r.Probe)
+	case status.DeleteProbes:
+		err = s.deleteProbes(ctx, r.Probe)
+	case status.Flush:
+		resp.Flushed = flushed(s.o.Tier.Flush(ctx, r.Topic))
+	case status.FlushJournal:
+		err = s.flushJournal(ctx)
+	case status.Verify:
+		resp.Verified = verified(s.o.Tier.Verify(ctx, tier.VerifyRequest{
+			Topic: r.Topic, Deep: r.Deep, Partition: r.Partition, Offset: protocol.Offset(r.Offset), Page: verifyPage,
+		}))
+	default:
+		err = fmt.Errorf("broker %d does not know the storage operation %q", s.o.Broker, r.Op)
+	}
+	return resp, err
+}
+
+func (s *Service) flushJournal(ctx context.Context) error {
+	if s.o.Cluster.Image().StorageID() == "" {
+		return errors.New("the cluster uses no object store yet: tier a topic, or set ottla.storage.url")
+	}
+	return s.o.Journal.Flush(ctx)
+}

@@ -1,0 +1,216 @@
+package storage
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/journal"
+	"ottla/internal/storage/prefix"
+	"ottla/internal/storage/status"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// idMaxAge is how long writers rely on the id and the markers that the store has last shown.
+const idMaxAge = time.Minute
+
+// errWrongStore is wrapped by the errors about a store that works but is not the cluster's.
+var errWrongStore = errors.New("not the cluster's object store")
+
+// Store is a broker's object store. As the prefix.Owner of all writers, it lets them write only while
+// the store has the cluster's store id, the cluster owns the prefix, and no other copy of the cluster has
+// written there. So a broker whose URL leads elsewhere, or whose store has been emptied, uploads nothing
+// and therefore deletes no local record.
+type Store struct {
+	Bucket bucket.Bucket
+
+	o        StoreOptions
+	url      string // without secrets
+	metrics  *bucket.Metrics
+	keeper   *prefix.Keeper
+	seen     seenFile
+	progress progressFile
+	use      use
+
+	entering chan struct{} // a semaphore for enter
+	entered  atomic.Int32  // the generation in which this process has a marker
+
+	superseded atomic.Bool // see superseded.go
+
+	mu           sync.Mutex
+	writtenID    string // of the store that this process has been allowed to write
+	confirmedID  string
+	confirmedAt  time.Time
+	refusal      error // why the store, although it answers, must not be written
+	refusedSince time.Time
+}
+
+// StoreOptions configure a Store.
+type StoreOptions struct {
+	Config      bucket.Config // with a URL, FS and Metrics
+	Default     bool          // ottla.storage.url is not set
+	LogDir      string        // the first one
+	ClusterID   string
+	Incarnation protocol.ID // with which this process registers
+	Controller  bool        // the node has that role too
+	// Image returns the broker's newest metadata. It must not block.
+	Image func() *image.Image
+	// CatchUp returns once Image has all that was committed before the call.
+	CatchUp func(context.Context) error
+	// Ask is Cluster.Ask.
+	Ask    func(ctx context.Context, to protocol.BrokerID, r status.Request) (status.Response, error)
+	Logger *slog.Logger
+}
+
+// OpenStore checks the settings of the store. It does no I/O.
+func OpenStore(o StoreOptions) (*Store, error) {
+	seen := newSeenFile(o.Config, o.LogDir)
+	o.Config.InUse = func() bool { return seen.has(o.Image().StorageID()) }
+	b, err := bucket.Open(o.Config)
+	if err != nil {
+		return nil, err
+	}
+	keeper := prefix.NewKeeper(b, o.ClusterID)
+	keeper.BeforeTakeover = (&takeoverGuard{bucket: b, logger: o.Logger, watching: make(chan struct{}, 1)}).check
+	return &Store{
+		Bucket: b, o: o, url: o.Config.String(), metrics: o.Config.Metrics, keeper: keeper,
+		seen: seen, progress: progressFile{fs: o.Config.FS, dir: o.LogDir},
+		entering: make(chan struct{}, 1),
+	}, nil
+}
+
+// RecordProgress implements journal.Options.BeforeUpload.
+func (s *Store) RecordProgress(p journal.Progress) error { return s.progress.raise(p) }
+
+// Generation implements prefix.Owner.
+func (s *Store) Generation(ctx context.Context) (prefix.Generation, error) {
+	id := s.o.Image().StorageID()
+	s.mu.Lock()
+	recent := s.confirmedID != "" && s.confirmedID == id && time.Since(s.confirmedAt) < idMaxAge
+	s.mu.Unlock()
+	if !recent {
+		return s.Confirm(ctx)
+	}
+	g, err := s.keeper.Generation(ctx)
+	if err != nil {
+		return 0, s.noted(err)
+	}
+	return g, nil
+}
+
+// Confirm implements prefix.Owner.
+func (s *Store) Confirm(ctx context.Context) (prefix.Generation, error) {
+	id := s.o.Image().StorageID()
+	if err := s.checkID(ctx, id); err != nil {
+		return 0, s.noted(err)
+	}
+	g, err := s.keeper.Confirm(ctx)
+	if err == nil {
+		err = s.checkHistory(ctx, g)
+	}
+	if err != nil {
+		return 0, s.noted(err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.writtenID, s.confirmedID, s.confirmedAt, s.refusal = id, id, time.Now(), nil
+	s.superseded.Store(false)
+	return g, nil
+}
+
+// noted remembers, for the status, whether err is a refusal. A store that does not answer changes nothing.
+func (s *Store) noted(err error) error {
+	if errors.Is(err, prefix.ErrForeign) {
+		err = s.noteSuperseded(err)
+	}
+	if errors.Is(err, errWrongStore) || errors.Is(err, prefix.ErrForeign) || errors.Is(err, errBehind) ||
+		errors.Is(err, errOldClusterWrites) {
+		if s.refuse(err) {
+			s.o.Logger.Error("the broker must not write the object store", "cause", err)
+		}
+	}
+	return err
+}
+
+// refuse records why the store is not written, until a writer is next allowed to. It reports whether
+// the reason is new.
+func (s *Store) refuse(why error) (changed bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.refusal == nil {
+		s.refusedSince = time.Now()
+	}
+	changed = s.refusal == nil || s.refusal.Error() != why.Error()
+	s.refusal, s.confirmedID = why, ""
+	return changed
+}
+
+// id returns the id that the store has, or "" if it has none.
+func (s *Store) id(ctx context.Context) (string, error) {
+	id, err := prefix.ReadID(ctx, s.Bucket)
+	switch {
+	case errors.Is(err, bucket.ErrNotFound):
+		return "", nil
+	case err != nil:
+		return "", err
+	}
+	return id.String(), nil
+}
+
+// checkID asks the store whether it has the wanted id.
+func (s *Store) checkID(ctx context.Context, wanted string) error {
+	id, err := s.id(ctx)
+	switch {
+	case err != nil:
+		return err
+	case wanted == "":
+		return errors.New("the cluster has not adopted an object store")
+	case id == "":
+		return s.wrong("it is empty, or its key id/ was deleted")
+	case id != wanted:
+		return s.wrong(fmt.Sprintf("its id is %s and not %s", id, wanted))
+	}
+	s.mu.Lock()
+	replaced := s.writtenID != "" && s.writtenID != id
+	s.mu.Unlock()
+	if replaced { // the journal would refer to objects that are gone
+		return fmt.Errorf("what this process has written to %s is %w any more: restart the broker", s.url, errWrongStore)
+	}
+	return s.seen.record(id)
+}
+
+// wrong returns the error about a store that is not the cluster's, with the ways out.
+func (s *Store) wrong(evidence string) error {
+	advice := "Check ottla.storage.url"
+	if s.o.Default {
+		advice = "This broker has no ottla.storage.url, but all brokers need the same store. If that is the directory " +
+			DefaultDirectory + " of the first node, stop that node and copy the directory to a bucket. Start every " +
+			"broker with --storage URL"
+	}
+	if img := s.o.Image(); img.StorageID() != "" && img.FirstTieredTopic() == "" {
+		advice += ". Or, since no topic is tiered, give the store up with `ottla config unset cluster " +
+			config.StorageID + "`"
+	}
+	return fmt.Errorf("%s is %w: %s. %s", s.url, errWrongStore, evidence, advice)
+}
+
+// CheckBeforeRegistering returns nil if the broker sees the store with the given id. A broker that has
+// seen it at the same URL before needs no answer, so that it can restart while the store is down.
+func (s *Store) CheckBeforeRegistering(ctx context.Context, id string) error {
+	if s.seen.has(id) {
+		s.checkSuperseded(ctx)
+		return nil
+	}
+	if err := s.checkID(ctx, id); err != nil {
+		return fmt.Errorf("the cluster has tiered topics, so every broker must see its object store: %w", err)
+	}
+	s.checkSuperseded(ctx)
+	return nil
+}

@@ -1,0 +1,76 @@
+package tier
+
+// This file moves the start of an entry: by retention, after DeleteRecords, and for an initial
+// upload. The callers of its methods hold Manager.mu.
+
+import (
+	"time"
+
+	"ottla/internal/storage/catalog"
+	"ottla/protocol"
+)
+
+// rewriteGrace is how long retention waits for a running rewrite, whose work a Trim may void.
+const rewriteGrace = 5 * time.Minute
+
+// nextTrim returns the Trim or Reset that the entry needs.
+func (p *Partition) nextTrim(now time.Time) (r catalog.Request, ok bool) {
+	if !p.surveyed() {
+		return r, false
+	}
+	s := &p.backlog.survey
+	if p.claim.needsReset {
+		r = catalog.Request{Op: catalog.Reset, InitialEnd: s.offsets.LastStable}
+		r.Offset = s.committedStart(s.entry.Start)
+		return r, s.knowsHighWatermark()
+	}
+	r = catalog.Request{Op: catalog.Trim, Offset: s.committedStart(s.entry.End)}
+	if j := &p.jobs[rewriteJob]; !j.running() || now.Sub(j.started) >= rewriteGrace {
+		r.Offset = max(r.Offset, p.retainedFrom(now))
+	}
+	return r, r.Offset > s.entry.Start && !p.claim.replacing
+}
+
+// committedStart returns the log start offset, as far as it is known to be committed; known is.
+// Retention can pass the high watermark of an under-replicated partition. If the entry followed it
+// there, the next leader might write new records below the entry's Start.
+func (s *survey) committedStart(known protocol.Offset) protocol.Offset {
+	o := &s.offsets
+	if o.HighWatermark > o.LogStart { // else it has only been raised to the log start offset
+		return o.LogStart
+	}
+	return min(o.LogStart, max(known, s.committed))
+}
+
+// retainedFrom returns the offset below which retention.ms and retention.bytes delete the objects.
+// As with Kafka's segments, only whole objects go, oldest first, and never so many that less than
+// retention.bytes remains. Records that are both in the bucket and in the log count once.
+func (p *Partition) retainedFrom(now time.Time) (start protocol.Offset) {
+	s := &p.backlog.survey
+	c := s.log.Config()
+	if !c.Delete || initial(s.entry) { // during an initial upload the log applies retention itself
+		return 0
+	}
+	excess := p.stored.dataBytes + s.localBytes - c.RetentionBytes
+	for i := range s.entry.Ranges {
+		r := &s.entry.Ranges[i]
+		old := c.RetentionMs >= 0 && now.UnixMilli()-r.NewestMs() > c.RetentionMs
+		if !old && (c.RetentionBytes < 0 || excess < r.DataSize) {
+			break
+		}
+		start, excess = r.Next, excess-r.DataSize
+	}
+	return start
+}
+
+func (p *Partition) prepareTrim(now time.Time) func() error {
+	c := p.claim
+	r, _ := p.nextTrim(now)
+	return func() error {
+		return p.commit(c, r, func() {
+			if r.Op == catalog.Reset {
+				c.needsReset, p.ownsInitial, p.tail.known = false, true, nil
+			}
+		})
+	}
+}

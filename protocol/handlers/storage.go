@@ -1,0 +1,197 @@
+package handlers
+
+import (
+	"encoding/json"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/image"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// Storage is a broker's tiered storage. Its methods do not wait, and call done once, within a limit of
+// their own.
+type Storage interface {
+	// Adopt makes sure that all brokers see the same object store, and records it as the cluster's. With
+	// validateOnly it writes nothing. Unlike err, summary does not reveal the store's settings.
+	Adopt(validateOnly bool, done func(summary string, err error))
+	// Ask answers the value of protocol.StorageCommandTag if command is set, else of
+	// protocol.StorageStatusTag.
+	Ask(request []byte, command bool, done func([]byte, error))
+	// Superseded reports, from memory, whether another cluster has taken the store over.
+	Superseded() bool
+}
+
+var errSuperseded = protocol.Errorf(kerr.PolicyViolation, "tiered topics refuse writes, because a restored or "+
+	"recovered cluster has taken over this cluster's object store; use that cluster, or see `ottla cluster health`")
+
+// superseded reports whether a topic is tiered to a store that its records can no longer reach.
+func (h *Handlers) superseded(img *image.Image, t *image.Topic) bool {
+	return h.Storage != nil && h.Storage.Superseded() && config.Tiered(img.Config(config.Topic, t.Name))
+}
+
+// submitWithStore has the controller decide req. Before the cluster's first tiered topic, the brokers
+// check their store; if that fails, so do the topics that were to be tiered.
+func (r *request) submitWithStore(req kmsg.Request, done func(kmsg.Response, error)) {
+	controller, caller := r.Controller, r.caller()
+	t := findTiering(req)
+	if r.Storage == nil || t == nil || controller.Image().FirstTieredTopic() != "" {
+		controller.Submit(caller, req, done)
+		return
+	}
+	detailed := r.requesterOf(r.call).permits(protocol.OpDescribeConfigs, protocol.Cluster)
+	r.Storage.Adopt(t.validateOnly, func(cause string, err error) {
+		if err == nil {
+			controller.Submit(caller, req, done)
+			return
+		}
+		if detailed {
+			cause = err.Error()
+		}
+		refusal := protocol.Errorf(kerr.InvalidConfig, "Tiered storage cannot be enabled: %s", cause)
+		if t.rest == nil {
+			done(nil, refusal)
+			return
+		}
+		controller.Submit(caller, t.rest, func(resp kmsg.Response, err error) {
+			if err == nil {
+				t.refuse(resp, protocol.ErrorCode(refusal), protocol.ErrorMessage(refusal))
+			}
+			done(resp, err)
+		})
+	})
+}
+
+// tiering is a request that switches tiered storage on for some topics.
+type tiering struct {
+	validateOnly bool
+	rest         kmsg.Request // without those topics; nil if nothing is left
+	// refuse adds those topics to the response to rest.
+	refuse func(resp kmsg.Response, code int16, message *string)
+}
+
+// findTiering returns nil if req tiers no topic.
+func findTiering(req kmsg.Request) *tiering {
+	enables := func(name string, value *string) bool {
+		return value != nil && config.Tiered(map[string]string{name: *value})
+	}
+	switch req := req.(type) {
+	case *kmsg.CreateTopicsRequest:
+		rest := *req
+		return splitTiering(&rest, req.ValidateOnly, &rest.Topics, func(t kmsg.CreateTopicsRequestTopic) bool {
+			return slices.ContainsFunc(t.Configs, func(c kmsg.CreateTopicsRequestTopicConfig) bool {
+				return enables(c.Name, c.Value)
+			})
+		}, func(resp *kmsg.CreateTopicsResponse, t kmsg.CreateTopicsRequestTopic, code int16, message *string) {
+			o := kmsg.NewCreateTopicsResponseTopic()
+			o.Topic, o.ErrorCode, o.ErrorMessage = t.Topic, code, message
+			resp.Topics = append(resp.Topics, o)
+		})
+	case *kmsg.AlterConfigsRequest:
+		type in = kmsg.AlterConfigsRequestResource
+		rest := *req
+		return splitTiering(&rest, req.ValidateOnly, &rest.Resources, func(r in) bool {
+			return r.ResourceType == kmsg.ConfigResourceTypeTopic && slices.ContainsFunc(r.Configs,
+				func(c kmsg.AlterConfigsRequestResourceConfig) bool { return enables(c.Name, c.Value) })
+		}, func(resp *kmsg.AlterConfigsResponse, r in, code int16, message *string) {
+			o := kmsg.NewAlterConfigsResponseResource()
+			o.ResourceType, o.ResourceName, o.ErrorCode, o.ErrorMessage = r.ResourceType, r.ResourceName, code, message
+			resp.Resources = append(resp.Resources, o)
+		})
+	case *kmsg.IncrementalAlterConfigsRequest:
+		type in = kmsg.IncrementalAlterConfigsRequestResource
+		rest := *req
+		return splitTiering(&rest, req.ValidateOnly, &rest.Resources, func(r in) bool {
+			return r.ResourceType == kmsg.ConfigResourceTypeTopic && slices.ContainsFunc(r.Configs,
+				func(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool { return enables(c.Name, c.Value) })
+		}, func(resp *kmsg.IncrementalAlterConfigsResponse, r in, code int16, message *string) {
+			o := kmsg.NewIncrementalAlterConfigsResponseResource()
+			o.ResourceType, o.ResourceName, o.ErrorCode, o.ErrorMessage = r.ResourceType, r.ResourceName, code, message
+			resp.Resources = append(resp.Resources, o)
+		})
+	}
+	return nil
+}
+
+// splitTiering takes the items that tier a topic out of the copy of a request, whose list is *items.
+func splitTiering[In any, Resp kmsg.Response](
+	rest kmsg.Request, validateOnly bool, items *[]In, tiers func(In) bool, refuse func(Resp, In, int16, *string),
+) *tiering {
+	all := *items
+	if !slices.ContainsFunc(all, tiers) {
+		return nil
+	}
+	if *items = slices.DeleteFunc(slices.Clone(all), tiers); len(*items) == 0 {
+		rest = nil
+	}
+	return &tiering{validateOnly, rest, func(resp kmsg.Response, code int16, message *string) {
+		for _, item := range all {
+			if tiers(item) {
+				refuse(resp.(Resp), item, code, message)
+			}
+		}
+	}}
+}
+
+// tellTieredTopics answers a request that has protocol.TieredTopicsTag, and reports whether req is one.
+func (r *request) tellTieredTopics(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) (asked bool) {
+	var topics []string
+	var err error
+	req.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == protocol.TieredTopicsTag {
+			if asked = true; r.mayCluster(protocol.OpDescribe) {
+				err = json.Unmarshal(value, &topics)
+			}
+		}
+	})
+	if !asked {
+		return false
+	}
+	img := r.Controller.Image()
+	topics = slices.DeleteFunc(topics, func(name string) bool { return !config.Tiered(img.Config(config.Topic, name)) })
+	var answer []byte
+	if err == nil {
+		answer, err = json.Marshal(topics)
+	}
+	if err != nil {
+		resp.ErrorCode, resp.ErrorMessage = r.code(kerr.InvalidRequest), new("malformed list of topics: "+err.Error())
+		return true
+	}
+	resp.UnknownTags.Set(protocol.TieredTopicsTag, answer)
+	return true
+}
+
+// storageRequest returns the value of a storage tag of req, if it has one.
+func storageRequest(req *kmsg.DescribeClusterRequest) (body []byte, command, ok bool) {
+	req.UnknownTags.Each(func(tag uint32, value []byte) {
+		if tag == protocol.StorageStatusTag || tag == protocol.StorageCommandTag {
+			body, command, ok = slices.Clone(value), tag == protocol.StorageCommandTag, true
+		}
+	})
+	return body, command, ok
+}
+
+func (r *request) askStorage(body []byte, command bool, resp *kmsg.DescribeClusterResponse) kmsg.Response {
+	tag, needed := uint32(protocol.StorageStatusTag), protocol.OpDescribe
+	if command {
+		tag, needed = protocol.StorageCommandTag, protocol.OpAlter
+	}
+	if !r.mayCluster(needed) {
+		r.auditDenial(r.call, needed, protocol.Cluster)
+		resp.ErrorCode = r.code(kerr.ClusterAuthorizationFailed)
+		return resp
+	}
+	ask := func(done func([]byte, error)) { r.Storage.Ask(body, command, done) }
+	return await(r, maxWait, ask, func(answer []byte, err error) kmsg.Response {
+		if err != nil {
+			resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
+			return resp
+		}
+		resp.ClusterID = r.Controller.Image().ClusterID()
+		resp.UnknownTags.Set(tag, answer)
+		return resp
+	})
+}
