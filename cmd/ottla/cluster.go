@@ -17,7 +17,7 @@ func newCluster() *cobra.Command {
 	var to connection
 	c := &cobra.Command{
 		Use:     "cluster",
-		Short:   "Inspect, balance, upgrade or recover the cluster, and drain or remove nodes",
+		Short:   "Inspect, balance, upgrade, recover or restore the cluster, and drain or remove nodes",
 		Example: "  ottla cluster health\n  ottla cluster describe --brokers broker1:9092",
 		Args:    cobra.NoArgs,
 		RunE:    func(c *cobra.Command, _ []string) error { return c.Help() },
@@ -26,7 +26,7 @@ func newCluster() *cobra.Command {
 	c.AddCommand(
 		newClusterDescribe(&to), newClusterHealth(&to), newClusterBalance(&to), newClusterDrain(&to),
 		newClusterDecommission(&to), newClusterUnregister(&to), newClusterAddVoter(&to), newClusterRemoveVoter(&to),
-		newClusterFinalize(&to), newClusterRecover(),
+		newClusterFinalize(&to), newClusterRecover(), newClusterRestore(),
 	)
 	return c
 }

@@ -20,9 +20,9 @@ func newClusterHealth(to *connection) *cobra.Command {
 		Short: "Report a lost quorum, down nodes, and offline, under-replicated or corrupt partitions",
 		Long: `Report a lost metadata quorum, nodes that are down or drained, partitions that are offline,
 under-replicated, corrupt or not being compacted, disks that are full, stalled or offline,
-coordinators that cannot load, and dead letters that cannot be written. Planned work counts until it
-has finished, such as the replicas that topics gain when brokers join. Each finding names the next
-step, the reason for a wait, or the time left.
+coordinators that cannot load, dead letters that cannot be written, and an object store that fails,
+lags or lacks objects. Planned work counts until it has finished, such as the replicas that topics
+gain when brokers join. Each finding names the next step, the reason for a wait, or the time left.
 Without findings the command prints "all is well". Notices, such as load balancing or the features
 that wait for "ottla cluster finalize", follow that line and do not count as findings.
 

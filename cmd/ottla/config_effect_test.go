@@ -10,7 +10,7 @@ func TestSettingsWithoutEffectAreReportedOnStderr(t *testing.T) {
 	b := startBroker(t)
 	for _, c := range []struct{ command, warned string }{
 		{"topic create t -c preallocate=true -c retention.ms=1000", "preallocate"},
-		{"topic alter t --set local.retention.ms=5", "local.retention.ms"},
+		{"topic alter t --set preallocate=false", "preallocate"},
 		{"config set topic/t preallocate=false segment.ms=1000", "preallocate"},
 		{"config set cluster num.io.threads=4", "num.io.threads"},
 		{"config set broker/1 max.conections=4", "max.conections"},

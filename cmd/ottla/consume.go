@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -131,17 +132,27 @@ func (f *consumeFlags) run(ctx context.Context, w io.Writer, topic string) error
 	defer cl.Close()
 	watchOf(ctx).persist() // the leaders have answered, and reading needs no quorum
 	out := bufio.NewWriterSize(w, 64<<10)
-	return errors.Join(f.poll(ctx, cl, out, spans, p), out.Flush())
+	return errors.Join(f.poll(ctx, cl, topic, out, spans, p), out.Flush())
 }
 
 // poll prints records until the spans are read (with --exit-at-end), the count is reached or the context ends.
-func (f *consumeFlags) poll(ctx context.Context, cl *kgo.Client, out *bufio.Writer, spans map[int32]*span, p *progress) error {
+func (f *consumeFlags) poll(
+	ctx context.Context, cl *kgo.Client, topic string, out *bufio.Writer, spans map[int32]*span, p *progress,
+) error {
 	var printed int64
+	stalls, positions := newStallReporter(os.Stderr), positionsOf(spans)
 	for {
-		fetches := cl.PollFetches(ctx)
+		poll, cancel := context.WithTimeout(ctx, firstStallCheck)
+		fetches := cl.PollFetches(poll)
+		cancel()
 		if ctx.Err() != nil {
 			return nil // interrupted: what was read has been printed
 		}
+		if errors.Is(fetches.Err0(), context.DeadlineExceeded) {
+			stalls.check(ctx, func(ctx context.Context) error { return admin.FindUnreadable(ctx, cl, topic, positions) })
+			continue
+		}
+		stalls.progressed()
 		if err := fetches.Err0(); err != nil {
 			return err
 		}
@@ -154,6 +165,7 @@ func (f *consumeFlags) poll(ctx context.Context, cl *kgo.Client, out *bufio.Writ
 		}
 		for it := fetches.RecordIter(); !it.Done(); {
 			r := it.Next()
+			positions[r.Partition] = r.Offset + 1
 			if s := spans[r.Partition]; r.Attrs.IsControl() || f.exitAtEnd && (s == nil || r.Offset >= s.end) {
 				continue
 			}
@@ -174,6 +186,15 @@ func (f *consumeFlags) poll(ctx context.Context, cl *kgo.Client, out *bufio.Writ
 			return err
 		}
 	}
+}
+
+// positionsOf returns the next offset of each span.
+func positionsOf(spans map[int32]*span) map[int32]int64 {
+	positions := map[int32]int64{}
+	for partition, s := range spans {
+		positions[partition] = s.next
+	}
+	return positions
 }
 
 // passed drops the spans whose end the fetches reached and tells whether none is left. Control records count: a span may end with one.

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"sync"
 	"time"
 
@@ -13,6 +14,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
 )
 
 // audience is this process as a member of a group: which partitions it has been given.
@@ -96,7 +99,7 @@ func (f *consumeFlags) runGroup(c *cobra.Command, w io.Writer, topic string) err
 	defer p.end()
 	out := bufio.NewWriterSize(w, 64<<10)
 	watchOf(ctx).persistIfHealthy()
-	err = f.pollGroup(ctx, cl, out, spans, a, p)
+	err = f.pollGroup(ctx, cl, topic, out, spans, a, p)
 	patience := reachTimeout
 	if ctx.Err() != nil {
 		patience = stopGrace
@@ -177,12 +180,29 @@ func (f *consumeFlags) groupSpans(c *cobra.Command, topic string) (map[int32]*sp
 // lookAgain is how often a member looks whether it is done: its last partition may have gone to another.
 const lookAgain = 500 * time.Millisecond
 
-func (f *consumeFlags) pollGroup(ctx context.Context, cl *kgo.Client, out *bufio.Writer, spans map[int32]*span, a *audience, p *progress) error {
+func (f *consumeFlags) pollGroup(
+	ctx context.Context, cl *kgo.Client, topic string, out *bufio.Writer, spans map[int32]*span, a *audience,
+	p *progress,
+) error {
 	var printed int64
+	stalls := newStallReporter(os.Stderr)
+	diagnose := func(ctx context.Context) error {
+		resets, _ := f.spans(ctx, kadm.NewClient(cl), topic) // for partitions without a committed offset
+		positions := positionsOf(resets)
+		committed, err := kadm.NewClient(cl).FetchOffsets(ctx, f.group)
+		if err != nil {
+			return nil // the positions are unknown, and the poll reports what concerns the group
+		}
+		for partition, o := range committed[topic] {
+			positions[partition] = o.At
+		}
+		return admin.FindUnreadable(ctx, cl, topic, positions)
+	}
 	for {
 		if f.exitAtEnd && a.passed(spans) {
 			return nil
 		}
+		stalls.check(ctx, diagnose)
 		poll, cancel := context.WithTimeout(ctx, lookAgain)
 		fetches := cl.PollFetches(poll)
 		cancel()
@@ -192,6 +212,9 @@ func (f *consumeFlags) pollGroup(ctx context.Context, cl *kgo.Client, out *bufio
 		records, err := fetches.Records(), fetches.Err()
 		if err != nil && !errors.Is(err, context.DeadlineExceeded) {
 			return err
+		}
+		if len(records) > 0 {
+			stalls.progressed()
 		}
 		if left := f.count - printed; f.count > 0 && int64(len(records)) > left {
 			records = records[:left]

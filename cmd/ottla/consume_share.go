@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -47,7 +48,11 @@ func (f *consumeFlags) runShare(c *cobra.Command, w io.Writer, topic string) (er
 	if _, err := f.spans(ctx, kadm.NewClient(s.inspector), topic); err != nil { // the topic must exist
 		return err
 	}
+	backoff := s.inspector.OptValue(kgo.RetryBackoffFn).(func(int) time.Duration)
 	opts := []kgo.Opt{kgo.ShareGroup(s.queue), kgo.ConsumeTopics(topic), kgo.FetchMaxWait(shareIdle),
+		// The client finishes its pause after a failed fetch before it leaves the group, and its default of up
+		// to 5 s outlasts the grace. The member would then keep its partitions until its session expires.
+		kgo.RetryBackoffFn(func(fails int) time.Duration { return min(backoff(fails), time.Second) }),
 		kgo.ShareAckCallback(func(_ *kgo.Client, results kgo.ShareAckResults) {
 			if err := results.Error(); err != nil {
 				s.ackErr.CompareAndSwap(nil, &err)
@@ -82,6 +87,7 @@ func (s *shareConsumer) poll(ctx context.Context, out *bufio.Writer) error {
 	p := startProgress("consumed", s.progress)
 	defer p.end()
 	drained := false
+	stalls := newStallReporter(os.Stderr)
 	for printed := int64(0); s.count <= 0 || printed < s.count; {
 		wait, cancel := context.WithTimeout(ctx, shareIdle)
 		fetches := s.cl.PollRecords(wait, int(max(s.count-printed, 0)))
@@ -93,6 +99,10 @@ func (s *shareConsumer) poll(ctx context.Context, out *bufio.Writer) error {
 			return admin.Cannot("consume queue "+s.queue, err, "")
 		}
 		records := fetches.Records()
+		if len(records) > 0 {
+			stalls.progressed()
+		}
+		stalls.check(ctx, s.findUnreadable)
 		if len(records) == 0 && s.exitAtEnd {
 			if drained { // and a record that was on its way then has had time to arrive
 				return nil
@@ -117,6 +127,18 @@ func (s *shareConsumer) poll(ctx context.Context, out *bufio.Writer) error {
 		}
 		s.cl.MarkAcks(ackTypes[s.ack])
 		printed, drained = printed+int64(len(records)), false
+	}
+	return nil
+}
+
+// findUnreadable returns why a leader cannot read records of the topic. It ignores all other failures.
+func (s *shareConsumer) findUnreadable(ctx context.Context) error {
+	if q, err := admin.DescribeQueue(ctx, s.inspector, s.queue); err == nil {
+		for _, p := range q.Partitions {
+			if p.Topic == s.topic && p.Error == "" && p.Status.LogError != "" {
+				return fmt.Errorf("cannot read records of partition %s-%d: %s", p.Topic, p.Partition, p.Status.LogError)
+			}
+		}
 	}
 	return nil
 }

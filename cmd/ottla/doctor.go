@@ -32,8 +32,9 @@ func newDoctor() *cobra.Command {
 		Use:   "doctor",
 		Short: "Check the cluster and its hosts, and say what to do about each finding",
 		Long: `Check the cluster and the hosts of its nodes: everything that "ottla cluster health" finds,
-advertised addresses that cannot be reached from here, unreplicated topics, clock skew, expiring
-certificates, the limit of open files, memory, free space and fsync latency.
+advertised addresses that cannot be reached from here, unreplicated topics, tiered topics that
+share a disk with the logs, clock skew, expiring certificates, the limit of open files, memory, free
+space and fsync latency.
 
 With --data, check this host for a node with that data directory, and a cluster only if brokers
 are given too. No node has to run, and nothing is left in the directory. Without either, and if no

@@ -171,6 +171,11 @@ var outageCommands = map[string][2]string{
 	"queue describe":       {"jobs", `\(total\)( +-){7}\n(?s:.*)does not answer`},
 	"queue explain":        {"jobs", "does not answer"},
 	"quota list":           {"", "user=alice"},
+	"storage check":        {"", `failed the check:\nnodes \d and \d: not checked: no answer`},
+	"storage status":       {"", `nodes \d and \d: no answer`},
+	"storage flush":        {"", `nodes \d and \d: no answer`},
+	"storage reclaim":      {"", `node \d cannot reclaim the object store: (no answer|the cluster has not adopted)`},
+	"storage verify":       {"", `nodes \d and \d: no answer`},
 	"topic accept-loss":    {"orders", "no partition"},
 	"topic create":         {"new", notDone},
 	"topic delete":         {"orders", notDone},
@@ -282,7 +287,8 @@ func clientCommands(c *cobra.Command) (all []*cobra.Command) {
 	for _, sub := range c.Commands() {
 		all = append(all, clientCommands(sub)...)
 	}
-	if !c.HasSubCommands() && c.Flag("brokers") != nil && c.CommandPath() != "ottla cluster recover" { // it is offline
+	offline := c.CommandPath() == "ottla cluster recover" || c.CommandPath() == "ottla cluster restore"
+	if !c.HasSubCommands() && c.Flag("brokers") != nil && !offline {
 		all = append(all, c)
 	}
 	return all

@@ -69,6 +69,9 @@ error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at onc
 	c.Flags().StringVar(&f.secretFile, "secret-file", "",
 		"`FILE` with the cluster's secret: a copy of cluster.secret from a node's data directory (default: the "+
 			"secret in $OTTLA_SECRET)")
+	c.Flags().StringVar(&f.node.Storage, "storage", "",
+		"`URL` of the object store for tiered topics: file:///DIR or s3://BUCKET/PREFIX (default: "+
+			"ottla.storage.url, or else ottla.objects in the data directory)")
 	c.Flags().StringVar(&f.file, "config", "", "Kafka server.properties `FILE`")
 	c.Flags().StringArrayVar(&f.set, "set", nil,
 		"set a property, as `KEY=VALUE`; overrides --config and the environment; repeatable")

@@ -4,11 +4,14 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/protocol"
@@ -33,6 +36,7 @@ func newTopicCreate(to *connection) *cobra.Command {
 	var partitions int32
 	var factor int16
 	var configs []string
+	var tiered bool
 	var out output
 	c := &cobra.Command{
 		Use:   "create NAME...",
@@ -40,12 +44,18 @@ func newTopicCreate(to *connection) *cobra.Command {
 		Long: `Create topics. Without --replication-factor and without default.replication.factor on the brokers,
 an ottla cluster gives each partition up to three replicas, and adds replicas as nodes join.`,
 		Example: `  ottla topic create orders --partitions 6
-  ottla topic create prices --replication-factor 3 --config cleanup.policy=compact`,
+  ottla topic create prices --replication-factor 3 --config cleanup.policy=compact
+  ottla topic create events --tiered --config local.retention.ms=1h --config retention.ms=365d`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
 			pairs, err := configPairs(c, configs)
 			if err != nil {
 				return usageErrorf(c, "--config: %w", err)
+			}
+			if tiered {
+				if pairs, err = withTiering(pairs); err != nil {
+					return usageErrorf(c, "%w", err)
+				}
 			}
 			adm, done, err := to.admin(c.Context())
 			if err != nil {
@@ -80,8 +90,20 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
 	c.Flags().Int16VarP(&factor, "replication-factor", "r", -1,
 		"replicas of each partition; -1 uses the cluster's default")
 	c.Flags().StringArrayVarP(&configs, "config", "c", nil, "topic config, as `KEY=VALUE`; repeatable")
+	c.Flags().BoolVar(&tiered, "tiered", false, "keep older records in the object store; sets remote.storage.enable=true")
 	out.flag(c)
 	return c
+}
+
+// withTiering adds the config of --tiered to those of --config.
+func withTiering(configs map[string]*string) (map[string]*string, error) {
+	const key = "remote.storage.enable"
+	if v := configs[key]; v != nil && !config.Tiered(map[string]string{key: *v}) {
+		return nil, fmt.Errorf("--tiered contradicts --config %s=%s", key, *v)
+	}
+	all := map[string]*string{key: new("true")}
+	maps.Copy(all, configs)
+	return all, nil
 }
 
 func newTopicList(to *connection) *cobra.Command {
@@ -127,22 +149,23 @@ func newTopicDescribe(to *connection) *cobra.Command {
 		Use:   "describe NAME...",
 		Short: "Show the partitions or the configs of topics",
 		Long: `Show each partition's leader, leader epoch, replicas, in-sync replicas (ISR), and start and end
-offsets. With --configs, show the topic's configs and where each value comes from.`,
+offsets. For a tiered topic, also show its size on the leader's disk and in the object store, if you
+may describe the cluster. With --configs, show the topic's configs and where each value comes from.`,
 		Example: `  ottla topic describe orders
   ottla topic describe orders --configs`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: to.completeTopics,
 		RunE: func(c *cobra.Command, names []string) error {
-			adm, done, err := to.admin(c.Context())
+			cl, err := to.client(c.Context())
 			if err != nil {
 				return err
 			}
-			defer done()
+			defer cl.Close()
 			describe := describePartitions
 			if configs {
 				describe = describeConfigs
 			}
-			t, err := describe(c.Context(), adm, names)
+			t, err := describe(c.Context(), cl, names)
 			if err != nil && (len(t.rows) == 0 || !admin.Unavailable(err)) {
 				return err
 			}
@@ -154,7 +177,8 @@ offsets. With --configs, show the topic's configs and where each value comes fro
 	return c
 }
 
-func describePartitions(ctx context.Context, adm *kadm.Client, names []string) (table, error) {
+func describePartitions(ctx context.Context, cl *kgo.Client, names []string) (table, error) {
+	adm := kadm.NewClient(cl)
 	t := table{columns: []string{"topic", "partition", "leader", "epoch", "replicas", "isr", "start", "end"}}
 	topics, err := adm.ListTopicsWithInternal(ctx, names...)
 	if err != nil {
@@ -163,6 +187,14 @@ func describePartitions(ctx context.Context, adm *kadm.Client, names []string) (
 	describeError := func(d kadm.TopicDetail) error { return cannot("describe topic "+d.Topic, d.Err, "") }
 	if err := joinEach(topics.Sorted(), describeError); err != nil {
 		return t, err
+	}
+	leaders := map[protocol.TopicPartition]int32{}
+	topics.EachPartition(func(p kadm.PartitionDetail) {
+		leaders[protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = p.Leader
+	})
+	tiered := admin.TieredSizes(ctx, cl, leaders)
+	if len(tiered) > 0 {
+		t.columns = append(t.columns, "local size", "remote size")
 	}
 	starts, startsErr := adm.ListStartOffsets(ctx, names...)
 	ends, endsErr := adm.ListEndOffsets(ctx, names...)
@@ -174,16 +206,20 @@ func describePartitions(ctx context.Context, adm *kadm.Client, names []string) (
 	}
 	for _, d := range topics.Sorted() {
 		for _, p := range d.Partitions.Sorted() {
-			t.rows = append(t.rows, []any{d.Topic, p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR,
-				offset(starts, p), offset(ends, p)})
+			row := []any{d.Topic, p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, offset(starts, p), offset(ends, p)}
+			if len(tiered) > 0 {
+				local, remote := tieredSizeCells(tiered[protocol.TopicPartition{Topic: d.Topic, Partition: p.Partition}])
+				row = append(row, local, remote)
+			}
+			t.rows = append(t.rows, row)
 		}
 	}
 	return t, cannot("list offsets", cmp.Or(startsErr, endsErr), "")
 }
 
-func describeConfigs(ctx context.Context, adm *kadm.Client, names []string) (table, error) {
+func describeConfigs(ctx context.Context, cl *kgo.Client, names []string) (table, error) {
 	t := table{columns: []string{"topic", "config", "value", "source"}}
-	rs, err := adm.DescribeTopicConfigs(ctx, names...)
+	rs, err := kadm.NewClient(cl).DescribeTopicConfigs(ctx, names...)
 	if err != nil {
 		return t, cannot("describe the configs of topic "+strings.Join(names, ", "), err, "")
 	}

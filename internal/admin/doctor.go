@@ -11,6 +11,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
 
@@ -30,6 +31,7 @@ const (
 	checkHealth       = "health"
 	checkAddress      = "address"
 	checkReplication  = "replication"
+	checkStorage      = "storage"
 	checkClock        = "clock"
 	checkVersion      = "version"
 	checkReport       = "report"
@@ -41,8 +43,8 @@ const (
 )
 
 var checkOrder = []string{
-	checkHealth, checkAddress, checkReplication, checkClock, checkVersion, checkReport, checkCertificates,
-	checkDescriptors, checkMemory, checkDisk, checkFsync,
+	checkHealth, checkAddress, checkReplication, checkStorage, checkClock, checkVersion, checkReport,
+	checkCertificates, checkDescriptors, checkMemory, checkDisk, checkFsync,
 }
 
 // Diagnosis is the result of one check of `ottla doctor`.
@@ -98,7 +100,8 @@ func DiagnoseCluster(ctx context.Context, seeds Seeds) ([]Diagnosis, error) {
 	all = append(all, diagnoseVoters(quorum, len(nodes))...)
 	checking.Wait()
 
-	all = slices.Concat(all, diagnoseHealth(findings, healthErr, nodes), diagnoseClocks(nodes), diagnoseVersions(nodes))
+	all = slices.Concat(all, diagnoseHealth(findings, healthErr, nodes), diagnoseClocks(nodes), diagnoseVersions(nodes),
+		diagnoseStores(nodes, healthErr == nil && len(findings) == 0))
 	for i := range nodes {
 		all = append(all, nodes[i].diagnose(len(nodes) > 1)...)
 	}
@@ -123,7 +126,8 @@ func diagnoseVoters(q *Quorum, nodes int) []Diagnosis {
 type examined struct {
 	NodeReport
 	controllerOnly bool
-	unreachable    bool // Err is from connecting
+	unreachable    bool           // Err is from connecting
+	store          *status.Broker // nil if the node has none, or has not described it
 }
 
 // examineAll asks the brokers and the voters. Each gets a client of its own, so that a failure names
@@ -161,6 +165,12 @@ func (s Seeds) examine(ctx context.Context, n *examined) {
 	n.read(ctx, p.node, false)
 	if n.Report != nil && n.Report.ID != n.ID {
 		n.Report, n.Err, n.unreachable = nil, fmt.Errorf("node %d answers there", n.Report.ID), true
+	}
+	if n.Report != nil && n.Report.HasStore {
+		// The health check reports a failure.
+		if resp, err := askStorage(ctx, p.node, status.Request{Op: status.Describe}); err == nil {
+			n.store = resp.Broker
+		}
 	}
 }
 
@@ -214,6 +224,8 @@ func diagnoseHealth(findings []Finding, err error, nodes []examined) (all []Diag
 			return n.ID == f.Node && (n.unreachable || n.Report != nil)
 		}):
 			continue // the node's own checks say more, and one wrong address can disturb the health check's client
+		case f.Kind == KindSecretsOmitted, f.Kind == KindObjectsSpared, f.Kind == KindDeletionFailing:
+			status = StatusWarning
 		case f.Notice, f.Kind == KindCopying:
 			status = StatusNotice
 		case slices.Contains([]string{
@@ -222,7 +234,11 @@ func diagnoseHealth(findings []Finding, err error, nodes []examined) (all []Diag
 		}, f.Kind):
 			status = StatusWarning
 		}
-		all = append(all, subject(f.Node).finds(checkHealth, status, "%s", f.Message))
+		check := checkHealth
+		if slices.Contains(storageKinds, f.Kind) {
+			check = checkStorage
+		}
+		all = append(all, subject(f.Node).finds(check, status, "%s", f.Message))
 	}
 	if Problems(findings) == 0 {
 		all = append(all, wholeCluster.finds(checkHealth, StatusOK,

@@ -96,7 +96,7 @@ func TestNodesThatCannotBeCheckedAreNamed(t *testing.T) {
 		"notice report: does not report":   {NodeReport: NodeReport{Err: ErrNoReport}},
 		"warning report: no ACL allows":    {NodeReport: NodeReport{Err: kerr.ClusterAuthorizationFailed}},
 		"problem report: garbled":          {NodeReport: NodeReport{Err: errors.New("garbled")}},
-		"notice report: only a controller": {NodeReport{Err: syscall.ECONNREFUSED}, true, true},
+		"notice report: only a controller": {NodeReport{Err: syscall.ECONNREFUSED}, true, true, nil},
 	} {
 		expectDiagnoses(t, want, n.diagnose(true), want)
 	}

@@ -121,6 +121,7 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 		l.offlinePartitions(), l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
 		joiningNodes(quorum.state),
 		l.unreachableBrokers(), l.corruptReplicas(), failingServices(reports),
+		storageHealth(describeStores(ctx, via.client, reports)),
 		copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
 		l.stoppedOldNodes(), upgrade,
 	), withReportedGrowth(work, reports)), ctx.Err()

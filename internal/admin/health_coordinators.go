@@ -56,6 +56,7 @@ var coordinated = map[string]string{
 	"__consumer_offsets":  "its groups cannot rebalance or commit offsets",
 	"__transaction_state": "its transactional producers cannot start or end transactions",
 	"__share_group_state": "its share groups get no records",
+	"__ottla_objects":     "its tiered topics cannot upload, and new leaders cannot read from the object store",
 }
 
 func serviceFindings(id int32, r *report.Node) (findings []Finding) {

@@ -22,6 +22,11 @@ func (l *layout) rejoinCommand() string {
 
 // withRecoveryAdvice completes the finding about a node that is lostInRecovery.
 func (l *layout) withRecoveryAdvice(f Finding) Finding {
+	if _, recovered := protocol.ParseLineage(l.clusterID); !recovered { // no old node can rejoin a restored cluster
+		f.Message += "It was lost before the cluster was restored. Start an empty node with --join, which takes " +
+			"over its replicas"
+		return f
+	}
 	f.Message += "It was lost in a recovery. Start an empty node with --join, which takes over its replicas. " +
 		"If it still has its data, stop it, run " + l.rejoinCommand() + " and start it"
 	return f

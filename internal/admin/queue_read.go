@@ -5,9 +5,11 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -115,7 +117,43 @@ func (r *logReader) fetch(ctx context.Context, topic string, partition int32, fr
 		}
 		return got, err
 	})
-	return got, Cannot(fmt.Sprintf("read offset %d of partition %s-%d", from, topic, partition), err, "")
+	return got, cannotFetch(topic, partition, from, err)
+}
+
+// unreadable explains the codes with which a leader refuses records that exist.
+var unreadable = map[error]string{
+	kerr.KafkaStorageError: "its leader cannot read the records, because they are corrupt, or the disk or the " +
+		`object store has failed; "ottla cluster health" shows why`,
+	kerr.OffsetNotAvailable: "its leader is still loading the records from tiered storage",
+}
+
+func cannotFetch(topic string, partition int32, from int64, err error) error {
+	message := ""
+	if code, ok := errors.AsType[*kerr.Error](err); ok {
+		message = unreadable[code]
+	}
+	return Cannot(fmt.Sprintf("read offset %d of partition %s-%d", from, topic, partition), err, message)
+}
+
+// FindUnreadable returns why a leader cannot send the records at one of the positions, which are offsets
+// by partition. It is a diagnosis for a consumer that gets nothing, and ignores all other failures.
+func FindUnreadable(ctx context.Context, cl *kgo.Client, topic string, positions map[int32]int64) error {
+	if len(positions) == 0 {
+		return nil
+	}
+	ends, _ := kadm.NewClient(cl).ListEndOffsets(ctx, topic) // has the partitions that did answer
+	r := newLogReader(cl)
+	for _, partition := range slices.Sorted(maps.Keys(positions)) {
+		from := positions[partition]
+		if end, ok := ends.Lookup(topic, partition); !ok || end.Err != nil || from < 0 || from >= end.Offset {
+			continue
+		}
+		_, err := r.fetchOnce(ctx, topic, partition, from)
+		if errors.Is(err, kerr.KafkaStorageError) || errors.Is(err, kerr.OffsetNotAvailable) {
+			return cannotFetch(topic, partition, from, err)
+		}
+	}
+	return nil
 }
 
 func (r *logReader) fetchOnce(ctx context.Context, topic string, partition int32, from int64) (fetchedRange, error) {

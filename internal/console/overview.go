@@ -55,7 +55,10 @@ func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
 	findings, err := r.findings(ctx, limit == maxShownFindings)
 	h := healthSummary{Checked: true, Denied: denied(err), Failure: r.problemOf(err)}
 	h.Problems, h.More = admin.Problems(findings), max(0, len(findings)-limit)
-	severe := []string{admin.KindNoQuorum, admin.KindUnavailable, admin.KindDown, admin.KindDamaged}
+	severe := []string{
+		admin.KindNoQuorum, admin.KindUnavailable, admin.KindDown, admin.KindDamaged,
+		admin.KindStoreFailing, admin.KindHeld, admin.KindObjectsDamaged,
+	}
 	for _, f := range findings[:len(findings)-h.More] {
 		shown := shownFinding{Tone: "warn"}
 		switch {
@@ -94,7 +97,8 @@ type overview struct {
 	Topics, Partitions       int
 	Offline, UnderReplicated int
 	Unreachable              int
-	Groups                   int // -1: not known
+	Groups                   int                 // -1: not known
+	Store                    *admin.StoreSummary // nil without an object store
 	Charts                   []chart
 	Ranges                   []tab
 	Denied                   bool // the user may not describe the cluster
@@ -143,7 +147,11 @@ func showOverview(r *request) error {
 	var reportsErr error
 	var cluster *admin.Cluster
 	var reading sync.WaitGroup
-	reading.Go(func() { reports, reportsErr = admin.ReadReports(r.ctx, r.client, true) })
+	reading.Go(func() {
+		if reports, reportsErr = admin.ReadReports(r.ctx, r.client, true); reportsErr == nil {
+			o.Store = admin.SummarizeStore(r.ctx, r.client, reports.Nodes)
+		}
+	})
 	reading.Go(func() {
 		ctx, cancel := context.WithTimeout(r.ctx, quorumTimeout)
 		defer cancel()

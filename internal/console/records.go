@@ -48,6 +48,9 @@ func browseRecords(r *request) error {
 	if err := r.fillRecordList(list); err != nil {
 		r.problem = r.problemOf(err) // shown above the form, in which the person can correct it
 	}
+	if !r.fromScript() {
+		r.readRemoteSizes(t.Partitions) // for the badge
+	}
 	return r.render(topicPage(t, "records", recordsPath, list))
 }
 

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -19,6 +20,9 @@ const (
 	// maxInflatedBytes bounds one batch, and roughly the work for one partition of a response.
 	maxInflatedBytes = 64 << 20
 	readCommitted    = 1
+	// loadTimeout is how long a fetch is repeated while its records are being loaded. It leaves the last
+	// request time within brokerTimeout. The leader normally waits, so loadPause can be short.
+	loadTimeout, loadPause = 3 * time.Second, 10 * time.Millisecond
 )
 
 // fetched is one partition of a Fetch response.
@@ -91,40 +95,70 @@ func (r *request) fetchRecords(wanted []wantedRecords, isolation int8) {
 		byLeader[w.partition.Leader] = append(byLeader[w.partition.Leader], w)
 	}
 	askBrokers(r, byLeader, func(ctx context.Context, leader kmsg.Requestor, wanted []wantedRecords) {
-		topic := wanted[0].partition.topic
-		req := kmsg.NewPtrFetchRequest()
-		req.MaxBytes, req.IsolationLevel, req.SessionEpoch = maxResponseBytes, isolation, -1
-		req.UnknownTags.Set(protocol.FetchCheckedTag, nil) // so the leader notices corruption, and repairs it
-		req.Topics = []kmsg.FetchRequestTopic{{Topic: topic.Name, TopicID: topic.ID}}
-		waiting := map[int32]wantedRecords{}
-		for _, w := range wanted {
-			p := kmsg.NewFetchRequestTopicPartition()
-			p.Partition, p.FetchOffset, p.PartitionMaxBytes = w.partition.Partition, w.offset, w.maxBytes
-			req.Topics[0].Partitions, waiting[p.Partition] = append(req.Topics[0].Partitions, p), w
+		fetchLoaded(ctx, r.ctx, leader, wanted, isolation)
+	})
+}
+
+// fetchLoaded fetches from one leader, and asks again for the records that it is loading from tiered
+// storage. ctx limits the requests, and page the work on their answers.
+func fetchLoaded(ctx, page context.Context, leader kmsg.Requestor, wanted []wantedRecords, isolation int8) {
+	giveUp := time.Now().Add(loadTimeout)
+	for {
+		if wanted = fetchOnce(ctx, page, leader, wanted, isolation); len(wanted) == 0 || time.Now().After(giveUp) {
+			break
 		}
-		resp, err := req.RequestWith(ctx, leader)
-		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
-		} else {
-			err = leaderFailure(wanted[0].partition.Leader, err)
+		select {
+		case <-time.After(loadPause):
+		case <-ctx.Done(): // the next request fails
 		}
-		if err == nil {
-			err = errThrottled // a response over the quota has no partitions
-			first := true
-			for _, t := range resp.Topics {
-				for _, p := range t.Partitions {
-					if w, ok := waiting[p.Partition]; ok && r.ctx.Err() == nil {
-						delete(waiting, p.Partition)
-						w.answer(fetched{p.RecordBatches, p.AbortedTransactions, first}, fetchError(p.ErrorCode))
+	}
+	for _, w := range wanted {
+		w.answer(fetched{}, errLoading)
+	}
+}
+
+// fetchOnce answers all partitions except those that the leader is loading, which it returns.
+func fetchOnce(
+	ctx, page context.Context, leader kmsg.Requestor, wanted []wantedRecords, isolation int8,
+) (loading []wantedRecords) {
+	topic := wanted[0].partition.topic
+	req := kmsg.NewPtrFetchRequest()
+	req.MaxBytes, req.IsolationLevel, req.SessionEpoch = maxResponseBytes, isolation, -1
+	req.UnknownTags.Set(protocol.FetchCheckedTag, nil) // so the leader notices corruption, and repairs it
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: topic.Name, TopicID: topic.ID}}
+	waiting := map[int32]wantedRecords{}
+	for _, w := range wanted {
+		p := kmsg.NewFetchRequestTopicPartition()
+		p.Partition, p.FetchOffset, p.PartitionMaxBytes = w.partition.Partition, w.offset, w.maxBytes
+		req.Topics[0].Partitions, waiting[p.Partition] = append(req.Topics[0].Partitions, p), w
+	}
+	resp, err := req.RequestWith(ctx, leader)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	} else {
+		err = leaderFailure(wanted[0].partition.Leader, err)
+	}
+	if err == nil {
+		err = errThrottled // a response over the quota has no partitions
+		first := true
+		for _, t := range resp.Topics {
+			for _, p := range t.Partitions {
+				if w, ok := waiting[p.Partition]; ok && page.Err() == nil {
+					delete(waiting, p.Partition)
+					if p.ErrorCode == kerr.OffsetNotAvailable.Code {
+						loading = append(loading, w)
+						continue
 					}
-					first = first && len(p.RecordBatches) == 0
+					w.answer(fetched{p.RecordBatches, p.AbortedTransactions, first}, fetchError(p.ErrorCode))
 				}
+				first = first && len(p.RecordBatches) == 0
 			}
 		}
-		for _, w := range waiting {
-			w.answer(fetched{}, err)
-		}
-	})
+	}
+	for _, w := range waiting {
+		w.answer(fetched{}, err)
+	}
+	return loading
 }
 
 // fetchError explains the error code of a partition in a Fetch response.
@@ -135,8 +169,10 @@ func fetchError(code int16) error {
 	return kerr.ErrorForCode(code)
 }
 
-var errUnreadable = errors.New("its leader cannot read the records, because they are corrupt or the disk has failed; " +
-	"see the cluster's health")
+var errUnreadable = errors.New("its leader cannot read the records, because they are corrupt or the disk " +
+	"or object store has failed; see the cluster's health")
+
+var errLoading = errors.New("its leader is still loading the records from tiered storage: try again in a moment")
 
 var errThrottled = errors.New("your quota for consuming is used up: try again in a moment")
 

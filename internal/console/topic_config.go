@@ -44,6 +44,7 @@ func showTopicConfig(r *request) error {
 	if err != nil {
 		return err
 	}
+	r.readRemoteSizes(t.Partitions) // for the badge
 	described, err := r.adm.DescribeTopicConfigs(r.ctx, t.Name)
 	topic, missing := described.On(t.Name, nil)
 	if err = cmp.Or(err, missing, topic.Err); err != nil {

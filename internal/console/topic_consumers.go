@@ -36,6 +36,7 @@ func showTopicConsumers(r *request) error {
 	if err != nil {
 		return err
 	}
+	r.readRemoteSizes(t.Partitions) // for the badge
 	groups, err := admin.ListGroups(r.ctx, r.client, nil, nil)
 	if err = r.tolerate(err); err != nil {
 		return err

@@ -30,6 +30,7 @@ type topicLayout struct {
 	ID         [16]byte
 	Internal   bool
 	Partitions []*partitionLayout // by index
+	Tiered     bool               // a leader has said so to readRemoteSizes
 
 	outage func() admin.Outage // as far as the request knows when it is called
 }
@@ -42,6 +43,8 @@ type partitionLayout struct {
 	Start, End int64
 	OffsetsErr error // why Start and End are not known
 	Size       int64 // bytes on the leader; -1 if not known
+	RemoteSize int64 // bytes in the object store; -1 if not tiered, or not known
+	Damaged    bool  // the object store lacks some of its records
 }
 
 // readTopics returns the named topics or, without names, all that the user may describe, by name.
@@ -65,7 +68,8 @@ func (r *request) readTopics(names ...string) ([]*topicLayout, error) {
 			return nil, admin.Cannot("describe topic "+t.Name, err, "")
 		}
 		for _, p := range described.Partitions {
-			t.Partitions = append(t.Partitions, &partitionLayout{MetadataResponseTopicPartition: p, topic: t, Size: -1})
+			t.Partitions = append(t.Partitions,
+				&partitionLayout{MetadataResponseTopicPartition: p, topic: t, Size: -1, RemoteSize: -1})
 		}
 		slices.SortFunc(t.Partitions, func(a, b *partitionLayout) int { return cmp.Compare(a.Partition, b.Partition) })
 		topics = append(topics, t)
@@ -104,11 +108,12 @@ func (t *topicLayout) partition(text string) (*partitionLayout, error) {
 	return t.Partitions[index], nil
 }
 
-// topicTotals sums up partitions. Records and Size are -1 if that of a partition is not known.
+// topicTotals sums up partitions. Records and the sizes are -1 if that of a partition is not known.
 type topicTotals struct {
 	Replicas, Offline, UnderReplicated int
-	Records, Size                      int64
+	Records, Size, RemoteSize          int64
 	Unreachable                        int // partitions whose leader counts as live and does not answer
+	Damaged                            int // partitions
 	Stale                              bool
 }
 
@@ -132,6 +137,14 @@ func (t *topicLayout) Totals() (sum topicTotals) {
 		if sum.Size >= 0 {
 			if sum.Size += p.Size; p.Size < 0 {
 				sum.Size = -1
+			}
+		}
+		if p.Damaged {
+			sum.Damaged++
+		}
+		if sum.RemoteSize >= 0 {
+			if sum.RemoteSize += p.RemoteSize; p.RemoteSize < 0 {
+				sum.RemoteSize = -1
 			}
 		}
 	}
@@ -251,7 +264,28 @@ func (r *request) readSizes(partitions []*partitionLayout) {
 	})
 }
 
-// readDetails is readOffsets and readSizes for whole topics.
+// readRemoteSizes sets RemoteSize, Damaged and the topics' Tiered. It needs the same permission as readSizes.
+func (r *request) readRemoteSizes(partitions []*partitionLayout) {
+	name := func(p *partitionLayout) protocol.TopicPartition {
+		return protocol.TopicPartition{Topic: p.topic.Name, Partition: p.Partition}
+	}
+	leaders := map[protocol.TopicPartition]int32{}
+	for _, p := range partitions {
+		leaders[name(p)] = p.Leader
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, brokerTimeout)
+	defer cancel()
+	sizes := admin.TieredSizes(ctx, r.client, leaders)
+	for _, p := range partitions {
+		if tiered := sizes[name(p)]; tiered != nil {
+			if p.topic.Tiered, p.Damaged = true, tiered.LacksRecords(); tiered.Claimed {
+				p.RemoteSize = tiered.RemoteBytes
+			}
+		}
+	}
+}
+
+// readDetails is readOffsets, readSizes and readRemoteSizes for whole topics.
 func (r *request) readDetails(topics ...*topicLayout) {
 	var partitions []*partitionLayout
 	for _, t := range topics {
@@ -259,6 +293,7 @@ func (r *request) readDetails(topics ...*topicLayout) {
 	}
 	var reading sync.WaitGroup
 	reading.Go(func() { r.readSizes(partitions) })
+	reading.Go(func() { r.readRemoteSizes(partitions) })
 	r.readOffsets(partitions, 0)
 	reading.Wait()
 }

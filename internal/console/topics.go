@@ -41,11 +41,13 @@ func listTopics(r *request) error {
 		return t.Internal && r.arg("internal") == "" || !r.matches(t.Name)
 	})
 	var data struct {
-		Rows  []*topicLayout
-		Pager pager
+		Rows   []*topicLayout
+		Pager  pager
+		Tiered bool // one of Rows is
 	}
 	data.Rows, data.Pager = paginate(r, topics)
 	r.readDetails(data.Rows...)
+	data.Tiered = slices.ContainsFunc(data.Rows, func(t *topicLayout) bool { return t.Tiered })
 	return r.render(page{Template: "topics", Section: "topics", Title: "Topics", Data: data})
 }
 

@@ -1,0 +1,259 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ottla/internal/admin"
+	"ottla/internal/storage"
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/restore"
+	"ottla/log/vfs"
+	"ottla/protocol"
+	"ottla/protocol/config"
+	"ottla/protocol/peer"
+)
+
+const restoreHelp = `Build the data directory of one node from the object store of a cluster whose disks are lost.
+The node gets the topics, configs, users, ACLs, quotas, and the positions of groups and queues.
+Tiered topics have what was uploaded, and other topics are empty. No record is downloaded.
+The node is both a broker and a controller.
+
+The new cluster has a new id, and takes the store over. The command refuses while the old cluster
+is writing to it, or if part of its journal is missing or corrupt. If the command is interrupted,
+run it again. To rehearse, use --dry-run or a copy of the store.
+
+The store's endpoint and credentials come from --config and the environment, as for ottla serve.
+Users, delegation tokens and password configs are encrypted, and need the old cluster's secret.`
+
+var errOneRole = errors.New("process.roles names one role, but the restored node is both the first broker and " +
+	"the first controller. Use a broker's settings with process.roles=broker,controller, a controller listener, " +
+	"and no controller.quorum.voters. Nodes with one role can join it")
+
+type restoreFlags struct {
+	from, data string
+	serve      serveFlags // reads --config and --secret-file
+	out        output
+
+	dryRun, force, acceptDamage, withoutSecret bool
+}
+
+func newClusterRestore() *cobra.Command {
+	var f restoreFlags
+	c := &cobra.Command{
+		Use:   "restore --from URL --data DIR",
+		Short: "Build a node's data directory from the object store of a lost cluster",
+		Long:  restoreHelp,
+		Example: "  ottla cluster restore --from /backup/ottla.objects --data /var/lib/ottla --dry-run\n" +
+			"  ottla cluster restore --from s3://kafka/prod --data /var/lib/ottla --config server.properties " +
+			"--secret-file cluster.secret",
+		Args: cobra.NoArgs,
+		RunE: func(c *cobra.Command, _ []string) error { return f.run(c) },
+	}
+	c.Flags().StringVar(&f.from, "from", "",
+		"the old cluster's store, as a `URL` (s3://BUCKET/PREFIX or file:///DIR) or a directory; required")
+	c.Flags().StringVar(&f.data, "data", "", "the new node's data `DIR`, which must be empty or absent; required")
+	c.Flags().StringVar(&f.serve.file, "config", "",
+		"the new node's server.properties `FILE`, for the ottla.storage.* settings and node.id")
+	c.Flags().StringVar(&f.serve.secretFile, "secret-file", "",
+		"`FILE` with the old cluster's secret, which the new one keeps (default: the secret in $OTTLA_SECRET)")
+	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "list what would be restored and lost, and change nothing")
+	c.Flags().BoolVar(&f.force, "force", false, "take the store over although the old cluster is writing to it")
+	c.Flags().BoolVar(&f.acceptDamage, "accept-damage", false,
+		"restore although objects of the journal are missing or corrupt")
+	c.Flags().BoolVar(&f.withoutSecret, "without-secret", false,
+		"restore without the old cluster's secret, and lose users, tokens and password configs")
+	f.out.flag(c)
+	return c
+}
+
+func (f *restoreFlags) run(c *cobra.Command) error {
+	switch {
+	case f.from == "":
+		return usageErrorf(c, "--from is required: name the old cluster's store")
+	case f.data == "":
+		return usageErrorf(c, "--data is required: name an empty directory for the new node")
+	}
+	o, err := f.options(c)
+	var report *restore.Report
+	if err == nil {
+		report, err = restore.Run(c.Context(), o)
+	}
+	switch {
+	case err != nil:
+		return fmt.Errorf("cannot restore: %w", err)
+	case f.out.json():
+		return f.out.value(c, report)
+	}
+	if err := f.printReport(c, report); err != nil {
+		return err
+	}
+	f.printNextSteps(c.OutOrStdout(), o, report)
+	return nil
+}
+
+func (f *restoreFlags) options(c *cobra.Command) (o restore.Options, err error) {
+	stderr := c.ErrOrStderr()
+	o = restore.Options{
+		URL: f.from, FS: vfs.OS{}, NodeID: 1, DryRun: f.dryRun, Force: f.force,
+		AcceptDamage: f.acceptDamage, WithoutSecret: f.withoutSecret,
+		Logger: slog.New(slog.NewTextHandler(stderr, &slog.HandlerOptions{Level: slog.LevelWarn})),
+		Waiting: func(d time.Duration) {
+			fmt.Fprintf(stderr, "Watching the store for %s, to see whether the old cluster is still writing.\n",
+				d.Round(time.Second))
+		},
+	}
+	if o.Data, err = filepath.Abs(f.data); err != nil {
+		return o, err
+	}
+	if !strings.Contains(o.URL, ":/") {
+		dir, err := filepath.Abs(f.from)
+		if err != nil {
+			return o, err
+		}
+		o.URL = bucket.DirectoryURL(dir)
+	}
+	f.serve.node.Logger = o.Logger
+	v, err := f.settings()
+	if err != nil {
+		return o, err
+	}
+	for _, name := range []string{"broker.id", "node.id"} {
+		if v.IsSet(name) && v.Int(name) >= 0 {
+			o.NodeID = protocol.BrokerID(v.Int(name))
+		}
+	}
+	if o.Secret, err = f.serve.secret(); err != nil {
+		return o, err
+	}
+	if o.Secret = cmp.Or(o.Secret, strings.TrimSpace(v.String("ottla.cluster.secret"))); o.Secret != "" {
+		if _, err := peer.ParseSecret(o.Secret); err != nil {
+			return o, err
+		}
+	}
+	store := storage.BucketConfig(v)
+	store.URL = o.URL
+	o.Bucket, err = bucket.Open(store)
+	return o, err
+}
+
+// settings returns the static settings as `ottla serve` would see them.
+func (f *restoreFlags) settings() (config.Values, error) {
+	properties, err := f.serve.properties()
+	if err != nil {
+		return config.Values{}, err
+	}
+	resolved := config.ResolveReferences(properties, config.Sources{ReadFile: os.ReadFile, LookupEnv: os.LookupEnv})
+	if properties, err = config.Normalize(resolved.Properties); err != nil {
+		return config.Values{}, resolved.Conceal(err)
+	}
+	needed := func(name string) bool {
+		return strings.HasPrefix(name, "ottla.storage.") || name == "ottla.cluster.secret" || name == "node.id" ||
+			name == "broker.id" || name == "process.roles"
+	}
+	for _, name := range slices.Sorted(maps.Keys(resolved.Failed)) {
+		if needed(name) {
+			return config.Values{}, resolved.Failed[name]
+		}
+	}
+	roles := strings.ToLower(properties["process.roles"])
+	if strings.Contains(roles, "broker") != strings.Contains(roles, "controller") {
+		return config.Values{}, errOneRole
+	}
+	delete(properties, "process.roles") // it is valid only with the listeners
+	maps.DeleteFunc(properties, func(name, _ string) bool { return !needed(name) })
+	return config.Values{Static: properties}, resolved.Conceal(config.ValidateProperties(properties))
+}
+
+func (f *restoreFlags) printReport(c *cobra.Command, r *restore.Report) error {
+	w := c.OutOrStdout()
+	fmt.Fprintf(w, "Cluster %s, as of its last change of metadata at %s:\n%s, %s, %s and %s.\n\n", r.OldClusterID,
+		r.MetadataTime.UTC().Format(time.RFC3339), count(int64(r.Topics), "topic"), count(int64(r.Groups), "group"),
+		count(int64(r.Users), "user"), count(int64(r.ACLs), "ACL"))
+	partitions := table{columns: []string{"partition", "tiered", "start", "end", "lost offsets", "as of"}}
+	for _, p := range r.Partitions {
+		lost, asOf := "none", any(nil)
+		if p.AsOf == nil {
+			lost = "unknown"
+		} else {
+			asOf = p.AsOf.UTC().Format(time.RFC3339)
+		}
+		if p.LostFrom < p.LostTo {
+			lost = fmt.Sprintf("%d-%d", p.LostFrom, p.LostTo-1)
+		}
+		partitions.rows = append(partitions.rows,
+			[]any{fmt.Sprintf("%s-%d", p.Topic, p.Partition), p.Tiered, p.Start, p.End, lost, asOf})
+	}
+	if err := f.out.print(c, partitions); err != nil {
+		return err
+	}
+	fmt.Fprintln(w, "\nRecords, commits, topics and other changes after these times are lost too.")
+	if r.Aborted > 0 {
+		fmt.Fprintf(w, "The offset commits of %s are aborted.\n", count(int64(r.Aborted), "open transaction"))
+	}
+	if len(r.Moved) > 0 {
+		fmt.Fprint(w, "\nThese positions move, so that their groups skip no new record:\n\n")
+		moved := table{columns: []string{"group", "type", "partition", "from", "to"}}
+		for _, m := range r.Moved {
+			kind, to := "consumer", any(m.To)
+			if m.Share {
+				kind = "share"
+			}
+			if m.To < 0 {
+				to = "removed"
+			}
+			moved.rows = append(moved.rows, []any{m.Group, kind, fmt.Sprintf("%s-%d", m.Topic, m.Partition), m.From, to})
+		}
+		if err := f.out.print(c, moved); err != nil {
+			return err
+		}
+	}
+	for _, objection := range r.Objections {
+		fmt.Fprintf(w, "\nWarning: %s.\n", objection.Problem)
+	}
+	for _, warning := range r.Warnings {
+		fmt.Fprintf(w, "\nWarning: %s.\n", warning)
+	}
+	return nil
+}
+
+func (f *restoreFlags) printNextSteps(w io.Writer, o restore.Options, r *restore.Report) {
+	if !r.Done {
+		fmt.Fprintln(w, "\nDry run: nothing was changed.")
+		flags := map[string]bool{}
+		for _, objection := range r.Objections {
+			flags[objection.Flag] = true
+		}
+		if len(flags) > 0 {
+			fmt.Fprintf(w, "As it stands, this restore needs %s.\n", strings.Join(slices.Sorted(maps.Keys(flags)), " and "))
+		}
+		return
+	}
+	command := "ottla serve --data " + admin.ShellQuote(o.Data) + " --storage " + admin.ShellQuote(o.URL)
+	secured := r.NeedsAuthorizer || r.NeedsSecuredListener
+	if f.serve.file != "" || secured {
+		command += " --config " + admin.ShellQuote(cmp.Or(f.serve.file, "FILE"))
+	}
+	fmt.Fprintf(w, "\nRestored as node %d of the new cluster %s. Start it, in the same environment, with\n  %s\n",
+		r.Node, r.ClusterID, command)
+	if secured {
+		fmt.Fprintln(w, "The store has no static settings. The node does not start without the old cluster's settings\n"+
+			"for listeners, logins and ACLs.")
+	}
+	if len(r.LostNodes) > 0 {
+		fmt.Fprintln(w, "Then start empty nodes with --join and the same store. They are filled automatically;\n"+
+			"until then, writes are acknowledged with fewer copies than min.insync.replicas.")
+	}
+	fmt.Fprintln(w, "Restart the clients: transactional and idempotent producers may fail until then.")
+}

@@ -1,0 +1,34 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+)
+
+func newStorageReclaim(to *connection) *cobra.Command {
+	return &cobra.Command{
+		Use:   "reclaim",
+		Short: "Take the object store back after a restore that was a mistake",
+		Long: `A restore or recovery takes the object store over, and the old cluster's tiered topics then refuse
+writes. To keep the old cluster instead, stop the new one and run this command against the old one.
+It takes about 20 seconds if the new cluster was killed, and refuses while that is still writing.
+
+The records that clients wrote to the new cluster do not come back. That cluster may also have
+deleted or compacted objects, which "ottla storage verify" then reports as missing.
+
+The command needs Describe and Alter on the cluster.`,
+		Example: "  ottla storage reclaim",
+		Args:    cobra.NoArgs,
+		RunE: to.withStorageClient(func(c *cobra.Command, cl *kgo.Client, _ string) error {
+			if err := admin.ReclaimStorage(c.Context(), cl); err != nil {
+				return err
+			}
+			fmt.Fprintln(c.OutOrStdout(), `the object store belongs to this cluster; check it with "ottla storage verify"`)
+			return nil
+		}),
+	}
+}

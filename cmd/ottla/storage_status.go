@@ -1,0 +1,133 @@
+package main
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+)
+
+// byteSize is a number of bytes in JSON, and has a unit in a table.
+type byteSize int64
+
+func (b byteSize) String() string {
+	if b < 1024 {
+		return fmt.Sprintf("%d B", int64(b))
+	}
+	value, units := float64(b)/1024, "KMGTP"
+	for value >= 1024 && len(units) > 1 {
+		value, units = value/1024, units[1:]
+	}
+	return fmt.Sprintf("%.1f %ciB", value, units[0])
+}
+
+// tieredSizeCells returns the local and the remote size of p, which may be nil.
+func tieredSizeCells(p *admin.TieredPartition) (local, remote any) {
+	if p == nil {
+		return nil, nil
+	}
+	if p.LocalBytes != nil {
+		local = byteSize(*p.LocalBytes)
+	}
+	return local, knownIf(p.Claimed, byteSize(p.RemoteBytes))
+}
+
+func newStorageStatus(to *connection) *cobra.Command {
+	var out output
+	c := &cobra.Command{
+		Use:   "status [TOPIC]",
+		Short: "Show the offsets, sizes and upload lag of tiered topics, and the use of the store",
+		Long: `Show each tiered partition as its leader saw it within the last second or two: the offsets, the
+size on the leader's disk and in the store, what is not uploaded yet (LAG), and what the upload waits
+for. Then show each broker's journal, the objects that wait for deletion (GARBAGE), its requests
+since it started, and an estimate of what a month would cost on S3.
+
+The exit code is 1 if the cluster uses no store or the output is incomplete. To test for problems,
+use "ottla cluster health --check". The command needs Describe on the cluster, and DescribeConfigs
+on the topics.`,
+		Example:           "  ottla storage status\n  ottla storage status orders --output json",
+		Args:              cobra.MaximumNArgs(1),
+		ValidArgsFunction: to.completeTopics,
+		RunE: to.withStorageClient(func(c *cobra.Command, cl *kgo.Client, topic string) error {
+			s, err := admin.DescribeStorage(c.Context(), cl, topic)
+			if err != nil {
+				return err
+			}
+			err = printStorageStatus(c, &out, s)
+			warnEach(c, s.Warnings)
+			return errors.Join(err, storageFailure("the output is incomplete", s.Missing))
+		}),
+	}
+	out.flag(c)
+	return c
+}
+
+func printStorageStatus(c *cobra.Command, out *output, s *admin.StorageStatus) error {
+	if out.json() {
+		return out.value(c, s)
+	}
+	w := c.OutOrStdout()
+	partitions := table{columns: []string{"topic", "partition", "leader", "start", "local start", "tiered end", "end",
+		"local size", "remote size", "objects", "lag", "waits for"}}
+	var stored byteSize
+	for i := range s.Partitions {
+		p := &s.Partitions[i]
+		local, remote := tieredSizeCells(p)
+		lag := byteSize(p.LagBytes).String()
+		if p.LagBytes > 0 {
+			lag += ", " + wholeSeconds(p.LagMs).String()
+		}
+		wait := cmp.Or(p.Wait, "-")
+		if p.Overdue {
+			wait += " (overdue)"
+		}
+		// A new leader reports zeros until it has looked at its log.
+		seen := !p.Held && (p.HighWatermark > 0 || p.Claimed && p.TieredEnd == 0)
+		partitions.rows = append(partitions.rows, []any{p.Topic, p.Partition.Partition, p.Leader,
+			knownIf(seen, p.LogStart), knownIf(seen, p.LocalStart), knownIf(p.Claimed, p.TieredEnd),
+			knownIf(seen, p.HighWatermark), local, remote, knownIf(p.Claimed, p.Objects), knownIf(seen, lag), wait})
+		stored += byteSize(p.RemoteBytes)
+	}
+	if len(partitions.rows) > 0 {
+		if err := out.print(c, partitions); err != nil {
+			return err
+		}
+		fmt.Fprintln(w)
+	} else if len(s.Missing) == 0 {
+		fmt.Fprint(w, "no topic is tiered\n\n")
+	}
+	brokers := table{columns: []string{
+		"node", "store", "state", "journal age", "garbage", "puts", "gets", "lists", "deletes", "written", "read", "uptime",
+	}}
+	for _, b := range s.Brokers {
+		state, n := "ok", b.Store.Requests
+		if b.Store.Error != "" {
+			state = "failing"
+		} else if !b.InUse {
+			state = "not in use"
+		}
+		brokers.rows = append(brokers.rows, []any{b.Node, b.URL, state, wholeSeconds(b.Journal.AgeMs), b.Garbage.Objects,
+			n["put"], n["get"], n["list"], n["delete"], byteSize(b.Store.BytesWritten), byteSize(b.Store.BytesRead),
+			wholeSeconds(b.Store.ElapsedMs)})
+	}
+	if err := out.print(c, brokers); err != nil {
+		return err
+	}
+	requests := fmt.Sprintf("requests are estimated once every broker has run for %.0f minutes",
+		admin.MinCostUptime.Minutes())
+	if usd := s.Cost.RequestsUSD; usd != nil {
+		requests = fmt.Sprintf("$%.2f for the requests of all topics, at each broker's average rate since its start", *usd)
+	}
+	_, err := fmt.Fprintf(w, "\nEstimate for a month at the list prices of S3 Standard, without data transfer:\n"+
+		"  $%.2f to store the %s above\n  %s\n", s.Cost.StorageUSD, stored, requests)
+	return err
+}
+
+func wholeSeconds(ms int64) time.Duration {
+	return (time.Duration(ms) * time.Millisecond).Round(time.Second)
+}

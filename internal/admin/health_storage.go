@@ -1,0 +1,254 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/storage/status"
+)
+
+// Kinds of Finding about tiered storage.
+const (
+	KindStoreFailing    = "store_failing"    // the store fails, is another one, or belongs to another cluster
+	KindHeld            = "held"             // leaders serve no client until they have read the catalog
+	KindObjectsDamaged  = "objects_damaged"  // the store lacks records, or has corrupt ones
+	KindTieringFailing  = "tiering_failing"  // uploads or compaction fail for another reason than the store
+	KindUploadOverdue   = "upload_overdue"   // uploads do not keep up
+	KindJournalStale    = "journal_stale"    // a notice while the journal fails but is still recent
+	KindDeletionFailing = "deletion_failing" // unused objects are not deleted
+	KindSecretsOmitted  = "secrets_omitted"  // a notice: a restore would lack credentials
+	KindObjectsSpared   = "objects_spared"   // a notice: the store has records that the catalog does not list
+)
+
+// storageKinds are in the order of severity.
+var storageKinds = []string{
+	KindStoreFailing, KindHeld, KindObjectsDamaged, KindTieringFailing, KindUploadOverdue, KindJournalStale,
+	KindDeletionFailing, KindSecretsOmitted, KindObjectsSpared,
+}
+
+// A journal is stale after this many intervals, and at least after minJournalAge.
+const staleJournalIntervals, minJournalAge = 3, 30 * time.Second
+
+// describeStores asks the brokers whose reports say that they have a store.
+func describeStores(ctx context.Context, cl *kgo.Client, nodes []NodeReport) []storageAnswer {
+	var ids []int32
+	for _, n := range nodes {
+		if n.Report != nil && n.Report.HasStore {
+			ids = append(ids, n.ID)
+		}
+	}
+	return askBrokers(ctx, cl, ids, status.Request{Op: status.Describe})
+}
+
+// storageHealth is storageFindings, and names the brokers that have not answered.
+func storageHealth(answers []storageAnswer) (findings []Finding) {
+	for _, a := range answers {
+		if a.err != nil && !errors.Is(a.err, kerr.ClusterAuthorizationFailed) {
+			findings = append(findings, Finding{Kind: KindUnreachable, Node: a.node, Message: fmt.Sprintf(
+				"node %d does not report on the object store: %v", a.node, a.err)})
+		}
+	}
+	return append(findings, storageFindings(answers)...)
+}
+
+// storageCause is one thing that is wrong, on any number of brokers and partitions.
+type storageCause struct {
+	kind   string
+	notice bool
+	// The message is "subject: what: detail. advice". Of several details, the first is shown.
+	what, advice string
+}
+
+type storageEffects struct {
+	nodes      []int32
+	partitions []string
+	detail     string
+}
+
+type storageSurvey map[storageCause]*storageEffects
+
+func (s storageSurvey) add(c storageCause, node int32, detail string, partitions ...string) {
+	e := cmp.Or(s[c], &storageEffects{})
+	if !slices.Contains(e.nodes, node) {
+		e.nodes = append(e.nodes, node)
+	}
+	e.partitions, e.detail, s[c] = append(e.partitions, partitions...), cmp.Or(e.detail, detail), e
+}
+
+// storageFindings returns one finding for each cause, the most severe first.
+func storageFindings(answers []storageAnswer) (findings []Finding) {
+	s := storageSurvey{}
+	for _, a := range answers {
+		if a.Broker == nil {
+			continue
+		}
+		s.addBroker(a.node, a.Broker)
+		for i := range a.Broker.Partitions {
+			s.addPartition(a.node, &a.Broker.Partitions[i], a.Broker.Store.Error != "")
+		}
+	}
+	for _, c := range slices.SortedFunc(maps.Keys(s), func(a, b storageCause) int {
+		return cmp.Or(cmp.Compare(slices.Index(storageKinds, a.kind), slices.Index(storageKinds, b.kind)),
+			cmp.Compare(a.what, b.what))
+	}) {
+		e := s[c]
+		slices.Sort(e.partitions)
+		f := Finding{Kind: c.kind, Notice: c.notice, Node: -1, Partitions: e.partitions, Message: nodeList(e.nodes)}
+		if len(e.nodes) == 1 {
+			f.Node = e.nodes[0]
+		}
+		if len(e.partitions) > 0 {
+			f.Message = Abbreviate(e.partitions) + " on " + f.Message
+		}
+		if f.Message += ": " + c.what; e.detail != "" {
+			f.Message += ": " + e.detail
+		}
+		f.Message += ". " + c.advice
+		findings = append(findings, f)
+	}
+	return findings
+}
+
+const checkStoreAdvice = "Run `ottla storage check`"
+
+func (s storageSurvey) addBroker(node int32, b *status.Broker) {
+	if err := withoutObjectKeys(b.Store.Error); err != "" {
+		c := storageCause{KindStoreFailing, false, "cannot use the object store: " + err,
+			"Nothing is uploaded, so local logs grow, and older records may be unreadable. " + checkStoreAdvice}
+		if !b.InUse {
+			c = storageCause{KindStoreFailing, b.Disabled, "the object store is not in use: " + err,
+				"Until it is, no topic can be tiered and the cluster cannot be restored. " + checkStoreAdvice}
+		}
+		s.add(c, node, "")
+	} else { // or these only repeat it
+		s.addJournal(node, b.Journal)
+		if b.Garbage.Error != "" {
+			s.add(storageCause{KindDeletionFailing, false, "cannot delete unused objects, so the store grows",
+				"Check that the credentials allow listing and deleting, with `ottla storage check`"}, node, b.Garbage.Error)
+		}
+	}
+	if n := b.Journal.OmittedSecrets; n > 0 {
+		s.add(storageCause{KindSecretsOmitted, true,
+			"a restored cluster would lack its users' credentials, because the journal has no secret to encrypt them with",
+			"Start the nodes with --secret-file, and keep a copy of that file elsewhere"},
+			node, quantity(n, "credential")+" left out")
+	}
+	if n := b.Garbage.Spared; n > 0 {
+		s.add(storageCause{KindObjectsSpared, true,
+			"objects that the catalog does not list are kept, because they may be the only copy of records",
+			"Run `ottla storage verify`, and compare the tiered ends of `ottla storage status` with what you expect. " +
+				"After a restore or a recovery, deleting keep-unlisted/ in the store releases the older ones"},
+			node, quantity(n, "object"))
+	}
+}
+
+func (s storageSurvey) addJournal(node int32, j status.Journal) {
+	age := time.Duration(j.AgeMs) * time.Millisecond
+	switch {
+	case age > max(minJournalAge, staleJournalIntervals*time.Duration(j.IntervalMs)*time.Millisecond):
+		s.add(storageCause{KindJournalStale, false,
+			"the journal is stale, so a restore would lack recent topics, uploads and commits",
+			"Run `ottla storage flush`, which names the cause"},
+			node, fmt.Sprintf("%s old (%s)", roundedDuration(age), cmp.Or(j.Error, "the upload has not returned")))
+	case j.Error != "":
+		s.add(storageCause{KindJournalStale, true, "the journal is recent, but its latest upload or cleanup has failed",
+			"The broker retries"}, node, j.Error)
+	}
+}
+
+// partitionCauses are those of a partition's failures, by its Wait.
+var partitionCauses = map[string]storageCause{
+	status.WaitStore: {KindStoreFailing, false, "requests to the object store fail or stall, so local logs grow",
+		checkStoreAdvice},
+	status.WaitCatalog: {KindTieringFailing, false, "nothing is uploaded, because the catalog is unavailable",
+		"Bring the replicas of __ottla_objects back in sync"},
+	status.WaitLog: {KindTieringFailing, false, "nothing is uploaded, because the local log fails",
+		"Check the disk, or let another replica lead with `ottla cluster drain`"},
+	status.WaitDiverged: {KindTieringFailing, false, "nothing is uploaded, because the log differs from the store",
+		"The leader's log has the details"},
+	status.WaitCompaction: {KindTieringFailing, false, "compaction in the object store fails",
+		"Check the free space of the first log directory, and run `ottla storage verify --deep`"},
+	status.WaitMissing: {KindObjectsDamaged, false, "records are neither on the leader's disk nor in the catalog",
+		"`ottla storage verify` lists their offsets"},
+	status.WaitDamaged: {KindObjectsDamaged, false, "objects are missing or corrupt, so consumers stop at them",
+		"`ottla storage verify --deep` lists all. " + damagedObjectAdvice + ". A restart or a leader change " +
+			"repairs nothing, but hides this until the objects are read again"},
+}
+
+func (s storageSurvey) addPartition(node int32, p *status.Partition, storeFails bool) {
+	name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
+	if len(p.Damaged) > 0 && (p.Wait != status.WaitDamaged || p.Held) {
+		s.add(partitionCauses[status.WaitDamaged], node, p.Damaged[0].Error, name)
+	}
+	switch cause, known := partitionCauses[p.Wait]; {
+	case p.Held:
+		s.add(storageCause{KindHeld, false, "no client is served until the leader has compared its log with the catalog",
+			"That needs a leader for __ottla_objects, and may need the object store"}, node, p.Error, name)
+	case storeFails && (p.Wait == status.WaitStore || p.Error == ""): // the broker's finding covers it
+	case known:
+		s.add(cause, node, p.Error, name)
+	case p.Error != "":
+		s.add(storageCause{KindTieringFailing, false, p.Wait, "The leader's log has the details"}, node, p.Error, name)
+	case p.Overdue:
+		s.add(storageCause{KindUploadOverdue, false, "uploads are overdue, so local logs grow",
+			"`ottla storage status` shows the lag. Check the speed of the store, and " +
+				"remote.log.manager.copy.max.bytes.per.second"}, node, "", name)
+	}
+}
+
+// diagnoseStores checks where the tiered topics are. healthy says that the health check has found nothing.
+func diagnoseStores(nodes []examined, healthy bool) (all []Diagnosis) {
+	url := ""
+	for _, n := range nodes {
+		switch b := n.store; {
+		case b == nil || !b.InUse:
+		case b.DefaultDirectory && len(b.Partitions) > 0:
+			all = append(all, subject(n.ID).finds(checkStorage, StatusWarning,
+				"node %d keeps tiered topics in %s, beside its logs, which frees no space and is lost with that disk",
+				n.ID, b.URL).advise("That is fine for development. Otherwise stop the node, copy the directory to another "+
+				"disk or a bucket, and start the node with --storage URL"))
+		default:
+			url = b.URL
+		}
+	}
+	if all == nil && healthy && url != "" {
+		return []Diagnosis{wholeCluster.finds(checkStorage, StatusOK,
+			"%s works, no upload is overdue, and the journal is recent; only `ottla storage verify` checks its objects", url)}
+	}
+	return all
+}
+
+// StoreSummary is the size of what the brokers that have answered keep in the object store.
+type StoreSummary struct {
+	Bytes   int64
+	Partial bool // a broker has not answered, or a leader does not know its partition's size
+	Failing bool
+}
+
+// SummarizeStore returns nil if no broker among nodes describes a store.
+func SummarizeStore(ctx context.Context, cl *kgo.Client, nodes []NodeReport) *StoreSummary {
+	answers := describeStores(ctx, cl, nodes)
+	if !slices.ContainsFunc(answers, func(a storageAnswer) bool { return a.Broker != nil }) {
+		return nil
+	}
+	s := &StoreSummary{Failing: Problems(storageFindings(answers)) > 0}
+	s.Partial = slices.ContainsFunc(nodes, func(n NodeReport) bool { return n.Err != nil && !errors.Is(n.Err, ErrFenced) })
+	for _, a := range answers {
+		if a.Broker == nil {
+			s.Partial = true
+			continue
+		}
+		for _, p := range a.Broker.Partitions {
+			s.Bytes, s.Partial = s.Bytes+p.RemoteBytes, s.Partial || !p.Claimed
+		}
+	}
+	return s
+}

@@ -1,0 +1,298 @@
+package admin
+
+// Brokers answer questions and commands about tiered storage in a tagged field of DescribeCluster.
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"regexp"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/storage/status"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// StorageCommandTimeout is a little above a broker's limit for a flush or verification. The client of
+// CheckStorage, FlushStorage and VerifyStorage needs it as its kgo.RequestTimeoutOverhead.
+const StorageCommandTimeout = 5*time.Minute + 10*time.Second
+
+// storageCheckTimeout is a little above a broker's limit for the other commands.
+const storageCheckTimeout = 30 * time.Second
+
+var (
+	errNoTiering = errors.New("its version has no tiered storage; upgrade it")
+	errNoStore   = errors.New(`the cluster uses no object store; create a topic with --tiered, or start the brokers ` +
+		`with --storage URL; "ottla storage check" tests the store`)
+)
+
+// storageRefusal is an error that a broker has answered with. It is often the same on all brokers.
+type storageRefusal struct {
+	code error
+	text string
+}
+
+func (e *storageRefusal) Error() string { return e.text }
+func (e *storageRefusal) Unwrap() error { return e.code }
+
+// askStorage sends a request to one broker.
+func askStorage(ctx context.Context, broker kmsg.Requestor, r status.Request) (status.Response, error) {
+	tag, timeout := uint32(protocol.StorageCommandTag), storageCheckTimeout
+	switch r.Op {
+	case status.Describe:
+		tag, timeout = protocol.StorageStatusTag, reportTimeout
+	case status.Flush, status.FlushJournal, status.Verify, status.Reclaim:
+		timeout = StorageCommandTimeout
+	}
+	body, err := json.Marshal(r)
+	if err != nil {
+		return status.Response{}, err
+	}
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(tag, body)
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	answered := make(chan storageAnswer, 1)
+	go func() { // a request's context does not interrupt the handshake with a frozen broker
+		var a storageAnswer
+		resp, err := req.RequestWith(ctx, broker)
+		if _, silent := errors.AsType[*NoAnswerError](err); silent {
+			a.err = &rewordedError{"no answer", err} // the caller names the nodes, all in one line
+		} else if err != nil {
+			a.err = Plain(err)
+		} else {
+			a.Response, a.err = storageResponse(resp, tag)
+		}
+		answered <- a
+	}()
+	select {
+	case a := <-answered:
+		return a.Response, a.err
+	case <-ctx.Done():
+		return status.Response{}, Plain(ctx.Err())
+	}
+}
+
+func storageResponse(resp *kmsg.DescribeClusterResponse, tag uint32) (answer status.Response, err error) {
+	if code := kerr.ErrorForCode(resp.ErrorCode); code != nil {
+		if resp.ErrorMessage == nil || errors.Is(code, kerr.ClusterAuthorizationFailed) {
+			return answer, code
+		}
+		return answer, &storageRefusal{code, *resp.ErrorMessage}
+	}
+	err = errNoTiering
+	resp.UnknownTags.Each(func(t uint32, value []byte) {
+		if t == tag {
+			err = json.Unmarshal(value, &answer)
+		}
+	})
+	return answer, err
+}
+
+// storageAnswer is one broker's response, or why there is none.
+type storageAnswer struct {
+	status.Response
+	node int32
+	err  error
+}
+
+// askBrokers sends a request to several brokers at once. The answers are in the order of ids.
+func askBrokers(ctx context.Context, cl *kgo.Client, ids []int32, r status.Request) []storageAnswer {
+	answers := make([]storageAnswer, len(ids))
+	var asking sync.WaitGroup
+	for i, id := range ids {
+		asking.Go(func() {
+			resp, err := askStorage(ctx, cl.Broker(int(id)), r)
+			answers[i] = storageAnswer{resp, id, err}
+		})
+	}
+	asking.Wait()
+	return answers
+}
+
+// denial returns the error of a missing permission among answers, or nil.
+func denial(operation string, answers []storageAnswer) error {
+	for _, a := range answers {
+		if errors.Is(a.err, kerr.ClusterAuthorizationFailed) {
+			return Cannot(operation, kerr.ClusterAuthorizationFailed, "")
+		}
+	}
+	return nil
+}
+
+// leadership is a partition's leader, or -1, and its epoch.
+type leadership struct{ node, epoch int32 }
+
+// tieredLayout is what the storage commands need of the metadata.
+type tieredLayout struct {
+	live, down []int32  // brokers, by id
+	untiered   []string // the users' other topics, sorted
+	// tiered has the partitions of tiered topics, and internal those that the journal copies.
+	tiered, internal map[protocol.TopicPartition]leadership
+}
+
+func (t *tieredLayout) readBrokers(ctx context.Context, r kmsg.Requestor) error {
+	described, err := describeEndpoints(ctx, r, brokerEndpoints)
+	if err != nil {
+		return err
+	}
+	for _, n := range nodesToAsk(described.Brokers) {
+		if n.Err == nil {
+			t.live = append(t.live, n.ID)
+		} else {
+			t.down = append(t.down, n.ID)
+		}
+	}
+	return nil
+}
+
+// readTieredLayout looks at one topic, which must be tiered, or at all if topic is empty.
+func readTieredLayout(ctx context.Context, r kmsg.Requestor, topic string) (*tieredLayout, error) {
+	ctx, cancel := context.WithTimeout(ctx, storageCheckTimeout)
+	defer cancel()
+	t := &tieredLayout{
+		tiered: map[protocol.TopicPartition]leadership{}, internal: map[protocol.TopicPartition]leadership{},
+	}
+	if err := t.readBrokers(ctx, r); err != nil {
+		return nil, err
+	}
+	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, r)
+	if err != nil {
+		return nil, Cannot("list topics", err, "")
+	}
+	var names []string
+	if topic != "" {
+		names = []string{topic}
+	}
+	for _, mt := range metadata.Topics {
+		if topic == "" && !mt.IsInternal {
+			names = append(names, *mt.Topic)
+		}
+	}
+	tiered, err := readTiering(ctx, r, names, topic != "")
+	if err != nil {
+		return nil, err
+	}
+	if topic != "" && !tiered[topic] {
+		return nil, fmt.Errorf("topic %s is not tiered; its config remote.storage.enable is false", topic)
+	}
+	for _, mt := range metadata.Topics {
+		if is, known := tiered[*mt.Topic]; known && !is {
+			t.untiered = append(t.untiered, *mt.Topic)
+		}
+		for _, p := range mt.Partitions {
+			tp, l := protocol.TopicPartition{Topic: *mt.Topic, Partition: p.Partition}, leadership{p.Leader, p.LeaderEpoch}
+			if mt.IsInternal {
+				t.internal[tp] = l
+			} else if tiered[tp.Topic] {
+				t.tiered[tp] = l
+			}
+		}
+	}
+	slices.Sort(t.untiered)
+	if topic != "" && len(t.tiered) == 0 {
+		return nil, Cannot("describe topic "+topic, kerr.UnknownTopicOrPartition, "")
+	}
+	return t, nil
+}
+
+// readTiering says which topics are tiered. It leaves out deleted ones, unless they are required.
+func readTiering(ctx context.Context, r kmsg.Requestor, topics []string, required bool) (map[string]bool, error) {
+	const key = "remote.storage.enable"
+	tiered := map[string]bool{}
+	if len(topics) == 0 {
+		return tiered, nil
+	}
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range topics {
+		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{key},
+		})
+	}
+	resp, err := req.RequestWith(ctx, r)
+	if err != nil {
+		return nil, Cannot("describe the configs of the topics", err, "")
+	}
+	for _, topic := range resp.Resources {
+		if topic.ErrorCode == kerr.UnknownTopicOrPartition.Code && !required {
+			continue
+		}
+		name := topic.ResourceName
+		if err := cannotCode("describe the configs of topic "+name, topic.ErrorCode, topic.ErrorMessage); err != nil {
+			return nil, err
+		}
+		tiered[name] = slices.ContainsFunc(topic.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
+			return c.Value != nil && config.Tiered(map[string]string{c.Name: *c.Value})
+		})
+	}
+	return tiered, nil
+}
+
+// downWarnings names the brokers that are down, and so were not asked.
+func (t *tieredLayout) downWarnings() []string {
+	if len(t.down) == 0 {
+		return []string{}
+	}
+	return []string{nodeList(t.down) + `: down, and not asked; "ottla cluster health" shows what to do`}
+}
+
+// causes groups nodes or partitions by what is wrong with them, in the order of first appearance.
+type causes[T any] struct {
+	order    []string
+	affected map[string][]T
+}
+
+func (c *causes[T]) add(cause string, subject T) {
+	if c.affected == nil {
+		c.affected = map[string][]T{}
+	}
+	if c.affected[cause] == nil {
+		c.order = append(c.order, cause)
+	}
+	c.affected[cause] = append(c.affected[cause], subject)
+}
+
+// lines returns one line for each cause.
+func (c *causes[T]) lines(name func([]T) string) []string {
+	lines := []string{}
+	for _, cause := range c.order {
+		lines = append(lines, name(c.affected[cause])+": "+cause)
+	}
+	return lines
+}
+
+// nodeList returns "node 1" or "nodes 1, 2 and 3".
+func nodeList(ids []int32) string {
+	if len(ids) == 1 {
+		return fmt.Sprint("node ", ids[0])
+	}
+	names := make([]string, len(ids))
+	for i, id := range ids {
+		names[i] = fmt.Sprint(id)
+	}
+	return "nodes " + joinWithAnd(Abbreviate(names))
+}
+
+// leaderProblem says why a partition's leader has given no result. err is that of the leader's request.
+func leaderProblem(leader int32, err error) string {
+	if leader < 0 {
+		return `no leader; "ottla cluster health" shows why`
+	}
+	return fmt.Sprintf("the leader, node %d, gave no result: %v", leader,
+		cmp.Or(err, errors.New("it has not begun to lead the partition as a tiered one")))
+}
+
+// objectKey matches the request in a store's error, such as "put KEY in " before the URL, or a key alone.
+var objectKey = regexp.MustCompile(`\b(put|get|list|delete) \S+ in | objects/[^\s:]+`)
+
+// withoutObjectKeys removes what differs between the errors of one store, so that one cause is one line.
+func withoutObjectKeys(text string) string { return objectKey.ReplaceAllString(text, "") }

@@ -1,0 +1,234 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/storage/status"
+	"ottla/protocol"
+)
+
+// StorageStatus is the result of DescribeStorage, and the JSON output of `ottla storage status`.
+type StorageStatus struct {
+	Partitions []TieredPartition `json:"partitions"`
+	Brokers    []StorageBroker   `json:"brokers"` // those that have answered
+	Cost       StorageCost       `json:"estimated_monthly_cost"`
+	Warnings   []string          `json:"warnings"`
+	Missing    []string          `json:"missing"` // why the result is incomplete, one line for each cause
+}
+
+// TieredPartition is a tiered partition as its leader sees it.
+type TieredPartition struct {
+	status.Partition
+	Leader     int32  `json:"leader"`
+	LocalBytes *int64 `json:"local_bytes"` // on the leader's disk; nil if it is not known
+}
+
+// Name returns the topic and the partition.
+func (p *TieredPartition) Name() protocol.TopicPartition {
+	return protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition.Partition}
+}
+
+// LacksRecords reports whether the leader knows of records that the store cannot serve.
+func (p *TieredPartition) LacksRecords() bool {
+	return len(p.Damaged) > 0 || p.Wait == status.WaitDamaged || p.Wait == status.WaitMissing
+}
+
+// StorageBroker is a broker's view of the store, without its partitions.
+type StorageBroker struct {
+	Node int32 `json:"node"`
+	status.Broker
+}
+
+// StorageCost estimates a month at the list prices of S3 Standard, in US dollars, without data transfer.
+type StorageCost struct {
+	StorageUSD float64 `json:"storage_usd"` // for the present size of the listed partitions
+	// RequestsUSD is for all topics, at each broker's average rate since its start. It is nil while a broker
+	// has run for less than MinCostUptime.
+	RequestsUSD *float64 `json:"requests_usd"`
+}
+
+// MinCostUptime is how long the requests of a broker's start outweigh its usual ones.
+const MinCostUptime = 15 * time.Minute
+
+const (
+	usdPerGiBMonth  = 0.023
+	usdPerPutOrList = 5.0 / 1e6
+	usdPerGet       = 0.4 / 1e6
+	month           = 30 * 24 * time.Hour
+)
+
+// DescribeStorage returns the state of the store, and of a tiered topic or of all if topic is empty.
+func DescribeStorage(ctx context.Context, cl *kgo.Client, topic string) (*StorageStatus, error) {
+	t, err := readTieredLayout(ctx, cl, topic)
+	if err != nil {
+		return nil, err
+	}
+	answers := askBrokers(ctx, cl, t.live, status.Request{Op: status.Describe, Topic: topic})
+	if err := requireStore(answers); err != nil {
+		return nil, err
+	}
+	s := &StorageStatus{Partitions: []TieredPartition{}, Warnings: t.downWarnings()}
+	var silent causes[int32]
+	failures := map[int32]error{}
+	for _, a := range answers {
+		if failures[a.node] = a.err; a.err != nil {
+			silent.add(a.err.Error(), a.node)
+		} else if a.Broker != nil {
+			b := StorageBroker{a.node, *a.Broker}
+			b.Partitions = nil
+			s.Brokers = append(s.Brokers, b)
+		}
+	}
+	found := tieredPartitions(ctx, cl, answers, func(tp protocol.TopicPartition) int32 { return t.tiered[tp].node })
+	for _, tp := range slices.SortedFunc(maps.Keys(found), ComparePartitions) {
+		s.Partitions = append(s.Partitions, *found[tp])
+	}
+	var missing causes[string]
+	for _, tp := range slices.SortedFunc(maps.Keys(t.tiered), ComparePartitions) {
+		if leader := t.tiered[tp].node; found[tp] == nil {
+			missing.add(leaderProblem(leader, failures[leader]), tp.String())
+		}
+	}
+	s.Missing = append(silent.lines(nodeList), missing.lines(Abbreviate)...)
+	for _, f := range storageFindings(answers) {
+		s.Warnings = append(s.Warnings, protocol.Printable(f.Message))
+	}
+	s.Cost = estimateCost(s.Partitions, s.Brokers)
+	return s, ctx.Err()
+}
+
+func estimateCost(partitions []TieredPartition, brokers []StorageBroker) (c StorageCost) {
+	for i := range partitions {
+		c.StorageUSD += float64(partitions[i].RemoteBytes) / (1 << 30) * usdPerGiBMonth
+	}
+	c.RequestsUSD = new(0.0)
+	for i := range brokers {
+		s := &brokers[i].Store
+		if s.ElapsedMs < MinCostUptime.Milliseconds() {
+			return StorageCost{StorageUSD: c.StorageUSD}
+		}
+		spent := float64(s.Requests["put"]+s.Requests["list"])*usdPerPutOrList + float64(s.Requests["get"])*usdPerGet
+		*c.RequestsUSD += spent * float64(month.Milliseconds()) / float64(s.ElapsedMs)
+	}
+	return c
+}
+
+// TieredSizes returns the tiered ones among some partitions, given their leaders. It leaves out those that
+// no leader reports, and so all for a caller without Describe on the cluster.
+func TieredSizes(ctx context.Context, cl *kgo.Client,
+	leaders map[protocol.TopicPartition]int32) map[protocol.TopicPartition]*TieredPartition {
+	named := map[string]bool{}
+	for tp := range leaders {
+		named[tp.Topic] = true
+	}
+	topics := tieredAmong(ctx, cl, slices.Sorted(maps.Keys(named)))
+	leaders = maps.Clone(leaders)
+	maps.DeleteFunc(leaders, func(tp protocol.TopicPartition, _ int32) bool { return !slices.Contains(topics, tp.Topic) })
+	request := status.Request{Op: status.Describe}
+	if len(topics) == 1 {
+		request.Topic = topics[0]
+	}
+	ids := slices.DeleteFunc(slices.Compact(slices.Sorted(maps.Values(leaders))), func(id int32) bool { return id < 0 })
+	answers := askBrokers(ctx, cl, ids, request)
+	for _, a := range answers {
+		if a.Broker != nil {
+			a.Broker.Partitions = slices.DeleteFunc(a.Broker.Partitions, func(p status.Partition) bool {
+				_, wanted := leaders[protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}]
+				return !wanted
+			})
+		}
+	}
+	return tieredPartitions(ctx, cl, answers, func(tp protocol.TopicPartition) int32 { return leaders[tp] })
+}
+
+// tieredTopicsTimeout is short, because any broker is asked, and the leaders may answer if that one hangs.
+const tieredTopicsTimeout = time.Second
+
+// tieredAmong returns the tiered ones among topics, and none for a caller who may not ask for their sizes.
+// Without an answer it returns all.
+func tieredAmong(ctx context.Context, r kmsg.Requestor, topics []string) []string {
+	list, err := json.Marshal(topics)
+	if err != nil || len(topics) == 0 {
+		return topics
+	}
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(protocol.TieredTopicsTag, list)
+	ctx, cancel := context.WithTimeout(ctx, tieredTopicsTimeout)
+	defer cancel()
+	answered := make(chan []string, 1)
+	go func() { // as in askStorage
+		var tiered []string // stays empty if the broker's version has no tiered storage
+		resp, err := req.RequestWith(ctx, r)
+		if err == nil {
+			resp.UnknownTags.Each(func(tag uint32, value []byte) {
+				if tag == protocol.TieredTopicsTag {
+					err = json.Unmarshal(value, &tiered)
+				}
+			})
+		}
+		if err != nil || resp.ErrorCode != 0 {
+			tiered = topics
+		}
+		answered <- tiered
+	}()
+	select {
+	case tiered := <-answered:
+		return tiered
+	case <-ctx.Done():
+		return topics
+	}
+}
+
+// tieredPartitions merges the partitions of answers, and asks for their local sizes. If two brokers report
+// one partition, its leader counts.
+func tieredPartitions(ctx context.Context, cl *kgo.Client, answers []storageAnswer,
+	leader func(protocol.TopicPartition) int32) map[protocol.TopicPartition]*TieredPartition {
+	found := map[protocol.TopicPartition]*TieredPartition{}
+	var asking sync.WaitGroup
+	for _, a := range answers {
+		if a.Broker == nil || len(a.Broker.Partitions) == 0 {
+			continue
+		}
+		led := map[protocol.TopicPartition]*TieredPartition{}
+		for _, reported := range a.Broker.Partitions {
+			p := &TieredPartition{Partition: reported, Leader: a.node}
+			if led[p.Name()] = p; found[p.Name()] == nil || leader(p.Name()) == a.node {
+				found[p.Name()] = p
+			}
+		}
+		asking.Go(func() { readLocalSizes(ctx, cl.Broker(int(a.node)), led) })
+	}
+	asking.Wait()
+	return found
+}
+
+// readLocalSizes sets LocalBytes of the partitions that a broker leads. After a failure they stay unknown.
+func readLocalSizes(ctx context.Context, broker kmsg.Requestor, led map[protocol.TopicPartition]*TieredPartition) {
+	ctx, cancel := context.WithTimeout(ctx, logDirsTimeout)
+	defer cancel()
+	req := kmsg.NewPtrDescribeLogDirsRequest()
+	for _, tp := range slices.SortedFunc(maps.Keys(led), ComparePartitions) {
+		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
+			req.Topics = append(req.Topics, kmsg.DescribeLogDirsRequestTopic{Topic: tp.Topic})
+		}
+		t := &req.Topics[len(req.Topics)-1]
+		t.Partitions = append(t.Partitions, tp.Partition)
+	}
+	var b brokerState
+	if b.logDirs, b.logDirsErr = req.RequestWith(ctx, broker); b.logDirsErr != nil {
+		return
+	}
+	b.eachReplica(func(tp protocol.TopicPartition, replica *replicaLog) {
+		if p := led[tp]; p != nil && !replica.IsFuture {
+			p.LocalBytes = new(replica.Size)
+		}
+	})
+}

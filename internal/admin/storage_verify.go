@@ -1,0 +1,102 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/storage/status"
+	"ottla/protocol"
+)
+
+// StorageVerification is the result of VerifyStorage, and the JSON output of `ottla storage verify`.
+type StorageVerification struct {
+	Partitions []status.Verified `json:"partitions"`
+	Warnings   []string          `json:"warnings"`
+	Problems   []string          `json:"problems"` // one for each cause; empty if all objects are intact
+}
+
+// VerifyStorage compares the catalog with the objects of a tiered topic, or of all if topic is empty.
+// deep reads every batch. It repeats across leader changes until ctx ends, which is among the problems.
+func VerifyStorage(ctx context.Context, cl *kgo.Client, topic string, deep bool) (*StorageVerification, error) {
+	r := &rounds{
+		cl: cl, request: status.Request{Op: status.Verify, Topic: topic, Deep: deep}, operation: "verify the object store",
+	}
+	pages := newVerifiedPages(r)
+	if err := r.begin(ctx); err != nil {
+		return nil, err
+	}
+	if len(r.layout.tiered) == 0 {
+		return nil, errors.New("there is nothing to verify: no topic that you may describe is tiered")
+	}
+	if err := r.run(ctx); err != nil {
+		return nil, err
+	}
+	result := &StorageVerification{Warnings: r.layout.downWarnings(), Problems: r.problems()}
+	var damaged []string
+	ranges := 0
+	for _, tp := range r.partitions() {
+		v := pages.total[tp]
+		v.Topic, v.Partition, v.Error, v.Retry = tp.Topic, tp.Partition, r.outcomes[tp].problem, false
+		v.ResumeAt = nil
+		result.Partitions = append(result.Partitions, v)
+		if len(v.Findings) > 0 {
+			damaged, ranges = append(damaged, tp.String()), ranges+len(v.Findings)
+		}
+	}
+	if ranges > 0 {
+		result.Problems = append(result.Problems, fmt.Sprintf("%s: the store cannot serve %s of offsets. %s",
+			Abbreviate(damaged), quantity(ranges, "range"), damagedObjectAdvice))
+	}
+	return result, nil
+}
+
+// verifiedPages adds up the results of a verification's requests. A broker ends each after a while, and
+// says where the next one resumes, whichever broker leads by then.
+type verifiedPages struct {
+	rounds *rounds
+	// complete sums up the pages that need no repetition, and total adds the latest failed one.
+	complete, total map[protocol.TopicPartition]status.Verified
+}
+
+func newVerifiedPages(r *rounds) *verifiedPages {
+	p := &verifiedPages{
+		rounds:   r,
+		complete: map[protocol.TopicPartition]status.Verified{}, total: map[protocol.TopicPartition]status.Verified{},
+	}
+	r.absorb, r.resume = p.absorb, p.resume
+	return p
+}
+
+func (p *verifiedPages) resume(request *status.Request, first protocol.TopicPartition) {
+	request.Partition = first.Partition
+	if at := p.complete[first].ResumeAt; at != nil {
+		request.Offset = *at
+	}
+}
+
+func (p *verifiedPages) absorb(request status.Request, resp status.Response) {
+	for _, v := range resp.Verified {
+		tp := protocol.TopicPartition{Topic: v.Topic, Partition: v.Partition}
+		if !p.rounds.pending(tp) {
+			continue
+		}
+		if before := p.complete[tp]; request.Partition == tp.Partition && request.Offset > 0 {
+			v.Objects, v.Bytes = before.Objects+v.Objects, before.Bytes+v.Bytes
+			v.Findings = slices.Concat(before.Findings, v.Findings)
+		}
+		p.total[tp] = v
+		outcome := partitionOutcome{problem: v.Error, retry: v.Retry}
+		if v.ResumeAt != nil {
+			p.complete[tp], outcome = v, partitionOutcome{problem: unfinished, retry: true, working: true}
+		}
+		p.rounds.report(tp, outcome)
+	}
+}
+
+const damagedObjectAdvice = "Put the objects back from a backup or an earlier version in the bucket, or give their " +
+	"records up with DeleteRecords (kafka-delete-records.sh). For that, a topic with cleanup.policy=compact first " +
+	"needs cleanup.policy=compact,delete together with retention.ms=-1 and retention.bytes=-1"
