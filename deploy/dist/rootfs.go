@@ -67,7 +67,7 @@ func (r release) rootFS() ([]byte, error) {
 	return tarball(append(entries, r.documents("usr/share/doc/ottla")...), r.time)
 }
 
-// publicAuthorities is Mozilla's root store, for an identity provider's HTTPS address. The build host's own store
+// publicAuthorities is Mozilla's root store, for identity providers and object stores. The build host's own store
 // may contain private authorities. Roots with constraints are left out, because PEM cannot express them.
 func publicAuthorities() []byte {
 	var out []byte

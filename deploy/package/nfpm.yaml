@@ -29,6 +29,7 @@ scripts:
   preinstall: deploy/package/preinstall
   postinstall: deploy/package/postinstall
   preremove: deploy/package/preremove
+recommends: [ca-certificates] # for an object store or an identity provider over HTTPS
 overrides:
   rpm: {depends: [/usr/sbin/useradd]}
 deb:

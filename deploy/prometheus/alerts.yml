@@ -21,7 +21,7 @@ groups:
               and on (job) up
               unless on (job) ottla_raft_has_leader == 1
             or
-            ALERTS{alertname=~"Ottla(ConsumerLagHigh|DeadLettersFailing|CoordinatorFailing)", alertstate="firing"}
+            ALERTS{alertname=~"Ottla(ConsumerLagHigh|DeadLettersFailing|CoordinatorFailing|UploadsOverdue|ObjectsDamaged)", alertstate="firing"}
               and on (job) ottla_cluster_partitions{state="leaderless"} > 0
           )
 
@@ -270,3 +270,48 @@ groups:
         annotations:
           summary: "Retention has deleted records that a queue had not finished."
           runbook_url: docs/troubleshooting.md#ottlaqueuerecordslost
+
+      - alert: OttlaObjectStoreFailing
+        expr: |
+          ottla_storage_failing_seconds > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaObjectStoreFailing"}
+        for: 5m
+        keep_firing_for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Requests of {{ $labels.instance }} to the object store fail."
+          runbook_url: docs/troubleshooting.md#ottlaobjectstorefailing
+
+      - alert: OttlaUploadsOverdue
+        expr: |
+          sum by (job) (ottla_storage_overdue_partitions) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaUploadsOverdue"}
+        for: 10m
+        keep_firing_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The uploads of {{ or $value `some` }} tiered partitions are overdue."
+          runbook_url: docs/troubleshooting.md#ottlauploadsoverdue
+
+      # A new leader knows of a damaged object only once it is read again, so this looks back.
+      - alert: OttlaObjectsDamaged
+        expr: |
+          sum by (job) (max_over_time(ottla_storage_damaged_objects[6h])) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaObjectsDamaged"}
+        for: 1m
+        keep_firing_for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Objects of tiered topics were found missing or corrupt in the last 6 hours."
+          runbook_url: docs/troubleshooting.md#ottlaobjectsdamaged
+
+      - alert: OttlaJournalStale
+        expr: |
+          ottla_storage_journal_age_seconds > 300
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaJournalStale"}
+        for: 5m
+        keep_firing_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The journal of {{ $labels.instance }} in the object store is {{ with $value }}{{ . | humanizeDuration }} old{{ else }}stale{{ end }}."
+          runbook_url: docs/troubleshooting.md#ottlajournalstale

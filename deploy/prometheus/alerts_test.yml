@@ -292,3 +292,61 @@ tests:
         exp_samples:
           - {labels: '{alertname="OttlaPartitionsOffline"}', value: 1}
           - {labels: '{alertname="OttlaDeadLettersFailing"}', value: 1}
+
+  # A short failure of the store raises no alert.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_storage_failing_seconds{job="ottla", instance="a"}', values: 0+60x60}
+      - {series: 'ottla_storage_failing_seconds{job="ottla", instance="b"}', values: 0x42 30 90 0x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaObjectStoreFailing"}', value: 1}]
+
+  # Overdue uploads stay one alert while a new leader finds them overdue again.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_storage_overdue_partitions{job="ottla", instance="a"}', values: 2x30 0x60}
+      - {series: 'ottla_storage_overdue_partitions{job="ottla", instance="b"}', values: 0x37 2x22 0x30}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 36m
+        exp_samples: [{labels: '{alertname="OttlaUploadsOverdue"}', value: 1}]
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaUploadsOverdue"}', value: 1}]
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 80m
+        exp_samples: []
+
+  # Planned waiting raises no alert.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_storage_upload_lag_seconds{job="ottla", instance="a"}', values: 0+60x60}
+      - {series: 'ottla_storage_overdue_partitions{job="ottla", instance="a"}', values: 0x60}
+      - {series: 'ottla_storage_journal_age_seconds{job="ottla", instance="a"}', values: 9x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: []
+
+  # A restart without readers does not end the alert of a damaged object.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_storage_damaged_objects{job="ottla", instance="a"}', values: 1x9 stale _x2 0x400}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaObjectsDamaged"}', value: 1}]
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 390m
+        exp_samples: []
+
+  # The journal's age begins again at a restart.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_storage_journal_age_seconds{job="ottla", instance="a"}', values: 0+60x40 0+60x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaJournalStale"}', value: 1}]

@@ -16,6 +16,25 @@ storage:
   size: 20Gi # an upgrade that changes it stops, and prints the commands that grow the volumes
   className: "" # the cluster's default if empty; it cannot change after the install
 
+# The bucket of tiered topics. All values need url.
+objectStore:
+  url: "" # s3://BUCKET/PREFIX, or file:///DIR for a volume in extraVolumes that all pods share
+  endpoint: "" # Amazon S3 if empty
+  region: ""
+  # static (if empty): the keys in the secret below. instance: the role of the service account or of the Kubernetes
+  # node. environment: the AWS_* variables in extraEnv.
+  credentials: ""
+  secret: "" # a secret with the keys `accessKey` and `secretKey`
+
+serviceAccount:
+  name: "" # an existing service account for the pods
+  annotations: {} # or those of one that the chart creates, such as eks.amazonaws.com/role-arn
+
+# Runs a job in place of the nodes, which restores a lost cluster from objectStore into the volume of pod 0.
+restore:
+  enabled: false
+  flags: [] # of `ottla cluster restore`, such as --dry-run
+
 resources:
   requests: {cpu: 250m, memory: 512Mi}
   limits: {memory: 2Gi} # includes the page cache

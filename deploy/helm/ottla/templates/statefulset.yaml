@@ -1,5 +1,7 @@
 {{- $name := include "ottla.name" . -}}
 {{- include "ottla.checkStorageSize" . -}}
+{{- include "ottla.checkObjectStore" . -}}
+{{- if not (include "ottla.restoring" .) -}}
 apiVersion: apps/v1
 kind: StatefulSet
 metadata:
@@ -21,6 +23,9 @@ spec:
         {{- with .Values.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       automountServiceAccountToken: false
+      {{- with include "ottla.serviceAccount" . }}
+      serviceAccountName: {{ . | quote }}
+      {{- end }}
       enableServiceLinks: false
       terminationGracePeriodSeconds: 180
       securityContext: {{- toYaml .Values.podSecurityContext | nindent 8 }}
@@ -86,6 +91,7 @@ spec:
             - name: CHART_ADMIN_CREDENTIAL
               value: password="$(OTTLA_CLIENT_PASSWORD)"
             {{- end }}
+            {{- with include "ottla.objectStoreEnv" . }}{{ trim . | nindent 12 }}{{ end }}
             {{- with .Values.extraEnv }}{{ toYaml . | nindent 12 }}{{ end }}
           ports:
             - {name: kafka, containerPort: 9092}
@@ -134,3 +140,4 @@ spec:
         {{- end }}
         resources:
           requests: {storage: {{ .Values.storage.size | quote }}}
+{{- end }}
