@@ -12,7 +12,7 @@ UNITS = $$($(GO) list ./... | grep -v /integration/)
 
 .PHONY: run cluster build test check lint api race race-unit verify fuzz
 .PHONY: install uninstall portable cross cross-vet docs dist image-root browser deploy
-.PHONY: histories sim sabotage clients franz-go faults skew hostile gates microbench bench generate
+.PHONY: histories sim sabotage clients franz-go faults skew storage hostile gates microbench bench generate
 
 run: build
 	bin/ottla serve
@@ -84,7 +84,7 @@ check: lint
 	$(GO) test -short -timeout 2m ./integration/tidy $(UNITS)
 
 # Format, vet and staticcheck, over the suites behind build tags too.
-SUITE_TAGS := api,browser,clients,deploy,faults,franzgo,gates,hostile,skew
+SUITE_TAGS := api,browser,clients,deploy,faults,franzgo,gates,hostile,skew,storage
 lint:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt-ed:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet -tags $(SUITE_TAGS) ./...
@@ -120,8 +120,8 @@ histories:
 	$(GO) test -count=1 -timeout 6h -v -run '^$(if $(COMPACTED),TestCompactedLogIsAsTheMapSays,TestHistories)$$' ./log -histories $(N) -seed $(SEED)
 
 # N seeds of the cluster's simulator from SEED on, on all cores: see integration/sim. TWICE=1 plays each a second time and compares. SEED alone repeats one and tells every event. REPLICATED=1: with records,
-# replicas and clients.
-SIM := $(GO) test -count=1 -timeout 6h -v -run '^TestSeeds$$' ./integration/sim $(if $(REPLICATED),-replicated)
+# replicas and clients. TIERED=1: with tiered storage as well.
+SIM := $(GO) test -count=1 -timeout 6h -v -run '^TestSeeds$$' ./integration/sim $(if $(REPLICATED),-replicated) $(if $(TIERED),-tiered)
 sim:
 ifeq ($(origin N),file)
 	$(SIM) -seeds 1 -seed $(SEED) -watch
@@ -170,6 +170,12 @@ faults:
 # SKEW='-before COMMIT' chooses another commit.
 skew:
 	$(GO) test -v -count=1 -timeout 30m -tags skew ./integration/skew $(SKEW)
+
+# Tiered storage and restore on real processes, with SeaweedFS as the S3 store (needs the programs that
+# `.ci/install verify` installs). STORAGE='-run TestStorage/restore' chooses cases.
+storage: build
+	$(GO) test -v -vet=off -count=1 -timeout 15m -parallel 4 -tags storage ./integration/seaweed ./integration/storage \
+		$(STORAGE)
 
 # Thousands of hostile connections against a node, a good client beside them: what that notices, and what the node needs for it.
 # The attackers run when nobody else wants to (see integration/DESIGN.md); TMPDIR=/dev/shm takes the disk out of the question, PROFILES=folder keeps the node's profiles.

@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,12 +32,14 @@ type node struct {
 	broker
 	data, http string
 	join       []string // how it finds the others when its folder is empty
+	args       []string // further arguments of `ottla serve`
 }
 
 // startCluster forms a cluster over empty folders and waits until all are voters.
 func startCluster(ctx context.Context) (*cluster, error) { return programOf(ottla).startCluster(ctx) }
 
-func (p program) startCluster(ctx context.Context) (_ *cluster, err error) {
+// startCluster passes args to every start of a node.
+func (p program) startCluster(ctx context.Context, args ...string) (_ *cluster, err error) {
 	c := &cluster{}
 	if c.dir, err = os.MkdirTemp("", "ottla-bench"); err != nil {
 		return nil, err
@@ -47,7 +50,7 @@ func (p program) startCluster(ctx context.Context) (_ *cluster, err error) {
 		}
 	}()
 	for i := range clusterSize {
-		n := &node{broker: broker{program: p}, data: filepath.Join(c.dir, fmt.Sprint(i))}
+		n := &node{broker: broker{program: p}, data: filepath.Join(c.dir, fmt.Sprint(i)), args: args}
 		if n.address, err = process.FreeAddress(); err != nil {
 			return nil, err
 		}
@@ -67,7 +70,7 @@ func (p program) startCluster(ctx context.Context) (_ *cluster, err error) {
 
 // start runs the node's process and waits until it serves clients.
 func (n *node) start(ctx context.Context) (err error) {
-	if n.broker, err = n.program.serve(ctx, n.data, n.address, n.http, n.join...); err != nil {
+	if n.broker, err = n.program.serve(ctx, n.data, n.address, n.http, slices.Concat(n.join, n.args)...); err != nil {
 		return err
 	}
 	for {
@@ -107,17 +110,21 @@ func (n *node) look(ctx context.Context, path string) ([]byte, error) {
 
 // applied is the offset of the last metadata that the node has applied.
 func (n *node) applied(ctx context.Context) (offset float64, err error) {
-	const name = "\nottla_raft_applied_index "
-	body, err := n.look(ctx, "/metrics")
+	return n.number(ctx, "/metrics", "ottla_raft_applied_index")
+}
+
+// number returns the value on the line of a page that begins with name.
+func (n *node) number(ctx context.Context, path, name string) (value float64, err error) {
+	body, err := n.look(ctx, path)
 	if err != nil {
 		return 0, err
 	}
-	_, rest, found := strings.Cut(string(body), name)
+	_, rest, found := strings.Cut(string(body), "\n"+name+" ")
 	if !found {
-		return 0, fmt.Errorf("/metrics lacks the metric %s", strings.TrimSpace(name))
+		return 0, fmt.Errorf("%s lacks %s", path, name)
 	}
-	_, err = fmt.Sscan(rest, &offset)
-	return offset, err
+	_, err = fmt.Sscan(rest, &value)
+	return value, err
 }
 
 // awaitVoters waits until every node is a voter, as its leader has it.

@@ -56,9 +56,11 @@ func (f fetch) run(ctx context.Context, b broker, topic string) (work, error) {
 // fetchVersion is one that both brokers know, without flexible fields.
 const fetchVersion = 11
 
-func encodeFetch(topic string, at int64) []byte {
+func encodeFetch(topic string, at int64) []byte { return encodeFetchOf(topic, at, 4<<20) }
+
+func encodeFetchOf(topic string, at int64, maxBytes int32) []byte {
 	fp := kmsg.NewFetchRequestTopicPartition()
-	fp.FetchOffset, fp.PartitionMaxBytes = at, 4<<20
+	fp.FetchOffset, fp.PartitionMaxBytes = at, maxBytes
 	ft := kmsg.NewFetchRequestTopic()
 	ft.Topic, ft.Partitions = topic, append(ft.Partitions, fp)
 	q := kmsg.NewPtrFetchRequest()

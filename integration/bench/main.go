@@ -29,7 +29,8 @@ import (
 var (
 	rounds = flag.Int("rounds", 5, "number of counted rounds of each workload")
 	warmup = flag.Duration("warmup", 0, "repeat the uncounted first round of each workload for at least this long")
-	only   = flag.String("run", "", "comma-separated workloads, run in this order, or \"headline\" (default: all)")
+	only   = flag.String("run", "", "comma-separated workloads, run in this order, \"headline\" or \"tiered\" "+
+		"(default: all)")
 	list   = flag.Bool("list", false, "list the workloads and exit")
 	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka and NATS")
 	server = flag.String("ottla", "bin/ottla", "path of the ottla binary")
@@ -51,7 +52,11 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
-	if err := compare(ctx); err != nil {
+	run := compare
+	if flag.Arg(0) == storeCommand {
+		run = serveStore
+	}
+	if err := run(ctx); err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
@@ -85,10 +90,7 @@ func compare(ctx context.Context) (err error) {
 		if *earlier != "" {
 			w = w.withEarlier()
 		}
-		if err := running.prepare(ctx, w); err != nil {
-			return fmt.Errorf("start the brokers for %s: %w", w.name, err)
-		}
-		if err := running.runRounds(ctx, w, report); err != nil {
+		if err := running.runWorkload(ctx, w, report); err != nil {
 			return err
 		}
 		report.printWorkload(os.Stdout, w)
@@ -109,6 +111,19 @@ func compare(ctx context.Context) (err error) {
 type brokers struct {
 	single   *peers
 	testbeds map[brokerKind]*testbed
+}
+
+func (b *brokers) runWorkload(ctx context.Context, w workload, counted *report) error {
+	if w.tiered != nil {
+		if err := b.stop(); err != nil {
+			return err
+		}
+		return runTiered(ctx, w, counted)
+	}
+	if err := b.prepare(ctx, w); err != nil {
+		return fmt.Errorf("start the brokers for %s: %w", w.name, err)
+	}
+	return b.runRounds(ctx, w, counted)
 }
 
 // prepare starts what w needs, unless it is running.
@@ -202,6 +217,9 @@ func choose(names string) ([]workload, error) {
 	}
 	if names == "headline" {
 		return headlineWorkloads(), nil
+	}
+	if names == "tiered" {
+		return tieredWorkloads, nil
 	}
 	var chosen []workload
 	times := map[string]int{}

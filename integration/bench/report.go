@@ -61,8 +61,8 @@ func (r *report) printWorkload(to io.Writer, w workload) {
 	for _, v := range variants {
 		for _, f := range r.runs[w.name][v.name][0].Figures {
 			all := r.series(w, v, figureNamed(f.Name))
-			fmt.Fprintf(to, "  %s: %s: %.2f (%.2f to %.2f)\n",
-				v.name, f.Name, median(all), slices.Min(all), slices.Max(all))
+			fmt.Fprintf(to, "  %s: %s: %.2f (%.2f to %.2f)%s\n",
+				v.name, f.Name, median(all), slices.Min(all), slices.Max(all), w.targets[f.Name].verdict(median(all)))
 		}
 	}
 	if w.goalS > 0 {
@@ -95,6 +95,19 @@ func verdict(value, target float64) string {
 		return fmt.Sprintf(" (target %g: met)", target)
 	}
 	return fmt.Sprintf(" (target %g: missed)", target)
+}
+
+// figureTarget is an upper or a lower limit for a figure. The zero value is none.
+type figureTarget struct{ atMost, atLeast float64 }
+
+func (t figureTarget) verdict(value float64) string {
+	switch {
+	case t.atLeast == 0:
+		return verdict(value, t.atMost)
+	case value >= t.atLeast:
+		return fmt.Sprintf(" (target at least %g: met)", t.atLeast)
+	}
+	return fmt.Sprintf(" (target at least %g: missed)", t.atLeast)
 }
 
 // writeJSON writes every counted run.

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"os"
+	"runtime"
 	"strconv"
 	"strings"
 	"time"
@@ -42,6 +43,18 @@ func spentBy(read func() (usage, error), f func() error) (span, error) {
 	after, err := read()
 	after.cpuS -= before.cpuS
 	return span{after, seconds}, err
+}
+
+// idleShare runs f and returns the share of the machine's CPU time that nothing used meanwhile.
+func idleShare(f func() error) (float64, error) {
+	s, err := spentBy(func() (u usage, err error) {
+		uptime, err := os.ReadFile("/proc/uptime")
+		if err == nil {
+			_, err = fmt.Sscan(string(uptime), new(float64), &u.cpuS) // the idle seconds of all cores
+		}
+		return u, err
+	}, f)
+	return s.cpuS / s.seconds / float64(runtime.NumCPU()), err
 }
 
 func usageOf(b broker) (usage, error) {

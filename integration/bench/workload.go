@@ -71,6 +71,10 @@ type workload struct {
 	run func(ctx context.Context, b broker, topic string) (work, error)
 	// replicated replaces run in a workload for three-node clusters of both brokers.
 	replicated func(ctx context.Context, t *testbed, topic string) (work, error)
+	// tiered replaces run in a workload of tiered storage. It loads the data that all rounds share.
+	tiered func(ctx context.Context, s *objectStore) (tieredRound, error)
+	// targets are limits for the medians of the run's own figures, by name.
+	targets map[string]figureTarget
 	// compared names the figure that comparisons are about; empty: the CPU time.
 	compared string
 	// produces is for variants that differ in the kind of their producers: run is made of it.
@@ -112,7 +116,7 @@ func (w workload) defaultsOnly() workload {
 // withEarlier adds the binary of -before to a workload that measures ottla with its defaults.
 func (w workload) withEarlier() workload {
 	isDefault := func(v variant) bool { return v.name == ottlaDefault.name }
-	if w.name == "limits" || !slices.ContainsFunc(w.variants, isDefault) {
+	if w.name == "limits" || w.tiered != nil || !slices.ContainsFunc(w.variants, isDefault) {
 		return w
 	}
 	w = w.defaultsOnly()

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"maps"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"reflect"
@@ -70,27 +69,10 @@ func TestConsumerProtocolSaysTheSame(t *testing.T) {
 	t.Run("import", func(t *testing.T) { importKeepsConsumerGroups(t, peer[0], args) })
 }
 
-const confluentKafkaVersion = "2.16.2"
-
-// confluentKafka returns a Python whose librdkafka knows KIP-848, which Debian's does not. It installs
-// the package from PyPI into a cached virtual environment.
 func confluentKafka(t *testing.T) string {
 	t.Helper()
-	cache, err := os.UserCacheDir()
+	python, err := kafka.Python(t.Context())
 	need(t, err)
-	dir := filepath.Join(cache, "ottla", "confluent-kafka-"+confluentKafkaVersion)
-	python := filepath.Join(dir, "bin", "python")
-	if exec.CommandContext(t.Context(), python, "-c", "import confluent_kafka").Run() == nil {
-		return python
-	}
-	for _, command := range [][]string{
-		{"python3", "-m", "venv", "--clear", dir},
-		{python, "-m", "pip", "install", "--quiet", "--only-binary", ":all:", "confluent-kafka==" + confluentKafkaVersion},
-	} {
-		if out, err := exec.CommandContext(t.Context(), command[0], command[1:]...).CombinedOutput(); err != nil {
-			t.Fatalf("%s: %v\n%s", command, err, out)
-		}
-	}
 	return python
 }
 

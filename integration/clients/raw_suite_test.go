@@ -53,7 +53,9 @@ func each(key int16, from int16, name string, talk func(x *exchange, version int
 func TestRawRequestsGetTheSameAnswers(t *testing.T) {
 	peer := startKafka(t, kafkaLibs(t))
 	checkKafkaRanges(t, peer)
-	ours := startOttla(t, "--set", "group.initial.rebalance.delay.ms=0")
+	// Kafka has no store to tier to, so both run with tiered storage disabled.
+	ours := startOttla(t, "--set", "group.initial.rebalance.delay.ms=0",
+		"--set", "remote.log.storage.system.enable=false")
 	answerTheSame(t, rawCases(), nodes{peer}, nodes{ours}, "raw_differences.txt")
 }
 

@@ -19,6 +19,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/integration/kafka"
 )
 
 // securedPair is both brokers, started from one file, and the one JVM of all their Java clients.
@@ -34,8 +36,8 @@ type securedPair struct {
 func TestSecuredBrokersSayTheSame(t *testing.T) {
 	libs, s := kafkaLibs(t), newSite(t)
 	p := &securedPair{site: s, own: s.startOttla(t), peer: s.startKafka(t, libs), python: confluentKafka(t)}
-	p.jvm = &reader{dir: t.TempDir(), tools: toolbox{libs: libs, classes: compiled(t, libs)}}
-	defer p.jvm.tools.close()
+	p.jvm = &reader{dir: t.TempDir(), tools: kafka.Toolbox{Libs: libs, Classes: compiled(t, libs)}}
+	defer p.jvm.tools.Close()
 
 	t.Run("listeners", p.listenersAnswerForThemselves)
 	t.Run("kafka-configs", func(t *testing.T) { p.toolsSayTheSame(t, userSteps()) })
@@ -154,7 +156,7 @@ func (p *securedPair) javaWorks(t *testing.T, jobs []loginJob) {
 func (p *securedPair) runJava(t *testing.T, class string, args ...string) string {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)
 	defer cancel()
-	said, code, err := p.jvm.tools.run(ctx, "", class, args)
+	said, code, err := p.jvm.tools.Run(ctx, "", class, args)
 	return ended(string(said), code, err)
 }
 

@@ -26,8 +26,8 @@ import (
 // transcript runs the steps against a cluster: name → normalised output.
 func transcript(t *testing.T, libs kafka.Libs, n nodes, steps []step) map[string]string {
 	t.Helper()
-	r := &reader{t: t, nodes: n, dir: t.TempDir(), members: map[string]*member{}, tools: toolbox{libs: libs, classes: compiled(t, libs)}}
-	defer r.tools.close()
+	r := &reader{t: t, nodes: n, dir: t.TempDir(), members: map[string]*member{}, tools: kafka.Toolbox{Libs: libs, Classes: compiled(t, libs)}}
+	defer r.tools.Close()
 	out := map[string]string{}
 	for _, s := range steps {
 		began := time.Now()
@@ -44,7 +44,7 @@ type reader struct {
 	t       *testing.T
 	nodes   nodes
 	dir     string // $D
-	tools   toolbox
+	tools   kafka.Toolbox
 	members map[string]*member
 }
 
@@ -64,22 +64,22 @@ func (r *reader) read(s step) string {
 	case s.until != "" && s.tool == kcat:
 		r.members[s.name] = startMember(r.t, exec.CommandContext(r.t.Context(), kcat, args...), s.until)
 	case s.until != "":
-		r.members[s.name] = startMember(r.t, r.tools.libs.Program(r.t.Context(), r.tools.classes, s.tool, args...), s.until)
+		r.members[s.name] = startMember(r.t, r.tools.Libs.Program(r.t.Context(), r.tools.Classes, s.tool, args...), s.until)
 	case s.ends != "":
 		return r.members[s.ends].end(ctx, r.t, syscall.SIGTERM)
 	case s.kills != "":
 		return r.members[s.kills].end(ctx, r.t, syscall.SIGKILL)
 	case s.alone:
-		return run(r.tools.libs.Tool(ctx, "256m", s.tool, args...), s.stdin)
+		return run(r.tools.Libs.Tool(ctx, "256m", s.tool, args...), s.stdin)
 	case s.tool == kcat || filepath.IsAbs(s.tool):
 		return run(exec.CommandContext(ctx, s.tool, args...), s.stdin)
 	case s.tool == librdkafka:
 		return run(exec.CommandContext(ctx, "/usr/bin/python3", append([]string{librdkafka}, args...)...), "") // the one that has Debian's packages
 	default:
-		said, code, err := r.tools.run(ctx, s.stdin, s.tool, args)
+		said, code, err := r.tools.Run(ctx, s.stdin, s.tool, args)
 		for began, look := time.Now(), time.Tick(50*time.Millisecond); err == nil && !strings.Contains(string(said), s.settles) && time.Since(began) < settleWithin; {
 			<-look
-			said, code, err = r.tools.run(ctx, s.stdin, s.tool, args)
+			said, code, err = r.tools.Run(ctx, s.stdin, s.tool, args)
 		}
 		if len(r.nodes) > 1 && changes.MatchString(s.args) {
 			r.nodes.settle(ctx)

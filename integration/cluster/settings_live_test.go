@@ -70,11 +70,7 @@ func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
 		}
 		c.fill(c.nodes[0], "t", 0, 10)
 		for _, d := range slices.Concat(config.All(config.Topic), config.All(config.Broker)) {
-			layers := []config.Source{config.TopicOverride}
-			if d.Scope == config.Broker {
-				layers = []config.Source{config.DynamicBroker, config.DynamicDefault}
-			}
-			for _, layer := range layers {
+			for _, layer := range dynamicLayers(d) {
 				switch {
 				case d.Mode == config.ReadOnly, config.NoEffect(layer, d.Name) != "":
 				case d.Mode == config.PerBroker && layer == config.DynamicDefault: // refused
@@ -93,8 +89,47 @@ func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
 					// Set by the cluster, and they can stop its writes: see second_cluster_test.go.
 				case d.Name == config.MaxACLs:
 					// Read only by CreateACLs with an authorizer: see TestTheACLLimitAppliesWithoutARestart.
+				case ofTieredTopics(d): // see TestTieringSettingsAreReadAfterAChange
 				case d.Name == "unclean.leader.election.enable":
 					// Read only while a partition is offline: see TestUncleanElectionHoweverItIsEnabled.
+				default:
+					c.expectChangesRead(admin, d, layer)
+				}
+			}
+		}
+	})
+}
+
+func dynamicLayers(d *config.Definition) []config.Source {
+	if d.Scope == config.Broker {
+		return []config.Source{config.DynamicBroker, config.DynamicDefault}
+	}
+	return []config.Source{config.TopicOverride}
+}
+
+func ofTieredTopics(d *config.Definition) bool {
+	name := strings.TrimPrefix(d.Name, "log.")
+	return strings.HasPrefix(name, "remote.") || strings.HasPrefix(name, "local.retention.") ||
+		strings.HasPrefix(name, "ottla.storage.")
+}
+
+// These configs are read only while a topic is tiered.
+func TestTieringSettingsAreReadAfterAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.start(0, c.jbod(0))
+		admin := c.nodes[0].admin(t)
+		c.nodes[0].topic(t, "t", 1, "remote.storage.enable", "true")
+		c.fill(c.nodes[0], "t", 0, 10)
+		for _, d := range slices.Concat(config.All(config.Topic), config.All(config.Broker)) {
+			for _, layer := range dynamicLayers(d) {
+				switch {
+				case !ofTieredTopics(d), d.Mode == config.ReadOnly, config.NoEffect(layer, d.Name) != "":
+				case d.Name == "remote.storage.enable", d.Name == "remote.log.delete.on.disable",
+					d.Name == "ottla.storage.id":
+					// They switch tiering on and off: see controller/decide/testdata/tiering.txt.
+				case d.Name == "ottla.storage.delete.delay.ms":
+					// Read only while objects wait for deletion: see internal/node/storage_deletion_test.go.
 				default:
 					c.expectChangesRead(admin, d, layer)
 				}

@@ -118,13 +118,12 @@ func TestDynamicSettingsWithoutEffectAreLogged(t *testing.T) {
 		if err != nil || legacy[0].Err != nil {
 			t.Fatal(legacy, err)
 		}
-		mustAlter(t, admin, config.TopicOverride, 0, "local.retention.ms", new("5"))
 		mustAlter(t, admin, config.DynamicDefault, 0, "my.password", new("s3cret"))
 		mustAlter(t, admin, config.DynamicBroker, 1, "listeners", new("PLAINTEXT://:9099"))
 		mustAlter(t, admin, config.DynamicBroker, 1, "ottla.balance.enable", new("false"))
 		for start := 1; start <= 2; start++ {
 			for _, name := range []string{
-				"preallocate", "num.io.threads", "local.retention.ms", "my.password", "listeners", "ottla.balance.enable",
+				"preallocate", "num.io.threads", "my.password", "listeners", "ottla.balance.enable",
 			} {
 				if got := log.count(`"` + name + " has no effect"); got != start {
 					t.Errorf("after start %d: %d warnings about %s", start, got, name)

@@ -74,7 +74,7 @@ type variable struct {
 type kubernetes struct {
 	*engine
 	data     map[string]map[string]string // of secrets and config maps, by name
-	set      manifest
+	set, job manifest
 	services []manifest
 	pods     []container
 }
@@ -119,6 +119,8 @@ func (k *kubernetes) load(rendered string) {
 		switch name := m.Metadata.Name; {
 		case m.Kind == "StatefulSet":
 			k.set = m
+		case m.Kind == "Job":
+			k.job = m
 		case m.Kind == "Service":
 			k.services = append(k.services, m)
 		case m.Kind == "ConfigMap":

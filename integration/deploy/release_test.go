@@ -50,6 +50,8 @@ func TestRelease(t *testing.T) {
 		test            func(t *testing.T, file string)
 	}{
 		{"compose-three-nodes", ".oci.tar", testComposeThreeNodes},
+		{"compose-tiered", ".oci.tar", testComposeTiered},
+		{"chart-restores", ".oci.tar", testChartRestores},
 		{"chart-defaults", ".oci.tar", testChartDefaults},
 		{"chart-grows", ".oci.tar", testChartGrows},
 		{"chart-secured", ".oci.tar", testChartSecured},

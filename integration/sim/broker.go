@@ -52,7 +52,7 @@ func (b *broker) beat() {
 	}
 	b.calls++
 	switch {
-	case n.replacement.waiting:
+	case n.replacement.waiting, n.s.now < n.mutedUntil:
 	case b.epoch == noEpoch:
 		b.call(register, b.registration())
 	default:
@@ -88,6 +88,9 @@ func (b *broker) registration() kmsg.Request {
 		f, r := kmsg.NewBrokerRegistrationRequestFeature(), decide.Supported()[name]
 		f.Name, f.MinSupportedVersion, f.MaxSupportedVersion = name, r.Min, r.Max
 		req.Features = append(req.Features, f)
+	}
+	if n.s.tiers != nil {
+		decide.SetSeenStore(req, storeID)
 	}
 	if n.s.data != nil {
 		req.PreviousBrokerEpoch = int64(n.controller.store.Previous())
@@ -226,6 +229,7 @@ func (j *judge) brokersChanged(term uint64, next *image.Image, d *image.Delta) {
 		j.partitionsAreLedByWhoMay(next)
 	}
 	j.noteOutages(next, d)
+	j.s.tiers.imageChanged(next)
 	j.s.data.movesPerEventAreBounded(next, d)
 	for _, c := range d.Topics {
 		j.epochsGrow(c)

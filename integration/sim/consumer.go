@@ -65,6 +65,9 @@ func (c *consumer) arrive(to *node, try int, o log.ReadOptions) {
 		if err == nil {
 			err = part.Read(o, &out)
 		}
+		if r.storage.waits(err, func() { c.arrive(to, try, o) }) {
+			return
+		}
 		var found []byte
 		if out.Range.Source != nil {
 			found = make([]byte, out.Range.Size)
@@ -78,6 +81,7 @@ func (c *consumer) arrive(to *node, try int, o log.ReadOptions) {
 		}
 		if err == nil {
 			c.log.highWatermarksNeverFall(out.Offsets.Epoch, out.Offsets.HighWatermark)
+			c.log.archive.served(r.storage, o, &out)
 		}
 		c.d.travel(func() { c.answered(try, o, &out, found, err) })
 	})
@@ -90,6 +94,9 @@ func (c *consumer) answered(try int, o log.ReadOptions, out *log.ReadResult, fou
 	}
 	c.tries++
 	switch {
+	case c.log.deleted():
+		return
+	case c.skipDeleted(o, out, err):
 	case errors.Is(err, kerr.OffsetOutOfRange), err == nil && out.Diverging.Found:
 		if !c.log.mayLose(c.told) {
 			c.log.failf("CommittedRecordsNeverChange: a consumer has read up to %d, epoch %d, and is told %v, %+v in epoch %d", o.From, o.LastFetchedEpoch, err, out.Diverging, c.epoch)
@@ -103,7 +110,8 @@ func (c *consumer) answered(try int, o log.ReadOptions, out *log.ReadResult, fou
 		if c.isolation > 0 {
 			limit = out.Offsets.LastStable
 		}
-		next, epoch, failed := readCommitted(found, o.From, out.Aborted, func(at protocol.Offset, e entry, dropped bool) bool {
+		archive, unread, gaps := c.log.archive, o.From, c.log.topic.tiered.keys > 0
+		next, epoch, failed := readCommitted(found, o.From, gaps, out.Aborted, func(at protocol.Offset, e entry, dropped bool) bool {
 			if at >= limit {
 				c.log.failf("ReadersSeeWhatIsCommitted: offset %d is read, isolation %d; the high watermark is %d, the last stable offset %d", at, c.isolation, out.Offsets.HighWatermark, out.Offsets.LastStable)
 			}
@@ -112,6 +120,9 @@ func (c *consumer) answered(try int, o log.ReadOptions, out *log.ReadResult, fou
 			}
 			if e.told = out.Offsets.Epoch; at >= o.From {
 				c.log.committedRecordsNeverChange(at, e, "is read")
+				archive.wasSkipped(unread, at, e.told)
+				archive.wasRead(at, e.value, e.told)
+				unread = at + 1
 				s.cover.RecordsRead++
 			}
 			return s.err == nil
@@ -119,15 +130,21 @@ func (c *consumer) answered(try int, o log.ReadOptions, out *log.ReadResult, fou
 		if failed != nil {
 			c.log.failf("ReadersGetWholeBatches: %w", failed)
 		}
+		archive.wasSkipped(unread, next, out.Offsets.Epoch)
 		if c.next = next; epoch != protocol.NoLeaderEpoch {
 			c.last, c.told = epoch, out.Offsets.Epoch // a marker's too
 		}
 	}
-	s.after(s.about(c.d.plan.pause), c.poll)
+	try = c.tries
+	s.after(s.about(c.pause(out)), func() {
+		if c.tries == try { // else it has been rewound
+			c.poll()
+		}
+	})
 }
 
-// valuesOf are those of a batch's records.
-func valuesOf(b []byte, h *batch.Header) (out []value) {
+// recordsOf returns the records of a batch; none of a marker.
+func recordsOf(b []byte, h *batch.Header) (out []placed) {
 	r, err := batch.NewReader(b, 1<<20)
 	if err != nil {
 		return nil
@@ -135,10 +152,16 @@ func valuesOf(b []byte, h *batch.Header) (out []value) {
 	defer r.Close()
 	for range h.Count {
 		var rec batch.Record
-		if ok, err := r.Next(&rec); !ok || err != nil || len(rec.Value) != 8 {
+		if ok, err := r.Next(&rec); !ok || err != nil {
 			return nil
 		}
-		out = append(out, value(binary.BigEndian.Uint64(rec.Value)))
+		for _, v := range rec.Headers.All() {
+			rec.Value = v // of a tombstone
+		}
+		if len(rec.Value) != 8 {
+			return nil
+		}
+		out = append(out, placed{rec.Offset, entry{value(binary.BigEndian.Uint64(rec.Value)), h.LeaderEpoch, -1}})
 	}
 	return out
 }

@@ -43,6 +43,19 @@ type Coverage struct {
 	UnlistedNodes, FirstNodeWarmReturns, FirstNodeColdReturns int // empty nodes that could bootstrap a second cluster
 	SecondClustersStopped, ForgedClaims                       int
 
+	// Tiered runs.
+	ObjectsAdded, ObjectsReplaced, Trims, InitialUploads              int // commits of the catalog
+	ObjectsDeleted, OrphansDeleted                                    int
+	RecordsCompacted, TombstonesRemoved, GapsUploaded                 int
+	BucketReads, Rewinds                                              int // of consumers
+	FollowersAtTieredEnd, HeldLeaders                                 int
+	LeadersBehindBucket, LeadersDivergedFromBucket, LostMarkers       int // that the bucket has put right
+	StoreErrors, StoreStalls, StoreOutages                            int
+	LatePuts, LateDeletes                                             int // after their error, or the end of their process
+	CatalogFailovers, CatalogRecordsCompacted                         int
+	CatalogMessagesLost, CatalogMessagesDoubled, RequestsFenced       int
+	DeleteRecords, SwitchedOn, SwitchedOff, TopicsDeleted, Isolations int
+
 	Uneventful int // runs without a change of a leader or of an in-sync set, in spite of all
 }
 
@@ -52,6 +65,20 @@ func (c *Coverage) Add(o Coverage) {
 	for n := range to.NumField() {
 		to.Field(n).SetInt(to.Field(n).Int() + from.Field(n).Int())
 	}
+}
+
+// missingFromTiered names what some hundred tiered runs must have exercised, and these have not.
+func (c Coverage) missingFromTiered() (missing []string) {
+	for _, name := range []string{
+		"ObjectsReplaced", "Trims", "InitialUploads", "OrphansDeleted", "TombstonesRemoved", "GapsUploaded",
+		"BucketReads", "FollowersAtTieredEnd", "LeadersBehindBucket", "LatePuts", "CatalogRecordsCompacted",
+		"LeadersDivergedFromBucket", "RequestsFenced", "DeleteRecords", "SwitchedOff", "TopicsDeleted",
+	} {
+		if reflect.ValueOf(c).FieldByName(name).Int() == 0 {
+			missing = append(missing, words(name))
+		}
+	}
+	return missing
 }
 
 // String lists all counts, a zero too.

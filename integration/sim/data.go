@@ -30,12 +30,19 @@ type data struct {
 	done      bool // producers write nothing new
 }
 
+// dataTopics begins the names of the topics that hold records.
+const dataTopics = "d"
+
 // topic is one that the simulation has created.
 type topic struct {
 	topicPlan
 	name string
 	id   protocol.TopicID // zero until it is in an image
 	logs []*ledger        // by partition
+
+	// In a tiered run, as of the newest image.
+	isTiered, deleted bool
+	offAt             protocol.Offset // of the image in which tiering was last switched off; 0: never
 }
 
 func newData(s *simulation) *data {
@@ -44,7 +51,7 @@ func newData(s *simulation) *data {
 	}
 	d := &data{s: s, plan: &s.plan.data, began: time.Now(), cuts: map[link]int{}, lost: map[protocol.BrokerID]protocol.ID{}, metrics: replica.NewMetrics(nil)}
 	for n, p := range d.plan.topics {
-		t := &topic{topicPlan: p, name: "d" + strconv.Itoa(n)}
+		t := &topic{topicPlan: p, name: dataTopics + strconv.Itoa(n)}
 		for k := range p.partitions {
 			t.logs = append(t.logs, newLedger(s, t, int32(k)))
 		}
@@ -100,6 +107,9 @@ func (d *data) create(t *topic) {
 		t.id = found.ID
 		return
 	}
+	if t.deleted {
+		return
+	}
 	if n := s.client.leader(); n != nil && inService(img) >= d.plan.replicas {
 		req := kmsg.NewPtrCreateTopicsRequest()
 		req.Version = 7
@@ -108,6 +118,7 @@ func (d *data) create(t *topic) {
 		k.Configs = []kmsg.CreateTopicsRequestTopicConfig{
 			property("min.insync.replicas", strconv.Itoa(t.minInSync)), property("ottla.durability", t.durability()),
 		}
+		k.Configs = append(k.Configs, t.tiered.configs()...)
 		req.Topics = append(req.Topics, k)
 		s.forward(n, req, func(resp kmsg.Response, err error) {
 			if err == nil {

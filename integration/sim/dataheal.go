@@ -24,6 +24,7 @@ func (d *data) progress() error {
 		for _, l := range t.logs {
 			p := l.newest()
 			switch {
+			case l.deleted():
 			case p == nil:
 				return fmt.Errorf("%s does not exist", l)
 			case p.Leader == protocol.NoBroker:
@@ -42,7 +43,7 @@ func (d *data) progress() error {
 		}
 	}
 	for _, p := range d.producers {
-		if p.values != nil {
+		if p.values != nil && !p.log.deleted() {
 			return fmt.Errorf("producer %d of %s has no answer, try %d", p.number, p.log, p.tries)
 		}
 	}
@@ -53,11 +54,20 @@ func (d *data) progress() error {
 			}
 		}
 	}
-	return d.transactionsEnd()
+	if err := d.transactionsEnd(); err != nil {
+		return err
+	}
+	return d.s.tiers.progress()
 }
 
 // replicasAreEqual compares the files of all replicas.
 func (l *ledger) replicasAreEqual() error {
+	if l.deleted() {
+		return nil
+	}
+	if l.archive != nil {
+		return l.localLogsAreEqual()
+	}
 	p := l.newest()
 	var first []byte
 	for n, id := range p.Replicas {
@@ -104,7 +114,7 @@ func (l *ledger) files(n *node) (all []byte, err error) {
 
 // judgeEnd looks at the whole of every partition: what clients were told is there.
 func (d *data) judgeEnd() {
-	if d == nil || d.s.err != nil {
+	if d == nil || d.s.err != nil || d.s.tiers != nil { // there the consumers have read everything
 		return
 	}
 	for _, t := range d.topics {

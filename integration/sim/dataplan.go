@@ -29,6 +29,7 @@ type dataPlan struct {
 type topicPlan struct {
 	partitions, minInSync int
 	memory                bool // its records count before they are on a disk
+	tiered                tieredTopicPlan
 }
 
 func (t *topicPlan) durability() string {

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"strings"
 
 	"ottla/controller/image"
 	"ottla/protocol"
@@ -38,6 +39,9 @@ func (e *effects) note(before, next *image.Image, d *image.Delta) error {
 	for _, c := range d.Configs {
 		value, ok := next.Config(c.Scope, c.Name)[marker]
 		if c.Scope != config.Topic || !ok || value == before.Config(c.Scope, c.Name)[marker] {
+			continue
+		}
+		if strings.HasPrefix(c.Name, dataTopics) { // their retention is real
 			continue
 		}
 		if was, ok := e.set[value]; ok {

@@ -27,6 +27,13 @@ func (l *ledger) whoJoinsHasWhatIsCommitted(b *image.Broker) {
 	if !n.serves(b) || l.rotten(n) {
 		return
 	}
+	if l.archive != nil {
+		if end, err := l.localEnd(n); err != nil || end < l.kept() {
+			l.failf("WhoJoinsHasWhatIsCommitted: node %d has records up to %d (%v), clients know of %d",
+				n.number, end, err, l.kept())
+		}
+		return
+	}
 	files, err := l.files(n)
 	known := l.kept()
 	if err != nil && known > 0 {
@@ -88,6 +95,9 @@ func (l *ledger) durableEnd(n *node, at protocol.Offset) (end protocol.Offset, e
 			end, b = h.NextOffset(), b[h.Size():]
 		}
 		return end, nil
+	}
+	if l.archive != nil { // retention has deleted the offset, or the replica has started beyond it
+		return l.localEnd(n)
 	}
 	return 0, fmt.Errorf("there is no segment for offset %d", at)
 }

@@ -14,6 +14,24 @@ var kept = []uint64{29, 166, 286, 604, 1102, 1214, 1984, 5289, 7245, 9198, 10698
 // began too late, which its follower went by, 8019119 a first checkpoint that a power cut had ended between its files.
 var keptReplicated = []uint64{1, 2, 3, 5, 603, 693, 806, 886, 16024, 20118, 20122, 1002817, 3000748, 8019119}
 
+// keptTiered is the same of tiered runs.
+var keptTiered = []uint64{
+	1823, // a follower has diverged below its leader's log start offset
+	1959, // a follower lags behind its leader's cleaner
+	2051, // the entry of an empty log has to reach its end
+	2528, // retention on a full disk, before the first checkpoint
+	2661, // an empty leader has a log start offset from a replaced history
+	3002, // an empty follower has one, and wants to join the ISR
+	3568, // a follower with older metadata could compact beyond the initial upload
+	3709, // a rebuild is due right after a fencing is committed
+	4133, // the audit is due before the leader knows that its compaction is committed
+	4462, // a new leader's log was truncated below its earlier high watermark
+}
+
+func TestKeptTieredSeeds(t *testing.T) {
+	withTiering(t, func(t *testing.T) { playKept(t, keptTiered) })
+}
+
 func TestKeptSeeds(t *testing.T) { playKept(t, kept) }
 
 func TestKeptReplicatedSeeds(t *testing.T) {

@@ -19,9 +19,10 @@ type ledger struct {
 
 	abandoned protocol.LeaderEpoch // the last one before the operator accepted the loss of its only copy; -1: none
 
-	rot    *rot                 // of a replica; nil: all are whole
-	acks   int                  // that were given
-	acksIn protocol.LeaderEpoch // the last of them
+	rot     *rot                 // of a replica; nil: all are whole
+	archive *archive             // nil unless the run is tiered
+	acks    int                  // that were given
+	acksIn  protocol.LeaderEpoch // the last of them
 
 	known    []entry                                  // by offset
 	places   map[value]protocol.Offset                // of records of idempotent producers
@@ -95,6 +96,9 @@ func (l *ledger) epochsHaveOneHistory(by *node, epoch protocol.LeaderEpoch, base
 		l.failf("EpochsHaveOneHistory: nodes %d and %d both append in epoch %d", was.number, by.number, epoch)
 	}
 	l.leaders[epoch] = by
+	if a := l.archive; a != nil {
+		a.appended = max(a.appended, base+protocol.Offset(len(values))+1) // a marker may follow
+	}
 	for n, v := range values {
 		at := spot{epoch, base + protocol.Offset(n)}
 		if was, ok := l.appended[at]; ok && was != v {
@@ -106,9 +110,12 @@ func (l *ledger) epochsHaveOneHistory(by *node, epoch protocol.LeaderEpoch, base
 
 // acknowledged takes what a producer with acks=all is told: AcknowledgedRecordsAreKept rests on it.
 func (l *ledger) acknowledged(by protocol.LeaderEpoch, base protocol.Offset, values []value) {
+	if l.deleted() {
+		return
+	}
 	l.s.cover.RecordsAcked += len(values)
 	epoch := l.newest().LeaderEpoch
-	if l.acks++; l.acks%ackedLook == 0 || epoch != l.acksIn {
+	if l.acks++; (l.acks%ackedLook == 0 || epoch != l.acksIn) && by > l.abandoned { // else the ISR is a later history's
 		l.acksIn = epoch
 		l.acknowledgedRecordsAreOnAllDisks(base + protocol.Offset(len(values)))
 	}
@@ -156,6 +163,7 @@ func (l *ledger) idempotentRecordsAreStoredOnce(at protocol.Offset, v value) {
 	}
 	if was, ok := l.places[v]; ok && was != at {
 		switch {
+		case l.archive.forgets(min(was, at)):
 		case l.mayLose(l.known[was].told):
 			l.lose(was)
 		case l.mayLose(l.known[at].told):
@@ -191,8 +199,8 @@ func read(b []byte, from protocol.Offset, each func(at protocol.Offset, e entry)
 		if h.BaseOffset > next || h.NextOffset() <= next && next == from {
 			return next, fmt.Errorf("the batch at offset %d comes where %d is expected", h.BaseOffset, next)
 		}
-		for n, v := range valuesOf(b[:h.Size()], &h) {
-			if !each(h.BaseOffset+protocol.Offset(n), entry{v, h.LeaderEpoch, -1}) {
+		for _, r := range recordsOf(b[:h.Size()], &h) {
+			if !each(r.at, r.entry) {
 				return next, nil
 			}
 		}

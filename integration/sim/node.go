@@ -16,9 +16,12 @@ type node struct {
 	disk   *disk
 	clock  clock
 
-	joins     bool // with an empty disk; the other one founds the cluster
-	up        bool
-	silent    bool // its broker says nothing any more
+	joins  bool // with an empty disk; the other one founds the cluster
+	up     bool
+	silent bool // its broker says nothing any more
+
+	mutedUntil time.Duration // its broker leaves out its heartbeats
+
 	gone      bool // for good: it was taken out of service
 	away      bool // for now: it is not restarted
 	starts    int

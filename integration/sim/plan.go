@@ -53,7 +53,8 @@ type plan struct {
 	outages      time.Duration // the same for long outages
 	rebuildAfter time.Duration // ottla.rebuild.after.ms; 0: the default
 
-	data dataPlan // of a replicated run
+	data  dataPlan // of a replicated run
+	tiers tierPlan // of a tiered run
 }
 
 // features are the levels that the cluster is founded with.

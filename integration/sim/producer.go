@@ -31,6 +31,7 @@ type producer struct {
 	epoch      protocol.LeaderEpoch // in which that leads, as far as is known
 	wrote      int                  // batches that were answered with success
 	told       protocol.LeaderEpoch // the epoch of the leader that did so last
+	base       protocol.Offset      // of the last batch that was acknowledged
 	txn        *transaction         // under way; nil: it writes none
 	pepoch     protocol.ProducerEpoch
 }
@@ -82,7 +83,7 @@ func (p *producer) next() {
 			v |= idempotent
 		}
 		p.values = append(p.values, v)
-		b.Add(time.Now().UnixMilli(), nil, binary.BigEndian.AppendUint64(nil, uint64(v)))
+		p.add(b, v)
 	}
 	p.records = b.Build(nil)
 	if t := p.txn; t != nil {
@@ -95,10 +96,29 @@ func (p *producer) next() {
 	p.send()
 }
 
+// add appends the record of a value. A tombstone carries it in a header.
+func (p *producer) add(b *batch.Builder, v value) {
+	now, raw := time.Now().UnixMilli(), binary.BigEndian.AppendUint64(nil, uint64(v))
+	if a := p.log.archive; a != nil {
+		a.made[v] = p.d.s.now
+	}
+	topic := &p.log.topic.tiered
+	if topic.keys == 0 {
+		b.Add(now, nil, raw)
+	} else if key, tombstone := topic.key(v); tombstone {
+		b.Add(now, []byte{key}, nil, batch.RecordHeader{Value: raw})
+	} else {
+		b.Add(now, []byte{key}, raw)
+	}
+}
+
 // send asks whom it takes for the leader. The request may be lost, or come when the producer has long sent it again.
 func (p *producer) send() {
 	s := p.d.s
 	p.tries++
+	if p.log.deleted() {
+		return
+	}
 	try := p.tries
 	s.after(p.d.plan.patience, func() {
 		if p.tries == try {
@@ -168,7 +188,7 @@ func (p *producer) answered(try int, by protocol.LeaderEpoch, err error) {
 		s.after(s.about(p.d.plan.pause), p.next)
 		return
 	case errors.Is(err, kerr.OutOfOrderSequenceNumber), errors.Is(err, kerr.DuplicateSequenceNumber), errors.Is(err, kerr.UnknownProducerID):
-		if p.acks == acksAll && !p.log.mayLose(p.told) {
+		if p.acks == acksAll && !p.log.mayLose(p.told) && !p.log.archive.forgets(p.base) {
 			p.log.failf("ProducersAreRemembered: producer %d is told %w", p.number, err)
 			return
 		}
@@ -286,6 +306,7 @@ func (r *replicas) answerClients() {
 		default:
 			r.n.s.say("%d acknowledges %v of %s at %d", r.n.number, q.values, q.log, q.base)
 			q.log.acknowledged(q.by, q.base, q.values)
+			q.producer.base = max(q.producer.base, q.base)
 			q.answer(nil)
 		}
 	}

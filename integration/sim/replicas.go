@@ -24,6 +24,7 @@ type replicas struct {
 	store   *log.Store
 	manager *replica.Manager
 	waits   *purgatory.Purgatory
+	storage *storage // nil unless the run is tiered
 
 	leaders []*node                 // of whom this broker follows something
 	streams map[*node]*stream       // to them
@@ -43,12 +44,14 @@ func newReplicas(n *node, c *controller) *replicas {
 	}
 	r := &replicas{n: n, store: c.store, waits: purgatory.New(), streams: map[*node]*stream{}, retry: map[*node]time.Duration{}}
 	r.store.Serial()
+	r.storage = newStorage(r)
 	static := map[string]string{
 		"replica.lag.time.max.ms": strconv.FormatInt(d.plan.lag.Milliseconds(), 10), "log.segment.bytes": strconv.FormatInt(d.plan.segmentBytes, 10), "log.index.interval.bytes": "512",
 	}
 	r.manager = replica.New(replica.Options{
 		Store: r.store, Broker: n.id, Incarnation: n.incarnation(), Settings: func() config.Values { return config.Values{Static: static} }, Controller: r, Logger: n.s.logger().With("node", n.number), Metrics: d.metrics,
 		Leaders: replica.Leaders{Epoch: func() protocol.BrokerEpoch { return n.broker.epoch }},
+		Tier:    r.storage.attach(),
 	})
 	n.s.after(n.s.about(d.plan.checkpoint), r.checkpoint)
 	return r
@@ -119,6 +122,7 @@ func (r *replicas) work() {
 	r.answerFollowers()
 	r.callLeaders()
 	r.answerClients()
+	r.storage.step()
 	r.planFlush()
 	if err := r.n.controller.log.Err(); err != nil {
 		r.n.ended(err)

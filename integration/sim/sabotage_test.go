@@ -3,11 +3,13 @@
 package sim
 
 import (
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"ottla/controller/sabotage"
+	tiering "ottla/internal/storage/sabotage"
 	replication "ottla/replica/sabotage"
 )
 
@@ -29,6 +31,17 @@ var finds = map[sabotage.Bug]string{
 	sabotage.MembersRefuseToStart:     "NodesWithDataStart",
 	sabotage.UnlistedNodeBootstraps:   "OneClusterIsBootstrapped",
 	sabotage.SkipDelta:                "DeltasLeadFromImageToImage",
+
+	tiering.TierIgnoresDivergence: "TheBucketWins",
+	tiering.TierUploadsUnstable:   "OnlyDecidedRecordsAreUploaded",
+	tiering.TierAnnouncesEarly:    "OnlyTieredRecordsLeaveTheLog",
+	tiering.TierFloorIgnoresOpen:  "OpenUploadsAreNoOrphans",
+	tiering.CatalogIgnoresClaim:   "OldClaimsChangeNothing",
+	tiering.DeleteBeforeJournal:   "JournaledObjectsExist",
+	tiering.SweepAboveFloor:       "OpenUploadsAreNoOrphans",
+	tiering.ForgetSpanningAborts:  "ConsumersSeeWhatWasDecided",
+	tiering.SkipCleanObjects:      "SupersededRecordsStayGone",
+	tiering.CleanedTooEarly:       "SupersededRecordsStayGone",
 }
 
 // TestPlantedBugsAreFound plants each bug in turn: its invariant must find it.
@@ -40,6 +53,16 @@ func TestPlantedBugsAreFound(t *testing.T) {
 func TestPlantedBugsOfReplicationAreFound(t *testing.T) {
 	withReplication(t, func(t *testing.T) {
 		findAll(t, append([]sabotage.Bug{sabotage.EmptiedNodeLeads}, replication.Bugs...))
+	})
+}
+
+// TestPlantedBugsOfTieringAreFound does the same to tiered runs.
+func TestPlantedBugsOfTieringAreFound(t *testing.T) {
+	withTiering(t, func(t *testing.T) {
+		findAll(t, append([]sabotage.Bug{
+			tiering.TierIgnoresDivergence, tiering.TierUploadsUnstable, tiering.TierAnnouncesEarly,
+			tiering.TierFloorIgnoresOpen,
+		}, slices.Concat(tiering.Catalog, tiering.Objects)...))
 	})
 }
 

@@ -22,7 +22,8 @@ func runShards(t *testing.T, n int) {
 	var wg sync.WaitGroup
 	for k := range *shards {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestSeeds$", "-test.timeout=6h", fmt.Sprintf("-seeds=%d", n), fmt.Sprintf("-seed=%d", *seed), fmt.Sprintf("-events=%d", *events),
-			fmt.Sprintf("-twice=%v", *twice), fmt.Sprintf("-replicated=%v", *replicated), fmt.Sprintf("-shards=%d", *shards), fmt.Sprintf("-shard=%d", k))
+			fmt.Sprintf("-twice=%v", *twice), fmt.Sprintf("-replicated=%v", *replicated), fmt.Sprintf("-tiered=%v", *tiered),
+			fmt.Sprintf("-shards=%d", *shards), fmt.Sprintf("-shard=%d", k))
 		cmd.Env = append(os.Environ(), "GOGC=1000") // little lives, and much is thrown away
 		out, err := cmd.StdoutPipe()
 		if err != nil {
@@ -56,5 +57,6 @@ func runShards(t *testing.T, n int) {
 		})
 	}
 	wg.Wait()
+	checkCoverage(t, total)
 	t.Logf("%d seeds from %d on\n%s", n, *seed, total)
 }

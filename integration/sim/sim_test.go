@@ -18,18 +18,18 @@ var (
 	twice      = flag.Bool("twice", false, "play each seed twice and compare the traces")
 	verbose    = flag.Bool("watch", false, "tell every event")
 	replicated = flag.Bool("replicated", false, "with records that are written, replicated and read")
+	tiered     = flag.Bool("tiered", false, "the same with tiered storage")
 	shards     = flag.Int("shards", 1, "how many processes share the seeds")
 	shard      = flag.Int("shard", -1, "which of them this one is; set by the first process")
 )
 
-// maxFailures is how many seeds may fail before no more are played.
-const maxFailures = 3
+var maxFailures = flag.Int("failures", 3, "how many seeds may fail before no more are played")
 
 // play runs one seed in a test of its own: crypto/rand is seeded for its duration.
 func play(t *testing.T, n uint64, watch io.Writer) (r Result) {
 	t.Run(fmt.Sprint(n), func(t *testing.T) {
 		cryptotest.SetGlobalRandom(t, n)
-		o := Options{Events: *events, Watch: watch, Replicated: *replicated}
+		o := Options{Events: *events, Watch: watch, Replicated: *replicated || *tiered, Tiered: *tiered}
 		if !o.Replicated {
 			r = Run(n, o)
 			return
@@ -46,6 +46,9 @@ func TestSeeds(t *testing.T) {
 		if n = few; *replicated {
 			n = few / 2
 		}
+		if *tiered {
+			n = few / 12
+		}
 		if testing.Short() {
 			n /= 5
 		}
@@ -61,6 +64,9 @@ func TestSeeds(t *testing.T) {
 	mode := ""
 	if *replicated {
 		mode = " REPLICATED=1"
+	}
+	if *tiered {
+		mode = " TIERED=1"
 	}
 	var total Coverage
 	var all uint64
@@ -82,7 +88,7 @@ func TestSeeds(t *testing.T) {
 		}
 		if r.Err != nil {
 			t.Errorf("seed %d: %v\n%s\nthe last events:\n%s\nrepeat: make sim SEED=%d%s", this, r.Err, r.Plan, r.Tail, this, mode)
-			if failures++; failures >= maxFailures {
+			if failures++; failures >= *maxFailures {
 				break
 			}
 		}
@@ -94,11 +100,28 @@ func TestSeeds(t *testing.T) {
 		}
 		fmt.Println(coverageLine + string(counts))
 	}
+	checkCoverage(t, total)
 	t.Logf("%d seeds from %d on, traces %016x\n%s", n, *seed, all, total)
+}
+
+// checkCoverage fails if many tiered seeds have left something unexercised.
+func checkCoverage(t *testing.T, c Coverage) {
+	if missing := c.missingFromTiered(); *tiered && c.Seeds >= 200 && len(missing) > 0 {
+		t.Errorf("%d seeds have had no %q", c.Seeds, missing)
+	}
 }
 
 // TestReplicatedSeeds plays seeds with records that are written, replicated and read.
 func TestReplicatedSeeds(t *testing.T) { withReplication(t, TestSeeds) }
+
+// TestTieredSeeds plays seeds with tiered storage.
+func TestTieredSeeds(t *testing.T) { withTiering(t, TestSeeds) }
+
+func withTiering(t *testing.T, test func(*testing.T)) {
+	defer func(was bool) { *tiered = was }(*tiered)
+	*tiered = true
+	test(t)
+}
 
 func withReplication(t *testing.T, test func(*testing.T)) {
 	defer func(was bool) { *replicated = was }(*replicated)

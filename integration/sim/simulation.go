@@ -15,6 +15,8 @@ type Options struct {
 	Events int
 	// Replicated has records written, replicated and read. It wants a synctest bubble, without other goroutines.
 	Replicated bool
+	// Tiered adds tiered storage to a replicated run.
+	Tiered bool
 	// Watch, if not nil, is told every event.
 	Watch io.Writer
 }
@@ -50,6 +52,7 @@ type simulation struct {
 	judge  judge
 	client client
 	data   *data         // nil: there is nothing but the quorum
+	tiers  *tiers        // nil: no topic is tiered
 	calm   time.Duration // when a node was started last, or a leader elected
 	healed bool          // no fault begins any more
 	err    error
@@ -63,6 +66,9 @@ func Run(seed uint64, o Options) (r Result) {
 	if o.Replicated {
 		s.plan.replicate(rand.New(rand.NewPCG(seed, 3)))
 	}
+	if o.Tiered {
+		s.plan.tier(rand.New(rand.NewPCG(seed, tierStream)))
+	}
 	s.plan.drawHealing(rand.New(rand.NewPCG(seed, 4)))
 	s.net, s.judge, s.client = newNetwork(s), newJudge(s), newClient(s)
 	defer func() {
@@ -71,6 +77,7 @@ func Run(seed uint64, o Options) (r Result) {
 		}
 		r = Result{Hash: s.trace.hash, Coverage: s.cover, Plan: fmt.Sprintf("%+v", s.plan), Err: s.err, Tail: s.trace.tail()}
 	}()
+	defer func() { s.tiers.stopJobs() }()
 	s.playForming(rand.New(rand.NewPCG(seed, formingStream)))
 	s.begin()
 	for !s.enough(o.Events) && s.err == nil {
@@ -86,6 +93,7 @@ func Run(seed uint64, o Options) (r Result) {
 // begin founds the cluster and plans the first of everything.
 func (s *simulation) begin() {
 	s.data = newData(s)
+	s.tiers = newTiers(s)
 	for range s.plan.nodes {
 		s.addNode()
 	}
@@ -94,12 +102,13 @@ func (s *simulation) begin() {
 	if s.data != nil {
 		s.data.start()
 	}
+	s.tiers.start()
 }
 
 // enough tells whether what belongs to every run has happened. A run without it shows nothing, and fails.
 func (s *simulation) enough(events int) bool {
 	c := &s.cover
-	if c.Events >= events && c.Crashes >= minCrashes && c.Elections > 0 && s.data.enough() {
+	if c.Events >= events && c.Crashes >= minCrashes && c.Elections > 0 && s.data.enough() && s.tiers.enough() {
 		return true
 	}
 	if s.now > maxVirtual {
@@ -110,7 +119,7 @@ func (s *simulation) enough(events int) bool {
 
 // crashWhoShould makes up for crashes that are missing when there were events enough. A busy cluster would have tens of thousands until they come by themselves.
 func (s *simulation) crashWhoShould(events int) {
-	if over := s.cover.Events - events; over >= 0 && over%crashEvery == 0 && s.cover.Crashes < minCrashes {
+	if over := s.cover.Events - events; over >= 0 && over%crashEvery == 0 && s.cover.Crashes < minCrashes && s.tiers.enough() {
 		s.crashOne()
 	}
 }

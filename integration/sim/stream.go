@@ -202,8 +202,11 @@ func (c *parked) answer(now bool) bool {
 	const most = 1 << 20
 	for left := most; (left > 0 || !any) && c.sub.Next(left, !any, &p, &found); left -= found.Size {
 		any = true
-		reply = p.Append(reply, peer.ReplicateVersion)
+		reply = p.Append(reply, peer.TieredReplicateVersion)
 		s.say("%d answers %d: %d-%d %d bytes, error %d, diverging %d at %d", c.to.n.number, c.from.n.number, p.ID[15], p.Partition, p.Size, p.ErrorCode, p.DivergingEpoch, p.DivergingEnd)
+		if p.Restart != nil {
+			s.cover.FollowersAtTieredEnd++
+		}
 		if p.DivergingEpoch >= 0 {
 			s.cover.Truncations++
 			s.cover.RecordsCut += int(max(0, c.wants[p.TopicIDPartition]-p.DivergingEnd))
@@ -217,10 +220,14 @@ func (c *parked) answer(now bool) bool {
 			}
 			found.Source.Release()
 			reply = append(reply, records...)
+			if s.tiers != nil {
+				a := s.data.ledger(p.ID, int(p.Partition)).archive
+				a.copied(c.to.n, c.from.n, c.wants[p.TopicIDPartition], records)
+			}
 		}
 	}
 	for (any || now) && c.sub.Watermark(&p) {
-		reply = p.Append(reply, peer.ReplicateVersion)
+		reply = p.Append(reply, peer.TieredReplicateVersion)
 	}
 	if any || now {
 		c.reply(reply)

@@ -77,7 +77,8 @@ func (q *produce) enlist(to *node, h *batch.Header) (asked bool) {
 }
 
 // readCommitted is read for a consumer with isolation.level=read_committed: dropped says that the record is one of a transaction that was aborted. epoch is that of the last batch.
-func readCommitted(b []byte, from protocol.Offset, list []protocol.AbortedTransaction, each func(at protocol.Offset, e entry, dropped bool) bool) (next protocol.Offset, epoch protocol.LeaderEpoch, err error) {
+// gaps says that compaction may have removed batches, or their records.
+func readCommitted(b []byte, from protocol.Offset, gaps bool, list []protocol.AbortedTransaction, each func(at protocol.Offset, e entry, dropped bool) bool) (next protocol.Offset, epoch protocol.LeaderEpoch, err error) {
 	under := map[protocol.ProducerID]bool{}
 	next, epoch = from, protocol.NoLeaderEpoch
 	for len(b) > 0 {
@@ -88,7 +89,10 @@ func readCommitted(b []byte, from protocol.Offset, list []protocol.AbortedTransa
 		for len(list) > 0 && list[0].FirstOffset <= h.LastOffset() {
 			under[list[0].ProducerID], list = true, list[1:]
 		}
-		if h.Attributes.Control() {
+		if gaps {
+			next = max(next, h.BaseOffset)
+		}
+		if h.Attributes.Control() && (h.Count > 0 || !gaps) {
 			if m, ok, err := batch.ParseMarker(b[:h.Size()], 1<<20); err != nil || !ok {
 				return next, epoch, fmt.Errorf("the marker at offset %d: %v, %w", h.BaseOffset, ok, err)
 			} else if m.Type == batch.MarkerAbort {
@@ -118,7 +122,7 @@ func (l *ledger) consumersSeeWhatWasDecided(at protocol.Offset, v value, dropped
 // transactionsEnd tells of a consumer with read_committed that waits for a transaction which nobody will end.
 func (d *data) transactionsEnd() error {
 	for _, c := range d.consumers {
-		if c.isolation > 0 && c.next < protocol.Offset(len(c.log.known)) && !c.log.hasLost() {
+		if c.isolation > 0 && c.next < protocol.Offset(len(c.log.known)) && !c.log.hasLost() && !c.log.deleted() {
 			return fmt.Errorf("a consumer of %s with read_committed is at offset %d of %d", c.log, c.next, len(c.log.known))
 		}
 	}

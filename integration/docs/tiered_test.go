@@ -1,0 +1,34 @@
+package docs
+
+import (
+	"strings"
+	"testing"
+)
+
+const tieredPage = "docs/tiered-storage.md"
+
+func TestTieredStorageFromTheShell(t *testing.T) {
+	runSections(t, newShell(t), gettingStarted+" "+tieredPage, "Start a node", "Start on one node",
+		"Switching on and off")
+}
+
+// TestTieredStorageRestores follows the steps that the page gives in prose too.
+func TestTieredStorageRestores(t *testing.T) {
+	commands := func(page, heading string) (script string) {
+		_, blocks := parse(read(t, page))
+		for _, b := range blocks {
+			if b.heading == heading && b.language == "sh" {
+				script += b.text
+			}
+		}
+		return script
+	}
+	out := newShell(t).run(t, commands(gettingStarted, "Start a node")+commands(tieredPage, "Start on one node")+
+		commands(gettingStarted, "Stop the node")+"{\n"+commands(tieredPage, "Restore")+`} > report
+		eval "$(grep '^  ottla serve' report)" > restored.log 2>&1 &
+		ottla cluster health --wait 60s
+		echo "read $(ottla consume orders --exit-at-end | grep -c .) records"`)
+	if !strings.Contains(out, "read 1000 records") {
+		t.Errorf("the restored node lacks records:\n%s", out)
+	}
+}

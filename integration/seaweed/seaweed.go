@@ -1,0 +1,190 @@
+// Package seaweed starts SeaweedFS as an S3 store for tests. The server and its clients use only loopback
+// addresses and static credentials.
+package seaweed
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/netip"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"ottla/integration/process"
+	"ottla/internal/storage/bucket"
+)
+
+// What a Server has.
+const (
+	Bucket    = "ottla"
+	Region    = "us-east-1"
+	AccessKey = "test-access-key"
+	SecretKey = "test-secret-key"
+	// ReaderAccessKey, with SecretKey, may only read and list.
+	ReaderAccessKey = "test-reader-key"
+)
+
+const identities = `{"identities": [
+	{"name": "admin", "credentials": [{"accessKey": "` + AccessKey + `", "secretKey": "` + SecretKey + `"}],
+	 "actions": ["Admin", "Read", "Write", "List"]},
+	{"name": "reader", "credentials": [{"accessKey": "` + ReaderAccessKey + `", "secretKey": "` + SecretKey + `"}],
+	 "actions": ["Read", "List"]}]}`
+
+// Server is a running SeaweedFS with an empty bucket named Bucket.
+type Server struct {
+	Address  string // HOST:PORT of the S3 API
+	Endpoint string // http://HOST:PORT
+
+	process *process.Process
+}
+
+// Start starts a server that ends with the test. That takes some seconds, so tests should share one and
+// use a prefix each.
+func Start(t testing.TB) *Server {
+	t.Helper()
+	s, err := Launch(t.Context(), t.TempDir())
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(s.Kill)
+	return s
+}
+
+// Launch starts a server over an empty directory, for a program that is not a test. The caller kills it.
+func Launch(ctx context.Context, dir string) (*Server, error) {
+	weed, err := find()
+	if err != nil {
+		return nil, err
+	}
+	config := filepath.Join(dir, "identities.json")
+	if err := os.WriteFile(config, []byte(identities), 0o600); err != nil {
+		return nil, err
+	}
+	args := []string{"server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false",
+		"-master.volumeSizeLimitMB=1024", "-volume.max=64", "-volume.minFreeSpace=0", "-volume.preStopSeconds=0",
+		"-master.peers=none", "-filer", "-filer.localSocket=filer.sock",
+		"-s3", "-s3.config=" + config, "-s3.localSocket=s3.sock", "-s3.port.iceberg=0"}
+	flags := []string{"s3.port", "s3.port.grpc", "master.port", "master.port.grpc", "volume.port", "volume.port.grpc",
+		"filer.port", "filer.port.grpc"}
+	var addresses []string
+	for len(addresses) < len(flags) {
+		address, err := process.FreeAddress()
+		if err != nil {
+			return nil, err
+		}
+		if !slices.Contains(addresses, address) {
+			args = append(args, "-"+flags[len(addresses)]+"="+strings.TrimPrefix(address, "127.0.0.1:"))
+			addresses = append(addresses, address)
+		}
+	}
+	cmd := exec.Command(weed, args...)
+	// SeaweedFS would take credentials and settings from the environment and the home directory.
+	cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, "TMPDIR=" + dir}
+	endWithParent(cmd)
+
+	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
+	defer cancel()
+	s := &Server{Address: addresses[0], Endpoint: "http://" + addresses[0]}
+	if s.process, err = process.Start(ctx, cmd, s.Address); err != nil {
+		return nil, fmt.Errorf("start SeaweedFS: %w", err)
+	}
+	if err := s.createBucket(ctx); err != nil {
+		s.Kill()
+		return nil, fmt.Errorf("create a bucket in SeaweedFS: %w\n%s", err, s.process.Said())
+	}
+	return s, nil
+}
+
+// Kill ends the server.
+func (s *Server) Kill() { s.process.Kill() }
+
+// find looks for the program in $OTTLA_WEED, the repository's bin/tools/bin and the PATH.
+func find() (string, error) {
+	if weed := os.Getenv("OTTLA_WEED"); weed != "" {
+		return filepath.Abs(weed)
+	}
+	dir, err := os.Getwd()
+	for ; err == nil && dir != filepath.Dir(dir); dir = filepath.Dir(dir) {
+		if _, err := os.Stat(filepath.Join(dir, "go.mod")); err == nil {
+			if weed, err := exec.LookPath(filepath.Join(dir, "bin/tools/bin/weed")); err == nil {
+				return weed, nil
+			}
+			break
+		}
+	}
+	if weed, err := exec.LookPath("weed"); err == nil {
+		return weed, nil
+	}
+	return "", errors.New("SeaweedFS is not installed: run `.ci/install verify`, or set OTTLA_WEED to `weed`'s path")
+}
+
+// createBucket returns once the bucket takes objects.
+func (s *Server) createBucket(ctx context.Context) error {
+	transport := &http.Transport{DialContext: Dial}
+	defer transport.CloseIdleConnections()
+	client, err := minio.New(s.Address, &minio.Options{
+		Creds: credentials.NewStaticV4(AccessKey, SecretKey, ""), Region: Region, Transport: transport,
+		BucketLookup: minio.BucketLookupPath, MaxRetries: 1,
+	})
+	if err != nil {
+		return err
+	}
+	steps := []func() error{
+		func() error { return client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{Region: Region}) },
+		func() error {
+			_, err := client.PutObject(ctx, Bucket, "ready", strings.NewReader("ready"), 5, minio.PutObjectOptions{})
+			return err
+		},
+		func() error { return client.RemoveObject(ctx, Bucket, "ready", minio.RemoveObjectOptions{}) },
+	}
+	for _, step := range steps {
+		for err := step(); err != nil; err = step() {
+			if minio.ToErrorResponse(err).Code == minio.BucketAlreadyOwnedByYou {
+				break
+			}
+			select {
+			case <-time.After(100 * time.Millisecond):
+			case <-ctx.Done():
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// Config returns the configuration of a store under the given prefix, whose client can dial only loopback.
+func (s *Server) Config(prefix string) bucket.Config {
+	return bucket.Config{
+		URL: "s3://" + Bucket + "/" + prefix, Endpoint: s.Endpoint, Region: Region,
+		Credentials: "static", AccessKey: AccessKey, SecretKey: SecretKey, Dial: Dial,
+	}
+}
+
+// Settings returns the node settings of a store under the given prefix. To go through a Proxy, replace
+// ottla.storage.endpoint.
+func (s *Server) Settings(prefix string) map[string]string {
+	c := s.Config(prefix)
+	return map[string]string{
+		"ottla.storage.url": c.URL, "ottla.storage.endpoint": c.Endpoint, "ottla.storage.region": c.Region,
+		"ottla.storage.credentials": c.Credentials,
+		"ottla.storage.access.key":  c.AccessKey, "ottla.storage.secret.key": c.SecretKey,
+	}
+}
+
+// Dial connects only to loopback IP addresses, and resolves no names.
+func Dial(ctx context.Context, network, address string) (net.Conn, error) {
+	if to, err := netip.ParseAddrPort(address); err != nil || !to.Addr().IsLoopback() {
+		return nil, fmt.Errorf("tests dial only loopback IP addresses, not %s", address)
+	}
+	return new(net.Dialer).DialContext(ctx, network, address)
+}
