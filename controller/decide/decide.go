@@ -34,6 +34,9 @@ type Env struct {
 	Mutations *quota.Buckets
 	// StaticUnclean tells whether a broker's own properties allow unclean elections; nil: none do.
 	StaticUnclean func(protocol.BrokerID) bool
+	// MayCompact is false for a broker that has said that its own properties do not make compaction
+	// the default; nil: all have said so.
+	MayCompact func(protocol.BrokerID) bool
 }
 
 // Outcome is a decision: what to write, none if nothing changes, and what to answer once it is committed.

@@ -14,6 +14,9 @@ const (
 	// uncleanTag is an empty field of a heartbeat: the broker's properties have
 	// unclean.leader.election.enable=true.
 	uncleanTag = 10_001
+	// compactTag is an empty field of a heartbeat: the log.cleanup.policy of the broker's properties
+	// includes compact.
+	compactTag = 10_003
 	// sessionTag is a field of the responses to heartbeats and registrations: the controller's
 	// broker.session.timeout.ms as a uvarint.
 	sessionTag = 10_000
@@ -25,6 +28,14 @@ func SetStaticUnclean(req *kmsg.BrokerHeartbeatRequest) { req.UnknownTags.Set(un
 // StaticUnclean tells whether SetStaticUnclean marked the heartbeat.
 func StaticUnclean(req *kmsg.BrokerHeartbeatRequest) bool {
 	return hasTag(&req.UnknownTags, uncleanTag)
+}
+
+// SetStaticCompact marks a heartbeat of a broker whose properties make compaction the default.
+func SetStaticCompact(req *kmsg.BrokerHeartbeatRequest) { req.UnknownTags.Set(compactTag, []byte{}) }
+
+// StaticCompact tells whether SetStaticCompact marked the heartbeat.
+func StaticCompact(req *kmsg.BrokerHeartbeatRequest) bool {
+	return hasTag(&req.UnknownTags, compactTag)
 }
 
 // HasLoads tells whether TellLoads wrote to the heartbeat.

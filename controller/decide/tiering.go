@@ -7,10 +7,12 @@ package decide
 import (
 	"cmp"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -24,6 +26,8 @@ const storeTag = 10_002
 const noStoreSeen = "-"
 
 // checkTiering checks the tiered storage settings among the overrides that a topic is to have.
+// The limits of retention and copy lag are checked against this node's defaults, as in Kafka. A broker
+// with other defaults loses nothing by them: no record leaves its log before it is tiered or expired.
 func (d *decision) checkTiering(topic string, overrides map[string]string) error {
 	wasTiered := config.Tiered(d.view.Config(config.Topic, topic))
 	v := d.broker()
@@ -33,15 +37,10 @@ func (d *decision) checkTiering(topic string, overrides map[string]string) error
 			return err
 		}
 	}
-	if wasTiered && !config.Tiered(overrides) && d.compacted(topic) {
-		return protocol.Errorf(kerr.InvalidConfig, "Switching tiered storage off deletes every record that has been "+
-			"compacted in the object store, whatever the local retention. To keep them, leave it on and set "+
-			"`remote.log.copy.disable=true`. To accept the loss, first set `cleanup.policy=delete`.")
-	}
-	if wasTiered && !config.Tiered(overrides) && !v.Bool("remote.log.delete.on.disable") {
-		return protocol.Errorf(kerr.InvalidConfig, "Switching tiered storage off deletes the records that are only "+
-			"in the object store. To keep them readable, set `remote.storage.enable=true,remote.log.copy.disable=true`. "+
-			"To delete them, set `remote.storage.enable=false,remote.log.delete.on.disable=true`.")
+	if wasTiered && !config.Tiered(overrides) {
+		if err := d.maySwitchOff(topic, v); err != nil {
+			return err
+		}
 	}
 	if err := config.ValidateTiering(v); err != nil {
 		return kind(kerr.InvalidConfig, err)
@@ -49,11 +48,49 @@ func (d *decision) checkTiering(topic string, overrides map[string]string) error
 	return nil
 }
 
-// compacted tells whether a topic's cleanup.policy includes compact before the request.
-func (d *decision) compacted(topic string) bool {
-	v := d.broker()
-	v.Override = d.view.Config(config.Topic, topic)
-	return slices.Contains(v.List("cleanup.policy"), "compact")
+const compactedLoss = "Switching tiered storage off deletes every record that has been compacted in the object " +
+	"store, whatever the local retention. To keep them, leave it on and set `remote.log.copy.disable=true`. " +
+	"To accept the loss, first set `cleanup.policy=delete`."
+
+// maySwitchOff checks that the operator accepts what switching tiering off deletes. The cleanup.policy
+// counts as it is before the request, and on each broker that has a replica.
+func (d *decision) maySwitchOff(topic string, after config.Values) error {
+	t := d.view.Topic(topic)
+	if t == nil { // checkResource refuses it
+		return nil
+	}
+	shared := d.settings(t)
+	if shared.Static = nil; config.Compacted(shared) {
+		return protocol.Errorf(kerr.InvalidConfig, compactedLoss)
+	}
+	for _, b := range d.view.Brokers() {
+		hasReplica := func(p image.Partition) bool { return slices.Contains(p.Replicas, b.ID) }
+		if config.Compacted(d.policyOn(b.ID, t)) && slices.ContainsFunc(t.Partitions, hasReplica) {
+			return protocol.Errorf(kerr.InvalidConfig, "The log.cleanup.policy of broker %d includes compact, or is "+
+				"not known because the controller has not heard from that broker. "+compactedLoss, b.ID)
+		}
+	}
+	if !after.Bool("remote.log.delete.on.disable") {
+		return protocol.Errorf(kerr.InvalidConfig, "Switching tiered storage off deletes the records that are only "+
+			"in the object store. To keep them readable, set `remote.storage.enable=true,remote.log.copy.disable=true`. "+
+			"To delete them, set `remote.storage.enable=false,remote.log.delete.on.disable=true`.")
+	}
+	return nil
+}
+
+var compactSettings = map[string]string{"log.cleanup.policy": "compact"}
+
+// policyOn returns the layers from which a broker takes the cleanup.policy of t. The properties of
+// another node are known only from its heartbeats, and count as compact until it has sent one.
+func (d *decision) policyOn(id protocol.BrokerID, t *image.Topic) config.Values {
+	v := d.settings(t)
+	v.DynamicBroker = d.view.Config(config.Broker, strconv.Itoa(int(id)))
+	if id != d.view.ControllerID() {
+		if v.Static = nil; d.MayCompact != nil && d.MayCompact(id) {
+			v.Static = compactSettings
+		}
+	}
+	return v
 }
 
 func (d *decision) mayTier(topic string) error {

@@ -40,6 +40,7 @@ func (m *Machine) heartbeat(now time.Time, offset protocol.Offset, req *kmsg.Bro
 	}
 	s.full = len(req.CordonedLogDirs) > 0
 	s.unclean = decide.StaticUnclean(req)
+	s.noCompaction = !decide.StaticCompact(req)
 	m.told(s, req)
 	switch {
 	case resp.ShouldShutdown:

@@ -36,6 +36,8 @@ type session struct {
 	free  int64     // bytes on its disks, as far as it has told; 0: it has not
 	// unclean says that the broker's properties have unclean.leader.election.enable=true.
 	unclean bool
+	// noCompaction says that the log.cleanup.policy of the broker's properties is known to lack compact.
+	noCompaction bool
 	// incarnation is the process that registered.
 	incarnation protocol.ID
 	// applied is the metadata offset that the broker has applied.
@@ -225,6 +227,13 @@ func (m *Machine) Applied(id protocol.BrokerID) (offset protocol.Offset, at time
 func (m *Machine) StaticUnclean(id protocol.BrokerID) bool {
 	s := m.sessions[id]
 	return s != nil && s.unclean
+}
+
+// MayCompact tells whether a broker's properties may make compaction the default: its last heartbeat
+// said so, or it has sent none to this controller.
+func (m *Machine) MayCompact(id protocol.BrokerID) bool {
+	s := m.sessions[id]
+	return s == nil || !s.noCompaction
 }
 
 // SessionTimeout is how long a broker may be silent before it is fenced.

@@ -38,8 +38,12 @@ func (m *Member) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	for _, d := range m.o.Disks.OfflineDirectories() {
 		req.OfflineLogDirs = append(req.OfflineLogDirs, d)
 	}
-	if (config.Values{Static: m.o.Settings().Static}).Bool("unclean.leader.election.enable") {
+	static := config.Values{Static: m.o.Settings().Static}
+	if static.Bool("unclean.leader.election.enable") {
 		decide.SetStaticUnclean(req)
+	}
+	if config.Compacted(static) {
+		decide.SetStaticCompact(req)
 	}
 	if loads := m.loads.nextReport(m.image()); len(loads) > 0 {
 		decide.TellLoads(req, m.o.Disks.Free(), loads)

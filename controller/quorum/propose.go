@@ -79,6 +79,7 @@ func (q *Machine) env() decide.Env {
 	}
 	if q.o.Liveness != nil {
 		env.Sessions, env.StaticUnclean = q.o.Liveness, q.o.Liveness.StaticUnclean
+		env.MayCompact = q.o.Liveness.MayCompact
 	}
 	return env
 }

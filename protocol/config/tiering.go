@@ -2,6 +2,7 @@ package config
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -10,6 +11,9 @@ import (
 func Tiered(overrides map[string]string) bool {
 	return strings.EqualFold(strings.TrimSpace(overrides["remote.storage.enable"]), "true")
 }
+
+// Compacted reports whether the cleanup.policy in force includes compact.
+func Compacted(v Values) bool { return slices.Contains(v.List("cleanup.policy"), "compact") }
 
 // ValidateTiering checks what a topic's settings of tiered storage say together, as Kafka does. v holds
 // the topic's new overrides, which have passed ValidateTopic, over the broker's defaults. Unlike Kafka,
