@@ -133,7 +133,8 @@ func (s *Storage) checkFresh() error {
 	return nil
 }
 
-// reconcile ends an installation that a crash interrupted between the snapshot's rename and the log's reset.
+// reconcile resets a log that does not continue from the snapshot. A recovery of the quorum leaves such a
+// log, and so does a crash between an installed snapshot's rename and the log's reset.
 func (s *Storage) reconcile() error {
 	if s.snapshot == nil {
 		return nil
@@ -158,7 +159,7 @@ func (s *Storage) reconcile() error {
 		return fmt.Errorf("%w: committed up to %d, but the log does not continue from the snapshot at %d",
 			ErrDamaged, s.hard.commit, index)
 	}
-	s.logger.Warn("resetting the metadata log to finish an interrupted snapshot installation",
+	s.logger.Info("resetting the metadata log to the snapshot from a recovery or from the active controller",
 		"index", index, "end", s.log.LogEndOffset())
 	return s.log.ResetTo(next)
 }
