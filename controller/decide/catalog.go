@@ -4,10 +4,13 @@ package decide
 // topics could not be read.
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/record"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // catalogConfigs are the configs that the catalog's topic always has, so that no default applies.
@@ -45,6 +48,17 @@ func (d *decision) configureCatalog(configs map[string]string) error {
 		}
 	}
 	return checkCatalogConfigs(configs)
+}
+
+// keepUnlisted protects the objects that an unclean election makes the catalog forget. Its record must
+// precede the election's, so that no image has the new leader without it.
+func (d *decision) keepUnlisted() {
+	sets := func(r *record.Record) bool { return r.GetConfig().GetName() == config.KeepUnlisted }
+	if !slices.ContainsFunc(d.records, sets) {
+		d.records = append(d.records, record.Of(&record.Config{
+			ResourceType: int32(config.Broker), Name: config.KeepUnlisted, Value: new("true"),
+		}))
+	}
 }
 
 func checkCatalogConfigs(configs map[string]string) error {

@@ -9,6 +9,7 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 func TestAnEarlierTopicWithTheCatalogsNameStaysTheUsers(t *testing.T) {
@@ -29,21 +30,42 @@ func TestAnEarlierTopicWithTheCatalogsNameStaysTheUsers(t *testing.T) {
 	}
 }
 
-func TestAnUncleanElectionOfTheCatalogMustNameIt(t *testing.T) {
+func TestAnUncleanElectionOfTheCatalogMustNameItAndKeepsUnlistedObjects(t *testing.T) {
 	v, env := threeBrokers()
 	id, directory := protocol.TopicID{9}, protocol.ID{0: 'b', 15: 1}
 	v, _ = v.Apply(v.Offset()+1, 0, []*record.Record{
 		image.CatalogMark(), record.Of(&record.Topic{Name: protocol.CatalogTopic, Id: id[:]}),
+		record.Of(&record.Config{
+			ResourceType: int32(config.Topic), ResourceName: protocol.CatalogTopic,
+			Name: "unclean.leader.election.enable", Value: new(catalogConfigs["unclean.leader.election.enable"]),
+		}),
+		record.Of(&record.Config{
+			ResourceType: int32(config.Broker), Name: "unclean.leader.election.enable", Value: new("true"),
+		}),
 		record.Of(&record.Partition{
 			TopicId: id[:], Replicas: []int32{1}, Directories: directory[:], Leader: int32(protocol.NoBroker),
 		}),
 	})
+	if records, _ := ElectUnclean(env, v); len(records) > 0 {
+		t.Errorf("the cluster's default has elected a leader: %v", records)
+	}
 	d := &decision{Env: env, view: v}
 	if _, err := d.electLeaders(&kmsg.ElectLeadersRequest{ElectionType: uncleanElection}); err != nil ||
 		len(d.records) > 0 {
 		t.Errorf("electing all partitions: %v, %v", d.records, err)
 	}
-	if err := d.electNamed(protocol.CatalogTopic, 0, uncleanElection); err != nil || len(d.records) != 1 {
-		t.Errorf("electing it by name: %v, %v", d.records, err)
+	if err := d.electNamed(protocol.CatalogTopic, 0, uncleanElection); err != nil || len(d.records) != 2 {
+		t.Fatalf("electing it by name: %v, %v", d.records, err)
+	}
+	v, _ = v.Apply(v.Offset()+1, 0, d.records[:1]) // the election may be cut after any record
+	replace := &kmsg.AlterConfigsRequest{
+		Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}},
+	}
+	outcome, err := Decide(env, v, time.Time{}, protocol.Itself, replace)
+	if err != nil || len(outcome.Records) == 0 {
+		t.Fatalf("replacing the cluster's configs: %+v, %v", outcome, err)
+	}
+	if v, _ = v.Apply(v.Offset()+1, 0, outcome.Records); v.Config(config.Broker, "")[config.KeepUnlisted] != "true" {
+		t.Errorf("the cluster's configs are %v", v.Config(config.Broker, ""))
 	}
 }

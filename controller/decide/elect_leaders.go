@@ -115,6 +115,9 @@ func (d *decision) electLeader(t *image.Topic, n int32, kind int8) error {
 // changeLeader adds the record that makes a replica the leader, whether it is in sync or not.
 func (d *decision) changeLeader(t *image.Topic, n int32, leader protocol.BrokerID) {
 	p := &t.Partitions[n]
+	if p.Leader == protocol.NoBroker && t == d.view.Catalog() {
+		d.keepUnlisted()
+	}
 	next := new(*p)
 	next.Leader = leader
 	d.lead(t, next)

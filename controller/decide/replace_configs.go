@@ -41,7 +41,8 @@ func (d *decision) replacement(r *kmsg.AlterConfigsRequestResource) kmsg.Increme
 		add(c.Name, c.Value, kmsg.IncrementalAlterConfigOpSet)
 	}
 	for _, name := range sortedKeys(d.view.Config(config.Scope(r.ResourceType), r.ResourceName)) {
-		if !kept[name] && name != config.StorageID { // the cluster's own, which no client would repeat
+		// The cluster sets these two itself, so no client would repeat them.
+		if !kept[name] && name != config.StorageID && name != config.KeepUnlisted {
 			add(name, nil, kmsg.IncrementalAlterConfigOpDelete)
 		}
 	}

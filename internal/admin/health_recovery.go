@@ -37,6 +37,10 @@ func (l *layout) offlineSinceRecovery(p *partitionState) string {
 	if !slices.ContainsFunc(p.replicas, l.lostInRecovery) {
 		return ""
 	}
+	if p.Topic == protocol.CatalogTopic { // the controller refuses both of the steps below
+		return ". If those nodes are lost for good, `ottla cluster restore` has the list of objects. A live replica " +
+			"may lack some of it, and leads only after kafka-leader-election.sh --election-type unclean for the partition"
+	}
 	if !slices.ContainsFunc(p.replicas, l.isLive) {
 		return ". If those nodes are lost for good, delete the topic and create it again"
 	}

@@ -3,6 +3,7 @@ package node
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/controller/image"
@@ -47,6 +48,8 @@ func (n *Node) openCatalog(collect catalog.CollectorOptions) objectCatalog {
 	collect.Logger, collect.Metrics = n.Logger, catalog.NewMetrics(n.metrics.registry)
 	collect.Metadata = func() catalog.Metadata { return catalogImage{metadata.Image()} }
 	collect.Delay = func() time.Duration { return configs.values().Millis("ottla.storage.delete.delay.ms") }
+	var keepUnlisted atomic.Bool // set before a shard is led, whereas metadata.Image() changes afterwards
+	collect.KeepUnlisted = keepUnlisted.Load
 	c.collector = catalog.NewCollector(collect)
 
 	lifetime, stop := context.WithCancel(context.Background())
@@ -61,6 +64,9 @@ func (n *Node) openCatalog(collect catalog.CollectorOptions) objectCatalog {
 	}
 	metadata.Subscribe(func(img *image.Image, d *image.Delta) {
 		if img.Catalog() != nil {
+			v := configs.valuesIn(img)
+			v.DynamicBroker = nil
+			keepUnlisted.Store(v.Bool(config.KeepUnlisted))
 			shards.apply(img, d)
 		}
 	})

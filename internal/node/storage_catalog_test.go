@@ -2,10 +2,16 @@ package node
 
 import (
 	"fmt"
+	"path"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/internal/storage/object"
+	"ottla/protocol/config"
 )
 
 func TestTieringStaysOnWhileAnyReplicaMayCompact(t *testing.T) {
@@ -59,4 +65,39 @@ func TestTieringStaysOnWhileAnyReplicaMayCompact(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestUnlistedObjectsStayWhileTheClusterKeepsThem(t *testing.T) {
+	inStorageCluster(t, func(c storageTestCluster) {
+		const store = "/live/"
+		c.properties = map[string]string{"ottla.storage.delete.delay.ms": "0"}
+		n := c.startTiered()
+		listed := c.fileNames(store + "objects")
+		partition, id, base, ok := object.ParseKey(strings.TrimPrefix(listed[0], store))
+		if id.Sequence--; !ok || len(listed) != 1 {
+			c.Fatalf("the store has %q", listed)
+		}
+		unlisted := path.Join(store, object.Key(partition, id, base))
+		f, err := c.fs.Create(unlisted)
+		c.check(err)
+		c.check(f.Close())
+
+		// A broker sweeps a minute after its start.
+		keptAfter := func(change kadm.AlterConfig) bool {
+			resp, err := newDamageTest(c).admin.AlterBrokerConfigs(c.Context(), []kadm.AlterConfig{change})
+			c.check(err)
+			c.check(resp[0].Err)
+			c.stop(n)
+			n = c.start(0, liveStore)
+			time.Sleep(2 * time.Minute)
+			return slices.Contains(c.fileNames(store+"objects"), unlisted)
+		}
+		if !keptAfter(kadm.AlterConfig{Name: config.KeepUnlisted, Value: new("true")}) {
+			c.Fatal("the unlisted object was deleted")
+		}
+		c.wantCause(newDamageTest(c).health(), "unset "+config.KeepUnlisted)
+		if keptAfter(kadm.AlterConfig{Name: config.KeepUnlisted, Op: kadm.DeleteConfig}) {
+			c.Error("the unlisted object was kept")
+		}
+	})
 }

@@ -3,6 +3,9 @@ package config
 // StorageID is the cluster-wide config that holds the id of the object store that the cluster uses.
 const StorageID = "ottla.storage.id"
 
+// KeepUnlisted is the cluster-wide config that protects the objects which the catalog may have lost.
+const KeepUnlisted = "ottla.storage.keep.unlisted"
+
 // storageRows are the settings of the object store. Kafka's own are in broker_remote.go.
 var storageRows = []row{
 	{"ottla.storage.url", String, "", ReadOnly, applied, nil,
@@ -29,6 +32,9 @@ var storageRows = []row{
 	{"ottla.storage.delete.delay.ms", Long, "600000", ClusterWide, applied, atLeast(0),
 		"How long an object stays in the store after retention or compaction has dropped it, so that reads in " +
 			"progress can finish. Milliseconds."},
+	{KeepUnlisted, Boolean, "false", ClusterWide, applied, nil,
+		"Keeps the objects of tiered topics that the catalog does not list, because they may be the only copy of " +
+			"records. An unclean election of __ottla_objects sets it. Unset it to give those objects up."},
 	{"ottla.storage.cache.bytes", Long, "268435456", ReadOnly, applied, atLeast(1 << 20),
 		"Memory for records that are read from the object store. Under a memory limit the default is at most " +
 			"an eighth of that limit."},

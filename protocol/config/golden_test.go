@@ -62,6 +62,7 @@ var differences = map[string]string{
 	"broker ottla.storage.upload.interval.ms":               "ours",
 	"broker ottla.storage.journal.interval.ms":              "ours",
 	"broker ottla.storage.delete.delay.ms":                  "ours",
+	"broker ottla.storage.keep.unlisted":                    "ours",
 	"broker ottla.storage.cache.bytes":                      "ours",
 	"broker ottla.storage.id":                               "ours",
 	"broker ottla.pprof":                                    "ours",

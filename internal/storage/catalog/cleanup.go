@@ -83,8 +83,8 @@ const (
 )
 
 // judge classifies an object. The caller has listed the bucket before, so the claim that uploaded the
-// object has been applied. incomplete says that the bucket lacked an object that the entry listed.
-func (m *Machine) judge(k objectKey, md Metadata, g prefix.Generation, incomplete bool) verdict {
+// object has been applied. suspect says that the entry may have lost changes.
+func (m *Machine) judge(k objectKey, md Metadata, g prefix.Generation, suspect bool) verdict {
 	s, exists := m.entries.Get(k.partition)
 	if _, known := m.garbage.Get(k); known || s.lists(k) || k.id.Generation > int32(g) {
 		return inUse
@@ -102,7 +102,7 @@ func (m *Machine) judge(k objectKey, md Metadata, g prefix.Generation, incomplet
 		return inUse
 	case s.dropped && untiered(md, k.partition, &s):
 		return orphan
-	case k.base >= s.End || incomplete:
+	case k.base >= s.End || suspect:
 		return spared
 	}
 	return orphan

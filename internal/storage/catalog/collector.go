@@ -40,6 +40,9 @@ type CollectorOptions struct {
 	Journaled func(shard int32) protocol.Offset
 	// Delay returns ottla.storage.delete.delay.ms.
 	Delay func() time.Duration
+	// KeepUnlisted returns ottla.storage.keep.unlisted, from an image that is at least as new as the
+	// shards' leaderships. nil means false.
+	KeepUnlisted func() bool
 	// SweepInterval separates two searches for orphans. 0 means an hour.
 	SweepInterval time.Duration
 	// Go starts a job, which blocks only in calls of Host, Bucket and Owner. nil means a goroutine.
@@ -101,6 +104,9 @@ type checkpoint struct {
 func NewCollector(o CollectorOptions) *Collector {
 	if o.SweepInterval == 0 {
 		o.SweepInterval = time.Hour
+	}
+	if o.KeepUnlisted == nil {
+		o.KeepUnlisted = func() bool { return false }
 	}
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil)

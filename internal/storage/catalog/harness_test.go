@@ -78,6 +78,7 @@ type shard struct {
 	image     testImage
 	journaled protocol.Offset
 	foreign   bool // another cluster has taken the store
+	keep      bool // ottla.storage.keep.unlisted
 	collector *Collector
 }
 
@@ -89,7 +90,8 @@ func newShard(t testing.TB) *shard {
 	s.collector = NewCollector(CollectorOptions{
 		Host: s, Bucket: s.bucket, Owner: s, Metadata: func() Metadata { return s.image },
 		Journaled: func(int32) protocol.Offset { return s.journaled }, Delay: func() time.Duration { return testDelay },
-		Go: func(job func()) { job() }, Logger: slog.New(slog.DiscardHandler),
+		KeepUnlisted: func() bool { return s.keep },
+		Go:           func(job func()) { job() }, Logger: slog.New(slog.DiscardHandler),
 	})
 	s.reload()
 	return s

@@ -138,8 +138,9 @@ func (c *Collector) markOrphans(id int32, n *census, g, sparedBefore prefix.Gene
 		var verdicts [spared + 1]int
 		md := c.o.Metadata()
 		err := c.o.Host.Write(c.ctx, id, func(m *Machine) (records []runtime.Record) {
+			keep := c.o.KeepUnlisted()
 			for _, k := range step {
-				v := m.judge(k, md, g, n.incomplete(k.partition))
+				v := m.judge(k, md, g, keep || n.incomplete(k.partition))
 				if v == orphan && k.id.Generation < int32(sparedBefore) {
 					v = spared
 				}
