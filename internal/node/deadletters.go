@@ -13,6 +13,7 @@ import (
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/config"
+	"ottla/protocol/handlers"
 	"ottla/replica"
 )
 
@@ -20,7 +21,7 @@ func (n *Node) openDeadLetters() *deadletter.Writer {
 	o := deadletter.Options{
 		Cluster: deadLetterCluster{metadata: n.metadata, configs: n.configs},
 		Logs: deadLetterLogs{
-			broker: n.id, images: n.metadata, replicas: n.replicas,
+			broker: n.id, images: n.metadata, replicas: n.replicas, storage: n.storage,
 			pool: n.openPool("dead-letters", n.self.BrokerConnection()),
 		},
 		Logger: n.Logger, Metrics: deadletter.NewMetrics(n.metrics.registry),
@@ -77,6 +78,7 @@ type deadLetterLogs struct {
 	broker   protocol.BrokerID
 	images   imageSource
 	replicas *replica.Manager
+	storage  *tieredStorage // opened later, but before the first dead letter
 	pool     *client.Pool
 }
 
@@ -112,9 +114,13 @@ const (
 )
 
 func (l deadLetterLogs) Produce(ctx context.Context, to protocol.TopicPartition, batch []byte) error {
-	t := l.images.Image().Topic(to.Topic)
+	img := l.images.Image()
+	t := img.Topic(to.Topic)
 	if t == nil || int(to.Partition) >= len(t.Partitions) {
 		return kerr.UnknownTopicOrPartition
+	}
+	if err := handlers.CheckSuperseded(l.storage.service, img, to.Topic); err != nil {
+		return err
 	}
 	switch leader := t.Partitions[to.Partition].Leader; leader {
 	case protocol.NoBroker:

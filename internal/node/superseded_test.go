@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/admin"
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/restore"
 	"ottla/internal/storage/status"
 	"ottla/protocol/memnet"
@@ -80,5 +81,32 @@ func TestASupersededClusterRefusesWritesToTieredTopicsUntilItReclaimsTheStore(t 
 		}
 		twin.start(0, liveStore)
 		twin.wantProduce("t", kerr.PolicyViolation)
+	})
+}
+
+func TestASupersededClusterKeepsItsDeadLettersAndEndsItsTransactions(t *testing.T) {
+	inStorageCluster(t, func(c storageTestCluster) {
+		q := newTieredQueue(c, 1, "delete", map[string]string{
+			"errors.deadletterqueue.topic.name": "dlq.q", "errors.deadletterqueue.copy.record.enable": "true",
+		})
+		cl := q.connect(kgo.TransactionalID("x"), kgo.TransactionTimeout(5*time.Minute))
+		defer cl.Close()
+		tiered := []kadm.AlterConfig{{Name: "remote.storage.enable", Value: new("true")}}
+		altered, err := kadm.NewClient(cl).AlterTopicConfigs(c.Context(), tiered, "dlq.q")
+		c.check(err)
+		c.check(altered[0].Err)
+		c.check(cl.BeginTransaction())
+		c.check(cl.ProduceSync(c.Context(), queueJob("rejected")).FirstErr())
+
+		_, err = prefix.Claim(c.Context(), q.nodes[0].storage.store.Bucket, 1, "restored-by-mistake")
+		c.check(err)
+		time.Sleep(30 * time.Second)
+		c.wantProduce("t", kerr.PolicyViolation)
+		c.check(cl.EndTransaction(c.Context(), kgo.TryCommit))
+		q.expect("t", "rejected")
+		q.expect("dlq.q")
+
+		c.ask(q.nodes[0], status.Reclaim)
+		q.expect("dlq.q", "rejected")
 	})
 }

@@ -199,8 +199,10 @@ func (p *produceCall) topic(name []byte, id protocol.TopicID) (*image.Topic, err
 		return nil, kerr.UnknownTopicOrPartition
 	case t != nil && p.img.IsInternal(t.Name) && (p.c.ClientID != adminClient || t.Name == protocol.CatalogTopic):
 		return nil, kerr.InvalidTopicException
-	case t != nil && p.h.superseded(p.img, t):
-		return nil, errSuperseded
+	case t != nil:
+		if err := CheckSuperseded(p.h.Storage, p.img, t.Name); err != nil {
+			return nil, err
+		}
 	}
 	return t, err
 }

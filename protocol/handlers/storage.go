@@ -28,9 +28,14 @@ type Storage interface {
 var errSuperseded = protocol.Errorf(kerr.PolicyViolation, "tiered topics refuse writes, because a restored or "+
 	"recovered cluster has taken over this cluster's object store; use that cluster, or see `ottla cluster health`")
 
-// superseded reports whether a topic is tiered to a store that its records can no longer reach.
-func (h *Handlers) superseded(img *image.Image, t *image.Topic) bool {
-	return h.Storage != nil && h.Storage.Superseded() && config.Tiered(img.Config(config.Topic, t.Name))
+// CheckSuperseded returns POLICY_VIOLATION if a topic is tiered to a store that its records can no longer
+// reach. Whoever appends records to a user's topic calls it first. Transaction markers are exempt: they only
+// decide records that the log already has. s may be nil.
+func CheckSuperseded(s Storage, img *image.Image, topic string) error {
+	if s != nil && s.Superseded() && config.Tiered(img.Config(config.Topic, topic)) {
+		return errSuperseded
+	}
+	return nil
 }
 
 // submitWithStore has the controller decide req. Before the cluster's first tiered topic, the brokers
