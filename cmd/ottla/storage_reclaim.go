@@ -20,6 +20,9 @@ It takes about 20 seconds if the new cluster was killed, and refuses while that 
 The records that clients wrote to the new cluster do not come back. That cluster may also have
 deleted or compacted objects, which "ottla storage verify" then reports as missing.
 
+The command refuses if a backup or disk snapshot of this cluster has taken the store. Stop that copy,
+and run "ottla cluster restore".
+
 The command needs Describe and Alter on the cluster.`,
 		Example: "  ottla storage reclaim",
 		Args:    cobra.NoArgs,

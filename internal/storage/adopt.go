@@ -68,6 +68,8 @@ func (s *Service) summarize(err error) string {
 		return prefix.ErrForeign.Error()
 	case errors.Is(err, errBehind):
 		return errBehind.Error()
+	case errors.Is(err, errUnanswered):
+		return errUnanswered.Error()
 	case errors.Is(err, errOldClusterWrites):
 		return errOldClusterWrites.Error()
 	case errors.Is(err, errWrongStore):

@@ -14,18 +14,13 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"time"
 
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/prefix"
-	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
 
 const writersPrefix = "writers/"
-
-// askTimeout bounds a question to another broker.
-const askTimeout = 5 * time.Second
 
 // errBehind is wrapped by the errors about a store that has been written by another copy of the cluster.
 var errBehind = errors.New("the store is newer than this cluster's data")
@@ -48,10 +43,17 @@ func parseMarker(key string) (m marker, ok bool) {
 	return m, m.key() == key
 }
 
+// adviceForCopy is for a cluster that was started from a backup or from disk snapshots.
+const adviceForCopy = "stop this cluster, and set ottla.storage.url to a copy of the store from the same time, or " +
+	"run `ottla cluster restore` if the original is gone"
+
+// behind returns the error about another writer with the cluster's id. Which of the two is the original, only
+// the operator knows.
 func (s *Store) behind(evidence string) error {
-	return fmt.Errorf("%w, so nothing is written or deleted there: %s. This cluster was started from an older "+
-		"backup, or a second copy of it uses %s. Stop it, and either run `ottla cluster restore`, or set "+
-		"ottla.storage.url to a copy of the store from the time of the backup", errBehind, evidence, s.url)
+	return fmt.Errorf("%w, so nothing is written or deleted there: %s. Either this cluster was started from a "+
+		"backup or disk snapshot, or it is the original and such a copy has taken %s. If it is the copy, %s. If it "+
+		"is the original, keep its disks, stop the copy, and run `ottla cluster restore` into a new directory, "+
+		"because the copy may have deleted objects that this cluster lists", errBehind, evidence, s.url, adviceForCopy)
 }
 
 // checkMarkers returns the store's markers, unless one of them is another copy's.
@@ -103,17 +105,18 @@ func (s *Store) enter(ctx context.Context, g prefix.Generation) error {
 	if !s.o.Image().IsStoreWriter(s.o.Incarnation) {
 		return errors.New("the broker has not registered yet")
 	}
-	if _, err := s.checkMarkers(ctx, g); err != nil {
+	markers, err := s.checkMarkers(ctx, g)
+	if err != nil {
 		return err
 	}
-	if err := s.checkProgress(ctx, g); err != nil {
+	if err := s.checkSnapshot(ctx, g, markers); err != nil {
 		return err
 	}
 	own := marker{g, s.o.Incarnation}.key()
 	if err := bucket.PutBytes(ctx, s.Bucket, own, []byte(own)); err != nil {
 		return err
 	}
-	markers, err := s.checkMarkers(ctx, g)
+	markers, err = s.checkMarkers(ctx, g)
 	if errors.Is(err, errBehind) { // let the other copy go on
 		return errors.Join(err, s.Bucket.Delete(ctx, []string{own}))
 	}
@@ -143,41 +146,4 @@ func (s *Store) removeEnded(ctx context.Context, g prefix.Generation, markers []
 			s.o.Logger.Log(ctx, level, "cannot delete the markers of ended processes from the object store", "error", err)
 		}
 	}
-}
-
-// checkProgress detects a copy of a running node, such as a disk snapshot. Its metadata lists the process
-// that went on writing. A node that is only a broker takes its state from the others, so it is not behind
-// if one of those may write. If none may, the whole cluster is a copy.
-func (s *Store) checkProgress(ctx context.Context, g prefix.Generation) error {
-	p, found := s.progress.read()
-	if !found || p.Generation > g {
-		return nil
-	}
-	if p.Generation < g { // by this file, that process has written nothing since the store was reclaimed
-		p.Generation, p.Sequence, p.Heartbeats = g, 0, 0
-	}
-	exceeded, err := p.Exceeded(ctx, s.Bucket)
-	if !exceeded || !s.o.Controller && s.anotherHasEntered(ctx, g) {
-		return err
-	}
-	return s.behind("its journal went on after this node's data directory was copied")
-}
-
-// anotherHasEntered asks the other brokers. Their markers prove nothing: in a copy's metadata, the original's
-// processes are registered until their sessions expire.
-func (s *Store) anotherHasEntered(ctx context.Context, g prefix.Generation) bool {
-	for _, b := range s.o.Image().Brokers() {
-		if b.Fenced || b.Incarnation == s.o.Incarnation {
-			continue
-		}
-		limited, cancel := context.WithTimeout(ctx, askTimeout)
-		resp, err := s.o.Ask(limited, b.ID, status.Request{Op: status.Identify})
-		cancel()
-		if err != nil {
-			s.o.Logger.Debug("cannot ask whether a broker writes the object store", "broker", b.ID, "error", err)
-		} else if prefix.Generation(resp.Generation) == g {
-			return true
-		}
-	}
-	return false
 }

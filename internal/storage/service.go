@@ -117,6 +117,10 @@ func (s *Service) Ask(request []byte, command bool, done func([]byte, error)) {
 		done(nil, protocol.Errorf(kerr.InvalidRequest, "the storage operation %q is not a question", r.Op))
 		return
 	}
+	if r.Op == status.TellHistory { // from memory, so that running commands cannot crowd it out
+		done(json.Marshal(status.Response{History: s.o.Store.tellHistory(r.Incarnation)}))
+		return
+	}
 	timeout := checkTimeout
 	if r.Op == status.Flush || r.Op == status.FlushJournal || r.Op == status.Verify || r.Op == status.Reclaim {
 		timeout = commandTimeout
@@ -138,7 +142,6 @@ func (s *Service) run(ctx context.Context, r status.Request) (resp status.Respon
 	switch r.Op {
 	case status.Identify:
 		resp.StoreID, err = s.o.Store.id(ctx)
-		resp.Generation = s.o.Store.entered.Load()
 	case status.Adopt:
 		if err = s.checkAllowed(); err == nil {
 			err = s.adopt(ctx, false)

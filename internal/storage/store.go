@@ -39,8 +39,10 @@ type Store struct {
 	progress progressFile
 	use      use
 
-	entering chan struct{} // a semaphore for enter
-	entered  atomic.Int32  // the generation in which this process has a marker
+	entering chan struct{}                  // a semaphore for enter
+	entered  atomic.Int32                   // the generation in which this process has a marker
+	inquiry  inquiry                        // guarded by entering
+	checked  atomic.Pointer[status.History] // the last result of checkProgress
 
 	superseded atomic.Bool // see superseded.go
 
@@ -131,7 +133,7 @@ func (s *Store) noted(err error) error {
 		err = s.noteSuperseded(err)
 	}
 	if errors.Is(err, errWrongStore) || errors.Is(err, prefix.ErrForeign) || errors.Is(err, errBehind) ||
-		errors.Is(err, errOldClusterWrites) {
+		errors.Is(err, errOldClusterWrites) || errors.Is(err, errUnanswered) {
 		if s.refuse(err) {
 			s.o.Logger.Error("the broker must not write the object store", "cause", err)
 		}

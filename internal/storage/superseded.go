@@ -62,6 +62,8 @@ func (s *Store) reclaim(ctx context.Context) error {
 		}
 		s.o.Logger.Warn("took the object store back, at the operator's request", "from_cluster", owner)
 	}
-	_, err = s.Confirm(ctx)
+	if _, err = s.Confirm(ctx); errors.Is(err, errBehind) {
+		return fmt.Errorf("it cannot be taken from a copy with the same cluster id: %w", err)
+	}
 	return err
 }

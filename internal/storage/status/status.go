@@ -13,6 +13,8 @@ const Describe Op = "describe"
 const (
 	// Identify reads the id of the store that the broker sees.
 	Identify Op = "identify"
+	// TellHistory asks what the broker knows about its cluster's right to write the store.
+	TellHistory Op = "tell-history"
 	// Adopt has the broker compare the stores of all brokers, and record theirs as the cluster's.
 	Adopt Op = "adopt"
 	// Reclaim takes the store back from a stopped cluster that was restored or recovered from this one.
@@ -41,6 +43,8 @@ type Request struct {
 	// Verify leaves out the partitions below Partition, and that one's objects up to Offset.
 	Partition int32 `json:"partition,omitempty"`
 	Offset    int64 `json:"offset,omitempty"`
+	// Incarnation is that of the broker process that sends TellHistory.
+	Incarnation string `json:"incarnation,omitempty"`
 }
 
 // Response has the fields that belong to the request's operation.
@@ -51,8 +55,16 @@ type Response struct {
 	Flushed  []Flushed  `json:"flushed,omitempty"`
 	Verified []Verified `json:"verified,omitempty"`
 
-	// Generation answers Identify. It is the last in which the broker's process was allowed to write, or 0.
-	Generation int32 `json:"generation,omitempty"`
+	// History answers TellHistory. It is nil if the broker has not read the store yet, or does not know the sender.
+	History *History `json:"history,omitempty"`
+}
+
+// History is what a broker process has found in one generation of the store.
+type History struct {
+	Generation int32  `json:"generation"`
+	Writes     bool   `json:"writes,omitempty"`   // the process has been allowed to write
+	Previous   string `json:"previous,omitempty"` // the incarnation that last wrote from its data directory
+	Exceeded   bool   `json:"exceeded,omitempty"` // the store has more of Previous than that directory knows
 }
 
 // Broker is one broker's view of tiered storage.
