@@ -241,11 +241,11 @@ func (h *history) compare(p *part, l *log.Log) error {
 	if err != nil {
 		return err
 	}
-	return h.compareRecords(l, all, start, end, p.cleaned > 0)
+	return h.compareRecords(p, l, all, start, end)
 }
 
-func (h *history) compareRecords(l *log.Log, all []written, start, end protocol.Offset, gaps bool) error {
-	want := from(all, start)
+func (h *history) compareRecords(p *part, l *log.Log, all []written, start, end protocol.Offset) error {
+	want, gaps := from(all, start), p.cleaned > 0
 	got, err := readBytes(l, start, end, 1<<20)
 	if err != nil {
 		return err
@@ -286,7 +286,7 @@ func (h *history) compareRecords(l *log.Log, all []written, start, end protocol.
 	if l.LogStartOffset() < start {
 		return nil // compareTiering checks the epochs
 	}
-	return compareEpochs(l, want, start, end)
+	return compareEpochs(l, slices.Concat(p.dropped, all), start, end)
 }
 
 // readBytes reads whole batches from the one that holds from up to limit.
@@ -367,23 +367,23 @@ func (h *history) compareTimes(l *log.Log, all []written, start, end protocol.Of
 	return nil
 }
 
-// compareEpochs asks for the ends of the newest epochs.
+// compareEpochs asks for the ends of the newest epochs. all includes the batches below start.
 func compareEpochs(l *log.Log, all []written, start, end protocol.Offset) error {
 	latest := all[len(all)-1].epoch
 	for wanted := latest; wanted >= max(0, latest-4); wanted-- {
-		want := end
+		ended := end
 		for _, w := range slices.Backward(all) {
 			if w.epoch > wanted {
-				want = max(w.base, start)
+				ended = w.base
 			}
 		}
-		_, got := l.EpochEnd(wanted)
-		// A tiered log keeps epochs below its log start offset, and so may know that one ended there.
-		if endedBelow := l.Config().Tiering.Enabled && want == start && 0 <= got && got < start; endedBelow {
-			continue
+		// Only a tiered log keeps epochs below its log start offset, and it may have forgotten some of them.
+		lowest, highest := ended, max(ended, start)
+		if !l.Config().Tiering.Enabled {
+			lowest = highest
 		}
-		if got != want {
-			return fmt.Errorf("epoch %d ends at %d, want %d", wanted, got, want)
+		if _, got := l.EpochEnd(wanted); got < lowest || got > highest {
+			return fmt.Errorf("epoch %d ends at %d, want from %d to %d", wanted, got, lowest, highest)
 		}
 	}
 	return nil
@@ -423,7 +423,7 @@ func (h *history) resend(p *part, l *log.Log) error {
 	if err != nil {
 		return err
 	}
-	return h.compareRecords(l, more, start, l.LogEndOffset(), p.cleaned > 0)
+	return h.compareRecords(p, l, more, start, l.LogEndOffset())
 }
 
 // resendOf repeats the newest batches of a producer. Those that recovery has read, and the last one before, are duplicates; of older ones a snapshot keeps nothing, so that they are

@@ -228,9 +228,13 @@ func (h *history) reset(p *part, l *log.Log) {
 		h.failf("reset %s to %d: %w", p.tp, to, err)
 		return
 	}
+	var dropped []written
+	if to <= p.end() {
+		dropped = p.below(to)
+	}
 	p.batches, p.first, p.start = nil, to, to
 	p.durable, p.kept, p.cleaned, p.removed = 0, 0, 0, nil
-	p.tiering = tiering{logStart: to, deleted: to}
+	p.tiering = tiering{logStart: to, deleted: to, dropped: dropped}
 	if p.vouched {
 		p.durable, p.kept, p.logKept = to, to, to
 	}

@@ -356,10 +356,14 @@ func (h *history) adopt(p *part, l *log.Log) {
 		h.failf("%s after the restart: %w", p.tp, err)
 		return
 	}
+	earlier := slices.Concat(p.dropped, p.removed, p.possible())
 	p.batches, p.first, p.start = list, end, start
 	p.removed = slices.DeleteFunc(slices.Concat(p.removed, removed), func(w written) bool { return w.next > end })
 	if start == end && len(list) > 0 && list[len(list)-1].next != end {
 		p.batches = nil // the log start outlived them
+	}
+	if len(p.batches) == 0 {
+		p.dropped = slices.DeleteFunc(earlier, func(w written) bool { return w.base >= end })
 	}
 	p.epoch = max(p.epoch, l.LatestEpoch())
 	p.durable, p.kept = min(p.durable, end), min(p.kept, start)

@@ -23,6 +23,12 @@ type tiering struct {
 	tieredEnd         protocol.Offset
 	released          protocol.Offset // the next checkpoint keeps the local start offset at least here
 	restarted         *part           // the outcome of a restart that is under way
+	dropped           []written       // batches that precede part.batches, and whose epochs the log may keep
+}
+
+// below returns the batches that begin below an offset, among them those that the model has dropped.
+func (p *part) below(offset protocol.Offset) []written {
+	return slices.DeleteFunc(slices.Concat(p.dropped, p.sent()), func(w written) bool { return w.base >= offset })
 }
 
 func (t *tiering) raiseLogStart(to protocol.Offset) {
@@ -61,7 +67,9 @@ func (h *history) stepTiering(p *part, l *log.Log) {
 	case p.logStart < p.start:
 		to := p.logStart + protocol.Offset(h.rng.Int64N(int64(p.start-p.logStart)))
 		h.say("%s: truncate to %d, below the local start offset %d", p.tp, to, p.start)
-		h.replaceLog(p, p.emptyAt(p.logStart, p.logStart), func() error { return l.Truncate(to) })
+		q := p.emptyAt(p.logStart, p.logStart)
+		q.dropped = p.below(p.logStart)
+		h.replaceLog(p, q, func() error { return l.Truncate(to) })
 	}
 }
 
