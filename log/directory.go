@@ -316,17 +316,18 @@ func (d *directory) knows(tp protocol.TopicPartition) bool {
 	return found || vouched
 }
 
-// checkpointed is what the checkpoints say of a partition: the offset below which everything was durable (known is false if there is none), and the log start offset. Of a
-// folder that nothing vouches for they know nothing: what they say is of a deleted topic of the same name.
-func (d *directory) checkpointed(tp protocol.TopicPartition) (point, start protocol.Offset, known bool) {
+// checkpointed returns a partition's recovery point and local start offset as the checkpoints have them,
+// or 0 for one that they lack. Their entries for a directory that is not in the manifest belong to a
+// deleted topic of the same name, and do not count.
+func (d *directory) checkpointed(tp protocol.TopicPartition) (point, start protocol.Offset, pointKnown, startKnown bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, vouched := d.vouch[tp]; !vouched {
-		return 0, 0, false
+		return 0, 0, false, false
 	}
-	point, known = d.points[tp]
-	start, _, _ = d.starts.of(tp)
-	return point, start, known
+	point, pointKnown = d.points[tp]
+	_, start, startKnown = d.starts.of(tp)
+	return point, start, pointKnown, startKnown
 }
 
 // checkpointedStarts returns the start offsets with which a log is loaded. If it is not tiered any more,

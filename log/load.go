@@ -98,7 +98,7 @@ func (l *Log) loadFolder(c *Config) (err error) {
 			return err
 		}
 	}
-	point, _, known := l.dir().checkpointed(l.tp)
+	point, _, known, _ := l.dir().checkpointed(l.tp)
 	logStart, start, startKnown := l.dir().checkpointedStarts(l.tp, c)
 	if found, err = l.dropDeleted(found, start); err != nil {
 		return err
@@ -133,8 +133,13 @@ func (l *Log) loadFolder(c *Config) (err error) {
 	if err := l.settle(found, logStart, start, end, c); err != nil {
 		return err
 	}
-	if unsavedEpochs && !clean {
+	switch {
+	case clean:
+	case unsavedEpochs:
 		l.epochs.cutStart(l.start.log())
+		l.epochs.cutEnd(end) // an empty log has no batch to confirm the epoch that is left
+	case point == 0:
+		l.durable.Store(int64(found[0].Base())) // with a lower recovery point, the next load would drop the epochs
 	}
 	if point == 0 || !startKnown {
 		return nil

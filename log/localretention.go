@@ -120,7 +120,7 @@ func (r localRetention) tooOld(sinceMs int64) bool {
 // the records below it are in files of their own then.
 func (r localRetention) flush() error {
 	l := r.log
-	if !l.start.split() || l.recoveryPoint() >= l.start.local() {
+	if l.recoveryPoint() >= l.start.local() {
 		return nil
 	}
 	if err := l.Flush(); err != nil || l.recoveryPoint() >= l.start.local() {

@@ -198,6 +198,7 @@ func (r *restarter) complete(old []*segment.Segment) error {
 			return err
 		}
 	}
+	l.durable.Store(int64(r.Offset)) // with a lower recovery point, a load would drop the epochs
 	if err := l.checkpointNow(); err != nil {
 		return err
 	}

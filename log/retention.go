@@ -173,13 +173,13 @@ func (r retention) belowLocalStart() []*segment.Segment {
 // After a crash, a load must not take the log for one that was never durable (see Log.dropHeadless), nor
 // the missing offsets for tiered ones.
 func (r retention) mayDropEarly() bool {
-	l, c := r.log, r.log.config.Load()
-	point, start, pointKnown := l.dir().checkpointed(l.tp)
-	if pointKnown && point <= start {
+	l := r.log
+	point, start, pointKnown, startKnown := l.dir().checkpointed(l.tp)
+	// A checkpoint that failed after it had written the first start offset may have left a recovery point too.
+	if (pointKnown || startKnown) && point <= start {
 		return false
 	}
-	_, _, startKnown := l.dir().checkpointedStarts(l.tp, c)
-	return !c.Tiering.Enabled || pointKnown && startKnown
+	return !l.config.Load().Tiering.Enabled || startKnown
 }
 
 // drop takes old, the oldest segments, out of the log and removes their files. Until then they are synced

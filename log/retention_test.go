@@ -126,6 +126,30 @@ func TestRetentionOnAFullDiskKeepsTheRestOfTheLog(t *testing.T) {
 	}
 }
 
+func TestRetentionOnAFullDiskAfterHalfOfTheFirstCheckpoint(t *testing.T) {
+	mem := vfs.NewMem()
+	full := vfs.NewFaulty(mem)
+	s := openStore(t, full)
+	c := DefaultConfig()
+	c.SegmentBytes = 300
+	l := openLog(t, s, c, NopObserver{})
+	fill(t, l, 5, 20)
+	noError(t, l.AdvanceLogStart(5))
+	full.Set(vfs.Rule{Ops: vfs.OpSyncDir, Nth: 2, Err: syscall.ENOSPC}) // after the rename of the recovery points
+	if len(s.checkpoint()) == 0 {
+		t.Fatal("the checkpoint succeeded")
+	}
+
+	full.Set(vfs.Rule{Ops: vfs.OpCreate, Path: "offset-checkpoint", Err: syscall.ENOSPC})
+	fill(t, l, 20, 20)
+	noError(t, l.AdvanceLogStart(20))
+	s.Retain()
+	noError(t, mem.SyncDir(l.path()))
+	if end := openLog(t, openStore(t, mem.CrashClone(nil, 1)), c, NopObserver{}).LogEndOffset(); end != 25 {
+		t.Errorf("after a crash the log ends at %d, want 25", end)
+	}
+}
+
 // TestRetentionLeavesTheNextTopicAlone: its folder has the names of the one that was deleted meanwhile.
 func TestRetentionLeavesTheNextTopicAlone(t *testing.T) {
 	mem := vfs.NewMem()

@@ -105,6 +105,74 @@ func TestAnEmptiedTieredLogKeepsTheEpochsFromTheLastTieredRecordOn(t *testing.T)
 	wantEpochs(checkpoint.Epoch{Epoch: 1, Start: 4})
 }
 
+// withUnsavedEpochs returns a log with two expired records in each of the epochs 0, 1 and 2. Its checkpoints
+// know only the first two records, which are tiered.
+func withUnsavedEpochs(t *testing.T, s *Store, c Config) *Log {
+	t.Helper()
+	l := openLog(t, s, c, NopObserver{})
+	for epoch := range protocol.LeaderEpoch(3) {
+		mustAppend(t, l, records(old, "a", "b"), epoch)
+		l.RequestFlush()
+		s.Pass()
+	}
+	noError(t, l.SetTierState(TierState{End: 2}))
+	saved, err := checkpoint.ReadEpochs(l.dir().fs, l.path())
+	if err != nil || len(saved) == 3 || l.DurableEndOffset() != 6 {
+		t.Fatalf("the saved epochs are %v (%v), and the durable end is %d", saved, err, l.DurableEndOffset())
+	}
+	return l
+}
+
+func TestACrashDropsSavedEpochsThatMissThoseOfDeletedSegments(t *testing.T) {
+	for name, want := range map[string][]checkpoint.Epoch{"empty log": nil, "later records": {{Epoch: 3, Start: 6}}} {
+		t.Run(name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			s := openStore(t, mem)
+			l := withUnsavedEpochs(t, s, DefaultConfig())
+			s.retain() // before tiering is switched on, retention does not wait for the epochs
+			wantOffsets(t, l, 6, 6, 6)
+			if want != nil {
+				mustAppend(t, l, records(nowMs(), "c"), 3)
+				noError(t, l.active().WriteOut())
+			}
+			l = openLog(t, openStore(t, mem.CrashClone(nil, 1)), tiered(DefaultConfig(), -1), NopObserver{})
+			wantOffsets(t, l, 6, 6, protocol.Offset(6+len(want)))
+			if got := l.LeaderEpochs(); !slices.Equal(got, want) {
+				t.Errorf("epochs %v, want %v", got, want)
+			}
+		})
+	}
+}
+
+func TestAnEmptiedTieredLogKeepsItsEpochsThroughCrashes(t *testing.T) {
+	c := tiered(DefaultConfig(), -1)
+	want := []checkpoint.Epoch{{Epoch: 0, Start: 1}, {Epoch: 1, Start: 2}, {Epoch: 2, Start: 4}}
+	for name, empty := range map[string]func(*testing.T, *Store){
+		"retention": func(t *testing.T, s *Store) {
+			l := withUnsavedEpochs(t, s, c)
+			s.retain()
+			noError(t, l.dir().fs.SyncDir(l.path())) // or the crash would bring the segment back
+		},
+		"restart": func(t *testing.T, s *Store) {
+			noError(t, openLog(t, s, c, NopObserver{}).RestartAt(Restart{LogStart: 6, Offset: 6, Epochs: want}))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			empty(t, openStore(t, mem))
+			for crash := range 2 {
+				disk, s, l := crashAndOpen(t, mem, c)
+				wantOffsets(t, l, 6, 6, 6)
+				if got := l.LeaderEpochs(); !slices.Equal(got, want) {
+					t.Fatalf("after crash %d the epochs are %v, want %v", crash+1, got, want)
+				}
+				s.checkpoint()
+				mem = disk
+			}
+		})
+	}
+}
+
 func TestLocalRetentionKeepsWhatIsNotTiered(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openStore(t, vfs.NewMem())
