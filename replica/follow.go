@@ -170,10 +170,10 @@ func (f *follow) take(o *peer.Portion) error {
 	return nil
 }
 
-// restart begins the log anew where the leader's begins: all that this one has is older.
+// restart resets the log to the leader's log start offset. It has no record from there on.
 func (f *follow) restart(at protocol.Offset) error {
 	l := f.part.log
-	f.part.manager.logger.Info("resetting replica: its log ends before the leader's log start offset",
+	f.part.manager.logger.Info("resetting replica: it has no record from the leader's log start offset on",
 		slog.String("partition", l.TopicPartition().String()), slog.Int64("log_end", int64(l.LogEndOffset())),
 		slog.Int64("offset", int64(at)))
 	f.lower(at)

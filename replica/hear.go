@@ -177,13 +177,16 @@ func (p *Partition) tell() {
 	}
 }
 
-// hasUnprovenStart reports whether an empty follower outside the ISR starts above its leader, and has no
-// leader epoch to show that it got there in the leader's history. It must not join the ISR like that,
-// because as a leader it would delete the records in between. The caller holds p.mu.
+// hasUnprovenStart reports whether an empty follower starts above its leader, and has no leader epoch to
+// show that it got there in the leader's history. It must not join the ISR like that, because as a leader
+// it would delete the records in between. The caller holds p.mu.
+//
+// A follower that may be elected, or proposed for the ISR with the end that it has reported, is exempt:
+// a reset would take its log end offset below the high watermark.
 func (p *Partition) hasUnprovenStart(follower protocol.BrokerID, w *peer.Want, leaderStart protocol.Offset) bool {
 	if w.LastEpoch >= 0 || w.Offset != w.LogStart || w.LogStart <= leaderStart {
 		return false
 	}
 	m := p.sync.find(follower)
-	return m != nil && !m.in && !m.joins
+	return m != nil && !m.in && !m.inELR && !m.joins && m.end < w.Offset
 }

@@ -28,6 +28,7 @@ type insync struct {
 type member struct {
 	broker protocol.BrokerID
 	in     bool                 // of the committed set
+	inELR  bool                 // an eligible leader replica (KIP-966)
 	joins  bool                 // it was proposed, and may be of it by now
 	near   bool                 // neither, but it has all that there was when this process of it told its end before
 	end    protocol.Offset      // how far it is known to be; -1 until it has told the leader of this epoch
@@ -55,7 +56,7 @@ func (s *insync) lead(me protocol.BrokerID, state *image.Partition, minInSync in
 		if old := s.find(b); old != nil && (!newEpoch || sabotage.On(sabotage.KeepOldVouches)) {
 			m = *old
 		}
-		m.in = slices.Contains(state.ISR, b)
+		m.in, m.inELR = slices.Contains(state.ISR, b), slices.Contains(state.ELR, b)
 		m.joins, m.near = m.joins && !renewed, m.near && !m.in
 		others = append(others, m)
 	}

@@ -209,6 +209,35 @@ func TestEmptyFollowerKeepsNoLogStartOffsetOfAnotherHistory(t *testing.T) {
 	}
 }
 
+func TestEmptyFollowerIsResetOnlyIfNothingReliesOnItsLogEnd(t *testing.T) {
+	id := topicID("t")
+	for name, c := range map[string]struct {
+		leave func(*fleet)
+		start protocol.Offset
+	}{
+		"unknown to the leadership": {func(f *fleet) { f.change(1, 1) }, 0},
+		"accepted before":           {func(f *fleet) { f.insync(1) }, 3},
+		"in the ELR": {func(f *fleet) {
+			f.change(1, 1)
+			f.apply(record.Of(&record.PartitionChange{TopicId: id[:], Elr: &record.BrokerList{Ids: []int32{2}}}))
+		}, 3},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				f := newFleet(t, 2, topicOn("t", 1, []int32{1, 2}, []int32{1, 2}, 1)...)
+				f.produceAt(1, 10, 20, 30)
+				f.catchUp(1, 2)
+				f.must(f.part(2).log.AdvanceLogStart(3)) // its retention runs before the leader's
+				f.must(f.brokers[2].store.Close())
+				c.leave(f)
+				f.restart(2, f.brokers[2].disk)
+				f.catchUp(1, 2)
+				f.expectLog("after its restart", 2, c.start, c.start, 3)
+			})
+		})
+	}
+}
+
 func TestFollowerThatIsResetPastTheTieredEndGetsTheEpochs(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := leaderAlone(t)
