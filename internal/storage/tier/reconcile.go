@@ -86,7 +86,7 @@ func disagreement(l *log.Log, e *catalog.Entry) error {
 	if e.LastEpoch < 0 || sabotage.On(sabotage.TierIgnoresDivergence) {
 		return nil
 	}
-	epochs, start := l.LeaderEpochs(), l.LogStartOffset()
+	epochs := l.LeaderEpochs()
 	last := epochBefore(epochs, e.End)
 	if last >= 0 && last != e.LastEpoch {
 		return fmt.Errorf("offset %d has leader epoch %d in the log, and %d in tiered storage",
@@ -94,9 +94,9 @@ func disagreement(l *log.Log, e *catalog.Entry) error {
 	}
 	// A restart discards the records after End, so an unknown epoch is no reason for one, unless the
 	// next known one is too old.
-	if epoch := epochBefore(epochs, start+1); last < 0 && e.End <= start && epoch >= 0 && epoch < e.LastEpoch {
-		return fmt.Errorf("the log starts at offset %d in leader epoch %d, and tiered storage ends at %d in epoch %d",
-			start, epoch, e.End, e.LastEpoch)
+	if last < 0 && len(epochs) > 0 && epochs[0].Epoch < e.LastEpoch {
+		return fmt.Errorf("offset %d has leader epoch %d in the log, and tiered storage ends at %d in epoch %d",
+			epochs[0].Start, epochs[0].Epoch, e.End, e.LastEpoch)
 	}
 	return nil
 }

@@ -14,6 +14,7 @@ import (
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/log"
+	"ottla/log/batch"
 	"ottla/log/checkpoint"
 	"ottla/protocol"
 )
@@ -106,6 +107,40 @@ func TestAnEmptyLogTrimsTheBucketOnlyIfItsEpochsAgree(t *testing.T) {
 				pass(3 * time.Second)
 				if e := b.entry(); min(e.Start, 25) != c.want || (b.leader.restart == nil) != (c.want > 0) {
 					w.Errorf("entry %+v, restart %+v", e, b.leader.restart)
+				}
+			})
+		})
+	}
+}
+
+func TestALogWithoutTheEpochAtTheTieredEndKeepsItsRecordsUnlessTheyAreOlder(t *testing.T) {
+	for name, c := range map[string]struct {
+		start    protocol.Offset
+		epoch    protocol.LeaderEpoch // of the log's first record, at offset 28
+		restarts bool
+	}{
+		"an older epoch":                        {28, 0, true},
+		"an older epoch after a compaction gap": {0, 0, true},
+		"the same epoch":                        {28, 1, false},
+		"a later epoch":                         {28, 2, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			run(t, tenBatches, func(w *world) {
+				old, b := w.broker(0, tieredConfig()).lead(1, false), w.broker(0, tieredConfig())
+				old.produce(25)
+				w.flush()
+				old.resign()
+
+				w.must(b.log.ResetTo(c.start))
+				builder := batch.NewBuilder()
+				builder.Add(time.Now().UnixMilli(), nil, []byte("v"))
+				raw := builder.Build(nil)
+				batch.Place(raw, 28, c.epoch)
+				w.must(b.log.Append(raw, log.AppendOptions{Origin: log.Replica}, new(log.AppendInfo)))
+				b.lead(3, true)
+				pass(3 * time.Second)
+				if b.status().Held || (b.leader.restart != nil) != c.restarts {
+					w.Errorf("status %+v, restart %+v", b.status(), b.leader.restart)
 				}
 			})
 		})
