@@ -65,7 +65,12 @@ func (c *consumer) arrive(to *node, try int, o log.ReadOptions) {
 		if err == nil {
 			err = part.Read(o, &out)
 		}
-		if r.storage.waits(err, func() { c.arrive(to, try, o) }) {
+		again := func() {
+			if c.tries == try { // else the fetch has timed out, and must not take the load that its successor waits for
+				c.arrive(to, try, o)
+			}
+		}
+		if r.storage.waits(err, again) {
 			return
 		}
 		var found []byte
