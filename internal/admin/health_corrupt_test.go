@@ -33,3 +33,11 @@ func TestTheAdviceForACorruptInternalTopicCanBeFollowed(t *testing.T) {
 		t.Error(got)
 	}
 }
+
+func TestACorruptCatalogIsRestoredRatherThanDeleted(t *testing.T) {
+	got := corruptReplicaMessage(protocol.TopicPartition{Topic: protocol.CatalogTopic}, 1,
+		handlers.Repair{Offline: true}, false)
+	if !strings.Contains(got, "ottla cluster restore") || strings.Contains(got, "delete") {
+		t.Errorf("got %q", got)
+	}
+}

@@ -46,6 +46,9 @@ func corruptReplicaMessage(tp protocol.TopicPartition, node int32, r handlers.Re
 		return message + fmt.Sprintf("Start the nodes of its other replicas. If none gets in sync, continue from one "+
 			"of them, which may lack the newest records: stop node %d, run kafka-leader-election.sh --election-type "+
 			"unclean for the partition, and start the node again", node)
+	case tp.Topic == protocol.CatalogTopic: // the controller refuses to delete it
+		return message + "It has no other replica, and lists the objects of tiered topics: restore a backup, or build a " +
+			"new cluster with `ottla cluster restore`, in which topics that are not tiered are empty"
 	case protocol.IsInternal(tp.Topic):
 		return message + "It has no other replica: restore a backup, or delete the topic, which loses the state " +
 			"in all its partitions; the cluster creates it again"
