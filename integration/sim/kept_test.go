@@ -25,6 +25,7 @@ var keptTiered = []uint64{
 	3568, // a follower with older metadata could compact beyond the initial upload
 	3709, // a rebuild is due right after a fencing is committed
 	4133, // the audit is due before the leader knows that its compaction is committed
+	4240, // retention has emptied the log of a cleanly elected leader
 	4462, // a new leader's log was truncated below its earlier high watermark
 }
 

@@ -53,9 +53,6 @@ func (p *Partition) reconcile(l *log.Log, e *catalog.Entry, held bool, t *tail) 
 		return failed(WaitDiverged,
 			fmt.Errorf("%w; move the leadership to another replica, or restart this broker", mismatch))
 	}
-	if mismatch == nil && held {
-		mismatch = unprovenStart(l, e)
-	}
 	if mismatch != nil {
 		return p.restart(l, e, t, mismatch)
 	}
@@ -99,17 +96,6 @@ func disagreement(l *log.Log, e *catalog.Entry) error {
 			epochs[0].Start, epochs[0].Epoch, e.End, e.LastEpoch)
 	}
 	return nil
-}
-
-// unprovenStart returns an error if the log start offset of an empty log would delete tiered records,
-// and no leader epoch shows that it belongs to their history. A restart costs such a log no record.
-func unprovenStart(l *log.Log, e *catalog.Entry) error {
-	epochs, start := l.LeaderEpochs(), l.LogStartOffset()
-	if start < l.LogEndOffset() || e.Start == e.End || e.LastEpoch < 0 ||
-		epochBefore(epochs, e.End) == e.LastEpoch || epochBefore(epochs, start+1) == e.LastEpoch {
-		return nil
-	}
-	return fmt.Errorf("the log is empty at offset %d, and does not know the leader epoch of offset %d", start, e.End-1)
 }
 
 // epochBefore returns the leader epoch of the record before an offset, or -1.

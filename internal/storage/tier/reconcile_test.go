@@ -89,14 +89,16 @@ func TestARestartKeepsTheLogStartOffsetOnlyWithinTheHistoryOfTheBucket(t *testin
 	}
 }
 
-func TestAnEmptyLogTrimsTheBucketOnlyIfItsEpochsAgree(t *testing.T) {
+// A restart would take the log end offset back, and assign committed offsets again.
+func TestAnEmptyLogKeepsItsEndUnlessItsEpochsContradictTheBucket(t *testing.T) {
 	for name, c := range map[string]struct {
-		epochs []checkpoint.Epoch
-		want   protocol.Offset
+		epochs     []checkpoint.Epoch
+		start, end protocol.Offset
 	}{
-		"the same epoch":   {[]checkpoint.Epoch{{}}, 25},
-		"no epoch":         {nil, 0},
-		"only a later one": {[]checkpoint.Epoch{{Epoch: 1, Start: 26}}, 0},
+		"the same epoch":   {[]checkpoint.Epoch{{}}, 25, 28},
+		"no epoch":         {nil, 25, 28},
+		"only a later one": {[]checkpoint.Epoch{{Epoch: 1, Start: 26}}, 25, 28},
+		"another epoch":    {[]checkpoint.Epoch{{Epoch: 1, Start: 20}}, 0, 25},
 	} {
 		t.Run(name, func(t *testing.T) {
 			run(t, tenBatches, func(w *world) {
@@ -105,8 +107,8 @@ func TestAnEmptyLogTrimsTheBucketOnlyIfItsEpochsAgree(t *testing.T) {
 				w.must(b.log.RestartAt(log.Restart{LogStart: 28, Offset: 28, Epochs: c.epochs}))
 				b.lead(2, true)
 				pass(3 * time.Second)
-				if e := b.entry(); min(e.Start, 25) != c.want || (b.leader.restart == nil) != (c.want > 0) {
-					w.Errorf("entry %+v, restart %+v", e, b.leader.restart)
+				if e := b.entry(); min(e.Start, 25) != c.start || b.log.LogEndOffset() != c.end {
+					w.Errorf("entry %+v, log end offset %d", e, b.log.LogEndOffset())
 				}
 			})
 		})
