@@ -205,7 +205,12 @@ func (r retention) drop(old []*segment.Segment) {
 		err = nil // outdated ranges do no harm
 	}
 	for _, s := range old {
-		err = errors.Join(err, l.remove(s), l.removeIndex(s))
+		err = errors.Join(err, l.remove(s))
+	}
+	if err == nil {
+		if err = l.removeAborted(old); err != nil && passing(err) {
+			err = nil // the next load removes a transaction index without a segment
+		}
 	}
 	if err != nil {
 		l.dir().fail(err)
