@@ -182,7 +182,8 @@ func restoreAfterAKill(t *testing.T, c *cluster) {
 		c.decode(&rehearsal, c.emptyTwin().restoreCommand("--dry-run")...)
 		moves := slices.ContainsFunc(rehearsal.Moved, func(m restore.Move) bool { return m.Topic == "lagging" })
 		if !moves || slices.ContainsFunc(rehearsal.Partitions, func(p restore.Partition) bool {
-			return p.End == 0 && p.Topic != "dlq.jobs" || p.Topic == "lagging" && p.LostFrom == p.LostTo
+			noObjects := p.Tiered && p.Start == p.End // it would come back empty, at its journaled end
+			return noObjects || p.End == 0 && p.Topic != "dlq.jobs" || p.Topic == "lagging" && p.LostFrom == p.LostTo
 		}) {
 			return fmt.Errorf("the dry run lists %+v", rehearsal)
 		}
