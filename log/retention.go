@@ -171,9 +171,13 @@ func (r retention) belowLocalStart() []*segment.Segment {
 
 // mayDropEarly tells whether segments may go although the checkpoints on disk have the old start offsets.
 // After a crash, a load must not take the log for one that was never durable (see Log.dropHeadless), nor
-// the missing offsets for tiered ones.
+// the missing offsets for tiered ones. It does report them as missing, which would keep a node from starting
+// if they were the metadata log's.
 func (r retention) mayDropEarly() bool {
 	l := r.log
+	if l.tp == metadataLog {
+		return false
+	}
 	point, start, pointKnown, startKnown := l.dir().checkpointed(l.tp)
 	// A checkpoint that failed after it had written the first start offset may have left a recovery point too.
 	if (pointKnown || startKnown) && point <= start {
