@@ -67,7 +67,8 @@ func (d *decision) maySwitchOff(topic string, after config.Values) error {
 		hasReplica := func(p image.Partition) bool { return slices.Contains(p.Replicas, b.ID) }
 		if config.Compacted(d.policyOn(b.ID, t)) && slices.ContainsFunc(t.Partitions, hasReplica) {
 			return protocol.Errorf(kerr.InvalidConfig, "The log.cleanup.policy of broker %d includes compact, or is "+
-				"not known because the controller has not heard from that broker. "+compactedLoss, b.ID)
+				"not known because the controller has not heard from that broker; if it is down, start it. "+compactedLoss,
+				b.ID)
 		}
 	}
 	if !after.Bool("remote.log.delete.on.disable") {
