@@ -12,6 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -177,6 +178,7 @@ func (s *site) start(lines map[int]string) {
 	if starting.Wait(); s.t.Failed() {
 		s.t.FailNow()
 	}
+	synctest.Wait() // a node is ready before the others have applied the record that unfences it
 }
 
 // refusal is the error of a node that is not expected to start within some seconds.
