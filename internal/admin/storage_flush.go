@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -105,7 +104,8 @@ func flushOutcome(f status.Flushed) partitionOutcome {
 // has kept one leader meanwhile.
 func flushJournal(ctx context.Context, r *rounds) (problems []string, err error) {
 	problems = []string{"the journal was not flushed in time, so a restore may lack the latest uploads and commits"}
-	for began := time.Now(); ctx.Err() == nil; {
+	var retries patience
+	for ctx.Err() == nil {
 		before := r.layout
 		answers := askBrokers(ctx, r.cl, before.live, status.Request{Op: status.FlushJournal})
 		if err := denial(r.operation, answers); err != nil {
@@ -120,8 +120,7 @@ func flushJournal(ctx context.Context, r *rounds) (problems []string, err error)
 		}
 		r.layout, problems = after, journalProblems(answers, before, after)
 		hopeless := slices.ContainsFunc(answers, func(a storageAnswer) bool { return errors.Is(a.err, errNoTiering) })
-		if len(problems) == 0 || hopeless || time.Since(began) >= leaderWait(ctx, storagePatience) ||
-			sleepFor(ctx, pollInterval) != nil {
+		if len(problems) == 0 || hopeless || !retries.wait(ctx) {
 			break
 		}
 	}

@@ -17,6 +17,18 @@ import (
 // storagePatience is how long a flush or verification repeats without progress. It outlasts a failover.
 const storagePatience = 20 * time.Second
 
+// patience paces the attempts at a step. It counts from the end of the first one, which may have waited for
+// a frozen broker until that was fenced.
+type patience struct{ since time.Time }
+
+// wait pauses before the next attempt, or returns false if there is to be none.
+func (p *patience) wait(ctx context.Context) bool {
+	if p.since.IsZero() {
+		p.since = time.Now()
+	}
+	return time.Since(p.since) < leaderWait(ctx, storagePatience) && sleepFor(ctx, pollInterval) == nil
+}
+
 // unfinished is the problem of a partition that only needs more time.
 const unfinished = "not finished in time"
 
@@ -42,7 +54,7 @@ type rounds struct {
 	layout   *tieredLayout
 	outcomes map[protocol.TopicPartition]partitionOutcome
 	reported map[protocol.TopicPartition]bool // in this round
-	progress time.Time
+	advanced bool                             // this round has finished a partition, or found a leader at work
 }
 
 // begin reads the layout, and fails if the cluster has no store or the caller may not use it.
@@ -100,20 +112,20 @@ func (r *rounds) pending(tp protocol.TopicPartition) bool {
 
 func (r *rounds) report(tp protocol.TopicPartition, o partitionOutcome) {
 	r.outcomes[tp], r.reported[tp] = o, true
-	if !o.retry || o.working {
-		r.progress = time.Now()
-	}
+	r.advanced = r.advanced || !o.retry || o.working
 }
 
 // run returns an error only for a missing permission. All else is in the outcomes.
 func (r *rounds) run(ctx context.Context) error {
-	r.progress = time.Now()
+	var retries patience
 	for first := true; ; first = false {
 		if err := r.round(ctx, first); err != nil {
 			return err
 		}
-		again := slices.ContainsFunc(r.partitions(), r.pending)
-		if !again || time.Since(r.progress) >= leaderWait(ctx, storagePatience) || sleepFor(ctx, pollInterval) != nil {
+		if r.advanced {
+			retries = patience{}
+		}
+		if !slices.ContainsFunc(r.partitions(), r.pending) || !retries.wait(ctx) {
 			return nil
 		}
 		// Without a new layout the old leaders are asked again, and their errors are reported.
@@ -127,7 +139,7 @@ func (r *rounds) run(ctx context.Context) error {
 // finished topics do not use up the brokers' time limit.
 func (r *rounds) round(ctx context.Context, first bool) error {
 	requests := r.requests(first)
-	r.reported = map[protocol.TopicPartition]bool{}
+	r.reported, r.advanced = map[protocol.TopicPartition]bool{}, false
 	failures := map[int32]error{}
 	var mu sync.Mutex
 	var asking sync.WaitGroup
@@ -152,11 +164,6 @@ func (r *rounds) round(ctx context.Context, first bool) error {
 		}
 	}
 	r.explainUnreported(failures, ctx.Err() != nil)
-	for tp := range r.reported {
-		if r.outcomes[tp].working {
-			r.progress = time.Now() // its leader has only waited for slower ones
-		}
-	}
 	return nil
 }
 

@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -93,6 +95,19 @@ func TestAFlushRepeatsOnlyWhatCanStillSucceed(t *testing.T) {
 			t.Errorf("%s: %+v", name, o)
 		}
 	}
+}
+
+func TestAFlushIsRepeatedHoweverLongItsFirstAttemptTook(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var retries patience
+		time.Sleep(2 * storagePatience)
+		began := time.Now()
+		for retries.wait(t.Context()) {
+		}
+		if took := time.Since(began); took < storagePatience || took > storagePatience+pollInterval {
+			t.Errorf("it was repeated for %v, want %v", took, storagePatience)
+		}
+	})
 }
 
 func TestAJournalFlushNeedsOneLeaderForEachInternalPartition(t *testing.T) {

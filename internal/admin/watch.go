@@ -152,7 +152,7 @@ func (w *Watch) scheduleGivingUp() {
 }
 
 // Persist marks an operation that outlasts an outage, such as a consumer. From then on the watch
-// only observes.
+// only observes, and fails the requests that wait for a fenced broker.
 func (w *Watch) Persist() {
 	w.mu.Lock()
 	defer w.mu.Unlock()

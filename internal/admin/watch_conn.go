@@ -65,8 +65,11 @@ func (l *link) revive() {
 	}
 }
 
-func (l *link) suspect() bool {
-	return l.failure != nil || l.waiting.Load() > 0 && time.Since(time.Unix(0, l.heard.Load())) > surveyInterval/2
+func (l *link) suspect() bool { return l.failure != nil || l.keepsWaiting() }
+
+// keepsWaiting reports whether a dial or a request waits for a broker that has sent nothing lately.
+func (l *link) keepsWaiting() bool {
+	return l.waiting.Load() > 0 && time.Since(time.Unix(0, l.heard.Load())) > surveyInterval/2
 }
 
 // dial connects to address or, if that broker is silent, to the entry as its stand-in. franz-go

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -123,6 +124,12 @@ func (w *Watch) surveyed(all bool) []string {
 	for _, b := range w.view.brokers {
 		address := joinHostPort(b.Host, b.Port)
 		if l := w.links[address]; address != w.entry && (all || l != nil && l.suspect()) {
+			addresses = append(addresses, address)
+		}
+	}
+	// A request may also wait for a broker that has been fenced, and so has left the view.
+	for _, address := range slices.Sorted(maps.Keys(w.links)) {
+		if l := w.links[address]; address != w.entry && !w.view.isLive(address) && l.keepsWaiting() {
 			addresses = append(addresses, address)
 		}
 	}
@@ -251,8 +258,7 @@ func (w *Watch) record(addresses []string, results []probeResult, began time.Tim
 		case r.frozen && first >= 0:
 			l.failure = r.err
 			switch {
-			case w.persistent:
-			case w.hurried || choosingSeed || !w.view.lostAt.IsZero():
+			case !w.persistent && (w.hurried || choosingSeed || !w.view.lostAt.IsZero()):
 				l.cut()
 			case !w.view.isLive(addresses[i]):
 				time.AfterFunc(fencedPatience, func() { w.cutIfSilent(l, began) })
@@ -267,8 +273,12 @@ func (w *Watch) record(addresses []string, results []probeResult, began time.Tim
 func (w *Watch) cutIfSilent(l *link, since time.Time) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	if !w.persistent && l.heard.Load() <= since.UnixNano() {
-		l.cut()
+	if l.heard.Load() > since.UnixNano() {
+		return
+	}
+	l.cut()
+	if w.persistent { // the operation may outlast the broker's absence
+		l.revive()
 	}
 }
 

@@ -27,6 +27,7 @@ type slowCluster struct {
 	lostFrom time.Duration // when broker 1 finds the quorum lost; 0 for never
 	dead     bool          // broker 2 refuses connections
 	report   string        // that both brokers give, as JSON
+	options  []kgo.Opt     // of the operation's client
 
 	began   time.Time
 	serving sync.WaitGroup
@@ -104,7 +105,8 @@ func (c *slowCluster) watch(t *testing.T, run func(*testing.T, *Watch, *kgo.Clie
 		defer c.serving.Wait()
 		w := NewWatch(t.Context(), Seeds{Addresses: []string{"one:9092"}, Options: []kgo.Opt{kgo.Dialer(c.dial)}}, nil)
 		defer w.Close()
-		cl, err := kgo.NewClient(append(w.Options(c.dial), kgo.SeedBrokers("one:9092"), kgo.WithContext(w.Context()))...)
+		opts := append(w.Options(c.dial), kgo.SeedBrokers("one:9092"), kgo.WithContext(w.Context()))
+		cl, err := kgo.NewClient(append(opts, c.options...)...)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -162,6 +164,26 @@ func TestACommandNamesAFrozenBrokerThatIsFenced(t *testing.T) {
 			err := askBrokerTwo(w, cl)
 			if silent, ok := errors.AsType[*NoAnswerError](err); !ok || silent.Node != 2 || !w.Outage().IsSilent(2) {
 				t.Errorf("got %v in the outage %q, want no answer from node 2", err, w.Outage().Cause())
+			}
+		})
+	}
+}
+
+// The storage commands allow a request minutes, so only the watch ends this wait.
+func TestALongCommandDoesNotWaitForAFencedBroker(t *testing.T) {
+	const stall = 4 * time.Minute
+	for _, askAt := range []time.Duration{0, 40 * time.Second} { // before and after the fencing
+		c := &slowCluster{stall: stall, fencedAt: 20 * time.Second,
+			options: []kgo.Opt{kgo.RequestTimeoutOverhead(StorageCommandTimeout)}}
+		c.watch(t, func(t *testing.T, w *Watch, cl *kgo.Client) {
+			time.Sleep(askAt)
+			err := askBrokerTwo(w, cl)
+			if silent, ok := errors.AsType[*NoAnswerError](err); !ok || silent.Node != 2 || !w.persists() {
+				t.Errorf("asked at %v: got %v, want no answer from node 2", askAt, err)
+			}
+			time.Sleep(stall)
+			if err := askBrokerTwo(w, cl); err != nil {
+				t.Errorf("asked at %v: the broker is back, and the request fails: %v", askAt, err)
 			}
 		})
 	}
