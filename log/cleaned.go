@@ -105,7 +105,7 @@ func (l *Log) allowGaps(end protocol.Offset) error {
 	l.takeTurn()
 	defer l.endTurn()
 	checkpointed := func() bool {
-		point, _, known, _ := l.dir().checkpointed(l.tp)
+		point, known := l.dir().checkpointedPoint(l.tp)
 		return known && point >= end
 	}
 	if l.Err() == nil && !checkpointed() {
@@ -133,7 +133,7 @@ func (l *Log) keepGap(base protocol.Offset) error {
 
 // gapless is the offset from which on every segment begins where the one before it ends: past what was durable and what was cleaned. It is out of reach if no checkpoint tells.
 func (l *Log) gapless() protocol.Offset {
-	point, _, known, _ := l.dir().checkpointed(l.tp)
+	point, known := l.dir().checkpointedPoint(l.tp)
 	if !known {
 		return math.MaxInt64
 	}

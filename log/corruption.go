@@ -52,15 +52,27 @@ func (c *corruption) load() {
 }
 
 // checkFirstSegment records a corrupt range if the first segment begins after start, the checkpointed
-// local start offset. Retention checkpoints that offset before it deletes, so the files were removed by
-// something else.
+// local start offset. Retention checkpoints that offset or leaves a startNote before it deletes, so the
+// files were removed by something else.
 func (c *corruption) checkFirstSegment(logStart, start protocol.Offset) error {
 	l := c.log
 	base, all := (*l.segments.Load())[0].Base(), c.ranges()
 	if start >= base {
 		return nil
 	}
+	note, _, err := readStartNote(l.dir().fs, l.path())
+	if err != nil {
+		return err
+	}
+	logStart, start = max(logStart, min(note.log, base)), max(start, min(note.local, base))
+	if !l.config.Load().Tiering.Enabled {
+		logStart = start
+	}
 	l.start.set(logStart, start) // followers delete what lies below their leader's, and may have all of it
+	if start == base {
+		l.dir().changed()
+		return nil
+	}
 	if len(all) > 0 && all[0].From == start {
 		c.notifyOwner() // load took it for deleted
 		return nil

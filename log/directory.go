@@ -316,18 +316,16 @@ func (d *directory) knows(tp protocol.TopicPartition) bool {
 	return found || vouched
 }
 
-// checkpointed returns a partition's recovery point and local start offset as the checkpoints have them,
-// or 0 for one that they lack. Their entries for a directory that is not in the manifest belong to a
-// deleted topic of the same name, and do not count.
-func (d *directory) checkpointed(tp protocol.TopicPartition) (point, start protocol.Offset, pointKnown, startKnown bool) {
+// checkpointedPoint returns a partition's recovery point as the checkpoint has it, or 0. An entry for a
+// directory that is not in the manifest belongs to a deleted topic of the same name, and does not count.
+func (d *directory) checkpointedPoint(tp protocol.TopicPartition) (point protocol.Offset, known bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if _, vouched := d.vouch[tp]; !vouched {
-		return 0, 0, false, false
+		return 0, false
 	}
-	point, pointKnown = d.points[tp]
-	_, start, startKnown = d.starts.of(tp)
-	return point, start, pointKnown, startKnown
+	point, known = d.points[tp]
+	return point, known
 }
 
 // checkpointedStarts returns the start offsets with which a log is loaded. If it is not tiered any more,

@@ -136,7 +136,7 @@ func (s *Store) applyRetention(logs []*Log) {
 	for _, d := range all {
 		r := retention{d.l}
 		if err := failed[d.l.dir()]; err == nil || vfs.DiskFull(err) && r.mayDropEarly() {
-			r.drop(d.segs)
+			r.drop(d.segs, err != nil)
 		}
 	}
 }

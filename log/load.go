@@ -98,7 +98,7 @@ func (l *Log) loadFolder(c *Config) (err error) {
 			return err
 		}
 	}
-	point, _, known, _ := l.dir().checkpointed(l.tp)
+	point, known := l.dir().checkpointedPoint(l.tp)
 	logStart, start, startKnown := l.dir().checkpointedStarts(l.tp, c)
 	if found, err = l.dropDeleted(found, start); err != nil {
 		return err
@@ -164,7 +164,7 @@ func (l *Log) find() (out []*segment.Segment, restarting bool, err error) {
 	aborted := map[protocol.Offset]bool{}
 	for _, e := range entries {
 		restarting = restarting || e.Name() == restartName
-		if leftover(e.Name()) {
+		if leftover(e.Name()) && !l.needsStartNote(e.Name()) {
 			if err := l.dir().fs.Remove(path.Join(l.path(), e.Name())); err != nil {
 				return nil, false, err
 			}

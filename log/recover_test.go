@@ -239,7 +239,7 @@ func TestCrashInTheFirstCheckpoint(t *testing.T) {
 	looked := false
 	fsys.before = func(string) {
 		crashed := openLog(t, openStore(t, without(t, fsys.Mem, 0)), c, NopObserver{})
-		if point, _, _, _ := crashed.dir().checkpointed(crashed.tp); point == 0 {
+		if point, _ := crashed.dir().checkpointedPoint(crashed.tp); point == 0 {
 			return
 		}
 		if looked = true; crashed.LogStartOffset() != 0 || crashed.Damage() == nil {

@@ -91,7 +91,8 @@ func TestNewEpochsWaitForTheLap(t *testing.T) {
 	check := func(when string, wantWritten int, wantPoint protocol.Offset) {
 		t.Helper()
 		s.Checkpoint()
-		if point, _, _, _ := l.dir().checkpointed(l.tp); written != wantWritten || point != wantPoint || l.DurableEndOffset() != epochs+1 {
+		point, _ := l.dir().checkpointedPoint(l.tp)
+		if written != wantWritten || point != wantPoint || l.DurableEndOffset() != epochs+1 {
 			t.Errorf("%s: epochs were written %d times, the recovery point is %d, durable up to %d", when, written, point, l.DurableEndOffset())
 		}
 		for _, survive := range []float64{0, 1} {

@@ -171,24 +171,27 @@ func (r retention) belowLocalStart() []*segment.Segment {
 
 // mayDropEarly tells whether segments may go although the checkpoints on disk have the old start offsets.
 // After a crash, a load must not take the log for one that was never durable (see Log.dropHeadless), nor
-// the missing offsets for tiered ones. It does report them as missing, which would keep a node from starting
-// if they were the metadata log's.
+// the missing offsets for tiered ones. The metadata log always waits, because a full disk may refuse even
+// the startNote, and the node would then not start.
 func (r retention) mayDropEarly() bool {
 	l := r.log
 	if l.tp == metadataLog {
 		return false
 	}
-	point, start, pointKnown, startKnown := l.dir().checkpointed(l.tp)
+	c := l.config.Load()
+	_, start, startKnown := l.dir().checkpointedStarts(l.tp, c)
+	point, pointKnown := l.dir().checkpointedPoint(l.tp)
 	// A checkpoint that failed after it had written the first start offset may have left a recovery point too.
 	if (pointKnown || startKnown) && point <= start {
 		return false
 	}
-	return !l.config.Load().Tiering.Enabled || startKnown
+	return !c.Tiering.Enabled || startKnown
 }
 
 // drop takes old, the oldest segments, out of the log and removes their files. Until then they are synced
-// like others, because a crash may bring the old start offsets back.
-func (r retention) drop(old []*segment.Segment) {
+// like others, because a crash may bring the old start offsets back. early says that the checkpoints
+// still have those.
+func (r retention) drop(old []*segment.Segment, early bool) {
 	l := r.log
 	l.takeTurn()
 	defer l.endTurn()
@@ -203,7 +206,14 @@ func (r retention) drop(old []*segment.Segment) {
 	l.pending.sealed = slices.DeleteFunc(l.pending.sealed, func(s *segment.Segment) bool {
 		return s.Base() < segs[0].Base()
 	})
+	note := startNote{log: l.start.log(), local: l.start.local()}
 	l.mu.Unlock()
+	if early {
+		if err := note.write(l, old[0]); err != nil {
+			l.dir().logger().Warn("cannot note that retention deletes segments; after a crash they may be reported missing",
+				slog.String("partition", l.tp.String()), slog.Any("error", err))
+		}
+	}
 	err := l.corruption.keepRanges(segs[0].Base(), math.MaxInt64)
 	if err != nil && passing(err) {
 		err = nil // outdated ranges do no harm

@@ -167,7 +167,7 @@ func TestRetentionLeavesTheNextTopicAlone(t *testing.T) {
 	next := openLog(t, s, DefaultConfig(), NopObserver{})
 	mustAppend(t, next, records(old, "new"), 0)
 	mustFlush(t, next)
-	retention{l}.drop(segs)
+	retention{l}.drop(segs, false)
 	if end := restarted(t, mem.CrashClone(nil, 1)); end != 1 {
 		t.Errorf("the next log ends at %d", end)
 	}

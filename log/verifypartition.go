@@ -46,6 +46,10 @@ func (p *partitionVerifier) verify() error {
 	if err != nil {
 		return err
 	}
+	note, _, err := readStartNote(p.v.fs, p.folder)
+	if err != nil {
+		return err
+	}
 	logStart, start, startKnown := p.v.starts.of(p.tp)
 	startName := "log start offset"
 	if logStart < start {
@@ -75,8 +79,8 @@ func (p *partitionVerifier) verify() error {
 	if p.report.End < p.point && p.point > logStart {
 		p.found(Damage, "", -1, p.report.End, "records up to offset %d were durable, the log ends at %d", p.point, p.report.End)
 	}
-	if startKnown && start < p.report.Start && start < p.point {
-		p.found(Damage, "", -1, start, "records up to offset %d are missing", p.report.Start)
+	if from := max(start, note.local); startKnown && from < p.report.Start && start < p.point {
+		p.found(Damage, "", -1, from, "records up to offset %d are missing", p.report.Start)
 	}
 	if p.gaps > 0 {
 		p.found(Note, "", -1, protocol.NoOffset,

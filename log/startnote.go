@@ -1,0 +1,75 @@
+package log
+
+import (
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"ottla/log/segment"
+	"ottla/log/vfs"
+	"ottla/protocol"
+)
+
+// startNote has the start offsets up to which retention has deleted segments ahead of the checkpoints,
+// because the disk was full. It tells a load after a crash that those segments are not missing.
+//
+// The note is the name of a file in the partition's directory, and the file's contents mean nothing. There
+// is at most one. A load removes it once the checkpoints have caught up.
+type startNote struct{ log, local protocol.Offset }
+
+// The suffix makes earlier releases remove the file.
+const startNoteFormat = "%020d.%020d.start" + segment.DeletedSuffix
+
+func (n startNote) name() string { return fmt.Sprintf(startNoteFormat, n.local, n.log) }
+
+func parseStartNote(name string) (n startNote, ok bool) {
+	_, err := fmt.Sscanf(name, startNoteFormat, &n.local, &n.log)
+	return n, err == nil && n.name() == name
+}
+
+// readStartNote returns the note in a partition's directory, or the zero value.
+func readStartNote(fsys vfs.FS, dir string) (n startNote, found bool, err error) {
+	entries, err := fsys.ReadDir(dir)
+	for _, e := range entries {
+		if n, ok := parseStartNote(e.Name()); ok {
+			return n, true, err
+		}
+	}
+	return startNote{}, false, err
+}
+
+// write makes the note durable. A full XFS disk refuses even an empty file, so it renames the previous note
+// or an index of old, a segment that has left the log. The caller holds Log.turn.
+func (n startNote) write(l *Log, old *segment.Segment) error {
+	fsys, dir := l.dir().fs, l.path()
+	previous, found, err := readStartNote(fsys, dir)
+	if err != nil {
+		return err
+	}
+	from, to := segment.Name(old.Base(), segment.TimeIndexSuffix), path.Join(dir, n.name())
+	if found {
+		from = previous.name()
+	}
+	old.Close() // or a reader could miss the index, and take the log offline
+	if err = fsys.Rename(path.Join(dir, from), to); errors.Is(err, fs.ErrNotExist) {
+		var f vfs.File
+		if f, err = fsys.Create(to); err == nil {
+			err = f.Close()
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return fsys.SyncDir(dir)
+}
+
+// needsStartNote reports whether a file is a note that is ahead of the checkpoints.
+func (l *Log) needsStartNote(name string) bool {
+	note, ok := parseStartNote(name)
+	if !ok {
+		return false
+	}
+	_, start, _ := l.dir().checkpointedStarts(l.tp, l.config.Load())
+	return start < note.local
+}
