@@ -199,6 +199,7 @@ func (f *restoreFlags) printReport(c *cobra.Command, r *restore.Report) error {
 		return err
 	}
 	fmt.Fprintln(w, "\nRecords, commits, topics and other changes after these times are lost too.")
+	fmt.Fprintln(w, "If a copy of the cluster had taken the store, so are the original's since the copy was made.")
 	if r.Aborted > 0 {
 		fmt.Fprintf(w, "The offset commits of %s are aborted.\n", count(int64(r.Aborted), "open transaction"))
 	}
