@@ -184,7 +184,8 @@ func TestCleaningLeavesBadRangesAlone(t *testing.T) {
 	fill(t, l, 20, 2)
 	first := (*l.segments.Load())[0]
 	l.takeTurn()
-	err := l.corruption.setRanges(first, []segment.Extent{{From: 1, To: 2, Position: 72, End: 144, Damage: &segment.DamageError{Err: fmt.Errorf("epoch")}}})
+	err := l.corruption.setRanges(first, []segment.Extent{{From: 1, To: 2, Position: 72, End: 144,
+		Damage: &segment.DamageError{Err: fmt.Errorf("epoch")}}})
 	l.endTurn()
 	if err != nil {
 		t.Fatal(err)

@@ -403,7 +403,8 @@ func TestRetentionForgetsBadRanges(t *testing.T) {
 	fill(t, l, 40, 40)
 	segs := *l.segments.Load()
 	l.takeTurn()
-	err := l.corruption.setRanges(segs[0], []segment.Extent{{From: 1, To: 2, Position: 72, End: 144, Damage: &segment.DamageError{Err: fmt.Errorf("x")}}})
+	err := l.corruption.setRanges(segs[0], []segment.Extent{{From: 1, To: 2, Position: 72, End: 144,
+		Damage: &segment.DamageError{Err: fmt.Errorf("x")}}})
 	l.endTurn()
 	if err != nil {
 		t.Fatal(err)

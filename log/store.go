@@ -115,8 +115,10 @@ func OpenStore(o StoreOptions) (*Store, error) {
 	reserve := vfs.NewReserve(opener, bulk)
 	s := &Store{
 		fs: reserve, watch: watch, files: segment.NewFiles(reserve, o.OpenFiles), logger: o.Logger, metrics: o.Metrics, options: o,
-		wake: make(chan struct{}, 1), removals: removals{wake: make(chan struct{}, 1)}, dead: make(chan struct{}), logs: map[protocol.TopicPartition]*Log{}, moves: map[protocol.TopicPartition]*move{}, preferred: map[protocol.TopicPartition]protocol.DirectoryID{},
-		pace: compact.NewPace(0),
+		wake: make(chan struct{}, 1), removals: removals{wake: make(chan struct{}, 1)}, dead: make(chan struct{}),
+		logs: map[protocol.TopicPartition]*Log{}, moves: map[protocol.TopicPartition]*move{},
+		preferred: map[protocol.TopicPartition]protocol.DirectoryID{},
+		pace:      compact.NewPace(0),
 	}
 	s.localChecks.store = s
 	s.scrubber = scrubber{s, make(chan struct{}, 1)}

@@ -53,7 +53,7 @@ func (t *tiers) setIsolated(isolated bool) {
 
 // diverge has the leader fenced until a successor has uploaded a record of its own. It then has all other
 // replicas fenced, so that the first leader returns with other records than the bucket's. The brokers only
-// withhold their heartbeats: a paused node might be the active controller, which then fences nobody.
+// withhold their heartbeats: a paused node might be the active controller, which then fences no broker.
 func (t *tiers) diverge(l *ledger) {
 	s, first, deadline := t.s, l.newest(), t.s.now+divergeWithin
 	var poll func()

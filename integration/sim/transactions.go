@@ -78,7 +78,9 @@ func (q *produce) enlist(to *node, h *batch.Header) (asked bool) {
 
 // readCommitted is read for a consumer with isolation.level=read_committed: dropped says that the record is one of a transaction that was aborted. epoch is that of the last batch.
 // gaps says that compaction may have removed batches, or their records.
-func readCommitted(b []byte, from protocol.Offset, gaps bool, list []protocol.AbortedTransaction, each func(at protocol.Offset, e entry, dropped bool) bool) (next protocol.Offset, epoch protocol.LeaderEpoch, err error) {
+func readCommitted(b []byte, from protocol.Offset, gaps bool, list []protocol.AbortedTransaction,
+	each func(at protocol.Offset, e entry, dropped bool) bool,
+) (next protocol.Offset, epoch protocol.LeaderEpoch, err error) {
 	under := map[protocol.ProducerID]bool{}
 	next, epoch = from, protocol.NoLeaderEpoch
 	for len(b) > 0 {

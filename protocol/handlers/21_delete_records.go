@@ -75,7 +75,7 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 }
 
 // deletablePartitions is an optional part of Partitions. Deletable is Leader, but also finds a tiered
-// partition that serves nobody until the records of a damaged object are deleted.
+// partition that is unavailable until the records of a corrupt object are deleted.
 type deletablePartitions interface {
 	Deletable(id protocol.TopicID, partition int32) (Partition, error)
 }

@@ -29,7 +29,7 @@ var errSuperseded = protocol.Errorf(kerr.PolicyViolation, "tiered topics refuse 
 	"recovered cluster has taken over this cluster's object store; use that cluster, or see `ottla cluster health`")
 
 // CheckSuperseded returns POLICY_VIOLATION if a topic is tiered to a store that its records can no longer
-// reach. Whoever appends records to a user's topic calls it first. Transaction markers are exempt: they only
+// reach. Each append of records to a user's topic calls it first. Transaction markers are exempt: they only
 // decide records that the log already has. s may be nil.
 func CheckSuperseded(s Storage, img *image.Image, topic string) error {
 	if s != nil && s.Superseded() && config.Tiered(img.Config(config.Topic, topic)) {

@@ -123,7 +123,8 @@ func TestReplication(t *testing.T) {
 			t.Errorf("version %d, records cut short: %v", version, s.Err())
 		}
 	}
-	if _, err := ScanReplicated(AppendReplicated(nil, protocol.Errorf(kerr.StaleBrokerEpoch, "another")), TieredReplicateVersion); !errors.Is(err, kerr.StaleBrokerEpoch) {
+	stale := AppendReplicated(nil, protocol.Errorf(kerr.StaleBrokerEpoch, "another"))
+	if _, err := ScanReplicated(stale, TieredReplicateVersion); !errors.Is(err, kerr.StaleBrokerEpoch) {
 		t.Errorf("refused: %v", err)
 	}
 }

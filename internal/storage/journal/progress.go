@@ -47,15 +47,12 @@ func (p Progress) Exceeded(ctx context.Context, b bucket.Bucket) (exceeded bool,
 // MaxSilence is the time within which a running broker changes its Pulse, even if one heartbeat fails.
 const MaxSilence = 2*maxHeartbeat + time.Second
 
-// Pulse is a comparable value that changes whenever a broker process writes its journal.
-type Pulse struct{ pulse pulse }
-
 // Pulses returns the pulse of each incarnation that has a journal in generation g. The map is not nil.
 func Pulses(ctx context.Context, b bucket.Bucket, g prefix.Generation) (map[protocol.ID]Pulse, error) {
 	sessions, _, err := pulses(ctx, b, g)
 	all := map[protocol.ID]Pulse{}
 	for id, p := range sessions {
-		all[id.incarnation] = Pulse{p}
+		all[id.incarnation] = p
 	}
 	return all, err
 }

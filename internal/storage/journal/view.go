@@ -386,16 +386,16 @@ func Watch(ctx context.Context, b bucket.Bucket, g prefix.Generation, waiting fu
 	return protocol.NoBroker, false, nil
 }
 
-// pulse changes whenever a session writes.
-type pulse struct{ beats, sequence int64 }
+// Pulse is a comparable value that changes whenever a broker process writes its journal.
+type Pulse struct{ beats, sequence int64 }
 
 // pulses also returns the longest heartbeat period of the sessions that have not stopped.
-func pulses(ctx context.Context, b bucket.Bucket, g prefix.Generation) (map[sessionID]pulse, time.Duration, error) {
+func pulses(ctx context.Context, b bucket.Bucket, g prefix.Generation) (map[sessionID]Pulse, time.Duration, error) {
 	sessions, err := listSessions(ctx, b)
 	if err != nil {
 		return nil, 0, err
 	}
-	all, longest := map[sessionID]pulse{}, time.Duration(0)
+	all, longest := map[sessionID]Pulse{}, time.Duration(0)
 	for id, s := range sessions {
 		if id.generation != g {
 			continue
@@ -408,7 +408,7 @@ func pulses(ctx context.Context, b bucket.Bucket, g prefix.Generation) (map[sess
 				return nil, 0, err
 			}
 		}
-		p := pulse{beats: beat.Count}
+		p := Pulse{beats: beat.Count}
 		for n := range s.objects {
 			p.sequence = max(p.sequence, n)
 		}
