@@ -143,7 +143,7 @@ func (r *restarter) replaceFiles(old []*segment.Segment) error {
 	if err := d.fs.MkdirAll(l.path()); err != nil {
 		return err
 	}
-	if err := l.corruption.keepRanges(0, 0); err != nil {
+	if err := errors.Join(l.corruption.keepRanges(0, 0), l.removeStartNote()); err != nil {
 		return err
 	}
 	// The segments go before the snapshots, without which the producer state of segments that a crash

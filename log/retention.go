@@ -206,7 +206,7 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 	l.pending.sealed = slices.DeleteFunc(l.pending.sealed, func(s *segment.Segment) bool {
 		return s.Base() < segs[0].Base()
 	})
-	note := startNote{log: l.start.log(), local: l.start.local()}
+	note := startNote{log: min(l.start.log(), segs[0].Base()), local: segs[0].Base()}
 	l.mu.Unlock()
 	if early {
 		if err := note.write(l, old[0]); err != nil {
@@ -220,6 +220,11 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 	}
 	for _, s := range old {
 		err = errors.Join(err, l.remove(s))
+		if early && err == nil { // a power loss must leave no hole above the checkpointed start
+			if err = l.dir().fs.SyncDir(l.path()); err != nil && passing(err) {
+				err = nil // the space matters more
+			}
+		}
 	}
 	if err == nil {
 		if err = l.removeAborted(old); err != nil && passing(err) {

@@ -15,7 +15,8 @@ import (
 // because the disk was full. It tells a load after a crash that those segments are not missing.
 //
 // The note is the name of a file in the partition's directory, and the file's contents mean nothing. There
-// is at most one. A load removes it once the checkpoints have caught up.
+// is at most one. A load removes it once the checkpoints have caught up, and a restart of the log at
+// once, because that may lower the start offsets.
 type startNote struct{ log, local protocol.Offset }
 
 // The suffix makes earlier releases remove the file.
@@ -59,6 +60,19 @@ func (n startNote) write(l *Log, old *segment.Segment) error {
 		}
 	}
 	if err != nil {
+		return err
+	}
+	return fsys.SyncDir(dir)
+}
+
+// removeStartNote durably removes the note, if there is one.
+func (l *Log) removeStartNote() error {
+	fsys, dir := l.dir().fs, l.path()
+	note, found, err := readStartNote(fsys, dir)
+	if !found || err != nil {
+		return err
+	}
+	if err := fsys.Remove(path.Join(dir, note.name())); err != nil {
 		return err
 	}
 	return fsys.SyncDir(dir)

@@ -2,6 +2,7 @@ package log
 
 import (
 	"errors"
+	"math/rand/v2"
 	"path"
 	"slices"
 	"strings"
@@ -114,5 +115,34 @@ func TestTheStartNoteDoesNotHideLaterSegmentsThatAreMissing(t *testing.T) {
 	wantOffsets(t, l, 4, 4, 15)
 	if !errors.Is(l.Damage(), ErrDamaged) {
 		t.Errorf("the loss of offset 4 is reported as %v", l.Damage())
+	}
+}
+
+func TestAPowerLossDuringRetentionOnAFullDiskLeavesNoHole(t *testing.T) {
+	d := newFullDisk(t, DefaultConfig())
+	noError(t, d.log.AdvanceLogStart(9))
+	d.store.retain()
+	for seed := range uint64(20) {
+		mem := d.mem.CrashClone(rand.New(rand.NewPCG(seed, 1)), 0.5)
+		l := openLog(t, openStore(t, mem), d.config, NopObserver{})
+		wantOffsets(t, l, 9, 9, 15)
+		noError(t, l.Damage())
+	}
+}
+
+func TestTheStartNoteDoesNotOutlastATruncationBelowIt(t *testing.T) {
+	d := newFullDisk(t, DefaultConfig())
+	noError(t, d.log.AdvanceLogStart(9))
+	d.retain(t, 9)
+	d.faulty.Set()
+	noError(t, d.log.Truncate(2))
+	for range 13 {
+		mustAppend(t, d.log, records(nowMs(), "v"), 0)
+	}
+	noError(t, errors.Join(d.store.Close(), d.mem.Remove(path.Join(d.log.path(), segment.Name(2, segment.LogSuffix)))))
+	l := openLog(t, openStore(t, d.mem), d.config, NopObserver{})
+	wantOffsets(t, l, 2, 2, 15)
+	if !errors.Is(l.Damage(), ErrDamaged) {
+		t.Errorf("the loss of offset 2 is reported as %v", l.Damage())
 	}
 }

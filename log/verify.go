@@ -211,7 +211,11 @@ func (p *partitionVerifier) segments() ([]*segment.Segment, error) {
 	var found []*segment.Segment
 	for _, e := range entries {
 		base, suffix, ok := segment.ParseName(e.Name())
+		note, isNote := parseStartNote(e.Name())
 		switch {
+		case isNote:
+			p.found(Note, e.Name(), -1, note.local, "says that retention deleted the offsets below %d on a full disk; "+
+				"the broker removes this file when it no longer needs it", note.local)
 		case segment.Leftover(e.Name()):
 			p.found(Note, e.Name(), -1, protocol.NoOffset, "left over from an interrupted operation")
 		case ok && suffix == segment.LogSuffix:
