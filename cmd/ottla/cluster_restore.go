@@ -199,7 +199,8 @@ func (f *restoreFlags) printReport(c *cobra.Command, r *restore.Report) error {
 		return err
 	}
 	fmt.Fprintln(w, "\nRecords, commits, topics and other changes after these times are lost too.")
-	fmt.Fprintln(w, "If a copy of the cluster had taken the store, so are the original's since the copy was made.")
+	fmt.Fprintln(w, "If a cluster that was started from a backup or disk snapshot has written to this store, the\n"+
+		"original cluster's records and commits since that backup are lost as well, and are not listed above.")
 	if r.Aborted > 0 {
 		fmt.Fprintf(w, "The offset commits of %s are aborted.\n", count(int64(r.Aborted), "open transaction"))
 	}

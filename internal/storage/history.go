@@ -53,8 +53,9 @@ func (s *Store) behind(evidence string) error {
 	return fmt.Errorf("%w, so nothing is written or deleted there: %s. Either this cluster was started from a "+
 		"backup or disk snapshot, or it is the original and such a copy has taken %s. If it is the copy, %s. If it "+
 		"is the original, keep its disks, stop the copy, and run `ottla cluster restore` into a new directory, "+
-		"because the copy may have deleted objects that this cluster lists. The restore lacks this cluster's records "+
-		"since the copy was made, and cannot list them as lost", errBehind, evidence, s.url, adviceForCopy)
+		"because the copy may have deleted objects that this cluster lists. The restored cluster will lack the "+
+		"records that this cluster has accepted since the backup, and the restore cannot list them: stop the "+
+		"producers, and copy those records from this cluster", errBehind, evidence, s.url, adviceForCopy)
 }
 
 // checkMarkers returns the store's markers, unless one of them is another copy's.
