@@ -162,9 +162,14 @@ func (l *Log) find() (out []*segment.Segment, restarting bool, err error) {
 		}
 	}
 	aborted := map[protocol.Offset]bool{}
+	var note *startNote
 	for _, e := range entries {
 		restarting = restarting || e.Name() == restartName
-		if leftover(e.Name()) && !l.needsStartNote(e.Name()) {
+		if n, ok := parseStartNote(e.Name()); ok {
+			note = &n
+			continue
+		}
+		if leftover(e.Name()) {
 			if err := l.dir().fs.Remove(path.Join(l.path(), e.Name())); err != nil {
 				return nil, false, err
 			}
@@ -195,7 +200,10 @@ func (l *Log) find() (out []*segment.Segment, restarting bool, err error) {
 		}
 	}
 	slices.SortFunc(out, func(a, b *segment.Segment) int { return int(min(1, max(-1, a.Base()-b.Base()))) })
-	return out, restarting, nil
+	if note != nil {
+		err = note.fit(l, out)
+	}
+	return out, restarting, err
 }
 
 // leftover tells whether a file in a partition directory is left from an interrupted operation.
@@ -264,7 +272,7 @@ func (l *Log) dropHeadless(found []*segment.Segment, start protocol.Offset, unwr
 // loadEmpty is a folder whose first segment never became durable: nothing was ever vouched for.
 func (l *Log) loadEmpty(start protocol.Offset) error {
 	// A reset that was cut short may have left snapshots of what is gone.
-	if err := l.dropAllSnapshots(); err != nil {
+	if err := errors.Join(l.dropAllSnapshots(), l.removeStartNote()); err != nil {
 		return err
 	}
 	l.start.set(start, start)

@@ -218,14 +218,7 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 	if err != nil && passing(err) {
 		err = nil // outdated ranges do no harm
 	}
-	for _, s := range old {
-		err = errors.Join(err, l.remove(s))
-		if early && err == nil { // a power loss must leave no hole above the checkpointed start
-			if err = l.dir().fs.SyncDir(l.path()); err != nil && passing(err) {
-				err = nil // the space matters more
-			}
-		}
-	}
+	err = errors.Join(err, r.remove(old, early))
 	if err == nil {
 		if err = l.removeAborted(old); err != nil && passing(err) {
 			err = nil // the next load removes a transaction index without a segment
@@ -242,4 +235,22 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 	}
 	l.dir().logger().Info("segments deleted", slog.String("partition", l.tp.String()), slog.Int("count", n),
 		slog.Int64("log_start_offset", int64(l.start.log())))
+}
+
+// remove deletes the files of segments that have left the log. If that is early, neither an error nor a
+// power loss may leave a hole above the checkpointed start, so each deletion is durable before the next.
+func (r retention) remove(old []*segment.Segment, early bool) (err error) {
+	l := r.log
+	for _, s := range old {
+		if early && err != nil {
+			s.Close()
+			continue
+		}
+		if err = errors.Join(err, l.remove(s)); early && err == nil {
+			if err = l.dir().fs.SyncDir(l.path()); err != nil && passing(err) {
+				err = nil // the space matters more
+			}
+		}
+	}
+	return err
 }

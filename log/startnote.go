@@ -15,8 +15,10 @@ import (
 // because the disk was full. It tells a load after a crash that those segments are not missing.
 //
 // The note is the name of a file in the partition's directory, and the file's contents mean nothing. There
-// is at most one. A load removes it once the checkpoints have caught up, and a restart of the log at
-// once, because that may lower the start offsets.
+// is at most one. A load removes it once the checkpoints have caught up.
+//
+// Invariant: local ≤ the base offset of a loaded log's first segment. A higher note would hide the loss of
+// segments, so it goes when the log is emptied.
 type startNote struct{ log, local protocol.Offset }
 
 // The suffix makes earlier releases remove the file.
@@ -78,12 +80,21 @@ func (l *Log) removeStartNote() error {
 	return fsys.SyncDir(dir)
 }
 
-// needsStartNote reports whether a file is a note that is ahead of the checkpoints.
-func (l *Log) needsStartNote(name string) bool {
-	note, ok := parseStartNote(name)
-	if !ok {
-		return false
-	}
+// fit is for a load that has found the note and the segments. It removes a note that the checkpoints have
+// caught up with, and lowers one whose deletions a crash has cut short.
+func (n startNote) fit(l *Log, found []*segment.Segment) error {
+	fsys, dir := l.dir().fs, l.path()
 	_, start, _ := l.dir().checkpointedStarts(l.tp, l.config.Load())
-	return start < note.local
+	if len(found) == 0 || min(n.local, found[0].Base()) <= start {
+		return l.removeStartNote()
+	}
+	base := found[0].Base()
+	if n.local <= base {
+		return nil
+	}
+	lowered := startNote{log: min(n.log, base), local: base}
+	if err := fsys.Rename(path.Join(dir, n.name()), path.Join(dir, lowered.name())); err != nil {
+		return err
+	}
+	return fsys.SyncDir(dir)
 }

@@ -118,31 +118,63 @@ func TestTheStartNoteDoesNotHideLaterSegmentsThatAreMissing(t *testing.T) {
 	}
 }
 
-func TestAPowerLossDuringRetentionOnAFullDiskLeavesNoHole(t *testing.T) {
+// cutsDuring returns what a power loss and a process crash would leave after each step of run.
+func (d *fullDisk) cutsDuring(run func(), rules ...vfs.Rule) (cuts []*vfs.Mem) {
+	dice := rand.New(rand.NewPCG(1, 1))
+	d.faulty.Set(append(rules, vfs.Rule{Ops: vfs.OpRename | vfs.OpRemove | vfs.OpSyncDir, After: func() {
+		cuts = append(cuts, d.mem.CrashClone(dice, 0.5), d.mem.CrashClone(nil, 1))
+	}})...)
+	run()
+	d.faulty.Set()
+	return cuts
+}
+
+// wantWholeLog checks that the log on a disk has no hole, and that no note reaches into it.
+func (d *fullDisk) wantWholeLog(t *testing.T, mem *vfs.Mem) {
+	t.Helper()
+	l := openLog(t, openStore(t, mem), d.config, NopObserver{})
+	start, end := l.LogStartOffset(), l.LogEndOffset()
+	noError(t, errors.Join(l.Err(), l.Damage()))
+	if bases := l.Bases(); start < end && (bases[0] != start || len(bases) != int(end-start)) {
+		t.Errorf("the log has offsets %d to %d in the segments %v", start, end, bases)
+	}
+	if note, _, err := readStartNote(mem, l.path()); err != nil || note.local > start {
+		t.Errorf("the log starts at %d, and has the note %v (%v)", start, note, err)
+	}
+}
+
+func TestACrashDuringRetentionOnAFullDiskLeavesNoHole(t *testing.T) {
 	d := newFullDisk(t, DefaultConfig())
 	noError(t, d.log.AdvanceLogStart(9))
-	d.store.retain()
-	for seed := range uint64(20) {
-		mem := d.mem.CrashClone(rand.New(rand.NewPCG(seed, 1)), 0.5)
-		l := openLog(t, openStore(t, mem), d.config, NopObserver{})
-		wantOffsets(t, l, 9, 9, 15)
-		noError(t, l.Damage())
+	cuts := d.cutsDuring(d.store.retain, vfs.Rule{Ops: vfs.OpCreate, Err: syscall.ENOSPC})
+	if len(cuts) < 2*9 {
+		t.Fatalf("only %d crashes in the deletion of 9 segments", len(cuts))
 	}
+	for _, mem := range cuts {
+		d.wantWholeLog(t, mem)
+	}
+}
+
+func TestAFailedDeletionOnAFullDiskLeavesNoHole(t *testing.T) {
+	d := newFullDisk(t, DefaultConfig())
+	noError(t, d.log.AdvanceLogStart(9))
+	d.faulty.Set(vfs.Rule{Ops: vfs.OpCreate, Err: syscall.ENOSPC},
+		vfs.Rule{Ops: vfs.OpRename, Path: segment.Name(3, segment.LogSuffix), Err: syscall.ENOSPC})
+	d.store.retain()
+	noError(t, d.mem.SyncDir(d.log.path()))
+	d.wantAfterCrashes(t, 3, 3)
+	d.wantWholeLog(t, d.mem.CrashClone(nil, 1))
 }
 
 func TestTheStartNoteDoesNotOutlastATruncationBelowIt(t *testing.T) {
 	d := newFullDisk(t, DefaultConfig())
 	noError(t, d.log.AdvanceLogStart(9))
 	d.retain(t, 9)
-	d.faulty.Set()
-	noError(t, d.log.Truncate(2))
-	for range 13 {
-		mustAppend(t, d.log, records(nowMs(), "v"), 0)
+	cuts := d.cutsDuring(func() { noError(t, d.log.Truncate(2)) })
+	for _, mem := range append(cuts, d.mem.CrashClone(nil, 1)) {
+		d.wantWholeLog(t, mem)
 	}
-	noError(t, errors.Join(d.store.Close(), d.mem.Remove(path.Join(d.log.path(), segment.Name(2, segment.LogSuffix)))))
-	l := openLog(t, openStore(t, d.mem), d.config, NopObserver{})
-	wantOffsets(t, l, 2, 2, 15)
-	if !errors.Is(l.Damage(), ErrDamaged) {
-		t.Errorf("the loss of offset 2 is reported as %v", l.Damage())
+	if _, found, err := readStartNote(d.mem, d.log.path()); found || err != nil {
+		t.Errorf("the note is still there (%v)", err)
 	}
 }
