@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"ottla/log/segment"
+	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -201,7 +202,9 @@ func (l *Log) find() (out []*segment.Segment, restarting bool, err error) {
 	}
 	slices.SortFunc(out, func(a, b *segment.Segment) int { return int(min(1, max(-1, a.Base()-b.Base()))) })
 	if note != nil {
-		err = note.fit(l, out)
+		if err = note.fit(l, out); vfs.DiskFull(err) {
+			err = nil // retention needs the log loaded to free space, and the next load tries again
+		}
 	}
 	return out, restarting, err
 }

@@ -50,12 +50,18 @@ func (n startNote) write(l *Log, old *segment.Segment) error {
 	if err != nil {
 		return err
 	}
-	from, to := segment.Name(old.Base(), segment.TimeIndexSuffix), path.Join(dir, n.name())
+	spare := []string{segment.Name(old.Base(), segment.TimeIndexSuffix), segment.Name(old.Base(), segment.IndexSuffix)}
 	if found {
-		from = previous.name()
+		spare = []string{previous.name()}
 	}
+	to := path.Join(dir, n.name())
 	old.Close() // or a reader could miss the index, and take the log offline
-	if err = fsys.Rename(path.Join(dir, from), to); errors.Is(err, fs.ErrNotExist) {
+	for _, name := range spare {
+		if err = fsys.Rename(path.Join(dir, name), to); !errors.Is(err, fs.ErrNotExist) {
+			break
+		}
+	}
+	if errors.Is(err, fs.ErrNotExist) {
 		var f vfs.File
 		if f, err = fsys.Create(to); err == nil {
 			err = f.Close()

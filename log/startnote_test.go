@@ -96,13 +96,19 @@ func TestTheStartNoteTellsTieredRecordsFromDeletedOnes(t *testing.T) {
 	d.wantAfterCrashes(t, 4, 10)
 }
 
-func TestTheStartNoteIsCreatedIfTheSegmentHasNoIndex(t *testing.T) {
-	d := newFullDisk(t, DefaultConfig())
-	d.faulty.Set(vfs.Rule{Ops: vfs.OpCreate, Path: "checkpoint", Err: syscall.ENOSPC})
-	noError(t, d.mem.Remove(path.Join(d.log.path(), segment.Name(0, segment.TimeIndexSuffix))))
-	noError(t, d.log.AdvanceLogStart(4))
-	d.retain(t, 4)
-	d.wantAfterCrashes(t, 4, 4)
+func TestTheStartNoteIsWrittenIfIndexesAreMissing(t *testing.T) {
+	for refused, missing := range map[string][]string{
+		"": {segment.TimeIndexSuffix}, "checkpoint": {segment.TimeIndexSuffix, segment.IndexSuffix},
+	} {
+		d := newFullDisk(t, DefaultConfig())
+		d.faulty.Set(vfs.Rule{Ops: vfs.OpCreate, Path: refused, Err: syscall.ENOSPC})
+		for _, suffix := range missing {
+			noError(t, d.mem.Remove(path.Join(d.log.path(), segment.Name(0, suffix))))
+		}
+		noError(t, d.log.AdvanceLogStart(4))
+		d.retain(t, 4)
+		d.wantAfterCrashes(t, 4, 4)
+	}
 }
 
 func TestTheStartNoteDoesNotHideLaterSegmentsThatAreMissing(t *testing.T) {
@@ -163,6 +169,9 @@ func TestAFailedDeletionOnAFullDiskLeavesNoHole(t *testing.T) {
 	d.store.retain()
 	noError(t, d.mem.SyncDir(d.log.path()))
 	d.wantAfterCrashes(t, 3, 3)
+	stillFull := vfs.NewFaulty(d.mem.CrashClone(nil, 1))
+	stillFull.Set(vfs.Rule{Ops: vfs.OpRename, Path: ".start", Err: syscall.ENOSPC})
+	wantOffsets(t, openLog(t, openStore(t, stillFull), d.config, NopObserver{}), 3, 3, 15)
 	d.wantWholeLog(t, d.mem.CrashClone(nil, 1))
 }
 
