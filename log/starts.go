@@ -13,18 +13,37 @@ import (
 //
 // Invariant: log ≤ local ≤ log end offset.
 type startOffsets struct {
-	logOffset, localOffset atomic.Int64
-	tier                   atomic.Pointer[TierState] // nil is the zero value
+	offsets atomic.Pointer[startPair] // nil is the zero value
+	tier    atomic.Pointer[TierState] // likewise
+}
+
+// startPair is replaced as a whole. Otherwise a reader could see a log that is not tiered as split.
+type startPair struct{ log, local protocol.Offset }
+
+func (s *startOffsets) load() startPair {
+	if p := s.offsets.Load(); p != nil {
+		return *p
+	}
+	return startPair{}
+}
+
+func (s *startOffsets) store(log, local protocol.Offset) {
+	if s.load() != (startPair{log, local}) {
+		s.offsets.Store(&startPair{log, local})
+	}
 }
 
 // log returns the log start offset.
-func (s *startOffsets) log() protocol.Offset { return protocol.Offset(s.logOffset.Load()) }
+func (s *startOffsets) log() protocol.Offset { return s.load().log }
 
 // local returns the local start offset: the first one that is served from the segments.
-func (s *startOffsets) local() protocol.Offset { return protocol.Offset(s.localOffset.Load()) }
+func (s *startOffsets) local() protocol.Offset { return s.load().local }
 
 // split tells whether some records are in tiered storage only.
-func (s *startOffsets) split() bool { return s.log() < s.local() }
+func (s *startOffsets) split() bool {
+	p := s.load()
+	return p.log < p.local
+}
 
 func (s *startOffsets) tierState() TierState {
 	if state := s.tier.Load(); state != nil {
@@ -36,9 +55,7 @@ func (s *startOffsets) tierState() TierState {
 // set replaces both offsets. All that is known about tiered storage then is that it has the records
 // between them.
 func (s *startOffsets) set(log, local protocol.Offset) {
-	s.logOffset.Store(int64(min(log, s.log())))
-	s.localOffset.Store(int64(local))
-	s.logOffset.Store(int64(log))
+	s.store(log, local)
 	s.tier.Store(nil)
 	if log < local {
 		s.tier.Store(&TierState{End: local})
@@ -46,17 +63,13 @@ func (s *startOffsets) set(log, local protocol.Offset) {
 }
 
 // raiseLog raises the log start offset, and the local start offset with it.
-func (s *startOffsets) raiseLog(to protocol.Offset) {
-	s.raiseLocal(to)
-	s.logOffset.Store(int64(max(to, s.log())))
-}
+func (s *startOffsets) raiseLog(to protocol.Offset) { s.store(max(to, s.log()), max(to, s.local())) }
 
-func (s *startOffsets) raiseLocal(to protocol.Offset) { s.localOffset.Store(int64(max(to, s.local()))) }
+func (s *startOffsets) raiseLocal(to protocol.Offset) { s.store(s.log(), max(to, s.local())) }
 
 // truncate follows a log that has been truncated to end.
 func (s *startOffsets) truncate(end protocol.Offset) {
-	s.logOffset.Store(int64(min(end, s.log())))
-	s.localOffset.Store(int64(min(end, s.local())))
+	s.store(min(end, s.log()), min(end, s.local()))
 	if state := s.tierState(); state.End > end {
 		s.tier.Store(&TierState{End: end, Cleaned: min(end, state.Cleaned)})
 	}
@@ -64,9 +77,10 @@ func (s *startOffsets) truncate(end protocol.Offset) {
 
 // notLocal returns the error of a read from an offset that the segments do not serve.
 func (s *startOffsets) notLocal(from, end protocol.Offset) error {
-	if start, local := s.log(), s.local(); start <= from && from < local {
+	p := s.load()
+	if p.log <= from && from < p.local {
 		return protocol.Errorf(kerr.OffsetMovedToTieredStorage,
-			"offset %d is in tiered storage: the local log starts at %d", from, local)
+			"offset %d is in tiered storage: the local log starts at %d", from, p.local)
 	}
-	return outOfRange(from, s.log(), end)
+	return outOfRange(from, p.log, end)
 }

@@ -93,7 +93,8 @@ func (p *Partition) withEpoch(offset protocol.Offset) log.TimestampOffset {
 // lie beyond limit. It starts again if local retention has moved records out of its sight meanwhile.
 func (p *Partition) search(ts int64, limit protocol.Offset) (log.TimestampOffset, bool, error) {
 	for {
-		start, local := p.log.LogStartOffset(), p.log.LocalStartOffset()
+		// In this order, retention in between cannot make a log look tiered.
+		local, start := p.log.LocalStartOffset(), p.log.LogStartOffset()
 		remote, inRemote, err := p.searchRemote(ts, start, local)
 		if err != nil || inRemote && ts != maxTimestamp {
 			return remote, inRemote, err
@@ -119,7 +120,7 @@ func (p *Partition) search(ts int64, limit protocol.Offset) (log.TimestampOffset
 
 // searchRemote is search for the records from the log start offset up to the local start offset.
 func (p *Partition) searchRemote(ts int64, start, local protocol.Offset) (log.TimestampOffset, bool, error) {
-	if start >= local || !p.log.Config().Tiering.Enabled { // retention raises the two one after the other
+	if start >= local || !p.log.Config().Tiering.Enabled {
 		return noTimestampOffset, false, nil
 	}
 	remote, err := p.remote()
