@@ -87,7 +87,7 @@ func (x *exchange) describeConsumers(version int16, group string) {
 func (x *exchange) consumerGroup(group string, partitions int32) [16]byte {
 	id := x.topic(group, partitions)
 	x.coordinated(group)
-	x.published(group + "-prepared")
+	x.published("prepared-" + group) // a subscription by regular expression must not match it
 	return id
 }
 
