@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"strings"
 
 	"ottla/log/segment"
 	"ottla/log/vfs"
@@ -27,6 +28,9 @@ const startNoteFormat = "%020d.%020d.start" + segment.DeletedSuffix
 func (n startNote) name() string { return fmt.Sprintf(startNoteFormat, n.local, n.log) }
 
 func parseStartNote(name string) (n startNote, ok bool) {
+	if !strings.HasSuffix(name, segment.DeletedSuffix) { // every load asks about every file, and Sscanf is slow
+		return startNote{}, false
+	}
 	_, err := fmt.Sscanf(name, startNoteFormat, &n.local, &n.log)
 	return n, err == nil && n.name() == name
 }
