@@ -18,8 +18,8 @@ import (
 // The note is the name of a file in the partition's directory, and the file's contents mean nothing. There
 // is at most one. A load removes it once the checkpoints have caught up.
 //
-// Invariant: local ≤ the base offset of a loaded log's first segment. A higher note would hide the loss of
-// segments, so it goes when the log is emptied.
+// Invariant: local ≤ the base offset of a loaded log's first segment, unless the disk was too full for the
+// load to lower the note. A higher note would hide the loss of segments, so it goes when the log is emptied.
 type startNote struct{ log, local protocol.Offset }
 
 // The suffix makes earlier releases remove the file.

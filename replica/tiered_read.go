@@ -18,7 +18,7 @@ func (p *Partition) fetch(o log.ReadOptions, limit protocol.Offset, out *log.Rea
 		if err == nil || !p.isTiered(o.From, err) {
 			return err
 		}
-		if o.From < p.log.LogStartOffset() { // retention raises the local start offset first
+		if o.From < p.log.LogStartOffset() { // retention may have passed it since the read
 			return p.outOfRange(o.From, p.Offsets())
 		}
 		remote, err := p.remote()
