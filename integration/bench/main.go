@@ -41,6 +41,7 @@ var (
 	scale     = flag.Float64("scale", 1, "factor for the size of the workloads")
 	patience  = flag.Duration("steady", 0, "go on warming Apache Kafka up until its cost is steady, for at most this long")
 	earlier   = flag.String("before", "", "path of an earlier ottla binary, which takes turns with the others")
+	defaults  = flag.Bool("defaults", false, "leave out the variants that change the durability")
 	manual    = flag.String("docs", "", "write the headline figures and charts into performance.md in this directory")
 )
 
@@ -87,6 +88,9 @@ func compare(ctx context.Context) (err error) {
 	defer func() { err = errors.Join(err, running.stop()) }()
 	report := newReport()
 	for _, w := range chosen {
+		if *defaults {
+			w = w.defaultsOnly()
+		}
 		if *earlier != "" {
 			w = w.withEarlier()
 		}
