@@ -36,7 +36,7 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 	c := l.config.Load()
 	if o.Origin == Replica {
 		l.flushing.lag.Store(uint32(o.Lag))
-		l.flushing.standby.Store(o.Standby)
+		l.cache.standby.Store(o.Standby)
 		return l.appendReplica(records, o, c, info)
 	}
 	var h batch.Header
@@ -162,7 +162,7 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 	if err != nil {
 		return err
 	}
-	if err := l.write(active, records, o); err != nil {
+	if err := l.write(active, records, o, now); err != nil {
 		return err
 	}
 	l.added(active, h, records, c, now)
@@ -195,13 +195,17 @@ func (l *Log) writable(epoch protocol.LeaderEpoch) error {
 
 // write puts bytes of whole batches at the active segment's end. What a failed write leaves is cut off again. A full disk, or no descriptor left, is an answer to the client; anything else, and a
 // cut that fails, takes the whole directory offline. The caller holds mu.
-func (l *Log) write(active *segment.Segment, records []byte, o AppendOptions) error {
-	later := o.Awaited && l.config.Load().Durable // as SetConfig has left it by now
+func (l *Log) write(active *segment.Segment, records []byte, o AppendOptions, now int64) error {
+	c := l.config.Load() // as SetConfig has left it by now
+	later := o.Awaited && c.Durable
 	var err error
-	if later && o.Standby {
-		err = active.WriteDirect(records)
-	} else {
+	switch {
+	case !later || !l.bypassesCache(c, len(records), now):
 		err = active.Write(records, later)
+	case o.Standby:
+		err = active.WriteDirect(records)
+	default:
+		err = active.WriteDirectWithTail(records)
 	}
 	if err == nil {
 		return nil
@@ -263,7 +267,7 @@ func (l *Log) appendReplica(records []byte, o AppendOptions, c *Config, info *Ap
 			return err
 		}
 		skipped = active.Base() > end
-		if err := l.write(active, records, o); err != nil {
+		if err := l.write(active, records, o, now); err != nil {
 			return err
 		}
 		var h batch.Header

@@ -1,47 +1,107 @@
 package log
 
 import (
+	"context"
+	"sync/atomic"
+	"time"
+
 	"ottla/log/segment"
 	"ottla/log/vfs"
 )
 
-// Of three replicas, two are normally not read. They would take two thirds of the page cache, and
-// filling it is half of the CPU time of a large append. So a follower without consumers writes large
-// appends past the page cache, and evicts the others once they are synced.
+// Filling the page cache is half of the CPU time of a large append. So a busy log writes past it, and
+// keeps its newest bytes in memory, the tail, for its followers and live consumers. A log that has a reader
+// beyond the tail goes back to the page cache for a while. A follower without consumers keeps no tail, and
+// evicts what it has put into the page cache once that is synced.
 
 const (
 	// cachedTail is how many of its newest bytes such a follower does not evict, because
 	// consumers continue there if it becomes the leader.
 	cachedTail = 2 << 20
-	// leastDirectBytes is the smallest append that costs less with direct I/O, which adds a wait for the
-	// disk and a descriptor to each flush.
-	leastDirectBytes = 384 << 10
+	// leastDirectBytes is the smallest write that costs less with direct I/O, which waits for the disk.
+	leastDirectBytes = 32 << 10
+	// maxTailBytes bounds one log's tail. A busy log that is alone would otherwise take all memory.
+	maxTailBytes = 16 << 20
+	// tailAge bounds a tail in time: bytes stay in it for between one and two such periods.
+	tailAge = 2 * time.Second
+
+	// A log is busy while it gets busyBytes within busyWindowMs.
+	busyBytes, busyWindowMs = 1 << 20, 1000
+	// laggingReaderMs is how long a log keeps the page cache after a read from beyond its tail.
+	laggingReaderMs = 30_000
 )
 
-// directWrites divides a budget, in bytes, into buffers for appends that wait for a direct write.
-func directWrites(memory int) vfs.DirectWrites {
+// directWrites divides a store's budgets for memory and descriptors.
+func directWrites(o *StoreOptions) vfs.DirectWrites {
 	return vfs.DirectWrites{
-		Buffers: memory / vfs.HugePage, BufferBytes: vfs.HugePage, LeastBytes: leastDirectBytes, Block: vfs.DirectBlock,
+		Buffers: o.DirectBytes / vfs.HugePage, BufferBytes: vfs.HugePage, LeastBytes: leastDirectBytes,
+		Block: vfs.DirectBlock, Files: o.directFiles(), TailBytes: maxTailBytes,
 	}
 }
 
-// writeDirect does the direct writes of a pass, side by side. Log.turn keeps the files' names
-// stable. No append waits for these writes: a follower fetches a partition again only after its flush.
-func (d *directory) writeDirect(work []flush) {
-	var direct []*flush
-	for i := range work {
-		if w := &work[i]; w.active != nil && !w.recorded && w.l.flushing.standby.Load() && w.active.WaitsForDirect() {
-			direct = append(direct, w)
+// directPolicy is the store's part in the choice between direct writes and the page cache.
+type directPolicy struct {
+	busyBytes int32
+	used      chan struct{} // one token: releaseTails has work
+}
+
+// cacheState decides whether a log's appends go through the page cache.
+type cacheState struct {
+	laggingMs atomic.Int64 // when a reader was last seen beyond the tail
+	standby   atomic.Bool  // no consumer is expected to read the newest records
+
+	// Guarded by Log.mu.
+	bytes    int32 // appended in the current window, up to busyBytes
+	windowMs int64 // when that began
+	busyMs   int64 // when a window last reached busyBytes
+}
+
+// bypassesCache counts an append that may wait in memory, and tells whether it is to be written directly.
+// Compaction and uploads read all of a log soon after it is written. The caller holds mu.
+func (l *Log) bypassesCache(c *Config, size int, now int64) bool {
+	s, policy := &l.cache, &l.dir().store.direct
+	if !within(s.windowMs, now, busyWindowMs) {
+		s.windowMs, s.bytes = now, 0
+	}
+	if s.bytes = int32(min(int(s.bytes)+size, int(policy.busyBytes))); s.bytes == policy.busyBytes {
+		s.busyMs = now
+	}
+	read := c.Compact || c.Tiering.Enabled && !s.standby.Load() || within(s.laggingMs.Load(), now, laggingReaderMs)
+	if read || !within(s.busyMs, now, busyWindowMs) {
+		return false
+	}
+	select {
+	case policy.used <- struct{}{}:
+	default:
+	}
+	return true
+}
+
+// within tells whether now is less than spanMs from sinceMs. It may be before, if the clock was set back.
+func within(sinceMs, now, spanMs int64) bool { return now >= sinceMs-spanMs && now-sinceMs < spanMs }
+
+// noteRead is called for each range that a reader gets of s, which h pins.
+func (l *Log) noteRead(s *segment.Segment, h *segment.Handle, position int64) {
+	if !h.Buffered(position) && (s != l.active() || !s.WithinTail(h, position)) {
+		l.cache.laggingMs.Store(nowMs())
+	}
+}
+
+// releaseTails frees the memory of direct writes as it falls idle, until ctx ends. It has no timer while
+// none is in use.
+func (s *Store) releaseTails(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.direct.used:
+		}
+		for more := true; more; more = s.files.ReleaseIdle() {
+			if wait(ctx, tailAge) != nil {
+				return
+			}
 		}
 	}
-	if len(direct) == 0 {
-		return
-	}
-	d.flusher.inParallel(len(direct), func(i int) {
-		written, err := direct[i].active.WriteOutDirect()
-		direct[i].unwritten = err
-		d.metrics().wroteDirect(written)
-	})
 }
 
 // uncache is called when the first size bytes of a segment are durable in its own file.
@@ -49,7 +109,7 @@ func (l *Log) uncache(s *segment.Segment, size int64) {
 	switch {
 	case Lag(l.flushing.lag.Load()) != Current:
 		s.Uncache(size)
-	case l.flushing.standby.Load():
+	case l.cache.standby.Load():
 		s.Uncache(size - cachedTail)
 	}
 }

@@ -3,8 +3,9 @@ package log
 import (
 	"bytes"
 	"strings"
-	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 	"github.com/prometheus/client_golang/prometheus/testutil"
@@ -31,93 +32,144 @@ func closeStore(t *testing.T, s *Store) {
 	}
 }
 
-// replicate appends one record of about so many bytes as a follower, and returns its batch.
-func replicate(t *testing.T, l *Log, size int, standby bool) []byte {
+// appendAwaited appends one record of about so many bytes, as a leader or as a follower without consumers,
+// and returns its batch.
+func appendAwaited(t *testing.T, l *Log, size int, standby bool) []byte {
 	t.Helper()
 	end := l.LogEndOffset()
-	raw := records(nowMs(), strings.Repeat(string(rune('a'+end)), size))
-	batch.Place(raw, end, 0)
-	o := AppendOptions{Origin: Replica, Awaited: true, Standby: standby}
+	raw := records(nowMs(), strings.Repeat(string(rune('a'+end%26)), size))
+	o := AppendOptions{Awaited: true}
+	if standby {
+		batch.Place(raw, end, 0)
+		o.Origin, o.Standby = Replica, true
+	}
 	if err := l.Append(raw, o, new(AppendInfo)); err != nil {
 		t.Fatal(err)
 	}
 	return raw
 }
 
-func TestOnlyLargeAppendsWithoutConsumersAreDirect(t *testing.T) {
-	for name, c := range map[string]struct {
-		size            int
-		standby, direct bool
-	}{
-		"large":             {leastDirectBytes, true, true},
-		"small":             {leastDirectBytes / 2, true, false},
-		"with consumers":    {leastDirectBytes, false, false},
-		"beyond the buffer": {vfs.HugePage, true, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			mem := vfs.NewMem()
-			l, m := openMeasuredLog(t, mem, "d")
-			for range 3 {
-				replicate(t, l, c.size, c.standby)
-				mustFlush(t, l)
-			}
-			if direct := testutil.ToFloat64(m.directBytes); direct > float64(2*c.size) != c.direct {
-				t.Errorf("%v bytes were written directly", direct)
-			}
-			if end := restarted(t, mem.CrashClone(nil, 0)); end != 3 {
-				t.Errorf("after a power loss the log ends at %d, want 3", end)
-			}
-		})
+func commit(t *testing.T, l *Log) {
+	t.Helper()
+	l.RequestFlush()
+	l.dir().store.Pass()
+	if l.DurableEndOffset() != l.LogEndOffset() {
+		t.Fatalf("durable up to %d of %d", l.DurableEndOffset(), l.LogEndOffset())
 	}
 }
 
-// On a file system without direct I/O this tests the fallback.
-func TestDirectWritesLeaveExactlyTheBatchesInTheFile(t *testing.T) {
-	l, _ := openMeasuredLog(t, vfs.OS{}, t.TempDir())
-	t.Cleanup(func() { closeStore(t, l.dir().store) })
-	var want []byte
-	for _, size := range []int{leastDirectBytes, 100, leastDirectBytes + 1234, 1 << 20, 5000} {
-		want = append(want, replicate(t, l, size, true)...)
-		mustFlush(t, l)
-		if got, err := vfs.ReadFile(vfs.OS{}, l.active().Name(), 8<<20); err != nil || !bytes.Equal(got, want) {
-			t.Fatalf("the file has %d bytes, want the %d of the batches (%v)", len(got), len(want), err)
+// writesDirectly appends 2 MB to a leader at once, and tells whether any of it bypasses the page cache.
+func writesDirectly(t *testing.T, l *Log, m *Metrics) bool {
+	t.Helper()
+	before := testutil.ToFloat64(m.directBytes)
+	for range 10 {
+		appendAwaited(t, l, 200_000, false)
+		commit(t, l)
+	}
+	return testutil.ToFloat64(m.directBytes) > before
+}
+
+// readOne returns the batch at an offset, and whether it came from memory.
+func readOne(t *testing.T, l *Log, at protocol.Offset) (raw []byte, fromMemory bool) {
+	t.Helper()
+	var r Range
+	if err := l.Read(at, at+1, 1, true, &r); err != nil {
+		t.Fatal(err)
+	}
+	defer r.Source.Release()
+	raw = make([]byte, r.Size)
+	if _, err := r.Source.ReadAt(raw, r.Position); err != nil {
+		t.Fatal(err)
+	}
+	return raw, r.Source.Buffered(r.Position)
+}
+
+func TestOnlyABusyLogBypassesThePageCache(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, m := openMeasuredLog(t, vfs.NewMem(), "d")
+		for range 10 {
+			appendAwaited(t, l, 200_000, false)
+			commit(t, l)
+			time.Sleep(300 * time.Millisecond)
 		}
-	}
+		if direct := testutil.ToFloat64(m.directBytes); direct > 0 || l.dir().store.files.ReleaseIdle() {
+			t.Errorf("a lightly loaded log wrote %v bytes directly, or took memory for it", direct)
+		}
+		if !writesDirectly(t, l, m) {
+			t.Error("a busy log writes through the page cache")
+		}
+	})
 }
 
-func TestAFailedDirectWriteAcknowledgesNothing(t *testing.T) {
-	for name, c := range map[string]struct {
-		rule             vfs.Rule
-		flushes, offline bool
-	}{
-		"no descriptor": {rule: vfs.Rule{Ops: vfs.OpOpen, Err: syscall.EMFILE}, flushes: true},
-		"refused":       {rule: vfs.Rule{Ops: vfs.OpWrite, Err: syscall.EINVAL}, flushes: true},
-		"full disk":     {rule: vfs.Rule{Ops: vfs.OpWrite, Err: syscall.ENOSPC, Short: vfs.Half}},
-		"torn":          {rule: vfs.Rule{Ops: vfs.OpWrite, Err: syscall.EIO, Short: vfs.Half}, offline: true},
+func TestLogsThatAreReadAgainKeepThePageCache(t *testing.T) {
+	for name, change := range map[string]func(*Config){
+		"compacted":   func(c *Config) { c.Compact = true },
+		"tiered":      func(c *Config) { c.Tiering.Enabled = true },
+		"not durable": func(c *Config) { c.Durable = false },
 	} {
 		t.Run(name, func(t *testing.T) {
-			mem := vfs.NewMem()
-			disk := vfs.NewFaulty(mem)
-			l, _ := openMeasuredLog(t, disk, "d")
-			replicate(t, l, 100, true)
-			mustFlush(t, l)
-			replicate(t, l, leastDirectBytes, true)
-			c.rule.Glob, c.rule.Nth = "*.log", 1
-			disk.Set(c.rule)
-			err := l.Flush()
-			if (err == nil) != c.flushes || (l.durable.Load() == 2) != c.flushes || (l.Err() != nil) != c.offline {
-				t.Fatalf("flush: %v; durable up to %d; offline: %v", err, l.durable.Load(), l.Err())
-			}
-			want := protocol.Offset(1)
-			if !c.offline {
-				mustFlush(t, l)
-				want = 2
-			}
-			for _, survive := range []float64{0, 1} {
-				if end := restarted(t, mem.CrashClone(nil, survive)); end != want {
-					t.Errorf("after a power loss the log ends at %d, want %d", end, want)
-				}
+			l, m := openMeasuredLog(t, vfs.NewMem(), "d")
+			c := DefaultConfig()
+			change(&c)
+			if l.SetConfig(c); writesDirectly(t, l, m) {
+				t.Error("the log bypasses the page cache")
 			}
 		})
 	}
+}
+
+func TestTheTailServesLiveConsumersAndALaggingOneBringsThePageCacheBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, m := openMeasuredLog(t, vfs.NewMem(), "d")
+		for l.size() < 2*maxTailBytes {
+			want := appendAwaited(t, l, 500_000, false)
+			commit(t, l)
+			got, fromMemory := readOne(t, l, l.LogEndOffset()-1)
+			if !bytes.Equal(got, want) || !fromMemory && l.size() > 2*busyBytes {
+				t.Fatalf("at %d bytes a live consumer reads %d of %d; from memory: %v", l.size(), len(got), len(want), fromMemory)
+			}
+		}
+		if !writesDirectly(t, l, m) {
+			t.Error("a live consumer has ended the direct writes")
+		}
+		if _, fromMemory := readOne(t, l, 10); fromMemory {
+			t.Errorf("the tail is longer than %d bytes", maxTailBytes)
+		}
+		if writesDirectly(t, l, m) {
+			t.Error("the log bypasses the page cache although a consumer is behind")
+		}
+		if time.Sleep(laggingReaderMs * time.Millisecond); !writesDirectly(t, l, m) {
+			t.Error("the log keeps the page cache after the consumer has gone")
+		}
+	})
+}
+
+func TestAFollowerWithoutConsumersKeepsNoTail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, m := openMeasuredLog(t, vfs.NewMem(), "d")
+		for range 5 {
+			appendAwaited(t, l, 1<<20, true)
+			commit(t, l)
+		}
+		if _, fromMemory := readOne(t, l, 4); fromMemory || testutil.ToFloat64(m.directBytes) < 3<<20 {
+			t.Errorf("%v bytes were written directly; in memory: %v", testutil.ToFloat64(m.directBytes), fromMemory)
+		}
+	})
+}
+
+func TestAnIdleStoreKeepsNoMemoryForDirectWrites(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, m := openMeasuredLog(t, vfs.NewMem(), "d")
+		s := l.dir().store
+		defer run(s)()
+		for range 2 { // the second time the timer has stopped before
+			if !writesDirectly(t, l, m) {
+				t.Fatal("nothing was written directly")
+			}
+			time.Sleep(4*tailAge + time.Millisecond)
+			if s.files.ReleaseIdle() {
+				t.Error("memory or a descriptor is still in use")
+			}
+		}
+	})
 }

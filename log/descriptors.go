@@ -36,11 +36,25 @@ func (s *Store) limitDescriptors(opener *vfs.Opener) {
 		return
 	}
 	d := &s.descriptors
-	d.segments = max(MinSegmentDescriptors, s.options.MaxOpenFiles-DescriptorsPerDirectory*len(s.options.Dirs))
+	d.segments = s.options.segmentDescriptors() - s.options.directFiles()
 	d.crowded = make(chan struct{}, 1)
 	s.files.SetBudget(d.segments)
 	opener.Reclaim = s.files.CloseUnpinned
 	opener.Critical = func(name string) bool { return d.critical.Load() > 0 || inMetadataLog(name) }
+}
+
+// segmentDescriptors is what MaxOpenFiles leaves for segments.
+func (o *StoreOptions) segmentDescriptors() int {
+	return max(MinSegmentDescriptors, o.MaxOpenFiles-DescriptorsPerDirectory*len(o.Dirs))
+}
+
+// directFiles is how many segments may write directly at a time. Each takes a second descriptor.
+func (o *StoreOptions) directFiles() int {
+	files := max(o.DirectBytes/behindPiece, 1)
+	if o.MaxOpenFiles > 0 {
+		return min(files, o.segmentDescriptors()/MinSegmentDescriptors)
+	}
+	return files
 }
 
 // inMetadataLog tells whether name is the metadata log's directory or a file in it. The node ends

@@ -38,6 +38,7 @@ type directory struct {
 	begin      sync.Once
 	flusher    *flusher
 	redo       *redoLog
+	pieces     pieceWriter
 	prefetcher *prefetcher
 	mount      vfs.Mount   // nil: files are synced one by one
 	journal    vfs.Journal // nil: syncs can be believed
@@ -84,6 +85,7 @@ func newDirectory(s *Store, name string) *directory {
 	d.fullSeals = fullSeals
 	d.flusher = newFlusher(d)
 	d.redo = newRedoLog(d)
+	d.pieces = pieceWriter{dir: d, wake: make(chan struct{}, 1)}
 	d.room = newRoom(d)
 	d.prefetcher = &prefetcher{flusher: d.flusher}
 	return d

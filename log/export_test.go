@@ -16,15 +16,28 @@ var (
 // What follows lets the histories (package log_test, which also needs the metadata log) take more of the steps of the store's goroutines: see steps.go.
 
 // ShortLaps scales the write path down to small batches: generations of the redo log end soon, few logs
-// are written behind, in small pieces, and a follower's appends of a few hundred bytes are direct.
+// are written behind, in small pieces, and appends of a few hundred bytes are direct.
 func (s *Store) ShortLaps(bytes int64, logs int) {
 	behind := vfs.NewBehind(5, 800, 1600)
-	behind.AllowDirect(vfs.DirectWrites{Buffers: 2, BufferBytes: 1024, LeastBytes: 200, Block: 64})
+	behind.AllowDirect(vfs.DirectWrites{
+		Buffers: 2, BufferBytes: 2048, LeastBytes: 200, Block: 64, Files: 3, TailBytes: 900,
+	})
+	s.direct.busyBytes = 0
 	s.files.WriteBehind(behind)
 	for _, d := range s.dirs {
 		d.redo.bytes, d.redo.longest, d.redo.logs = bytes, 2*bytes, logs
 	}
 }
+
+// WritePieces is a step of the pieceWriter.
+func (s *Store) WritePieces() {
+	for _, d := range s.dirs {
+		d.pieces.writeAll()
+	}
+}
+
+// ReleaseTails is a step of releaseTails.
+func (s *Store) ReleaseTails() { s.files.ReleaseIdle() }
 
 // CloseAsIfCrowded makes Close treat any number of logs as it treats many: see fullSeals.
 func (s *Store) CloseAsIfCrowded() {

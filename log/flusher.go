@@ -44,7 +44,6 @@ type flusher struct {
 type flushState struct {
 	at      atomic.Int64  // the deadline, on the flusher's clock; 0: the log is not queued
 	lag     atomic.Uint32 // the Lag of the newest records: see backlog
-	standby atomic.Bool   // no consumer is expected to read them: see cache.go
 	rolled  atomic.Bool   // a new file needs a flush, whatever the durability
 	skipped atomic.Bool   // a pass found Log.turn taken
 	seenEnd int64         // the log end at the housekeeper's last visit: see Log.rest
@@ -220,6 +219,7 @@ func (f *flusher) pass() {
 	f.due = slices.DeleteFunc(f.due, f.behind.take)
 	f.work = f.collect(f.due, f.work)
 	clear(f.due)
+	f.dir.syncBlocks(f.work)
 	f.dir.redo.record(f.work)
 	f.dir.flush(f.work)
 	took := time.Since(began)

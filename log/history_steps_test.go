@@ -63,6 +63,10 @@ func (h *history) step() {
 			h.say("pass")
 			time.Sleep(10 * time.Millisecond)
 			h.store.Pass()
+			if h.rng.IntN(2) == 0 {
+				h.say("pieces are written directly")
+				h.store.WritePieces()
+			}
 		}
 	case k < 54:
 		h.say("pass")
@@ -98,6 +102,7 @@ func (h *history) step() {
 		time.Sleep(2 * time.Second)
 		h.store.RemoveDue()
 	case k < 85:
+		h.store.ReleaseTails()
 		h.store.CloseIdle()
 	case k < 87:
 		h.clean()

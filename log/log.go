@@ -38,6 +38,7 @@ type Log struct {
 	corruption corruption
 	cleaning   cleanerState
 	flushing   flushState
+	cache      cacheState
 
 	unstable  atomic.Pointer[unstable] // see stable.go; nil: no transaction holds the last stable offset back
 	committed atomic.Int64             // the high watermark that LastStable was last asked for, while one does
@@ -280,7 +281,7 @@ func (l *Log) BeginEpoch(epoch protocol.LeaderEpoch) (start protocol.Offset, err
 	}
 	l.reign = epoch
 	l.flushing.lag.Store(uint32(Current))
-	l.flushing.standby.Store(false)
+	l.cache.standby.Store(false)
 	start = protocol.Offset(l.end.Load())
 	l.epochs.assign(epoch, start)
 	if sabotage.On(sabotage.ForgetAtFailover) {

@@ -31,7 +31,10 @@ const (
 func (q *logReader) prefetch(r *Range) <-chan struct{} {
 	s := q.segment
 	p := q.log.dir().prefetcher
-	if r.Size < leastPrefetchBytes || s == q.log.active() && s.Size()-r.Position <= cachedTail || p.useless() {
+	if r.Size < leastPrefetchBytes || r.Source.Buffered(r.Position) || p.useless() {
+		return nil
+	}
+	if s == q.log.active() && s.Size()-r.Position <= cachedTail && r.Source.WrittenToCache(r.Position) {
 		return nil
 	}
 	wanted := segment.Span{From: r.Position, To: r.Position + int64(r.Size)}
@@ -49,6 +52,30 @@ func (q *logReader) prefetch(r *Range) <-chan struct{} {
 	}
 	p.add(prefetch{s, next, nil})
 	return done
+}
+
+// beyondReadAhead is farther, in bytes, than the kernel reads ahead by itself.
+const beyondReadAhead = 16 << 20
+
+// ReadAhead is for a reader that goes through old records once, such as a follower that catches up. It
+// starts to read what follows r, a range from Read, and evicts what precedes it. Records that other readers
+// keep in the page cache stay there. It tells them by the records far ahead, which it has not read itself.
+func (l *Log) ReadAhead(r *Range) {
+	segs := *l.segments.Load()
+	i := segmentAt(segs, r.Next-1)
+	if i < 0 || r.Source.Buffered(r.Position) {
+		return
+	}
+	s, size := segs[i], int64(r.Size)
+	next := segment.Span{From: r.Position + size, To: min(r.Position+2*size+leastPrefetchBytes, s.Size())}
+	missing := !s.Cached(r.Source, next)
+	if p := l.dir().prefetcher; missing && !p.useless() {
+		p.add(prefetch{s, next, nil})
+	}
+	far := min(next.From+beyondReadAhead, s.Size())
+	if missing || !s.Cached(r.Source, segment.Span{From: far - 1, To: far}) {
+		r.Source.Evict(segment.Span{From: max(0, r.Position-2*size), To: r.Position})
+	}
 }
 
 // prefetch is a span to read into the page cache. It pins no file.

@@ -57,6 +57,45 @@ func TestAFetchOfEvictedRecordsReadsThemAndTheNextOnes(t *testing.T) {
 	})
 }
 
+func TestReadAheadEvictsOnlyWhatCameFromTheDisk(t *testing.T) {
+	dir := t.TempDir()
+	synctest.Test(t, func(t *testing.T) {
+		l, _ := openMeasuredLog(t, vfs.OS{}, dir)
+		defer closeStore(t, l.dir().store)
+		for range 40 {
+			mustAppend(t, l, records(nowMs(), strings.Repeat("v", 1_000_000)), 0)
+		}
+		mustFlush(t, l)
+		file, err := vfs.OS{}.OpenReadOnly(l.active().Name())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer file.Close()
+		readFirstBatches := func() (end int64) {
+			for from := range protocol.Offset(6) {
+				var r Range
+				if err := l.Read(from, 40, 1, true, &r); err != nil {
+					t.Fatal(err)
+				}
+				l.ReadAhead(&r)
+				r.Source.Release()
+				synctest.Wait()
+				end = r.Position + int64(r.Size)
+			}
+			return end
+		}
+		if readFirstBatches(); !vfs.Cached(file, 0) {
+			t.Error("records that other readers use were evicted")
+		}
+		if vfs.Uncache(file, 0, l.size()); vfs.Cached(file, 0) {
+			t.Skip("this build or file system does not evict files from the page cache")
+		}
+		if end := readFirstBatches(); vfs.Cached(file, 1_500_000) || !vfs.CachedRange(file, end, end+1_000_000) {
+			t.Error("the records behind the reader are cached, or the next ones are not")
+		}
+	})
+}
+
 func TestPrefetchesThatFetchesWaitForComeFirstAndTheQueueIsBounded(t *testing.T) {
 	var segments [prefetchWorkers + 1]segment.Segment
 	p := &prefetcher{}

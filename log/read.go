@@ -176,6 +176,7 @@ func (q *logReader) readSegment(s *segment.Segment, until protocol.Offset, last 
 			return false, err
 		}
 	}
+	l.noteRead(s, h, r.Position)
 	l.dir().metrics().read()
 	*out, q.segment = r, s
 	return true, nil

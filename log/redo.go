@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// redoBytes is how many bytes of a log the redo log takes in a pass at most: from there on it costs less to sync the log's own file. Of one that is alone in its pass it takes half, as no sync is saved.
+	// redoBytes is the most that the redo log takes of one log in a pass. Beyond it, a sync of the log's own
+	// file costs less.
 	redoBytes = redo.MaxBytes
 	// lapBytes is how long a lap of the redo log is, more or less: what a start after a crash has to put back is no more than two of them. On a small disk it is a part of it, down to leastLap. A long one means that logs'
 	// own files are synced for more bytes at a time, and are done before the next lap ends, so that passes need not do without.
@@ -93,12 +94,9 @@ func (r *redoLog) record(work []flush) {
 		return
 	}
 	var taken []*flush
-	bytes, most := int64(0), int64(redoBytes)
-	if len(work) == 1 {
-		most /= 2
-	}
+	bytes := int64(0)
 	for i := range work {
-		if w := &work[i]; bytes < passBytes && len(taken) < r.logs && w.little(most) {
+		if w := &work[i]; bytes < passBytes && len(taken) < r.logs && w.little() {
 			taken = append(taken, w)
 			bytes += w.newBytes()
 		}
@@ -126,6 +124,7 @@ func (r *redoLog) record(work []flush) {
 		if w.newEpochs && w.l.lap == r.file.Lap() {
 			w.newEpochs, w.lapEpochs = false, true
 		}
+		r.dir.pieces.offer(w)
 	}
 	if !r.waits {
 		r.waits = true
@@ -142,6 +141,7 @@ func (r *redoLog) writeOut() {
 	logs := slices.Concat(r.past, r.now)
 	<-r.turn
 	for _, l := range logs {
+		l.writeBlocks()
 		l.writeOut()
 	}
 	if len(logs) > 0 {
@@ -173,13 +173,13 @@ func (r *redoLog) note(taken []*flush) {
 	}
 }
 
-// little tells whether the redo log can stand for w, with most bytes.
-func (w *flush) little(most int64) bool {
-	if w.active == nil || !w.plain() {
+// little tells whether the redo log can stand for w.
+func (w *flush) little() bool {
+	if w.active == nil || !w.plain() || w.err != nil {
 		return false
 	}
 	from := w.active.Durable()
-	return from >= 0 && from < w.size && w.size-from <= most
+	return from >= 0 && from < w.size && w.size-from <= redoBytes
 }
 
 // ready tells whether this lap takes more, or begins the next if the one before can be overwritten.
@@ -285,6 +285,7 @@ func (r *redoLog) retire() {
 		past = nil
 	}
 	for _, l := range past {
+		l.writeBlocks()
 		l.takeTurn()
 		err := l.syncFiles()
 		if err == nil {

@@ -32,7 +32,8 @@ type StoreOptions struct {
 	MaxProducers       int           // producer ids of all logs, beyond which idle ones expire early; 0: no limit
 	OpenFiles          int           // idle files that stay open; 0: 1024
 	MaxOpenFiles       int           // descriptors for everything in the log directories (see descriptors.go); 0: no limit
-	WriteBehindBytes   int           // records that may wait in memory, and as many again for direct writes; 0: 16 MiB
+	WriteBehindBytes   int           // records that may wait in memory for the page cache; 0: 16 MiB
+	DirectBytes        int           // memory for direct writes and their readers (see cache.go); 0: WriteBehindBytes
 	Scrub              Scrub
 	Room               RoomOptions
 	Failed             func()                // told when a directory has gone offline; nil: nobody is
@@ -63,6 +64,9 @@ func (o *StoreOptions) setDefaults() {
 	if o.WriteBehindBytes <= 0 {
 		o.WriteBehindBytes = 16 << 20
 	}
+	if o.DirectBytes <= 0 {
+		o.DirectBytes = o.WriteBehindBytes
+	}
 }
 
 // Store is the log directories of this node and the logs in them.
@@ -76,6 +80,7 @@ type Store struct {
 	dirs    []*directory
 
 	descriptors descriptors
+	direct      directPolicy
 	localChecks localChecks
 	scrubber    scrubber
 
@@ -123,7 +128,8 @@ func OpenStore(o StoreOptions) (*Store, error) {
 	s.localChecks.store = s
 	s.scrubber = scrubber{s, make(chan struct{}, 1)}
 	behind := vfs.NewBehind(o.WriteBehindBytes/behindChunk, behindChunk, behindPiece)
-	behind.AllowDirect(directWrites(o.WriteBehindBytes))
+	s.direct = directPolicy{busyBytes: busyBytes, used: make(chan struct{}, 1)}
+	behind.AllowDirect(directWrites(&o))
 	s.files.WriteBehind(behind)
 	s.limitDescriptors(opener)
 	s.SetCleaner(o.Cleaner)
@@ -291,10 +297,12 @@ func (s *Store) Run(ctx context.Context) error {
 	}
 	for _, d := range s.dirs {
 		wg.Go(func() { d.redo.run(ctx) })
+		wg.Go(func() { d.pieces.run(ctx) })
 	}
 	wg.Go(func() { s.keepHouse(ctx) })
 	wg.Go(func() { s.runRemovals(ctx) })
 	wg.Go(func() { s.flushPinned(ctx) })
+	wg.Go(func() { s.releaseTails(ctx) })
 	wg.Go(func() { s.scrubber.run(ctx) })
 	wg.Go(func() { s.watchStalls(ctx) })
 	if !s.options.CleanerOff {

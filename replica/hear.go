@@ -89,7 +89,7 @@ func (p *Partition) readFor(
 			r.Source.Release()
 			*r = log.Range{}
 		} else {
-			r.Source.Stride(r.Position, r.Size) // it comes back for the next portion, and others who share its connection are not to wait for the disk then
+			p.log.ReadAhead(r) // so that other partitions on the connection do not wait for the disk
 		}
 	}
 	if leads() {

@@ -91,12 +91,12 @@ func TestMemoryLimitLowersDefaultsAndKeepsSettings(t *testing.T) {
 		static, applied map[string]string
 		want            Memory
 	}{
-		{nil, nil, Memory{0, requests, cleaner, 16 * mib, 1_000_000, 4_000_000}},
-		{nil, nil, Memory{64 << 30, requests, cleaner, 16 * mib, 1_000_000, 4_000_000}},
+		{nil, nil, Memory{0, requests, cleaner, 16 * mib, 128 * mib, 1_000_000, 4_000_000}},
+		{nil, nil, Memory{64 << 30, requests, cleaner, 16 * mib, 128 * mib, 1_000_000, 4_000_000}},
 		{nil, lowered("33554432"),
-			Memory{256 * mib, 32 * mib, 16 * mib, 8 * mib, 83_886, 111_848}},
+			Memory{256 * mib, 32 * mib, 16 * mib, 8 * mib, 8 * mib, 83_886, 111_848}},
 		{map[string]string{requestsName: "268435456"}, lowered("268435456"),
-			Memory{256 * mib, 256 * mib, 16 * mib, 8 * mib, 83_886, 111_848}},
+			Memory{256 * mib, 256 * mib, 16 * mib, 8 * mib, 8 * mib, 83_886, 111_848}},
 	} {
 		got := SplitMemory(c.want.Limit, config.Values{Static: c.static})
 		if applied := got.Apply(c.static); got != c.want || !maps.Equal(applied, c.applied) {

@@ -17,6 +17,7 @@ type Memory struct {
 	Requests          int64 // ottla.memory.budget.bytes; replies and peers take 11/16 as much again
 	Cleaner           int64 // log.cleaner.dedupe.buffer.size
 	WriteBehind       int   // log.StoreOptions.WriteBehindBytes
+	Direct            int   // log.StoreOptions.DirectBytes
 	SessionPartitions int   // partitions in all fetch sessions
 	Producers         int   // producer ids in all partitions
 }
@@ -27,6 +28,7 @@ const (
 
 	minShare             = 1 << 20 // the lowest value of ottla.memory.budget.bytes
 	maxWriteBehind       = 16 << 20
+	maxDirect            = 128 << 20
 	sessionPartitionCost = 200 // bytes, roughly
 	maxProducers         = 4_000_000
 	producerCost         = 150 // bytes, roughly
@@ -53,6 +55,7 @@ func SplitMemory(limit int64, v config.Values) Memory {
 		Requests:          setting(requestsName, 8),
 		Cleaner:           setting(cleanerName, 16),
 		WriteBehind:       int(share(maxWriteBehind, 32)),
+		Direct:            int(share(maxDirect, 32)),
 		SessionPartitions: int(share(session.DefaultMaxPartitions*sessionPartitionCost, 16) / sessionPartitionCost),
 		Producers:         int(share(maxProducers*producerCost, 16) / producerCost),
 	}

@@ -136,7 +136,8 @@ func (n *Node) openStore(context.Context) error {
 		RetentionDelay: retentionDelay(v), ProducerCheck: producerCheckInterval(v),
 		MaxProducers: n.budgets.Memory.Producers,
 		MaxOpenFiles: n.budgets.Descriptors.Files, WriteBehindBytes: n.budgets.Memory.WriteBehind,
-		Failed: n.self.Wake, Cordoned: n.configs.cordoned,
+		DirectBytes: n.budgets.Memory.Direct,
+		Failed:      n.self.Wake, Cordoned: n.configs.cordoned,
 		CleanerOff: !v.Bool("log.cleaner.enable"), Cleaner: cleanerOptions(v),
 		Scrub: log.Scrub{
 			BytesPerSecond: v.Int("ottla.scrub.bytes.per.second"), Period: v.Millis("ottla.scrub.period.ms"),

@@ -112,6 +112,8 @@ func (h *Handle) ReadAside(p []byte, off int64) (int, error) {
 }
 
 // Stride says that a portion was read and that the next one follows (vfs.Stride).
+//
+// Deprecated: Use log.Log.ReadAhead, which yields to producers.
 func (h *Handle) Stride(off int64, size int) {
 	if h.memory == nil {
 		vfs.Stride(h.file, off, size)
@@ -126,8 +128,9 @@ func (h *Handle) FD() (uintptr, bool) {
 	return h.file.FD()
 }
 
-// Buffered tells whether the bytes from a position on are in memory alone: ReadAt costs no system call then, and FD a write.
-func (h *Handle) Buffered(from int64) bool { return h.behind != nil && !h.behind.Has(from+1) }
+// Buffered tells whether the bytes from a position on are in memory, and perhaps not in the page cache.
+// ReadAt then costs no system call, and sendfile may cost a write or a read from the disk.
+func (h *Handle) Buffered(from int64) bool { return h.behind != nil && from >= h.behind.MemoryStart() }
 
 // SyncData makes the file's bytes durable: those that were written out.
 //

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"sync"
 )
 
@@ -110,41 +111,39 @@ func (x *index) add(e []byte) {
 	full := len(x.tail) >= tailSize-x.width
 	x.mu.Unlock()
 	if full {
-		x.save()
+		x.save(x.count())
 	}
 }
 
-// save has no entries wait in memory.
-func (x *index) save() {
-	if !x.held {
-		// An error leaves the entries in memory; the next spill, at the latest that of the roll, meets it again.
-		_ = x.spill()
+// save writes the index's first n entries to the file, and creates it if there is none.
+//
+// Unlike a .log file, it is not pinned until its sync, because thousands of segments are written at a time.
+// If that loses a write error, the entries do not fit the batches, and every lookup notices it.
+func (x *index) save(n int) {
+	if x.held {
+		return
+	}
+	// An error leaves the entries in memory. The next write, at the latest that of the roll, meets it again.
+	if h, err := x.writeFirst(n); err == nil {
+		h.Release()
 	}
 }
 
-// spill writes the tail to the file, creating it if there is none. The file is not pinned until its sync, as a .log file is: thousands of segments are written to at a time. Should
-// that lose a write error, the entries do not fit the batches, which every lookup would notice.
-func (x *index) spill() error {
-	h, err := x.write()
-	if err != nil {
-		return err
-	}
-	h.Release()
-	return nil
-}
+// write saves all entries, and leaves the file pinned for the caller.
+func (x *index) write() (*Handle, error) { return x.writeFirst(x.count()) }
 
-// write is spill, and leaves the file pinned for the caller.
-func (x *index) write() (*Handle, error) {
+func (x *index) writeFirst(entries int) (*Handle, error) {
 	open := x.acquire
 	if x.filed == 0 {
 		open = x.create
 	}
 	h, err := open()
-	if err != nil || len(x.tail) == 0 {
+	size := min((entries-x.filed)*x.width, len(x.tail))
+	if err != nil || size <= 0 {
 		return h, err
 	}
-	n, err := h.file.WriteAt(x.tail, int64(x.filed)*int64(x.width))
-	if err == nil && n != len(x.tail) {
+	n, err := h.file.WriteAt(x.tail[:size], int64(x.filed)*int64(x.width))
+	if err == nil && n != size {
 		err = io.ErrShortWrite
 	}
 	if err != nil {
@@ -153,8 +152,8 @@ func (x *index) write() (*Handle, error) {
 	}
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	x.filed += len(x.tail) / x.width
-	x.tail = x.tail[:0]
+	x.filed += size / x.width
+	x.tail = slices.Delete(x.tail, 0, size)
 	return h, nil
 }
 

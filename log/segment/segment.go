@@ -34,7 +34,8 @@ type Segment struct {
 	replaced []*Handle    // pins until Close: another segment has taken over the names
 	before   *Handle      // from Shorten to CutOff: the pin of those who may read more than the segment has
 	indexed  int64        // position of the batch that the newest index entry points to; 0 if there is none
-	saved    int64        // position at which the indexes were saved last
+	saved    int64        // position at which index entries were last marked for saving
+	mark     indexMark    // see saveIndexes
 	noted    int64        // timestamp of the newest time index entry, -1 if there is none
 
 	uncached atomic.Int64 // see Uncache
@@ -220,19 +221,35 @@ func (s *Segment) Added(h *batch.Header, interval int64) {
 	s.filled.added(at, h)
 	max, maxAt := s.max, s.maxAt
 	s.mu.Unlock()
-	// A start after a kill goes by the indexes only if the file has what they say. It does where a multiple of saveBytes is reached, as a piece of what is written behind ends there.
 	end := at + int64(h.Size())
-	if end/saveBytes > s.saved/saveBytes && s.inFile(at) {
-		s.saved = end
-		s.offsets.save()
-		s.times.save()
-	}
+	s.saveIndexes(at, end)
 	if at-s.indexed > interval {
 		s.indexOffset(h.LastOffset(), at)
 		s.indexTime(max, maxAt)
 		s.indexed = at
 	}
 	s.size.Store(end)
+}
+
+// indexMark is how many entries the indexes had when the segment had size bytes.
+type indexMark struct {
+	size, offsets, times int32
+	set                  bool
+}
+
+// saveIndexes is called before the batch between two positions is indexed. A start after a kill goes by
+// the indexes only if the .log file has the batches that they name. So entries are marked at each multiple
+// of saveBytes, and saved once their batches have left memory.
+func (s *Segment) saveIndexes(at, end int64) {
+	if !s.mark.set && end/saveBytes > s.saved/saveBytes {
+		s.saved = end
+		s.mark = indexMark{size: int32(at), offsets: int32(s.offsets.count()), times: int32(s.times.count()), set: true}
+	}
+	if s.mark.set && s.inFile(int64(s.mark.size)) {
+		s.offsets.save(int(s.mark.offsets))
+		s.times.save(int(s.mark.times))
+		s.mark.set = false
+	}
 }
 
 // inFile tells the writer whether none of the first n bytes waits in memory.

@@ -21,6 +21,8 @@ const beyondReadahead = 16 << 20
 
 // Stride is for who reads a file from one end to the other, a portion of size bytes at off being the last: it has the disk go on with as much behind that, without waiting, and forgets what lies before it. What others have
 // in the page cache stays there, which is told by what lies far ahead: the next portion may be there for this reader's sake.
+//
+// Deprecated: Use Prefetch and Uncache.
 func Stride(f File, off int64, size int) {
 	fd, ok := f.FD()
 	end, err := f.Size()

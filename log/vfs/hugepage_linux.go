@@ -29,3 +29,11 @@ func directBuffer(size int) *[]byte {
 	runtime.AddCleanup(&b, func(mapping []byte) { _ = unix.Munmap(mapping) }, mapping)
 	return &b
 }
+
+// discardBuffer returns the pages of a directBuffer to the kernel at once. An idle node may not collect
+// garbage for minutes.
+func discardBuffer(b *[]byte) {
+	if len(*b)%HugePage == 0 {
+		_ = unix.Madvise(*b, unix.MADV_DONTNEED) // advice: otherwise the pages go with the mapping
+	}
+}

@@ -11,3 +11,4 @@ func resident(int, int64) bool             { return true }
 func bypassCache(uintptr) bool             { return false }
 func residentRange(int, int64, int64) bool { return true }
 func directBuffer(size int) *[]byte        { return alignedBuffer(size) }
+func discardBuffer(*[]byte)                {}

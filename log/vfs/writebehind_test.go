@@ -44,6 +44,15 @@ type alignedFile struct {
 
 func (alignedFile) Close() error { return nil }
 
+func (f alignedFile) WriteVecAt(bufs [][]byte, off int64) (int, error) {
+	for _, b := range bufs {
+		if len(b)%f.fs.block != 0 {
+			f.fs.t.Errorf("direct write from a buffer of %d bytes", len(b))
+		}
+	}
+	return f.WriteAt(bytes.Join(bufs, nil), off)
+}
+
 func (f alignedFile) WriteAt(p []byte, off int64) (int, error) {
 	if len(p)%f.fs.block != 0 || int(off)%f.fs.block != 0 {
 		f.fs.t.Errorf("direct write of %d bytes at %d", len(p), off)
@@ -81,8 +90,9 @@ func TestWriteBehindIsAFile(t *testing.T) {
 		}
 		chunks := 1 + int64(seed%5)
 		behind := NewBehind(int(chunks), 64, 128)
-		const directBuffers = 1
-		behind.AllowDirect(DirectWrites{Buffers: directBuffers, BufferBytes: 256, LeastBytes: 40, Block: 16})
+		behind.AllowDirect(DirectWrites{
+			Buffers: 1 + int(seed%3), BufferBytes: 256, LeastBytes: 40, Block: 16, TailBytes: int(seed%4) * 100,
+		})
 		file := &fickle{File: below}
 		w := behind.Over(file)
 		var want []byte
@@ -103,8 +113,9 @@ func TestWriteBehindIsAFile(t *testing.T) {
 				write := w.WriteLater
 				if rnd.IntN(4) == 0 {
 					write = w.WriteAt
-				} else if rnd.IntN(2) == 0 {
-					write = w.WriteLaterDirect
+				} else if rnd.IntN(8) <= int(seed%8) {
+					keepTail := rnd.IntN(8) > 0
+					write = func(p []byte, off int64) (int, error) { return w.AppendDirect(p, off, keepTail) }
 				}
 				if _, err := write(p, off); err == nil {
 					want = append(want, p...)
@@ -124,9 +135,12 @@ func TestWriteBehindIsAFile(t *testing.T) {
 			case k < 16:
 				before := w.Waiting()
 				n, err := w.WriteOutDirect(alignedOnly{t: t, file: file, block: 16}, "f")
-				if direct += n; w.Waiting() != before-int64(n) || err != nil && !file.full {
+				head := before - w.Waiting() - int64(n) // went through the page cache
+				if direct += n; head < 0 || head >= 16 || err != nil && !file.full {
 					t.Fatalf("seed %d: wrote %d of %d bytes, and %d wait: %v", seed, n, before, w.Waiting(), err)
 				}
+			case k < 17:
+				behind.ReleaseIdle()
 			default:
 				read()
 			}
@@ -148,8 +162,8 @@ func TestWriteBehindIsAFile(t *testing.T) {
 		if err := w.Close(); err != nil || behind.chunks.left.Load() != chunks {
 			t.Fatalf("seed %d: closed (%v), %d chunks are left", seed, err, behind.chunks.left.Load())
 		}
-		if left := behind.directBuffers.left.Load(); left != directBuffers {
-			t.Fatalf("seed %d: %d direct buffers are left", seed, left)
+		if behind.ReleaseIdle(); behind.ReleaseIdle() {
+			t.Fatalf("seed %d: memory for direct writes is still in use", seed)
 		}
 	}
 	if direct == 0 {

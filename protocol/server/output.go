@@ -153,7 +153,7 @@ func (o *output) sendable(r *sourceRange) (uintptr, bool) {
 	if o.raw == nil || o.tls != nil || r.size < sendfileFrom {
 		return 0, false
 	}
-	if b, ok := r.source.(bufferedSource); ok && r.size <= gatherSize && b.Buffered(r.pos) {
+	if b, ok := r.source.(bufferedSource); ok && b.Buffered(r.pos) {
 		return 0, false
 	}
 	return r.source.FD()

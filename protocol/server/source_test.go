@@ -236,7 +236,7 @@ type tailSource struct {
 
 func (s *tailSource) Buffered(from int64) bool { return from >= s.from }
 
-func TestFewBytesInMemoryAreNotWrittenToBeSent(t *testing.T) {
+func TestBytesInMemoryAreNotWrittenToBeSent(t *testing.T) {
 	file, _ := randomFile(t, 1)
 	raw, err := file.SyscallConn()
 	if err != nil {
@@ -246,7 +246,7 @@ func TestFewBytesInMemoryAreNotWrittenToBeSent(t *testing.T) {
 	for r, want := range map[sourceRange]bool{
 		{source: source, pos: 100, size: gatherSize}:     false,
 		{source: source, pos: 99, size: gatherSize}:      true,
-		{source: source, pos: 100, size: gatherSize + 1}: true,
+		{source: source, pos: 100, size: gatherSize + 1}: false,
 	} {
 		if _, got := o.sendable(&r); got != want {
 			t.Errorf("%d bytes at %d: sendfile is %t", r.size, r.pos, got)
