@@ -202,7 +202,7 @@ func (l *Log) write(active *segment.Segment, records []byte, o AppendOptions, no
 	switch {
 	case !later || !l.bypassesCache(c, len(records), now):
 		err = active.Write(records, later)
-	case o.Standby:
+	case o.Standby || !l.cache.hasReaders(now):
 		err = active.WriteDirect(records)
 	default:
 		err = active.WriteDirectWithTail(records)
@@ -330,6 +330,7 @@ func (l *Log) appended(c *Config, bytes int) {
 	f := l.dir().flusher
 	switch {
 	case c.Durable:
+		f.window.bytes.Add(int64(bytes))
 		f.touch(l, f.after(flushDelay))
 	case c.FlushMessages < math.MaxInt64 && l.unflushed() >= c.FlushMessages:
 		f.touch(l, urgent)

@@ -11,8 +11,8 @@ import (
 
 // Filling the page cache is half of the CPU time of a large append. So a busy log writes past it, and
 // keeps its newest bytes in memory, the tail, for its followers and live consumers. A log that has a reader
-// beyond the tail goes back to the page cache for a while. A follower without consumers keeps no tail, and
-// evicts what it has put into the page cache once that is synced.
+// beyond the tail goes back to the page cache for a while. A log without readers keeps no tail. A follower
+// without consumers also evicts what it has put into the page cache once that is synced.
 
 const (
 	// cachedTail is how many of its newest bytes such a follower does not evict, because
@@ -27,8 +27,8 @@ const (
 
 	// A log is busy while it gets busyBytes within busyWindowMs.
 	busyBytes, busyWindowMs = 1 << 20, 1000
-	// laggingReaderMs is how long a log keeps the page cache after a read from beyond its tail.
-	laggingReaderMs = 30_000
+	// readerMs is how long a log keeps a tail after any read, and the page cache after one from beyond its tail.
+	readerMs = 30_000
 )
 
 // directWrites divides a store's budgets for memory and descriptors.
@@ -48,11 +48,13 @@ type directPolicy struct {
 // cacheState decides whether a log's appends go through the page cache.
 type cacheState struct {
 	laggingMs atomic.Int64 // when a reader was last seen beyond the tail
+	read      atomic.Bool  // a reader has asked for records since the last append
 	standby   atomic.Bool  // no consumer is expected to read the newest records
 
 	// Guarded by Log.mu.
 	bytes    int32 // appended in the current window, up to busyBytes
 	windowMs int64 // when that began
+	readMs   int64 // when an append last found read set
 	busyMs   int64 // when a window last reached busyBytes
 }
 
@@ -66,7 +68,10 @@ func (l *Log) bypassesCache(c *Config, size int, now int64) bool {
 	if s.bytes = int32(min(int(s.bytes)+size, int(policy.busyBytes))); s.bytes == policy.busyBytes {
 		s.busyMs = now
 	}
-	read := c.Compact || c.Tiering.Enabled && !s.standby.Load() || within(s.laggingMs.Load(), now, laggingReaderMs)
+	if s.read.Load() && s.read.Swap(false) {
+		s.readMs = now
+	}
+	read := c.Compact || c.Tiering.Enabled && !s.standby.Load() || within(s.laggingMs.Load(), now, readerMs)
 	if read || !within(s.busyMs, now, busyWindowMs) {
 		return false
 	}
@@ -79,6 +84,16 @@ func (l *Log) bypassesCache(c *Config, size int, now int64) bool {
 
 // within tells whether now is less than spanMs from sinceMs. It may be before, if the clock was set back.
 func within(sinceMs, now, spanMs int64) bool { return now >= sinceMs-spanMs && now-sinceMs < spanMs }
+
+// noteReader is called for each read, also if it finds no records.
+func (s *cacheState) noteReader() {
+	if !s.read.Load() {
+		s.read.Store(true)
+	}
+}
+
+// hasReaders follows bypassesCache, under the same lock.
+func (s *cacheState) hasReaders(now int64) bool { return within(s.readMs, now, readerMs) }
 
 // noteRead is called for each range that a reader gets of s, which h pins.
 func (l *Log) noteRead(s *segment.Segment, h *segment.Handle, position int64) {

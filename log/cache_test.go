@@ -138,23 +138,25 @@ func TestTheTailServesLiveConsumersAndALaggingOneBringsThePageCacheBack(t *testi
 		if writesDirectly(t, l, m) {
 			t.Error("the log bypasses the page cache although a consumer is behind")
 		}
-		if time.Sleep(laggingReaderMs * time.Millisecond); !writesDirectly(t, l, m) {
+		if time.Sleep(readerMs * time.Millisecond); !writesDirectly(t, l, m) {
 			t.Error("the log keeps the page cache after the consumer has gone")
 		}
 	})
 }
 
-func TestAFollowerWithoutConsumersKeepsNoTail(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		l, m := openMeasuredLog(t, vfs.NewMem(), "d")
-		for range 5 {
-			appendAwaited(t, l, 1<<20, true)
-			commit(t, l)
-		}
-		if _, fromMemory := readOne(t, l, 4); fromMemory || testutil.ToFloat64(m.directBytes) < 3<<20 {
-			t.Errorf("%v bytes were written directly; in memory: %v", testutil.ToFloat64(m.directBytes), fromMemory)
-		}
-	})
+func TestALogWithoutReadersKeepsNoTail(t *testing.T) {
+	for _, standby := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			l, m := openMeasuredLog(t, vfs.NewMem(), "d")
+			for range 5 {
+				appendAwaited(t, l, 1_000_000, standby)
+				commit(t, l)
+			}
+			if _, fromMemory := readOne(t, l, 4); fromMemory || testutil.ToFloat64(m.directBytes) < 3<<20 {
+				t.Errorf("%v bytes were written directly; in memory: %v", testutil.ToFloat64(m.directBytes), fromMemory)
+			}
+		})
+	}
 }
 
 func TestAnIdleStoreKeepsNoMemoryForDirectWrites(t *testing.T) {

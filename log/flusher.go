@@ -27,6 +27,7 @@ type flusher struct {
 	alarm    *time.Timer   // gives that token at the earliest deadline
 
 	wanted  atomic.Bool // somebody counts on Settle
+	window  commitWindow
 	behind  backlog
 	latency flushLatency
 
@@ -79,11 +80,15 @@ func (f *flusher) touch(l *Log, deadline int64) {
 	}
 }
 
-// want is touch at once, by a caller who comes to settle. Should it not, the alarm of the log's ordinary flush is still set.
+// want is touch for a caller that goes on to settle, so it wakes no goroutine. If the caller does not, the
+// alarm of the log's ordinary flush is still set.
 func (f *flusher) want(l *Log) {
-	f.put(l, urgent)
+	f.put(l, f.window.add(f.after(0)))
 	f.wanted.Store(true)
 }
+
+// mustSettle tells whether appends wait for a flush that is not to wait for more of them.
+func (f *flusher) mustSettle() bool { return f.wanted.Load() && !f.window.holds(f.after(0)) }
 
 // put queues l and tells whether its deadline is the earliest now; then the alarm is set, unless it is over.
 func (f *flusher) put(l *Log, deadline int64) (earliest bool) {
@@ -123,6 +128,8 @@ func (f *flusher) stir() {
 // run works until ctx ends.
 func (f *flusher) run(ctx context.Context) {
 	defer f.alarm.Stop()
+	f.window.enable(true)
+	defer f.window.enable(false)
 	for ctx.Err() == nil {
 		if f.overdue() {
 			f.turn <- struct{}{}
@@ -142,7 +149,7 @@ const holdUp = 5 * time.Millisecond
 
 // settle runs the pass that somebody counts on, unless one is running: then whoever runs it sees to the next.
 func (f *flusher) settle() {
-	if !f.wanted.Load() {
+	if !f.mustSettle() {
 		return
 	}
 	select {
@@ -158,7 +165,7 @@ func (f *flusher) settle() {
 	f.pass()
 	<-f.turn
 	// What came meanwhile is not the caller's to wait for.
-	if f.wanted.Load() {
+	if f.mustSettle() {
 		f.stir()
 	}
 }
@@ -215,6 +222,7 @@ func (f *flusher) take() {
 func (f *flusher) pass() {
 	began := time.Now()
 	f.wanted.Store(false)
+	f.window.flushBegins(int64(began.Sub(f.origin)))
 	f.take()
 	f.due = slices.DeleteFunc(f.due, f.behind.take)
 	f.work = f.collect(f.due, f.work)
@@ -225,7 +233,9 @@ func (f *flusher) pass() {
 	took := time.Since(began)
 	f.slow = took > holdUp
 	if len(f.work) > 0 {
-		f.latency.observe(took, int64(began.Sub(f.origin)+took))
+		ended := int64(began.Sub(f.origin) + took)
+		f.latency.observe(took, ended)
+		f.window.flushed(took, ended)
 	}
 }
 

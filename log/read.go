@@ -46,6 +46,7 @@ func (q *logReader) run(out *Range) error {
 	if err := q.log.ensure(); err != nil {
 		return err
 	}
+	q.log.cache.noteReader()
 	for try := 1; ; try++ {
 		err := q.read(out)
 		if err == nil && q.checked {
