@@ -5,70 +5,37 @@ import (
 	"slices"
 	"sync"
 
-	"ottla/log/sabotage"
 	"ottla/log/segment"
 )
 
 // When the appends that bypass the page cache (see cache.go) are written. A flush with too many new bytes
 // for the redo log writes them itself. Smaller flushes leave them to the pieceWriter.
 
-// waitingForDirect lists the logs of a pass that want selects and that have blocks to write directly.
-func waitingForDirect(work []flush, want func(*flush) bool) (direct []*flush) {
+// waitsForDirect tells whether the flush is to write whole blocks directly, before it syncs the log's own file.
+func (w *flush) waitsForDirect() bool {
+	return w.active != nil && !w.recorded && w.active.WaitsForDirect()
+}
+
+// writeDirect leaves less than a block of the flush to the page cache. Log.turn keeps the file's name stable.
+func (w *flush) writeDirect() {
+	if w.waitsForDirect() {
+		written, err := w.active.WriteOutDirect()
+		w.unwritten = err
+		w.l.dir().metrics().wroteDirect(written)
+	}
+}
+
+// writeDirect does the direct writes of a pass side by side.
+func (d *directory) writeDirect(work []flush) {
+	var direct []*flush
 	for i := range work {
-		if w := &work[i]; w.active != nil && !w.recorded && w.err == nil && want(w) && w.active.WaitsForDirect() {
-			direct = append(direct, w)
+		if work[i].waitsForDirect() {
+			direct = append(direct, &work[i])
 		}
 	}
-	return direct
-}
-
-// writeDirect writes the active segment's whole blocks. Log.turn keeps the file's name stable.
-func (w *flush) writeDirect() {
-	written, err := w.active.WriteOutDirect()
-	w.unwritten = err
-	w.l.dir().metrics().wroteDirect(written)
-}
-
-// writeDirect precedes the sync of the logs' own files, and leaves less than a block to the page cache.
-func (d *directory) writeDirect(work []flush) {
-	direct := waitingForDirect(work, func(w *flush) bool { return w.unwritten == nil })
 	if len(direct) > 0 {
 		d.flusher.inParallel(len(direct), func(i int) { direct[i].writeDirect() })
 	}
-}
-
-// syncBlocks makes the whole blocks of large flushes durable in the logs' own files. The redo log then takes
-// the rest, less than a block, which costs half of what a partial page in the page cache does.
-func (d *directory) syncBlocks(work []flush) {
-	large := waitingForDirect(work, func(w *flush) bool { return w.plain() && !w.little() })
-	if len(large) > 0 && !sabotage.On(sabotage.SkipFsync) {
-		d.flusher.inParallel(len(large), func(i int) { large[i].syncBlocks() })
-	}
-}
-
-func (w *flush) syncBlocks() {
-	if w.writeDirect(); w.unwritten != nil {
-		return
-	}
-	w.l.mu.Lock()
-	written, h := w.active.Written(), w.active.PinDirty()
-	w.l.mu.Unlock()
-	if h == nil {
-		return
-	}
-	defer h.Release()
-	if w.size-written > redoBytes { // the direct write did not take place
-		return
-	}
-	if w.err = h.SyncData(); w.err != nil {
-		w.lost = true
-		return
-	}
-	w.l.mu.Lock()
-	w.active.SetDurable(min(written, w.size))
-	w.l.mu.Unlock()
-	// The file stays pinned for a later flush, so this one is complete only if there will be one.
-	w.recorded = written > w.size
 }
 
 // writeBlocks writes the active segment's whole blocks directly, without a lock and without a sync.

@@ -227,7 +227,6 @@ func (f *flusher) pass() {
 	f.due = slices.DeleteFunc(f.due, f.behind.take)
 	f.work = f.collect(f.due, f.work)
 	clear(f.due)
-	f.dir.syncBlocks(f.work)
 	f.dir.redo.record(f.work)
 	f.dir.flush(f.work)
 	took := time.Since(began)
@@ -320,8 +319,13 @@ func (w *flush) takeActive() {
 	}
 	w.l.mu.Lock()
 	defer w.l.mu.Unlock()
-	if w.unwritten = w.active.WriteOut(); w.unwritten == nil {
+	if w.unwritten = w.active.WriteOutTo(w.size); w.unwritten != nil {
+		return
+	}
+	if w.active.Written() == w.active.Size() {
 		w.take(w.active)
+	} else if h := w.active.PinDirty(); h != nil { // later appends wait in memory, and keep the file pinned
+		w.files = append(w.files, h)
 	}
 }
 
@@ -354,23 +358,31 @@ func (d *directory) flush(work []flush) {
 
 // syncAll does each log's own part, side by side.
 func (d *directory) syncAll(work []flush) {
-	d.writeDirect(work)
-	for i := range work {
+	each := func(i int) {
+		work[i].writeDirect()
 		work[i].takeActive()
+		work[i].sync()
 	}
-	if d.mount != nil && len(work) > 1 {
-		d.syncMany(work)
-	}
-	if len(work) == 1 || d.flusher.parallel == 1 || !slices.ContainsFunc(work, func(w flush) bool { return !w.recorded || w.newEpochs }) {
+	if len(work) > d.flusher.parallel { // in stages, so that the disk gets all records at once
+		d.writeDirect(work)
 		for i := range work {
-			work[i].sync()
+			work[i].takeActive()
 		}
+		if d.mount != nil {
+			d.syncMany(work)
+		}
+		if d.flusher.parallel > 1 {
+			startSyncs(work)
+		}
+		each = func(i int) { work[i].sync() }
+	}
+	if len(work) > 1 && slices.ContainsFunc(work, func(w flush) bool { return !w.recorded || w.newEpochs }) {
+		d.flusher.inParallel(len(work), each)
 		return
 	}
-	if len(work) > d.flusher.parallel {
-		startSyncs(work)
+	for i := range work {
+		each(i)
 	}
-	d.flusher.inParallel(len(work), func(i int) { work[i].sync() })
 }
 
 // inParallel calls do for 0 to n-1, f.parallel calls at a time, and waits for all of them.

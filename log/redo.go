@@ -175,7 +175,7 @@ func (r *redoLog) note(taken []*flush) {
 
 // little tells whether the redo log can stand for w.
 func (w *flush) little() bool {
-	if w.active == nil || !w.plain() || w.err != nil {
+	if w.active == nil || !w.plain() {
 		return false
 	}
 	from := w.active.Durable()

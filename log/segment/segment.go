@@ -170,6 +170,16 @@ func (s *Segment) WriteOut() error {
 	return h.behind.WriteOut()
 }
 
+// WriteOutTo is WriteOut for the bytes below a position.
+func (s *Segment) WriteOutTo(position int64) error {
+	h := s.opened()
+	if h == nil {
+		return nil
+	}
+	defer h.Release()
+	return h.behind.WriteOutTo(position)
+}
+
 // Written is how many bytes the .log file has, if not more.
 func (s *Segment) Written() int64 {
 	size := s.size.Load()

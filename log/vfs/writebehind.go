@@ -151,6 +151,19 @@ func (w *WriteBehind) WriteOut() error {
 	return err
 }
 
+// WriteOutTo puts the bytes below a position into the file.
+func (w *WriteBehind) WriteOutTo(position int64) error {
+	if w.Has(position) {
+		return nil
+	}
+	w.lock()
+	defer w.unlock()
+	if to := min(position, w.memory.end); to > w.memory.from {
+		return w.writeUnlocked(w.File, to)
+	}
+	return nil
+}
+
 // Trim is WriteOut, and gives back the disk space that was reserved: nothing more is appended.
 func (w *WriteBehind) Trim() error {
 	w.lock()

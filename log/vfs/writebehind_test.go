@@ -141,6 +141,11 @@ func TestWriteBehindIsAFile(t *testing.T) {
 				}
 			case k < 17:
 				behind.ReleaseIdle()
+			case k < 18:
+				to := rnd.Int64N(int64(len(want)) + 1)
+				if err := w.WriteOutTo(to); err == nil && !w.Has(to) {
+					t.Fatalf("seed %d: bytes below %d wait after WriteOutTo", seed, to)
+				}
 			default:
 				read()
 			}
