@@ -107,17 +107,19 @@ func writeRate(name string, size int64) (float64, error) {
 	return float64(size) / 1e6 / seconds, errors.Join(err, f.Close(), os.Remove(name))
 }
 
-// forgetPages has the kernel keep nothing of the logs under dir, as if all that was long ago.
+// forgetPages evicts the logs under dir from the page cache. The broker may remove deleted topics meanwhile.
 func forgetPages(dir string) error {
 	return filepath.WalkDir(dir, func(path string, _ fs.DirEntry, err error) error {
-		if err != nil || !strings.HasSuffix(path, ".log") {
-			return err
+		if err == nil && strings.HasSuffix(path, ".log") {
+			var f *os.File
+			if f, err = os.Open(path); err == nil {
+				err = errors.Join(forget(f), f.Close())
+			}
 		}
-		f, err := os.Open(path)
-		if err != nil {
-			return err
+		if errors.Is(err, fs.ErrNotExist) && path != dir {
+			return nil
 		}
-		return errors.Join(forget(f), f.Close())
+		return err
 	})
 }
 

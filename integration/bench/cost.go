@@ -42,6 +42,15 @@ var costWorkloads = []workload{
 		run: fetch{passes: 1}.run,
 	},
 	{
+		name: "fetch-tail", what: "produce-128k with a consumer at the end of the log, per GB produced",
+		unit: "GB", partitions: 1, variants: bothDefaults, comparisons: atDefaults(0), run: besideProducer{}.run,
+	},
+	{
+		name: "fetch-lagging", what: "produce-128k with a consumer that stays 512 MB behind, per GB produced",
+		unit: "GB", partitions: 1, fill: 512e6, variants: bothDefaults, comparisons: atDefaults(0),
+		run: besideProducer{lagging: true}.run,
+	},
+	{
 		name: "producer-perf-test", what: "kafka-producer-perf-test with its defaults, 1 KB records",
 		unit: "GB", partitions: 1, variants: bothDefaults, comparisons: atDefaults(0), run: producerPerfTest,
 	},
@@ -163,6 +172,7 @@ func latencyCurve(ctx context.Context, b broker, topic string) (did work, _ erro
 
 const (
 	backfillRate  = "backfill, MB/s"
+	backfillP99   = "the producer's p99 meanwhile, ms"
 	backfillRatio = "the producer's p99 meanwhile / undisturbed"
 )
 
@@ -209,7 +219,7 @@ func backfill(ctx context.Context, b broker, topic string) (work, error) {
 	}
 	return work{figures: []figure{
 		{backfillRate, rate}, {"the producer's p99 undisturbed, ms", alone.p99()},
-		{"the producer's p99 meanwhile, ms", meanwhile.p99()}, {backfillRatio, meanwhile.p99() / alone.p99()},
+		{backfillP99, meanwhile.p99()}, {backfillRatio, meanwhile.p99() / alone.p99()},
 	}}, nil
 }
 

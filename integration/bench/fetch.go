@@ -6,12 +6,14 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
 )
 
 // fetch reads a topic of one partition from its start, several times.
@@ -23,34 +25,91 @@ func (f fetch) run(ctx context.Context, b broker, topic string) (work, error) {
 		return work{}, err
 	}
 	var did work
-	var buf []byte
 	for range f.passes {
-		conn, err := b.connect(ctx)
-		if err != nil {
-			return did, err
-		}
-		for at := int64(0); at < end; {
-			if _, err := conn.Write(encodeFetch(topic, at)); err != nil {
-				return did, err
-			}
-			if buf, err = readFrame(conn, buf); err != nil {
-				return did, err
-			}
-			records, err := fetched(buf)
-			if err != nil {
-				return did, err
-			}
-			did.bytes += int64(len(records))
+		err := consume(ctx, b, topic, func(next, bytes int64) bool {
+			did.bytes += bytes
 			did.requests++
-			if at, err = behind(records, at); err != nil {
-				return did, err
-			}
-		}
-		if err := conn.Close(); err != nil {
+			return next < end
+		})
+		if err != nil {
 			return did, err
 		}
 	}
 	return did, nil
+}
+
+// consume reads a topic of one partition from its start while more returns true. more gets the next offset
+// and the size of each response's records.
+func consume(ctx context.Context, b broker, topic string, more func(next, bytes int64) bool) (err error) {
+	conn, err := b.connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, conn.Close()) }()
+	var buf []byte
+	for at := int64(0); ctx.Err() == nil; {
+		if _, err := conn.Write(encodeFetch(topic, at)); err != nil {
+			return err
+		}
+		if buf, err = readFrame(conn, buf); err != nil {
+			return err
+		}
+		records, err := fetched(buf)
+		if err == nil && len(records) > 0 {
+			at, err = behind(records, at)
+		}
+		if err != nil || !more(at, int64(len(records))) {
+			return err
+		}
+	}
+	return ctx.Err()
+}
+
+// fetchCached leaves out a first pass, which may have to fill the page cache.
+func fetchCached(ctx context.Context, b broker, topic string) (did work, err error) {
+	if _, err := (fetch{passes: 1}).run(ctx, b, topic); err != nil {
+		return work{}, err
+	}
+	counted, err := spent(b, func() (err error) {
+		did, err = fetch{passes: 4}.run(ctx, b, topic)
+		return err
+	})
+	did.counted = counted
+	return did, err
+}
+
+const keptUp = "the consumer's rate over the producer's"
+
+// besideProducer has a consumer read from the start of a topic while a producer appends at full speed. A
+// lagging consumer reads no faster than the producer writes, and so stays behind by what the topic had before.
+type besideProducer struct{ lagging bool }
+
+func (p besideProducer) run(ctx context.Context, b broker, topic string) (did work, _ error) {
+	var produced, consumed atomic.Int64
+	load := produce128k
+	load.bytes, load.acked = 1e9, func(bytes int) { produced.Add(int64(bytes)) }
+	consuming, stop := context.WithCancel(ctx)
+	defer stop()
+	var consumer errgroup.Group
+	consumer.Go(func() error {
+		return consume(ctx, b, topic, func(_, bytes int64) bool {
+			for consumed.Add(bytes); p.lagging && consumed.Load() > produced.Load() && consuming.Err() == nil; {
+				time.Sleep(time.Millisecond)
+			}
+			return consuming.Err() == nil
+		})
+	})
+	var err error
+	var read int64
+	did.counted, err = spent(b, func() error {
+		_, err := load.run(ctx, b, topic)
+		read = consumed.Load()
+		return err
+	})
+	stop()
+	did.bytes = produced.Load()
+	did.figures = []figure{{keptUp, float64(read) / float64(did.bytes)}}
+	return did, errors.Join(err, consumer.Wait())
 }
 
 // fetchVersion is one that both brokers know, without flexible fields.

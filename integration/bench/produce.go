@@ -27,6 +27,7 @@ type produce struct {
 	bytes        float64 // in all, at scale 1
 	as           kind
 	codec        batch.Codec
+	acked        func(bytes int) // called for each batch of a plain producer, if set
 }
 
 const recordBytes = 1000
@@ -56,6 +57,9 @@ func (p produce) run(ctx context.Context, b broker, topic string) (work, error) 
 			l := &line{conn: conn, r: bufio.NewReaderSize(conn, 64<<10), depth: p.depth}
 			if p.as != anything {
 				return p.exactlyOnce(ctx, l, topic, partitions, raw, i, more)
+			}
+			if p.acked != nil {
+				l.acked = func(int64) { p.acked(len(raw)) }
 			}
 			var requests [][]byte
 			for partition := range partitions {

@@ -16,7 +16,8 @@ var (
 	bothDefaults = []variant{kafkaDefault, ottlaDefault}
 	ottlaOnly    = []variant{ottlaDefault}
 
-	produce16k = produce{batch: 16 << 10, conns: 4, depth: inFlight, bytes: 128e6}
+	produce128k = produce{batch: 128 << 10, conns: 1, depth: inFlight, bytes: 512e6}
+	produce16k  = produce{batch: 16 << 10, conns: 4, depth: inFlight, bytes: 128e6}
 )
 
 // atDefaults compares the two brokers with their default settings. A goal of 0 is none.
@@ -26,8 +27,8 @@ func atDefaults(goal float64) []comparison { return []comparison{{ottlaDefault, 
 var recordWorkloads = []workload{
 	{
 		name: "produce-128k", what: "128 KiB batches, 1 connection, 5 in flight, acks=all",
-		unit: "GB", partitions: 1, variants: bothDurabilities, comparisons: atBothDurabilities(0.2),
-		run: produce{batch: 128 << 10, conns: 1, depth: inFlight, bytes: 512e6}.run,
+		unit: "GB", partitions: 1, variants: bothDurabilities, comparisons: atBothDurabilities(0.25),
+		run: produce128k.run,
 	},
 	{
 		name: "produce-16k", what: "16 KiB batches, 4 connections, 5 in flight, 16 partitions, acks=all",
@@ -36,7 +37,7 @@ var recordWorkloads = []workload{
 	},
 	{
 		name: "produce-1k", what: "1 KB batches, 10 connections, 5 in flight, 10 partitions, acks=all",
-		unit: "GB", partitions: 10, variants: bothDurabilities, comparisons: atBothDurabilities(0.15),
+		unit: "GB", partitions: 10, variants: bothDurabilities, comparisons: atBothDurabilities(0.2),
 		run: produce{batch: 1000, conns: 10, depth: inFlight, bytes: 16e6}.run,
 	},
 	{
@@ -53,7 +54,7 @@ var recordWorkloads = []workload{
 	{
 		name: "fetch-cached", what: "read 256 MB 4 times from the page cache, 1 connection",
 		unit: "GB", partitions: 1, fill: 256e6, variants: bothDefaults, comparisons: atDefaults(0.5),
-		run: fetch{passes: 4}.run,
+		run: fetchCached,
 	},
 }
 
