@@ -95,9 +95,16 @@ func (s *cacheState) noteReader() {
 // hasReaders follows bypassesCache, under the same lock.
 func (s *cacheState) hasReaders(now int64) bool { return within(s.readMs, now, readerMs) }
 
-// noteRead is called for each range that a reader gets of s, which h pins.
-func (l *Log) noteRead(s *segment.Segment, h *segment.Handle, position int64) {
-	if !h.Buffered(position) && (s != l.active() || !s.WithinTail(h, position)) {
+// noteRead is called for each range that a reader gets of s.
+func (l *Log) noteRead(s *segment.Segment, r *Range) {
+	if r.Source.Buffered(r.Position) {
+		return
+	}
+	lag, segs := s.Size()-r.Position, *l.segments.Load()
+	for i := len(segs) - 1; i >= 0 && segs[i].Base() > s.Base() && lag <= maxTailBytes; i-- {
+		lag += segs[i].Size()
+	}
+	if !r.Source.WithinTail(r.Position, lag) {
 		l.cache.laggingMs.Store(nowMs())
 	}
 }

@@ -144,6 +144,23 @@ func TestTheTailServesLiveConsumersAndALaggingOneBringsThePageCacheBack(t *testi
 	})
 }
 
+func TestAConsumerThatIsALittleBehindDoesNotBringThePageCacheBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, m := openMeasuredLog(t, vfs.NewMem(), "d")
+		c := DefaultConfig()
+		c.SegmentBytes = 3 << 20
+		l.SetConfig(c)
+		for end := range protocol.Offset(50) { // across the change to direct writes, and several rolls
+			appendAwaited(t, l, 200_000, false)
+			commit(t, l)
+			readOne(t, l, max(end-3, 0))
+		}
+		if !writesDirectly(t, l, m) {
+			t.Error("the log writes through the page cache")
+		}
+	})
+}
+
 func TestALogWithoutReadersKeepsNoTail(t *testing.T) {
 	for _, standby := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ottla/log/segment"
 )
@@ -22,8 +23,8 @@ const (
 	maxPrefetches = 256
 
 	// A worker reads one piece at a time. A producer's flush may have to wait for a piece, so pieces are
-	// small while producers use the disk.
-	smallPiece, largePiece = 512 << 10, 2 << 20
+	// smaller while producers use the disk, and the worker leaves them a third of its time.
+	smallPiece, largePiece = 1 << 20, 2 << 20
 )
 
 // prefetch starts to read r, the range found, if the page cache lacks it, and then as much again for the
@@ -90,6 +91,7 @@ type prefetch struct {
 // to read.
 type prefetcher struct {
 	flusher *flusher
+	owed    atomic.Int64 // nanoseconds that the workers are still to rest for
 	inVain  atomic.Int32 // pieces in a row that were not in the page cache after they had been read
 
 	mu      sync.Mutex
@@ -148,13 +150,27 @@ func (p *prefetcher) next(finished prefetch) (job prefetch, ok bool) {
 	return job, true
 }
 
+// rest sleeps for the time that is owed to producers, once a timer can measure it. A sleep that takes too
+// long counts for the next one.
+func (p *prefetcher) rest() {
+	owed := p.owed.Load()
+	if owed < int64(time.Millisecond) || !p.owed.CompareAndSwap(owed, 0) {
+		return
+	}
+	began := time.Now()
+	time.Sleep(time.Duration(owed))
+	p.owed.Add(-int64(min(time.Since(began)-time.Duration(owed), oversleep)))
+}
+
 func (p *prefetcher) read(job prefetch) {
 	f := p.flusher
 	for at := job.span.From; at < job.span.To; {
-		size := int64(largePiece)
-		if f.latency.busy(f.after(0)) {
+		size, busy := int64(largePiece), f.latency.busy(f.after(0))
+		if busy {
 			size = smallPiece
+			p.rest()
 		}
+		began := time.Now()
 		piece := segment.Span{From: at, To: min(at+size, job.span.To)}
 		missed, err := job.segment.Prefetch(piece)
 		if errors.Is(err, errors.ErrUnsupported) {
@@ -165,6 +181,9 @@ func (p *prefetcher) read(job prefetch) {
 		}
 		if missed {
 			p.inVain.Store(0)
+			if busy {
+				p.owed.Add(int64(min(time.Since(began)/2, longestRest)))
+			}
 			f.dir.metrics().prefetched(piece.Size())
 		}
 		at = piece.To

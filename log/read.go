@@ -177,9 +177,9 @@ func (q *logReader) readSegment(s *segment.Segment, until protocol.Offset, last 
 			return false, err
 		}
 	}
-	l.noteRead(s, h, r.Position)
 	l.dir().metrics().read()
 	*out, q.segment = r, s
+	l.noteRead(s, out)
 	return true, nil
 }
 

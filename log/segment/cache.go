@@ -59,11 +59,9 @@ func (s *Segment) WriteOutDirect() (written int, err error) {
 	return s.WriteBlocks()
 }
 
-// WithinTail tells whether a reader at a position of the .log file, which h pins, can do without the page
-// cache: see vfs.WriteBehind.WithinTail.
-func (s *Segment) WithinTail(h *Handle, position int64) bool {
-	return h.behind.WithinTail(position, s.Size())
-}
+// WithinTail tells whether a reader of a .log file can do without the page cache: see
+// vfs.WriteBehind.WithinTail.
+func (h *Handle) WithinTail(position, lag int64) bool { return h.behind.WithinTail(position, lag) }
 
 // WrittenToCache tells whether all bytes from a position on went through the page cache or are in memory.
 func (h *Handle) WrittenToCache(from int64) bool { return from >= h.behind.DirectEnd() }

@@ -46,6 +46,7 @@ type directFiles struct {
 // directState is a WriteBehind's part in direct writes.
 type directState struct {
 	refused atomic.Bool  // the file system has no direct I/O
+	begin   atomic.Int64 // of the first append since the file last changed to direct writes
 	end     atomic.Int64 // of the last direct write: the page cache may lack the bytes below
 
 	// Written under both locks.
@@ -58,6 +59,7 @@ type directState struct {
 }
 
 func (d *directState) truncated(size int64) {
+	d.begin.Store(min(d.begin.Load(), size))
 	d.end.Store(min(d.end.Load(), size))
 	d.seenEnd = -1
 }
@@ -130,6 +132,9 @@ func (w *WriteBehind) holdDirect(p []byte, off int64, keepTail bool) bool {
 	if !w.direct.listed || !w.reserve(off, int64(len(p)), directReserveAhead) {
 		return false
 	}
+	if m.pool != files.slabs {
+		w.direct.begin.Store(off)
+	}
 	if m.empty() {
 		m.reset(files.slabs, off, int64(files.Block))
 	}
@@ -153,9 +158,10 @@ func (w *WriteBehind) trimTail() {
 }
 
 // WithinTail tells whether a reader at a position is served from memory, or would be if the file wrote
-// directly. size is the file's.
-func (w *WriteBehind) WithinTail(position, size int64) bool {
-	return position >= w.MemoryStart() || position >= w.DirectEnd() && size-position <= w.behind.direct.tailLimit()
+// directly. lag is how many bytes it is behind the writer.
+func (w *WriteBehind) WithinTail(position, lag int64) bool {
+	dropped := position >= w.direct.begin.Load() && position < w.DirectEnd()
+	return position >= w.MemoryStart() || !dropped && lag <= w.behind.direct.tailLimit()
 }
 
 // DirectEnd is the position below which direct writes may have left gaps in the page cache.
