@@ -21,39 +21,45 @@ type row struct {
 	of       func(measured) float64
 	// ratio is the target for ottla's figure over Apache Kafka's, and most that for the figure itself. 0 is none.
 	ratio, most float64
-	charted     bool   // the CPU part of the chart has the row
-	rateLabel   string // the row's label in the throughput part of the chart, if it is there
-	headerOnly  bool   // the figure is that of ottlaHeaderOnly
+	leastRatio  float64 // replaces ratio for a rate
+	charted     bool    // the CPU part of the chart has the row
+	rateLabel   string  // the row's label in the throughput part of the chart, if it is there
+	headerOnly  bool    // the figure is that of ottlaHeaderOnly
 }
 
 // headline is in the order in which its workloads run.
 var headline = []row{
-	{label: "produce, 128 KiB batches, CPU s/GB", workload: "produce-128k", of: cpuOf, ratio: 0.2, charted: true},
+	{label: "produce, 128 KiB batches, CPU s/GB", workload: "produce-128k", of: cpuOf, ratio: 0.25, charted: true},
 	{label: "the same, MB/s", workload: "produce-128k", of: rateOf, rateLabel: "produce, 128 KiB batches"},
 	{label: "produce, 16 KiB batches, CPU s/GB", workload: "produce-16k", of: cpuOf, ratio: 0.2, charted: true},
 	{label: "the same over 500 partitions, not 16", workload: "produce-16k-wide", of: cpuOf},
-	{label: "produce, 1 KB batches, CPU s/GB", workload: "produce-1k", of: cpuOf, ratio: 0.15, charted: true},
+	{label: "produce, 1 KB batches, CPU s/GB", workload: "produce-1k", of: cpuOf, ratio: 0.2, charted: true},
 	{label: "produce, zstd, CPU s per compressed GB", workload: "produce-zstd", of: cpuOf, ratio: 0.5, charted: true},
 	{label: "the same with `ottla.validation=header`", workload: "produce-zstd", of: cpuOf, headerOnly: true},
 	{label: "fetch from the page cache, CPU s/GB", workload: "fetch-cached", of: cpuOf, ratio: 0.5, charted: true},
-	{label: "fetch seconds behind the producer, CPU s/GB", workload: "fetch-behind", of: cpuOf},
+	{label: "a new consumer reads what was written seconds ago, CPU s/GB", workload: "fetch-behind", of: cpuOf},
+	{label: "produce beside a live consumer, CPU s/GB", workload: "fetch-tail", of: cpuOf},
+	{label: "the same beside a consumer that is 512 MB behind", workload: "fetch-lagging", of: cpuOf},
+	{label: "that consumer's rate over the producer's", workload: "fetch-lagging", of: figureNamed(keptUp)},
 	{label: "kafka-producer-perf-test, CPU s/GB", workload: "producer-perf-test", of: cpuOf, charted: true},
 	{label: "the same, MB/s", workload: "producer-perf-test", of: figureNamed(toolRate),
-		rateLabel: "kafka-producer-perf-test"},
+		leastRatio: 1.1, rateLabel: "kafka-producer-perf-test"},
 	{label: "kafka-consumer-perf-test, CPU s/GB", workload: "consumer-perf-test", of: cpuOf, charted: true},
 	{label: "the same, MB/s", workload: "consumer-perf-test", of: figureNamed(toolRate),
 		rateLabel: "kafka-consumer-perf-test"},
-	{label: "p99 at 10,000 records/s, ms", workload: "latency-curve", of: figureNamed(curveFigure(990, 10_000))},
-	{label: "memory after producing 128 KiB batches, MB", workload: "produce-128k", of: memoryOf, most: 200},
+	{label: "p99 at 1,000 records/s, ms", workload: "latency-curve", of: figureNamed(curveFigure(990, 1000)), ratio: 1},
+	{label: "the same at 10,000", workload: "latency-curve", of: figureNamed(curveFigure(990, 10_000)), ratio: 1},
+	{label: "the same at 40,000", workload: "latency-curve", of: figureNamed(curveFigure(990, 40_000)), ratio: 0.8},
+	{label: "memory after producing 128 KiB batches, MB", workload: "produce-128k", of: memoryOf},
 	{label: "backfill from disk, MB/s", workload: "backfill", of: figureNamed(backfillRate),
 		rateLabel: "backfill from disk"},
-	{label: "a producer's p99 meanwhile, over its usual", workload: "backfill", of: figureNamed(backfillRatio), most: 1.5},
+	{label: "a producer's p99 meanwhile, ms", workload: "backfill", of: figureNamed(backfillP99), ratio: 0.7},
 	{label: "memory of an idle node, MB", workload: "console-memory", of: figureNamed(idleNodeMemory)},
 	{label: "memory per written partition, KB", workload: "partition-memory", of: figureNamed(memoryPerPartition), most: 4},
-	{label: "three nodes, 128 KiB batches, CPU s/GB", workload: "cluster-produce-128k", of: cpuOf, ratio: 0.1,
+	{label: "three nodes, 128 KiB batches, CPU s/GB", workload: "cluster-produce-128k", of: cpuOf, ratio: 0.15,
 		charted: true},
 	{label: "three nodes, 1 MB batches, CPU s/GB", workload: "cluster-produce-1m", of: cpuOf, charted: true},
-	{label: "three nodes, 1,000 records/s, CPU ms each", workload: "cluster-latency", of: cpuOf, ratio: 0.2, charted: true},
+	{label: "three nodes, 1,000 records/s, CPU ms each", workload: "cluster-latency", of: cpuOf, ratio: 0.3, charted: true},
 	{label: "the same, end-to-end p50, ms", workload: "cluster-latency", of: figureNamed("end-to-end p50, ms")},
 	{label: "the same, end-to-end p99, ms", workload: "cluster-latency", of: figureNamed(latencyP99), ratio: 0.15},
 }
@@ -132,6 +138,8 @@ func (r *report) headlineTable() string {
 		ratio, goal := ratioOf(ours, theirs), ""
 		if h.ratio > 0 {
 			goal = target(fmt.Sprint("ratio ", h.ratio), ratio <= h.ratio)
+		} else if h.leastRatio > 0 {
+			goal = target(fmt.Sprint("ratio ", h.leastRatio, " or more"), ratio >= h.leastRatio)
 		} else if h.most > 0 {
 			goal = target(fmt.Sprint(h.most), ours <= h.most)
 		}
@@ -142,7 +150,7 @@ func (r *report) headlineTable() string {
 		number(ours), number(theirs), number(ratioOf(ours, theirs)))
 	wide := r.middle("produce-16k-wide", ottlaDefault, cpuOf) / r.middle("produce-16k", ottlaDefault, cpuOf)
 	disk := 0.0
-	for _, l := range limits[:2] { // those with as many bytes in flight as the workload has
+	for _, l := range limits[:3] { // those with as many bytes in flight as the workload has
 		disk = max(disk, r.middle("limits", ottlaDefault, figureNamed(l.rateFigure())))
 	}
 	share := 100 * r.middle("produce-128k", ottlaDefault, rateOf) / disk

@@ -22,8 +22,8 @@ func TestKafkaIsWarmOnceItStopsGettingCheaper(t *testing.T) {
 }
 
 func TestTheManualGetsRatiosMissedTargetsAndValidCharts(t *testing.T) {
-	names := []string{toolRate, backfillRate, backfillRatio, memoryPerPartition, latencyP99, "end-to-end p50, ms",
-		idleNodeMemory}
+	names := []string{toolRate, backfillRate, backfillP99, memoryPerPartition, latencyP99, "end-to-end p50, ms",
+		idleNodeMemory, keptUp}
 	for _, l := range limits {
 		names = append(names, l.rateFigure(), l.costFigure())
 	}
@@ -42,7 +42,8 @@ func TestTheManualGetsRatiosMissedTargetsAndValidCharts(t *testing.T) {
 		}
 	}
 	for _, want := range []string{
-		"| produce, 128 KiB batches, CPU s/GB | 3.0 | 10 | 0.30 | **ratio 0.2, missed** |",
+		"| produce, 128 KiB batches, CPU s/GB | 3.0 | 10 | 0.30 | **ratio 0.25, missed** |",
+		"| the same, MB/s | 3.0 | 10 | 0.30 | **ratio 1.1 or more, missed** |",
 		"| fetch from the page cache, CPU s/GB | 3.0 | 10 | 0.30 | ratio 0.5 |",
 		"| memory per written partition, KB | 3.0 |  |  | 4 |",
 		"| memory of an idle node, MB | 3.0 |  |  |  |",

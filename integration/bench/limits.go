@@ -29,9 +29,10 @@ type limit struct {
 const perSync = inFlight * 128 << 10
 
 var limits = []limit{
-	{"write and sync 640 KiB at a time", writeAndSync(perSync, false)},
-	{"the same with direct I/O", writeAndSync(perSync, true)},
-	{"write and sync 4 MiB at a time, with direct I/O", writeAndSync(4<<20, true)},
+	{"write and sync 640 KiB at a time", writeAndSync(perSync, viaPageCache)},
+	{"the same with direct I/O", writeAndSync(perSync, fromSmallPages)},
+	{"the same with direct I/O from a huge page", writeAndSync(perSync, fromHugePages)},
+	{"write and sync 4 MiB at a time, from huge pages", writeAndSync(4<<20, fromHugePages)},
 	{"receive from the loopback interface", overLoopback(false)},
 	{"send a cached file over it", overLoopback(true)},
 }
@@ -65,7 +66,16 @@ func payload(size int) []byte {
 	return p
 }
 
-func writeAndSync(size int, direct bool) func(string, int, func(func() error) error) error {
+// writeRoute is how bytes get to the disk.
+type writeRoute int
+
+const (
+	viaPageCache writeRoute = iota
+	fromSmallPages
+	fromHugePages
+)
+
+func writeAndSync(size int, route writeRoute) func(string, int, func(func() error) error) error {
 	return func(dir string, bytes int, timed func(func() error) error) (err error) {
 		name := filepath.Join(dir, "limit")
 		f, err := vfs.OS{}.Create(name)
@@ -73,13 +83,20 @@ func writeAndSync(size int, direct bool) func(string, int, func(func() error) er
 			return err
 		}
 		defer func() { err = errors.Join(err, f.Close(), os.Remove(name)) }()
-		if direct && !vfs.Direct(f) {
+		if route != viaPageCache && !vfs.Direct(f) {
 			fmt.Println("the file system has no direct I/O, so its limits are those of buffered writes")
 		}
 		if err := f.Allocate(0, int64(bytes)); err != nil && !errors.Is(err, errors.ErrUnsupported) {
 			return err
 		}
 		p := payload(size)
+		if route == fromHugePages {
+			var free func() error
+			if p, free, err = onHugePages(p); err != nil {
+				return err
+			}
+			defer func() { err = errors.Join(err, free()) }()
+		}
 		return timed(func() (err error) {
 			for at := 0; at < bytes && err == nil; at += size {
 				if _, err = f.WriteAt(p[:min(size, bytes-at)], int64(at)); err == nil {

@@ -3,8 +3,11 @@ package main
 import (
 	"errors"
 	"os"
+	"unsafe"
 
 	"golang.org/x/sys/unix"
+
+	"ottla/log/vfs"
 )
 
 // forget syncs a file and drops its pages from the page cache.
@@ -14,3 +17,15 @@ func forget(f *os.File) error {
 
 // flushPageCache writes the dirty pages of all file systems to disk.
 func flushPageCache() { unix.Sync() }
+
+// onHugePages copies p to transparent huge pages, if the kernel has them.
+func onHugePages(p []byte) (_ []byte, free func() error, _ error) {
+	const protection, flags = unix.PROT_READ | unix.PROT_WRITE, unix.MAP_ANON | unix.MAP_PRIVATE
+	mapping, err := unix.Mmap(-1, 0, len(p)+2*vfs.HugePage, protection, flags)
+	if err != nil {
+		return nil, nil, err
+	}
+	_ = unix.Madvise(mapping, unix.MADV_HUGEPAGE) // advice: a broker would get small pages too
+	aligned := mapping[-uintptr(unsafe.Pointer(&mapping[0]))%vfs.HugePage:]
+	return aligned[:copy(aligned, p)], func() error { return unix.Munmap(mapping) }, nil
+}

@@ -12,3 +12,5 @@ import (
 func forget(*os.File) error { return errors.ErrUnsupported }
 
 func flushPageCache() {}
+
+func onHugePages([]byte) ([]byte, func() error, error) { return nil, nil, errors.ErrUnsupported }

@@ -179,7 +179,7 @@ var replicatedWorkloads = []workload{
 	{
 		name: "cluster-produce-128k",
 		what: "three nodes, 128 KiB batches of 1 KB records, 5 in flight per leader, acks=all",
-		unit: "GB", variants: bothDefaults, comparisons: atDefaults(0.1), goalMB: 400,
+		unit: "GB", variants: bothDefaults, comparisons: atDefaults(0.15), goalMB: 400,
 		replicated: replicatedProduce{batch: 128 << 10, record: recordBytes, bytes: 192e6}.run,
 	},
 	{

@@ -41,7 +41,7 @@ func Derive(root fs.FS, v config.Values, directories int, logger *slog.Logger) (
 		"open_files_limit", d.Limit, "files", d.Files, "connections", d.Connections, "peer_connections", d.Peers,
 		"memory_limit", orNone(m.Limit), "go_memory_limit", orNone(debug.SetMemoryLimit(-1)),
 		"request_bytes", m.Requests, "cleaner_bytes", m.Cleaner, "write_behind_bytes", m.WriteBehind,
-		"fetch_session_partitions", m.SessionPartitions)
+		"direct_write_bytes", m.Direct, "fetch_session_partitions", m.SessionPartitions)
 	return Budgets{Descriptors: d, Memory: m}, nil
 }
 
