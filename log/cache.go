@@ -11,19 +11,22 @@ import (
 
 // Filling the page cache is half of the CPU time of a large append. So a busy log writes past it, and
 // keeps its newest bytes in memory, the tail, for its followers and live consumers. A log that has a reader
-// beyond the tail goes back to the page cache for a while. A log without readers keeps no tail. A follower
+// beyond the tail, or many readers, goes back to the page cache for a while. A log without readers keeps no tail. A follower
 // without consumers also evicts what it has put into the page cache once that is synced.
 
 const (
-	// cachedTail is how many of its newest bytes such a follower does not evict, because
-	// consumers continue there if it becomes the leader.
+	// cachedTail is how many of its newest bytes such a follower does not evict, because consumers continue
+	// there if it becomes the leader. After direct writes they begin with a read from the disk.
 	cachedTail = 2 << 20
 	// leastDirectBytes is the smallest write that costs less with direct I/O, which waits for the disk.
 	leastDirectBytes = 32 << 10
 	// maxTailBytes bounds one log's tail. A busy log that is alone would otherwise take all memory.
 	maxTailBytes = 16 << 20
-	// tailAge bounds a tail in time: bytes stay in it for between one and two such periods.
-	tailAge = 2 * time.Second
+	// releaseInterval is how often the memory of logs that get no more appends is freed.
+	releaseInterval = 2 * time.Second
+	// maxTailReaders is how many times a log may be read as it is written, followers included. Each reader of
+	// the tail costs a copy, and with more of them the page cache and sendfile cost less.
+	maxTailReaders = 4
 
 	// A log is busy while it gets busyBytes within busyWindowMs.
 	busyBytes, busyWindowMs = 1 << 20, 1000
@@ -41,18 +44,19 @@ func directWrites(o *StoreOptions) vfs.DirectWrites {
 
 // directPolicy is the store's part in the choice between direct writes and the page cache.
 type directPolicy struct {
-	busyBytes int32
+	busyBytes int64
 	used      chan struct{} // one token: releaseTails has work
 }
 
 // cacheState decides whether a log's appends go through the page cache.
 type cacheState struct {
-	laggingMs atomic.Int64 // when a reader was last seen beyond the tail
+	neededMs  atomic.Int64 // when a reader was last seen beyond the tail, or too many were
+	readBytes atomic.Int64 // in the current window
 	read      atomic.Bool  // a reader has asked for records since the last append
 	standby   atomic.Bool  // no consumer is expected to read the newest records
 
 	// Guarded by Log.mu.
-	bytes    int32 // appended in the current window, up to busyBytes
+	bytes    int64 // appended in the current window
 	windowMs int64 // when that began
 	readMs   int64 // when an append last found read set
 	busyMs   int64 // when a window last reached busyBytes
@@ -63,15 +67,18 @@ type cacheState struct {
 func (l *Log) bypassesCache(c *Config, size int, now int64) bool {
 	s, policy := &l.cache, &l.dir().store.direct
 	if !within(s.windowMs, now, busyWindowMs) {
+		if read := s.readBytes.Swap(0); s.bytes >= busyBytes && read > maxTailReaders*s.bytes+s.bytes/2 {
+			s.neededMs.Store(now)
+		}
 		s.windowMs, s.bytes = now, 0
 	}
-	if s.bytes = int32(min(int(s.bytes)+size, int(policy.busyBytes))); s.bytes == policy.busyBytes {
+	if s.bytes += int64(size); s.bytes >= policy.busyBytes {
 		s.busyMs = now
 	}
 	if s.read.Load() && s.read.Swap(false) {
 		s.readMs = now
 	}
-	read := c.Compact || c.Tiering.Enabled && !s.standby.Load() || within(s.laggingMs.Load(), now, readerMs)
+	read := c.Compact || c.Tiering.Enabled && !s.standby.Load() || within(s.neededMs.Load(), now, readerMs)
 	if read || !within(s.busyMs, now, busyWindowMs) {
 		return false
 	}
@@ -97,7 +104,7 @@ func (s *cacheState) hasReaders(now int64) bool { return within(s.readMs, now, r
 
 // noteRead is called for each range that a reader gets of s.
 func (l *Log) noteRead(s *segment.Segment, r *Range) {
-	if r.Source.Buffered(r.Position) {
+	if l.cache.readBytes.Add(int64(r.Size)); r.Source.Buffered(r.Position) {
 		return
 	}
 	lag, segs := s.Size()-r.Position, *l.segments.Load()
@@ -105,7 +112,7 @@ func (l *Log) noteRead(s *segment.Segment, r *Range) {
 		lag += segs[i].Size()
 	}
 	if !r.Source.WithinTail(r.Position, lag) {
-		l.cache.laggingMs.Store(nowMs())
+		l.cache.neededMs.Store(nowMs())
 	}
 }
 
@@ -119,7 +126,7 @@ func (s *Store) releaseTails(ctx context.Context) {
 		case <-s.direct.used:
 		}
 		for more := true; more; more = s.files.ReleaseIdle() {
-			if wait(ctx, tailAge) != nil {
+			if wait(ctx, releaseInterval) != nil {
 				return
 			}
 		}

@@ -161,6 +161,25 @@ func TestAConsumerThatIsALittleBehindDoesNotBringThePageCacheBack(t *testing.T) 
 	})
 }
 
+func TestManyLiveReadersBringThePageCacheBack(t *testing.T) {
+	for readers, direct := range map[int]bool{maxTailReaders: true, maxTailReaders + 1: false} {
+		synctest.Test(t, func(t *testing.T) {
+			l, m := openMeasuredLog(t, vfs.NewMem(), "d")
+			for end := range protocol.Offset(25) {
+				appendAwaited(t, l, 200_000, false)
+				commit(t, l)
+				for range readers {
+					readOne(t, l, end)
+				}
+				time.Sleep(100 * time.Millisecond)
+			}
+			if got := writesDirectly(t, l, m); got != direct {
+				t.Errorf("with %d readers the log writes directly: %v", readers, got)
+			}
+		})
+	}
+}
+
 func TestALogWithoutReadersKeepsNoTail(t *testing.T) {
 	for _, standby := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
@@ -185,7 +204,7 @@ func TestAnIdleStoreKeepsNoMemoryForDirectWrites(t *testing.T) {
 			if !writesDirectly(t, l, m) {
 				t.Fatal("nothing was written directly")
 			}
-			time.Sleep(4*tailAge + time.Millisecond)
+			time.Sleep(4*releaseInterval + time.Millisecond)
 			if s.files.ReleaseIdle() {
 				t.Error("memory or a descriptor is still in use")
 			}

@@ -8,8 +8,8 @@ import (
 	"ottla/log/segment"
 )
 
-// When the appends that bypass the page cache (see cache.go) are written. A flush with too many new bytes
-// for the redo log writes them itself. Smaller flushes leave them to the pieceWriter.
+// A flush with too many new bytes for the redo log writes the appends that bypass the page cache (see cache.go)
+// itself. Smaller flushes leave them to the pieceWriter.
 
 // waitsForDirect tells whether the flush is to write whole blocks directly, before it syncs the log's own file.
 func (w *flush) waitsForDirect() bool {
@@ -38,10 +38,13 @@ func (d *directory) writeDirect(work []flush) {
 	}
 }
 
-// writeBlocks writes the active segment's whole blocks directly, without a lock and without a sync.
+// writeBlocks writes the active segment's whole blocks directly. It does not sync them, and appends go on meanwhile.
 func (l *Log) writeBlocks() {
-	if active := l.active(); active != nil {
-		l.dir().writeBlocks(active)
+	l.mu.Lock()
+	d, active := l.dir(), l.active()
+	l.mu.Unlock()
+	if active != nil {
+		d.writeBlocks(active)
 	}
 }
 
@@ -55,7 +58,7 @@ func (d *directory) writeBlocks(s *segment.Segment) {
 }
 
 // pieceWriter writes the records that are durable in the redo log to their own files, one piece at a time.
-// No producer waits for it.
+// No acknowledgement depends on it, but other writes to the same file wait for the piece under way.
 type pieceWriter struct {
 	dir  *directory
 	wake chan struct{} // one token: the queue is not empty

@@ -80,15 +80,25 @@ func (f *flusher) touch(l *Log, deadline int64) {
 	}
 }
 
-// want is touch for a caller that goes on to settle, so it wakes no goroutine. If the caller does not, the
-// alarm of the log's ordinary flush is still set.
+// want is touch for a caller that goes on to settle, so it wakes no goroutine.
 func (f *flusher) want(l *Log) {
 	f.put(l, f.window.add(f.after(0)))
 	f.wanted.Store(true)
 }
 
-// mustSettle tells whether appends wait for a flush that is not to wait for more of them.
-func (f *flusher) mustSettle() bool { return f.wanted.Load() && !f.window.holds(f.after(0)) }
+// mustSettle tells whether appends wait for a flush that is not to wait for more of them. An urgent log
+// overrides the window, which may have opened after that log's deadline was chosen: no alarm is set for it.
+func (f *flusher) mustSettle() bool {
+	if !f.wanted.Load() {
+		return false
+	}
+	if !f.window.holds(f.after(0)) {
+		return true
+	}
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.next == urgent
+}
 
 // put queues l and tells whether its deadline is the earliest now; then the alarm is set, unless it is over.
 func (f *flusher) put(l *Log, deadline int64) (earliest bool) {

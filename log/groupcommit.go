@@ -24,8 +24,8 @@ const (
 // disk few appends arrive during a flush, and each would otherwise pay for most of one.
 //
 // Producers that wait for their responses send nothing more, so waiting for a fixed time would lower their
-// rate. A window therefore closes as soon as it has about as many appends as recent ones gathered. One
-// producer with one request in flight waits only for a probe.
+// rate. A window therefore closes as soon as it has about as many appends as recent ones gathered. A
+// producer that is alone and has one request in flight waits only for a probe.
 //
 // Times are on the flusher's clock.
 type commitWindow struct {
@@ -63,14 +63,15 @@ func (w *commitWindow) add(now int64) int64 {
 	return w.end + int64(windowGrace)
 }
 
-// open begins a window if flushes follow each other closely. A probe needs a disk that is busy for half
-// of the time.
+// open begins a window if flushes follow each other closely. The first probe needs a disk that is busy for
+// half of the time.
 func (w *commitWindow) open(now int64) {
 	length, idle := min(windowFlushes*w.flushTime, int64(maxWindow)), now-w.lastFlush
-	if w.probing = idle < w.flushTime && now-w.lastProbe >= int64(probeInterval); w.probing {
+	gathers := idle < length && w.target >= leastGathered
+	if w.probing = (gathers || idle < w.flushTime) && now-w.lastProbe >= int64(probeInterval); w.probing {
 		w.lastProbe = now
 	}
-	if w.probing || idle < length && w.target >= leastGathered {
+	if w.probing || gathers {
 		w.end = now + length
 	}
 }
@@ -82,14 +83,15 @@ func (w *commitWindow) holds(now int64) bool {
 	return w.end != 0 && now < w.end+int64(windowGrace)
 }
 
-// flushBegins closes the window. A probe raises the target, and a window that waited in vain lowers it.
+// flushBegins closes the window. A probe sets the target, and a window that waited in vain lowers it. It
+// falls in steps, because one pause of the producers says little.
 func (w *commitWindow) flushBegins(now int64) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	gathered := w.appends - w.appends/8 // the margin is for a producer that is late
 	switch inVain := w.end != 0 && now >= w.end; {
-	case w.probing && gathered > w.target:
-		w.target = gathered
+	case w.probing:
+		w.target = max(gathered, w.target*3/4)
 	case inVain && gathered < w.target:
 		w.target = max(gathered, w.target*7/8)
 	}

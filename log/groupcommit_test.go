@@ -79,6 +79,34 @@ func TestTheCommitWindowFollowsALoadThatShrinks(t *testing.T) {
 	}
 }
 
+func TestTheCommitWindowForgetsABurstDuringASteadyTrickle(t *testing.T) {
+	w := &commitWindow{enabled: true}
+	windowLoad{time.Microsecond, 500, 100}.run(w, time.Second)
+	for at := 2 * time.Second; at < 8*time.Second; at += time.Second {
+		windowLoad{2 * modelFlush, 100, 100}.run(w, at)
+	}
+	if w.target >= leastGathered {
+		t.Errorf("a window still waits for %d appends", w.target)
+	}
+}
+
+func TestAnUrgentAppendThatIsQueuedLateOverridesTheNextWindow(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := openStore(t, vfs.NewMem())
+		l := openLog(t, s, DefaultConfig(), NopObserver{})
+		defer run(s)()
+		synctest.Wait()
+		f := l.dir().flusher
+		f.window.flushed(maxWindow, f.after(0))
+		f.put(l, urgent) // the second half of a want whose first half came before that flush
+		mustAppend(t, l, records(0, "a"), 0)
+		l.WantFlush()
+		if s.Settle(); l.DurableEndOffset() != 1 {
+			t.Error("the append waits, and no alarm is set")
+		}
+	})
+}
+
 func TestATimerClosesACommitWindowThatNoAppendCloses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		s := openStore(t, vfs.NewMem())

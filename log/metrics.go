@@ -55,8 +55,9 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		badRanges: counter("damaged_ranges_total",
 			"Corrupt or missing offset ranges found. The rest of each partition is still served."),
 
-		directBytes:     counter("direct_write_bytes_total", "Bytes of records written past the page cache."),
-		prefetchedBytes: counter("prefetched_bytes_total", "Bytes of old records read from the disk for consumers."),
+		directBytes: counter("direct_write_bytes_total", "Bytes of records written past the page cache."),
+		prefetchedBytes: counter("prefetched_bytes_total",
+			"Bytes of old records read from the disk for consumers and followers."),
 
 		reads:    counter("reads_total", "Log reads that returned record batches."),
 		failures: counter("directory_failures_total", "Log directories taken offline."),

@@ -23,7 +23,7 @@ const (
 	maxPrefetches = 256
 
 	// A worker reads one piece at a time. A producer's flush may have to wait for a piece, so pieces are
-	// smaller while producers use the disk, and the worker leaves them a third of its time.
+	// smaller while producers use the disk, and the workers rest for half as long as they read.
 	smallPiece, largePiece = 1 << 20, 2 << 20
 )
 
@@ -70,7 +70,8 @@ func (l *Log) ReadAhead(r *Range) {
 	s, size := segs[i], int64(r.Size)
 	next := segment.Span{From: r.Position + size, To: min(r.Position+2*size+leastPrefetchBytes, s.Size())}
 	missing := !s.Cached(r.Source, next)
-	if p := l.dir().prefetcher; missing && !p.useless() {
+	p := l.dir().prefetcher
+	if p.cancelReadAhead(s, r.Position); missing && !p.useless() {
 		p.add(prefetch{s, next, nil})
 	}
 	far := min(next.From+beyondReadAhead, s.Size())
@@ -120,6 +121,15 @@ func (p *prefetcher) add(job prefetch) bool {
 		p.queue = append(p.queue, job)
 	}
 	return true
+}
+
+// cancelReadAhead drops queued read-ahead from a position on, because its reader has come first.
+func (p *prefetcher) cancelReadAhead(s *segment.Segment, from int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.queue = slices.DeleteFunc(p.queue, func(j prefetch) bool {
+		return j.done == nil && j.segment == s && j.span.From == from
+	})
 }
 
 func (p *prefetcher) work(job prefetch) {

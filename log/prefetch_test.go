@@ -90,6 +90,12 @@ func TestReadAheadEvictsOnlyWhatCameFromTheDisk(t *testing.T) {
 		if vfs.Uncache(file, 0, l.size()); vfs.Cached(file, 0) {
 			t.Skip("this build or file system does not evict files from the page cache")
 		}
+		p := l.dir().prefetcher
+		p.reading = append(p.reading, l.active()) // as if a worker were slow
+		if readFirstBatches(); len(p.queue) != 1 {
+			t.Errorf("%d jobs are queued, want only the one that the reader has not passed", len(p.queue))
+		}
+		p.reading, p.queue = nil, nil
 		if end := readFirstBatches(); vfs.Cached(file, 1_500_000) || !vfs.CachedRange(file, end, end+1_000_000) {
 			t.Error("the records behind the reader are cached, or the next ones are not")
 		}

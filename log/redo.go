@@ -124,7 +124,9 @@ func (r *redoLog) record(work []flush) {
 		if w.newEpochs && w.l.lap == r.file.Lap() {
 			w.newEpochs, w.lapEpochs = false, true
 		}
-		r.dir.pieces.offer(w)
+		if err == nil {
+			r.dir.pieces.offer(w)
+		}
 	}
 	if !r.waits {
 		r.waits = true

@@ -271,7 +271,8 @@ func (s *Store) Unsettled() bool {
 	return false
 }
 
-// Settle flushes what Log.WantFlush was called for, on the caller's goroutine if the disks are quick and idle; else it leaves that to the flushers.
+// Settle flushes what Log.WantFlush was called for, on the caller's goroutine if the disks are quick and idle.
+// Otherwise, and while a flush waits for more appends (see commitWindow), it leaves that to a later call or to Run.
 func (s *Store) Settle() {
 	for _, d := range s.dirs {
 		d.flusher.settle()

@@ -122,7 +122,7 @@ func (s *Segment) forget() {
 	s.size.Store(0)
 }
 
-// reset empties the index; the next spill empties the file.
+// reset empties the index; the next write empties the file.
 func (x *index) reset() {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -218,7 +218,7 @@ func (s *Segment) add(h *Handle, size, interval int64) error {
 	}
 }
 
-// adopt takes another index's entries, all in memory. The file is replaced by the next spill.
+// adopt takes another index's entries, all in memory. The file is replaced by the next write.
 func (x *index) adopt(y *index) {
 	x.mu.Lock()
 	defer x.mu.Unlock()

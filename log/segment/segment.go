@@ -249,7 +249,7 @@ type indexMark struct {
 
 // saveIndexes is called before the batch between two positions is indexed. A start after a kill goes by
 // the indexes only if the .log file has the batches that they name. So entries are marked at each multiple
-// of saveBytes, and saved once their batches have left memory.
+// of saveBytes, and saved once their batches have left memory. A full page of entries is saved at once.
 func (s *Segment) saveIndexes(at, end int64) {
 	if !s.mark.set && end/saveBytes > s.saved/saveBytes {
 		s.saved = end

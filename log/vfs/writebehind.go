@@ -40,7 +40,7 @@ type WriteBehind struct {
 	File
 	behind *Behind
 
-	// io is held while the file is written or truncated, and is taken before mu. A direct write holds it
+	// io is held while the file is written or truncated, and is taken before mu. writeUnlocked holds it
 	// without mu, so that appends and reads go on meanwhile.
 	io  sync.Mutex
 	vec [][]byte // of the write under way

@@ -78,6 +78,35 @@ func TestWriteBehindWritesUpToBoundaries(t *testing.T) {
 	}
 }
 
+func TestAnIdleFileGivesUpItsPlaceWhateverTheOthersDo(t *testing.T) {
+	behind := NewBehind(4, 64, 256)
+	behind.AllowDirect(DirectWrites{Buffers: 1, BufferBytes: 1024, LeastBytes: 40, Block: 16, Files: 2})
+	var files []*WriteBehind
+	for range 3 {
+		below, err := NewMem().Create("f")
+		if err != nil {
+			t.Fatal(err)
+		}
+		files = append(files, behind.Over(below))
+	}
+	entersDirect := func(w *WriteBehind) bool {
+		if _, err := w.AppendDirect(make([]byte, 100), 0, true); err != nil {
+			t.Fatal(err)
+		}
+		return w.WaitsForDirect()
+	}
+	hanging, neverWritten, next := files[0], files[1], files[2]
+	entersDirect(hanging)
+	entersDirect(neverWritten)
+	hanging.mu.Lock()
+	defer hanging.mu.Unlock()
+	behind.ReleaseIdle()
+	behind.ReleaseIdle()
+	if !entersDirect(next) || neverWritten.Waiting() != 100 {
+		t.Errorf("the place was not given up, or only %d bytes are left", neverWritten.Waiting())
+	}
+}
+
 // TestWriteBehindIsAFile: whatever is asked of it, it answers as the file would that had been written at once, and WriteOut leaves that one.
 func TestWriteBehindIsAFile(t *testing.T) {
 	direct := 0

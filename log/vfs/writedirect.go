@@ -3,6 +3,7 @@ package vfs
 import (
 	"cmp"
 	"io"
+	"math"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -11,9 +12,9 @@ import (
 // HugePage is the size of a transparent huge page on x86-64, and on Arm with pages of 4 KiB.
 const HugePage = 2 << 20
 
-// directReserveAhead replaces reserveAhead for direct writes. A reservation waits for a direct write that
-// is under way, and holds up an append meanwhile.
-const directReserveAhead = 8 << 20
+// directReserveAhead replaces reserveAhead for the direct writes of a file of some size. A reservation waits
+// for a direct write that is under way, and holds up an append meanwhile.
+func directReserveAhead(size int64) int64 { return min(max(size/32, reserveAhead), 8<<20) }
 
 // DirectWrites says which bytes may bypass the page cache, and how much memory they may take.
 //
@@ -23,13 +24,13 @@ const directReserveAhead = 8 << 20
 //	| earlier bytes, head | whole blocks | rest |
 //	  page cache            direct         stays in memory
 //
-// So no block is written both ways, and no acknowledged byte is written again from our memory.
+// So no byte that is durable in the file is written again from our memory.
 type DirectWrites struct {
 	Buffers     int // allocated on demand, and shared by all files
 	BufferBytes int // a multiple of Block
 	LeastBytes  int // the fewest pending bytes that are worth a direct write; more than two blocks
 	Block       int // DirectBlock, or less on a file system that needs no alignment
-	Files       int // that write directly at a time, each with a second descriptor; 0: as many as Buffers
+	Files       int // that write directly at a time, each with a second descriptor; 0: no limit
 	TailBytes   int // the most written bytes that a file keeps in memory for its readers
 }
 
@@ -55,6 +56,7 @@ type directState struct {
 	// Guarded by mu.
 	listed   bool  // the file is in directFiles
 	keepTail bool  // as the last append has asked
+	noOpen   bool  // opening the second descriptor has failed since the last ReleaseIdle
 	seenEnd  int64 // the end of the file at the last ReleaseIdle; -1 before the first
 }
 
@@ -66,7 +68,10 @@ func (d *directState) truncated(size int64) {
 
 // AllowDirect enables AppendDirect. It comes before the first file is opened.
 func (b *Behind) AllowDirect(d DirectWrites) {
-	d.Files = cmp.Or(d.Files, d.Buffers)
+	if d.Buffers == 0 {
+		return
+	}
+	d.Files = cmp.Or(d.Files, math.MaxInt)
 	b.direct.DirectWrites, b.direct.slabs = d, newSlabPool(d.Buffers, d.BufferBytes, max(d.Block, 1))
 }
 
@@ -129,7 +134,7 @@ func (w *WriteBehind) holdDirect(p []byte, off int64, keepTail bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	m, files := &w.memory, &w.behind.direct
-	if !w.direct.listed || !w.reserve(off, int64(len(p)), directReserveAhead) {
+	if !w.direct.listed || !w.reserve(off, int64(len(p)), directReserveAhead(off)) {
 		return false
 	}
 	if m.pool != files.slabs {
@@ -192,13 +197,16 @@ func (w *WriteBehind) PieceIsDue() bool {
 // If it fails, the bytes go through the page cache, and that write reports what is wrong with the file.
 func (w *WriteBehind) OpenDirect(fsys FS, name string) {
 	w.mu.Lock()
-	needed := w.direct.file == nil && w.waitsForDirect() && !w.direct.refused.Load()
+	needed := w.direct.file == nil && w.waitsForDirect() && !w.direct.refused.Load() && !w.direct.noOpen
 	w.mu.Unlock()
 	if !needed {
 		return
 	}
 	f, err := fsys.Open(name)
 	if err != nil {
+		w.mu.Lock()
+		defer w.mu.Unlock()
+		w.direct.noOpen = true
 		return
 	}
 	if _, cached := f.FD(); cached && !Direct(f) { // a file without a descriptor has no page cache
@@ -273,11 +281,11 @@ func (w *WriteBehind) leaveDirect() {
 	if w.direct.listed {
 		w.behind.direct.remove(w)
 	}
-	w.direct.file, w.direct.listed = nil, false
+	w.direct.file, w.direct.listed, w.direct.keepTail, w.direct.noOpen = nil, false, false, false
 }
 
-// ReleaseIdle frees the tails that were written before its last call, the second descriptors of files
-// without direct appends since then, and unused memory. It returns false once there is nothing left to free.
+// ReleaseIdle frees the tails and second descriptors of files without direct appends since its last call,
+// and unused memory. It returns false once there is nothing left to free.
 func (b *Behind) ReleaseIdle() (more bool) {
 	d := &b.direct
 	if d.slabs == nil {
@@ -292,19 +300,19 @@ func (b *Behind) ReleaseIdle() (more bool) {
 	return d.slabs.releaseIdle() > 0 || d.count.Load() > 0
 }
 
-// releaseIdle does not wait for a write, so that a disk that hangs does not keep the memory of the others.
+// releaseIdle skips a file that is in use, so that a disk that hangs does not keep the memory of the others.
+// Pending bytes stay in memory, and go through the page cache if they are ever written.
 func (w *WriteBehind) releaseIdle() {
-	noWrite := w.io.TryLock()
-	if noWrite {
-		defer w.io.Unlock()
+	if !w.io.TryLock() {
+		return
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	m, seen := &w.memory, w.direct.seenEnd
-	w.direct.seenEnd = m.end
-	m.forgetBefore(seen)
-	m.settle()
-	if noWrite && (m.empty() && m.end == seen || m.pool != w.behind.direct.slabs) {
+	if !w.mu.TryLock() {
+		w.io.Unlock()
+		return
+	}
+	defer w.unlock()
+	if w.memory.end == w.direct.seenEnd || w.memory.pool != w.behind.direct.slabs {
 		w.leaveDirect()
 	}
+	w.direct.seenEnd, w.direct.noOpen = w.memory.end, false
 }
