@@ -22,7 +22,7 @@ type mode struct {
 	idempotent bool // by franz-go, which retries through faults; the others are raw connections that never do
 	acks       int16
 	promised   bool // the faults of the case may not take back what was acknowledged
-	large      bool // an idempotent producer sends ten records of largeBytes a second
+	busyBytes  int  // an idempotent producer sends 4 MB a second, in records of about this size
 }
 
 // everyMode is one producer of each kind, as a killed process may treat them: what acks=1 was told is in the page cache, which survives.

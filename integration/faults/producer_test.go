@@ -39,15 +39,13 @@ func sizeOf(rnd *rand.Rand) int {
 	return 64 + rnd.IntN(200)
 }
 
-// largeBytes is enough for a follower to write a record with direct I/O.
-const largeBytes = 400_000
-
 // produceIdempotent sends records at about 2,000 a second while the load runs. What is under way when the node dies is retried until it is back.
 func (l *load) produceIdempotent(cl *kgo.Client, producer uint32, m mode, seed uint64) {
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	every, count, size := 5*time.Millisecond, 10, sizeOf
-	if m.large {
-		every, count, size = 100*time.Millisecond, 1, func(rnd *rand.Rand) int { return largeBytes + rnd.IntN(4096) }
+	if m.busyBytes > 0 {
+		every, count = time.Duration(m.busyBytes)*time.Second/4e6, 1
+		size = func(rnd *rand.Rand) int { return m.busyBytes + rnd.IntN(4096) }
 	}
 	pace := time.NewTicker(every)
 	defer pace.Stop()
