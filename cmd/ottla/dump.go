@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -113,7 +114,7 @@ func (d *dumper) file(name string) (known bool, err error) {
 	}
 	r := bufio.NewReaderSize(f, 1<<20)
 	if w == 0 {
-		return true, d.segment(name, r, info.Size())
+		return true, d.segment(f, r, info.Size())
 	}
 	return true, d.index(name, r, w)
 }
@@ -145,14 +146,33 @@ type recordLine struct {
 	Headers   []jsonHeader `json:"headers,omitempty"`
 }
 
-// segment walks the batches of a .log file. What cannot be walked over ends it: there is no telling where the next batch begins.
-func (d *dumper) segment(name string, r *bufio.Reader, size int64) error {
-	var b []byte
-	for at := int64(0); ; at += int64(len(b)) {
-		head, err := r.Peek(batch.HeaderSize)
-		if len(head) == 0 && err == io.EOF {
-			return nil
+// sizeOnceComplete returns the size of a file. If the file is shorter than needed and is being written, it
+// waits for the rest: a running node writes whole blocks first, and the end of a batch a moment later.
+func sizeOnceComplete(f *os.File, needed int64) (int64, error) {
+	const patience, poll = 2 * time.Second, 20 * time.Millisecond
+	for began := time.Now(); ; time.Sleep(poll) {
+		info, err := f.Stat()
+		if err != nil {
+			return 0, err
 		}
+		if info.Size() >= needed || time.Since(info.ModTime()) > patience || time.Since(began) > patience {
+			return info.Size(), nil
+		}
+	}
+}
+
+// segment prints the batches that begin in the first listed bytes of a .log file, which r reads. A corrupt
+// header ends the file, because the next batch cannot be found.
+func (d *dumper) segment(f *os.File, r *bufio.Reader, listed int64) (err error) {
+	var b []byte
+	name, size := f.Name(), listed
+	for at := int64(0); at < listed; at += int64(len(b)) {
+		if at+batch.HeaderSize > size {
+			if size, err = sizeOnceComplete(f, at+batch.HeaderSize); err != nil {
+				return err
+			}
+		}
+		head, err := r.Peek(batch.HeaderSize)
 		var h batch.Header
 		if err == io.EOF {
 			err = fmt.Errorf("cut short: %d bytes are left", len(head))
@@ -161,6 +181,11 @@ func (d *dumper) segment(name string, r *bufio.Reader, size int64) error {
 		}
 		if err != nil {
 			return d.batch(&batchLine{File: name, Position: at, Damage: err.Error()})
+		}
+		if int64(h.Size()) > size-at {
+			if size, err = sizeOnceComplete(f, at+int64(h.Size())); err != nil {
+				return err
+			}
 		}
 		if int64(h.Size()) > size-at { // said before so much is allocated
 			return d.batch(&batchLine{File: name, Position: at, BaseOffset: int64(h.BaseOffset), Size: h.Size(), Damage: fmt.Sprintf("cut short: %d bytes are left", size-at)})
@@ -178,6 +203,7 @@ func (d *dumper) segment(name string, r *bufio.Reader, size int64) error {
 			return err
 		}
 	}
+	return nil
 }
 
 func describe(h *batch.Header, b []byte) *batchLine {

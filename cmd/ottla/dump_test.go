@@ -1,0 +1,44 @@
+package main
+
+import (
+	"bufio"
+	"io"
+	"os"
+	"path/filepath"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ottla/log/batch"
+)
+
+func TestDumpWaitsForTheEndOfABatchThatIsBeingWritten(t *testing.T) {
+	b := batch.NewBuilder()
+	b.Add(0, nil, make([]byte, 200))
+	raw := b.Build(nil)
+	for _, cut := range []int{10, batch.HeaderSize + 10} {
+		for _, completed := range []bool{true, false} {
+			f, err := os.Create(filepath.Join(t.TempDir(), "0.log"))
+			if err != nil {
+				t.Fatal(err)
+			}
+			defer f.Close()
+			synctest.Test(t, func(t *testing.T) {
+				write := func(parts ...[]byte) {
+					for _, p := range parts {
+						if _, err := f.Write(p); err != nil {
+							t.Error(err)
+						}
+					}
+				}
+				if write(raw, raw[:cut]); completed {
+					time.AfterFunc(100*time.Millisecond, func() { write(raw[cut:], raw[:cut]) })
+				}
+				d := dumper{w: bufio.NewWriter(io.Discard)}
+				if _, err := d.file(f.Name()); err != nil || (d.bad == 0) != completed {
+					t.Errorf("cut at %d, completed %v: %d corrupt places, %v", cut, completed, d.bad, err)
+				}
+			})
+		}
+	}
+}
