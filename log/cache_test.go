@@ -161,6 +161,23 @@ func TestAConsumerThatIsALittleBehindDoesNotBringThePageCacheBack(t *testing.T) 
 	})
 }
 
+func TestAnAppendThatIsWrittenAtOnceKeepsTheTail(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		l, m := openMeasuredLog(t, vfs.NewMem(), "d")
+		for range 10 {
+			at, want := l.LogEndOffset(), appendAwaited(t, l, 300_000, false)
+			commit(t, l)
+			mustAppend(t, l, records(nowMs(), "like a transaction marker"), 0)
+			if got, _ := readOne(t, l, at); !bytes.Equal(got, want) {
+				t.Fatalf("offset %d has other bytes", at)
+			}
+		}
+		if !writesDirectly(t, l, m) {
+			t.Error("a live consumer has ended the direct writes")
+		}
+	})
+}
+
 func TestManyLiveReadersBringThePageCacheBack(t *testing.T) {
 	for readers, direct := range map[int]bool{maxTailReaders: true, maxTailReaders + 1: false} {
 		synctest.Test(t, func(t *testing.T) {

@@ -211,10 +211,23 @@ func (w *WriteBehind) bypass() error {
 
 // WriteAt writes everything before p, too.
 func (w *WriteBehind) WriteAt(p []byte, off int64) (int, error) {
-	if err := w.bypass(); err != nil {
+	if w.MemoryStart() == math.MaxInt64 {
+		return w.File.WriteAt(p, off)
+	}
+	w.lock()
+	defer w.unlock()
+	if _, err := w.write(nil); err != nil {
 		return 0, err
 	}
-	return w.File.WriteAt(p, off)
+	n, err := w.File.WriteAt(p, off)
+	// A transaction marker must not cost the readers of a busy file their tail.
+	if m := &w.memory; err == nil && n == len(p) && w.direct.keepTail && off == m.end && m.grow(n) {
+		m.add(p)
+		m.from = m.end
+	} else {
+		m.drop()
+	}
+	return n, err
 }
 
 // WriteVecAt writes everything before the buffers, too.

@@ -54,16 +54,15 @@ type directState struct {
 	file File // the second descriptor; nil if it is not open
 
 	// Guarded by mu.
-	listed   bool  // the file is in directFiles
-	keepTail bool  // as the last append has asked
-	noOpen   bool  // opening the second descriptor has failed since the last ReleaseIdle
-	seenEnd  int64 // the end of the file at the last ReleaseIdle; -1 before the first
+	listed   bool // the file is in directFiles
+	keepTail bool // as the last append has asked
+	noOpen   bool // opening the second descriptor has failed since the last ReleaseIdle
+	appended bool // AppendDirect was called since then
 }
 
 func (d *directState) truncated(size int64) {
 	d.begin.Store(min(d.begin.Load(), size))
 	d.end.Store(min(d.end.Load(), size))
-	d.seenEnd = -1
 }
 
 // AllowDirect enables AppendDirect. It comes before the first file is opened.
@@ -121,9 +120,7 @@ func (w *WriteBehind) AppendDirect(p []byte, off int64, keepTail bool) (int, err
 func (w *WriteBehind) enterDirect() bool {
 	files := &w.behind.direct
 	w.mu.Lock()
-	if !w.direct.listed && files.add(w) {
-		w.direct.listed, w.direct.seenEnd = true, -1
-	}
+	w.direct.listed, w.direct.appended = w.direct.listed || files.add(w), true
 	listed, moved := w.direct.listed, w.memory.pool == files.slabs
 	w.mu.Unlock()
 	return listed && (moved || w.bypass() == nil) // WriteLater meets the error again
@@ -311,8 +308,8 @@ func (w *WriteBehind) releaseIdle() {
 		return
 	}
 	defer w.unlock()
-	if w.memory.end == w.direct.seenEnd || w.memory.pool != w.behind.direct.slabs {
+	if !w.direct.appended || w.memory.pool != w.behind.direct.slabs {
 		w.leaveDirect()
 	}
-	w.direct.seenEnd, w.direct.noOpen = w.memory.end, false
+	w.direct.appended, w.direct.noOpen = false, false
 }
