@@ -22,7 +22,7 @@ func (s *Store) Delete(l *Log) error {
 	d.start()
 	defer d.report()
 	closed := error(ErrClosed)
-	l.offline.CompareAndSwap(nil, &closed)
+	online := l.offline.CompareAndSwap(nil, &closed)
 	l.mu.Lock() // an append that was under way is over
 	segs := *l.segments.Load()
 	l.publish(nil)
@@ -31,7 +31,13 @@ func (s *Store) Delete(l *Log) error {
 	for _, seg := range segs {
 		seg.Close()
 	}
-	err := d.forget(l)
+	var err error
+	if online {
+		err = d.syncRemovedSegments(l)
+	}
+	if err == nil {
+		err = d.forget(l)
+	}
 	if err == nil {
 		err = d.deleteFolder(l.tp)
 	}
@@ -42,6 +48,19 @@ func (s *Store) Delete(l *Log) error {
 	delete(d.logs, l.tp)
 	d.mu.Unlock()
 	return err
+}
+
+// syncRemovedSegments makes the deletions of retention durable in a compacted log. Its start offsets count no
+// more once the manifest has forgotten it. If a power loss then brought back some old segments and not the
+// later ones, the gap would pass for the work of compaction, should the replica be assigned here again.
+func (d *directory) syncRemovedSegments(l *Log) error {
+	if l.gapFree() || !d.vouched(l.tp) {
+		return nil
+	}
+	if err := d.fs.SyncDir(l.path()); err != nil && !gone(err) {
+		return d.deletionFailed(err)
+	}
+	return nil
 }
 
 // forget comes before the folder of a log is removed: the manifest lets go of it, then the redo log. A crash in between leaves a folder that nobody misses.

@@ -3,6 +3,7 @@ package log
 import (
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"syscall"
 	"testing"
 
@@ -215,5 +216,34 @@ func TestATopicWhoseFolderWasTaken(t *testing.T) {
 	}
 	if _, err := s.Open(tp0, protocol.TopicID{2}, DefaultConfig(), NopObserver{}); err != nil {
 		t.Error(err)
+	}
+}
+
+func TestAnInterruptedDeletionLeavesNoGapInACompactedLog(t *testing.T) {
+	mem := vfs.NewMem()
+	disk := vfs.NewFaulty(mem)
+	s, c := openStore(t, disk), DefaultConfig()
+	c.Compact, c.SegmentBytes = true, 100
+	l := openLog(t, s, c, NopObserver{})
+	for range 6 {
+		mustAppend(t, l, records(nowMs(), "one segment each"), 0)
+	}
+	mustFlush(t, l)
+	if err := l.AdvanceLogStart(5); err != nil {
+		t.Fatal(err)
+	}
+	if s.Retain(); len(l.Bases()) != 1 {
+		t.Fatalf("retention has left the segments %v", l.Bases())
+	}
+	disk.Set(vfs.Rule{Ops: vfs.OpRename, Path: "t-0", Err: syscall.ENOSPC, Since: true})
+	if s.Delete(l) == nil {
+		t.Fatal("the deletion was not interrupted")
+	}
+	for seed := range uint64(20) {
+		back := openLog(t, openStore(t, mem.CrashClone(rand.New(rand.NewPCG(seed, 0)), 0.5)), c, NopObserver{})
+		start, end := back.LogStartOffset(), back.LogEndOffset()
+		if got := readAll(t, back, start, end, 1<<20); len(got) != int(end-start) {
+			t.Errorf("seed %d: from offset %d to %d the log has %q", seed, start, end, got)
+		}
 	}
 }
