@@ -200,8 +200,11 @@ func (l *Log) write(active *segment.Segment, records []byte, o AppendOptions, no
 	later := o.Awaited && c.Durable
 	var err error
 	switch {
-	case !later || !l.bypassesCache(c, len(records), now):
-		err = active.Write(records, later)
+	case !later:
+		l.cache.wroteAtOnce(len(records))
+		err = active.Write(records, false)
+	case !l.bypassesCache(c, len(records), now):
+		err = active.Write(records, true)
 	case o.Standby || !l.cache.hasReaders(now):
 		err = active.WriteDirect(records)
 	default:

@@ -92,6 +92,9 @@ func (l *Log) bypassesCache(c *Config, size int, now int64) bool {
 // within tells whether now is less than spanMs from sinceMs. It may be before, if the clock was set back.
 func within(sinceMs, now, spanMs int64) bool { return now >= sinceMs-spanMs && now-sinceMs < spanMs }
 
+// wroteAtOnce discounts the reads of an append that bypassesCache does not count.
+func (s *cacheState) wroteAtOnce(size int) { s.readBytes.Add(-maxTailReaders * int64(size)) }
+
 // noteReader is called for each read, also if it finds no records.
 func (s *cacheState) noteReader() {
 	if !s.read.Load() {

@@ -184,9 +184,11 @@ func TestManyLiveReadersBringThePageCacheBack(t *testing.T) {
 			l, m := openMeasuredLog(t, vfs.NewMem(), "d")
 			for end := range protocol.Offset(25) {
 				appendAwaited(t, l, 200_000, false)
+				mustAppend(t, l, records(nowMs(), strings.Repeat("acks=1", 30_000)), 0)
 				commit(t, l)
 				for range readers {
-					readOne(t, l, end)
+					readOne(t, l, 2*end)
+					readOne(t, l, 2*end+1)
 				}
 				time.Sleep(100 * time.Millisecond)
 			}

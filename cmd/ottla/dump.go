@@ -173,6 +173,9 @@ func (d *dumper) segment(f *os.File, r *bufio.Reader, listed int64) (err error) 
 			}
 		}
 		head, err := r.Peek(batch.HeaderSize)
+		if len(head) == 0 && err == io.EOF {
+			return nil // a follower has truncated the file meanwhile
+		}
 		var h batch.Header
 		if err == io.EOF {
 			err = fmt.Errorf("cut short: %d bytes are left", len(head))

@@ -12,7 +12,7 @@ import (
 type Behind struct {
 	piece  int // see NewBehind
 	chunks *heapPool
-	direct directFiles
+	direct *directFiles
 }
 
 // reserveAhead is the most disk space, in bytes, that a file reserves for its next appends.
@@ -21,7 +21,7 @@ const reserveAhead = 1 << 20
 // NewBehind is memory of so many chunks of so many bytes. Files write pieces that begin and end on
 // multiples of piece, which is a multiple of chunk.
 func NewBehind(chunks, chunk, piece int) *Behind {
-	return &Behind{piece: piece, chunks: newHeapPool(chunks, chunk)}
+	return &Behind{piece: piece, chunks: newHeapPool(chunks, chunk), direct: &directFiles{}}
 }
 
 // Over has the end of f written behind, where WriteLater asks for it.

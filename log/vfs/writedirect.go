@@ -118,7 +118,7 @@ func (w *WriteBehind) AppendDirect(p []byte, off int64, keepTail bool) (int, err
 
 // enterDirect moves the window to the memory for direct writes, if the file may use it.
 func (w *WriteBehind) enterDirect() bool {
-	files := &w.behind.direct
+	files := w.behind.direct
 	w.mu.Lock()
 	w.direct.listed, w.direct.appended = w.direct.listed || files.add(w), true
 	listed, moved := w.direct.listed, w.memory.pool == files.slabs
@@ -130,7 +130,7 @@ func (w *WriteBehind) enterDirect() bool {
 func (w *WriteBehind) holdDirect(p []byte, off int64, keepTail bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	m, files := &w.memory, &w.behind.direct
+	m, files := &w.memory, w.behind.direct
 	if !w.direct.listed || !w.reserve(off, int64(len(p)), directReserveAhead(off)) {
 		return false
 	}
@@ -177,7 +177,7 @@ func (w *WriteBehind) WaitsForDirect() bool {
 }
 
 func (w *WriteBehind) waitsForDirect() bool {
-	m, files := &w.memory, &w.behind.direct
+	m, files := &w.memory, w.behind.direct
 	return w.direct.listed && m.pool == files.slabs && m.pending() >= int64(max(files.LeastBytes, 2*files.Block))
 }
 
@@ -284,7 +284,7 @@ func (w *WriteBehind) leaveDirect() {
 // ReleaseIdle frees the tails and second descriptors of files without direct appends since its last call,
 // and unused memory. It returns false once there is nothing left to free.
 func (b *Behind) ReleaseIdle() (more bool) {
-	d := &b.direct
+	d := b.direct
 	if d.slabs == nil {
 		return false
 	}
@@ -297,19 +297,22 @@ func (b *Behind) ReleaseIdle() (more bool) {
 	return d.slabs.releaseIdle() > 0 || d.count.Load() > 0
 }
 
-// releaseIdle skips a file that is in use, so that a disk that hangs does not keep the memory of the others.
-// Pending bytes stay in memory, and go through the page cache if they are ever written.
+// releaseIdle waits for no lock, so that a disk that hangs does not keep the memory of the others. Pending
+// bytes stay in memory, and go through the page cache if they are ever written.
 func (w *WriteBehind) releaseIdle() {
-	if !w.io.TryLock() {
-		return
+	noWrite := w.io.TryLock()
+	if noWrite {
+		defer w.io.Unlock()
 	}
 	if !w.mu.TryLock() {
-		w.io.Unlock()
 		return
 	}
-	defer w.unlock()
+	defer w.mu.Unlock()
 	if !w.direct.appended || w.memory.pool != w.behind.direct.slabs {
-		w.leaveDirect()
+		if w.direct.keepTail = false; noWrite {
+			w.leaveDirect()
+		}
+		w.trimTail()
 	}
 	w.direct.appended, w.direct.noOpen = false, false
 }
