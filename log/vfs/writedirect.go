@@ -259,10 +259,12 @@ func (w *WriteBehind) writeUnlocked(f File, to int64) error {
 	m := &w.memory
 	from := m.from
 	w.vec = m.appendSlices(w.vec[:0], from, to)
-	w.mu.Unlock()
-	n, err := f.WriteVecAt(w.vec, from)
+	n, err := func() (int, error) {
+		w.mu.Unlock()
+		defer w.mu.Lock() // also after a panic, because the caller unlocks
+		return f.WriteVecAt(w.vec, from)
+	}()
 	clear(w.vec)
-	w.mu.Lock()
 	if err != nil || int64(n) < to-from {
 		return cmp.Or(err, io.ErrShortWrite)
 	}
