@@ -368,30 +368,38 @@ func (d *directory) flush(work []flush) {
 
 // syncAll does each log's own part, side by side.
 func (d *directory) syncAll(work []flush) {
-	each := func(i int) {
-		work[i].writeDirect()
+	if len(work) <= d.flusher.parallel {
+		d.flusher.forEach(work, (*flush).writeAndSync)
+		return
+	}
+	// In stages, so that the disk gets all records at once.
+	d.writeDirect(work)
+	for i := range work {
 		work[i].takeActive()
-		work[i].sync()
 	}
-	if len(work) > d.flusher.parallel { // in stages, so that the disk gets all records at once
-		d.writeDirect(work)
-		for i := range work {
-			work[i].takeActive()
-		}
-		if d.mount != nil {
-			d.syncMany(work)
-		}
-		if d.flusher.parallel > 1 {
-			startSyncs(work)
-		}
-		each = func(i int) { work[i].sync() }
+	if d.mount != nil {
+		d.syncMany(work)
 	}
+	if d.flusher.parallel > 1 {
+		startSyncs(work)
+	}
+	d.flusher.forEach(work, (*flush).sync)
+}
+
+func (w *flush) writeAndSync() {
+	w.writeDirect()
+	w.takeActive()
+	w.sync()
+}
+
+// forEach starts no goroutine for a single log, or if the redo log has left nothing to sync.
+func (f *flusher) forEach(work []flush, do func(*flush)) {
 	if len(work) > 1 && slices.ContainsFunc(work, func(w flush) bool { return !w.recorded || w.newEpochs }) {
-		d.flusher.inParallel(len(work), each)
+		f.inParallel(len(work), func(i int) { do(&work[i]) })
 		return
 	}
 	for i := range work {
-		each(i)
+		do(&work[i])
 	}
 }
 
