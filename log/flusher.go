@@ -296,7 +296,8 @@ func (l *Log) collect(w *flush) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	w.l, w.end = l, protocol.Offset(l.end.Load())
-	w.folder, w.names = l.pending.folder, l.pending.names
+	// The manifest lists a log only once its first segment is durable: see dropHeadless.
+	w.folder, w.names = l.pending.folder && l.active() != nil, l.pending.names
 	w.sealed, w.snapshots = slices.Clone(l.pending.sealed), l.pending.snapshots
 	l.pending.names, l.pending.snapshots = false, nil
 	l.appends = 0

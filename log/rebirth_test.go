@@ -247,3 +247,26 @@ func TestAnInterruptedDeletionLeavesNoGapInACompactedLog(t *testing.T) {
 		}
 	}
 }
+
+func TestALogThatWasFlushedWhileEmptyKeepsAPrefixAfterAPowerLoss(t *testing.T) {
+	mem, c := vfs.NewMem(), DefaultConfig()
+	c.SegmentBytes = 100
+	s := openStore(t, mem)
+	l := openLog(t, s, c, NopObserver{})
+	mustAppend(t, l, records(nowMs(), "lost"), 0)
+	if err := mem.Remove(l.active().Name()); err != nil { // as by a crash that leaves the directory
+		t.Fatal(err)
+	}
+	mem = mem.CrashClone(nil, 1)
+	l = openLog(t, openStore(t, mem), c, NopObserver{})
+	mustFlush(t, l)
+	for range 3 {
+		mustAppend(t, l, records(nowMs(), "one segment each"), 0)
+	}
+	for seed := range uint64(40) {
+		back := openLog(t, openStore(t, mem.CrashClone(rand.New(rand.NewPCG(seed, 0)), 0.5)), c, NopObserver{})
+		if start := back.LogStartOffset(); start != 0 {
+			t.Errorf("seed %d: the log starts at %d", seed, start)
+		}
+	}
+}
