@@ -81,6 +81,10 @@ func TestMemoryTopic(t *testing.T) {
 
 		// From now on durable: what was committed stays so, what follows waits for the disk.
 		b.apply(setConfig(config.Topic, "t", "ottla.durability", "durable"))
+		if o := p.Offsets(); o.HighWatermark != 2 {
+			t.Errorf("after the change: %+v", o)
+		}
+		synctest.Wait() // the change starts a flush, which must not take the next records along
 		p.mustAppend(t, 2, 1)
 		if o := p.Offsets(); o.HighWatermark != 2 {
 			t.Errorf("durable now: %+v", o)
