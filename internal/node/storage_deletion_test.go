@@ -60,6 +60,7 @@ func TestDroppedObjectsLeaveTheStoreAfterARestartWithoutClients(t *testing.T) {
 			set(c, admin, "remote.log.delete.on.disable", "true")
 			set(c, admin, "remote.storage.enable", "false")
 			set(c, admin, "remote.storage.enable", "true")
+			time.Sleep(5 * time.Second) // a stop during the new upload would leave an object that only the sweep finds
 			return nil
 		}},
 	} {
