@@ -3,6 +3,7 @@ package log
 import (
 	"strings"
 
+	"ottla/log/segment"
 	"ottla/protocol"
 )
 
@@ -22,18 +23,15 @@ func (s *Store) Delete(l *Log) error {
 	d.start()
 	defer d.report()
 	closed := error(ErrClosed)
-	online := l.offline.CompareAndSwap(nil, &closed)
+	l.offline.CompareAndSwap(nil, &closed)
 	l.mu.Lock() // an append that was under way is over
-	segs := *l.segments.Load()
+	segs, unsynced := *l.segments.Load(), l.pending.sealed
 	l.publish(nil)
 	l.pending = pending{}
 	l.mu.Unlock()
+	err := d.preventGaps(l, unsynced)
 	for _, seg := range segs {
 		seg.Close()
-	}
-	var err error
-	if online {
-		err = d.syncRemovedSegments(l)
 	}
 	if err == nil {
 		err = d.forget(l)
@@ -50,12 +48,20 @@ func (s *Store) Delete(l *Log) error {
 	return err
 }
 
-// syncRemovedSegments makes the deletions of retention durable in a compacted log. Its start offsets count no
-// more once the manifest has forgotten it. If a power loss then brought back some old segments and not the
-// later ones, the gap would pass for the work of compaction, should the replica be assigned here again.
-func (d *directory) syncRemovedSegments(l *Log) error {
-	if l.gapFree() || !d.vouched(l.tp) {
+// preventGaps syncs the rolled segments of a compacted log that is being deleted, and the deletions of retention.
+// Its checkpoints count no more once the manifest has forgotten it. A gap that a power loss then left between two
+// segments would pass for the work of compaction, should the replica be assigned here again.
+func (d *directory) preventGaps(l *Log, unsynced []*segment.Segment) error {
+	if l.gapFree() || !d.vouched(l.tp) || d.err() != nil {
 		return nil
+	}
+	var w flush
+	for _, s := range unsynced {
+		w.take(s)
+	}
+	if w.syncRecords(); w.err != nil {
+		d.failed(w.err) // a failed sync is never repeated
+		return storageError(w.err)
 	}
 	if err := d.fs.SyncDir(l.path()); err != nil && !gone(err) {
 		return d.deletionFailed(err)

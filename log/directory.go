@@ -460,7 +460,8 @@ func (d *directory) offsets() (points offsetTable, starts startTables) {
 		if !l.loaded.Load() || l.offline.Load() != nil {
 			continue
 		}
-		if l.end.Load() == 0 && len(*l.segments.Load()) == 0 { // never written, or just reset
+		// An empty log that the manifest lists keeps its recovery point: see dropHeadless.
+		if l.end.Load() == 0 && len(*l.segments.Load()) == 0 && !d.vouched(tp) {
 			delete(points, tp)
 			starts.remove(tp)
 			continue

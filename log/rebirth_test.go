@@ -220,31 +220,49 @@ func TestATopicWhoseFolderWasTaken(t *testing.T) {
 }
 
 func TestAnInterruptedDeletionLeavesNoGapInACompactedLog(t *testing.T) {
-	mem := vfs.NewMem()
-	disk := vfs.NewFaulty(mem)
-	s, c := openStore(t, disk), DefaultConfig()
-	c.Compact, c.SegmentBytes = true, 100
-	l := openLog(t, s, c, NopObserver{})
-	for range 6 {
-		mustAppend(t, l, records(nowMs(), "one segment each"), 0)
-	}
-	mustFlush(t, l)
-	if err := l.AdvanceLogStart(5); err != nil {
-		t.Fatal(err)
-	}
-	if s.Retain(); len(l.Bases()) != 1 {
-		t.Fatalf("retention has left the segments %v", l.Bases())
-	}
-	disk.Set(vfs.Rule{Ops: vfs.OpRename, Path: "t-0", Err: syscall.ENOSPC, Since: true})
-	if s.Delete(l) == nil {
-		t.Fatal("the deletion was not interrupted")
-	}
-	for seed := range uint64(20) {
-		back := openLog(t, openStore(t, mem.CrashClone(rand.New(rand.NewPCG(seed, 0)), 0.5)), c, NopObserver{})
-		start, end := back.LogStartOffset(), back.LogEndOffset()
-		if got := readAll(t, back, start, end, 1<<20); len(got) != int(end-start) {
-			t.Errorf("seed %d: from offset %d to %d the log has %q", seed, start, end, got)
+	retain := func(t *testing.T, s *Store, l *Log) {
+		if err := l.AdvanceLogStart(5); err != nil {
+			t.Fatal(err)
 		}
+		if s.Retain(); len(l.Bases()) != 1 {
+			t.Fatalf("retention has left the segments %v", l.Bases())
+		}
+	}
+	for name, before := range map[string]func(*testing.T, *Store, *Log){
+		"after retention": retain,
+		"offline after retention": func(t *testing.T, s *Store, l *Log) {
+			retain(t, s, l)
+			l.offline.Store(new(error(ErrDamaged)))
+		},
+		"after rolls without a flush": func(t *testing.T, s *Store, l *Log) {
+			for range 3 {
+				mustAppend(t, l, records(nowMs(), "one segment each"), 0)
+			}
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			mem := vfs.NewMem()
+			disk := vfs.NewFaulty(mem)
+			s, c := openStore(t, disk), DefaultConfig()
+			c.Compact, c.SegmentBytes = true, 100
+			l := openLog(t, s, c, NopObserver{})
+			for range 6 {
+				mustAppend(t, l, records(nowMs(), "one segment each"), 0)
+			}
+			mustFlush(t, l)
+			before(t, s, l)
+			disk.Set(vfs.Rule{Ops: vfs.OpRename, Path: "t-0", Err: syscall.ENOSPC, Since: true})
+			if s.Delete(l) == nil {
+				t.Fatal("the deletion was not interrupted")
+			}
+			for seed := range uint64(20) {
+				back := openLog(t, openStore(t, mem.CrashClone(rand.New(rand.NewPCG(seed, 0)), 0.5)), c, NopObserver{})
+				start, end := back.LogStartOffset(), back.LogEndOffset()
+				if got := readAll(t, back, start, end, 1<<20); len(got) != int(end-start) {
+					t.Errorf("seed %d: from offset %d to %d the log has %q", seed, start, end, got)
+				}
+			}
+		})
 	}
 }
 
@@ -265,6 +283,31 @@ func TestALogThatWasFlushedWhileEmptyKeepsAPrefixAfterAPowerLoss(t *testing.T) {
 	}
 	for seed := range uint64(40) {
 		back := openLog(t, openStore(t, mem.CrashClone(rand.New(rand.NewPCG(seed, 0)), 0.5)), c, NopObserver{})
+		if start := back.LogStartOffset(); start != 0 {
+			t.Errorf("seed %d: the log starts at %d", seed, start)
+		}
+	}
+}
+
+func TestALogThatWasMovedWhileEmptyKeepsAPrefixAfterAPowerLoss(t *testing.T) {
+	mem, c := vfs.NewMem(), DefaultConfig()
+	c.SegmentBytes = 100
+	s := twoDirectories(t, mem)
+	l := openLog(t, s, c, NopObserver{})
+	for _, d := range s.Directories() {
+		if d != l.DirectoryID() {
+			mustMove(t, s, l, d)
+			break
+		}
+	}
+	l.dir().changed() // as by any other log of the directory
+	s.Checkpoint()
+	for range 3 {
+		mustAppend(t, l, records(nowMs(), "one segment each"), 0)
+	}
+	for seed := range uint64(40) {
+		after := mem.CrashClone(rand.New(rand.NewPCG(seed, 0)), 0.5)
+		back := openLog(t, openStore(t, after, "first", "second"), c, NopObserver{})
 		if start := back.LogStartOffset(); start != 0 {
 			t.Errorf("seed %d: the log starts at %d", seed, start)
 		}
