@@ -23,13 +23,13 @@ func (s *Store) Delete(l *Log) error {
 	d.start()
 	defer d.report()
 	closed := error(ErrClosed)
-	l.offline.CompareAndSwap(nil, &closed)
+	inUse := l.offline.CompareAndSwap(nil, &closed) && l.loaded.Load()
 	l.mu.Lock() // an append that was under way is over
 	segs, unsynced := *l.segments.Load(), l.pending.sealed
 	l.publish(nil)
 	l.pending = pending{}
 	l.mu.Unlock()
-	err := d.preventGaps(l, unsynced)
+	err := d.preventGaps(l, unsynced, inUse)
 	for _, seg := range segs {
 		seg.Close()
 	}
@@ -51,7 +51,7 @@ func (s *Store) Delete(l *Log) error {
 // preventGaps syncs the rolled segments of a compacted log that is being deleted, and the deletions of retention.
 // Its checkpoints count no more once the manifest has forgotten it. A gap that a power loss then left between two
 // segments would pass for the work of compaction, should the replica be assigned here again.
-func (d *directory) preventGaps(l *Log, unsynced []*segment.Segment) error {
+func (d *directory) preventGaps(l *Log, unsynced []*segment.Segment, inUse bool) error {
 	if l.gapFree() || !d.vouched(l.tp) || d.err() != nil {
 		return nil
 	}
@@ -63,8 +63,13 @@ func (d *directory) preventGaps(l *Log, unsynced []*segment.Segment) error {
 		d.failed(w.err) // a failed sync is never repeated
 		return storageError(w.err)
 	}
-	if err := d.fs.SyncDir(l.path()); err != nil && !gone(err) {
+	switch err := d.fs.SyncDir(l.path()); {
+	case err == nil || gone(err):
+	case inUse || passing(err):
 		return d.deletionFailed(err)
+	default: // it may be deleted because it cannot be opened, which is no fault of the log directory
+		d.logger().Warn("cannot sync the directory of a partition that is being deleted",
+			"partition", l.tp.String(), "error", err)
 	}
 	return nil
 }

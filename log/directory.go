@@ -412,7 +412,11 @@ func (d *directory) checkpoint() error {
 		return d.err()
 	}
 	points, starts := d.offsets()
-	err := d.writeFirstStarts(starts.log)
+	// A lowered high watermark goes first: above a lowered recovery point it would make a gap look like damage.
+	err := d.writeLowered()
+	if err == nil {
+		err = d.writeFirstStarts(starts.log)
+	}
 	if err == nil {
 		err = checkpoint.WriteOffsets(d.fs, d.path, checkpoint.RecoveryPoints, points)
 	}
@@ -424,9 +428,6 @@ func (d *directory) checkpoint() error {
 	}
 	if err == nil {
 		err = d.writeCleaned()
-	}
-	if err == nil {
-		err = d.writeLowered()
 	}
 	if err != nil && passing(err) {
 		d.dirty.Store(true)

@@ -313,3 +313,40 @@ func TestALogThatWasMovedWhileEmptyKeepsAPrefixAfterAPowerLoss(t *testing.T) {
 		}
 	}
 }
+
+func TestALogWhoseDirectoryCannotBeOpenedIsDeleted(t *testing.T) {
+	mem := vfs.NewMem()
+	l := openLog(t, openStore(t, mem), DefaultConfig(), NopObserver{})
+	fill(t, l, 1, 1)
+	disk := vfs.NewFaulty(mem.CrashClone(nil, 0))
+	s := openStore(t, disk)
+	disk.Set(vfs.Rule{Ops: vfs.OpReadDir | vfs.OpSyncDir, Glob: "t-0", Err: syscall.EACCES})
+	l = openLog(t, s, DefaultConfig(), NopObserver{})
+	if l.Flush() == nil {
+		t.Fatal("the log was loaded")
+	}
+	if err := errors.Join(s.Delete(l), l.dir().err()); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestAnInterruptedResetDoesNotMakeCompactionLookLikeDamage(t *testing.T) {
+	for _, to := range []protocol.Offset{0, 1} {
+		mem := vfs.NewMem()
+		disk := vfs.NewFaulty(mem)
+		s, l := gappedLog(t, disk)
+		if err := s.CheckpointHighWatermarks([]HighWatermark{{l, l.LogEndOffset()}}); err != nil {
+			t.Fatal(err)
+		}
+		var crashes []*vfs.Mem
+		disk.Set(vfs.Rule{Ops: vfs.OpRename, Before: func() { crashes = append(crashes, mem.CrashClone(nil, 1)) }})
+		if err := l.ResetTo(to); err != nil || len(crashes) == 0 {
+			t.Fatal(err, len(crashes))
+		}
+		for i, crashed := range crashes {
+			if err := openLog(t, openStore(t, crashed), compacted(), NopObserver{}).Flush(); err != nil {
+				t.Errorf("reset to %d, crash %d: %v", to, i, err)
+			}
+		}
+	}
+}
