@@ -11,6 +11,7 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
+	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
@@ -81,7 +82,11 @@ func newMachine(t *testing.T, dir string) string {
 func newEngine(t *testing.T, archive string) *engine {
 	dir, err := os.MkdirTemp("", "ottla-podman") // t.TempDir is too long for podman's sockets
 	noError(t, err)
-	t.Cleanup(func() { noError(t, os.RemoveAll(dir)) })
+	t.Cleanup(func() {
+		// conmon runs podman once more after a container or an exec has ended, which creates the storage again.
+		retry(t, "the end of podman's processes", func() error { return noProcessNames(dir) })
+		noError(t, os.RemoveAll(dir))
+	})
 	writeFile(t, dir+"/containers.conf", strings.ReplaceAll(containersConf, "DIR", dir))
 	writeFile(t, dir+"/storage.conf", strings.ReplaceAll(storageConf, "DIR", dir))
 	writeFile(t, dir+"/docker/config.json", "{}")
@@ -98,6 +103,18 @@ func newEngine(t *testing.T, archive string) *engine {
 	loaded := strings.Fields(e.podman("load", "--quiet", "--input", archive))
 	e.podman("tag", loaded[len(loaded)-1], "docker.io/library/"+imageName)
 	return e
+}
+
+// noProcessNames fails if the storage below dir is in the arguments of a running process.
+func noProcessNames(dir string) error {
+	files, err := filepath.Glob("/proc/[0-9]*/cmdline")
+	for _, file := range files {
+		// A file that cannot be read belongs to a process that has ended.
+		if args, _ := os.ReadFile(file); strings.Contains(string(args), dir+"/root") {
+			return fmt.Errorf("still running: %q", args)
+		}
+	}
+	return err
 }
 
 // command runs a program on the engine's machine.

@@ -4,7 +4,6 @@ package deploy
 
 import (
 	"bytes"
-	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -108,10 +107,9 @@ func noError(t *testing.T, err error) {
 // retry calls f until it succeeds.
 func retry(t *testing.T, what string, f func() error) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), hangTimeout)
-	defer cancel()
+	deadline := time.Now().Add(hangTimeout) // not t.Context, which has ended when a cleanup runs
 	for err := f(); err != nil; err = f() {
-		if ctx.Err() != nil {
+		if time.Now().After(deadline) {
 			t.Fatalf("%s: %v", what, err)
 		}
 		time.Sleep(300 * time.Millisecond)
