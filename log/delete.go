@@ -1,6 +1,8 @@
 package log
 
 import (
+	"errors"
+	"io/fs"
 	"strings"
 
 	"ottla/log/segment"
@@ -65,7 +67,7 @@ func (d *directory) preventGaps(l *Log, unsynced []*segment.Segment, inUse bool)
 	}
 	switch err := d.fs.SyncDir(l.path()); {
 	case err == nil || gone(err):
-	case inUse || passing(err):
+	case inUse || !errors.Is(err, fs.ErrPermission):
 		return d.deletionFailed(err)
 	default: // it may be deleted because it cannot be opened, which is no fault of the log directory
 		d.logger().Warn("cannot sync the directory of a partition that is being deleted",

@@ -330,6 +330,16 @@ func TestALogWhoseDirectoryCannotBeOpenedIsDeleted(t *testing.T) {
 	}
 }
 
+func TestTheDeletionOfAnOfflineLogStopsAtAFailedSync(t *testing.T) {
+	disk := vfs.NewFaulty(vfs.NewMem())
+	s, l := gappedLog(t, disk)
+	l.offline.Store(new(error(ErrDamaged)))
+	disk.Set(vfs.Rule{Ops: vfs.OpSyncDir, Glob: "t-0", Err: syscall.EIO})
+	if err := s.Delete(l); err == nil || !l.dir().vouched(l.tp) {
+		t.Errorf("the manifest has forgotten the log, or the deletion succeeded: %v", err)
+	}
+}
+
 func TestAnInterruptedResetDoesNotMakeCompactionLookLikeDamage(t *testing.T) {
 	for _, to := range []protocol.Offset{0, 1} {
 		mem := vfs.NewMem()
