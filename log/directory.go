@@ -468,6 +468,9 @@ func (d *directory) offsets() (points offsetTable, starts startTables) {
 			continue
 		}
 		point, log, local := l.checkpointOffsets(starts.local[tp])
+		// Whichever checkpoint first sees a truncation lowers the high watermark with the recovery point. It holds
+		// checkpointTurn, so no higher one is being written meanwhile.
+		d.lowerHigh(l)
 		points[tp] = point
 		starts.put(tp, log, local)
 	}

@@ -49,19 +49,20 @@ func (d *directory) committed(l *Log) protocol.Offset {
 	return o
 }
 
-// lowerHigh has the bound of a log be no higher than the log's end, from now on; the next checkpoint writes it down. Records that take the offsets later are others.
-func (l *Log) lowerHigh() {
-	d, end := l.dir(), protocol.Offset(l.end.Load())
+// lowerHigh keeps the checkpointed high watermark of l at or below its log end offset, because other records
+// will take the offsets above. It reports whether that leaves something for writeLowered.
+func (d *directory) lowerHigh(l *Log) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	o, ok := d.lowered[l.tp]
+	high, ok := d.lowered[l.tp]
 	if !ok {
-		o = d.highs[l.tp]
+		high = d.highs[l.tp]
 	}
-	if o > end {
+	end := protocol.Offset(l.end.Load())
+	if high > end {
 		d.lowered[l.tp] = end
-		d.dirty.Store(true)
 	}
+	return high > end
 }
 
 // writeLowered writes down what lowerHigh has found. The caller has the token of the checkpoints.

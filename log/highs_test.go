@@ -1,8 +1,10 @@
 package log
 
 import (
+	"errors"
 	"fmt"
 	"testing"
+	"testing/synctest"
 
 	"ottla/log/segment"
 	"ottla/log/vfs"
@@ -74,4 +76,47 @@ func TestPowerCutLowersTheHighWatermark(t *testing.T) {
 	if l.LogEndOffset() != 5 || l.Err() != nil {
 		t.Errorf("ends at %d: %v", l.LogEndOffset(), l.Err())
 	}
+}
+
+func TestACheckpointInTheMiddleOfAResetLowersTheHighWatermark(t *testing.T) {
+	mem := vfs.NewMem()
+	s, l := gappedLog(t, mem)
+	if err := s.CheckpointHighWatermarks([]HighWatermark{{l, l.LogEndOffset()}}); err != nil {
+		t.Fatal(err)
+	}
+	var crashed *vfs.Mem
+	err := l.reshape(func() error {
+		r := restarter{log: l, Restart: Restart{LogStart: 1, Offset: 1}}
+		old := r.publish()
+		l.dir().changed()
+		s.checkpoint() // the periodic one, before that of the reset
+		crashed = mem.CrashClone(nil, 1)
+		return r.replaceFiles(old)
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := openLog(t, openStore(t, crashed), compacted(), NopObserver{}).Flush(); err != nil {
+		t.Error(err)
+	}
+}
+
+func TestATruncationLowersAHighWatermarkThatIsBeingWritten(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewFaulty(vfs.NewMem())
+		s := openStore(t, disk)
+		l := openLog(t, s, DefaultConfig(), NopObserver{})
+		fill(t, l, 30, 30)
+		truncated := make(chan error)
+		disk.Set(vfs.Rule{Ops: vfs.OpRename, Path: "replication-offset-checkpoint", Nth: 1, Before: func() {
+			go func() { truncated <- l.Truncate(10) }()
+			synctest.Wait()
+		}})
+		if err := errors.Join(s.CheckpointHighWatermarks([]HighWatermark{{l, 30}}), <-truncated); err != nil {
+			t.Fatal(err)
+		}
+		if got := l.Committed(); got != 10 {
+			t.Errorf("the checkpointed high watermark is %d, want 10", got)
+		}
+	})
 }

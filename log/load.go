@@ -69,7 +69,9 @@ func (l *Log) load() error {
 			slog.String("partition", l.tp.String()), slog.Int64("log_end_offset", l.end.Load()))
 		l.dir().metrics().maybeLost()
 	}
-	l.lowerHigh() // of a log that is not durable a power cut may have taken committed records
+	if d := l.dir(); d.lowerHigh(l) { // a power loss may have taken committed records of a log that is not durable
+		d.dirty.Store(true)
+	}
 	return nil
 }
 
