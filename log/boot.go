@@ -151,7 +151,11 @@ func (d *directory) writeBoot() error {
 	if !changed || now.ID == "" {
 		return nil
 	}
-	err := checkpoint.WriteBoot(d.fs, d.path, now)
+	// Recovery trusts the high watermark of a log that is no longer a suspect, and its load may have lowered that.
+	err := d.writeLowered()
+	if err == nil {
+		err = checkpoint.WriteBoot(d.fs, d.path, now)
+	}
 	if err == nil && !d.boot.noted && d.boot.mount != "" {
 		// Second, so that a crash in between cannot hide a remount whose suspects are not on disk.
 		err = checkpoint.WriteMount(d.fs, d.path, d.boot.mount)

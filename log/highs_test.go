@@ -120,3 +120,81 @@ func TestATruncationLowersAHighWatermarkThatIsBeingWritten(t *testing.T) {
 		}
 	})
 }
+
+func TestAMoveInTheMiddleOfAnotherLogsResetLowersTheHighWatermarkFirst(t *testing.T) {
+	mem := vfs.NewMem()
+	disk := vfs.NewFaulty(mem)
+	s, l := gappedLog(t, disk)
+	if err := s.CheckpointHighWatermarks([]HighWatermark{{l, l.LogEndOffset()}}); err != nil {
+		t.Fatal(err)
+	}
+	arriving := openLog(t, openStore(t, vfs.NewMem()), DefaultConfig(), NopObserver{})
+	arriving.tp.Topic = "arriving"
+	var crashes []*vfs.Mem
+	disk.Set(vfs.Rule{Ops: vfs.OpRename, Before: func() { crashes = append(crashes, mem.CrashClone(nil, 1)) }})
+	err := l.reshape(func() error {
+		r := restarter{log: l, Restart: Restart{LogStart: 1, Offset: 1}}
+		old := r.publish()
+		return errors.Join(l.dir().adopt(arriving), r.replaceFiles(old))
+	})
+	if err != nil || len(crashes) == 0 {
+		t.Fatal(err, len(crashes))
+	}
+	for i, crashed := range crashes {
+		if err := openLog(t, openStore(t, crashed), compacted(), NopObserver{}).Flush(); err != nil {
+			t.Errorf("crash %d: %v", i, err)
+		}
+	}
+}
+
+func TestALoadDuringACheckpointLowersTheHighWatermarkBeforeTheLogIsTrusted(t *testing.T) {
+	c := DefaultConfig()
+	c.Durable = false
+	mem := vfs.NewMem()
+	setBoot(t, mem, "A")
+	s := openStore(t, mem)
+	l := openLog(t, s, c, NopObserver{})
+	fill(t, l, 5, 5)
+	mustAppend(t, l, keyedBatch(1, "k", "lost"), 0)
+	if err := s.CheckpointHighWatermarks([]HighWatermark{{l, 6}}); err != nil {
+		t.Fatal(err)
+	}
+	s.checkpoint()
+	mem = mem.CrashClone(nil, 0)
+	setBoot(t, mem, "B")
+	disk := vfs.NewFaulty(mem)
+	s = openStore(t, disk)
+	l = openLog(t, s, c, NopObserver{})
+	l.dir().start()
+	disk.Set(vfs.Rule{Ops: vfs.OpRename, Path: "recovery-point", Nth: 1, Before: func() {
+		mustAppend(t, l, keyedBatch(1, "k", "torn"), 0)
+	}})
+	if err := l.checkpointNow(); err != nil {
+		t.Fatal(err)
+	}
+	mem = mem.CrashClone(nil, 1)
+	b := bytesOf(t, mem, segmentZero)
+	replaceBytes(t, mem, segmentZero, b[:len(b)-5])
+	if l = openLog(t, openStore(t, mem), c, NopObserver{}); l.LogEndOffset() != 5 || l.Err() != nil {
+		t.Errorf("ends at %d: %v", l.LogEndOffset(), l.Err())
+	}
+}
+
+func TestALogThatGoesOfflineDuringItsTruncationKeepsItsFiles(t *testing.T) {
+	mem := vfs.NewMem()
+	s := openStore(t, mem)
+	l := openLog(t, s, DefaultConfig(), NopObserver{})
+	fill(t, l, 30, 30)
+	s.checkpoint()
+	err := l.reshape(func() error {
+		l.fail(errors.New("a reader has failed"))
+		return l.truncate(10)
+	})
+	if err == nil || l.dir().err() != nil {
+		t.Errorf("truncation: %v; log directory: %v", err, l.dir().err())
+	}
+	l = openLog(t, openStore(t, mem.CrashClone(nil, 1)), DefaultConfig(), NopObserver{})
+	if l.LogEndOffset() != 30 || l.Err() != nil {
+		t.Errorf("ends at %d: %v", l.LogEndOffset(), l.Err())
+	}
+}

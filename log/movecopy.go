@@ -238,12 +238,16 @@ func (d *directory) adopt(l *Log) error {
 	d.mu.Lock()
 	d.vouch[l.tp], d.folders[l.tp] = l.id, l.id
 	d.points[l.tp] = point
-	highs, cleans := maps.Clone(d.highs), maps.Clone(d.cleans)
 	delete(d.lowered, l.tp)
 	d.mu.Unlock()
 	points, starts := d.offsets()
+	if err := d.writeLowered(); err != nil { // before the recovery points, as in checkpoint
+		return err
+	}
 	starts.put(l.tp, start, local)
-	highs, cleans = with(highs, l.tp, committed), with(cleans, l.tp, cleaned)
+	d.mu.Lock()
+	highs, cleans := with(maps.Clone(d.highs), l.tp, committed), with(maps.Clone(d.cleans), l.tp, cleaned)
+	d.mu.Unlock()
 	err = errors.Join(checkpoint.WriteOffsets(d.fs, d.path, checkpoint.RecoveryPoints, points), d.writeStarts(starts),
 		checkpoint.WriteOffsets(d.fs, d.path, checkpoint.Cleaned, cleans))
 	if err != nil {

@@ -94,7 +94,7 @@ func (r *restarter) parseProducers() error {
 // reset is for a log that is not tiered. A crash may leave a part of the old segments.
 func (r *restarter) reset() error {
 	old := r.publish()
-	if err := r.log.checkpointNow(); err != nil {
+	if err := r.log.checkpointNewEnd(); err != nil {
 		return err
 	}
 	if err := r.replaceFiles(old); err != nil {
@@ -199,7 +199,7 @@ func (r *restarter) complete(old []*segment.Segment) error {
 		}
 	}
 	l.durable.Store(int64(r.Offset)) // with a lower recovery point, a load would drop the epochs
-	if err := l.checkpointNow(); err != nil {
+	if err := l.checkpointNewEnd(); err != nil {
 		return err
 	}
 	if err := d.fs.Remove(path.Join(l.path(), restartName)); err != nil {

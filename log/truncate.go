@@ -69,6 +69,7 @@ func (l *Log) reshape(change func() error) error {
 		done()
 		var damage *segment.DamageError
 		switch {
+		case errors.Is(err, errWentOffline): // its files are as a crash would have left them
 		case errors.As(err, &damage):
 			l.fail(damaged(err)) // it was met before a file was touched, or in a file of the log's own
 		case err != nil && passing(err):
@@ -87,10 +88,22 @@ func (l *Log) reshape(change func() error) error {
 	return nil
 }
 
-// checkpointNow makes the directory's checkpoints promise nothing that the log no longer has, before the files follow: a crash on the way would look like damage otherwise.
+// checkpointNow writes the checkpoints of the log's directory.
 func (l *Log) checkpointNow() error {
 	l.dir().dirty.Store(true)
 	return l.dir().checkpoint()
+}
+
+var errWentOffline = errors.New("the log went offline during its truncation")
+
+// checkpointNewEnd makes the checkpoints promise nothing that the log no longer has. The files may follow only
+// if it succeeds, or a crash would look like corruption. A checkpoint leaves out an offline log.
+func (l *Log) checkpointNewEnd() error {
+	err := l.checkpointNow()
+	if err == nil && l.offline.Load() != nil {
+		return errWentOffline
+	}
+	return err
 }
 
 // truncate cuts at to, which lies within the log. Segments behind the cut go first, the newest before the others: whatever a crash leaves is a longer prefix.
@@ -106,7 +119,7 @@ func (l *Log) truncate(to protocol.Offset) error {
 	l.publish(slices.Clone(kept)) // readers stay below the new end from here on
 	l.shrink(end)
 	l.mu.Unlock()
-	if err := l.checkpointNow(); err != nil {
+	if err := l.checkpointNewEnd(); err != nil {
 		return err
 	}
 	if err := l.discard(dropped); err != nil {
