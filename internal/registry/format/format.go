@@ -1,0 +1,35 @@
+// Package format parses a schema of any type, with its references.
+package format
+
+import (
+	"fmt"
+	"unicode/utf8"
+
+	"ottla/internal/registry/schema"
+)
+
+var parsers = map[schema.Type]func(schema.Source) (schema.Schema, error){}
+
+// Parse parses a schema. Its error names the place of the mistake.
+func Parse(source schema.Source) (schema.Schema, error) {
+	parse := parsers[source.Type]
+	switch {
+	case parse == nil:
+		return nil, fmt.Errorf("the schema type %.40q is none of AVRO, PROTOBUF and JSON", source.Type)
+	case len(source.Text) > schema.MaxTextBytes:
+		return nil, fmt.Errorf("%w: the schema has %d bytes, and may have %d",
+			schema.ErrLimit, len(source.Text), schema.MaxTextBytes)
+	case !utf8.ValidString(source.Text):
+		return nil, fmt.Errorf("the %s schema is not UTF-8", source.Type)
+	}
+	return parse(source)
+}
+
+// Size estimates the bytes of memory that a schema takes when it is parsed, for the bounds of caches.
+func Size(source schema.Source) int {
+	n := len(source.Text)
+	for _, d := range source.Dependencies {
+		n += len(d.Text)
+	}
+	return 4096 + 30*n
+}
