@@ -59,7 +59,7 @@ const CatalogTopic = "__ottla_objects"
 // IsInternal tells the topics that brokers themselves write; clients hide them, and write nothing to them.
 func IsInternal(topic string) bool {
 	switch topic {
-	case "__consumer_offsets", "__transaction_state", "__share_group_state", CatalogTopic:
+	case "__consumer_offsets", "__transaction_state", "__share_group_state", CatalogTopic, RegistryTopic:
 		return true
 	}
 	return false

@@ -229,8 +229,8 @@ func (d *decision) checkResult(scope config.Scope, r *kmsg.IncrementalAlterConfi
 		if err := config.ValidateTopic(after); err != nil {
 			return kind(kerr.InvalidConfig, err)
 		}
-		if r.ResourceName == protocol.CatalogTopic && d.view.Catalog() != nil {
-			if err := checkCatalogConfigs(after); err != nil {
+		if protected := d.protectionOf(r.ResourceName); protected != nil {
+			if err := protected.checkConfigs(after); err != nil {
 				return err
 			}
 		}

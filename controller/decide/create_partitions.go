@@ -57,8 +57,8 @@ func (d *decision) growTopic(t *kmsg.CreatePartitionsRequestTopic) error {
 	if topic == nil {
 		return kerr.UnknownTopicOrPartition
 	}
-	if topic == d.view.Catalog() {
-		return errGrowCatalog
+	if protected := d.protectionOf(topic.Name); protected != nil {
+		return protected.partitionsError()
 	}
 	before := len(topic.Partitions)
 	switch {

@@ -93,14 +93,15 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 	if err := d.checkTiering(t.Topic, configs); err != nil {
 		return err
 	}
-	if t.Topic == protocol.CatalogTopic {
-		if err := d.configureCatalog(configs); err != nil {
-			return err
-		}
-	}
 	assignments, chosen, err := d.assign(t)
 	if err != nil {
 		return err
+	}
+	protected := d.protectionOf(t.Topic)
+	if protected != nil {
+		if err := protected.admit(d.view, len(assignments), configs); err != nil {
+			return err
+		}
 	}
 	if _, set := configs[minISRConfig]; !set && protocol.IsInternal(t.Topic) && len(assignments[0].replicas) >= standardFactor {
 		configs[minISRConfig] = internalMinISR
@@ -119,8 +120,8 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 			ResourceType: int32(config.Topic), ResourceName: t.Topic, Name: name, Value: &value,
 		}))
 	}
-	if t.Topic == protocol.CatalogTopic {
-		d.records = append(d.records, image.CatalogMark())
+	if protected != nil {
+		d.records = append(d.records, protected.mark())
 	}
 	reply.TopicID = id
 	reply.NumPartitions = int32(len(assignments))

@@ -34,8 +34,8 @@ func (d *decision) deleteTopics(req *kmsg.DeleteTopicsRequest) (Outcome, error) 
 		reply := kmsg.NewDeleteTopicsResponseTopic()
 		reply.Topic, reply.TopicID = t.Topic, t.TopicID
 		topic, err := del.resolve(t)
-		if err == nil && topic == d.view.Catalog() {
-			err = errDeleteCatalog
+		if err == nil && d.protectionOf(topic.Name) != nil {
+			err = d.protectionOf(topic.Name).deletionError()
 		}
 		if err == nil {
 			err = d.charge(len(topic.Partitions))

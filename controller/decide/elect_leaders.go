@@ -63,8 +63,9 @@ func (d *decision) electLeaders(req *kmsg.ElectLeadersRequest) (Outcome, error) 
 
 // electUnnamed is electLeader for a request that asks for all partitions.
 func (d *decision) electUnnamed(t *image.Topic, n int32, kind int8) error {
-	if kind == uncleanElection && t == d.view.Catalog() && t.Partitions[n].Leader == protocol.NoBroker {
-		return errUncleanCatalog
+	protected := d.protectionOf(t.Name)
+	if kind == uncleanElection && protected != nil && t.Partitions[n].Leader == protocol.NoBroker {
+		return protected.electionError()
 	}
 	return d.electLeader(t, n, kind)
 }
@@ -115,8 +116,8 @@ func (d *decision) electLeader(t *image.Topic, n int32, kind int8) error {
 // changeLeader adds the record that makes a replica the leader, whether it is in sync or not.
 func (d *decision) changeLeader(t *image.Topic, n int32, leader protocol.BrokerID) {
 	p := &t.Partitions[n]
-	if p.Leader == protocol.NoBroker && t == d.view.Catalog() {
-		d.keepUnlisted()
+	if protected := d.protectionOf(t.Name); protected != nil && p.Leader == protocol.NoBroker {
+		protected.noteLoss(d)
 	}
 	next := new(*p)
 	next.Leader = leader

@@ -6,9 +6,7 @@ import "ottla/controller/record"
 const restoredMark = "restored"
 
 // RestoredMark returns the record that makes Restored true.
-func RestoredMark() *record.Record {
-	return record.Of(&record.Config{ResourceType: int32(internalScope), Name: restoredMark, Value: new("true")})
-}
+func RestoredMark() *record.Record { return internalConfig(restoredMark, "true") }
 
 // Restored reports whether the cluster was built from an object store, and not bootstrapped.
 func (i *Image) Restored() bool {

@@ -9,7 +9,8 @@ package record
 //	4  TopicChange; adding, removing and unasked of Partition and PartitionChange; and transactions: builds of level 3 coordinate none, and do not keep what is undecided from consumers
 //	5  ClientQuota
 //	6  ACLs, SCRAM credentials, delegation tokens, and Config records of groups and client metrics
-//	7  no other records, but tiered topics: earlier builds would take a local log for the whole partition
+//	7  no other records, but tiered topics: earlier builds would take a local log for the whole partition;
+//	   and the schema registry: they would neither protect its topic nor check records
 const Feature = "ottla.metadata"
 
 // Transactions is Kafka's feature of transactions. Producers go by its level: with 2 partitions are added as they are written to, and each transaction has an epoch of its own (KIP-890).
@@ -37,6 +38,9 @@ const (
 
 // LevelOfTiering is the level of Feature from which a cluster can use an object store.
 const LevelOfTiering int16 = 7
+
+// LevelOfRegistry is the level of Feature from which a cluster can store schemas and check records against them.
+const LevelOfRegistry int16 = 7
 
 // Kafka's codes of the config resources that need a level above MinLevel.
 const (

@@ -84,6 +84,9 @@ func (p *planner) records(clusterID string) iter.Seq[*record.Record] {
 		record.Of(&record.ProducerIDs{
 			Next: int64(old.NextProducerID()) + producerIDGap, BrokerId: int32(protocol.NoBroker), BrokerEpoch: -1,
 		}))
+	if old.MetadataLevel() >= record.LevelOfRegistry { // the lost quorum may even have created the topic
+		changes = append(changes, old.RegistryLossRecord(1))
+	}
 	recovered, _ := old.Apply(old.Offset()+1, old.Term(), changes)
 	return func(yield func(*record.Record) bool) {
 		for r := range recovered.Snapshot() {

@@ -57,6 +57,7 @@ var coordinated = map[string]string{
 	"__transaction_state": "its transactional producers cannot start or end transactions",
 	"__share_group_state": "its share groups get no records",
 	"__ottla_objects":     "its tiered topics cannot upload, and new leaders cannot read from the object store",
+	"__ottla_schemas":     "the schema registry does not answer, and topics that check records accept no new schema ids",
 }
 
 func serviceFindings(id int32, r *report.Node) (findings []Finding) {

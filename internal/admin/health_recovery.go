@@ -41,6 +41,11 @@ func (l *layout) offlineSinceRecovery(p *partitionState) string {
 		return ". If those nodes are lost for good, `ottla cluster restore` has the list of objects. A live replica " +
 			"may lack some of it, and leads only after kafka-leader-election.sh --election-type unclean for the partition"
 	}
+	if p.Topic == protocol.RegistryTopic { // likewise
+		return ". If those nodes are lost for good, a live replica may lack the newest schemas, and leads only after " +
+			"kafka-leader-election.sh --election-type unclean for the partition. If the cluster has an object store, " +
+			"`ottla cluster restore` has the schemas"
+	}
 	if !slices.ContainsFunc(p.replicas, l.isLive) {
 		return ". If those nodes are lost for good, delete the topic and create it again"
 	}

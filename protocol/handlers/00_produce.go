@@ -197,7 +197,7 @@ func (p *produceCall) topic(name []byte, id protocol.TopicID) (*image.Topic, err
 		return nil, kerr.TopicAuthorizationFailed
 	case t == nil && err == nil:
 		return nil, kerr.UnknownTopicOrPartition
-	case t != nil && p.img.IsInternal(t.Name) && (p.c.ClientID != adminClient || t.Name == protocol.CatalogTopic):
+	case t != nil && p.img.IsInternal(t.Name) && (p.c.ClientID != adminClient || p.img.Protected(t.Name) != nil):
 		return nil, kerr.InvalidTopicException
 	case t != nil:
 		if err := CheckSuperseded(p.h.Storage, p.img, t.Name); err != nil {

@@ -24,6 +24,9 @@ const (
 	catalogSegmentBytes = 16 << 20
 )
 
+// registrySegmentBytes is small too, but holds the largest batch that the schema registry writes.
+const registrySegmentBytes = 16 << 20
+
 // leastSegment is the least segment.bytes that a topic may have, though the broker's configuration may ask for less: Kafka's controller refuses such a topic, and there are no groups or transactions then.
 const leastSegment = 1 << 20
 
@@ -77,6 +80,9 @@ func AutomaticTopic(name string, v config.Values) kmsg.CreateTopicsRequestTopic 
 	case protocol.CatalogTopic: // the controller adds the configs that the catalog depends on
 		partitions, factor = catalogPartitions, ifSet("offsets.topic.replication.factor")
 		internal("compact", "producer", catalogSegmentBytes)
+	case protocol.RegistryTopic: // likewise
+		partitions, factor = 1, ifSet("offsets.topic.replication.factor")
+		internal("compact", "producer", registrySegmentBytes)
 	default:
 		partitions, factor = ifSet("num.partitions"), ifSet("default.replication.factor")
 	}

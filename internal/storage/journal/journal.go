@@ -21,7 +21,7 @@ import (
 
 // topics are the internal topics that are journaled. __transaction_state is left out on purpose; see
 // DESIGN.md.
-var topics = []string{"__consumer_offsets", "__ottla_objects", "__share_group_state"}
+var topics = []string{"__consumer_offsets", "__ottla_objects", "__ottla_schemas", "__share_group_state"}
 
 // Copies reports whether the journal holds the records of a topic. It holds none of a user's topic that
 // had its name before that was reserved.

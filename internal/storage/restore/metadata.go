@@ -104,6 +104,7 @@ func (p *plan) records(clusterID string, dir protocol.DirectoryID) iter.Seq[*rec
 				return
 			}
 		}
+		yield(p.image.RegistryLossRecord(int32(p.gaps))) // last, because it replaces the old cluster's count
 	}
 }
 

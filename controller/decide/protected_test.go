@@ -37,7 +37,7 @@ func TestAnUncleanElectionOfTheCatalogMustNameItAndKeepsUnlistedObjects(t *testi
 		image.CatalogMark(), record.Of(&record.Topic{Name: protocol.CatalogTopic, Id: id[:]}),
 		record.Of(&record.Config{
 			ResourceType: int32(config.Topic), ResourceName: protocol.CatalogTopic,
-			Name: "unclean.leader.election.enable", Value: new(catalogConfigs["unclean.leader.election.enable"]),
+			Name: "unclean.leader.election.enable", Value: new("false"),
 		}),
 		record.Of(&record.Config{
 			ResourceType: int32(config.Broker), Name: "unclean.leader.election.enable", Value: new("true"),
