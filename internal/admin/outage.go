@@ -15,6 +15,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/registry/api"
 )
 
 // Outage is what a Watch knows to be wrong with the cluster. The zero value means nothing.
@@ -132,6 +134,9 @@ func (e *NoAnswerError) Unwrap() error { return errSilent }
 // answer, rather than that it refused the request.
 func Unavailable(err error) bool {
 	if _, ok := errors.AsType[*net.OpError](err); ok {
+		return true
+	}
+	if code := api.CodeOf(err); code == api.Timeout || code == api.ForwardingFailed || code == api.NoCoordinator {
 		return true
 	}
 	return slices.ContainsFunc([]error{

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/registry/client"
 )
 
 // What a Watch knows about requests. A key that is not listed is a change that a certain broker makes.
@@ -232,10 +234,11 @@ func (s *standIn) Write(request []byte) (int, error) {
 // anyBrokerAnswers reports whether it does not matter which broker gets a request.
 func anyBrokerAnswers(request []byte) bool {
 	switch key := requestKey(request); key {
-	case kmsg.DescribeCluster: // a tag asks for the broker's own report or view
+	case kmsg.DescribeCluster: // a tag other than the registry's asks for the broker's own report or view
 		req := kmsg.NewPtrDescribeClusterRequest()
 		_, ok := parseRequest(request, req)
-		return ok && req.UnknownTags.Len() == 0
+		_, forRegistry := client.RequestIn(req)
+		return ok && (forRegistry || req.UnknownTags.Len() == 0)
 	case kmsg.DescribeConfigs:
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		_, ok := parseRequest(request, req)
@@ -280,6 +283,12 @@ func isChange(request []byte) bool {
 		req := kmsg.NewPtrInitProducerIDRequest()
 		_, ok := parseRequest(request, req)
 		return !ok || req.TransactionalID != nil
+	}
+	if key == kmsg.DescribeCluster {
+		req := kmsg.NewPtrDescribeClusterRequest()
+		_, ok := parseRequest(request, req)
+		carried, forRegistry := client.RequestIn(req)
+		return ok && forRegistry && client.IsChange(carried)
 	}
 	return !slices.Contains(anyBrokerReads, key) && !slices.Contains(ownReads, key)
 }

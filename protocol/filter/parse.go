@@ -3,15 +3,18 @@ package filter
 import (
 	"bytes"
 	"slices"
+	"strings"
 	"unicode/utf8"
 )
 
 // Parse compiles a filter. Its error is an *Error.
-func Parse(source string) (*Filter, error) {
+func Parse(source string) (*Filter, error) { return parse(source, nil) }
+
+func parse(source string, declare func(name string) (Field, error)) (*Filter, error) {
 	if len(source) > MaxLength {
 		return nil, errorAt(source, MaxLength, "the filter is longer than %d bytes", MaxLength)
 	}
-	p := &parser{source: source, slots: map[string]int{}}
+	p := &parser{source: source, slots: map[string]int{}, declare: declare}
 	p.advance()
 	root := p.or()
 	if p.next.kind != tokenEnd {
@@ -29,6 +32,8 @@ type parser struct {
 	next       token
 	err        error
 	slots      map[string]int
+	declare    func(name string) (Field, error) // nil if the names are headers
+	fields     []Field                          // by slot
 	depth      int
 	conditions int
 }
@@ -150,21 +155,28 @@ func (p *parser) condition() *node {
 
 // header reads the name that starts a condition, and returns its slot.
 func (p *parser) header() int {
-	if p.next.kind != tokenHeader {
+	if p.next.kind != tokenHeader && p.declare != nil {
+		p.expected("a field name")
+	} else if p.next.kind != tokenHeader {
 		p.expected("a header name")
 	}
 	if p.conditions++; p.conditions > MaxConditions {
 		p.fail(p.next, "the filter has more than %d conditions", MaxConditions)
 	}
-	name := p.advance().text
-	if _, known := p.slots[name]; !known {
-		p.slots[name] = len(p.slots)
+	if p.declare != nil && strings.HasPrefix(p.source[p.next.to:], "[") {
+		p.fail(p.next, "filters have no square brackets; write an index after a dot, as in %s.0", p.next.text)
 	}
-	return p.slots[name]
+	name := p.advance()
+	if _, known := p.slots[name.text]; !known {
+		p.slots[name.text] = len(p.slots)
+		p.addField(name)
+	}
+	return p.slots[name.text]
 }
 
 // literal adds the next token to n's literals.
 func (p *parser) literal(n *node) {
+	p.convertLiteral(p.fields[n.slot])
 	switch {
 	case p.next.kind == tokenString:
 		n.texts = append(n.texts, []byte(p.advance().text))
@@ -190,6 +202,9 @@ func (p *parser) list(n *node) {
 }
 
 func (p *parser) like(n *node) {
+	if p.fields[n.slot].Number != nil {
+		p.fail(p.next, "LIKE does not apply to this field; use =, < or >")
+	}
 	text, escape := p.quoted("a pattern in single quotes"), noEscape
 	if p.accept("ESCAPE") {
 		clause := p.quoted("an escape character in single quotes")

@@ -1,0 +1,161 @@
+// Package search finds records by their fields, in the syntax of package filter. The names are
+//
+//	key, value                    the whole text; a JSON string counts without its quotes
+//	key.id, value.items.0.sku     a field of a decoded or plain JSON document; a number indexes an array
+//	headers.NAME                  the last header of that name
+//	partition, offset, timestamp  numbers; a timestamp is in Unix milliseconds, or a time in quotes
+//
+// A field that is missing or null is NULL. An object or an array compares as its JSON text.
+package search
+
+import (
+	"bytes"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/registry/schema"
+	"ottla/protocol/filter"
+)
+
+// Query is a parsed search. It never changes, so goroutines may share it.
+type Query struct {
+	filter *filter.Filter
+	fields []field // by the filter's slots
+}
+
+// field is a name, split at its first dot.
+type field struct{ part, path string }
+
+// Parse compiles a search. Its error is a *filter.Error.
+func Parse(source string) (*Query, error) {
+	q := &Query{}
+	var err error
+	if q.filter, err = filter.ParseFields(source, q.declare); err != nil {
+		return nil, err
+	}
+	return q, nil
+}
+
+func (q *Query) declare(name string) (filter.Field, error) {
+	part, path, nested := strings.Cut(name, ".")
+	q.fields = append(q.fields, field{part, path})
+	switch {
+	case name == "partition", name == "offset":
+		return filter.Field{Number: parseInteger}, nil
+	case name == "timestamp":
+		return filter.Field{Number: parseTime}, nil
+	case part == "headers" && path != "":
+	case part != "key" && part != "value":
+		return filter.Field{}, fmt.Errorf("a record has no %q; use value, value.FIELD, key, key.FIELD, "+
+			"headers.NAME, partition, offset or timestamp", name)
+	case nested && slices.Contains(strings.Split(path, "."), ""):
+		return filter.Field{}, fmt.Errorf("%q lacks a field's name after a dot", name)
+	case strings.Count(name, ".") > schema.MaxDepth:
+		return filter.Field{}, fmt.Errorf("the field is nested more than %d levels deep", schema.MaxDepth)
+	}
+	return filter.Field{}, nil
+}
+
+func parseInteger(text string) (int64, error) {
+	n, err := strconv.ParseInt(text, 10, 64)
+	if err != nil {
+		return 0, fmt.Errorf("%q is not a whole number", text)
+	}
+	return n, nil
+}
+
+// parseTime returns Unix milliseconds. A time without a zone is in UTC.
+func parseTime(text string) (int64, error) {
+	for _, layout := range []string{time.RFC3339, "2006-01-02T15:04:05", time.DateTime, time.DateOnly} {
+		if t, err := time.Parse(layout, text); err == nil {
+			return t.UnixMilli(), nil
+		}
+	}
+	return 0, fmt.Errorf("%q is not a time such as '2026-01-02' or '2026-01-02T15:04:05Z'", text)
+}
+
+// ReadsKey reports whether Match looks at the key, which otherwise need not be decoded.
+func (q *Query) ReadsKey() bool { return q.reads("key") }
+
+// ReadsValue is ReadsKey for the value.
+func (q *Query) ReadsValue() bool { return q.reads("value") }
+
+func (q *Query) reads(part string) bool {
+	return slices.ContainsFunc(q.fields, func(f field) bool { return f.part == part })
+}
+
+// Match reports whether the search finds a record. key and value are their decoded forms, as JSON or
+// text. For nil, the record's own bytes count.
+func (q *Query) Match(r *kgo.Record, key, value []byte) bool {
+	var keyDocument, valueDocument document
+	if q.ReadsKey() {
+		keyDocument = newDocument(key, r.Key)
+	}
+	if q.ReadsValue() {
+		valueDocument = newDocument(value, r.Value)
+	}
+	values := make([][]byte, len(q.fields))
+	for i, f := range q.fields {
+		switch f.part {
+		case "key":
+			values[i] = keyDocument.field(f.path)
+		case "value":
+			values[i] = valueDocument.field(f.path)
+		case "headers":
+			values[i] = lastHeader(r, f.path)
+		case "partition":
+			values[i] = strconv.AppendInt(nil, int64(r.Partition), 10)
+		case "offset":
+			values[i] = strconv.AppendInt(nil, r.Offset, 10)
+		case "timestamp":
+			values[i] = strconv.AppendInt(nil, r.Timestamp.UnixMilli(), 10)
+		}
+	}
+	return q.filter.Match(values)
+}
+
+func lastHeader(r *kgo.Record, name string) []byte {
+	for _, h := range slices.Backward(r.Headers) {
+		if h.Key == name {
+			return h.Value
+		}
+	}
+	return nil
+}
+
+// document is a key or a value.
+type document struct {
+	text    []byte
+	json    []byte // text without the space around it; nil unless it is valid JSON
+	decoded bool
+}
+
+func newDocument(decoded, raw []byte) document {
+	d := document{text: raw}
+	if decoded != nil {
+		d = document{text: decoded, decoded: true}
+	}
+	if text := bytes.Trim(bytes.TrimPrefix(d.text, []byte("\ufeff")), space); json.Valid(text) {
+		d.json = text
+	}
+	return d
+}
+
+// field returns the text to compare, or nil for NULL.
+func (d document) field(path string) []byte {
+	switch {
+	case d.json == nil && path != "":
+		return nil
+	case path != "":
+		return textOf(find(d.json, path))
+	case d.json != nil && (d.decoded || d.json[0] == '"'):
+		return textOf(d.json)
+	}
+	return d.text // a plain key such as 12e4 or null is text
+}

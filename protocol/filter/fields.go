@@ -1,0 +1,48 @@
+package filter
+
+import (
+	"strconv"
+	"strings"
+)
+
+// Field describes a name in a filter of ParseFields.
+type Field struct {
+	// Number is set for a field that is always a number. It converts a string that the field is compared with.
+	Number func(text string) (int64, error)
+}
+
+// ParseFields compiles a filter whose names are the caller's fields instead of headers. It calls declare once
+// for each name, in the order of the slots. TRUE and FALSE stand for the strings 'true' and 'false'. Its error
+// is an *Error.
+func ParseFields(source string, declare func(name string) (Field, error)) (*Filter, error) {
+	return parse(source, declare)
+}
+
+// addField describes the name of the newest slot.
+func (p *parser) addField(name token) {
+	var field Field
+	if p.declare != nil && p.err == nil {
+		var err error
+		if field, err = p.declare(name.text); err != nil {
+			p.fail(name, "%v", err)
+		}
+	}
+	p.fields = append(p.fields, field)
+}
+
+// convertLiteral turns the next token into the string or number that it means for a field.
+func (p *parser) convertLiteral(field Field) {
+	word := strings.ToLower(p.source[p.next.from:p.next.to])
+	if p.declare != nil && (word == "true" || word == "false") {
+		p.next.kind, p.next.text = tokenString, word
+	}
+	if field.Number == nil || p.next.kind != tokenString {
+		return
+	}
+	number, err := field.Number(p.next.text)
+	if err != nil {
+		p.fail(p.next, "%v", err)
+		return
+	}
+	p.next.kind, p.next.text = tokenNumber, strconv.FormatInt(number, 10)
+}
