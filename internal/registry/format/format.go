@@ -5,10 +5,13 @@ import (
 	"fmt"
 	"unicode/utf8"
 
+	"ottla/internal/registry/avro"
 	"ottla/internal/registry/schema"
 )
 
-var parsers = map[schema.Type]func(schema.Source) (schema.Schema, error){}
+var parsers = map[schema.Type]func(schema.Source) (schema.Schema, error){
+	schema.Avro: avro.Parse,
+}
 
 // Parse parses a schema. Its error names the place of the mistake.
 func Parse(source schema.Source) (schema.Schema, error) {
