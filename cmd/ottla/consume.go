@@ -3,12 +3,10 @@ package main
 import (
 	"bufio"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
 	"os"
-	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -30,6 +28,7 @@ type consumeFlags struct {
 	keys       bool
 	progress   bool
 	out        output
+	decoding   decoding
 }
 
 func newConsume() *cobra.Command {
@@ -47,11 +46,16 @@ committed offset.
 
 With --share, the command joins a queue (a share group): the one that --group names, or else the
 one with the topic's name. It acknowledges each record after printing it, and --exit-at-end exits
-when no record is ready. A share group that "ottla queue create" has not set up starts at the end.`,
+when no record is ready. A share group that "ottla queue create" has not set up starts at the end.
+
+With --decode, keys and values that have a schema in the registry are printed as JSON. --filter
+searches such records and plain JSON. It has the syntax of a queue's filter, and the names key,
+key.FIELD, value, value.FIELD, headers.NAME, partition, offset and timestamp.`,
 		Example: `  ottla consume numbers --exit-at-end
   ottla consume numbers --offset -10 --keys
   ottla consume events --offset @2026-01-02T15:04:05Z --output json
   ottla consume numbers --group readers
+  ottla consume orders --decode --filter "value.status='refunded'"
   ottla consume jobs --share
   ottla consume orders --share --group billing --count 1 --ack reject`,
 		Args:              cobra.ExactArgs(1),
@@ -60,6 +64,11 @@ when no record is ready. A share group that "ottla queue create" has not set up 
 			if f.count < -1 {
 				warnf(c, "--count %d is negative, which means no limit; --offset %[1]d starts before the end", f.count)
 			}
+			finish, err := f.startDecoding(c)
+			if err != nil {
+				return err
+			}
+			defer finish()
 			writing, cancel := withGrace(c.Context(), stopGrace)
 			defer cancel()
 			out := interruptibleWriter{writing, c.OutOrStdout()}
@@ -92,6 +101,7 @@ when no record is ready. A share group that "ottla queue create" has not set up 
 	c.Flags().BoolVar(&f.keys, "keys", false, "print the key and a tab before each value")
 	c.Flags().BoolVar(&f.progress, "progress", false,
 		"always print progress; by default it goes only to a terminal, while the records go to a file")
+	f.decoding.flag(c)
 	f.out.flag(c)
 	return c
 }
@@ -169,10 +179,13 @@ func (f *consumeFlags) poll(
 			if s := spans[r.Partition]; r.Attrs.IsControl() || f.exitAtEnd && (s == nil || r.Offset >= s.end) {
 				continue
 			}
-			if err := f.print(out, r); err != nil {
+			matches, err := f.print(ctx, out, r)
+			if err != nil {
 				return err
 			}
-			printed++
+			if matches {
+				printed++
+			}
 			p.add(1, int64(len(r.Key)+len(r.Value)))
 			p.done.Add(1)
 			if f.count > 0 && printed == f.count {
@@ -222,40 +235,4 @@ func (f *consumeFlags) spans(ctx context.Context, adm *kadm.Client, topic string
 		spans[p] = &span{s.Next, s.End}
 	}
 	return spans, err
-}
-
-// jsonRecord is a record as --output json prints it, one a line.
-type jsonRecord struct {
-	Topic     string       `json:"topic"`
-	Partition int32        `json:"partition"`
-	Offset    int64        `json:"offset"`
-	Timestamp time.Time    `json:"timestamp"`
-	Key       jsonBytes    `json:"key"`
-	Value     jsonBytes    `json:"value"`
-	Headers   []jsonHeader `json:"headers,omitempty"`
-	// DeliveryCount is set with --share only.
-	DeliveryCount int32 `json:"delivery_count,omitempty"`
-}
-
-func (f *consumeFlags) print(w *bufio.Writer, r *kgo.Record) error {
-	if f.out.json() {
-		j := jsonRecord{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UTC(), Key: r.Key, Value: r.Value}
-		j.DeliveryCount = r.DeliveryCount()
-		for _, h := range r.Headers {
-			j.Headers = append(j.Headers, jsonHeader{h.Key, h.Value})
-		}
-		return json.NewEncoder(w).Encode(j)
-	}
-	if f.keys {
-		if _, err := w.Write(r.Key); err != nil {
-			return err
-		}
-		if err := w.WriteByte('\t'); err != nil {
-			return err
-		}
-	}
-	if _, err := w.Write(r.Value); err != nil {
-		return err
-	}
-	return w.WriteByte('\n')
 }

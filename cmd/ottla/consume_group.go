@@ -216,24 +216,10 @@ func (f *consumeFlags) pollGroup(
 		if len(records) > 0 {
 			stalls.progressed()
 		}
-		if left := f.count - printed; f.count > 0 && int64(len(records)) > left {
-			records = records[:left]
-		}
-		for _, r := range records {
-			if err := f.print(out, r); err != nil {
-				return err
-			}
-			p.add(1, int64(len(r.Key)+len(r.Value)))
-		}
-		if err := out.Flush(); err != nil {
+		done, err := f.printBatch(ctx, out, records, &printed, p)
+		cl.MarkCommitRecords(done...)
+		if err != nil || f.count > 0 && printed == f.count {
 			return err
-		}
-		if printed == 0 && len(records) > 0 {
-			watchOf(ctx).persist()
-		}
-		cl.MarkCommitRecords(records...)
-		if printed += int64(len(records)); f.count > 0 && printed >= f.count {
-			return nil
 		}
 		f.passed(fetches, spans)
 		cl.AllowRebalance()

@@ -113,20 +113,14 @@ func (s *shareConsumer) poll(ctx context.Context, out *bufio.Writer) error {
 			}
 			continue
 		}
-		for _, r := range records {
-			if err := s.print(out, r); err != nil {
-				return err
-			}
-			p.add(1, int64(len(r.Key)+len(r.Value)))
+		done, err := s.printBatch(ctx, out, records, &printed, p)
+		for _, r := range done {
+			r.Ack(ackTypes[s.ack])
 		}
-		if err := out.Flush(); err != nil {
-			return err
+		if err != nil {
+			return err // closing the client releases the other records
 		}
-		if printed == 0 && len(records) > 0 {
-			watchOf(ctx).persist()
-		}
-		s.cl.MarkAcks(ackTypes[s.ack])
-		printed, drained = printed+int64(len(records)), false
+		drained = false
 	}
 	return nil
 }

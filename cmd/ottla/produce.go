@@ -1,6 +1,7 @@
 package main
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -32,6 +33,7 @@ type produceFlags struct {
 	progress     bool
 	raw          bool
 	schedule     scheduleFlags
+	schemas      encodeFlags
 }
 
 var (
@@ -49,10 +51,14 @@ acknowledged them all. A topic that does not exist is created if the broker allo
 
 A leading byte order mark and a carriage return at the end of a line are dropped, and UTF-16 or
 UTF-32 text with a byte order mark is converted to UTF-8; --raw turns this off. After a signal or
-a failure, the command prints how many records were acknowledged and how many were not.`,
+a failure, the command prints how many records were acknowledged and how many were not.
+
+With --schema, each value is a JSON document, which is encoded with a schema from the registry.
+Blank lines are skipped, and the command stops at the first line that does not fit the schema.`,
 		Example: `  seq 1000 | ottla produce numbers
   echo alice:42 | ottla produce scores --key-separator : --header source=shell
   ottla produce events --file events.jsonl --compression zstd
+  ottla produce orders --file orders.jsonl --schema orders-value
   echo reminder | ottla produce mail --delay 10m --ttl 1h --priority 9`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: f.to.completeTopics,
@@ -66,11 +72,15 @@ a failure, the command prints how many records were acknowledged and how many we
 			if c.Flags().Changed("idempotent") && f.idempotent && (f.acks == "0" || f.acks == "1") {
 				warnf(c, "--idempotent has no effect with --acks %s, so a retry may write duplicates", f.acks)
 			}
+			if err := f.loadSchemas(c); err != nil {
+				return err
+			}
 			return f.run(c, args[0])
 		},
 	}
 	f.to.flag(c)
 	f.schedule.flag(c)
+	f.schemas.flag(c)
 	c.Flags().StringVarP(&f.file, "file", "f", "-", "`FILE` to read; - is standard input")
 	c.Flags().StringVarP(&f.keySeparator, "key-separator", "K", "",
 		"split each line into key and value at the first `SEPARATOR`, which may have the escapes "+
@@ -194,6 +204,7 @@ type production struct {
 	separator     []byte // of key and value; empty: lines are not split
 	asTyped       []byte // the separator with its escapes, until a line has shown which form the input has
 	unsplit       int64  // lines without the separator
+	blank         int64  // lines that --schema has skipped
 	warnf         func(format string, args ...any)
 	input         *lineReader
 	fromFile      bool      // the input is a regular file
@@ -232,17 +243,24 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 		if line, readErr = p.input.next(); readErr != nil {
 			break
 		}
+		if p.schemas.value.encoder != nil && len(bytes.TrimSpace(line)) == 0 {
+			p.blank++
+			continue
+		}
+		r := p.record(line)
+		if readErr = p.schemas.encode(r, p.input.lines); readErr != nil {
+			break
+		}
 		p.handed++
 		size := int64(len(line))
-		cl.Produce(context.Background(), p.record(line),
-			func(_ *kgo.Record, err error) { answered(size, err) })
+		cl.Produce(context.Background(), r, func(_ *kgo.Record, err error) { answered(size, err) })
 	}
 	if errors.Is(readErr, io.EOF) || errors.Is(readErr, context.Canceled) {
 		readErr = nil
 	}
 	flushErr := cl.Flush(alive)
 	if failure := p.failure.Load(); failure != nil {
-		return errors.Join(cannot("produce to topic "+p.topic, *failure, ""), readErr)
+		return errors.Join(cannot("produce to topic "+p.topic, *failure, refusalText(p.topic, *failure)), readErr)
 	}
 	return cmp.Or(readErr, flushErr)
 }
@@ -256,11 +274,11 @@ func (p *production) summary() string {
 	if p.acks == "0" {
 		verb = "written to the connection"
 	}
-	missing := p.input.lines - acknowledged
+	missing := p.input.lines - p.blank - acknowledged
 	text := fmt.Sprintf("%s %s, %d not %[2]s", count(acknowledged, "record"), verb, missing)
 	if missing > 0 {
 		text += fmt.Sprintf(" (%d not sent, %d may or may not be in the topic)",
-			p.input.lines-p.handed, p.handed-acknowledged)
+			p.input.lines-p.blank-p.handed, p.handed-acknowledged)
 	}
 	if !p.input.ended {
 		text += "; any further input was not read"

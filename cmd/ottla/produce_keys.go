@@ -66,7 +66,7 @@ func (p *production) chooseSeparator(line []byte) {
 // warnOfInput reports, at the end, an input that was empty or lacked the separator.
 func (p *production) warnOfInput() {
 	switch {
-	case p.input.ended && p.input.lines == 0:
+	case p.input.ended && p.input.lines == p.blank:
 		p.warnf("the input is empty, so nothing was produced")
 	case p.key == "" && p.unsplit > 1:
 		p.warnf("%d of %d lines did not contain the --key-separator, and their records have no key", p.unsplit, p.handed)

@@ -126,6 +126,15 @@ func (s Settings) Options() ([]kgo.Opt, error) {
 	return opts, nil
 }
 
+// TLSConfig loads the stores for connections to a host that is no broker.
+func (s Settings) TLSConfig(host string) (*tls.Config, error) {
+	store, err := s.store()
+	if err != nil {
+		return nil, err
+	}
+	return store.ClientConfig(host), nil
+}
+
 func (s Settings) store() (*certs.Store, error) {
 	return certs.NewClient(certs.Options{Lookup: func(name string) (string, bool) {
 		value, ok := s.Properties[name]

@@ -1,0 +1,136 @@
+package importer
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+	"sync"
+
+	"ottla/internal/registry/api"
+	"ottla/internal/registry/client"
+)
+
+// readers is the number of requests in flight while a registry is read.
+const readers = 8
+
+// FromRegistry reads a registry with GET requests. The API does not list the subjects that have settings
+// but no version, so the result lacks them.
+func FromRegistry(ctx context.Context, registry client.Client) (*Snapshot, error) {
+	return read(ctx, registry, nil)
+}
+
+type reader struct {
+	registry client.Client
+	mu       sync.Mutex // guards snapshot
+	snapshot *Snapshot
+}
+
+// read also asks for the settings of the scopes in extra.
+func read(ctx context.Context, registry client.Client, extra []string) (*Snapshot, error) {
+	r := &reader{registry: registry, snapshot: newSnapshot()}
+	contexts, subjects, err := r.list(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list the subjects: %w", err)
+	}
+	if err := inParallel(ctx, subjects, r.readVersions); err != nil {
+		return nil, err
+	}
+	if err := inParallel(ctx, sortedSet(slices.Concat(contexts, subjects, extra)), r.readSettings); err != nil {
+		return nil, err
+	}
+	return r.snapshot, nil
+}
+
+func (r *reader) list(ctx context.Context) (contexts, subjects []string, err error) {
+	if subjects, err = r.registry.Subjects(ctx, "", true); err != nil {
+		return nil, nil, err
+	}
+	names, err := r.registry.Contexts(ctx)
+	if lacks(err) {
+		return []string{""}, subjects, nil
+	} else if err != nil {
+		return nil, nil, err
+	}
+	contexts = []string{"", globalScope}
+	for _, name := range names {
+		if scope := api.JoinSubject(name, ""); scope != "" {
+			more, err := r.registry.Subjects(ctx, scope, true)
+			if err != nil {
+				return nil, nil, err
+			}
+			contexts, subjects = append(contexts, scope), append(subjects, more...)
+		}
+	}
+	return contexts, sortedSet(subjects), nil
+}
+
+func (r *reader) readVersions(ctx context.Context, subject string) error {
+	all, err := r.registry.Versions(ctx, subject, true)
+	if err != nil && api.CodeOf(err) != api.SubjectNotFound { // Karapace lists subjects that have only settings
+		return err
+	}
+	live, err := r.registry.Versions(ctx, subject, false)
+	if err != nil && api.CodeOf(err) != api.SubjectNotFound {
+		return err
+	}
+	for _, version := range all {
+		v, err := r.registry.Version(ctx, subject, version)
+		if err != nil {
+			return fmt.Errorf("version %d: %w", version, err)
+		}
+		if v.ID == nil {
+			return fmt.Errorf("version %d has no id", version)
+		}
+		v.Subject, v.Version, v.Deleted = subject, version, !slices.Contains(live, version)
+		r.mu.Lock()
+		r.snapshot.add(v)
+		r.mu.Unlock()
+	}
+	return nil
+}
+
+func (r *reader) readSettings(ctx context.Context, scope string) error {
+	config, err := r.registry.Config(ctx, scope, false)
+	if err != nil && !lacks(err) {
+		return err
+	}
+	mode, err := r.registry.Mode(ctx, scope, false)
+	if err != nil && !lacks(err) {
+		return err
+	}
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if config != (api.Config{}) {
+		r.snapshot.configs[scope] = config
+	}
+	// These two scopes answer with the default if they have no mode.
+	if mode != "" && (mode != api.ReadWrite || scope != "" && scope != globalScope) {
+		r.snapshot.modes[scope] = mode
+	}
+	return nil
+}
+
+// lacks reports whether a registry does not have a route, as older ones have no modes or contexts.
+func lacks(err error) bool {
+	code := api.CodeOf(err)
+	return code.Status() == http.StatusNotFound || code == api.MethodNotAllowed || code == api.InvalidSubject
+}
+
+// inParallel calls read for each scope, and stops at the first error.
+func inParallel(ctx context.Context, scopes []string, read func(context.Context, string) error) error {
+	ctx, fail := context.WithCancelCause(ctx)
+	defer fail(nil)
+	var wg sync.WaitGroup
+	for first := range readers {
+		wg.Go(func() {
+			for i := first; i < len(scopes) && ctx.Err() == nil; i += readers {
+				if err := read(ctx, scopes[i]); err != nil {
+					fail(fmt.Errorf("%s: %w", Describe(scopes[i]), err))
+				}
+			}
+		})
+	}
+	wg.Wait()
+	return context.Cause(ctx)
+}
