@@ -6,10 +6,12 @@ import (
 	"unicode/utf8"
 
 	"ottla/internal/registry/avro"
+	"ottla/internal/registry/jsonschema"
 	"ottla/internal/registry/schema"
 )
 
 var parsers = map[schema.Type]func(schema.Source) (schema.Schema, error){
+	schema.JSON: jsonschema.Parse,
 	schema.Avro: avro.Parse,
 }
 

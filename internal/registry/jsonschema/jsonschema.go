@@ -1,0 +1,97 @@
+// Package jsonschema is the registry's JSON format: JSON Schema drafts 4, 6, 7, 2019-09 and 2020-12. A schema
+// whose $schema names none of them is draft 7.
+//
+// A $ref leads into the schema or one of its references, by name or $id. The package opens no file or URL.
+// A $ref to a draft's metaschema allows any value. The keywords format, contentEncoding and contentMediaType
+// are not checked. Of two properties with one name, the last counts.
+//
+// Patterns have RE2's syntax, with lookahead, lookbehind and \u escapes. A schema with another of Java's
+// constructs, such as a backreference, registers. A record that needs that pattern is refused, with the
+// reason, because skipping the pattern would pass an unchecked record as valid.
+//
+// Compatibility follows Confluent's registry, which compares two schemas keyword by keyword. Like it, the
+// check does not look into if, then, else, contains, propertyNames, patternProperties, or a $ref whose
+// target is another $ref.
+//
+// Beside the limits of package schema, a document may have 524,288 values, a number 1,000 characters, and a
+// schema 100,000 subschemas. Validation may take 100,000 steps and 200 for each byte of the record, up to 30
+// million, and a compatibility check 20 million.
+//
+// The tests compare the validator with github.com/santhosh-tekuri/jsonschema. The broker does not link that
+// library, which takes 2 MB of memory at start-up and cannot bound its work.
+package jsonschema
+
+import (
+	"bytes"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"ottla/internal/registry/schema"
+)
+
+type parsed struct {
+	text string
+	root *node
+}
+
+// Parse parses a JSON Schema with its references.
+func Parse(source schema.Source) (schema.Schema, error) {
+	document, err := readSchema(source.Text)
+	if err != nil {
+		return nil, err
+	}
+	text := string(appendValue(nil, document, asWritten))
+	if text != source.Text {
+		// Numbers can grow in the canonical text, which must be within the limits too.
+		if document, err = readSchema(text); err != nil {
+			return nil, fmt.Errorf("in the canonical text: %w", err)
+		}
+	}
+	root, err := compile(document, source)
+	if err != nil {
+		return nil, err
+	}
+	return &parsed{text: text, root: root}, nil
+}
+
+func (p *parsed) Text() string                     { return p.text }
+func (p *parsed) Identity() string                 { return p.text }
+func (p *parsed) Normalized() string               { return string(appendValue(nil, p.root.source, byUTF16)) }
+func (p *parsed) Formatted(string) (string, error) { return p.text, nil }
+
+func (p *parsed) Message(name string) ([]int, error) {
+	if name != "" {
+		return nil, fmt.Errorf("a JSON schema has no message %.100q: only Protobuf has messages", name)
+	}
+	return nil, nil
+}
+
+func (p *parsed) Validate(payload []byte, _ []int) error {
+	if len(payload) > schema.MaxDecodedBytes {
+		return fmt.Errorf("%w: the record has more than %d bytes", schema.ErrLimit, schema.MaxDecodedBytes)
+	}
+	return validate(p.root, string(payload))
+}
+
+// Decode also returns a record that needs an unsupported pattern, so that people can read what is stored.
+func (p *parsed) Decode(payload []byte, _ []int) ([]byte, error) {
+	if err := p.Validate(payload, nil); err != nil && !errors.Is(err, errUnsupportedPattern) {
+		return nil, err
+	}
+	return compact(payload)
+}
+
+// Encode keeps every property. The schema decides whether it allows those that it does not name.
+func (p *parsed) Encode(document []byte, _ []int) ([]byte, error) {
+	if err := p.Validate(document, nil); err != nil {
+		return nil, err
+	}
+	return compact(document)
+}
+
+func compact(document []byte) ([]byte, error) {
+	var b bytes.Buffer
+	err := json.Compact(&b, document)
+	return b.Bytes(), err
+}
