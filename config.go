@@ -37,6 +37,9 @@ type Config struct {
 	// Storage is the object store of tiered topics: file:///DIR or s3://BUCKET/PREFIX. Empty means
 	// ottla.storage.url of Properties, else the directory ottla.objects in the data directory.
 	Storage string
+	// Registry is a HOST:PORT that serves the schema registry at its root, besides /registry/ on HTTP. Empty
+	// means ottla.registry.address of Properties, else no such port.
+	Registry string
 	// Properties are Kafka's broker configs by name. Blanks around names, values and list items are
 	// ignored, and ${file:PATH:KEY} and ${env:NAME} are resolved. An invalid value is an error, and so
 	// is a security setting that cannot be enforced. A name that has no effect is logged.

@@ -74,6 +74,9 @@ func (n *Node) ListenerAddr(name string) net.Addr {
 // HTTPAddr is the address of the HTTP server, or nil if there is none.
 func (n *Node) HTTPAddr() net.Addr { return n.running.HTTPAddr() }
 
+// RegistryAddr is the address of the schema registry's own port, or nil if it has none.
+func (n *Node) RegistryAddr() net.Addr { return n.running.RegistryAddr() }
+
 // ConsoleURL is where a browser on this machine finds the web console, or "" if it is off.
 func (n *Node) ConsoleURL() string { return n.running.ConsoleURL() }
 

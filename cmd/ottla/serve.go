@@ -69,6 +69,8 @@ error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at onc
 	c.Flags().StringVar(&f.secretFile, "secret-file", "",
 		"`FILE` with the cluster's secret: a copy of cluster.secret from a node's data directory (default: the "+
 			"secret in $OTTLA_SECRET)")
+	c.Flags().StringVar(&f.node.Registry, "registry", "",
+		"turn the schema registry on, and also serve it at the root of this `HOST:PORT`, such as :8081")
 	c.Flags().StringVar(&f.node.Storage, "storage", "",
 		"`URL` of the object store for tiered topics: file:///DIR or s3://BUCKET/PREFIX (default: "+
 			"ottla.storage.url, or else ottla.objects in the data directory)")
@@ -188,6 +190,9 @@ func (f *serveFlags) run(c *cobra.Command) error {
 	fmt.Fprintf(c.OutOrStdout(), "listening on %s\n", n.Addr())
 	if a := n.HTTPAddr(); a != nil {
 		fmt.Fprintf(c.OutOrStdout(), "http on %s\n", a)
+	}
+	if a := n.RegistryAddr(); a != nil {
+		fmt.Fprintf(c.OutOrStdout(), "registry on %s\n", a)
 	}
 	if all := n.Listeners(); len(all) > 1 {
 		for _, l := range all {

@@ -129,7 +129,7 @@ var Rules = []Rule{
 		"a client of the cluster: it returns data for the CLI and the console to show, and knows no running node"},
 	{"internal/console", []string{"protocol", "protocol/config", "protocol/queueheader", "protocol/sharestatus",
 		"protocol/handlers", "log/batch", "internal/admin", "internal/report", "internal/storage/status",
-		"internal/registry/..."},
+		"internal/httpserver", "internal/registry/..."},
 		"a client of the cluster with its user's permissions, so it must not see a node's state"},
 	{"internal/bootstrap", []string{"protocol", "protocol/config", "controller/sabotage"},
 		"decisions without I/O, which a node and the simulator both run"},

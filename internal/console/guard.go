@@ -2,11 +2,9 @@ package console
 
 import (
 	"net/http"
-	"net/netip"
-	"net/url"
-	"slices"
-	"strings"
 	"time"
+
+	"ottla/internal/httpserver"
 )
 
 // securityHeaders go with every response. The policy allows no inline script or style, so markup
@@ -31,7 +29,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	control, deadline := http.NewResponseController(w), time.Now().Add(transferTimeout)
 	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline) // they fail if the browser has gone
 	switch {
-	case !c.knowsHost(r.Host):
+	case !httpserver.KnowsHost(c.Hosts, r.Host):
 		http.Error(w, "The console does not answer under this host name. Add the name to ottla.console.hosts, "+
 			"or use the node's IP address.", http.StatusMisdirectedRequest)
 	case c.origins.Check(r) != nil:
@@ -39,17 +37,4 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		c.mux.ServeHTTP(w, r)
 	}
-}
-
-// knowsHost stops DNS rebinding, in which a foreign site points its own name at this node. No site
-// can do that with an IP address or with localhost.
-func (c *Console) knowsHost(header string) bool {
-	host := strings.ToLower(strings.TrimSuffix((&url.URL{Host: header}).Hostname(), "."))
-	if _, err := netip.ParseAddr(host); err == nil || host == "localhost" {
-		return true
-	}
-	return slices.ContainsFunc(c.Hosts, func(known string) bool {
-		known = strings.ToLower(known)
-		return host == known || strings.HasPrefix(known, "*.") && strings.HasSuffix(host, known[1:])
-	})
 }

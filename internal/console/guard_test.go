@@ -14,6 +14,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/httpserver"
 	"ottla/protocol"
 )
 
@@ -114,7 +115,7 @@ func TestHostHeaders(t *testing.T) {
 		"": false, "corp.example": false, "othercorp.example": false, "localhost.other.example": false,
 		"10.0.0.1.other.example": false, "x.kafka.example": false,
 	} {
-		if c.knowsHost(host) != want {
+		if httpserver.KnowsHost(c.Hosts, host) != want {
 			t.Errorf("host %q: want %t", host, want)
 		}
 	}

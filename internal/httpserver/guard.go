@@ -91,22 +91,32 @@ func Allowed(ctx context.Context, op protocol.Operation, on protocol.Resource) b
 	return !guarded || c.allowed(op, on)
 }
 
-// admit reports whether a request may proceed, and otherwise answers it. It completes c.
-func (g *Guard) admit(w http.ResponseWriter, r *http.Request, c *caller) bool {
-	users := g.Users.Load()
-	if _, encrypted := tlsStateOf(r); !encrypted && !g.PlaintextLogin {
+// LogIn finds the user of a request. If it cannot, it returns the status and the cause for the response, whose
+// headers it has set. trusted says that the request may carry credentials without TLS.
+func (g *Guard) LogIn(w http.ResponseWriter, r *http.Request, trusted bool) (_ audit.Client, status int, cause string) {
+	users, client := g.Users.Load(), Client(r.RemoteAddr)
+	if _, encrypted := tlsStateOf(r); !encrypted && !g.PlaintextLogin && !trusted {
 		// Not 401, which would make the client send its password.
-		return Refuse(w, http.StatusForbidden, "this route needs HTTPS and a login")
+		return client, http.StatusForbidden, "this route needs HTTPS and a login"
 	}
 	if users == nil {
-		return Refuse(w, http.StatusServiceUnavailable, "the node is still starting")
+		return client, http.StatusServiceUnavailable, "the node is still starting"
 	}
-	client := Client(r.RemoteAddr)
 	if client.Principal = users.Authenticate(r, client); client.Principal == (protocol.Principal{}) {
 		w.Header().Add("WWW-Authenticate", `Basic realm="ottla", charset="UTF-8"`)
 		w.Header().Add("WWW-Authenticate", `Bearer realm="ottla"`)
-		return Refuse(w, http.StatusUnauthorized, "authentication failed")
+		return client, http.StatusUnauthorized, "authentication failed"
 	}
+	return client, 0, ""
+}
+
+// admit reports whether a request may proceed, and otherwise answers it. It completes c.
+func (g *Guard) admit(w http.ResponseWriter, r *http.Request, c *caller) bool {
+	client, status, cause := g.LogIn(w, r, false)
+	if status != 0 {
+		return Refuse(w, status, cause)
+	}
+	users := g.Users.Load()
 	c.users, c.client = users, client
 	op, resource := permissionFor(c.pattern, r)
 	if !c.allowed(op, resource) {

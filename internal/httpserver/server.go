@@ -4,6 +4,8 @@ package httpserver
 
 import (
 	"container/list"
+	"context"
+	"errors"
 	"net"
 	"net/http"
 	"time"
@@ -25,4 +27,14 @@ func New(h http.Handler) *http.Server {
 		Handler: h, MaxHeaderBytes: maxHeaderBytes, ConnState: limit.track, ConnContext: withConn,
 		ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
 	}
+}
+
+// Run serves until ctx ends, and then interrupts the requests in flight.
+func Run(ctx context.Context, s *http.Server, l net.Listener) error {
+	stop := context.AfterFunc(ctx, func() { _ = s.Close() }) // Serve reports what matters
+	defer stop()
+	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+		return err
+	}
+	return nil
 }

@@ -78,6 +78,7 @@ func (m Memory) Apply(static map[string]string) map[string]string {
 		"ottla.groups.max.bytes": 4, "ottla.group.members.max.bytes": 8,
 		"ottla.share.groups.max.bytes": 16, "ottla.transactional.ids.max.bytes": 8,
 		"ottla.storage.cache.bytes": 8, "ottla.storage.object.bytes": 32,
+		"ottla.registry.max.bytes": 8, "ottla.registry.cache.bytes": 32,
 	} {
 		if part := max(minShare, m.Limit/divisor); m.Limit > 0 && !v.IsSet(name) && part < v.Int(name) {
 			applied[name] = strconv.FormatInt(part, 10)

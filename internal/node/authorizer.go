@@ -7,6 +7,7 @@ import (
 
 	"ottla/controller/authz"
 	"ottla/controller/image"
+	"ottla/internal/httpserver"
 	"ottla/protocol/audit"
 	"ottla/protocol/config"
 	"ottla/protocol/handlers"
@@ -17,6 +18,7 @@ type accessControl struct {
 	audit      *audit.Log
 	authorizer *authz.Authorizer           // nil if authorizer.class.name is not set
 	aclSource  atomic.Pointer[imageSource] // nil until the metadata is open
+	httpGuard  *httpserver.Guard           // nil if nothing on HTTP needs a login
 }
 
 // openAuthorizer creates the audit log and, if the settings ask for one, the authorizer. Until

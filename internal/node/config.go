@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"maps"
 	"net"
 	"path"
 	"slices"
@@ -32,6 +33,7 @@ type Config struct {
 	BootstrapExpect int
 	Secret          string
 	Storage         string
+	Registry        string
 	Properties      map[string]string
 	Logger          *slog.Logger
 	FS              vfs.FS
@@ -96,7 +98,8 @@ func (c Config) resolve() (*settings, error) {
 }
 
 func (s *settings) resolveProperties() error {
-	s.resolveStorage()
+	s.setFromField(storageURLKey, s.Storage)
+	s.setFromField(registryAddressKey, s.Registry)
 	if err := s.resolveReferences(); err != nil {
 		return err
 	}
@@ -324,4 +327,15 @@ func (s *settings) checkJoin() error {
 func dialable(address string) bool {
 	host, port, err := membership.SplitAddress(address)
 	return err == nil && host != "" && port != 0
+}
+
+// setFromField makes a field of Config a property, so that it is checked and described like one.
+func (s *settings) setFromField(name, value string) {
+	if value == "" {
+		return
+	}
+	properties := map[string]string{}
+	maps.Copy(properties, s.Properties)
+	properties[name] = value
+	s.Properties = properties
 }

@@ -3,7 +3,6 @@ package node
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"net"
 	"net/http"
@@ -26,9 +25,10 @@ type httpServer struct {
 	catchUp  *catchUp                      // set before ready
 	listener net.Listener
 	mux      *http.ServeMux
-	guard    *httpserver.Guard // nil if neither the routes nor the console need a login
+	guard    *httpserver.Guard // nil if nothing needs a login
 	routes   http.Handler      // mux, or guard if the routes need a login
 	server   *http.Server
+	registry *registryHTTP
 
 	console      atomic.Pointer[console.Console] // nil until the node admits clients
 	consoleOff   string                          // why there is no console, or ""
@@ -58,8 +58,10 @@ func listenHTTP(
 	return h, nil
 }
 
-func (h *httpServer) onLoopback() bool {
-	address, ok := h.listener.Addr().(*net.TCPAddr)
+func (h *httpServer) onLoopback() bool { return isLoopback(h.listener.Addr()) }
+
+func isLoopback(a net.Addr) bool {
+	address, ok := a.(*net.TCPAddr)
 	return ok && address.IP.IsLoopback()
 }
 
@@ -128,14 +130,4 @@ func metadataHandler(id protocol.BrokerID, images imageSource) http.HandlerFunc 
 			Hash       string            `json:"hash"`
 		}{id, img.Offset(), img.Term(), img.ControllerID(), img.Hash()})
 	}
-}
-
-// run serves until ctx ends.
-func (h *httpServer) run(ctx context.Context) error {
-	stop := context.AfterFunc(ctx, func() { _ = h.server.Close() }) // interrupts a scrape at worst
-	defer stop()
-	if err := h.server.Serve(h.listener); !errors.Is(err, http.ErrServerClosed) {
-		return err
-	}
-	return nil
 }

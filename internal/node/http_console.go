@@ -83,8 +83,12 @@ func (n *Node) ownHosts() (hosts []string) {
 	return hosts
 }
 
-// ServeHTTP gives the console its paths, for which it has guards of its own, and the rest to routes.
+// ServeHTTP gives the console and the registry their paths, which they guard themselves, and the rest to routes.
 func (h *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if strings.HasPrefix(r.URL.Path+"/", registryPath+"/") {
+		h.registry.serve(w, r, registryPath)
+		return
+	}
 	if r.URL.Path != "/" && !strings.HasPrefix(r.URL.Path+"/", console.Prefix) {
 		h.routes.ServeHTTP(w, r)
 		return

@@ -29,24 +29,33 @@ func (n *Node) guardHTTP() {
 			"address", h.listener.Addr().String())
 	}
 	guarded := mode == "on" || mode != "off" && exposed
-	if !guarded && (!n.secured() || h.consoleOff != "") {
+	if !guarded && (!n.secured() || h.consoleOff != "") && h.registry.guard == nil {
 		return
 	}
-	h.guard = &httpserver.Guard{Mux: h.mux, PlaintextLogin: v.Bool(httpPlaintextLoginKey)}
+	h.guard = n.sharedGuard()
+	h.guard.Mux = h.mux
 	h.listener = h.guard.Listen(h.listener)
 	if guarded {
 		h.routes = h.guard
 	}
 }
 
+// sharedGuard returns the one guard of the HTTP address and the registry's port.
+func (n *Node) sharedGuard() *httpserver.Guard {
+	if n.httpGuard == nil {
+		n.httpGuard = &httpserver.Guard{PlaintextLogin: n.static().Bool(httpPlaintextLoginKey)}
+	}
+	return n.httpGuard
+}
+
 // admitHTTPUsers gives the guard the certificate, users and ACLs of the Kafka listeners. If no user
 // can log in, the start continues, because a file written for Kafka says nothing about HTTP.
 func (n *Node) admitHTTPUsers(context.Context) error {
-	if n.http == nil || n.http.guard == nil {
+	if n.httpGuard == nil {
 		return nil
 	}
 	users := &httpserver.Users{Logins: n.security.logins, Authorizer: n.authorizer, Audit: n.audit}
-	guarded := n.http.routes == n.http.guard
+	guarded := n.http != nil && n.http.routes == n.httpGuard
 	route, err := n.httpRoute()
 	if err != nil && guarded {
 		return err
@@ -69,7 +78,7 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 	switch {
 	case len(users.Logins) == 0 && !certificateUsers:
 		err = errors.New("no listener has SASL or ssl.client.auth, so there are no users")
-	case err != nil && !n.http.guard.PlaintextLogin:
+	case err != nil && !n.httpGuard.PlaintextLogin:
 		err = fmt.Errorf("%w, or allow passwords without TLS with %s=true", err, httpPlaintextLoginKey)
 	default:
 		err = nil
@@ -81,7 +90,10 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 		n.Logger.Warn("the HTTP address serves only /healthz and /readyz, because nobody can log in: fix the cause, "+
 			"use a loopback address, or set "+httpSecurityKey+"=off", "cause", err)
 	}
-	n.http.guard.Users.Store(users)
+	if err != nil && n.registry.http.chosen {
+		n.Logger.Warn("clients on other hosts cannot log in to the schema registry", "cause", err)
+	}
+	n.httpGuard.Users.Store(users)
 	return nil
 }
 

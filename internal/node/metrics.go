@@ -37,7 +37,8 @@ type metrics struct {
 	transactions *txn.Metrics
 	shareState   *runtime.Metrics // nil on a controller-only node
 	catalog      *runtime.Metrics // likewise
-	certs        *certs.Metrics   // nil until a key store is loaded
+	schemas      *runtime.Metrics
+	certs        *certs.Metrics // nil until a key store is loaded
 }
 
 func newMetrics() *metrics {

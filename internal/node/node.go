@@ -44,6 +44,7 @@ type Node struct {
 	store      *log.Store
 	metadata   metadataSource
 	controller *controller.Controller // the same as metadata; nil on a broker-only node
+	registry   schemaRegistry
 	brokerRole
 	accessControl
 }
@@ -87,7 +88,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 		n.checkStorage, n.openAuthorizer, n.openHTTP, n.identify, n.guardRecovery, n.deriveSettings, n.openSecurity,
 		n.admitHTTPUsers, n.watchKeyStores, n.listen, n.discover, n.openStore, n.openComponents, n.openHandlers,
 		n.lookForRecovery, n.register, n.warnAboutACLs, n.awaitSuccessors, n.admitClients, n.startJournal,
-		n.openConsole,
+		n.admitRegistryClients, n.openConsole,
 	} {
 		err := ctx.Err()
 		if err == nil {

@@ -136,7 +136,7 @@ func (r *reporter) loadFailures() (all []report.LoadFailure) {
 	}
 	m := r.metrics
 	failures := slices.Concat(m.groups.LoadFailures(), m.transactions.LoadFailures(), m.shareState.LoadFailures(),
-		m.catalog.LoadFailures())
+		m.catalog.LoadFailures(), m.schemas.LoadFailures())
 	for _, f := range failures {
 		all = append(all, report.LoadFailure{Topic: f.Topic, Partition: f.Partition, Cause: f.Err.Error()})
 	}

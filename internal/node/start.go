@@ -15,6 +15,7 @@ import (
 	"ottla/controller/membership"
 	"ottla/controller/recovery"
 	"ottla/group/txn"
+	"ottla/internal/httpserver"
 	"ottla/internal/limits"
 	"ottla/log"
 	"ottla/log/purgatory"
@@ -31,16 +32,22 @@ import (
 // undoes it with onClose.
 
 func (n *Node) openHTTP(ctx context.Context) (err error) {
-	if n.HTTP == "" {
-		return nil
-	}
-	if n.http, err = listenHTTP(ctx, n.HTTP, n.metrics.handler(), n.static().Bool("ottla.pprof"), n.FS); err != nil {
+	if err := n.checkRegistrySettings(); err != nil {
 		return err
 	}
-	n.http.startingText = n.startingText
-	n.guardHTTP()
-	n.run("http", n.http.run)
-	return nil
+	if n.HTTP != "" {
+		n.http, err = listenHTTP(ctx, n.HTTP, n.metrics.handler(), n.static().Bool("ottla.pprof"), n.FS)
+		if err != nil {
+			return err
+		}
+	}
+	n.registry.http = n.newRegistryHTTP()
+	if h := n.http; h != nil {
+		h.startingText, h.registry = n.startingText, n.registry.http
+		n.guardHTTP()
+		n.run("http", func(ctx context.Context) error { return httpserver.Run(ctx, h.server, h.listener) })
+	}
+	return n.listenRegistry(ctx)
 }
 
 // deriveSettings checks the properties against each other and against the host's limits, and adds
@@ -188,6 +195,7 @@ func (n *Node) openComponents(context.Context) error {
 			return err
 		}
 	}
+	n.openRegistry()
 	n.metadata.Subscribe(n.configs.subscriber(n.store, n.server, n.listeners, n.Logger))
 	n.followKeyStores()
 	n.metadata.Subscribe(n.member.Peers.Apply)
@@ -235,6 +243,7 @@ func (n *Node) openHandlers(context.Context) error {
 		o.Shares, o.Nodes.ShareCoordinator = n.shares, n.shareState.coordinator
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
 		o.Storage, o.Nodes.Catalog = n.storage.service, n.storage.catalog.coordinator
+		o.Registry = n.registry.service
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
 	}
 	if n.has(protocol.RoleController) {

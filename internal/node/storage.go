@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"maps"
 	"math/rand/v2"
 	"path"
 	"slices"
@@ -45,17 +44,6 @@ type tieredStorage struct {
 
 	uploads *optionalTask // the uploader and the cache
 	journal *optionalTask
-}
-
-// resolveStorage makes Config.Storage a property, so that it is checked and described like one.
-func (s *settings) resolveStorage() {
-	if s.Storage == "" {
-		return
-	}
-	properties := map[string]string{}
-	maps.Copy(properties, s.Properties)
-	properties[storageURLKey] = s.Storage
-	s.Properties = properties
 }
 
 // isStoragePluginSetting reports whether a property is for the plugins of Kafka's tiered storage.

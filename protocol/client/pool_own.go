@@ -29,6 +29,12 @@ func (p *Pool) CallOwn(ctx context.Context, to protocol.BrokerID, key, version i
 	return reply, err
 }
 
+// Connect waits until there is a connection to a broker. A caller that gets an error knows that it has sent nothing.
+func (p *Pool) Connect(ctx context.Context, to protocol.BrokerID) error {
+	_, err := p.connection(ctx, p.link(linkKey{to: to}))
+	return err
+}
+
 // connection waits for a link's connection, or for the next attempt to open it to fail.
 func (p *Pool) connection(ctx context.Context, l *link) (*Conn, error) {
 	type result struct {

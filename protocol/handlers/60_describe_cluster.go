@@ -12,6 +12,7 @@ package handlers
 // Differs from Apache Kafka: the controller that a broker names is the node that leads the metadata quorum if that is a broker too, where Kafka names any live broker.
 // A request with protocol.ReportTag gets the node's report instead (report.go).
 // With protocol.ContactTag, a broker also says whether it is in contact with the quorum (contact.go).
+// protocol.RegistryTag carries a request to the schema registry (10008_registry.go).
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,6 +31,9 @@ func describeCluster(r *request, req *kmsg.DescribeClusterRequest) kmsg.Response
 	}
 	if r.tellTieredTopics(req, resp) {
 		return resp
+	}
+	if r.askRegistry(req, resp) {
+		return nil
 	}
 	if body, command, ok := storageRequest(req); ok && r.Storage != nil {
 		return r.askStorage(body, command, resp)

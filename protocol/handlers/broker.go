@@ -178,6 +178,8 @@ type Options struct {
 	Report func(history bool) ([]byte, error)
 	// Storage is the broker's tiered storage; nil: its tagged fields are ignored.
 	Storage Storage
+	// Registry is the schema registry; nil: protocol.RegistryTag is ignored.
+	Registry Registry
 	// OutOfContact returns how long the node has been without a leader of the metadata quorum, or 0.
 	// With nil, protocol.ContactTag is ignored.
 	OutOfContact func() time.Duration

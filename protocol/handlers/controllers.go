@@ -48,7 +48,7 @@ func (r *request) describeControllers(img *image.Image, resp *kmsg.DescribeClust
 func (o Options) ForControllerListener() Options {
 	o.Roles = protocol.RoleController
 	o.Partitions, o.Groups, o.Explainer, o.Transactions, o.Telemetry = nil, nil, nil, nil, nil
-	o.Shares = nil
+	o.Shares, o.Registry = nil, nil
 	return o
 }
 

@@ -62,6 +62,8 @@ func nodeTable() []row {
 		direct(peer.KeyReplicate, ours(peer.KeyReplicate), onPeers, replicateFrame, later, open(proved), (*Handlers).replicate).when(hasNodes),
 		direct(peer.KeyCatalog, ours(peer.KeyCatalog), onPeers, catalogFrame, later, open(proved),
 			(*Handlers).catalog).when(hasCatalog),
+		direct(peer.KeyRegistry, ours(peer.KeyRegistry), onPeers, forwardFrame, later, open(proved),
+			(*Handlers).registry).when(hasRegistry),
 	}
 }
 

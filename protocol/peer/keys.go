@@ -16,6 +16,8 @@ const (
 	KeyReplicate int16 = 10_005
 	// KeyCatalog brings a request to the catalog of tiered storage. Key 10006 is reserved.
 	KeyCatalog int16 = 10_007
+	// KeyRegistry brings a request to the coordinator of the schema registry.
+	KeyRegistry int16 = 10_008
 
 	// FirstKey is where the range of our own begins; KeysEnd is one past the last of its consecutive keys.
 	FirstKey = KeyHello
@@ -46,7 +48,7 @@ type KeyVersions struct{ Key, Min, Max int16 }
 func Versions() []KeyVersions {
 	return []KeyVersions{
 		{KeyHello, 0, ActAsVersion}, {KeyRaft, 0, 0}, {KeyForward, 0, 0}, {KeyJoin, 0, 0}, {KeyCommitted, 0, 0},
-		{KeyReplicate, 0, TieredReplicateVersion}, {KeyCatalog, 0, 0},
+		{KeyReplicate, 0, TieredReplicateVersion}, {KeyCatalog, 0, 0}, {KeyRegistry, 0, 0},
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"crypto/md5"
 	"encoding/binary"
 	"fmt"
+	"strings"
 
 	"ottla/internal/registry/schema"
 )
@@ -69,4 +70,12 @@ func (c Content) ComputeGUID() schema.GUID {
 		b = binary.BigEndian.AppendUint32(append(b, r.Name+r.Subject...), uint32(r.Version))
 	}
 	return md5.Sum(c.RuleSet.appendHashed(c.Metadata.appendHashed(b)))
+}
+
+// DifferenceMessage returns an element of Verdict.Messages, in the form that Confluent's registry has.
+func DifferenceMessage(d schema.Difference) string {
+	if d.Path != "" {
+		d.Detail = fmt.Sprintf("%s (at path '%s')", strings.TrimSuffix(d.Detail, "."), d.Path)
+	}
+	return fmt.Sprintf("{errorType:'%s', description:'%s'}", d.Kind, d.Detail)
 }

@@ -1,0 +1,51 @@
+package rest
+
+import (
+	"strings"
+
+	"ottla/internal/registry/api"
+	"ottla/protocol"
+)
+
+// Access is the permissions of a request's user.
+type Access interface {
+	Allowed(protocol.Operation, protocol.Resource) bool
+	// Denied records that the request fails for lack of a permission.
+	Denied(protocol.Operation, protocol.Resource)
+}
+
+// Permission returns the ACL that an operation on a subject needs. The subjects T-key and T-value of any
+// context follow the topic T. All others follow the cluster, where Alter stands for Write and Delete.
+func Permission(op protocol.Operation, subject string) (protocol.Operation, protocol.Resource) {
+	_, name := api.SplitSubject(subject)
+	for _, suffix := range []string{"-key", "-value"} {
+		if topic, ok := strings.CutSuffix(name, suffix); ok && topic != "" {
+			return op, protocol.Resource{Type: protocol.ResourceTopic, Name: topic}
+		}
+	}
+	if op == protocol.OpWrite || op == protocol.OpDelete {
+		op = protocol.OpAlter
+	}
+	return op, protocol.Cluster
+}
+
+func (c *Call) mayRead(subject string) bool {
+	return c.env.Access.Allowed(Permission(protocol.OpDescribe, subject))
+}
+
+// require fails unless the user may do op with a subject, or with the whole registry for "".
+func (c *Call) require(op protocol.Operation, subject string) error {
+	op, on := Permission(op, subject)
+	if c.env.Access.Allowed(op, on) {
+		return nil
+	}
+	c.env.Access.Denied(op, on)
+	what, resource := "This request", "the cluster"
+	if subject != "" {
+		what = "This request for subject '" + subject + "'"
+	}
+	if on != protocol.Cluster {
+		resource = "the topic " + on.Name
+	}
+	return api.Errorf(api.Forbidden, "%s needs the permission %s on %s.", what, op.Name(), resource)
+}

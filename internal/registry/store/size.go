@@ -1,0 +1,52 @@
+package store
+
+// This file estimates the memory of the state, for ottla.registry.max.bytes.
+
+import "ottla/internal/registry/api"
+
+// entryBytes is the cost of a small value under a name, with its share of the maps.
+func entryBytes(name string) int64 { return 200 + int64(len(name)) }
+
+func (s *Schema) bytes() int64 {
+	n := 2*entryBytes(s.Context) + int64(len(s.Text)) + contractBytes(s.Metadata, s.RuleSet)
+	for _, r := range s.References {
+		n += entryBytes(r.Subject) + stringBytes(r.Name)
+	}
+	return n
+}
+
+func settingsBytes(s api.Settings) int64 {
+	return stringBytes(s.Alias, s.CompatibilityGroup) + contractBytes(s.DefaultMetadata, s.DefaultRuleSet) +
+		contractBytes(s.OverrideMetadata, s.OverrideRuleSet)
+}
+
+func contractBytes(m *api.Metadata, rules *api.RuleSet) (n int64) {
+	if m != nil {
+		n += pairBytes(m.Properties) + stringBytes(m.Sensitive...)
+		for path, tags := range m.Tags {
+			n += entryBytes(path) + stringBytes(tags...)
+		}
+	}
+	if rules != nil {
+		n += entryBytes(rules.EnableAt)
+	}
+	for _, r := range rules.Rules() {
+		n += stringBytes(r.Name, r.Doc, r.Kind, r.Mode, r.Type, r.Expr, r.OnSuccess, r.OnFailure) +
+			stringBytes(r.Tags...) + pairBytes(r.Params)
+	}
+	return n
+}
+
+func pairBytes(pairs map[string]string) (n int64) {
+	for key, value := range pairs {
+		n += stringBytes(key, value)
+	}
+	return n
+}
+
+func stringBytes(all ...string) (n int64) {
+	for _, s := range all {
+		n += 32 + int64(len(s))
+	}
+	return n
+}
