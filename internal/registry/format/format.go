@@ -7,12 +7,14 @@ import (
 
 	"ottla/internal/registry/avro"
 	"ottla/internal/registry/jsonschema"
+	"ottla/internal/registry/protobuf"
 	"ottla/internal/registry/schema"
 )
 
 var parsers = map[schema.Type]func(schema.Source) (schema.Schema, error){
-	schema.JSON: jsonschema.Parse,
-	schema.Avro: avro.Parse,
+	schema.JSON:     jsonschema.Parse,
+	schema.Avro:     avro.Parse,
+	schema.Protobuf: protobuf.Parse,
 }
 
 // Parse parses a schema. Its error names the place of the mistake.

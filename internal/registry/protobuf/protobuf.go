@@ -1,0 +1,94 @@
+// Package protobuf is the Protobuf format of the schema registry: proto2, proto3 and editions, as .proto text or
+// as a FileDescriptorProto in base64.
+//
+// Confluent's registry accepts much that protoc refuses, such as undeclared options and written-out map entries,
+// and its canonical text keeps the author's spelling of names and options. So protocompile only parses. Both forms
+// become one tree (model.go), which this package links, prints and compares, and by which it reads records.
+//
+// A new schema must define every type that it uses, and give each field a valid number and a name of its own. The
+// files google/protobuf/*, google/type/*, confluent/meta.proto and confluent/type/* are built in; a reference that
+// defines the same types takes precedence.
+//
+// Records follow Protobuf's JSON mapping with the .proto field names, in the order of their numbers. A scalar
+// without presence is shown even if it is zero, so that a search finds it. A record may have fields that the schema
+// lacks, which Decode leaves out. It is invalid if a known field has the wrong wire type, a required field is
+// missing, or a string that must be UTF-8 is not.
+//
+// Besides the limits of package schema, a name has at most 1,024 bytes with its package, the canonical text must
+// fit schema.MaxTextBytes too, and a budget bounds each parse, comparison and conversion (limits.go).
+package protobuf
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"ottla/internal/registry/schema"
+)
+
+// parsed implements schema.Schema.
+type parsed struct {
+	*symbols
+	root *file
+	text string
+}
+
+// Parse parses a schema. The schema and each dependency may be in either form.
+func Parse(source schema.Source) (schema.Schema, error) {
+	l := linker{symbols: newSymbols(builtins), budget: parseBudget}
+	for _, d := range source.Dependencies {
+		f, err := l.load(d.Name, d.Text)
+		if err != nil {
+			return nil, fmt.Errorf("reference %q: %w", d.Name, err)
+		}
+		l.files[d.Name] = f
+	}
+	l.strict = source.Strict
+	s, err := parseRoot(l, source.Text)
+	if err != nil {
+		return nil, err
+	}
+	// Other nodes see only the canonical text, so it has to parse, and it decides what the schema means.
+	if s.text != source.Text {
+		if s, err = parseRoot(l, s.text); err != nil {
+			return nil, fmt.Errorf("in the canonical text of the schema: %w", err)
+		}
+	}
+	return s, nil
+}
+
+// parseRoot leaves the caller's linker unchanged.
+func parseRoot(l linker, text string) (*parsed, error) {
+	l.symbols = l.clone()
+	root, err := l.load("", text)
+	if err != nil {
+		return nil, err
+	}
+	s := &parsed{symbols: l.symbols, root: root}
+	switch s.text = s.print(canonical); {
+	case s.text == "":
+		return nil, errors.New("the schema is empty")
+	case len(s.text) > schema.MaxTextBytes:
+		return nil, fmt.Errorf("%w: the schema's canonical text has more than %d bytes",
+			schema.ErrLimit, schema.MaxTextBytes)
+	}
+	return s, nil
+}
+
+func (s *parsed) Text() string       { return s.text }
+func (s *parsed) Identity() string   { return s.print(identity) }
+func (s *parsed) Normalized() string { return s.print(normalized) }
+
+func (s *parsed) Formatted(format string) (string, error) {
+	switch strings.ToLower(format) {
+	case "ignore_extensions":
+		return s.print(withoutExtensions), nil
+	case "serialized":
+		b, err := proto.Marshal(s.fileDescriptor(s.root))
+		return base64.StdEncoding.EncodeToString(b), err
+	}
+	return s.text, nil
+}
