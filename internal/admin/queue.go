@@ -27,8 +27,8 @@ type Queue struct {
 	Partitions []QueuePartition  `json:"partitions"`
 
 	DeadLetterTopic string `json:"dead_letter_topic,omitempty"`
-	// DeadLetters is the number of offsets in the dead-letter topic that no redrive of this queue has
-	// passed. It is nil without such a topic, or if the caller may not describe it.
+	// DeadLetters is the number of offsets in the dead-letter topic that this queue has neither redriven nor
+	// discarded. It is nil without such a topic, or if the caller may not describe it.
 	DeadLetters *int64 `json:"dead_letters"`
 	// Warnings say which parts could not be read.
 	Warnings []string `json:"warnings,omitempty"`
@@ -105,7 +105,7 @@ func DescribeQueue(ctx context.Context, cl *kgo.Client, name string) (*Queue, er
 	}
 	q.DeadLetters = new(int64)
 	for _, s := range pending {
-		*q.DeadLetters += s.end - s.next
+		*q.DeadLetters += s.count()
 	}
 	return q, nil
 }

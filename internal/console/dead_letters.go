@@ -6,6 +6,8 @@ import (
 	"ottla/internal/admin"
 )
 
+const deadLettersPath = "/console/queue/dead-letters"
+
 func redriveKey(queue string) string { return "redrive " + queue }
 
 type deadLetterRow struct {
@@ -13,69 +15,132 @@ type deadLetterRow struct {
 	Key, Value preview
 }
 
-// showDeadLetters lists the oldest dead letters that have not been sent back. The records page of the
-// dead-letter topic has the later ones.
+// deadLetterList is one page of the dead letters that were neither sent back nor discarded.
+type deadLetterList struct {
+	Queue      *admin.Queue
+	Rows       []deadLetterRow
+	Next       string // the URL of the dead letters after Rows
+	Unreadable *problem
+	Job        *jobStatus
+}
+
+// showDeadLetters reads the parameters from, the first letter of the page, and all, which selects the rows.
 func showDeadLetters(r *request) error {
 	g, err := r.findQueue()
 	if err != nil {
 		return err
 	}
-	q, err := admin.DescribeQueue(r.ctx, r.client, g.Group)
+	list := &deadLetterList{Job: r.jobStatus(redriveKey(g.Group))} // first, so that the counts are no older
+	if list.Queue, err = admin.DescribeQueue(r.ctx, r.client, g.Group); err != nil {
+		return err
+	}
+	if list.Queue.DeadLetterTopic != "" {
+		end, err := r.beginScan()
+		if err == nil {
+			defer end() // the records stay in memory until the page is written
+			err = r.fillDeadLetters(list)
+		}
+		list.Unreadable = r.problemOf(err)
+	}
+	return renderGroup(r, queuesSection, "queue_dead_letters", g, list)
+}
+
+func (r *request) fillDeadLetters(list *deadLetterList) error {
+	from, ok := admin.ParseLetterID(r.arg("from"))
+	if !ok && r.arg("from") != "" {
+		return badInput("The position in this link is damaged. Open the tab Dead letters again.")
+	}
+	letters, err := admin.DeadLetters(r.ctx, r.client, list.Queue.Name, from, pageSize+1)
 	if err != nil {
 		return err
 	}
-	body := struct {
-		Queue      *admin.Queue
-		Rows       []deadLetterRow
-		Next       string // the URL of the dead letters after Rows
-		Unreadable *problem
-		Job        *jobStatus
-	}{Queue: q, Job: r.jobStatus(redriveKey(g.Group))}
-	var letters []admin.DeadLetter
-	if q.DeadLetterTopic != "" {
-		var end func()
-		if end, err = r.beginScan(); err == nil {
-			defer end() // the records stay in memory until the page is written
-			letters, err = admin.DeadLetters(r.ctx, r.client, g.Group, pageSize+1)
-		}
-		body.Unreadable = r.problemOf(err)
+	if len(letters) > pageSize {
+		list.Next = link(deadLettersPath, "name", list.Queue.Name, "from", letters[pageSize].ID())
+		letters = letters[:pageSize]
 	}
-	for i, l := range letters {
-		if i == pageSize {
-			body.Next = link("/console/topic/records", "name", l.Record.Topic, "partition", l.Record.Partition,
-				"offset", l.Record.Offset)
-			break
-		}
-		body.Rows = append(body.Rows,
+	for _, l := range letters {
+		list.Rows = append(list.Rows,
 			deadLetterRow{l, previewOf(l.Record.Key, previewBytes), previewOf(l.Record.Value, previewBytes)})
 	}
-	return renderGroup(r, queuesSection, "queue_dead_letters", g, body)
+	return nil
 }
 
 // redrive sends back at most as many dead letters as the page showed to be waiting.
 func redrive(r *request) error {
-	name := r.arg("name")
-	target := link("/console/queue/dead-letters", "name", name)
 	most, err := parseInt("The number of dead letters", r.field("count"), 1, 1<<53)
 	if err != nil {
 		return err
 	}
-	err = r.confirm(confirmation{
-		Section: "queues", Title: "Redrive " + plural(most, "dead letter") + "?", Button: "Redrive",
+	return r.startRedrive(most, admin.RedriveOptions{Max: most})
+}
+
+// handleChosenLetters sends back or, with the field discard, discards the selected dead letters.
+func handleChosenLetters(r *request) error {
+	var chosen []admin.LetterID
+	for _, text := range r.http.PostForm["letter"] {
+		id, ok := admin.ParseLetterID(text)
+		if !ok || len(chosen) == pageSize {
+			return badInput("Select at most %d dead letters from the list.", pageSize)
+		}
+		chosen = append(chosen, id)
+	}
+	switch {
+	case len(chosen) == 0:
+		return badInput("Select at least one dead letter.")
+	case r.field("discard") != "":
+		return r.startDiscard(chosen)
+	}
+	return r.startRedrive(int64(len(chosen)), admin.RedriveOptions{Chosen: chosen})
+}
+
+func (r *request) startRedrive(count int64, o admin.RedriveOptions) error {
+	name := r.arg("name")
+	target := link(deadLettersPath, "name", name, "from", r.arg("from"))
+	err := r.confirm(confirmation{
+		Section: "queues", Title: "Redrive " + plural(count, "dead letter") + "?", Button: "Redrive",
 		Text: admin.RedriveWarning, Cancel: target,
 	})
 	if err != nil {
 		return err
 	}
 	return r.startJob(redriveKey(name), target, "Sending the dead letters back.", func(j jobRun) (string, error) {
-		done, err := admin.Redrive(j.ctx, j.client, j.newClient, name, admin.RedriveOptions{Max: most})
+		done, err := admin.Redrive(j.ctx, j.client, j.newClient, name, o)
 		outcome := fmt.Sprintf("Sent %s back.", plural(done.Sent, "record"))
 		if done.MissingCount > 0 {
 			outcome += fmt.Sprintf(" Skipped %s whose original is gone.", plural(done.MissingCount, "dead letter"))
 		}
-		if err != nil && done.Sent > 0 {
-			err = fmt.Errorf("stopped after %s: %w", plural(done.Sent, "record"), err)
-		}
-		return outcome, refusal(err)
+		return outcome + noLongerWaiting(o.Chosen, done.Sent+done.MissingCount), stoppedAfter(done.Sent, err)
 	})
+}
+
+func (r *request) startDiscard(chosen []admin.LetterID) error {
+	name := r.arg("name")
+	target := link(deadLettersPath, "name", name, "from", r.arg("from"))
+	err := r.confirm(confirmation{
+		Section: "queues", Title: "Discard " + plural(int64(len(chosen)), "dead letter") + "?", Button: "Discard",
+		Text: "A discarded letter leaves the list, and no redrive sends it. Its record stays in the dead-letter " +
+			"topic until retention deletes it.",
+		Cancel: target,
+	})
+	if err != nil {
+		return err
+	}
+	return r.startJob(redriveKey(name), target, "Discarding the dead letters.", func(j jobRun) (string, error) {
+		n, err := admin.DiscardLetters(j.ctx, j.client, name, chosen)
+		return "Discarded " + plural(n, "dead letter") + "." + noLongerWaiting(chosen, n), stoppedAfter(n, err)
+	})
+}
+
+func noLongerWaiting(chosen []admin.LetterID, handled int64) string {
+	if n := int64(len(chosen)) - handled; n > 0 {
+		return fmt.Sprintf(" %s had already left the list.", plural(n, "selected letter"))
+	}
+	return ""
+}
+
+func stoppedAfter(handled int64, err error) error {
+	if err != nil && handled > 0 {
+		return fmt.Errorf("stopped after %s: %w", plural(handled, "record"), err)
+	}
+	return refusal(err)
 }

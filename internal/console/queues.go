@@ -27,6 +27,7 @@ func queueRoutes() []route {
 		get("/console/queue/configs", queuesSection.showConfigs),
 		post("/console/queue/configs", queuesSection.saveConfigs, queuesSection.showConfigs),
 		get("/console/queue/dead-letters", showDeadLetters),
+		post("/console/queue/dead-letters", handleChosenLetters, showDeadLetters),
 		post("/console/queue/redrive", redrive, showDeadLetters),
 		post("/console/queue/delete", deleteQueue, nil),
 	}

@@ -15,7 +15,7 @@ import (
 )
 
 // shareStatus answers a ShareAcknowledge that carries sharestatus.Tag. It needs Describe on the group
-// and on each topic, Read on the topic to look for a key, and Read on both to unblock a key.
+// and on each topic, Read on the topic to look for a key, and Read on both to change the state.
 func shareStatus(r *request, req *kmsg.ShareAcknowledgeRequest, query []byte) kmsg.Response {
 	fail := func(err error) kmsg.Response { return r.shareAcknowledgeResponse(sharefetch.Response{Err: err}) }
 	if err := r.checkShareGroup(protocol.OpDescribe, req.GroupID); err != nil {
@@ -25,11 +25,15 @@ func shareStatus(r *request, req *kmsg.ShareAcknowledgeRequest, query []byte) km
 	if err := json.Unmarshal(query, &q); err != nil {
 		return fail(protocol.Errorf(kerr.InvalidRequest, "The question about the queue is malformed: %v.", err))
 	}
-	if err := r.checkUnblock(*req.GroupID, q); err != nil {
+	if err := checkUnblock(q); err != nil {
 		return fail(err)
 	}
+	changes := q.Unblock != "" || q.Finish != nil
+	if changes && !r.mayGroup(protocol.OpRead, *req.GroupID) {
+		return fail(kerr.GroupAuthorizationFailed)
+	}
 	check := r.partitionChecker(protocol.OpDescribe)
-	if q.Key != nil || q.Unblock != "" {
+	if q.Key != nil || changes {
 		check = r.partitionChecker(protocol.OpRead)
 	}
 	var asked []protocol.TopicIDPartition
@@ -50,8 +54,8 @@ func shareStatus(r *request, req *kmsg.ShareAcknowledgeRequest, query []byte) km
 	return await(r, defaultTimeout,
 		func(done func([]sharestatus.Result, error)) {
 			r.Shares.Status(group, asked, q, func(results []sharestatus.Result) {
-				if q.Unblock != "" { // here, because the client may have hung up
-					describeUnblocking(img, group, q, results, record)
+				if changes { // here, because the client may have hung up
+					describeQueueChange(img, group, q, results, record)
 				}
 				done(results, nil)
 			})
@@ -64,8 +68,8 @@ func shareStatus(r *request, req *kmsg.ShareAcknowledgeRequest, query []byte) km
 		})
 }
 
-// describeUnblocking words the outcome of a query with Unblock for the audit log.
-func describeUnblocking(
+// describeQueueChange words the outcome of a query with Unblock or Finish for the audit log.
+func describeQueueChange(
 	img *image.Image, group string, q sharestatus.Query, results []sharestatus.Result, add changeFunc,
 ) {
 	for _, result := range results {
@@ -73,19 +77,20 @@ func describeUnblocking(
 		if t := img.TopicByID(result.Topic); t != nil {
 			topic = t.Name
 		}
-		add(fmt.Sprintf("unblock offset %d of %s-%d for group %s (%s)", *q.Offset, topic, result.Index, group, q.Unblock),
-			protocol.ErrorCode(result.Err))
+		where, code := fmt.Sprintf("%s-%d for group %s", topic, result.Index, group), protocol.ErrorCode(result.Err)
+		if q.Unblock != "" {
+			add(fmt.Sprintf("unblock offset %d of %s (%s)", *q.Offset, where, q.Unblock), code)
+		}
+		if f := q.Finish; f != nil && f.From < f.To {
+			add(fmt.Sprintf("finish offsets %d to %d of %s", f.From, f.To-1, where), code)
+		}
 	}
 }
 
-func (r *request) checkUnblock(group string, q sharestatus.Query) error {
-	switch {
-	case q.Unblock == "":
-	case q.Offset == nil || q.Unblock != sharestatus.Retry && q.Unblock != sharestatus.Skip:
+func checkUnblock(q sharestatus.Query) error {
+	if q.Unblock != "" && (q.Offset == nil || q.Unblock != sharestatus.Retry && q.Unblock != sharestatus.Skip) {
 		return protocol.Errorf(kerr.InvalidRequest, "Unblocking needs an offset, and the action %q or %q.",
 			sharestatus.Retry, sharestatus.Skip)
-	case !r.mayGroup(protocol.OpRead, group):
-		return kerr.GroupAuthorizationFailed
 	}
 	return nil
 }

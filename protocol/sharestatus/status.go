@@ -31,7 +31,21 @@ type Query struct {
 	// Unblock is Retry or Skip. It resolves the Failed record at Offset before the answer is taken. As
 	// it changes the queue, it needs Read on the group and on the topic, like an acknowledgement.
 	Unblock string `json:"unblock,omitempty"`
+	// Finish durably marks offsets as finished before the answer is taken. Only the group that holds a
+	// redrive's progress takes it. It needs Read on the group and on the topic, even if it is empty.
+	Finish *Range `json:"finish,omitempty"`
+	// ListFinished asks for Partition.Finished.
+	ListFinished bool `json:"list_finished,omitempty"`
 }
+
+// Range is the offsets with From <= offset < To.
+type Range struct {
+	From int64 `json:"from"`
+	To   int64 `json:"to"`
+}
+
+// MaxFinished bounds Partition.Finished.
+const MaxFinished = 10_000
 
 // The values of Query.Unblock.
 const (
@@ -72,6 +86,9 @@ type Partition struct {
 	FilterError string `json:"filter_error,omitempty"`
 	// Explanation answers Query.Offset or Query.Key.
 	Explanation *Explanation `json:"explanation,omitempty"`
+	// Finished has the first ranges of finished offsets after StartOffset, for the group of a redrive. It is
+	// nil without a start offset, and from a leader whose release ignores Query.Finish.
+	Finished *[]Range `json:"finished,omitempty"`
 }
 
 // The values of Explanation.State.

@@ -99,7 +99,7 @@ func (i *inquiry) started(ctx context.Context, results []sharestatus.Result) (st
 			if _, result.Err = i.m.partition(i.group, id); result.Err == nil {
 				started = append(started, result)
 			}
-		case i.query.Unblock != "":
+		case i.query.Unblock != "" || i.query.Finish != nil:
 			result.Err = protocol.Errorf(kerr.InvalidRecordState, "The group has never fetched from this partition.")
 		case i.query.Offset != nil || i.query.Key != nil:
 			result.Status.Explanation = &sharestatus.Explanation{
@@ -119,6 +119,9 @@ func (i *inquiry) answer(ctx context.Context, id protocol.TopicIDPartition) (sha
 		}
 		if err == nil && i.query.Unblock != "" {
 			err = i.unblock(ctx, p)
+		}
+		if err == nil && i.query.Finish != nil {
+			err = p.finish(ctx, *i.query.Finish)
 		}
 		if err == nil {
 			return p.status(i.query)
@@ -172,15 +175,20 @@ func (p *partition) readyFor(i *inquiry, awaitScan bool) (bool, error) {
 
 func (i *inquiry) unblock(ctx context.Context, p *partition) error {
 	offset, retry := protocol.Offset(*i.query.Offset), i.query.Unblock == sharestatus.Retry
+	err := p.changeAndWait(ctx, func(now int64) (uint64, error) { return p.machine.Unblock(now, offset, retry) })
+	if err == nil {
+		i.m.o.Logger.Info("unblocked a key of a queue", "group", protocol.Printable(i.group), "topic", p.topic(),
+			"partition", p.key.Partition, "offset", offset, "action", i.query.Unblock)
+	}
+	return err
+}
+
+// changeAndWait returns when a change is durable or has failed.
+func (p *partition) changeAndWait(ctx context.Context, apply func(now int64) (uint64, error)) error {
 	outcome := make(chan error, 1)
-	p.change(func(now int64) (uint64, error) { return p.machine.Unblock(now, offset, retry) },
-		func(err error) { outcome <- err })
+	p.change(apply, func(err error) { outcome <- err })
 	select {
 	case err := <-outcome:
-		if err == nil {
-			i.m.o.Logger.Info("unblocked a key of a queue", "group", protocol.Printable(i.group), "topic", p.topic(),
-				"partition", p.key.Partition, "offset", offset, "action", i.query.Unblock)
-		}
 		return err
 	case <-ctx.Done():
 		return kerr.CoordinatorNotAvailable
@@ -212,6 +220,9 @@ func (p *partition) status(q sharestatus.Query) (sharestatus.Partition, error) {
 		s.InFlight, s.DeadLettering, s.Failed = c.InFlight, c.DeadLettering, c.Failed
 		s.DeadLettered, s.MalformedHeaders = p.totals.DeadLettered, p.totals.Malformed
 		s.LostToRetention = p.totals.LostToRetention
+		if q.ListFinished && isRedrivePosition(p.key.Group) {
+			s.Finished = new(p.finishedRanges())
+		}
 		if q.Offset != nil {
 			s.Explanation = explanation(p.machine.Explain(now, protocol.Offset(*q.Offset), entry), entry)
 		} else if q.Key != nil {

@@ -1,0 +1,30 @@
+package queue
+
+import (
+	"iter"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/group/share/state"
+	"ottla/protocol"
+)
+
+// Finish archives the offsets in [from, to) without a delivery. The result is that of Acknowledge,
+// except that a write that fails is repeated.
+func (m *Machine) Finish(now int64, from, to protocol.Offset) (uint64, error) {
+	m.Tick(now)
+	if to > m.logEnd { // retriable, because a new leader's high watermark may lag
+		return 0, protocol.Errorf(kerr.OffsetNotAvailable, "The partition ends at offset %d, before %d.", m.logEnd, to)
+	}
+	if from = m.nextUnfinished(min(from, to)); from >= to {
+		return 0, nil
+	}
+	archived := state.Range{First: from, Last: to - 1, State: state.Archived}
+	m.outbox.changes, m.outbox.flushAt = append(m.outbox.changes, change{Range: archived}), 0
+	return m.outbox.writes + 1, nil
+}
+
+// Finished yields the first and last offset of each run of finished offsets after the start offset.
+func (m *Machine) Finished() iter.Seq2[protocol.Offset, protocol.Offset] {
+	return m.finished.Runs(m.start)
+}
