@@ -5,6 +5,7 @@
 //
 // A schema may contain comments, use a name before its definition, and repeat a definition. A new
 // schema (Source.Strict) must also have ASCII names and namespaces, and defaults that fit their types.
+// Unlike Confluent's, normalization keeps an empty namespace and a default that does not fit.
 //
 // # Records as JSON
 //

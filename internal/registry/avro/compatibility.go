@@ -60,7 +60,8 @@ func (c *checker) report(kind, place, format string, args ...any) {
 		return
 	}
 	path := "/" + strings.TrimPrefix(strings.Join(c.path, "")+place, "/")
-	c.differences = append(c.differences, schema.Difference{Kind: kind, Path: path, Detail: fmt.Sprintf(format, args...)})
+	detail := fmt.Sprintf(format, args...)
+	c.differences = append(c.differences, schema.Difference{Kind: kind, Path: path, Detail: detail})
 }
 
 func (c *checker) readsAt(place string, r, w *node) bool {
@@ -114,20 +115,21 @@ func (c *checker) someBranchReads(r, w *node) bool {
 	c.probing = true
 	ok := slices.ContainsFunc(r.branches, func(branch *node) bool { return c.reads(branch, w) })
 	if c.probing = probing; !ok {
-		c.report(missingBranch, "", "No branch of the union in the reader's schema can read %v in the writer's schema", w)
+		c.report(missingBranch, "",
+			"No branch of the union in the reader's schema can read %v in the writer's schema", w)
 	}
 	return ok
 }
 
 func (c *checker) readsNamed(r, w *node) bool {
-	c.steps.spend(len(r.aliases))
-	sameName := r.name.simple == w.name.simple || slices.Contains(r.aliases, w.name)
-	if !sameName && c.probing {
-		return false
-	}
 	pair := [2]*node{r, w}
 	if v := c.verdicts[pair]; v == readable || v == reported || v == unreadable && c.probing {
 		return v == readable
+	}
+	c.steps.spend(1 + len(r.aliases))
+	sameName := r.name.simple == w.name.simple || slices.Contains(r.aliases, w.name)
+	if !sameName && c.probing {
+		return false
 	}
 	c.steps.spend(allocatorSteps)
 	c.verdicts[pair] = readable
@@ -176,7 +178,7 @@ func (c *checker) readsSymbols(r, w *node) bool {
 	}
 	if len(missing) > 0 {
 		c.report(missingSymbols, "/symbols",
-			"The %v in the reader's schema has no default and lacks the symbols %.100s of the writer's schema", r, missing)
+			"The %v in the reader's schema lacks the symbols %.100s of the writer's schema", r, missing)
 	}
 	return len(missing) == 0
 }
@@ -186,7 +188,7 @@ func (c *checker) readsField(place string, f *field, w *node) bool {
 	if !c.steps.spend(lookupSteps * (2 + len(f.aliases))) {
 		c.err = errTooManySteps
 	}
-	const lacksDefault = "The field '%s' in the reader's schema has no default value and is missing in the writer's schema"
+	const lacksDefault = "The field '%s' in the reader's schema has no default and is missing in the writer's schema"
 	switch sources := sourcesOf(f, w); {
 	case len(sources) == 1:
 		return c.readsAt(place+"/type", f.node, sources[0])

@@ -15,7 +15,7 @@ func (p *parser) defaultValue(f field, v *value) (*value, error) {
 	}
 	text := strings.TrimPrefix(strings.TrimSpace(v.text), "+")
 	if !isNonFinite(text) {
-		number, err := strconv.ParseFloat(strings.TrimRight(text, "dDfF"), 64)
+		number, err := parseFloat(strings.TrimRight(text, "dDfF"), 64)
 		if err != nil || !strings.ContainsAny(text, "0123456789") {
 			return nil, p.invalidDefault(f, v)
 		}

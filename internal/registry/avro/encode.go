@@ -6,7 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"strconv"
+	"strings"
 	"unicode/utf8"
 
 	"ottla/internal/registry/schema"
@@ -103,7 +103,10 @@ func (e *encoder) float(n *node, v *value) error {
 	if v.shape != jsonNumber && !isNonFinite(v.text) {
 		return mismatch(n, v)
 	}
-	f, err := strconv.ParseFloat(v.text, n.kind.bits())
+	if strings.ContainsAny(v.text, "eE") || len(v.text) > 24 {
+		e.steps.spend(allocatorSteps + 2*len(v.text)) // may need arithmetic on big numbers
+	}
+	f, err := parseFloat(v.text, n.kind.bits())
 	switch {
 	case err != nil:
 		return fmt.Errorf("%v is out of range for a %v", v, n)

@@ -8,7 +8,8 @@ import (
 )
 
 var (
-	typeAttributes  = []string{"type", "name", "namespace", "doc", "aliases", "fields", "symbols", "items", "values", "size"}
+	typeAttributes = []string{"type", "name", "namespace", "doc", "aliases",
+		"fields", "symbols", "items", "values", "size"}
 	fieldAttributes = []string{"type", "name", "doc", "aliases", "default", "order"}
 )
 

@@ -2,6 +2,7 @@ package avro
 
 import (
 	"math"
+	"math/big"
 	"strconv"
 	"strings"
 	"unicode/utf8"
@@ -71,7 +72,7 @@ func appendFloat(out []byte, f float64, bits int) []byte {
 
 // appendJavaFloat appends a number as Java prints a float or a double, such as 0.5 or 1.0E10.
 func appendJavaFloat(out []byte, number string, bits int) []byte {
-	f, _ := strconv.ParseFloat(number, bits) // the syntax is valid, and Java too overflows to infinity
+	f, _ := parseFloat(number, bits) // the syntax is valid, and Java too overflows to infinity
 	if size := math.Abs(f); f == 0 || size >= 1e-3 && size < 1e7 || math.IsNaN(f) || math.IsInf(f, 0) {
 		return appendFloat(out, f, bits)
 	}
@@ -85,6 +86,27 @@ func appendJavaFloat(out []byte, number string, bits int) []byte {
 		out = append(out, '-')
 	}
 	return append(out, strings.TrimLeft(exponent, "+-0")...)
+}
+
+// parseFloat is strconv.ParseFloat, except that it is also quick for short numbers at the ends of the range
+// of a double, such as 5e-324. A megabyte of those takes strconv seconds.
+func parseFloat(text string, bits int) (float64, error) {
+	e := strings.IndexAny(text, "eE")
+	if e < 0 || len(text) > 100 || len(strings.TrimLeft(text[e+1:], "+-0")) != 3 {
+		return strconv.ParseFloat(text, bits)
+	}
+	precise, _, err := big.ParseFloat(text, 10, 512, big.ToNearestEven)
+	if err != nil {
+		return 0, err
+	}
+	f, _ := precise.Float64()
+	if bits == 32 {
+		f = float64(float32(f))
+	}
+	if math.IsInf(f, 0) {
+		return f, strconv.ErrRange
+	}
+	return f, nil
 }
 
 func isNonFinite(text string) bool { return text == "NaN" || text == "Infinity" || text == "-Infinity" }

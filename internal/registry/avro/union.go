@@ -80,6 +80,7 @@ func (e *encoder) union(n *node, v *value, depth int) (int, error) {
 	}
 	for _, i := range n.byShape[v.shape] {
 		if n.branches[i].kind == kindFloat && !e.inDefault && n.prefersDouble(v) {
+			e.steps.spend(len(v.text))
 			continue
 		}
 		err := e.branch(n, i, v, depth)
@@ -121,7 +122,7 @@ func (u *union) prefersDouble(v *value) bool {
 	if _, ok := u.find(kindDouble); !ok || v.shape != jsonNumber {
 		return false
 	}
-	f, err := strconv.ParseFloat(v.text, 64)
+	f, err := parseFloat(v.text, 64)
 	return err != nil || strconv.FormatFloat(f, 'e', -1, 32) != strconv.FormatFloat(f, 'e', -1, 64)
 }
 
