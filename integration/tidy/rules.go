@@ -209,6 +209,7 @@ var ThirdParty = []Rule{
 		"the client belongs to tools and suites"},
 	{"github.com/minio/minio-go", []string{"internal/storage/bucket/...", "integration/..."}, "S3 behind one interface"},
 	{"github.com/segmentio/kafka-go", []string{"integration/..."}, "a second, strict client for the compaction tests"},
+	{"github.com/twmb/avro", []string{"internal/registry/avro", "integration/..."}, "an independent reader for tests"},
 	{"go.etcd.io/raft/v3/raftpb", []string{"controller/quorum", "controller/raftlog", "controller/raftnet",
 		"integration/sim", "controller/recovery", "internal/storage/restore"}, "raft's messages also where they are carried"},
 	{"go.etcd.io/raft/v3", []string{"controller/quorum", "controller/raftlog", "integration/sim",
