@@ -70,7 +70,8 @@ func (s *State) applyVersion(name api.SubjectVersion, value *versionValue) {
 		versions = slices.Clone(versions) // readers may hold the old slice
 	}
 	if found {
-		old, versions = versions[i].Schema, slices.Delete(versions, i, i+1)
+		old = versions[i].Schema
+		versions = slices.Delete(versions, i, i+1)
 	}
 	if added != nil {
 		versions = slices.Insert(versions, i, &Version{name, added, value.TimestampMs, value.Deleted})
