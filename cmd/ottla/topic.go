@@ -22,13 +22,13 @@ func newTopic() *cobra.Command {
 	var to connection
 	c := &cobra.Command{
 		Use:   "topic",
-		Short: "Create, list, describe, alter and delete topics",
+		Short: "Create, list, describe, alter, trim and delete topics",
 		Args:  cobra.NoArgs,
 		RunE:  showHelp,
 	}
 	to.flag(c)
 	c.AddCommand(newTopicCreate(&to), newTopicList(&to), newTopicDescribe(&to), newTopicAlter(&to), newTopicDelete(&to))
-	c.AddCommand(newTopicAcceptLoss(&to))
+	c.AddCommand(newTopicTrim(&to), newTopicAcceptLoss(&to))
 	return c
 }
 

@@ -1,22 +1,10 @@
 package main
 
 import (
-	"cmp"
-	"context"
-	"errors"
 	"fmt"
-	"io"
-	"maps"
-	"slices"
-	"strconv"
-	"strings"
-	"time"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
 	"ottla/protocol"
@@ -25,210 +13,33 @@ import (
 // changeReplication gives every partition of the topics factor replicas, and waits until they have
 // them. No topics means all of them, including the internal ones.
 func changeReplication(c *cobra.Command, cl *kgo.Client, topics []string, factor int) error {
-	ctx, all := c.Context(), len(topics) == 0
-	before, err := readReplicaMap(ctx, cl)
+	ctx := c.Context()
+	change, err := admin.PlanReplicationChange(ctx, cl, topics, factor)
 	if err != nil {
 		return err
 	}
-	known := before.topics()
-	if all {
-		topics = known
-	}
-	for _, topic := range topics {
-		if _, found := slices.BinarySearch(known, topic); !found {
-			return cannot("change the replication factor of topic "+topic, kerr.UnknownTopicOrPartition, "")
-		}
-	}
-	if len(topics) == 0 {
+	if len(change.Topics) == 0 {
 		fmt.Fprintln(c.OutOrStdout(), "the cluster has no topics")
 		return nil
 	}
-	plan, err := planReplication(before, topics, factor)
-	if err != nil {
-		return fmt.Errorf("cannot change the replication factor to %d: %w", factor, err)
+	for _, warning := range change.Warnings {
+		fmt.Fprintln(c.ErrOrStderr(), "warning:", warning)
 	}
-	if err := warnMinISR(ctx, c.ErrOrStderr(), kadm.NewClient(cl), topics, factor); err != nil {
+	if err := change.Start(ctx, cl); err != nil {
 		return err
 	}
-	if err := startReassignments(ctx, cl, plan); err != nil {
-		return err
-	}
-	read := func(ctx context.Context) (*replicaMap, error) { return readReplicaMap(ctx, cl) }
 	progress, stop := explainWaits(c, cl, c.ErrOrStderr(), protocol.WorkReassignment)
-	err = newReplicationWait(before, topics, plan, factor).run(ctx, progress, read)
+	err = change.Wait(ctx, cl, func(total, left int) {
+		fmt.Fprintf(progress, "reassigning %s: %d left\n", count(int64(total), "partition"), left)
+	})
 	stop()
 	if err != nil && ctx.Err() != nil {
 		return &interruptedError{"the reassignment continues in the cluster; run the command again to wait for it"}
 	} else if err != nil {
 		return err
 	}
-	for _, topic := range topics {
+	for _, topic := range change.Topics {
 		fmt.Fprintf(c.OutOrStdout(), "topic %s has replication factor %d\n", topic, factor)
 	}
 	return nil
-}
-
-// topics returns the sorted names of all topics.
-func (m *replicaMap) topics() (names []string) {
-	for i := range m.partitions {
-		names = append(names, m.partitions[i].Topic)
-	}
-	return slices.Compact(names)
-}
-
-// warnMinISR warns about topics whose min.insync.replicas does not suit the new replication factor.
-func warnMinISR(ctx context.Context, w io.Writer, adm *kadm.Client, topics []string, factor int) error {
-	described, err := adm.DescribeTopicConfigs(ctx, topics...)
-	if err != nil {
-		return cannot("read min.insync.replicas", err, "")
-	}
-	slices.SortFunc(described, func(a, b kadm.ResourceConfig) int { return strings.Compare(a.Name, b.Name) })
-	for _, r := range described {
-		if r.Err != nil {
-			return cannot("read min.insync.replicas of topic "+r.Name, r.Err, r.ErrMessage)
-		}
-		at := slices.IndexFunc(r.Configs, func(c kadm.Config) bool { return c.Key == "min.insync.replicas" })
-		if at < 0 {
-			continue
-		}
-		minISR, err := strconv.Atoi(strings.TrimSpace(r.Configs[at].MaybeValue()))
-		if err != nil {
-			return cannot("read min.insync.replicas of topic "+r.Name, err, "")
-		}
-		if text := minISRWarning(r.Name, minISR, factor); text != "" {
-			fmt.Fprintln(w, "warning:", text)
-		}
-	}
-	return nil
-}
-
-// minISRWarning is empty if min.insync.replicas can be met with one replica to spare, or is 1.
-func minISRWarning(topic string, minISR, factor int) string {
-	text := fmt.Sprintf("topic %s has min.insync.replicas=%d: ", topic, minISR)
-	switch {
-	case minISR < factor || minISR == 1:
-		return ""
-	case factor == 1:
-		return text + "with 1 replica, ottla acknowledges acks=all writes that are on that replica only"
-	case minISR > factor:
-		text += fmt.Sprintf("ottla caps it at the %d replicas, and ", factor)
-	default:
-		text += fmt.Sprintf("with %d replicas, ", factor)
-	}
-	return text + fmt.Sprintf("acks=all writes fail while any replica is down; "+
-		`to allow them, run "ottla topic alter %s --set min.insync.replicas=%d"`, topic, factor-1)
-}
-
-func startReassignments(ctx context.Context, cl *kgo.Client, plan map[protocol.TopicPartition][]int32) error {
-	if len(plan) == 0 {
-		return nil
-	}
-	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
-	req.UnknownTags.Set(protocol.KeepBalancingTag, nil)
-	for _, tp := range slices.SortedFunc(maps.Keys(plan), admin.ComparePartitions) {
-		if n := len(req.Topics); n == 0 || req.Topics[n-1].Topic != tp.Topic {
-			req.Topics = append(req.Topics, kmsg.AlterPartitionAssignmentsRequestTopic{Topic: tp.Topic})
-		}
-		t := &req.Topics[len(req.Topics)-1]
-		t.Partitions = append(t.Partitions,
-			kmsg.AlterPartitionAssignmentsRequestTopicPartition{Partition: tp.Partition, Replicas: plan[tp]})
-	}
-	resp, err := req.RequestWith(ctx, cl)
-	if err != nil {
-		return cannot("start the reassignment", err, "")
-	}
-	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
-		return cannot("start the reassignment", err, *cmp.Or(resp.ErrorMessage, new("")))
-	}
-	var failed []error
-	for _, t := range resp.Topics {
-		for _, p := range t.Partitions {
-			if err := kerr.ErrorForCode(p.ErrorCode); err != nil {
-				operation := fmt.Sprintf("reassign partition %s-%d", t.Topic, p.Partition)
-				failed = append(failed, cannot(operation, err, *cmp.Or(p.ErrorMessage, new(""))))
-			}
-		}
-	}
-	if len(failed) > 0 {
-		return fmt.Errorf("%w\n%d of %s were rejected; the others continue in the cluster",
-			failed[0], len(failed), count(int64(len(plan)), "reassignment"))
-	}
-	return nil
-}
-
-const (
-	replicationPoll = 250 * time.Millisecond
-	// staleMetadata is how long a broker may go on showing a partition as it was before the change.
-	staleMetadata = 15 * time.Second
-)
-
-// replicationWait follows reassignments until they are complete.
-type replicationWait struct {
-	factor int
-	// pending holds the replicas that each unfinished partition had at the start. Any other replica
-	// has to be in sync before the partition counts as finished.
-	pending map[protocol.TopicPartition][]int32
-}
-
-// newReplicationWait waits for the plan, and for the topics' reassignments that were running already.
-func newReplicationWait(before *replicaMap, topics []string, plan map[protocol.TopicPartition][]int32,
-	factor int) *replicationWait {
-	w := &replicationWait{factor: factor, pending: map[protocol.TopicPartition][]int32{}}
-	for _, p := range before.partitions {
-		if plan[p.TopicPartition] != nil || p.reassigning && slices.Contains(topics, p.Topic) {
-			w.pending[p.TopicPartition] = p.replicas
-		}
-	}
-	return w
-}
-
-func (w *replicationWait) run(ctx context.Context, progress io.Writer,
-	read func(context.Context) (*replicaMap, error)) error {
-	total, reported, consistent := len(w.pending), 0, time.Now()
-	for len(w.pending) > 0 {
-		if len(w.pending) != reported {
-			reported = len(w.pending)
-			fmt.Fprintf(progress, "reassigning %s: %d left\n", count(int64(total), "partition"), reported)
-		}
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-time.After(replicationPoll):
-		}
-		m, err := read(ctx)
-		if err == nil {
-			err = w.update(m)
-		}
-		if err == nil {
-			consistent = time.Now()
-		} else if time.Since(consistent) > staleMetadata {
-			return fmt.Errorf("stopped waiting for the reassignment: %w; run the command again", err)
-		}
-	}
-	return nil
-}
-
-// update drops the finished partitions. It returns an error if one is not on its way to the new
-// factor, which may also mean that m is stale.
-func (w *replicationWait) update(m *replicaMap) (err error) {
-	missing := len(w.pending)
-	for _, p := range m.partitions {
-		old, pending := w.pending[p.TopicPartition]
-		if !pending {
-			continue
-		}
-		missing--
-		copying := func(id int32) bool { return !slices.Contains(old, id) && !slices.Contains(p.isr, id) }
-		switch {
-		case len(p.replicas) != w.factor:
-			err = fmt.Errorf("partition %s has %s, so its reassignment was cancelled or replaced",
-				p.TopicPartition, count(int64(len(p.replicas)), "replica"))
-		case !p.reassigning && !slices.ContainsFunc(p.replicas, copying):
-			delete(w.pending, p.TopicPartition)
-		}
-	}
-	if missing > 0 {
-		return errors.New("a topic was deleted")
-	}
-	return err
 }

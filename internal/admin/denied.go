@@ -40,7 +40,7 @@ var neededOperations = []struct {
 	{regexp.MustCompile(`^(produce|abort)`), "write"},
 	{regexp.MustCompile(`^(consume|commit|set the offsets|read (offset|topic))`), "read"},
 	{regexp.MustCompile(`^create topic`), "create"},
-	{regexp.MustCompile(`^delete (topic|group|share group)`), "delete"},
+	{regexp.MustCompile(`^delete (topic|records|group|share group)`), "delete"},
 	{regexp.MustCompile(`^(describe|list|read|fetch|examine|check|ask|plan)`), "describe"},
 }
 

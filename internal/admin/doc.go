@@ -15,6 +15,9 @@
 //	health_coordinators.go  coordinators that cannot load, and failing dead letters
 //	health_logs.go    corrupt replicas and failed compactions
 //	reports.go        the nodes' reports on their hosts, and the cluster's last hour
+//	inquiries.go      the last hour of a topic, group or queue, and the connected clients
+//	replication*.go   changing a replication factor: the plan, starting it and waiting for it
+//	trim.go           deleting the oldest records of a topic
 //	doctor*.go        the checks of `ottla doctor`: cluster, nodes' reports, and a host without a node
 //	balance.go        the balancing plan, and reassignments
 //	drain.go          moving leaderships off a broker

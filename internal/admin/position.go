@@ -36,12 +36,12 @@ func (p Position) Resolve(ctx context.Context, adm *kadm.Client, topic string,
 	if err := listError(topic, partitions, starts, err); err != nil {
 		return nil, err
 	}
-	ends, err := adm.ListEndOffsets(ctx, topic)
-	if err := listError(topic, partitions, ends, err); err != nil {
+	at, err := p.locator(ctx, adm, topic, partitions) // before the ends, which a producer may be moving
+	if err != nil {
 		return nil, err
 	}
-	at, err := p.locator(ctx, adm, topic, partitions)
-	if err != nil {
+	ends, err := adm.ListEndOffsets(ctx, topic)
+	if err := listError(topic, partitions, ends, err); err != nil {
 		return nil, err
 	}
 	if len(partitions) == 0 {

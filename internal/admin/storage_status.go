@@ -130,8 +130,12 @@ func TieredSizes(ctx context.Context, cl *kgo.Client,
 		named[tp.Topic] = true
 	}
 	topics := tieredAmong(ctx, cl, slices.Sorted(maps.Keys(named)))
+	slices.Sort(topics)
 	leaders = maps.Clone(leaders)
-	maps.DeleteFunc(leaders, func(tp protocol.TopicPartition, _ int32) bool { return !slices.Contains(topics, tp.Topic) })
+	maps.DeleteFunc(leaders, func(tp protocol.TopicPartition, _ int32) bool {
+		_, tiered := slices.BinarySearch(topics, tp.Topic)
+		return !tiered
+	})
 	request := status.Request{Op: status.Describe}
 	if len(topics) == 1 {
 		request.Topic = topics[0]

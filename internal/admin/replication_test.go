@@ -1,8 +1,7 @@
-package main
+package admin
 
 import (
 	"context"
-	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -128,7 +127,7 @@ func TestWaitEndsWhenNewReplicasAreInSync(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			reads := 0
 			w := newReplicationWait(before, []string{"t"}, map[protocol.TopicPartition][]int32{t0: two}, 2)
-			err := w.run(t.Context(), io.Discard, func(context.Context) (*replicaMap, error) {
+			err := w.run(t.Context(), func(int, int) {}, func(context.Context) (*replicaMap, error) {
 				reads++
 				return c.states[min(reads, len(c.states))-1], nil
 			})

@@ -1,4 +1,4 @@
-package main
+package admin
 
 import (
 	"cmp"
@@ -8,11 +8,11 @@ import (
 	"ottla/protocol"
 )
 
-// nodeState says how suitable a node is for replicas, from best to worst.
-type nodeState int
+// nodeFitness says how suitable a node is for replicas, from best to worst.
+type nodeFitness int
 
 const (
-	nodeActive nodeState = iota
+	nodeActive nodeFitness = iota
 	nodeDrained
 	nodeDecommissioned
 	nodeDown // fenced, or not registered
@@ -25,7 +25,7 @@ type replicaMap struct {
 }
 
 type replicaNode struct {
-	state nodeState
+	state nodeFitness
 	rack  string
 }
 
@@ -38,7 +38,7 @@ type replicaSet struct {
 	reassigning   bool
 }
 
-func (m *replicaMap) state(id int32) nodeState {
+func (m *replicaMap) state(id int32) nodeFitness {
 	if n, registered := m.nodes[id]; registered {
 		return n.state
 	}
@@ -109,14 +109,14 @@ func (pl *planner) check(p *replicaSet) error {
 	if pl.factor > len(p.replicas) {
 		if most := len(p.replicas) + len(pl.candidates(p)); most < pl.factor {
 			return fmt.Errorf("partition %s can have at most %s: a new replica needs a node that is up and is "+
-				"not drained or decommissioned; add a node, or choose a lower factor", p, count(int64(most), "replica"))
+				"not drained or decommissioned; add a node, or choose a lower factor", p, quantity(most, "replica"))
 		}
 		return nil
 	}
 	up := slices.DeleteFunc(slices.Clone(p.replicas), func(id int32) bool { return pl.state(id) == nodeDown })
 	if len(up) < pl.factor {
 		return fmt.Errorf("partition %s has only %s on nodes that are up; start the other nodes, "+
-			"or choose a lower factor", p, count(int64(len(up)), "replica"))
+			"or choose a lower factor", p, quantity(len(up), "replica"))
 	}
 	return nil
 }

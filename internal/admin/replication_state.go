@@ -1,4 +1,4 @@
-package main
+package admin
 
 import (
 	"context"
@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/admin"
 	"ottla/protocol"
 )
 
@@ -19,12 +18,12 @@ func readReplicaMap(ctx context.Context, cl *kgo.Client) (*replicaMap, error) {
 	// kadm would answer from a cache that is some seconds old. The response lists no fenced broker.
 	metadata, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, cl)
 	if err != nil {
-		return nil, cannot("list the topics", err, "")
+		return nil, Cannot("list the topics", err, "")
 	}
 	adm := kadm.NewClient(cl)
-	states, err := readNodeStates(ctx, adm)
+	states, err := readNodeFitness(ctx, cl)
 	if err != nil {
-		return nil, cannot("read which nodes are drained", err, "")
+		return nil, Cannot("read which nodes are drained", err, "")
 	}
 	m := &replicaMap{nodes: map[int32]replicaNode{}}
 	for _, b := range metadata.Brokers {
@@ -43,7 +42,7 @@ func readReplicaMap(ctx context.Context, cl *kgo.Client) (*replicaMap, error) {
 	}
 	running, err := adm.ListPartitionReassignments(ctx, named)
 	if err != nil {
-		return nil, cannot("list the reassignments", err, "")
+		return nil, Cannot("list the reassignments", err, "")
 	}
 	for _, t := range metadata.Topics {
 		for _, p := range t.Partitions {
@@ -57,25 +56,22 @@ func readReplicaMap(ctx context.Context, cl *kgo.Client) (*replicaMap, error) {
 		}
 	}
 	slices.SortFunc(m.partitions, func(a, b replicaSet) int {
-		return admin.ComparePartitions(a.TopicPartition, b.TopicPartition)
+		return ComparePartitions(a.TopicPartition, b.TopicPartition)
 	})
 	return m, nil
 }
 
-// readNodeStates returns the drained and decommissioned nodes, by their ids in decimal.
-func readNodeStates(ctx context.Context, adm *kadm.Client) (map[string]nodeState, error) {
-	configs, err := target{}.describe(ctx, adm)
+// readNodeFitness returns the drained and decommissioned nodes, by their ids in decimal.
+func readNodeFitness(ctx context.Context, cl *kgo.Client) (map[string]nodeFitness, error) {
+	_, configs, err := readConfigs(ctx, cl, kmsg.ConfigResourceTypeBroker, "")
 	if err != nil {
 		return nil, err
 	}
-	lists := map[string]nodeState{"ottla.drained": nodeDrained, "ottla.decommissioned": nodeDecommissioned}
-	states := map[string]nodeState{}
-	for _, c := range configs {
-		if state, ok := lists[c.Key]; ok {
-			for id := range strings.SplitSeq(c.MaybeValue(), ",") {
-				id = strings.TrimSpace(id)
-				states[id] = max(states[id], state)
-			}
+	states := map[string]nodeFitness{}
+	for list, state := range map[string]nodeFitness{drainedConfig: nodeDrained, decommissionedConfig: nodeDecommissioned} {
+		for id := range strings.SplitSeq(configs[list], ",") {
+			id = strings.TrimSpace(id)
+			states[id] = max(states[id], state)
 		}
 	}
 	return states, nil

@@ -1,0 +1,97 @@
+package main
+
+import (
+	"errors"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"ottla/internal/admin"
+)
+
+type trimOptions struct {
+	offset      int64
+	time        string
+	all, dryRun bool
+	partitions  []int32
+	out         output
+}
+
+func newTopicTrim(to *connection) *cobra.Command {
+	var o trimOptions
+	c := &cobra.Command{
+		Use:   "trim NAME",
+		Short: "Delete the oldest records of a topic, or all of them",
+		Long: `Delete the records before an offset or a time, or all records, by moving the start offset of each
+partition. This cannot be undone; --dry-run shows what would be deleted.
+
+The topic, its configs and the offsets of its groups stay. Its cleanup.policy must include delete.`,
+		Example: `  ottla topic trim orders --all --dry-run
+  ottla topic trim orders --before-offset 1500 --partition 0,2
+  ottla topic trim orders --before-time 2026-01-02T15:04:05Z`,
+		Args:              cobra.ExactArgs(1),
+		ValidArgsFunction: to.completeTopics,
+		RunE:              func(c *cobra.Command, args []string) error { return o.run(c, to, args[0]) },
+	}
+	c.Flags().Int64Var(&o.offset, "before-offset", 0, "delete the records before this offset")
+	c.Flags().StringVar(&o.time, "before-time", "", "delete the records before this time (RFC 3339 or Unix milliseconds)")
+	c.Flags().BoolVar(&o.all, "all", false, "delete all records")
+	c.Flags().Int32SliceVarP(&o.partitions, "partition", "p", nil, "trim only these `PARTITIONS` (default: all)")
+	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would be deleted, and change nothing")
+	o.out.flag(c)
+	return c
+}
+
+// position returns the first record to keep.
+func (o *trimOptions) position(c *cobra.Command) (admin.Position, error) {
+	var chosen []admin.Position
+	if o.all {
+		chosen = append(chosen, admin.Position{Text: "end"})
+	}
+	if c.Flags().Changed("before-offset") {
+		if o.offset < 0 {
+			return admin.Position{}, errors.New("--before-offset must not be negative")
+		}
+		chosen = append(chosen, admin.Position{Text: fmt.Sprint(o.offset), Name: "--before-offset"})
+	}
+	if c.Flags().Changed("before-time") {
+		_, notTime := time.Parse(time.RFC3339, o.time)
+		if _, notMillis := strconv.ParseUint(o.time, 10, 63); notTime != nil && notMillis != nil {
+			return admin.Position{}, fmt.Errorf("invalid --before-time %q: use an RFC 3339 time such as "+
+				"2026-01-02T15:04:05Z, or Unix milliseconds", o.time)
+		}
+		chosen = append(chosen, admin.Position{Text: "@" + o.time, Name: "--before-time"})
+	}
+	if len(chosen) != 1 {
+		return admin.Position{}, errors.New("give exactly one of --before-offset, --before-time and --all")
+	}
+	return chosen[0], nil
+}
+
+func (o *trimOptions) run(c *cobra.Command, to *connection, topic string) error {
+	before, err := o.position(c)
+	if err != nil {
+		return usageErrorf(c, "%w", err)
+	}
+	cl, err := to.client(c.Context())
+	if err != nil {
+		return err
+	}
+	defer cl.Close()
+	trims, err := admin.PlanTrim(c.Context(), cl, topic, o.partitions, before)
+	if err != nil {
+		return err
+	}
+	if o.dryRun {
+		fmt.Fprintln(c.ErrOrStderr(), "dry run: nothing is deleted")
+	} else if trims, err = admin.Trim(c.Context(), cl, topic, trims); len(trims) == 0 {
+		return err
+	}
+	rows := table{columns: []string{"topic", "partition", "start", "end", "deleted"}}
+	for _, p := range trims {
+		rows.rows = append(rows.rows, []any{topic, p.Partition, p.NewStart, p.End, p.Deleted()})
+	}
+	return errors.Join(err, o.out.print(c, rows))
+}
