@@ -1,6 +1,10 @@
 package group
 
-import "context"
+import (
+	"context"
+
+	"ottla/protocol"
+)
 
 // LagTotal is the lag of all groups that a broker coordinates.
 type LagTotal struct {
@@ -12,23 +16,32 @@ type LagTotal struct {
 // TotalLag sums the lag in records. Unlike a scrape it reads no records: it costs two scans of the
 // committed offsets and up to three ListOffsets requests to each other leader, and nothing more.
 func (c *Coordinator) TotalLag(ctx context.Context) LagTotal {
-	var total LagTotal
+	total, _ := c.VisitLags(ctx, func(string, protocol.TopicID, int64) {})
+	return total
+}
+
+// VisitLags is TotalLag, and also gives visit the lag of each committed offset, which may be Unknown.
+// visit runs during a shard's turn, so it must be quick. complete is false if a shard could not be read.
+func (c *Coordinator) VisitLags(
+	ctx context.Context, visit func(group string, topic protocol.TopicID, records int64),
+) (total LagTotal, complete bool) {
 	partitions := lagPartitions{}
-	_, known := c.scanLags(ctx, partitions, func(l groupLag) {
+	_, complete = c.scanLags(ctx, partitions, func(l groupLag) {
 		total.Offsets++
 		total.Remote = total.Remote || !l.partition.leader.Local
 	})
-	if known && total.Offsets > 0 {
+	known := true
+	if complete && total.Offsets > 0 {
 		c.findBounds(ctx, partitions)
-		_, scanned := c.scanLags(ctx, partitions, func(l groupLag) {
+		_, complete = c.scanLags(ctx, partitions, func(l groupLag) {
 			records := l.partition.lag(l.committed)
 			known = known && records != Unknown
 			total.Records += records
+			visit(l.group, l.partition.topicID, records)
 		})
-		known = known && scanned
 	}
-	if !known {
+	if !known || !complete {
 		total.Records = Unknown
 	}
-	return total
+	return total, complete
 }

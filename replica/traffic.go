@@ -37,6 +37,8 @@ type hostedTopic struct {
 	scraped Traffic // the counters at the last scrape
 	own     Traffic // the values of the topic's own series
 	named   bool    // the last scrape showed the topic's own series
+
+	sampled Traffic // the counters at the last SampleTraffic; guarded likewise
 }
 
 func (t *hostedTopic) traffic() Traffic {
@@ -101,6 +103,20 @@ func (m *Manager) ClientTraffic() Traffic {
 		}
 	}
 	return sum
+}
+
+// SampleTraffic visits the topics that have had traffic since the previous call, with that traffic.
+// visit must not call the manager.
+func (m *Manager) SampleTraffic(visit func(protocol.TopicID, Traffic)) {
+	h := &m.topics
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	for id, t := range h.all {
+		if now := t.traffic(); now != t.sampled {
+			visit(id, now.minus(t.sampled))
+			t.sampled = now
+		}
+	}
 }
 
 // otherTopics labels the sum of the topics beyond the limit. It is not a legal topic name.

@@ -10,6 +10,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/controller/image"
 	"ottla/group"
 	"ottla/group/share/state"
@@ -17,6 +19,7 @@ import (
 	"ottla/internal/report"
 	"ottla/log"
 	"ottla/protocol"
+	"ottla/protocol/handlers"
 	"ottla/replica"
 )
 
@@ -28,7 +31,8 @@ type reporter struct {
 	budgets  limits.Budgets
 	metrics  *metrics
 	store    *log.Store
-	replicas *replica.Manager // nil on a controller-only node, and so is lag
+	replicas *replica.Manager // nil on a controller-only node, and so are series and lag
+	series   *seriesKeeper
 	lag      *lagSampler
 	// These three are nil on a controller-only node too.
 	deadLetters  func() []report.DeadLetterFailure
@@ -41,8 +45,8 @@ type reporter struct {
 	lastLag int64
 }
 
-// openReporter starts sampling, and returns handlers.Options.Report.
-func (n *Node) openReporter() func(history bool) ([]byte, error) {
+// openReporter starts sampling, and sets o.Report and o.Inquiries.
+func (n *Node) openReporter(o *handlers.Options) {
 	r := &reporter{
 		id: n.id, roles: n.roles, started: time.Now(), budgets: n.budgets, metrics: n.metrics, store: n.store,
 		replicas: n.replicas,
@@ -60,12 +64,37 @@ func (n *Node) openReporter() func(history bool) ([]byte, error) {
 		r.memoryLimits = memoryLimitsOf(n.groups, n.transactions.Local)
 		r.namesStore = n.static().String(storageURLKey) != ""
 		r.image, r.lastLag = images.Image, report.UnknownLag
-		r.lag = &lagSampler{measure: n.groups.TotalLag, changes: func() int64 {
+		r.series = &seriesKeeper{
+			started: r.started, image: images.Image, replicas: n.replicas, coordinator: n.groups, shares: n.shares,
+		}
+		o.Inquiries = map[uint32]handlers.Inquiry{
+			protocol.SeriesTag:  inquiryOf(r.series.answer),
+			protocol.ClientsTag: inquiryOf(clientLister{n.server}.answer),
+		}
+		r.lag = &lagSampler{measure: r.series.measureLag, changes: func() int64 {
 			return logs.appends() + int64(images.Image().Offset())
 		}}
 	}
 	n.run("history", r.run)
-	return r.encode
+	o.Report = r.encode
+}
+
+// describeCheck reports whether the caller may describe a topic or a group.
+type describeCheck = func(protocol.Resource) bool
+
+// inquiryOf reads the query of answer from JSON, and writes its result as JSON.
+func inquiryOf[Q, A any](answer func(Q, describeCheck) (A, error)) handlers.Inquiry {
+	return func(encoded []byte, mayDescribe describeCheck) ([]byte, error) {
+		var query Q
+		if err := json.Unmarshal(encoded, &query); err != nil {
+			return nil, protocol.Errorf(kerr.InvalidRequest, "The query cannot be read: %v.", err)
+		}
+		result, err := answer(query, mayDescribe)
+		if err != nil {
+			return nil, err
+		}
+		return json.Marshal(result)
+	}
 }
 
 func (r *reporter) run(ctx context.Context) error {
@@ -79,6 +108,8 @@ func (r *reporter) run(ctx context.Context) error {
 		}
 		var lag int64
 		if r.lag != nil {
+			r.series.sampleTopics()
+			r.series.sampleQueues()
 			lag = r.lag.sample(ctx)
 		}
 		r.mu.Lock()

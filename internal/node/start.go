@@ -235,7 +235,8 @@ func (n *Node) openHandlers(context.Context) error {
 		}),
 	}
 	o.Nodes.Forwarder, o.Nodes.Joiner = peers, peers
-	o.Report, o.OutOfContact = n.openReporter(), n.metrics.controller.OutOfContact
+	n.openReporter(&o)
+	o.OutOfContact = n.metrics.controller.OutOfContact
 	// Set by role, because an interface that holds a nil pointer is not nil.
 	if n.has(protocol.RoleBroker) {
 		partitions := leaders{n.replicas}

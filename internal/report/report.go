@@ -8,6 +8,9 @@
 //	histogram.go  latencies in buckets that add up across nodes
 //	ring.go       a node's samples of the last hour
 //	merge.go      the cluster's history, from the samples of its nodes
+//	series.go     the history of one topic, group or queue
+//	table.go      the bounded set of series that a broker keeps
+//	clients.go    a broker's connections
 package report
 
 import "time"

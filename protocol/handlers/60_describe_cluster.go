@@ -11,6 +11,7 @@ package handlers
 //
 // Differs from Apache Kafka: the controller that a broker names is the node that leads the metadata quorum if that is a broker too, where Kafka names any live broker.
 // A request with protocol.ReportTag gets the node's report instead (report.go).
+// One with protocol.SeriesTag or protocol.ClientsTag gets the answer to its query (inquiry.go).
 // With protocol.ContactTag, a broker also says whether it is in contact with the quorum (contact.go).
 // protocol.RegistryTag carries a request to the schema registry (10008_registry.go).
 
@@ -26,7 +27,7 @@ const brokerEndpoints, controllerEndpoints = 1, 2
 func describeCluster(r *request, req *kmsg.DescribeClusterRequest) kmsg.Response {
 	resp := kmsg.NewPtrDescribeClusterResponse()
 	resp.ClusterAuthorizedOperations = operationsNotAsked
-	if r.tellReport(req, resp) {
+	if r.tellReport(req, resp) || r.answerInquiry(req, resp) {
 		return resp
 	}
 	if r.tellTieredTopics(req, resp) {

@@ -176,6 +176,8 @@ type Options struct {
 	Telemetry *telemetry.Manager
 	// Report returns the value of protocol.ReportTag in a response; nil: the tagged field is ignored.
 	Report func(history bool) ([]byte, error)
+	// Inquiries answer further tagged fields of DescribeCluster, by tag.
+	Inquiries map[uint32]Inquiry
 	// Storage is the broker's tiered storage; nil: its tagged fields are ignored.
 	Storage Storage
 	// Registry is the schema registry; nil: protocol.RegistryTag is ignored.

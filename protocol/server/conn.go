@@ -59,15 +59,15 @@ type Conn struct {
 	writing bool
 	// inPass: the reader dispatches and will write at the end of its pass, so a wake need not start the writer.
 	inPass bool
-	// unsent is the bytes of replies, done at once, that have not left; lastSent when some last did.
-	unsent   int
-	lastSent time.Time
-	pauseTo  time.Time   // reading is throttled; zero if not. See paused
-	unread   bool        // the reader waits for a slot, and would not see the peer hang up
-	lookout  *time.Timer // runs lookForPeer while unread; nil until needed
-	hurry    bool        // shutdown: what is parked is not waited for
-	dead     bool
-	cause    error // why it died
+	// unsent is the bytes of replies, done at once, that have not left.
+	unsent  int
+	traffic traffic
+	pauseTo time.Time   // reading is throttled; zero if not. See paused
+	unread  bool        // the reader waits for a slot, and would not see the peer hang up
+	lookout *time.Timer // runs lookForPeer while unread; nil until needed
+	hurry   bool        // shutdown: what is parked is not waited for
+	dead    bool
+	cause   error // why it died
 
 	keepUntil time.Time // see KeepOpenUntil
 }
@@ -82,6 +82,7 @@ func newConn(s *Server, nc net.Conn, listener string) *Conn {
 		done: make(chan struct{}),
 	}
 	c.in.lastUsed = time.Now()
+	c.traffic.opened, c.traffic.lastRequest = c.in.lastUsed, c.in.lastUsed
 	c.change.L = &c.mu
 	c.ring.limit = s.o.MaxInFlight
 	c.writeLoopFn = c.writeFinished

@@ -111,7 +111,7 @@ func (c *Conn) sendCloseNotify() {
 		return
 	}
 	c.mu.Lock()
-	idle := !c.writing && !c.dead && !c.lastSent.IsZero()
+	idle := !c.writing && !c.dead && !c.traffic.lastSent.IsZero()
 	c.writing = c.writing || idle
 	c.mu.Unlock()
 	if !idle {

@@ -111,7 +111,9 @@ func (c *Conn) dispatch(frame []byte, received time.Time) error {
 		return err
 	}
 	if string(h.ClientID) != c.in.clientID {
+		c.mu.Lock()
 		c.in.clientID = string(h.ClientID)
+		c.mu.Unlock()
 	}
 	call.Key, call.Version, call.CorrelationID = h.Key, h.Version, h.CorrelationID
 	call.ClientID, call.Body, call.Received = c.in.clientID, body, received
@@ -215,7 +217,7 @@ func (c *Conn) readTimedOut() error {
 		return errFrameTimeout
 	}
 	c.mu.Lock()
-	inUse, used := c.ring.len() > 0 || time.Now().Before(c.keepUntil), c.lastSent
+	inUse, used := c.ring.len() > 0 || time.Now().Before(c.keepUntil), c.traffic.lastSent
 	c.mu.Unlock()
 	if inUse {
 		used = time.Now()

@@ -66,7 +66,7 @@ func (c *Conn) retireClaimed() {
 		size += call.size
 		call.letGo()
 	}
-	if c.lastSent.IsZero() { // only the writer sets it
+	if c.traffic.lastSent.IsZero() { // only the writer sets it
 		resetOnClose(c.nc, false) // before the slots are free: whoever drains the connection closes it then, and a reset would take the reply with it
 	}
 	c.mu.Lock()
@@ -74,7 +74,7 @@ func (c *Conn) retireClaimed() {
 		c.ring.pop()
 	}
 	c.unsent -= size
-	c.lastSent = now
+	c.traffic.lastSent = now
 	c.change.Broadcast()
 	c.mu.Unlock()
 }

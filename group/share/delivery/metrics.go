@@ -105,9 +105,9 @@ type backlog struct {
 	queue.Counts
 }
 
-// backlogs sums the partitions by group and topic, largest lag first. The records of a partition that
-// waits to be loaded count as ready.
-func (m *Manager) backlogs() []backlog {
+// Counts returns the unfinished records of the share partitions that this broker leads. It loads none:
+// the records of a partition that waits to be loaded count as ready.
+func (m *Manager) Counts() map[state.Key]queue.Counts {
 	counts := map[state.Key]queue.Counts{}
 	if unloaded := m.unloadedLag.Load(); unloaded != nil {
 		for key, lag := range *unloaded {
@@ -122,10 +122,16 @@ func (m *Manager) backlogs() []backlog {
 		}
 		p.mu.Unlock()
 	}
+	maps.DeleteFunc(counts, func(key state.Key, _ queue.Counts) bool { return isRedrivePosition(key.Group) })
+	return counts
+}
+
+// backlogs sums the partitions by group and topic, largest lag first.
+func (m *Manager) backlogs() []backlog {
 	sums, cluster := map[[2]string]backlog{}, m.o.Cluster()
-	for key, c := range counts {
+	for key, c := range m.Counts() {
 		topic, exists := cluster.TopicByID(key.TopicID)
-		if !exists || isRedrivePosition(key.Group) {
+		if !exists {
 			continue
 		}
 		pair := [2]string{key.Group, topic.Name}

@@ -1,0 +1,83 @@
+package admin
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/report"
+	"ottla/protocol"
+)
+
+// BrokerAnswer is one broker's answer to a question that all were asked.
+type BrokerAnswer[T any] struct {
+	Broker   int32
+	Answer   T
+	Received time.Time
+	Err      error // as NodeReport.Err; ErrNoReport means that the broker's release lacks the question
+}
+
+// ReadSeries asks every broker for its share of a series, or of the topics' rates.
+func ReadSeries(ctx context.Context, cl *kgo.Client,
+	query report.SeriesQuery) ([]BrokerAnswer[report.SeriesAnswer], error) {
+	return inquire[report.SeriesAnswer](ctx, cl, protocol.SeriesTag, query)
+}
+
+// ListClients asks every broker for the connections of its clients; see report.ClientsQuery.
+func ListClients(ctx context.Context, cl *kgo.Client, search string) ([]BrokerAnswer[report.Clients], error) {
+	return inquire[report.Clients](ctx, cl, protocol.ClientsTag, report.ClientsQuery{Search: search})
+}
+
+// inquire returns the answers of all registered brokers, by id. It fails only if they cannot be listed.
+func inquire[T any](ctx context.Context, cl *kgo.Client, tag uint32, query any) ([]BrokerAnswer[T], error) {
+	encoded, err := json.Marshal(query)
+	if err != nil {
+		return nil, err
+	}
+	described, err := describeEndpoints(ctx, cl, brokerEndpoints)
+	if err != nil {
+		return nil, err
+	}
+	ctx, cancel := context.WithTimeout(ctx, reportTimeout)
+	defer cancel()
+	answers := make([]BrokerAnswer[T], len(described.Brokers))
+	var asking sync.WaitGroup
+	for i, n := range nodesToAsk(described.Brokers) {
+		a := &answers[i]
+		if a.Broker, a.Err = n.ID, n.Err; a.Err == nil {
+			asking.Go(func() { a.Err = a.read(ctx, cl.Broker(int(n.ID)), tag, encoded) })
+		}
+	}
+	asking.Wait()
+	return answers, nil
+}
+
+func (a *BrokerAnswer[T]) read(ctx context.Context, broker kmsg.Requestor, tag uint32, query []byte) error {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	req.UnknownTags.Set(tag, query)
+	resp, err := req.RequestWith(ctx, broker)
+	if a.Received = time.Now(); err != nil {
+		return Plain(err)
+	}
+	if err := errorWithMessage(resp.ErrorCode, resp.ErrorMessage); err != nil {
+		return err
+	}
+	var encoded []byte
+	resp.UnknownTags.Each(func(answered uint32, value []byte) {
+		if answered == tag {
+			encoded = value
+		}
+	})
+	if encoded == nil {
+		return ErrNoReport
+	}
+	if err := json.Unmarshal(encoded, &a.Answer); err != nil {
+		return fmt.Errorf("cannot decode the broker's answer: %w", err)
+	}
+	return nil
+}
