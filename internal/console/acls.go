@@ -49,7 +49,7 @@ func listACLs(r *request) error {
 		}
 	}
 	admin.SortACLs(found)
-	found, data.Pager = paginate(r, found)
+	found, data.Pager = paginate(r, sorted(r, found, aclColumns()))
 	for _, a := range found {
 		data.Rows = append(data.Rows, aclRow{
 			a.Principal, admin.Keyword(a.PermissionType), admin.Keyword(a.Operation), admin.ACLResource(a), a.Host,

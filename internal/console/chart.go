@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -13,9 +14,10 @@ import (
 // The size of a chart's SVG view box, which the style sheet stretches.
 const chartWidth, chartHeight = 1000, 100
 
-// chart is a plot of the cluster's history, ready for the template.
+// chart is a plot of a history, ready for the template.
 type chart struct {
 	Title  string
+	Scope  string // set if brokers are missing
 	Series []chartSeries
 	YAxis  [3]string // top to bottom
 	XAxis  [3]string
@@ -30,7 +32,7 @@ type chartSeries struct {
 // measure is one line of a chart. value returns NaN where the line has a gap.
 type measure struct {
 	label string
-	value func(*report.Point) float64
+	value func(point int) float64
 }
 
 // scale describes a chart's values.
@@ -40,13 +42,35 @@ type scale struct {
 	base   float64 // of the units: 1000 or 1024
 }
 
+var byteScale, recordScale = scale{formatBytes, 1024, 1024}, scale{formatCompact, 10, 1000}
+
+func (s scale) perSecond() scale {
+	return scale{func(v float64) string { return s.format(v) + "/s" }, s.least, s.base}
+}
+
+// chooseSpan returns the span that the parameter "minutes" names, or the shortest that holds a history
+// of this length, and the links to all spans.
+func (r *request) chooseSpan(length time.Duration) (_ time.Duration, ranges []tab) {
+	spans := []time.Duration{5 * time.Minute, 15 * time.Minute, report.Span}
+	minutes := func(span time.Duration) string { return formatCount(int64(span.Minutes())) }
+	chosen := slices.IndexFunc(spans, func(span time.Duration) bool { return minutes(span) == r.arg("minutes") })
+	if chosen < 0 {
+		chosen = slices.IndexFunc(spans, func(span time.Duration) bool { return span >= min(length, report.Span) })
+	}
+	for i, span := range spans {
+		ranges = append(ranges, tab{formatDuration(span), r.linkWith("minutes", minutes(span)), i == chosen})
+	}
+	return spans[chosen], ranges
+}
+
 // historyCharts plots the span before now.
 func historyCharts(history []report.Point, span time.Duration, now time.Time) []chart {
 	for len(history) > 0 && history[0].Time.Before(now.Add(-span)) {
 		history = history[1:]
 	}
-	perSecond := func(format func(float64) string) func(float64) string {
-		return func(v float64) string { return format(v) + "/s" }
+	p := plotter{from: now.Add(-span), span: span}
+	for i := range history {
+		p.times = append(p.times, history[i].Time)
 	}
 	seconds := func(v float64) string { return formatDuration(time.Duration(v * float64(time.Second))) }
 	known := func(v float64, ok bool) float64 {
@@ -55,31 +79,35 @@ func historyCharts(history []report.Point, span time.Duration, now time.Time) []
 		}
 		return v
 	}
-	plot := func(title string, s scale, measures ...measure) chart {
-		return newChart(title, s, measures, history, now.Add(-span), span)
-	}
 	return []chart{
-		plot("Throughput", scale{perSecond(formatBytes), 1024, 1024},
-			measure{"In", func(p *report.Point) float64 { return p.BytesIn }},
-			measure{"Out", func(p *report.Point) float64 { return p.BytesOut }}),
-		plot("Records", scale{perSecond(formatCompact), 10, 1000},
-			measure{"In", func(p *report.Point) float64 { return p.RecordsIn }},
-			measure{"Out", func(p *report.Point) float64 { return p.RecordsOut }}),
-		plot("Produce latency", scale{seconds, 0.001, 1000},
-			measure{"Median", func(p *report.Point) float64 {
-				return known(p.Produce.MedianSeconds, p.Produce.Count > 0)
+		p.plot("Throughput", byteScale.perSecond(),
+			measure{"In", func(i int) float64 { return history[i].BytesIn }},
+			measure{"Out", func(i int) float64 { return history[i].BytesOut }}),
+		p.plot("Records", recordScale.perSecond(),
+			measure{"In", func(i int) float64 { return history[i].RecordsIn }},
+			measure{"Out", func(i int) float64 { return history[i].RecordsOut }}),
+		p.plot("Produce latency", scale{seconds, 0.001, 1000},
+			measure{"Median", func(i int) float64 {
+				return known(history[i].Produce.MedianSeconds, history[i].Produce.Count > 0)
 			}},
-			measure{"p99", func(p *report.Point) float64 { return known(p.Produce.P99Seconds, p.Produce.Count > 0) }}),
-		plot("Consumer lag", scale{formatCompact, 10, 1000},
-			measure{"Records", func(p *report.Point) float64 {
-				return known(float64(p.Lag), p.Lag != report.UnknownLag)
+			measure{"p99", func(i int) float64 {
+				return known(history[i].Produce.P99Seconds, history[i].Produce.Count > 0)
+			}}),
+		p.plot("Consumer lag", recordScale,
+			measure{"Records", func(i int) float64 {
+				return known(float64(history[i].Lag), history[i].Lag != report.UnknownLag)
 			}}),
 	}
 }
 
-func newChart(
-	title string, s scale, measures []measure, history []report.Point, from time.Time, span time.Duration,
-) chart {
+// plotter draws charts that share their points in time.
+type plotter struct {
+	times []time.Time
+	from  time.Time
+	span  time.Duration
+}
+
+func (p plotter) plot(title string, s scale, measures ...measure) chart {
 	type scriptPoint struct {
 		X      float64  `json:"x"`
 		Time   string   `json:"t"`
@@ -92,11 +120,11 @@ func newChart(
 		return s.format(v)
 	}
 	top, points, xs := s.least, []scriptPoint{}, []float64{}
-	for i := range history {
-		x := math.Round(10*chartWidth*float64(history[i].Time.Sub(from))/float64(span)) / 10
-		point := scriptPoint{X: x, Time: history[i].Time.UTC().Format("15:04:05 UTC")}
+	for i := range p.times {
+		x := math.Round(10*chartWidth*float64(p.times[i].Sub(p.from))/float64(p.span)) / 10
+		point := scriptPoint{X: x, Time: p.times[i].UTC().Format("15:04:05 UTC")}
 		for _, m := range measures {
-			v := m.value(&history[i])
+			v := m.value(i)
 			if point.Values = append(point.Values, text(v)); v > top {
 				top = v
 			}
@@ -107,12 +135,12 @@ func newChart(
 	encoded, _ := json.Marshal(points) // finite numbers and strings cannot fail
 	c := chart{
 		Title: title, Points: string(encoded), YAxis: [3]string{s.format(top), s.format(top / 2), "0"},
-		XAxis: [3]string{formatDuration(span) + " ago", formatDuration(span/2) + " ago", "now"},
+		XAxis: [3]string{formatDuration(p.span) + " ago", formatDuration(p.span/2) + " ago", "now"},
 	}
 	for _, m := range measures {
-		series, ys := chartSeries{Label: m.label, Latest: "–"}, make([]float64, len(history))
-		for i := range history {
-			v := m.value(&history[i])
+		series, ys := chartSeries{Label: m.label, Latest: "–"}, make([]float64, len(p.times))
+		for i := range p.times {
+			v := m.value(i)
 			ys[i], series.Latest = chartHeight*(1-v/top), text(v)
 		}
 		series.Line, series.Area = svgPaths(xs, ys)

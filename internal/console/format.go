@@ -17,6 +17,7 @@ func templateFuncs() template.FuncMap {
 	return template.FuncMap{
 		"name":     protocol.Printable, // for every name that a client chose
 		"link":     link,
+		"advice":   advice,
 		"icon":     icon,
 		"asset":    func(name string) string { return link(Prefix+"assets/"+name, "v", assetVersion()) },
 		"list":     func(items ...any) []any { return items },

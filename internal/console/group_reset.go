@@ -82,7 +82,7 @@ func (r *request) previewReset(group string) (*resetPreview, error) {
 		encoded = append(encoded, fmt.Sprintf("%s %d %d", o.Topic, o.Partition, o.At))
 	}
 	p.Offsets = strings.Join(encoded, ",")
-	p.Rows, p.Pager = paginate(r, p.Rows)
+	p.Rows, p.Pager = paginate(r, sorted(r, p.Rows, resetColumns()))
 	return p, nil
 }
 
@@ -105,7 +105,7 @@ func resetPosition(choice, value string) (string, error) {
 		}
 		return "", badInput("Write the time in UTC, such as 2026-01-02 15:04:05.")
 	}
-	return "", badInput("Choose where to reset the offsets to.")
+	return "", badInput("Choose a position from the list.")
 }
 
 func (r *request) checkPreviewedTopics() error {

@@ -21,6 +21,7 @@ func groupRoutes() []route {
 	return []route{
 		get("/console/groups", listGroups),
 		get("/console/group", showGroup),
+		get("/console/group/charts", groupsSection.showCharts),
 		get("/console/group/members", groupsSection.showMembers),
 		get("/console/group/configs", groupsSection.showConfigs),
 		post("/console/group/configs", groupsSection.saveConfigs, groupsSection.showConfigs),
@@ -38,7 +39,7 @@ type groupSection struct {
 }
 
 var groupsSection = groupSection{"groups", "Groups", "/console/group",
-	[][2]string{{"Offsets", ""}, {"Members", "/members"}, {"Configs", "/configs"}}}
+	[][2]string{{"Offsets", ""}, {"Charts", "/charts"}, {"Members", "/members"}, {"Configs", "/configs"}}}
 
 // groupView is the data of a page about one group. The templates "group-badges" and "group-actions" show Head.
 type groupView[T any] struct {
@@ -94,16 +95,17 @@ func listGroups(r *request) error {
 	if err := r.tolerate(err); err != nil {
 		return err
 	}
-	var data struct {
-		Rows  []groupRow
-		Pager pager
-	}
-	var shown []admin.ListedGroup
-	shown, data.Pager = paginate(r, slices.DeleteFunc(all, func(g admin.ListedGroup) bool { return !r.matches(g.Group) }))
-	for _, g := range admin.DescribeGroups(r.ctx, r.client, shown...) {
-		data.Rows = append(data.Rows, newGroupRow(g, nil))
-	}
+	data := describedList[admin.ListedGroup, groupRow]{
+		listed: listedGroupColumns(), described: groupColumns(), describe: r.describeGroups, batch: groupsPerRequest,
+	}.page(r, slices.DeleteFunc(all, func(g admin.ListedGroup) bool { return !r.matches(g.Group) }))
 	return r.render(page{Template: "groups", Section: "groups", Title: "Groups", Data: data})
+}
+
+func (r *request) describeGroups(listed []admin.ListedGroup) (rows []groupRow) {
+	for _, g := range admin.DescribeGroups(r.ctx, r.client, listed...) {
+		rows = append(rows, newGroupRow(g, nil))
+	}
+	return rows
 }
 
 type partitionLagRow struct {
@@ -135,13 +137,9 @@ func showGroup(r *request) error {
 	if err := g.Error(); err != nil {
 		return admin.Cannot("describe group "+protocol.Printable(g.Group), err, "")
 	}
-	shown, pager := paginate(r, g.Lag.Sorted())
-	unread := r.firstUnread(shown)
+	rows, unread := r.lagRows(g.Lag.Sorted())
 	body := groupOffsets{groupRow: newGroupRow(g, unread), Meaning: admin.GroupStates[g.State], Assignor: g.Protocol,
-		Pager: pager}
-	for _, p := range shown {
-		body.Rows = append(body.Rows, partitionLagRow{p, unread.LagSeconds(&p, time.Now())})
-	}
+		Rows: rows.Rows, Pager: rows.Pager}
 	if admin.HasOtherProtocol(g.ProtocolType) {
 		body.ProtocolType, body.Workers = g.ProtocolType, g.Members[:min(len(g.Members), pageSize)]
 		for i := range body.Workers {
@@ -162,6 +160,21 @@ func showGroup(r *request) error {
 	return renderGroup(r, groupsSection, "group", listed, body)
 }
 
+// lagRows returns a page of a group's partitions, and the times that were read for it.
+func (r *request) lagRows(partitions []kadm.GroupMemberLag) (listing[partitionLagRow], admin.UnreadTimes) {
+	unread := admin.UnreadTimes{}
+	describe := func(some []kadm.GroupMemberLag) (rows []partitionLagRow) {
+		maps.Copy(unread, r.firstUnread(some))
+		for _, p := range some {
+			rows = append(rows, partitionLagRow{p, unread.LagSeconds(&p, time.Now())})
+		}
+		return rows
+	}
+	return describedList[kadm.GroupMemberLag, partitionLagRow]{
+		listed: lagColumns(), described: lagTimeColumns(), describe: describe, batch: 4 * pageSize,
+	}.page(r, partitions), unread
+}
+
 // firstUnread reads one record from each lagging partition. A partition may have none to return, so
 // a page that a person waits for gives up early, and its refresh takes longer. What is missing, for
 // any reason, is shown as unknown.
@@ -172,7 +185,7 @@ func (r *request) firstUnread(partitions []kadm.GroupMemberLag) admin.UnreadTime
 	}
 	defer end()
 	budget := 150 * time.Millisecond
-	if r.fromScript() {
+	if r.fromScript() || r.sortsBy("lag-in-time") {
 		budget = 2 * time.Second
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, budget)
@@ -193,8 +206,9 @@ func (r *request) firstUnread(partitions []kadm.GroupMemberLag) admin.UnreadTime
 
 type memberRow struct {
 	kadm.DescribedGroupMember
-	Topics kadm.TopicsList // the first few
-	More   int
+	Topics     kadm.TopicsList // the first few
+	More       int
+	Partitions int // of all topics
 }
 
 func (s groupSection) showMembers(r *request) error {
@@ -216,11 +230,13 @@ func (s groupSection) showMembers(r *request) error {
 		if r.matches(m.ClientID + " " + m.MemberID + " " + m.ClientHost) {
 			topics := g.Assigned[i].Sorted()
 			shown := min(len(topics), topicsShown)
-			body.Rows = append(body.Rows, memberRow{m, topics[:shown], len(topics) - shown})
+			row := memberRow{DescribedGroupMember: m, Topics: topics[:shown], More: len(topics) - shown}
+			topics.Each(func(string, int32) { row.Partitions++ })
+			body.Rows = append(body.Rows, row)
 		}
 	}
 	slices.SortFunc(body.Rows, func(a, b memberRow) int { return strings.Compare(a.MemberID, b.MemberID) })
-	body.Rows, body.Pager = paginate(r, body.Rows)
+	body.Rows, body.Pager = paginate(r, sorted(r, body.Rows, memberColumns()))
 	return renderGroup(r, s, "group_members", listed, body)
 }
 

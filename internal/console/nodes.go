@@ -26,6 +26,7 @@ func listNodes(r *request) error {
 	if err != nil {
 		return err
 	}
+	nodes = sorted(r, nodes, nodeColumns())
 	return r.render(page{Template: "nodes", Section: "nodes", Title: "Nodes", Data: paged(r, nodes)})
 }
 
@@ -56,7 +57,7 @@ func showNode(r *request) error {
 	}{Job: r.jobStatus(decommissionKey(id))}
 	if at := slices.IndexFunc(nodes, func(n *admin.NodeState) bool { return n.ID == id }); at >= 0 {
 		n := nodes[at]
-		data.State, data.Replicas, data.Report = n, paged(r, n.Replicas), r.nodeReport(id)
+		data.State, data.Replicas, data.Report = n, paged(r, sorted(r, n.Replicas, replicaColumns())), r.nodeReport(id)
 		data.Moving, data.StillLed = n.Leaderships-len(n.StillLed), admin.Abbreviate(n.StillLed)
 		if n.Decommissioning || n.Drained && data.Moving > 0 {
 			data.Waits = r.waits(id)

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -37,10 +37,7 @@ type healthSummary struct {
 	Failure         *problem
 }
 
-type shownFinding struct {
-	Tone string
-	Text []textToken // commands have the class "code"
-}
+type shownFinding struct{ Tone, Text string }
 
 // findings skips the timeouts of the health check for the overview, if the request knows already that
 // the quorum is lost. The health page waits for them, to name every node that does not answer.
@@ -60,15 +57,12 @@ func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
 		admin.KindStoreFailing, admin.KindHeld, admin.KindObjectsDamaged,
 	}
 	for _, f := range findings[:len(findings)-h.More] {
-		shown := shownFinding{Tone: "warn"}
+		shown := shownFinding{Tone: "warn", Text: asSentence(admin.PlainText(f.Message))}
 		switch {
 		case f.Notice:
 			shown.Tone = "info"
 		case slices.Contains(severe, f.Kind):
 			shown.Tone = "bad"
-		}
-		for i, text := range strings.Split(asSentence(admin.PlainText(f.Message)), "`") {
-			shown.Text = append(shown.Text, textToken{[]string{"", "code"}[i%2], text})
 		}
 		h.Findings = append(h.Findings, shown)
 	}
@@ -181,6 +175,7 @@ func showOverview(r *request) error {
 	}
 	o.countPartitions(topics) // after the reports, which find the brokers that do not answer
 	o.addNodes(reports.Nodes, cluster, topics)
+	o.Nodes = sorted(r, o.Nodes, overviewColumns())
 	o.addCharts(r, reports.History)
 	return r.render(page{Template: "overview", Section: "overview", Title: "Overview", Data: o})
 }
@@ -232,18 +227,16 @@ func (o *overview) addNodes(brokers []admin.NodeReport, cluster *admin.Cluster, 
 	}
 }
 
-// addCharts shows the span that the parameter "minutes" names, or the shortest that holds the history.
 func (o *overview) addCharts(r *request, history []report.Point) {
-	now, spans := time.Now(), []time.Duration{5 * time.Minute, 15 * time.Minute, report.Span}
-	minutes := func(span time.Duration) string { return formatCount(int64(span.Minutes())) }
-	chosen := slices.IndexFunc(spans, func(span time.Duration) bool { return minutes(span) == r.arg("minutes") })
-	if chosen < 0 {
-		chosen = slices.IndexFunc(spans, func(span time.Duration) bool {
-			return len(history) == 0 || now.Sub(history[0].Time) <= span || span == report.Span
-		})
+	var length time.Duration
+	if len(history) > 0 {
+		length = time.Since(history[0].Time)
 	}
-	for i, span := range spans {
-		o.Ranges = append(o.Ranges, tab{formatDuration(span), r.linkWith("minutes", minutes(span)), i == chosen})
+	span, ranges := r.chooseSpan(length)
+	o.Charts, o.Ranges = historyCharts(history, span, time.Now()), ranges
+	if o.BrokersUp < o.Brokers {
+		for i := range o.Charts {
+			o.Charts[i].Scope = fmt.Sprintf("on %d of %d brokers", o.BrokersUp, o.Brokers)
+		}
 	}
-	o.Charts = historyCharts(history, spans[chosen], now)
 }

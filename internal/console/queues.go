@@ -21,6 +21,7 @@ func queueRoutes() []route {
 		get("/console/queues/new", showNewQueue),
 		post("/console/queues/new", createQueue, showNewQueue),
 		get("/console/queue", showQueue),
+		get("/console/queue/charts", queuesSection.showCharts),
 		get("/console/queue/explain", explainQueueRecord),
 		post("/console/queue/unblock", unblockKey, nil),
 		get("/console/queue/members", queuesSection.showMembers),
@@ -34,8 +35,8 @@ func queueRoutes() []route {
 }
 
 var queuesSection = groupSection{"queues", "Queues", "/console/queue", [][2]string{
-	{"Overview", ""}, {"Find a record", "/explain"}, {"Dead letters", "/dead-letters"}, {"Members", "/members"},
-	{"Configs", "/configs"},
+	{"Overview", ""}, {"Charts", "/charts"}, {"Find a record", "/explain"}, {"Dead letters", "/dead-letters"},
+	{"Members", "/members"}, {"Configs", "/configs"},
 }}
 
 type queueRow struct {
@@ -71,19 +72,25 @@ func (r *request) describeQueue(name string) queueRow {
 	return queueRow{Name: name, Queue: q, Total: q.Total(), Topics: admin.Abbreviate(q.Topics)}
 }
 
+func (r *request) describeQueues(listed []admin.ListedGroup) []queueRow {
+	rows := make([]queueRow, len(listed))
+	var describing sync.WaitGroup
+	for i, g := range listed {
+		describing.Go(func() { rows[i] = r.describeQueue(g.Group) })
+	}
+	describing.Wait()
+	return rows
+}
+
 func listQueues(r *request) error {
 	all, err := admin.ListQueues(r.ctx, r.client)
 	if err := r.tolerate(err); err != nil {
 		return err
 	}
-	shown, pages := paginate(r, slices.DeleteFunc(all, func(g admin.ListedGroup) bool { return !r.matches(g.Group) }))
-	rows := make([]queueRow, len(shown))
-	var describing sync.WaitGroup
-	for i, g := range shown {
-		describing.Go(func() { rows[i] = r.describeQueue(g.Group) })
-	}
-	describing.Wait()
-	return r.render(page{Template: "queues", Section: "queues", Title: "Queues", Data: listing[queueRow]{rows, pages},
+	data := describedList[admin.ListedGroup, queueRow]{
+		listed: listedGroupColumns(), described: queueColumns(), describe: r.describeQueues, batch: pageSize,
+	}.page(r, slices.DeleteFunc(all, func(g admin.ListedGroup) bool { return !r.matches(g.Group) }))
+	return r.render(page{Template: "queues", Section: "queues", Title: "Queues", Data: data,
 		Subtitle: "Share groups, whose consumers take and acknowledge records one by one."})
 }
 
@@ -110,7 +117,7 @@ func showQueue(r *request) error {
 	if body.queueRow = r.describeQueue(g.Group); body.Problem != nil {
 		return body.Problem
 	}
-	body.Partitions = paged(r, body.Queue.Partitions)
+	body.Partitions = paged(r, sorted(r, body.Queue.Partitions, queuePartitionColumns()))
 	body.Findings, err = admin.ExplainQueue(r.ctx, r.client, g.Group, admin.QueueQuestion{})
 	body.Unexplained = r.problemOf(err)
 	return renderGroup(r, queuesSection, "queue", g, body)

@@ -95,6 +95,7 @@ func listQuotas(r *request) error {
 		return err
 	}
 	found := slices.DeleteFunc(rows, func(row *quotaRow) bool { return !r.matches(admin.FormatEntity(row.Entity)) })
+	found = sorted(r, found, quotaColumns())
 	return r.render(page{Template: "quotas", Section: "quotas", Title: "Quotas", Data: paged(r, found)})
 }
 

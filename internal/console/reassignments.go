@@ -30,7 +30,7 @@ func listReassignments(r *request) error {
 		listing[admin.Reassignment]
 		Job   *jobStatus
 		Waits []string
-	}{paged(r, found), r.jobStatus(balanceKey), r.waits(admin.AnyNode)}})
+	}{paged(r, sorted(r, found, reassignmentColumns())), r.jobStatus(balanceKey), r.waits(admin.AnyNode)}})
 }
 
 // waits returns the sentences that say why the controller's work for a node stands still.
@@ -77,6 +77,7 @@ func showBalancePlan(r *request) error {
 	if err != nil {
 		return err
 	}
+	moves = sorted(r, moves, moveColumns())
 	return r.render(page{
 		Template: "balance", Section: "reassignments", Title: "Balance the cluster", Data: paged(r, moves),
 		Subtitle: "The moves that would spread replicas and preferred leaders evenly over the brokers.",

@@ -12,5 +12,5 @@ func refusal(err error) error {
 		describeError(err).Status != http.StatusBadGateway {
 		return err
 	}
-	return &problem{Status: http.StatusConflict, Title: "That is not possible", Text: err.Error()}
+	return &problem{Status: http.StatusConflict, Title: "That is not possible", Text: asSentence(err.Error())}
 }

@@ -17,5 +17,5 @@ func Routes() []string {
 // clusterRoutes lists the pages about groups, nodes and access.
 func clusterRoutes() []route {
 	return slices.Concat(groupRoutes(), queueRoutes(), transactionRoutes(), nodeRoutes(), reassignmentRoutes(),
-		userRoutes(), aclRoutes(), quotaRoutes())
+		brokerConfigRoutes(), clientRoutes(), userRoutes(), aclRoutes(), quotaRoutes())
 }

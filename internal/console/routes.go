@@ -50,6 +50,8 @@ var navigation = []navLink{
 	{"", "transactions", "Transactions", "/console/transactions"},
 	{"Cluster", "nodes", "Nodes", "/console/nodes"},
 	{"", "reassignments", "Reassignments", "/console/reassignments"},
+	{"", "configs", "Broker configs", "/console/configs"},
+	{"", "clients", "Clients", "/console/clients"},
 	{"Access", "users", "Users", "/console/users"},
 	{"", "acls", "ACLs", "/console/acls"},
 	{"", "quotas", "Quotas", "/console/quotas"},

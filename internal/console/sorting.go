@@ -2,7 +2,10 @@ package console
 
 import (
 	"cmp"
+	"fmt"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 )
 
@@ -35,6 +38,19 @@ func byOptional[N numeric](n *N) sortKey {
 	return byNumber(*n)
 }
 
+// byValue orders the values of configs: texts first, then numbers by their size.
+func byValue(value string) sortKey {
+	key := byText(value)
+	key.number = math.Inf(-1)
+	if n, err := strconv.ParseFloat(value, 64); err == nil {
+		key.number = n
+	}
+	return key
+}
+
+// byIDs orders lists of node ids.
+func byIDs(ids []int32) sortKey { return byText(fmt.Sprintf("%010d", ids)) }
+
 // byFirst orders states by the first condition that holds. List the worst first.
 func byFirst(conditions ...bool) sortKey {
 	return byNumber(slices.Index(append(conditions, true), true))
@@ -46,15 +62,20 @@ func (k sortKey) onlyIf(known bool) sortKey {
 	return k
 }
 
+func (r *request) sortColumn() (name string, descending bool) {
+	return strings.CutPrefix(r.arg("sort"), "-")
+}
+
 // sortsBy reports whether the request sorts by one of the columns.
 func (r *request) sortsBy(names ...string) bool {
-	return slices.Contains(names, strings.TrimPrefix(r.arg("sort"), "-"))
+	name, _ := r.sortColumn()
+	return slices.Contains(names, name)
 }
 
 // sorted puts rows into the order that the request asks for, in place, and returns them. Equal rows
 // keep their order, and so do all if the list has no such column. Call it before paginate.
 func sorted[T any](r *request, rows []T, by columns[T]) []T {
-	name, descending := strings.CutPrefix(r.arg("sort"), "-")
+	name, descending := r.sortColumn()
 	keyOf := by[name]
 	if keyOf == nil {
 		return rows

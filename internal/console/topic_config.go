@@ -22,14 +22,16 @@ type topicConfig struct {
 	FromBroker       bool
 }
 
-// Reading puts a number of milliseconds or bytes into a larger unit, or is empty.
-func (c topicConfig) Reading() string {
+func (c topicConfig) Reading() string { return configReading(c.Name, c.Value) }
+
+// configReading puts a number of milliseconds or bytes into a larger unit, or is empty.
+func configReading(name, value string) string {
 	const century = 100 * 365 * 24 * int64(time.Hour/time.Millisecond)
-	n, err := strconv.ParseInt(c.Value, 10, 64)
-	isTime, isSize := strings.HasSuffix(c.Name, ".ms"), strings.HasSuffix(c.Name, ".bytes")
+	n, err := strconv.ParseInt(value, 10, 64)
+	isTime, isSize := strings.HasSuffix(name, ".ms"), strings.HasSuffix(name, ".bytes")
 	switch {
 	case err != nil:
-	case n == -1 && strings.HasPrefix(c.Name, "retention."), isTime && n > century:
+	case n == -1 && strings.HasPrefix(name, "retention."), isTime && n > century:
 		return "no limit"
 	case isTime && n >= 1000:
 		return formatDuration(time.Duration(n) * time.Millisecond)
@@ -78,6 +80,7 @@ func showTopicConfig(r *request) error {
 		}
 		return 1
 	})
+	data.Rows = sorted(r, data.Rows, topicConfigColumns())
 	return r.render(topicPage(t, "topic_config", topicPath+"/config", data))
 }
 
@@ -90,7 +93,7 @@ func changeTopicConfig(r *request) error {
 		change, result = kadm.AlterConfig{Op: kadm.DeleteConfig, Name: name}, name+" to the default"
 	}
 	back := link(topicPath+"/config", "name", topic)
-	if strings.Contains(name, "retention.") || name == "cleanup.policy" {
+	if decidesRetention(name) {
 		err := r.confirm(confirmation{
 			Section: "topics", Title: "Set " + result + "?", Button: "Change config", Cancel: back,
 			Text: "Records of topic " + protocol.Printable(topic) +
@@ -106,4 +109,9 @@ func changeTopicConfig(r *request) error {
 		return admin.Cannot("change the configs of topic "+protocol.Printable(topic), err, outcome.ErrMessage)
 	}
 	return r.done(back, "Set %s.", result)
+}
+
+// decidesRetention reports whether a change of this topic or broker config can delete records.
+func decidesRetention(name string) bool {
+	return strings.Contains(name, "retention.") || strings.HasSuffix(name, "cleanup.policy")
 }

@@ -56,7 +56,8 @@ func showTopicConsumers(r *request) error {
 			mu.Unlock()
 		}
 	})
-	rows, pages := paginate(r, slices.DeleteFunc(consumers, func(c *topicConsumer) bool { return c.Partitions == 0 }))
+	consumers = slices.DeleteFunc(consumers, func(c *topicConsumer) bool { return c.Partitions == 0 })
+	rows, pages := paginate(r, sorted(r, consumers, consumerColumns()))
 	return r.render(topicPage(t, "topic_consumers", topicPath+"/consumers", struct {
 		Topic  *topicLayout
 		Rows   []*topicConsumer

@@ -31,6 +31,7 @@ type topicLayout struct {
 	Internal   bool
 	Partitions []*partitionLayout // by index
 	Tiered     bool               // a leader has said so to readRemoteSizes
+	Rates      byteRates          // see readRates
 
 	outage func() admin.Outage // as far as the request knows when it is called
 }
@@ -60,7 +61,7 @@ func (r *request) readTopics(names ...string) ([]*topicLayout, error) {
 	topics := make([]*topicLayout, 0, len(resp.Topics))
 	for _, described := range resp.Topics {
 		t := &topicLayout{Name: *described.Topic, ID: described.TopicID, Internal: described.IsInternal,
-			outage: r.outage}
+			Rates: byteRates{-1, -1}, outage: r.outage}
 		err := kerr.ErrorForCode(described.ErrorCode)
 		if err == kerr.UnknownTopicOrPartition || err == kerr.InvalidTopicException {
 			return nil, notFound("There is no topic %q.", t.Name)
@@ -155,13 +156,20 @@ func (t *topicLayout) Totals() (sum topicTotals) {
 func (p *partitionLayout) Records() int64       { return p.End - p.Start }
 func (p *partitionLayout) InSync(id int32) bool { return slices.Contains(p.ISR, id) }
 
-// askBrokers calls ask for all brokers at once, each with its items, and waits.
+// itemsPerRequest keeps a request below the brokers' limit of 1 MiB, even if each item names a long topic.
+const itemsPerRequest = 3000
+
+// askBrokers calls ask for all brokers at once, each with its items in portions, and waits.
 func askBrokers[T any](r *request, byBroker map[int32][]T, ask func(context.Context, kmsg.Requestor, []T)) {
 	ctx, cancel := context.WithTimeout(r.ctx, brokerTimeout)
 	defer cancel()
 	var asking sync.WaitGroup
 	for id, items := range byBroker {
-		asking.Go(func() { ask(ctx, r.client.Broker(int(id)), items) })
+		asking.Go(func() {
+			for some := range slices.Chunk(items, itemsPerRequest) {
+				ask(ctx, r.client.Broker(int(id)), some)
+			}
+		})
 	}
 	asking.Wait()
 }
@@ -285,12 +293,16 @@ func (r *request) readRemoteSizes(partitions []*partitionLayout) {
 	}
 }
 
-// readDetails is readOffsets, readSizes and readRemoteSizes for whole topics.
-func (r *request) readDetails(topics ...*topicLayout) {
-	var partitions []*partitionLayout
+func partitionsOf(topics []*topicLayout) (partitions []*partitionLayout) {
 	for _, t := range topics {
 		partitions = append(partitions, t.Partitions...)
 	}
+	return partitions
+}
+
+// readDetails is readOffsets, readSizes and readRemoteSizes for whole topics.
+func (r *request) readDetails(topics ...*topicLayout) {
+	partitions := partitionsOf(topics)
 	var reading sync.WaitGroup
 	reading.Go(func() { r.readSizes(partitions) })
 	reading.Go(func() { r.readRemoteSizes(partitions) })

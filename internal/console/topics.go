@@ -21,6 +21,11 @@ func topicRoutes() []route {
 		get(topicPath, showTopic),
 		post(topicPath+"/partitions", addPartitions, showTopic),
 		post(topicPath+"/delete", deleteTopic, nil),
+		get(topicPath+"/trim", showTrim),
+		post(topicPath+"/trim", trimTopic, showTrim),
+		get(topicPath+"/replication", showReplication),
+		post(topicPath+"/replication", changeReplication, showReplication),
+		get(topicPath+"/charts", showTopicCharts),
 		get(topicPath+"/consumers", showTopicConsumers),
 		get(topicPath+"/config", showTopicConfig),
 		post(topicPath+"/config", changeTopicConfig, showTopicConfig),
@@ -32,31 +37,12 @@ func topicRoutes() []route {
 	}
 }
 
-func listTopics(r *request) error {
-	topics, err := r.readTopics()
-	if err != nil {
-		return err
-	}
-	topics = slices.DeleteFunc(topics, func(t *topicLayout) bool {
-		return t.Internal && r.arg("internal") == "" || !r.matches(t.Name)
-	})
-	var data struct {
-		Rows   []*topicLayout
-		Pager  pager
-		Tiered bool // one of Rows is
-	}
-	data.Rows, data.Pager = paginate(r, topics)
-	r.readDetails(data.Rows...)
-	data.Tiered = slices.ContainsFunc(data.Rows, func(t *topicLayout) bool { return t.Tiered })
-	return r.render(page{Template: "topics", Section: "topics", Title: "Topics", Data: data})
-}
-
 // topicPage is the frame of a topic's pages. current is the path of the tab to mark.
 func topicPage(t *topicLayout, template, current string, data any) page {
 	p := page{Template: template, Section: "topics", Title: t.Name, Crumbs: []crumb{{"Topics", topicsPath}}, Data: data}
 	for _, view := range [][2]string{
 		{"Partitions", topicPath}, {"Records", recordsPath}, {"Consumers", topicPath + "/consumers"},
-		{"Configuration", topicPath + "/config"},
+		{"Charts", topicPath + "/charts"}, {"Configuration", topicPath + "/config"},
 	} {
 		p.Tabs = append(p.Tabs, tab{view[0], link(view[1], "name", t.Name), view[1] == current})
 	}
@@ -69,7 +55,7 @@ func showTopic(r *request) error {
 		return err
 	}
 	r.readDetails(t)
-	rows, pages := paginate(r, t.Partitions)
+	rows, pages := paginate(r, sorted(r, slices.Clone(t.Partitions), partitionColumns()))
 	return r.render(topicPage(t, "topic", topicPath, struct {
 		Topic *topicLayout
 		Rows  []*partitionLayout

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -52,19 +53,37 @@ func listTransactions(r *request) error {
 			others = append(others, transactionRow{ListedTransaction: l})
 		}
 	}
-	shown := paged(r, append(open, others...))
-	var ids []string
-	for _, row := range shown.Rows {
-		ids = append(ids, row.TxnID)
-	}
-	var described kadm.DescribedTransactions
-	if len(ids) > 0 { // without ids kadm describes all
-		if described, err = r.adm.DescribeTransactions(r.ctx, ids...); err != nil {
-			return admin.Cannot("describe transactions", err, "")
+	rows, byDetail := append(open, others...), r.sortsBy("open-for", "partitions")
+	if byDetail { // only open transactions have these
+		for some := range slices.Chunk(rows[:len(open)], groupsPerRequest) {
+			if err := r.describeTransactions(some); err != nil {
+				return err
+			}
 		}
 	}
-	for i := range shown.Rows {
-		row := &shown.Rows[i]
+	shown := paged(r, sorted(r, rows, transactionColumns()))
+	if !byDetail {
+		if err := r.describeTransactions(shown.Rows); err != nil {
+			return err
+		}
+	}
+	return r.renderTransactions("transactions", shown)
+}
+
+func (r *request) describeTransactions(rows []transactionRow) error {
+	if len(rows) == 0 { // without ids kadm describes all
+		return nil
+	}
+	var ids []string
+	for _, row := range rows {
+		ids = append(ids, row.TxnID)
+	}
+	described, err := r.adm.DescribeTransactions(r.ctx, ids...)
+	if err != nil {
+		return admin.Cannot("describe transactions", err, "")
+	}
+	for i := range rows {
+		row := &rows[i]
 		d := described[row.TxnID]
 		row.State = cmp.Or(d.State, row.State) // an id may have expired since it was listed
 		if length, isOpen := admin.TxnOpenFor(&d, time.Now()); isOpen {
@@ -72,7 +91,7 @@ func listTransactions(r *request) error {
 			d.Topics.Each(func(string, int32) { row.Partitions++ })
 		}
 	}
-	return r.renderTransactions("transactions", shown)
+	return nil
 }
 
 func showTransaction(r *request) error {
@@ -89,7 +108,7 @@ func showTransaction(r *request) error {
 		Shown         listing[admin.TxnPartition]
 		HeldBack      int64
 		OpenFor, Left time.Duration
-	}{TxnReport: report, Shown: paged(r, report.Partitions)}
+	}{TxnReport: report, Shown: paged(r, sorted(r, report.Partitions, txnPartitionColumns()))}
 	for _, p := range report.Partitions {
 		data.HeldBack += max(p.HeldBack, 0)
 	}
@@ -135,7 +154,7 @@ func listHanging(r *request) error {
 	return r.renderTransactions("transactions_hanging", struct {
 		listing[hangingRow]
 		Unchecked int
-	}{paged(r, rows), unchecked})
+	}{paged(r, sorted(r, rows, hangingColumns())), unchecked})
 }
 
 // partitionArg returns the partition that the parameters "topic" and "partition" name.

@@ -30,6 +30,7 @@ func listUsers(r *request) error {
 		return err
 	}
 	found := slices.DeleteFunc(users, func(u kadm.DescribedUserSCRAM) bool { return !r.matches(u.User) })
+	found = sorted(r, found, userColumns())
 	return r.render(page{Template: "users", Section: "users", Title: "Users", Data: paged(r, found),
 		Subtitle: "The users that log in with SCRAM."})
 }

@@ -1,0 +1,147 @@
+package console
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"ottla/internal/admin"
+	"ottla/internal/report"
+)
+
+// activity is the argument of the template "activity": the charts of one topic, group or queue.
+type activity struct {
+	Charts []chart
+	Ranges []tab
+	Notes  []string // what the charts lack
+	Denied bool
+}
+
+func showTopicCharts(r *request) error {
+	t, err := r.readTopic()
+	if err != nil {
+		return err
+	}
+	r.readRemoteSizes(t.Partitions) // for the badge
+	a, err := r.readActivity(report.SeriesQuery{Kind: report.TopicSeries, Topics: []string{t.Name}})
+	if err != nil {
+		return err
+	}
+	return r.render(topicPage(t, "topic_charts", topicPath+"/charts", struct {
+		Topic    *topicLayout
+		Activity activity
+	}{t, a}))
+}
+
+func (s groupSection) showCharts(r *request) error {
+	g, err := r.findGroup()
+	if err != nil {
+		return err
+	}
+	query := report.SeriesQuery{Kind: report.GroupSeries, Group: []byte(g.Group)}
+	if g.Type == "share" {
+		query.Kind = report.QueueSeries
+	}
+	a, err := r.readActivity(query)
+	if err != nil {
+		return err
+	}
+	return renderGroup(r, s, "group_charts", g, a)
+}
+
+type seriesAnswer = admin.BrokerAnswer[report.SeriesAnswer]
+
+func (r *request) readActivity(query report.SeriesQuery) (a activity, _ error) {
+	answers, err := admin.ReadSeries(r.ctx, r.client, query)
+	if err != nil {
+		return a, err
+	}
+	var timelines []report.SeriesTimeline
+	for _, b := range answers {
+		if denied(b.Err) {
+			return activity{Denied: true}, nil
+		} else if b.Err == nil {
+			timelines = append(timelines, report.SeriesTimeline{Started: startOf(b), Series: b.Answer.Series})
+		}
+	}
+	now := time.Now()
+	points, first := report.MergeSeries(query.Kind, timelines, now), now
+	if len(points) > 0 {
+		first = points[0].Time
+	}
+	span, ranges := r.chooseSpan(now.Sub(first))
+	points = slices.DeleteFunc(points, func(p report.SeriesPoint) bool { return now.Sub(p.Time) > span })
+	if len(points) > 0 {
+		a.Charts, a.Ranges, first = seriesCharts(query.Kind, points, span, now), ranges, points[0].Time
+	}
+	for _, b := range answers {
+		if note := seriesNote(query.Kind, b, first); note != "" {
+			a.Notes = append(a.Notes, note)
+		}
+	}
+	return a, nil
+}
+
+func startOf(b seriesAnswer) time.Time {
+	return b.Received.Add(-time.Duration(b.Answer.UptimeMs) * time.Millisecond)
+}
+
+// seriesNote says what charts that begin at first lack of a broker's share, or is empty.
+func seriesNote(kind report.Kind, b seriesAnswer, first time.Time) string {
+	limit := fmt.Sprintf("Node %d keeps only the %d largest %s series", b.Broker, report.MaxSeries, kind)
+	switch {
+	case b.Err != nil:
+		return brokerAbsence(b.Broker, b.Err) + ", so the charts lack its share."
+	case b.Answer.Omitted:
+		return limit + ". The charts have a gap where this one was not kept."
+	case b.Answer.Overflowed:
+		return limit + ", so the charts may lack its share."
+	case startOf(b).Sub(first) > time.Minute:
+		return fmt.Sprintf("Node %d started %s ago, and has no figures from before that.", b.Broker,
+			formatDuration(time.Since(startOf(b))))
+	}
+	return ""
+}
+
+// brokerAbsence begins a sentence about the error of an admin.BrokerAnswer.
+func brokerAbsence(id int32, err error) string {
+	switch {
+	case errors.Is(err, admin.ErrNoReport):
+		return fmt.Sprintf("Node %d runs an older release", id)
+	case errors.Is(err, admin.ErrFenced):
+		return fmt.Sprintf("Node %d is down", id)
+	case admin.Unavailable(err):
+		return fmt.Sprintf("Node %d does not answer", id)
+	}
+	return fmt.Sprintf("The request to node %d has failed (%v)", id, err)
+}
+
+func seriesCharts(kind report.Kind, points []report.SeriesPoint, span time.Duration, now time.Time) []chart {
+	p := plotter{from: now.Add(-span), span: span}
+	for _, point := range points {
+		p.times = append(p.times, point.Time)
+	}
+	line := func(label string, index int) measure {
+		return measure{label, func(i int) float64 {
+			if !points[i].Values.Known() {
+				return math.NaN()
+			}
+			return float64(points[i].Values[index])
+		}}
+	}
+	switch kind {
+	case report.GroupSeries:
+		return []chart{p.plot("Lag", recordScale, line("Records", report.Lag))}
+	case report.QueueSeries:
+		return []chart{
+			p.plot("Backlog", recordScale, line("Ready", report.Ready), line("In flight", report.InFlight)),
+			p.plot("Held back", recordScale, line("Delayed", report.Delayed), line("Blocked", report.Blocked)),
+		}
+	}
+	return []chart{
+		p.plot("Throughput", byteScale.perSecond(), line("In", report.BytesIn), line("Out", report.BytesOut)),
+		p.plot("Records", recordScale.perSecond(), line("In", report.RecordsIn), line("Out", report.RecordsOut)),
+	}
+}

@@ -1,0 +1,126 @@
+package console
+
+import (
+	"net/url"
+	"os"
+	"regexp"
+	"strconv"
+	"strings"
+	"sync"
+)
+
+// adviceRule replaces a command that a message of admin or of a broker suggests with the way to do the
+// same in the console. Commands that have no rule need a terminal, and stay.
+type adviceRule struct {
+	// In pattern, ‹…› is a quoted command of ottla, and § captures one of its arguments.
+	pattern string
+	// text has the link's label in brackets. In text and target, $N is the Nth capture.
+	text, target string
+}
+
+var adviceRules = []adviceRule{
+	{`Run ‹cluster health›`, "Open [the health page]", "health"},
+	{`‹cluster health›`, "[the health page]", "health"},
+	{`‹cluster describe›`, "[the Nodes page]", "nodes"},
+	{`‹topic list›`, "[the Topics page]", "topics"},
+	{`‹group list›`, "[the Groups page]", "groups"},
+	{`‹queue list›`, "[the Queues page]", "queues"},
+	{`Run ‹txn list›`, "Open [the Transactions page]", "transactions"},
+	{`‹txn list›`, "[the Transactions page]", "transactions"},
+	{`‹user list›`, "[the Users page]", "users"},
+	{`‹user set-password›`, "“Change password” on [the Users page]", "users"},
+	{`‹acl list›`, "[the ACLs page]", "acls"},
+	{`allow it with ‹acl allow PRINCIPAL § ([^"]+)›`, "[add an ACL] that allows $1 on $2", "acls/new"},
+	{`allow it with ‹acl allow § § ([^"]+)›`, "[add an ACL] that allows $1 $2 on $3", "acls/new?principal=$1"},
+
+	{`Finish with ‹cluster decommission §›, or cancel with ‹cluster drain --end \d+›`,
+		"Press “Finish decommission” or “Return to service” on [its page]", "node?id=$1"},
+	{`with ‹cluster drain --end §›`, "on [its page]", "node?id=$1"},
+	{`run ‹cluster decommission (\d+)›`, "press “Decommission” on [the page of node $1]", "node?id=$1"},
+	{`run ‹cluster decommission NODE-ID›`, "press “Decommission” under [Nodes]", "nodes"},
+	{`‹cluster drain (\d+)›`, "“Drain” on [the page of node $1]", "node?id=$1"},
+	{`‹cluster drain›`, "“Drain” under [Nodes]", "nodes"},
+
+	{`run ‹topic alter TOPIC --replication-factor §›`, "change the replication factor to $1 under [Topics]", "topics"},
+	{`run ‹topic alter § --set ([\w.]+)=§›`, "[set $2] to $3", "topic/config?name=$1&edit=$2"},
+	{`run ‹config set topic/§ ([\w.]+)=§›`, "[set $2] to $3", "topic/config?name=$1&edit=$2"},
+	{`‹config set cluster ([\w.]+)=§›`, "$1=$2 in [the broker configs]", "configs?q=$1&edit=$1"},
+	{`run ‹config unset cluster §›`, "unset $1 in [the broker configs]", "configs?q=$1"},
+	{`‹config unset cluster §›`, "Unsetting $1 in [the broker configs]", "configs?q=$1"},
+
+	{`run ‹config set (?:group/§|'group/([^']*)') ([\w.]+)=§›`, "set $3 to $4 under [Configs]", "queue/configs?name=$1$2"},
+	{`run ‹queue explain § --topic § --partition § --offset §›`, "[look up offset $4]",
+		"queue/explain?name=$1&topic=$2&partition=$3&offset=$4"},
+	{`run ‹queue unblock § --topic § --partition § --offset §› with --retry or --skip`,
+		"press “Retry” or “Give up” for [offset $4]", "queue/explain?name=$1&topic=$2&partition=$3&offset=$4"},
+	{`with ‹queue unblock›, or give all of them up with ‹queue create § --on-failure continue›`,
+		"under [Find a record], or give all of them up by setting ottla.share.order.on.failure to continue under Configs",
+		"queue/explain?name=$1"},
+	{`See why with ‹consume \S+ -e -o json›, and send them back with ‹queue redrive §›`,
+		"See why, and send them back, under [Dead letters]", "queue/dead-letters?name=$1"},
+	{`‹queue create § --dead-letter-topic §› adds one`, "create topic $2, and name it under [Configs]",
+		"queue/configs?name=$1"},
+	{`‹queue explain›`, "“Find a record”", ""},
+	{`--key explains one key`, "“Find a record” explains one key", ""},
+	{`‹queue unblock› retries or skips it`, "it is retried or given up", ""},
+	{`create it with --topic`, "create it with that topic", ""},
+}
+
+var advicePatterns = sync.OnceValue(func() (patterns []*regexp.Regexp) {
+	const quote = "[\"'`]"
+	shorthand := strings.NewReplacer("‹", quote+"ottla ", "›", quote, "§", `((?:'[^']*'|\\'|[^\s'"\x60])+)`)
+	for _, rule := range adviceRules {
+		patterns = append(patterns, regexp.MustCompile(shorthand.Replace(rule.pattern)))
+	}
+	return patterns
+})
+
+// advicePart is a piece of a message: a link, a command, or plain text.
+type advicePart struct {
+	Text, URL string
+	Code      bool
+}
+
+// advice prepares a message for the template "advice".
+func advice(message string) []advicePart { return adviceFrom(0, message) }
+
+// adviceFrom applies the rules from the given one on.
+func adviceFrom(rule int, message string) (parts []advicePart) {
+	if rule == len(adviceRules) || !strings.Contains(message, "ottla ") && !strings.Contains(message, "--") {
+		return markCommands(message)
+	}
+	pattern, done := advicePatterns()[rule], 0
+	for _, at := range pattern.FindAllStringIndex(message, -1) {
+		parts = append(parts, adviceFrom(rule+1, message[done:at[0]])...)
+		parts = append(parts, adviceRules[rule].apply(pattern.FindStringSubmatch(message[at[0]:at[1]]))...)
+		done = at[1]
+	}
+	return append(parts, adviceFrom(rule+1, message[done:])...)
+}
+
+// markCommands marks what stands between backticks.
+func markCommands(message string) (parts []advicePart) {
+	if strings.Count(message, "`")%2 != 0 {
+		return []advicePart{{Text: message}}
+	}
+	for i, text := range strings.Split(message, "`") {
+		parts = append(parts, advicePart{Text: text, Code: i%2 == 1})
+	}
+	return parts
+}
+
+func (a adviceRule) apply(captures []string) []advicePart {
+	unquote := strings.NewReplacer(`'\''`, "'", "'", "") // undoes admin.ShellQuote
+	capture := func(number string) string {
+		n, _ := strconv.Atoi(number) // the rules have only numbers
+		return unquote.Replace(captures[n])
+	}
+	before, rest, linked := strings.Cut(a.text, "[")
+	parts := []advicePart{{Text: os.Expand(before, capture)}}
+	if !linked {
+		return parts
+	}
+	label, after, _ := strings.Cut(rest, "]")
+	target := Prefix + os.Expand(a.target, func(number string) string { return url.QueryEscape(capture(number)) })
+	return append(parts, advicePart{Text: os.Expand(label, capture), URL: target}, advicePart{Text: os.Expand(after, capture)})
+}

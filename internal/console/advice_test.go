@@ -1,0 +1,34 @@
+package console
+
+import "testing"
+
+func TestAdvicePointsToPagesAndKeepsOtherCommands(t *testing.T) {
+	for _, c := range [][2]string{
+		{`no leader; "ottla cluster health" shows why`, "no leader; [the health page](/console/health) shows why"},
+		{"run `ottla cluster decommission 3`, or `ottla storage check`",
+			"press “Decommission” on [the page of node 3](/console/node?id=3), or <ottla storage check>"},
+		{`run "ottla queue explain 'a&b'\''s [$2]' --topic t --partition 0 --offset 7".`,
+			"[look up offset 7](/console/queue/explain?name=a%26b%27s+%5B%242%5D&topic=t&partition=0&offset=7)."},
+		{`run "ottla config set 'group/a b' share.auto.offset.reset=earliest"`,
+			"set share.auto.offset.reset to earliest under [Configs](/console/queue/configs?name=a+b)"},
+		{`can allow it with "ottla acl allow ann read topic/t"`,
+			"can [add an ACL](/console/acls/new?principal=ann) that allows ann read on topic/t"},
+		{"until 'ottla queue unblock' retries or skips it", "until it is retried or given up"},
+		{"a lone ` stays", "a lone ` stays"},
+	} {
+		got := ""
+		for _, part := range advice(c[0]) {
+			switch {
+			case part.URL != "":
+				got += "[" + part.Text + "](" + part.URL + ")"
+			case part.Code:
+				got += "<" + part.Text + ">"
+			default:
+				got += part.Text
+			}
+		}
+		if got != c[1] {
+			t.Errorf("got  %s\nwant %s", got, c[1])
+		}
+	}
+}

@@ -1,0 +1,136 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/internal/admin"
+)
+
+func overviewColumns() columns[*overviewNode] {
+	return columns[*overviewNode]{
+		"node":     func(n *overviewNode) sortKey { return byNumber(n.ID) },
+		"state":    func(n *overviewNode) sortKey { return byFirst(n.Down(), n.Silent(), n.ControllerOnly) },
+		"address":  func(n *overviewNode) sortKey { return byText(n.Address) },
+		"leaders":  func(n *overviewNode) sortKey { return byNumber(n.Leaders) },
+		"replicas": func(n *overviewNode) sortKey { return byNumber(n.Replicas) },
+		"uptime": func(n *overviewNode) sortKey {
+			if n.Report == nil {
+				return sortKey{}
+			}
+			return byNumber(n.Report.UptimeMs)
+		},
+		"memory": func(n *overviewNode) sortKey {
+			if n.Report == nil {
+				return sortKey{}
+			}
+			return byNumber(n.Report.Memory.ResidentBytes)
+		},
+		"disks": func(n *overviewNode) sortKey {
+			var free int64
+			for _, d := range n.Disks() {
+				free += d.FreeBytes
+			}
+			return byNumber(free).onlyIf(n.Report != nil)
+		},
+	}
+}
+
+func nodeColumns() columns[*admin.NodeState] {
+	return columns[*admin.NodeState]{
+		"node":            func(n *admin.NodeState) sortKey { return byNumber(n.ID) },
+		"address":         func(n *admin.NodeState) sortKey { return byText(n.Address) },
+		"rack":            func(n *admin.NodeState) sortKey { return byText(*cmp.Or(n.Rack, new(""))) },
+		"metadata-quorum": func(n *admin.NodeState) sortKey { return byFirst(n.ActiveController, n.Voter) },
+		"replicas":        func(n *admin.NodeState) sortKey { return byNumber(len(n.Replicas)) },
+		"leaderships":     func(n *admin.NodeState) sortKey { return byNumber(n.Leaderships) },
+		"state": func(n *admin.NodeState) sortKey {
+			return byFirst(!n.Registered, n.Fenced, n.NoAnswer, n.Decommissioning, n.Drained, !n.Broker)
+		},
+	}
+}
+
+func replicaColumns() columns[admin.NodeReplica] {
+	type row = admin.NodeReplica
+	return columns[row]{
+		"topic":     func(p row) sortKey { return byText(p.Topic) },
+		"partition": func(p row) sortKey { return byNumber(p.Partition) },
+		"role":      func(p row) sortKey { return byFirst(p.Leader) },
+		"state":     func(p row) sortKey { return byFirst(!p.InSync && !p.Adding, !p.InSync, p.Removing) },
+	}
+}
+
+func reassignmentColumns() columns[admin.Reassignment] {
+	type row = admin.Reassignment
+	return columns[row]{
+		"topic":      func(m row) sortKey { return byText(m.Topic) },
+		"partition":  func(m row) sortKey { return byNumber(m.Partition) },
+		"from-nodes": func(m row) sortKey { return byIDs(m.From) },
+		"to-nodes":   func(m row) sortKey { return byIDs(m.To) },
+		"progress":   func(m row) sortKey { return byNumber(float64(m.Copied) / float64(max(m.Size, 1))) },
+	}
+}
+
+func moveColumns() columns[admin.Move] {
+	return columns[admin.Move]{
+		"topic":     func(m admin.Move) sortKey { return byText(m.Partition.Topic) },
+		"partition": func(m admin.Move) sortKey { return byNumber(m.Partition.Partition) },
+		"moves":     func(m admin.Move) sortKey { return byText(m.Kind) },
+		"from":      func(m admin.Move) sortKey { return byNumber(m.From) },
+		"to":        func(m admin.Move) sortKey { return byNumber(m.To) },
+		"why":       func(m admin.Move) sortKey { return byText(m.Reason) },
+	}
+}
+
+func brokerConfigColumns() columns[brokerConfig] {
+	return columns[brokerConfig]{
+		"name":   func(c brokerConfig) sortKey { return byText(c.Name) },
+		"value":  func(c brokerConfig) sortKey { return byValue(c.Value) },
+		"source": func(c brokerConfig) sortKey { return c.bySource() },
+	}
+}
+
+func clientColumns() columns[clientRow] {
+	return columns[clientRow]{
+		"client-id": func(c clientRow) sortKey { return byText(c.ClientID) },
+		"user":      func(c clientRow) sortKey { return byText(c.User) },
+		"address":   func(c clientRow) sortKey { return byText(c.Address) },
+		"software":  func(c clientRow) sortKey { return byText(c.Software) },
+		"node":      func(c clientRow) sortKey { return byNumber(c.Node) },
+		"listener":  func(c clientRow) sortKey { return byText(c.Listener) },
+		"age":       func(c clientRow) sortKey { return byNumber(c.AgeMs) },
+		"requests":  func(c clientRow) sortKey { return byNumber(c.Requests) },
+		"idle":      func(c clientRow) sortKey { return byNumber(c.IdleMs) },
+	}
+}
+
+func userColumns() columns[kadm.DescribedUserSCRAM] {
+	type row = kadm.DescribedUserSCRAM
+	return columns[row]{
+		"name":       func(u row) sortKey { return byText(u.User) },
+		"mechanisms": func(u row) sortKey { return byText(fmt.Sprint(u.CredInfos)) },
+	}
+}
+
+func aclColumns() columns[admin.ACL] {
+	return columns[admin.ACL]{
+		"principal":  func(a admin.ACL) sortKey { return byText(a.Principal) },
+		"permission": func(a admin.ACL) sortKey { return byText(admin.Keyword(a.PermissionType)) },
+		"operation":  func(a admin.ACL) sortKey { return byText(admin.Keyword(a.Operation)) },
+		"resource":   func(a admin.ACL) sortKey { return byText(admin.ACLResource(a)) },
+		"host":       func(a admin.ACL) sortKey { return byText(a.Host) },
+	}
+}
+
+func quotaColumns() columns[*quotaRow] {
+	all := columns[*quotaRow]{"applies-to": func(q *quotaRow) sortKey { return byText(admin.FormatEntity(q.Entity)) }}
+	for _, kind := range quotaKinds {
+		all[kind.Key] = func(q *quotaRow) sortKey {
+			value, set := q.Values[kind.Key]
+			return byNumber(value).onlyIf(set)
+		}
+	}
+	return all
+}

@@ -1,0 +1,111 @@
+package console
+
+import (
+	"fmt"
+	"strings"
+
+	"ottla/internal/admin"
+)
+
+// trimPreview is what deleting records would do.
+type trimPreview struct {
+	listing[admin.PartitionTrim]
+	Deleted, Kept int64
+	// Trims holds "PARTITION START NEW-START" for each partition that loses records. The form posts them
+	// back, so that records which arrive after the preview stay.
+	Trims   string
+	TopicID string
+}
+
+// topicFormPage is the frame of a form below a topic's pages.
+func topicFormPage(t *topicLayout, template, title, subtitle string, data any) page {
+	return page{Template: template, Section: "topics", Title: title, Subtitle: subtitle, Data: data,
+		Crumbs: []crumb{{"Topics", topicsPath}, {t.Name, link(topicPath, "name", t.Name)}}}
+}
+
+// showTrim shows the form, and with the parameter "before" also the preview.
+func showTrim(r *request) error {
+	t, err := r.readTopic()
+	if err != nil {
+		return err
+	}
+	var preview *trimPreview
+	if r.arg("before") != "" && r.problem == nil {
+		preview, err = r.previewTrim(t)
+		r.problem = r.problemOf(err)
+	}
+	return r.render(topicFormPage(t, "topic_trim", "Delete records",
+		"Deletes the oldest records of each partition. Nothing changes until you confirm the preview.", preview))
+}
+
+func (r *request) previewTrim(t *topicLayout) (*trimPreview, error) {
+	choice, value := r.arg("before"), strings.TrimSpace(r.arg("value"))
+	if choice == "end" && value != "" {
+		return nil, badInput("To delete all records, leave the offset or time empty.")
+	}
+	before, err := resetPosition(choice, value)
+	if err != nil {
+		return nil, err
+	}
+	var chosen []int32
+	for text := range strings.FieldsSeq(strings.ReplaceAll(r.arg("partitions"), ",", " ")) {
+		p, err := t.partition(text)
+		if err != nil {
+			return nil, err
+		}
+		chosen = append(chosen, p.Partition)
+	}
+	plan, err := admin.PlanTrim(r.ctx, r.client, t.Name, chosen, admin.Position{Text: before, Name: "Offset"})
+	if err != nil {
+		return nil, refusal(err)
+	}
+	preview := &trimPreview{TopicID: t.identity()}
+	var trims []string
+	for _, p := range plan {
+		if preview.Kept += p.Kept(); p.Deleted() > 0 {
+			preview.Deleted += p.Deleted()
+			trims = append(trims, fmt.Sprint(p.Partition, p.Start, p.NewStart))
+		}
+	}
+	preview.Trims, preview.listing = strings.Join(trims, ","), paged(r, sorted(r, plan, trimColumns()))
+	return preview, nil
+}
+
+// parseTrims reads trimPreview.Trims, and counts the records.
+func parseTrims(text string) (plan []admin.PartitionTrim, deleted int64, _ error) {
+	for entry := range strings.SplitSeq(text, ",") {
+		var p admin.PartitionTrim
+		if _, err := fmt.Sscan(entry, &p.Partition, &p.Start, &p.NewStart); err != nil || p.Start < 0 || p.NewStart < p.Start {
+			return nil, 0, badInput("The form has no valid offsets. Preview the deletion again.")
+		}
+		plan, deleted = append(plan, p), deleted+p.Deleted()
+	}
+	return plan, deleted, nil
+}
+
+func trimTopic(r *request) error {
+	t, err := r.readTopic()
+	if err != nil {
+		return err
+	}
+	if err := r.outage().Err(); err != nil { // leaders would wait for dead replicas that nothing can fence
+		return admin.Cannot("delete records of topic "+t.Name, err, "")
+	}
+	plan, deleted, err := parseTrims(r.field("trims"))
+	if err != nil {
+		return err
+	}
+	records := plural(deleted, "record")
+	err = r.confirmFor(t, confirmation{
+		Section: "topics", Title: fmt.Sprintf("Delete %s of %s?", records, t.Name), Button: "Delete records",
+		Text: "They are deleted from every replica, also if a group or queue has not consumed them. This cannot be undone.",
+		Type: t.Name, Cancel: r.linkWith(),
+	})
+	if err != nil {
+		return err
+	}
+	if _, err := admin.Trim(r.ctx, r.client, t.Name, plan); err != nil {
+		return err
+	}
+	return r.done(link(topicPath, "name", t.Name), "Deleted %s.", records)
+}
