@@ -20,7 +20,7 @@ const (
 )
 
 func (c *Call) register() (any, error) {
-	subject, err := c.subject(protocol.OpWrite)
+	subject, err := c.subject(c.opToRepeat())
 	if err != nil {
 		return nil, err
 	}
@@ -32,16 +32,33 @@ func (c *Call) register() (any, error) {
 	if id := request.ID; id != nil && (*id < 0 || *id == 0 && mode != api.Import) {
 		request.ID = nil // some clients send these for "none"
 	}
-	var v *store.Version
-	if request.ID != nil && mode == api.Import {
-		v, err = c.importVersion(subject, request)
-	} else if v, err = c.registered(subject, request); v == nil && err == nil {
-		v, err = c.newVersion(subject, request)
+	add := c.importVersion
+	if request.ID == nil || mode != api.Import {
+		switch v, err := c.registered(subject, request); {
+		case err != nil:
+			return nil, err
+		case v != nil:
+			return c.present(v)
+		}
+		add = c.newVersion
 	}
+	if _, err := c.subject(protocol.OpWrite); err != nil {
+		return nil, err
+	}
+	v, err := add(subject, request)
 	if err != nil {
 		return nil, err
 	}
 	return c.present(v)
+}
+
+// opToRepeat returns the permission for a registration that changes nothing. Protobuf serializers register
+// each imported file again, and must not need an administrator's rights for that.
+func (c *Call) opToRepeat() protocol.Operation {
+	if _, on := Permission(protocol.OpWrite, c.params["subject"]); on == protocol.Cluster {
+		return protocol.OpDescribe
+	}
+	return protocol.OpWrite
 }
 
 // registered returns the version that a request repeats, or nil. Serializers register at every start, so that

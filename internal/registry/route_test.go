@@ -1,0 +1,100 @@
+package registry
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/netip"
+	"testing"
+	"testing/synctest"
+
+	"github.com/prometheus/client_golang/prometheus"
+
+	"ottla/internal/registry/api"
+	"ottla/protocol"
+	"ottla/protocol/audit"
+)
+
+// remote is a cluster whose coordinator is another broker.
+type remote struct {
+	Cluster
+	body  string
+	err   error
+	calls int
+}
+
+func (*remote) Coordinator() (protocol.BrokerID, bool) { return 2, true }
+
+func (c *remote) open(t *testing.T) *Registry {
+	r := New(Options{
+		Node: 1, Cluster: c, CacheBytes: 1 << 20, Logger: slog.New(slog.DiscardHandler),
+		Metrics: NewMetrics(prometheus.NewRegistry(), nil),
+		Allowed: func(p protocol.Principal, _ netip.Addr, _ protocol.Operation, on protocol.Resource) bool {
+			return p.Name == on.Name
+		},
+		Forward: func(context.Context, protocol.BrokerID, bool, []byte) ([]byte, error) {
+			c.calls++
+			return api.Response{Status: 200, Body: []byte(c.body)}.AppendTo(nil), c.err
+		},
+	})
+	t.Cleanup(r.Close)
+	return r
+}
+
+func codeFor(r *Registry, user, method, target string) api.Code {
+	from := audit.Client{Principal: protocol.Principal{Type: "User", Name: user}}
+	return api.CodeOf(r.serve(context.Background(), from, api.Request{Method: method, Target: target}).Err())
+}
+
+func TestACachedSchemaIsServedOnlyUnderThePresentACLs(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &remote{body: `{"subject":"owner-value"}`}
+		r := c.open(t)
+		const plain, resolved = "/schemas/ids/1", "/schemas/ids/1?format=resolved"
+		codeFor(r, "owner", "GET", plain)
+		codeFor(r, "owner", "GET", resolved)
+		c.err = ErrNotSent
+		for request, want := range map[[2]string]api.Code{
+			{"owner", plain}: 0, {"other", plain}: api.NoCoordinator, {"owner", resolved}: api.NoCoordinator,
+		} {
+			if got := codeFor(r, request[0], "GET", request[1]); got != want {
+				t.Errorf("%v: code %d, want %d", request, got, want)
+			}
+		}
+	})
+}
+
+func TestADeletionIsRepeatedOnlyIfItWasNotSent(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		for err, want := range map[error]api.Code{ErrNotSent: api.NoCoordinator, errors.New("reset"): api.Timeout} {
+			c := &remote{err: err}
+			got := codeFor(c.open(t), "", "DELETE", "/subjects/s/versions/latest")
+			if got != want || (c.calls > 1) != (err == ErrNotSent) {
+				t.Errorf("%v: code %d after %d attempts", err, got, c.calls)
+			}
+		}
+	})
+}
+
+func TestResponsesThatAreNotTakenUseUpTheBudgetOfLargeOnesOnly(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := &remote{}
+		r := c.open(t)
+		start := func(bytes, want int) (release func()) {
+			t.Helper()
+			c.body = string(make([]byte, bytes))
+			responses := make(chan []byte, 1)
+			release = r.Start(audit.Client{}, []byte("GET /schemas\n"), func(b []byte) { responses <- b })
+			if resp, err := api.ParseResponse(<-responses); err != nil || resp.Status != want {
+				t.Errorf("%d bytes: status %d, %v", bytes, resp.Status, err)
+			}
+			return release
+		}
+		release := start(api.MaxResponseBytes, 200)
+		start(1<<20, 429)
+		start(freeBytes, 200)
+		release()
+		synctest.Wait()
+		start(1<<20, 200)
+	})
+}
