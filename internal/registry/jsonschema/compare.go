@@ -69,7 +69,9 @@ func (f findings) appendTo(list []schema.Difference, parent string) []schema.Dif
 		}
 		if list = f[i].nested.appendTo(list, path); f[i].kind != "" {
 			list = append(list, schema.Difference{
-				Kind: f[i].kind, Path: "#/" + strings.TrimPrefix(path, "/"), Detail: "the reader's schema " + f[i].detail,
+				Kind:   f[i].kind,
+				Path:   "#/" + strings.TrimPrefix(path, "/"),
+				Detail: "the reader's schema " + f[i].detail,
 			})
 		}
 	}

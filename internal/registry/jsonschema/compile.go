@@ -31,7 +31,7 @@ type document struct {
 	root *value
 }
 
-func compile(root *value, source schema.Source) (*node, error) {
+func compile(root *value, source schema.Source) (*parsed, error) {
 	c := compiler{
 		budget:    budget{limit: maxCompileSteps},
 		strict:    source.Strict,
@@ -53,7 +53,7 @@ func compile(root *value, source schema.Source) (*node, error) {
 	for i := 0; i < len(c.queue) && c.err == nil; i++ {
 		keywords{&c, c.queue[i], c.queue[i].resource.draft}.read()
 	}
-	return n, c.err
+	return &parsed{root: n, patternBytes: bytesPerPatternCost * c.patterns.cost}, c.err
 }
 
 // node returns the node of a subschema within r, whose keywords may be read later. It returns nil for nil.

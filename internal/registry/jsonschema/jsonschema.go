@@ -3,11 +3,12 @@
 //
 // A $ref leads into the schema or one of its references, by name or $id. The package opens no file or URL.
 // A $ref to a draft's metaschema allows any value. The keywords format, contentEncoding and contentMediaType
-// are not checked. Of two properties with one name, the last counts.
+// are not checked, and $vocabulary is ignored. Of two properties with one name, the last counts.
 //
 // Patterns have RE2's syntax, with lookahead, lookbehind and \u escapes. A schema with another of Java's
 // constructs, such as a backreference, registers. A record that needs that pattern is refused, with the
-// reason, because skipping the pattern would pass an unchecked record as valid.
+// reason, because skipping the pattern would pass an unchecked record as valid. So is a compatibility
+// check that must match a property's name against it.
 //
 // Compatibility follows Confluent's registry, which compares two schemas keyword by keyword. Like it, the
 // check does not look into if, then, else, contains, propertyNames, patternProperties, or a $ref whose
@@ -31,8 +32,9 @@ import (
 )
 
 type parsed struct {
-	text string
-	root *node
+	text         string
+	root         *node
+	patternBytes int
 }
 
 // Parse parses a JSON Schema with its references.
@@ -48,12 +50,17 @@ func Parse(source schema.Source) (schema.Schema, error) {
 			return nil, fmt.Errorf("in the canonical text: %w", err)
 		}
 	}
-	root, err := compile(document, source)
+	p, err := compile(document, source)
 	if err != nil {
 		return nil, err
 	}
-	return &parsed{text: text, root: root}, nil
+	p.text = text
+	return p, nil
 }
+
+// ExtraSize estimates the bytes of memory that the length of the text does not predict: a pattern as short as
+// .{1,999} takes 80 kB.
+func (p *parsed) ExtraSize() int { return p.patternBytes }
 
 func (p *parsed) Text() string                     { return p.text }
 func (p *parsed) Identity() string                 { return p.text }

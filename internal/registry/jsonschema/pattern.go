@@ -10,8 +10,10 @@ import (
 	"ottla/internal/registry/schema"
 )
 
-// maxPatternCost bounds all patterns of a schema together. The unit is an instruction, of 40 bytes.
-const maxPatternCost = 200_000
+const (
+	maxPatternCost      = 200_000 // of all patterns of a schema together, in instructions
+	bytesPerPatternCost = 50
+)
 
 var errUnsupportedPattern = errors.New("cannot evaluate the pattern")
 

@@ -96,7 +96,7 @@ func typeShape(n *node, t jsonType, integer bool) *shape {
 	source := &value{typ: objectType}
 	for _, keyword := range n.source.children {
 		applies := t != nullType && constrainedBy(keyword.name) == t && n.resource.draft.has(keyword.name)
-		if applies || keyword.name == "type" {
+		if applies || keyword.name == "type" && (integer || slices.Contains(n.types, t)) {
 			source.children = append(source.children, keyword)
 		}
 	}

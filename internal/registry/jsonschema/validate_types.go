@@ -30,7 +30,7 @@ func (v *validator) checkString(n *node, x *value) bool {
 func (v *validator) checkNumber(r *numberRules, x *value) bool {
 	d := parseDecimal(x.text)
 	switch {
-	case !v.checkInterval(r.inclusive, x, d) || !v.checkInterval(r.exclusive, x, d):
+	case !v.spend(4) || !v.checkInterval(r.inclusive, x, d) || !v.checkInterval(r.exclusive, x, d):
 		return false
 	case r.exclusive.min.equals(d) || r.excludeMinimum && r.inclusive.min.equals(d):
 		return v.fail(x, "the number equals the exclusive minimum", nil)
