@@ -170,7 +170,8 @@ func (r *descriptorReader) field(d *descriptorpb.FieldDescriptorProto, unclaimed
 		}
 		delete(unclaimed, name)
 	}
-	if d.JsonName != nil {
+	// protobufjs cannot parse a group with options, so a group keeps only a JSON name that was chosen.
+	if d.JsonName != nil && (!f.isGroup() || d.GetJsonName() != camelCase(f.name)) {
 		f.jsonName = &value{shape: stringShape, text: d.GetJsonName()}
 	}
 	if d.DefaultValue != nil && r.file.syntax != "proto3" {

@@ -1,6 +1,7 @@
 package protobuf
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math"
@@ -14,7 +15,7 @@ import (
 
 const maxFieldNumber = int64(protowire.MaxValidNumber)
 
-func parseText(text string) (tree *ast.FileNode, err error) {
+func parseText(text []byte) (tree *ast.FileNode, err error) {
 	// The parser's error recovery panics on some malformed input, usually after it has reported the mistake.
 	handler := reporter.NewHandler(nil)
 	defer func() {
@@ -27,7 +28,7 @@ func parseText(text string) (tree *ast.FileNode, err error) {
 			err = errorAt(located.GetPosition(), fmt.Errorf("%.300v", located.Unwrap()))
 		}
 	}()
-	return parser.Parse("", strings.NewReader(text), handler)
+	return parser.Parse("", bytes.NewReader(text), handler)
 }
 
 func errorAt(at ast.SourcePos, err error) error {
@@ -285,6 +286,7 @@ func (r *textReader) value(node ast.ValueNode) (v value) {
 		for _, same := range groupBy(members, keyOf) {
 			v.items = append(v.items, concatenate(same))
 		}
+		return unwrap(v)
 	default:
 		v.shape, v.text = numberShape, r.tree.TokenInfo(n.End()).RawText()
 		if n.Start() != n.End() {

@@ -20,7 +20,8 @@ const maxCandidates = 4
 // indexed returns the file whose messages the indexes count. A file that has only one public import stands for it.
 func (s *parsed) indexed() *file {
 	f := s.root
-	if len(f.public) == 1 && len(f.imports)+len(f.services)+len(f.top.messages)+len(f.top.enums)+len(f.top.extends) == 0 {
+	others := len(f.imports) + len(f.services) + len(f.top.messages) + len(f.top.enums) + len(f.top.extends)
+	if len(f.public) == 1 && others == 0 {
 		return cmp.Or(s.fileAt(f.public[0]), f)
 	}
 	return f

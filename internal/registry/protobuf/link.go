@@ -23,10 +23,11 @@ func (l *linker) load(path, text string) (*file, error) {
 	if b, err := decodeBase64(strings.TrimSpace(text)); err == nil {
 		return l.loadDescriptor(path, b)
 	}
-	if err := measure(text, &l.budget); err != nil {
+	scanned, err := scan(text, &l.budget)
+	if err != nil {
 		return nil, err
 	}
-	tree, err := parseText(text)
+	tree, err := parseText(scanned)
 	if err != nil {
 		return nil, err
 	}
@@ -53,7 +54,7 @@ func (l *linker) loadDescriptor(path string, b []byte) (*file, error) {
 			f.imports[i] = imported.path
 		}
 	}
-	// The descriptors in generated JavaScript code have no dependency list.
+	// A descriptor may lack its dependency list, as those in generated JavaScript code do.
 	f.imports = append(f.imports, l.missingImports(f)...)
 	return f, nil
 }

@@ -14,7 +14,7 @@ func (p *printer) styledOptions(options []option, target string) []option {
 		return options
 	case p.style == withoutExtensions:
 		return slices.DeleteFunc(slices.Clone(options), func(o option) bool {
-			return isExtensionKey(o.path[0]) && !strings.HasPrefix(o.path[0], "(confluent.")
+			return isExtensionKey(o.path[0]) && !o.isConfluents()
 		})
 	case p.style == identity:
 		// A trip through the binary form removes the spelling. An option that does not survive it stays as written.
@@ -122,6 +122,9 @@ func (p *printer) normalizeMembers(parent *field, members []value) (result []val
 // normalizeNumber writes a number in decimal. Confluent's registry also rounds to three places, which would change
 // a default.
 func normalizeNumber(text string) string {
+	if isJavaNumber(text) {
+		text = text[:len(text)-1]
+	}
 	if decimal := parseInteger(text); decimal != "" {
 		return decimal
 	}

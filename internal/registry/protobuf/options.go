@@ -30,6 +30,41 @@ func (o option) nested() value {
 	return v.withKey(o.path[0])
 }
 
+func (o option) isConfluents() bool { return strings.HasPrefix(o.path[0], "(confluent.") }
+
+// spread turns (a) = {b: [{}, {}]} into (a).b = {} twice, because protobufjs 7 cannot parse a list of messages. It is
+// for the custom options of a descriptor, which Confluent's registry drops and so has no layout for.
+func (o option) spread() (options []option) {
+	if !hasMessageList(o.value) || len(o.path) == maxOptionNameParts {
+		return []option{o}
+	}
+	for _, member := range o.value.items {
+		path := append(slices.Clip(o.path), namePart(member.key))
+		if member.shape != listShape {
+			options = append(options, option{path, member}.spread()...)
+			continue
+		}
+		for _, element := range member.items {
+			options = append(options, option{path, element})
+		}
+	}
+	return options
+}
+
+func hasMessageList(v value) bool {
+	return slices.ContainsFunc(v.items, func(item value) bool {
+		return v.shape == listShape && item.shape == objectShape || hasMessageList(item)
+	})
+}
+
+// namePart spells a member's key as a part of an option's name.
+func namePart(key string) string {
+	if isExtensionKey(key) {
+		return "(" + bare(key) + ")"
+	}
+	return key
+}
+
 // site is where options stand.
 type site struct {
 	scope  string // in which the names of extensions are resolved
@@ -52,7 +87,7 @@ func (l *linker) linkOptions(m *message) {
 	for _, f := range append(m.allFields(), m.extensionFields()...) {
 		l.linkOptionsOf(&f.declaration, site{m.fullName, "Field"})
 		for _, v := range []*value{f.defaultValue, f.jsonName} {
-			if v != nil && v.shape == objectShape {
+			if v != nil && (v.shape == objectShape || v.shape == listShape) {
 				l.fail(f.at, "the default and the json_name of %s must be scalars", f.name)
 			}
 		}
@@ -88,11 +123,20 @@ func (l *linker) linkOptionsOf(d *declaration, at site) {
 		if err != nil {
 			l.fail(d.at, "the options of %.100q in %q: %w", d.name, at.scope, err)
 		}
-		d.options, d.rawOptions = options, nil
+		for _, o := range options {
+			if f := l.extension("", o.path[0]); f != nil && !f.isRepeated() && !o.isConfluents() {
+				d.options = append(d.options, o.spread()...)
+			} else {
+				d.options = append(d.options, o)
+			}
+		}
+		d.rawOptions = nil
 	}
 	for _, o := range d.options {
 		if len(o.path) > maxOptionNameParts {
 			l.fail(d.at, "%w: an option's name has more than %d parts", schema.ErrLimit, maxOptionNameParts)
+		}
+		if l.err != nil {
 			return
 		}
 		l.linkValue(d, at.scope, o.nested())
@@ -101,7 +145,10 @@ func (l *linker) linkOptionsOf(d *declaration, at site) {
 
 // linkValue notes the files that an option needs, and pays for what the printer will do with it.
 func (l *linker) linkValue(d *declaration, scope string, v value) {
-	if !l.charge(d.at, itemCost+len(v.text)) {
+	if v.shape == numberShape {
+		v.text = normalizeNumber(v.text) // 1e300 grows
+	}
+	if !l.charge(d.at, itemCost+len(v.key)+len(v.text)) {
 		return
 	}
 	if isExtensionKey(v.key) && l.charge(d.at, resolveCost(scope, v.key)) {
@@ -138,10 +185,7 @@ func (s *symbols) decodeOptions(raw []byte, at site, b *budget) (options []optio
 	}
 	rank := func(v value) uint { return uint(slices.Index(m.fields, m.named[v.key])) } // -1 sorts last
 	for _, v := range sorted(object.items, func(a, b value) int { return cmp.Compare(rank(a), rank(b)) }) {
-		path := []string{v.key}
-		if isExtensionKey(v.key) {
-			path[0] = "(" + bare(v.key) + ")"
-		}
+		path := []string{namePart(v.key)}
 		for _, element := range v.elements() {
 			options = append(options, option{path, element})
 		}

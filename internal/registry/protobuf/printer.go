@@ -81,6 +81,17 @@ func list[T any](p *printer, opening, closing string, items []T, print func(T)) 
 	p.write(closing)
 }
 
+// brackets keeps a single item on the line.
+func brackets[T any](p *printer, items []T, print func(T)) {
+	if len(items) != 1 {
+		list(p, "[", "]", items, print)
+		return
+	}
+	p.write("[")
+	print(items[0])
+	p.write("]")
+}
+
 func (p *printer) optionStatement(o option) {
 	p.write("option ")
 	p.option(o)
@@ -88,18 +99,19 @@ func (p *printer) optionStatement(o option) {
 }
 
 func (p *printer) inlineOptions(options []option, target string) {
-	if options = p.styledOptions(options, target); len(options) == 1 {
-		p.write(" [")
-		p.option(options[0])
-		p.write("]")
-	} else if len(options) > 1 {
-		list(p, " [", "]", options, p.option)
+	if options = p.styledOptions(options, target); len(options) > 0 {
+		p.write(" ")
+		brackets(p, options, p.option)
 	}
 }
 
 func (p *printer) option(o option) {
 	p.write(o.name(), " = ")
-	p.value(o.value)
+	if o.value.shape == listShape {
+		brackets(p, o.value.items, p.value)
+	} else {
+		p.value(o.value)
+	}
 }
 
 func (p *printer) value(v value) {

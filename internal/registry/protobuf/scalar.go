@@ -1,7 +1,6 @@
 package protobuf
 
 import (
-	"cmp"
 	"math"
 	"strconv"
 	"strings"
@@ -69,7 +68,7 @@ func floatValue(x float64, bits int) value {
 
 func (e *encoder) scalar(f *field, v value) (wireValue, error) {
 	if e.options && v.shape == numberShape {
-		v.text = cmp.Or(parseInteger(v.text), v.text)
+		v.text = normalizeNumber(v.text)
 	}
 	w, ok, want := wireValue{wireType: f.wireType()}, false, f.kind.String()
 	switch {

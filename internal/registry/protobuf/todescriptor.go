@@ -2,6 +2,7 @@ package protobuf
 
 import (
 	"slices"
+	"strconv"
 
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
@@ -119,7 +120,7 @@ func (s *symbols) addFields(d *descriptorpb.DescriptorProto, m *message) {
 		if fd.GetProto3Optional() {
 			name := "_" + fd.GetName()
 			for taken[name] {
-				name = "X" + name
+				name = "X" + strconv.Itoa(len(d.OneofDecl)) + name
 			}
 			fd.OneofIndex = new(int32(len(d.OneofDecl)))
 			d.OneofDecl = append(d.OneofDecl, &descriptorpb.OneofDescriptorProto{Name: &name})
