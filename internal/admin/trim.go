@@ -48,7 +48,10 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, topic string, partitions []in
 	}
 	var plan []PartitionTrim
 	for _, p := range partitions {
-		plan = append(plan, PartitionTrim{p, starts[p].Next, kept[p].Next, kept[p].End})
+		// A time after the last record resolves to the end in a second request. Records that have
+		// arrived since the first may be newer than that time.
+		newStart := min(kept[p].Next, starts[p].End)
+		plan = append(plan, PartitionTrim{p, starts[p].Next, newStart, kept[p].End})
 	}
 	return plan, nil
 }

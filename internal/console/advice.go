@@ -39,6 +39,7 @@ var adviceRules = []adviceRule{
 	{`run ‹cluster decommission (\d+)›`, "press “Decommission” on [the page of node $1]", "node?id=$1"},
 	{`run ‹cluster decommission NODE-ID›`, "press “Decommission” under [Nodes]", "nodes"},
 	{`‹cluster drain (\d+)›`, "“Drain” on [the page of node $1]", "node?id=$1"},
+	{`‹cluster balance --dry-run›`, "[Plan balancing]", "balance"},
 	{`‹cluster drain›`, "“Drain” under [Nodes]", "nodes"},
 
 	{`run ‹topic alter TOPIC --replication-factor §›`, "change the replication factor to $1 under [Topics]", "topics"},
@@ -122,5 +123,6 @@ func (a adviceRule) apply(captures []string) []advicePart {
 	}
 	label, after, _ := strings.Cut(rest, "]")
 	target := Prefix + os.Expand(a.target, func(number string) string { return url.QueryEscape(capture(number)) })
-	return append(parts, advicePart{Text: os.Expand(label, capture), URL: target}, advicePart{Text: os.Expand(after, capture)})
+	return append(parts, advicePart{Text: os.Expand(label, capture), URL: target},
+		advicePart{Text: os.Expand(after, capture)})
 }

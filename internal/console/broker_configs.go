@@ -16,7 +16,10 @@ import (
 const brokerConfigsPath = Prefix + "configs"
 
 func brokerConfigRoutes() []route {
-	return []route{get(brokerConfigsPath, showBrokerConfigs), post(brokerConfigsPath, changeBrokerConfig, showBrokerConfigs)}
+	return []route{
+		get(brokerConfigsPath, showBrokerConfigs),
+		post(brokerConfigsPath, changeBrokerConfig, showBrokerConfigs),
+	}
 }
 
 // configLayer is the dynamic configs of one broker, or the defaults of all.
@@ -48,6 +51,7 @@ type brokerConfig struct {
 	Source           string // empty for a default
 	NoEffect         string // why setting it in this layer would do nothing
 	Own              bool   // set in this layer
+	Inert            bool   // a default that ottla ignores, which only a search lists
 	Secret, Editable bool
 }
 
@@ -73,6 +77,7 @@ func (l configLayer) row(c kadm.Config) brokerConfig {
 	noEffect := config.NoEffect(l.source, c.Key)
 	if d := cmp.Or(config.Lookup(config.Broker, c.Key), config.ListenerSetting(c.Key)); d != nil {
 		row.Doc, row.Editable = d.Doc, d.Mode != config.ReadOnly && noEffect == ""
+		row.Inert = !d.Applied && row.Source == ""
 	}
 	if row.Own {
 		row.NoEffect = noEffect
@@ -117,8 +122,8 @@ func showBrokerConfigs(r *request) error {
 	}
 	tabs := []tab{{"All brokers", link(brokerConfigsPath, "q", r.arg("q")), layer.brokers == nil}}
 	for _, id := range metadata.Brokers.NodeIDs() {
-		tabs = append(tabs,
-			tab{fmt.Sprint("Node ", id), link(brokerConfigsPath, "id", id, "q", r.arg("q")), slices.Contains(layer.brokers, id)})
+		target := link(brokerConfigsPath, "id", id, "q", r.arg("q"))
+		tabs = append(tabs, tab{fmt.Sprint("Node ", id), target, slices.Contains(layer.brokers, id)})
 	}
 	if !slices.ContainsFunc(tabs, func(t tab) bool { return t.Current }) {
 		return notFound("Node %s is not a broker that is up.", layer.resource)
@@ -133,7 +138,7 @@ func showBrokerConfigs(r *request) error {
 			edited = &row
 		}
 	}
-	rows = slices.DeleteFunc(rows, func(c brokerConfig) bool { return !r.matches(c.Name) })
+	rows = slices.DeleteFunc(rows, func(c brokerConfig) bool { return !r.matches(c.Name) || c.Inert && r.arg("q") == "" })
 	return r.render(page{
 		Template: "broker_configs", Section: "configs", Title: "Broker configs", Tabs: tabs,
 		Subtitle: "A node’s own value overrides the cluster’s, which overrides what the node was started with.",

@@ -76,7 +76,7 @@ func (v view) Field(name string, initial any) string {
 
 // render answers with a page. It writes nothing if the template fails.
 func (r *request) render(p page) error {
-	t, err := parsed(p.Template)
+	t, err := parsed(p.Template, r.console.ReadOnly)
 	var body bytes.Buffer
 	if err == nil {
 		err = t.ExecuteTemplate(&body, "layout", view{p, r})
@@ -93,16 +93,26 @@ func (r *request) render(p page) error {
 	return nil
 }
 
-var templates sync.Map // page name → *template.Template
+var templates sync.Map // templateKey → *template.Template
 
-func parsed(name string) (*template.Template, error) {
-	if t, ok := templates.Load(name); ok {
+type templateKey struct {
+	name     string
+	readOnly bool
+}
+
+func parsed(name string, readOnly bool) (*template.Template, error) {
+	key := templateKey{name, readOnly}
+	if t, ok := templates.Load(key); ok {
 		return t.(*template.Template), nil
 	}
-	t, err := template.New(name).Funcs(templateFuncs()).
+	funcs := templateFuncs()
+	if readOnly { // there are no buttons to point to
+		funcs["advice"] = markCommands
+	}
+	t, err := template.New(name).Funcs(funcs).
 		ParseFS(files, "templates/shared/*.html", "templates/"+name+".html")
 	if err == nil {
-		templates.Store(name, t)
+		templates.Store(key, t)
 	}
 	return t, err
 }

@@ -19,7 +19,7 @@ func TestEveryTemplateCanBeEscaped(t *testing.T) {
 		t.Fatal(names, err)
 	}
 	for _, name := range names {
-		page, err := parsed(strings.TrimSuffix(path.Base(name), ".html"))
+		page, err := parsed(strings.TrimSuffix(path.Base(name), ".html"), false)
 		if err != nil {
 			t.Error(err)
 		} else if err, ok := errors.AsType[*template.Error](page.ExecuteTemplate(io.Discard, "layout", 0)); ok {

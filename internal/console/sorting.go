@@ -125,6 +125,8 @@ func (v view) columnHead(name, label string, numeric bool) columnHead {
 	case numeric:
 		next = "-" + name
 	}
-	head.URL = v.r.linkWith("sort", next, "page", "")
+	if !v.AnswersAction() { // an action's URL need not be a page
+		head.URL = v.r.linkWith("sort", next, "page", "")
+	}
 	return head
 }

@@ -75,7 +75,8 @@ func (r *request) previewTrim(t *topicLayout) (*trimPreview, error) {
 func parseTrims(text string) (plan []admin.PartitionTrim, deleted int64, _ error) {
 	for entry := range strings.SplitSeq(text, ",") {
 		var p admin.PartitionTrim
-		if _, err := fmt.Sscan(entry, &p.Partition, &p.Start, &p.NewStart); err != nil || p.Start < 0 || p.NewStart < p.Start {
+		_, err := fmt.Sscan(entry, &p.Partition, &p.Start, &p.NewStart)
+		if err != nil || p.Start < 0 || p.NewStart < p.Start {
 			return nil, 0, badInput("The form has no valid offsets. Preview the deletion again.")
 		}
 		plan, deleted = append(plan, p), deleted+p.Deleted()

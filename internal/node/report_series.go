@@ -86,11 +86,16 @@ func (k *seriesKeeper) sampleQueues() {
 // measureLag is lagSampler.measure. The groups' series come from the scan that the total needs anyway.
 func (k *seriesKeeper) measureLag(ctx context.Context) group.LagTotal {
 	readings := map[report.Key]report.Values{}
+	var key report.Key
+	var keyed string // a group's offsets are visited together, so its id is hashed once
 	total, complete := k.coordinator.VisitLags(ctx, func(id string, topic protocol.TopicID, records int64) {
 		if records == 0 {
 			return
 		}
-		key, lag := report.NewKey(id, topic), report.Values{report.Lag: float32(records)}
+		if key.Topic = topic; id != keyed {
+			key, keyed = report.NewKey(id, topic), id
+		}
+		lag := report.Values{report.Lag: float32(records)}
 		if records == group.Unknown {
 			lag = report.Unknown()
 		}
