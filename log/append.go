@@ -43,6 +43,9 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 	now := nowMs()
 	records, err := l.prepare(records, &h, o, c, now, info)
 	if err != nil {
+		if o.Checker != nil {
+			return l.answerRefused(err, &h, o, info)
+		}
 		return err
 	}
 	if err := l.appendOne(records, &h, o, c, now, info); err != nil {
@@ -68,7 +71,7 @@ func (l *Log) prepare(records []byte, h *batch.Header, o AppendOptions, c *Confi
 	if err := l.checkSize(h, c); err != nil {
 		return nil, err
 	}
-	if err := l.validate(records, h, c, now, info); err != nil {
+	if err := l.validate(records, h, o.Checker, c, now, info); err != nil {
 		return nil, err
 	}
 	if c.Recompress && c.Codec != h.Attributes.Codec() {
@@ -110,10 +113,12 @@ func (l *Log) checkSize(h *batch.Header, c *Config) error {
 }
 
 // validate checks the batch before anything is written.
-func (l *Log) validate(records []byte, h *batch.Header, c *Config, now int64, info *AppendInfo) error {
+func (l *Log) validate(records []byte, h *batch.Header, checker batch.Checker, c *Config, now int64,
+	info *AppendInfo,
+) error {
 	err := batch.Validate(records, h, batch.ValidateOptions{
 		Partition: l.tp, KeysRequired: c.Compact, Now: now, Timestamps: c.Timestamps, MaxDecompressed: maxDecompressed,
-		MaxRecordBytes: c.MaxRecordBytes, TrustHeader: c.TrustHeader && !c.Recompress,
+		MaxRecordBytes: c.MaxRecordBytes, TrustHeader: c.TrustHeader && !c.Recompress, Checker: checker,
 	})
 	if err == nil {
 		return nil // before the variable that follows, which is allocated
@@ -129,11 +134,8 @@ func (l *Log) validate(records []byte, h *batch.Header, c *Config, now int64, in
 func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Config, now int64, info *AppendInfo) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.writable(o.Epoch); err != nil {
+	if err := l.leads(o.Epoch); err != nil {
 		return err
-	}
-	if o.Epoch >= 0 && o.Epoch < l.reign {
-		return l.over(o.Epoch)
 	}
 	if m := o.marker; m != nil {
 		if err := l.producers.CheckMarker(m.ProducerID, m.ProducerEpoch, m.CoordinatorEpoch, m.Version); err != nil && !sabotage.On(sabotage.MarkerTwice) {
@@ -141,19 +143,19 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 		}
 	}
 	if h.HasProducer() && !h.Attributes.Control() {
-		verdict, original, err := l.producers.Check(h, producer.Proof{Needed: !o.Unverified, Guard: uint64(o.Guard), Bumps: o.Bumps})
+		verdict, original, err := l.producers.Check(h, o.proof())
 		if err != nil {
 			return err
 		}
 		if verdict == producer.Duplicate {
-			info.Duplicate = true
-			info.BaseOffset, info.NextOffset, info.LogAppendTime = original.FirstOffset(), original.LastOffset+1, original.Timestamp // as Kafka, under CreateTime too
+			info.duplicates(original)
 			return nil
 		}
 		if err := l.producers.Admit(h, now); err != nil {
 			l.warnOfRefusedProducer(err, now)
 			return err
 		}
+		l.producers.Resume(h)
 	}
 	base := protocol.Offset(l.end.Load())
 	batch.Place(records, base, o.Epoch)
@@ -170,6 +172,27 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 		l.producers.MarkerWritten(m.ProducerID, m.ProducerEpoch, m.Version)
 	}
 	info.BaseOffset, info.NextOffset, info.Bytes = base, h.NextOffset(), len(records)
+	return nil
+}
+
+func (o *AppendOptions) proof() producer.Proof {
+	return producer.Proof{Needed: !o.Unverified, Guard: uint64(o.Guard), Bumps: o.Bumps}
+}
+
+// duplicates gives a retried batch the answer of its original.
+func (i *AppendInfo) duplicates(original producer.Entry) {
+	i.Duplicate, i.BaseOffset, i.NextOffset = true, original.FirstOffset(), original.LastOffset+1
+	i.LogAppendTime = original.Timestamp // as Kafka, under CreateTime too
+}
+
+// leads checks that the leader of an epoch may append. The caller holds mu.
+func (l *Log) leads(epoch protocol.LeaderEpoch) error {
+	if err := l.writable(epoch); err != nil {
+		return err
+	}
+	if epoch >= 0 && epoch < l.reign {
+		return l.over(epoch)
+	}
 	return nil
 }
 

@@ -26,6 +26,8 @@ type AppendOptions struct {
 	Lag     Lag  // of a Replica: unless it is Current these are old records, whose flush holds up no other log's
 	Standby bool // of a Replica: no consumer reads here, so the records need not be in the page cache
 
+	Checker batch.Checker // of a Client: judges each record, before any lock is taken; may be nil
+
 	// Of a transactional batch (KIP-890):
 	Guard      Guard // what Enlisted gave before the coordinator was asked
 	Unverified bool  // none is needed: transaction.partition.verification.enable is off

@@ -234,6 +234,9 @@ func (d *decision) checkResult(scope config.Scope, r *kmsg.IncrementalAlterConfi
 				return err
 			}
 		}
+		if err := d.checkSchemaConfigs(after); err != nil {
+			return err
+		}
 		return d.checkTiering(r.ResourceName, after)
 	}
 	if err := checkBrokerConfigs(r, after); err != nil {

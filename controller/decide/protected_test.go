@@ -69,3 +69,28 @@ func TestAnUncleanElectionOfTheCatalogMustNameItAndKeepsUnlistedObjects(t *testi
 		t.Errorf("the cluster's configs are %v", v.Config(config.Broker, ""))
 	}
 }
+
+func TestAnUncleanElectionOfTheRegistryMustNameItAndCountsAsALoss(t *testing.T) {
+	v, env := threeBrokers()
+	id, directory := protocol.TopicID{9}, protocol.ID{0: 'b', 15: 1}
+	v, _ = v.Apply(v.Offset()+1, 0, []*record.Record{
+		v.RegistryLossRecord(2), record.Of(&record.Topic{Name: protocol.RegistryTopic, Id: id[:]}),
+		record.Of(&record.Partition{
+			TopicId: id[:], Replicas: []int32{1}, Directories: directory[:], Leader: int32(protocol.NoBroker),
+		}),
+	})
+	if v.Registry() != nil || v.IsInternal(protocol.RegistryTopic) {
+		t.Error("a topic without the mark counts as the registry's")
+	}
+	v, _ = v.Apply(v.Offset()+1, 0, []*record.Record{image.RegistryMark()})
+	d := &decision{Env: env, view: v}
+	if err := d.electUnnamed(v.Registry(), 0, uncleanElection); err == nil {
+		t.Error("an election of all partitions includes the registry's")
+	}
+	if err := d.electNamed(protocol.RegistryTopic, 0, uncleanElection); err != nil || len(d.records) != 2 {
+		t.Fatalf("electing it by name: %v, %v", d.records, err)
+	}
+	if v, _ = v.Apply(v.Offset()+1, 0, d.records[:1]); v.RegistryLosses() != 3 {
+		t.Errorf("%d losses before the new leader, want 3", v.RegistryLosses())
+	}
+}

@@ -144,6 +144,8 @@ func (j *job) whyLeftOut(r kraft.Resource, name string) string {
 		return "not a dynamic config in ottla"
 	case name == "remote.storage.enable" && !strings.EqualFold(strings.TrimSpace(value), "false"):
 		return "Kafka's remote segments are not imported; switch tiering on again afterwards"
+	case config.IsSchemaConfig(name):
+		return "the schema registry is empty; import the schemas, and switch the checks on again afterwards"
 	case scope == config.ClientMetrics && !validSubscription(j.state.Configs[r]):
 		return "the subscription is not valid in ottla, whose patterns have RE2 syntax"
 	case d.Validate(value) != nil:

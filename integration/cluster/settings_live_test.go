@@ -83,6 +83,8 @@ func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
 					// Read only during an upgrade or after a recovery: see finalize_test.go and recover_live_test.go.
 				case strings.HasPrefix(d.Name, "errors.deadletterqueue."):
 					// Read only when a dead letter is written: see TestDeadLettersWaitUntilTheirTopicAcceptsThem.
+				case config.IsSchemaConfig(d.Name):
+					// Read only when records are produced: see TestSchemaChecksFollowTheTopicsConfigs.
 				case d.Name == "ottla.partitions.max":
 					// Read only when partitions are created: see controller/decide/testdata/partition_limit.txt.
 				case d.Name == config.SplitNodes, d.Name == config.SplitClaimedBy:

@@ -2,6 +2,7 @@ package batch
 
 import (
 	"bytes"
+	"reflect"
 	"testing"
 )
 
@@ -141,6 +142,12 @@ func FuzzGlance(f *testing.F) {
 		size, err := parseRecord(b, &h, &long)
 		if got != 0 && (err != nil || got != size || short.Offset != long.Offset || short.offsetDelta != long.offsetDelta || short.Timestamp != long.Timestamp || (short.Key == nil) != (long.Key == nil)) {
 			t.Fatalf("%d bytes, %+v; parseRecord: %d, %+v, %v", got, short, size, long, err)
+		}
+		if got != 0 {
+			key, value, rest := cutGlimpsed(b)
+			if !reflect.DeepEqual([][]byte{key, value, rest}, [][]byte{long.Key, long.Value, b[size:]}) {
+				t.Fatalf("key %q and value %q; parseRecord: %+v", key, value, long)
+			}
 		}
 	})
 }

@@ -27,9 +27,10 @@ const maxRecordErrors = 10_000
 
 // rejections collects the records that a topic does not take.
 type rejections struct {
-	first   []RecordError
-	count   int
-	badTime bool
+	first     []RecordError
+	count     int
+	badTime   bool
+	undecided bool
 }
 
 // check asks for the key first, and for the time only of a record that has what it needs, as Kafka does.
@@ -54,6 +55,17 @@ func (j *rejections) check(i int32, rec *Record, o *ValidateOptions) {
 	}
 }
 
+// refuse takes a Checker's error. A record that check has listed keeps its reason.
+func (j *rejections) refuse(i int32, reason error) {
+	switch {
+	case reason == ErrUndecided:
+		j.undecided = true
+	case len(j.first) > 0 && j.first[len(j.first)-1].Index == i:
+	case j.add():
+		j.first = append(j.first, RecordError{i, reason.Error()})
+	}
+}
+
 // add counts a rejection and tells whether it is still listed.
 func (j *rejections) add() bool {
 	j.count++
@@ -63,6 +75,8 @@ func (j *rejections) add() bool {
 // err is nil if no record was rejected.
 func (j *rejections) err() error {
 	switch {
+	case j.undecided:
+		return ErrUndecided
 	case j.count == 0:
 		return nil
 	case j.badTime:

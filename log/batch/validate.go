@@ -19,6 +19,7 @@ type ValidateOptions struct {
 	// TrustHeader accepts a compressed batch by its CRC and header, without decompressing it, unless
 	// another option needs the records or the header's timestamps are suspect.
 	TrustHeader bool
+	Checker     Checker // sees every record; may be nil
 
 	stamped bool // the client has set the timestamp type to LogAppendTime
 }
@@ -36,7 +37,8 @@ type ValidateOptions struct {
 //
 // Errors, as Kafka's (LogValidator) unless noted, with b unchanged: CORRUPT_MESSAGE, which clients retry, for a wrong CRC; it wins over everything that the CRC covers.
 // INVALID_RECORD for a header that contradicts itself or the records, and for records that do not parse or inflate (Kafka: UNKNOWN_SERVER_ERROR for some).
-// *RecordErrors for records without a key or out of time. UNSUPPORTED_COMPRESSION_TYPE for a codec without a name (Kafka: UNKNOWN_SERVER_ERROR).
+// *RecordErrors for records without a key, out of time, or refused by the Checker; ErrUndecided if the Checker returns it.
+// UNSUPPORTED_COMPRESSION_TYPE for a codec without a name (Kafka: UNKNOWN_SERVER_ERROR).
 // MESSAGE_TOO_LARGE beyond MaxDecompressed (Kafka has no limit).
 func Validate(b []byte, h *Header, o ValidateOptions) error {
 	if sum := checksum(b); h.CRC != sum {
@@ -69,7 +71,7 @@ func Validate(b []byte, h *Header, o ValidateOptions) error {
 // unset. Retention goes by it, so it is computed for them as usual.
 func (o *ValidateOptions) trusts(h *Header) bool {
 	limited := o.MaxRecordBytes > 0 && o.MaxRecordBytes < o.MaxDecompressed
-	if !o.TrustHeader || h.Attributes.Codec() == None || o.KeysRequired || limited || o.stamped {
+	if !o.TrustHeader || h.Attributes.Codec() == None || o.KeysRequired || limited || o.stamped || o.Checker != nil {
 		return false
 	}
 	if int64(h.Count) > int64(h.Length) { // a few bytes must not be able to claim billions of offsets

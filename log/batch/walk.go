@@ -21,6 +21,11 @@ type walker struct {
 	limit    int    // of inflated
 	largest  int    // of one compressed record; 0: no limit
 	err      error  // the first of a long record; here and not there, so that the walker stays on the stack
+
+	// For a Checker:
+	whole    bool    // next gives the key, the value and the headers
+	skipped  bool    // but not those of the last record, which exceeds maxChecked
+	gathered *[]byte // pooled; see gather
 }
 
 // windowSize is the inflated bytes in memory at a time, apart from what the codec needs.
@@ -51,6 +56,9 @@ func (w *walker) release() {
 		w.opened.release()
 		windows.Put((*[windowSize]byte)(w.window))
 	}
+	if w.gathered != nil {
+		putBuffer(w.gathered)
+	}
 }
 
 // walk checks that records are those that h declares and that o allows, and returns the largest time among them, at least NoTimestamp.
@@ -77,12 +85,16 @@ func walkUpTo(limit int, records []byte, h *Header, o *ValidateOptions) (newest 
 	if w.opened != nil && o.MaxRecordBytes < o.MaxDecompressed {
 		w.largest = o.MaxRecordBytes
 	}
+	w.whole = o.Checker != nil
 	return w.walk(h, o)
 }
 
 func (w *walker) walk(h *Header, o *ValidateOptions) (newest int64, err error) {
 	if s, ok := skim(w.rest, h.Count); ok && w.src == nil && w.largest == 0 && o.accepts(h, s) {
-		return max(protocol.NoTimestamp, h.BaseTimestamp+s.newest), nil
+		if w.whole {
+			err = checkSkimmed(w.rest, o.Checker)
+		}
+		return max(protocol.NoTimestamp, h.BaseTimestamp+s.newest), err
 	}
 	var (
 		rec      Record
@@ -97,6 +109,11 @@ func (w *walker) walk(h *Header, o *ValidateOptions) (newest int64, err error) {
 			return 0, protocol.Errorf(kerr.InvalidRecord, "record %d has offset delta %d", i, rec.offsetDelta)
 		}
 		rejected.check(i, &rec, o)
+		if w.whole {
+			if reason := w.show(o.Checker, &rec); reason != nil {
+				rejected.refuse(i, reason)
+			}
+		}
 		newest = max(newest, rec.Timestamp)
 	}
 	if err := w.end(h); err != nil {
@@ -139,6 +156,10 @@ func (w *walker) next(h *Header, rec *Record) error {
 			}
 			size := int64(n) + int64(length)
 			if size > int64(len(w.window)) {
+				if w.whole && size <= maxChecked {
+					return w.gather(int(size), h, rec)
+				}
+				w.skipped = true
 				return w.long(h, rec)
 			}
 			if err := w.fill(int(size)); err != nil {
@@ -152,6 +173,9 @@ func (w *walker) next(h *Header, rec *Record) error {
 		if n, err = parseRecord(w.rest, h, rec); err != nil {
 			return err
 		}
+	} else if w.whole {
+		rec.Key, rec.Value, _ = cutGlimpsed(w.rest)
+		rec.Headers = Headers{}
 	}
 	w.rest = w.rest[n:]
 	return nil

@@ -55,6 +55,7 @@ type State struct {
 	producers map[protocol.ProducerID]*producer
 	unstable  unstable
 	checks    map[protocol.ProducerID]check
+	postponed map[protocol.ProducerID]postponed
 
 	fullUntilMs int64 // see Admit
 }
@@ -94,7 +95,7 @@ func (s *State) Check(h *batch.Header, proof Proof) (v Verdict, duplicateOf Entr
 		}
 	}
 	if p == nil {
-		return Append, Entry{}, nil
+		return Append, Entry{}, s.checkPostponed(h)
 	}
 	if h.ProducerEpoch < p.epoch {
 		return Append, Entry{}, protocol.Errorf(kerr.InvalidProducerEpoch, "epoch %d of producer %d is older than the last seen epoch %d", h.ProducerEpoch, h.ProducerID, p.epoch)

@@ -187,7 +187,7 @@ func (s *State) dropCheck(id protocol.ProducerID, epoch protocol.ProducerEpoch) 
 }
 
 // DropChecks makes void all that was checked: another broker leads.
-func (s *State) DropChecks() { s.checks = nil }
+func (s *State) DropChecks() { s.checks, s.postponed = nil, nil }
 
 // bumpedEpochs is the transaction.version from which on the coordinator raises a producer's epoch with every transaction, before it writes the markers.
 const bumpedEpochs = 2

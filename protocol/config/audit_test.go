@@ -48,6 +48,9 @@ func TestAppliedMeansRead(t *testing.T) {
 	}
 	// This bound refuses values although the config that it bounds is inert.
 	used[config.Lookup(config.Broker, "group.streams.max.warmup.replicas")] = "config.ValidateGroup"
+	// These accept only the value that is in force.
+	used[config.Lookup(config.Topic, "confluent.key.subject.name.strategy")] = "config.ValidateTopic"
+	used[config.Lookup(config.Topic, "confluent.value.subject.name.strategy")] = "config.ValidateTopic"
 	for _, d := range slices.Concat(config.All(config.Topic), config.All(config.Broker), config.All(config.Group)) {
 		switch at, read := used[d]; {
 		case d.Applied && !read:

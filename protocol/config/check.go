@@ -283,6 +283,9 @@ func ValidateTopic(overrides map[string]string) error {
 		}
 	}
 	v := Values{Override: overrides}
+	if ChecksSchemas(overrides) && v.Bool("errors.deadletterqueue.group.enable") {
+		return errCheckedDeadLetters
+	}
 	if low, high := v.Int("min.compaction.lag.ms"), v.Int("max.compaction.lag.ms"); low > high {
 		return fmt.Errorf("conflict topic config setting min.compaction.lag.ms (%d) > max.compaction.lag.ms (%d)", low, high)
 	}

@@ -12,6 +12,12 @@ import (
 var differences = map[string]string{
 	"topic ottla.durability":                                "ours",
 	"topic ottla.validation":                                "ours",
+	"topic ottla.schema.key.validation":                     "ours",
+	"topic confluent.key.schema.validation":                 "Confluent's",
+	"topic confluent.key.subject.name.strategy":             "Confluent's",
+	"topic ottla.schema.value.validation":                   "ours",
+	"topic confluent.value.schema.validation":               "Confluent's",
+	"topic confluent.value.subject.name.strategy":           "Confluent's",
 	"broker ottla.durability":                               "ours",
 	"broker ottla.ballast.bytes":                            "ours",
 	"broker ottla.disk.free.min.bytes":                      "ours",

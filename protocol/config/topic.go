@@ -1,6 +1,9 @@
 package config
 
-import "strings"
+import (
+	"slices"
+	"strings"
+)
 
 // topicRow is a row and the broker config that it falls back to.
 type topicRow struct {
@@ -74,7 +77,7 @@ var topicRows = []topicRow{
 	{row{"ottla.validation", String, "records", ClusterWide, applied, oneOf("records", "header"),
 		"What is checked of a compressed batch: 'records' decompresses it and checks every record, 'header' checks " +
 			"only the header and CRC. With 'header', a faulty producer can store a batch that stops all consumers. " +
-			"Records are always checked if the topic is compacted, or sets compression.type or a lower " +
+			"Records are always checked if the topic is compacted, checks schemas, or sets compression.type or a lower " +
 			"max.decompressed.message.bytes."}, ""},
 	{row{"preallocate", Boolean, "false", ClusterWide, inert, nil,
 		"Reserves the disk blocks of a new segment at once."}, "log.preallocate"},
@@ -107,8 +110,8 @@ var topicRows = []topicRow{
 }
 
 func topicTable() []*Definition {
-	out := make([]*Definition, 0, len(topicRows))
-	for _, r := range topicRows {
+	out := make([]*Definition, 0, len(topicRows)+len(schemaRows))
+	for _, r := range slices.Concat(topicRows, schemaRows) {
 		synonyms := synonymsOf(r.fallback)
 		if synonyms == nil && r.fallback != "" {
 			synonyms = []Synonym{{r.fallback, 1}}

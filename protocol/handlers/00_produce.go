@@ -22,6 +22,9 @@ package handlers
 // next requests with it (enlist.go): INVALID_TXN_STATE or TRANSACTION_ABORTABLE if the partition does not belong to the transaction, NOT_ENOUGH_REPLICAS if the coordinator does not answer. Two producers in one request
 // are INVALID_PRODUCER_ID_MAPPING. A transactional id beside plain batches means nothing, as in Kafka.
 //
+// A topic may check its records against the schema registry (produce_checks.go): INVALID_RECORD with the refused
+// records, or NOT_ENOUGH_REPLICAS if the registry does not answer about a new schema id.
+//
 // A client beyond its quota (producer_byte_rate) is told how long to wait, and its connection is not read until then. What it has sent is appended.
 //
 // Differs from Apache Kafka: an error tells its words where Kafka mostly leaves the message null. A partition that is named twice gets both batches and two answers, where Kafka appends the
@@ -74,6 +77,9 @@ type produceCall struct {
 	enlisted      []enlisted // those about which the coordinator was asked, in the request's order
 	at, asked     int        // the partition whose turn it is, and the next of enlisted
 
+	checked     bool        // the topic whose turn it is checks its records
+	recordCheck RecordCheck // nil until one does
+
 	waits  []produceWait // one per Offset condition of waiter, in its order
 	waiter purgatory.Waiter
 }
@@ -113,7 +119,7 @@ func (h *Handlers) produce(row *row, c *server.Call) {
 		}
 	}
 	p.run(whole)
-	p.img = nil // an old image is not kept alive by an idle slot
+	p.img, p.recordCheck = nil, nil // an idle slot keeps neither an old image nor schemas alive
 	switch {
 	case p.scanner.Acks == acksNone && p.failed != nil:
 		c.Close(p.failed)
@@ -180,6 +186,7 @@ func (p *produceCall) run(whole error) {
 		if err == nil {
 			topic, err = p.topic(name, id)
 		}
+		p.checked = err == nil && p.checksRecords(topic.Name)
 		b = w.Topic(b, name, id, p.scanner.Partitions())
 		for index, records, ok := p.scanner.NextPartition(); ok; index, records, ok = p.scanner.NextPartition() {
 			b = p.partition(w, b, topic, index, records, err)
@@ -244,7 +251,12 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, topic *image.Top
 	if err == nil {
 		now := part.Offsets()
 		since, p.info.LogStartOffset = now.Since, now.LogStart
-		if err = part.Append(records, p.scanner.Acks, o, &p.info); err != nil && tellsLogStart(err) {
+		if p.checked {
+			err = p.appendChecked(topic.Name, part, records, o)
+		} else {
+			err = part.Append(records, p.scanner.Acks, o, &p.info)
+		}
+		if err != nil && tellsLogStart(err) {
 			r.LogStart = p.info.LogStartOffset
 		}
 	}

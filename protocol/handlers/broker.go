@@ -156,8 +156,10 @@ type Options struct {
 	Partitions  Partitions
 	Controller  Controller
 	ProducerIDs ProducerIDs
-	LogDirs     LogDirs
-	Groups      Groups // nil: this broker coordinates none, and serves none of their keys
+	// NewRecordCheck is called once for a Produce request to topics that check schemas. Nil: nothing is checked.
+	NewRecordCheck func() RecordCheck
+	LogDirs        LogDirs
+	Groups         Groups // nil: this broker coordinates none, and serves none of their keys
 	// Explainer answers AskExplanation in DescribeGroups; nil: the tagged field is ignored.
 	Explainer GroupExplainer
 	// Shares is nil on a node that serves neither ShareFetch nor ShareAcknowledge.

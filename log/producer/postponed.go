@@ -1,0 +1,37 @@
+package producer
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+// postponed is the batch with which a producer that is not remembered has to begin.
+type postponed struct {
+	epoch    protocol.ProducerEpoch
+	sequence protocol.Sequence
+}
+
+// Postpone notes that a batch which has passed Check is not appended now, but will come again. A producer that
+// is not remembered may begin anywhere, so its later batches would otherwise overtake this one.
+func (s *State) Postpone(h *batch.Header) {
+	if s.producers[h.ProducerID] != nil {
+		return
+	}
+	if s.postponed == nil || len(s.postponed) >= maxProducers {
+		s.postponed = map[protocol.ProducerID]postponed{}
+	}
+	s.postponed[h.ProducerID] = postponed{h.ProducerEpoch, h.BaseSequence}
+}
+
+// Resume undoes Postpone, when a batch that has passed Check is appended or refused for good.
+func (s *State) Resume(h *batch.Header) { delete(s.postponed, h.ProducerID) }
+
+func (s *State) checkPostponed(h *batch.Header) error {
+	if first, ok := s.postponed[h.ProducerID]; ok && first.epoch == h.ProducerEpoch && first.sequence < h.BaseSequence {
+		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "out of order sequence number for producer %d: %d "+
+			"(incoming seq. number), %d (expected)", h.ProducerID, h.BaseSequence, first.sequence)
+	}
+	return nil
+}

@@ -1,0 +1,40 @@
+package handlers
+
+import (
+	"ottla/log"
+	"ottla/log/batch"
+	"ottla/protocol/config"
+)
+
+// RecordCheck checks the records of one Produce request against the schema registry.
+type RecordCheck interface {
+	// Append calls try, which appends one batch to a topic with these overrides, until the result is not
+	// batch.ErrUndecided. In between it asks the registry, and calls await to wait for the answers.
+	Append(topic string, overrides map[string]string, try func(batch.Checker) error,
+		await func(done <-chan struct{}) error) error
+}
+
+// checksRecords reports whether a topic's batches go through appendChecked.
+func (p *produceCall) checksRecords(topic string) bool {
+	return p.h.NewRecordCheck != nil && config.ChecksSchemas(p.img.Config(config.Topic, topic))
+}
+
+func (p *produceCall) appendChecked(topic string, part Partition, records []byte, o log.AppendOptions) error {
+	if p.recordCheck == nil {
+		p.recordCheck = p.h.NewRecordCheck()
+	}
+	return p.recordCheck.Append(topic, p.img.Config(config.Topic, topic), func(c batch.Checker) error {
+		checked := o
+		checked.Checker = c
+		return part.Append(records, p.scanner.Acks, checked, &p.info)
+	}, p.awaitRegistry)
+}
+
+// awaitRegistry holds up the connection, whose later batches must not overtake this one.
+func (p *produceCall) awaitRegistry(done <-chan struct{}) error {
+	if p.scanner.Acks == acksNone {
+		<-done // Await gives up when the client hangs up, as this one may once it has sent its records
+		return nil
+	}
+	return p.c.Await(done)
+}
