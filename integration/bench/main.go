@@ -29,8 +29,8 @@ import (
 var (
 	rounds = flag.Int("rounds", 5, "number of counted rounds of each workload")
 	warmup = flag.Duration("warmup", 0, "repeat the uncounted first round of each workload for at least this long")
-	only   = flag.String("run", "", "comma-separated workloads, run in this order, \"headline\" or \"tiered\" "+
-		"(default: all)")
+	only   = flag.String("run", "", "comma-separated workloads, run in this order, \"headline\", \"tiered\" "+
+		"or \"registry\" (default: all)")
 	list   = flag.Bool("list", false, "list the workloads and exit")
 	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka and NATS")
 	server = flag.String("ottla", "bin/ottla", "path of the ottla binary")
@@ -224,6 +224,9 @@ func choose(names string) ([]workload, error) {
 	}
 	if names == "tiered" {
 		return tieredWorkloads, nil
+	}
+	if names == "registry" {
+		return registryWorkloads, nil
 	}
 	var chosen []workload
 	times := map[string]int{}

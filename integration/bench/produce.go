@@ -33,7 +33,11 @@ type produce struct {
 const recordBytes = 1000
 
 func (p produce) run(ctx context.Context, b broker, topic string) (work, error) {
-	raw, err := encodeBatch(p.batch), error(nil)
+	return p.replay(ctx, b, topic, encodeBatch(p.batch))
+}
+
+// replay is run with the caller's uncompressed batch.
+func (p produce) replay(ctx context.Context, b broker, topic string, raw []byte) (_ work, err error) {
 	if p.codec != batch.None {
 		if raw, err = batch.Recompress(raw, p.codec, batch.DefaultLevel, math.MaxInt32); err != nil {
 			return work{}, err
