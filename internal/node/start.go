@@ -246,6 +246,7 @@ func (n *Node) openHandlers(context.Context) error {
 		o.Storage, o.Nodes.Catalog = n.storage.service, n.storage.catalog.coordinator
 		o.Registry = n.registry.service
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
+		o.NewRecordCheck = n.openRecordChecks()
 	}
 	if n.has(protocol.RoleController) {
 		o.Metadata, o.Nodes.Raft = n.controller, peers.DeliverRaft
