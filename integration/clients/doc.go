@@ -5,5 +5,5 @@
 // invocation each; raw_*_test.go hold requests that no client would send. testdata/*differences.txt hold every difference that is allowed, each with its reason. Start reading at suite_test.go.
 //
 // ecosystem_test.go and debezium_test.go run Flink, Spark and Debezium against a node alone. Debezium
-// needs Debian's PostgreSQL.
+// needs Debian's PostgreSQL. registry_*_test.go run the clients of the schema registry, from PyPI and npm.
 package clients
