@@ -241,6 +241,7 @@ func (l *lostQuorum) page(t *testing.T, route string) (text, markup string) {
 	}
 	form := "confirmed=1&confirmation=" + confirmation + "&name=new&value=60000&total=9&count=1&retry=1" +
 		"&offsets=" + url.QueryEscape("orders 0 1") + "&share.record.lock.duration.ms=20000&entity=user&user=a" +
+		"&letter=0.0.0&level=FULL&schema=%22int%22" +
 		"&producer_byte_rate=5&principal=a&permission=allow&operation=read&type=topic"
 	ctx, cancel := context.WithTimeout(t.Context(), outagePatience)
 	defer cancel()

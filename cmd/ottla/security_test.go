@@ -42,6 +42,12 @@ func adjacentListeners(t *testing.T) (port int, byPort map[string]net.Listener) 
 func startSecuredBroker(t *testing.T) securedBroker { return startSecuredBrokerWith(t, nil) }
 
 func startSecuredBrokerWith(t *testing.T, overrides map[string]string) securedBroker {
+	b, _ := startSecuredNode(t, overrides, "")
+	return b
+}
+
+// startSecuredNode also serves HTTP, unless httpAddress is empty.
+func startSecuredNode(t *testing.T, overrides map[string]string, httpAddress string) (securedBroker, *ottla.Node) {
 	port, listeners := adjacentListeners(t)
 	b := securedBroker{t, filepath.Join(t.TempDir(), "security"), fmt.Sprint("127.0.0.1:", port)}
 	b.must("security", "init", "--dir", b.dir, "--nodes", b.address)
@@ -57,7 +63,7 @@ func startSecuredBrokerWith(t *testing.T, overrides map[string]string) securedBr
 	properties["connection.failed.authentication.delay.ms"] = "0"
 	maps.Copy(properties, overrides)
 	n, err := ottla.Start(t.Context(), ottla.Config{
-		Data: t.TempDir(), Properties: properties, Logger: slog.New(slog.DiscardHandler),
+		Data: t.TempDir(), HTTP: httpAddress, Properties: properties, Logger: slog.New(slog.DiscardHandler),
 		ListenFunc: func(_ context.Context, _, address string) (net.Listener, error) { return listeners[address], nil },
 	})
 	if err != nil {
@@ -68,7 +74,7 @@ func startSecuredBrokerWith(t *testing.T, overrides map[string]string) securedBr
 			t.Error(err)
 		}
 	})
-	return b
+	return b, n
 }
 
 func (b securedBroker) must(args ...string) string {

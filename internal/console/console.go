@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"time"
 
+	"ottla/internal/registry/client"
 	"ottla/protocol"
 )
 
@@ -21,6 +22,8 @@ type Options struct {
 	// Hosts are the names, besides IP addresses and localhost, that a Host header may have. "*.a.com"
 	// stands for all names under a.com.
 	Hosts []string
+	// Registry is an external schema registry, with a login that all users share. nil means the cluster's.
+	Registry client.Client
 
 	Users           Users // nil: there is no login, and everyone is the anonymous user
 	PlaintextLogin  bool  // other hosts may log in without HTTPS

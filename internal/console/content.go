@@ -23,11 +23,16 @@ const (
 type preview struct {
 	Text         string
 	Null, Binary bool
+	Format       string // that has decoded it, if one has
+	Reason       string // why it does not decode
 }
 
-func previewOf(b []byte, limit int) preview {
+func previewOf(b []byte, limit int) preview { return previewAs(b, limit, "") }
+
+// previewAs chooses between text and hex by the bytes, unless view is one of the two.
+func previewAs(b []byte, limit int, view string) preview {
 	head := prefix(b, limit)
-	p := preview{Null: b == nil, Binary: isBinary(head)}
+	p := preview{Null: b == nil, Binary: view == "hex" || view != "text" && isBinary(head)}
 	if p.Binary {
 		p.Text = fmt.Sprintf("% x", head)
 	} else {
@@ -102,6 +107,41 @@ func contentOf(part string, b []byte, view string) content {
 		c.View, c.Shown, c.Tokens = "text", len(head), []textToken{{Text: visible(head)}}
 	}
 	return c
+}
+
+// shownPart is a key or a value on the page of its record.
+type shownPart struct {
+	content // of the decoded text, if there is one
+	decoded
+	Bytes int            // as stored
+	Views []recordFormat // that suit the bytes
+	Asked string         // the name of the current view
+}
+
+// partOf shows a key or value in the format asked. automatic is the same part in the automatic format.
+func partOf(part, asked string, d, automatic decoded) shownPart {
+	p := shownPart{content: contentOf(part, d.raw, asked), decoded: d, Bytes: len(d.raw)}
+	if automatic.text != nil {
+		p.Views = append(p.Views, recordFormat{"", "Decoded"})
+	}
+	for _, f := range []recordFormat{{"int", "Integer"}, {"float", "Float"}, {"uuid", "UUID"}} {
+		scalar := decodeScalar(d.raw, f.Name)
+		if scalar.err == nil && (f.Name == asked ||
+			isBinary(d.raw) && automatic.Schema.JSON == nil && scalar.Format != automatic.Format) {
+			p.Views = append(p.Views, f)
+		}
+	}
+	if p.Views = append(p.Views, recordFormat{"text", "Text"}); p.JSON && automatic.text == nil {
+		p.Views = append(p.Views, recordFormat{"json", "JSON"})
+	}
+	p.Views, p.Asked = append(p.Views, recordFormat{"hex", "Hex"}), p.View
+	if d.text != nil {
+		p.content, p.Asked = contentOf(part, d.text, ""), ""
+		if asked == "int" || asked == "float" || asked == "uuid" {
+			p.Asked = asked
+		}
+	}
+	return p
 }
 
 // indentJSON lays out valid JSON, keeping its numbers, escapes and order as they are. It returns nil

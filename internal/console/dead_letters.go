@@ -58,9 +58,10 @@ func (r *request) fillDeadLetters(list *deadLetterList) error {
 		list.Next = link(deadLettersPath, "name", list.Queue.Name, "from", letters[pageSize].ID())
 		letters = letters[:pageSize]
 	}
+	decoder := r.newRecordDecoder()
 	for _, l := range letters {
-		list.Rows = append(list.Rows,
-			deadLetterRow{l, previewOf(l.Record.Key, previewBytes), previewOf(l.Record.Value, previewBytes)})
+		key, value := decoder.previews(l.Record)
+		list.Rows = append(list.Rows, deadLetterRow{l, key, value})
 	}
 	return nil
 }

@@ -9,6 +9,7 @@ import (
 var iconPaths = map[string]string{
 	"overview":      "M3 12h4l3-8 4 16 3-8h4",
 	"topics":        "M12 3l9 5-9 5-9-5zM3 12.5l9 5 9-5M3 17l9 5 9-5",
+	"schemas":       "M9 4C4 4 8 12 3 12c5 0 1 8 6 8M15 4c5 0 1 8 6 8-5 0-1 8-6 8",
 	"groups":        "M9 4a3.5 3.5 0 100 7 3.5 3.5 0 000-7M2 20c0-7 14-7 14 0M16 4.5c4 1 4 5 0 6M19 15c2 1 3 2.5 3 5",
 	"queues":        "M3 13l3-8h12l3 8v6H3zM3 13h5l1 3h6l1-3h5",
 	"transactions":  "M4 8h15M15 4l4 4-4 4M20 16H5M9 12l-4 4 4 4",

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bytes"
 	"cmp"
 	"fmt"
 	"math"
@@ -25,20 +24,22 @@ const (
 
 // recordList is one step of browsing, searching or tailing a topic.
 type recordList struct {
-	Topic   *topicLayout
-	Rows    []recordRow
-	Read    int64  // offsets that this step has passed
-	Next    string // the URL of the next step; empty at the end
-	Follow  string // "tail" or "search" if the script is to go on by itself
-	Wanted  int    // how many rows a search looks for before it pauses
-	Notes   []string
-	Newest  bool // newest first
-	Partial bool // this is not the first step
+	Topic     *topicLayout
+	Rows      []recordRow
+	Read      int64    // offsets that this step has passed
+	Next      string   // the URL of the next step; empty at the end
+	Follow    string   // "tail" or "search" if the script is to go on by itself
+	Wanted    int      // how many rows a search looks for before it pauses
+	Notes     []string // on the partitions
+	Undecoded string   // a note on the records that a search could not decode
+	Newest    bool     // newest first
+	Partial   bool     // this is not the first step
 }
 
 // browseRecords reads the parameters partition, from (newest, oldest, offset, time, live), offset,
-// time, q, in, committed and cursor. A step after the first also has topic-id, and
-// missed, the partitions that earlier steps could not read to the end.
+// time, q, in, where, key and value (their formats), committed and cursor. A step after the first also
+// has topic-id; missed, the partitions that earlier steps could not read to the end; and undecoded, if
+// they have left out a record that did not decode.
 func browseRecords(r *request) error {
 	t, err := r.readTopic()
 	if err != nil {
@@ -74,7 +75,7 @@ func (r *request) fillRecordList(list *recordList) error {
 	if err != nil {
 		return err
 	}
-	searching, live := len(s.filter.text) > 0, r.arg("from") == "live"
+	searching, live := s.filter.searches(), r.arg("from") == "live"
 	if searching && !r.fromScript() {
 		budget = firstSearchStep
 	}
@@ -133,10 +134,23 @@ func (r *request) planNextStep(list *recordList, s *recordScan, live bool) {
 	if skipped {
 		list.Notes = append(list.Notes, "Records arrive faster than they can be shown, so the tail skips some.")
 	}
+	undecoded := r.noteUndecoded(list, &s.filter)
 	if len(cursor) > 0 || live {
 		list.Next = r.linkWith("cursor", strings.Join(cursor, "."), "missed", strings.Join(missed, "."),
-			"topic-id", list.Topic.identity())
+			"topic-id", list.Topic.identity(), "undecoded", undecoded)
 	}
+}
+
+// noteUndecoded warns that a search may have missed records, and returns the next step's parameter.
+func (r *request) noteUndecoded(list *recordList, f *recordFilter) string {
+	note := "Matches may be missing, because the search saw only the bytes of records that do not decode."
+	if reason := f.undecoded.Load(); reason != nil {
+		note += " For example: " + *reason
+	} else if !list.Partial || r.arg("undecoded") == "" {
+		return ""
+	}
+	list.Undecoded = note
+	return "1"
 }
 
 // probeRead fetches at the end of a partition, so that a user without the permission Read is told so
@@ -174,7 +188,10 @@ func (r *request) planScan(t *topicLayout, isolation int8) (*recordScan, error) 
 	}
 	s := &recordScan{
 		backward: from == "" || from == "newest" || from == "live",
-		filter:   recordFilter{bytes.ToLower([]byte(r.arg("q"))), r.arg("in")},
+		decoder:  r.newRecordDecoder(),
+	}
+	if err := s.filter.parse(r); err != nil {
+		return nil, err
 	}
 	r.readOffsets(partitions, isolation)
 	positions, err := r.startPositions(partitions, cmp.Or(from, "newest"), isolation)

@@ -36,6 +36,7 @@ func routes() []route {
 		overviewRoutes(),
 		clusterRoutes(),
 		topicRoutes(),
+		schemaRoutes(),
 	)
 }
 
@@ -45,6 +46,7 @@ type navLink struct{ Heading, Section, Label, URL string }
 var navigation = []navLink{
 	{"", "overview", "Overview", "/"},
 	{"Data", "topics", "Topics", "/console/topics"},
+	{"", "schemas", "Schemas", schemasPath},
 	{"", "groups", "Groups", "/console/groups"},
 	{"", "queues", "Queues", "/console/queues"},
 	{"", "transactions", "Transactions", "/console/transactions"},

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"bytes"
 	"slices"
 	"time"
 
@@ -19,27 +18,6 @@ const (
 	maxWindow                      = 1 << 32
 )
 
-// recordFilter selects records by a text that they contain, in any case.
-type recordFilter struct {
-	text []byte // in lower case; empty selects all
-	in   string // "key", "value", "header", or "" for all three
-}
-
-func (f recordFilter) accepts(r *batch.Record) bool {
-	has := func(part string, content []byte) bool {
-		return (f.in == "" || f.in == part) && bytes.Contains(bytes.ToLower(content), f.text)
-	}
-	if len(f.text) == 0 || has("key", r.Key) || has("value", r.Value) {
-		return true
-	}
-	for name, value := range r.Headers.All() {
-		if has("header", slices.Concat(name, []byte("="), value)) {
-			return true
-		}
-	}
-	return false
-}
-
 // recordRow is the summary of a record that a list shows. It holds none of the fetch's memory.
 type recordRow struct {
 	Partition  int32
@@ -49,12 +27,13 @@ type recordRow struct {
 	Size       int
 }
 
-// recordScan reads partitions in one direction and merges their records by timestamp. It is pure:
-// its caller makes the fetches.
+// recordScan reads partitions in one direction and merges their records by timestamp. Its caller
+// makes the fetches.
 type recordScan struct {
 	partitions []*partitionScan
 	backward   bool
 	filter     recordFilter
+	decoder    *recordDecoder
 	read       int64 // offsets that the partitions have advanced by
 }
 
@@ -143,17 +122,16 @@ func (s *recordScan) consume(p *partitionScan, f fetched) {
 	keep := min(pageSize, max(4, maxBufferedRows/len(s.partitions)))
 	start, dropped := s.fetchOffset(p), false
 	var rows []recordRow
-	reached, err := f.walk(start, p.to, func(r *batch.Record) bool {
-		if !s.filter.accepts(r) {
+	reached, err := f.walk(start, p.to, func(stored *batch.Record) bool {
+		r := clientRecord(p.partitionLayout, stored)
+		if !s.filter.accepts(r, s.decoder) {
 			return true
 		}
 		if len(rows) == keep { // only backward, where the last ones count
 			rows, dropped = rows[1:], true
 		}
-		rows = append(rows, recordRow{
-			p.Partition, int64(r.Offset), time.UnixMilli(r.Timestamp), previewOf(r.Key, previewBytes),
-			previewOf(r.Value, previewBytes), len(r.Key) + len(r.Value),
-		})
+		key, value := s.decoder.previews(r)
+		rows = append(rows, recordRow{p.Partition, r.Offset, r.Timestamp, key, value, len(r.Key) + len(r.Value)})
 		return s.backward || len(rows) < keep
 	})
 	grown := p.fetchBytes < maxFetchBytes

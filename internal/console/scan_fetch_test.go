@@ -11,7 +11,7 @@ import (
 )
 
 // tieredLeader has partition 0 on its disk, loads 1 in a second, never loads 2 and fails to load 3.
-type tieredLeader struct{ began time.Time }
+type tieredLeader struct{ elapsed func() time.Duration }
 
 func (l tieredLeader) Request(_ context.Context, req kmsg.Request) (kmsg.Response, error) {
 	var topic kmsg.FetchResponseTopic
@@ -20,7 +20,7 @@ func (l tieredLeader) Request(_ context.Context, req kmsg.Request) (kmsg.Respons
 		switch {
 		case p.Partition == 3:
 			p.ErrorCode = kerr.KafkaStorageError.Code
-		case p.Partition == 2, p.Partition == 1 && time.Since(l.began) < time.Second:
+		case p.Partition == 2, p.Partition == 1 && l.elapsed() < time.Second:
 			p.ErrorCode = kerr.OffsetNotAvailable.Code
 		default:
 			p.RecordBatches = []byte("records")
@@ -43,7 +43,9 @@ func TestRecordsInTieredStorageAreAwaitedAndNeverTakenForAGap(t *testing.T) {
 				}
 			}})
 		}
-		fetchLoaded(t.Context(), t.Context(), tieredLeader{time.Now()}, wanted, 0)
+		began := time.Now()
+		leader := tieredLeader{func() time.Duration { return time.Since(began) }}
+		fetchLoaded(t.Context(), t.Context(), leader, wanted, 0)
 		if answers != len(wanted) {
 			t.Errorf("%d answers", answers)
 		}

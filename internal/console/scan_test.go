@@ -23,7 +23,7 @@ type fakeLog struct {
 }
 
 func newFakeLog(random *rand.Rand, index int32) *fakeLog {
-	l := &fakeLog{layout: &partitionLayout{Start: random.Int64N(100)}}
+	l := &fakeLog{layout: &partitionLayout{topic: &topicLayout{}, Start: random.Int64N(100)}}
 	l.layout.Partition, l.layout.End = index, l.layout.Start
 	for range random.IntN(40) {
 		b, base := batch.NewBuilder(), l.layout.End+[]int64{0, 0, 0, 7, 5000}[random.IntN(5)]
@@ -67,6 +67,7 @@ func scanInSteps(t *testing.T, logs []*fakeLog, backward bool, text string, spen
 	}
 	for len(cursor) > 0 {
 		s := &recordScan{backward: backward, filter: recordFilter{text: []byte(text)}}
+		s.decoder = &recordDecoder{keyFormat: "text", valueFormat: "text"}
 		for _, l := range logs {
 			if position, ok := cursor[l.layout.Partition]; ok && backward {
 				s.add(l.layout, 0, position)

@@ -48,9 +48,13 @@ func (n *Node) openConsole(context.Context) error {
 		return nil
 	}
 	v := n.static()
+	external, err := consoleRegistry(v)
+	if err != nil {
+		return err
+	}
 	cluster := &consoleCluster{id: n.id, self: n.self, images: n.metadata, server: n.server, listeners: n.listeners}
 	o := console.Options{
-		Cluster: cluster, Endpoints: cluster.endpoints,
+		Cluster: cluster, Endpoints: cluster.endpoints, Registry: external,
 		ReadOnly: v.Bool("ottla.console.read.only"), Hosts: append(n.ownHosts(), v.List("ottla.console.hosts")...),
 		SessionLifetime: v.Millis("ottla.console.session.ms"), Node: n.id, Logger: n.Logger,
 	}

@@ -10,6 +10,13 @@ var consoleRows = []row{
 	{"ottla.console.hosts", List, "", ReadOnly, applied, nil,
 		"Further host names under which browsers may open the console, such as kafka.example.com or *.example.com. " +
 			"IP addresses, localhost, the machine's name and the advertised hosts are always accepted."},
+	{"ottla.console.registry.url", Password, null, ReadOnly, applied, nil,
+		"The URL of an external schema registry that the console uses instead of the cluster's. USER:PASSWORD@ " +
+			"before the host logs in. The cluster's ACLs decide what each user may do there."},
+	{"ottla.console.registry.token", Password, null, ReadOnly, applied, nil,
+		"A bearer token for the registry at ottla.console.registry.url."},
+	{"ottla.console.registry.ca.location", String, null, ReadOnly, applied, nil,
+		"A PEM file with the certificate authorities to trust for ottla.console.registry.url, instead of the system's."},
 	{"ottla.console.session.ms", Long, "28800000", ReadOnly, applied, atLeast(1000),
 		"How long a login to the console lasts. Milliseconds."},
 }

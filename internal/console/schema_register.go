@@ -1,0 +1,119 @@
+package console
+
+import (
+	"cmp"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"ottla/internal/registry/api"
+	"ottla/internal/registry/client"
+	"ottla/internal/registry/schema"
+)
+
+// schemaForm is the form of a new schema: its initial values, and the result of a check.
+type schemaForm struct {
+	Type             schema.Type
+	Text, References string
+	Verdict          *api.Verdict
+}
+
+// showNewSchema starts from the latest version of the subject that the parameter "name" names, if any.
+func showNewSchema(r *request) error {
+	var form schemaForm
+	if r.arg("name") != "" && r.http.Method == http.MethodGet {
+		latest, err := r.registry().Version(r.ctx, r.arg("name"), api.Latest)
+		if err != nil && api.CodeOf(err) != api.SubjectNotFound {
+			return registryError("read the latest version", err)
+		}
+		form.Type, form.Text = latest.Type, indentedSchema(latest.Text)
+		for _, ref := range latest.References {
+			form.References += fmt.Sprintf("%s=%s:%d\n", ref.Name, ref.Subject, ref.Version)
+		}
+	}
+	return r.renderSchemaForm(form)
+}
+
+func (r *request) renderSchemaForm(form schemaForm) error {
+	p := page{Template: "schema_new", Section: "schemas", Title: "Register a schema", Data: form,
+		Crumbs: []crumb{{"Schemas", schemasPath}}}
+	if name := r.arg("name"); name != "" {
+		p.Title, p.Crumbs = "New version", append(p.Crumbs, crumb{name, link(schemaPath, "name", name)})
+	}
+	return r.render(p)
+}
+
+// submitSchema registers the form's schema or, with the field check, only tests its compatibility.
+func submitSchema(r *request) error {
+	s, err := r.schemaOfForm()
+	if err != nil {
+		return err
+	}
+	registry, normalize := r.registry(), r.field("normalize") != ""
+	if r.field("check") != "" {
+		return r.showVerdict(registry, s, normalize)
+	}
+	registered, err := registry.Register(r.ctx, s, normalize)
+	if api.CodeOf(err) == api.Incompatible {
+		r.problem = &problem{http.StatusConflict, "The schema was not registered",
+			"It breaks the subject’s compatibility level.", ""}
+		return r.showVerdict(registry, s, normalize)
+	} else if err != nil {
+		return registryError("register the schema", err)
+	}
+	if registered.Version == 0 { // not every registry tells
+		return r.done(link(schemaPath, "name", s.Subject), "The schema is registered.")
+	}
+	return r.done(link(schemaPath, "name", s.Subject, "version", registered.Version),
+		"The schema is registered as version %d.", registered.Version)
+}
+
+func (r *request) showVerdict(registry client.Client, s api.Schema, normalize bool) error {
+	verdict, err := registry.Check(r.ctx, s, normalize)
+	if err != nil {
+		return registryError("check the schema", err)
+	}
+	verdict.Messages = readableMessages(verdict.Messages)
+	return r.renderSchemaForm(schemaForm{Verdict: &verdict})
+}
+
+// readableMessages turns the messages of a verdict, which look like {name:'value', ...}, into sentences.
+func readableMessages(messages []string) (sentences []string) {
+	const punctuation = ` '"}`
+	for _, m := range messages {
+		_, description, described := strings.Cut(m, "description:")
+		_, level, _ := strings.Cut(m, "compatibility:")
+		switch name, value, _ := strings.Cut(m, ":"); {
+		case name == "{errorType" && described:
+			description, _, _ = strings.Cut(description, ", additionalInfo:")
+			m = strings.TrimLeft(strings.TrimSuffix(strings.TrimSuffix(description, "}"), "'"), punctuation)
+		case name == "{oldSchemaVersion":
+			m = "The old schema is version " + strings.Trim(value, punctuation) + "."
+		case name == "{validateFields", name == "{compatibility":
+			m = "The compatibility level is " + strings.Trim(level, punctuation) + "."
+		case name == "{oldSchema":
+			continue
+		}
+		sentences = append(sentences, visible([]byte(m)))
+	}
+	return sentences
+}
+
+func (r *request) schemaOfForm() (api.Schema, error) {
+	s := api.Schema{Subject: cmp.Or(r.arg("name"), strings.TrimSpace(r.field("subject")))}
+	s.Type, s.Text = schema.Type(r.field("format")), r.textArea("schema")
+	if s.Subject == "" {
+		return s, errNoSubject
+	}
+	references, err := parseNameValueLines("References", r.field("references"))
+	for _, pair := range references {
+		colon := strings.LastIndex(pair[1], ":")
+		version, err := parseVersion(pair[1][colon+1:], 0)
+		if colon < 1 || version == 0 || err != nil {
+			return s, badInput("The reference %q must have the form NAME=SUBJECT:VERSION.", pair[0])
+		}
+		subject := strings.TrimSpace(pair[1][:colon])
+		s.References = append(s.References, api.Reference{Name: pair[0], Subject: subject, Version: version})
+	}
+	return s, err
+}

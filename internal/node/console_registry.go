@@ -1,0 +1,42 @@
+package node
+
+import (
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+	"time"
+
+	"ottla/internal/registry/client"
+	"ottla/protocol/config"
+)
+
+// consoleRegistry returns a client of the console's external schema registry, or nil if it has none.
+func consoleRegistry(v config.Values) (client.Client, error) {
+	c := client.HTTPConfig{
+		URL: v.String("ottla.console.registry.url"), Token: v.String("ottla.console.registry.token"),
+		Timeout: 10 * time.Second,
+	}
+	if file := v.String("ottla.console.registry.ca.location"); file != "" {
+		if !strings.HasPrefix(c.URL, "https://") {
+			return nil, errors.New("ottla.console.registry.ca.location needs an https URL in ottla.console.registry.url")
+		}
+		authorities, err := os.ReadFile(file)
+		if err != nil {
+			return nil, fmt.Errorf("ottla.console.registry.ca.location: %w", err)
+		}
+		if c.TLS = (&tls.Config{RootCAs: x509.NewCertPool()}); !c.TLS.RootCAs.AppendCertsFromPEM(authorities) {
+			return nil, fmt.Errorf("ottla.console.registry.ca.location: %s has no PEM certificate", file)
+		}
+	}
+	if c.URL == "" && c.Token == "" {
+		return nil, nil
+	}
+	registry, err := client.OverHTTP(c)
+	if err != nil {
+		return nil, fmt.Errorf("ottla.console.registry.url: %w", err)
+	}
+	return registry, nil
+}
