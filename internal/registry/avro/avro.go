@@ -89,6 +89,15 @@ func (s *parsed) Formatted(format string) (string, error) {
 	return text, nil
 }
 
+func (s *parsed) Fields() (names []string) {
+	if s.root.isNamed() {
+		for _, f := range s.root.fields {
+			names = append(names, f.name)
+		}
+	}
+	return names
+}
+
 func (s *parsed) Message(name string) ([]int, error) {
 	if name != "" {
 		return nil, fmt.Errorf("cannot choose the message %.100q: only Protobuf schemas have messages", name)

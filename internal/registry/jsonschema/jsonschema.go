@@ -67,6 +67,13 @@ func (p *parsed) Identity() string                 { return p.text }
 func (p *parsed) Normalized() string               { return string(appendValue(nil, p.root.source, byUTF16)) }
 func (p *parsed) Formatted(string) (string, error) { return p.text, nil }
 
+func (p *parsed) Fields() (names []string) {
+	for _, property := range p.root.source.get("properties").all {
+		names = append(names, property.name)
+	}
+	return names
+}
+
 func (p *parsed) Message(name string) ([]int, error) {
 	if name != "" {
 		return nil, fmt.Errorf("a JSON schema has no message %.100q: only Protobuf has messages", name)

@@ -82,6 +82,15 @@ func (s *parsed) Text() string       { return s.text }
 func (s *parsed) Identity() string   { return s.print(identity) }
 func (s *parsed) Normalized() string { return s.print(normalized) }
 
+func (s *parsed) Fields() (names []string) {
+	for _, m := range s.root.top.messages {
+		for _, f := range m.numbered {
+			names = append(names, f.name)
+		}
+	}
+	return names
+}
+
 func (s *parsed) Formatted(format string) (string, error) {
 	switch strings.ToLower(format) {
 	case "ignore_extensions":

@@ -161,7 +161,7 @@ func checkReservedFields(s candidate, versions []*store.Version) (messages []str
 			}
 		}
 	}
-	for _, name := range s.parsed.Schema.(interface{ Fields() []string }).Fields() {
+	for _, name := range s.parsed.Fields() {
 		if _, found := slices.BinarySearch(reserved, name); found {
 			messages = append(messages, fmt.Sprintf("The new schema has the reserved field %s.", name))
 		}

@@ -59,6 +59,8 @@ type Schema interface {
 	// Formatted is the text for the parameter format, such as "serialized" or "resolved". It is Text for a
 	// format that the type does not have.
 	Formatted(format string) (string, error)
+	// Fields names the top-level fields, for the config validateFields.
+	Fields() []string
 	// CanRead lists why this schema is not backward compatible with writer, which has the same Type.
 	CanRead(writer Schema) ([]Difference, error)
 	Codec
