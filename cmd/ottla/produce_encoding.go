@@ -148,7 +148,8 @@ func (w *wideReader) readUnit() (rune, error) {
 	return c, err
 }
 
+var errNeedsRaw = errors.New("use --raw to send its bytes unchanged")
+
 func (w *wideReader) malformed() error {
-	return fmt.Errorf("the input begins with the byte order mark of %s but is not valid %[1]s; "+
-		"use --raw to send its bytes unchanged", w.name)
+	return fmt.Errorf("the input begins with the byte order mark of %s but is not valid %[1]s; %w", w.name, errNeedsRaw)
 }

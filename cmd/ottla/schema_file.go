@@ -107,6 +107,8 @@ func readSchemaText(name string, in io.Reader) (string, error) {
 	}
 	text, err := io.ReadAll(io.LimitReader(decodeText(bufio.NewReader(in)), schema.MaxTextBytes+1))
 	switch {
+	case errors.Is(err, errNeedsRaw):
+		return "", errors.New("its text is not in the encoding of its byte order mark; save it as UTF-8")
 	case err != nil:
 		return "", err
 	case len(text) > schema.MaxTextBytes:

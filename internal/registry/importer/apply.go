@@ -48,10 +48,8 @@ func (p *Plan) open(ctx context.Context) (opened []string, err error) {
 		if p.target.modes[scope] != "" {
 			scopes = append(scopes, scope)
 		}
-		for _, outer := range []string{"", globalScope} {
-			if p.target.modes[outer] == api.ReadOnlyOverride {
-				scopes = append(scopes, outer)
-			}
+		if p.target.modes[globalScope] == api.ReadOnlyOverride {
+			scopes = append(scopes, globalScope)
 		}
 	}
 	for _, scope := range sortedSet(scopes) {

@@ -1,7 +1,6 @@
 package importer
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -46,8 +45,10 @@ func newPlan(source, target *Snapshot) *Plan {
 		p.warnf("the source has no schemas, or none that this user may read")
 	}
 	p.planVersions()
+	// The target also reports inherited levels, which may change with the global context's.
+	all := !covers(target.configs[globalScope], source.configs[globalScope])
 	for _, scope := range source.scopes() {
-		if config, set := source.configs[scope]; set && !covers(target.configs[scope], config) {
+		if config, set := source.configs[scope]; set && (all || !covers(target.configs[scope], config)) {
 			p.Configs[scope] = config
 		}
 		p.planMode(scope)
@@ -91,6 +92,9 @@ func (p *Plan) planVersions() {
 			if _, err := p.parse(v); err != nil {
 				p.conflictf("%s is invalid: %v", name, err)
 				continue
+			}
+			if taken {
+				v.Text = owner.Text // which may be formatted differently
 			}
 			owners[idOf(v)], p.Add = v, append(p.Add, v)
 		case v.Deleted && !existing.Deleted:
@@ -154,8 +158,7 @@ func (p *Plan) planMode(scope string) {
 	switch want {
 	case "", api.ReadOnly, api.ReadOnlyOverride:
 	case api.ReadWrite: // Karapace reports it for every subject, so it counts only as an exception
-		inherited := cmp.Or(p.source.modes[contextScope(scope)], p.source.modes[globalScope], p.source.modes[""])
-		if inherited != api.ReadOnly {
+		if p.source.modes[contextScope(scope)] != api.ReadOnly && p.source.modes[globalScope] != api.ReadOnly {
 			want = ""
 		}
 	default:

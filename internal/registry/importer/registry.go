@@ -1,6 +1,7 @@
 package importer
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -38,6 +39,14 @@ func read(ctx context.Context, registry client.Client, extra []string) (*Snapsho
 	}
 	if err := inParallel(ctx, sortedSet(slices.Concat(contexts, subjects, extra)), r.readSettings); err != nil {
 		return nil, err
+	}
+	// Two scopes answer with the inherited mode if they have none.
+	modes := r.snapshot.modes
+	if modes[""] == cmp.Or(modes[globalScope], api.ReadWrite) {
+		delete(modes, "")
+	}
+	if modes[globalScope] == api.ReadWrite {
+		delete(modes, globalScope)
 	}
 	return r.snapshot, nil
 }
@@ -104,8 +113,7 @@ func (r *reader) readSettings(ctx context.Context, scope string) error {
 	if config != (api.Config{}) {
 		r.snapshot.configs[scope] = config
 	}
-	// These two scopes answer with the default if they have no mode.
-	if mode != "" && (mode != api.ReadWrite || scope != "" && scope != globalScope) {
+	if mode != "" {
 		r.snapshot.modes[scope] = mode
 	}
 	return nil
