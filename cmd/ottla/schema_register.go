@@ -88,7 +88,7 @@ func (f *schemaFlags) printVerdict(c *cobra.Command, verdict api.Verdict) error 
 	}
 	text := "compatible"
 	if !verdict.Compatible {
-		text = strings.Join(append([]string{"not compatible"}, verdict.Messages...), "\n  ")
+		text = strings.Join(append([]string{"not compatible"}, client.Sentences(verdict.Messages)...), "\n  ")
 	}
 	_, err := fmt.Fprintln(c.OutOrStdout(), escapeControls(text))
 	return err

@@ -53,7 +53,7 @@ func TestLifeOfASubject(t *testing.T) {
 	s.prints("", "schema list -o json", "^[]$")
 	s.prints(orderSchema, "schema check a/b -", "has no versions")
 	s.prints(orderSchema, "schema register a/b -", "a/b 1 1 AVRO")
-	s.fails(changed, "schema check a/b -", "not compatible", "state")
+	s.fails(changed, "schema check a/b -", "not compatible", "state", "level is BACKWARD.")
 	s.fails(changed, "schema check a/b - -o json", `"compatible": false`)
 	s.fails(changed, "schema register a/b -", "state")
 	s.prints("", "schema config a/b --compatibility none --mode read-only", "NONE READONLY false")
@@ -79,7 +79,7 @@ func TestJSONInAndOutBySchema(t *testing.T) {
 	s.prints(orderSchema, "schema register o-value -", "AVRO")
 	const first, second = `{"id":1,"status":"new"}`, `{"id":2,"status":"refunded"}`
 	s.fails("a|"+first+"\r\n\n7|"+second+"\nc|{\"id\":3,\"status\":4}\nd|"+first,
-		"produce o -K | --key-schema o-key --schema o-value", "line 4", "status", "2 records acknowledged, 2 not")
+		"produce o -K | --key-schema o-key --schema o-value", "line 4", "status", "2 records acknowledged, 1 not")
 	s.fails("a|", "produce o -K | --schema o-value", "line 1")
 	s.prints("", "consume o -e --decode --keys", `^"a" `+first+` "7" `+second+"$")
 	s.prints("", "consume o -e -c 1 --decode --filter value.status='refunded'", "^"+second+"$")

@@ -58,14 +58,20 @@ func (c Client) LookUp(ctx context.Context, s api.Schema, normalize bool) (api.S
 	return call[api.Schema](ctx, c, http.MethodPost, target, s.Content)
 }
 
-// Check tests s against s.Version of s.Subject or, if that is 0, as a registration would.
+// Check tests s against s.Version of s.Subject or, if that is 0, as a registration would. A registry
+// without a route for that, such as Karapace, is asked about the latest version.
 func (c Client) Check(ctx context.Context, s api.Schema, normalize bool) (api.Verdict, error) {
 	target := route("/subjects", s.Subject) + "/versions"
 	if s.Version != 0 {
 		target = versionRoute(s.Subject, s.Version)
 	}
 	target = fmt.Sprintf("/compatibility%s?verbose=true&normalize=%t", target, normalize)
-	return call[api.Verdict](ctx, c, http.MethodPost, target, s.Content)
+	verdict, err := call[api.Verdict](ctx, c, http.MethodPost, target, s.Content)
+	if s.Version == 0 && api.CodeOf(err) == api.NoRoute {
+		s.Version = api.Latest
+		return c.Check(ctx, s, normalize)
+	}
+	return verdict, err
 }
 
 // DeleteSubject deletes a subject and returns its versions. A permanent deletion must follow a soft one.

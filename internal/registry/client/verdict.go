@@ -1,0 +1,25 @@
+package client
+
+import "strings"
+
+// Sentences rewrites the messages of a verdict, which look like {name:'value', ...}, for people.
+func Sentences(messages []string) (sentences []string) {
+	const punctuation = ` '"}`
+	for _, m := range messages {
+		_, description, described := strings.Cut(m, "description:")
+		_, level, _ := strings.Cut(m, "compatibility:")
+		switch name, value, _ := strings.Cut(m, ":"); {
+		case name == "{errorType" && described:
+			description, _, _ = strings.Cut(description, ", additionalInfo:")
+			m = strings.TrimLeft(strings.TrimSuffix(strings.TrimSuffix(description, "}"), "'"), punctuation)
+		case name == "{oldSchemaVersion":
+			m = "The old schema is version " + strings.Trim(value, punctuation) + "."
+		case name == "{validateFields", name == "{compatibility":
+			m = "The compatibility level is " + strings.Trim(level, punctuation) + "."
+		case name == "{oldSchema":
+			continue
+		}
+		sentences = append(sentences, m)
+	}
+	return sentences
+}
