@@ -59,11 +59,7 @@ interruption, or to copy what is new in the source.`,
 					return usageErrorf(c, "invalid --exclude %q: the source has no such subject", subject)
 				}
 			}
-			err = f.use(c, "import", func(_ context.Context, target client.Client) error { return f.run(c, source, target) })
-			if errors.Is(err, context.Canceled) {
-				return &interruptedError{err.Error()}
-			}
-			return err
+			return f.use(c, "import", func(_ context.Context, target client.Client) error { return f.run(c, source, target) })
 		},
 	}
 	f.from.flagAs(c.Flags(), "from", "`URL` of the registry to copy")
@@ -153,10 +149,16 @@ func applyImport(c *cobra.Command, plan *importer.Plan) error {
 			fmt.Fprintf(c.ErrOrStderr(), "imported %d of %d versions\n", added, len(plan.Add))
 		}
 	})
-	if err != nil {
-		return fmt.Errorf("%w\n%d of %d versions were imported; run the command again to resume", err, added, len(plan.Add))
+	summary := fmt.Sprintf("%d of %d versions were imported; run the command again to resume", added, len(plan.Add))
+	switch {
+	case err == nil:
+		return nil
+	case !errors.Is(err, context.Canceled):
+		return fmt.Errorf("%w\n%s", err, summary)
+	case errors.Is(err, importer.ErrStillImporting):
+		return &interruptedError{summary + "; the registry " + importer.ErrStillImporting.Error()}
 	}
-	return nil
+	return &interruptedError{summary}
 }
 
 func (f *schemaImport) print(c *cobra.Command, plan *importer.Plan, applied bool) error {

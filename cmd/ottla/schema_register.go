@@ -25,6 +25,11 @@ nothing changes.`,
 		Args: cobra.ExactArgs(2),
 		RunE: file.run(f, "register", func(c *cobra.Command, registry client.Client, s api.Schema) error {
 			registered, err := registry.Register(c.Context(), s, file.normalize)
+			if api.CodeOf(err) == api.Incompatible { // a check gives the same reasons, one by one
+				if verdict, err := registry.Check(c.Context(), s, file.normalize); err == nil && len(verdict.Messages) > 0 {
+					return fmt.Errorf("it is %s", verdictText(verdict))
+				}
+			}
 			if err != nil {
 				return err
 			}
@@ -86,10 +91,13 @@ func (f *schemaFlags) printVerdict(c *cobra.Command, verdict api.Verdict) error 
 			"compatible": verdict.Compatible, "messages": append([]string{}, verdict.Messages...),
 		})
 	}
-	text := "compatible"
-	if !verdict.Compatible {
-		text = strings.Join(append([]string{"not compatible"}, client.Sentences(verdict.Messages)...), "\n  ")
-	}
-	_, err := fmt.Fprintln(c.OutOrStdout(), escapeControls(text))
+	_, err := fmt.Fprintln(c.OutOrStdout(), escapeControls(verdictText(verdict)))
 	return err
+}
+
+func verdictText(verdict api.Verdict) string {
+	if verdict.Compatible {
+		return "compatible"
+	}
+	return strings.Join(append([]string{"not compatible"}, client.Sentences(verdict.Messages)...), "\n  ")
 }

@@ -15,6 +15,9 @@ import (
 // restoreTimeout bounds each request that ends the IMPORT mode, which a cancelled import sends too.
 const restoreTimeout = 10 * time.Second
 
+// ErrStillImporting is wrapped by the error of an import that could not restore the modes.
+var ErrStillImporting = errors.New("may still be in IMPORT mode, which refuses new schemas")
+
 // Apply makes the changes, and reads the target again to verify them. It calls added after each version.
 // The target's client must outlast ctx.
 func (p *Plan) Apply(ctx context.Context, added func()) error {
@@ -96,7 +99,7 @@ func (p *Plan) restore(ctx context.Context, scopes []string) error {
 		err := p.setMode(ctx, scope, mode)
 		cancel()
 		if err != nil {
-			return fmt.Errorf("%s may still be in IMPORT mode, which refuses new schemas: %w", Describe(scope), err)
+			return fmt.Errorf("%s %w: %w", Describe(scope), ErrStillImporting, err)
 		}
 	}
 	return nil
