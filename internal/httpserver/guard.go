@@ -27,6 +27,8 @@ type Guard struct {
 	Mux            *http.ServeMux
 	PlaintextLogin bool
 	Users          atomic.Pointer[Users] // nil early in the start
+
+	logins loginQueues
 }
 
 // Users is who may log in. The node gives it to the guard at a later step of its start.
@@ -102,7 +104,13 @@ func (g *Guard) LogIn(w http.ResponseWriter, r *http.Request, trusted bool) (_ a
 	if users == nil {
 		return client, http.StatusServiceUnavailable, "the node is still starting"
 	}
-	if client.Principal = users.Authenticate(r, client); client.Principal == (protocol.Principal{}) {
+	check := func() { client.Principal = users.Authenticate(r, client) }
+	if user, _, hasPassword := r.BasicAuth(); !hasPassword {
+		check()
+	} else if !g.logins.run(r.Context(), loginSource{client.Address.Addr(), user}, check) {
+		return client, http.StatusTooManyRequests, "too many logins of this user are waiting"
+	}
+	if client.Principal == (protocol.Principal{}) {
 		w.Header().Add("WWW-Authenticate", `Basic realm="ottla", charset="UTF-8"`)
 		w.Header().Add("WWW-Authenticate", `Bearer realm="ottla"`)
 		return client, http.StatusUnauthorized, "authentication failed"
