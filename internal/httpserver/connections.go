@@ -7,13 +7,13 @@ import (
 	"sync"
 )
 
-// maxConnections bounds the descriptors and memory that HTTP clients can take.
-const maxConnections = 256
+// DefaultConnections bounds the descriptors and memory that HTTP clients can take.
+const DefaultConnections = 256
 
 // connections bounds an http.Server's connections. A new one displaces the connection on which no
 // request has begun or ended for longest, so that idle or slow clients cannot shut out health probes.
 type connections struct {
-	max int
+	max func() int
 
 	mu    sync.Mutex
 	open  map[net.Conn]*list.Element
@@ -44,7 +44,7 @@ func (l *connections) update(c net.Conn, state http.ConnState) (victim net.Conn)
 		l.order.Remove(element)
 		delete(l.open, c)
 	}
-	if len(l.open) > l.max {
+	if len(l.open) > l.max() {
 		victim = l.order.Remove(l.order.Front()).(net.Conn)
 		delete(l.open, victim)
 	}

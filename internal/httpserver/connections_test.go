@@ -8,7 +8,7 @@ import (
 )
 
 func TestANewHTTPConnectionDisplacesTheLeastRecentlyUsed(t *testing.T) {
-	l := &connections{max: 2, open: map[net.Conn]*list.Element{}}
+	l := &connections{max: func() int { return 2 }, open: map[net.Conn]*list.Element{}}
 	a, b, c, d := new(net.TCPConn), new(net.TCPConn), new(net.TCPConn), new(net.TCPConn)
 	for i, step := range []struct {
 		conn   net.Conn

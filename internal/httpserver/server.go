@@ -20,8 +20,8 @@ const (
 	idleTimeout    = time.Minute
 )
 
-// New returns a server with these limits.
-func New(h http.Handler) *http.Server {
+// New returns a server with these limits. What maxConnections returns may rise, but must not fall.
+func New(h http.Handler, maxConnections func() int) *http.Server {
 	limit := &connections{max: maxConnections, open: map[net.Conn]*list.Element{}}
 	return &http.Server{
 		Handler: h, MaxHeaderBytes: maxHeaderBytes, ConnState: limit.track, ConnContext: withConn,

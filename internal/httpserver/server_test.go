@@ -39,7 +39,8 @@ func TestTheServerClosesTheConnectionOfAClientThatIsSlowOrSendsTooMuch(t *testin
 			synctest.Test(t, func(t *testing.T) {
 				client, accepted := net.Pipe()
 				defer client.Close()
-				l, server := make(pipeListener, 1), New(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+				handler := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
+				l, server := make(pipeListener, 1), New(handler, func() int { return 1 })
 				l <- accepted
 				defer server.Close()
 				go server.Serve(l)

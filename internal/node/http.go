@@ -54,7 +54,7 @@ func listenHTTP(
 		mux.HandleFunc("GET /debug/pprof/trace", pprof.Trace)
 	}
 	serveFailpoints(mux, disk)
-	h.server = httpserver.New(h)
+	h.server = httpserver.New(h, func() int { return h.registry.maxConnections() })
 	return h, nil
 }
 

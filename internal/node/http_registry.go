@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"ottla/internal/httpserver"
+	"ottla/internal/limits"
 	"ottla/internal/registry"
 	"ottla/internal/registry/api"
 	"ottla/protocol"
@@ -28,7 +29,11 @@ type registryHTTP struct {
 	listener net.Listener      // nil without registryAddressKey
 	origins  http.CrossOriginProtection
 
-	hosts   []string                          // set before service
+	// These are set before service.
+	hosts       []string
+	images      imageSource
+	connections int
+
 	service atomic.Pointer[registry.Registry] // nil until the node admits clients
 }
 
@@ -73,7 +78,8 @@ func (n *Node) listenRegistry(ctx context.Context) (err error) {
 	if h.guard != nil {
 		h.listener = h.guard.Listen(h.listener)
 	}
-	server := httpserver.New(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, "") }))
+	atRoot := func(w http.ResponseWriter, r *http.Request) { h.serve(w, r, "") }
+	server := httpserver.New(http.HandlerFunc(atRoot), h.maxConnections)
 	n.run("registry", func(ctx context.Context) error { return httpserver.Run(ctx, server, h.listener) })
 	return nil
 }
@@ -88,8 +94,26 @@ func (n *Node) admitRegistryClients(context.Context) error {
 		}
 	}
 	h.hosts = append(n.ownHosts(), n.static().List("ottla.console.hosts")...)
+	h.images, h.connections = n.metadata, registryConnections(n.budgets)
 	h.service.Store(n.registry.service)
 	return nil
+}
+
+// registryConnections is how many connections a port of the registry may have on this host.
+func registryConnections(b limits.Budgets) int {
+	n := min(4096, b.Descriptors.Limit/16)
+	if b.Memory.Limit > 0 {
+		n = min(n, int(b.Memory.Limit/(2<<20)))
+	}
+	return max(n, httpserver.DefaultConnections)
+}
+
+// maxConnections bounds each HTTP port. Once the registry is in use, every producer and consumer connects to one.
+func (h *registryHTTP) maxConnections() int {
+	if h.off == nil && h.service.Load() != nil && (h.chosen || h.images.Image().Registry() != nil) {
+		return h.connections
+	}
+	return httpserver.DefaultConnections
 }
 
 // RegistryAddr is the address of the schema registry's own port, or nil if it has none.
