@@ -80,7 +80,11 @@ func (n *Node) registryForwarder() func(context.Context, protocol.BrokerID, bool
 		if err := pools[slow].Connect(ctx, to); err != nil {
 			return nil, fmt.Errorf("%w: %w", registry.ErrNotSent, err)
 		}
-		return pools[slow].CallOwn(ctx, to, peer.KeyRegistry, 0, request)
+		response, err := pools[slow].CallOwn(ctx, to, peer.KeyRegistry, 0, request)
+		if errors.Is(err, client.ErrBusy) {
+			err = fmt.Errorf("%w: %w", registry.ErrNotSent, err)
+		}
+		return response, err
 	}
 }
 

@@ -91,7 +91,7 @@ func (r *Registry) spawn(f func()) error {
 }
 
 // ErrNotSent is wrapped by an error of Options.Forward if the request has certainly not left this node.
-var ErrNotSent = errors.New("no connection")
+var ErrNotSent = errors.New("the request was not sent")
 
 // leaderPoll is how often a forwarded request looks whether the broker that it waits for has been replaced.
 const leaderPoll = 250 * time.Millisecond

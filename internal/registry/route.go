@@ -89,10 +89,11 @@ func (r *Registry) route(ctx context.Context, req request, limit time.Duration) 
 	uncertain := false
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		resp := r.attempt(ctx, req)
-		if !unavailable(resp) {
+		// Status 429 would tell the client that nothing has changed.
+		if !unavailable(resp) && (!uncertain || resp.Status != http.StatusTooManyRequests) {
 			return resp
 		}
-		if cause == nil || ctx.Err() == nil { // an attempt that the deadline has ended says less
+		if cause == nil || ctx.Err() == nil && unavailable(resp) { // an attempt that the deadline has ended says less
 			cause = resp.Err()
 		}
 		uncertain = uncertain || req.call.Writes() && api.CodeOf(resp.Err()) != api.NoCoordinator

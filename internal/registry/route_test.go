@@ -76,6 +76,19 @@ func TestADeletionIsRepeatedOnlyIfItWasNotSent(t *testing.T) {
 	})
 }
 
+func TestOverloadDoesNotHideThatAnEarlierAttemptMayTakeEffect(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, err := new(remote).open(t), errors.New("reset")
+		r.o.Forward = func(context.Context, protocol.BrokerID, bool, []byte) ([]byte, error) {
+			defer func() { err = nil }()
+			return r.respond(nil, errOverloaded).AppendTo(nil), err
+		}
+		if got := codeFor(r, "", "PUT", "/config"); got != api.Timeout {
+			t.Errorf("code %d", got)
+		}
+	})
+}
+
 func TestResponsesThatAreNotTakenUseUpTheBudgetOfLargeOnesOnly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := &remote{}
