@@ -89,8 +89,8 @@ func (c *Coordinator) Size() Size {
 }
 
 // Decide calls decide with the state, and commits the changes that it returns. The first call holds no lock,
-// so a slow check delays no other request. If another write has come in between, decide is called once more,
-// while no write can.
+// so a slow check delays no other request. If another write has come in between, decide is called again: for
+// changes, while no write can.
 //
 // Its own errors are api.NoCoordinator if nothing was written, and api.Timeout if that is not known.
 func (c *Coordinator) Decide(ctx context.Context, decide func(*State) ([]Change, error)) error {
@@ -100,6 +100,10 @@ func (c *Coordinator) Decide(ctx context.Context, decide func(*State) ([]Change,
 	}
 	revision := m.state.currentRevision()
 	changes, err := decide(m.state)
+	if now := m.state.currentRevision(); err != nil && now != revision && ctx.Err() == nil {
+		revision = now // the refusal may rest on parts of two states
+		changes, err = decide(m.state)
+	}
 	if err != nil || len(changes) == 0 {
 		return err
 	}
