@@ -49,8 +49,9 @@ func (f *consumeFlags) startDecoding(c *cobra.Command) (finish func(), err error
 	d := &f.decoding
 	switch {
 	case d.filter != "" && f.share:
-		return nil, usageErrorf(c, "--filter cannot be used with --share, because the jobs that it hides would be used "+
-			`up; search without --share, or give the queue a filter with "ottla queue create --filter"`)
+		return nil, usageErrorf(c,
+			"--filter cannot be used with --share, because the jobs that it hides would be used "+
+				`up; search without --share, or give the queue a filter with "ottla queue create --filter"`)
 	case d.filter != "":
 		if d.query, err = search.Parse(d.filter); err != nil {
 			return nil, usageErrorf(c, "invalid --filter: %v", err)

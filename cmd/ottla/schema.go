@@ -230,13 +230,14 @@ be decoded, unless another subject has it too.`,
 			if permanent && version == api.Latest {
 				return usageErrorf(c, "--permanent needs the number of the --version")
 			}
-			return f.use(c, "delete from subject "+cell(args[0]), func(ctx context.Context, registry client.Client) error {
+			operation := "delete from subject " + cell(args[0])
+			return f.use(c, operation, func(ctx context.Context, registry client.Client) error {
 				versions, err := deleteSchemas(ctx, registry, args[0], int32(version), permanent)
 				if err != nil {
 					return err
 				}
-				return f.out.print(c,
-					table{[]string{"subject", "deleted versions", "permanent"}, [][]any{{args[0], versions, permanent}}})
+				return f.out.print(c, table{[]string{"subject", "deleted versions", "permanent"},
+					[][]any{{args[0], versions, permanent}}})
 			})
 		},
 	}

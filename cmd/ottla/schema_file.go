@@ -67,7 +67,9 @@ func (f *schemaFile) read(c *cobra.Command, name string) (content api.Content, e
 		}
 		content.References = append(content.References, reference)
 	}
-	content.Text, err = interruptibly(c.Context(), func() (string, error) { return readSchemaText(name, c.InOrStdin()) })
+	content.Text, err = interruptibly(c.Context(), func() (string, error) {
+		return readSchemaText(name, c.InOrStdin())
+	})
 	if err != nil {
 		return content, fmt.Errorf("cannot read the schema from %s: %w", cell(name), err)
 	}

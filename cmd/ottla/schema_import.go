@@ -59,7 +59,9 @@ interruption, or to copy what is new in the source.`,
 					return usageErrorf(c, "invalid --exclude %q: the source has no such subject", subject)
 				}
 			}
-			return f.use(c, "import", func(_ context.Context, target client.Client) error { return f.run(c, source, target) })
+			return f.use(c, "import", func(_ context.Context, target client.Client) error {
+				return f.run(c, source, target)
+			})
 		},
 	}
 	f.from.flagAs(c.Flags(), "from", "`URL` of the registry to copy")

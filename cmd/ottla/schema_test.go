@@ -83,7 +83,8 @@ func TestJSONInAndOutBySchema(t *testing.T) {
 	s.fails("a|", "produce o -K | --schema o-value", "line 1")
 	s.prints("", "consume o -e --decode --keys", `^"a" `+first+` "7" `+second+"$")
 	s.prints("", "consume o -e -c 1 --decode --filter value.status='refunded'", "^"+second+"$")
-	s.prints("", "consume o -e --decode -o json --filter key='a'", `"value":`+first+`,"key_schema":{"id":1,"type":"AVRO"}`)
+	s.prints("", "consume o -e --decode -o json --filter key='a'",
+		`"value":`+first+`,"key_schema":{"id":1,"type":"AVRO"}`)
 	s.prints("\x00\x00\x00\x00\x63\n{\"id\":9}", "produce o", "")
 	s.prints("", "consume o -e --decode -o json", `"value_error":"does not decode with schema 99`)
 	s.prints("", "consume o -e -g g -c 1 --decode --filter value.id>1", "leaves out "+second+"$")
@@ -120,9 +121,12 @@ func TestRegistryConfigFileLogsInOverTLS(t *testing.T) {
 	}))
 	defer server.Close()
 	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
-	for setting, want := range map[string]string{"basic.auth.user.info=a:b/": "Basic YTpiLw==", "bearer.auth.token=t": "Bearer t"} {
+	for setting, want := range map[string]string{
+		"basic.auth.user.info=a:b/": "Basic YTpiLw==", "bearer.auth.token=t": "Bearer t",
+	} {
 		file := filepath.Join(t.TempDir(), "registry.properties")
-		text := fmt.Sprintf("schema.registry.url=%s\n%s\nssl.truststore.type=PEM\nschema.registry.ssl.truststore.certificates=%s",
+		text := fmt.Sprintf("schema.registry.url=%s\n%s\nssl.truststore.type=PEM\n"+
+			"schema.registry.ssl.truststore.certificates=%s",
 			server.URL, setting, strings.ReplaceAll(string(ca), "\n", `\n`))
 		if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
 			t.Fatal(err)

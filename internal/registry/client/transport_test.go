@@ -38,7 +38,8 @@ func TestHTTPFailuresNameTheCauseAndHideTheLogin(t *testing.T) {
 		t.Fatal(err)
 	}
 	for subject, want := range map[string]string{
-		"a/b": "[7] <nil>", "moved": "redirects", "huge": "more than", "closed": server.URL, "page": "not a schema registry's",
+		"a/b": "[7] <nil>", "moved": "redirects", "huge": "more than", "closed": server.URL,
+		"page": "not a schema registry's",
 	} {
 		got := fmt.Sprint(c.Versions(t.Context(), subject, false))
 		if !strings.Contains(got, want) || strings.Contains(got, "s3cret") {
@@ -48,7 +49,9 @@ func TestHTTPFailuresNameTheCauseAndHideTheLogin(t *testing.T) {
 }
 
 func TestMalformedURLIsNotQuoted(t *testing.T) {
-	for _, url := range []string{"a:s3cret@host", "http://a:s3cret%@host", "http://a:1/s3cret@host", "http://a:#s3cret@host"} {
+	for _, url := range []string{
+		"a:s3cret@host", "http://a:s3cret%@host", "http://a:1/s3cret@host", "http://a:#s3cret@host",
+	} {
 		if _, err := OverHTTP(HTTPConfig{URL: url}); err == nil || strings.Contains(err.Error(), "s3cret") {
 			t.Errorf("%s: %v", url, err)
 		}

@@ -32,7 +32,7 @@ func replayed(lines ...string) string {
 
 func TestReplayOfARegistrysTopic(t *testing.T) {
 	const (
-		a1       = `{"keytype":"SCHEMA","subject":"a","version":1,"magic":1}|{"id":0,"schema":"\"int\"","references":null}`
+		a1       = `{"keytype":"SCHEMA","subject":"a","version":1}|{"id":0,"schema":"\"int\"","references":null}`
 		a2       = `{"keytype":"SCHEMA","subject":"a","version":2,"magic":1}|{"id":5,"schema":"\"long\""}`
 		deleteA1 = `{"keytype":"DELETE_SUBJECT","subject":"a"}|{"subject":"a","version":1}`
 	)
@@ -41,7 +41,8 @@ func TestReplayOfARegistrysTopic(t *testing.T) {
 		want    string
 	}{
 		"soft deletion": {[]string{a1, a2, deleteA1}, "[a/1=0 deleted a/2=5] map[] 0"},
-		"clearing":      {[]string{a1, a2, deleteA1, `{"keytype":"CLEAR_SUBJECT","subject":null}|{}`}, "[a/2=5] map[] 0"},
+		"clearing": {
+			[]string{a1, a2, deleteA1, `{"keytype":"CLEAR_SUBJECT","subject":null}|{}`}, "[a/2=5] map[] 0"},
 		"tombstone with its key in another order": {
 			[]string{a1, a2, `{"subject":"a","version":2,"magic":1,"keytype":"SCHEMA"}|`}, "[a/1=0] map[] 0"},
 		"modes": {[]string{

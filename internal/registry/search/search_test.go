@@ -12,7 +12,8 @@ import (
 )
 
 const order = ` {"status": "refunded", "paid": true, "note": null, "empty": "", "id": 9007199254740993, "rate": 1.5e-7,
-	"tricky": "\",:}\\", "n\u00e4me": "Zo\u00eb", "a": {"x": 1}, "a.b": {"c": 2}, "items": [{"sku": "x"}, {"sku": "y"}, []]}`
+	"tricky": "\",:}\\", "n\u00e4me": "Zo\u00eb", "a": {"x": 1}, "a.b": {"c": 2},
+	"items": [{"sku": "x"}, {"sku": "y"}, []]}`
 
 func matches(t *testing.T, source string, r *kgo.Record, key, value []byte) bool {
 	t.Helper()
@@ -53,7 +54,8 @@ func TestFieldsOfPlainAndDecodedRecords(t *testing.T) {
 		"timestamp < '2026-01-02'":                   false,
 		"timestamp = 1767355200000":                  true,
 	} {
-		if matches(t, source, &plain, nil, nil) != want || matches(t, source, &binary, []byte(`"12e4"`), plain.Value) != want {
+		if matches(t, source, &plain, nil, nil) != want ||
+			matches(t, source, &binary, []byte(`"12e4"`), plain.Value) != want {
 			t.Errorf("%s is not %t", source, want)
 		}
 	}
