@@ -141,8 +141,6 @@ func registerSchemas(ctx context.Context, registry client.Client, have, want int
 	})
 }
 
-func scaledCount(n int) int { return max(int(float64(n)**scale), 1) }
-
 func measureLookups(ctx context.Context, _ broker, _ string) (did work, err error) {
 	c, err := startCluster(ctx)
 	if err != nil {
