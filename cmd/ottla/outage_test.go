@@ -171,6 +171,7 @@ var outageCommands = map[string][2]string{
 	"queue describe":       {"jobs", `\(total\)( +-){7}\n(?s:.*)does not answer`},
 	"queue explain":        {"jobs", "does not answer"},
 	"quota list":           {"", "user=alice"},
+	"schema import":        {"--from-topic orders", "does not answer"}, // its first example names another host
 	"storage check":        {"", `failed the check:\nnodes \d and \d: not checked: no answer`},
 	"storage status":       {"", `nodes \d and \d: no answer`},
 	"storage flush":        {"", `nodes \d and \d: no answer`},

@@ -100,7 +100,7 @@ func (l load[M]) run(buf []byte) {
 	default:
 		s.loadFailed(l.leadership, err)
 		r.Logger.Error("coordinator failed to load a partition: "+
-			"its groups or transactional ids are unavailable until the next leader election",
+			"the state in it is unavailable until the next leader election",
 			append(attrs, slog.Any("error", err))...)
 		s.ended(l.leadership, broken)
 	}
