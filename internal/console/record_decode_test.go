@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
@@ -78,6 +79,17 @@ func TestLargeIntegerKeysDoNotStopValuesFromDecoding(t *testing.T) {
 	}
 	if value := d.value(&kgo.Record{Value: []byte("\x00\x00\x00\x00\x01\x02a")}); string(value.text) != `"a"` {
 		t.Errorf("%s, %v", value.text, value.err)
+	}
+}
+
+func TestOffsetCommitsOfEveryVersionAreDecoded(t *testing.T) {
+	key := kmsg.OffsetCommitKey{Version: 1, Group: "g", Topic: "t"}
+	for version, epoch := range []string{3: `"leaderEpoch":2,`, 4: `"leaderEpoch":2,`} {
+		v := kmsg.OffsetCommitValue{Version: int16(version), Offset: 7, LeaderEpoch: 2, Metadata: "m", CommitTimestamp: 9}
+		got, err := decodeGroupRecord(&kgo.Record{Key: key.AppendTo(nil), Value: v.AppendTo(nil)}, "value")
+		if string(got) != `{"offset":7,`+epoch+`"metadata":"m","commitTimestamp":9}` {
+			t.Errorf("version %d: %s, %v", version, got, err)
+		}
 	}
 }
 

@@ -56,18 +56,33 @@ func decodeGroupRecord(record *kgo.Record, part string) ([]byte, error) {
 	return json.Marshal(value)
 }
 
+// firstFlexibleVersion is where the values of commits and classic groups gain tagged fields. kmsg does not
+// check the count of those, so it must not see them.
+const firstFlexibleVersion = 4
+
 func decodeOffsetCommit(b []byte) (any, error) {
-	v := kmsg.NewOffsetCommitValue()
-	err := v.ReadFrom(b)
-	return struct {
+	var v struct {
 		Offset          int64  `json:"offset"`
-		LeaderEpoch     int32  `json:"leaderEpoch"`
+		LeaderEpoch     *int32 `json:"leaderEpoch,omitempty"`
 		Metadata        string `json:"metadata"`
 		CommitTimestamp int64  `json:"commitTimestamp"`
-	}{v.Offset, v.LeaderEpoch, v.Metadata, v.CommitTimestamp}, err
+	}
+	r := &kbin.Reader{Src: b}
+	version, readString := r.Int16(), r.String
+	if version >= firstFlexibleVersion {
+		readString = r.CompactString
+	}
+	if v.Offset = r.Int64(); version >= 3 {
+		v.LeaderEpoch = new(r.Int32())
+	}
+	v.Metadata, v.CommitTimestamp = readString(), r.Int64()
+	return v, r.Complete()
 }
 
 func decodeClassicGroup(b []byte) (any, error) {
+	if (&kbin.Reader{Src: b}).Int16() >= firstFlexibleVersion { // the coordinator writes version 3
+		return nil, errGroupRecord
+	}
 	v := kmsg.NewGroupMetadataValue()
 	if err := v.ReadFrom(b); err != nil {
 		return nil, err
