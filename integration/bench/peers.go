@@ -20,6 +20,7 @@ type broker struct {
 	address string
 	tls     *tlsListener // nil: the load is plaintext
 	dir     string       // holds its data
+	scratch string       // a directory for what the rounds of a workload share
 	program program      // empty for Apache Kafka
 	nats    bool         // it speaks NATS, not Kafka's protocol
 }
@@ -47,6 +48,7 @@ func (p *peers) prepare(ctx context.Context, w workload) error {
 			continue
 		}
 		b, err := p.start(ctx, v.broker)
+		b.scratch = p.dir
 		p.running[v.broker] = b // even after an error, so that stop ends it
 		if err != nil {
 			return fmt.Errorf("%s: %w", v.name, err)

@@ -10,6 +10,7 @@ import (
 	"math/rand/v2"
 	"net/http"
 	"os"
+	"path/filepath"
 	"sync/atomic"
 	"time"
 
@@ -28,7 +29,8 @@ import (
 
 var registryWorkloads = []workload{
 	checkedProduce("registry-produce", "128 KiB batches of 1,000-byte Avro records", produce128k, 1000),
-	checkedProduce("registry-produce-small", "16 KiB batches of 100-byte Avro records", produce16k, 100),
+	checkedProduce("registry-produce-small", "16 KiB batches of 100-byte Avro records",
+		produce{batch: 16 << 10, conns: 4, depth: inFlight, bytes: 256e6}, 100),
 	checkedProduce("registry-produce-zstd", "128 KiB batches of 1,000-byte Avro records in zstd",
 		produce{batch: 128 << 10, conns: 1, depth: inFlight, bytes: 192e6, codec: batch.Zstd}, 1000),
 	{
@@ -133,12 +135,13 @@ func callRate(count int, call func(n int) error) (float64, error) {
 	return float64(count) / time.Since(began).Seconds(), err
 }
 
-// registerSchemas adds schemas, each under its own subject, until the ids go from 1 to want.
-func registerSchemas(ctx context.Context, registry client.Client, have, want int) (perSecond float64, _ error) {
-	return callRate(want-have, func(n int) error {
-		_, err := registry.Register(ctx, orderSchema(fmt.Sprintf("orders-%d-value", have+n), have+n), false)
+// registerSchemas fills an empty registry with the ids from 1 to count, each under its own subject.
+func registerSchemas(ctx context.Context, registry client.Client, count int) error {
+	_, err := callRate(count, func(n int) error {
+		_, err := registry.Register(ctx, orderSchema(fmt.Sprintf("orders-%d-value", n), n), false)
 		return err
 	})
+	return err
 }
 
 func measureLookups(ctx context.Context, _ broker, _ string) (did work, err error) {
@@ -148,7 +151,7 @@ func measureLookups(ctx context.Context, _ broker, _ string) (did work, err erro
 	}
 	defer func() { err = errors.Join(err, c.stop()) }()
 	schemas := scaledCount(1000)
-	if _, err := registerSchemas(ctx, c.nodes[0].registry(), 0, schemas); err != nil {
+	if err := registerSchemas(ctx, c.nodes[0].registry(), schemas); err != nil {
 		return work{}, err
 	}
 	coordinator, err := c.registryCoordinator(ctx)
@@ -183,37 +186,41 @@ func (c *cluster) registryCoordinator(ctx context.Context) (int, error) {
 	return int(leader) - 1, err
 }
 
-func measureRegistryStart(ctx context.Context, _ broker, _ string) (did work, err error) {
-	n := &node{broker: broker{program: programOf(ottla)}}
-	var errs [3]error
-	n.address, errs[0] = process.FreeAddress()
-	n.http, errs[1] = process.FreeAddress()
-	n.data, errs[2] = os.MkdirTemp("", "ottla-bench")
-	defer func() {
-		if n.Process != nil {
-			n.Kill()
-		}
-		err = errors.Join(err, os.RemoveAll(n.data))
-	}()
-	if err := errors.Join(errs[:]...); err != nil {
-		return work{}, err
-	}
-	if err := n.start(ctx); err != nil {
-		return work{}, err
-	}
-	have, rate := 0, 0.0
-	for _, want := range []int{0, scaledCount(10_000), scaledCount(100_000)} {
-		if rate, err = registerSchemas(ctx, n.registry(), have, want); err != nil {
-			return work{}, err
-		}
-		figures, err := n.restartWithSchemas(ctx, want)
+func measureRegistryStart(ctx context.Context, b broker, _ string) (did work, _ error) {
+	for _, count := range []int{0, scaledCount(10_000), scaledCount(100_000)} {
+		figures, err := startWithSchemas(ctx, filepath.Join(b.scratch, fmt.Sprint("schemas-", count)), count)
 		if err != nil {
 			return work{}, err
 		}
-		have, did.figures = want, append(did.figures, figures...)
+		did.figures = append(did.figures, figures...)
 	}
-	did.figures = append(did.figures, figure{"registrations/s", rate})
 	return did, nil
+}
+
+// startWithSchemas measures a node over a data directory that the first round fills.
+func startWithSchemas(ctx context.Context, dir string, count int) (_ []figure, err error) {
+	n := &node{broker: broker{program: programOf(ottla)}, data: dir}
+	if n.address, err = process.FreeAddress(); err != nil {
+		return nil, err
+	}
+	if n.http, err = process.FreeAddress(); err != nil {
+		return nil, err
+	}
+	defer func() {
+		if n.Process != nil {
+			err = errors.Join(err, n.Stop(ctx))
+		}
+	}()
+	_, missing := os.Stat(dir)
+	if err := n.start(ctx); err != nil {
+		return nil, err
+	}
+	if missing != nil {
+		if err := registerSchemas(ctx, n.registry(), count); err != nil {
+			return nil, err
+		}
+	}
+	return n.restartWithSchemas(ctx, count)
 }
 
 // restartWithSchemas times a start until the node serves its last schema.
