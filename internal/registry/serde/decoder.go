@@ -65,6 +65,9 @@ type entry struct {
 	expires time.Time // of err
 }
 
+// indexed is a codec whose records have message indexes after the schema id, as Protobuf's do.
+type indexed interface{ OmitsIndexes(afterID []byte) bool }
+
 // NewDecoder returns a Decoder that fetches each schema when a record first needs it.
 func NewDecoder(registry client.Client) *Decoder {
 	return &Decoder{registry, lru.New[use, entry](cacheBytes)}
@@ -114,7 +117,7 @@ func (d *Decoder) decode(ctx context.Context, subject string, header, payload []
 		return e.about, e.err
 	}
 	var message []int
-	if e.about.Type == schema.Protobuf {
+	if c, ok := e.codec.(indexed); ok && (header != nil || !c.OmitsIndexes(rest)) {
 		if message, rest, err = schema.CutMessage(rest); err != nil {
 			return e.about, undecodable(id, err)
 		}

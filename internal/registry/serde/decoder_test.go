@@ -66,6 +66,30 @@ func TestOutcomesOfDecoding(t *testing.T) {
 	}
 }
 
+func TestProtobufWithoutIndexesIsToldFromCorruption(t *testing.T) {
+	d := NewDecoder(func(context.Context, api.Request) (api.Response, error) {
+		return api.Response{Status: 200, Body: []byte(`{"schemaType":"PROTOBUF","schema":"syntax='proto2'; message A {` +
+			`optional int32 n = 1; optional string s = 2; message B { message C { message D { optional int32 d = 1; }}}}"}`),
+		}, nil
+	})
+	for name, c := range map[string]struct{ afterID, want string }{
+		"indexes":                  {"\x00\x08\x07", `{"n":7}`},
+		"indexes that begin alike": {"\x08\x00\x00\x00\x00\x08\x07", `{"d":7}`},
+		"none":                     {"\x08\x07\x12\x01a", `{"n":7,"s":"a"}`},
+		"none, but look like some": {"\x08\x02\x12\x02bb", `{"n":2,"s":"bb"}`},
+		"none, and no field":       {"", `{}`},
+		"none, and truncated":      {afterID: "\x12\x05a"},
+		"truncated":                {afterID: "\x00\x12\x05a"},
+		"unknown message":          {afterID: "\x02\x08\x08\x07"},
+		"corrupt count":            {afterID: "\x1d\x12\x02ab\x08\x07"}, // reads as the unknown field 3
+	} {
+		got, err := d.Value(t.Context(), kgo.StringRecord("\x00\x00\x00\x00\x01"+c.afterID))
+		if string(got.JSON) != c.want || errors.Is(err, ErrUndecodable) != (c.want == "") {
+			t.Errorf("%s: got %s, %v", name, got.JSON, err)
+		}
+	}
+}
+
 func TestFailureIsRememberedBriefly(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		requests := 0
