@@ -172,6 +172,11 @@ var outageCommands = map[string][2]string{
 	"queue explain":        {"jobs", "does not answer"},
 	"quota list":           {"", "user=alice"},
 	"schema import":        {"--from-topic orders", "does not answer"}, // its first example names another host
+	"schema list":          {"", "cannot list schemas: .*quorum"},
+	"schema get":           {"orders-value", "cannot get the schema: .*quorum"},
+	"schema check":         {"orders-value - --type avro", "cannot check .*quorum"},
+	"schema register":      {"orders-value - --type avro", anyOutcome},
+	"schema config":        {"--compatibility full", anyOutcome},
 	"storage check":        {"", `failed the check:\nnodes \d and \d: not checked: no answer`},
 	"storage status":       {"", `nodes \d and \d: no answer`},
 	"storage flush":        {"", `nodes \d and \d: no answer`},
