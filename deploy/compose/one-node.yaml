@@ -14,6 +14,7 @@ services:
       KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: HOST:PLAINTEXT,CONTAINERS:PLAINTEXT
       KAFKA_INTER_BROKER_LISTENER_NAME: CONTAINERS
       OTTLA_CONSOLE: "on"
+      OTTLA_REGISTRY: "on"
     volumes:
       - data:/var/lib/kafka/data
     stop_grace_period: 1m
