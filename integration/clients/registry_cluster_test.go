@@ -48,7 +48,8 @@ func startOpenRegistry(t *testing.T, flag, path string) *registryCluster {
 	return c
 }
 
-// startSecuredRegistry starts nodes as the manual does, with the users "writer" and "reader" of the topics orders-*.
+// startSecuredRegistry starts nodes as the manual does, with three users of the topics orders-*. Only "writer" may
+// add to referenced subjects; "producer" and "reader" may read them.
 func startSecuredRegistry(t *testing.T) *registryCluster {
 	dir := filepath.Join(t.TempDir(), "security")
 	c := &registryCluster{
@@ -69,7 +70,7 @@ func startSecuredRegistry(t *testing.T) *registryCluster {
 		c.urls = append(c.urls, "http://"+address+"/registry")
 	}
 	c.run(t, "cluster", "health", "--wait", "2m")
-	for _, user := range []string{"writer", "reader"} {
+	for _, user := range []string{"writer", "producer", "reader"} {
 		file := filepath.Join(dir, user)
 		need(t, os.WriteFile(file, []byte(passwordOf(user)), 0o600))
 		c.run(t, "user", "create", user, "--password-file", file)
@@ -77,6 +78,8 @@ func startSecuredRegistry(t *testing.T) *registryCluster {
 	// KafkaJS's client sets the compatibility level of each subject. Referenced subjects follow the cluster's ACLs.
 	c.run(t, "acl", "allow", "writer", "write,alter-configs", "topic/orders-*")
 	c.run(t, "acl", "allow", "writer", "alter,alter-configs", "cluster")
+	c.run(t, "acl", "allow", "producer", "write", "topic/orders-*")
+	c.run(t, "acl", "allow", "producer", "describe", "cluster")
 	c.run(t, "acl", "allow", "reader", "read", "topic/orders-*", "group/orders-*")
 	c.run(t, "acl", "allow", "reader", "describe", "cluster")
 	return c

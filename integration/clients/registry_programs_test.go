@@ -97,7 +97,7 @@ func (h hostedSerializer) read(t *testing.T, req readRequest) ([]order, error) {
 type commandSerializer struct{}
 
 // commandRefusals are the commands' words for each status.
-var commandRefusals = map[string]int{"cannot log in": 401, "needs the permission": 403, "incompatible": 409}
+var commandRefusals = map[string]int{"cannot log in": 401, "needs the permission": 403, "not compatible": 409}
 
 func (commandSerializer) run(t *testing.T, e endpoint, stdin string, args ...string) (string, error) {
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

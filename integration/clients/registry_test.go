@@ -38,18 +38,20 @@ type library struct {
 	serializer
 	name                        string
 	writesHeaders, readsHeaders bool
+	setsConfig                  bool // of each subject in which it registers
 	// omitsIndexes is a fault of KafkaJS's client: its Protobuf records lack the message indexes, so Confluent's
 	// deserializers cannot read them.
-	omitsIndexes bool
+	omitsIndexes, readsWithoutIndexes bool
 }
 
 func TestSchemaRegistryClients(t *testing.T) {
 	libraries := []library{
 		{serializer: startPythonSerializer(t), name: "python", writesHeaders: true, readsHeaders: true},
 		{serializer: startNodeSerializer(t, "confluent"), name: "confluent-js", writesHeaders: true, readsHeaders: true},
-		{serializer: startNodeSerializer(t, "kafkajs"), name: "kafkajs", omitsIndexes: true},
+		{serializer: startNodeSerializer(t, "kafkajs"), name: "kafkajs", setsConfig: true,
+			omitsIndexes: true, readsWithoutIndexes: true},
 		{serializer: franzSerializer{}, name: "franz-go", writesHeaders: true, readsHeaders: true},
-		{serializer: commandSerializer{}, name: "ottla", readsHeaders: true},
+		{serializer: commandSerializer{}, name: "ottla", readsHeaders: true, readsWithoutIndexes: true},
 	}
 	exchange := func(t *testing.T, c *registryCluster) {
 		for _, history := range orderHistories(t) {
@@ -61,6 +63,7 @@ func TestSchemaRegistryClients(t *testing.T) {
 	t.Run("login", func(t *testing.T) {
 		c := startSecuredRegistry(t)
 		exchange(t, c)
+		t.Run("few permissions", func(t *testing.T) { writeWithFewPermissions(t, c, libraries) })
 		t.Run("refusals", func(t *testing.T) { refuseUsers(t, c, libraries) })
 	})
 }
@@ -135,7 +138,7 @@ func checkVersions(t *testing.T, registry *sr.Client, topic orderTopic, h orderH
 func readOrders(t *testing.T, l library, req readRequest, written []orderTopic) {
 	var want []order
 	for _, topic := range written {
-		if (!topic.inHeader || l.readsHeaders) && (!topic.withoutIndexes || l.omitsIndexes) {
+		if (!topic.inHeader || l.readsHeaders) && (!topic.withoutIndexes || l.readsWithoutIndexes) {
 			req.Topics, want = append(req.Topics, topic.name), append(want, topic.orders...)
 		}
 	}
@@ -149,6 +152,22 @@ func readOrders(t *testing.T, l library, req readRequest, written []orderTopic) 
 	}
 	if !slices.Equal(got, want) {
 		t.Errorf("got  %+v\nwant %+v", got, want)
+	}
+}
+
+// Serializers register a schema's references again, which must not need the permission to change them.
+func writeWithFewPermissions(t *testing.T, c *registryCluster, libraries []library) {
+	for _, h := range orderHistories(t) {
+		req := writeRequest{Topic: fmt.Sprint("orders-", h.first.Type), Schema: h.first, Order: h.first.example("1")}
+		c.createTopic(t, req.Topic, "id")
+		for i, l := range libraries {
+			req.endpoint = c.endpoint(i, "producer")
+			if err := l.write(t, req); l.setsConfig {
+				wantStatus(t, l.name+" without AlterConfigs", err, 403)
+			} else if err != nil {
+				t.Errorf("%s writes %s: %v", l.name, req.Topic, err)
+			}
+		}
 	}
 }
 
