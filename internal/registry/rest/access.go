@@ -49,3 +49,22 @@ func (c *Call) require(op protocol.Operation, subject string) error {
 	}
 	return api.Errorf(api.Forbidden, "%s needs the permission %s on %s.", what, op.Name(), resource)
 }
+
+// checkNamesakes guards the first version of a subject. Readers and record checks take a topic's schemas from any
+// context, so a producer could otherwise escape the compatibility level and the mode by naming another context.
+func (c *Call) checkNamesakes(subject string) error {
+	if c.latest(subject) != nil {
+		return nil
+	}
+	_, name := api.SplitSubject(subject)
+	plain := api.JoinSubject(api.DefaultContext, name)
+	for _, namesake := range c.inAnyContext(plain) {
+		if c.latest(namesake) == nil && (namesake != plain || c.checkWritable(plain) == nil) {
+			continue
+		}
+		if err := c.require(protocol.OpAlterConfigs, subject); err != nil {
+			return api.Errorf(api.Forbidden, "%v It would bypass the settings of subject '%s'.", err, namesake)
+		}
+	}
+	return nil
+}

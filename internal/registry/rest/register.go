@@ -103,6 +103,9 @@ func (c *Call) newVersion(subject string, request api.Schema) (*store.Version, e
 	case request.Version > 0 && request.Version != number:
 		return nil, invalidSchema(fmt.Errorf("the next version of '%s' is %d, not %d", subject, number, request.Version))
 	}
+	if err := c.checkNamesakes(subject); err != nil {
+		return nil, err
+	}
 	content := c.completeContract(subject, c.withText(subject, request.Content))
 	if request.Version != 0 || content.Metadata.Property(versionProperty) != "" {
 		content.Metadata = withVersion(content.Metadata, number)

@@ -122,7 +122,9 @@ func (c *Call) listReferrers() (any, error) {
 	}
 	var ids []int32
 	for referrer := range c.referrers(v, c.flag("deleted")) {
-		ids = append(ids, referrer.Schema.ID)
+		if c.mayRead(referrer.Subject) {
+			ids = append(ids, referrer.Schema.ID)
+		}
 	}
 	slices.Sort(ids)
 	return page(c, slices.Compact(ids))
