@@ -7,7 +7,9 @@ type Level string
 const DefaultLevel Level = "BACKWARD"
 
 // Levels lists the compatibility levels.
-var Levels = []Level{"NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE"}
+var Levels = []Level{
+	"NONE", "BACKWARD", "BACKWARD_TRANSITIVE", "FORWARD", "FORWARD_TRANSITIVE", "FULL", "FULL_TRANSITIVE",
+}
 
 // Config is the settings of a subject or a context, as GET /config returns them.
 type Config struct {

@@ -62,7 +62,8 @@ func (c *Call) incompatibilities(subject string, s candidate, versions []*store.
 	}
 	direction, transitive := strings.CutSuffix(string(config.Level), "_TRANSITIVE")
 	for _, v := range slices.Backward(versions) {
-		if group := config.CompatibilityGroup; group != "" && v.Schema.Metadata.Property(group) != s.Metadata.Property(group) {
+		group := config.CompatibilityGroup
+		if group != "" && v.Schema.Metadata.Property(group) != s.Metadata.Property(group) {
 			continue
 		}
 		found, err := c.compare(s, v, direction, config.CompatibilityPolicy == lenientPolicy)

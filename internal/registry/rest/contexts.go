@@ -38,7 +38,8 @@ func (c *Call) deleteContext() (any, error) {
 	case name == api.DefaultContext:
 		return nil, api.Errorf(api.NotPermitted, "The default context cannot be deleted.")
 	case len(within(api.JoinSubject(name, ""), c.state.Subjects())) > 0:
-		return nil, api.Errorf(api.ContextNotEmpty, "The context '%s' has subjects. Delete them permanently first.", name)
+		return nil, api.Errorf(api.ContextNotEmpty,
+			"The context '%s' has subjects. Delete them permanently first.", name)
 	case slices.Contains(c.state.Contexts(), name):
 		c.write(store.PutContext(name, store.Context{LastID: c.state.Context(name).LastID, Deleted: true}))
 	}

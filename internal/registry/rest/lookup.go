@@ -45,7 +45,8 @@ func (c *Call) decodeSchema() (s api.Schema, err error) {
 
 func checkTextSize(text string) error {
 	if len(text) > schema.MaxTextBytes {
-		return api.Errorf(api.SchemaTooLarge, "The schema has %d bytes, and may have %d.", len(text), schema.MaxTextBytes)
+		return api.Errorf(api.SchemaTooLarge, "The schema has %d bytes, and may have %d.",
+			len(text), schema.MaxTextBytes)
 	}
 	return nil
 }
@@ -143,7 +144,8 @@ func (c *Call) findUnder(subject string, content api.Content, versions []*store.
 		return nil, err
 	}
 	v, err := c.find(s, versions)
-	if s.Content = c.completeContract(subject, s.Content); v != nil || err != nil || s.Metadata == nil && s.RuleSet == nil {
+	s.Content = c.completeContract(subject, s.Content)
+	if v != nil || err != nil || s.Metadata == nil && s.RuleSet == nil {
 		return v, err
 	}
 	return c.find(s, versions)

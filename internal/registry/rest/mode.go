@@ -59,7 +59,8 @@ func (c *Call) putMode() (any, error) {
 		return nil, err
 	}
 	request.Mode = api.Mode(strings.ToUpper(string(request.Mode)))
-	if modes := []api.Mode{api.ReadWrite, api.ReadOnly, api.ReadOnlyOverride, api.Import}; !slices.Contains(modes, request.Mode) {
+	modes := []api.Mode{api.ReadWrite, api.ReadOnly, api.ReadOnlyOverride, api.Import}
+	if !slices.Contains(modes, request.Mode) {
 		return nil, api.Errorf(api.InvalidMode, "Invalid mode '%s'. The modes are %v.", request.Mode, modes)
 	}
 	if c.state.Mode(scope) == "" && !hasDefaults(scope) {

@@ -77,7 +77,8 @@ func (c *Call) registered(subject string, request api.Schema) (*store.Version, e
 		content = c.completeContract(subject, content)
 	}
 	v, err := c.findUnder(subject, content, versions)
-	if v != nil && request.ID != nil && (*request.ID != v.Schema.ID || request.Version > 0 && request.Version != v.Version) {
+	if v != nil && request.ID != nil &&
+		(*request.ID != v.Schema.ID || request.Version > 0 && request.Version != v.Version) {
 		return nil, nil
 	}
 	return v, err
@@ -126,7 +127,8 @@ func (c *Call) newVersion(subject string, request api.Schema) (*store.Version, e
 			c.write(store.DeleteVersion(old))
 		}
 	}
-	return c.addVersion(store.Version{SubjectVersion: api.SubjectVersion{Subject: subject, Version: number}, Schema: stored})
+	name := api.SubjectVersion{Subject: subject, Version: number}
+	return c.addVersion(store.Version{SubjectVersion: name, Schema: stored})
 }
 
 // prepareNew is prepare with the checks for a new schema, unless the subject's config turns them off.

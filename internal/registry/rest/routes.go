@@ -109,7 +109,7 @@ func NewCall(r api.Request) (*Call, error) {
 	}
 	all, otherMethod := routes(), false
 	for i := range all {
-		if !slices.EqualFunc(all[i].path, segments, func(want, got string) bool { return want == got || isParam(want) }) {
+		if !slices.EqualFunc(all[i].path, segments, segmentMatches) {
 			continue
 		}
 		if otherMethod = all[i].method != r.Method; otherMethod {
@@ -128,6 +128,8 @@ func NewCall(r api.Request) (*Call, error) {
 	}
 	return nil, api.Errorf(api.NoRoute, "HTTP 404 Not Found")
 }
+
+func segmentMatches(want, got string) bool { return want == got || isParam(want) }
 
 func isParam(segment string) bool { return strings.HasPrefix(segment, "{") }
 

@@ -63,7 +63,8 @@ func (f *fixture) do(method, target, body string) string {
 
 // matches compares with a pattern in which "..." stands for anything.
 func matches(got, pattern string) bool {
-	return regexp.MustCompile(`(?s)^` + strings.ReplaceAll(regexp.QuoteMeta(pattern), `\.\.\.`, ".*") + "$").MatchString(got)
+	pattern = strings.ReplaceAll(regexp.QuoteMeta(pattern), `\.\.\.`, ".*")
+	return regexp.MustCompile(`(?s)^` + pattern + "$").MatchString(got)
 }
 
 // TestScripts runs the files of testdata. Their lines are

@@ -69,7 +69,8 @@ func (c *Call) listSubjects() (any, error) {
 	if !c.query.Has("subjectPrefix") && c.context == "" {
 		prefix = api.JoinSubject(api.AnyContext, "")
 	}
-	return page(c, slices.DeleteFunc(c.readableSubjects(prefix), func(s string) bool { return !listed(c.latest(s) == nil) }))
+	hidden := func(subject string) bool { return !listed(c.latest(subject) == nil) }
+	return page(c, slices.DeleteFunc(c.readableSubjects(prefix), hidden))
 }
 
 func (c *Call) listVersions() (any, error) {
