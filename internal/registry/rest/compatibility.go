@@ -71,7 +71,8 @@ func (c *Call) incompatibilities(subject string, s candidate, versions []*store.
 			return nil, err
 		}
 		if len(found) > 0 {
-			messages = append(append(messages, found...), fmt.Sprintf("{oldSchemaVersion: %d}", v.Version))
+			messages = append(messages, found...)
+			messages = append(messages, fmt.Sprintf("{oldSchemaVersion: %d}", v.Version), oldSchemaMessage(v))
 		}
 		if len(found) > 0 || !transitive {
 			break
@@ -82,6 +83,14 @@ func (c *Call) incompatibilities(subject string, s candidate, versions []*store.
 			isTrue(config.ValidateFields), config.Level))
 	}
 	return messages, nil
+}
+
+func oldSchemaMessage(v *store.Version) string {
+	const maxBytes = 10 << 10
+	if text := v.Schema.Text; len(text) > maxBytes {
+		return "{oldSchema: <truncated> '" + strings.ToValidUTF8(text[:maxBytes], "") + "...'}"
+	}
+	return "{oldSchema: '" + v.Schema.Text + "'}"
 }
 
 // compare checks s against one version. direction is NONE, BACKWARD, FORWARD or FULL.

@@ -64,7 +64,7 @@ func (c *Call) getConfig() (any, error) {
 	if config, exists := c.ownConfig(scope); exists {
 		return config, nil
 	}
-	return nil, api.Errorf(api.LevelNotConfigured, "Subject '%s' has no compatibility level of its own.", scope)
+	return nil, notConfigured(api.LevelNotConfigured, scope, "compatibility")
 }
 
 func (c *Call) putConfig() (any, error) {
@@ -118,7 +118,7 @@ func (c *Call) updatedConfig(old api.ConfigUpdate) (update api.ConfigUpdate, _ e
 func checkConfig(u api.ConfigUpdate) error {
 	switch {
 	case u.Level != "" && !slices.Contains(api.Levels, u.Level):
-		return api.Errorf(api.InvalidLevel, "Invalid compatibility level '%s'. The levels are %v.", u.Level, api.Levels)
+		return errInvalidLevel
 	case !slices.Contains([]string{"", "STRICT", lenientPolicy}, u.CompatibilityPolicy):
 		return api.Errorf(api.InvalidLevel, "The compatibilityPolicy must be STRICT or LENIENT.")
 	case len(jsonOf(u)) > maxContractBytes:

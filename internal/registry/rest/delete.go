@@ -18,11 +18,9 @@ func (c *Call) deleteSubject() (any, error) {
 	case !live && len(c.state.Versions(subject)) == 0:
 		return nil, subjectNotFound(subject)
 	case !live && !permanent:
-		return nil, api.Errorf(api.SubjectSoftDeleted,
-			"Subject '%s' was soft deleted. Set permanent=true to delete it permanently.", subject)
+		return nil, api.Errorf(api.SubjectSoftDeleted, "Subject '%s'"+softDeleted, subject)
 	case live && permanent:
-		return nil, api.Errorf(api.SubjectNotSoftDeleted,
-			"Subject '%s' must be soft deleted before it is deleted permanently.", subject)
+		return nil, api.Errorf(api.SubjectNotSoftDeleted, "Subject '%s'"+notSoftDeleted, subject)
 	}
 	versions, numbers := c.versions(subject, permanent), []int32{}
 	for _, v := range versions {
@@ -41,11 +39,10 @@ func (c *Call) deleteVersion() (any, error) {
 	case v == nil:
 		return nil, c.notFound(name.Subject, true, versionNotFound(name.Version))
 	case v.Deleted && !permanent:
-		return nil, api.Errorf(api.VersionSoftDeleted,
-			"Subject '%s' version %d was soft deleted. Set permanent=true to delete it permanently.", v.Subject, v.Version)
+		return nil, api.Errorf(api.VersionSoftDeleted, "Subject '%s' Version %d"+softDeleted, v.Subject, v.Version)
 	case !v.Deleted && permanent:
-		return nil, api.Errorf(api.VersionNotSoftDeleted,
-			"Subject '%s' version %d must be soft deleted before it is deleted permanently.", v.Subject, v.Version)
+		return nil, api.Errorf(api.VersionNotSoftDeleted, "Subject '%s' Version %d"+notSoftDeleted,
+			v.Subject, v.Version)
 	}
 	return v.Version, c.delete(name.Subject, []*store.Version{v}, permanent)
 }
@@ -100,7 +97,8 @@ func (c *Call) checkUnreferenced(versions []*store.Version, withDeleted bool) er
 			if referrer.Deleted {
 				name += ", which is only soft deleted,"
 			}
-			return api.Errorf(api.ReferenceExists, "Cannot delete %s: %s refers to it.", v.SubjectVersion, name)
+			return api.Errorf(api.ReferenceExists, "One or more references exist to the schema in %s: %s refers to it.",
+				v.SubjectVersion, name)
 		}
 	}
 	return nil

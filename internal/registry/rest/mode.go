@@ -49,7 +49,7 @@ func (c *Call) getMode() (any, error) {
 	if mode := c.ownMode(scope); mode != "" {
 		return api.ModeBody{Mode: mode}, nil
 	}
-	return nil, api.Errorf(api.ModeNotConfigured, "Subject '%s' has no mode of its own.", scope)
+	return nil, notConfigured(api.ModeNotConfigured, scope, "mode")
 }
 
 func (c *Call) putMode() (any, error) {
@@ -78,7 +78,7 @@ func (c *Call) clearForImport(scope string) error {
 	var versions []*store.Version
 	for _, subject := range within(scope, c.state.Subjects()) {
 		if c.latest(subject) != nil {
-			return api.Errorf(api.NotPermitted, "Cannot switch to import mode, because there are schemas already. "+
+			return api.Errorf(api.NotPermitted, "Cannot import since found existing subjects. "+
 				"Set force=true to import beside them.")
 		}
 		if c.require(protocol.OpDelete, subject) != nil { // that error would name the subject

@@ -98,21 +98,10 @@ func (c *Call) subjectVersion(op protocol.Operation) (api.SubjectVersion, error)
 	}
 	n, err := strconv.ParseInt(text, 10, 32)
 	if err != nil || n <= 0 && n != api.Latest {
-		err = api.Errorf(api.InvalidVersion,
-			"The version '%s' is invalid. It must be \"latest\", or between 1 and 2147483647.", text)
+		err = invalidVersion(text)
 	}
 	return api.SubjectVersion{Subject: subject, Version: int32(n)}, err
 }
-
-func subjectNotFound(subject string) error {
-	return api.Errorf(api.SubjectNotFound, "Subject '%s' not found.", subject)
-}
-
-func versionNotFound(version int32) error {
-	return api.Errorf(api.VersionNotFound, "Version %d not found.", version)
-}
-
-var errSchemaNotFound = api.Errorf(api.SchemaNotFound, "Schema not found")
 
 // notFound returns cause, unless the whole subject is missing.
 func (c *Call) notFound(subject string, withDeleted bool, cause error) error {
