@@ -12,7 +12,7 @@ import (
 // Metadata describes a schema.
 type Metadata struct {
 	Tags       map[string][]string `json:"tags,omitempty"`
-	Properties map[string]string   `json:"properties,omitempty"`
+	Properties Properties          `json:"properties,omitempty"`
 	Sensitive  []string            `json:"sensitive,omitempty"`
 }
 
@@ -26,17 +26,17 @@ type RuleSet struct {
 
 // Rule is a condition or a transformation.
 type Rule struct {
-	Name      string            `json:"name,omitempty"`
-	Doc       string            `json:"doc,omitempty"`
-	Kind      string            `json:"kind,omitempty"`
-	Mode      string            `json:"mode,omitempty"`
-	Type      string            `json:"type,omitempty"`
-	Tags      []string          `json:"tags,omitempty"`
-	Params    map[string]string `json:"params,omitempty"`
-	Expr      string            `json:"expr,omitempty"`
-	OnSuccess string            `json:"onSuccess,omitempty"`
-	OnFailure string            `json:"onFailure,omitempty"`
-	Disabled  bool              `json:"disabled"`
+	Name      string     `json:"name,omitempty"`
+	Doc       string     `json:"doc,omitempty"`
+	Kind      string     `json:"kind,omitempty"`
+	Mode      string     `json:"mode,omitempty"`
+	Type      string     `json:"type,omitempty"`
+	Tags      []string   `json:"tags,omitempty"`
+	Params    Properties `json:"params,omitempty"`
+	Expr      string     `json:"expr,omitempty"`
+	OnSuccess string     `json:"onSuccess,omitempty"`
+	OnFailure string     `json:"onFailure,omitempty"`
+	Disabled  bool       `json:"disabled"`
 }
 
 // Property returns a property, or "". m may be nil.

@@ -134,9 +134,11 @@ func (c *Call) checkSpace() error {
 // maxContractBytes bounds a config, and the metadata and rules of a schema.
 const maxContractBytes = 128 << 10
 
-// decodeBody ignores unknown fields, because clients send those of newer registries.
-func (c *Call) decodeBody(into any) error {
-	body := bytes.TrimSpace(bytes.TrimPrefix(c.body, []byte("\ufeff")))
+func (c *Call) decodeBody(into any) error { return decode(c.body, into) }
+
+// decode ignores unknown fields, because clients send those of newer registries.
+func decode(body []byte, into any) error {
+	body = bytes.TrimSpace(bytes.TrimPrefix(body, []byte("\ufeff")))
 	if len(body) == 0 || string(body) == "null" {
 		return api.Errorf(api.Unprocessable, "The request needs a JSON object as its body.")
 	}

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"bytes"
 	"cmp"
 	"encoding/json"
 	"slices"
@@ -97,15 +98,23 @@ func (c *Call) updatedConfig(old api.ConfigUpdate) (update api.ConfigUpdate, _ e
 	if len(c.body) > maxContractBytes {
 		return update, errConfigTooLarge
 	}
-	var sent api.ConfigUpdate
-	var fields map[string]json.RawMessage
-	if err := cmp.Or(c.decodeBody(&sent), json.Unmarshal(jsonOf(old), &fields), c.decodeBody(&fields)); err != nil {
+	var kept, sent map[string]json.RawMessage
+	if err := cmp.Or(c.decodeBody(&sent), json.Unmarshal(jsonOf(old), &kept)); err != nil {
 		return update, err
 	}
-	if level := fields["compatibilityLevel"]; sent.Level == "" && strings.HasPrefix(string(level), `"`) {
-		fields["compatibility"] = level // the name that GET uses, which must not succeed and do nothing
+	isString := func(name string) bool { return bytes.HasPrefix(sent[name], []byte(`"`)) }
+	if isString("compatibilityLevel") && !isString("compatibility") {
+		sent["compatibility"] = sent["compatibilityLevel"] // the name that GET uses must not succeed and do nothing
 	}
-	if err := json.Unmarshal(jsonOf(fields), &update); err != nil {
+	for _, name := range []string{"normalize", "validateFields", "validateNewSchemas", "validateRules"} {
+		if text := strings.ToLower(string(sent[name])); text == `"true"` || text == `"false"` {
+			sent[name] = json.RawMessage(strings.Trim(text, `"`))
+		}
+	}
+	for name := range sent {
+		delete(kept, name)
+	}
+	if err := cmp.Or(decode(jsonOf(kept), &update), decode(jsonOf(sent), &update)); err != nil {
 		return update, err
 	}
 	update.Level = api.Level(strings.ToUpper(string(update.Level)))

@@ -24,7 +24,10 @@ type candidate struct {
 // decodeSchema reads the body of a request that has a schema.
 func (c *Call) decodeSchema() (s api.Schema, err error) {
 	// Decoded, a list of empty objects takes fifty times its bytes.
-	var lists struct{ Metadata, RuleSet, References json.RawMessage }
+	var lists struct {
+		Metadata, RuleSet, References       json.RawMessage
+		SchemaTagsToAdd, SchemaTagsToRemove []struct{}
+	}
 	if err := c.decodeBody(&lists); err != nil {
 		return s, err
 	}
@@ -32,9 +35,20 @@ func (c *Call) decodeSchema() (s api.Schema, err error) {
 		return s, api.Errorf(api.SchemaTooLarge, "The metadata and rules may have %d bytes, and the references %d.",
 			maxContractBytes, 2*maxContractBytes)
 	}
-	if err := c.decodeBody(&s); err != nil {
+	if len(lists.SchemaTagsToAdd)+len(lists.SchemaTagsToRemove) > 0 { // a dropped tag leaves a field unencrypted
+		return s, api.Errorf(api.InvalidSchema, "The fields schemaTagsToAdd and schemaTagsToRemove are not supported. "+
+			"Put the tags into the schema or its metadata.")
+	}
+	var sent struct {
+		api.Schema
+		ID      *api.Number `json:"id"`
+		Version api.Number  `json:"version"`
+	}
+	if err := c.decodeBody(&sent); err != nil {
 		return s, err
 	}
+	s = sent.Schema
+	s.ID, s.Version = (*int32)(sent.ID), int32(sent.Version)
 	s.Type, s.Text = cmp.Or(s.Type, schema.Avro), strings.TrimPrefix(s.Text, "\ufeff")
 	if strings.TrimSpace(s.Text) == "" {
 		s.Text = ""
