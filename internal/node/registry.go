@@ -15,6 +15,7 @@ import (
 	"ottla/internal/registry/api"
 	registryclient "ottla/internal/registry/client"
 	"ottla/internal/registry/store"
+	"ottla/internal/report"
 	"ottla/protocol"
 	"ottla/protocol/client"
 	"ottla/protocol/handlers"
@@ -39,6 +40,7 @@ func (n *Node) openRegistry() {
 		metadata: n.metadata, configs: configs, gate: n.gate, outOfContact: n.metrics.controller.OutOfContact,
 	}
 	o := registry.Options{
+		ClusterID: n.clusterID, Version: report.Version,
 		Node: n.id, Cluster: cluster, Coordinator: coordinator, Forward: n.registryForwarder(),
 		Off:        n.static().String(registryKey) == "off",
 		MaxBytes:   func() int64 { return configs.values().Int("ottla.registry.max.bytes") },

@@ -34,6 +34,8 @@ type Cluster interface {
 // Options configure a Registry.
 type Options struct {
 	Node        protocol.BrokerID
+	ClusterID   string
+	Version     string // of ottla
 	Cluster     Cluster
 	Coordinator *store.Coordinator
 	// Forward brings a request to another broker's StartForwarded. A connection answers in order, so slow

@@ -26,6 +26,9 @@ type Environment struct {
 	Losses   func() int32 // see store.State.NextID
 	MaxBytes int64        // ottla.registry.max.bytes
 	Now      time.Time
+
+	ClusterID string
+	Version   string // of ottla
 }
 
 // Call is one request. It can be decided several times, on newer states.

@@ -36,7 +36,7 @@ func newFixture(t *testing.T) *fixture {
 	f := &fixture{t: t, state: store.NewState()}
 	f.env = Environment{
 		Access: grants(nil), Parser: NewParser(1 << 20), Losses: func() int32 { return f.losses }, MaxBytes: 1 << 30,
-		Now: time.UnixMilli(7),
+		Now: time.UnixMilli(7), ClusterID: "abc", Version: "1.2.3",
 	}
 	return f
 }
