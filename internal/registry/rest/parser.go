@@ -3,7 +3,6 @@ package rest
 import (
 	"context"
 	"crypto/sha256"
-	"errors"
 	"fmt"
 
 	"ottla/internal/registry/api"
@@ -72,8 +71,6 @@ func invalidSchema(cause error) error {
 	}
 	return api.Errorf(api.InvalidSchema, "Invalid schema: %v", cause)
 }
-
-var errEmptySchema = invalidSchema(errors.New("the field 'schema' is empty"))
 
 func hashOf(s schema.Source) sourceHash {
 	h := sha256.New()

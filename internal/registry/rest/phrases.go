@@ -14,6 +14,10 @@ func versionNotFound(version int32) error {
 
 var errSchemaNotFound = api.Errorf(api.SchemaNotFound, "Schema not found")
 
+var errEmptySchema = api.Errorf(api.InvalidSchema, "Empty schema")
+
+var errNoRoute = api.Errorf(api.NoRoute, "HTTP 404 Not Found")
+
 var errInvalidLevel = api.Errorf(api.InvalidLevel, "Invalid compatibility level. Valid values are none, backward, "+
 	"forward, full, backward_transitive, forward_transitive, and full_transitive")
 

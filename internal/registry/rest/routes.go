@@ -128,7 +128,7 @@ func NewCall(r api.Request) (*Call, error) {
 	if otherMethod {
 		return nil, api.Errorf(api.MethodNotAllowed, "HTTP 405 Method Not Allowed")
 	}
-	return nil, api.Errorf(api.NoRoute, "HTTP 404 Not Found")
+	return nil, errNoRoute
 }
 
 func segmentMatches(want, got string) bool { return want == got || isParam(want) }

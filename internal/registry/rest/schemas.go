@@ -45,6 +45,8 @@ func (c *Call) namedSchema() (*store.Version, error) {
 		if s := c.state.Schema(api.ContextOf(subject), int32(id)); s != nil {
 			candidates = append(candidates, s)
 		}
+	} else if c.params["id"] != "" {
+		return nil, errNoRoute
 	} else {
 		candidates = c.withNamedGUID()
 		matches = func(s *store.Schema) bool { return slices.Contains(candidates, s) }
