@@ -30,9 +30,10 @@ type Schema struct {
 	ID   *int32      `json:"id,omitempty"`
 	GUID schema.GUID `json:"guid,omitzero"`
 	Content
-	TimestampMs int64 `json:"ts,omitempty"`
-	Deleted     bool  `json:"deleted,omitempty"`
-	MaxID       int32 `json:"maxId,omitempty"`
+	TimestampMs int64    `json:"ts,omitempty"`
+	Deleted     bool     `json:"deleted"`
+	MaxID       int32    `json:"maxId,omitempty"`
+	Aliases     []string `json:"aliases,omitempty"`
 }
 
 // Reference makes a version of another subject known to a schema under a name.

@@ -21,7 +21,7 @@ func within(scope string, subjects []string) []string {
 func (c *Call) listContexts() (any, error) {
 	all, visible := c.mayRead(""), map[string]bool{api.DefaultContext: true}
 	if !all {
-		for _, subject := range c.readableSubjects(api.JoinSubject(api.AnyContext, "")) {
+		for _, subject := range c.readable(c.state.Subjects(), api.JoinSubject(api.AnyContext, "")) {
 			visible[api.ContextOf(subject)] = true
 		}
 	}

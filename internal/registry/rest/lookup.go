@@ -122,8 +122,13 @@ func (s candidate) equals(stored *store.Schema) bool {
 	return s.sameText(stored) && sameJSON(s.Metadata, stored.Metadata) && sameJSON(s.RuleSet, stored.RuleSet)
 }
 
-// find returns the newest of the versions that has a schema, or nil.
+// find returns the newest of the versions that has a schema, or nil. An exact match comes first.
 func (c *Call) find(s candidate, versions []*store.Version) (*store.Version, error) {
+	for _, v := range slices.Backward(versions) {
+		if s.equals(v.Schema) {
+			return v, nil
+		}
+	}
 	for _, v := range slices.Backward(versions) {
 		if s.sameText(v.Schema) && contractMatches(s.Content, v) {
 			return v, nil

@@ -53,24 +53,30 @@ func (c *Call) getMode() (any, error) {
 }
 
 func (c *Call) putMode() (any, error) {
-	var request api.ModeBody
+	request := struct{ Mode *api.Mode }{new(api.Mode)} // null unsets the mode, whereas a missing one is a mistake
 	scope, err := c.scope(protocol.OpAlterConfigs)
 	if err := cmp.Or(err, checkScope(scope), c.decodeBody(&request)); err != nil {
 		return nil, err
 	}
-	request.Mode = api.Mode(strings.ToUpper(string(request.Mode)))
+	if request.Mode == nil {
+		if c.state.Mode(scope) != "" {
+			c.write(store.DeleteMode(scope))
+		}
+		return map[string]any{"mode": nil}, nil
+	}
+	mode := api.Mode(strings.ToUpper(string(*request.Mode)))
 	modes := []api.Mode{api.ReadWrite, api.ReadOnly, api.ReadOnlyOverride, api.Import}
-	if !slices.Contains(modes, request.Mode) {
-		return nil, api.Errorf(api.InvalidMode, "Invalid mode '%s'. The modes are %v.", request.Mode, modes)
+	if !slices.Contains(modes, mode) {
+		return nil, api.Errorf(api.InvalidMode, "Invalid mode '%s'. The modes are %v.", mode, modes)
 	}
 	if c.state.Mode(scope) == "" && !hasDefaults(scope) {
 		err = c.checkSpace()
 	}
-	if err == nil && request.Mode == api.Import && c.modeOf(scope) != api.Import && !c.flag("force") {
+	if err == nil && mode == api.Import && c.modeOf(scope) != api.Import && !c.flag("force") {
 		err = c.clearForImport(scope)
 	}
-	c.write(store.PutMode(scope, request.Mode))
-	return request, err
+	c.write(store.PutMode(scope, mode))
+	return api.ModeBody{Mode: mode}, err
 }
 
 // clearForImport fails unless all versions in a scope are soft-deleted, and deletes them permanently.

@@ -162,11 +162,29 @@ func (c *Call) listIDsOfGUID() (any, error) {
 	return page(c, slices.Compact(ids))
 }
 
+// listedSubjects applies the parameter subjectPrefix. With aliases=true, a subject also matches by its aliases.
+func (c *Call) listedSubjects() (subjects []string, aliases map[string][]string) {
+	prefix := c.qualify(c.query.Get("subjectPrefix"))
+	subjects = c.readable(c.state.Subjects(), prefix)
+	if !c.flag("aliases") {
+		return subjects, nil
+	}
+	aliases = map[string][]string{}
+	for _, alias := range c.readable(c.state.WithConfig(), prefix) {
+		if subject := c.followAlias(alias); subject != alias && c.mayRead(subject) {
+			subjects, aliases[subject] = append(subjects, subject), append(aliases[subject], alias)
+		}
+	}
+	slices.Sort(subjects)
+	return slices.Compact(subjects), aliases
+}
+
 func (c *Call) listSchemas() (any, error) {
 	withDeleted, latestOnly, ruleType := c.flag("deleted"), c.flag("latestOnly"), c.query.Get("ruleType")
 	hasType := func(r api.Rule) bool { return r.Type == ruleType }
 	var all []*store.Version
-	for _, subject := range c.readableSubjects(c.qualify(c.query.Get("subjectPrefix"))) {
+	subjects, aliases := c.listedSubjects()
+	for _, subject := range subjects {
 		versions := c.versions(subject, withDeleted)
 		if latestOnly {
 			versions = versions[max(len(versions)-1, 0):]
@@ -183,7 +201,9 @@ func (c *Call) listSchemas() (any, error) {
 	}
 	body := []byte{'['}
 	for i, v := range all { // one at a time, because many versions can share a large schema
-		encoded, err := encode(describe(v))
+		s := describe(v)
+		s.Aliases = aliases[v.Subject]
+		encoded, err := encode(s)
 		if err != nil {
 			return nil, err
 		}

@@ -48,10 +48,10 @@ func (c *Call) present(v *store.Version) (s api.Schema, err error) {
 	return s, err
 }
 
-// readableSubjects returns the subjects that begin with a prefix, and that the user may read.
-func (c *Call) readableSubjects(prefix string) []string {
+// readable keeps the subjects that begin with a prefix, and that the user may read.
+func (c *Call) readable(subjects []string, prefix string) []string {
 	wantedContext, prefix := api.SplitSubject(prefix)
-	return slices.DeleteFunc(c.state.Subjects(), func(subject string) bool {
+	return slices.DeleteFunc(subjects, func(subject string) bool {
 		context, name := api.SplitSubject(subject)
 		return context != wantedContext && wantedContext != api.AnyContext || !strings.HasPrefix(name, prefix) ||
 			!c.mayRead(subject)
@@ -70,7 +70,7 @@ func (c *Call) listSubjects() (any, error) {
 		prefix = api.JoinSubject(api.AnyContext, "")
 	}
 	hidden := func(subject string) bool { return !listed(c.latest(subject) == nil) }
-	return page(c, slices.DeleteFunc(c.readableSubjects(prefix), hidden))
+	return page(c, slices.DeleteFunc(c.readable(c.state.Subjects(), prefix), hidden))
 }
 
 func (c *Call) listVersions() (any, error) {

@@ -147,6 +147,9 @@ func (s *State) Config(subject string) (c api.Config, set bool) {
 	return e.Config, e.bytes > 0
 }
 
+// WithConfig returns the subjects and contexts that have a config of their own.
+func (s *State) WithConfig() []string { return sortedKeys(s, s.configs) }
+
 // Mode returns the mode that is set for a subject or context itself, or "".
 func (s *State) Mode(subject string) api.Mode { return lookUp(s, s.modes, subject) }
 
