@@ -67,7 +67,7 @@ func (c *Call) InlinesReferences() bool {
 func (c *Call) Route() string { return c.route.method + " /" + strings.Join(c.route.path, "/") }
 
 // rawText is a response that is not encoded as JSON.
-type rawText string
+type rawText []byte
 
 // Decide returns the body of a successful response, which holds only if the changes are committed. An error
 // that is no *api.Error is a bug.
@@ -98,14 +98,18 @@ func (c *Call) Decide(ctx context.Context, env Environment, s *store.State) (_ [
 var errResponseTooLarge = api.Errorf(api.Unprocessable,
 	"The response would have more than %d bytes. Ask for a part, with offset and limit.", api.MaxResponseBytes)
 
+func newEncoder(to *bytes.Buffer) *json.Encoder {
+	encoder := json.NewEncoder(to)
+	encoder.SetEscapeHTML(false)
+	return encoder
+}
+
 func encode(result any) ([]byte, error) {
 	if text, ok := result.(rawText); ok {
-		return []byte(text), nil
+		return text, nil
 	}
 	var b bytes.Buffer
-	encoder := json.NewEncoder(&b)
-	encoder.SetEscapeHTML(false)
-	err := encoder.Encode(result)
+	err := newEncoder(&b).Encode(result)
 	return bytes.TrimSuffix(b.Bytes(), []byte("\n")), err
 }
 

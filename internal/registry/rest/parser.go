@@ -84,6 +84,9 @@ func hashOf(s schema.Source) sourceHash {
 // parse parses a schema under a subject. Errors and resolved texts reveal the references, so the user must be
 // allowed to read them. With strict they must not be deleted.
 func (c *Call) parse(subject string, content api.Content, strict bool) (parsed, error) {
+	if c.ctx.Err() != nil { // even a cached schema takes time to resolve and hash
+		return parsed{}, errTooSlow
+	}
 	source, err := format.Resolve(subject, content, func(name api.SubjectVersion) (api.Content, error) {
 		if err := c.require(protocol.OpDescribe, name.Subject); err != nil {
 			return api.Content{}, err
@@ -102,6 +105,9 @@ func (c *Call) parse(subject string, content api.Content, strict bool) (parsed, 
 		return p, nil
 	}
 	return work(c, func() (parsed, error) {
+		if p, ok := cache.Get(hash); ok { // parsed by another request while this one waited
+			return p, nil
+		}
 		s, err := format.Parse(source)
 		if err != nil {
 			return parsed{}, err

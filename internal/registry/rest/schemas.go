@@ -3,6 +3,7 @@ package rest
 // This file has the routes under /schemas.
 
 import (
+	"bytes"
 	"cmp"
 	"iter"
 	"slices"
@@ -199,20 +200,35 @@ func (c *Call) listSchemas() (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	body := []byte{'['}
-	for i, v := range all { // one at a time, because many versions can share a large schema
+	return encodeSchemas(all, aliases)
+}
+
+// encodeSchemas stops at the limit of a response, because many versions can share a large schema. It measures the
+// list first, so that no outgrown copies of it take memory.
+func encodeSchemas(versions []*store.Version, aliases map[string][]string) (rawText, error) {
+	var one bytes.Buffer
+	encoder := newEncoder(&one)
+	encodeOne := func(v *store.Version) error {
 		s := describe(v)
 		s.Aliases = aliases[v.Subject]
-		encoded, err := encode(s)
-		if err != nil {
+		one.Reset()
+		return encoder.Encode(s)
+	}
+	size := len("[]")
+	for _, v := range versions {
+		if err := encodeOne(v); err != nil {
 			return nil, err
 		}
-		if i > 0 {
-			body = append(body, ',')
-		}
-		if body = append(body, encoded...); len(body) > api.MaxResponseBytes {
+		if size += one.Len(); size > api.MaxResponseBytes {
 			return nil, errResponseTooLarge
 		}
 	}
-	return rawText(append(body, ']')), nil
+	body := append(make([]byte, 0, size), '[')
+	for _, v := range versions {
+		if err := encodeOne(v); err != nil {
+			return nil, err
+		}
+		body = append(append(body, bytes.TrimSpace(one.Bytes())...), ',')
+	}
+	return append(bytes.TrimSuffix(body, []byte(",")), ']'), nil
 }

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"context"
 	"encoding/json"
 	"fmt"
 	"os"
@@ -156,6 +157,36 @@ func TestAFullRegistryServesAndCanBeEmptied(t *testing.T) {
 		if got := f.do(step[0], step[1], step[2]); !matches(got, step[3]) {
 			t.Errorf("%v: %s", step, got)
 		}
+	}
+}
+
+func TestALongListMustBeAskedForInParts(t *testing.T) {
+	f := newFixture(t)
+	body := string(jsonOf(api.Content{Text: `{"type":"int","a":"` + strings.Repeat("a", 1_000_000) + `"}`}))
+	for i := range 16 {
+		f.do("POST", fmt.Sprintf("/subjects/%d/versions", i), body)
+	}
+	if got := f.do("GET", "/schemas", ""); !matches(got, "error 422 ...offset and limit.") {
+		t.Errorf("the whole list: %.200s", got)
+	}
+	var part []api.Schema
+	if err := json.Unmarshal([]byte(f.do("GET", "/schemas?offset=14", "")), &part); err != nil || len(part) != 2 {
+		t.Errorf("the rest has %d schemas: %v", len(part), err)
+	}
+}
+
+func TestTheDeadlineHoldsForCachedSchemas(t *testing.T) {
+	f := newFixture(t)
+	const body = `{"schema":"\"int\""}`
+	f.do("POST", "/subjects/a/versions", body)
+	call, err := NewCall(api.Request{Method: "POST", Target: "/subjects/b/versions", Body: []byte(body)})
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	if _, _, err := call.Decide(ctx, f.env, f.state); api.CodeOf(err) != api.Overloaded {
+		t.Errorf("got %v", err)
 	}
 }
 
