@@ -56,8 +56,8 @@ func (c *Call) importSchema(subject string, request api.Schema) (*store.Schema, 
 		return c.addSchema(context, *request.ID, request.GUID, s)
 	}
 	if !s.equals(stored) {
-		return nil, api.Errorf(api.NotPermitted, "Cannot import the id %d: it stands for another schema in context '%s'.",
-			stored.ID, context)
+		return nil, api.Errorf(api.NotPermitted,
+			"Cannot import the id %d: it stands for another schema in context '%s'.", stored.ID, context)
 	}
 	return stored, nil
 }

@@ -102,7 +102,8 @@ func (c *Call) newVersion(subject string, request api.Schema) (*store.Version, e
 	case c.modeOf(subject) == api.Import:
 		return nil, api.Errorf(api.NotPermitted, "Subject '%s' is in import mode, so a schema needs an id.", subject)
 	case request.Version > 0 && request.Version != number:
-		return nil, invalidSchema(fmt.Errorf("the next version of '%s' is %d, not %d", subject, number, request.Version))
+		return nil, invalidSchema(fmt.Errorf("the next version of '%s' is %d, not %d",
+			subject, number, request.Version))
 	}
 	if err := c.checkNamesakes(subject); err != nil {
 		return nil, err
