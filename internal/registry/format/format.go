@@ -32,11 +32,16 @@ func Parse(source schema.Source) (schema.Schema, error) {
 	return parse(source)
 }
 
-// Size estimates the bytes of memory that a schema takes when it is parsed, for the bounds of caches.
-func Size(source schema.Source) int {
+// Size estimates the bytes of memory that the result of Parse takes, for the bounds of caches. parsed is nil
+// if Parse has failed.
+func Size(source schema.Source, parsed schema.Codec) int {
 	n := len(source.Text)
 	for _, d := range source.Dependencies {
 		n += len(d.Text)
 	}
-	return 4096 + 30*n
+	size := 4096 + 40*n
+	if p, ok := parsed.(interface{ ExtraSize() int }); ok {
+		size += p.ExtraSize()
+	}
+	return size
 }

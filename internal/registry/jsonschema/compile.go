@@ -11,6 +11,7 @@ import (
 const (
 	maxSubschemas   = 100_000
 	maxCompileSteps = 30_000_000
+	bytesPerNode    = 150
 )
 
 // compiler turns documents into nodes. It works from a queue, so a chain of $refs takes no stack.
@@ -53,7 +54,15 @@ func compile(root *value, source schema.Source) (*parsed, error) {
 	for i := 0; i < len(c.queue) && c.err == nil; i++ {
 		keywords{&c, c.queue[i], c.queue[i].resource.draft}.read()
 	}
-	return &parsed{root: n, patternBytes: bytesPerPatternCost * c.patterns.cost}, c.err
+	return &parsed{root: n, extraBytes: c.extraBytes()}, c.err
+}
+
+func (c *compiler) extraBytes() int {
+	n := bytesPerPatternCost*c.patterns.cost + bytesPerNode*len(c.nodes)
+	for _, r := range c.byRoot {
+		n += bytesPerNode + 2*(len(r.base.Path)+len(r.base.RawPath)) // a relative $id copies the path of its base
+	}
+	return n
 }
 
 // node returns the node of a subschema within r, whose keywords may be read later. It returns nil for nil.

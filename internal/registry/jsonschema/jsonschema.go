@@ -32,9 +32,9 @@ import (
 )
 
 type parsed struct {
-	text         string
-	root         *node
-	patternBytes int
+	text       string
+	root       *node
+	extraBytes int
 }
 
 // Parse parses a JSON Schema with its references.
@@ -60,7 +60,7 @@ func Parse(source schema.Source) (schema.Schema, error) {
 
 // ExtraSize estimates the bytes of memory that the length of the text does not predict: a pattern as short as
 // .{1,999} takes 80 kB.
-func (p *parsed) ExtraSize() int { return p.patternBytes }
+func (p *parsed) ExtraSize() int { return p.extraBytes }
 
 func (p *parsed) Text() string                     { return p.text }
 func (p *parsed) Identity() string                 { return p.text }

@@ -12,7 +12,7 @@ import (
 
 const (
 	maxPatternCost      = 200_000 // of all patterns of a schema together, in instructions
-	bytesPerPatternCost = 50
+	bytesPerPatternCost = 100
 )
 
 var errUnsupportedPattern = errors.New("cannot evaluate the pattern")

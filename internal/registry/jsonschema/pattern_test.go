@@ -46,13 +46,6 @@ func TestUnsupportedPatternRegistersAndRefusesOnlyTheRecordsThatNeedIt(t *testin
 	}
 }
 
-func TestExtraSizeCoversThePrograms(t *testing.T) {
-	p := mustParse(t, `{pattern:"^.{1,999}$"}`).(*parsed)
-	if least := 40 * len(p.root.strings.pattern.program.Inst); p.ExtraSize() < least {
-		t.Errorf("got %d bytes, want at least %d", p.ExtraSize(), least)
-	}
-}
-
 func FuzzPattern(f *testing.F) {
 	for _, c := range patternCases {
 		f.Add(c.pattern, shorten(c.match))

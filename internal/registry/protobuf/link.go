@@ -8,13 +8,17 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 )
 
+// impliedMessageBytes is the memory for the entry type of a map field.
+const impliedMessageBytes = 1000
+
 // linker adds files to its symbols, each after those that it needs.
 type linker struct {
 	*symbols
 	budget
 	mistakes
-	strict bool
-	file   *file
+	strict     bool
+	file       *file
+	extraBytes int // for ExtraSize
 }
 
 // load parses and links a file in either form.
@@ -102,6 +106,7 @@ func (l *linker) fullName(scope string, d *declaration) string {
 	if !l.charge(d.at, length) {
 		return d.name
 	}
+	l.extraBytes += length + length/4 // the allocator rounds up
 	return join(scope, d.name)
 }
 
@@ -120,6 +125,7 @@ func (l *linker) declareMembers(m *message) {
 		if f.key = l.fullName("", &f.declaration); f.body != nil {
 			f.body.fullName = l.fullName(m.fullName, &f.body.declaration)
 			m.implied = append(m.implied, f.body)
+			l.extraBytes += impliedMessageBytes
 		}
 		if f.isGroup() {
 			declare(&f.body.declaration, f.body)

@@ -32,8 +32,9 @@ import (
 // parsed implements schema.Schema.
 type parsed struct {
 	*symbols
-	root *file
-	text string
+	root       *file
+	text       string
+	extraBytes int
 }
 
 // Parse parses a schema. The schema and each dependency may be in either form.
@@ -67,7 +68,7 @@ func parseRoot(l linker, text string) (*parsed, error) {
 	if err != nil {
 		return nil, err
 	}
-	s := &parsed{symbols: l.symbols, root: root}
+	s := &parsed{symbols: l.symbols, root: root, extraBytes: l.extraBytes}
 	switch s.text = s.print(canonical); {
 	case s.text == "":
 		return nil, errors.New("the schema is empty")
@@ -77,6 +78,10 @@ func parseRoot(l linker, text string) (*parsed, error) {
 	}
 	return s, nil
 }
+
+// ExtraSize estimates the bytes of memory that the length of the source does not predict: each full name
+// repeats the package, and the canonical text may be far longer.
+func (s *parsed) ExtraSize() int { return s.extraBytes + 2*len(s.text) }
 
 func (s *parsed) Text() string       { return s.text }
 func (s *parsed) Identity() string   { return s.print(identity) }

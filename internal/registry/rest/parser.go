@@ -113,7 +113,7 @@ func (c *Call) parse(subject string, content api.Content, strict bool) (parsed, 
 			return parsed{}, err
 		}
 		p := parsed{s, hash, store.DigestOf(source.Type, s)}
-		cache.Put(hash, p, format.Size(source))
+		cache.Put(hash, p, format.Size(source, s))
 		return p, nil
 	})
 }

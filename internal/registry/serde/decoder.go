@@ -173,7 +173,7 @@ func (d *Decoder) fetch(ctx context.Context, u use) (e entry, size int) {
 	if err != nil {
 		return e.failed(err, unavailable), 0
 	}
-	return e, format.Size(source)
+	return e, format.Size(source, e.codec)
 }
 
 func (e entry) failed(cause error, unavailable bool) entry {

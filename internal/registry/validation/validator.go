@@ -227,7 +227,7 @@ func (v *Validator) parse(ctx context.Context, c claim, m *member, s api.Schema)
 	if result.codec, err = format.Parse(source); err != nil {
 		result = unusable(err)
 	}
-	v.parsed.Put(m, result, format.Size(source))
+	v.parsed.Put(m, result, format.Size(source, result.codec))
 	return result, nil
 }
 
