@@ -12,6 +12,7 @@ import (
 
 const (
 	maxPatternCost      = 200_000 // of all patterns of a schema together, in instructions
+	maxPatternBytes     = 12_000  // of one pattern, translated
 	bytesPerPatternCost = 100
 )
 
@@ -29,6 +30,7 @@ type pattern struct {
 type lookaround struct {
 	behind, negated bool
 	next            uint32 // the instruction after the group
+	width           int    // at least the characters that the group can match
 }
 
 // malformed reports whether Java refuses the pattern too.
@@ -81,7 +83,7 @@ func (s *patternSet) compile(p *pattern) error {
 	if p.program, err = syntax.Compile(tree.Simplify()); err != nil {
 		return err
 	}
-	p.linkLookarounds(tree.CapNames())
+	p.linkLookarounds(tree)
 	return nil
 }
 
@@ -93,9 +95,11 @@ func (s *patternSet) charge(cost int) error {
 	return nil
 }
 
-// parsingCost allows for the parser's expanding each Unicode class, and each range if case is ignored.
+// parsingCost allows for the parser's expanding each Unicode class, and each range if case is ignored. The
+// parser also takes quadratic time to factor out what alternatives begin with.
 func parsingCost(expression string) int {
-	cost := len(expression) + 200*(strings.Count(expression, `\p`)+strings.Count(expression, `\P`))
+	n := len(expression)
+	cost := n + n*n/1000 + 200*(strings.Count(expression, `\p`)+strings.Count(expression, `\P`))
 	for _, group := range strings.Split(expression, "(?")[1:] {
 		if strings.HasPrefix(strings.TrimLeft(group, "msU"), "i") {
 			return cost + 1000*strings.Count(expression, "-")
@@ -116,8 +120,31 @@ func instructions(tree *syntax.Regexp) int {
 	return n * max(1, tree.Min, tree.Max)
 }
 
+// measure returns a bound on the characters that tree matches, and notes that of each group in widths.
+func measure(tree *syntax.Regexp, widths []int) int {
+	const unbounded = schema.MaxDecodedBytes
+	n := 0
+	for _, sub := range tree.Sub {
+		n += measure(sub, widths)
+	}
+	switch {
+	case tree.Op == syntax.OpStar || tree.Op == syntax.OpPlus || tree.Op == syntax.OpRepeat && tree.Max < 0:
+		return unbounded
+	case tree.Op == syntax.OpLiteral:
+		return len(tree.Rune)
+	case tree.Op == syntax.OpRepeat:
+		n *= tree.Max
+	case tree.Op == syntax.OpCapture:
+		widths[tree.Cap] = n
+	}
+	return min(max(1, n), unbounded)
+}
+
 // linkLookarounds makes each group that translate has named a program of its own, which ends in a match.
-func (p *pattern) linkLookarounds(names []string) {
+func (p *pattern) linkLookarounds(tree *syntax.Regexp) {
+	names := tree.CapNames()
+	widths := make([]int, len(names))
+	measure(tree, widths)
 	p.lookarounds = map[uint32]lookaround{}
 	opened := make([]uint32, len(names))
 	for pc := range p.program.Inst {
@@ -135,6 +162,7 @@ func (p *pattern) linkLookarounds(names []string) {
 				behind:  name == behind || name == notBehind,
 				negated: name == notAhead || name == notBehind,
 				next:    inst.Out,
+				width:   widths[group],
 			}
 		}
 	}

@@ -92,10 +92,19 @@ func (m *matcher) assert(p *pattern, pc uint32, text string, at int) (next uint3
 	case syntax.InstCapture:
 		look, where := p.lookarounds[pc], span{start: at, end: anywhere}
 		if look.behind {
-			where = span{floating: true, end: at}
+			where = span{start: rewind(text, at, look.width), floating: true, end: at}
 		}
 		return look.next, m.spend(2) && m.run(p, inst.Out, text, where) != look.negated
 	default:
 		return inst.Out, true
 	}
+}
+
+// rewind returns the offset of a character that is at least count characters before at, or 0.
+func rewind(text string, at, count int) int {
+	at = max(0, at-count*utf8.UTFMax)
+	for at > 0 && !utf8.RuneStart(text[at]) {
+		at--
+	}
+	return at
 }

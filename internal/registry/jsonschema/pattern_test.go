@@ -12,6 +12,8 @@ var patternCases = []struct{ pattern, match, mismatch string }{
 	{`^((?!--).){2,5}$`, "a-b-c", "ab--c"},
 	{`^[a-z-]+(?<!-)$`, "a-b", "ab-"},
 	{`(?<=€)\d`, "x€5", "€ 5"},
+	{`^(?:[^;]|(?<=😀{2});)*$`, strings.Repeat("€", 5000) + "😀😀;", "a😀;"},
+	{`(?<=^a.*)b`, "a" + strings.Repeat("-", 50) + "b", "-ab"},
 	{`(?!^a)b`, "ab", "aa"},
 	{`a(?=b(?!c))`, "abcabd", "abc"},
 	{`^[(?=]\(?=\Q(?!\E$`, "?=(?!", "a=(?!"},
@@ -44,6 +46,18 @@ func TestUnsupportedPatternRegistersAndRefusesOnlyTheRecordsThatNeedIt(t *testin
 			t.Error(err)
 		}
 	}
+}
+
+func TestPatternsThatAreSlowToParseAreNotParsed(t *testing.T) {
+	set := patternSet{byText: map[string]*pattern{}}
+	prefix := strings.Repeat(".", 7000)
+	wantError(t, set.add(prefix+"a|"+prefix+"bc").err, "more than 12000 bytes")
+	wantError(t, set.add(strings.Repeat(".{1,99999}", 100)).err, "more than 12000 bytes")
+	long := strings.Repeat("a", 10_000)
+	if err := set.add(long).err; err != nil {
+		t.Error(err)
+	}
+	wantError(t, set.add(long+"b").err, "the schema's patterns need more")
 }
 
 func FuzzPattern(f *testing.F) {

@@ -30,6 +30,7 @@ var (
 
 // translate rewrites what Java and JavaScript spell differently from RE2.
 func translate(expression string) (translated string, err error) {
+	length := len(expression)
 	translated = tokens().ReplaceAllStringFunc(expression, func(token string) string {
 		switch token {
 		case "(?=":
@@ -43,7 +44,7 @@ func translate(expression string) (translated string, err error) {
 		}
 		parts := tokens().FindStringSubmatch(token)
 		atom, least, most, mode := parts[1], parts[2], parts[3], parts[4]
-		if atom == "" || mode == "+" {
+		if atom == "" || mode == "+" || length > maxPatternBytes {
 			return token
 		}
 		inClass := atom[0] == '['
@@ -51,8 +52,13 @@ func translate(expression string) (translated string, err error) {
 			err = errors.New("it intersects character classes")
 		}
 		atom = escapes().ReplaceAllStringFunc(atom, func(e string) string { return translateEscape(e, inClass) })
-		return repeat(atom, least, most)
+		atom = repeat(atom, least, most)
+		length += len(atom) - len(token)
+		return atom
 	})
+	if length > maxPatternBytes {
+		return "", fmt.Errorf("it has more than %d bytes in RE2's syntax", maxPatternBytes)
+	}
 	return translated, err
 }
 
