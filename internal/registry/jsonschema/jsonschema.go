@@ -85,7 +85,7 @@ func (p *parsed) Validate(payload []byte, _ []int) error {
 	if len(payload) > schema.MaxDecodedBytes {
 		return fmt.Errorf("%w: the record has more than %d bytes", schema.ErrLimit, schema.MaxDecodedBytes)
 	}
-	return validate(p.root, string(payload))
+	return validate(p.root, payload)
 }
 
 // Decode also returns a record that needs an unsupported pattern, so that people can read what is stored.

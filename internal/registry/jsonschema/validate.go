@@ -3,6 +3,7 @@ package jsonschema
 import (
 	"cmp"
 	"fmt"
+	"runtime"
 	"slices"
 	"sync"
 
@@ -16,6 +17,7 @@ const (
 	maxRecordSteps     = 30_000_000
 	maxAppliedDepth    = 20 * schema.MaxDepth // of subschemas that apply one another
 	maxPooledValues    = 1024
+	largeRecordBytes   = 16 << 10
 )
 
 // validator checks one record.
@@ -47,7 +49,16 @@ func (e evaluated) mark(i int) {
 
 var validators = sync.Pool{New: func() any { return new(validator) }}
 
-func validate(root *node, text string) (err error) {
+// largeRecords is a semaphore. The values of a record can take 100 times its bytes, so memory must not grow
+// with the number of producers. More checks than processors would finish no sooner.
+var largeRecords = make(chan struct{}, runtime.GOMAXPROCS(0))
+
+func validate(root *node, payload []byte) (err error) {
+	if len(payload) > largeRecordBytes {
+		largeRecords <- struct{}{}
+		defer func() { <-largeRecords }()
+	}
+	text := string(payload)
 	v := validators.Get().(*validator)
 	r := reader{text: text, stack: v.stack}
 	if v.record, err = r.record(); err != nil {

@@ -105,3 +105,11 @@ func BenchmarkValidate(b *testing.B) {
 		}
 	}
 }
+
+func TestARefusedLargeRecordReleasesItsSlot(t *testing.T) {
+	s := mustParse(t, `{}`)
+	wantError(t, s.Validate(make([]byte, largeRecordBytes+1), nil), "invalid JSON")
+	if held := len(largeRecords); held != 0 {
+		t.Errorf("%d slots are held", held)
+	}
+}
