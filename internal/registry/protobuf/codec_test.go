@@ -133,6 +133,27 @@ func TestValidateErrorsNameTheField(t *testing.T) {
 	}
 }
 
+func TestAShortPayloadNamesTheFirstMissingField(t *testing.T) {
+	s := parse(t, `message A { required bool a = 1; required bool b = 2; required bool c = 3; required bool d = 4; }`)
+	for payload, want := range map[string]string{"": "field a", "\x08\x01": "field b", "\x20\x01": "field a"} {
+		if err := s.Validate([]byte(payload), nil); err == nil || !strings.HasPrefix(err.Error(), want) {
+			t.Errorf("%q: got %v, want %s", payload, err, want)
+		}
+	}
+}
+
+func TestEncodeDoesNotRoundToAnInteger(t *testing.T) {
+	s := parse(t, `message A { optional int64 n = 1; }`)
+	for number, valid := range map[string]bool{
+		"4503599627370497.5": false, "1.00000000000000000001": false, "1e-999": false,
+		"-10.50E2": true, "0.0": true,
+	} {
+		if _, err := s.Encode([]byte(`{"n":`+number+`}`), nil); (err == nil) != valid {
+			t.Errorf("%s: %v", number, err)
+		}
+	}
+}
+
 func TestDecodeMergesPartsAndSkipsUnknownFields(t *testing.T) {
 	s, payload := parse(t, read("proto3"), common()), []byte("\x78\x01")
 	for _, part := range []string{

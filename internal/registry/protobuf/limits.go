@@ -2,6 +2,7 @@ package protobuf
 
 import (
 	"fmt"
+	"strings"
 
 	"ottla/internal/registry/schema"
 )
@@ -37,4 +38,14 @@ func (b *budget) spend(units int) error {
 		return errTooComplex
 	}
 	return nil
+}
+
+// exponentCost is the extra cost of a token that may be a number such as 5e-324, which takes strconv hundreds of
+// times as long as an ordinary one.
+func exponentCost(token string) int {
+	e := strings.LastIndexAny(token, "eE")
+	if e < 1 || strings.TrimLeft(token[:e], `"'+-.0123456789`) != "" || len(strings.TrimLeft(token[e+1:], "+-0")) < 3 {
+		return 0
+	}
+	return 32 * itemCost
 }

@@ -150,6 +150,14 @@ func TestBuiltInFilesNeedNoReference(t *testing.T) {
 	roundTrip(t, s, `{"a":{"currency_code":"EUR","units":"3","nanos":0},"b":{"value":"AQ==","precision":2,"scale":1}}`)
 }
 
+func TestLanguageFeaturesNeedNoReference(t *testing.T) {
+	const option = "option features.(pb.java).legacy_closed_enum = true;"
+	s := parse(t, `edition = "2023"; import "google/protobuf/java_features.proto";`+option+`message A {}`)
+	if imports := serialized(t, s).Dependency; !strings.Contains(s.Text(), option) || len(imports) > 0 {
+		t.Errorf("the descriptor imports %v, and the text is %s", imports, s.Text())
+	}
+}
+
 func TestClientsMayUploadBuiltInFiles(t *testing.T) {
 	var copies []schema.Dependency
 	for _, m := range []proto.Message{&descriptorpb.FileOptions{}, &timestamppb.Timestamp{}} {

@@ -100,10 +100,11 @@ func (e *encoder) scalar(f *field, v value) (wireValue, error) {
 func integerBits(kind protoreflect.Kind, text string) (uint64, bool) {
 	if strings.ContainsAny(text, ".eE") { // 1.0 and 1e3 count as integers as long as a double holds them exactly
 		x, err := strconv.ParseFloat(text, 64)
-		if err != nil || math.Abs(x) >= 1<<53 {
+		plain := strconv.FormatFloat(x, 'f', -1, 64)
+		if err != nil || math.Abs(x) >= 1<<53 || significantDigits(plain) != significantDigits(text) {
 			return 0, false
 		}
-		text = strconv.FormatFloat(x, 'f', -1, 64)
+		text = plain
 	}
 	switch kind {
 	case protoreflect.Uint32Kind, protoreflect.Uint64Kind, protoreflect.Fixed32Kind, protoreflect.Fixed64Kind:
@@ -115,4 +116,9 @@ func integerBits(kind protoreflect.Kind, text string) (uint64, bool) {
 	}
 	n, err := strconv.ParseInt(text, 10, bitSize(kind))
 	return uint64(n), err == nil
+}
+
+func significantDigits(number string) string {
+	mantissa, _, _ := strings.Cut(strings.ToLower(number), "e")
+	return strings.Trim(strings.Replace(mantissa, ".", "", 1), "+-0")
 }

@@ -42,7 +42,7 @@ func scan(text string, b *budget) ([]byte, error) {
 			s.out = append(s.out, token...)
 			continue
 		}
-		err := b.spend((1 + strings.Count(token, ".")) * tokenCost)
+		err := b.spend((1+strings.Count(token, "."))*tokenCost + exponentCost(token))
 		if s.add(token); len(s.wrapped) > schema.MaxDepth {
 			err = errTooDeep
 		}

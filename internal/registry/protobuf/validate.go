@@ -33,7 +33,8 @@ func (v *validator) message(m *message, b []byte, depth int) error {
 	if depth >= schema.MaxDepth {
 		return errTooDeep
 	}
-	seen := make([]bool, len(m.required))
+	// b has fewer fields than bytes, so the first missing one is among these.
+	seen := make([]bool, min(len(m.required), len(b)+1))
 	for len(b) > 0 {
 		number, w, rest, err := cutField(b)
 		if number == 0 {
@@ -54,8 +55,9 @@ func (v *validator) message(m *message, b []byte, depth int) error {
 			return within(f.key, err)
 		}
 		if f.required && f.extend == nil {
-			i, _ := searchFields(m.required, number)
-			seen[i] = true
+			if i, _ := searchFields(m.required, number); i < len(seen) {
+				seen[i] = true
+			}
 		}
 	}
 	if i := slices.Index(seen, false); i >= 0 {

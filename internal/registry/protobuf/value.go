@@ -127,9 +127,9 @@ func (r *jsonReader) read(depth int) (value, error) {
 	token, err := r.Token()
 	switch token := token.(type) {
 	case string:
-		return value{shape: stringShape, text: token}, nil
+		return value{shape: stringShape, text: token}, r.spend(exponentCost(token))
 	case json.Number:
-		return value{shape: numberShape, text: string(token)}, nil
+		return value{shape: numberShape, text: string(token)}, r.spend(exponentCost(string(token)))
 	case bool:
 		return value{text: fmt.Sprint(token)}, nil
 	case json.Delim:
