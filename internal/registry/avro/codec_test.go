@@ -130,6 +130,21 @@ func TestEncodeRefusesToLoseData(t *testing.T) {
 	}
 }
 
+func TestAUnionDoesNotRoundAnIntegerThatItCanHold(t *testing.T) {
+	for union, number := range map[string]string{
+		`["double","long"]`: "9007199254740993", `["float","int"]`: "-16777217",
+	} {
+		s := mustParse(t, union)
+		payload, err := s.Encode([]byte(number), nil)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := s.Decode(payload, nil); string(got) != number {
+			t.Errorf("%s turned %s into %s: %v", union, number, got, err)
+		}
+	}
+}
+
 func TestValidateDoesNotAllocate(t *testing.T) {
 	for _, c := range records {
 		s, payload := mustParse(t, c.text), []byte(c.payload)

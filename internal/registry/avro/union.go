@@ -79,7 +79,7 @@ func (e *encoder) union(n *node, v *value, depth int) (int, error) {
 		}
 	}
 	for _, i := range n.byShape[v.shape] {
-		if n.branches[i].kind == kindFloat && !e.inDefault && n.prefersDouble(v) {
+		if k := n.branches[i].kind; !e.inDefault && (n.prefersInteger(k, v) || k == kindFloat && n.prefersDouble(v)) {
 			e.steps.spend(len(v.text))
 			continue
 		}
@@ -115,6 +115,22 @@ func pathLength(err error) int {
 		return len(e.path)
 	}
 	return 0
+}
+
+// prefersInteger reports whether the union has an int or a long for v, and a branch of kind k may round it.
+func (u *union) prefersInteger(k kind, v *value) bool {
+	if !k.isFloating() {
+		return false
+	}
+	exact := int64(1 << 53)
+	if k == kindFloat {
+		exact = 1 << 24
+	}
+	return slices.ContainsFunc([]kind{kindInt, kindLong}, func(integer kind) bool {
+		_, present := u.find(integer)
+		i, fits := v.integer(integer.bits())
+		return present && fits && (i > exact || i < -exact)
+	})
 }
 
 // prefersDouble reports whether the union has a double, and a float would lose digits of v.
