@@ -1,34 +1,7 @@
 // Package avro parses Avro schemas, checks their compatibility, and converts their records to and
 // from JSON. Texts and verdicts are those of Apache Avro for Java, which Confluent's registry uses.
 //
-// # Schemas
-//
-// A schema may contain comments, use a name before its definition, and repeat a definition. A new
-// schema (Source.Strict) must also have ASCII names and namespaces, and defaults that fit their types.
-// Unlike Confluent's, normalization keeps an empty namespace and a default that does not fit.
-//
-// # Records as JSON
-//
-//	union              the value alone, or {"long":1} if Encode would choose another branch for that
-//	bytes, fixed       a string with one character from U+0000 to U+00FF for each byte
-//	float, double      a number, "NaN", "Infinity" or "-Infinity"
-//	date, time         "2024-02-29", "13:05:00.250"
-//	timestamp          "2024-02-29T13:05:00.250Z", and without the Z if it is local
-//	decimal            12.50, and Encode also takes "12.50"
-//	uuid               "123e4567-e89b-12d3-a456-426614174000"
-//	duration           {"months":1,"days":2,"milliseconds":3}
-//
-// A date or time that has no such form is its number, and a decimal that exceeds its precision is its
-// bytes as "0x7fff". Encode takes these forms for any value. It fills in defaults, and gives a plain
-// union value to the first branch that fits. The payload of the schema "bytes" has no length in front,
-// because Confluent's serializers write none.
-//
-// # Limits
-//
-// Records, arrays and maps nest at most schema.MaxDepth deep. A name, a namespace or a number has at
-// most 1,000 bytes. A payload holds at most 1,024 values and 16 more for each of its bytes, which bounds
-// values of no width, such as nulls. Encode takes at most 2,097,152 JSON values. Encoding, checking the
-// defaults and checking compatibility each stop after a fixed number of steps.
+// docs/schema-formats.md has the JSON forms, the rules and the limits.
 package avro
 
 import (

@@ -1,22 +1,5 @@
-// Package jsonschema is the registry's JSON format: JSON Schema drafts 4, 6, 7, 2019-09 and 2020-12. A schema
-// whose $schema names none of them is draft 7.
-//
-// A $ref leads into the schema or one of its references, by name or $id. The package opens no file or URL.
-// A $ref to a draft's metaschema allows any value. The keywords format, contentEncoding and contentMediaType
-// are not checked, and $vocabulary is ignored. Of two properties with one name, the last counts.
-//
-// Patterns have RE2's syntax, with lookahead, lookbehind and \u escapes. A schema with another of Java's
-// constructs, such as a backreference, registers. A record that needs that pattern is refused, with the
-// reason, because skipping the pattern would pass an unchecked record as valid. So is a compatibility
-// check that must match a property's name against it.
-//
-// Compatibility follows Confluent's registry, which compares two schemas keyword by keyword. Like it, the
-// check does not look into if, then, else, contains, propertyNames, patternProperties, or a $ref whose
-// target is another $ref.
-//
-// Beside the limits of package schema, a document may have 524,288 values, a number 1,000 characters, and a
-// schema 100,000 subschemas. Validation may take 100,000 steps and 200 for each byte of the record, up to 30
-// million, and a compatibility check 20 million.
+// Package jsonschema is the registry's JSON format: it parses JSON Schemas, compares them and validates records.
+// It opens no file or URL. docs/schema-formats.md has the rules and the limits.
 //
 // The tests compare the validator with github.com/santhosh-tekuri/jsonschema. The broker does not link that
 // library, which takes 2 MB of memory at start-up and cannot bound its work.

@@ -5,17 +5,7 @@
 // and its canonical text keeps the author's spelling of names and options. So protocompile only parses. Both forms
 // become one tree (model.go), which this package links, prints and compares, and by which it reads records.
 //
-// A new schema must define every type that it uses, and give each field a valid number and a name of its own. The
-// files google/protobuf/*, google/type/*, confluent/meta.proto and confluent/type/* are built in; a reference that
-// defines the same types takes precedence.
-//
-// Records follow Protobuf's JSON mapping with the .proto field names, in the order of their numbers. A scalar
-// without presence is shown even if it is zero, so that a search finds it. A record may have fields that the schema
-// lacks, which Decode leaves out. It is invalid if a known field has the wrong wire type, a required field is
-// missing, or a string that must be UTF-8 is not.
-//
-// Besides the limits of package schema, a name has at most 1,024 bytes with its package, the canonical text must
-// fit schema.MaxTextBytes too, and a budget bounds each parse, comparison and conversion (limits.go).
+// docs/schema-formats.md has the JSON forms, the rules and the limits.
 package protobuf
 
 import (
