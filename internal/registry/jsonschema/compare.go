@@ -149,7 +149,7 @@ func (c *comparison) compareShapes(w, r *shape) (f findings) {
 	case w.class == "false" || r.allowsAll() || w.isConnectBytes() && r.isConnectBytes() || c.fitsByBranch(w, r):
 		return nil
 	}
-	f.add("", "TYPE_CHANGED", "has "+r.class+" where the writer's schema has "+w.class)
+	f.add("", "TYPE_CHANGED", "has "+r.name()+" where the writer's schema has "+w.name())
 	return f
 }
 

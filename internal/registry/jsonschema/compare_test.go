@@ -91,3 +91,10 @@ func TestCompatibilityHasBoundedWork(t *testing.T) {
 	_, err = reader.CanRead(mustParse(t, `{additionalItems:{$ref:w}}`, "w", writer.Text()))
 	wantLimit(t, err, "20000000 steps")
 }
+
+func TestAChangedTypeIsNamedAsWritten(t *testing.T) {
+	found, err := mustParse(t, `{type:"integer"}`).CanRead(mustParse(t, `{type:"string"}`))
+	if len(found) != 1 || !strings.Contains(found[0].Detail, "has integer where") {
+		t.Error(found, err)
+	}
+}

@@ -21,6 +21,13 @@ func (s *shape) isUnion() bool    { return s.class == "anyOf" || s.class == "one
 func (s *shape) isCombined() bool { return s.isUnion() || s.class == "allOf" }
 func (s *shape) allowsAll() bool  { return s.class == "true" || s.class == "empty" }
 
+func (s *shape) name() string {
+	if s.integer {
+		return "integer"
+	}
+	return s.class
+}
+
 // isConnectBytes reports whether Kafka Connect wrote the schema for bytes, to which it has given several types.
 func (s *shape) isConnectBytes() bool {
 	t := s.source.get("connect.type")
