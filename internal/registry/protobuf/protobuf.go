@@ -77,6 +77,14 @@ func (s *parsed) Text() string       { return s.text }
 func (s *parsed) Identity() string   { return s.print(identity) }
 func (s *parsed) Normalized() string { return s.print(normalized) }
 
+// CheckImports refuses a schema that uses a file without importing it, for the config validateFields.
+func (s *parsed) CheckImports() error {
+	if missing := s.missingImports(s.root); len(missing) > 0 {
+		return fmt.Errorf("the schema uses %.200q without importing it", missing[0])
+	}
+	return nil
+}
+
 func (s *parsed) Fields() (names []string) {
 	for _, m := range s.root.top.messages {
 		for _, f := range m.numbered {

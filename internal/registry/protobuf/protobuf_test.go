@@ -158,6 +158,16 @@ func TestLanguageFeaturesNeedNoReference(t *testing.T) {
 	}
 }
 
+func TestCheckImportsFindsAForgottenImport(t *testing.T) {
+	const text = `message A { optional google.type.Date d = 1; }`
+	if err := parse(t, text).(*parsed).CheckImports(); err == nil || !strings.Contains(err.Error(), "date.proto") {
+		t.Errorf("without the import: %v", err)
+	}
+	if err := parse(t, `import "google/type/date.proto";`+text).(*parsed).CheckImports(); err != nil {
+		t.Error(err)
+	}
+}
+
 func TestClientsMayUploadBuiltInFiles(t *testing.T) {
 	var copies []schema.Dependency
 	for _, m := range []proto.Message{&descriptorpb.FileOptions{}, &timestamppb.Timestamp{}} {
