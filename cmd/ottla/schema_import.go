@@ -168,6 +168,7 @@ func (f *schemaImport) print(c *cobra.Command, plan *importer.Plan, applied bool
 		return f.out.value(c, map[string]any{
 			"applied": applied, "added": len(plan.Add), "present": plan.Present, "soft_deleted": len(plan.Delete),
 			"configs": plan.Configs, "modes": plan.Modes, "conflicts": append([]string{}, plan.Conflicts...),
+			"reserved_ids": plan.Reserve,
 		})
 	}
 	var b strings.Builder
@@ -189,6 +190,9 @@ func (f *schemaImport) print(c *cobra.Command, plan *importer.Plan, applied bool
 	}
 	for _, scope := range slices.Sorted(maps.Keys(plan.Modes)) {
 		fmt.Fprintf(&b, "%s: mode %s\n", cell(importer.Describe(scope)), cmp.Or(plan.Modes[scope], "IMPORT ends"))
+	}
+	for _, scope := range slices.Sorted(maps.Keys(plan.Reserve)) {
+		fmt.Fprintf(&b, "%s: new ids begin after %d\n", cell(importer.Describe(scope)), plan.Reserve[scope])
 	}
 	for _, conflict := range plan.Conflicts {
 		fmt.Fprintf(&b, "conflict: %s\n", cell(conflict))

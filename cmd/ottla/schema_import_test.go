@@ -107,23 +107,52 @@ func TestSchemaImportReportsConflictsBeforeAnyChange(t *testing.T) {
 	s.prints("", "schema list --deleted", "DELETED a 1 1 AVRO false$")
 	s.prints("", "schema config", "BACKWARD READWRITE")
 	s.prints("", "schema import --from-topic _schemas --exclude a --exclude b --exclude broken", "imported 2 versions")
+	s.prints("", "schema import --from-topic _schemas --exclude a --exclude b --exclude broken",
+		"decoded wrongly: its id 1 belongs to")
 }
 
-func TestInterruptedSchemaImportResumes(t *testing.T) {
+func TestIDsThatAreNotImportedAreNotGivenOutAgain(t *testing.T) {
+	const command = "schema import --from-topic _schemas --exclude :.eu:c"
 	s := startWithOldRegistry(t)
-	ctx, interrupt := context.WithCancel(t.Context())
+	s.prints(schemaRecord("gone", 1, 90, `"long"`, "")+`{"keytype":"SCHEMA","subject":"gone","version":1}|`,
+		"produce _schemas -K |", "")
+	s.prints("", command, "the registry: new ids begin after 90 context '.eu': new ids begin after 7")
+	s.prints("", command, "4 already present")
+	s.fails("", "schema get --id 90", "not found")
+
+	// The second import is interrupted while the placeholder exists.
+	second, source := transcript{t, startBroker(t)}, s.registryURL(func(*http.Request) {})
+	second.interruptImport("--from", source)
+	second.prints("", "schema list", "placeholder 1 90")
+	second.prints("", "schema import --from "+source, "does not tell the highest id of context '.eu'")
+	for _, target := range []transcript{s, second} {
+		target.prints("", "schema list --deleted --prefix ottla -o json", "^[]$")
+		target.prints(`"bytes"`, "schema register new -", "new 1 91")
+	}
+	s.prints(`"bytes"`, "schema register :.eu:new -", "new 1 8")
+}
+
+// interruptImport cancels an import after its first registration.
+func (s transcript) interruptImport(flag, source string) {
+	ctx, interrupt := context.WithCancel(s.Context())
 	defer interrupt()
 	target := s.registryURL(func(r *http.Request) {
 		if r.Method == http.MethodPost {
 			interrupt()
 		}
 	})
-	_, err := run(ctx, nil, "schema", "import", "--from-topic", "_schemas", "-b", s.address, "--registry", target)
+	_, err := run(ctx, nil, "schema", "import", flag, source, "-b", s.address, "--registry", target)
 	if !errors.Is(err, context.Canceled) || !strings.Contains(err.Error(), "again to resume") {
-		t.Fatal(err)
+		s.Fatal(err)
 	}
+}
+
+func TestInterruptedSchemaImportResumes(t *testing.T) {
+	s := startWithOldRegistry(t)
+	s.interruptImport("--from-topic", "_schemas")
 	s.prints("", "schema config", "READWRITE")
 	s.prints("", "schema config :.eu: --mode import --force", "IMPORT") // as a killed import leaves it
+	s.fails(`"int"`, "schema register :.eu:new -", `run "ottla schema import" again`)
 	s.prints("", "schema import --from-topic _schemas", "imported 4 versions; 1 already present")
 	s.hasOldRegistry()
 }

@@ -40,6 +40,13 @@ func (c Client) UsesOf(ctx context.Context, id int32, subject string) ([]api.Sub
 	return call[[]api.SubjectVersion](ctx, c, http.MethodGet, target, nil)
 }
 
+// LastID returns the highest id that the context of a schema has given out, or 0 if the registry does not tell.
+func (c Client) LastID(ctx context.Context, id int32, subject string) (int32, error) {
+	target := fmt.Sprintf("/schemas/ids/%d?fetchMaxId=true&subject=%s", id, url.QueryEscape(subject))
+	s, err := call[api.Schema](ctx, c, http.MethodGet, target, nil)
+	return s.MaxID, err
+}
+
 // ReferencedBy lists the ids of the schemas that refer to a version.
 func (c Client) ReferencedBy(ctx context.Context, subject string, version int32) ([]int32, error) {
 	return call[[]int32](ctx, c, http.MethodGet, versionRoute(subject, version)+"/referencedby", nil)

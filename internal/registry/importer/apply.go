@@ -68,6 +68,9 @@ func (p *Plan) open(ctx context.Context) (opened []string, err error) {
 }
 
 func (p *Plan) write(ctx context.Context, added func()) error {
+	if err := p.reserve(ctx); err != nil {
+		return err
+	}
 	for _, v := range p.Add {
 		if _, err := p.registry.Register(ctx, v, false); err != nil {
 			return fmt.Errorf("%s: %w", nameOf(v), err)
@@ -121,6 +124,7 @@ func (p *Plan) verify(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("verify the import: %w", err)
 	}
+	clear(left.Reserve) // a context without a schema cannot be asked for its highest id
 	differences := left.Conflicts
 	for _, scope := range left.written() {
 		differences = append(differences, Describe(scope))

@@ -19,12 +19,14 @@ type Plan struct {
 	Delete    []api.SubjectVersion  // soft-deleted in the source since an earlier import
 	Configs   map[string]api.Config // by scope
 	Modes     map[string]api.Mode   // by scope; "" removes a mode
+	Reserve   map[string]int32      // by context: the source's highest id, if no imported version has it
 	Present   int                   // versions that the target has already
 	Conflicts []string              // why the plan cannot be applied
 	Warnings  []string
 
 	registry       client.Client
 	source, target *Snapshot
+	placeholders   []string // the contexts in which the target has one
 }
 
 // Compare reads the target, and changes nothing.
@@ -40,11 +42,13 @@ func Compare(ctx context.Context, source *Snapshot, target client.Client) (*Plan
 
 func newPlan(source, target *Snapshot) *Plan {
 	p := &Plan{Configs: map[string]api.Config{}, Modes: map[string]api.Mode{}, Warnings: slices.Clone(source.warnings),
-		source: source, target: target}
+		Reserve: map[string]int32{}, source: source, target: target}
 	if len(source.versions) == 0 {
 		p.warnf("the source has no schemas, or none that this user may read")
 	}
+	p.findPlaceholders()
 	p.planVersions()
+	p.planReservations()
 	// The target also reports inherited levels, which may change with the global context's.
 	all := !covers(target.configs[globalScope], source.configs[globalScope])
 	for _, scope := range source.scopes() {
@@ -104,6 +108,12 @@ func (p *Plan) planVersions() {
 			p.Present++
 		default:
 			p.Present++
+		}
+	}
+	for _, v := range p.source.excluded {
+		if owner, taken := owners[idOf(v)]; taken && !p.same(owner, v) {
+			p.warnf("records of the excluded %s will be decoded wrongly: its id %d belongs to %s in the target",
+				nameOf(v), *v.ID, nameOf(owner))
 		}
 	}
 	slices.Reverse(p.Delete) // a version cannot be deleted while another refers to it
@@ -170,9 +180,9 @@ func (p *Plan) planMode(scope string) {
 	}
 }
 
-// written lists the scopes whose versions or configs change.
+// written lists the scopes whose versions, ids or configs change.
 func (p *Plan) written() []string {
-	scopes := slices.Collect(maps.Keys(p.Configs))
+	scopes := slices.Concat(slices.Collect(maps.Keys(p.Configs)), slices.Collect(maps.Keys(p.Reserve)), p.placeholders)
 	for _, v := range p.Add {
 		scopes = append(scopes, v.Subject)
 	}

@@ -40,6 +40,9 @@ func read(ctx context.Context, registry client.Client, extra []string) (*Snapsho
 	if err := inParallel(ctx, sortedSet(slices.Concat(contexts, subjects, extra)), r.readSettings); err != nil {
 		return nil, err
 	}
+	if err := r.readLastIDs(ctx, contexts); err != nil {
+		return nil, err
+	}
 	// Two scopes answer with the inherited mode if they have none.
 	modes := r.snapshot.modes
 	if modes[""] == cmp.Or(modes[globalScope], api.ReadWrite) {
@@ -115,6 +118,31 @@ func (r *reader) readSettings(ctx context.Context, scope string) error {
 	}
 	if mode != "" {
 		r.snapshot.modes[scope] = mode
+	}
+	return nil
+}
+
+// readLastIDs asks through one schema of each context, because the API has no other way.
+func (r *reader) readLastIDs(ctx context.Context, contexts []string) (err error) {
+	samples := map[string]api.Schema{}
+	for _, v := range r.snapshot.versions {
+		if scope := contextScope(v.Subject); !v.Deleted || samples[scope].ID == nil {
+			samples[scope] = v
+		}
+	}
+	for _, scope := range contexts {
+		var last int32
+		if v, ok := samples[scope]; ok {
+			if last, err = r.registry.LastID(ctx, *v.ID, v.Subject); err != nil && !lacks(err) {
+				return fmt.Errorf("get the highest id of %s: %w", Describe(scope), err)
+			}
+		}
+		if last > 0 {
+			r.snapshot.lastIDs.raise(scope, last)
+		} else if scope != globalScope {
+			r.snapshot.warnings = append(r.snapshot.warnings, "the source does not tell the highest id of "+
+				Describe(scope)+", so the ids of permanently deleted schemas may be given out again")
+		}
 	}
 	return nil
 }

@@ -19,12 +19,23 @@ type Snapshot struct {
 	versions map[api.SubjectVersion]api.Schema // each has an ID, a GUID and a Type
 	configs  map[string]api.Config
 	modes    map[string]api.Mode
+	lastIDs  lastIDs
+	excluded []api.Schema
 	warnings []string
+}
+
+// lastIDs has the highest id that each context is known to have given out, by the context's scope.
+type lastIDs map[string]int32
+
+func (l lastIDs) raise(subject string, id int32) {
+	scope := contextScope(subject)
+	l[scope] = max(l[scope], id)
 }
 
 func newSnapshot() *Snapshot {
 	return &Snapshot{
 		versions: map[api.SubjectVersion]api.Schema{}, configs: map[string]api.Config{}, modes: map[string]api.Mode{},
+		lastIDs: lastIDs{},
 	}
 }
 
@@ -34,13 +45,19 @@ func (s *Snapshot) add(v api.Schema) {
 	}
 	v.Type = cmp.Or(v.Type, schema.Avro)
 	s.versions[nameOf(v)] = v
+	s.lastIDs.raise(v.Subject, *v.ID)
 }
 
 // Exclude removes a subject with its settings, and reports whether there was one.
 func (s *Snapshot) Exclude(subject string) bool {
 	size := func() int { return len(s.versions) + len(s.configs) + len(s.modes) }
 	before := size()
-	maps.DeleteFunc(s.versions, func(name api.SubjectVersion, _ api.Schema) bool { return name.Subject == subject })
+	for name, v := range s.versions {
+		if name.Subject == subject {
+			s.excluded = append(s.excluded, v)
+			delete(s.versions, name)
+		}
+	}
 	delete(s.configs, subject)
 	delete(s.modes, subject)
 	return size() < before
@@ -69,7 +86,7 @@ func (s *Snapshot) ordered() (list []api.Schema) {
 	return list
 }
 
-// scopes lists all that has a version or a setting, with the contexts that it is in.
+// scopes lists all that has a version, a setting or a used id, with the contexts that it is in.
 func (s *Snapshot) scopes() []string {
 	scopes := slices.AppendSeq(slices.Collect(maps.Keys(s.configs)), maps.Keys(s.modes))
 	for name := range s.versions {
@@ -78,7 +95,7 @@ func (s *Snapshot) scopes() []string {
 	for _, scope := range scopes {
 		scopes = append(scopes, contextScope(scope))
 	}
-	return sortedSet(scopes)
+	return sortedSet(slices.AppendSeq(scopes, maps.Keys(s.lastIDs)))
 }
 
 const globalScope = ":" + api.GlobalContext + ":"

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"iter"
 	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -72,11 +73,19 @@ func (s *Snapshot) replay(r *kgo.Record) error {
 	return s.put(key, r.Value)
 }
 
+const compacted = "compaction has removed permanently deleted schemas from the topic, so their ids may be given " +
+	"out again; the running registry may still know its highest id"
+
 // remove replays a tombstone.
 func (s *Snapshot) remove(key recordKey) {
 	switch key.Type {
 	case "SCHEMA":
-		delete(s.versions, api.SubjectVersion{Subject: key.Subject, Version: key.Version})
+		name := api.SubjectVersion{Subject: key.Subject, Version: key.Version}
+		// Redpanda writes several tombstones for one version.
+		if _, known := s.versions[name]; !known && key.Sequence == nil && !slices.Contains(s.warnings, compacted) {
+			s.warnings = append(s.warnings, compacted)
+		}
+		delete(s.versions, name)
 	case "CONFIG":
 		delete(s.configs, key.Subject)
 	case "MODE":

@@ -45,6 +45,7 @@ func TestReplayOfARegistrysTopic(t *testing.T) {
 			[]string{a1, a2, deleteA1, `{"keytype":"CLEAR_SUBJECT","subject":null}|{}`}, "[a/2=5] map[] 0"},
 		"tombstone with its key in another order": {
 			[]string{a1, a2, `{"subject":"a","version":2,"magic":1,"keytype":"SCHEMA"}|`}, "[a/1=0] map[] 0"},
+		"tombstone after compaction": {[]string{a1, `{"keytype":"SCHEMA","subject":"a","version":2}|`}, "[a/1=0] map[] 1"},
 		"modes": {[]string{
 			`{"keytype":"MODE","subject":null}|{"mode":"READONLY"}`,
 			`{"keytype":"MODE","subject":"a"}|{"mode":"IMPORT"}`,
