@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"errors"
@@ -32,6 +31,7 @@ type produceFlags struct {
 	idempotent   bool
 	progress     bool
 	raw          bool
+	tombstone    bool
 	schedule     scheduleFlags
 	schemas      encodeFlags
 }
@@ -97,6 +97,8 @@ Blank lines are skipped, and the command stops at the first line that does not f
 		"use the idempotent producer, so that retries write no duplicates; applies only with --acks all")
 	c.Flags().BoolVar(&f.progress, "progress", false,
 		"always print progress; by default it goes only to a terminal on which the records are not typed")
+	c.Flags().BoolVarP(&f.tombstone, "tombstone", "Z", false,
+		"send an empty value as null, which deletes its key from a compacted topic")
 	c.Flags().BoolVar(&f.raw, "raw", false,
 		"split at line feeds and change no byte: keep a byte order mark and carriage returns, and do not convert "+
 			"UTF-16 or UTF-32")
@@ -243,11 +245,14 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 		if line, readErr = p.input.next(); readErr != nil {
 			break
 		}
-		if p.schemas.value.encoder != nil && len(bytes.TrimSpace(line)) == 0 {
+		if p.skips(line) {
 			p.blank++
 			continue
 		}
 		r := p.record(line)
+		if p.tombstone && len(r.Value) == 0 {
+			r.Value = nil
+		}
 		if readErr = p.schemas.encode(r, p.input.lines); readErr != nil {
 			break
 		}

@@ -1,6 +1,8 @@
 package main
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -72,6 +74,11 @@ func (s *schemaChoice) load(ctx context.Context, registry client.Client) (err er
 	return cannotInRegistry("use --"+s.name+" "+cell(s.subject), err)
 }
 
+// skips reports whether a line is a blank one between JSON documents, and not a tombstone for --key.
+func (f *produceFlags) skips(line []byte) bool {
+	return f.schemas.value.encoder != nil && len(bytes.TrimSpace(line)) == 0 && (!f.tombstone || f.key == "")
+}
+
 // encode replaces the JSON in the record of a line.
 func (f *encodeFlags) encode(r *kgo.Record, line int64) (err error) {
 	if f.key.encoder != nil && r.Key != nil {
@@ -79,10 +86,23 @@ func (f *encodeFlags) encode(r *kgo.Record, line int64) (err error) {
 			return f.key.mismatch("key", line, err)
 		}
 	}
-	if f.value.encoder != nil {
-		if r.Value, err = f.value.encoder.Encode(r.Value); err != nil {
-			return f.value.mismatch("value", line, err)
+	if f.value.encoder != nil && r.Value != nil {
+		document := r.Value
+		if r.Value, err = f.value.encoder.Encode(document); err != nil {
+			return cmp.Or(checkValueSyntax(document, line), f.value.mismatch("value", line, err))
 		}
+	}
+	return nil
+}
+
+// checkValueSyntax explains a value that no schema could take.
+func checkValueSyntax(document []byte, line int64) error {
+	if len(document) == 0 {
+		return fmt.Errorf("line %d: the value is empty; --tombstone sends that as null", line)
+	}
+	if syntax, ok := errors.AsType[*json.SyntaxError](json.Unmarshal(document, new(json.RawMessage))); ok {
+		return fmt.Errorf("line %d: the value is not JSON at its byte %d: %w; each line must be one whole document, "+
+			`as "jq -c" writes them`, line, syntax.Offset, syntax)
 	}
 	return nil
 }

@@ -47,6 +47,23 @@ func (s transcript) fails(in, line string, wants ...string) {
 	}
 }
 
+func TestEmptyValueIsATombstoneOnlyOnRequest(t *testing.T) {
+	s := transcript{t, startBroker(t)}
+	s.prints(`"string"`, "schema register s -", "")
+	s.fails("a:\n", "produce t -K : --schema s", "line 1", "--tombstone")
+	s.fails("\n{\n}\n", "produce t --schema s", "line 2: the value is not JSON", "jq -c")
+	s.prints("a:\n\nb:\"\"\n", "produce t -p 0 -K : --key-schema s --schema s --tombstone", "")
+	s.prints("\n", "produce t -p 0 -k c --schema s --tombstone", "")
+	s.prints("d:\r\n", "produce t -p 0 -K : --tombstone", "")
+	s.prints("e:\n", "produce t -p 0 -K :", "")
+	out := s.ottla(t, "", "consume", "t", "-e", "--decode", "-o", "json", "--filter", "value IS NULL")
+	for key, want := range map[string]bool{"a": true, "b": false, "c": true, "d": true, "e": false} {
+		if strings.Contains(out, `"key":"`+key+`"`) != want || strings.Count(out, `"value":null`) != 3 {
+			t.Errorf("key %s: the tombstones are %s", key, out)
+		}
+	}
+}
+
 func TestLifeOfASubject(t *testing.T) {
 	s := transcript{t, startBroker(t)}
 	changed := strings.Replace(orderSchema, "status", "state", 1)
