@@ -25,7 +25,7 @@ func showTopicCharts(r *request) error {
 		return err
 	}
 	r.readRemoteSizes(t.Partitions) // for the badge
-	a, err := r.readActivity(report.SeriesQuery{Kind: report.TopicSeries, Topics: []string{t.Name}})
+	a, err := r.readActivity(report.SeriesQuery{Kind: report.TopicSeries, Topics: []string{t.Name}}, nil)
 	if err != nil {
 		return err
 	}
@@ -41,10 +41,11 @@ func (s groupSection) showCharts(r *request) error {
 		return err
 	}
 	query := report.SeriesQuery{Kind: report.GroupSeries, Group: []byte(g.Group)}
+	coordinator := &g.Coordinator
 	if g.Type == "share" {
-		query.Kind = report.QueueSeries
+		query.Kind, coordinator = report.QueueSeries, nil // the leaders count a queue's records
 	}
-	a, err := r.readActivity(query)
+	a, err := r.readActivity(query, coordinator)
 	if err != nil {
 		return err
 	}
@@ -53,35 +54,48 @@ func (s groupSection) showCharts(r *request) error {
 
 type seriesAnswer = admin.BrokerAnswer[report.SeriesAnswer]
 
-func (r *request) readActivity(query report.SeriesQuery) (a activity, _ error) {
+// readActivity charts a series. coordinator is the broker that measures it alone, or nil if all have a share.
+func (r *request) readActivity(query report.SeriesQuery, coordinator *int32) (activity, error) {
 	answers, err := admin.ReadSeries(r.ctx, r.client, query)
 	if err != nil {
-		return a, err
+		return activity{}, err
 	}
+	return r.activityOf(query.Kind, answers, coordinator), nil
+}
+
+func (r *request) activityOf(kind report.Kind, answers []seriesAnswer, coordinator *int32) (a activity) {
 	var timelines []report.SeriesTimeline
 	for _, b := range answers {
-		if denied(b.Err) {
-			return activity{Denied: true}, nil
-		} else if b.Err == nil {
+		switch {
+		case denied(b.Err):
+			return activity{Denied: true}
+		case b.Err != nil && coordinator != nil && b.Broker == *coordinator: // the others would say 0
+			return activity{Notes: []string{
+				brokerAbsence(b.Broker, b.Err) + ". It coordinates this group, so there is no chart.",
+			}}
+		case b.Err == nil:
 			timelines = append(timelines, report.SeriesTimeline{Started: startOf(b), Series: b.Answer.Series})
 		}
 	}
 	now := time.Now()
-	points, first := report.MergeSeries(query.Kind, timelines, now), now
+	points, first := report.MergeSeries(kind, timelines, now), now
 	if len(points) > 0 {
 		first = points[0].Time
 	}
 	span, ranges := r.chooseSpan(now.Sub(first))
 	points = slices.DeleteFunc(points, func(p report.SeriesPoint) bool { return now.Sub(p.Time) > span })
 	if len(points) > 0 {
-		a.Charts, a.Ranges, first = seriesCharts(query.Kind, points, span, now), ranges, points[0].Time
+		a.Charts, a.Ranges, first = seriesCharts(kind, points, span, now), ranges, points[0].Time
+	}
+	if coordinator == nil {
+		markPartial(a.Charts, len(timelines), len(answers))
 	}
 	for _, b := range answers {
-		if note := seriesNote(query.Kind, b, first); note != "" {
+		if note := seriesNote(kind, b, first); note != "" {
 			a.Notes = append(a.Notes, note)
 		}
 	}
-	return a, nil
+	return a
 }
 
 func startOf(b seriesAnswer) time.Time {

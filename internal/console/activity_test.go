@@ -23,3 +23,15 @@ func TestChartsSayWhatTheyLack(t *testing.T) {
 		}
 	}
 }
+
+func TestAMissingBrokerDoesNotReadAsZero(t *testing.T) {
+	r, answers := requestWith(""), []seriesAnswer{{Broker: 1, Received: time.Now()}, {Broker: 2, Err: admin.ErrNoReport}}
+	for coordinator, charts := range map[int32]int{1: 1, 2: 0} {
+		if a := r.activityOf(report.GroupSeries, answers, &coordinator); len(a.Charts) != charts || len(a.Notes) != 1 {
+			t.Errorf("a group of node %d: %+v", coordinator, a)
+		}
+	}
+	if scope := r.activityOf(report.QueueSeries, answers, nil).Charts[0].Scope; scope != "on 1 of 2 brokers" {
+		t.Errorf("a queue's chart has the scope %q", scope)
+	}
+}

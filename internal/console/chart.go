@@ -24,6 +24,15 @@ type chart struct {
 	Points string // JSON for the script: position, time and values of each point
 }
 
+// markPartial sets the Scope of charts that count only some of the brokers.
+func markPartial(charts []chart, counted, brokers int) {
+	if counted < brokers {
+		for i := range charts {
+			charts[i].Scope = fmt.Sprintf("on %d of %d brokers", counted, brokers)
+		}
+	}
+}
+
 type chartSeries struct {
 	Label, Latest string
 	Line, Area    string // SVG paths

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"sync"
 	"time"
@@ -234,9 +233,5 @@ func (o *overview) addCharts(r *request, history []report.Point) {
 	}
 	span, ranges := r.chooseSpan(length)
 	o.Charts, o.Ranges = historyCharts(history, span, time.Now()), ranges
-	if o.BrokersUp < o.Brokers {
-		for i := range o.Charts {
-			o.Charts[i].Scope = fmt.Sprintf("on %d of %d brokers", o.BrokersUp, o.Brokers)
-		}
-	}
+	markPartial(o.Charts, o.BrokersUp, o.Brokers)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/sha256"
 	"maps"
+	"math"
 	"slices"
 	"time"
 )
@@ -16,6 +17,8 @@ const (
 	// displacement is how many times a newcomer must exceed the peak of the series that it replaces, so
 	// that similar series do not take turns.
 	displacement = 2
+	// stillOmitted is the end of a gap that lasts until the next Record, however late that comes.
+	stillOmitted = math.MaxInt32
 )
 
 // Key names a series. It holds a digest of the group's id, so that a client cannot choose its size.
@@ -48,7 +51,13 @@ func (t *Table) Record(uptime time.Duration, readings map[Key]Values, absent Val
 	}
 	t.recorded = wholeSeconds(uptime)
 	oldest := wholeSeconds(uptime - Span)
-	maps.DeleteFunc(t.omitted, func(_ Key, until int32) bool { return until < oldest })
+	for key, until := range t.omitted {
+		if until == stillOmitted && absent.Known() {
+			t.omitted[key] = t.recorded
+		} else if until <= oldest {
+			delete(t.omitted, key)
+		}
+	}
 	for key, s := range t.kept {
 		values, read := readings[key]
 		if !read {
@@ -118,7 +127,7 @@ func (t *Table) peaks() (peaks []weightedKey) {
 func (t *Table) omit(key Key) {
 	delete(t.kept, key)
 	if _, listed := t.omitted[key]; listed || len(t.omitted) < maxOmitted {
-		t.omitted[key] = t.recorded
+		t.omitted[key] = stillOmitted
 	} else {
 		t.overflowed = t.recorded
 	}
@@ -146,8 +155,8 @@ func (t *Table) Sum(group string, wanted func(topic [16]byte) bool) SeriesAnswer
 	}
 	if omittedUntil > 0 {
 		gap := Series{{0, Unknown()}}
-		if omittedUntil < t.recorded {
-			gap = append(gap, Change{AtSeconds: omittedUntil + wholeSeconds(Step)})
+		if omittedUntil != stillOmitted {
+			gap = append(gap, Change{AtSeconds: omittedUntil})
 		}
 		parts = append(parts, gap)
 	}

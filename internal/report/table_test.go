@@ -70,3 +70,16 @@ func TestTrafficAddsUpAcrossBrokersAndLagDoesNot(t *testing.T) {
 		}
 	}
 }
+
+// An idle broker does not measure the lag again, and a busy one only every few minutes.
+func TestAGapLastsUntilTheNextMeasurement(t *testing.T) {
+	for _, next := range []time.Duration{5 * time.Minute, 2 * Span} {
+		var table Table
+		table.Record(Step, lags(MaxSeries+1), Values{})
+		table.Record(2*Step, nil, Unknown())
+		table.Record(next, nil, Values{})
+		if s := table.Sum("0", anyTopic).Series; s.at(wholeSeconds(next)-1).Known() || !s.at(wholeSeconds(next)).Known() {
+			t.Errorf("measured again after %v: %+v", next, s)
+		}
+	}
+}
