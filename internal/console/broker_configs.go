@@ -86,7 +86,7 @@ func (l configLayer) row(c kadm.Config) brokerConfig {
 }
 
 // read returns the layer's rows, those that are set first. The brokers describe only what is set for
-// the cluster, so read adds what could be.
+// the cluster or for a listener, so read adds what could be: the latter if the search names it in full.
 func (l configLayer) read(r *request) (rows []brokerConfig, _ error) {
 	described, err := r.adm.DescribeBrokerConfigs(r.ctx, l.brokers...)
 	resource, missing := described.On(l.resource, nil)
@@ -102,6 +102,11 @@ func (l configLayer) read(r *request) (rows []brokerConfig, _ error) {
 			continue
 		}
 		if row := l.row(kadm.Config{Key: d.Name, Sensitive: d.Sensitive}); row.Editable {
+			rows = append(rows, row)
+		}
+	}
+	if name := strings.ToLower(strings.TrimSpace(r.arg("q"))); !listed[name] && config.ListenerSetting(name) != nil {
+		if row := l.row(kadm.Config{Key: name, Sensitive: config.MayBeSecret(config.Broker, name)}); row.Editable {
 			rows = append(rows, row)
 		}
 	}
