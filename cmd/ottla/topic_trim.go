@@ -12,7 +12,7 @@ import (
 )
 
 type trimOptions struct {
-	offset      int64
+	offset      string // pflag would read the zero-padded offset of a file's name as octal
 	time        string
 	all, dryRun bool
 	partitions  []int32
@@ -35,8 +35,9 @@ The topic, its configs and the offsets of its groups stay. Its cleanup.policy mu
 		ValidArgsFunction: to.completeTopics,
 		RunE:              func(c *cobra.Command, args []string) error { return o.run(c, to, args[0]) },
 	}
-	c.Flags().Int64Var(&o.offset, "before-offset", 0, "delete the records before this offset")
-	c.Flags().StringVar(&o.time, "before-time", "", "delete the records before this time (RFC 3339 or Unix milliseconds)")
+	c.Flags().StringVar(&o.offset, "before-offset", "", "delete the records before this `OFFSET`")
+	c.Flags().StringVar(&o.time, "before-time", "",
+		"delete the records before this `TIME` (RFC 3339 or Unix milliseconds)")
 	c.Flags().BoolVar(&o.all, "all", false, "delete all records")
 	c.Flags().Int32SliceVarP(&o.partitions, "partition", "p", nil, "trim only these `PARTITIONS` (default: all)")
 	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would be deleted, and change nothing")
@@ -51,16 +52,15 @@ func (o *trimOptions) position(c *cobra.Command) (admin.Position, error) {
 		chosen = append(chosen, admin.Position{Text: "end"})
 	}
 	if c.Flags().Changed("before-offset") {
-		if o.offset < 0 {
-			return admin.Position{}, errors.New("--before-offset must not be negative")
+		if _, err := strconv.ParseUint(o.offset, 10, 63); err != nil {
+			return admin.Position{}, fmt.Errorf("invalid --before-offset %q: use a number that is not negative", o.offset)
 		}
-		chosen = append(chosen, admin.Position{Text: fmt.Sprint(o.offset), Name: "--before-offset"})
+		chosen = append(chosen, admin.Position{Text: o.offset, Name: "--before-offset"})
 	}
 	if c.Flags().Changed("before-time") {
-		_, notTime := time.Parse(time.RFC3339, o.time)
-		if _, notMillis := strconv.ParseUint(o.time, 10, 63); notTime != nil && notMillis != nil {
+		if _, err := time.Parse(time.RFC3339, o.time); err != nil && !isUnixMillis(o.time) {
 			return admin.Position{}, fmt.Errorf("invalid --before-time %q: use an RFC 3339 time such as "+
-				"2026-01-02T15:04:05Z, or Unix milliseconds", o.time)
+				"2026-01-02T15:04:05Z, or Unix milliseconds, which have 13 digits", o.time)
 		}
 		chosen = append(chosen, admin.Position{Text: "@" + o.time, Name: "--before-time"})
 	}
@@ -68,6 +68,13 @@ func (o *trimOptions) position(c *cobra.Command) (admin.Position, error) {
 		return admin.Position{}, errors.New("give exactly one of --before-offset, --before-time and --all")
 	}
 	return chosen[0], nil
+}
+
+// isUnixMillis accepts the years 1973 to 5138. Other numbers are most likely seconds, which would delete
+// nothing, or microseconds, which would delete everything.
+func isUnixMillis(text string) bool {
+	ms, err := strconv.ParseInt(text, 10, 64)
+	return err == nil && ms >= 1e11 && ms < 1e14
 }
 
 func (o *trimOptions) run(c *cobra.Command, to *connection, topic string) error {

@@ -16,20 +16,24 @@ func TestTrimDeletesWhatItPreviews(t *testing.T) {
 		b.ottla(t, strings.Repeat("x\n", 10), "produce", "orders", "--partition", partition)
 	}
 	for args, want := range map[string]string{
-		"orders":                         "exactly one of",
-		"orders --all --before-offset 1": "exactly one of",
-		"orders --before-offset -1":      "must not be negative",
-		"orders --before-offset 11":      "past the end",
-		"orders --before-time -1":        "invalid --before-time",
-		"orders --all -p 2":              "no partition 2",
-		"table --all --dry-run":          "must include delete",
-		"missing --all":                  "does not exist",
+		"orders":                                "exactly one of",
+		"orders --all --before-offset 1":        "exactly one of",
+		"orders --before-offset -1":             "not negative",
+		"orders --before-offset 011":            "11 is past the end",
+		"orders --before-offset 11":             "past the end",
+		"orders --before-time -1":               "invalid --before-time",
+		"orders --before-time 1767366245":       "13 digits",
+		"orders --before-time 1767366245000000": "13 digits",
+		"orders --all -p 2":                     "no partition 2",
+		"table --all --dry-run":                 "must include delete",
+		"missing --all":                         "does not exist",
 	} {
 		b.failsWith(t, "topic trim "+args, want)
 	}
 	for _, step := range [][2]string{
 		{"--all --dry-run", "orders 0 10 10 10 orders 1 10 10 10"},
 		{"--before-time 2001-01-01T00:00:00Z", "orders 0 0 10 0 orders 1 0 10 0"},
+		{"--before-time 1000000000000", "orders 0 0 10 0 orders 1 0 10 0"},
 		{"--before-offset 4 -p 1 -o json", `"deleted": 4`},
 		{"--before-offset 2", "orders 0 2 10 2 orders 1 4 10 0"},
 		{"--before-time 2200-01-01T00:00:00Z -p 0", "orders 0 10 10 8"},
