@@ -13,7 +13,7 @@ func TestCorruptReplicaMessageTellsTheStateAndTheNextStep(t *testing.T) {
 		offline, replicated bool
 		next                string
 	}{
-		{false, false, "kafka-delete-records.sh"}, {true, false, "restore a backup"},
+		{false, false, "ottla topic trim"}, {true, false, "restore a backup"},
 		{false, true, "--election-type unclean"}, {true, true, "--election-type unclean"},
 	} {
 		got := corruptReplicaMessage(protocol.TopicPartition{Topic: "t"}, 1,
@@ -29,7 +29,7 @@ func TestCorruptReplicaMessageTellsTheStateAndTheNextStep(t *testing.T) {
 func TestTheAdviceForACorruptInternalTopicCanBeFollowed(t *testing.T) {
 	got := corruptReplicaMessage(protocol.TopicPartition{Topic: "__consumer_offsets"}, 1,
 		handlers.Repair{Alone: true}, false)
-	if strings.Contains(got, "kafka-delete-records.sh") || !strings.Contains(got, "delete the topic, which loses") {
+	if strings.Contains(got, "ottla topic trim") || !strings.Contains(got, "delete the topic, which loses") {
 		t.Error(got)
 	}
 }

@@ -43,6 +43,8 @@ var adviceRules = []adviceRule{
 	{`‹cluster drain›`, "“Drain” under [Nodes]", "nodes"},
 
 	{`run ‹topic alter TOPIC --replication-factor §›`, "change the replication factor to $1 under [Topics]", "topics"},
+	{`‹topic trim § --partition § --before-offset OFFSET›`, "[Delete records]", "topic/trim?name=$1&partitions=$2"},
+	{`‹topic trim›`, "“Delete records” under [Topics]", "topics"},
 	{`run ‹topic alter § --set ([\w.]+)=§›`, "[set $2] to $3", "topic/config?name=$1&edit=$2"},
 	{`run ‹config set topic/§ ([\w.]+)=§›`, "[set $2] to $3", "topic/config?name=$1&edit=$2"},
 	{`‹config set cluster ([\w.]+)=§›`, "$1=$2 in [the broker configs]", "configs?q=$1&edit=$1"},

@@ -14,6 +14,8 @@ func TestAdvicePointsToPagesAndKeepsOtherCommands(t *testing.T) {
 		{`can allow it with "ottla acl allow ann read topic/t"`,
 			"can [add an ACL](/console/acls/new?principal=ann) that allows ann read on topic/t"},
 		{"until 'ottla queue unblock' retries or skips it", "until it is retried or given up"},
+		{"with `ottla topic trim t --partition 2 --before-offset OFFSET`",
+			"with [Delete records](/console/topic/trim?name=t&partitions=2)"},
 		{"a lone ` stays", "a lone ` stays"},
 	} {
 		got := ""
