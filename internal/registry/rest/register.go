@@ -77,6 +77,10 @@ func (c *Call) registered(subject string, request api.Schema) (*store.Version, e
 		content = c.completeContract(subject, content)
 	}
 	v, err := c.findUnder(subject, content, versions)
+	if v != nil && request.Version < 0 && !contractMatches(content, v) &&
+		v.Schema.Metadata.Property(versionProperty) == "" {
+		return nil, nil // the inherited metadata gains versionProperty, which makes it another schema
+	}
 	if v != nil && request.ID != nil &&
 		(*request.ID != v.Schema.ID || request.Version > 0 && request.Version != v.Version) {
 		return nil, nil
