@@ -24,7 +24,7 @@ func (n *node) expectRegistry(t *testing.T, request, want string) {
 	resp, err := registryclient.OverKafka(cl.SeedBrokers()[0])(t.Context(),
 		api.Request{Method: parts[0], Target: parts[1], Body: []byte(parts[2])})
 	if got := fmt.Sprintf("%d %s", resp.Status, resp.Body); err != nil || !strings.Contains(got, want) {
-		t.Errorf("node %d, %s: %s, %v; want %s", n.NodeID(), request, got, err, want)
+		t.Errorf("node %d, %.200s: %.500s, %v; want %s", n.NodeID(), request, got, err, want)
 	}
 }
 
@@ -77,6 +77,14 @@ func TestAReplacedRegistryCoordinatorNeitherGivesIDsNorDeniesThem(t *testing.T) 
 		}
 		c.nodes[old].expectRegistry(t, "GET /schemas/ids/2/schema", `200 "long"`)
 		c.nodes[old].expectRegistry(t, "GET /subjects", `200 ["s"]`)
+	})
+}
+
+func TestALargeSchemaTravelsOverTheKafkaProtocol(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, coordinator := formRegistry(t)
+		body := `{"schemaType":"JSON","schema":"{\"title\":\"` + strings.Repeat("a", 1_000_000) + `\"}"}`
+		c.nodes[(coordinator+1)%3].expectRegistry(t, "POST /subjects/large/versions "+body, `"id":2`)
 	})
 }
 

@@ -1,6 +1,10 @@
 package wire
 
-import "fmt"
+import (
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
 
 // Check walks the body of a request by its key's schema: every length and count must fit into what is left, every section of tags keep within MaxTags and MaxTagBytes,
 // and nothing be null that may not be. allocates is what kmsg will allocate to decode it, in bytes, never less.
@@ -11,7 +15,10 @@ func Check(key, version int16, body []byte) (allocates int, err error) {
 		return 0, fmt.Errorf("API key %d version %d: %w", key, version, ErrUnsupported)
 	}
 	r := requests[key]
-	w := walk{cursor: cursor{b: body}, version: int8(version), flexible: version >= r.flexible}
+	w := walk{cursor: cursor{b: body}, version: int8(version), flexible: version >= r.flexible, tagBytes: MaxTagBytes}
+	if key == int16(kmsg.DescribeCluster) { // protocol.RegistryTag carries a schema
+		w.tagBytes = MaxAdminFrame
+	}
 	w.structure(r.root)
 	if w.bad {
 		return 0, fmt.Errorf("API key %d version %d, body of %d bytes: %w", key, version, len(body), ErrMalformed)
@@ -24,6 +31,7 @@ type walk struct {
 	cursor
 	version   int8
 	flexible  bool
+	tagBytes  int64 // allowed in one section of tagged fields
 	allocates int64
 }
 
@@ -94,6 +102,7 @@ func (w *walk) array(f *field) {
 // taggedFields reads the section of tags at the end of a struct. kmsg keeps the ones it does not know in a map.
 func (w *walk) taggedFields(all []field) {
 	t := w.tags()
+	t.bytes = w.tagBytes
 	unknown := int64(0)
 	for {
 		tag, inner, ok := t.next(&w.cursor)
