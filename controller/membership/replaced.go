@@ -112,7 +112,7 @@ type earlyClaim struct {
 // for a caller that has been admitted as a node.
 func (s *Self) NoteEarlyClaim(clientID string, ip netip.Addr) {
 	rest, isClaim := strings.CutPrefix(clientID, claimPrefix)
-	if fields := claimPattern.FindStringSubmatch(rest); isClaim && fields != nil && fields[3] != noAddress {
+	if fields := claimPattern().FindStringSubmatch(rest); isClaim && fields != nil && fields[3] != noAddress {
 		caller, _ := callerAddress(fields[4], ip) // only for the log
 		s.claimant.Store(&earlyClaim{cluster: fields[1], caller: caller, at: time.Now()})
 	}

@@ -37,7 +37,9 @@ const (
 
 // claimPattern matches what follows claimPrefix. A stranger chooses these strings, which reach the log
 // and the configs.
-var claimPattern = regexp.MustCompile(`^([\w+/=.:-]{1,64}) (-?\d{1,10}) ([\w.:%\[\]-]{1,262}) ([\w.:%\[\]-]{1,262})$`)
+var claimPattern = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^([\w+/=.:-]{1,64}) (-?\d{1,10}) ([\w.:%\[\]-]{1,262}) ([\w.:%\[\]-]{1,262})$`)
+})
 
 // splitState is what a node knows about second clusters. It is safe for concurrent use.
 type splitState struct {
@@ -198,7 +200,7 @@ func (m *Member) parseClaim(
 	if !isClaim {
 		return m.inferClaim(clientID, ip, proved)
 	}
-	fields := claimPattern.FindStringSubmatch(rest)
+	fields := claimPattern().FindStringSubmatch(rest)
 	if fields == nil {
 		return c, "", false
 	}

@@ -7,6 +7,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -44,7 +45,9 @@ func allowsDescribe(a ACL) bool {
 	}, a.Operation)
 }
 
-var topicCharacters = regexp.MustCompile(`^([a-zA-Z0-9._-]{1,249}|\*)$`)
+var topicCharacters = sync.OnceValue(func() *regexp.Regexp {
+	return regexp.MustCompile(`^([a-zA-Z0-9._-]{1,249}|\*)$`)
+})
 
 // CheckPrincipal returns an error if no client of any Kafka cluster has the principal.
 func CheckPrincipal(principal string) error {
@@ -71,7 +74,7 @@ func CheckACL(a ACL) error {
 	case a.Host != acl.Wildcard && !acl.HostRange(a.Host).IsValid():
 		return fmt.Errorf("the host %q matches no client: give one IP address without a port, a CIDR range such as "+
 			"10.0.0.0/8, or *; host names are not resolved", a.Host)
-	case a.ResourceType == kmsg.ACLResourceTypeTopic && !topicCharacters.MatchString(a.ResourceName):
+	case a.ResourceType == kmsg.ACLResourceTypeTopic && !topicCharacters().MatchString(a.ResourceName):
 		return fmt.Errorf("the resource %q matches no topic: a topic's name has up to 249 letters, digits, '.', '_' "+
 			"and '-'; give each topic as a resource of its own", ACLResource(a))
 	case a.ResourceType == kmsg.ACLResourceTypeUser && a.ResourceName != acl.Wildcard &&
