@@ -35,8 +35,8 @@ type Check struct {
 
 	// Of the batch:
 	questions []question
-	refused   bool // a record was refused
-	doomed    bool // that happened in an earlier round, so the ids that are still unknown do not matter
+	refused   bool // a record was refused in this attempt
+	repeated  bool // this attempt follows a round of lookups
 }
 
 // question is an id that has to be looked up.
@@ -56,9 +56,8 @@ func (c *Check) Append(topic string, overrides map[string]string, try func(batch
 	await func(done <-chan struct{}) error,
 ) error {
 	c.turnTo(topic, config.Values{Override: overrides})
-	c.refused, c.doomed = false, false
-	for {
-		c.questions = nil
+	for c.repeated = false; ; c.repeated = true {
+		c.questions, c.refused = nil, false
 		err := try(c)
 		if !errors.Is(err, batch.ErrUndecided) {
 			if c.refused && errors.Is(err, kerr.InvalidRecord) {
@@ -66,11 +65,10 @@ func (c *Check) Append(topic string, overrides map[string]string, try func(batch
 			}
 			return err
 		}
-		if err := c.resolve(await); err != nil && (!c.refused || c.overdue) {
+		if err := c.resolve(await); err != nil {
 			c.v.metrics.unchecked.Inc()
 			return protocol.Errorf(kerr.NotEnoughReplicas, "cannot check the records against their schemas: %v", err)
 		}
-		c.doomed = c.refused
 	}
 }
 
@@ -84,7 +82,7 @@ func (c *Check) turnTo(topic string, v config.Values) {
 }
 
 // resolve looks up the questions, and keeps the answers for the rest of the request.
-func (c *Check) resolve(await func(done <-chan struct{}) error) (err error) {
+func (c *Check) resolve(await func(done <-chan struct{}) error) error {
 	if c.overdue {
 		return fmt.Errorf("the request's records take more than %s to decode; send fewer at a time", maxDecoding)
 	}
@@ -102,13 +100,11 @@ func (c *Check) resolve(await func(done <-chan struct{}) error) (err error) {
 	}
 	for i, q := range c.questions {
 		if answers[i].err != nil {
-			err = fmt.Errorf("the schema registry has not answered for id %s: %w", q.id, answers[i].err)
-			continue
+			return fmt.Errorf("the schema registry has not answered for id %s: %w", q.id, answers[i].err)
 		}
 		q.side.keep(q.id, answers[i].verdict)
-		c.refused = c.refused || answers[i].refusal != nil
 	}
-	return err
+	return nil
 }
 
 type answer struct {

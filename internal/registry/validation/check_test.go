@@ -111,9 +111,7 @@ func TestKnownIDsWorkDuringAnOutageAndOthersAreRetried(t *testing.T) {
 		time.Sleep(time.Hour)
 		expect(t, "an id that was idle", f.produce(1), nil)
 		expect(t, "an unknown id", f.produce(1, 2), kerr.NotEnoughReplicas)
-		if got := refusedIn(f.produce(2, -1)); len(got) != 1 || got[0].Index != 1 {
-			t.Errorf("of an unknown and an impossible id, these are refused: %v", got)
-		}
+		expect(t, "an impossible id", f.produce(1, -1), kerr.InvalidRecord)
 	})
 }
 
@@ -148,6 +146,27 @@ func TestDecodingEndsWhenTheRequestHasTakenTooLong(t *testing.T) {
 		try := func(c batch.Checker) error { return c.Check(nil, framed(1, "\x04ok"), batch.Headers{}) }
 		expect(t, "the slow request", check.Append("t", f.configs, try, nil), kerr.NotEnoughReplicas)
 	})
+}
+
+func TestNoIDPassesUncheckedWhenAVerdictChangesDuringTheWait(t *testing.T) {
+	f, b := newFixture(t, "id"), batch.NewBuilder()
+	for id := int32(1); id <= idsPerRound; id++ {
+		f.register(id, api.Schema{Subject: "t-value"})
+		b.Add(1, nil, framed(id, ""))
+	}
+	b.Add(1, nil, framed(99, ""))
+	raw, attempts := b.Build(nil), 0
+	err := f.NewCheck().Append("t", f.configs, func(c batch.Checker) error {
+		err := validate(raw, c)
+		if attempts++; attempts == 1 { // id 1 becomes known within the batch, and is then deleted
+			expect(t, "another producer", f.produce(1), nil)
+			expect(t, "a further record", c.Check(nil, framed(1, ""), batch.Headers{}), nil)
+			f.schemas.Delete("1")
+			f.members.Delete(claim{"t", "value", schema.ID{Number: 1}})
+		}
+		return err
+	}, f.await)
+	expect(t, "a batch with the unregistered id 99", err, kerr.InvalidRecord)
 }
 
 // BenchmarkValidate validates a batch of 160 records of 100 bytes.

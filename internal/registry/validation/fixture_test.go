@@ -71,12 +71,13 @@ func (f *fixture) produce(ids ...int32) error {
 }
 
 func (f *fixture) send(raw []byte) error {
-	return f.NewCheck().Append("t", f.configs, func(c batch.Checker) error { return validate(raw, c) },
-		func(done <-chan struct{}) error {
-			f.waits++
-			<-done
-			return nil
-		})
+	return f.NewCheck().Append("t", f.configs, func(c batch.Checker) error { return validate(raw, c) }, f.await)
+}
+
+func (f *fixture) await(done <-chan struct{}) error {
+	f.waits++
+	<-done
+	return nil
 }
 
 func validate(raw []byte, c batch.Checker) error {

@@ -119,9 +119,10 @@ func (c *Check) verdictOn(s *side, id schema.ID) (v verdict, known bool) {
 	return v, known
 }
 
-// postpone notes an unknown id for the next round of lookups.
+// postpone notes an unknown id for the next round of lookups. A batch that is refused anyway gets only one
+// round. A refusal in an earlier attempt does not count, because a verdict can change.
 func (c *Check) postpone(q question) error {
-	if c.doomed {
+	if c.refused && c.repeated {
 		return nil
 	}
 	if len(c.questions) < idsPerRound && !slices.Contains(c.questions, q) {
