@@ -169,6 +169,23 @@ func TestNoIDPassesUncheckedWhenAVerdictChangesDuringTheWait(t *testing.T) {
 	expect(t, "a batch with the unregistered id 99", err, kerr.InvalidRecord)
 }
 
+type panickingSchema struct{ schema.Schema }
+
+func (panickingSchema) Validate([]byte, []int) error { panic("in Validate") }
+
+func TestAPanicInAFormatRefusesTheRecord(t *testing.T) {
+	for want, parser := range map[string]func(schema.Source) (schema.Schema, error){
+		"in Parse":    func(schema.Source) (schema.Schema, error) { panic("in Parse") },
+		"in Validate": func(schema.Source) (schema.Schema, error) { return panickingSchema{}, nil },
+	} {
+		f := newFixture(t, "full")
+		f.parser = parser
+		if got := refusedIn(f.produce(1, 1)); len(got) != 2 || !strings.Contains(got[1].Message, "ottla: "+want) {
+			t.Errorf("a panic %s: refused %v", want, got)
+		}
+	}
+}
+
 // BenchmarkValidate validates a batch of 160 records of 100 bytes.
 func BenchmarkValidate(b *testing.B) {
 	builder := batch.NewBuilder()

@@ -87,7 +87,7 @@ func (c *Check) judge(s *side, data []byte, headers batch.Headers) error {
 	if c.overdue = c.v.clock() > c.decodeUntil; c.overdue {
 		return batch.ErrUndecided
 	}
-	if err := v.decode(rest, data, header != nil); err != nil {
+	if err := c.decode(v, rest, data, header != nil); err != nil {
 		return fmt.Errorf("the %s does not match schema %s: %.*v", s.name, id, maxReason, err)
 	}
 	return nil
@@ -132,7 +132,8 @@ func (c *Check) postpone(q question) error {
 }
 
 // decode checks the payload of a key or value. rest follows the id, in data or in the header.
-func (v verdict) decode(rest, data []byte, inHeader bool) (err error) {
+func (c *Check) decode(v verdict, rest, data []byte, inHeader bool) (err error) {
+	defer c.v.catchPanic(&err)
 	var message []int
 	if v.indexed {
 		if message, rest, err = schema.CutMessage(rest); err != nil {

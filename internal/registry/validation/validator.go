@@ -14,6 +14,7 @@ import (
 	"fmt"
 	"log/slog"
 	"net/http"
+	"runtime/debug"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,6 +46,9 @@ type Validator struct {
 	registry client.Client
 	logger   *slog.Logger
 	metrics  *Metrics
+
+	parser   func(schema.Source) (schema.Schema, error)
+	logPanic sync.Once // a producer could repeat the panic with every record
 
 	members *lru.Cache[claim, *member]
 	parsed  *lru.Cache[*member, verdict] // apart, so that large schemas do not push out ids
@@ -86,7 +90,7 @@ type verdict struct {
 // New returns a Validator, which must be closed. registry must be allowed to read every subject.
 func New(registry client.Client, logger *slog.Logger, metrics *Metrics) *Validator {
 	v := &Validator{
-		registry: registry, logger: logger, metrics: metrics, started: time.Now(),
+		registry: registry, logger: logger, metrics: metrics, parser: format.Parse, started: time.Now(),
 		members: lru.New[claim, *member](maxMembers), parsed: lru.New[*member, verdict](maxParsedBytes),
 		lookups: make(chan struct{}, maxConcurrent), refreshes: make(chan struct{}, maxConcurrent),
 	}
@@ -224,11 +228,27 @@ func (v *Validator) parse(ctx context.Context, c claim, m *member, s api.Schema)
 		return verdict{}, err
 	}
 	result := verdict{indexed: source.Type == schema.Protobuf}
-	if result.codec, err = format.Parse(source); err != nil {
+	if result.codec, err = v.codecOf(source); err != nil {
 		result = unusable(err)
 	}
 	v.parsed.Put(m, result, format.Size(source, result.codec))
 	return result, nil
+}
+
+func (v *Validator) codecOf(source schema.Source) (_ schema.Codec, err error) {
+	defer v.catchPanic(&err)
+	return v.parser(source)
+}
+
+// catchPanic must be deferred around a format's code, so that a user's schema or record cannot stop the broker.
+func (v *Validator) catchPanic(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("the check failed because of a bug in ottla: %v", cause)
+		v.logPanic.Do(func() {
+			v.logger.Error("cannot check a record against its schema: this is a bug in ottla",
+				"panic", cause, "stack", string(debug.Stack()))
+		})
+	}
 }
 
 func isNotFound(err error) bool { return api.CodeOf(err).Status() == http.StatusNotFound }
