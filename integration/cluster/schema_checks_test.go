@@ -108,6 +108,27 @@ func TestSchemaChecksAcceptTheRetryOfAStoredBatch(t *testing.T) {
 	})
 }
 
+func TestSchemaChecksFollowAnAlias(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, b := startBubbleNode(t, vfs.NewMem(), nil), batch.NewBuilder()
+		n.topic(t, "t", 1, config.ValueValidation, "full")
+		n.registerNote(t, "other", "a")
+		foreign := noteWith(n.registerNote(t, "other", "b"))
+		for _, target := range []string{"notes", ":.eu:memos"} {
+			var alias api.Config
+			alias.Alias = target
+			if err := client.OverKafka(n.client(t)).SetConfig(t.Context(), "t-value", alias); err != nil {
+				t.Fatal(err)
+			}
+			time.Sleep(6 * time.Second)
+			note := noteWith(n.registerNote(t, "t-value", target))
+			n.expectProduce(t, nil, b, note)
+			n.expectProduce(t, kerr.InvalidRecord, b, foreign)
+			foreign = note
+		}
+	})
+}
+
 func TestSchemaChecksApplyInTransactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := startBubbleNode(t, vfs.NewMem(), map[string]string{"transaction.state.log.num.partitions": "1"})

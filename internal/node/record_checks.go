@@ -9,7 +9,8 @@ import (
 
 // openRecordChecks returns handlers.Options.NewRecordCheck. The server must stop before the checks close.
 func (n *Node) openRecordChecks() func() handlers.RecordCheck {
-	validator := validation.New(n.registry.client, n.Logger, validation.NewMetrics(n.metrics.registry))
+	cacheBytes := int(n.static().Int("ottla.registry.cache.bytes"))
+	validator := validation.New(n.registry.client, cacheBytes, n.Logger, validation.NewMetrics(n.metrics.registry))
 	n.onClose(func(context.Context) error {
 		validator.Close()
 		return nil

@@ -12,6 +12,6 @@ var registryRows = []row{
 		"The memory for schemas and their settings on the registry's coordinator, beyond which it refuses new ones. " +
 			"Under a memory limit the default is at most an eighth of it."},
 	{"ottla.registry.cache.bytes", Long, "33554432", ReadOnly, applied, atLeast(1 << 20),
-		"The memory for the schemas that a node's registry has parsed or fetched. Under a memory limit the default " +
-			"is at most a 32nd of it."},
+		"The memory for the schemas that a node's registry has parsed or fetched. Record checks at level 'full' " +
+			"may keep as much again. Under a memory limit the default is at most a 32nd of it."},
 }

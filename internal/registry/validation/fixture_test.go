@@ -31,7 +31,7 @@ type fixture struct {
 
 func newFixture(t testing.TB, level string) *fixture {
 	f := &fixture{configs: map[string]string{config.ValueValidation: level}}
-	f.Validator = New(f.serve, slog.New(slog.DiscardHandler), NewMetrics(nil))
+	f.Validator = New(f.serve, 1<<20, slog.New(slog.DiscardHandler), NewMetrics(nil))
 	t.Cleanup(f.Close)
 	f.register(1, api.Schema{Subject: "t-value", GUID: schema.GUID{1}})
 	return f

@@ -27,8 +27,7 @@ import (
 )
 
 const (
-	maxMembers     = 32_768
-	maxParsedBytes = 32 << 20
+	maxMembers = 32_768
 	// maxConcurrent bounds the lookups that producers wait for, and separately those in the background.
 	maxConcurrent = 8
 
@@ -88,10 +87,11 @@ type verdict struct {
 }
 
 // New returns a Validator, which must be closed. registry must be allowed to read every subject.
-func New(registry client.Client, logger *slog.Logger, metrics *Metrics) *Validator {
+// cacheBytes bounds the parsed schemas that it keeps.
+func New(registry client.Client, cacheBytes int, logger *slog.Logger, metrics *Metrics) *Validator {
 	v := &Validator{
 		registry: registry, logger: logger, metrics: metrics, parser: format.Parse, started: time.Now(),
-		members: lru.New[claim, *member](maxMembers), parsed: lru.New[*member, verdict](maxParsedBytes),
+		members: lru.New[claim, *member](maxMembers), parsed: lru.New[*member, verdict](cacheBytes),
 		lookups: make(chan struct{}, maxConcurrent), refreshes: make(chan struct{}, maxConcurrent),
 	}
 	v.ctx, v.cancel = context.WithCancel(context.Background())
@@ -186,13 +186,13 @@ func (v *Validator) askInTurn(ctx context.Context, c claim, decode bool) (verdic
 func (v *Validator) ask(ctx context.Context, c claim, decode bool) (verdict, error) {
 	v.metrics.lookups.Inc()
 	askedAt := v.clock()
-	s, err := v.registry.ByID(ctx, c.id, c.subject())
+	s, found, err := v.findVersion(ctx, c)
 	if err != nil && !isNotFound(err) {
 		return verdict{}, err
 	}
-	if _, name := api.SplitSubject(s.Subject); name != c.subject() || s.Deleted {
+	if !found || s.Deleted {
 		v.members.Delete(c)
-		return verdict{refusal: c.refusal(name == c.subject())}, nil
+		return verdict{refusal: c.refusal(found)}, nil
 	}
 	m, ok := v.members.Get(c)
 	if !ok || m.guid != s.GUID || m.registeredMs != s.TimestampMs {
@@ -204,6 +204,23 @@ func (v *Validator) ask(ctx context.Context, c claim, decode bool) (verdict, err
 		return verdict{}, nil
 	}
 	return v.parse(ctx, c, m, s)
+}
+
+// findVersion looks for the claimed id in the subject, or in the one that the subject is an alias of.
+func (v *Validator) findVersion(ctx context.Context, c claim) (s api.Schema, found bool, err error) {
+	if s, err = v.registry.ByID(ctx, c.id, c.subject()); err != nil {
+		return s, false, err
+	}
+	_, name := api.SplitSubject(s.Subject)
+	if name == c.subject() {
+		return s, true, nil
+	}
+	config, err := v.registry.Config(ctx, c.subject(), true)
+	if err != nil || config.Alias == "" {
+		return s, false, err
+	}
+	target := api.InContextOf(c.subject(), config.Alias)
+	return s, target == name || target == s.Subject, nil
 }
 
 // refusal does not say whether another subject has the id, because the producer may have no right to know.
