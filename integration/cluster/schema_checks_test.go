@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -126,6 +127,21 @@ func TestSchemaChecksFollowAnAlias(t *testing.T) {
 			n.expectProduce(t, kerr.InvalidRecord, b, foreign)
 			foreign = note
 		}
+	})
+}
+
+func TestTheRefusedRecordsInOneAnswerAreBounded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, b := startBubbleNode(t, vfs.NewMem(), nil), batch.NewBuilder()
+		n.topic(t, "t", 1, config.ValueValidation, "id")
+		for range 10_000 {
+			b.Add(1, nil, []byte{})
+		}
+		batches := slices.Repeat([]kmsg.ProduceRequestTopicPartition{{Records: b.Build(nil)}}, 5)
+		req := &kmsg.ProduceRequest{Acks: -1, Topics: []kmsg.ProduceRequestTopic{{Topic: "t", Partitions: batches}}}
+		got := n.ask(t, req, 11).(*kmsg.ProduceResponse).Topics[0].Partitions
+		same(t, "listed of the first batch", len(got[0].ErrorRecords), 10_000)
+		same(t, "listed of the last batch", len(got[4].ErrorRecords), 1)
 	})
 }
 

@@ -53,6 +53,9 @@ const (
 
 	// maxProducePartitions bounds the answer, which is larger than the request where that names partitions without records.
 	maxProducePartitions = 100_000
+	// maxListingBytes is the size of an answer from which each further batch lists only its first refused record.
+	// A reason can be a hundred times as long as a compressed record.
+	maxListingBytes = 1 << 20
 
 	acksAll  = -1
 	acksNone = 0
@@ -262,6 +265,9 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, topic *image.Top
 	}
 	if err != nil {
 		p.fail(&r, topic, err)
+		if len(b) > maxListingBytes && len(r.RecordErrors) > 1 {
+			r.RecordErrors = r.RecordErrors[:1]
+		}
 		b, _ = w.Partition(b, &r)
 		return b
 	}
