@@ -127,6 +127,68 @@ func FuzzWalk(f *testing.F) {
 	})
 }
 
+// A Checker that refuses nothing changes no verdict, and sees the records that a Reader sees.
+func FuzzChecker(f *testing.F) {
+	for c := None; c <= Zstd; c++ {
+		f.Add(byte(c), encodedBy(f, None)[HeaderSize:], uint8(3), uint32(0))
+		f.Add(byte(c), appendRecord(nil, 0, 0, []byte("key"), []byte("value"), nil), uint8(1), uint32(0))
+		for _, padding := range []uint32{100, windowSize - 20, windowSize + 1} {
+			f.Add(byte(c), appendRecord(nil, 0, 1, nil, []byte("a value"), nil), uint8(2), padding)
+		}
+	}
+	f.Fuzz(func(t *testing.T, codec byte, body []byte, count uint8, padding uint32) {
+		if padding > 0 { // a first record, which moves the others to the edge of the window
+			body = append(appendRecord(nil, 0, 0, nil, make([]byte, padding%(3*windowSize)), nil), body...)
+		}
+		h := Header{Magic: magicV2, Attributes: Attributes(codec % 5), ProducerID: -1}
+		h.Count, h.LastOffsetDelta = int32(count), int32(count)-1
+		if c := h.Attributes.Codec(); c != None {
+			body = deflate(nil, body, c, DefaultLevel)
+		}
+		raw := append(make([]byte, HeaderSize), body...)
+		seal(raw, &h)
+		var seen fieldCollector
+		o := ValidateOptions{Timestamps: anyTime, MaxDecompressed: smallWhole}
+		want := accept(raw, &h, o)
+		o.Checker = &seen
+		if got := accept(raw, &h, o); (got == nil) != (want == nil) {
+			t.Fatalf("with a Checker: %v; without: %v", got, want)
+		}
+		if want == nil && !reflect.DeepEqual(seen, readFields(t, raw)) {
+			t.Fatalf("the Checker saw %q, the Reader %q", seen, readFields(t, raw))
+		}
+	})
+}
+
+// fieldCollector is a Checker that copies all keys, values and headers.
+type fieldCollector [][]byte
+
+func (c *fieldCollector) Check(key, value []byte, headers Headers) error {
+	*c = append(*c, bytes.Clone(key), bytes.Clone(value))
+	for k, v := range headers.All() {
+		*c = append(*c, bytes.Clone(k), bytes.Clone(v))
+	}
+	return nil
+}
+
+func readFields(t *testing.T, raw []byte) (fields fieldCollector) {
+	r, err := NewReader(raw, smallWhole)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer r.Close()
+	for more := true; more && err == nil; {
+		var rec Record
+		if more, err = r.Next(&rec); more {
+			err = fields.Check(rec.Key, rec.Value, rec.Headers)
+		}
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return fields
+}
+
 // The short way through a record finds what parseRecord finds, or leaves the record to it.
 func FuzzGlance(f *testing.F) {
 	for i, size := range []int{0, 1, 57, 58, 59, 63, 64, 65, 8180, 8191, 8192, 20000} {
