@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"errors"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -16,6 +17,7 @@ import (
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 	"ottla/internal/registry/schema"
+	"ottla/internal/setup"
 	"ottla/log/batch"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -142,6 +144,40 @@ func TestTheRefusedRecordsInOneAnswerAreBounded(t *testing.T) {
 		got := n.ask(t, req, 11).(*kmsg.ProduceResponse).Topics[0].Partitions
 		same(t, "listed of the first batch", len(got[0].ErrorRecords), 10_000)
 		same(t, "listed of the last batch", len(got[4].ErrorRecords), 1)
+	})
+}
+
+func TestSchemaChecksNeedOnlyWriteOnTheTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := securedCluster{newCluster(t, 3), t.TempDir()}
+		wanted := setup.Cluster{Nodes: []string{c.host(0), c.host(1), c.host(2)}, Admin: "admin"}
+		if _, err := (setup.Directory{Path: c.dir, Days: 1}).Init(wanted); err != nil {
+			t.Fatal(err)
+		}
+		c.startNodes(0, 1, 2)
+		root := c.as("admin", regexp.MustCompile(`password="(\w+)"`).FindStringSubmatch(c.read(setup.AdminFile))[1])
+		adm := root.admin(t)
+		time.Sleep(5 * time.Second)
+		_, topicErr := adm.CreateTopic(t.Context(), 3, 3, map[string]*string{config.ValueValidation: new("full")}, "t")
+		_, userErr := adm.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{
+			{User: "alice", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "her password"},
+		})
+		_, aclErr := adm.CreateACLs(t.Context(), kadm.NewACLs().Allow("User:alice").AllowHosts("*").Topics("t").
+			ResourcePatternType(kadm.ACLPatternLiteral).Operations(kadm.OpWrite))
+		same(t, "the errors", []error{topicErr, userErr, aclErr}, make([]error, 3))
+		good, foreign := root.registerNote(t, "t-value", "a"), root.registerNote(t, "u-value", "b")
+		time.Sleep(time.Second)
+
+		alice := c.as("alice", "her password").client(t,
+			kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.RecordRetries(3))
+		for partition := range int32(3) { // two of the leaders have to ask another node
+			for id, want := range map[int32]error{good: nil, foreign: kerr.InvalidRecord} {
+				note := &kgo.Record{Topic: "t", Partition: partition, Value: noteWith(id)}
+				if err := alice.ProduceSync(t.Context(), note).FirstErr(); !errors.Is(err, want) {
+					t.Errorf("id %d to partition %d: got %v, want %v", id, partition, err, want)
+				}
+			}
+		}
 	})
 }
 
