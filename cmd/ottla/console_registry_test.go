@@ -86,13 +86,13 @@ func TestTheConsoleAppliesTheACLsToAnExternalRegistry(t *testing.T) {
 	u.sees(n, "topic/record?name=orders&partition=0&offset=1", "", 200, "needs the permission Describe")
 	u.sees(n, "schemas", "", 200, "orders-value")
 	u.sees(n, "schema?name=orders-value", "", 200, `"items"`)
-	u.sees(n, "schemas/new?name=planned-value", `check=1&schema="int"`, 200, "is compatible")
+	u.sees(n, "schemas/check?name=planned-value", `schema="int"`, 200, "is compatible")
 	u.sees(n, "schemas/new?name=orders-value", `schema={"type":"array","items":"long"}`, 303, "")
 	u.sees(n, "schema?name=orders/../pay-value", "", 422, "another path")
 	for _, denied := range [][3]string{
 		{"schema?name=pay-value", "", "Describe on the topic pay"},
 		{"schema?name=orders-key", "", "Describe on the topic pay"},
-		{"schemas/new?name=orders-value", `check=1&schema="E"&references=E=pay-value:1`, "Describe on the topic pay"},
+		{"schemas/check?name=orders-value", `schema="E"&references=E=pay-value:1`, "Describe on the topic pay"},
 		{"topic/produce?name=orders", "encoding=schema&value-subject=pay-value&value=1", "Describe on the topic pay"},
 		{"schemas/new?name=planned-value", `schema="int"`, "Write on the topic planned"},
 		{"schemas/new?name=common", `schema="int"`, "Alter on the cluster"},

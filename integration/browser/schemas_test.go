@@ -90,6 +90,11 @@ func TestAReadOnlyConsoleOffersNoChangeOfASubject(t *testing.T) {
 			t.Errorf("%s offers a change", path)
 		}
 	}
+	b.press("Check a schema")
+	b.fill("schema", `{"type":"string"}`)
+	b.press("Check compatibility")
+	b.see("does not pass the check")
+	b.screenshot("schema-check-read-only")
 	b.post("/console/schema/delete?name=frozen")
 	b.see("The console is read-only")
 }

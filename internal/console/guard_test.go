@@ -84,6 +84,10 @@ func TestEveryRouteHasEveryGuard(t *testing.T) {
 	for _, route := range Routes() {
 		method, path, _ := strings.Cut(route, " ")
 		refusedIfAction := map[string]int{"GET": statusPassed, "POST": http.StatusForbidden}[method]
+		refusedIfChange := refusedIfAction
+		if path == schemasPath+"/check" {
+			refusedIfChange = statusPassed
+		}
 		for name, c := range map[string]struct {
 			got  *httptest.ResponseRecorder
 			want int
@@ -95,7 +99,7 @@ func TestEveryRouteHasEveryGuard(t *testing.T) {
 			"plain HTTP":     {exchange(secured, method+" http://localhost:9080"+path, "", "Cookie", cookie), http.StatusSeeOther},
 			"script":         {exchange(secured, route, "", "X-Console-Script", "1"), http.StatusUnauthorized},
 			"foreign host":   {exchange(open, method+" http://other.example"+path, ""), http.StatusMisdirectedRequest},
-			"read-only":      {exchange(readOnly, route, ""), refusedIfAction},
+			"read-only":      {exchange(readOnly, route, ""), refusedIfChange},
 			"another site":   {exchange(open, route, "", "Sec-Fetch-Site", "cross-site"), refusedIfAction},
 			"another port":   {exchange(open, route, "", "Sec-Fetch-Site", "same-site"), refusedIfAction},
 			"another origin": {exchange(open, route, "", "Origin", "https://other.example"), refusedIfAction},

@@ -59,7 +59,7 @@ func (r *request) serve(route route) error {
 	if ok, err := r.authenticate(); !ok {
 		return err
 	}
-	if route.method != http.MethodGet && r.console.ReadOnly {
+	if route.changes && r.console.ReadOnly {
 		return errReadOnly
 	}
 	if err := r.readForm(maxFormBytes); err != nil {

@@ -17,6 +17,7 @@ type route struct {
 	method, path string
 	handle       handler
 	form         handler // of an action: the page that is shown again with the action's error, or nil
+	changes      bool
 }
 
 // get declares a page. It must not change anything.
@@ -27,7 +28,12 @@ func get(path string, page handler) route {
 // post declares an action, which the read-only mode refuses. If it fails, form is shown with the
 // error and the values that were typed; form sees the action's query. With nil, the error page is.
 func post(path string, action, form handler) route {
-	return route{method: http.MethodPost, path: path, handle: action, form: form}
+	return route{method: http.MethodPost, path: path, handle: action, form: form, changes: true}
+}
+
+// postQuery declares a page whose input is too long for a URL. It must not change anything.
+func postQuery(path string, page, form handler) route {
+	return route{method: http.MethodPost, path: path, handle: page, form: form}
 }
 
 // routes lists every page and action.

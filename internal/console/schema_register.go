@@ -40,19 +40,26 @@ func (r *request) renderSchemaForm(form schemaForm) error {
 	if name := r.arg("name"); name != "" {
 		p.Title, p.Crumbs = "New version", append(p.Crumbs, crumb{name, link(schemaPath, "name", name)})
 	}
+	if r.console.ReadOnly {
+		p.Title = "Check a schema"
+	}
 	return r.render(p)
 }
 
-// submitSchema registers the form's schema or, with the field check, only tests its compatibility.
-func submitSchema(r *request) error {
+func checkSchema(r *request) error {
+	s, err := r.schemaOfForm()
+	if err != nil {
+		return err
+	}
+	return r.showVerdict(r.registry(), s, r.field("normalize") != "")
+}
+
+func registerSchema(r *request) error {
 	s, err := r.schemaOfForm()
 	if err != nil {
 		return err
 	}
 	registry, normalize := r.registry(), r.field("normalize") != ""
-	if r.field("check") != "" {
-		return r.showVerdict(registry, s, normalize)
-	}
 	registered, err := registry.Register(r.ctx, s, normalize)
 	if api.CodeOf(err) == api.Incompatible {
 		r.problem = &problem{http.StatusConflict, "The schema was not registered",
@@ -73,30 +80,11 @@ func (r *request) showVerdict(registry client.Client, s api.Schema, normalize bo
 	if err != nil {
 		return registryError("check the schema", err)
 	}
-	verdict.Messages = readableMessages(verdict.Messages)
-	return r.renderSchemaForm(schemaForm{Verdict: &verdict})
-}
-
-// readableMessages turns the messages of a verdict, which look like {name:'value', ...}, into sentences.
-func readableMessages(messages []string) (sentences []string) {
-	const punctuation = ` '"}`
-	for _, m := range messages {
-		_, description, described := strings.Cut(m, "description:")
-		_, level, _ := strings.Cut(m, "compatibility:")
-		switch name, value, _ := strings.Cut(m, ":"); {
-		case name == "{errorType" && described:
-			description, _, _ = strings.Cut(description, ", additionalInfo:")
-			m = strings.TrimLeft(strings.TrimSuffix(strings.TrimSuffix(description, "}"), "'"), punctuation)
-		case name == "{oldSchemaVersion":
-			m = "The old schema is version " + strings.Trim(value, punctuation) + "."
-		case name == "{validateFields", name == "{compatibility":
-			m = "The compatibility level is " + strings.Trim(level, punctuation) + "."
-		case name == "{oldSchema":
-			continue
-		}
-		sentences = append(sentences, visible([]byte(m)))
+	verdict.Messages = client.Sentences(verdict.Messages)
+	for i, m := range verdict.Messages {
+		verdict.Messages[i] = visible([]byte(m))
 	}
-	return sentences
+	return r.renderSchemaForm(schemaForm{Verdict: &verdict})
 }
 
 func (r *request) schemaOfForm() (api.Schema, error) {

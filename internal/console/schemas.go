@@ -23,7 +23,8 @@ func schemaRoutes() []route {
 	return []route{
 		get(schemasPath, listSubjects),
 		get(schemasPath+"/new", showNewSchema),
-		post(schemasPath+"/new", submitSchema, showNewSchema),
+		post(schemasPath+"/new", registerSchema, showNewSchema),
+		postQuery(schemasPath+"/check", checkSchema, showNewSchema),
 		get(schemaPath, showSchema),
 		get(schemaPath+"/diff", compareVersions),
 		post(schemaPath+"/level", setCompatibility, nil),
