@@ -1,13 +1,17 @@
 package main
 
 import (
+	"encoding/pem"
 	"html"
 	"io"
 	"net/http"
 	"net/http/httptest"
 	"net/http/httputil"
 	"net/url"
+	"os"
+	"path/filepath"
 	"strings"
+	"sync/atomic"
 	"testing"
 
 	"ottla"
@@ -110,6 +114,36 @@ func TestTheConsoleAppliesTheACLsToAnExternalRegistry(t *testing.T) {
 	}
 
 	server.Close()
+	u.sees(n, "topic/produce?name=orders", "", 200, "If this topic has a schema")
 	u.sees(n, "topic/records?name=orders", "", 200, "cannot get the schema 1")
 	u.sees(n, "schemas", "", 502, "The schema registry is unavailable")
+}
+
+func TestTheConsoleReachesAnExternalRegistryWithATokenAndItsOwnAuthority(t *testing.T) {
+	var status atomic.Int32
+	server := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if got := r.Header.Get("Authorization"); got != "Bearer "+sharedPassword {
+			t.Errorf("the login is %q", got)
+		}
+		w.WriteHeader(int(status.Load()))
+		io.WriteString(w, "[]")
+	}))
+	t.Cleanup(server.Close)
+	authority := filepath.Join(t.TempDir(), "ca.pem")
+	certificate := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	if err := os.WriteFile(authority, certificate, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	b, n := startSecuredNode(t, map[string]string{
+		"ottla.console.registry.url": server.URL, "ottla.console.registry.token": sharedPassword,
+		"ottla.console.registry.ca.location": authority,
+	}, "127.0.0.1:0")
+	u := newQueueUser(b, "clerk", "read topic/orders")
+
+	status.Store(http.StatusOK)
+	u.sees(n, "schemas", "", 200, "No schemas to show")
+	for answer, text := range map[int32]string{401: "refuses the console", 404: "Check the port", 429: "is unavailable"} {
+		status.Store(answer)
+		u.sees(n, "schemas", "", 502, text)
+	}
 }

@@ -30,17 +30,22 @@ func showProduce(r *request) error {
 	if err != nil {
 		return err
 	}
-	registry := impatient(r.registry())
+	registry, unanswered := impatient(r.registry()), false
 	part := func(name, encodingField string) producedPart {
 		_, err := registry.Versions(r.ctx, t.Name+"-"+name, false) // the form also works without a registry
+		if code := api.CodeOf(err); err != nil && code != api.SubjectNotFound && code != api.Forbidden {
+			unanswered = true
+		}
 		return producedPart{name, encodingField, t.Name + "-" + name, err == nil}
 	}
+	key, value := part("key", "key-encoding"), part("value", "encoding")
 	return r.render(page{
 		Template: "produce", Section: "topics", Title: "Produce a record",
 		Data: struct {
 			Name       string
 			Key, Value producedPart
-		}{t.Name, part("key", "key-encoding"), part("value", "encoding")},
+			Unanswered bool // the registry has not said whether the subjects exist
+		}{t.Name, key, value, unanswered},
 		Crumbs: []crumb{{"Topics", topicsPath}, {t.Name, link(topicPath, "name", t.Name)}},
 	})
 }

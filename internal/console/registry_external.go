@@ -3,7 +3,9 @@ package console
 import (
 	"cmp"
 	"context"
+	"crypto/x509"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"log/slog"
 	"net/http"
@@ -63,14 +65,16 @@ func asResponse(result any, err error) (api.Response, error) {
 // cluster, and a refusal of the login may quote it.
 func (e *externalRegistry) forward(ctx context.Context, req api.Request) (api.Response, error) {
 	resp, err := e.shared(ctx, req)
-	if err == nil && resp.Status/100 == 5 {
+	if err == nil && (resp.Status/100 == 5 || resp.Status == http.StatusTooManyRequests) {
 		err = fmt.Errorf("the external registry has failed: %w", resp.Err())
 	}
 	switch {
 	case err != nil:
 		p := &problem{http.StatusBadGateway, "The schema registry is unavailable",
 			asSentence(admin.PlainText(err.Error())), ""}
-		if client.IsChange(req) {
+		if _, untrusted := errors.AsType[x509.UnknownAuthorityError](err); untrusted {
+			p.Hint = "Name its certificate authority in the node's setting ottla.console.registry.ca.location."
+		} else if client.IsChange(req) {
 			p.Hint = "The outcome is unknown: the change may still take effect."
 		}
 		return api.Response{}, p
@@ -89,7 +93,11 @@ func (e *externalRegistry) get(ctx context.Context, target string, out any) erro
 }
 
 func (e *externalRegistry) subjects(ctx context.Context, target string) (all []string, _ error) {
-	if err := e.get(ctx, target, &all); err != nil {
+	if err := e.get(ctx, target, &all); api.CodeOf(err) == api.NoRoute {
+		return nil, &problem{http.StatusBadGateway, "The URL is not that of a schema registry",
+			"The server answers a request for /subjects with HTTP status 404.",
+			"Check the port and the path in the node's setting ottla.console.registry.url."}
+	} else if err != nil {
 		return nil, err
 	}
 	return e.permissions.filter(ctx, protocol.OpDescribe, all)

@@ -31,7 +31,9 @@ func consoleRegistry(v config.Values) (client.Client, error) {
 			return nil, fmt.Errorf("ottla.console.registry.ca.location: %s has no PEM certificate", file)
 		}
 	}
-	if c.URL == "" && c.Token == "" {
+	if c.URL == "" && c.Token != "" {
+		return nil, errors.New("ottla.console.registry.token needs ottla.console.registry.url")
+	} else if c.URL == "" {
 		return nil, nil
 	}
 	registry, err := client.OverHTTP(c)
