@@ -95,3 +95,19 @@ func TestChosenDeadLettersNeedTheACLsOfARedrive(t *testing.T) {
 		t.Errorf("the topic holds %q", got)
 	}
 }
+
+func TestADeadLetterTopicIsAddedToAQueue(t *testing.T) {
+	t.Parallel()
+	eachCluster(t, func(t *testing.T, c *cluster) {
+		c.run(t, "queue", "create", "dropping", "-p", "1", "--no-dead-letters")
+		b := c.visit(t)
+		b.open("/console/queue/dead-letters", "name", "dropping")
+		b.await("No dead-letter topic")
+		b.screenshot("queue-without-dead-letters")
+		b.press("Add a dead-letter topic")
+		b.see("Records that fail go to topic dlq.dropping")
+		c.produce(t, "dropping", kgo.StringRecord("failed-job"))
+		c.reject(t, "dropping", "dropping", 1)
+		b.await("failed-job")
+	})
+}

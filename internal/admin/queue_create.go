@@ -69,12 +69,8 @@ func CreateQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQ
 	if err := created.ensureTopic(ctx, cl, created.Topic, spec.Partitions, spec.ReplicationFactor, nil); err != nil {
 		return nil, err
 	}
-	if topic := created.DeadLetterTopic; topic != "" {
-		enable := map[string]*string{deadLetterEnableConfig: new("true")}
-		if err := created.ensureTopic(ctx, cl, topic, 1, spec.ReplicationFactor, enable); err != nil {
-			return nil, err
-		}
-		if err := created.checkDeadLetterRights(ctx, cl); err != nil {
+	if created.DeadLetterTopic != "" {
+		if err := created.ensureDeadLetterTopic(ctx, cl, spec.ReplicationFactor); err != nil {
 			return nil, err
 		}
 	}
@@ -173,6 +169,14 @@ func (c *CreatedQueue) ensureTopic(ctx context.Context, cl *kgo.Client, topic st
 		return nil
 	}
 	return Cannot("configure topic "+topic, alterConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic, configs, false), "")
+}
+
+func (c *CreatedQueue) ensureDeadLetterTopic(ctx context.Context, cl *kgo.Client, factor int16) error {
+	enable := map[string]*string{deadLetterEnableConfig: new("true")}
+	if err := c.ensureTopic(ctx, cl, c.DeadLetterTopic, 1, factor, enable); err != nil {
+		return err
+	}
+	return c.checkDeadLetterRights(ctx, cl)
 }
 
 // checkDeadLetterRights warns a caller whose rights will not do for the dead letters, which the broker

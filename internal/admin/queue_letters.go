@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -84,6 +85,34 @@ func openDeadLetters(ctx context.Context, cl *kgo.Client, name string) (*Queue, 
 			`"ottla queue create %s --dead-letter-topic %s" adds one`, name, shellName(name), shellName("dlq."+name))
 	}
 	return q, nil
+}
+
+// AddDeadLetterTopic gives a queue the default dead-letter topic. Unlike CreateQueue, it leaves the
+// group's topics and its other configs alone.
+func AddDeadLetterTopic(ctx context.Context, cl *kgo.Client, name string) (*CreatedQueue, error) {
+	q, err := describeShareGroup(ctx, cl, name)
+	if err != nil {
+		return nil, err
+	}
+	if err := q.readConfigs(ctx, cl); err != nil {
+		return nil, err
+	}
+	prefix, _ := deadLetterPrefix(ctx, cl)
+	topic := cmp.Or(q.DeadLetterTopic, cmp.Or(prefix, "dlq.")+name)
+	if slices.Contains(q.Topics, topic) {
+		return nil, fmt.Errorf("queue %s consumes %s, so its dead letters need another topic", name, topic)
+	}
+	configs := map[string]*string{
+		deadLetterTopicConfig: &topic, deadLetterCopyConfig: new(cmp.Or(q.Configs[deadLetterCopyConfig], "true")),
+	}
+	if err := alterGroupConfigs(ctx, cl, name, configs, true); err != nil { // so that a refusal leaves no topic
+		return nil, err
+	}
+	added := &CreatedQueue{Name: name, DeadLetterTopic: topic}
+	if err := added.ensureDeadLetterTopic(ctx, cl, 0); err != nil {
+		return nil, err
+	}
+	return added, SetGroupConfigs(ctx, cl, name, configs)
 }
 
 // letterBatch has all of a queue's pending letters in a range of offsets of one partition.

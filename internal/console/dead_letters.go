@@ -66,6 +66,18 @@ func (r *request) fillDeadLetters(list *deadLetterList) error {
 	return nil
 }
 
+func addDeadLetterTopic(r *request) error {
+	added, err := admin.AddDeadLetterTopic(r.ctx, r.client, r.arg("name"))
+	if err != nil {
+		return refusal(err)
+	}
+	notice := "Records that fail go to topic " + added.DeadLetterTopic
+	for _, warning := range added.Warnings {
+		notice += "; " + warning
+	}
+	return r.done(link(deadLettersPath, "name", added.Name), "%s.", notice)
+}
+
 // redrive sends back at most as many dead letters as the page showed to be waiting.
 func redrive(r *request) error {
 	most, err := parseInt("The number of dead letters", r.field("count"), 1, 1<<53)

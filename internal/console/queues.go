@@ -29,6 +29,7 @@ func queueRoutes() []route {
 		post("/console/queue/configs", queuesSection.saveConfigs, queuesSection.showConfigs),
 		get("/console/queue/dead-letters", showDeadLetters),
 		post("/console/queue/dead-letters", handleChosenLetters, showDeadLetters),
+		post("/console/queue/dead-letter-topic", addDeadLetterTopic, showDeadLetters),
 		post("/console/queue/redrive", redrive, showDeadLetters),
 		post("/console/queue/delete", deleteQueue, nil),
 	}
