@@ -123,7 +123,7 @@ func (d *recordDecoder) guess(r *kgo.Record, part string, b []byte) decoded {
 	}
 	got := d.bySchema(r, part, b)
 	unsure := errors.Is(got.err, serde.ErrRegistry) && !errors.Is(got.err, errManyUnknownIDs) &&
-		api.CodeOf(got.err) != api.Forbidden
+		api.CodeOf(got.err) != api.Forbidden && api.CodeOf(got.err) != api.NoRoute // the registry is off
 	switch {
 	case scalar != "" && got.err != nil && !unsure && got.Schema.Subject != originalTopic(r)+"-"+part:
 		return decodeScalar(b, scalar)

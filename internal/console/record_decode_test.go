@@ -82,6 +82,15 @@ func TestLargeIntegerKeysDoNotStopValuesFromDecoding(t *testing.T) {
 	}
 }
 
+func TestLargeIntegersAreShownWhileTheRegistryIsOff(t *testing.T) {
+	d := decoderOver(t, func(context.Context, api.Request) (api.Response, error) {
+		return api.Response{}, api.Errorf(api.NoRoute, "off")
+	})
+	if key := d.key(&kgo.Record{Key: []byte("\x00\x00\x00\x00\x01\x31\x2d\x00")}); string(key.text) != "20000000" {
+		t.Errorf("%s, %v", key.text, key.err)
+	}
+}
+
 func TestOffsetCommitsOfEveryVersionAreDecoded(t *testing.T) {
 	key := kmsg.OffsetCommitKey{Version: 1, Group: "g", Topic: "t"}
 	for version, epoch := range []string{3: `"leaderEpoch":2,`, 4: `"leaderEpoch":2,`} {

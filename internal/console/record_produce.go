@@ -33,7 +33,9 @@ func showProduce(r *request) error {
 	registry, unanswered := impatient(r.registry()), false
 	part := func(name, encodingField string) producedPart {
 		_, err := registry.Versions(r.ctx, t.Name+"-"+name, false) // the form also works without a registry
-		if code := api.CodeOf(err); err != nil && code != api.SubjectNotFound && code != api.Forbidden {
+		code := api.CodeOf(err)
+		off := code == api.NoRoute && r.console.Registry == nil
+		if err != nil && !off && code != api.SubjectNotFound && code != api.Forbidden {
 			unanswered = true
 		}
 		return producedPart{name, encodingField, t.Name + "-" + name, err == nil}
