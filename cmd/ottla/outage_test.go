@@ -218,7 +218,7 @@ var outagePages = map[string]string{
 	"GET /console/quotas":               "alice",
 	"POST /console/topics/new":          notDone,
 	"POST /console/topic/delete":        notDone,
-	"POST /console/queue/unblock":       "no such record|" + notDone, // the survivor may be the leader
+	"POST /console/queue/unblock":       "No such record|" + notDone, // the survivor may be the leader
 	"POST /console/balance/stop":        "not started",
 }
 
