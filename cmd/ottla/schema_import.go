@@ -155,7 +155,7 @@ func applyImport(c *cobra.Command, plan *importer.Plan) error {
 	switch {
 	case err == nil:
 		return nil
-	case !errors.Is(err, context.Canceled):
+	case c.Context().Err() == nil:
 		return fmt.Errorf("%w\n%s", err, summary)
 	case errors.Is(err, importer.ErrStillImporting):
 		return &interruptedError{summary + "; the registry " + importer.ErrStillImporting.Error()}

@@ -47,7 +47,7 @@ func (f *registryFlags) connect(ctx context.Context, cluster *connection) (clien
 		abandon()
 		return nil, nil, err
 	}
-	return client.OverKafka(cl), func() { abandon(); cl.Close() }, nil
+	return client.OverKafka(&stickyBroker{client: cl}), func() { abandon(); cl.Close() }, nil
 }
 
 func (f *registryFlags) overHTTP() (client.Client, error) {
