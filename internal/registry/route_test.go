@@ -111,3 +111,18 @@ func TestResponsesThatAreNotTakenUseUpTheBudgetOfLargeOnesOnly(t *testing.T) {
 		start(1<<20, 200)
 	})
 }
+
+func TestARefusalAfterALostResponseLeavesTheOutcomeOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, lost := new(remote).open(t), errors.New("reset")
+		r.o.Forward = func(context.Context, protocol.BrokerID, bool, []byte) (_ []byte, err error) {
+			err, lost = lost, nil
+			return api.Response{Status: 422, Body: []byte(`{"error_code":42201}`)}.AppendTo(nil), err
+		}
+		for _, want := range []api.Code{api.Timeout, api.InvalidSchema} {
+			if got := codeFor(r, "", "POST", "/subjects/s/versions"); got != want {
+				t.Errorf("code %d, want %d", got, want)
+			}
+		}
+	})
+}
