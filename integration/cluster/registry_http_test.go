@@ -60,7 +60,8 @@ func TestTheRegistryOpensNoPortForWritingUnasked(t *testing.T) {
 		{everyAddress, "ottla.registry.address=" + loopback, nil, "200"},
 	} {
 		name, value, _ := strings.Cut(c.setting, "=")
-		n := startNode(t, ottla.Config{HTTP: c.address, Properties: map[string]string{name: value, "ottla.ballast.bytes": "0"}})
+		properties := map[string]string{name: value, "ottla.ballast.bytes": "0"}
+		n := startNode(t, ottla.Config{HTTP: c.address, Properties: properties})
 		if got := postSchema(t, n.HTTPAddr(), "/registry", "a%2Fb", c.headers...); !strings.HasPrefix(got, c.want) {
 			t.Errorf("%+v: %s", c, got)
 		}

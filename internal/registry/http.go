@@ -24,11 +24,11 @@ func (r *Registry) ServeUser(w http.ResponseWriter, req *http.Request, root stri
 		Refuse(w, req, err)
 		return
 	}
-	method := req.Method
-	if method == http.MethodHead {
-		method = http.MethodGet
+	in := api.Request{Method: req.Method, Target: strings.TrimPrefix(targetOf(req), root), Body: body}
+	if in.Method == http.MethodHead {
+		in.Method = http.MethodGet
 	}
-	resp := r.serve(req.Context(), from, api.Request{Method: method, Target: strings.TrimPrefix(targetOf(req), root), Body: body})
+	resp := r.serve(req.Context(), from, in)
 	if !memory.resize(len(resp.Body)) {
 		resp = rest.ErrorResponse(errOverloaded)
 	}

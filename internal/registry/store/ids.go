@@ -18,8 +18,9 @@ func DigestOf(t schema.Type, s schema.Schema) Digest {
 }
 
 // idGap is how many ids are skipped after an event that may have lost the newest registrations. Records and
-// running clients may still hold those ids, and must not find other schemas under them.
-const idGap = 100_000
+// running clients may still hold those ids, and must not find other schemas under them. The gap also clears
+// imported ids that begin at 100,001, should the whole topic be lost.
+const idGap = 1_000_000
 
 // idFloor says that new ids of every context lie above ID, which accounts for so many losses.
 type idFloor struct {
