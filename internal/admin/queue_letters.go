@@ -4,12 +4,14 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/protocol/config"
 	"ottla/protocol/queueheader"
 	"ottla/protocol/sharestatus"
 )
@@ -102,17 +104,31 @@ func AddDeadLetterTopic(ctx context.Context, cl *kgo.Client, name string) (*Crea
 	if slices.Contains(q.Topics, topic) {
 		return nil, fmt.Errorf("queue %s consumes %s, so its dead letters need another topic", name, topic)
 	}
-	configs := map[string]*string{
-		deadLetterTopicConfig: &topic, deadLetterCopyConfig: new(cmp.Or(q.Configs[deadLetterCopyConfig], "true")),
-	}
+	configs, warnings := deadLetterConfigs(q.Configs, topic)
 	if err := alterGroupConfigs(ctx, cl, name, configs, true); err != nil { // so that a refusal leaves no topic
 		return nil, err
 	}
-	added := &CreatedQueue{Name: name, DeadLetterTopic: topic}
+	added := &CreatedQueue{Name: name, DeadLetterTopic: topic, Warnings: warnings}
 	if err := added.ensureDeadLetterTopic(ctx, cl, 0); err != nil {
 		return nil, err
 	}
 	return added, SetGroupConfigs(ctx, cl, name, configs)
+}
+
+// deadLetterConfigs returns the changes that give a share group a dead-letter topic. The same configs decide
+// whether the group is a queue.
+func deadLetterConfigs(old map[string]string, topic string) (changes map[string]*string, warnings []string) {
+	copies, after := cmp.Or(old[deadLetterCopyConfig], "true"), map[string]string{}
+	maps.Copy(after, old)
+	after[deadLetterTopicConfig], after[deadLetterCopyConfig] = topic, copies
+	changes = map[string]*string{deadLetterTopicConfig: &topic, deadLetterCopyConfig: &copies}
+	switch was, is := config.IsQueue(old), config.IsQueue(after); {
+	case was && !is:
+		changes["ottla.share.order"] = new("none") // the default, but setting it keeps the group a queue
+	case is && !was:
+		warnings = append(warnings, "the share group is now a queue, so a consumer gets no more records than it asks for")
+	}
+	return changes, warnings
 }
 
 // letterBatch has all of a queue's pending letters in a range of offsets of one partition.
