@@ -89,7 +89,7 @@ func (r *Registry) route(ctx context.Context, req request, limit time.Duration) 
 	uncertain := false
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		resp := r.attempt(ctx, req)
-		if uncertain && api.CodeOf(resp.Err()) == api.InvalidSchema {
+		if uncertain && api.CodeOf(resp.Err()) == api.InvalidSchema && req.call.NamesVersion() {
 			break // the earlier attempt may have taken the version number that the request insists on
 		}
 		// Status 429 would tell the client that nothing has changed.

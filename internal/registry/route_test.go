@@ -114,14 +114,15 @@ func TestResponsesThatAreNotTakenUseUpTheBudgetOfLargeOnesOnly(t *testing.T) {
 
 func TestARefusalAfterALostResponseLeavesTheOutcomeOpen(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r, lost := new(remote).open(t), errors.New("reset")
-		r.o.Forward = func(context.Context, protocol.BrokerID, bool, []byte) (_ []byte, err error) {
-			err, lost = lost, nil
-			return api.Response{Status: 422, Body: []byte(`{"error_code":42201}`)}.AppendTo(nil), err
-		}
-		for _, want := range []api.Code{api.Timeout, api.InvalidSchema} {
-			if got := codeFor(r, "", "POST", "/subjects/s/versions"); got != want {
-				t.Errorf("code %d, want %d", got, want)
+		for body, want := range map[string]api.Code{`{"version":2}`: api.Timeout, `{}`: api.InvalidSchema} {
+			r, lost := new(remote).open(t), errors.New("reset")
+			r.o.Forward = func(context.Context, protocol.BrokerID, bool, []byte) (_ []byte, err error) {
+				err, lost = lost, nil
+				return api.Response{Status: 422, Body: []byte(`{"error_code":42201}`)}.AppendTo(nil), err
+			}
+			request := api.Request{Method: "POST", Target: "/subjects/s/versions", Body: []byte(body)}
+			if got := api.CodeOf(r.serve(t.Context(), audit.Client{}, request).Err()); got != want {
+				t.Errorf("%s: code %d, want %d", body, got, want)
 			}
 		}
 	})

@@ -63,6 +63,12 @@ func (c *Call) InlinesReferences() bool {
 	return format != "" && format != "serialized"
 }
 
+// NamesVersion reports whether the body asks for a certain version number.
+func (c *Call) NamesVersion() bool {
+	var sent struct{ Version api.Number }
+	return c.decodeBody(&sent) == nil && sent.Version > 0
+}
+
 // Route names the call's route, such as "POST /subjects/{subject}".
 func (c *Call) Route() string { return c.route.method + " /" + strings.Join(c.route.path, "/") }
 
