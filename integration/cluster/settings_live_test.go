@@ -173,6 +173,9 @@ func (c *cluster) expectChangesRead(admin *kadm.Client, d *config.Definition, la
 
 // exercise makes the requests that have a node read the configs that it reads at use.
 func (c *cluster) exercise(admin *kadm.Client, d *config.Definition) {
+	if d.Name == "ottla.registry.max.bytes" {
+		c.nodes[0].expectRegistry(c.t, "GET /subjects", "200")
+	}
 	c.lying(0, "/data", "t")
 	c.nodes[0].ask(c.t, kmsg.NewPtrDescribeTopicPartitionsRequest(), 0)
 	if strings.HasPrefix(d.Name, "group.streams.") {

@@ -21,5 +21,5 @@ func isOwnName(name string) bool {
 	headers := []string{queueheader.DeliverAt, queueheader.Delay, queueheader.TTL, queueheader.RedriveGroup,
 		deadletter.OmittedHeader}
 	return config.Lookup(config.Broker, name) != nil || config.Lookup(config.Group, name) != nil ||
-		slices.Contains(headers, name)
+		config.Lookup(config.Topic, name) != nil || slices.Contains(headers, name)
 }

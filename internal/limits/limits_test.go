@@ -85,6 +85,7 @@ func TestMemoryLimitLowersDefaultsAndKeepsSettings(t *testing.T) {
 			"ottla.groups.max.bytes": "67108864", "ottla.group.members.max.bytes": "33554432",
 			"ottla.share.groups.max.bytes": "16777216", "ottla.transactional.ids.max.bytes": "33554432",
 			"ottla.storage.cache.bytes": "33554432", "ottla.storage.object.bytes": "8388608",
+			"ottla.registry.max.bytes": "33554432", "ottla.registry.cache.bytes": "8388608",
 		}
 	}
 	for _, c := range []struct {
