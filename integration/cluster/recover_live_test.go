@@ -218,15 +218,20 @@ func (c securedCluster) as(user, password string) *node {
 	}}
 }
 
+// startSecuredCluster starts three nodes, and returns a client configuration of their administrator.
+func startSecuredCluster(t *testing.T) (securedCluster, *node) {
+	c := securedCluster{newCluster(t, 3), t.TempDir()}
+	wanted := setup.Cluster{Nodes: []string{c.host(0), c.host(1), c.host(2)}, Admin: "admin"}
+	if _, err := (setup.Directory{Path: c.dir, Days: 1}).Init(wanted); err != nil {
+		t.Fatal(err)
+	}
+	c.startNodes(0, 1, 2)
+	return c, c.as("admin", regexp.MustCompile(`password="(\w+)"`).FindStringSubmatch(c.read(setup.AdminFile))[1])
+}
+
 func TestASecuredClusterKeepsItsUsersAndACLsInARecovery(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := securedCluster{newCluster(t, 3), t.TempDir()}
-		wanted := setup.Cluster{Nodes: []string{c.host(0), c.host(1), c.host(2)}, Admin: "admin"}
-		if _, err := (setup.Directory{Path: c.dir, Days: 1}).Init(wanted); err != nil {
-			t.Fatal(err)
-		}
-		c.startNodes(0, 1, 2)
-		root := c.as("admin", regexp.MustCompile(`password="(\w+)"`).FindStringSubmatch(c.read(setup.AdminFile))[1])
+		c, root := startSecuredCluster(t)
 		adm, alice := root.admin(t), c.as("alice", "her password")
 		_, topicErr := adm.CreateTopic(t.Context(), 1, 3, nil, "t")
 		_, userErr := adm.AlterUserSCRAMs(t.Context(), nil, []kadm.UpsertSCRAM{

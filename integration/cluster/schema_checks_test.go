@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,7 +16,6 @@ import (
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 	"ottla/internal/registry/schema"
-	"ottla/internal/setup"
 	"ottla/log/batch"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -149,13 +147,7 @@ func TestTheRefusedRecordsInOneAnswerAreBounded(t *testing.T) {
 
 func TestSchemaChecksNeedOnlyWriteOnTheTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		c := securedCluster{newCluster(t, 3), t.TempDir()}
-		wanted := setup.Cluster{Nodes: []string{c.host(0), c.host(1), c.host(2)}, Admin: "admin"}
-		if _, err := (setup.Directory{Path: c.dir, Days: 1}).Init(wanted); err != nil {
-			t.Fatal(err)
-		}
-		c.startNodes(0, 1, 2)
-		root := c.as("admin", regexp.MustCompile(`password="(\w+)"`).FindStringSubmatch(c.read(setup.AdminFile))[1])
+		c, root := startSecuredCluster(t)
 		adm := root.admin(t)
 		time.Sleep(5 * time.Second)
 		_, topicErr := adm.CreateTopic(t.Context(), 3, 3, map[string]*string{config.ValueValidation: new("full")}, "t")
