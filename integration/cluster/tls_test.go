@@ -185,6 +185,7 @@ func TestBadTLSClientsAreRefusedAndAudited(t *testing.T) {
 			{showing(n.ca.issue("bob", certs.Request{})), "no rule in ssl.principal.mapping.rules"},
 			{other.clientConfig(bubbleHost, alice), "the client refused the handshake"},
 		} {
+			synctest.Wait() // what the start and earlier clients left running logs before this client connects
 			n.log.take()
 			conn := n.dial(t)
 			if c.config != nil {
