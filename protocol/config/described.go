@@ -44,9 +44,10 @@ func (v Values) listenerDefinitions() []*Definition {
 }
 
 // Describes reports whether DescribeConfigs shows a config. As in Kafka, an internal config is shown only
-// if a layer sets it. The same holds for the group configs that Kafka lacks.
+// if a layer sets it. The same holds for the group configs that Kafka lacks, and for Confluent's.
 func (v Values) Describes(d *Definition) bool {
-	if !d.Internal && (d.Scope != Group || !groupRowOf(d.Name).extension) {
+	foreign := d.Scope == Group && groupRowOf(d.Name).extension || strings.HasPrefix(d.Name, "confluent.")
+	if !d.Internal && !foreign {
 		return true
 	}
 	_, stored := v.Override[d.Name]
