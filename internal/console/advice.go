@@ -62,6 +62,7 @@ var adviceRules = []adviceRule{
 	{`See why with ‹consume \S+ -e -o json›, and send them back with ‹queue redrive §›`,
 		"See why, and send them back, under [Dead letters]", "queue/dead-letters?name=$1"},
 	{`‹queue create § --dead-letter-topic §› adds one`, "add one under [Dead letters]", "queue/dead-letters?name=$1"},
+	{`Run ‹queue create› again to take`, "Save a change to ottla.share.filter under Configs to take", ""},
 	{`‹queue explain›`, "“Find a record”", ""},
 	{`--key explains one key`, "“Find a record” explains one key", ""},
 	{`‹queue unblock› retries or skips it`, "it is retried or given up", ""},

@@ -16,6 +16,8 @@ func TestAdvicePointsToPagesAndKeepsOtherCommands(t *testing.T) {
 		{"until 'ottla queue unblock' retries or skips it", "until it is retried or given up"},
 		{"with `ottla topic trim t --partition 2 --before-offset OFFSET`",
 			"with [Delete records](/console/topic/trim?name=t&partitions=2)"},
+		{`Run "ottla queue create" again to take the filter over.`,
+			"Save a change to ottla.share.filter under Configs to take the filter over."},
 		{"a lone ` stays", "a lone ` stays"},
 	} {
 		got := ""

@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/binary"
 	"encoding/hex"
+	"errors"
 	"fmt"
 	"math"
 	"strings"
@@ -155,7 +156,9 @@ func (r *request) encodeBySchema(part, document string) ([]byte, error) {
 	}
 	defer end()
 	encoder, err := serde.NewEncoder(r.ctx, r.registry(), subject, version, strings.TrimSpace(r.field(part+"-message")))
-	if err != nil {
+	if _, unknown := errors.AsType[serde.MessageError](err); unknown {
+		return nil, badInput("Cannot encode the %s with %s: %v.", part, subject, err)
+	} else if err != nil {
 		return nil, registryError("read the schema of the "+part, err)
 	}
 	b, err := encoder.Encode([]byte(document))

@@ -20,6 +20,9 @@ type Encoder struct {
 	prefix  []byte
 }
 
+// MessageError says that a schema lacks the message that the caller has chosen.
+type MessageError struct{ error }
+
 // NewEncoder fetches a version of a subject, which may be api.Latest. message names a Protobuf message,
 // and "" means the first.
 func NewEncoder(
@@ -41,7 +44,7 @@ func NewEncoder(
 		return nil, err
 	}
 	if e.message, err = e.codec.Message(message); err != nil {
-		return nil, err
+		return nil, MessageError{err}
 	}
 	if source.Type == schema.Protobuf {
 		e.prefix = schema.AppendMessage(e.prefix, e.message)
