@@ -37,8 +37,8 @@ func startExternalRegistry(t *testing.T) (*httptest.Server, string) {
 }
 
 // sees gets a page or, with a form, posts it, and checks the status and a text. No page may show the
-// shared login, or a name that begins with "Hidden".
-func (u queueUser) sees(n *ottla.Node, target, form string, status int, text string) {
+// shared login, or a name that begins with "Hidden". It returns the page.
+func (u queueUser) sees(n *ottla.Node, target, form string, status int, text string) string {
 	u.t.Helper()
 	req, err := http.NewRequest(http.MethodGet, "http://"+n.HTTPAddr().String()+"/console/"+target, strings.NewReader(form))
 	if err != nil {
@@ -60,6 +60,7 @@ func (u queueUser) sees(n *ottla.Node, target, form string, status int, text str
 		u.t.Errorf("%s %s: status %d, %v; want %d and %q in:\n%s", target, form, resp.StatusCode, err, status, text,
 			page[strings.Index(page, "<main")+1:])
 	}
+	return page
 }
 
 func TestTheConsoleAppliesTheACLsToAnExternalRegistry(t *testing.T) {

@@ -19,6 +19,9 @@ import (
 	"ottla/protocol"
 )
 
+// maxCheckedReferrers bounds the requests for one list of referrers, each of which takes one.
+const maxCheckedReferrers = 100
+
 // externalRegistry stands between a user and a registry that the console reaches with one login for
 // all. It applies the ACLs as the cluster's own registry does, and passes only the routes that it knows.
 type externalRegistry struct {
@@ -45,6 +48,9 @@ func (e *externalRegistry) send(ctx context.Context, req api.Request) (api.Respo
 	}
 	if err := e.authorize(ctx, req, segments); err != nil {
 		return api.Response{}, err
+	}
+	if reads && len(segments) == 5 && segments[4] == "referencedby" {
+		return asResponse(e.referrers(ctx, req.Target, segments[1]))
 	}
 	if client.IsChange(req) { // the registry's own log has only the shared login
 		e.logger.Info("the console sends a change to the external schema registry",
@@ -153,74 +159,20 @@ func (e *externalRegistry) schemaOfGUID(ctx context.Context, path string) (s api
 	return s, err
 }
 
-// authorize checks a request whose path names one subject, or the registry's own settings.
-func (e *externalRegistry) authorize(ctx context.Context, req api.Request, segments []string) error {
-	if segments[0] == "compatibility" && len(segments) > 1 {
-		segments = segments[1:]
+// referrers returns the ids of those schemas that refer to a version and that the user may read.
+func (e *externalRegistry) referrers(ctx context.Context, target, escapedSubject string) (readable []int32, _ error) {
+	var all []int32
+	subject, err := url.PathUnescape(escapedSubject)
+	if err := cmp.Or(err, e.get(ctx, target, &all)); err != nil {
+		return nil, err
 	}
-	subject, err := url.PathUnescape(append(segments, "")[1])
-	if parts := strings.Split(subject, "/"); err != nil || slices.Contains(parts, "..") || slices.Contains(parts, ".") {
-		return api.Errorf(api.InvalidSubject, "A proxy could take the subject %q for another path.", subject)
-	}
-	switch changes := client.IsChange(req); {
-	case segments[0] == "config" && changes:
-		return e.permissions.require(ctx, protocol.OpAlterConfigs, subject)
-	case segments[0] == "config":
-		return e.permissions.require(ctx, protocol.OpDescribe, subject)
-	case segments[0] != "subjects" || subject == "":
-		return api.Errorf(api.NoRoute, "The console does not send %s to an external registry.", req.Target)
-	case req.Method == http.MethodGet:
-		return e.requireWithAlias(ctx, protocol.OpDescribe, subject)
-	case req.Method == http.MethodDelete:
-		return e.requireWithAlias(ctx, protocol.OpDelete, subject)
-	case changes:
-		return e.authorizeSchema(ctx, protocol.OpWrite, subject, req.Body)
-	}
-	return e.authorizeSchema(ctx, protocol.OpDescribe, subject, req.Body)
-}
-
-// requireWithAlias also checks the subject to which the registry would redirect the request.
-func (e *externalRegistry) requireWithAlias(ctx context.Context, op protocol.Operation, subject string) error {
-	if err := e.permissions.require(ctx, op, subject); err != nil {
-		return err
-	}
-	config, err := client.Client(e.forward).Config(ctx, subject, false)
-	if err != nil || config.Alias == "" {
-		return err
-	}
-	return e.permissions.require(ctx, op, config.Alias)
-}
-
-// authorizeSchema checks a request that carries a schema. The registry's verdict quotes the references
-// of that schema and of the versions that it is compared with, so the user must be able to read them.
-func (e *externalRegistry) authorizeSchema(
-	ctx context.Context, op protocol.Operation, subject string, body []byte,
-) error {
-	checked, s := client.Client(e.send), api.Schema{Subject: subject}
-	if err := cmp.Or(e.requireWithAlias(ctx, op, subject), json.Unmarshal(body, &s.Content)); err != nil {
-		return err
-	}
-	if _, err := checked.Source(ctx, s); err != nil {
-		return err
-	}
-	versions, err := checked.Versions(ctx, subject, false)
-	if api.CodeOf(err) == api.SubjectNotFound {
-		return nil
-	}
-	config, configErr := checked.Config(ctx, subject, true)
-	if err := cmp.Or(err, configErr); err != nil {
-		return err
-	}
-	if !strings.HasSuffix(string(config.Level), "_TRANSITIVE") {
-		versions = []int32{api.Latest}
-	}
-	for _, version := range versions {
-		if s, err = checked.Version(ctx, subject, version); err != nil {
-			return err
-		}
-		if _, err := checked.Source(ctx, s); err != nil {
-			return err
+	for _, id := range all[:min(len(all), maxCheckedReferrers)] {
+		switch uses, err := client.Client(e.send).UsesOf(ctx, id, subject); {
+		case len(uses) > 0:
+			readable = append(readable, id)
+		case err != nil && api.CodeOf(err) != api.Forbidden && api.CodeOf(err) != api.SchemaNotFound:
+			return nil, err
 		}
 	}
-	return nil
+	return readable, nil
 }
