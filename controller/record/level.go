@@ -86,3 +86,7 @@ func Level(r *Record) int16 {
 	}
 	return MinLevel
 }
+
+// LevelOfLeases is the level of Feature from which a cluster can serve queues through the SQS API and by push, and
+// keep records until its queues have finished them.
+const LevelOfLeases int16 = 7

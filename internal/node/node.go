@@ -45,6 +45,7 @@ type Node struct {
 	metadata   metadataSource
 	controller *controller.Controller // the same as metadata; nil on a broker-only node
 	registry   schemaRegistry
+	sqs        sqsGateway
 	brokerRole
 	accessControl
 }

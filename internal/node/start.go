@@ -194,6 +194,7 @@ func (n *Node) openComponents(context.Context) error {
 		if err := n.openStorage(); err != nil {
 			return err
 		}
+		n.openSQS()
 	}
 	n.openRegistry()
 	n.metadata.Subscribe(n.configs.subscriber(n.store, n.server, n.listeners, n.Logger))

@@ -1,0 +1,17 @@
+package node
+
+import "ottla/internal/sqs/api"
+
+// sqsGateway holds a broker's components of the SQS API.
+type sqsGateway struct {
+	sender api.Sender
+
+	receiver api.Receiver
+
+	directory api.Directory
+}
+
+// openSQS opens the parts of the SQS API that other nodes call. It must run after openShares, and before the
+// metadata does. No goroutine starts until the API is used.
+func (n *Node) openSQS() {
+}

@@ -1,0 +1,61 @@
+// Package api has what the parts of the SQS API share: a call, a queue, SQS's errors, and the headers that carry
+// a message's properties in its record.
+package api
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"strings"
+
+	"ottla/protocol/audit"
+)
+
+// Account is the AWS account id in queue URLs and ARNs. A request may name any account and region.
+const Account = "000000000000"
+
+// Call is one authenticated request.
+type Call struct {
+	Action   string // such as SendMessage
+	User     audit.Client
+	Endpoint string // scheme and host, as the client has addressed this node
+	Region   string // of the request's signature
+}
+
+// QueueURL returns the URL of a queue at the client's endpoint.
+func (c *Call) QueueURL(name string) string { return c.Endpoint + "/" + Account + "/" + name }
+
+// QueueARN returns the ARN of a queue in the client's region.
+func (c *Call) QueueARN(name string) string {
+	return "arn:aws:sqs:" + c.Region + ":" + Account + ":" + name
+}
+
+// QueueName returns the name in the parameter QueueUrl, which may also be the name alone.
+func QueueName(url string) (string, error) {
+	if url = strings.TrimRight(url, "/"); url == "" {
+		return "", Missing("QueueUrl")
+	}
+	return url[strings.LastIndexByte(url, '/')+1:], nil
+}
+
+// Action answers a call. Its response is encoded as JSON.
+type Action func(ctx context.Context, c *Call, body []byte) (response any, err error)
+
+// Empty is the response of an action that returns nothing.
+type Empty struct{}
+
+// NewAction makes an Action of a function that takes the decoded request.
+func NewAction[Request, Response any](f func(context.Context, *Call, *Request) (Response, error)) Action {
+	return func(ctx context.Context, c *Call, body []byte) (any, error) {
+		var request Request
+		err := json.Unmarshal(body, &request)
+		if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && mismatch.Field != "" {
+			return nil, Serialization.Errorf("The parameter %.100s cannot be a JSON %.40s.", mismatch.Field, mismatch.Value)
+		} else if ok {
+			return nil, Serialization.Errorf("The body of the request is not a JSON object.")
+		} else if err != nil && len(body) > 0 {
+			return nil, Serialization.Errorf("The body of the request cannot be decoded: %v.", err)
+		}
+		return f(ctx, c, &request)
+	}
+}
