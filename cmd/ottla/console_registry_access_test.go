@@ -79,6 +79,30 @@ func TestTheConsoleGuardsReferencesInAnExternalRegistry(t *testing.T) {
 	}
 }
 
+func TestTheConsoleGuardsNestedReferencesInAnExternalRegistry(t *testing.T) {
+	t.Parallel()
+	const toPay = `{"schema":"[\"E\"]","references":[{"name":"E","subject":":.:pay-key","version":1}]}`
+	u, n := clerkOfExternalRegistry(t,
+		`POST /subjects/pay-key/versions {"schema":"{\"type\":\"enum\",\"name\":\"E\",\"symbols\":[\"Hidden\"]}"}`,
+		`POST /subjects/orders-key/versions {"schema":"{\"type\":\"enum\",\"name\":\"E\",\"symbols\":[\"A\"]}"}`,
+		`POST /subjects/:.plain:orders-key/versions `+toPay,
+		`POST /subjects/:.shadowed:orders-key/versions `+toPay,
+		`POST /subjects/:.shadowed:orders-value/versions {"schema":"[\"E\",\"int\"]",`+
+			`"references":[{"name":"R","subject":"orders-key","version":1}]}`,
+		`PUT /config/:.shadowed:orders-key {"alias":":.:orders-key"}`)
+
+	u.sees(n, "schemas/check?name=orders-value", `schema=["E"]&references=E=orders-key:1`, 200, "is compatible")
+	for _, denied := range [][3]string{
+		{"orders-value", `schema=["E"]&references=R=:.shadowed:orders-key:1`, "is an alias"},
+		{"orders-value", `schema=["E"]&references=R=:.shadowed:orders-value:1`, "is an alias"},
+		{":.shadowed:orders-value", `schema={"type":"enum","name":"E","symbols":["A"]}`, "is an alias"},
+		{"orders-value", `schema=["E"]&references=E=orders-key:1%0AE=:.plain:orders-key:1`, "on the topic pay"},
+	} {
+		u.sees(n, "schemas/check?name="+denied[0], denied[1], 403, denied[2])
+		u.sees(n, "schemas/new?name="+denied[0], denied[1], 403, denied[2])
+	}
+}
+
 func TestTheConsoleRefusesAnUnknownProtobufMessage(t *testing.T) {
 	t.Parallel()
 	u, n := clerkOfExternalRegistry(t,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"fmt"
 	"net/http"
 	"net/url"
 	"slices"
@@ -11,6 +12,7 @@ import (
 
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
+	"ottla/internal/registry/schema"
 	"ottla/protocol"
 )
 
@@ -65,12 +67,7 @@ func (e *externalRegistry) authorizeSchema(
 	if err := cmp.Or(err, json.Unmarshal(body, &s.Content)); err != nil {
 		return err
 	}
-	for _, reference := range s.References { // Source skips one whose name it has met
-		if err := e.permissions.require(ctx, protocol.OpDescribe, reference.Subject); err != nil {
-			return err
-		}
-	}
-	if _, err := checked.Source(ctx, s); err != nil {
+	if err := e.checkReferences(ctx, s, map[api.SubjectVersion]bool{}); err != nil {
 		return err
 	}
 	versions, err := checked.Versions(ctx, subject, false)
@@ -92,11 +89,48 @@ func (e *externalRegistry) authorizeSchema(
 		if s, err = checked.Version(ctx, subject, version); err != nil {
 			return err
 		}
-		if _, err := checked.Source(ctx, s); err != nil {
+		if err := e.checkReferences(ctx, s, map[api.SubjectVersion]bool{}); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// checkReferences fails unless the user may read every version that s reaches. It follows all references of
+// the same name, because the registry chooses which of them counts.
+func (e *externalRegistry) checkReferences(ctx context.Context, s api.Schema, seen map[api.SubjectVersion]bool) error {
+	for _, reference := range s.References {
+		target := reference.Target(s.Subject)
+		if seen[target] {
+			continue
+		}
+		if seen[target] = true; len(seen) > schema.MaxReferences {
+			return api.Errorf(api.InvalidSchema, "The schema has more than %d references.", schema.MaxReferences)
+		}
+		referenced, err := e.referenced(ctx, target)
+		if err == nil {
+			err = e.checkReferences(ctx, referenced, seen)
+		}
+		if err != nil {
+			return fmt.Errorf("reference %q: %w", reference.Name, err)
+		}
+	}
+	return nil
+}
+
+// referenced returns the target of a reference. A read follows an alias and a reference does not, so the
+// version that an alias shadows cannot be checked.
+func (e *externalRegistry) referenced(ctx context.Context, target api.SubjectVersion) (api.Schema, error) {
+	checked := client.Client(e.send)
+	if config, err := checked.Config(ctx, target.Subject, false); err != nil {
+		return api.Schema{}, err
+	} else if config.Alias != "" {
+		return api.Schema{}, api.Errorf(api.Forbidden, "The console cannot check the permissions for a reference "+
+			"to '%s', which is an alias.", target.Subject)
+	}
+	s, err := checked.Version(ctx, target.Subject, target.Version)
+	s.Subject = api.InContextOf(target.Subject, s.Subject)
+	return s, err
 }
 
 // checkNamesakes guards the first version of a subject, as package rest does: a producer must not escape the
