@@ -7,6 +7,7 @@ type sqsGateway struct {
 	sender api.Sender
 
 	receiver api.Receiver
+	relays   relayTable
 
 	directory api.Directory
 }

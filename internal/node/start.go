@@ -245,7 +245,7 @@ func (n *Node) openHandlers(context.Context) error {
 		o.Shares, o.Nodes.ShareCoordinator = n.shares, n.shareState.coordinator
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
 		o.Storage, o.Nodes.Catalog = n.storage.service, n.storage.catalog.coordinator
-		o.Registry = n.registry.service
+		o.Registry, o.Nodes.Relays = n.registry.service, n.sqs.relays
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
 		o.NewRecordCheck = n.openRecordChecks()
 	}

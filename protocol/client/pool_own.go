@@ -13,12 +13,9 @@ import (
 // error the broker may still have executed it.
 func (p *Pool) CallOwn(ctx context.Context, to protocol.BrokerID, key, version int16, body []byte) ([]byte, error) {
 	began, l := time.Now(), p.link(linkKey{to: to})
-	c, err := p.connection(ctx, l)
+	c, err := p.ConnFor(ctx, to, key, version)
 	if err != nil {
 		return nil, err
-	}
-	if highest, ok := c.Version(key); !ok || highest < version {
-		return nil, fmt.Errorf("broker %d does not support version %d of API key %d", to, version, key)
 	}
 	reply, err := c.Call(ctx, key, version, body)
 	if err == nil {
@@ -27,6 +24,19 @@ func (p *Pool) CallOwn(ctx context.Context, to protocol.BrokerID, key, version i
 		c.End(errUnresponsive)
 	}
 	return reply, err
+}
+
+// ConnFor waits for the connection to a broker, which must support a version of one of ottla's own keys. The
+// connection remains the pool's.
+func (p *Pool) ConnFor(ctx context.Context, to protocol.BrokerID, key, version int16) (*Conn, error) {
+	c, err := p.connection(ctx, p.link(linkKey{to: to}))
+	if err != nil {
+		return nil, err
+	}
+	if highest, ok := c.Version(key); !ok || highest < version {
+		return nil, fmt.Errorf("broker %d does not support version %d of API key %d", to, version, key)
+	}
+	return c, nil
 }
 
 // Connect waits until there is a connection to a broker. A caller that gets an error knows that it has sent nothing.

@@ -35,6 +35,8 @@ type Nodes struct {
 	ShareCoordinator ShareCoordinator
 	// Catalog is nil on a node that is no broker.
 	Catalog Catalog
+	// Relays take the bodies of KeyLease and KeySend, under the same rules as Raft.
+	Relays map[int16]func(from protocol.BrokerID, body []byte) error
 }
 
 // Forwarder decides, on the leader of the metadata quorum, what another node was asked. It never passes the request on: a node that does not lead gives NOT_CONTROLLER.
@@ -64,6 +66,10 @@ func nodeTable() []row {
 			(*Handlers).catalog).when(hasCatalog),
 		direct(peer.KeyRegistry, ours(peer.KeyRegistry), onPeers, forwardFrame, later, open(proved),
 			(*Handlers).registry).when(hasRegistry),
+		direct(peer.KeyLease, ours(peer.KeyLease), onPeers, forwardFrame, now, open(proved),
+			(*Handlers).relay).when(hasNodes),
+		direct(peer.KeySend, ours(peer.KeySend), onPeers, forwardFrame, now, open(proved),
+			(*Handlers).relay).when(hasNodes),
 	}
 }
 

@@ -1,0 +1,74 @@
+package relay
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"ottla/protocol"
+)
+
+const (
+	// partBytes is the size of the parts of a large response. Other messages can pass between them.
+	partBytes = 512 << 10
+	// maxMetadataPause is the last of the doubling pauses with which a call waits for the caller's metadata.
+	maxMetadataPause = 512 * time.Millisecond
+)
+
+var errBehind = errors.New("its metadata is out of date")
+
+// start serves a call. The caller holds mu.
+func (r *Relay) start(id callID, call message) error {
+	if r.ctx.Err() != nil {
+		return errStopping
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, call.timeout)
+	r.incoming[id] = cancel
+	r.running.Go(func() {
+		defer cancel()
+		reply := message{kind: kindRefusal, number: id.number, err: errBehind}
+		if r.awaitMetadata(ctx, call.metadata) {
+			reply.kind = kindReply
+			reply.payload, reply.err = r.o.Handle(ctx, call.payload)
+		}
+		if err := r.reply(ctx, id.broker, reply); err != nil {
+			r.o.Logger.Debug("cannot reply to a broker", "broker", id.broker, "key", r.o.Key, "error", err)
+		}
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		delete(r.incoming, id)
+	})
+	return nil
+}
+
+// awaitMetadata polls, because the metadata's subscribers are not told of every offset.
+func (r *Relay) awaitMetadata(ctx context.Context, offset protocol.Offset) (reached bool) {
+	for pause := time.Millisecond; r.o.MetadataOffset() < offset; pause *= 2 {
+		if pause > maxMetadataPause {
+			return false
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return false
+		}
+	}
+	return true
+}
+
+// reply sends all parts on one connection, so that the last cannot arrive without the others.
+func (r *Relay) reply(ctx context.Context, to protocol.BrokerID, m message) error {
+	if ctx.Err() != nil {
+		return nil // the caller has given up, or will see its connection end
+	}
+	conn, err := r.o.Connect(ctx, to)
+	if err != nil {
+		return err
+	}
+	for ; len(m.payload) > partBytes; m.payload = m.payload[partBytes:] {
+		if err := r.send(ctx, conn, message{kind: kindPart, number: m.number, payload: m.payload[:partBytes]}); err != nil {
+			return err
+		}
+	}
+	return r.send(ctx, conn, m)
+}

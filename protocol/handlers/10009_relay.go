@@ -1,0 +1,27 @@
+package handlers
+
+// Lease (key 10009) and Send (key 10010), version 0: a broker that serves an SQS client calls the leader of a
+// partition. Only nodes of the cluster may use them, because the caller has checked the ACLs. Neither has a
+// response: a reply travels as a request in the other direction. internal/sqs/relay defines the body.
+
+import (
+	"errors"
+
+	"ottla/protocol/server"
+)
+
+var errNoRelay = errors.New("an SQS call was sent to a node without the broker role")
+
+func (h *Handlers) relay(_ *row, c *server.Call) {
+	deliver := h.Nodes.Relays[c.Key]
+	if deliver == nil {
+		c.Close(errNoRelay)
+		return
+	}
+	from, _ := c.Conn.Peer()
+	if err := deliver(from.ID, c.Body); err != nil {
+		c.Close(err)
+		return
+	}
+	c.NoReply()
+}
