@@ -139,12 +139,12 @@ func (c *registryCluster) Losses() int32 {
 
 // CheckWrite applies the gate's rules for the writes of Kafka clients.
 func (c *registryCluster) CheckWrite() error {
-	switch from := c.gate.writesFrom.Load(); {
-	case c.gate.superseded.Load():
+	switch c.gate.checkWrite() {
+	case errReplaced:
 		return api.Errorf(api.NotPermitted, "A recovered cluster has replaced this one.")
-	case !c.gate.open.Load() || from != nil && time.Now().Before(*from):
+	case errWritesHeld:
 		return api.Errorf(api.NoCoordinator, "its coordinator is still starting")
-	case c.gate.backend.Load().member.WriteRefusal() != "":
+	case errSecondCluster:
 		return api.Errorf(api.NotPermitted, "%v", errSecondCluster)
 	}
 	return nil

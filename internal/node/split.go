@@ -23,6 +23,8 @@ const maxRefusedRequest = 64 << 10
 var (
 	errSecondCluster = errors.New("this is a second cluster, which refuses writes; see `ottla cluster health`")
 	errSameClusterID = errors.New("the caller is a node of another cluster with the same configured cluster id")
+	errReplaced      = errors.New("a recovered cluster has replaced this one")
+	errWritesHeld    = errors.New("the node takes no writes yet")
 )
 
 // holdFirstWrites makes the clients' writes wait for d, in which an existing cluster can claim the node.
@@ -30,6 +32,20 @@ func (g *gate) holdFirstWrites(d time.Duration) {
 	if d > 0 {
 		g.writesFrom.Store(new(time.Now().Add(d)))
 	}
+}
+
+// checkWrite applies the gate's rules to a client's write that does not come as a Kafka request. It returns
+// errReplaced, errWritesHeld, errSecondCluster or nil.
+func (g *gate) checkWrite() error {
+	switch open, from := g.open.Load(), g.writesFrom.Load(); {
+	case g.superseded.Load():
+		return errReplaced
+	case !open || from != nil && time.Now().Before(*from):
+		return errWritesHeld
+	case g.backend.Load().member.WriteRefusal() != "":
+		return errSecondCluster
+	}
+	return nil
 }
 
 // admitWrite reports whether a client's call may go on. If not, it has answered the call.

@@ -15,4 +15,5 @@ type sqsGateway struct {
 // openSQS opens the parts of the SQS API that other nodes call. It must run after openShares, and before the
 // metadata does. No goroutine starts until the API is used.
 func (n *Node) openSQS() {
+	n.openSQSSender()
 }

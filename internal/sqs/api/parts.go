@@ -28,7 +28,8 @@ type Sender interface {
 	Send(ctx context.Context, user audit.Client, q *Queue, messages []Outgoing) []Sent
 }
 
-// Outgoing is a message as a record. Its headers include IDHeader and, for a FIFO queue, DeduplicationHeader.
+// Outgoing is a message as a record. Its headers include IDHeader, a UUID in lower case. A FIFO queue
+// deduplicates it if it has DeduplicationHeader.
 type Outgoing struct {
 	Key, Value []byte
 	Headers    []kmsg.Header

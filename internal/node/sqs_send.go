@@ -1,0 +1,112 @@
+package node
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/controller/image"
+	"ottla/internal/sqs/relay"
+	"ottla/internal/sqs/send"
+	"ottla/log"
+	"ottla/log/batch"
+	"ottla/protocol"
+	"ottla/protocol/config"
+	"ottla/protocol/handlers"
+	"ottla/protocol/peer"
+	"ottla/replica"
+)
+
+func (n *Node) openSQSSender() {
+	logs := sendLogs{gate: n.gate, images: n.metadata, replicas: n.replicas, storage: n.storage}
+	var calls *relay.Relay
+	sender := send.New(send.Options{
+		Broker: n.id, Topic: logs.topic, Leader: logs.leader,
+		Call: func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {
+			return calls.Call(ctx, to, request)
+		},
+		// A deduplication id takes less memory than a producer id.
+		MaxBytes: n.budgets.Memory.Requests / 2, MaxDeduplicationIDs: int64(n.budgets.Memory.Producers),
+	})
+	calls = n.openRelay(peer.KeySend, "sqs-send", sender.Serve)
+	n.sqs.sender = sender
+	n.onClose(func(context.Context) error {
+		sender.Close()
+		return nil
+	})
+}
+
+// sendLogs gives the SQS API the partitions that Produce would write to.
+type sendLogs struct {
+	gate     *gate
+	images   imageSource
+	replicas *replica.Manager
+	storage  *tieredStorage
+}
+
+func (l sendLogs) topic(id protocol.TopicID) *image.Topic { return l.images.Image().TopicByID(id) }
+
+func (l sendLogs) leader(id protocol.TopicIDPartition) (send.Log, error) {
+	img := l.images.Image()
+	t := img.TopicByID(id.ID)
+	if err := l.admit(img, t); err != nil {
+		return nil, err
+	}
+	p, err := l.replicas.Leader(id.ID, id.Partition)
+	if err != nil {
+		return nil, err
+	}
+	return &sendLog{Partition: p, logs: l, id: id, topic: t.Name, overrides: img.Config(config.Topic, t.Name)}, nil
+}
+
+func (l sendLogs) admit(img *image.Image, t *image.Topic) error {
+	switch err := l.gate.checkWrite(); {
+	case err == errWritesHeld:
+		return protocol.Errorf(kerr.LeaderNotAvailable, "the partition's leader is still starting")
+	case err != nil:
+		return protocol.Errorf(kerr.PolicyViolation, "%v", err)
+	case t == nil:
+		return kerr.UnknownTopicID
+	case img.IsInternal(t.Name):
+		return protocol.Errorf(kerr.InvalidTopicException, "clients cannot write to the internal topic %s", t.Name)
+	}
+	return handlers.CheckSuperseded(l.storage.service, img, t.Name)
+}
+
+// sendLog implements send.Log for one request.
+type sendLog struct {
+	*replica.Partition
+	logs      sendLogs
+	id        protocol.TopicIDPartition
+	topic     string
+	overrides map[string]string
+}
+
+func (l *sendLog) Append(ctx context.Context, build func() []byte) (base protocol.Offset, err error) {
+	var info log.AppendInfo
+	try := func(c batch.Checker) error {
+		return l.Partition.Append(build(), acksAll, log.AppendOptions{Origin: log.Client, Checker: c}, &info)
+	}
+	awaitRegistry := func(done <-chan struct{}) error {
+		select {
+		case <-done:
+			return nil
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	if config.ChecksSchemas(l.overrides) {
+		err = l.logs.gate.handlers.Load().NewRecordCheck().Append(l.topic, l.overrides, try, awaitRegistry)
+	} else {
+		err = try(nil)
+	}
+	return info.BaseOffset, err
+}
+
+func (l *sendLog) Read(from protocol.Offset, buf []byte) ([]byte, error) {
+	leadership, err := l.logs.replicas.Leadership(l.id.ID, l.id.Partition, l.Offsets().Since)
+	if err != nil {
+		return nil, err
+	}
+	return leadership.Read(from, buf)
+}

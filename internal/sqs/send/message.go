@@ -1,0 +1,96 @@
+package send
+
+import (
+	"bytes"
+	"crypto/sha256"
+	"encoding/binary"
+	"encoding/hex"
+	"fmt"
+
+	"ottla/internal/sqs/api"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+// request holds the messages of one call that go to one partition, in their order.
+type request struct {
+	to       protocol.TopicIDPartition
+	fifo     bool
+	perGroup bool // api.Queue.DeduplicatePerGroup
+	messages []*message
+}
+
+// message is a message with the outcome of its latest attempt.
+type message struct {
+	api.Outgoing
+	api.Sent
+}
+
+func newMessage(o api.Outgoing) *message { return &message{o, api.Sent{Offset: protocol.NoOffset}} }
+
+func fail(messages []*message, err error) {
+	for _, m := range messages {
+		m.Offset, m.OriginalID, m.Err = protocol.NoOffset, "", err
+	}
+}
+
+func (m *message) header(name string) []byte {
+	for _, h := range m.Headers {
+		if h.Key == name {
+			return h.Value
+		}
+	}
+	return nil
+}
+
+func (m *message) hasDeduplicationID() bool { return m.header(api.DeduplicationHeader) != nil }
+
+func sizeOf(messages []*message) (size int) {
+	for _, m := range messages {
+		size += len(m.Key) + len(m.Value)
+		for _, h := range m.Headers {
+			size += len(h.Key) + len(h.Value)
+		}
+	}
+	return size
+}
+
+// batchOf encodes the messages as one record batch.
+func batchOf(messages []*message, timestampMs int64) []byte {
+	b, headers := batch.NewBuilder(), make([]batch.RecordHeader, 0, 16)
+	for _, m := range messages {
+		headers = headers[:0]
+		for _, h := range m.Headers {
+			headers = append(headers, batch.RecordHeader(h))
+		}
+		b.Add(timestampMs, m.Key, m.Value, headers...)
+	}
+	return b.Build(make([]byte, 0, b.Size()))
+}
+
+// fingerprint stands for a deduplication id in its scope.
+type fingerprint [16]byte
+
+func fingerprintOf(scope, deduplicationID []byte) fingerprint {
+	b := binary.AppendUvarint(make([]byte, 0, 272), uint64(len(scope)))
+	sum := sha256.Sum256(append(append(b, scope...), deduplicationID...))
+	return fingerprint(sum[:])
+}
+
+// messageID is a UUID. The zero value stands for an id of any other form, and prints as "".
+type messageID [16]byte
+
+func parseMessageID(text []byte) messageID {
+	id, err := hex.AppendDecode(nil, bytes.ReplaceAll(text, []byte("-"), nil))
+	if err != nil || len(id) != len(messageID{}) {
+		return messageID{}
+	}
+	return messageID(id)
+}
+
+func (id messageID) String() string {
+	if id == (messageID{}) {
+		return ""
+	}
+	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+}
