@@ -35,7 +35,7 @@ is writing to it, or if part of its journal is missing or corrupt. If the comman
 run it again. To rehearse, use --dry-run or a copy of the store.
 
 The store's endpoint and credentials come from --config and the environment, as for ottla serve.
-Users, delegation tokens and password configs are encrypted, and need the old cluster's secret.`
+Users, access keys, tokens and password configs are encrypted, and need the old cluster's secret.`
 
 var errOneRole = errors.New("process.roles names one role, but the restored node is both the first broker and " +
 	"the first controller. Use a broker's settings with process.roles=broker,controller, a controller listener, " +

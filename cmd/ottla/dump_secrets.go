@@ -18,7 +18,7 @@ var listOffsets = map[string]int{
 	"\x00\x00\x03\xf3": 0,  // a chunk of a snapshot
 }
 
-// withoutSecrets returns a record's value for printing: SCRAM credentials and sensitive configs in
+// withoutSecrets returns a record's value for printing: credentials and sensitive configs in
 // the metadata of ottla or Kafka are replaced by asterisks. It goes by the record's content, because
 // a copied file may have any path.
 func withoutSecrets(key, value []byte) []byte {
@@ -50,6 +50,10 @@ func hideSecrets(r *record.Record) bool {
 	if c := r.GetScramCredential(); c != nil {
 		hidden := []byte(config.Hidden)
 		c.Salt, c.StoredKey, c.ServerKey = hidden, hidden, hidden
+		return true
+	}
+	if k := r.GetAccessKey(); k != nil {
+		k.Secret = config.Hidden
 		return true
 	}
 	if c := r.GetConfig(); c != nil && c.Value != nil && config.MayBeSecret(config.Scope(c.ResourceType), c.Name) {

@@ -16,12 +16,12 @@ func newUser() *cobra.Command {
 	var to connection
 	c := &cobra.Command{
 		Use:   "user",
-		Short: "List, create and delete SCRAM users, and change their passwords",
+		Short: "Manage SCRAM users, their passwords, and access keys",
 		Args:  cobra.NoArgs,
 		RunE:  showHelp,
 	}
 	to.flag(c)
-	c.AddCommand(newUserList(&to), newUserCreate(&to), newUserSetPassword(&to), newUserDelete(&to))
+	c.AddCommand(newUserList(&to), newUserCreate(&to), newUserSetPassword(&to), newUserDelete(&to), newUserKey(&to))
 	return c
 }
 
@@ -144,13 +144,13 @@ open until connections.max.reauth.ms makes them log in again.`,
 func newUserDelete(to *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete NAME",
-		Short: "Delete a SCRAM user",
-		Long: `Delete a SCRAM user. The user's ACLs and quotas stay, and connections that have logged in stay open
-until connections.max.reauth.ms makes them log in again.`,
+		Short: "Delete a user's passwords and access keys",
+		Long: `Delete a user's passwords and access keys. The user's ACLs and quotas stay, and Kafka connections
+that have logged in stay open until connections.max.reauth.ms makes them log in again.`,
 		Example: "  ottla user delete alice",
 		Args:    cobra.ExactArgs(1),
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
-			if err := admin.DeleteUser(c.Context(), cl, args[0]); err != nil {
+			if err := warnIfUnconfirmed(c, admin.DeleteUser(c.Context(), cl, args[0])); err != nil {
 				return err
 			}
 			fmt.Fprintln(c.ErrOrStderr(), "deleted user", cell(args[0]))

@@ -70,7 +70,7 @@ func Decide(env Env, v *image.Image, now time.Time, by protocol.Caller, req kmsg
 	case *kmsg.DeleteACLsRequest:
 		return d.deleteACLs(r)
 	case *kmsg.AlterUserSCRAMCredentialsRequest:
-		return d.alterScramCredentials(r)
+		return d.alterCredentials(r)
 	case *kmsg.CreateDelegationTokenRequest:
 		return d.createToken(r)
 	case *kmsg.RenewDelegationTokenRequest:

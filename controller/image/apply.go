@@ -41,13 +41,13 @@ func (i *Image) edit(at protocol.Offset, term protocol.Term) *editor {
 			acls: i.acls,
 		},
 		topics: edit(i.topics), byID: edit(i.byID), alike: edit(i.alike), configs: edit(i.configs),
-		scram: edit(i.scram), tokens: edit(i.tokens),
+		scram: edit(i.scram), tokens: edit(i.tokens), accessKeys: edit(i.accessKeys),
 	}
 }
 
 func (e *editor) end() (*Image, *Delta) {
 	e.next.topics, e.next.byID, e.next.alike, e.next.configs = e.topics.table, e.byID.table, e.alike.table, e.configs.table
-	e.next.scram, e.next.tokens = e.scram.table, e.tokens.table
+	e.next.scram, e.next.tokens, e.next.accessKeys = e.scram.table, e.tokens.table, e.accessKeys.table
 	if e.acls != nil {
 		e.next.acls = e.acls.finish()
 	}
@@ -68,8 +68,10 @@ type editor struct {
 	configs tableEdit[resource, map[string]string]
 	quotas  *quota.Edit // nil: unchanged
 	acls    *aclEdit    // nil: unchanged
-	scram   tableEdit[scramKey, *ScramCredential]
-	tokens  tableEdit[string, *DelegationToken]
+
+	scram      tableEdit[scramKey, *ScramCredential]
+	tokens     tableEdit[string, *DelegationToken]
+	accessKeys tableEdit[string, *AccessKey]
 
 	ownedTopics        map[protocol.TopicID]*Topic // copies (or new ones) that only this editor has
 	deletedTopics      []*Topic                    // as they were in old
@@ -127,6 +129,10 @@ func (e *editor) apply(r *record.Record) {
 		e.setToken(k.DelegationToken)
 	case *record.Record_DelegationTokenRemoval:
 		e.removeToken(k.DelegationTokenRemoval)
+	case *record.Record_AccessKey:
+		e.setAccessKey(k.AccessKey)
+	case *record.Record_AccessKeyRemoval:
+		e.removeAccessKey(k.AccessKeyRemoval)
 	case *record.Record_ProducerIds:
 		e.next.producers = protocol.ProducerID(k.ProducerIds.Next)
 	default:

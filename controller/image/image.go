@@ -36,6 +36,7 @@ type Image struct {
 	acls        *ACLs
 	scram       table[scramKey, *ScramCredential]
 	tokens      table[string, *DelegationToken]
+	accessKeys  table[string, *AccessKey]
 
 	// byName is made by the first reader who wants it: a cache, no state.
 	byName atomic.Pointer[[]*Topic]

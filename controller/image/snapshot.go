@@ -26,7 +26,9 @@ func (i *Image) Snapshot() iter.Seq[*record.Record] {
 				return
 			}
 		}
-		rest := []func() []*record.Record{i.configRecords, i.quotaRecords, i.aclRecords, i.scramRecords, i.tokenRecords}
+		rest := []func() []*record.Record{
+			i.configRecords, i.quotaRecords, i.aclRecords, i.scramRecords, i.tokenRecords, i.accessKeyRecords,
+		}
 		for _, records := range rest {
 			if !each(records()) {
 				return

@@ -53,6 +53,10 @@ func Of(kind proto.Message) *Record {
 		return &Record{Kind: &Record_DelegationToken{k}}
 	case *DelegationTokenRemoval:
 		return &Record{Kind: &Record_DelegationTokenRemoval{k}}
+	case *AccessKey:
+		return &Record{Kind: &Record_AccessKey{k}}
+	case *AccessKeyRemoval:
+		return &Record{Kind: &Record_AccessKeyRemoval{k}}
 	}
 	panic(fmt.Sprintf("record: %T is not a metadata record type", kind))
 }

@@ -26,6 +26,7 @@ func TestLevelIsThatOfTheNewestPart(t *testing.T) {
 			"access_control_entry", "scram_credential", "scram_credential_removal", "delegation_token",
 			"delegation_token_removal", "config", "config",
 		},
+		7: {"access_key", "access_key_removal"},
 	}
 	if !maps.EqualFunc(later, want, slices.Equal) {
 		t.Errorf("later levels: %v", later)

@@ -85,6 +85,8 @@ func every() []*Record {
 		Of(&DelegationTokenRemoval{Id: "token"}),
 		Of(&Config{ResourceType: 32, ResourceName: "readers", Name: "consumer.session.timeout.ms", Value: of("50000")}),
 		Of(&Config{ResourceType: 16, ResourceName: "all", Name: "interval.ms"}),
+		Of(&AccessKey{Id: "key", User: "alice", Secret: "secret", CreatedMs: 1000}),
+		Of(&AccessKeyRemoval{Id: "key"}),
 	}
 }
 

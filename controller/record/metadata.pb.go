@@ -53,6 +53,8 @@ type Record struct {
 	//	*Record_ScramCredentialRemoval
 	//	*Record_DelegationToken
 	//	*Record_DelegationTokenRemoval
+	//	*Record_AccessKey
+	//	*Record_AccessKeyRemoval
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -293,6 +295,24 @@ func (x *Record) GetDelegationTokenRemoval() *DelegationTokenRemoval {
 	return nil
 }
 
+func (x *Record) GetAccessKey() *AccessKey {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_AccessKey); ok {
+			return x.AccessKey
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetAccessKeyRemoval() *AccessKeyRemoval {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_AccessKeyRemoval); ok {
+			return x.AccessKeyRemoval
+		}
+	}
+	return nil
+}
+
 type isRecord_Kind interface {
 	isRecord_Kind()
 }
@@ -385,6 +405,14 @@ type Record_DelegationTokenRemoval struct {
 	DelegationTokenRemoval *DelegationTokenRemoval `protobuf:"bytes,22,opt,name=delegation_token_removal,json=delegationTokenRemoval,proto3,oneof"` // from level 6 on
 }
 
+type Record_AccessKey struct {
+	AccessKey *AccessKey `protobuf:"bytes,23,opt,name=access_key,json=accessKey,proto3,oneof"` // from level 7 on
+}
+
+type Record_AccessKeyRemoval struct {
+	AccessKeyRemoval *AccessKeyRemoval `protobuf:"bytes,24,opt,name=access_key_removal,json=accessKeyRemoval,proto3,oneof"` // from level 7 on
+}
+
 func (*Record_Cluster) isRecord_Kind() {}
 
 func (*Record_ControllerChange) isRecord_Kind() {}
@@ -428,6 +456,10 @@ func (*Record_ScramCredentialRemoval) isRecord_Kind() {}
 func (*Record_DelegationToken) isRecord_Kind() {}
 
 func (*Record_DelegationTokenRemoval) isRecord_Kind() {}
+
+func (*Record_AccessKey) isRecord_Kind() {}
+
+func (*Record_AccessKeyRemoval) isRecord_Kind() {}
 
 // Cluster is the first record of all: the cluster's birth.
 type Cluster struct {
@@ -2170,11 +2202,125 @@ func (x *DelegationTokenRemoval) GetId() string {
 	return ""
 }
 
+// AccessKey creates a key with which clients of the SQS API act as a user. From level 7 on.
+type AccessKey struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	User          string                 `protobuf:"bytes,2,opt,name=user,proto3" json:"user,omitempty"`     // a principal's name, without its type
+	Secret        string                 `protobuf:"bytes,3,opt,name=secret,proto3" json:"secret,omitempty"` // not hashed: verifying a signature takes the secret that made it
+	CreatedMs     int64                  `protobuf:"varint,4,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessKey) Reset() {
+	*x = AccessKey{}
+	mi := &file_metadata_proto_msgTypes[26]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessKey) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessKey) ProtoMessage() {}
+
+func (x *AccessKey) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[26]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessKey.ProtoReflect.Descriptor instead.
+func (*AccessKey) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{26}
+}
+
+func (x *AccessKey) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
+func (x *AccessKey) GetUser() string {
+	if x != nil {
+		return x.User
+	}
+	return ""
+}
+
+func (x *AccessKey) GetSecret() string {
+	if x != nil {
+		return x.Secret
+	}
+	return ""
+}
+
+func (x *AccessKey) GetCreatedMs() int64 {
+	if x != nil {
+		return x.CreatedMs
+	}
+	return 0
+}
+
+// AccessKeyRemoval deletes an access key. From level 7 on.
+type AccessKeyRemoval struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Id            string                 `protobuf:"bytes,1,opt,name=id,proto3" json:"id,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *AccessKeyRemoval) Reset() {
+	*x = AccessKeyRemoval{}
+	mi := &file_metadata_proto_msgTypes[27]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *AccessKeyRemoval) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*AccessKeyRemoval) ProtoMessage() {}
+
+func (x *AccessKeyRemoval) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[27]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use AccessKeyRemoval.ProtoReflect.Descriptor instead.
+func (*AccessKeyRemoval) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{27}
+}
+
+func (x *AccessKeyRemoval) GetId() string {
+	if x != nil {
+		return x.Id
+	}
+	return ""
+}
+
 var File_metadata_proto protoreflect.FileDescriptor
 
 const file_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x0emetadata.proto\x12\x0eottla.metadata\"\xa2\r\n" +
+	"\x0emetadata.proto\x12\x0eottla.metadata\"\xb0\x0e\n" +
 	"\x06Record\x123\n" +
 	"\acluster\x18\x01 \x01(\v2\x17.ottla.metadata.ClusterH\x00R\acluster\x12O\n" +
 	"\x11controller_change\x18\x02 \x01(\v2 .ottla.metadata.ControllerChangeH\x00R\x10controllerChange\x12C\n" +
@@ -2198,7 +2344,10 @@ const file_metadata_proto_rawDesc = "" +
 	"\x10scram_credential\x18\x13 \x01(\v2\x1f.ottla.metadata.ScramCredentialH\x00R\x0fscramCredential\x12b\n" +
 	"\x18scram_credential_removal\x18\x14 \x01(\v2&.ottla.metadata.ScramCredentialRemovalH\x00R\x16scramCredentialRemoval\x12L\n" +
 	"\x10delegation_token\x18\x15 \x01(\v2\x1f.ottla.metadata.DelegationTokenH\x00R\x0fdelegationToken\x12b\n" +
-	"\x18delegation_token_removal\x18\x16 \x01(\v2&.ottla.metadata.DelegationTokenRemovalH\x00R\x16delegationTokenRemovalB\x06\n" +
+	"\x18delegation_token_removal\x18\x16 \x01(\v2&.ottla.metadata.DelegationTokenRemovalH\x00R\x16delegationTokenRemoval\x12:\n" +
+	"\n" +
+	"access_key\x18\x17 \x01(\v2\x19.ottla.metadata.AccessKeyH\x00R\taccessKey\x12P\n" +
+	"\x12access_key_removal\x18\x18 \x01(\v2 .ottla.metadata.AccessKeyRemovalH\x00R\x10accessKeyRemovalB\x06\n" +
 	"\x04kind\"\x19\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"+\n" +
@@ -2343,6 +2492,14 @@ const file_metadata_proto_rawDesc = "" +
 	"\x10max_timestamp_ms\x18\x06 \x01(\x03R\x0emaxTimestampMs\x12.\n" +
 	"\x13expiry_timestamp_ms\x18\a \x01(\x03R\x11expiryTimestampMs\"(\n" +
 	"\x16DelegationTokenRemoval\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\"f\n" +
+	"\tAccessKey\x12\x0e\n" +
+	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
+	"\x04user\x18\x02 \x01(\tR\x04user\x12\x16\n" +
+	"\x06secret\x18\x03 \x01(\tR\x06secret\x12\x1d\n" +
+	"\n" +
+	"created_ms\x18\x04 \x01(\x03R\tcreatedMs\"\"\n" +
+	"\x10AccessKeyRemoval\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02idB\x19Z\x17ottla/controller/recordb\x06proto3"
 
 var (
@@ -2357,7 +2514,7 @@ func file_metadata_proto_rawDescGZIP() []byte {
 	return file_metadata_proto_rawDescData
 }
 
-var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 26)
+var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
 var file_metadata_proto_goTypes = []any{
 	(*Record)(nil),                   // 0: ottla.metadata.Record
 	(*Cluster)(nil),                  // 1: ottla.metadata.Cluster
@@ -2385,6 +2542,8 @@ var file_metadata_proto_goTypes = []any{
 	(*ScramCredentialRemoval)(nil),   // 23: ottla.metadata.ScramCredentialRemoval
 	(*DelegationToken)(nil),          // 24: ottla.metadata.DelegationToken
 	(*DelegationTokenRemoval)(nil),   // 25: ottla.metadata.DelegationTokenRemoval
+	(*AccessKey)(nil),                // 26: ottla.metadata.AccessKey
+	(*AccessKeyRemoval)(nil),         // 27: ottla.metadata.AccessKeyRemoval
 }
 var file_metadata_proto_depIdxs = []int32{
 	1,  // 0: ottla.metadata.Record.cluster:type_name -> ottla.metadata.Cluster
@@ -2409,21 +2568,23 @@ var file_metadata_proto_depIdxs = []int32{
 	23, // 19: ottla.metadata.Record.scram_credential_removal:type_name -> ottla.metadata.ScramCredentialRemoval
 	24, // 20: ottla.metadata.Record.delegation_token:type_name -> ottla.metadata.DelegationToken
 	25, // 21: ottla.metadata.Record.delegation_token_removal:type_name -> ottla.metadata.DelegationTokenRemoval
-	5,  // 22: ottla.metadata.BrokerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
-	6,  // 23: ottla.metadata.BrokerRegistration.features:type_name -> ottla.metadata.FeatureRange
-	12, // 24: ottla.metadata.PartitionChange.isr:type_name -> ottla.metadata.BrokerList
-	12, // 25: ottla.metadata.PartitionChange.replicas:type_name -> ottla.metadata.BrokerList
-	12, // 26: ottla.metadata.PartitionChange.elr:type_name -> ottla.metadata.BrokerList
-	12, // 27: ottla.metadata.PartitionChange.last_known_elr:type_name -> ottla.metadata.BrokerList
-	12, // 28: ottla.metadata.PartitionChange.adding:type_name -> ottla.metadata.BrokerList
-	12, // 29: ottla.metadata.PartitionChange.removing:type_name -> ottla.metadata.BrokerList
-	5,  // 30: ottla.metadata.ControllerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
-	6,  // 31: ottla.metadata.ControllerRegistration.features:type_name -> ottla.metadata.FeatureRange
-	32, // [32:32] is the sub-list for method output_type
-	32, // [32:32] is the sub-list for method input_type
-	32, // [32:32] is the sub-list for extension type_name
-	32, // [32:32] is the sub-list for extension extendee
-	0,  // [0:32] is the sub-list for field type_name
+	26, // 22: ottla.metadata.Record.access_key:type_name -> ottla.metadata.AccessKey
+	27, // 23: ottla.metadata.Record.access_key_removal:type_name -> ottla.metadata.AccessKeyRemoval
+	5,  // 24: ottla.metadata.BrokerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
+	6,  // 25: ottla.metadata.BrokerRegistration.features:type_name -> ottla.metadata.FeatureRange
+	12, // 26: ottla.metadata.PartitionChange.isr:type_name -> ottla.metadata.BrokerList
+	12, // 27: ottla.metadata.PartitionChange.replicas:type_name -> ottla.metadata.BrokerList
+	12, // 28: ottla.metadata.PartitionChange.elr:type_name -> ottla.metadata.BrokerList
+	12, // 29: ottla.metadata.PartitionChange.last_known_elr:type_name -> ottla.metadata.BrokerList
+	12, // 30: ottla.metadata.PartitionChange.adding:type_name -> ottla.metadata.BrokerList
+	12, // 31: ottla.metadata.PartitionChange.removing:type_name -> ottla.metadata.BrokerList
+	5,  // 32: ottla.metadata.ControllerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
+	6,  // 33: ottla.metadata.ControllerRegistration.features:type_name -> ottla.metadata.FeatureRange
+	34, // [34:34] is the sub-list for method output_type
+	34, // [34:34] is the sub-list for method input_type
+	34, // [34:34] is the sub-list for extension type_name
+	34, // [34:34] is the sub-list for extension extendee
+	0,  // [0:34] is the sub-list for field type_name
 }
 
 func init() { file_metadata_proto_init() }
@@ -2454,6 +2615,8 @@ func file_metadata_proto_init() {
 		(*Record_ScramCredentialRemoval)(nil),
 		(*Record_DelegationToken)(nil),
 		(*Record_DelegationTokenRemoval)(nil),
+		(*Record_AccessKey)(nil),
+		(*Record_AccessKeyRemoval)(nil),
 	}
 	file_metadata_proto_msgTypes[4].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[11].OneofWrappers = []any{}
@@ -2465,7 +2628,7 @@ func file_metadata_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_proto_rawDesc), len(file_metadata_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   26,
+			NumMessages:   28,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

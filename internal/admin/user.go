@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/accesskey"
 )
 
 // scramIterations is what Kafka's own tools choose.
@@ -53,13 +55,8 @@ func Credentials(ctx context.Context, cl *kgo.Client, name string) ([]kadm.CredI
 	return u.CredInfos, Cannot("describe user "+name, u.Err, u.ErrMessage)
 }
 
-// existingCredentials is Credentials for an operation that needs the user to exist.
-func existingCredentials(ctx context.Context, cl *kgo.Client, operation, name string) ([]kadm.CredInfo, error) {
-	credentials, err := Credentials(ctx, cl, name)
-	if err == nil && len(credentials) == 0 {
-		err = fmt.Errorf(`cannot %s %s: the user does not exist; "ottla user list" shows the users`, operation, name)
-	}
-	return credentials, err
+func errNoUser(operation, name string) error {
+	return fmt.Errorf(`cannot %s %s: the user does not exist; "ottla user list" shows the users`, operation, name)
 }
 
 // CreateUser creates a user that does not exist yet. inForce reports that the password works for at
@@ -81,9 +78,12 @@ func CreateUser(ctx context.Context, cl *kgo.Client, name, password string,
 
 // SetPassword changes the password for all mechanisms of a user. inForce is as for CreateUser.
 func SetPassword(ctx context.Context, cl *kgo.Client, name, password string) (inForce bool, _ error) {
-	credentials, err := existingCredentials(ctx, cl, "change the password of", name)
+	credentials, err := Credentials(ctx, cl, name)
 	if err != nil {
 		return false, err
+	}
+	if len(credentials) == 0 {
+		return false, errNoUser("change the password of", name)
 	}
 	return storePassword(ctx, cl, name, password, credentials)
 }
@@ -104,12 +104,31 @@ func storePassword(ctx context.Context, cl *kgo.Client, name, password string,
 	return inForce, nil
 }
 
-// DeleteUser deletes all credentials of a user. Its ACLs and quotas stay.
+// DeleteUser deletes the access keys and passwords of a user. Its ACLs and quotas stay. The user is also deleted
+// after ErrUnconfirmed.
 func DeleteUser(ctx context.Context, cl *kgo.Client, name string) error {
-	credentials, err := existingCredentials(ctx, cl, "delete user", name)
+	credentials, err := Credentials(ctx, cl, name)
 	if err != nil {
 		return err
 	}
+	keys, err := ListAccessKeys(ctx, cl, accesskey.Filter{User: name})
+	switch {
+	case err != nil && !errors.Is(err, errNoAccessKeys):
+		return err
+	case len(keys)+len(credentials) == 0:
+		return errNoUser("delete user", name)
+	case len(keys) == 0:
+		return deletePasswords(ctx, cl, name, credentials)
+	}
+	// The keys go first: a user who deletes itself still needs its password to ask the other brokers.
+	err = changeAccessKeys(ctx, cl, "delete the access keys of "+name, accesskey.Change{User: name, Delete: true})
+	if err != nil && !errors.Is(err, ErrUnconfirmed) {
+		return err
+	}
+	return cmp.Or(deletePasswords(ctx, cl, name, credentials), err)
+}
+
+func deletePasswords(ctx context.Context, cl *kgo.Client, name string, credentials []kadm.CredInfo) error {
 	for _, info := range credentials {
 		deletion := []kadm.DeleteSCRAM{{User: name, Mechanism: info.Mechanism}}
 		altered, err := kadm.NewClient(cl).AlterUserSCRAMs(ctx, deletion, nil)

@@ -89,8 +89,8 @@ func deleteUser(r *request) error {
 	name := protocol.Printable(r.arg("name"))
 	question := confirmation{
 		Section: "users", Title: "Delete user " + name + "?", Button: "Delete user", Cancel: "/console/users",
-		Text: "The user cannot log in any more. Its ACLs and quotas stay, and so do its open connections " +
-			"until connections.max.reauth.ms makes them log in again.",
+		Text: "The user cannot log in any more, and its access keys are deleted. Its ACLs and quotas stay, and so " +
+			"do its open connections until connections.max.reauth.ms makes them log in again.",
 	}
 	if r.arg("name") == r.caller.Principal.Name {
 		question.Details, question.Type = []string{"You are logged in as this user."}, name

@@ -5,11 +5,14 @@ package handlers
 //
 // Without names it describes every user. A named user without a credential gets RESOURCE_NOT_FOUND,
 // and one that is named twice DUPLICATE_RESOURCE.
+//
+// With ottla's tagged field it lists access keys instead, without their secrets (internal/accesskey).
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/accesskey"
 	"ottla/protocol"
 	"ottla/protocol/sasl"
 )
@@ -26,6 +29,14 @@ func describeUserSCRAMCredentials(r *request, req *kmsg.DescribeUserSCRAMCredent
 				ErrorCode: resp.ErrorCode, ErrorMessage: resp.ErrorMessage,
 			})
 		}
+		return resp
+	}
+	switch filter, found, err := accesskey.Read[accesskey.Filter](&req.UnknownTags); {
+	case err != nil:
+		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
+		return resp
+	case found:
+		accesskey.Write(&resp.UnknownTags, describeAccessKeys(r, filter))
 		return resp
 	}
 	resp.ErrorMessage = new("") // Kafka sends an empty message, not null
@@ -57,4 +68,11 @@ func describeUserSCRAMCredentials(r *request, req *kmsg.DescribeUserSCRAMCredent
 		resp.Results = append(resp.Results, result)
 	}
 	return resp
+}
+
+func describeAccessKeys(r *request, filter accesskey.Filter) (keys []accesskey.Description) {
+	for _, k := range r.Controller.Image().AccessKeys(filter.Matches) {
+		keys = append(keys, accesskey.Description{User: k.User, ID: k.ID, CreatedMs: k.CreatedMs})
+	}
+	return keys
 }

@@ -3,6 +3,8 @@ package handlers
 // AlterUserSCRAMCredentials (key 51), version 0: sets and deletes SCRAM credentials (KIP-554).
 // It needs Alter on the cluster, and the active controller decides. The response has no error of its
 // own, so an error about the whole request is repeated for each user.
+//
+// With ottla's tagged field it creates or deletes access keys instead (internal/accesskey).
 
 import (
 	"bytes"
@@ -11,10 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/accesskey"
 	"ottla/protocol"
 )
 
 func alterUserSCRAMCredentials(r *request, req *kmsg.AlterUserSCRAMCredentialsRequest) kmsg.Response {
+	req.UnknownTags = owned(req.UnknownTags)
 	fail := func(err error) kmsg.Response {
 		var users []string
 		for _, d := range req.Deletions {
@@ -22,6 +26,9 @@ func alterUserSCRAMCredentials(r *request, req *kmsg.AlterUserSCRAMCredentialsRe
 		}
 		for _, u := range req.Upsertions {
 			users = append(users, u.Name)
+		}
+		if change, found, _ := accesskey.Read[accesskey.Change](&req.UnknownTags); found { // even a malformed one
+			users = append(users, change.User)
 		}
 		slices.Sort(users)
 		resp := kmsg.NewPtrAlterUserSCRAMCredentialsResponse()

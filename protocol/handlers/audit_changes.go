@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/accesskey"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 	"ottla/protocol/config"
@@ -218,6 +219,9 @@ func describeCredentialChanges(req *kmsg.AlterUserSCRAMCredentialsRequest, resp 
 	}
 	for _, u := range req.Upsertions {
 		changes[u.Name] = append(changes[u.Name], "set "+mechanisms[u.Mechanism])
+	}
+	if key, found, err := accesskey.Read[accesskey.Change](&req.UnknownTags); found && err == nil {
+		changes[key.User] = append(changes[key.User], key.String())
 	}
 	for _, result := range resp.Results {
 		add(withDetails("alter credentials of user "+result.User, changes[result.User]), result.ErrorCode)

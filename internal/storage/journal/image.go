@@ -40,7 +40,7 @@ type Metadata struct {
 	Generation prefix.Generation
 	Written    time.Time
 	Security   Security
-	// Image lacks the secret records: SCRAM credentials, delegation tokens and passwords.
+	// Image lacks the secret records: SCRAM credentials, access keys, delegation tokens and passwords.
 	Image   *image.Image
 	Secrets int // counts the records that are secret
 
@@ -82,7 +82,7 @@ func isSecret(r *record.Record) bool {
 	if c := r.GetConfig(); c != nil {
 		return config.MayBeSecret(config.Scope(c.ResourceType), c.Name)
 	}
-	return r.GetScramCredential() != nil || r.GetDelegationToken() != nil
+	return r.GetScramCredential() != nil || r.GetDelegationToken() != nil || r.GetAccessKey() != nil
 }
 
 func encodeRecords(records iter.Seq[*record.Record]) []byte {

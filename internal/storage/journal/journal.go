@@ -83,7 +83,7 @@ type Status struct {
 	// Age is the time since the store last had everything that this broker journals, or since Run began.
 	Age time.Duration
 	Err error // of the latest attempt, unless that only waits briefly for a new leadership
-	// OmittedSecrets counts the SCRAM credentials, delegation tokens and passwords that a restore would
+	// OmittedSecrets counts the SCRAM credentials, access keys, delegation tokens and passwords that a restore would
 	// lack, because the cluster has no secret. Only a broker that has uploaded the metadata knows it.
 	OmittedSecrets int
 }

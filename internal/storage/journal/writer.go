@@ -342,7 +342,7 @@ func (j *Journal) noteOmitted(count int) {
 	j.omitted = count
 	j.mu.Unlock()
 	if count > 0 && before == 0 {
-		j.o.Logger.Warn("the cluster has no secret to encrypt SCRAM credentials, delegation tokens and passwords " +
-			"with, so a restore would lack them; set the same OTTLA_SECRET on all nodes")
+		j.o.Logger.Warn("the cluster has no secret to encrypt SCRAM credentials, access keys, delegation tokens " +
+			"and passwords with, so a restore would lack them; set the same OTTLA_SECRET on all nodes")
 	}
 }

@@ -108,7 +108,7 @@ func (p *plan) checkStore(ctx context.Context) error {
 
 // unseal adds the secret records. ACLs are not among them, so a cluster without them admits fewer users.
 func (p *plan) unseal(context.Context) (err error) {
-	const what = "SCRAM credentials, delegation tokens and password configs"
+	const what = "SCRAM credentials, access keys, delegation tokens and password configs"
 	switch m := p.metadata; {
 	case m.Secrets == 0:
 	case !m.Sealed():
