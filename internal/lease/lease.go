@@ -40,8 +40,8 @@ type Demand struct {
 	Duration   time.Duration               // with 0, a record counts as delivered and is ready again at once
 	MaxRecords int
 	MaxBytes   int // of keys, values and headers; the first record may exceed it
-	// KeyRuns lets one call take several consecutive records of a key under key order. No record of that key is
-	// delivered to anyone else while one of them is leased.
+	// KeyRuns lets one call take several consecutive records of a key under key order. No later record of that key
+	// is delivered while one of them is leased. As in SQS, an earlier one whose lease has ended is.
 	KeyRuns bool
 }
 
@@ -60,6 +60,7 @@ type Receipt struct {
 	Partition protocol.TopicIDPartition
 	Offset    protocol.Offset
 	// Incarnation changes when the queue is created again, its offsets are reset, or its log loses records.
+	// It is opaque, and differs between records.
 	Incarnation   int64
 	DeliveryCount int16
 }

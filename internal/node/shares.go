@@ -1,7 +1,10 @@
 package node
 
 import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/controller/image"
+	"ottla/controller/record"
 	"ottla/group/share/delivery"
 	"ottla/group/share/queue"
 	"ottla/protocol"
@@ -13,6 +16,15 @@ const (
 	sessionPartitionsPerSharePartition = 50
 	minSharePartitions                 = 1000
 )
+
+func checkLeaseLevel(level int16) error {
+	if level >= record.LevelOfLeases {
+		return nil
+	}
+	return protocol.Errorf(kerr.UnsupportedVersion,
+		"The SQS API and push need level %d of %s, and the cluster is at level %d. Finalize the upgrade first.",
+		record.LevelOfLeases, record.Feature, level)
+}
 
 // openShares opens the delivery of records to share groups. It must run after openReplicas and
 // openShareState, and before the metadata does.
@@ -33,6 +45,7 @@ func (n *Node) openShares() {
 		},
 		Cluster: cluster.snapshot, States: n.shareState.client, DeadLetters: n.shareState.deadLetters,
 		AuthorizeFilter:      authorizeFilter,
+		CheckLeases:          func() error { return checkLeaseLevel(cluster.snapshot().Feature(record.Feature)) },
 		MaxSessions:          int(configs.values().Int("group.share.max.share.sessions")),
 		MaxSessionPartitions: sessionPartitions,
 		MaxPartitions:        max(sessionPartitions/sessionPartitionsPerSharePartition, minSharePartitions),

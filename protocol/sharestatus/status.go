@@ -77,6 +77,10 @@ type Partition struct {
 	MalformedHeaders int64 `json:"malformed_headers"`
 	LostToRetention  int64 `json:"lost_to_retention"`
 
+	// LeaseIdleMs is how long ago an SQS worker or push last used the partition: 0 while one waits for records,
+	// and nil if none has since the leader loaded it. Such consumers are not members of the group.
+	LeaseIdleMs *int64 `json:"lease_idle_ms,omitempty"`
+
 	// DeadLetterError is why the last dead-letter write failed, or empty if it succeeded.
 	DeadLetterError string `json:"dead_letter_error,omitempty"`
 	// LogError is why some records of the leader's log cannot be read, or empty if none is known to be corrupt

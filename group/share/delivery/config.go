@@ -16,25 +16,32 @@ import (
 type groupConfig struct {
 	version      int64 // kind.Versions.Configs
 	shareVersion int16
+	leasing      bool
 	queue.Settings
 	offsetReset string
 	scanner     func() (*scan.Scanner, error) // parses the filter on first use
 }
 
 // configCache keeps a group's parsed configs until the metadata changes.
-type configCache struct{ cached atomic.Pointer[groupConfig] }
+type configCache struct {
+	cached atomic.Pointer[groupConfig]
+	// leasing says that the partition serves leases, and so needs the scheduler. It is never cleared.
+	leasing atomic.Bool
+}
 
 func (c *configCache) get(cluster kind.Cluster, group string) *groupConfig {
 	version, shareVersion := cluster.Versions().Configs, cluster.Feature(protocol.ShareFeature)
-	if g := c.cached.Load(); g != nil && g.version == version && g.shareVersion == shareVersion {
+	leasing := c.leasing.Load()
+	if g := c.cached.Load(); g != nil && g.version == version && g.shareVersion == shareVersion && g.leasing == leasing {
 		return g
 	}
 	values := cluster.Config(group)
 	g := &groupConfig{
-		version: version, shareVersion: shareVersion, Settings: scan.Settings(values),
+		version: version, shareVersion: shareVersion, leasing: leasing, Settings: scan.Settings(values),
 		offsetReset: values.String("share.auto.offset.reset"),
 	}
 	g.DeadLetters = g.DeadLetters && shareVersion >= protocol.DeadLettersLevel
+	g.LongHolds = g.LongHolds || leasing && !g.Scans()
 	g.scanner = sync.OnceValues(func() (*scan.Scanner, error) { return scan.New(g.Settings) })
 	c.cached.Store(g)
 	return g

@@ -16,6 +16,8 @@ type fetching struct {
 	targets []target
 	ended   bool
 	timer   alarm
+	// onReader says that the attempt runs on the connection's reader, which must not decompress.
+	onReader bool
 	// early is for an answer within milliseconds, which is finer than the alarm's resolution.
 	early *time.Timer
 }
@@ -88,6 +90,10 @@ func (r *request) attempt() {
 		return
 	}
 	s := r.survey()
+	if s.picks && r.onReader { // leases have given a partition the scheduler
+		r.Wake()
+		return
+	}
 	due := r.urgent() || !now.Before(deadline)
 	if s.deliverable && (due || r.enoughBytes()) && r.acquire() {
 		r.acquiredAt.Store(now.UnixNano())
@@ -123,7 +129,7 @@ func (r *request) setAlarm(at time.Time) {
 
 // summary combines the views of a fetch's partitions.
 type summary struct {
-	deliverable, unready, scanning, holdsUp bool
+	deliverable, unready, scanning, holdsUp, picks bool
 }
 
 // survey looks at each partition, and starts to load those that are not in memory.
@@ -150,6 +156,7 @@ func (r *request) survey() (s summary) {
 		}
 		t.examined = !t.view.unready
 		s.deliverable = s.deliverable || t.view.deliverable
+		s.picks = s.picks || t.view.deliverable && t.view.config.Scans()
 		s.unready = s.unready || t.view.unready
 		s.scanning = s.scanning || t.view.scanning
 		s.holdsUp = s.holdsUp || t.view.holdsUp

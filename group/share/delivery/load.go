@@ -3,11 +3,13 @@ package delivery
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/group/share/queue"
+	"ottla/group/share/state"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -21,6 +23,10 @@ func (p *partition) load() {
 	tick := p.m.ticks.Load()
 	epoch, resetOffset := p.log.Offsets().Epoch, protocol.NoOffset
 	stored, err := p.m.o.States.Read(p.ctx, p.key, epoch)
+	stateless := errors.Is(err, kerr.InvalidRequest)
+	if slices.ContainsFunc(stored.Pending, func(r state.Range) bool { return r.Revision != 0 }) {
+		p.configs.leasing.Store(true)
+	}
 	group := p.configs.get(p.m.o.Cluster(), p.key.Group)
 	if err != nil {
 		err = storageError(err)
@@ -38,6 +44,7 @@ func (p *partition) load() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if err != nil || p.err != nil {
+		p.leases.stateless = stateless
 		p.drop(err)
 		return
 	}

@@ -61,6 +61,9 @@ type Options struct {
 	// AuthorizeFilter returns why a group must not apply a filter to a topic; nil allows every filter.
 	AuthorizeFilter func(group, topic, filter string) error
 
+	// CheckLeases returns why the cluster cannot store leases yet; nil allows them.
+	CheckLeases func() error
+
 	MaxSessions          int // group.share.max.share.sessions
 	MaxSessionPartitions int // partitions in all sessions
 	MaxPartitions        int // share partitions in memory

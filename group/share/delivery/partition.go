@@ -48,6 +48,7 @@ type partition struct {
 	warnedAt time.Time // of the last log line about a failed read
 	totals   queue.Totals
 	tiered   tieredReads
+	leases   leaseWaiting
 	storage
 	waiting
 }
@@ -219,7 +220,7 @@ func (p *partition) checkIdle(now time.Time) {
 	if now.Sub(p.confirmedAt) >= idleCheck {
 		p.confirm(now) // its group may have been deleted
 	}
-	if now.Sub(p.usedAt) < idleTimeout || len(p.fetches) > 0 || p.writes > 0 {
+	if now.Sub(p.usedAt) < idleTimeout || len(p.fetches) > 0 || p.leases.waiters.Len() > 0 || p.writes > 0 {
 		return
 	}
 	counts := p.machine.Counts(now.UnixMilli())
@@ -254,4 +255,5 @@ func (p *partition) drop(err error) {
 	}
 	p.answers = nil
 	p.wakeAll()
+	p.leases.wakeAll()
 }

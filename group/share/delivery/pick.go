@@ -32,6 +32,7 @@ func (p *partition) pick(d *demand, result *sharefetch.Result) error {
 	if now := time.Now(); p.refresh(now) {
 		if p.config.Scans() && !d.session.closed.Load() {
 			picked = p.machine.Pick(now.UnixMilli(), request, nil)
+			p.leases.goFirst = p.leases.goFirst || len(picked) > 0
 		}
 		p.settle(now)
 	}

@@ -64,7 +64,9 @@ func (m *Manager) Submit(req *sharefetch.Request, complete func()) sharefetch.Pe
 		if r.sessionConfig().Scans() {
 			r.Wake() // thinning decompresses, which must not hold up the connection's reader
 		} else {
+			r.onReader = true
 			r.attempt()
+			r.onReader = false
 		}
 		return r
 	}

@@ -45,7 +45,7 @@ func (m *Manager) Status(
 		ctx, cancel := context.WithTimeout(m.ctx, statusTimeout)
 		defer cancel()
 		i := inquiry{
-			m: m, group: group, query: q, began: time.Now(), tick: m.ticks.Add(1), woken: make(chan struct{}, 1),
+			m: m, group: group, query: q, began: time.Now(), tick: m.ticks.Add(1), woken: newWakeUp(),
 		}
 		for _, result := range i.started(ctx, results) {
 			id := protocol.TopicIDPartition{ID: result.Topic, Partition: result.Index}
@@ -62,15 +62,7 @@ type inquiry struct {
 	query sharestatus.Query
 	began time.Time
 	tick  uint64
-	woken chan struct{}
-}
-
-// Wake implements purgatory.Waker.
-func (i *inquiry) Wake() {
-	select {
-	case i.woken <- struct{}{}:
-	default:
-	}
+	woken wakeUp
 }
 
 // started fills in the results of the partitions that fail or have no start offset. It starts to load
@@ -136,11 +128,7 @@ func (i *inquiry) answer(ctx context.Context, id protocol.TopicIDPartition) (sha
 func (i *inquiry) await(ctx context.Context, p *partition) error {
 	scanWait := time.NewTimer(time.Until(i.began.Add(statusScanWait)))
 	defer scanWait.Stop()
-	defer func() {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.unstall(i)
-	}()
+	defer p.stopStalling(i.woken)
 	for patient := true; ctx.Err() == nil; {
 		if ready, err := p.readyFor(i, patient); ready || err != nil {
 			return err
@@ -169,7 +157,7 @@ func (p *partition) readyFor(i *inquiry, awaitScan bool) (bool, error) {
 			return true, nil
 		}
 	}
-	p.stall(i)
+	p.stall(i.woken)
 	return false, p.err
 }
 
@@ -220,6 +208,7 @@ func (p *partition) status(q sharestatus.Query) (sharestatus.Partition, error) {
 		s.InFlight, s.DeadLettering, s.Failed = c.InFlight, c.DeadLettering, c.Failed
 		s.DeadLettered, s.MalformedHeaders = p.totals.DeadLettered, p.totals.Malformed
 		s.LostToRetention = p.totals.LostToRetention
+		s.LeaseIdleMs = p.leases.idleMs()
 		if q.ListFinished && isRedrivePosition(p.key.Group) {
 			s.Finished = new(p.finishedRanges())
 		}

@@ -35,17 +35,12 @@ func (p *partition) thin(r *reader, ranges []queue.Acquired) []byte {
 		p.m.copiedBytes.Load() > maxCopiedBytes {
 		return nil
 	}
-	key := batchKey{p, h.BaseOffset, h.CRC}
-	whole := p.m.batches.get(key)
+	key := p.batchKey(h)
+	whole := p.m.batches.find(func(k batchKey) bool { return k == key })
 	if whole == nil {
 		whole = r.Bytes
-		// A batch that is too large for the cache is decompressed for each pick.
-		if len(whole) >= minCachedBatch && len(whole) <= maxCachedBatch {
-			// The reader reuses its bytes, and Recompress returns an uncompressed batch as it is.
-			if plain, err := batch.Recompress(slices.Clone(whole), batch.None, 0, maxCachedBatch); err == nil {
-				whole = plain
-				p.m.batches.put(key, plain)
-			}
+		if len(whole) >= minCachedBatch {
+			whole = p.cacheBatch(r)
 		}
 	}
 	thinned, err := scan.Thin(nil, whole, ranges, maxDecompressed)
@@ -53,6 +48,19 @@ func (p *partition) thin(r *reader, ranges []queue.Acquired) []byte {
 		return nil // the client gets the original, and reports what is wrong with it
 	}
 	return thinned
+}
+
+// cacheBatch returns the reader's batch decompressed, and caches it. A batch that is too large for the
+// cache is returned as it is, and so is decompressed for each use.
+func (p *partition) cacheBatch(r *reader) []byte {
+	if len(r.Bytes) <= maxCachedBatch {
+		// The reader reuses its bytes, and Recompress returns an uncompressed batch as it is.
+		if plain, err := batch.Recompress(slices.Clone(r.Bytes), batch.None, 0, maxCachedBatch); err == nil {
+			p.m.batches.put(p.batchKey(&r.Header), plain)
+			return plain
+		}
+	}
+	return r.Bytes
 }
 
 func copiedBytes(chunks []sharefetch.Chunk) (n int64) {
@@ -64,12 +72,16 @@ func copiedBytes(chunks []sharefetch.Chunk) (n int64) {
 
 // batchKey identifies a batch. Compaction changes its CRC.
 type batchKey struct {
-	partition *partition
-	base      protocol.Offset
-	crc       uint32
+	partition  *partition
+	base, last protocol.Offset
+	crc        uint32
 }
 
-// batchCache keeps recently thinned batches decompressed, because key order takes the records of one
+func (p *partition) batchKey(h *batch.Header) batchKey {
+	return batchKey{p, h.BaseOffset, h.LastOffset(), h.CRC}
+}
+
+// batchCache keeps recent batches decompressed, because key order and leases take the records of one
 // batch a few at a time.
 type batchCache struct {
 	mu      sync.Mutex
@@ -81,10 +93,10 @@ type cachedBatch struct {
 	bytes []byte // never changed
 }
 
-func (c *batchCache) get(key batchKey) []byte {
+func (c *batchCache) find(match func(batchKey) bool) []byte {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	i := slices.IndexFunc(c.entries, func(e cachedBatch) bool { return e.key == key })
+	i := slices.IndexFunc(c.entries, func(e cachedBatch) bool { return match(e.key) })
 	if i < 0 {
 		return nil
 	}

@@ -136,6 +136,7 @@ func (p *partition) signal() {
 		p.wakeNext()
 		return
 	}
+	p.offerLeases()
 	for _, r := range p.fetches {
 		if !r.heldUp.Load() && p.machine.HoldsUp(r.member) {
 			r.Wake()
@@ -146,7 +147,11 @@ func (p *partition) signal() {
 // wakeNext wakes the oldest fetch that has not seen the latest event. That one calls wakeNext again
 // when it parks or leaves, so one record wakes one fetch and not all.
 func (p *partition) wakeNext() {
-	if p.stale > 0 && p.machine.Deliverable() {
+	fetchWaits := p.stale > 0 && p.machine.Deliverable()
+	if !fetchWaits || p.leases.goFirst {
+		p.offerLeases()
+	}
+	if fetchWaits && p.leases.offer == nil {
 		r := p.fetches[0]
 		p.remove(r)
 		r.Wake()

@@ -1,6 +1,9 @@
 package queue
 
 import (
+	"cmp"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/group/share/state"
@@ -121,7 +124,7 @@ func (m *Machine) acknowledge(first, last protocol.Offset, ackType int8) {
 			m.renew(s)
 			m.totals.Renewed += int64(s.size())
 			return
-		case ackType == Accept:
+		case ackType == Accept || s.accepted:
 			r.State = state.Acknowledged
 		case ackType == Reject:
 			r = m.failure(s, state.Rejected)
@@ -208,20 +211,32 @@ func (m *Machine) expireLocks() {
 // they have reached the delivery limit.
 func (m *Machine) takeBack(match func(*span) bool) {
 	var ended []*span
-	for _, s := range m.spans.list {
-		if s.state == state.Acquired && !s.pending && match(s) {
+	for _, s := range m.spans.held {
+		if !s.pending && match(s) {
 			ended = append(ended, s)
 		}
 	}
+	slices.SortFunc(ended, func(a, b *span) int { return cmp.Compare(a.first, b.first) })
 	for _, s := range ended {
-		if m.settings.exhausted(s.count) && !s.gone {
-			m.propose(s, change{Range: m.failure(s, state.DeliveryLimit)})
-			continue
+		if !m.retire(s) {
+			r := m.revise(s, s.to(state.Available))
+			m.note(r, 0)
+			m.apply(r)
 		}
-		r := s.to(state.Available)
-		m.note(r, 0)
-		m.apply(r)
 	}
+}
+
+// retire disposes of records whose lock has ended if that was their last delivery, and reports whether it was.
+func (m *Machine) retire(s *span) bool {
+	switch {
+	case s.accepted:
+		m.finishAccepted(s)
+	case m.settings.exhausted(s.count) && !s.gone:
+		m.propose(s, change{Range: m.failure(s, state.DeliveryLimit)})
+	default:
+		return false
+	}
+	return true
 }
 
 // expire drops or dead-letters an idle record whose TTL has run out. It returns false if too many
@@ -258,6 +273,9 @@ func (m *Machine) extendExpired(o protocol.Offset) bool {
 		return false
 	}
 	s := m.spans.at(o - 1)
+	if s == nil || s.accepted { // a purge or a receipt has overtaken the change
+		return false
+	}
 	c.Last, s.last, s.unitLast = o, o, o
 	m.spans.archiving++
 	return true

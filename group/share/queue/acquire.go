@@ -16,7 +16,7 @@ func (m *Machine) NextOffset() (protocol.Offset, bool) {
 	}
 	spare := m.spans.locked < m.settings.MaxLocks
 	at := m.start
-	for _, s := range m.spans.list {
+	for s := range m.spans.allFrom(0) {
 		if at < s.first && spare {
 			if at = m.nextUnfinished(at); at < s.first {
 				return at, at < m.logEnd
@@ -156,7 +156,7 @@ func (m *Machine) acquireUnit(a *acquisition, last protocol.Offset) {
 
 // throttled reports whether a range has an idle record that has used up half of its deliveries.
 func (m *Machine) throttled(first, last protocol.Offset) bool {
-	for _, s := range m.spans.list[m.spans.search(first):] {
+	for s := range m.spans.allFrom(first) {
 		if s.first > last {
 			break
 		}

@@ -9,6 +9,8 @@ const (
 	MinEntries = 512
 	// DefaultBudget suits a node. An entry takes 100 to 200 bytes.
 	DefaultBudget = 1_000_000
+	// maxLeases is the most leases of one share partition.
+	maxLeases = 120_000
 )
 
 // Budget divides a number of entries among the share partitions of a node. Partitions that need more
@@ -17,6 +19,7 @@ type Budget struct {
 	total   int64
 	granted atomic.Int64
 	holders atomic.Int64
+	leases  atomic.Int64
 
 	// Limits of one partition. Tests lower them.
 	minEntries, maxEntries int
@@ -36,6 +39,21 @@ type grant struct {
 	budget  *Budget
 	entries int64
 	holding bool
+	leases  int
+}
+
+func (g *grant) setLeases(n int) {
+	if n != g.leases {
+		g.budget.leases.Add(int64(n - g.leases))
+		g.leases = n
+	}
+}
+
+// leaseLimit returns how many leases the partition may have. A lease takes the memory of about two
+// entries, so a node has half as many.
+func (g *grant) leaseLimit() int {
+	b := g.budget
+	return min(max(g.leases+int(b.total/2-b.leases.Load()), b.minEntries), maxLeases)
 }
 
 // adjust moves the grant toward its fair share, or returns it if it is not needed. It returns the

@@ -9,11 +9,9 @@ import (
 // ready, delayed and blocked is as it was when they were last read.
 func (m *Machine) Counts(now int64) Counts {
 	m.Tick(now)
-	c := Counts{StartOffset: m.start, InFlight: int64(m.spans.locked), DeadLettering: int64(m.spans.archiving)}
-	end := max(m.logEnd, m.end)
-	if n := len(m.spans.list); n > 0 {
-		end = max(end, m.spans.list[n-1].last+1)
-	}
+	c := Counts{StartOffset: m.start, InFlight: int64(m.spans.locked + m.spans.leased)}
+	c.DeadLettering = int64(m.spans.archiving)
+	end := max(m.logEnd, m.end, m.spans.end())
 	c.Lag = m.unfinished(m.start, end)
 	waiting := c.Lag - c.InFlight - c.DeadLettering
 	s := m.scheduler
@@ -22,7 +20,11 @@ func (m *Machine) Counts(now int64) Counts {
 		return c
 	}
 	c.Unscanned = m.unfinished(s.scanned, end)
-	for _, sp := range m.spans.list {
+	from := s.scanned
+	if m.settings.blocks() { // only then do records stay failed
+		from = m.start
+	}
+	for sp := range m.spans.allFrom(from) {
 		if sp.failed() {
 			c.Failed += int64(sp.size())
 		}
@@ -58,7 +60,7 @@ func (m *Machine) Explain(now int64, offset protocol.Offset, e *Entry) Explanati
 		x.DeliveryCount = sp.count
 	}
 	switch {
-	case m.isFinished(offset):
+	case m.isFinished(offset), sp != nil && sp.accepted && sp.pending:
 		x.Reason = ReasonFinished
 	case sp != nil && sp.state == state.Acquired:
 		x.Reason, x.Member, x.UntilMs = ReasonInFlight, sp.member, sp.untilMs
@@ -116,7 +118,7 @@ func (s *scheduler) explain(x *Explanation, sp *span, e *Entry) {
 		x.Reason, x.UntilMs = ReasonDelayed, r.due
 	case spilled: // it may or may not be the head of its key
 		x.Reason = ReasonNotLoaded
-	case m.spans.locked >= m.settings.MaxLocks || sp.fresh() && s.pinned() >= s.pinnedLimit():
+	case m.spareLocks() <= 0 || sp.fresh() && s.pinned() >= s.pinnedLimit():
 		x.Reason = ReasonLockLimit
 	default:
 		x.Reason = ReasonReady

@@ -20,8 +20,17 @@ func (m *Machine) Finish(now int64, from, to protocol.Offset) (uint64, error) {
 		return 0, nil
 	}
 	archived := state.Range{First: from, Last: to - 1, State: state.Archived}
-	m.outbox.changes, m.outbox.flushAt = append(m.outbox.changes, change{Range: archived}), 0
+	m.outbox.changes, m.outbox.flushAt = append(m.outbox.changes, change{Range: archived, anywhere: true}), 0
 	return m.outbox.writes + 1, nil
+}
+
+// Purge finishes every record below the log's end, whatever its state. It returns the ID of the Write
+// that does so. There always is one, because what is finished in memory may not be stored yet.
+func (m *Machine) Purge(now int64) uint64 {
+	m.Tick(now)
+	all := state.Range{Last: max(m.logEnd, m.spans.end()) - 1, State: state.Archived}
+	m.outbox.changes, m.outbox.flushAt = append(m.outbox.changes, change{Range: all, anywhere: true}), 0
+	return m.outbox.writes + 1
 }
 
 // Finished yields the first and last offset of each run of finished offsets after the start offset.

@@ -20,6 +20,8 @@ type Machine struct {
 	finished *state.OffsetSet
 	spans    spans
 
+	incarnation int64 // state.Stored.Incarnation
+
 	lockCheckAt int64 // no lock expires earlier
 	outbox      outbox
 	letters     []state.Range // durably Archiving, and not yet taken
@@ -38,6 +40,7 @@ type Machine struct {
 func New(stored state.Stored, resetOffset protocol.Offset, settings Settings, budget *Budget) *Machine {
 	m := &Machine{start: stored.StartOffset, finished: stored.Finished, lockCheckAt: Never, grant: grant{budget: budget}}
 	m.outbox = outbox{storedStart: stored.StartOffset, flushAt: Never}
+	m.incarnation = stored.Incarnation
 	if m.start == protocol.NoOffset {
 		m.start, m.outbox.flushAt = resetOffset, 0
 	}
@@ -51,9 +54,7 @@ func New(stored state.Stored, resetOffset protocol.Offset, settings Settings, bu
 		if r.First = max(r.First, m.start); r.First > r.Last {
 			continue
 		}
-		s := newSpan(r.First, r.Last)
-		s.state, s.count, s.untilMs = r.State, r.DeliveryCount, r.RetryAtMs
-		m.spans.insert(s)
+		m.restore(r)
 		m.end = max(m.end, r.Last+1)
 		if r.State == state.Archiving {
 			if r.Cause == state.NoCause {
@@ -66,8 +67,22 @@ func New(stored state.Stored, resetOffset protocol.Offset, settings Settings, bu
 	return m
 }
 
+// restore makes the spans of a stored range.
+func (m *Machine) restore(r state.Range) {
+	s := newSpan(r.First, r.Last)
+	s.state, s.count, s.untilMs = r.State, r.DeliveryCount, r.RetryAtMs
+	s.revision, s.firstLeasedMs, s.accepted = r.Revision, r.FirstLeasedMs, r.Lease == state.LeasedAccepted
+	m.spans.insert(s)
+	for o := r.First; o <= r.Last && r.Lease != state.NotLeased; o++ {
+		m.spans.setLease(m.spans.cut(o, o), r.RetryAtMs, false)
+	}
+}
+
 // Close returns the machine's part of the budget. The machine must not be used afterwards.
-func (m *Machine) Close() { m.grant.adjust(false) }
+func (m *Machine) Close() {
+	m.grant.adjust(false)
+	m.grant.setLeases(0)
+}
 
 // Configure applies settings. It is cheap when they have not changed. A change to a queue feature
 // makes the machine scan all unfinished records again.
@@ -86,7 +101,7 @@ func (m *Machine) Configure(now int64, settings Settings) {
 		}
 	}
 	if !settings.blocks() {
-		for _, s := range m.spans.list {
+		for s := range m.spans.allFrom(0) {
 			if s.failed() && !s.pending {
 				m.giveUp(s)
 			}
@@ -121,6 +136,7 @@ func (m *Machine) Tick(now int64) {
 		m.expireLocks()
 	}
 	if m.scheduler != nil {
+		m.expireLeases()
 		m.scheduler.tick()
 	}
 }
@@ -129,7 +145,7 @@ func (m *Machine) Tick(now int64) {
 func (m *Machine) Deadline() int64 {
 	at := min(m.lockCheckAt, m.outbox.flushAt)
 	if m.scheduler != nil {
-		at = min(at, m.scheduler.deadline())
+		at = min(at, m.scheduler.deadline(), m.spans.leaseEnds.next())
 	}
 	return at
 }
@@ -137,7 +153,7 @@ func (m *Machine) Deadline() int64 {
 // Deliverable reports whether a fetch is worth trying.
 func (m *Machine) Deliverable() bool {
 	if m.scheduler != nil {
-		return m.scheduler.candidate(m.scheduler.bestColdRank()) != nil
+		return m.spareLocks() > 0 && m.scheduler.candidate(m.scheduler.bestColdRank()) != nil
 	}
 	_, ok := m.NextOffset()
 	return ok

@@ -204,14 +204,14 @@ func (w *world) checkStructure() {
 	m := w.m
 	var tally spans
 	next := m.start
-	for _, s := range m.spans.list {
+	for s := range m.spans.allFrom(0) {
 		if s.first < next || s.last < s.first || m.finished.Count(s.first, s.last) > 0 {
 			w.fatalf("span %+v overlaps", *s)
 		}
-		tally.tally(s.state, s.size())
+		tally.tally(s, s.size())
 		next = s.last + 1
 	}
-	if tally.locked != m.spans.locked || tally.archiving != m.spans.archiving {
+	if tally.leased != m.spans.leased || tally.locked != m.spans.locked || tally.archiving != m.spans.archiving {
 		w.fatalf("the spans hold %+v, but are counted as %+v", tally, m.spans)
 	}
 	c := m.Counts(w.now)

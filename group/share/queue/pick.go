@@ -15,13 +15,9 @@ func (m *Machine) Pick(now int64, r Request, dst []Acquired) []Acquired {
 	if s == nil {
 		return dst
 	}
-	if m.settings.Priority && s.catchUpTo == protocol.NoOffset {
-		s.catchUpTo = m.logEnd
-	}
+	s.beginPick()
 	offsets := s.choose(r)
-	if len(offsets) > 0 || s.scanned >= s.catchUpTo {
-		s.catchUpTo = protocol.NoOffset
-	}
+	s.endPick(len(offsets))
 	slices.Sort(offsets)
 	for i := 0; i < len(offsets); {
 		first, j := offsets[i], i+1
@@ -42,13 +38,34 @@ func (m *Machine) Pick(now int64, r Request, dst []Acquired) []Acquired {
 	return dst
 }
 
+func (s *scheduler) beginPick() {
+	if s.m.settings.Priority && s.catchUpTo == protocol.NoOffset {
+		s.catchUpTo = s.m.logEnd
+	}
+}
+
+func (s *scheduler) endPick(picked int) {
+	if picked > 0 || s.scanned >= s.catchUpTo {
+		s.catchUpTo = protocol.NoOffset
+	}
+	s.trim()
+}
+
+// spareLocks returns how many more records members may lock.
+func (m *Machine) spareLocks() int {
+	if m.settings.LeasesAreLocks {
+		return m.settings.MaxLocks - m.spans.locked - m.spans.leased
+	}
+	return m.settings.MaxLocks - m.spans.locked
+}
+
 // choose marks the best deliverable records as busy and returns their offsets. As in Acquire, records
 // near the delivery limit travel only with a shrinking part of their own unit.
 func (s *scheduler) choose(r Request) []protocol.Offset {
 	m := s.m
 	var offsets []protocol.Offset
 	var throttled *span
-	allowed, bytes := min(r.MaxRecords, m.settings.MaxLocks-m.spans.locked), 0
+	allowed, bytes := min(r.MaxRecords, m.spareLocks()), 0
 	coldRank := s.bestColdRank()
 	for len(offsets) < allowed {
 		n := s.candidate(coldRank)
@@ -83,7 +100,6 @@ func (s *scheduler) choose(r Request) []protocol.Offset {
 		s.busy++
 		offsets = append(offsets, n.offset)
 	}
-	s.trim()
 	return offsets
 }
 
@@ -91,7 +107,7 @@ func (s *scheduler) choose(r Request) []protocol.Offset {
 // rather than pass over a better cold record, whose rank is coldRank.
 func (s *scheduler) candidate(coldRank int64) *node {
 	m := s.m
-	if !m.outbox.anchored() || m.spans.locked >= m.settings.MaxLocks || s.scanned < min(s.catchUpTo, m.logEnd) {
+	if !m.outbox.anchored() || s.scanned < min(s.catchUpTo, m.logEnd) {
 		return nil
 	}
 	n := s.retries.top()
@@ -129,7 +145,7 @@ func (m *Machine) HoldsUp(member string) bool {
 	if !outOfLocks && !m.settings.KeyOrder {
 		return false
 	}
-	for _, sp := range m.spans.list {
+	for _, sp := range m.spans.held {
 		if !sp.heldBy(member) {
 			continue
 		}
@@ -151,5 +167,5 @@ func (m *Machine) outOfLocks() bool {
 	if s == nil {
 		return m.window() <= 0 && m.end < m.logEnd
 	}
-	return s.ready.len()+s.retries.len() > 0 && (m.spans.locked >= m.settings.MaxLocks || s.pinned() >= s.pinnedLimit())
+	return s.ready.len()+s.retries.len() > 0 && (m.spareLocks() <= 0 || s.pinned() >= s.pinnedLimit())
 }

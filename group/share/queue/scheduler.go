@@ -95,8 +95,9 @@ func (s *scheduler) followerLimit() int {
 func (s *scheduler) searchLimit() int { return max(1, s.limit/16) }
 func (s *scheduler) pinnedLimit() int { return max(s.limit/4, 2*s.m.settings.MaxLocks) }
 
+// pinned leaves out the leases, which have a limit of their own.
 func (s *scheduler) pinned() int {
-	return s.retries.len() + s.backoffs.len() + s.busy + s.m.spans.archiving
+	return s.retries.len() + s.backoffs.len() + max(0, s.busy-s.m.spans.leased) + s.m.spans.archiving
 }
 
 // adjustLimit takes or returns a part of the budget, given that some entries are about to arrive.
@@ -236,7 +237,7 @@ func (s *scheduler) forget(first, last protocol.Offset) {
 	s.trim()
 }
 
-// returned places the records of a range that is no longer locked or failed.
+// returned places the records of a range whose spans have changed.
 func (s *scheduler) returned(first, last protocol.Offset) {
 	for o := first; o <= last; o++ {
 		if n := s.nodes[o]; n != nil {

@@ -33,6 +33,8 @@ type Settings struct {
 	// LongHolds says that a record may stay unfinished for longer than Kafka allows. The group then
 	// needs the scheduler, without which one such record would hold up its partition.
 	LongHolds bool
+	// LeasesAreLocks counts leases toward MaxLocks, for a group that sets that limit itself.
+	LeasesAreLocks bool
 
 	DelayHeaders bool  // ottla.share.delay.enable: records may set their own delay
 	DelayMs      int64 // ottla.share.delay.ms: the delay of all other records; 0 is none
@@ -77,7 +79,7 @@ func (s *Settings) blocks() bool  { return s.KeyOrder && s.BlockOnFailure }
 func (s Settings) scheduling() Settings {
 	s.LockDurationMs, s.DeliveryLimit, s.MaxLocks, s.Renew, s.DeadLetters = 0, 0, 0, false, false
 	s.DropExpired, s.BackoffMs, s.BackoffMaxMs = false, 0, 0
-	s.RecordLimit, s.NoDeliveryLimit = false, false
+	s.RecordLimit, s.NoDeliveryLimit, s.LeasesAreLocks = false, false, false
 	return s
 }
 

@@ -1,6 +1,7 @@
 package queue
 
 import (
+	"iter"
 	"slices"
 	"sort"
 
@@ -24,6 +25,13 @@ type span struct {
 	cause   state.Cause         // of a failed record, if known
 	pending bool                // a change is being stored; nothing else may change the span
 	gone    bool                // there is nothing to deliver again
+
+	leased   bool  // the lock is a lease; the span then has one offset
+	reserved bool  // the lease has not been handed out, and cannot expire yet
+	accepted bool  // by a receipt; the record is finished as soon as it has no holder
+	pos      int32 // counts from 1 in spans.held or spans.leaseEnds; 0 if the span is in neither
+	// These are state.Range's, and 0 for records that have never been leased.
+	revision, firstLeasedMs int64
 }
 
 func newSpan(first, last protocol.Offset) *span {
@@ -43,29 +51,64 @@ func (s *span) idle() bool {
 func (s *span) fresh() bool { return s == nil || s.count == 0 && s.idle() }
 
 func (s *span) heldBy(member string) bool {
-	return s.state == state.Acquired && !s.pending && s.member == member
+	return s.state == state.Acquired && !s.pending && !s.leased && s.member == member
 }
 
-// spans is an ascending list of spans that do not overlap.
+// maxBlock is the number of spans at which a block is split.
+const maxBlock = 512
+
+// spans is an ascending list of spans that do not overlap. They are kept in blocks, so that a change
+// moves few of them however many records are leased.
 type spans struct {
-	list              []*span
-	locked, archiving int // records in the states Acquired and Archiving
+	blocks    [][]*span // none is empty
+	spare     []*span   // the memory of the last block that became empty
+	held      []*span   // those that members have locked, in any order
+	leaseEnds leaseHeap
+
+	locked, leased int // records in the state Acquired: of members, and with a lease
+	archiving      int
 }
 
-// search returns the index of the first span that ends at or after o.
-func (l *spans) search(o protocol.Offset) int {
-	if n := len(l.list); n == 0 || l.list[n-1].last < o {
-		return n
+// end returns the offset after the last span, or 0.
+func (l *spans) end() protocol.Offset {
+	if len(l.blocks) == 0 {
+		return 0
 	}
-	return sort.Search(len(l.list), func(i int) bool { return l.list[i].last >= o })
+	return lastOffset(l.blocks[len(l.blocks)-1]) + 1
+}
+
+func lastOffset(block []*span) protocol.Offset { return block[len(block)-1].last }
+
+// search returns the position of the first span that ends at or after o. If there is none, block is
+// len(l.blocks).
+func (l *spans) search(o protocol.Offset) (block, index int) {
+	if len(l.blocks) == 0 || o >= l.end() {
+		return len(l.blocks), 0
+	}
+	block = sort.Search(len(l.blocks)-1, func(i int) bool { return lastOffset(l.blocks[i]) >= o })
+	b := l.blocks[block]
+	return block, sort.Search(len(b), func(i int) bool { return b[i].last >= o })
 }
 
 // from returns the first span that ends at or after o, or nil.
 func (l *spans) from(o protocol.Offset) *span {
-	if i := l.search(o); i < len(l.list) {
-		return l.list[i]
+	if block, index := l.search(o); block < len(l.blocks) {
+		return l.blocks[block][index]
 	}
 	return nil
+}
+
+// allFrom yields the spans that end at or after o. The caller must not change the list meanwhile.
+func (l *spans) allFrom(o protocol.Offset) iter.Seq[*span] {
+	return func(yield func(*span) bool) {
+		for block, index := l.search(o); block < len(l.blocks); block, index = block+1, 0 {
+			for _, s := range l.blocks[block][index:] {
+				if !yield(s) {
+					return
+				}
+			}
+		}
+	}
 }
 
 // at returns the span that holds o, or nil.
@@ -77,46 +120,96 @@ func (l *spans) at(o protocol.Offset) *span {
 }
 
 func (l *spans) insert(s *span) {
-	l.list = slices.Insert(l.list, l.search(s.first), s)
-	l.tally(s.state, s.size())
+	l.track(s)
+	if len(l.blocks) == 0 {
+		l.blocks, l.spare = append(l.blocks, append(l.spare, s)), nil
+		return
+	}
+	block, index := l.search(s.first)
+	if block == len(l.blocks) {
+		block--
+		index = len(l.blocks[block])
+	}
+	b := slices.Insert(l.blocks[block], index, s)
+	if len(b) >= maxBlock {
+		l.blocks = slices.Insert(l.blocks, block+1, slices.Clone(b[maxBlock/2:]))
+		b = slices.Clone(b[:maxBlock/2])
+	}
+	l.blocks[block] = b
 }
 
-func (l *spans) tally(st state.DeliveryState, n int) {
-	switch st {
-	case state.Acquired:
+// tally counts n more records in the state of s.
+func (l *spans) tally(s *span, n int) {
+	switch {
+	case s.leased:
+		l.leased += n
+	case s.state == state.Acquired:
 		l.locked += n
-	case state.Archiving:
+	case s.state == state.Archiving:
 		l.archiving += n
 	}
 }
 
-func (l *spans) setState(s *span, st state.DeliveryState) {
-	l.tally(s.state, -s.size())
-	s.state = st
-	l.tally(st, s.size())
+// track enters s in the counter and the index of its state.
+func (l *spans) track(s *span) {
+	l.tally(s, s.size())
+	switch {
+	case s.reserved:
+	case s.leased:
+		l.leaseEnds.add(s)
+	case s.state == state.Acquired:
+		l.held = append(l.held, s)
+		s.pos = int32(len(l.held))
+	}
 }
 
-// split makes sure that no span holds both o-1 and o, and returns the index of the first span at or
-// after o.
-func (l *spans) split(o protocol.Offset) int {
-	i := l.search(o)
-	if i == len(l.list) || l.list[i].first >= o {
-		return i
+func (l *spans) untrack(s *span) {
+	l.tally(s, -s.size())
+	switch {
+	case s.pos == 0:
+	case s.leased:
+		l.leaseEnds.remove(s)
+	default:
+		n := len(l.held) - 1
+		moved := l.held[n]
+		l.held[s.pos-1], moved.pos = moved, s.pos
+		l.held, s.pos = slices.Delete(l.held, n, n+1), 0
 	}
-	upper := *l.list[i]
-	l.list[i].last, upper.first = o-1, o
-	l.list = slices.Insert(l.list, i+1, &upper)
-	return i + 1
+}
+
+// setState also ends a lease.
+func (l *spans) setState(s *span, st state.DeliveryState) {
+	l.untrack(s)
+	s.state, s.leased, s.reserved = st, false, false
+	l.track(s)
+}
+
+func (l *spans) setLease(s *span, untilMs int64, reserved bool) {
+	l.untrack(s)
+	s.state, s.leased, s.reserved, s.untilMs = state.Acquired, true, reserved, untilMs
+	l.track(s)
+}
+
+// split ends s before o, and returns a new span with the rest.
+func (l *spans) split(s *span, o protocol.Offset) *span {
+	upper := *s
+	s.last, upper.first = o-1, o
+	l.tally(s, -upper.size())
+	l.insert(&upper)
+	return &upper
 }
 
 // cut returns the first span within a range, split off from what lies outside, or nil.
 func (l *spans) cut(first, last protocol.Offset) *span {
-	if s := l.from(first); s == nil || s.first > last {
+	s := l.from(first)
+	if s == nil || s.first > last {
 		return nil
 	}
-	s := l.list[l.split(first)]
+	if s.first < first {
+		s = l.split(s, first)
+	}
 	if s.last > last {
-		l.split(last + 1)
+		l.split(s, last+1)
 	}
 	return s
 }
@@ -134,15 +227,16 @@ func (l *spans) each(first, last protocol.Offset, f func(*span)) {
 }
 
 func (l *spans) remove(first, last protocol.Offset) {
-	i := l.split(first)
-	j := l.split(last + 1)
-	for _, s := range l.list[i:j] {
-		l.tally(s.state, -s.size())
-	}
-	if i == 0 && j < len(l.list) {
-		clear(l.list[:j])
-		l.list = l.list[j:]
-	} else {
-		l.list = slices.Delete(l.list, i, j)
-	}
+	l.each(first, last, func(s *span) {
+		l.untrack(s)
+		block, index := l.search(s.first)
+		switch b := l.blocks[block]; {
+		case len(b) == 1:
+			l.blocks, l.spare = slices.Delete(l.blocks, block, block+1), slices.Delete(b, 0, 1)
+		case index == 0:
+			b[0], l.blocks[block] = nil, b[1:]
+		default:
+			l.blocks[block] = slices.Delete(b, index, index+1)
+		}
+	})
 }

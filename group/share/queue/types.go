@@ -9,6 +9,7 @@
 //	NextScan         -> read and decode the log -> Scanned or ScanFailed
 //	Deadline         -> a timer                 -> Tick
 //	Deliverable      -> wake a parked fetch     -> NextOffset and Acquire, or Pick
+//	Leasable         -> wake a lease waiter     -> Reserve, StoreLeases and HandOut
 //
 // DESIGN.md explains how it works.
 package queue

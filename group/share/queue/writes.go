@@ -25,6 +25,8 @@ type change struct {
 	// byMember marks an acknowledgement, which is undone if the write fails. Other changes are retried.
 	byMember bool
 	ackType  int8
+	// anywhere says that the change may finish records that are cold.
+	anywhere bool
 }
 
 // outbox holds what has to be stored: changes, and notes, which have already taken effect in memory.
@@ -32,6 +34,7 @@ type change struct {
 type outbox struct {
 	changes     []change
 	notes       []state.Range
+	leases      []state.Range // notes that a caller waits for, which all go into the next write
 	flushAt     int64
 	storedStart protocol.Offset
 	writes      uint64 // the ID of the latest Write
@@ -44,7 +47,7 @@ func (o *outbox) anchored() bool { return o.storedStart != protocol.NoOffset }
 func (o *outbox) congested() bool { return len(o.notes)+o.notesOut >= maxUnwrittenNotes }
 
 func (m *Machine) propose(s *span, c change) {
-	s.pending = true
+	s.pending, c.Range = true, m.revise(s, c.Range)
 	m.outbox.changes = append(m.outbox.changes, c)
 	m.outbox.flushAt = 0
 }
@@ -74,14 +77,15 @@ func (m *Machine) TakeWrite(now int64) (Write, bool) {
 		return Write{}, false
 	}
 	n := min(len(o.notes), maxNotesPerWrite)
-	w := Write{changes: o.changes, notes: o.notes[:n:n]}
+	w := Write{changes: o.changes, notes: append(o.notes[:n:n], o.leases...)}
+	o.leases = o.leases[:0]
 	if o.changes, o.notes = nil, o.notes[n:]; len(o.notes) == 0 {
 		o.notes, o.flushAt = nil, Never
 	}
-	if len(w.changes)+n == 0 && m.start <= o.storedStart {
+	if len(w.changes)+len(w.notes) == 0 && m.start <= o.storedStart {
 		return Write{}, false
 	}
-	o.notesOut += n
+	o.notesOut += len(w.notes)
 	o.writes++
 	w.ID, w.Update = o.writes, m.update(w)
 	return w, true
@@ -98,8 +102,8 @@ func (m *Machine) update(w Write) state.Update {
 			r.Cause = state.NoCause
 		}
 		switch {
-		case r.State.Finished() && r.First == u.StartOffset:
-			u.StartOffset = m.nextUnfinished(r.Last + 1)
+		case r.State.Finished() && r.First <= u.StartOffset:
+			u.StartOffset = max(u.StartOffset, m.nextUnfinished(r.Last+1))
 		case r.State.Finished() && n >= 0 && u.Ranges[n].State == r.State && u.Ranges[n].Last+1 == r.First:
 			u.Ranges[n].Last = r.Last
 		default:
@@ -126,7 +130,10 @@ func (m *Machine) Written(now int64, w Write, err error) {
 	}
 	o.storedStart = max(o.storedStart, w.Update.StartOffset)
 	for _, c := range w.changes {
-		m.apply(c.Range)
+		cold := c.anywhere && m.scheduler != nil && (c.First < c.Last || m.scheduler.nodes[c.First] == nil)
+		if m.apply(c.Range); cold {
+			m.scheduler.recheck(c.First, c.Last)
+		}
 		switch n := int64(c.Last - c.First + 1); c.ackType {
 		case Accept:
 			m.totals.Accepted += n
@@ -167,16 +174,18 @@ func (m *Machine) apply(r state.Range) {
 		m.spans.setState(s, r.State)
 		s.member, s.pending, s.untilMs, s.cause = "", false, r.RetryAtMs, r.Cause
 		switch {
+		case s.accepted:
+			m.finishAccepted(s)
 		case r.State == state.Archiving:
+			letter := r
+			letter.First, letter.Last = s.first, s.last
+			m.letters = append(m.letters, letter)
 		case s.failed() && (s.gone || !m.settings.blocks()):
 			m.giveUp(s)
 		case s.gone:
 			m.archive(s.first, s.last)
 		}
 	})
-	if r.State == state.Archiving {
-		m.letters = append(m.letters, r)
-	}
 	switch {
 	case m.scheduler == nil:
 	case r.State == state.Archiving:

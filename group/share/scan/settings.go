@@ -44,6 +44,7 @@ func Settings(v config.Values) queue.Settings {
 
 		Filter: v.String("ottla.share.filter"),
 	}
+	_, s.LeasesAreLocks = v.Override["share.partition.max.record.locks"]
 	if config.IsQueue(v.Override) {
 		s.RecordLimit, s.NoDeliveryLimit = true, limit > math.MaxInt16
 		s.LongHolds = s.LockDurationMs > v.Int("group.share.max.record.lock.duration.ms") ||

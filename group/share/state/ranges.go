@@ -19,7 +19,15 @@ const (
 // valid reports whether r may be stored.
 func (r Range) valid() bool {
 	return r.First >= 0 && r.First <= r.Last && r.Last < endOfOffsets && r.Last-r.First < maxRangeLength &&
-		r.State >= Available && r.State <= Archived && r.State != Acquired && r.DeliveryCount >= 0 && r.RetryAtMs >= 0
+		r.State >= Available && r.State <= Archived && r.State != Acquired && r.DeliveryCount >= 0 && r.RetryAtMs >= 0 &&
+		r.validLease()
+}
+
+func (r Range) validLease() bool {
+	if r.Revision == 0 {
+		return r.Lease == NotLeased && r.FirstLeasedMs == 0
+	}
+	return r.Revision > 0 && r.State == Available && r.Lease >= NotLeased && r.Lease <= LeasedAccepted
 }
 
 // between returns r's state for other offsets.
@@ -36,8 +44,9 @@ func (r Range) continues(before Range) bool {
 
 // later returns the one of two unfinished states that wins; see Update.
 func later(a, b Range) Range {
-	if cmp.Or(cmp.Compare(a.State, b.State), cmp.Compare(a.DeliveryCount, b.DeliveryCount),
-		cmp.Compare(a.RetryAtMs, b.RetryAtMs), cmp.Compare(a.Cause, b.Cause)) > 0 {
+	if cmp.Or(cmp.Compare(a.State, b.State), cmp.Compare(a.Revision, b.Revision),
+		cmp.Compare(a.DeliveryCount, b.DeliveryCount), cmp.Compare(a.RetryAtMs, b.RetryAtMs),
+		cmp.Compare(a.Cause, b.Cause)) > 0 {
 		return a
 	}
 	return b

@@ -27,6 +27,7 @@ const (
 
 	retryAtTag = 10_000
 	causeTag   = 10_001
+	leaseTag   = 10_002
 )
 
 // header is what a share partition has besides its progress.
@@ -151,6 +152,9 @@ func appendBatches(b []byte, ranges []Range) []byte {
 		if r.Cause != NoCause {
 			tags = append(tags, taggedField{causeTag, []byte{byte(r.Cause)}})
 		}
+		if r.Revision != 0 {
+			tags = append(tags, taggedField{leaseTag, appendLease(nil, r, Range{})})
+		}
 		b = appendTags(b, tags)
 	}
 	return b
@@ -166,6 +170,8 @@ func readBatches(r *kbin.Reader) (ranges []Range, err error) {
 				b.RetryAtMs = field.Int64()
 			case causeTag:
 				b.Cause = Cause(field.Int8())
+			case leaseTag:
+				readLease(field, &b, Range{})
 			}
 		})
 		if err != nil {

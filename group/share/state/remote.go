@@ -23,7 +23,7 @@ const (
 	// maxRequests to one broker are under way at a time. Further operations share the next request.
 	maxRequests = 4
 	// A request ends at maxRequestBytes, for which a read counts as readCost. That keeps requests below
-	// 1 MiB and responses below 8 MiB.
+	// 1 MiB and responses below 9 MiB.
 	maxRequestBytes = 512 << 10
 	readCost        = 16 << 10
 	operationCost   = 256

@@ -60,13 +60,31 @@ type Range struct {
 	DeliveryCount int16
 	State         DeliveryState
 	Cause         Cause // set only with Archiving
+
+	// The rest is set only for an Available record that has been leased at some time.
+	Lease LeaseState
+	// Revision orders the states of such a record, whose retry time and delivery count can also fall.
+	Revision      int64
+	FirstLeasedMs int64
 }
+
+// LeaseState says whether the RetryAtMs of a Range is the end of a lease. The numbers are stored.
+type LeaseState int8
+
+// The lease states.
+const (
+	NotLeased LeaseState = 0
+	Leased    LeaseState = 1
+	// LeasedAccepted is a record that an earlier holder has accepted. It blocks its key until the lease
+	// ends, and is finished then.
+	LeasedAccepted LeaseState = 2
+)
 
 // Update is one change to a share partition's stored state.
 //
 // Stored state only moves forward, so an update that is repeated or arrives late does no harm. The
 // start offset never falls, and a finished offset stays finished. Otherwise Archiving wins over
-// Available, then the higher delivery count wins, then the later retry time.
+// Available, then the higher revision wins, then the higher delivery count, then the later retry time.
 type Update struct {
 	// StartOffset says that every offset below it is finished. NoOffset leaves it unchanged.
 	StartOffset protocol.Offset

@@ -17,7 +17,7 @@ type window struct {
 	pending []Range
 }
 
-// The limits of a window, which keep it below 200 KiB.
+// The limits of a window, which keep it below 280 KiB.
 const (
 	windowPageBytes = 64 << 10
 	windowRanges    = 4096
@@ -122,6 +122,19 @@ func decodePage(r *kbin.Reader) (p *page, ok bool) {
 	return p, p.count > 0
 }
 
+// availableWithLease stands for Available in the compact encoding of a range that has a revision.
+const availableWithLease DeliveryState = 64
+
+func appendLease(b []byte, r, before Range) []byte {
+	b = kbin.AppendVarlong(append(b, byte(r.Lease)), r.Revision-before.Revision)
+	return kbin.AppendVarlong(b, r.FirstLeasedMs-before.FirstLeasedMs)
+}
+
+func readLease(r *kbin.Reader, into *Range, before Range) {
+	into.Lease = LeaseState(r.Int8())
+	into.Revision, into.FirstLeasedMs = before.Revision+r.Varlong(), before.FirstLeasedMs+r.Varlong()
+}
+
 // appendRanges is the compact encoding of ranges, for windows and for calls between brokers.
 func appendRanges(b []byte, ranges []Range) []byte {
 	b = kbin.AppendCompactArrayLen(b, len(ranges))
@@ -129,7 +142,11 @@ func appendRanges(b []byte, ranges []Range) []byte {
 	for _, r := range ranges {
 		b = kbin.AppendVarlong(b, int64(r.First-before.Last))
 		b = kbin.AppendVarlong(b, int64(r.Last-r.First))
-		b = append(b, byte(r.State), byte(r.Cause))
+		if r.Revision == 0 {
+			b = append(b, byte(r.State), byte(r.Cause))
+		} else {
+			b = appendLease(append(b, byte(availableWithLease), byte(r.Cause)), r, before)
+		}
 		b = kbin.AppendVarint(b, int32(r.DeliveryCount))
 		b = kbin.AppendVarlong(b, r.RetryAtMs-before.RetryAtMs)
 		before = r
@@ -142,7 +159,12 @@ func readRanges(r *kbin.Reader) (ranges []Range, err error) {
 	for n := r.CompactArrayLen(); n > 0; n-- {
 		next := Range{First: before.Last + protocol.Offset(r.Varlong())}
 		next.Last = next.First + protocol.Offset(r.Varlong())
-		next.State, next.Cause, next.DeliveryCount = DeliveryState(r.Int8()), Cause(r.Int8()), int16(r.Varint())
+		next.State, next.Cause = DeliveryState(r.Int8()), Cause(r.Int8())
+		if next.State == availableWithLease {
+			next.State = Available
+			readLease(r, &next, before)
+		}
+		next.DeliveryCount = int16(r.Varint())
 		next.RetryAtMs = before.RetryAtMs + r.Varlong()
 		if !r.Ok() || !next.valid() {
 			return nil, errMalformed

@@ -1,0 +1,105 @@
+package delivery
+
+// This file changes leases and purges partitions.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/lease"
+	"ottla/protocol"
+)
+
+// ChangeLeases implements lease.Leader.
+func (m *Manager) ChangeLeases(ctx context.Context, group string, changes []lease.Change) []error {
+	errs, refusal := make([]error, len(changes)), m.checkLeases()
+	byPartition := map[protocol.TopicIDPartition][]int{}
+	for i, c := range changes {
+		if errs[i] = cmp.Or(refusal, checkChange(c)); errs[i] == nil {
+			byPartition[c.Partition] = append(byPartition[c.Partition], i)
+		}
+	}
+	var calls sync.WaitGroup
+	for id, indexes := range byPartition {
+		call := func() {
+			err := m.changeDurably(ctx, group, id, func(p *partition, now int64) (write uint64) {
+				p.leases.askedAt = p.usedAt
+				for _, i := range indexes {
+					w, err := p.machine.ChangeLease(now, changes[i])
+					write, errs[i] = max(write, w), err
+				}
+				return write
+			})
+			for _, i := range indexes {
+				errs[i] = cmp.Or(errs[i], err)
+			}
+		}
+		if len(byPartition) == 1 {
+			call()
+		} else {
+			calls.Go(call)
+		}
+	}
+	calls.Wait()
+	return errs
+}
+
+func checkChange(c lease.Change) error {
+	switch {
+	case c.Action < lease.Accept || c.Action > lease.Return:
+		return protocol.Errorf(kerr.InvalidRequest, "Unknown action %d on a lease.", c.Action)
+	case c.Offset < 0 || c.DeliveryCount < 1:
+		return protocol.Errorf(kerr.InvalidRequest,
+			"No receipt has the offset %d and the delivery count %d.", c.Offset, c.DeliveryCount)
+	}
+	return checkDuration(c.Duration)
+}
+
+// Purge implements lease.Leader.
+func (m *Manager) Purge(ctx context.Context, group string, id protocol.TopicIDPartition) error {
+	p, err := m.partition(group, id)
+	if err != nil {
+		return err
+	}
+	if _, err := p.awaitHighWatermark(); err != nil {
+		return err
+	}
+	return m.changeDurably(ctx, group, id, func(p *partition, now int64) uint64 { return p.machine.Purge(now) })
+}
+
+// changeDurably waits for a partition to be ready, applies a change once, and waits for the write that it returns.
+func (m *Manager) changeDurably(
+	ctx context.Context, group string, id protocol.TopicIDPartition, apply func(p *partition, now int64) uint64,
+) error {
+	p, err := m.awaitPartition(ctx, group, id)
+	if err != nil {
+		return err
+	}
+	return awaitOutcome(ctx, p.startChange(func(now int64) uint64 { return apply(p, now) }))
+}
+
+// startChange applies a change that returns the ID of its write, or 0. The channel gets the outcome.
+func (p *partition) startChange(apply func(now int64) uint64) <-chan error {
+	outcome := make(chan error, 1)
+	p.change(func(now int64) (uint64, error) { return apply(now), nil }, func(err error) {
+		// Unlike a member's locks, leases survive a reload, which also finds out if the state was deleted.
+		if errors.Is(err, kerr.InvalidRecordState) || errors.Is(err, kerr.UnknownServerError) {
+			err = protocol.Errorf(kerr.NotLeaderForPartition, "%s", *protocol.ErrorMessage(err))
+		}
+		outcome <- err
+	})
+	return outcome
+}
+
+func awaitOutcome(ctx context.Context, outcome <-chan error) error {
+	select {
+	case err := <-outcome:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}

@@ -1,0 +1,149 @@
+package delivery
+
+// This file reads the contents of reserved records.
+
+import (
+	"bytes"
+	"cmp"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/lease"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+// readReserved returns the records that it could read, in their order, and unreserves the others. It stops
+// at the lowest offset that fails, so it never leaves out an earlier record of a key.
+func (p *partition) readReserved(records []lease.Record) ([]lease.Record, error) {
+	f := filler{partition: p, left: make([]*lease.Record, len(records))}
+	for i := range records {
+		records[i].Partition, f.left[i] = p.id(), &records[i]
+	}
+	slices.SortFunc(f.left, func(a, b *lease.Record) int { return cmp.Compare(a.Offset, b.Offset) })
+	var err error
+	for len(f.left) > 0 && err == nil {
+		err = f.nextBatch()
+	}
+	if len(f.left) == 0 && len(f.gone) == 0 {
+		return records, nil
+	}
+	var unread []lease.Record
+	for _, r := range f.left {
+		unread = append(unread, *r)
+	}
+	if len(unread) > 0 {
+		err = p.leaseReadFailed(unread[0].Offset, err)
+	}
+	p.update(func(now int64) {
+		p.machine.Unreserve(now, f.gone, true)
+		p.machine.Unreserve(now, unread, false)
+	})
+	return slices.DeleteFunc(records, func(r lease.Record) bool {
+		return len(unread) > 0 && r.Offset >= unread[0].Offset ||
+			slices.ContainsFunc(f.gone, func(gone lease.Record) bool { return gone.Offset == r.Offset })
+	}), err
+}
+
+// leaseReadFailed is readFailed for leases. They pause after any failure, or their waiters would spin.
+func (p *partition) leaseReadFailed(offset protocol.Offset, err error) error {
+	if errors.Is(err, kerr.OffsetOutOfRange) && offset < p.log.Offsets().LogStart {
+		return nil // the machine learns of it with its next event
+	}
+	if err = p.readFailed(offset, err); err == nil {
+		return nil
+	}
+	p.update(func(int64) {
+		p.leases.readErr = err
+		p.reportScanFailure(err)
+	})
+	p.m.running.start(func() {
+		pause(p.ctx, failurePause)
+		p.update(func(int64) { p.leases.readErr = nil })
+	})
+	return err
+}
+
+// filler copies records out of their batches.
+type filler struct {
+	partition *partition
+	left      []*lease.Record // ascending
+	gone      []lease.Record  // removed by compaction
+}
+
+// nextBatch deals with at least one record, or fails.
+func (f *filler) nextBatch() error {
+	p, offset := f.partition, f.left[0].Offset
+	holds := func(k batchKey) bool { return k.partition == p && k.base <= offset && offset <= k.last }
+	p.reading.Lock() // concurrent callers want the same batch, and only the first should decompress it
+	if cached := p.m.batches.find(holds); cached != nil {
+		p.reading.Unlock()
+		return f.fill(cached)
+	}
+	defer p.reading.Unlock()
+	var r reader
+	// The scan has applied the isolation level, and left out control batches.
+	if err := r.open(p.log, offset, 0, true, 0); err != nil {
+		return err
+	}
+	defer r.close()
+	p.readSucceeded(offset)
+	h := &r.Header
+	switch more, err := r.next(); {
+	case err != nil:
+		return err
+	case !more || h.LastOffset() < offset:
+		return protocol.Errorf(kerr.OffsetNotAvailable, "The log has no batch at offset %d.", offset)
+	case int(h.Count) > len(f.left) && (h.Size() >= minThinnedBatch || h.Attributes.Codec() != batch.None):
+		return f.fill(p.cacheBatch(&r))
+	}
+	return f.fill(r.Bytes)
+}
+
+// fill deals with the records up to the end of a batch.
+func (f *filler) fill(b []byte) error {
+	var h batch.Header
+	if err := batch.ParseHeader(b, &h); err != nil {
+		return err
+	}
+	err := batch.Visit(b, maxDecompressed, func(r *batch.Record) bool {
+		if f.passTo(r.Offset); len(f.left) > 0 && f.left[0].Offset == r.Offset {
+			copyContent(f.left[0], r)
+			f.left = f.left[1:]
+		}
+		return len(f.left) > 0 && f.left[0].Offset <= h.LastOffset()
+	})
+	if err != nil {
+		return protocol.Errorf(kerr.KafkaStorageError, "Cannot decode the batch at offset %d: %v", h.BaseOffset, err)
+	}
+	f.passTo(h.NextOffset())
+	return nil
+}
+
+// passTo notes that the log has none of the remaining records below an offset.
+func (f *filler) passTo(offset protocol.Offset) {
+	for len(f.left) > 0 && f.left[0].Offset < offset {
+		f.gone, f.left = append(f.gone, *f.left[0]), f.left[1:]
+	}
+}
+
+func copyContent(to *lease.Record, from *batch.Record) {
+	to.TimestampMs, to.Key, to.Value = from.Timestamp, bytes.Clone(from.Key), bytes.Clone(from.Value)
+	to.Headers = slices.Grow(to.Headers, from.Headers.Len())
+	for key, value := range from.Headers.All() {
+		to.Headers = append(to.Headers, kmsg.Header{Key: string(key), Value: bytes.Clone(value)})
+	}
+}
+
+func contentBytes(records []lease.Record) (n int) {
+	for _, r := range records {
+		n += len(r.Key) + len(r.Value)
+		for _, h := range r.Headers {
+			n += len(h.Key) + len(h.Value)
+		}
+	}
+	return n
+}
