@@ -141,6 +141,8 @@ var Rules = []Rule{
 		"log/purgatory", "controller/image", "internal/sqs/api", "internal/sqs/relay"},
 		"reaches the replicas only through its own interface"},
 	{"internal/sqs/relay", []string{"protocol"}, "carries bytes between brokers, and knows nothing of queues"},
+	{"internal/sqs/receive", []string{"protocol", "internal/lease", "internal/sqs/api", "internal/sqs/relay"},
+		"reaches partition leaders only through lease.Leader"},
 	{"internal/lease", []string{"protocol"}, "the values that share delivery exchanges with the SQS API and push"},
 	{"internal/sqs/api", []string{"protocol", "protocol/audit", "internal/lease"},
 		"the parts of the SQS API meet only through these types"},

@@ -3,7 +3,6 @@
 package httpserver
 
 import (
-	"container/list"
 	"context"
 	"errors"
 	"net"
@@ -20,20 +19,33 @@ const (
 	idleTimeout    = time.Minute
 )
 
-// New returns a server with these limits. What maxConnections returns may rise, but must not fall.
-func New(h http.Handler, maxConnections func() int) *http.Server {
-	limit := &connections{max: maxConnections, open: map[net.Conn]*list.Element{}}
-	return &http.Server{
-		Handler: h, MaxHeaderBytes: maxHeaderBytes, ConnState: limit.track, ConnContext: withConn,
+// Server is an HTTP server with these limits.
+type Server struct {
+	http  *http.Server
+	limit *connections
+}
+
+// New returns a Server. What maxConnections returns may rise, but must not fall.
+func New(h http.Handler, maxConnections func() int) *Server {
+	limit := &connections{max: maxConnections}
+	return &Server{limit: limit, http: &http.Server{
+		Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			limit.begin(connOf(r), r)
+			h.ServeHTTP(w, r)
+		}),
+		MaxHeaderBytes: maxHeaderBytes, ConnState: limit.track, ConnContext: withConn,
 		ReadHeaderTimeout: headerTimeout, ReadTimeout: readTimeout, WriteTimeout: writeTimeout, IdleTimeout: idleTimeout,
-	}
+	}}
 }
 
 // Run serves until ctx ends, and then interrupts the requests in flight.
-func Run(ctx context.Context, s *http.Server, l net.Listener) error {
-	stop := context.AfterFunc(ctx, func() { _ = s.Close() }) // Serve reports what matters
+func Run(ctx context.Context, s *Server, l net.Listener) error {
+	stop := context.AfterFunc(ctx, func() {
+		s.limit.drain()
+		_ = s.http.Close() // Serve reports what matters
+	})
 	defer stop()
-	if err := s.Serve(l); !errors.Is(err, http.ErrServerClosed) {
+	if err := s.http.Serve(limitedListener{l, s.limit}); !errors.Is(err, http.ErrServerClosed) {
 		return err
 	}
 	return nil

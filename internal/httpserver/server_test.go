@@ -42,8 +42,7 @@ func TestTheServerClosesTheConnectionOfAClientThatIsSlowOrSendsTooMuch(t *testin
 				handler := http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})
 				l, server := make(pipeListener, 1), New(handler, func() int { return 1 })
 				l <- accepted
-				defer server.Close()
-				go server.Serve(l)
+				go Run(t.Context(), server, l)
 				go io.WriteString(client, c.request)
 				if !c.reads {
 					time.Sleep(writeTimeout + time.Second)

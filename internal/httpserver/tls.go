@@ -2,7 +2,6 @@ package httpserver
 
 import (
 	"bytes"
-	"context"
 	"crypto/tls"
 	"io"
 	"net"
@@ -87,13 +86,6 @@ type replayConn struct {
 
 func (c replayConn) Read(b []byte) (int, error) { return c.reader.Read(b) }
 
-type connKey struct{}
-
-// withConn is an http.Server's ConnContext. See tlsStateOf.
-func withConn(ctx context.Context, c net.Conn) context.Context {
-	return context.WithValue(ctx, connKey{}, c)
-}
-
 // WithTLSState returns r, or a copy with Request.TLS set if the connection is encrypted.
 func WithTLSState(r *http.Request) *http.Request {
 	if state, encrypted := tlsStateOf(r); encrypted {
@@ -105,8 +97,10 @@ func WithTLSState(r *http.Request) *http.Request {
 
 // tlsStateOf replaces Request.TLS, which net/http sets only if Accept has returned a TLS connection.
 func tlsStateOf(r *http.Request) (tls.ConnectionState, bool) {
-	if c, ok := r.Context().Value(connKey{}).(*dualConn); ok && c.encrypted.Load() != nil {
-		return c.encrypted.Load().ConnectionState(), true
+	if c := connOf(r); c != nil {
+		if dual, ok := c.Conn.(*dualConn); ok && dual.encrypted.Load() != nil {
+			return dual.encrypted.Load().ConnectionState(), true
+		}
 	}
 	return tls.ConnectionState{}, false
 }

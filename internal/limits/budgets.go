@@ -37,12 +37,29 @@ func Derive(root fs.FS, v config.Values, directories int, logger *slog.Logger) (
 		logger.Warn("max.connections is capped by the limit of open files: raise that limit",
 			"configured", wanted, "in_force", d.Connections, "open_files_limit", d.Limit)
 	}
+	b := Budgets{Descriptors: d, Memory: m}
 	logger.Info("budgets",
 		"open_files_limit", d.Limit, "files", d.Files, "connections", d.Connections, "peer_connections", d.Peers,
 		"memory_limit", orNone(m.Limit), "go_memory_limit", orNone(debug.SetMemoryLimit(-1)),
 		"request_bytes", m.Requests, "cleaner_bytes", m.Cleaner, "write_behind_bytes", m.WriteBehind,
-		"direct_write_bytes", m.Direct, "fetch_session_partitions", m.SessionPartitions)
-	return Budgets{Descriptors: d, Memory: m}, nil
+		"direct_write_bytes", m.Direct, "fetch_session_partitions", m.SessionPartitions,
+		"sqs_connections", b.SQSConnections())
+	return b, nil
+}
+
+const (
+	maxSQSConnections = 32 << 10
+	sqsConnectionCost = 64 << 10 // bytes, roughly, with a parked long poll and TLS
+)
+
+// SQSConnections is how many connections SQS clients may have. They leave an eighth of Descriptors.Connections to
+// Kafka clients, and take at most a quarter of the memory limit.
+func (b Budgets) SQSConnections() int {
+	n := min(b.Descriptors.Connections-b.Descriptors.Connections/8, maxSQSConnections)
+	if b.Memory.Limit > 0 {
+		n = min(n, int(b.Memory.Limit/4/sqsConnectionCost))
+	}
+	return n
 }
 
 func orNone(limit int64) any {

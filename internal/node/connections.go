@@ -53,7 +53,10 @@ func limitConnections(s *server.Server, listeners []boundListener, v config.Valu
 			l.socket.broker.perSecond.Store(v.Int("max.connection.creation.rate"))
 		}
 	}
-	s.SetLimits(server.Limits{Connections: limit, PerIP: int(perIP), PerHost: hosts, PerListener: perListener})
+	s.SetLimits(server.Limits{
+		Connections: limit, PerIP: int(perIP), PerHost: hosts, PerListener: perListener,
+		Descriptors: limits.SplitDescriptors(files).Connections,
+	})
 	return nil
 }
 

@@ -27,7 +27,7 @@ type httpServer struct {
 	mux      *http.ServeMux
 	guard    *httpserver.Guard // nil if nothing needs a login
 	routes   http.Handler      // mux, or guard if the routes need a login
-	server   *http.Server
+	server   *httpserver.Server
 	registry *registryHTTP
 
 	console      atomic.Pointer[console.Console] // nil until the node admits clients

@@ -1,12 +1,15 @@
 package node
 
-import "ottla/internal/sqs/api"
+import (
+	"ottla/internal/sqs/api"
+	"ottla/internal/sqs/receive"
+)
 
 // sqsGateway holds a broker's components of the SQS API.
 type sqsGateway struct {
 	sender api.Sender
 
-	receiver api.Receiver
+	receiver *receive.Receiver
 	relays   relayTable
 
 	directory api.Directory
@@ -15,5 +18,6 @@ type sqsGateway struct {
 // openSQS opens the parts of the SQS API that other nodes call. It must run after openShares, and before the
 // metadata does. No goroutine starts until the API is used.
 func (n *Node) openSQS() {
+	n.openSQSReceiver()
 	n.openSQSSender()
 }

@@ -19,6 +19,8 @@ type connections struct {
 	proving       []*Conn // oldest first
 
 	maxPerListener, perListener map[string]int // clients, by listener name
+
+	descriptors, lent int // Limits.Descriptors, and how many of them are borrowed
 }
 
 var (
@@ -38,6 +40,8 @@ func (cs *connections) add(c *Conn) (evicted *Conn, err error) {
 		evicted, err = cs.prove(c, errTooEarly)
 	case cs.clients >= cs.max:
 		evicted, err = cs.prove(c, errTooManyConnections)
+	case cs.outOfDescriptors():
+		evicted, err = cs.prove(c, errNoDescriptors)
 	case cs.perIP[c.ip] >= cs.limitFor(c.ip):
 		evicted, err = cs.prove(c, errTooManyConnectionsPerIP)
 	case cs.listenerFull(c.listener):

@@ -19,6 +19,8 @@ type Limits struct {
 	// PerListener has additional limits for some listeners, by name (listener.name.X.max.connections).
 	// The server keeps the map.
 	PerListener map[string]int
+	// Descriptors is the limit for all clients and the callers of BorrowDescriptor together. Zero: none.
+	Descriptors int
 }
 
 // SetLimits replaces the limits of Options for connections accepted from here on. As in Apache
@@ -28,6 +30,7 @@ func (s *Server) SetLimits(l Limits) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.conns.max, s.conns.maxPerIP, s.conns.maxPerListener = l.Connections, l.PerIP, l.PerListener
+	s.conns.descriptors = l.Descriptors
 	if s.stopped || maps.Equal(l.PerHost, s.conns.hosts) {
 		return
 	}

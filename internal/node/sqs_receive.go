@@ -1,0 +1,62 @@
+package node
+
+import (
+	"context"
+	"net/http"
+
+	"ottla/controller/image"
+	"ottla/internal/httpserver"
+	"ottla/internal/lease"
+	"ottla/internal/sqs/receive"
+	"ottla/protocol"
+	"ottla/protocol/config"
+	"ottla/protocol/peer"
+)
+
+func (n *Node) openSQSReceiver() {
+	local, _ := any(n.shares).(lease.Leader)
+	self := n.id
+	peers := n.openRelay(peer.KeyLease, "sqs-receive", receive.Handler(local))
+	receiver := receive.New(receive.Options{
+		Logger: n.Logger,
+		Leader: func(broker protocol.BrokerID) lease.Leader {
+			if broker == self {
+				return local
+			}
+			return receive.Remote(func(ctx context.Context, request []byte) ([]byte, error) {
+				return peers.Call(ctx, broker, request)
+			})
+		},
+	})
+	receiver.SetMetadata(queueLeaders{n.metadata.Image()})
+	n.metadata.Subscribe(func(img *image.Image, _ *image.Delta) { receiver.SetMetadata(queueLeaders{img}) })
+	n.sqs.receiver = receiver
+}
+
+// admitSQSPolls gives SQS clients their budget of connections. It must run after admitClients, so that a node that
+// stops answers its polls while it can still give records back.
+func (n *Node) admitSQSPolls() {
+	n.http.server.OpenGateway(httpserver.Gateway{
+		Connections: n.budgets.SQSConnections(), Descriptors: n.server,
+		Serves: func(r *http.Request) bool { return r.Header.Get("X-Amz-Target") != "" },
+	})
+	n.onClose(func(context.Context) error {
+		n.sqs.receiver.Close()
+		return nil
+	})
+}
+
+// queueLeaders implements receive.Metadata.
+type queueLeaders struct{ img *image.Image }
+
+func (m queueLeaders) Leaders(group string, topic protocol.TopicID) []protocol.BrokerID {
+	t := m.img.TopicByID(topic)
+	if t == nil || len(m.img.Config(config.Group, group)) == 0 {
+		return nil
+	}
+	leaders := make([]protocol.BrokerID, len(t.Partitions))
+	for i := range leaders {
+		leaders[i] = t.Partitions[i].Leader
+	}
+	return leaders
+}
