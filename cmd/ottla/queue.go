@@ -86,7 +86,11 @@ the same key. Consumers hold the records IN FLIGHT. START is the first unfinishe
 
 func printQueue(c *cobra.Command, out *output, q *admin.Queue) error {
 	w, warnings := c.OutOrStdout(), q.Warnings
-	fmt.Fprintf(w, "Queue %s has %s.\n", cell(q.Name), count(int64(len(q.Members)), "consumer"))
+	consumers := count(int64(len(q.Members)), "consumer")
+	if q.ServesLeases() {
+		consumers = count(int64(len(q.Members)), "share consumer") + ", and is served through the SQS API or by push"
+	}
+	fmt.Fprintf(w, "Queue %s has %s.\n", cell(q.Name), consumers)
 	if q.DeadLetters != nil {
 		fmt.Fprintf(w, "Topic %s holds %s.\n", cell(q.DeadLetterTopic), count(*q.DeadLetters, "dead letter"))
 	}

@@ -71,6 +71,7 @@ func (q *Queue) Total() (sum sharestatus.Partition) {
 		sum.Unscanned += p.Status.Unscanned
 		sum.DeadLettered += p.Status.DeadLettered
 		sum.MalformedHeaders += p.Status.MalformedHeaders
+		sum.Leased += p.Status.Leased
 		sum.LostToRetention += p.Status.LostToRetention
 	}
 	return sum

@@ -177,7 +177,7 @@ func (q *Queue) recordFinding(subject string, p *QueuePartition) QueueFinding {
 	until := e.Until.UTC().Format(time.RFC3339)
 	switch e.State {
 	case sharestatus.Ready, sharestatus.Unscanned:
-		if len(q.Members) == 0 {
+		if len(q.Members) == 0 && !q.ServesLeases() {
 			f.Advice = q.startConsumer(p.Topic)
 		}
 	case sharestatus.Delayed:
@@ -186,6 +186,11 @@ func (q *Queue) recordFinding(subject string, p *QueuePartition) QueueFinding {
 		holder := "member " + e.Member
 		if at := slices.IndexFunc(q.Members, func(m QueueMember) bool { return m.ID == e.Member }); at >= 0 {
 			holder = fmt.Sprintf("client %q on %s", q.Members[at].ClientID, strings.TrimPrefix(q.Members[at].Host, "/"))
+		} else if e.Leased {
+			holder = "its SQS worker or push endpoint"
+			if e.Member != "" { // a new leader does not know it
+				holder += " (" + e.Member + ")"
+			}
 		}
 		f.Advice = fmt.Sprintf("If it stays there, look at %s. Unless renewed, the lock expires at %s.", holder, until)
 	case sharestatus.Blocked:
@@ -245,7 +250,7 @@ func (q *Queue) findings() []QueueFinding {
 	total := q.Total()
 	add(total.LostToRetention, "Retention removed %s before delivery.",
 		"Raise the topic's retention.ms and retention.bytes above the longest delay or backlog.")
-	if backlog := total.Ready + total.Unscanned; len(q.Members) == 0 && len(q.Topics) > 0 {
+	if backlog := total.Ready + total.Unscanned; len(q.Members) == 0 && !q.ServesLeases() && len(q.Topics) > 0 {
 		add(backlog, "The queue has no consumers, and a backlog of %s.", q.startConsumer(q.Topics[0]))
 	} else {
 		add(backlog, "The consumers have a backlog of %s.",
@@ -305,7 +310,7 @@ func (q *Queue) partitionFindings() (findings []QueueFinding) {
 				"The broker keeps them and tries again until the cause is removed."})
 		case p.Status.StartOffset < 0:
 			notStarted = append(notStarted, p.name())
-		case err == nil && p.Status.InFlight >= lockLimit:
+		case err == nil && q.locksIn(&p) >= lockLimit:
 			atLimit = append(atLimit, p.name())
 		}
 	}

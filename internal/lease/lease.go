@@ -59,10 +59,12 @@ type Record struct {
 type Receipt struct {
 	Partition protocol.TopicIDPartition
 	Offset    protocol.Offset
-	// Incarnation changes when the queue is created again, its offsets are reset, or its log loses records.
-	// It is opaque, and differs between records.
+	// Incarnation is the same for all deliveries of a record, until the queue is created again, its offsets are
+	// reset, or another record takes the offset. It differs between records.
 	Incarnation   int64
 	DeliveryCount int16
+	// Seal proves that a leader of this queue issued the other fields. A wrong one gets ErrStale.
+	Seal uint64
 }
 
 // Change is what a holder does with a lease.

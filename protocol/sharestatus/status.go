@@ -77,6 +77,8 @@ type Partition struct {
 	MalformedHeaders int64 `json:"malformed_headers"`
 	LostToRetention  int64 `json:"lost_to_retention"`
 
+	// Leased records are held by SQS workers or push. They are part of InFlight.
+	Leased int64 `json:"leased,omitempty"`
 	// LeaseIdleMs is how long ago an SQS worker or push last used the partition: 0 while one waits for records,
 	// and nil if none has since the leader loaded it. Such consumers are not members of the group.
 	LeaseIdleMs *int64 `json:"lease_idle_ms,omitempty"`
@@ -118,6 +120,8 @@ type Explanation struct {
 	Priority      int    `json:"priority,omitempty"`
 	// Member holds the record while it is in flight.
 	Member string `json:"member,omitempty"`
+	// Leased says that the holder is an SQS worker or push.
+	Leased bool `json:"leased,omitempty"`
 	// Until is when a delayed record is due, or when the lock of a record in flight expires.
 	Until time.Time `json:"until,omitzero"`
 	// BlockedBy is the offset that a blocked record waits for.

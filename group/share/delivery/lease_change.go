@@ -29,7 +29,7 @@ func (m *Manager) ChangeLeases(ctx context.Context, group string, changes []leas
 			err := m.changeDurably(ctx, group, id, func(p *partition, now int64) (write uint64) {
 				p.leases.askedAt = p.usedAt
 				for _, i := range indexes {
-					w, err := p.machine.ChangeLease(now, changes[i])
+					w, err := p.changeLease(now, changes[i])
 					write, errs[i] = max(write, w), err
 				}
 				return write
@@ -48,13 +48,16 @@ func (m *Manager) ChangeLeases(ctx context.Context, group string, changes []leas
 	return errs
 }
 
+func (p *partition) changeLease(now int64, c lease.Change) (write uint64, err error) {
+	if c.Seal != p.seal(c.Receipt) {
+		return 0, lease.ErrStale
+	}
+	return p.machine.ChangeLease(now, c)
+}
+
 func checkChange(c lease.Change) error {
-	switch {
-	case c.Action < lease.Accept || c.Action > lease.Return:
+	if c.Action < lease.Accept || c.Action > lease.Return {
 		return protocol.Errorf(kerr.InvalidRequest, "Unknown action %d on a lease.", c.Action)
-	case c.Offset < 0 || c.DeliveryCount < 1:
-		return protocol.Errorf(kerr.InvalidRequest,
-			"No receipt has the offset %d and the delivery count %d.", c.Offset, c.DeliveryCount)
 	}
 	return checkDuration(c.Duration)
 }

@@ -22,6 +22,7 @@ func (p *partition) readReserved(records []lease.Record) ([]lease.Record, error)
 	f := filler{partition: p, left: make([]*lease.Record, len(records))}
 	for i := range records {
 		records[i].Partition, f.left[i] = p.id(), &records[i]
+		records[i].Seal = p.seal(records[i].Receipt)
 	}
 	slices.SortFunc(f.left, func(a, b *lease.Record) int { return cmp.Compare(a.Offset, b.Offset) })
 	var err error

@@ -3,6 +3,7 @@ package delivery
 // This file makes the users of leases wait: for a partition's state, and for records.
 
 import (
+	"cmp"
 	"container/list"
 	"context"
 	"time"
@@ -141,7 +142,7 @@ func (p *partition) awaitState(ctx context.Context, deadline time.Time) (err err
 	return err
 }
 
-// AwaitReady implements lease.Leader. It fails as soon as one of the partitions does.
+// AwaitReady implements lease.Leader. It fails only if all of the partitions do.
 func (m *Manager) AwaitReady(ctx context.Context, group string, partitions []protocol.TopicIDPartition) error {
 	if err := m.checkLeases(); err != nil {
 		return err
@@ -153,24 +154,41 @@ func (m *Manager) AwaitReady(ctx context.Context, group string, partitions []pro
 	}
 }
 
+// awaitRecords returns errUnloaded when the partitions should be looked up again.
 func (m *Manager) awaitRecords(ctx context.Context, group string, ids []protocol.TopicIDPartition) error {
-	woken, partitions := newWakeUp(), make([]*partition, len(ids))
-	for i, id := range ids {
-		p, err := m.leasePartition(group, id)
-		if err != nil {
-			return err
+	var (
+		woken      = newWakeUp()
+		partitions []*partition
+		failure    error
+		retry      <-chan time.Time
+	)
+	for _, id := range ids {
+		if p, err := m.leasePartition(group, id); err != nil {
+			failure = err
+		} else {
+			partitions = append(partitions, p)
+			defer p.removeWaiter(p.addWaiter(woken))
 		}
-		partitions[i] = p
-		defer p.removeWaiter(p.addWaiter(woken))
 	}
 	for ctx.Err() == nil {
+		healthy := false
 		for _, p := range partitions {
-			if ready, err := p.leasable(); ready || err != nil {
+			ready, err := p.leasable()
+			if ready || err == errUnloaded {
 				return err
 			}
+			healthy, failure = healthy || err == nil, cmp.Or(failure, err)
+		}
+		if failure != nil && !healthy {
+			return failure
+		}
+		if failure != nil && retry == nil {
+			retry = time.After(failurePause)
 		}
 		select {
 		case <-woken:
+		case <-retry:
+			return errUnloaded
 		case <-ctx.Done():
 		}
 	}

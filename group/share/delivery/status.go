@@ -208,7 +208,7 @@ func (p *partition) status(q sharestatus.Query) (sharestatus.Partition, error) {
 		s.InFlight, s.DeadLettering, s.Failed = c.InFlight, c.DeadLettering, c.Failed
 		s.DeadLettered, s.MalformedHeaders = p.totals.DeadLettered, p.totals.Malformed
 		s.LostToRetention = p.totals.LostToRetention
-		s.LeaseIdleMs = p.leases.idleMs()
+		s.Leased, s.LeaseIdleMs = c.Leased, p.leases.idleMs()
 		if q.ListFinished && isRedrivePosition(p.key.Group) {
 			s.Finished = new(p.finishedRanges())
 		}
@@ -238,7 +238,9 @@ func (p *partition) entryAt(offset protocol.Offset, config *groupConfig) *queue.
 
 // explanation words the machine's answer for people. entry may be nil.
 func explanation(e queue.Explanation, entry *queue.Entry) *sharestatus.Explanation {
-	out := &sharestatus.Explanation{Offset: int64(e.Offset), DeliveryCount: int(e.DeliveryCount), Member: e.Member}
+	out := &sharestatus.Explanation{
+		Offset: int64(e.Offset), DeliveryCount: int(e.DeliveryCount), Member: e.Member, Leased: e.Leased,
+	}
 	if entry != nil {
 		out.Priority = int(entry.Priority)
 	}

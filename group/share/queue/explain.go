@@ -10,7 +10,7 @@ import (
 func (m *Machine) Counts(now int64) Counts {
 	m.Tick(now)
 	c := Counts{StartOffset: m.start, InFlight: int64(m.spans.locked + m.spans.leased)}
-	c.DeadLettering = int64(m.spans.archiving)
+	c.Leased, c.DeadLettering = int64(m.spans.leased), int64(m.spans.archiving)
 	end := max(m.logEnd, m.end, m.spans.end())
 	c.Lag = m.unfinished(m.start, end)
 	waiting := c.Lag - c.InFlight - c.DeadLettering
@@ -63,7 +63,7 @@ func (m *Machine) Explain(now int64, offset protocol.Offset, e *Entry) Explanati
 	case m.isFinished(offset), sp != nil && sp.accepted && sp.pending:
 		x.Reason = ReasonFinished
 	case sp != nil && sp.state == state.Acquired:
-		x.Reason, x.Member, x.UntilMs = ReasonInFlight, sp.member, sp.untilMs
+		x.Reason, x.Member, x.Leased, x.UntilMs = ReasonInFlight, sp.member, sp.leased, sp.untilMs
 	case sp != nil && (sp.state == state.Archiving || sp.pending):
 		x.Reason = ReasonDeadLettering
 	case !sp.idle():

@@ -37,7 +37,7 @@ func (m *Machine) ScanMatters(wanted int, end protocol.Offset) bool {
 	return s.source != fromTail && !m.Leasable()
 }
 
-// Reserve locks the next records, and returns them in the order of delivery, without their partition and
+// Reserve locks the next records, and returns them in the order of delivery, without their partition, seal and
 // contents. With atLeastOne, the first may exceed d.MaxBytes. A reservation does not expire: the caller
 // must pass each record to HandOut or Unreserve.
 func (m *Machine) Reserve(now int64, d lease.Demand, atLeastOne bool) (records []lease.Record, err error) {
@@ -80,7 +80,7 @@ func (m *Machine) reserve(n *node, d *lease.Demand) lease.Record {
 	m.end = max(m.end, n.offset+1)
 	m.scheduler.place(n)
 	return lease.Record{
-		Receipt:       lease.Receipt{Offset: n.offset, Incarnation: m.incarnationOf(s), DeliveryCount: s.count},
+		Receipt:       lease.Receipt{Offset: n.offset, Incarnation: s.firstLeasedMs, DeliveryCount: s.count},
 		FirstLeasedMs: s.firstLeasedMs,
 	}
 }

@@ -20,8 +20,6 @@ type Machine struct {
 	finished *state.OffsetSet
 	spans    spans
 
-	incarnation int64 // state.Stored.Incarnation
-
 	lockCheckAt int64 // no lock expires earlier
 	outbox      outbox
 	letters     []state.Range // durably Archiving, and not yet taken
@@ -40,7 +38,6 @@ type Machine struct {
 func New(stored state.Stored, resetOffset protocol.Offset, settings Settings, budget *Budget) *Machine {
 	m := &Machine{start: stored.StartOffset, finished: stored.Finished, lockCheckAt: Never, grant: grant{budget: budget}}
 	m.outbox = outbox{storedStart: stored.StartOffset, flushAt: Never}
-	m.incarnation = stored.Incarnation
 	if m.start == protocol.NoOffset {
 		m.start, m.outbox.flushAt = resetOffset, 0
 	}

@@ -7,22 +7,15 @@ import (
 	"ottla/internal/lease"
 )
 
-// incarnationOf returns lease.Receipt.Incarnation: 32 bits each of the state's incarnation and of the time
-// of the first lease. The time tells two records at one offset apart if the state was lost along with the
-// log, so that no rewind took place.
-func (m *Machine) incarnationOf(s *span) int64 {
-	return m.incarnation<<32 | int64(uint32(s.firstLeasedMs))
-}
-
-// ChangeLease applies a change with a known action. The result is that of Acknowledge, except that a write
-// that fails is repeated.
+// ChangeLease applies a change whose action and seal the caller has checked. The result is that of
+// Acknowledge, except that a write that fails is repeated.
 func (m *Machine) ChangeLease(now int64, c lease.Change) (write uint64, err error) {
 	m.Tick(now)
 	accepts := c.Action == lease.Accept || c.Action == lease.AcceptHeld
 	s, finished := m.spans.cut(c.Offset, c.Offset), m.isFinished(c.Offset)
 	switch {
-	case int32(c.Incarnation>>32) != int32(m.incarnation),
-		!finished && (s == nil || s.revision == 0 || c.Incarnation != m.incarnationOf(s)):
+	case !finished && (s == nil || s.revision == 0 || c.Incarnation != s.firstLeasedMs):
+		// The time tells two records at one offset apart even if the state was lost along with the log.
 		return 0, lease.ErrStale
 	case !accepts && (finished || s.state == state.Archiving):
 		return 0, lease.ErrFinished

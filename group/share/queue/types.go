@@ -118,6 +118,7 @@ type Counts struct {
 	Blocked       int64 // behind an earlier record of their key, or Failed
 	InFlight      int64
 	DeadLettering int64
+	Leased        int64 // part of InFlight
 	Unscanned     int64 // not examined yet, so some of them may turn out to be delayed or blocked
 	Failed        int64 // records that block their key until an operator steps in
 }
@@ -160,6 +161,7 @@ type Explanation struct {
 	Reason        Reason
 	DeliveryCount int16
 	Member        string
+	Leased        bool // Member is the holder of a lease, or empty if an earlier leader granted it
 	UntilMs       int64
 	ExpiresAtMs   int64
 	BlockedBy     protocol.Offset // NoOffset also while the earlier record is still being looked for

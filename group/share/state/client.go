@@ -2,10 +2,11 @@ package state
 
 import (
 	"context"
+	"crypto/rand"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -69,11 +70,18 @@ func (c *Client) Initialize(ctx context.Context, partitions []Initial) []error {
 	ops := make([]operation, len(partitions))
 	for i, p := range partitions {
 		ops[i] = operation{
-			kind: opInitialize, key: p.Key, epochs: Epochs{State: p.StateEpoch, Incarnation: rand.Int64()},
+			kind: opInitialize, key: p.Key, epochs: Epochs{State: p.StateEpoch, Incarnation: newIncarnation()},
 			Update: Update{StartOffset: p.StartOffset},
 		}
 	}
 	return errorsOf(c.doAll(ctx, ops))
+}
+
+// newIncarnation cannot be guessed, because leaders seal the receipts of leases with it.
+func newIncarnation() int64 {
+	var b [8]byte
+	rand.Read(b[:])
+	return int64(binary.BigEndian.Uint64(b[:]) >> 1)
 }
 
 // Read returns a share partition's state to its leader, and fences all earlier leaders. It waits

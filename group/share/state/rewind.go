@@ -29,7 +29,9 @@ func (p partition) rewind(op *operation, now time.Time) runtime.Record {
 		partial: true, rewindTo: &op.StartOffset, writtenMs: now.UnixMilli(), finished: -1,
 	}
 	v.snapshotEpoch++
-	v.epochs.Incarnation++
+	if v.epochs.Incarnation++; p.epochs.Incarnation == 0 { // Kafka's state
+		v.epochs.Incarnation = newIncarnation()
+	}
 	v.epochs.Leader = op.epochs.Leader
 	return v.record(op.key)
 }

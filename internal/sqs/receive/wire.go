@@ -114,12 +114,13 @@ func readPartition(r *kbin.Reader) protocol.TopicIDPartition {
 
 func appendReceipt(b []byte, r lease.Receipt) []byte {
 	b = kbin.AppendInt64(appendPartition(b, r.Partition), int64(r.Offset))
-	return kbin.AppendInt16(kbin.AppendInt64(b, r.Incarnation), r.DeliveryCount)
+	return kbin.AppendInt64(kbin.AppendInt16(kbin.AppendInt64(b, r.Incarnation), r.DeliveryCount), int64(r.Seal))
 }
 
 func readReceipt(r *kbin.Reader) lease.Receipt {
 	return lease.Receipt{
 		Partition: readPartition(r), Offset: protocol.Offset(r.Int64()), Incarnation: r.Int64(), DeliveryCount: r.Int16(),
+		Seal: uint64(r.Int64()),
 	}
 }
 
