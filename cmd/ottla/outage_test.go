@@ -192,6 +192,9 @@ var outageCommands = map[string][2]string{
 	"txn describe":         {"TXN", "TXN +Ongoing(?s:.*)incomplete"},
 	"txn explain":          {"TXN", "unknown, because its leader"},
 	"user create":          {"bob", notDone},
+	"user key":             {"alice", notDone},
+	"user key list":        {"", "ACCESS KEY ID"},
+	"user key delete":      {"OTLAEXAMPLE234567ABC", "does not exist"},
 	"user list":            {"", "alice"},
 	"user delete":          {"alice", notDone},
 }
@@ -295,7 +298,7 @@ func clientCommands(c *cobra.Command) (all []*cobra.Command) {
 		all = append(all, clientCommands(sub)...)
 	}
 	offline := c.CommandPath() == "ottla cluster recover" || c.CommandPath() == "ottla cluster restore"
-	if !c.HasSubCommands() && c.Flag("brokers") != nil && !offline {
+	if !onlyGroupsCommands(c) && c.Flag("brokers") != nil && !offline {
 		all = append(all, c)
 	}
 	return all

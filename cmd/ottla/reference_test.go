@@ -120,7 +120,7 @@ func renderCommand(b *strings.Builder, c *cobra.Command) {
 	if !c.Parent().HasParent() {
 		level = "##"
 	}
-	if c.HasSubCommands() {
+	if onlyGroupsCommands(c) {
 		usage = c.CommandPath() + " COMMAND"
 	}
 	if description == "" || isCompletion(c) { // cobra's own text has headings and is per platform
@@ -137,7 +137,7 @@ func renderCommand(b *strings.Builder, c *cobra.Command) {
 	if len(c.Aliases) > 0 {
 		fmt.Fprintf(b, "\nAlias: `%s`.\n", strings.Join(c.Aliases, "`, `"))
 	}
-	if c.HasSubCommands() {
+	if onlyGroupsCommands(c) {
 		return // each subcommand lists the flags that it inherits
 	}
 	rows := flagRows(c.LocalFlags().FlagUsages() + c.InheritedFlags().FlagUsages())
@@ -239,7 +239,7 @@ func TestReferenceIgnoresTheEnvironment(t *testing.T) {
 func TestExamplesParse(t *testing.T) {
 	invocation := regexp.MustCompile(`(?m)(?:^ *|\| )ottla ([^|#&>\n]*)`)
 	for _, c := range commandTree(t) {
-		if c.Example == "" && !c.HasSubCommands() && !isCompletion(c) {
+		if c.Example == "" && !onlyGroupsCommands(c) && !isCompletion(c) {
 			t.Errorf("%s has no example", c.CommandPath())
 		}
 		for _, m := range invocation.FindAllStringSubmatch(c.Example, -1) {

@@ -44,11 +44,14 @@ func explainUsageErrors(c *cobra.Command) {
 	}
 }
 
+// onlyGroupsCommands reports whether c has subcommands and takes no arguments of its own.
+func onlyGroupsCommands(c *cobra.Command) bool { return c.HasSubCommands() && c.Use == c.Name() }
+
 // argumentError replaces cobra's count of arguments with the name that the usage line gives them.
 func argumentError(c *cobra.Command, args []string, cause error) error {
 	names := strings.Fields(c.Use)[1:]
 	switch {
-	case c.HasSubCommands() && len(args) > 0:
+	case onlyGroupsCommands(c) && len(args) > 0:
 		if similar := c.SuggestionsFor(args[0]); len(similar) > 0 {
 			return usageErrorf(c, "unknown command %q; did you mean %q?", args[0], similar[0])
 		}
@@ -74,7 +77,7 @@ func checkBuiltInCommands(root *cobra.Command) {
 		case "help":
 			c.Args = func(_ *cobra.Command, args []string) error {
 				found, rest, err := root.Find(args)
-				if err == nil && len(rest) > 0 && found.HasSubCommands() {
+				if err == nil && len(rest) > 0 && onlyGroupsCommands(found) {
 					return argumentError(found, rest, nil)
 				}
 				return err

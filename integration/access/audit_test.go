@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/accesskey"
 )
 
 // brief returns the events without what all of a test's events have in common.
@@ -58,6 +60,10 @@ func TestChangesAreAuditedWithoutTheirSecrets(t *testing.T) {
 				Name: "carol", Mechanism: 1, Iterations: 4096, Salt: []byte("hunter2-salt-bytes"),
 				SaltedPassword: bytes.Repeat([]byte("hunter2!"), 4),
 			}}}, "AlterUserSCRAMCredentials alter credentials of user carol: set SCRAM-SHA-256 -> OK"},
+			{keyChange(accesskey.Change{User: "carol", ID: keyID, Secret: strings.Repeat("A", 40)}),
+				"AlterUserSCRAMCredentials alter credentials of user carol: create access key " + keyID + " -> OK"},
+			{keyChange(accesskey.Change{User: "carol", ID: keyID, Delete: true}),
+				"AlterUserSCRAMCredentials alter credentials of user carol: delete access key " + keyID + " -> OK"},
 			{&kmsg.RenewDelegationTokenRequest{HMAC: []byte("hunter2"), RenewTimeMillis: 7},
 				"RenewDelegationToken RenewTimeMillis=7 -> DELEGATION_TOKEN_NOT_FOUND"},
 			{&kmsg.UnregisterBrokerRequest{BrokerID: 7}, "UnregisterBroker BrokerID=7 -> BROKER_ID_NOT_REGISTERED"},
@@ -146,4 +152,12 @@ func TestNamesCannotForgeLogLines(t *testing.T) {
 			}
 		}
 	})
+}
+
+const keyID = "OTLAEXAMPLE234567ABC"
+
+func keyChange(change accesskey.Change) kmsg.Request {
+	req := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
+	accesskey.Write(&req.UnknownTags, change)
+	return req
 }

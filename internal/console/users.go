@@ -2,6 +2,7 @@ package console
 
 import (
 	"crypto/rand"
+	"errors"
 	"slices"
 	"strings"
 
@@ -98,7 +99,10 @@ func deleteUser(r *request) error {
 	if err := r.confirm(question); err != nil {
 		return err
 	}
-	if err := admin.DeleteUser(r.ctx, r.client, r.arg("name")); err != nil {
+	switch err := admin.DeleteUser(r.ctx, r.client, r.arg("name")); {
+	case errors.Is(err, admin.ErrUnconfirmed):
+		return r.done("/console/users", "Deleted user %s. Not every broker has confirmed it yet.", name)
+	case err != nil:
 		return refusal(err)
 	}
 	return r.done("/console/users", "Deleted user %s.", name)

@@ -225,6 +225,7 @@ func TestSecretsAreEncryptedOrLeftOut(t *testing.T) {
 		c.apply(
 			record.Of(&record.ScramCredential{User: "alice", Mechanism: 1, Iterations: 4096, StoredKey: []byte("hidden")}),
 			record.Of(&record.DelegationToken{Id: "hidden"}),
+			record.Of(&record.AccessKey{Id: "key", User: "alice", Secret: "hidden"}),
 			record.Of(&record.Config{ResourceType: int32(config.Broker), Name: "ssl.key.password", Value: new("hidden")}))
 		j := c.journal(1)
 		j.writer.images.secret = clusterSecret
@@ -233,11 +234,11 @@ func TestSecretsAreEncryptedOrLeftOut(t *testing.T) {
 			t.Fatal("the store has a secret in the clear")
 		}
 		m, err := c.view().Metadata(t.Context())
-		if err != nil || m.Secrets != 3 || m.Sealed() != (clusterSecret != "") {
+		if err != nil || m.Secrets != 4 || m.Sealed() != (clusterSecret != "") {
 			t.Fatalf("metadata %+v: %v", m, err)
 		}
 		if clusterSecret == "" {
-			if got := j.Status().OmittedSecrets; got != 3 {
+			if got := j.Status().OmittedSecrets; got != 4 {
 				t.Fatalf("the status has %d omitted secrets", got)
 			}
 			continue

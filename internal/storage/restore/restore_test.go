@@ -228,6 +228,7 @@ func TestARestoreNeverOpensAClosedCluster(t *testing.T) {
 		closed := journal.Security{Authorizer: true, Listeners: true}
 		c := newLostCluster(t, closed)
 		c.apply(record.Of(&record.ScramCredential{User: "alice", Mechanism: 1, Iterations: 4096}),
+			record.Of(&record.AccessKey{Id: "key", User: "alice", Secret: "secret"}),
 			record.Of(&record.AccessControlEntry{ResourceType: 2, PatternType: 3, ResourceName: "tiered",
 				Principal: "User:alice", Host: "*", Operation: 3, Permission: 3}))
 		c.flush()
@@ -239,7 +240,8 @@ func TestARestoreNeverOpensAClosedCluster(t *testing.T) {
 		c.refused(o, "the secret is not the one")
 		o.Secret = ""
 		restore(t, o)
-		if img := readDirectory(t, o.FS).img; img.ACLs().Len() != 1 || img.ScramCredentialCount() != 0 {
+		img := readDirectory(t, o.FS).img
+		if img.ACLs().Len() != 1 || img.ScramCredentialCount() != 0 || img.AccessKeyCount() != 0 {
 			t.Fatal("without the secret, the ACLs must stay and the users must go")
 		}
 		for want, err := range map[string]error{
@@ -257,7 +259,8 @@ func TestARestoreNeverOpensAClosedCluster(t *testing.T) {
 		o.Secret = oldSecret
 		restore(t, o)
 		kept, err := checkpoint.ReadSecret(o.FS, dataDir)
-		if readDirectory(t, o.FS).img.ScramCredential("alice", 1) == nil || kept != oldSecret {
+		img = readDirectory(t, o.FS).img
+		if img.ScramCredential("alice", 1) == nil || img.AccessKey("key") == nil || kept != oldSecret {
 			t.Fatalf("the user or the secret is missing: %v", err)
 		}
 	})
