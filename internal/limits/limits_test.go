@@ -120,3 +120,15 @@ func TestRuntimeLimitYieldsToGOMEMLIMIT(t *testing.T) {
 		}
 	}
 }
+
+func TestSQSConnectionsFollowBothLimits(t *testing.T) {
+	for want, b := range map[int]Budgets{
+		10_269: {Descriptors: SplitDescriptors(17_100)},
+		32_768: {Descriptors: SplitDescriptors(1 << 20)},
+		4096:   {Descriptors: SplitDescriptors(1 << 20), Memory: Memory{Limit: 1 << 30}},
+	} {
+		if got := b.SQSConnections(); got != want {
+			t.Errorf("%+v: %d, want %d", b, got, want)
+		}
+	}
+}

@@ -46,8 +46,9 @@ func (q *queue) longPoll(ctx context.Context, d lease.Demand, wait time.Duration
 	expired := time.After(wait)
 	p, first := q.join()
 	defer q.leave(p)
+	var o outcome // of the latest sweep
 	if first {
-		if o := q.sweep(ctx, d, q.nextSources()); len(o.records) > 0 || o.err != nil && !retriable(o.err) {
+		if o = q.sweep(ctx, d, q.nextSources()); len(o.records) > 0 || o.err != nil && !retriable(o.err) {
 			return q.result(o)
 		}
 	}
@@ -55,12 +56,14 @@ func (q *queue) longPoll(ctx context.Context, d lease.Demand, wait time.Duration
 		q.park(p)
 		select {
 		case w := <-p.wake:
-			o := q.sweep(ctx, d, []*source{w.source})
-			if w.report <- o; len(o.records) > 0 {
+			o = q.sweep(ctx, d, []*source{w.source})
+			w.report <- o
+			if len(o.records) > 0 {
 				return o.records, nil
 			}
 		case <-expired:
-			if q.leave(p); q.reachable() {
+			q.leave(p)
+			if o.err == nil && q.reachable() {
 				return nil, nil
 			}
 			return q.result(q.sweep(ctx, d, q.nextSources())) // finds the cause, or that it is over

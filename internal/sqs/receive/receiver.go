@@ -108,7 +108,8 @@ func (r *Receiver) Receive(
 		return nil, errStopping
 	}
 	defer r.running.Done()
-	if d.Group = of.Name; wait > 0 {
+	d.Group = of.Name
+	if wait > 0 {
 		records, err = q.longPoll(ctx, d, wait)
 	} else {
 		records, err = q.shortPoll(ctx, d)

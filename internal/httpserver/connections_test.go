@@ -1,0 +1,157 @@
+package httpserver
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// rig is a server with two general connections. /poll waits for release, and /denied is not authenticated.
+type rig struct {
+	*testing.T
+	listener          pipeListener
+	stop              context.CancelFunc
+	release           chan struct{}
+	free              atomic.Int32 // descriptors
+	parked, throttled atomic.Int32
+}
+
+func (r *rig) BorrowDescriptor() bool { return r.free.Load() > 0 && r.free.Add(-1) >= 0 }
+func (r *rig) ReturnDescriptor()      { r.free.Add(1) }
+
+func (r *rig) ServeHTTP(_ http.ResponseWriter, req *http.Request) {
+	if req.URL.Path != "/poll" {
+		return
+	}
+	if !Reserve(req) {
+		r.throttled.Add(1)
+		return
+	}
+	r.parked.Add(1)
+	defer r.parked.Add(-1)
+	select {
+	case <-r.release:
+	case <-req.Context().Done():
+	}
+}
+
+func inRig(t *testing.T, connections int, descriptors int32, test func(*rig)) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, stop := context.WithCancel(t.Context())
+		r := &rig{T: t, listener: make(pipeListener), stop: stop, release: make(chan struct{})}
+		r.free.Store(descriptors)
+		s := New(r, func() int { return 2 })
+		if connections > 0 {
+			s.OpenGateway(Gateway{connections, r, func(r *http.Request) bool { return r.URL.Path != "/console" }})
+		}
+		go Run(ctx, s, r.listener)
+		test(r)
+		stop()
+		time.Sleep(2 * drainTime)
+		r.want("free descriptors at the end", r.free.Load(), descriptors)
+	})
+}
+
+type clients struct {
+	conns []net.Conn
+	open  atomic.Int32
+}
+
+func (r *rig) connect(n int) *clients {
+	c := new(clients)
+	for range n {
+		near, far := net.Pipe()
+		r.listener <- far
+		c.conns = append(c.conns, near)
+		c.open.Add(1)
+		go func() {
+			defer c.open.Add(-1)
+			io.Copy(io.Discard, near)
+		}()
+		synctest.Wait()
+	}
+	return c
+}
+
+func (c *clients) get(path string) *clients {
+	for _, conn := range c.conns {
+		fmt.Fprintf(conn, "GET %s HTTP/1.1\r\nHost: node\r\n\r\n", path)
+		synctest.Wait()
+	}
+	return c
+}
+
+func (r *rig) want(what string, got, want int32) {
+	r.Helper()
+	if got != want {
+		r.Errorf("%s: %d, want %d", what, got, want)
+	}
+}
+
+func TestANewHTTPConnectionDisplacesTheLeastRecentlyUsed(t *testing.T) {
+	inRig(t, 0, 0, func(r *rig) {
+		used, unused := r.connect(1), r.connect(1)
+		used.get("/console")
+		r.connect(1)
+		r.want("used", used.open.Load(), 1)
+		r.want("unused", unused.open.Load(), 0)
+	})
+}
+
+func TestPollsAndOtherConnectionsDoNotDisplaceEachOther(t *testing.T) {
+	inRig(t, 1000+DefaultConnections, 5000, func(r *rig) {
+		console := r.connect(2).get("/console")
+		polls := r.connect(1000).get("/poll")
+		r.connect(300).get("/denied")
+		r.connect(10).get("/poll")
+		r.want("throttled", r.throttled.Load(), 10)
+		r.want("console", console.open.Load(), 2)
+		r.want("later console", r.connect(10).get("/console").open.Load(), 2)
+		r.want("parked", r.parked.Load(), 1000)
+
+		close(r.release)
+		r.connect(300).get("/denied")
+		r.want("idle", polls.open.Load(), 1000)
+		r.connect(10).get("/poll")
+		r.want("idle after further polls", polls.open.Load(), 990)
+	})
+}
+
+func TestPollsNeedDescriptorsButProbesDoNot(t *testing.T) {
+	inRig(t, 1000, 3, func(r *rig) {
+		silent := r.connect(3)
+		for range 4 {
+			r.connect(1).get("/poll")
+		}
+		r.want("silent", silent.open.Load(), 0)
+		r.want("parked", r.parked.Load(), 3)
+		r.want("throttled", r.throttled.Load(), 1)
+		r.want("probe", r.connect(1).get("/console").open.Load(), 1)
+	})
+}
+
+func TestLargeHeadersDoNotEnterTheGatewaysBudget(t *testing.T) {
+	inRig(t, 1000, 1000, func(r *rig) {
+		r.connect(10).get("/poll?" + strings.Repeat("x", maxGatewayHeaderBytes))
+		r.want("parked", r.parked.Load(), 2)
+	})
+}
+
+func TestAServerThatStopsWaitsForTheGatewaysResponses(t *testing.T) {
+	inRig(t, 1000, 1000, func(r *rig) {
+		polls := r.connect(3).get("/poll")
+		r.stop()
+		synctest.Wait()
+		r.want("before the responses", polls.open.Load(), 3)
+		close(r.release)
+		synctest.Wait()
+		r.want("after them", polls.open.Load(), 0)
+	})
+}
