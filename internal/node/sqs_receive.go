@@ -14,8 +14,7 @@ import (
 )
 
 func (n *Node) openSQSReceiver() {
-	local, _ := any(n.shares).(lease.Leader)
-	self := n.id
+	self, local := n.id, n.shares
 	peers := n.openRelay(peer.KeyLease, "sqs-receive", receive.Handler(local))
 	receiver := receive.New(receive.Options{
 		Logger: n.Logger,
@@ -51,7 +50,7 @@ type queueLeaders struct{ img *image.Image }
 
 func (m queueLeaders) Leaders(group string, topic protocol.TopicID) []protocol.BrokerID {
 	t := m.img.TopicByID(topic)
-	if t == nil || len(m.img.Config(config.Group, group)) == 0 {
+	if t == nil || !config.IsQueue(m.img.Config(config.Group, group)) {
 		return nil
 	}
 	leaders := make([]protocol.BrokerID, len(t.Partitions))

@@ -118,7 +118,7 @@ func TestHelloRefused(t *testing.T) {
 		"directory changed":           {func(s *sides) { s.tamper = flip(0, 10) }, ErrWrongSecret, nil},
 		"roles changed":               {func(s *sides) { s.tamper = flip(0, 21) }, ErrWrongSecret, nil},
 		"caller's nonce changed":      {func(s *sides) { s.tamper = flip(0, 30) }, ErrWrongSecret, nil},
-		"node's answer changed":       {func(s *sides) { s.tamper = flip(1, 60) }, ErrWrongSecret, nil},
+		"node's answer changed":       {func(s *sides) { s.tamper = flip(1, -60) }, ErrWrongSecret, nil},
 		"node's proof changed":        {func(s *sides) { s.tamper = flip(1, -1) }, ErrWrongSecret, nil},
 		"caller's proof changed":      {func(s *sides) { s.tamper = flip(2, -1) }, ErrWrongSecret, ErrWrongSecret},
 		"the node's proof, sent back": {func(s *sides) { s.tamper = mirror(s) }, ErrWrongSecret, ErrWrongSecret},
