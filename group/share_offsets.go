@@ -148,8 +148,7 @@ func (c *Coordinator) alterShareOffsets(req *kmsg.AlterShareGroupOffsetsRequest,
 	}
 	resp, cluster := req.ResponseKind().(*kmsg.AlterShareGroupOffsetsResponse), c.Cluster()
 	var starts []state.Initial
-	var results []*result // of starts
-	seen := map[state.Key]bool{}
+	results := map[state.Key]*result{} // of starts
 	for _, asked := range req.Topics {
 		t, _ := cluster.Topic(asked.Topic)
 		out := make([]result, len(asked.Partitions))
@@ -160,18 +159,23 @@ func (c *Coordinator) alterShareOffsets(req *kmsg.AlterShareGroupOffsetsRequest,
 				fail(&out[n], kerr.UnknownTopicOrPartition)
 			case p.StartOffset < int64(protocol.NoOffset):
 				fail(&out[n], kind.InvalidRequest("The start offset %d is negative.", p.StartOffset))
-			case seen[key]:
+			case results[key] != nil:
 				fail(&out[n], kind.InvalidRequest("The request names this partition more than once."))
 			default:
 				starts = append(starts, state.Initial{Key: key, StartOffset: protocol.Offset(p.StartOffset)})
-				results, seen[key] = append(results, &out[n]), true
+				results[key] = &out[n]
 			}
 		}
 		resp.Topics = append(resp.Topics,
 			kmsg.AlterShareGroupOffsetsResponseTopic{Topic: asked.Topic, TopicID: t.ID, Partitions: out})
 	}
+	keep := false
+	req.UnknownTags.Each(func(tag uint32, _ []byte) { keep = keep || tag == protocol.KeepShareOffsetsTag })
 	c.administer(req.GroupID, func(o *shareOperation) error {
 		err := o.decide(func(gs *share.Groups, now time.Time) (runtime.Effects, error) {
+			if keep {
+				starts = slices.DeleteFunc(starts, func(s state.Initial) bool { return gs.IsInitialized(s.Key) })
+			}
 			return gs.BeginReset(now, req.GroupID, starts)
 		})
 		if err != nil {
@@ -179,7 +183,7 @@ func (c *Coordinator) alterShareOffsets(req *kmsg.AlterShareGroupOffsetsRequest,
 		}
 		var d share.Done
 		for n, err := range o.initialize(starts, &d) {
-			fail(results[n], shareStateError(err))
+			fail(results[starts[n].Key], shareStateError(err))
 		}
 		return o.finish(d, nil)
 	}, func(err error) {

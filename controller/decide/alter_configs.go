@@ -234,6 +234,9 @@ func (d *decision) checkResult(scope config.Scope, r *kmsg.IncrementalAlterConfi
 				return err
 			}
 		}
+		if err := d.checkSQSConfigs(after); err != nil {
+			return err
+		}
 		if err := d.checkSchemaConfigs(after); err != nil {
 			return err
 		}

@@ -90,6 +90,9 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 	if err != nil {
 		return err
 	}
+	if err := d.checkSQSConfigs(configs); err != nil {
+		return err
+	}
 	if err := d.checkSchemaConfigs(configs); err != nil {
 		return err
 	}

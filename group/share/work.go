@@ -144,6 +144,12 @@ func (gs *Groups) empty(id string) (*group, error) {
 	return g, err
 }
 
+// IsInitialized reports whether a group consumes a partition.
+func (gs *Groups) IsInitialized(key state.Key) bool {
+	g, ok := gs.groups.Get(key.Group)
+	return ok && or(g.partitions.Get(), partitionStates{}).initialized.has(key.TopicID, key.Partition)
+}
+
 // BeginReset prepares new start offsets for existing partitions, and creates the group if necessary.
 // It fills in the state epoch, which is a new group epoch so that it fences the partitions' leaders.
 //

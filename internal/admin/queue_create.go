@@ -27,6 +27,9 @@ const (
 	deadLetterPrefixConfig = "errors.deadletterqueue.topic.name.prefix"
 )
 
+// fifoSuffix ends the name of a FIFO queue of the SQS API.
+const fifoSuffix = ".fifo"
+
 // QueueSpec is a queue to create.
 type QueueSpec struct {
 	Name  string // of the share group
@@ -65,6 +68,9 @@ func CreateQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQ
 	// A bad setting must leave nothing behind, and the group must not name a topic before it exists.
 	if err := alterGroupConfigs(ctx, cl, spec.Name, configs, true); err != nil {
 		return nil, err
+	}
+	if spec.Partitions <= 0 && strings.HasSuffix(created.Topic, fifoSuffix) {
+		spec.Partitions = 1 // so that duplicates are found in the whole queue
 	}
 	if err := created.ensureTopic(ctx, cl, created.Topic, spec.Partitions, spec.ReplicationFactor, nil); err != nil {
 		return nil, err
@@ -114,7 +120,12 @@ func planQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 		c.Warnings = append(c.Warnings, fmt.Sprintf("queue %[1]s had no topic left and takes the topic %[1]s; if it "+
 			"should consume another one, delete the queue and create it with --topic", spec.Name))
 	}
+	if existing.State == "" && strings.HasSuffix(spec.Name, fifoSuffix) {
+		c.Configs["ottla.share.order"] = "key"
+	}
 	maps.Copy(c.Configs, existing.Configs)
+	// Writing the SQS API's configs back could undo the progress of a move task.
+	maps.DeleteFunc(c.Configs, func(name, _ string) bool { return strings.HasPrefix(name, config.SQSPrefix) })
 	maps.Copy(c.Configs, spec.Configs)
 	if topic, set := c.Configs[deadLetterTopicConfig]; spec.NoDeadLetters || set && topic+spec.DeadLetterTopic == "" {
 		c.Configs[deadLetterTopicConfig] = "" // stored, so that the next call keeps the choice
@@ -127,7 +138,9 @@ func planQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 	if !config.IsQueue(c.Configs) { // its dead letters are no copies
 		c.Configs["ottla.share.order"] = "none" // the default, but setting it makes the group a queue
 	}
+	hasRedrivePolicy := config.RedriveTarget(config.Values{Override: existing.Configs}) != ""
 	switch {
+	case c.DeadLetterTopic == existing.DeadLetterTopic && hasRedrivePolicy: // which may name any queue
 	case c.DeadLetterTopic == c.Topic:
 		return refuse("the dead-letter topic must not be the queue's own topic")
 	case known && !strings.HasPrefix(c.DeadLetterTopic, prefix):
@@ -168,7 +181,7 @@ func (c *CreatedQueue) ensureTopic(ctx context.Context, cl *kgo.Client, topic st
 	if len(configs) == 0 {
 		return nil
 	}
-	return Cannot("configure topic "+topic, alterConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic, configs, false), "")
+	return SetTopicConfigs(ctx, cl, topic, configs)
 }
 
 func (c *CreatedQueue) ensureDeadLetterTopic(ctx context.Context, cl *kgo.Client, factor int16) error {
@@ -216,7 +229,7 @@ func (c *CreatedQueue) ensureGroup(ctx context.Context, cl *kgo.Client) error {
 	if err != nil {
 		return Cannot("list the offsets of topic "+c.Topic, err, "")
 	}
-	if err := setShareOffsets(ctx, cl, c.Name, starts.Offsets()); !errors.Is(err, kerr.NonEmptyGroup) {
+	if err := initializeShareOffsets(ctx, cl, c.Name, c.Topic, starts); !errors.Is(err, kerr.NonEmptyGroup) {
 		return Needs(err, "read", "topic", c.Topic)
 	}
 	return nil

@@ -20,4 +20,5 @@ type sqsGateway struct {
 func (n *Node) openSQS() {
 	n.openSQSReceiver()
 	n.openSQSSender()
+	n.openSQSQueues()
 }

@@ -44,9 +44,11 @@ func (v Values) listenerDefinitions() []*Definition {
 }
 
 // Describes reports whether DescribeConfigs shows a config. As in Kafka, an internal config is shown only
-// if a layer sets it. The same holds for the group configs that Kafka lacks, and for Confluent's.
+// if a layer sets it. The same holds for the group configs that Kafka lacks, and for the topic configs of
+// Confluent and of the SQS API.
 func (v Values) Describes(d *Definition) bool {
-	foreign := d.Scope == Group && groupRowOf(d.Name).extension || strings.HasPrefix(d.Name, "confluent.")
+	foreign := d.Scope == Group && groupRowOf(d.Name).extension || strings.HasPrefix(d.Name, "confluent.") ||
+		d.Scope == Topic && strings.HasPrefix(d.Name, SQSPrefix)
 	if !d.Internal && !foreign {
 		return true
 	}

@@ -13,6 +13,8 @@ var differences = map[string]string{
 	"topic ottla.durability":                                "ours",
 	"topic ottla.validation":                                "ours",
 	"topic ottla.schema.key.validation":                     "ours",
+	"topic ottla.sqs.owned":                                 "ours",
+	"topic ottla.sqs.redrive.enable":                        "ours",
 	"topic ottla.schema.value.validation":                   "ours",
 	"broker ottla.durability":                               "ours",
 	"broker ottla.ballast.bytes":                            "ours",

@@ -5,7 +5,8 @@ package handlers
 //
 // Needs Read on the group and on each topic.
 //
-// Differs from Apache Kafka: the group epoch rises, and an offset below -1 is INVALID_REQUEST.
+// Differs from Apache Kafka: the group epoch rises, and an offset below -1 is INVALID_REQUEST. See also
+// protocol.KeepShareOffsetsTag.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"

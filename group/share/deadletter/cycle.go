@@ -17,8 +17,11 @@ const maxPathBytes = 64 << 10
 //
 // Each letter of a letter has a longer path and no topic twice, so every chain ends. The path travels
 // with the record, because no broker knows all subscriptions, and they change.
+//
+// An SQS client cannot reach a finished record, so under a RedrivePolicy a failed delivery always gets a letter.
+// Such a cycle turns only as long as consumers keep receiving the record.
 func (c *composer) pathOf(original *batch.Record) (path []string, cycle bool) {
-	if !c.to.chained {
+	if !c.to.chained || c.to.redrive && c.rest[0].Cause != state.Expired {
 		return nil, false
 	}
 	var earlier, previous []byte

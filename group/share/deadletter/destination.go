@@ -46,6 +46,7 @@ type destination struct {
 	copies        bool
 	origins       bool // letters that are no copies get queueheader.DeadLetterOrigin
 	chained       bool // the source is a dead-letter topic too, so it can be part of a cycle
+	redrive       bool // a RedrivePolicy of the SQS API has chosen the topic
 	deliveryLimit int16
 }
 
@@ -56,12 +57,18 @@ func (w *Writer) destination(ctx context.Context, key state.Key) (destination, e
 	v := w.o.Cluster.GroupConfig(key.Group)
 	name := strings.TrimSpace(v.String("errors.deadletterqueue.topic.name"))
 	prefix := v.String("errors.deadletterqueue.topic.name.prefix")
+	topic, exists := w.o.Cluster.Topic(name)
+	redrive := config.RedriveTarget(v) != ""
 	switch {
 	case name == "":
 		return destination{}, errNoTopicConfigured
 	case strings.HasPrefix(name, "__"):
 		return destination{}, fmt.Errorf("dead-letter topic %q must not start with '__': "+
 			"change the group's errors.deadletterqueue.topic.name", name)
+	case redrive && !exists:
+		return destination{}, fmt.Errorf("dead-letter queue %q does not exist: "+
+			"create it, or change the RedrivePolicy", config.RedriveTarget(v))
+	case redrive && topic.Config.Bool("ottla.sqs.redrive.enable"): // the group and the topic both waive the prefix
 	case !strings.HasPrefix(name, prefix):
 		return destination{}, fmt.Errorf("dead-letter topic %q does not start with %q: change the group's "+
 			"errors.deadletterqueue.topic.name or the broker's errors.deadletterqueue.topic.name.prefix", name, prefix)
@@ -72,7 +79,6 @@ func (w *Writer) destination(ctx context.Context, key state.Key) (destination, e
 			return destination{}, err
 		}
 	}
-	topic, exists := w.o.Cluster.Topic(name)
 	if !exists && v.Bool("errors.deadletterqueue.auto.create.topics.enable") {
 		if err := w.createTopic(ctx, name); err != nil {
 			return destination{}, fmt.Errorf("create dead-letter topic %q: %w", name, err)
@@ -94,6 +100,7 @@ func (w *Writer) destination(ctx context.Context, key state.Key) (destination, e
 		copies:         copies,
 		origins:        config.IsQueue(v.Override),
 		chained:        from.Config.Bool("errors.deadletterqueue.group.enable"),
+		redrive:        redrive,
 		deliveryLimit:  int16(min(v.Int("share.delivery.count.limit"), math.MaxInt16)),
 	}, nil
 }

@@ -1,0 +1,61 @@
+package queues
+
+import (
+	"context"
+	"slices"
+	"time"
+)
+
+// The statuses of a task.
+const (
+	running    = "RUNNING"
+	cancelling = "CANCELLING"
+	cancelled  = "CANCELLED"
+	completed  = "COMPLETED"
+	failed     = "FAILED"
+)
+
+const (
+	keptTasks = 10
+	// abandonedAfter is how long a running task may go without storing its progress.
+	abandonedAfter = 30 * time.Second
+	nodeStopped    = "The node that ran the task has stopped. Start another task to move the remaining messages."
+)
+
+// task is the progress of a move task, as its source queue's configs hold it for every node to see. It names no
+// user, and no node starts work from it, so whoever may alter the config can at most stop a task.
+type task struct {
+	ID          string `json:"id"`
+	Status      string `json:"status"`
+	Destination string `json:"to,omitempty"`   // empty: each message's own source
+	Rate        int    `json:"rate,omitempty"` // messages a second; 0 is no limit
+	Moved       int64  `json:"moved"`
+	ToMove      int64  `json:"of"`
+	StartedMs   int64  `json:"started_ms"`
+	UpdatedMs   int64  `json:"updated_ms"`
+	Failure     string `json:"failure,omitempty"`
+}
+
+func (t task) active() bool { return t.Status == running || t.Status == cancelling }
+
+// tasks returns the queue's latest tasks, newest first.
+func (q *queue) tasks() (tasks []task, err error) {
+	err = q.decode(moveTasksConfig, q.group.String(moveTasksConfig), &tasks)
+	for i, t := range tasks {
+		switch {
+		case t.Status != running:
+		case time.Since(time.UnixMilli(t.UpdatedMs)).Abs() > abandonedAfter:
+			tasks[i].Status, tasks[i].Failure = failed, nodeStopped
+		case t.ID == q.group.String(moveCancelConfig):
+			tasks[i].Status = cancelling
+		}
+	}
+	return tasks, err
+}
+
+// storeTask makes t the queue's newest task.
+func (d *Directory) storeTask(ctx context.Context, queue string, t *task, older []task) error {
+	t.UpdatedMs = time.Now().UnixMilli()
+	tasks := slices.Concat([]task{*t}, older[:min(len(older), keptTasks-1)])
+	return d.o.Metadata.SetGroupConfig(ctx, queue, moveTasksConfig, encode(tasks))
+}

@@ -1,0 +1,196 @@
+package queues
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"sync"
+	"time"
+
+	"ottla/internal/lease"
+	"ottla/internal/sqs/api"
+)
+
+const (
+	maxMovers = 100 // of a node
+	moveBatch = 100
+	// roundTimeout bounds the move of one batch, so that its leases and the stored progress outlast it.
+	roundTimeout     = abandonedAfter * 2 / 3
+	progressInterval = time.Second
+	// stallTimeout is how long a task waits for messages that are delayed or held by a consumer.
+	stallTimeout = 2 * time.Minute
+)
+
+var (
+	errStopping   = api.ServiceUnavailable.Errorf(nodeStopped)
+	errSuperseded = errors.New("the source queue no longer lists the task as active")
+)
+
+// movers are the goroutines of this node's move tasks.
+type movers struct {
+	ctx   context.Context
+	stop  context.CancelCauseFunc
+	mu    sync.Mutex // orders start and stop
+	slots chan struct{}
+	all   sync.WaitGroup
+}
+
+func newMovers() *movers {
+	ctx, stop := context.WithCancelCause(context.Background())
+	return &movers{ctx: ctx, stop: stop, slots: make(chan struct{}, maxMovers)}
+}
+
+// start reserves a goroutine, and gives it to run if prepare succeeds.
+func (ms *movers) start(prepare func() error, run func(context.Context)) error {
+	select {
+	case ms.slots <- struct{}{}:
+	default:
+		return api.OverLimit.Errorf("This node runs %d move tasks, which is the limit.", maxMovers)
+	}
+	err := prepare()
+	ms.mu.Lock()
+	defer ms.mu.Unlock()
+	if err = errors.Join(err, context.Cause(ms.ctx)); err != nil {
+		<-ms.slots
+		return err
+	}
+	ms.all.Go(func() {
+		run(ms.ctx)
+		<-ms.slots
+	})
+	return nil
+}
+
+// Close ends this node's move tasks as failed, and waits for them.
+func (d *Directory) Close() {
+	d.movers.mu.Lock()
+	d.movers.stop(errStopping)
+	d.movers.mu.Unlock()
+	d.movers.all.Wait()
+}
+
+// mover runs one task, with the rights that its caller has at each moment.
+type mover struct {
+	d       *Directory
+	call    *api.Call
+	source  *queue
+	atStart depth // the task moves only the records before these end offsets
+	task    task
+}
+
+func (m *mover) run(ctx context.Context) {
+	if err := m.moveAll(ctx); err != nil {
+		m.task.Status, m.task.Failure = failed, fmt.Sprintf("%.400s", err)
+		if ctx.Err() != nil {
+			m.task.Failure = nodeStopped
+		} else if errors.Is(err, api.ErrNoQueue) {
+			m.task.Failure = api.ErrNoQueue.Code
+		}
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaderPatience)
+	defer cancel()
+	logger := m.d.o.Logger.With("queue", m.source.Name, "task", m.task.ID, "status", m.task.Status,
+		"moved", m.task.Moved, "failure", m.task.Failure)
+	if err := m.synchronize(ctx); err != nil {
+		logger.Warn("a move task has ended, and its outcome could not be stored", "error", err)
+		return
+	}
+	logger.Info("a move task has ended")
+}
+
+func (m *mover) moveAll(ctx context.Context) error {
+	for progressed := time.Now(); ; {
+		began, before := time.Now(), m.task.Moved
+		if err := m.round(ctx); err != nil || m.task.Status != running {
+			return err
+		}
+		var wait time.Duration
+		switch moved := m.task.Moved - before; {
+		case moved > 0:
+			if progressed = time.Now(); m.task.Rate > 0 {
+				wait = time.Duration(moved) * time.Second / time.Duration(m.task.Rate)
+			}
+		case time.Since(progressed) > stallTimeout:
+			return api.UnsupportedOperation.Errorf("The remaining messages are delayed, in flight or without a leader.")
+		default:
+			wait = retryPause
+		}
+		if err := pause(ctx, wait-time.Since(began)); err != nil {
+			return err
+		}
+	}
+}
+
+// round moves one batch, or finds that the task is at its end.
+func (m *mover) round(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+	defer cancel()
+	if err := m.synchronize(ctx); err != nil || m.task.Status != running {
+		return err
+	}
+	if err := m.d.requireConsumer(m.call, m.source); err != nil {
+		return err
+	}
+	// Without KeyRuns a batch has one record of each key, so none can overtake one whose send has failed.
+	demand := lease.Demand{
+		Holder: "move task " + m.task.ID, Duration: abandonedAfter, MaxRecords: moveBatch, MaxBytes: api.MaxMessageBytes,
+	}
+	if m.task.Rate > 0 {
+		demand.MaxRecords = max(m.task.Rate/10, 1)
+	}
+	records, err := m.d.o.Receiver.Receive(ctx, &m.source.Queue, demand, 0)
+	if err != nil {
+		return unlessOutage(err)
+	}
+	before := m.task.Moved
+	if err := m.move(ctx, records); err != nil || m.task.Moved > before {
+		return err
+	}
+	return unlessOutage(m.checkCompleted(ctx))
+}
+
+// unlessOutage lets the task go on through a change of leader. stallTimeout bounds that.
+func unlessOutage(err error) error {
+	if isOutage(err) {
+		return nil
+	}
+	return err
+}
+
+func (m *mover) checkCompleted(ctx context.Context) error {
+	now, err := m.d.askLeaders(ctx, &m.source.Queue)
+	if err != nil {
+		return err
+	}
+	for index, p := range now {
+		if max(p.StartOffset, 0) < min(p.EndOffset, m.atStart[index].EndOffset) {
+			return nil
+		}
+	}
+	m.task.Status = completed
+	return nil
+}
+
+func (m *mover) storedTasks(ctx context.Context) ([]task, error) {
+	q, err := m.d.lookup(ctx, m.source.Name)
+	if err != nil {
+		return nil, err
+	}
+	return q.tasks()
+}
+
+// synchronize takes notice of a cancellation, and stores the progress when that is due. Of two tasks that
+// different nodes start at once, the one that was stored first ends here.
+func (m *mover) synchronize(ctx context.Context) error {
+	switch stored, err := m.storedTasks(ctx); {
+	case err != nil:
+		return err
+	case len(stored) == 0 || stored[0].ID != m.task.ID || !stored[0].active():
+		return errSuperseded
+	case m.task.Status == running && stored[0].Status == cancelling:
+		m.task.Status = cancelled
+	case m.task.Status != running || time.Since(time.UnixMilli(m.task.UpdatedMs)) >= progressInterval:
+		return m.d.storeTask(ctx, m.source.Name, &m.task, stored[1:])
+	}
+	return nil
+}
