@@ -14,14 +14,14 @@ import (
 )
 
 var (
-	modelSeeds = flag.Int("seeds", 100, "how many seeds the model test plays")
+	modelSeeds = flag.Int("seeds", 160, "how many seeds the model test plays")
 	modelSeed  = flag.Int("seed", 0, "the first seed of the model test")
 )
 
 // TestMachineAgreesWithANaiveQueue plays random histories with all features mixed: late and failed
 // writes and scans, restarts from the stored state, changed settings, compaction, retention, and a
 // second partition that competes for the budget. The limits are so small that records are evicted,
-// keys are parked and spilled, and the spill filter overfills.
+// keys are parked and spilled, and the spill filter overfills. Odd seeds add leases and purges.
 func TestMachineAgreesWithANaiveQueue(t *testing.T) {
 	seen := map[string]int{}
 	for seed := *modelSeed; seed < *modelSeed+*modelSeeds; seed++ {
@@ -35,8 +35,9 @@ func TestMachineAgreesWithANaiveQueue(t *testing.T) {
 	t.Log(seen)
 	for _, what := range []string{
 		"cold", "parked", "spilled", "search", "best pick", "dead letter", "unblock", "failed write", "restart",
+		"key run", "purge", "inherited lease", "late accept", "lease taken up again",
 	} {
-		if *modelSeeds >= 100 && seen[what] == 0 {
+		if *modelSeeds >= 160 && seen[what] == 0 {
 			t.Errorf("no history included: %s", what)
 		}
 	}
@@ -63,6 +64,8 @@ type naiveRecord struct {
 	failed     bool // it failed while that blocks its key
 	unblocked  bool
 	unsure     bool // a write that was reported as failed may have been stored
+
+	naiveLease
 }
 
 type world struct {
@@ -86,6 +89,8 @@ type world struct {
 	writes  []Write
 	letters []state.Range
 	scans   []Scan
+
+	leaseWorld
 }
 
 var members = []string{"a", "b", "c"}
@@ -139,6 +144,9 @@ func (w *world) chooseSettings() {
 		s.KeyOrder, s.BlockOnFailure = !w.oneIn(3), w.oneIn(2)
 		s.Filter = []string{"", "", "3", "5"}[w.rand.IntN(4)]
 	}
+	if w.leasing() {
+		s.LongHolds, s.LeasesAreLocks = true, w.oneIn(4)
+	}
 	w.settings = s
 	w.logf("settings %+v", s)
 	for _, r := range w.log {
@@ -165,11 +173,16 @@ func (w *world) restart() {
 			r.retryAt, r.failed = 0, w.settings.blocks()
 		}
 	}
+	w.inheritLeases()
 	w.m = New(w.store.read(w.end()), 0, w.settings, w.budget)
 	w.m.SetLog(w.now, w.logStart, w.end())
 }
 
 func (w *world) step() {
+	if w.leasing() && w.oneIn(3) {
+		w.leaseStep()
+		w.collect()
+	}
 	member := members[w.rand.IntN(len(members))]
 	switch n := w.rand.IntN(200); {
 	case n < 24:
@@ -333,7 +346,8 @@ func (w *world) fetch(r Request) (got []Acquired) {
 }
 
 func (w *world) holds(member string, r *naiveRecord) bool {
-	return r.holder == member && r.write == 0 && w.now < r.lockUntil && r.Offset >= w.logStart
+	return r.holder == member && r.write == 0 && w.now < r.lockUntil && r.Offset >= w.logStart &&
+		!r.purged && !r.overtaken
 }
 
 // acknowledge acknowledges most of the member's records, with types drawn from a list.
@@ -404,6 +418,9 @@ func (w *world) completeWrite(fail bool) {
 		w.seen["failed write"]++
 	}
 	w.m.Written(w.now, write, err)
+	for _, done := range w.awaited[write.ID] {
+		done(err == nil)
+	}
 }
 
 func (w *world) completeLetters() {
@@ -483,7 +500,7 @@ func (w *world) drain() {
 			if w.store.start != w.end() {
 				w.fatalf("the stored start offset is %d of %d", w.store.start, w.end())
 			}
-			if w.m.Close(); w.budget.granted.Load() != w.rival.entries {
+			if w.m.Close(); w.budget.granted.Load() != w.rival.entries || w.budget.leases.Load() != 0 {
 				w.fatalf("the budget was not returned")
 			}
 			return

@@ -1,6 +1,10 @@
 package queue
 
-import "ottla/group/share/state"
+import (
+	"slices"
+
+	"ottla/group/share/state"
+)
 
 // This file holds the rules of the naive queue, which looks at every record for every decision, and
 // the checks of the machine against them.
@@ -100,7 +104,7 @@ func (w *world) checkDelivery(request Request, got []Acquired) {
 		}
 		next, total = a.Last+1, total+int(a.Last-a.First+1)
 		for _, r := range w.log[a.First:next] {
-			if fault := w.fault(r, a.DeliveryCount); fault != "" {
+			if fault := w.fault(r, a.DeliveryCount, nil); fault != "" {
 				w.fatalf("offset %d was delivered, but %s: %+v", r.Offset, fault, *r)
 			}
 		}
@@ -113,13 +117,17 @@ func (w *world) checkDelivery(request Request, got []Acquired) {
 	}
 }
 
-// fault says why r must not be delivered now, or returns "".
-func (w *world) fault(r *naiveRecord, count int16) string {
+// fault says why r must not be delivered now, or returns "". run has the records before it in one lease call.
+func (w *world) fault(r *naiveRecord, count int16, run []*naiveRecord) string {
 	switch {
 	case r.confirmed:
 		return "it was confirmed as finished"
 	case r.write != 0 || r.holder != "" && w.now < r.lockUntil:
 		return "it is locked"
+	case r.accepted:
+		return "it was accepted by a receipt"
+	case w.now < r.promisedUntil:
+		return "a lease of it was confirmed"
 	case r.failed:
 		return "it has failed"
 	case r.aborted && !r.absent || w.filtered(r):
@@ -132,7 +140,13 @@ func (w *world) fault(r *naiveRecord, count int16) string {
 		return "its delivery count is wrong"
 	}
 	for _, p := range w.log[:r.Offset] {
-		if !w.ordered(r) || !w.ordered(p) || p.Key != r.Key || w.store.over(p.Offset) {
+		if !w.ordered(r) || !w.ordered(p) || p.Key != r.Key || slices.Contains(run, p) {
+			continue
+		}
+		if p.keepsKey && p.holder != "" && w.now < p.lockUntil && !p.purged && !p.absent && !p.overtaken {
+			return "another holder works on its key"
+		}
+		if w.store.over(p.Offset) {
 			continue
 		}
 		// A record that was passed over under earlier settings may be finished in memory only.
@@ -162,7 +176,7 @@ func (w *world) best(now int64) (best *naiveRecord, sure bool) {
 		}
 		held := r.holder != "" && now < r.lockUntil
 		failed := w.store.offsets[r.Offset].RetryAtMs == Never
-		if held && !over {
+		if held && !over && (r.holder != leaseHolder || w.settings.LeasesAreLocks) {
 			locked++
 		}
 		if over || r.aborted || !held && (w.filtered(r) || w.expired(r, now) && !failed) {

@@ -14,8 +14,7 @@ func (m *Machine) ChangeLease(now int64, c lease.Change) (write uint64, err erro
 	accepts := c.Action == lease.Accept || c.Action == lease.AcceptHeld
 	s, finished := m.spans.cut(c.Offset, c.Offset), m.isFinished(c.Offset)
 	switch {
-	case !finished && (s == nil || s.revision == 0 || c.Incarnation != s.firstLeasedMs):
-		// The time tells two records at one offset apart even if the state was lost along with the log.
+	case !finished && !s.mayHaveIssued(c.Receipt):
 		return 0, lease.ErrStale
 	case !accepts && (finished || s.state == state.Archiving):
 		return 0, lease.ErrFinished
@@ -33,6 +32,12 @@ func (m *Machine) ChangeLease(now int64, c lease.Change) (write uint64, err erro
 		return 0, err
 	}
 	return m.outbox.writes + 1, nil
+}
+
+// mayHaveIssued tells two records at one offset apart, even if the state was lost along with the log. A stored
+// dead letter has no time of its first lease, and no receipt can change it.
+func (s *span) mayHaveIssued(r lease.Receipt) bool {
+	return s != nil && (s.revision != 0 && r.Incarnation == s.firstLeasedMs || s.state == state.Archiving && !s.pending)
 }
 
 // leasedTo reports whether the lease of a receipt is in force.

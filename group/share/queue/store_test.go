@@ -34,6 +34,8 @@ func supersedes(r, old state.Range) bool {
 	switch {
 	case r.State != old.State:
 		return r.State == state.Archiving
+	case r.Revision != old.Revision:
+		return r.Revision > old.Revision
 	case r.DeliveryCount != old.DeliveryCount:
 		return r.DeliveryCount > old.DeliveryCount
 	}

@@ -15,6 +15,7 @@ import (
 func FuzzDecoders(f *testing.F) {
 	u := Update{StartOffset: 0, Ranges: []Range{
 		accepted(3, 70_000), {First: 1, Last: 1, DeliveryCount: 2, RetryAtMs: 5}, {State: Archiving, Cause: Expired},
+		{First: 2, Last: 2, DeliveryCount: 1, RetryAtMs: 9, Lease: Leased, Revision: 7, FirstLeasedMs: 6},
 	}}
 	p := newProgress()
 	p.apply(u)

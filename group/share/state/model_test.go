@@ -36,6 +36,9 @@ func (n *naive) apply(u Update) {
 			old, known := n.offsets[o]
 			forward := r.State > old.State || r.State == old.State && (r.DeliveryCount > old.DeliveryCount ||
 				r.DeliveryCount == old.DeliveryCount && r.RetryAtMs > old.RetryAtMs)
+			if r.State == old.State && r.Revision != old.Revision {
+				forward = r.Revision > old.Revision
+			}
 			if r.State.Finished() {
 				n.offsets[o] = accepted(0, 0)
 			} else if !known || !old.State.Finished() && forward {
@@ -84,6 +87,9 @@ func randomUpdate(rnd *rand.Rand, start protocol.Offset) Update {
 		switch r.State {
 		case Available:
 			r.RetryAtMs = rnd.Int64N(3) * 1_800_000_000_000
+			if n := rnd.Int64N(8); n > 3 {
+				r.Revision, r.Lease, r.FirstLeasedMs = n<<38, LeaseState(n%3), n<<37
+			}
 		case Archiving:
 			r.Cause = Expired
 		}
