@@ -29,6 +29,7 @@ type httpServer struct {
 	routes   http.Handler      // mux, or guard if the routes need a login
 	server   *httpserver.Server
 	registry *registryHTTP
+	sqs      *sqsHTTP
 
 	console      atomic.Pointer[console.Console] // nil until the node admits clients
 	consoleOff   string                          // why there is no console, or ""

@@ -9,6 +9,7 @@ import (
 
 	"ottla/internal/console"
 	"ottla/internal/httpserver"
+	"ottla/internal/sqs"
 )
 
 const consoleKey = "ottla.console"
@@ -87,8 +88,12 @@ func (n *Node) ownHosts() (hosts []string) {
 	return hosts
 }
 
-// ServeHTTP gives the console and the registry their paths, which they guard themselves, and the rest to routes.
+// ServeHTTP gives the console and the gateways their requests, which they guard themselves, and the rest to routes.
 func (h *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if sqs.IsRequest(r) {
+		h.sqs.ServeHTTP(w, r)
+		return
+	}
 	if strings.HasPrefix(r.URL.Path+"/", registryPath+"/") {
 		h.registry.serve(w, r, registryPath)
 		return

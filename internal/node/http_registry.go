@@ -47,8 +47,7 @@ func (n *Node) checkRegistrySettings() error {
 	return nil
 }
 
-// newRegistryHTTP decides whether the registry is served. An upgrade must open nothing, so on a node without
-// security it is on by itself only where the console gives full control already.
+// newRegistryHTTP decides whether the registry is served.
 func (n *Node) newRegistryHTTP() *registryHTTP {
 	v := n.static()
 	mode, address := v.String(registryKey), v.String(registryAddressKey)
@@ -56,10 +55,10 @@ func (n *Node) newRegistryHTTP() *registryHTTP {
 	switch {
 	case mode == "off" || address == "" && n.http == nil:
 		h.off = registry.ErrOff
-	case n.secured() || v.String(httpSecurityKey) == "on":
+	case n.gatewaysNeedLogin():
 		h.guard = n.sharedGuard()
 	case h.chosen:
-	case !n.http.onLoopback() || n.consoleOff() != "" || v.Bool("ottla.console.read.only"):
+	case !n.consoleGivesControl():
 		h.off = api.Errorf(api.NoRoute, "The schema registry is off, because this node has no security and others may "+
 			"reach its HTTP address. To let all of them read and change schemas, set %s=on or pass --registry.", registryKey)
 	}
@@ -147,8 +146,7 @@ func (h *registryHTTP) admit(w http.ResponseWriter, r *http.Request) (audit.Clie
 			return user, api.Errorf(api.Code(status), "Cannot log in to the schema registry: %s.", cause)
 		}
 		return user, nil
-	case (!h.chosen || r.Header.Get("Origin") != "") && !httpserver.KnowsHost(h.hosts, r.Host):
-		// Clients may call a registry that was turned on by any name. Only a browser sends Origin.
+	case misdirected(r, h.hosts, h.chosen):
 		return user, api.Errorf(http.StatusMisdirectedRequest, "The schema registry does not answer under this host "+
 			"name. Add the name to ottla.console.hosts.")
 	}

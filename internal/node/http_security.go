@@ -29,7 +29,7 @@ func (n *Node) guardHTTP() {
 			"address", h.listener.Addr().String())
 	}
 	guarded := mode == "on" || mode != "off" && exposed
-	if !guarded && (!n.secured() || h.consoleOff != "") && h.registry.guard == nil {
+	if !guarded && (!n.secured() || h.consoleOff != "") && h.registry.guard == nil && !h.sqs.login {
 		return
 	}
 	h.guard = n.sharedGuard()

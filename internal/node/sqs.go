@@ -3,10 +3,13 @@ package node
 import (
 	"ottla/internal/sqs/api"
 	"ottla/internal/sqs/receive"
+	"ottla/protocol/quota"
 )
 
 // sqsGateway holds a broker's components of the SQS API.
 type sqsGateway struct {
+	quotas *quota.Keeper // shared with the Kafka listeners
+
 	sender api.Sender
 
 	receiver *receive.Receiver

@@ -32,7 +32,7 @@ import (
 // undoes it with onClose.
 
 func (n *Node) openHTTP(ctx context.Context) (err error) {
-	if err := n.checkRegistrySettings(); err != nil {
+	if err := cmp.Or(n.checkRegistrySettings(), n.checkSQSSettings()); err != nil {
 		return err
 	}
 	if n.HTTP != "" {
@@ -43,7 +43,7 @@ func (n *Node) openHTTP(ctx context.Context) (err error) {
 	}
 	n.registry.http = n.newRegistryHTTP()
 	if h := n.http; h != nil {
-		h.startingText, h.registry = n.startingText, n.registry.http
+		h.startingText, h.registry, h.sqs = n.startingText, n.registry.http, n.newSQSHTTP()
 		n.guardHTTP()
 		n.run("http", func(ctx context.Context) error { return httpserver.Run(ctx, h.server, h.listener) })
 	}
@@ -236,6 +236,7 @@ func (n *Node) openHandlers(context.Context) error {
 		}),
 	}
 	o.Nodes.Forwarder, o.Nodes.Joiner = peers, peers
+	n.sqs.quotas = o.Quotas
 	n.openReporter(&o)
 	o.OutOfContact = n.metrics.controller.OutOfContact
 	// Set by role, because an interface that holds a nil pointer is not nil.

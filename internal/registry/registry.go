@@ -8,8 +8,8 @@ import (
 	"net/netip"
 	"sync"
 
+	"ottla/internal/lru"
 	"ottla/internal/registry/api"
-	"ottla/internal/registry/lru"
 	"ottla/internal/registry/rest"
 	"ottla/internal/registry/store"
 	"ottla/protocol"

@@ -49,6 +49,7 @@ var differences = map[string]string{
 	"broker ottla.http.security":                            "ours",
 	"broker ottla.http.tls.listener.name":                   "ours",
 	"broker ottla.http.plaintext.login":                     "ours",
+	"broker ottla.sqs":                                      "ours",
 	"broker ottla.console":                                  "ours",
 	"broker ottla.console.read.only":                        "ours",
 	"broker ottla.console.hosts":                            "ours",

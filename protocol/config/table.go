@@ -78,7 +78,7 @@ func brokerTables() []*Definition {
 		securityRows, saslRows, remoteRows, operationRows, throttleRows, ottlaRows,
 		metricsRows, rebuildRows, recoveryRows, splitRows,
 		aclRows, memoryRows,
-		consoleRows, storageRows, registryRows,
+		consoleRows, sqsBrokerRows, storageRows, registryRows,
 	} {
 		for _, r := range rows {
 			out = append(out, r.definition(Broker, synonymsOf(r.name)))

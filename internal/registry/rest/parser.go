@@ -5,9 +5,9 @@ import (
 	"crypto/sha256"
 	"fmt"
 
+	"ottla/internal/lru"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/format"
-	"ottla/internal/registry/lru"
 	"ottla/internal/registry/schema"
 	"ottla/internal/registry/store"
 	"ottla/protocol"

@@ -19,10 +19,10 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/internal/lru"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 	"ottla/internal/registry/format"
-	"ottla/internal/registry/lru"
 	"ottla/internal/registry/schema"
 )
 

@@ -20,6 +20,7 @@ type Call struct {
 	User     audit.Client
 	Endpoint string // scheme and host, as the client has addressed this node
 	Region   string // of the request's signature
+	Trace    string // the header X-Amzn-Trace-Id
 }
 
 // QueueURL returns the URL of a queue at the client's endpoint.
@@ -50,7 +51,8 @@ func NewAction[Request, Response any](f func(context.Context, *Call, *Request) (
 		var request Request
 		err := json.Unmarshal(body, &request)
 		if mismatch, ok := errors.AsType[*json.UnmarshalTypeError](err); ok && mismatch.Field != "" {
-			return nil, Serialization.Errorf("The parameter %.100s cannot be a JSON %.40s.", mismatch.Field, mismatch.Value)
+			parameter := mismatch.Field[strings.LastIndexByte(mismatch.Field, '.')+1:] // the path has Go's names too
+			return nil, Serialization.Errorf("The parameter %s cannot be a JSON %.40s.", parameter, mismatch.Value)
 		} else if ok {
 			return nil, Serialization.Errorf("The body of the request is not a JSON object.")
 		} else if err != nil && len(body) > 0 {
