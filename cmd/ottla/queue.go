@@ -87,10 +87,16 @@ the same key. Consumers hold the records IN FLIGHT. START is the first unfinishe
 func printQueue(c *cobra.Command, out *output, q *admin.Queue) error {
 	w, warnings := c.OutOrStdout(), q.Warnings
 	consumers := count(int64(len(q.Members)), "consumer")
-	if q.ServesLeases() {
+	if q.ServesLeases() && q.PushDestination() == "" {
 		consumers = count(int64(len(q.Members)), "share consumer") + ", and is served through the SQS API or by push"
 	}
 	fmt.Fprintf(w, "Queue %s has %s.\n", cell(q.Name), consumers)
+	if to := q.PushDestination(); to != "" {
+		fmt.Fprintf(w, "It pushes its records to %s.\n", cell(to))
+	}
+	for _, f := range q.PushFindings() {
+		fmt.Fprintln(w, protocol.Printable(f.Problem))
+	}
 	if q.DeadLetters != nil {
 		fmt.Fprintf(w, "Topic %s holds %s.\n", cell(q.DeadLetterTopic), count(*q.DeadLetters, "dead letter"))
 	}

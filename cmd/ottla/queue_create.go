@@ -36,6 +36,9 @@ var queueFlags = []queueFlag{
 	{"max-deliveries", "int", "share.delivery.count.limit", "give a record up after this many deliveries, from 1"},
 	{"lock-duration", "duration", "share.record.lock.duration.ms", "how long a consumer may hold a record, up to 12h"},
 	{"isolation", "string", "share.isolation.level", "isolation `LEVEL`: read_uncommitted (default) or read_committed"},
+	{"push", "string", "ottla.push.url", "post each record to this `URL`, which ottla.push.allow must allow"},
+	{"push-concurrency", "int", "ottla.push.concurrency", "push requests at a time, up to 256 (default 16)"},
+	{"push-timeout", "duration", "ottla.push.timeout.ms", "time for one push request, up to 1h (default 30s)"},
 }
 
 // impliedConfigs are the configs without which a flag would have no effect. Later rows win.
@@ -51,6 +54,7 @@ func newQueueCreate(to *connection) *cobra.Command {
 	var spec admin.QueueSpec
 	var pairs []string
 	var out output
+	var push pushFlags
 	c := &cobra.Command{
 		Use:   "create NAME",
 		Short: "Create a queue with its topic and its dead-letter topic",
@@ -70,7 +74,7 @@ Run the command again to change a queue: it keeps its position and the settings 
 			if spec.Configs, err = queueConfigs(c, pairs); err != nil {
 				return err
 			}
-			return to.use(c, func(cl *kgo.Client) error { return createQueue(c, cl, spec, &out) })
+			return to.use(c, func(cl *kgo.Client) error { return createQueue(c, cl, spec, &push, &out) })
 		},
 	}
 	flags := c.Flags()
@@ -94,6 +98,7 @@ Run the command again to change a queue: it keeps its position and the settings 
 			flags.String(f.name, "", f.usage)
 		}
 	}
+	push.flag(c)
 	out.flag(c)
 	return c
 }
@@ -159,9 +164,15 @@ func warnOfIdleFlags(c *cobra.Command, configs map[string]string) {
 	}
 }
 
-func createQueue(c *cobra.Command, cl *kgo.Client, spec admin.QueueSpec, out *output) error {
+func createQueue(c *cobra.Command, cl *kgo.Client, spec admin.QueueSpec, push *pushFlags, out *output) error {
+	if err := push.prepare(c, cl, spec); err != nil {
+		return err
+	}
 	q, err := admin.CreateQueue(c.Context(), cl, spec)
 	if err != nil {
+		return err
+	}
+	if err := push.finish(c, cl, q); err != nil {
 		return err
 	}
 	if !slices.Contains(q.NewTopics, q.Topic) && (spec.Partitions > 0 || spec.ReplicationFactor > 0) {
@@ -181,6 +192,9 @@ func createQueue(c *cobra.Command, cl *kgo.Client, spec admin.QueueSpec, out *ou
 	warnOfOtherType(c, q.Name, "share", given)
 	if out.json() {
 		return out.value(c, q)
+	}
+	if q.PushSecret != "" {
+		fmt.Fprintf(c.OutOrStdout(), "The signing secret is shown only now: %s\n\n", q.PushSecret)
 	}
 	return out.print(c, table{[]string{"name", "topic", "dead letter topic", "created topics"},
 		[][]any{{q.Name, q.Topic, cmp.Or(q.DeadLetterTopic, "-"), cmp.Or(strings.Join(q.NewTopics, ","), "-")}}})

@@ -81,6 +81,9 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 	if err := d.checkResult(scope, r, after); err != nil {
 		return err
 	}
+	if err := d.checkPushLevel(r); err != nil {
+		return err
+	}
 	// Last, as in Kafka: a client that tries out configs learns first what is wrong with them.
 	var err error
 	if isNamedScope(scope) {
@@ -103,6 +106,7 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 	if scope == config.Group {
 		d.records = append(d.records, d.ownDeadLetters(r, after)...)
 		d.records = append(d.records, d.ownFilter(r, after)...)
+		d.records = append(d.records, d.ownPush(r, after)...)
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ groups:
               and on (job) up
               unless on (job) ottla_raft_has_leader == 1
             or
-            ALERTS{alertname=~"Ottla(ConsumerLagHigh|DeadLettersFailing|CoordinatorFailing|UploadsOverdue|ObjectsDamaged)", alertstate="firing"}
+            ALERTS{alertname=~"Ottla(ConsumerLagHigh|DeadLettersFailing|PushFailing|CoordinatorFailing|UploadsOverdue|ObjectsDamaged)", alertstate="firing"}
               and on (job) ottla_cluster_partitions{state="leaderless"} > 0
           )
 
@@ -262,6 +262,17 @@ groups:
         annotations:
           summary: "The dead letters of {{ or $value `some` }} share partitions cannot be written."
           runbook_url: docs/troubleshooting.md#ottladeadlettersfailing
+
+      - alert: OttlaPushFailing
+        expr: |
+          max by (job, group, cause) (ottla_push_failing) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaPushFailing"}
+        for: 5m
+        keep_firing_for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Queue {{ $labels.group }} cannot push its records. The cause is: {{ $labels.cause }}."
+          runbook_url: docs/troubleshooting.md#ottlapushfailing
 
       - alert: OttlaQueueRecordsLost
         expr: sum by (job) (increase(ottla_queue_records_lost_to_retention_total[15m])) > 0

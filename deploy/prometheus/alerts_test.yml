@@ -169,6 +169,15 @@ tests:
 
   - interval: 1m
     input_series:
+      - {series: 'ottla_push_failing{job="ottla", instance="a", group="hooks", cause="status"}', values: 1x60}
+      - {series: 'ottla_push_failing{job="ottla", instance="b", group="hooks", cause="status"}', values: 1x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaPushFailing"}', value: 1}]
+
+  - interval: 1m
+    input_series:
       - {series: 'ottla_queue_records_lost_to_retention_total{job="ottla", instance="a"}', values: 0x40 7x20}
       - {series: 'ottla_queue_records_lost_to_retention_total{job="earlier", instance="c"}', values: 7x60}
     promql_expr_test:

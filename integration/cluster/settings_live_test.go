@@ -85,6 +85,8 @@ func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
 					// Read only when a dead letter is written: see TestDeadLettersWaitUntilTheirTopicAcceptsThem.
 				case config.IsSchemaConfig(d.Name):
 					// Read only when records are produced: see TestSchemaChecksFollowTheTopicsConfigs.
+				case d.Name == "ottla.push.allow":
+					// Read only for a push queue: see TestQueuePush in cmd/ottla.
 				case d.Name == "ottla.partitions.max":
 					// Read only when partitions are created: see controller/decide/testdata/partition_limit.txt.
 				case d.Name == config.SplitNodes, d.Name == config.SplitClaimedBy:

@@ -51,6 +51,7 @@ type CreatedQueue struct {
 	NewTopics       []string          `json:"new_topics"` // the others existed
 	Configs         map[string]string `json:"configs"`
 	Warnings        []string          `json:"warnings,omitempty"`
+	PushSecret      string            `json:"push_secret,omitempty"` // only when it is new
 }
 
 // CreateQueue creates the topic, the dead-letter topic and the share group, as far as they do not
@@ -126,6 +127,7 @@ func planQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 	maps.Copy(c.Configs, existing.Configs)
 	// Writing the SQS API's configs back could undo the progress of a move task.
 	maps.DeleteFunc(c.Configs, func(name, _ string) bool { return strings.HasPrefix(name, config.SQSPrefix) })
+	maps.DeleteFunc(c.Configs, func(name, _ string) bool { return config.MayBeSecret(config.Group, name) })
 	maps.Copy(c.Configs, spec.Configs)
 	if topic, set := c.Configs[deadLetterTopicConfig]; spec.NoDeadLetters || set && topic+spec.DeadLetterTopic == "" {
 		c.Configs[deadLetterTopicConfig] = "" // stored, so that the next call keeps the choice
@@ -340,6 +342,9 @@ func readConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceTy
 	for _, r := range resp.Resources {
 		err = cmp.Or(err, configError(r.ErrorCode, r.ErrorMessage))
 		for _, c := range r.Configs {
+			if c.IsSensitive && c.Source == kmsg.ConfigSourceGroupConfig {
+				c.Value = new(config.Hidden)
+			}
 			if c.Value == nil {
 				continue
 			}

@@ -177,7 +177,9 @@ func (q *Queue) recordFinding(subject string, p *QueuePartition) QueueFinding {
 	until := e.Until.UTC().Format(time.RFC3339)
 	switch e.State {
 	case sharestatus.Ready, sharestatus.Unscanned:
-		if len(q.Members) == 0 && !q.ServesLeases() {
+		if why, failing := pushFinding(p.Status.Push); failing {
+			f.Advice = why.Problem
+		} else if len(q.Members) == 0 && !q.ServesLeases() && p.Status.Push == nil {
 			f.Advice = q.startConsumer(p.Topic)
 		}
 	case sharestatus.Delayed:
@@ -241,7 +243,7 @@ func (q *Queue) notStarted(partitions []string) QueueFinding {
 
 // findings explains the queue's counts.
 func (q *Queue) findings() []QueueFinding {
-	findings := q.partitionFindings()
+	findings := append(q.PushFindings(), q.partitionFindings()...)
 	add := func(count int64, problem, advice string) {
 		if count > 0 {
 			findings = append(findings, QueueFinding{fmt.Sprintf(problem, quantity(int(count), "record")), advice})
@@ -250,7 +252,9 @@ func (q *Queue) findings() []QueueFinding {
 	total := q.Total()
 	add(total.LostToRetention, "Retention removed %s before delivery.",
 		"Raise the topic's retention.ms and retention.bytes above the longest delay or backlog.")
-	if backlog := total.Ready + total.Unscanned; len(q.Members) == 0 && !q.ServesLeases() && len(q.Topics) > 0 {
+	if backlog := total.Ready + total.Unscanned; q.PushDestination() != "" {
+		add(backlog, "Push has a backlog of %s.", "If it does not shrink although pushes succeed, raise --push-concurrency.")
+	} else if len(q.Members) == 0 && !q.ServesLeases() && len(q.Topics) > 0 {
 		add(backlog, "The queue has no consumers, and a backlog of %s.", q.startConsumer(q.Topics[0]))
 	} else {
 		add(backlog, "The consumers have a backlog of %s.",
@@ -274,6 +278,9 @@ func (q *Queue) findings() []QueueFinding {
 	}
 	if len(findings) == 0 {
 		findings = append(findings, QueueFinding{Problem: "Nothing is waiting: every record is finished."})
+	}
+	if to := q.PushDestination(); to != "" {
+		findings = append(findings, QueueFinding{Problem: "The queue pushes its records to " + to + "."})
 	}
 	if filter := q.Configs["ottla.share.filter"]; filter != "" {
 		findings = append(findings, QueueFinding{Problem: "The queue skips the records that do not match " + filter + "."})

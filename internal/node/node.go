@@ -15,6 +15,7 @@ import (
 	"ottla/group/share/delivery"
 	"ottla/group/txn"
 	"ottla/internal/limits"
+	"ottla/internal/push"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/server"
@@ -58,6 +59,7 @@ type brokerRole struct {
 	producerIDs  *controller.ProducerIDs
 	shareState   shareState
 	shares       *delivery.Manager
+	pusher       *push.Pusher
 	storage      *tieredStorage
 }
 

@@ -195,6 +195,7 @@ func (n *Node) openComponents(context.Context) error {
 			return err
 		}
 		n.openSQS()
+		n.openPush()
 	}
 	n.openRegistry()
 	n.metadata.Subscribe(n.configs.subscriber(n.store, n.server, n.listeners, n.Logger))
@@ -243,7 +244,7 @@ func (n *Node) openHandlers(context.Context) error {
 	if n.has(protocol.RoleBroker) {
 		partitions := leaders{n.replicas}
 		o.Partitions, o.Nodes.Subscribe = partitions, partitions.subscribe
-		o.Shares, o.Nodes.ShareCoordinator = n.shares, n.shareState.coordinator
+		o.Shares, o.Nodes.ShareCoordinator = sharesWithPush{n.shares, n.pusher}, n.shareState.coordinator
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
 		o.Storage, o.Nodes.Catalog = n.storage.service, n.storage.catalog.coordinator
 		o.Registry, o.Nodes.Relays = n.registry.service, n.sqs.relays
@@ -302,6 +303,9 @@ func (n *Node) admitClients(context.Context) error {
 		n.member.Leave(ctx)
 		return nil
 	})
+	if n.pusher != nil {
+		n.onClose(n.pusher.Close) // again, so that its requests end while the node can store their outcomes
+	}
 	if n.http != nil {
 		member, store := n.member, n.store
 		n.http.obstacle.Store(new(func() string { return cmp.Or(member.WriteRefusal(), store.Stalled()) }))

@@ -77,6 +77,7 @@ var differences = map[string]string{
 	"broker ottla.storage.keep.unlisted":                    "ours",
 	"broker ottla.storage.cache.bytes":                      "ours",
 	"broker ottla.storage.id":                               "ours",
+	"broker ottla.push.allow":                               "ours",
 	"broker ottla.pprof":                                    "ours",
 	"broker ottla.acls.max":                                 "ours",
 	"broker ottla.scrub.bytes.per.second":                   "ours",

@@ -153,6 +153,9 @@ func (v Values) groupValue(d *Definition) (string, Source) {
 	if value, ok := v.override(d); ok {
 		return d.normalize(value), GroupOverride
 	}
+	if value, ok := v.pushDefault(d.Name); ok {
+		return value, Default
+	}
 	if len(d.Synonyms) == 0 {
 		return d.Default, Default
 	}
@@ -167,6 +170,9 @@ func (v Values) groupValue(d *Definition) (string, Source) {
 func (v Values) groupSynonyms(d *Definition) (out []Entry) {
 	if value, source := v.groupValue(d); source == GroupOverride {
 		out = append(out, Entry{d.Name, value, source})
+	}
+	if value, ok := v.pushDefault(d.Name); ok {
+		return append(out, Entry{d.Name, value, Default})
 	}
 	if len(d.Synonyms) == 0 {
 		return append(out, Entry{d.Name, d.Default, Default})
@@ -241,6 +247,9 @@ func ValidateGroup(v Values) error {
 	}
 	if strings.HasPrefix(trim(v.Override[dlqTopicName]), "__") {
 		return wholeError(dlqTopicName + ": DLQ topic name must not start with '__'")
+	}
+	if err := v.checkPush(); err != nil {
+		return err
 	}
 	return v.checkQueueLimits()
 }

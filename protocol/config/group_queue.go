@@ -43,7 +43,7 @@ func extension(name string, kind Type, initial string, c check, doc string) grou
 }
 
 // queueRows turn on the queue features of a share group.
-var queueRows = []groupRow{
+var queueRows = append([]groupRow{
 	extension("ottla.share.delay.enable", Boolean, "false", nil,
 		"Delays the records that have the header ottla.deliver.at or ottla.delay.ms."),
 	extension("ottla.share.delay.ms", Long, "0", atLeast(0),
@@ -72,7 +72,7 @@ var queueRows = []groupRow{
 		"Whether a key goes on after one of its records is rejected or reaches the delivery limit."),
 	extension(ShareFilter, String, "", headerFilter,
 		"Condition on headers, such as region = 'eu'. The group skips the records that do not meet it."),
-}
+}, pushGroupRows...)
 
 func headerFilter(value string) error {
 	if value == "" {

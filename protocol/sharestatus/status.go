@@ -90,11 +90,25 @@ type Partition struct {
 	LogError string `json:"log_error,omitempty"`
 	// FilterError is why the ACLs do not let the group apply its filter, or empty if they do.
 	FilterError string `json:"filter_error,omitempty"`
+	// Push is set if the queue pushes its records.
+	Push *Push `json:"push,omitempty"`
 	// Explanation answers Query.Offset or Query.Key.
 	Explanation *Explanation `json:"explanation,omitempty"`
 	// Finished has the first ranges of finished offsets after StartOffset, for the group of a redrive. It is
 	// nil without a start offset, and from a leader whose release ignores Query.Finish.
 	Finished *[]Range `json:"finished,omitempty"`
+}
+
+// Push is the state of a queue's push delivery at a partition's leader.
+type Push struct {
+	// Destination is the scheme, host and port of the URL. Its other parts can hold credentials.
+	Destination string `json:"destination"`
+	// Refused is why ottla.push.allow or the ACLs let no record be sent, or empty if they do.
+	Refused string `json:"refused,omitempty"`
+	// Error is why the last attempt failed, or empty if it succeeded.
+	Error string `json:"error,omitempty"`
+	// Throttled says that the leader sends only single probes, because many requests in a row have failed.
+	Throttled bool `json:"throttled,omitempty"`
 }
 
 // The values of Explanation.State.

@@ -5,6 +5,7 @@ package delivery
 
 import (
 	"context"
+	"iter"
 	"log/slog"
 	"maps"
 	"runtime"
@@ -60,6 +61,8 @@ type Options struct {
 	DeadLetters DeadLetters
 	// AuthorizeFilter returns why a group must not apply a filter to a topic; nil allows every filter.
 	AuthorizeFilter func(group, topic, filter string) error
+	// Led, if set, is told every few seconds which share partitions this broker leads. It must not block.
+	Led func(iter.Seq[state.Key])
 
 	// CheckLeases returns why the cluster cannot store leases yet; nil allows them.
 	CheckLeases func() error

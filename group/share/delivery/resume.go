@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -167,6 +168,9 @@ func (r *resumer) candidates() (stale []candidate) {
 		}
 	}
 	r.led = led
+	if r.m.o.Led != nil {
+		r.m.o.Led(maps.Keys(led))
+	}
 	return stale
 }
 

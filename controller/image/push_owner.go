@@ -1,0 +1,26 @@
+package image
+
+import (
+	"fmt"
+
+	"ottla/controller/record"
+	"ottla/protocol"
+)
+
+// The owner of a group's push URL is an internal config in the format of its filter's owner.
+const pushOwnerName = "push.owner"
+
+// PushOwner returns the user with whose rights a queue reads the records that it pushes.
+func (i *Image) PushOwner(group string) (owner protocol.Principal, ok bool) {
+	_, err := fmt.Sscanf(i.Config(internalScope, group)[pushOwnerName], filterOwnerFormat, &owner.Type, &owner.Name)
+	return owner, err == nil
+}
+
+// PushOwnerRecords returns the records that set the owner, or remove it if owner is nil. There are none
+// if that would change nothing.
+func (i *Image) PushOwnerRecords(group string, owner *protocol.Principal) []*record.Record {
+	if owner == nil {
+		return i.ownerRecords(group, pushOwnerName, "")
+	}
+	return i.ownerRecords(group, pushOwnerName, fmt.Sprintf(filterOwnerFormat, owner.Type, owner.Name))
+}
