@@ -15,6 +15,7 @@ services:
       KAFKA_INTER_BROKER_LISTENER_NAME: CONTAINERS
       OTTLA_CONSOLE: "on"
       OTTLA_REGISTRY: "on"
+      OTTLA_SQS: "on"
     volumes:
       - data:/var/lib/kafka/data
     stop_grace_period: 1m

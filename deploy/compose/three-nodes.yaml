@@ -17,6 +17,7 @@ x-settings: &settings
   KAFKA_CONTROLLER_QUORUM_VOTERS: 1@ottla-1:9093,2@ottla-2:9093,3@ottla-3:9093
   OTTLA_CONSOLE: "on"
   OTTLA_REGISTRY: "on"
+  OTTLA_SQS: "on"
 
 services:
   ottla-1:

@@ -1,0 +1,66 @@
+package node
+
+import (
+	"crypto/tls"
+	"net"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"testing"
+
+	"ottla/internal/sqs"
+)
+
+// boundTo is a listener that only has an address.
+type boundTo struct {
+	net.Listener
+	ip net.IP
+}
+
+func (l boundTo) Addr() net.Addr { return &net.TCPAddr{IP: l.ip} }
+
+func TestWhoReachesTheSQSAPI(t *testing.T) {
+	const loopback, all = "127.0.0.1", "0.0.0.0"
+	asIs := func(*http.Request) {}
+	foreignName := func(r *http.Request) { r.Host = "elsewhere.invalid" }
+	foreignPage := func(r *http.Request) { r.Host, r.Header["Origin"] = "elsewhere.invalid", []string{"null"} }
+	for _, c := range []struct {
+		address, settings string
+		change            func(*http.Request)
+		refusal           string
+	}{
+		{loopback, "", asIs, ""},
+		{loopback, "", foreignName, "ottla.console.hosts"},
+		{loopback, "ottla.sqs=off", asIs, "ottla.sqs=on"},
+		{loopback, "ottla.console=off", asIs, "ottla.sqs=on"},
+		{loopback, "ottla.console.read.only=true", asIs, "ottla.sqs=on"},
+		{all, "", asIs, "ottla.sqs=on"},
+		{all, "ottla.console=on", asIs, "ottla.sqs=on"},
+		{all, "ottla.sqs=on", foreignName, ""},
+		{all, "ottla.sqs=on", foreignPage, "ottla.console.hosts"},
+		{all, "ottla.http.security=on", asIs, "needs HTTPS"},
+		{all, "ottla.http.security=on", func(r *http.Request) { r.TLS = &tls.ConnectionState{} }, ""},
+		{all, "ottla.http.security=on", func(r *http.Request) { r.RemoteAddr = loopback + ":1" }, ""},
+		{all, "ottla.http.security=on ottla.http.plaintext.login=true ottla.sqs=on", asIs, ""},
+	} {
+		config := Config{Data: t.TempDir(), Properties: map[string]string{}}
+		for setting := range strings.FieldsSeq(c.settings) {
+			name, value, _ := strings.Cut(setting, "=")
+			config.Properties[name] = value
+		}
+		s, err := config.resolve()
+		if err != nil {
+			t.Fatal(err)
+		}
+		n := &Node{settings: *s, configs: &liveConfigs{static: s.Properties}}
+		n.http = &httpServer{listener: boundTo{ip: net.ParseIP(c.address)}}
+		h, r := n.newSQSHTTP(), httptest.NewRequest(http.MethodPost, "http://localhost/", nil)
+		h.server.Store(new(sqs.Server))
+		c.change(r)
+		got := h.refusal(r)
+		if (got == nil) != (c.refusal == "") || got != nil && !strings.Contains(got.Message, c.refusal) ||
+			h.login != strings.Contains(c.settings, "security") {
+			t.Errorf("%s with %q: login %v, refusal %v, want %q", c.address, c.settings, h.login, got, c.refusal)
+		}
+	}
+}
