@@ -29,6 +29,9 @@ type consumeFlags struct {
 	progress   bool
 	out        output
 	decoding   decoding
+
+	exec        string
+	concurrency int
 }
 
 func newConsume() *cobra.Command {
@@ -48,6 +51,11 @@ With --share, the command joins a queue (a share group): the one that --group na
 one with the topic's name. It acknowledges each record after printing it, and --exit-at-end exits
 when no record is ready. A share group that "ottla queue create" has not set up starts at the end.
 
+With --share and --exec, /bin/sh runs a command for each record, with the value on standard input
+and the rest in OTTLA_RECORD_* variables. The record stays locked while the command runs. Exit
+status 0 accepts it and any other releases it; 126 and 127, for a program that cannot be started,
+also stop the worker. A signal lets the running commands finish, and a second one kills them.
+
 With --decode, keys and values that have a schema in the registry are printed as JSON. --filter
 searches such records and plain JSON. It has the syntax of a queue's filter, and the names key,
 key.FIELD, value, value.FIELD, headers.NAME, partition, offset and timestamp.`,
@@ -57,12 +65,16 @@ key.FIELD, value, value.FIELD, headers.NAME, partition, offset and timestamp.`,
   ottla consume numbers --group readers
   ottla consume orders --decode --filter "value.status='refunded'"
   ottla consume jobs --share
+  ottla consume jobs --share --exec ./resize.sh --concurrency 4
   ottla consume orders --share --group billing --count 1 --ack reject`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: f.to.completeTopics,
 		RunE: func(c *cobra.Command, args []string) error {
 			if f.count < -1 {
 				warnf(c, "--count %d is negative, which means no limit; --offset %[1]d starts before the end", f.count)
+			}
+			if err := f.checkExec(c); err != nil {
+				return err
 			}
 			finish, err := f.startDecoding(c)
 			if err != nil {
@@ -98,6 +110,8 @@ key.FIELD, value, value.FIELD, headers.NAME, partition, offset and timestamp.`,
 		"consume as a member of this consumer `GROUP`, and commit offsets")
 	c.Flags().BoolVar(&f.share, "share", false, "consume as a member of a queue, and acknowledge each record")
 	c.Flags().StringVar(&f.ack, "ack", "accept", "with --share, the `ACKNOWLEDGEMENT`: accept, release or reject")
+	c.Flags().StringVar(&f.exec, "exec", "", "with --share, run this shell `COMMAND` for each record")
+	c.Flags().IntVar(&f.concurrency, "concurrency", 1, "with --exec, how many commands run at once")
 	c.Flags().BoolVar(&f.keys, "keys", false, "print the key and a tab before each value")
 	c.Flags().BoolVar(&f.progress, "progress", false,
 		"always print progress; by default it goes only to a terminal, while the records go to a file")

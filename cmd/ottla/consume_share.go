@@ -48,6 +48,9 @@ func (f *consumeFlags) runShare(c *cobra.Command, w io.Writer, topic string) (er
 	if _, err := f.spans(ctx, kadm.NewClient(s.inspector), topic); err != nil { // the topic must exist
 		return err
 	}
+	if f.exec != "" {
+		return s.runJobs(c)
+	}
 	backoff := s.inspector.OptValue(kgo.RetryBackoffFn).(func(int) time.Duration)
 	opts := []kgo.Opt{kgo.ShareGroup(s.queue), kgo.ConsumeTopics(topic), kgo.FetchMaxWait(shareIdle),
 		// The client finishes its pause after a failed fetch before it leaves the group, and its default of up
@@ -137,11 +140,16 @@ func (s *shareConsumer) findUnreadable(ctx context.Context) error {
 	return nil
 }
 
-// drained reports whether no record of the topic is ready.
+// drained is nothingReady once the acknowledgements have arrived.
 func (s *shareConsumer) drained(ctx context.Context) (bool, error) {
 	if err := s.cl.FlushAcks(ctx); err != nil {
 		return false, err
 	}
+	return s.nothingReady(ctx)
+}
+
+// nothingReady reports whether no record of the topic is ready.
+func (s *shareConsumer) nothingReady(ctx context.Context) (bool, error) {
 	q, err := admin.DescribeQueue(ctx, s.inspector, s.queue)
 	if errors.Is(err, kerr.GroupIDNotFound) { // the first heartbeat creates it
 		return false, nil

@@ -19,7 +19,7 @@ const secretsDir = "/etc/kafka/secrets"
 // imageVariables configure Kafka's images, scripts and JVM, or ottla's commands. They are no properties.
 var imageVariables = regexp.MustCompile(`^(KAFKA_(VERSION|HOME|DEBUG|(.*_)?OPTS|(TOOLS_)?LOG4J_.*|JMX_.*|` +
 	`(KRAFT_)?CLUSTER_ID|SSL_(KEY|KEYSTORE|TRUSTSTORE)_(FILENAME|CREDENTIALS))|` +
-	`OTTLA_(SECRET|BROKERS|HTTP|CLIENT_.*|BINARY|FAILPOINT|SABOTAGE))$`)
+	`OTTLA_(SECRET|BROKERS|HTTP|CLIENT_.*|RECORD_.*|BINARY|FAILPOINT|SABOTAGE))$`)
 
 // serviceVariables are what Kubernetes injects for a service whose name begins with kafka or ottla.
 var serviceVariables = regexp.MustCompile(`_(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP)(_.*)?)?)$`)
