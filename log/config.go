@@ -28,6 +28,8 @@ type Config struct {
 	Timestamps                               batch.TimestampRule
 	ProducerExpirationMs                     int64 // producer.id.expiration.ms; 0: StoreOptions.ProducerExpiration
 	Tiering                                  Tiering
+	// UntilFinished says that only AdvanceLogStart deletes records, and that their space is freed at once.
+	UntilFinished bool
 }
 
 // ConfigFrom reads the topic configurations that a log follows.
@@ -61,8 +63,21 @@ func ConfigFrom(v config.Values) Config {
 		c.SegmentBytes = v.Int("internal.segment.bytes")
 	}
 	c.setCompression(v)
+	c.setUntilFinished(v)
 	c.setTiering(v)
 	return c
+}
+
+// setUntilFinished overrules the broker's defaults that would delete unfinished records, or keep the files
+// of finished ones.
+func (c *Config) setUntilFinished(v config.Values) {
+	if c.UntilFinished = v.String(config.Retention) == config.RetainUntilFinished; !c.UntilFinished {
+		return
+	}
+	c.RetentionMs, c.RetentionBytes, c.Compact, c.Delete = -1, -1, false, true
+	if _, set := v.Override["file.delete.delay.ms"]; !set {
+		c.FileDeleteDelayMs = min(c.FileDeleteDelayMs, 1000)
+	}
 }
 
 // cleanedLocally tells whether the local cleaner compacts the log. A tiered log is compacted in the bucket.

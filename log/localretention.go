@@ -67,16 +67,7 @@ func (r localRetention) rollIfDue() error {
 	if !tooLarge && !r.tooOld(since) {
 		return nil
 	}
-	defer l.dir().report()
-	l.takeTurn()
-	defer l.endTurn() // has the new segment flushed
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.Err() != nil || l.active() != active {
-		return nil
-	}
-	_, err := l.roll(protocol.Offset(l.end.Load()), l.config.Load(), r.nowMs)
-	return err
+	return retention{l}.roll(active, r.nowMs)
 }
 
 // expired returns the base offset of the first segment that stays.
@@ -137,7 +128,7 @@ func (r localRetention) flush() error {
 // localCheckPause is the least time between two rounds of local checks. Each may write a checkpoint.
 const localCheckPause = time.Second
 
-// localChecks is the housekeeper's schedule of the tiered logs whose local retention is due before the next
+// localChecks is the housekeeper's schedule of the logs whose retention or local retention is due before the next
 // periodic check. Store.mu guards it.
 type localChecks struct {
 	store    *Store

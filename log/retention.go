@@ -31,6 +31,9 @@ func (l *Log) AdvanceLogStart(to protocol.Offset) error {
 	}
 	if to > start {
 		l.dir().changed()
+		if l.config.Load().UntilFinished {
+			l.dir().store.localChecks.schedule(l, nowMs())
+		}
 	}
 	return nil
 }
@@ -48,6 +51,7 @@ func (r retention) advance() ([]*segment.Segment, error) {
 	if err := l.ensure(); err != nil {
 		return nil, err
 	}
+	rollErr := r.rollIfFinished() // on a full disk, the older segments must go all the same
 	old, err := r.advanceLogStart()
 	if c := l.config.Load(); c.Tiering.Enabled && err == nil {
 		err = localRetention{l, c.Tiering, nowMs()}.advance()
@@ -58,7 +62,38 @@ func (r retention) advance() ([]*segment.Segment, error) {
 	if len(old) > 0 {
 		l.dir().dirty.Store(true)
 	}
-	return old, err
+	return old, errors.Join(err, rollErr)
+}
+
+// rollIfFinished rolls the active segment once the queues have finished a part of it, because only whole
+// segments can be deleted.
+func (r retention) rollIfFinished() error {
+	l := r.log
+	if !l.config.Load().UntilFinished {
+		return nil
+	}
+	l.mu.Lock()
+	active := l.active()
+	l.mu.Unlock()
+	if active == nil || active.Size() == 0 || active.Base() >= l.start.log() {
+		return nil
+	}
+	return r.roll(active, nowMs())
+}
+
+// roll starts a new segment, unless active has been rolled meanwhile.
+func (r retention) roll(active *segment.Segment, atMs int64) error {
+	l := r.log
+	defer l.dir().report()
+	l.takeTurn()
+	defer l.endTurn() // has the new segment flushed
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.Err() != nil || l.active() != active {
+		return nil
+	}
+	_, err := l.roll(protocol.Offset(l.end.Load()), l.config.Load(), atMs)
+	return err
 }
 
 // advanceLogStart applies Kafka's rules: whole segments go, from the oldest on, if they are too old, too
@@ -233,7 +268,11 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 			slog.Int("count", n), slog.Int64("local_start_offset", int64(l.start.local())))
 		return
 	}
-	l.dir().logger().Info("segments deleted", slog.String("partition", l.tp.String()), slog.Int("count", n),
+	report := l.dir().logger().Info
+	if l.config.Load().UntilFinished { // every few seconds
+		report = l.dir().logger().Debug
+	}
+	report("segments deleted", slog.String("partition", l.tp.String()), slog.Int("count", n),
 		slog.Int64("log_start_offset", int64(l.start.log())))
 }
 

@@ -96,6 +96,9 @@ func (p *Partition) DeleteRecords(before protocol.Offset) (low protocol.Offset, 
 		if err := p.log.AdvanceLogStart(before); err != nil {
 			return 0, err
 		}
+		if p.log.Config().UntilFinished { // no caller awaits the followers, and no more records may come
+			p.urge()
+		}
 	}
 	return p.log.LogStartOffset(), nil
 }

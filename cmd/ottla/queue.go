@@ -100,6 +100,9 @@ func printQueue(c *cobra.Command, out *output, q *admin.Queue) error {
 	if q.DeadLetters != nil {
 		fmt.Fprintf(w, "Topic %s holds %s.\n", cell(q.DeadLetterTopic), count(*q.DeadLetters, "dead letter"))
 	}
+	for _, f := range q.RetentionFindings() {
+		fmt.Fprintln(w, protocol.Printable(f.Problem))
+	}
 	for _, name := range slices.Sorted(maps.Keys(q.Configs)) {
 		fmt.Fprintf(w, "  %s=%s\n", cell(name), cell(q.Configs[name]))
 	}

@@ -85,6 +85,8 @@ Run the command again to change a queue: it keeps its position and the settings 
 	flags.StringVar(&spec.DeadLetterTopic, "dead-letter-topic", "", "`TOPIC` for dead letters (default: dlq.NAME)")
 	flags.BoolVar(&spec.NoDeadLetters, "no-dead-letters", false, "drop the records that the queue gives up")
 	c.MarkFlagsMutuallyExclusive("dead-letter-topic", "no-dead-letters")
+	flags.String("retention", "", "keep the topic's records for this `TIME`, or until-finished: until every queue "+
+		"has finished them, whatever consumer groups have read")
 	flags.StringArrayVarP(&pairs, "config", "c", nil, "group config, as `KEY=VALUE`; repeatable")
 	for _, f := range queueFlags {
 		switch f.kind {
@@ -134,6 +136,19 @@ func queueConfigs(c *cobra.Command, pairs []string) (map[string]string, error) {
 	return configs, nil
 }
 
+// queueRetention returns nil without --retention.
+func queueRetention(c *cobra.Command) (admin.QueueRetention, error) {
+	flag := c.Flag("retention")
+	if !flag.Changed {
+		return nil, nil
+	}
+	retention, err := admin.ParseQueueRetention(flag.Value.String())
+	if err != nil {
+		return nil, usageErrorf(c, "invalid --retention %q: %w", flag.Value, err)
+	}
+	return retention, nil
+}
+
 // milliseconds rounds a flag's duration up, so that a short one does not turn into "none".
 func milliseconds(d time.Duration) string {
 	return strconv.FormatInt(d.Milliseconds()+min(int64(d%time.Millisecond), 1), 10)
@@ -168,7 +183,11 @@ func createQueue(c *cobra.Command, cl *kgo.Client, spec admin.QueueSpec, push *p
 	if err := push.prepare(c, cl, spec); err != nil {
 		return err
 	}
-	q, err := admin.CreateQueue(c.Context(), cl, spec)
+	retention, err := queueRetention(c)
+	if err != nil {
+		return err
+	}
+	q, err := retention.CreateQueue(c.Context(), cl, spec)
 	if err != nil {
 		return err
 	}

@@ -241,6 +241,9 @@ func (d *decision) checkResult(scope config.Scope, r *kmsg.IncrementalAlterConfi
 		if err := d.checkSQSConfigs(after); err != nil {
 			return err
 		}
+		if err := d.checkRetention(r.ResourceName, after); err != nil {
+			return err
+		}
 		if err := d.checkSchemaConfigs(after); err != nil {
 			return err
 		}

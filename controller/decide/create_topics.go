@@ -93,6 +93,9 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 	if err := d.checkSQSConfigs(configs); err != nil {
 		return err
 	}
+	if err := d.checkRetention(t.Topic, configs); err != nil {
+		return err
+	}
 	if err := d.checkSchemaConfigs(configs); err != nil {
 		return err
 	}

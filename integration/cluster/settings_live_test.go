@@ -25,6 +25,7 @@ var sampleValues = map[string][2]string{
 	"leader.replication.throttled.replicas":   {"7:1", "8:1"},
 	"follower.replication.throttled.replicas": {"7:1", "8:1"},
 	"ottla.durability":                        {"memory", "durable"},
+	"ottla.retention":                         {"until-finished", "limits"},
 	"ottla.validation":                        {"header", "records"},
 	"ottla.drained":                           {"77", "78"}, "ottla.decommissioned": {"77", "78"},
 	"ottla.quorum.voters":              {"5", "3"},

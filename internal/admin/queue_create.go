@@ -316,7 +316,8 @@ func alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceT
 
 // configError keeps the broker's message where it names the invalid setting.
 func configError(code int16, message *string) error {
-	if (code == kerr.InvalidConfig.Code || code == kerr.InvalidRequest.Code) && message != nil {
+	worded := []int16{kerr.InvalidConfig.Code, kerr.InvalidRequest.Code, kerr.UnsupportedVersion.Code}
+	if slices.Contains(worded, code) && message != nil {
 		return &BrokerError{kerr.TypedErrorForCode(code), *message}
 	}
 	return kerr.ErrorForCode(code)

@@ -68,7 +68,7 @@ func ExplainQueue(ctx context.Context, cl *kgo.Client, name string, question Que
 			}
 		}
 	}
-	return findings, nil
+	return append(findings, q.RetentionFindings()...), nil
 }
 
 func (q *Queue) explainRecord(ctx context.Context, cl *kgo.Client, question QueueQuestion) ([]QueueFinding, error) {
@@ -251,7 +251,8 @@ func (q *Queue) findings() []QueueFinding {
 	}
 	total := q.Total()
 	add(total.LostToRetention, "Retention removed %s before delivery.",
-		"Raise the topic's retention.ms and retention.bytes above the longest delay or backlog.")
+		"Raise the topic's retention.ms and retention.bytes above the longest delay or backlog, or use "+
+			`"ottla queue create --retention until-finished".`)
 	if backlog := total.Ready + total.Unscanned; q.PushDestination() != "" {
 		add(backlog, "Push has a backlog of %s.", "If it does not shrink although pushes succeed, raise --push-concurrency.")
 	} else if len(q.Members) == 0 && !q.ServesLeases() && len(q.Topics) > 0 {

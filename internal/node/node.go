@@ -16,6 +16,7 @@ import (
 	"ottla/group/txn"
 	"ottla/internal/limits"
 	"ottla/internal/push"
+	"ottla/internal/retention"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/server"
@@ -60,6 +61,7 @@ type brokerRole struct {
 	shareState   shareState
 	shares       *delivery.Manager
 	pusher       *push.Pusher
+	trimmer      *retention.Trimmer
 	storage      *tieredStorage
 }
 

@@ -190,6 +190,7 @@ func (n *Node) openComponents(context.Context) error {
 		n.openShareState()
 		n.openShares()
 		n.openGroups()
+		n.openRetention()
 		n.openTransactions(n.transactions)
 		if err := n.openStorage(); err != nil {
 			return err
@@ -244,7 +245,8 @@ func (n *Node) openHandlers(context.Context) error {
 	if n.has(protocol.RoleBroker) {
 		partitions := leaders{n.replicas}
 		o.Partitions, o.Nodes.Subscribe = partitions, partitions.subscribe
-		o.Shares, o.Nodes.ShareCoordinator = sharesWithPush{n.shares, n.pusher}, n.shareState.coordinator
+		o.Shares = sharesWithRetention{sharesWithPush{n.shares, n.pusher}, n.trimmer}
+		o.Nodes.ShareCoordinator, o.Nodes.ShareGroups = n.shareState.coordinator, n.trimmer.Serve
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
 		o.Storage, o.Nodes.Catalog = n.storage.service, n.storage.catalog.coordinator
 		o.Registry, o.Nodes.Relays = n.registry.service, n.sqs.relays

@@ -11,6 +11,7 @@ import (
 // differences are where this broker means to differ from the recording, and why.
 var differences = map[string]string{
 	"topic ottla.durability":                                "ours",
+	"topic ottla.retention":                                 "ours",
 	"topic ottla.validation":                                "ours",
 	"topic ottla.schema.key.validation":                     "ours",
 	"topic ottla.sqs.owned":                                 "ours",

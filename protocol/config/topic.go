@@ -74,6 +74,10 @@ var topicRows = []topicRow{
 	{row{"ottla.durability", String, "durable", ClusterWide, applied, oneOf(durabilities...),
 		"When a write is acknowledged and visible: 'durable' once every in-sync replica has synced it to disk, " +
 			"'memory' once it is in their page cache, as in Apache Kafka."}, "ottla.durability"},
+	{row{Retention, String, "limits", ClusterWide, applied, oneOf("limits", RetainUntilFinished),
+		"What deletes records: with 'limits', retention.ms and retention.bytes do. With 'until-finished', a record " +
+			"stays until every queue on the topic has finished it, and is then deleted, whether or not consumer " +
+			"groups have read it."}, ""},
 	{row{"ottla.validation", String, "records", ClusterWide, applied, oneOf("records", "header"),
 		"What is checked of a compressed batch: 'records' decompresses it and checks every record, 'header' checks " +
 			"only the header and CRC. With 'header', a faulty producer can store a batch that stops all consumers. " +

@@ -23,13 +23,16 @@ const catalogTimeout = 5 * time.Second
 
 func hasCatalog(o *Options) bool { return o.Nodes != nil && o.Nodes.Catalog != nil }
 
-func (h *Handlers) catalog(row *row, c *server.Call) {
+func (h *Handlers) catalog(row *row, c *server.Call) { h.serveOpaque(row, c, h.Nodes.Catalog.Serve) }
+
+// serveOpaque answers a call whose bodies only serve understands.
+func (h *Handlers) serveOpaque(row *row, c *server.Call, serve func([]byte, func([]byte)) error) {
 	r := &request{Handlers: h, call: c, row: row}
 	parked := &awaited[[]byte]{write: func(c *server.Call, response []byte, err error) {
 		c.Reply.SetError(protocol.ErrorCode(err))
 		c.Reply.SetBuf(append(c.Reply.Buf(), response...))
 	}}
-	if err := h.Nodes.Catalog.Serve(c.Body, parked.calledWith); err != nil {
+	if err := serve(c.Body, parked.calledWith); err != nil {
 		c.Close(err)
 		return
 	}

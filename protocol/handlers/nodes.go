@@ -35,6 +35,8 @@ type Nodes struct {
 	ShareCoordinator ShareCoordinator
 	// Catalog is nil on a node that is no broker.
 	Catalog Catalog
+	// ShareGroups answers KeyShareGroups under the rules of Catalog.Serve. It is nil on a node that is no broker.
+	ShareGroups func(body []byte, done func(response []byte)) error
 	// Relays take the bodies of KeyLease and KeySend, under the same rules as Raft.
 	Relays map[int16]func(from protocol.BrokerID, body []byte) error
 }
@@ -70,6 +72,8 @@ func nodeTable() []row {
 			(*Handlers).relay).when(hasNodes),
 		direct(peer.KeySend, ours(peer.KeySend), onPeers, forwardFrame, now, open(proved),
 			(*Handlers).relay).when(hasNodes),
+		direct(peer.KeyShareGroups, ours(peer.KeyShareGroups), onPeers, catalogFrame, later, open(proved),
+			(*Handlers).shareGroups).when(hasShareGroups),
 	}
 }
 

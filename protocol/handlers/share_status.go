@@ -102,6 +102,9 @@ func (r *request) shareStatusResponse(
 	bodies := map[protocol.TopicIDPartition][]byte{}
 	for _, result := range results {
 		partition := protocol.TopicIDPartition{ID: result.Topic, Partition: result.Index}
+		if kept := &result.Status.Retention; kept.Group != "" && !r.mayGroup(protocol.OpDescribe, kept.Group) {
+			kept.Group = ""
+		}
 		body, err := json.Marshal(result.Status)
 		if errs[partition] = cmp.Or(result.Err, err); errs[partition] == nil {
 			bodies[partition] = body

@@ -92,6 +92,8 @@ type Partition struct {
 	FilterError string `json:"filter_error,omitempty"`
 	// Push is set if the queue pushes its records.
 	Push *Push `json:"push,omitempty"`
+	// Retention is zero unless the topic has ottla.retention=until-finished.
+	Retention Retention `json:"retention,omitzero"`
 	// Explanation answers Query.Offset or Query.Key.
 	Explanation *Explanation `json:"explanation,omitempty"`
 	// Finished has the first ranges of finished offsets after StartOffset, for the group of a redrive. It is
@@ -110,6 +112,27 @@ type Push struct {
 	// Throttled says that the leader sends only single probes, because many requests in a row have failed.
 	Throttled bool `json:"throttled,omitempty"`
 }
+
+// Retention says why a partition keeps its oldest record, as of the leader's last check.
+type Retention struct {
+	Reason string `json:"reason"`
+	// Group is the share group that Reason is about, if there is one and the caller may describe it.
+	Group string `json:"group,omitempty"`
+	// Offsets counts from the log start offset to the high watermark.
+	Offsets int64 `json:"offsets"`
+}
+
+// The values of Retention.Reason.
+const (
+	KeptUntilCheck       = "next-check"       // the last check found nothing to keep, or there has been none
+	KeptUnfinished       = "unfinished"       // Group has not finished the record
+	KeptNotStarted       = "not-started"      // Group has no position in the partition
+	KeptForLetters       = "dead-letters"     // the dead letters of Group are no copies
+	KeptForDeduplication = "deduplication"    // Group is a FIFO queue
+	KeptInTransaction    = "open-transaction" // the record is at the last stable offset
+	KeptWithoutQueue     = "no-queue"
+	KeptUnavailable      = "unavailable" // a coordinator, the metadata quorum or the log did not answer
+)
 
 // The values of Explanation.State.
 const (

@@ -62,6 +62,9 @@ func (w *Writer) writeBatch(ctx context.Context, j *job, to destination, logger 
 	if err := c.fill(w.o.Logs); err != nil && (pendingUntil(err) == nil || c.builder.Count()+c.cycled == 0) {
 		return fmt.Errorf("read offset %d of %s-%d for its dead letter: %w", c.next, c.source, j.key.Partition, err)
 	}
+	if err := c.checkLastCopies(); err != nil {
+		return err
+	}
 	if c.builder.Size() > to.maxBytes { // a single letter, which may have come in a compressed batch
 		c.builder.Codec = batch.Gzip
 	}

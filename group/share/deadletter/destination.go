@@ -47,6 +47,7 @@ type destination struct {
 	origins       bool // letters that are no copies get queueheader.DeadLetterOrigin
 	chained       bool // the source is a dead-letter topic too, so it can be part of a cycle
 	redrive       bool // a RedrivePolicy of the SQS API has chosen the topic
+	deletesSource bool // the source topic deletes a record once it is finished
 	deliveryLimit int16
 }
 
@@ -101,6 +102,7 @@ func (w *Writer) destination(ctx context.Context, key state.Key) (destination, e
 		origins:        config.IsQueue(v.Override),
 		chained:        from.Config.Bool("errors.deadletterqueue.group.enable"),
 		redrive:        redrive,
+		deletesSource:  config.UntilFinished(from.Config.Override),
 		deliveryLimit:  int16(min(v.Int("share.delivery.count.limit"), math.MaxInt16)),
 	}, nil
 }

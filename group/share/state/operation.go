@@ -45,7 +45,7 @@ type result struct {
 	start    protocol.Offset
 	finished int64
 	window   []byte
-	next     protocol.Offset // where the next window starts
+	next     protocol.Offset // where the next window starts; for opSummarize, the first unfinished offset
 
 	writtenIn protocol.LeaderEpoch
 }
@@ -117,6 +117,8 @@ func (p partition) describe(op *operation) result {
 	r := result{epochs: p.epochs, start: p.progress.start, finished: p.finishedCount(), writtenIn: p.writtenIn}
 	if op.kind == opRead {
 		r.window, r.next = p.progress.encodeWindow(nil, max(op.StartOffset, 0))
+	} else {
+		r.next = p.progress.finished.NextAbsent(max(r.start, 0))
 	}
 	return r
 }

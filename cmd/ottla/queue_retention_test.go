@@ -1,0 +1,32 @@
+package main
+
+import "testing"
+
+func TestRetentionOfAQueue(t *testing.T) {
+	b := startBroker(t)
+	b.says(t, "x\n", "produce jobs")
+	b.says(t, "", "consume jobs --group readers --count 1")
+	b.says(t, "", "queue create jobs --retention until-finished", "1 consumer group (readers)")
+	b.says(t, "", "queue describe jobs", "Topic jobs keeps 1 record on disk")
+	b.says(t, "", "topic create table --config cleanup.policy=compact")
+	for line, want := range map[string]string{
+		"config set topic/jobs retention.ms=1000":                             "would delete records",
+		"config set topic/jobs retention.bytes=1000":                          "would delete records",
+		"config set topic/__share_group_state ottla.retention=until-finished": "internal topic",
+		"queue create table --retention until-finished":                       "needs cleanup.policy=delete",
+		"queue create jobs --retention 0s":                                    "positive duration",
+	} {
+		b.refuses(t, line, want)
+	}
+	b.refuses(t, "queue describe table", "no share group has this name")
+	b.says(t, "", "queue create jobs --retention 2d")
+	b.says(t, "", "config list topic/jobs", "172800000")
+}
+
+func TestRetentionNeedsAlterConfigsOnTheTopic(t *testing.T) {
+	owner := newQueueUser(startSecuredBroker(t), "owner", "read,alter-configs group/jobs", "create,read topic/jobs")
+	owner.says("queue create jobs --no-dead-letters", "jobs")
+	owner.isDenied("queue create jobs --retention until-finished")
+	owner.allow("alter-configs topic/jobs")
+	owner.says("queue create jobs --retention until-finished", "cannot tell whether topic jobs has consumer groups")
+}

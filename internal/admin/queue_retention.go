@@ -1,0 +1,157 @@
+package admin
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/protocol/config"
+	"ottla/protocol/sharestatus"
+)
+
+// QueueRetention is the topic configs that give a queue's topic a retention. nil removes a config.
+type QueueRetention map[string]*string
+
+// ParseQueueRetention takes "until-finished" or a duration.
+func ParseQueueRetention(text string) (QueueRetention, error) {
+	if text == config.RetainUntilFinished {
+		return QueueRetention{config.Retention: &text, "retention.ms": new("-1"), "retention.bytes": new("-1")}, nil
+	}
+	d, err := ParseDuration(text)
+	if err != nil || d < time.Millisecond {
+		return nil, fmt.Errorf("use %s, or a positive duration such as 7d", config.RetainUntilFinished)
+	}
+	return QueueRetention{config.Retention: nil, "retention.ms": new(strconv.FormatInt(d.Milliseconds(), 10))}, nil
+}
+
+// CreateQueue is the function CreateQueue, which also sets the retention unless r is nil. It does that last,
+// so that the topic's other queues cannot finish and delete what the new one should get.
+func (r QueueRetention) CreateQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQueue, error) {
+	if r == nil {
+		return CreateQueue(ctx, cl, spec)
+	}
+	if err := r.validate(ctx, cl, spec); err != nil {
+		return nil, err
+	}
+	q, err := CreateQueue(ctx, cl, spec)
+	if err != nil {
+		return nil, err
+	}
+	if err := r.set(ctx, cl, q.Topic, false); err != nil {
+		return nil, fmt.Errorf("queue %s is set up, except for its retention: %w", q.Name, err)
+	}
+	if r[config.Retention] == nil {
+		return q, nil
+	}
+	if q.DeadLetterTopic != "" && !strings.EqualFold(q.Configs[deadLetterCopyConfig], "true") {
+		q.Warnings = append(q.Warnings, "no record is deleted while the queue's dead letters hold only positions; "+
+			"set "+deadLetterCopyConfig+"=true")
+	}
+	if !slices.Contains(q.NewTopics, q.Topic) {
+		q.warnOfConsumerGroups(ctx, cl)
+	}
+	return q, nil
+}
+
+// validate refuses a retention that the queue's topic cannot have, before anything is created.
+func (r QueueRetention) validate(ctx context.Context, cl *kgo.Client, spec QueueSpec) error {
+	plan, err := planQueue(ctx, cl, spec)
+	if err != nil {
+		return err
+	}
+	switch existing, err := topicLeaders(ctx, cl, plan.Topic); {
+	case err != nil:
+		return err
+	case len(existing) > 0:
+		return r.set(ctx, cl, plan.Topic, true)
+	case r[config.Retention] == nil:
+		return nil
+	}
+	checked, err := kadm.NewClient(cl).ValidateCreateTopics(ctx, 1, cmp.Or(max(spec.ReplicationFactor, 0), -1), r,
+		plan.Topic)
+	return Cannot("create topic "+plan.Topic, cmp.Or(err, checked.Error()), checked[plan.Topic].ErrMessage)
+}
+
+func (r QueueRetention) set(ctx context.Context, cl *kgo.Client, topic string, validateOnly bool) error {
+	return Cannot("configure topic "+topic,
+		alterConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic, r, validateOnly), "")
+}
+
+// warnOfConsumerGroups names the consumer groups of the queue's topic, as far as the caller may see them.
+func (c *CreatedQueue) warnOfConsumerGroups(ctx context.Context, cl *kgo.Client) {
+	const consequence = "finished records are deleted whether or not a consumer group has read them"
+	listed, err := ListGroups(ctx, cl, nil, nil)
+	listed = slices.DeleteFunc(listed, func(g ListedGroup) bool { return g.Type == "share" })
+	var names []string
+	for _, g := range DescribeGroups(ctx, cl, listed...) {
+		if err = cmp.Or(err, g.Error()); len(g.Lag[c.Topic]) > 0 {
+			names = append(names, g.Group)
+		}
+	}
+	if len(names) > 0 {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("topic %s is also read by %s (%s): %s", c.Topic,
+			quantity(len(names), "consumer group"), Abbreviate(names), consequence))
+	} else if err != nil || !seesAllGroups(ctx, cl) {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("cannot tell whether topic %s has consumer groups: %s", c.Topic,
+			consequence))
+	}
+}
+
+// RetentionFindings says what holds the disk space of the topics that keep records until they are finished.
+func (q *Queue) RetentionFindings() (findings []QueueFinding) {
+	type cause struct{ topic, reason, group string }
+	var causes []cause
+	offsets := map[cause]int64{}
+	for _, p := range q.Partitions {
+		if kept := p.Status.Retention; kept.Offsets > 0 {
+			c := cause{p.Topic, kept.Reason, kept.Group}
+			if offsets[c] == 0 {
+				causes = append(causes, c)
+			}
+			offsets[c] += kept.Offsets
+		}
+	}
+	for _, c := range causes {
+		why, advice := q.wordRetention(c.reason, c.group)
+		findings = append(findings, QueueFinding{
+			fmt.Sprintf("Topic %s keeps %s on disk %s.", c.topic, quantity(int(offsets[c]), "record"), why), advice})
+	}
+	return findings
+}
+
+func (q *Queue) wordRetention(reason, group string) (why, advice string) {
+	holder := "queue " + group
+	if queue, redrive := strings.CutPrefix(group, redrivePrefix); redrive {
+		holder, advice = "the redrive of queue "+queue, "Redrive or discard its dead letters."
+	} else if group == "" {
+		holder = "a queue that you may not describe"
+	} else if group != q.Name {
+		advice = fmt.Sprintf(`Run "ottla queue explain %s", or delete that queue if it is not needed.`, shellName(group))
+	}
+	switch reason {
+	case sharestatus.KeptUntilCheck:
+		return "until the next check for finished ones", ""
+	case sharestatus.KeptUnfinished:
+		return "because " + holder + " has not finished the oldest", advice
+	case sharestatus.KeptNotStarted:
+		return "because " + holder + " has no position there yet", advice
+	case sharestatus.KeptForLetters:
+		return "because the dead letters of " + holder + " hold only positions",
+			"Redrive the letters that you need, and then set " + deadLetterCopyConfig + "=true on that queue."
+	case sharestatus.KeptForDeduplication:
+		return "because " + holder + " needs the last 5 minutes for deduplication", ""
+	case sharestatus.KeptInTransaction:
+		return "because a transaction is open", `"ottla txn list" shows the transactions.`
+	case sharestatus.KeptWithoutQueue:
+		return "because none of its share groups is a queue", `"ottla queue create" makes a share group a queue.`
+	}
+	return "because the leader cannot find out what is finished", `If that lasts, run "ottla cluster health".`
+}

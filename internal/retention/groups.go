@@ -1,0 +1,116 @@
+package retention
+
+// This file finds all share groups of some topics. It has version 0 of peer.KeyShareGroups, in JSON.
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"slices"
+	"sync"
+
+	"ottla/controller/image"
+	"ottla/group"
+	"ottla/protocol"
+)
+
+type request struct {
+	Shards []int32  `json:"shards"` // partitions of __consumer_offsets
+	Topics []string `json:"topics"`
+}
+
+type response struct {
+	// Groups has the group ids by topic. They are bytes, because JSON would change an id that is not UTF-8.
+	Groups map[string][][]byte `json:"groups"`
+	Error  string              `json:"error,omitempty"` // of any shard
+}
+
+// groupsOf returns the sorted share groups of each topic. It fails unless every coordinator answers.
+func (t *Trimmer) groupsOf(ctx context.Context, img *image.Image, topics []string) (map[string][]string, error) {
+	shards, groups := map[protocol.BrokerID][]int32{}, map[string][]string{}
+	if offsets := img.Topic(group.Topic); offsets != nil {
+		for shard, p := range offsets.Partitions {
+			shards[p.Leader] = append(shards[p.Leader], int32(shard))
+		}
+	}
+	for broker := range shards {
+		resp, err := t.ask(ctx, broker, request{shards[broker], topics})
+		if err == nil && resp.Error != "" {
+			err = errors.New(resp.Error)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("list the share groups of broker %d: %w", broker, err)
+		}
+		for topic, ids := range resp.Groups {
+			for _, id := range ids {
+				groups[topic] = append(groups[topic], string(id))
+			}
+			slices.Sort(groups[topic])
+		}
+	}
+	return groups, nil
+}
+
+func (t *Trimmer) ask(ctx context.Context, broker protocol.BrokerID, req request) (resp response, err error) {
+	switch broker {
+	case protocol.NoBroker:
+		return resp, fmt.Errorf("%s-%d has no leader", group.Topic, req.Shards[0])
+	case t.o.Broker:
+		answered := make(chan response, 1)
+		t.answer(req, func(resp response) { answered <- resp })
+		select {
+		case resp = <-answered:
+			return resp, nil
+		case <-ctx.Done():
+			return resp, ctx.Err()
+		}
+	}
+	body, err := t.o.Remote(ctx, broker, encode(req))
+	if err == nil {
+		err = json.Unmarshal(body, &resp)
+	}
+	return resp, err
+}
+
+// Serve answers the Trimmer of another broker. Unless body is malformed, it calls done once, from any
+// goroutine and possibly before it returns.
+func (t *Trimmer) Serve(body []byte, done func(response []byte)) error {
+	var req request
+	if err := json.Unmarshal(body, &req); err != nil {
+		return fmt.Errorf("malformed request for share groups: %w", err)
+	}
+	if len(req.Shards) == 0 {
+		return errors.New("malformed request for share groups: it names no partition")
+	}
+	t.answer(req, func(resp response) { done(encode(resp)) })
+	return nil
+}
+
+func (t *Trimmer) answer(req request, done func(response)) {
+	var mu sync.Mutex
+	resp, left := response{Groups: map[string][][]byte{}}, len(req.Shards)
+	topics := slices.Sorted(slices.Values(req.Topics))
+	for _, shard := range req.Shards {
+		t.o.Groups(shard, topics, func(groups map[string][]string, err error) {
+			mu.Lock()
+			defer mu.Unlock()
+			if err != nil {
+				resp.Error = fmt.Sprintf("%s-%d: %v", group.Topic, shard, err)
+			}
+			for topic, ids := range groups {
+				for _, id := range ids {
+					resp.Groups[topic] = append(resp.Groups[topic], []byte(id))
+				}
+			}
+			if left--; left == 0 {
+				done(resp)
+			}
+		})
+	}
+}
+
+func encode[T request | response](message T) []byte {
+	body, _ := json.Marshal(message) // cannot fail for these types
+	return body
+}

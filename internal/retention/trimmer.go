@@ -1,0 +1,224 @@
+// Package retention deletes the records that every queue has finished, on topics with
+// ottla.retention=until-finished. A partition's leader moves the log start offset as DeleteRecords does, and
+// the followers and tiered storage follow it.
+//
+// Whatever is not known means keep. A round of the Trimmer takes these steps:
+//
+//  1. It asks every partition of __consumer_offsets for the share groups of the topics (groups.go). The share
+//     coordinators' keys would not do: a group coordinator lists a topic before any state is created, and
+//     keeps it while a queue has yet to take up an added partition or a recreated topic.
+//  2. It asks the share coordinators for each group's durable position, and finds the first offset that
+//     something needs (hold.go).
+//  3. It repeats both for the partitions that can lose records, because the first pass may have waited long
+//     for a coordinator that is away.
+//  4. It brings its metadata up to date, and deletes if no coordinator that answered had been replaced.
+//
+// Nothing fences a queue that is created or reset during the last two steps, which checkTimeout bounds. It
+// finds the log as if it had come just after them.
+package retention
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/group"
+	"ottla/group/share/state"
+	"ottla/log"
+	"ottla/protocol"
+	"ottla/protocol/config"
+	"ottla/protocol/sharestatus"
+)
+
+const (
+	roundInterval = 15 * time.Second
+	// checkTimeout bounds one pass over at most maxPartitions, and so the age of what a deletion rests on.
+	checkTimeout  = 5 * time.Second
+	maxPartitions = 1000
+)
+
+// Log is a partition that this broker leads. *replica.Partition documents the methods.
+type Log interface {
+	Offsets() log.Offsets
+	EpochEnd(current, wanted protocol.LeaderEpoch) (protocol.LeaderEpoch, protocol.Offset, error)
+	OffsetForTimestamp(ts int64, isolation int8) (log.TimestampOffset, error)
+	DeleteRecords(before protocol.Offset) (protocol.Offset, error)
+}
+
+// Options connects a Trimmer to the rest of the broker.
+type Options struct {
+	Broker protocol.BrokerID
+	Image  func() *image.Image
+	// Refresh returns nil once Image has what the active controller had when Refresh was called.
+	Refresh func(context.Context) error
+	// Leader returns a partition if this broker leads it.
+	Leader func(protocol.TopicIDPartition) (Log, error)
+	// Groups is group.Coordinator.ShareGroupsOf.
+	Groups func(shard int32, topics []string, done func(map[string][]string, error))
+	// Remote calls Trimmer.Serve on another broker.
+	Remote    func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error)
+	Positions func(context.Context, []state.Key) []state.Position
+	Logger    *slog.Logger
+}
+
+// Trimmer deletes the finished records of the partitions that one broker leads.
+type Trimmer struct {
+	o     Options
+	holds atomic.Pointer[map[protocol.TopicIDPartition]hold] // of the last round
+}
+
+// partition is one round's view of a partition.
+type partition struct {
+	protocol.TopicIDPartition
+	topic   string
+	log     Log
+	offsets log.Offsets // from before any coordinator was asked
+	hold    hold
+}
+
+// New returns a Trimmer that answers other brokers. It deletes nothing without Run.
+func New(o Options) *Trimmer { return &Trimmer{o: o} }
+
+// Applies reports whether a topic keeps its records until they are finished.
+func Applies(img *image.Image, topic string) bool {
+	return config.UntilFinished(img.Config(config.Topic, topic))
+}
+
+// Run makes rounds until ctx ends.
+func (t *Trimmer) Run(ctx context.Context) error {
+	for {
+		select {
+		case <-ctx.Done():
+			return nil
+		case <-time.After(roundInterval):
+			t.round(ctx)
+		}
+	}
+}
+
+func (t *Trimmer) round(ctx context.Context) {
+	holds := map[protocol.TopicIDPartition]hold{}
+	for partitions := range slices.Chunk(t.withRecords(), maxPartitions) {
+		if err := t.trim(ctx, partitions); err != nil {
+			// The cluster's health reports an unavailable coordinator, and Explain what it means here.
+			t.o.Logger.Debug("finished records are kept until the next check", slog.Any("error", err))
+		}
+		for _, p := range partitions {
+			if start := p.log.Offsets().LogStart; p.hold.from > start {
+				p.hold = hold{reason: sharestatus.KeptUnavailable}
+			}
+			holds[p.TopicIDPartition] = p.hold
+		}
+	}
+	t.holds.Store(&holds)
+}
+
+// withRecords returns the partitions to check.
+func (t *Trimmer) withRecords() (partitions []*partition) {
+	img := t.o.Image()
+	for topic := range img.Topics() {
+		if !Applies(img, topic.Name) {
+			continue
+		}
+		for index := range topic.Partitions {
+			id := protocol.TopicIDPartition{ID: topic.ID, Partition: int32(index)}
+			l, err := t.o.Leader(id)
+			if err != nil {
+				continue // another broker leads it
+			}
+			if o := l.Offsets(); o.LogStart < o.HighWatermark {
+				partitions = append(partitions, &partition{id, topic.Name, l, o, hold{reason: sharestatus.KeptUnavailable}})
+			}
+		}
+	}
+	return partitions
+}
+
+func (t *Trimmer) trim(ctx context.Context, partitions []*partition) error {
+	first, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	due, err := t.survey(first, t.o.Image(), partitions)
+	if len(due) == 0 {
+		return err
+	}
+	second, cancel := context.WithTimeout(ctx, checkTimeout)
+	defer cancel()
+	before := t.o.Image()
+	if due, err = t.survey(second, before, due); len(due) == 0 {
+		return err
+	}
+	if err := errors.Join(t.o.Refresh(second), second.Err()); err != nil {
+		return err
+	}
+	after := t.o.Image()
+	if !sameLeaders(before, after, group.Topic) || !sameLeaders(before, after, state.Topic) {
+		return errors.New("a coordinator has changed")
+	}
+	for _, p := range due {
+		if Applies(after, p.topic) && p.log.Offsets().Epoch == p.offsets.Epoch {
+			_, failed := p.log.DeleteRecords(p.hold.from)
+			err = errors.Join(err, failed)
+		}
+	}
+	return err
+}
+
+// survey finds the hold of each partition, and returns those that have records before it.
+func (t *Trimmer) survey(ctx context.Context, img *image.Image, partitions []*partition) ([]*partition, error) {
+	var topics []string
+	for _, p := range partitions {
+		topics = append(topics, p.topic)
+	}
+	groups, err := t.groupsOf(ctx, img, slices.Compact(topics))
+	if err != nil {
+		return nil, err
+	}
+	var keys []state.Key
+	for _, p := range partitions {
+		for _, name := range groups[p.topic] {
+			keys = append(keys, state.Key{Group: name, TopicID: p.ID, Partition: p.Partition})
+		}
+	}
+	var due []*partition
+	positions := t.o.Positions(ctx, keys)
+	for _, p := range partitions {
+		var readers []reader
+		for i, name := range groups[p.topic] {
+			readers = append(readers, reader{name, img.Config(config.Group, name), positions[i]})
+		}
+		positions = positions[len(readers):]
+		if p.hold = p.firstHold(readers, time.Now()); p.hold.from > p.offsets.LogStart {
+			due = append(due, p)
+		}
+	}
+	return due, nil
+}
+
+func sameLeaders(before, after *image.Image, topic string) bool {
+	a, b := before.Topic(topic), after.Topic(topic)
+	return a != nil && b != nil && a.ID == b.ID && slices.EqualFunc(a.Partitions, b.Partitions,
+		func(p, q image.Partition) bool { return p.LeaderEpoch == q.LeaderEpoch })
+}
+
+// Explain says why a partition keeps its records. It returns zero if the topic has another retention, or
+// another broker leads the partition.
+func (t *Trimmer) Explain(id protocol.TopicIDPartition) sharestatus.Retention {
+	img := t.o.Image()
+	topic := img.TopicByID(id.ID)
+	l, err := t.o.Leader(id)
+	if topic == nil || err != nil || !Applies(img, topic.Name) {
+		return sharestatus.Retention{}
+	}
+	o := l.Offsets()
+	kept := sharestatus.Retention{Reason: sharestatus.KeptUntilCheck, Offsets: int64(max(o.HighWatermark-o.LogStart, 0))}
+	if holds := t.holds.Load(); holds != nil {
+		if h, checked := (*holds)[id]; checked {
+			kept.Reason, kept.Group = h.reason, h.group
+		}
+	}
+	return kept
+}
