@@ -85,7 +85,7 @@ func (r *rig) clusterOnVolumes(size int, tag string, set ...string) *cluster {
 func (c *cluster) place(dir string) *node {
 	c.Helper()
 	var h *host
-	if hosts() == "" {
+	if !c.loopback && hosts() == "" {
 		h = c.lan().host() // before the node: it ends after it
 	}
 	n := c.node(dir)

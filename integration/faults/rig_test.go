@@ -26,6 +26,7 @@ type rig struct {
 	network *lan // nil until a cluster wants hosts
 
 	fileSystem string // of its volumes; empty: see volume
+	loopback   bool   // its nodes get no hosts of their own
 }
 
 // workFolder is a folder for a case: below FAULTS_DIR if that is set, else where the test's own are.

@@ -32,17 +32,21 @@ func shareCases() []fault {
 			run: onThree(poisonRecords)},
 		{id: "share-power", name: "share groups: all nodes lose power after confirmed acknowledgements",
 			needs: []need{loops}, runs: 1, run: sharePowerCuts},
+		{id: "share-sqs", name: "the SQS API: leaders and the receiving node are killed", runs: 1,
+			run: onLoopback(sqsNodesKilled)},
+		{id: "share-push", name: "push: leaders are killed during requests", runs: 1,
+			run: onLoopback(pushLeadersKilled)},
 	}
 }
 
 // shareCoordinator returns the node that stores the state of a group's partition 0.
-func (l *shareLoad) shareCoordinator(group string) *node {
+func (l *queueTopic) shareCoordinator(group string) *node {
 	l.Helper()
 	return l.coordinator(ofShareState, sharestate.Key{Group: group, TopicID: l.topicID}.String())
 }
 
 // leaderOfJobs returns the leader of partition 0.
-func (l *shareLoad) leaderOfJobs() *node {
+func (l *queueTopic) leaderOfJobs() *node {
 	l.Helper()
 	conn, err := dialRaw(l.running()[0].kafka)
 	l.must(err, "dial")
@@ -55,12 +59,17 @@ func (l *shareLoad) leaderOfJobs() *node {
 // awaitFullISRs waits until the loss of another node leaves every partition available.
 func (l *shareLoad) awaitFullISRs() {
 	l.Helper()
+	l.awaitFullISRsOf(l.topic, sharestate.Topic, "dlq."+kafkaGroup, "dlq."+orderedGroup)
+}
+
+func (l *queueTopic) awaitFullISRsOf(topics ...string) {
+	l.Helper()
 	l.heal()
 	conn, err := dialRaw(l.nodes[0].kafka)
 	l.must(err, "dial")
 	defer conn.close()
 	l.must(poll("full ISRs", func() bool {
-		metadata, err := conn.metadata(l.topic, sharestate.Topic, "dlq."+kafkaGroup, "dlq."+orderedGroup)
+		metadata, err := conn.metadata(topics...)
 		l.must(err, "metadata")
 		full := true
 		for _, t := range metadata.Topics {

@@ -40,12 +40,17 @@ const (
 
 var shareGroups = []string{kafkaGroup, orderedGroup}
 
+// queueTopic is the topic of a load on queues.
+type queueTopic struct {
+	*cluster
+	topic   string
+	topicID protocol.TopicID
+	client  *kgo.Client
+}
+
 // shareLoad is a producer of jobs, and consumer processes that work on them.
 type shareLoad struct {
-	*cluster
-	topic     string
-	topicID   protocol.TopicID
-	client    *kgo.Client
+	queueTopic
 	consumers []*shareConsumer
 	halt      func() // stops the producer
 	// brokersFailed is set by a case that troubles brokers.
@@ -66,7 +71,8 @@ type shareConsumer struct {
 func (c *cluster) shareLoad(consumers int) *shareLoad {
 	c.Helper()
 	l := &shareLoad{
-		cluster: c, topic: c.name("jobs"), fetches: map[string]consumerEvent{}, confirmed: map[string]int{},
+		queueTopic: queueTopic{cluster: c, topic: c.name("jobs")},
+		fetches:    map[string]consumerEvent{}, confirmed: map[string]int{},
 		interrupted: map[string]map[int32]int{kafkaGroup: {}, orderedGroup: {}},
 	}
 	l.client = c.nodes[0].client(kgo.RecordPartitioner(kgo.StickyKeyPartitioner(nil)))
@@ -89,7 +95,7 @@ func (c *cluster) shareLoad(consumers int) *shareLoad {
 	return l
 }
 
-func (l *shareLoad) createTopic(name string, configs map[string]*string) protocol.TopicID {
+func (l *queueTopic) createTopic(name string, configs map[string]*string) protocol.TopicID {
 	l.Helper()
 	all := map[string]*string{"min.insync.replicas": new("2")}
 	maps.Copy(all, configs)
@@ -268,19 +274,9 @@ func (l *shareLoad) judge() {
 	ctx, cancel := context.WithTimeout(l.Context(), patience)
 	defer cancel()
 	l.must(l.client.Flush(ctx), "flush the jobs")
-	ends := l.endOffsets(l.topic)
 	for _, group := range shareGroups {
-		var starts kadm.DescribedShareGroupsOffsets
-		err := poll("lag 0", func() bool {
-			var err error
-			starts, err = kadm.NewClient(l.client).DescribeShareGroupOffsets(l.Context(), group)
-			finished := err == nil
-			ends.Each(func(end kadm.ListedOffset) {
-				finished = finished && starts[group].Offsets[l.topic][end.Partition].StartOffset == end.Offset
-			})
-			return finished
-		})
-		l.must(err, "group %s is at %+v of %+v\n%s", group, starts, ends, l.consumerLog())
+		err := l.awaitNoLag(group)
+		l.must(err, "group %s\n%s", group, l.consumerLog())
 	}
 	for _, c := range l.consumers {
 		c.kill()
@@ -293,7 +289,26 @@ func (l *shareLoad) judge() {
 	}
 }
 
-func (l *shareLoad) endOffsets(topic string) (ends kadm.ListedOffsets) {
+func (l *queueTopic) awaitNoLag(group string) error {
+	l.Helper()
+	ends := l.endOffsets(l.topic)
+	var starts kadm.DescribedShareGroupsOffsets
+	err := poll("lag 0", func() bool {
+		var err error
+		starts, err = kadm.NewClient(l.client).DescribeShareGroupOffsets(l.Context(), group)
+		finished := err == nil
+		ends.Each(func(end kadm.ListedOffset) {
+			finished = finished && starts[group].Offsets[l.topic][end.Partition].StartOffset == end.Offset
+		})
+		return finished
+	})
+	if err != nil {
+		return fmt.Errorf("%w: at %+v of %+v", err, starts, ends)
+	}
+	return nil
+}
+
+func (l *queueTopic) endOffsets(topic string) (ends kadm.ListedOffsets) {
 	l.Helper()
 	l.must(poll("end offsets", func() bool {
 		var err error
@@ -320,31 +335,37 @@ func (l *shareLoad) history(group string) *history.Queue {
 	return q
 }
 
-func (l *shareLoad) deadLetters(group string) (letters []history.DeadLetter) {
+func (l *queueTopic) readAll(topic string) (records []*kgo.Record) {
 	l.Helper()
-	topic, count := "dlq."+group, 0
+	count := 0
 	l.endOffsets(topic).Each(func(end kadm.ListedOffset) { count += int(end.Offset) })
 	cl := l.nodes[0].client(kgo.ConsumeTopics(topic))
 	defer cl.Close()
 	ctx, cancel := context.WithTimeout(l.Context(), patience)
 	defer cancel()
-	for len(letters) < count {
+	for len(records) < count {
 		fetches := cl.PollFetches(ctx)
 		l.must(fetches.Err(), "read %s", topic)
-		for _, r := range fetches.Records() {
-			headers := map[string]string{}
-			for _, h := range r.Headers {
-				headers[h.Key] = string(h.Value)
-			}
-			letter := history.DeadLetter{
-				Key: string(r.Key), Value: string(r.Value),
-				Rejected: headers[queueheader.DeadLetterMessage] == "Offset rejected by client.",
-			}
-			_, err := fmt.Sscan(headers[queueheader.DeadLetterPartition]+" "+headers[queueheader.DeadLetterOffset]+" "+
-				headers[queueheader.DeadLetterDeliveryCount], &letter.Partition, &letter.Offset, &letter.Count)
-			l.must(err, "the headers of a dead letter: %v", headers)
-			letters = append(letters, letter)
+		records = append(records, fetches.Records()...)
+	}
+	return records
+}
+
+func (l *shareLoad) deadLetters(group string) (letters []history.DeadLetter) {
+	l.Helper()
+	for _, r := range l.readAll("dlq." + group) {
+		headers := map[string]string{}
+		for _, h := range r.Headers {
+			headers[h.Key] = string(h.Value)
 		}
+		letter := history.DeadLetter{
+			Key: string(r.Key), Value: string(r.Value),
+			Rejected: headers[queueheader.DeadLetterMessage] == "Offset rejected by client.",
+		}
+		_, err := fmt.Sscan(headers[queueheader.DeadLetterPartition]+" "+headers[queueheader.DeadLetterOffset]+" "+
+			headers[queueheader.DeadLetterDeliveryCount], &letter.Partition, &letter.Offset, &letter.Count)
+		l.must(err, "the headers of a dead letter: %v", headers)
+		letters = append(letters, letter)
 	}
 	return letters
 }
