@@ -84,6 +84,8 @@ func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
 					// Read only during an upgrade or after a recovery: see finalize_test.go and recover_live_test.go.
 				case strings.HasPrefix(d.Name, "errors.deadletterqueue."):
 					// Read only when a dead letter is written: see TestDeadLettersWaitUntilTheirTopicAcceptsThem.
+				case d.Scope == config.Topic && strings.HasPrefix(d.Name, config.SQSPrefix):
+					// Read only for a dead letter or a DeleteQueue: see internal/node/sqs_queues_test.go.
 				case config.IsSchemaConfig(d.Name):
 					// Read only when records are produced: see TestSchemaChecksFollowTheTopicsConfigs.
 				case d.Name == "ottla.push.allow":

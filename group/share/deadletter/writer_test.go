@@ -258,6 +258,14 @@ func TestLettersWaitAndRaiseTheAlarmUntilTheCauseIsFixed(t *testing.T) {
 			func(b *broker) { b.static[name+".prefix"] = "dead." },
 			func(b *broker) { b.static[name+".prefix"] = "" },
 		},
+		`"orders-dead" does not start with`: { // a group cannot waive the prefix alone
+			func(b *broker) { b.group[name], b.group["ottla.sqs.redrive.target"] = "orders-dead", "orders-dead:q" },
+			func(b *broker) { b.group[name] = "dlq.orders" },
+		},
+		`"failures" does not start with`: { // nor can a topic
+			func(b *broker) { b.group[name], b.topic["ottla.sqs.redrive.enable"] = "failures", "true" },
+			func(b *broker) { b.group[name] = "dlq.orders" },
+		},
 		"must not start with '__'": {
 			func(b *broker) { b.static[name+".prefix"], b.group[name] = "", "__consumer_offsets" },
 			func(b *broker) { b.group[name] = "dlq.orders" },

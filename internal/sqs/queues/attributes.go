@@ -134,7 +134,7 @@ func (q *queue) retention() time.Duration {
 
 // topicRetentionMs is negative if the topic keeps an unfinished record at any age.
 func (q *queue) topicRetentionMs() int64 {
-	if q.topic.Override["ottla.retention"] == "until-finished" {
+	if config.UntilFinished(q.topic.Override) {
 		return -1
 	}
 	return q.topic.Int(retentionConfig)

@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -60,7 +61,7 @@ func (e *edit) setAttribute(ctx context.Context, name, value string) error {
 	case "VisibilityTimeout":
 		return duration(0, lease.MaxDuration, e.setVisibility)
 	case "MessageRetentionPeriod":
-		return duration(time.Minute, maxRetention, e.setRetention)
+		return cmp.Or(duration(time.Minute, maxRetention, e.setRetention), e.checkRetention())
 	case "DelaySeconds":
 		return duration(0, api.MaxDelay, func(d time.Duration) { e.set(delayConfig, d.Milliseconds()) })
 	case "ReceiveMessageWaitTimeSeconds":
@@ -136,6 +137,17 @@ func (e *edit) setRetention(period time.Duration) {
 	if kept := e.q.topicRetentionMs(); e.topicIsNew() || kept >= 0 && kept < period.Milliseconds() {
 		e.setOnTopic(e.q.Topic, retentionConfig, (period + retentionMargin).Milliseconds())
 	}
+}
+
+// checkRetention refuses a new period that the topic would not keep. Lifting its limits is the operator's choice.
+func (e *edit) checkRetention() error {
+	q := e.result()
+	limited := q.topic.Int("retention.bytes") >= 0 && !config.UntilFinished(q.topic.Override)
+	if q.retention() != e.q.retention() && (limited || slices.Contains(q.topic.List("cleanup.policy"), "compact")) {
+		return invalidValue("MessageRetentionPeriod",
+			"The retention.bytes or the cleanup.policy of topic "+q.Topic+" can remove messages earlier")
+	}
+	return nil
 }
 
 func (e *edit) setMessageSize(value string) error {

@@ -92,11 +92,7 @@ func (d *Directory) create(ctx context.Context, c *api.Call, cl *kgo.Client, r *
 	if err := e.createTopic(ctx, cl); err != nil {
 		return err
 	}
-	start := "earliest"
-	if e.q.topic.Bool(ownedConfig) && !madeBySQS(e.q.group) {
-		start = "latest" // whatever the topic holds belongs to a deleted queue
-	}
-	if err := admin.StartQueue(ctx, cl, e.q.Name, e.q.Topic, start); err != nil {
+	if err := e.startGroup(ctx, cl); err != nil {
 		return err
 	}
 	if !config.IsQueue(e.q.group.Override) {
@@ -230,4 +226,18 @@ func (e *edit) createTopic(ctx context.Context, cl *kgo.Client) error {
 	}
 	delete(e.topics, name)
 	return nil
+}
+
+// startGroup gives the queue every record of its topic, unless the topic has outlived a DeleteQueue because another
+// queue uses it. It never moves a group that has started.
+func (e *edit) startGroup(ctx context.Context, cl *kgo.Client) error {
+	start := "earliest"
+	if e.q.topic.Bool(ownedConfig) && !madeBySQS(e.q.group) {
+		if outlived, err := e.d.othersUse(ctx, e.q.Name); err != nil {
+			return err
+		} else if outlived {
+			start = "latest"
+		}
+	}
+	return admin.StartQueue(ctx, cl, e.q.Name, e.q.Topic, start)
 }

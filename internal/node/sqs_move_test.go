@@ -1,0 +1,106 @@
+package node
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
+	"ottla/internal/lease"
+	"ottla/protocol/queueheader"
+)
+
+// startMove returns the parameters that cancel the task.
+func (d directoryTest) startMove(parameters string) string {
+	d.Helper()
+	return strings.Trim(d.expect("StartMessageMoveTask", parameters, "ok "), "ok {}")
+}
+
+func (d directoryTest) wantTask(after time.Duration, source string, parts ...string) {
+	d.Helper()
+	time.Sleep(after)
+	d.expect("ListMessageMoveTasks", `"SourceArn":"@`+source+`"`, parts...)
+}
+
+const slowMove = `"SourceArn":"@dead","DestinationArn":"@q","MaxNumberOfMessagesPerSecond":1`
+
+func TestSQSMoveTasksReturnTheLettersOfTheirStartInOrder(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("dead.fifo", `"FifoQueue":"true"`, "ok ")
+		d.expect("StartMessageMoveTask", `"SourceArn":"@dead.fifo"`, "must be configured as a Dead Letter Queue")
+		d.create("q.fifo", `"FifoQueue":"true",`+redriveTo("dead.fifo"), "ok ")
+		d.send("q.fifo", "a b c")
+		d.take("q.fifo", "a b c", lease.Release)
+		time.Sleep(time.Second)
+		d.startMove(`"SourceArn":"@dead.fifo","MaxNumberOfMessagesPerSecond":1`)
+		d.take("q.fifo", "a b c", lease.Release)
+		d.wantTask(2*time.Second, "dead.fifo", "COMPLETED", `Moved":3`, `ToMove":3`)
+		d.take("dead.fifo", "a b c", lease.Accept)
+
+		d.createWithCLI(admin.QueueSpec{Name: "cli", Configs: map[string]string{"share.delivery.count.limit": "1"}})
+		d.send("cli", "a")
+		d.take("cli", "a", lease.Release)
+		time.Sleep(time.Second)
+		d.expect("StartMessageMoveTask", `"SourceArn":"@dlq.cli"`, "ottla queue create dlq.cli --no-dead-letters")
+		d.createWithCLI(admin.QueueSpec{Name: "dlq.cli", NoDeadLetters: true})
+		d.startMove(`"SourceArn":"@dlq.cli"`)
+		d.take("cli", "a", lease.Accept)
+	})
+}
+
+func TestSQSMoveTasksKeepToTheirUsersRights(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("dead", "", "ok ")
+		d.create("other", "", "ok ")
+		d.create("q", redriveTo("dead"), "ok ")
+		d.send("dead", "a b c d", kmsg.Header{Key: queueheader.DeadLetterGroup, Value: []byte("other")})
+		d.startMove(`"SourceArn":"@dead"`)
+		d.wantTask(time.Second, "dead", "FAILED", "CouldNotDetermineMessageSource")
+		d.holds("dead", 4)
+
+		d.grant(kadm.NewACLs().Allow("User:u").Topics("dead", "q").Groups("dead", "q"), kadm.OpRead)
+		d.as("u").expect("StartMessageMoveTask", slowMove, "Write on topic q")
+		d.grant(kadm.NewACLs().Allow("User:u").Topics("q"), kadm.OpWrite)
+		d.as("stranger").expect("CancelMessageMoveTask", d.as("u").startMove(slowMove), "AccessDenied")
+		time.Sleep(1500 * time.Millisecond)
+		d.grant(kadm.NewACLs().Deny("User:u").Topics("q"), kadm.OpWrite)
+		d.wantTask(time.Second, "dead", "FAILED", "Write on topic q")
+		d.holds("q", 2)
+		d.holds("dead", 2)
+	})
+}
+
+func TestSQSMoveTasksAreSeenAtEveryNodeAndEndWithTheirOwn(t *testing.T) {
+	withDirectory(t, 3, func(d directoryTest) {
+		d.create("dead", "", "ok ")
+		d.create("q", redriveTo("dead"), "ok ")
+		d.send("dead", strings.Repeat("a ", 30))
+		handle := d.at(1).startMove(slowMove)
+		d.wantTask(0, "dead", "RUNNING", handle)
+		d.at(2).expect("StartMessageMoveTask", slowMove, "already a task running")
+		d.at(2).expect("CancelMessageMoveTask", handle, "ok ")
+		d.wantTask(2*time.Second, "dead", "CANCELLED")
+
+		d.at(2).startMove(slowMove)
+		time.Sleep(500 * time.Millisecond)
+		for i := range 2 {
+			d.network.Cut(lagHost(i), lagHost(2))
+		}
+		d.wantTask(35*time.Second, "dead", "FAILED", "has stopped")
+		for i := range 2 {
+			d.network.Heal(lagHost(i), lagHost(2))
+		}
+		time.Sleep(20 * time.Second)
+		d.at(1).startMove(slowMove)
+		d.stop(d.nodes[1])
+		d.wantTask(35*time.Second, "dead", "FAILED", "has stopped")
+
+		d.startMove(`"SourceArn":"@dead","DestinationArn":"@q","MaxNumberOfMessagesPerSecond":10`)
+		d.send("dead", "new new new")
+		d.wantTask(20*time.Second, "dead", "COMPLETED")
+		d.holds("dead", 3)
+	})
+}

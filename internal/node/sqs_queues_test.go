@@ -1,0 +1,202 @@
+package node
+
+import (
+	"strings"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
+	"ottla/internal/lease"
+	"ottla/internal/sqs/api"
+	"ottla/protocol"
+)
+
+func TestSQSQueuesAreTheSameAtEveryNode(t *testing.T) {
+	withDirectory(t, 3, func(d directoryTest) {
+		d.network.SetLatency(time.Millisecond)
+		var workers sync.WaitGroup
+		for i := range 12 {
+			workers.Go(func() {
+				d.at(i%3).create("jobs", `"VisibilityTimeout":"1800"`, "ok ")
+				d.at((i+1)%3).send("jobs", "a")
+			})
+		}
+		workers.Wait()
+		d.createWithCLI(admin.QueueSpec{Name: "audit", Topic: "jobs"})
+		d.set("jobs", `"VisibilityTimeout":"2"`, "ok ")
+		for i := range d.nodes {
+			d.at(i).has("jobs", `"VisibilityTimeout":"2"`)
+			d.at(i).holds("audit", 12)
+		}
+		d.expect("DeleteQueue", `"QueueUrl":"jobs"`, "ok ")
+		d.at(1).expect("GetQueueUrl", `"QueueName":"jobs"`, "NonExistentQueue")
+		d.at(2).create("jobs", "", "ok ")
+		d.holds("jobs", 0)
+		d.holds("audit", 12)
+
+		d.createWithCLI(admin.QueueSpec{Name: "single", ReplicationFactor: 1})
+		d.stop(d.nodes[2])
+		d.has("single", "ServiceUnavailable")
+		d.create("later", "", "ok ")
+		d.holds("audit", 12)
+		d.stop(d.nodes[1])
+		time.Sleep(20 * time.Second)
+		d.expect("GetQueueUrl", `"QueueName":"jobs"`, "ok ")
+		d.expect("GetQueueUrl", `"QueueName":"unknown"`, "ServiceUnavailable", "quorum")
+	})
+}
+
+func TestSQSCreatesAndDeletesOnlyWhatIsItsOwn(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		ctx, adm := d.Context(), kadm.NewClient(d.kafka)
+		d.check(admin.CreateTopic(ctx, d.kafka, "old", 1, nil))
+		d.check(d.kafka.ProduceSync(ctx, &kgo.Record{Topic: "old", Timestamp: time.Now().AddDate(0, 0, -5)}).FirstErr())
+		d.create("old", `"MessageRetentionPeriod":"345600"`, "would expire at once")
+		d.create("old", "", "ok ")
+		d.holds("old", 1)
+		d.set("old", `"MessageRetentionPeriod":"60"`, "ok ")
+		d.wantTopicConfig("old", "retention.ms", "")
+		d.set("old", `"MessageRetentionPeriod":"1209600"`, "ok ")
+		d.check(admin.SetTopicConfigs(ctx, d.kafka, "old", map[string]*string{"retention.bytes": new("1000")}))
+		d.set("old", `"MessageRetentionPeriod":"600"`, "retention.bytes")
+		d.expect("DeleteQueue", `"QueueUrl":"old"`, "ok ")
+		d.wantTopicConfig("old", "retention.ms", "1256400000")
+
+		d.check(admin.CreateTopic(ctx, d.kafka, "half", 1, map[string]*string{"ottla.sqs.owned": new("true")}))
+		d.check(d.kafka.ProduceSync(ctx, &kgo.Record{Topic: "half"}).FirstErr())
+		d.create("half", "", "ok ")
+		d.holds("half", 1)
+		_, err := adm.DeleteGroup(ctx, "half")
+		d.check(err)
+		d.create("half", "", "ok ")
+		d.check(d.node.sqs.receiver.Purge(d.deadline(), d.queue("half")))
+		d.send("half", "a")
+		late := &kmsg.AlterShareGroupOffsetsRequest{GroupID: "half", Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{
+			{Topic: "half", Partitions: make([]kmsg.AlterShareGroupOffsetsRequestTopicPartition, 1)},
+		}}
+		late.UnknownTags.Set(protocol.KeepShareOffsetsTag, nil)
+		if resp, err := late.RequestWith(ctx, d.kafka); err != nil || resp.ErrorCode != 0 {
+			d.Errorf("a slow creator's request: %+v, %v", resp, err)
+		}
+		d.holds("half", 1)
+		d.expect("DeleteQueue", `"QueueUrl":"half"`, "ok ")
+		d.wantTopicConfig("half", "ottla.sqs.owned", "")
+		d.expect("DeleteQueue", `"QueueUrl":"half"`, "NonExistentQueue")
+
+		d.check(adm.CommitAllOffsets(ctx, "classic", kadm.OffsetsList{{Topic: "old"}}.Offsets()))
+		d.create("a_fifo", "", "ok ")
+		d.create("a.fifo", `"FifoQueue":"true"`, "collides")
+		d.create("b", `"FifoQueue":"true"`, "must end with .fifo")
+		for name, want := range map[string]string{
+			"classic": "type classic", "__consumer_offsets": "reserved", "b.fifo": "FifoQueue", "a b": "1 to 80",
+			strings.Repeat("x", 81): "1 to 80",
+		} {
+			d.create(name, "", want)
+		}
+		d.expect("ListQueues", "", `{"QueueUrls":["a_fifo"]}`)
+	})
+}
+
+func TestSQSAttributesAreTheQueuesConfigs(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("q", `"VisibilityTimeout":"0","SqsManagedSseEnabled":"false","KmsMasterKeyId":""`, "ok ")
+		d.has("q", `"VisibilityTimeout":"0"`, `"MessageRetentionPeriod":"345600"`, `"MaximumMessageSize":"1048576"`)
+		d.create("q", `"DelaySeconds":"1"`, "different value for attribute DelaySeconds")
+		d.createWithCLI(admin.QueueSpec{Name: "q", Configs: map[string]string{"share.record.lock.duration.ms": "15000"}})
+		d.create("q", `"VisibilityTimeout":"15","DelaySeconds":"0"`, "ok ")
+		for _, c := range [][2]string{
+			{`"VisibilityTimeout":"43200"`, "ok "}, {`"VisibilityTimeout":"43201"`, "InvalidAttributeValue"},
+			{`"QueueArn":"x"`, "InvalidAttributeName"}, {`"FifoQueue":"true"`, "InvalidAttributeName"},
+			{`"SqsManagedSseEnabled":"true"`, "disk encryption"}, {`"KmsMasterKeyId":"k"`, "disk encryption"},
+			{`"Policy":"{'Statement':[{'Effect':'Allow'},{'Effect':'Deny'}]}"`, "ACLs"},
+			{`"Policy":"{'Statement':{'Effect':'Allow'}}"`, "ok "}, {`"MessageRetentionPeriod":"60"`, "ok "},
+			{redriveTo("none"), "does not exist"}, {`"RedrivePolicy":"{}"`, "mandatory attribute"},
+		} {
+			d.set("q", c[0], c[1])
+		}
+		d.expect("AddPermission", "", "ACLs")
+		d.send("q", "a")
+		d.take("q", strings.Repeat("a ", 12), lease.Release)
+		time.Sleep(time.Minute)
+		d.holds("q", 0)
+
+		d.expect("TagQueue", `"QueueUrl":"q","Tags":{"a":"1","b":""}`, "ok ")
+		d.expect("UntagQueue", `"QueueUrl":"q","TagKeys":["a"]`, "ok ")
+		d.expect("ListQueueTags", `"QueueUrl":"q"`, `{"Tags":{"b":""}}`)
+
+		d.create("wide.fifo", `"FifoQueue":"true","DeduplicationScope":"messageGroup"`, "ok ")
+		d.set("wide.fifo", `"DeduplicationScope":"queue"`, "several partitions")
+		d.createWithCLI(admin.QueueSpec{Name: "cli.fifo"})
+		d.has("cli.fifo", `"FifoQueue":"true"`, `"DeduplicationScope":"queue"`, `'@dlq.cli.fifo','maxReceiveCount':5`)
+		d.expect("ListQueues", `"MaxResults":2`, `{"QueueUrls":["cli.fifo","q"],"NextToken":"L3E="}`)
+		d.expect("ListQueues", `"MaxResults":1,"NextToken":"L3E="`, `{"QueueUrls":["wide.fifo"]}`)
+		d.expect("ListQueues", `"QueueNamePrefix":"x"`, "ok {}")
+
+		enable := func() error {
+			return d.node.sqs.directory.EnableDelays(d.deadline(), d.caller(""), d.queue("cli.fifo"))
+		}
+		if err := enable(); err != nil || !d.queue("cli.fifo").DelayHeaders {
+			d.Errorf("delays are still off: %v", err)
+		}
+		d.createWithCLI(admin.QueueSpec{Name: "cli.fifo", Configs: map[string]string{"ottla.share.delay.enable": "false"}})
+		d.wantCause(enable(), "ottla queue create cli.fifo --delay")
+	})
+}
+
+func TestSQSSendersAndConsumersSeeOnlyTheirQueues(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("secret", "", "ok ")
+		d.create("q", redriveTo("secret"), "ok ")
+		d.createWithCLI(admin.QueueSpec{Name: "audit", Topic: "q"})
+		d.grant(kadm.NewACLs().Allow("User:sender").Topics("q"), kadm.OpWrite)
+		d.grant(kadm.NewACLs().Allow("User:worker").Topics("q").Groups("q"), kadm.OpRead)
+		d.send("q", "a")
+		for _, u := range []directoryTest{d.as("sender"), d.as("worker")} {
+			u.create("q", `"VisibilityTimeout":"30",`+redriveTo("secret"), "ok ")
+			u.expect("ListQueues", "", `["q"]`)
+			if all := u.has("q", `"ApproximateNumberOfMessages":"1"`); strings.Contains(all, "secret") {
+				d.Errorf("%s sees %s", u.user, all)
+			}
+			u.expect("GetQueueAttributes", `"QueueUrl":"audit","AttributeNames":["ApproximateNumberOfMessages"]`, "Denied")
+			u.set("q", `"DelaySeconds":"1"`, "AccessDenied")
+			u.expect("DeleteQueue", `"QueueUrl":"q"`, "AccessDenied")
+			u.expect("ListQueueTags", `"QueueUrl":"q"`, "AccessDenied")
+			u.create("secret", "", "Describe on group secret")
+			u.create("absent", "", "Describe on group absent")
+		}
+		owner := d.as("owner")
+		d.grant(kadm.NewACLs().Allow("User:owner").Groups("own"), kadm.OpRead, kadm.OpAlterConfigs, kadm.OpDelete)
+		d.grant(kadm.NewACLs().Allow("User:owner").Topics("own", "secret").Groups("secret"), kadm.OpRead)
+		owner.create("own", "", "TOPIC_AUTHORIZATION_FAILED")
+		d.grant(kadm.NewACLs().Allow("User:owner").Topics("own"), kadm.OpCreate, kadm.OpDelete)
+		owner.create("own", "", "ok ")
+		owner.set("own", redriveTo("secret"), "Write on topic secret")
+		owner.expect("DeleteQueue", `"QueueUrl":"own"`, "ok ")
+	})
+}
+
+func TestSQSRedrivePoliciesLoseNoMessage(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("c", `"RedriveAllowPolicy":"{'redrivePermission':'byQueue','sourceQueueArns':['@b']}"`, "ok ")
+		d.create("a", redriveTo("c"), "RedriveAllowPolicy")
+		d.create("b", redriveTo("c"), "ok ")
+		d.create("a", redriveTo("b"), "ok ")
+		d.set("c", redriveTo("a"), "ok ")
+		d.createWithCLI(admin.QueueSpec{Name: "a"})
+		d.expect("ListDeadLetterSourceQueues", `"QueueUrl":"b"`, `{"queueUrls":["a"]}`)
+		largest := strings.Repeat("x", api.MaxMessageBytes)
+		d.send("a", largest)
+		for _, queue := range []string{"a", "b", "c", "a", "b"} {
+			d.take(queue, largest, lease.Release)
+		}
+		d.expect("DeleteQueue", `"QueueUrl":"a"`, "ok ")
+		d.take("c", largest, lease.Release)
+		d.create("a", "", "ok ")
+		d.take("a", largest, lease.Accept)
+	})
+}
