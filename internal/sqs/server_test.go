@@ -16,6 +16,7 @@ import (
 	"ottla/internal/lease"
 	"ottla/internal/sqs/api"
 	"ottla/protocol"
+	"ottla/protocol/queueheader"
 )
 
 const (
@@ -47,7 +48,7 @@ func TestBadRequestsGetTheErrorsOfSQSAndChangeNothing(t *testing.T) {
 	send(invalid, "MessageGroupId", `'MessageBody':'x','MessageGroupId':'a b'`)
 	send(api.MissingParameter, "MessageGroupId", fifo+`'MessageBody':'x'`)
 	send(invalid, "ContentBasedDeduplication", fifo+`'MessageBody':'x','MessageGroupId':'g'`)
-	for _, name := range []string{"", "a..b", "a.", "a b", "Aws.x", api.SenderHeader, "__dlq.errors.topic"} {
+	for _, name := range []string{"", "a..b", "a.", "a b", "Aws.x"} {
 		send(invalid, "name", with(name, "String", "v"))
 	}
 	send(invalid, "the type", with("a", "Text", "v"))
@@ -192,6 +193,20 @@ func TestAnOldSDKIsToldToUpgradeInItsOwnProtocol(t *testing.T) {
 	newFixture(t).ServeHTTP(w, r)
 	if !IsRequest(r) || w.Code != http.StatusBadRequest || !strings.Contains(w.Body.String(), "SDK.</Message></Error>") {
 		t.Errorf("status %d: %s", w.Code, w.Body)
+	}
+}
+
+func TestTheBrokersHeadersAreNoAttributes(t *testing.T) {
+	f := newFixture(t)
+	for _, name := range []string{
+		api.SenderHeader, queueheader.DeadLetterTopic, queueheader.RedriveGroup, queueheader.CopyOmitted,
+	} {
+		f.fails(api.InvalidParameterValue, "reserved", "SendMessage",
+			`'MessageBody':'x','MessageAttributes':{'`+name+`':{'DataType':'String','StringValue':'v'}}`)
+		f.ready = []lease.Record{{Headers: []kmsg.Header{{Key: name, Value: []byte("v")}}}}
+		if m := f.receiveOne(everything); len(m.MessageAttributes) > 0 {
+			t.Errorf("the receiver sees %s", name)
+		}
 	}
 }
 
