@@ -3,27 +3,29 @@ package sqs
 import (
 	"encoding/base64"
 	"encoding/binary"
+	"hash/crc32"
 
 	"ottla/internal/lease"
 	"ottla/internal/sqs/api"
 )
 
-// A receipt handle is this version byte and the fields of a lease.Receipt, in base64. The partition's leader has
-// sealed the receipt and verifies it, so the nodes need no common key.
+// A receipt handle is this version byte, the fields of a lease.Receipt and a checksum, in base64. The partition's
+// leader has sealed the receipt and verifies it, so the nodes need no common key. The checksum tells a corrupt handle
+// from one of a new partition, whose leader is worth waiting for.
 const handleVersion = 1
 
 func newHandle(r lease.Receipt) string {
 	b, _ := binary.Append([]byte{handleVersion}, binary.BigEndian, &r) // fails only for a type without a fixed size
-	return base64.RawURLEncoding.EncodeToString(b)
+	return base64.RawURLEncoding.EncodeToString(binary.BigEndian.AppendUint32(b, crc32.ChecksumIEEE(b)))
 }
 
 func parseHandle(q *api.Queue, handle string) (r lease.Receipt, err error) {
 	if handle == "" {
 		return r, api.Missing("ReceiptHandle")
 	}
-	b, err := base64.RawURLEncoding.Strict().DecodeString(handle)
-	if err == nil && len(b) == 1+binary.Size(&r) && b[0] == handleVersion {
-		if _, err := binary.Decode(b[1:], binary.BigEndian, &r); err == nil && r.Partition.ID == q.TopicID {
+	if b, err := base64.RawURLEncoding.DecodeString(handle); err == nil && len(b) > 0 {
+		_, err := binary.Decode(b[1:], binary.BigEndian, &r)
+		if err == nil && newHandle(r) == handle && r.Partition.ID == q.TopicID {
 			return r, nil
 		}
 	}

@@ -210,6 +210,21 @@ func TestTheBrokersHeadersAreNoAttributes(t *testing.T) {
 	}
 }
 
+func TestACorruptHandleReachesNoLeader(t *testing.T) {
+	f, handle := newFixture(t), newHandle(lease.Receipt{Offset: 7, Seal: 9})
+	for i := range handle {
+		for _, corrupt := range []string{handle[:i+1], handle[:i] + "B" + handle[i+1:], handle[:i] + `\n` + handle[i:]} {
+			if corrupt != handle {
+				f.fails(api.ReceiptHandleIsInvalid, "", "DeleteMessage", `'ReceiptHandle':'`+corrupt+`'`)
+			}
+		}
+	}
+	f.call("DeleteMessage", `'ReceiptHandle':'`+handle+`'`)
+	if !slices.Equal(f.changes, []lease.Change{{Receipt: lease.Receipt{Offset: 7, Seal: 9}}}) {
+		t.Errorf("the changes are %+v", f.changes)
+	}
+}
+
 func FuzzActions(z *testing.F) {
 	z.Add(`'MessageBody':'x','MessageAttributes':{'a':{'DataType':'Number','StringValue':'1'}}`)
 	z.Add(fifo + `'Entries':[{'Id':'a','ReceiptHandle':'AQ','VisibilityTimeout':1,'MessageGroupId':'g'}],` + everything)
