@@ -18,6 +18,8 @@ const (
 	freeBytes = 16 << 10
 	// copies is how often a message is in memory at once: as JSON, decoded, and as a record.
 	copies = 3
+	// maxValues is several times what the largest valid request has. Decoded, a value takes up to 50 times its bytes.
+	maxValues = 4096
 )
 
 var (
@@ -25,6 +27,8 @@ var (
 		"raise ottla.memory.budget.bytes.")
 	errRequestTooLarge = api.InvalidParameterValue.Errorf("The request has more than %d bytes. Message must be shorter "+
 		"than %d bytes.", maxRequestBytes, api.MaxMessageBytes)
+	errPollTooLarge  = api.InvalidParameterValue.Errorf("A request to receive can have at most %d bytes.", freeBytes)
+	errTooManyValues = api.InvalidParameterValue.Errorf("The request has more than %d JSON values.", maxValues)
 )
 
 // memory bounds the bytes of all large requests and responses.
@@ -56,6 +60,7 @@ func (m *memory) release(size int) {
 type requestBody struct {
 	memory  *memory
 	request *http.Request
+	poll    bool // it may wait for long, so it gets nothing of the budget
 	held    int
 	data    []byte
 }
@@ -72,6 +77,9 @@ func (b *requestBody) read(ctx context.Context) ([]byte, error) {
 	buffer := bytes.NewBuffer(make([]byte, 0, min(size, freeBytes)+bytes.MinRead))
 	_, err := buffer.ReadFrom(io.LimitReader(b.request.Body, freeBytes+1))
 	if err == nil && buffer.Len() > freeBytes {
+		if b.poll {
+			return nil, errPollTooLarge
+		}
 		if size < 0 {
 			size = maxRequestBytes
 		}
@@ -87,9 +95,30 @@ func (b *requestBody) read(ctx context.Context) ([]byte, error) {
 		return nil, api.Serialization.Errorf("The body of the request is incomplete: %v.", err)
 	case buffer.Len() > maxRequestBytes:
 		return nil, errRequestTooLarge
+	case hasTooManyValues(buffer.Bytes()):
+		return nil, errTooManyValues
 	}
 	b.data = buffer.Bytes()
 	return b.data, nil
 }
 
 func (b *requestBody) release() { b.memory.release(b.held) }
+
+// hasTooManyValues counts the commas outside the strings of a JSON text.
+func hasTooManyValues(data []byte) bool {
+	if bytes.Count(data, []byte(",")) < maxValues {
+		return false
+	}
+	commas, quoted := 0, false
+	for i := 0; i < len(data); i++ {
+		switch c := data[i]; {
+		case c == '\\':
+			i++
+		case c == '"':
+			quoted = !quoted
+		case c == ',' && !quoted:
+			commas++
+		}
+	}
+	return commas >= maxValues
+}

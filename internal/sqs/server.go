@@ -105,7 +105,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) answer(ctx context.Context, action string, r *http.Request) (any, error) {
-	body := requestBody{memory: s.memory, request: r}
+	body := requestBody{memory: s.memory, request: r, poll: action == "ReceiveMessage"}
 	defer body.release()
 	user, err := s.o.LogIn(r, func() ([]byte, error) { return body.read(ctx) })
 	if err != nil {

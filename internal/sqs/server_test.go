@@ -225,6 +225,16 @@ func TestACorruptHandleReachesNoLeader(t *testing.T) {
 	}
 }
 
+func TestARequestCannotTakeMoreMemoryThanItNeeds(t *testing.T) {
+	f := newFixture(t)
+	f.fails(api.InvalidParameterValue, "16384 bytes", "ReceiveMessage", `'x':0`+strings.Repeat(" ", freeBytes))
+	f.fails(api.InvalidParameterValue, "JSON values", "SendMessageBatch",
+		`'x':'\'\\','Entries':[{}`+strings.Repeat(",{}", maxValues)+`]`)
+	if r := f.call("SendMessage", `'MessageBody':'\'`+strings.Repeat(",", maxValues)+`'`); r.Type != "" {
+		t.Errorf("a body of commas: %s", r.Message)
+	}
+}
+
 func FuzzActions(z *testing.F) {
 	z.Add(`'MessageBody':'x','MessageAttributes':{'a':{'DataType':'Number','StringValue':'1'}}`)
 	z.Add(fifo + `'Entries':[{'Id':'a','ReceiptHandle':'AQ','VisibilityTimeout':1,'MessageGroupId':'g'}],` + everything)
