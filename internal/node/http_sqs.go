@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -59,10 +60,13 @@ func (n *Node) admitSQSClients(context.Context) error {
 	if n.http == nil || n.http.sqs.off != "" {
 		return nil
 	}
-	h, images, quotas, authorizer := n.http.sqs, n.metadata, n.sqs.quotas, n.authorizer
+	h, gate, images, quotas, authorizer := n.http.sqs, n.gate, n.metadata, n.sqs.quotas, n.authorizer
 	o := sqs.Options{
 		Directory: n.sqs.directory, Sender: n.sqs.sender, Receiver: n.sqs.receiver, LogIn: anonymousSQSUser,
-		Ready: func() error { return decide.RequireLevel(images.Image(), record.LevelOfLeases, "The SQS API") },
+		Ready: func(write bool) error {
+			return cmp.Or(sqsGateError(gate.checkWrite(), write),
+				decide.RequireLevel(images.Image(), record.LevelOfLeases, "The SQS API"))
+		},
 		Allowed: func(user audit.Client, op protocol.Operation, on protocol.Resource) bool {
 			return authorizer == nil || authorizer.AllowedFrom(user.Principal, user.Address.Addr(), op, on)
 		},
@@ -85,6 +89,15 @@ func (n *Node) admitSQSClients(context.Context) error {
 	h.hosts = append(n.ownHosts(), n.static().List("ottla.console.hosts")...)
 	n.admitSQSPolls()
 	h.server.Store(sqs.New(o))
+	return nil
+}
+
+// sqsGateError converts the result of gate.checkWrite. Held writes pass, because sends and changes of queues wait
+// for the gate themselves.
+func sqsGateError(refusal error, write bool) error {
+	if refusal == errReplaced || refusal == errSecondCluster && write {
+		return api.ServiceUnavailable.Errorf("The node cannot serve the request: %v.", refusal)
+	}
 	return nil
 }
 

@@ -28,6 +28,7 @@ type fixture struct {
 
 	failure   error                 // of every call to the cluster but Find
 	denied    protocol.ResourceType // what the user may not use
+	loginErr  error
 	quotaWait time.Duration
 	inReceive func()
 }
@@ -35,9 +36,9 @@ type fixture struct {
 func newFixture(t testing.TB) *fixture {
 	f := &fixture{t: t, inReceive: func() {}}
 	f.Server = New(Options{
-		Directory: f, Sender: f, Receiver: f, Ready: func() error { return nil }, MaxBytes: 8 << 20,
+		Directory: f, Sender: f, Receiver: f, Ready: func(bool) error { return nil }, MaxBytes: 8 << 20,
 		LogIn: func(*http.Request, func() ([]byte, error)) (audit.Client, error) {
-			return audit.Client{Principal: protocol.Principal{Type: "User", Name: "ada"}}, nil
+			return audit.Client{Principal: protocol.Principal{Type: "User", Name: "ada"}}, f.loginErr
 		},
 		Allowed:  func(_ audit.Client, _ protocol.Operation, on protocol.Resource) bool { return on.Type != f.denied },
 		UseQuota: func(audit.Client, quota.Kind, int) time.Duration { return f.quotaWait },

@@ -82,8 +82,8 @@ func (s *Server) receiveMessage(ctx context.Context, c *api.Call, r *receiveRequ
 	}
 
 	size := sizeOf(records)
-	// The user may have lost the right, or gone, during a long poll.
-	if err = cmp.Or(ctx.Err(), s.authorize(c, q, protocol.OpRead)); err == nil && !s.memory.tryAcquire(size) {
+	// The user may have lost the key or the right, or gone, during a long poll.
+	if err = cmp.Or(ctx.Err(), c.Recheck(), s.authorize(c, q, protocol.OpRead)); err == nil && !s.memory.tryAcquire(size) {
 		err = errNoMemory
 	}
 	if err != nil {

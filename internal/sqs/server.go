@@ -36,8 +36,8 @@ type Options struct {
 
 	// LogIn finds the user of a request. It calls readBody if it needs the body for that.
 	LogIn func(r *http.Request, readBody func() ([]byte, error)) (audit.Client, error)
-	// Ready returns why the cluster cannot serve the API, or nil.
-	Ready   func() error
+	// Ready returns why the cluster cannot serve an action, or nil. A receive is a write, as a share fetch is.
+	Ready   func(write bool) error
 	Allowed func(audit.Client, protocol.Operation, protocol.Resource) bool
 	// UseQuota counts bytes against a user's quota, and returns how long the user has to wait.
 	UseQuota func(user audit.Client, kind quota.Kind, bytes int) time.Duration
@@ -107,16 +107,20 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (s *Server) answer(ctx context.Context, action string, r *http.Request) (any, error) {
 	body := requestBody{memory: s.memory, request: r, poll: action == "ReceiveMessage"}
 	defer body.release()
-	user, err := s.o.LogIn(r, func() ([]byte, error) { return body.read(ctx) })
+	admit := func() (audit.Client, error) {
+		user, err := s.o.LogIn(r, func() ([]byte, error) { return body.read(ctx) })
+		if err != nil {
+			return user, err
+		}
+		return user, s.o.Ready(!strings.HasPrefix(action, "Get") && !strings.HasPrefix(action, "List"))
+	}
+	user, err := admit()
 	if err != nil {
 		return nil, err
 	}
 	if !httpserver.Reserve(r) {
 		return nil, api.RequestThrottled.Errorf("This node has no connection left for SQS clients. Use another node, " +
 			"or raise its limits of open files and memory.")
-	}
-	if err := s.o.Ready(); err != nil {
-		return nil, err
 	}
 	data, err := body.read(ctx)
 	if err != nil {
@@ -125,6 +129,7 @@ func (s *Server) answer(ctx context.Context, action string, r *http.Request) (an
 	user.ClientID = clientID
 	call := &api.Call{
 		Action: action, User: user, Endpoint: endpoint(r), Region: sigv4.Region(r), Trace: r.Header.Get("X-Amzn-Trace-Id"),
+		Recheck: func() error { _, err := admit(); return err },
 	}
 	return s.actions[action](ctx, call, data)
 }

@@ -155,8 +155,9 @@ func TestEveryActionChecksTheACLsAndHidesWhetherTheQueueExists(t *testing.T) {
 
 func TestMessagesThatCannotBeSentAreGivenBack(t *testing.T) {
 	for want, meanwhile := range map[api.Kind]func(*fixture){
-		api.AccessDenied:     func(f *fixture) { f.denied = protocol.ResourceTopic },
-		api.RequestThrottled: func(f *fixture) { f.memory.tryAcquire(1 << 30) },
+		api.AccessDenied:         func(f *fixture) { f.denied = protocol.ResourceTopic },
+		api.InvalidClientTokenID: func(f *fixture) { f.loginErr = api.InvalidClientTokenID.Errorf("deleted") },
+		api.RequestThrottled:     func(f *fixture) { f.memory.tryAcquire(1 << 30) },
 	} {
 		f := newFixture(t)
 		f.ready, f.inReceive = []lease.Record{{Value: make([]byte, 1<<20)}}, func() { meanwhile(f) }
@@ -233,6 +234,16 @@ func TestARequestCannotTakeMoreMemoryThanItNeeds(t *testing.T) {
 	if r := f.call("SendMessage", `'MessageBody':'\'`+strings.Repeat(",", maxValues)+`'`); r.Type != "" {
 		t.Errorf("a body of commas: %s", r.Message)
 	}
+}
+
+func TestEveryActionOnMessagesIsAWrite(t *testing.T) {
+	f := newFixture(t)
+	f.o.Ready = func(write bool) error { return api.UnsupportedOperation.Errorf("write: %t", write) }
+	for action := range f.actions {
+		f.fails(api.UnsupportedOperation, "write: true", action, ``)
+	}
+	f.actions["ListQueues"] = f.actions["PurgeQueue"]
+	f.fails(api.UnsupportedOperation, "write: false", "ListQueues", ``)
 }
 
 func FuzzActions(z *testing.F) {

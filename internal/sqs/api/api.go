@@ -21,6 +21,8 @@ type Call struct {
 	Endpoint string // scheme and host, as the client has addressed this node
 	Region   string // of the request's signature
 	Trace    string // the header X-Amzn-Trace-Id
+	// Recheck returns why the request would be refused if it came now, such as a deleted access key.
+	Recheck func() error
 }
 
 // QueueURL returns the URL of a queue at the client's endpoint.
