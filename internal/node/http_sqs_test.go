@@ -19,6 +19,23 @@ type boundTo struct {
 
 func (l boundTo) Addr() net.Addr { return &net.TCPAddr{IP: l.ip} }
 
+func TestAReplacedClusterServesNoSQSRequest(t *testing.T) {
+	n := mustStart(t, Config{Data: t.TempDir(), HTTP: "127.0.0.1:0"})
+	n.gate.superseded.Store(true)
+	defer n.gate.superseded.Store(false)
+	for _, action := range []string{"ReceiveMessage", "DeleteMessage", "ListQueues"} {
+		r, w := httptest.NewRequest(http.MethodPost, "http://localhost/", nil), httptest.NewRecorder()
+		r.Header.Set("X-Amz-Target", "AmazonSQS."+action)
+		n.http.sqs.ServeHTTP(w, r)
+		if w.Code != http.StatusServiceUnavailable || !strings.Contains(w.Body.String(), errReplaced.Error()) {
+			t.Errorf("%s: status %d: %s", action, w.Code, w.Body)
+		}
+	}
+	if sqsGateError(errSecondCluster, true) == nil || sqsGateError(errSecondCluster, false) != nil {
+		t.Error("a second cluster must refuse writes, and only those")
+	}
+}
+
 func TestWhoReachesTheSQSAPI(t *testing.T) {
 	const loopback, all = "127.0.0.1", "0.0.0.0"
 	asIs := func(*http.Request) {}
