@@ -52,7 +52,7 @@ func (m *outgoing) checkRequiredIDs(q *api.Queue) error {
 }
 
 func (m *outgoing) check(q *api.Queue) error {
-	const wrongType = "The request includes a parameter that is not valid for this queue type"
+	const wrongType = "The request include parameter that is not valid for this queue type" // SQS's wording
 	switch {
 	case len(m.MessageBody) == 0:
 		return api.Missing("MessageBody")
