@@ -81,7 +81,9 @@ func TestPagesNameCommandsAndFlagsThatExist(t *testing.T) {
 		words := strings.Fields(use)
 		for len(words) > 0 && subcommand.MatchString(words[0]) && strings.Contains(help(command), "[command]") {
 			if !strings.Contains(help(command), "\n  "+words[0]+" ") {
-				t.Errorf("%s: `ottla %s` has the unknown command %s", uses[use], use, words[0])
+				if takesName := strings.Contains(help(command), " NAME [flags]\n"); !takesName {
+					t.Errorf("%s: `ottla %s` has the unknown command %s", uses[use], use, words[0])
+				}
 				break
 			}
 			command, words = append(command, words[0]), words[1:]
