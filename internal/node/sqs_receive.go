@@ -2,11 +2,11 @@ package node
 
 import (
 	"context"
-	"net/http"
 
 	"ottla/controller/image"
 	"ottla/internal/httpserver"
 	"ottla/internal/lease"
+	"ottla/internal/sqs"
 	"ottla/internal/sqs/receive"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -37,7 +37,7 @@ func (n *Node) openSQSReceiver() {
 func (n *Node) admitSQSPolls() {
 	n.http.server.OpenGateway(httpserver.Gateway{
 		Connections: n.budgets.SQSConnections(), Descriptors: n.server,
-		Serves: func(r *http.Request) bool { return r.Header.Get("X-Amz-Target") != "" },
+		Serves: sqs.IsRequest,
 	})
 	n.onClose(func(context.Context) error {
 		n.sqs.receiver.Close()
