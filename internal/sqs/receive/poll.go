@@ -14,8 +14,10 @@ import (
 func (q *queue) shortPoll(ctx context.Context, d lease.Demand) ([]lease.Record, error) {
 	ctx, cancel := context.WithTimeout(ctx, answerTime)
 	defer cancel()
+	failure := errNoLeaders
 	for pause := (backoff{}); ; {
 		o := q.sweep(ctx, d, q.nextSources())
+		failure = clearer(failure, o.err)
 		switch {
 		case len(o.records) > 0:
 			return o.records, nil
@@ -24,7 +26,7 @@ func (q *queue) shortPoll(ctx context.Context, d lease.Demand) ([]lease.Record, 
 		case o.full:
 			return nil, lease.ErrTooMany
 		case !retriable(o.err) || !pause.wait(ctx, maxRetryPause):
-			return nil, o.err
+			return nil, failure
 		}
 	}
 }
@@ -62,10 +64,10 @@ func (q *queue) longPoll(ctx context.Context, d lease.Demand, wait time.Duration
 				return o.records, nil
 			}
 		case <-expired:
-			q.leave(p)
 			if o.err == nil && q.reachable() {
 				return nil, nil
 			}
+			q.leave(p)
 			return q.result(q.sweep(ctx, d, q.nextSources())) // finds the cause, or that it is over
 		case <-q.ctx.Done():
 			return q.result(outcome{})
@@ -121,6 +123,11 @@ func (q *queue) leave(p *poll) {
 	defer q.mu.Unlock()
 	q.polls.Remove(p.place)
 	q.unpark(p)
+	for _, s := range q.sources {
+		if q.polls.Len() == 0 && s.interrupt != nil {
+			s.interrupt(errIdle)
+		}
+	}
 	select {
 	case w := <-p.wake:
 		w.report <- outcome{}

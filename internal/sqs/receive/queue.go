@@ -39,6 +39,8 @@ type source struct {
 	overdue int  // calls of Lease that have been running for overdueTime; sweeps skip the source meanwhile
 	watched bool // a watcher is running
 	failing bool // the watcher's latest call failed
+	// interrupt ends the watcher's latest AwaitReady. It is nil before the first.
+	interrupt context.CancelCauseFunc
 }
 
 func newQueue(r *Receiver, id queueID, leaders []protocol.BrokerID) *queue {

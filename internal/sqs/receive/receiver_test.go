@@ -88,6 +88,7 @@ func TestAPollThatNoLeaderAnswersSaysWhy(t *testing.T) {
 		within time.Duration
 	}{
 		{protocol.NoBroker, fault{}, kerr.LeaderNotAvailable, answerTime},
+		{1, fault{900 * time.Millisecond, kerr.CoordinatorNotAvailable}, kerr.CoordinatorNotAvailable, answerTime},
 		{1, dead, kerr.NetworkException, answerTime},
 		{1, fault{delay: time.Hour}, kerr.RequestTimedOut, answerTime},
 		{1, fault{err: kerr.InvalidConfig}, kerr.InvalidConfig, 0},
@@ -135,7 +136,11 @@ func TestManyLongPollsShareOneWatchAndAreServedOldestFirst(t *testing.T) {
 			r.want(poll, 1, nil, 0)
 		}
 		r.wantReady(1, 10)
-		r.want(r.poll(r.Context(), 10, 0), 10, nil, 0)
+		r.update(func() {
+			if r.watching > 0 {
+				r.Errorf("%d watches have outlived the polls", r.watching)
+			}
+		})
 	})
 }
 

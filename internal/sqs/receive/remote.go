@@ -24,7 +24,8 @@ func (r Remote) Lease(ctx context.Context, d lease.Demand) ([]lease.Record, erro
 func (r Remote) AwaitReady(ctx context.Context, group string, partitions []protocol.TopicIDPartition) error {
 	ctx, cancel := context.WithTimeout(ctx, watchTime+answerTime)
 	defer cancel()
-	return r.call(ctx, request{method: methodAwait, Demand: lease.Demand{Group: group, Partitions: partitions}}, 1).errs[0]
+	d := lease.Demand{Group: group, Partitions: partitions}
+	return r.call(ctx, request{method: methodAwait, Demand: d}, 1).errs[0]
 }
 
 // ChangeLeases implements lease.Leader.

@@ -33,6 +33,7 @@ type rig struct {
 	faults          map[protocol.BrokerID]fault
 	changed         chan struct{}
 	leases, watches int // calls
+	watching        int // running calls
 }
 
 // fault delays a broker's calls, and then fails them.
@@ -140,14 +141,16 @@ func (l fakeLeader) Lease(ctx context.Context, d lease.Demand) (records []lease.
 	l.leases++
 	for _, p := range d.Partitions {
 		for ; l.has(p) && len(records) < d.MaxRecords; l.ready[p.Partition]-- {
-			records = append(records, lease.Record{Receipt: lease.Receipt{Partition: p}, Value: make([]byte, recordBytes)})
+			record := lease.Record{Receipt: lease.Receipt{Partition: p}, Value: make([]byte, recordBytes)}
+			records = append(records, record)
 		}
 	}
 	return records, nil
 }
 
 func (l fakeLeader) AwaitReady(ctx context.Context, _ string, partitions []protocol.TopicIDPartition) error {
-	l.update(func() { l.watches++ })
+	l.update(func() { l.watches++; l.watching++ })
+	defer l.update(func() { l.watching-- })
 	for {
 		l.mu.Lock()
 		ready, changed, err := slices.ContainsFunc(partitions, l.has), l.changed, l.faults[l.id].err

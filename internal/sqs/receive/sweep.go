@@ -157,6 +157,14 @@ func (w *sweep) take(a answer) {
 // fail notes a leader's error, unless another has answered or has failed for good.
 func (w *sweep) fail(err error) {
 	if retriable(w.err) {
-		w.err = err
+		w.err = clearer(w.err, err)
 	}
+}
+
+// clearer returns the later error, unless that is a timeout, which says less than a leader's earlier failure.
+func clearer(earlier, later error) error {
+	if errors.Is(later, kerr.RequestTimedOut) && earlier != errNoLeaders {
+		return earlier
+	}
+	return later
 }

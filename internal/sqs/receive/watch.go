@@ -10,8 +10,7 @@ import (
 )
 
 const (
-	// watchTime is the length of one AwaitReady. A watcher outlives the last poll by at most this time, and notices a
-	// silent broker answerTime later.
+	// watchTime is the length of one AwaitReady. A watcher notices a silent broker answerTime later.
 	watchTime = 5 * time.Second
 	// maxWoken bounds the polls that one watcher lets lease at a time.
 	maxWoken = 128
@@ -19,7 +18,7 @@ const (
 	maxEmptyPause = 8 * time.Millisecond
 )
 
-// errIdle says that a leader had no record for watchTime.
+// errIdle says that a leader had no record for watchTime, or while any poll waited.
 var errIdle = errors.New("no record is ready")
 
 // awaitReady runs on the leader's broker, so that a caller can tell an idle queue from a silent broker.
@@ -48,7 +47,7 @@ func (q *queue) startWatchers() {
 func (q *queue) watch(s *source) {
 	for pause := (backoff{}); ; {
 		served := false
-		err := awaitReady(s.ctx, q.r.o.Leader(s.broker), lease.Demand{Group: q.group, Partitions: s.partitions})
+		err := q.awaitSource(s)
 		if err == nil {
 			served, err = q.serve(s)
 		}
@@ -64,6 +63,21 @@ func (q *queue) watch(s *source) {
 			pause.wait(s.ctx, maxRetryPause)
 		}
 	}
+}
+
+// awaitSource ends with the last poll. A leader offers a record to one watcher at a time, so a watcher without
+// polls would delay those of other nodes.
+func (q *queue) awaitSource(s *source) error {
+	ctx, interrupt := context.WithCancelCause(s.ctx)
+	defer interrupt(nil)
+	q.mu.Lock()
+	s.interrupt = interrupt
+	wanted := q.parked > 0
+	q.mu.Unlock()
+	if !wanted {
+		return errIdle
+	}
+	return awaitReady(ctx, q.r.o.Leader(s.broker), lease.Demand{Group: q.group, Partitions: s.partitions})
 }
 
 // keepWatching records the state of a source, and reports whether its watcher must go on.

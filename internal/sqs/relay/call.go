@@ -42,7 +42,7 @@ type outgoing struct {
 // Concurrent calls run in any order.
 func (r *Relay) Call(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {
 	if len(request) > MaxRequestBytes {
-		return nil, protocol.Errorf(kerr.MessageTooLarge, "a call of %d bytes is too large for broker %d", len(request), to)
+		return nil, protocol.Errorf(kerr.MessageTooLarge, "a call of %d bytes is too large to relay", len(request))
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxCallTime)
 	defer cancel()
@@ -78,7 +78,8 @@ func (r *Relay) Call(ctx context.Context, to protocol.BrokerID, request []byte) 
 }
 
 func failure(outcome error, to protocol.BrokerID, cause error) error {
-	return fmt.Errorf("%w (%w)", protocol.Errorf(kerr.NetworkException, "broker %d does not answer: %v", to, cause), outcome)
+	err := protocol.Errorf(kerr.NetworkException, "broker %d does not answer: %v", to, cause)
+	return fmt.Errorf("%w (%w)", err, outcome)
 }
 
 func (r *Relay) register(to protocol.BrokerID) (callID, *outgoing) {

@@ -105,7 +105,8 @@ func TestAnErrorSaysWhetherTheCallMayHaveRun(t *testing.T) {
 		}
 		began := time.Now()
 		time.AfterFunc(time.Second, func() { a.End(nil) })
-		if _, err := a.Call(t.Context(), b.id, []byte("wait")); !errors.Is(err, ErrNoReply) || time.Since(began) > time.Second {
+		_, err = a.Call(t.Context(), b.id, []byte("wait"))
+		if !errors.Is(err, ErrNoReply) || time.Since(began) > time.Second {
 			t.Errorf("with a connection that ends: %v after %v", err, time.Since(began))
 		}
 	})

@@ -66,7 +66,8 @@ func (r *Relay) reply(ctx context.Context, to protocol.BrokerID, m message) erro
 		return err
 	}
 	for ; len(m.payload) > partBytes; m.payload = m.payload[partBytes:] {
-		if err := r.send(ctx, conn, message{kind: kindPart, number: m.number, payload: m.payload[:partBytes]}); err != nil {
+		part := message{kind: kindPart, number: m.number, payload: m.payload[:partBytes]}
+		if err := r.send(ctx, conn, part); err != nil {
 			return err
 		}
 	}
