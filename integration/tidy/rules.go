@@ -203,7 +203,8 @@ var Rules = []Rule{
 	{"internal/registry/...", []string{"internal/registry/...", "protocol", "protocol/config", "protocol/filter",
 		"protocol/audit", "log/batch", "log/timeline", "group/runtime", "internal/lru"},
 		"the schema registry meets the metadata, the ACLs and other nodes through interfaces"},
-	{"internal/node", []string{"internal/accesskey",
+	{"internal/node", []string{"internal/sqs/...",
+		"internal/accesskey",
 		"internal/registry/...",
 		"internal/storage/...", "internal/bootstrap", "internal/httpserver", "internal/jvm", "internal/keystores",
 		"internal/limits", "internal/console", "internal/report", "internal/push", "internal/lease", "protocol/...", "log/...",
@@ -226,7 +227,8 @@ var Rules = []Rule{
 // ThirdParty says which of our packages may import a module that is not ours and not the standard library. A file pattern after "#" narrows it to files of that name.
 var ThirdParty = []Rule{
 	{"github.com/twmb/franz-go/pkg/kerr", []string{"..."}, "wire errors are part of the vocabulary"},
-	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/accesskey",
+	{"github.com/twmb/franz-go/pkg/kmsg", []string{"internal/sqs/...", "internal/lease",
+		"internal/accesskey",
 		"protocol/wire", "protocol/wire/...", "protocol/handlers",
 		"protocol/server#metrics.go", "internal/admin", "controller/...", "group/...", "protocol/client",
 		"internal/node", "cmd/...", "integration/...", "protocol/acl", "protocol/sasl", "protocol/sharestatus",
