@@ -19,6 +19,7 @@ func TestRetentionOfAQueue(t *testing.T) {
 		b.refuses(t, line, want)
 	}
 	b.refuses(t, "queue describe table", "no share group has this name")
+	b.says(t, "", "queue create q.fifo --retention 1m", "can accept duplicates")
 	b.says(t, "", "queue create jobs --retention 2d")
 	b.says(t, "", "config list topic/jobs", "172800000")
 }

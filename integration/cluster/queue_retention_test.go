@@ -168,3 +168,28 @@ func TestRecordsStayForAQueueWhoseCoordinatorIsAway(t *testing.T) {
 		n.expectEmptyReplicas(t, 2)
 	})
 }
+
+func TestRecordsStayWhileTheirTransactionIsOpen(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startBubbleNode(t, vfs.NewMem(), smallShareTopics)
+		n.topic(t, "t", 1, "ottla.retention", "until-finished")
+		n.createQueue(t, admin.QueueSpec{Name: "t"})
+		producer := n.client(t, kgo.TransactionalID("p"), kgo.TransactionTimeout(5*time.Minute))
+		if err := producer.BeginTransaction(); err != nil {
+			t.Fatal(err)
+		}
+		if err := producer.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
+			t.Fatal(err)
+		}
+		n.finishJobs(t, "t", 1, kgo.AckAccept)
+		n.expectKeptFrom(t, 0)
+		n.expectExplained(t, "t", "a transaction is open")
+		if err := producer.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		n.produce(t, "t", 0, 1)
+		n.finishJobs(t, "t", 1, kgo.AckAccept) // the marker is no job
+		n.expectKeptFrom(t, 3)
+	})
+}

@@ -17,6 +17,9 @@ import (
 	"ottla/protocol/sharestatus"
 )
 
+// deduplicationMs is how much of its log the new leader of a FIFO queue needs.
+const deduplicationMs = 5 * 60 * 1000
+
 // QueueRetention is the topic configs that give a queue's topic a retention. nil removes a config.
 type QueueRetention map[string]*string
 
@@ -49,6 +52,10 @@ func (r QueueRetention) CreateQueue(ctx context.Context, cl *kgo.Client, spec Qu
 		return nil, fmt.Errorf("queue %s is set up, except for its retention: %w", q.Name, err)
 	}
 	if r[config.Retention] == nil {
+		if ms, _ := strconv.Atoi(*r["retention.ms"]); strings.HasSuffix(q.Name, ".fifo") && ms < deduplicationMs {
+			q.Warnings = append(q.Warnings, "with a retention below 5 minutes, a FIFO queue can accept duplicates "+
+				"after a change of leader")
+		}
 		return q, nil
 	}
 	if q.DeadLetterTopic != "" && !strings.EqualFold(q.Configs[deadLetterCopyConfig], "true") {
