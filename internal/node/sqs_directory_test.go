@@ -36,7 +36,8 @@ func withDirectory(t *testing.T, nodes int, test func(directoryTest)) {
 	inStorageCluster(t, func(c storageTestCluster) {
 		c.properties = map[string]string{
 			config.AuthorizerClass: config.StandardAuthorizer, config.SuperUsers: "User:ANONYMOUS;User:root",
-			"num.partitions": "3", "offsets.topic.num.partitions": "3", "share.coordinator.state.topic.num.partitions": "3",
+			"num.partitions": "3", "offsets.topic.num.partitions": "3",
+			"share.coordinator.state.topic.num.partitions": "3",
 		}
 		d := directoryTest{storageTestCluster: c, user: "root"}
 		for i := range nodes {
@@ -128,7 +129,8 @@ func (d directoryTest) send(queue, bodies string, headers ...kmsg.Header) {
 	d.Helper()
 	q := d.queue(queue)
 	for body := range strings.FieldsSeq(bodies) {
-		m := api.Outgoing{Value: []byte(body), Headers: append(headers, kmsg.Header{Key: api.IDHeader, Value: []byte(sentID)})}
+		m := api.Outgoing{Value: []byte(body)}
+		m.Headers = append(headers, kmsg.Header{Key: api.IDHeader, Value: []byte(sentID)})
 		if q.FIFO {
 			m.Key, m.Headers = []byte("g"), append(m.Headers, kmsg.Header{Key: api.DeduplicationHeader, Value: m.Value})
 		}
@@ -146,7 +148,8 @@ func (d directoryTest) take(queue, bodies string, action lease.Action) {
 			!slices.ContainsFunc(got[0].Headers, func(h kmsg.Header) bool { return h.Key == api.IDHeader }) {
 			d.Fatalf("%s: got %.300s and %v, want %.20s with an id", queue, fmt.Sprint(got), err, body)
 		}
-		d.check(d.node.sqs.receiver.Change(d.deadline(), q, []lease.Change{{Receipt: got[0].Receipt, Action: action}})[0])
+		changes := []lease.Change{{Receipt: got[0].Receipt, Action: action}}
+		d.check(d.node.sqs.receiver.Change(d.deadline(), q, changes)[0])
 	}
 }
 

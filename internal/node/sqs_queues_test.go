@@ -143,7 +143,8 @@ func TestSQSAttributesAreTheQueuesConfigs(t *testing.T) {
 		if err := enable(); err != nil || !d.queue("cli.fifo").DelayHeaders {
 			d.Errorf("delays are still off: %v", err)
 		}
-		d.createWithCLI(admin.QueueSpec{Name: "cli.fifo", Configs: map[string]string{"ottla.share.delay.enable": "false"}})
+		d.createWithCLI(admin.QueueSpec{Name: "cli.fifo",
+			Configs: map[string]string{"ottla.share.delay.enable": "false"}})
 		d.wantCause(enable(), "ottla queue create cli.fifo --delay")
 	})
 }
@@ -162,7 +163,8 @@ func TestSQSSendersAndConsumersSeeOnlyTheirQueues(t *testing.T) {
 			if all := u.has("q", `"ApproximateNumberOfMessages":"1"`); strings.Contains(all, "secret") {
 				d.Errorf("%s sees %s", u.user, all)
 			}
-			u.expect("GetQueueAttributes", `"QueueUrl":"audit","AttributeNames":["ApproximateNumberOfMessages"]`, "Denied")
+			u.expect("GetQueueAttributes", `"QueueUrl":"audit","AttributeNames":["ApproximateNumberOfMessages"]`,
+				"AccessDenied")
 			u.set("q", `"DelaySeconds":"1"`, "AccessDenied")
 			u.expect("DeleteQueue", `"QueueUrl":"q"`, "AccessDenied")
 			u.expect("ListQueueTags", `"QueueUrl":"q"`, "AccessDenied")

@@ -67,7 +67,7 @@ func onlyChecks(r configRead, d *config.Definition) bool {
 	file := filepath.Base(r.at.Filename)
 	switch r.pkg {
 	case "ottla/protocol/config":
-		return file != "reconcile.go" && file != "providers.go"
+		return file != "reconcile.go" && file != "providers.go" && file != "queue_sqs.go"
 	case "ottla/protocol/listener":
 		return !d.Applied // the start is refused if such a config asks for something that ottla lacks
 	case "ottla/controller/importer", "ottla/controller/kraft", "ottla/log/checkpoint":

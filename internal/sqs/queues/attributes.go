@@ -23,7 +23,7 @@ var (
 	fifoAttributes   = []string{"FifoQueue", "ContentBasedDeduplication", "DeduplicationScope", "FifoThroughputLimit"}
 )
 
-type getAttributesRequest struct {
+type attributesRequest struct {
 	queueURL
 	AttributeNames []string
 }
@@ -32,7 +32,7 @@ type attributeList struct {
 	Attributes map[string]string `json:",omitempty"`
 }
 
-func (d *Directory) getQueueAttributes(ctx context.Context, c *api.Call, r *getAttributesRequest) (*attributeList, error) {
+func (d *Directory) getQueueAttributes(ctx context.Context, c *api.Call, r *attributesRequest) (*attributeList, error) {
 	q, err := d.openURL(ctx, c, r.QueueURL)
 	if err != nil {
 		return nil, err
@@ -57,7 +57,7 @@ func (d *Directory) getQueueAttributes(ctx context.Context, c *api.Call, r *getA
 }
 
 // selectAttributes returns the known names that a request asks for. All means all that the caller may read.
-func (d *Directory) selectAttributes(c *api.Call, q *queue, known []string, r *getAttributesRequest) ([]string, error) {
+func (d *Directory) selectAttributes(c *api.Call, q *queue, known []string, r *attributesRequest) ([]string, error) {
 	for _, name := range r.AttributeNames {
 		if name != "All" && !slices.Contains(known, name) {
 			return nil, unknownAttribute(name)

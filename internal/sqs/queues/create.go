@@ -135,9 +135,11 @@ func checkName(img *image.Image, name string, fifo bool) error {
 	case !valid && fifo:
 		return api.InvalidParameterValue.Errorf("The name of a FIFO queue can only include alphanumeric characters, " +
 			"hyphens, or underscores, must end with .fifo suffix and be 1 to 80 in length.")
+	case hasSuffix && !fifo:
+		return api.Invalid("QueueName", name, "A name that ends in .fifo needs the attribute FifoQueue")
 	case !valid:
 		return api.InvalidParameterValue.Errorf("Can only include alphanumeric characters, hyphens, or underscores. " +
-			"1 to 80 in length. A queue's name ends in .fifo only with the attribute FifoQueue.")
+			"1 to 80 in length")
 	case strings.HasPrefix(name, "__") || img.IsInternal(name):
 		return api.Invalid("QueueName", name, "Names that start with __ are reserved for internal topics")
 	case img.Colliding(name) != nil:

@@ -67,7 +67,9 @@ func (d *Directory) askLeaders(ctx context.Context, q *api.Queue) (depth, error)
 
 // topicsOf returns the topics that a share group consumes.
 func (d *Directory) topicsOf(ctx context.Context, group string) ([]string, error) {
-	return patiently(ctx, "ask a queue's coordinator", func() ([]string, error) { return d.o.Brokers.Topics(ctx, group) })
+	return patiently(ctx, "ask a queue's coordinator", func() ([]string, error) {
+		return d.o.Brokers.Topics(ctx, group)
+	})
 }
 
 // patiently repeats a question through a change of leader.

@@ -31,7 +31,9 @@ type sourceList struct {
 }
 
 func (d *Directory) listQueues(ctx context.Context, c *api.Call, r *listRequest) (queueList, error) {
-	return d.page(ctx, c, r, func(name string, _ config.Values) bool { return strings.HasPrefix(name, r.QueueNamePrefix) })
+	return d.page(ctx, c, r, func(name string, _ config.Values) bool {
+		return strings.HasPrefix(name, r.QueueNamePrefix)
+	})
 }
 
 func (d *Directory) listDeadLetterSourceQueues(ctx context.Context, c *api.Call, r *listRequest) (sourceList, error) {

@@ -2,13 +2,13 @@ package queues
 
 import (
 	"context"
-	"crypto/rand"
 	"encoding/base64"
 	"encoding/json"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
+
+	"github.com/google/uuid"
 
 	"ottla/internal/sqs/api"
 	"ottla/protocol"
@@ -37,13 +37,6 @@ func newHandle(id, sourceARN string) taskHandle {
 	return taskHandle{base64.StdEncoding.EncodeToString([]byte(encode(handleContents{id, sourceARN})))}
 }
 
-func newUUID() string {
-	var b [16]byte
-	rand.Read(b[:])
-	b[6], b[8] = b[6]&0x0f|0x40, b[8]&0x3f|0x80
-	return fmt.Sprintf("%x-%x-%x-%x-%x", b[:4], b[4:6], b[6:8], b[8:10], b[10:])
-}
-
 func (d *Directory) openARN(ctx context.Context, c *api.Call, parameter, arn string) (*queue, error) {
 	name, ok := nameInARN(arn)
 	if arn == "" {
@@ -55,7 +48,8 @@ func (d *Directory) openARN(ctx context.Context, c *api.Call, parameter, arn str
 	if !errors.Is(err, api.ErrNoQueue) {
 		return q, err
 	}
-	missing := api.ResourceNotFound.Errorf("The resource that you specified for the %s parameter doesn't exist.", parameter)
+	missing := api.ResourceNotFound.Errorf(
+		"The resource that you specified for the %s parameter doesn't exist.", parameter)
 	if d.o.Metadata.Image().Topic(name) != nil && d.o.Allowed(c.User, protocol.OpDescribe, onTopic(name)) {
 		missing.Message += " To make its topic a queue, run: ottla queue create " + name + " --no-dead-letters"
 	}
@@ -92,7 +86,8 @@ func (d *Directory) startMoveTask(ctx context.Context, c *api.Call, r *startMove
 }
 
 func (d *Directory) planMove(ctx context.Context, c *api.Call, r *startMoveRequest) (m *mover, err error) {
-	m = &mover{d: d, call: new(*c), task: task{ID: newUUID(), Status: running, StartedMs: time.Now().UnixMilli()}}
+	m = &mover{d: d, call: new(*c)}
+	m.task = task{ID: uuid.NewString(), Status: running, StartedMs: time.Now().UnixMilli()}
 	if r.Rate != nil {
 		if m.task.Rate = *r.Rate; *r.Rate < 1 || *r.Rate > maxMoveRate {
 			return nil, api.Invalid("MaxNumberOfMessagesPerSecond", *r.Rate, "It must be from 1 to 500")
@@ -138,7 +133,7 @@ func (d *Directory) cancelMoveTask(ctx context.Context, c *api.Call, r *taskHand
 	if at < 0 {
 		return nil, api.ResourceNotFound.Errorf("Task does not exist.")
 	} else if !tasks[at].active() {
-		return nil, api.UnsupportedOperation.Errorf("Only a running task can be cancelled; this is %s.", tasks[at].Status)
+		return nil, api.UnsupportedOperation.Errorf("The task is not running: it is %s.", tasks[at].Status)
 	}
 	if err := d.o.Metadata.SetGroupConfig(ctx, q.Name, moveCancelConfig, handle.ID); err != nil {
 		return nil, err

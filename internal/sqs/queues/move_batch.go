@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/lease"
@@ -101,7 +102,7 @@ func outgoing(r lease.Record, to *api.Queue) api.Outgoing {
 		return strings.HasPrefix(h.Key, queueheader.DeadLetterPrefix) || queueheader.IsTiming(h.Key) ||
 			h.Key == api.DeduplicationHeader || h.Key == api.IDHeader || h.Key == queueheader.RedriveGroup
 	})
-	headers = append(headers, kmsg.Header{Key: api.IDHeader, Value: []byte(newUUID())})
+	headers = append(headers, kmsg.Header{Key: api.IDHeader, Value: []byte(uuid.NewString())})
 	if to.FIFO { // the original id would make it a duplicate; this one does so only if the letter is moved twice
 		position := fmt.Appendf(nil, "%s-%d-%d-%d", r.Partition.ID, r.Partition.Partition, r.Offset, r.TimestampMs)
 		headers = append(headers, kmsg.Header{Key: api.DeduplicationHeader, Value: position})

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"math"
 	"slices"
-	"strconv"
 
 	"ottla/internal/sqs/api"
 	"ottla/protocol"
@@ -29,7 +28,7 @@ func (q *queue) redrivePolicy(c *api.Call) string {
 	if target == "" {
 		return ""
 	}
-	return encode(redrivePolicy{c.QueueARN(target), json.Number(strconv.FormatInt(q.group.Int(deliveryLimitConfig), 10))})
+	return encode(redrivePolicy{c.QueueARN(target), json.Number(encode(q.group.Int(deliveryLimitConfig)))})
 }
 
 func (q *queue) takesLettersOf(group config.Values) bool {

@@ -22,7 +22,7 @@ func (e *edit) setPolicy(value string) error {
 			return invalidValue("Policy", "It is not a JSON object")
 		}
 		if policy.Statement != nil && !onlyAllows(policy.Statement) {
-			return invalidValue("Policy", "Policies are not enforced, so each statement's Effect must be Allow. "+useACLs)
+			return invalidValue("Policy", "Policies are not enforced, so every Effect must be Allow. "+useACLs)
 		}
 	}
 	e.setOrDelete(policyConfig, value)
@@ -52,5 +52,5 @@ func checkEncryption(name, value string) error {
 		_, err := parseNumber(name, value, 60, 86_400)
 		return err
 	}
-	return invalidValue(name, "The broker does not encrypt messages at rest. Use disk encryption for its log directories")
+	return invalidValue(name, "Messages are not encrypted at rest. Use disk encryption for the log directories")
 }

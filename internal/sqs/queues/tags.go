@@ -55,7 +55,8 @@ func (e *edit) changeTags(add map[string]string, remove []string) error {
 	}
 	tags := maps.Collect(maps.All(stored))
 	for key, value := range add {
-		if key == "" || utf8.RuneCountInString(key) > maxTagKeyLength || utf8.RuneCountInString(value) > maxTagValueLength {
+		if key == "" || utf8.RuneCountInString(key) > maxTagKeyLength ||
+			utf8.RuneCountInString(value) > maxTagValueLength {
 			return api.Invalid("Tags", key, "A tag's key has 1 to 128 characters, and its value at most 256")
 		}
 		tags[key] = value
@@ -64,7 +65,7 @@ func (e *edit) changeTags(add map[string]string, remove []string) error {
 		delete(tags, key)
 	}
 	if len(tags) > maxTags {
-		return api.InvalidParameterValue.Errorf("Too many tags added for queue %s: it can have %d.", e.q.Name, maxTags)
+		return api.InvalidParameterValue.Errorf("Too many tags added for queue %s.", e.q.Name)
 	}
 	if e.set(tagsConfig, encode(tags)); len(tags) == 0 {
 		e.group[tagsConfig] = nil
