@@ -31,7 +31,7 @@ var (
 	errTooManyValues = api.InvalidParameterValue.Errorf("The request has more than %d JSON values.", maxValues)
 )
 
-// memory bounds the bytes of all large requests and responses.
+// memory bounds the bytes of all large requests, or responses.
 type memory struct {
 	limit int64
 	used  *semaphore.Weighted

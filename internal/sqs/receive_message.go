@@ -83,7 +83,7 @@ func (s *Server) receiveMessage(ctx context.Context, c *api.Call, r *receiveRequ
 
 	size := sizeOf(records)
 	// The user may have lost the key or the right, or gone, during a long poll.
-	if err = cmp.Or(ctx.Err(), c.Recheck(), s.authorize(c, q, protocol.OpRead)); err == nil && !s.memory.tryAcquire(size) {
+	if err = cmp.Or(ctx.Err(), c.Recheck(), s.authorize(c, q, protocol.OpRead)); err == nil && !s.responses.tryAcquire(size) {
 		err = errNoMemory
 	}
 	if err != nil {
@@ -92,7 +92,7 @@ func (s *Server) receiveMessage(ctx context.Context, c *api.Call, r *receiveRequ
 	}
 	s.o.UseQuota(c.User, quota.ConsumerBytes, size)
 	s.attempts.remember(attempt, records)
-	response := &receiveResponse{Messages: make([]incoming, len(records)), memory: s.memory, held: size}
+	response := &receiveResponse{Messages: make([]incoming, len(records)), memory: s.responses, held: size}
 	for i := range records {
 		response.Messages[i] = newIncoming(c, q, r, &records[i])
 	}

@@ -52,13 +52,17 @@ type Options struct {
 type Server struct {
 	o        Options
 	actions  map[string]api.Action
-	memory   *memory
 	attempts *attempts
+	// A response cannot wait for memory, so with one budget, waiting senders would starve the receivers.
+	requests, responses *memory
 }
 
 // New returns a Server.
 func New(o Options) *Server {
-	s := &Server{o: o, memory: newMemory(o.MaxBytes), attempts: newAttempts(int(o.MaxBytes / 8))}
+	s := &Server{
+		o: o, attempts: newAttempts(int(o.MaxBytes / 8)),
+		requests: newMemory(o.MaxBytes / 2), responses: newMemory(o.MaxBytes / 2),
+	}
 	s.actions = map[string]api.Action{
 		"SendMessage":                  api.NewAction(s.sendMessage),
 		"SendMessageBatch":             api.NewAction(s.sendMessageBatch),
@@ -105,7 +109,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func (s *Server) answer(ctx context.Context, action string, r *http.Request) (any, error) {
-	body := requestBody{memory: s.memory, request: r, poll: action == "ReceiveMessage"}
+	body := requestBody{memory: s.requests, request: r, poll: action == "ReceiveMessage"}
 	defer body.release()
 	admit := func() (audit.Client, error) {
 		user, err := s.o.LogIn(r, func() ([]byte, error) { return body.read(ctx) })

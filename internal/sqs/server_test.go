@@ -73,7 +73,7 @@ func TestBadRequestsGetTheErrorsOfSQSAndChangeNothing(t *testing.T) {
 		f.fails(api.ReceiptHandleIsInvalid, "", "DeleteMessage", `'ReceiptHandle':'`+handle+`'`)
 	}
 	f.fails(api.InvalidAction, "Publish", "Publish", ``)
-	if len(f.ready)+len(f.changes) > 0 || !f.memory.used.TryAcquire(f.memory.limit) {
+	if len(f.ready)+len(f.changes) > 0 || !f.requests.used.TryAcquire(f.requests.limit) {
 		t.Errorf("%d records and %d changes reached the cluster, or memory is held", len(f.ready), len(f.changes))
 	}
 }
@@ -157,7 +157,7 @@ func TestMessagesThatCannotBeSentAreGivenBack(t *testing.T) {
 	for want, meanwhile := range map[api.Kind]func(*fixture){
 		api.AccessDenied:         func(f *fixture) { f.denied = protocol.ResourceTopic },
 		api.InvalidClientTokenID: func(f *fixture) { f.loginErr = api.InvalidClientTokenID.Errorf("deleted") },
-		api.RequestThrottled:     func(f *fixture) { f.memory.tryAcquire(1 << 30) },
+		api.RequestThrottled:     func(f *fixture) { f.responses.tryAcquire(1 << 30) },
 	} {
 		f := newFixture(t)
 		f.ready, f.inReceive = []lease.Record{{Value: make([]byte, 1<<20)}}, func() { meanwhile(f) }
@@ -244,6 +244,15 @@ func TestEveryActionOnMessagesIsAWrite(t *testing.T) {
 	}
 	f.actions["ListQueues"] = f.actions["PurgeQueue"]
 	f.fails(api.UnsupportedOperation, "write: false", "ListQueues", ``)
+}
+
+func TestSendersLeaveMemoryForReceivers(t *testing.T) {
+	f := newFixture(t)
+	f.requests.tryAcquire(1 << 30)
+	for range 3 { // each response gives its memory back
+		f.ready = []lease.Record{{Value: []byte(strings.Repeat("x", 1<<20))}}
+		f.receiveOne(``)
+	}
 }
 
 func FuzzActions(z *testing.F) {
