@@ -29,17 +29,17 @@ import (
 var (
 	rounds = flag.Int("rounds", 5, "number of counted rounds of each workload")
 	warmup = flag.Duration("warmup", 0, "repeat the uncounted first round of each workload for at least this long")
-	only   = flag.String("run", "", "comma-separated workloads, run in this order, \"headline\", \"tiered\" "+
-		"or \"registry\" (default: all)")
+	only   = flag.String("run", "", "comma-separated workloads, run in this order, \"headline\", \"tiered\", "+
+		"\"registry\" or \"sqs\" (default: all)")
 	list   = flag.Bool("list", false, "list the workloads and exit")
-	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka and NATS")
+	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka, NATS and ElasticMQ")
 	server = flag.String("ottla", "bin/ottla", "path of the ottla binary")
 	data   = flag.String("data", "", "empty data directory for the single ottla node, kept afterwards; at the root "+
 		"of its own file system, ottla can use syncfs (default: a temporary directory)")
 	out       = flag.String("json", "", "write the figures of every round to this JSON file")
 	operators = flag.String("http", "127.0.0.1:0", "HTTP address of the single ottla node, for profiles")
 	scale     = flag.Float64("scale", 1, "factor for the size of the workloads")
-	patience  = flag.Duration("steady", 0, "go on warming Apache Kafka up until its cost is steady, for at most this long")
+	patience  = flag.Duration("steady", 0, "go on warming a JVM up until its cost is steady, for at most this long")
 	earlier   = flag.String("before", "", "path of an earlier ottla binary, which takes turns with the others")
 	defaults  = flag.Bool("defaults", false, "leave out the variants that change the durability")
 	manual    = flag.String("docs", "", "write the headline figures and charts into performance.md in this directory")
@@ -183,7 +183,7 @@ func (b *brokers) runRounds(ctx context.Context, w workload, counted *report) er
 			return err
 		}
 	}
-	if err := b.warmKafka(ctx, w, counted); err != nil {
+	if err := b.warmJVM(ctx, w, counted); err != nil {
 		return err
 	}
 	variants := slices.Clone(w.measured())
@@ -227,6 +227,9 @@ func choose(names string) ([]workload, error) {
 	}
 	if names == "registry" {
 		return registryWorkloads, nil
+	}
+	if names == "sqs" {
+		return sqsWorkloads, nil
 	}
 	var chosen []workload
 	times := map[string]int{}

@@ -23,6 +23,7 @@ type broker struct {
 	scratch string       // a directory for what the rounds of a workload share
 	program program      // empty for Apache Kafka
 	nats    bool         // it speaks NATS, not Kafka's protocol
+	sqs     bool         // address is that of its SQS API
 }
 
 // peers are the single nodes that are compared. Each starts when a workload first needs it.
@@ -68,11 +69,15 @@ func (p *peers) start(ctx context.Context, kind brokerKind) (broker, error) {
 			return broker{}, err
 		}
 	}
-	if kind.isNATS() {
+	switch {
+	case kind.isNATS():
 		return serveNATS(ctx, dir, kind == natsSynced)
-	}
-	if kind.isKafka() {
+	case kind.isKafka():
 		return serveKafka(ctx, dir, secured)
+	case kind == elasticMQ:
+		return serveElasticMQ(ctx, dir)
+	case kind == ottlaOverSQS:
+		return serveSQS(ctx, dir, *operators)
 	}
 	address, err := process.FreeAddress()
 	switch {

@@ -78,7 +78,7 @@ func (r *report) printWorkload(to io.Writer, w workload) {
 		name, of = w.compared, figureNamed(w.compared)
 	}
 	for _, c := range w.comparisons {
-		if *alone && c.theirs.broker.isPeer() {
+		if *alone && (c.ours.broker.isPeer() || c.theirs.broker.isPeer()) {
 			continue
 		}
 		ratio := middle(c.ours, of) / middle(c.theirs, of)

@@ -22,12 +22,16 @@ const (
 	ottlaEarlier // the binary of -before
 	natsCached   // NATS with its default of an fsync every two minutes
 	natsSynced   // NATS with an fsync after every write
+	ottlaOverSQS
+	elasticMQ
 )
 
 func (k brokerKind) isNATS() bool { return k == natsCached || k == natsSynced }
 
 // isPeer reports whether -alone leaves the broker out.
-func (k brokerKind) isPeer() bool { return k.isKafka() || k.isNATS() }
+func (k brokerKind) isPeer() bool { return k.isJVM() || k.isNATS() }
+
+func (k brokerKind) isJVM() bool { return k.isKafka() || k == elasticMQ }
 
 func (k brokerKind) isKafka() bool { return k == apacheKafka || k == kafkaWithTLS }
 
@@ -92,6 +96,8 @@ type workload struct {
 	// goalMB is the target for ottla's memory after a run: of the largest node, or of all three in a
 	// replicated workload. 0 is no target.
 	goalMB float64
+	// jvmWarmup is the least time for which a JVM runs the workload alone before it is measured, at -scale 1.
+	jvmWarmup time.Duration
 	// cold workloads are long and start a process in every run, so they have no warm-up round.
 	cold bool
 }
@@ -115,7 +121,7 @@ func (w workload) defaultsOnly() workload {
 
 // withEarlier adds the binary of -before to a workload that measures ottla with its defaults.
 func (w workload) withEarlier() workload {
-	isDefault := func(v variant) bool { return v.name == ottlaDefault.name }
+	isDefault := func(v variant) bool { return v.name == ottlaDefault.name && v.broker != ottlaOverSQS }
 	if w.name == "limits" || w.tiered != nil || !slices.ContainsFunc(w.variants, isDefault) {
 		return w
 	}
@@ -180,7 +186,7 @@ type measured struct {
 // measure runs w once on b, over a topic of its own that is gone afterwards.
 func measure(ctx context.Context, b broker, w workload, v variant) (_ measured, err error) {
 	topic := fmt.Sprintf("bench-%d", time.Now().UnixNano())
-	if b.nats {
+	if b.nats || b.sqs {
 		return counted(ctx, b, w, topic)
 	}
 	client, err := kgo.NewClient(kgo.SeedBrokers(b.address))

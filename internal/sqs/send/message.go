@@ -1,11 +1,10 @@
 package send
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
-	"encoding/hex"
-	"fmt"
+
+	"github.com/google/uuid"
 
 	"ottla/internal/sqs/api"
 	"ottla/log/batch"
@@ -77,12 +76,12 @@ func fingerprintOf(scope, deduplicationID []byte) fingerprint {
 	return fingerprint(sum[:])
 }
 
-// messageID is a UUID. The zero value stands for an id of any other form, and prints as "".
-type messageID [16]byte
+// messageID is the value of api.IDHeader. Zero stands for an id that is no UUID, and prints as "".
+type messageID uuid.UUID
 
 func parseMessageID(text []byte) messageID {
-	id, err := hex.AppendDecode(nil, bytes.ReplaceAll(text, []byte("-"), nil))
-	if err != nil || len(id) != len(messageID{}) {
+	id, err := uuid.ParseBytes(text)
+	if err != nil {
 		return messageID{}
 	}
 	return messageID(id)
@@ -92,5 +91,5 @@ func (id messageID) String() string {
 	if id == (messageID{}) {
 		return ""
 	}
-	return fmt.Sprintf("%x-%x-%x-%x-%x", id[:4], id[4:6], id[6:8], id[8:10], id[10:])
+	return uuid.UUID(id).String()
 }
