@@ -40,7 +40,8 @@ func serveElasticMQ(ctx context.Context, dir string) (broker, error) {
 	if err := os.WriteFile(file, fmt.Appendf(nil, elasticMQConfig, host, port), 0o644); err != nil {
 		return broker{}, err
 	}
-	cmd := exec.Command("java", "-Dconfig.file="+file, "-cp", filepath.Join(string(libs), "*"), "org.elasticmq.server.Main")
+	jars := filepath.Join(string(libs), "*")
+	cmd := exec.Command("java", "-Dconfig.file="+file, "-cp", jars, "org.elasticmq.server.Main")
 	started, err := process.Start(ctx, cmd, address)
 	return broker{Process: started, address: address, dir: dir, sqs: true}, err
 }

@@ -20,5 +20,7 @@
 // reads the window from the log (rebuild.go). While that fails, as on a corrupt batch, the partition takes no
 // message with a deduplication id. Records that retention or compaction has removed are lost to a new leader.
 //
+// A purge empties the window (forget.go). The log does not record that, so a new leader reads the ids back.
+//
 // All windows share one budget of ids (windows.go). When it is used up, new ids are throttled.
 package send

@@ -41,9 +41,15 @@ func (s *Sender) write(ctx context.Context, r *request) {
 		return
 	}
 	since := l.Offsets().Since
-	if since == protocol.NoLeaderEpoch {
+	switch {
+	case since == protocol.NoLeaderEpoch:
 		err = kerr.NotLeaderForPartition
-	} else if r.fifo && slices.ContainsFunc(r.messages, (*message).hasDeduplicationID) {
+	case r.forget:
+		err = s.windows.with(ctx, r.to, func(w *window) error {
+			w.forget(since, r.perGroup)
+			return nil
+		})
+	case r.fifo && slices.ContainsFunc(r.messages, (*message).hasDeduplicationID):
 		err = s.windows.with(ctx, r.to, func(w *window) error {
 			if err := w.complete(ctx, l, since, r.perGroup); err != nil {
 				return err
@@ -51,7 +57,7 @@ func (s *Sender) write(ctx context.Context, r *request) {
 			appendValid(r.messages, func(some []*message) error { return w.appendNew(ctx, l, some) })
 			return nil
 		})
-	} else {
+	default:
 		appendValid(r.messages, func(some []*message) error { return appendAll(ctx, l, some) })
 	}
 	if err != nil {

@@ -16,6 +16,7 @@ type request struct {
 	to       protocol.TopicIDPartition
 	fifo     bool
 	perGroup bool // api.Queue.DeduplicatePerGroup
+	forget   bool // asks to empty the window; the one message only carries the outcome
 	messages []*message
 }
 

@@ -168,7 +168,7 @@ func (s *Sender) attempt(ctx context.Context, t *image.Topic, r *request) {
 func (s *Sender) forward(ctx context.Context, leader protocol.BrokerID, r *request) error {
 	response, err := s.o.Call(ctx, leader, r.encode())
 	if errors.Is(err, relay.ErrNoReply) {
-		return protocol.Errorf(kerr.RequestTimedOut, "%s; the message may still be delivered", *protocol.ErrorMessage(err))
+		return protocol.Errorf(kerr.RequestTimedOut, "%s; the outcome is unknown", *protocol.ErrorMessage(err))
 	} else if err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func (w *window) fingerprint(key, deduplicationID []byte) fingerprint {
 }
 
 func (w *window) find(f fingerprint, nowMs int64) (original, bool) {
-	for _, g := range w.generations {
+	for _, g := range slices.Backward(w.generations) {
 		if o, ok := g.originals[f]; ok && nowMs-o.sentMs <= windowMs {
 			return o, true
 		}

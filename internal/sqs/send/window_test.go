@@ -129,3 +129,16 @@ func TestIDsAreBoundedAndFreedWhenIdle(t *testing.T) {
 		}
 	})
 }
+
+func TestForgottenIDsAreNotReadBackWhenIdle(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		c.expect("0", job("a"))
+		if err := c.gateway.Forget(c.Context(), &c.queue); err != nil {
+			c.Fatal(err)
+		}
+		time.Sleep(api.DeduplicationWindow - time.Second)
+		c.expect("1 =1", job("a"), job("a"))
+		c.log.elect(2)
+		c.expect("=1", job("a"))
+	})
+}

@@ -17,6 +17,7 @@ func (r *request) encode() []byte {
 	b := kbin.AppendUuid(make([]byte, 0, sizeOf(r.messages)+64*(1+len(r.messages))), r.to.ID)
 	b = kbin.AppendInt32(b, r.to.Partition)
 	b = kbin.AppendBool(kbin.AppendBool(b, r.fifo), r.perGroup)
+	b = kbin.AppendBool(b, r.forget)
 	for _, m := range r.messages {
 		b = kbin.AppendNullableBytes(kbin.AppendNullableBytes(b, m.Key), m.Value)
 		b = kbin.AppendArrayLen(b, len(m.Headers))
@@ -30,7 +31,8 @@ func (r *request) encode() []byte {
 // decodeRequest returns a request whose messages point into b.
 func decodeRequest(b []byte) (*request, error) {
 	in := &kbin.Reader{Src: b}
-	r := &request{to: protocol.TopicIDPartition{ID: in.Uuid(), Partition: in.Int32()}, fifo: in.Bool(), perGroup: in.Bool()}
+	r := &request{to: protocol.TopicIDPartition{ID: in.Uuid(), Partition: in.Int32()}}
+	r.fifo, r.perGroup, r.forget = in.Bool(), in.Bool(), in.Bool()
 	for len(in.Src) > 0 && in.Ok() {
 		m := newMessage(api.Outgoing{Key: in.NullableBytes(), Value: in.NullableBytes()})
 		for n := in.ArrayLen(); n > 0 && in.Ok(); n-- {
