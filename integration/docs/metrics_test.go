@@ -91,6 +91,7 @@ func scrapeUsedNode(t *testing.T) string {
 	var offsets kadm.Offsets
 	offsets.AddOffset("orders", 0, 0, -1)
 	must(t, kadm.NewClient(client).CommitAllOffsets(t.Context(), "billing", offsets))
+	failAPush(t, client, "orders")
 
 	queue, err := kgo.NewClient(kgo.SeedBrokers(node.ListenerAddr("PLAINTEXT").String()),
 		kgo.ShareGroup("shipping"), kgo.ConsumeTopics("orders"))
