@@ -2,8 +2,10 @@ package node
 
 import (
 	"context"
+	"errors"
 	"iter"
 	"net"
+	"time"
 
 	"ottla/controller/authz"
 	"ottla/group/share/delivery"
@@ -19,11 +21,13 @@ import (
 // Push requests take at most a sixteenth of the node's memory limit, and at most maxPushBytes.
 const maxPushBytes = 128 << 20
 
+const heldPushPause = 100 * time.Millisecond
+
 // openPush opens push delivery. It must run after openSQS, and before the metadata does.
 func (n *Node) openPush() {
 	o := push.Options{
 		Broker: n.id, Cluster: pushCluster{n.metadata, n.configs, n.authorizer},
-		Leases:   pushLeases{n.shares, n.sqs.receiver},
+		Leases:   pushLeases{n.shares, n.sqs.receiver, n.gate},
 		Network:  push.Network{Resolve: net.DefaultResolver.LookupNetIP, Dial: new(net.Dialer).DialContext},
 		MaxBytes: maxPushBytes, Logger: n.Logger,
 	}
@@ -81,6 +85,19 @@ func (c pushCluster) Authorize(group, topic, url string) error {
 type pushLeases struct {
 	lease.Leader
 	router api.Receiver
+	gate   *gate
+}
+
+// Lease takes nothing while a client could not write, so that a replaced or second cluster pushes nothing.
+func (l pushLeases) Lease(ctx context.Context, d lease.Demand) ([]lease.Record, error) {
+	switch err := l.gate.checkWrite(); {
+	case errors.Is(err, errWritesHeld): // the node is starting, which is no failure
+		time.Sleep(heldPushPause)
+		return nil, nil
+	case err != nil:
+		return nil, err
+	}
+	return l.Leader.Lease(ctx, d)
 }
 
 // ChangeLeases takes the changes of one topic.
