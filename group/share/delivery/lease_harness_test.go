@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,18 +27,22 @@ import (
 // batchLog has 100 records in one compressed batch.
 type batchLog struct {
 	tieredLog
-	raw []byte
+	raw   []byte
+	start atomic.Int64
 }
 
 func (l *batchLog) Offsets() log.Offsets {
-	return log.Offsets{HighWatermark: 100, LastStable: 100, LogEnd: 100}
+	return log.Offsets{LogStart: protocol.Offset(l.start.Load()), HighWatermark: 100, LastStable: 100, LogEnd: 100}
 }
 
-func (l *batchLog) Read(_ log.ReadOptions, out *log.ReadResult) error {
+func (l *batchLog) Read(o log.ReadOptions, out *log.ReadResult) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.reads++
 	*out = log.ReadResult{Offsets: l.Offsets()}
+	if o.From < out.Offsets.LogStart {
+		return kerr.OffsetOutOfRange
+	}
 	out.Range = log.Range{Source: segment.NewMemoryHandle(l.raw, func() {}), Size: len(l.raw), Next: 100}
 	return l.failure
 }

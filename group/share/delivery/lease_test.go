@@ -181,3 +181,13 @@ func TestLeasesWaitForTieredStorage(t *testing.T) {
 		}
 	})
 }
+
+func TestTheLeaseOfADeletedRecordDoesNotStallANewLeader(t *testing.T) {
+	withLeases(t, func(_ *testing.T, b *leaseBench) {
+		held := b.expect(1, 0, 1)
+		b.log.start.Store(10)
+		b.newLeader()
+		b.expect(1, 10, 1)
+		b.change(held[0], lease.AcceptHeld, nil)
+	})
+}

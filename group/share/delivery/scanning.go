@@ -121,6 +121,10 @@ func (b *scanBuffers) decode(l Log, from, to protocol.Offset, config *groupConfi
 	}
 	var r reader
 	if err := r.open(l, from, scanBytes, true, config.isolation()); err != nil {
+		// A lock or a dead letter keeps a deleted offset unfinished, which must not hold up the scan.
+		if start := l.Offsets().LogStart; errors.Is(err, kerr.OffsetOutOfRange) && from < start {
+			return start, nil
+		}
 		return 0, err
 	}
 	defer r.close()
