@@ -162,7 +162,7 @@ func (c *leaseCall) reserve(s *leaseSource, patient bool) (records []lease.Recor
 	defer p.mu.Unlock()
 	now := time.Now()
 	p.leases.askedAt = now
-	ready := p.readyForLeases(now)
+	ready := p.readyForLeases(now, 0)
 	switch {
 	case p.err != nil:
 		return nil, p.leaseError()

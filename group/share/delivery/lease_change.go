@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -35,7 +36,7 @@ func (m *Manager) ChangeLeases(ctx context.Context, group string, changes []leas
 				return write
 			})
 			for _, i := range indexes {
-				errs[i] = cmp.Or(errs[i], err)
+				errs[i] = cmp.Or(err, errs[i])
 			}
 		}
 		if len(byPartition) == 1 {
@@ -75,6 +76,7 @@ func (m *Manager) Purge(ctx context.Context, group string, id protocol.TopicIDPa
 }
 
 // changeDurably waits for a partition to be ready, applies a change once, and waits for the write that it returns.
+// Without a write it waits for a confirmation, because a deposed leader would refuse the receipts of the next one.
 func (m *Manager) changeDurably(
 	ctx context.Context, group string, id protocol.TopicIDPartition, apply func(p *partition, now int64) uint64,
 ) error {
@@ -82,7 +84,18 @@ func (m *Manager) changeDurably(
 	if err != nil {
 		return err
 	}
-	return awaitOutcome(ctx, p.startChange(func(now int64) uint64 { return apply(p, now) }))
+	var write uint64
+	outcome := p.startChange(func(now int64) uint64 {
+		write = apply(p, now)
+		return write
+	})
+	if err := awaitOutcome(ctx, outcome); err != nil || write != 0 {
+		return err
+	}
+	if err := p.awaitState(ctx, time.Now().Add(stateWait), m.ticks.Add(1)); err != errUnloaded {
+		return err
+	}
+	return kerr.NotLeaderForPartition
 }
 
 // startChange applies a change that returns the ID of its write, or 0. The channel gets the outcome.

@@ -191,3 +191,28 @@ func TestTheLeaseOfADeletedRecordDoesNotStallANewLeader(t *testing.T) {
 		b.change(held[0], lease.AcceptHeld, nil)
 	})
 }
+
+func TestADeposedLeaderDoesNotRefuseTheReceiptsOfTheNext(t *testing.T) {
+	withLeases(t, func(_ *testing.T, b *leaseBench) {
+		b.expect(1, 0, 1)
+		deposed := b.Manager
+		b.Manager = nil
+		b.states.reset()
+		b.newLeader()
+		got := b.expect(1, 0, 1)
+		b.stop()
+		b.Manager = deposed
+		b.change(got[0], lease.Accept, kerr.NotLeaderForPartition)
+	})
+}
+
+func TestAWaiterNoticesAReset(t *testing.T) {
+	withLeases(t, func(t *testing.T, b *leaseBench) {
+		b.expect(100, 0, 1)
+		b.states.reset()
+		began := time.Now()
+		if b.awaitReady(); time.Since(began) > 3*idleLease {
+			t.Errorf("it took %v", time.Since(began))
+		}
+	})
+}

@@ -86,14 +86,15 @@ func (p *partition) leaseError() error {
 
 func (p *partition) leasesPaused() bool { return p.tiered.paused || p.leases.readErr != nil }
 
-// readyForLeases reports whether the partition is loaded and recently confirmed. If not, it wakes the stalled
-// when that may have changed. No writes pile up while the coordinator is away. The caller holds mu.
-func (p *partition) readyForLeases(now time.Time) bool {
+// readyForLeases reports whether the partition is loaded and was confirmed recently, at or after a tick.
+// If not, it wakes the stalled when that may have changed. No writes pile up while the coordinator is away.
+// The caller holds mu.
+func (p *partition) readyForLeases(now time.Time, tick uint64) bool {
 	if p.usedAt = now; !p.refresh(now) {
 		return false
 	}
 	p.settle(now)
-	if now.Sub(p.confirmedAt) > deliveryLease {
+	if now.Sub(p.confirmedAt) > deliveryLease || p.confirmed < tick {
 		p.confirm(now)
 		return false
 	}
@@ -111,7 +112,7 @@ func (m *Manager) awaitPartition(ctx context.Context, group string, id protocol.
 	for deadline := time.Now().Add(stateWait); ; {
 		p, err := m.partition(group, id)
 		if err == nil {
-			err = p.awaitState(ctx, deadline)
+			err = p.awaitState(ctx, deadline, 0)
 		}
 		if err != errUnloaded {
 			return p, err
@@ -119,10 +120,10 @@ func (m *Manager) awaitPartition(ctx context.Context, group string, id protocol.
 	}
 }
 
-func (p *partition) awaitState(ctx context.Context, deadline time.Time) (err error) {
+func (p *partition) awaitState(ctx context.Context, deadline time.Time, tick uint64) (err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	for err == nil && !p.readyForLeases(time.Now()) {
+	for err == nil && !p.readyForLeases(time.Now(), tick) {
 		if p.err != nil {
 			return p.leaseError()
 		}

@@ -162,7 +162,7 @@ func (p *partition) settle(now time.Time) {
 	p.startDeadLetters()
 	p.startScan(now)
 	p.collectTotals()
-	next := now.Add(idleCheck)
+	next := now.Add(p.checkInterval())
 	if deadline := p.machine.Deadline(); deadline < next.UnixMilli() {
 		next = time.UnixMilli(deadline)
 	}
@@ -201,6 +201,15 @@ const (
 	idleTimeout = 5 * time.Minute
 )
 
+// checkInterval is shorter while callers of AwaitReady wait, because a reset may give them records. The caller
+// holds mu.
+func (p *partition) checkInterval() time.Duration {
+	if p.leases.waiters.Len() > 0 {
+		return idleLease
+	}
+	return idleCheck
+}
+
 // unloadWhenIdle lets the next idle check unload a partition that no client uses by then.
 func (p *partition) unloadWhenIdle() {
 	p.mu.Lock()
@@ -217,8 +226,8 @@ func isRedrivePosition(group string) bool { return strings.HasPrefix(group, "ott
 // space, so that its metrics are exported and its records expire. The resumer loads it again when it
 // has work to do. The caller holds mu.
 func (p *partition) checkIdle(now time.Time) {
-	if now.Sub(p.confirmedAt) >= idleCheck {
-		p.confirm(now) // its group may have been deleted
+	if now.Sub(p.confirmedAt) >= p.checkInterval() {
+		p.confirm(now) // its group may have been deleted or reset
 	}
 	if now.Sub(p.usedAt) < idleTimeout || len(p.fetches) > 0 || p.leases.waiters.Len() > 0 || p.writes > 0 {
 		return
