@@ -119,10 +119,12 @@ type leaseBench struct {
 
 var firstPartition = []protocol.TopicIDPartition{{}}
 
-func withLeases(t *testing.T, test func(*testing.T, *leaseBench)) {
+func withLeases(t *testing.T, test func(*testing.T, *leaseBench)) { withKeyedLeases(t, nil, test) }
+
+func withKeyedLeases(t *testing.T, key []byte, test func(*testing.T, *leaseBench)) {
 	builder := batch.NewBuilder()
 	for i := range 100 {
-		builder.Add(1, nil, fmt.Append(nil, i))
+		builder.Add(1, key, fmt.Append(nil, i))
 	}
 	raw, err := batch.Recompress(builder.Build(nil), batch.Gzip, 1, maxDecompressed)
 	if err != nil {

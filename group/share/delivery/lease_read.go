@@ -80,9 +80,9 @@ func (f *filler) nextBatch() error {
 	p, offset := f.partition, f.left[0].Offset
 	holds := func(k batchKey) bool { return k.partition == p && k.base <= offset && offset <= k.last }
 	p.reading.Lock() // concurrent callers want the same batch, and only the first should decompress it
-	if cached := p.m.batches.find(holds); cached != nil {
+	if cached := p.m.batches.find(holds); cached.bytes != nil {
 		p.reading.Unlock()
-		return f.fill(cached)
+		return f.fill(cached.bytes, cached.key.last)
 	}
 	defer p.reading.Unlock()
 	var r reader
@@ -99,28 +99,56 @@ func (f *filler) nextBatch() error {
 	case !more || h.LastOffset() < offset:
 		return protocol.Errorf(kerr.OffsetNotAvailable, "The log has no batch at offset %d.", offset)
 	case int(h.Count) > len(f.left) && (h.Size() >= minThinnedBatch || h.Attributes.Codec() != batch.None):
-		return f.fill(p.cacheBatch(&r))
+		return f.fill(p.cacheFrom(&r, offset))
 	}
-	return f.fill(r.Bytes)
+	return f.fill(r.Bytes, h.LastOffset())
 }
 
-// fill deals with the records up to the end of a batch.
-func (f *filler) fill(b []byte) error {
-	var h batch.Header
-	if err := batch.ParseHeader(b, &h); err != nil {
-		return err
+// cacheFrom caches the reader's batch or, if that is too large, a part that begins at an offset. It returns a
+// batch that lacks no record from there up to last.
+func (p *partition) cacheFrom(r *reader, from protocol.Offset) (b []byte, last protocol.Offset) {
+	key := p.batchKey(&r.Header)
+	if b = p.m.batches.decompress(key, r.Bytes); b != nil {
+		return b, key.last
 	}
+	space := maxCachedBatch / 2
+	part, err := batch.Thin(nil, r.Bytes, maxDecompressed, func(record *batch.Record) (this, later bool) {
+		if this = record.Offset >= from; this {
+			key.base, key.last, space = from, record.Offset, space-encodedBytes(record)
+		}
+		return this, space > 0
+	})
+	if err == nil && len(part) > 0 {
+		if b = p.m.batches.decompress(key, part); b != nil {
+			return b, key.last
+		}
+	}
+	return r.Bytes, r.Header.LastOffset() // fill reports what is wrong with it
+}
+
+// encodedBytes estimates the size of a record in its batch.
+func encodedBytes(r *batch.Record) int {
+	const perRecord, perHeader = 16, 2
+	n := perRecord + len(r.Key) + len(r.Value)
+	for key, value := range r.Headers.All() {
+		n += perHeader + len(key) + len(value)
+	}
+	return n
+}
+
+// fill deals with the records up to last, which are in the batch unless they are gone.
+func (f *filler) fill(b []byte, last protocol.Offset) error {
 	err := batch.Visit(b, maxDecompressed, func(r *batch.Record) bool {
 		if f.passTo(r.Offset); len(f.left) > 0 && f.left[0].Offset == r.Offset {
 			copyContent(f.left[0], r)
 			f.left = f.left[1:]
 		}
-		return len(f.left) > 0 && f.left[0].Offset <= h.LastOffset()
+		return len(f.left) > 0 && f.left[0].Offset <= last
 	})
 	if err != nil {
-		return protocol.Errorf(kerr.KafkaStorageError, "Cannot decode the batch at offset %d: %v", h.BaseOffset, err)
+		return protocol.Errorf(kerr.KafkaStorageError, "Cannot decode the batch with offset %d: %v", last, err)
 	}
-	f.passTo(h.NextOffset())
+	f.passTo(last + 1)
 	return nil
 }
 

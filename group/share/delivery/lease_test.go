@@ -216,3 +216,16 @@ func TestAWaiterNoticesAReset(t *testing.T) {
 		}
 	})
 }
+
+func TestALargeBatchIsDecompressedInParts(t *testing.T) {
+	withKeyedLeases(t, make([]byte, 50<<10), func(t *testing.T, b *leaseBench) {
+		b.awaitReady()
+		reads := b.log.reads
+		for o := protocol.Offset(0); o < 100; o += 4 {
+			b.expect(4, o, 1)
+		}
+		if n := b.log.reads - reads; n != 3 {
+			t.Errorf("%d reads of a batch of 5 MB", n)
+		}
+	})
+}

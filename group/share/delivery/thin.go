@@ -36,31 +36,18 @@ func (p *partition) thin(r *reader, ranges []queue.Acquired) []byte {
 		return nil
 	}
 	key := p.batchKey(h)
-	whole := p.m.batches.find(func(k batchKey) bool { return k == key })
+	whole := p.m.batches.find(func(k batchKey) bool { return k == key }).bytes
+	if whole == nil && len(r.Bytes) >= minCachedBatch {
+		whole = p.m.batches.decompress(key, r.Bytes)
+	}
 	if whole == nil {
 		whole = r.Bytes
-		if len(whole) >= minCachedBatch {
-			whole = p.cacheBatch(r)
-		}
 	}
 	thinned, err := scan.Thin(nil, whole, ranges, maxDecompressed)
 	if err != nil || len(thinned) == 0 || len(thinned) >= h.Size() {
 		return nil // the client gets the original, and reports what is wrong with it
 	}
 	return thinned
-}
-
-// cacheBatch returns the reader's batch decompressed, and caches it. A batch that is too large for the
-// cache is returned as it is, and so is decompressed for each use.
-func (p *partition) cacheBatch(r *reader) []byte {
-	if len(r.Bytes) <= maxCachedBatch {
-		// The reader reuses its bytes, and Recompress returns an uncompressed batch as it is.
-		if plain, err := batch.Recompress(slices.Clone(r.Bytes), batch.None, 0, maxCachedBatch); err == nil {
-			p.m.batches.put(p.batchKey(&r.Header), plain)
-			return plain
-		}
-	}
-	return r.Bytes
 }
 
 func copiedBytes(chunks []sharefetch.Chunk) (n int64) {
@@ -70,7 +57,7 @@ func copiedBytes(chunks []sharefetch.Chunk) (n int64) {
 	return n
 }
 
-// batchKey identifies a batch. Compaction changes its CRC.
+// batchKey identifies a batch, or the part of it from base to last. Compaction changes its CRC.
 type batchKey struct {
 	partition  *partition
 	base, last protocol.Offset
@@ -93,16 +80,30 @@ type cachedBatch struct {
 	bytes []byte // never changed
 }
 
-func (c *batchCache) find(match func(batchKey) bool) []byte {
+func (c *batchCache) find(match func(batchKey) bool) cachedBatch {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	i := slices.IndexFunc(c.entries, func(e cachedBatch) bool { return match(e.key) })
 	if i < 0 {
-		return nil
+		return cachedBatch{}
 	}
 	e := c.entries[i]
 	c.entries = append(slices.Delete(c.entries, i, i+1), e)
-	return e.bytes
+	return e
+}
+
+// decompress caches a batch and returns the copy, or nil if the batch is too large or cannot be decompressed.
+func (c *batchCache) decompress(key batchKey, b []byte) []byte {
+	if len(b) > maxCachedBatch {
+		return nil
+	}
+	// A reader reuses its bytes, and Recompress returns an uncompressed batch as it is.
+	plain, err := batch.Recompress(slices.Clone(b), batch.None, 0, maxCachedBatch)
+	if err != nil {
+		return nil
+	}
+	c.put(key, plain)
+	return plain
 }
 
 func (c *batchCache) put(key batchKey, bytes []byte) {
