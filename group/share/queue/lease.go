@@ -13,6 +13,9 @@ import (
 	"ottla/protocol"
 )
 
+// maxShortfallMs is how much earlier than its holder's lease the stored one may end, to save a second write.
+const maxShortfallMs = 250
+
 // Leasable reports whether Reserve is worth trying.
 func (m *Machine) Leasable() bool {
 	s := m.scheduler
@@ -118,7 +121,10 @@ func (m *Machine) HandOut(now int64, records []lease.Record, d time.Duration) []
 		case s.accepted:
 			m.finishAccepted(s)
 		default:
-			m.spans.setLease(s, m.after(d), false)
+			storedEnd := s.untilMs
+			if m.spans.setLease(s, m.after(d), false); d > 0 && s.untilMs-storedEnd > maxShortfallMs {
+				m.storeLease(s)
+			}
 			return false
 		}
 		return true
@@ -171,5 +177,6 @@ func (m *Machine) expireLeases() {
 			m.apply(s.to(state.Available))
 		}
 	}
-	m.grant.setLeases(m.spans.leased)
+	// A record keeps its span when its lease ends, so those beyond the scheduler's own limit still count.
+	m.grant.setLeases(max(m.spans.leased, m.spans.count-m.scheduler.pinnedLimit()))
 }

@@ -99,3 +99,38 @@ func TestLeasesAreLimited(t *testing.T) {
 		p.expectLeases(9, fmt.Sprint([]int{c.want}))
 	}
 }
+
+func TestASlowWriteDoesNotShortenALeaseUnderANewLeader(t *testing.T) {
+	p := newPartition(t, longHolds)
+	p.append(1)
+	got, err := p.Reserve(p.now, lease.Demand{MaxRecords: 1, Duration: time.Minute}, true)
+	expectEqual(t, "error", err, nil)
+	p.StoreLeases(p.now, got)
+	p.wait(5000)
+	p.HandOut(p.now, got, time.Minute)
+	p.work()
+	p.restart()
+	p.wait(59_999)
+	p.expectLeases(1, "[]")
+	p.wait(1)
+	p.expectLeases(1, "[0]")
+}
+
+func TestEndedLeasesStayInTheBudgetUntilTheirRecordsAreFinished(t *testing.T) {
+	p := newPartition(t, longHolds)
+	budget := p.grant.budget
+	budget.total = 12_000
+	p.append(6000)
+	for range 2 {
+		for range 60 {
+			got, _ := p.lease(100, time.Second)
+			expectEqual(t, "leases", len(got), 100)
+		}
+		p.wait(1000)
+		expectEqual(t, "charged", int(budget.leases.Load()), 6000-2*p.Machine.settings.MaxLocks)
+	}
+	p.Purge(p.now)
+	p.work()
+	p.wait(1)
+	expectEqual(t, "charged", budget.leases.Load(), 0)
+}

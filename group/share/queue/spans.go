@@ -61,6 +61,7 @@ const maxBlock = 512
 // moves few of them however many records are leased.
 type spans struct {
 	blocks    [][]*span // none is empty
+	count     int       // of the spans in blocks
 	spare     []*span   // the memory of the last block that became empty
 	held      []*span   // those that members have locked, in any order
 	leaseEnds leaseHeap
@@ -120,6 +121,7 @@ func (l *spans) at(o protocol.Offset) *span {
 }
 
 func (l *spans) insert(s *span) {
+	l.count++
 	l.track(s)
 	if len(l.blocks) == 0 {
 		l.blocks, l.spare = append(l.blocks, append(l.spare, s)), nil
@@ -228,6 +230,7 @@ func (l *spans) each(first, last protocol.Offset, f func(*span)) {
 
 func (l *spans) remove(first, last protocol.Offset) {
 	l.each(first, last, func(s *span) {
+		l.count--
 		l.untrack(s)
 		block, index := l.search(s.first)
 		switch b := l.blocks[block]; {
