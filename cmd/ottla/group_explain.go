@@ -85,7 +85,7 @@ func formatGroup(r *admin.GroupReport, now time.Time) string {
 	} else {
 		fmt.Fprintf(&b, "Group %s is %s", name, r.State)
 	}
-	rest := fmt.Sprintf(", with %s. %s", count(int64(r.Members), "member"), admin.GroupStates[r.State])
+	rest := fmt.Sprintf(", with %s. %s", count(int64(r.Members), "member"), r.StateMeaning())
 	fmt.Fprintln(&b, strings.TrimSpace(rest))
 	if e != nil {
 		writeMembers(&b, e, now)

@@ -66,6 +66,10 @@ func (f *resetFlags) run(c *cobra.Command, group string) error {
 			warnf(c, `group %s had no committed offsets; if it is not new, check its name with "ottla group list"`,
 				cell(group))
 		}
+		if plan.ServesLeases {
+			warnf(c, "SQS workers or push use queue %s; after a reset they cannot finish the records that they hold",
+				cell(group))
+		}
 		return f.out.print(c, resetTable(plan.Before, plan.After))
 	})
 }

@@ -310,13 +310,19 @@ func newQueueDelete(to *connection) *cobra.Command {
 	return &cobra.Command{
 		Use:   "delete NAME",
 		Short: "Delete a queue's share group and configs, and keep its topics",
-		Long: `Delete a queue's share group, which must have no consumers, with its configs and all knowledge of
-which records were acknowledged or sent back. "ottla topic delete" deletes the topics.`,
+		Long: `Delete a queue's share group, which must have no members, with its configs and all knowledge of
+which records were acknowledged or sent back. "ottla topic delete" deletes the topics.
+SQS workers and push are not members, and cause only a warning.`,
 		Example:           "  ottla queue delete jobs",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: to.completeGroups,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
-			return admin.DeleteQueue(c.Context(), cl, args[0])
+			served := admin.QueueServesLeases(c.Context(), cl, args[0])
+			err := admin.DeleteQueue(c.Context(), cl, args[0])
+			if err == nil && served {
+				warnf(c, "SQS workers or push were using queue %s, and get no more records", cell(args[0]))
+			}
+			return err
 		}),
 	}
 }

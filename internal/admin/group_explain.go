@@ -33,10 +33,19 @@ type GroupReport struct {
 	UnknownPartitions int `json:"unknown_partitions,omitempty"`
 	// Coordinator has the details that only an ottla coordinator reports; nil without them.
 	Coordinator *handlers.GroupExplanation `json:"coordinator"`
+
+	share bool
 }
 
-// GroupStates explains Kafka's group states.
-var GroupStates = map[string]string{
+// StateMeaning explains the group's state, or returns "" for an unknown one.
+func (r *GroupReport) StateMeaning() string {
+	if r.share && r.State == "Empty" {
+		return "No share consumer is running. SQS workers and push do not count as members."
+	}
+	return groupStates[r.State]
+}
+
+var groupStates = map[string]string{
 	"Empty":               "No consumer is running.",
 	"PreparingRebalance":  "The coordinator is waiting for the members to join.",
 	"CompletingRebalance": "The group leader is assigning the partitions.",
@@ -55,7 +64,7 @@ type PartitionLag struct {
 
 // NewGroupReport summarizes what any Kafka broker reports about a group. It leaves Coordinator nil.
 func NewGroupReport(l *kadm.DescribedGroupLag, unread UnreadTimes, now time.Time) *GroupReport {
-	r := &GroupReport{Group: l.Group, State: l.State, Members: len(l.Members)}
+	r := &GroupReport{Group: l.Group, State: l.State, Members: len(l.Members), share: l.ProtocolType == "share"}
 	for _, p := range l.Lag.Sorted() {
 		if p.Lag < 0 {
 			r.UnknownPartitions++

@@ -17,6 +17,8 @@ import (
 type ResetPlan struct {
 	Before kadm.OffsetResponses
 	After  kadm.Offsets
+	// ServesLeases says that SQS workers or push use the group, which does not prevent a reset.
+	ServesLeases bool
 }
 
 // ErrNoOffsets means that a reset names no topics and the group has committed no offsets.
@@ -57,7 +59,7 @@ func PlanReset(ctx context.Context, cl *kgo.Client, group string, topics []strin
 			after.Add(kadm.Offset{Topic: topic, Partition: partition, At: s.Next, LeaderEpoch: -1})
 		}
 	}
-	return ResetPlan{before, after}, nil
+	return ResetPlan{before, after, share && QueueServesLeases(ctx, cl, group)}, nil
 }
 
 // ApplyReset commits exactly the given offsets, unless the group has members by now.

@@ -26,6 +26,7 @@ type resetPreview struct {
 	Rows         []resetRow
 	Pager        pager
 	Again, Skips int64
+	ServesLeases bool
 	// Offsets holds every new offset as "TOPIC PARTITION OFFSET", with commas between them. The form
 	// posts it back, so that the reset commits what was shown even if the topic has grown since.
 	Offsets string
@@ -64,7 +65,7 @@ func (r *request) previewReset(group string) (*resetPreview, error) {
 	if err != nil {
 		return nil, refusal(err)
 	}
-	p := &resetPreview{}
+	p := &resetPreview{ServesLeases: plan.ServesLeases}
 	planned, err := r.readTopics(slices.Collect(maps.Keys(plan.After))...)
 	if err != nil {
 		return nil, err

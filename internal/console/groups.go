@@ -116,7 +116,6 @@ type partitionLagRow struct {
 // groupOffsets is the first tab of a group.
 type groupOffsets struct {
 	groupRow
-	Meaning     string // of the state
 	Assignor    string
 	Awaited     []handlers.ExplainedMember // the first page of those that a rebalance waits for
 	AwaitedAll  int
@@ -138,8 +137,7 @@ func showGroup(r *request) error {
 		return admin.Cannot("describe group "+protocol.Printable(g.Group), err, "")
 	}
 	rows, unread := r.lagRows(g.Lag.Sorted())
-	body := groupOffsets{groupRow: newGroupRow(g, unread), Meaning: admin.GroupStates[g.State], Assignor: g.Protocol,
-		Rows: rows.Rows, Pager: rows.Pager}
+	body := groupOffsets{groupRow: newGroupRow(g, unread), Assignor: g.Protocol, Rows: rows.Rows, Pager: rows.Pager}
 	if admin.HasOtherProtocol(g.ProtocolType) {
 		body.ProtocolType, body.Workers = g.ProtocolType, g.Members[:min(len(g.Members), pageSize)]
 		for i := range body.Workers {

@@ -262,7 +262,7 @@ func deleteQueue(r *request) error {
 	err := r.confirm(confirmation{
 		Section: "queues", Title: fmt.Sprintf("Delete queue %s?", name), Button: "Delete queue",
 		Text: "Its configs are deleted, and it forgets which records are finished. Its topic and its dead-letter " +
-			"topic stay. A queue with members cannot be deleted.",
+			"topic stay. A queue with members cannot be deleted, but one that SQS workers or push use can.",
 		Cancel: link("/console/queue", "name", r.arg("name")),
 	})
 	if err != nil {

@@ -50,6 +50,15 @@ func TestLeasesOfTieredRecordsBindANewLeaderAndItsShareConsumers(t *testing.T) {
 		if strings.Contains(text, "no consumers") || !strings.Contains(text, "hold 2 records") {
 			c.Errorf("explain says %s", text)
 		}
+		plan, err := admin.PlanReset(c.Context(), cl, "q", nil, admin.Position{Text: "start"})
+		if err != nil || !plan.ServesLeases {
+			c.Errorf("a reset does not warn of the leases: %v", err)
+		}
+		lags, err := admin.GroupLags(c.Context(), cl, "q")
+		q.check(err)
+		if text := admin.NewGroupReport(&lags[0], nil, time.Now()).StateMeaning(); !strings.Contains(text, "SQS") {
+			c.Errorf("the state means: %s", text)
+		}
 		q.expect("t", "shared")
 		q.check(q.nodes[next].shares.ChangeLeases(c.Context(), "q",
 			[]lease.Change{{Receipt: got[0].Receipt, Action: lease.AcceptHeld}})[0])
