@@ -84,6 +84,7 @@ const (
 	AcceptHeld
 	// Extend gives the lease a new end, which may be earlier. It takes an ended lease up again if the record
 	// has not been delivered since. With a duration of 0 the record is ready at once, without a backoff.
+	// Without key order, the receipt of an earlier delivery stands for the latest one.
 	Extend
 	// Release ends the lease as a failed attempt: the queue's backoff and delivery limit apply.
 	Release

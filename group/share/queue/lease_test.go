@@ -134,3 +134,28 @@ func TestEndedLeasesStayInTheBudgetUntilTheirRecordsAreFinished(t *testing.T) {
 	p.wait(1)
 	expectEqual(t, "charged", budget.leases.Load(), 0)
 }
+
+func TestAFailingKeyTakesTurnsWithWaitingKeys(t *testing.T) {
+	p := newPartition(t, func(s *Settings) { s.KeyOrder = true })
+	p.produce(Entry{Key: 1, Flags: HasKey}, Entry{Key: 2, Flags: HasKey}, Entry{Key: 3, Flags: HasKey})
+	for _, waiting := range []string{"[1]", "[2]"} {
+		p.expectChange(p.expectLeases(1, "[0]")[0], lease.Extend, nil)
+		p.expectLeases(1, waiting)
+	}
+}
+
+func TestAnOlderReceiptEndsTheLatestLeaseOnlyWithoutKeyOrder(t *testing.T) {
+	for _, c := range []struct {
+		keyOrder bool
+		err      error
+		next     string
+	}{{false, nil, "[0]"}, {true, lease.ErrEnded, "[]"}} {
+		p := newPartition(t, func(s *Settings) { s.LongHolds, s.KeyOrder = true, c.keyOrder })
+		p.append(1)
+		old := p.expectLeases(1, "[0]")
+		p.wait(60_000)
+		p.expectLeases(1, "[0]")
+		p.expectChange(old[0], lease.Extend, c.err)
+		p.expectLeases(1, c.next)
+	}
+}

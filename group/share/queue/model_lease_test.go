@@ -142,7 +142,8 @@ func (r *naiveRecord) undeliver() {
 func (w *world) changeLease(c lease.Change) {
 	r := w.log[c.Offset]
 	locked := r.holder != "" && w.now < r.lockUntil
-	held := locked && r.holder == leaseHolder && r.lockUntil != Never && r.count == c.DeliveryCount
+	latest := r.count == c.DeliveryCount || c.Action == lease.Extend && !w.settings.KeyOrder
+	held := locked && r.holder == leaseHolder && r.lockUntil != Never && latest
 	write, err := w.m.ChangeLease(w.now, c)
 	w.logf("action %d on %d#%d for %v: %v", c.Action, c.Offset, c.DeliveryCount, c.Duration, err)
 	switch {
@@ -153,7 +154,7 @@ func (w *world) changeLease(c lease.Change) {
 		}
 	case c.Action == lease.Accept || c.Action == lease.AcceptHeld:
 		w.accepted(r, write, locked && !held)
-	case locked && !held || r.count != c.DeliveryCount:
+	case locked && !held || !latest:
 		w.fatalf("the receipt has changed another delivery: %+v", *r)
 	default:
 		w.rescheduled(r, write, c, held)

@@ -72,6 +72,9 @@ func (m *Machine) finishAccepted(s *span) {
 
 // reschedule applies Extend, Release and Return.
 func (m *Machine) reschedule(s *span, c lease.Change) error {
+	if c.Action == lease.Extend && !m.settings.KeyOrder {
+		c.DeliveryCount = s.count // as in SQS, an older receipt changes the latest lease
+	}
 	held := s.leasedTo(c.Receipt)
 	switch {
 	case !held && s.accepted:

@@ -64,6 +64,7 @@ type scheduler struct {
 	// until the scanner has reached it, because an urgent record may be the last in the log.
 	catchUpTo     protocol.Offset
 	budgetCheckAt int64
+	retryWaited   bool // the latest lease of a key was a first delivery, although a retry was ready
 }
 
 func newScheduler(m *Machine) *scheduler {
