@@ -25,6 +25,7 @@ type fixture struct {
 	t       testing.TB
 	ready   []lease.Record
 	changes []lease.Change
+	forgets int
 
 	failure   error                 // of every call to the cluster but Find
 	denied    protocol.ResourceType // what the user may not use
@@ -50,6 +51,11 @@ func newFixture(t testing.TB) *fixture {
 func (f *fixture) Actions() map[string]api.Action                            { return nil }
 func (f *fixture) Purge(context.Context, *api.Queue) error                   { return f.failure }
 func (f *fixture) EnableDelays(context.Context, *api.Call, *api.Queue) error { return errNoDelays }
+
+func (f *fixture) Forget(context.Context, *api.Queue) error {
+	f.forgets++
+	return nil
+}
 
 var errNoDelays = api.UnsupportedOperation.Errorf("no delays")
 

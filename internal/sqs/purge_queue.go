@@ -17,8 +17,11 @@ func (s *Server) purgeQueue(ctx context.Context, c *api.Call, r *purgeRequest) (
 	if err != nil {
 		return nil, err
 	}
+	if err = s.o.Receiver.Purge(ctx, q); err == nil {
+		err = s.o.Sender.Forget(ctx, q)
+	}
 	failure := ""
-	if err = s.o.Receiver.Purge(ctx, q); err != nil {
+	if err != nil {
 		failure = err.Error()
 	}
 	s.o.Audit.Changed(c.User, c.Action, "queue "+q.Name, failure)

@@ -168,6 +168,15 @@ func TestMessagesThatCannotBeSentAreGivenBack(t *testing.T) {
 	}
 }
 
+func TestOnlyAPurgeThatSucceedsForgetsDeduplicationIDs(t *testing.T) {
+	f := newFixture(t)
+	f.call("PurgeQueue", fifo)
+	f.failure = kerr.LeaderNotAvailable
+	if f.fails(api.ServiceUnavailable, "", "PurgeQueue", fifo); f.forgets != 1 {
+		t.Errorf("the ids were forgotten %d times", f.forgets)
+	}
+}
+
 func TestAUserBeyondAQuotaIsThrottled(t *testing.T) {
 	f := newFixture(t)
 	f.quotaWait = time.Minute
