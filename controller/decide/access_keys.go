@@ -70,12 +70,16 @@ func (d *decision) createAccessKey(c accesskey.Change) error {
 }
 
 func (d *decision) deleteAccessKeys(c accesskey.Change) error {
-	keys := d.view.AccessKeys(accesskey.Filter{User: c.User, ID: c.ID}.Matches)
-	if len(keys) == 0 && c.ID != "" {
+	if d.removeAccessKeys(accesskey.Filter{User: c.User, ID: c.ID}.Matches) == 0 && c.ID != "" {
 		return protocol.Errorf(kerr.ResourceNotFound, "The user has no such access key.")
 	}
+	return nil
+}
+
+func (d *decision) removeAccessKeys(matches func(user, id string) bool) (removed int) {
+	keys := d.view.AccessKeys(matches)
 	for _, k := range keys {
 		d.records = append(d.records, record.Of(&record.AccessKeyRemoval{Id: k.ID}))
 	}
-	return nil
+	return len(keys)
 }

@@ -50,3 +50,42 @@ func TestChangesOfAccessKeys(t *testing.T) {
 		}
 	}
 }
+
+func TestAccessKeysGoWithTheLastPasswordOfTheirUser(t *testing.T) {
+	users := map[string]struct {
+		passwords, deletions []int8
+		keepsKey             bool
+	}{
+		"last":            {[]int8{2}, []int8{2}, false},
+		"one of two":      {[]int8{1, 2}, []int8{1}, true},
+		"wrong mechanism": {[]int8{1}, []int8{2}, true},
+		"named twice":     {[]int8{1}, []int8{1, 1}, true},
+		"no password":     {nil, []int8{1}, true},
+		"new password":    {[]int8{1}, nil, true},
+		"not named":       {nil, nil, true},
+	}
+	var records []*record.Record
+	req := &kmsg.AlterUserSCRAMCredentialsRequest{Upsertions: []kmsg.AlterUserSCRAMCredentialsRequestUpsertion{
+		{Name: "new password", Mechanism: 1, Iterations: 4096, SaltedPassword: []byte("x")},
+	}}
+	for name, u := range users {
+		records = append(records, record.Of(&record.AccessKey{Id: name, User: name}))
+		for _, m := range u.passwords {
+			records = append(records, record.Of(&record.ScramCredential{User: name, Mechanism: int32(m)}))
+		}
+		for _, m := range u.deletions {
+			req.Deletions = append(req.Deletions, kmsg.AlterUserSCRAMCredentialsRequestDeletion{Name: name, Mechanism: m})
+		}
+	}
+	v, env := withTokenKey(record.LevelOfLeases, records...)
+	o, err := Decide(env, v, time.Unix(1, 0), callerNamed("admin"), req)
+	if err != nil {
+		t.Fatal(err)
+	}
+	v, _ = v.Apply(2, 1, o.Records)
+	for name, u := range users {
+		if kept := v.AccessKey(name) != nil; kept != u.keepsKey {
+			t.Errorf("%s: keeps its key: %t, want %t", name, kept, u.keepsKey)
+		}
+	}
+}

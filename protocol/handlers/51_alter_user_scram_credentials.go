@@ -5,6 +5,7 @@ package handlers
 // own, so an error about the whole request is repeated for each user.
 //
 // With ottla's tagged field it creates or deletes access keys instead (internal/accesskey).
+// Deleting a user's last SCRAM credential deletes its access keys too.
 
 import (
 	"bytes"
