@@ -23,6 +23,7 @@ var clusterOperations = map[string]string{
 	"topic accept-loss":    "alter,describe-configs",
 	"topic alter":          "alter,describe-configs",
 	"user":                 "alter",
+	"user key list":        "describe",
 	"user list":            "describe",
 }
 

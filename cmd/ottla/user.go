@@ -29,7 +29,7 @@ func newUserList(to *connection) *cobra.Command {
 	var out output
 	c := &cobra.Command{
 		Use:     "list",
-		Short:   "List the SCRAM users and their mechanisms",
+		Short:   "List the users that have SCRAM passwords or access keys",
 		Example: "  ottla user list",
 		Args:    cobra.NoArgs,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
@@ -39,8 +39,11 @@ func newUserList(to *connection) *cobra.Command {
 			}
 			t := table{columns: []string{"user", "mechanism", "iterations"}}
 			for _, u := range users {
-				for _, info := range u.CredInfos {
-					t.rows = append(t.rows, []any{u.User, info.Mechanism.String(), info.Iterations})
+				for _, info := range u.Passwords {
+					t.rows = append(t.rows, []any{u.Name, info.Mechanism.String(), info.Iterations})
+				}
+				if u.AccessKeys > 0 {
+					t.rows = append(t.rows, []any{u.Name, "access-key", nil})
 				}
 			}
 			return out.print(c, t)
@@ -123,10 +126,11 @@ func newUserSetPassword(to *connection) *cobra.Command {
 		Use:   "set-password NAME",
 		Short: "Change a user's password, for all of the user's mechanisms",
 		Long: `Change a user's password, for all of the user's mechanisms. Connections that have logged in stay
-open until connections.max.reauth.ms makes them log in again.`,
+open until connections.max.reauth.ms makes them log in again. Access keys keep working.`,
 		Example: "  ottla user set-password alice > alice.password",
 		Args:    cobra.ExactArgs(1),
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
+			hasKeys := admin.HasAccessKeys(c.Context(), cl, args[0]) // first, since the password may be the caller's
 			err := password.set(c, func(password string) (bool, error) {
 				return admin.SetPassword(c.Context(), cl, args[0], password)
 			})
@@ -134,6 +138,9 @@ open until connections.max.reauth.ms makes them log in again.`,
 				return err
 			}
 			fmt.Fprintln(c.ErrOrStderr(), "changed the password of", cell(args[0]))
+			if hasKeys {
+				warnf(c, `the user's access keys keep working; "ottla user key list" shows them`)
+			}
 			return nil
 		}),
 	}

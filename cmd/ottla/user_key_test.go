@@ -32,7 +32,7 @@ func TestAccessKeysAreCreatedListedAndDeleted(t *testing.T) {
 	expectKeys("alice", 2)
 
 	const denied = "no ACL allows you that on the cluster"
-	b.fails(denied, b.as("alice", password, "user key list")...)
+	b.fails("allow alice describe cluster", b.as("alice", password, "user key list")...)
 	b.admin("acl allow alice describe cluster")
 	b.fails(denied, b.as("alice", password, "user key alice")...)
 	b.fails(denied, b.as("alice", password, "user key delete "+id)...)
@@ -47,4 +47,21 @@ func TestAccessKeysAreCreatedListedAndDeleted(t *testing.T) {
 	b.admin("user delete CN=robot")
 	expectKeys("", 0)
 	b.fails("does not exist", b.asAdmin("user delete alice")...)
+}
+
+func TestUserCommandsShowWhoHasAccessKeys(t *testing.T) {
+	b := startSecuredBroker(t)
+	b.admin("user create alice")
+	b.admin("user key alice")
+	b.admin("user key robot")
+	for line, want := range map[string]string{
+		"user list":                    "alice SCRAM-SHA-512 4096 alice access-key - robot access-key -",
+		"user set-password alice":      "access keys keep working",
+		"acl deny Robot write topic/a": `does not match the user "robot"`,
+	} {
+		if got := b.admin(line); !strings.Contains(got, want) {
+			t.Errorf("ottla %s printed %q, want %q", line, got, want)
+		}
+	}
+	b.fails("it has only access keys", b.asAdmin("user set-password robot")...)
 }

@@ -30,8 +30,9 @@ func TestUsersAreCreatedChangedAndDeleted(t *testing.T) {
 		b.see("it exists")
 		b.seeNo("typed-secret")
 
+		c.run(t, "user", "key", user)
 		b.open("/console/users", "q", "carol")
-		b.see(user + " SCRAM-SHA-256 SCRAM-SHA-512")
+		b.see(user + " SCRAM-SHA-256 SCRAM-SHA-512 1")
 		b.seeNo(generated)
 		b.screenshot("users-filled")
 		b.press("Change password")

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -193,11 +192,11 @@ func ACLConflicts(ctx context.Context, cl *kgo.Client, acls []ACL) (warnings []s
 	}
 	if users, err := ListUsers(ctx, cl); err == nil {
 		name := strings.TrimPrefix(principal, "User:")
-		same := func(u kadm.DescribedUserSCRAM) bool { return u.User == name }
-		alike := func(u kadm.DescribedUserSCRAM) bool { return strings.EqualFold(u.User, name) }
+		same := func(u *User) bool { return u.Name == name }
+		alike := func(u *User) bool { return strings.EqualFold(u.Name, name) }
 		if similar := slices.IndexFunc(users, alike); similar >= 0 && !slices.ContainsFunc(users, same) {
 			warnings = append(warnings, fmt.Sprintf("%q does not match the user %q: names are case-sensitive",
-				name, users[similar].User))
+				name, users[similar].Name))
 		}
 	}
 	return warnings

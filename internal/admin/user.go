@@ -5,6 +5,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -27,19 +29,45 @@ func ParseMechanism(name string) (kadm.ScramMechanism, bool) {
 	return 0, false
 }
 
-// ListUsers returns the SCRAM users, sorted by name.
-func ListUsers(ctx context.Context, cl *kgo.Client) ([]kadm.DescribedUserSCRAM, error) {
+// User is a name that has SCRAM passwords, access keys or both.
+type User struct {
+	Name       string
+	Passwords  []kadm.CredInfo
+	AccessKeys int
+}
+
+// ListUsers returns the users, sorted by name.
+func ListUsers(ctx context.Context, cl *kgo.Client) ([]*User, error) {
 	described, err := kadm.NewClient(cl).DescribeUserSCRAMs(ctx)
 	if err != nil {
 		return nil, Cannot("list users", err, "")
 	}
-	users := described.Sorted()
-	for _, u := range users {
+	users := map[string]*User{}
+	for _, u := range described {
 		if u.Err != nil {
 			return nil, Cannot("describe user "+u.User, u.Err, u.ErrMessage)
 		}
+		users[u.User] = &User{Name: u.User, Passwords: u.CredInfos}
 	}
-	return users, nil
+	keys, err := ListAccessKeys(ctx, cl, accesskey.Filter{})
+	if err != nil && !errors.Is(err, errNoAccessKeys) {
+		return nil, err
+	}
+	for _, k := range keys {
+		if users[k.User] == nil {
+			users[k.User] = &User{Name: k.User}
+		}
+		users[k.User].AccessKeys++
+	}
+	return slices.SortedFunc(maps.Values(users), func(a, b *User) int { return strings.Compare(a.Name, b.Name) }), nil
+}
+
+// HasAccessKeys serves a hint, so it reports false if the cluster does not tell.
+func HasAccessKeys(ctx context.Context, cl *kgo.Client, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, HintTimeout)
+	defer cancel()
+	keys, err := ListAccessKeys(ctx, cl, accesskey.Filter{User: name})
+	return err == nil && len(keys) > 0 && keys[0].User == name // an empty filter matches every user
 }
 
 // Credentials returns a user's SCRAM credentials, or none if the user does not exist.
@@ -83,6 +111,10 @@ func SetPassword(ctx context.Context, cl *kgo.Client, name, password string) (in
 		return false, err
 	}
 	if len(credentials) == 0 {
+		if HasAccessKeys(ctx, cl, name) {
+			return false, fmt.Errorf("cannot change the password of %s: it has only access keys; "+
+				"create a user of that name to give it a password", name)
+		}
 		return false, errNoUser("change the password of", name)
 	}
 	return storePassword(ctx, cl, name, password, credentials)

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"fmt"
 
-	"github.com/twmb/franz-go/pkg/kadm"
-
 	"ottla/internal/admin"
 )
 
@@ -106,11 +104,12 @@ func clientColumns() columns[clientRow] {
 	}
 }
 
-func userColumns() columns[kadm.DescribedUserSCRAM] {
-	type row = kadm.DescribedUserSCRAM
+func userColumns() columns[*admin.User] {
+	type row = *admin.User
 	return columns[row]{
-		"name":       func(u row) sortKey { return byText(u.User) },
-		"mechanisms": func(u row) sortKey { return byText(fmt.Sprint(u.CredInfos)) },
+		"name":       func(u row) sortKey { return byText(u.Name) },
+		"mechanisms": func(u row) sortKey { return byText(fmt.Sprint(u.Passwords)) },
+		"keys":       func(u row) sortKey { return byNumber(u.AccessKeys) },
 	}
 }
 

@@ -30,10 +30,10 @@ func listUsers(r *request) error {
 	if err != nil {
 		return err
 	}
-	found := slices.DeleteFunc(users, func(u kadm.DescribedUserSCRAM) bool { return !r.matches(u.User) })
+	found := slices.DeleteFunc(users, func(u *admin.User) bool { return !r.matches(u.Name) })
 	found = sorted(r, found, userColumns())
 	return r.render(page{Template: "users", Section: "users", Title: "Users", Data: paged(r, found),
-		Subtitle: "The users that log in with SCRAM."})
+		Subtitle: "The users that log in with SCRAM or with access keys."})
 }
 
 func showNewUser(r *request) error {

@@ -310,6 +310,9 @@ func (p *plan) summarize() {
 	for _, c := range p.image.ScramCredentials() {
 		users[c.User] = true
 	}
+	for _, k := range p.image.AccessKeys(func(_, _ string) bool { return true }) {
+		users[k.User] = true
+	}
 	r.OldClusterID, r.MetadataTime = p.image.ClusterID(), p.metadata.Written
 	r.Users, r.ACLs, r.Groups = len(users), p.image.ACLs().Len(), len(p.groups)
 	r.NeedsAuthorizer, r.NeedsSecuredListener = p.metadata.Security.Authorizer, p.metadata.Security.Listeners

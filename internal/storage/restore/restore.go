@@ -45,7 +45,7 @@ type Report struct {
 	MetadataTime time.Time         `json:"metadata_time"`
 
 	Topics int `json:"topics"`
-	Users  int `json:"users"` // with a SCRAM credential
+	Users  int `json:"users"` // with a SCRAM credential or an access key
 	ACLs   int `json:"acls"`
 	Groups int `json:"groups"` // with a committed offset or a share position
 
