@@ -53,6 +53,9 @@ func (d *decision) createAccessKey(c accesskey.Change) error {
 	switch old := d.view.AccessKey(c.ID); {
 	case !accesskey.ValidID(c.ID) || !accesskey.ValidSecret(c.Secret):
 		return protocol.Errorf(kerr.UnacceptableCredential, "The id or the secret of the access key is malformed.")
+	case c.User == protocol.Anonymous.Name: // a node with security refuses to act as this user
+		return protocol.Errorf(kerr.UnacceptableCredential,
+			"%s stands for clients without a login. Choose another user.", c.User)
 	case old != nil && old.User == c.User && subtle.ConstantTimeCompare([]byte(old.Secret), []byte(c.Secret)) == 1:
 		return nil // a retry
 	case old != nil:

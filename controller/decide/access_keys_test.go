@@ -28,6 +28,7 @@ func TestChangesOfAccessKeys(t *testing.T) {
 		"retry":        {level, 0, old, 0, nil},
 		"old level":    {level - 1, 0, fresh, 0, kerr.UnsupportedVersion},
 		"no user":      {level, 0, change{Delete: true}, 0, kerr.UnacceptableCredential},
+		"anonymous":    {level, 0, accesskey.Generate("ANONYMOUS"), 0, kerr.UnacceptableCredential},
 		"bad id":       {level, 0, change{User: "bob", ID: "a/b", Secret: old.Secret}, 0, kerr.UnacceptableCredential},
 		"short secret": {level, 0, change{User: "bob", ID: fresh.ID, Secret: "A"}, 0, kerr.UnacceptableCredential},
 		"taken id":     {level, 0, change{User: "bob", ID: old.ID, Secret: old.Secret}, 0, kerr.DuplicateResource},

@@ -23,7 +23,7 @@ func TestCredentialsTokensAndGroupConfigsSurviveASnapshotAndLeaveNoTrace(t *test
 	}
 	before, _ := Empty().Apply(0, 1, []*record.Record{
 		credential.Record(), token.Record(), (&DelegationToken{ID: "other", Renewers: []string{"User:d"}}).Record(),
-		setting(new("v")),
+		setting(new("v")), record.Of(&record.AccessKey{Id: "key", User: "alice", Secret: "s", CreatedMs: 4}),
 	})
 	img, _, err := Empty().ApplyList(0, 1, record.Encode(slices.Collect(before.Snapshot())))
 	if err != nil || img.Hash() != before.Hash() || !reflect.DeepEqual(img.ScramCredential("alice", 2), credential) ||
@@ -31,7 +31,11 @@ func TestCredentialsTokensAndGroupConfigsSurviveASnapshotAndLeaveNoTrace(t *test
 		!slices.Equal(img.ConfigResources(config.Group), []string{"g"}) || img.ConfigResources(config.Topic) != nil {
 		t.Fatalf("%v: %v, %v", err, img.ScramCredentials(), img.DelegationTokens())
 	}
+	if key := img.AccessKey("key"); key == nil || *key != (AccessKey{"key", "alice", "s", 4}) {
+		t.Errorf("the snapshot has %v", key)
+	}
 	after, _ := img.Apply(1, 1, []*record.Record{
+		record.Of(&record.AccessKeyRemoval{Id: "key"}),
 		record.Of(&record.ScramCredentialRemoval{User: "alice", Mechanism: 2}), setting(nil),
 		record.Of(&record.DelegationTokenRemoval{Id: "id"}), record.Of(&record.DelegationTokenRemoval{Id: "other"}),
 	})
