@@ -74,11 +74,19 @@ func (h *Messages) judgeReceptions(v *Verdict, m *Message) {
 				object("again", "was received after its confirmed delete")
 			case r.Count == before.Count, r.Count < before.Count && r.Asked > before.Received:
 				object("count", "has a delivery count that did not rise")
-			case r.Count > before.Count && r.Received < free-rounding:
+			case r.Count > before.Count && r.Received < free-rounding && !h.releasedByOther(m, before):
 				object("early", "was received again within its lock or backoff")
 			}
 		}
 	}
+}
+
+// releasedByOther reports whether a late or repeated release may have ended r's lock. As in SQS, an older receipt
+// handle changes the latest lock of a standard queue.
+func (h *Messages) releasedByOther(m *Message, r Reception) bool {
+	return !h.KeyOrder && slices.ContainsFunc(m.Receptions, func(older Reception) bool {
+		return older.Count < r.Count && older.Ack == Release && older.Answered > r.Asked
+	})
 }
 
 // judgeMessageOrder checks that next came behind its predecessor in one response, or after that had ended for good.
