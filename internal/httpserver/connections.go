@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // DefaultConnections bounds the descriptors and memory that HTTP clients can take.
@@ -27,6 +28,9 @@ type connections struct {
 	idle     list.List     // after such a request; displaced only by another
 	drained  chan struct{} // if not nil, closed when busy is empty
 	victims  []*conn       // to be closed by unlock
+
+	maxUnproven int // zero until the gateway's first authenticated request
+	pauses      int // see takePause
 }
 
 // conn is a connection with its place in the lists.
@@ -69,6 +73,9 @@ func (l limitedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
+	for l.limit.takePause() {
+		<-time.After(acceptPause)
+	}
 	return l.limit.add(c), nil
 }
 
@@ -89,12 +96,7 @@ func (l *connections) add(socket net.Conn) *conn {
 	c := &conn{Conn: socket, limit: l}
 	l.mu.Lock()
 	defer l.unlock()
-	// A probe must get as much time to send its request among the unproven connections as in general.
-	if l.borrow() || l.unproven.Len() >= DefaultConnections && l.displace(&l.unproven) && l.borrow() {
-		l.move(c, &l.unproven)
-	} else {
-		l.move(c, &l.general)
-	}
+	l.placeUnproven(c)
 	return c
 }
 
@@ -125,6 +127,10 @@ func (l *connections) track(socket net.Conn, state http.ConnState) {
 		c.headerBytes.Store(0)
 		if c.large = false; to == &l.busy {
 			to = &l.idle
+		} else if to == &l.unproven { // it borrows anew, because the lender may have run short
+			l.move(c, nil)
+			l.placeUnproven(c)
+			return
 		}
 	case http.StateClosed, http.StateHijacked:
 		to = nil

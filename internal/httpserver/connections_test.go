@@ -23,8 +23,11 @@ type rig struct {
 	parked, throttled atomic.Int32
 }
 
-func (r *rig) BorrowDescriptor() bool { return r.free.Load() > 0 && r.free.Add(-1) >= 0 }
-func (r *rig) ReturnDescriptor()      { r.free.Add(1) }
+func (r *rig) BorrowDescriptor(spare int) bool {
+	return int(r.free.Load()) > spare && r.free.Add(-1) >= 0
+}
+
+func (r *rig) ReturnDescriptor() { r.free.Add(1) }
 
 func (r *rig) ServeHTTP(_ http.ResponseWriter, req *http.Request) {
 	if req.URL.Path != "/poll" {
@@ -64,7 +67,10 @@ type clients struct {
 	open  atomic.Int32
 }
 
-func (r *rig) connect(n int) *clients {
+func (r *rig) connect(n int) *clients { return r.open(n, "") }
+func (r *rig) poll(n int) *clients    { return r.open(n, "GET /poll HTTP/1.1\r\nHost: node\r\n\r\n") }
+
+func (r *rig) open(n int, request string) *clients {
 	c := new(clients)
 	for range n {
 		near, far := net.Pipe()
@@ -73,6 +79,9 @@ func (r *rig) connect(n int) *clients {
 		c.open.Add(1)
 		go func() {
 			defer c.open.Add(-1)
+			if request != "" {
+				io.WriteString(near, request)
+			}
 			io.Copy(io.Discard, near)
 		}()
 		synctest.Wait()
@@ -106,31 +115,29 @@ func TestANewHTTPConnectionDisplacesTheLeastRecentlyUsed(t *testing.T) {
 }
 
 func TestPollsAndOtherConnectionsDoNotDisplaceEachOther(t *testing.T) {
-	inRig(t, 1000+DefaultConnections, 5000, func(r *rig) {
+	inRig(t, 2000+DefaultConnections, 5000, func(r *rig) {
+		polls := r.poll(2000)
 		console := r.connect(2).get("/console")
-		polls := r.connect(1000).get("/poll")
 		r.connect(300).get("/denied")
 		r.connect(10).get("/poll")
 		r.want("throttled", r.throttled.Load(), 10)
 		r.want("console", console.open.Load(), 2)
 		r.want("later console", r.connect(10).get("/console").open.Load(), 2)
-		r.want("parked", r.parked.Load(), 1000)
+		r.want("parked", r.parked.Load(), 2000)
 
 		close(r.release)
 		r.connect(300).get("/denied")
-		r.want("idle", polls.open.Load(), 1000)
+		r.want("idle", polls.open.Load(), 2000)
 		r.connect(10).get("/poll")
-		r.want("idle after further polls", polls.open.Load(), 990)
+		r.want("idle after further polls", polls.open.Load(), 1990)
 	})
 }
 
 func TestPollsNeedDescriptorsButProbesDoNot(t *testing.T) {
 	inRig(t, 1000, 3, func(r *rig) {
-		silent := r.connect(3)
 		for range 4 {
 			r.connect(1).get("/poll")
 		}
-		r.want("silent", silent.open.Load(), 0)
 		r.want("parked", r.parked.Load(), 3)
 		r.want("throttled", r.throttled.Load(), 1)
 		r.want("probe", r.connect(1).get("/console").open.Load(), 1)
@@ -139,19 +146,42 @@ func TestPollsNeedDescriptorsButProbesDoNot(t *testing.T) {
 
 func TestLargeHeadersDoNotEnterTheGatewaysBudget(t *testing.T) {
 	inRig(t, 1000, 1000, func(r *rig) {
+		r.poll(1)
 		r.connect(10).get("/poll?" + strings.Repeat("x", maxGatewayHeaderBytes))
-		r.want("parked", r.parked.Load(), 2)
+		r.want("parked", r.parked.Load(), 1+2)
 	})
 }
 
 func TestAServerThatStopsWaitsForTheGatewaysResponses(t *testing.T) {
 	inRig(t, 1000, 1000, func(r *rig) {
-		polls := r.connect(3).get("/poll")
+		polls := r.poll(3)
 		r.stop()
 		synctest.Wait()
 		r.want("before the responses", polls.open.Load(), 3)
 		close(r.release)
 		synctest.Wait()
 		r.want("after them", polls.open.Load(), 0)
+	})
+}
+
+func TestAnUnusedGatewayTakesNothing(t *testing.T) {
+	inRig(t, 20_000, 20_000, func(r *rig) {
+		r.want("open", r.connect(10).get("/denied").open.Load(), 2)
+		r.want("free", r.free.Load(), 20_000)
+	})
+}
+
+func TestClientsWithoutAKeyGetFewDescriptorsAndNotTheLast(t *testing.T) {
+	inRig(t, 20_000, 20_000, func(r *rig) {
+		r.poll(1)
+		began := time.Now()
+		strangers := r.connect(maxUnproven + 100).get("/denied")
+		r.want("open", strangers.open.Load(), maxUnproven)
+		r.want("pauses", int32(time.Since(began)/acceptPause), pausesEarned)
+
+		defer r.free.Add(r.free.Swap(0)) // Kafka clients take all the others
+		strangers.get("/denied")
+		r.connect(10)
+		r.want("given back", r.free.Load(), maxUnproven)
 	})
 }

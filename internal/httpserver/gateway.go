@@ -16,13 +16,19 @@ type Gateway struct {
 
 // Descriptors lends a Gateway one descriptor for each connection. Its methods do not block.
 type Descriptors interface {
-	BorrowDescriptor() bool
+	BorrowDescriptor(spare int) bool // fails unless spare others stay free
 	ReturnDescriptor()
 }
 
 const (
 	// maxGatewayHeaderBytes keeps the gateway's many connections small. One with a larger header counts as general.
 	maxGatewayHeaderBytes = 8 << 10
+	// maxUnproven connections with such headers take about as much memory as DefaultConnections with the largest.
+	maxUnproven = 1024
+	// Each connection that authenticates earns the listener pausesEarned pauses, of which it can save maxPauses.
+	acceptPause  = time.Millisecond
+	pausesEarned = 4
+	maxPauses    = 500
 	// drainTime is how long a server that stops lets the gateway finish its responses.
 	drainTime = time.Second
 )
@@ -50,13 +56,40 @@ func (l *connections) reserve(c *conn) bool {
 	case l.busy.Len()+l.idle.Len() >= g.reservable() && !l.displace(&l.idle):
 		return false
 	case c.list == &l.general:
-		for !l.borrow() {
+		for !l.borrow(0) {
 			if !l.displace(&l.idle) && !l.displace(&l.unproven) {
 				return false
 			}
 		}
 	}
+	if c.list == &l.general || c.list == &l.unproven {
+		l.maxUnproven, l.pauses = min(maxUnproven, g.Connections/8), min(l.pauses+pausesEarned, maxPauses)
+	}
 	l.move(c, &l.busy)
+	return true
+}
+
+// placeUnproven finds a list for a connection that is in none. Anyone can open such connections, so they get few
+// descriptors, and never the lender's last ones. The caller holds mu.
+func (l *connections) placeUnproven(c *conn) {
+	borrow := func() bool { return l.unproven.Len() < l.maxUnproven && l.borrow(l.maxUnproven) }
+	// A probe must get as much time to send its request among the unproven connections as in general.
+	if borrow() || l.unproven.Len() >= DefaultConnections && l.displace(&l.unproven) && borrow() {
+		l.move(c, &l.unproven)
+	} else {
+		l.move(c, &l.general)
+	}
+}
+
+// takePause reports whether the listener should pause, so that workers that connect all at once wait in its backlog
+// and do not displace each other. Clients without a key earn no pauses, with which they could delay probes.
+func (l *connections) takePause() bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.pauses == 0 || l.unproven.Len() < l.maxUnproven {
+		return false
+	}
+	l.pauses--
 	return true
 }
 
@@ -66,9 +99,9 @@ func (g *Gateway) reservable() int { return g.Connections - min(DefaultConnectio
 func (l *connections) inGateway(in *list.List) bool { return in != nil && in != &l.general }
 
 // borrow takes a descriptor if the gateway has room for another connection. The caller holds mu.
-func (l *connections) borrow() bool {
+func (l *connections) borrow(spare int) bool {
 	g := l.gateway.Load()
-	return g != nil && l.unproven.Len()+l.busy.Len()+l.idle.Len() < g.Connections && g.Descriptors.BorrowDescriptor()
+	return l.unproven.Len()+l.busy.Len()+l.idle.Len() < g.Connections && g.Descriptors.BorrowDescriptor(spare)
 }
 
 // drain waits up to drainTime for the gateway's authenticated requests.

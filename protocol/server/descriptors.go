@@ -4,11 +4,11 @@ import "errors"
 
 var errNoDescriptors = errors.New("too many Kafka and SQS connections for the limit of open files")
 
-// BorrowDescriptor takes one of Limits.Descriptors for a connection of another server, if one is free.
-func (s *Server) BorrowDescriptor() bool {
+// BorrowDescriptor takes one of Limits.Descriptors for a connection of another server, if spare others stay free.
+func (s *Server) BorrowDescriptor(spare int) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.conns.outOfDescriptors() {
+	if s.conns.outOfDescriptors(spare) {
 		return false
 	}
 	s.conns.lent++
@@ -22,6 +22,6 @@ func (s *Server) ReturnDescriptor() {
 	s.conns.lent--
 }
 
-func (cs *connections) outOfDescriptors() bool {
-	return cs.descriptors > 0 && cs.clients+cs.lent >= cs.descriptors
+func (cs *connections) outOfDescriptors(spare int) bool {
+	return cs.descriptors > 0 && cs.clients+cs.lent+spare >= cs.descriptors
 }

@@ -15,7 +15,10 @@ func TestClientsAndBorrowersShareTheDescriptors(t *testing.T) {
 		}
 	}
 	connect(nil)
-	if first, second := s.BorrowDescriptor(), s.BorrowDescriptor(); !first || second {
+	if s.BorrowDescriptor(1) {
+		t.Fatal("the spare descriptor was lent")
+	}
+	if first, second := s.BorrowDescriptor(0), s.BorrowDescriptor(0); !first || second {
 		t.Fatalf("with one descriptor free, borrowing gives %v and %v", first, second)
 	}
 	connect(errNoDescriptors)

@@ -40,7 +40,7 @@ func (cs *connections) add(c *Conn) (evicted *Conn, err error) {
 		evicted, err = cs.prove(c, errTooEarly)
 	case cs.clients >= cs.max:
 		evicted, err = cs.prove(c, errTooManyConnections)
-	case cs.outOfDescriptors():
+	case cs.outOfDescriptors(0):
 		evicted, err = cs.prove(c, errNoDescriptors)
 	case cs.perIP[c.ip] >= cs.limitFor(c.ip):
 		evicted, err = cs.prove(c, errTooManyConnectionsPerIP)
