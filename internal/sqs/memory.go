@@ -5,6 +5,8 @@ import (
 	"context"
 	"io"
 	"net/http"
+	"sync/atomic"
+	"time"
 
 	"golang.org/x/sync/semaphore"
 
@@ -20,6 +22,10 @@ const (
 	copies = 3
 	// maxValues is several times what the largest valid request has. Decoded, a value takes up to 50 times its bytes.
 	maxValues = 4096
+	// How long a client may take over a large body while others lack memory. A response gets longer, because its
+	// messages stay hidden if it is cut off.
+	uploadTime   = 3 * time.Second
+	downloadTime = 10 * time.Second
 )
 
 var (
@@ -35,19 +41,51 @@ var (
 type memory struct {
 	limit int64
 	used  *semaphore.Weighted
+
+	waiting, refused atomic.Int64 // calls of acquire now, and of tryAcquire so far
 }
 
-func newMemory(limit int64) *memory { return &memory{limit, semaphore.NewWeighted(limit)} }
+func newMemory(limit int64) *memory {
+	return &memory{limit: limit, used: semaphore.NewWeighted(limit)}
+}
 
 // cost never exceeds the limit, so that a message of any size can pass alone.
 func (m *memory) cost(size int) int64 { return min(int64(size)*copies, m.limit) }
 
 func (m *memory) acquire(ctx context.Context, size int) bool {
-	return size <= freeBytes || m.used.Acquire(ctx, m.cost(size)) == nil
+	if m.tryAcquire(size) {
+		return true
+	}
+	m.waiting.Add(1)
+	defer m.waiting.Add(-1)
+	return m.used.Acquire(ctx, m.cost(size)) == nil
 }
 
 func (m *memory) tryAcquire(size int) bool {
-	return size <= freeBytes || m.used.TryAcquire(m.cost(size))
+	if size <= freeBytes || m.used.TryAcquire(m.cost(size)) {
+		return true
+	}
+	m.refused.Add(1)
+	return false
+}
+
+// watchTransfer interrupts a transfer that has held memory for a whole period in which others lacked it.
+func (m *memory) watchTransfer(period time.Duration, setDeadline func(time.Time) error) (stop func()) {
+	done := make(chan struct{}) // unbuffered, so that no deadline is set after stop
+	go func() {
+		for {
+			refused := m.refused.Load()
+			select {
+			case <-done:
+				return
+			case <-time.After(period):
+			}
+			if m.waiting.Load() > 0 || m.refused.Load() > refused {
+				_ = setDeadline(time.Now()) // fails only if the client has gone
+			}
+		}
+	}()
+	return func() { done <- struct{}{} }
 }
 
 func (m *memory) release(size int) {
@@ -60,6 +98,7 @@ func (m *memory) release(size int) {
 type requestBody struct {
 	memory  *memory
 	request *http.Request
+	writer  http.ResponseWriter
 	poll    bool // it may wait for long, so it gets nothing of the budget
 	held    int
 	data    []byte
@@ -87,6 +126,7 @@ func (b *requestBody) read(ctx context.Context) ([]byte, error) {
 			return nil, errNoMemory
 		}
 		b.held = int(size)
+		defer b.memory.watchTransfer(uploadTime, http.NewResponseController(b.writer).SetReadDeadline)()
 		buffer.Grow(max(0, int(b.request.ContentLength)-buffer.Len()) + bytes.MinRead)
 		_, err = buffer.ReadFrom(io.LimitReader(b.request.Body, maxRequestBytes-freeBytes))
 	}

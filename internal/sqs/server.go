@@ -91,9 +91,10 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	ctx, cancel := context.WithTimeout(r.Context(), actionTimeout)
 	defer cancel()
-	response, err := s.answer(ctx, name, r)
-	if large, ok := response.(interface{ release() }); ok && err == nil {
+	response, err := s.answer(ctx, name, w, r)
+	if large, ok := response.(*receiveResponse); ok && err == nil && large.held > freeBytes {
 		defer large.release()
+		defer s.responses.watchTransfer(downloadTime, http.NewResponseController(w).SetWriteDeadline)()
 	}
 	switch {
 	case err == nil:
@@ -108,8 +109,8 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-func (s *Server) answer(ctx context.Context, action string, r *http.Request) (any, error) {
-	body := requestBody{memory: s.requests, request: r, poll: action == "ReceiveMessage"}
+func (s *Server) answer(ctx context.Context, action string, w http.ResponseWriter, r *http.Request) (any, error) {
+	body := requestBody{memory: s.requests, request: r, writer: w, poll: action == "ReceiveMessage"}
 	defer body.release()
 	admit := func() (audit.Client, error) {
 		user, err := s.o.LogIn(r, func() ([]byte, error) { return body.read(ctx) })
