@@ -15,7 +15,7 @@ import (
 
 func (n *Node) openSQSReceiver() {
 	self, local := n.id, n.shares
-	peers := n.openRelay(peer.KeyLease, "sqs-receive", receive.Handler(local))
+	peers := n.openRelay(peer.KeyLease, "sqs-receive", receive.Handler(local), receive.Undo)
 	receiver := receive.New(receive.Options{
 		Logger: n.Logger,
 		Leader: func(broker protocol.BrokerID) lease.Leader {

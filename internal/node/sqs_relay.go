@@ -8,10 +8,12 @@ import (
 )
 
 // openRelay opens both ends of a peer key of the SQS API. It must run before openHandlers.
-func (n *Node) openRelay(key int16, purpose string, handle relay.Handler) *relay.Relay {
+func (n *Node) openRelay(
+	key int16, purpose string, handle relay.Handler, undo func(request, response []byte) []byte,
+) *relay.Relay {
 	pool, metadata := n.openPool(purpose, n.self.BrokerConnection()), n.metadata
 	r := relay.New(relay.Options{
-		Key: key, Handle: handle, Logger: n.Logger,
+		Key: key, Handle: handle, Undo: undo, Logger: n.Logger,
 		MetadataOffset: func() protocol.Offset { return metadata.Image().Offset() },
 		Connect: func(ctx context.Context, to protocol.BrokerID) (relay.Conn, error) {
 			return pool.ConnFor(ctx, to, key, 0)

@@ -100,10 +100,7 @@ func (q *queue) giveBack(records []lease.Record) {
 	if len(records) == 0 {
 		return
 	}
-	changes := make([]lease.Change, len(records))
-	for i, r := range records {
-		changes[i] = lease.Change{Receipt: r.Receipt, Action: lease.Return}
-	}
+	changes := returnsOf(records)
 	q.r.running.Go(func() {
 		ctx, cancel := context.WithTimeout(q.r.ctx, leaseTime)
 		defer cancel()
@@ -112,6 +109,14 @@ func (q *queue) giveBack(records []lease.Record) {
 				"queue", q.group, "error", err)
 		}
 	})
+}
+
+func returnsOf(records []lease.Record) []lease.Change {
+	changes := make([]lease.Change, len(records))
+	for i, r := range records {
+		changes[i] = lease.Change{Receipt: r.Receipt, Action: lease.Return}
+	}
+	return changes
 }
 
 // Purge implements api.Receiver. After an error, some partitions may have been purged.

@@ -11,7 +11,8 @@
 //   - the cost of a record does not grow with the number of parked polls;
 //   - no wake-up is lost: a parked poll implies a watcher for each leader, and AwaitReady reports a state.
 //
-// If the reply to a Lease is lost with its connection, its records come again when their leases end.
+// The records of a reply that cannot be sent, or that finds its caller gone, are given back (Undo). If a reply is lost
+// in transit, the leader cannot tell whether a consumer has its records, so they come again when their leases end.
 package receive
 
 import (

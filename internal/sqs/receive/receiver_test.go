@@ -230,3 +230,23 @@ func TestChangesAndPurgesFollowTheLeader(t *testing.T) {
 		r.wantReady(1, 0)
 	})
 }
+
+func TestUndoGivesBackTheRecordsOfAReply(t *testing.T) {
+	inRig(t, leaders{1}, func(r *rig) {
+		r.produce(0, 3)
+		d := demand(2)
+		d.Partitions = []protocol.TopicIDPartition{{ID: jobs.TopicID}}
+		handle, call := Handler(fakeLeader{r, 1}), request{method: methodLease, Demand: d}.encode()
+		for _, ready := range []int{1, 3} {
+			reply, err := handle(r.Context(), call)
+			if err != nil {
+				r.Fatal(err)
+			}
+			r.wantReady(0, ready)
+			call = Undo(call, reply)
+		}
+		if call != nil {
+			r.Error("giving back can be undone")
+		}
+	})
+}

@@ -74,3 +74,13 @@ func Handler(l lease.Leader) relay.Handler {
 		return resp.encode(), nil
 	}
 }
+
+// Undo is the relay's Undo for a Handler: it gives back the records of a response.
+func Undo(call, reply []byte) []byte {
+	records := readResponse(&kbin.Reader{Src: reply}).records
+	if len(records) == 0 {
+		return nil
+	}
+	group := readRequest(&kbin.Reader{Src: call}).Group
+	return request{methodChange, lease.Demand{Group: group}, returnsOf(records)}.encode()
+}

@@ -54,19 +54,23 @@ func (r *Relay) Call(ctx context.Context, to protocol.BrokerID, request []byte) 
 		return nil, failure(ErrNotSent, to, err)
 	}
 	id, call := r.register(to)
-	defer r.unregister(id)
 	deadline, _ := ctx.Deadline()
 	timeout, replies := time.Until(deadline), r.repliesFrom(to)
 	m := message{kind: kindCall, number: id.number, metadata: r.o.MetadataOffset(), timeout: timeout, payload: request}
 	if err := r.send(ctx, conn, m); err != nil {
+		r.unregister(id)
 		return nil, failure(ErrNotSent, to, err)
 	}
 	select {
 	case <-call.done:
-		return call.result()
 	case <-conn.Done():
-		return nil, failure(ErrNoReply, to, errClosed)
 	case <-ctx.Done():
+	}
+	if !r.unregister(id) {
+		return call.result()
+	}
+	if ctx.Err() == nil {
+		return nil, failure(ErrNoReply, to, errClosed)
 	}
 	if errors.Is(ctx.Err(), context.Canceled) {
 		// This fails if the connection's queue is full. The handler then ends at its deadline.
@@ -91,10 +95,13 @@ func (r *Relay) register(to protocol.BrokerID) (callID, *outgoing) {
 	return id, call
 }
 
-func (r *Relay) unregister(id callID) {
+// unregister reports whether the call was still without its reply.
+func (r *Relay) unregister(id callID) bool {
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	_, waiting := r.outgoing[id]
 	delete(r.outgoing, id)
+	return waiting
 }
 
 func (r *Relay) repliesFrom(broker protocol.BrokerID) int64 {
@@ -108,6 +115,10 @@ func (r *Relay) collect(id callID, m message) {
 	r.received[id.broker]++
 	call := r.outgoing[id]
 	if call == nil {
+		if len(m.undo) > 0 && r.ctx.Err() == nil {
+			callee := func(ctx context.Context, request []byte) ([]byte, error) { return r.Call(ctx, id.broker, request) }
+			r.running.Go(func() { r.undo(r.ctx, callee, m.undo) })
+		}
 		return
 	}
 	call.parts, call.err = append(call.parts, m.payload), m.err

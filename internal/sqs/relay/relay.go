@@ -29,13 +29,16 @@ type Conn interface {
 	End(cause error)
 }
 
-// Options configure a Relay. All are required.
+// Options configure a Relay. All but Undo are required.
 type Options struct {
 	Key            int16
 	Connect        func(context.Context, protocol.BrokerID) (Conn, error)
 	MetadataOffset func() protocol.Offset
 	Handle         Handler
 	Logger         *slog.Logger
+	// Undo returns the request that takes back a call, or nil. Handle gets that request at most once, and only if
+	// the response is known to have reached no caller.
+	Undo func(request, response []byte) []byte
 }
 
 // Relay is one broker's end of the calls of one peer key. It has goroutines only while it serves calls.

@@ -23,6 +23,7 @@ type broker struct {
 	other    *broker
 	metadata atomic.Int64
 	waiting  atomic.Int32
+	undone   atomic.Int32
 	ended    chan struct{}
 }
 
@@ -50,6 +51,10 @@ func (b *broker) handle(ctx context.Context, request []byte) ([]byte, error) {
 		b.waiting.Add(1)
 		defer b.waiting.Add(-1)
 		<-ctx.Done()
+	case "slow":
+		time.Sleep(2 * time.Second)
+	case "undo slow":
+		b.undone.Add(1)
 	case "fail":
 		return nil, protocol.Errorf(kerr.PolicyViolation, "not today")
 	}
@@ -63,6 +68,12 @@ func withBrokers(t *testing.T, test func(t *testing.T, a, b *broker)) {
 			b.other, b.ended = both[1-i], make(chan struct{})
 			b.Relay = New(Options{
 				Connect: b.connect, Handle: b.handle, Logger: slog.New(slog.DiscardHandler),
+				Undo: func(request, _ []byte) []byte {
+					if string(request) != "slow" {
+						return nil
+					}
+					return []byte("undo slow")
+				},
 				MetadataOffset: func() protocol.Offset { return protocol.Offset(b.metadata.Load()) },
 			})
 			defer b.Close()
@@ -139,5 +150,28 @@ func TestMalformedMessagesAreRefused(t *testing.T) {
 		if _, err := readMessage(body); !errors.Is(err, errMalformed) {
 			t.Errorf("%x: %v", body, err)
 		}
+	}
+}
+
+func TestACallIsUndoneOnceIfItsReplyReachesNoCaller(t *testing.T) {
+	for name, c := range map[string]struct {
+		event func(a, b *broker, cancel func())
+		want  int32
+	}{
+		"the reply arrives":   {func(_, _ *broker, _ func()) {}, 0},
+		"the caller gives up": {func(_, _ *broker, cancel func()) { cancel() }, 1},
+		"the connection ends": {func(a, _ *broker, _ func()) { a.End(nil) }, 1},
+		"the callee stops":    {func(_, b *broker, _ func()) { b.Close() }, 1},
+	} {
+		withBrokers(t, func(t *testing.T, a, b *broker) {
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			time.AfterFunc(time.Second, func() { c.event(a, b, cancel) })
+			_, err := a.Call(ctx, b.id, []byte("slow"))
+			time.Sleep(time.Minute)
+			if got := b.undone.Load(); got != c.want || (err == nil) != (got == 0) {
+				t.Errorf("%s: undone %d times, error %v", name, got, err)
+			}
+		})
 	}
 }

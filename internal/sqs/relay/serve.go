@@ -13,6 +13,8 @@ const (
 	partBytes = 512 << 10
 	// maxMetadataPause is the last of the doubling pauses with which a call waits for the caller's metadata.
 	maxMetadataPause = 512 * time.Millisecond
+	// undoTime bounds the taking back of a call, for which Close may have to wait.
+	undoTime = 3 * time.Second
 )
 
 var errBehind = errors.New("its metadata is out of date")
@@ -31,8 +33,12 @@ func (r *Relay) start(id callID, call message) error {
 			reply.kind = kindReply
 			reply.payload, reply.err = r.o.Handle(ctx, call.payload)
 		}
+		if reply.err == nil && r.o.Undo != nil {
+			reply.undo = r.o.Undo(call.payload, reply.payload)
+		}
 		if err := r.reply(ctx, id.broker, reply); err != nil {
 			r.o.Logger.Debug("cannot reply to a broker", "broker", id.broker, "key", r.o.Key, "error", err)
+			r.undo(context.WithoutCancel(ctx), r.o.Handle, reply.undo)
 		}
 		r.mu.Lock()
 		defer r.mu.Unlock()
@@ -56,10 +62,11 @@ func (r *Relay) awaitMetadata(ctx context.Context, offset protocol.Offset) (reac
 	return true
 }
 
-// reply sends all parts on one connection, so that the last cannot arrive without the others.
+// reply sends all parts on one connection, so that the last cannot arrive without the others. After an
+// error, the last has not been sent.
 func (r *Relay) reply(ctx context.Context, to protocol.BrokerID, m message) error {
 	if ctx.Err() != nil {
-		return nil // the caller has given up, or will see its connection end
+		return ctx.Err() // the caller has given up, or will see its connection end
 	}
 	conn, err := r.o.Connect(ctx, to)
 	if err != nil {
@@ -72,4 +79,16 @@ func (r *Relay) reply(ctx context.Context, to protocol.BrokerID, m message) erro
 		}
 	}
 	return r.send(ctx, conn, m)
+}
+
+// undo runs a request from Options.Undo, if there is one.
+func (r *Relay) undo(ctx context.Context, run Handler, request []byte) {
+	if len(request) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, undoTime)
+	defer cancel()
+	if _, err := run(ctx, request); err != nil {
+		r.o.Logger.Info("cannot take back a call whose reply was lost", "key", r.o.Key, "error", err)
+	}
 }

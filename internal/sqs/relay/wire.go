@@ -28,26 +28,27 @@ type message struct {
 	metadata protocol.Offset // of a call
 	timeout  time.Duration   // of a call
 	err      error
+	undo     []byte // of a reply; see Options.Undo
 	payload  []byte
 }
 
-const headerBytes = 1 + 8 + 8 + 8 + 2
+const headerBytes = 1 + 8 + 8 + 8 + 2 + 1
 
 var errMalformed = errors.New("malformed relay message")
 
 func (m message) encode() []byte {
-	b := kbin.AppendInt8(make([]byte, 0, headerBytes+len(m.payload)), m.kind)
+	b := kbin.AppendInt8(make([]byte, 0, headerBytes+len(m.undo)+len(m.payload)), m.kind)
 	b = kbin.AppendInt64(b, m.number)
 	b = kbin.AppendInt64(b, int64(m.metadata))
 	b = kbin.AppendInt64(b, int64(m.timeout))
-	return append(AppendError(b, m.err), m.payload...)
+	return append(kbin.AppendCompactBytes(AppendError(b, m.err), m.undo), m.payload...)
 }
 
 func readMessage(body []byte) (message, error) {
 	r := &kbin.Reader{Src: body}
 	m := message{
 		kind: r.Int8(), number: r.Int64(), metadata: protocol.Offset(r.Int64()), timeout: time.Duration(r.Int64()),
-		err: ReadError(r),
+		err: ReadError(r), undo: bytes.Clone(r.CompactBytes()),
 	}
 	if !r.Ok() || m.kind < kindCall || m.kind > kindRefusal {
 		return message{}, errMalformed
