@@ -16,6 +16,7 @@ const (
 	byRank
 	byDue
 	byExpiry
+	byTurn // its sequence breaks ties instead
 )
 
 // ranksBefore reports whether a is delivered before b.
@@ -70,7 +71,9 @@ func (h *heap) top() *node {
 
 func (h *heap) push(n *node) {
 	it := h.itemOf(&n.record)
-	it.node = n
+	if it.node = n; h.order == byTurn {
+		it.key, it.offset = n.turn.rank, n.turn.sequence
+	}
 	h.items = append(h.items, it)
 	h.settle(it, len(h.items)-1)
 }

@@ -19,7 +19,7 @@ const maxShortfallMs = 250
 // Leasable reports whether Reserve is worth trying.
 func (m *Machine) Leasable() bool {
 	s := m.scheduler
-	return s != nil && m.spareLeases() > 0 && s.candidate(s.bestColdRank()) != nil
+	return s != nil && m.spareLeases() > 0 && s.leaseCandidate(s.bestColdRank()) != nil
 }
 
 func (m *Machine) spareLeases() int {
@@ -51,35 +51,22 @@ func (m *Machine) Reserve(now int64, d lease.Demand, atLeastOne bool) (records [
 	}
 	s.beginPick()
 	coldRank := s.bestColdRank()
-	for n := s.leaseCandidate(coldRank, d.KeyRuns); n != nil && len(records) < min(d.MaxRecords, spare); {
+	for n := s.leaseCandidate(coldRank); n != nil && len(records) < min(d.MaxRecords, spare); {
 		if n.due > now { // the clock has stepped back
 			s.place(n)
-			n = s.leaseCandidate(coldRank, d.KeyRuns)
+			n = s.leaseCandidate(coldRank)
 			continue
 		}
 		if d.MaxBytes -= int(n.size); d.MaxBytes < 0 && !atLeastOne {
 			break
 		}
-		if n.class != follower {
-			s.retryWaited = n.class == ready && s.retries.len() > 0
-		}
 		records, atLeastOne = append(records, m.reserve(n, &d)), false
 		if n = n.next; !d.KeyRuns || n == nil || n.due > now || !m.spans.at(n.offset).idle() {
-			n = s.leaseCandidate(coldRank, d.KeyRuns)
+			n = s.leaseCandidate(coldRank)
 		}
 	}
 	s.endPick(len(records))
 	return records, nil
-}
-
-// leaseCandidate is candidate, except that with key runs each retry lets one waiting key go first. Otherwise a
-// key that keeps failing would be all that a single worker gets.
-func (s *scheduler) leaseCandidate(coldRank int64, keyRuns bool) *node {
-	n, waiting := s.candidate(coldRank), s.ready.best.top()
-	if keyRuns && !s.retryWaited && n != nil && waiting != nil && waiting.rank == n.rank && s.pinned() < s.pinnedLimit() {
-		return waiting
-	}
-	return n
 }
 
 func (m *Machine) reserve(n *node, d *lease.Demand) lease.Record {
@@ -94,6 +81,7 @@ func (m *Machine) reserve(n *node, d *lease.Demand) lease.Record {
 		s.firstLeasedMs = m.now
 	}
 	m.end = max(m.end, n.offset+1)
+	m.scheduler.takeTurn(n, s.count, d.KeyRuns)
 	m.scheduler.place(n)
 	return lease.Record{
 		Receipt:       lease.Receipt{Offset: n.offset, Incarnation: s.firstLeasedMs, DeliveryCount: s.count},

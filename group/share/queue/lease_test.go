@@ -12,7 +12,8 @@ import (
 func longHolds(s *Settings) { s.LongHolds = true }
 
 func (p *partition) lease(n int, d time.Duration) ([]lease.Record, error) {
-	got, err := p.Reserve(p.now, lease.Demand{MaxRecords: n, MaxBytes: 1 << 20, Duration: d, KeyRuns: true}, true)
+	demand := lease.Demand{MaxRecords: n, MaxBytes: 1 << 20, Duration: d, KeyRuns: p.settings.KeyOrder}
+	got, err := p.Reserve(p.now, demand, true)
 	p.StoreLeases(p.now, got)
 	p.work()
 	return p.HandOut(p.now, got, d), err

@@ -103,11 +103,14 @@ func (s *scheduler) choose(r Request) []protocol.Offset {
 	return offsets
 }
 
+func (s *scheduler) mayPick() bool {
+	return s.m.outbox.anchored() && s.scanned >= min(s.catchUpTo, s.m.logEnd)
+}
+
 // candidate returns the record to deliver next, or nil. With priority, it waits for the scanner
 // rather than pass over a better cold record, whose rank is coldRank.
 func (s *scheduler) candidate(coldRank int64) *node {
-	m := s.m
-	if !m.outbox.anchored() || s.scanned < min(s.catchUpTo, m.logEnd) {
+	if !s.mayPick() {
 		return nil
 	}
 	n := s.retries.top()

@@ -271,7 +271,7 @@ func (s *scheduler) take(e *Entry) bool {
 		return true
 	}
 	r := record{offset: e.Offset, due: m.settings.dueMs(e), expiry: m.settings.expiryMs(e), size: e.Size}
-	r.rank = m.settings.rank(e, r.due)
+	r.rank, r.priority = m.settings.rank(e, r.due), e.Priority
 	s.moveTo(e.Offset + 1) // if the record stays cold, it is not among those still to be read
 	if u := &s.cold.unread; s.source == fromPage && r.due > m.now {
 		u.timed = max(0, u.timed-1)

@@ -12,11 +12,12 @@ const budgetCheckMs = 1000
 
 // record is an Entry with the group's settings applied.
 type record struct {
-	offset protocol.Offset
-	due    int64 // the end of the delay or backoff
-	expiry int64
-	rank   int64
-	size   int32
+	offset   protocol.Offset
+	due      int64 // the end of the delay or backoff
+	expiry   int64
+	rank     int64
+	size     int32
+	priority uint8
 }
 
 // class says which of the scheduler's sets a node is in.
@@ -40,6 +41,8 @@ type node struct {
 	prev, next *node // of the same key
 	pos        [slots]int32
 	class      class
+	yields     bool // as a retry, it lets one first delivery be leased before it
+	turn       turn
 }
 
 // scheduler decides which records are delivered next, for a group with queue features. All of its
@@ -56,6 +59,9 @@ type scheduler struct {
 	busy              int
 	expiries          heap
 
+	turns    heap  // the retries again, in the order of their next leases
+	sequence int64 // of the latest turn
+
 	keys keyTable
 	cold coldPages
 	scanner
@@ -64,7 +70,6 @@ type scheduler struct {
 	// until the scanner has reached it, because an urgent record may be the last in the log.
 	catchUpTo     protocol.Offset
 	budgetCheckAt int64
-	retryWaited   bool // the latest lease of a key was a first delivery, although a retry was ready
 }
 
 func newScheduler(m *Machine) *scheduler {
@@ -74,6 +79,7 @@ func newScheduler(m *Machine) *scheduler {
 		ready:         newPool(byRank),
 		timed:         newPool(byDue),
 		retries:       heap{slot: bestSlot, order: byRank},
+		turns:         heap{slot: worstSlot, order: byTurn},
 		backoffs:      heap{slot: bestSlot, order: byDue},
 		expiries:      heap{slot: expirySlot, order: byExpiry},
 		keys:          keyTable{byHash: map[uint64]*key{}, followers: heap{slot: worstSlot, order: byOffset, reversed: true}},
@@ -119,7 +125,7 @@ func (s *scheduler) setLimit(limit int) {
 		s.nodes, s.keys.byHash = maps.Collect(maps.All(s.nodes)), maps.Collect(maps.All(s.keys.byHash))
 		for _, h := range []*heap{
 			&s.ready.best, &s.ready.worst, &s.timed.best, &s.timed.worst,
-			&s.retries, &s.backoffs, &s.expiries, &s.keys.followers,
+			&s.retries, &s.turns, &s.backoffs, &s.expiries, &s.keys.followers,
 		} {
 			h.items = append([]item(nil), h.items...)
 		}
@@ -158,7 +164,11 @@ func (s *scheduler) place(n *node) {
 		s.backoffs.push(n)
 	default:
 		n.class = retry
+		if n.turn.sequence == 0 {
+			n.turn = s.nextTurn(n.rank)
+		}
 		s.retries.push(n)
+		s.turns.push(n)
 	}
 }
 
@@ -172,6 +182,7 @@ func (s *scheduler) unplace(n *node) {
 		s.keys.followers.remove(n)
 	case retry:
 		s.retries.remove(n)
+		s.turns.remove(n)
 	case backoff:
 		s.backoffs.remove(n)
 	case busy:
