@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/sqs/api"
@@ -56,18 +57,36 @@ func TestSQSDeduplicationSurvivesLeaderChangesAndTiering(t *testing.T) {
 	})
 }
 
+func TestSQSPurgeEndsDeduplicationIDsAtEveryNode(t *testing.T) {
+	withDirectory(t, 3, func(d directoryTest) {
+		d.network.SetLatency(time.Millisecond)
+		d.create("q.fifo", `"FifoQueue":"true"`, "ok ")
+		same := []api.Outgoing{{Key: []byte("g"), Headers: []kmsg.Header{{Key: api.DeduplicationHeader, Value: []byte("a")}}}}
+		for purges := range protocol.Offset(3) {
+			for i, n := range d.nodes {
+				got := n.sqs.sender.Send(d.deadline(), audit.Client{}, d.at(i).queue("q.fifo"), same)[0]
+				if got != (api.Sent{Offset: purges}) {
+					d.Errorf("node %d after %d purges: %+v", i, purges, got)
+				}
+			}
+			d.check(d.node.sqs.directory.Forget(d.deadline(), d.caller(""), d.queue("q.fifo")))
+		}
+	})
+}
+
 func TestSQSSendFollowsTheRulesOfProduce(t *testing.T) {
 	inStorageCluster(t, func(c storageTestCluster) {
 		n, q := c.start(0, ""), tieredQueue{storageTestCluster: c}
-		cl := q.connect()
+		cl, err := kgo.NewClient(kgo.SeedBrokers(lagHost(0)+":9092"), kgo.Dialer(c.network.Dial))
+		q.check(err)
 		defer cl.Close()
 		for name, configs := range map[string]map[string]*string{
-			"small": {"max.message.bytes": new("300")}, "checked": {config.ValueValidation: new("id")},
+			"small": {"max.message.bytes": new("350")}, "checked": {config.ValueValidation: new("id")},
 		} {
 			_, err := kadm.NewClient(cl).CreateTopic(c.Context(), 1, 1, configs, name)
 			q.check(err)
 		}
-		_, err := kadm.NewClient(cl).FetchOffsets(c.Context(), "g") // creates the internal topic
+		_, err = kadm.NewClient(cl).FetchOffsets(c.Context(), "g") // creates the internal topic
 		q.check(err)
 		expect := func(sent []api.Sent, want ...error) {
 			c.Helper()

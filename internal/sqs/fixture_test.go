@@ -52,7 +52,7 @@ func (f *fixture) Actions() map[string]api.Action                            { r
 func (f *fixture) Purge(context.Context, *api.Queue) error                   { return f.failure }
 func (f *fixture) EnableDelays(context.Context, *api.Call, *api.Queue) error { return errNoDelays }
 
-func (f *fixture) Forget(context.Context, *api.Queue) error {
+func (f *fixture) Forget(context.Context, *api.Call, *api.Queue) error {
 	f.forgets++
 	return nil
 }

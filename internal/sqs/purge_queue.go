@@ -18,7 +18,7 @@ func (s *Server) purgeQueue(ctx context.Context, c *api.Call, r *purgeRequest) (
 		return nil, err
 	}
 	if err = s.o.Receiver.Purge(ctx, q); err == nil {
-		err = s.o.Sender.Forget(ctx, q)
+		err = s.o.Directory.Forget(ctx, c, q)
 	}
 	failure := ""
 	if err != nil {

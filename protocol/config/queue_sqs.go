@@ -11,6 +11,8 @@ var sqsGroupRows = []groupRow{
 		"When the SQS API created the queue, which consumes the topic of its own name. Unix milliseconds."),
 	extension("ottla.sqs.modified.ms", Long, "0", atLeast(0),
 		"When the SQS API last set the queue's attributes. Unix milliseconds."),
+	extension("ottla.sqs.purged.ms", Long, "0", atLeast(0),
+		"When the SQS API last purged the FIFO queue. A change ends its deduplication ids. Unix milliseconds."),
 	extension("ottla.sqs.visibility.timeout.ms", Int, "-1", between(-1, maxQueueLockMs),
 		"A VisibilityTimeout below the shortest record lock, or -1. It applies unless the group sets "+
 			lockDurationName+". Milliseconds."),

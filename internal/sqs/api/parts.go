@@ -17,6 +17,8 @@ type Directory interface {
 	Find(ctx context.Context, name string) (*Queue, error)
 	// EnableDelays lets the records of a queue set their own delay, if the caller may decide that.
 	EnableDelays(ctx context.Context, c *Call, q *Queue) error
+	// Forget durably ends the deduplication ids of a queue that has been purged, if it is a FIFO queue.
+	Forget(ctx context.Context, c *Call, q *Queue) error
 	// Actions returns the actions on queues, by name. They check the ACLs themselves.
 	Actions() map[string]Action
 }
@@ -26,8 +28,6 @@ type Sender interface {
 	// Send returns the outcome of each message, when all are acknowledged as with acks=all or have failed. It
 	// follows changes of leader until ctx ends. Messages with one key keep their order.
 	Send(ctx context.Context, user audit.Client, q *Queue, messages []Outgoing) []Sent
-	// Forget makes the leaders drop the deduplication ids of a queue that has been purged, if it is a FIFO queue.
-	Forget(ctx context.Context, q *Queue) error
 }
 
 // Outgoing is a message as a record. Its headers include IDHeader, a UUID in lower case. A FIFO queue

@@ -30,6 +30,8 @@ type Queue struct {
 	ContentDeduplication bool
 	// DeduplicatePerGroup says that equal deduplication ids in two message groups are no duplicates.
 	DeduplicatePerGroup bool
+	// CreatedMs and PurgedMs are Unix times of a FIFO queue, or 0. Its deduplication ids end when either changes.
+	CreatedMs, PurgedMs int64
 }
 
 // The record headers that hold a message's own properties. All start with HeaderPrefix, and none is shown as a

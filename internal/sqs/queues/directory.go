@@ -9,7 +9,7 @@
 //
 //	directory.go, change.go   finding a queue; changing one as the caller
 //	queue.go, access.go       a queue's configs; who may see what
-//	create.go, delete.go, list.go, tags.go
+//	create.go, delete.go, list.go, tags.go, forget.go
 //	attributes*.go, depth.go  reading and setting attributes
 //	redrive.go, security.go   the attributes that are policies
 //	move*.go                  message move tasks: the actions, the stored progress, the worker

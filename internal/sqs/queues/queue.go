@@ -16,6 +16,7 @@ import (
 const (
 	createdConfig         = "ottla.sqs.created.ms"
 	modifiedConfig        = "ottla.sqs.modified.ms"
+	purgedConfig          = "ottla.sqs.purged.ms"
 	shortVisibilityConfig = "ottla.sqs.visibility.timeout.ms"
 	receiveWaitConfig     = "ottla.sqs.receive.wait.ms"
 	messageBytesConfig    = "ottla.sqs.max.message.bytes"
@@ -80,6 +81,7 @@ func newQueue(name string, t *image.Topic, group, topic config.Values) *queue {
 		q.VisibilityTimeout = time.Duration(ms) * time.Millisecond
 	}
 	if q.FIFO {
+		q.CreatedMs, q.PurgedMs = group.Int(createdConfig), group.Int(purgedConfig)
 		q.ContentDeduplication = group.Bool(byContentConfig)
 		q.DeduplicatePerGroup = group.String(scopeConfig) == perGroup || len(t.Partitions) > 1
 	}

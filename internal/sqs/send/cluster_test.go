@@ -140,6 +140,13 @@ func inGroup(group, deduplicationID string) api.Outgoing {
 
 func job(deduplicationID string) api.Outgoing { return inGroup("g", deduplicationID) }
 
+// stored returns the record that a send of job(deduplicationID) would leave.
+func (c *cluster) stored(deduplicationID string) api.Outgoing {
+	m := newMessage(job(deduplicationID))
+	m.setFingerprint(&c.queue)
+	return m.Outgoing
+}
+
 // expect sends messages. An outcome is an offset, "=" and the offset of an original, or the name of an error.
 func (c *cluster) expect(want string, messages ...api.Outgoing) {
 	c.Helper()

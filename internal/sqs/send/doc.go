@@ -10,7 +10,11 @@
 //
 // # Deduplication
 //
-// A partition's window (window.go) maps the deduplication ids of the last 5 minutes to the first message that
+// The sending node hashes a deduplication id with its scope into a fingerprint, which the record keeps as a header
+// (fingerprint.go). The scope includes the queue's name and the times of its creation and last purge, so no leader
+// takes a message for a duplicate of one that was purged, or sent to another queue.
+//
+// A partition's window (window.go) maps the fingerprints of the last 5 minutes to the first message that
 // had each, its original. The window is only a cache of the log, valid for one leadership:
 //
 //	window = the originals in [now - 5 minutes, log end offset)
@@ -19,8 +23,6 @@
 // an original may be uncommitted, and its duplicate waits for the same offset. The first send of a leadership
 // reads the window from the log (rebuild.go). While that fails, as on a corrupt batch, the partition takes no
 // message with a deduplication id. Records that retention or compaction has removed are lost to a new leader.
-//
-// A purge empties the window (forget.go). The log does not record that, so a new leader reads the ids back.
 //
 // All windows share one budget of ids (windows.go). When it is used up, new ids are throttled.
 package send

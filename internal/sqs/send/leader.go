@@ -44,14 +44,9 @@ func (s *Sender) write(ctx context.Context, r *request) {
 	switch {
 	case since == protocol.NoLeaderEpoch:
 		err = kerr.NotLeaderForPartition
-	case r.forget:
+	case slices.ContainsFunc(r.messages, (*message).deduplicated):
 		err = s.windows.with(ctx, r.to, func(w *window) error {
-			w.forget(since, r.perGroup)
-			return nil
-		})
-	case r.fifo && slices.ContainsFunc(r.messages, (*message).hasDeduplicationID):
-		err = s.windows.with(ctx, r.to, func(w *window) error {
-			if err := w.complete(ctx, l, since, r.perGroup); err != nil {
+			if err := w.complete(ctx, l, since); err != nil {
 				return err
 			}
 			appendValid(r.messages, func(some []*message) error { return w.appendNew(ctx, l, some) })
@@ -115,8 +110,7 @@ func (w *window) appendNew(ctx context.Context, l Log, messages []*message) erro
 	originals, duplicates := map[fingerprint]*message{}, map[*message]fingerprint{}
 	nowMs := time.Now().UnixMilli()
 	for _, m := range messages {
-		if id := m.header(api.DeduplicationHeader); id != nil {
-			f := w.fingerprint(m.Key, id)
+		if f, ok := parseFingerprint(m.header(fingerprintHeader)); ok {
 			if _, known := w.find(f, nowMs); known || originals[f] != nil {
 				duplicates[m] = f
 				continue

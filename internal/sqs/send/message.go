@@ -1,9 +1,6 @@
 package send
 
 import (
-	"crypto/sha256"
-	"encoding/binary"
-
 	"github.com/google/uuid"
 
 	"ottla/internal/sqs/api"
@@ -14,9 +11,6 @@ import (
 // request holds the messages of one call that go to one partition, in their order.
 type request struct {
 	to       protocol.TopicIDPartition
-	fifo     bool
-	perGroup bool // api.Queue.DeduplicatePerGroup
-	forget   bool // asks to empty the window; the one message only carries the outcome
 	messages []*message
 }
 
@@ -43,8 +37,6 @@ func (m *message) header(name string) []byte {
 	return nil
 }
 
-func (m *message) hasDeduplicationID() bool { return m.header(api.DeduplicationHeader) != nil }
-
 func sizeOf(messages []*message) (size int) {
 	for _, m := range messages {
 		size += len(m.Key) + len(m.Value)
@@ -66,15 +58,6 @@ func batchOf(messages []*message, timestampMs int64) []byte {
 		b.Add(timestampMs, m.Key, m.Value, headers...)
 	}
 	return b.Build(make([]byte, 0, b.Size()))
-}
-
-// fingerprint stands for a deduplication id in its scope.
-type fingerprint [16]byte
-
-func fingerprintOf(scope, deduplicationID []byte) fingerprint {
-	b := binary.AppendUvarint(make([]byte, 0, 272), uint64(len(scope)))
-	sum := sha256.Sum256(append(append(b, scope...), deduplicationID...))
-	return fingerprint(sum[:])
 }
 
 // messageID is the value of api.IDHeader. Zero stands for an id that is no UUID, and prints as "".

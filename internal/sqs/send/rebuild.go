@@ -30,15 +30,15 @@ type rebuild struct {
 	next, end protocol.Offset // next is -1 until the start is found
 }
 
-// complete makes the window valid for a leadership and a scope.
-func (w *window) complete(ctx context.Context, l Log, since protocol.LeaderEpoch, perGroup bool) error {
+// complete makes the window valid for a leadership.
+func (w *window) complete(ctx context.Context, l Log, since protocol.LeaderEpoch) error {
 	offsets := l.Offsets()
 	if offsets.Since != since {
 		return kerr.NotLeaderForPartition
 	}
-	if w.since != since || w.perGroup != perGroup {
+	if w.since != since {
 		w.dropBefore(math.MaxInt64)
-		w.since, w.perGroup = since, perGroup
+		w.since = since
 		w.rebuilding = &rebuild{beganMs: time.Now().UnixMilli(), next: protocol.NoOffset, end: offsets.LogEnd}
 	}
 	// No original is appended during a rebuild, so after 5 minutes the unread ones have all expired.
@@ -118,11 +118,11 @@ func (w *window) restoreBatch(b []byte) bool {
 }
 
 func (w *window) restore(r *batch.Record, nowMs int64) (fits bool) {
-	id, deduplicationID := originalIDs(r)
-	if deduplicationID == nil || r.Timestamp < nowMs-windowMs || r.Timestamp > nowMs+windowMs {
+	id, fingerprintText := originalIDs(r)
+	f, ok := parseFingerprint(fingerprintText)
+	if !ok || r.Timestamp < nowMs-windowMs || r.Timestamp > nowMs+windowMs {
 		return true
 	}
-	f := w.fingerprint(r.Key, deduplicationID)
 	// The previous leader's clock may have been ahead.
 	o := original{id: parseMessageID(id), offset: r.Offset, sentMs: min(r.Timestamp, nowMs)}
 	if fits = w.ids.take(1); fits {
@@ -132,16 +132,16 @@ func (w *window) restore(r *batch.Record, nowMs int64) (fits bool) {
 }
 
 // originalIDs returns the ids in a record's headers, unless the record is a copy that has inherited them.
-func originalIDs(r *batch.Record) (id, deduplicationID []byte) {
+func originalIDs(r *batch.Record) (id, fingerprintText []byte) {
 	for name, value := range r.Headers.All() {
 		switch string(name) {
 		case api.IDHeader:
 			id = value
-		case api.DeduplicationHeader:
-			deduplicationID = value
+		case fingerprintHeader:
+			fingerprintText = value
 		case queueheader.DeadLetterTopic, queueheader.RedriveGroup:
 			return nil, nil
 		}
 	}
-	return id, deduplicationID
+	return id, fingerprintText
 }

@@ -63,11 +63,12 @@ func (s *Sender) Send(ctx context.Context, _ audit.Client, q *api.Queue, outgoin
 	messages := make([]*message, len(outgoing))
 	for i, o := range outgoing {
 		messages[i] = newMessage(o)
+		messages[i].setFingerprint(q)
 	}
 	if t := s.o.Topic(q.TopicID); t == nil {
 		fail(messages, kerr.UnknownTopicID)
 	} else if len(messages) > 0 {
-		s.withinBudget(messages, func() { s.sendAll(ctx, split(q, len(t.Partitions), messages)) })
+		s.withinBudget(messages, func() { s.sendAll(ctx, split(q.TopicID, len(t.Partitions), messages)) })
 	}
 	sent := make([]api.Sent, len(messages))
 	for i, m := range messages {
@@ -101,15 +102,15 @@ func (s *Sender) withinBudget(messages []*message, send func()) {
 const unassigned = -1
 
 // split makes one request for each partition. Messages without a key stay together.
-func split(q *api.Queue, partitions int, messages []*message) (requests []*request) {
+func split(topic protocol.TopicID, partitions int, messages []*message) (requests []*request) {
 	for _, m := range messages {
-		to := protocol.TopicIDPartition{ID: q.TopicID, Partition: unassigned}
-		if m.Key != nil || q.FIFO && m.hasDeduplicationID() {
+		to := protocol.TopicIDPartition{ID: topic, Partition: unassigned}
+		if m.Key != nil || m.deduplicated() {
 			to.Partition = partitionOf(m.Key, partitions)
 		}
 		i := slices.IndexFunc(requests, func(r *request) bool { return r.to == to })
 		if i < 0 {
-			i, requests = len(requests), append(requests, &request{to: to, fifo: q.FIFO, perGroup: q.DeduplicatePerGroup})
+			i, requests = len(requests), append(requests, &request{to: to})
 		}
 		requests[i].messages = append(requests[i].messages, m)
 	}
@@ -138,7 +139,7 @@ func (s *Sender) send(ctx context.Context, r *request) {
 			r.to.Partition = anyPartition(t)
 		}
 		s.attempt(ctx, t, r)
-		if r.messages = slices.DeleteFunc(r.messages, r.isFinal); len(r.messages) == 0 {
+		if r.messages = slices.DeleteFunc(r.messages, (*message).isFinal); len(r.messages) == 0 {
 			return
 		}
 		select {
@@ -176,13 +177,13 @@ func (s *Sender) forward(ctx context.Context, leader protocol.BrokerID, r *reque
 }
 
 // isFinal reports whether another attempt is needless, hopeless, or might duplicate the message.
-func (r *request) isFinal(m *message) bool {
+func (m *message) isFinal() bool {
 	switch protocol.ErrorCode(m.Err) {
 	case kerr.NotLeaderForPartition.Code, kerr.LeaderNotAvailable.Code, kerr.FencedLeaderEpoch.Code,
 		kerr.UnknownLeaderEpoch.Code, kerr.UnknownTopicID.Code, kerr.UnknownTopicOrPartition.Code:
 		return false
 	case kerr.RequestTimedOut.Code:
-		return !r.fifo || !m.hasDeduplicationID()
+		return !m.deduplicated()
 	}
 	return !errors.Is(m.Err, relay.ErrNotSent)
 }

@@ -91,7 +91,7 @@ func TestBytesInFlightAreBounded(t *testing.T) {
 }
 
 func FuzzRequest(f *testing.F) {
-	f.Add((&request{fifo: true, messages: []*message{newMessage(job("")), newMessage(api.Outgoing{})}}).encode())
+	f.Add((&request{messages: []*message{newMessage(job("")), newMessage(api.Outgoing{})}}).encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		r, err := decodeRequest(b)
 		if err != nil {

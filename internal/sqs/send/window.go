@@ -33,16 +33,8 @@ type window struct {
 	lock        chan struct{} // guards the rest; a channel, so that a caller can give up
 	ids         *budget
 	since       protocol.LeaderEpoch // the first epoch of the leadership in which it is valid
-	perGroup    bool
 	generations []generation
 	rebuilding  *rebuild // nil once the window is complete
-}
-
-func (w *window) fingerprint(key, deduplicationID []byte) fingerprint {
-	if !w.perGroup {
-		key = nil
-	}
-	return fingerprintOf(key, deduplicationID)
 }
 
 func (w *window) find(f fingerprint, nowMs int64) (original, bool) {

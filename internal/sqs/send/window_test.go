@@ -29,9 +29,9 @@ func TestScopeOfDeduplication(t *testing.T) {
 		moved := api.Outgoing{Key: []byte("x")}
 		c.expect("0 =0 1 2", inGroup("x", "ab"), inGroup("y", "ab"), moved, moved)
 		c.queue.DeduplicatePerGroup = true
-		c.expect("=0 3 4", inGroup("x", "ab"), inGroup("y", "ab"), inGroup("xa", "b"))
+		c.expect("3 4 5 =3", inGroup("x", "ab"), inGroup("y", "ab"), inGroup("bx", "a"), inGroup("x", "ab"))
 		c.queue.FIFO = false
-		c.expect("5", inGroup("x", "ab"))
+		c.expect("6", inGroup("x", "ab"))
 	})
 }
 
@@ -70,11 +70,11 @@ func TestRebuildIgnoresCopiesAndForeignTimestamps(t *testing.T) {
 	inCluster(t, func(c *cluster) {
 		c.log.change(func() {
 			nowMs := time.Now().UnixMilli()
-			c.log.add(nowMs+time.Hour.Milliseconds(), job("future"))
-			c.log.add(nowMs+1000, job("skewed"))
-			c.log.add(1, job("ancient"))
-			c.log.add(nowMs, with(job("letter"), queueheader.DeadLetterTopic, "jobs"))
-			c.log.add(nowMs, with(job("redriven"), queueheader.RedriveGroup, "jobs"))
+			c.log.add(nowMs+time.Hour.Milliseconds(), c.stored("future"))
+			c.log.add(nowMs+1000, c.stored("skewed"))
+			c.log.add(1, c.stored("ancient"))
+			c.log.add(nowMs, with(c.stored("letter"), queueheader.DeadLetterTopic, "jobs"))
+			c.log.add(nowMs, with(c.stored("redriven"), queueheader.RedriveGroup, "jobs"))
 		})
 		c.expect("5 =1 6 7 8", job("future"), job("skewed"), job("ancient"), job("letter"), job("redriven"))
 	})
@@ -130,15 +130,15 @@ func TestIDsAreBoundedAndFreedWhenIdle(t *testing.T) {
 	})
 }
 
-func TestForgottenIDsAreNotReadBackWhenIdle(t *testing.T) {
-	inCluster(t, func(c *cluster) {
-		c.expect("0", job("a"))
-		if err := c.gateway.Forget(c.Context(), &c.queue); err != nil {
-			c.Fatal(err)
-		}
-		time.Sleep(api.DeduplicationWindow - time.Second)
-		c.expect("1 =1", job("a"), job("a"))
-		c.log.elect(2)
-		c.expect("=1", job("a"))
-	})
+func TestIDsEndWithTheirQueueOrItsPurge(t *testing.T) {
+	for _, next := range []api.Queue{{FIFO: true, Name: "other"}, {FIFO: true, CreatedMs: 1}, {FIFO: true, PurgedMs: 1}} {
+		inCluster(t, func(c *cluster) {
+			c.expect("0 1 2", job("a"), job("b"), job("c"))
+			moved := c.stored("c")
+			c.queue = next
+			c.expect("3", job("a"))
+			c.log.elect(4)
+			c.expect("=3 4 5", job("a"), job("b"), moved)
+		})
+	}
 }

@@ -16,8 +16,6 @@ var errMalformed = protocol.Errorf(kerr.UnknownServerError, "malformed SQS send 
 func (r *request) encode() []byte {
 	b := kbin.AppendUuid(make([]byte, 0, sizeOf(r.messages)+64*(1+len(r.messages))), r.to.ID)
 	b = kbin.AppendInt32(b, r.to.Partition)
-	b = kbin.AppendBool(kbin.AppendBool(b, r.fifo), r.perGroup)
-	b = kbin.AppendBool(b, r.forget)
 	for _, m := range r.messages {
 		b = kbin.AppendNullableBytes(kbin.AppendNullableBytes(b, m.Key), m.Value)
 		b = kbin.AppendArrayLen(b, len(m.Headers))
@@ -32,7 +30,6 @@ func (r *request) encode() []byte {
 func decodeRequest(b []byte) (*request, error) {
 	in := &kbin.Reader{Src: b}
 	r := &request{to: protocol.TopicIDPartition{ID: in.Uuid(), Partition: in.Int32()}}
-	r.fifo, r.perGroup, r.forget = in.Bool(), in.Bool(), in.Bool()
 	for len(in.Src) > 0 && in.Ok() {
 		m := newMessage(api.Outgoing{Key: in.NullableBytes(), Value: in.NullableBytes()})
 		for n := in.ArrayLen(); n > 0 && in.Ok(); n-- {
