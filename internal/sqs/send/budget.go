@@ -9,8 +9,11 @@ type budget struct {
 }
 
 // take reports whether it has reserved n.
-func (b *budget) take(n int) bool {
-	if b.used.Add(int64(n)) > b.limit {
+func (b *budget) take(n int) bool { return b.takeLeaving(n, 0) }
+
+// takeLeaving is take, but fails unless an amount stays free.
+func (b *budget) takeLeaving(n, free int) bool {
+	if b.used.Add(int64(n)) > b.limit-int64(free) {
 		b.release(n)
 		return false
 	}

@@ -24,5 +24,6 @@
 // reads the window from the log (rebuild.go). While that fails, as on a corrupt batch, the partition takes no
 // message with a deduplication id. Records that retention or compaction has removed are lost to a new leader.
 //
-// All windows share one budget of ids (windows.go). When it is used up, new ids are throttled.
+// All windows share one budget of ids (windows.go). As it runs out, new ids are throttled, first in the
+// largest window.
 package send

@@ -119,7 +119,7 @@ func (w *window) appendNew(ctx context.Context, l Log, messages []*message) erro
 		}
 		fresh = append(fresh, m)
 	}
-	if !w.ids.take(len(originals)) {
+	if !w.reserve(len(originals)) {
 		return errTooManyIDs
 	}
 	if err := appendAll(ctx, l, fresh); err != nil {

@@ -125,7 +125,7 @@ func (w *window) restore(r *batch.Record, nowMs int64) (fits bool) {
 	}
 	// The previous leader's clock may have been ahead.
 	o := original{id: parseMessageID(id), offset: r.Offset, sentMs: min(r.Timestamp, nowMs)}
-	if fits = w.ids.take(1); fits {
+	if fits = w.reserve(1); fits {
 		w.add(f, o)
 	}
 	return fits

@@ -12,6 +12,8 @@ const (
 	windowMs = int64(api.DeduplicationWindow / time.Millisecond)
 	// generationSpan is how long one map takes new ids. Maps are dropped whole, because they do not shrink.
 	generationSpan = 30 * time.Second
+	// heldPerFreeID stops a window at this multiple of the node's free ids, so the largest is throttled first.
+	heldPerFreeID = 4
 )
 
 // original is the first message with a deduplication id.
@@ -44,6 +46,15 @@ func (w *window) find(f fingerprint, nowMs int64) (original, bool) {
 		}
 	}
 	return original{}, false
+}
+
+// reserve takes n ids from the budget, and reports whether the window may have them.
+func (w *window) reserve(n int) bool {
+	held := 0
+	for _, g := range w.generations {
+		held += len(g.originals)
+	}
+	return n == 0 || w.ids.takeLeaving(n, held/heldPerFreeID)
 }
 
 // add keeps an original, for which the caller has taken one id from the budget.

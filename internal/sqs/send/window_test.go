@@ -1,6 +1,7 @@
 package send
 
 import (
+	"fmt"
 	"sync"
 	"testing"
 	"time"
@@ -127,6 +128,20 @@ func TestIDsAreBoundedAndFreedWhenIdle(t *testing.T) {
 		if len(ws.all) > 0 || ws.ids.used.Load() != 0 || ws.sweeper != nil {
 			c.Errorf("left: %d windows, %d ids, the timer %v", len(ws.all), ws.ids.used.Load(), ws.sweeper)
 		}
+	})
+}
+
+func TestBusyQueueLeavesIDsForOthers(t *testing.T) {
+	inCluster(t, func(c *cluster) {
+		for i := range 80 {
+			c.expect(fmt.Sprint(i), job(fmt.Sprint(i)))
+		}
+		c.expect("THROTTLING_QUOTA_EXCEEDED", job("more"))
+		busy := c.log
+		c.log, c.queue.TopicID[0] = &fakeLog{}, 1
+		c.expect("0 1", job("a"), job("b"))
+		c.log, c.queue.TopicID[0] = busy, 0
+		c.expect("=7", job("7"))
 	})
 }
 
