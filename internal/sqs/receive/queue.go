@@ -33,6 +33,7 @@ type source struct {
 	partitions []protocol.TopicIDPartition
 	ctx        context.Context // ends with the queue, or when the source is replaced
 	cancel     context.CancelFunc
+	leases     chan struct{} // one for each running call of Lease
 
 	// Guarded by queue.mu.
 	turn    int  // the index of the partition that came first in the latest Lease
@@ -69,7 +70,7 @@ func (q *queue) setLeaders(leaders []protocol.BrokerID) {
 	}
 	for broker, partitions := range led {
 		if broker != protocol.NoBroker && q.sources[broker] == nil {
-			s := &source{broker: broker, partitions: partitions}
+			s := &source{broker: broker, partitions: partitions, leases: make(chan struct{}, maxLeases)}
 			s.ctx, s.cancel = context.WithCancel(q.ctx)
 			q.sources[broker] = s
 		}

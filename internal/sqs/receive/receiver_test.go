@@ -250,3 +250,17 @@ func TestUndoGivesBackTheRecordsOfAReply(t *testing.T) {
 		}
 	})
 }
+
+func TestABurstOfShortPollsLeasesInTurns(t *testing.T) {
+	inRig(t, leaders{1}, func(r *rig) {
+		r.produce(0, maxLeases+10)
+		r.inject(1, fault{delay: time.Second})
+		for range maxLeases + 10 {
+			r.poll(r.Context(), 1, 0)
+		}
+		for _, left := range []int{10, 0} {
+			time.Sleep(time.Second)
+			r.wantReady(0, left)
+		}
+	})
+}

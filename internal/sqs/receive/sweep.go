@@ -21,6 +21,12 @@ const (
 	leaseTime = 30 * time.Second
 )
 
+// The records of a Lease are in no memory budget before they reach the caller, so the calls to one source are bounded.
+const (
+	maxLeases  = 128     // at a time
+	leaseBytes = 8 << 20 // the nth of them may take an nth of this, or one record
+)
+
 var errNoLeaders = protocol.Errorf(kerr.LeaderNotAvailable, "no partition of the queue has a leader")
 
 // outcome is the result of a sweep.
@@ -106,6 +112,13 @@ func (w *sweep) ask(s *source) {
 	}
 	w.pending = append(w.pending, s)
 	q.r.running.Go(func() {
+		select {
+		case s.leases <- struct{}{}:
+			defer func() { <-s.leases }()
+		case <-w.done:
+			return
+		}
+		d.MaxBytes = min(d.MaxBytes, leaseBytes/len(s.leases))
 		ctx, cancel := context.WithTimeout(q.r.ctx, leaseTime)
 		defer cancel()
 		overdue := time.AfterFunc(overdueTime, func() { q.addOverdue(s, 1) })

@@ -12,8 +12,6 @@ import (
 const (
 	// watchTime is the length of one AwaitReady. A watcher notices a silent broker answerTime later.
 	watchTime = 5 * time.Second
-	// maxWoken bounds the polls that one watcher lets lease at a time.
-	maxWoken = 128
 	// maxEmptyPause slows a watcher whose leader keeps announcing records that its polls do not get.
 	maxEmptyPause = 8 * time.Millisecond
 )
@@ -90,7 +88,7 @@ func (q *queue) keepWatching(s *source, failing bool) bool {
 
 // serve wakes polls until one gets no record or none is parked. It reports whether any got records.
 func (q *queue) serve(s *source) (served bool, err error) {
-	for n, more := 1, true; more && s.ctx.Err() == nil; n = min(2*n, maxWoken) {
+	for n, more := 1, true; more && s.ctx.Err() == nil; n = min(2*n, maxLeases) {
 		reports := make(chan outcome, n)
 		woken := q.wakeOldest(n, wakeUp{s, reports})
 		more = woken > 0
