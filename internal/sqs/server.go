@@ -150,6 +150,9 @@ func endpoint(r *http.Request) string {
 func respond(w http.ResponseWriter, status int, body any) {
 	w.Header().Set("Content-Type", "application/x-amz-json-1.0")
 	w.Header().Set("X-Amzn-Requestid", newID())
+	if status == http.StatusServiceUnavailable {
+		w.Header().Set("Connection", "close") // so that a load balancer can bring the retry to another node
+	}
 	w.WriteHeader(status)
 	encoder := json.NewEncoder(w)
 	encoder.SetEscapeHTML(false)

@@ -276,3 +276,12 @@ func FuzzActions(z *testing.F) {
 		}
 	})
 }
+
+func TestAnUnavailableNodeClosesTheConnection(t *testing.T) {
+	for status, want := range map[int]string{200: "", 400: "", 503: "close"} {
+		w := httptest.NewRecorder()
+		if respond(w, status, nil); w.Header().Get("Connection") != want {
+			t.Errorf("status %d: %v", status, w.Header())
+		}
+	}
+}
