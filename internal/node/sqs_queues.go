@@ -12,6 +12,7 @@ import (
 	"ottla/group"
 	"ottla/group/share/delivery"
 	"ottla/internal/console"
+	"ottla/internal/retention"
 	"ottla/internal/sqs/api"
 	"ottla/internal/sqs/queues"
 	"ottla/protocol"
@@ -30,7 +31,8 @@ func (n *Node) openSQSQueues() {
 			consoleCluster: consoleCluster{
 				id: n.id, self: n.self, images: n.metadata, server: n.server, listeners: n.listeners,
 			},
-			groups: n.groups, shares: n.shares, pool: n.openPool("sqs-queues", n.self.BrokerConnection()),
+			groups: n.groups, shares: n.shares, trimmer: n.trimmer,
+			pool: n.openPool("sqs-queues", n.self.BrokerConnection()),
 		},
 		Allowed: func(user audit.Client, op protocol.Operation, on protocol.Resource) bool {
 			return authorizer == nil || authorizer.AllowedFrom(user.Principal, user.Address.Addr(), op, on)
@@ -68,9 +70,10 @@ func (m queueMetadata) SetGroupConfig(ctx context.Context, group, name, value st
 // queueBrokers implements queues.Brokers.
 type queueBrokers struct {
 	consoleCluster
-	groups *group.Coordinator
-	shares *delivery.Manager
-	pool   *client.Pool
+	groups  *group.Coordinator
+	shares  *delivery.Manager
+	trimmer *retention.Trimmer
+	pool    *client.Pool
 }
 
 func (b *queueBrokers) Addresses() (addresses []string) {
@@ -94,15 +97,7 @@ func (b *queueBrokers) Topics(ctx context.Context, name string) (topics []string
 	}
 	req := kmsg.NewPtrDescribeShareGroupOffsetsRequest()
 	req.Groups = []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: name}}
-	var resp kmsg.Response
-	switch coordinator := offsets.Partitions[protocol.Shard(name, len(offsets.Partitions))].Leader; coordinator {
-	case protocol.NoBroker:
-		err = kerr.CoordinatorNotAvailable
-	case b.id:
-		resp, err = awaitResult(ctx, func(done func(kmsg.Response)) { b.groups.Submit(protocol.Client{}, req, done) })
-	default:
-		resp, err = b.call(ctx, coordinator, req)
-	}
+	resp, err := b.askCoordinator(ctx, offsets.Partitions[protocol.Shard(name, len(offsets.Partitions))].Leader, req)
 	if err != nil {
 		return nil, err
 	}
@@ -134,6 +129,18 @@ func (b *queueBrokers) Status(
 		return nil, err
 	}
 	return sharestatus.ParseResponse(resp.(*kmsg.ShareAcknowledgeResponse))
+}
+
+func (b *queueBrokers) askCoordinator(
+	ctx context.Context, coordinator protocol.BrokerID, req kmsg.Request,
+) (kmsg.Response, error) {
+	switch coordinator {
+	case protocol.NoBroker:
+		return nil, kerr.CoordinatorNotAvailable
+	case b.id:
+		return awaitResult(ctx, func(done func(kmsg.Response)) { b.groups.Submit(protocol.Client{}, req, done) })
+	}
+	return b.call(ctx, coordinator, req)
 }
 
 func (b *queueBrokers) call(ctx context.Context, to protocol.BrokerID, req kmsg.Request) (kmsg.Response, error) {

@@ -202,3 +202,24 @@ func TestSQSRedrivePoliciesLoseNoMessage(t *testing.T) {
 		d.take("a", largest, lease.Accept)
 	})
 }
+
+func TestSQSDeleteQueueKeepsATopicThatAnyGroupReads(t *testing.T) {
+	withDirectory(t, 3, func(d directoryTest) {
+		ctx, adm := d.Context(), kadm.NewClient(d.kafka)
+		for _, name := range []string{"committed", "shared", "redriven"} {
+			d.create(name, "", "ok ")
+			d.send(name, "a")
+		}
+		d.check(adm.CommitAllOffsets(ctx, "classic", kadm.OffsetsList{{Topic: "committed"}}.Offsets()))
+		d.check(admin.StartQueue(ctx, d.kafka, "plain", "shared", "earliest"))
+		d.check(admin.StartQueue(ctx, d.kafka, "ottla.redrive.other", "redriven", "earliest"))
+		for i := range d.nodes {
+			for name, owned := range map[string]string{"committed": "true", "shared": "true", "redriven": ""} {
+				d.at(i).expect("DeleteQueue", `"QueueUrl":"`+name+`"`, "ok ")
+				d.wantTopicConfig(name, "ottla.sqs.owned", owned)
+				d.create(name, "", "ok ")
+				d.holds(name, 0)
+			}
+		}
+	})
+}

@@ -26,8 +26,8 @@ type response struct {
 	Error  string              `json:"error,omitempty"` // of any shard
 }
 
-// groupsOf returns the sorted share groups of each topic. It fails unless every coordinator answers.
-func (t *Trimmer) groupsOf(ctx context.Context, img *image.Image, topics []string) (map[string][]string, error) {
+// GroupsOf returns the sorted share groups of each topic. It fails unless every coordinator answers.
+func (t *Trimmer) GroupsOf(ctx context.Context, img *image.Image, topics []string) (map[string][]string, error) {
 	shards, groups := map[protocol.BrokerID][]int32{}, map[string][]string{}
 	if offsets := img.Topic(group.Topic); offsets != nil {
 		for shard, p := range offsets.Partitions {

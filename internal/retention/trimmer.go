@@ -173,7 +173,7 @@ func (t *Trimmer) survey(ctx context.Context, img *image.Image, partitions []*pa
 	for _, p := range partitions {
 		topics = append(topics, p.topic)
 	}
-	groups, err := t.groupsOf(ctx, img, slices.Compact(topics))
+	groups, err := t.GroupsOf(ctx, img, slices.Compact(topics))
 	if err != nil {
 		return nil, err
 	}

@@ -231,7 +231,7 @@ func (e *edit) createTopic(ctx context.Context, cl *kgo.Client) error {
 }
 
 // startGroup gives the queue every record of its topic, unless the topic has outlived a DeleteQueue because another
-// queue uses it. It never moves a group that has started.
+// group uses it. It never moves a group that has started.
 func (e *edit) startGroup(ctx context.Context, cl *kgo.Client) error {
 	start := "earliest"
 	if e.q.topic.Bool(ownedConfig) && !madeBySQS(e.q.group) {

@@ -54,7 +54,7 @@ func (d *Directory) delete(ctx context.Context, c *api.Call, cl *kgo.Client, nam
 	return parts.Delete(ctx, cl)
 }
 
-// othersUse reports whether another queue consumes the topic of a queue, or keeps dead letters there that no
+// othersUse reports whether another group consumes the topic of a queue, or keeps dead letters there that no
 // RedrivePolicy has given to the queue.
 func (d *Directory) othersUse(ctx context.Context, name string) (bool, error) {
 	keepsLetters := func(other string, group config.Values) bool {
@@ -63,10 +63,9 @@ func (d *Directory) othersUse(ctx context.Context, name string) (bool, error) {
 	if len(d.names(keepsLetters)) > 0 {
 		return true, nil
 	}
-	for _, other := range d.names(func(other string, _ config.Values) bool { return other != name }) {
-		if topics, err := d.topicsOf(ctx, other); err != nil || slices.Contains(topics, name) {
-			return true, err
-		}
-	}
-	return false, nil
+	readers, err := patiently(ctx, "find the groups that read topic "+name, func() ([]string, error) {
+		return d.o.Brokers.Readers(ctx, name)
+	})
+	isOther := func(group string) bool { return group != name && !admin.IsRedriveGroup(group) }
+	return slices.ContainsFunc(readers, isOther), err
 }

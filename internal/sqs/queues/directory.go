@@ -42,7 +42,7 @@ type Metadata interface {
 	SetGroupConfig(ctx context.Context, group, name, value string) error
 }
 
-// Brokers reaches this broker and the others. Topics and Status act as the node.
+// Brokers reaches this broker and the others. Topics, Readers and Status act as the node.
 type Brokers interface {
 	// Addresses returns those of the brokers that are not fenced.
 	Addresses() []string
@@ -50,6 +50,8 @@ type Brokers interface {
 	Dial(ctx context.Context, address string, user audit.Client) (net.Conn, error)
 	// Topics returns the topics in which a share group has offsets, sorted.
 	Topics(ctx context.Context, group string) ([]string, error)
+	// Readers returns the groups of any type that have offsets in a topic. Every coordinator must answer.
+	Readers(ctx context.Context, topic string) ([]string, error)
 	// Status asks a leader about some partitions of a queue.
 	Status(ctx context.Context, leader protocol.BrokerID, q *api.Queue, partitions []int32) ([]sharestatus.Result, error)
 }
