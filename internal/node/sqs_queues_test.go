@@ -223,3 +223,15 @@ func TestSQSDeleteQueueKeepsATopicThatAnyGroupReads(t *testing.T) {
 		}
 	})
 }
+
+func TestSQSCreateQueueInheritsNothingFromAHalfDeletedQueue(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("q", `"MessageRetentionPeriod":"60","DelaySeconds":"9"`, "ok ")
+		_, err := kadm.NewClient(d.kafka).DeleteTopic(d.Context(), "q")
+		d.check(err)
+		d.create("q", `"VisibilityTimeout":"7"`, "ok ")
+		d.has("q", `"MessageRetentionPeriod":"345600"`, `"DelaySeconds":"0"`, `"VisibilityTimeout":"7"`)
+		d.send("q", "a")
+		d.take("q", strings.Repeat("a ", 6), lease.Release)
+	})
+}

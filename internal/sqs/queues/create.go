@@ -82,6 +82,7 @@ func (d *Directory) create(ctx context.Context, c *api.Call, cl *kgo.Client, r *
 	if err := d.matchExisting(ctx, c, r); !errors.Is(err, api.ErrNoQueue) {
 		return err
 	}
+	hadConfigs := config.IsQueue(d.o.Metadata.Image().Config(config.Group, r.QueueName))
 	e, err := d.planQueue(ctx, c, r)
 	if err != nil {
 		return err
@@ -95,7 +96,7 @@ func (d *Directory) create(ctx context.Context, c *api.Call, cl *kgo.Client, r *
 	if err := e.startGroup(ctx, cl); err != nil {
 		return err
 	}
-	if !config.IsQueue(e.q.group.Override) {
+	if !hadConfigs {
 		if err := d.matchExisting(ctx, c, r); !errors.Is(err, api.ErrNoQueue) {
 			return err // another node was faster
 		}
@@ -116,16 +117,29 @@ func (d *Directory) planQueue(ctx context.Context, c *api.Call, r *createRequest
 	if err := checkName(img, name, fifo); err != nil {
 		return nil, err
 	}
-	t := img.Topic(name)
-	if t == nil {
-		t = &image.Topic{Name: name}
-	}
-	e := d.newEdit(c, newQueue(name, t, d.values(img, config.Group, name), d.values(img, config.Topic, name)))
+	e := d.newQueueEdit(c, img, name)
 	e.setDefaults(fifo)
 	if err := e.setAttributes(ctx, r.Attributes); err != nil {
 		return nil, err
 	}
 	return e, e.changeTags(r.Tags, nil)
+}
+
+// newQueueEdit starts from the group's configs, unless they are what is left of a queue that has lost its topic. A
+// DeleteQueue at another node may be about to remove those.
+func (d *Directory) newQueueEdit(c *api.Call, img *image.Image, name string) *edit {
+	t, group := img.Topic(name), d.values(img, config.Group, name)
+	var leftovers map[string]string
+	if t == nil {
+		if t = (&image.Topic{Name: name}); madeBySQS(group) {
+			leftovers, group.Override = group.Override, nil
+		}
+	}
+	e := d.newEdit(c, newQueue(name, t, group, d.values(img, config.Topic, name)))
+	for leftover := range leftovers {
+		e.group[leftover] = nil
+	}
+	return e
 }
 
 func checkName(img *image.Image, name string, fifo bool) error {
