@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/protocol/config"
 	"ottla/protocol/sharestatus"
 )
 
@@ -28,6 +29,7 @@ type letterSpan struct {
 	partition  int32
 	start, end int64
 	handled    []sharestatus.Range // ascending
+	consumed   sharestatus.Range   // before start and not yet marked: a dead-letter queue has finished it
 	stored     bool                // the redrive's group has a valid start offset in the partition
 	marked     bool                // the leader has accepted a mark from this caller
 }
@@ -72,11 +74,18 @@ func pendingLetters(ctx context.Context, cl *kgo.Client, q *Queue) ([]*letterSpa
 	if err != nil {
 		return nil, err
 	}
+	consumed, err := deadLetterQueueOffsets(ctx, cl, q)
+	if err != nil {
+		return nil, err
+	}
 	var spans []*letterSpan
 	for p, end := range ends[topic] {
 		s := &letterSpan{queue: q, partition: p, start: starts[topic][p].Offset, end: end.Offset}
 		if status, ok := progress[p]; ok {
 			s.update(status)
+		}
+		if next := consumed[topic][p].StartOffset; next > s.start {
+			s.consumed, s.start = sharestatus.Range{From: s.start, To: next}, next
 		}
 		if s.start < s.end {
 			spans = append(spans, s)
@@ -84,6 +93,19 @@ func pendingLetters(ctx context.Context, cl *kgo.Client, q *Queue) ([]*letterSpa
 	}
 	slices.SortFunc(spans, func(a, b *letterSpan) int { return cmp.Compare(a.partition, b.partition) })
 	return spans, nil
+}
+
+// deadLetterQueueOffsets returns the offsets of the queue that a RedrivePolicy names, if any. The letters before
+// them were deleted or moved through that queue, or have expired in it.
+func deadLetterQueueOffsets(ctx context.Context, cl *kgo.Client, q *Queue) (kadm.ShareOffsets, error) {
+	target := config.RedriveTarget(config.Values{Override: q.Configs})
+	if target == "" {
+		return nil, nil
+	}
+	return retrying(ctx, func() (kadm.ShareOffsets, error) {
+		offsets, err := shareOffsets(ctx, cl, target)
+		return offsets, cmp.Or(err, Cannot("read the position of dead-letter queue "+target, offsets.Error(), ""))
+	})
 }
 
 func (s *letterSpan) update(status sharestatus.Partition) {
@@ -141,6 +163,9 @@ func (s *letterSpan) checkSingle(ctx context.Context, cl *kgo.Client, offset int
 func (s *letterSpan) markHandled(ctx context.Context, cl *kgo.Client, r sharestatus.Range) error {
 	if err := s.initialize(ctx, cl); err != nil {
 		return err
+	}
+	if r.From == s.consumed.To { // so that the marks have no gap
+		r.From = s.consumed.From
 	}
 	status, err := s.finish(ctx, cl, r)
 	switch {

@@ -104,3 +104,21 @@ func TestSQSMoveTasksAreSeenAtEveryNodeAndEndWithTheirOwn(t *testing.T) {
 		d.holds("dead", 3)
 	})
 }
+
+func TestSQSLettersThatHaveLeftTheirQueueAreNotPending(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("dead.fifo", `"FifoQueue":"true"`, "ok ")
+		d.create("q.fifo", `"FifoQueue":"true",`+redriveTo("dead.fifo"), "ok ")
+		d.send("q.fifo", "a b c d e")
+		d.take("q.fifo", "a b c d e", lease.Release)
+		for _, step := range []struct{ deleted, oldest string }{{"a", "b"}, {"b c", "d"}, {"", "e"}} {
+			d.take("dead.fifo", step.deleted, lease.Accept)
+			letters, err := admin.DeadLetters(d.deadline(), d.kafka, "q.fifo", admin.LetterID{}, 1)
+			if err != nil || len(letters) != 1 || string(letters[0].Record.Value) != step.oldest {
+				d.Fatalf("the oldest pending letter is %+v (%v), want %s", letters, err, step.oldest)
+			}
+			_, err = admin.DiscardLetters(d.deadline(), d.kafka, "q.fifo", []admin.LetterID{letters[0].ID()})
+			d.check(err)
+		}
+	})
+}
