@@ -92,7 +92,7 @@ func deleteUser(r *request) error {
 		Section: "users", Title: "Delete user " + name + "?", Button: "Delete user", Cancel: "/console/users",
 		Text: "The user cannot log in any more, and its access keys are deleted. Its ACLs and quotas stay, and so " +
 			"do its open connections until connections.max.reauth.ms makes them log in again. To stop its " +
-			"delegation tokens, push queues and SQS move tasks, delete its ACLs.",
+			"delegation tokens and push queues, delete its ACLs.",
 	}
 	if r.arg("name") == r.caller.Principal.Name {
 		question.Details, question.Type = []string{"You are logged in as this user."}, name

@@ -29,6 +29,7 @@ type directoryTest struct {
 	nodes []*Node
 	node  *Node
 	user  string
+	keyID string
 	kafka *kgo.Client // of a super user
 }
 
@@ -59,7 +60,7 @@ func (d directoryTest) deadline() context.Context {
 }
 
 func (d directoryTest) caller(action string) *api.Call {
-	return &api.Call{Action: action, Region: "r", User: audit.Client{
+	return &api.Call{Action: action, Region: "r", KeyID: d.keyID, User: audit.Client{
 		Principal: protocol.Principal{Type: "User", Name: d.user}, Address: netip.MustParseAddrPort("10.0.1.1:1"),
 	}}
 }

@@ -122,3 +122,19 @@ func TestSQSLettersThatHaveLeftTheirQueueAreNotPending(t *testing.T) {
 		}
 	})
 }
+
+func TestSQSMoveTasksLastAsLongAsTheirAccessKey(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("dead", "", "ok ")
+		d.create("q", redriveTo("dead"), "ok ")
+		d.send("dead", strings.Repeat("a ", 100))
+		id, _, err := admin.CreateAccessKey(d.deadline(), d.kafka, d.user)
+		d.check(err)
+		d.keyID = id
+		d.startMove(slowMove)
+		d.wantTask(90500*time.Millisecond, "dead", "RUNNING")
+		d.check(admin.DeleteAccessKey(d.deadline(), d.kafka, id))
+		d.wantTask(2*time.Second, "dead", "FAILED", "access key")
+		d.holds("dead", 9)
+	})
+}

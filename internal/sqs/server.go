@@ -134,7 +134,7 @@ func (s *Server) answer(ctx context.Context, action string, w http.ResponseWrite
 	user.ClientID = clientID
 	call := &api.Call{
 		Action: action, User: user, Endpoint: endpoint(r), Region: sigv4.Region(r), Trace: r.Header.Get("X-Amzn-Trace-Id"),
-		Recheck: func() error { _, err := admit(); return err },
+		KeyID: sigv4.KeyID(r), Recheck: func() error { _, err := admit(); return err },
 	}
 	return s.actions[action](ctx, call, data)
 }

@@ -19,6 +19,7 @@ type Call struct {
 	Action   string // such as SendMessage
 	User     audit.Client
 	Endpoint string // scheme and host, as the client has addressed this node
+	KeyID    string // of the request's signature; not verified if User is anonymous
 	Region   string // of the request's signature
 	Trace    string // the header X-Amzn-Trace-Id
 	// Recheck returns why the request would be refused if it came now, such as a deleted access key.

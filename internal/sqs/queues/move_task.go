@@ -38,6 +38,12 @@ type task struct {
 
 func (t task) active() bool { return t.Status == running || t.Status == cancelling }
 
+// progressIsDue lets a long task write to the metadata less often.
+func (t task) progressIsDue() bool {
+	age := time.Since(time.UnixMilli(t.StartedMs))
+	return time.Since(time.UnixMilli(t.UpdatedMs)) >= min(max(age/10, time.Second), abandonedAfter/5)
+}
+
 // tasks returns the queue's latest tasks, newest first.
 func (q *queue) tasks() (tasks []task, err error) {
 	err = q.decode(moveTasksConfig, q.group.String(moveTasksConfig), &tasks)

@@ -9,14 +9,14 @@ import (
 
 	"ottla/internal/lease"
 	"ottla/internal/sqs/api"
+	"ottla/protocol"
 )
 
 const (
 	maxMovers = 100 // of a node
 	moveBatch = 100
 	// roundTimeout bounds the move of one batch, so that its leases and the stored progress outlast it.
-	roundTimeout     = abandonedAfter * 2 / 3
-	progressInterval = time.Second
+	roundTimeout = abandonedAfter * 2 / 3
 	// stallTimeout is how long a task waits for messages that are delayed or held by a consumer.
 	stallTimeout = 2 * time.Minute
 )
@@ -128,7 +128,7 @@ func (m *mover) round(ctx context.Context) error {
 	if err := m.synchronize(ctx); err != nil || m.task.Status != running {
 		return err
 	}
-	if err := m.d.requireConsumer(m.call, m.source); err != nil {
+	if err := m.checkCaller(); err != nil {
 		return err
 	}
 	// Without KeyRuns a batch has one record of each key, so none can overtake one whose send has failed.
@@ -147,6 +147,15 @@ func (m *mover) round(ctx context.Context) error {
 		return err
 	}
 	return unlessOutage(m.checkCompleted(ctx))
+}
+
+// checkCaller cannot use Call.Recheck, because a task may outlast its request's signature.
+func (m *mover) checkCaller() error {
+	signed := m.call.KeyID != "" && m.call.User.Principal != protocol.Anonymous
+	if signed && m.d.o.Metadata.Image().AccessKey(m.call.KeyID) == nil {
+		return api.AccessDenied.Errorf("The access key that started the task was deleted.")
+	}
+	return m.d.requireConsumer(m.call, m.source)
 }
 
 // unlessOutage lets the task go on through a change of leader. stallTimeout bounds that.
@@ -189,7 +198,7 @@ func (m *mover) synchronize(ctx context.Context) error {
 		return errSuperseded
 	case m.task.Status == running && stored[0].Status == cancelling:
 		m.task.Status = cancelled
-	case m.task.Status != running || time.Since(time.UnixMilli(m.task.UpdatedMs)) >= progressInterval:
+	case m.task.Status != running || m.task.progressIsDue():
 		return m.d.storeTask(ctx, m.source.Name, &m.task, stored[1:])
 	}
 	return nil

@@ -44,6 +44,9 @@ func split(header string) (s Signature) {
 	return s
 }
 
+// KeyID returns the access key that a request names, without verifying it.
+func KeyID(r *http.Request) string { return split(r.Header.Get("Authorization")).KeyID }
+
 // Region returns the region for which a request is signed, without verifying it. It is us-east-1 if the request
 // names none that is safe to put into an ARN.
 func Region(r *http.Request) string {
