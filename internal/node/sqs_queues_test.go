@@ -174,7 +174,7 @@ func TestSQSSendersAndConsumersSeeOnlyTheirQueues(t *testing.T) {
 		owner := d.as("owner")
 		d.grant(kadm.NewACLs().Allow("User:owner").Groups("own"), kadm.OpRead, kadm.OpAlterConfigs, kadm.OpDelete)
 		d.grant(kadm.NewACLs().Allow("User:owner").Topics("own", "secret").Groups("secret"), kadm.OpRead)
-		owner.create("own", "", "TOPIC_AUTHORIZATION_FAILED")
+		owner.create("own", "", "ottla acl allow owner ")
 		d.grant(kadm.NewACLs().Allow("User:owner").Topics("own"), kadm.OpCreate, kadm.OpDelete)
 		owner.create("own", "", "ok ")
 		owner.set("own", redriveTo("secret"), "Write on topic secret")

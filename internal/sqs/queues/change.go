@@ -55,7 +55,7 @@ func (d *Directory) change(ctx context.Context, c *api.Call, name string, f func
 		}
 		return conn, nil
 	}
-	return explain(d.exclusively(ctx, name, func() error {
+	return explain(c, d.exclusively(ctx, name, func() error {
 		seeds := d.o.Brokers.Addresses()
 		if len(seeds) == 0 {
 			return kerr.BrokerNotAvailable
@@ -75,9 +75,11 @@ func (d *Directory) change(ctx context.Context, c *api.Call, name string, f func
 }
 
 // explain gives SQS's types to the refusals and outages that a change meets.
-func explain(err error) error {
+func explain(c *api.Call, err error) error {
 	code, _ := errors.AsType[*kerr.Error](err)
 	switch {
+	case code == kerr.TopicAuthorizationFailed, code == kerr.GroupAuthorizationFailed:
+		return api.AccessDenied.Errorf("%s.", admin.NamePrincipal(err.Error(), c.User.Principal.Name))
 	case code == kerr.InvalidConfig:
 		return api.InvalidAttributeValue.Errorf("%v.", err)
 	case code == kerr.PolicyViolation, code == kerr.GroupMaxSizeReached:
