@@ -63,6 +63,9 @@ func TestTheConsoleGuardsReferencesInAnExternalRegistry(t *testing.T) {
 		`PUT /config/:.alias:orders-value {"compatibility":"FULL_TRANSITIVE"}`,
 		`PUT /config/:.alias:orders-key {"alias":"orders-value"}`,
 
+		`POST /subjects/:.older:orders-value/versions {"schema":"[\"E\"]",`+toPay,
+		`POST /subjects/:.older:orders-value/versions {"schema":"\"int\""}`,
+
 		`POST /subjects/:.group:orders-value/versions {"schema":"[\"E\"]",`+toPay,
 		`POST /subjects/:.group:orders-value/versions {"schema":"\"int\"","metadata":{"properties":{"major":"2"}}}`,
 		`PUT /config/:.group:orders-value {"compatibility":"FULL","compatibilityGroup":"major"}`)
@@ -74,6 +77,8 @@ func TestTheConsoleGuardsReferencesInAnExternalRegistry(t *testing.T) {
 	} {
 		u.sees(n, "schemas/check?name="+subject, form, 403, "Describe on the topic pay")
 	}
+	guess := `schema=[{"type":"enum","name":"E","symbols":["A"]}]`
+	u.sees(n, "schemas/new?name=:.older:orders-value", guess, 403, "Describe on the topic pay")
 	if page := u.sees(n, "schema?name=orders-key", "", 200, "orders-value"); strings.Contains(page, "not shown") {
 		t.Error("the page counts a referrer that the user may not read")
 	}

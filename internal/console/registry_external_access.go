@@ -81,8 +81,9 @@ func (e *externalRegistry) authorizeSchema(
 	if err := cmp.Or(err, configErr); err != nil {
 		return err
 	}
-	// The latest version of a compatibility group may be any of the subject's.
-	if !strings.HasSuffix(string(config.Level), "_TRANSITIVE") && config.CompatibilityGroup == "" {
+	// The latest version of a compatibility group may be any of the subject's. A registration tells whether
+	// its schema equals any version, with that version's references written out.
+	if op != protocol.OpWrite && !strings.HasSuffix(string(config.Level), "_TRANSITIVE") && config.CompatibilityGroup == "" {
 		versions = []int32{api.Latest}
 	}
 	for _, version := range versions {
