@@ -87,8 +87,8 @@ func (n *Node) admitHTTPUsers(context.Context) error {
 		return fmt.Errorf("%s is on, but nobody could log in: %w", httpSecurityKey, err)
 	}
 	if err != nil && guarded { // otherwise the console's login page names the cause
-		n.Logger.Warn("the HTTP address serves only /healthz and /readyz, because nobody can log in: fix the cause, "+
-			"use a loopback address, or set "+httpSecurityKey+"=off", "cause", err)
+		n.Logger.Warn("the HTTP address serves only /healthz, /readyz and SQS clients with an access key, because "+
+			"nobody else can log in: fix the cause, use a loopback address, or set "+httpSecurityKey+"=off", "cause", err)
 	}
 	if err != nil && n.registry.http.chosen {
 		n.Logger.Warn("clients on other hosts cannot log in to the schema registry", "cause", err)
