@@ -67,3 +67,16 @@ func TestAnyRecordFitsTheEnvironment(t *testing.T) {
 		t.Errorf("got %q, want it to end with %q", got, want)
 	}
 }
+
+func TestACommandReadsItsValueWithoutTheWorker(t *testing.T) {
+	job, dir := &admin.Job{Record: &kgo.Record{Value: make([]byte, 300_000)}}, t.TempDir()
+	for temporary, kind := range map[string]string{dir: "-f", filepath.Join(dir, "missing"): "-p"} {
+		t.Setenv("TMPDIR", temporary)
+		if err := runShellCommand(t.Context(), "test "+kind+" /dev/stdin && test $(wc -c) = 300000", job); err != nil {
+			t.Errorf("with TMPDIR=%s: %v", temporary, err)
+		}
+	}
+	if left, err := os.ReadDir(dir); err != nil || len(left) > 0 {
+		t.Errorf("left behind: %v, %v", left, err)
+	}
+}

@@ -56,9 +56,15 @@ func runShellCommand(ctx context.Context, command string, job *admin.Job) error 
 	inherited := slices.DeleteFunc(os.Environ(), func(v string) bool { return strings.HasPrefix(v, recordPrefix) })
 	cmd.Env = append(inherited, recordVariables(job)...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = bytes.NewReader(job.Record.Value), os.Stdout, os.Stderr
+	// A pipe ends with the worker, and the command would take a part of the value for all of it. It has to
+	// do where no file can be written, as in a read-only container.
+	if input, err := unnamedFile(job.Record.Value); err == nil {
+		defer input.Close()
+		cmd.Stdin = input
+	}
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true} // or Ctrl-C in a terminal would reach the command too
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	cmd.WaitDelay = stopGrace // a child in the background may keep standard input open
+	cmd.WaitDelay = stopGrace // a child in the background may keep the pipe open
 	if err := cmd.Start(); err != nil {
 		return fmt.Errorf("%w: %w", errCannotStart, err)
 	}
@@ -70,6 +76,21 @@ func runShellCommand(ctx context.Context, command string, job *admin.Job) error 
 		return fmt.Errorf("%w: %w", errCannotStart, err)
 	}
 	return err
+}
+
+// unnamedFile returns a temporary file that disappears when its last reader closes it.
+func unnamedFile(content []byte) (*os.File, error) {
+	f, err := os.CreateTemp("", "ottla-job-")
+	if err != nil {
+		return nil, err
+	}
+	if err = os.Remove(f.Name()); err == nil {
+		_, err = f.WriteAt(content, 0)
+	}
+	if err != nil {
+		return nil, errors.Join(err, f.Close())
+	}
+	return f, nil
 }
 
 // recordVariables describes a job's record. OMITTED counts the key and the headers that no variable can hold.
