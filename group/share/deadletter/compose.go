@@ -231,7 +231,10 @@ func (c *composer) add(original *batch.Record, omittedWhy string) {
 	}
 	c.builder.Add(c.nowMs, key, value, c.headers...)
 	if omittedWhy != "" {
-		c.omitted, c.omittedWhy = c.omitted+1, omittedWhy
+		// A removed record must not hide one that is still there from checkLastCopies.
+		if c.omitted++; c.omitted == 1 || omittedWhy != omittedRemoved {
+			c.omittedWhy = omittedWhy
+		}
 	}
 	c.full = c.job.oneByOne || c.job.omitNext
 	c.advance()

@@ -18,7 +18,8 @@ func (c *composer) checkLastCopies() error {
 	case c.omittedWhy == omittedTooLarge:
 		return fmt.Errorf(deleted+"that is too large to copy: raise max.message.bytes of topic %s", c.to.Topic)
 	case c.omittedWhy == omittedUndecodable:
-		return errors.New(deleted + `that cannot be decoded for a copy: remove it with "ottla topic trim"`)
+		return errors.New(deleted + "that cannot be decoded for a copy: to give it up, remove ottla.retention " +
+			"from its topic until the letter is written")
 	}
 	return nil
 }

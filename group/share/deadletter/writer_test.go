@@ -327,3 +327,15 @@ func TestAStalledWriteEndsWithItsLeadershipOrItsConfig(t *testing.T) {
 		b.expectMetric("ottla_queue_dead_letters_failing", 0)
 	})
 }
+
+func TestARemovedRecordDoesNotHideTheLastCopyOfAnother(t *testing.T) {
+	c := composer{
+		job: &job{}, to: destination{copies: true, deletesSource: true, maxBytes: maxBatchBytes},
+		builder: batch.NewBuilder(), rest: []state.Range{rejected(0, 1)},
+	}
+	c.omitUpTo(0, omittedUndecodable)
+	c.omitUpTo(1, omittedRemoved)
+	if c.checkLastCopies() == nil {
+		t.Error("offset 0 would be deleted without a copy")
+	}
+}
