@@ -8,6 +8,7 @@ func TestRetentionOfAQueue(t *testing.T) {
 	b.says(t, "", "consume jobs --group readers --count 1")
 	b.says(t, "", "queue create jobs --retention until-finished", "1 consumer group (readers)")
 	b.says(t, "", "queue describe jobs", "Topic jobs keeps 1 record on disk")
+	b.says(t, "", "config list topic/dlq.jobs", "1064972") // the default max.message.bytes, and a letter's headers
 	b.says(t, "", "topic create table --config cleanup.policy=compact")
 	for line, want := range map[string]string{
 		"config set topic/jobs retention.ms=1000":                             "would delete records",
@@ -15,6 +16,7 @@ func TestRetentionOfAQueue(t *testing.T) {
 		"config set topic/__share_group_state ottla.retention=until-finished": "internal topic",
 		"queue create table --retention until-finished":                       "needs cleanup.policy=delete",
 		"queue create jobs --retention 0s":                                    "positive duration",
+		"queue create jobs --retention 1ms":                                   "keeps older records",
 	} {
 		b.refuses(t, line, want)
 	}

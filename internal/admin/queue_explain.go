@@ -250,9 +250,7 @@ func (q *Queue) findings() []QueueFinding {
 		}
 	}
 	total := q.Total()
-	add(total.LostToRetention, "Retention removed %s before delivery.",
-		"Raise the topic's retention.ms and retention.bytes above the longest delay or backlog, or use "+
-			`"ottla queue create --retention until-finished".`)
+	add(total.LostToRetention, "Retention removed %s before delivery.", q.adviceOnLosses())
 	if backlog := total.Ready + total.Unscanned; q.PushDestination() != "" {
 		add(backlog, "Push has a backlog of %s.", "If it does not shrink although pushes succeed, raise --push-concurrency.")
 	} else if len(q.Members) == 0 && !q.ServesLeases() && len(q.Topics) > 0 {

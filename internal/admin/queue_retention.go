@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,8 +18,12 @@ import (
 	"ottla/protocol/sharestatus"
 )
 
-// deduplicationMs is how much of its log the new leader of a FIFO queue needs.
-const deduplicationMs = 5 * 60 * 1000
+const (
+	// deduplicationTime is how much of its log the new leader of a FIFO queue needs.
+	deduplicationTime = 5 * time.Minute
+	// letterHeaderBytes is for the headers that a dead letter adds to its record.
+	letterHeaderBytes = 16 << 10
+)
 
 // QueueRetention is the topic configs that give a queue's topic a retention. nil removes a config.
 type QueueRetention map[string]*string
@@ -33,6 +38,12 @@ func ParseQueueRetention(text string) (QueueRetention, error) {
 		return nil, fmt.Errorf("use %s, or a positive duration such as 7d", config.RetainUntilFinished)
 	}
 	return QueueRetention{config.Retention: nil, "retention.ms": new(strconv.FormatInt(d.Milliseconds(), 10))}, nil
+}
+
+// duration is negative for until-finished.
+func (r QueueRetention) duration() time.Duration {
+	ms, _ := strconv.ParseInt(*r["retention.ms"], 10, 64) // ParseQueueRetention has written it
+	return time.Duration(ms) * time.Millisecond
 }
 
 // CreateQueue is the function CreateQueue, which also sets the retention unless r is nil. It does that last,
@@ -52,7 +63,7 @@ func (r QueueRetention) CreateQueue(ctx context.Context, cl *kgo.Client, spec Qu
 		return nil, fmt.Errorf("queue %s is set up, except for its retention: %w", q.Name, err)
 	}
 	if r[config.Retention] == nil {
-		if ms, _ := strconv.Atoi(*r["retention.ms"]); strings.HasSuffix(q.Name, ".fifo") && ms < deduplicationMs {
+		if strings.HasSuffix(q.Name, fifoSuffix) && r.duration() < deduplicationTime {
 			q.Warnings = append(q.Warnings, "with a retention below 5 minutes, a FIFO queue can accept duplicates "+
 				"after a change of leader")
 		}
@@ -61,6 +72,10 @@ func (r QueueRetention) CreateQueue(ctx context.Context, cl *kgo.Client, spec Qu
 	if q.DeadLetterTopic != "" && !strings.EqualFold(q.Configs[deadLetterCopyConfig], "true") {
 		q.Warnings = append(q.Warnings, "no record is deleted while the queue's dead letters hold only positions; "+
 			"set "+deadLetterCopyConfig+"=true")
+	}
+	if err := q.fitDeadLetters(ctx, cl); err != nil {
+		q.Warnings = append(q.Warnings, fmt.Sprintf("a record that is too large for topic %s will hold up later "+
+			"dead letters: %v", q.DeadLetterTopic, err))
 	}
 	if !slices.Contains(q.NewTopics, q.Topic) {
 		q.warnOfConsumerGroups(ctx, cl)
@@ -78,13 +93,57 @@ func (r QueueRetention) validate(ctx context.Context, cl *kgo.Client, spec Queue
 	case err != nil:
 		return err
 	case len(existing) > 0:
-		return r.set(ctx, cl, plan.Topic, true)
+		return cmp.Or(r.set(ctx, cl, plan.Topic, true), r.checkBacklog(ctx, cl, plan.Topic))
 	case r[config.Retention] == nil:
 		return nil
 	}
 	checked, err := kadm.NewClient(cl).ValidateCreateTopics(ctx, 1, cmp.Or(max(spec.ReplicationFactor, 0), -1), r,
 		plan.Topic)
 	return Cannot("create topic "+plan.Topic, cmp.Or(err, checked.Error()), checked[plan.Topic].ErrMessage)
+}
+
+// checkBacklog refuses a duration that would at once delete what until-finished has kept.
+func (r QueueRetention) checkBacklog(ctx context.Context, cl *kgo.Client, topic string) error {
+	if r.duration() < 0 {
+		return nil
+	}
+	_, configs, err := readConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic)
+	if err != nil || !config.UntilFinished(configs) {
+		return Cannot("read the configs of topic "+topic, err, "")
+	}
+	if old, err := HasRecordsBefore(ctx, cl, topic, time.Now().Add(-r.duration())); err != nil || !old {
+		return err
+	}
+	return fmt.Errorf("topic %[1]s keeps older records for its queues, which this retention would delete: choose a "+
+		`longer one, or give them up with "ottla topic alter %[1]s --unset %[2]s --set retention.ms=%[3]d"`,
+		topic, config.Retention, r.duration().Milliseconds())
+}
+
+// fitDeadLetters lets the dead-letter topic take a copy of the largest record of the queue's topic.
+func (c *CreatedQueue) fitDeadLetters(ctx context.Context, cl *kgo.Client) error {
+	if c.DeadLetterTopic == "" {
+		return nil
+	}
+	largest, err := maxMessageBytes(ctx, cl, c.Topic)
+	if err != nil {
+		return err
+	}
+	needed := min(largest+letterHeaderBytes, math.MaxInt32)
+	if limit, err := maxMessageBytes(ctx, cl, c.DeadLetterTopic); err != nil || limit >= needed {
+		return err
+	}
+	return SetTopicConfigs(ctx, cl, c.DeadLetterTopic, map[string]*string{"max.message.bytes": new(strconv.Itoa(needed))})
+}
+
+func maxMessageBytes(ctx context.Context, cl *kgo.Client, topic string) (int, error) {
+	limit, err := retrying(ctx, func() (int, error) { // a broker may not know a new topic yet
+		_, configs, err := readConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic)
+		if err != nil {
+			return 0, err
+		}
+		return strconv.Atoi(strings.TrimSpace(configs["max.message.bytes"]))
+	})
+	return limit, Cannot("read max.message.bytes of topic "+topic, err, "")
 }
 
 func (r QueueRetention) set(ctx context.Context, cl *kgo.Client, topic string, validateOnly bool) error {
@@ -132,6 +191,18 @@ func (q *Queue) RetentionFindings() (findings []QueueFinding) {
 			fmt.Sprintf("Topic %s keeps %s on disk %s.", c.topic, quantity(int(offsets[c]), "record"), why), advice})
 	}
 	return findings
+}
+
+// adviceOnLosses is for a queue whose topic has deleted records that the queue had not finished.
+func (q *Queue) adviceOnLosses() string {
+	for _, p := range q.Partitions {
+		if p.Status.LostToRetention > 0 && p.Status.Retention.Reason == "" {
+			return "Raise the topic's retention.ms and retention.bytes above the longest delay or backlog, or use " +
+				`"ottla queue create --retention until-finished".`
+		}
+	}
+	return "The topic now keeps unfinished records. These were trimmed by hand or by an earlier retention, or the " +
+		"queue was created or reset too late to keep them."
 }
 
 func (q *Queue) wordRetention(reason, group string) (why, advice string) {
