@@ -193,3 +193,70 @@ func TestRecordsStayWhileTheirTransactionIsOpen(t *testing.T) {
 		n.expectKeptFrom(t, 3)
 	})
 }
+
+func TestRecordsStayForAQueueWhoseGroupIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 3)
+		const small = "share.coordinator.state.topic.num.partitions=1 share.coordinator.state.topic.replication.factor=1"
+		c.start(0, c.configured(0, nil, small+" offsets.topic.num.partitions=1 offsets.topic.replication.factor=1"))
+		n := c.nodes[0]
+		n.topic(t, "t", 1, "ottla.retention", "until-finished")
+		n.createQueue(t, admin.QueueSpec{Name: "a", Topic: "t", NoDeadLetters: true})
+		startBroker := func(i int) { c.start(i, c.configured(i, nil, "process.roles=broker")) }
+		startBroker(1)
+		startBroker(2)
+		const offsets = "__consumer_offsets"
+		moved, err := n.admin(t).AlterPartitionAssignments(t.Context(),
+			kadm.AlterPartitionAssignmentsReq{offsets: {0: {2, 3}}})
+		if err != nil || moved.Error() != nil {
+			t.Fatal(moved, err)
+		}
+		n.setResourceConfigs(t, kmsg.ConfigResourceTypeTopic, offsets, uncleanName, "true")
+		time.Sleep(30 * time.Second)
+
+		closeNode(t, c.nodes[2].Node)
+		n.createQueue(t, admin.QueueSpec{Name: "b", Topic: "t", NoDeadLetters: true})
+		n.produce(t, "t", 0, 3)
+		n.finishJobs(t, "a", 3, kgo.AckAccept)
+		closeNode(t, c.nodes[1].Node)
+		startBroker(2)
+		n.expectKeptFrom(t, 0)
+		if queues, err := admin.ListQueues(t.Context(), n.client(t)); err != nil || len(queues) != 1 {
+			t.Fatalf("only queue a should be left: %v, %v", queues, err)
+		}
+		n.finishJobs(t, "b", 3, kgo.AckAccept)
+		n.expectKeptFrom(t, 3)
+	})
+}
+
+func TestRecordsThatReplaceFinishedOnesStay(t *testing.T) {
+	withLosableTopic(t, "q", func(t *testing.T, n *node, begin, lose func()) {
+		n.setResourceConfigs(t, kmsg.ConfigResourceTypeTopic, "q", "ottla.retention", "until-finished")
+		n.createQueue(t, admin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=1")
+		n.expire(t, 1)
+		begin()
+		n.expire(t, 4)
+		time.Sleep(40 * time.Second)
+		n.createQueue(t, admin.QueueSpec{Name: "q"}, "ottla.share.ttl.ms=3600000")
+		lose()
+		n.produce(t, "q", 0, 6)
+		time.Sleep(40 * time.Second)
+		n.expectExplained(t, "q", "keeps 6 records on disk because queue q has not finished")
+	})
+}
+
+// A reset that races with a deletion leaves the same state.
+func TestAQueueThatIsResetToDeletedRecordsSaysSo(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := startBubbleNode(t, vfs.NewMem(), smallShareTopics)
+		n.topic(t, "t", 1, "ottla.retention", "until-finished")
+		n.createQueue(t, admin.QueueSpec{Name: "g", Topic: "t"})
+		n.produce(t, "t", 0, 3)
+		n.finishJobs(t, "g", 3, kgo.AckAccept)
+		n.expectKeptFrom(t, 3)
+		rigShareGroup(t, n).resetTo(1)
+		time.Sleep(10 * time.Second)
+		n.expectExplained(t, "g", "Retention removed 2 records")
+		n.expectExplained(t, "g", "created or reset too late")
+	})
+}

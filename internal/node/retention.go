@@ -20,7 +20,7 @@ func (n *Node) openRetention() {
 	metadata, replicas, pool := n.metadata, n.replicas, n.openPool("retention", n.self.BrokerConnection())
 	n.trimmer = retention.New(retention.Options{
 		Broker: n.id, Image: metadata.Image, Logger: n.Logger,
-		Groups: n.groups.ShareGroupsOf, Positions: n.shareState.client.Positions,
+		Groups: n.groups.ShareGroupsOf, Positions: n.shareState.client.Positions, List: n.shareState.client.List,
 		Refresh: func(ctx context.Context) error { return catchUpWithController(ctx, metadata) },
 		Leader: func(id protocol.TopicIDPartition) (retention.Log, error) {
 			return replicas.Leader(id.ID, id.Partition)

@@ -12,7 +12,9 @@ import (
 
 	"ottla/controller/image"
 	"ottla/group"
+	"ottla/group/share/state"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 type request struct {
@@ -50,6 +52,30 @@ func (t *Trimmer) GroupsOf(ctx context.Context, img *image.Image, topics []strin
 		}
 	}
 	return groups, nil
+}
+
+// addLostQueues adds the queues that have configs and state, but no group. Their next consumer creates it again.
+func (t *Trimmer) addLostQueues(ctx context.Context, img *image.Image, groups map[string][]string) (err error) {
+	states := img.Topic(state.Topic)
+	if states == nil {
+		return nil
+	}
+	for shard := range states.Partitions {
+		if t.listings[shard], err = t.o.List(ctx, int32(shard), t.listings[shard]); err != nil {
+			return fmt.Errorf("list the share partitions of %s-%d: %w", state.Topic, shard, err)
+		}
+		for key := range t.listings[shard].Incarnations {
+			topic := img.TopicByID(key.TopicID)
+			if topic == nil || len(groups[topic.Name]) == 0 { // nothing is deleted there
+				continue
+			}
+			at, listed := slices.BinarySearch(groups[topic.Name], key.Group)
+			if !listed && config.IsQueue(img.Config(config.Group, key.Group)) {
+				groups[topic.Name] = slices.Insert(groups[topic.Name], at, key.Group)
+			}
+		}
+	}
+	return nil
 }
 
 func (t *Trimmer) ask(ctx context.Context, broker protocol.BrokerID, req request) (resp response, err error) {

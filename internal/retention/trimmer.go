@@ -6,7 +6,8 @@
 //
 //  1. It asks every partition of __consumer_offsets for the share groups of the topics (groups.go). The share
 //     coordinators' keys would not do: a group coordinator lists a topic before any state is created, and
-//     keeps it while a queue has yet to take up an added partition or a recreated topic.
+//     keeps it while a queue has yet to take up an added partition or a recreated topic. It adds the queues
+//     that only the share coordinators know, because __consumer_offsets can lose records.
 //  2. It asks the share coordinators for each group's durable position, and finds the first offset that
 //     something needs (hold.go).
 //  3. It repeats both for the partitions that can lose records, because the first pass may have waited long
@@ -14,7 +15,7 @@
 //  4. It brings its metadata up to date, and deletes if no coordinator that answered had been replaced.
 //
 // Nothing fences a queue that is created or reset during the last two steps, which checkTimeout bounds. It
-// finds the log as if it had come just after them.
+// finds the log as if it had come just after them, and counts the deleted records as lost to retention.
 package retention
 
 import (
@@ -62,13 +63,16 @@ type Options struct {
 	// Remote calls Trimmer.Serve on another broker.
 	Remote    func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error)
 	Positions func(context.Context, []state.Key) []state.Position
-	Logger    *slog.Logger
+	// List is state.Client.List.
+	List   func(ctx context.Context, shard int32, known state.Listing) (state.Listing, error)
+	Logger *slog.Logger
 }
 
 // Trimmer deletes the finished records of the partitions that one broker leads.
 type Trimmer struct {
-	o     Options
-	holds atomic.Pointer[map[protocol.TopicIDPartition]hold] // of the last round
+	o        Options
+	holds    atomic.Pointer[map[protocol.TopicIDPartition]hold] // of the last round
+	listings map[int]state.Listing                              // by partition of state.Topic; only Run uses them
 }
 
 // partition is one round's view of a partition.
@@ -81,7 +85,7 @@ type partition struct {
 }
 
 // New returns a Trimmer that answers other brokers. It deletes nothing without Run.
-func New(o Options) *Trimmer { return &Trimmer{o: o} }
+func New(o Options) *Trimmer { return &Trimmer{o: o, listings: map[int]state.Listing{}} }
 
 // Applies reports whether a topic keeps its records until they are finished.
 func Applies(img *image.Image, topic string) bool {
@@ -175,6 +179,9 @@ func (t *Trimmer) survey(ctx context.Context, img *image.Image, partitions []*pa
 	}
 	groups, err := t.GroupsOf(ctx, img, slices.Compact(topics))
 	if err != nil {
+		return nil, err
+	}
+	if err := t.addLostQueues(ctx, img, groups); err != nil {
 		return nil, err
 	}
 	var keys []state.Key
