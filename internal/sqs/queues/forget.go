@@ -13,7 +13,7 @@ func (d *Directory) Forget(ctx context.Context, c *api.Call, q *api.Queue) error
 	if !q.FIFO {
 		return nil
 	}
-	return explain(d.exclusively(ctx, q.Name, func() error {
+	return explain(c, d.exclusively(ctx, q.Name, func() error {
 		current, err := d.lookup(ctx, q.Name)
 		if err != nil {
 			return err
