@@ -80,3 +80,24 @@ func TestQueuePushReadsAsTheUserWhoSetItsURL(t *testing.T) {
 	b.admin("acl deny hooks read topic/jobs")
 	u.says("queue describe jobs", "lacks Read on topic")
 }
+
+func TestQueuePushSendsOnlyTheTopicThatItsOwnerChose(t *testing.T) {
+	address, expect := startEndpoint(t)
+	b, create := startSecuredBroker(t), "queue create hooks --push http://"+address
+	b.admin("config set cluster ottla.push.allow=" + address)
+	b.admin(create + " --topic work --no-dead-letters")
+	b.admin("queue create hooks --topic salaries") // as a member's subscription would
+	b.admin("produce salaries")
+	u := newQueueUser(b, "hooks", "read,alter-configs group/hooks", "describe topic/salaries", "read topic/work")
+	u.says("queue explain hooks", `the push URL was set for topic "work"`)
+	for line, refusal := range map[string]string{
+		"config set group/hooks ottla.push.topic=salaries": "set ottla.push.url again",
+		"config unset group/hooks ottla.push.topic":        "set ottla.push.url again",
+		create: "name the topic to push",
+	} {
+		u.fails(refusal, u.as(u.name, u.password, line)...)
+	}
+	u.says(create+" --topic salaries", "lacks Read on topic")
+	u.allow("read topic/salaries")
+	expect("hello 1")
+}

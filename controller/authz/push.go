@@ -20,6 +20,9 @@ func (a *Authorizer) CheckPush(group, topic, url string) error {
 	if url != strings.TrimSpace(img.Config(config.Group, group)[config.PushURL]) {
 		return errors.New("the push URL has just been changed") // and the owner is that of another URL
 	}
+	if err := img.CheckPushTopic(group, topic); err != nil {
+		return err
+	}
 	owner, ok := img.PushOwner(group)
 	lacks := func(kind, name string) error {
 		return fmt.Errorf("%s, who set the push URL, lacks Read on %s %q: grant it, or set the URL again as a user "+

@@ -1,10 +1,12 @@
 package image
 
 import (
+	"cmp"
 	"fmt"
 
 	"ottla/controller/record"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // The owner of a group's push URL is an internal config in the format of its filter's owner.
@@ -23,4 +25,14 @@ func (i *Image) PushOwnerRecords(group string, owner *protocol.Principal) []*rec
 		return i.ownerRecords(group, pushOwnerName, "")
 	}
 	return i.ownerRecords(group, pushOwnerName, fmt.Sprintf(filterOwnerFormat, owner.Type, owner.Name))
+}
+
+// CheckPushTopic refuses any topic but the one that the owner has chosen. A member needs only Describe on a topic
+// to add it to a group, and must not have it read with the owner's rights.
+func (i *Image) CheckPushTopic(group, topic string) error {
+	v := config.Values{Override: i.Config(config.Group, group)}
+	if chosen := cmp.Or(v.String(config.PushTopic), group); topic != chosen {
+		return fmt.Errorf("the push URL was set for topic %q (%s)", chosen, config.PushTopic)
+	}
+	return nil
 }

@@ -108,7 +108,8 @@ func planQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 			return nil, err
 		}
 	}
-	if spec.Topic == "" && len(existing.Topics) > 0 {
+	topicNamed := spec.Topic != ""
+	if !topicNamed && len(existing.Topics) > 0 {
 		spec.Topic = existing.Topics[0]
 	}
 	if err := existing.readConfigs(ctx, cl); err != nil {
@@ -128,6 +129,12 @@ func planQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQue
 	// Writing the SQS API's configs back could undo the progress of a move task.
 	maps.DeleteFunc(c.Configs, func(name, _ string) bool { return strings.HasPrefix(name, config.SQSPrefix) })
 	maps.DeleteFunc(c.Configs, func(name, _ string) bool { return config.MayBeSecret(config.Group, name) })
+	if spec.Configs[config.PushURL] != "" {
+		if topics := existing.topicsToPush(); !topicNamed && len(topics) > 1 {
+			return refuse("name the topic to push with --topic, one of %s", Abbreviate(topics))
+		}
+		c.Configs[config.PushTopic] = c.Topic
+	}
 	maps.Copy(c.Configs, spec.Configs)
 	if topic, set := c.Configs[deadLetterTopicConfig]; spec.NoDeadLetters || set && topic+spec.DeadLetterTopic == "" {
 		c.Configs[deadLetterTopicConfig] = "" // stored, so that the next call keeps the choice

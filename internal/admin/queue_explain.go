@@ -177,7 +177,7 @@ func (q *Queue) recordFinding(subject string, p *QueuePartition) QueueFinding {
 	until := e.Until.UTC().Format(time.RFC3339)
 	switch e.State {
 	case sharestatus.Ready, sharestatus.Unscanned:
-		if why, failing := pushFinding(p.Status.Push); failing {
+		if why, failing := pushFinding(p.Topic, p.Status.Push); failing {
 			f.Advice = why.Problem
 		} else if len(q.Members) == 0 && !q.ServesLeases() && p.Status.Push == nil {
 			f.Advice = q.startConsumer(p.Topic)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/protocol/config"
 	"ottla/protocol/sharestatus"
 )
 
@@ -20,26 +21,34 @@ func (q *Queue) PushDestination() string {
 	return ""
 }
 
+// topicsToPush returns the topics that a new URL may be meant for. Any member can have added one.
+func (q *Queue) topicsToPush() []string {
+	if last := q.Configs[config.PushTopic]; last != "" && !slices.Contains(q.Topics, last) {
+		return append([]string{last}, q.Topics...)
+	}
+	return q.Topics
+}
+
 // PushFindings says why the queue's leaders cannot push, once for each reason.
 func (q *Queue) PushFindings() (findings []QueueFinding) {
 	for _, p := range q.Partitions {
-		if f, failing := pushFinding(p.Status.Push); failing && !slices.Contains(findings, f) {
+		if f, failing := pushFinding(p.Topic, p.Status.Push); failing && !slices.Contains(findings, f) {
 			findings = append(findings, f)
 		}
 	}
 	return findings
 }
 
-func pushFinding(s *sharestatus.Push) (f QueueFinding, failing bool) {
+func pushFinding(topic string, s *sharestatus.Push) (f QueueFinding, failing bool) {
 	switch {
 	case s == nil || s.Refused+s.Error == "":
 		return f, false
 	case s.Refused != "":
-		return QueueFinding{fmt.Sprintf("Nothing is pushed to %s: %s.", s.Destination, s.Refused),
+		return QueueFinding{fmt.Sprintf("Topic %s is not pushed to %s: %s.", topic, s.Destination, s.Refused),
 			"The records wait and lose no delivery attempt. Push resumes when the cause is removed."}, true
 	case s.Throttled:
 		return QueueFinding{fmt.Sprintf("Pushes to %s keep failing: %s.", s.Destination, s.Error),
-			"Check the endpoint. Until it accepts a record, the broker sends only one every few seconds."}, true
+			"Check the endpoint. Until it accepts a record, the broker starts new ones at most once a second."}, true
 	}
 	return QueueFinding{fmt.Sprintf("The last push to %s failed: %s.", s.Destination, s.Error),
 		"A record is tried again after its backoff, up to the queue's delivery limit."}, true

@@ -29,7 +29,7 @@ type source struct{ url, secret, allow string }
 // absent one fails to parse.
 func readSettings(v config.Values) (*settings, bool) {
 	s := &settings{
-		source:      source{v.String(config.PushURL), v.String(config.PushSecret), v.String("ottla.push.allow")},
+		source:      source{v.String(config.PushURL), v.String(config.PushSecret), v.String(config.PushAllow)},
 		concurrency: int(v.Int("ottla.push.concurrency")), timeout: v.Millis("ottla.push.timeout.ms"),
 	}
 	var urlErr, secretErr, allowErr error
@@ -45,7 +45,7 @@ type plan struct {
 	partitions  []protocol.TopicIDPartition
 	topics      map[protocol.TopicID]topic
 	maxRequests int
-	denial      error // why the ACLs leave some partitions out
+	denial      error // why some partitions are left out
 }
 
 type topic struct {
@@ -64,8 +64,10 @@ func (p *Pusher) plan(group string, s *settings, assigned []protocol.TopicIDPart
 			t.name, t.leaders = p.o.Cluster.Leaders(id.ID)
 			t.denial = p.o.Cluster.Authorize(group, t.name, s.source.url)
 			pl.topics[id.ID] = t
-			for _, leader := range t.leaders {
-				brokers[leader] = true
+			if t.denial == nil {
+				for _, leader := range t.leaders {
+					brokers[leader] = true
+				}
 			}
 		}
 		switch {

@@ -8,8 +8,14 @@ const (
 	PushSecret = "ottla.push.secret"
 )
 
+// PushTopic is the group config that names the one topic that a queue pushes.
+const PushTopic = "ottla.push.topic"
+
+// PushAllow is the broker config that lists the allowed destinations.
+const PushAllow = "ottla.push.allow"
+
 var pushBrokerRows = []row{
-	{"ottla.push.allow", List, "", ClusterWide, applied, parsedBy(endpoint.ParseAllowList),
+	{PushAllow, List, "", ClusterWide, applied, parsedBy(endpoint.ParseAllowList),
 		"Destinations that queues may push to: IP addresses, CIDR ranges and host names, each with an optional " +
 			"port. A loopback, private or link-local address must be listed itself, or by its range."},
 }
@@ -19,6 +25,8 @@ var pushGroupRows = []groupRow{
 		"URL to which the brokers post each record, with the rights of the user who sets it."),
 	extension(PushSecret, Password, null, parsedBy(endpoint.ParseSecrets),
 		"Secret that signs pushed records: whsec_ and 24 to 64 bytes in base64. Up to 4, separated by spaces."),
+	extension(PushTopic, String, "", nil,
+		"Topic whose records are pushed; empty means the one with the group's name. Set it together with the URL."),
 	extension("ottla.push.concurrency", Int, "16", between(1, 256),
 		"Push requests of the queue at a time. Its partitions' leaders divide them, and each has at least one."),
 	extension("ottla.push.timeout.ms", Int, "30000", between(100, hoursMs),
