@@ -8,7 +8,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"slices"
 	"strings"
 	"time"
 
@@ -44,11 +43,11 @@ func (q *queue) deliver(d *delivery) {
 		q.change(d, lease.Accept)
 	case p.cause == causeRefused:
 		q.allowed.Store(false)
-		q.health.failed(p)
+		q.health.failed(d, p)
 		q.change(d, lease.Return)
 	default:
 		q.p.totals.failed.Add(1)
-		q.health.failed(p)
+		q.health.failed(d, p)
 		q.change(d, lease.Release)
 	}
 }
@@ -74,11 +73,12 @@ func (p *Pusher) post(d *delivery, now time.Time) problem {
 	resp, err := p.transports.get(d.source.allow, p.guard(d.settings)).RoundTrip(req.WithContext(ctx))
 	switch {
 	case errors.Is(err, errRefused):
-		return problem{causeRefused, err.Error(), true}
+		return problem{causeRefused, err.Error(), blameEndpoint}
 	case err != nil && ctx.Err() != nil:
-		return problem{causeTimeout, fmt.Sprintf("the endpoint did not answer within %v", d.timeout), true}
+		return problem{causeTimeout, fmt.Sprintf("the endpoint did not answer within %v", d.timeout), blameEither}
 	case err != nil:
-		return problem{causeConnection, connectionFailure(err), true}
+		text, blame := connectionFailure(err)
+		return problem{causeConnection, text, blame}
 	}
 	defer resp.Body.Close()
 	defer time.AfterFunc(maxBodyWait, cancel).Stop()
@@ -96,24 +96,31 @@ func statusProblem(code int) problem {
 	if code/100 == 3 {
 		text += ", and redirects are not followed"
 	}
-	return problem{causeStatus, text, slices.Contains([]int{
-		http.StatusTooManyRequests, http.StatusBadGateway, http.StatusServiceUnavailable, http.StatusGatewayTimeout,
-	}, code)}
+	switch code {
+	case http.StatusTooManyRequests, http.StatusServiceUnavailable:
+		return problem{causeStatus, text, blameEndpoint}
+	case http.StatusBadGateway, http.StatusGatewayTimeout:
+		return problem{causeStatus, text, blameEither}
+	}
+	return problem{causeStatus, text, blameRecord}
 }
 
 // connectionFailure passes on only errors of known types. Others quote the response, which may echo the request.
-func connectionFailure(err error) string {
+func connectionFailure(err error) (string, blame) {
 	if e, ok := errors.AsType[*net.DNSError](err); ok {
-		return fmt.Sprintf("cannot resolve %s: %s", e.Name, e.Err)
+		return fmt.Sprintf("cannot resolve %s: %s", e.Name, e.Err), blameEndpoint
 	}
 	if e, ok := errors.AsType[*net.OpError](err); ok {
-		return e.Error()
+		if e.Op == "dial" {
+			return e.Error(), blameEndpoint
+		}
+		return e.Error(), blameEither
 	}
 	if e, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
-		return fmt.Sprintf("%.300s", e.Error())
+		return fmt.Sprintf("%.300s", e.Error()), blameEndpoint
 	}
 	if _, ok := errors.AsType[tls.RecordHeaderError](err); ok {
-		return "the endpoint does not speak TLS"
+		return "the endpoint does not speak TLS", blameEndpoint
 	}
-	return "the connection ended without a valid HTTP response"
+	return "the connection ended without a valid HTTP response", blameRecord // as when a handler crashes
 }

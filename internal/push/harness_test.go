@@ -34,6 +34,7 @@ type world struct {
 	leaders    []protocol.BrokerID
 	denial     error
 	backlog    map[string]int
+	retries    int // how many of the backlog's first records have failed before
 	leaseDelay time.Duration
 	leaseEnd   time.Time
 	changes    map[lease.Action]int
@@ -120,6 +121,10 @@ func (w *world) Lease(_ context.Context, d lease.Demand) (records []lease.Record
 		if records = make([]lease.Record, min(d.MaxRecords, w.backlog[d.Group])); len(records) > 0 {
 			w.backlog[d.Group] -= len(records)
 			w.leaseEnd, delay = time.Now().Add(d.Duration), w.leaseDelay
+		}
+		for i := range min(len(records), w.retries) {
+			records[i].DeliveryCount = 2
+			w.retries--
 		}
 	})
 	time.Sleep(delay)

@@ -8,8 +8,8 @@ import (
 )
 
 // After throttleAfter failures in a row a queue sends single probes, with a pause that doubles, so that a broken
-// endpoint does not use up the deliveries of a whole backlog. The pause stays short if the records may be at
-// fault, since good ones wait behind them.
+// endpoint does not use up the deliveries of a whole backlog. Unless the endpoint is certainly at fault, retries
+// count neither as failures nor as probes: they are first in line, and would hold up the good records.
 const (
 	throttleAfter       = 10
 	firstProbePause     = 100 * time.Millisecond
@@ -30,10 +30,19 @@ const (
 	causeRecord     = "record"
 )
 
+// blame says whether a request would have failed for any record.
+type blame int8
+
+const (
+	blameRecord blame = iota // probably not, so the pause between probes stays short
+	blameEither
+	blameEndpoint
+)
+
 // problem is why a queue does not push. The zero value is none.
 type problem struct {
 	cause, text string
-	outage      bool // the endpoint would have failed for any record
+	blame       blame
 }
 
 // health keeps a queue's problems, logs them, and throttles the queue.
@@ -44,6 +53,7 @@ type health struct {
 	refusal, lease, request problem
 	failures                int // requests in a row
 	probePause              time.Duration
+	probedAt                time.Time
 	startedAt, loggedAt     time.Time
 }
 
@@ -79,19 +89,27 @@ func (h *health) reset() {
 	h.request, h.failures, h.probePause = problem{}, 0, firstProbePause
 }
 
-func (h *health) failed(p problem) {
+// counts reports whether a delivery says something about the endpoint. It needs h.mu.
+func (h *health) counts(d *delivery) bool {
+	return d.DeliveryCount <= 1 || h.request.blame == blameEndpoint
+}
+
+func (h *health) failed(d *delivery, p problem) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.set(&h.request, p)
-	if p.cause != causeRecord {
+	if p.cause != causeRecord && h.counts(d) {
 		h.failures++
 	}
 }
 
-func (h *health) started() {
+func (h *health) started(d *delivery) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
-	if h.startedAt = time.Now(); h.failures >= throttleAfter {
+	if h.startedAt = time.Now(); !h.counts(d) {
+		return
+	}
+	if h.probedAt = h.startedAt; h.failures >= throttleAfter {
 		h.probePause = min(2*h.probePause, maxOutageProbePause)
 	}
 }
@@ -103,10 +121,10 @@ func (h *health) admit(n int) (int, time.Duration) {
 	if h.failures < throttleAfter {
 		return n, 0
 	}
-	if !h.request.outage {
+	if h.request.blame == blameRecord {
 		h.probePause = min(h.probePause, maxProbePause)
 	}
-	if wait := h.probePause - time.Since(h.startedAt); wait > 0 {
+	if wait := h.probePause - time.Since(h.probedAt); wait > 0 {
 		return 0, wait
 	}
 	return min(n, 1), 0

@@ -86,7 +86,7 @@ func TestAnOutageSparesTheBacklog(t *testing.T) {
 	var status atomic.Int32
 	inWorld(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(int(status.Load())) }, func(w *world) {
 		status.Store(http.StatusServiceUnavailable)
-		w.run(time.Minute, func() { w.backlog["q"] = 500 })
+		w.run(time.Minute, func() { w.backlog["q"], w.retries = 500, 100 })
 		var failed int
 		w.run(maxOutageProbePause+time.Second, func() {
 			failed = w.changes[lease.Release]
@@ -96,6 +96,28 @@ func TestAnOutageSparesTheBacklog(t *testing.T) {
 			w.t.Errorf("%d deliveries were used up", failed)
 		}
 	})
+}
+
+func TestRetriesOfBadRecordsDoNotHoldUpGoodOnes(t *testing.T) {
+	for _, fail := range []http.HandlerFunc{
+		http.NotFound,
+		func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusGatewayTimeout) },
+		func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) },
+	} {
+		var requests atomic.Int32
+		endpoint := func(w http.ResponseWriter, r *http.Request) {
+			if requests.Add(1) <= throttleAfter || r.Header.Get("Ottla-Delivery-Count") == "2" {
+				fail(w, r)
+			} else {
+				time.Sleep(time.Millisecond) // so that a success is the last outcome
+			}
+		}
+		inWorld(t, endpoint, func(w *world) {
+			w.run(time.Second, func() { w.backlog["q"] = throttleAfter })
+			w.run(time.Second, func() { w.backlog["q"], w.retries = 100, 90 })
+			w.expect(10, throttleAfter+90, "")
+		})
+	}
 }
 
 func TestLeadersDivideTheConcurrency(t *testing.T) {

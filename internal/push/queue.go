@@ -134,7 +134,7 @@ func (q *queue) start(d delivery) {
 	cost := costOf(&d.Record)
 	q.p.budget.add(&q.held, cost)
 	q.requests.Add(1)
-	q.health.started()
+	q.health.started(&d)
 	q.p.running.Go(func() {
 		q.deliver(&d)
 		q.p.budget.add(&q.held, -cost)
