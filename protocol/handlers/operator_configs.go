@@ -12,10 +12,11 @@ import (
 
 // operatorConfigs need Alter on the cluster besides AlterConfigs. They do what needs Alter in Kafka:
 // move replicas, remove nodes and voters, and finalize features. The lists of a recovery name
-// addresses at which the active controller logs in with the node's credentials.
+// addresses at which the active controller logs in with the node's credentials, and config.PushAllow
+// those that brokers post to.
 var operatorConfigs = []string{
 	"ottla.drained", "ottla.decommissioned", "ottla.quorum.voters", "ottla.finalize.after.ms",
-	config.LostNodes, config.RunningOldNodes, config.StoppedOldNodes,
+	config.LostNodes, config.RunningOldNodes, config.StoppedOldNodes, config.PushAllow,
 }
 
 // checkOperatorConfig refuses a change of one of operatorConfigs by a caller who lacks the permission.

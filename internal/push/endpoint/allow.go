@@ -105,6 +105,7 @@ func nonPublicBits(a netip.Addr) int {
 var nonPublic = sync.OnceValue(func() (ranges []netip.Prefix) {
 	for _, text := range []string{
 		"127.0.0.0/8", "::1/128", // loopback
+		"100.100.100.200/32", "fd00:ec2::/32", "fd20:ce::254/128", // the metadata of Alibaba, AWS and Google
 		"10.0.0.0/8", "172.16.0.0/12", "192.168.0.0/16", "100.64.0.0/10", "fc00::/7", // private
 		"169.254.0.0/16", "fe80::/10", "168.63.129.16/32", // link-local, and Azure's host agent
 		"64:ff9b::/32", "2001::/32", "2002::/16", // NAT64, Teredo and 6to4, which embed any IPv4 address
