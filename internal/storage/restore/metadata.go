@@ -104,7 +104,12 @@ func (p *plan) records(clusterID string, dir protocol.DirectoryID) iter.Seq[*rec
 				return
 			}
 		}
-		yield(p.image.RegistryLossRecord(int32(p.gaps))) // last, because it replaces the old cluster's count
+		// These are last, because they replace the old cluster's values.
+		for _, r := range append(p.pushStopRecords(), p.image.RegistryLossRecord(int32(p.gaps))) {
+			if !yield(r) {
+				return
+			}
+		}
 	}
 }
 

@@ -325,6 +325,7 @@ func (p *plan) summarize() {
 			"and keeps their objects until you delete %s in the store", prefix.SpareDir)
 	}
 	p.warnOfLostState()
+	p.warnOfStoppedPush()
 	if p.gaps > 1 {
 		p.warn("an earlier restore or recovery has claimed the store, but has not written to it. Do not start its " +
 			"data directory after this restore: it can no longer use the store")

@@ -315,3 +315,26 @@ func TestTheJournalIsReadAgainAfterTheClaim(t *testing.T) {
 		}
 	})
 }
+
+func TestARestoredClusterPushesNothing(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *lostCluster) {
+		c.apply(setting(config.Group, "hooks", config.PushURL, "http://a.test"),
+			setting(config.Broker, "", config.PushAllow, "a.test"), setting(config.Broker, "2", config.PushAllow, "a.test"))
+		c.flush()
+		disk := vfs.NewMem()
+		o := c.options(disk)
+		o.Secret = oldSecret
+		warnings := restore(t, o).Warnings
+		if len(warnings) != 1 || !strings.Contains(warnings[0], "set cluster ottla.push.allow='a.test'") {
+			t.Errorf("the warnings are %q", warnings)
+		}
+		img := readDirectory(t, disk).img
+		v := config.Values{
+			Static:         map[string]string{config.PushAllow: "b.test"},
+			DynamicDefault: img.Config(config.Broker, ""), DynamicBroker: img.Config(config.Broker, "2"),
+		}
+		if list := v.String(config.PushAllow); list != "" {
+			t.Errorf("the restored cluster allows %s", list)
+		}
+	})
+}
