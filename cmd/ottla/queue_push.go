@@ -51,6 +51,8 @@ func (f *pushFlags) prepare(c *cobra.Command, cl *kgo.Client, spec admin.QueueSp
 	} else if f.rotate || hasURL && stored[config.PushSecret]+spec.Configs[config.PushSecret] == "" {
 		f.newSecret = endpoint.NewSecret()
 		spec.Configs[config.PushSecret] = f.newSecret
+	} else if hasURL && spec.Configs[config.PushSecret] == "" { // an earlier run may have failed before it showed one
+		fmt.Fprintln(c.ErrOrStderr(), "The queue keeps its signing secret; --push-rotate-secret makes a new one.")
 	}
 	return nil
 }

@@ -53,6 +53,7 @@ func TestQueuePush(t *testing.T) {
 		t.Errorf("credentials are shown:\n%s", shown)
 	}
 
+	b.says(t, "", create, "keeps its signing secret")
 	b.says(t, "", "queue create jobs --no-push")
 	b.says(t, "pulled\n", "produce jobs")
 	b.says(t, "", "consume jobs --share --count 1", "pulled")

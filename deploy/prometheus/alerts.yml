@@ -265,13 +265,13 @@ groups:
 
       - alert: OttlaPushFailing
         expr: |
-          max by (job, group, cause) (ottla_push_failing) > 0
+          max by (job, group) (ottla_push_failing) > 0
           or ignoring (alertname) ottla:held_alerts{alertname="OttlaPushFailing"}
         for: 5m
         keep_firing_for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "Queue {{ $labels.group }} cannot push its records. The cause is: {{ $labels.cause }}."
+          summary: "Queue {{ $labels.group }} cannot push its records."
           runbook_url: docs/troubleshooting.md#ottlapushfailing
 
       - alert: OttlaQueueRecordsLost

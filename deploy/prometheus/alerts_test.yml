@@ -170,7 +170,7 @@ tests:
   - interval: 1m
     input_series:
       - {series: 'ottla_push_failing{job="ottla", instance="a", group="hooks", cause="status"}', values: 1x60}
-      - {series: 'ottla_push_failing{job="ottla", instance="b", group="hooks", cause="status"}', values: 1x60}
+      - {series: 'ottla_push_failing{job="ottla", instance="b", group="hooks", cause="timeout"}', values: 1x60}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 45m
