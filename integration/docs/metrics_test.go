@@ -107,6 +107,13 @@ func scrapeUsedNode(t *testing.T) string {
 		}
 	}
 
+	sqs, err := http.NewRequestWithContext(t.Context(), http.MethodPost, "http://"+node.HTTPAddr().String(), nil)
+	must(t, err)
+	sqs.Header.Set("X-Amz-Target", "AmazonSQS.ListQueues")
+	refused, err := http.DefaultClient.Do(sqs)
+	must(t, err)
+	must(t, refused.Body.Close())
+
 	response, err := http.Get("http://" + node.HTTPAddr().String() + "/metrics")
 	must(t, err)
 	defer response.Body.Close()
