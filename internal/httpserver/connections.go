@@ -5,6 +5,7 @@ import (
 	"context"
 	"net"
 	"net/http"
+	"net/netip"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -24,19 +25,25 @@ type connections struct {
 	mu       sync.Mutex
 	general  list.List
 	unproven list.List     // before its first request, or with none but unauthenticated requests to the gateway
+	expected list.List     // like unproven, but from a trusted address; no new connection displaces it
 	busy     list.List     // in an authenticated request to the gateway; never displaced
 	idle     list.List     // after such a request; displaced only by another
 	drained  chan struct{} // if not nil, closed when busy is empty
 	victims  []*conn       // to be closed by unlock
 
-	maxUnproven int // zero until the gateway's first authenticated request
-	pauses      int // see takePause
+	maxUnproven int                 // zero until the gateway's first authenticated request
+	trusted     map[netip.Addr]bool // the addresses of such requests
+	pauses      int                 // see takePause
+	refilled    time.Time           // when pauses was last set to maxPauses
 }
 
 // conn is a connection with its place in the lists.
 type conn struct {
 	net.Conn
-	limit *connections
+	limit     *connections
+	from      netip.Addr
+	accepted  time.Time
+	extraTime atomic.Int64 // a time.Duration that is added to the next read deadline
 	// headerBytes counts what has been read of the next request. It is negative while a handler runs.
 	headerBytes atomic.Int64
 
@@ -52,6 +59,14 @@ func (c *conn) Read(b []byte) (int, error) {
 		c.limit.makeGeneral(c, true)
 	}
 	return n, err
+}
+
+// SetReadDeadline is first called for the header of the first request.
+func (c *conn) SetReadDeadline(t time.Time) error {
+	if !t.IsZero() {
+		t = t.Add(time.Duration(c.extraTime.Swap(0)))
+	}
+	return c.Conn.SetReadDeadline(t)
 }
 
 // CloseWrite lets net/http deliver its response to a client whose request it does not read to the end.
@@ -73,10 +88,11 @@ func (l limitedListener) Accept() (net.Conn, error) {
 	if err != nil {
 		return nil, err
 	}
-	for l.limit.takePause() {
+	from := Client(c.RemoteAddr().String()).Address.Addr()
+	for l.limit.takePause(from) {
 		<-time.After(acceptPause)
 	}
-	return l.limit.add(c), nil
+	return l.limit.add(c, from), nil
 }
 
 type connKey struct{}
@@ -92,11 +108,13 @@ func connOf(r *http.Request) *conn {
 	return c
 }
 
-func (l *connections) add(socket net.Conn) *conn {
-	c := &conn{Conn: socket, limit: l}
+func (l *connections) add(socket net.Conn, from netip.Addr) *conn {
+	c := &conn{Conn: socket, limit: l, from: from, accepted: time.Now()}
 	l.mu.Lock()
 	defer l.unlock()
-	l.placeUnproven(c)
+	if l.placeUnproven(c); c.list == &l.expected {
+		c.extraTime.Store(int64(trustedHeaderTimeout - headerTimeout))
+	}
 	return c
 }
 
@@ -127,7 +145,7 @@ func (l *connections) track(socket net.Conn, state http.ConnState) {
 		c.headerBytes.Store(0)
 		if c.large = false; to == &l.busy {
 			to = &l.idle
-		} else if to == &l.unproven { // it borrows anew, because the lender may have run short
+		} else if to == &l.unproven || to == &l.expected { // it borrows anew, because the lender may have run short
 			l.move(c, nil)
 			l.placeUnproven(c)
 			return

@@ -16,6 +16,8 @@ import (
 // rig is a server with two general connections. /poll waits for release, and /denied is not authenticated.
 type rig struct {
 	*testing.T
+	server            *Server
+	host              byte // of the next clients
 	listener          pipeListener
 	stop              context.CancelFunc
 	release           chan struct{}
@@ -51,8 +53,9 @@ func inRig(t *testing.T, connections int, descriptors int32, test func(*rig)) {
 		r := &rig{T: t, listener: make(pipeListener), stop: stop, release: make(chan struct{})}
 		r.free.Store(descriptors)
 		s := New(r, func() int { return 2 })
+		r.server = s
 		if connections > 0 {
-			s.OpenGateway(Gateway{connections, r, func(r *http.Request) bool { return r.URL.Path != "/console" }})
+			s.OpenGateway(Gateway{connections, r, func(r *http.Request) bool { return r.URL.Path != "/console" }, false})
 		}
 		go Run(ctx, s, r.listener)
 		test(r)
@@ -61,6 +64,13 @@ func inRig(t *testing.T, connections int, descriptors int32, test func(*rig)) {
 		r.want("free descriptors at the end", r.free.Load(), descriptors)
 	})
 }
+
+type remoteConn struct {
+	net.Conn
+	host byte
+}
+
+func (c remoteConn) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.IPv4(10, 0, 0, c.host)} }
 
 type clients struct {
 	conns []net.Conn
@@ -74,7 +84,7 @@ func (r *rig) open(n int, request string) *clients {
 	c := new(clients)
 	for range n {
 		near, far := net.Pipe()
-		r.listener <- far
+		r.listener <- remoteConn{far, r.host}
 		c.conns = append(c.conns, near)
 		c.open.Add(1)
 		go func() {
@@ -174,14 +184,42 @@ func TestAnUnusedGatewayTakesNothing(t *testing.T) {
 func TestClientsWithoutAKeyGetFewDescriptorsAndNotTheLast(t *testing.T) {
 	inRig(t, 20_000, 20_000, func(r *rig) {
 		r.poll(1)
+		r.host++
 		began := time.Now()
 		strangers := r.connect(maxUnproven + 100).get("/denied")
 		r.want("open", strangers.open.Load(), maxUnproven)
-		r.want("pauses", int32(time.Since(began)/acceptPause), pausesEarned)
+		r.want("pauses", int32(time.Since(began)/acceptPause), maxPauses)
 
 		defer r.free.Add(r.free.Swap(0)) // Kafka clients take all the others
 		strangers.get("/denied")
 		r.connect(10)
 		r.want("given back", r.free.Load(), maxUnproven)
+	})
+}
+
+func TestATrustedClientCanOpenAllItsConnectionsBeforeItSends(t *testing.T) {
+	for _, open := range []bool{false, true} {
+		inRig(t, 4000, 4000, func(r *rig) {
+			if r.server.limit.gateway.Load().Open = open; !open {
+				r.poll(1)
+			}
+			workers := r.connect(2000)
+			r.host++
+			r.connect(2000)
+			r.want("left to Kafka clients", min(r.free.Load(), 500), 500)
+			r.want("probe", r.connect(1).get("/console").open.Load(), 1)
+			time.Sleep(2 * headerTimeout)
+			r.want("workers", workers.get("/poll").open.Load(), 2000)
+		})
+	}
+}
+
+func TestTheFirstBurstWaitsForItsFirstLogin(t *testing.T) {
+	inRig(t, 4000, 4000, func(r *rig) {
+		first, held := r.connect(2), r.connect(1)
+		time.Sleep(time.Second)
+		first.get("/poll")
+		held.get("/poll")
+		r.want("parked", r.parked.Load(), 3)
 	})
 }

@@ -3,6 +3,7 @@ package httpserver
 import (
 	"container/list"
 	"net/http"
+	"net/netip"
 	"time"
 )
 
@@ -12,6 +13,8 @@ type Gateway struct {
 	Descriptors Descriptors
 	// Serves reports whether a request is for this API.
 	Serves func(*http.Request) bool
+	// Open says that the API needs no login, so that every address is trusted.
+	Open bool
 }
 
 // Descriptors lends a Gateway one descriptor for each connection. Its methods do not block.
@@ -26,9 +29,15 @@ const (
 	// maxUnproven connections with such headers take about as much memory as DefaultConnections with the largest.
 	maxUnproven = 1024
 	// Each connection that authenticates earns the listener pausesEarned pauses, of which it can save maxPauses.
+	// It gets all of them once in refillTime, for a burst in which no client has authenticated yet.
 	acceptPause  = time.Millisecond
 	pausesEarned = 4
-	maxPauses    = 500
+	maxPauses    = 2000
+	refillTime   = time.Minute
+	// maxTrusted bounds the trusted addresses. Beyond it, all have to authenticate again.
+	maxTrusted = 16 << 10
+	// trustedHeaderTimeout allows for a client that opens thousands of connections before it writes to any.
+	trustedHeaderTimeout = 20 * time.Second
 	// drainTime is how long a server that stops lets the gateway finish its responses.
 	drainTime = time.Second
 )
@@ -57,21 +66,40 @@ func (l *connections) reserve(c *conn) bool {
 		return false
 	case c.list == &l.general:
 		for !l.borrow(0) {
-			if !l.displace(&l.idle) && !l.displace(&l.unproven) {
+			if !l.displace(&l.idle) && !l.displace(&l.unproven) && !l.displace(&l.expected) {
 				return false
 			}
 		}
 	}
-	if c.list == &l.general || c.list == &l.unproven {
-		l.maxUnproven, l.pauses = min(maxUnproven, g.Connections/8), min(l.pauses+pausesEarned, maxPauses)
+	if c.list != &l.busy && c.list != &l.idle {
+		l.maxUnproven, l.pauses = g.margin(), min(l.pauses+pausesEarned, maxPauses)
 	}
+	l.trust(c.from)
 	l.move(c, &l.busy)
 	return true
 }
 
-// placeUnproven finds a list for a connection that is in none. Anyone can open such connections, so they get few
-// descriptors, and never the lender's last ones. The caller holds mu.
+// trust notes an address from which a client has authenticated. The caller holds mu.
+func (l *connections) trust(from netip.Addr) {
+	if l.trusted == nil || len(l.trusted) == maxTrusted {
+		l.trusted = map[netip.Addr]bool{}
+	}
+	l.trusted[from] = true
+}
+
+// expects reports whether an address is trusted, and the gateway has room for its request. The caller holds mu.
+func (l *connections) expects(from netip.Addr) bool {
+	g := l.gateway.Load()
+	return g != nil && (g.Open || l.trusted[from]) && l.expected.Len()+l.busy.Len()+l.idle.Len() < g.reservable()
+}
+
+// placeUnproven finds a list for a connection that is in none. Anyone can open such connections, so they never get
+// the lender's last descriptors, and only few unless their address is trusted. The caller holds mu.
 func (l *connections) placeUnproven(c *conn) {
+	if l.expects(c.from) && l.borrow(l.gateway.Load().margin()) {
+		l.move(c, &l.expected)
+		return
+	}
 	borrow := func() bool { return l.unproven.Len() < l.maxUnproven && l.borrow(l.maxUnproven) }
 	// A probe must get as much time to send its request among the unproven connections as in general.
 	if borrow() || l.unproven.Len() >= DefaultConnections && l.displace(&l.unproven) && borrow() {
@@ -83,15 +111,33 @@ func (l *connections) placeUnproven(c *conn) {
 
 // takePause reports whether the listener should pause, so that workers that connect all at once wait in its backlog
 // and do not displace each other. Clients without a key earn no pauses, with which they could delay probes.
-func (l *connections) takePause() bool {
+func (l *connections) takePause(from netip.Addr) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.pauses == 0 || l.unproven.Len() < l.maxUnproven {
+	if l.gateway.Load() == nil || l.expects(from) || !l.fullOfYoung() {
+		return false
+	}
+	if time.Since(l.refilled) >= refillTime {
+		l.pauses, l.refilled = maxPauses, time.Now()
+	}
+	if l.pauses == 0 {
 		return false
 	}
 	l.pauses--
 	return true
 }
+
+// fullOfYoung reports whether another unproven connection would displace a recent one. The caller holds mu.
+func (l *connections) fullOfYoung() bool {
+	in, limit := &l.unproven, l.maxUnproven
+	if limit < DefaultConnections { // so few overflow into general
+		in, limit = &l.general, l.max()
+	}
+	return in.Len() >= max(limit, 1) && time.Since(in.Front().Value.(*conn).accepted) < headerTimeout
+}
+
+// margin is how many descriptors unproven connections may take, and how many they leave to the lender.
+func (g *Gateway) margin() int { return min(maxUnproven, g.Connections/8) }
 
 // reservable leaves room for unproven connections, so that clients over the budget displace no general ones.
 func (g *Gateway) reservable() int { return g.Connections - min(DefaultConnections, g.Connections/4) }
@@ -101,7 +147,8 @@ func (l *connections) inGateway(in *list.List) bool { return in != nil && in != 
 // borrow takes a descriptor if the gateway has room for another connection. The caller holds mu.
 func (l *connections) borrow(spare int) bool {
 	g := l.gateway.Load()
-	return l.unproven.Len()+l.busy.Len()+l.idle.Len() < g.Connections && g.Descriptors.BorrowDescriptor(spare)
+	held := l.unproven.Len() + l.expected.Len() + l.busy.Len() + l.idle.Len()
+	return held < g.Connections && g.Descriptors.BorrowDescriptor(spare)
 }
 
 // drain waits up to drainTime for the gateway's authenticated requests.

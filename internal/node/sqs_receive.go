@@ -37,7 +37,7 @@ func (n *Node) openSQSReceiver() {
 func (n *Node) admitSQSPolls() {
 	n.http.server.OpenGateway(httpserver.Gateway{
 		Connections: n.budgets.SQSConnections(), Descriptors: n.server,
-		Serves: sqs.IsRequest,
+		Serves: sqs.IsRequest, Open: !n.http.sqs.login,
 	})
 	n.onClose(func(context.Context) error {
 		n.sqs.receiver.Close()
