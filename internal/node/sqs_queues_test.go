@@ -235,3 +235,18 @@ func TestSQSCreateQueueInheritsNothingFromAHalfDeletedQueue(t *testing.T) {
 		d.take("q", strings.Repeat("a ", 6), lease.Release)
 	})
 }
+
+func TestSQSDeadLetterQueueGetsTheLettersWrittenWhileItWasDeleted(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("dead", "", "ok ")
+		d.create("jobs", redriveTo("dead"), "ok ")
+		d.check(admin.StartQueue(d.Context(), d.kafka, "audit", "dead", "earliest"))
+		d.expect("DeleteQueue", `"QueueUrl":"dead"`, "ok ")
+		d.send("jobs", "a")
+		d.take("jobs", "a", lease.Release)
+		time.Sleep(time.Second) // the letter is written
+		d.set("jobs", `"RedrivePolicy":""`, "ok ")
+		d.create("dead", "", "ok ")
+		d.take("dead", "a", lease.Accept)
+	})
+}

@@ -245,10 +245,11 @@ func (e *edit) createTopic(ctx context.Context, cl *kgo.Client) error {
 }
 
 // startGroup gives the queue every record of its topic, unless the topic has outlived a DeleteQueue because another
-// group uses it. It never moves a group that has started.
+// group uses it. Dead letters arrive also while there is no queue, so nothing is skipped in a topic that takes them.
+// It never moves a group that has started.
 func (e *edit) startGroup(ctx context.Context, cl *kgo.Client) error {
 	start := "earliest"
-	if e.q.topic.Bool(ownedConfig) && !madeBySQS(e.q.group) {
+	if e.q.topic.Bool(ownedConfig) && !madeBySQS(e.q.group) && !e.q.topic.Bool(deadLetterEnableConfig) {
 		if outlived, err := e.d.othersUse(ctx, e.q.Name); err != nil {
 			return err
 		} else if outlived {
