@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/xml"
 	"errors"
+	"io"
 	"net"
 	"net/http"
 	"strings"
@@ -16,6 +17,8 @@ import (
 
 // Refuse answers a request with an error, in the protocol that its client speaks.
 func Refuse(w http.ResponseWriter, r *http.Request, e *api.Error) {
+	// Most clients read no response until they have sent the whole body, and would see only a broken connection.
+	_, _ = io.CopyN(io.Discard, r.Body, maxRequestBytes)
 	fault := "Receiver"
 	if e.SenderFault() {
 		fault = "Sender"
@@ -57,6 +60,8 @@ func (s *Server) explain(action string, err error) *api.Error {
 	switch {
 	case kind == api.InternalFailure:
 		s.o.Logger.Warn("a request to the SQS API failed", "action", action, "error", err)
+	case errors.Is(err, kerr.KafkaStorageError): // its text has paths, which Kafka clients do not see either
+		return kind.Errorf("A broker's disk is full or has failed. The broker's log has the cause.")
 	case err == context.DeadlineExceeded:
 		return kind.Errorf("The cluster did not answer within %v. `ottla cluster health` shows why.", actionTimeout)
 	}

@@ -3,8 +3,10 @@ package sqs
 import (
 	"bytes"
 	"context"
+	"errors"
 	"io"
 	"net/http"
+	"os"
 	"sync/atomic"
 	"time"
 
@@ -31,6 +33,7 @@ const (
 var (
 	errNoMemory = api.RequestThrottled.Errorf("Too many large messages are passing through this node. Try again, or " +
 		"raise ottla.memory.budget.bytes.")
+	errSlowUpload      = api.RequestThrottled.Errorf("The body of the request arrived too slowly. Try again.")
 	errRequestTooLarge = api.InvalidParameterValue.Errorf("The request has more than %d bytes. Message must be shorter "+
 		"than %d bytes.", maxRequestBytes, api.MaxMessageBytes)
 	errPollTooLarge  = api.InvalidParameterValue.Errorf("A request to receive can have at most %d bytes.", freeBytes)
@@ -131,6 +134,8 @@ func (b *requestBody) read(ctx context.Context) ([]byte, error) {
 		_, err = buffer.ReadFrom(io.LimitReader(b.request.Body, maxRequestBytes-freeBytes))
 	}
 	switch {
+	case errors.Is(err, os.ErrDeadlineExceeded):
+		return nil, errSlowUpload
 	case err != nil:
 		return nil, api.Serialization.Errorf("The body of the request is incomplete: %v.", err)
 	case buffer.Len() > maxRequestBytes:

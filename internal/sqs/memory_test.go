@@ -1,6 +1,12 @@
 package sqs
 
 import (
+	"context"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,4 +32,31 @@ func TestASlowTransferIsInterruptedOnlyIfOthersLackMemory(t *testing.T) {
 		after("a wait began", 2)
 		after("it went on", 3)
 	})
+}
+
+// interruption fails one read as net/http does at a deadline.
+type interruption struct {
+	ctx    context.Context
+	cancel context.CancelFunc
+}
+
+func (i interruption) Read([]byte) (int, error) {
+	if i.ctx.Err() != nil {
+		return 0, io.EOF
+	}
+	i.cancel()
+	return 0, os.ErrDeadlineExceeded
+}
+
+func TestAnInterruptedUploadIsReadToItsEndAndThrottled(t *testing.T) {
+	ctx, cancel := context.WithCancel(t.Context())
+	half := strings.Repeat("x", 450_000)
+	rest, w := strings.NewReader(half), httptest.NewRecorder()
+	body := io.MultiReader(strings.NewReader(half), interruption{ctx, cancel}, rest)
+	r := httptest.NewRequestWithContext(ctx, http.MethodPost, "/", body)
+	r.Header.Set(targetHeader, targetPrefix+"SendMessage")
+	newFixture(t).ServeHTTP(w, r)
+	if rest.Len() > 0 || !strings.Contains(w.Body.String(), "Throttled") || w.Header().Get("Connection") != "close" {
+		t.Errorf("%d bytes are unread, and the response is %v %s", rest.Len(), w.Header(), w.Body)
+	}
 }

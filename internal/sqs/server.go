@@ -100,6 +100,12 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	case err == nil:
 		s.o.Metrics.count(name, http.StatusOK)
 		respond(w, http.StatusOK, response)
+	case err == errSlowUpload: // it holds no memory any more, so it may finish
+		_ = http.NewResponseController(w).SetReadDeadline(time.Now().Add(actionTimeout)) // fails if the client has gone
+		// The timeout has cancelled the context of all requests on this connection.
+		w.Header().Set("Connection", "close")
+		s.o.Metrics.count(name, errSlowUpload.Status)
+		Refuse(w, r, errSlowUpload)
 	case r.Context().Err() != nil: // the client has gone, or has closed only its side and must not read a success
 		panic(http.ErrAbortHandler)
 	default:

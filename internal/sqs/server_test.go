@@ -285,3 +285,12 @@ func TestAnUnavailableNodeClosesTheConnection(t *testing.T) {
 		}
 	}
 }
+
+func TestADiskErrorShowsNoPath(t *testing.T) {
+	f := newFixture(t)
+	f.failure = protocol.Errorf(kerr.KafkaStorageError, "the disk of /data is nearly full")
+	r := f.call("SendMessage", `'MessageBody':'x'`)
+	if r.Type != api.ServiceUnavailable.Type || strings.Contains(r.Message, "/data") {
+		t.Errorf("got %+v", r)
+	}
+}
