@@ -28,8 +28,10 @@ func newUser() *cobra.Command {
 func newUserList(to *connection) *cobra.Command {
 	var out output
 	c := &cobra.Command{
-		Use:     "list",
-		Short:   "List the users that have SCRAM passwords or access keys",
+		Use:   "list",
+		Short: "List the users that have SCRAM passwords or access keys",
+		Long: `List the users that have SCRAM passwords or access keys. The JSON output has only the passwords;
+"ottla user key list" has the keys.`,
 		Example: "  ottla user list",
 		Args:    cobra.NoArgs,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, _ []string) error {
@@ -42,7 +44,7 @@ func newUserList(to *connection) *cobra.Command {
 				for _, info := range u.Passwords {
 					t.rows = append(t.rows, []any{u.Name, info.Mechanism.String(), info.Iterations})
 				}
-				if u.AccessKeys > 0 {
+				if u.AccessKeys > 0 && !out.json() { // scripts take each object for a SCRAM credential
 					t.rows = append(t.rows, []any{u.Name, "access-key", nil})
 				}
 			}

@@ -63,5 +63,8 @@ func TestUserCommandsShowWhoHasAccessKeys(t *testing.T) {
 			t.Errorf("ottla %s printed %q, want %q", line, got, want)
 		}
 	}
+	if got := b.admin("user list -o json"); strings.Contains(got, "access-key") || !strings.Contains(got, "alice") {
+		t.Errorf("the JSON output must have just the SCRAM credentials: %s", got)
+	}
 	b.fails("it has only access keys", b.asAdmin("user set-password robot")...)
 }
