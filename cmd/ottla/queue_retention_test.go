@@ -1,6 +1,9 @@
 package main
 
-import "testing"
+import (
+	"strings"
+	"testing"
+)
 
 func TestRetentionOfAQueue(t *testing.T) {
 	b := startBroker(t)
@@ -32,4 +35,10 @@ func TestRetentionNeedsAlterConfigsOnTheTopic(t *testing.T) {
 	owner.isDenied("queue create jobs --retention until-finished")
 	owner.allow("alter-configs topic/jobs")
 	owner.says("queue create jobs --retention until-finished", "cannot tell whether topic jobs has consumer groups")
+	owner.allow("create,write topic/dlq.jobs")
+	line := "queue create jobs --retention until-finished --config errors.deadletterqueue.topic.name=dlq.jobs"
+	out := owner.must(owner.as(owner.name, owner.password, line)...)
+	if !strings.Contains(out, "alter-configs topic/dlq") {
+		t.Errorf("the warning should name the missing ACL: %s", out)
+	}
 }

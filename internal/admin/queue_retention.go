@@ -143,7 +143,7 @@ func maxMessageBytes(ctx context.Context, cl *kgo.Client, topic string) (int, er
 		}
 		return strconv.Atoi(strings.TrimSpace(configs["max.message.bytes"]))
 	})
-	return limit, Cannot("read max.message.bytes of topic "+topic, err, "")
+	return limit, Needs(Cannot("read max.message.bytes of topic "+topic, err, ""), "alter-configs", "topic", topic)
 }
 
 func (r QueueRetention) set(ctx context.Context, cl *kgo.Client, topic string, validateOnly bool) error {
