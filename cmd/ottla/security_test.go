@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"os"
 	"path/filepath"
@@ -21,15 +22,16 @@ type securedBroker struct {
 	dir, address string
 }
 
-// adjacentListeners opens two consecutive ports, as a generated configuration needs.
+// adjacentListeners opens two consecutive ports, as a generated configuration needs. They are no ephemeral ports,
+// because Linux gives every other one of those to outgoing connections, which keep it for a minute after they close.
 func adjacentListeners(t *testing.T) (port int, byPort map[string]net.Listener) {
 	for range 100 {
-		first, err := net.Listen("tcp", "127.0.0.1:0")
+		port = 4000 + 2*rand.IntN(2000)
+		first, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port))
 		if err != nil {
-			t.Fatal(err)
+			continue
 		}
 		t.Cleanup(func() { first.Close() })
-		port = first.Addr().(*net.TCPAddr).Port
 		if second, err := net.Listen("tcp", fmt.Sprint("127.0.0.1:", port+1)); err == nil {
 			t.Cleanup(func() { second.Close() })
 			return port, map[string]net.Listener{first.Addr().String(): first, second.Addr().String(): second}
