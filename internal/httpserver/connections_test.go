@@ -55,7 +55,10 @@ func inRig(t *testing.T, connections int, descriptors int32, test func(*rig)) {
 		s := New(r, func() int { return 2 })
 		r.server = s
 		if connections > 0 {
-			s.OpenGateway(Gateway{connections, r, func(r *http.Request) bool { return r.URL.Path != "/console" }, false})
+			s.OpenGateway(Gateway{
+				Connections: connections, Descriptors: r, HasKeys: func() bool { return true },
+				Serves: func(r *http.Request) bool { return r.URL.Path != "/console" },
+			})
 		}
 		go Run(ctx, s, r.listener)
 		test(r)
@@ -178,6 +181,16 @@ func TestAnUnusedGatewayTakesNothing(t *testing.T) {
 	inRig(t, 20_000, 20_000, func(r *rig) {
 		r.want("open", r.connect(10).get("/denied").open.Load(), 2)
 		r.want("free", r.free.Load(), 20_000)
+	})
+}
+
+func TestAGatewayWithoutKeysDelaysNoProbe(t *testing.T) {
+	inRig(t, 20_000, 20_000, func(r *rig) {
+		r.server.limit.gateway.Load().HasKeys = func() bool { return false }
+		began := time.Now()
+		r.connect(10)
+		r.want("probe", r.connect(1).get("/console").open.Load(), 1)
+		r.want("pauses", int32(time.Since(began)/acceptPause), 0)
 	})
 }
 

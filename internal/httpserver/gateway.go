@@ -15,6 +15,8 @@ type Gateway struct {
 	Serves func(*http.Request) bool
 	// Open says that the API needs no login, so that every address is trusted.
 	Open bool
+	// HasKeys reports whether any client could log in. It does not block.
+	HasKeys func() bool
 }
 
 // Descriptors lends a Gateway one descriptor for each connection. Its methods do not block.
@@ -110,11 +112,11 @@ func (l *connections) placeUnproven(c *conn) {
 }
 
 // takePause reports whether the listener should pause, so that workers that connect all at once wait in its backlog
-// and do not displace each other. Clients without a key earn no pauses, with which they could delay probes.
+// and do not displace each other. Pauses delay probes, so there are none while no client could log in.
 func (l *connections) takePause(from netip.Addr) bool {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.gateway.Load() == nil || l.expects(from) || !l.fullOfYoung() {
+	if g := l.gateway.Load(); g == nil || l.expects(from) || !l.fullOfYoung() || !g.Open && !g.HasKeys() {
 		return false
 	}
 	if time.Since(l.refilled) >= refillTime {

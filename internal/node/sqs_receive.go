@@ -35,9 +35,11 @@ func (n *Node) openSQSReceiver() {
 // admitSQSPolls gives SQS clients their budget of connections. It must run after admitClients, so that a node that
 // stops answers its polls while it can still give records back.
 func (n *Node) admitSQSPolls() {
+	images := n.metadata
 	n.http.server.OpenGateway(httpserver.Gateway{
 		Connections: n.budgets.SQSConnections(), Descriptors: n.server,
 		Serves: sqs.IsRequest, Open: !n.http.sqs.login,
+		HasKeys: func() bool { return images.Image().AccessKeyCount() > 0 },
 	})
 	n.onClose(func(context.Context) error {
 		n.sqs.receiver.Close()
