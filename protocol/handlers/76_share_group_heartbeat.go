@@ -3,18 +3,21 @@ package handlers
 // ShareGroupHeartbeat (key 76), version 1: a member of a share group joins, stays or leaves, and learns
 // its assignment (KIP-932).
 //
-// Needs Read on the group and Describe on each topic that it names.
+// Needs Read on the group and Describe on each topic that it names. A topic with ottla.retention=until-finished
+// needs Read, because its subscribers decide which records it keeps.
 //
 // Differs from Apache Kafka: the response to a group's first join waits for the partitions' state and
 // already has the assignment, and the heartbeat interval is shorter while an assignment is pending.
 
 import (
+	"slices"
 	"unicode/utf8"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // maxShareMemberID is the length of a UUID as text, in characters.
@@ -32,6 +35,13 @@ func (r *request) admitShareGroup(op protocol.Operation, group string) error {
 	return nil
 }
 
+func (r *request) maySubscribeShareGroup(topics []string) bool {
+	img := r.Controller.Image()
+	return r.mayDescribeAll(topicSet{names: topics}) && !slices.ContainsFunc(topics, func(topic string) bool {
+		return config.UntilFinished(img.Config(config.Topic, topic)) && !r.mayTopic(protocol.OpRead, topic)
+	})
+}
+
 func shareGroupHeartbeat(r *request, req *kmsg.ShareGroupHeartbeatRequest) kmsg.Response {
 	fail := func(err error) kmsg.Response {
 		resp := &kmsg.ShareGroupHeartbeatResponse{ErrorCode: r.code(err)}
@@ -46,7 +56,7 @@ func shareGroupHeartbeat(r *request, req *kmsg.ShareGroupHeartbeatRequest) kmsg.
 	if req.MemberID == "" || utf8.RuneCountInString(req.MemberID) > maxShareMemberID {
 		return fail(kerr.InvalidRequest)
 	}
-	if !r.mayDescribeAll(topicSet{names: req.SubscribedTopicNames}) {
+	if !r.maySubscribeShareGroup(req.SubscribedTopicNames) {
 		return fail(kerr.TopicAuthorizationFailed)
 	}
 	return coordinate(r, req, fail, func(resp *kmsg.ShareGroupHeartbeatResponse) kmsg.Response {
