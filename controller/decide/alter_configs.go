@@ -108,6 +108,7 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 		d.records = append(d.records, d.ownDeadLetters(r, after)...)
 		d.records = append(d.records, d.ownFilter(r, after)...)
 		d.records = append(d.records, d.ownPush(r, after)...)
+		d.records = append(d.records, d.ownQueue(r, before, after)...)
 	}
 	return nil
 }

@@ -228,6 +228,9 @@ func (q *Queue) wordRetention(reason, group string) (why, advice string) {
 		return "because " + holder + " needs the last 5 minutes for deduplication", ""
 	case sharestatus.KeptInTransaction:
 		return "because a transaction is open", `"ottla txn list" shows the transactions.`
+	case sharestatus.KeptDenied:
+		return "because the user who configured " + holder + " lacks Read on the topic",
+			`Grant it, or run "ottla queue create" for that queue again as a user who has it.`
 	case sharestatus.KeptWithoutQueue:
 		return "because none of its share groups is a queue", `"ottla queue create" makes a share group a queue.`
 	}

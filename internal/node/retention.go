@@ -18,10 +18,12 @@ import (
 // metadata does. No goroutine starts until a topic has ottla.retention=until-finished.
 func (n *Node) openRetention() {
 	metadata, replicas, pool := n.metadata, n.replicas, n.openPool("retention", n.self.BrokerConnection())
+	authorizer := n.authorizer
 	n.trimmer = retention.New(retention.Options{
 		Broker: n.id, Image: metadata.Image, Logger: n.Logger,
 		Groups: n.groups.ShareGroupsOf, Positions: n.shareState.client.Positions, List: n.shareState.client.List,
-		Refresh: func(ctx context.Context) error { return catchUpWithController(ctx, metadata) },
+		MayFinish: func(group, topic string) bool { return authorizer == nil || authorizer.MayFinish(group, topic) },
+		Refresh:   func(ctx context.Context) error { return catchUpWithController(ctx, metadata) },
 		Leader: func(id protocol.TopicIDPartition) (retention.Log, error) {
 			return replicas.Leader(id.ID, id.Partition)
 		},

@@ -43,9 +43,12 @@ func (r reader) lettersArePositions() bool {
 }
 
 // firstHold returns the hold with the lowest offset. readers must be all share groups of the topic.
-func (p *partition) firstHold(readers []reader, now time.Time) hold {
-	if !slices.ContainsFunc(readers, reader.isQueue) {
+func (p *partition) firstHold(readers []reader, mayFinish func(group, topic string) bool, now time.Time) hold {
+	switch queue := slices.IndexFunc(readers, reader.isQueue); {
+	case queue < 0:
 		return hold{reason: sharestatus.KeptWithoutQueue}
+	case !slices.ContainsFunc(readers, func(r reader) bool { return r.isQueue() && mayFinish(r.name, p.topic) }):
+		return hold{reason: sharestatus.KeptDenied, group: readers[queue].name}
 	}
 	first := hold{from: p.offsets.HighWatermark, reason: sharestatus.KeptUntilCheck}
 	lower := func(h hold) {

@@ -29,6 +29,7 @@ func TestTheLowestHoldKeepsTheRecords(t *testing.T) {
 	positions := map[string]string{"errors.deadletterqueue.topic.name": "dlq.b"}
 	at := func(o protocol.Offset) state.Position { return state.Position{Unfinished: o, WrittenIn: epoch} }
 	in := func(e protocol.LeaderEpoch) state.Position { return state.Position{Unfinished: 70, WrittenIn: e} }
+	mayFinish := func(group, _ string) bool { return group != "x" }
 	a := reader{"a", queue, at(80)}
 	for name, c := range map[string]struct {
 		readers []reader
@@ -39,6 +40,8 @@ func TestTheLowestHoldKeepsTheRecords(t *testing.T) {
 		"only a redrive":         {[]reader{{"ottla.redrive.b", queue, at(80)}}, hold{0, "no-queue", ""}},
 		"a slower plain group":   {[]reader{a, {"b", nil, at(20)}}, hold{20, "unfinished", "b"}},
 		"a faster plain group":   {[]reader{a, {"b", nil, at(999)}}, hold{80, "unfinished", "a"}},
+		"only a denied queue":    {[]reader{{"x", queue, at(80)}}, hold{0, "denied", "x"}},
+		"also a denied queue":    {[]reader{{"x", queue, at(20)}, a}, hold{20, "unfinished", "x"}},
 		"no state yet":           {[]reader{a, {"b", queue, at(-1)}}, hold{0, "not-started", "b"}},
 		"state without an epoch": {[]reader{a, {"b", queue, in(-1)}}, hold{0, "not-started", "b"}},
 		"state of lost records":  {[]reader{a, {"b", queue, in(epoch - 1)}}, hold{30, "unfinished", "b"}},
@@ -50,7 +53,7 @@ func TestTheLowestHoldKeepsTheRecords(t *testing.T) {
 			[]reader{a, {"b", queue, state.Position{Err: kerr.NotCoordinator}}}, hold{0, "unavailable", ""}},
 	} {
 		p := partition{log: fakeLog{}, offsets: log.Offsets{LastStable: 90, HighWatermark: 100, Epoch: epoch}}
-		if got := p.firstHold(c.readers, time.Time{}); got != c.want {
+		if got := p.firstHold(c.readers, mayFinish, time.Time{}); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
 	}

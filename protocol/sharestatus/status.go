@@ -131,6 +131,7 @@ const (
 	KeptForDeduplication = "deduplication"    // Group is a FIFO queue
 	KeptInTransaction    = "open-transaction" // the record is at the last stable offset
 	KeptWithoutQueue     = "no-queue"
+	KeptDenied           = "denied"      // the owner of Group, as of every queue of the topic, lacks Read on it
 	KeptUnavailable      = "unavailable" // a coordinator, the metadata quorum or the log did not answer
 )
 
