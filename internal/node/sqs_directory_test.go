@@ -135,7 +135,7 @@ func (d directoryTest) send(queue, bodies string, headers ...kmsg.Header) {
 		if q.FIFO {
 			m.Key, m.Headers = []byte("g"), append(m.Headers, kmsg.Header{Key: api.DeduplicationHeader, Value: m.Value})
 		}
-		d.check(d.node.sqs.sender.Send(d.deadline(), audit.Client{}, q, []api.Outgoing{m})[0].Err)
+		d.check(d.node.sqs.sender.Send(d.deadline(), q, []api.Outgoing{m})[0].Err)
 	}
 }
 

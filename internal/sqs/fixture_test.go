@@ -66,7 +66,7 @@ func (f *fixture) Find(_ context.Context, name string) (*api.Queue, error) {
 	return &api.Queue{Name: name, Topic: name, FIFO: name != "q", MaxMessageBytes: api.MaxMessageBytes}, nil
 }
 
-func (f *fixture) Send(_ context.Context, _ audit.Client, _ *api.Queue, messages []api.Outgoing) (sent []api.Sent) {
+func (f *fixture) Send(_ context.Context, _ *api.Queue, messages []api.Outgoing) (sent []api.Sent) {
 	for _, m := range messages {
 		sent = append(sent, api.Sent{Err: f.failure})
 		f.ready = append(f.ready, lease.Record{Key: m.Key, Value: m.Value, Headers: m.Headers})

@@ -75,7 +75,7 @@ func (s *Server) send(ctx context.Context, c *api.Call, q *api.Queue, messages [
 		size += messages[i].size()
 	}
 	s.o.UseQuota(c.User, quota.ProducerBytes, size)
-	for n, sent := range s.o.Sender.Send(ctx, c.User, q, records) {
+	for n, sent := range s.o.Sender.Send(ctx, q, records) {
 		m, result := &messages[valid[n]], &results[valid[n]]
 		errs[valid[n]] = sent.Err
 		result.MessageID = cmp.Or(sent.OriginalID, result.MessageID)

@@ -8,7 +8,6 @@ import (
 
 	"ottla/internal/lease"
 	"ottla/protocol"
-	"ottla/protocol/audit"
 )
 
 // Directory finds and manages queues.
@@ -27,7 +26,7 @@ type Directory interface {
 type Sender interface {
 	// Send returns the outcome of each message, when all are acknowledged as with acks=all or have failed. It
 	// follows changes of leader until ctx ends. Messages with one key keep their order.
-	Send(ctx context.Context, user audit.Client, q *Queue, messages []Outgoing) []Sent
+	Send(ctx context.Context, q *Queue, messages []Outgoing) []Sent
 }
 
 // Outgoing is a message as a record. Its headers include IDHeader, a UUID in lower case. A FIFO queue

@@ -41,7 +41,7 @@ func (m *mover) move(ctx context.Context, records []lease.Record) (failure error
 		for n, i := range indexes {
 			messages[n] = outgoing(records[i], &to)
 		}
-		for n, sent := range m.d.o.Sender.Send(ctx, m.call.User, &to, messages) {
+		for n, sent := range m.d.o.Sender.Send(ctx, &to, messages) {
 			if failure = cmp.Or(failure, sent.Err); sent.Err == nil {
 				changes[indexes[n]].Action = lease.Accept
 				m.task.Moved++

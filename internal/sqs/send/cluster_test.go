@@ -18,7 +18,6 @@ import (
 	"ottla/log/batch"
 	"ottla/log/purgatory"
 	"ottla/protocol"
-	"ottla/protocol/audit"
 )
 
 // fakeLog keeps each record as a batch of its own.
@@ -153,7 +152,7 @@ func (c *cluster) expect(want string, messages ...api.Outgoing) {
 	ctx, cancel := context.WithTimeout(c.Context(), 10*time.Second)
 	defer cancel()
 	var outcomes []any
-	for _, s := range c.gateway.Send(ctx, audit.Client{}, &c.queue, messages) {
+	for _, s := range c.gateway.Send(ctx, &c.queue, messages) {
 		switch {
 		case s.Err != nil:
 			outcomes = append(outcomes, kerr.TypedErrorForCode(protocol.ErrorCode(s.Err)).Message)

@@ -14,7 +14,6 @@ import (
 	"ottla/internal/sqs/relay"
 	"ottla/log/purgatory"
 	"ottla/protocol"
-	"ottla/protocol/audit"
 )
 
 // The pause between attempts doubles within these bounds.
@@ -59,7 +58,7 @@ func New(o Options) *Sender {
 func (s *Sender) Close() { s.windows.close() }
 
 // Send implements api.Sender. Each error wraps a Kafka error.
-func (s *Sender) Send(ctx context.Context, _ audit.Client, q *api.Queue, outgoing []api.Outgoing) []api.Sent {
+func (s *Sender) Send(ctx context.Context, q *api.Queue, outgoing []api.Outgoing) []api.Sent {
 	messages := make([]*message, len(outgoing))
 	for i, o := range outgoing {
 		messages[i] = newMessage(o)
