@@ -1,14 +1,15 @@
 package authz
 
-import "ottla/protocol"
+import (
+	"ottla/controller/image"
+	"ottla/protocol"
+)
 
-// MayFinish reports whether a topic may delete records because a queue has finished them. A group can have subscribed
-// with Describe alone, and records expire without a consumer, so image.QueueOwner needs Read, from any host.
-func (a *Authorizer) MayFinish(group, topic string) bool {
-	x := a.index()
-	if x == nil {
-		return false
-	}
-	owner, ok := a.images().QueueOwner(group)
-	return !ok || a.allowedAnywhere(x, owner, protocol.OpRead, protocol.Resource{Type: protocol.ResourceTopic, Name: topic})
+// MayFinish reports whether a topic may delete records because a group, which is a queue in img, has finished them. A
+// group can have subscribed with Describe alone, and records expire without a consumer, so image.QueueOwner needs
+// Read, from any host.
+func (a *Authorizer) MayFinish(img *image.Image, group, topic string) bool {
+	x, source := a.index(), protocol.Resource{Type: protocol.ResourceTopic, Name: topic}
+	owner, ok := img.QueueOwner(group)
+	return x != nil && (!ok || a.allowedAnywhere(x, owner, protocol.OpRead, source))
 }

@@ -230,7 +230,8 @@ func (q *Queue) wordRetention(reason, group string) (why, advice string) {
 		return "because a transaction is open", `"ottla txn list" shows the transactions.`
 	case sharestatus.KeptDenied:
 		return "because the user who configured " + holder + " lacks Read on the topic",
-			`Grant it, or run "ottla queue create" for that queue again as a user who has it.`
+			`Delete that queue if you do not know it. To delete the records that it has finished, grant Read, or run ` +
+				`"ottla queue create" for it again as a user who has Read.`
 	case sharestatus.KeptWithoutQueue:
 		return "because none of its share groups is a queue", `"ottla queue create" makes a share group a queue.`
 	}

@@ -22,8 +22,10 @@ func (n *Node) openRetention() {
 	n.trimmer = retention.New(retention.Options{
 		Broker: n.id, Image: metadata.Image, Logger: n.Logger,
 		Groups: n.groups.ShareGroupsOf, Positions: n.shareState.client.Positions, List: n.shareState.client.List,
-		MayFinish: func(group, topic string) bool { return authorizer == nil || authorizer.MayFinish(group, topic) },
-		Refresh:   func(ctx context.Context) error { return catchUpWithController(ctx, metadata) },
+		MayFinish: func(img *image.Image, group, topic string) bool {
+			return authorizer == nil || authorizer.MayFinish(img, group, topic)
+		},
+		Refresh: func(ctx context.Context) error { return catchUpWithController(ctx, metadata) },
 		Leader: func(id protocol.TopicIDPartition) (retention.Log, error) {
 			return replicas.Leader(id.ID, id.Partition)
 		},

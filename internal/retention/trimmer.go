@@ -59,7 +59,7 @@ type Options struct {
 	// Leader returns a partition if this broker leads it.
 	Leader func(protocol.TopicIDPartition) (Log, error)
 	// MayFinish is authz.Authorizer.MayFinish.
-	MayFinish func(group, topic string) bool
+	MayFinish func(img *image.Image, group, topic string) bool
 	// Groups is group.Coordinator.ShareGroupsOf.
 	Groups func(shard int32, topics []string, done func(map[string][]string, error))
 	// Remote calls Trimmer.Serve on another broker.
@@ -193,6 +193,7 @@ func (t *Trimmer) survey(ctx context.Context, img *image.Image, partitions []*pa
 		}
 	}
 	var due []*partition
+	mayFinish := func(group, topic string) bool { return t.o.MayFinish(img, group, topic) }
 	positions := t.o.Positions(ctx, keys)
 	for _, p := range partitions {
 		var readers []reader
@@ -200,7 +201,7 @@ func (t *Trimmer) survey(ctx context.Context, img *image.Image, partitions []*pa
 			readers = append(readers, reader{name, img.Config(config.Group, name), positions[i]})
 		}
 		positions = positions[len(readers):]
-		if p.hold = p.firstHold(readers, t.o.MayFinish, time.Now()); p.hold.from > p.offsets.LogStart {
+		if p.hold = p.firstHold(readers, mayFinish, time.Now()); p.hold.from > p.offsets.LogStart {
 			due = append(due, p)
 		}
 	}
