@@ -25,6 +25,8 @@ type featureQueue struct {
 	codec kgo.CompressionCodec
 	// rough makes the batches transactional, with an aborted copy of each, and makes restart cut the power.
 	rough bool
+	// unpolled counts, by offset, the deliveries that a consumer had fetched but not polled when it stopped.
+	unpolled map[int64]int32
 }
 
 // testFeature runs a scenario with plain batches and clean restarts, and again the rough way.
@@ -34,6 +36,7 @@ func testFeature(t *testing.T, codec kgo.CompressionCodec, configs []string, sce
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				q := &featureQueue{t: t, disk: vfs.NewMem(), codec: kgo.NoCompression(), rough: rough}
+				q.unpolled = map[int64]int32{}
 				q.start()
 				q.node.topic(t, "q", 1)
 				q.node.topic(t, "dlq.q", 1, "errors.deadletterqueue.group.enable", "true")
@@ -153,7 +156,15 @@ func (q *featureQueue) consume(c consumption) (got []queueDelivery) {
 	defer cancel()
 	opts := []kgo.Opt{kgo.ShareGroup("q"), kgo.ConsumeTopics("q")}
 	if c.limit > 0 {
-		opts = append(opts, kgo.ShareMaxRecords(1), kgo.ShareMaxRecordsStrict())
+		// Even so, franz-go starts another fetch if it gets to that before the poll has returned.
+		var fetched fetchedOffsets
+		opts = append(opts, kgo.ShareMaxRecords(1), kgo.ShareMaxRecordsStrict(), kgo.WithHooks(&fetched))
+		defer func() {
+			time.Sleep(time.Millisecond) // its release is stored
+			for _, offset := range fetched[len(got):] {
+				q.unpolled[offset]++
+			}
+		}()
 	}
 	var mu sync.Mutex
 	var all sync.WaitGroup
@@ -168,6 +179,7 @@ func (q *featureQueue) consume(c consumption) (got []queueDelivery) {
 				}
 				for r := range fetches.RecordsAll() {
 					d := queueDelivery{strings.TrimSpace(string(r.Value)), r.DeliveryCount(), r.Timestamp, time.Now()}
+					d.count -= q.unpolled[r.Offset]
 					mu.Lock()
 					got, taken = append(got, d), taken+1
 					mu.Unlock()
@@ -180,11 +192,17 @@ func (q *featureQueue) consume(c consumption) (got []queueDelivery) {
 			if err := cl.FlushAcks(q.t.Context()); err != nil {
 				q.t.Errorf("acknowledge: %v", err)
 			}
+			time.Sleep(time.Millisecond) // a fetch that has found a record arrives
 		})
 	}
 	all.Wait()
 	return got
 }
+
+// fetchedOffsets is a hook of one client.
+type fetchedOffsets []int64
+
+func (f *fetchedOffsets) OnFetchRecordBuffered(r *kgo.Record) { *f = append(*f, r.Offset) }
 
 func (q *featureQueue) expectDeadLetters(want ...string) {
 	q.t.Helper()
