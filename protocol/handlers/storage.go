@@ -48,7 +48,14 @@ func (r *request) submitWithStore(req kmsg.Request, done func(kmsg.Response, err
 		return
 	}
 	detailed := r.requesterOf(r.call).permits(protocol.OpDescribeConfigs, protocol.Cluster)
+	disconnected := r.call.Conn.Disconnected()
 	r.Storage.Adopt(t.validateOnly, func(cause string, err error) {
+		select {
+		case <-disconnected: // the client may have retried elsewhere and made later changes, which req would undo
+			done(nil, kerr.RequestTimedOut)
+			return
+		default:
+		}
 		if err == nil {
 			controller.Submit(caller, req, done)
 			return

@@ -3,12 +3,14 @@ package handlers
 import (
 	"log/slog"
 	"testing"
+	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
 	"ottla/protocol/audit"
 	"ottla/protocol/config"
+	"ottla/protocol/memnet"
 )
 
 func TestAskingForTieredTopicsIsNoDenial(t *testing.T) {
@@ -31,4 +33,38 @@ func TestAskingForTieredTopicsIsNoDenial(t *testing.T) {
 	expect(`["t"]`)
 	b.authorizer.deny(protocol.OpDescribe, protocol.Cluster.Type, protocol.Cluster.Name)
 	expect("null")
+}
+
+// slowStore hands the callback of each Adopt to the test.
+type slowStore struct {
+	Storage
+	checks chan func(string, error)
+}
+
+func (s slowStore) Adopt(_ bool, done func(string, error)) { s.checks <- done }
+
+func TestAChangeIsDroppedIfItsClientLeavesDuringTheCheckOfTheStore(t *testing.T) {
+	for leaves, want := range map[bool]int{false: 1, true: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			b, store := newBroker(t), slowStore{checks: make(chan func(string, error), 1)}
+			o := b.Options
+			o.Storage = store
+			b.Handlers = New(o)
+			c := b.dialOver(t, memnet.New())
+			c.send(1, &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t",
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+					{Name: "remote.storage.enable", Value: new("true")},
+				},
+			}}})
+			checked := <-store.checks
+			if leaves {
+				c.conn.Close()
+			}
+			synctest.Wait()
+			if checked("", nil); len(b.controller.requests()) != want {
+				t.Errorf("the client left: %v; the controller got %d requests", leaves, len(b.controller.requests()))
+			}
+		})
+	}
 }
