@@ -62,6 +62,8 @@ func TestAQueueDeletesRecordsOnlyIfItsOwnerMayReadThem(t *testing.T) {
 		must(root.ProduceSync(t.Context(), &kgo.Record{Topic: orders}).FirstErr())
 		set("bob", kmsg.ConfigResourceTypeGroupConfig, "g", "share.auto.offset.reset", "earliest")
 		set("bob", kmsg.ConfigResourceTypeGroupConfig, "g", "ottla.share.ttl.ms", "1")
+		must(kadm.NewClient(bob).FindGroupCoordinators(t.Context(), "g").Error())
+		time.Sleep(time.Second) // the coordinator loads
 		join := &kmsg.ShareGroupHeartbeatRequest{GroupID: "g", MemberID: "m", SubscribedTopicNames: []string{orders}}
 		joined, err := join.RequestWith(t.Context(), bob)
 		must(err)
