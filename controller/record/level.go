@@ -92,3 +92,6 @@ func Level(r *Record) int16 {
 // LevelOfLeases is the level of Feature from which a cluster can serve queues through the SQS API and by push, and
 // keep records until its queues have finished them.
 const LevelOfLeases int16 = 7
+
+// LevelOfMirrors is the level of Feature from which a cluster can mirror another one.
+const LevelOfMirrors int16 = 7

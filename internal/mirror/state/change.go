@@ -1,0 +1,69 @@
+package state
+
+import (
+	"ottla/protocol"
+	"ottla/protocol/acl"
+)
+
+// Change is a broker's request to the controller about one mirror. Exactly one of the fields after ID is set.
+// A change is applied whole or not at all, and applying it twice is harmless.
+type Change struct {
+	Mirror string      `json:"mirror"`
+	ID     protocol.ID `json:"id"`
+
+	Create *Mirror `json:"create,omitempty"`
+	// Alter replaces Source and Settings. It is refused while a topic is promoting.
+	Alter  *Mirror   `json:"alter,omitempty"`
+	Delete *Deletion `json:"delete,omitempty"`
+	// Phase sets Mirror.Phase. Promoted is refused while a topic is not.
+	Phase Phase `json:"phase,omitempty"`
+
+	Topics      []SourceTopic `json:"topics,omitempty"`
+	ACLs        *ACLChange    `json:"acls,omitempty"`
+	Transitions []Transition  `json:"transitions,omitempty"`
+	Stops       []Stop        `json:"stops,omitempty"`
+	Compactions []Compaction  `json:"compactions,omitempty"`
+}
+
+// Deletion removes a mirror. Promoted topics and copied ACLs stay.
+type Deletion struct {
+	// Topics deletes the topics that are not promoted. Without it, such a topic refuses the deletion.
+	Topics bool `json:"topics,omitempty"`
+}
+
+// SourceTopic creates a mirrored topic, or brings its partition count and configs up to date. It leaves a topic
+// alone that is promoting or promoted, or has another source id.
+type SourceTopic struct {
+	Name       string           `json:"name"`
+	SourceID   protocol.TopicID `json:"source_id"`
+	Partitions int32            `json:"partitions"`
+	// Configs has the followed configs that the topic is to set. Its other followed configs are removed.
+	Configs map[string]string `json:"configs,omitempty"`
+}
+
+// ACLChange follows the source's ACLs. The mirror owns those that it has added, and removes no others.
+type ACLChange struct {
+	Add    []acl.ACL `json:"add,omitempty"`
+	Remove []acl.ACL `json:"remove,omitempty"`
+}
+
+// Transition moves a topic to another phase.
+type Transition struct {
+	Topic   protocol.TopicID `json:"topic"`
+	Version protocol.Offset  `json:"version"` // the Topic.Version on which it was decided
+	To      Phase            `json:"to"`
+	Force   bool             `json:"force,omitempty"` // with Promoting
+	Ends    []End            `json:"ends,omitempty"`  // with Promoted
+}
+
+// Stop adds to Topic.Stopped, unless the topic is promoted.
+type Stop struct {
+	Partition protocol.TopicIDPartition `json:"partition"`
+	Reason    string                    `json:"reason"`
+}
+
+// Compaction raises an entry of Topic.Compacted.
+type Compaction struct {
+	Partition protocol.TopicIDPartition `json:"partition"`
+	Below     protocol.Offset           `json:"below"`
+}
