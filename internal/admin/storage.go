@@ -5,7 +5,6 @@ package admin
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"regexp"
@@ -35,15 +34,6 @@ var (
 		`with --storage URL; "ottla storage check" tests the store`)
 )
 
-// storageRefusal is an error that a broker has answered with. It is often the same on all brokers.
-type storageRefusal struct {
-	code error
-	text string
-}
-
-func (e *storageRefusal) Error() string { return e.text }
-func (e *storageRefusal) Unwrap() error { return e.code }
-
 // askStorage sends a request to one broker.
 func askStorage(ctx context.Context, broker kmsg.Requestor, r status.Request) (status.Response, error) {
 	tag, timeout := uint32(protocol.StorageCommandTag), storageCheckTimeout
@@ -53,49 +43,11 @@ func askStorage(ctx context.Context, broker kmsg.Requestor, r status.Request) (s
 	case status.Flush, status.FlushJournal, status.Verify, status.Reclaim:
 		timeout = StorageCommandTimeout
 	}
-	body, err := json.Marshal(r)
-	if err != nil {
-		return status.Response{}, err
+	resp, err := taggedCall[status.Response]{tag, timeout, errNoTiering}.send(ctx, broker, r)
+	if _, silent := errors.AsType[*NoAnswerError](err); silent {
+		err = &rewordedError{"no answer", err} // the caller names the nodes, all in one line
 	}
-	req := kmsg.NewPtrDescribeClusterRequest()
-	req.UnknownTags.Set(tag, body)
-	ctx, cancel := context.WithTimeout(ctx, timeout)
-	defer cancel()
-	answered := make(chan storageAnswer, 1)
-	go func() { // a request's context does not interrupt the handshake with a frozen broker
-		var a storageAnswer
-		resp, err := req.RequestWith(ctx, broker)
-		if _, silent := errors.AsType[*NoAnswerError](err); silent {
-			a.err = &rewordedError{"no answer", err} // the caller names the nodes, all in one line
-		} else if err != nil {
-			a.err = Plain(err)
-		} else {
-			a.Response, a.err = storageResponse(resp, tag)
-		}
-		answered <- a
-	}()
-	select {
-	case a := <-answered:
-		return a.Response, a.err
-	case <-ctx.Done():
-		return status.Response{}, Plain(ctx.Err())
-	}
-}
-
-func storageResponse(resp *kmsg.DescribeClusterResponse, tag uint32) (answer status.Response, err error) {
-	if code := kerr.ErrorForCode(resp.ErrorCode); code != nil {
-		if resp.ErrorMessage == nil || errors.Is(code, kerr.ClusterAuthorizationFailed) {
-			return answer, code
-		}
-		return answer, &storageRefusal{code, *resp.ErrorMessage}
-	}
-	err = errNoTiering
-	resp.UnknownTags.Each(func(t uint32, value []byte) {
-		if t == tag {
-			err = json.Unmarshal(value, &answer)
-		}
-	})
-	return answer, err
+	return resp, err
 }
 
 // storageAnswer is one broker's response, or why there is none.

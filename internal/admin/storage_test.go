@@ -74,7 +74,7 @@ func TestHealthHasOneFindingForEachCauseInStorage(t *testing.T) {
 }
 
 func TestABrokerOfAnEarlierVersionIsNoSuccess(t *testing.T) {
-	_, err := storageResponse(kmsg.NewPtrDescribeClusterResponse(), protocol.StorageCommandTag)
+	_, err := taggedCall[status.Response]{ignored: errNoTiering}.decode(kmsg.NewPtrDescribeClusterResponse())
 	if !errors.Is(err, errNoTiering) {
 		t.Errorf("got %v", err)
 	}

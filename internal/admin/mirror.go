@@ -1,0 +1,49 @@
+package admin
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/mirror/api"
+	"ottla/protocol"
+)
+
+// MirrorCommandTimeout is a little above a broker's limit for a command or a fresh status. The client that
+// sends one needs it as its kgo.RequestTimeoutOverhead.
+const MirrorCommandTimeout = 75 * time.Second
+
+// mirrorStatusTimeout bounds a status that the brokers answer from memory.
+const mirrorStatusTimeout = 10 * time.Second
+
+// ErrNoMirroring means that the broker has ignored a request about mirrors.
+var ErrNoMirroring = errors.New("the broker has no mirroring: it is not ottla, or an older version. " +
+	"Send mirror commands to the cluster that receives the copy, not to the source")
+
+// AskMirror sends a request to one broker, which answers for the whole cluster. A command that is refused with
+// findings is no error: see api.Response.Refused.
+func AskMirror(ctx context.Context, cl kmsg.Requestor, r api.Request) (api.Response, error) {
+	call := taggedCall[api.Response]{protocol.MirrorCommandTag, MirrorCommandTimeout, ErrNoMirroring}
+	if r.Op == api.Describe {
+		call.tag = protocol.MirrorStatusTag
+		if !r.Fresh {
+			call.timeout = mirrorStatusTimeout
+		}
+	}
+	resp, err := call.send(ctx, cl, r)
+	return resp, Cannot(mirrorOperation(r), err, "")
+}
+
+// mirrorOperation words a request for Cannot.
+func mirrorOperation(r api.Request) string {
+	name := protocol.Printable(r.Mirror)
+	switch {
+	case r.Op == api.Describe && r.Mirror == "":
+		return "list mirrors"
+	case r.Op == api.Unforward:
+		return "end the forwarding of mirror " + name
+	}
+	return string(r.Op) + " mirror " + name
+}
