@@ -63,6 +63,7 @@ type brokerRole struct {
 	pusher       *push.Pusher
 	trimmer      *retention.Trimmer
 	storage      *tieredStorage
+	relays       relayTable
 }
 
 // lifecycle records what has been started, so that it can be stopped.

@@ -13,7 +13,6 @@ type sqsGateway struct {
 	sender api.Sender
 
 	receiver *receive.Receiver
-	relays   relayTable
 
 	directory api.Directory
 }

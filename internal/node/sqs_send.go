@@ -6,7 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
-	"ottla/internal/sqs/relay"
+	"ottla/internal/relay"
 	"ottla/internal/sqs/send"
 	"ottla/log"
 	"ottla/log/batch"

@@ -249,7 +249,7 @@ func (n *Node) openHandlers(context.Context) error {
 		o.Nodes.ShareCoordinator, o.Nodes.ShareGroups = n.shareState.coordinator, n.trimmer.Serve
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
 		o.Storage, o.Nodes.Catalog = n.storage.service, n.storage.catalog.coordinator
-		o.Registry, o.Nodes.Relays = n.registry.service, n.sqs.relays
+		o.Registry, o.Nodes.Relays = n.registry.service, n.relays
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
 		o.NewRecordCheck = n.openRecordChecks()
 	}

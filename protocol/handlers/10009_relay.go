@@ -1,8 +1,8 @@
 package handlers
 
-// Lease (key 10009) and Send (key 10010), version 0: a broker that serves an SQS client calls the leader of a
-// partition. Only nodes of the cluster may use them, because the caller has checked the ACLs. Neither has a
-// response: a reply travels as a request in the other direction. internal/sqs/relay defines the body.
+// Lease (key 10009), Send (key 10010) and Mirror (key 10012), version 0: a broker calls another one for an SQS
+// client or a mirror. Only nodes of the cluster may use them, because the caller has checked the ACLs. None has a
+// response: a reply travels as a request in the other direction. internal/relay defines the body.
 
 import (
 	"errors"
@@ -10,7 +10,7 @@ import (
 	"ottla/protocol/server"
 )
 
-var errNoRelay = errors.New("an SQS call was sent to a node without the broker role")
+var errNoRelay = errors.New("a relayed call was sent to a node without the broker role")
 
 func (h *Handlers) relay(_ *row, c *server.Call) {
 	deliver := h.Nodes.Relays[c.Key]

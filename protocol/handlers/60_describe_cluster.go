@@ -14,6 +14,7 @@ package handlers
 // One with protocol.SeriesTag or protocol.ClientsTag gets the answer to its query (inquiry.go).
 // With protocol.ContactTag, a broker also says whether it is in contact with the quorum (contact.go).
 // protocol.RegistryTag carries a request to the schema registry (10008_registry.go).
+// protocol.MirrorStatusTag and protocol.MirrorCommandTag carry requests about mirrors (mirrors.go).
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,6 +36,9 @@ func describeCluster(r *request, req *kmsg.DescribeClusterRequest) kmsg.Response
 	}
 	if r.askRegistry(req, resp) {
 		return nil
+	}
+	if tag, body := mirrorRequest(req); tag != 0 && r.Mirrors != nil {
+		return r.askMirrors(tag, body, resp)
 	}
 	if body, command, ok := storageRequest(req); ok && r.Storage != nil {
 		return r.askStorage(body, command, resp)

@@ -182,6 +182,8 @@ type Options struct {
 	Inquiries map[uint32]Inquiry
 	// Storage is the broker's tiered storage; nil: its tagged fields are ignored.
 	Storage Storage
+	// Mirrors answers the tools about mirrors; nil: their tags are ignored.
+	Mirrors Mirrors
 	// Registry is the schema registry; nil: protocol.RegistryTag is ignored.
 	Registry Registry
 	// OutOfContact returns how long the node has been without a leader of the metadata quorum, or 0.

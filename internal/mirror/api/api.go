@@ -4,6 +4,9 @@
 package api
 
 import (
+	"fmt"
+	"strings"
+
 	"ottla/internal/mirror/state"
 	"ottla/protocol"
 )
@@ -43,6 +46,23 @@ type Request struct {
 	// Fresh has Describe first copy topics, ACLs and group offsets, and ask the source for its end offsets.
 	// Otherwise it answers from the brokers' memory.
 	Fresh bool `json:"fresh,omitempty"`
+}
+
+// String describes a command for the audit log, without secrets.
+func (r Request) String() string {
+	text := fmt.Sprintf("%s mirror %s", r.Op, r.Mirror)
+	switch {
+	case r.Source != nil:
+		text += fmt.Sprint(" from ", r.Source)
+	case r.Force:
+		text += " by force"
+	case r.DeleteTopics:
+		text += " with its topics"
+	}
+	if len(r.Topics) > 0 {
+		text += ": " + strings.Join(r.Topics, ", ")
+	}
+	return text
 }
 
 // Response answers a Request.

@@ -85,6 +85,10 @@ type Partition struct {
 
 	// ForeignEnd follows the source's last record that this leader has not forwarded.
 	ForeignEnd protocol.Offset `json:"foreign_end"`
+	// QuietInMs is how much longer ForeignEnd must stand still before other producers count as gone.
+	// ForeignWrites says that this is because it has moved, and not because the leader is new.
+	QuietInMs     int64 `json:"quiet_in_ms,omitempty"`
+	ForeignWrites bool  `json:"foreign_writes,omitempty"`
 
 	Error   string `json:"error,omitempty"`   // why copying fails at present, without the partition's name
 	Warning string `json:"warning,omitempty"` // such as records that the source deleted before they were copied

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/lease"
+	"ottla/internal/relay"
 	"ottla/internal/sqs/api"
-	"ottla/internal/sqs/relay"
 	"ottla/protocol"
 )
 

@@ -7,7 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 
 	"ottla/internal/lease"
-	"ottla/internal/sqs/relay"
+	"ottla/internal/relay"
 	"ottla/protocol"
 )
 

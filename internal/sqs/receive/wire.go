@@ -10,7 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/lease"
-	"ottla/internal/sqs/relay"
+	"ottla/internal/relay"
 	"ottla/protocol"
 )
 

@@ -10,8 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/relay"
 	"ottla/internal/sqs/api"
-	"ottla/internal/sqs/relay"
 	"ottla/log/purgatory"
 	"ottla/protocol"
 )

@@ -11,8 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/controller/image"
+	"ottla/internal/relay"
 	"ottla/internal/sqs/api"
-	"ottla/internal/sqs/relay"
 	"ottla/protocol"
 )
 

@@ -5,8 +5,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/relay"
 	"ottla/internal/sqs/api"
-	"ottla/internal/sqs/relay"
 	"ottla/protocol"
 )
 

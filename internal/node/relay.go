@@ -3,11 +3,11 @@ package node
 import (
 	"context"
 
-	"ottla/internal/sqs/relay"
+	"ottla/internal/relay"
 	"ottla/protocol"
 )
 
-// openRelay opens both ends of a peer key of the SQS API. It must run before openHandlers.
+// openRelay opens both ends of a peer key with relayed calls. It must run before openHandlers.
 func (n *Node) openRelay(
 	key int16, purpose string, handle relay.Handler, undo func(request, response []byte) []byte,
 ) *relay.Relay {
@@ -19,10 +19,10 @@ func (n *Node) openRelay(
 			return pool.ConnFor(ctx, to, key, 0)
 		},
 	})
-	if n.sqs.relays == nil {
-		n.sqs.relays = relayTable{}
+	if n.relays == nil {
+		n.relays = relayTable{}
 	}
-	n.sqs.relays[key] = r.Deliver
+	n.relays[key] = r.Deliver
 	n.addCoordinator(func(context.Context) error {
 		r.Close()
 		return nil
