@@ -27,6 +27,7 @@ type cluster struct {
 	network *memnet.Network
 	disks   []vfs.FS
 	nodes   []*node
+	subnet  int // tells the hosts of two clusters in one network apart
 }
 
 func newCluster(t *testing.T, size int) *cluster {
@@ -37,7 +38,7 @@ func newCluster(t *testing.T, size int) *cluster {
 	return c
 }
 
-func (c *cluster) host(i int) string    { return fmt.Sprintf("10.0.0.%d", i+1) }
+func (c *cluster) host(i int) string    { return fmt.Sprintf("10.0.%d.%d", c.subnet, i+1) }
 func (c *cluster) address(i int) string { return c.host(i) + ":9092" }
 
 func (c *cluster) config(i int, join ...string) ottla.Config {
