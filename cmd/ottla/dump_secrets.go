@@ -56,6 +56,10 @@ func hideSecrets(r *record.Record) bool {
 		k.Secret = config.Hidden
 		return true
 	}
+	if p := r.GetMirrorProperty(); p != nil && p.Value != nil {
+		p.Value = new(config.Hidden)
+		return true
+	}
 	if c := r.GetConfig(); c != nil && c.Value != nil && config.MayBeSecret(config.Scope(c.ResourceType), c.Name) {
 		c.Value = new(config.Hidden)
 		return true

@@ -111,7 +111,7 @@ type aclEdit struct {
 // changeACL notes one record. Adding an existing ACL and removing a missing one change nothing.
 func (e *editor) changeACL(k *record.AccessControlEntry) {
 	if e.acls == nil {
-		e.acls = &aclEdit{old: e.old.acls, changes: map[acl.Pattern]map[acl.Entry]bool{}}
+		e.acls = &aclEdit{old: e.old.acls}
 	}
 	pattern := acl.Pattern{
 		Resource: protocol.ResourceType(k.ResourceType), Type: acl.PatternType(k.PatternType), Name: k.ResourceName,
@@ -120,10 +120,19 @@ func (e *editor) changeACL(k *record.AccessControlEntry) {
 		Principal: k.Principal, Host: k.Host,
 		Operation: protocol.Operation(k.Operation), Permission: acl.Permission(k.Permission),
 	}
-	if e.acls.changes[pattern] == nil {
-		e.acls.changes[pattern] = map[acl.Entry]bool{}
+	a := acl.ACL{Pattern: pattern, Entry: entry}
+	e.acls.set(a, !k.Removed)
+	e.setACLOwner(a, k.Mirror)
+}
+
+func (e *aclEdit) set(a acl.ACL, exists bool) {
+	if e.changes == nil {
+		e.changes = map[acl.Pattern]map[acl.Entry]bool{}
 	}
-	e.acls.changes[pattern][entry] = !k.Removed
+	if e.changes[a.Pattern] == nil {
+		e.changes[a.Pattern] = map[acl.Entry]bool{}
+	}
+	e.changes[a.Pattern][a.Entry] = exists
 }
 
 func (e *aclEdit) finish() *ACLs {

@@ -38,7 +38,7 @@ func (i *Image) edit(at protocol.Offset, term protocol.Term) *editor {
 		next: &Image{
 			term: term, offset: at, clusterID: i.clusterID, controller: i.controller, partitions: i.partitions,
 			brokers: i.brokers, controllers: i.controllers, features: i.features, producers: i.producers, assigned: i.assigned, quotas: i.quotas,
-			acls: i.acls,
+			acls: i.acls, mirrors: i.mirrors,
 		},
 		topics: edit(i.topics), byID: edit(i.byID), alike: edit(i.alike), configs: edit(i.configs),
 		scram: edit(i.scram), tokens: edit(i.tokens), accessKeys: edit(i.accessKeys),
@@ -50,6 +50,9 @@ func (e *editor) end() (*Image, *Delta) {
 	e.next.scram, e.next.tokens, e.next.accessKeys = e.scram.table, e.tokens.table, e.accessKeys.table
 	if e.acls != nil {
 		e.next.acls = e.acls.finish()
+	}
+	if e.mirrors != nil {
+		e.next.mirrors = e.mirrors.finish()
 	}
 	if e.quotas != nil {
 		e.next.quotas = e.quotas.Table()
@@ -68,6 +71,7 @@ type editor struct {
 	configs tableEdit[resource, map[string]string]
 	quotas  *quota.Edit // nil: unchanged
 	acls    *aclEdit    // nil: unchanged
+	mirrors *mirrorEdit // nil: unchanged
 
 	scram      tableEdit[scramKey, *ScramCredential]
 	tokens     tableEdit[string, *DelegationToken]
@@ -133,6 +137,18 @@ func (e *editor) apply(r *record.Record) {
 		e.setAccessKey(k.AccessKey)
 	case *record.Record_AccessKeyRemoval:
 		e.removeAccessKey(k.AccessKeyRemoval)
+	case *record.Record_Mirror:
+		e.setMirror(k.Mirror)
+	case *record.Record_MirrorProperty:
+		e.setMirrorProperty(k.MirrorProperty)
+	case *record.Record_MirrorRemoval:
+		e.removeMirror(k.MirrorRemoval)
+	case *record.Record_MirrorTopic:
+		e.setMirrorTopic(k.MirrorTopic)
+	case *record.Record_MirrorPartition:
+		e.setMirrorPartition(k.MirrorPartition)
+	case *record.Record_MirrorEnd:
+		e.addMirrorEnd(k.MirrorEnd)
 	case *record.Record_ProducerIds:
 		e.next.producers = protocol.ProducerID(k.ProducerIds.Next)
 	default:
@@ -191,7 +207,7 @@ func (e *editor) createTopic(k *record.Topic) {
 	if was := e.byID.shard(hashID(id))[id]; was != nil {
 		e.bug("cannot create topic %s: its id belongs to topic %s", k.Name, was.Name)
 	}
-	e.own(&Topic{Name: k.Name, ID: id, ReplicationChosen: k.ReplicationChosen})
+	e.own(&Topic{Name: k.Name, ID: id, ReplicationChosen: k.ReplicationChosen, FromMirror: k.FromMirror})
 }
 
 // own puts a topic that only this editor has into the tables.
@@ -307,6 +323,9 @@ func (e *editor) deleteTopic(id protocol.TopicID) {
 	}
 	delete(e.ownedTopics, id)
 	e.last = nil
+	if t.FromMirror {
+		e.dropUnpromoted(id)
+	}
 	r := resource{config.Topic, t.Name}
 	if _, ok := e.configs.shard(r.hash())[r]; ok {
 		if e.ownedConfigs == nil {
@@ -348,6 +367,9 @@ func (e *editor) delta() *Delta {
 		if was, is := e.old.Controller(id), e.next.Controller(id); was != is {
 			d.Controllers = append(d.Controllers, ControllerChange{Old: was, New: is})
 		}
+	}
+	if e.mirrors != nil {
+		d.addMirrors(e.old, e.next, maps.Keys(e.mirrors.touched))
 	}
 	d.sort()
 	return d

@@ -21,11 +21,14 @@ type Delta struct {
 	Features    bool               // a finalized feature changed
 	// Controller says that another node leads the quorum.
 	Controller bool
+	// Mirrors says that a mirror, or the state of one of its topics, has changed. Such a topic is in Configs too.
+	Mirrors bool
 }
 
 // Empty tells whether nothing changed that anybody follows.
 func (d *Delta) Empty() bool {
-	return len(d.Topics) == 0 && len(d.Configs) == 0 && len(d.Brokers) == 0 && len(d.Controllers) == 0 && !d.Features && !d.Controller
+	return len(d.Topics) == 0 && len(d.Configs) == 0 && len(d.Brokers) == 0 && len(d.Controllers) == 0 &&
+		!d.Features && !d.Controller && !d.Mirrors
 }
 
 // TopicChange is a topic created (Old is nil), deleted (New is nil) or changed in its partitions. A topic deleted and created again under the same name
@@ -107,6 +110,8 @@ func Diff(old, next *Image) *Delta {
 			d.Controllers = append(d.Controllers, ControllerChange{Old: c})
 		}
 	}
+	d.addMirrors(old, next, old.mirrors.topics.keys())
+	d.addMirrors(old, next, next.mirrors.topics.keys())
 	d.sort()
 	return d
 }
@@ -121,6 +126,7 @@ func (d *Delta) sort() {
 	slices.SortFunc(d.Configs, func(a, b ConfigChange) int {
 		return cmp.Or(cmp.Compare(a.Scope, b.Scope), strings.Compare(a.Name, b.Name))
 	})
+	d.Configs = slices.Compact(d.Configs)
 	slices.SortFunc(d.Brokers, func(a, b BrokerChange) int { return cmp.Compare(a.id(), b.id()) })
 	slices.SortFunc(d.Controllers, func(a, b ControllerChange) int { return cmp.Compare(a.id(), b.id()) })
 }

@@ -37,6 +37,7 @@ type Image struct {
 	scram       table[scramKey, *ScramCredential]
 	tokens      table[string, *DelegationToken]
 	accessKeys  table[string, *AccessKey]
+	mirrors     mirrors
 
 	// byName is made by the first reader who wants it: a cache, no state.
 	byName atomic.Pointer[[]*Topic]

@@ -28,6 +28,7 @@ func (i *Image) Snapshot() iter.Seq[*record.Record] {
 		}
 		rest := []func() []*record.Record{
 			i.configRecords, i.quotaRecords, i.aclRecords, i.scramRecords, i.tokenRecords, i.accessKeyRecords,
+			i.mirrorRecords,
 		}
 		for _, records := range rest {
 			if !each(records()) {
@@ -66,7 +67,9 @@ func (i *Image) nodeRecords() (rs []*record.Record) {
 
 func (t *Topic) records() []*record.Record {
 	id := t.ID[:]
-	rs := append(make([]*record.Record, 0, 1+len(t.Partitions)), record.Of(&record.Topic{Name: t.Name, Id: id, ReplicationChosen: t.ReplicationChosen}))
+	rs := append(make([]*record.Record, 0, 1+len(t.Partitions)), record.Of(&record.Topic{
+		Name: t.Name, Id: id, ReplicationChosen: t.ReplicationChosen, FromMirror: t.FromMirror,
+	}))
 	for n := range t.Partitions {
 		p := &t.Partitions[n]
 		k := &record.Partition{

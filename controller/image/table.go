@@ -42,6 +42,13 @@ func (t *table[K, V]) all() iter.Seq2[K, V] {
 	}
 }
 
+// keys goes through the keys in no order.
+func (t *table[K, V]) keys() iter.Seq[K] {
+	return func(yield func(K) bool) {
+		t.all()(func(k K, _ V) bool { return yield(k) })
+	}
+}
+
 // tableEdit is a table under change, by one Apply. Shards are copied when first written.
 type tableEdit[K comparable, V any] struct {
 	table[K, V]

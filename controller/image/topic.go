@@ -10,6 +10,8 @@ type Topic struct {
 	Partitions []Partition
 	// ReplicationChosen says that the replication factor was left to the cluster, which may raise it when nodes join.
 	ReplicationChosen bool
+	// FromMirror says that a mirror has created the topic. It outlasts the promotion and the mirror.
+	FromMirror bool
 }
 
 // Partition is one partition's state, as the quorum agreed on it.

@@ -5,6 +5,9 @@ import (
 	"math"
 )
 
+// lastPhase is the highest code of Mirror.phase.
+const lastPhase = 4
+
 // check refuses a record whose shape no build of ours writes, so that image may convert without looking.
 func check(r *Record) error {
 	switch k := r.Kind.(type) {
@@ -42,6 +45,17 @@ func check(r *Record) error {
 		return first(checkMechanism(c.Mechanism), within("iterations", c.Iterations, 1, math.MaxInt32))
 	case *Record_ScramCredentialRemoval:
 		return checkMechanism(k.ScramCredentialRemoval.Mechanism)
+	case *Record_Mirror:
+		return first(id("mirror id", k.Mirror.Id), within("phase", k.Mirror.Phase, 1, lastPhase))
+	case *Record_MirrorTopic:
+		t := k.MirrorTopic
+		return first(id("topic id", t.TopicId), id("source topic id", t.SourceId),
+			within("phase", t.Phase, 1, lastPhase), within("previous phase", t.Previous, 0, lastPhase))
+	case *Record_MirrorPartition:
+		p := k.MirrorPartition
+		return first(id("topic id", p.TopicId), within("partition", p.Partition, 0, math.MaxInt32))
+	case *Record_MirrorEnd:
+		return id("topic id", k.MirrorEnd.TopicId)
 	case *Record_Config:
 		return within("resource type", k.Config.ResourceType, 0, math.MaxInt8)
 	}

@@ -57,6 +57,18 @@ func Of(kind proto.Message) *Record {
 		return &Record{Kind: &Record_AccessKey{k}}
 	case *AccessKeyRemoval:
 		return &Record{Kind: &Record_AccessKeyRemoval{k}}
+	case *Mirror:
+		return &Record{Kind: &Record_Mirror{k}}
+	case *MirrorProperty:
+		return &Record{Kind: &Record_MirrorProperty{k}}
+	case *MirrorRemoval:
+		return &Record{Kind: &Record_MirrorRemoval{k}}
+	case *MirrorTopic:
+		return &Record{Kind: &Record_MirrorTopic{k}}
+	case *MirrorPartition:
+		return &Record{Kind: &Record_MirrorPartition{k}}
+	case *MirrorEnd:
+		return &Record{Kind: &Record_MirrorEnd{k}}
 	}
 	panic(fmt.Sprintf("record: %T is not a metadata record type", kind))
 }

@@ -9,7 +9,7 @@ package record
 //	4  TopicChange; adding, removing and unasked of Partition and PartitionChange; and transactions: builds of level 3 coordinate none, and do not keep what is undecided from consumers
 //	5  ClientQuota
 //	6  ACLs, SCRAM credentials, delegation tokens, and Config records of groups and client metrics
-//	7  access keys; tiered topics: earlier builds would take a local log for the whole partition;
+//	7  access keys; mirrors; tiered topics: earlier builds would take a local log for the whole partition;
 //	   and the schema registry: they would neither protect its topic nor check records
 const Feature = "ottla.metadata"
 
@@ -65,7 +65,19 @@ func Level(r *Record) int16 {
 		return 4
 	case *Record_ClientQuota:
 		return 5
-	case *Record_AccessControlEntry, *Record_ScramCredential, *Record_ScramCredentialRemoval,
+	case *Record_Mirror, *Record_MirrorProperty, *Record_MirrorRemoval,
+		*Record_MirrorTopic, *Record_MirrorPartition, *Record_MirrorEnd:
+		return LevelOfMirrors
+	case *Record_Topic:
+		if k.Topic.FromMirror {
+			return LevelOfMirrors
+		}
+	case *Record_AccessControlEntry:
+		if k.AccessControlEntry.Mirror != "" {
+			return LevelOfMirrors
+		}
+		return LevelOfSecurity
+	case *Record_ScramCredential, *Record_ScramCredentialRemoval,
 		*Record_DelegationToken, *Record_DelegationTokenRemoval:
 		return LevelOfSecurity
 	case *Record_AccessKey, *Record_AccessKeyRemoval:

@@ -55,6 +55,12 @@ type Record struct {
 	//	*Record_DelegationTokenRemoval
 	//	*Record_AccessKey
 	//	*Record_AccessKeyRemoval
+	//	*Record_Mirror
+	//	*Record_MirrorProperty
+	//	*Record_MirrorRemoval
+	//	*Record_MirrorTopic
+	//	*Record_MirrorPartition
+	//	*Record_MirrorEnd
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -313,6 +319,60 @@ func (x *Record) GetAccessKeyRemoval() *AccessKeyRemoval {
 	return nil
 }
 
+func (x *Record) GetMirror() *Mirror {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_Mirror); ok {
+			return x.Mirror
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetMirrorProperty() *MirrorProperty {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_MirrorProperty); ok {
+			return x.MirrorProperty
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetMirrorRemoval() *MirrorRemoval {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_MirrorRemoval); ok {
+			return x.MirrorRemoval
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetMirrorTopic() *MirrorTopic {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_MirrorTopic); ok {
+			return x.MirrorTopic
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetMirrorPartition() *MirrorPartition {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_MirrorPartition); ok {
+			return x.MirrorPartition
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetMirrorEnd() *MirrorEnd {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_MirrorEnd); ok {
+			return x.MirrorEnd
+		}
+	}
+	return nil
+}
+
 type isRecord_Kind interface {
 	isRecord_Kind()
 }
@@ -413,6 +473,30 @@ type Record_AccessKeyRemoval struct {
 	AccessKeyRemoval *AccessKeyRemoval `protobuf:"bytes,24,opt,name=access_key_removal,json=accessKeyRemoval,proto3,oneof"` // from level 7 on
 }
 
+type Record_Mirror struct {
+	Mirror *Mirror `protobuf:"bytes,25,opt,name=mirror,proto3,oneof"` // from level 7 on
+}
+
+type Record_MirrorProperty struct {
+	MirrorProperty *MirrorProperty `protobuf:"bytes,26,opt,name=mirror_property,json=mirrorProperty,proto3,oneof"` // from level 7 on
+}
+
+type Record_MirrorRemoval struct {
+	MirrorRemoval *MirrorRemoval `protobuf:"bytes,27,opt,name=mirror_removal,json=mirrorRemoval,proto3,oneof"` // from level 7 on
+}
+
+type Record_MirrorTopic struct {
+	MirrorTopic *MirrorTopic `protobuf:"bytes,28,opt,name=mirror_topic,json=mirrorTopic,proto3,oneof"` // from level 7 on
+}
+
+type Record_MirrorPartition struct {
+	MirrorPartition *MirrorPartition `protobuf:"bytes,29,opt,name=mirror_partition,json=mirrorPartition,proto3,oneof"` // from level 7 on
+}
+
+type Record_MirrorEnd struct {
+	MirrorEnd *MirrorEnd `protobuf:"bytes,30,opt,name=mirror_end,json=mirrorEnd,proto3,oneof"` // from level 7 on
+}
+
 func (*Record_Cluster) isRecord_Kind() {}
 
 func (*Record_ControllerChange) isRecord_Kind() {}
@@ -460,6 +544,18 @@ func (*Record_DelegationTokenRemoval) isRecord_Kind() {}
 func (*Record_AccessKey) isRecord_Kind() {}
 
 func (*Record_AccessKeyRemoval) isRecord_Kind() {}
+
+func (*Record_Mirror) isRecord_Kind() {}
+
+func (*Record_MirrorProperty) isRecord_Kind() {}
+
+func (*Record_MirrorRemoval) isRecord_Kind() {}
+
+func (*Record_MirrorTopic) isRecord_Kind() {}
+
+func (*Record_MirrorPartition) isRecord_Kind() {}
+
+func (*Record_MirrorEnd) isRecord_Kind() {}
 
 // Cluster is the first record of all: the cluster's birth.
 type Cluster struct {
@@ -973,6 +1069,7 @@ type Topic struct {
 	Id    []byte                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"` // 16 bytes
 	// Whether the replication factor was left to the cluster, which may then raise it when nodes join.
 	ReplicationChosen bool `protobuf:"varint,3,opt,name=replication_chosen,json=replicationChosen,proto3" json:"replication_chosen,omitempty"`
+	FromMirror        bool `protobuf:"varint,4,opt,name=from_mirror,json=fromMirror,proto3" json:"from_mirror,omitempty"` // from level 7 on: a mirror has created it
 	unknownFields     protoimpl.UnknownFields
 	sizeCache         protoimpl.SizeCache
 }
@@ -1024,6 +1121,13 @@ func (x *Topic) GetId() []byte {
 func (x *Topic) GetReplicationChosen() bool {
 	if x != nil {
 		return x.ReplicationChosen
+	}
+	return false
+}
+
+func (x *Topic) GetFromMirror() bool {
+	if x != nil {
+		return x.FromMirror
 	}
 	return false
 }
@@ -1835,6 +1939,7 @@ type AccessControlEntry struct {
 	Operation     int32                  `protobuf:"varint,6,opt,name=operation,proto3" json:"operation,omitempty"`
 	Permission    int32                  `protobuf:"varint,7,opt,name=permission,proto3" json:"permission,omitempty"` // 2 deny, 3 allow
 	Removed       bool                   `protobuf:"varint,8,opt,name=removed,proto3" json:"removed,omitempty"`
+	Mirror        string                 `protobuf:"bytes,9,opt,name=mirror,proto3" json:"mirror,omitempty"` // from level 7 on: the mirror that owns the ACL from here on; empty: none
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1923,6 +2028,13 @@ func (x *AccessControlEntry) GetRemoved() bool {
 		return x.Removed
 	}
 	return false
+}
+
+func (x *AccessControlEntry) GetMirror() string {
+	if x != nil {
+		return x.Mirror
+	}
+	return ""
 }
 
 // ScramCredential sets a user's credential for one mechanism (RFC 5802). From level 6 on.
@@ -2316,11 +2428,507 @@ func (x *AccessKeyRemoval) GetId() string {
 	return ""
 }
 
+// Mirror creates a mirror, or replaces all of it but its properties. From level 7 on.
+type Mirror struct {
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Name            string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Id              []byte                 `protobuf:"bytes,2,opt,name=id,proto3" json:"id,omitempty"`           // 16 bytes
+	Brokers         string                 `protobuf:"bytes,3,opt,name=brokers,proto3" json:"brokers,omitempty"` // the source's addresses, separated by commas
+	SourceClusterId string                 `protobuf:"bytes,4,opt,name=source_cluster_id,json=sourceClusterId,proto3" json:"source_cluster_id,omitempty"`
+	Topics          string                 `protobuf:"bytes,5,opt,name=topics,proto3" json:"topics,omitempty"` // this and the next two are regular expressions
+	ExcludeTopics   string                 `protobuf:"bytes,6,opt,name=exclude_topics,json=excludeTopics,proto3" json:"exclude_topics,omitempty"`
+	Groups          string                 `protobuf:"bytes,7,opt,name=groups,proto3" json:"groups,omitempty"`
+	SkipAcls        bool                   `protobuf:"varint,8,opt,name=skip_acls,json=skipAcls,proto3" json:"skip_acls,omitempty"`
+	BytesPerSecond  int64                  `protobuf:"varint,9,opt,name=bytes_per_second,json=bytesPerSecond,proto3" json:"bytes_per_second,omitempty"`
+	Phase           int32                  `protobuf:"varint,10,opt,name=phase,proto3" json:"phase,omitempty"` // 1 mirroring, 2 forwarding, 3 promoting, 4 promoted
+	CreatedMs       int64                  `protobuf:"varint,11,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
+}
+
+func (x *Mirror) Reset() {
+	*x = Mirror{}
+	mi := &file_metadata_proto_msgTypes[28]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Mirror) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Mirror) ProtoMessage() {}
+
+func (x *Mirror) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[28]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Mirror.ProtoReflect.Descriptor instead.
+func (*Mirror) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{28}
+}
+
+func (x *Mirror) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Mirror) GetId() []byte {
+	if x != nil {
+		return x.Id
+	}
+	return nil
+}
+
+func (x *Mirror) GetBrokers() string {
+	if x != nil {
+		return x.Brokers
+	}
+	return ""
+}
+
+func (x *Mirror) GetSourceClusterId() string {
+	if x != nil {
+		return x.SourceClusterId
+	}
+	return ""
+}
+
+func (x *Mirror) GetTopics() string {
+	if x != nil {
+		return x.Topics
+	}
+	return ""
+}
+
+func (x *Mirror) GetExcludeTopics() string {
+	if x != nil {
+		return x.ExcludeTopics
+	}
+	return ""
+}
+
+func (x *Mirror) GetGroups() string {
+	if x != nil {
+		return x.Groups
+	}
+	return ""
+}
+
+func (x *Mirror) GetSkipAcls() bool {
+	if x != nil {
+		return x.SkipAcls
+	}
+	return false
+}
+
+func (x *Mirror) GetBytesPerSecond() int64 {
+	if x != nil {
+		return x.BytesPerSecond
+	}
+	return 0
+}
+
+func (x *Mirror) GetPhase() int32 {
+	if x != nil {
+		return x.Phase
+	}
+	return 0
+}
+
+func (x *Mirror) GetCreatedMs() int64 {
+	if x != nil {
+		return x.CreatedMs
+	}
+	return 0
+}
+
+// MirrorProperty sets one client property with which a mirror reaches its source. From level 7 on.
+type MirrorProperty struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mirror        string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	Value         *string                `protobuf:"bytes,3,opt,name=value,proto3,oneof" json:"value,omitempty"` // secret; absent: unset
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorProperty) Reset() {
+	*x = MirrorProperty{}
+	mi := &file_metadata_proto_msgTypes[29]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorProperty) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorProperty) ProtoMessage() {}
+
+func (x *MirrorProperty) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[29]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorProperty.ProtoReflect.Descriptor instead.
+func (*MirrorProperty) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{29}
+}
+
+func (x *MirrorProperty) GetMirror() string {
+	if x != nil {
+		return x.Mirror
+	}
+	return ""
+}
+
+func (x *MirrorProperty) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *MirrorProperty) GetValue() string {
+	if x != nil && x.Value != nil {
+		return *x.Value
+	}
+	return ""
+}
+
+// MirrorRemoval deletes a mirror. Its topics and ACLs become ordinary ones. From level 7 on.
+type MirrorRemoval struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorRemoval) Reset() {
+	*x = MirrorRemoval{}
+	mi := &file_metadata_proto_msgTypes[30]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorRemoval) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorRemoval) ProtoMessage() {}
+
+func (x *MirrorRemoval) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[30]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorRemoval.ProtoReflect.Descriptor instead.
+func (*MirrorRemoval) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{30}
+}
+
+func (x *MirrorRemoval) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+// MirrorTopic adds a topic to a mirror, or changes its phase. A TopicDeletion removes the topic from
+// its mirror, unless it is promoted. From level 7 on.
+type MirrorTopic struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Mirror        string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	TopicId       []byte                 `protobuf:"bytes,3,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`    // 16 bytes
+	SourceId      []byte                 `protobuf:"bytes,4,opt,name=source_id,json=sourceId,proto3" json:"source_id,omitempty"` // 16 bytes; all zero if the source has no topic ids
+	Phase         int32                  `protobuf:"varint,5,opt,name=phase,proto3" json:"phase,omitempty"`                      // as in Mirror
+	Version       int64                  `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"`                  // the offset of the entry that set the phase
+	SinceMs       int64                  `protobuf:"varint,7,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	Previous      int32                  `protobuf:"varint,8,opt,name=previous,proto3" json:"previous,omitempty"` // the phase to which a failed promotion returns; 0: none
+	Forced        bool                   `protobuf:"varint,9,opt,name=forced,proto3" json:"forced,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorTopic) Reset() {
+	*x = MirrorTopic{}
+	mi := &file_metadata_proto_msgTypes[31]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorTopic) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorTopic) ProtoMessage() {}
+
+func (x *MirrorTopic) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[31]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorTopic.ProtoReflect.Descriptor instead.
+func (*MirrorTopic) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{31}
+}
+
+func (x *MirrorTopic) GetMirror() string {
+	if x != nil {
+		return x.Mirror
+	}
+	return ""
+}
+
+func (x *MirrorTopic) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *MirrorTopic) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *MirrorTopic) GetSourceId() []byte {
+	if x != nil {
+		return x.SourceId
+	}
+	return nil
+}
+
+func (x *MirrorTopic) GetPhase() int32 {
+	if x != nil {
+		return x.Phase
+	}
+	return 0
+}
+
+func (x *MirrorTopic) GetVersion() int64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *MirrorTopic) GetSinceMs() int64 {
+	if x != nil {
+		return x.SinceMs
+	}
+	return 0
+}
+
+func (x *MirrorTopic) GetPrevious() int32 {
+	if x != nil {
+		return x.Previous
+	}
+	return 0
+}
+
+func (x *MirrorTopic) GetForced() bool {
+	if x != nil {
+		return x.Forced
+	}
+	return false
+}
+
+// MirrorPartition sets the fields that are not zero for a partition of a MirrorTopic. From level 7 on.
+type MirrorPartition struct {
+	state          protoimpl.MessageState `protogen:"open.v1"`
+	TopicId        []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"` // 16 bytes
+	Partition      int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
+	StopReason     string                 `protobuf:"bytes,3,opt,name=stop_reason,json=stopReason,proto3" json:"stop_reason,omitempty"`              // why it is not copied any more
+	CompactedBelow int64                  `protobuf:"varint,4,opt,name=compacted_below,json=compactedBelow,proto3" json:"compacted_below,omitempty"` // how far the source has compacted it; forgotten at the promotion
+	unknownFields  protoimpl.UnknownFields
+	sizeCache      protoimpl.SizeCache
+}
+
+func (x *MirrorPartition) Reset() {
+	*x = MirrorPartition{}
+	mi := &file_metadata_proto_msgTypes[32]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorPartition) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorPartition) ProtoMessage() {}
+
+func (x *MirrorPartition) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[32]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorPartition.ProtoReflect.Descriptor instead.
+func (*MirrorPartition) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{32}
+}
+
+func (x *MirrorPartition) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *MirrorPartition) GetPartition() int32 {
+	if x != nil {
+		return x.Partition
+	}
+	return 0
+}
+
+func (x *MirrorPartition) GetStopReason() string {
+	if x != nil {
+		return x.StopReason
+	}
+	return ""
+}
+
+func (x *MirrorPartition) GetCompactedBelow() int64 {
+	if x != nil {
+		return x.CompactedBelow
+	}
+	return 0
+}
+
+// MirrorEnd says where the copy of a partition ends. One for each partition, in order, follows the
+// MirrorTopic that promotes a topic. From level 7 on.
+type MirrorEnd struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"` // 16 bytes
+	Offset        int64                  `protobuf:"varint,2,opt,name=offset,proto3" json:"offset,omitempty"`
+	LeaderEpoch   int32                  `protobuf:"varint,3,opt,name=leader_epoch,json=leaderEpoch,proto3" json:"leader_epoch,omitempty"`
+	SourceEnd     int64                  `protobuf:"varint,4,opt,name=source_end,json=sourceEnd,proto3" json:"source_end,omitempty"` // the source's high watermark at contact_ms; -1: unknown
+	ContactMs     int64                  `protobuf:"varint,5,opt,name=contact_ms,json=contactMs,proto3" json:"contact_ms,omitempty"`
+	Aborted       int32                  `protobuf:"varint,6,opt,name=aborted,proto3" json:"aborted,omitempty"` // transactions that a forced promotion has aborted
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *MirrorEnd) Reset() {
+	*x = MirrorEnd{}
+	mi := &file_metadata_proto_msgTypes[33]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *MirrorEnd) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*MirrorEnd) ProtoMessage() {}
+
+func (x *MirrorEnd) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[33]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use MirrorEnd.ProtoReflect.Descriptor instead.
+func (*MirrorEnd) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{33}
+}
+
+func (x *MirrorEnd) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *MirrorEnd) GetOffset() int64 {
+	if x != nil {
+		return x.Offset
+	}
+	return 0
+}
+
+func (x *MirrorEnd) GetLeaderEpoch() int32 {
+	if x != nil {
+		return x.LeaderEpoch
+	}
+	return 0
+}
+
+func (x *MirrorEnd) GetSourceEnd() int64 {
+	if x != nil {
+		return x.SourceEnd
+	}
+	return 0
+}
+
+func (x *MirrorEnd) GetContactMs() int64 {
+	if x != nil {
+		return x.ContactMs
+	}
+	return 0
+}
+
+func (x *MirrorEnd) GetAborted() int32 {
+	if x != nil {
+		return x.Aborted
+	}
+	return 0
+}
+
 var File_metadata_proto protoreflect.FileDescriptor
 
 const file_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x0emetadata.proto\x12\x0eottla.metadata\"\xb0\x0e\n" +
+	"\x0emetadata.proto\x12\x0eottla.metadata\"\xc1\x11\n" +
 	"\x06Record\x123\n" +
 	"\acluster\x18\x01 \x01(\v2\x17.ottla.metadata.ClusterH\x00R\acluster\x12O\n" +
 	"\x11controller_change\x18\x02 \x01(\v2 .ottla.metadata.ControllerChangeH\x00R\x10controllerChange\x12C\n" +
@@ -2347,7 +2955,14 @@ const file_metadata_proto_rawDesc = "" +
 	"\x18delegation_token_removal\x18\x16 \x01(\v2&.ottla.metadata.DelegationTokenRemovalH\x00R\x16delegationTokenRemoval\x12:\n" +
 	"\n" +
 	"access_key\x18\x17 \x01(\v2\x19.ottla.metadata.AccessKeyH\x00R\taccessKey\x12P\n" +
-	"\x12access_key_removal\x18\x18 \x01(\v2 .ottla.metadata.AccessKeyRemovalH\x00R\x10accessKeyRemovalB\x06\n" +
+	"\x12access_key_removal\x18\x18 \x01(\v2 .ottla.metadata.AccessKeyRemovalH\x00R\x10accessKeyRemoval\x120\n" +
+	"\x06mirror\x18\x19 \x01(\v2\x16.ottla.metadata.MirrorH\x00R\x06mirror\x12I\n" +
+	"\x0fmirror_property\x18\x1a \x01(\v2\x1e.ottla.metadata.MirrorPropertyH\x00R\x0emirrorProperty\x12F\n" +
+	"\x0emirror_removal\x18\x1b \x01(\v2\x1d.ottla.metadata.MirrorRemovalH\x00R\rmirrorRemoval\x12@\n" +
+	"\fmirror_topic\x18\x1c \x01(\v2\x1b.ottla.metadata.MirrorTopicH\x00R\vmirrorTopic\x12L\n" +
+	"\x10mirror_partition\x18\x1d \x01(\v2\x1f.ottla.metadata.MirrorPartitionH\x00R\x0fmirrorPartition\x12:\n" +
+	"\n" +
+	"mirror_end\x18\x1e \x01(\v2\x19.ottla.metadata.MirrorEndH\x00R\tmirrorEndB\x06\n" +
 	"\x04kind\"\x19\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"+\n" +
@@ -2384,11 +2999,13 @@ const file_metadata_proto_rawDesc = "" +
 	"\x16in_controlled_shutdown\x18\x04 \x01(\bR\x14inControlledShutdown\"<\n" +
 	"\x14BrokerUnregistration\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12\x14\n" +
-	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\"Z\n" +
+	"\x05epoch\x18\x02 \x01(\x03R\x05epoch\"{\n" +
 	"\x05Topic\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
 	"\x02id\x18\x02 \x01(\fR\x02id\x12-\n" +
-	"\x12replication_chosen\x18\x03 \x01(\bR\x11replicationChosen\"\xfe\x02\n" +
+	"\x12replication_chosen\x18\x03 \x01(\bR\x11replicationChosen\x12\x1f\n" +
+	"\vfrom_mirror\x18\x04 \x01(\bR\n" +
+	"fromMirror\"\xfe\x02\n" +
 	"\tPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1a\n" +
@@ -2457,7 +3074,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\n" +
 	"_client_idB\x05\n" +
 	"\x03_ipB\b\n" +
-	"\x06_value\"\x8b\x02\n" +
+	"\x06_value\"\xa3\x02\n" +
 	"\x12AccessControlEntry\x12#\n" +
 	"\rresource_type\x18\x01 \x01(\x05R\fresourceType\x12!\n" +
 	"\fpattern_type\x18\x02 \x01(\x05R\vpatternType\x12#\n" +
@@ -2468,7 +3085,8 @@ const file_metadata_proto_rawDesc = "" +
 	"\n" +
 	"permission\x18\a \x01(\x05R\n" +
 	"permission\x12\x18\n" +
-	"\aremoved\x18\b \x01(\bR\aremoved\"\xb5\x01\n" +
+	"\aremoved\x18\b \x01(\bR\aremoved\x12\x16\n" +
+	"\x06mirror\x18\t \x01(\tR\x06mirror\"\xb5\x01\n" +
 	"\x0fScramCredential\x12\x12\n" +
 	"\x04user\x18\x01 \x01(\tR\x04user\x12\x1c\n" +
 	"\tmechanism\x18\x02 \x01(\x05R\tmechanism\x12\x12\n" +
@@ -2500,7 +3118,53 @@ const file_metadata_proto_rawDesc = "" +
 	"\n" +
 	"created_ms\x18\x04 \x01(\x03R\tcreatedMs\"\"\n" +
 	"\x10AccessKeyRemoval\x12\x0e\n" +
-	"\x02id\x18\x01 \x01(\tR\x02idB\x19Z\x17ottla/controller/recordb\x06proto3"
+	"\x02id\x18\x01 \x01(\tR\x02id\"\xc5\x02\n" +
+	"\x06Mirror\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x0e\n" +
+	"\x02id\x18\x02 \x01(\fR\x02id\x12\x18\n" +
+	"\abrokers\x18\x03 \x01(\tR\abrokers\x12*\n" +
+	"\x11source_cluster_id\x18\x04 \x01(\tR\x0fsourceClusterId\x12\x16\n" +
+	"\x06topics\x18\x05 \x01(\tR\x06topics\x12%\n" +
+	"\x0eexclude_topics\x18\x06 \x01(\tR\rexcludeTopics\x12\x16\n" +
+	"\x06groups\x18\a \x01(\tR\x06groups\x12\x1b\n" +
+	"\tskip_acls\x18\b \x01(\bR\bskipAcls\x12(\n" +
+	"\x10bytes_per_second\x18\t \x01(\x03R\x0ebytesPerSecond\x12\x14\n" +
+	"\x05phase\x18\n" +
+	" \x01(\x05R\x05phase\x12\x1d\n" +
+	"\n" +
+	"created_ms\x18\v \x01(\x03R\tcreatedMs\"a\n" +
+	"\x0eMirrorProperty\x12\x16\n" +
+	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
+	"\x05value\x18\x03 \x01(\tH\x00R\x05value\x88\x01\x01B\b\n" +
+	"\x06_value\"#\n" +
+	"\rMirrorRemoval\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\xf0\x01\n" +
+	"\vMirrorTopic\x12\x16\n" +
+	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x12\n" +
+	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
+	"\btopic_id\x18\x03 \x01(\fR\atopicId\x12\x1b\n" +
+	"\tsource_id\x18\x04 \x01(\fR\bsourceId\x12\x14\n" +
+	"\x05phase\x18\x05 \x01(\x05R\x05phase\x12\x18\n" +
+	"\aversion\x18\x06 \x01(\x03R\aversion\x12\x19\n" +
+	"\bsince_ms\x18\a \x01(\x03R\asinceMs\x12\x1a\n" +
+	"\bprevious\x18\b \x01(\x05R\bprevious\x12\x16\n" +
+	"\x06forced\x18\t \x01(\bR\x06forced\"\x94\x01\n" +
+	"\x0fMirrorPartition\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
+	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1f\n" +
+	"\vstop_reason\x18\x03 \x01(\tR\n" +
+	"stopReason\x12'\n" +
+	"\x0fcompacted_below\x18\x04 \x01(\x03R\x0ecompactedBelow\"\xb9\x01\n" +
+	"\tMirrorEnd\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x16\n" +
+	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12!\n" +
+	"\fleader_epoch\x18\x03 \x01(\x05R\vleaderEpoch\x12\x1d\n" +
+	"\n" +
+	"source_end\x18\x04 \x01(\x03R\tsourceEnd\x12\x1d\n" +
+	"\n" +
+	"contact_ms\x18\x05 \x01(\x03R\tcontactMs\x12\x18\n" +
+	"\aaborted\x18\x06 \x01(\x05R\aabortedB\x19Z\x17ottla/controller/recordb\x06proto3"
 
 var (
 	file_metadata_proto_rawDescOnce sync.Once
@@ -2514,7 +3178,7 @@ func file_metadata_proto_rawDescGZIP() []byte {
 	return file_metadata_proto_rawDescData
 }
 
-var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 28)
+var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_metadata_proto_goTypes = []any{
 	(*Record)(nil),                   // 0: ottla.metadata.Record
 	(*Cluster)(nil),                  // 1: ottla.metadata.Cluster
@@ -2544,6 +3208,12 @@ var file_metadata_proto_goTypes = []any{
 	(*DelegationTokenRemoval)(nil),   // 25: ottla.metadata.DelegationTokenRemoval
 	(*AccessKey)(nil),                // 26: ottla.metadata.AccessKey
 	(*AccessKeyRemoval)(nil),         // 27: ottla.metadata.AccessKeyRemoval
+	(*Mirror)(nil),                   // 28: ottla.metadata.Mirror
+	(*MirrorProperty)(nil),           // 29: ottla.metadata.MirrorProperty
+	(*MirrorRemoval)(nil),            // 30: ottla.metadata.MirrorRemoval
+	(*MirrorTopic)(nil),              // 31: ottla.metadata.MirrorTopic
+	(*MirrorPartition)(nil),          // 32: ottla.metadata.MirrorPartition
+	(*MirrorEnd)(nil),                // 33: ottla.metadata.MirrorEnd
 }
 var file_metadata_proto_depIdxs = []int32{
 	1,  // 0: ottla.metadata.Record.cluster:type_name -> ottla.metadata.Cluster
@@ -2570,21 +3240,27 @@ var file_metadata_proto_depIdxs = []int32{
 	25, // 21: ottla.metadata.Record.delegation_token_removal:type_name -> ottla.metadata.DelegationTokenRemoval
 	26, // 22: ottla.metadata.Record.access_key:type_name -> ottla.metadata.AccessKey
 	27, // 23: ottla.metadata.Record.access_key_removal:type_name -> ottla.metadata.AccessKeyRemoval
-	5,  // 24: ottla.metadata.BrokerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
-	6,  // 25: ottla.metadata.BrokerRegistration.features:type_name -> ottla.metadata.FeatureRange
-	12, // 26: ottla.metadata.PartitionChange.isr:type_name -> ottla.metadata.BrokerList
-	12, // 27: ottla.metadata.PartitionChange.replicas:type_name -> ottla.metadata.BrokerList
-	12, // 28: ottla.metadata.PartitionChange.elr:type_name -> ottla.metadata.BrokerList
-	12, // 29: ottla.metadata.PartitionChange.last_known_elr:type_name -> ottla.metadata.BrokerList
-	12, // 30: ottla.metadata.PartitionChange.adding:type_name -> ottla.metadata.BrokerList
-	12, // 31: ottla.metadata.PartitionChange.removing:type_name -> ottla.metadata.BrokerList
-	5,  // 32: ottla.metadata.ControllerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
-	6,  // 33: ottla.metadata.ControllerRegistration.features:type_name -> ottla.metadata.FeatureRange
-	34, // [34:34] is the sub-list for method output_type
-	34, // [34:34] is the sub-list for method input_type
-	34, // [34:34] is the sub-list for extension type_name
-	34, // [34:34] is the sub-list for extension extendee
-	0,  // [0:34] is the sub-list for field type_name
+	28, // 24: ottla.metadata.Record.mirror:type_name -> ottla.metadata.Mirror
+	29, // 25: ottla.metadata.Record.mirror_property:type_name -> ottla.metadata.MirrorProperty
+	30, // 26: ottla.metadata.Record.mirror_removal:type_name -> ottla.metadata.MirrorRemoval
+	31, // 27: ottla.metadata.Record.mirror_topic:type_name -> ottla.metadata.MirrorTopic
+	32, // 28: ottla.metadata.Record.mirror_partition:type_name -> ottla.metadata.MirrorPartition
+	33, // 29: ottla.metadata.Record.mirror_end:type_name -> ottla.metadata.MirrorEnd
+	5,  // 30: ottla.metadata.BrokerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
+	6,  // 31: ottla.metadata.BrokerRegistration.features:type_name -> ottla.metadata.FeatureRange
+	12, // 32: ottla.metadata.PartitionChange.isr:type_name -> ottla.metadata.BrokerList
+	12, // 33: ottla.metadata.PartitionChange.replicas:type_name -> ottla.metadata.BrokerList
+	12, // 34: ottla.metadata.PartitionChange.elr:type_name -> ottla.metadata.BrokerList
+	12, // 35: ottla.metadata.PartitionChange.last_known_elr:type_name -> ottla.metadata.BrokerList
+	12, // 36: ottla.metadata.PartitionChange.adding:type_name -> ottla.metadata.BrokerList
+	12, // 37: ottla.metadata.PartitionChange.removing:type_name -> ottla.metadata.BrokerList
+	5,  // 38: ottla.metadata.ControllerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
+	6,  // 39: ottla.metadata.ControllerRegistration.features:type_name -> ottla.metadata.FeatureRange
+	40, // [40:40] is the sub-list for method output_type
+	40, // [40:40] is the sub-list for method input_type
+	40, // [40:40] is the sub-list for extension type_name
+	40, // [40:40] is the sub-list for extension extendee
+	0,  // [0:40] is the sub-list for field type_name
 }
 
 func init() { file_metadata_proto_init() }
@@ -2617,18 +3293,25 @@ func file_metadata_proto_init() {
 		(*Record_DelegationTokenRemoval)(nil),
 		(*Record_AccessKey)(nil),
 		(*Record_AccessKeyRemoval)(nil),
+		(*Record_Mirror)(nil),
+		(*Record_MirrorProperty)(nil),
+		(*Record_MirrorRemoval)(nil),
+		(*Record_MirrorTopic)(nil),
+		(*Record_MirrorPartition)(nil),
+		(*Record_MirrorEnd)(nil),
 	}
 	file_metadata_proto_msgTypes[4].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[11].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[15].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[20].OneofWrappers = []any{}
+	file_metadata_proto_msgTypes[29].OneofWrappers = []any{}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_proto_rawDesc), len(file_metadata_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   28,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

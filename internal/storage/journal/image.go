@@ -82,6 +82,10 @@ func isSecret(r *record.Record) bool {
 	if c := r.GetConfig(); c != nil {
 		return config.MayBeSecret(config.Scope(c.ResourceType), c.Name)
 	}
+	if p := r.GetMirrorProperty(); p != nil {
+		// A mirror that is restored without its secrets must not fall back to plaintext.
+		return p.Name != "security.protocol"
+	}
 	return r.GetScramCredential() != nil || r.GetDelegationToken() != nil || r.GetAccessKey() != nil
 }
 

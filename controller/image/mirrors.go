@@ -1,0 +1,66 @@
+package image
+
+import (
+	"iter"
+	"reflect"
+	"slices"
+	"strings"
+
+	"ottla/internal/mirror/state"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// mirrors is what an image holds about mirrors. The zero value has none.
+type mirrors struct {
+	byName map[string]*state.Mirror
+	acls   map[string]*ACLs // by owner; each ACL is in Image.acls too
+	topics table[protocol.TopicID, *state.Topic]
+}
+
+// Mirrors returns all mirrors, sorted by name.
+func (i *Image) Mirrors() (all []*state.Mirror) {
+	for _, name := range sortedKeys(i.mirrors.byName) {
+		all = append(all, i.mirrors.byName[name])
+	}
+	return all
+}
+
+// Mirror returns the mirror of that name; nil if there is none.
+func (i *Image) Mirror(name string) *state.Mirror { return i.mirrors.byName[name] }
+
+// MirroredTopic returns the state of a mirror's topic, which may be promoted; nil for an ordinary topic.
+func (i *Image) MirroredTopic(id protocol.TopicID) *state.Topic {
+	if i.mirrors.topics.count == 0 {
+		return nil
+	}
+	return i.mirrors.topics.shard(hashID(id))[id]
+}
+
+// MirrorTopics returns a mirror's topics in a new slice, sorted by name. A promoted one may have been deleted.
+func (i *Image) MirrorTopics(mirror string) (topics []*state.Topic) {
+	for _, t := range i.mirrors.topics.all() {
+		if t.Mirror == mirror {
+			topics = append(topics, t)
+		}
+	}
+	slices.SortFunc(topics, func(a, b *state.Topic) int { return strings.Compare(a.Name, b.Name) })
+	return topics
+}
+
+// MirrorACLs returns the ACLs that a mirror has added, and that no user has created or deleted since.
+func (i *Image) MirrorACLs(mirror string) *ACLs { return i.mirrors.acls[mirror] }
+
+// addMirrors notes what differs in the mirrors, and in the states of the given topics.
+func (d *Delta) addMirrors(old, next *Image, topics iter.Seq[protocol.TopicID]) {
+	d.Mirrors = d.Mirrors || !reflect.DeepEqual(old.Mirrors(), next.Mirrors())
+	for id := range topics {
+		if reflect.DeepEqual(old.MirroredTopic(id), next.MirroredTopic(id)) {
+			continue
+		}
+		d.Mirrors = true
+		if t := next.TopicByID(id); t != nil {
+			d.Configs = append(d.Configs, ConfigChange{config.Topic, t.Name})
+		}
+	}
+}
