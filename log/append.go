@@ -22,13 +22,16 @@ const maxDecompressed = 256 << 20
 //
 // Errors: those of batch.Single and batch.Validate (info.RecordErrors lists the records), MESSAGE_TOO_LARGE, RECORD_LIST_TOO_LARGE, those of producer.State.Check,
 // INVALID_TXN_STATE for a batch that would begin a transaction without the Guard of a check, or after its end; NOT_LEADER_OR_FOLLOWER for an epoch older than the log's, OFFSET_OUT_OF_RANGE for a replica's batch that does not follow the end, KAFKA_STORAGE_ERROR (also for want of room, which
-// comes back: Kafka's clients retry it).
+// comes back: Kafka's clients retry it). POLICY_VIOLATION while the topic is mirrored, except for a Replica.
 func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 	if err := l.ensure(); err != nil {
 		return err
 	}
 	info.reset(l.start.log())
 	if o.Origin == Client {
+		if err := l.admits(o.role); err != nil { // before any complaint about the batch
+			return err
+		}
 		if err := l.dir().room.refused(len(records)); err != nil {
 			return err
 		}
@@ -134,7 +137,7 @@ func (l *Log) validate(records []byte, h *batch.Header, checker batch.Checker, c
 func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Config, now int64, info *AppendInfo) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if err := l.leads(o.Epoch); err != nil {
+	if err := l.mayAppend(&o, o.Epoch); err != nil {
 		return err
 	}
 	if m := o.marker; m != nil {
@@ -183,6 +186,17 @@ func (o *AppendOptions) proof() producer.Proof {
 func (i *AppendInfo) duplicates(original producer.Entry) {
 	i.Duplicate, i.BaseOffset, i.NextOffset = true, original.FirstOffset(), original.LastOffset+1
 	i.LogAppendTime = original.Timestamp // as Kafka, under CreateTime too
+}
+
+// mayAppend checks that the writer may append batches of an epoch. The caller holds mu.
+func (l *Log) mayAppend(o *AppendOptions, epoch protocol.LeaderEpoch) error {
+	if o.Origin == Replica {
+		return l.writable(epoch)
+	}
+	if err := l.leads(epoch); err != nil {
+		return err
+	}
+	return l.admits(o.role)
 }
 
 // leads checks that the leader of an epoch may append. The caller holds mu.
@@ -247,7 +261,7 @@ func (l *Log) added(active *segment.Segment, h *batch.Header, b []byte, c *Confi
 	active.Added(h, c.IndexIntervalBytes)
 	l.epochs.assign(h.LeaderEpoch, h.BaseOffset)
 	l.epochs.begun = true
-	l.applied(active, h, b, now)
+	l.applied(active, h, b, lastSeenMs(h, c, now))
 	l.recent.add(appended, active, h.NextOffset(), active.Size())
 	l.appends += int64(h.Count)
 	l.asFound = false
@@ -257,7 +271,7 @@ func (l *Log) added(active *segment.Segment, h *batch.Header, b []byte, c *Confi
 
 // appendReplica writes batches that carry their offsets already, all in one write. They follow the log's end: offsets and epochs never fall.
 func (l *Log) appendReplica(records []byte, o AppendOptions, c *Config, info *AppendInfo) error {
-	first, last, n, gaps, err := checkReplica(records)
+	first, last, n, gaps, err := checkReplica(records, c)
 	if err != nil {
 		return err
 	}
@@ -272,7 +286,7 @@ func (l *Log) appendReplica(records []byte, o AppendOptions, c *Config, info *Ap
 	err = func() error {
 		l.mu.Lock()
 		defer l.mu.Unlock()
-		if err := l.writable(first.LeaderEpoch); err != nil {
+		if err := l.mayAppend(&o, first.LeaderEpoch); err != nil {
 			return err
 		}
 		end := protocol.Offset(l.end.Load())
@@ -319,7 +333,7 @@ func (l *Log) appendReplica(records []byte, o AppendOptions, c *Config, info *Ap
 
 // checkReplica checks every batch that a leader has sent, and their order. gaps says that they show
 // traces of compaction: offsets are missing between them, or one holds no record.
-func checkReplica(records []byte) (first, last batch.Header, n int, gaps bool, err error) {
+func checkReplica(records []byte, c *Config) (first, last batch.Header, n int, gaps bool, err error) {
 	if len(records) == 0 {
 		return first, last, 0, false, protocol.Errorf(kerr.CorruptMessage, "replica append contains no record batch")
 	}
@@ -336,7 +350,7 @@ func checkReplica(records []byte) (first, last batch.Header, n int, gaps bool, e
 		} else if h.BaseOffset <= last.LastOffset() || h.LeaderEpoch < last.LeaderEpoch {
 			return first, last, 0, false, protocol.Errorf(kerr.CorruptMessage, "record batch at offset %d of epoch %d follows offset %d of epoch %d", h.BaseOffset, h.LeaderEpoch, last.LastOffset(), last.LeaderEpoch)
 		}
-		gaps = gaps || h.Count == 0 || n > 0 && h.BaseOffset > last.NextOffset()
+		gaps = gaps || emptiedByCompaction(&h, c) || n > 0 && h.BaseOffset > last.NextOffset()
 		last, n = h, n+h.Size()
 		rest = rest[h.Size():]
 	}

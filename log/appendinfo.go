@@ -34,6 +34,7 @@ type AppendOptions struct {
 	Bumps      bool  // the producer raises its epoch with every transaction (transaction.version 2), and begins at sequence 0 where it is not remembered
 
 	marker *TransactionEnd // what the batch says, if it is a marker that a coordinator wants
+	role   mirrorRole
 }
 
 // AppendInfo tells what an append did. It is overwritten by Append, and keeps its slices for reuse.

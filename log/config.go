@@ -30,6 +30,7 @@ type Config struct {
 	Tiering                                  Tiering
 	// UntilFinished says that only AdvanceLogStart deletes records, and that their space is freed at once.
 	UntilFinished bool
+	Mirror        Mirror // see SetMirror
 }
 
 // ConfigFrom reads the topic configurations that a log follows.

@@ -1,6 +1,8 @@
 package log
 
 import (
+	"slices"
+
 	"ottla/log/producer"
 	"ottla/protocol"
 )
@@ -64,4 +66,13 @@ func (l *Log) Producers() ([]producer.Info, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.producers.Describe(), nil
+}
+
+// OpenTransactions returns those of Producers that have a transaction open. It is cheap if there is none.
+func (l *Log) OpenTransactions() ([]producer.Info, error) {
+	if err := l.ensure(); err != nil || l.unstable.Load() == nil {
+		return nil, err
+	}
+	all, err := l.Producers()
+	return slices.DeleteFunc(all, func(p producer.Info) bool { return p.TxnFirst < 0 }), err
 }

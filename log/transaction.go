@@ -22,9 +22,12 @@ type Guard uint64
 // Enlisted begins the check of a transactional batch: 0 if the producer's transaction is under way here; else the coordinator has to be asked, and AppendOptions.Guard is what this returns. A marker that comes meanwhile makes
 // it void.
 //
-// Errors: KAFKA_STORAGE_ERROR.
+// Errors: POLICY_VIOLATION while the topic is mirrored, KAFKA_STORAGE_ERROR.
 func (l *Log) Enlisted(h *batch.Header) (Guard, error) {
 	if err := l.ensure(); err != nil {
+		return 0, err
+	}
+	if err := l.admits(localWrite); err != nil { // before the coordinator adds the partition
 		return 0, err
 	}
 	l.mu.Lock()
@@ -39,12 +42,18 @@ func (l *Log) EndTransaction(e TransactionEnd, epoch protocol.LeaderEpoch, info 
 	if e.ProducerID < 0 || e.ProducerEpoch < 0 {
 		return protocol.Errorf(kerr.InvalidRequest, "transaction marker has no producer id")
 	}
+	return l.Append(e.appendMarker(nil, 0), AppendOptions{Epoch: epoch, Origin: Internal, marker: &e}, info)
+}
+
+// appendMarker appends the control batch that says e to dst.
+func (e TransactionEnd) appendMarker(dst []byte, at protocol.Offset) []byte {
 	b := batch.NewBuilder()
+	b.BaseOffset = at
 	b.ProducerID, b.ProducerEpoch, b.Transactional, b.Control = e.ProducerID, e.ProducerEpoch, true, true
 	m := batch.Marker{Type: batch.MarkerAbort, CoordinatorEpoch: e.CoordinatorEpoch}
 	if e.Commit {
 		m.Type = batch.MarkerCommit
 	}
 	b.AddMarker(nowMs(), m)
-	return l.Append(b.Build(nil), AppendOptions{Epoch: epoch, Origin: Internal, marker: &e}, info)
+	return b.Build(dst)
 }

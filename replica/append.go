@@ -65,12 +65,16 @@ func (p *Partition) notEnough() error {
 // DeleteRecords makes before the first offset that can be read, -1 the high watermark, and returns what the first one is now: lower ones than it is already
 // change nothing.
 //
-// Errors: OFFSET_OUT_OF_RANGE beyond the high watermark, POLICY_VIOLATION for a topic that is compacted and never deletes, NOT_LEADER_OR_FOLLOWER,
+// Errors: OFFSET_OUT_OF_RANGE beyond the high watermark, POLICY_VIOLATION for a topic that is mirrored, or compacted and never deletes, NOT_LEADER_OR_FOLLOWER,
 // KAFKA_STORAGE_ERROR.
 func (p *Partition) DeleteRecords(before protocol.Offset) (low protocol.Offset, err error) {
 	held, end := p.awaitsDeletion()
 	if _, err := p.leads(protocol.NoLeaderEpoch); err != nil && held == nil {
 		return 0, err
+	}
+	if mirror := p.log.Config().Mirror.Name; mirror != "" {
+		return 0, protocol.Errorf(kerr.PolicyViolation, "records of %[1]s cannot be deleted while mirror %[2]s copies "+
+			"it: delete them on the source, or run `ottla mirror promote %[2]s`", p.log.TopicPartition(), mirror)
 	}
 	if c := p.log.Config(); c.Compact && !c.Delete {
 		return 0, protocol.Errorf(kerr.PolicyViolation, "records of %s can not be deleted due to its cleanup.policy", p.log.TopicPartition())

@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ottla/controller/image"
+	mirror "ottla/internal/mirror/state"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -13,13 +14,20 @@ import (
 
 // topicSettings is the part of a topic's configuration that is put to use here.
 type topicSettings struct {
-	log                log.Config
+	log                log.Config    // see logConfig
+	mirrored           *mirror.Topic // nil unless a mirror has created the topic
 	minInSync          int32
 	sending, receiving listed // replicas that are copied slowly
 	stranger           bool   // who is registered as this broker is an earlier process: what the image has it lead is not this one's
 }
 
-func (m *Manager) topicSettings(img *image.Image, topic string) topicSettings {
+func (m *Manager) topicSettings(img *image.Image, t *image.Topic) topicSettings {
+	s := m.configuredSettings(img, t.Name)
+	s.mirrored = img.MirroredTopic(t.ID)
+	return s
+}
+
+func (m *Manager) configuredSettings(img *image.Image, topic string) topicSettings {
 	override := img.Config(config.Topic, topic)
 	if override == nil && m.standard != nil {
 		return *m.standard
@@ -65,6 +73,9 @@ func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 		m.reconfigure(img, d)
 	}
 	m.image.Store(img)
+	if d.Mirrors {
+		m.mirrorChanges.notify()
+	}
 	m.metrics.partitions.Set(float64(m.count))
 	if slices.ContainsFunc(d.Brokers, func(c image.BrokerChange) bool { return c.New != nil && c.New.Active() }) {
 		m.proposals.brokerReturned()
@@ -79,7 +90,7 @@ func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 
 // updateTopic opens the partitions of t that are new here, closes those that went, and tells the others what they are. was is t before, nil if it is new.
 func (m *Manager) updateTopic(img *image.Image, was, t *image.Topic) {
-	settings := m.topicSettings(img, t.Name)
+	settings := m.topicSettings(img, t)
 	old := m.table.topic(t.ID)
 	next := make([]*Partition, len(t.Partitions))
 	copy(next, old)
@@ -114,7 +125,7 @@ func (m *Manager) updateTopic(img *image.Image, was, t *image.Topic) {
 			p.unclean.Store(int32(t.Partitions[n].LeaderEpoch))
 		}
 		p.noteElection(img, before, &t.Partitions[n], &settings)
-		p.configureTiering(&settings.log)
+		p.configure(settings.logConfig(int32(n)))
 		p.update(&t.Partitions[n], settings)
 		m.places.check(p, &t.Partitions[n])
 	}
@@ -139,6 +150,7 @@ func (m *Manager) open(t *image.Topic, partition int32, settings topicSettings) 
 	p.unclean.Store(int32(protocol.NoLeaderEpoch))
 	tp := protocol.TopicPartition{Topic: t.Name, Partition: partition}
 	m.vacate(tp)
+	settings.log = settings.logConfig(partition)
 	l, err := m.opened(tp, t, settings, p)
 	if err != nil {
 		level := slog.LevelError
@@ -205,11 +217,12 @@ func (m *Manager) reconfigureTopic(img *image.Image, t *image.Topic) {
 	if ps == nil {
 		return
 	}
-	settings := m.topicSettings(img, t.Name)
+	settings := m.topicSettings(img, t)
 	for n, p := range ps {
 		if p != nil {
-			p.configureTiering(&settings.log)
-			p.log.SetConfig(settings.log)
+			c := settings.logConfig(int32(n))
+			p.configureTiering(&c)
+			p.log.SetConfig(c)
 			p.update(&t.Partitions[n], settings)
 		}
 	}

@@ -72,6 +72,7 @@ type Manager struct {
 	mendings      mendings
 	topics        hostedTopics
 	tiered        tieredLeaders
+	mirrorChanges broadcast
 
 	wake   chan struct{} // one token: Step has something new
 	agenda agenda

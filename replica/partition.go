@@ -50,6 +50,9 @@ type Partition struct {
 	// past is the latest epoch in which an earlier process of this broker may have led, or -1.
 	past protocol.LeaderEpoch
 	free chan struct{} // closed when written becomes false; nil if no goroutine waits for that
+	// sourceStart is the log start offset of a mirror's source, as this leadership knows it. The log start
+	// follows it, but never passes the high watermark.
+	sourceStart protocol.Offset
 }
 
 // observer is the Partition as its log sees it.
@@ -112,6 +115,7 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 	if !goesOn {
 		p.begun.Store(false)
 		p.since.Store(int32(epoch))
+		p.sourceStart = 0
 	}
 	p.durable.Store(t.log.Durable)
 	p.flags.set(inISR, slices.Contains(state.ISR, me))
@@ -303,9 +307,12 @@ func (p *Partition) unlockAndWake(appended protocol.Offset) {
 		return
 	}
 	bytes := p.show(from, to)
-	since := p.since.Load()
+	since, sourceStart := p.since.Load(), p.sourceStart
 	p.high.Store(int64(to))
 	p.mu.Unlock()
+	if sourceStart > from {
+		_ = p.followSourceStart(min(sourceStart, to)) // fails only if the log is offline or has a new leader
+	}
 	p.wake(to, bytes)
 	if from < to {
 		p.manager.checkpoint.moved()

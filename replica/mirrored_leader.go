@@ -1,0 +1,267 @@
+package replica
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/log"
+	"ottla/log/batch"
+	"ottla/log/producer"
+	"ottla/log/purgatory"
+	"ottla/protocol"
+)
+
+// MirroredLeader is a partition of a mirrored topic during one leadership of this broker. It lasts into the
+// next epoch if the leadership does. Afterwards its methods fail with NOT_LEADER_OR_FOLLOWER, and any of them
+// may fail with KAFKA_STORAGE_ERROR. They are safe for concurrent use.
+type MirroredLeader struct {
+	partition *Partition
+	epoch     protocol.LeaderEpoch
+}
+
+// Mirrored returns a mirrored partition that this broker leads. It loads the log at the first use.
+//
+// Errors: those of Leader; POLICY_VIOLATION if the topic is not mirrored, or has been promoted.
+func (m *Manager) Mirrored(id protocol.TopicID, partition int32) (*MirroredLeader, error) {
+	p := m.table.partition(id, partition)
+	if p == nil {
+		return nil, m.missing(id, partition)
+	}
+	epoch, err := p.leads(protocol.NoLeaderEpoch)
+	if err != nil {
+		return nil, err
+	}
+	if !p.log.Config().Mirrored() {
+		return nil, p.notCopied()
+	}
+	return &MirroredLeader{partition: p, epoch: epoch}, nil
+}
+
+func (p *Partition) notCopied() error {
+	return protocol.Errorf(kerr.PolicyViolation, "%s is not copied from a mirror's source", p.log.TopicPartition())
+}
+
+// currentEpoch returns the epoch that the leadership has come to.
+func (m *MirroredLeader) currentEpoch() (protocol.LeaderEpoch, error) {
+	epoch, err := m.partition.leads(protocol.NoLeaderEpoch)
+	if !m.partition.leadsSince(m.epoch, epoch) {
+		return protocol.NoLeaderEpoch, m.partition.notLeader()
+	}
+	return epoch, err
+}
+
+// Offsets tells where the partition stands. Epoch is -1 once the leadership is over.
+func (m *MirroredLeader) Offsets() log.Offsets {
+	offsets := m.partition.Offsets()
+	if _, err := m.currentEpoch(); err != nil {
+		offsets.Epoch, offsets.Since = protocol.NoLeaderEpoch, protocol.NoLeaderEpoch
+	}
+	return offsets
+}
+
+// Append appends the source's batches at their offsets, and stamps the leader epoch on them in place. It ignores
+// an incomplete batch at the end, keeps no reference, and does not wait for the commit. With catchingUp the flush
+// gives way to producers' flushes. After an error the first batches may have been appended.
+//
+// Errors: NOT_ENOUGH_REPLICAS, and those of log.Log.AppendMirrored.
+func (m *MirroredLeader) Append(batches []byte, catchingUp bool) error {
+	p := m.partition
+	o := log.AppendOptions{Awaited: p.durable.Load()}
+	if catchingUp && len(batches) > few {
+		o.Lag = log.Moving
+	}
+	for len(batches) > 0 {
+		var info log.AppendInfo
+		var records int64
+		err := m.write(&info, func(epoch protocol.LeaderEpoch) (err error) {
+			o.Epoch = epoch
+			records, err = p.log.AppendMirrored(batches, o, &info)
+			return err
+		})
+		if err != nil || info.Bytes == 0 {
+			return err
+		}
+		p.bytesIn.Add(int64(info.Bytes))
+		p.recordsIn.Add(records)
+		batches = batches[info.Bytes:]
+	}
+	return nil
+}
+
+// write runs an append, which fills in info, as one with acks=all.
+func (m *MirroredLeader) write(info *log.AppendInfo, appendIn func(protocol.LeaderEpoch) error) error {
+	p := m.partition
+	for {
+		epoch, err := m.currentEpoch()
+		if err != nil {
+			return err
+		}
+		if p.short.Load() {
+			return p.notEnough()
+		}
+		err = appendIn(epoch)
+		if info.Bytes > 0 {
+			p.appended(info)
+			p.hurry()
+			return err
+		}
+		if err == nil || protocol.LeaderEpoch(p.epoch.Load()) == epoch {
+			return err
+		}
+	}
+}
+
+// FollowLogStart raises the log start offset to the source's, as soon as the high watermark allows. Beyond the
+// log end it first pads the log up to offset, which must then not lie inside a batch that is still to be appended.
+//
+// Errors: those of Append.
+func (m *MirroredLeader) FollowLogStart(offset protocol.Offset) error {
+	p := m.partition
+	if _, err := m.currentEpoch(); err != nil || offset <= p.log.LogStartOffset() {
+		return err
+	}
+	if end := p.log.LogEndOffset(); offset > end {
+		open, err := m.OpenTransactions()
+		if err != nil {
+			return err
+		}
+		if err := m.Append(log.Padding(end, offset, open), false); err != nil {
+			return err
+		}
+	}
+	if c := p.log.Config(); !c.Mirrored() || c.Mirror.Forced {
+		return p.notCopied()
+	}
+	p.mu.Lock()
+	if !p.leadsSince(m.epoch, protocol.LeaderEpoch(p.epoch.Load())) {
+		p.mu.Unlock()
+		return p.notLeader()
+	}
+	p.sourceStart = max(p.sourceStart, offset)
+	high := protocol.Offset(p.high.Load())
+	p.mu.Unlock()
+	return p.followSourceStart(min(offset, high))
+}
+
+// SkipTo moves the log end to offset, over a gap at the source's end. A lower offset changes nothing.
+//
+// Errors: those of Append.
+func (m *MirroredLeader) SkipTo(offset protocol.Offset) error {
+	if _, err := m.currentEpoch(); err != nil || offset <= m.partition.log.LogEndOffset() {
+		return err
+	}
+	return m.Append(log.Padding(offset-1, offset, nil), false)
+}
+
+// Read returns intact batches from the one that holds from on, as Leadership.Read does.
+func (m *MirroredLeader) Read(from protocol.Offset, buf []byte) ([]byte, error) {
+	batches, err := (&Leadership{partition: m.partition, epoch: m.epoch}).Read(from, buf)
+	if _, err := m.currentEpoch(); err != nil {
+		return nil, err // the next leadership may have truncated the log
+	}
+	return batches, err
+}
+
+// HeaderAt returns the header of the batch that holds offset, committed or not. It returns false if the local
+// log has no such batch, or only one without records, which need not be the source's.
+func (m *MirroredLeader) HeaderAt(offset protocol.Offset) (h batch.Header, found bool, err error) {
+	l := m.partition.log
+	local := func() bool { return l.LocalStartOffset() <= offset && offset < l.LogEndOffset() }
+	var first []byte
+	if local() {
+		first, err = m.Read(offset, nil)
+	}
+	if !local() { // retention may have overtaken the read
+		_, err = m.currentEpoch()
+		return h, false, err
+	}
+	if len(first) == 0 {
+		return h, false, err
+	}
+	err = batch.ParseHeader(first, &h)
+	return h, err == nil && h.BaseOffset <= offset && h.Count > 0, err
+}
+
+// OpenTransactions returns the producers that have a transaction open at the log end, the oldest first.
+func (m *MirroredLeader) OpenTransactions() ([]producer.Info, error) {
+	open, err := m.partition.log.OpenTransactions()
+	if _, err := m.currentEpoch(); err != nil {
+		return nil, err
+	}
+	slices.SortFunc(open, func(a, b producer.Info) int { return cmp.Compare(a.TxnFirst, b.TxnFirst) })
+	return open, err
+}
+
+// AbortOpenTransactions appends an abort marker for each open transaction, and returns how many it has
+// appended. It does not wait for the commit.
+//
+// Errors: POLICY_VIOLATION unless the topic is being promoted by force, NOT_ENOUGH_REPLICAS.
+func (m *MirroredLeader) AbortOpenTransactions() (int, error) {
+	open, err := m.OpenTransactions()
+	for n, txn := range open {
+		var info log.AppendInfo
+		abort := func(epoch protocol.LeaderEpoch) error { return m.partition.log.AbortMirrored(txn, epoch, &info) }
+		if err := m.write(&info, abort); err != nil {
+			return n, err
+		}
+	}
+	return len(open), err
+}
+
+// AwaitCopied waits until the offsets below end are committed here as the source has them.
+//
+// Errors: that of ctx; NOT_LEADER_OR_FOLLOWER, which producers retry, also if a promotion is forced or has
+// ended the copy below end.
+func (m *MirroredLeader) AwaitCopied(ctx context.Context, end protocol.Offset) error {
+	return m.await(ctx, end, m.partition.checkCopiedUpTo)
+}
+
+// AwaitCommitted waits until the high watermark reaches end, whatever has been appended below it.
+func (m *MirroredLeader) AwaitCommitted(ctx context.Context, end protocol.Offset) error {
+	return m.await(ctx, end, func(protocol.Offset) error { return nil })
+}
+
+// await waits for the high watermark while check succeeds. It calls check after it has read the high
+// watermark, and whenever a mirror changes.
+func (m *MirroredLeader) await(ctx context.Context, end protocol.Offset, check func(protocol.Offset) error) error {
+	p := m.partition
+	var waiter purgatory.Waiter
+	woken := make(channelWaker, 1)
+	defer waiter.Finish()
+	for {
+		changed := p.manager.mirrorChanges.next()
+		p.manager.waits.Start(&waiter, woken, time.Time{})
+		waiter.Offset(&p.waiters, end)
+		reached := protocol.Offset(p.high.Load()) >= end
+		_, err := m.currentEpoch()
+		if err = cmp.Or(err, check(end)); err != nil || reached {
+			return err
+		}
+		waiter.Ready(0)
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-changed:
+		case <-woken:
+		}
+		waiter.Finish()
+	}
+}
+
+// channelWaker has a capacity of one.
+type channelWaker chan struct{}
+
+func (c channelWaker) Wake() {
+	select {
+	case c <- struct{}{}:
+	default:
+	}
+}
+
+// Pause is how long a copier that is catching up should wait before its next fetch. It is zero unless
+// producers' flushes on the partition's disk have become slower than usual.
+func (m *MirroredLeader) Pause() time.Duration { return m.partition.log.CopyPause() }
