@@ -37,6 +37,9 @@ type Settings struct {
 	jaasOptions    map[string]string
 }
 
+// DialFunc has the shape of net.Dialer.DialContext.
+type DialFunc = func(ctx context.Context, network, address string) (net.Conn, error)
+
 // FromProperties reads a client properties file. Besides sasl.jaas.config, it understands
 // librdkafka's sasl.username, sasl.password and ssl.ca.location.
 func FromProperties(properties map[string]string) (Settings, error) {
@@ -104,17 +107,11 @@ func (s *Settings) replace(prefix string, values map[string]string) {
 func (s Settings) Options() ([]kgo.Opt, error) {
 	var opts []kgo.Opt
 	if s.TLS {
-		store, err := s.store()
+		dial, err := s.Dialer(new(net.Dialer).DialContext)
 		if err != nil {
 			return nil, err
 		}
-		opts = append(opts, kgo.Dialer(func(ctx context.Context, network, address string) (net.Conn, error) {
-			host, _, err := net.SplitHostPort(address)
-			if err != nil {
-				return nil, err
-			}
-			return dialTLS(ctx, network, address, store.ClientConfig(host))
-		}))
+		opts = append(opts, kgo.Dialer(dial))
 	}
 	if s.Mechanism != "" {
 		mechanism, err := s.mechanism()
@@ -124,6 +121,24 @@ func (s Settings) Options() ([]kgo.Opt, error) {
 		opts = append(opts, kgo.SASL(mechanism))
 	}
 	return opts, nil
+}
+
+// Dialer puts TLS above dial, if the settings ask for it.
+func (s Settings) Dialer(dial DialFunc) (DialFunc, error) {
+	if !s.TLS {
+		return dial, nil
+	}
+	store, err := s.store()
+	if err != nil {
+		return nil, err
+	}
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		host, _, err := net.SplitHostPort(address)
+		if err != nil {
+			return nil, err
+		}
+		return dialTLS(ctx, dial, network, address, store.ClientConfig(host))
+	}, nil
 }
 
 // TLSConfig loads the stores for connections to a host that is no broker.
@@ -169,10 +184,10 @@ type HandshakeError struct{ cause error }
 func (e *HandshakeError) Error() string { return "TLS handshake failed: " + e.cause.Error() }
 func (e *HandshakeError) Unwrap() error { return e.cause }
 
-func dialTLS(ctx context.Context, network, address string, config *tls.Config) (net.Conn, error) {
+func dialTLS(ctx context.Context, dial DialFunc, network, address string, config *tls.Config) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	socket, err := new(net.Dialer).DialContext(ctx, network, address)
+	socket, err := dial(ctx, network, address)
 	if err != nil {
 		return nil, err
 	}

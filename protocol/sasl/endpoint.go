@@ -24,7 +24,7 @@ const (
 )
 
 // endpoint is a URL of an identity provider: https, http or file. Only the node's static settings
-// can name one, so no client can make the node fetch a URL or read a file.
+// can name one, except that the login of a mirror, which needs Alter on the cluster, can name an https URL.
 type endpoint struct {
 	url       *url.URL
 	transport *http.Transport

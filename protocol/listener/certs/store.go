@@ -169,6 +169,9 @@ func (s *Store) ClientConfig(host string) *tls.Config {
 	return config
 }
 
+// Trusted returns the certificates of the trust store, or nil if the system's authorities apply.
+func (s *Store) Trusted() []*x509.Certificate { return slices.Clone(s.current.Load().anchors) }
+
 // ChannelBinding returns a value that only the two ends of a TLS connection share (RFC 9266).
 func ChannelBinding(state tls.ConnectionState) ([]byte, error) {
 	return state.ExportKeyingMaterial("EXPORTER-Channel-Binding", nil, 32)

@@ -1,0 +1,104 @@
+// Package source connects to the cluster that a mirror copies.
+//
+// The command line reads the operator's client properties and the files that they name, and Portable turns them
+// into properties that stand alone. Those are stored in the metadata, so every broker can log in. NewClient
+// accepts nothing else: a request cannot make a broker read a file or an environment variable, or post to a
+// token endpoint that is not https.
+package source
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/login"
+	"ottla/internal/mirror/state"
+)
+
+// DialFunc has the shape of net.Dialer.DialContext.
+type DialFunc = login.DialFunc
+
+// Callers repeat their work anyway, so a request gives up early and its error reaches the status.
+const (
+	dialTimeout  = 4 * time.Second // including the TLS handshake
+	retryTimeout = 6 * time.Second // leaves time for a second address after one that is silent
+	retryBackoff = 100 * time.Millisecond
+	retries      = 3
+)
+
+// NewClient returns a client that has not connected yet. A nil dial uses the real network. opts override the
+// defaults.
+func NewClient(s state.Source, dial DialFunc, opts ...kgo.Opt) (*kgo.Client, error) {
+	if err := checkAddresses(s.Brokers); err != nil {
+		return nil, err
+	}
+	settings, security, err := load(s.Properties)
+	if err != nil {
+		return nil, fmt.Errorf("the source's client properties are not usable: %w", err)
+	}
+	if dial == nil {
+		dial = new(net.Dialer).DialContext
+	}
+	if dial, err = settings.Dialer(dial); err != nil {
+		return nil, err
+	}
+	return kgo.NewClient(slices.Concat(security, []kgo.Opt{
+		kgo.SeedBrokers(s.Brokers...), kgo.Dialer(namingAddress(dial, s.Brokers)), kgo.ClientID("ottla-mirror"),
+		kgo.DisableClientMetrics(), kgo.DisableIdempotentWrite(),
+		kgo.RequestRetries(retries + len(s.Brokers)), kgo.RetryTimeout(retryTimeout),
+		kgo.RetryBackoffFn(func(int) time.Duration { return retryBackoff }),
+	}, opts)...)
+}
+
+func checkAddresses(addresses []string) error {
+	if len(addresses) == 0 {
+		return errors.New("the source has no address")
+	}
+	for _, address := range addresses {
+		host, port, err := net.SplitHostPort(address)
+		if n, portErr := strconv.ParseUint(port, 10, 16); err != nil || portErr != nil || host == "" || n == 0 {
+			return fmt.Errorf("the source's address %.300q is not HOST:PORT", address)
+		}
+	}
+	return nil
+}
+
+func load(properties map[string]string) (login.Settings, []kgo.Opt, error) {
+	if err := checkPortable(properties); err != nil {
+		return login.Settings{}, nil, err
+	}
+	settings, err := login.FromProperties(properties)
+	if err != nil {
+		return login.Settings{}, nil, err
+	}
+	opts, err := settings.Options()
+	return settings, opts, err
+}
+
+// dialError says which address has failed, which a client of several brokers does not.
+type dialError struct {
+	address    string
+	advertised bool // the source has named the address, and the operator has not
+	cause      error
+}
+
+func (e *dialError) Error() string { return e.address + ": " + e.cause.Error() }
+func (e *dialError) Unwrap() error { return e.cause }
+
+func namingAddress(dial DialFunc, seeds []string) DialFunc {
+	return func(ctx context.Context, network, address string) (net.Conn, error) {
+		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		defer cancel()
+		conn, err := dial(ctx, network, address)
+		if err != nil {
+			return nil, &dialError{address, !slices.Contains(seeds, address), err}
+		}
+		return conn, nil
+	}
+}

@@ -1,0 +1,22 @@
+package state
+
+// FollowedConfig reports whether a mirrored topic takes a config from its source. Those are the configs that say
+// which records the topic accepts and how long it keeps them. The others stay this cluster's:
+//
+//   - Throttles, tiering, flushing and durability depend on its brokers and disks. So does min.insync.replicas,
+//     because the replication factor is not copied.
+//   - Schema checks and the marks of the SQS API refer to a registry and to queues that are not copied.
+func FollowedConfig(key string) bool {
+	switch key {
+	case "cleanup.policy", "retention.ms", "retention.bytes", "ottla.retention",
+		"delete.retention.ms", "min.compaction.lag.ms", "max.compaction.lag.ms", "min.cleanable.dirty.ratio",
+		"segment.bytes", "segment.ms", "segment.jitter.ms", "segment.index.bytes", "index.interval.bytes",
+		"internal.segment.bytes",
+		"compression.type", "compression.gzip.level", "compression.lz4.level", "compression.zstd.level",
+		"max.message.bytes", "max.decompressed.message.bytes", "ottla.validation",
+		"message.timestamp.type", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms",
+		"errors.deadletterqueue.group.enable":
+		return true
+	}
+	return false
+}
