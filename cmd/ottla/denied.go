@@ -20,6 +20,7 @@ var clusterOperations = map[string]string{
 	"cluster drain":        "alter,alter-configs",
 	"cluster decommission": "alter,alter-configs",
 	"doctor":               "describe,describe-configs",
+	"mirror alter":         "alter",
 	"topic accept-loss":    "alter,describe-configs",
 	"topic alter":          "alter,describe-configs",
 	"user":                 "alter",

@@ -60,13 +60,17 @@ func (f *loginFlags) settings() (s login.Settings, err error) {
 	return s, f.applySASL(&s)
 }
 
-func readClientProperties(name string) (login.Settings, error) {
+func readPropertiesFile(name string) (map[string]string, error) {
 	file, err := os.Open(name)
 	if err != nil {
-		return login.Settings{}, err
+		return nil, err
 	}
 	defer file.Close()
-	properties, err := config.ParseProperties(file)
+	return config.ParseProperties(file)
+}
+
+func readClientProperties(name string) (login.Settings, error) {
+	properties, err := readPropertiesFile(name)
 	if err != nil {
 		return login.Settings{}, err
 	}

@@ -51,8 +51,9 @@ func newRoot() *cobra.Command {
 		Long: `ottla is a Kafka broker and its command-line tools in one binary.
 
 "ottla serve" runs a node and needs no configuration. The topic, group, queue, txn, config,
-cluster, schema, storage, user, acl, quota, produce and consume commands connect to the brokers given
-with --brokers. The security, dump, log and import commands work on files and need no running node.
+cluster, schema, storage, mirror, user, acl, quota, produce and consume commands connect to the
+brokers given with --brokers. The security, dump, log and import commands work on files and need no
+running node.
 
 A duration is written as 500ms, 30s, 10m, 12h, 7d or 1d12h. So can the value of a config whose
 name ends in a unit of time, such as retention.ms=7d.`,
@@ -65,7 +66,7 @@ name ends in a unit of time, such as retention.ms=7d.`,
 		RunE:          showHelp,
 	}
 	root.AddCommand(newServe(), newTopic(), newGroup(), newQueue(), newTxn(), newConfig(), newCluster(),
-		newSchema(), newStorage(), newSecurity(), newUser(), newACL(), newQuota(),
+		newSchema(), newStorage(), newMirror(), newSecurity(), newUser(), newACL(), newQuota(),
 		newProduce(), newConsume(), newDump(), newLog(), newImport(), newDoctor(), newVersion())
 	root.Version = versionLine()
 	root.Flags().Bool("version", false, "print the version and commit")

@@ -166,6 +166,10 @@ var outageCommands = map[string][2]string{
 	"group explain":        {"GROUP --http HTTP", "unknown in 2 partitions"},
 	"group delete":         {"SPARE", "outcome is unknown"},
 	"group reset-offsets":  {"GROUP --to start", notDone},
+	"mirror create":        {"old --from HTTP", notDone}, // an address of this test
+	"mirror alter":         {"old --throttle 1MB", "cannot describe mirror old"},
+	"mirror list":          {"", "NAME +SOURCE|cannot list mirrors"},
+	"mirror status":        {"old", "cannot describe mirror old"},
 	"produce":              {"orders", "0 records acknowledged"},
 	"queue list":           {"", "jobs(?s:.*)incomplete"},
 	"queue describe":       {"jobs", `\(total\)( +-){7}\n(?s:.*)does not answer`},

@@ -47,16 +47,20 @@ func (o *output) print(c *cobra.Command, t table) error {
 		}
 		return o.value(c, list)
 	}
-	w := tabwriter.NewWriter(c.OutOrStdout(), 0, 8, 2, ' ', 0)
+	_, err := fmt.Fprint(c.OutOrStdout(), t)
+	return err
+}
+
+// String aligns the columns.
+func (t table) String() string {
+	var text strings.Builder
+	w := tabwriter.NewWriter(&text, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(w, strings.ToUpper(strings.Join(t.columns, "\t")))
 	for _, row := range t.rows {
-		cells := make([]string, len(row))
-		for i, v := range row {
-			cells[i] = cell(v)
-		}
-		fmt.Fprintln(w, strings.Join(cells, "\t"))
+		fmt.Fprintln(w, strings.Join(cells(row), "\t"))
 	}
-	return w.Flush()
+	_ = w.Flush() // a strings.Builder does not fail
+	return text.String()
 }
 
 // printPart prints a table that lacks what unavailable brokers hold, if missing is not nil. The
@@ -92,6 +96,14 @@ func cell(v any) string {
 		return strings.Trim(fmt.Sprint(list), "[]")
 	}
 	return protocol.Printable(fmt.Sprint(v))
+}
+
+func cells[T any](values []T) []string {
+	texts := make([]string, len(values))
+	for i, v := range values {
+		texts[i] = cell(v)
+	}
+	return texts
 }
 
 // jsonBytes is bytes of a client in JSON: text where they are UTF-8, else base64 under a name of its own, so that nothing is lost. nil is null.

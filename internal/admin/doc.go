@@ -28,6 +28,8 @@
 //	position.go       start, end, an offset or a time, as the offsets of a topic
 //	queue*.go         creating, describing and explaining queues, and redriving dead letters
 //	txn*.go           open and hanging transactions, the consumers that they block, and aborts
+//	mirror*.go        mirrors: requests, their status in words, and waiting until one has caught up
+//	tagged.go         requests that travel as JSON in a tagged field
 //	user.go, acl.go, quota.go  SCRAM users, ACLs and client quotas
 //	outage.go         what is known of an outage, and socket errors in plain words
 //	watch*.go         how one command or page finds an outage, and keeps its requests from waiting on it

@@ -1,8 +1,11 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -46,4 +49,34 @@ func mirrorOperation(r api.Request) string {
 		return "end the forwarding of mirror " + name
 	}
 	return string(r.Op) + " mirror " + name
+}
+
+// MirrorRefusal returns an error with a line for each finding of resp.Refused, or nil if there is none.
+func MirrorRefusal(r api.Request, resp api.Response) error {
+	if len(resp.Refused) == 0 {
+		return nil
+	}
+	return fmt.Errorf("cannot %s:\n  %s", mirrorOperation(r), strings.Join(FindingTexts(resp.Refused), "\n  "))
+}
+
+// DescribeMirror returns the status of the mirror that r names. It sets r.Op.
+func DescribeMirror(ctx context.Context, cl kmsg.Requestor, r api.Request) (*api.Mirror, error) {
+	r.Op = api.Describe
+	resp, err := AskMirror(ctx, cl, r)
+	if err = cmp.Or(err, MirrorRefusal(r, resp)); err != nil {
+		return nil, err
+	}
+	if len(resp.Mirrors) == 0 {
+		return nil, fmt.Errorf(`cannot %s: it does not exist; "ottla mirror list" shows the mirrors`, mirrorOperation(r))
+	}
+	return &resp.Mirrors[0], nil
+}
+
+// mirrorTagsOf reports whether a request is about mirrors, and whether it is a command.
+func mirrorTagsOf(req *kmsg.DescribeClusterRequest) (about, command bool) {
+	req.UnknownTags.Each(func(tag uint32, _ []byte) {
+		command = command || tag == protocol.MirrorCommandTag
+		about = about || command || tag == protocol.MirrorStatusTag
+	})
+	return about, command
 }

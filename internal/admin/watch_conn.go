@@ -147,7 +147,7 @@ func requestKey(request []byte) kmsg.Key {
 
 func (c *watchedConn) Write(request []byte) (int, error) {
 	key := requestKey(request)
-	if needsQuorum(key) {
+	if needsQuorum(key) || isMirrorCommand(request) {
 		if err := c.watch.awaitQuorum(); err != nil {
 			return 0, err
 		}
@@ -234,11 +234,12 @@ func (s *standIn) Write(request []byte) (int, error) {
 // anyBrokerAnswers reports whether it does not matter which broker gets a request.
 func anyBrokerAnswers(request []byte) bool {
 	switch key := requestKey(request); key {
-	case kmsg.DescribeCluster: // a tag other than the registry's asks for the broker's own report or view
+	case kmsg.DescribeCluster: // a tag other than these asks for the broker's own report or view
 		req := kmsg.NewPtrDescribeClusterRequest()
 		_, ok := parseRequest(request, req)
 		_, forRegistry := client.RequestIn(req)
-		return ok && (forRegistry || req.UnknownTags.Len() == 0)
+		forMirrors, _ := mirrorTagsOf(req)
+		return ok && (forRegistry || forMirrors || req.UnknownTags.Len() == 0)
 	case kmsg.DescribeConfigs:
 		req := kmsg.NewPtrDescribeConfigsRequest()
 		_, ok := parseRequest(request, req)
@@ -288,9 +289,16 @@ func isChange(request []byte) bool {
 		req := kmsg.NewPtrDescribeClusterRequest()
 		_, ok := parseRequest(request, req)
 		carried, forRegistry := client.RequestIn(req)
-		return ok && forRegistry && client.IsChange(carried)
+		return ok && forRegistry && client.IsChange(carried) || isMirrorCommand(request)
 	}
 	return !slices.Contains(anyBrokerReads, key) && !slices.Contains(ownReads, key)
+}
+
+func isMirrorCommand(request []byte) bool {
+	req := kmsg.NewPtrDescribeClusterRequest()
+	_, ok := parseRequest(request, req)
+	_, command := mirrorTagsOf(req)
+	return ok && command
 }
 
 // Read counts the responses. It stops at the end of each, so that none waits in franz-go's buffer.
