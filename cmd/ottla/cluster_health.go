@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -26,8 +27,11 @@ gain when brokers join. Each finding names the next step, the reason for a wait,
 Without findings the command prints "all is well". Notices, such as load balancing or the features
 that wait for "ottla cluster finalize", follow that line and do not count as findings.
 
+A mirror's stopped partitions are findings, and so are writes to its source after a promotion. Its
+lag and a failing source are notices, so that they do not hold up a rolling restart.
+
 The exit code is 0 whenever the cluster could be examined. With --check or --wait it is 0 only if
-all is well, and 1 otherwise.`,
+there is no finding, and 1 otherwise.`,
 		Example: "  ottla cluster health\n" +
 			"  ottla cluster health --check --output json\n" +
 			"  ottla cluster health --wait 5m --brokers broker1:9092",
@@ -62,7 +66,11 @@ func printFindings(c *cobra.Command, out *output, findings []admin.Finding) erro
 	if out.json() {
 		return out.value(c, findings)
 	}
-	if admin.Problems(findings) == 0 {
+	switch {
+	case admin.Problems(findings) > 0:
+	case slices.ContainsFunc(findings, admin.Finding.NeedsAttention):
+		fmt.Fprintln(c.OutOrStdout(), "every partition has a leader and its replicas in sync, but a mirror needs attention")
+	default:
 		fmt.Fprintln(c.OutOrStdout(), "all is well: every partition has a leader, and all its replicas are in sync")
 	}
 	for _, f := range findings {

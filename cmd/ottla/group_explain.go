@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"strings"
@@ -69,6 +70,7 @@ func (f *explainFlags) run(c *cobra.Command, group string) error {
 				"If the coordinator runs an older ottla, give its HTTP address with --http\n", err, httpErr)
 		}
 	}
+	r.Mirrored = admin.MirroredAmong(ctx, cl, slices.Sorted(maps.Keys(lags[0].Lag)))
 	if f.out.json() {
 		return f.out.value(c, r)
 	}
@@ -92,6 +94,9 @@ func formatGroup(r *admin.GroupReport, now time.Time) string {
 		writeRebalance(&b, e.Rebalance, now)
 	}
 	writeLag(&b, r)
+	for _, line := range admin.ExplainMirrored(r.Mirrored) {
+		fmt.Fprintf(&b, "\n%s\n", line)
+	}
 	return b.String()
 }
 

@@ -174,3 +174,19 @@ func (w *mirrorText) writeGroups() {
 	}
 	w.writeTable(t)
 }
+
+// addMirrorColumns extends a table whose rows begin with a topic, if any of them is mirrored.
+func addMirrorColumns(t *table, mirrored []api.MirroredTopic) {
+	if len(mirrored) == 0 {
+		return
+	}
+	byName := map[any]api.MirroredTopic{}
+	for _, m := range mirrored {
+		byName[m.Topic] = m
+	}
+	t.columns = append(t.columns, "mirror", "mirror state")
+	for i, row := range t.rows {
+		m, found := byName[row[0]]
+		t.rows[i] = append(row, knownIf(found, m.Mirror), knownIf(found, m.State))
+	}
+}

@@ -150,7 +150,8 @@ func newTopicDescribe(to *connection) *cobra.Command {
 		Short: "Show the partitions or the configs of topics",
 		Long: `Show each partition's leader, leader epoch, replicas, in-sync replicas (ISR), and start and end
 offsets. For a tiered topic, also show its size on the leader's disk and in the object store, if you
-may describe the cluster. With --configs, show the topic's configs and where each value comes from.`,
+may describe the cluster. For a mirrored topic, also show its mirror and state. With --configs, show
+the topic's configs and where each value comes from.`,
 		Example: `  ottla topic describe orders
   ottla topic describe orders --configs`,
 		Args:              cobra.MinimumNArgs(1),
@@ -214,6 +215,7 @@ func describePartitions(ctx context.Context, cl *kgo.Client, names []string) (ta
 			t.rows = append(t.rows, row)
 		}
 	}
+	addMirrorColumns(&t, admin.MirroredAmong(ctx, cl, names))
 	return t, cannot("list offsets", cmp.Or(startsErr, endsErr), "")
 }
 

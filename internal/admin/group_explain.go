@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/mirror/api"
 	"ottla/protocol/handlers"
 )
 
@@ -33,6 +34,8 @@ type GroupReport struct {
 	UnknownPartitions int `json:"unknown_partitions,omitempty"`
 	// Coordinator has the details that only an ottla coordinator reports; nil without them.
 	Coordinator *handlers.GroupExplanation `json:"coordinator"`
+	// Mirrored has the group's topics that a mirror copies. Lag leaves out what has not been copied.
+	Mirrored []api.MirroredTopic `json:"mirrored_topics,omitempty"`
 
 	share bool
 }

@@ -76,7 +76,7 @@ func DescribeMirror(ctx context.Context, cl kmsg.Requestor, r api.Request) (*api
 func mirrorTagsOf(req *kmsg.DescribeClusterRequest) (about, command bool) {
 	req.UnknownTags.Each(func(tag uint32, _ []byte) {
 		command = command || tag == protocol.MirrorCommandTag
-		about = about || command || tag == protocol.MirrorStatusTag
+		about = about || command || tag == protocol.MirrorStatusTag || tag == api.MirroredTopicsTag
 	})
 	return about, command
 }

@@ -68,7 +68,11 @@ func ExplainQueue(ctx context.Context, cl *kgo.Client, name string, question Que
 			}
 		}
 	}
-	return append(findings, q.RetentionFindings()...), nil
+	findings = append(findings, q.RetentionFindings()...)
+	for _, line := range ExplainMirrored(MirroredAmong(ctx, cl, q.Topics)) {
+		findings = append(findings, QueueFinding{Problem: line})
+	}
+	return findings, nil
 }
 
 func (q *Queue) explainRecord(ctx context.Context, cl *kgo.Client, question QueueQuestion) ([]QueueFinding, error) {

@@ -54,11 +54,12 @@ func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
 	severe := []string{
 		admin.KindNoQuorum, admin.KindUnavailable, admin.KindDown, admin.KindDamaged,
 		admin.KindStoreFailing, admin.KindHeld, admin.KindObjectsDamaged,
+		admin.KindMirrorStopped, admin.KindMirrorDiverged,
 	}
 	for _, f := range findings[:len(findings)-h.More] {
 		shown := shownFinding{Tone: "warn", Text: asSentence(admin.PlainText(f.Message))}
 		switch {
-		case f.Notice:
+		case f.Notice && !f.NeedsAttention():
 			shown.Tone = "info"
 		case slices.Contains(severe, f.Kind):
 			shown.Tone = "bad"

@@ -145,6 +145,7 @@ func (r *reporter) encode(history bool) ([]byte, error) {
 		n.DeadLetterFailures = r.deadLetters()
 		n.GrowingPartitions = countUnfinished(r.image())[protocol.WorkGrowth]
 		n.HasStore = r.namesStore || r.image().StorageID() != ""
+		n.HasMirrors = len(r.image().Mirrors()) > 0
 		var err error
 		if n.MemoryLimits, err = r.memoryLimits(); err != nil {
 			return nil, err

@@ -40,6 +40,8 @@ type Node struct {
 	MemoryLimits []MemoryLimit `json:"memory_limits,omitempty"`
 	// HasStore says that the cluster uses an object store, or that the broker's settings name one.
 	HasStore bool `json:"has_store,omitempty"`
+	// HasMirrors says that the cluster has a mirror.
+	HasMirrors bool `json:"has_mirrors,omitempty"`
 
 	// Samples cover the last hour without gaps, oldest first. They are sent only on request.
 	Samples []Sample `json:"samples,omitempty"`

@@ -31,7 +31,7 @@ func describeCluster(r *request, req *kmsg.DescribeClusterRequest) kmsg.Response
 	if r.tellReport(req, resp) || r.answerInquiry(req, resp) {
 		return resp
 	}
-	if r.tellTieredTopics(req, resp) {
+	if r.tellTieredTopics(req, resp) || r.tellMirroredTopics(req, resp) {
 		return resp
 	}
 	if r.askRegistry(req, resp) {

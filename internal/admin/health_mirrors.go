@@ -1,0 +1,100 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/mirror/api"
+	"ottla/internal/mirror/state"
+	"ottla/protocol"
+)
+
+// Kinds of Finding about mirrors. Only what needs a decision in this cluster makes it unhealthy. The others are
+// notices, so that neither a source that is down nor a copy of several days holds up a rolling restart.
+const (
+	KindMirrorStopped  = "mirror_stopped"  // partitions will not be copied any more
+	KindMirrorDiverged = "mirror_diverged" // the source has got records after the promotion
+	KindMirrorFailing  = "mirror_failing"  // a notice: the source is unreachable, or something is not copied
+	KindMirrorLagging  = "mirror_lagging"  // a notice: the mirror is behind, and does not gain on its source
+	KindMirrorCopying  = "mirror_copying"  // a notice: it is catching up, as during the first copy
+)
+
+// mirrorLagLimitMs is the lag from which a mirror that does not gain on its source counts as lagging.
+const mirrorLagLimitMs = 60_000
+
+// NeedsAttention reports whether f is a notice of a fault: it leaves the cluster healthy, but not all is well.
+func (f Finding) NeedsAttention() bool {
+	return f.Kind == KindMirrorFailing || f.Kind == KindMirrorLagging
+}
+
+// mirrorHealth asks a broker whose report says that there are mirrors. The report takes the same permission.
+func mirrorHealth(ctx context.Context, cl *kgo.Client, nodes []NodeReport) (findings []Finding) {
+	at := slices.IndexFunc(nodes, func(n NodeReport) bool { return n.Report != nil && n.Report.HasMirrors })
+	if at < 0 {
+		return nil
+	}
+	resp, err := AskMirror(ctx, cl.Broker(int(nodes[at].ID)), api.Request{Op: api.Describe})
+	if err != nil {
+		return []Finding{{Kind: KindMirrorFailing, Node: nodes[at].ID, Notice: true,
+			Message: fmt.Sprintf("the state of the mirrors is unknown: node %d %v", nodes[at].ID, err)}}
+	}
+	for i := range resp.Mirrors {
+		findings = append(findings, mirrorFindings(&resp.Mirrors[i])...)
+	}
+	return findings
+}
+
+// mirrorFindings returns at most one finding of each kind, however many topics m has.
+func mirrorFindings(m *api.Mirror) (findings []Finding) {
+	add := func(kind string, notice bool, text string) {
+		findings = append(findings, Finding{Kind: kind, Node: -1, Notice: notice, Message: fmt.Sprintf(
+			"mirror %s %s. See `%s`", protocol.Printable(m.Name), text, MirrorCommand("status", m.Name))})
+	}
+	if stopped := MirrorTopics(m, IsStopped); len(stopped) > 0 {
+		add(KindMirrorStopped, false, "has stopped copying partitions of "+Abbreviate(stopped)+", and will not resume")
+	}
+	if lines := problemsOf(m, func(t api.Topic) bool { return t.State == state.Promoted }); len(lines) > 0 {
+		add(KindMirrorDiverged, false, "has promoted topics that differ from the source: "+firstOf(lines))
+	}
+	failing := append(FindingTexts(m.Problems),
+		problemsOf(m, func(t api.Topic) bool { return t.State != state.Promoted && !IsStopped(t) })...)
+	behind := slices.ContainsFunc(m.Topics, func(t api.Topic) bool {
+		return t.State != state.Promoted && !IsStopped(t) && !t.CaughtUp
+	})
+	switch {
+	case len(failing) > 0 && behind:
+		add(KindMirrorFailing, true, "is failing: "+firstOf(failing)+". It is "+MirrorProgress(m.Lag))
+	case len(failing) > 0:
+		add(KindMirrorFailing, true, "is failing: "+firstOf(failing))
+	case behind && m.RemainingMs < 0 && m.LagMs >= mirrorLagLimitMs:
+		add(KindMirrorLagging, true, "does not gain on its source: "+MirrorProgress(m.Lag))
+	case behind:
+		add(KindMirrorCopying, true, "is copying: "+MirrorProgress(m.Lag))
+		if m.RemainingMs > 0 {
+			findings[len(findings)-1].SecondsLeft = new(float64(m.RemainingMs) / 1000)
+		}
+	}
+	return findings
+}
+
+func problemsOf(m *api.Mirror, match func(api.Topic) bool) []string {
+	return topicLines(m, func(t api.Topic) []string {
+		if !match(t) {
+			return nil
+		}
+		return t.Problems
+	})
+}
+
+// firstOf returns the first of several problems, and how many follow.
+func firstOf(problems []string) string {
+	first := strings.TrimSuffix(problems[0], ".")
+	if len(problems) == 1 {
+		return first
+	}
+	return fmt.Sprintf("%s (and %s)", first, quantity(len(problems)-1, "more problem"))
+}

@@ -1,0 +1,48 @@
+package admin
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/mirror/api"
+	"ottla/internal/mirror/state"
+)
+
+// MirroredAmong returns those of topics that a mirror still copies. That is a remark beside a command's result,
+// so a broker that lacks mirroring or does not answer promptly counts as knowing of none.
+func MirroredAmong(ctx context.Context, cl kmsg.Requestor, topics []string) (mirrored []api.MirroredTopic) {
+	const topicsPerRequest = 1000
+	call := taggedCall[[]api.MirroredTopic]{api.MirroredTopicsTag, time.Second, ErrNoMirroring}
+	for names := range slices.Chunk(topics, topicsPerRequest) {
+		found, err := call.send(ctx, cl, names)
+		if err != nil {
+			break
+		}
+		mirrored = append(mirrored, found...)
+	}
+	return mirrored
+}
+
+// ExplainMirrored says what it means for clients that topics are mirrored, in a line for each mirror and state.
+func ExplainMirrored(topics []api.MirroredTopic) []string {
+	producers := map[state.Phase]string{
+		state.Mirroring:  "producers are refused here",
+		state.Forwarding: "records produced here are sent there first",
+		state.Promoting:  "producers wait for the promotion",
+	}
+	var found causes[string]
+	for _, t := range topics {
+		found.add(fmt.Sprintf("records come from the source of mirror %s, and %s. `%s` shows the lag.",
+			t.Mirror, producers[t.State], MirrorCommand("status", t.Mirror)), t.Topic)
+	}
+	return found.lines(func(names []string) string {
+		if len(names) == 1 {
+			return "Topic " + names[0] + " is mirrored"
+		}
+		return "Topics " + Abbreviate(names) + " are mirrored"
+	})
+}
