@@ -72,14 +72,19 @@ func (c *Coordinator) fillName(name *string, id protocol.TopicID) {
 // fetch answers an OffsetFetch: groups of several shards are put together.
 func (c *Coordinator) fetch(req *kmsg.OffsetFetchRequest, done func(kmsg.Response)) {
 	if req.Version < versionOfManyGroups {
-		c.fetchGroup(req.Version, req.RequireStable, oldFetch(req), func(g kmsg.OffsetFetchResponseGroup) { done(oldFetched(req, g)) })
+		c.fetchRefreshed(req.Version, req.RequireStable, oldFetch(req),
+			func(g kmsg.OffsetFetchResponseGroup) { done(oldFetched(req, g)) })
 		return
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetFetchResponse)
 	resp.Groups = make([]kmsg.OffsetFetchResponseGroup, len(req.Groups))
 	whole := gather(len(req.Groups), func() { done(resp) })
+	fetch := c.fetchRefreshed
+	if len(req.Groups) > 1 { // only tools ask about several
+		fetch = c.fetchGroup
+	}
 	for n, g := range req.Groups {
-		c.fetchGroup(req.Version, req.RequireStable, g, func(g kmsg.OffsetFetchResponseGroup) {
+		fetch(req.Version, req.RequireStable, g, func(g kmsg.OffsetFetchResponseGroup) {
 			resp.Groups[n] = g
 			whole()
 		})

@@ -16,6 +16,7 @@ import (
 	"ottla/group/internal/budget"
 	"ottla/group/kind"
 	"ottla/group/runtime"
+	"ottla/internal/mirror/position"
 	"ottla/log"
 	"ottla/log/timeline"
 	"ottla/protocol"
@@ -44,6 +45,8 @@ type Options struct {
 	ShareState ShareState
 	// OutOfContact returns how long the node has been without the metadata quorum, or 0. It may be nil.
 	OutOfContact func() time.Duration
+	// Mirrors copy the groups of other clusters. It may be nil.
+	Mirrors position.Mirrors
 }
 
 func (o Options) withDefaults() Options {
@@ -180,7 +183,7 @@ func (c *Coordinator) Submit(client protocol.Client, req kmsg.Request, done func
 	case *kmsg.ConsumerGroupDescribeRequest:
 		c.describeConsumerGroups(req, done)
 	case *kmsg.ShareGroupHeartbeatRequest:
-		c.shareHeartbeat(client, req, done)
+		c.shareHeartbeatRefreshed(client, req, done)
 	case *kmsg.ShareGroupDescribeRequest:
 		c.describeShareGroups(req, done)
 	case *kmsg.DescribeShareGroupOffsetsRequest:

@@ -24,7 +24,11 @@ func (s *Shard) expireOffsets(now time.Time) []runtime.Record {
 		if !ok {
 			continue
 		}
-		gone := s.offsets.Expire(id, offsets.Expiry{Now: now, Retention: s.settings.Retention, Since: since, Held: s.held})
+		held := func(tp protocol.TopicPartition, c offsets.Commit) bool {
+			_, exists := s.topics.ID(tp.Topic)
+			return exists && s.mirrors != nil && s.mirrors.Follows(id, tp.Topic) || s.held(tp, c)
+		}
+		gone := s.offsets.Expire(id, offsets.Expiry{Now: now, Retention: s.settings.Retention, Since: since, Held: held})
 		part, whole := atMost(append(records, gone...))
 		if records = part; !whole {
 			s.nextCheck = now

@@ -14,6 +14,7 @@ import (
 	"ottla/group/runtime"
 	"ottla/group/share"
 	"ottla/group/streams"
+	"ottla/internal/mirror/position"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -25,6 +26,7 @@ const groupKey = 2
 type Shard struct {
 	settings Settings
 	topics   Topics
+	mirrors  position.Mirrors // may be nil
 	logger   *slog.Logger
 	offsets  *offsets.Store
 
@@ -61,7 +63,7 @@ func NewShard(s Settings, topics Topics, newID func() string, t *timeline.Timeli
 
 func newShard(o Options, t *timeline.Timeline) *Shard {
 	o = o.withDefaults()
-	s := &Shard{settings: o.Settings, topics: o.Topics, logger: o.Logger, offsets: offsets.New(t)}
+	s := &Shard{settings: o.Settings, topics: o.Topics, mirrors: o.Mirrors, logger: o.Logger, offsets: offsets.New(t)}
 	s.shardLists = &shardLists{ledger: newLedger(t)}
 	s.leadership, s.resign = context.WithCancel(context.Background())
 	s.groups = classic.New(t, classic.Options{

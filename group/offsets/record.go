@@ -22,6 +22,7 @@ const (
 type Commit struct {
 	Offset      protocol.Offset
 	LeaderEpoch protocol.LeaderEpoch
+	copied      bool // see copiedTag
 	Metadata    string
 	// CommitMs is when it was committed; ExpireMs when it expires, protocol.NoTimestamp if the group's rules say. Milliseconds since 1970.
 	CommitMs, ExpireMs int64
@@ -55,6 +56,9 @@ func (e *encoder) commit(tp protocol.TopicPartition, c Commit) {
 		v.Version = expiringVersion
 	case !c.TopicID.IsZero():
 		v.Version = topicIDVersion
+	}
+	if c.copied {
+		v.UnknownTags.Set(copiedTag, nil)
 	}
 	key := e.key(tp)
 	start := len(e.buf)
@@ -94,5 +98,6 @@ func decodeCommit(b []byte) (Commit, error) {
 	if v.Version == expiringVersion {
 		c.ExpireMs = v.ExpireTimestamp
 	}
+	v.UnknownTags.Each(func(tag uint32, _ []byte) { c.copied = c.copied || tag == copiedTag })
 	return c, nil
 }

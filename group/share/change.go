@@ -90,7 +90,10 @@ func (c *change) subscribedTopics() []string {
 // follows at once, and the time of that target says since when the group is idle.
 func (c *change) startEpoch(epoch int32, reason string) {
 	topics := c.subscribedTopics()
-	c.info = groupInfo{epoch, kind.MetadataHash(c.cluster, slices.Values(topics))}
+	c.info.epoch, c.info.metadataHash = epoch, kind.MetadataHash(c.cluster, slices.Values(topics))
+	if len(topics) > 0 {
+		c.info.copied = nil // a member has joined
+	}
 	c.write(groupRecord, c.info.encode())
 	if len(c.subscriptions()) == 0 {
 		c.setTarget(targetInfo{epoch, c.now.UnixMilli()})

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/group/assign"
 	"ottla/group/kind"
@@ -47,19 +48,27 @@ func memberTombstones(group, member string) []runtime.Record {
 type groupInfo struct {
 	epoch        int32
 	metadataHash int64
+	copied       copiedStarts // nil unless the group follows a mirror
 }
 
 func (g groupInfo) encode() []byte {
 	w := kind.NewValue()
 	w.Int32(g.epoch)
 	w.Int64(g.metadataHash)
-	w.Tags()
-	return w.Bytes
+	var tags kmsg.Tags
+	if g.copied != nil {
+		tags.Set(copiedTag, g.copied.encode())
+	}
+	return tags.AppendEach(kbin.AppendUvarint(w.Bytes, uint32(tags.Len())))
 }
 
 func readGroupInfo(r *kind.Reader) groupInfo {
 	g := groupInfo{epoch: r.Int32(), metadataHash: r.Int64()}
-	r.Tags()
+	for n := r.Uvarint(); n > 0 && r.Ok(); n-- {
+		if tag, field := r.Uvarint(), r.Span(int(r.Uvarint())); tag == copiedTag {
+			g.copied = decodeCopiedStarts(field)
+		}
+	}
 	return g
 }
 

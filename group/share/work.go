@@ -155,6 +155,12 @@ func (gs *Groups) IsInitialized(key state.Key) bool {
 //
 // An initialized partition stays initialized: if the reset fails, it keeps its state.
 func (gs *Groups) BeginReset(now time.Time, id string, starts []state.Initial) (runtime.Effects, error) {
+	return gs.beginReset(now, id, starts, nil)
+}
+
+func (gs *Groups) beginReset(
+	now time.Time, id string, starts []state.Initial, copied copiedStarts,
+) (runtime.Effects, error) {
 	g, err := gs.empty(id)
 	isNew := !gs.Exists(id)
 	switch {
@@ -164,6 +170,7 @@ func (gs *Groups) BeginReset(now time.Time, id string, starts []state.Initial) (
 		return runtime.Effects{}, err
 	}
 	c := gs.begin(g, now)
+	c.info.copied = copied
 	missing := map[protocol.TopicID][]int32{}
 	for _, s := range starts {
 		if _, deleting := c.partitions.deleting[s.TopicID]; deleting {

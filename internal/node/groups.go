@@ -24,6 +24,7 @@ func (n *Node) openGroups() {
 	connection := n.self.BrokerConnection()
 	connection.MaxReply = maxLagResponse
 	cluster := newGroupMetadata(configs, n.metadata)
+	n.mirrorGroups = newMirrorGroups(n.metadata, configs)
 	groups := group.New(group.Options{
 		Settings: group.SettingsOf(configs.values()), Topics: topics, Logger: n.Logger, Metrics: n.metrics.groups,
 		Settle: n.store.Settle, Enlist: transactions{n.transactions}.verifyOffsets,
@@ -32,7 +33,9 @@ func (n *Node) openGroups() {
 		Cluster:      cluster.snapshot,
 		ShareState:   n.shareState.client,
 		OutOfContact: n.metrics.controller.OutOfContact,
+		Mirrors:      n.mirrorGroups,
 	})
+	n.mirrorGroups.Store = groups.Positions()
 	codec := configs.values().Int("offsets.topic.compression.codec")
 	shards := &shardFollower{
 		topic: group.Topic, broker: n.id, replicas: n.replicas, logger: n.Logger, resign: groups.Resign,

@@ -15,6 +15,7 @@ import (
 	"ottla/group/share/delivery"
 	"ottla/group/txn"
 	"ottla/internal/limits"
+	"ottla/internal/mirror/groups"
 	"ottla/internal/push"
 	"ottla/internal/retention"
 	"ottla/log"
@@ -56,6 +57,7 @@ type Node struct {
 type brokerRole struct {
 	replicas     *replica.Manager
 	groups       *group.Coordinator
+	mirrorGroups *groups.Coordinator
 	transactions *txn.Router
 	producerIDs  *controller.ProducerIDs
 	shareState   shareState

@@ -1,0 +1,106 @@
+package share
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"ottla/group/assign"
+	"ottla/group/kind"
+	"ottla/group/runtime"
+	"ottla/group/share/state"
+	"ottla/internal/mirror/position"
+	"ottla/protocol"
+)
+
+// copiedTag is the tagged field of ShareGroupMetadata that holds copiedStarts.
+const copiedTag = 10_000
+
+// copiedStarts marks a group that a mirror has created, until a member joins it or a user resets it. It has the
+// start offsets as they were copied, which tells a reset at the source from progress that leases have made here.
+type copiedStarts map[assign.Partition]protocol.Offset
+
+func (s copiedStarts) encode() []byte {
+	var w kind.Writer
+	kind.WriteArray(&w, slices.SortedFunc(maps.Keys(s), assign.Compare), func(p assign.Partition) {
+		w.UUID(p.Topic)
+		w.Int32(p.Index)
+		w.Int64(int64(s[p]))
+	})
+	return w.Bytes
+}
+
+// decodeCopiedStarts returns nil for a malformed field, so that mirrors leave the group alone.
+func decodeCopiedStarts(field []byte) copiedStarts {
+	s, r := copiedStarts{}, kind.Reader{}
+	r.Src = field
+	for n := r.CompactArrayLen(); n > 0 && r.Ok(); n-- {
+		p := assign.Partition{Topic: r.Uuid(), Index: r.Int32()}
+		s[p] = protocol.Offset(r.Int64())
+	}
+	if !r.Ok() {
+		return nil
+	}
+	return s
+}
+
+func (gs *Groups) copiedStarts(id string) copiedStarts {
+	if g, ok := gs.groups.Get(id); ok {
+		return or(g.info.Get(), groupInfo{}).copied
+	}
+	return nil
+}
+
+// TakesCopies reports whether a mirror may set the start offsets of a group.
+func (gs *Groups) TakesCopies(id string) bool { return !gs.Exists(id) || gs.copiedStarts(id) != nil }
+
+// Copied returns a group's initialized partitions, each with the start offset that a mirror gave it, or NoOffset.
+func (gs *Groups) Copied(id string) position.Group {
+	out := position.Group{Closed: !gs.TakesCopies(id), Stored: map[protocol.TopicPartition]position.Stored{}}
+	g, ok := gs.groups.Get(id)
+	if !ok {
+		return out
+	}
+	out.Members = !g.isEmpty()
+	starts := gs.copiedStarts(id)
+	for _, t := range initializedTopics(gs.Cluster(), g.partitions.Get()) {
+		for _, index := range t.Partitions {
+			p := position.Position{TopicID: t.ID, Offset: protocol.NoOffset}
+			if start, ok := starts[assign.Partition{Topic: t.ID, Index: index}]; ok {
+				p.Offset = start
+			}
+			out.Stored[protocol.TopicPartition{Topic: t.Name, Partition: index}] = position.Stored{Position: p}
+		}
+	}
+	return out
+}
+
+// BeginCopy is BeginReset for a group that TakesCopies, and goes on taking them. Until FinishCopy it records the
+// higher of the old and the new start offset, so that an interrupted copy does not look like progress made here.
+func (gs *Groups) BeginCopy(now time.Time, id string, starts []state.Initial) (runtime.Effects, error) {
+	copied := copiedStarts{}
+	maps.Copy(copied, gs.copiedStarts(id))
+	for _, s := range starts {
+		p := assign.Partition{Topic: s.TopicID, Index: s.Partition}
+		copied[p] = max(copied[p], s.StartOffset)
+	}
+	return gs.beginReset(now, id, starts, copied)
+}
+
+// FinishCopy records the start offsets that the share coordinator has stored.
+func (gs *Groups) FinishCopy(now time.Time, id string, starts []state.Initial) runtime.Effects {
+	copied := maps.Clone(gs.copiedStarts(id))
+	if copied == nil {
+		return runtime.Effects{}
+	}
+	for _, s := range starts {
+		copied[assign.Partition{Topic: s.TopicID, Index: s.Partition}] = s.StartOffset
+	}
+	g, _ := gs.groups.Get(id)
+	c := gs.begin(g, now)
+	if !maps.Equal(copied, c.info.copied) {
+		c.info.copied = copied
+		c.write(groupRecord, c.info.encode())
+	}
+	return c.effects()
+}

@@ -1,0 +1,115 @@
+package groups
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ottla/internal/mirror/position"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+const configInterval = 30 * time.Second
+
+// owner is the principal that sets copied configs. No client can log in as it, so with ACLs a copied queue gets
+// neither the broker's rights nor a user's.
+func (f *Follower) owner() protocol.Principal {
+	return protocol.Principal{Type: "Mirror", Name: f.link.Mirror.Name}
+}
+
+// isCopied reports whether a share group's config is safe on a standby. Push, expiry and move tasks would act on
+// records without a consumer here. Dead letters need one, as long as nothing expires.
+func isCopied(name string) bool {
+	has := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
+	return config.Lookup(config.Group, name) != nil && !has("ottla.share.ttl.") && !has("ottla.sqs.move.") &&
+		(has("share.") || has("ottla.share.") || has("ottla.sqs.") || has("errors.deadletterqueue."))
+}
+
+// followConfigs reads the configs that are due, and copies those of share groups that have not moved.
+func (f *Follower) followConfigs(ctx context.Context, ids []position.ID, thorough bool) {
+	var due []position.ID
+	var names []string
+	for _, id := range ids {
+		st := f.known[id]
+		if st.hasConfigs && st.relevant && st.err == nil && (thorough || time.Since(st.configsAt) >= configInterval) {
+			due, names = append(due, id), append(names, id.Name)
+		}
+	}
+	if len(due) == 0 {
+		return
+	}
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	answers := f.source.configs(ctx, names)
+	inParallel(due, func(id position.ID) {
+		st, answer := f.known[id], answers[id.Name]
+		if st.configsErr = explain(answer.err, "DescribeConfigs"); answer.err == nil {
+			if st.configs = answer.configs; id.Share && !st.closed {
+				st.configsErr = f.copyConfigs(ctx, id.Name, answer.configs, st.mirrored)
+			}
+		}
+		if st.configsErr == nil || isFinal(st.configsErr) {
+			st.configsAt = time.Now()
+		}
+	})
+}
+
+// refreshConfigs copies the configs of one share group. It leaves a refusal to the rounds, which report it.
+func (f *Follower) refreshConfigs(ctx context.Context, group string, mirrored bool) error {
+	ctx, cancel := context.WithTimeout(ctx, readTimeout)
+	defer cancel()
+	answer := f.source.configs(ctx, []string{group})[group]
+	err := answer.err
+	if err == nil {
+		err = f.copyConfigs(ctx, group, answer.configs, mirrored)
+	}
+	if isFinal(err) {
+		return nil
+	}
+	return err
+}
+
+// copyConfigs makes a group's safe configs equal to the source's. Once none of its topics is mirrored, the configs
+// that it has belong to this cluster's users.
+func (f *Follower) copyConfigs(ctx context.Context, group string, theirs map[string]string, mirrored bool) error {
+	ours, changes := f.local.Image().Config(config.Group, group), map[string]*string{}
+	for _, name := range differing(theirs, ours) {
+		changes[name] = new(theirs[name])
+	}
+	for name := range ours {
+		if _, kept := theirs[name]; !kept {
+			changes[name] = nil
+		}
+	}
+	maps.DeleteFunc(changes, func(name string, _ *string) bool { return !isCopied(name) })
+	if len(changes) == 0 || len(ours) > 0 && !mirrored {
+		return nil
+	}
+	if err := f.local.AlterConfigs(ctx, f.owner(), group, changes); err != nil {
+		return fmt.Errorf("set them in this cluster: %w", err)
+	}
+	return nil
+}
+
+// differing returns the sorted names of the source's configs that are missing here, or have another value.
+func differing(theirs, ours map[string]string) []string {
+	return slices.DeleteFunc(slices.Sorted(maps.Keys(theirs)), func(name string) bool {
+		value, set := ours[name]
+		d := config.Lookup(config.Group, name)
+		return set && (value == theirs[name] || d != nil && d.Type == config.Password)
+	})
+}
+
+// isMirrored reports whether any of the positions is in a topic that is not promoted.
+func (s scope) isMirrored(positions position.Set) bool {
+	for tp := range positions {
+		if s.topic(tp.Topic).Mirrored() {
+			return true
+		}
+	}
+	return false
+}

@@ -1,0 +1,182 @@
+package groups
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"time"
+
+	"ottla/internal/mirror/position"
+	"ottla/protocol"
+)
+
+const (
+	groupsPerRequest = 200
+	// requestTimeout bounds each of a round's requests to the source.
+	requestTimeout = 10 * time.Second
+	// maxHold is how long a reading waits for the source's ends. After that, one slow topic would cost all groups more
+	// in repeated records than the wait can save.
+	maxHold = time.Minute
+)
+
+// round copies all groups once. If it is thorough, it also reads the configs that are not due.
+func (f *Follower) round(ctx context.Context, thorough bool) error {
+	if f.scope().isIdle() {
+		f.known, f.held = nil, nil
+		return nil
+	}
+	f.releaseHeld(ctx)
+	if _, err := f.probe(ctx); err != nil {
+		return err
+	}
+	ids, incomplete := f.listGroups(ctx)
+	s, r := f.scope(), &reading{at: time.Now(), changes: map[position.ID]position.Set{}}
+	urgent := &reading{at: r.at, changes: map[position.ID]position.Set{}}
+	for some := range slices.Chunk(ids, groupsPerRequest) {
+		f.read(ctx, s, some, r, urgent)
+		f.followConfigs(ctx, some, thorough)
+	}
+	err := f.apply(ctx, s, r, urgent)
+	for _, id := range ids {
+		f.known[id].failing.note(r.at, f.known[id].err)
+	}
+	return cmp.Or(err, incomplete)
+}
+
+// listGroups returns the selected groups that this broker coordinates, and makes them the known ones.
+func (f *Follower) listGroups(ctx context.Context) ([]position.ID, error) {
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	groups, incomplete := f.source.list(limited)
+	maps.DeleteFunc(groups, func(id position.ID, _ listed) bool { return !f.link.Selection.Group(id.Name) })
+	if len(groups) > 0 && f.local.Image().Topic(offsetsTopic) == nil {
+		if err := f.local.CreateTopic(ctx); err != nil {
+			return nil, fmt.Errorf("create %s: %w", offsetsTopic, err)
+		}
+	}
+	s, known := f.scope(), map[position.ID]*status{}
+	if incomplete != nil {
+		maps.Copy(known, f.known)
+	}
+	var ids []position.ID
+	for id, l := range groups {
+		if s.coordinator(id.Name) == f.link.Broker {
+			ids, known[id] = append(ids, id), cmp.Or(f.known[id], &status{})
+			known[id].listed = l
+		}
+	}
+	f.known = known
+	return ids, incomplete
+}
+
+// read adds the changes of some groups to r. Those that need not wait for the source's ends are also urgent: a step
+// back, and a first position, without which auto.offset.reset would apply.
+//
+// It does not require stable offsets, which a busy transactional application might never have.
+func (f *Follower) read(ctx context.Context, s scope, ids []position.ID, r, urgent *reading) {
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	answers := f.source.positions(limited, ids, nil, false)
+	var mu sync.Mutex
+	inParallel(ids, func(id position.ID) {
+		st, theirs := f.known[id], s.translate(answers[id].positions)
+		var g position.Group
+		if st.err = explain(answers[id].err, "Describe"); st.err == nil && len(theirs) > 0 {
+			g, st.err = f.localGroup(ctx, id)
+		}
+		if st.err != nil {
+			return
+		}
+		changes := taken(g, theirs, false)
+		st.observe(s, r.at, answers[id].positions, g)
+		if st.behind = len(changes) > 0; !st.behind {
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		r.changes[id] = changes
+		urgent.changes[id] = filter(changes, func(tp protocol.TopicPartition, p position.Position) bool {
+			old, exists := g.Stored[tp]
+			return !exists || p.Offset < old.Offset
+		})
+	})
+}
+
+func taken(g position.Group, positions position.Set, starting bool) position.Set {
+	return filter(positions, func(tp protocol.TopicPartition, p position.Position) bool {
+		return g.Takes(tp, p, starting)
+	})
+}
+
+// apply stores a reading, or its urgent part. It keeps the oldest reading that has to wait, because a mirror with a
+// steady lag never reaches the ends of the latest.
+func (f *Follower) apply(ctx context.Context, s scope, r, urgent *reading) error {
+	if len(r.changes) == 0 {
+		f.held = nil
+		return nil
+	}
+	limited, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	if err := f.verify(limited, s, r, s.copying()); err != nil {
+		return err
+	}
+	copied, reached := f.awaitCopied(ctx, r.ends, r)
+	if reached || f.held != nil && time.Since(f.held.at) >= maxHold {
+		f.held = nil
+		f.storeAll(ctx, r, copied)
+		return nil
+	}
+	for id, changes := range urgent.changes {
+		urgent.changes[id] = filter(r.changes[id], func(tp protocol.TopicPartition, _ position.Position) bool {
+			_, isUrgent := changes[tp]
+			return isUrgent
+		})
+	}
+	f.held = cmp.Or(f.held, r)
+	f.storeAll(ctx, urgent, copied)
+	for id, changes := range r.changes {
+		f.known[id].behind = f.known[id].behind || len(urgent.changes[id]) < len(changes)
+	}
+	return nil
+}
+
+// releaseHeld stores the reading that waits, if its ends have been copied. That needs no answer from the source.
+func (f *Follower) releaseHeld(ctx context.Context) {
+	if f.held != nil {
+		copied, reached := f.awaitCopied(ctx, f.held.ends, f.held)
+		if !reached {
+			return
+		}
+		f.storeAll(ctx, f.held, copied)
+		f.held = nil
+	}
+	f.order.forget()
+}
+
+func (f *Follower) storeAll(ctx context.Context, r *reading, copied progress) {
+	inParallel(slices.Collect(maps.Keys(r.changes)), func(id position.ID) {
+		st := f.known[id]
+		if st == nil {
+			return
+		}
+		stripe := f.order.lock(id)
+		defer stripe.Unlock()
+		positions, behind := f.scope().limit(r.changes[id], copied)
+		st.err = f.store(ctx, id, stripe.claim(id, positions, r.at), false)
+		st.behind = len(behind) > 0
+	})
+}
+
+// inParallel lets the groups' writes share flushes.
+func inParallel(ids []position.ID, do func(position.ID)) {
+	for some := range slices.Chunk(ids, groupsPerRequest) {
+		var running sync.WaitGroup
+		for _, id := range some {
+			running.Go(func() { do(id) })
+		}
+		running.Wait()
+	}
+}

@@ -1,0 +1,61 @@
+package node
+
+import (
+	"context"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/group"
+	"ottla/internal/mirror/groups"
+	"ottla/protocol"
+	"ottla/protocol/handlers"
+)
+
+// newMirrorGroups returns the mirrors' side of the group coordinator. The caller sets its Store.
+func newMirrorGroups(metadata metadataSource, configs *liveConfigs) *groups.Coordinator {
+	return &groups.Coordinator{
+		Image: metadata.Image,
+		CreateTopic: func(ctx context.Context) error {
+			return awaitCallback(ctx, func(done func(error)) {
+				createOwnTopic(metadata, handlers.AutomaticTopic(group.Topic, configs.values()), done)
+			})
+		},
+		AlterConfigs: func(ctx context.Context, by protocol.Principal, name string, values map[string]*string) error {
+			return awaitCallback(ctx, func(done func(error)) { alterGroupConfigs(metadata, by, name, values, done) })
+		},
+	}
+}
+
+func alterGroupConfigs(
+	metadata metadataSource, by protocol.Principal, name string, values map[string]*string, done func(error),
+) {
+	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: name}
+	for key, value := range values {
+		c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: key, Value: value}
+		if value == nil {
+			c.Op = kmsg.IncrementalAlterConfigOpDelete
+		}
+		r.Configs = append(r.Configs, c)
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Version, req.Resources = req.MaxVersion(), append(req.Resources, r)
+	metadata.Submit(protocol.Caller{Principal: by}, req, func(resp kmsg.Response, err error) {
+		if err == nil {
+			for _, altered := range resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
+				err = responseError(altered.ErrorCode, altered.ErrorMessage)
+			}
+		}
+		done(err)
+	})
+}
+
+func awaitCallback(ctx context.Context, start func(done func(error))) error {
+	result := make(chan error, 1)
+	start(func(err error) { result <- err })
+	select {
+	case err := <-result:
+		return err
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+}
