@@ -38,6 +38,13 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 	c := l.config.Load()
 	o := compact.Options{Now: nowMs(), DeleteRetention: c.DeleteRetentionMs, MaxDecompressed: maxDecompressed, Pace: pace}
 	o.End = d.end
+	if c.Mirrored() {
+		newest, err := d.segs[len(d.segs)-1].Newest()
+		if err != nil {
+			return stats, l.cleanFailed(err)
+		}
+		o.HorizonLag = c.HorizonLagMs(newest, o.Now)
+	}
 	l.mu.Lock()
 	o.Producers = l.producers.Last(stable)
 	l.mu.Unlock()

@@ -38,6 +38,15 @@ func (c Config) CompactionLimit(limit protocol.Offset) protocol.Offset {
 	return limit
 }
 
+// HorizonLagMs returns compact.Options.HorizonLag for a cleaning whose newest record has the time newestMs. The
+// source has compacted after that record was written, so it has seen the horizons up to then pass.
+func (c Config) HorizonLagMs(newestMs, nowMs int64) int64 {
+	if c.Mirrored() {
+		return max(nowMs-newestMs, 0)
+	}
+	return 0
+}
+
 // mirrorRole is what a leader's append has to do with a mirror.
 type mirrorRole int8
 

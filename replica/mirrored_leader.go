@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"context"
+	"math"
 	"slices"
 	"time"
 
@@ -265,3 +266,14 @@ func (c channelWaker) Wake() {
 // Pause is how long a copier that is catching up should wait before its next fetch. It is zero unless
 // producers' flushes on the partition's disk have become slower than usual.
 func (m *MirroredLeader) Pause() time.Duration { return m.partition.log.CopyPause() }
+
+// AwaitsCompaction reports whether closed segments or tiered objects could be compacted, if the source were
+// known to have compacted further.
+func (m *MirroredLeader) AwaitsCompaction() bool {
+	l := m.partition.log
+	c, closed := l.Config(), l.SegmentBefore(math.MaxInt64)
+	if c.Tiering.Enabled {
+		closed = l.TierState().End
+	}
+	return c.Compact && closed > max(c.Mirror.Compacted, l.LogStartOffset())
+}

@@ -79,12 +79,15 @@ func (t *TieredLeader) Offsets() (log.Offsets, error) {
 // Confirm ends the hold. If restart is not nil, it replaces the log first. It then appends the markers,
 // before any client can write and whatever the size of the ISR. After an error the leadership is still held,
 // and the caller compares the log with the bucket again. If the leadership is not held, restart must be nil,
-// and the markers are appended like a coordinator's.
+// and the markers are appended like a coordinator's. A mirrored topic gets none: the copier brings the source's.
 //
 // Errors: LEADER_NOT_AVAILABLE, once, if the previous leader's last response was still being applied;
 // NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR, and those of log.Log.RestartAt and EndTransaction.
 func (t *TieredLeader) Confirm(restart *log.Restart, markers []log.TransactionEnd) error {
 	p := t.partition
+	if p.log.Config().Mirrored() {
+		markers = nil
+	}
 	held, err := t.lockIfHeld()
 	if err != nil {
 		return err

@@ -149,7 +149,11 @@ type ledPartitions struct {
 // partition whose leadership has moved or whose log has failed: the next leader will scan it.
 func (l ledPartitions) openTransactions() txn.OpenTransactions {
 	all := txn.OpenTransactions{}
-	for t := range l.images.Image().Topics() {
+	img := l.images.Image()
+	for t := range img.Topics() {
+		if img.MirroredTopic(t.ID).Mirrored() {
+			continue // the source's coordinators end these
+		}
 		for i := range t.Partitions {
 			if t.Partitions[i].Leader != l.broker {
 				continue

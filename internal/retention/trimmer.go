@@ -89,9 +89,14 @@ type partition struct {
 // New returns a Trimmer that answers other brokers. It deletes nothing without Run.
 func New(o Options) *Trimmer { return &Trimmer{o: o, listings: map[int]state.Listing{}} }
 
-// Applies reports whether a topic keeps its records until they are finished.
+// Applies reports whether a topic keeps its records until they are finished. A mirrored topic keeps
+// them as long as its source does.
 func Applies(img *image.Image, topic string) bool {
-	return config.UntilFinished(img.Config(config.Topic, topic))
+	if !config.UntilFinished(img.Config(config.Topic, topic)) {
+		return false
+	}
+	t := img.Topic(topic)
+	return t == nil || !img.MirroredTopic(t.ID).Mirrored()
 }
 
 // Run makes rounds until ctx ends.

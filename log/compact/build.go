@@ -25,6 +25,12 @@ type Options struct {
 	Producers map[protocol.ProducerID]producer.Last
 	// Aborted are the transactions that were aborted and have records in what is read, by first offset. All transactions there have ended.
 	Aborted []segment.Aborted
+	// HorizonLag is how many milliseconds before Now a delete horizon must lie to count as passed.
+	HorizonLag int64
+}
+
+func (o *Options) horizonPassed(h *batch.Header) bool {
+	return h.Attributes.DeleteHorizon() && h.BaseTimestamp <= o.Now-o.HorizonLag
 }
 
 var errCRC = errors.New("CRC is wrong")

@@ -103,7 +103,7 @@ func (p *Pass) filter(h *batch.Header, b []byte, keepEmpty bool) (out []byte, ch
 		return b, false, nil
 	}
 	var did batch.Filtered
-	expired := h.Attributes.DeleteHorizon() && h.BaseTimestamp <= p.scan.o.Now && !p.pending
+	expired := p.scan.o.horizonPassed(h) && !p.pending
 	p.out, did, err = batch.Filter(p.out[:0], b, batch.FilterOptions{
 		Horizon: p.scan.o.Now + p.scan.o.DeleteRetention, KeepEmpty: keepEmpty, MaxDecompressed: p.scan.o.inflatable(h),
 	}, func(r *batch.Record) batch.Verdict { return p.judge(r, expired, h.NextOffset() <= p.covered) })
@@ -124,7 +124,7 @@ func (p *Pass) marker(h *batch.Header, b []byte, keepEmpty bool) (out []byte, ch
 	}
 	verdict := batch.Keep
 	switch {
-	case over && h.Attributes.DeleteHorizon() && h.BaseTimestamp <= p.scan.o.Now:
+	case over && p.scan.o.horizonPassed(h):
 		verdict = batch.Drop
 	case over:
 		verdict = batch.Bury

@@ -45,7 +45,7 @@ func (j *job) compact(ctx context.Context) (err error) {
 	nowMs := max(j.nowMs, time.Now().UnixMilli())
 	c.options = compact.Options{
 		Now: nowMs, DeleteRetention: min(j.deleteRetentionMs, math.MaxInt64/2), MaxDecompressed: object.MaxDecompressed,
-		End: math.MaxInt64,
+		End: math.MaxInt64, HorizonLag: j.horizonLagMs,
 	}
 	if err := c.mapKeys(ctx); err != nil {
 		return err
@@ -165,7 +165,7 @@ func (c *compaction) clean(ctx context.Context, pass *compact.Pass, r object.Ran
 	}
 	f.UploadedMs, f.TombstonesDueMs = r.UploadedMs, 0
 	if !changed {
-		if r.TombstonesDueMs == 0 || r.TombstonesDueMs > c.options.Now || r.Next > c.covered {
+		if r.TombstonesDueMs == 0 || r.TombstonesDueMs > c.options.Now-c.horizonLagMs || r.Next > c.covered {
 			return nil
 		}
 		// An earlier batch is too large to be compacted, and may have values of these tombstones. Without

@@ -24,6 +24,7 @@ type Plan struct {
 	cleaned           protocol.Offset
 	nowMs             int64
 	deleteRetentionMs int64
+	horizonLagMs      int64
 }
 
 // Due returns the job that the partition needs at the time now, if any. objectBytes is
@@ -36,7 +37,9 @@ func Due(e catalog.Entry, c log.Config, objectBytes int64, now time.Time) (Plan,
 	if c.Compact {
 		p.Ranges = toCompact(&e, &c, p.nowMs)
 	}
-	if p.Compact = len(p.Ranges) > 0; !p.Compact {
+	if p.Compact = len(p.Ranges) > 0; p.Compact {
+		p.horizonLagMs = c.HorizonLagMs(p.Ranges[len(p.Ranges)-1].NewestMs(), p.nowMs)
+	} else {
 		p.Ranges = toMerge(&e, &c, objectBytes, p.nowMs)
 	}
 	p.Ranges = slices.Clone(p.Ranges)
@@ -44,7 +47,8 @@ func Due(e catalog.Entry, c log.Config, objectBytes int64, now time.Time) (Plan,
 }
 
 // toCompact returns the objects that may be compacted, if there is a reason to: the dirty ratio,
-// max.compaction.lag.ms, or a tombstone or marker whose delete horizon has passed.
+// max.compaction.lag.ms, or a tombstone or marker whose delete horizon has passed. The last is no reason
+// for a mirrored topic, whose source may keep them until it has more to compact.
 func toCompact(e *catalog.Entry, c *log.Config, nowMs int64) []object.Range {
 	firstDirty := sort.Search(len(e.Ranges), func(i int) bool { return e.Ranges[i].Next > e.Cleaned })
 	var (
@@ -52,7 +56,7 @@ func toCompact(e *catalog.Entry, c *log.Config, nowMs int64) []object.Range {
 		due          bool
 		n            int
 	)
-	for ; n < len(e.Ranges); n++ {
+	for limit := c.CompactionLimit(math.MaxInt64); n < len(e.Ranges) && e.Ranges[n].Next <= limit; n++ {
 		r := &e.Ranges[n]
 		if n >= firstDirty {
 			if c.MinCompactionLagMs > 0 && r.NewestMs() > nowMs-c.MinCompactionLagMs {
@@ -62,7 +66,7 @@ func toCompact(e *catalog.Entry, c *log.Config, nowMs int64) []object.Range {
 			due = due || hasMaxLag(c) && r.DataSize > 0 && min(r.NewestMs(), r.UploadedMs) < nowMs-c.MaxCompactionLagMs
 		}
 		total += r.DataSize
-		due = due || r.TombstonesDueMs != 0 && r.TombstonesDueMs <= nowMs
+		due = due || r.TombstonesDueMs != 0 && r.TombstonesDueMs <= nowMs && !c.Mirrored()
 	}
 	if due || float64(dirty) > c.MinCleanableRatio*float64(total) {
 		return e.Ranges[:n]
