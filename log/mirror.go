@@ -56,9 +56,6 @@ const (
 	mirrorAbort
 )
 
-// CheckNotMirrored returns POLICY_VIOLATION while the topic is mirrored.
-func (l *Log) CheckNotMirrored() error { return l.admits(localWrite) }
-
 // admits keeps the source's batches and local ones apart. The answer is binding only under mu, which
 // SetConfig takes before it returns.
 func (l *Log) admits(role mirrorRole) error {

@@ -24,7 +24,7 @@ func (p *Partition) Append(records []byte, acks int16, o log.AppendOptions, info
 
 // appendIn appends in a leader epoch, that of this broker's leadership a moment ago, or in the next one if that goes on.
 func (p *Partition) appendIn(epoch protocol.LeaderEpoch, records []byte, acks int16, o log.AppendOptions, info *log.AppendInfo) error {
-	if acks == acksAll && p.short.Load() {
+	if acks == acksAll && p.flags.has(belowMinISR) {
 		return p.notEnough()
 	}
 	o.Epoch, o.Awaited = epoch, acks == acksAll && p.durable.Load()

@@ -10,6 +10,10 @@ type flagBit uint32
 
 const (
 	inISR flagBit = 1 << iota
+	// belowMinISR: the ISR is smaller than min.insync.replicas.
+	belowMinISR
+	// pacedCopy: a throttle applies to the copying of this replica.
+	pacedCopy
 	// ownRate: the throttle of this copy is the cluster's own, not an administrator's.
 	ownRate
 	// calmMove: the partition is being reassigned, and has enough in-sync replicas without the new ones.

@@ -101,7 +101,7 @@ func (m *MirroredLeader) write(info *log.AppendInfo, appendIn func(protocol.Lead
 		if err != nil {
 			return err
 		}
-		if p.short.Load() {
+		if p.flags.has(belowMinISR) {
 			return p.notEnough()
 		}
 		err = appendIn(epoch)
@@ -213,7 +213,8 @@ func (m *MirroredLeader) AbortOpenTransactions() (int, error) {
 	return len(open), err
 }
 
-// AwaitCopied waits until the offsets below end are committed here as the source has them.
+// AwaitCopied waits until the offsets below end are committed here as the source has them. That includes
+// offsets that the source has deleted or compacted before they could be copied.
 //
 // Errors: that of ctx; NOT_LEADER_OR_FOLLOWER, which producers retry, also if a promotion is forced or has
 // ended the copy below end.

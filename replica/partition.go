@@ -28,8 +28,6 @@ type Partition struct {
 	epoch atomic.Int32 // the leader epoch that this broker leads in; -1: it does not lead
 	since atomic.Int32 // the first of the epochs that it has led in up to this one, without a break; changed before epoch
 	begun atomic.Bool  // the log is loaded and the high watermark known: at the first use of a leadership
-	short atomic.Bool  // the in-sync set is smaller than min.insync.replicas
-	paced atomic.Bool  // it is copied slowly
 	flags flags
 	// durable tells which end counts: that of the durable part, or of the log.
 	durable atomic.Bool
@@ -121,7 +119,9 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 	p.flags.set(inISR, slices.Contains(state.ISR, me))
 	p.spare = isSpare(state, me)
 	p.flags.set(calmMove, isCalmMove(state))
-	free := p.paced.Swap(p.pacedAs(state, &t)) && !p.paced.Load()
+	paced := p.pacedAs(state, &t)
+	free := p.flags.has(pacedCopy) && !paced
+	p.flags.set(pacedCopy, paced)
 	if p.begun.Load() {
 		p.sync.local = p.end() // the other kind of end may be lower; the high watermark stays
 	}
@@ -132,7 +132,7 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 	if renewed {
 		p.sync.calm(time.Now()) // followers tell again where they are
 	}
-	p.short.Store(!p.sync.enough())
+	p.flags.set(belowMinISR, !p.sync.enough())
 	ended, begun := p.changeTiering(epoch, goesOn, t.log.Tiering.Enabled)
 	p.epoch.Store(int32(epoch))
 	watch := p.begun.Load() && p.attend() // who has caught up while another change was decided may join now

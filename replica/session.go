@@ -110,7 +110,7 @@ func (l *link) take(o *peer.Portion) {
 	start := p.log.LogStartOffset()
 	err := f.take(o)
 	f.exit()
-	if p.paced.Load() && !f.near {
+	if p.flags.has(pacedCopy) && !f.near {
 		p.receives().took(len(o.Records), time.Now())
 	}
 	switch {

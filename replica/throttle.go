@@ -154,7 +154,7 @@ func (f *follow) held(now time.Time) time.Time {
 	if now.Before(f.notBefore) {
 		return f.notBefore
 	}
-	if !f.part.paced.Load() || f.near {
+	if !f.part.flags.has(pacedCopy) || f.near {
 		return time.Time{}
 	}
 	return f.part.receives().held(now)
@@ -174,7 +174,7 @@ func (l *link) hold(f *follow, at time.Time) {
 // holds lets a follower wait that has had its share; whoever is in sync never waits. True: it is offered again by itself.
 func (s *Subscription) holds(at *place) bool {
 	p := at.part
-	if p == nil || !p.paced.Load() && !p.flags.has(calmMove) || !p.lacks(s.broker) {
+	if p == nil || !p.flags.has(pacedCopy) && !p.flags.has(calmMove) || !p.lacks(s.broker) {
 		return false
 	}
 	t := &s.manager.throttles
@@ -197,7 +197,7 @@ func (s *Subscription) holds(at *place) bool {
 
 // nextChunk is when the leader may send more of p to a follower outside the ISR, or zero for now.
 func (t *throttles) nextChunk(p *Partition, now time.Time) time.Time {
-	if p.paced.Load() {
+	if p.flags.has(pacedCopy) {
 		return t.out.held(now)
 	}
 	if until := t.backOffUntil.Load(); until != nil && until.After(now) {
@@ -208,7 +208,7 @@ func (t *throttles) nextChunk(p *Partition, now time.Time) time.Time {
 
 // sent accounts for bytes that the leader has sent to a follower outside the ISR.
 func (p *Partition) sent(to protocol.BrokerID, bytes int) {
-	paced, t := p.paced.Load(), &p.manager.throttles
+	paced, t := p.flags.has(pacedCopy), &p.manager.throttles
 	if bytes == 0 || !paced && !p.flags.has(calmMove) || !p.lacks(to) {
 		return
 	}

@@ -38,7 +38,7 @@ func TestTheLeaderBacksOffOnlyWithoutAThrottle(t *testing.T) {
 	var limits throttles
 	limits.out.rate = math.MaxInt64
 	now, throttled := time.Now(), &Partition{}
-	throttled.paced.Store(true)
+	throttled.flags.set(pacedCopy, true)
 	until := now.Add(time.Second)
 	limits.backOffUntil.Store(&until)
 	if at := limits.nextChunk(&Partition{}, now); !at.Equal(until) {

@@ -1,6 +1,11 @@
 package replica
 
 import (
+	"cmp"
+	"errors"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -30,12 +35,16 @@ func (p *Partition) EndTransaction(e log.TransactionEnd, info *log.AppendInfo) e
 
 // endIn is EndTransaction in a leader epoch, that of this broker's leadership a moment ago; settles is that of log.AppendOptions.
 func (p *Partition) endIn(epoch protocol.LeaderEpoch, e log.TransactionEnd, settles bool, info *log.AppendInfo) error {
-	if p.short.Load() {
+	if p.flags.has(belowMinISR) {
 		return p.notEnough()
 	}
 	if err := p.log.EndTransaction(e, epoch, info); err != nil {
 		if now := protocol.LeaderEpoch(p.epoch.Load()); now != epoch && p.leadsSince(epoch, now) {
 			return p.endIn(now, e, settles, info)
+		}
+		if errors.Is(err, kerr.PolicyViolation) {
+			// The coordinator takes this as final, but a successor may lead the topic, promoted.
+			err = cmp.Or(p.superseded(), err)
 		}
 		return p.failed(epoch, err)
 	}
