@@ -61,8 +61,14 @@ func (p *ProducerIDs) Next(done func(protocol.ProducerID, error)) {
 	}
 }
 
-// take is the next id at hand. The caller holds mu.
+// take is the next id at hand that is not retired. The caller holds mu.
 func (p *ProducerIDs) take() (protocol.ProducerID, bool) {
+	img := p.controller.Image()
+	for _, block := range []*idBlock{&p.now, &p.ahead} {
+		if img.ProducerIDRetired(block.next) {
+			*block = idBlock{}
+		}
+	}
 	if p.now.count == 0 {
 		p.now, p.ahead = p.ahead, idBlock{}
 	}

@@ -18,13 +18,14 @@ const (
 	maxACLComparisons = 10_000_000
 )
 
-// createACLs adds the valid ACLs of a request in one log entry. An ACL that exists is a success.
+// createACLs adds the valid ACLs of a request in one log entry. An ACL that exists is a success,
+// and no longer a mirror's to remove.
 func (d *decision) createACLs(req *kmsg.CreateACLsRequest) (Outcome, error) {
 	if err := RequireLevel(d.view, record.LevelOfSecurity, "Creating ACLs"); err != nil {
 		return Outcome{}, err
 	}
 	resp := req.ResponseKind().(*kmsg.CreateACLsResponse)
-	existing, added, limit := d.view.ACLs(), map[acl.ACL]bool{}, d.broker().Int(config.MaxACLs)
+	existing, added := d.view.ACLs(), map[acl.ACL]bool{}
 	for i := range req.Creations {
 		a := acl.FromCreation(&req.Creations[i])
 		result := kmsg.CreateACLsResponseResult{ErrorMessage: new(string)} // empty and not null, as Kafka sends it
@@ -33,6 +34,8 @@ func (d *decision) createACLs(req *kmsg.CreateACLsRequest) (Outcome, error) {
 		} else if !existing.Contains(a) && !added[a] {
 			added[a] = true
 			d.records = append(d.records, image.ACLRecord(a, false))
+		} else if d.view.MirrorOwnsACL(a) {
+			d.records = append(d.records, image.ACLRecord(a, false))
 		}
 		resp.Results = append(resp.Results, result)
 	}
@@ -40,11 +43,20 @@ func (d *decision) createACLs(req *kmsg.CreateACLsRequest) (Outcome, error) {
 	if len(added) > maxACLChanges {
 		return Outcome{}, protocol.Errorf(kerr.PolicyViolation, "Unable to perform excessively large batch operation.")
 	}
-	if total := existing.Len() + len(added); len(added) > 0 && int64(total) > limit {
-		return Outcome{}, protocol.Errorf(kerr.PolicyViolation,
-			"The cluster would have %d ACLs, but %s is %d. Delete ACLs, or raise the limit.", total, config.MaxACLs, limit)
+	if err := d.admitACLs(len(added)); err != nil {
+		return Outcome{}, err
 	}
 	return d.outcome(resp, false)
+}
+
+// admitACLs checks the cluster's limit for a change that raises the number of ACLs by growth.
+func (d *decision) admitACLs(growth int) error {
+	total, limit := d.view.ACLs().Len()+growth, d.broker().Int(config.MaxACLs)
+	if growth > 0 && int64(total) > limit {
+		return protocol.Errorf(kerr.PolicyViolation,
+			"The cluster would have %d ACLs, but %s is %d. Delete ACLs, or raise the limit.", total, config.MaxACLs, limit)
+	}
+	return nil
 }
 
 // deleteACLs removes every ACL that a filter matches, in one log entry. Each filter reports all that

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/record"
+	"ottla/internal/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -69,6 +70,11 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 		value, has := after[name]
 		if had == has && was == value {
 			continue
+		}
+		if scope == config.Topic && state.FollowedConfig(name) {
+			if err := d.checkNotFollowed(r.ResourceName, name); err != nil {
+				return err
+			}
 		}
 		k := &record.Config{ResourceType: int32(scope), ResourceName: r.ResourceName, Name: name}
 		if has {

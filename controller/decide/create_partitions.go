@@ -67,6 +67,9 @@ func (d *decision) growTopic(t *kmsg.CreatePartitionsRequestTopic) error {
 	case int(t.Count) < before:
 		return protocol.Errorf(kerr.InvalidPartitions, "The topic %s currently has %d partition(s); %d would not be an increase.", t.Topic, before, t.Count)
 	}
+	if err := d.checkNotFollowed(t.Topic, "its partition count"); err != nil {
+		return err
+	}
 	added := int(t.Count) - before
 	if t.Assignment != nil && len(t.Assignment) != added {
 		return protocol.Errorf(kerr.InvalidReplicaAssignment,

@@ -119,7 +119,8 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 		return err
 	}
 	id := d.NewTopicID()
-	d.records = append(d.records, record.Of(&record.Topic{Name: t.Topic, Id: id[:], ReplicationChosen: chosen}))
+	d.records = append(d.records,
+		record.Of(&record.Topic{Name: t.Topic, Id: id[:], ReplicationChosen: chosen, FromMirror: d.byMirror}))
 	for n, a := range assignments {
 		d.records = append(d.records, record.Of(a.partition(id[:], n)))
 	}

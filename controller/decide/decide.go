@@ -20,7 +20,7 @@ type Env struct {
 	At protocol.Offset
 	// Static is the broker properties of the deciding node. Only read.
 	Static map[string]string
-	// Rand places replicas.
+	// Rand places replicas, and chooses the range of producer ids at the first mirror.
 	Rand *rand.Rand
 	// Sessions tells which brokers are alive; nil: nobody knows.
 	Sessions Sessions
@@ -99,6 +99,8 @@ func Decide(env Env, v *image.Image, now time.Time, by protocol.Caller, req kmsg
 		return d.updateFeatures(r)
 	case *kmsg.ControllerRegistrationRequest:
 		return d.registerController(r)
+	case *kmsg.EnvelopeRequest:
+		return d.changeMirror(r)
 	case *JoinRequest:
 		return d.join(r)
 	case *kmsg.UnregisterControllerRequest:
@@ -123,7 +125,8 @@ type decision struct {
 	drain    *drains                                // nil until wanted
 	taken    map[protocol.TopicID]bool              // topics whose replication factor this decision makes an administrator's
 
-	newPartitions int // that the records create
+	newPartitions int  // that the records create
+	byMirror      bool // the request is a mirror's, and not a user's
 }
 
 // broker is the configuration that the cluster's brokers share, as far as the deciding node can see.

@@ -42,14 +42,18 @@ func (d *decision) deleteTopics(req *kmsg.DeleteTopicsRequest) (Outcome, error) 
 		}
 		if err == nil {
 			reply.Topic, reply.TopicID = &topic.Name, topic.ID
-			d.records = append(d.records, record.Of(&record.TopicDeletion{TopicId: topic.ID[:]}))
-			d.records = append(d.records, d.view.TieringActivationRecords(topic.Name, 0)...)
+			d.deleteTopic(topic)
 		}
 		reply.ErrorCode, reply.ErrorMessage = protocol.ErrorCode(err), words(err)
 		resp.Topics = append(resp.Topics, reply)
 	}
 	resp.ThrottleMillis = d.throttleMs()
 	return d.outcome(resp, false)
+}
+
+func (d *decision) deleteTopic(topic *image.Topic) {
+	d.records = append(d.records, record.Of(&record.TopicDeletion{TopicId: topic.ID[:]}))
+	d.records = append(d.records, d.view.TieringActivationRecords(topic.Name, 0)...)
 }
 
 // deletion finds the topics of one request and sees to it that each is meant once.

@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/mirror/state"
 	"ottla/protocol"
+	"ottla/protocol/acl"
 	"ottla/protocol/config"
 )
 
@@ -50,6 +51,16 @@ func (i *Image) MirrorTopics(mirror string) (topics []*state.Topic) {
 
 // MirrorACLs returns the ACLs that a mirror has added, and that no user has created or deleted since.
 func (i *Image) MirrorACLs(mirror string) *ACLs { return i.mirrors.acls[mirror] }
+
+// MirrorOwnsACL reports whether a is among the MirrorACLs of any mirror.
+func (i *Image) MirrorOwnsACL(a acl.ACL) bool {
+	for _, owned := range i.mirrors.acls {
+		if owned.Contains(a) {
+			return true
+		}
+	}
+	return false
+}
 
 // addMirrors notes what differs in the mirrors, and in the states of the given topics.
 func (d *Delta) addMirrors(old, next *Image, topics iter.Seq[protocol.TopicID]) {
