@@ -32,6 +32,8 @@ type Options struct {
 	Settle   func()   // see runtime.Options
 	// MaxBytes returns ottla.transactional.ids.max.bytes. nil: there is no limit.
 	MaxBytes func() int64
+	// Retired reports whether a producer id is to be replaced when its producer next starts. nil: none is.
+	Retired func(protocol.ProducerID) bool
 }
 
 // Coordinator answers for the transactional ids of the partitions of __transaction_state that this broker leads. Its methods are safe for concurrent use and never wait, but for Close.

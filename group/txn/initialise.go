@@ -19,7 +19,8 @@ type instance struct {
 // initialisation is what a producer asks for that begins, or begins again after an error (KIP-360): known is what it has already.
 type initialisation struct {
 	timeoutMs int32
-	known     instance // NoProducerID: nothing
+	known     instance                       // NoProducerID: nothing
+	retired   func(protocol.ProducerID) bool // see Options.Retired
 }
 
 // What keeps a decision from being taken.
@@ -50,7 +51,7 @@ func (i *initialisation) initialised(t *transaction, fresh protocol.ProducerID, 
 		return nil, kerr.ProducerFenced
 	case t.open():
 		return nil, errOpen
-	case exhausted(t.epoch):
+	case exhausted(t.epoch), i.replaces(t.producer):
 		n = *t
 		n.previous, n.producer, n.epoch, n.lastEpoch = t.producer, fresh, 0, i.last(t)
 	default:
@@ -62,6 +63,12 @@ func (i *initialisation) initialised(t *transaction, fresh protocol.ProducerID, 
 	}
 	n.state, n.timeoutMs, n.startMs, n.partitions, n.updatedMs = kmsg.TransactionStateEmpty, i.timeoutMs, protocol.NoTimestamp, nil, now.UnixMilli()
 	return &n, nil
+}
+
+// replaces reports whether a producer that starts must give up a retired id. One that recovers from an error
+// keeps it, because its repeated call could not be told from that of a fenced instance.
+func (i *initialisation) replaces(id protocol.ProducerID) bool {
+	return !i.again() && i.retired != nil && i.retired(id)
 }
 
 // owns tells whether the id is still of the producer that asks: also if its epochs had run out, and it has not heard of its new id.

@@ -33,7 +33,10 @@ func (c *Coordinator) initProducerID(req *kmsg.InitProducerIDRequest, done func(
 		answer(nil, kerr.InvalidTransactionTimeout)
 		return
 	}
-	i := initialisation{timeoutMs: req.TransactionTimeoutMillis, known: instance{protocol.ProducerID(req.ProducerID), protocol.ProducerEpoch(req.ProducerEpoch)}}
+	i := initialisation{
+		timeoutMs: req.TransactionTimeoutMillis, retired: c.Retired,
+		known: instance{protocol.ProducerID(req.ProducerID), protocol.ProducerEpoch(req.ProducerEpoch)},
+	}
 	c.decide(*req.TransactionalID, i.initialised, answer)
 }
 

@@ -28,6 +28,7 @@ func (n *Node) openTransactions(router *txn.Router) {
 		Settings: txn.SettingsOf(n.configs.values()), Cluster: cluster, Settle: n.store.Settle,
 		Logger: n.Logger, Metrics: n.metrics.transactions,
 		MaxBytes: func() int64 { return configs.values().Int("ottla.transactional.ids.max.bytes") },
+		Retired:  func(id protocol.ProducerID) bool { return cluster.images.Image().ProducerIDRetired(id) },
 	})
 	coordinator.RegisterMemoryMetrics(n.metrics.registry)
 	*router = txn.Router{Broker: n.id, Local: coordinator, Remote: pool, Locator: cluster, Settings: n.configs.values}

@@ -105,7 +105,8 @@ func (p *plan) records(clusterID string, dir protocol.DirectoryID) iter.Seq[*rec
 			}
 		}
 		// These are last, because they replace the old cluster's values.
-		for _, r := range append(p.pushStopRecords(), p.image.RegistryLossRecord(int32(p.gaps))) {
+		last := slices.Concat(p.pushStopRecords(), p.unforwardRecords())
+		for _, r := range append(last, p.image.RegistryLossRecord(int32(p.gaps))) {
 			if !yield(r) {
 				return
 			}

@@ -108,7 +108,7 @@ func (p *plan) checkStore(ctx context.Context) error {
 
 // unseal adds the secret records. ACLs are not among them, so a cluster without them admits fewer users.
 func (p *plan) unseal(context.Context) (err error) {
-	const what = "SCRAM credentials, access keys, delegation tokens and password configs"
+	const what = "SCRAM credentials, access keys, delegation tokens, mirror logins and password configs"
 	switch m := p.metadata; {
 	case m.Secrets == 0:
 	case !m.Sealed():
@@ -334,6 +334,7 @@ func (p *plan) summarize() {
 	}
 	p.warnOfLostState()
 	p.warnOfStoppedPush()
+	p.warnOfMirrors()
 	if p.gaps > 1 {
 		p.warn("an earlier restore or recovery has claimed the store, but has not written to it. Do not start its " +
 			"data directory after this restore: it can no longer use the store")

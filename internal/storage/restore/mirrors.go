@@ -1,0 +1,36 @@
+package restore
+
+import (
+	"slices"
+
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/internal/mirror/state"
+)
+
+// unforwardRecords sets mirrors back to mirroring, because a rehearsal must not write to a source that is in
+// production. A forced promotion cannot go back, and forwards nothing.
+func (p *plan) unforwardRecords() (rs []*record.Record) {
+	for _, m := range p.image.Mirrors() {
+		if back := *m; m.Phase == state.Forwarding {
+			back.Phase = state.Mirroring
+			rs = append(rs, image.MirrorRecords(&back, m.Source.Properties)...)
+		}
+		for _, t := range p.image.MirrorTopics(m.Name) {
+			if back := *t; t.Phase == state.Forwarding || t.Phase == state.Promoting && !t.Forced {
+				back.Phase, back.Previous, back.SinceMs = state.Mirroring, "", p.now.UnixMilli()
+				rs = append(rs, image.MirrorTopicRecords(&back)...)
+			}
+		}
+	}
+	return rs
+}
+
+func (p *plan) warnOfMirrors() {
+	for _, m := range p.image.Mirrors() {
+		if slices.ContainsFunc(p.image.MirrorTopics(m.Name), (*state.Topic).Mirrored) {
+			p.warn("mirror %s goes on copying from %v at each partition's restored end, and does not forward. To copy "+
+				"a topic that was not tiered from its start, delete it in the new cluster", m.Name, m.Source)
+		}
+	}
+}
