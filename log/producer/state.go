@@ -191,6 +191,7 @@ func (s *State) remember(id protocol.ProducerID) *producer {
 			s.producers = make(map[protocol.ProducerID]*producer)
 		}
 		s.evictProducers()
+		delete(s.postponed, id) // the batch may have come from a leader or a mirror's source
 		p = &producer{txnFirst: protocol.NoOffset, lastMarker: protocol.NoOffset, coordinatorEpoch: -1, epoch: protocol.NoProducerEpoch}
 		s.producers[id] = p
 	}

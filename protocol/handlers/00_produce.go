@@ -25,6 +25,9 @@ package handlers
 // A topic may check its records against the schema registry (produce_checks.go): INVALID_RECORD with the refused
 // records, or NOT_ENOUGH_REPLICAS if the registry does not answer about a new schema id.
 //
+// A mirrored topic refuses a batch with POLICY_VIOLATION, forwards it to the source, or holds it and the connection's
+// next requests during a promotion (produce_mirrored.go).
+//
 // A client beyond its quota (producer_byte_rate) is told how long to wait, and its connection is not read until then. What it has sent is appended.
 //
 // Differs from Apache Kafka: an error tells its words where Kafka mostly leaves the message null. A partition that is named twice gets both batches and two answers, where Kafka appends the
@@ -94,6 +97,7 @@ type produceWait struct {
 	base, logStart          protocol.Offset
 	logAppendTime           int64
 	leadershipLostMeanwhile bool
+	forwarded               *forwardedBatch // if a mirror has taken the batch instead
 }
 
 func (h *Handlers) produce(row *row, c *server.Call) {
@@ -123,6 +127,9 @@ func (h *Handlers) produce(row *row, c *server.Call) {
 	}
 	p.run(whole)
 	p.img, p.recordCheck = nil, nil // an idle slot keeps neither an old image nor schemas alive
+	if p.scanner.Acks == acksNone {
+		p.awaitUnacknowledged()
+	}
 	switch {
 	case p.scanner.Acks == acksNone && p.failed != nil:
 		c.Close(p.failed)
@@ -141,6 +148,7 @@ func (h *Handlers) produce(row *row, c *server.Call) {
 // end lets go of the frame and gives p back.
 func (p *produceCall) end() {
 	c := p.c
+	clear(p.waits)
 	if cap(p.waits) > keepPartitions {
 		p.waits, p.waiter = nil, purgatory.Waiter{}
 	}
@@ -251,6 +259,12 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, topic *image.Top
 			err = asked.err
 		}
 	}
+	if err == nil && topic.FromMirror {
+		var forwarded *forwardedBatch
+		if forwarded, err = p.offerToMirror(topic, index, records); forwarded != nil {
+			return p.awaitForwarded(w, b, protocol.TopicIDPartition{ID: topic.ID, Partition: index}, forwarded)
+		}
+	}
 	if err == nil {
 		now := part.Offsets()
 		since, p.info.LogStartOffset = now.Since, now.LogStart
@@ -328,12 +342,24 @@ func (p *produceCall) fail(r *wire.ProduceResult, topic *image.Topic, err error)
 
 // await registers one batch to wait for. since is that of the leadership before the append: had another one begun until the registration, the offset waited for might be another record's.
 func (p *produceCall) await(part Partition, since protocol.LeaderEpoch, w produceWait) {
-	if len(p.waits) == 0 {
-		p.h.Purgatory.Start(&p.waiter, p.c, p.c.Received.Add(time.Duration(max(p.scanner.TimeoutMs, 0))*time.Millisecond))
-	}
+	p.startWaiting()
 	p.waiter.Offset(part.Waiters(), p.info.NextOffset)
 	w.leadershipLostMeanwhile = part.Offsets().Since != since
 	p.waits = append(p.waits, w)
+}
+
+func (p *produceCall) startWaiting() {
+	if len(p.waits) == 0 {
+		p.h.Purgatory.Start(&p.waiter, p.c, p.c.Received.Add(p.timeout()))
+	}
+}
+
+// timeout is how long the answer may wait. Kafka ignores timeout_ms unless acks is -1, so others may leave it at 0.
+func (p *produceCall) timeout() time.Duration {
+	if p.scanner.Acks != acksAll && p.scanner.TimeoutMs <= 0 {
+		return defaultTimeout
+	}
+	return time.Duration(max(p.scanner.TimeoutMs, 0)) * time.Millisecond
 }
 
 // Finish corrects the answers of the batches that were not acknowledged, the last one first. The others stand as they were written.
@@ -345,6 +371,9 @@ func (p *produceCall) Finish(c *server.Call) {
 		wait := &p.waits[i]
 		var err error
 		switch outcome := p.waiter.Outcome(i); {
+		case wait.forwarded != nil:
+			p.answerForwarded(w, wait, outcome)
+			continue
 		case outcome == purgatory.Failed || wait.leadershipLostMeanwhile:
 			err = kerr.NotLeaderForPartition
 		case outcome != purgatory.Reached:

@@ -8,9 +8,11 @@ package handlers
 //
 // ClusterAction on the cluster is needed, which nodes of the cluster have, or Alter. The answer comes when every marker is committed, or has failed.
 // UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, INVALID_PRODUCER_EPOCH, TRANSACTION_COORDINATOR_FENCED, REQUEST_TIMED_OUT after 10 s; CLUSTER_AUTHORIZATION_FAILED for all.
+// A mirrored partition takes no marker: a coordinator is told that all is well, an administrator POLICY_VIOLATION.
 // Differs from Apache Kafka: nothing known.
 
 import (
+	"errors"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,7 +29,7 @@ func writeTxnMarkers(r *request, req *kmsg.WriteTxnMarkersRequest) kmsg.Response
 		return markersFailed(req, r.code(kerr.ClusterAuthorizationFailed))
 	}
 	return await(r, defaultTimeout, func(done func(*kmsg.WriteTxnMarkersResponse, error)) {
-		r.WriteMarkers(req, func(resp *kmsg.WriteTxnMarkersResponse) { done(resp, nil) })
+		r.writeMarkers(req, r.isNode(), func(resp *kmsg.WriteTxnMarkersResponse) { done(resp, nil) })
 	}, func(resp *kmsg.WriteTxnMarkersResponse, err error) kmsg.Response {
 		if err != nil { // it answers long before
 			return markersFailed(req, r.code(kerr.RequestTimedOut))
@@ -48,8 +50,12 @@ const markersTimeout = 10 * time.Second
 // WriteMarkers has the partitions that this broker leads told how transactions have ended, for whoever may ask that. done is called once, from any goroutine and possibly before WriteMarkers returns, when all of
 // them have been, or could not be.
 func (h *Handlers) WriteMarkers(req *kmsg.WriteTxnMarkersRequest, done func(*kmsg.WriteTxnMarkersResponse)) {
+	h.writeMarkers(req, true, done)
+}
+
+func (h *Handlers) writeMarkers(req *kmsg.WriteTxnMarkersRequest, coordinator bool, done func(*kmsg.WriteTxnMarkersResponse)) {
 	resp := markersResponse(req)
-	w := &markerWait{done: func() { done(resp) }}
+	w := &markerWait{coordinator: coordinator, done: func() { done(resp) }}
 	h.Purgatory.Start(&w.waiter, w, time.Now().Add(markersTimeout))
 	img := h.Controller.Image()
 	for i, m := range req.Markers {
@@ -78,6 +84,9 @@ func (h *Handlers) writeMarker(w *markerWait, topic *image.Topic, out *kmsg.Writ
 		if err = p.EndTransaction(end, &info); err == nil {
 			w.await(p, since, info.NextOffset, out)
 			return
+		}
+		if w.coordinator && errors.Is(err, kerr.PolicyViolation) {
+			return // the partition is mirrored, so it has refused the transaction's records too
 		}
 	}
 	out.ErrorCode = protocol.ErrorCode(err)
@@ -128,6 +137,8 @@ type markerWait struct {
 	waiter purgatory.Waiter
 	awaits []markerAwait // in the order of the waiter's conditions
 	done   func()
+
+	coordinator bool // the markers come from a coordinator of this cluster, not from an administrator
 }
 
 type markerAwait struct {

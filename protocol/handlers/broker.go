@@ -8,6 +8,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/mirror/produce"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/producer"
@@ -184,6 +185,8 @@ type Options struct {
 	Storage Storage
 	// Mirrors answers the tools about mirrors; nil: their tags are ignored.
 	Mirrors Mirrors
+	// ProduceMirrored takes a batch for a mirrored topic, or says why not; nil: the log refuses the batch.
+	ProduceMirrored func(produce.Request) error
 	// Registry is the schema registry; nil: protocol.RegistryTag is ignored.
 	Registry Registry
 	// OutOfContact returns how long the node has been without a leader of the metadata quorum, or 0.

@@ -72,7 +72,7 @@ func (p *produceCall) enlistment() (e Enlistment, whole error) {
 			if err != nil || p.unverified && !e.Add {
 				continue
 			}
-			guard, err := p.begin(topic, index, h)
+			guard, err := p.begin(topic, index, records, h)
 			if err != nil || guard != 0 {
 				p.enlisted = append(p.enlisted, enlisted{at, guard, err})
 			}
@@ -85,8 +85,11 @@ func (p *produceCall) enlistment() (e Enlistment, whole error) {
 }
 
 // begin begins the check of a batch; see Partition.Enlisted.
-func (p *produceCall) begin(topic *image.Topic, index int32, h *batch.Header) (log.Guard, error) {
+func (p *produceCall) begin(topic *image.Topic, index int32, records []byte, h *batch.Header) (log.Guard, error) {
 	part, err := p.h.leader(topic, true, index)
+	if err == nil && topic.FromMirror { // a mirror refuses or holds a transactional batch, and never takes it
+		_, err = p.offerToMirror(topic, index, records)
+	}
 	if err != nil {
 		return 0, err
 	}

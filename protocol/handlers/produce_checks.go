@@ -19,19 +19,23 @@ func (p *produceCall) checksRecords(topic string) bool {
 	return p.h.NewRecordCheck != nil && config.ChecksSchemas(p.img.Config(config.Topic, topic))
 }
 
-func (p *produceCall) appendChecked(topic string, part Partition, records []byte, o log.AppendOptions) error {
+func (p *produceCall) checker() RecordCheck {
 	if p.recordCheck == nil {
 		p.recordCheck = p.h.NewRecordCheck()
 	}
-	return p.recordCheck.Append(topic, p.img.Config(config.Topic, topic), func(c batch.Checker) error {
+	return p.recordCheck
+}
+
+func (p *produceCall) appendChecked(topic string, part Partition, records []byte, o log.AppendOptions) error {
+	return p.checker().Append(topic, p.img.Config(config.Topic, topic), func(c batch.Checker) error {
 		checked := o
 		checked.Checker = c
 		return part.Append(records, p.scanner.Acks, checked, &p.info)
-	}, p.awaitRegistry)
+	}, p.holdConnection)
 }
 
-// awaitRegistry holds up the connection, whose later batches must not overtake this one.
-func (p *produceCall) awaitRegistry(done <-chan struct{}) error {
+// holdConnection holds up the connection, whose later batches must not overtake this one.
+func (p *produceCall) holdConnection(done <-chan struct{}) error {
 	if p.scanner.Acks == acksNone {
 		<-done // Await gives up when the client hangs up, as this one may once it has sent its records
 		return nil
