@@ -115,6 +115,8 @@ func (f *Forwarder) awaitNextPhase(ctx context.Context, t *state.Topic) bool {
 		}
 		select {
 		case <-changed:
+		case <-f.ctx.Done():
+			return false
 		case <-ctx.Done():
 			return false
 		}
