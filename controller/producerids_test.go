@@ -8,7 +8,11 @@ import (
 	"testing/synctest"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/decide"
+	"ottla/controller/record"
+	"ottla/internal/mirror/state"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )
@@ -73,5 +77,26 @@ func TestProducerIDsOfAStranger(t *testing.T) {
 			t.Errorf("%v", got)
 		}
 		n.stop(t)
+	})
+}
+
+func TestAMirrorRetiresTheBlocksAtHand(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := start(t, vfs.NewMem(), Options{Features: map[string]int16{record.Feature: record.LevelOfMirrors}})
+		defer n.stop(t)
+		n.register(t)
+		ids, got := NewProducerIDs(n.Controller, 1), make(chan protocol.ProducerID, 1)
+		next := func() protocol.ProducerID {
+			ids.Next(func(id protocol.ProducerID, _ error) { got <- id })
+			return <-got
+		}
+		for range 950 { // so that it has a second block
+			next()
+		}
+		create := state.Change{Mirror: "old", Create: &state.Mirror{Source: state.Source{Brokers: []string{"a:1"}}}}
+		ask[*kmsg.EnvelopeResponse](t, n, decide.MirrorRequest(create))
+		if id := next(); id < 1<<48 {
+			t.Errorf("the next id is %d", id)
+		}
 	})
 }

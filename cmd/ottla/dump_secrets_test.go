@@ -20,6 +20,7 @@ func TestDumpHidesTheSecretsInOttlasMetadata(t *testing.T) {
 			Salt: []byte("secret-salt"), StoredKey: []byte("secret-stored"), ServerKey: []byte("secret-server"),
 		}),
 		record.Of(&record.AccessKey{Id: "key", User: "alice", Secret: "secret-key"}),
+		record.Of(&record.MirrorProperty{Mirror: "old", Name: "sasl.password", Value: new("secret-login")}),
 		record.Of(&record.Config{ResourceType: 4, ResourceName: "1", Name: "ssl.key.password", Value: new("secret-word")}),
 		record.Of(&record.Config{ResourceType: 4, Name: "log.retention.ms", Value: new("123456")}),
 	})

@@ -26,7 +26,10 @@ func TestLevelIsThatOfTheNewestPart(t *testing.T) {
 			"access_control_entry", "scram_credential", "scram_credential_removal", "delegation_token",
 			"delegation_token_removal", "config", "config",
 		},
-		7: {"access_key", "access_key_removal"},
+		7: {
+			"access_key", "access_key_removal", "mirror", "mirror_property", "mirror_removal", "mirror_topic",
+			"mirror_partition", "mirror_end", "topic", "access_control_entry",
+		},
 	}
 	if !maps.EqualFunc(later, want, slices.Equal) {
 		t.Errorf("later levels: %v", later)

@@ -87,6 +87,20 @@ func every() []*Record {
 		Of(&Config{ResourceType: 16, ResourceName: "all", Name: "interval.ms"}),
 		Of(&AccessKey{Id: "key", User: "alice", Secret: "secret", CreatedMs: 1000}),
 		Of(&AccessKeyRemoval{Id: "key"}),
+		Of(&Mirror{
+			Name: "old", Id: bytesOf(1, 16), Brokers: "a:1,b:1", SourceClusterId: "there", Topics: "t.*", ExcludeTopics: "tx",
+			Groups: "g", SkipAcls: true, BytesPerSecond: 1000, Phase: 2, CreatedMs: 2000,
+		}),
+		Of(&MirrorProperty{Mirror: "old", Name: "sasl.password", Value: of("secret")}),
+		Of(&MirrorRemoval{Name: "old"}),
+		Of(&MirrorTopic{
+			Mirror: "old", Name: "t", TopicId: bytesOf(2, 16), SourceId: bytesOf(3, 16),
+			Phase: 3, Version: 7, SinceMs: 3000, Previous: 1, Forced: true,
+		}),
+		Of(&MirrorPartition{TopicId: bytesOf(2, 16), Partition: 1, StopReason: "truncated", CompactedBelow: 40}),
+		Of(&MirrorEnd{TopicId: bytesOf(2, 16), Offset: 50, LeaderEpoch: 2, SourceEnd: 60, ContactMs: 4000, Aborted: 1}),
+		Of(&Topic{Name: "t", Id: bytesOf(2, 16), FromMirror: true}),
+		Of(&AccessControlEntry{ResourceType: 2, PatternType: 3, Operation: 3, Permission: 3, Mirror: "old"}),
 	}
 }
 

@@ -95,3 +95,25 @@ func TestAListTellsWhatItCovers(t *testing.T) {
 		})
 	}
 }
+
+func TestAStartingProducerGivesUpARetiredID(t *testing.T) {
+	b, old := begun(t)
+	start := func(known instance) (got instance, failed error) {
+		i := initialisation{timeoutMs: 1000, known: known}
+		i.retired = func(id protocol.ProducerID) bool { return id == old.producer }
+		b.c.decide("a", i.initialised, func(t *transaction, err error) {
+			if failed = err; err == nil {
+				got = instance{t.producer, t.epoch}
+			}
+		})
+		return got, failed
+	}
+	for epoch := range protocol.ProducerEpoch(2) {
+		if got, err := start(instance{producer: protocol.NoProducerID}); got != (instance{old.producer + 1, epoch}) {
+			t.Errorf("start %d after %v: %v, %v", epoch, old, got, err)
+		}
+		if _, err := start(old); err != kerr.ProducerFenced {
+			t.Errorf("the old instance gets %v", err)
+		}
+	}
+}
