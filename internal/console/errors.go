@@ -65,7 +65,8 @@ func describeError(err error) *problem {
 	case denied(err):
 		return &problem{http.StatusForbidden, "Permission denied", text,
 			"The broker's audit log has the denied request."}
-	case code == kerr.UnknownTopicOrPartition, code == kerr.GroupIDNotFound, code == kerr.TransactionalIDNotFound:
+	case code == kerr.UnknownTopicOrPartition, code == kerr.GroupIDNotFound, code == kerr.TransactionalIDNotFound,
+		code == kerr.ResourceNotFound:
 		return &problem{http.StatusNotFound, "Not found", text, "It may have been deleted."}
 	case errors.Is(err, context.DeadlineExceeded):
 		return &problem{http.StatusGatewayTimeout, "The cluster did not answer in time", text,

@@ -57,10 +57,11 @@ func showTopic(r *request) error {
 	r.readDetails(t)
 	rows, pages := paginate(r, sorted(r, slices.Clone(t.Partitions), partitionColumns()))
 	return r.render(topicPage(t, "topic", topicPath, struct {
-		Topic *topicLayout
-		Rows  []*partitionLayout
-		Pager pager
-	}{t, rows, pages}))
+		Topic      *topicLayout
+		Rows       []*partitionLayout
+		Pager      pager
+		MirrorNote []string
+	}{t, rows, pages, r.mirrorNote(t.Name)}))
 }
 
 func showNewTopic(r *request) error {
