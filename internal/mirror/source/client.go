@@ -11,8 +11,10 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -73,6 +75,9 @@ func load(properties map[string]string) (login.Settings, []kgo.Opt, error) {
 	if err := checkPortable(properties); err != nil {
 		return login.Settings{}, nil, err
 	}
+	if len(properties) == 1 && strings.HasPrefix(properties["security.protocol"], "SASL_") { // as after a restore
+		return login.Settings{}, nil, errors.New("the login is missing: give it with `ottla mirror alter --from-config`")
+	}
 	settings, err := login.FromProperties(properties)
 	if err != nil {
 		return login.Settings{}, nil, err
@@ -85,6 +90,7 @@ func load(properties map[string]string) (login.Settings, []kgo.Opt, error) {
 type dialError struct {
 	address    string
 	advertised bool // the source has named the address, and the operator has not
+	handshake  bool // TCP has worked, and TLS has not
 	cause      error
 }
 
@@ -93,12 +99,16 @@ func (e *dialError) Unwrap() error { return e.cause }
 
 func namingAddress(dial DialFunc, seeds []string) DialFunc {
 	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+		bounded, cancel := context.WithTimeout(ctx, dialTimeout)
 		defer cancel()
-		conn, err := dial(ctx, network, address)
-		if err != nil {
-			return nil, &dialError{address, !slices.Contains(seeds, address), err}
+		conn, err := dial(bounded, network, address)
+		if err == nil {
+			return conn, nil
 		}
-		return conn, nil
+		failed := &dialError{address, !slices.Contains(seeds, address), is[*login.HandshakeError](err), err}
+		if timedOut(err) && ctx.Err() == nil { // after a context's error, franz-go would try no other broker
+			failed.cause = &net.OpError{Op: "dial", Net: network, Err: os.ErrDeadlineExceeded}
+		}
+		return nil, failed
 	}
 }

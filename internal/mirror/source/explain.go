@@ -77,7 +77,7 @@ func describe(err error) string {
 }
 
 func (e *dialError) describe() string {
-	if is[*login.HandshakeError](e.cause) {
+	if e.handshake {
 		if certs.HungUp(e.cause) || timedOut(e.cause) {
 			return fmt.Sprintf("the source at %s does not answer the TLS handshake: if its listener does not use "+
 				"TLS, set security.protocol to PLAINTEXT or SASL_PLAINTEXT", e.address)

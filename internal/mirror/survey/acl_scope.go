@@ -1,0 +1,172 @@
+package survey
+
+// This file decides which of the source's ACLs are copied, and which of the copied ones are removed.
+
+import (
+	"maps"
+	"slices"
+
+	"ottla/internal/mirror/state"
+	"ottla/protocol"
+	"ottla/protocol/acl"
+)
+
+// aclScope relates ACLs to the mirror's topics.
+type aclScope struct {
+	*view
+	listed []acl.ACL
+
+	onSource, promoted names
+	pending            names // mirrored, or yet to be created
+	users, producers   grants
+	// usesPending has the principals with a grant on a topic of the mirror, and whether any of those is pending.
+	usesPending map[string]bool
+}
+
+func (v *view) scope(listed []acl.ACL) *aclScope {
+	s := &aclScope{view: v, listed: listed, users: grants{}, producers: grants{}, usesPending: map[string]bool{}}
+	s.onSource = slices.Sorted(maps.Keys(v.cluster.Topics))
+	for name, t := range v.own {
+		if t.Mirrored() {
+			s.pending = append(s.pending, name)
+		} else {
+			s.promoted = append(s.promoted, name)
+		}
+	}
+	for _, t := range v.topics {
+		if v.own[t.Name] == nil && v.obstacle(t) == nil {
+			s.pending = append(s.pending, t.Name)
+		}
+	}
+	slices.Sort(s.pending)
+	slices.Sort(s.promoted)
+	for _, a := range slices.AppendSeq(slices.Clip(listed), v.img.MirrorACLs(v.mirror.Name).All()) {
+		if a.Resource == protocol.ResourceTopic && a.Permission == acl.Allow && s.selectsTopics(a.Pattern) {
+			s.noteGrant(a)
+		}
+	}
+	return s
+}
+
+func (s *aclScope) noteGrant(a acl.ACL) {
+	s.users.add(a)
+	if covers(a, protocol.OpWrite) {
+		s.producers.add(a)
+	}
+	if pending := s.pending.match(a.Pattern); pending || s.promoted.match(a.Pattern) {
+		s.usesPending[a.Principal] = s.usesPending[a.Principal] || pending
+	}
+}
+
+// allTopics reports whether the mirror is of the whole cluster.
+func (v *view) allTopics() bool {
+	return v.mirror.Settings.Topics == "" && v.mirror.Settings.ExcludeTopics == ""
+}
+
+func (s *aclScope) selectsTopics(p acl.Pattern) bool {
+	switch {
+	case isWildcard(p) || s.pending.match(p) || s.promoted.match(p):
+		return true
+	case p.Type == acl.Literal: // a topic of the same name here is not the source's to open
+		return s.selection.Topic(p.Name) && (s.img.Topic(p.Name) == nil || s.img.IsInternal(p.Name))
+	}
+	return s.allTopics() || !s.onSource.match(p) && s.selection.Topic(p.Name)
+}
+
+// selects reports whether an ACL concerns the selected topics and groups, or what their producers need.
+func (s *aclScope) selects(a acl.ACL) bool {
+	switch {
+	case a.Operation == protocol.OpClusterAction: // for the source's own brokers
+		return false
+	case a.Resource == protocol.ResourceTopic:
+		return s.selectsTopics(a.Pattern)
+	case a.Resource == protocol.ResourceGroup:
+		selected := isWildcard(a.Pattern) || s.selection.Group(a.Name) ||
+			a.Type == acl.Prefixed && s.selection.MayHaveGroupPrefix(a.Name)
+		return selected && (s.allTopics() || s.users.include(a.Principal))
+	case a.Resource == protocol.ResourceTransactionalID, a.Operation == protocol.OpIdempotentWrite:
+		return s.allTopics() || s.producers.include(a.Principal)
+	}
+	return s.allTopics()
+}
+
+// handedOver reports whether all topics that an ACL concerns are promoted. The operator may then clean up the
+// source, or lock clients out of it. An ACL on another resource concerns the topics of its principal.
+func (s *aclScope) handedOver(a acl.ACL) bool {
+	if a.Resource == protocol.ResourceTopic {
+		return s.promoted.match(a.Pattern) && !s.pending.match(a.Pattern)
+	}
+	if pending, hasTopics := s.usesPending[a.Principal]; hasTopics && a.Principal != acl.Everyone {
+		return !pending
+	}
+	return len(s.promoted) > 0 && len(s.pending) == 0
+}
+
+// chosen returns the ACLs that this cluster is to have. An allow never comes without the denies that limit it.
+func (s *aclScope) chosen() (chosen []acl.ACL) {
+	all, added := grants{}, grants{}
+	for _, a := range s.listed {
+		if a.Permission == acl.Allow && s.selects(a) && !s.handedOver(a) {
+			chosen = append(chosen, a)
+			all.add(a)
+			if !s.img.ACLs().Contains(a) {
+				added.add(a)
+			}
+		}
+	}
+	for _, a := range s.listed {
+		if a.Permission == acl.Deny && (!s.handedOver(a) && (s.selects(a) || all.limitedBy(a)) || added.limitedBy(a)) {
+			chosen = append(chosen, a)
+		}
+	}
+	return chosen
+}
+
+// revoked returns the copied ACLs that the source has removed.
+func (s *aclScope) revoked() []acl.ACL {
+	return slices.DeleteFunc(without(slices.Collect(s.img.MirrorACLs(s.mirror.Name).All()), s.listed), s.handedOver)
+}
+
+// missing returns those of the ACLs that this cluster lacks.
+func (v *view) missing(acls []acl.ACL) []acl.ACL {
+	return slices.DeleteFunc(slices.Clone(acls), v.img.ACLs().Contains)
+}
+
+// without removes the others from acls, in place.
+func without(acls, others []acl.ACL) []acl.ACL {
+	set := make(map[acl.ACL]bool, len(others))
+	for _, a := range others {
+		set[a] = true
+	}
+	return slices.DeleteFunc(acls, func(a acl.ACL) bool { return set[a] })
+}
+
+// aclsPerChange keeps a change of the longest ACLs at 2 MB.
+const aclsPerChange = 500
+
+// aclChanges splits a difference so that no step allows what neither the old nor the new ACLs allow.
+func aclChanges(add, remove []acl.ACL) (changes []state.ACLChange) {
+	count := 0
+	next := func() *state.ACLChange {
+		if count%aclsPerChange == 0 {
+			changes = append(changes, state.ACLChange{})
+		}
+		count++
+		return &changes[len(changes)-1]
+	}
+	for _, step := range []struct{ add, remove acl.Permission }{{acl.Deny, acl.Allow}, {acl.Allow, acl.Deny}} {
+		for _, a := range only(step.add, add) {
+			c := next()
+			c.Add = append(c.Add, a)
+		}
+		for _, a := range only(step.remove, remove) {
+			c := next()
+			c.Remove = append(c.Remove, a)
+		}
+	}
+	return changes
+}
+
+func only(p acl.Permission, acls []acl.ACL) []acl.ACL {
+	return slices.DeleteFunc(slices.Clone(acls), func(a acl.ACL) bool { return a.Permission != p })
+}

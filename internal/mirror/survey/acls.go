@@ -1,0 +1,117 @@
+package survey
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/mirror/source"
+	"ottla/protocol"
+	"ottla/protocol/acl"
+)
+
+var errACLsDenied = errors.New("cannot read the source's ACLs: give the mirror's user the permission Describe on " +
+	"the source cluster, or do without ACLs with --skip-acls")
+
+var errAuthorizersDiffer = errors.New("only some brokers of the source have an authorizer")
+
+// sourceACLs is a complete listing of the source's ACLs.
+type sourceACLs struct {
+	enforced bool // false: the source has no authorizer, and the listing says nothing
+	valid    []acl.ACL
+	invalid  int // such as those of a vendor's own resource types
+}
+
+func readACLs(ctx context.Context, from kmsg.Requestor) (sourceACLs, error) {
+	req := &kmsg.DescribeACLsRequest{
+		ResourceType: kmsg.ACLResourceTypeAny, ResourcePatternType: kmsg.ACLResourcePatternTypeAny,
+		Operation: kmsg.ACLOperationAny, PermissionType: kmsg.ACLPermissionTypeAny,
+	}
+	resp, err := req.RequestWith(ctx, from)
+	if err == nil {
+		err = kerr.ErrorForCode(resp.ErrorCode)
+	}
+	switch {
+	case errors.Is(err, kerr.SecurityDisabled):
+		return sourceACLs{}, nil
+	case errors.Is(err, kerr.ClusterAuthorizationFailed):
+		return sourceACLs{}, errACLsDenied
+	case err != nil:
+		return sourceACLs{}, fmt.Errorf("cannot read the source's ACLs (--skip-acls does without them): %w",
+			source.Explain(err))
+	}
+	all := sourceACLs{enforced: true}
+	for _, r := range resp.Resources {
+		for _, e := range r.ACLs {
+			a := acl.FromCreation(&kmsg.CreateACLsRequestCreation{
+				ResourceType: r.ResourceType, ResourceName: r.ResourceName, ResourcePatternType: r.ResourcePatternType,
+				Principal: e.Principal, Host: e.Host, Operation: e.Operation, PermissionType: e.PermissionType,
+			})
+			if a.Validate() == nil {
+				all.valid = append(all.valid, a)
+			} else {
+				all.invalid++
+			}
+		}
+	}
+	return all, nil
+}
+
+// aclWarnings says where access here differs from what the operator may expect.
+func (v *view) aclWarnings(listed sourceACLs, chosen []acl.ACL) (warnings findings) {
+	if len(chosen) > 0 && !enforcesACLs(v.here) {
+		warnings.addf("", "the source has ACLs, but this cluster enforces none, so every client can read the copied "+
+			"topics: set authorizer.class.name")
+	}
+	if listed.invalid > 0 {
+		warnings.addf("", "ACLs that Apache Kafka would not accept are not copied: the source has %d", listed.invalid)
+	}
+	if roles := principalsOf(chosen, func(a acl.ACL) bool { return !strings.HasPrefix(a.Principal, "User:") }); roles != nil {
+		warnings.addf("", "the ACLs of %s%s neither allow nor deny anything here, where every principal is a User",
+			roles[0], andMore(len(roles)))
+	}
+	return warnings
+}
+
+// reachWarnings says what new ACLs change outside the mirror's topics.
+func (v *view) reachWarnings(added []acl.ACL) (warnings findings) {
+	var others names
+	for t := range v.img.Topics() {
+		if v.own[t.Name] == nil && !v.img.IsInternal(t.Name) {
+			others = append(others, t.Name)
+		}
+	}
+	warned := map[acl.Pattern]bool{}
+	for _, a := range added {
+		if reached := others.matching(a.Pattern); a.Resource == protocol.ResourceTopic && len(reached) > 0 && !warned[a.Pattern] {
+			warned[a.Pattern] = true
+			warnings.addf(reached[0], "copied ACLs such as %q also apply to this cluster's own topic %s%s",
+				a, reached[0], andMore(len(reached)))
+		}
+	}
+	administers := func(a acl.ACL) bool { return a.Resource == protocol.ResourceCluster && covers(a, protocol.OpAlter) }
+	if admins := principalsOf(added, administers); admins != nil {
+		warnings.addf("", "copied ACLs decide whether %s%s may administer this cluster", admins[0], andMore(len(admins)))
+	}
+	return warnings
+}
+
+func covers(a acl.ACL, op protocol.Operation) bool {
+	return a.Operation == op || a.Operation == protocol.OpAll
+}
+
+// principalsOf returns the distinct principals of the ACLs that match, in order.
+func principalsOf(acls []acl.ACL, matches func(acl.ACL) bool) (principals []string) {
+	for _, a := range acls {
+		if matches(a) {
+			principals = append(principals, a.Principal)
+		}
+	}
+	slices.Sort(principals)
+	return slices.Compact(principals)
+}

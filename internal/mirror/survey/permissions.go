@@ -1,0 +1,63 @@
+package survey
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/mirror/api"
+	"ottla/internal/mirror/source"
+	"ottla/protocol"
+)
+
+func lacks(permission, topic string) error {
+	return fmt.Errorf("the mirror's user lacks the permission %s on the source's topic %s", permission, topic)
+}
+
+// CheckForward returns what keeps the mirror from writing to the source's topics. It writes nothing, so a source
+// that does not tell permissions, such as Kafka before 2.3, passes.
+func CheckForward(ctx context.Context, cl *kgo.Client, topics []string) []api.Finding {
+	var refused findings
+	cluster, err := source.Describe(ctx, cl, "", source.Query{Topics: topics, Permissions: true})
+	if err != nil {
+		refused.add("", err)
+		return refused
+	}
+	for _, name := range topics {
+		t := cluster.Topics[name]
+		refused.add(name, t.Err)
+		if t.Denies(protocol.OpWrite) {
+			refused.addf(name, "%v, which forwarding needs", lacks("Write", name))
+		}
+	}
+	return refused
+}
+
+// unreadable returns the topics on which the mirror's user lacks Read. Not every source tells permissions, so it
+// fetches from an offset that no log has. A broker checks the permission even if it is not the leader.
+func unreadable(ctx context.Context, from kmsg.Requestor, topics []*source.Topic) (map[string]bool, error) {
+	req, byID := kmsg.NewPtrFetchRequest(), map[protocol.TopicID]string{}
+	req.ReplicaID, req.SessionEpoch, req.MaxBytes = -1, -1, 1
+	first := kmsg.NewFetchRequestTopicPartition()
+	first.FetchOffset, first.PartitionMaxBytes = 1<<62, 1
+	for _, t := range topics {
+		byID[t.ID] = t.Name
+		req.Topics = append(req.Topics,
+			kmsg.FetchRequestTopic{Topic: t.Name, TopicID: t.ID, Partitions: []kmsg.FetchRequestTopicPartition{first}})
+	}
+	resp, err := req.RequestWith(ctx, from)
+	if err != nil {
+		return nil, fmt.Errorf("cannot fetch from the source: %w", source.Explain(err))
+	}
+	denied := map[string]bool{}
+	for _, t := range resp.Topics {
+		if t.Topic == "" {
+			t.Topic = byID[t.TopicID]
+		}
+		denied[t.Topic] = len(t.Partitions) > 0 && t.Partitions[0].ErrorCode == kerr.TopicAuthorizationFailed.Code
+	}
+	return denied, nil
+}

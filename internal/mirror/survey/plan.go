@@ -1,0 +1,283 @@
+package survey
+
+import (
+	"context"
+	"errors"
+	"regexp"
+	"slices"
+	"strings"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/internal/mirror/api"
+	"ottla/internal/mirror/source"
+	"ottla/internal/mirror/state"
+	"ottla/protocol"
+	"ottla/protocol/acl"
+	"ottla/protocol/config"
+)
+
+// planner collects a plan. No step ends it, so that the operator learns of every obstacle at once.
+type planner struct {
+	*view
+	client  *kgo.Client
+	brokers []*kgo.Broker // those of the source that answer
+
+	plan              api.Plan
+	refused, warnings findings
+}
+
+// Plan says what a mirror would copy, and everything that is in the way. It changes neither cluster. If img has
+// the mirror, the plan is for altering it to m.
+func Plan(
+	ctx context.Context, cl *kgo.Client, m *state.Mirror, img *image.Image, local Local,
+) (plan api.Plan, refused []api.Finding) {
+	p := &planner{client: cl, plan: api.Plan{Topics: []api.PlannedTopic{}}}
+	if err := p.connect(ctx, m, img, local); err != nil {
+		p.refused.add("", err)
+		return p.plan, p.refused
+	}
+	p.reachBrokers(ctx)
+	p.checkNames()
+	p.checkLimits()
+	if len(p.brokers) > 0 {
+		p.checkAbsentTopics(ctx)
+		p.checkTopics(ctx)
+		p.planAccess(ctx)
+		p.planGroups(ctx)
+		p.noteLeftOut(ctx)
+	}
+	if len(p.brokers) == len(p.cluster.Brokers) { // or it would wait for the others again
+		p.measure(ctx)
+		p.checkSpace(local.FreeBytes())
+	}
+	p.plan.Warnings = p.warnings
+	return p.plan, p.refused
+}
+
+func (p *planner) connect(ctx context.Context, m *state.Mirror, img *image.Image, local Local) error {
+	selection, err := m.Settings.Selection()
+	if err != nil {
+		return err
+	}
+	var clusterID string
+	if existing := img.Mirror(m.Name); existing != nil {
+		clusterID = existing.SourceClusterID
+	}
+	cluster, err := source.Describe(ctx, p.client, clusterID, source.Query{Permissions: true})
+	switch {
+	case err != nil:
+		return err
+	case cluster.ID == img.ClusterID():
+		return errors.New("the source is this cluster, or has the same cluster id: a cluster cannot mirror itself")
+	case len(cluster.Brokers) == 0:
+		return errors.New("the source lists no broker: it may be starting")
+	}
+	p.view = newView(m, selection, img, local, cluster)
+	p.plan.SourceClusterID, p.plan.SourceBrokers = cluster.ID, len(cluster.Brokers)
+	return nil
+}
+
+// concurrently calls f for all elements at once, and returns the results in their order.
+func concurrently[T, R any](elements []T, f func(T) R) []R {
+	results := make([]R, len(elements))
+	var running sync.WaitGroup
+	for i, element := range elements {
+		running.Go(func() { results[i] = f(element) })
+	}
+	running.Wait()
+	return results
+}
+
+func (p *planner) reachBrokers(ctx context.Context) {
+	ids := slices.Sorted(slices.Values(p.cluster.Brokers))
+	errs := concurrently(ids, func(id int32) error {
+		req := &kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}
+		resp, err := req.RequestWith(ctx, p.client.Broker(int(id)))
+		if err == nil && resp.ClusterID != nil && *resp.ClusterID != p.cluster.ID { // localhost:9092 is this broker
+			return errors.New("from here, the address in its advertised.listeners leads to another cluster")
+		}
+		return err
+	})
+	for i, err := range errs {
+		if err != nil {
+			p.refused.addf("", "broker %d of the source: %v", ids[i], source.Explain(err))
+		} else {
+			p.brokers = append(p.brokers, p.client.Broker(int(ids[i])))
+		}
+	}
+}
+
+func (p *planner) checkNames() {
+	for _, t := range p.topics {
+		p.refused.add(t.Name, p.obstacle(t))
+	}
+	const invisible = "the source hides the topics on which the mirror's user lacks the permission Describe"
+	switch {
+	case len(p.topics) > 0 || len(p.own) > 0:
+	case p.mirror.Settings.Topics != "":
+		p.refused.addf("", "no topic of the source matches --topics %.200q and is not excluded: the regular "+
+			"expression must match a whole name, and %s", p.mirror.Settings.Topics, invisible)
+	default:
+		p.warnings.addf("", "there is no topic to copy yet; %s", invisible)
+	}
+}
+
+func (p *planner) checkLimits() {
+	added := 0
+	for _, t := range p.topics {
+		added += p.newPartitions(t.Name)
+	}
+	if added == 0 {
+		return
+	}
+	if limit := p.here.Int("ottla.partitions.max"); int64(p.img.PartitionCount()+added) > limit {
+		p.refused.addf("", "this cluster has %d partitions and the mirror needs %d more, but ottla.partitions.max "+
+			"is %d: raise it, or select fewer topics", p.img.PartitionCount(), added, limit)
+	}
+	if factor, brokers := p.replicationFactor(), len(p.img.Brokers()); factor > brokers {
+		p.refused.addf("", "default.replication.factor is %d, but the number of brokers here is %d", factor, brokers)
+	}
+}
+
+// replicationFactor is what the controller chooses for a new topic.
+func (v *view) replicationFactor() int {
+	if v.here.IsSet("default.replication.factor") {
+		return int(v.here.Int("default.replication.factor"))
+	}
+	return min(3, len(v.img.Brokers()))
+}
+
+// checkAbsentTopics asks by name for the topics that the source should have listed. Only then does it say why not.
+func (p *planner) checkAbsentTopics(ctx context.Context) {
+	absent := p.unmatchedNames()
+	for name, t := range p.own {
+		if t.Mirrored() && p.cluster.Topics[name] == nil {
+			absent = append(absent, name)
+		}
+	}
+	slices.Sort(absent)
+	if absent = slices.Compact(absent); len(absent) == 0 {
+		return
+	}
+	cluster, err := source.Describe(ctx, p.client, p.cluster.ID, source.Query{Topics: absent})
+	if err != nil {
+		p.refused.add("", err)
+		return
+	}
+	for _, name := range absent {
+		if err := cluster.Topics[name].Err; errors.Is(err, kerr.TopicAuthorizationFailed) {
+			p.refused.add(name, err)
+		} else {
+			p.warnings.add(name, err)
+		}
+	}
+}
+
+// unmatchedNames returns the plain names of a pattern such as orders|payments that match no topic.
+func (v *view) unmatchedNames() (unmatched []string) {
+	for alternative := range strings.SplitSeq(v.mirror.Settings.Topics, "|") {
+		name := strings.ReplaceAll(alternative, `\.`, ".")
+		if protocol.ValidateTopicName(name) != nil || !v.selection.Topic(name) ||
+			v.cluster.Topics[name] != nil || v.own[name] != nil {
+			continue
+		}
+		re := regexp.MustCompile("^" + alternative + "$") // a dot may be meant as any character
+		if !slices.ContainsFunc(v.topics, func(t *source.Topic) bool { return re.MatchString(t.Name) }) {
+			unmatched = append(unmatched, name)
+		}
+	}
+	return unmatched
+}
+
+// checkTopics checks permissions and configs.
+func (p *planner) checkTopics(ctx context.Context) {
+	remarks := map[string][]string{}
+	for topics := range slices.Chunk(p.topics, topicsPerRequest) {
+		denied, fetchErr := unreadable(ctx, p.brokers[0], topics)
+		configs, configsErr := readConfigs(ctx, p.brokers[0], topics, p.here)
+		p.refused.add("", fetchErr)
+		p.refused.add("", configsErr)
+		if fetchErr != nil || configsErr != nil {
+			break
+		}
+		for _, t := range topics {
+			if denied[t.Name] || t.Denies(protocol.OpRead) {
+				p.refused.add(t.Name, lacks("Read", t.Name))
+			}
+			p.refused.add(t.Name, configs[t.Name].err)
+			remarks[t.Name] = append(configs[t.Name].remarks, p.checkUse(t)...)
+		}
+	}
+	p.warnings.addRemarks(remarks)
+}
+
+// checkUse compares what the mirror may do with a topic with what it does already.
+func (p *planner) checkUse(t *source.Topic) (remarks []string) {
+	switch own := p.own[t.Name]; {
+	case !t.Denies(protocol.OpWrite):
+	case own != nil && own.Phase == state.Forwarding:
+		p.refused.addf(t.Name, "%v, which is being forwarded", lacks("Write", t.Name))
+	default:
+		remarks = append(remarks, "the mirror's user lacks the permission Write on the source, which only "+
+			"`ottla mirror forward` needs")
+	}
+	if !p.selection.Topic(t.Name) {
+		remarks = append(remarks, "no longer selected, but still mirrored")
+	}
+	return remarks
+}
+
+// planAccess plans ACLs and users.
+func (p *planner) planAccess(ctx context.Context) {
+	listed, err := readACLs(ctx, p.brokers[0])
+	if errors.Is(err, errACLsDenied) {
+		p.warnings.addf("", "groups may be missing: without the permission Describe on the source cluster, the "+
+			"mirror's user sees only the groups on which it has Describe")
+	}
+	var chosen []acl.ACL
+	switch {
+	case p.mirror.Settings.SkipACLs || p.mirror.Phase == state.Promoted:
+	case err != nil:
+		p.refused.add("", err)
+	case !listed.enforced && enforcesACLs(p.here):
+		p.warnings.addf("", "this cluster enforces ACLs, but the source has no authorizer: create ACLs here for "+
+			"the clients that move")
+	default:
+		chosen = p.scope(listed.valid).chosen()
+		added := p.missing(chosen)
+		p.warnings = slices.Concat(p.warnings, p.aclWarnings(listed, chosen), p.reachWarnings(added))
+		if have, limit := p.img.ACLs().Len(), p.here.Int(config.MaxACLs); len(added) > 0 && int64(have+len(added)) > limit {
+			p.refused.addf("", "this cluster has %d ACLs and the mirror needs %d more, but %s is %d: raise it, or "+
+				"use --skip-acls", have, len(added), config.MaxACLs, limit)
+		}
+	}
+	p.plan.ACLs = len(chosen)
+	p.plan.UsersToCreate = p.usersToCreate(readSCRAMUsers(ctx, p.brokers[0]), chosen)
+}
+
+// noteLeftOut warns of what the source has and no mirror copies. A source that does not tell causes no warning.
+func (p *planner) noteLeftOut(ctx context.Context) {
+	quotas, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, p.brokers[0])
+	if err == nil && len(quotas.Entries) > 0 {
+		p.warnings.addf("", "client quotas are not copied: the source has %d", len(quotas.Entries))
+	}
+	if p.cluster.Topics[protocol.RegistryTopic] != nil {
+		p.warnings.addf("", "the source's schema registry is not copied: use `ottla schema import`")
+	}
+	if isOttla(ctx, p.brokers[0]) {
+		p.warnings.addf("", "the source is an ottla: any access keys that it has are not copied")
+	}
+}
+
+func isOttla(ctx context.Context, from kmsg.Requestor) bool {
+	req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "ottla-mirror", ClientSoftwareVersion: "1"}
+	resp, err := req.RequestWith(ctx, from)
+	return err == nil && slices.ContainsFunc(resp.SupportedFeatures,
+		func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.Name == record.Feature })
+}
