@@ -1,0 +1,239 @@
+package copier
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+// gapPatience is how long the source must send nothing below its high watermark before that may be a gap.
+const gapPatience = 5 * time.Second
+
+var (
+	errShort    = errors.New("the source's log ends before the copy does")
+	errLowMark  = errors.New("the source's high watermark is below the end of the copy")
+	errWithheld = errors.New("the source sends no records although it has more")
+)
+
+// stage says what a partition's next fetch is for.
+type stage int8
+
+const (
+	unrouted   stage = iota // none: it needs fresh metadata
+	comparing               // the last batch of the copy
+	probingEnd              // whether the source's log reaches the copy's end, as its high watermark does not
+	resuming                // the source's offsets, and its verdict on the last epoch
+	copying                 // records
+	probingGap              // whether the source has no batch at its last offset either
+	peeking                 // only in a query: the source's end, for a partition that waits
+)
+
+// cursor is a partition's position in the source. It decides what to fetch and what a reply means.
+type cursor struct {
+	stage stage
+	route route
+
+	end   protocol.Offset      // of the log here
+	from  protocol.Offset      // end, or the source's log start if that is higher
+	last  batch.Header         // while comparing: the batch before end; Count is 0 if there is none
+	epoch protocol.LeaderEpoch // the source's epoch of that batch, or -1
+
+	sourceStart, sourceEnd protocol.Offset // -1 until the first contact
+	compacted              bool            // by the topic's cleanup.policy
+	epochsUnknown          bool            // the source's leader cannot look up epoch
+
+	gone, short, withheld suspicion
+}
+
+func newCursor(end protocol.Offset) cursor {
+	return cursor{end: end, from: end, epoch: -1, route: route{epoch: -1}, sourceStart: -1, sourceEnd: -1}
+}
+
+// query is what a fetch asks about one partition.
+type query struct {
+	stage     stage
+	route     route
+	offset    protocol.Offset
+	lastEpoch protocol.LeaderEpoch
+}
+
+// reply answers a query. With OFFSET_OUT_OF_RANGE it has start, as read after the fetch.
+type reply struct {
+	err                 error
+	start, stable, high protocol.Offset
+	data                []byte
+	diverged            bool // lastEpoch ends before the offset
+	crowded             bool // other partitions or a quota may have left no space for data
+}
+
+// step is what to do to the log, in the order of the fields. Offsets that it has passed ask for nothing.
+type step struct {
+	padTo protocol.Offset // the source has deleted what lies below
+	run
+	skipTo   protocol.Offset
+	logStart protocol.Offset
+
+	contact bool // the source has answered with a log that continues this one
+	starved bool // it has a batch to send, and has not
+}
+
+func (c *cursor) query() query {
+	q := query{stage: c.stage, route: c.route, offset: c.from, lastEpoch: -1}
+	switch {
+	case c.stage == comparing:
+		q.offset = c.end - 1
+	case c.stage == probingGap:
+		q.offset = c.sourceEnd - 1
+	case c.stage != probingEnd && c.from == c.end && c.epoch <= c.route.epoch && !c.epochsUnknown:
+		q.lastEpoch = c.epoch
+	}
+	return q
+}
+
+// decide takes the reply to the current query. The caller carries out the step and calls moved, or else retries
+// later, unless the error is a stopError.
+func (c *cursor) decide(r reply, now time.Time) (step, error) {
+	switch {
+	case errors.Is(r.err, kerr.OffsetOutOfRange):
+		return step{}, c.outOfRange(r.start, now)
+	case r.err != nil:
+		c.stage = unrouted
+		return step{}, r.err
+	case r.diverged:
+		return step{}, c.diverged()
+	}
+	switch c.stage {
+	case comparing:
+		return c.compare(r, now)
+	case probingEnd:
+		c.stage = unrouted
+		return step{}, errLowMark
+	case probingGap:
+		c.stage, c.withheld = copying, suspicion{}
+		if len(r.data) > 0 || r.crowded || r.high != c.sourceEnd {
+			return step{}, errWithheld
+		}
+		return step{skipTo: r.high, contact: true}, nil
+	}
+	return c.copy(r, now)
+}
+
+func (c *cursor) diverged() error {
+	return stopf("The source has other records below offset %d than were copied: its log was truncated, or the "+
+		"topic was deleted and created again", c.end)
+}
+
+func (c *cursor) truncated() error {
+	return stopf("The source has lost records below offset %d that were copied: its log was truncated, or the "+
+		"topic was deleted and created again", c.end)
+}
+
+func (c *cursor) outOfRange(start protocol.Offset, now time.Time) error {
+	q := c.query()
+	switch {
+	case start > q.offset && (c.stage == comparing || c.stage == resuming):
+		c.from = start
+		return c.resumeUnproven()
+	case start > q.offset:
+		c.stage = unrouted
+		return nil
+	case q.lastEpoch >= 0:
+		c.stage, c.epochsUnknown = unrouted, true
+		return nil
+	}
+	c.stage = unrouted
+	if q.offset <= c.end && c.short.heldFor(patience, now) {
+		return c.truncated()
+	}
+	return errShort
+}
+
+// resumeUnproven goes on without a batch to compare, unless the same leader's log has been seen to be shorter.
+func (c *cursor) resumeUnproven() error {
+	if c.short.latest.After(c.short.first) {
+		return c.truncated()
+	}
+	c.stage, c.short, c.withheld = resuming, suspicion{}, suspicion{}
+	return nil
+}
+
+func (c *cursor) compare(r reply, now time.Time) (step, error) {
+	var theirs batch.Header
+	whole, err := parseWhole(dropBelow(r.data, c.end-1), &theirs)
+	switch {
+	case err != nil:
+		return step{}, c.unreadable(err)
+	case !whole && r.high < c.end:
+		c.stage = probingEnd
+		return step{}, nil
+	case !whole && r.crowded:
+		return step{starved: true}, nil
+	case !whole && !c.withheld.heldFor(gapPatience, now):
+		return step{}, errWithheld
+	case !whole || theirs.BaseOffset >= c.end:
+		return step{}, c.resumeUnproven()
+	case theirs.NextOffset() != c.end || c.last.Count > 0 && !sameOrigin(&c.last, &theirs):
+		return step{}, c.diverged()
+	case c.last.Count > 0 && c.last.CRC == theirs.CRC:
+		c.epoch, c.short = theirs.LeaderEpoch, suspicion{}
+	}
+	return step{}, c.resumeUnproven()
+}
+
+func (c *cursor) unreadable(err error) error {
+	switch {
+	case errors.Is(err, errOverlap):
+		return c.diverged()
+	case errors.Is(err, errOldFormat):
+		return stopf("The source has messages of format v0 or v1 at offset %d, which ottla cannot store. They must "+
+			"expire or be deleted at the source first", c.from)
+	}
+	return fmt.Errorf("the source has sent an invalid batch: %w", err)
+}
+
+func (c *cursor) copy(r reply, now time.Time) (step, error) {
+	batches, err := continuation(r.data, c.end)
+	if err != nil {
+		return step{}, c.unreadable(err)
+	}
+	s := step{run: batches, contact: true}
+	c.sourceStart, c.sourceEnd = max(r.start, 0), max(c.sourceEnd, r.high, s.next)
+	if c.stage == resuming {
+		c.stage, c.sourceEnd = copying, max(r.high, s.next)
+	}
+	switch {
+	case len(s.batches) > 0:
+		s.padTo = min(r.start, s.base) // the first batch may span the log start
+	case r.start >= r.high:
+		s.padTo = r.start
+	case c.from < r.high:
+		s.starved = true
+	}
+	s.logStart = min(r.start, max(s.next, s.padTo))
+	if !s.starved {
+		c.withheld = suspicion{}
+	} else if !r.crowded {
+		// A slow read of tiered storage looks like a gap, and to skip that would lose records.
+		if c.withheld.heldFor(gapPatience, now) && c.compacted {
+			c.stage = probingGap
+		}
+		return step{}, errWithheld
+	}
+	return s, nil
+}
+
+// moved notes where the log ends after a step, which may have been carried out in part.
+func (c *cursor) moved(s step, end protocol.Offset) {
+	if end == c.end {
+		return
+	}
+	c.end, c.from, c.epoch = end, max(c.from, end), -1
+	if len(s.batches) > 0 && end == s.next {
+		c.epoch = s.epoch
+	}
+}

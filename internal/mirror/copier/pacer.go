@@ -1,0 +1,60 @@
+package copier
+
+import (
+	"context"
+	"sync"
+	"time"
+)
+
+// pacer spaces the fetches of all bulk lanes.
+type pacer struct {
+	bytesPerSecond int64 // 0: no fixed limit
+
+	mu   sync.Mutex
+	paid time.Time // when the bytes so far are within the limit
+}
+
+// charge accounts for a fetch that began at began, and returns when its lane may fetch again. Lanes thereby
+// queue behind each other.
+func (p *pacer) charge(bytes int, began time.Time) time.Time {
+	if p.bytesPerSecond <= 0 {
+		return began
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.paid.Before(began) {
+		p.paid = began
+	}
+	p.paid = p.paid.Add(time.Duration(int64(bytes) * int64(time.Second) / p.bytesPerSecond))
+	return p.paid
+}
+
+// limit lowers the size of a fetch to what is allowed in a quarter of a second.
+func (p *pacer) limit(bytes int32) int32 {
+	if p.bytesPerSecond <= 0 {
+		return bytes
+	}
+	return int32(min(int64(bytes), p.bytesPerSecond/4+1))
+}
+
+// signal wakes one goroutine. It has a capacity of one.
+type signal chan struct{}
+
+func (s signal) raise() {
+	select {
+	case s <- struct{}{}:
+	default:
+	}
+}
+
+// sleep waits for d, or until woken, which may be nil, is raised.
+func sleep(ctx context.Context, d time.Duration, woken signal) {
+	if d <= 0 {
+		return
+	}
+	select {
+	case <-ctx.Done():
+	case <-woken:
+	case <-time.After(d):
+	}
+}

@@ -1,0 +1,161 @@
+package copier
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"ottla/internal/mirror/api"
+	"ottla/log"
+	"ottla/protocol"
+)
+
+const (
+	// silence is the time without contact after which a partition no longer counts as level.
+	silence = 2 * time.Second
+	// grace is how long copying must fail before that is reported. Elections take less.
+	grace = 10 * time.Second
+)
+
+var (
+	errSilent      = errors.New("the source does not answer")
+	errUncommitted = errors.New("copying waits for the replicas here to commit what has been copied")
+)
+
+// health is what is wrong with a partition.
+type health struct {
+	failure        error // the latest, until copying succeeds
+	failingSince   time.Time
+	throttledUntil time.Time
+	stop           stopError // decided, and to be submitted
+	warning        notice    // lasts for the leadership
+
+	completeAt  time.Time // the copy has every tombstone from before; estimated in a new leadership
+	tombstoneMs int64     // delete.retention.ms
+
+	decided  protocol.Offset // the source has ended the transactions below, and all it had then is copied
+	unmarked suspicion       // one of them is open here
+}
+
+// Progress returns the state of a partition, without ForeignEnd, or false if it is not led and mirrored here.
+func (c *Copier) Progress(id protocol.TopicIDPartition) (api.Partition, bool) {
+	p := c.partition(id)
+	if p == nil {
+		return api.Partition{}, false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	open, err := p.log.OpenTransactions()
+	offsets, now, m := p.log.Offsets(), time.Now(), &p.meter
+	out := api.Partition{
+		Topic: p.name, Partition: id.Partition, LeaderEpoch: offsets.Epoch,
+		End: offsets.LogEnd, Committed: offsets.HighWatermark, OpenTransactions: int32(len(open)),
+		SourceStart: -1, SourceEnd: -1, LagMs: p.lagMs(offsets.HighWatermark, now),
+		BytesPerSecond:         m.bytes.perSecond(m.began, now),
+		RecordsPerSecond:       m.records.perSecond(m.began, now),
+		SourceRecordsPerSecond: m.sourceRecords.perSecond(m.began, now),
+		Warning:                p.warning(now).text,
+	}
+	if !m.contact.IsZero() {
+		out.ContactMs, out.SourceStart, out.SourceEnd = m.contact.UnixMilli(), p.cursor.sourceStart, p.cursor.sourceEnd
+	}
+	if err == nil {
+		err = p.problem(offsets, now)
+	}
+	if err != nil {
+		out.Error = err.Error()
+	}
+	return out, offsets.Epoch != protocol.NoLeaderEpoch
+}
+
+func (p *partition) lagMs(committed protocol.Offset, now time.Time) int64 {
+	at, known := p.meter.history.coveredAt(committed)
+	switch {
+	case !known:
+		return api.Unknown
+	case committed >= p.cursor.sourceEnd && p.cursor.stage == copying && now.Sub(at) < silence:
+		return 0
+	}
+	return max(now.Sub(at).Milliseconds(), 1)
+}
+
+// problem returns why copying fails, unless that may still be a passing matter.
+func (p *partition) problem(offsets log.Offsets, now time.Time) error {
+	h := &p.health
+	long := func(since time.Time) bool { return now.Sub(since) >= grace }
+	silent := long(p.meter.contact) && long(p.meter.began) && long(h.throttledUntil)
+	switch {
+	case p.ended():
+		return nil
+	case h.failure != nil && (silent || long(h.failingSince) || h.stop != "" || errors.Is(h.failure, errOtherCluster)):
+		return h.failure
+	case silent:
+		return errSilent
+	case offsets.HighWatermark < p.window.required && long(p.meter.bytes.at):
+		return errUncommitted
+	}
+	return nil
+}
+
+func (p *partition) warning(now time.Time) notice {
+	if p.health.warning.text == "" && now.Sub(p.health.throttledUntil) < grace {
+		return notice{"quota", "a quota of the source slows the copy down"}
+	}
+	return p.health.warning
+}
+
+// warnOfLoss warns if a step, on a log that ended at end, shows that the copy has missed something.
+func (p *partition) warnOfLoss(s step, end protocol.Offset, now time.Time) {
+	h := &p.health
+	switch {
+	case end == 0 && p.meter.level.IsZero(): // the copy begins wherever the source does
+		h.completeAt = now
+	case s.padTo > end:
+		h.warning = notice{"retention", fmt.Sprintf(
+			"the source deleted offsets %d to %d before they were copied", end, s.padTo-1)}
+	case end > 0 && (s.compacted || s.skipTo > end) && now.Sub(h.completeAt).Milliseconds() > h.tombstoneMs:
+		h.warning = notice{"compaction", "the copy was behind for longer than delete.retention.ms, so it may have " +
+			"missed tombstones and transaction markers; delete the topic here to copy it anew"}
+	}
+}
+
+// inspect does a partition's periodic work, and adds what should be logged to n.
+func (p *partition) inspect(n *notices, now time.Time) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	offsets := p.log.Offsets()
+	if p.fetchable() {
+		p.peekDue = now.Sub(p.meter.contact) >= silence
+		if err := p.checkMarkers(offsets, now); err != nil {
+			p.fail(err, now)
+		}
+	}
+	if err := p.problem(offsets, now); err != nil && p.health.stop == "" {
+		n.add(p.name, p.id.Partition, noticeOf(err))
+	}
+	if w := p.warning(now); w.text != "" {
+		n.add(p.name, p.id.Partition, w)
+	}
+}
+
+// checkMarkers stops a partition that has missed the end of a transaction. Its outcome cannot be learnt, and no
+// offset is free for a marker, so read_committed consumers would wait at it for ever.
+func (p *partition) checkMarkers(offsets log.Offsets, now time.Time) error {
+	h := &p.health
+	if offsets.LastStable < min(offsets.HighWatermark, h.decided) {
+		open, err := p.log.OpenTransactions()
+		if err != nil {
+			return err
+		}
+		// The source's last stable offset is at least its log start, even inside an open transaction.
+		if len(open) > 0 && max(open[0].TxnFirst, p.cursor.sourceStart, p.logStart) < h.decided {
+			if !h.unmarked.heldFor(patience, now) {
+				return nil
+			}
+			return stopf("The source removed the marker of the transaction at offset %d before it was copied, so "+
+				"the transaction cannot end here", open[0].TxnFirst)
+		}
+	}
+	h.unmarked = suspicion{}
+	return nil
+}
