@@ -1,6 +1,8 @@
 package producer
 
 import (
+	"math"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log/batch"
@@ -16,7 +18,7 @@ type postponed struct {
 // Postpone notes that a batch which has passed Check is not appended now, but will come again. A producer that
 // is not remembered may begin anywhere, so its later batches would otherwise overtake this one.
 func (s *State) Postpone(h *batch.Header) {
-	if s.producers[h.ProducerID] != nil {
+	if s.producers[h.ProducerID] != nil || s.postponed[h.ProducerID].epoch > h.ProducerEpoch {
 		return
 	}
 	if s.postponed == nil || len(s.postponed) >= maxProducers {
@@ -29,7 +31,9 @@ func (s *State) Postpone(h *batch.Header) {
 func (s *State) Resume(h *batch.Header) { delete(s.postponed, h.ProducerID) }
 
 func (s *State) checkPostponed(h *batch.Header) error {
-	if first, ok := s.postponed[h.ProducerID]; ok && first.epoch == h.ProducerEpoch && first.sequence < h.BaseSequence {
+	first, ok := s.postponed[h.ProducerID]
+	ahead := (h.BaseSequence - first.sequence) & math.MaxInt32 // wraps
+	if ok && first.epoch == h.ProducerEpoch && 0 < ahead && ahead < math.MaxInt32/2 {
 		return protocol.Errorf(kerr.OutOfOrderSequenceNumber, "out of order sequence number for producer %d: %d "+
 			"(incoming seq. number), %d (expected)", h.ProducerID, h.BaseSequence, first.sequence)
 	}

@@ -1,6 +1,8 @@
 package handlers
 
 import (
+	"net"
+
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol/config"
@@ -36,9 +38,13 @@ func (p *produceCall) appendChecked(topic string, part Partition, records []byte
 
 // holdConnection holds up the connection, whose later batches must not overtake this one.
 func (p *produceCall) holdConnection(done <-chan struct{}) error {
-	if p.scanner.Acks == acksNone {
-		<-done // Await gives up when the client hangs up, as this one may once it has sent its records
-		return nil
+	if p.scanner.Acks != acksNone {
+		return p.c.Await(done)
 	}
-	return p.c.Await(done)
+	select { // Await gives up when the client hangs up, as this one may once it has sent its records
+	case <-done:
+		return nil
+	case <-p.c.Conn.Disconnected():
+		return net.ErrClosed
+	}
 }

@@ -76,7 +76,9 @@ func (p *produceCall) mirrorDeadline() time.Time {
 }
 
 // awaitForwarded writes a provisional answer, and registers the batch to wait for.
-func (p *produceCall) awaitForwarded(w wire.ProduceWriter, b []byte, id protocol.TopicIDPartition, f *forwardedBatch) []byte {
+func (p *produceCall) awaitForwarded(w wire.ProduceWriter, b []byte, id protocol.TopicIDPartition,
+	f *forwardedBatch,
+) []byte {
 	f.from = len(b)
 	b, _ = w.Partition(b, &wire.ProduceResult{Index: id.Partition})
 	f.to = len(b)
@@ -120,4 +122,4 @@ func (p *produceCall) answerForwarded(w wire.ProduceWriter, wait *produceWait, o
 	p.c.Reply.SetBuf(slices.Replace(p.c.Reply.Buf(), f.from, f.to, answer...))
 }
 
-var errSourceSilent = protocol.Errorf(kerr.RequestTimedOut, "The source of the topic's mirror has not answered in time.")
+var errSourceSilent = protocol.Errorf(kerr.RequestTimedOut, "The mirror's source has not answered in time.")

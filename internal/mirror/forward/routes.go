@@ -129,7 +129,8 @@ func (r *router) metadata(from kmsg.Requestor, topics []kmsg.MetadataRequestTopi
 	ctx, cancel := context.WithTimeout(r.ctx, metadataTimeout)
 	defer cancel()
 	resp, err := (&kmsg.MetadataRequest{Topics: topics}).RequestWith(ctx, from)
-	if want := r.link.Mirror.SourceClusterID; err == nil && want != "" && resp.ClusterID != nil && *resp.ClusterID != want {
+	want := r.link.Mirror.SourceClusterID
+	if err == nil && want != "" && resp.ClusterID != nil && *resp.ClusterID != want {
 		return nil, fmt.Errorf("cluster %s answers at the address of cluster %s", *resp.ClusterID, want)
 	}
 	return resp, err
