@@ -165,6 +165,8 @@ var Rules = []Rule{
 	{"internal/mirror/...", []string{"protocol", "protocol/...", "log", "log/...", "controller/image",
 		"controller/record", "internal/login", "internal/mirror/..."},
 		"a client of the source, which reaches replicas, groups and the controller through interfaces"},
+	{"internal/mirror", []string{"protocol", "controller/image", "replica", "internal/mirror/..."},
+		"puts a mirror's parts together, and hands them the partitions"},
 	{"internal/report", nil, "a format that nodes and tools share"},
 	{"internal/accesskey", []string{"protocol"}, "a wire format that nodes and tools share"},
 	{"internal/sqs/sigv4", []string{"internal/sqs/api"}, "pure: checks a request against a secret that it is given"},

@@ -15,6 +15,7 @@ import (
 	"ottla/group/share/delivery"
 	"ottla/group/txn"
 	"ottla/internal/limits"
+	"ottla/internal/mirror"
 	"ottla/internal/mirror/groups"
 	"ottla/internal/push"
 	"ottla/internal/retention"
@@ -65,6 +66,7 @@ type brokerRole struct {
 	pusher       *push.Pusher
 	trimmer      *retention.Trimmer
 	storage      *tieredStorage
+	mirrors      *mirror.Service
 	relays       relayTable
 }
 

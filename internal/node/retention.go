@@ -48,15 +48,7 @@ func (n *Node) openRetention() {
 // catchUpWithController has the active controller decide a request that changes nothing. The answer comes
 // once this node has the metadata on which it was decided.
 func catchUpWithController(ctx context.Context, metadata metadataSource) error {
-	decided := make(chan error, 1)
-	metadata.Submit(protocol.Itself, kmsg.NewPtrIncrementalAlterConfigsRequest(),
-		func(_ kmsg.Response, err error) { decided <- err })
-	select {
-	case err := <-decided:
-		return err
-	case <-ctx.Done():
-		return ctx.Err()
-	}
+	return awaitDecision(ctx, metadata, kmsg.NewPtrIncrementalAlterConfigsRequest())
 }
 
 // sharesWithRetention adds to the status of a share partition why its topic keeps records.

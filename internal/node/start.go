@@ -197,6 +197,7 @@ func (n *Node) openComponents(context.Context) error {
 		}
 		n.openSQS()
 		n.openPush()
+		n.openMirrors()
 	}
 	n.openRegistry()
 	n.metadata.Subscribe(n.configs.subscriber(n.store, n.server, n.listeners, n.Logger))
@@ -251,6 +252,7 @@ func (n *Node) openHandlers(context.Context) error {
 		o.Storage, o.Nodes.Catalog = n.storage.service, n.storage.catalog.coordinator
 		o.Registry, o.Nodes.Relays = n.registry.service, n.relays
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
+		o.Mirrors = n.mirrors
 		o.NewRecordCheck = n.openRecordChecks()
 	}
 	if n.has(protocol.RoleController) {

@@ -1,0 +1,200 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/controller/image"
+	"ottla/internal/mirror/api"
+	"ottla/internal/mirror/source"
+	"ottla/internal/mirror/state"
+	"ottla/internal/mirror/survey"
+	"ottla/protocol"
+)
+
+const (
+	// Each kind has its own limit, so that users who may only watch cannot keep a promotion from running.
+	maxQuestions, maxCommands = 32, 8
+
+	requestTimeout = time.Minute
+	quorumTimeout  = 10 * time.Second
+)
+
+// Ask answers a tool's request. It returns at once, and calls done once. A command runs to its end even if its
+// client leaves.
+func (s *Service) Ask(req api.Request, done func(api.Response, error)) {
+	slots := s.commands
+	if req.Op == api.Describe {
+		slots = s.questions
+	}
+	select {
+	case slots <- struct{}{}:
+	default:
+		done(api.Response{}, protocol.Errorf(kerr.ThrottlingQuotaExceeded,
+			"The broker is answering %d such requests about mirrors already. Try again.", cap(slots)))
+		return
+	}
+	if !s.spawn(func() {
+		ctx, cancel := context.WithTimeout(s.ctx, requestTimeout)
+		defer cancel()
+		answer, err := s.answer(ctx, req)
+		if s.ctx.Err() != nil { // the answer would blame the source or other brokers
+			answer, err = api.Response{}, errClosed
+		}
+		<-slots
+		done(answer, err)
+	}) {
+		<-slots
+		done(api.Response{}, errClosed)
+	}
+}
+
+func (s *Service) answer(ctx context.Context, req api.Request) (api.Response, error) {
+	if req.Op == api.Describe {
+		return s.describe(ctx, req)
+	}
+	if err := s.admitCommand(ctx); err != nil {
+		return api.Response{}, err
+	}
+	if req.Op == api.Create {
+		return s.create(ctx, req)
+	}
+	m, err := s.session(ctx, req.Mirror)
+	if err != nil {
+		return api.Response{}, err
+	}
+	switch req.Op {
+	case api.Alter:
+		return s.alter(ctx, *m.link.Mirror, req)
+	case api.Forward, api.Unforward, api.Promote:
+		return m.changePhase(ctx, req)
+	case api.Delete:
+		return api.Response{}, m.delete(ctx, req.DeleteTopics)
+	}
+	return api.Response{}, protocol.Errorf(kerr.InvalidRequest, "This broker does not know the operation %q.", req.Op)
+}
+
+// admitCommand also brings the metadata up to date, because the last command may have gone to another broker.
+func (s *Service) admitCommand(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, quorumTimeout)
+	defer cancel()
+	if err := s.o.Refresh(ctx); err != nil {
+		return protocol.Errorf(kerr.RequestTimedOut,
+			"This cluster's controller does not answer (%v). Nothing was changed; see `ottla cluster health`.", err)
+	}
+	return s.o.AdmitCommand(ctx)
+}
+
+func (s *Service) create(ctx context.Context, req api.Request) (api.Response, error) {
+	if req.Source == nil {
+		return api.Response{}, protocol.Errorf(kerr.InvalidRequest, "A mirror needs a source.")
+	}
+	if old := s.image().Mirror(req.Mirror); old != nil && old.ID != req.ID {
+		return refusal(fmt.Errorf("a mirror named %s exists; change it with `ottla mirror alter`", old.Name)), nil
+	}
+	m := &state.Mirror{
+		Name: req.Mirror, ID: cmp.Or(req.ID, protocol.NewID()), Source: *req.Source,
+		Settings: *cmp.Or(req.Settings, &state.Settings{}), Phase: state.Mirroring,
+	}
+	return s.store(ctx, m, state.Change{Create: m}, req.DryRun)
+}
+
+func (s *Service) alter(ctx context.Context, m state.Mirror, req api.Request) (api.Response, error) {
+	m.Source, m.Settings = *cmp.Or(req.Source, &m.Source), *cmp.Or(req.Settings, &m.Settings)
+	return s.store(ctx, &m, state.Change{Alter: &m}, req.DryRun)
+}
+
+// store checks m against its source, and then submits the change that holds it.
+func (s *Service) store(ctx context.Context, m *state.Mirror, change state.Change, dry bool) (api.Response, error) {
+	change.Mirror, change.ID = m.Name, m.ID
+	if err := change.Validate(); err != nil {
+		return api.Response{}, err
+	}
+	client, err := source.NewClient(m.Source, s.o.Dial)
+	if err != nil {
+		return refusal(err), nil
+	}
+	defer client.Close()
+	plan, refused := survey.Plan(ctx, client, m, s.image(), s.o.Local)
+	if len(refused) > 0 || dry {
+		return api.Response{Plan: &plan, Refused: refused}, nil
+	}
+	m.SourceClusterID = plan.SourceClusterID
+	if err := s.o.Submit(ctx, change); err != nil {
+		return api.Response{}, err
+	}
+	running, err := s.session(ctx, m.Name)
+	if err != nil {
+		return api.Response{}, err
+	}
+	plan.Warnings = append(plan.Warnings, running.callAll(ctx, call{SyncTopics: true}).Failures...)
+	running.spread(ctx)
+	return api.Response{Plan: &plan}, nil
+}
+
+// spread returns once the brokers that answer have the current metadata, so that a client can use at any of them
+// what a command has just done.
+func (m *session) spread(ctx context.Context) {
+	if err := m.service.o.Refresh(ctx); err != nil {
+		m.link.Logger.Warn("cannot catch up with the controller after a command", "error", err)
+	}
+	m.callAll(ctx, call{})
+}
+
+func (m *session) delete(ctx context.Context, topics bool) error {
+	m.syncGroupsBriefly(ctx)
+	err := m.Submit(ctx, state.Change{Delete: &state.Deletion{Topics: topics}})
+	if err == nil {
+		m.spread(ctx)
+	}
+	return err
+}
+
+// syncGroupsBriefly copies the groups' offsets a last time, for a command that must work without the source too.
+func (m *session) syncGroupsBriefly(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if failures := m.callAll(ctx, call{SyncGroups: true}).Failures; len(failures) > 0 {
+		m.link.Logger.Info("groups keep the offsets that were copied earlier", "reason", failures[0].Text)
+	}
+}
+
+func refusal(err error) api.Response {
+	return api.Response{Refused: []api.Finding{{Text: err.Error()}}}
+}
+
+// selectTopics returns the named topics of a mirror, or all. With an error it returns those that it has found.
+func selectTopics(img *image.Image, mirror string, names []string) (selected []*state.Topic, err error) {
+	all := img.MirrorTopics(mirror)
+	if len(names) == 0 {
+		return slices.Clone(all), nil
+	}
+	byName := func(t *state.Topic, name string) int { return cmp.Compare(t.Name, name) }
+	for _, name := range slices.Compact(slices.Sorted(slices.Values(names))) {
+		if i, found := slices.BinarySearchFunc(all, name, byName); found {
+			selected = append(selected, all[i])
+		} else if err == nil {
+			err = protocol.Errorf(kerr.ResourceNotFound, "Mirror %s has no topic %q.", mirror, name)
+		}
+	}
+	return selected, err
+}
+
+// mirrored returns the topics that are not promoted: those of the names, or all.
+func (m *session) mirrored(names []string) []*state.Topic {
+	topics, _ := selectTopics(m.Image(), m.link.Mirror.Name, names) // an unknown name is not mirrored
+	return slices.DeleteFunc(topics, func(t *state.Topic) bool { return !t.Mirrored() })
+}
+
+func namesOf(topics []*state.Topic) []string {
+	names := make([]string, len(topics))
+	for i, t := range topics {
+		names[i] = t.Name
+	}
+	return names
+}

@@ -1,0 +1,155 @@
+package mirror
+
+// This file has the commands that change the phase of topics.
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+
+	"ottla/internal/mirror/api"
+	"ottla/internal/mirror/promotion"
+	"ottla/internal/mirror/state"
+	"ottla/internal/mirror/survey"
+)
+
+// changePhase without names also sets the phase of the mirror, and so of the topics that the source gets later.
+func (m *session) changePhase(ctx context.Context, req api.Request) (api.Response, error) {
+	if _, err := selectTopics(m.Image(), req.Mirror, req.Topics); err != nil {
+		return api.Response{}, err
+	}
+	to, change := state.Promoted, m.promote
+	switch {
+	case req.Op == api.Forward:
+		to, change = state.Forwarding, m.forward
+	case req.Op == api.Unforward:
+		to, change = state.Mirroring, m.unforward
+	case req.Force:
+		change = m.promoteByForce
+	}
+	refused, err := change(ctx, req.Topics)
+	if err == nil && len(refused) == 0 && len(req.Topics) == 0 {
+		err = m.Submit(ctx, state.Change{Phase: to})
+	}
+	if err != nil || len(refused) > 0 {
+		return api.Response{Refused: distinct(refused)}, err
+	}
+	m.link.Logger.Info("mirror command succeeded", "command", req.String())
+	status, err := m.describe(ctx, api.Request{Topics: req.Topics}) // which every broker answers with the new state
+	return api.Response{Mirrors: []api.Mirror{status}}, err
+}
+
+func (m *session) forward(ctx context.Context, names []string) ([]api.Finding, error) {
+	topics, refused := m.switchable(names, state.Mirroring)
+	if len(refused) > 0 || len(topics) == 0 {
+		return refused, nil
+	}
+	// An acknowledgement waits for the copy, so producers would time out while that lags.
+	if _, obstacles := m.catchUp(ctx, topics); len(obstacles) > 0 {
+		return obstacles.Findings(), nil
+	}
+	if refused := survey.CheckForward(ctx, m.link.Client, namesOf(topics)); len(refused) > 0 {
+		return refused, nil
+	}
+	return nil, m.transition(ctx, topics, state.Transition{To: state.Forwarding})
+}
+
+func (m *session) unforward(ctx context.Context, names []string) ([]api.Finding, error) {
+	topics, refused := m.switchable(names, state.Forwarding)
+	if len(refused) > 0 {
+		return refused, nil
+	}
+	return nil, m.transition(ctx, topics, state.Transition{To: state.Mirroring})
+}
+
+// switchable returns the topics that are in a phase. It refuses those that are promoting, and promoted ones if
+// they are named.
+func (m *session) switchable(names []string, from state.Phase) (topics []*state.Topic, refused []api.Finding) {
+	selected, err := selectTopics(m.Image(), m.link.Mirror.Name, names)
+	if err != nil {
+		return nil, refusal(err).Refused
+	}
+	for _, t := range selected {
+		switch {
+		case t.Phase == from:
+			topics = append(topics, t)
+		case t.Phase == state.Promoting, t.Phase == state.Promoted && len(names) > 0:
+			refused = append(refused, api.Finding{Topic: t.Name, Text: fmt.Sprintf("Topic %s is %s.", t.Name, t.Phase)})
+		}
+	}
+	return topics, refused
+}
+
+// transition moves the topics, all or none, unless they have changed since they were read.
+func (m *session) transition(ctx context.Context, topics []*state.Topic, tr state.Transition) error {
+	if len(topics) == 0 {
+		return nil
+	}
+	var change state.Change
+	for _, t := range topics {
+		tr.Topic, tr.Version = t.ID, t.Version
+		change.Transitions = append(change.Transitions, tr)
+	}
+	return m.Submit(ctx, change)
+}
+
+func (m *session) promote(ctx context.Context, names []string) ([]api.Finding, error) {
+	// An earlier command may have been interrupted.
+	if refused, err := m.finishPromotions(ctx, m.mirrored(names)); err != nil || len(refused) > 0 {
+		return refused, err
+	}
+	if len(m.mirrored(names)) == 0 {
+		return nil, nil
+	}
+	topics, refused, err := m.preparePromotion(ctx, names)
+	if err != nil || len(refused) > 0 {
+		return refused, err
+	}
+	if refused, err = m.holdAndFinish(ctx, topics, false); err == nil && len(refused) == 0 {
+		m.syncGroupsBriefly(ctx)
+	}
+	return refused, err
+}
+
+func (m *session) promoteByForce(ctx context.Context, names []string) ([]api.Finding, error) {
+	topics := m.mirrored(names)
+	if refused := m.checkSize(topics); len(refused) > 0 || len(topics) == 0 {
+		return refused, nil
+	}
+	m.syncGroupsBriefly(ctx)
+	waiting, err := m.holdAndFinish(ctx, m.mirrored(namesOf(topics)), true)
+	if err == nil && len(waiting) > 0 { // no refusal, because it cannot be undone
+		err = fmt.Errorf("%s; the cluster finishes this promotion as soon as it can, see `ottla mirror status %s`",
+			waiting[0].Text, m.link.Mirror.Name)
+	}
+	return nil, err
+}
+
+func (m *session) holdAndFinish(ctx context.Context, topics []*state.Topic, force bool) ([]api.Finding, error) {
+	if len(topics) == 0 {
+		return nil, nil
+	}
+	if err := m.transition(ctx, topics, state.Transition{To: state.Promoting, Force: force}); err != nil {
+		return nil, err
+	}
+	names := namesOf(topics)
+	refused, err := m.finishPromotions(ctx, m.mirrored(names))
+	if left := m.mirrored(names); err == nil && len(refused) == 0 && len(left) > 0 {
+		err = fmt.Errorf("topic %s is %s again, because its promotion timed out", left[0].Name, left[0].Phase)
+	}
+	return refused, err
+}
+
+// finishPromotions finishes those of the topics that are promoting. Topics that began together end together.
+func (m *session) finishPromotions(ctx context.Context, topics []*state.Topic) ([]api.Finding, error) {
+	attempts := promotion.Attempts(topics)
+	refused, errs := make([][]api.Finding, len(attempts)), make([]error, len(attempts))
+	var running sync.WaitGroup
+	for i, together := range attempts {
+		running.Go(func() { refused[i], errs[i] = promotion.Finish(ctx, m, together) })
+	}
+	running.Wait()
+	return slices.Concat(refused...), cmp.Or(errs...)
+}

@@ -1,0 +1,143 @@
+// Package mirror copies topics, group offsets and ACLs from another Kafka-compatible cluster, at the same offsets.
+// A broker's Service runs a session for each mirror, and answers the tools. See DESIGN.md.
+package mirror
+
+import (
+	"context"
+	"log/slog"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/controller/image"
+	"ottla/internal/mirror/groups"
+	"ottla/internal/mirror/source"
+	"ottla/internal/mirror/state"
+	"ottla/internal/mirror/survey"
+	"ottla/protocol"
+	"ottla/replica"
+)
+
+// Options connect a Service with its broker. All are required.
+type Options struct {
+	Broker protocol.BrokerID
+	Logger *slog.Logger
+	Dial   source.DialFunc
+	Leader func(id protocol.TopicID, partition int32) (*replica.MirroredLeader, error)
+	Groups *groups.Coordinator
+	Local  survey.Local
+
+	// Submit returns once the controller has decided a change and Apply has been given the result.
+	Submit func(context.Context, state.Change) error
+	// Refresh returns once Apply has been given all that the controller had decided before the call.
+	Refresh func(context.Context) error
+	// AdmitCommand fails if clients may not write to this node, or the feature level allows no mirrors.
+	AdmitCommand func(context.Context) error
+	// Call runs Serve on another broker, once that has this broker's metadata.
+	Call func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error)
+}
+
+// Service runs the mirrors on one broker. Without mirrors it has no goroutine.
+type Service struct {
+	o    Options
+	view atomic.Pointer[view]
+
+	questions, commands chan struct{} // semaphores for the tools' requests
+
+	ctx     context.Context // ends with Close
+	cancel  context.CancelFunc
+	mu      sync.Mutex // orders spawn and Close
+	running sync.WaitGroup
+}
+
+// view is a metadata image with the sessions of its mirrors. It is immutable.
+type view struct {
+	img      *image.Image
+	sessions map[string]*session
+	replaced chan struct{}
+}
+
+var errClosed = protocol.Errorf(kerr.BrokerNotAvailable, "The broker is shutting down.")
+
+// New returns a Service. Close must follow.
+func New(o Options) *Service {
+	s := &Service{o: o, questions: make(chan struct{}, maxQuestions), commands: make(chan struct{}, maxCommands)}
+	s.ctx, s.cancel = context.WithCancel(context.Background())
+	s.view.Store(&view{img: image.Empty(), replaced: make(chan struct{})})
+	return s
+}
+
+// Apply follows the metadata. It must be called after the replicas have applied the image, and does not block.
+func (s *Service) Apply(img *image.Image, d *image.Delta) {
+	old := s.view.Load()
+	next := &view{img: img, sessions: old.sessions, replaced: make(chan struct{})}
+	if d.Mirrors {
+		next.sessions = map[string]*session{}
+		for _, m := range img.Mirrors() {
+			kept := old.sessions[m.Name]
+			if kept == nil || !sameLink(kept.link.Mirror, m) {
+				kept = s.newSession(m)
+			}
+			next.sessions[m.Name] = kept
+		}
+	}
+	for name, previous := range old.sessions {
+		if next.sessions[name] != previous {
+			previous.cancel()
+		}
+	}
+	s.view.Store(next)
+	close(old.replaced)
+	for name, m := range next.sessions {
+		if previous := old.sessions[name]; previous != m && !s.spawn(func() { m.run(previous) }) {
+			m.close()
+		}
+	}
+}
+
+func sameLink(a, b *state.Mirror) bool {
+	return a.ID == b.ID && a.Settings == b.Settings && slices.Equal(a.Source.Brokers, b.Source.Brokers) &&
+		maps.Equal(a.Source.Properties, b.Source.Properties)
+}
+
+func (s *Service) image() *image.Image { return s.view.Load().img }
+
+// session returns a mirror's session once it runs.
+func (s *Service) session(ctx context.Context, name string) (*session, error) {
+	m := s.view.Load().sessions[name]
+	if m == nil {
+		return nil, unknownMirror(name)
+	}
+	select {
+	case <-m.started:
+		return m, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func unknownMirror(name string) error {
+	return protocol.Errorf(kerr.ResourceNotFound, "There is no mirror named %q.", name)
+}
+
+// spawn runs f on a goroutine for which Close waits. It reports false after Close.
+func (s *Service) spawn(f func()) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ctx.Err() != nil {
+		return false
+	}
+	s.running.Go(f)
+	return true
+}
+
+// Close ends the sessions and the requests, and waits for them.
+func (s *Service) Close() {
+	s.mu.Lock()
+	s.cancel()
+	s.mu.Unlock()
+	s.running.Wait()
+}

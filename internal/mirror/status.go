@@ -1,0 +1,157 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"slices"
+	"sync"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/internal/mirror/api"
+	"ottla/internal/mirror/promotion"
+	"ottla/internal/mirror/state"
+	"ottla/protocol"
+)
+
+// freshWait is how long a fresh status waits for the records that the source has just reported.
+const freshWait = 2 * time.Second
+
+func (s *Service) describe(ctx context.Context, req api.Request) (api.Response, error) {
+	names := []string{req.Mirror}
+	if req.Mirror == "" {
+		names = nil
+		for _, m := range s.image().Mirrors() {
+			names = append(names, m.Name)
+		}
+	}
+	mirrors, errs := make([]api.Mirror, len(names)), make([]error, len(names))
+	var described sync.WaitGroup
+	for i, name := range names {
+		described.Go(func() {
+			m, err := s.session(ctx, name)
+			if err == nil {
+				mirrors[i], err = m.describe(ctx, req)
+			}
+			errs[i] = err
+		})
+	}
+	described.Wait()
+	return api.Response{Mirrors: mirrors}, cmp.Or(errs...)
+}
+
+func (m *session) describe(ctx context.Context, req api.Request) (api.Mirror, error) {
+	var f facts
+	if req.Fresh {
+		f.ends, f.Failures = m.refresh(ctx, req.Topics)
+	}
+	f.add(m.callAll(ctx, call{Progress: true, Topics: req.Topics, Report: true}))
+	f.img, f.listPartitions = m.Image(), req.Partitions
+	mirror := f.img.Mirror(m.link.Mirror.Name)
+	if mirror == nil {
+		return api.Mirror{}, unknownMirror(m.link.Mirror.Name)
+	}
+	topics, err := selectTopics(f.img, mirror.Name, req.Topics)
+	return f.describe(mirror, topics), err
+}
+
+// refresh copies what the source has now, as far as that takes only a moment. It returns the source's ends.
+func (m *session) refresh(ctx context.Context, names []string) (promotion.Ends, []api.Finding) {
+	var r reply
+	mirrored := m.mirrored(names)
+	ends, err := m.SourceEnds(ctx, mirrored)
+	if r.fail(err); err != nil && len(ends) == 0 {
+		return nil, r.Failures
+	}
+	r.add(m.callAll(ctx, call{SyncTopics: true}))
+	m.awaitCopied(ctx, mirrored, ends, freshWait)
+	r.add(m.callAll(ctx, call{SyncGroups: true}))
+	return ends, r.Failures
+}
+
+// facts is what a status is made from.
+type facts struct {
+	reply
+	img            *image.Image
+	ends           promotion.Ends // nil unless the source was asked for this status
+	listPartitions bool
+}
+
+func (f *facts) describe(m *state.Mirror, topics []*state.Topic) api.Mirror {
+	status := api.Mirror{
+		Name: m.Name, Source: m.Source.Brokers, SourceClusterID: m.SourceClusterID, Settings: m.Settings,
+		State: m.Phase, CreatedMs: m.CreatedMs, Topics: []api.Topic{}, Report: f.Report,
+	}
+	var total lagSum
+	leaders := f.progress()
+	for _, t := range topics {
+		if f.img.TopicByID(t.ID) != nil {
+			status.Topics = append(status.Topics, f.describeTopic(t, leaders, &total))
+		}
+	}
+	status.Lag = total.lag()
+	if m.Phase != state.Promoted { // afterwards the source may be gone
+		status.Problems = append(status.Problems, f.Failures...)
+		status.CaughtUp = status.CaughtUp && len(f.Failures) == 0
+	}
+	slices.SortFunc(status.Groups, func(a, b api.Group) int { return cmp.Compare(a.Name, b.Name) })
+	for _, g := range status.Groups {
+		if g.ActiveOnSource && m.Phase == state.Promoted {
+			status.Warnings = append(status.Warnings, api.Finding{Group: g.Name, Text: fmt.Sprintf(
+				"Group %s still consumes from the source, which gets no new records. Move it here.", g.Name)})
+		}
+	}
+	status.Problems, status.Warnings = distinct(status.Problems), distinct(append(status.Warnings, f.warnings()...))
+	return status
+}
+
+func (f *facts) warnings() []api.Finding {
+	var warnings promotion.Obstacles
+	for _, p := range f.Partitions {
+		warnings.Add(protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}, p.Warning)
+	}
+	return warnings.Findings()
+}
+
+func (f *facts) describeTopic(t *state.Topic, leaders progress, total *lagSum) api.Topic {
+	partitions := promotion.Partitions(f.img, t)
+	status := api.Topic{
+		Name: t.Name, State: t.Phase, SinceMs: t.SinceMs, PartitionCount: len(partitions), Forced: t.Forced, Ends: t.Ends,
+	}
+	if !t.Mirrored() {
+		status.CaughtUp = true
+		for _, left := range f.LeftBehind {
+			if left.Topic == t.Name {
+				status.Problems = append(status.Problems, left.Text)
+			}
+		}
+		return status
+	}
+	var sum lagSum
+	var problems, blockers promotion.Obstacles
+	for _, id := range partitions {
+		p := assess(t, id, leaders, f.ends)
+		sum.add(p)
+		total.add(p)
+		if problems.Add(id, p.problem); p.problem == "" {
+			blockers.Add(id, p.blocker())
+		}
+		if f.listPartitions {
+			status.Partitions = append(status.Partitions, p.Partition)
+		}
+	}
+	status.Lag, status.Stopped = sum.lag(), len(t.Stopped)
+	status.Problems, status.Blockers = problems.Texts(), blockers.Texts()
+	return status
+}
+
+// distinct removes repetitions, since every broker reports a fault of the source.
+func distinct(findings []api.Finding) []api.Finding {
+	seen := map[api.Finding]bool{}
+	return slices.DeleteFunc(findings, func(f api.Finding) bool {
+		repeated := seen[f]
+		seen[f] = true
+		return repeated
+	})
+}
