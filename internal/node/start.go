@@ -252,7 +252,7 @@ func (n *Node) openHandlers(context.Context) error {
 		o.Storage, o.Nodes.Catalog = n.storage.service, n.storage.catalog.coordinator
 		o.Registry, o.Nodes.Relays = n.registry.service, n.relays
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
-		o.Mirrors = n.mirrors
+		o.Mirrors, o.ProduceMirrored = n.mirrors, n.mirrors.Produce
 		o.NewRecordCheck = n.openRecordChecks()
 	}
 	if n.has(protocol.RoleController) {
