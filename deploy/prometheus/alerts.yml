@@ -21,7 +21,7 @@ groups:
               and on (job) up
               unless on (job) ottla_raft_has_leader == 1
             or
-            ALERTS{alertname=~"Ottla(ConsumerLagHigh|DeadLettersFailing|PushFailing|CoordinatorFailing|UploadsOverdue|ObjectsDamaged)", alertstate="firing"}
+            ALERTS{alertname=~"Ottla(ConsumerLagHigh|DeadLettersFailing|PushFailing|CoordinatorFailing|UploadsOverdue|ObjectsDamaged|Mirror.*)", alertstate="firing"}
               and on (job) ottla_cluster_partitions{state="leaderless"} > 0
           )
 
@@ -326,3 +326,42 @@ groups:
         annotations:
           summary: "The journal of {{ $labels.instance }} in the object store is {{ with $value }}{{ . | humanizeDuration }} old{{ else }}stale{{ end }}."
           runbook_url: docs/troubleshooting.md#ottlajournalstale
+
+      - alert: OttlaMirrorStopped
+        expr: |
+          sum by (job, mirror) (ottla_mirror_partitions{state="stopped"}) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaMirrorStopped"}
+        for: 1m
+        keep_firing_for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} has stopped copying {{ or $value `some` }} partitions."
+          runbook_url: docs/troubleshooting.md#ottlamirrorstopped
+
+      - alert: OttlaMirrorFailing
+        expr: |
+          sum by (job, mirror) (ottla_mirror_partitions{state="failing"}) > 0
+          or sum by (job, mirror) (ottla_mirror_problems) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaMirrorFailing"}
+        for: 5m
+        keep_firing_for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} cannot copy something, or its source has got records after a promotion."
+          runbook_url: docs/troubleshooting.md#ottlamirrorfailing
+
+      # A backlog that shrinks, like that of the first copy, is no alert. The lag in seconds may be unknown.
+      - alert: OttlaMirrorLagging
+        expr: |
+          (
+            max by (job, mirror) (ottla_mirror_lag_seconds) > 60
+            or sum by (job, mirror) (ottla_mirror_lag_records > 0 unless ottla_mirror_lag_seconds >= 0)
+          )
+          unless sum by (job, mirror) (ottla_mirror_lag_records) < sum by (job, mirror) (ottla_mirror_lag_records offset 5m)
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaMirrorLagging"}
+        for: 10m
+        keep_firing_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is behind its source, and does not catch up."
+          runbook_url: docs/troubleshooting.md#ottlamirrorlagging

@@ -359,3 +359,41 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 45m
         exp_samples: [{labels: '{alertname="OttlaJournalStale"}', value: 1}]
+
+  # Only stopped partitions count.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_mirror_partitions{job="ottla", instance="a", mirror="old", state="stopped"}', values: 1x60}
+      - {series: 'ottla_mirror_partitions{job="ottla", instance="a", mirror="well", state="stopped"}', values: 0x60}
+      - {series: 'ottla_mirror_partitions{job="ottla", instance="a", mirror="well", state="mirroring"}', values: 9x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaMirrorStopped"}', value: 1}]
+
+  # A restart of the source is no alert.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_mirror_partitions{job="ottla", instance="a", mirror="dead", state="failing"}', values: 3x60}
+      - {series: 'ottla_mirror_problems{job="ottla", instance="a", mirror="dead"}', values: 1x60}
+      - {series: 'ottla_mirror_problems{job="ottla", instance="a", mirror="denied"}', values: 1x60}
+      - {series: 'ottla_mirror_partitions{job="ottla", instance="a", mirror="restarted", state="failing"}', values: 0x41 3x2 0x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaMirrorFailing"}', value: 2}]
+
+  # A first copy is an alert only if it does not gain on the source.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_mirror_lag_seconds{job="ottla", instance="a", mirror="slow"}', values: 0+30x60}
+      - {series: 'ottla_mirror_lag_records{job="ottla", instance="a", mirror="slow"}', values: 0+99x60}
+      - {series: 'ottla_mirror_lag_records{job="ottla", instance="a", mirror="stuck"}', values: 500x60}
+      - {series: 'ottla_mirror_lag_seconds{job="ottla", instance="a", mirror="first"}', values: 0+60x60}
+      - {series: 'ottla_mirror_lag_records{job="ottla", instance="a", mirror="first"}', values: 9000-99x60}
+      - {series: 'ottla_mirror_lag_seconds{job="ottla", instance="a", mirror="busy"}', values: 1x60}
+      - {series: 'ottla_mirror_lag_records{job="ottla", instance="a", mirror="busy"}', values: 500x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaMirrorLagging"}', value: 2}]

@@ -48,7 +48,18 @@ func startMonitoredCluster(t *testing.T) *monitoredCluster {
 			"--set", "share.coordinator.state.topic.num.partitions=3", "--set", "group.initial.rebalance.delay.ms=0"))
 	}
 	mustRun(t, binary, "cluster", "health", "--wait", "1m", "--brokers", seeds)
+	startMirror(t, binary, seeds)
 	return c
+}
+
+// startMirror has a cluster copy a topic from a new node.
+func startMirror(t *testing.T, binary, seeds string) {
+	source := unusedAddress(t)
+	startServer(t, source, binary, "serve", "--data", t.TempDir(), "--listen", source, "--http", unusedAddress(t))
+	mustRun(t, binary, "cluster", "health", "--wait", "1m", "--brokers", source)
+	mustRun(t, binary, "topic", "create", "copied", "--brokers", source)
+	mustRun(t, binary, "mirror", "create", "old", "--from", source, "--brokers", seeds)
+	mustRun(t, binary, "mirror", "status", "old", "--wait", "1m", "--brokers", seeds)
 }
 
 // startLoad runs a transactional producer, a consumer group and a queue until the test ends, and

@@ -92,6 +92,7 @@ func scrapeUsedNode(t *testing.T) string {
 	offsets.AddOffset("orders", 0, 0, -1)
 	must(t, kadm.NewClient(client).CommitAllOffsets(t.Context(), "billing", offsets))
 	failAPush(t, client, "orders")
+	mirrorANewNode(t, client)
 
 	queue, err := kgo.NewClient(kgo.SeedBrokers(node.ListenerAddr("PLAINTEXT").String()),
 		kgo.ShareGroup("shipping"), kgo.ConsumeTopics("orders"))

@@ -1,0 +1,76 @@
+package main
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+func TestMirrorCommandsMoveATopic(t *testing.T) {
+	t.Parallel()
+	old, b := startBroker(t), startBroker(t)
+	old.prints(t, "topic create orders taken")
+	old.ottla(t, "1\n2\n", "produce", "orders")
+	old.prints(t, "consume orders --group billing --count 1")
+	b.prints(t, "topic create taken")
+
+	create := "mirror create old --from " + old.address
+	b.failsWith(t, "mirror create old", "missing the source")
+	b.failsWith(t, create+" --dry-run", "taken")
+	if out := b.failsWith(t, create+" -o json", "taken"); !strings.Contains(out, `"refused"`) {
+		t.Error(out)
+	}
+	create += " --exclude-topics taken"
+	b.prints(t, create+" --dry-run", "orders", "1 group", "nothing was changed")
+	b.prints(t, "mirror list -o json", "[]")
+	b.prints(t, create, "Created mirror old")
+	b.failsWith(t, "mirror alter old", "nothing to change")
+	b.prints(t, "mirror alter old --throttle 5MB")
+	b.prints(t, "mirror status old --wait 1m", "--exclude-topics taken --throttle 5000000", "billing", "forward old`")
+	b.prints(t, "topic describe orders taken -o json", `"mirror_state": "mirroring"`, `"mirror": null`)
+	b.prints(t, "group explain billing", "Topic orders is mirrored")
+	b.failsWith(t, "mirror delete old", "--delete-topics")
+	if out, err := run(t.Context(), nil, "__complete", "mirror", "promote", "-b", b.address, "old", ""); err != nil ||
+		!strings.HasPrefix(out, "orders\n:") {
+		t.Errorf("completion: %q, %v", out, err)
+	}
+
+	b.prints(t, "mirror forward old", "Forwarding orders")
+	b.ottla(t, "3\n", "produce", "orders")
+	b.prints(t, "mirror forward old orders --undo", "Mirroring orders")
+	b.prints(t, "mirror promote old", "Promoted orders")
+	b.prints(t, "cluster health --check", "all is well")
+
+	old.ottla(t, "late\n", "produce", "orders")
+	b.failsWith(t, "mirror status old --wait 0", "offsets 3 to 3")
+	b.prints(t, "cluster health -o json", "mirror_diverged")
+	b.prints(t, "mirror delete old")
+	b.prints(t, "consume orders --group billing --exit-at-end", "2\n3\n")
+}
+
+func TestAMirrorsLoginIsNotSentToANewAddress(t *testing.T) {
+	t.Parallel()
+	old, b := startSecuredBroker(t), startBroker(t)
+	old.admin("topic create orders")
+	login := " --from-config " + filepath.Join(old.dir, "client.properties")
+	b.prints(t, "mirror create old --skip-acls"+login)
+	b.failsWith(t, "mirror alter old --from "+old.address, "cannot alter mirror old")
+	b.prints(t, "mirror alter old --from "+old.address+login)
+	b.prints(t, "mirror status old --wait 1m", "--skip-acls", "caught up")
+	b.prints(t, "mirror delete old --delete-topics")
+	b.failsWith(t, "topic describe orders", "does not exist")
+}
+
+func TestAUserWithoutRightsOnTheClusterSeesOnlyThatATopicIsMirrored(t *testing.T) {
+	t.Parallel()
+	old, b := startBroker(t), startSecuredBroker(t)
+	old.prints(t, "topic create orders")
+	b.admin("mirror create old --from " + old.address)
+	u := newQueueUser(b, "alice")
+	b.admin("acl allow alice describe topic/orders")
+	if out := b.must(b.as(u.name, u.password, "topic describe orders")...); !strings.Contains(out, "mirroring") {
+		t.Error(out)
+	}
+	b.fails("alice describe cluster", b.as(u.name, u.password, "mirror status old")...)
+	b.fails("alice alter cluster", b.as(u.name, u.password, "mirror promote old")...)
+}
