@@ -73,6 +73,7 @@ func formatTransition(r api.Request, resp api.Response) string {
 	default:
 		w.linef("Promoted %s.", topicsIn(state.Promoted))
 		w.writeLosses()
+		w.writeList("Warnings", admin.FindingTexts(w.mirror.Warnings))
 		w.linef("\nNext: move the remaining clients. `%s` reports records that the source gets from now on",
 			w.command("status"))
 	}

@@ -27,7 +27,7 @@ func TestTheStatusOfALargeMirrorIsShortAndShowsTheWorstFirst(t *testing.T) {
 	m := &api.Mirror{Name: "old", Lag: unknown}
 	for i := range 1000 {
 		m.Topics = append(m.Topics, api.Topic{Name: fmt.Sprint("t", i), State: state.Mirroring, PartitionCount: 3,
-			Lag: unknown, Problems: []string{"no answer\x1b[2J"}})
+			Lag: unknown, Problems: []string{fmt.Sprintf("t%d-0: no answer\x1b[2J", i)}})
 	}
 	m.Topics[999].Stopped = 1
 	text := expectMirrorText(t, m, `PROGRESS\nt999 +mirroring +3 +- +- +1 partition stopped`, "and 980 more",

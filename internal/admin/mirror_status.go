@@ -61,15 +61,30 @@ func MirrorBlockers(m *api.Mirror) []string {
 	return topicLines(m, func(t api.Topic) []string { return t.Blockers })
 }
 
-// topicLines returns one line for each text, with the topics that have it.
+// topicLines returns one line for each cause in texts such as "orders-0, orders-2: cause". A cause that several
+// topics share names only the topics.
 func topicLines(m *api.Mirror, textsOf func(api.Topic) []string) []string {
-	var found causes[string]
+	type place struct{ topic, partitions string }
+	var found causes[place]
 	for _, t := range m.Topics {
 		for _, text := range textsOf(t) {
-			found.add(protocol.Printable(text), t.Name)
+			partitions, cause, cut := strings.Cut(text, ": ")
+			if !cut || !strings.HasPrefix(partitions, t.Name+"-") {
+				partitions, cause = t.Name, text
+			}
+			found.add(protocol.Printable(cause), place{t.Name, protocol.Printable(partitions)})
 		}
 	}
-	return found.lines(Abbreviate)
+	return found.lines(func(places []place) string {
+		if len(places) == 1 {
+			return places[0].partitions
+		}
+		topics := make([]string, len(places))
+		for i, p := range places {
+			topics[i] = p.topic
+		}
+		return Abbreviate(topics)
+	})
 }
 
 // MirrorProgress words a lag, such as "1200 records behind, 40% copied, 12 MiB/s, about 3s left".
