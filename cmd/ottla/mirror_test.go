@@ -52,7 +52,7 @@ func TestAMirrorsLoginIsNotSentToANewAddress(t *testing.T) {
 	t.Parallel()
 	old, b := startSecuredBroker(t), startBroker(t)
 	old.admin("topic create orders")
-	login := " --from-config " + filepath.Join(old.dir, "client.properties")
+	login := " --from-config " + filepath.Join(old.dir, "admin.properties")
 	b.prints(t, "mirror create old --skip-acls"+login)
 	b.failsWith(t, "mirror alter old --from "+old.address, "cannot alter mirror old")
 	b.prints(t, "mirror alter old --from "+old.address+login)
@@ -64,7 +64,7 @@ func TestAMirrorsLoginIsNotSentToANewAddress(t *testing.T) {
 func TestAUserWithoutRightsOnTheClusterSeesOnlyThatATopicIsMirrored(t *testing.T) {
 	t.Parallel()
 	old, b := startBroker(t), startSecuredBroker(t)
-	old.prints(t, "topic create orders")
+	old.prints(t, "topic create orders hidden")
 	b.admin("mirror create old --from " + old.address)
 	u := newQueueUser(b, "alice")
 	b.admin("acl allow alice describe topic/orders")

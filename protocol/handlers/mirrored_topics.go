@@ -39,7 +39,7 @@ func (r *request) mirroredAmong(list []byte) ([]byte, error) {
 	img, found := r.Controller.Image(), []mirrorapi.MirroredTopic{}
 	for _, name := range slices.Compact(names) {
 		if topic := img.Topic(name); topic != nil {
-			if t := img.MirroredTopic(topic.ID); t.Mirrored() && r.mayTopic(protocol.OpDescribe, name) {
+			if t := img.MirroredTopic(topic.ID); t.Mirrored() && r.mayDescribe(protocol.ResourceTopic, name) {
 				found = append(found, mirrorapi.MirroredTopic{Topic: name, Mirror: t.Mirror, State: t.Phase})
 			}
 		}
