@@ -78,6 +78,8 @@ func (h *Handlers) writeMarker(w *markerWait, topic *image.Topic, out *kmsg.Writ
 	case topic.Name == offsetsTopic && h.Groups != nil:
 		h.Groups.EndTransaction(out.Partition, end, w.awaitGroups(out))
 		return
+	case w.coordinator && topic.FromMirror && h.Controller.Image().ProducerIDRetired(end.ProducerID):
+		// The topic has refused this producer's records, and copied state of the same id could fence the marker.
 	default:
 		var info log.AppendInfo
 		since := p.Offsets().Since

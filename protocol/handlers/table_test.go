@@ -108,6 +108,14 @@ func TestUnservedKeysAndVersionsCloseTheConnection(t *testing.T) {
 	}
 }
 
+// The controller takes an Envelope for a node's change of a mirror; see decide.MirrorRequest.
+func TestNoListenerServesEnvelopes(t *testing.T) {
+	clients, nodes := newBroker(t).index, newIndex(kafkasNodeTable())
+	if clients.row(int16(kmsg.Envelope)) != nil || nodes.row(int16(kmsg.Envelope)) != nil {
+		t.Error("Envelope has a row")
+	}
+}
+
 // A row that is not for a listener is neither answered nor advertised there.
 func TestListenerScope(t *testing.T) {
 	b := newBroker(t)
