@@ -62,7 +62,10 @@ func TestAHeldReadingDoesNotUndoALaterOne(t *testing.T) {
 
 func TestAConsumerWaitsForRecordsTransactionsAndTopics(t *testing.T) {
 	withBench(t, func(b *bench) {
-		b.change(func() { b.theirs[in], b.sourceEnds[in] = 150, 200 })
+		b.change(func() { b.theirs[in], b.sourceEnds[in], b.ourEnds[in] = 150, 200, protocol.NoOffset })
+		b.expectRefresh(position.Consumer, in, false)
+		b.expectAfter(0, 10) // a new leader does not know its progress yet
+		b.change(func() { b.ourEnds[in] = 100 })
 		b.expectRefresh(position.Consumer, in, false)
 		b.expectRefresh(position.Consumer, out, true)
 		b.expectRefresh(position.Tool, in, true)
@@ -100,7 +103,6 @@ func TestTheStateOfAPartitionLimitsItsOffset(t *testing.T) {
 				b.change(func() { b.theirs[in] = 999 })
 				b.expectRefresh(position.Consumer, in, true)
 				b.expectAfter(roundInterval, c.want)
-				b.expectReport(api.GroupCopied, "", "")
 			})
 		})
 	}

@@ -147,7 +147,7 @@ func (s scope) limit(changes position.Set, copied progress) (limited position.Se
 	limited = s.translate(changes)
 	for tp, p := range limited {
 		switch here, known := copied[tp]; {
-		case p.TopicID != changes[tp].TopicID, !known && s.topic(tp.Topic).Mirrored():
+		case p.TopicID != changes[tp].TopicID, (!known || here.Committed < 0) && s.topic(tp.Topic).Mirrored():
 			delete(limited, tp)
 			behind = append(behind, tp)
 		case s.topic(tp.Topic).Mirrored() && p.Offset > here.Committed:

@@ -103,7 +103,8 @@ func (f *Follower) Report() api.Report {
 
 // publish makes the report after a round that ended with err.
 func (f *Follower) publish(err error) {
-	s, sourceUp := f.scope(), !f.outage.lasted(0)
+	s := f.scope()
+	sourceUp := !f.outage.lasted(0) && !s.isIdle()
 	r := api.Report{Warnings: f.refreshes.warnings()}
 	if isFinal(err) || err != nil && f.failing.lasted(problemDelay) {
 		r.Problems = append(r.Problems, api.Finding{Text: fmt.Sprintf("Group offsets are not being copied: %v", err)})

@@ -25,7 +25,7 @@ const (
 // round copies all groups once. If it is thorough, it also reads the configs that are not due.
 func (f *Follower) round(ctx context.Context, thorough bool) error {
 	if f.scope().isIdle() {
-		f.known, f.held = nil, nil
+		f.held = nil // the groups stay in the report, which tells how old their offsets are
 		return nil
 	}
 	f.releaseHeld(ctx)
