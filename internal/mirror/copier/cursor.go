@@ -67,7 +67,8 @@ type reply struct {
 	err                 error
 	start, stable, high protocol.Offset
 	data                []byte
-	diverged            bool // lastEpoch ends before the offset
+	diverged            bool // the source disputes lastEpoch, and sends epochEnd instead of data
+	epochEnd            protocol.Offset
 	crowded             bool // other partitions or a quota may have left no space for data
 }
 
@@ -104,8 +105,11 @@ func (c *cursor) decide(r reply, now time.Time) (step, error) {
 	case r.err != nil:
 		c.stage = unrouted
 		return step{}, r.err
-	case r.diverged:
+	case r.diverged && r.epochEnd < c.end:
 		return step{}, c.diverged()
+	case r.diverged: // a replica that has copied a compacted log lacks the epochs of which nothing was left
+		c.epochsUnknown = true
+		return step{}, nil
 	}
 	switch c.stage {
 	case comparing:
@@ -153,9 +157,9 @@ func (c *cursor) outOfRange(start protocol.Offset, now time.Time) error {
 	return errShort
 }
 
-// resumeUnproven goes on without a batch to compare, unless the same leader's log has been seen to be shorter.
+// resumeUnproven goes on without a batch to compare, unless the same leader's log was shorter for a while.
 func (c *cursor) resumeUnproven() error {
-	if c.short.latest.After(c.short.first) {
+	if c.short.latest.Sub(c.short.first) >= gapPatience {
 		return c.truncated()
 	}
 	c.stage, c.short, c.withheld = resuming, suspicion{}, suspicion{}

@@ -164,7 +164,7 @@ func (p *partition) take(l *lane, q query, r reply, now time.Time) (end protocol
 }
 
 func (p *partition) peeked(r reply, now time.Time) {
-	p.peekDue = false
+	p.peekDue, p.watched = false, false // the tail's connection may hang
 	if r.err != nil {
 		p.cursor.stage = unrouted
 		p.fail(r.err, now)

@@ -26,8 +26,8 @@ type stopError string
 func (e stopError) Error() string { return string(e) }
 
 func stopf(format string, args ...any) error {
-	return stopError(fmt.Sprintf(format, args...) + ". Nothing was deleted here. Delete the topic here to copy it " +
-		"anew, or keep it with `ottla mirror promote --force`.")
+	return stopError(fmt.Sprintf(format, args...) + ". Nothing was deleted here. Promote this topic with --force to " +
+		"keep its records, or delete it here to discard them and copy what the source has now.")
 }
 
 // suspicion is a sign that counts only once it has been seen repeatedly for some time.

@@ -140,6 +140,7 @@ func (s *session) receive(resp *kmsg.FetchResponse) (bytes int, outOfRange bool)
 				err: sourceError(p.ErrorCode), data: p.RecordBatches, start: protocol.Offset(p.LogStartOffset),
 				stable: protocol.Offset(p.LastStableOffset), high: protocol.Offset(p.HighWatermark),
 				diverged: e.query.lastEpoch >= 0 && p.DivergingEpoch.EndOffset >= 0,
+				epochEnd: protocol.Offset(p.DivergingEpoch.EndOffset),
 			}
 			bytes += len(p.RecordBatches)
 			outOfRange = outOfRange || p.ErrorCode == kerr.OffsetOutOfRange.Code
