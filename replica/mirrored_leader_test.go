@@ -221,3 +221,18 @@ func TestCompactionStaysBehindTheSource(t *testing.T) {
 		expectKept(6, 3, 4, 5, 6)
 	})
 }
+
+func TestTieredStorageLeavesLostMarkersToTheMirror(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, m := mirroredFleet(t)
+		f.apply(tieredConfig("true"))
+		f.must(m.Append(producerBatch(0, 7, true), false))
+		f.commitAll()
+		f.insync(1)
+		f.change(2, 2)
+		f.must(f.remote(2).leader.Confirm(nil, []log.TransactionEnd{{ProducerID: 7, Commit: true}}))
+		if o := f.mirrored(2).Offsets(); o.LogEnd != 1 || o.LastStable != 0 {
+			t.Errorf("the offsets are %+v", o)
+		}
+	})
+}
