@@ -3,6 +3,7 @@ package log
 // This file is the leader's log of a mirrored topic, whose batches come from another cluster: the source.
 
 import (
+	"hash/crc32"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -122,8 +123,23 @@ func stampRun(batches []byte, epoch protocol.LeaderEpoch, segmentBytes int64) (s
 //
 // Errors: POLICY_VIOLATION at any other time; those of Append.
 func (l *Log) AbortMirrored(open producer.Info, epoch protocol.LeaderEpoch, info *AppendInfo) error {
-	marker := abortOf(open).appendMarker(nil, 0)
-	return l.Append(marker, AppendOptions{Epoch: epoch, Origin: Internal, role: mirrorAbort}, info)
+	end := abortOf(open)
+	end.CoordinatorEpoch = l.forcedAbortEpoch()
+	return l.Append(end.appendMarker(nil, 0), AppendOptions{Epoch: epoch, Origin: Internal, role: mirrorAbort}, info)
+}
+
+// forcedAbortEpoch is the coordinator epoch of AbortMirrored. It is negative, so it fences no coordinator, and
+// depends on the topic id, because the source may have been promoted by force too.
+func (l *Log) forcedAbortEpoch() int32 { return -2 - int32(crc32.ChecksumIEEE(l.id[:])>>2) }
+
+// IsForcedAbort reports whether b starts with a marker that AbortMirrored has written for this topic.
+func (l *Log) IsForcedAbort(b []byte) bool {
+	var h batch.Header
+	if batch.ParseHeader(b, &h) != nil || !h.Attributes.Control() {
+		return false
+	}
+	m, ok, err := batch.ParseMarker(b, maxDecompressed)
+	return err == nil && ok && m.CoordinatorEpoch == l.forcedAbortEpoch()
 }
 
 func abortOf(open producer.Info) TransactionEnd {

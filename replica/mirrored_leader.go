@@ -213,6 +213,21 @@ func (m *MirroredLeader) AbortOpenTransactions() (int, error) {
 	return len(open), err
 }
 
+// CopiedEnd returns the log end without the markers of AbortOpenTransactions, and their number. That includes
+// the markers of earlier leaders, unless they have left the local log: a promotion must not need the bucket.
+//
+// Errors: those of Read.
+func (m *MirroredLeader) CopiedEnd() (end protocol.Offset, aborted int32, err error) {
+	l := m.partition.log
+	for end = l.LogEndOffset(); end > l.LocalStartOffset(); end, aborted = end-1, aborted+1 {
+		last, err := m.Read(end-1, nil)
+		if err != nil || !l.IsForcedAbort(last) {
+			return end, aborted, err
+		}
+	}
+	return end, aborted, nil
+}
+
 // AwaitCopied waits until the offsets below end are committed here as the source has them. That includes
 // offsets that the source has deleted or compacted before they could be copied.
 //

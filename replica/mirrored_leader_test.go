@@ -168,6 +168,9 @@ func TestAwaitCopiedSucceedsOnlyThroughTheSourcesRecords(t *testing.T) {
 			if f.commitAll(); n != 1 || m.Offsets().LastStable != 2 {
 				f.t.Fatalf("aborted %d transactions, error %v", n, err)
 			}
+			if end, aborted, err := f.mirrored(1).CopiedEnd(); end != 1 || aborted != 1 {
+				f.t.Errorf("the copy ends at %d before %d markers, error %v", end, aborted, err)
+			}
 			f.must(m.AwaitCommitted(f.t.Context(), 2))
 		}, kerr.NotLeaderForPartition},
 	} {
