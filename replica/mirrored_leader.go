@@ -3,6 +3,7 @@ package replica
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math"
 	"slices"
 	"time"
@@ -221,6 +222,9 @@ func (m *MirroredLeader) CopiedEnd() (end protocol.Offset, aborted int32, err er
 	l := m.partition.log
 	for end = l.LogEndOffset(); end > l.LocalStartOffset(); end, aborted = end-1, aborted+1 {
 		last, err := m.Read(end-1, nil)
+		if errors.Is(err, log.ErrDamaged) {
+			break // the log reports it, and the topic must still become writable
+		}
 		if err != nil || !l.IsForcedAbort(last) {
 			return end, aborted, err
 		}
@@ -234,17 +238,6 @@ func (m *MirroredLeader) CopiedEnd() (end protocol.Offset, aborted int32, err er
 // Errors: that of ctx; NOT_LEADER_OR_FOLLOWER, which producers retry, also if a promotion is forced or has
 // ended the copy below end.
 func (m *MirroredLeader) AwaitCopied(ctx context.Context, end protocol.Offset) error {
-	return m.await(ctx, end, m.partition.checkCopiedUpTo)
-}
-
-// AwaitCommitted waits until the high watermark reaches end, whatever has been appended below it.
-func (m *MirroredLeader) AwaitCommitted(ctx context.Context, end protocol.Offset) error {
-	return m.await(ctx, end, func(protocol.Offset) error { return nil })
-}
-
-// await waits for the high watermark while check succeeds. It calls check after it has read the high
-// watermark, and whenever a mirror changes.
-func (m *MirroredLeader) await(ctx context.Context, end protocol.Offset, check func(protocol.Offset) error) error {
 	p := m.partition
 	var waiter purgatory.Waiter
 	woken := make(channelWaker, 1)
@@ -253,9 +246,9 @@ func (m *MirroredLeader) await(ctx context.Context, end protocol.Offset, check f
 		changed := p.manager.mirrorChanges.next()
 		p.manager.waits.Start(&waiter, woken, time.Time{})
 		waiter.Offset(&p.waiters, end)
-		reached := protocol.Offset(p.high.Load()) >= end
+		reached := protocol.Offset(p.high.Load()) >= end // before the checks
 		_, err := m.currentEpoch()
-		if err = cmp.Or(err, check(end)); err != nil || reached {
+		if err = cmp.Or(err, p.checkCopiedUpTo(end)); err != nil || reached {
 			return err
 		}
 		waiter.Ready(0)

@@ -171,7 +171,6 @@ func TestAwaitCopiedSucceedsOnlyThroughTheSourcesRecords(t *testing.T) {
 			if end, aborted, err := f.mirrored(1).CopiedEnd(); end != 1 || aborted != 1 {
 				f.t.Errorf("the copy ends at %d before %d markers, error %v", end, aborted, err)
 			}
-			f.must(m.AwaitCommitted(f.t.Context(), 2))
 		}, kerr.NotLeaderForPartition},
 	} {
 		synctest.Test(t, func(t *testing.T) {

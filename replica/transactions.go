@@ -43,7 +43,7 @@ func (p *Partition) endIn(epoch protocol.LeaderEpoch, e log.TransactionEnd, sett
 			return p.endIn(now, e, settles, info)
 		}
 		if errors.Is(err, kerr.PolicyViolation) {
-			// The coordinator takes this as final, but a successor may lead the topic, promoted.
+			// Such a marker is not sent again, but a successor may lead the topic, promoted.
 			err = cmp.Or(p.superseded(), err)
 		}
 		return p.failed(epoch, err)

@@ -183,9 +183,6 @@ func (m *markers) answered(by protocol.BrokerID, all []portion, resp *kmsg.Write
 
 // final tells whether nothing is left to do for a partition.
 func (m *markers) final(by protocol.BrokerID, d *delivery, tp protocol.TopicPartition, code int16) bool {
-	if code == kerr.PolicyViolation.Code {
-		return true // the topic is mirrored, so it has refused the transaction's records too
-	}
 	err := kerr.ErrorForCode(code)
 	ended := err == nil || code == kerr.InvalidProducerEpoch.Code // a later transaction is there, so this one is over
 	if err != nil && !kerr.IsRetriable(err) && !d.warned.Swap(true) {

@@ -124,9 +124,6 @@ func TestMarkersAreWrittenUntilAllPartitionsHaveThem(t *testing.T) {
 		},
 		"a partition that is gone": func(b *brokers) { delete(b.leaders, "t-1"); b.written["t-1"] = 1 },
 		"a later transaction":      func(b *brokers) { b.refuse["t-0"] = []*kerr.Error{kerr.InvalidProducerEpoch}; b.written["t-0"] = 1 },
-		"a mirrored topic": func(b *brokers) {
-			b.refuse["t-0"], b.written["t-0"] = slices.Repeat([]*kerr.Error{kerr.PolicyViolation}, 1000), 1
-		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {

@@ -33,6 +33,7 @@ func newStoredMirrorRig(t *testing.T) *mirrorRig {
 		r.target.configure = func(c *ottla.Config) {
 			c.Storage, c.Properties = mirrorStore, maps.Clone(smallShareTopics)
 			c.Properties["log.retention.check.interval.ms"] = "5000"
+			c.Properties["ottla.storage.object.bytes"] = "1024" // only whole objects are compacted
 		}
 	})
 }

@@ -95,7 +95,8 @@ func (l leader) Progress() (api.Partition, error) {
 }
 
 func (l leader) Abort() (protocol.Offset, int32, error) {
-	end := l.log.Offsets().LogEnd
-	aborted, err := l.log.AbortOpenTransactions()
-	return end, int32(aborted), err
+	if _, err := l.log.AbortOpenTransactions(); err != nil {
+		return 0, 0, err
+	}
+	return l.log.CopiedEnd()
 }
