@@ -30,7 +30,7 @@ var (
 	rounds = flag.Int("rounds", 5, "number of counted rounds of each workload")
 	warmup = flag.Duration("warmup", 0, "repeat the uncounted first round of each workload for at least this long")
 	only   = flag.String("run", "", "comma-separated workloads, run in this order, \"headline\", \"tiered\", "+
-		"\"registry\" or \"sqs\" (default: all)")
+		"\"mirror\", \"registry\" or \"sqs\" (default: all)")
 	list   = flag.Bool("list", false, "list the workloads and exit")
 	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka, NATS and ElasticMQ")
 	server = flag.String("ottla", "bin/ottla", "path of the ottla binary")
@@ -118,9 +118,12 @@ type brokers struct {
 }
 
 func (b *brokers) runWorkload(ctx context.Context, w workload, counted *report) error {
-	if w.tiered != nil {
+	if w.tiered != nil || w.mirrored != nil {
 		if err := b.stop(); err != nil {
 			return err
+		}
+		if w.mirrored != nil {
+			return runMirrored(ctx, w, counted)
 		}
 		return runTiered(ctx, w, counted)
 	}
@@ -227,6 +230,9 @@ func choose(names string) ([]workload, error) {
 	}
 	if names == "registry" {
 		return registryWorkloads, nil
+	}
+	if names == "mirror" {
+		return mirrorWorkloads, nil
 	}
 	if names == "sqs" {
 		return sqsWorkloads, nil

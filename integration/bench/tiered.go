@@ -63,10 +63,17 @@ func runTiered(ctx context.Context, w workload, counted *report) (err error) {
 		return fmt.Errorf("start the object store for %s: %w", w.name, err)
 	}
 	defer func() { err = errors.Join(err, s.stop()) }()
+	return runLoaded(ctx, w, counted, func(ctx context.Context) (tieredRound, error) { return w.tiered(ctx, s) })
+}
+
+// runLoaded runs the rounds of a workload whose data is loaded once.
+func runLoaded(
+	ctx context.Context, w workload, counted *report, load func(context.Context) (tieredRound, error),
+) error {
 	timeout := time.Duration(float64(tieredTimeout) * max(*scale, 1))
 	loading, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	round, err := w.tiered(loading, s)
+	round, err := load(loading)
 	if err != nil {
 		return fmt.Errorf("load the data of %s: %w", w.name, err)
 	}

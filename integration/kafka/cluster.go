@@ -148,7 +148,7 @@ func (b *Broker) format(ctx context.Context, quorum ...string) error {
 
 // Restart starts a node that does not run over its folder, and waits until clients can connect.
 func (b *Broker) Restart(ctx context.Context) error {
-	options := []string{"-Xms256m", "-Xmx1g", "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35", b.cluster.libs.logging()} // as its own start script
+	options := b.cluster.libs.lasting("1g")
 	if b.cluster.o.Small {
 		options = b.cluster.libs.quick("384m")
 	}

@@ -92,6 +92,18 @@ func (l Libs) Tool(ctx context.Context, heap, class string, args ...string) *exe
 	return java(ctx, l.jars(), l.quick(heap), class, args)
 }
 
+// Server is a command that runs one of Kafka's classes with the JVM options of Kafka's own start scripts.
+func (l Libs) Server(ctx context.Context, heap, class string, args ...string) *exec.Cmd {
+	return java(ctx, l.jars(), l.lasting(heap), class, args)
+}
+
+func (l Libs) lasting(heap string) []string {
+	return []string{
+		"-Xms256m", "-Xmx" + heap, "-XX:+UseG1GC", "-XX:MaxGCPauseMillis=20", "-XX:InitiatingHeapOccupancyPercent=35",
+		l.logging(),
+	}
+}
+
 func (l Libs) jars() string { return filepath.Join(string(l), "*") }
 
 func (l Libs) logging() string {
