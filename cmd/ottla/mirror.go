@@ -71,7 +71,9 @@ func (f *connection) completeMirrors(c *cobra.Command, args []string, _ string) 
 }
 
 // changeMirror sends a command, and prints the answer as JSON or as format words it. A refusal is an error.
-func changeMirror(c *cobra.Command, cl *kgo.Client, out *output, r api.Request, format func(api.Response) string) error {
+func changeMirror(
+	c *cobra.Command, cl *kgo.Client, out *output, r api.Request, format func(api.Response) string,
+) error {
 	resp, err := admin.AskMirror(c.Context(), cl, r)
 	if err != nil {
 		return err
@@ -166,7 +168,7 @@ does not ask for confirmation.`,
 			})
 		}),
 	}
-	c.Flags().BoolVar(&topics, "delete-topics", false, "also delete this cluster's copy of each topic that is not promoted")
+	c.Flags().BoolVar(&topics, "delete-topics", false, "also delete the topics here that are not promoted")
 	out.flag(c)
 	return c
 }

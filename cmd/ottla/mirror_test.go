@@ -1,9 +1,14 @@
 package main
 
 import (
+	"cmp"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
 )
 
 func TestMirrorCommandsMoveATopic(t *testing.T) {
@@ -29,6 +34,10 @@ func TestMirrorCommandsMoveATopic(t *testing.T) {
 	b.prints(t, "mirror status old --wait 1m", "--exclude-topics taken --throttle 5000000", "billing", "forward old`")
 	b.prints(t, "topic describe orders taken -o json", `"mirror_state": "mirroring"`, `"mirror": null`)
 	b.prints(t, "group explain billing", "Topic orders is mirrored")
+	_, err := run(t.Context(), strings.NewReader("early\n"), "produce", "orders", "-b", b.address)
+	if err == nil || !strings.Contains(err.Error(), "mirror old") {
+		t.Errorf("a produce to a mirrored topic: %v", err)
+	}
 	b.failsWith(t, "mirror delete old", "--delete-topics")
 	if out, err := run(t.Context(), nil, "__complete", "mirror", "promote", "-b", b.address, "old", ""); err != nil ||
 		!strings.HasPrefix(out, "orders\n:") {
@@ -66,11 +75,23 @@ func TestAUserWithoutRightsOnTheClusterSeesOnlyThatATopicIsMirrored(t *testing.T
 	old, b := startBroker(t), startSecuredBroker(t)
 	old.prints(t, "topic create orders hidden")
 	b.admin("mirror create old --from " + old.address)
-	u := newQueueUser(b, "alice")
-	b.admin("acl allow alice describe topic/orders")
-	if out := b.must(b.as(u.name, u.password, "topic describe orders")...); !strings.Contains(out, "mirroring") {
-		t.Error(out)
-	}
+	u := newQueueUser(b, "alice", "describe topic/orders")
+	u.says("topic describe orders", "mirroring")
 	b.fails("alice describe cluster", b.as(u.name, u.password, "mirror status old")...)
 	b.fails("alice alter cluster", b.as(u.name, u.password, "mirror promote old")...)
+
+	settings, readErr := readClientProperties(filepath.Join(b.dir, "admin.properties"))
+	settings.User, settings.Password = u.name, u.password
+	opts, optsErr := settings.Options()
+	cl, err := kgo.NewClient(append(opts, kgo.SeedBrokers(b.address))...)
+	if err := cmp.Or(readErr, optsErr, err); err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	if err := cl.Ping(t.Context()); err != nil {
+		t.Fatal(err)
+	}
+	if got := admin.MirroredAmong(t.Context(), cl, []string{"hidden", "orders"}); len(got) != 1 {
+		t.Errorf("alice sees %v", got)
+	}
 }

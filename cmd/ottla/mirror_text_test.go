@@ -31,7 +31,7 @@ func TestTheStatusOfALargeMirrorIsShortAndShowsTheWorstFirst(t *testing.T) {
 	}
 	m.Topics[999].Stopped = 1
 	text := expectMirrorText(t, m, `PROGRESS\nt999 +mirroring +3 +- +- +1 partition stopped`, "and 980 more",
-		"unknown number of records, time left unknown", "t4 and 995 more: ", `\nNext: .*promote old t999 --force.*\n$`)
+		"unknown number of records, time left unknown", "t4 and 995 more: ", `\nNext: .*promote old t999 --force`)
 	if strings.Count(text, "\n") > 40 || strings.Contains(text, "\x1b") {
 		t.Error(text)
 	}

@@ -15,6 +15,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
 )
 
 // produceFlags is how lines become records.
@@ -265,7 +267,8 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 	}
 	flushErr := cl.Flush(alive)
 	if failure := p.failure.Load(); failure != nil {
-		return errors.Join(cannot("produce to topic "+p.topic, *failure, refusalText(p.topic, *failure)), readErr)
+		text := cmp.Or(refusalText(p.topic, *failure), admin.ExplainMirrorPolicy(alive, cl, p.topic, *failure))
+		return errors.Join(cannot("produce to topic "+p.topic, *failure, text), readErr)
 	}
 	return cmp.Or(readErr, flushErr)
 }

@@ -126,7 +126,8 @@ func (d *decision) deleteMirror(m *state.Mirror, withTopics bool) error {
 		case !t.Mirrored():
 		case !withTopics:
 			return protocol.Errorf(kerr.InvalidRequest,
-				"Topic %s of mirror %s is not promoted. Promote it, or delete it with the mirror.", t.Name, m.Name)
+				"Topic %s of mirror %s is not promoted. Promote it, or delete it with the mirror (--delete-topics).",
+				t.Name, m.Name)
 		case !d.broker().Bool("delete.topic.enable"):
 			return protocol.Errorf(kerr.TopicDeletionDisabled,
 				"Topic %s cannot be deleted, because delete.topic.enable is false. Promote it instead.", t.Name)

@@ -161,6 +161,7 @@ func stoppedAdvice(m *api.Mirror) string {
 	if stopped := MirrorTopics(m, IsStopped); len(stopped) == 1 {
 		topic = stopped[0]
 	}
-	return fmt.Sprintf("Keep what was copied with `%s`, or have it copied anew with `ottla topic delete %s`",
+	return fmt.Sprintf("Keep what was copied with `%s`.\n"+
+		"Or discard it, even what the source has lost, with `ottla topic delete %s`; the source's topic is copied anew",
 		MirrorCommand("promote", m.Name, topic, "--force"), topic)
 }

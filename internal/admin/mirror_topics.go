@@ -2,10 +2,12 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
-	"time"
+	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/mirror/api"
@@ -16,7 +18,7 @@ import (
 // so a broker that lacks mirroring or does not answer promptly counts as knowing of none.
 func MirroredAmong(ctx context.Context, cl kmsg.Requestor, topics []string) (mirrored []api.MirroredTopic) {
 	const topicsPerRequest = 1000
-	call := taggedCall[[]api.MirroredTopic]{api.MirroredTopicsTag, time.Second, ErrNoMirroring}
+	call := taggedCall[[]api.MirroredTopic]{api.MirroredTopicsTag, reportTimeout, ErrNoMirroring}
 	for names := range slices.Chunk(topics, topicsPerRequest) {
 		found, err := call.send(ctx, cl, names)
 		if err != nil {
@@ -25,6 +27,15 @@ func MirroredAmong(ctx context.Context, cl kmsg.Requestor, topics []string) (mir
 		mirrored = append(mirrored, found...)
 	}
 	return mirrored
+}
+
+// ExplainMirrorPolicy words a producer's error if it comes from a mirror, because franz-go drops the broker's
+// message. It returns "" for any other error.
+func ExplainMirrorPolicy(ctx context.Context, cl kmsg.Requestor, topic string, err error) string {
+	if !errors.Is(err, kerr.PolicyViolation) {
+		return ""
+	}
+	return strings.Join(ExplainMirrored(MirroredAmong(ctx, cl, []string{topic})), " ")
 }
 
 // ExplainMirrored says what it means for clients that topics are mirrored, in a line for each mirror and state.
@@ -36,7 +47,7 @@ func ExplainMirrored(topics []api.MirroredTopic) []string {
 	}
 	var found causes[string]
 	for _, t := range topics {
-		found.add(fmt.Sprintf("records come from the source of mirror %s, and %s. `%s` shows the lag.",
+		found.add(fmt.Sprintf("records come from the source of mirror %s, and %s. `%s` shows more.",
 			t.Mirror, producers[t.State], MirrorCommand("status", t.Mirror)), t.Topic)
 	}
 	return found.lines(func(names []string) string {

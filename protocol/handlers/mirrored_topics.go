@@ -15,7 +15,8 @@ import (
 const maxTopicListBytes = 256 << 10
 
 // tellMirroredTopics answers a request that has MirroredTopicsTag, and reports whether req is one.
-func (r *request) tellMirroredTopics(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) (asked bool) {
+func (r *request) tellMirroredTopics(req *kmsg.DescribeClusterRequest, resp *kmsg.DescribeClusterResponse) bool {
+	asked := false
 	req.UnknownTags.Each(func(tag uint32, list []byte) {
 		if tag != mirrorapi.MirroredTopicsTag {
 			return
