@@ -44,7 +44,8 @@ func (p *Partition) checkCopiedUpTo(end protocol.Offset) error {
 	case t.Mirrored(), int(tp.Partition) < len(t.Ends) && end <= t.Ends[tp.Partition].Offset:
 		return nil
 	}
-	return protocol.Errorf(kerr.NotLeaderForPartition, "%s was promoted before offset %d was known to be copied", tp, end-1)
+	return protocol.Errorf(kerr.NotLeaderForPartition, "%s was promoted before offset %d was known to be copied",
+		tp, end-1)
 }
 
 // broadcast wakes all goroutines that wait for an event. The zero value is ready.
