@@ -23,6 +23,10 @@ const (
 
 // preparePromotion copies everything that the source has, and returns the topics if nothing else writes there.
 func (m *session) preparePromotion(ctx context.Context, names []string) ([]*state.Topic, []api.Finding, error) {
+	if ends, err := m.SourceEnds(ctx, m.mirrored(names)); err != nil && len(ends) == 0 {
+		hint := "If the source's topics are gone for good, promote with --force."
+		return nil, []api.Finding{{Text: err.Error()}, {Text: hint}}, nil
+	}
 	if refused := m.sync(ctx, call{SyncTopics: true}, names); len(refused) > 0 {
 		return nil, refused, nil
 	}
