@@ -23,11 +23,14 @@ const (
 
 // preparePromotion copies everything that the source has, and returns the topics if nothing else writes there.
 func (m *session) preparePromotion(ctx context.Context, names []string) ([]*state.Topic, []api.Finding, error) {
+	hint := api.Finding{Text: "If the source is gone for good, promote with --force."}
 	if ends, err := m.SourceEnds(ctx, m.mirrored(names)); err != nil && len(ends) == 0 {
-		hint := "If the source's topics are gone for good, promote with --force."
-		return nil, []api.Finding{{Text: err.Error()}, {Text: hint}}, nil
+		return nil, []api.Finding{{Text: err.Error()}, hint}, nil
 	}
 	if refused := m.sync(ctx, call{SyncTopics: true}, names); len(refused) > 0 {
+		if len(m.mirrored(names)) == 0 { // so the source has not been reached above
+			refused = append(refused, hint)
+		}
 		return nil, refused, nil
 	}
 	if err := m.service.o.Refresh(ctx); err != nil { // the coordinator may have created topics

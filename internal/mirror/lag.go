@@ -17,8 +17,9 @@ const notCaughtUp = "the copy has not caught up with the source"
 // assessed is a partition's progress with what follows from it.
 type assessed struct {
 	api.Partition
-	problem  string
-	caughtUp bool
+	problem     string
+	caughtUp    bool
+	unconfirmed bool // the source was asked for its end, and has not told it
 }
 
 // assess judges a partition. With an entry in ends, it has caught up only once that is committed.
@@ -69,7 +70,7 @@ type lagSum struct {
 
 func (s *lagSum) add(p assessed) {
 	s.behind = s.behind || !p.caughtUp
-	s.noRecords = s.noRecords || p.SourceEnd < 0 || p.problem != "" // the source may have grown unseen
+	s.noRecords = s.noRecords || p.SourceEnd < 0 || p.problem != "" || p.unconfirmed // the source may have grown unseen
 	s.noMillis = s.noMillis || p.LagMs == api.Unknown
 	s.records += int64(max(0, p.SourceEnd-max(p.Committed, p.SourceStart)))
 	s.sourceRecords += int64(max(0, p.SourceEnd-max(0, p.SourceStart)))

@@ -100,7 +100,7 @@ func (m *session) promote(ctx context.Context, names []string) ([]api.Finding, e
 	if refused, err := m.finishPromotions(ctx, m.mirrored(names)); err != nil || len(refused) > 0 {
 		return refused, err
 	}
-	if len(m.mirrored(names)) == 0 {
+	if len(m.mirrored(names)) == 0 && (len(names) > 0 || m.promoted()) {
 		return nil, nil
 	}
 	topics, refused, err := m.preparePromotion(ctx, names)
@@ -111,6 +111,12 @@ func (m *session) promote(ctx context.Context, names []string) ([]api.Finding, e
 		m.syncGroupsBriefly(ctx)
 	}
 	return refused, err
+}
+
+// promoted reports whether the mirror has stopped looking for new topics.
+func (m *session) promoted() bool {
+	mirror := m.Image().Mirror(m.link.Mirror.Name)
+	return mirror == nil || mirror.Phase == state.Promoted
 }
 
 func (m *session) promoteByForce(ctx context.Context, names []string) ([]api.Finding, error) {

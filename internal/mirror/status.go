@@ -45,6 +45,7 @@ func (m *session) describe(ctx context.Context, req api.Request) (api.Mirror, er
 	var f facts
 	if req.Fresh {
 		f.ends, f.Failures = m.refresh(ctx, req.Topics)
+		f.refreshFailed = len(f.Failures) > 0
 	}
 	f.add(m.callAll(ctx, call{Progress: true, Topics: req.Topics, Report: true}))
 	f.img, f.listPartitions = m.Image(), req.Partitions
@@ -75,6 +76,7 @@ type facts struct {
 	reply
 	img            *image.Image
 	ends           promotion.Ends // nil unless the source was asked for this status
+	refreshFailed  bool
 	listPartitions bool
 }
 
@@ -132,6 +134,9 @@ func (f *facts) describeTopic(t *state.Topic, leaders progress, total *lagSum) a
 	var problems, blockers promotion.Obstacles
 	for _, id := range partitions {
 		p := assess(t, id, leaders, f.ends)
+		if _, told := f.ends[id]; f.refreshFailed && !told {
+			p.caughtUp, p.unconfirmed = false, true
+		}
 		sum.add(p)
 		total.add(p)
 		if problems.Add(id, p.problem); p.problem == "" {
