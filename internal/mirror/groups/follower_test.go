@@ -103,6 +103,7 @@ func TestTheStateOfAPartitionLimitsItsOffset(t *testing.T) {
 				b.change(func() { b.theirs[in] = 999 })
 				b.expectRefresh(position.Consumer, in, true)
 				b.expectAfter(roundInterval, c.want)
+				b.expectReport(api.GroupCopied, "", "")
 			})
 		})
 	}

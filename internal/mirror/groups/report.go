@@ -66,6 +66,11 @@ func (st *status) observe(s scope, at time.Time, theirs position.Set, g position
 			now.missing++
 		}
 	}
+	if st.relevant && !now.relevant && len(theirs) > 0 {
+		// Its topics are forced or stopped. The report goes on telling how old its offsets are.
+		st.mirrored, st.membersHere = false, false
+		return
+	}
 	if st.relevant && now.sum != st.sum {
 		st.changedAt = at
 	}
