@@ -24,6 +24,9 @@ type Options struct {
 	Replicated bool
 	// Listener is one more listener of a single node, such as "SSL://127.0.0.1:9093".
 	Listener string
+	// Secured gives each node a SASL_SSL listener, which Properties must configure. It gets the listener's
+	// address, and returns the one to advertise.
+	Secured func(address string) string
 	// Properties are more lines for each node's server.properties.
 	Properties []string
 }
@@ -40,6 +43,7 @@ type Cluster struct {
 type Broker struct {
 	*process.Process
 	Address    string // HOST:PORT of the listener for clients
+	Secured    string // the advertised HOST:PORT of the SASL_SSL listener, if there is one
 	Controller string // HOST:PORT of the listener of the quorum
 	Data       string // its log directory
 	More       string // the second one, if there is any
@@ -47,6 +51,7 @@ type Broker struct {
 	id         int
 	directory  string // the id of Data
 	properties string // its server.properties
+	secured    string // where the SASL_SSL listener is bound
 	cluster    *Cluster
 }
 
@@ -121,6 +126,12 @@ func (c *Cluster) plan() (*Broker, error) {
 	if c.o.Two {
 		b.More = filepath.Join(home, "more")
 	}
+	if c.o.Secured != nil {
+		if b.secured, err = process.FreeAddress(); err != nil {
+			return nil, err
+		}
+		b.Secured = c.o.Secured(b.secured)
+	}
 	c.Brokers = append(c.Brokers, b)
 	return b, os.MkdirAll(home, 0o755)
 }
@@ -167,15 +178,20 @@ func (b *Broker) settings() string {
 		controllers = append(controllers, v.Controller)
 	}
 	listeners := strings.TrimSuffix("PLAINTEXT://"+b.Address+",CONTROLLER://"+b.Controller+","+b.cluster.o.Listener, ",")
+	advertised := listeners
+	if b.secured != "" {
+		listeners += ",SASL_SSL://" + b.secured
+		advertised += ",SASL_SSL://" + b.Secured
+	}
 	own := fmt.Sprintf(`process.roles=broker,controller
 node.id=%d
 controller.quorum.bootstrap.servers=%s
 controller.listener.names=CONTROLLER
 listeners=%s
-advertised.listeners=%[3]s
-log.dirs=%[4]s
+advertised.listeners=%s
+log.dirs=%s
 %s
-`, b.id, strings.Join(controllers, ","), listeners, strings.TrimSuffix(b.Data+","+b.More, ","),
+`, b.id, strings.Join(controllers, ","), listeners, advertised, strings.TrimSuffix(b.Data+","+b.More, ","),
 		strings.Join(b.cluster.o.Properties, "\n"))
 	if b.cluster.o.Replicated {
 		return own

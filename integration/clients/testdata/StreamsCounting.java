@@ -38,6 +38,7 @@ public final class StreamsCounting {
             Runtime.getRuntime().halt(1);
             return StreamThreadExceptionResponse.SHUTDOWN_CLIENT;
         });
+        Runtime.getRuntime().addShutdownHook(new Thread(streams::close));
         streams.start();
         for (String last = ""; ; Thread.sleep(100)) {
             if (streams.state() != KafkaStreams.State.RUNNING) {
