@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/mirror/api"
 	"ottla/internal/mirror/state"
+	"ottla/log/vfs"
 )
 
 // copied returns the target's view of a topic's partitions.
@@ -123,6 +124,7 @@ func TestTheCopyFollowsTheLogStartThroughRestartsAndAnOutage(t *testing.T) {
 			expectStart(int64(8 + 6*i))
 		}
 
+		time.Sleep(time.Minute) // until the preferred leaders are back
 		r.setReachable(false)
 		for _, reported := range []bool{false, true} {
 			time.Sleep(6 * time.Second)
@@ -185,5 +187,34 @@ func TestAnotherClusterAtTheSourcesAddressStopsNothing(t *testing.T) {
 		r.source.restart(0)
 		r.awaitCaughtUp()
 		r.expectCopiedAtOnce("t")
+	})
+}
+
+func TestASourceThatLosesItsTailStopsTheCopyEvenIfItGrowsAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newMirrorRig(t, 1, 1)
+		topics := []string{"regrown", "shorter"}
+		for _, topic := range topics {
+			r.source.createTopic(topic, 1)
+			r.source.fill(r.source.all, topic, 0, 3)
+		}
+		r.create()
+		synctest.Wait()
+		backup := r.source.disks[0].(*vfs.Mem).CrashClone(nil, 0)
+		for _, topic := range topics {
+			r.expectCopiedAtOnce(topic)
+		}
+		r.setReachable(false)
+		r.source.stopAll(0)
+		r.source.disks[0] = backup
+		r.source.restart(0)
+		r.source.fill(r.source.all, "regrown", 0, 5)
+		r.setReachable(true)
+		m := r.await("two stops", func(m api.Mirror) bool { return m.Topics[0].Stopped+m.Topics[1].Stopped == 2 })
+		for _, got := range m.Topics {
+			if p := got.Partitions[0]; !strings.Contains(fmt.Sprint(got.Problems), "truncated") || p.End != 4 {
+				t.Fatalf("%+v", got)
+			}
+		}
 	})
 }
