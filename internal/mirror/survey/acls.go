@@ -71,7 +71,8 @@ func (v *view) aclWarnings(listed sourceACLs, chosen []acl.ACL) (warnings findin
 	if listed.invalid > 0 {
 		warnings.addf("", "ACLs that Apache Kafka would not accept are not copied: the source has %d", listed.invalid)
 	}
-	if roles := principalsOf(chosen, func(a acl.ACL) bool { return !strings.HasPrefix(a.Principal, "User:") }); roles != nil {
+	ofRole := func(a acl.ACL) bool { return !strings.HasPrefix(a.Principal, "User:") }
+	if roles := principalsOf(chosen, ofRole); roles != nil {
 		warnings.addf("", "the ACLs of %s%s neither allow nor deny anything here, where every principal is a User",
 			roles[0], andMore(len(roles)))
 	}
@@ -88,7 +89,8 @@ func (v *view) reachWarnings(added []acl.ACL) (warnings findings) {
 	}
 	warned := map[acl.Pattern]bool{}
 	for _, a := range added {
-		if reached := others.matching(a.Pattern); a.Resource == protocol.ResourceTopic && len(reached) > 0 && !warned[a.Pattern] {
+		reached := others.matching(a.Pattern)
+		if a.Resource == protocol.ResourceTopic && len(reached) > 0 && !warned[a.Pattern] {
 			warned[a.Pattern] = true
 			warnings.addf(reached[0], "copied ACLs such as %q also apply to this cluster's own topic %s%s",
 				a, reached[0], andMore(len(reached)))

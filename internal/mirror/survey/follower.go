@@ -101,8 +101,12 @@ func (f *Follower) round(ctx context.Context, complete bool) error {
 		return nil
 	}
 	err := f.follow(ctx, complete)
-	if ctx.Err() == nil {
-		f.publish(f.problems(err, complete))
+	if ctx.Err() != nil {
+		return cmp.Or(err, source.Explain(ctx.Err()))
+	}
+	f.publish(f.problems(err, complete))
+	if err == nil && len(f.failures) > maxReported { // the report does not clear the topics that it leaves out
+		return fmt.Errorf("%d topics have a problem: see `ottla mirror status`", len(f.failures))
 	}
 	return err
 }

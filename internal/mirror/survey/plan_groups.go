@@ -18,9 +18,9 @@ const groupsPerRequest = 200
 
 // groupList is the selected groups of some coordinators.
 type groupList struct {
-	readable       int
-	denied, queues []string
-	err            error
+	readable int
+	denied   []string
+	err      error
 }
 
 // planGroups refuses nothing, because a group that cannot be read may have nothing to do with the mirror's topics.
@@ -28,24 +28,19 @@ func (p *planner) planGroups(ctx context.Context) {
 	var all groupList
 	for _, l := range concurrently(p.brokers, func(b *kgo.Broker) groupList { return p.listGroups(ctx, b) }) {
 		all.readable, all.err = all.readable+l.readable, cmp.Or(all.err, l.err)
-		all.denied, all.queues = append(all.denied, l.denied...), append(all.queues, l.queues...)
+		all.denied = append(all.denied, l.denied...)
 	}
 	p.plan.Groups = all.readable
-	p.warnOfGroups(all.denied, "the mirror's user lacks the permission Describe on the source, so no offsets are copied")
-	p.warnOfGroups(all.queues, "the progress and settings of share groups (queues) are not copied")
+	if len(all.denied) > 0 {
+		first := slices.Min(all.denied)
+		p.warnings = append(p.warnings, api.Finding{Group: first, Text: fmt.Sprintf("Group %s%s: the mirror's user "+
+			"lacks the permission Describe on the source, so no offsets are copied.", first, andMore(len(all.denied)))})
+	}
 	switch pattern := p.mirror.Settings.Groups; {
 	case all.err != nil:
 		p.warnings.addf("", "groups may be missing, because the source does not list all: %v", source.Explain(all.err))
-	case pattern != "" && all.readable+len(all.denied)+len(all.queues) == 0:
+	case pattern != "" && all.readable+len(all.denied) == 0:
 		p.warnings.addf("", "no group of the source matches --groups %.200q", pattern)
-	}
-}
-
-func (p *planner) warnOfGroups(groups []string, remark string) {
-	if len(groups) > 0 {
-		first := slices.Min(groups)
-		text := fmt.Sprintf("Group %s%s: %s.", first, andMore(len(groups)), remark)
-		p.warnings = append(p.warnings, api.Finding{Group: first, Text: text})
 	}
 }
 
@@ -57,11 +52,7 @@ func (v *view) listGroups(ctx context.Context, coordinator kmsg.Requestor) group
 	l := groupList{err: kerr.ErrorForCode(resp.ErrorCode)}
 	var selected []string
 	for _, g := range resp.Groups {
-		switch {
-		case !v.selection.Group(g.Group):
-		case g.ProtocolType == "share":
-			l.queues = append(l.queues, g.Group)
-		default:
+		if v.selection.Group(g.Group) {
 			selected = append(selected, g.Group)
 		}
 	}

@@ -1,0 +1,106 @@
+package survey
+
+import (
+	"errors"
+	"fmt"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/controller/image"
+	"ottla/internal/mirror/source"
+	"ottla/internal/mirror/state"
+	"ottla/protocol"
+	"ottla/protocol/acl"
+	"ottla/protocol/config"
+)
+
+// testView is an empty cluster, and a source with the topics.
+func testView(t *testing.T, settings state.Settings, topics ...string) *view {
+	selection, err := settings.Selection()
+	if err != nil {
+		t.Fatal(err)
+	}
+	cluster := &source.Cluster{Topics: map[string]*source.Topic{}}
+	for _, name := range topics {
+		cluster.Topics[name] = &source.Topic{Name: name, Partitions: make([]kmsg.MetadataResponseTopicPartition, 1)}
+	}
+	local := Local{Configs: func(*image.Image) config.Values { return config.Values{} }}
+	return newView(&state.Mirror{Settings: settings}, selection, image.Empty(), local, cluster)
+}
+
+// parseACLs reads lines such as "allow alice read topic orders". A name that ends in + is a prefix.
+func parseACLs(t *testing.T, lines ...string) (acls []acl.ACL) {
+	for _, line := range lines {
+		w := strings.Fields(line)
+		c := kmsg.CreateACLsRequestCreation{Principal: "User:" + w[1], Host: "*"}
+		if err := errors.Join(c.PermissionType.UnmarshalText([]byte(w[0])), c.Operation.UnmarshalText([]byte(w[2])),
+			c.ResourceType.UnmarshalText([]byte(w[3]))); err != nil {
+			t.Fatal(err)
+		}
+		a := acl.FromCreation(&c)
+		if a.Name, a.Type = strings.TrimSuffix(w[4], "+"), acl.Literal; a.Name != w[4] {
+			a.Type = acl.Prefixed
+		}
+		acls = append(acls, a)
+	}
+	return acls
+}
+
+func TestPatternsNarrowTheACLs(t *testing.T) {
+	copied := parseACLs(t,
+		"allow reader read topic shop.+", "allow reader read group app-1", "allow reader read group ap+",
+		"allow writer write topic shop.orders", "allow writer write topic shop.orders.later",
+		"allow writer write transactional_id tx+", "allow writer idempotent_write cluster kafka-cluster",
+		"deny reader read topic shop.cards", "deny * all topic shop.c+", "deny other all topic *")
+	others := parseACLs(t,
+		"allow other read topic logs", "allow other read topic lo+", "allow other read group app-2",
+		"allow reader read group batch", "allow reader read group ba+", "allow reader write transactional_id *",
+		"allow writer alter cluster kafka-cluster", "deny reader read topic logs", "deny other read topic shop.cards")
+	listed := slices.Concat(copied, others, parseACLs(t, "allow broker cluster_action cluster kafka-cluster"))
+	topics := []string{"shop.orders", "shop.cards", "logs"}
+
+	v := testView(t, state.Settings{Topics: `shop\.orders.*`, Groups: "app-.*"}, topics...)
+	if got := v.scope(listed).chosen(); !slices.Equal(got, copied) {
+		t.Errorf("with patterns: got %q", got)
+	}
+	if got := testView(t, state.Settings{}, topics...).scope(listed).chosen(); len(got) != len(listed)-1 {
+		t.Errorf("without: got %q", got)
+	}
+}
+
+func TestANewAllowBringsItsDenyOnAPromotedTopic(t *testing.T) {
+	v := testView(t, state.Settings{}, "a", "b")
+	v.own["a"] = &state.Topic{Phase: state.Promoted}
+	listed := parseACLs(t, "allow alice read topic *", "deny alice read topic a", "deny bob write topic a")
+	if got := v.scope(listed).chosen(); !slices.Equal(got, listed[:2]) {
+		t.Errorf("got %q", got)
+	}
+}
+
+func TestALargeChangeOfACLsRestrictsBeforeItOpens(t *testing.T) {
+	var acls []acl.ACL
+	for i := range aclsPerChange {
+		acls = append(acls, parseACLs(t, fmt.Sprint("allow u read topic t", i), fmt.Sprint("deny u read topic t", i))...)
+	}
+	allows, denies := only(acl.Allow, acls), only(acl.Deny, acls)
+	want := []state.ACLChange{{Add: denies}, {Remove: allows}, {Add: allows}, {Remove: denies}}
+	if !reflect.DeepEqual(aclChanges(acls, acls), want) {
+		t.Error("the changes are in another order")
+	}
+}
+
+func TestOnlyTheBrokersOwnTopicsAreLeftOut(t *testing.T) {
+	copied := []string{"__debezium-heartbeat.db", "_confluent-ksql-x_command_topic", "_schemas", "app-counts-changelog"}
+	internal := []string{"__consumer_offsets", protocol.RegistryTopic, "__amazon_msk_canary", "__remote_log_metadata"}
+	var got []string
+	for _, topic := range testView(t, state.Settings{}, slices.Concat(copied, internal)...).topics {
+		got = append(got, topic.Name)
+	}
+	if !slices.Equal(got, copied) {
+		t.Errorf("got %q", got)
+	}
+}

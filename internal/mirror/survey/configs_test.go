@@ -1,0 +1,91 @@
+package survey
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"testing"
+
+	"ottla/internal/mirror/state"
+	"ottla/protocol/config"
+)
+
+func pairs(text string) map[string]string {
+	values := map[string]string{}
+	for pair := range strings.FieldsSeq(text) {
+		name, value, _ := strings.Cut(pair, "=")
+		values[name] = value
+	}
+	return values
+}
+
+func TestATopicBehavesAsOnTheSource(t *testing.T) {
+	const unlimited, timestamp = "=9223372036854775807 ", "message.timestamp."
+	for name, c := range map[string]struct{ defaults, explicit, here, want, says string }{
+		"same defaults":         {defaults: "message.format.version=3.0 flush.ms=5"},
+		"the source's default":  {defaults: "retention.ms=-3600000", want: "retention.ms=-1"},
+		"our default retention": {here: "log.retention.hours=1", want: "retention.ms=604800000"},
+		"our default policy":    {here: "log.cleanup.policy=compact", want: "cleanup.policy=delete"},
+		"set to the default":    {explicit: "cleanup.policy=delete,delete", want: "cleanup.policy=delete"},
+		"Kafka 2": {
+			defaults: timestamp + "difference.max.ms" + unlimited, want: timestamp + "after.max.ms" + unlimited,
+		},
+		"Kafka 3.6": {
+			defaults: timestamp + "before.max.ms" + unlimited + timestamp + "after.max.ms=7",
+			explicit: timestamp + "difference.max.ms=5", want: timestamp + "before.max.ms=5 " + timestamp + "after.max.ms=7",
+		},
+		"throttle":       {explicit: "leader.replication.throttled.replicas=0:7"},
+		"unknown":        {explicit: "redpanda.remote.read=true", says: "no setting redpanda.remote.read"},
+		"invalid":        {explicit: "segment.bytes=100", says: "does not accept segment.bytes=100"},
+		"more replicas":  {defaults: "min.insync.replicas=2", says: "min.insync.replicas=2 is not copied"},
+		"fewer replicas": {defaults: "min.insync.replicas=1", here: "min.insync.replicas=2"},
+		"tiering":        {explicit: "remote.storage.enable=true", says: "is not copied"},
+		"schemas":        {explicit: "ottla.schema.value.validation=id", says: "registry"},
+		"queue":          {explicit: "ottla.retention=until-finished", want: "ottla.retention=until-finished"},
+	} {
+		settings := map[string]setting{}
+		for key, value := range pairs("cleanup.policy=delete retention.ms=604800000 " + c.defaults + " " + c.explicit) {
+			settings[key] = setting{value, pairs(c.explicit)[key] != ""}
+		}
+		got := translate(settings, config.Values{Static: pairs(c.here)})
+		says := strings.Join(got.remarks, "")
+		if got.err != nil || !maps.Equal(got.values, pairs(c.want)) || !strings.Contains(says, c.says) ||
+			c.says == "" && says != "" {
+			t.Errorf("%s: got %+v", name, got)
+		}
+	}
+}
+
+func TestRetentionIsNeverGuessed(t *testing.T) {
+	for _, settings := range []map[string]setting{
+		{}, {"cleanup.policy": {value: "delete"}}, {"cleanup.policy": {value: "archive"}, "retention.ms": {value: "1"}},
+	} {
+		if got := translate(settings, config.Values{}); got.err == nil {
+			t.Errorf("%v: got %+v", settings, got)
+		}
+	}
+}
+
+func TestRoundsReadTheConfigsOfManyTopicsInTurn(t *testing.T) {
+	var topics []string
+	for i := range 4 * topicsPerRequest {
+		topics = append(topics, fmt.Sprintf("t%04d", i))
+	}
+	v, f := testView(t, state.Settings{}, topics...), New(nil, Local{})
+	if due := f.dueTopics(v, false, true); len(due) != len(topics) {
+		t.Errorf("%d new topics are due", len(due))
+	}
+	for _, name := range topics {
+		f.failures[name] = lacks("DescribeConfigs", name)
+	}
+	var read []string
+	for range 4 {
+		for _, topic := range f.dueTopics(v, false, true) {
+			read = append(read, topic.Name)
+		}
+	}
+	if slices.Sort(read); !slices.Equal(read, topics) {
+		t.Errorf("four rounds have retried %d topics, and not each once", len(read))
+	}
+}
