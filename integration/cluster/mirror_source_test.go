@@ -77,7 +77,7 @@ func TestMirrorNamesFaultsOfTLSAndAdvertisedAddresses(t *testing.T) {
 			port          string
 			without, want []string
 		}{
-			{"9094", []string{"security.protocol"}, []string{"uses TLS"}},
+			{"9094", []string{"security.protocol"}, []string{"needs TLS"}},
 			{"9094", []string{"ssl.truststore.certificates"}, []string{"not signed by a trusted authority"}},
 			{"9094", []string{"ssl.keystore.key", "ssl.keystore.certificate.chain"}, []string{"client certificate"}},
 			{"9095", []string{"security.protocol"}, []string{":9099, which the source advertises"}},

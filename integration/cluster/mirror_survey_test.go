@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
+	"ottla/internal/admin"
 	"ottla/internal/mirror/api"
 	"ottla/internal/mirror/state"
 	"ottla/protocol/config"
@@ -174,7 +175,7 @@ func TestMirrorPlanListsEverythingInTheWay(t *testing.T) {
 			"taken already exists", "a.b collides", "Read on the source's topic unreadable", "ottla.partitions.max is 5",
 			"DescribeConfigs on the source's topic opaque", "Describe on the source's topic hidden", "--skip-acls")
 		r.expectFindings(resp.Plan.Warnings, "a.b and 3 more: the mirror's user lacks the permission Write",
-			"Groups may be missing", "absent does not exist", "access keys")
+			"Groups may be missing", "absent does not exist")
 		r.expectTopics("a_b 1", "taken 1")
 	})
 }
@@ -194,6 +195,12 @@ func TestMirrorPlanCountsAndWarns(t *testing.T) {
 		for _, group := range []string{"open", "closed"} {
 			r.check(r.source.all.admin(t).CommitOffsets(t.Context(), group, kadm.Offsets{"t": {0: {Topic: "t"}}}))
 		}
+		_, _, err := admin.CreateAccessKey(t.Context(), r.source.all.client(t), "bob")
+		r.check(nil, err)
+		r.check(r.source.all.admin(t).AlterClientQuotas(t.Context(), []kadm.AlterClientQuotaEntry{{
+			Entity: kadm.ClientQuotaEntity{{Type: "user", Name: new("bob")}},
+			Ops:    []kadm.AlterClientQuotaOp{{Key: "producer_byte_rate", Value: 1000}},
+		}}))
 		req := r.creation(state.Settings{})
 		req.DryRun = true
 		plan := r.must(req).Plan
@@ -202,7 +209,7 @@ func TestMirrorPlanCountsAndWarns(t *testing.T) {
 			t.Errorf("got %+v", plan)
 		}
 		r.expectFindings(plan.Warnings, "ottla.durability=memory", "enforces none", "own topic ours",
-			"User:alice may administer", "Group closed", "access keys")
+			"User:alice may administer", "Group closed", "Access keys", "quotas")
 		r.expectTopics("ours 1")
 	})
 }
@@ -220,7 +227,7 @@ func TestMirrorPlanKnowsWhoseTopicsAndSourceTheyAre(t *testing.T) {
 		r.expectRefused(api.Request{Op: api.Alter, Source: here}, "but the mirror copies")
 
 		plan := r.must(api.Request{Op: api.Alter, Settings: &state.Settings{Topics: "x.*"}}).Plan
-		r.expectFindings(plan.Warnings, "still mirrored", "access keys")
+		r.expectFindings(plan.Warnings, "still mirrored")
 		r.source.createTopic("u", 1)
 		r.check(r.source.all.admin(t).UpdatePartitions(t.Context(), 2, "t"))
 		r.addACLs("deny mirror write topic t")

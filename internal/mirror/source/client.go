@@ -7,11 +7,9 @@
 package source
 
 import (
-	"context"
 	"errors"
 	"fmt"
 	"net"
-	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -50,8 +48,9 @@ func NewClient(s state.Source, dial DialFunc, opts ...kgo.Opt) (*kgo.Client, err
 	if dial, err = settings.Dialer(dial); err != nil {
 		return nil, err
 	}
+	d := &dialer{connect: dial, seeds: s.Brokers}
 	return kgo.NewClient(slices.Concat(security, []kgo.Opt{
-		kgo.SeedBrokers(s.Brokers...), kgo.Dialer(namingAddress(dial, s.Brokers)), kgo.ClientID("ottla-mirror"),
+		kgo.SeedBrokers(s.Brokers...), kgo.Dialer(d.dial), kgo.ClientID("ottla-mirror"),
 		kgo.DisableClientMetrics(), kgo.DisableIdempotentWrite(),
 		kgo.RequestRetries(retries + len(s.Brokers)), kgo.RetryTimeout(retryTimeout),
 		kgo.RetryBackoffFn(func(int) time.Duration { return retryBackoff }),
@@ -84,31 +83,4 @@ func load(properties map[string]string) (login.Settings, []kgo.Opt, error) {
 	}
 	opts, err := settings.Options()
 	return settings, opts, err
-}
-
-// dialError says which address has failed, which a client of several brokers does not.
-type dialError struct {
-	address    string
-	advertised bool // the source has named the address, and the operator has not
-	handshake  bool // TCP has worked, and TLS has not
-	cause      error
-}
-
-func (e *dialError) Error() string { return e.address + ": " + e.cause.Error() }
-func (e *dialError) Unwrap() error { return e.cause }
-
-func namingAddress(dial DialFunc, seeds []string) DialFunc {
-	return func(ctx context.Context, network, address string) (net.Conn, error) {
-		bounded, cancel := context.WithTimeout(ctx, dialTimeout)
-		defer cancel()
-		conn, err := dial(bounded, network, address)
-		if err == nil {
-			return conn, nil
-		}
-		failed := &dialError{address, !slices.Contains(seeds, address), is[*login.HandshakeError](err), err}
-		if timedOut(err) && ctx.Err() == nil { // after a context's error, franz-go would try no other broker
-			failed.cause = &net.OpError{Op: "dial", Net: network, Err: os.ErrDeadlineExceeded}
-		}
-		return nil, failed
-	}
 }

@@ -61,10 +61,13 @@ func describe(err error) string {
 		return "the source needs a client certificate that it trusts: " + refusal.Error()
 	}
 	switch text := err.Error(); {
-	case strings.Contains(text, "tls alert"): // franz-go has no types for these two
+	case strings.Contains(text, "tls alert"): // franz-go has no types for these three
 		return "the source's listener uses TLS: set security.protocol to SSL or SASL_SSL in --from-config"
 	case strings.Contains(text, "response size"):
 		return "the source's answer is too large, or the port is not a Kafka listener: " + text
+	case strings.Contains(text, "broker connection has died"): // also after REBOOTSTRAP_REQUIRED (KIP-1242)
+		return "the connection to the source has ended: if that lasts, check whether an address in its " +
+			"advertised.listeners leads to another cluster or broker from here"
 	case is[*kgo.ErrFirstReadEOF](err):
 		return "the source closed the connection at once: it is starting, or its listener needs TLS or a login; " +
 			"check security.protocol in --from-config"

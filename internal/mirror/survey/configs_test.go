@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/mirror/api"
 	"ottla/internal/mirror/state"
 	"ottla/protocol/config"
 )
@@ -63,6 +64,17 @@ func TestRetentionIsNeverGuessed(t *testing.T) {
 	} {
 		if got := translate(settings, config.Values{}); got.err == nil {
 			t.Errorf("%v: got %+v", settings, got)
+		}
+	}
+}
+
+func TestTopicsThatDoNotFitCauseAWarning(t *testing.T) {
+	for free, want := range map[int64]int{-1: 0, 1e9: 1, 3e9: 0} {
+		p := planner{view: testView(t, state.Settings{})}
+		p.here.Static = pairs("default.replication.factor=1")
+		p.plan.Topics = []api.PlannedTopic{{Name: "a", Bytes: 2e9}, {Name: "b", Bytes: api.Unknown}}
+		if p.checkSpace(free); len(p.warnings) != want {
+			t.Errorf("with %d bytes free: got %v", free, p.warnings)
 		}
 	}
 }

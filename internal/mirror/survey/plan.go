@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
-	"ottla/controller/record"
 	"ottla/internal/mirror/api"
 	"ottla/internal/mirror/source"
 	"ottla/internal/mirror/state"
@@ -148,14 +147,7 @@ func (p *planner) noteLeftOut(ctx context.Context) {
 	if p.cluster.Topics[protocol.RegistryTopic] != nil {
 		p.warnings.addf("", "the source's schema registry is not copied: use `ottla schema import`")
 	}
-	if isOttla(ctx, p.brokers[0]) {
-		p.warnings.addf("", "the source is an ottla: any access keys that it has are not copied")
+	if n := countAccessKeys(ctx, p.brokers[0]); n > 0 {
+		p.warnings.addf("", "access keys are not copied: the source has %d", n)
 	}
-}
-
-func isOttla(ctx context.Context, from kmsg.Requestor) bool {
-	req := &kmsg.ApiVersionsRequest{ClientSoftwareName: "ottla-mirror", ClientSoftwareVersion: "1"}
-	resp, err := req.RequestWith(ctx, from)
-	return err == nil && slices.ContainsFunc(resp.SupportedFeatures,
-		func(f kmsg.ApiVersionsResponseSupportedFeature) bool { return f.Name == record.Feature })
 }

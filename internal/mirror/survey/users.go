@@ -7,13 +7,19 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/accesskey"
 	"ottla/protocol/acl"
 	"ottla/protocol/sasl"
 )
 
+// allUsers has an empty list. A null list means the same, but Kafka does not answer it if the permission is missing.
+func allUsers() *kmsg.DescribeUserSCRAMCredentialsRequest {
+	return &kmsg.DescribeUserSCRAMCredentialsRequest{Users: []kmsg.DescribeUserSCRAMCredentialsRequestUser{}}
+}
+
 // readSCRAMUsers returns nothing if the source does not tell, as before Kafka 2.7 or without Describe on the cluster.
 func readSCRAMUsers(ctx context.Context, from kmsg.Requestor) (users []string) {
-	resp, err := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest().RequestWith(ctx, from)
+	resp, err := allUsers().RequestWith(ctx, from)
 	if err != nil {
 		return nil
 	}
@@ -23,6 +29,21 @@ func readSCRAMUsers(ctx context.Context, from kmsg.Requestor) (users []string) {
 		}
 	}
 	return users
+}
+
+// countAccessKeys returns 0 unless the source is an ottla that tells them.
+func countAccessKeys(ctx context.Context, from kmsg.Requestor) int {
+	req := allUsers()
+	accesskey.Write(&req.UnknownTags, accesskey.Filter{})
+	resp, err := req.RequestWith(ctx, from)
+	if err != nil {
+		return 0
+	}
+	keys, _, err := accesskey.Read[[]accesskey.Description](&resp.UnknownTags)
+	if err != nil {
+		return 0
+	}
+	return len(keys)
 }
 
 // usersToCreate returns the source's SCRAM users and the users that ACLs allow something, unless they have a

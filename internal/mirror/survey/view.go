@@ -67,7 +67,7 @@ func isInternal(t *source.Topic) bool {
 // newPartitions returns how many partitions of t this cluster lacks.
 func (v *view) newPartitions(name string) int {
 	n := len(v.cluster.Topics[name].Partitions)
-	if here := v.img.Topic(name); here != nil {
+	if here := v.img.Topic(name); here != nil && v.own[name] != nil {
 		n -= len(here.Partitions)
 	}
 	return max(n, 0)
