@@ -187,6 +187,7 @@ func TestMirrorPlanCountsAndWarns(t *testing.T) {
 		r.source.fill(r.source.all, "t", 0, 20)
 		r.target.createTopic("ours", 1)
 		r.addACLs(mirrorDescribesCluster, "allow mirror all topic *", "allow mirror describe group open",
+			"allow mirror describe_configs cluster kafka-cluster",
 			"allow alice all cluster kafka-cluster", "allow CN=app read topic t", "allow known read topic t")
 		for side, user := range map[*mirrorSide]string{r.source: "bob", r.target: "known"} {
 			r.check(side.all.admin(t).AlterUserSCRAMs(t.Context(), nil,
@@ -205,7 +206,7 @@ func TestMirrorPlanCountsAndWarns(t *testing.T) {
 		req.DryRun = true
 		plan := r.must(req).Plan
 		if len(plan.Topics) != 1 || plan.Topics[0].Records != 20 || plan.Topics[0].Bytes <= 0 || plan.Groups != 1 ||
-			plan.ACLs != 6 || !slices.Equal(plan.UsersToCreate, []string{"alice", "bob", "mirror"}) {
+			plan.ACLs != 7 || !slices.Equal(plan.UsersToCreate, []string{"alice", "bob", "mirror"}) {
 			t.Errorf("got %+v", plan)
 		}
 		r.expectFindings(plan.Warnings, "ottla.durability=memory", "enforces none", "own topic ours",

@@ -120,7 +120,7 @@ func (s *Service) store(ctx context.Context, m *state.Mirror, change state.Chang
 		return refusal(err), nil
 	}
 	defer client.Close()
-	plan, refused := survey.Plan(ctx, client, m, s.image(), s.o.Local)
+	plan, refused := survey.Plan(ctx, client, m, s.o.Local.Image(), s.o.Local)
 	if len(refused) > 0 || dry {
 		return api.Response{Plan: &plan, Refused: refused}, nil
 	}

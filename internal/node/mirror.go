@@ -25,8 +25,9 @@ func (n *Node) openMirrors() {
 	var calls *relay.Relay
 	service := mirror.New(mirror.Options{
 		Broker: n.id, Logger: n.Logger, Dial: n.DialFunc, Leader: n.replicas.Mirrored, Groups: n.mirrorGroups,
-		Local: survey.Local{Configs: n.configs.valuesIn, FreeBytes: n.freeBytes}, AdmitCommand: n.admitMirrorCommand,
-		Refresh: func(ctx context.Context) error { return catchUpWithController(ctx, metadata) },
+		Local:        survey.Local{Image: metadata.Image, Configs: n.configs.valuesIn, FreeBytes: n.freeBytes},
+		AdmitCommand: n.admitMirrorCommand,
+		Refresh:      func(ctx context.Context) error { return catchUpWithController(ctx, metadata) },
 		Submit: func(ctx context.Context, c state.Change) error {
 			return awaitDecision(ctx, metadata, decide.MirrorRequest(c))
 		},

@@ -118,8 +118,7 @@ func (f *Follower) follow(ctx context.Context, complete bool) error {
 	if err != nil {
 		return err
 	}
-	img, _ := f.link.Image()
-	v := newView(f.link.Mirror, f.link.Selection, img, f.local, cluster)
+	v := newView(f.link.Mirror, f.link.Selection, f.local.Image(), f.local, cluster)
 	chosen, aclErr := f.followACLs(ctx, v)
 	if err := f.followTopics(ctx, v, f.dueTopics(v, complete, aclErr == nil)); err != nil {
 		return cmp.Or(aclErr, err)

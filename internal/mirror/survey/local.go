@@ -18,6 +18,8 @@ import (
 
 // Local is what a survey needs from this broker. The other brokers are taken to be alike.
 type Local struct {
+	// Image returns the current metadata. That of a link is not renewed when only ACLs or users change.
+	Image func() *image.Image
 	// Configs returns the broker configs that are in force with an image.
 	Configs func(*image.Image) config.Values
 	// FreeBytes returns the free space of the log directories, or a negative number if it is not known.
