@@ -256,7 +256,8 @@ func TestMirrorFollowsTopicsPastThoseThatFail(t *testing.T) {
 		r.check(adm.AlterTopicConfigsState(t.Context(), []kadm.AlterConfig{{Name: "retention.ms", Value: new("9")}}, "t"))
 		r.expectFindings(r.statusAfter(5 * time.Second).Problems)
 		r.expectTopics("new 1 retention.ms=-1", "t 3 retention.ms=9", "taken 1")
-		r.expectFindings(r.statusAfter(15*time.Second).Problems, "taken already exists", "DescribeConfigs", "partitions.max")
+		r.expectFindings(r.statusAfter(15*time.Second).Problems,
+			"taken already exists", "DescribeConfigs", "partitions.max")
 
 		r.removeACLs(opaque)
 		r.check(adm.DeleteTopics(t.Context(), "large", "taken", "new"))

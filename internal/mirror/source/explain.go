@@ -69,12 +69,12 @@ func describe(err error) string {
 		return "the connection to the source has ended: if that lasts, check whether an address in its " +
 			"advertised.listeners leads to another cluster or broker from here"
 	case is[*kgo.ErrFirstReadEOF](err):
-		return "the source closed the connection at once: it is starting, or its listener needs TLS or a login; " +
-			"check security.protocol in --from-config"
+		return "the source closed the connection at once: the broker is starting or down, or its listener " +
+			"needs TLS or a login (check security.protocol and the client certificate in --from-config)"
 	case timedOut(err):
 		return "the source does not answer in time"
-	case certs.HungUp(err):
-		return "the source closed the connection"
+	case certs.HungUp(err): // a write can fail before the alert of TLS 1.3 is read
+		return "the source closed the connection: the broker is stopping, or needs a client certificate that it trusts"
 	}
 	return ""
 }
@@ -82,8 +82,8 @@ func describe(err error) string {
 func (e *dialError) describe() string {
 	if e.handshake {
 		if certs.HungUp(e.cause) || timedOut(e.cause) {
-			return fmt.Sprintf("the source at %s does not answer the TLS handshake: if its listener does not use "+
-				"TLS, set security.protocol to PLAINTEXT or SASL_PLAINTEXT", e.address)
+			return fmt.Sprintf("the source at %s does not answer the TLS handshake: the broker is frozen or is "+
+				"down behind a proxy, or its listener does not use TLS (check security.protocol)", e.address)
 		}
 		return fmt.Sprintf("cannot connect to the source at %s: %v", e.address, e.cause)
 	}
