@@ -92,7 +92,8 @@ func (s *mirrorSide) createTopic(name string, partitions int32, configs ...strin
 	for i := 0; i < len(configs); i += 2 {
 		values[configs[i]] = &configs[i+1]
 	}
-	if r, err := s.all.admin(s.t).CreateTopic(s.t.Context(), partitions, int16(len(s.nodes)), values, name); err != nil {
+	r, err := s.all.admin(s.t).CreateTopic(s.t.Context(), partitions, int16(len(s.nodes)), values, name)
+	if err != nil {
 		s.t.Fatalf("create %s: %v (%s)", name, err, r.ErrMessage)
 	}
 }
@@ -176,7 +177,7 @@ func (r *mirrorRig) expectSameBatches(topic string, partition int32) {
 	want, got := r.source.batches(topic, partition), r.target.batches(topic, partition)
 	for i := range min(len(want), len(got)) {
 		if !bytes.Equal(want[i].data, got[i].data) {
-			r.t.Fatalf("%s-%d: the source has batch %+v, the target %+v", topic, partition, want[i].Header, got[i].Header)
+			r.t.Fatalf("%s-%d: batch %+v, want %+v", topic, partition, got[i].Header, want[i].Header)
 		}
 	}
 	if len(want) != len(got) || len(want) == 0 {

@@ -62,7 +62,8 @@ func TestAStandbyTakesOver(t *testing.T) {
 
 func (e endpoint) leaveTransactionOpen(topic string) {
 	e.t.Helper()
-	cl := e.newClient(kgo.TransactionalID(topic), kgo.TransactionTimeout(15*time.Minute), kgo.DefaultProduceTopic(topic))
+	cl := e.newClient(kgo.TransactionalID(topic), kgo.TransactionTimeout(15*time.Minute),
+		kgo.DefaultProduceTopic(topic))
 	need(e.t, cl.BeginTransaction(), cl.ProduceSync(patient(e.t), kgo.StringRecord(aborted)).FirstErr())
 }
 
@@ -73,7 +74,9 @@ func (e endpoint) awaitOffsetsOf(other endpoint, group string) {
 	need(e.t, err, unless(len(want) > 0, "%s has no offsets", group))
 	await(e.t, func() error {
 		got, err := e.admin.FetchOffsets(patient(e.t), group)
-		same := slices.EqualFunc(got.Sorted(), want.Sorted(), func(a, b kadm.OffsetResponse) bool { return a.At == b.At })
+		same := slices.EqualFunc(got.Sorted(), want.Sorted(), func(a, b kadm.OffsetResponse) bool {
+			return a.At == b.At
+		})
 		return cmp.Or(err, unless(same, "%s has the offsets %v, want %v", group, got, want))
 	})
 }

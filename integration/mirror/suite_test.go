@@ -76,6 +76,8 @@ func unless(ok bool, format string, args ...any) error {
 
 // lastLines returns the end of a log, without the lines about connections between nodes.
 func lastLines(text string) string {
-	lines := slices.DeleteFunc(strings.Split(text, "\n"), func(l string) bool { return strings.Contains(l, " to node") })
+	lines := slices.DeleteFunc(strings.Split(text, "\n"), func(l string) bool {
+		return strings.Contains(l, " to node")
+	})
 	return strings.Join(lines[max(0, len(lines)-40):], "\n")
 }

@@ -50,8 +50,8 @@ public final class Moving {
     }
 
     private static void consume(String brokers, String topic, String group, String protocol) {
-        Map<String, Object> config = Map.of(
-            "bootstrap.servers", brokers, "group.id", group, "group.protocol", protocol, "auto.offset.reset", "earliest");
+        Map<String, Object> config = Map.of("bootstrap.servers", brokers,
+            "group.id", group, "group.protocol", protocol, "auto.offset.reset", "earliest");
         try (var consumer = new KafkaConsumer<>(config, new StringDeserializer(), new StringDeserializer())) {
             consumer.subscribe(List.of(topic));
             while (!stopping) {
