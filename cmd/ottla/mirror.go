@@ -148,7 +148,7 @@ may lack. The command does not ask for confirmation.`,
 
 func newMirrorDelete(to *connection) *cobra.Command {
 	var out output
-	var topics bool
+	var topics, force bool
 	c := &cobra.Command{
 		Use:   "delete NAME",
 		Short: "Delete a mirror, and keep its promoted topics",
@@ -159,7 +159,7 @@ does not ask for confirmation.`,
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: to.completeMirrors,
 		RunE: to.withMirrorClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
-			r := api.Request{Op: api.Delete, Mirror: args[0], DeleteTopics: topics}
+			r := api.Request{Op: api.Delete, Mirror: args[0], DeleteTopics: topics, Force: force}
 			return changeMirror(c, cl, &out, r, func(api.Response) string {
 				if topics {
 					return fmt.Sprintf("Deleted mirror %s, and its topics that were not promoted.\n", cell(r.Mirror))
@@ -169,6 +169,7 @@ does not ask for confirmation.`,
 		}),
 	}
 	c.Flags().BoolVar(&topics, "delete-topics", false, "also delete the topics here that are not promoted")
+	c.Flags().BoolVar(&force, "force", false, "delete it although the source has records that promoted topics lack")
 	out.flag(c)
 	return c
 }

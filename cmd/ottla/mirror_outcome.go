@@ -83,12 +83,14 @@ func formatTransition(r api.Request, resp api.Response) string {
 // writeLosses says what the topics of a forced promotion may lack. Known losses come first.
 func (w *mirrorText) writeLosses() {
 	var known, possible []string
-	var promotedMs int64
+	var oldest *api.Topic // the one with the oldest group offsets
 	for _, t := range w.mirror.Topics {
 		if !t.Forced {
 			continue
 		}
-		promotedMs = max(promotedMs, t.SinceMs)
+		if oldest == nil || t.OffsetsCopiedMs < oldest.OffsetsCopiedMs {
+			oldest = &t
+		}
 		for partition, end := range t.Ends {
 			line := fmt.Sprintf("%s-%d %s", t.Name, partition, describeLoss(end))
 			if end.SourceEnd > end.Offset || end.Aborted > 0 {
@@ -100,7 +102,8 @@ func (w *mirrorText) writeLosses() {
 	}
 	if lines := append(known, possible...); len(lines) > 0 {
 		w.writeList("Promoted by force, so records may be missing", lines)
-		w.linef("%s. Consumers repeat what they processed after that.", ageOfOffsets(w.mirror.Groups, promotedMs))
+		w.linef("%s. Consumers repeat what they processed after that.",
+			ageOfOffsets(cmp.Or(oldest.OffsetsCopiedMs, api.OldestOffsetsMs(w.mirror.Groups)), oldest.SinceMs))
 	}
 }
 
@@ -123,17 +126,10 @@ func describeLoss(e state.End) (text string) {
 }
 
 // ageOfOffsets says when the oldest group offsets were read from the source.
-func ageOfOffsets(groups []api.Group, promotedMs int64) string {
-	var times []int64
-	for _, g := range groups {
-		if g.CopiedMs > 0 || g.State != api.GroupMoved {
-			times = append(times, g.CopiedMs)
-		}
-	}
-	if len(times) == 0 || slices.Min(times) == 0 {
+func ageOfOffsets(oldest, promotedMs int64) string {
+	if oldest == 0 {
 		return "It is unknown when group offsets, if any, were last copied"
 	}
-	oldest := slices.Min(times)
 	text := "Group offsets are as of " + utcTime(oldest)
 	if oldest < promotedMs {
 		text += fmt.Sprintf(", %s before the promotion", wholeSeconds(max(promotedMs-oldest, 1000)))

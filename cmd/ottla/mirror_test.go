@@ -53,7 +53,8 @@ func TestMirrorCommandsMoveATopic(t *testing.T) {
 	old.ottla(t, "late\n", "produce", "orders")
 	b.failsWith(t, "mirror status old --wait 0", "offsets 3 to 3")
 	b.prints(t, "cluster health -o json", "mirror_diverged")
-	b.prints(t, "mirror delete old")
+	b.failsWith(t, "mirror delete old", "offsets 3 to 3")
+	b.prints(t, "mirror delete old --force")
 	b.prints(t, "consume orders --group billing --exit-at-end", "2\n3\n")
 }
 

@@ -48,6 +48,8 @@ func TestTheStatusOfAForcedMirrorSaysWhatItMayLack(t *testing.T) {
 		`t-0 lacks anything .*:09Z, from offset 7`, `t-1 may lack anything from offset 3 .* unknown`, "unknown when group")
 	m.Groups = []api.Group{{Name: "a", CopiedMs: 6000}, {Name: "b", CopiedMs: 5000}}
 	expectMirrorText(t, m, `Group offsets are as of .*:05Z, 1m0s before the promotion`)
+	m.Groups, m.Topics[0].OffsetsCopiedMs = nil, 4000
+	expectMirrorText(t, m, `Group offsets are as of .*:04Z`)
 }
 
 func TestAMirrorsThrottleTakesUnits(t *testing.T) {

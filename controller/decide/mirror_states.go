@@ -69,3 +69,13 @@ func (d *decision) noteCompactions(m *state.Mirror, compactions []state.Compacti
 		}
 	}
 }
+
+func (d *decision) noteLeftBehind(m *state.Mirror, ends []state.SourceEnd) {
+	for _, e := range ends {
+		p := e.Partition
+		if t := d.view.MirroredTopic(p.ID); t != nil && t.Mirror == m.Name && t.RaisesLeftBehind(p.Partition, e.End) {
+			d.records = append(d.records,
+				record.Of(&record.MirrorPartition{TopicId: p.ID[:], Partition: p.Partition, LeftBehindEnd: int64(e.End)}))
+		}
+	}
+}

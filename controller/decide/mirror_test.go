@@ -246,7 +246,8 @@ func TestAMirroredTopicKeepsItsStopsAndEnds(t *testing.T) {
 	}
 	promotion := b.transition(state.Promoting)
 	b.refuses(promotion, "orders-1 is stopped: truncated")
-	promotion.Transitions[0].Force = true
+	promotion.Transitions[0].Force, promotion.Transitions[0].OffsetsCopiedMs = true, 2
+	b.ignores(state.Change{LeftBehind: []state.SourceEnd{{Partition: p, End: 90}, {End: 9}}})
 	b.change(promotion)
 	b.refuses(b.transition(state.Promoted, state.End{}, state.End{LeaderEpoch: 1}), "leader")
 	ends := []state.End{{Offset: 5, SourceEnd: -1}, {Offset: 60, SourceEnd: 70, ContactMs: 3, Aborted: 1}}
@@ -254,6 +255,10 @@ func TestAMirroredTopicKeepsItsStopsAndEnds(t *testing.T) {
 	want := &state.Topic{
 		Mirror: "old", Name: "orders", ID: b.orders, SourceID: protocol.ID{1}, Phase: state.Promoted, Forced: true,
 		Version: b.img.Offset(), SinceMs: 7000, Stopped: map[int32]string{1: "truncated"}, Ends: ends,
+		OffsetsCopiedMs: 2, LeftBehind: map[int32]protocol.Offset{1: 80},
+	}
+	for _, end := range []protocol.Offset{70, 80, 75} {
+		b.change(state.Change{LeftBehind: []state.SourceEnd{{Partition: p, End: end}}})
 	}
 	if got := b.img.MirroredTopic(b.orders); !reflect.DeepEqual(got, want) {
 		t.Errorf("got %+v, want %+v", got, want)

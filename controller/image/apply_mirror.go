@@ -109,7 +109,7 @@ func (e *editor) setMirrorTopic(k *record.MirrorTopic) {
 	}
 	t := e.writableMirrorTopic(id)
 	t.Phase, t.Previous, t.Forced = phases[k.Phase], phases[k.Previous], k.Forced
-	t.Version, t.SinceMs = protocol.Offset(k.Version), k.SinceMs
+	t.Version, t.SinceMs, t.OffsetsCopiedMs = protocol.Offset(k.Version), k.SinceMs, k.OffsetsCopiedMs
 	if t.Phase == state.Promoted {
 		t.Compacted = nil
 	}
@@ -123,6 +123,7 @@ func (e *editor) writableMirrorTopic(id protocol.TopicID) *state.Topic {
 	if !e.mirrors.touched[id] {
 		t = new(*t)
 		t.Stopped, t.Compacted, t.Ends = maps.Clone(t.Stopped), maps.Clone(t.Compacted), slices.Clip(t.Ends)
+		t.LeftBehind = maps.Clone(t.LeftBehind)
 		e.mirrors.putTopic(t)
 	}
 	return t
@@ -135,6 +136,9 @@ func (e *editor) setMirrorPartition(k *record.MirrorPartition) {
 	}
 	if k.CompactedBelow != 0 {
 		t.Compacted = withEntry(t.Compacted, k.Partition, protocol.Offset(k.CompactedBelow))
+	}
+	if k.LeftBehindEnd != 0 {
+		t.LeftBehind = withEntry(t.LeftBehind, k.Partition, protocol.Offset(k.LeftBehindEnd))
 	}
 }
 

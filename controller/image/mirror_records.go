@@ -37,12 +37,12 @@ func MirrorRecords(m *state.Mirror, before map[string]string) []*record.Record {
 	return rs
 }
 
-// MirrorTopicRecords returns the records that put t into its phase. They leave out Stopped and Compacted.
+// MirrorTopicRecords returns the records that put t into its phase. They leave out its maps of partitions.
 func MirrorTopicRecords(t *state.Topic) []*record.Record {
 	rs := []*record.Record{record.Of(&record.MirrorTopic{
 		Mirror: t.Mirror, Name: t.Name, TopicId: t.ID[:], SourceId: t.SourceID[:],
 		Phase: phaseCode(t.Phase), Previous: phaseCode(t.Previous), Forced: t.Forced,
-		Version: int64(t.Version), SinceMs: t.SinceMs,
+		Version: int64(t.Version), SinceMs: t.SinceMs, OffsetsCopiedMs: t.OffsetsCopiedMs,
 	})}
 	for _, end := range t.Ends {
 		rs = append(rs, record.Of(&record.MirrorEnd{
@@ -77,10 +77,12 @@ func (i *Image) mirrorRecords() (rs []*record.Record) {
 
 func mirrorPartitionRecords(t *state.Topic) (rs []*record.Record) {
 	partitions := slices.AppendSeq(slices.Collect(maps.Keys(t.Stopped)), maps.Keys(t.Compacted))
+	partitions = slices.AppendSeq(partitions, maps.Keys(t.LeftBehind))
 	slices.Sort(partitions)
 	for _, p := range slices.Compact(partitions) {
 		rs = append(rs, record.Of(&record.MirrorPartition{
 			TopicId: t.ID[:], Partition: p, StopReason: t.Stopped[p], CompactedBelow: int64(t.Compacted[p]),
+			LeftBehindEnd: int64(t.LeftBehind[p]),
 		}))
 	}
 	return rs

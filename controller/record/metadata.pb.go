@@ -2662,18 +2662,19 @@ func (x *MirrorRemoval) GetName() string {
 // MirrorTopic adds a topic to a mirror, or changes its phase. A TopicDeletion removes the topic from
 // its mirror, unless it is promoted. From level 7 on.
 type MirrorTopic struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	Mirror        string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
-	Name          string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
-	TopicId       []byte                 `protobuf:"bytes,3,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`    // 16 bytes
-	SourceId      []byte                 `protobuf:"bytes,4,opt,name=source_id,json=sourceId,proto3" json:"source_id,omitempty"` // 16 bytes; all zero if the source has no topic ids
-	Phase         int32                  `protobuf:"varint,5,opt,name=phase,proto3" json:"phase,omitempty"`                      // as in Mirror
-	Version       int64                  `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"`                  // the offset of the entry that set the phase
-	SinceMs       int64                  `protobuf:"varint,7,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
-	Previous      int32                  `protobuf:"varint,8,opt,name=previous,proto3" json:"previous,omitempty"` // the phase to which a failed promotion returns; 0: none
-	Forced        bool                   `protobuf:"varint,9,opt,name=forced,proto3" json:"forced,omitempty"`
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	Mirror          string                 `protobuf:"bytes,1,opt,name=mirror,proto3" json:"mirror,omitempty"`
+	Name            string                 `protobuf:"bytes,2,opt,name=name,proto3" json:"name,omitempty"`
+	TopicId         []byte                 `protobuf:"bytes,3,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"`    // 16 bytes
+	SourceId        []byte                 `protobuf:"bytes,4,opt,name=source_id,json=sourceId,proto3" json:"source_id,omitempty"` // 16 bytes; all zero if the source has no topic ids
+	Phase           int32                  `protobuf:"varint,5,opt,name=phase,proto3" json:"phase,omitempty"`                      // as in Mirror
+	Version         int64                  `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"`                  // the offset of the entry that set the phase
+	SinceMs         int64                  `protobuf:"varint,7,opt,name=since_ms,json=sinceMs,proto3" json:"since_ms,omitempty"`
+	Previous        int32                  `protobuf:"varint,8,opt,name=previous,proto3" json:"previous,omitempty"` // the phase to which a failed promotion returns; 0: none
+	Forced          bool                   `protobuf:"varint,9,opt,name=forced,proto3" json:"forced,omitempty"`
+	OffsetsCopiedMs int64                  `protobuf:"varint,10,opt,name=offsets_copied_ms,json=offsetsCopiedMs,proto3" json:"offsets_copied_ms,omitempty"` // if forced: when the oldest group offsets were read from the source; 0: unknown
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *MirrorTopic) Reset() {
@@ -2769,6 +2770,13 @@ func (x *MirrorTopic) GetForced() bool {
 	return false
 }
 
+func (x *MirrorTopic) GetOffsetsCopiedMs() int64 {
+	if x != nil {
+		return x.OffsetsCopiedMs
+	}
+	return 0
+}
+
 // MirrorPartition sets the fields that are not zero for a partition of a MirrorTopic. From level 7 on.
 type MirrorPartition struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
@@ -2776,6 +2784,7 @@ type MirrorPartition struct {
 	Partition      int32                  `protobuf:"varint,2,opt,name=partition,proto3" json:"partition,omitempty"`
 	StopReason     string                 `protobuf:"bytes,3,opt,name=stop_reason,json=stopReason,proto3" json:"stop_reason,omitempty"`              // why it is not copied any more
 	CompactedBelow int64                  `protobuf:"varint,4,opt,name=compacted_below,json=compactedBelow,proto3" json:"compacted_below,omitempty"` // how far the source has compacted it; forgotten at the promotion
+	LeftBehindEnd  int64                  `protobuf:"varint,5,opt,name=left_behind_end,json=leftBehindEnd,proto3" json:"left_behind_end,omitempty"`  // the source's end, once it is beyond that of the promoted copy
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2834,6 +2843,13 @@ func (x *MirrorPartition) GetStopReason() string {
 func (x *MirrorPartition) GetCompactedBelow() int64 {
 	if x != nil {
 		return x.CompactedBelow
+	}
+	return 0
+}
+
+func (x *MirrorPartition) GetLeftBehindEnd() int64 {
+	if x != nil {
+		return x.LeftBehindEnd
 	}
 	return 0
 }
@@ -3139,7 +3155,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\x05value\x18\x03 \x01(\tH\x00R\x05value\x88\x01\x01B\b\n" +
 	"\x06_value\"#\n" +
 	"\rMirrorRemoval\x12\x12\n" +
-	"\x04name\x18\x01 \x01(\tR\x04name\"\xf0\x01\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\"\x9c\x02\n" +
 	"\vMirrorTopic\x12\x16\n" +
 	"\x06mirror\x18\x01 \x01(\tR\x06mirror\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\x12\x19\n" +
@@ -3149,13 +3165,16 @@ const file_metadata_proto_rawDesc = "" +
 	"\aversion\x18\x06 \x01(\x03R\aversion\x12\x19\n" +
 	"\bsince_ms\x18\a \x01(\x03R\asinceMs\x12\x1a\n" +
 	"\bprevious\x18\b \x01(\x05R\bprevious\x12\x16\n" +
-	"\x06forced\x18\t \x01(\bR\x06forced\"\x94\x01\n" +
+	"\x06forced\x18\t \x01(\bR\x06forced\x12*\n" +
+	"\x11offsets_copied_ms\x18\n" +
+	" \x01(\x03R\x0foffsetsCopiedMs\"\xbc\x01\n" +
 	"\x0fMirrorPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1f\n" +
 	"\vstop_reason\x18\x03 \x01(\tR\n" +
 	"stopReason\x12'\n" +
-	"\x0fcompacted_below\x18\x04 \x01(\x03R\x0ecompactedBelow\"\xb9\x01\n" +
+	"\x0fcompacted_below\x18\x04 \x01(\x03R\x0ecompactedBelow\x12&\n" +
+	"\x0fleft_behind_end\x18\x05 \x01(\x03R\rleftBehindEnd\"\xb9\x01\n" +
 	"\tMirrorEnd\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12!\n" +

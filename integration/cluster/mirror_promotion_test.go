@@ -80,7 +80,7 @@ func TestMirroredTopicsArePromotedSinglyOrTogether(t *testing.T) {
 		r.await("the forgotten producer", func(m api.Mirror) bool {
 			return strings.Contains(fmt.Sprint(m.Topics[0].Problems), "a-0: the source has offsets 5 to 6")
 		})
-		r.must(api.Request{Op: api.Delete})
+		r.must(api.Request{Op: api.Delete, Force: true})
 		if _, err := r.ask(api.Request{Op: api.Describe}); !errors.Is(err, kerr.ResourceNotFound) {
 			t.Errorf("the status of a deleted mirror: %v", err)
 		}

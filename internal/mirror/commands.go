@@ -74,7 +74,7 @@ func (s *Service) answer(ctx context.Context, req api.Request) (api.Response, er
 	case api.Forward, api.Unforward, api.Promote:
 		return m.changePhase(ctx, req)
 	case api.Delete:
-		return api.Response{}, m.delete(ctx, req.DeleteTopics)
+		return m.delete(ctx, req)
 	}
 	return api.Response{}, protocol.Errorf(kerr.InvalidRequest, "This broker does not know the operation %q.", req.Op)
 }
@@ -146,13 +146,18 @@ func (m *session) spread(ctx context.Context) {
 	m.callAll(ctx, call{})
 }
 
-func (m *session) delete(ctx context.Context, topics bool) error {
+func (m *session) delete(ctx context.Context, req api.Request) (api.Response, error) {
 	m.syncGroupsBriefly(ctx)
-	err := m.Submit(ctx, state.Change{Delete: &state.Deletion{Topics: topics}})
+	if !req.Force {
+		if refused, err := m.checkNothingLeftBehind(ctx); err != nil || len(refused) > 0 {
+			return api.Response{Refused: refused}, err
+		}
+	}
+	err := m.Submit(ctx, state.Change{Delete: &state.Deletion{Topics: req.DeleteTopics}})
 	if err == nil {
 		m.spread(ctx)
 	}
-	return err
+	return api.Response{}, err
 }
 
 // syncGroupsBriefly copies the groups' offsets a last time, for a command that must work without the source too.

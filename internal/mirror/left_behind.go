@@ -1,11 +1,14 @@
 package mirror
 
+// This file finds the records that the source holds beyond the ends of promoted topics. They come from a producer
+// that was forgotten, or were cut off by a forced promotion. What is found goes into the metadata, so that it stays
+// reported when the source is shut down.
+
 import (
 	"context"
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"ottla/internal/mirror/api"
@@ -16,62 +19,84 @@ import (
 
 const (
 	leftBehindInterval = 10 * time.Second
-	leftBehindTimeout  = 2 * time.Second
+	// leftBehindPause keeps a source that stays in use from filling the metadata log.
+	leftBehindPause = time.Minute
+	// leftBehindTimeout is how long a status waits for a source that may be gone.
+	leftBehindTimeout = 2 * time.Second
 )
 
-// leftBehind has the records that the source holds beyond the ends of promoted topics. They come from a producer
-// that was forgotten, or were cut off by a forced promotion.
-type leftBehind struct {
-	mu     sync.Mutex
-	ranges map[protocol.TopicPartition]offsetRange
-}
-
-type offsetRange struct{ from, to protocol.Offset }
-
-// findLeftBehind asks the source. What was found stays reported when the source is shut down.
-func (m *session) findLeftBehind(ctx context.Context) {
-	promoted := map[string]*state.Topic{}
-	for _, t := range m.Image().MirrorTopics(m.link.Mirror.Name) {
-		if !t.Mirrored() {
-			promoted[t.Name] = t
+func (m *session) watchLeftBehind(ctx context.Context) {
+	for sleep(ctx, leftBehindInterval) {
+		if !m.coordinates() {
+			continue
+		}
+		switch found, err := m.findLeftBehind(ctx, sourceTimeout); {
+		case err != nil && ctx.Err() == nil:
+			m.link.Logger.Warn("cannot store which records are left on the source", "error", err)
+		case found:
+			sleep(ctx, leftBehindPause)
 		}
 	}
-	ctx, cancel := context.WithTimeout(ctx, leftBehindTimeout)
+}
+
+// findLeftBehind asks the source, and stores what is new. A source that does not answer is no error.
+func (m *session) findLeftBehind(ctx context.Context, wait time.Duration) (found bool, _ error) {
+	promoted := map[string]*state.Topic{}
+	for _, t := range m.promotedTopics() {
+		promoted[t.Name] = t
+	}
+	limited, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
-	ends, err := m.SourceEnds(ctx, slices.Collect(maps.Values(promoted)))
+	ends, err := m.SourceEnds(limited, slices.Collect(maps.Values(promoted)))
 	if err != nil {
 		m.link.Logger.Debug("the source does not answer for all promoted topics", "error", err)
 	}
-	for id, end := range ends {
-		left := offsetRange{to: end}
-		if copied := promoted[id.Topic].Ends; int(id.Partition) < len(copied) {
-			left.from = copied[id.Partition].Offset
-		}
-		if left.from < left.to && m.leftBehind.note(id, left) {
-			m.link.Logger.Warn("the source has records that the promoted topic lacks",
-				"partition", id.String(), "from_offset", left.from, "source_end", left.to)
+	var raised []state.SourceEnd
+	for p, end := range ends {
+		if t := promoted[p.Topic]; t != nil && t.RaisesLeftBehind(p.Partition, end) {
+			id := protocol.TopicIDPartition{ID: t.ID, Partition: p.Partition}
+			raised = append(raised, state.SourceEnd{Partition: id, End: end})
 		}
 	}
+	for some := range slices.Chunk(raised, promotion.MaxPartitions) {
+		m.link.Logger.Warn("the source has records that promoted topics lack: see `ottla mirror status`",
+			"partitions", len(some))
+		if err := m.Submit(ctx, state.Change{LeftBehind: some}); err != nil {
+			return true, fmt.Errorf("the source has records that promoted topics lack, but the controller has not "+
+				"stored their offsets: %w", err)
+		}
+	}
+	return len(raised) > 0, nil
 }
 
-func (l *leftBehind) note(id protocol.TopicPartition, r offsetRange) (first bool) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.ranges == nil {
-		l.ranges = map[protocol.TopicPartition]offsetRange{}
-	}
-	_, known := l.ranges[id]
-	l.ranges[id] = r
-	return !known
+// promotedTopics leaves out those that have been deleted here.
+func (m *session) promotedTopics() []*state.Topic {
+	img := m.Image()
+	return slices.DeleteFunc(img.MirrorTopics(m.link.Mirror.Name), func(t *state.Topic) bool {
+		return t.Mirrored() || img.TopicByID(t.ID) == nil
+	})
 }
 
-func (l *leftBehind) findings() []api.Finding {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	var o promotion.Obstacles
-	for id, r := range l.ranges {
-		o.Add(id, fmt.Sprintf("the source has offsets %d to %d, which the promotion did not copy; stop what writes "+
-			"there, produce the records here if they are needed, and delete the mirror", r.from, r.to-1))
+func leftBehind(topics ...*state.Topic) (o promotion.Obstacles) {
+	for _, t := range topics {
+		for partition, end := range t.LeftBehind {
+			o.Add(protocol.TopicPartition{Topic: t.Name, Partition: partition}, fmt.Sprintf(
+				"the source has offsets %d to %d, which the promotion did not copy; stop what writes there, and "+
+					"produce the records here if they are needed", t.CopiedEnd(partition), end-1))
+		}
 	}
-	return o.Findings()
+	return o
+}
+
+// checkNothingLeftBehind refuses a deletion that would end the only report of missing records.
+func (m *session) checkNothingLeftBehind(ctx context.Context) ([]api.Finding, error) {
+	if _, err := m.findLeftBehind(ctx, sourceTimeout); err != nil {
+		return nil, err
+	}
+	left := leftBehind(m.promotedTopics()...).Findings()
+	if len(left) == 0 {
+		return nil, nil
+	}
+	return append(left, api.Finding{Text: "Only the mirror reports these records. Delete it with --force once " +
+		"they are saved or not needed."}), nil
 }

@@ -47,9 +47,18 @@ func (s *Service) Collect(metrics chan<- prometheus.Metric) {
 		for label, count := range states {
 			emit(partitionStates, count, label)
 		}
-		report, leftBehind := m.localReport()
-		emit(problemCount, float64(len(report.Problems)+len(leftBehind)))
+		emit(problemCount, float64(m.countProblems()))
 	}
+}
+
+func (m *session) countProblems() int {
+	count := len(m.localReport().Problems)
+	if m.coordinates() {
+		for _, t := range m.promotedTopics() {
+			count += len(t.LeftBehind)
+		}
+	}
+	return count
 }
 
 func (m *session) measure() (sum lagSum, states map[string]float64) {

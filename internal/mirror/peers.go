@@ -40,7 +40,6 @@ type reply struct {
 	Answers    []promotion.Answer `json:"answers,omitempty"`
 	Partitions []api.Partition    `json:"partitions,omitempty"`
 	Report     api.Report         `json:"report,omitzero"`
-	LeftBehind []api.Finding      `json:"left_behind,omitempty"` // with Report; see session.findLeftBehind
 }
 
 func (r *reply) fail(err error) {
@@ -53,7 +52,6 @@ func (r *reply) add(other reply) {
 	r.Failures = append(r.Failures, other.Failures...)
 	r.Answers = append(r.Answers, other.Answers...)
 	r.Partitions = append(r.Partitions, other.Partitions...)
-	r.LeftBehind = append(r.LeftBehind, other.LeftBehind...)
 	r.Report = joinReports(r.Report, other.Report)
 }
 
@@ -103,7 +101,6 @@ func (s *Service) serve(ctx context.Context, c call) (r reply, _ error) {
 	defer cancel()
 	if c.SyncTopics && m.coordinates() {
 		r.fail(m.survey.Sync(ctx))
-		m.findLeftBehind(ctx)
 	}
 	if c.SyncGroups {
 		r.fail(m.groups.Sync(ctx))
@@ -113,18 +110,18 @@ func (s *Service) serve(ctx context.Context, c call) (r reply, _ error) {
 		r.Partitions = m.localProgress(c.Topics)
 	}
 	if c.Report {
-		r.Report, r.LeftBehind = m.localReport()
+		r.Report = m.localReport()
 	}
 	return r, nil
 }
 
 func (m *session) coordinates() bool { return link.Coordinator(m.Image()) == m.link.Broker }
 
-func (m *session) localReport() (_ api.Report, leftBehind []api.Finding) {
+func (m *session) localReport() api.Report {
 	if !m.coordinates() {
-		return m.groups.Report(), nil
+		return m.groups.Report()
 	}
-	return joinReports(m.groups.Report(), m.survey.Report()), m.leftBehind.findings()
+	return joinReports(m.groups.Report(), m.survey.Report())
 }
 
 // callAll calls every broker that is not fenced, and this one.

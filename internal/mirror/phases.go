@@ -107,7 +107,7 @@ func (m *session) promote(ctx context.Context, names []string) ([]api.Finding, e
 	if err != nil || len(refused) > 0 {
 		return refused, err
 	}
-	if refused, err = m.holdAndFinish(ctx, topics, false); err == nil && len(refused) == 0 {
+	if refused, err = m.holdAndFinish(ctx, topics, state.Transition{To: state.Promoting}); err == nil && len(refused) == 0 {
 		m.syncGroupsBriefly(ctx)
 	}
 	return refused, err
@@ -125,7 +125,11 @@ func (m *session) promoteByForce(ctx context.Context, names []string) ([]api.Fin
 		return refused, nil
 	}
 	m.syncGroupsBriefly(ctx)
-	waiting, err := m.holdAndFinish(ctx, m.mirrored(namesOf(topics)), true)
+	hold := state.Transition{To: state.Promoting, Force: true}
+	if r := m.callAll(ctx, call{Report: true}); len(r.Failures) == 0 {
+		hold.OffsetsCopiedMs = api.OldestOffsetsMs(r.Report.Groups)
+	}
+	waiting, err := m.holdAndFinish(ctx, m.mirrored(names), hold)
 	if err == nil && len(waiting) > 0 { // no refusal, because it cannot be undone
 		err = fmt.Errorf("%s; the cluster finishes this promotion as soon as it can, see `ottla mirror status %s`",
 			waiting[0].Text, m.link.Mirror.Name)
@@ -133,11 +137,13 @@ func (m *session) promoteByForce(ctx context.Context, names []string) ([]api.Fin
 	return nil, err
 }
 
-func (m *session) holdAndFinish(ctx context.Context, topics []*state.Topic, force bool) ([]api.Finding, error) {
+func (m *session) holdAndFinish(
+	ctx context.Context, topics []*state.Topic, hold state.Transition,
+) ([]api.Finding, error) {
 	if len(topics) == 0 {
 		return nil, nil
 	}
-	if err := m.transition(ctx, topics, state.Transition{To: state.Promoting, Force: force}); err != nil {
+	if err := m.transition(ctx, topics, hold); err != nil {
 		return nil, err
 	}
 	names := namesOf(topics)

@@ -39,8 +39,7 @@ type session struct {
 	survey    *survey.Follower
 	groups    *groups.Follower
 
-	foreign    foreignWrites
-	leftBehind leftBehind
+	foreign foreignWrites
 
 	ctx            context.Context
 	cancel         context.CancelFunc
@@ -117,14 +116,6 @@ func (m *session) watchForeignWrites(ctx context.Context) {
 		}
 		img := m.Image()
 		m.foreign.forget(func(id protocol.TopicIDPartition) bool { return !img.MirroredTopic(id.ID).Mirrored() })
-	}
-}
-
-func (m *session) watchLeftBehind(ctx context.Context) {
-	for sleep(ctx, leftBehindInterval) {
-		if m.coordinates() {
-			m.findLeftBehind(ctx)
-		}
 	}
 }
 

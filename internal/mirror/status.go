@@ -46,6 +46,9 @@ func (m *session) describe(ctx context.Context, req api.Request) (api.Mirror, er
 	if req.Fresh {
 		f.ends, f.Failures = m.refresh(ctx, req.Topics)
 		f.refreshFailed = len(f.Failures) > 0
+		if _, err := m.findLeftBehind(ctx, leftBehindTimeout); err != nil {
+			f.Report.Problems = refusal(err).Refused
+		}
 	}
 	f.add(m.callAll(ctx, call{Progress: true, Topics: req.Topics, Report: true}))
 	f.img, f.listPartitions = m.Image(), req.Partitions
@@ -120,14 +123,10 @@ func (f *facts) describeTopic(t *state.Topic, leaders progress, total *lagSum) a
 	partitions := promotion.Partitions(f.img, t)
 	status := api.Topic{
 		Name: t.Name, State: t.Phase, SinceMs: t.SinceMs, PartitionCount: len(partitions), Forced: t.Forced, Ends: t.Ends,
+		OffsetsCopiedMs: t.OffsetsCopiedMs,
 	}
 	if !t.Mirrored() {
-		status.CaughtUp = true
-		for _, left := range f.LeftBehind {
-			if left.Topic == t.Name {
-				status.Problems = append(status.Problems, left.Text)
-			}
-		}
+		status.CaughtUp, status.Problems = true, leftBehind(t).Texts()
 		return status
 	}
 	var sum lagSum

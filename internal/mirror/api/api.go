@@ -38,7 +38,7 @@ type Request struct {
 	Settings *state.Settings `json:"settings,omitempty"` // Create, Alter; nil keeps them
 
 	DryRun       bool `json:"dry_run,omitempty"`       // Create, Alter
-	Force        bool `json:"force,omitempty"`         // Promote
+	Force        bool `json:"force,omitempty"`         // Promote, Delete
 	DeleteTopics bool `json:"delete_topics,omitempty"` // Delete
 
 	// Partitions has Describe list every partition.
@@ -51,13 +51,14 @@ type Request struct {
 // String describes a command for the audit log, without secrets.
 func (r Request) String() string {
 	text := fmt.Sprintf("%s mirror %s", r.Op, r.Mirror)
-	switch {
-	case r.Source != nil:
+	if r.Source != nil {
 		text += fmt.Sprint(" from ", r.Source)
-	case r.Force:
-		text += " by force"
-	case r.DeleteTopics:
+	}
+	if r.DeleteTopics {
 		text += " with its topics"
+	}
+	if r.Force {
+		text += " by force"
 	}
 	if len(r.Topics) > 0 {
 		text += ": " + strings.Join(r.Topics, ", ")

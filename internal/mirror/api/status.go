@@ -1,6 +1,8 @@
 package api
 
 import (
+	"slices"
+
 	"ottla/internal/mirror/state"
 	"ottla/protocol"
 )
@@ -57,6 +59,8 @@ type Topic struct {
 	Forced     bool        `json:"forced,omitempty"`
 	Ends       []state.End `json:"ends,omitempty"`
 	Partitions []Partition `json:"partitions,omitempty"`
+	// OffsetsCopiedMs is OldestOffsetsMs at the time of a forced promotion.
+	OffsetsCopiedMs int64 `json:"offsets_copied_ms,omitempty"`
 }
 
 // Partition is a leader's view of a partition that it copies.
@@ -109,4 +113,18 @@ type Group struct {
 	State          GroupState `json:"state"`
 	ActiveOnSource bool       `json:"active_on_source,omitempty"`
 	CopiedMs       int64      `json:"copied_ms,omitempty"` // when its offsets were last read from the source
+}
+
+// OldestOffsetsMs returns when the oldest offsets of the groups were read from the source, or 0 if that is unknown.
+func OldestOffsetsMs(groups []Group) int64 {
+	var times []int64
+	for _, g := range groups {
+		if g.CopiedMs > 0 || g.State != GroupMoved {
+			times = append(times, g.CopiedMs)
+		}
+	}
+	if len(times) == 0 {
+		return 0
+	}
+	return slices.Min(times)
 }

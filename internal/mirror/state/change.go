@@ -23,6 +23,7 @@ type Change struct {
 	Transitions []Transition  `json:"transitions,omitempty"`
 	Stops       []Stop        `json:"stops,omitempty"`
 	Compactions []Compaction  `json:"compactions,omitempty"`
+	LeftBehind  []SourceEnd   `json:"left_behind,omitempty"`
 }
 
 // Deletion removes a mirror. Promoted topics and copied ACLs stay.
@@ -54,6 +55,8 @@ type Transition struct {
 	To      Phase            `json:"to"`
 	Force   bool             `json:"force,omitempty"` // with Promoting
 	Ends    []End            `json:"ends,omitempty"`  // with Promoted
+
+	OffsetsCopiedMs int64 `json:"offsets_copied_ms,omitempty"` // with Force
 }
 
 // Stop adds to Topic.Stopped, unless the topic is promoted.
@@ -66,4 +69,10 @@ type Stop struct {
 type Compaction struct {
 	Partition protocol.TopicIDPartition `json:"partition"`
 	Below     protocol.Offset           `json:"below"`
+}
+
+// SourceEnd raises an entry of Topic.LeftBehind.
+type SourceEnd struct {
+	Partition protocol.TopicIDPartition `json:"partition"`
+	End       protocol.Offset           `json:"end"`
 }

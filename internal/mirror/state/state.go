@@ -72,6 +72,8 @@ type Topic struct {
 	// Forced says that the promotion does not wait for the source. It cannot fail, because it appends
 	// transaction markers that the source does not have.
 	Forced bool
+	// OffsetsCopiedMs is when the oldest group offsets of a forced promotion were read from the source, or 0.
+	OffsetsCopiedMs int64
 
 	// Stopped has the reason for each partition that is not copied any more. A stop is final.
 	Stopped map[int32]string
@@ -79,6 +81,21 @@ type Topic struct {
 	Compacted map[int32]protocol.Offset
 	// Ends is set once the topic is promoted, with an entry for each partition that it had then.
 	Ends []End
+	// LeftBehind has the source's highest known end for each partition in which that is beyond CopiedEnd.
+	LeftBehind map[int32]protocol.Offset
+}
+
+// CopiedEnd returns where the copy of a promoted partition ends. It is 0 if the source got the partition later.
+func (t *Topic) CopiedEnd(partition int32) protocol.Offset {
+	if int(partition) < len(t.Ends) {
+		return t.Ends[partition].Offset
+	}
+	return 0
+}
+
+// RaisesLeftBehind reports whether an end of the source belongs in LeftBehind, and is not there yet.
+func (t *Topic) RaisesLeftBehind(partition int32, end protocol.Offset) bool {
+	return t.Phase == Promoted && partition >= 0 && end > max(t.CopiedEnd(partition), t.LeftBehind[partition])
 }
 
 // Mirrored reports whether the topic's records come from the source. t may be nil.

@@ -31,7 +31,7 @@ func (t *Topic) Next(
 	case tr.To == Promoted:
 		next.Ends, next.Compacted = tr.Ends, nil
 	case tr.To == Promoting && tr.Force:
-		next.Forced = true
+		next.Forced, next.OffsetsCopiedMs = true, tr.OffsetsCopiedMs
 	case tr.To == Promoting:
 		next.Previous = t.Phase
 	}
