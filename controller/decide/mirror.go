@@ -100,10 +100,14 @@ func (d *decision) createMirror(c *state.Change) error {
 	return nil
 }
 
-func (d *decision) alterMirror(m state.Mirror, to *state.Mirror) error {
-	if to.SourceClusterID != "" && to.SourceClusterID != m.SourceClusterID {
+func (d *decision) alterMirror(m state.Mirror, a *state.Alteration) error {
+	to := a.Apply(m)
+	if err := to.Validate(); err != nil {
+		return err
+	}
+	if a.SourceClusterID != "" && a.SourceClusterID != m.SourceClusterID {
 		return protocol.Errorf(kerr.InvalidRequest, "Mirror %s copies the cluster %s, but %v belongs to %s.",
-			m.Name, m.SourceClusterID, to.Source, to.SourceClusterID)
+			m.Name, m.SourceClusterID, to.Source, a.SourceClusterID)
 	}
 	before := m.Source.Properties
 	if m.Settings == to.Settings && slices.Equal(m.Source.Brokers, to.Source.Brokers) &&
@@ -111,13 +115,12 @@ func (d *decision) alterMirror(m state.Mirror, to *state.Mirror) error {
 		return nil
 	}
 	for _, t := range d.view.MirrorTopics(m.Name) {
-		if t.Phase == state.Promoting {
+		if t.Phase == state.Promoting && !t.Forced {
 			return protocol.Errorf(kerr.InvalidRequest,
 				"Mirror %s cannot be altered while topic %s is being promoted.", m.Name, t.Name)
 		}
 	}
-	m.Source, m.Settings = to.Source, to.Settings
-	d.records = image.MirrorRecords(&m, before)
+	d.records = image.MirrorRecords(to, before)
 	return nil
 }
 
@@ -125,6 +128,10 @@ func (d *decision) deleteMirror(m *state.Mirror, withTopics bool) error {
 	for _, t := range d.view.MirrorTopics(m.Name) {
 		switch {
 		case !t.Mirrored():
+		case t.Phase == state.Promoting: // after a failover, it is the only copy
+			return protocol.Errorf(kerr.InvalidRequest,
+				"Mirror %s cannot be deleted while topic %s is being promoted. Wait for that, or delete the topic.",
+				m.Name, t.Name)
 		case !withTopics:
 			return protocol.Errorf(kerr.InvalidRequest,
 				"Topic %s of mirror %s is not promoted. Promote it, or delete it with the mirror (--delete-topics).",

@@ -144,7 +144,8 @@ func TestBadChangesOfMirrorsAreRefused(t *testing.T) {
 		"pattern":       mirrorCreation("m", func(m *mirror) { m.Settings.Groups = "(" }),
 
 		"old already exists": {ID: protocol.ID{9}, Create: mirrorCreation("", unchanged).Create},
-		"belongs to third":   {Alter: mirrorCreation("", func(m *mirror) { m.SourceClusterID = "third" }).Create},
+		"belongs to third":   {Alter: &state.Alteration{SourceClusterID: "third"}},
+		"cannot be negative": {Alter: &state.Alteration{Settings: &state.Settings{BytesPerSecond: -1}}},
 		"has been deleted":   {ID: protocol.ID{9}, Phase: state.Forwarding},
 		"one thing":          {Phase: state.Forwarding, Delete: &state.Deletion{}},
 		"cannot have":        {Phase: state.Promoting},
@@ -184,7 +185,8 @@ func TestAlteringAMirrorReplacesItsSourceAndSettings(t *testing.T) {
 	want.Settings = state.Settings{Topics: "o.*", ExcludeTopics: "ox", Groups: "g", SkipACLs: true, BytesPerSecond: 5}
 	for _, properties := range []map[string]string{{"sasl.password": "new", "empty": ""}, nil} {
 		want.Source = state.Source{Brokers: []string{"c:1"}, Properties: properties}
-		b.change(state.Change{Alter: &state.Mirror{Source: want.Source, Settings: want.Settings}})
+		b.change(state.Change{Alter: &state.Alteration{Settings: &want.Settings}})
+		b.change(state.Change{Alter: &state.Alteration{Source: &want.Source}})
 		if got := *b.img.Mirror("old"); !reflect.DeepEqual(got, want) || !b.delta.Mirrors {
 			t.Errorf("got %+v, want %+v", got, want)
 		}
@@ -195,7 +197,12 @@ func TestAlteringAMirrorReplacesItsSourceAndSettings(t *testing.T) {
 		t.Errorf("a new topic is %s", got)
 	}
 	b.change(b.transition(state.Promoting))
-	b.refuses(state.Change{Alter: &state.Mirror{Source: want.Source}}, "orders is being promoted")
+	alteration, force := state.Change{Alter: &state.Alteration{Settings: &state.Settings{}}}, b.transition(state.Promoting)
+	b.refuses(alteration, "orders is being promoted")
+	force.Transitions[0].Force = true
+	b.change(force)
+	b.change(alteration)
+	b.refuses(state.Change{Delete: &state.Deletion{Topics: true}}, "orders is being promoted")
 }
 
 func TestOnlyTheMirrorChangesWhatItFollows(t *testing.T) {

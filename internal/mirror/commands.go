@@ -3,7 +3,6 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -11,9 +10,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/mirror/api"
-	"ottla/internal/mirror/source"
 	"ottla/internal/mirror/state"
-	"ottla/internal/mirror/survey"
 	"ottla/protocol"
 )
 
@@ -70,7 +67,7 @@ func (s *Service) answer(ctx context.Context, req api.Request) (api.Response, er
 	}
 	switch req.Op {
 	case api.Alter:
-		return s.alter(ctx, *m.link.Mirror, req)
+		return s.alter(ctx, m.link.Mirror, req)
 	case api.Forward, api.Unforward, api.Promote:
 		return m.changePhase(ctx, req)
 	case api.Delete:
@@ -88,53 +85,6 @@ func (s *Service) admitCommand(ctx context.Context) error {
 			"This cluster's controller does not answer (%v). Nothing was changed; see `ottla cluster health`.", err)
 	}
 	return s.o.AdmitCommand(ctx)
-}
-
-func (s *Service) create(ctx context.Context, req api.Request) (api.Response, error) {
-	if req.Source == nil {
-		return api.Response{}, protocol.Errorf(kerr.InvalidRequest, "A mirror needs a source.")
-	}
-	if old := s.image().Mirror(req.Mirror); old != nil && old.ID != req.ID {
-		return refusal(fmt.Errorf("a mirror named %s exists; change it with `ottla mirror alter`", old.Name)), nil
-	}
-	m := &state.Mirror{
-		Name: req.Mirror, ID: cmp.Or(req.ID, protocol.NewID()), Source: *req.Source,
-		Settings: *cmp.Or(req.Settings, &state.Settings{}), Phase: state.Mirroring,
-	}
-	return s.store(ctx, m, state.Change{Create: m}, req.DryRun)
-}
-
-func (s *Service) alter(ctx context.Context, m state.Mirror, req api.Request) (api.Response, error) {
-	m.Source, m.Settings = *cmp.Or(req.Source, &m.Source), *cmp.Or(req.Settings, &m.Settings)
-	return s.store(ctx, &m, state.Change{Alter: &m}, req.DryRun)
-}
-
-// store checks m against its source, and then submits the change that holds it.
-func (s *Service) store(ctx context.Context, m *state.Mirror, change state.Change, dry bool) (api.Response, error) {
-	change.Mirror, change.ID = m.Name, m.ID
-	if err := change.Validate(); err != nil {
-		return api.Response{}, err
-	}
-	client, err := source.NewClient(m.Source, s.o.Dial)
-	if err != nil {
-		return refusal(err), nil
-	}
-	defer client.Close()
-	plan, refused := survey.Plan(ctx, client, m, s.o.Local.Image(), s.o.Local)
-	if len(refused) > 0 || dry {
-		return api.Response{Plan: &plan, Refused: refused}, nil
-	}
-	m.SourceClusterID = plan.SourceClusterID
-	if err := s.o.Submit(ctx, change); err != nil {
-		return api.Response{}, err
-	}
-	running, err := s.session(ctx, m.Name)
-	if err != nil {
-		return api.Response{}, err
-	}
-	plan.Warnings = append(plan.Warnings, running.callAll(ctx, call{SyncTopics: true}).Failures...)
-	running.spread(ctx)
-	return api.Response{Plan: &plan}, nil
 }
 
 // spread returns once the brokers that answer have the current metadata, so that a client can use at any of them

@@ -1,6 +1,8 @@
 package state
 
 import (
+	"cmp"
+
 	"ottla/protocol"
 	"ottla/protocol/acl"
 )
@@ -11,10 +13,9 @@ type Change struct {
 	Mirror string      `json:"mirror"`
 	ID     protocol.ID `json:"id"`
 
-	Create *Mirror `json:"create,omitempty"`
-	// Alter replaces Source and Settings. It is refused while a topic is promoting.
-	Alter  *Mirror   `json:"alter,omitempty"`
-	Delete *Deletion `json:"delete,omitempty"`
+	Create *Mirror     `json:"create,omitempty"`
+	Alter  *Alteration `json:"alter,omitempty"`
+	Delete *Deletion   `json:"delete,omitempty"`
 	// Phase sets Mirror.Phase. Promoted is refused while a topic is not.
 	Phase Phase `json:"phase,omitempty"`
 
@@ -26,7 +27,22 @@ type Change struct {
 	LeftBehind  []SourceEnd   `json:"left_behind,omitempty"`
 }
 
-// Deletion removes a mirror. Promoted topics and copied ACLs stay.
+// Alteration replaces the parts of a mirror that are not nil, so that a change of the settings cannot bring back a
+// password that was replaced meanwhile. It is refused during a promotion that is not forced, because new copiers
+// would not be frozen.
+type Alteration struct {
+	Source          *Source   `json:"source,omitempty"`
+	Settings        *Settings `json:"settings,omitempty"`
+	SourceClusterID string    `json:"source_cluster_id,omitempty"` // as found by the sender
+}
+
+// Apply returns m after the alteration.
+func (a *Alteration) Apply(m Mirror) *Mirror {
+	m.Source, m.Settings = *cmp.Or(a.Source, &m.Source), *cmp.Or(a.Settings, &m.Settings)
+	return &m
+}
+
+// Deletion removes a mirror. Promoted topics and copied ACLs stay. It is refused while a topic is promoting.
 type Deletion struct {
 	// Topics deletes the topics that are not promoted. Without it, such a topic refuses the deletion.
 	Topics bool `json:"topics,omitempty"`

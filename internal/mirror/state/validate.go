@@ -1,7 +1,6 @@
 package state
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
@@ -41,8 +40,8 @@ func (c *Change) Validate() error {
 		return invalid("A change of mirror %s names a topic twice.", c.Mirror)
 	case slices.ContainsFunc(c.Stops, func(s Stop) bool { return s.Reason == "" }):
 		return invalid("Mirror %s cannot stop a partition without a reason.", c.Mirror)
-	case c.Create != nil || c.Alter != nil:
-		return cmp.Or(c.Create, c.Alter).validate()
+	case c.Create != nil:
+		return c.Create.Validate()
 	}
 	for _, t := range c.Topics {
 		if err := t.validate(); err != nil {
@@ -60,7 +59,8 @@ func repeats[T any, K comparable](list []T, key func(T) K) bool {
 	return len(seen) < len(list)
 }
 
-func (m *Mirror) validate() error {
+// Validate checks the source and the settings.
+func (m *Mirror) Validate() error {
 	size := 0
 	for name, value := range m.Source.Properties {
 		size += len(name) + len(value)
