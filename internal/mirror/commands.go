@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -42,6 +43,9 @@ func (s *Service) Ask(req api.Request, done func(api.Response, error)) {
 		answer, err := s.answer(ctx, req)
 		if s.ctx.Err() != nil { // the answer would blame the source or other brokers
 			answer, err = api.Response{}, errClosed
+			if req.Op != api.Describe {
+				err = interrupted(kerr.BrokerNotAvailable, "The broker is shutting down", req)
+			}
 		}
 		<-slots
 		done(answer, err)
@@ -58,6 +62,21 @@ func (s *Service) answer(ctx context.Context, req api.Request) (api.Response, er
 	if err := s.admitCommand(ctx); err != nil {
 		return api.Response{}, err
 	}
+	answer, err := s.execute(ctx, req)
+	if errors.Is(err, context.DeadlineExceeded) || errors.Is(err, kerr.RequestTimedOut) ||
+		errors.Is(err, kerr.NotController) {
+		err = interrupted(kerr.RequestTimedOut, "This cluster's controller has not answered in time", req)
+	}
+	return answer, err
+}
+
+// interrupted is the error of a command whose outcome is unknown.
+func interrupted(code *kerr.Error, cause string, req api.Request) error {
+	return protocol.Errorf(code, "%s. The command may have taken effect, or still do so: see `ottla mirror status %s`, "+
+		"and repeat it.", cause, req.Mirror)
+}
+
+func (s *Service) execute(ctx context.Context, req api.Request) (api.Response, error) {
 	if req.Op == api.Create {
 		return s.create(ctx, req)
 	}

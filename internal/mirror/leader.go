@@ -52,7 +52,7 @@ func (m *session) progressOf(t *state.Topic, id protocol.TopicIDPartition) api.P
 func (m *session) obey(orders []promotion.Order) (answers []promotion.Answer) {
 	for _, o := range orders {
 		t := m.Image().MirroredTopic(o.Topic)
-		if !t.Mirrored() {
+		if !t.Mirrored() || m.ctx.Err() != nil { // a replaced session would freeze the wrong copier
 			continue
 		}
 		for _, id := range m.led([]*state.Topic{t}) {

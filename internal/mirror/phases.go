@@ -9,6 +9,8 @@ import (
 	"slices"
 	"sync"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/internal/mirror/api"
 	"ottla/internal/mirror/promotion"
 	"ottla/internal/mirror/state"
@@ -29,9 +31,15 @@ func (m *session) changePhase(ctx context.Context, req api.Request) (api.Respons
 	case req.Force:
 		change = m.promoteByForce
 	}
-	refused, err := change(ctx, req.Topics)
-	if err == nil && len(refused) == 0 && len(req.Topics) == 0 {
-		err = m.Submit(ctx, state.Change{Phase: to})
+	linked, cancel := context.WithCancel(ctx)
+	defer cancel()
+	defer context.AfterFunc(m.ctx, cancel)()
+	refused, err := change(linked, req.Topics)
+	switch failed := err != nil || len(refused) > 0; {
+	case failed && m.ctx.Err() != nil: // the session's client is closed, which looks like a dead source
+		return api.Response{}, interrupted(kerr.InvalidUpdateVersion, "The mirror was altered or deleted meanwhile", req)
+	case !failed && len(req.Topics) == 0:
+		err = m.setPhase(ctx, to)
 	}
 	if err != nil || len(refused) > 0 {
 		return api.Response{Refused: distinct(refused)}, err
@@ -39,6 +47,22 @@ func (m *session) changePhase(ctx context.Context, req api.Request) (api.Respons
 	m.link.Logger.Info("mirror command succeeded", "command", req.String())
 	status, err := m.describe(ctx, api.Request{Topics: req.Topics}) // which every broker answers with the new state
 	return api.Response{Mirrors: []api.Mirror{status}}, err
+}
+
+// setPhase sets the mirror's phase after that of its topics. The source may have got more topics in between.
+func (m *session) setPhase(ctx context.Context, to state.Phase) error {
+	err := m.Submit(ctx, state.Change{Phase: to})
+	late := slices.DeleteFunc(m.mirrored(nil), func(t *state.Topic) bool {
+		return t.Phase == to || t.Phase == state.Promoting
+	})
+	switch {
+	case to == state.Promoted && len(late) > 0:
+		return fmt.Errorf("the topics are promoted, except %s, which the source got meanwhile; repeat the command",
+			late[0].Name)
+	case err != nil:
+		return err
+	}
+	return m.transition(ctx, late, state.Transition{To: to})
 }
 
 func (m *session) forward(ctx context.Context, names []string) ([]api.Finding, error) {
@@ -131,8 +155,8 @@ func (m *session) promoteByForce(ctx context.Context, names []string) ([]api.Fin
 	}
 	waiting, err := m.holdAndFinish(ctx, m.mirrored(names), hold)
 	if err == nil && len(waiting) > 0 { // no refusal, because it cannot be undone
-		err = fmt.Errorf("%s; the cluster finishes this promotion as soon as it can, see `ottla mirror status %s`",
-			waiting[0].Text, m.link.Mirror.Name)
+		err = fmt.Errorf("%s; the cluster promotes each topic as soon as it can, which cannot be undone: "+
+			"see `ottla mirror status %s`, and then repeat the command", waiting[0].Text, m.link.Mirror.Name)
 	}
 	return nil, err
 }

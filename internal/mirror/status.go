@@ -29,16 +29,32 @@ func (s *Service) describe(ctx context.Context, req api.Request) (api.Response, 
 	mirrors, errs := make([]api.Mirror, len(names)), make([]error, len(names))
 	var described sync.WaitGroup
 	for i, name := range names {
-		described.Go(func() {
-			m, err := s.session(ctx, name)
-			if err == nil {
-				mirrors[i], err = m.describe(ctx, req)
-			}
-			errs[i] = err
-		})
+		described.Go(func() { mirrors[i], errs[i] = s.describeMirror(ctx, name, req) })
 	}
 	described.Wait()
-	return api.Response{Mirrors: mirrors}, cmp.Or(errs...)
+	var answer api.Response
+	for i, err := range errs {
+		switch {
+		case err == nil:
+			answer.Mirrors = append(answer.Mirrors, mirrors[i])
+		case req.Mirror != "" || s.image().Mirror(names[i]) != nil: // a list omits one that was just deleted
+			return api.Response{}, err
+		}
+	}
+	return answer, nil
+}
+
+// describeMirror starts again if the mirror is altered meanwhile, because a closed client looks like a dead source.
+func (s *Service) describeMirror(ctx context.Context, name string, req api.Request) (api.Mirror, error) {
+	for {
+		m, err := s.session(ctx, name)
+		if err != nil {
+			return api.Mirror{}, err
+		}
+		if status, err := m.describe(ctx, req); m.ctx.Err() == nil || ctx.Err() != nil {
+			return status, err
+		}
+	}
 }
 
 func (m *session) describe(ctx context.Context, req api.Request) (api.Mirror, error) {
