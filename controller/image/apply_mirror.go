@@ -4,6 +4,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"ottla/controller/record"
 	"ottla/internal/mirror/state"
@@ -38,7 +39,7 @@ func (m *mirrorEdit) finish() mirrors {
 	for name, owned := range m.acls {
 		acls[name] = owned.finish()
 	}
-	return mirrors{byName: m.byName, acls: acls, topics: m.topics.table}
+	return mirrors{byName: m.byName, acls: acls, topics: m.topics.table, sorted: new(atomic.Pointer[[]*state.Topic])}
 }
 
 func (m *mirrorEdit) topic(id protocol.TopicID) *state.Topic { return m.topics.shard(hashID(id))[id] }

@@ -5,6 +5,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync/atomic"
 
 	"ottla/internal/mirror/state"
 	"ottla/protocol"
@@ -17,6 +18,8 @@ type mirrors struct {
 	byName map[string]*state.Mirror
 	acls   map[string]*ACLs // by owner; each ACL is in Image.acls too
 	topics table[protocol.TopicID, *state.Topic]
+	// sorted caches the topics by name, for all images until the mirrors change.
+	sorted *atomic.Pointer[[]*state.Topic]
 }
 
 // Mirrors returns all mirrors, sorted by name.
@@ -40,12 +43,26 @@ func (i *Image) MirroredTopic(id protocol.TopicID) *state.Topic {
 
 // MirrorTopics returns a mirror's topics in a new slice, sorted by name. A promoted one may have been deleted.
 func (i *Image) MirrorTopics(mirror string) (topics []*state.Topic) {
-	for _, t := range i.mirrors.topics.all() {
+	for _, t := range i.mirrors.sortedTopics() {
 		if t.Mirror == mirror {
 			topics = append(topics, t)
 		}
 	}
+	return topics
+}
+
+func (m *mirrors) sortedTopics() (topics []*state.Topic) {
+	if m.topics.count == 0 {
+		return nil
+	}
+	if cached := m.sorted.Load(); cached != nil {
+		return *cached
+	}
+	for _, t := range m.topics.all() {
+		topics = append(topics, t)
+	}
 	slices.SortFunc(topics, func(a, b *state.Topic) int { return strings.Compare(a.Name, b.Name) })
+	m.sorted.Store(new(topics))
 	return topics
 }
 
