@@ -95,9 +95,11 @@ func every() []*Record {
 		Of(&MirrorRemoval{Name: "old"}),
 		Of(&MirrorTopic{
 			Mirror: "old", Name: "t", TopicId: bytesOf(2, 16), SourceId: bytesOf(3, 16),
-			Phase: 3, Version: 7, SinceMs: 3000, Previous: 1, Forced: true,
+			Phase: 3, Version: 7, SinceMs: 3000, Previous: 1, Forced: true, OffsetsCopiedMs: 2500,
 		}),
-		Of(&MirrorPartition{TopicId: bytesOf(2, 16), Partition: 1, StopReason: "truncated", CompactedBelow: 40}),
+		Of(&MirrorPartition{
+			TopicId: bytesOf(2, 16), Partition: 1, StopReason: "truncated", CompactedBelow: 40, LeftBehindEnd: 70,
+		}),
 		Of(&MirrorEnd{TopicId: bytesOf(2, 16), Offset: 50, LeaderEpoch: 2, SourceEnd: 60, ContactMs: 4000, Aborted: 1}),
 		Of(&Topic{Name: "t", Id: bytesOf(2, 16), FromMirror: true}),
 		Of(&AccessControlEntry{ResourceType: 2, PatternType: 3, Operation: 3, Permission: 3, Mirror: "old"}),
