@@ -1,11 +1,6 @@
 package replica
 
 import (
-	"cmp"
-	"errors"
-
-	"github.com/twmb/franz-go/pkg/kerr"
-
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -41,10 +36,6 @@ func (p *Partition) endIn(epoch protocol.LeaderEpoch, e log.TransactionEnd, sett
 	if err := p.log.EndTransaction(e, epoch, info); err != nil {
 		if now := protocol.LeaderEpoch(p.epoch.Load()); now != epoch && p.leadsSince(epoch, now) {
 			return p.endIn(now, e, settles, info)
-		}
-		if errors.Is(err, kerr.PolicyViolation) {
-			// Such a marker is not sent again, but a successor may lead the topic, promoted.
-			err = cmp.Or(p.superseded(), err)
 		}
 		return p.failed(epoch, err)
 	}

@@ -67,7 +67,30 @@ func (h *Handlers) writeMarkers(req *kmsg.WriteTxnMarkersRequest, coordinator bo
 			}
 		}
 	}
+	if len(w.skipped) > 0 {
+		h.confirmSkipped(w.skipped)
+	}
 	w.waiter.Ready(0)
+}
+
+// skippedMarker is a coordinator's marker that a mirrored log has refused.
+type skippedMarker struct {
+	topic  protocol.TopicID
+	answer func(error)
+}
+
+// confirmSkipped acknowledges the markers of topics that are still mirrored, and so have refused the transaction's
+// records too. It first catches up with the controller, because another leader may have the topic, promoted.
+func (h *Handlers) confirmSkipped(markers []skippedMarker) {
+	h.Controller.Submit(protocol.Itself, kmsg.NewPtrIncrementalAlterConfigsRequest(), func(_ kmsg.Response, err error) {
+		for _, m := range markers {
+			if err == nil && h.Controller.Image().MirroredTopic(m.topic).Mirrored() {
+				m.answer(nil)
+			} else {
+				m.answer(kerr.NotLeaderForPartition)
+			}
+		}
+	})
 }
 
 // writeMarker begins to tell one partition. The groups' coordinators alone write to theirs.
@@ -76,7 +99,7 @@ func (h *Handlers) writeMarker(w *markerWait, topic *image.Topic, out *kmsg.Writ
 	switch {
 	case err != nil:
 	case topic.Name == offsetsTopic && h.Groups != nil:
-		h.Groups.EndTransaction(out.Partition, end, w.awaitGroups(out))
+		h.Groups.EndTransaction(out.Partition, end, w.awaitAnswer(out))
 		return
 	case w.coordinator && topic.FromMirror && h.Controller.Image().ProducerIDRetired(end.ProducerID):
 		// The topic has refused this producer's records, and copied state of the same id could fence the marker.
@@ -88,7 +111,8 @@ func (h *Handlers) writeMarker(w *markerWait, topic *image.Topic, out *kmsg.Writ
 			return
 		}
 		if w.coordinator && errors.Is(err, kerr.PolicyViolation) {
-			return // the partition is mirrored, so it has refused the transaction's records too
+			w.skipped = append(w.skipped, skippedMarker{topic.ID, w.awaitAnswer(out)})
+			return
 		}
 	}
 	out.ErrorCode = protocol.ErrorCode(err)
@@ -141,6 +165,7 @@ type markerWait struct {
 	done   func()
 
 	coordinator bool // the markers come from a coordinator of this cluster, not from an administrator
+	skipped     []skippedMarker
 }
 
 type markerAwait struct {
@@ -149,7 +174,7 @@ type markerAwait struct {
 	groups                  *groupsMarker // nil: a marker in a partition's log
 }
 
-// groupsMarker is what a coordinator of groups says of a marker. It may do so when the request was answered already.
+// groupsMarker is what a coordinator of groups, or confirmSkipped, says of a marker. It may do so when the request was answered already.
 type groupsMarker struct {
 	said purgatory.List
 	err  error // written before said advances
@@ -161,8 +186,8 @@ func (w *markerWait) await(p Partition, since protocol.LeaderEpoch, at protocol.
 	w.awaits = append(w.awaits, markerAwait{out: out, leadershipLostMeanwhile: p.Offsets().Since != since})
 }
 
-// awaitGroups returns what to call with the answer.
-func (w *markerWait) awaitGroups(out *kmsg.WriteTxnMarkersResponseMarkerTopicPartition) func(error) {
+// awaitAnswer returns what to call with the answer.
+func (w *markerWait) awaitAnswer(out *kmsg.WriteTxnMarkersResponseMarkerTopicPartition) func(error) {
 	g := &groupsMarker{}
 	w.waiter.Offset(&g.said, 1)
 	w.awaits = append(w.awaits, markerAwait{out: out, groups: g})
