@@ -30,6 +30,9 @@ type Options struct {
 	Groups *groups.Coordinator
 	Local  survey.Local
 
+	// ForwardBytes bounds the batches that each mirror forwards or holds.
+	ForwardBytes int64
+
 	// Submit returns once the controller has decided a change and Apply has been given the result.
 	Submit func(context.Context, state.Change) error
 	// Refresh returns once Apply has been given all that the controller had decided before the call.

@@ -42,11 +42,15 @@ func (p *produceCall) offerToMirror(topic *image.Topic, index int32, records []b
 		return nil, nil
 	}
 	f := &forwardedBatch{done: make(chan struct{})}
+	pinned := 0
+	if p.scanner.Acks == acksNone && len(p.waits) == 0 {
+		pinned = len(p.c.Body) // by awaitUnacknowledged
+	}
 	try := func(c batch.Checker) error {
 		return p.h.ProduceMirrored(produce.Request{
 			Partition: protocol.TopicIDPartition{ID: topic.ID, Partition: index}, Records: records, Checker: c,
 			Deadline: p.mirrorDeadline(), Connection: p.c.Conn, Unacknowledged: p.scanner.Acks == acksNone,
-			Await: p.holdConnection, FrameBytes: len(p.c.Body), Done: f.finish,
+			Await: p.holdConnection, FrameBytes: len(p.c.Body), PinnedBytes: pinned, Done: f.finish,
 		})
 	}
 	var err error

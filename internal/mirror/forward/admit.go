@@ -45,12 +45,13 @@ func (f *Forwarder) admit(r produce.Request) error {
 	if err := d.refusal(t); err != nil {
 		return err
 	}
-	if !f.budget.reserve(d.header.Size(), r.Await) {
+	d.reserved = max(d.header.Size(), r.PinnedBytes)
+	if !f.budget.reserve(d.reserved, r.Await) {
 		return retryLater("Mirror %s has too many records that wait for its source.", f.mirror)
 	}
 	d.records = slices.Clone(r.Records[:d.header.Size()])
 	if err := f.enqueue(d, t, r); err != nil {
-		f.budget.release(d.header.Size())
+		f.budget.release(d.reserved)
 		return err
 	}
 	return nil

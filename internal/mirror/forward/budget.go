@@ -9,41 +9,51 @@ import (
 )
 
 const (
-	// budgetBytes bounds the batches that one mirror forwards or holds on one broker.
-	budgetBytes = 64 << 20
 	// overheadBytes stands for a batch's goroutine and bookkeeping.
 	overheadBytes = 8 << 10
-	// stallTime without a delivered batch means that waiting for the budget is pointless.
+	// stallTime without progress means that waiting for the budget is pointless.
 	stallTime = 2 * time.Second
 )
 
-// budget slows down producers that are faster than the source. If the source stalls it refuses them instead,
-// because a waiting connection keeps request memory that other topics need.
+// budget bounds the batches that one mirror forwards or holds on one broker. It slows down producers that are faster
+// than the source. If the source stalls it refuses them instead, because a waiting connection keeps request memory
+// that other topics need.
 type budget struct {
-	bytes       *semaphore.Weighted
-	deliveredMs atomic.Int64
+	limit        int64
+	bytes        *semaphore.Weighted
+	reservations atomic.Int64
+	progressMs   atomic.Int64 // the last delivery, or the end of the last idle time
 }
 
-func newBudget() *budget { return &budget{bytes: semaphore.NewWeighted(budgetBytes)} }
+func newBudget(limit int64) *budget {
+	return &budget{limit: limit, bytes: semaphore.NewWeighted(limit)}
+}
 
-func cost(size int) int64 { return min(int64(size)+overheadBytes, budgetBytes) }
+func (b *budget) cost(size int) int64 { return min(int64(size)+overheadBytes, b.limit) }
 
 // reserve reports whether it has taken size bytes, which release gives back.
 func (b *budget) reserve(size int, await func(<-chan struct{}) error) bool {
-	if b.bytes.TryAcquire(cost(size)) {
-		return true
+	if b.reservations.Load() == 0 {
+		b.noteProgress()
 	}
-	if time.Since(time.UnixMilli(b.deliveredMs.Load())) > stallTime {
-		return false
+	ok := b.bytes.TryAcquire(b.cost(size))
+	if !ok && time.Since(time.UnixMilli(b.progressMs.Load())) < stallTime {
+		ok = block(await, time.Now().Add(stallTime), func(ctx context.Context) bool {
+			return b.bytes.Acquire(ctx, b.cost(size)) == nil
+		})
 	}
-	return block(await, time.Now().Add(stallTime), func(ctx context.Context) bool {
-		return b.bytes.Acquire(ctx, cost(size)) == nil
-	})
+	if ok {
+		b.reservations.Add(1)
+	}
+	return ok
 }
 
-func (b *budget) release(size int) { b.bytes.Release(cost(size)) }
+func (b *budget) release(size int) {
+	b.reservations.Add(-1)
+	b.bytes.Release(b.cost(size))
+}
 
-func (b *budget) noteDelivery() { b.deliveredMs.Store(time.Now().UnixMilli()) }
+func (b *budget) noteProgress() { b.progressMs.Store(time.Now().UnixMilli()) }
 
 // block holds up a connection while wait runs, and returns wait's result. The context ends at the deadline, or
 // with the connection.

@@ -49,6 +49,7 @@ type delivery struct {
 	id             protocol.TopicIDPartition
 	header         batch.Header
 	records        []byte
+	reserved       int // bytes of the budget
 	unacknowledged bool
 
 	storedAt protocol.Offset // where the local log has the batch from an earlier attempt, or NoOffset
@@ -153,7 +154,7 @@ func (d *delivery) confirm(ctx context.Context, r produce.Result) produce.Result
 		r.LogAppendTime = stored.MaxTimestamp
 	}
 	r.LogStart = d.log.Offsets().LogStart
-	d.f.budget.noteDelivery()
+	d.f.budget.noteProgress()
 	return r
 }
 
@@ -213,7 +214,7 @@ func (d *delivery) finishSending(err error) {
 }
 
 func (d *delivery) finish() {
-	d.f.budget.release(d.header.Size())
+	d.f.budget.release(d.reserved)
 	d.f.mu.Lock()
 	defer d.f.mu.Unlock()
 	if d.stream.unfinished--; d.stream.unfinished == 0 {

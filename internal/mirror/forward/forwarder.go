@@ -54,10 +54,10 @@ type partition struct {
 	ledger  ledger
 }
 
-// New returns a Forwarder. Run must follow if Produce is called.
-func New(l *link.Link, leader func(protocol.TopicIDPartition) (Log, error)) *Forwarder {
+// New returns a Forwarder that keeps at most budgetBytes of batches. Run must follow if Produce is called.
+func New(l *link.Link, budgetBytes int64, leader func(protocol.TopicIDPartition) (Log, error)) *Forwarder {
 	f := &Forwarder{
-		leader: leader, mirror: l.Mirror.Name, budget: newBudget(),
+		leader: leader, mirror: l.Mirror.Name, budget: newBudget(budgetBytes),
 		partitions: map[protocol.TopicIDPartition]*partition{}, streams: map[streamKey]*stream{},
 	}
 	f.topic = func(id protocol.TopicID) (*state.Topic, <-chan struct{}) {

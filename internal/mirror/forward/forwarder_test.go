@@ -143,6 +143,11 @@ func TestFullBudgetWaitsOnlyWhileTheSourceDelivers(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.f.budget.bytes.TryAcquire(budgetBytes - 2*size)
 		r.produce(0, size)
+		burst := r.produce(1, size)
+		if len(burst) > 0 {
+			r.Fatal("a burst is refused before the source could answer")
+		}
+		r.expect(burst, -1, kerr.NotEnoughReplicas)
 		if len(r.produce(1, size)) == 0 {
 			r.Fatal("a batch beyond the budget waits for a silent source")
 		}

@@ -20,7 +20,7 @@ import (
 	"ottla/protocol"
 )
 
-const timeout = 10 * time.Second
+const timeout, budgetBytes = 10 * time.Second, 1 << 20
 
 var (
 	mirror = &state.Mirror{Name: "old"}
@@ -56,7 +56,7 @@ func withRig(t *testing.T, test func(*rig)) {
 }
 
 func (r *rig) start() {
-	r.f = New(&link.Link{Mirror: mirror}, func(protocol.TopicIDPartition) (Log, error) { return r, nil })
+	r.f = New(&link.Link{Mirror: mirror}, budgetBytes, func(protocol.TopicIDPartition) (Log, error) { return r, nil })
 	r.f.source, r.f.topic = r, r.state
 	ctx, stop := context.WithCancel(r.Context())
 	r.stop = stop

@@ -22,6 +22,8 @@ type Request struct {
 	Connection any
 	// Unacknowledged (acks=0) asks for the Result as soon as the source has the batch.
 	Unacknowledged bool
+	// PinnedBytes is the request memory that stays in use until Done.
+	PinnedBytes int
 
 	// Await holds up the producer's connection until done is closed, which keeps FrameBytes in memory.
 	Await      func(done <-chan struct{}) error
