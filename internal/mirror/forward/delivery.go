@@ -15,6 +15,9 @@ import (
 
 const minBackoff, maxBackoff = 20 * time.Millisecond, 500 * time.Millisecond
 
+// producerExpiry is the default of producer.id.expiration.ms.
+const producerExpiry = 24 * time.Hour
+
 type streamKey struct {
 	partition  protocol.TopicIDPartition
 	producer   protocol.ProducerID
@@ -26,9 +29,14 @@ type stream struct {
 	key        streamKey
 	unfinished int       // guarded by Forwarder.mu
 	last       *delivery // likewise; nil if all have been sent
+	// keepUntil, likewise, is set if the source has deleted a batch before it was copied. The local log then does
+	// not know the producer's next sequence, so the stream outlives its batches.
+	keepUntil time.Time
 	// accepted is the furthest batch that the source has, or nil. It belongs to the delivery that is sending.
 	accepted *batch.Header
 }
+
+func (s *stream) unused() bool { return s.unfinished == 0 && time.Now().After(s.keepUntil) }
 
 // reaches reports whether the source has accepted all that comes before h. Sequences wrap around.
 func (s *stream) reaches(h *batch.Header) bool {
@@ -150,12 +158,21 @@ func (d *delivery) confirm(ctx context.Context, r produce.Result) produce.Result
 		return produce.Failed(protocol.Errorf(kerr.RequestTimedOut, "The source gave the batch offset %d, where "+
 			"mirror %[2]s has other records. See `ottla mirror status %[2]s`.", r.BaseOffset, d.f.mirror))
 	}
+	if !found && d.storedAt < 0 && d.header.HasProducer() {
+		d.keepStream()
+	}
 	if found && stored.Attributes.LogAppendTime() {
 		r.LogAppendTime = stored.MaxTimestamp
 	}
 	r.LogStart = d.log.Offsets().LogStart
 	d.f.budget.noteProgress()
 	return r
+}
+
+func (d *delivery) keepStream() {
+	d.f.mu.Lock()
+	defer d.f.mu.Unlock()
+	d.stream.keepUntil = time.Now().Add(producerExpiry)
 }
 
 // cameBack reports whether what the local log has at the source's offset is this batch.
@@ -217,7 +234,7 @@ func (d *delivery) finish() {
 	d.f.budget.release(d.reserved)
 	d.f.mu.Lock()
 	defer d.f.mu.Unlock()
-	if d.stream.unfinished--; d.stream.unfinished == 0 {
+	if d.stream.unfinished--; d.stream.unused() {
 		delete(d.f.streams, d.stream.key)
 	}
 }

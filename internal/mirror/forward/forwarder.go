@@ -73,7 +73,7 @@ func New(l *link.Link, budgetBytes int64, leader func(protocol.TopicIDPartition)
 func (f *Forwarder) Run(ctx context.Context) {
 	for sleep(ctx, idleTimeout) {
 		f.source.dropIdle()
-		f.dropPromoted()
+		f.dropUnused()
 	}
 	f.mu.Lock()
 	f.cancel()
@@ -82,9 +82,10 @@ func (f *Forwarder) Run(ctx context.Context) {
 	f.source.close()
 }
 
-func (f *Forwarder) dropPromoted() {
+func (f *Forwarder) dropUnused() {
 	f.mu.Lock()
 	defer f.mu.Unlock()
+	maps.DeleteFunc(f.streams, func(_ streamKey, s *stream) bool { return s.unused() })
 	maps.DeleteFunc(f.partitions, func(id protocol.TopicIDPartition, _ *partition) bool {
 		t, _ := f.topic(id.ID)
 		return !t.Mirrored()

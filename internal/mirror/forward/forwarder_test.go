@@ -4,6 +4,7 @@ import (
 	"io"
 	"math"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -99,6 +100,29 @@ func TestOnlyTheVeryBatchIsAcknowledged(t *testing.T) {
 			r.expect(result, -1, kerr.RequestTimedOut)
 		})
 	}
+}
+
+func TestProducerContinuesAfterABatchThatWasDeletedBeforeItWasCopied(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.produce(0, 1)
+		r.copyBack(r.answer(0, at(0)))
+		deleted := r.produce(1, 1)
+		r.answer(1, at(1))
+		r.copyBack(batch.Header{ProducerID: protocol.NoProducerID})
+		r.expect(deleted, 1, nil)
+		time.Sleep(time.Hour)
+		r.expect(r.produce(3, 1), -1, kerr.OutOfOrderSequenceNumber)
+		next := r.produce(2, 1)
+		if len(next) > 0 {
+			r.Fatal((<-next).Err)
+		}
+		r.copyBack(r.answer(2, at(2)))
+		r.expect(next, 2, nil)
+		time.Sleep(producerExpiry)
+		if r.expectIdle(); len(r.f.streams) > 0 {
+			r.Fatal("the stream has outlived its producer")
+		}
+	})
 }
 
 func TestPromotionDrainsQueuedBatchesAndHoldsLaterOnes(t *testing.T) {
