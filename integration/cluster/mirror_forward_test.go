@@ -249,6 +249,36 @@ func TestNothingIsForwardedToAnotherCluster(t *testing.T) {
 	})
 }
 
+func TestNothingIsForwardedToARecreatedTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := forwardingRig(t, 1, 1)
+		r.target.nodes[0].expectProduce(t, nil, batchAt(0), nil)
+		if _, err := r.source.all.admin(t).DeleteTopic(t.Context(), "t"); err != nil {
+			t.Fatal(err)
+		}
+		r.source.createTopic("t", 1)
+		r.target.nodes[0].expectProduce(t, kerr.NotEnoughReplicas, batchAt(1), nil)
+		time.Sleep(time.Minute)
+		r.target.nodes[0].expectProduce(t, kerr.PolicyViolation, batchAt(1), nil)
+		r.source.all.expectEndOffset(t, "t", 0)
+	})
+}
+
+func TestSequencesSurviveUndoingTheForwarding(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := forwardingRig(t, 1, 1)
+		n := r.target.nodes[0]
+		n.expectProduce(t, nil, batchAt(0), nil)
+		r.must(api.Request{Op: api.Unforward})
+		n.expectProduce(t, nil, batchAt(0), nil)
+		n.expectProduce(t, kerr.PolicyViolation, batchAt(1), nil)
+		r.must(api.Request{Op: api.Forward})
+		n.expectProduce(t, kerr.OutOfOrderSequenceNumber, batchAt(2), nil)
+		n.expectProduce(t, nil, batchAt(1), nil)
+		r.source.all.expectEndOffset(t, "t", 2)
+	})
+}
+
 func TestForwardsOfManyProducersAndPartitionsShareRoundTrips(t *testing.T) {
 	const roundTrip = 100 * time.Millisecond
 	for _, c := range []struct{ producers, partitions int32 }{{32, 1}, {1, 200}} {
