@@ -41,6 +41,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/mirror/produce"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/purgatory"
@@ -272,6 +273,9 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, topic *image.Top
 			err = p.appendChecked(topic.Name, part, records, o)
 		} else {
 			err = part.Append(records, p.scanner.Acks, o, &p.info)
+		}
+		if err != nil && topic.FromMirror && p.mayFollowFailedForward(topic, err) {
+			err = produce.ErrEarlierBatch
 		}
 		if err != nil && tellsLogStart(err) {
 			r.LogStart = p.info.LogStartOffset

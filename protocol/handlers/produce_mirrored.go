@@ -71,6 +71,14 @@ func (p *produceCall) offerToMirror(topic *image.Topic, index int32, records []b
 	return nil, deletedMeanwhile(err)
 }
 
+// mayFollowFailedForward reports whether a local append was out of order so soon after the promotion that the
+// producer may have yet to retry its forwarded batches.
+func (p *produceCall) mayFollowFailedForward(topic *image.Topic, err error) bool {
+	t := p.h.Controller.Image().MirroredTopic(topic.ID) // which may show the promotion later than the log
+	return errors.Is(err, kerr.OutOfOrderSequenceNumber) && !p.transactional && t != nil &&
+		(t.Mirrored() || time.Since(time.UnixMilli(t.SinceMs)).Abs() < defaultTimeout)
+}
+
 // mirrorDeadline comes a little before the request's, so that the producer is told the reason.
 func (p *produceCall) mirrorDeadline() time.Time {
 	if p.scanner.Acks == acksNone {

@@ -20,22 +20,25 @@ var errPhaseChanged = errors.New("the topic has changed its phase")
 // been sent, and the error is produce.ErrPromoted, batch.ErrUndecided, or one for the producer.
 func (f *Forwarder) Produce(r produce.Request) error {
 	for {
-		if err := f.admit(r); err != errPhaseChanged {
-			return err
+		d := &delivery{f: f, id: r.Partition, unacknowledged: r.Unacknowledged}
+		switch err := f.admit(d, r); {
+		case err == nil:
+			return nil
+		case err != errPhaseChanged:
+			return f.gaps.judge(d, err)
 		}
 	}
 }
 
-func (f *Forwarder) admit(r produce.Request) error {
+func (f *Forwarder) admit(d *delivery, r produce.Request) (err error) {
 	t, _ := f.topic(r.Partition.ID)
-	l, err := f.leader(r.Partition)
+	d.log, err = f.leader(r.Partition)
 	switch {
 	case !t.Mirrored(), errors.Is(err, kerr.PolicyViolation): // the log learns of a promotion first
 		return produce.ErrPromoted
 	case err != nil:
 		return err
 	}
-	d := &delivery{f: f, log: l, id: r.Partition, unacknowledged: r.Unacknowledged}
 	if err := d.check(r); err != nil {
 		return err
 	}

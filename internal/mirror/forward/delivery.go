@@ -74,6 +74,7 @@ func (d *delivery) run(deadline time.Time, done func(produce.Result)) {
 	ctx, cancel := context.WithDeadline(d.f.ctx, deadline)
 	defer cancel()
 	result := d.sendInOrder(ctx)
+	result.Err = d.f.gaps.judge(d, result.Err)
 	d.finishSending(result.Err)
 	if d.unacknowledged {
 		done(result)

@@ -32,6 +32,7 @@
 //	admit.go       refusing, holding or queueing, on the connection's goroutine
 //	budget.go      the bound on memory
 //	delivery.go    one batch's way to the source and back, on its own goroutine
+//	gaps.go        when a producer is told of a gap in its sequences
 //	outcome.go     what the source's answers mean
 //	routes.go      the source's leaders
 //	broker.go      requests and connections to one of them

@@ -30,6 +30,7 @@ type Forwarder struct {
 	mirror string
 	source sender
 	budget *budget
+	gaps   gaps
 
 	ctx     context.Context // ends with Run, under mu
 	cancel  context.CancelFunc
@@ -74,6 +75,7 @@ func (f *Forwarder) Run(ctx context.Context) {
 	for sleep(ctx, idleTimeout) {
 		f.source.dropIdle()
 		f.dropUnused()
+		f.gaps.forget()
 	}
 	f.mu.Lock()
 	f.cancel()

@@ -42,7 +42,7 @@ func TestNewProducerCannotOvertakeItsFailedBatch(t *testing.T) {
 		first, second := r.produce(3, 1), r.produce(4, 1)
 		r.answer(3, refused(kerr.MessageTooLarge, -1))
 		r.expect(first, -1, kerr.MessageTooLarge)
-		r.expect(second, -1, kerr.OutOfOrderSequenceNumber)
+		r.expect(second, -1, produce.ErrEarlierBatch)
 
 		first = r.produce(3, 1)
 		<-r.attempts
@@ -50,8 +50,20 @@ func TestNewProducerCannotOvertakeItsFailedBatch(t *testing.T) {
 		r.expect(first, -1, kerr.RequestTimedOut)
 		r.expect(r.produce(4, 1), -1, kerr.NotEnoughReplicas)
 		r.start()
-		r.expect(r.produce(5, 1), -1, kerr.OutOfOrderSequenceNumber)
+		r.expect(r.produce(5, 1), -1, produce.ErrEarlierBatch)
 		r.expectIdle()
+	})
+}
+
+func TestGapIsReportedOnlyOnceTheProducerHasGivenUpTheEarlierBatch(t *testing.T) {
+	withRig(t, func(r *rig) {
+		for range 3 {
+			inDoubt, queued := r.produce(0, 1), r.produce(1, 1)
+			r.expect(inDoubt, -1, kerr.RequestTimedOut)
+			r.expect(queued, -1, kerr.NotEnoughReplicas)
+			r.expect(r.produce(2, 1), -1, kerr.NotEnoughReplicas)
+		}
+		r.expect(r.produce(1, 1), -1, kerr.OutOfOrderSequenceNumber)
 	})
 }
 
@@ -111,7 +123,7 @@ func TestProducerContinuesAfterABatchThatWasDeletedBeforeItWasCopied(t *testing.
 		r.copyBack(batch.Header{ProducerID: protocol.NoProducerID})
 		r.expect(deleted, 1, nil)
 		time.Sleep(time.Hour)
-		r.expect(r.produce(3, 1), -1, kerr.OutOfOrderSequenceNumber)
+		r.expect(r.produce(3, 1), -1, produce.ErrEarlierBatch)
 		next := r.produce(2, 1)
 		if len(next) > 0 {
 			r.Fatal((<-next).Err)

@@ -5,12 +5,19 @@ import (
 	"errors"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/log/batch"
 	"ottla/protocol"
 )
 
 // ErrPromoted says that the topic is not mirrored any more, so the handler appends the batch itself.
 var ErrPromoted = errors.New("the topic has been promoted")
+
+// ErrEarlierBatch replaces OUT_OF_ORDER_SEQUENCE_NUMBER while an earlier batch may be in doubt. librdkafka answers
+// that code by sending all unacknowledged batches again in a new epoch, which duplicates those that were stored.
+var ErrEarlierBatch = protocol.Errorf(kerr.NotEnoughReplicas,
+	"An earlier batch of this producer must be retried first.")
 
 // Request is a producer's batch for a mirrored partition.
 type Request struct {
