@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"ottla/internal/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 )
@@ -62,6 +63,9 @@ var otherHost = netip.MustParseAddr("2001:db8::")
 
 // allowedAnywhere reports whether there is a host from which p may perform op.
 func (a *Authorizer) allowedAnywhere(x *index, p protocol.Principal, op protocol.Operation, on protocol.Resource) bool {
+	if p.Type == state.PrincipalType { // "User:*" would match it, but not the denies of the user behind it
+		return false
+	}
 	allowedFrom := func(host netip.Addr) bool {
 		q := newQuery(p, host, op)
 		return a.permits(x.evaluate(&q, on))

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"ottla/controller/image"
+	"ottla/internal/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/acl"
 )
@@ -26,6 +27,8 @@ func TestDeadLettersGiveNobodyMoreThanTheACLs(t *testing.T) {
 	)
 	denyWrite, readFromOneHost, everyoneReadsLetters := write, readSource, readLetters
 	denyWrite.Permission, readFromOneHost.Host, everyoneReadsLetters.Principal = acl.Deny, "10.0.0.0/8", acl.Everyone
+	mirror, everyoneWrites := protocol.Principal{Type: state.PrincipalType, Name: "old"}, write
+	everyoneWrites.Principal = acl.Everyone
 	for name, c := range map[string]struct {
 		owner     protocol.Principal
 		acls      []acl.ACL
@@ -42,6 +45,9 @@ func TestDeadLettersGiveNobodyMoreThanTheACLs(t *testing.T) {
 		"no owner, and Read was revoked": {owner: nobody, acls: []acl.ACL{alter, readLetters}, want: "User:alice may alter"},
 		"another user may alter":         {owner: admin, acls: []acl.ACL{alter, everyoneReadsLetters}, want: "User:alice may"},
 		"a reader of the letters alone":  {owner: admin, acls: []acl.ACL{readLetters}},
+		"copied from a user with a deny": {
+			owner: mirror, acls: []acl.ACL{everyoneWrites, denyWrite}, positions: true, want: "lacks Write",
+		},
 	} {
 		img := apply(image.Empty(), false, c.acls...)
 		if c.owner != nobody {

@@ -9,16 +9,16 @@ import (
 	"time"
 
 	"ottla/internal/mirror/position"
+	"ottla/internal/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
 const configInterval = 30 * time.Second
 
-// owner is the principal that sets copied configs. No client can log in as it, so with ACLs a copied queue gets
-// neither the broker's rights nor a user's.
+// owner is the principal that sets copied configs.
 func (f *Follower) owner() protocol.Principal {
-	return protocol.Principal{Type: "Mirror", Name: f.link.Mirror.Name}
+	return protocol.Principal{Type: state.PrincipalType, Name: f.link.Mirror.Name}
 }
 
 // isCopied reports whether a share group's config is safe on a standby. Push, expiry and move tasks would act on

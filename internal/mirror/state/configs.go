@@ -1,5 +1,9 @@
 package state
 
+// PrincipalType is the type of the principal that owns copied group configs. It stands for an unknown user of the
+// source, and so has no rights.
+const PrincipalType = "Mirror"
+
 // FollowedConfig reports whether a mirrored topic takes a config from its source. Those are the configs that say
 // which records the topic accepts and how long it keeps them. The others stay this cluster's:
 //
