@@ -80,7 +80,7 @@ func (c *Coordinator) fetch(req *kmsg.OffsetFetchRequest, done func(kmsg.Respons
 	resp.Groups = make([]kmsg.OffsetFetchResponseGroup, len(req.Groups))
 	whole := gather(len(req.Groups), func() { done(resp) })
 	fetch := c.fetchRefreshed
-	if len(req.Groups) > 1 { // only tools ask about several
+	if len(req.Groups) > 1 && !req.RequireStable { // a tool that watches many groups
 		fetch = c.fetchGroup
 	}
 	for n, g := range req.Groups {

@@ -144,6 +144,18 @@ func TestAFetchWaitsOnlyForOffsetsThatAreNotTheGroupsOwn(t *testing.T) {
 	})
 }
 
+func TestAFetchOfSeveralGroupsWaitsOnlyForStableOffsets(t *testing.T) {
+	withShareBench(t, func(b *shareBench) {
+		b.c.Mirrors = &fakeMirrors{behind: true}
+		for stable, want := range map[bool]error{false: nil, true: kerr.CoordinatorLoadInProgress} {
+			resp := b.ask(&kmsg.OffsetFetchRequest{RequireStable: stable, Groups: []kmsg.OffsetFetchRequestGroup{
+				{Group: "g", MemberEpoch: -1}, {Group: "h", MemberEpoch: -1},
+			}}).(*kmsg.OffsetFetchResponse)
+			b.expectError(kerr.ErrorForCode(resp.Groups[1].ErrorCode), want)
+		}
+	})
+}
+
 func TestOffsetsDoNotExpireWhileAMirrorFollowsThem(t *testing.T) {
 	b := newBench(t, Settings{Retention: time.Hour, RetentionCheck: time.Hour})
 	tp, id := protocol.TopicPartition{Topic: "t"}, protocol.TopicID{1}
