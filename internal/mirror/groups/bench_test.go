@@ -37,6 +37,7 @@ type bench struct {
 	pending                     []protocol.TopicPartition
 	gone                        map[string]bool
 	down, groupErr              error
+	sourceStart                 protocol.Offset
 	stableReads                 int
 	ours                        position.Group
 }
@@ -120,7 +121,7 @@ func (b *bench) progress(context.Context, ...string) progress {
 	defer b.lock()()
 	all := progress{}
 	for tp, end := range b.ourEnds {
-		all[tp] = api.Partition{Committed: end, LagMs: api.Unknown}
+		all[tp] = api.Partition{Committed: end, SourceStart: b.sourceStart, LagMs: api.Unknown}
 	}
 	return all
 }

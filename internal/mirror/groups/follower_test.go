@@ -163,3 +163,21 @@ func TestCommitsOnBothSidesAreReported(t *testing.T) {
 		b.expectReport(api.GroupMoved, "", "both clusters")
 	})
 }
+
+func TestAHeldReadingFollowsAResetAtTheSource(t *testing.T) {
+	withBench(t, func(b *bench) {
+		b.change(func() { b.theirs[in], b.sourceEnds[out] = 20, 120 })
+		b.expectAfter(roundInterval, 10)
+		b.change(func() { b.theirs[in] = 15 })
+		b.expectAfter(roundInterval, 10)
+		b.change(func() { b.ourEnds[out], b.down = 120, errDown })
+		b.expectAfter(roundInterval, 15)
+	})
+}
+
+func TestAnOffsetIsNotHeldBelowTheLogStart(t *testing.T) {
+	withBench(t, func(b *bench) {
+		b.change(func() { b.theirs[in], b.sourceStart, b.sourceEnds[out] = 20, 11, 120 })
+		b.expectAfter(roundInterval, 20)
+	})
+}

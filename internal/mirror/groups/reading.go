@@ -25,7 +25,8 @@ const (
 type reading struct {
 	at      time.Time
 	changes map[position.ID]position.Set
-	ends    offsets // the source's, read after the positions
+	before  map[position.ID]position.Group // what this cluster had; only in a round
+	ends    offsets                        // the source's, read after the positions
 }
 
 type progress = map[protocol.TopicPartition]api.Partition
@@ -126,6 +127,28 @@ func (f *Follower) awaitCopied(ctx context.Context, wanted offsets, r *reading) 
 			return copied, reached
 		}
 		pause(ctx, step)
+	}
+}
+
+// urgent returns the changes that must not wait for the source's ends, because the group could otherwise skip records:
+// a step back, and one from no position or a deleted record, where auto.offset.reset would apply.
+func (r *reading) urgent(copied progress) map[position.ID]position.Set {
+	part := map[position.ID]position.Set{}
+	for id, changes := range r.changes {
+		part[id] = filter(changes, func(tp protocol.TopicPartition, p position.Position) bool {
+			old, exists := r.before[id].Stored[tp]
+			return !exists || p.Offset < old.Offset || old.Offset < max(copied[tp].SourceStart, 0)
+		})
+	}
+	return part
+}
+
+// lower takes back what a reset at the source has undone since the reading.
+func (r *reading) lower(id position.ID, later position.Set) {
+	for tp, p := range r.changes[id] {
+		if now, ok := later[tp]; ok && now.Offset < p.Offset {
+			r.changes[id][tp] = now
+		}
 	}
 }
 

@@ -34,12 +34,12 @@ func (f *Follower) round(ctx context.Context, thorough bool) error {
 	}
 	ids, incomplete := f.listGroups(ctx)
 	s, r := f.scope(), &reading{at: time.Now(), changes: map[position.ID]position.Set{}}
-	urgent := &reading{at: r.at, changes: map[position.ID]position.Set{}}
+	r.before = map[position.ID]position.Group{}
 	for some := range slices.Chunk(ids, groupsPerRequest) {
-		f.read(ctx, s, some, r, urgent)
+		f.read(ctx, s, some, r)
 		f.followConfigs(ctx, some, thorough)
 	}
-	err := f.apply(ctx, s, r, urgent)
+	err := f.apply(ctx, s, r)
 	for _, id := range ids {
 		f.known[id].failing.note(r.at, f.known[id].err)
 	}
@@ -72,17 +72,18 @@ func (f *Follower) listGroups(ctx context.Context) ([]position.ID, error) {
 	return ids, incomplete
 }
 
-// read adds the changes of some groups to r. Those that need not wait for the source's ends are also urgent: a step
-// back, and a first position, without which auto.offset.reset would apply.
-//
-// It does not require stable offsets, which a busy transactional application might never have.
-func (f *Follower) read(ctx context.Context, s scope, ids []position.ID, r, urgent *reading) {
+// read adds the changes of some groups to r. It does not require stable offsets, which a busy transactional
+// application might never have.
+func (f *Follower) read(ctx context.Context, s scope, ids []position.ID, r *reading) {
 	limited, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
 	answers := f.source.positions(limited, ids, nil, false)
 	var mu sync.Mutex
 	inParallel(ids, func(id position.ID) {
 		st, theirs := f.known[id], s.translate(answers[id].positions)
+		if f.held != nil {
+			f.held.lower(id, theirs)
+		}
 		var g position.Group
 		if st.err = explain(answers[id].err, "Describe"); st.err == nil && len(theirs) > 0 {
 			g, st.err = f.localGroup(ctx, id)
@@ -97,11 +98,7 @@ func (f *Follower) read(ctx context.Context, s scope, ids []position.ID, r, urge
 		}
 		mu.Lock()
 		defer mu.Unlock()
-		r.changes[id] = changes
-		urgent.changes[id] = filter(changes, func(tp protocol.TopicPartition, p position.Position) bool {
-			old, exists := g.Stored[tp]
-			return !exists || p.Offset < old.Offset
-		})
+		r.changes[id], r.before[id] = changes, g
 	})
 }
 
@@ -113,7 +110,7 @@ func taken(g position.Group, positions position.Set, starting bool) position.Set
 
 // apply stores a reading, or its urgent part. It keeps the oldest reading that has to wait, because a mirror with a
 // steady lag never reaches the ends of the latest.
-func (f *Follower) apply(ctx context.Context, s scope, r, urgent *reading) error {
+func (f *Follower) apply(ctx context.Context, s scope, r *reading) error {
 	if len(r.changes) == 0 {
 		f.held = nil
 		return nil
@@ -126,20 +123,11 @@ func (f *Follower) apply(ctx context.Context, s scope, r, urgent *reading) error
 	copied, reached := f.awaitCopied(ctx, r.ends, r)
 	if reached || f.held != nil && time.Since(f.held.at) >= maxHold {
 		f.held = nil
-		f.storeAll(ctx, r, copied)
+		f.storeAll(ctx, r, r.changes, copied)
 		return nil
 	}
-	for id, changes := range urgent.changes {
-		urgent.changes[id] = filter(r.changes[id], func(tp protocol.TopicPartition, _ position.Position) bool {
-			_, isUrgent := changes[tp]
-			return isUrgent
-		})
-	}
 	f.held = cmp.Or(f.held, r)
-	f.storeAll(ctx, urgent, copied)
-	for id, changes := range r.changes {
-		f.known[id].behind = f.known[id].behind || len(urgent.changes[id]) < len(changes)
-	}
+	f.storeAll(ctx, r, r.urgent(copied), copied)
 	return nil
 }
 
@@ -150,13 +138,14 @@ func (f *Follower) releaseHeld(ctx context.Context) {
 		if !reached {
 			return
 		}
-		f.storeAll(ctx, f.held, copied)
+		f.storeAll(ctx, f.held, f.held.changes, copied)
 		f.held = nil
 	}
 	f.order.forget()
 }
 
-func (f *Follower) storeAll(ctx context.Context, r *reading, copied progress) {
+// storeAll stores some or all changes of a reading.
+func (f *Follower) storeAll(ctx context.Context, r *reading, some map[position.ID]position.Set, copied progress) {
 	inParallel(slices.Collect(maps.Keys(r.changes)), func(id position.ID) {
 		st := f.known[id]
 		if st == nil {
@@ -164,9 +153,9 @@ func (f *Follower) storeAll(ctx context.Context, r *reading, copied progress) {
 		}
 		stripe := f.order.lock(id)
 		defer stripe.Unlock()
-		positions, behind := f.scope().limit(r.changes[id], copied)
+		positions, behind := f.scope().limit(some[id], copied)
 		st.err = f.store(ctx, id, stripe.claim(id, positions, r.at), false)
-		st.behind = len(behind) > 0
+		st.behind = len(behind) > 0 || len(some[id]) < len(r.changes[id])
 	})
 }
 
