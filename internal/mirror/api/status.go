@@ -112,7 +112,7 @@ type Group struct {
 	Name           string     `json:"name"`
 	State          GroupState `json:"state"`
 	ActiveOnSource bool       `json:"active_on_source,omitempty"`
-	CopiedMs       int64      `json:"copied_ms,omitempty"` // when its offsets were last read from the source
+	CopiedMs       int64      `json:"copied_ms,omitempty"` // when the source had the offsets that are stored here
 }
 
 // OldestOffsetsMs returns when the oldest offsets of the groups were read from the source, or 0 if that is unknown.

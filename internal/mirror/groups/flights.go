@@ -17,7 +17,7 @@ import (
 
 // What clients can make a follower do and keep.
 const (
-	maxWaiters        = 4096 // requests; also the groups with a flight, and those with a failure
+	maxWaiters        = 4096 // requests; also the groups with a flight, with a failure, and that wait
 	maxFlights        = 16   // at a time
 	flightPause       = 100 * time.Millisecond
 	maxToolsPerSecond = 5
@@ -52,6 +52,7 @@ type refreshes struct {
 	toolsSince time.Time
 	next       map[position.ID]*flight // a group has an entry, which may be nil, while its goroutine runs
 	failures   map[position.ID]failure
+	refused    map[position.ID]time.Time // when a consumer last had to ask again
 }
 
 func (rs *refreshes) open(ctx context.Context) {
@@ -59,6 +60,7 @@ func (rs *refreshes) open(ctx context.Context) {
 	defer rs.mu.Unlock()
 	rs.ctx, rs.slots = ctx, make(chan struct{}, maxFlights)
 	rs.next, rs.failures = map[position.ID]*flight{}, map[position.ID]failure{}
+	rs.refused = map[position.ID]time.Time{}
 }
 
 func (rs *refreshes) close() {
@@ -164,6 +166,22 @@ func (rs *refreshes) succeeded(id position.ID) {
 	delete(rs.failures, id)
 }
 
+// answered notes whether a consumer could start.
+func (rs *refreshes) answered(id position.ID, usable bool) {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	if delete(rs.refused, id); !usable && len(rs.refused) < maxWaiters {
+		rs.refused[id] = time.Now()
+	}
+}
+
+// waits reports whether a consumer of the group is waiting for its positions.
+func (rs *refreshes) waits(id position.ID) bool {
+	rs.mu.Lock()
+	defer rs.mu.Unlock()
+	return time.Since(rs.refused[id]) < activeWindow
+}
+
 // givesUp notes that a group could not be read, and reports whether its clients have waited long enough.
 func (rs *refreshes) givesUp(id position.ID, err error) bool {
 	if errors.Is(err, kerr.UnsupportedVersion) {
@@ -188,6 +206,7 @@ func (rs *refreshes) givesUp(id position.ID, err error) bool {
 func (rs *refreshes) warnings() (found []api.Finding) {
 	rs.mu.Lock()
 	defer rs.mu.Unlock()
+	maps.DeleteFunc(rs.refused, func(_ position.ID, at time.Time) bool { return time.Since(at) >= activeWindow })
 	for id, f := range rs.failures {
 		if time.Since(f.last) > failureMemory {
 			delete(rs.failures, id)

@@ -181,3 +181,42 @@ func TestAnOffsetIsNotHeldBelowTheLogStart(t *testing.T) {
 		b.expectAfter(roundInterval, 20)
 	})
 }
+
+func TestTheReportedAgeIsThatOfTheStoredOffsets(t *testing.T) {
+	withBench(t, func(b *bench) {
+		want := time.Now().UnixMilli()
+		b.change(func() { b.theirs[in], b.sourceEnds[out] = 20, 120 })
+		b.expectAfter(maxHold/2, 10)
+		b.promote("in", 100, true)
+		b.expectAfter(roundInterval, 10)
+		if got := b.follower.Report().Groups[0].CopiedMs; got != want {
+			b.t.Errorf("the offsets are reported as %d ms newer than they are", got-want)
+		}
+	})
+}
+
+func TestAGroupWhoseMembersWaitIsBehind(t *testing.T) {
+	withBench(t, func(b *bench) {
+		b.change(func() {
+			b.theirs[in], b.sourceEnds[in] = 150, 150
+			b.ours.Members, b.ours.Subscribed = true, map[string]bool{"in": true}
+		})
+		b.expectRefresh(position.Consumer, in, false)
+		b.expectAfter(roundInterval, 100)
+		b.expectReport(api.GroupBehind, "", "")
+		b.change(func() { b.ourEnds[in] = 150 })
+		b.expectRefresh(position.Consumer, in, true)
+		b.expectAfter(roundInterval, 150)
+		b.expectReport(api.GroupMoved, "", "")
+	})
+}
+
+func TestAGroupThatComesBackAfterThePromotionIsReported(t *testing.T) {
+	withBench(t, func(b *bench) {
+		b.promote("in", 100, false)
+		b.expectAfter(roundInterval, 10)
+		b.change(func() { clear(b.ours.Stored) })
+		b.expectAfter(roundInterval, 10)
+		b.expectReport(api.GroupCopied, "", "Delete it there first")
+	})
+}

@@ -56,8 +56,11 @@ func (f *Follower) refresh(r position.Request, done func(usable bool)) {
 
 func (f *Follower) awaitRefresh(ctx context.Context, r position.Request) (usable bool) {
 	limit := maxWait
-	if r.Asker == position.Tool {
+	switch r.Asker {
+	case position.Tool:
 		limit = toolWait
+	case position.Consumer:
+		defer func() { f.refreshes.answered(r.ID, usable) }()
 	}
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()

@@ -30,6 +30,8 @@ type status struct {
 	listed
 	observation
 	readAt, changedAt, conflictAt time.Time
+	copiedAt                      time.Time // of the latest reading that is stored in full
+	deletedAt                     time.Time // when its positions here were found to be gone
 
 	behind  bool
 	err     error
@@ -45,6 +47,7 @@ type observation struct {
 	relevant    bool // it has any
 	mirrored    bool // some are in a topic that is not promoted
 	membersHere bool
+	storedHere  bool
 	closed      bool
 	missing     int // those that a closed share group lacks here
 	moved       int // those that it consumes here
@@ -62,7 +65,9 @@ func (st *status) observe(s scope, at time.Time, theirs position.Set, g position
 		if g.Moved(tp.Topic) {
 			now.moved, now.movedSum = now.moved+1, now.movedSum+p.Offset
 		}
-		if _, exists := g.Stored[tp]; g.Closed && !exists {
+		if _, exists := g.Stored[tp]; exists {
+			now.storedHere = true
+		} else if g.Closed {
 			now.missing++
 		}
 	}
@@ -70,6 +75,9 @@ func (st *status) observe(s scope, at time.Time, theirs position.Set, g position
 		// Its topics are forced or stopped. The report goes on telling how old its offsets are.
 		st.mirrored, st.membersHere = false, false
 		return
+	}
+	if st.storedHere && now.relevant && !now.storedHere && !now.mirrored {
+		st.deletedAt = at
 	}
 	if st.relevant && now.sum != st.sum {
 		st.changedAt = at
@@ -80,14 +88,14 @@ func (st *status) observe(s scope, at time.Time, theirs position.Set, g position
 	st.observation, st.readAt = now, at
 }
 
-func (st *status) describe(id position.ID, sourceUp bool) api.Group {
+func (st *status) describe(id position.ID, sourceUp, waits bool) api.Group {
 	g := api.Group{Name: id.Name, State: api.GroupCopied}
 	g.ActiveOnSource = sourceUp && (st.members || st.opaque && time.Since(st.changedAt) < activeWindow)
-	if !st.readAt.IsZero() {
-		g.CopiedMs = st.readAt.UnixMilli()
+	if !st.copiedAt.IsZero() {
+		g.CopiedMs = st.copiedAt.UnixMilli()
 	}
 	switch {
-	case st.behind:
+	case st.behind, waits && sourceUp:
 		g.State = api.GroupBehind
 	case st.moved > 0 || st.membersHere:
 		g.State = api.GroupMoved
@@ -122,7 +130,7 @@ func (f *Follower) publish(err error) {
 			r.Problems = append(r.Problems, finding(id, "is not being copied: %v", st.err))
 		}
 		if st.relevant || st.readAt.IsZero() {
-			r.Groups = append(r.Groups, st.describe(id, sourceUp))
+			r.Groups = append(r.Groups, st.describe(id, sourceUp, f.refreshes.waits(id)))
 			r.Warnings = append(r.Warnings, f.warnings(s, id, st, sourceUp)...)
 		}
 	}
@@ -137,6 +145,9 @@ func (f *Follower) warnings(s scope, id position.ID, st *status, sourceUp bool) 
 	warn := func(format string, args ...any) { found = append(found, finding(id, format, args...)) }
 	if sourceUp && (st.members && st.membersHere || time.Since(st.conflictAt) < activeWindow) {
 		warn("consumes on both clusters, so records may be processed twice. Stop it on one of them.")
+	}
+	if time.Since(st.deletedAt) < failureMemory {
+		warn("was deleted here, and is copied again because the source has it. Delete it there first.")
 	}
 	if st.missing > 0 {
 		warn("is in use here, so its start offsets in %d other partitions are not copied. Reset them here.", st.missing)

@@ -94,6 +94,9 @@ func (f *Follower) read(ctx context.Context, s scope, ids []position.ID, r *read
 		changes := taken(g, theirs, false)
 		st.observe(s, r.at, answers[id].positions, g)
 		if st.behind = len(changes) > 0; !st.behind {
+			if len(theirs) > 0 { // else its topics are forced or stopped
+				st.copiedAt = r.at
+			}
 			return
 		}
 		mu.Lock()
@@ -156,6 +159,9 @@ func (f *Follower) storeAll(ctx context.Context, r *reading, some map[position.I
 		positions, behind := f.scope().limit(some[id], copied)
 		st.err = f.store(ctx, id, stripe.claim(id, positions, r.at), false)
 		st.behind = len(behind) > 0 || len(some[id]) < len(r.changes[id])
+		if st.err == nil && !st.behind && r.at.After(st.copiedAt) {
+			st.copiedAt = r.at
+		}
 	})
 }
 
