@@ -176,6 +176,7 @@ func TestAShareGroupTakesCopiesUntilItIsUsedHere(t *testing.T) {
 	for _, use := range []func(*shareBench){
 		func(b *shareBench) { b.expect("a", 0, 3); b.expect("a", -1, 0) },
 		func(b *shareBench) { b.expectError(b.reset(4), nil) },
+		func(b *shareBench) { b.expectError(b.c.Positions().Claim(b.t.Context(), "g"), nil) },
 	} {
 		withShareBench(t, func(b *shareBench) {
 			b.copy(shareG, "jobs", 9, false)
@@ -194,17 +195,22 @@ func TestAShareGroupTakesCopiesUntilItIsUsedHere(t *testing.T) {
 	}
 }
 
-func TestACopyDoesNotUndoTheProgressOfLeases(t *testing.T) {
+func TestWhatAFilterHasPassedDoesNotKeepACopyAhead(t *testing.T) {
 	withShareBench(t, func(b *shareBench) {
-		b.copy(shareG, "jobs", 9, false)
-		b.copy(shareG, "jobs", 4, false)
-		for key, stored := range b.state.stored {
-			stored.StartOffset += 3 * protocol.Offset(key.Partition)
-			b.state.stored[key] = stored
+		pass := func() {
+			for key, stored := range b.state.stored {
+				stored.StartOffset += 3 * protocol.Offset(key.Partition)
+				b.state.stored[key] = stored
+			}
 		}
+		b.copy(shareG, "jobs", 4, false)
+		pass()
+		b.copy(shareG, "jobs", 4, false)
+		b.expectStarts(4, 7, 10)
 		b.copy(shareG, "jobs", 2, false)
-		b.expectStarts(2, 7, 10)
-		b.copy(shareG, "jobs", 8, false)
-		b.expectStarts(8, 8, 10)
+		b.expectStarts(2, 2, 2)
+		pass()
+		b.expectError(b.c.Positions().Rewind(b.t.Context(), "g"), nil)
+		b.expectStarts(2, 2, 2)
 	})
 }

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"context"
+	"maps"
 	"slices"
 	"time"
 
@@ -14,7 +16,28 @@ import (
 	"ottla/protocol"
 )
 
-// positions returns the start offsets of the group for a mirror.
+func (p positionStore) Claim(ctx context.Context, group string) error {
+	return p.c.operate(ctx, group, func(o *shareOperation) error {
+		return o.decide(func(gs *share.Groups, now time.Time) (runtime.Effects, error) { return gs.Claim(now, group), nil })
+	})
+}
+
+func (p positionStore) Rewind(ctx context.Context, group string) error {
+	return p.c.operate(ctx, group, func(o *shareOperation) error {
+		g, err := o.positions()
+		if err != nil {
+			return err
+		}
+		copied := position.Set{}
+		for tp, stored := range g.Stored {
+			copied[tp] = stored.Position
+		}
+		return o.resetToCopy(copied)
+	})
+}
+
+// positions returns the start offsets of the group for a mirror. What a filter or retention has passed since they were
+// copied does not count.
 func (o *shareOperation) positions() (position.Group, error) {
 	if o.c.Cluster().Feature(protocol.ShareFeature) < protocol.ShareGroupsLevel {
 		return position.Group{}, protocol.Errorf(kerr.UnsupportedVersion, "share.version is not finalized.")
@@ -41,10 +64,7 @@ func (o *shareOperation) positions() (position.Group, error) {
 			return position.Group{}, shareStateError(summary.Err)
 		}
 		stored := g.Stored[partitions[n]]
-		if summary.StartOffset > stored.Offset {
-			stored.Origin = position.Advanced
-		}
-		stored.Offset = summary.StartOffset
+		stored.Offset = min(stored.Offset, summary.StartOffset)
 		g.Stored[partitions[n]] = stored
 	}
 	return g, nil
@@ -56,15 +76,19 @@ func (o *shareOperation) copy(positions position.Set) error {
 	if err != nil {
 		return err
 	}
+	taken := maps.Clone(positions)
+	maps.DeleteFunc(taken, func(tp protocol.TopicPartition, p position.Position) bool { return !g.Takes(tp, p, false) })
+	return o.resetToCopy(taken)
+}
+
+func (o *shareOperation) resetToCopy(positions position.Set) error {
 	var starts []state.Initial
 	for tp, p := range positions {
-		if g.Takes(tp, p, false) {
-			key := state.Key{Group: o.group, TopicID: p.TopicID, Partition: tp.Partition}
-			starts = append(starts, state.Initial{Key: key, StartOffset: p.Offset})
-		}
+		key := state.Key{Group: o.group, TopicID: p.TopicID, Partition: tp.Partition}
+		starts = append(starts, state.Initial{Key: key, StartOffset: p.Offset})
 	}
-	err = o.decide(func(gs *share.Groups, now time.Time) (runtime.Effects, error) {
-		if !gs.TakesCopies(o.group) { // a member has joined in the meantime
+	err := o.decide(func(gs *share.Groups, now time.Time) (runtime.Effects, error) {
+		if !gs.TakesCopies(o.group) {
 			starts = nil
 			return runtime.Effects{}, nil
 		}

@@ -16,8 +16,8 @@ import (
 // copiedTag is the tagged field of ShareGroupMetadata that holds copiedStarts.
 const copiedTag = 10_000
 
-// copiedStarts marks a group that a mirror has created, until a member joins it or a user resets it. It has the
-// start offsets as they were copied, which tells a reset at the source from progress that leases have made here.
+// copiedStarts marks a group that a mirror has created, until it is joined, claimed or reset. It has the start offsets
+// as they were copied, so that a filter or retention here does not look like a change at the source.
 type copiedStarts map[assign.Partition]protocol.Offset
 
 func (s copiedStarts) encode() []byte {
@@ -76,7 +76,7 @@ func (gs *Groups) Copied(id string) position.Group {
 }
 
 // BeginCopy is BeginReset for a group that TakesCopies, and goes on taking them. Until FinishCopy it records the
-// higher of the old and the new start offset, so that an interrupted copy does not look like progress made here.
+// higher of the old and the new start offset, so that an interrupted copy is repeated.
 func (gs *Groups) BeginCopy(now time.Time, id string, starts []state.Initial) (runtime.Effects, error) {
 	copied := copiedStarts{}
 	maps.Copy(copied, gs.copiedStarts(id))
@@ -102,5 +102,17 @@ func (gs *Groups) FinishCopy(now time.Time, id string, starts []state.Initial) r
 		c.info.copied = copied
 		c.write(groupRecord, c.info.encode())
 	}
+	return c.effects()
+}
+
+// Claim ends the copying of a group whose consumers are no members.
+func (gs *Groups) Claim(now time.Time, id string) runtime.Effects {
+	if gs.copiedStarts(id) == nil {
+		return runtime.Effects{}
+	}
+	g, _ := gs.groups.Get(id)
+	c := gs.begin(g, now)
+	c.info.copied = nil
+	c.write(groupRecord, c.info.encode())
 	return c.effects()
 }

@@ -204,3 +204,28 @@ func TestMirroredGroupsGetNoRightsOfTheBroker(t *testing.T) {
 		r.target.all.expectEndOffset(t, "dlq.q", 1)
 	})
 }
+
+func TestMirroredQueuesMoveWithTheirFirstSQSReceive(t *testing.T) {
+	t.Parallel()
+	source, target := startProcesses(t, bothRoles).nodes[0], startProcesses(t, bothRoles, bothRoles).nodes[0]
+	finish := func(p *process, want string) {
+		t.Helper()
+		handles := p.pollJobs(t, 1, func() {})
+		if handles[want] == "" {
+			t.Fatalf("received %v, want %s", handles, want)
+		}
+		p.callJobs(t, "DeleteMessage", handles[want])
+	}
+	source.mustRun(t, "queue", "create", "jobs", "--partitions", "1")
+	for _, body := range []string{"a", "b", "c"} {
+		source.callJobs(t, "SendMessage", `"MessageBody":"`+body+`"`)
+	}
+	target.mustRun(t, "cluster", "health", "--wait", "1m")
+	target.mustRun(t, "mirror", "create", "old", "--from", source.kafka)
+	target.mustRun(t, "mirror", "status", "old", "--wait", "1m")
+	finish(source, "a")
+	finish(target, "b")
+	source.callJobs(t, "PurgeQueue", `"QueueUrl":"jobs"`)
+	target.mustRun(t, "mirror", "status", "old", "--wait", "1m")
+	finish(target, "c")
+}

@@ -28,6 +28,7 @@ type call struct {
 
 	SyncTopics bool              `json:"sync_topics,omitempty"` // only the coordinator does
 	SyncGroups bool              `json:"sync_groups,omitempty"`
+	Claim      string            `json:"claim,omitempty"` // a queue that the broker coordinates
 	Orders     []promotion.Order `json:"orders,omitempty"`
 	Progress   bool              `json:"progress,omitempty"`
 	Topics     []string          `json:"topics,omitempty"` // of Progress; empty: all
@@ -104,6 +105,9 @@ func (s *Service) serve(ctx context.Context, c call) (r reply, _ error) {
 	}
 	if c.SyncGroups {
 		r.fail(m.groups.Sync(ctx))
+	}
+	if c.Claim != "" {
+		r.fail(s.o.Groups.Claim(ctx, c.Claim))
 	}
 	r.Answers = m.obey(c.Orders)
 	if c.Progress {

@@ -1,6 +1,8 @@
 package node
 
 import (
+	"context"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
@@ -53,6 +55,9 @@ func (n *Node) openShares() {
 		MaxEntries:           min(sessionPartitions, queue.DefaultBudget),
 		MaxSeries:            func() int { return int(configs.values().Int("ottla.metrics.lag.max.series")) },
 		Logger:               n.Logger,
+		Claim: func(ctx context.Context, group string, topic protocol.TopicID) error {
+			return n.mirrors.ClaimQueue(ctx, group, topic)
+		},
 	})
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
 		cluster.apply(img, d)

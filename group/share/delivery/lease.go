@@ -54,6 +54,9 @@ func (m *Manager) Lease(ctx context.Context, d lease.Demand) ([]lease.Record, er
 	if d.MaxRecords <= 0 {
 		return nil, protocol.Errorf(kerr.InvalidRequest, "Cannot lease %d records.", d.MaxRecords)
 	}
+	if err := m.claim(ctx, d.Group, d.Partitions...); err != nil {
+		return nil, err
+	}
 	d.MaxBytes = cmp.Or(d.MaxBytes, maxPickBytes)
 	c := leaseCall{m: m, demand: d, woken: newWakeUp()}
 	c.gather(ctx)
@@ -68,6 +71,30 @@ func (m *Manager) checkLeases() error {
 		return nil
 	}
 	return m.o.CheckLeases()
+}
+
+// claim calls Options.Claim for the partitions that need it.
+func (m *Manager) claim(ctx context.Context, group string, partitions ...protocol.TopicIDPartition) error {
+	if m.o.Claim == nil {
+		return nil
+	}
+	var claimed protocol.TopicID
+	for _, id := range partitions {
+		p := m.find(group, id)
+		if p != nil && p.leases.claimed.Load() {
+			continue
+		}
+		if id.ID != claimed {
+			if err := m.o.Claim(ctx, group, id.ID); err != nil {
+				return err
+			}
+			claimed = id.ID
+		}
+		if p != nil {
+			p.leases.claimed.Store(true)
+		}
+	}
+	return nil
 }
 
 func checkDuration(d time.Duration) error {

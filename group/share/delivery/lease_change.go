@@ -65,6 +65,9 @@ func checkChange(c lease.Change) error {
 
 // Purge implements lease.Leader.
 func (m *Manager) Purge(ctx context.Context, group string, id protocol.TopicIDPartition) error {
+	if err := m.claim(ctx, group, id); err != nil {
+		return err
+	}
 	p, err := m.partition(group, id)
 	if err != nil {
 		return err

@@ -6,6 +6,7 @@ import (
 	"cmp"
 	"container/list"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -30,6 +31,8 @@ var (
 
 // leaseWaiting is a partition's side of the calls of lease.Leader. The partition's lock guards it.
 type leaseWaiting struct {
+	claimed atomic.Bool // see Options.Claim; it needs no lock
+
 	waiters   list.List   // the wakeUp of each call of AwaitReady, next in turn first
 	offer     *time.Timer // runs from the wake-up of a waiter to the next call of Lease
 	goFirst   bool        // a member has had records since the last offer

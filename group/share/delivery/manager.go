@@ -66,6 +66,8 @@ type Options struct {
 
 	// CheckLeases returns why the cluster cannot store leases yet; nil allows them.
 	CheckLeases func() error
+	// Claim, if set, must succeed before a loaded partition is first leased from or purged. It may reset the state.
+	Claim func(ctx context.Context, group string, topic protocol.TopicID) error
 
 	MaxSessions          int // group.share.max.share.sessions
 	MaxSessionPartitions int // partitions in all sessions

@@ -28,6 +28,8 @@ var (
 // bench is a running follower with all that it talks to. The source has theGroup at offset 10 of in. Both partitions
 // end at 100, and are copied.
 type bench struct {
+	position.Store // for the methods of share groups, which it has none of
+
 	t        *testing.T
 	follower *Follower
 

@@ -92,6 +92,9 @@ func (f *Follower) copyConfigs(ctx context.Context, group string, theirs map[str
 	if err := f.local.AlterConfigs(ctx, f.owner(), group, changes); err != nil {
 		return fmt.Errorf("set them in this cluster: %w", err)
 	}
+	if _, changed := changes[config.ShareFilter]; changed { // the old one has been applied here for too long
+		return f.local.Store.Rewind(ctx, group)
+	}
 	return nil
 }
 

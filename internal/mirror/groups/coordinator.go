@@ -3,6 +3,7 @@ package groups
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -66,6 +67,24 @@ func (c *Coordinator) Follows(group, topic string) bool {
 // Refresh implements position.Mirrors.
 func (c *Coordinator) Refresh(r position.Request, done func(usable bool)) {
 	c.refresh(c.scopes(r.Name), r, done)
+}
+
+// Claim does for a queue what its first member does: it copies the start offsets a last time, and closes it.
+func (c *Coordinator) Claim(ctx context.Context, group string) error {
+	id, refreshed := position.ID{Name: group, Share: true}, make(chan bool, 1)
+	if g, err := c.Store.Group(ctx, id); err != nil || g.Closed {
+		return err
+	}
+	c.Refresh(position.Request{ID: id, Asker: position.Consumer}, func(usable bool) { refreshed <- usable })
+	select {
+	case usable := <-refreshed:
+		if !usable {
+			return errors.New("its start offsets are not copied yet")
+		}
+		return c.Store.Claim(ctx, group)
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // refresh asks one mirror after the other.

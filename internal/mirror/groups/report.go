@@ -123,7 +123,7 @@ func (f *Follower) publish(err error) {
 		r.Problems = append(r.Problems, api.Finding{Text: fmt.Sprintf("Group offsets are not being copied: %v", err)})
 	}
 	for id, st := range f.known {
-		if s.coordinator(id.Name) != f.link.Broker {
+		if BrokerOf(s.img, id.Name) != f.link.Broker {
 			continue
 		}
 		if sourceUp && st.err != nil && (isFinal(st.err) || st.failing.lasted(problemDelay)) {

@@ -63,7 +63,7 @@ func (f *Follower) listGroups(ctx context.Context) ([]position.ID, error) {
 	}
 	var ids []position.ID
 	for id, l := range groups {
-		if s.coordinator(id.Name) == f.link.Broker {
+		if BrokerOf(s.img, id.Name) == f.link.Broker {
 			ids, known[id] = append(ids, id), cmp.Or(f.known[id], &status{})
 			known[id].listed = l
 		}

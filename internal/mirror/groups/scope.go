@@ -80,8 +80,9 @@ func (s scope) copying() []*state.Topic {
 		func(t *state.Topic) bool { return !t.Mirrored() || t.Forced })
 }
 
-func (s scope) coordinator(group string) protocol.BrokerID {
-	t := s.img.Topic(offsetsTopic)
+// BrokerOf returns the broker that coordinates a group, or NoBroker.
+func BrokerOf(img *image.Image, group string) protocol.BrokerID {
+	t := img.Topic(offsetsTopic)
 	if t == nil {
 		return protocol.NoBroker
 	}

@@ -33,8 +33,6 @@ type Origin int8
 
 const (
 	Copied Origin = iota
-	// Advanced is a copied start offset that has risen without a member: by leases, a filter or retention.
-	Advanced
 	// Own is an offset that was committed or reset here, or for which a transaction is open here.
 	Own
 )
@@ -51,7 +49,7 @@ type Group struct {
 	Committed  map[string]bool // the topics with an Own position
 	Subscribed map[string]bool // those of the topics with a position that a member reads
 	Members    bool
-	// Closed says that a share group was created, joined or reset here.
+	// Closed says that a share group was created, joined, claimed or reset here.
 	Closed bool
 }
 
@@ -67,7 +65,7 @@ func (g Group) Takes(tp protocol.TopicPartition, p Position, starting bool) bool
 		return false
 	case !exists:
 		return true
-	case g.Committed[tp.Topic], old.Origin == Advanced:
+	case g.Committed[tp.Topic]:
 		return p.Offset > old.Offset
 	}
 	return p != old.Position && p.Offset != protocol.NoOffset
@@ -78,6 +76,10 @@ type Store interface {
 	Group(ctx context.Context, id ID) (Group, error)
 	// Copy stores those of the positions that the group takes.
 	Copy(ctx context.Context, id ID, positions Set, starting bool) error
+	// Rewind returns a share group that is not closed to its copied start offsets, which a filter may have passed.
+	Rewind(ctx context.Context, group string) error
+	// Claim closes a share group, if it exists.
+	Claim(ctx context.Context, group string) error
 }
 
 // Asker is the likely sender of a request for positions. The protocol does not tell consumers from tools.
