@@ -30,6 +30,7 @@ const (
 	resuming                // the source's offsets, and its verdict on the last epoch
 	copying                 // records
 	probingGap              // whether the source has no batch at its last offset either
+	tracing                 // a batch of a transaction that is open here
 	peeking                 // only in a query: the source's end, for a partition that waits
 )
 
@@ -47,6 +48,7 @@ type cursor struct {
 	compacted              bool            // by the topic's cleanup.policy
 	epochsUnknown          bool            // the source's leader cannot look up epoch
 
+	trace                 trace
 	gone, short, withheld suspicion
 }
 
@@ -90,6 +92,8 @@ func (c *cursor) query() query {
 		q.offset = c.end - 1
 	case c.stage == probingGap:
 		q.offset = c.sourceEnd - 1
+	case c.stage == tracing:
+		q.offset = c.trace.at
 	case c.stage != probingEnd && c.from == c.end && c.epoch <= c.route.epoch && !c.epochsUnknown:
 		q.lastEpoch = c.epoch
 	}
@@ -114,6 +118,8 @@ func (c *cursor) decide(r reply, now time.Time) (step, error) {
 	switch c.stage {
 	case comparing:
 		return c.compare(r, now)
+	case tracing:
+		return c.followTrace(r, now)
 	case probingEnd:
 		c.stage = unrouted
 		return step{}, errLowMark
@@ -236,7 +242,7 @@ func (c *cursor) moved(s step, end protocol.Offset) {
 	if end == c.end {
 		return
 	}
-	c.end, c.from, c.epoch = end, max(c.from, end), -1
+	c.end, c.from, c.epoch, c.trace = end, max(c.from, end), -1, trace{}
 	if len(s.batches) > 0 && end == s.next {
 		c.epoch = s.epoch
 	}

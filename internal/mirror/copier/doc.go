@@ -29,6 +29,7 @@
 //	cursor.go, batches.go, route.go   the decisions about one partition; pure
 //	meter.go                          lag and rates; pure
 //	partition.go, progress.go         carry the decisions out on the log, and report
+//	markers.go                        transactions whose marker may have been compacted away
 //	lane.go, session.go, pacer.go     fetching
 //	copier.go, router.go, notices.go  follow the metadata of both clusters, submit stops, and log
 package copier

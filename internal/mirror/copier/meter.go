@@ -13,7 +13,7 @@ const (
 	rateWindow = 5 * time.Second
 )
 
-// history remembers when the source's log had which end. Ends and times rise.
+// history remembers when a log had which end. Ends and times rise.
 type history []sample
 
 type sample struct {

@@ -80,7 +80,7 @@ func (l *memoryLog) HeaderAt(offset protocol.Offset) (batch.Header, bool, error)
 	return batch.Header{}, false, nil
 }
 
-func (l *memoryLog) OpenTransactions() ([]producer.Info, error) { return l.open, nil }
+func (l *memoryLog) OpenTransactions() ([]producer.Info, error) { return slices.Clone(l.open), nil }
 
 // world is a partition of a source, and its copy.
 type world struct {
@@ -119,14 +119,18 @@ func (w *world) elect() { w.epochStarts = append(w.epochStarts, w.source.end) }
 func (w *world) produce(batches int) {
 	for range batches {
 		b := batch.NewBuilder()
-		b.BaseOffset, b.LeaderEpoch = w.source.end, w.epoch()
 		for range 1 + w.IntN(3) {
 			w.written++
 			b.Add(w.written, nil, fmt.Append(nil, w.written))
 		}
-		s := store(b.Build(nil))
-		w.source.batches, w.source.end, w.high = append(w.source.batches, s), s.NextOffset(), s.NextOffset()
+		w.write(b)
 	}
+}
+
+func (w *world) write(b *batch.Builder) {
+	b.BaseOffset, b.LeaderEpoch = w.source.end, w.epoch()
+	s := store(b.Build(nil))
+	w.source.batches, w.source.end, w.high = append(w.source.batches, s), s.NextOffset(), s.NextOffset()
 }
 
 // compact removes the source's records that drop selects.

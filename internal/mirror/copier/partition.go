@@ -15,6 +15,9 @@ const (
 	// burstTime is how long a partition may be behind before it counts as catching up.
 	burstTime = 2 * time.Second
 
+	// searchBytes is the size of a fetch for a batch whose size is not known.
+	searchBytes = 16 << 10
+
 	minBackoff = 5 * time.Millisecond
 	maxBackoff = time.Second
 )
@@ -126,9 +129,11 @@ func (p *partition) maxBytes() int32 {
 	switch p.cursor.stage {
 	case copying:
 		return 0
+	case tracing:
+		return searchBytes
 	case comparing:
 		if p.cursor.last.Count == 0 {
-			return 16 << 10
+			return searchBytes
 		}
 		return int32(p.cursor.last.Size())
 	}
@@ -197,11 +202,16 @@ func (p *partition) carryOut(s step, catchingUp bool, now time.Time) error {
 	if max(s.padTo, s.next, s.skipTo) <= before && s.logStart <= p.logStart {
 		return nil
 	}
+	if started, err := p.startTrace(s, now); started || err != nil {
+		return err
+	}
 	err := p.write(s, catchingUp)
 	offsets := p.log.Offsets()
 	p.cursor.moved(s, offsets.LogEnd)
 	if offsets.LogEnd > before {
 		p.warnOfLoss(s, before, now)
+		p.health.appends.note(before, now)
+		p.health.appends.forget(offsets.LastStable)
 		p.window.appended(len(s.batches), offsets.LogEnd)
 		p.meter.bytes.add(int64(len(s.batches)), now)
 		p.meter.records.add(int64(offsets.LogEnd-max(before, s.padTo)), now)

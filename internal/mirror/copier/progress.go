@@ -32,9 +32,15 @@ type health struct {
 
 	completeAt  time.Time // the copy has every tombstone from before; estimated in a new leadership
 	tombstoneMs int64     // delete.retention.ms
+	appends     history   // when the log here grew beyond which end, back to its oldest open transaction
 
 	decided  protocol.Offset // the source has ended the transactions below, and all it had then is copied
 	unmarked suspicion       // one of them is open here
+}
+
+// mayHaveExpired reports whether the source may have removed a tombstone or marker that was still needed at since.
+func (h *health) mayHaveExpired(since, now time.Time) bool {
+	return now.Sub(since).Milliseconds() > h.tombstoneMs
 }
 
 // Progress returns the state of a partition, without ForeignEnd, or false if it is not led and mirrored here.
@@ -113,7 +119,7 @@ func (p *partition) warnOfLoss(s step, end protocol.Offset, now time.Time) {
 	case s.padTo > end:
 		h.warning = notice{"retention", fmt.Sprintf(
 			"the source deleted offsets %d to %d before they were copied", end, s.padTo-1)}
-	case end > 0 && (s.compacted || s.skipTo > end) && now.Sub(h.completeAt).Milliseconds() > h.tombstoneMs:
+	case end > 0 && (s.compacted || s.skipTo > end) && h.mayHaveExpired(h.completeAt, now):
 		h.warning = notice{"compaction", "the copy was behind for longer than delete.retention.ms, so it may have " +
 			"missed tombstones and transaction markers; delete the topic here to copy it anew"}
 	}
@@ -136,26 +142,4 @@ func (p *partition) inspect(n *notices, now time.Time) {
 	if w := p.warning(now); w.text != "" {
 		n.add(p.name, p.id.Partition, w)
 	}
-}
-
-// checkMarkers stops a partition that has missed the end of a transaction. Its outcome cannot be learnt, and no
-// offset is free for a marker, so read_committed consumers would wait at it for ever.
-func (p *partition) checkMarkers(offsets log.Offsets, now time.Time) error {
-	h := &p.health
-	if offsets.LastStable < min(offsets.HighWatermark, h.decided) {
-		open, err := p.log.OpenTransactions()
-		if err != nil {
-			return err
-		}
-		// The source's last stable offset is at least its log start, even inside an open transaction.
-		if len(open) > 0 && max(open[0].TxnFirst, p.cursor.sourceStart, p.logStart) < h.decided {
-			if !h.unmarked.heldFor(patience, now) {
-				return nil
-			}
-			return stopf("The source removed the marker of the transaction at offset %d before it was copied, so "+
-				"the transaction cannot end here", open[0].TxnFirst)
-		}
-	}
-	h.unmarked = suspicion{}
-	return nil
 }

@@ -87,7 +87,7 @@ func (c *cursor) locate(l listing, sourceID protocol.TopicID, now time.Time) err
 		c.route, c.stage, c.short, c.epochsUnknown = l.route, unrouted, suspicion{}, false
 	}
 	if c.stage == unrouted {
-		c.stage, c.from, c.withheld = comparing, c.end, suspicion{}
+		c.stage, c.from, c.withheld, c.trace = comparing, c.end, suspicion{}, trace{}
 		if c.end == 0 {
 			c.stage = resuming
 		}
