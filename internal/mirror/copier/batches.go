@@ -19,8 +19,8 @@ var (
 type run struct {
 	batches    []byte
 	base, next protocol.Offset
-	epoch      protocol.LeaderEpoch // the source's, of the last batch
-	compacted  bool                 // some offsets have no record
+	last       batch.Header // with the source's leader epoch
+	compacted  bool         // some offsets have no record
 }
 
 // parseWhole decodes the first batch's header, and reports whether data has all of that batch.
@@ -66,7 +66,7 @@ func continuation(data []byte, end protocol.Offset) (run, error) {
 			r.base = h.BaseOffset
 		}
 		r.compacted = r.compacted || h.BaseOffset > r.next || h.Count <= h.LastOffsetDelta
-		r.batches, r.next, r.epoch = data[:size+h.Size()], h.NextOffset(), h.LeaderEpoch
+		r.batches, r.next, r.last = data[:size+h.Size()], h.NextOffset(), h
 	}
 }
 

@@ -41,7 +41,7 @@ type cursor struct {
 
 	end   protocol.Offset      // of the log here
 	from  protocol.Offset      // end, or the source's log start if that is higher
-	last  batch.Header         // while comparing: the batch before end; Count is 0 if there is none
+	last  batch.Header         // the batch before end; Count is 0 if it is not known
 	epoch protocol.LeaderEpoch // the source's epoch of that batch, or -1
 
 	sourceStart, sourceEnd protocol.Offset // -1 until the first contact
@@ -124,13 +124,22 @@ func (c *cursor) decide(r reply, now time.Time) (step, error) {
 		c.stage = unrouted
 		return step{}, errLowMark
 	case probingGap:
-		c.stage, c.withheld = copying, suspicion{}
-		if len(r.data) > 0 || r.crowded || r.high != c.sourceEnd {
-			return step{}, errWithheld
-		}
-		return step{skipTo: r.high, contact: true}, nil
+		return c.probeGap(r, now)
 	}
 	return c.copy(r, now)
+}
+
+// probeGap skips to the source's end once both ends of the gap have been empty for longer than a slow read takes.
+func (c *cursor) probeGap(r reply, now time.Time) (step, error) {
+	c.stage = copying
+	switch {
+	case len(r.data) > 0 || r.high != c.sourceEnd:
+		c.withheld = suspicion{}
+	case !r.crowded && c.withheld.heldFor(patience, now):
+		c.withheld = suspicion{}
+		return step{skipTo: r.high, contact: true}, nil
+	}
+	return step{}, errWithheld
 }
 
 func (c *cursor) diverged() error {
@@ -212,6 +221,7 @@ func (c *cursor) copy(r reply, now time.Time) (step, error) {
 		return step{}, c.unreadable(err)
 	}
 	s := step{run: batches, contact: true}
+	c.gone = suspicion{} // the leader outweighs another broker's metadata
 	c.sourceStart, c.sourceEnd = max(r.start, 0), max(c.sourceEnd, r.high, s.next)
 	if c.stage == resuming {
 		c.stage, c.sourceEnd = copying, max(r.high, s.next)
@@ -242,8 +252,8 @@ func (c *cursor) moved(s step, end protocol.Offset) {
 	if end == c.end {
 		return
 	}
-	c.end, c.from, c.epoch, c.trace = end, max(c.from, end), -1, trace{}
+	c.end, c.from, c.epoch, c.last, c.trace = end, max(c.from, end), -1, batch.Header{}, trace{}
 	if len(s.batches) > 0 && end == s.next {
-		c.epoch = s.epoch
+		c.epoch, c.last = s.last.LeaderEpoch, s.last
 	}
 }

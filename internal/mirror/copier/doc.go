@@ -22,7 +22,8 @@
 // leadership has seen it and the source has Fetch v12.
 //
 // A stop is final. Different committed records stop a partition at once. What a stale broker could also say, such
-// as a shorter log or a missing topic, must be said for 30 seconds. A low high watermark never stops it.
+// as a shorter log or a missing topic, must be said for 30 seconds in which no fetch succeeds. A missing topic does
+// not count for 10 minutes after an outage of the source, and a low high watermark never does.
 //
 // # Files
 //

@@ -176,6 +176,7 @@ func (p *partition) peeked(r reply, now time.Time) {
 		return
 	}
 	p.cursor.sourceStart, p.cursor.sourceEnd = max(r.start, 0), max(p.cursor.sourceEnd, r.high)
+	p.cursor.gone = suspicion{}
 	p.meter.sawEnd(p.cursor.sourceEnd, now)
 }
 
@@ -263,7 +264,7 @@ func (p *partition) locate(l listing, mirrorCreated, now time.Time) {
 		return
 	}
 	p.watched = p.watched && c.stage == copying
-	if c.stage != comparing {
+	if c.stage != comparing || c.last.Count > 0 { // the local log may have lost that batch since
 		return
 	}
 	last, found, err := p.log.HeaderAt(c.end - 1)

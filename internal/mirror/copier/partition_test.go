@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/mirror/api"
@@ -59,6 +60,49 @@ func TestWithheldRecordsAreNoGap(t *testing.T) {
 		w.settle()
 		w.expectCopied(t)
 	}
+}
+
+func TestASlowReadOfAWholeCompactedLogIsNoGap(t *testing.T) {
+	w := newWorld(1)
+	w.produce(5)
+	for range 50 {
+		w.tick(w.listing(), reply{high: w.high})
+	}
+	w.settle()
+	w.expectCopied(t)
+}
+
+func TestStaleMetadataStopsNoPartitionThatItsLeaderServes(t *testing.T) {
+	for _, stale := range []listing{{err: kerr.UnknownTopicOrPartition}, {route: route{address: "deposed"}}} {
+		w := newWorld(0)
+		w.elect()
+		for range 10 {
+			w.produce(1)
+			w.run(20)
+			w.p.locate(stale, w.now, w.now)
+		}
+		w.expectCopied(t)
+	}
+}
+
+func TestARestartedSourceMayLackItsTopicsForLong(t *testing.T) {
+	w := levelWorld()
+	for range 200 {
+		w.tick(listing{err: kerr.UnknownTopicOrPartition, partial: true}, reply{err: kerr.UnknownTopicOrPartition})
+	}
+	w.settle()
+	w.expectCopied(t)
+}
+
+func TestARecreationIsFoundAfterTheLastBatchHasLeftTheLocalLog(t *testing.T) {
+	w := newWorld(0)
+	w.transact("rm")
+	w.settle()
+	w.copy.batches, w.source = nil, memoryLog{}
+	w.tick(w.listing(), reply{err: kerr.UnknownTopicOrPartition})
+	w.transact("rrm")
+	w.settle()
+	expectText(t, w.p.health.stop, "other records below offset 2")
 }
 
 func TestAnEpochThatTheSourceHasForgottenIsNoDivergence(t *testing.T) {

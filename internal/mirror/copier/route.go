@@ -52,7 +52,8 @@ type route struct {
 // listing is what the source's metadata says about a partition.
 type listing struct {
 	route
-	err error
+	err     error
+	partial bool // the source may have restarted lately, and may not know all its topics yet
 }
 
 // locate takes the route from fresh metadata. sourceID is the id that the topic had when it was first copied.
@@ -61,7 +62,7 @@ func (c *cursor) locate(l listing, sourceID protocol.TopicID, now time.Time) err
 	identified := sourceID != none && l.topicID != none
 	switch {
 	case errors.Is(l.err, kerr.UnknownTopicOrPartition):
-		if c.gone.heldFor(patience, now) {
+		if !l.partial && c.gone.heldFor(patience, now) {
 			return stopf("The topic was deleted at the source")
 		}
 		return errMissing

@@ -25,6 +25,8 @@ const (
 	metadataTimeout = 5 * time.Second
 	metadataGap     = 20 * time.Millisecond // between two requests
 	stopsPerChange  = 200
+	// startTime is how long a controller with ZooKeeper may take to tell restarted brokers of the topics.
+	startTime = 10 * time.Minute
 )
 
 var errOtherCluster = errors.New("another cluster answers at the source's address")
@@ -48,6 +50,7 @@ type router struct {
 	*Copier
 	lanes              sync.WaitGroup
 	askedAll, askedAny time.Time
+	failed             time.Time // the latest lookup that the source did not answer
 }
 
 func (r *router) run(ctx context.Context) {
@@ -104,6 +107,9 @@ func (r *router) due(now time.Time) (due []lookup, idle time.Duration) {
 func (r *router) locate(ctx context.Context, due []lookup) (stops []state.Stop) {
 	listings, err := r.list(ctx, due)
 	now := time.Now()
+	if err != nil {
+		r.failed = now
+	}
 	for _, d := range due {
 		p := d.p
 		p.mu.Lock()
@@ -118,7 +124,9 @@ func (r *router) locate(ctx context.Context, due []lookup) (stops []state.Stop) 
 			stops = append(stops, state.Stop{Partition: p.id, Reason: string(p.health.stop)})
 			p.retryAt = now.Add(maxBackoff)
 		default:
-			p.locate(listings.of(p.name, p.id.Partition), time.UnixMilli(r.link.Mirror.CreatedMs), now)
+			l := listings.of(p.name, p.id.Partition)
+			l.partial = now.Sub(r.failed) < startTime
+			p.locate(l, time.UnixMilli(r.link.Mirror.CreatedMs), now)
 		}
 		p.mu.Unlock()
 	}
@@ -185,7 +193,7 @@ func listingsOf(resp *kmsg.MetadataResponse) listings {
 		if t.Topic == nil {
 			continue
 		}
-		unlisted := listing{route{topicID: t.TopicID}, sourceError(t.ErrorCode)}
+		unlisted := listing{route: route{topicID: t.TopicID}, err: sourceError(t.ErrorCode)}
 		if unlisted.err == nil {
 			unlisted.err = kerr.UnknownTopicOrPartition
 		}
