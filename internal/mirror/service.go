@@ -29,6 +29,8 @@ type Options struct {
 	Leader func(id protocol.TopicID, partition int32) (*replica.MirroredLeader, error)
 	Groups *groups.Coordinator
 	Local  survey.Local
+	// MemoryLimit is the node's, in bytes, or 0 if it has none.
+	MemoryLimit int64
 
 	// ForwardBytes bounds the batches that each mirror forwards or holds.
 	ForwardBytes int64

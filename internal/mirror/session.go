@@ -51,7 +51,7 @@ func (s *Service) newSession(mirror *state.Mirror) *session {
 	m.ctx, m.cancel = context.WithCancel(s.ctx)
 	m.link = &link.Link{
 		Mirror: mirror, Broker: s.o.Broker, Logger: s.o.Logger.With("mirror", mirror.Name),
-		Submit: m.Submit, Progress: m.progress,
+		Submit: m.Submit, Progress: m.progress, MemoryLimit: s.o.MemoryLimit,
 		Image: func() (*image.Image, <-chan struct{}) {
 			v := s.view.Load()
 			return v.img, v.replaced

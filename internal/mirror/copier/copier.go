@@ -44,12 +44,12 @@ type logReader interface {
 
 // Copier copies one mirror's partitions on one broker.
 type Copier struct {
-	link          *link.Link
-	leader        func(protocol.TopicIDPartition) (Log, error)
-	pacer         pacer
-	reroute       signal        // wakes the router
-	turns         atomic.Uint64 // see partition.turn
-	sourceBrokers atomic.Int32
+	link       *link.Link
+	leader     func(protocol.TopicIDPartition) (Log, error)
+	pacer      pacer
+	reroute    signal        // wakes the router
+	turns      atomic.Uint64 // see partition.turn
+	fetchBytes atomic.Int32  // see fetchSize
 
 	mu      sync.Mutex // never held together with a partition's
 	byID    map[protocol.TopicIDPartition]*partition

@@ -31,6 +31,7 @@
 //	meter.go                          lag and rates; pure
 //	partition.go, progress.go         carry the decisions out on the log, and report
 //	markers.go                        transactions whose marker may have been compacted away
-//	lane.go, session.go, pacer.go     fetching
+//	lane.go, session.go               fetching
+//	sizes.go, pacer.go                how much, and how often
 //	copier.go, router.go, notices.go  follow the metadata of both clusters, submit stops, and log
 package copier

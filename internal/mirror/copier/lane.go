@@ -31,11 +31,8 @@ const (
 	fetchTimeout = 30 * time.Second
 	commitWait   = time.Second
 
-	// The lanes of one kind share laneBudget, within the limits of one fetch. A single batch may exceed it.
-	laneBudget    = 32 << 20
-	minFetchBytes = 1 << 20
-	maxFetchBytes = 8 << 20
-	maxBatchBytes = 1 << 30
+	minPartitionBytes = 1 << 20
+	maxBatchBytes     = 1 << 30
 	// maxAsks bounds the partitions of a fetch outside the tail.
 	maxAsks = 500
 )
@@ -51,6 +48,7 @@ type lane struct {
 
 	client      *kgo.Client // nil until the first fetch
 	session     session
+	backedOff   halvings
 	asks        []ask
 	uncommitted []appended // by a bulk lane's previous fetch
 }
@@ -100,8 +98,8 @@ func (l *lane) gather(now time.Time) (idle time.Duration) {
 }
 
 func (l *lane) request() fetchRequest {
-	bytes := min(max(laneBudget/max(l.copier.sourceBrokers.Load(), 1), minFetchBytes), maxFetchBytes)
-	partitionBytes, wait := int32(minFetchBytes), longPoll
+	bytes := l.backedOff.limit(l.copier.fetchBytes.Load())
+	partitionBytes, wait := int32(minPartitionBytes), longPoll
 	switch l.kind {
 	case bulk:
 		bytes = l.copier.pacer.limit(bytes)
@@ -144,6 +142,7 @@ func (l *lane) fetch(ctx context.Context) error {
 		return err
 	}
 	bytes, outOfRange := l.session.receive(resp)
+	l.backedOff.note(bytes, resp.ThrottleMillis > 0)
 	if outOfRange {
 		if err := l.listStarts(ctx); err != nil {
 			return err

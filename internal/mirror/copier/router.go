@@ -222,7 +222,8 @@ func (r *router) assign(ctx context.Context) {
 		}
 		p.mu.Unlock()
 	}
-	r.sourceBrokers.Store(int32(len(routed)))
+	img, _ := r.link.Image()
+	r.fetchBytes.Store(fetchSize(r.link.MemoryLimit, len(img.Mirrors()), len(routed)))
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	for address, b := range r.brokers {

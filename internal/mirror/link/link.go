@@ -20,6 +20,8 @@ type Link struct {
 	Selection state.Selection
 	Broker    protocol.BrokerID
 	Logger    *slog.Logger
+	// MemoryLimit is the node's, in bytes, or 0 if it has none.
+	MemoryLimit int64
 
 	// Image returns the metadata that the replicas have applied, and a channel that is closed when there is newer.
 	Image func() (*image.Image, <-chan struct{})
