@@ -78,6 +78,7 @@ func (d *decision) applyMirrorChange(c *state.Change) error {
 	}
 	d.stopPartitions(m, c.Stops)
 	d.noteCompactions(m, c.Compactions)
+	d.noteWarnings(m, c.Warnings)
 	d.noteLeftBehind(m, c.LeftBehind)
 	return nil
 }

@@ -11,7 +11,7 @@ import (
 	"ottla/protocol"
 )
 
-// maxStopReason is the number of bytes that are kept of the reason for a stop.
+// maxStopReason is the number of bytes that are kept of the reason for a stop, or of a warning.
 const maxStopReason = 1000
 
 func (d *decision) moveTopics(m *state.Mirror, transitions []state.Transition) error {
@@ -56,6 +56,16 @@ func (d *decision) stopPartitions(m *state.Mirror, stops []state.Stop) {
 		if t := d.topicCopiedBy(m, p); t != nil && t.Stopped[p.Partition] == "" {
 			d.records = append(d.records,
 				record.Of(&record.MirrorPartition{TopicId: p.ID[:], Partition: p.Partition, StopReason: reason}))
+		}
+	}
+}
+
+func (d *decision) noteWarnings(m *state.Mirror, warnings []state.Warning) {
+	for _, w := range warnings {
+		p, warning := w.Partition, text(w.Text[:min(len(w.Text), maxStopReason)])
+		if t := d.topicCopiedBy(m, p); t != nil && warning != "" && warning != t.Warnings[p.Partition] {
+			d.records = append(d.records,
+				record.Of(&record.MirrorPartition{TopicId: p.ID[:], Partition: p.Partition, Warning: warning}))
 		}
 	}
 }

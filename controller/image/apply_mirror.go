@@ -124,7 +124,7 @@ func (e *editor) writableMirrorTopic(id protocol.TopicID) *state.Topic {
 	if !e.mirrors.touched[id] {
 		t = new(*t)
 		t.Stopped, t.Compacted, t.Ends = maps.Clone(t.Stopped), maps.Clone(t.Compacted), slices.Clip(t.Ends)
-		t.LeftBehind = maps.Clone(t.LeftBehind)
+		t.LeftBehind, t.Warnings = maps.Clone(t.LeftBehind), maps.Clone(t.Warnings)
 		e.mirrors.putTopic(t)
 	}
 	return t
@@ -137,6 +137,9 @@ func (e *editor) setMirrorPartition(k *record.MirrorPartition) {
 	}
 	if k.CompactedBelow != 0 {
 		t.Compacted = withEntry(t.Compacted, k.Partition, protocol.Offset(k.CompactedBelow))
+	}
+	if k.Warning != "" {
+		t.Warnings = withEntry(t.Warnings, k.Partition, k.Warning)
 	}
 	if k.LeftBehindEnd != 0 {
 		t.LeftBehind = withEntry(t.LeftBehind, k.Partition, protocol.Offset(k.LeftBehindEnd))

@@ -78,11 +78,12 @@ func (i *Image) mirrorRecords() (rs []*record.Record) {
 func mirrorPartitionRecords(t *state.Topic) (rs []*record.Record) {
 	partitions := slices.AppendSeq(slices.Collect(maps.Keys(t.Stopped)), maps.Keys(t.Compacted))
 	partitions = slices.AppendSeq(partitions, maps.Keys(t.LeftBehind))
+	partitions = slices.AppendSeq(partitions, maps.Keys(t.Warnings))
 	slices.Sort(partitions)
 	for _, p := range slices.Compact(partitions) {
 		rs = append(rs, record.Of(&record.MirrorPartition{
 			TopicId: t.ID[:], Partition: p, StopReason: t.Stopped[p], CompactedBelow: int64(t.Compacted[p]),
-			LeftBehindEnd: int64(t.LeftBehind[p]),
+			LeftBehindEnd: int64(t.LeftBehind[p]), Warning: t.Warnings[p],
 		}))
 	}
 	return rs

@@ -99,6 +99,7 @@ func every() []*Record {
 		}),
 		Of(&MirrorPartition{
 			TopicId: bytesOf(2, 16), Partition: 1, StopReason: "truncated", CompactedBelow: 40, LeftBehindEnd: 70,
+			Warning: "missed",
 		}),
 		Of(&MirrorEnd{TopicId: bytesOf(2, 16), Offset: 50, LeaderEpoch: 2, SourceEnd: 60, ContactMs: 4000, Aborted: 1}),
 		Of(&Topic{Name: "t", Id: bytesOf(2, 16), FromMirror: true}),

@@ -2785,6 +2785,7 @@ type MirrorPartition struct {
 	StopReason     string                 `protobuf:"bytes,3,opt,name=stop_reason,json=stopReason,proto3" json:"stop_reason,omitempty"`              // why it is not copied any more
 	CompactedBelow int64                  `protobuf:"varint,4,opt,name=compacted_below,json=compactedBelow,proto3" json:"compacted_below,omitempty"` // how far the source has compacted it; forgotten at the promotion
 	LeftBehindEnd  int64                  `protobuf:"varint,5,opt,name=left_behind_end,json=leftBehindEnd,proto3" json:"left_behind_end,omitempty"`  // the source's end, once it is beyond that of the promoted copy
+	Warning        string                 `protobuf:"bytes,6,opt,name=warning,proto3" json:"warning,omitempty"`                                      // what the copy has last missed
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
 }
@@ -2852,6 +2853,13 @@ func (x *MirrorPartition) GetLeftBehindEnd() int64 {
 		return x.LeftBehindEnd
 	}
 	return 0
+}
+
+func (x *MirrorPartition) GetWarning() string {
+	if x != nil {
+		return x.Warning
+	}
+	return ""
 }
 
 // MirrorEnd says where the copy of a partition ends. One for each partition, in order, follows the
@@ -3167,14 +3175,15 @@ const file_metadata_proto_rawDesc = "" +
 	"\bprevious\x18\b \x01(\x05R\bprevious\x12\x16\n" +
 	"\x06forced\x18\t \x01(\bR\x06forced\x12*\n" +
 	"\x11offsets_copied_ms\x18\n" +
-	" \x01(\x03R\x0foffsetsCopiedMs\"\xbc\x01\n" +
+	" \x01(\x03R\x0foffsetsCopiedMs\"\xd6\x01\n" +
 	"\x0fMirrorPartition\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x1c\n" +
 	"\tpartition\x18\x02 \x01(\x05R\tpartition\x12\x1f\n" +
 	"\vstop_reason\x18\x03 \x01(\tR\n" +
 	"stopReason\x12'\n" +
 	"\x0fcompacted_below\x18\x04 \x01(\x03R\x0ecompactedBelow\x12&\n" +
-	"\x0fleft_behind_end\x18\x05 \x01(\x03R\rleftBehindEnd\"\xb9\x01\n" +
+	"\x0fleft_behind_end\x18\x05 \x01(\x03R\rleftBehindEnd\x12\x18\n" +
+	"\awarning\x18\x06 \x01(\tR\awarning\"\xb9\x01\n" +
 	"\tMirrorEnd\x12\x19\n" +
 	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x16\n" +
 	"\x06offset\x18\x02 \x01(\x03R\x06offset\x12!\n" +

@@ -137,10 +137,16 @@ func TestTheCopyFollowsTheLogStartThroughRestartsAndAnOutage(t *testing.T) {
 		time.Sleep(time.Minute)
 		r.setReachable(true)
 		expectStart(25)
+		for i := range 3 {
+			r.target.restart(i)
+			r.awaitCaughtUp()
+		}
 		r.expectSameBatches("t", 0)
 		if p := r.copied("t")[0]; p.Error != "" || !strings.Contains(p.Warning, "offsets 20 to 24") {
 			t.Fatalf("after retention has overtaken the copy: %+v", p)
 		}
+		r.must(api.Request{Op: api.Promote, Force: true})
+		r.await("the warning", func(m api.Mirror) bool { return strings.Contains(fmt.Sprint(m.Warnings), "20 to 24") })
 	})
 }
 

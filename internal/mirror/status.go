@@ -123,12 +123,20 @@ func (f *facts) describe(m *state.Mirror, topics []*state.Topic) api.Mirror {
 				"Group %s still consumes from the source, which gets no new records. Move it here.", g.Name)})
 		}
 	}
-	status.Problems, status.Warnings = distinct(status.Problems), distinct(append(status.Warnings, f.warnings()...))
+	status.Problems, status.Warnings = distinct(status.Problems), distinct(append(status.Warnings, f.warnings(topics)...))
 	return status
 }
 
-func (f *facts) warnings() []api.Finding {
+func (f *facts) warnings(topics []*state.Topic) []api.Finding {
 	var warnings promotion.Obstacles
+	for _, t := range topics {
+		if t.Mirrored() || f.img.TopicByID(t.ID) == nil {
+			continue // the leaders report those of a mirrored topic
+		}
+		for partition, text := range t.Warnings {
+			warnings.Add(protocol.TopicPartition{Topic: t.Name, Partition: partition}, text)
+		}
+	}
 	for _, p := range f.Partitions {
 		warnings.Add(protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}, p.Warning)
 	}

@@ -71,9 +71,10 @@ func New(l *link.Link, leader func(protocol.TopicIDPartition) (Log, error)) *Cop
 
 // Run copies until ctx ends, and returns once nothing more is appended.
 func (c *Copier) Run(ctx context.Context) {
-	var routing sync.WaitGroup
-	defer routing.Wait()
-	routing.Go(func() { (&router{Copier: c}).run(ctx) })
+	var running sync.WaitGroup
+	defer running.Wait()
+	running.Go(func() { c.recordWarnings(ctx) })
+	running.Go(func() { (&router{Copier: c}).run(ctx) })
 	var n notices
 	for ctx.Err() == nil {
 		img, changed := c.link.Image()

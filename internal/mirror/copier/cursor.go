@@ -210,7 +210,7 @@ func (c *cursor) unreadable(err error) error {
 		return c.diverged()
 	case errors.Is(err, errOldFormat):
 		return stopf("The source has messages of format v0 or v1 at offset %d, which ottla cannot store. They must "+
-			"expire or be deleted at the source first", c.from)
+			"expire or be deleted there first, and its message.format.version must be 0.11 or later", c.from)
 	}
 	return fmt.Errorf("the source has sent an invalid batch: %w", err)
 }

@@ -30,7 +30,7 @@
 //	cursor.go, batches.go, route.go   the decisions about one partition; pure
 //	meter.go                          lag and rates; pure
 //	partition.go, progress.go         carry the decisions out on the log, and report
-//	markers.go                        transactions whose marker may have been compacted away
+//	markers.go, warnings.go           what the source has removed before it was copied
 //	lane.go, session.go               fetching
 //	sizes.go, pacer.go                how much, and how often
 //	copier.go, router.go, notices.go  follow the metadata of both clusters, submit stops, and log

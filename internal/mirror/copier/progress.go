@@ -2,7 +2,6 @@ package copier
 
 import (
 	"errors"
-	"fmt"
 	"time"
 
 	"ottla/internal/mirror/api"
@@ -28,7 +27,7 @@ type health struct {
 	failingSince   time.Time
 	throttledUntil time.Time
 	stop           stopError // decided, and to be submitted
-	warning        notice    // lasts for the leadership
+	warning        notice    // the latest loss in this leadership
 
 	completeAt  time.Time // the copy has every tombstone from before; estimated in a new leadership
 	tombstoneMs int64     // delete.retention.ms
@@ -101,28 +100,6 @@ func (p *partition) problem(offsets log.Offsets, now time.Time) error {
 		return errUncommitted
 	}
 	return nil
-}
-
-func (p *partition) warning(now time.Time) notice {
-	if p.health.warning.text == "" && now.Sub(p.health.throttledUntil) < grace {
-		return notice{"quota", "a quota of the source slows the copy down"}
-	}
-	return p.health.warning
-}
-
-// warnOfLoss warns if a step, on a log that ended at end, shows that the copy has missed something.
-func (p *partition) warnOfLoss(s step, end protocol.Offset, now time.Time) {
-	h := &p.health
-	switch {
-	case end == 0 && p.meter.level.IsZero(): // the copy begins wherever the source does
-		h.completeAt = now
-	case s.padTo > end:
-		h.warning = notice{"retention", fmt.Sprintf(
-			"the source deleted offsets %d to %d before they were copied", end, s.padTo-1)}
-	case end > 0 && (s.compacted || s.skipTo > end) && h.mayHaveExpired(h.completeAt, now):
-		h.warning = notice{"compaction", "the copy was behind for longer than delete.retention.ms, so it may have " +
-			"missed tombstones and transaction markers; delete the topic here to copy it anew"}
-	}
 }
 
 // inspect does a partition's periodic work, and adds what should be logged to n.

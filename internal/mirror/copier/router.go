@@ -21,10 +21,10 @@ import (
 
 const (
 	// metadataAge is how often all routes are looked up: a deposed leader may go on answering without an error.
-	metadataAge     = 10 * time.Second
-	metadataTimeout = 5 * time.Second
-	metadataGap     = 20 * time.Millisecond // between two requests
-	stopsPerChange  = 200
+	metadataAge         = 10 * time.Second
+	metadataTimeout     = 5 * time.Second
+	metadataGap         = 20 * time.Millisecond // between two requests
+	partitionsPerChange = 200
 	// startTime is how long a controller with ZooKeeper may take to tell restarted brokers of the topics.
 	startTime = 10 * time.Minute
 )
@@ -136,7 +136,7 @@ func (r *router) locate(ctx context.Context, due []lookup) (stops []state.Stop) 
 func (r *router) submit(ctx context.Context, stops []state.Stop) {
 	ctx, cancel := context.WithTimeout(ctx, metadataTimeout)
 	defer cancel()
-	for some := range slices.Chunk(stops, stopsPerChange) {
+	for some := range slices.Chunk(stops, partitionsPerChange) {
 		logger := r.link.Logger.With("partitions", len(some), "reason", some[0].Reason)
 		if p := r.partition(some[0].Partition); p != nil {
 			logger = logger.With("topic", p.name, "partition", p.id.Partition)

@@ -23,6 +23,7 @@ type Change struct {
 	ACLs        *ACLChange    `json:"acls,omitempty"`
 	Transitions []Transition  `json:"transitions,omitempty"`
 	Stops       []Stop        `json:"stops,omitempty"`
+	Warnings    []Warning     `json:"warnings,omitempty"`
 	Compactions []Compaction  `json:"compactions,omitempty"`
 	LeftBehind  []SourceEnd   `json:"left_behind,omitempty"`
 }
@@ -79,6 +80,12 @@ type Transition struct {
 type Stop struct {
 	Partition protocol.TopicIDPartition `json:"partition"`
 	Reason    string                    `json:"reason"`
+}
+
+// Warning sets an entry of Topic.Warnings, unless the topic is promoted.
+type Warning struct {
+	Partition protocol.TopicIDPartition `json:"partition"`
+	Text      string                    `json:"text"`
 }
 
 // Compaction raises an entry of Topic.Compacted.

@@ -77,6 +77,8 @@ type Topic struct {
 
 	// Stopped has the reason for each partition that is not copied any more. A stop is final.
 	Stopped map[int32]string
+	// Warnings says what the copy of each partition has last missed.
+	Warnings map[int32]string
 	// Compacted has the offset below which the source is known to have compacted each partition.
 	Compacted map[int32]protocol.Offset
 	// Ends is set once the topic is promoted, with an entry for each partition that it had then.

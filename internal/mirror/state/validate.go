@@ -24,7 +24,7 @@ func invalid(format string, args ...any) error {
 // Validate checks what does not depend on the cluster's state. A change of nothing is valid.
 func (c *Change) Validate() error {
 	parts := []bool{
-		c.Create != nil, c.Alter != nil, c.Delete != nil, c.Phase != "", c.ACLs != nil,
+		c.Create != nil, c.Alter != nil, c.Delete != nil, c.Phase != "", c.ACLs != nil, len(c.Warnings) > 0,
 		len(c.Topics) > 0, len(c.Transitions) > 0, len(c.Stops) > 0, len(c.Compactions) > 0, len(c.LeftBehind) > 0,
 	}
 	switch first := slices.Index(parts, true); {
