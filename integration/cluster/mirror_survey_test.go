@@ -76,12 +76,14 @@ func (r surveyRig) check(_ any, err error) {
 	}
 }
 
-func (r surveyRig) addACLs(lines ...string) {
+func (r surveyRig) addACLs(lines ...string) { r.addACLsTo(r.source, lines...) }
+
+func (r surveyRig) addACLsTo(side *mirrorSide, lines ...string) {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, line := range lines {
 		req.Creations = append(req.Creations, r.parseACL(line))
 	}
-	r.check(req.RequestWith(r.t.Context(), r.source.all.client(r.t)))
+	r.check(req.RequestWith(r.t.Context(), side.all.client(r.t)))
 }
 
 func (r surveyRig) removeACLs(lines ...string) {
@@ -206,11 +208,10 @@ func TestMirrorPlanCountsAndWarns(t *testing.T) {
 		req.DryRun = true
 		plan := r.must(req).Plan
 		if len(plan.Topics) != 1 || plan.Topics[0].Records != 20 || plan.Topics[0].Bytes <= 0 || plan.Groups != 1 ||
-			plan.ACLs != 7 || !slices.Equal(plan.UsersToCreate, []string{"alice", "bob", "mirror"}) {
+			plan.ACLs != 4 || !slices.Equal(plan.UsersToCreate, []string{"bob", "mirror"}) {
 			t.Errorf("got %+v", plan)
 		}
-		r.expectFindings(plan.Warnings, "ottla.durability=memory", "enforces none", "own topic ours",
-			"User:alice may administer", "Group closed", "Access keys", "quotas")
+		r.expectFindings(plan.Warnings, "ottla.durability=memory", "enforces none", "Group closed", "Access keys", "quotas")
 		r.expectTopics("ours 1")
 	})
 }
@@ -301,7 +302,7 @@ func TestMirrorFollowsACLsUntilTheirTopicsArePromoted(t *testing.T) {
 
 func TestMirrorRevokesACLsWhenNoMoreFit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newSurveyRig(t, "", "ottla.acls.max=3")
+		r := newSurveyRig(t, "", "ottla.acls.max=2")
 		r.addACLs("allow alice read topic a")
 		r.create()
 		r.addACLs("allow bob read topic a", "allow bob read topic b")

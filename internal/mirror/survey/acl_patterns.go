@@ -1,6 +1,8 @@
 package survey
 
 import (
+	"iter"
+	"maps"
 	"slices"
 	"sort"
 	"strings"
@@ -17,6 +19,14 @@ func matches(p acl.Pattern, name string) bool {
 // overlap reports whether some resource matches both patterns.
 func overlap(a, b acl.Pattern) bool {
 	return a.Resource == b.Resource && (matches(a, b.Name) || matches(b, a.Name))
+}
+
+// narrower returns the intersection of two patterns that overlap.
+func narrower(a, b acl.Pattern) acl.Pattern {
+	if isWildcard(a) || !isWildcard(b) && a.Type == acl.Prefixed && matches(a, b.Name) {
+		return b
+	}
+	return a
 }
 
 // names is a sorted list of topics.
@@ -43,18 +53,26 @@ func (g grants) include(principal string) bool {
 	return g[principal] != nil || g[acl.Everyone] != nil || principal == acl.Everyone
 }
 
-// limitedBy reports whether a deny may make an exception from one of the grants.
-func (g grants) limitedBy(deny acl.ACL) bool {
-	limits := func(principal string) bool {
-		return slices.ContainsFunc(g[principal], func(p acl.Pattern) bool { return overlap(p, deny.Pattern) })
+// limited yields the grants from which a deny may make an exception.
+func (g grants) limited(deny acl.ACL) iter.Seq[acl.Pattern] {
+	principals := slices.Values([]string{deny.Principal, acl.Everyone})
+	if deny.Principal == acl.Everyone {
+		principals = maps.Keys(g)
 	}
-	if deny.Principal != acl.Everyone {
-		return limits(deny.Principal) || limits(acl.Everyone)
-	}
-	for principal := range g {
-		if limits(principal) {
-			return true
+	return func(yield func(acl.Pattern) bool) {
+		for principal := range principals {
+			for _, p := range g[principal] {
+				if overlap(p, deny.Pattern) && !yield(p) {
+					return
+				}
+			}
 		}
+	}
+}
+
+func (g grants) limitedBy(deny acl.ACL) bool {
+	for range g.limited(deny) {
+		return true
 	}
 	return false
 }

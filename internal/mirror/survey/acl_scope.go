@@ -14,17 +14,21 @@ import (
 // aclScope relates ACLs to the mirror's topics.
 type aclScope struct {
 	*view
-	listed []acl.ACL
+	listed   []acl.ACL // the source's, with the parts of the confined ones in their place
+	confined []acl.ACL
+	tooMany  bool      // listed lacks parts that this cluster has no space for
+	copied   []acl.ACL // those that the mirror owns here
 
 	onSource, promoted names
 	pending            names // mirrored, or yet to be created
+	foreign            names // here, and not of this mirror
 	users, producers   grants
 	// usesPending has the principals with a grant on a topic of the mirror, and whether any of those is pending.
 	usesPending map[string]bool
 }
 
 func (v *view) scope(listed []acl.ACL) *aclScope {
-	s := &aclScope{view: v, listed: listed, users: grants{}, producers: grants{}, usesPending: map[string]bool{}}
+	s := &aclScope{view: v, users: grants{}, producers: grants{}, usesPending: map[string]bool{}}
 	s.onSource = slices.Sorted(maps.Keys(v.cluster.Topics))
 	for name, t := range v.own {
 		if t.Mirrored() {
@@ -38,9 +42,17 @@ func (v *view) scope(listed []acl.ACL) *aclScope {
 			s.pending = append(s.pending, t.Name)
 		}
 	}
+	for t := range v.img.Topics() {
+		if v.own[t.Name] == nil && !v.img.IsInternal(t.Name) {
+			s.foreign = append(s.foreign, t.Name)
+		}
+	}
 	slices.Sort(s.pending)
 	slices.Sort(s.promoted)
-	for _, a := range slices.AppendSeq(slices.Clip(listed), v.img.MirrorACLs(v.mirror.Name).All()) {
+	slices.Sort(s.foreign)
+	s.copied = slices.Collect(v.img.MirrorACLs(v.mirror.Name).All())
+	s.confine(listed)
+	for _, a := range slices.Concat(s.listed, s.copied) {
 		if a.Resource == protocol.ResourceTopic && a.Permission == acl.Allow && s.selectsTopics(a.Pattern) {
 			s.noteGrant(a)
 		}
@@ -76,7 +88,7 @@ func (s *aclScope) selectsTopics(p acl.Pattern) bool {
 // selects reports whether an ACL concerns the selected topics and groups, or what their producers need.
 func (s *aclScope) selects(a acl.ACL) bool {
 	switch {
-	case a.Operation == protocol.OpClusterAction: // for the source's own brokers
+	case administrative(a):
 		return false
 	case a.Resource == protocol.ResourceTopic:
 		return s.selectsTopics(a.Pattern)
@@ -84,10 +96,8 @@ func (s *aclScope) selects(a acl.ACL) bool {
 		selected := isWildcard(a.Pattern) || s.selection.Group(a.Name) ||
 			a.Type == acl.Prefixed && s.selection.MayHaveGroupPrefix(a.Name)
 		return selected && (s.allTopics() || s.users.include(a.Principal))
-	case a.Resource == protocol.ResourceTransactionalID, a.Operation == protocol.OpIdempotentWrite:
-		return s.allTopics() || s.producers.include(a.Principal)
 	}
-	return s.allTopics()
+	return s.allTopics() || s.producers.include(a.Principal)
 }
 
 // handedOver reports whether all topics that an ACL concerns are promoted. The operator may then clean up the
@@ -105,6 +115,9 @@ func (s *aclScope) handedOver(a acl.ACL) bool {
 // chosen returns the ACLs that this cluster is to have. An allow never comes without the denies that limit it.
 func (s *aclScope) chosen() (chosen []acl.ACL) {
 	all, added := grants{}, grants{}
+	for _, a := range only(acl.Allow, s.copied) { // also those that the patterns no longer select
+		all.add(a)
+	}
 	for _, a := range s.listed {
 		if a.Permission == acl.Allow && s.selects(a) && !s.handedOver(a) {
 			chosen = append(chosen, a)
@@ -122,9 +135,17 @@ func (s *aclScope) chosen() (chosen []acl.ACL) {
 	return chosen
 }
 
-// revoked returns the copied ACLs that the source has removed.
+// revoked returns the copied ACLs that the source has removed. An allow that stays without the source keeps its denies.
 func (s *aclScope) revoked() []acl.ACL {
-	return slices.DeleteFunc(without(slices.Collect(s.img.MirrorACLs(s.mirror.Name).All()), s.listed), s.handedOver)
+	gone, kept := without(slices.Clone(s.copied), s.listed), grants{}
+	for _, a := range gone {
+		if a.Permission == acl.Allow && s.handedOver(a) {
+			kept.add(a)
+		}
+	}
+	return slices.DeleteFunc(gone, func(a acl.ACL) bool {
+		return s.handedOver(a) || a.Permission == acl.Deny && kept.limitedBy(a)
+	})
 }
 
 // missing returns those of the ACLs that this cluster lacks.
@@ -134,11 +155,16 @@ func (v *view) missing(acls []acl.ACL) []acl.ACL {
 
 // without removes the others from acls, in place.
 func without(acls, others []acl.ACL) []acl.ACL {
-	set := make(map[acl.ACL]bool, len(others))
-	for _, a := range others {
+	set := setOf(others)
+	return slices.DeleteFunc(acls, func(a acl.ACL) bool { return set[a] })
+}
+
+func setOf(acls []acl.ACL) map[acl.ACL]bool {
+	set := make(map[acl.ACL]bool, len(acls))
+	for _, a := range acls {
 		set[a] = true
 	}
-	return slices.DeleteFunc(acls, func(a acl.ACL) bool { return set[a] })
+	return set
 }
 
 // aclsPerChange keeps a change of the longest ACLs at 2 MB.

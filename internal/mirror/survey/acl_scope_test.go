@@ -54,7 +54,7 @@ func TestPatternsNarrowTheACLs(t *testing.T) {
 	copied := parseACLs(t,
 		"allow reader read topic shop.+", "allow reader read group app-1", "allow reader read group ap+",
 		"allow writer write topic shop.orders", "allow writer write topic shop.orders.later",
-		"allow writer write transactional_id tx+", "allow writer idempotent_write cluster kafka-cluster",
+		"allow writer write transactional_id tx+",
 		"deny reader read topic shop.cards", "deny * all topic shop.c+", "deny other all topic *")
 	others := parseACLs(t,
 		"allow other read topic logs", "allow other read topic lo+", "allow other read group app-2",
@@ -67,7 +67,7 @@ func TestPatternsNarrowTheACLs(t *testing.T) {
 	if got := v.scope(listed).chosen(); !slices.Equal(got, copied) {
 		t.Errorf("with patterns: got %q", got)
 	}
-	if got := testView(t, state.Settings{}, topics...).scope(listed).chosen(); len(got) != len(listed)-1 {
+	if got := testView(t, state.Settings{}, topics...).scope(listed).chosen(); len(got) != len(listed)-2 {
 		t.Errorf("without: got %q", got)
 	}
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -60,47 +59,6 @@ func readACLs(ctx context.Context, from kmsg.Requestor) (sourceACLs, error) {
 		}
 	}
 	return all, nil
-}
-
-// aclWarnings says where access here differs from what the operator may expect.
-func (v *view) aclWarnings(listed sourceACLs, chosen []acl.ACL) (warnings findings) {
-	if len(chosen) > 0 && !enforcesACLs(v.here) {
-		warnings.addf("", "the source has ACLs, but this cluster enforces none, so every client can read the copied "+
-			"topics: set authorizer.class.name")
-	}
-	if listed.invalid > 0 {
-		warnings.addf("", "ACLs that Apache Kafka would not accept are not copied: the source has %d", listed.invalid)
-	}
-	ofRole := func(a acl.ACL) bool { return !strings.HasPrefix(a.Principal, "User:") }
-	if roles := principalsOf(chosen, ofRole); roles != nil {
-		warnings.addf("", "the ACLs of %s%s neither allow nor deny anything here, where every principal is a User",
-			roles[0], andMore(len(roles)))
-	}
-	return warnings
-}
-
-// reachWarnings says what new ACLs change outside the mirror's topics.
-func (v *view) reachWarnings(added []acl.ACL) (warnings findings) {
-	var others names
-	for t := range v.img.Topics() {
-		if v.own[t.Name] == nil && !v.img.IsInternal(t.Name) {
-			others = append(others, t.Name)
-		}
-	}
-	warned := map[acl.Pattern]bool{}
-	for _, a := range added {
-		reached := others.matching(a.Pattern)
-		if a.Resource == protocol.ResourceTopic && len(reached) > 0 && !warned[a.Pattern] {
-			warned[a.Pattern] = true
-			warnings.addf(reached[0], "copied ACLs such as %q also apply to this cluster's own topic %s%s",
-				a, reached[0], andMore(len(reached)))
-		}
-	}
-	administers := func(a acl.ACL) bool { return a.Resource == protocol.ResourceCluster && covers(a, protocol.OpAlter) }
-	if admins := principalsOf(added, administers); admins != nil {
-		warnings.addf("", "copied ACLs decide whether %s%s may administer this cluster", admins[0], andMore(len(admins)))
-	}
-	return warnings
 }
 
 func covers(a acl.ACL, op protocol.Operation) bool {

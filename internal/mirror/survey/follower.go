@@ -92,7 +92,7 @@ func (f *Follower) round(ctx context.Context, complete bool) error {
 	case <-ctx.Done():
 		return fmt.Errorf("topics and ACLs are still being copied: %w", ctx.Err())
 	}
-	img, _ := f.link.Image()
+	img := f.local.Image()
 	m := img.Mirror(f.link.Mirror.Name)
 	if m == nil || m.ID != f.link.Mirror.ID || m.Phase == state.Promoted ||
 		!complete && link.Coordinator(img) != f.link.Broker {
@@ -144,19 +144,23 @@ func (f *Follower) followACLs(ctx context.Context, v *view) ([]acl.ACL, error) {
 	}
 	scope := v.scope(listed.valid)
 	chosen, revoked := scope.chosen(), scope.revoked()
-	f.aclWarnings = v.aclWarnings(listed, chosen)
+	f.aclWarnings = scope.warnings(listed, chosen)
 	if len(revoked) > 0 { // the client asks the brokers in turn, and one may be behind
 		again, err := readACLs(ctx, f.link.Client)
 		if err != nil || !again.enforced {
 			return nil, cmp.Or(err, errAuthorizersDiffer)
 		}
-		revoked = without(revoked, again.valid)
+		revoked = without(revoked, v.scope(again.valid).listed)
 	}
-	err = f.submitACLs(ctx, v.missing(chosen), revoked)
-	if isRefusal(err) { // a cluster that takes no more ACLs must still revoke
-		err = cmp.Or(f.submitACLs(ctx, nil, only(acl.Allow, revoked)), err)
+	added := v.missing(chosen)
+	if err = cmp.Or(scope.conflicts(added)...); err == nil {
+		if err = f.submitACLs(ctx, added, revoked); !isRefusal(err) {
+			return chosen, err
+		}
 	}
-	return chosen, err
+	// What restricts access must not wait for the operator. Revoking comes first, because no more ACLs may fit.
+	denies := slices.DeleteFunc(only(acl.Deny, added), scope.locksOut)
+	return chosen, cmp.Or(f.submitACLs(ctx, nil, only(acl.Allow, revoked)), f.submitACLs(ctx, denies, nil), err)
 }
 
 func (f *Follower) submitACLs(ctx context.Context, add, remove []acl.ACL) error {

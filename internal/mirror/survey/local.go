@@ -7,6 +7,7 @@
 //   - A topic is created only together with its configs, and only after the ACLs, which may deny access to it.
 //   - An ACL is removed only if two complete listings of the source lack it.
 //   - The source has no more say in a promoted topic, or in an ACL whose topics are all promoted.
+//   - A new ACL does not reach this cluster's other topics, or its administration.
 package survey
 
 import (
@@ -24,6 +25,10 @@ type Local struct {
 	Configs func(*image.Image) config.Values
 	// FreeBytes returns the free space of the log directories, or a negative number if it is not known.
 	FreeBytes func() int64
+}
+
+func allowsIfNoACL(here config.Values) bool {
+	return strings.EqualFold(strings.TrimSpace(here.Static[config.AllowIfNoACL]), "true")
 }
 
 func enforcesACLs(here config.Values) bool {

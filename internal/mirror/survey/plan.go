@@ -26,6 +26,8 @@ type planner struct {
 
 	plan              api.Plan
 	refused, warnings findings
+	// sameScope says that an existing mirror is to copy what it does already, as with a new password.
+	sameScope bool
 }
 
 // Plan says what a mirror would copy, and everything that is in the way. It changes neither cluster. If img has
@@ -63,7 +65,9 @@ func (p *planner) connect(ctx context.Context, m *state.Mirror, img *image.Image
 	}
 	var clusterID string
 	if existing := img.Mirror(m.Name); existing != nil {
-		clusterID = existing.SourceClusterID
+		before, altered := existing.Settings, *m
+		before.BytesPerSecond, altered.Phase = m.Settings.BytesPerSecond, existing.Phase
+		clusterID, p.sameScope, m = existing.SourceClusterID, before == m.Settings, &altered
 	}
 	cluster, err := source.Describe(ctx, p.client, clusterID, source.Query{Permissions: true})
 	switch {
@@ -77,6 +81,15 @@ func (p *planner) connect(ctx context.Context, m *state.Mirror, img *image.Image
 	p.view = newView(m, selection, img, local, cluster)
 	p.plan.SourceClusterID, p.plan.SourceBrokers = cluster.ID, len(cluster.Brokers)
 	return nil
+}
+
+// inTheWay returns the list for what keeps new topics and ACLs from being copied. That must not keep the operator
+// from replacing a login.
+func (p *planner) inTheWay() *findings {
+	if p.sameScope {
+		return &p.warnings
+	}
+	return &p.refused
 }
 
 // concurrently calls f for all elements at once, and returns the results in their order.
@@ -118,24 +131,38 @@ func (p *planner) planAccess(ctx context.Context) {
 	}
 	var chosen []acl.ACL
 	switch {
-	case p.mirror.Settings.SkipACLs || p.mirror.Phase == state.Promoted:
+	case p.mirror.Phase == state.Promoted:
+	case p.mirror.Settings.SkipACLs:
+		if n := p.img.MirrorACLs(p.mirror.Name).Len(); n > 0 {
+			p.warnings.addf("", "the ACLs that were copied (%d) stay, even when the source revokes them", n)
+		}
 	case err != nil:
 		p.refused.add("", err)
 	case !listed.enforced && enforcesACLs(p.here):
 		p.warnings.addf("", "this cluster enforces ACLs, but the source has no authorizer: create ACLs here for "+
 			"the clients that move")
-	default:
-		chosen = p.scope(listed.valid).chosen()
-		added := p.missing(chosen)
-		p.warnings = slices.Concat(p.warnings, p.aclWarnings(listed, chosen), p.reachWarnings(added))
-		have, limit := p.img.ACLs().Len(), p.here.Int(config.MaxACLs)
-		if len(added) > 0 && int64(have+len(added)) > limit {
-			p.refused.addf("", "this cluster has %d ACLs and the mirror needs %d more, but %s is %d: raise it, or "+
-				"use --skip-acls", have, len(added), config.MaxACLs, limit)
-		}
+	case listed.enforced:
+		chosen = p.checkACLs(listed)
 	}
 	p.plan.ACLs = len(chosen)
 	p.plan.UsersToCreate = p.usersToCreate(readSCRAMUsers(ctx, p.brokers[0]), chosen)
+}
+
+// checkACLs returns the ACLs that the mirror would follow.
+func (p *planner) checkACLs(listed sourceACLs) []acl.ACL {
+	scope := p.scope(listed.valid)
+	chosen := scope.chosen()
+	added := p.missing(chosen)
+	p.warnings = append(p.warnings, scope.warnings(listed, chosen)...)
+	for _, conflict := range scope.conflicts(added) {
+		p.inTheWay().add("", conflict)
+	}
+	have, limit := p.img.ACLs().Len(), p.here.Int(config.MaxACLs)
+	if len(added) > 0 && int64(have+len(added)) > limit && !scope.tooMany {
+		p.inTheWay().addf("", "this cluster has %d ACLs and the mirror needs %d more, but %s is %d: raise it, or "+
+			"use --skip-acls", have, len(added), config.MaxACLs, limit)
+	}
+	return chosen
 }
 
 // noteLeftOut warns of what the source has and no mirror copies. A source that does not tell causes no warning.
