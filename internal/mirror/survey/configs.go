@@ -20,6 +20,9 @@ import (
 // topicsPerRequest keeps an answer to DescribeConfigs at about half a megabyte.
 const topicsPerRequest = 250
 
+// centuryMs stands for no limit, and can be added to a timestamp.
+const centuryMs = 100 * 365 * 24 * 3600 * 1000
+
 // setting is the value of a topic config that is in force on the source.
 type setting struct {
 	value    string
@@ -80,7 +83,7 @@ func settingsOf(r kmsg.DescribeConfigsResponseResource) map[string]setting {
 // those in which the two clusters' defaults differ. It changes settings.
 func translate(settings map[string]setting, here config.Values) topicConfigs {
 	modernize(settings)
-	for _, name := range []string{"cleanup.policy", "retention.ms"} { // a guess could delete records
+	for _, name := range []string{"cleanup.policy", "retention.ms", "retention.bytes"} { // a guess could delete records
 		s, told := settings[name]
 		if !told {
 			return topicConfigs{err: fmt.Errorf("the source does not tell its %s", name)}
@@ -120,17 +123,36 @@ func (c *topicConfigs) take(name string, s setting, here config.Values) (remark 
 	case !differs || strings.HasSuffix(name, ".throttled.replicas"):
 	case config.IsSchemaConfig(name):
 		return fmt.Sprintf("%s is not copied; set it here once this cluster's registry has the schemas", name)
-	case s.explicit || name == "min.insync.replicas" && number(s.value) > number(local):
+	case s.explicit || weaker(name, local, s.value):
 		return fmt.Sprintf("%s=%.100s is not copied, and this cluster's default is %s; it can be set here",
 			name, s.value, local)
 	}
 	return ""
 }
 
-// modernize rewrites what older versions of Kafka say differently.
+// weaker reports whether a value here protects records less than the source's other value.
+func weaker(name, here, there string) bool {
+	switch name {
+	case "min.insync.replicas":
+		return number(here) < number(there)
+	case "unclean.leader.election.enable":
+		return strings.EqualFold(here, "true")
+	case "ottla.durability":
+		return here == "memory"
+	}
+	return false
+}
+
+// modernize rewrites what older versions of Kafka, and other brokers, say differently.
 func modernize(settings map[string]setting) {
 	if s := settings["retention.ms"]; number(s.value) < -1 {
 		settings["retention.ms"] = setting{"-1", s.explicit}
+	}
+	if _, told := settings["retention.bytes"]; !told { // this cluster's default could delete records
+		settings["retention.bytes"] = setting{value: "-1"}
+	}
+	if s := settings["delete.retention.ms"]; number(s.value) < 0 { // no limit
+		settings["delete.retention.ms"] = setting{strconv.FormatInt(centuryMs, 10), s.explicit}
 	}
 	if s, told := settings["cleanup.policy"]; told {
 		var policies []string

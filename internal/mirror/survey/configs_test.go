@@ -29,6 +29,11 @@ func TestATopicBehavesAsOnTheSource(t *testing.T) {
 		"our default retention": {here: "log.retention.hours=1", want: "retention.ms=604800000"},
 		"our default policy":    {here: "log.cleanup.policy=compact", want: "cleanup.policy=delete"},
 		"set to the default":    {explicit: "cleanup.policy=delete,delete", want: "cleanup.policy=delete"},
+		"our default size":      {here: "log.retention.bytes=1000", want: "retention.bytes=-1"},
+		"tombstones for good":   {defaults: "delete.retention.ms=-1", want: "delete.retention.ms=3153600000000"},
+		"our unclean elections": {
+			defaults: "unclean.leader.election.enable=false", here: "unclean.leader.election.enable=true", says: "not copied",
+		},
 		"Kafka 2": {
 			defaults: timestamp + "difference.max.ms" + unlimited, want: timestamp + "after.max.ms" + unlimited,
 		},
