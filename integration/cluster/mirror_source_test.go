@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla"
+	"ottla/internal/mirror/api"
 	"ottla/internal/mirror/state"
 	"ottla/protocol/listener/certs"
 )
@@ -44,6 +45,20 @@ func TestMirrorPassesOverASilentAddress(t *testing.T) {
 		if took := time.Since(start); took > 10*time.Second { // by the bubble's clock
 			t.Errorf("the refusal took %v", took)
 		}
+	})
+}
+
+func TestMirrorPassesOverTwoSilentAddresses(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newMirrorRig(t, 1, 1)
+		req := r.creation(state.Settings{})
+		for _, host := range []string{r.source.host(1), r.source.host(2)} {
+			r.target.network.Cut(host, r.target.host(0))
+			req.Source.Brokers = append([]string{host + ":9092"}, req.Source.Brokers...)
+		}
+		r.source.createTopic("t", 1)
+		r.must(req)
+		r.await("the topic", func(m api.Mirror) bool { return len(m.Topics) == 1 && m.CaughtUp })
 	})
 }
 

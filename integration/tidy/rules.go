@@ -164,7 +164,7 @@ var Rules = []Rule{
 	{"internal/mirror/produce", []string{"protocol", "log/batch"}, "what the Produce handler and the forwarder share"},
 	{"internal/mirror/api", []string{"protocol", "internal/mirror/state"}, "a format that nodes and tools share"},
 	{"internal/mirror/...", []string{"protocol", "protocol/...", "log", "log/...", "controller/image",
-		"controller/record", "replica", "internal/login", "internal/mirror/...",
+		"controller/record", "replica", "internal/jvm", "internal/login", "internal/mirror/...",
 		"internal/accesskey"},
 		"a client of the source, which reaches groups and the controller through interfaces"},
 	{"internal/report", nil, "a format that nodes and tools share"},

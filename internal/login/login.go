@@ -34,6 +34,7 @@ type Settings struct {
 	User, Password string
 	Delegated      bool   // User and Password are a delegation token's id and HMAC
 	Token          string // for OAUTHBEARER; if empty, one is fetched from the token endpoint
+	JavaOptions    string // the JVM options that apply to the token endpoint
 	jaasOptions    map[string]string
 }
 
@@ -230,7 +231,7 @@ func (s Settings) oauth() (mechanisms.Mechanism, error) {
 	if s.Token != "" {
 		return bearer{oauth.Auth{Token: s.Token, Extensions: extensions}.AsMechanism()}, nil
 	}
-	fetch, err := sasl.NewTokenSource(s.Properties, s.jaasOptions)
+	fetch, err := sasl.NewTokenSourceWithJVM(s.JavaOptions, s.Properties, s.jaasOptions)
 	if err != nil {
 		return nil, err
 	}

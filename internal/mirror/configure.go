@@ -84,7 +84,7 @@ func (s *Service) excuseStanding(ctx context.Context, old, altered *state.Mirror
 
 // plan checks m against its source.
 func (s *Service) plan(ctx context.Context, m *state.Mirror) api.Response {
-	client, err := source.NewClient(m.Source, s.o.Dial)
+	client, err := source.NewClient(m.Source, s.o.Dial, source.Patient(m.Source))
 	if err != nil {
 		return refusal(err)
 	}

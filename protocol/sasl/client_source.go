@@ -11,10 +11,18 @@ import (
 // NewTokenSource returns a function that gets OAUTHBEARER tokens as a Kafka client does, from the
 // client's settings and the options of its login module.
 func NewTokenSource(settingsByName, module map[string]string) (func(context.Context) (string, error), error) {
-	set := &settings{Options: Options{Logger: slog.New(slog.DiscardHandler), Lookup: func(name string) (string, bool) {
+	return NewTokenSourceWithJVM("", settingsByName, module)
+}
+
+// NewTokenSourceWithJVM is NewTokenSource with the allowed URLs, the proxy and the trust store of JVM options.
+func NewTokenSourceWithJVM(
+	javaOptions string, settingsByName, module map[string]string,
+) (func(context.Context) (string, error), error) {
+	lookup := func(name string) (string, bool) {
 		value, ok := settingsByName[name]
 		return value, ok
-	}}}
+	}
+	set := &settings{Options: Options{Logger: slog.New(slog.DiscardHandler), Lookup: lookup, JavaOptions: javaOptions}}
 	if set.text(tokenEndpointSetting) == "" && module["unsecuredLoginStringClaim_sub"] == "" {
 		return nil, errors.New("OAUTHBEARER needs a token, or " + tokenEndpointSetting)
 	}

@@ -3,13 +3,14 @@
 // The command line reads the operator's client properties and the files that they name, and Portable turns them
 // into properties that stand alone. Those are stored in the metadata, so every broker can log in. NewClient
 // accepts nothing else: a request cannot make a broker read a file or an environment variable, or post to a
-// token endpoint that is not https.
+// token endpoint that is not https or that the node's JVM options do not allow.
 package source
 
 import (
 	"errors"
 	"fmt"
 	"net"
+	"os"
 	"slices"
 	"strconv"
 	"strings"
@@ -17,6 +18,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/jvm"
 	"ottla/internal/login"
 	"ottla/internal/mirror/state"
 )
@@ -38,7 +40,8 @@ func NewClient(s state.Source, dial DialFunc, opts ...kgo.Opt) (*kgo.Client, err
 	if err := checkAddresses(s.Brokers); err != nil {
 		return nil, err
 	}
-	settings, security, err := load(s.Properties)
+	javaOptions, _ := jvm.Options(os.Getenv) // the second result is meant for other programs
+	settings, security, err := load(s.Properties, javaOptions)
 	if err != nil {
 		return nil, fmt.Errorf("the source's client properties are not usable: %w", err)
 	}
@@ -57,6 +60,12 @@ func NewClient(s state.Source, dial DialFunc, opts ...kgo.Opt) (*kgo.Client, err
 	}, opts)...)
 }
 
+// Patient is the option for a client whose request is not repeated. It leaves time to pass over four silent addresses.
+func Patient(s state.Source) kgo.Opt {
+	silent := min(max(len(s.Brokers)-1, 1), 4)
+	return kgo.RetryTimeout(retryTimeout + time.Duration(silent-1)*dialTimeout)
+}
+
 func checkAddresses(addresses []string) error {
 	if len(addresses) == 0 {
 		return errors.New("the source has no address")
@@ -70,7 +79,7 @@ func checkAddresses(addresses []string) error {
 	return nil
 }
 
-func load(properties map[string]string) (login.Settings, []kgo.Opt, error) {
+func load(properties map[string]string, javaOptions string) (login.Settings, []kgo.Opt, error) {
 	if err := checkPortable(properties); err != nil {
 		return login.Settings{}, nil, err
 	}
@@ -81,6 +90,7 @@ func load(properties map[string]string) (login.Settings, []kgo.Opt, error) {
 	if err != nil {
 		return login.Settings{}, nil, err
 	}
+	settings.JavaOptions = javaOptions
 	opts, err := settings.Options()
 	return settings, opts, err
 }

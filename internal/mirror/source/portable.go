@@ -16,6 +16,9 @@ import (
 
 const jaasConfig = "sasl.jaas.config"
 
+var errIAM = errors.New("MSK's IAM login is not supported: use the MSK cluster's listener for SCRAM-SHA-512 or " +
+	"for client certificates")
+
 // The settings that Portable passes on as they are.
 var (
 	tlsSettings      = []string{"ssl.endpoint.identification.algorithm", "ssl.enabled.protocols", "ssl.cipher.suites"}
@@ -34,7 +37,7 @@ func Portable(properties map[string]string) (map[string]string, error) {
 	}
 	portable, err := reduce(resolved.Properties)
 	if err == nil {
-		_, _, err = load(portable)
+		_, _, err = load(portable, "")
 	}
 	if err != nil {
 		return nil, resolved.Conceal(err)
@@ -63,8 +66,7 @@ func reduce(properties map[string]string) (map[string]string, error) {
 		return nil, errors.New("GSSAPI (Kerberos), the default of sasl.mechanism, is not supported: use PLAIN, " +
 			"SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER or a client certificate")
 	case "AWS_MSK_IAM":
-		return nil, errors.New("AWS_MSK_IAM is not supported: use the MSK cluster's listener for SCRAM-SHA-512 or " +
-			"for client certificates")
+		return nil, errIAM
 	case sasl.OAuthBearer:
 		return to, inlineOAuth(to, from)
 	}

@@ -49,6 +49,9 @@ func inlineOAuth(to, from map[string]string) error {
 // checkGrant refuses the ways to get a token that need a Java class, or files that are read at every login.
 func checkGrant(from map[string]string) error {
 	const remedy = "use " + tokenEndpoint + " with a client id and secret, or another mechanism"
+	if strings.HasPrefix(from["sasl.login.callback.handler.class"], "software.amazon.msk.") {
+		return errIAM
+	}
 	for _, name := range []string{"sasl.login.callback.handler.class", oauth + "jwt.retriever.class"} {
 		if class := from[name]; class != "" && !strings.HasPrefix(class, "org.apache.kafka.") {
 			return fmt.Errorf("%s names %s, but ottla cannot load Java classes: %s", name, class, remedy)

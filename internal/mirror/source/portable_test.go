@@ -134,6 +134,7 @@ func TestUnusablePropertiesNameTheCause(t *testing.T) {
 		"closing quote":                  withSASL + `sasl.mechanism=PLAIN|sasl.jaas.config=M required password="hunter2;`,
 		"cannot resolve":                 withSASL + "sasl.password=${env:OTTLA_TEST_UNSET}",
 		"Java classes":                   withOAuth + "sasl.login.callback.handler.class=com.example.Handler",
+		"IAM login":                      withOAuth + "sasl.login.callback.handler.class=software.amazon.msk.Handler",
 		"assertion":                      endpoint + "sasl.oauthbearer.assertion.file=@ca.pem",
 		"ssl.keystore.password is wrong": withTLS + "ssl.keystore.location=@java8.p12|ssl.keystore.password=hunter2",
 		"ssl.ca.location: open":          withTLS + "ssl.ca.location=@absent",
@@ -160,9 +161,39 @@ func TestABrokerReadsNothingThatARequestNames(t *testing.T) {
 	}
 	t.Setenv("OTTLA_TEST_PASSWORD", "hunter2")
 	const reference = "${env:OTTLA_TEST_PASSWORD}"
-	s, _, err := load(parse(withSASL + "sasl.mechanism=PLAIN|sasl.username=u|sasl.password=" + reference))
+	s, _, err := load(parse(withSASL+"sasl.mechanism=PLAIN|sasl.username=u|sasl.password="+reference), "")
 	if err != nil || s.Password != reference {
 		t.Errorf("password %q, %v", s.Password, err)
+	}
+}
+
+func TestTheNodeRestrictsTheTokenEndpoint(t *testing.T) {
+	const allow = "-Dorg.apache.kafka.sasl.oauthbearer.allowed.urls="
+	s := state.Source{Brokers: []string{address}, Properties: parse(endpoint)}
+	t.Setenv("KAFKA_OPTS", allow+"https://other.invalid")
+	_, err := NewClient(s, memnet.New().Dial)
+	expectError(t, err, "is not among the URLs")
+	t.Setenv("KAFKA_OPTS", allow+"https://idp.invalid")
+	must(NewClient(s, memnet.New().Dial)).Close()
+}
+
+func TestTheFilesOfManagedServicesParse(t *testing.T) {
+	const secured, module = "security.protocol=SASL_SSL|", "|sasl.jaas.config=org.apache.kafka.common.security."
+	for service, text := range map[string]string{
+		"Confluent Cloud, Java": secured + "sasl.mechanism=PLAIN|client.dns.lookup=use_all_dns_ips|acks=all|" +
+			"basic.auth.credentials.source=USER_INFO|basic.auth.user.info=k:s|ssl.endpoint.identification.algorithm=https" +
+			module + "plain.PlainLoginModule required username='KEY' password='a+b//c=';",
+		"Confluent Cloud, librdkafka": secured + "sasl.mechanisms=PLAIN|sasl.username=KEY|sasl.password=a+b/c|" +
+			"session.timeout.ms=45000",
+		"MSK": secured + "sasl.mechanism=SCRAM-SHA-512|ssl.truststore.location=@trust.jks" +
+			module + `scram.ScramLoginModule required \|  username="u" \|  password="p";`,
+		"Aiven": withTLS + "ssl.protocol=TLS|ssl.keystore.type=PKCS12|ssl.keystore.location=@openssl.p12|" +
+			"ssl.keystore.password=store-secret|ssl.key.password=store-secret|ssl.truststore.type=JKS|" +
+			"ssl.truststore.location=@trust.jks",
+	} {
+		if _, err := Portable(parse(text)); err != nil {
+			t.Errorf("%s: %v", service, err)
+		}
 	}
 }
 
