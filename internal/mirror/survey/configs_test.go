@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"ottla/internal/mirror/api"
 	"ottla/internal/mirror/state"
@@ -71,6 +73,21 @@ func TestRetentionIsNeverGuessed(t *testing.T) {
 			t.Errorf("%v: got %+v", settings, got)
 		}
 	}
+}
+
+func TestChangedConfigsOfATopicWithoutAnIDWait(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		v, f := testView(t, state.Settings{}, "t"), New(nil, Local{})
+		v.own["t"] = &state.Topic{Phase: state.Mirroring}
+		configs := map[string]topicConfigs{"t": {values: pairs("retention.ms=1")}}
+		for _, want := range []string{"", "", "1"} {
+			got := f.differences(v, v.topics, configs)[0].Configs["retention.ms"]
+			if got != want || (f.failures["t"] == nil) != (want != "") {
+				t.Errorf("got %q and %v, want %q", got, f.failures, want)
+			}
+			time.Sleep(40 * time.Second)
+		}
+	})
 }
 
 func TestTopicsThatDoNotFitCauseAWarning(t *testing.T) {

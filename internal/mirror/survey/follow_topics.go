@@ -1,11 +1,13 @@
 package survey
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -23,6 +25,7 @@ func (f *Follower) dueTopics(v *view, complete, mayCreate bool) (due []*source.T
 	gone := func(name string) bool { return v.cluster.Topics[name] == nil || !v.copies(v.cluster.Topics[name]) }
 	maps.DeleteFunc(f.failures, func(name string, _ error) bool { return gone(name) })
 	maps.DeleteFunc(f.remarks, func(name string, _ []string) bool { return gone(name) })
+	maps.DeleteFunc(f.changedAt, func(name string, _ time.Time) bool { return gone(name) })
 	if f.cursor >= len(v.topics) {
 		f.cursor = 0
 	}
@@ -67,6 +70,9 @@ func (f *Follower) differences(v *view, topics []*source.Topic, configs map[stri
 	for _, t := range topics {
 		c, current := configs[t.Name], v.followedHere(t.Name)
 		delete(f.failures, t.Name)
+		if own := v.own[t.Name]; own != nil && own.SourceID.IsZero() && c.err == nil {
+			c.err = f.awaitSameTopic(t.Name, !maps.Equal(c.values, current))
+		}
 		if f.remarks[t.Name] = c.remarks; c.err != nil {
 			f.failures[t.Name], c.values = c.err, current // an existing topic still gets its new partitions
 		}
@@ -78,6 +84,21 @@ func (f *Follower) differences(v *view, topics []*source.Topic, configs map[stri
 		}
 	}
 	return changed
+}
+
+// awaitSameTopic holds back the changed configs of a topic without an id. They may be those of a successor, whose
+// retention would delete the only copy at a forced promotion. The copier stops such a topic within a minute.
+func (f *Follower) awaitSameTopic(name string, changed bool) error {
+	if !changed {
+		delete(f.changedAt, name)
+		return nil
+	}
+	f.changedAt[name] = cmp.Or(f.changedAt[name], time.Now())
+	if time.Since(f.changedAt[name]) >= time.Minute {
+		return nil
+	}
+	return fmt.Errorf("the changed configs of topic %s are copied after a minute, because a source without topic "+
+		"ids may have replaced it", name)
 }
 
 // submitTopics halves a change that is too large or is refused, until it has found the topics at fault.

@@ -43,6 +43,8 @@ type memory struct {
 	cursor   int                 // the first topic whose configs the next round reads
 	failures map[string]error    // by topic
 	remarks  map[string][]string // by topic
+	// changedAt says when a topic without an id was first seen with other configs.
+	changedAt map[string]time.Time
 	// reportFrom says when a problem counts as lasting, by topic. That of the whole mirror has the empty name.
 	reportFrom map[string]time.Time
 
@@ -51,7 +53,9 @@ type memory struct {
 	usersRead         time.Time
 }
 
-func newMemory() memory { return memory{failures: map[string]error{}, remarks: map[string][]string{}} }
+func newMemory() memory {
+	return memory{failures: map[string]error{}, remarks: map[string][]string{}, changedAt: map[string]time.Time{}}
+}
 
 // New returns a follower that does nothing until Run or Sync is called.
 func New(l *link.Link, local Local) *Follower {
