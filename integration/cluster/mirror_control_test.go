@@ -110,6 +110,10 @@ func TestWhatAPromotionLacksOutlastsTheSourceAndARestart(t *testing.T) {
 		lost := time.Now()
 		time.Sleep(time.Minute)
 		r.must(api.Request{Op: api.Promote, Force: true})
+		status := r.must(api.Request{Op: api.Describe, Fresh: true}).Mirrors[0]
+		if !strings.Contains(fmt.Sprint(status.Warnings), "unknown whether the source has records") {
+			t.Errorf("the status without a source is %+v", status)
+		}
 		r.source.restart(0)
 		r.source.fill(r.source.all, "t", 3, 5)
 		r.expectCommandRefused(api.Request{Op: api.Delete}, "offsets 3 to 4", "--force")

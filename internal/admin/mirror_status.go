@@ -134,7 +134,7 @@ func NextMirrorStep(m *api.Mirror, named []string) string {
 	case !StillCopies(m) && len(named) > 0:
 		return "`" + MirrorCommand("status", m.Name) + "` shows the whole mirror"
 	case !StillCopies(m) && troubled:
-		return "look into the problems. " + command("delete") + " ends the mirror and its reports"
+		return "look into the problems. " + command("delete", "--force") + " ends the mirror and its reports"
 	case !StillCopies(m):
 		return "once no client uses the source, run " + command("delete")
 	case troubled:

@@ -6,6 +6,7 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -25,13 +26,16 @@ const (
 	leftBehindTimeout = 2 * time.Second
 )
 
+// errUnchecked is no fault, because the source may be shut down after a promotion.
+var errUnchecked = errors.New("it is unknown whether the source has records that promoted topics lack")
+
 func (m *session) watchLeftBehind(ctx context.Context) {
 	for sleep(ctx, leftBehindInterval) {
 		if !m.coordinates() {
 			continue
 		}
 		switch found, err := m.findLeftBehind(ctx, sourceTimeout); {
-		case err != nil && ctx.Err() == nil:
+		case err != nil && !errors.Is(err, errUnchecked) && ctx.Err() == nil:
 			m.link.Logger.Warn("cannot store which records are left on the source", "error", err)
 		case found:
 			sleep(ctx, leftBehindPause)
@@ -39,17 +43,17 @@ func (m *session) watchLeftBehind(ctx context.Context) {
 	}
 }
 
-// findLeftBehind asks the source, and stores what is new. A source that does not answer is no error.
-func (m *session) findLeftBehind(ctx context.Context, wait time.Duration) (found bool, _ error) {
+// findLeftBehind asks the source, and stores what is new. A source that does not answer gives errUnchecked.
+func (m *session) findLeftBehind(ctx context.Context, wait time.Duration, names ...string) (found bool, _ error) {
 	promoted := map[string]*state.Topic{}
-	for _, t := range m.promotedTopics() {
+	for _, t := range m.promotedTopics(names...) {
 		promoted[t.Name] = t
 	}
 	limited, cancel := context.WithTimeout(ctx, wait)
 	defer cancel()
 	ends, err := m.SourceEnds(limited, slices.Collect(maps.Values(promoted)))
 	if err != nil {
-		m.link.Logger.Debug("the source does not answer for all promoted topics", "error", err)
+		err = fmt.Errorf("%w: %w", errUnchecked, err)
 	}
 	var raised []state.SourceEnd
 	for p, end := range ends {
@@ -66,13 +70,14 @@ func (m *session) findLeftBehind(ctx context.Context, wait time.Duration) (found
 				"stored their offsets: %w", err)
 		}
 	}
-	return len(raised) > 0, nil
+	return len(raised) > 0, err
 }
 
-// promotedTopics leaves out those that have been deleted here.
-func (m *session) promotedTopics() []*state.Topic {
+// promotedTopics returns those of the names, or all, unless they have been deleted here.
+func (m *session) promotedTopics(names ...string) []*state.Topic {
 	img := m.Image()
-	return slices.DeleteFunc(img.MirrorTopics(m.link.Mirror.Name), func(t *state.Topic) bool {
+	topics, _ := selectTopics(img, m.link.Mirror.Name, names) // an unknown name is not promoted
+	return slices.DeleteFunc(topics, func(t *state.Topic) bool {
 		return t.Mirrored() || img.TopicByID(t.ID) == nil
 	})
 }
@@ -90,7 +95,7 @@ func leftBehind(topics ...*state.Topic) (o promotion.Obstacles) {
 
 // checkNothingLeftBehind refuses a deletion that would end the only report of missing records.
 func (m *session) checkNothingLeftBehind(ctx context.Context) ([]api.Finding, error) {
-	if _, err := m.findLeftBehind(ctx, sourceTimeout); err != nil {
+	if _, err := m.findLeftBehind(ctx, sourceTimeout); err != nil && !errors.Is(err, errUnchecked) {
 		return nil, err
 	}
 	left := leftBehind(m.promotedTopics()...).Findings()

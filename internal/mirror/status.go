@@ -3,6 +3,7 @@ package mirror
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -62,7 +63,9 @@ func (m *session) describe(ctx context.Context, req api.Request) (api.Mirror, er
 	if req.Fresh {
 		f.ends, f.Failures = m.refresh(ctx, req.Topics)
 		f.refreshFailed = len(f.Failures) > 0
-		if _, err := m.findLeftBehind(ctx, leftBehindTimeout); err != nil {
+		if _, err := m.findLeftBehind(ctx, leftBehindTimeout, req.Topics...); errors.Is(err, errUnchecked) {
+			f.Report.Warnings = refusal(err).Refused
+		} else if err != nil {
 			f.Report.Problems = refusal(err).Refused
 		}
 	}
