@@ -169,7 +169,8 @@ does not ask for confirmation.`,
 		}),
 	}
 	c.Flags().BoolVar(&topics, "delete-topics", false, "also delete the topics here that are not promoted")
-	c.Flags().BoolVar(&force, "force", false, "delete it although the source has records that promoted topics lack")
+	c.Flags().BoolVar(&force, "force", false,
+		"delete it although records or groups of promoted topics are left on the source")
 	out.flag(c)
 	return c
 }

@@ -216,3 +216,20 @@ func TestProducersWorkAfterAMoveAFailoverAndAFailback(t *testing.T) {
 		a.all.expectEndOffset(t, "t", stable["t"][0].Offset)
 	})
 }
+
+func TestAMirrorIsNotDeletedWhileAGroupUsesTheSource(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newMirrorRig(t, 1, 1)
+		r.source.createTopic("t", 1)
+		r.source.fill(r.source.all, "t", 0, 1)
+		consumer := r.source.all.client(t, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
+		if err := consumer.CommitRecords(t.Context(), consumer.PollFetches(t.Context()).Records()...); err != nil {
+			t.Fatal(err)
+		}
+		r.create()
+		r.must(api.Request{Op: api.Promote})
+		r.expectCommandRefused(api.Request{Op: api.Delete}, "Group g still uses the source", "--force")
+		consumer.Close()
+		r.must(api.Request{Op: api.Delete})
+	})
+}

@@ -118,7 +118,7 @@ func (m *session) spread(ctx context.Context) {
 func (m *session) delete(ctx context.Context, req api.Request) (api.Response, error) {
 	m.syncGroupsBriefly(ctx)
 	if !req.Force {
-		if refused, err := m.checkNothingLeftBehind(ctx); err != nil || len(refused) > 0 {
+		if refused, err := m.checkDeletion(ctx); err != nil || len(refused) > 0 {
 			return api.Response{Refused: refused}, err
 		}
 	}

@@ -93,15 +93,24 @@ func leftBehind(topics ...*state.Topic) (o promotion.Obstacles) {
 	return o
 }
 
-// checkNothingLeftBehind refuses a deletion that would end the only report of missing records.
-func (m *session) checkNothingLeftBehind(ctx context.Context) ([]api.Finding, error) {
+// checkDeletion refuses to end the only report of missing records, or the copying of offsets that still change.
+func (m *session) checkDeletion(ctx context.Context) ([]api.Finding, error) {
+	if len(m.promotedTopics()) == 0 {
+		return nil, nil
+	}
 	if _, err := m.findLeftBehind(ctx, sourceTimeout); err != nil && !errors.Is(err, errUnchecked) {
 		return nil, err
 	}
 	left := leftBehind(m.promotedTopics()...).Findings()
+	for _, g := range m.callAll(ctx, call{Report: true}).Report.Groups {
+		if g.State == api.GroupBehind || g.ActiveOnSource && g.State != api.GroupMoved {
+			left = append(left, api.Finding{Group: g.Name, Text: fmt.Sprintf(
+				"Group %s still uses the source, or its last offsets are not copied. Move it here first.",
+				protocol.Printable(g.Name))})
+		}
+	}
 	if len(left) == 0 {
 		return nil, nil
 	}
-	return append(left, api.Finding{Text: "Only the mirror reports these records. Delete it with --force once " +
-		"they are saved or not needed."}), nil
+	return append(left, api.Finding{Text: "To delete the mirror regardless, and end these reports, add --force."}), nil
 }
