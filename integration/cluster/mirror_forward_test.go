@@ -38,7 +38,7 @@ func (r *mirrorRig) countInto(partitions int, every time.Duration, producers ...
 	sent := make([][]*kgo.Record, len(producers))
 	var running sync.WaitGroup
 	for i, opts := range producers {
-		cl := r.target.all.client(t, append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		cl := r.target.all.client(t, append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.AlwaysRetryEOF(),
 			kgo.ProducerLinger(0), kgo.StopProducerOnDataLossDetected(), kgo.MetadataMinAge(100*time.Millisecond))...)
 		if _, _, err := cl.ProducerID(t.Context()); err != nil { // later, kgo's mutex would stop the bubble's clock
 			t.Fatal(err)
@@ -68,6 +68,9 @@ func (r *mirrorRig) countInto(partitions int, every time.Duration, producers ...
 		t.Helper()
 		close(stop)
 		running.Wait()
+		if t.Failed() {
+			return // the consumer would wait for the failed records
+		}
 		total, seen := 0, map[[2]int]int{}
 		for _, records := range sent {
 			total += len(records)
