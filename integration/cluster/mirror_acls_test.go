@@ -102,15 +102,3 @@ func TestMirrorRefusesTopicsThatAnotherMirrorsACLOpens(t *testing.T) {
 		r.must(second)
 	})
 }
-
-func TestMirrorTakesANewLoginDespiteATopicInTheWay(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newSurveyRig(t, "", "")
-		r.create()
-		r.target.createTopic("taken", 1)
-		r.source.createTopic("taken", 1)
-		plan := r.must(api.Request{Op: api.Alter, Source: r.creation(state.Settings{}).Source}).Plan
-		r.expectFindings(plan.Warnings, "taken already exists")
-		r.expectRefused(api.Request{Op: api.Alter, Settings: &state.Settings{Topics: "t.*"}}, "taken already exists")
-	})
-}

@@ -9,7 +9,8 @@ const PrincipalType = "Mirror"
 //
 //   - Throttles, tiering, flushing and durability depend on its brokers and disks. So does min.insync.replicas,
 //     because the replication factor is not copied.
-//   - Schema checks and the marks of the SQS API refer to a registry and to queues that are not copied.
+//   - Schema checks refer to a registry that is not copied.
+//   - ottla.sqs.owned would let the SQS API delete the copy.
 func FollowedConfig(key string) bool {
 	switch key {
 	case "cleanup.policy", "retention.ms", "retention.bytes", "ottla.retention",
@@ -19,7 +20,7 @@ func FollowedConfig(key string) bool {
 		"compression.type", "compression.gzip.level", "compression.lz4.level", "compression.zstd.level",
 		"max.message.bytes", "max.decompressed.message.bytes", "ottla.validation",
 		"message.timestamp.type", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms",
-		"errors.deadletterqueue.group.enable":
+		"errors.deadletterqueue.group.enable", "ottla.sqs.redrive.enable":
 		return true
 	}
 	return false

@@ -82,6 +82,10 @@ func settingsOf(r kmsg.DescribeConfigsResponseResource) map[string]setting {
 // translate chooses the configs with which a topic behaves here as on the source: those that it sets itself, and
 // those in which the two clusters' defaults differ. It changes settings.
 func translate(settings map[string]setting, here config.Values) topicConfigs {
+	if v := settings["message.format.version"].value; strings.HasPrefix(v, "0.") && !strings.HasPrefix(v, "0.11") {
+		return topicConfigs{err: fmt.Errorf("its message.format.version is %.20s, and ottla stores only the format "+
+			"of 0.11 and later: leave it out with --exclude-topics", v)}
+	}
 	modernize(settings)
 	for _, name := range []string{"cleanup.policy", "retention.ms", "retention.bytes"} { // a guess could delete records
 		s, told := settings[name]

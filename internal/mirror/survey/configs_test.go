@@ -50,6 +50,7 @@ func TestATopicBehavesAsOnTheSource(t *testing.T) {
 		"fewer replicas": {defaults: "min.insync.replicas=1", here: "min.insync.replicas=2"},
 		"tiering":        {explicit: "remote.storage.enable=true", says: "is not copied"},
 		"schemas":        {explicit: "ottla.schema.value.validation=id", says: "registry"},
+		"dead letters":   {explicit: "ottla.sqs.redrive.enable=true", want: "ottla.sqs.redrive.enable=true"},
 		"queue":          {explicit: "ottla.retention=until-finished", want: "ottla.retention=until-finished"},
 	} {
 		settings := map[string]setting{}
@@ -71,6 +72,17 @@ func TestRetentionIsNeverGuessed(t *testing.T) {
 	} {
 		if got := translate(settings, config.Values{}); got.err == nil {
 			t.Errorf("%v: got %+v", settings, got)
+		}
+	}
+}
+
+func TestAnOldMessageFormatIsRefused(t *testing.T) {
+	for version, refused := range map[string]bool{"0.9.0": true, "0.10.2-IV0": true, "0.11.0-IV2": false, "2.7": false} {
+		got := translate(map[string]setting{
+			"cleanup.policy": {value: "delete"}, "retention.ms": {value: "1"}, "message.format.version": {value: version},
+		}, config.Values{})
+		if (got.err != nil) != refused {
+			t.Errorf("%s: got %v", version, got.err)
 		}
 	}
 }

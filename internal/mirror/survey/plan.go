@@ -26,8 +26,6 @@ type planner struct {
 
 	plan              api.Plan
 	refused, warnings findings
-	// sameScope says that an existing mirror is to copy what it does already, as with a new password.
-	sameScope bool
 }
 
 // Plan says what a mirror would copy, and everything that is in the way. It changes neither cluster. If img has
@@ -65,9 +63,7 @@ func (p *planner) connect(ctx context.Context, m *state.Mirror, img *image.Image
 	}
 	var clusterID string
 	if existing := img.Mirror(m.Name); existing != nil {
-		before, altered := existing.Settings, *m
-		before.BytesPerSecond, altered.Phase = m.Settings.BytesPerSecond, existing.Phase
-		clusterID, p.sameScope, m = existing.SourceClusterID, before == m.Settings, &altered
+		clusterID = existing.SourceClusterID
 	}
 	cluster, err := source.Describe(ctx, p.client, clusterID, source.Query{Permissions: true})
 	switch {
@@ -81,15 +77,6 @@ func (p *planner) connect(ctx context.Context, m *state.Mirror, img *image.Image
 	p.view = newView(m, selection, img, local, cluster)
 	p.plan.SourceClusterID, p.plan.SourceBrokers = cluster.ID, len(cluster.Brokers)
 	return nil
-}
-
-// inTheWay returns the list for what keeps new topics and ACLs from being copied. That must not keep the operator
-// from replacing a login.
-func (p *planner) inTheWay() *findings {
-	if p.sameScope {
-		return &p.warnings
-	}
-	return &p.refused
 }
 
 // concurrently calls f for all elements at once, and returns the results in their order.
@@ -155,11 +142,11 @@ func (p *planner) checkACLs(listed sourceACLs) []acl.ACL {
 	added := p.missing(chosen)
 	p.warnings = append(p.warnings, scope.warnings(listed, chosen)...)
 	for _, conflict := range scope.conflicts(added) {
-		p.inTheWay().add("", conflict)
+		p.refused.add("", conflict)
 	}
 	have, limit := p.img.ACLs().Len(), p.here.Int(config.MaxACLs)
 	if len(added) > 0 && int64(have+len(added)) > limit && !scope.tooMany {
-		p.inTheWay().addf("", "this cluster has %d ACLs and the mirror needs %d more, but %s is %d: raise it, or "+
+		p.refused.addf("", "this cluster has %d ACLs and the mirror needs %d more, but %s is %d: raise it, or "+
 			"use --skip-acls", have, len(added), config.MaxACLs, limit)
 	}
 	return chosen

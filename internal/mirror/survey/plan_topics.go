@@ -16,7 +16,7 @@ import (
 
 func (p *planner) checkNames() {
 	for _, t := range p.topics {
-		p.inTheWay().add(t.Name, p.obstacle(t))
+		p.refused.add(t.Name, p.obstacle(t))
 	}
 	const invisible = "the source hides the topics on which the mirror's user lacks the permission Describe"
 	switch {
@@ -38,11 +38,11 @@ func (p *planner) checkLimits() {
 		return
 	}
 	if limit := p.here.Int("ottla.partitions.max"); int64(p.img.PartitionCount()+added) > limit {
-		p.inTheWay().addf("", "this cluster has %d partitions and the mirror needs %d more, but ottla.partitions.max "+
+		p.refused.addf("", "this cluster has %d partitions and the mirror needs %d more, but ottla.partitions.max "+
 			"is %d: raise it, or select fewer topics", p.img.PartitionCount(), added, limit)
 	}
 	if factor, brokers := p.replicationFactor(), len(p.img.Brokers()); factor > brokers {
-		p.inTheWay().addf("", "default.replication.factor is %d, but the number of brokers here is %d", factor, brokers)
+		p.refused.addf("", "default.replication.factor is %d, but the number of brokers here is %d", factor, brokers)
 	}
 }
 
@@ -108,14 +108,10 @@ func (p *planner) checkTopics(ctx context.Context) {
 			break
 		}
 		for _, t := range topics {
-			faults := &p.refused
-			if p.own[t.Name] == nil {
-				faults = p.inTheWay()
-			}
 			if denied[t.Name] || t.Denies(protocol.OpRead) {
-				faults.add(t.Name, lacks("Read", t.Name))
+				p.refused.add(t.Name, lacks("Read", t.Name))
 			}
-			faults.add(t.Name, configs[t.Name].err)
+			p.refused.add(t.Name, configs[t.Name].err)
 			remarks[t.Name] = append(configs[t.Name].remarks, p.checkUse(t)...)
 		}
 	}
