@@ -35,7 +35,7 @@ func TestAStandbyTakesOver(t *testing.T) {
 	before.awaitProgress()
 	primary.killAll()
 
-	standby.refused("cannot reach the source", "promote")
+	standby.refused("--force", "promote")
 	report := standby.mirror("promote", "--force")
 	t.Log(report)
 	promoted := standby.awaitState(topic, state.Promoted)
