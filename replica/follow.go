@@ -238,7 +238,6 @@ func (f *follow) append(o *peer.Portion) error {
 // questionUnchecked refuses, once, records that show a gap or an epoch newer than the leader's at or above
 // the high watermark. The leader sends such records unchecked, and neither field is under the CRC. It
 // checks what it is asked for again, so a gap that comes twice is one that compaction has left.
-// The leader of a mirrored topic appends its source's gaps, so those are expected.
 func (f *follow) questionUnchecked(o *peer.Portion) error {
 	next := f.part.log.LogEndOffset()
 	if f.questioned || next < o.HighWatermark {
@@ -247,7 +246,7 @@ func (f *follow) questionUnchecked(o *peer.Portion) error {
 	}
 	var h batch.Header
 	for rest := o.Records; batch.ParseHeader(rest, &h) == nil && h.Size() <= len(rest); rest = rest[h.Size():] {
-		if h.BaseOffset > next && !f.part.log.Config().Mirrored() || h.LeaderEpoch > f.epoch {
+		if h.BaseOffset > next && !f.part.expectsGaps() || h.LeaderEpoch > f.epoch {
 			f.questioned = true
 			return protocol.Errorf(kerr.CorruptMessage,
 				"the leader of epoch %d sent a batch at offset %d of epoch %d, where offset %d was expected",

@@ -63,6 +63,18 @@ func (f *fleet) commitAll() {
 	}
 }
 
+// expectGapQuestioned checks that broker 2 refuses what broker 1 has appended, and waits until it asks again.
+func (f *fleet) expectGapQuestioned() {
+	f.t.Helper()
+	for range 10 {
+		f.exchange(2, 1)
+	}
+	if f.part(2).log.LogEndOffset() == f.part(1).log.LogEndOffset() {
+		f.t.Error("the follower has accepted the first gap of its log at once")
+	}
+	f.retry(2, 1, time.Second)
+}
+
 func (f *fleet) expectError(what string, got, want error) {
 	f.t.Helper()
 	if !errors.Is(got, want) {

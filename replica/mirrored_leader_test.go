@@ -22,7 +22,8 @@ func TestMirroredGapsAreReplicatedAndRecovered(t *testing.T) {
 	for seed := range uint64(40) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				f, m := mirroredFleet(t, "max.message.bytes", "70", "compression.type", "gzip")
+				f, m := mirroredFleet(t, "max.message.bytes", "70", "compression.type", "gzip",
+					"cleanup.policy", "compact")
 				rng := rand.New(rand.NewPCG(seed, 0))
 				var all []byte
 				var next protocol.Offset
@@ -58,6 +59,9 @@ func TestOffsetsContinueFromATrimmedSourceAfterAFailover(t *testing.T) {
 			f.must(f.part(1).log.Flush())
 			if o := m.Offsets(); o.HighWatermark != 0 {
 				t.Errorf("before the follower has the new end: %+v", o)
+			}
+			if start == 1<<50 {
+				f.expectGapQuestioned()
 			}
 			f.commitAll()
 			for id := range f.brokers {
@@ -97,7 +101,9 @@ func TestEitherTheCopierOrLocalWritersAppend(t *testing.T) {
 		f, m := mirroredFleet(t, "min.insync.replicas", "2", "retention.ms", "1", "retention.bytes", "1")
 		p, info := f.part(1), &log.AppendInfo{}
 		f.must(m.Append(slices.Concat(producerBatch(0, 7, true), producerBatch(1, 8, false)), false))
+		f.commitAll()
 		f.must(m.SkipTo(10))
+		f.expectGapQuestioned()
 		f.commitAll()
 		for _, origin := range []log.Origin{log.Client, log.Internal} {
 			err := p.Append(records(1), 1, log.AppendOptions{Origin: origin}, info)

@@ -26,6 +26,9 @@ func (p *Partition) configure(c log.Config) {
 	}
 }
 
+// expectsGaps reports whether the leader appends gaps as a matter of course: those of a compacted source.
+func (p *Partition) expectsGaps() bool { return p.log.Config().Mirrored() && p.log.MayHaveGaps() }
+
 // followSourceStart raises the log start offset to a committed offset, here and on the followers.
 func (p *Partition) followSourceStart(to protocol.Offset) error {
 	if to <= p.log.LogStartOffset() {
