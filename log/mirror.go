@@ -63,8 +63,8 @@ func (l *Log) admits(role mirrorRole) error {
 	switch m := &l.config.Load().Mirror; {
 	case role == localWrite && m.Name != "":
 		return protocol.Errorf(kerr.PolicyViolation, "Topic %[1]s is a read-only copy that mirror %[2]s keeps. Write "+
-			"to its source, or run `ottla mirror forward %[2]s %[1]s` (for producers without transactions) or "+
-			"`ottla mirror promote %[2]s %[1]s`.", l.tp.Topic, m.Name)
+			"to its source, or run `ottla mirror promote %[2]s %[1]s`. Until then, `ottla mirror forward` serves only "+
+			"Kafka producers without transactions.", l.tp.Topic, m.Name)
 	case role == mirrorCopy && (m.Name == "" || m.Forced):
 		return protocol.Errorf(kerr.PolicyViolation, "%s is not copied from a mirror's source any more", l.tp)
 	case role == mirrorAbort && !m.Forced:

@@ -50,6 +50,23 @@ func (s *mirrorSide) deleteBefore(topic string, offset int64) error {
 	return errors.Join(err, deleted.Error())
 }
 
+func (r *mirrorRig) restoreTarget() {
+	closeNode(r.t, r.target.nodes[0].Node)
+	config := r.target.nodeConfig(0)
+	config.Data = "/restored"
+	store, err := bucket.Open(bucket.Config{URL: mirrorStore, FS: config.FS})
+	if err == nil {
+		_, err = restore.Run(r.t.Context(), restore.Options{
+			Bucket: store, URL: mirrorStore, FS: config.FS, Data: config.Data, NodeID: 1, Secret: testSecret,
+			Logger: quiet, Waiting: func(time.Duration) {},
+		})
+	}
+	if err != nil {
+		r.t.Fatal(err)
+	}
+	r.target.start(0, config)
+}
+
 func TestATieredCopyKeepsWhatItsSourceHasAndIsRestored(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newStoredMirrorRig(t)
@@ -74,20 +91,7 @@ func TestATieredCopyKeepsWhatItsSourceHasAndIsRestored(t *testing.T) {
 			t.Fatalf("the local log starts at %+v, want 20: %v", local, err)
 		}
 
-		closeNode(t, n.Node)
-		config := r.target.nodeConfig(0)
-		config.Data = "/restored"
-		store, err := bucket.Open(bucket.Config{URL: mirrorStore, FS: config.FS})
-		if err == nil {
-			_, err = restore.Run(t.Context(), restore.Options{
-				Bucket: store, URL: mirrorStore, FS: config.FS, Data: config.Data, NodeID: 1, Secret: testSecret,
-				Logger: quiet, Waiting: func(time.Duration) {},
-			})
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		r.target.start(0, config)
+		r.restoreTarget()
 		r.source.fill(r.source.all, "t", 20, 25)
 		r.awaitCaughtUp()
 		r.expectSameBatches("local", 0)
@@ -119,6 +123,29 @@ func TestAQueueDeletesCopiedRecordsOnlyAfterThePromotion(t *testing.T) {
 		n.expectEndOffset(t, "dlq.q", 1)
 		r.must(api.Request{Op: api.Promote})
 		n.expectKeptFrom(t, 8)
+	})
+}
+
+func TestDeadLettersWaitForThePromotionOfTheirTopic(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newStoredMirrorRig(t)
+		r.source.createTopic("t", 1)
+		r.source.createTopic("dlq.q", 1, "errors.deadletterqueue.group.enable", "true", "max.message.bytes", "9000000")
+		r.source.fill(r.source.all, "t", 0, 1)
+		r.create()
+		n := r.target.nodes[0]
+		err := admin.SetTopicConfigs(t.Context(), n.client(t), "dlq.q", map[string]*string{"max.message.bytes": nil})
+		if !strings.Contains(fmt.Sprint(err), "source") {
+			t.Errorf("the refusal of a config names no cause: %v", err)
+		}
+		n.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"})
+		n.finishJobs(t, "q", 1, kgo.AckReject)
+		time.Sleep(2 * time.Minute)
+		n.expectEndOffset(t, "dlq.q", 0)
+		n.expectExplained(t, "q", "mirror")
+		r.must(api.Request{Op: api.Promote})
+		time.Sleep(time.Minute)
+		n.expectEndOffset(t, "dlq.q", 1)
 	})
 }
 

@@ -323,7 +323,9 @@ func alterConfigs(ctx context.Context, cl *kgo.Client, kind kmsg.ConfigResourceT
 
 // configError keeps the broker's message where it names the invalid setting.
 func configError(code int16, message *string) error {
-	worded := []int16{kerr.InvalidConfig.Code, kerr.InvalidRequest.Code, kerr.UnsupportedVersion.Code}
+	worded := []int16{
+		kerr.InvalidConfig.Code, kerr.InvalidRequest.Code, kerr.UnsupportedVersion.Code, kerr.PolicyViolation.Code,
+	}
 	if slices.Contains(worded, code) && message != nil {
 		return &BrokerError{kerr.TypedErrorForCode(code), *message}
 	}
