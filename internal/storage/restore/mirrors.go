@@ -29,8 +29,8 @@ func (p *plan) unforwardRecords() (rs []*record.Record) {
 func (p *plan) warnOfMirrors() {
 	for _, m := range p.image.Mirrors() {
 		if slices.ContainsFunc(p.image.MirrorTopics(m.Name), (*state.Topic).Mirrored) {
-			p.warn("mirror %s goes on copying from %v at each partition's restored end, and does not forward. To copy "+
-				"a topic that was not tiered from its start, delete it in the new cluster", m.Name, m.Source)
+			p.warn("mirror %s copies what the store lacks from %v again, and does not forward. The store may have "+
+				"missed a promotion: see `ottla mirror status %[1]s` before clients connect", m.Name, m.Source)
 		}
 	}
 }

@@ -237,10 +237,6 @@ func (p *plan) placePartitions(ctx context.Context) error {
 		p.report.Topics++
 		tiered := config.Tiered(p.image.Config(config.Topic, t.Name))
 		m := p.image.MirroredTopic(t.ID)
-		copiedAgain := m.Mirrored() && !m.Forced && len(m.Stopped) == 0 && !tiered
-		if copiedAgain {
-			p.warn("%s is not tiered, so mirror %s copies it again from the start", t.Name, m.Mirror)
-		}
 		for n := range int32(len(t.Partitions)) {
 			id := protocol.TopicIDPartition{ID: t.ID, Partition: n}
 			last, known := p.view.Position(id)
@@ -249,8 +245,12 @@ func (p *plan) placePartitions(ctx context.Context) error {
 				e.Ranges = nil // tiering was off since, so the first leader's claim drops them
 			}
 			part, logStart := place(tiered, e, last)
-			if copiedAgain { // at its old end, the copy would seem complete without its records
-				part.Start, part.End, logStart = 0, 0, 0
+			if part.Start == part.End && m.Mirrored() && !m.Forced && m.Stopped[n] == "" {
+				// At its old end, the copy would seem complete without its records.
+				if logStart = 0; tiered && e.Activation >= p.image.TieringActivations(t.Name) {
+					logStart = e.End
+				}
+				part.Start, part.End = logStart, logStart
 			}
 			if part.Start < part.End && e.End < e.InitialEnd {
 				p.warn("%s-%d was compacted before it was tiered, and its first upload had not finished: a key whose "+
