@@ -168,16 +168,40 @@ func (m *MirroredLeader) Read(from protocol.Offset, buf []byte) ([]byte, error) 
 	return batches, err
 }
 
+// recoveryEpochs is half of the leader epochs that a cluster's recovery or restore skips.
+const recoveryEpochs = 500_000
+
+// EndsBeforeRecovery reports whether the last record was appended before the cluster was recovered or restored.
+// The metadata may have lost a promotion then, so that record need not be the source's.
+func (m *MirroredLeader) EndsBeforeRecovery() bool {
+	l := m.partition.log
+	if m.epoch < recoveryEpochs {
+		return false
+	}
+	end := l.LogEndOffset()
+	for _, e := range slices.Backward(l.LeaderEpochs()) {
+		if e.Start < end {
+			return l.LogStartOffset() < end && m.epoch-e.Epoch >= recoveryEpochs
+		}
+	}
+	return false
+}
+
 // HeaderAt returns the header of the batch that holds offset, committed or not. It returns false if the local
-// log has no such batch, or only one without records, which need not be the source's.
+// log has no such batch, or only one without records, which need not be the source's. With
+// EndsBeforeRecovery it also looks in tiered storage, and fails until the batch has arrived from there.
 func (m *MirroredLeader) HeaderAt(offset protocol.Offset) (h batch.Header, found bool, err error) {
 	l := m.partition.log
-	local := func() bool { return l.LocalStartOffset() <= offset && offset < l.LogEndOffset() }
+	start := l.LocalStartOffset
+	if m.EndsBeforeRecovery() {
+		start = l.LogStartOffset
+	}
+	inRange := func() bool { return start() <= offset && offset < l.LogEndOffset() }
 	var first []byte
-	if local() {
+	if inRange() {
 		first, err = m.Read(offset, nil)
 	}
-	if !local() { // retention may have overtaken the read
+	if !inRange() { // retention may have overtaken the read
 		_, err = m.currentEpoch()
 		return h, false, err
 	}

@@ -37,6 +37,7 @@ type Log interface {
 type logReader interface {
 	Offsets() log.Offsets
 	HeaderAt(protocol.Offset) (batch.Header, bool, error)
+	EndsBeforeRecovery() bool
 	OpenTransactions() ([]producer.Info, error)
 	AwaitCopied(ctx context.Context, end protocol.Offset) error
 	Pause() time.Duration

@@ -47,6 +47,7 @@ type cursor struct {
 	sourceStart, sourceEnd protocol.Offset // -1 until the first contact
 	compacted              bool            // by the topic's cleanup.policy
 	epochsUnknown          bool            // the source's leader cannot look up epoch
+	needsProof             bool            // the log may end in local records, until the source shows its last batch
 
 	trace                 trace
 	gone, short, withheld suspicion
@@ -142,12 +143,23 @@ func (c *cursor) probeGap(r reply, now time.Time) (step, error) {
 	return step{}, errWithheld
 }
 
+func (c *cursor) possiblyLocal() error {
+	return stopf("This cluster was recovered or restored, and the source does not have its record at offset %d. "+
+		"That may have been produced here, after a promotion that the metadata has lost", c.end-1)
+}
+
 func (c *cursor) diverged() error {
+	if c.needsProof {
+		return c.possiblyLocal()
+	}
 	return stopf("The source has other records below offset %d than were copied: its log was truncated, or the "+
 		"topic was deleted and created again", c.end)
 }
 
 func (c *cursor) truncated() error {
+	if c.needsProof {
+		return c.possiblyLocal()
+	}
 	return stopf("The source has lost records below offset %d that were copied: its log was truncated, or the "+
 		"topic was deleted and created again", c.end)
 }
@@ -177,6 +189,9 @@ func (c *cursor) resumeUnproven() error {
 	if c.short.latest.Sub(c.short.first) >= gapPatience {
 		return c.truncated()
 	}
+	if c.needsProof {
+		return c.possiblyLocal()
+	}
 	c.stage, c.short, c.withheld = resuming, suspicion{}, suspicion{}
 	return nil
 }
@@ -199,7 +214,9 @@ func (c *cursor) compare(r reply, now time.Time) (step, error) {
 	case theirs.NextOffset() != c.end || c.last.Count > 0 && !sameOrigin(&c.last, &theirs):
 		return step{}, c.diverged()
 	case c.last.Count > 0 && c.last.CRC == theirs.CRC:
-		c.epoch, c.short = theirs.LeaderEpoch, suspicion{}
+		c.epoch, c.short, c.needsProof = theirs.LeaderEpoch, suspicion{}, false
+	case c.last.Count > 0 && c.last.HasProducer() && c.last.ProducerID == theirs.ProducerID:
+		c.needsProof = false // compaction has rewritten it
 	}
 	return step{}, c.resumeUnproven()
 }

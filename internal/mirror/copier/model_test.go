@@ -82,6 +82,8 @@ func (l *memoryLog) HeaderAt(offset protocol.Offset) (batch.Header, bool, error)
 
 func (l *memoryLog) OpenTransactions() ([]producer.Info, error) { return slices.Clone(l.open), nil }
 
+func (l *memoryLog) EndsBeforeRecovery() bool { return false }
+
 // world is a partition of a source, and its copy.
 type world struct {
 	*rand.Rand

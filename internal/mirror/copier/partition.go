@@ -46,10 +46,12 @@ type partition struct {
 
 func newPartition(id protocol.TopicIDPartition, t *state.Topic, l Log, now time.Time) *partition {
 	offsets := l.Offsets()
-	return &partition{
+	p := &partition{
 		id: id, name: t.Name, log: l, topic: t, frozenAt: -1, cursor: newCursor(offsets.LogEnd),
 		logStart: offsets.LogStart, meter: meter{began: now}, health: health{completeAt: now},
 	}
+	p.cursor.needsProof = l.EndsBeforeRecovery()
+	return p
 }
 
 // backoff is the time until the next attempt at something that has failed for so long.
@@ -225,7 +227,8 @@ func (p *partition) carryOut(s step, catchingUp bool, now time.Time) error {
 }
 
 func (p *partition) write(s step, catchingUp bool) (err error) {
-	if s.padTo > p.cursor.end {
+	err = p.followLogStart(min(s.logStart, p.cursor.end)) // first, because nothing else frees a full disk
+	if err == nil && s.padTo > p.cursor.end {
 		err = p.log.FollowLogStart(s.padTo)
 	}
 	if err == nil && len(s.batches) > 0 {
@@ -234,9 +237,16 @@ func (p *partition) write(s step, catchingUp bool) (err error) {
 	if err == nil && s.skipTo > p.cursor.end {
 		err = p.log.SkipTo(s.skipTo)
 	}
-	if err == nil && s.logStart > p.logStart {
-		if err = p.log.FollowLogStart(s.logStart); err == nil {
-			p.logStart = s.logStart
+	if err == nil {
+		err = p.followLogStart(s.logStart)
+	}
+	return err
+}
+
+func (p *partition) followLogStart(offset protocol.Offset) (err error) {
+	if offset > p.logStart {
+		if err = p.log.FollowLogStart(offset); err == nil {
+			p.logStart = offset
 		}
 	}
 	return err
