@@ -31,7 +31,7 @@ func TestForwardingUnderRandomFaults(t *testing.T) {
 					running.Go(func() {
 						time.Sleep(delay)
 						resp, err := s.ask(command)
-						t.Logf("%s: error %v, refused %v", command.Op, err, resp.Refused)
+						t.Logf("%s: error %v, refused %v", command, err, resp.Refused)
 					})
 					if command.Op == api.Promote {
 						s.awaitHold()
@@ -43,7 +43,7 @@ func TestForwardingUnderRandomFaults(t *testing.T) {
 				}
 				time.Sleep(30 * time.Second)
 				s.must(api.Request{Op: api.Promote})
-				s.must(api.Request{Op: api.Delete})
+				s.must(api.Request{Op: api.Delete, Force: true}) // the source may have forwards that were retried here
 				time.Sleep(time.Second)
 				check()
 			})
