@@ -350,18 +350,20 @@ groups:
           summary: "Mirror {{ $labels.mirror }} cannot copy something, or its source has got records after a promotion."
           runbook_url: docs/troubleshooting.md#ottlamirrorfailing
 
-      # A backlog that shrinks, like that of the first copy, is no alert. The lag in seconds may be unknown.
+      # A leader knows no lag in seconds until it has caught up once, as in the first copy. Its backlog must
+      # then shrink by more than it fluctuates, or each dip would restart the ten minutes.
       - alert: OttlaMirrorLagging
         expr: |
-          (
-            max by (job, mirror) (ottla_mirror_lag_seconds) > 60
-            or sum by (job, mirror) (ottla_mirror_lag_records > 0 unless ottla_mirror_lag_seconds >= 0)
+          max by (job, mirror) (ottla_mirror_lag_seconds) > 60
+          or (
+            sum by (job, mirror) (ottla_mirror_lag_records > 0 unless ottla_mirror_lag_seconds >= 0)
+            unless sum by (job, mirror) (max_over_time(ottla_mirror_lag_records[3m]))
+              < sum by (job, mirror) (min_over_time(ottla_mirror_lag_records[3m] offset 5m))
           )
-          unless sum by (job, mirror) (ottla_mirror_lag_records) < sum by (job, mirror) (ottla_mirror_lag_records offset 5m)
           or ignoring (alertname) ottla:held_alerts{alertname="OttlaMirrorLagging"}
         for: 10m
         keep_firing_for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "Mirror {{ $labels.mirror }} is behind its source, and does not catch up."
+          summary: "Mirror {{ $labels.mirror }} has been behind its source for ten minutes."
           runbook_url: docs/troubleshooting.md#ottlamirrorlagging

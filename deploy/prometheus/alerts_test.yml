@@ -389,11 +389,13 @@ tests:
       - {series: 'ottla_mirror_lag_seconds{job="ottla", instance="a", mirror="slow"}', values: 0+30x60}
       - {series: 'ottla_mirror_lag_records{job="ottla", instance="a", mirror="slow"}', values: 0+99x60}
       - {series: 'ottla_mirror_lag_records{job="ottla", instance="a", mirror="stuck"}', values: 500x60}
-      - {series: 'ottla_mirror_lag_seconds{job="ottla", instance="a", mirror="first"}', values: 0+60x60}
+      - {series: 'ottla_mirror_lag_seconds{job="ottla", instance="a", mirror="late"}', values: 3600x60}
+      - {series: 'ottla_mirror_lag_records{job="ottla", instance="a", mirror="late"}', values: 9000-1x60}
+      - {series: 'ottla_mirror_lag_records{job="ottla", instance="a", mirror="uneven"}', values: 500+9x2 500+9x2 500+9x2 500+9x2 500+9x2 500+9x2 500+9x2 500+9x2 500+9x2 500+9x2 500+9x2 500+9x2 500+9x2 500+9x2 500+9x2 500+9x2}
       - {series: 'ottla_mirror_lag_records{job="ottla", instance="a", mirror="first"}', values: 9000-99x60}
       - {series: 'ottla_mirror_lag_seconds{job="ottla", instance="a", mirror="busy"}', values: 1x60}
       - {series: 'ottla_mirror_lag_records{job="ottla", instance="a", mirror="busy"}', values: 500x60}
     promql_expr_test:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 45m
-        exp_samples: [{labels: '{alertname="OttlaMirrorLagging"}', value: 2}]
+        exp_samples: [{labels: '{alertname="OttlaMirrorLagging"}', value: 4}]
