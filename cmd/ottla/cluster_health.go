@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -28,7 +27,8 @@ Without findings the command prints "all is well". Notices, such as load balanci
 that wait for "ottla cluster finalize", follow that line and do not count as findings.
 
 A mirror's stopped partitions are findings, and so are writes to its source after a promotion. Its
-lag and a failing source are notices, so that they do not hold up a rolling restart.
+lag and a failing source are notices, so that they do not hold up a rolling restart, but they replace
+"all is well". "ottla doctor --strict" fails if a mirror lags or fails.
 
 The exit code is 0 whenever the cluster could be examined. With --check or --wait it is 0 only if
 there is no finding, and 1 otherwise.`,
@@ -55,9 +55,9 @@ there is no finding, and 1 otherwise.`,
 			return err
 		},
 	}
-	c.Flags().BoolVar(&check, "check", false, "exit with code 1 unless all is well")
+	c.Flags().BoolVar(&check, "check", false, "exit with code 1 if there is a finding")
 	c.Flags().DurationVar(&timeout, "wait", 0,
-		"retry for up to this `duration` until a node answers and all is well; implies --check")
+		"retry for up to this `duration` until a node answers and there is no finding; implies --check")
 	out.flag(c)
 	return c
 }
@@ -66,10 +66,10 @@ func printFindings(c *cobra.Command, out *output, findings []admin.Finding) erro
 	if out.json() {
 		return out.value(c, findings)
 	}
-	switch {
+	switch caveat := admin.MirrorCaveat(findings); {
 	case admin.Problems(findings) > 0:
-	case slices.ContainsFunc(findings, admin.Finding.NeedsAttention):
-		fmt.Fprintln(c.OutOrStdout(), "every partition has a leader and its replicas in sync, but a mirror needs attention")
+	case caveat != "":
+		fmt.Fprintln(c.OutOrStdout(), caveat+", though every partition has a leader and its replicas are in sync")
 	default:
 		fmt.Fprintln(c.OutOrStdout(), "all is well: every partition has a leader, and all its replicas are in sync")
 	}

@@ -41,7 +41,7 @@ func TestAMirrorIsFollowedToItsPromotion(t *testing.T) {
 		b.see("producers are refused here")
 		b.seeNo("Add partitions")
 		b.screenshot("topic-mirrored")
-		b.press("Its page")
+		b.press("The page of mirror old")
 
 		if c.secured {
 			outsider := c.visitAs(t, "mirror-watcher", "describe cluster")

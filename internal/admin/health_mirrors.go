@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -19,16 +20,30 @@ const (
 	KindMirrorStopped  = "mirror_stopped"  // partitions will not be copied any more
 	KindMirrorDiverged = "mirror_diverged" // the source has got records after the promotion
 	KindMirrorFailing  = "mirror_failing"  // a notice: the source is unreachable, or something is not copied
-	KindMirrorLagging  = "mirror_lagging"  // a notice: the mirror is behind, and does not gain on its source
+	KindMirrorLagging  = "mirror_lagging"  // a notice: see isLagging
 	KindMirrorCopying  = "mirror_copying"  // a notice: it is catching up, as during the first copy
 )
 
-// mirrorLagLimitMs is the lag from which a mirror that does not gain on its source counts as lagging.
-const mirrorLagLimitMs = 60_000
+// isLagging reports whether a mirror is a minute behind. A leader knows no lag in time until it has caught up
+// once, so in the first copy and after a restart the question is whether the backlog shrinks.
+func isLagging(l api.Lag) bool {
+	if l.LagMs == api.Unknown {
+		return l.LagRecords > 0 && l.RemainingMs == api.Unknown
+	}
+	return l.LagMs >= time.Minute.Milliseconds()
+}
 
-// NeedsAttention reports whether f is a notice of a fault: it leaves the cluster healthy, but not all is well.
-func (f Finding) NeedsAttention() bool {
-	return f.Kind == KindMirrorFailing || f.Kind == KindMirrorLagging
+// MirrorCaveat says why not all is well although findings has only notices, or returns "".
+func MirrorCaveat(findings []Finding) (caveat string) {
+	for _, f := range findings {
+		switch f.Kind {
+		case KindMirrorFailing:
+			return "a mirror is failing"
+		case KindMirrorLagging, KindMirrorCopying:
+			caveat = "a mirror is behind its source"
+		}
+	}
+	return caveat
 }
 
 // mirrorHealth asks a broker whose report says that there are mirrors. The report takes the same permission.
@@ -57,11 +72,11 @@ func mirrorFindings(m *api.Mirror) (findings []Finding) {
 	if stopped := MirrorTopics(m, IsStopped); len(stopped) > 0 {
 		add(KindMirrorStopped, false, "has stopped copying partitions of "+Abbreviate(stopped)+", and will not resume")
 	}
-	if lines := problemsOf(m, func(t api.Topic) bool { return t.State == state.Promoted }); len(lines) > 0 {
+	if lines := problemsOf(m, isPromoted); len(lines) > 0 {
 		add(KindMirrorDiverged, false, "has promoted topics that differ from the source: "+firstOf(lines))
 	}
-	failing := append(FindingTexts(m.Problems),
-		problemsOf(m, func(t api.Topic) bool { return t.State != state.Promoted && !IsStopped(t) })...)
+	failing := withMirrorProblems(m,
+		problemsOf(m, func(t api.Topic) bool { return t.State != state.Promoted && !IsStopped(t) }))
 	behind := slices.ContainsFunc(m.Topics, func(t api.Topic) bool {
 		return t.State != state.Promoted && !IsStopped(t) && !t.CaughtUp
 	})
@@ -70,10 +85,12 @@ func mirrorFindings(m *api.Mirror) (findings []Finding) {
 		add(KindMirrorFailing, true, "is failing: "+firstOf(failing)+". It is "+MirrorProgress(m.Lag))
 	case len(failing) > 0:
 		add(KindMirrorFailing, true, "is failing: "+firstOf(failing))
-	case behind && m.RemainingMs < 0 && m.LagMs >= mirrorLagLimitMs:
-		add(KindMirrorLagging, true, "does not gain on its source: "+MirrorProgress(m.Lag))
 	case behind:
-		add(KindMirrorCopying, true, "is copying: "+MirrorProgress(m.Lag))
+		if isLagging(m.Lag) {
+			add(KindMirrorLagging, true, "is lagging: "+MirrorProgress(m.Lag))
+		} else {
+			add(KindMirrorCopying, true, "is copying: "+MirrorProgress(m.Lag))
+		}
 		if m.RemainingMs > 0 {
 			findings[len(findings)-1].SecondsLeft = new(float64(m.RemainingMs) / 1000)
 		}

@@ -29,6 +29,8 @@ func MirrorTopicsIn(m *api.Mirror, phase state.Phase) []string {
 // IsStopped reports whether a topic that is not promoted has a stopped partition.
 func IsStopped(t api.Topic) bool { return t.Stopped > 0 && t.State != state.Promoted }
 
+func isPromoted(t api.Topic) bool { return t.State == state.Promoted }
+
 // StillCopies reports whether m has a topic that is not promoted.
 func StillCopies(m *api.Mirror) bool { return len(MirrorTopicsIn(m, state.Promoted)) < len(m.Topics) }
 
@@ -53,7 +55,32 @@ func FindingTexts(findings []api.Finding) (texts []string) {
 
 // MirrorProblems returns a line for each fault of m or its topics.
 func MirrorProblems(m *api.Mirror) []string {
-	return append(FindingTexts(m.Problems), topicLines(m, func(t api.Topic) []string { return t.Problems })...)
+	return withMirrorProblems(m, topicLines(m, func(t api.Topic) []string { return t.Problems }))
+}
+
+// withMirrorProblems puts m's own problems before lines. Every part of a mirror reports a dead source, so a line
+// is left out if it only repeats a problem of the whole mirror, or ends in one as its cause.
+func withMirrorProblems(m *api.Mirror, lines []string) []string {
+	clause := func(text string) string { return strings.ToLower(strings.TrimSuffix(text, ".")) }
+	shown := map[string]bool{} // has the problems of the whole mirror
+	for _, f := range m.Problems {
+		if f.Topic == "" && f.Group == "" {
+			shown[clause(f.Text)] = false
+		}
+	}
+	return slices.DeleteFunc(append(FindingTexts(m.Problems), lines...), func(line string) bool {
+		line = clause(line)
+		for cause := range shown {
+			if strings.HasSuffix(line, ": "+cause) {
+				return true
+			}
+		}
+		repeated, general := shown[line]
+		if general {
+			shown[line] = true
+		}
+		return repeated
+	})
 }
 
 // MirrorBlockers returns a line for everything else that keeps topics from being promoted.
@@ -131,12 +158,17 @@ func NextMirrorStep(m *api.Mirror, named []string) string {
 		return "a stopped partition does not resume. " + stoppedAdvice(m)
 	case len(m.Topics) == 0 && m.State != state.Promoted && !troubled:
 		return "wait for the source to get a matching topic, or run " + command("alter", "--topics", "REGEX")
+	case len(problemsOf(m, isPromoted)) > 0 && (m.CaughtUp || !StillCopies(m)):
+		return "a promoted topic gets no more records from the source. " +
+			"Move the producers that still write there, and produce the missing records here"
 	case !StillCopies(m) && len(named) > 0:
 		return "`" + MirrorCommand("status", m.Name) + "` shows the whole mirror"
 	case !StillCopies(m) && troubled:
 		return "look into the problems. " + command("delete", "--force") + " ends the mirror and its reports"
 	case !StillCopies(m):
 		return "once no client uses the source, run " + command("delete")
+	case troubled && m.CaughtUp: // so the source is not gone
+		return "fix the problems; the mirror retries by itself"
 	case troubled:
 		return "fix the problems; the mirror retries by itself. Only if the source is gone for good, run " +
 			command("promote", "--force")

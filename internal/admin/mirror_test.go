@@ -111,6 +111,8 @@ func TestTheWaitForAMirrorPollsFromMemoryAndOutlastsARestart(t *testing.T) {
 
 func TestHowHealthAndDoctorRateAMirror(t *testing.T) {
 	lagging := api.Topic{State: state.Forwarding, Lag: api.Lag{LagRecords: 9, LagMs: 90_000, RemainingMs: api.Unknown}}
+	stuck, gaining := copyingTopic, copyingTopic
+	stuck.RemainingMs, gaining.LagMs = api.Unknown, time.Hour.Milliseconds()
 	diverged := api.Topic{State: state.Promoted, Problems: []string{"written since"}}
 	for _, c := range []struct {
 		mirror    *api.Mirror
@@ -122,18 +124,42 @@ func TestHowHealthAndDoctorRateAMirror(t *testing.T) {
 		{mirrorOf(levelTopic, api.Report{}), "", false, StatusOK, "mirror forward old"},
 		{mirrorOf(copyingTopic, api.Report{}), KindMirrorCopying, false, StatusNotice, "status old --wait"},
 		{mirrorOf(lagging, api.Report{}), KindMirrorLagging, false, StatusWarning, "status old --wait"},
+		{mirrorOf(stuck, api.Report{}), KindMirrorLagging, false, StatusWarning, "status old --wait"},
+		{mirrorOf(gaining, api.Report{}), KindMirrorLagging, false, StatusWarning, "status old --wait"},
 		{mirrorOf(lagging, deadSource), KindMirrorFailing, false, StatusProblem, "fix the problems"},
 		{mirrorOf(stoppedTopic, api.Report{}), KindMirrorStopped, true, StatusProblem, "promote old orders --force"},
-		{mirrorOf(diverged, api.Report{}), KindMirrorDiverged, true, StatusProblem, "look into the problems"},
+		{mirrorOf(diverged, api.Report{}), KindMirrorDiverged, true, StatusProblem, "produce the missing records"},
 		{mirrorOf(api.Topic{State: state.Promoted, Stopped: 1}, api.Report{}), "", false, StatusOK, "mirror delete old"},
 	} {
 		findings, kinds := mirrorFindings(c.mirror), ""
 		for _, f := range findings {
 			kinds += f.Kind
 		}
+		if allIsWell := Problems(findings) == 0 && MirrorCaveat(findings) == ""; allIsWell != (c.kind == "") {
+			t.Errorf("all is well is %t with %+v", allIsWell, findings)
+		}
 		doctor, next := diagnoseHealth(findings, nil, nil)[0].Status, NextMirrorStep(c.mirror, nil)
 		if kinds != c.kind || Problems(findings) > 0 != c.unhealthy || doctor != c.doctor || !strings.Contains(next, c.next) {
 			t.Errorf("want %q: got %+v, which doctor rates %s, and the next step %q", c.kind, findings, doctor, next)
 		}
+	}
+}
+
+func TestForceIsNotSuggestedWhileTheSourceAnswers(t *testing.T) {
+	diverged := mirrorOf(levelTopic, api.Report{})
+	diverged.Topics = append(diverged.Topics, api.Topic{State: state.Promoted, Problems: []string{"written since"}})
+	clash := mirrorOf(levelTopic, api.Report{Problems: []api.Finding{{Topic: "new", Text: "new exists here"}}})
+	for want, m := range map[string]*api.Mirror{"produce the missing records here": diverged, "by itself": clash} {
+		if next := NextMirrorStep(m, nil); !strings.HasSuffix(next, want) {
+			t.Errorf("got %q, want it to end in %q", next, want)
+		}
+	}
+}
+
+func TestADeadSourceIsOneProblem(t *testing.T) {
+	m := mirrorOf(api.Topic{Problems: []string{"orders-0: no metadata: it is down", "orders-1: no leader"}},
+		api.Report{Problems: []api.Finding{{Text: "No offsets: it is down"}, {Text: "It is down."}, {Text: "it is down"}}})
+	if got := strings.Join(MirrorProblems(m), "|"); got != "It is down.|orders-1: no leader" {
+		t.Errorf("got %q", got)
 	}
 }

@@ -30,7 +30,7 @@ var adviceRules = []adviceRule{
 	{`‹user list›`, "[the Users page]", "users"},
 	{`‹user set-password›`, "“Change password” on [the Users page]", "users"},
 	{`‹mirror list›`, "[the Mirrors page]", "mirrors"},
-	{`‹mirror status §› shows the lag\.`, "[Its page] shows the lag.", "mirror?name=$1"},
+	{`‹mirror status §› shows`, "[The page of mirror $1] shows", "mirror?name=$1"},
 	{`‹mirror status §›`, "[the page of mirror $1]", "mirror?name=$1"},
 	{`‹acl list›`, "[the ACLs page]", "acls"},
 	{`allow it with ‹acl allow PRINCIPAL § ([^"]+)›`, "[add an ACL] that allows $1 on $2", "acls/new"},

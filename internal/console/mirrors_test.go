@@ -47,3 +47,17 @@ func TestAMirrorsPagePutsFaultsFirstAndShowsNoUnknownLagAsZero(t *testing.T) {
 		}
 	}
 }
+
+func TestAClusterWithAFailingMirrorIsNotShownAsHealthy(t *testing.T) {
+	content, err := parsed("health", false)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, caveat := range []string{"", "a mirror is failing"} {
+		var page strings.Builder
+		err := content.ExecuteTemplate(&page, "health", healthSummary{Checked: true, Caveat: caveat})
+		if healthy := strings.Contains(page.String(), "is healthy"); err != nil || healthy != (caveat == "") {
+			t.Errorf("with the caveat %q: %s, %v", caveat, &page, err)
+		}
+	}
+}

@@ -31,6 +31,7 @@ func overviewRoutes() []route {
 type healthSummary struct {
 	Checked, Denied bool
 	Problems        int
+	Caveat          string // see admin.MirrorCaveat
 	Findings        []shownFinding
 	More            int // findings that are left out
 	Failure         *problem
@@ -51,15 +52,16 @@ func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
 	findings, err := r.findings(ctx, limit == maxShownFindings)
 	h := healthSummary{Checked: true, Denied: denied(err), Failure: r.problemOf(err)}
 	h.Problems, h.More = admin.Problems(findings), max(0, len(findings)-limit)
+	h.Caveat = admin.MirrorCaveat(findings)
 	severe := []string{
 		admin.KindNoQuorum, admin.KindUnavailable, admin.KindDown, admin.KindDamaged,
 		admin.KindStoreFailing, admin.KindHeld, admin.KindObjectsDamaged,
-		admin.KindMirrorStopped, admin.KindMirrorDiverged,
+		admin.KindMirrorStopped, admin.KindMirrorDiverged, admin.KindMirrorFailing,
 	}
 	for _, f := range findings[:len(findings)-h.More] {
 		shown := shownFinding{Tone: "warn", Text: asSentence(admin.PlainText(f.Message))}
 		switch {
-		case f.Notice && !f.NeedsAttention():
+		case f.Notice && f.Kind != admin.KindMirrorFailing && f.Kind != admin.KindMirrorLagging:
 			shown.Tone = "info"
 		case slices.Contains(severe, f.Kind):
 			shown.Tone = "bad"
