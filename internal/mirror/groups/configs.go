@@ -86,16 +86,28 @@ func (f *Follower) copyConfigs(ctx context.Context, group string, theirs map[str
 		}
 	}
 	maps.DeleteFunc(changes, func(name string, _ *string) bool { return !isCopied(name) })
-	if len(changes) == 0 || len(ours) > 0 && !mirrored {
+	if len(changes) > 0 && (len(ours) == 0 || mirrored) {
+		err := f.local.AlterConfigs(ctx, f.owner(), group, changes)
+		if _, changed := changes[config.ShareFilter]; changed { // a change that timed out may take effect too
+			f.refiltered.Store(group, true)
+		}
+		if err != nil {
+			return fmt.Errorf("set them in this cluster: %w", err)
+		}
+	}
+	return f.rewind(ctx, group)
+}
+
+// rewind gives a queue whose filter has changed the jobs back that the old one has passed here.
+func (f *Follower) rewind(ctx context.Context, group string) error {
+	if _, due := f.refiltered.LoadAndDelete(group); !due {
 		return nil
 	}
-	if err := f.local.AlterConfigs(ctx, f.owner(), group, changes); err != nil {
-		return fmt.Errorf("set them in this cluster: %w", err)
+	err := f.local.Store.Rewind(ctx, group)
+	if err != nil {
+		f.refiltered.Store(group, true)
 	}
-	if _, changed := changes[config.ShareFilter]; changed { // the old one has been applied here for too long
-		return f.local.Store.Rewind(ctx, group)
-	}
-	return nil
+	return err
 }
 
 // differing returns the sorted names of the source's configs that are missing here, or have another value.

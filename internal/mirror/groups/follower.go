@@ -38,6 +38,8 @@ type Follower struct {
 	order     order
 	refreshes refreshes
 
+	refiltered sync.Map // the names of the queues that await a rewind
+
 	roundLock chan struct{} // guards held and known
 	held      *reading      // waits for the source's ends to be copied
 	known     map[position.ID]*status
