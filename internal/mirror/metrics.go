@@ -40,7 +40,7 @@ func (s *Service) Collect(metrics chan<- prometheus.Metric) {
 		if sum.records > 0 || !sum.noRecords { // an unknown lag has no series
 			emit(lagRecords, float64(sum.records))
 		}
-		if sum.ms > 0 || !sum.noMillis {
+		if !sum.noMillis { // the unknown one may be the longest
 			emit(lagSeconds, float64(sum.ms)/1000)
 		}
 		emit(copyRate, sum.bytesPerSecond)
