@@ -233,3 +233,15 @@ func TestAMirrorIsNotDeletedWhileAGroupUsesTheSource(t *testing.T) {
 		r.must(api.Request{Op: api.Delete})
 	})
 }
+
+func TestAGroupThatWasBehindAtAFailoverDoesNotKeepTheMirror(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newSurveyRig(t, "", "")
+		r.source.createTopic("t", 1)
+		r.check(r.source.all.admin(t).CommitOffsets(t.Context(), "unreadable", kadm.Offsets{"t": {0: {Topic: "t"}}}))
+		r.create()
+		r.await("the group", func(m api.Mirror) bool { return len(m.Groups) == 1 && m.Groups[0].State == api.GroupBehind })
+		r.must(api.Request{Op: api.Promote, Force: true})
+		r.must(api.Request{Op: api.Delete})
+	})
+}

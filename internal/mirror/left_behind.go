@@ -101,16 +101,26 @@ func (m *session) checkDeletion(ctx context.Context) ([]api.Finding, error) {
 	if _, err := m.findLeftBehind(ctx, sourceTimeout); err != nil && !errors.Is(err, errUnchecked) {
 		return nil, err
 	}
-	left := leftBehind(m.promotedTopics()...).Findings()
-	for _, g := range m.callAll(ctx, call{Report: true}).Report.Groups {
+	left := append(leftBehind(m.promotedTopics()...).Findings(), m.groupsLeftBehind(ctx)...)
+	if len(left) == 0 {
+		return nil, nil
+	}
+	return append(left, api.Finding{Text: "To delete the mirror regardless, and end these reports, add --force."}), nil
+}
+
+// groupsLeftBehind returns the groups whose offsets are yet to be copied, and the brokers that do not tell theirs.
+func (m *session) groupsLeftBehind(ctx context.Context) []api.Finding {
+	if !slices.ContainsFunc(m.promotedTopics(), func(t *state.Topic) bool { return !t.Forced }) {
+		return nil // no offsets are copied after a forced promotion, so a group that was behind stays so
+	}
+	r := m.callAll(ctx, call{Report: true})
+	left := r.Failures
+	for _, g := range r.Report.Groups {
 		if g.State == api.GroupBehind || g.ActiveOnSource && g.State != api.GroupMoved {
 			left = append(left, api.Finding{Group: g.Name, Text: fmt.Sprintf(
 				"Group %s still uses the source, or its last offsets are not copied. Move it here first.",
 				protocol.Printable(g.Name))})
 		}
 	}
-	if len(left) == 0 {
-		return nil, nil
-	}
-	return append(left, api.Finding{Text: "To delete the mirror regardless, and end these reports, add --force."}), nil
+	return left
 }
