@@ -1,13 +1,77 @@
 package cluster
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+
 	"ottla/internal/mirror/api"
 	"ottla/internal/mirror/state"
 )
+
+func TestThePlainMigrationWorksWithAnyAuthorizers(t *testing.T) {
+	const open = "allow.everyone.if.no.acl.found=true"
+	properties := map[string]string{
+		"none": "authorizer.class.name= super.users=", "closed": "", "open": open, "unowned": open + " super.users=",
+	}
+	usual := []string{
+		"allow app read topic t", "allow app write topic t+", "allow audit read topic *", "deny audit read topic pay+",
+		"allow app read group *", "allow app write transactional_id tx+",
+	}
+	onCluster := []string{"allow app idempotent_write cluster kafka-cluster", "allow root all cluster kafka-cluster"}
+	migrate := func(t *testing.T, from, to string) {
+		r := newSurveyRig(t, properties[from], properties[to])
+		r.source.createTopic("t", 1)
+		r.source.fill(r.source.all, "t", 0, 3)
+		r.check(r.source.all.admin(t).CommitOffsets(t.Context(), "g", kadm.Offsets{"t": {0: {Topic: "t", At: 2}}}))
+		r.addACLs(slices.Concat(usual, onCluster, []string{"allow mirror describe group *"})...)
+		r.create()
+		r.awaitCaughtUp()
+		for _, op := range []api.Op{api.Forward, api.Promote, api.Delete} {
+			r.must(api.Request{Op: op})
+		}
+		switch {
+		case from == "none" || to == "none":
+			r.expectSameBatches("t", 0)
+		case to == "closed":
+			r.expectACLs(slices.Concat(usual, onCluster)...)
+		default:
+			r.expectACLs(usual...)
+		}
+	}
+	for _, from := range []string{"none", "closed", "open"} {
+		for to := range properties {
+			t.Run(from+" to "+to, func(t *testing.T) { synctest.Test(t, func(t *testing.T) { migrate(t, from, to) }) })
+		}
+	}
+}
+
+func TestMirrorCopiesClusterACLsThatLockNobodyOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const on = " cluster kafka-cluster"
+		const ours, admin, creators, deny = "allow op all" + on, "allow root alter" + on, "allow * create" + on,
+			"deny op all" + on
+		r := newSurveyRig(t, "", "allow.everyone.if.no.acl.found=true")
+		r.addACLs(admin, creators, "allow broker cluster_action"+on)
+		r.create()
+		r.expectACLs()
+
+		r.addACLsTo(r.target, ours)
+		r.expectFindings(r.statusAfter(5*time.Second).Warnings, "User:root may administer", "own brokers")
+		r.expectACLs(ours, admin, creators)
+
+		r.addACLs(deny)
+		r.expectFindings(r.statusAfter(5*time.Second).Warnings, "may administer", "own brokers", "(2): a deny")
+		r.expectACLs(ours, admin)
+
+		r.addACLsTo(r.target, deny)
+		time.Sleep(5 * time.Second)
+		r.expectACLs(ours, admin, creators, deny)
+	})
+}
 
 func TestMirrorKeepsTheSourcesACLsOffOtherTopics(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -16,9 +80,9 @@ func TestMirrorKeepsTheSourcesACLsOffOtherTopics(t *testing.T) {
 		r.target.createTopic("ours", 1)
 		r.create()
 		const reader = "allow alice read topic *"
-		r.addACLs(reader, "deny * delete topic *", "deny * all topic ours", "allow alice all cluster kafka-cluster")
+		r.addACLs(reader, "deny * delete topic *", "deny * all topic ours")
 		r.addACLsTo(r.target, "allow bob read topic t")
-		r.expectFindings(r.statusAfter(5*time.Second).Warnings, "also match topic ours", "grant User:alice", "own ACL")
+		r.expectFindings(r.statusAfter(5*time.Second).Warnings, "also match topic ours", "do not concern", "own ACL")
 		r.expectACLs("allow alice read topic t", "deny * delete topic t", "allow bob read topic t")
 
 		r.removeACLs(reader)
@@ -52,9 +116,10 @@ func TestMirrorLeavesAnOpenClusterOpenToItsUsers(t *testing.T) {
 		r.expectRefused(r.creation(state.Settings{}), "could lock out")
 
 		r.addACLsTo(r.target, groups)
-		r.expectFindings(r.must(r.creation(state.Settings{})).Plan.Warnings, "lets every client here read it")
+		r.expectFindings(r.must(r.creation(state.Settings{})).Plan.Warnings, "lets every client here read it",
+			"locks out everyone else")
 		r.addACLs("allow mirror all topic *")
-		r.expectFindings(r.statusAfter(5*time.Second).Warnings, "also match topic ours")
+		r.expectFindings(r.statusAfter(5*time.Second).Warnings, "also match topic ours", "locks out everyone else")
 		r.expectTopics("ours 1")
 	})
 }

@@ -58,11 +58,14 @@ func (r surveyRig) create() {
 	r.must(r.creation(state.Settings{}))
 }
 
-// parseACL reads a literal ACL such as "allow alice read topic orders".
+// parseACL reads an ACL such as "allow alice read topic orders". A name that ends in + is a prefix.
 func (r surveyRig) parseACL(line string) kmsg.CreateACLsRequestCreation {
 	w := strings.Fields(line)
 	c := kmsg.CreateACLsRequestCreation{
 		Principal: "User:" + w[1], Host: "*", ResourceName: w[4], ResourcePatternType: kmsg.ACLResourcePatternTypeLiteral,
+	}
+	if prefix, ok := strings.CutSuffix(c.ResourceName, "+"); ok {
+		c.ResourceName, c.ResourcePatternType = prefix, kmsg.ACLResourcePatternTypePrefixed
 	}
 	r.check(nil, errors.Join(c.PermissionType.UnmarshalText([]byte(w[0])), c.Operation.UnmarshalText([]byte(w[2])),
 		c.ResourceType.UnmarshalText([]byte(w[3]))))
@@ -107,6 +110,9 @@ func (r surveyRig) expectACLs(want ...string) {
 	r.check(nil, err)
 	var got []string
 	for _, a := range results[0].Described {
+		if a.Pattern == kadm.ACLPatternPrefixed {
+			a.Name += "+"
+		}
 		if user := strings.TrimPrefix(a.Principal, "User:"); user != "mirror" {
 			got = append(got, strings.ToLower(fmt.Sprintf("%v %s %v %v %s", a.Permission, user, a.Operation, a.Type, a.Name)))
 		}
@@ -208,10 +214,11 @@ func TestMirrorPlanCountsAndWarns(t *testing.T) {
 		req.DryRun = true
 		plan := r.must(req).Plan
 		if len(plan.Topics) != 1 || plan.Topics[0].Records != 20 || plan.Topics[0].Bytes <= 0 || plan.Groups != 1 ||
-			plan.ACLs != 4 || !slices.Equal(plan.UsersToCreate, []string{"bob", "mirror"}) {
+			plan.ACLs != 7 || !slices.Equal(plan.UsersToCreate, []string{"alice", "bob", "mirror"}) {
 			t.Errorf("got %+v", plan)
 		}
-		r.expectFindings(plan.Warnings, "ottla.durability=memory", "enforces none", "Group closed", "Access keys", "quotas")
+		r.expectFindings(plan.Warnings, "ottla.durability=memory", "enforces none", "also match topic ours",
+			"User:alice may administer", "Group closed", "Access keys", "quotas")
 		r.expectTopics("ours 1")
 	})
 }
@@ -302,7 +309,7 @@ func TestMirrorFollowsACLsUntilTheirTopicsArePromoted(t *testing.T) {
 
 func TestMirrorRevokesACLsWhenNoMoreFit(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newSurveyRig(t, "", "ottla.acls.max=2")
+		r := newSurveyRig(t, "", "ottla.acls.max=3")
 		r.addACLs("allow alice read topic a")
 		r.create()
 		r.addACLs("allow bob read topic a", "allow bob read topic b")

@@ -13,11 +13,9 @@ import (
 	"ottla/protocol/config"
 )
 
-// administrative reports whether an ACL is about the cluster itself, or about acting as its users. A copy could
-// lock out this cluster's operators and nodes, or lead past all its other ACLs.
-func administrative(a acl.ACL) bool {
-	return a.Resource != protocol.ResourceTopic && a.Resource != protocol.ResourceGroup &&
-		a.Resource != protocol.ResourceTransactionalID
+// onTokens reports whether an ACL is about delegation tokens, which are not copied, and let one user act as another.
+func onTokens(a acl.ACL) bool {
+	return a.Resource == protocol.ResourceUser || a.Resource == protocol.ResourceDelegationToken
 }
 
 // established reports whether this cluster has an ACL, and no other mirror can take it away.

@@ -16,6 +16,7 @@ type aclScope struct {
 	*view
 	listed   []acl.ACL // the source's, with the parts of the confined ones in their place
 	confined []acl.ACL
+	withheld []acl.ACL // on the cluster; listed lacks them, so earlier copies are revoked
 	tooMany  bool      // listed lacks parts that this cluster has no space for
 	copied   []acl.ACL // those that the mirror owns here
 
@@ -51,7 +52,8 @@ func (v *view) scope(listed []acl.ACL) *aclScope {
 	slices.Sort(s.promoted)
 	slices.Sort(s.foreign)
 	s.copied = slices.Collect(v.img.MirrorACLs(v.mirror.Name).All())
-	s.confine(listed)
+	s.withheld = s.lockingOut(listed)
+	s.confine(without(slices.Clone(listed), s.withheld))
 	for _, a := range slices.Concat(s.listed, s.copied) {
 		if a.Resource == protocol.ResourceTopic && a.Permission == acl.Allow && s.selectsTopics(a.Pattern) {
 			s.noteGrant(a)
@@ -88,8 +90,10 @@ func (s *aclScope) selectsTopics(p acl.Pattern) bool {
 // selects reports whether an ACL concerns the selected topics and groups, or what their producers need.
 func (s *aclScope) selects(a acl.ACL) bool {
 	switch {
-	case administrative(a):
+	case onTokens(a):
 		return false
+	case onCluster(a):
+		return s.unfiltered() && a.Operation != protocol.OpClusterAction
 	case a.Resource == protocol.ResourceTopic:
 		return s.selectsTopics(a.Pattern)
 	case a.Resource == protocol.ResourceGroup:

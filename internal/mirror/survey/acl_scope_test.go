@@ -67,7 +67,7 @@ func TestPatternsNarrowTheACLs(t *testing.T) {
 	if got := v.scope(listed).chosen(); !slices.Equal(got, copied) {
 		t.Errorf("with patterns: got %q", got)
 	}
-	if got := testView(t, state.Settings{}, topics...).scope(listed).chosen(); len(got) != len(listed)-2 {
+	if got := testView(t, state.Settings{}, topics...).scope(listed).chosen(); len(got) != len(listed)-1 {
 		t.Errorf("without: got %q", got)
 	}
 }

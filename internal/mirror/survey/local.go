@@ -7,7 +7,7 @@
 //   - A topic is created only together with its configs, and only after the ACLs, which may deny access to it.
 //   - An ACL is removed only if two complete listings of the source lack it.
 //   - The source has no more say in a promoted topic, or in an ACL whose topics are all promoted.
-//   - A new ACL does not reach this cluster's other topics, or its administration.
+//   - A new ACL does not reach this cluster's other topics, or lock out its operators.
 package survey
 
 import (
