@@ -87,7 +87,9 @@ func leftBehind(topics ...*state.Topic) (o promotion.Obstacles) {
 		for partition, end := range t.LeftBehind {
 			o.Add(protocol.TopicPartition{Topic: t.Name, Partition: partition}, fmt.Sprintf(
 				"the source has offsets %d to %d, which the promotion did not copy; stop what writes there, and "+
-					"produce the records here if they are needed", t.CopiedEnd(partition), end-1))
+					"produce the records here if they are missing (forwards that were under way at the promotion "+
+					"were not acknowledged, so their producers may have retried them here)",
+				t.CopiedEnd(partition), end-1))
 		}
 	}
 	return o
