@@ -2,6 +2,7 @@ package copier
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"strconv"
@@ -9,6 +10,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
 	"ottla/internal/mirror/link"
@@ -143,6 +146,9 @@ func (c *Copier) follow(ctx context.Context, img *image.Image, n *notices) {
 				continue
 			}
 			p, err := c.open(protocol.TopicIDPartition{ID: t.ID, Partition: i}, t)
+			if errors.Is(err, kerr.NotLeaderForPartition) {
+				continue // after a restart the image still shows the former leadership
+			}
 			if err != nil {
 				n.add(t.Name, i, noticeOf(fmt.Errorf("cannot open the copy: %w", err)))
 				continue
