@@ -48,6 +48,7 @@ type cursor struct {
 	compacted              bool            // by the topic's cleanup.policy
 	epochsUnknown          bool            // the source's leader cannot look up epoch
 	needsProof             bool            // the log may end in local records, until the source shows its last batch
+	inSight                time.Time       // the latest answer from this same log; zero after an error of the source
 
 	trace                 trace
 	gone, short, withheld suspicion
@@ -214,7 +215,7 @@ func (c *cursor) compare(r reply, now time.Time) (step, error) {
 	case theirs.NextOffset() != c.end || c.last.Count > 0 && !sameOrigin(&c.last, &theirs):
 		return step{}, c.diverged()
 	case c.last.Count > 0 && c.last.CRC == theirs.CRC:
-		c.epoch, c.short, c.needsProof = theirs.LeaderEpoch, suspicion{}, false
+		c.epoch, c.short, c.needsProof, c.inSight = theirs.LeaderEpoch, suspicion{}, false, now
 	case c.last.Count > 0 && c.last.HasProducer() && c.last.ProducerID == theirs.ProducerID:
 		c.needsProof = false // compaction has rewritten it
 	}

@@ -19,7 +19,8 @@
 // id and the topic id. Then it fetches its last batch again and compares. Only then does it append, or follow the
 // source's log start. Every fetch names the source's leader epoch, so every election there leads to that check.
 // Where compaction or retention has removed the batch, the source's epoch of it decides (KIP-320), if this
-// leadership has seen it and the source has Fetch v12.
+// leadership has seen it and the source has Fetch v12. Without topic ids, a log start beyond the copy's end deletes
+// records here only if the source has answered throughout, with no error and no silence of 30 seconds.
 //
 // A stop is final. Different committed records stop a partition at once. What a stale broker could also say, such
 // as a shorter log or a missing topic, must be said for 30 seconds in which no fetch succeeds. A missing topic does

@@ -222,6 +222,9 @@ func (w *world) disturb() {
 		w.high = w.source.end
 	case 2:
 		w.source.start += protocol.Offset(w.Int64N(int64(w.high-w.source.start) + 1))
+		if w.topicID == (protocol.TopicID{}) { // see checkOvertaken
+			w.source.start = min(w.source.start, w.copy.end)
+		}
 	case 3:
 		w.compact(func(protocol.Offset) bool { return w.IntN(3) == 0 })
 	case 4:

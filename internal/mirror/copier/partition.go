@@ -6,6 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/internal/mirror/state"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -174,18 +176,23 @@ func (p *partition) peeked(r reply, now time.Time) {
 	p.peekDue, p.watched = false, false // the tail's connection may hang
 	if r.err != nil {
 		p.cursor.stage = unrouted
-		p.fail(r.err, now)
+		if r.start <= p.cursor.sourceEnd || !errors.Is(r.err, kerr.OffsetOutOfRange) { // retention is no failure
+			p.fail(r.err, now)
+		}
 		return
 	}
 	p.cursor.sourceStart, p.cursor.sourceEnd = max(r.start, 0), max(p.cursor.sourceEnd, r.high)
-	p.cursor.gone = suspicion{}
+	p.cursor.gone, p.cursor.inSight = suspicion{}, now
 	p.meter.sawEnd(p.cursor.sourceEnd, now)
 }
 
 func (p *partition) advance(r reply, catchingUp bool, now time.Time) (starved bool) {
 	s, err := p.cursor.decide(r, now)
+	if err == nil && p.cursor.stage == resuming {
+		err = p.cursor.checkOvertaken(p.logStart, p.topic.SourceID, now)
+	}
 	if s.contact {
-		p.peekDue = false
+		p.peekDue, p.cursor.inSight = false, now
 		p.meter.sawEnd(p.cursor.sourceEnd, now)
 		err = p.carryOut(s, catchingUp, now)
 	}
@@ -260,6 +267,9 @@ func (p *partition) fail(err error, now time.Time) {
 	h.failure, p.watched, p.retryAt = err, false, now.Add(backoff(now.Sub(h.failingSince)))
 	if reason, ok := errors.AsType[stopError](err); ok {
 		h.stop, p.cursor.stage = reason, unrouted
+	}
+	if p.cursor.stage == unrouted {
+		p.cursor.inSight = time.Time{}
 	}
 }
 

@@ -105,6 +105,42 @@ func TestARecreationIsFoundAfterTheLastBatchHasLeftTheLocalLog(t *testing.T) {
 	expectText(t, w.p.health.stop, "other records below offset 2")
 }
 
+func TestWithoutTopicIDsOnlyAnObservedLogStartMayPassTheRecords(t *testing.T) {
+	outage := func(w *world) { w.tick(w.listing(), reply{err: kerr.NetworkException}) }
+	for name, c := range map[string]struct {
+		before func(*world)
+		stops  bool
+	}{
+		"outage":     {outage, true},
+		"restart":    {(*world).lead, true},
+		"silence":    {func(w *world) { w.now = w.now.Add(patience) }, true},
+		"in contact": {func(*world) {}, false},
+		"paced":      {func(w *world) { w.p.peeked(reply{err: kerr.OffsetOutOfRange, start: w.high + 1}, w.now) }, false},
+		"empty copy": {func(w *world) { w.source.start = w.high; w.settle(); outage(w) }, false},
+	} {
+		t.Run(name, func(t *testing.T) {
+			for ids := range uint64(2) {
+				w := newWorld(ids)
+				w.produce(3)
+				w.settle()
+				c.before(w)
+				held := w.copy.Offsets()
+				w.produce(5)
+				w.source.start = held.LogEnd + 1
+				w.settle()
+				if ids == 1 || !c.stops {
+					w.expectCopied(t)
+					continue
+				}
+				expectText(t, w.p.health.stop, "Without topic ids")
+				if now := w.copy.Offsets(); now != held {
+					t.Fatalf("the copy had %+v, and has %+v", held, now)
+				}
+			}
+		})
+	}
+}
+
 func TestAnEpochThatTheSourceHasForgottenIsNoDivergence(t *testing.T) {
 	w := levelWorld()
 	w.tick(w.listing(), reply{diverged: true, epochEnd: w.high})

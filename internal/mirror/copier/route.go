@@ -49,6 +49,11 @@ type route struct {
 	epoch   protocol.LeaderEpoch // -1 if the source does not tell
 }
 
+// identifies reports whether ids can tell the copied topic from one that was created in its place.
+func (r route) identifies(sourceID protocol.TopicID) bool {
+	return sourceID != protocol.TopicID{} && r.topicID != protocol.TopicID{}
+}
+
 // listing is what the source's metadata says about a partition.
 type listing struct {
 	route
@@ -58,8 +63,7 @@ type listing struct {
 
 // locate takes the route from fresh metadata. sourceID is the id that the topic had when it was first copied.
 func (c *cursor) locate(l listing, sourceID protocol.TopicID, now time.Time) error {
-	var none protocol.TopicID
-	identified := sourceID != none && l.topicID != none
+	identified := l.identifies(sourceID)
 	switch {
 	case errors.Is(l.err, kerr.UnknownTopicOrPartition):
 		if !l.partial && c.gone.heldFor(patience, now) {
@@ -94,4 +98,14 @@ func (c *cursor) locate(l listing, sourceID protocol.TopicID, now time.Time) err
 		}
 	}
 	return nil
+}
+
+// checkOvertaken keeps the records from logStart on if the source's log start has passed them all unobserved.
+// Without topic ids, a new topic of the same name looks just like that.
+func (c *cursor) checkOvertaken(logStart protocol.Offset, sourceID protocol.TopicID, now time.Time) error {
+	if c.from <= c.end || logStart >= c.end || c.route.identifies(sourceID) || now.Sub(c.inSight) < patience {
+		return nil
+	}
+	return stopf("After an interruption the source's log starts at offset %d, beyond the copy's end at %d. Without "+
+		"topic ids it is unknown whether the records expired, or the topic was deleted and created again", c.from, c.end)
 }
