@@ -18,6 +18,9 @@ const minBackoff, maxBackoff = 20 * time.Millisecond, 500 * time.Millisecond
 // producerExpiry is the default of producer.id.expiration.ms.
 const producerExpiry = 24 * time.Hour
 
+// maxKeptStreams bounds the streams without batches. A producer beyond it gets a sequence error, and starts a new epoch.
+const maxKeptStreams = 50_000
+
 type streamKey struct {
 	partition  protocol.TopicIDPartition
 	producer   protocol.ProducerID
@@ -173,7 +176,9 @@ func (d *delivery) confirm(ctx context.Context, r produce.Result) produce.Result
 func (d *delivery) keepStream() {
 	d.f.mu.Lock()
 	defer d.f.mu.Unlock()
-	d.stream.keepUntil = time.Now().Add(producerExpiry)
+	if len(d.f.streams) <= maxKeptStreams {
+		d.stream.keepUntil = time.Now().Add(producerExpiry)
+	}
 }
 
 // cameBack reports whether what the local log has at the source's offset is this batch.

@@ -49,6 +49,9 @@ func (f *Follower) followConfigs(ctx context.Context, ids []position.ID, thoroug
 		st, answer := f.known[id], answers[id.Name]
 		if st.configsErr = explain(answer.err, "DescribeConfigs"); answer.err == nil {
 			if st.configs = answer.configs; id.Share && !st.closed {
+				if st.configsAt.IsZero() { // the previous coordinator may have died between a change and its rewind
+					f.refiltered.Store(id.Name, true)
+				}
 				st.configsErr = f.copyConfigs(ctx, id.Name, answer.configs, st.mirrored)
 			}
 		}

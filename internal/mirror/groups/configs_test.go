@@ -40,3 +40,16 @@ func TestAFailedRewindIsRepeated(t *testing.T) {
 		}
 	}
 }
+
+func TestANewCoordinatorRewindsAQueue(t *testing.T) {
+	store, id := &flakyStore{}, position.ID{Name: "q", Share: true}
+	f := New(&link.Link{Mirror: &state.Mirror{}}, &Coordinator{Store: store, Image: image.Empty})
+	f.source, f.known = &bench{}, map[position.ID]*status{id: {}}
+	f.known[id].hasConfigs, f.known[id].relevant = true, true
+	for range 4 {
+		f.followConfigs(t.Context(), []position.ID{id}, true)
+	}
+	if store.rewinds != 2 {
+		t.Errorf("%d rewinds, want one that fails and one that succeeds", store.rewinds)
+	}
+}

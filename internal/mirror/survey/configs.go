@@ -84,7 +84,8 @@ func settingsOf(r kmsg.DescribeConfigsResponseResource) map[string]setting {
 func translate(settings map[string]setting, here config.Values) topicConfigs {
 	if v := settings["message.format.version"].value; strings.HasPrefix(v, "0.") && !strings.HasPrefix(v, "0.11") {
 		return topicConfigs{err: fmt.Errorf("its message.format.version is %.20s, and ottla stores only the format "+
-			"of 0.11 and later: leave it out with --exclude-topics", v)}
+			"of 0.11 and later: raise or remove that config at the source, and let older messages expire, or leave "+
+			"the topic out with --exclude-topics", v)}
 	}
 	modernize(settings)
 	for _, name := range []string{"cleanup.policy", "retention.ms", "retention.bytes"} { // a guess could delete records
