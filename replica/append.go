@@ -65,8 +65,8 @@ func (p *Partition) notEnough() error {
 // DeleteRecords makes before the first offset that can be read, -1 the high watermark, and returns what the first one is now: lower ones than it is already
 // change nothing.
 //
-// Errors: OFFSET_OUT_OF_RANGE beyond the high watermark, POLICY_VIOLATION for a topic that is mirrored, or compacted and never deletes, NOT_LEADER_OR_FOLLOWER,
-// KAFKA_STORAGE_ERROR.
+// Errors: OFFSET_OUT_OF_RANGE beyond the high watermark, POLICY_VIOLATION for a topic that is mirrored, or
+// compacted and never deletes, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
 func (p *Partition) DeleteRecords(before protocol.Offset) (low protocol.Offset, err error) {
 	held, end := p.awaitsDeletion()
 	if _, err := p.leads(protocol.NoLeaderEpoch); err != nil && held == nil {

@@ -24,7 +24,8 @@ func (f *follow) lag(o *peer.Portion) log.Lag {
 	switch {
 	case !at.lags || at.bytes <= few:
 		return log.Current
-	case h.loses, at.remaining < 0, p.flags.has(pacedCopy) && p.receives().isChosen(): // with a leader that does not tell what remains it might lose unnoticed
+	case h.loses, at.remaining < 0, p.flags.has(pacedCopy) && p.receives().isChosen():
+		// with a leader that does not tell what remains it might lose unnoticed
 		return log.Urgent
 	}
 	p.mu.Lock()

@@ -53,7 +53,9 @@ func (h *Handlers) WriteMarkers(req *kmsg.WriteTxnMarkersRequest, done func(*kms
 	h.writeMarkers(req, true, done)
 }
 
-func (h *Handlers) writeMarkers(req *kmsg.WriteTxnMarkersRequest, coordinator bool, done func(*kmsg.WriteTxnMarkersResponse)) {
+func (h *Handlers) writeMarkers(
+	req *kmsg.WriteTxnMarkersRequest, coordinator bool, done func(*kmsg.WriteTxnMarkersResponse),
+) {
 	resp := markersResponse(req)
 	w := &markerWait{coordinator: coordinator, done: func() { done(resp) }}
 	h.Purgatory.Start(&w.waiter, w, time.Now().Add(markersTimeout))
@@ -174,7 +176,8 @@ type markerAwait struct {
 	groups                  *groupsMarker // nil: a marker in a partition's log
 }
 
-// groupsMarker is what a coordinator of groups, or confirmSkipped, says of a marker. It may do so when the request was answered already.
+// groupsMarker is what a coordinator of groups, or confirmSkipped, says of a marker.
+// It may do so when the request was answered already.
 type groupsMarker struct {
 	said purgatory.List
 	err  error // written before said advances
