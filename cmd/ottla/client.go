@@ -83,7 +83,8 @@ func (f *connection) clientUntil(ctx, alive context.Context, opts ...kgo.Opt) (*
 	ctx, cancel := context.WithTimeout(ctx, reachTimeout)
 	defer cancel()
 	keep := context.AfterFunc(ctx, abandon)
-	own := []kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.WithContext(alive)}
+	// A broker that is down behind a proxy hangs up, and the next one may answer.
+	own := []kgo.Opt{kgo.SeedBrokers(f.brokers...), kgo.WithContext(alive), kgo.AlwaysRetryEOF()}
 	watch := watchOf(ctx)
 	watched := watch.options(admin.Seeds{Addresses: f.brokers, Options: shared}, f.user)
 	cl, err := kgo.NewClient(slices.Concat(shared, watched, own, opts)...)

@@ -88,6 +88,13 @@ func TestMirrorNamesFaultsOfTLSAndAdvertisedAddresses(t *testing.T) {
 			}
 		})}
 		stores["security.protocol"] = "SSL"
+		// Port 9092 hangs up during the handshake, as a proxy does whose broker is down. The other address is used.
+		either := r.creation(state.Settings{})
+		either.DryRun, either.Source.Properties = true, stores
+		either.Source.Brokers = []string{r.source.host(0) + ":9092", r.source.host(0) + ":9094"}
+		for range 10 { // the client begins with a random address
+			r.must(either)
+		}
 		for _, c := range []struct {
 			port          string
 			without, want []string

@@ -57,6 +57,7 @@ func NewClient(s state.Source, dial DialFunc, opts ...kgo.Opt) (*kgo.Client, err
 		kgo.DisableClientMetrics(), kgo.DisableIdempotentWrite(),
 		kgo.RequestRetries(retries + len(s.Brokers)), kgo.RetryTimeout(retryTimeout),
 		kgo.RetryBackoffFn(func(int) time.Duration { return retryBackoff }),
+		kgo.AlwaysRetryEOF(), // a broker that is down behind a proxy hangs up, and the next one may answer
 	}, opts)...)
 }
 
