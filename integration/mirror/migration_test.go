@@ -49,7 +49,8 @@ func clientsMoveOneByOne(t *testing.T, s *source) {
 	c.expectPromotedCopy(s.endpoint, topic)
 	s.write(topic, 1) // a forgotten producer
 	t.Log(c.awaitTopic(topic, func(status api.Topic) bool { return len(status.Problems) > 0 }).Problems)
-	c.mirror("delete")
+	c.refused("which the promotion did not copy", "delete")
+	c.mirror("delete", "--force")
 	awaitProgress(producers...)
 
 	acknowledged := stopAll(producers...)
