@@ -97,8 +97,9 @@ api:
 	$(GO) test -v -count=1 -vet=off -tags api ./integration/api
 
 # The race detector over every test (needs a C compiler). RACE adds flags of go test, such as -short.
+# .ci/race says why each package gets one processor.
 race:
-	CGO_ENABLED=1 $(GO) test -race -vet=off -count=1 -timeout 60m $(RACE) ./...
+	CGO_ENABLED=1 $(GO) test -race -cpu 1 -vet=off -count=1 -timeout 60m $(RACE) ./...
 
 # The race detector over the unit tests of concurrent code.
 race-unit:
