@@ -55,6 +55,8 @@ type Response struct {
 	Flushed  []Flushed  `json:"flushed,omitempty"`
 	Verified []Verified `json:"verified,omitempty"`
 
+	FlushedTables []FlushedTable `json:"flushed_tables,omitempty"`
+
 	// History answers TellHistory. It is nil if the broker has not read the store yet, or does not know the sender.
 	History *History `json:"history,omitempty"`
 }
@@ -75,6 +77,9 @@ type Broker struct {
 	Journal    Journal     `json:"journal"`
 	Garbage    Garbage     `json:"garbage"`
 	Partitions []Partition `json:"partitions,omitempty"` // the tiered partitions that it leads
+
+	Tables          []Table          `json:"tables,omitempty"`           // that it commits
+	TablePartitions []TablePartition `json:"table_partitions,omitempty"` // that it leads
 
 	// Disabled says that the broker's settings or the cluster's ottla.metadata level allow no store.
 	Disabled bool `json:"disabled,omitempty"`

@@ -1,0 +1,58 @@
+// Package datafile describes the Parquet files of a table, as leaders report them and manifests list them.
+package datafile
+
+import (
+	"fmt"
+	"math"
+	"math/rand/v2"
+)
+
+// Day is a table's partition: the days since 1970 of the column timestamp.
+type Day int32
+
+// NoDay is the partition of the rows whose timestamp is null.
+const NoDay Day = math.MinInt32
+
+// The field ids of the columns with which every table begins.
+const (
+	PartitionID = 1 // partition, a required int
+	OffsetID    = 2 // offset, a required long
+	TimestampID = 3 // timestamp, an optional timestamptz
+)
+
+// File is a data file in the store.
+type File struct {
+	Key string `json:"key"`
+	Day Day    `json:"day"`
+	Stats
+}
+
+// Stats describes the content of a file.
+type Stats struct {
+	Size      int64    `json:"size"`
+	Rows      int64    `json:"rows"`
+	RowGroups []int64  `json:"row_groups"` // the position of each
+	Columns   []Column `json:"columns"`    // the first 100 primitive ones outside lists and maps
+}
+
+// Column has the statistics by which readers skip files. Its bounds have Iceberg's binary form and at most 16
+// bytes, and are nil if there are none.
+type Column struct {
+	ID    int32  `json:"id"`
+	Nulls int64  `json:"nulls,omitempty"`
+	NaNs  int64  `json:"nans,omitempty"`
+	Lower []byte `json:"lower"`
+	Upper []byte `json:"upper"`
+}
+
+// Target says where the files of one commit to a table go.
+type Target struct {
+	Directory string `json:"directory"`
+	Version   int64  `json:"version"` // the only version of the table that may add them
+	SchemaID  int32  `json:"schema_id"`
+}
+
+// NewKey returns a key that no other file has.
+func (t Target) NewKey() string {
+	return fmt.Sprintf("%s/data/o%d-s%d-%016x.parquet", t.Directory, t.Version, t.SchemaID, rand.Uint64())
+}

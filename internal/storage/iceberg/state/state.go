@@ -1,0 +1,60 @@
+// Package state defines what the cluster's metadata holds about an Iceberg table.
+package state
+
+import "ottla/protocol"
+
+// The namespaces of the catalog. A side table has the name of its main table.
+const (
+	Namespace     = "ottla"
+	SideNamespace = "ottla_errors"
+)
+
+// Table points to the current version of a topic's table and of its side table. It outlives the topic, and never
+// changes once it is shared.
+type Table struct {
+	ID        protocol.TopicID `json:"id"`
+	Topic     string           `json:"topic"`
+	Directory string           `json:"directory"` // of the main table, relative to the store's URL
+	CreatedMs int64            `json:"created_ms"`
+
+	Version   int64      `json:"version"` // rises with each change, from 1
+	Main      Object     `json:"main"`
+	Side      Object     `json:"side"`      // zero until a record is rejected
+	Positions []Position `json:"positions"` // by partition; it may be shorter than the topic
+	Skipped   int64      `json:"skipped"`   // offsets that were deleted before the table had them
+	Dropped   bool       `json:"dropped"`   // readers no longer find it, and its files are being deleted
+}
+
+// Object is a metadata file in the store.
+type Object struct {
+	Key  string `json:"key"`
+	Size int64  `json:"size"`
+}
+
+// Position says that the table has a partition's records below Offset.
+type Position struct {
+	Offset protocol.Offset      `json:"offset"`
+	Epoch  protocol.LeaderEpoch `json:"epoch"` // of the last batch that was read, or -1
+}
+
+// Start is the position of a partition that the table has not begun. It begins at the log start offset.
+var Start = Position{Offset: -1, Epoch: -1}
+
+// Position returns a partition's position. t may be nil.
+func (t *Table) Position(partition int32) Position {
+	if t == nil || int(partition) >= len(t.Positions) {
+		return Start
+	}
+	return t.Positions[partition]
+}
+
+// SideDirectory is the directory of the side table.
+func (t *Table) SideDirectory() string { return t.Directory + "-errors" }
+
+// Change replaces a table if it is still the one that the sender has seen.
+type Change struct {
+	ID        protocol.TopicID
+	Directory string // tells a table from an earlier one of the topic that was dropped
+	Version   int64  // 0 if there was no table
+	Next      *Table // with a higher version; nil forgets a dropped table
+}

@@ -1,0 +1,63 @@
+package status
+
+// The operations of protocol.StorageCommandTag on Iceberg tables.
+const (
+	// FlushTables brings the tables that the broker commits up to date: that of Request.Topic, or all.
+	FlushTables Op = "flush-tables"
+	// DropTable deletes the table that the catalog calls Request.Topic, with its side table and its files.
+	DropTable Op = "drop-table"
+)
+
+// Table describes an Iceberg table, as the broker that commits it sees it.
+type Table struct {
+	Name         string `json:"name"` // in the catalog, without the namespace
+	Topic        string `json:"topic"`
+	TopicDeleted bool   `json:"topic_deleted,omitempty"`
+	Mode         string `json:"mode"` // ottla.iceberg.mode; disabled for a deleted topic
+	Dropping     bool   `json:"dropping,omitempty"`
+	Location     string `json:"location,omitempty"` // empty before the first commit
+	Skipped      int64  `json:"skipped,omitempty"`  // offsets that were deleted before the table had them
+
+	Loaded      bool     `json:"loaded"` // the broker knows the other fields of this block
+	Rows        int64    `json:"rows"`
+	Rejected    int64    `json:"rejected"` // the rows of the side table
+	Bytes       int64    `json:"bytes"`
+	Files       int64    `json:"files"`
+	Manifests   int      `json:"manifests"`
+	Snapshots   int      `json:"snapshots"`
+	CommitAgeMs int64    `json:"commit_age_ms"`
+	Conflicts   []string `json:"conflicts,omitempty"` // the schema changes that Iceberg could not express
+
+	Commit      Failure `json:"commit,omitzero"`
+	Maintenance Failure `json:"maintenance,omitzero"`
+	Catalog     Failure `json:"catalog,omitzero"` // the external one
+}
+
+// Failure says why work fails. It is zero while the work succeeds.
+type Failure struct {
+	Error     string `json:"error"`
+	FailingMs int64  `json:"failing_ms"`
+}
+
+// TablePartition says how far a table is behind a partition, as the partition's leader sees it.
+type TablePartition struct {
+	Topic      string `json:"topic"`
+	Partition  int32  `json:"partition"`
+	Offset     int64  `json:"offset"`      // the table has the records below it
+	LagRecords int64  `json:"lag_records"` // the offsets from there to the last stable offset
+	LagMs      int64  `json:"lag_ms"`      // how long the oldest of them has waited at this leader
+	// Overdue says that the lag has not shrunk for much longer than the commit interval.
+	Overdue bool `json:"overdue,omitempty"`
+	// HoldsRetention says that retention or compaction would have removed records, and has waited for the table
+	// for longer than the commit interval.
+	HoldsRetention bool `json:"holds_retention,omitempty"`
+}
+
+// FlushedTable is the outcome of FlushTables for one table.
+type FlushedTable struct {
+	Topic    string `json:"topic"`
+	Rows     int64  `json:"rows"`
+	Rejected int64  `json:"rejected"`
+	Error    string `json:"error,omitempty"`
+	Retry    bool   `json:"retry,omitempty"` // Error is a change of the committer or the broker's time limit
+}
