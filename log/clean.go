@@ -139,6 +139,9 @@ func (l *Log) cleanGroup(ctx context.Context, p *compact.Pass, group []*segment.
 	if err == nil && l.config.Load().Tiering.Enabled {
 		err = errReshaped // its records may be on their way to the bucket
 	}
+	if err == nil && end > l.HeldFrom() {
+		err = errReshaped // the hold has begun during the cleaning
+	}
 	switch {
 	case l.Err() != nil:
 		draft.Abandon() // the folder may be another's

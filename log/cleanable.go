@@ -31,7 +31,7 @@ func (l *Log) cleanable(c *Config, now int64) (d dirty, err error) {
 	if len(segs) < 2 {
 		return d, nil
 	}
-	limit := c.CompactionLimit(l.settled())
+	limit := c.CompactionLimit(min(l.settled(), l.HeldFrom()))
 	if l.CleaningPaused() { // checked after the limit, which may have risen since the pause began
 		return d, nil
 	}

@@ -105,7 +105,8 @@ func (r retention) advanceLogStart() ([]*segment.Segment, error) {
 		return nil, nil
 	}
 	end, segs := l.end.Load(), *l.segments.Load()
-	n, err := r.expired(segs)
+	c := l.config.Load() // before the hold, which a change of both sets first
+	n, err := r.expired(segs, c, l.HeldFrom())
 	if err != nil || n == 0 {
 		return nil, err
 	}
@@ -119,14 +120,14 @@ func (r retention) advanceLogStart() ([]*segment.Segment, error) {
 }
 
 // expired counts the segments, from the oldest on, that may go. Their records must be durable, unless the
-// topic is not.
-func (r retention) expired(segs []*segment.Segment) (n int, err error) {
-	l := r.log
-	c, now := l.config.Load(), nowMs()
+// topic is not, and lie below heldFrom or the log start offset.
+func (r retention) expired(segs []*segment.Segment, c *Config, heldFrom protocol.Offset) (n int, err error) {
+	l, now := r.log, nowMs()
 	start, limit := l.start.log(), protocol.Offset(l.durable.Load())
 	if !c.Durable {
 		limit = protocol.Offset(l.end.Load())
 	}
+	limit = min(limit, max(heldFrom, start))
 	excess := l.size() - c.RetentionBytes // what is left to drop by size
 	for i, s := range segs {
 		next := protocol.Offset(l.end.Load())

@@ -29,13 +29,21 @@ func (p *Partition) configure(c log.Config) {
 // expectsGaps reports whether the leader appends gaps as a matter of course: those of a compacted source.
 func (p *Partition) expectsGaps() bool { return p.log.Config().Mirrored() && p.log.MayHaveGaps() }
 
-// followSourceStart raises the log start offset to a committed offset, here and on the followers.
+// followSourceStart raises the log start offset to a committed offset, here and on the followers. It stops at
+// the position of the topic's table.
 func (p *Partition) followSourceStart(to protocol.Offset) error {
-	if to <= p.log.LogStartOffset() {
+	if to = min(to, p.log.HeldFrom()); to <= p.log.LogStartOffset() {
 		return nil
 	}
 	defer p.urge() // no more records may come
 	return p.log.AdvanceLogStart(to)
+}
+
+// committedSourceStart returns how far the high watermark lets the log start offset follow a mirror's source.
+func (p *Partition) committedSourceStart() protocol.Offset {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return min(p.sourceStart, protocol.Offset(p.high.Load()))
 }
 
 // checkCopiedUpTo returns an error if a local batch may lie below end. The newest image shows a promotion
