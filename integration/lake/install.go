@@ -1,0 +1,82 @@
+// Package lake installs and runs real readers of Iceberg tables: pyiceberg, DuckDB and Spark. They stay in the
+// user's cache directory. Python 3 with venv must be installed, and for Spark also Java 17 and Maven.
+package lake
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"ottla/integration/kafka"
+)
+
+// The versions of Spark and of its Iceberg library.
+const (
+	SparkVersion   = "4.1.4"
+	IcebergVersion = "1.12.0"
+)
+
+// Python returns a Python with pyiceberg, pyarrow, DuckDB, fastavro and Protobuf. DuckDB's extensions come in a
+// third party's packages, and DuckDB checks their signatures.
+func Python(ctx context.Context) (string, error) {
+	const duckDB = "==1.5.5"
+	return install(ctx, "lake", "--only-binary=:all:", "pyiceberg[pyarrow]==0.12.0", "pyarrow==27.0.0", "pytz==2026.6",
+		"duckdb"+duckDB, "duckdb-extension-iceberg"+duckDB, "duckdb-extension-avro"+duckDB,
+		"duckdb-extension-httpfs"+duckDB, "fastavro==1.14.0", "protobuf==7.37.1", "grpcio-tools==1.86.1")
+}
+
+// Spark returns a command that runs Python with args. A Spark session in it runs locally, listens only on loopback,
+// and has the libraries for Iceberg, S3, Kafka and Avro. Its scratch files go into dir.
+func Spark(ctx context.Context, dir string, args ...string) (*exec.Cmd, error) {
+	python, err := install(ctx, "pyspark", "pyspark=="+SparkVersion, "pyarrow==27.0.0")
+	if err != nil {
+		return nil, err
+	}
+	libs, err := kafka.FetchArtifacts(ctx, "iceberg-"+IcebergVersion+"-spark-"+SparkVersion,
+		"org.apache.iceberg:iceberg-spark-runtime-4.1_2.13:"+IcebergVersion,
+		"org.apache.iceberg:iceberg-aws-bundle:"+IcebergVersion,
+		"org.apache.spark:spark-sql-kafka-0-10_2.13:"+SparkVersion, "org.apache.spark:spark-avro_2.13:"+SparkVersion)
+	if err != nil {
+		return nil, err
+	}
+	cmd := Command(ctx, dir, python, args...)
+	cmd.Env = append(cmd.Env, "SPARK_LOCAL_IP=127.0.0.1", "SPARK_LOCAL_HOSTNAME=127.0.0.1", "SPARK_LOCAL_DIRS="+dir,
+		"PYSPARK_PYTHON="+python, "SPARK_DIST_CLASSPATH="+filepath.Join(string(libs), "*"),
+		"PYSPARK_SUBMIT_ARGS=--conf spark.ui.enabled=false pyspark-shell")
+	return cmd, nil
+}
+
+// Command returns a command that runs in dir. It sees none of the user's credentials and settings, and its AWS
+// libraries ask no metadata service.
+func Command(ctx context.Context, dir, program string, args ...string) *exec.Cmd {
+	cmd := exec.CommandContext(ctx, program, args...)
+	cmd.Dir = dir
+	cmd.Env = []string{"PATH=" + os.Getenv("PATH"), "HOME=" + dir, "TMPDIR=" + dir, "TZ=UTC", "LANG=C.UTF-8",
+		"AWS_EC2_METADATA_DISABLED=true", "AWS_REGION=us-east-1"}
+	return cmd
+}
+
+// install returns the Python of a virtual environment in which `pip install` has run with args.
+func install(ctx context.Context, name string, args ...string) (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	dir := filepath.Join(cache, "ottla-clients", name)
+	python, done, want := filepath.Join(dir, "bin", "python"), filepath.Join(dir, ".done"), strings.Join(args, " ")
+	if installed, err := os.ReadFile(done); err == nil && string(installed) == want {
+		return python, nil
+	}
+	for _, command := range [][]string{
+		{"python3", "-m", "venv", "--clear", dir},
+		append([]string{python, "-m", "pip", "install", "--quiet", "--no-compile"}, args...),
+	} {
+		if out, err := exec.CommandContext(ctx, command[0], command[1:]...).CombinedOutput(); err != nil {
+			return "", fmt.Errorf("%s: %w\n%s", command, err, out)
+		}
+	}
+	return python, os.WriteFile(done, []byte(want), 0o644)
+}

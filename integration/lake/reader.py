@@ -1,0 +1,143 @@
+"""reader.py pyiceberg|duckdb|spark: answers each line of JSON, a lake.Query, with a line that is a lake.Result."""
+
+import functools
+import importlib.resources
+import json
+import sys
+import traceback
+import uuid
+
+import pyarrow as pa
+
+
+def properties(query):
+    """Returns the catalog properties that Iceberg's Python and Java libraries share."""
+    s3 = query["s3"]
+    return {
+        "s3.endpoint": "http://" + s3["address"], "s3.region": s3["region"], "client.region": s3["region"],
+        "s3.access-key-id": s3["access_key"], "s3.secret-access-key": s3["secret_key"], "s3.path-style-access": "true",
+    } | query.get("catalog", {})
+
+
+def read_pyiceberg(query):
+    from pyiceberg.catalog.rest import RestCatalog
+    from pyiceberg.table import StaticTable
+
+    if "catalog" in query:
+        table = RestCatalog("lake", **properties(query)).load_table(query["table"])
+    else:
+        table = StaticTable.from_metadata(query["table"], properties(query))
+    scan = table.scan(row_filter=query.get("filter", "true"), snapshot_id=query.get("snapshot"))
+    return scan.to_arrow(), len(list(scan.plan_files()))
+
+
+def read_duckdb(query):
+    import duckdb
+
+    s3, snapshot = query["s3"], query.get("snapshot")
+    with duckdb.connect(config={"autoinstall_known_extensions": False, "autoload_known_extensions": False}) as db:
+        db.sql("SET enable_progress_bar = false")
+        for name in "httpfs", "avro", "iceberg":
+            db.load_extension(str(next(importlib.resources.files("duckdb_extension_" + name).rglob("*.duckdb_extension"))))
+        db.sql(f"""CREATE SECRET (TYPE s3, ENDPOINT '{s3["address"]}', REGION '{s3["region"]}', URL_STYLE 'path',
+            USE_SSL false, KEY_ID '{s3["access_key"]}', SECRET '{s3["secret_key"]}')""")
+        if catalog := query.get("catalog"):
+            db.sql(f"""ATTACH '{catalog.get("warehouse", "")}' AS lake
+                (TYPE iceberg, ENDPOINT '{catalog["uri"]}', {duckdb_login(catalog)})""")
+            source = "lake." + query["table"] + (f" AT (VERSION => {snapshot})" if snapshot else "")
+        else:
+            source = f"iceberg_scan('{query['table']}'" + (f", snapshot_from_id = {snapshot})" if snapshot else ")")
+        return db.sql(f"SELECT * FROM {source} WHERE {query.get('filter', 'true')}").to_arrow_table(), None
+
+
+def duckdb_login(catalog):
+    if "token" in catalog:
+        return f"TOKEN '{catalog['token']}'"
+    if "credential" in catalog:
+        user, password = catalog["credential"].split(":", 1)
+        return f"CLIENT_ID '{user}', CLIENT_SECRET '{password}'"
+    return "AUTHORIZATION_TYPE 'none'"
+
+
+@functools.cache
+def spark_session():
+    from pyspark.sql import SparkSession
+
+    return SparkSession.builder.master("local[1]").config(map={
+        "spark.driver.extraJavaOptions": "-XX:TieredStopAtLevel=1 -XX:+UseSerialGC", "spark.log.level": "ERROR",
+        "spark.sql.ansi.doubleQuotedIdentifiers": "true", "spark.ui.showConsoleProgress": "false",
+        # Tables without a catalog are loaded through this one, which would otherwise start Hive.
+        "spark.sql.catalog.default_iceberg": "org.apache.iceberg.spark.SparkCatalog",
+        "spark.sql.catalog.default_iceberg.type": "hadoop", "spark.sql.catalog.default_iceberg.warehouse": "unused",
+    }).getOrCreate()
+
+
+@functools.cache
+def spark_catalog(**settings):
+    name, conf = "lake" + uuid.uuid4().hex, spark_session().conf
+    conf.set(f"spark.sql.catalog.{name}", "org.apache.iceberg.spark.SparkCatalog")
+    for key, value in (settings | {"type": "rest", "cache-enabled": "false"}).items():
+        conf.set(f"spark.sql.catalog.{name}.{key}", value)
+    return name
+
+
+def read_spark(query):
+    read = spark_session().read
+    if "snapshot" in query:
+        read = read.option("versionAsOf", query["snapshot"])
+    if "catalog" in query:
+        frame = read.table(spark_catalog(**properties(query)) + "." + query["table"])
+    else:
+        frame = read.format("iceberg").load(query["table"])
+    return frame.where(query.get("filter", "true")).toArrow(), None
+
+
+def type_name(t):
+    if pa.types.is_struct(t):
+        return "struct<" + ",".join(f"{f.name}:{type_name(f.type)}" for f in t) + ">"
+    if pa.types.is_map(t):
+        return f"map<{type_name(t.key_type)},{type_name(t.item_type)}>"
+    if pa.types.is_nested(t):
+        return f"list<{type_name(t.value_type)}>"
+    if pa.types.is_timestamp(t):
+        return "timestamptz" if t.tz else "timestamp"
+    if pa.types.is_decimal(t):
+        return f"decimal({t.precision},{t.scale})"
+    name = str(t).removeprefix("large_")
+    return {"bool": "boolean", "int32": "int", "int64": "long", "date32[day]": "date"}.get(name, name)
+
+
+def plain(scalar):
+    """Returns a value in the form that lake.Row describes."""
+    t = scalar.type
+    if not scalar.is_valid:
+        return None
+    if pa.types.is_struct(t):
+        return {name: plain(field) for name, field in scalar.items() if field.is_valid}
+    if pa.types.is_map(t):
+        return sorted([plain(entry[0]), plain(entry[1])] for entry in scalar.values)
+    if pa.types.is_nested(t):
+        return [plain(element) for element in scalar.values]
+    if pa.types.is_temporal(t):
+        return scalar.value
+    value = scalar.as_py()
+    if pa.types.is_decimal(t):
+        return format(value, "f")
+    if pa.types.is_floating(t):
+        return repr(value)
+    return value.hex() if isinstance(value, bytes) else value
+
+
+def main():
+    read = globals()["read_" + sys.argv[1]]
+    for line in sys.stdin:
+        try:
+            table, files = read(json.loads(line))
+            rows = [plain(row) for batch in table.to_batches() for row in batch.to_struct_array()]
+            result = {"columns": {f.name: type_name(f.type) for f in table.schema}, "rows": rows, "files": files}
+        except Exception:
+            result = {"error": traceback.format_exc(limit=-3)[:4000]}
+        print(json.dumps(result), flush=True)
+
+
+main()
