@@ -106,6 +106,9 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 	if scope == config.Broker && r.ResourceName == "" && after[config.StorageID] != before[config.StorageID] {
 		d.admitStoreWriters()
 	}
+	if scope == config.Topic {
+		d.countTable(r.ResourceName, after)
+	}
 	if scope == config.Topic && config.Tiered(after) && !config.Tiered(before) {
 		n := d.view.TieringActivations(r.ResourceName) + 1
 		d.records = append(d.records, d.view.TieringActivationRecords(r.ResourceName, n)...)
@@ -253,6 +256,9 @@ func (d *decision) checkResult(scope config.Scope, r *kmsg.IncrementalAlterConfi
 			return err
 		}
 		if err := d.checkSchemaConfigs(after); err != nil {
+			return err
+		}
+		if err := d.checkTableMode(r.ResourceName, after); err != nil {
 			return err
 		}
 		return d.checkTiering(r.ResourceName, after)

@@ -102,6 +102,9 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 	if err := d.checkTiering(t.Topic, configs); err != nil {
 		return err
 	}
+	if err := d.checkTableMode(t.Topic, configs); err != nil {
+		return err
+	}
 	assignments, chosen, err := d.assign(t)
 	if err != nil {
 		return err
@@ -118,6 +121,7 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 	if err := d.admitPartitions(t.Topic, len(assignments)); err != nil {
 		return err
 	}
+	d.countTable(t.Topic, configs)
 	id := d.NewTopicID()
 	d.records = append(d.records,
 		record.Of(&record.Topic{Name: t.Topic, Id: id[:], ReplicationChosen: chosen, FromMirror: d.byMirror}))

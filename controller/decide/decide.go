@@ -100,6 +100,9 @@ func Decide(env Env, v *image.Image, now time.Time, by protocol.Caller, req kmsg
 	case *kmsg.ControllerRegistrationRequest:
 		return d.registerController(r)
 	case *kmsg.EnvelopeRequest:
+		if string(r.RequestPrincipal) == tablePrincipal {
+			return d.changeTable(r)
+		}
 		return d.changeMirror(r)
 	case *JoinRequest:
 		return d.join(r)
@@ -126,6 +129,7 @@ type decision struct {
 	taken    map[protocol.TopicID]bool              // topics whose replication factor this decision makes an administrator's
 
 	newPartitions int  // that the records create
+	tables        *int // see tableCount; nil until wanted
 	byMirror      bool // the request is a mirror's, and not a user's
 }
 

@@ -1,8 +1,8 @@
 package decide
 
-// This file keeps all brokers of a cluster with tiered topics on one object store. A broker asks the
+// This file keeps all brokers of a cluster with tiered topics or tables on one object store. A broker asks the
 // others which store they see, and records its id in the cluster-wide config ottla.storage.id. No topic
-// can be tiered before that. From then on a registration must name the same id.
+// can be tiered or have a table before that. From then on a registration must name the same id.
 
 import (
 	"cmp"
@@ -107,6 +107,10 @@ func (d *decision) mayTier(topic string) error {
 	if err := RequireLevel(d.view, record.LevelOfTiering, "Tiered storage"); err != nil {
 		return err
 	}
+	return d.requireStore()
+}
+
+func (d *decision) requireStore() error {
 	if d.view.StorageID() == "" && !d.dry { // a broker adopts no store for a dry run
 		return protocol.Errorf(kerr.InvalidConfig,
 			"The brokers have not yet confirmed that they see the same object store. Run `ottla storage check`.")
@@ -124,6 +128,10 @@ func (d *decision) checkStoreChange(broker string, after map[string]string) erro
 		return protocol.Errorf(kerr.InvalidRequest, "%s cannot change while topics are tiered, such as %s.",
 			config.StorageID, topic)
 	}
+	if d.tableCount() > 0 {
+		return protocol.Errorf(kerr.InvalidRequest,
+			"%s cannot change while the cluster has Iceberg tables. `ottla storage status` lists them.", config.StorageID)
+	}
 	if id == "" {
 		return nil
 	}
@@ -139,11 +147,11 @@ func (d *decision) admitStoreWriters() {
 	d.records = append(d.records, d.view.StoreWriterRecords(d.At, incarnations...)...)
 }
 
-// checkBrokerStore refuses a broker that has not said that it sees the store of the tiered topics, and
+// checkBrokerStore refuses a broker that has not said that it sees the store that the cluster needs, and
 // tells it which store that is.
 func (d *decision) checkBrokerStore(req *kmsg.BrokerRegistrationRequest, resp *kmsg.BrokerRegistrationResponse) error {
 	id := d.view.StorageID()
-	if tagValue(&req.UnknownTags, storeTag) == id || d.view.FirstTieredTopic() == "" {
+	if tagValue(&req.UnknownTags, storeTag) == id || !d.view.NeedsStore() {
 		return nil
 	}
 	resp.UnknownTags.Set(storeTag, []byte(id))
@@ -157,7 +165,7 @@ func (d *decision) checkControllerStore(
 ) error {
 	id, seen := d.view.StorageID(), tagValue(&req.UnknownTags, storeTag)
 	was := d.view.Controller(protocol.BrokerID(req.ControllerID))
-	if seen == "" || seen == id || was != nil && was.RaftID == raftID || d.view.FirstTieredTopic() == "" {
+	if seen == "" || seen == id || was != nil && was.RaftID == raftID || !d.view.NeedsStore() {
 		return nil
 	}
 	resp.UnknownTags.Set(storeTag, []byte(id))

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"ottla/controller/record"
+	"ottla/internal/storage/iceberg/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/quota"
@@ -42,12 +43,14 @@ func (i *Image) edit(at protocol.Offset, term protocol.Term) *editor {
 		},
 		topics: edit(i.topics), byID: edit(i.byID), alike: edit(i.alike), configs: edit(i.configs),
 		scram: edit(i.scram), tokens: edit(i.tokens), accessKeys: edit(i.accessKeys),
+		tables: edit(i.tables), tableIDs: edit(i.tableIDs),
 	}
 }
 
 func (e *editor) end() (*Image, *Delta) {
 	e.next.topics, e.next.byID, e.next.alike, e.next.configs = e.topics.table, e.byID.table, e.alike.table, e.configs.table
 	e.next.scram, e.next.tokens, e.next.accessKeys = e.scram.table, e.tokens.table, e.accessKeys.table
+	e.next.tables, e.next.tableIDs = e.tables.table, e.tableIDs.table
 	if e.acls != nil {
 		e.next.acls = e.acls.finish()
 	}
@@ -76,6 +79,10 @@ type editor struct {
 	scram      tableEdit[scramKey, *ScramCredential]
 	tokens     tableEdit[string, *DelegationToken]
 	accessKeys tableEdit[string, *AccessKey]
+
+	tables        tableEdit[protocol.TopicID, *state.Table]
+	tableIDs      tableEdit[string, protocol.TopicID]
+	touchedTables []protocol.TopicID
 
 	ownedTopics        map[protocol.TopicID]*Topic // copies (or new ones) that only this editor has
 	deletedTopics      []*Topic                    // as they were in old
@@ -149,6 +156,10 @@ func (e *editor) apply(r *record.Record) {
 		e.setMirrorPartition(k.MirrorPartition)
 	case *record.Record_MirrorEnd:
 		e.addMirrorEnd(k.MirrorEnd)
+	case *record.Record_Table:
+		e.setTable(k.Table)
+	case *record.Record_TableRemoval:
+		e.removeTable(protocol.TopicID(k.TableRemoval.TopicId))
 	case *record.Record_ProducerIds:
 		e.next.producers = protocol.ProducerID(k.ProducerIds.Next)
 	default:
@@ -370,6 +381,9 @@ func (e *editor) delta() *Delta {
 	}
 	if e.mirrors != nil {
 		d.addMirrors(e.old, e.next, maps.Keys(e.mirrors.touched))
+	}
+	if e.touchedTables != nil {
+		d.addTables(e.old, e.next, slices.Values(e.touchedTables))
 	}
 	d.sort()
 	return d

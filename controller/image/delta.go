@@ -23,12 +23,14 @@ type Delta struct {
 	Controller bool
 	// Mirrors says that a mirror, or the state of one of its topics, has changed. Such a topic is in Configs too.
 	Mirrors bool
+	// Tables are the topics whose Iceberg table was created, changed, renamed or removed.
+	Tables []protocol.TopicID
 }
 
 // Empty tells whether nothing changed that anybody follows.
 func (d *Delta) Empty() bool {
 	return len(d.Topics) == 0 && len(d.Configs) == 0 && len(d.Brokers) == 0 && len(d.Controllers) == 0 &&
-		!d.Features && !d.Controller && !d.Mirrors
+		!d.Features && !d.Controller && !d.Mirrors && len(d.Tables) == 0
 }
 
 // TopicChange is a topic created (Old is nil), deleted (New is nil) or changed in its partitions. A topic deleted and created again under the same name
@@ -112,6 +114,8 @@ func Diff(old, next *Image) *Delta {
 	}
 	d.addMirrors(old, next, old.mirrors.topics.keys())
 	d.addMirrors(old, next, next.mirrors.topics.keys())
+	d.addTables(old, next, old.tables.keys())
+	d.addTables(old, next, next.tables.keys())
 	d.sort()
 	return d
 }

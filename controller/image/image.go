@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 
 	"ottla/controller/record"
+	"ottla/internal/storage/iceberg/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/quota"
@@ -38,6 +39,8 @@ type Image struct {
 	tokens      table[string, *DelegationToken]
 	accessKeys  table[string, *AccessKey]
 	mirrors     mirrors
+	tables      table[protocol.TopicID, *state.Table]
+	tableIDs    table[string, protocol.TopicID] // by the name in the catalog
 
 	// byName is made by the first reader who wants it: a cache, no state.
 	byName atomic.Pointer[[]*Topic]

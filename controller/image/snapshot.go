@@ -28,7 +28,7 @@ func (i *Image) Snapshot() iter.Seq[*record.Record] {
 		}
 		rest := []func() []*record.Record{
 			i.configRecords, i.quotaRecords, i.aclRecords, i.scramRecords, i.tokenRecords, i.accessKeyRecords,
-			i.mirrorRecords,
+			i.mirrorRecords, i.tableRecords,
 		}
 		for _, records := range rest {
 			if !each(records()) {

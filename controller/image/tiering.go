@@ -1,6 +1,10 @@
 package image
 
-import "ottla/protocol/config"
+import (
+	"slices"
+
+	"ottla/protocol/config"
+)
 
 // StorageID is the id of the object store that the cluster uses, or "" if it uses none.
 func (i *Image) StorageID() string { return i.Config(config.Broker, "")[config.StorageID] }
@@ -16,4 +20,16 @@ func (i *Image) FirstTieredTopic() string {
 		}
 	}
 	return ""
+}
+
+// NeedsStore reports whether the cluster is bound to its object store: it has a table, a topic that is to get one,
+// or a tiered topic.
+func (i *Image) NeedsStore() bool {
+	if i.StorageID() == "" {
+		return false
+	}
+	return i.TableCount() > 0 || slices.ContainsFunc(i.sortedTopics(), func(t *Topic) bool {
+		overrides := i.Config(config.Topic, t.Name)
+		return config.Tiered(overrides) || config.TableMode(overrides) != config.TableDisabled
+	})
 }

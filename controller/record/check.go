@@ -56,6 +56,13 @@ func check(r *Record) error {
 		return first(id("topic id", p.TopicId), within("partition", p.Partition, 0, math.MaxInt32))
 	case *Record_MirrorEnd:
 		return id("topic id", k.MirrorEnd.TopicId)
+	case *Record_Table:
+		if t := k.Table; len(t.Offsets) != len(t.Epochs) {
+			return fmt.Errorf("%d leader epochs for %d offsets: %w", len(t.Epochs), len(t.Offsets), ErrMalformed)
+		}
+		return id("topic id", k.Table.TopicId)
+	case *Record_TableRemoval:
+		return id("topic id", k.TableRemoval.TopicId)
 	case *Record_Config:
 		return within("resource type", k.Config.ResourceType, 0, math.MaxInt8)
 	}

@@ -69,6 +69,10 @@ func Of(kind proto.Message) *Record {
 		return &Record{Kind: &Record_MirrorPartition{k}}
 	case *MirrorEnd:
 		return &Record{Kind: &Record_MirrorEnd{k}}
+	case *Table:
+		return &Record{Kind: &Record_Table{k}}
+	case *TableRemoval:
+		return &Record{Kind: &Record_TableRemoval{k}}
 	}
 	panic(fmt.Sprintf("record: %T is not a metadata record type", kind))
 }

@@ -9,7 +9,7 @@ package record
 //	4  TopicChange; adding, removing and unasked of Partition and PartitionChange; and transactions: builds of level 3 coordinate none, and do not keep what is undecided from consumers
 //	5  ClientQuota
 //	6  ACLs, SCRAM credentials, delegation tokens, and Config records of groups and client metrics
-//	7  access keys; mirrors; tiered topics: earlier builds would take a local log for the whole partition;
+//	7  access keys; mirrors; tables; tiered topics: earlier builds would take a local log for the whole partition;
 //	   and the schema registry: they would neither protect its topic nor check records
 const Feature = "ottla.metadata"
 
@@ -68,6 +68,8 @@ func Level(r *Record) int16 {
 	case *Record_Mirror, *Record_MirrorProperty, *Record_MirrorRemoval,
 		*Record_MirrorTopic, *Record_MirrorPartition, *Record_MirrorEnd:
 		return LevelOfMirrors
+	case *Record_Table, *Record_TableRemoval:
+		return LevelOfTables
 	case *Record_Topic:
 		if k.Topic.FromMirror {
 			return LevelOfMirrors
@@ -107,3 +109,6 @@ const LevelOfLeases int16 = 7
 
 // LevelOfMirrors is the level of Feature from which a cluster can mirror another one.
 const LevelOfMirrors int16 = 7
+
+// LevelOfTables is the level of Feature from which topics can have Iceberg tables.
+const LevelOfTables int16 = 7

@@ -28,7 +28,7 @@ func TestLevelIsThatOfTheNewestPart(t *testing.T) {
 		},
 		7: {
 			"access_key", "access_key_removal", "mirror", "mirror_property", "mirror_removal", "mirror_topic",
-			"mirror_partition", "mirror_end", "topic", "access_control_entry",
+			"mirror_partition", "mirror_end", "topic", "access_control_entry", "table", "table_removal",
 		},
 	}
 	if !maps.EqualFunc(later, want, slices.Equal) {

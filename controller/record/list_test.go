@@ -104,6 +104,12 @@ func every() []*Record {
 		Of(&MirrorEnd{TopicId: bytesOf(2, 16), Offset: 50, LeaderEpoch: 2, SourceEnd: 60, ContactMs: 4000, Aborted: 1}),
 		Of(&Topic{Name: "t", Id: bytesOf(2, 16), FromMirror: true}),
 		Of(&AccessControlEntry{ResourceType: 2, PatternType: 3, Operation: 3, Permission: 3, Mirror: "old"}),
+		Of(&Table{
+			TopicId: bytesOf(2, 16), Topic: "t", Renamed: "u", Directory: "d", CreatedMs: 5000, Version: 3,
+			MainKey: "m", MainSize: 10, SideKey: "s", SideSize: 20, Offsets: []int64{-1, 9}, Epochs: []int32{-1, 2},
+			Skipped: 4, Dropped: true,
+		}),
+		Of(&TableRemoval{TopicId: bytesOf(2, 16)}),
 	}
 }
 

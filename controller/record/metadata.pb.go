@@ -61,6 +61,8 @@ type Record struct {
 	//	*Record_MirrorTopic
 	//	*Record_MirrorPartition
 	//	*Record_MirrorEnd
+	//	*Record_Table
+	//	*Record_TableRemoval
 	Kind          isRecord_Kind `protobuf_oneof:"kind"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -373,6 +375,24 @@ func (x *Record) GetMirrorEnd() *MirrorEnd {
 	return nil
 }
 
+func (x *Record) GetTable() *Table {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_Table); ok {
+			return x.Table
+		}
+	}
+	return nil
+}
+
+func (x *Record) GetTableRemoval() *TableRemoval {
+	if x != nil {
+		if x, ok := x.Kind.(*Record_TableRemoval); ok {
+			return x.TableRemoval
+		}
+	}
+	return nil
+}
+
 type isRecord_Kind interface {
 	isRecord_Kind()
 }
@@ -497,6 +517,14 @@ type Record_MirrorEnd struct {
 	MirrorEnd *MirrorEnd `protobuf:"bytes,30,opt,name=mirror_end,json=mirrorEnd,proto3,oneof"` // from level 7 on
 }
 
+type Record_Table struct {
+	Table *Table `protobuf:"bytes,31,opt,name=table,proto3,oneof"` // from level 7 on
+}
+
+type Record_TableRemoval struct {
+	TableRemoval *TableRemoval `protobuf:"bytes,32,opt,name=table_removal,json=tableRemoval,proto3,oneof"` // from level 7 on
+}
+
 func (*Record_Cluster) isRecord_Kind() {}
 
 func (*Record_ControllerChange) isRecord_Kind() {}
@@ -556,6 +584,10 @@ func (*Record_MirrorTopic) isRecord_Kind() {}
 func (*Record_MirrorPartition) isRecord_Kind() {}
 
 func (*Record_MirrorEnd) isRecord_Kind() {}
+
+func (*Record_Table) isRecord_Kind() {}
+
+func (*Record_TableRemoval) isRecord_Kind() {}
 
 // Cluster is the first record of all: the cluster's birth.
 type Cluster struct {
@@ -2948,11 +2980,205 @@ func (x *MirrorEnd) GetAborted() int32 {
 	return 0
 }
 
+// Table creates or replaces a topic's Iceberg table. A TopicDeletion leaves it. From level 7 on.
+type Table struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"` // 16 bytes
+	Topic         string                 `protobuf:"bytes,2,opt,name=topic,proto3" json:"topic,omitempty"`
+	Renamed       string                 `protobuf:"bytes,3,opt,name=renamed,proto3" json:"renamed,omitempty"`     // its name in the catalog, if that is not the topic's
+	Directory     string                 `protobuf:"bytes,4,opt,name=directory,proto3" json:"directory,omitempty"` // relative to the store's URL
+	CreatedMs     int64                  `protobuf:"varint,5,opt,name=created_ms,json=createdMs,proto3" json:"created_ms,omitempty"`
+	Version       int64                  `protobuf:"varint,6,opt,name=version,proto3" json:"version,omitempty"`
+	MainKey       string                 `protobuf:"bytes,7,opt,name=main_key,json=mainKey,proto3" json:"main_key,omitempty"` // the table's metadata file
+	MainSize      int64                  `protobuf:"varint,8,opt,name=main_size,json=mainSize,proto3" json:"main_size,omitempty"`
+	SideKey       string                 `protobuf:"bytes,9,opt,name=side_key,json=sideKey,proto3" json:"side_key,omitempty"` // the side table's metadata file; empty: there is no side table
+	SideSize      int64                  `protobuf:"varint,10,opt,name=side_size,json=sideSize,proto3" json:"side_size,omitempty"`
+	Offsets       []int64                `protobuf:"zigzag64,11,rep,packed,name=offsets,proto3" json:"offsets,omitempty"` // by partition: the table has the records below it; -1: not begun
+	Epochs        []int32                `protobuf:"zigzag32,12,rep,packed,name=epochs,proto3" json:"epochs,omitempty"`   // for each offset, the leader epoch of the last batch read, or -1
+	Skipped       int64                  `protobuf:"varint,13,opt,name=skipped,proto3" json:"skipped,omitempty"`          // offsets that were deleted before the table had them
+	Dropped       bool                   `protobuf:"varint,14,opt,name=dropped,proto3" json:"dropped,omitempty"`          // its files are being deleted
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Table) Reset() {
+	*x = Table{}
+	mi := &file_metadata_proto_msgTypes[34]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Table) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Table) ProtoMessage() {}
+
+func (x *Table) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[34]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Table.ProtoReflect.Descriptor instead.
+func (*Table) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{34}
+}
+
+func (x *Table) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
+func (x *Table) GetTopic() string {
+	if x != nil {
+		return x.Topic
+	}
+	return ""
+}
+
+func (x *Table) GetRenamed() string {
+	if x != nil {
+		return x.Renamed
+	}
+	return ""
+}
+
+func (x *Table) GetDirectory() string {
+	if x != nil {
+		return x.Directory
+	}
+	return ""
+}
+
+func (x *Table) GetCreatedMs() int64 {
+	if x != nil {
+		return x.CreatedMs
+	}
+	return 0
+}
+
+func (x *Table) GetVersion() int64 {
+	if x != nil {
+		return x.Version
+	}
+	return 0
+}
+
+func (x *Table) GetMainKey() string {
+	if x != nil {
+		return x.MainKey
+	}
+	return ""
+}
+
+func (x *Table) GetMainSize() int64 {
+	if x != nil {
+		return x.MainSize
+	}
+	return 0
+}
+
+func (x *Table) GetSideKey() string {
+	if x != nil {
+		return x.SideKey
+	}
+	return ""
+}
+
+func (x *Table) GetSideSize() int64 {
+	if x != nil {
+		return x.SideSize
+	}
+	return 0
+}
+
+func (x *Table) GetOffsets() []int64 {
+	if x != nil {
+		return x.Offsets
+	}
+	return nil
+}
+
+func (x *Table) GetEpochs() []int32 {
+	if x != nil {
+		return x.Epochs
+	}
+	return nil
+}
+
+func (x *Table) GetSkipped() int64 {
+	if x != nil {
+		return x.Skipped
+	}
+	return 0
+}
+
+func (x *Table) GetDropped() bool {
+	if x != nil {
+		return x.Dropped
+	}
+	return false
+}
+
+// TableRemoval forgets a dropped table, whose files are gone. From level 7 on.
+type TableRemoval struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	TopicId       []byte                 `protobuf:"bytes,1,opt,name=topic_id,json=topicId,proto3" json:"topic_id,omitempty"` // 16 bytes
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *TableRemoval) Reset() {
+	*x = TableRemoval{}
+	mi := &file_metadata_proto_msgTypes[35]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *TableRemoval) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*TableRemoval) ProtoMessage() {}
+
+func (x *TableRemoval) ProtoReflect() protoreflect.Message {
+	mi := &file_metadata_proto_msgTypes[35]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use TableRemoval.ProtoReflect.Descriptor instead.
+func (*TableRemoval) Descriptor() ([]byte, []int) {
+	return file_metadata_proto_rawDescGZIP(), []int{35}
+}
+
+func (x *TableRemoval) GetTopicId() []byte {
+	if x != nil {
+		return x.TopicId
+	}
+	return nil
+}
+
 var File_metadata_proto protoreflect.FileDescriptor
 
 const file_metadata_proto_rawDesc = "" +
 	"\n" +
-	"\x0emetadata.proto\x12\x0eottla.metadata\"\xc1\x11\n" +
+	"\x0emetadata.proto\x12\x0eottla.metadata\"\xb5\x12\n" +
 	"\x06Record\x123\n" +
 	"\acluster\x18\x01 \x01(\v2\x17.ottla.metadata.ClusterH\x00R\acluster\x12O\n" +
 	"\x11controller_change\x18\x02 \x01(\v2 .ottla.metadata.ControllerChangeH\x00R\x10controllerChange\x12C\n" +
@@ -2986,7 +3212,9 @@ const file_metadata_proto_rawDesc = "" +
 	"\fmirror_topic\x18\x1c \x01(\v2\x1b.ottla.metadata.MirrorTopicH\x00R\vmirrorTopic\x12L\n" +
 	"\x10mirror_partition\x18\x1d \x01(\v2\x1f.ottla.metadata.MirrorPartitionH\x00R\x0fmirrorPartition\x12:\n" +
 	"\n" +
-	"mirror_end\x18\x1e \x01(\v2\x19.ottla.metadata.MirrorEndH\x00R\tmirrorEndB\x06\n" +
+	"mirror_end\x18\x1e \x01(\v2\x19.ottla.metadata.MirrorEndH\x00R\tmirrorEnd\x12-\n" +
+	"\x05table\x18\x1f \x01(\v2\x15.ottla.metadata.TableH\x00R\x05table\x12C\n" +
+	"\rtable_removal\x18  \x01(\v2\x1c.ottla.metadata.TableRemovalH\x00R\ftableRemovalB\x06\n" +
 	"\x04kind\"\x19\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\"+\n" +
@@ -3192,7 +3420,26 @@ const file_metadata_proto_rawDesc = "" +
 	"source_end\x18\x04 \x01(\x03R\tsourceEnd\x12\x1d\n" +
 	"\n" +
 	"contact_ms\x18\x05 \x01(\x03R\tcontactMs\x12\x18\n" +
-	"\aaborted\x18\x06 \x01(\x05R\aabortedB\x19Z\x17ottla/controller/recordb\x06proto3"
+	"\aaborted\x18\x06 \x01(\x05R\aaborted\"\xff\x02\n" +
+	"\x05Table\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicId\x12\x14\n" +
+	"\x05topic\x18\x02 \x01(\tR\x05topic\x12\x18\n" +
+	"\arenamed\x18\x03 \x01(\tR\arenamed\x12\x1c\n" +
+	"\tdirectory\x18\x04 \x01(\tR\tdirectory\x12\x1d\n" +
+	"\n" +
+	"created_ms\x18\x05 \x01(\x03R\tcreatedMs\x12\x18\n" +
+	"\aversion\x18\x06 \x01(\x03R\aversion\x12\x19\n" +
+	"\bmain_key\x18\a \x01(\tR\amainKey\x12\x1b\n" +
+	"\tmain_size\x18\b \x01(\x03R\bmainSize\x12\x19\n" +
+	"\bside_key\x18\t \x01(\tR\asideKey\x12\x1b\n" +
+	"\tside_size\x18\n" +
+	" \x01(\x03R\bsideSize\x12\x18\n" +
+	"\aoffsets\x18\v \x03(\x12R\aoffsets\x12\x16\n" +
+	"\x06epochs\x18\f \x03(\x11R\x06epochs\x12\x18\n" +
+	"\askipped\x18\r \x01(\x03R\askipped\x12\x18\n" +
+	"\adropped\x18\x0e \x01(\bR\adropped\")\n" +
+	"\fTableRemoval\x12\x19\n" +
+	"\btopic_id\x18\x01 \x01(\fR\atopicIdB\x19Z\x17ottla/controller/recordb\x06proto3"
 
 var (
 	file_metadata_proto_rawDescOnce sync.Once
@@ -3206,7 +3453,7 @@ func file_metadata_proto_rawDescGZIP() []byte {
 	return file_metadata_proto_rawDescData
 }
 
-var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
+var file_metadata_proto_msgTypes = make([]protoimpl.MessageInfo, 36)
 var file_metadata_proto_goTypes = []any{
 	(*Record)(nil),                   // 0: ottla.metadata.Record
 	(*Cluster)(nil),                  // 1: ottla.metadata.Cluster
@@ -3242,6 +3489,8 @@ var file_metadata_proto_goTypes = []any{
 	(*MirrorTopic)(nil),              // 31: ottla.metadata.MirrorTopic
 	(*MirrorPartition)(nil),          // 32: ottla.metadata.MirrorPartition
 	(*MirrorEnd)(nil),                // 33: ottla.metadata.MirrorEnd
+	(*Table)(nil),                    // 34: ottla.metadata.Table
+	(*TableRemoval)(nil),             // 35: ottla.metadata.TableRemoval
 }
 var file_metadata_proto_depIdxs = []int32{
 	1,  // 0: ottla.metadata.Record.cluster:type_name -> ottla.metadata.Cluster
@@ -3274,21 +3523,23 @@ var file_metadata_proto_depIdxs = []int32{
 	31, // 27: ottla.metadata.Record.mirror_topic:type_name -> ottla.metadata.MirrorTopic
 	32, // 28: ottla.metadata.Record.mirror_partition:type_name -> ottla.metadata.MirrorPartition
 	33, // 29: ottla.metadata.Record.mirror_end:type_name -> ottla.metadata.MirrorEnd
-	5,  // 30: ottla.metadata.BrokerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
-	6,  // 31: ottla.metadata.BrokerRegistration.features:type_name -> ottla.metadata.FeatureRange
-	12, // 32: ottla.metadata.PartitionChange.isr:type_name -> ottla.metadata.BrokerList
-	12, // 33: ottla.metadata.PartitionChange.replicas:type_name -> ottla.metadata.BrokerList
-	12, // 34: ottla.metadata.PartitionChange.elr:type_name -> ottla.metadata.BrokerList
-	12, // 35: ottla.metadata.PartitionChange.last_known_elr:type_name -> ottla.metadata.BrokerList
-	12, // 36: ottla.metadata.PartitionChange.adding:type_name -> ottla.metadata.BrokerList
-	12, // 37: ottla.metadata.PartitionChange.removing:type_name -> ottla.metadata.BrokerList
-	5,  // 38: ottla.metadata.ControllerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
-	6,  // 39: ottla.metadata.ControllerRegistration.features:type_name -> ottla.metadata.FeatureRange
-	40, // [40:40] is the sub-list for method output_type
-	40, // [40:40] is the sub-list for method input_type
-	40, // [40:40] is the sub-list for extension type_name
-	40, // [40:40] is the sub-list for extension extendee
-	0,  // [0:40] is the sub-list for field type_name
+	34, // 30: ottla.metadata.Record.table:type_name -> ottla.metadata.Table
+	35, // 31: ottla.metadata.Record.table_removal:type_name -> ottla.metadata.TableRemoval
+	5,  // 32: ottla.metadata.BrokerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
+	6,  // 33: ottla.metadata.BrokerRegistration.features:type_name -> ottla.metadata.FeatureRange
+	12, // 34: ottla.metadata.PartitionChange.isr:type_name -> ottla.metadata.BrokerList
+	12, // 35: ottla.metadata.PartitionChange.replicas:type_name -> ottla.metadata.BrokerList
+	12, // 36: ottla.metadata.PartitionChange.elr:type_name -> ottla.metadata.BrokerList
+	12, // 37: ottla.metadata.PartitionChange.last_known_elr:type_name -> ottla.metadata.BrokerList
+	12, // 38: ottla.metadata.PartitionChange.adding:type_name -> ottla.metadata.BrokerList
+	12, // 39: ottla.metadata.PartitionChange.removing:type_name -> ottla.metadata.BrokerList
+	5,  // 40: ottla.metadata.ControllerRegistration.endpoints:type_name -> ottla.metadata.Endpoint
+	6,  // 41: ottla.metadata.ControllerRegistration.features:type_name -> ottla.metadata.FeatureRange
+	42, // [42:42] is the sub-list for method output_type
+	42, // [42:42] is the sub-list for method input_type
+	42, // [42:42] is the sub-list for extension type_name
+	42, // [42:42] is the sub-list for extension extendee
+	0,  // [0:42] is the sub-list for field type_name
 }
 
 func init() { file_metadata_proto_init() }
@@ -3327,6 +3578,8 @@ func file_metadata_proto_init() {
 		(*Record_MirrorTopic)(nil),
 		(*Record_MirrorPartition)(nil),
 		(*Record_MirrorEnd)(nil),
+		(*Record_Table)(nil),
+		(*Record_TableRemoval)(nil),
 	}
 	file_metadata_proto_msgTypes[4].OneofWrappers = []any{}
 	file_metadata_proto_msgTypes[11].OneofWrappers = []any{}
@@ -3339,7 +3592,7 @@ func file_metadata_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_metadata_proto_rawDesc), len(file_metadata_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   34,
+			NumMessages:   36,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

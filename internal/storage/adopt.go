@@ -1,7 +1,7 @@
 package storage
 
 // A cluster adopts a store by recording its id in ottla.storage.id, once all brokers have read that id
-// from their own store. That happens before the first tiered topic, or by itself if ottla.storage.url is
+// from their own store. That happens before the first tiered topic or table, or by itself if ottla.storage.url is
 // set. Until then nothing is written to the store.
 
 import (
@@ -17,7 +17,7 @@ import (
 	"ottla/protocol"
 )
 
-// Adopt implements handlers.Storage. Where the cluster cannot have tiered topics at all, it leaves the
+// Adopt implements handlers.Storage. Where the cluster cannot use a store at all, it leaves the
 // refusal to the controller.
 func (s *Service) Adopt(validateOnly bool, done func(summary string, err error)) {
 	if s.checkAllowed() != nil {
@@ -30,7 +30,7 @@ func (s *Service) Adopt(validateOnly bool, done func(summary string, err error))
 			done("", nil)
 			return
 		}
-		s.o.Logger.Warn("tiered storage cannot be enabled", "cause", err)
+		s.o.Logger.Warn("the object store cannot be used for tiered topics or tables", "cause", err)
 		done(s.summarize(err), err)
 	})
 	if err != nil {
@@ -100,7 +100,7 @@ func (s *Service) adopt(ctx context.Context, validateOnly bool) error {
 		return fmt.Errorf("%s does not answer: %w", s.o.Store.url, ctx.Err())
 	}
 	img, store := s.o.Cluster.Image(), s.o.Store
-	if img.FirstTieredTopic() != "" {
+	if img.NeedsStore() {
 		_, err := store.Confirm(ctx)
 		return err
 	}
@@ -168,7 +168,7 @@ const (
 )
 
 // AdoptConfigured is for a broker whose operator has named a store. Until ctx ends, it has the cluster
-// adopt that one, unless it has tiered topics. So a cluster can be restored even without tiered topics,
+// adopt that one, unless it has tiered topics or tables. So a cluster can be restored even without them,
 // and wrong settings are logged at the start.
 func (s *Service) AdoptConfigured(ctx context.Context) error {
 	return s.o.Store.forEachID(ctx, func(ctx context.Context, current string) error {
@@ -202,7 +202,7 @@ func (s *Service) adoptConfigured(ctx context.Context, current string) error {
 	if img.StorageID() != current {
 		return errNotYet
 	}
-	if img.FirstTieredTopic() != "" {
+	if img.NeedsStore() {
 		return nil // the writers report what is wrong
 	}
 	id, err := s.o.Store.id(ctx)

@@ -196,7 +196,7 @@ func (s *Store) wrong(evidence string) error {
 			DefaultDirectory + " of the first node, stop that node and copy the directory to a bucket. Start every " +
 			"broker with --storage URL"
 	}
-	if img := s.o.Image(); img.StorageID() != "" && img.FirstTieredTopic() == "" {
+	if img := s.o.Image(); img.StorageID() != "" && !img.NeedsStore() {
 		advice += ". Or, since no topic is tiered, give the store up with `ottla config unset cluster " +
 			config.StorageID + "`"
 	}

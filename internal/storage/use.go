@@ -5,7 +5,7 @@ import (
 	"sync"
 )
 
-// use follows ottla.storage.id, which changes only while no topic is tiered.
+// use follows ottla.storage.id, which changes only while there is no tiered topic and no table.
 type use struct {
 	mu      sync.Mutex
 	id      string

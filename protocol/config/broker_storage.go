@@ -9,8 +9,8 @@ const KeepUnlisted = "ottla.storage.keep.unlisted"
 // storageRows are the settings of the object store. Kafka's own are in broker_remote.go.
 var storageRows = []row{
 	{"ottla.storage.url", String, "", ReadOnly, applied, nil,
-		"The object store of tiered topics: file:///DIR or s3://BUCKET/PREFIX. All brokers must see the same " +
-			"store. If it is not set, it is the directory ottla.objects in the first log directory."},
+		"The object store of tiered topics and tables: file:///DIR or s3://BUCKET/PREFIX. All brokers must see " +
+			"the same store. If it is not set, it is the directory ottla.objects in the first log directory."},
 	{"ottla.storage.endpoint", String, "", ReadOnly, applied, nil,
 		"URL of an S3-compatible service, which gets path-style requests. If it is not set, it is Amazon S3."},
 	{"ottla.storage.region", String, "", ReadOnly, applied, nil,
@@ -39,6 +39,6 @@ var storageRows = []row{
 		"Memory for records that are read from the object store. Under a memory limit the default is at most " +
 			"an eighth of that limit."},
 	{StorageID, String, "", ClusterWide, applied, nil,
-		"Id of the object store that all brokers have seen. While a topic is tiered, a broker that does not see " +
-			"this store cannot register. Set by the cluster."},
+		"Id of the object store that all brokers have seen. While there is a tiered topic or a table, a broker " +
+			"that does not see this store cannot register. Set by the cluster."},
 }

@@ -115,7 +115,7 @@ var topicRows = []topicRow{
 
 func topicTable() []*Definition {
 	out := make([]*Definition, 0, len(topicRows)+len(schemaRows))
-	for _, r := range slices.Concat(topicRows, sqsTopicRows, schemaRows) {
+	for _, r := range slices.Concat(topicRows, sqsTopicRows, schemaRows, icebergTopicRows) {
 		synonyms := synonymsOf(r.fallback)
 		if synonyms == nil && r.fallback != "" {
 			synonyms = []Synonym{{r.fallback, 1}}

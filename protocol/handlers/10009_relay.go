@@ -1,7 +1,9 @@
 package handlers
 
-// Lease (key 10009), Send (key 10010) and Mirror (key 10012), version 0: a broker calls another one for an SQS
-// client or a mirror. Only nodes of the cluster may use them, because the caller has checked the ACLs. None has a
+// Lease (key 10009), Send (key 10010), Mirror (key 10012) and Tables (key 10013), version 0: a broker calls another
+// one for an SQS client, a mirror or an Iceberg table.
+//
+// Only nodes of the cluster may use them, because the caller has checked the ACLs. None has a
 // response: a reply travels as a request in the other direction. internal/relay defines the body.
 
 import (

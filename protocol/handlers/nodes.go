@@ -37,7 +37,7 @@ type Nodes struct {
 	Catalog Catalog
 	// ShareGroups answers KeyShareGroups under the rules of Catalog.Serve. It is nil on a node that is no broker.
 	ShareGroups func(body []byte, done func(response []byte)) error
-	// Relays take the bodies of KeyLease, KeySend and KeyMirror, under the same rules as Raft.
+	// Relays take the bodies of KeyLease, KeySend, KeyMirror and KeyTables, under the same rules as Raft.
 	Relays map[int16]func(from protocol.BrokerID, body []byte) error
 }
 
@@ -75,6 +75,8 @@ func nodeTable() []row {
 		direct(peer.KeyShareGroups, ours(peer.KeyShareGroups), onPeers, catalogFrame, later, open(proved),
 			(*Handlers).shareGroups).when(hasShareGroups),
 		direct(peer.KeyMirror, ours(peer.KeyMirror), onPeers, forwardFrame, now, open(proved),
+			(*Handlers).relay).when(hasNodes),
+		direct(peer.KeyTables, ours(peer.KeyTables), onPeers, forwardFrame, now, open(proved),
 			(*Handlers).relay).when(hasNodes),
 	}
 }

@@ -38,12 +38,12 @@ func CheckSuperseded(s Storage, img *image.Image, topic string) error {
 	return nil
 }
 
-// submitWithStore has the controller decide req. Before the cluster's first tiered topic, the brokers
-// check their store; if that fails, so do the topics that were to be tiered.
+// submitWithStore has the controller decide req. Before the cluster's first tiered topic or table, the brokers
+// check their store; if that fails, so do the topics that need it.
 func (r *request) submitWithStore(req kmsg.Request, done func(kmsg.Response, error)) {
 	controller, caller := r.Controller, r.caller()
-	t := findTiering(req)
-	if r.Storage == nil || t == nil || controller.Image().FirstTieredTopic() != "" {
+	t, feature := findStoreUse(req)
+	if r.Storage == nil || t == nil || controller.Image().NeedsStore() {
 		controller.Submit(caller, req, done)
 		return
 	}
@@ -63,7 +63,7 @@ func (r *request) submitWithStore(req kmsg.Request, done func(kmsg.Response, err
 		if detailed {
 			cause = err.Error()
 		}
-		refusal := protocol.Errorf(kerr.InvalidConfig, "Tiered storage cannot be enabled: %s", cause)
+		refusal := protocol.Errorf(kerr.InvalidConfig, "%s cannot be enabled: %s", feature, cause)
 		if t.rest == nil {
 			done(nil, refusal)
 			return
@@ -77,7 +77,7 @@ func (r *request) submitWithStore(req kmsg.Request, done func(kmsg.Response, err
 	})
 }
 
-// tiering is a request that switches tiered storage on for some topics.
+// tiering is a request that switches tiered storage or a table on for some topics.
 type tiering struct {
 	validateOnly bool
 	rest         kmsg.Request // without those topics; nil if nothing is left
@@ -85,11 +85,29 @@ type tiering struct {
 	refuse func(resp kmsg.Response, code int16, message *string)
 }
 
-// findTiering returns nil if req tiers no topic.
-func findTiering(req kmsg.Request) *tiering {
-	enables := func(name string, value *string) bool {
-		return value != nil && config.Tiered(map[string]string{name: *value})
+// findStoreUse returns nil if no topic of req needs the object store. feature names what needs it.
+func findStoreUse(req kmsg.Request) (t *tiering, feature string) {
+	var tiers, tables bool
+	t = findTiering(req, func(name string, value *string) bool {
+		if value == nil {
+			return false
+		}
+		overrides := map[string]string{name: *value}
+		tiered, table := config.Tiered(overrides), config.TableMode(overrides) != config.TableDisabled
+		tiers, tables = tiers || tiered, tables || table
+		return tiered || table
+	})
+	switch {
+	case tiers && tables:
+		return t, "Tiered storage and Iceberg tables"
+	case tables:
+		return t, "Iceberg tables"
 	}
+	return t, "Tiered storage"
+}
+
+// findTiering returns nil if enables is false for all topic configs of req.
+func findTiering(req kmsg.Request, enables func(name string, value *string) bool) *tiering {
 	switch req := req.(type) {
 	case *kmsg.CreateTopicsRequest:
 		rest := *req

@@ -108,7 +108,7 @@ func TestUnservedKeysAndVersionsCloseTheConnection(t *testing.T) {
 	}
 }
 
-// The controller takes an Envelope for a node's change of a mirror; see decide.MirrorRequest.
+// The controller takes an Envelope for a node's change of a mirror or a table; see decide.MirrorRequest.
 func TestNoListenerServesEnvelopes(t *testing.T) {
 	clients, nodes := newBroker(t).index, newIndex(kafkasNodeTable())
 	if clients.row(int16(kmsg.Envelope)) != nil || nodes.row(int16(kmsg.Envelope)) != nil {

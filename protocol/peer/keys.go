@@ -25,6 +25,8 @@ const (
 	KeyShareGroups int16 = 10_011
 	// KeyMirror brings calls about a mirror to the other brokers, and their replies. One way.
 	KeyMirror int16 = 10_012
+	// KeyTables brings calls about Iceberg tables to the other brokers, and their replies. One way.
+	KeyTables int16 = 10_013
 
 	// FirstKey is where the range of our own begins; KeysEnd is one past the last of its consecutive keys.
 	FirstKey = KeyHello
@@ -56,7 +58,7 @@ func Versions() []KeyVersions {
 	return []KeyVersions{
 		{KeyHello, 0, ActAsVersion}, {KeyRaft, 0, 0}, {KeyForward, 0, 0}, {KeyJoin, 0, 0}, {KeyCommitted, 0, 0},
 		{KeyReplicate, 0, TieredReplicateVersion}, {KeyCatalog, 0, 0}, {KeyRegistry, 0, 0},
-		{KeyLease, 0, 0}, {KeySend, 0, 0}, {KeyShareGroups, 0, 0}, {KeyMirror, 0, 0},
+		{KeyLease, 0, 0}, {KeySend, 0, 0}, {KeyShareGroups, 0, 0}, {KeyMirror, 0, 0}, {KeyTables, 0, 0},
 	}
 }
 

@@ -1,7 +1,13 @@
 // Package state defines what the cluster's metadata holds about an Iceberg table.
 package state
 
-import "ottla/protocol"
+import (
+	"cmp"
+	"reflect"
+	"slices"
+
+	"ottla/protocol"
+)
 
 // The namespaces of the catalog. A side table has the name of its main table.
 const (
@@ -16,6 +22,8 @@ type Table struct {
 	Topic     string           `json:"topic"`
 	Directory string           `json:"directory"` // of the main table, relative to the store's URL
 	CreatedMs int64            `json:"created_ms"`
+	// Renamed is set by the controller, without a new version, when a later topic's table takes the name.
+	Renamed string `json:"renamed,omitempty"`
 
 	Version   int64      `json:"version"` // rises with each change, from 1
 	Main      Object     `json:"main"`
@@ -23,6 +31,19 @@ type Table struct {
 	Positions []Position `json:"positions"` // by partition; it may be shorter than the topic
 	Skipped   int64      `json:"skipped"`   // offsets that were deleted before the table had them
 	Dropped   bool       `json:"dropped"`   // readers no longer find it, and its files are being deleted
+}
+
+// Name is the table's name in the catalog, without the namespace.
+func (t *Table) Name() string { return cmp.Or(t.Renamed, t.Topic) }
+
+// Equal reports whether two tables, which may be nil, have the same fields.
+func (t *Table) Equal(u *Table) bool {
+	if t == nil || u == nil || t == u {
+		return t == u
+	}
+	a, b := *t, *u
+	a.Positions, b.Positions = nil, nil
+	return slices.Equal(t.Positions, u.Positions) && reflect.DeepEqual(a, b)
 }
 
 // Object is a metadata file in the store.

@@ -1,0 +1,44 @@
+package config
+
+import "strings"
+
+// IcebergMode is the topic config that gives a topic an Iceberg table.
+const IcebergMode = "ottla.iceberg.mode"
+
+// The values of IcebergMode.
+const (
+	TableDisabled = "disabled"
+	TableKeyValue = "key_value"
+	TableSchema   = "schema"
+)
+
+// TableMode returns the IcebergMode of a topic with these overrides. No broker default can change it.
+func TableMode(overrides map[string]string) string {
+	if mode := strings.TrimSpace(overrides[IcebergMode]); mode == TableKeyValue || mode == TableSchema {
+		return mode
+	}
+	return TableDisabled
+}
+
+var icebergTopicRows = []topicRow{
+	{row{IcebergMode, String, TableDisabled, ClusterWide, applied, oneOf(TableDisabled, TableKeyValue, TableSchema),
+		"Copies the committed records to the Iceberg table ottla.TOPIC in the object store: 'key_value' keeps keys " +
+			"and values as bytes, and 'schema' makes columns from the value's schema in the registry."}, ""},
+}
+
+var icebergRows = []row{
+	{"ottla.iceberg.commit.interval.ms", Long, "60000", ClusterWide, applied, atLeast(10),
+		"How often new records are committed to Iceberg tables. Milliseconds."},
+	{"ottla.iceberg.snapshot.retention.ms", Long, "14400000", ClusterWide, applied, atLeast(0),
+		"How long a table's snapshot stays readable after a newer one has replaced it. Milliseconds."},
+	{"ottla.iceberg.snapshots.max", Int, "300", ClusterWide, applied, between(1, 10_000),
+		"The most snapshots that a table keeps. Beyond it, the oldest expire before their retention ends."},
+	{"ottla.iceberg.catalog.url", Password, null, ReadOnly, applied, nil,
+		"URL of an external Iceberg REST catalog, which gets each version of each table."},
+	{"ottla.iceberg.catalog.warehouse", String, "", ReadOnly, applied, nil,
+		"The warehouse in the catalog at ottla.iceberg.catalog.url."},
+	{"ottla.iceberg.catalog.token", Password, null, ReadOnly, applied, nil,
+		"A bearer token for the catalog at ottla.iceberg.catalog.url."},
+	{"ottla.iceberg.catalog.credential", Password, null, ReadOnly, applied, nil,
+		"OAuth client credentials, as ID:SECRET, for the catalog at ottla.iceberg.catalog.url."},
+}
