@@ -7,6 +7,7 @@ import (
 	"net/http/httptest"
 	"net/http/httputil"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -17,6 +18,8 @@ type Proxy struct {
 
 	server    *httptest.Server
 	transport *http.Transport
+
+	interceptor atomic.Pointer[func(*http.Request) Fault]
 
 	mu      sync.Mutex
 	latency time.Duration
@@ -46,7 +49,15 @@ func LaunchProxy(target string) *Proxy {
 		if !p.admit(r) {
 			panic(http.ErrAbortHandler) // closes the connection
 		}
-		forward.ServeHTTP(w, r)
+		switch p.faultOf(r) {
+		case NoFault:
+			forward.ServeHTTP(w, r)
+		case Unavailable:
+			w.WriteHeader(http.StatusServiceUnavailable)
+		case LostResponse:
+			forward.ServeHTTP(httptest.NewRecorder(), r)
+			panic(http.ErrAbortHandler)
+		}
 	}))
 	p.Endpoint = p.server.URL
 	return p
@@ -88,6 +99,26 @@ func (p *Proxy) admit(r *http.Request) bool {
 			return false
 		}
 	}
+}
+
+// Fault is what a proxy does to one request.
+type Fault int
+
+// The faults.
+const (
+	NoFault      Fault = iota
+	Unavailable        // the proxy answers 503
+	LostResponse       // the request takes effect, and its connection is closed
+)
+
+// Intercept has choose pick the fault of each request. It is called concurrently, and may block.
+func (p *Proxy) Intercept(choose func(*http.Request) Fault) { p.interceptor.Store(&choose) }
+
+func (p *Proxy) faultOf(r *http.Request) Fault {
+	if choose := p.interceptor.Load(); choose != nil {
+		return (*choose)(r)
+	}
+	return NoFault
 }
 
 // SetLatency delays each request by d.

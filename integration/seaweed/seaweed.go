@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"net/netip"
 	"os"
 	"os/exec"
@@ -46,6 +47,7 @@ type Server struct {
 	Endpoint string // http://HOST:PORT
 
 	process *process.Process
+	ports   map[string]string // by flag
 }
 
 // Start starts a server that ends with the test. That takes some seconds, so tests should share one and
@@ -73,18 +75,20 @@ func Launch(ctx context.Context, dir string) (*Server, error) {
 	args := []string{"server", "-dir=" + dir, "-ip=127.0.0.1", "-ip.bind=127.0.0.1", "-master.telemetry=false",
 		"-master.volumeSizeLimitMB=1024", "-volume.max=64", "-volume.minFreeSpace=0", "-volume.preStopSeconds=0",
 		"-master.peers=none", "-filer", "-filer.localSocket=filer.sock",
-		"-s3", "-s3.config=" + config, "-s3.localSocket=s3.sock", "-s3.port.iceberg=0"}
+		"-s3", "-s3.config=" + config, "-s3.localSocket=s3.sock"}
 	flags := []string{"s3.port", "s3.port.grpc", "master.port", "master.port.grpc", "volume.port", "volume.port.grpc",
-		"filer.port", "filer.port.grpc"}
+		"filer.port", "filer.port.grpc", "s3.port.iceberg"}
 	var addresses []string
+	ports := map[string]string{}
 	for len(addresses) < len(flags) {
 		address, err := process.FreeAddress()
 		if err != nil {
 			return nil, err
 		}
 		if !slices.Contains(addresses, address) {
-			args = append(args, "-"+flags[len(addresses)]+"="+strings.TrimPrefix(address, "127.0.0.1:"))
-			addresses = append(addresses, address)
+			flag := flags[len(addresses)]
+			ports[flag] = strings.TrimPrefix(address, "127.0.0.1:")
+			args, addresses = append(args, "-"+flag+"="+ports[flag]), append(addresses, address)
 		}
 	}
 	cmd := exec.Command(weed, args...)
@@ -94,7 +98,7 @@ func Launch(ctx context.Context, dir string) (*Server, error) {
 
 	ctx, cancel := context.WithTimeout(ctx, 2*time.Minute)
 	defer cancel()
-	s := &Server{Address: addresses[0], Endpoint: "http://" + addresses[0]}
+	s := &Server{Address: addresses[0], Endpoint: "http://" + addresses[0], ports: ports}
 	if s.process, err = process.Start(ctx, cmd, s.Address); err != nil {
 		return nil, fmt.Errorf("start SeaweedFS: %w", err)
 	}
@@ -103,6 +107,26 @@ func Launch(ctx context.Context, dir string) (*Server, error) {
 		return nil, fmt.Errorf("create a bucket in SeaweedFS: %w\n%s", err, s.process.Said())
 	}
 	return s, nil
+}
+
+// Catalog creates the default warehouse of the server's Iceberg REST catalog, and returns the catalog's URL. It
+// needs no login.
+func (s *Server) Catalog(t testing.TB) string {
+	t.Helper()
+	weed, err := find()
+	if err != nil {
+		t.Fatal(err)
+	}
+	master := "127.0.0.1:" + s.ports["master.port"] + "." + s.ports["master.port.grpc"]
+	filer := "127.0.0.1:" + s.ports["filer.port"] + "." + s.ports["filer.port.grpc"]
+	cmd := exec.CommandContext(t.Context(), weed, "shell", "-master="+master, "-filer="+filer)
+	cmd.Dir = t.TempDir()
+	cmd.Env = []string{"HOME=" + cmd.Dir, "TMPDIR=" + cmd.Dir}
+	cmd.Stdin = strings.NewReader("s3tables.bucket -create -name warehouse -account admin\n")
+	if out, err := cmd.CombinedOutput(); err != nil || !strings.Contains(string(out), "bucket/warehouse") {
+		t.Fatalf("create a warehouse in SeaweedFS: %v\n%s", err, out)
+	}
+	return "http://127.0.0.1:" + s.ports["s3.port.iceberg"]
 }
 
 // Kill ends the server.
@@ -179,6 +203,17 @@ func (s *Server) Settings(prefix string) map[string]string {
 		"ottla.storage.credentials": c.Credentials,
 		"ottla.storage.access.key":  c.AccessKey, "ottla.storage.secret.key": c.SecretKey,
 	}
+}
+
+// LoopbackOnly returns a whole environment in which an HTTP request to any address but loopback goes to
+// a proxy that forwards nothing and fails the test.
+func LoopbackOnly(t testing.TB) []string {
+	guard := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		t.Errorf("ottla tried to reach %s", r.Host)
+		w.WriteHeader(http.StatusForbidden)
+	}))
+	t.Cleanup(guard.Close)
+	return []string{"HTTP_PROXY=" + guard.URL, "HTTPS_PROXY=" + guard.URL, "HOME=" + t.TempDir()}
 }
 
 // Dial connects only to loopback IP addresses, and resolves no names.

@@ -7,8 +7,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"maps"
-	"net/http"
-	"net/http/httptest"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -48,7 +46,7 @@ func newCluster(t *testing.T, server *seaweed.Server, prefix string) *cluster {
 	need(t, err)
 	c := &cluster{
 		t: t, server: server, proxy: seaweed.NewProxy(t, server.Address), bucket: b, settings: server.Settings(prefix),
-		env: loopbackOnly(t), secret: filepath.Join(t.TempDir(), "cluster.secret"),
+		env: seaweed.LoopbackOnly(t), secret: filepath.Join(t.TempDir(), "cluster.secret"),
 	}
 	maps.Copy(c.settings, map[string]string{
 		"ottla.storage.endpoint": c.proxy.Endpoint, "ottla.storage.journal.interval.ms": "500",
@@ -58,17 +56,6 @@ func newCluster(t *testing.T, server *seaweed.Server, prefix string) *cluster {
 		"group.share.min.heartbeat.interval.ms": "500", "group.share.heartbeat.interval.ms": "500",
 	})
 	return c
-}
-
-// loopbackOnly returns a whole environment in which an HTTP request to any address but loopback goes to
-// a proxy that forwards nothing and fails the test.
-func loopbackOnly(t *testing.T) []string {
-	guard := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		t.Errorf("ottla tried to reach %s", r.Host)
-		w.WriteHeader(http.StatusForbidden)
-	}))
-	t.Cleanup(guard.Close)
-	return []string{"HTTP_PROXY=" + guard.URL, "HTTPS_PROXY=" + guard.URL, "HOME=" + t.TempDir()}
 }
 
 // another returns a cluster without nodes that has the same store, settings and secret.
