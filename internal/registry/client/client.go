@@ -62,6 +62,24 @@ func (c Client) ByID(ctx context.Context, id schema.ID, subject string) (s api.S
 	return s, err
 }
 
+// InSubject is ByID, and also reports whether the schema is a version of subject in any context, or of the subject
+// that it is an alias of.
+func (c Client) InSubject(ctx context.Context, id schema.ID, subject string) (s api.Schema, found bool, err error) {
+	if s, err = c.ByID(ctx, id, subject); err != nil {
+		return s, false, err
+	}
+	_, name := api.SplitSubject(s.Subject)
+	if name == subject {
+		return s, true, nil
+	}
+	config, err := c.Config(ctx, subject, true)
+	if err != nil || config.Alias == "" {
+		return s, false, err
+	}
+	target := api.InContextOf(subject, config.Alias)
+	return s, target == name || target == s.Subject, nil
+}
+
 // Source fetches the references of a schema, for format.Parse.
 func (c Client) Source(ctx context.Context, s api.Schema) (schema.Source, error) {
 	return format.Resolve(s.Subject, s.Content, func(v api.SubjectVersion) (api.Content, error) {

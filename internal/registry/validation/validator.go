@@ -186,7 +186,7 @@ func (v *Validator) askInTurn(ctx context.Context, c claim, decode bool) (verdic
 func (v *Validator) ask(ctx context.Context, c claim, decode bool) (verdict, error) {
 	v.metrics.lookups.Inc()
 	askedAt := v.clock()
-	s, found, err := v.findVersion(ctx, c)
+	s, found, err := v.registry.InSubject(ctx, c.id, c.subject())
 	if err != nil && !isNotFound(err) {
 		return verdict{}, err
 	}
@@ -204,23 +204,6 @@ func (v *Validator) ask(ctx context.Context, c claim, decode bool) (verdict, err
 		return verdict{}, nil
 	}
 	return v.parse(ctx, c, m, s)
-}
-
-// findVersion looks for the claimed id in the subject, or in the one that the subject is an alias of.
-func (v *Validator) findVersion(ctx context.Context, c claim) (s api.Schema, found bool, err error) {
-	if s, err = v.registry.ByID(ctx, c.id, c.subject()); err != nil {
-		return s, false, err
-	}
-	_, name := api.SplitSubject(s.Subject)
-	if name == c.subject() {
-		return s, true, nil
-	}
-	config, err := v.registry.Config(ctx, c.subject(), true)
-	if err != nil || config.Alias == "" {
-		return s, false, err
-	}
-	target := api.InContextOf(c.subject(), config.Alias)
-	return s, target == name || target == s.Subject, nil
 }
 
 // refusal does not say whether another subject has the id, because the producer may have no right to know.

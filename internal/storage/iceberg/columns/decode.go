@@ -1,0 +1,157 @@
+package columns
+
+import (
+	"context"
+	"encoding/binary"
+	"fmt"
+
+	"ottla/internal/registry/schema"
+	"ottla/internal/registry/typed"
+)
+
+// plan says how the values of one schema, or of one Protobuf message, become rows.
+type plan struct {
+	refusal error
+	reader  typed.Reader
+	whole   bool // the value is no struct, and is one column
+	mapping mapping
+
+	needsColumns, proposed bool
+}
+
+// decode sets schema_id and the columns of the value's fields. Like the deserializers, it prefers an id in a header to
+// one before the payload.
+func (c *Converter) decode(ctx context.Context, r *Record) (err error) {
+	defer catchPanic(&err)
+	if clear(c.row[contentAt:]); r.Value == nil {
+		return nil
+	}
+	prefixed, header := r.Value, schemaHeader(r)
+	if header != nil {
+		prefixed = header
+	}
+	id, rest, err := schema.CutID(prefixed)
+	switch {
+	case err != nil && header != nil:
+		return fmt.Errorf("the header %s is invalid: %w", schema.ValueHeader, err)
+	case err != nil:
+		return fmt.Errorf("the value names no schema: %w", err)
+	}
+	s, err := c.sources.get(ctx, r.Partition, id)
+	if err != nil {
+		return err
+	}
+	p, payload := c.planOf(s, rest, header != nil)
+	if p.refusal != nil {
+		return p.refusal
+	}
+	if header != nil {
+		payload = r.Value
+	}
+	c.arena.Reset()
+	value, err := p.reader.Read(payload, &c.arena)
+	if err != nil {
+		return fmt.Errorf("the value does not match schema %s: %w", id, err)
+	}
+	c.row[c.contentAt] = typed.OfInt(int64(s.number))
+	return c.fillFields(p, value)
+}
+
+func schemaHeader(r *Record) (last []byte) {
+	for key, value := range r.Headers.All() {
+		if string(key) == schema.ValueHeader {
+			last = value
+		}
+	}
+	return last
+}
+
+// catchPanic must be deferred around a format's code, so that a user's schema or record cannot stop the broker.
+func catchPanic(err *error) {
+	if cause := recover(); cause != nil {
+		*err = fmt.Errorf("decoding failed because of a bug in ottla: %v", cause)
+	}
+}
+
+func (c *Converter) fillFields(p *plan, value typed.Value) error {
+	switch {
+	case p.needsColumns:
+		c.propose(p)
+		return ErrNeedsColumns
+	case p.whole:
+		return p.mapping.spread(c.row, []typed.Value{value}, &c.arena)
+	}
+	return p.mapping.spread(c.row, value.Items, &c.arena)
+}
+
+// propose leaves out columns that exceed a limit only together with the proposed ones, which may never be committed.
+// A later Converter decides about their record.
+func (c *Converter) propose(p *plan) {
+	if p.proposed {
+		return
+	}
+	p.proposed = true
+	if e, err := evolve(c.proposal, p.reader.Type()); err == nil {
+		c.proposal = e.schema
+	}
+}
+
+// planOf returns the plan for the bytes after a schema id, and the bytes after any message indexes.
+func (c *Converter) planOf(s *source, afterID []byte, inHeader bool) (_ *plan, rest []byte) {
+	if s.indexed == nil {
+		return c.planOfMessage(s, []byte{0}), afterID
+	}
+	n := indexesSize(afterID)
+	known := s.plans[string(afterID[:n])]
+	switch {
+	case known != nil && known.refusal == nil:
+		return known, afterID[n:]
+	case !inHeader && s.indexed.OmitsIndexes(afterID):
+		return c.planOfMessage(s, []byte{0}), afterID
+	}
+	return c.planOfMessage(s, afterID[:n]), afterID[n:]
+}
+
+// indexesSize returns the number of bytes that schema.CutMessage reads if it succeeds. It does not allocate.
+func indexesSize(b []byte) int {
+	count, size := binary.Varint(b)
+	if size <= 0 || count > schema.MaxDepth {
+		return 0
+	}
+	for range count {
+		_, n := binary.Varint(b[size:])
+		size += max(n, 0)
+	}
+	return size
+}
+
+func (c *Converter) planOfMessage(s *source, indexes []byte) *plan {
+	if p := s.plans[string(indexes)]; p != nil {
+		return p
+	}
+	p, err := newPlan(c.schema, s.codec, indexes)
+	if err != nil {
+		p = &plan{refusal: unusable(s.number, err)}
+	}
+	c.sources.keepPlan(s, string(indexes), p)
+	return p
+}
+
+func newPlan(table typed.Type, codec schema.Codec, indexes []byte) (*plan, error) {
+	message, _, err := schema.CutMessage(indexes)
+	if err != nil {
+		return nil, err
+	}
+	reader, err := codec.(interface {
+		Typed([]int) (typed.Reader, error)
+	}).Typed(message)
+	if err != nil {
+		return nil, err
+	}
+	e, err := evolve(table, reader.Type())
+	if err != nil {
+		return nil, err
+	}
+	whole := reader.Type().Kind != typed.Struct
+	return &plan{reader: reader, whole: whole, mapping: e.mapping, needsColumns: e.changed}, nil
+}

@@ -1,0 +1,50 @@
+package columns
+
+import "ottla/internal/registry/typed"
+
+// mapping turns the values of a field into those of its column.
+type mapping struct {
+	kind  typed.Kind // of the column
+	same  bool       // the values need no change
+	at    int        // the column's position in its parent
+	width int        // the number of the column's fields
+	parts []mapping  // one for each of the field's fields
+}
+
+// spread puts the fields of a struct into their columns.
+func (m *mapping) spread(columns, fields []typed.Value, arena *typed.Arena) error {
+	for i := range fields {
+		part := &m.parts[i]
+		if part.same || !fields[i].Valid {
+			columns[part.at] = fields[i]
+		} else if err := part.convert(&columns[part.at], &fields[i], arena); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// convert leaves from as it is, because a reader may share it between records.
+func (m *mapping) convert(to, from *typed.Value, arena *typed.Arena) error {
+	if m.kind == typed.Double {
+		*to = typed.OfFloat(float64(from.Int))
+		return nil
+	}
+	// A struct is one entry, a list has one for each element, and a map has one for each key.
+	entries := len(from.Items) / len(m.parts)
+	items, err := arena.Values(entries * m.width)
+	for i := 0; i < entries && err == nil; i++ {
+		err = m.spread(items[i*m.width:], from.Items[i*len(m.parts):][:len(m.parts)], arena)
+	}
+	*to = typed.OfItems(items)
+	return err
+}
+
+// count returns the number of mappings in m.
+func (m *mapping) count() int {
+	n := 1
+	for i := range m.parts {
+		n += m.parts[i].count()
+	}
+	return n
+}

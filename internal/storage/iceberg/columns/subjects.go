@@ -1,0 +1,94 @@
+package columns
+
+// This file decides which schemas belong to a topic: those of the three subject name strategies.
+//
+//	TOPIC-value       always, as for the checks of produced records
+//	TOPIC-RECORDNAME  always; with ACLs, only an administrator can have registered it
+//	RECORDNAME        only without ACLs: reading it takes a right on the cluster, and a record has no known author
+//
+// Soft-deleted versions count, because the topic's earlier records may have them.
+
+import (
+	"context"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+
+	"ottla/internal/registry/api"
+	"ottla/internal/registry/schema"
+)
+
+// belongs relies on record names having no hyphen: orders-eu-Order is for the topic orders-eu, and not for orders.
+func (s *Schemas) belongs(topic, subject string) bool {
+	_, name := api.SplitSubject(subject)
+	hyphen := strings.LastIndexByte(name, '-')
+	if hyphen < 0 {
+		return !s.hasACLs
+	}
+	return name[:hyphen] == topic && name[hyphen:] != "-key"
+}
+
+// find returns the schema with an id, if it belongs to the topic.
+func (s *Schemas) find(ctx context.Context, topic string, id schema.ID) (api.Schema, error) {
+	version, found, err := s.registry.InSubject(ctx, id, topic+"-value")
+	if err == nil && !found {
+		var subjects []string
+		target := fmt.Sprintf("/schemas/ids/%d/subjects?deleted=true&subject=%s",
+			*version.ID, url.QueryEscape(api.JoinSubject(api.ContextOf(version.Subject), "")))
+		err = s.registry.Do(ctx, http.MethodGet, target, nil, &subjects)
+		found = slices.ContainsFunc(subjects, func(subject string) bool { return s.belongs(topic, subject) })
+	}
+	switch {
+	case api.CodeOf(err) == api.SchemaNotFound, err == nil && !found:
+		return api.Schema{}, s.notRegistered(topic, id)
+	case err != nil:
+		return api.Schema{}, fmt.Errorf("cannot look up the value's schema id %s: %w", id, err)
+	}
+	return version, nil
+}
+
+// notRegistered does not say whether another subject has the id, because the table's readers may have no right to know.
+func (s *Schemas) notRegistered(topic string, id schema.ID) error {
+	subjects := topic + "-value or " + topic + "-RECORDNAME"
+	if !s.hasACLs {
+		subjects += " or RECORDNAME"
+	}
+	return fmt.Errorf("the value's schema id %s is not registered under subject %s", id, subjects)
+}
+
+// listIDs returns all ids that find accepts, and perhaps others.
+func (s *Schemas) listIDs(ctx context.Context, topic string) (map[schema.ID]bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, lookupTimeout)
+	defer cancel()
+	subjects, err := s.listSubjects(ctx, topic)
+	if err != nil {
+		return nil, err
+	}
+	ids := map[schema.ID]bool{}
+	for _, subject := range subjects {
+		var versions []api.Schema
+		target := "/schemas?deleted=true&subjectPrefix=" + url.QueryEscape(subject)
+		if err := s.registry.Do(ctx, http.MethodGet, target, nil, &versions); err != nil {
+			return nil, err
+		}
+		for _, v := range versions {
+			ids[schema.ID{Number: *v.ID}], ids[schema.ID{GUID: v.GUID}] = true, true
+		}
+	}
+	return ids, nil
+}
+
+func (s *Schemas) listSubjects(ctx context.Context, topic string) ([]string, error) {
+	config, err := s.registry.Config(ctx, topic+"-value", true)
+	if err != nil {
+		return nil, err
+	}
+	_, alias := api.SplitSubject(config.Alias)
+	subjects, err := s.registry.Subjects(ctx, "", true)
+	return slices.DeleteFunc(subjects, func(subject string) bool {
+		_, name := api.SplitSubject(subject)
+		return name != alias && !s.belongs(topic, subject)
+	}), err
+}
