@@ -41,6 +41,16 @@ type Type struct {
 	Fields []Field `json:"fields,omitempty"`
 }
 
+// ListOf returns the type of a list.
+func ListOf(element Type) Type {
+	return Type{Kind: List, Fields: []Field{{Name: "element", Type: element}}}
+}
+
+// MapOf returns the type of a map.
+func MapOf(key, value Type) Type {
+	return Type{Kind: Map, Fields: []Field{{Name: "key", Type: key}, {Name: "value", Type: value}}}
+}
+
 // Field is a part of a nested type.
 type Field struct {
 	Name string `json:"name"`
@@ -61,3 +71,9 @@ type Reader interface {
 	// Read returns a value of Type, which refers to payload and arena. Its error names the field.
 	Read(payload []byte, arena *Arena) (Value, error)
 }
+
+// OtherMessageError is the error of Read for a Protobuf payload whose serializer counts nested messages in another
+// way. The Reader for the indexes in Message can read it.
+type OtherMessageError struct{ Message []int }
+
+func (*OtherMessageError) Error() string { return "the record's message indexes are ambiguous" }

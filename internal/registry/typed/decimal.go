@@ -1,0 +1,54 @@
+package typed
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math/bits"
+	"strings"
+)
+
+// MaxPrecision is the most digits of a decimal.
+const MaxPrecision = 38
+
+// DecimalOf returns the type of a decimal, and whether a table can have it.
+func DecimalOf(precision, scale int) (Type, bool) {
+	return Type{Kind: Decimal, Precision: precision, Scale: scale},
+		0 <= scale && max(scale, 1) <= precision && precision <= MaxPrecision
+}
+
+// Decimal returns digits × 10^exponent as a value of t, without rounding. The digits may follow a minus sign.
+func (a *Arena) Decimal(t *Type, digits string, exponent int) (Value, error) {
+	negative, significant := strings.HasPrefix(digits, "-"), strings.Trim(digits, "-0")
+	zeros := len(digits) - len(strings.TrimRight(digits, "0")) + exponent + t.Scale
+	if significant == "" {
+		zeros = 0
+	}
+	if zeros < 0 || len(significant)+zeros > t.Precision {
+		return Value{}, fmt.Errorf("the number does not fit into decimal(%d,%d)", t.Precision, t.Scale)
+	}
+	var high, low uint64
+	for i := range len(significant) + zeros {
+		var digit, carry uint64
+		if i < len(significant) {
+			digit = uint64(significant[i] - '0')
+		}
+		overflow, product := bits.Mul64(low, 10)
+		low, carry = bits.Add64(product, digit, 0)
+		high = 10*high + overflow + carry
+	}
+	return a.Unscaled(negative, high, low), nil
+}
+
+// Unscaled returns the decimal whose unscaled number has the magnitude high × 2^64 + low.
+func (a *Arena) Unscaled(negative bool, high, low uint64) Value {
+	if negative {
+		var borrow uint64
+		low, borrow = bits.Sub64(0, low, 0)
+		high = -high - borrow
+	}
+	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(a.Bytes(16)[:0], high), low)
+	for len(b) > 1 && int8(b[0]) == int8(b[1])>>7 {
+		b = b[1:]
+	}
+	return OfBytes(b)
+}
