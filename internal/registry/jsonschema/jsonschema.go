@@ -65,10 +65,17 @@ func (p *parsed) Message(name string) ([]int, error) {
 }
 
 func (p *parsed) Validate(payload []byte, _ []int) error {
+	if err := checkSize(payload); err != nil {
+		return err
+	}
+	return validate(p.root, payload)
+}
+
+func checkSize(payload []byte) error {
 	if len(payload) > schema.MaxDecodedBytes {
 		return fmt.Errorf("%w: the record has more than %d bytes", schema.ErrLimit, schema.MaxDecodedBytes)
 	}
-	return validate(p.root, payload)
+	return nil
 }
 
 // Decode also returns a record that needs an unsupported pattern, so that people can read what is stored.

@@ -83,7 +83,7 @@ func (r *reader) value(depth int) (value, error) {
 
 func (r *reader) children(closing byte, depth int) ([]value, error) {
 	if depth > schema.MaxDepth {
-		return nil, r.here(fmt.Errorf("%w: nested more than %d deep", schema.ErrLimit, schema.MaxDepth))
+		return nil, r.tooDeep()
 	}
 	first := len(r.stack)
 	for r.skipSpace(); !r.take(closing); r.skipSpace() {
@@ -135,8 +135,9 @@ func (r *reader) name() (string, error) {
 	return name, err
 }
 
-func (r *reader) restOfString() (string, error) {
-	start, end, escaped := r.at, r.at, false
+// scanString returns the rest of a string as it is written. It does not check the escapes.
+func (r *reader) scanString() (written string, escaped bool, err error) {
+	start, end := r.at, r.at
 	for ; end < len(r.text) && r.text[end] != '"' && r.text[end] >= ' '; end++ {
 		if r.text[end] == '\\' {
 			escaped = true
@@ -145,11 +146,17 @@ func (r *reader) restOfString() (string, error) {
 	}
 	switch r.at = min(end, len(r.text)); {
 	case !r.take('"'):
-		return "", r.expected("a closing quote")
+		return "", false, r.expected("a closing quote")
 	case !utf8.ValidString(r.text[start:end]):
-		return "", r.here(errors.New("the string is not UTF-8"))
-	case !escaped:
-		return r.text[start:end], nil
+		return "", false, r.here(errors.New("the string is not UTF-8"))
+	}
+	return r.text[start:end], escaped, nil
+}
+
+func (r *reader) restOfString() (string, error) {
+	start := r.at
+	if written, escaped, err := r.scanString(); !escaped {
+		return written, err
 	}
 	var text string
 	if err := json.Unmarshal([]byte(r.text[start-1:r.at]), &text); err != nil {
@@ -216,6 +223,10 @@ func (r *reader) expected(what string) error {
 		return r.here(fmt.Errorf("expected %s, found the end", what))
 	}
 	return r.here(fmt.Errorf("expected %s, found %.1q", what, r.text[r.at:]))
+}
+
+func (r *reader) tooDeep() error {
+	return r.here(fmt.Errorf("%w: nested more than %d deep", schema.ErrLimit, schema.MaxDepth))
 }
 
 func (r *reader) here(err error) error {

@@ -46,6 +46,9 @@ func (v *value) get(name string) *value {
 	return &v.children[i]
 }
 
+// textOf returns the text of a scalar property, or "".
+func (v *value) textOf(name string) string { return cmp.Or(v.get(name), &value{}).text }
+
 func (v *value) is(t jsonType) bool { return v != nil && v.typ == t }
 
 func (v *value) isTrue() bool { return v.is(booleanType) && v.text == "true" }
@@ -66,10 +69,14 @@ func (v *value) pointerTo(target *value) (pointer string, found bool) {
 			if v.typ == arrayType {
 				return "/" + strconv.Itoa(i) + rest, true
 			}
-			return "/" + strings.NewReplacer("~", "~0", "/", "~1").Replace(shorten(child.name)) + rest, true
+			return pointerStep(child.name) + rest, true
 		}
 	}
 	return "", v == target
+}
+
+func pointerStep(name string) string {
+	return "/" + strings.ReplaceAll(strings.ReplaceAll(shorten(name), "~", "~0"), "/", "~1")
 }
 
 // shorten bounds a user's text for a message.

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"google.golang.org/protobuf/reflect/protoreflect"
 
@@ -13,7 +14,7 @@ import (
 )
 
 func (s *parsed) Decode(payload []byte, indexes []int) ([]byte, error) {
-	m, err := s.messageOf(payload, indexes)
+	m, _, err := s.messageOf(payload, indexes)
 	if err != nil {
 		return nil, err
 	}
@@ -28,7 +29,8 @@ func (s *parsed) Decode(payload []byte, indexes []int) ([]byte, error) {
 type decoder struct {
 	*symbols
 	*budget
-	out []byte
+	out   []byte
+	lossy bool // out lacks an unknown field, or bytes that are not UTF-8
 }
 
 // fieldValues is what a payload holds for one field. A singular field has exactly one value.
@@ -60,6 +62,7 @@ func (d *decoder) split(m *message, b []byte, always []*field) ([]fieldValues, e
 		}
 		b = rest
 		f := d.fieldByNumber(m, number)
+		d.lossy = d.lossy || f == nil || f.kind == protoreflect.StringKind && !f.checkUTF8 && !utf8.Valid(w.bytes)
 		if f == nil || f.isPackedIn(w) && w.isZero() {
 			continue
 		}

@@ -77,24 +77,23 @@ func (s *parsed) candidates(indexes []int) (candidates, error) {
 }
 
 // messageOf validates a payload, and returns the candidate that leaves the fewest of its values unknown.
-func (s *parsed) messageOf(payload []byte, indexes []int) (best *message, err error) {
+func (s *parsed) messageOf(payload []byte, indexes []int) (best *message, fewest int, err error) {
 	found, err := s.candidates(indexes)
-	fewest := 0
 	for _, m := range found.messages[:found.count] {
 		v := s.newValidator()
 		switch invalid := v.message(m, payload, 0); {
 		case invalid != nil:
 			err = cmp.Or(err, invalid)
 		case v.unknown == 0:
-			return m, nil
+			return m, 0, nil
 		case best == nil || v.unknown < fewest:
 			best, fewest = m, v.unknown
 		}
 	}
 	if best == nil {
-		return nil, err
+		return nil, 0, err
 	}
-	return best, nil
+	return best, fewest, nil
 }
 
 // Message takes a name with or without the package.

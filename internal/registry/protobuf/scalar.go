@@ -23,7 +23,7 @@ func isFloat(kind protoreflect.Kind) bool {
 
 // scalarValue returns a value as .proto text spells it.
 func scalarValue(f *field, w wireValue) value {
-	n := int64(w.number)
+	n := integerValue(f.kind, w.number)
 	switch f.kind {
 	case protoreflect.StringKind, protoreflect.BytesKind:
 		return value{shape: stringShape, text: string(w.bytes)}
@@ -39,16 +39,23 @@ func scalarValue(f *field, w wireValue) value {
 		if n = int64(int32(n)); f.enum.names[n] != "" {
 			return value{text: f.enum.names[n]}
 		}
-	case protoreflect.Int32Kind, protoreflect.Sfixed32Kind:
-		n = int64(int32(n))
-	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind:
-		n = int64(uint32(n))
-	case protoreflect.Sint32Kind:
-		n = protowire.DecodeZigZag(w.number & math.MaxUint32)
-	case protoreflect.Sint64Kind:
-		n = protowire.DecodeZigZag(w.number)
 	}
 	return value{shape: numberShape, text: strconv.FormatInt(n, 10)}
+}
+
+// integerValue undoes the encoding of an integer kind. The bits of other kinds stay as they are.
+func integerValue(kind protoreflect.Kind, bits uint64) int64 {
+	switch kind {
+	case protoreflect.Int32Kind, protoreflect.Sfixed32Kind:
+		return int64(int32(bits))
+	case protoreflect.Uint32Kind, protoreflect.Fixed32Kind:
+		return int64(uint32(bits))
+	case protoreflect.Sint32Kind:
+		return protowire.DecodeZigZag(bits & math.MaxUint32)
+	case protoreflect.Sint64Kind:
+		return protowire.DecodeZigZag(bits)
+	}
+	return int64(bits)
 }
 
 func floatValue(x float64, bits int) value {

@@ -16,7 +16,7 @@ var (
 )
 
 func (s *parsed) Validate(payload []byte, indexes []int) error {
-	_, err := s.messageOf(payload, indexes)
+	_, _, err := s.messageOf(payload, indexes)
 	return err
 }
 

@@ -111,6 +111,7 @@ func (d *decoder) any(b []byte, depth int) (done bool, err error) {
 	if err := d.spend(int(groupBudget - check.groups)); err != nil || !fits {
 		return false, err
 	}
+	d.lossy = d.lossy || check.unknown > 0
 	d.out = appendJSONString(append(d.out, `{"@type":`...), packed.TypeUrl)
 	if formOf(m) == ordinaryForm {
 		err = d.members(m, packed.Value, depth)

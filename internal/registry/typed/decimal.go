@@ -1,19 +1,24 @@
 package typed
 
 import (
+	"cmp"
 	"encoding/binary"
 	"fmt"
 	"math/bits"
+	"strconv"
 	"strings"
 )
 
 // MaxPrecision is the most digits of a decimal.
 const MaxPrecision = 38
 
-// DecimalOf returns the type of a decimal, and whether a table can have it.
-func DecimalOf(precision, scale int) (Type, bool) {
-	return Type{Kind: Decimal, Precision: precision, Scale: scale},
-		0 <= scale && max(scale, 1) <= precision && precision <= MaxPrecision
+// ParseDecimal returns the type for Kafka Connect's parameters, of which precision may be empty, and whether a table
+// can have it.
+func ParseDecimal(precision, scale string) (Type, bool) {
+	p, badPrecision := strconv.Atoi(cmp.Or(precision, strconv.Itoa(MaxPrecision)))
+	s, badScale := strconv.Atoi(scale)
+	ok := badPrecision == nil && badScale == nil && 0 <= s && max(s, 1) <= p && p <= MaxPrecision
+	return Type{Kind: Decimal, Precision: p, Scale: s}, ok
 }
 
 // Decimal returns digits × 10^exponent as a value of t, without rounding. The digits may follow a minus sign.

@@ -1,0 +1,264 @@
+package jsonschema
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"unsafe"
+
+	"ottla/internal/registry/schema"
+	"ottla/internal/registry/typed"
+)
+
+// maxMisfits bounds how often a record is read on after a value that does not fit.
+const maxMisfits = 100
+
+// rowReader reads one record in one pass, without building its tree.
+type rowReader struct {
+	reader
+	payload []byte // the same memory as text
+	arena   *typed.Arena
+	misfits int
+}
+
+// view returns b as a string, which must not outlive the call of Read.
+func view(b []byte) string { return unsafe.String(unsafe.SliceData(b), len(b)) }
+
+func (c *column) Type() typed.Type { return c.typ }
+
+func (c *column) Read(payload []byte, arena *typed.Arena) (v typed.Value, err error) {
+	if err := checkSize(payload); err != nil {
+		return v, err
+	}
+	r := rowReader{reader: reader{text: view(payload)}, payload: payload, arena: arena}
+	if err := r.read(c, &v, 0); err != nil {
+		return typed.Value{}, err
+	}
+	return v, r.end()
+}
+
+// peek returns the type of the next value by its first byte.
+func (r *rowReader) peek() jsonType {
+	if r.skipSpace(); r.at < len(r.text) {
+		switch r.text[r.at] {
+		case '"':
+			return stringType
+		case '{':
+			return objectType
+		case '[':
+			return arrayType
+		case 't', 'f':
+			return booleanType
+		case 'n':
+			return nullType
+		}
+	}
+	return numberType
+}
+
+func (r *rowReader) read(c *column, v *typed.Value, depth int) (err error) {
+	found := r.peek()
+	switch start := r.at; {
+	case found == nullType:
+		*v, err = typed.Value{}, r.skip(depth)
+	case c.expects == nullType:
+		err = r.skip(depth)
+		*v = typed.OfBytes(r.payload[start:r.at])
+	case found != c.expects:
+		err = cmp.Or(r.skip(depth), fmt.Errorf("expected %s, found %s", c.expects, found))
+	case found == booleanType:
+		*v, err = typed.OfBool(r.text[start] == 't'), r.skip(depth)
+	case found == numberType:
+		*v, err = r.fromNumber(&c.typ)
+	case found == stringType:
+		*v, err = r.fromString(c.typ.Kind)
+	case found == arrayType:
+		*v, err = r.list(c.element, depth+1)
+	case c.typ.Kind == typed.Map:
+		*v, err = r.entries(c.element, depth+1)
+	default:
+		*v, err = r.fields(c, depth+1)
+	}
+	return err
+}
+
+// skip checks the syntax of a value.
+func (r *rowReader) skip(depth int) (err error) {
+	switch r.peek() {
+	case stringType:
+		_, _, err = r.unquote()
+	case arrayType:
+		err = r.each(']', depth+1, func() error { return r.skip(depth + 1) })
+	case objectType:
+		err = r.each('}', depth+1, func() error {
+			if _, err := r.key(); err != nil {
+				return err
+			}
+			return r.skip(depth + 1)
+		})
+	default:
+		_, err = r.value(depth)
+	}
+	return err
+}
+
+// each calls visit at each child of the array or object that begins here.
+func (r *rowReader) each(closing byte, depth int, visit func() error) error {
+	if depth > schema.MaxDepth {
+		return r.tooDeep()
+	}
+	r.at++
+	first := true
+	for r.skipSpace(); !r.take(closing); r.skipSpace() {
+		if !first && !r.take(',') {
+			return r.expected("a comma or " + string(closing))
+		}
+		if err := visit(); err != nil {
+			return err
+		}
+		first = false
+	}
+	return nil
+}
+
+// propertyKey is the name of a property in a record.
+type propertyKey struct {
+	name  []byte
+	start int  // of its opening quote
+	exact bool // it has no lone surrogate
+}
+
+func (r *rowReader) key() (k propertyKey, err error) {
+	if r.peek() != stringType {
+		return k, r.expected("a name in double quotes")
+	}
+	k.start = r.at
+	k.name, k.exact, err = r.unquote()
+	if r.skipSpace(); err == nil && !r.take(':') {
+		err = r.expected("a colon")
+	}
+	return k, err
+}
+
+// members calls visit at the value of each property. The last of several with one name counts, so a value that does
+// not fit is an error only at the end of the object.
+func (r *rowReader) members(depth int, visit func(propertyKey) error) error {
+	var misfits map[string]error
+	err := r.each('}', depth, func() error {
+		k, err := r.key()
+		if err != nil {
+			return err
+		}
+		before := r.at
+		if err = visit(k); err == nil {
+			if misfits != nil {
+				delete(misfits, view(k.name))
+			}
+			return nil
+		}
+		if r.at, r.misfits = before, r.misfits+1; r.misfits > maxMisfits || r.skip(depth) != nil {
+			return within(string(k.name), err)
+		}
+		if misfits == nil {
+			misfits = map[string]error{}
+		}
+		misfits[string(k.name)] = err
+		return nil
+	})
+	if err == nil && len(misfits) > 0 {
+		return firstMisfit(misfits)
+	}
+	return err
+}
+
+func firstMisfit(misfits map[string]error) error {
+	name := slices.Min(slices.Collect(maps.Keys(misfits)))
+	return within(name, misfits[name])
+}
+
+func (r *rowReader) list(element *column, depth int) (typed.Value, error) {
+	var items []typed.Value
+	err := r.each(']', depth, func() (err error) {
+		i := len(items)
+		if items, err = r.arena.Grow(items, 1); err != nil {
+			return err
+		}
+		if err := r.read(element, &items[i], depth); err != nil {
+			return within(strconv.Itoa(i), err)
+		}
+		return nil
+	})
+	return typed.OfItems(items), err
+}
+
+func (r *rowReader) entries(element *column, depth int) (typed.Value, error) {
+	var items []typed.Value
+	err := r.members(depth, func(k propertyKey) error {
+		if !k.exact {
+			return errLoneSurrogate
+		}
+		grown, err := r.arena.Grow(items, 2)
+		if err != nil {
+			return err
+		}
+		items = grown
+		items[len(items)-2] = typed.OfBytes(k.name)
+		return r.read(element, &items[len(items)-1], depth)
+	})
+	return typed.OfItems(r.arena.Distinct(items)), err
+}
+
+func (r *rowReader) fields(c *column, depth int) (typed.Value, error) {
+	items, err := r.arena.Values(len(c.typ.Fields))
+	if err != nil {
+		return typed.Value{}, err
+	}
+	var extra []byte
+	next := 0
+	err = r.members(depth, func(k propertyKey) error {
+		if i, declared := c.slotOf(view(k.name), next); declared && k.exact {
+			next = i + 1
+			return r.read(c.properties[i], &items[i], depth)
+		}
+		if !c.open {
+			return errors.New("the schema does not allow this property")
+		}
+		err := r.skip(depth)
+		extra = r.arena.AppendBytes(r.arena.AppendBytes(extra, ','), r.payload[k.start:r.at]...)
+		return err
+	})
+	if extra != nil {
+		extra[0] = '{'
+		items[len(c.properties)] = typed.OfBytes(r.arena.AppendBytes(extra, '}'))
+	}
+	return typed.OfItems(items), err
+}
+
+// slotOf tries a guess first, since most serializers write the properties in the schema's order.
+func (c *column) slotOf(name string, guess int) (int, bool) {
+	if guess < len(c.properties) && c.typ.Fields[guess].Name == name {
+		return guess, true
+	}
+	i, ok := c.slots[name]
+	return i, ok
+}
+
+// placeError is a mistake in a record, with the JSON pointer to it.
+type placeError struct {
+	pointer string
+	cause   error
+}
+
+func (e *placeError) Error() string { return fmt.Sprintf("#%s: %v", e.pointer, e.cause) }
+func (e *placeError) Unwrap() error { return e.cause }
+
+// within puts a name or an index in front of the pointer of err.
+func within(step string, err error) error {
+	if inner, ok := errors.AsType[*placeError](err); ok {
+		return &placeError{pointerStep(step) + inner.pointer, inner.cause}
+	}
+	return &placeError{pointerStep(step), err}
+}

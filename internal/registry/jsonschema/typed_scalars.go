@@ -1,0 +1,163 @@
+package jsonschema
+
+import (
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"math"
+	"strconv"
+	"strings"
+	"time"
+	"unicode/utf16"
+	"unicode/utf8"
+
+	"ottla/internal/registry/typed"
+)
+
+var errLoneSurrogate = errors.New("the string has half of a surrogate pair, which UTF-8 cannot hold")
+
+// unquote reads the string that begins here. It is not exact if U+FFFD stands for a lone surrogate.
+func (r *rowReader) unquote() (b []byte, exact bool, err error) {
+	r.at++
+	start := r.at
+	rest, escaped, err := r.scanString()
+	if !escaped {
+		return r.payload[start : start+len(rest)], true, err
+	}
+	b, exact = r.arena.Bytes(len(rest))[:0], true
+	for {
+		i := strings.IndexByte(rest, '\\')
+		if i < 0 {
+			return append(b, rest...), exact, nil
+		}
+		b = append(b, rest[:i]...)
+		var c rune
+		if c, rest = cutEscape(rest[i:]); c < 0 {
+			return nil, false, r.here(errors.New("the string has an invalid escape"))
+		}
+		if utf16.IsSurrogate(c) {
+			low, after := cutEscape(rest)
+			if c = utf16.DecodeRune(c, low); c == utf8.RuneError {
+				exact = false
+			} else {
+				rest = after
+			}
+		}
+		b = utf8.AppendRune(b, c)
+	}
+}
+
+// cutEscape returns -1 unless s begins with an escape.
+func cutEscape(s string) (c rune, rest string) {
+	if len(s) < 2 || s[0] != '\\' {
+		return -1, s
+	}
+	if i := strings.IndexByte(`"\/bfnrt`, s[1]); i >= 0 {
+		return rune("\"\\/\b\f\n\r\t"[i]), s[2:]
+	}
+	if len(s) >= 6 && s[1] == 'u' {
+		if n, err := strconv.ParseUint(s[2:6], 16, 16); err == nil {
+			return rune(n), s[6:]
+		}
+	}
+	return -1, s
+}
+
+func (r *rowReader) fromString(kind typed.Kind) (v typed.Value, err error) {
+	b, exact, err := r.unquote()
+	switch {
+	case err != nil:
+	case !exact:
+		err = errLoneSurrogate
+	case kind == typed.Date:
+		t, err := time.Parse(time.DateOnly, view(b))
+		if err != nil {
+			return v, fmt.Errorf("expected a date such as 2024-12-31, found %.50q", b)
+		}
+		return typed.OfInt(t.Unix() / (24 * 60 * 60)), nil
+	case kind == typed.TimestampTZ:
+		// RFC 3339 also allows lower case, and a space for the T.
+		t, err := time.Parse(time.RFC3339, strings.ToUpper(strings.Replace(view(b), " ", "T", 1)))
+		if err != nil {
+			return v, fmt.Errorf("expected a time with a zone, such as 2024-12-31T23:59:59Z, found %.50q", b)
+		}
+		return typed.OfInt(t.UnixMicro()), nil
+	case kind == typed.Binary:
+		b, err = base64.StdEncoding.AppendDecode(r.arena.Bytes(len(b))[:0], b)
+	}
+	return typed.OfBytes(b), err
+}
+
+func (r *rowReader) fromNumber(t *typed.Type) (v typed.Value, err error) {
+	number, err := r.number()
+	if err != nil {
+		return v, err
+	}
+	var fits bool
+	switch t.Kind {
+	case typed.Decimal:
+		digits, exponent := r.digitsOf(number.text)
+		return r.arena.Decimal(t, digits, exponent)
+	case typed.Float:
+		v, fits = floatValue(number.text, 32)
+	case typed.Double:
+		v, fits = floatValue(number.text, 64)
+	case typed.Long:
+		v, fits = r.integer(number.text, math.MinInt64, math.MaxInt64)
+	case typed.TimestampTZ: // Kafka Connect's, in milliseconds
+		v, fits = r.integer(number.text, math.MinInt64/1000, math.MaxInt64/1000)
+		v.Int *= 1000
+	default:
+		v, fits = r.integer(number.text, math.MinInt32, math.MaxInt32)
+	}
+	if !fits {
+		return v, fmt.Errorf("a column of type %s cannot hold %.50s", t.Kind, number.text)
+	}
+	return v, nil
+}
+
+// digitsOf returns a number as signed digits × 10^exponent.
+func (r *rowReader) digitsOf(text string) (digits string, exponent int) {
+	d := parseDecimal(text)
+	b := r.arena.Bytes(len(d.digits) + 2)[:0]
+	if d.sign < 0 {
+		b = append(b, '-')
+	}
+	return view(append(append(b, '0'), d.digits...)), d.exponent
+}
+
+func isPlainInteger(text string) bool {
+	for _, c := range []byte(text) {
+		if c == '.' || c > '9' {
+			return false
+		}
+	}
+	return true
+}
+
+func (r *rowReader) integer(text string, least, most int64) (typed.Value, bool) {
+	const maxZeros = 18
+	if !isPlainInteger(text) { // 1.0 and 1e3 are integers too
+		digits, zeros := r.digitsOf(text)
+		if zeros < 0 || zeros > maxZeros {
+			return typed.Value{}, false
+		}
+		text = digits + strings.Repeat("0", zeros)
+	}
+	n, err := strconv.ParseInt(text, 10, 64)
+	return typed.OfInt(n), err == nil && least <= n && n <= most
+}
+
+// floatValue rounds as every consumer does, but not to zero or infinity. Nor does it change a plain integer, which
+// may be an id that consumers read exactly.
+func floatValue(text string, bits int) (typed.Value, bool) {
+	x, err := strconv.ParseFloat(text, bits)
+	fits := err == nil
+	switch {
+	case x == 0:
+		fits = strings.IndexAny(strings.TrimLeft(text, "-0."), "123456789") != 0
+	case fits && math.Abs(x) >= 1<<53 && isPlainInteger(text):
+		fits = text == strconv.FormatFloat(x, 'f', -1, bits) || text == strconv.FormatFloat(x, 'f', 0, bits)
+	}
+	return typed.OfFloat(x), fits
+}
