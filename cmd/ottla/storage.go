@@ -18,7 +18,7 @@ func newStorage() *cobra.Command {
 	var to connection
 	c := &cobra.Command{
 		Use:   "storage",
-		Short: "Check, show, flush and verify the object store of tiered topics",
+		Short: "Check, show, flush and verify the object store of tiered topics and tables",
 		Args:  cobra.NoArgs,
 		RunE:  showHelp,
 	}
@@ -35,7 +35,7 @@ func (f *connection) withStorageClient(
 	return func(c *cobra.Command, args []string) error {
 		topic := cmp.Or(args...)
 		if len(args) > 0 && topic == "" {
-			return usageErrorf(c, "the topic's name is empty; leave it out for all tiered topics")
+			return usageErrorf(c, "the topic's name is empty; leave it out for all topics")
 		}
 		cl, err := f.client(c.Context(), kgo.RequestTimeoutOverhead(admin.StorageCommandTimeout))
 		if err != nil {
@@ -120,10 +120,13 @@ func newStorageFlush(to *connection) *cobra.Command {
 	var timeout storageTimeout
 	c := &cobra.Command{
 		Use:   "flush [TOPIC]",
-		Short: "Upload the records of tiered topics and the journal, and wait",
+		Short: "Upload tiered topics and the journal, commit Iceberg tables, and wait",
 		Long: `Upload the records of one tiered topic or of all, and then the journal, which holds the metadata,
 the committed offsets and the positions of queues. Afterwards "ottla cluster restore" recovers all
 that these topics held when the command began. Topics that are not tiered are named in a warning.
+
+Before the journal, commit the Iceberg table of that topic or of all. A table then has every record
+that a read_committed consumer could read when the command began.
 
 The command follows leader changes, and gives up on a partition after 20 seconds without progress.
 The exit code is 1 if anything is left, also because an open transaction or remote.log.copy.disable
@@ -161,10 +164,31 @@ func printFlush(c *cobra.Command, out *output, result *admin.StorageFlush) error
 			return err
 		}
 	}
+	flushed := count(int64(len(t.rows)), "tiered partition")
+	if len(result.Tables) > 0 {
+		tables := count(int64(len(result.Tables)), "table")
+		if len(t.rows) > 0 {
+			fmt.Fprintln(c.OutOrStdout())
+			tables = flushed + ", " + tables
+		}
+		flushed = tables
+		if err := out.print(c, flushedTables(result.Tables)); err != nil {
+			return err
+		}
+	}
 	if len(result.Problems) == 0 {
-		fmt.Fprintf(c.OutOrStdout(), "flushed %s and the journal\n", count(int64(len(t.rows)), "tiered partition"))
+		fmt.Fprintf(c.OutOrStdout(), "flushed %s and the journal\n", flushed)
 	}
 	return nil
+}
+
+func flushedTables(tables []admin.FlushedTable) table {
+	t := table{columns: []string{"table", "rows", "rejected", "flushed"}}
+	for _, f := range tables {
+		done := f.Problem == ""
+		t.rows = append(t.rows, []any{f.Topic, knownIf(done, f.Rows), knownIf(done, f.Rejected), done})
+	}
+	return t
 }
 
 // knownIf returns v, or the nil that a table shows as a dash.

@@ -37,6 +37,7 @@ func newTopicCreate(to *connection) *cobra.Command {
 	var factor int16
 	var configs []string
 	var tiered bool
+	var tableMode string
 	var out output
 	c := &cobra.Command{
 		Use:   "create NAME...",
@@ -45,7 +46,8 @@ func newTopicCreate(to *connection) *cobra.Command {
 an ottla cluster gives each partition up to three replicas, and adds replicas as nodes join.`,
 		Example: `  ottla topic create orders --partitions 6
   ottla topic create prices --replication-factor 3 --config cleanup.policy=compact
-  ottla topic create events --tiered --config local.retention.ms=1h --config retention.ms=365d`,
+  ottla topic create events --tiered --config local.retention.ms=1h --config retention.ms=365d
+  ottla topic create payments --iceberg=schema`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
 			pairs, err := configPairs(c, configs)
@@ -54,6 +56,11 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
 			}
 			if tiered {
 				if pairs, err = withTiering(pairs); err != nil {
+					return usageErrorf(c, "%w", err)
+				}
+			}
+			if c.Flags().Changed("iceberg") {
+				if pairs, err = withTable(pairs, tableMode, names); err != nil {
 					return usageErrorf(c, "%w", err)
 				}
 			}
@@ -91,6 +98,9 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
 		"replicas of each partition; -1 uses the cluster's default")
 	c.Flags().StringArrayVarP(&configs, "config", "c", nil, "topic config, as `KEY=VALUE`; repeatable")
 	c.Flags().BoolVar(&tiered, "tiered", false, "keep older records in the object store; sets remote.storage.enable=true")
+	c.Flags().StringVar(&tableMode, "iceberg", "",
+		"also write the records to an Iceberg table; sets ottla.iceberg.mode to `MODE`, key_value or schema")
+	c.Flags().Lookup("iceberg").NoOptDefVal = config.TableKeyValue
 	out.flag(c)
 	return c
 }
@@ -102,6 +112,26 @@ func withTiering(configs map[string]*string) (map[string]*string, error) {
 		return nil, fmt.Errorf("--tiered contradicts --config %s=%s", key, *v)
 	}
 	all := map[string]*string{key: new("true")}
+	maps.Copy(all, configs)
+	return all, nil
+}
+
+// withTable adds the config of --iceberg to those of --config.
+func withTable(configs map[string]*string, mode string, topics []string) (map[string]*string, error) {
+	modes := []string{config.TableKeyValue, config.TableSchema}
+	if !slices.Contains(modes, mode) {
+		return nil, fmt.Errorf("invalid --iceberg=%s: use key_value or schema", protocol.Printable(mode))
+	}
+	for _, name := range topics {
+		if slices.Contains(modes, name) { // pflag takes an optional value only after "="
+			return nil, fmt.Errorf(`write --iceberg=%s, with "="; for a topic called %[1]s, use --config %s=MODE`,
+				name, admin.TableModeConfig)
+		}
+	}
+	if v := configs[admin.TableModeConfig]; v != nil && *v != mode {
+		return nil, fmt.Errorf("--iceberg=%s contradicts --config %s=%s", mode, admin.TableModeConfig, *v)
+	}
+	all := map[string]*string{admin.TableModeConfig: &mode}
 	maps.Copy(all, configs)
 	return all, nil
 }

@@ -1,6 +1,6 @@
 package admin
 
-// Brokers answer questions and commands about tiered storage in a tagged field of DescribeCluster.
+// Brokers answer questions and commands about the object store in a tagged field of DescribeCluster.
 
 import (
 	"cmp"
@@ -30,8 +30,8 @@ const storageCheckTimeout = 30 * time.Second
 
 var (
 	errNoTiering = errors.New("its version has no tiered storage; upgrade it")
-	errNoStore   = errors.New(`the cluster uses no object store; create a topic with --tiered, or start the brokers ` +
-		`with --storage URL; "ottla storage check" tests the store`)
+	errNoStore   = errors.New(`the cluster uses no object store; create a topic with --tiered or --iceberg, or ` +
+		`start the brokers with --storage URL; "ottla storage check" tests the store`)
 )
 
 // askStorage sends a request to one broker.
@@ -40,7 +40,7 @@ func askStorage(ctx context.Context, broker kmsg.Requestor, r status.Request) (s
 	switch r.Op {
 	case status.Describe:
 		tag, timeout = protocol.StorageStatusTag, reportTimeout
-	case status.Flush, status.FlushJournal, status.Verify, status.Reclaim:
+	case status.Flush, status.FlushTables, status.FlushJournal, status.Verify, status.Reclaim:
 		timeout = StorageCommandTimeout
 	}
 	resp, err := taggedCall[status.Response]{tag, timeout, errNoTiering}.send(ctx, broker, r)
@@ -84,15 +84,18 @@ func denial(operation string, answers []storageAnswer) error {
 // leadership is a partition's leader, or -1, and its epoch.
 type leadership struct{ node, epoch int32 }
 
-// tieredLayout is what the storage commands need of the metadata.
-type tieredLayout struct {
+// storageLayout is what the storage commands need of the metadata.
+type storageLayout struct {
 	live, down []int32  // brokers, by id
 	untiered   []string // the users' other topics, sorted
 	// tiered has the partitions of tiered topics, and internal those that the journal copies.
 	tiered, internal map[protocol.TopicPartition]leadership
+
+	modes  map[string]string                      // of the topics that are written to Iceberg tables
+	tabled map[protocol.TopicPartition]leadership // their partitions
 }
 
-func (t *tieredLayout) readBrokers(ctx context.Context, r kmsg.Requestor) error {
+func (t *storageLayout) readBrokers(ctx context.Context, r kmsg.Requestor) error {
 	described, err := describeEndpoints(ctx, r, brokerEndpoints)
 	if err != nil {
 		return err
@@ -107,12 +110,13 @@ func (t *tieredLayout) readBrokers(ctx context.Context, r kmsg.Requestor) error 
 	return nil
 }
 
-// readTieredLayout looks at one topic, which must be tiered, or at all if topic is empty.
-func readTieredLayout(ctx context.Context, r kmsg.Requestor, topic string) (*tieredLayout, error) {
+// readStorageLayout looks at one topic, or at all if topic is empty.
+func readStorageLayout(ctx context.Context, r kmsg.Requestor, topic string) (*storageLayout, error) {
 	ctx, cancel := context.WithTimeout(ctx, storageCheckTimeout)
 	defer cancel()
-	t := &tieredLayout{
+	t := &storageLayout{
 		tiered: map[protocol.TopicPartition]leadership{}, internal: map[protocol.TopicPartition]leadership{},
+		modes: map[string]string{}, tabled: map[protocol.TopicPartition]leadership{},
 	}
 	if err := t.readBrokers(ctx, r); err != nil {
 		return nil, err
@@ -130,44 +134,66 @@ func readTieredLayout(ctx context.Context, r kmsg.Requestor, topic string) (*tie
 			names = append(names, *mt.Topic)
 		}
 	}
-	tiered, err := readTiering(ctx, r, names, topic != "")
+	configs, err := readStorageConfigs(ctx, r, names, topic != "")
 	if err != nil {
 		return nil, err
 	}
-	if topic != "" && !tiered[topic] {
-		return nil, fmt.Errorf("topic %s is not tiered; its config remote.storage.enable is false", topic)
-	}
+	listed := false
 	for _, mt := range metadata.Topics {
-		if is, known := tiered[*mt.Topic]; known && !is {
+		c, known := configs[*mt.Topic]
+		if known && topic == "" && !config.Tiered(c) {
 			t.untiered = append(t.untiered, *mt.Topic)
 		}
-		for _, p := range mt.Partitions {
-			tp, l := protocol.TopicPartition{Topic: *mt.Topic, Partition: p.Partition}, leadership{p.Leader, p.LeaderEpoch}
-			if mt.IsInternal {
-				t.internal[tp] = l
-			} else if tiered[tp.Topic] {
-				t.tiered[tp] = l
-			}
-		}
+		t.addTopic(mt, c)
+		listed = listed || known
 	}
 	slices.Sort(t.untiered)
-	if topic != "" && len(t.tiered) == 0 {
+	if topic != "" && !listed {
 		return nil, Cannot("describe topic "+topic, kerr.UnknownTopicOrPartition, "")
 	}
 	return t, nil
 }
 
-// readTiering says which topics are tiered. It leaves out deleted ones, unless they are required.
-func readTiering(ctx context.Context, r kmsg.Requestor, topics []string, required bool) (map[string]bool, error) {
-	const key = "remote.storage.enable"
-	tiered := map[string]bool{}
+func (t *storageLayout) addTopic(mt kmsg.MetadataResponseTopic, configs map[string]string) {
+	mode := config.TableMode(configs)
+	for _, p := range mt.Partitions {
+		tp, l := protocol.TopicPartition{Topic: *mt.Topic, Partition: p.Partition}, leadership{p.Leader, p.LeaderEpoch}
+		if mt.IsInternal {
+			t.internal[tp] = l
+		} else if config.Tiered(configs) {
+			t.tiered[tp] = l
+		}
+		if mode != config.TableDisabled {
+			t.modes[tp.Topic], t.tabled[tp] = mode, l
+		}
+	}
+}
+
+// requireUse fails if the layout is that of one topic, and that topic writes nothing to the store.
+func (t *storageLayout) requireUse(topic string) error {
+	if topic == "" || len(t.tiered)+len(t.tabled) > 0 {
+		return nil
+	}
+	return fmt.Errorf("topic %s is not tiered and is not written to a table; its config remote.storage.enable is "+
+		"false, and %s is disabled", topic, TableModeConfig)
+}
+
+// TableModeConfig is the topic config that gives a topic an Iceberg table.
+const TableModeConfig = "ottla.iceberg.mode"
+
+// readStorageConfigs returns, by topic, the configs that make it use the store. It leaves out deleted topics,
+// unless they are required.
+func readStorageConfigs(ctx context.Context, r kmsg.Requestor, topics []string,
+	required bool) (map[string]map[string]string, error) {
+	configs := map[string]map[string]string{}
 	if len(topics) == 0 {
-		return tiered, nil
+		return configs, nil
 	}
 	req := kmsg.NewPtrDescribeConfigsRequest()
 	for _, name := range topics {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{key},
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
+			ConfigNames: []string{"remote.storage.enable", TableModeConfig},
 		})
 	}
 	resp, err := req.RequestWith(ctx, r)
@@ -182,15 +208,18 @@ func readTiering(ctx context.Context, r kmsg.Requestor, topics []string, require
 		if err := cannotCode("describe the configs of topic "+name, topic.ErrorCode, topic.ErrorMessage); err != nil {
 			return nil, err
 		}
-		tiered[name] = slices.ContainsFunc(topic.Configs, func(c kmsg.DescribeConfigsResponseResourceConfig) bool {
-			return c.Value != nil && config.Tiered(map[string]string{c.Name: *c.Value})
-		})
+		configs[name] = map[string]string{}
+		for _, c := range topic.Configs {
+			if c.Value != nil {
+				configs[name][c.Name] = *c.Value
+			}
+		}
 	}
-	return tiered, nil
+	return configs, nil
 }
 
 // downWarnings names the brokers that are down, and so were not asked.
-func (t *tieredLayout) downWarnings() []string {
+func (t *storageLayout) downWarnings() []string {
 	if len(t.down) == 0 {
 		return []string{}
 	}

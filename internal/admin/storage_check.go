@@ -29,7 +29,7 @@ type CheckedBroker struct {
 // CheckStorage has every broker write a probe, read those of all brokers, and delete its own. If all
 // succeed, the cluster adopts the store, which fails if another cluster owns it.
 func CheckStorage(ctx context.Context, cl *kgo.Client) (*StorageCheck, error) {
-	var t tieredLayout
+	var t storageLayout
 	if err := t.readBrokers(ctx, cl); err != nil {
 		return nil, err
 	}

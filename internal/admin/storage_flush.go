@@ -17,6 +17,7 @@ import (
 // StorageFlush is the result of FlushStorage, and the JSON output of `ottla storage flush`.
 type StorageFlush struct {
 	Partitions     []FlushedPartition `json:"partitions"`
+	Tables         []FlushedTable     `json:"tables"`
 	JournalFlushed bool               `json:"journal_flushed"`
 	// Untiered lists the topics whose records a restore would lack. It is empty if a topic was named.
 	Untiered []string `json:"untiered_topics"`
@@ -33,10 +34,13 @@ type FlushedPartition struct {
 	Problem       string `json:"problem,omitempty"`
 }
 
-// FlushStorage uploads a tiered topic, or all if topic is empty, up to the high watermarks at its start,
-// and then the journal. It repeats across leader changes until ctx ends, which is among the problems.
+const flushOperation = "flush to the object store"
+
+// FlushStorage uploads a tiered topic, or all if topic is empty, up to the high watermarks at its start. It
+// then commits the Iceberg tables, and uploads the journal, which points to both. It repeats across leader
+// changes until ctx ends, which is among the problems.
 func FlushStorage(ctx context.Context, cl *kgo.Client, topic string) (*StorageFlush, error) {
-	r := &rounds{cl: cl, request: status.Request{Op: status.Flush, Topic: topic}, operation: "flush to the object store"}
+	r := &rounds{cl: cl, request: status.Request{Op: status.Flush, Topic: topic}, operation: flushOperation}
 	flushed := map[protocol.TopicPartition]FlushedPartition{}
 	r.absorb = func(_ status.Request, resp status.Response) {
 		for _, f := range resp.Flushed {
@@ -57,14 +61,19 @@ func FlushStorage(ctx context.Context, cl *kgo.Client, topic string) (*StorageFl
 	if err := r.run(ctx); err != nil {
 		return nil, err
 	}
+	committed, err := flushTables(ctx, cl, r.layout, topic)
+	if err != nil {
+		return nil, err
+	}
+	tables, tableProblems := committed.results()
 	journalProblems, err := flushJournal(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	result := &StorageFlush{
-		Partitions: []FlushedPartition{}, JournalFlushed: len(journalProblems) == 0,
+		Partitions: []FlushedPartition{}, Tables: tables, JournalFlushed: len(journalProblems) == 0,
 		Untiered: append([]string{}, r.layout.untiered...), Warnings: r.layout.downWarnings(),
-		Problems: append(r.problems(), journalProblems...),
+		Problems: append(append(r.problems(), tableProblems...), journalProblems...),
 	}
 	for _, tp := range r.partitions() {
 		p, ok := flushed[tp]
@@ -111,7 +120,7 @@ func flushJournal(ctx context.Context, r *rounds) (problems []string, err error)
 		if err := denial(r.operation, answers); err != nil {
 			return nil, err
 		}
-		after, err := readTieredLayout(ctx, r.cl, r.request.Topic)
+		after, err := readStorageLayout(ctx, r.cl, r.request.Topic)
 		if ctx.Err() != nil {
 			break
 		}
@@ -127,7 +136,7 @@ func flushJournal(ctx context.Context, r *rounds) (problems []string, err error)
 	return problems, nil
 }
 
-func journalProblems(answers []storageAnswer, before, after *tieredLayout) []string {
+func journalProblems(answers []storageAnswer, before, after *storageLayout) []string {
 	var nodes causes[int32]
 	for _, a := range answers {
 		if a.err != nil {

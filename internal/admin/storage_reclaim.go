@@ -14,7 +14,7 @@ const reclaimOperation = "reclaim the object store"
 
 // ReclaimStorage has the cluster take its store back. The first broker claims it, and the others confirm that.
 func ReclaimStorage(ctx context.Context, cl *kgo.Client) error {
-	var t tieredLayout
+	var t storageLayout
 	if err := t.readBrokers(ctx, cl); err != nil {
 		return err
 	}

@@ -51,7 +51,7 @@ type rounds struct {
 	// request's topic that its broker leads. All calls of a round precede those of absorb.
 	resume func(request *status.Request, first protocol.TopicPartition)
 
-	layout   *tieredLayout
+	layout   *storageLayout
 	outcomes map[protocol.TopicPartition]partitionOutcome
 	reported map[protocol.TopicPartition]bool // in this round
 	advanced bool                             // this round has finished a partition, or found a leader at work
@@ -59,14 +59,17 @@ type rounds struct {
 
 // begin reads the layout, and fails if the cluster has no store or the caller may not use it.
 func (r *rounds) begin(ctx context.Context) (err error) {
-	if r.layout, err = readTieredLayout(ctx, r.cl, r.request.Topic); err != nil {
+	if r.layout, err = readStorageLayout(ctx, r.cl, r.request.Topic); err != nil {
+		return err
+	}
+	if err := r.layout.requireUse(r.request.Topic); err != nil {
 		return err
 	}
 	r.outcomes = map[protocol.TopicPartition]partitionOutcome{}
 	for tp := range r.layout.tiered {
 		r.outcomes[tp] = partitionOutcome{problem: unfinished, retry: true}
 	}
-	if len(r.layout.tiered) > 0 {
+	if len(r.layout.tiered)+len(r.layout.tabled) > 0 {
 		return nil
 	}
 	return requireStore(askBrokers(ctx, r.cl, r.layout.live, status.Request{Op: status.Describe}))
@@ -129,7 +132,7 @@ func (r *rounds) run(ctx context.Context) error {
 			return nil
 		}
 		// Without a new layout the old leaders are asked again, and their errors are reported.
-		if l, err := readTieredLayout(ctx, r.cl, r.request.Topic); err == nil {
+		if l, err := readStorageLayout(ctx, r.cl, r.request.Topic); err == nil {
 			r.layout = l
 		}
 	}

@@ -67,8 +67,11 @@ const (
 
 // DescribeStorage returns the state of the store, and of a tiered topic or of all if topic is empty.
 func DescribeStorage(ctx context.Context, cl *kgo.Client, topic string) (*StorageStatus, error) {
-	t, err := readTieredLayout(ctx, cl, topic)
+	t, err := readStorageLayout(ctx, cl, topic)
 	if err != nil {
+		return nil, err
+	}
+	if err := t.requireUse(topic); err != nil {
 		return nil, err
 	}
 	answers := askBrokers(ctx, cl, t.live, status.Request{Op: status.Describe, Topic: topic})

@@ -111,8 +111,8 @@ func TestAFlushIsRepeatedHoweverLongItsFirstAttemptTook(t *testing.T) {
 }
 
 func TestAJournalFlushNeedsOneLeaderForEachInternalPartition(t *testing.T) {
-	layout := func(leaders ...leadership) *tieredLayout {
-		l := &tieredLayout{live: []int32{1}, internal: map[protocol.TopicPartition]leadership{}}
+	layout := func(leaders ...leadership) *storageLayout {
+		l := &storageLayout{live: []int32{1}, internal: map[protocol.TopicPartition]leadership{}}
 		for i, leader := range leaders {
 			l.internal[protocol.TopicPartition{Topic: "__x", Partition: int32(i)}] = leader
 		}
@@ -155,7 +155,7 @@ func TestTheCostOfRequestsIsNotEstimatedFromABrokersStart(t *testing.T) {
 func TestAVerificationAddsUpItsPagesAcrossALeaderChange(t *testing.T) {
 	first, second := protocol.TopicPartition{Topic: "t", Partition: 1}, protocol.TopicPartition{Topic: "t", Partition: 2}
 	r := &rounds{
-		layout:   &tieredLayout{tiered: map[protocol.TopicPartition]leadership{first: {node: 1}, second: {node: 1}}},
+		layout:   &storageLayout{tiered: map[protocol.TopicPartition]leadership{first: {node: 1}, second: {node: 1}}},
 		outcomes: map[protocol.TopicPartition]partitionOutcome{}, reported: map[protocol.TopicPartition]bool{},
 	}
 	pages := newVerifiedPages(r)

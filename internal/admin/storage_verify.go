@@ -29,6 +29,9 @@ func VerifyStorage(ctx context.Context, cl *kgo.Client, topic string, deep bool)
 	if err := r.begin(ctx); err != nil {
 		return nil, err
 	}
+	if len(r.layout.tiered) == 0 && topic != "" {
+		return nil, fmt.Errorf("topic %s is not tiered, and the files of tables are not verified", topic)
+	}
 	if len(r.layout.tiered) == 0 {
 		return nil, errors.New("there is nothing to verify: no topic that you may describe is tiered")
 	}
