@@ -168,11 +168,14 @@ func (l *outliner) unite(a, b *outline) *outline {
 
 // combine joins what two outlines say about items and properties.
 func (l *outliner) combine(a, b *outline, join func(...*node) *node) *outline {
-	if !l.spend(len(a.object.names) + len(b.object.names) + len(a.origin) + len(b.origin)) {
+	if !l.spend(1 + len(a.origin) + len(b.origin)) {
 		return &outline{}
 	}
 	object := objectOutline{properties: map[string]*node{}, others: join(a.object.others, b.object.others)}
 	for _, name := range slices.Concat(a.object.names, b.object.names) {
+		if !l.spend(1 + len(name)/maxColumnNameBytes) {
+			return &outline{}
+		}
 		if object.properties[name] == nil {
 			object.names = append(object.names, name)
 			object.properties[name] = cmp.Or(join(a.object.property(name), b.object.property(name)), &node{})

@@ -58,7 +58,7 @@ func (s *parsed) Typed(indexes []int) (typed.Reader, error) {
 	}
 	root, err := typed.Expand(func(e *typed.Expansion) *layout {
 		e.Count(1) // _raw
-		return (&planner{Expansion: e, extensions: extensions}).expand(m)
+		return (&planner{Expansion: e, extensions: extensions, special: map[*field]column{}}).expand(m)
 	})
 	if err != nil {
 		return nil, err
@@ -89,6 +89,7 @@ type planner struct {
 	*typed.Expansion
 	extensions map[string][]*field // by the full name of the message
 	path       []*message          // being expanded
+	special    map[*field]column   // of well-known types, so that a shared field's options are read once
 }
 
 // expand returns nil for a message that is recursive or beyond the limits.
@@ -135,6 +136,9 @@ func (p *planner) column(f *field) column {
 
 // single returns the column for one value of f, which is never null.
 func (p *planner) single(f *field) column {
+	if c, ok := p.special[f]; ok {
+		return c
+	}
 	c := column{typ: scalarType(f.kind), field: f, always: true}
 	if f.kind != protoreflect.MessageKind {
 		return c
@@ -146,6 +150,7 @@ func (p *planner) single(f *field) column {
 		if c.form, c.typ = form, t; form != asJSON {
 			c.layout = newLayout(f.message.numbered, p.single)
 		}
+		p.special[f] = c
 	} else if c.layout = p.expand(f.message); c.layout != nil {
 		c.form, c.typ = asStruct, c.layout.structType(f.message)
 		if len(c.typ.Fields) == 0 {
