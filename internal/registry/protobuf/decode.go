@@ -56,7 +56,8 @@ func (f fieldValues) each(visit func(wireValue) error) error {
 func (d *decoder) split(m *message, b []byte, always []*field) ([]fieldValues, error) {
 	found, chosen := map[*field][]wireValue{}, map[*oneof]*field{}
 	for len(b) > 0 {
-		number, w, rest, err := cutField(b)
+		var w wireValue
+		number, rest, err := w.cutField(b)
 		if err := cmp.Or(err, d.spend(itemCost+len(w.bytes))); err != nil {
 			return nil, err
 		}

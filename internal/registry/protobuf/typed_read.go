@@ -81,7 +81,8 @@ func (l *layout) slotOf(number int64) (int, bool) {
 
 func (r *rowReader) collect(l *layout, b []byte, slots []typed.Value) error {
 	for len(b) > 0 {
-		number, w, rest, err := cutField(b)
+		var w wireValue
+		number, rest, err := w.cutField(b)
 		if err != nil {
 			return err
 		}
@@ -100,7 +101,7 @@ func (r *rowReader) collect(l *layout, b []byte, slots []typed.Value) error {
 		}
 		switch {
 		case c.form == asList || c.form == asMap:
-			if err := r.collectRepeated(c.field, w, v); err != nil {
+			if err := r.collectRepeated(c.field, &w, v); err != nil {
 				return within(c.field.key, err)
 			}
 		case c.form != asScalar && v.Valid:
@@ -113,13 +114,13 @@ func (r *rowReader) collect(l *layout, b []byte, slots []typed.Value) error {
 }
 
 // storeIn clips the bytes, because merging must not write into the payload.
-func (w wireValue) storeIn(v *typed.Value) {
+func (w *wireValue) storeIn(v *typed.Value) {
 	v.Valid, v.Int, v.Bytes = true, int64(w.number), slices.Clip(w.bytes)
 }
 
-func (r *rowReader) collectRepeated(f *field, w wireValue, list *typed.Value) (err error) {
+func (r *rowReader) collectRepeated(f *field, w *wireValue, list *typed.Value) (err error) {
 	next := len(list.Items)
-	if !f.isPackedIn(w) {
+	if !f.isPackedIn(*w) {
 		if list.Items, err = r.arena.Grow(list.Items, 1); err == nil {
 			w.storeIn(&list.Items[next])
 		}

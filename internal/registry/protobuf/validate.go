@@ -36,7 +36,8 @@ func (v *validator) message(m *message, b []byte, depth int) error {
 	// b has fewer fields than bytes, so the first missing one is among these.
 	seen := make([]bool, min(len(m.required), len(b)+1))
 	for len(b) > 0 {
-		number, w, rest, err := cutField(b)
+		var w wireValue
+		number, rest, err := w.cutField(b)
 		if number == 0 {
 			return err
 		}
@@ -49,7 +50,7 @@ func (v *validator) message(m *message, b []byte, depth int) error {
 			v.unknown++
 			continue
 		case err == nil:
-			err = v.value(f, w, depth)
+			err = v.value(f, &w, depth)
 		}
 		if err != nil {
 			return within(f.key, err)
@@ -66,13 +67,13 @@ func (v *validator) message(m *message, b []byte, depth int) error {
 	return nil
 }
 
-func (v *validator) value(f *field, w wireValue, depth int) error {
+func (v *validator) value(f *field, w *wireValue, depth int) error {
 	if err := f.checkDefined(); err != nil {
 		return err
 	}
 	switch {
 	case w.wireType != f.wireType():
-		if f.isPackedIn(w) {
+		if f.isPackedIn(*w) {
 			return f.unpack(w.bytes, func(wireValue) error { return nil })
 		}
 		return fmt.Errorf("the value has wire type %d, but its type %s has %d", w.wireType, f.kind, f.wireType())

@@ -22,18 +22,20 @@ var (
 	errMalformed = errors.New("the value is truncated or malformed")
 )
 
-// cutField reads the field at the start of b. The number is zero if the tag is invalid.
-func cutField(b []byte) (number int64, w wireValue, rest []byte, err error) {
+// cutField reads the field at the start of b into w, since returning a wireValue costs more than parsing it.
+// The number is zero if the tag is invalid.
+func (w *wireValue) cutField(b []byte) (number int64, rest []byte, err error) {
 	tag, wireType, n := protowire.ConsumeTag(b)
 	if n < 0 || tag > protowire.MaxValidNumber {
-		return 0, w, nil, errTag
+		return 0, nil, errTag
 	}
-	w, rest, err = cutValue(b[n:], tag, wireType)
-	return int64(tag), w, rest, err
+	rest, err = w.cutValue(b[n:], tag, wireType)
+	return int64(tag), rest, err
 }
 
-func cutValue(b []byte, tag protowire.Number, wireType protowire.Type) (wireValue, []byte, error) {
-	w, n := wireValue{wireType: wireType}, -1
+func (w *wireValue) cutValue(b []byte, tag protowire.Number, wireType protowire.Type) ([]byte, error) {
+	*w = wireValue{wireType: wireType}
+	n := -1
 	switch wireType {
 	case protowire.VarintType:
 		w.number, n = protowire.ConsumeVarint(b)
@@ -49,9 +51,9 @@ func cutValue(b []byte, tag protowire.Number, wireType protowire.Type) (wireValu
 		w.bytes, n = protowire.ConsumeGroup(tag, b)
 	}
 	if n < 0 {
-		return w, nil, errMalformed
+		return nil, errMalformed
 	}
-	return w, b[n:], nil
+	return b[n:], nil
 }
 
 func appendField(b []byte, f *field, w wireValue) []byte {
@@ -99,7 +101,8 @@ func (f *field) isPackedIn(w wireValue) bool {
 
 func (f *field) unpack(b []byte, visit func(wireValue) error) error {
 	for wireType := f.wireType(); len(b) > 0; {
-		w, rest, err := cutValue(b, 0, wireType)
+		var w wireValue
+		rest, err := w.cutValue(b, 0, wireType)
 		if err != nil {
 			return err
 		}
