@@ -51,6 +51,9 @@ func (e *editor) end() (*Image, *Delta) {
 	e.next.topics, e.next.byID, e.next.alike, e.next.configs = e.topics.table, e.byID.table, e.alike.table, e.configs.table
 	e.next.scram, e.next.tokens, e.next.accessKeys = e.scram.table, e.tokens.table, e.accessKeys.table
 	e.next.tables, e.next.tableIDs = e.tables.table, e.tableIDs.table
+	if e.topics.owned == nil { // no topic has changed, so the next reader need not sort them again
+		e.next.byName.Store(e.old.byName.Load())
+	}
 	if e.acls != nil {
 		e.next.acls = e.acls.finish()
 	}

@@ -28,9 +28,15 @@ type Delta struct {
 }
 
 // Empty tells whether nothing changed that anybody follows.
-func (d *Delta) Empty() bool {
+func (d *Delta) Empty() bool { return len(d.Tables) == 0 && d.emptyButForTables() }
+
+// OnlyTables tells whether Iceberg tables changed, and nothing else. Each commit of a table is such a change, so a
+// subscriber whose work does not follow from the delta's lists should skip it.
+func (d *Delta) OnlyTables() bool { return len(d.Tables) > 0 && d.emptyButForTables() }
+
+func (d *Delta) emptyButForTables() bool {
 	return len(d.Topics) == 0 && len(d.Configs) == 0 && len(d.Brokers) == 0 && len(d.Controllers) == 0 &&
-		!d.Features && !d.Controller && !d.Mirrors && len(d.Tables) == 0
+		!d.Features && !d.Controller && !d.Mirrors
 }
 
 // TopicChange is a topic created (Old is nil), deleted (New is nil) or changed in its partitions. A topic deleted and created again under the same name

@@ -77,6 +77,9 @@ func New(o Options) *Service {
 
 // Apply follows the metadata. It must be called after the replicas have applied the image, and does not block.
 func (s *Service) Apply(img *image.Image, d *image.Delta) {
+	if d.OnlyTables() {
+		return
+	}
 	old := s.view.Load()
 	next := &view{img: img, sessions: old.sessions, replaced: make(chan struct{})}
 	if d.Mirrors {

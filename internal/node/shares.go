@@ -61,7 +61,9 @@ func (n *Node) openShares() {
 	})
 	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
 		cluster.apply(img, d)
-		shares.MetadataChanged()
+		if !d.OnlyTables() {
+			shares.MetadataChanged()
+		}
 	})
 	n.shares = shares
 	n.addCoordinator(shares.Close)

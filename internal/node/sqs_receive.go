@@ -28,7 +28,11 @@ func (n *Node) openSQSReceiver() {
 		},
 	})
 	receiver.SetMetadata(queueLeaders{n.metadata.Image()})
-	n.metadata.Subscribe(func(img *image.Image, _ *image.Delta) { receiver.SetMetadata(queueLeaders{img}) })
+	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
+		if !d.OnlyTables() {
+			receiver.SetMetadata(queueLeaders{img})
+		}
+	})
 	n.sqs.receiver = receiver
 }
 
