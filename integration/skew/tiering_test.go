@@ -48,6 +48,9 @@ func tierAfterAnUpgrade(t *testing.T, old, now build) {
 	a.ottla(now, 1, "ottla cluster finalize", "topic", "create", "new", "--tiered")
 	a.ottla(now, 1, "ottla cluster finalize", tier...)
 	a.ottla(now, 1, "ottla cluster finalize", "storage", "check")
+	for _, mode := range []string{"key_value", "disabled"} { // an old node knows neither
+		a.ottla(now, 1, "ottla cluster finalize", "config", "set", "topic/"+loadTopic, "ottla.iceberg.mode="+mode)
+	}
 	a.ottla(now, 1, "", "storage", "flush")
 	roll(old, frequentSnapshots)
 	if written := filesIn(t, store); len(written) > 0 {
@@ -79,6 +82,7 @@ func tierAfterAnUpgrade(t *testing.T, old, now build) {
 	})
 	l.check(a)
 	a.ottla(now, 0, "none is missing or corrupt", "storage", "verify", "--deep")
+	a.ottla(now, 0, "", "config", "set", "topic/"+loadTopic, "ottla.iceberg.mode=key_value")
 }
 
 func filesIn(t *testing.T, dir string) (files []string) {

@@ -30,6 +30,7 @@ type httpServer struct {
 	server   *httpserver.Server
 	registry *registryHTTP
 	sqs      *sqsHTTP
+	iceberg  icebergHTTP
 
 	console      atomic.Pointer[console.Console] // nil until the node admits clients
 	consoleOff   string                          // why there is no console, or ""

@@ -10,6 +10,7 @@ import (
 	"ottla/internal/console"
 	"ottla/internal/httpserver"
 	"ottla/internal/sqs"
+	"ottla/internal/storage/iceberg/rest"
 )
 
 const consoleKey = "ottla.console"
@@ -90,6 +91,10 @@ func (n *Node) ownHosts() (hosts []string) {
 
 // ServeHTTP gives the console and the gateways their requests, which they guard themselves, and the rest to routes.
 func (h *httpServer) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if strings.HasPrefix(r.URL.Path+"/", rest.Path+"/") {
+		h.iceberg.ServeHTTP(w, r)
+		return
+	}
 	if sqs.IsRequest(r) {
 		h.sqs.ServeHTTP(w, r)
 		return

@@ -1,6 +1,7 @@
 package node
 
-// This file has the rules that the gateways, which are the schema registry and the SQS API, have in common.
+// This file has the rules that the gateways, which are the schema registry, the SQS API and the Iceberg catalog,
+// have in common.
 
 import (
 	"net/http"

@@ -18,8 +18,8 @@ const (
 	httpPlaintextLoginKey = "ottla.http.plaintext.login"
 )
 
-// guardHTTP closes all routes but the health checks if they need a login. The console of a node
-// with security always needs one. guardHTTP runs before the HTTP server does; admitHTTPUsers adds the users.
+// guardHTTP closes all routes but the health checks if they need a login. The console and the Iceberg catalog of
+// a node with security always need one. guardHTTP runs before the HTTP server does; admitHTTPUsers adds the users.
 func (n *Node) guardHTTP() {
 	h, v := n.http, n.static()
 	h.consoleOff = n.consoleOff()
@@ -29,7 +29,7 @@ func (n *Node) guardHTTP() {
 			"address", h.listener.Addr().String())
 	}
 	guarded := mode == "on" || mode != "off" && exposed
-	if !guarded && (!n.secured() || h.consoleOff != "") && h.registry.guard == nil && !h.sqs.login {
+	if !guarded && (!n.secured() || h.consoleOff != "" && !h.iceberg.broker) && h.registry.guard == nil && !h.sqs.login {
 		return
 	}
 	h.guard = n.sharedGuard()

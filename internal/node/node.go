@@ -98,7 +98,7 @@ func Start(ctx context.Context, c Config) (*Node, error) {
 		n.checkStorage, n.openAuthorizer, n.openHTTP, n.identify, n.guardRecovery, n.deriveSettings, n.openSecurity,
 		n.admitHTTPUsers, n.watchKeyStores, n.listen, n.discover, n.openStore, n.openComponents, n.openHandlers,
 		n.lookForRecovery, n.register, n.warnAboutACLs, n.awaitSuccessors, n.admitClients, n.startJournal,
-		n.admitRegistryClients, n.admitSQSClients, n.openConsole,
+		n.admitRegistryClients, n.admitSQSClients, n.admitIcebergClients, n.openConsole,
 	} {
 		err := ctx.Err()
 		if err == nil {

@@ -44,6 +44,7 @@ func (n *Node) openHTTP(ctx context.Context) (err error) {
 	n.registry.http = n.newRegistryHTTP()
 	if h := n.http; h != nil {
 		h.startingText, h.registry, h.sqs = n.startingText, n.registry.http, n.newSQSHTTP()
+		h.iceberg.broker = n.has(protocol.RoleBroker)
 		n.guardHTTP()
 		n.run("http", func(ctx context.Context) error { return httpserver.Run(ctx, h.server, h.listener) })
 	}

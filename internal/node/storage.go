@@ -161,7 +161,7 @@ func (t *tieredStorage) lead(l *replica.TieredLeader) replica.Remote {
 func (t *tieredStorage) checkStore(enabled bool) func(context.Context, string) error {
 	return func(ctx context.Context, id string) error {
 		if !enabled {
-			return errors.New("remote.log.storage.system.enable is false, but the cluster has tiered topics")
+			return errors.New("remote.log.storage.system.enable is false, but the cluster has tiered topics or tables")
 		}
 		return t.store.CheckBeforeRegistering(ctx, id)
 	}

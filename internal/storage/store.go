@@ -197,7 +197,7 @@ func (s *Store) wrong(evidence string) error {
 			"broker with --storage URL"
 	}
 	if img := s.o.Image(); img.StorageID() != "" && !img.NeedsStore() {
-		advice += ". Or, since no topic is tiered, give the store up with `ottla config unset cluster " +
+		advice += ". Or, since no topic or table needs it, give the store up with `ottla config unset cluster " +
 			config.StorageID + "`"
 	}
 	return fmt.Errorf("%s is %w: %s. %s", s.url, errWrongStore, evidence, advice)
@@ -211,7 +211,7 @@ func (s *Store) CheckBeforeRegistering(ctx context.Context, id string) error {
 		return nil
 	}
 	if err := s.checkID(ctx, id); err != nil {
-		return fmt.Errorf("the cluster has tiered topics, so every broker must see its object store: %w", err)
+		return fmt.Errorf("the cluster has tiered topics or tables, so every broker must see its object store: %w", err)
 	}
 	s.checkSuperseded(ctx)
 	return nil

@@ -24,8 +24,9 @@ import (
 )
 
 const (
-	defaultRegion = "us-east-1"
-	maxPutBytes   = 5 << 30
+	defaultEndpoint = "https://s3.amazonaws.com"
+	defaultRegion   = "us-east-1"
+	maxPutBytes     = 5 << 30
 	// maxIdleConnections covers the parallel GETs of remote reads, so that each block needs no handshake.
 	maxIdleConnections = 128
 	crc32cHeader       = "x-amz-checksum-crc32c"
@@ -56,7 +57,7 @@ func newS3(c Config, name, prefix string, stallTimeout time.Duration) (backend, 
 		}
 		prefix += "/"
 	}
-	endpoint, err := parseEndpoint(cmp.Or(c.Endpoint, "https://s3.amazonaws.com"))
+	endpoint, err := parseEndpoint(cmp.Or(c.Endpoint, defaultEndpoint))
 	if err != nil {
 		return nil, err
 	}
@@ -64,7 +65,7 @@ func newS3(c Config, name, prefix string, stallTimeout time.Duration) (backend, 
 		return nil, errors.New("ottla.storage.region is not the name of a region, such as eu-west-1")
 	}
 	s := &s3{bucket: name, prefix: prefix, endpoint: endpoint}
-	s.region = cmp.Or(c.Region, s3utils.GetRegionFromURL(*endpoint), defaultRegion)
+	s.region = c.S3Region()
 	transport := newTransport(c, stallTimeout)
 	if s.credentials, err = newCredentialSource(c, s.region, transport, stallTimeout); err != nil {
 		return nil, err
@@ -81,6 +82,15 @@ func newS3(c Config, name, prefix string, stallTimeout time.Duration) (backend, 
 		s.singleDeletes.Store(true)
 	}
 	return s, nil
+}
+
+// S3Region returns the region for which requests are signed, or "" unless c describes an S3 store.
+func (c Config) S3Region() string {
+	endpoint, err := parseEndpoint(cmp.Or(c.Endpoint, defaultEndpoint))
+	if err != nil || !strings.HasPrefix(strings.ToLower(c.URL), "s3:") {
+		return ""
+	}
+	return cmp.Or(c.Region, s3utils.GetRegionFromURL(*endpoint), defaultRegion)
 }
 
 func (s *s3) newClient(transport http.RoundTripper) (*minio.Core, error) {

@@ -1,0 +1,140 @@
+package rest
+
+import (
+	"crypto/sha256"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"strconv"
+	"strings"
+	"time"
+
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/iceberg/state"
+	"ottla/protocol/config"
+)
+
+// memoryBytes bounds the metadata files that all responses hold. A larger file is served alone.
+const memoryBytes = 16 << 20
+
+// fileOf returns the metadata file that t, which may be nil, has in a namespace. Its key is empty if there is none.
+func fileOf(t *state.Table, namespace string) state.Object {
+	switch {
+	case t == nil || t.Dropped:
+		return state.Object{}
+	case namespace == state.SideNamespace:
+		return t.Side
+	}
+	return t.Main
+}
+
+// listTables answers in one page, since the controller bounds the number of tables.
+func (c *call) listTables() error {
+	type identifier struct {
+		Namespace [1]string `json:"namespace"`
+		Name      string    `json:"name"`
+	}
+	namespace, list := c.r.PathValue("namespace"), []identifier{}
+	if err := checkNamespace(namespace); err != nil {
+		return err
+	}
+	for _, t := range c.img.Tables() {
+		if fileOf(t, namespace).Key != "" && c.mayRead(t) {
+			list = append(list, identifier{[1]string{namespace}, t.Name()})
+		}
+	}
+	return c.reply(object{"identifiers": list})
+}
+
+// find returns the metadata file of the table in the request's path.
+func (c *call) find() (state.Object, error) {
+	// Also for an unknown namespace: only then does Spark take ottla.TOPIC.snapshots for a metadata table.
+	const missing = "NoSuchTableException"
+	namespace, name := c.r.PathValue("namespace"), c.r.PathValue("table")
+	if err := checkNamespace(namespace); err != nil {
+		return state.Object{}, notFound(missing, "%v If the topic's name has dots, quote it or pass it separately.", err)
+	}
+	t, err := c.readable(name)
+	if file := fileOf(t, namespace); err != nil || file.Key != "" {
+		return file, err
+	}
+	hint := "A topic with " + config.IcebergMode + " gets its table at the first commit."
+	if namespace == state.SideNamespace {
+		hint = "A topic gets one there when its first record is rejected."
+	}
+	return state.Object{}, notFound(missing, "The table %.300q does not exist in %s. %s", name, namespace, hint)
+}
+
+func (c *call) confirmTable() error {
+	if _, err := c.find(); err != nil {
+		return err
+	}
+	c.w.WriteHeader(http.StatusNoContent)
+	return nil
+}
+
+func (c *call) loadTable() error {
+	var gone state.Object
+	for {
+		file, err := c.find()
+		if err != nil {
+			return err
+		}
+		if file == gone {
+			return fmt.Errorf("the table's metadata file %s is missing from the object store", file.Key)
+		}
+		if err := c.send(file); !errors.Is(err, bucket.ErrNotFound) {
+			return err
+		}
+		gone = file // a commit may have replaced it meanwhile
+		if c.img, err = c.currentImage(c.r.Context()); err != nil {
+			return err
+		}
+	}
+}
+
+// send answers with a metadata file. After an error it has written nothing.
+func (c *call) send(file state.Object) error {
+	location := strings.TrimRight(c.o.Store.URL, "/") + "/" + file.Key
+	etag := fmt.Sprintf(`"%.16x"`, sha256.Sum256([]byte(location)))
+	if strings.Contains(c.r.Header.Get("If-None-Match"), etag) {
+		c.w.Header().Set("ETag", etag)
+		c.w.WriteHeader(http.StatusNotModified)
+		return nil
+	}
+	quoted, err := json.Marshal(location)
+	if err != nil {
+		return err
+	}
+	weight := min(file.Size, memoryBytes)
+	if c.memory.Acquire(c.r.Context(), weight) != nil {
+		return errorf(http.StatusServiceUnavailable, "This broker is loading too many tables. Try again.")
+	}
+	defer c.memory.Release(weight)
+	metadata, err := c.read(file)
+	if err != nil {
+		return err
+	}
+	head := fmt.Appendf(nil, `{"metadata-location":%s,"config":{},"metadata":`, quoted)
+	c.w.Header().Set("ETag", etag)
+	c.w.Header().Set("Content-Type", "application/json")
+	c.w.Header().Set("Content-Length", strconv.Itoa(len(head)+len(metadata)+1))
+	// A slow client must not hold the memory for long. Both calls fail only if the client has gone.
+	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(requestTimeout))
+	_, _ = (&net.Buffers{head, metadata, {'}'}}).WriteTo(c.w)
+	return nil
+}
+
+func (c *call) read(file state.Object) ([]byte, error) {
+	metadata, err := bucket.ReadAll(c.r.Context(), c.o.Bucket, bucket.Info{Key: file.Key, Size: file.Size})
+	switch {
+	case errors.Is(err, bucket.ErrShort), err == nil && !json.Valid(metadata):
+		return nil, fmt.Errorf("the table's metadata file %s is corrupt", file.Key)
+	case err != nil && !errors.Is(err, bucket.ErrNotFound): // its text may name the broker's credentials
+		return nil, errorf(http.StatusServiceUnavailable,
+			"This broker cannot read the object store. `ottla storage status` has the cause.")
+	}
+	return metadata, err
+}
