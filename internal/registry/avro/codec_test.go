@@ -166,6 +166,7 @@ func FuzzCodec(f *testing.F) {
 		if err != nil || !utf8.ValidString(text) {
 			return
 		}
+		checkTyped(t, s, input)
 		if s.Validate(input, nil) == nil {
 			checkRoundTrip(t, s, input)
 		}

@@ -1,7 +1,11 @@
 // Package schema is the contract between the schema registry and the packages of its formats.
 package schema
 
-import "errors"
+import (
+	"errors"
+
+	"ottla/internal/registry/typed"
+)
 
 // Type names a format, as the field schemaType of the REST API does.
 type Type string
@@ -77,6 +81,8 @@ type Codec interface {
 	// Message returns the indexes of a Protobuf message by its name, or of the first one for "". The other
 	// formats return nil for "", and an error for a name.
 	Message(name string) ([]int, error)
+	// Typed returns a reader of the payloads as the values of a table.
+	Typed(message []int) (typed.Reader, error)
 }
 
 // Difference is one reason why a reader's schema cannot read what a writer's schema allows.
