@@ -21,7 +21,7 @@ func TestRetentionBesideAppends(t *testing.T) {
 		mustAppend(t, l, records(old, "old"), 0)
 		mustFlush(t, l)
 		end, segs := l.end.Load(), *l.segments.Load()
-		if n, err := (retention{l}).expired(segs); n != 1 || err != nil {
+		if n, err := (retention{l}).expired(segs, l.config.Load(), NotHeld); n != 1 || err != nil {
 			t.Fatal(n, err)
 		}
 		for range more {

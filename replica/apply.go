@@ -71,6 +71,7 @@ func (m *Manager) Apply(img *image.Image, d *image.Delta) {
 	}
 	if !first {
 		m.reconfigure(img, d)
+		m.followTables(img, d)
 	}
 	m.image.Store(img)
 	if d.Mirrors {

@@ -92,7 +92,7 @@ var Rules = []Rule{
 	{"controller", []string{"protocol", "protocol/config", "log", "log/...", "controller/..."}, "the driver knows the quorum, not the partitions that follow it"},
 	{"replica/sabotage", []string{"log/sabotage"}, "the names of bugs; the log's say how they are planted"},
 	{"replica", []string{"protocol", "protocol/config", "protocol/peer", "protocol/client", "log", "log/...",
-		"controller/image", "controller/record", "replica/sabotage",
+		"controller/image", "controller/record", "replica/sabotage", "internal/storage/iceberg/state",
 		"internal/mirror/state"},
 		"replicas follow the image, and their leaders over a connection; how the image was decided is the controller's business"},
 	{"group/sabotage", []string{"log/sabotage"}, "the names of bugs; the log's say how they are planted"},

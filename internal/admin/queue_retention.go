@@ -228,6 +228,8 @@ func (q *Queue) wordRetention(reason, group string) (why, advice string) {
 		return "because " + holder + " needs the last 5 minutes for deduplication", ""
 	case sharestatus.KeptInTransaction:
 		return "because a transaction is open", `"ottla txn list" shows the transactions.`
+	case sharestatus.KeptForTable:
+		return "because its Iceberg table does not have the oldest yet", `"ottla storage status" shows the table's lag.`
 	case sharestatus.KeptDenied:
 		return "because the user who configured " + holder + " lacks Read on the topic",
 			`Delete that queue if you do not know it. To delete the records that it has finished, grant Read, or run ` +

@@ -60,6 +60,7 @@ func (p *partition) firstHold(readers []reader, mayFinish func(group, topic stri
 	for _, r := range readers {
 		lower(p.holdOf(r))
 	}
+	lower(hold{from: p.log.HeldFrom(), reason: sharestatus.KeptForTable})
 	fifo := slices.IndexFunc(readers, func(r reader) bool { return strings.HasSuffix(r.name, ".fifo") })
 	if fifo >= 0 && first.from > p.offsets.LogStart {
 		switch recent, err := p.log.OffsetForTimestamp(now.Add(-deduplicationTail).UnixMilli(), 0); {

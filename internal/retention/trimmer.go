@@ -47,6 +47,7 @@ type Log interface {
 	Offsets() log.Offsets
 	EpochEnd(current, wanted protocol.LeaderEpoch) (protocol.LeaderEpoch, protocol.Offset, error)
 	OffsetForTimestamp(ts int64, isolation int8) (log.TimestampOffset, error)
+	HeldFrom() protocol.Offset
 	DeleteRecords(before protocol.Offset) (protocol.Offset, error)
 }
 
@@ -171,7 +172,7 @@ func (t *Trimmer) trim(ctx context.Context, partitions []*partition) error {
 	}
 	for _, p := range due {
 		if Applies(after, p.topic) && p.log.Offsets().Epoch == p.offsets.Epoch {
-			_, failed := p.log.DeleteRecords(p.hold.from)
+			_, failed := p.log.DeleteRecords(min(p.hold.from, p.log.HeldFrom())) // the table may be new
 			err = errors.Join(err, failed)
 		}
 	}

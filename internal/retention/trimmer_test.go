@@ -13,7 +13,12 @@ import (
 )
 
 // fakeLog's earlier epochs end at offset 30, and its last five minutes start at 40.
-type fakeLog struct{ Log }
+type fakeLog struct {
+	Log
+	table protocol.Offset
+}
+
+func (l fakeLog) HeldFrom() protocol.Offset { return l.table }
 
 func (fakeLog) EpochEnd(_, wanted protocol.LeaderEpoch) (protocol.LeaderEpoch, protocol.Offset, error) {
 	return wanted, 30, nil
@@ -30,6 +35,7 @@ func TestTheLowestHoldKeepsTheRecords(t *testing.T) {
 	at := func(o protocol.Offset) state.Position { return state.Position{Unfinished: o, WrittenIn: epoch} }
 	in := func(e protocol.LeaderEpoch) state.Position { return state.Position{Unfinished: 70, WrittenIn: e} }
 	mayFinish := func(group, _ string) bool { return group != "x" }
+	offsets := log.Offsets{LastStable: 90, HighWatermark: 100, Epoch: epoch}
 	a := reader{"a", queue, at(80)}
 	for name, c := range map[string]struct {
 		readers []reader
@@ -52,10 +58,14 @@ func TestTheLowestHoldKeepsTheRecords(t *testing.T) {
 		"a coordinator is away": {
 			[]reader{a, {"b", queue, state.Position{Err: kerr.NotCoordinator}}}, hold{0, "unavailable", ""}},
 	} {
-		p := partition{log: fakeLog{}, offsets: log.Offsets{LastStable: 90, HighWatermark: 100, Epoch: epoch}}
+		p := partition{log: fakeLog{table: log.NotHeld}, offsets: offsets}
 		if got := p.firstHold(c.readers, mayFinish, time.Time{}); got != c.want {
 			t.Errorf("%s: got %+v, want %+v", name, got, c.want)
 		}
+	}
+	p := partition{log: fakeLog{table: 10}, offsets: offsets}
+	if got := p.firstHold([]reader{a}, mayFinish, time.Time{}); got != (hold{10, "table", ""}) {
+		t.Errorf("a slower table: got %+v", got)
 	}
 }
 

@@ -130,6 +130,7 @@ const (
 	KeptForLetters       = "dead-letters"     // the dead letters of Group are no copies
 	KeptForDeduplication = "deduplication"    // Group is a FIFO queue
 	KeptInTransaction    = "open-transaction" // the record is at the last stable offset
+	KeptForTable         = "table"            // the topic's Iceberg table does not have the record yet
 	KeptWithoutQueue     = "no-queue"
 	KeptDenied           = "denied"      // the owner of Group, as of every queue of the topic, lacks Read on it
 	KeptUnavailable      = "unavailable" // a coordinator, the metadata quorum or the log did not answer

@@ -98,7 +98,7 @@ func valueOf(s string) []byte {
 // step runs the job that is due, if there is one.
 func (f *fixture) step() (ran bool, err error) {
 	f.t.Helper()
-	plan, ok := Due(f.entry, f.config, f.objectBytes, time.Now())
+	plan, ok := Due(f.entry, f.config, log.NotHeld, f.objectBytes, time.Now())
 	if !ok {
 		return false, nil
 	}

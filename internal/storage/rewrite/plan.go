@@ -29,13 +29,14 @@ type Plan struct {
 
 // Due returns the job that the partition needs at the time now, if any. objectBytes is
 // ottla.storage.object.bytes. Compaction comes before merging, and nothing is due during an initial upload.
-func Due(e catalog.Entry, c log.Config, objectBytes int64, now time.Time) (Plan, bool) {
+// No record from heldFrom on is compacted.
+func Due(e catalog.Entry, c log.Config, heldFrom protocol.Offset, objectBytes int64, now time.Time) (Plan, bool) {
 	if e.End < e.InitialEnd {
 		return Plan{}, false
 	}
 	p := Plan{cleaned: e.Cleaned, nowMs: now.UnixMilli(), deleteRetentionMs: c.DeleteRetentionMs}
 	if c.Compact {
-		p.Ranges = toCompact(&e, &c, p.nowMs)
+		p.Ranges = toCompact(&e, &c, heldFrom, p.nowMs)
 	}
 	if p.Compact = len(p.Ranges) > 0; p.Compact {
 		p.horizonLagMs = c.HorizonLagMs(p.Ranges[len(p.Ranges)-1].NewestMs(), p.nowMs)
@@ -49,14 +50,14 @@ func Due(e catalog.Entry, c log.Config, objectBytes int64, now time.Time) (Plan,
 // toCompact returns the objects that may be compacted, if there is a reason to: the dirty ratio,
 // max.compaction.lag.ms, or a tombstone or marker whose delete horizon has passed. The last is no reason
 // for a mirrored topic, whose source may keep them until it has more to compact.
-func toCompact(e *catalog.Entry, c *log.Config, nowMs int64) []object.Range {
+func toCompact(e *catalog.Entry, c *log.Config, heldFrom protocol.Offset, nowMs int64) []object.Range {
 	firstDirty := sort.Search(len(e.Ranges), func(i int) bool { return e.Ranges[i].Next > e.Cleaned })
 	var (
 		total, dirty int64
 		due          bool
 		n            int
 	)
-	for limit := c.CompactionLimit(math.MaxInt64); n < len(e.Ranges) && e.Ranges[n].Next <= limit; n++ {
+	for limit := c.CompactionLimit(heldFrom); n < len(e.Ranges) && e.Ranges[n].Next <= limit; n++ {
 		r := &e.Ranges[n]
 		if n >= firstDirty {
 			if c.MinCompactionLagMs > 0 && r.NewestMs() > nowMs-c.MinCompactionLagMs {

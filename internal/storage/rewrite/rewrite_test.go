@@ -168,7 +168,8 @@ func TestCompactionIsDue(t *testing.T) {
 		e, c := entry{End: 30, Cleaned: 10, Ranges: slices.Clone(ranges)}, log.DefaultConfig()
 		c.Compact = true
 		test.change(&e, &c)
-		if p, ok := Due(e, c, 1<<20, time.UnixMilli(nowMs)); len(p.Ranges) != test.objects || ok != p.Compact {
+		p, ok := Due(e, c, log.NotHeld, 1<<20, time.UnixMilli(nowMs))
+		if len(p.Ranges) != test.objects || ok != p.Compact {
 			t.Errorf("%s: %d objects, want %d", name, len(p.Ranges), test.objects)
 		}
 	}
@@ -184,7 +185,7 @@ func trickle(c log.Config) (e catalog.Entry, oldestMs map[protocol.Offset]int64,
 		e.Ranges = append(e.Ranges, object.Range{Base: i, Next: i + 1, DataSize: size, MaxTimestamp: nowMs})
 		oldestMs[i] = nowMs
 		for {
-			p, ok := Due(e, c, 64<<20, time.UnixMilli(nowMs))
+			p, ok := Due(e, c, log.NotHeld, 64<<20, time.UnixMilli(nowMs))
 			if !ok {
 				break
 			}

@@ -180,6 +180,7 @@ type broker struct {
 	store *log.Store
 	log   *log.Log
 	epoch protocol.LeaderEpoch
+	hold  atomic.Int64 // the position of the table
 	// Of the latest leadership:
 	leader *leader
 	p      *Partition
@@ -191,15 +192,21 @@ func (w *world) broker(partition int32, c log.Config) *broker {
 	store, err := log.OpenStore(log.StoreOptions{FS: vfs.NewMem(), Dirs: []string{"d"}, Logger: quiet})
 	w.must(err)
 	w.Cleanup(func() { w.must(store.Close()) })
-	l, err := store.Open(protocol.TopicPartition{Topic: "t", Partition: partition}, topicID, c, observer{w})
+	b := &broker{world: w, id: protocol.TopicIDPartition{ID: topicID, Partition: partition}, store: store}
+	b.hold.Store(int64(log.NotHeld))
+	b.log, err = store.Open(protocol.TopicPartition{Topic: "t", Partition: partition}, topicID, c, observer{b})
 	w.must(err)
-	return &broker{world: w, id: protocol.TopicIDPartition{ID: topicID, Partition: partition}, store: store, log: l}
+	return b
 }
 
-type observer struct{ t testing.TB }
+type observer struct{ b *broker }
+
+func (o observer) Hold(*log.Log) log.Hold {
+	return log.Hold{Offset: protocol.Offset(o.b.hold.Load()), Epoch: protocol.NoLeaderEpoch}
+}
 
 func (observer) Durable(*log.Log, protocol.Offset) {}
-func (o observer) Offline(_ *log.Log, err error)   { o.t.Errorf("the log is offline: %v", err) }
+func (o observer) Offline(_ *log.Log, err error)   { o.b.Errorf("the log is offline: %v", err) }
 
 func (b *broker) configure(change func(*log.Config)) {
 	c := b.log.Config()

@@ -109,6 +109,18 @@ func (p *Partition) Tiered() (end protocol.Offset, producers []byte, err error) 
 	return 0, nil, p.pending(now)
 }
 
+// ExpiredBelow returns the offset below which retention would delete the objects if it did not wait
+// for the topic's table.
+func (p *Partition) ExpiredBelow() protocol.Offset {
+	p.m.mu.Lock()
+	defer p.m.mu.Unlock()
+	if p.backlog.entry == nil {
+		return 0
+	}
+	c := p.backlog.log.Config()
+	return p.retainedFrom(&c, log.NotHeld, time.Now())
+}
+
 func (p *Partition) knownEntry() (*catalog.Entry, error) {
 	if e := p.entry.Load(); e != nil && p.ctx.Err() == nil {
 		return e, nil

@@ -31,7 +31,7 @@ func (p *Partition) rewritePlan(now time.Time) (plan rewrite.Plan, ok bool) {
 	}
 	c := p.backlog.log.Config()
 	c.Compact = p.compacts()
-	if plan, ok = rewrite.Due(*p.entry.Load(), c, p.m.settings.ObjectBytes, now); !ok {
+	if plan, ok = rewrite.Due(*p.entry.Load(), c, p.backlog.keptFrom(), p.m.settings.ObjectBytes, now); !ok {
 		p.nextRewrite = now.Add(rewritePolls * p.m.pollInterval())
 		p.clearFailure(rewriteJob, false)
 	}
@@ -87,7 +87,7 @@ func (p *Partition) runRewrite(c *claim, plan rewrite.Plan, o rewrite.Options) e
 	}
 	o.Commit = func(old []object.ID, ranges []object.Range, cleaned protocol.Offset) error {
 		p.m.mu.Lock()
-		revoked := plan.Compact && !p.compacts()
+		revoked := plan.Compact && (!p.compacts() || plan.Ranges[len(plan.Ranges)-1].Next > p.backlog.keptFrom())
 		p.m.mu.Unlock()
 		if revoked {
 			return errOvertaken

@@ -75,3 +75,25 @@ func TestACompactionEndsWithItsCleanupPolicy(t *testing.T) {
 		b.wantTiered([]string{"a=1", "a=2"})
 	})
 }
+
+func TestCompactionWaitsForATableThatBeginsMeanwhile(t *testing.T) {
+	run(t, Settings{}, func(w *world) {
+		b := w.broker(0, compactedConfig()).lead(0, false)
+		w.bucket.Before(func(_ context.Context, call buckettest.Call) error {
+			if call.Op == bucket.OpGet {
+				b.hold.CompareAndSwap(int64(log.NotHeld), 0)
+			}
+			return nil
+		})
+		b.put("a=1", "a=2")
+		w.flush()
+		b.put("a=3", "a=4")
+		w.flush()
+		pass(time.Minute)
+		b.wantWait("", false)
+		b.wantTiered([]string{"a=1", "a=2", "a=3", "a=4"})
+		b.hold.Store(2)
+		pass(time.Minute)
+		b.wantTiered([]string{"a=2", "a=3", "a=4"})
+	})
+}

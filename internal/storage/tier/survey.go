@@ -27,6 +27,8 @@ type survey struct {
 	offsets   log.Offsets
 	committed protocol.Offset // the checkpointed high watermark
 	announced log.TierState
+	hold      log.Hold        // the position of the topic's table
+	heldFrom  protocol.Offset // what that means in this log
 
 	// The records from offset from up to stable wait for their upload.
 	from, stable protocol.Offset
@@ -42,6 +44,16 @@ type head struct {
 }
 
 func (s *survey) waiting() bool { return s.from < s.stable }
+
+// keptFrom returns the first offset that retention and compaction must keep for the topic's table.
+// A hold that has begun since the survey keeps everything until the next.
+func (s *survey) keptFrom() protocol.Offset {
+	now := s.log.Hold().Offset
+	if s.heldFrom == log.NotHeld && now != log.NotHeld {
+		return 0
+	}
+	return min(s.heldFrom, now)
+}
 
 // knowsHighWatermark is false until a new leader has committed all that its predecessor may have.
 func (s *survey) knowsHighWatermark() bool { return s.offsets.HighWatermark >= s.offsets.EpochStart }
@@ -62,7 +74,7 @@ func (p *Partition) poll(now time.Time) {
 	b.nextPoll = now.Add(p.m.pollInterval())
 	p.followActivation()
 	l, o := b.log, &b.offsets
-	b.stale = b.stale || l == nil || l.Err() != nil ||
+	b.stale = b.stale || l == nil || l.Err() != nil || l.Hold() != b.hold ||
 		l.LogEndOffset() != o.LogEnd || l.LogStartOffset() != o.LogStart || l.LocalStartOffset() != o.LocalStart ||
 		o.LastStable < o.LogEnd || b.entry != nil && (b.entry.Start != o.LogStart || l.TierState() != b.announced)
 }
@@ -115,6 +127,7 @@ func (p *Partition) measure(s *survey, e *catalog.Entry, previous *survey) (err 
 	}
 	l := leader.Log()
 	s.log, s.announced = l, l.TierState()
+	s.hold, s.heldFrom = l.Hold(), l.HeldFrom()
 	if e != nil {
 		if s.announced, err = p.publish(l, e); err != nil {
 			return err

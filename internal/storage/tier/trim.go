@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/storage/catalog"
+	"ottla/log"
 	"ottla/protocol"
 )
 
@@ -26,7 +27,8 @@ func (p *Partition) nextTrim(now time.Time) (r catalog.Request, ok bool) {
 	}
 	r = catalog.Request{Op: catalog.Trim, Offset: s.committedStart(s.entry.End)}
 	if j := &p.jobs[rewriteJob]; !j.running() || now.Sub(j.started) >= rewriteGrace {
-		r.Offset = max(r.Offset, p.retainedFrom(now))
+		c := s.log.Config() // before the hold, which a change of both sets first
+		r.Offset = max(r.Offset, p.retainedFrom(&c, s.keptFrom(), now))
 	}
 	return r, r.Offset > s.entry.Start && !p.claim.replacing
 }
@@ -44,10 +46,10 @@ func (s *survey) committedStart(known protocol.Offset) protocol.Offset {
 
 // retainedFrom returns the offset below which retention.ms and retention.bytes delete the objects.
 // As with Kafka's segments, only whole objects go, oldest first, and never so many that less than
-// retention.bytes remains. Records that are both in the bucket and in the log count once.
-func (p *Partition) retainedFrom(now time.Time) (start protocol.Offset) {
+// retention.bytes remains. Records that are both in the bucket and in the log count once. The
+// result is at most limit.
+func (p *Partition) retainedFrom(c *log.Config, limit protocol.Offset, now time.Time) (start protocol.Offset) {
 	s := &p.backlog.survey
-	c := s.log.Config()
 	if !c.Delete || initial(s.entry) { // during an initial upload the log applies retention itself
 		return 0
 	}
@@ -55,7 +57,7 @@ func (p *Partition) retainedFrom(now time.Time) (start protocol.Offset) {
 	for i := range s.entry.Ranges {
 		r := &s.entry.Ranges[i]
 		old := c.RetentionMs >= 0 && now.UnixMilli()-r.NewestMs() > c.RetentionMs
-		if !old && (c.RetentionBytes < 0 || excess < r.DataSize) {
+		if r.Next > limit || !old && (c.RetentionBytes < 0 || excess < r.DataSize) {
 			break
 		}
 		start, excess = r.Next, excess-r.DataSize

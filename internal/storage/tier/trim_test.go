@@ -88,3 +88,24 @@ func TestTheEntryFollowsOnlyACommittedLogStart(t *testing.T) {
 		b.wantEntry(20, 20)
 	})
 }
+
+func TestRetentionInTheBucketWaitsForTheTable(t *testing.T) {
+	run(t, tenBatches, func(w *world) {
+		b := w.broker(0, tieredConfig()).lead(0, false)
+		b.produce(30)
+		w.flush()
+		b.hold.Store(0)
+		b.dropLocal() // does not wait
+		b.configure(func(c *log.Config) { c.RetentionMs = 1 })
+		pass(time.Minute)
+		if b.wantEntry(0, 30); b.p.ExpiredBelow() != 30 || b.log.LocalStartOffset() != 30 {
+			w.Errorf("expired below %d, local start offset %d", b.p.ExpiredBelow(), b.log.LocalStartOffset())
+		}
+		b.hold.Store(19)
+		pass(time.Minute)
+		b.wantEntry(10, 30)
+		b.hold.Store(int64(log.NotHeld))
+		pass(time.Minute)
+		b.wantEntry(30, 30)
+	})
+}
