@@ -118,8 +118,12 @@ func (n *Node) openStorage() (err error) {
 		FS:         t.bucket.FS, ScratchDir: path.Join(n.dirs[0], scratchDirectory),
 		Logger: n.Logger, Metrics: tier.NewMetrics(registry), FirstSequence: rand.Int64N(1e9) * 1e6,
 	})
+	tables, err := n.openTables()
+	if err != nil {
+		return err
+	}
 	t.service = storage.NewService(storage.Options{
-		Broker: n.id, Cluster: cluster,
+		Broker: n.id, Cluster: cluster, Tables: tables,
 		Store: t.store, Tier: t.tier, Journal: j, Collector: t.catalog.collector, Settings: configs.values,
 		Logger: n.Logger,
 	})

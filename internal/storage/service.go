@@ -13,6 +13,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/iceberg"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/status"
 	"ottla/internal/storage/tier"
@@ -35,6 +36,7 @@ type Options struct {
 	Cluster   Cluster
 	Store     *Store
 	Tier      *tier.Manager
+	Tables    *iceberg.Service
 	Journal   *journal.Journal
 	Collector *catalog.Collector
 	Settings  func() config.Values
@@ -122,7 +124,8 @@ func (s *Service) Ask(request []byte, command bool, done func([]byte, error)) {
 		return
 	}
 	timeout := checkTimeout
-	if r.Op == status.Flush || r.Op == status.FlushJournal || r.Op == status.Verify || r.Op == status.Reclaim {
+	switch r.Op {
+	case status.Flush, status.FlushTables, status.FlushJournal, status.Verify, status.Reclaim:
 		timeout = commandTimeout
 	}
 	err := s.start(timeout, func(ctx context.Context) {
@@ -156,6 +159,10 @@ func (s *Service) run(ctx context.Context, r status.Request) (resp status.Respon
 		err = s.deleteProbes(ctx, r.Probe)
 	case status.Flush:
 		resp.Flushed = flushed(s.o.Tier.Flush(ctx, r.Topic))
+	case status.FlushTables:
+		resp.FlushedTables, err = s.o.Tables.Flush(ctx, r.Topic)
+	case status.DropTable:
+		err = s.o.Tables.Drop(ctx, r.Topic)
 	case status.FlushJournal:
 		err = s.flushJournal(ctx)
 	case status.Verify:

@@ -1,0 +1,61 @@
+package node
+
+import (
+	"context"
+	"runtime"
+
+	"ottla/controller/decide"
+	"ottla/internal/registry/api"
+	"ottla/internal/relay"
+	"ottla/internal/storage/iceberg"
+	"ottla/internal/storage/iceberg/columns"
+	"ottla/internal/storage/iceberg/export"
+	"ottla/internal/storage/iceberg/state"
+	"ottla/protocol"
+	"ottla/protocol/peer"
+)
+
+// openTables opens the Iceberg tables. It is a part of openStorage, once the store is open.
+func (n *Node) openTables() (*iceberg.Service, error) {
+	metadata, replicas, store := n.metadata, n.replicas, n.storage.store
+	askRegistry := func(ctx context.Context, r api.Request) (api.Response, error) {
+		return n.registry.client(ctx, r) // which opens later
+	}
+	var calls *relay.Relay
+	o := iceberg.Options{
+		Options: export.Options{
+			Bucket: store.Bucket, Owner: store,
+			Schemas: columns.NewSchemas(askRegistry, int(n.static().Int("ottla.registry.cache.bytes")), n.authorizer != nil),
+			Leader: func(id protocol.TopicID, partition int32) (export.Log, error) {
+				return replicas.TableLeader(id, partition)
+			},
+		},
+		Broker: n.id, StoreURL: n.storage.bucket.String(), Settings: n.configs.valuesIn, Logger: n.Logger,
+		Refresh: func(ctx context.Context) error { return catchUpWithController(ctx, metadata) },
+		Submit: func(ctx context.Context, c state.Change) error {
+			return awaitDecision(ctx, metadata, decide.TableRequest(c))
+		},
+		Call: func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {
+			return calls.Call(ctx, to, request)
+		},
+	}
+	o.Jobs, o.FileBytes = tableBudget(runtime.GOMAXPROCS(0), n.budgets.Memory.Limit)
+	service := iceberg.New(o)
+	calls = n.openRelay(peer.KeyTables, "tables", service.Serve, nil)
+	metadata.Subscribe(service.Apply)
+	n.metrics.registry.MustRegister(iceberg.NewMetrics(service))
+	n.addCoordinator(func(context.Context) error {
+		service.Close()
+		return nil
+	})
+	return service, nil
+}
+
+// tableBudget lets the writing of data files take half of the processors, and a sixteenth of a memory limit.
+func tableBudget(processors int, memoryLimit int64) (jobs int, fileBytes int64) {
+	jobs, fileBytes = min(processors/2, 8), 64<<20
+	if share := memoryLimit / 16; share > 0 {
+		jobs, fileBytes = min(jobs, int(share/fileBytes)), min(fileBytes, share)
+	}
+	return max(jobs, 1), fileBytes
+}

@@ -1,0 +1,115 @@
+package iceberg
+
+// This file decides when a table's rounds run.
+
+import (
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"ottla/protocol"
+)
+
+// committer makes the versions of one table. Nothing depends on its being the only one.
+type committer struct {
+	s      *Service
+	id     protocol.TopicID
+	topic  string
+	logger *slog.Logger
+	ctx    context.Context
+	stop   context.CancelFunc
+	woken  chan struct{}
+
+	loaded atomic.Pointer[version] // a committed one, or nil
+	faults struct{ commit, merge, sweep, catalog fault }
+
+	lock      semaphore // held during a round; it guards the remaining fields
+	directory string    // for the table, while that has not been created
+	told      told
+	sweeper   sweeper
+}
+
+func newCommitter(s *Service, id protocol.TopicID, topic string) *committer {
+	c := &committer{
+		s: s, id: id, topic: topic, logger: s.o.Logger.With("topic", topic),
+		woken: make(chan struct{}, 1), lock: make(semaphore, 1),
+	}
+	c.ctx, c.stop = context.WithCancel(s.ctx)
+	c.faults.commit.logger = c.logger.With("work", "commit")
+	c.faults.merge.logger = c.logger.With("work", "merging files")
+	c.faults.sweep.logger = c.logger.With("work", "deleting files")
+	c.faults.catalog.logger = c.logger.With("work", "external catalog")
+	return c
+}
+
+// wake has the committer look at the metadata again.
+func (c *committer) wake() {
+	select {
+	case c.woken <- struct{}{}:
+	default:
+	}
+}
+
+func (c *committer) run() {
+	defer func() {
+		c.lock <- struct{}{} // for good, so that no flush starts another sweep
+		c.sweeper.wait()
+	}()
+	for c.ctx.Err() == nil {
+		began, task := time.Now(), c.task()
+		if result := c.attempt(c.ctx); !result.again {
+			c.rest(began, task)
+		}
+	}
+}
+
+// task is what the operator wants of the table. A change takes effect at once.
+type task struct {
+	mode string
+	drop bool
+}
+
+func (c *committer) task() task {
+	img := c.s.image.Load()
+	t := img.Table(c.id)
+	return task{modeOf(img, c.id), t != nil && t.Dropped}
+}
+
+// rest waits until the next round is due.
+func (c *committer) rest(last time.Time, done task) {
+	for c.task() == done {
+		select {
+		case <-c.woken:
+		case <-time.After(time.Until(c.nextRound(last))):
+			return
+		case <-c.ctx.Done():
+			return
+		}
+	}
+}
+
+// nextRound gives each table its own moment within the interval, so that a broker's work is even.
+func (c *committer) nextRound(last time.Time) time.Time {
+	interval := c.s.interval()
+	phase := time.Duration(spread(c.id, int64(interval)))
+	next := last.Add(interval - time.Duration(last.Add(phase).UnixNano())%interval)
+	if retry := c.faults.commit.retryAt(); !retry.IsZero() {
+		// The partitions that work keep their interval, unless that is shorter than a second.
+		return last.Add(min(retry.Sub(last), max(interval, time.Second)))
+	}
+	return next
+}
+
+// attempt runs a round when it is the table's turn.
+func (c *committer) attempt(ctx context.Context) outcome {
+	for _, s := range []semaphore{c.lock, c.s.rounds} {
+		if err := s.acquire(ctx); err != nil {
+			return outcome{err: err}
+		}
+		defer s.release()
+	}
+	result := c.round(ctx)
+	c.faults.commit.record(ctx, result.err)
+	return result
+}

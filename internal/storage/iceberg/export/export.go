@@ -1,0 +1,162 @@
+// Package export is a leader's part of a table's commit: it writes committed records to Parquet files in the store.
+//
+// It remembers nothing between requests. A request says where to begin, and files whose response is lost or refused
+// are orphans, which the table's sweep deletes.
+package export
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/iceberg/columns"
+	"ottla/internal/storage/iceberg/state"
+	"ottla/internal/storage/prefix"
+	"ottla/log"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+// smallUpload is the memory that a job may keep after it has given up its slot. With many quiet tables, the
+// uploads then overlap.
+const smallUpload = 1 << 20
+
+// Log is a partition during one leadership. *replica.TableLeader documents the methods.
+type Log interface {
+	Offsets() (log.Offsets, error)
+	EpochEnd(protocol.LeaderEpoch) (protocol.LeaderEpoch, protocol.Offset, error)
+	Scan(ctx context.Context, from, to protocol.Offset, visit func(batch.Header, []byte, bool) bool) error
+	HoldsRetention() bool
+}
+
+// Options configure an Exporter.
+type Options struct {
+	Leader  func(id protocol.TopicID, partition int32) (Log, error)
+	Bucket  bucket.Bucket
+	Owner   prefix.Owner
+	Schemas *columns.Schemas
+	// Jobs requests are worked on at once, and each holds up to FileBytes, however many tables there are.
+	Jobs      int
+	FileBytes int64
+}
+
+// Exporter answers the requests of all tables' committers.
+type Exporter struct {
+	o     Options
+	slots chan struct{}
+}
+
+// New returns an Exporter, which has no goroutine of its own.
+func New(o Options) *Exporter { return &Exporter{o: o, slots: make(chan struct{}, o.Jobs)} }
+
+// Export does a bounded amount of work. A partition that fails does not hold up the others.
+func (e *Exporter) Export(ctx context.Context, r Request) (Response, error) {
+	resp := Response{Partitions: make([]Progress, len(r.Partitions))}
+	cursors := make([]cursor, len(r.Partitions))
+	for i, p := range r.Partitions {
+		resp.Partitions[i] = Progress{Partition: p.Partition, Next: p.From}
+		c := &cursors[i]
+		c.Progress = &resp.Partitions[i]
+		c.fail(c.open(e.o.Leader(r.TopicID, p.Partition)))
+	}
+	if !slices.ContainsFunc(resp.Partitions, Progress.Unfinished) {
+		return resp, nil
+	}
+	if _, err := e.o.Owner.Generation(ctx); err != nil {
+		return Response{}, err
+	}
+	select {
+	case e.slots <- struct{}{}:
+	case <-ctx.Done():
+		return Response{}, errors.New("the broker is busy with other tables")
+	}
+	release := sync.OnceFunc(func() { <-e.slots })
+	defer release()
+
+	j := &job{
+		files: newFiles(e.o.Bucket, r, e.o.FileBytes), deadline: time.Now().Add(jobTime),
+		converter: columns.NewConverter(e.o.Schemas, r.Topic, r.Mode, r.Schema),
+	}
+	defer j.files.close()
+	j.run(ctx, cursors)
+	if j.files.held < smallUpload {
+		release()
+	}
+	if err := j.files.finish(ctx); err != nil {
+		return Response{}, err
+	}
+	resp.Main, resp.Side = j.files.main.stored, j.files.side.stored
+	if j.needsColumns {
+		resp.Proposal = new(j.converter.Proposal())
+	}
+	return resp, nil
+}
+
+// cursor is a partition during one request.
+type cursor struct {
+	*Progress
+	log   Log
+	epoch protocol.LeaderEpoch // the leader's
+}
+
+func (c *cursor) fail(err error) {
+	if err != nil {
+		c.Error = err.Error()
+	}
+}
+
+// open finds the offsets between which to read.
+func (c *cursor) open(l Log, err error) error {
+	if err != nil {
+		return err
+	}
+	o, err := l.Offsets()
+	if err != nil {
+		return err
+	}
+	from, err := Resume(l, o, c.Next)
+	if err != nil {
+		return err
+	}
+	if o.HighWatermark < o.EpochStart && o.LastStable <= max(from.Offset, o.LogStart) {
+		return errors.New("the new leader does not know the high watermark yet")
+	}
+	c.log, c.epoch, c.End = l, o.Epoch, o.LastStable
+	c.Lost, c.Next = int64(c.Next.Offset-from.Offset), from
+	if from.Offset < o.LogStart {
+		if from != state.Start {
+			c.Skipped = int64(o.LogStart - from.Offset)
+		}
+		c.skipTo(o.LogStart)
+	}
+	return nil
+}
+
+// skipTo passes committed offsets that have no batch. No later leader's log ends this leader's epoch below them,
+// unless it has lost records.
+func (c *cursor) skipTo(offset protocol.Offset) {
+	c.Next = state.Position{Offset: offset, Epoch: c.epoch}
+}
+
+// Resume returns the position from which a table goes on. That is p, unless the log has lost committed records,
+// as after an unclean election. Other records then get their offsets, and the table reads those too, as a consumer
+// does (KIP-320).
+func Resume(l Log, o log.Offsets, p state.Position) (state.Position, error) {
+	if p.Epoch < 0 || p.Epoch == o.Epoch && p.Offset <= o.LogEnd {
+		return p, nil
+	}
+	_, end, err := l.EpochEnd(p.Epoch)
+	if err != nil {
+		return p, err
+	}
+	if end < 0 { // the log knows nothing of that epoch, but its own one has new records only
+		end = o.EpochStart
+	}
+	if end < p.Offset {
+		return state.Position{Offset: end, Epoch: min(p.Epoch, o.Epoch)}, nil
+	}
+	return p, nil
+}

@@ -1,0 +1,120 @@
+package export
+
+import (
+	"context"
+	"fmt"
+
+	"golang.org/x/sync/errgroup"
+
+	"ottla/internal/registry/typed"
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/iceberg/columns"
+	"ottla/internal/storage/iceberg/datafile"
+	"ottla/internal/storage/iceberg/parquet"
+)
+
+const (
+	// maxFiles bounds a response. Old records whose timestamps are scattered need a file for each day.
+	maxFiles        = 4096
+	parallelUploads = 8
+)
+
+// files sorts a job's rows into one file for each table and day, within a budget of memory.
+type files struct {
+	bucket     bucket.Bucket
+	main, side output
+	open       map[destination]*parquet.Writer
+	begun      int
+	held       int64 // by the open files
+	budget     int64
+
+	full bool  // the job must add no more rows
+	err  error // of an upload; it fails the whole job
+}
+
+// output is one of the two tables.
+type output struct {
+	target datafile.Target
+	schema typed.Type
+	stored []datafile.File
+}
+
+type destination struct {
+	output *output
+	day    datafile.Day
+}
+
+func newFiles(b bucket.Bucket, r Request, budget int64) *files {
+	return &files{
+		bucket: b, budget: budget, open: map[destination]*parquet.Writer{},
+		main: output{target: r.Main, schema: r.Schema}, side: output{target: r.Side, schema: columns.Side()},
+	}
+}
+
+func (f *files) add(ctx context.Context, row columns.Row) {
+	to := destination{&f.main, row.Day}
+	if row.Rejected {
+		to.output = &f.side
+	}
+	w := f.open[to]
+	if w == nil {
+		w = parquet.NewWriter(to.output.schema)
+		f.open[to] = w
+		f.begun++
+		f.full = f.begun >= maxFiles
+	} else {
+		f.held -= w.Size()
+	}
+	w.Append(row.Values)
+	if f.held += w.Size(); f.held >= f.budget {
+		f.makeRoom(ctx)
+	}
+}
+
+// makeRoom uploads a large file. If all are small, going on would only make ever smaller ones.
+func (f *files) makeRoom(ctx context.Context) {
+	for to, w := range f.open {
+		if w.Size() >= f.budget/3 {
+			f.err = f.take(ctx, to)()
+			f.full = f.full || f.err != nil
+			return
+		}
+	}
+	f.full = true
+}
+
+// take ends a file, and returns its upload.
+func (f *files) take(ctx context.Context, to destination) (upload func() error) {
+	w := f.open[to]
+	delete(f.open, to)
+	f.held -= w.Size()
+	body, stats := w.Finish()
+	key := to.output.target.NewKey()
+	to.output.stored = append(to.output.stored, datafile.File{Key: key, Day: to.day, Stats: stats})
+	return func() error {
+		defer w.Close()
+		if err := f.bucket.Put(ctx, key, body, stats.Size); err != nil {
+			return fmt.Errorf("cannot store a data file: %w", err)
+		}
+		return nil
+	}
+}
+
+// finish uploads the open files. If it returns nil, all rows are in the store.
+func (f *files) finish(ctx context.Context) error {
+	if f.err != nil {
+		return f.err
+	}
+	uploads, ctx := errgroup.WithContext(ctx)
+	uploads.SetLimit(parallelUploads)
+	for to := range f.open {
+		uploads.Go(f.take(ctx, to))
+	}
+	return uploads.Wait()
+}
+
+func (f *files) close() {
+	for _, w := range f.open {
+		w.Close()
+	}
+}

@@ -1,0 +1,50 @@
+package export
+
+// This file has version 0 of peer.KeyTables, in JSON.
+
+import (
+	"ottla/internal/registry/typed"
+	"ottla/internal/storage/iceberg/datafile"
+	"ottla/internal/storage/iceberg/state"
+	"ottla/protocol"
+)
+
+// Request asks a leader for the files of one commit.
+type Request struct {
+	TopicID    protocol.TopicID `json:"topic_id"`
+	Topic      string           `json:"topic"`
+	Mode       string           `json:"mode"`
+	Schema     typed.Type       `json:"schema"` // of the main table
+	Main       datafile.Target  `json:"main"`
+	Side       datafile.Target  `json:"side"`
+	Partitions []Partition      `json:"partitions"` // in the order in which they are read
+}
+
+// Partition says where to begin.
+type Partition struct {
+	Partition int32          `json:"partition"`
+	From      state.Position `json:"from"`
+}
+
+// Response lists files that hold exactly the committed records from each partition's From up to its Next. So a
+// commit takes all of a response, or nothing.
+type Response struct {
+	Main       []datafile.File `json:"main"`
+	Side       []datafile.File `json:"side"`
+	Partitions []Progress      `json:"partitions"`
+	// Proposal is a schema with the columns for which a partition waits.
+	Proposal *typed.Type `json:"proposal,omitempty"`
+}
+
+// Progress says how far a partition was read. Next is valid even beside an error.
+type Progress struct {
+	Partition int32           `json:"partition"`
+	Next      state.Position  `json:"next"`
+	End       protocol.Offset `json:"end"`               // the last stable offset when the request came
+	Skipped   int64           `json:"skipped,omitempty"` // offsets that were deleted before the table had them
+	Lost      int64           `json:"lost,omitempty"`    // offsets that the table has, and the log has truncated
+	Error     string          `json:"error,omitempty"`
+}
+
+// Unfinished reports whether another request would get further at once.
+func (p Progress) Unfinished() bool { return p.Error == "" && p.Next.Offset < p.End }

@@ -1,0 +1,99 @@
+package iceberg
+
+// This file deletes the files of expired snapshots and of failed commits.
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ottla/internal/storage/iceberg/table"
+)
+
+const (
+	// A sweep lists the whole table, so it comes after several commits, and more rarely for a large table.
+	commitsPerSweep = 10
+	pausePerFile    = 100 * time.Millisecond
+	// idleSweep finds the uploads that have landed late, in a table that no longer changes.
+	idleSweep = 24 * time.Hour
+)
+
+// sweeper runs one sweep of a table at a time, beside its rounds.
+type sweeper struct {
+	version int64 // of the last sweep
+	began   time.Time
+	busy    atomic.Bool
+	running sync.WaitGroup
+}
+
+func (s *sweeper) wait() { s.running.Wait() }
+
+func (c *committer) sweepDue(v *version) bool {
+	s, pause := &c.sweeper, idleSweep
+	if v.Version != s.version || c.faults.sweep.failing() {
+		pause = min(pause, max(commitsPerSweep*c.s.interval(), time.Duration(v.main.Summary().Files)*pausePerFile))
+	}
+	return !s.busy.Load() && time.Since(s.began) >= pause && !c.faults.catalog.failing()
+}
+
+func (c *committer) startSweep(v *version) {
+	s := &c.sweeper
+	first := s.version == 0
+	s.version, s.began = v.Version, time.Now()
+	s.busy.Store(true)
+	s.running.Go(func() {
+		defer s.busy.Store(false)
+		c.faults.sweep.record(c.ctx, c.sweep(c.ctx, v, first))
+	})
+}
+
+// sweep deletes the files that neither v nor any later version can refer to, once readers have had their time.
+func (c *committer) sweep(ctx context.Context, v *version, first bool) error {
+	directory := v.Directory
+	keys, err := c.findGarbage(ctx, v, first)
+	if err != nil || len(keys) == 0 {
+		return err
+	}
+	for found := time.Now(); ; { // the setting may change meanwhile
+		left := c.s.settings().Millis("ottla.storage.delete.delay.ms") - time.Since(found)
+		if left <= 0 {
+			break
+		}
+		if err := sleep(ctx, min(left, 10*time.Second)); err != nil {
+			return err
+		}
+	}
+	if err := c.s.refresh(ctx); err != nil {
+		return err
+	}
+	if t := c.s.image.Load().Table(c.id); t == nil || t.Directory != directory {
+		return nil // what looked abandoned may be the topic's next table
+	}
+	if _, err := c.s.o.Owner.Confirm(ctx); err != nil {
+		return err
+	}
+	return c.s.o.Bucket.Delete(ctx, keys)
+}
+
+// findGarbage also looks for failed attempts to create the table, if first is set.
+func (c *committer) findGarbage(ctx context.Context, v *version, first bool) (keys []string, err error) {
+	if err := c.s.sweeps.acquire(ctx); err != nil {
+		return nil, err
+	}
+	defer c.s.sweeps.release()
+	if first {
+		if keys, err = table.Abandoned(ctx, c.s.store, c.directoryPrefix(), v.Directory, v.SideDirectory()); err != nil {
+			return nil, err
+		}
+	}
+	for _, t := range []*table.Table{v.main, v.side} {
+		unreferenced, err := t.Unreferenced(ctx, v.Version)
+		if err != nil {
+			return nil, err
+		}
+		keys = slices.Concat(keys, unreferenced)
+	}
+	return keys, nil
+}

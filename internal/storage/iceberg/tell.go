@@ -1,0 +1,76 @@
+package iceberg
+
+// This file tells the readers that do not use our catalog of a committed version.
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"ottla/internal/storage/iceberg/state"
+	"ottla/internal/storage/iceberg/table"
+)
+
+// publishTimeout is how long a slow external catalog can delay the next round.
+const publishTimeout = 20 * time.Second
+
+// told has, by namespace, what version-hint.text and the external catalog are known to point to.
+type told struct {
+	name                 string
+	announced, published map[string]state.Object
+}
+
+// tell returns no error of the external catalog, because neither commits nor retention wait for that. Only the
+// sweep does: it starts when all readers can find v.
+func (c *committer) tell(ctx context.Context, v *version) error {
+	name, sweep := c.name(), c.sweepDue(v)
+	if sweep || name != c.told.name { // a deposed committer may have told them of an older version since
+		c.told = told{name, map[string]state.Object{}, map[string]state.Object{}}
+	}
+	announce := func(_ string, t *table.Table) error { return t.Announce(ctx) }
+	if err := forEachNew(v, c.told.announced, announce); err != nil {
+		return fmt.Errorf("cannot update version-hint.text: %w", err)
+	}
+	if c.s.o.External != nil && !c.faults.catalog.backingOff() {
+		c.faults.catalog.record(ctx, c.publish(ctx, v, name))
+	}
+	if sweep && ctx.Err() == nil && !c.faults.catalog.failing() {
+		c.startSweep(v)
+	}
+	return nil
+}
+
+func (c *committer) publish(ctx context.Context, v *version, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
+	defer cancel()
+	return forEachNew(v, c.told.published, func(namespace string, t *table.Table) error {
+		if name != c.topic { // a new topic has taken the name
+			if err := c.s.o.External.Remove(ctx, namespace, c.topic, t.Metadata().TableUUID); err != nil {
+				return err
+			}
+		}
+		return c.s.o.External.Publish(ctx, namespace, name, t.Metadata())
+	})
+}
+
+// forEachNew calls f for the tables of v that are not in done, and adds them.
+func forEachNew(v *version, done map[string]state.Object, f func(namespace string, t *table.Table) error) error {
+	for namespace, t := range v.byNamespace() {
+		if done[namespace] != t.Object() {
+			if err := f(namespace, t); err != nil {
+				return err
+			}
+			done[namespace] = t.Object()
+		}
+	}
+	return nil
+}
+
+// name returns the table's name in the catalogs.
+func (c *committer) name() string {
+	img := c.s.image.Load()
+	if t := img.Table(c.id); t != nil {
+		return img.TableName(t)
+	}
+	return c.topic
+}

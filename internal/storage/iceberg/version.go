@@ -1,0 +1,138 @@
+package iceberg
+
+// This file loads a table's current version, and makes the next.
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"time"
+
+	"ottla/internal/storage/iceberg/state"
+	"ottla/internal/storage/iceberg/table"
+)
+
+const (
+	// stateProperty, in the main table, has the state.Table of its version, without Main.
+	stateProperty = "ottla.state"
+	// controllerTimeout bounds each wait for the active controller.
+	controllerTimeout = 15 * time.Second
+)
+
+// version is a table with the content of its two metadata files. It never changes once it is committed.
+type version struct {
+	state.Table
+	main, side *table.Table
+}
+
+// byNamespace returns those of the two tables that exist.
+func (v *version) byNamespace() map[string]*table.Table {
+	tables := map[string]*table.Table{state.Namespace: v.main}
+	if v.Side.Key != "" {
+		tables[state.SideNamespace] = v.side
+	}
+	return tables
+}
+
+// directoryPrefix begins the directory of every table that the topic ever has.
+func (c *committer) directoryPrefix() string {
+	return fmt.Sprintf("tables/%.100s-%x", strings.TrimLeft(c.topic, "."), c.id[:4])
+}
+
+// empty returns version 0, from which a table is created. Its directory is not that of a dropped table, whose
+// files a slow broker may still be deleting.
+func (c *committer) empty() *version {
+	if c.directory == "" {
+		c.directory = fmt.Sprintf("%s%08x", c.directoryPrefix(), rand.Uint32())
+	}
+	t := state.Table{ID: c.id, Topic: c.topic, Directory: c.directory, CreatedMs: time.Now().UnixMilli()}
+	return &version{t, table.New(c.s.store, t.Directory), table.New(c.s.store, t.SideDirectory())}
+}
+
+// current returns the version that t points to.
+func (c *committer) current(ctx context.Context, t *state.Table) (*version, error) {
+	v := c.loaded.Load()
+	if v != nil && v.Main == t.Main {
+		return v, nil
+	}
+	t, err := c.catchUpWithStore(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	if v, err = c.load(ctx, t); err != nil {
+		return nil, err
+	}
+	c.loaded.Store(v)
+	return v, nil
+}
+
+func (c *committer) load(ctx context.Context, t *state.Table) (v *version, err error) {
+	v = &version{Table: *t, side: table.New(c.s.store, t.SideDirectory())}
+	if v.main, err = table.Load(ctx, c.s.store, t.Main); err == nil && t.Side.Key != "" {
+		v.side, err = table.Load(ctx, c.s.store, t.Side)
+	}
+	return v, err
+}
+
+// catchUpWithStore adopts the commits that a restored or recovered cluster has forgotten. Only a committed version
+// is ever announced, and its rows may be all that is left of their records.
+func (c *committer) catchUpWithStore(ctx context.Context, t *state.Table) (*state.Table, error) {
+	newer, err := table.Newer(ctx, c.s.store, t.Directory, t.Version)
+	if err != nil || newer == nil {
+		return t, err
+	}
+	next := new(state.Table)
+	if err := json.Unmarshal([]byte(newer.Property(stateProperty)), next); err != nil {
+		return nil, fmt.Errorf("the property %s of %s is corrupt: %w", stateProperty, newer.Object().Key, err)
+	}
+	next.Main = newer.Object()
+	return next, c.s.swap(ctx, t, next)
+}
+
+// commit writes the metadata files of next, and swaps it in. next has the tables of base so far. side may be nil.
+func (c *committer) commit(ctx context.Context, base, next *version, main, side *table.Change) (err error) {
+	if side != nil {
+		if next.side, err = base.side.Next(ctx, *side); err != nil {
+			return err
+		}
+		next.Side = next.side.Object()
+	}
+	next.Main = state.Object{}
+	property, err := json.Marshal(next.Table)
+	if err != nil {
+		return err
+	}
+	main.Properties = map[string]string{stateProperty: string(property)}
+	if next.main, err = base.main.Next(ctx, *main); err != nil {
+		return err
+	}
+	next.Main = next.main.Object()
+	if err := c.s.swap(ctx, &base.Table, &next.Table); err != nil {
+		return err
+	}
+	c.loaded.Store(next)
+	return nil
+}
+
+// swap replaces old with next in the cluster's metadata. Whatever became of a swap that failed, at most one swap
+// from old succeeds. So the caller simply starts again from the metadata.
+func (s *Service) swap(ctx context.Context, old, next *state.Table) error {
+	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
+	defer cancel()
+	change := state.Change{ID: old.ID, Directory: old.Directory, Version: old.Version, Next: next}
+	if err := s.o.Submit(ctx, change); err != nil {
+		return fmt.Errorf("the controller has not confirmed the commit: %w", err)
+	}
+	return nil
+}
+
+func (s *Service) refresh(ctx context.Context) error {
+	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
+	defer cancel()
+	if err := s.o.Refresh(ctx); err != nil {
+		return fmt.Errorf("the controller does not answer: %w", err)
+	}
+	return nil
+}
