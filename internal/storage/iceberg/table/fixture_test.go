@@ -163,3 +163,13 @@ func (f *fixture) corrupt(key string) {
 	content[len(content)-2] ^= 1
 	f.memory.Set(key, content)
 }
+
+// pretend commits files that are only listed, one for each of the days.
+func (f *fixture) pretend(size int64, days ...datafile.Day) {
+	var files []datafile.File
+	for _, day := range days {
+		stats := datafile.Stats{Size: size, Rows: 1}
+		files = append(files, datafile.File{Key: f.newKey(f.table.Version() + 1), Day: day, Stats: stats})
+	}
+	f.commit(Change{Files: files})
+}

@@ -14,12 +14,16 @@ import (
 	"ottla/internal/storage/iceberg/state"
 )
 
+func (t *Table) objectOf(m manifest) state.Object {
+	return state.Object{Key: t.keyOf(m.Path), Size: m.Length}
+}
+
 // scan visits the live entries of a manifest, in the form in which a later manifest would list them.
 func (t *Table) scan(ctx context.Context, m manifest, visit func(entry)) error {
 	if m.files() == 0 {
 		return nil
 	}
-	return readAvro(ctx, t.store, state.Object{Key: t.keyOf(m.Path), Size: m.Length}, func(e entry) {
+	return readAvro(ctx, t.store, t.objectOf(m), func(e entry) {
 		if e.Status == statusAdded {
 			e.Status, e.Sequence, e.FileSequence = statusExisting, &m.Sequence, &m.Sequence
 		}

@@ -21,7 +21,8 @@ type draft struct {
 }
 
 func (t *Table) newDraft(operation string, version int64, now time.Time) draft {
-	return draft{version: version, snapshotID: newSnapshotID(t.nextMs(now)), summary: SnapshotSummary{Operation: operation}}
+	return draft{version: version, snapshotID: newSnapshotID(t.nextMs(now)),
+		summary: SnapshotSummary{Operation: operation}}
 }
 
 func (d *draft) countAdded(f datafile.File) {
@@ -83,7 +84,8 @@ func (t *Table) appendFiles(ctx context.Context, files []datafile.File, now time
 		return err
 	}
 	d := t.newDraft("append", t.version, now)
-	files = slices.SortedStableFunc(slices.Values(files), func(a, b datafile.File) int { return cmp.Compare(a.Day, b.Day) })
+	files = slices.Clone(files)
+	slices.SortStableFunc(files, func(a, b datafile.File) int { return cmp.Compare(a.Day, b.Day) })
 	for chunk := range slices.Chunk(files, maxLeafFiles) {
 		w := t.newManifest(label{kind: kindFresh})
 		for _, f := range chunk {
