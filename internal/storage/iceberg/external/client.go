@@ -1,0 +1,246 @@
+package external
+
+// This file is the HTTP client: settings, login, and one bounded request.
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"net/url"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"ottla/protocol/config"
+)
+
+const (
+	requestTimeout   = 30 * time.Second
+	maxResponseBytes = 32 << 20
+	maxMessageRunes  = 400
+	// sessionLifetime bounds the age of the prefix and of a token that the catalog has issued.
+	sessionLifetime = 10 * time.Minute
+	// statusTokenExpired is the REST specification's alternative to 401.
+	statusTokenExpired = 419
+)
+
+// Config holds the settings ottla.iceberg.catalog.*.
+type Config struct {
+	URL        string // without /v1
+	Warehouse  string
+	Token      string // a bearer token
+	Credential string // ID:SECRET, for OAuth's client credentials grant
+	// Dial replaces the default dialer unless it is nil.
+	Dial func(ctx context.Context, network, address string) (net.Conn, error)
+}
+
+// ConfigOf reads the broker's settings. URL is empty if there is no external catalog.
+func ConfigOf(v config.Values) Config {
+	return Config{
+		URL: v.String("ottla.iceberg.catalog.url"), Warehouse: v.String("ottla.iceberg.catalog.warehouse"),
+		Token: v.String("ottla.iceberg.catalog.token"), Credential: v.String("ottla.iceberg.catalog.credential"),
+	}
+}
+
+// Catalog is a client of one REST catalog. It is safe for concurrent use.
+type Catalog struct {
+	config                 Config
+	root                   string // the URL up to and including /v1
+	clientID, clientSecret string
+	transport              *http.Transport // used without an http.Client, so no redirect is followed
+	session                atomic.Pointer[session]
+}
+
+// session is the result of a login. It never changes once it is shared.
+type session struct {
+	token   string
+	prefix  string // empty, or with a leading slash
+	renewAt time.Time
+}
+
+// New checks the settings. It sends no request.
+func New(c Config) (*Catalog, error) {
+	u, err := url.Parse(c.URL)
+	id, secret, _ := strings.Cut(c.Credential, ":")
+	switch {
+	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "", u.User != nil,
+		strings.ContainsAny(c.URL, "?#"):
+		// The URL is not quoted, because it may hold a password.
+		return nil, errors.New("ottla.iceberg.catalog.url must be http[s]://HOST[:PORT][/PATH], without user or query")
+	case c.Token != "" && c.Credential != "":
+		return nil, errors.New("set either ottla.iceberg.catalog.token or ottla.iceberg.catalog.credential, not both")
+	case c.Credential != "" && (id == "" || secret == ""):
+		return nil, errors.New("ottla.iceberg.catalog.credential must be CLIENT_ID:CLIENT_SECRET")
+	}
+	return &Catalog{
+		config: c, root: strings.TrimSuffix(strings.TrimRight(c.URL, "/"), "/v1") + "/v1",
+		clientID: id, clientSecret: secret,
+		transport: &http.Transport{
+			DialContext: c.Dial, TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: 30 * time.Second,
+			MaxResponseHeaderBytes: 64 << 10,
+		},
+	}, nil
+}
+
+// Close closes the idle connections.
+func (c *Catalog) Close() { c.transport.CloseIdleConnections() }
+
+// call sends a request to a path below the catalog's prefix. It logs in again once if an earlier token is refused.
+func (c *Catalog) call(ctx context.Context, method, path string, in, out any) error {
+	if s := c.session.Load(); s != nil && time.Now().Before(s.renewAt) {
+		err := c.send(ctx, s.token, method, s.prefix+path, in, out)
+		if status := statusOf(err); status != http.StatusUnauthorized && status != statusTokenExpired {
+			return err
+		}
+	}
+	s, err := c.login(ctx)
+	if err != nil {
+		return errors.New(err.Error()) // without the status, or a 404 would pass for a missing table
+	}
+	c.session.Store(s)
+	return c.send(ctx, s.token, method, s.prefix+path, in, out)
+}
+
+func (c *Catalog) login(ctx context.Context) (*session, error) {
+	s := &session{token: c.config.Token, renewAt: time.Now().Add(sessionLifetime)}
+	if c.clientID != "" {
+		if err := c.fetchToken(ctx, s); err != nil {
+			return nil, fmt.Errorf("log in with ottla.iceberg.catalog.credential: %w", err)
+		}
+	}
+	path := "/config"
+	if c.config.Warehouse != "" {
+		path += "?warehouse=" + url.QueryEscape(c.config.Warehouse)
+	}
+	// An override of the URI is ignored: the token goes only to the configured host.
+	var settings struct{ Defaults, Overrides struct{ Prefix string } }
+	if err := c.send(ctx, s.token, http.MethodGet, path, nil, &settings); err != nil {
+		return nil, fmt.Errorf("get the catalog's configuration (check ottla.iceberg.catalog.*): %w", err)
+	}
+	if prefix := strings.Trim(cmp.Or(settings.Overrides.Prefix, settings.Defaults.Prefix), "/"); prefix != "" {
+		s.prefix = "/" + prefix // catalogs send it escaped
+	}
+	return s, nil
+}
+
+func (c *Catalog) fetchToken(ctx context.Context, s *session) error {
+	form := url.Values{
+		"grant_type": {"client_credentials"}, "scope": {"catalog"},
+		"client_id": {c.clientID}, "client_secret": {c.clientSecret},
+	}
+	var grant struct {
+		Token   string  `json:"access_token"`
+		Seconds float64 `json:"expires_in"`
+	}
+	if err := c.send(ctx, "", http.MethodPost, "/oauth/tokens", form, &grant); err != nil {
+		return err
+	}
+	if s.token = grant.Token; s.token == "" {
+		return errors.New("the response has no access token")
+	}
+	if half := grant.Seconds / 2; half > 0 && half < sessionLifetime.Seconds() {
+		s.renewAt = time.Now().Add(time.Duration(half * float64(time.Second)))
+	}
+	return nil
+}
+
+// send makes one request. in is nil, a form, or a value for JSON. out may be nil.
+func (c *Catalog) send(ctx context.Context, token, method, path string, in, out any) error {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	req, err := newRequest(ctx, method, c.root+path, in)
+	if err != nil {
+		return err
+	}
+	if token != "" {
+		req.Header.Set("Authorization", "Bearer "+token)
+	}
+	resp, err := c.transport.RoundTrip(req)
+	if err != nil {
+		return fmt.Errorf("no answer from %s: %w", req.URL.Host, err)
+	}
+	defer resp.Body.Close()
+	body, err := io.ReadAll(io.LimitReader(resp.Body, maxResponseBytes+1))
+	switch {
+	case err != nil:
+		return fmt.Errorf("read the response: %w", err)
+	case len(body) > maxResponseBytes:
+		return fmt.Errorf("the response is larger than %d MiB", maxResponseBytes>>20)
+	case resp.StatusCode/100 == 3:
+		return errors.New("the catalog answers with a redirect; set ottla.iceberg.catalog.url to its final address")
+	case resp.StatusCode/100 != 2:
+		return &refusal{resp.StatusCode, redact(messageOf(body), token, c.clientSecret)}
+	case out == nil:
+		return nil
+	}
+	if err := json.Unmarshal(body, out); err != nil {
+		return fmt.Errorf("the response is not that of an Iceberg REST catalog: %w", err)
+	}
+	return nil
+}
+
+func newRequest(ctx context.Context, method, address string, in any) (req *http.Request, err error) {
+	var body []byte
+	contentType := "application/json"
+	if form, ok := in.(url.Values); ok {
+		body, contentType = []byte(form.Encode()), "application/x-www-form-urlencoded"
+	} else if in != nil {
+		if body, err = json.Marshal(in); err != nil {
+			return nil, err
+		}
+	}
+	if req, err = http.NewRequestWithContext(ctx, method, address, bytes.NewReader(body)); err != nil {
+		return nil, err
+	}
+	req.Header = http.Header{"Content-Type": {contentType}, "Accept": {"application/json"}, "User-Agent": {"ottla"}}
+	return req, nil
+}
+
+// refusal is a response with an error status.
+type refusal struct {
+	status  int
+	message string
+}
+
+func (r *refusal) Error() string {
+	return fmt.Sprintf("status %d: %.*q", r.status, maxMessageRunes, cmp.Or(r.message, http.StatusText(r.status)))
+}
+
+// statusOf returns the status of a refusal, or 0.
+func statusOf(err error) int {
+	if r, ok := errors.AsType[*refusal](err); ok {
+		return r.status
+	}
+	return 0
+}
+
+// messageOf returns the text of Iceberg's or OAuth's error response. Any other body may be a dump of the request.
+func messageOf(body []byte) string {
+	var iceberg struct{ Error struct{ Message string } }
+	if json.Unmarshal(body, &iceberg) == nil {
+		return iceberg.Error.Message
+	}
+	var oauth struct {
+		Error       string
+		Description string `json:"error_description"`
+	}
+	if json.Unmarshal(body, &oauth) == nil {
+		return cmp.Or(oauth.Description, oauth.Error)
+	}
+	return ""
+}
+
+func redact(message string, secrets ...string) string {
+	for _, secret := range secrets {
+		if secret != "" {
+			message = strings.NewReplacer(secret, "[hidden]", url.QueryEscape(secret), "[hidden]").Replace(message)
+		}
+	}
+	return message
+}
