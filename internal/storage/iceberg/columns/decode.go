@@ -3,6 +3,7 @@ package columns
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"fmt"
 
 	"ottla/internal/registry/schema"
@@ -42,19 +43,15 @@ func (c *Converter) decode(ctx context.Context, r *Record) (err error) {
 		return err
 	}
 	p, payload := c.planOf(s, rest, header != nil)
-	if p.refusal != nil {
-		return p.refusal
-	}
 	if header != nil {
 		payload = r.Value
 	}
-	c.arena.Reset()
-	value, err := p.reader.Read(payload, &c.arena)
-	if err != nil {
-		return fmt.Errorf("the value does not match schema %s: %w", id, err)
-	}
 	c.row[c.contentAt] = typed.OfInt(int64(s.number))
-	return c.fillFields(p, value)
+	err = c.fillFields(s, p, payload)
+	if other, ok := errors.AsType[*typed.OtherMessageError](err); ok {
+		return c.fillFields(s, c.planOfMessage(s, schema.AppendMessage(nil, other.Message)), payload)
+	}
+	return err
 }
 
 func schemaHeader(r *Record) (last []byte) {
@@ -73,8 +70,15 @@ func catchPanic(err *error) {
 	}
 }
 
-func (c *Converter) fillFields(p *plan, value typed.Value) error {
+func (c *Converter) fillFields(s *source, p *plan, payload []byte) error {
+	if p.refusal != nil {
+		return p.refusal
+	}
+	c.arena.Reset()
+	value, err := p.reader.Read(payload, &c.arena)
 	switch {
+	case err != nil:
+		return fmt.Errorf("the value does not match schema %d: %w", s.number, err)
 	case p.needsColumns:
 		c.propose(p)
 		return ErrNeedsColumns
@@ -142,9 +146,7 @@ func newPlan(table typed.Type, codec schema.Codec, indexes []byte) (*plan, error
 	if err != nil {
 		return nil, err
 	}
-	reader, err := codec.(interface {
-		Typed([]int) (typed.Reader, error)
-	}).Typed(message)
+	reader, err := codec.Typed(message)
 	if err != nil {
 		return nil, err
 	}

@@ -10,6 +10,7 @@ package columns
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"net/url"
@@ -20,14 +21,24 @@ import (
 	"ottla/internal/registry/schema"
 )
 
-// belongs relies on record names having no hyphen: orders-eu-Order is for the topic orders-eu, and not for orders.
-func (s *Schemas) belongs(topic, subject string) bool {
+// belongs takes orders-eu-Order for a subject of the topic orders-eu, and not of orders, because the only record name
+// that can have a hyphen is the title of a JSON schema.
+func (s *Schemas) belongs(topic, subject, title string) bool {
 	_, name := api.SplitSubject(subject)
-	hyphen := strings.LastIndexByte(name, '-')
-	if hyphen < 0 {
-		return !s.hasACLs
+	if strings.HasSuffix(name, "-key") || strings.HasSuffix(name, "-value") {
+		return name == topic+"-value"
 	}
-	return name[:hyphen] == topic && name[hyphen:] != "-key"
+	isRecordName := func(text string) bool { return text == title || !strings.Contains(text, "-") }
+	rest, hasTopic := strings.CutPrefix(name, topic+"-")
+	return hasTopic && isRecordName(rest) || !s.hasACLs && isRecordName(name)
+}
+
+func titleOf(version api.Schema) string {
+	var document struct{ Title string }
+	if version.Type != schema.JSON || json.Unmarshal([]byte(version.Text), &document) != nil {
+		return ""
+	}
+	return document.Title
 }
 
 // find returns the schema with an id, if it belongs to the topic.
@@ -38,7 +49,8 @@ func (s *Schemas) find(ctx context.Context, topic string, id schema.ID) (api.Sch
 		target := fmt.Sprintf("/schemas/ids/%d/subjects?deleted=true&subject=%s",
 			*version.ID, url.QueryEscape(api.JoinSubject(api.ContextOf(version.Subject), "")))
 		err = s.registry.Do(ctx, http.MethodGet, target, nil, &subjects)
-		found = slices.ContainsFunc(subjects, func(subject string) bool { return s.belongs(topic, subject) })
+		title := titleOf(version)
+		found = slices.ContainsFunc(subjects, func(subject string) bool { return s.belongs(topic, subject, title) })
 	}
 	switch {
 	case api.CodeOf(err) == api.SchemaNotFound, err == nil && !found:
@@ -89,6 +101,7 @@ func (s *Schemas) listSubjects(ctx context.Context, topic string) ([]string, err
 	subjects, err := s.registry.Subjects(ctx, "", true)
 	return slices.DeleteFunc(subjects, func(subject string) bool {
 		_, name := api.SplitSubject(subject)
-		return name != alias && !s.belongs(topic, subject)
+		possibleTitle := strings.TrimPrefix(name, topic+"-")
+		return name != alias && !s.belongs(topic, subject, possibleTitle)
 	}), err
 }
