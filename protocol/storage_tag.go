@@ -7,7 +7,7 @@ const (
 	StorageStatusTag = 10_002
 	// StorageCommandTag has the broker use the object store. It needs Alter on the cluster.
 	StorageCommandTag = 10_003
-	// TieredTopicsTag has a list of topics, and the answer those that are tiered. It is empty for a caller
-	// without Describe on the cluster, which is no denial: tools ask before they try StorageStatusTag.
+	// TieredTopicsTag has a list of topics, and the answer those that are tiered or have a table. It is empty for
+	// a caller without Describe on the cluster, which is no denial: tools ask before they try StorageStatusTag.
 	TieredTopicsTag = 10_004
 )

@@ -183,6 +183,7 @@ var outageCommands = map[string][2]string{
 	"schema config":        {"--compatibility full", anyOutcome},
 	"storage check":        {"", `failed the check:\nnodes \d and \d: not checked: no answer`},
 	"storage status":       {"", `nodes \d and \d: no answer`},
+	"storage drop-table":   {"orders --yes", "cannot drop table orders"},
 	"storage flush":        {"", `nodes \d and \d: no answer`},
 	"storage reclaim":      {"", `node \d cannot reclaim the object store: (no answer|the cluster has not adopted)`},
 	"storage verify":       {"", `nodes \d and \d: no answer`},

@@ -41,11 +41,14 @@ func newStorageStatus(to *connection) *cobra.Command {
 	var out output
 	c := &cobra.Command{
 		Use:   "status [TOPIC]",
-		Short: "Show the offsets, sizes and upload lag of tiered topics, and the use of the store",
+		Short: "Show the sizes and lag of tiered topics and Iceberg tables, and the use of the store",
 		Long: `Show each tiered partition as its leader saw it within the last second or two: the offsets, the
 size on the leader's disk and in the store, what is not uploaded yet (LAG), and what the upload waits
 for. Then show each broker's journal, the objects that wait for deletion (GARBAGE), its requests
 since it started, and an estimate of what a month would cost on S3.
+
+For each Iceberg table, show its rows, the records in its side table (REJECTED), and the offsets that
+it lacks, with the longest wait (LAG). A dash means unknown. The JSON output has each partition.
 
 The exit code is 1 if the cluster uses no store or the output is incomplete. To test for problems,
 use "ottla cluster health --check". The command needs Describe on the cluster, and DescribeConfigs
@@ -74,7 +77,6 @@ func printStorageStatus(c *cobra.Command, out *output, s *admin.StorageStatus) e
 	w := c.OutOrStdout()
 	partitions := table{columns: []string{"topic", "partition", "leader", "start", "local start", "tiered end", "end",
 		"local size", "remote size", "objects", "lag", "waits for"}}
-	var stored byteSize
 	for i := range s.Partitions {
 		p := &s.Partitions[i]
 		local, remote := tieredSizeCells(p)
@@ -91,16 +93,16 @@ func printStorageStatus(c *cobra.Command, out *output, s *admin.StorageStatus) e
 		partitions.rows = append(partitions.rows, []any{p.Topic, p.Partition.Partition, p.Leader,
 			knownIf(seen, p.LogStart), knownIf(seen, p.LocalStart), knownIf(p.Claimed, p.TieredEnd),
 			knownIf(seen, p.HighWatermark), local, remote, knownIf(p.Claimed, p.Objects), knownIf(seen, lag), wait})
-		stored += byteSize(p.RemoteBytes)
 	}
 	if len(partitions.rows) > 0 {
 		if err := out.print(c, partitions); err != nil {
 			return err
 		}
 		fmt.Fprintln(w)
-	} else if len(s.Missing) == 0 {
-		fmt.Fprint(w, "no topic is tiered\n\n")
+	} else if len(s.Missing)+len(s.Tables) == 0 {
+		fmt.Fprint(w, "no topic is tiered or has a table\n\n")
 	}
+	printTables(w, s.Tables)
 	brokers := table{columns: []string{
 		"node", "store", "state", "journal age", "garbage", "puts", "gets", "lists", "deletes", "written", "read", "uptime",
 	}}
@@ -124,7 +126,7 @@ func printStorageStatus(c *cobra.Command, out *output, s *admin.StorageStatus) e
 		requests = fmt.Sprintf("$%.2f for the requests of all topics, at each broker's average rate since its start", *usd)
 	}
 	_, err := fmt.Fprintf(w, "\nEstimate for a month at the list prices of S3 Standard, without data transfer:\n"+
-		"  $%.2f to store the %s above\n  %s\n", s.Cost.StorageUSD, stored, requests)
+		"  $%.2f to store the %s above\n  %s\n", s.Cost.StorageUSD, byteSize(s.Bytes()), requests)
 	return err
 }
 

@@ -125,13 +125,13 @@ func withTable(configs map[string]*string, mode string, topics []string) (map[st
 	for _, name := range topics {
 		if slices.Contains(modes, name) { // pflag takes an optional value only after "="
 			return nil, fmt.Errorf(`write --iceberg=%s, with "="; for a topic called %[1]s, use --config %s=MODE`,
-				name, admin.TableModeConfig)
+				name, config.IcebergMode)
 		}
 	}
-	if v := configs[admin.TableModeConfig]; v != nil && *v != mode {
-		return nil, fmt.Errorf("--iceberg=%s contradicts --config %s=%s", mode, admin.TableModeConfig, *v)
+	if v := configs[config.IcebergMode]; v != nil && *v != mode {
+		return nil, fmt.Errorf("--iceberg=%s contradicts --config %s=%s", mode, config.IcebergMode, *v)
 	}
-	all := map[string]*string{admin.TableModeConfig: &mode}
+	all := map[string]*string{config.IcebergMode: &mode}
 	maps.Copy(all, configs)
 	return all, nil
 }
@@ -179,9 +179,9 @@ func newTopicDescribe(to *connection) *cobra.Command {
 		Use:   "describe NAME...",
 		Short: "Show the partitions or the configs of topics",
 		Long: `Show each partition's leader, leader epoch, replicas, in-sync replicas (ISR), and start and end
-offsets. For a tiered topic, also show its size on the leader's disk and in the object store, if you
-may describe the cluster. For a mirrored topic, also show its mirror and state. With --configs, show
-the topic's configs and where each value comes from.`,
+offsets. If you may describe the cluster, also show a tiered topic's size on the leader's disk and in
+the object store, and how many offsets a topic's Iceberg table lacks. For a mirrored topic, also show
+its mirror and state. With --configs, show the topic's configs and where each value comes from.`,
 		Example: `  ottla topic describe orders
   ottla topic describe orders --configs`,
 		Args:              cobra.MinimumNArgs(1),
@@ -223,9 +223,12 @@ func describePartitions(ctx context.Context, cl *kgo.Client, names []string) (ta
 	topics.EachPartition(func(p kadm.PartitionDetail) {
 		leaders[protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = p.Leader
 	})
-	tiered := admin.TieredSizes(ctx, cl, leaders)
+	tiered, tabled := admin.StoredPartitions(ctx, cl, leaders)
 	if len(tiered) > 0 {
 		t.columns = append(t.columns, "local size", "remote size")
+	}
+	if len(tabled) > 0 {
+		t.columns = append(t.columns, "table lag")
 	}
 	starts, startsErr := adm.ListStartOffsets(ctx, names...)
 	ends, endsErr := adm.ListEndOffsets(ctx, names...)
@@ -238,9 +241,13 @@ func describePartitions(ctx context.Context, cl *kgo.Client, names []string) (ta
 	for _, d := range topics.Sorted() {
 		for _, p := range d.Partitions.Sorted() {
 			row := []any{d.Topic, p.Partition, p.Leader, p.LeaderEpoch, p.Replicas, p.ISR, offset(starts, p), offset(ends, p)}
+			tp := protocol.TopicPartition{Topic: d.Topic, Partition: p.Partition}
 			if len(tiered) > 0 {
-				local, remote := tieredSizeCells(tiered[protocol.TopicPartition{Topic: d.Topic, Partition: p.Partition}])
+				local, remote := tieredSizeCells(tiered[tp])
 				row = append(row, local, remote)
+			}
+			if at, known := tabled[tp]; len(tabled) > 0 {
+				row = append(row, knownIf(known, at.LagRecords))
 			}
 			t.rows = append(t.rows, row)
 		}
@@ -265,30 +272,4 @@ func describeConfigs(ctx context.Context, cl *kgo.Client, names []string) (table
 		}
 	}
 	return t, nil
-}
-
-func newTopicDelete(to *connection) *cobra.Command {
-	return &cobra.Command{
-		Use:               "delete NAME...",
-		Aliases:           []string{"rm"},
-		Short:             "Delete topics and all their records",
-		Long:              `Delete topics and all their records. The command does not ask for confirmation.`,
-		Example:           `  ottla topic delete orders prices`,
-		Args:              cobra.MinimumNArgs(1),
-		ValidArgsFunction: to.completeTopics,
-		RunE: func(c *cobra.Command, names []string) error {
-			adm, done, err := to.admin(c.Context())
-			if err != nil {
-				return err
-			}
-			defer done()
-			rs, err := adm.DeleteTopics(c.Context(), names...)
-			if err != nil {
-				return cannot("delete topic "+strings.Join(names, ", "), err, "")
-			}
-			return joinEach(rs.Sorted(), func(r kadm.DeleteTopicResponse) error {
-				return cannot("delete topic "+r.Topic, r.Err, r.ErrMessage)
-			})
-		},
-	}
 }

@@ -16,6 +16,7 @@ type trimOptions struct {
 	time        string
 	all, dryRun bool
 	partitions  []int32
+	tables      tableGuard
 	out         output
 }
 
@@ -27,7 +28,8 @@ func newTopicTrim(to *connection) *cobra.Command {
 		Long: `Delete the records before an offset or a time, or all records, by moving the start offset of each
 partition. This cannot be undone; --dry-run shows what would be deleted.
 
-The topic, its configs and the offsets of its groups stay. Its cleanup.policy must include delete.`,
+The topic, its configs and the offsets of its groups stay. Its cleanup.policy must include delete.
+Its Iceberg table keeps its rows, and first gets the records that it lacks.`,
 		Example: `  ottla topic trim orders --all --dry-run
   ottla topic trim orders --before-offset 1500 --partition 0,2
   ottla topic trim orders --before-time 2026-01-02T15:04:05Z`,
@@ -41,6 +43,7 @@ The topic, its configs and the offsets of its groups stay. Its cleanup.policy mu
 	c.Flags().BoolVar(&o.all, "all", false, "delete all records")
 	c.Flags().Int32SliceVarP(&o.partitions, "partition", "p", nil, "trim only these `PARTITIONS` (default: all)")
 	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would be deleted, and change nothing")
+	o.tables.flag(c)
 	o.out.flag(c)
 	return c
 }
@@ -93,9 +96,12 @@ func (o *trimOptions) run(c *cobra.Command, to *connection, topic string) error 
 	}
 	if o.dryRun {
 		fmt.Fprintln(c.ErrOrStderr(), "dry run: nothing is deleted")
+	} else if err = o.tables.check(c, cl, trims, topic); err != nil {
+		return err
 	} else if trims, err = admin.Trim(c.Context(), cl, topic, trims); len(trims) == 0 {
 		return err
 	}
+	o.tables.remark(c, topic)
 	rows := table{columns: []string{"topic", "partition", "start", "end", "deleted"}}
 	for _, p := range trims {
 		rows.rows = append(rows.rows, []any{topic, p.Partition, p.NewStart, p.End, p.Deleted()})

@@ -31,7 +31,8 @@ const (
 // storageKinds are in the order of severity.
 var storageKinds = []string{
 	KindStoreFailing, KindHeld, KindObjectsDamaged, KindTieringFailing, KindUploadOverdue, KindJournalStale,
-	KindDeletionFailing, KindSecretsOmitted, KindObjectsSpared,
+	KindTableFailing, KindRetentionWaits, KindTableOverdue, KindTableCatalogFailing, KindTableMaintenanceFailing,
+	KindDeletionFailing, KindSecretsOmitted, KindObjectsSpared, KindTableSkipped, KindTableRejected, KindTableConflict,
 }
 
 // A journal is stale after this many intervals, and at least after minJournalAge.
@@ -70,6 +71,7 @@ type storageCause struct {
 type storageEffects struct {
 	nodes      []int32
 	partitions []string
+	tables     []string
 	detail     string
 }
 
@@ -91,6 +93,7 @@ func storageFindings(answers []storageAnswer) (findings []Finding) {
 			continue
 		}
 		s.addBroker(a.node, a.Broker)
+		s.addTables(a.node, a.Broker)
 		for i := range a.Broker.Partitions {
 			s.addPartition(a.node, &a.Broker.Partitions[i], a.Broker.Store.Error != "")
 		}
@@ -107,6 +110,8 @@ func storageFindings(answers []storageAnswer) (findings []Finding) {
 		}
 		if len(e.partitions) > 0 {
 			f.Message = Abbreviate(e.partitions) + " on " + f.Message
+		} else if len(e.tables) > 0 { // unsorted, so that the detail is about the first
+			f.Message = tableList(e.tables) + " on " + f.Message
 		}
 		if f.Message += ": " + c.what; e.detail != "" {
 			f.Message += ": " + e.detail
@@ -125,7 +130,7 @@ func (s storageSurvey) addBroker(node int32, b *status.Broker) {
 			"Nothing is uploaded, so local logs grow, and older records may be unreadable. " + checkStoreAdvice}
 		if !b.InUse {
 			c = storageCause{KindStoreFailing, b.Disabled, "the object store is not in use: " + err,
-				"Until it is, no topic can be tiered and the cluster cannot be restored. " + checkStoreAdvice}
+				"Until it is, no topic can be tiered or have a table, and the cluster cannot be restored. " + checkStoreAdvice}
 		}
 		s.add(c, node, "")
 	} else { // or these only repeat it
@@ -205,17 +210,21 @@ func (s storageSurvey) addPartition(node int32, p *status.Partition, storeFails 
 	}
 }
 
-// diagnoseStores checks where the tiered topics are. healthy says that the health check has found nothing.
+// diagnoseStores checks where the tiered topics and the tables are. healthy says that the health check has found nothing.
 func diagnoseStores(nodes []examined, healthy bool) (all []Diagnosis) {
 	url := ""
 	for _, n := range nodes {
 		switch b := n.store; {
 		case b == nil || !b.InUse:
-		case b.DefaultDirectory && len(b.Partitions) > 0:
+		case b.DefaultDirectory && len(b.Partitions)+len(b.Tables) > 0:
+			what := "tiered topics"
+			if len(b.Partitions) == 0 {
+				what = "Iceberg tables"
+			}
 			all = append(all, subject(n.ID).finds(checkStorage, StatusWarning,
-				"node %d keeps tiered topics in %s, beside its logs, which frees no space and is lost with that disk",
-				n.ID, b.URL).advise("That is fine for development. Otherwise stop the node, copy the directory to another "+
-				"disk or a bucket, and start the node with --storage URL"))
+				"node %d keeps %s in %s, beside its logs, which frees no space and is lost with that disk",
+				n.ID, what, b.URL).advise("That is fine for development. Otherwise stop the node, copy the directory to "+
+				"another disk or a bucket, and start the node with --storage URL"))
 		default:
 			url = b.URL
 		}
@@ -240,7 +249,9 @@ func SummarizeStore(ctx context.Context, cl *kgo.Client, nodes []NodeReport) *St
 	if !slices.ContainsFunc(answers, func(a storageAnswer) bool { return a.Broker != nil }) {
 		return nil
 	}
-	s := &StoreSummary{Failing: Problems(storageFindings(answers)) > 0}
+	s := &StoreSummary{Failing: slices.ContainsFunc(storageFindings(answers), func(f Finding) bool {
+		return !f.Notice && f.Kind != KindTableCatalogFailing
+	})}
 	s.Partial = slices.ContainsFunc(nodes, func(n NodeReport) bool { return n.Err != nil && !errors.Is(n.Err, ErrFenced) })
 	for _, a := range answers {
 		if a.Broker == nil {
@@ -249,6 +260,9 @@ func SummarizeStore(ctx context.Context, cl *kgo.Client, nodes []NodeReport) *St
 		}
 		for _, p := range a.Broker.Partitions {
 			s.Bytes, s.Partial = s.Bytes+p.RemoteBytes, s.Partial || !p.Claimed
+		}
+		for _, t := range a.Broker.Tables {
+			s.Bytes, s.Partial = s.Bytes+t.Bytes, s.Partial || !t.Loaded && !t.Dropping
 		}
 	}
 	return s

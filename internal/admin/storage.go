@@ -30,7 +30,10 @@ const storageCheckTimeout = 30 * time.Second
 
 var (
 	errNoTiering = errors.New("its version has no tiered storage; upgrade it")
-	errNoStore   = errors.New(`the cluster uses no object store; create a topic with --tiered or --iceberg, or ` +
+	// ErrNotStored follows the name of a topic that writes nothing to the store.
+	ErrNotStored = errors.New("is not tiered and is not written to a table")
+	// ErrNoStore says that no topic or setting has made the cluster adopt a store.
+	ErrNoStore = errors.New(`the cluster uses no object store; create a topic with --tiered or --iceberg, or ` +
 		`start the brokers with --storage URL; "ottla storage check" tests the store`)
 )
 
@@ -174,12 +177,9 @@ func (t *storageLayout) requireUse(topic string) error {
 	if topic == "" || len(t.tiered)+len(t.tabled) > 0 {
 		return nil
 	}
-	return fmt.Errorf("topic %s is not tiered and is not written to a table; its config remote.storage.enable is "+
-		"false, and %s is disabled", topic, TableModeConfig)
+	return fmt.Errorf("topic %s %w; its config remote.storage.enable is false, and %s is disabled",
+		topic, ErrNotStored, config.IcebergMode)
 }
-
-// TableModeConfig is the topic config that gives a topic an Iceberg table.
-const TableModeConfig = "ottla.iceberg.mode"
 
 // readStorageConfigs returns, by topic, the configs that make it use the store. It leaves out deleted topics,
 // unless they are required.
@@ -193,7 +193,7 @@ func readStorageConfigs(ctx context.Context, r kmsg.Requestor, topics []string,
 	for _, name := range topics {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
 			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
-			ConfigNames: []string{"remote.storage.enable", TableModeConfig},
+			ConfigNames: []string{"remote.storage.enable", config.IcebergMode},
 		})
 	}
 	resp, err := req.RequestWith(ctx, r)

@@ -3,11 +3,13 @@ package admin
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"maps"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,10 +20,22 @@ import (
 // StorageStatus is the result of DescribeStorage, and the JSON output of `ottla storage status`.
 type StorageStatus struct {
 	Partitions []TieredPartition `json:"partitions"`
+	Tables     []TableStatus     `json:"tables"`
 	Brokers    []StorageBroker   `json:"brokers"` // those that have answered
 	Cost       StorageCost       `json:"estimated_monthly_cost"`
 	Warnings   []string          `json:"warnings"`
 	Missing    []string          `json:"missing"` // why the result is incomplete, one line for each cause
+}
+
+// Bytes is the size of the listed partitions and tables in the store.
+func (s *StorageStatus) Bytes() (n int64) {
+	for i := range s.Partitions {
+		n += s.Partitions[i].RemoteBytes
+	}
+	for i := range s.Tables {
+		n += s.Tables[i].Bytes
+	}
+	return n
 }
 
 // TieredPartition is a tiered partition as its leader sees it.
@@ -41,7 +55,7 @@ func (p *TieredPartition) LacksRecords() bool {
 	return len(p.Damaged) > 0 || p.Wait == status.WaitDamaged || p.Wait == status.WaitMissing
 }
 
-// StorageBroker is a broker's view of the store, without its partitions.
+// StorageBroker is a broker's view of the store, without its partitions and tables.
 type StorageBroker struct {
 	Node int32 `json:"node"`
 	status.Broker
@@ -49,7 +63,7 @@ type StorageBroker struct {
 
 // StorageCost estimates a month at the list prices of S3 Standard, in US dollars, without data transfer.
 type StorageCost struct {
-	StorageUSD float64 `json:"storage_usd"` // for the present size of the listed partitions
+	StorageUSD float64 `json:"storage_usd"` // for the present size of the listed partitions and tables
 	// RequestsUSD is for all topics, at each broker's average rate since its start. It is nil while a broker
 	// has run for less than MinCostUptime.
 	RequestsUSD *float64 `json:"requests_usd"`
@@ -65,17 +79,10 @@ const (
 	month           = 30 * 24 * time.Hour
 )
 
-// DescribeStorage returns the state of the store, and of a tiered topic or of all if topic is empty.
+// DescribeStorage returns the state of the store, and of what it has of one topic, or of all if topic is empty.
 func DescribeStorage(ctx context.Context, cl *kgo.Client, topic string) (*StorageStatus, error) {
-	t, err := readStorageLayout(ctx, cl, topic)
+	t, answers, err := surveyStorage(ctx, cl, topic)
 	if err != nil {
-		return nil, err
-	}
-	if err := t.requireUse(topic); err != nil {
-		return nil, err
-	}
-	answers := askBrokers(ctx, cl, t.live, status.Request{Op: status.Describe, Topic: topic})
-	if err := requireStore(answers); err != nil {
 		return nil, err
 	}
 	s := &StorageStatus{Partitions: []TieredPartition{}, Warnings: t.downWarnings()}
@@ -86,7 +93,7 @@ func DescribeStorage(ctx context.Context, cl *kgo.Client, topic string) (*Storag
 			silent.add(a.err.Error(), a.node)
 		} else if a.Broker != nil {
 			b := StorageBroker{a.node, *a.Broker}
-			b.Partitions = nil
+			b.Partitions, b.Tables, b.TablePartitions = nil, nil, nil
 			s.Brokers = append(s.Brokers, b)
 		}
 	}
@@ -101,17 +108,38 @@ func DescribeStorage(ctx context.Context, cl *kgo.Client, topic string) (*Storag
 		}
 	}
 	s.Missing = append(silent.lines(nodeList), missing.lines(Abbreviate)...)
+	tables, unknown := describeTables(t, answers)
+	s.Tables, s.Missing = tables, append(s.Missing, unknown...)
 	for _, f := range storageFindings(answers) {
 		s.Warnings = append(s.Warnings, protocol.Printable(f.Message))
 	}
-	s.Cost = estimateCost(s.Partitions, s.Brokers)
+	s.Cost = estimateCost(s.Bytes(), s.Brokers)
 	return s, ctx.Err()
 }
 
-func estimateCost(partitions []TieredPartition, brokers []StorageBroker) (c StorageCost) {
-	for i := range partitions {
-		c.StorageUSD += float64(partitions[i].RemoteBytes) / (1 << 30) * usdPerGiBMonth
+// surveyStorage asks all live brokers. A topic that is deleted or no longer uses the store is an error only if
+// it has left no table behind.
+func surveyStorage(ctx context.Context, cl *kgo.Client, topic string) (*storageLayout, []storageAnswer, error) {
+	var unused error
+	t, err := readStorageLayout(ctx, cl, topic)
+	if errors.Is(err, kerr.UnknownTopicOrPartition) {
+		t, unused = &storageLayout{}, err
+		err = t.readBrokers(ctx, cl)
+	} else if err == nil {
+		unused = t.requireUse(topic)
 	}
+	if err != nil {
+		return nil, nil, err
+	}
+	answers := askBrokers(ctx, cl, t.live, status.Request{Op: status.Describe, Topic: topic})
+	if unused != nil && len(committedTables(t, answers)) == 0 {
+		return nil, nil, unused
+	}
+	return t, answers, requireStore(answers)
+}
+
+func estimateCost(bytes int64, brokers []StorageBroker) (c StorageCost) {
+	c.StorageUSD = float64(bytes) / (1 << 30) * usdPerGiBMonth
 	c.RequestsUSD = new(0.0)
 	for i := range brokers {
 		s := &brokers[i].Store
@@ -124,15 +152,15 @@ func estimateCost(partitions []TieredPartition, brokers []StorageBroker) (c Stor
 	return c
 }
 
-// TieredSizes returns the tiered ones among some partitions, given their leaders. It leaves out those that
-// no leader reports, and so all for a caller without Describe on the cluster.
-func TieredSizes(ctx context.Context, cl *kgo.Client,
-	leaders map[protocol.TopicPartition]int32) map[protocol.TopicPartition]*TieredPartition {
+// StoredPartitions returns the tiered ones among some partitions and those with a table, given their leaders. It
+// leaves out those that no leader reports, and so all for a caller without Describe on the cluster.
+func StoredPartitions(ctx context.Context, cl *kgo.Client, leaders map[protocol.TopicPartition]int32) (
+	map[protocol.TopicPartition]*TieredPartition, map[protocol.TopicPartition]status.TablePartition) {
 	named := map[string]bool{}
 	for tp := range leaders {
 		named[tp.Topic] = true
 	}
-	topics := tieredAmong(ctx, cl, slices.Sorted(maps.Keys(named)))
+	topics := storedAmong(ctx, cl, slices.Sorted(maps.Keys(named)))
 	slices.Sort(topics)
 	leaders = maps.Clone(leaders)
 	maps.DeleteFunc(leaders, func(tp protocol.TopicPartition, _ int32) bool {
@@ -153,15 +181,21 @@ func TieredSizes(ctx context.Context, cl *kgo.Client,
 			})
 		}
 	}
-	return tieredPartitions(ctx, cl, answers, func(tp protocol.TopicPartition) int32 { return leaders[tp] })
+	leader := func(tp protocol.TopicPartition) int32 {
+		if id, wanted := leaders[tp]; wanted {
+			return id
+		}
+		return -1
+	}
+	return tieredPartitions(ctx, cl, answers, leader), tablePartitions(answers, leader)
 }
 
 // tieredTopicsTimeout is short, because any broker is asked, and the leaders may answer if that one hangs.
 const tieredTopicsTimeout = time.Second
 
-// tieredAmong returns the tiered ones among topics, and none for a caller who may not ask for their sizes.
+// storedAmong returns the topics that are tiered or have a table, and none for a caller who may not ask for their sizes.
 // Without an answer it returns all.
-func tieredAmong(ctx context.Context, r kmsg.Requestor, topics []string) []string {
+func storedAmong(ctx context.Context, r kmsg.Requestor, topics []string) []string {
 	list, err := json.Marshal(topics)
 	if err != nil || len(topics) == 0 {
 		return topics

@@ -139,15 +139,18 @@ func TestBrokersWithDifferentStoresAreOneCause(t *testing.T) {
 }
 
 func TestTheCostOfRequestsIsNotEstimatedFromABrokersStart(t *testing.T) {
-	partitions := []TieredPartition{{Partition: status.Partition{RemoteBytes: 1000 << 30}}}
+	s := StorageStatus{
+		Partitions: []TieredPartition{{Partition: status.Partition{RemoteBytes: 900 << 30}}},
+		Tables:     []TableStatus{{Table: status.Table{Bytes: 100 << 30}}},
+	}
 	brokers := []StorageBroker{{Broker: status.Broker{Store: status.Store{
 		ElapsedMs: month.Milliseconds() / 2, Requests: map[string]int64{"put": 6e5, "list": 4e5, "get": 1e6, "delete": 1e9},
 	}}}}
-	if c := estimateCost(partitions, brokers); math.Abs(c.StorageUSD-23) > 1e-6 || math.Abs(*c.RequestsUSD-10.8) > 1e-6 {
+	if c := estimateCost(s.Bytes(), brokers); math.Abs(c.StorageUSD-23) > 1e-6 || math.Abs(*c.RequestsUSD-10.8) > 1e-6 {
 		t.Errorf("got $%v and $%v", c.StorageUSD, *c.RequestsUSD)
 	}
 	brokers[0].Store.ElapsedMs = 5000
-	if c := estimateCost(partitions, brokers); c.RequestsUSD != nil {
+	if c := estimateCost(s.Bytes(), brokers); c.RequestsUSD != nil {
 		t.Errorf("got $%v after five seconds", *c.RequestsUSD)
 	}
 }

@@ -15,6 +15,7 @@ var iconPaths = map[string]string{
 	"transactions":  "M4 8h15M15 4l4 4-4 4M20 16H5M9 12l-4 4 4 4",
 	"nodes":         "M3 4h18v7H3zM3 13h18v7H3zM7 7.5h.01M7 16.5h.01",
 	"reassignments": "M3 7h4l9 10h5M3 17h4l9-10h5M18 4l3 3-3 3M18 14l3 3-3 3",
+	"storage":       "M4 6c0-4 16-4 16 0s-16 4-16 0v12c0 4 16 4 16 0V6M4 12c0 4 16 4 16 0",
 	"mirrors":       "M12 3v18M8 7v10H2zM16 7v10h6z",
 	"configs":       "M4 6h10M18 6h2M14 3.5v5M4 12h2M10 12h10M10 9.5v5M4 18h11M19 18h1M15 15.5v5",
 	"clients":       "M9 3v5M15 3v5M6 8h12v3a6 6 0 01-12 0zM12 17v4",

@@ -17,5 +17,5 @@ func Routes() []string {
 // clusterRoutes lists the pages about groups, nodes and access.
 func clusterRoutes() []route {
 	return slices.Concat(groupRoutes(), queueRoutes(), transactionRoutes(), nodeRoutes(), reassignmentRoutes(),
-		mirrorRoutes(), brokerConfigRoutes(), clientRoutes(), userRoutes(), aclRoutes(), quotaRoutes())
+		mirrorRoutes(), storageRoutes(), brokerConfigRoutes(), clientRoutes(), userRoutes(), aclRoutes(), quotaRoutes())
 }

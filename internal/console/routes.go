@@ -58,6 +58,7 @@ var navigation = []navLink{
 	{"", "transactions", "Transactions", "/console/transactions"},
 	{"Cluster", "nodes", "Nodes", "/console/nodes"},
 	{"", "reassignments", "Reassignments", "/console/reassignments"},
+	{"", "storage", "Storage", storagePath},
 	{"", "mirrors", "Mirrors", mirrorsPath},
 	{"", "configs", "Broker configs", "/console/configs"},
 	{"", "clients", "Clients", "/console/clients"},

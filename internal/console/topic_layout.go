@@ -283,7 +283,7 @@ func (r *request) readRemoteSizes(partitions []*partitionLayout) {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, brokerTimeout)
 	defer cancel()
-	sizes := admin.TieredSizes(ctx, r.client, leaders)
+	sizes, _ := admin.StoredPartitions(ctx, r.client, leaders)
 	for _, p := range partitions {
 		if tiered := sizes[name(p)]; tiered != nil {
 			if p.topic.Tiered, p.Damaged = true, tiered.LacksRecords(); tiered.Claimed {

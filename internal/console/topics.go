@@ -42,7 +42,7 @@ func topicPage(t *topicLayout, template, current string, data any) page {
 	p := page{Template: template, Section: "topics", Title: t.Name, Crumbs: []crumb{{"Topics", topicsPath}}, Data: data}
 	for _, view := range [][2]string{
 		{"Partitions", topicPath}, {"Records", recordsPath}, {"Consumers", topicPath + "/consumers"},
-		{"Charts", topicPath + "/charts"}, {"Configuration", topicPath + "/config"},
+		{"Table", topicTablePath}, {"Charts", topicPath + "/charts"}, {"Configuration", topicPath + "/config"},
 	} {
 		p.Tabs = append(p.Tabs, tab{view[0], link(view[1], "name", t.Name), view[1] == current})
 	}
@@ -79,7 +79,7 @@ func createTopic(r *request) error {
 		return err
 	}
 	configs := map[string]*string{}
-	for _, config := range []string{"cleanup.policy", "retention.ms"} {
+	for _, config := range []string{"cleanup.policy", "retention.ms", "ottla.iceberg.mode"} {
 		if value := r.field(config); value != "" {
 			configs[config] = &value
 		}
@@ -156,7 +156,7 @@ func deleteTopic(r *request) error {
 	if err != nil {
 		return err
 	}
-	err = r.confirmFor(t, confirmation{
+	err = r.confirmDeletion(t, nil, confirmation{
 		Section: "topics", Title: "Delete topic " + t.Name + "?", Button: "Delete topic", Type: t.Name,
 		Text:   "All its records and the offsets that groups have committed for it are deleted. This cannot be undone.",
 		Cancel: link(topicPath, "name", t.Name),

@@ -181,7 +181,10 @@ func (r *request) tellTieredTopics(req *kmsg.DescribeClusterRequest, resp *kmsg.
 		return false
 	}
 	img := r.Controller.Image()
-	topics = slices.DeleteFunc(topics, func(name string) bool { return !config.Tiered(img.Config(config.Topic, name)) })
+	topics = slices.DeleteFunc(topics, func(name string) bool {
+		configs := img.Config(config.Topic, name)
+		return !config.Tiered(configs) && config.TableMode(configs) == config.TableDisabled
+	})
 	var answer []byte
 	if err == nil {
 		answer, err = json.Marshal(topics)

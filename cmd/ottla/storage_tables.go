@@ -1,0 +1,111 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+)
+
+func newStorageDropTable(to *connection) *cobra.Command {
+	var yes bool
+	c := &cobra.Command{
+		Use:   "drop-table NAME",
+		Short: "Delete an Iceberg table and its files",
+		Long: `Delete an Iceberg table, its side table and their files. NAME is as "ottla storage status" shows it,
+without the namespace. The topic must be deleted or have ottla.iceberg.mode=disabled. Its records are
+not touched, but rows that it no longer has are gone for good.
+
+Without --yes the command changes nothing. It needs Describe and Alter on the cluster.`,
+		Example: "  ottla storage drop-table orders --yes",
+		Args:    cobra.ExactArgs(1),
+		RunE: func(c *cobra.Command, args []string) error {
+			if args[0] == "" {
+				return usageErrorf(c, "the table's name is empty")
+			}
+			if !yes {
+				return fmt.Errorf("nothing was changed: add --yes to delete table %s, its side table and their files "+
+					"for good", cell(args[0]))
+			}
+			return to.withStorageClient(dropTable)(c, args)
+		},
+	}
+	c.Flags().BoolVar(&yes, "yes", false, "delete the table")
+	return c
+}
+
+func dropTable(c *cobra.Command, cl *kgo.Client, name string) error {
+	if err := admin.DropTable(c.Context(), cl, name); err != nil {
+		return err
+	}
+	fmt.Fprintf(c.OutOrStdout(), "dropped table %s; \"ottla storage status\" lists it until its files are deleted\n", name)
+	return nil
+}
+
+// printTables prints the Iceberg tables of `ottla storage status`, if there are any.
+func printTables(w io.Writer, tables []admin.TableStatus) {
+	if len(tables) == 0 {
+		return
+	}
+	list := table{columns: []string{"table", "mode", "state", "rows", "rejected", "lag", "size", "files", "location"}}
+	for i := range tables {
+		t := &tables[i]
+		list.rows = append(list.rows, []any{t.Name, t.Mode, t.State, knownIf(t.Loaded, t.Rows), knownIf(t.Loaded, t.Rejected),
+			tableLag(t), knownIf(t.Loaded, byteSize(t.Bytes)), knownIf(t.Loaded, t.Files), cmp.Or(t.Location, "-")})
+	}
+	fmt.Fprint(w, list)
+	for i := range tables {
+		for _, conflict := range tables[i].Conflicts {
+			fmt.Fprintf(w, "schema conflict in %s: %s\n", tables[i].Name, cell(conflict))
+		}
+	}
+	fmt.Fprintln(w)
+}
+
+func tableLag(t *admin.TableStatus) any {
+	switch {
+	case t.LagRecords == nil:
+		return nil
+	case *t.LagRecords == 0:
+		return 0
+	}
+	return fmt.Sprintf("%d, %s", *t.LagRecords, wholeSeconds(*t.LagMs))
+}
+
+// tableGuard keeps a command from deleting records that an Iceberg table lacks.
+type tableGuard struct {
+	force bool
+	modes map[string]string // of the topics with a table, after check
+}
+
+func (g *tableGuard) flag(c *cobra.Command) {
+	c.Flags().BoolVar(&g.force, "force", false, "also delete records that the topic's Iceberg table lacks")
+}
+
+// check precedes the deletion of a plan's records, or of all if plan is nil.
+func (g *tableGuard) check(c *cobra.Command, cl *kgo.Client, plan []admin.PartitionTrim, topics ...string) (err error) {
+	if g.modes, err = admin.TableModes(c.Context(), cl, topics...); g.force {
+		return nil // without the modes only a remark is missing
+	}
+	for _, topic := range topics {
+		if g.modes[topic] == "" {
+			continue
+		}
+		if err := admin.SaveToTable(c.Context(), cl, topic, plan); err != nil {
+			return fmt.Errorf("nothing was deleted: %w, or add --force to give those records up", err)
+		}
+	}
+	return err
+}
+
+// remark follows a deletion.
+func (g *tableGuard) remark(c *cobra.Command, topic string) {
+	if g.modes[topic] != "" {
+		fmt.Fprintf(c.ErrOrStderr(), "the Iceberg table of topic %s stays, with all its rows; "+
+			"see \"ottla storage drop-table --help\"\n", topic)
+	}
+}

@@ -1,0 +1,87 @@
+package admin
+
+import (
+	"fmt"
+	"time"
+
+	"ottla/internal/storage/status"
+	"ottla/protocol/config"
+)
+
+// Kinds of Finding about Iceberg tables. The three kinds of failure begin as notices.
+const (
+	KindTableFailing            = "table_failing"             // commits fail
+	KindRetentionWaits          = "retention_waits"           // logs keep records only because a table lacks them
+	KindTableOverdue            = "table_overdue"             // a table does not keep up
+	KindTableCatalogFailing     = "table_catalog_failing"     // the external catalog is not updated
+	KindTableMaintenanceFailing = "table_maintenance_failing" // files are not merged or deleted
+	KindTableSkipped            = "table_skipped"             // a notice: records were deleted before a table had them
+	KindTableRejected           = "table_rejected"            // a notice: a side table has records
+	KindTableConflict           = "table_conflict"            // a notice: a field has a second column
+)
+
+// tableFailureGrace is how long a failure is only a notice. Any leader change can fail one commit.
+const tableFailureGrace = 30 * time.Second
+
+// addTables adds the tables that a broker commits, and the partitions that it leads.
+func (s storageSurvey) addTables(node int32, b *status.Broker) {
+	storeFails := b.Store.Error != "" // the broker's finding covers what follows from it
+	for i := range b.Tables {
+		s.addTableFailures(node, &b.Tables[i], storeFails)
+		s.addTableNotices(node, &b.Tables[i])
+	}
+	for _, p := range b.TablePartitions {
+		switch name := partitionName(p.Topic, p.Partition); {
+		case p.HoldsRetention:
+			s.add(storageCause{KindRetentionWaits, false, "retention waits for the Iceberg table, so the log grows",
+				"`ottla storage status` shows the lag. To free the space at the cost of records that the table lacks, " +
+					"set the topic's " + config.IcebergMode + " to disabled"}, node, "", name)
+		case p.Overdue && !storeFails:
+			s.add(storageCause{KindTableOverdue, false, "the Iceberg table is overdue, so queries lack recent records",
+				"`ottla storage status` shows the lag, and `ottla storage flush` names the cause"}, node, "", name)
+		}
+	}
+}
+
+func (s storageSurvey) addTable(c storageCause, node int32, detail, table string) {
+	s.add(c, node, detail)
+	s[c].tables = append(s[c].tables, table)
+}
+
+func (s storageSurvey) addTableFailures(node int32, t *status.Table, storeFails bool) {
+	add := func(f status.Failure, kind, what, advice string) {
+		if f.Error != "" {
+			s.addTable(storageCause{kind, f.FailingMs < tableFailureGrace.Milliseconds(), what, advice}, node, f.Error, t.Name)
+		}
+	}
+	add(t.Catalog, KindTableCatalogFailing, "the external catalog is not updated, so its readers lack recent records",
+		"Check ottla.iceberg.catalog.url and its login. The nodes' own catalog is not affected")
+	if storeFails {
+		return
+	}
+	add(t.Commit, KindTableFailing, "commits fail, so queries lack recent records",
+		"The broker retries, and retention keeps the records meanwhile")
+	add(t.Maintenance, KindTableMaintenanceFailing, "maintenance fails, so small and unused files accumulate",
+		"Check that the credentials allow reading, listing and deleting, with `ottla storage check`")
+}
+
+// addTableNotices adds facts that stay true for as long as the table exists, and so must not fail a health check.
+func (s storageSurvey) addTableNotices(node int32, t *status.Table) {
+	if t.TopicDeleted || t.Dropping {
+		return
+	}
+	counted := func(n int64, noun string) string { return fmt.Sprintf("%s (%s)", t.Name, quantity(int(n), noun)) }
+	if t.Skipped > 0 {
+		s.addTable(storageCause{KindTableSkipped, true, "records were deleted before the table had them",
+			"The table goes on after the gap"}, node, "", counted(t.Skipped, "offset"))
+	}
+	if t.Rejected > 0 {
+		s.addTable(storageCause{KindTableRejected, true, "records were rejected",
+			"The table of the same name in the namespace ottla_errors has their bytes and the reasons"},
+			node, "", counted(t.Rejected, "record"))
+	}
+	if len(t.Conflicts) > 0 {
+		s.addTable(storageCause{KindTableConflict, true, "a field's type has changed in a way that Iceberg cannot express",
+			"Nothing is lost, but queries must read both columns"}, node, t.Conflicts[0], t.Name)
+	}
+}

@@ -1,0 +1,128 @@
+package console
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"ottla/internal/admin"
+	"ottla/protocol/config"
+)
+
+const storagePath, topicTablePath = Prefix + "storage", topicPath + "/table"
+
+func storageRoutes() []route {
+	return []route{get(storagePath, showStorage), get(topicTablePath, showTopicTable)}
+}
+
+// tableRow is an Iceberg table, for the templates in shared/table.html.
+type tableRow struct{ admin.TableStatus }
+
+// Lag is in records, and -1 if it is not known.
+func (t tableRow) Lag() int64 {
+	if t.LagRecords == nil {
+		return -1
+	}
+	return *t.LagRecords
+}
+
+// LagTime needs a Lag that is known.
+func (t tableRow) LagTime() time.Duration   { return time.Duration(*t.LagMs) * time.Millisecond }
+func (t tableRow) CommitAge() time.Duration { return time.Duration(t.CommitAgeMs) * time.Millisecond }
+
+func tableColumns() columns[tableRow] {
+	return columns[tableRow]{
+		"name":     func(t tableRow) sortKey { return byText(t.Name) },
+		"state":    func(t tableRow) sortKey { return byFirst(t.State.Troubled(), t.Lag() < 0) },
+		"rows":     func(t tableRow) sortKey { return byNumber(t.Rows).onlyIf(t.Loaded) },
+		"rejected": func(t tableRow) sortKey { return byNumber(t.Rejected).onlyIf(t.Loaded) },
+		"size":     func(t tableRow) sortKey { return byNumber(t.Bytes).onlyIf(t.Loaded) },
+		"lag":      func(t tableRow) sortKey { return byNumber(t.Lag()) },
+	}
+}
+
+// storageNotes lists what is wrong or not known.
+func storageNotes(s *admin.StorageStatus) []string {
+	notes := slices.Concat(s.Missing, s.Warnings)
+	for i, note := range notes {
+		notes[i] = asSentence(admin.PlainText(note))
+	}
+	return notes
+}
+
+func showStorage(r *request) error {
+	p := page{Template: "storage", Section: "storage", Title: "Storage"}
+	s, err := admin.DescribeStorage(r.ctx, r.client, "")
+	if errors.Is(err, admin.ErrNoStore) {
+		return r.render(p)
+	} else if err != nil {
+		return err
+	}
+	var tables []tableRow
+	for i := range s.Tables {
+		tables = append(tables, tableRow{s.Tables[i]})
+	}
+	p.Data = struct {
+		Status *admin.StorageStatus
+		Tables listing[tableRow]
+		Notes  []string
+	}{s, paged(r, sorted(r, tables, tableColumns())), storageNotes(s)}
+	return r.render(p)
+}
+
+// topicTable is the data of a topic's Table tab.
+type topicTable struct {
+	Topic   *topicLayout
+	Table   *tableRow // nil if the topic has none, or if Denied
+	Denied  bool      // the topic has a table, but the user may not describe the cluster
+	Notes   []string
+	Catalog string // its URL, as this browser reaches the node
+}
+
+func showTopicTable(r *request) error {
+	t, err := r.readTopic()
+	if err != nil {
+		return err
+	}
+	r.readRemoteSizes(t.Partitions) // for the badges
+	data := topicTable{Topic: t, Catalog: "http://" + r.http.Host + "/iceberg"}
+	if r.http.TLS != nil {
+		data.Catalog = "https://" + r.http.Host + "/iceberg"
+	}
+	switch s, err := admin.DescribeStorage(r.ctx, r.client, t.Name); {
+	case errors.Is(err, admin.ErrNotStored):
+	case denied(err):
+		if modes, modesErr := admin.TableModes(r.ctx, r.client, t.Name); len(modes) == 0 {
+			return errors.Join(err, modesErr)
+		}
+		data.Denied = true
+	case err != nil:
+		return err
+	default:
+		if i := slices.IndexFunc(s.Tables, func(t admin.TableStatus) bool { return !t.TopicDeleted }); i >= 0 {
+			data.Table, data.Notes = &tableRow{s.Tables[i]}, storageNotes(s)
+		}
+	}
+	return r.render(topicPage(t, "topic_table", topicTablePath, data))
+}
+
+// confirmDeletion is confirmFor for the deletion of a plan's records, or of all if plan is nil. After the
+// confirmation it makes sure that the topic's table has them.
+func (r *request) confirmDeletion(t *topicLayout, plan []admin.PartitionTrim, c confirmation) error {
+	modes, err := admin.TableModes(r.ctx, r.client, t.Name)
+	if err != nil {
+		return err
+	}
+	if len(modes) == 0 {
+		return r.confirmFor(t, c)
+	}
+	c.Text += " The topic’s Iceberg table first gets the records that it lacks, and stays with all its rows."
+	if err := r.confirmFor(t, c); err != nil {
+		return err
+	}
+	if err := admin.SaveToTable(r.ctx, r.client, t.Name, plan); err != nil {
+		return badInput("Nothing was deleted: %v, or run `ottla topic alter %s --set %s=disabled` to give those records up.",
+			err, t.Name, config.IcebergMode)
+	}
+	return nil
+}
