@@ -13,6 +13,7 @@ import (
 
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/iceberg/state"
+	"ottla/internal/storage/iceberg/table"
 	"ottla/protocol/config"
 )
 
@@ -97,7 +98,7 @@ func (c *call) loadTable() error {
 
 // send answers with a metadata file. After an error it has written nothing.
 func (c *call) send(file state.Object) error {
-	location := strings.TrimRight(c.o.Store.URL, "/") + "/" + file.Key
+	location := table.Store{URL: c.o.Store.URL}.Location(file.Key)
 	etag := fmt.Sprintf(`"%.16x"`, sha256.Sum256([]byte(location)))
 	if strings.Contains(c.r.Header.Get("If-None-Match"), etag) {
 		c.w.Header().Set("ETag", etag)
