@@ -36,6 +36,9 @@ var manifestFormat = avroFormat{text: `{"type":"record","name":"manifest_entry",
 				{"type":"int","logicalType":"date"}]}]}},
 		{"name":"record_count","field-id":103,"type":"long"},
 		{"name":"file_size_in_bytes","field-id":104,"type":"long"},
+		{"name":"column_sizes","field-id":108,"default":null,"type":["null",
+			{"type":"array","logicalType":"map","items":{"type":"record","name":"k117_v118","fields":[
+				{"name":"key","field-id":117,"type":"int"},{"name":"value","field-id":118,"type":"long"}]}}]},
 		{"name":"value_counts","field-id":109,"default":null,"type":["null",
 			{"type":"array","logicalType":"map","items":{"type":"record","name":"k119_v120","fields":[
 				{"name":"key","field-id":119,"type":"int"},{"name":"value","field-id":120,"type":"long"}]}}]},

@@ -30,6 +30,7 @@ type dataFile struct {
 	} `avro:"partition"`
 	Rows      int64               `avro:"record_count"`
 	Size      int64               `avro:"file_size_in_bytes"`
+	Sizes     *[]statistic[int64] `avro:"column_sizes"`
 	Values    []statistic[int64]  `avro:"value_counts"`
 	Nulls     []statistic[int64]  `avro:"null_value_counts"`
 	NaNs      []statistic[int64]  `avro:"nan_value_counts"`
@@ -55,6 +56,7 @@ func (e entry) schemaID() int32 { return parseName(e.File.Path).schemaID }
 // entryOf returns the entry with which a snapshot adds a file.
 func (t *Table) entryOf(f datafile.File, snapshotID int64) entry {
 	d := dataFile{Path: t.store.Location(f.Key), Format: "PARQUET", Rows: f.Rows, Size: f.Size, RowGroups: f.RowGroups}
+	d.Sizes = &[]statistic[int64]{} // unknown, but pyiceberg cannot list entries in which this is null
 	if f.Day != datafile.NoDay {
 		d.Partition.Day = new(int32(f.Day))
 	}
