@@ -121,7 +121,8 @@ func (b *planner) record(p *plan, depth int) {
 		p.addField(f.name, part.column, part.doc(f.doc), identities(f.name, f.aliases...))
 	}
 	if len(p.parts) == 0 { // a struct needs a field, and only a struct can gain the fields of later versions
-		p.addField("_empty", typed.Type{Kind: typed.Boolean}, "True for a record without fields", []string{"avro:_empty"})
+		p.addField("_empty", typed.Type{Kind: typed.Boolean}, "True for a record without fields",
+			[]string{"avro:_empty"})
 	}
 	b.open = b.open[:len(b.open)-1]
 }

@@ -200,7 +200,8 @@ func TestColumnsTakeWhatValidateAccepts(t *testing.T) {
 }
 
 func TestReadingColumnsDoesNotAllocate(t *testing.T) {
-	r := mustType(t, recordOf("R", fieldOf("a", color), fieldOf("b", intMap), fieldOf("c", price), fieldOf("d", events)))
+	r := mustType(t, recordOf("R",
+		fieldOf("a", color), fieldOf("b", intMap), fieldOf("c", price), fieldOf("d", events)))
 	payload, arena := []byte("\x00\x02\x02k\x02\x00\x02\x01\x02\x02"), new(typed.Arena)
 	if n := testing.AllocsPerRun(100, func() {
 		arena.Reset()

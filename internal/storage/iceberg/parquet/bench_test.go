@@ -16,13 +16,15 @@ func orders(count int) (schema typed.Type, rows [][]typed.Value) {
 	for i := range int64(count) {
 		now := 1_800_000_000_000 + i/20
 		value := fmt.Appendf(nil, `{"id":"%016x%016x","customer":{"id":%d,"email":"user%d@example.com"},`+
-			`"status":%q,"created":%d,"items":[`, r.Uint64(), r.Uint64(), r.IntN(1e6), r.IntN(1e6), words[r.IntN(8)], now)
+			`"status":%q,"created":%d,"items":[`,
+			r.Uint64(), r.Uint64(), r.IntN(1e6), r.IntN(1e6), words[r.IntN(8)], now)
 		for range 1 + r.IntN(8) {
 			value = fmt.Appendf(value, `{"sku":"SKU-%05d","quantity":%d,"price":%.2f,"note":%q},`,
 				r.IntN(1e4), r.IntN(5), 100*r.Float64(), words[r.IntN(8)])
 		}
 		rows = append(rows, []typed.Value{typed.OfInt(3), typed.OfInt(i), typed.OfInt(1000 * now),
-			typed.OfBytes(fmt.Append(nil, "customer-", r.IntN(1e6))), typed.OfBytes(append(value[:len(value)-1], "]}"...))})
+			typed.OfBytes(fmt.Append(nil, "customer-", r.IntN(1e6))),
+			typed.OfBytes(append(value[:len(value)-1], "]}"...))})
 	}
 	return flat(typed.Int, typed.Long, typed.TimestampTZ, typed.Binary, typed.Binary), rows
 }

@@ -34,7 +34,8 @@ func boundsOf(t *testing.T, of typed.Type, values ...typed.Value) (manifest, foo
 	schema.Fields[0].Type = of
 	content, stats := finish(NewWriter(schema), slices.Collect(slices.Chunk(values, 1))...)
 	s := rowGroups(t, content)[0].Field(1).Items()[0].Field(3).Field(12)
-	return showBounds(stats.Columns[0].Lower, stats.Columns[0].Upper), showBounds(s.Field(6).Bytes(), s.Field(5).Bytes())
+	return showBounds(stats.Columns[0].Lower, stats.Columns[0].Upper),
+		showBounds(s.Field(6).Bytes(), s.Field(5).Bytes())
 }
 
 func TestBoundsOfNumbers(t *testing.T) {

@@ -8,6 +8,9 @@
 // compressed, and stored in pooled blocks. The file is a list of slices of those blocks, so the end of a row group
 // copies nothing.
 //
+// Pages use Snappy, because the broker's CPU is dearer than the store's space: on JSON, Zstandard at its fastest
+// saves two fifths of the size, and takes more than three times as long.
+//
 // Parquet has checksums only for the bodies of pages. A merge replaces its input, so it must also notice corrupt
 // headers and footers: the footer's property ottla.crc32c covers every other byte of the file.
 package parquet
@@ -54,7 +57,8 @@ func NewWriter(schema typed.Type) *Writer {
 	return w
 }
 
-// Append copies a row, which has a value for each field of the schema. Required fields must not be null.
+// Append copies a row, which has a value for each field of the schema. Required fields must not be null. The caller
+// bounds the row: each item of a list or map costs an entry in every column below it, even if the item is null.
 func (w *Writer) Append(row []typed.Value) {
 	w.splitFields(w.schema.Fields, row, 0, position{})
 	w.group.rows++

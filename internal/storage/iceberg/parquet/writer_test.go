@@ -31,7 +31,8 @@ func must[T any](v T, err error) T {
 func flat(kinds ...typed.Kind) typed.Type {
 	t := typed.Type{Kind: typed.Struct}
 	for i, kind := range kinds {
-		t.Fields = append(t.Fields, typed.Field{Name: fmt.Sprint("c", i), ID: int32(i + 1), Type: typed.Type{Kind: kind}})
+		t.Fields = append(t.Fields,
+			typed.Field{Name: fmt.Sprint("c", i), ID: int32(i + 1), Type: typed.Type{Kind: kind}})
 	}
 	return t
 }
