@@ -48,7 +48,7 @@ type TablePartition struct {
 	LagMs      int64  `json:"lag_ms"`      // how long the oldest of them has waited at this leader
 	// Overdue says that the lag has not shrunk for much longer than the commit interval.
 	Overdue bool `json:"overdue,omitempty"`
-	// HoldsRetention says that retention or compaction would have removed records, and has waited for the table
+	// HoldsRetention says that retention would have removed records, and has waited for the table
 	// for longer than the commit interval.
 	HoldsRetention bool `json:"holds_retention,omitempty"`
 }

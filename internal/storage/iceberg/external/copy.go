@@ -67,13 +67,13 @@ func (t *tableCopy) compare(m *table.Metadata) (ahead bool, err error) {
 		return false, fmt.Errorf("another writer has changed the property %s; %s", publishedProperty, adviceToDrop)
 	}
 	if change := t.foreignChange(last, m); change != "" {
-		return false, fmt.Errorf("another writer has %s, but only ottla may write; undo that, or %s", change, adviceToDrop)
+		return false, fmt.Errorf("another writer has %s, but only ottla may write; %s", change, adviceToDrop)
 	}
 	if m.LastSequenceNumber > last.SequenceNumber {
 		return false, nil
 	}
 	if m.CurrentSnapshotID != table.NoSnapshot && !slices.Contains(t.Snapshots, snapshotID{m.CurrentSnapshotID}) {
-		return false, errors.New("the table there has snapshots that the cluster lacks, as after a restore; " + adviceToDrop)
+		return false, errors.New("its snapshots differ from the cluster's, as after a restore; " + adviceToDrop)
 	}
 	return m.LastSequenceNumber < last.SequenceNumber || m.LastUpdatedMs < last.UpdatedMs, nil
 }

@@ -42,7 +42,8 @@ func connect(t *testing.T, c Config, handler http.HandlerFunc) *Catalog {
 
 func newFake(t *testing.T) *fake {
 	f := &fake{T: t, token: "first", onCommit: func() {}}
-	f.client = connect(t, Config{Warehouse: "a&b", Credential: "id:se:cret"}, func(w http.ResponseWriter, r *http.Request) {
+	c := Config{Warehouse: "a&b", Credential: "id:se:cret"}
+	f.client = connect(t, c, func(w http.ResponseWriter, r *http.Request) {
 		f.mu.Lock()
 		defer f.mu.Unlock()
 		status, body := f.serve(r)
@@ -102,7 +103,8 @@ func (f *fake) create(r *http.Request) {
 	f.check(json.NewDecoder(r.Body).Decode(&req))
 	f.table = &table.Metadata{
 		FormatVersion: 2, TableUUID: fmt.Sprint("theirs-", f.writes), LastUpdatedMs: 1000, Properties: req.Properties,
-		Schemas: []table.Schema{req.Schema}, PartitionSpecs: []table.PartitionSpec{req.Spec}, Refs: map[string]table.Ref{},
+		Schemas: []table.Schema{req.Schema}, PartitionSpecs: []table.PartitionSpec{req.Spec},
+		Refs: map[string]table.Ref{},
 	}
 }
 
@@ -143,7 +145,9 @@ func (f *fake) commit(r *http.Request) (status int) {
 		case "set-snapshot-ref":
 			t.Refs["main"] = table.Ref{SnapshotID: u.SnapshotID}
 		case "remove-snapshots":
-			t.Snapshots = slices.DeleteFunc(t.Snapshots, func(s table.Snapshot) bool { return s.SnapshotID == u.SnapshotIDs[0] })
+			t.Snapshots = slices.DeleteFunc(t.Snapshots, func(s table.Snapshot) bool {
+				return s.SnapshotID == u.SnapshotIDs[0]
+			})
 		case "set-properties":
 			maps.Copy(t.Properties, u.Updates)
 		}

@@ -17,7 +17,8 @@ import (
 // numbered from 1, so every catalog gives them the ids that they have.
 func initialSchema(m *table.Metadata) (object, error) {
 	var fields []json.RawMessage
-	if len(m.Schemas) == 0 || json.Unmarshal(m.Schemas[0].Fields, &fields) != nil || len(fields) < datafile.TimestampID {
+	if len(m.Schemas) == 0 || json.Unmarshal(m.Schemas[0].Fields, &fields) != nil ||
+		len(fields) < datafile.TimestampID {
 		return nil, errors.New("the table has no timestamp column")
 	}
 	return object{"type": "struct", "schema-id": 0, "fields": fields[:datafile.TimestampID]}, nil
