@@ -40,8 +40,7 @@ type Row struct {
 
 // Converter makes rows for one schema of a table. It is not safe for concurrent use.
 //
-// It remembers which schema ids the registry lacks until it gets a record of another partition. So the records of
-// such a run must all have been produced before the first of them is converted.
+// It remembers which schema ids the registry lacks, so its records must have been produced before it was made.
 type Converter struct {
 	schema, proposal typed.Type
 	contentAt        int      // -1 if the schema is not ready for the mode

@@ -38,7 +38,7 @@ func (c *Converter) decode(ctx context.Context, r *Record) (err error) {
 	case err != nil:
 		return fmt.Errorf("the value names no schema: %w", err)
 	}
-	s, err := c.sources.get(ctx, r.Partition, id)
+	s, err := c.sources.get(ctx, id)
 	if err != nil {
 		return err
 	}

@@ -124,9 +124,14 @@ func TestRandomIDsCostFewRequests(t *testing.T) {
 		t.Errorf("the registry got %d requests", f.calls)
 	}
 	f.expectError(old, ErrNeedsColumns)
-	registeredSince := f.record("t-value", "b")
-	registeredSince.Partition = 1
-	f.expect(registeredSince, "b=7")
+}
+
+func TestAnIDWorksOnceItIsRegistered(t *testing.T) {
+	f := newFixture(t)
+	f.expect(withID(1, "\x0e"), "is not registered")
+	r := f.record("t-value", "a")
+	f.commit(f.schema)
+	f.expect(r, "a=7")
 }
 
 func TestRandomMessageIndexesTakeBoundedMemory(t *testing.T) {

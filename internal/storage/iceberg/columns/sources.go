@@ -24,10 +24,8 @@ type sources struct {
 	known   map[schema.ID]*source
 	bytes   int // of known
 
-	// Of the present run of one partition's records:
-	partition int32
-	refusals  map[schema.ID]error
-	listed    map[schema.ID]bool // if not nil, the topic may use no other id
+	refusals map[schema.ID]error
+	listed   map[schema.ID]bool // if not nil, the topic may use no other id
 }
 
 // source is a schema with its plans, by encoded message indexes.
@@ -41,11 +39,7 @@ func newSources(s *Schemas, topic string) *sources {
 }
 
 // get fails with errUnavailable, or with the reason to reject the record.
-func (s *sources) get(ctx context.Context, partition int32, id schema.ID) (*source, error) {
-	if partition != s.partition {
-		s.partition, s.listed = partition, nil
-		clear(s.refusals)
-	}
+func (s *sources) get(ctx context.Context, id schema.ID) (*source, error) {
 	if known := s.known[id]; known != nil {
 		return known, nil
 	}

@@ -50,7 +50,8 @@ func appendConflicts(sentences []string, path string, columns []typed.Field) []s
 	owners := owners{}
 	for i, c := range columns {
 		if at := owners.unsuited(columns, c); at >= 0 {
-			sentences = append(sentences, fmt.Sprintf("Column %s cannot change from %s to %s, so such values are in %s.",
+			sentences = append(sentences, fmt.Sprintf(
+				"Column %s cannot change from %s to %s, so such values are in %s.",
 				path+columns[at].Name, describe(columns[at].Type), describe(c.Type), path+c.Name))
 		}
 		owners.add(i, c.Identities...)
