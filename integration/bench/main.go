@@ -30,9 +30,9 @@ var (
 	rounds = flag.Int("rounds", 5, "number of counted rounds of each workload")
 	warmup = flag.Duration("warmup", 0, "repeat the uncounted first round of each workload for at least this long")
 	only   = flag.String("run", "", "comma-separated workloads, run in this order, \"headline\", \"tiered\", "+
-		"\"mirror\", \"registry\" or \"sqs\" (default: all)")
+		"\"tables\", \"mirror\", \"registry\" or \"sqs\" (default: all)")
 	list   = flag.Bool("list", false, "list the workloads and exit")
-	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka, NATS and ElasticMQ")
+	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka, NATS, ElasticMQ and Spark")
 	server = flag.String("ottla", "bin/ottla", "path of the ottla binary")
 	data   = flag.String("data", "", "empty data directory for the single ottla node, kept afterwards; at the root "+
 		"of its own file system, ottla can use syncfs (default: a temporary directory)")
@@ -118,12 +118,12 @@ type brokers struct {
 }
 
 func (b *brokers) runWorkload(ctx context.Context, w workload, counted *report) error {
-	if w.tiered != nil || w.mirrored != nil {
+	if w.tiered != nil || w.sandboxed != nil {
 		if err := b.stop(); err != nil {
 			return err
 		}
-		if w.mirrored != nil {
-			return runMirrored(ctx, w, counted)
+		if w.sandboxed != nil {
+			return runSandboxed(ctx, w, counted)
 		}
 		return runTiered(ctx, w, counted)
 	}
@@ -233,6 +233,9 @@ func choose(names string) ([]workload, error) {
 	}
 	if names == "mirror" {
 		return mirrorWorkloads, nil
+	}
+	if names == "tables" {
+		return icebergWorkloads, nil
 	}
 	if names == "sqs" {
 		return sqsWorkloads, nil

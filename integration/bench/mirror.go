@@ -7,8 +7,6 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
-	"os"
-	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -22,43 +20,21 @@ import (
 var mirrorWorkloads = []workload{
 	{
 		name: "mirror-copy", what: "a mirror and MirrorMaker 2 copy 2 GB in 8 partitions from Apache Kafka to ottla",
-		variants: ottlaOnly, mirrored: mirrorCopy{bytes: 2e9}.load,
+		variants: ottlaOnly, sandboxed: mirrorCopy{bytes: 2e9}.load,
 		targets: map[string]figureTarget{copyRateRatio: {atLeast: 2}, copyCPURatio: {atMost: 0.2}},
 	},
 	{
 		name: "mirror-promote", what: "a topic is promoted while 8 producers are forwarded to Apache Kafka",
-		variants: ottlaOnly, mirrored: loadPromotion,
+		variants: ottlaOnly, sandboxed: loadPromotion,
 		targets: map[string]figureTarget{promotionPause: {atMost: 1000}},
 	},
 	{
 		name: "mirror-memory", what: "a node mirrors 1,000 partitions (small) and 10,000 (large) from another ottla",
-		variants: ottlaOnly, mirrored: mirrorMemory{partitions: 1000}.load, cold: true,
+		variants: ottlaOnly, sandboxed: mirrorMemory{partitions: 1000}.load, cold: true,
 	},
 }
 
 const mirrorPartitions = 8
-
-// mirrorBed owns the processes and files of a workload of mirroring.
-type mirrorBed struct {
-	dir   string
-	stops []func() error
-}
-
-func runMirrored(ctx context.Context, w workload, counted *report) (err error) {
-	m := &mirrorBed{}
-	if m.dir, err = os.MkdirTemp("", "ottla-bench"); err != nil {
-		return err
-	}
-	err = runLoaded(ctx, w, counted, func(ctx context.Context) (tieredRound, error) { return w.mirrored(ctx, m) })
-	for _, stop := range slices.Backward(m.stops) {
-		err = errors.Join(err, stop())
-	}
-	return errors.Join(err, os.RemoveAll(m.dir))
-}
-
-func (m *mirrorBed) onStop(f func()) {
-	m.stops = append(m.stops, func() error { f(); return nil })
-}
 
 // mirrorNode is a single node at either end of a mirror.
 type mirrorNode struct {
@@ -66,7 +42,7 @@ type mirrorNode struct {
 	admin *kadm.Client
 }
 
-func (m *mirrorBed) startOttla(ctx context.Context) (mirrorNode, error) {
+func (m *sandbox) startOttla(ctx context.Context) (mirrorNode, error) {
 	c, err := startTieredNode(ctx, nil)
 	if err != nil {
 		return mirrorNode{}, err
@@ -75,7 +51,7 @@ func (m *mirrorBed) startOttla(ctx context.Context) (mirrorNode, error) {
 	return mirrorNode{c.nodes[0].broker, c.admin}, nil
 }
 
-func (m *mirrorBed) startKafka(ctx context.Context) (mirrorNode, error) {
+func (m *sandbox) startKafka(ctx context.Context) (mirrorNode, error) {
 	libs, err := kafka.Fetch(ctx)
 	if err != nil {
 		return mirrorNode{}, err
@@ -95,7 +71,7 @@ func (m *mirrorBed) startKafka(ctx context.Context) (mirrorNode, error) {
 }
 
 // startPair starts a source, which is Apache Kafka unless -alone is set, and an ottla.
-func (m *mirrorBed) startPair(ctx context.Context) (source, target mirrorNode, err error) {
+func (m *sandbox) startPair(ctx context.Context) (source, target mirrorNode, err error) {
 	start := m.startKafka
 	if *alone {
 		start = m.startOttla

@@ -22,7 +22,7 @@ type mirrorCopy struct {
 	records        int64
 }
 
-func (c mirrorCopy) load(ctx context.Context, m *mirrorBed) (_ tieredRound, err error) {
+func (c mirrorCopy) load(ctx context.Context, m *sandbox) (_ tieredRound, err error) {
 	if c.source, c.target, err = m.startPair(ctx); err != nil {
 		return nil, err
 	}

@@ -19,7 +19,7 @@ type mirrorMemory struct {
 	partitions float64 // of the small case, at scale 1
 }
 
-func (w mirrorMemory) load(ctx context.Context, m *mirrorBed) (tieredRound, error) {
+func (w mirrorMemory) load(ctx context.Context, m *sandbox) (tieredRound, error) {
 	source, err := m.startOttla(ctx)
 	small := max(int(w.partitions**scale)/partitionsPerTopic, 1)
 	bytes := (partitionsPerTopic + 0.5) * float64(len(encodeBatch(recordBytes))) / *scale

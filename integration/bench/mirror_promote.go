@@ -21,7 +21,7 @@ const (
 	producerRest    = 5 * time.Millisecond
 )
 
-func loadPromotion(ctx context.Context, m *mirrorBed) (tieredRound, error) {
+func loadPromotion(ctx context.Context, m *sandbox) (tieredRound, error) {
 	source, target, err := m.startPair(ctx)
 	return func(ctx context.Context) ([]figure, error) {
 		p := &promotion{target: target, topic: fmt.Sprint("promoted-", time.Now().UnixNano())}

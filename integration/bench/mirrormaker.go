@@ -50,7 +50,7 @@ type mirrorMaker struct {
 	copies         int
 }
 
-func startMirrorMaker(ctx context.Context, m *mirrorBed, source, target string) (*mirrorMaker, error) {
+func startMirrorMaker(ctx context.Context, m *sandbox, source, target string) (*mirrorMaker, error) {
 	libs, err := kafka.FetchArtifacts(ctx, "connect-mirror-"+makerVersion, kafka.Logger,
 		"org.apache.kafka:connect-mirror:"+makerVersion, "org.apache.kafka:connect-runtime:"+makerVersion)
 	if err != nil {

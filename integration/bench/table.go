@@ -9,7 +9,7 @@ import (
 var workloads = slices.Concat(
 	recordWorkloads, costWorkloads, securityWorkloads, queueWorkloads, topicAndGroupWorkloads,
 	ownClusterWorkloads, replicatedWorkloads,
-	consoleWorkloads, registryWorkloads, sqsWorkloads, tieredWorkloads, mirrorWorkloads,
+	consoleWorkloads, registryWorkloads, sqsWorkloads, tieredWorkloads, mirrorWorkloads, icebergWorkloads,
 )
 
 var (

@@ -57,8 +57,10 @@ func idleShare(f func() error) (float64, error) {
 	return s.cpuS / s.seconds / float64(runtime.NumCPU()), err
 }
 
-func usageOf(b broker) (usage, error) {
-	dir := fmt.Sprintf("/proc/%d/", b.ID())
+func usageOf(b broker) (usage, error) { return usageOfProcess(b.ID()) }
+
+func usageOfProcess(pid int) (usage, error) {
+	dir := fmt.Sprintf("/proc/%d/", pid)
 	stat, err := os.ReadFile(dir + "stat")
 	if err != nil {
 		return usage{}, err

@@ -77,8 +77,8 @@ type workload struct {
 	replicated func(ctx context.Context, t *testbed, topic string) (work, error)
 	// tiered replaces run in a workload of tiered storage. It loads the data that all rounds share.
 	tiered func(ctx context.Context, s *objectStore) (tieredRound, error)
-	// mirrored is like tiered, for a workload of mirroring.
-	mirrored func(ctx context.Context, m *mirrorBed) (tieredRound, error)
+	// sandboxed is like tiered, for a workload that needs no object store.
+	sandboxed func(ctx context.Context, m *sandbox) (tieredRound, error)
 	// targets are limits for the medians of the run's own figures, by name.
 	targets map[string]figureTarget
 	// compared names the figure that comparisons are about; empty: the CPU time.
@@ -124,7 +124,7 @@ func (w workload) defaultsOnly() workload {
 // withEarlier adds the binary of -before to a workload that measures ottla with its defaults.
 func (w workload) withEarlier() workload {
 	isDefault := func(v variant) bool { return v.name == ottlaDefault.name && v.broker != ottlaOverSQS }
-	if w.name == "limits" || w.tiered != nil || w.mirrored != nil || !slices.ContainsFunc(w.variants, isDefault) {
+	if w.name == "limits" || w.tiered != nil || w.sandboxed != nil || !slices.ContainsFunc(w.variants, isDefault) {
 		return w
 	}
 	w = w.defaultsOnly()
