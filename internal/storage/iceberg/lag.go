@@ -145,11 +145,20 @@ func (p *partitionLag) update(s sample, now time.Time) time.Duration {
 	if n := len(p.arrivals); n == 0 || p.arrivals[n-1].end < s.end {
 		p.arrivals = append(p.arrivals, arrival{s.end, now})
 	}
-	if len(p.arrivals) == maxArrivals { // join them in pairs
-		for i := range maxArrivals / 2 {
-			p.arrivals[i] = arrival{p.arrivals[2*i+1].end, p.arrivals[2*i].at}
-		}
-		p.arrivals = p.arrivals[:maxArrivals/2]
+	if len(p.arrivals) > maxArrivals {
+		p.coarsen()
 	}
 	return now.Sub(p.arrivals[0].at)
+}
+
+// coarsen joins the two arrivals that together span the least time.
+func (p *partitionLag) coarsen() {
+	a, best := p.arrivals, 0
+	for i := range len(a) - 2 {
+		if a[i+2].at.Sub(a[i].at) < a[best+2].at.Sub(a[best].at) {
+			best = i
+		}
+	}
+	a[best].end = a[best+1].end
+	p.arrivals = slices.Delete(a, best+1, best+2)
 }

@@ -40,7 +40,7 @@ func (c *committer) sweepDue(v *version) bool {
 
 func (c *committer) startSweep(v *version) {
 	s := &c.sweeper
-	first := s.version == 0
+	first := s.version == 0 || c.faults.sweep.failing()
 	s.version, s.began = v.Version, time.Now()
 	s.busy.Store(true)
 	s.running.Go(func() {
