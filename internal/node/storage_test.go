@@ -67,13 +67,15 @@ func (c storageTestCluster) stop(n *Node) {
 }
 
 // createTiered returns the message with which the topic is refused, or "".
-func (c storageTestCluster) createTiered() string {
+func (c storageTestCluster) createTiered() string { return c.createWith("remote.storage.enable", "true") }
+
+func (c storageTestCluster) createWith(name, value string) (refusal string) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(lagHost(0)+":9092"), kgo.Dialer(c.network.Dial))
 	if err != nil {
 		c.Fatal(err)
 	}
 	defer cl.Close()
-	configs := map[string]*string{"remote.storage.enable": new("true")}
+	configs := map[string]*string{name: &value}
 	if resp, err := kadm.NewClient(cl).CreateTopic(c.Context(), 1, 1, configs, "t"); err != nil {
 		return fmt.Sprint(err, resp.ErrMessage)
 	}
