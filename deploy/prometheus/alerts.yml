@@ -21,7 +21,7 @@ groups:
               and on (job) up
               unless on (job) ottla_raft_has_leader == 1
             or
-            ALERTS{alertname=~"Ottla(ConsumerLagHigh|DeadLettersFailing|PushFailing|CoordinatorFailing|UploadsOverdue|ObjectsDamaged|Mirror.*)", alertstate="firing"}
+            ALERTS{alertname=~"Ottla(ConsumerLagHigh|DeadLettersFailing|PushFailing|CoordinatorFailing|UploadsOverdue|ObjectsDamaged|TableOverdue|RetentionWaitsForTable|Mirror.*)", alertstate="firing"}
               and on (job) ottla_cluster_partitions{state="leaderless"} > 0
           )
 
@@ -326,6 +326,55 @@ groups:
         annotations:
           summary: "The journal of {{ $labels.instance }} in the object store is {{ with $value }}{{ . | humanizeDuration }} old{{ else }}stale{{ end }}."
           runbook_url: docs/troubleshooting.md#ottlajournalstale
+
+      - alert: OttlaTableOverdue
+        expr: |
+          sum by (job, topic) (ottla_table_overdue_partitions) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaTableOverdue"}
+        for: 10m
+        keep_firing_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "The Iceberg table of {{ $labels.topic }} does not keep up."
+          runbook_url: docs/troubleshooting.md#ottlatableoverdue
+
+      - alert: OttlaRetentionWaitsForTable
+        expr: |
+          sum by (job, topic) (ottla_table_retention_waiting_partitions) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaRetentionWaitsForTable"}
+        for: 10m
+        keep_firing_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Retention of {{ $labels.topic }} waits for its Iceberg table, so the log grows."
+          runbook_url: docs/troubleshooting.md#ottlaretentionwaitsfortable
+
+      - alert: OttlaTableFailing
+        expr: |
+          max by (job, topic, work) (ottla_table_failing_seconds) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaTableFailing"}
+        for: 10m
+        keep_firing_for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "The Iceberg table of {{ $labels.topic }} has a failure: {{ $labels.work }}."
+          runbook_url: docs/troubleshooting.md#ottlatablefailing
+
+      - alert: OttlaTableRecordsRejected
+        expr: sum by (job, topic) (increase(ottla_table_rejected_records_total[15m])) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records of {{ $labels.topic }} have gone to its side table."
+          runbook_url: docs/troubleshooting.md#ottlatablerecordsrejected
+
+      - alert: OttlaTableRecordsSkipped
+        expr: sum by (job, topic) (increase(ottla_table_skipped_offsets_total[15m])) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "Records of {{ $labels.topic }} were deleted before its Iceberg table had them."
+          runbook_url: docs/troubleshooting.md#ottlatablerecordsskipped
 
       - alert: OttlaMirrorStopped
         expr: |

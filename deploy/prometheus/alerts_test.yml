@@ -399,3 +399,53 @@ tests:
       - expr: count by (alertname) (ALERTS{alertstate="firing"})
         eval_time: 45m
         exp_samples: [{labels: '{alertname="OttlaMirrorLagging"}', value: 4}]
+
+  # A table's backfill is no alert.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_table_overdue_partitions{job="ottla", instance="a", topic="stuck"}', values: 2x60}
+      - {series: 'ottla_table_overdue_partitions{job="ottla", instance="a", topic="new"}', values: 0x60}
+      - {series: 'ottla_table_lag_seconds{job="ottla", instance="a", topic="new"}', values: 0+60x60}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="OttlaTableOverdue"}', value: 1}
+
+  # A table has not caught up merely because its partition has lost its leader.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_table_overdue_partitions{job="ottla", instance="a", topic="stuck"}', values: 1x20 stale}
+      - {series: 'ottla_table_retention_waiting_partitions{job="ottla", instance="a", topic="stuck"}', values: 1x20 stale}
+      - {series: 'ottla_cluster_partitions{job="ottla", instance="a", state="leaderless"}', values: 0x20 1x40}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing", topic="stuck"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="OttlaTableOverdue"}', value: 1}
+          - {labels: '{alertname="OttlaRetentionWaitsForTable"}', value: 1}
+
+  # One failed commit is no alert.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_table_failing_seconds{job="ottla", instance="a", topic="t", work="catalog"}', values: 0+60x60}
+      - {series: 'ottla_table_failing_seconds{job="ottla", instance="a", topic="t", work="commit"}', values: 0x42 30 90 0x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="OttlaTableFailing"}', value: 1}
+
+  # Only recently rejected and skipped records count.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_table_rejected_records_total{job="ottla", instance="a", topic="recent"}', values: 0x40 3x20}
+      - {series: 'ottla_table_rejected_records_total{job="ottla", instance="a", topic="old"}', values: 0x5 3x55}
+      - {series: 'ottla_table_skipped_offsets_total{job="ottla", instance="a", topic="recent"}', values: 0x40 3x20}
+      - {series: 'ottla_table_skipped_offsets_total{job="ottla", instance="a", topic="old"}', values: 0x5 3x55}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples:
+          - {labels: '{alertname="OttlaTableRecordsRejected"}', value: 1}
+          - {labels: '{alertname="OttlaTableRecordsSkipped"}', value: 1}

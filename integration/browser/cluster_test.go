@@ -115,7 +115,7 @@ func (c *cluster) startNode(address string) error {
 	for _, setting := range []string{
 		"offsets.topic.num.partitions=3", "transaction.state.log.num.partitions=3",
 		"share.coordinator.state.topic.num.partitions=3", "group.initial.rebalance.delay.ms=0",
-		"ottla.balance.enable=false",
+		"ottla.balance.enable=false", "ottla.storage.url=file://" + filepath.Join(c.dir, "objects"),
 	} {
 		args = append(args, "--set", setting)
 	}

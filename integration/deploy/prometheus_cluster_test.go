@@ -44,11 +44,14 @@ func startMonitoredCluster(t *testing.T) *monitoredCluster {
 		c.nodes = append(c.nodes, startServer(t, address, binary, "serve", "--data", filepath.Join(dir, fmt.Sprint(i)),
 			"--http", c.httpAddresses[i], "--join", seeds, "--bootstrap-expect", "3", "--secret-file", secret,
 			"--set", "listeners=PLAINTEXT://"+address+",SSL://127.0.0.1:0", "--set", "ssl.keystore.location="+keyStore,
+			"--storage", "file://"+filepath.Join(dir, "objects"),
 			"--set", "offsets.topic.num.partitions=3", "--set", "transaction.state.log.num.partitions=3",
 			"--set", "share.coordinator.state.topic.num.partitions=3", "--set", "group.initial.rebalance.delay.ms=0"))
 	}
 	mustRun(t, binary, "cluster", "health", "--wait", "1m", "--brokers", seeds)
 	startMirror(t, binary, seeds)
+	mustRun(t, binary, "topic", "create", "analyzed", "--iceberg", "--brokers", seeds)
+	mustRun(t, binary, "storage", "flush", "--brokers", seeds)
 	return c
 }
 

@@ -93,6 +93,7 @@ func scrapeUsedNode(t *testing.T) string {
 	must(t, kadm.NewClient(client).CommitAllOffsets(t.Context(), "billing", offsets))
 	failAPush(t, client, "orders")
 	mirrorANewNode(t, client)
+	commitATable(t, client)
 
 	queue, err := kgo.NewClient(kgo.SeedBrokers(node.ListenerAddr("PLAINTEXT").String()),
 		kgo.ShareGroup("shipping"), kgo.ConsumeTopics("orders"))

@@ -40,7 +40,7 @@ func TestPagesNameSettingsMetricsAndTargetsThatExist(t *testing.T) {
 		text := read(t, page)
 		for _, name := range ownMetric.FindAllString(text, -1) {
 			// A prefix counts too, as in `grep ottla_group_lag`.
-			if !strings.Contains(metrics, "`"+histogramSuffix.ReplaceAllString(name, "")) {
+			if name != state.SideNamespace && !strings.Contains(metrics, "`"+histogramSuffix.ReplaceAllString(name, "")) {
 				t.Errorf("%s names the unknown metric %s", page, name)
 			}
 		}

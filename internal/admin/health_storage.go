@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -114,7 +115,7 @@ func storageFindings(answers []storageAnswer) (findings []Finding) {
 			f.Message = tableList(e.tables) + " on " + f.Message
 		}
 		if f.Message += ": " + c.what; e.detail != "" {
-			f.Message += ": " + e.detail
+			f.Message += ": " + strings.TrimSuffix(e.detail, ".")
 		}
 		f.Message += ". " + c.advice
 		findings = append(findings, f)

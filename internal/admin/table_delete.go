@@ -42,7 +42,7 @@ func SaveToTable(ctx context.Context, cl *kgo.Client, topic string, plan []Parti
 	ctx, cancel := context.WithTimeout(ctx, saveTimeout)
 	defer cancel()
 	if err := saveToTable(ctx, cl, topic, plan); err != nil {
-		return fmt.Errorf("the Iceberg table of topic %s may lack records that would be deleted: %w. "+
+		return fmt.Errorf("the Iceberg table of topic %s may lack records that would be deleted: %w\n"+
 			"Try again after `ottla storage flush %[1]s`", topic, err)
 	}
 	return nil
@@ -68,10 +68,14 @@ func saveToTable(ctx context.Context, cl *kgo.Client, topic string, plan []Parti
 		return err
 	}
 	flushed, err := flushTables(ctx, cl, layout, topic)
-	if problem := flushed[topic].Error; problem != "" {
+	switch problem := flushed[topic].Error; problem {
+	case "":
+		return err
+	case unfinished:
+		return fmt.Errorf("its commit has not finished within %s", saveTimeout)
+	default:
 		return errors.New(protocol.Printable(problem))
 	}
-	return err
 }
 
 func planTrimOfAll(ctx context.Context, cl *kgo.Client, topic string) (plan []PartitionTrim, _ error) {

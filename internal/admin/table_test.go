@@ -78,7 +78,8 @@ func TestHealthFailsOnlyForWhatATableCanRecoverFrom(t *testing.T) {
 		_, answers := tableOnTwoBrokers()
 		c.change(answers[0].Broker)
 		got := storageHealth(answers)
-		if Problems(got) != c.problems || !slices.EqualFunc(got, c.want, func(f Finding, k string) bool { return f.Kind == k }) {
+		hasKind := func(f Finding, kind string) bool { return f.Kind == kind }
+		if Problems(got) != c.problems || !slices.EqualFunc(got, c.want, hasKind) {
 			t.Errorf("got %+v, want %q with %d problems", got, c.want, c.problems)
 		}
 	}

@@ -1,0 +1,110 @@
+package main
+
+import (
+	"net/url"
+	"strings"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+func TestStorageCommandsFollowATable(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	b.failsWith(t, "topic create t --iceberg=json", "use key_value or schema")
+	b.failsWith(t, "topic create t --iceberg schema", "write --iceberg=schema")
+	b.failsWith(t, "topic create t --iceberg -c ottla.iceberg.mode=disabled", "contradicts")
+	b.prints(t, "topic create t --iceberg=schema")
+	b.ottla(t, "no schema\n", "produce", "t")
+	b.prints(t, "storage flush", "flushed 1 table and the journal")
+	b.prints(t, "storage status -o json", `"rejected": 1`, `"lag_records": 0`, `"state": "ok"`)
+	b.prints(t, "topic describe t", "TABLE LAG")
+	b.prints(t, "cluster health --wait 1m", "table t (1 record)", "ottla_errors")
+	b.failsWith(t, "storage verify t", "is not tiered")
+
+	b.failsWith(t, "storage drop-table t", "add --yes")
+	b.failsWith(t, "storage drop-table t --yes", "cannot drop table t")
+	b.failsWith(t, "storage drop-table absent --yes", "cannot drop table absent")
+	b.prints(t, "topic alter t --set ottla.iceberg.mode=disabled")
+	b.prints(t, "storage status t", "disabled", "/tables/t")
+	b.failsWith(t, "storage flush t", "is not written to a table")
+	b.prints(t, "storage drop-table t --yes", "dropped table t")
+}
+
+func TestDeletingRecordsCommitsThemToTheTableFirst(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	b.prints(t, "topic create t --iceberg")
+	b.ottla(t, "a\nb\n", "produce", "t")
+	b.prints(t, "topic trim t --all", "the Iceberg table of topic t stays")
+	b.ottla(t, "c\n", "produce", "t")
+	b.prints(t, "topic delete t", "the Iceberg table of topic t stays")
+	b.prints(t, "storage status t -o json", `"rows": 3`, `"state": "topic deleted"`)
+}
+
+func TestRecordsBehindAnOpenTransactionAreDeletedOnlyByForce(t *testing.T) {
+	t.Parallel()
+	n := startFailingNode(t)
+	defer n.stop(t)
+	b := broker{address: n.Addr().String()}
+	b.prints(t, "topic create t --iceberg")
+	cl, err := kgo.NewClient(kgo.SeedBrokers(b.address), kgo.TransactionalID("open"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer cl.Close()
+	if err := cl.BeginTransaction(); err != nil {
+		t.Fatal(err)
+	}
+	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
+		t.Fatal(err)
+	}
+	const cause = "an open transaction holds back t-0"
+	b.failsWith(t, "topic trim t --all", cause)
+	b.failsWith(t, "topic delete t", cause)
+	confirmed := url.Values{"confirmed": {"yes"}, "confirmation": {"t"}}
+	if _, body := n.browse(t, "/console/topic/delete?name=t", confirmed); !strings.Contains(body, cause) {
+		t.Errorf("the console does not refuse:\n%s", body)
+	}
+	b.prints(t, "topic delete t --force", "stays")
+}
+
+func TestATablesRecordsAreNotLostForLackOfAPermission(t *testing.T) {
+	t.Parallel()
+	b := startSecuredBroker(t)
+	b.admin("config set cluster ottla.iceberg.commit.interval.ms=2000000000")
+	b.admin("topic create t --iceberg")
+	b.admin("storage flush")
+	u := newQueueUser(b, "alice", "all topic/t")
+	if _, err := run(t.Context(), strings.NewReader("a\n"), b.as(u.name, u.password, "produce t")...); err != nil {
+		t.Fatal(err)
+	}
+	for _, line := range []string{"topic delete t", "storage drop-table t --yes"} {
+		_, err := run(t.Context(), nil, b.as(u.name, u.password, line)...)
+		if err == nil || !strings.Contains(err.Error(), "allow alice alter cluster") {
+			t.Errorf("ottla %s: %v", line, err)
+		}
+	}
+}
+
+func TestTheConsoleShowsATableAndHowToQueryIt(t *testing.T) {
+	t.Parallel()
+	n := startFailingNode(t)
+	defer n.stop(t)
+	b := broker{address: n.Addr().String()}
+	expect := func(page, want string) {
+		t.Helper()
+		if status, body := n.browse(t, page, nil); status != 200 || !strings.Contains(body, want) {
+			t.Errorf("%s has status %d, and must show %q:\n%s", page, status, want, body)
+		}
+	}
+	b.prints(t, "topic create plain")
+	expect("/console/storage", "No object store in use")
+	expect("/console/topic/table?name=plain", "No table")
+	n.browse(t, "/console/topics/new", url.Values{"name": {"t"}, "ottla.iceberg.mode": {"key_value"}})
+	b.ottla(t, "a\n", "produce", "t")
+	b.prints(t, "storage flush t")
+	b.ottla(t, "b\n", "produce", "t")
+	expect("/console/storage", "key_value")
+	expect("/console/topic/table?name=t", `lake.ottla."t"`)
+}

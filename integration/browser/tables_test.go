@@ -1,0 +1,26 @@
+//go:build browser
+
+package browser
+
+import "testing"
+
+func TestATableIsCreatedAndOutlivesItsTopic(t *testing.T) {
+	eachCluster(t, func(t *testing.T, c *cluster) {
+		b := c.visit(t)
+		b.open("/console/topics/new")
+		b.fill("name", "analyzed", "ottla.iceberg.mode", "key_value")
+		b.press("Create topic")
+		c.run(t, "storage", "flush", "analyzed")
+		b.press("Table")
+		b.await("key_value", `lake.ottla."analyzed"`, "/tables/analyzed")
+		b.open("/console/storage")
+		b.await("analyzed key_value ok 0 0")
+		b.press("analyzed")
+		b.press("Delete")
+		b.see("stays with all its rows")
+		b.confirm()
+		b.open("/console/storage")
+		b.await("analyzed disabled topic deleted")
+		c.run(t, "storage", "drop-table", "analyzed", "--yes")
+	})
+}

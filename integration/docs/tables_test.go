@@ -1,0 +1,28 @@
+package docs
+
+import (
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+	"ottla/protocol/config"
+)
+
+const tablesPage = "docs/tables.md"
+
+func TestTablesFromTheShell(t *testing.T) {
+	runSections(t, newShell(t), gettingStarted+" "+tablesPage, "Start a node", "Fill a table", "Modes",
+		"Retention and lag", "Deleting")
+}
+
+// commitATable makes a node export the metrics of tables.
+func commitATable(t *testing.T, client *kgo.Client) {
+	configs := map[string]*string{config.IcebergMode: new(config.TableKeyValue)}
+	_, err := kadm.NewClient(client).CreateTopic(t.Context(), 1, 1, configs, "clicks")
+	must(t, err)
+	flushed, err := admin.FlushStorage(t.Context(), client, "clicks")
+	must(t, err)
+	must(t, admin.JoinLines(flushed.Problems))
+}
