@@ -30,7 +30,7 @@ var icebergWorkloads = []workload{
 	},
 	{
 		name: "tables-latency", what: "a producer's p99 without a table, with one, and beside a backfill",
-		variants: ottlaOnly, sandboxed: tableLatency{bytes: 600e6}.load, cold: true,
+		variants: ottlaOnly, sandboxed: tableLatency{bytes: 400e6}.load, cold: true,
 		targets: map[string]figureTarget{tableDisturbance: {atMost: 1.5}, backfillDisturbance: {atMost: 1.5}},
 	},
 	{

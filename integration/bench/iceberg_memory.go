@@ -38,8 +38,9 @@ func (n *tableNode) memory(ctx context.Context, tables int) ([]figure, error) {
 	if err != nil {
 		return nil, err
 	}
+	withTable := map[string]*string{config.IcebergMode: value(config.TableSchema)}
 	for _, topic := range topics {
-		if err := n.configure(ctx, topic, map[string]*string{config.IcebergMode: value(config.TableSchema)}); err != nil {
+		if err := n.configure(ctx, topic, withTable); err != nil {
 			return nil, err
 		}
 	}

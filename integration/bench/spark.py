@@ -33,7 +33,8 @@ def rows(job):
 def write(name, job):
     """Writes one micro-batch, with ottla's compression, and without a shuffle or a sort."""
     stream, directory = rows(job), pathlib.Path("bench", name).absolute()
-    spark.sql(f"""CREATE TABLE lake.bench.{name} ({stream.schema.toDDL()}) USING iceberg PARTITIONED BY (days(timestamp))
+    spark.sql(f"""CREATE TABLE lake.bench.{name} ({stream.schema.toDDL()})
+        USING iceberg PARTITIONED BY (days(timestamp))
         TBLPROPERTIES ('write.parquet.compression-codec' = 'snappy', 'write.distribution-mode' = 'none')""")
     stream.writeStream.format("iceberg").trigger(availableNow=True).options(**{
         "fanout-enabled": "true", "checkpointLocation": str(directory / "checkpoint"),

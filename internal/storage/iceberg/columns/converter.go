@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 	"unicode/utf8"
 
 	"ottla/internal/registry/typed"
@@ -78,7 +77,7 @@ func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
 		return c.Reject(r, fmt.Errorf("the record has %d headers, and only the first %d fit into a row",
 			r.Headers.Len(), maxHeaders)), nil
 	case c.sources == nil:
-		c.row[c.contentAt] = nullable(r.Value)
+		setNullable(&c.row[c.contentAt], r.Value)
 	default:
 		if err := c.decode(ctx, r); errors.Is(err, ErrNeedsColumns) || errors.Is(err, errUnavailable) {
 			return Row{}, err
@@ -92,40 +91,45 @@ func (c *Converter) Convert(ctx context.Context, r *Record) (Row, error) {
 // Reject returns the row of a record for the side table.
 func (c *Converter) Reject(r *Record, reason error) Row {
 	day := c.fillBase(c.side[:], r)
-	c.side[contentAt] = nullable(r.Value)
+	setNullable(&c.side[contentAt], r.Value)
 	start := len(c.text)
 	c.text = append(c.text, shorten(reason.Error(), maxReasonBytes)...)
 	c.side[reasonAt] = typed.OfBytes(c.text[start:])
 	return Row{Values: c.side[:], Day: day, Rejected: true}
 }
 
-// fillBase sets the columns that all tables have.
+// fillBase sets the columns that all tables have. It assigns single fields, which is faster than copying Values.
 func (c *Converter) fillBase(row []typed.Value, r *Record) datafile.Day {
 	c.text = c.text[:0]
-	row[partitionAt], row[offsetAt] = typed.OfInt(int64(r.Partition)), typed.OfInt(int64(r.Offset))
-	row[keyAt], row[headersAt] = nullable(r.Key), typed.OfItems(c.headerList(r.Headers))
+	row[partitionAt].Valid, row[partitionAt].Int = true, int64(r.Partition)
+	row[offsetAt].Valid, row[offsetAt].Int = true, int64(r.Offset)
+	row[headersAt].Valid, row[headersAt].Items = true, c.headerList(r.Headers)
+	setNullable(&row[keyAt], r.Key)
 	if r.TimestampMs < 0 || r.TimestampMs >= year10000Ms {
 		row[timestampAt] = typed.Value{}
 		return datafile.NoDay
 	}
-	row[timestampAt] = typed.OfInt(r.TimestampMs * 1000)
+	row[timestampAt].Valid, row[timestampAt].Int = true, r.TimestampMs*1000
 	return datafile.Day(r.TimestampMs / msPerDay)
 }
 
-func nullable(b []byte) typed.Value { return typed.Value{Valid: b != nil, Bytes: b} }
+func setNullable(v *typed.Value, b []byte) { v.Valid, v.Bytes = b != nil, b }
 
 func (c *Converter) headerList(headers batch.Headers) []typed.Value {
-	n := min(headers.Len(), maxHeaders)
-	c.headers = slices.Grow(c.headers, 3*n)
-	list, pairs := c.headers[:0], c.headers[n:3*n]
+	n := 0
 	for key, value := range headers.All() {
-		if len(list) == n {
+		if n == maxHeaders {
 			break
 		}
-		pairs[0], pairs[1] = typed.OfBytes(c.validUTF8(key)), nullable(value)
-		list, pairs = append(list, typed.OfItems(pairs[:2])), pairs[2:]
+		if n == len(c.headers) {
+			c.headers = append(c.headers, typed.OfItems([]typed.Value{typed.OfBytes(nil), {}}))
+		}
+		pair := c.headers[n].Items
+		pair[0].Bytes = c.validUTF8(key)
+		setNullable(&pair[1], value)
+		n++
 	}
-	return list
+	return c.headers[:n]
 }
 
 // validUTF8 replaces each invalid byte with U+FFFD, because readers refuse a whole file for one invalid string.

@@ -158,7 +158,8 @@ func eachWorkload(t testing.TB, run func(name string, convert func())) {
 			`{"type":"array","items":{"type":"record","name":"Line","fields":[` + lineFields + `]}}}`)
 	}
 	f.register("t-value", order(`{"name":"sku","type":"string"},{"name":"price","type":"double"}`))
-	current := f.encode("t-value", "", `{"id":1,"customer":"Ada","lines":[{"sku":"a","price":1},{"sku":"b","price":2}]}`)
+	current := f.encode("t-value", "",
+		`{"id":1,"customer":"Ada","lines":[{"sku":"a","price":1},{"sku":"b","price":2}]}`)
 	f.register("t-value", order(`{"name":"price","type":"int"}`))
 	older := f.encode("t-value", "", `{"id":1,"customer":"Ada","lines":[{"price":1},{"price":2}]}`)
 	f.register("t-Payment", api.Content{Type: schema.Protobuf, Text: twoMessages})

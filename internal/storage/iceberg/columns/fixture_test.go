@@ -51,7 +51,8 @@ func (f *fixture) serve(ctx context.Context, req api.Request) (api.Response, err
 	call, err := rest.NewCall(req)
 	f.check(err)
 	body, changes, err := call.Decide(ctx, rest.Environment{
-		Access: f, Parser: rest.NewParser(1 << 20), Losses: func() int32 { return 0 }, MaxBytes: 1 << 30, Now: time.Now(),
+		Access: f, Parser: rest.NewParser(1 << 20), Losses: func() int32 { return 0 },
+		MaxBytes: 1 << 30, Now: time.Now(),
 	}, f.state)
 	if err != nil {
 		return rest.ErrorResponse(err), nil
