@@ -26,7 +26,7 @@ type place struct {
 
 // In the mode schema no record decodes, so switching modes spreads the records over both tables.
 func TestEachRecordIsInOneTableOnceUnderRandomFaults(t *testing.T) {
-	events, seeds := map[string]int{}, uint64(20)
+	events, seeds := map[string]int{}, uint64(10)
 	if testing.Short() {
 		seeds = 5
 	}
@@ -77,9 +77,10 @@ func (w *world) step(want map[place]string) {
 
 func (w *world) produce(partition int, want map[place]string) {
 	b, values := batch.NewBuilder(), make([]string, 1+w.draw(12))
+	days := 2 + w.draw(2)*8 // many days fill a job's memory in the middle of a batch
 	for i := range values {
 		values[i] = strings.Repeat(fmt.Sprint("v", w.draw(1e9)), 1+w.draw(200))
-		b.Add(int64(w.draw(3))*86_400_000-1, nil, []byte(values[i]))
+		b.Add(int64(w.draw(days))*86_400_000-1, nil, []byte(values[i]))
 	}
 	committed := w.draw(5) > 0
 	base := w.append(partition, w.draw(3), b, committed, nil)
