@@ -115,15 +115,30 @@ func TestProposalAccumulates(t *testing.T) {
 	}
 }
 
+func wideRecord(prefix string, width int) api.Content {
+	fields := make([]string, width)
+	for i := range fields {
+		fields[i] = fmt.Sprintf(`{"name":"%s%d","type":"int"}`, prefix, i)
+	}
+	return avroRecord(strings.Join(fields, ","))
+}
+
+func TestNullEntriesCountWithAllColumnsOfTheTable(t *testing.T) {
+	f := newFixture(t)
+	nulls := func(width, count int) *Record {
+		list := `{"type":"array","items":["null",` + wideRecord("a", width).Text + `]}`
+		f.register("t-value", api.Content{Text: list})
+		return f.encode("t-value", "", "[null"+strings.Repeat(",null", count-1)+"]")
+	}
+	f.expect(nulls(500, maxCells/500), "payload=[null null")
+	f.expect(nulls(1, maxCells/500+1), "times their columns")
+}
+
 func TestOnlyCommittedColumnsMakeATableFull(t *testing.T) {
 	f := newFixture(t)
 	wide := func(prefix string) *Record {
-		fields := make([]string, maxColumns/2)
-		for i := range fields {
-			fields[i] = fmt.Sprintf(`{"name":"%s%d","type":"int"}`, prefix, i)
-		}
-		s := f.register("t-value", avroRecord(strings.Join(fields, ",")))
-		return withID(*s.ID, strings.Repeat("\x02", len(fields)))
+		s := f.register("t-value", wideRecord(prefix, maxColumns/2))
+		return withID(*s.ID, strings.Repeat("\x02", maxColumns/2))
 	}
 	a, b := wide("a"), wide("b")
 	f.expectError(a, ErrNeedsColumns)

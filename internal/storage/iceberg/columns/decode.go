@@ -76,16 +76,21 @@ func (c *Converter) fillFields(s *source, p *plan, payload []byte) error {
 	}
 	c.arena.Reset()
 	value, err := p.reader.Read(payload, &c.arena)
-	switch {
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("the value does not match schema %d: %w", s.number, err)
+	}
+	fields := value.Items
+	if p.whole {
+		fields = []typed.Value{value}
+	}
+	switch {
+	case p.mapping.repeats && p.mapping.cells(fields) > maxCells:
+		return fmt.Errorf("the entries of the value's lists and maps, times their columns, exceed %d", maxCells)
 	case p.needsColumns:
 		c.propose(p)
 		return ErrNeedsColumns
-	case p.whole:
-		return p.mapping.spread(c.row, []typed.Value{value}, &c.arena)
 	}
-	return p.mapping.spread(c.row, value.Items, &c.arena)
+	return p.mapping.spread(c.row, fields, &c.arena)
 }
 
 // propose leaves out columns that exceed a limit only together with the proposed ones, which may never be committed.

@@ -45,6 +45,10 @@ func (e *evolution) fit(column *typed.Type, field typed.Type) mapping {
 		part := e.fit(&column.Fields[positions[i]].Type, f.Type)
 		part.at = positions[i]
 		m.parts, m.same = append(m.parts, part), m.same && part.same && part.at == i
+		m.repeats = m.repeats || part.repeats
+	}
+	if column.Kind != typed.Struct {
+		m.repeats, m.leaves = true, countLeaves(*column)
 	}
 	return m
 }

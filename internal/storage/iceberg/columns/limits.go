@@ -14,6 +14,7 @@ const (
 	maxDepth      = 32
 	maxNamesBytes = 256 << 10 // of all names and identities
 	maxHeaders    = 1 << 16
+	maxCells      = 4_000_000 // see mapping.cells
 )
 
 // A text that exceeds one of these is shortened.

@@ -9,6 +9,29 @@ type mapping struct {
 	at    int        // the column's position in its parent
 	width int        // the number of the column's fields
 	parts []mapping  // one for each of the field's fields
+
+	repeats bool // the field is, or contains, a list or a map
+	leaves  int  // the primitive columns in a list or a map
+}
+
+// cells returns the size of the lists and maps in a value with these items. Parquet stores something in every
+// primitive column for each entry, even for a null one, so a small record could otherwise take gigabytes.
+func (m *mapping) cells(items []typed.Value) int64 {
+	n := int64(len(items)/len(m.parts)) * int64(m.leaves)
+	for first := range m.parts {
+		part := &m.parts[first]
+		for i := first; part.repeats && i < len(items); i += len(m.parts) {
+			n += part.cells(items[i].Items)
+		}
+	}
+	return n
+}
+
+func countLeaves(t typed.Type) (n int) {
+	for _, f := range t.Fields {
+		n += countLeaves(f.Type)
+	}
+	return max(n, 1)
 }
 
 // spread puts the fields of a struct into their columns.
