@@ -13,6 +13,8 @@ import (
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/iceberg/columns"
+	"ottla/internal/storage/iceberg/table"
 )
 
 func TestRoutes(t *testing.T) {
@@ -27,7 +29,7 @@ func TestRoutes(t *testing.T) {
 			f.expect("GET /namespaces"+unknown, 404, "NoSuchNamespaceException")
 		}
 		f.expect("GET "+tables, 200, `[{"namespace":["ottla"],"name":"shop.orders-eu"}]`)
-		f.expect(load, 200, `{"metadata-location":"s3://b/p/tables/1","config":{},"metadata":{"v":1}}`)
+		f.expect(load, 200, `{"metadata-location":"s3://b/p/`+f.table.Main.Key+`","config":{},"metadata":{"v":1}}`)
 		f.expect("HEAD "+tables+"/"+topic, 204, "")
 		f.expect("POST "+tables+"/"+topic+"/metrics {}", 204, "")
 		f.expect("GET /namespaces/ottla%1Fshop/tables/orders-eu", 404, "NoSuchTableException")
@@ -37,10 +39,14 @@ func TestRoutes(t *testing.T) {
 
 		const side = "GET /namespaces/ottla_errors/tables/" + topic
 		f.expect(side, 404, "rejected")
-		f.table.Side.Key, f.table.Side.Size = "side", 7
-		f.store.Set("side", []byte(`{"s":1}`))
+		written, err := table.New(table.Store{Bucket: f.store, URL: "s3://b/p"}, "side").
+			Next(f.Context(), table.Change{Version: 1, Now: time.Now(), Schema: new(columns.Side())})
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.table.Side = written.Object()
 		f.commit()
-		f.expect(side, 200, `{"s":1}`)
+		f.expect(side, 200, `"s3://b/p/side"`)
 		f.table.Dropped = true
 		f.commit()
 		f.expect(side, 404, "NoSuchTableException")
@@ -65,7 +71,7 @@ func TestAReaderGetsTheNewestVersionOrAnError(t *testing.T) {
 		release()
 		reading.Wait()
 
-		for _, content := range []string{"{}", "not JSON"} {
+		for _, content := range []string{"{}", `{"v":4}`} {
 			f.store.Set(f.table.Main.Key, []byte(content))
 			f.expect(load, 500, "corrupt")
 		}

@@ -95,7 +95,7 @@ func (f *fixture) commit() {
 	f.store.Remove(f.table.Main.Key)
 	f.table.Version++
 	content := fmt.Appendf(nil, `{"v":%d}`, f.table.Version)
-	f.table.Main = state.Object{Key: fmt.Sprint("tables/", f.table.Version), Size: int64(len(content))}
+	f.table.Main = state.Object{Key: "tables/" + checksum(content), Size: int64(len(content))}
 	f.store.Set(f.table.Main.Key, content)
 	f.apply(image.TableRecord(f.table))
 }

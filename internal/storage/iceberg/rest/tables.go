@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -128,10 +129,13 @@ func (c *call) send(file state.Object) error {
 	return nil
 }
 
+// checksum is the part of a metadata file's name that package table takes from its content.
+func checksum(content []byte) string { return fmt.Sprintf("%.8x", sha256.Sum256(content)) }
+
 func (c *call) read(file state.Object) ([]byte, error) {
 	metadata, err := bucket.ReadAll(c.r.Context(), c.o.Bucket, bucket.Info{Key: file.Key, Size: file.Size})
 	switch {
-	case errors.Is(err, bucket.ErrShort), err == nil && !json.Valid(metadata):
+	case errors.Is(err, bucket.ErrShort), err == nil && !strings.Contains(path.Base(file.Key), checksum(metadata)):
 		return nil, fmt.Errorf("the table's metadata file %s is corrupt", file.Key)
 	case err != nil && !errors.Is(err, bucket.ErrNotFound): // its text may name the broker's credentials
 		return nil, errorf(http.StatusServiceUnavailable,
