@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"ottla/internal/storage/iceberg/state"
 )
 
 // spans returns the inline code of a page, and each line of its shell blocks.

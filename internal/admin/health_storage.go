@@ -211,7 +211,7 @@ func (s storageSurvey) addPartition(node int32, p *status.Partition, storeFails 
 	}
 }
 
-// diagnoseStores checks where the tiered topics and the tables are. healthy says that the health check has found nothing.
+// diagnoseStores checks where tiered topics and tables are. healthy says that the health check has found nothing.
 func diagnoseStores(nodes []examined, healthy bool) (all []Diagnosis) {
 	url := ""
 	for _, n := range nodes {

@@ -94,7 +94,8 @@ func requireStable(ctx context.Context, cl *kgo.Client, topic string, plan []Par
 		case !found || o.Err != nil:
 			return Cannot("list the offsets of topic "+topic, cmp.Or[error](o.Err, err, kerr.UnknownTopicOrPartition), "")
 		case o.Offset < p.NewStart:
-			return fmt.Errorf("an open transaction holds back %s from offset %d on", partitionName(topic, p.Partition), o.Offset)
+			return fmt.Errorf("an open transaction holds back %s from offset %d on",
+				partitionName(topic, p.Partition), o.Offset)
 		}
 	}
 	return nil
