@@ -12,7 +12,7 @@ UNITS = $$($(GO) list ./... | grep -v /integration/)
 
 .PHONY: run cluster build test check lint api race race-unit verify fuzz
 .PHONY: install uninstall portable cross cross-vet docs dist image-root browser deploy
-.PHONY: histories sim sabotage clients franz-go faults skew storage mirror hostile gates microbench bench generate
+.PHONY: histories sim sabotage clients franz-go faults skew storage tables mirror hostile gates microbench bench generate
 
 run: build
 	bin/ottla serve
@@ -84,7 +84,7 @@ check: lint
 	$(GO) test -short -timeout 2m ./integration/tidy $(UNITS)
 
 # Format, vet and staticcheck, over the suites behind build tags too.
-SUITE_TAGS := api,browser,clients,deploy,faults,franzgo,gates,hostile,mirror,skew,storage
+SUITE_TAGS := api,browser,clients,deploy,faults,franzgo,gates,hostile,mirror,skew,storage,tables
 lint:
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not gofmt-ed:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	$(GO) vet -tags $(SUITE_TAGS) ./...
@@ -177,6 +177,11 @@ skew:
 storage: build
 	$(GO) test -v -vet=off -count=1 -timeout 15m -parallel 4 -tags storage ./integration/seaweed ./integration/storage \
 		$(STORAGE)
+
+# Iceberg tables of real processes, read by pyiceberg, DuckDB and Spark (needs SeaweedFS, Java, Maven and python3-venv).
+# TABLES='-run TestTables/avro -readers duckdb' chooses cases, and leaves out Spark.
+tables: build
+	$(GO) test -v -vet=off -count=1 -timeout 20m -parallel 3 -tags tables ./integration/tables $(TABLES)
 
 # Mirrors of three Apache Kafka nodes and of another ottla, on real processes (needs a JDK, Maven and python3-venv).
 # MIRROR='-run TestKafka/crashes' chooses cases.

@@ -36,7 +36,10 @@ type S3 struct {
 type Result struct {
 	Columns map[string]string // the types, such as list<long>
 	Rows    []Row
-	Files   int // those that statistics did not rule out; only pyiceberg counts them
+
+	// Only pyiceberg counts these.
+	Files     int // those that statistics did not rule out
+	Manifests int
 }
 
 // Row is a row or a struct, without its null fields. Integers, dates (days) and timestamps (microseconds) are of

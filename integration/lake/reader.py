@@ -28,7 +28,8 @@ def read_pyiceberg(query):
     else:
         table = StaticTable.from_metadata(query["table"], properties(query))
     scan = table.scan(row_filter=query.get("filter", "true"), snapshot_id=query.get("snapshot"))
-    return scan.to_arrow(), len(list(scan.plan_files()))
+    manifests = scan.snapshot().manifests(table.io) if scan.snapshot() else []
+    return scan.to_arrow(), {"files": len(list(scan.plan_files())), "manifests": len(manifests)}
 
 
 def read_duckdb(query):
@@ -38,7 +39,8 @@ def read_duckdb(query):
     with duckdb.connect(config={"autoinstall_known_extensions": False, "autoload_known_extensions": False}) as db:
         db.sql("SET enable_progress_bar = false")
         for name in "httpfs", "avro", "iceberg":
-            db.load_extension(str(next(importlib.resources.files("duckdb_extension_" + name).rglob("*.duckdb_extension"))))
+            package = importlib.resources.files("duckdb_extension_" + name)
+            db.load_extension(str(next(package.rglob("*.duckdb_extension"))))
         db.sql(f"""CREATE SECRET (TYPE s3, ENDPOINT '{s3["address"]}', REGION '{s3["region"]}', URL_STYLE 'path',
             USE_SSL false, KEY_ID '{s3["access_key"]}', SECRET '{s3["secret_key"]}')""")
         if catalog := query.get("catalog"):
@@ -47,7 +49,7 @@ def read_duckdb(query):
             source = "lake." + query["table"] + (f" AT (VERSION => {snapshot})" if snapshot else "")
         else:
             source = f"iceberg_scan('{query['table']}'" + (f", snapshot_from_id = {snapshot})" if snapshot else ")")
-        return db.sql(f"SELECT * FROM {source} WHERE {query.get('filter', 'true')}").to_arrow_table(), None
+        return db.sql(f"SELECT * FROM {source} WHERE {query.get('filter', 'true')}").to_arrow_table(), {}
 
 
 def duckdb_login(catalog):
@@ -89,7 +91,7 @@ def read_spark(query):
         frame = read.table(spark_catalog(**properties(query)) + "." + query["table"])
     else:
         frame = read.format("iceberg").load(query["table"])
-    return frame.where(query.get("filter", "true")).toArrow(), None
+    return frame.where(query.get("filter", "true")).toArrow(), {}
 
 
 def type_name(t):
@@ -132,9 +134,9 @@ def main():
     read = globals()["read_" + sys.argv[1]]
     for line in sys.stdin:
         try:
-            table, files = read(json.loads(line))
+            table, counts = read(json.loads(line))
             rows = [plain(row) for batch in table.to_batches() for row in batch.to_struct_array()]
-            result = {"columns": {f.name: type_name(f.type) for f in table.schema}, "rows": rows, "files": files}
+            result = {"columns": {f.name: type_name(f.type) for f in table.schema}, "rows": rows} | counts
         except Exception:
             result = {"error": traceback.format_exc(limit=-3)[:4000]}
         print(json.dumps(result), flush=True)

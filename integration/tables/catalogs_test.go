@@ -1,0 +1,79 @@
+//go:build tables
+
+package tables
+
+import (
+	"errors"
+	"maps"
+	"regexp"
+	"testing"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"ottla/integration/lake"
+)
+
+func readWithoutACatalog(t *testing.T, c *cluster) {
+	c.form(1)
+	c.create("t", 2, keyValueMode, keepForever)
+	for i := range 2 {
+		c.produce(c.client(), batch("t", 2, 10, "plain", day(i))...)
+		c.flush("t")
+	}
+	q, want := c.query(c.awaitRows(c.nodes[0].catalog(), "ottla.t", 40).Location), rowsOf(c.consume("t"))
+	c.nodes[0].running.Kill()
+	q.Catalog = nil
+	c.expect(q, want)
+}
+
+func readWithALogin(t *testing.T, c *cluster) {
+	maps.Copy(c.settings, map[string]string{
+		"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer",
+		"super.users":           "User:ANONYMOUS", "sasl.enabled.mechanisms": "SCRAM-SHA-256",
+		"ottla.http.security": "on", "ottla.http.plaintext.login": "true",
+	})
+	c.form(1)
+	users, err := kadm.NewClient(c.client()).AlterUserSCRAMs(patient(t), nil, []kadm.UpsertSCRAM{
+		{User: "alice", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"},
+		{User: "bob", Mechanism: kadm.ScramSha256, Iterations: 4096, Password: "secret"},
+	})
+	need(t, errors.Join(err, users.Error()))
+	c.ottla("acl", "allow", "alice", "read", "topic/t")
+	c.ottla("acl", "allow", "bob", "write", "topic/t")
+	c.create("t", 1, keyValueMode, keepForever)
+	c.produce(c.client(), batch("t", 1, 10, "plain", day(0))...)
+	c.flush("t")
+
+	q := c.query("ottla.t")
+	c.expectRefusal(q, "401|authorized")
+	q.Catalog["credential"] = "alice:secret"
+	c.expect(q, rowsOf(c.consume("t")))
+	q.Catalog["credential"] = "bob:secret"
+	c.expectRefusal(q, "403|Forbidden")
+	q.Catalog["credential"] = "alice:mistyped"
+	c.expectRefusal(q, "401|invalid_client")
+}
+
+func (c *cluster) expectRefusal(q lake.Query, pattern string) {
+	c.t.Helper()
+	for _, reader := range c.readers {
+		if err := reader.Call(q, new(lake.Result)); err == nil || !regexp.MustCompile(pattern).MatchString(err.Error()) {
+			c.t.Errorf("%s with %v: got %v, want %s", reader.Name, q.Catalog, err, pattern)
+		}
+	}
+}
+
+func readThroughAnExternalCatalog(t *testing.T, c *cluster) {
+	external := c.store.Catalog(t)
+	c.settings["ottla.iceberg.catalog.url"] = external
+	c.settings["ottla.iceberg.snapshots.max"] = "2"
+	c.form(1)
+	c.create("events", 2, keyValueMode, keepForever)
+	for i := range 4 {
+		c.produce(c.client(), batch("events", 2, 10, "plain", day(i))...)
+		c.awaitRows(external, "ottla.events", 20*(i+1))
+	}
+	q := c.query("ottla.events")
+	q.Catalog["uri"] = external
+	c.expect(q, rowsOf(c.consume("events")))
+}
