@@ -22,6 +22,7 @@ type Query struct {
 	Table    string            `json:"table"`              // NAMESPACE.NAME, or a location if there is no catalog
 	Filter   string            `json:"filter,omitempty"`   // an SQL condition
 	Snapshot int64             `json:"snapshot,omitempty"` // 0 for the current one
+	Stream   bool              `json:"stream,omitempty"`   // Spark reads snapshot after snapshot; the others ignore it
 }
 
 // S3 is a store that speaks plain HTTP.

@@ -84,13 +84,17 @@ def spark_catalog(**settings):
 
 
 def read_spark(query):
-    read = spark_session().read
+    spark = spark_session()
+    read = spark.readStream if query.get("stream") else spark.read
     if "snapshot" in query:
         read = read.option("versionAsOf", query["snapshot"])
     if "catalog" in query:
         frame = read.table(spark_catalog(**properties(query)) + "." + query["table"])
     else:
         frame = read.format("iceberg").load(query["table"])
+    if frame.isStreaming:
+        frame.writeStream.format("memory").queryName("streamed").trigger(availableNow=True).start().awaitTermination()
+        frame = spark.table("streamed")
     return frame.where(query.get("filter", "true")).toArrow(), {}
 
 

@@ -73,7 +73,6 @@ func readThroughAnExternalCatalog(t *testing.T, c *cluster) {
 		c.produce(c.client(), batch("events", 2, 10, "plain", day(i))...)
 		c.awaitRows(external, "ottla.events", 20*(i+1))
 	}
-	q := c.query("ottla.events")
-	q.Catalog["uri"] = external
-	c.expect(q, rowsOf(c.consume("events")))
+	c.expectTopic("events")
+	c.newHistory("AVRO", "changes").showSchemaChanges()
 }

@@ -17,8 +17,8 @@ import (
 // None of these bounds depends on the number of commits.
 const (
 	keptSnapshots = 40
-	maxFiles      = 50 // of a snapshot
-	maxManifests  = 30 // of a snapshot
+	maxFiles      = 40 // of a snapshot
+	maxManifests  = 20 // of a snapshot
 )
 
 func aThousandCommitsLeaveFewFiles(t *testing.T, c *cluster) {
@@ -31,7 +31,9 @@ func aThousandCommitsLeaveFewFiles(t *testing.T, c *cluster) {
 	producer := c.client()
 	var records []*kgo.Record
 	for commit := 1; commit <= 1000; commit++ {
-		r := &kgo.Record{Topic: "t", Partition: int32(commit % 2), Value: fmt.Append(nil, commit), Timestamp: day(commit / 400)}
+		r := &kgo.Record{
+			Topic: "t", Partition: int32(commit % 2), Value: fmt.Append(nil, commit), Timestamp: day(commit / 400),
+		}
 		c.produce(producer, r)
 		records = append(records, r)
 		m := c.awaitRows(c.nodes[0].catalog(), "ottla.t", commit) // so that no two records share a commit
@@ -65,9 +67,35 @@ func (c *cluster) expectSnapshotsToSurviveASweep(m metadata, records []*kgo.Reco
 
 	const spare = 3 // merges that are still due expire the very oldest
 	snapshots := c.awaitRows(c.nodes[0].catalog(), "ottla.t", len(records)).Snapshots[spare:]
-	if !slices.ContainsFunc(snapshots[1:], func(s snapshot) bool { return s.Summary.Operation == "replace" }) {
+	if !slices.ContainsFunc(snapshots[1:], snapshot.isMerge) {
 		c.t.Error("no merge has replaced files of the old snapshot")
 	}
 	q.Snapshot = snapshots[0].ID
 	c.expect(q, rowsOf(records[:snapshots[0].Summary.Rows]))
+}
+
+func aStreamSkipsMerges(_ *testing.T, c *cluster) {
+	c.form(1)
+	c.create("t", 2, keyValueMode, keepForever)
+	producer := c.client()
+	write := func() { c.produce(producer, batch("t", 2, 5, "plain", day(0))...) }
+	c.commitUntilMerged("t", write)
+	write()
+	c.flush("t")
+	q := c.query("ottla.t")
+	q.Stream = true
+	c.expect(q, rowsOf(c.consume("t")))
+}
+
+// commitUntilMerged commits what write produces, again and again, until a snapshot has replaced data files.
+func (c *cluster) commitUntilMerged(topic string, write func()) {
+	c.t.Helper()
+	await(c.t, func() error {
+		write()
+		c.flush(topic)
+		if !slices.ContainsFunc(c.awaitRows(c.nodes[0].catalog(), "ottla."+topic, 1).Snapshots, snapshot.isMerge) {
+			return fmt.Errorf("no files of %s have been merged", topic)
+		}
+		return nil
+	})
 }

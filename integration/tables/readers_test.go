@@ -3,6 +3,7 @@
 package tables
 
 import (
+	"cmp"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -17,9 +18,10 @@ import (
 
 func (n *node) catalog() string { return "http://" + n.http + "/iceberg" }
 
-// query asks the first node's catalog for a whole table.
+// query asks for a whole table, at the external catalog or else the first node's.
 func (c *cluster) query(table string) lake.Query {
-	return lake.Query{Table: table, Catalog: map[string]string{"uri": c.nodes[0].catalog()}, S3: lake.S3{
+	catalog := cmp.Or(c.settings["ottla.iceberg.catalog.url"], c.nodes[0].catalog())
+	return lake.Query{Table: table, Catalog: map[string]string{"uri": catalog}, S3: lake.S3{
 		Address: c.store.Address, Region: seaweed.Region, AccessKey: seaweed.ReaderAccessKey, SecretKey: seaweed.SecretKey,
 	}}
 }
@@ -112,11 +114,13 @@ type snapshot struct {
 	ID           int64  `json:"snapshot-id"`
 	ManifestList string `json:"manifest-list"`
 	Summary      struct {
-		Operation string
-		Rows      int `json:"total-records,string"`
-		Files     int `json:"total-data-files,string"`
+		Replaced int `json:"deleted-data-files,string"`
+		Rows     int `json:"total-records,string"`
+		Files    int `json:"total-data-files,string"`
 	}
 }
+
+func (s snapshot) isMerge() bool { return s.Summary.Replaced > 0 }
 
 func (m metadata) current() snapshot {
 	if i := slices.IndexFunc(m.Snapshots, func(s snapshot) bool { return s.ID == m.Current }); i >= 0 {

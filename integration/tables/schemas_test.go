@@ -25,7 +25,7 @@ type version struct {
 	Columns      map[string]string // those that the version adds or widens
 	Incompatible bool              // the registry accepts it only without a check
 	Reported     string            // a column that the status must name as a conflict
-	Filters      map[string][]int  // the indexes of the payloads that match each
+	Filters      map[string][]int  // the offsets that match each, once the version has been added
 }
 
 // history is a topic in the mode schema, which gets the versions one after the other.
@@ -58,15 +58,7 @@ func rowsEqualTheDecodedRecords(format string) func(*testing.T, *cluster) {
 func (h *history) showEveryType() {
 	v := h.versions[0]
 	h.add(v)
-	rows := h.expectDecoded()
-	for filter, indexes := range v.Filters {
-		var want []lake.Row
-		for _, i := range indexes {
-			want = append(want, rows[i])
-		}
-		h.expectTyped(filter, want)
-		need(h.t, atMost("files read for "+filter, h.plan(h.where(filter)).Files, len(rows)-1))
-	}
+	h.expectFiltered(v, h.expectDecoded())
 
 	whole := framed(h.ids[0], v.Payloads[0])
 	var bad []*kgo.Record
@@ -75,6 +67,7 @@ func (h *history) showEveryType() {
 	}
 	tombstone := &kgo.Record{Topic: h.topic, Key: []byte("gone")}
 	h.produce(h.client(), append(slices.Clip(bad), tombstone, &kgo.Record{Topic: h.topic, Value: whole})...)
+	h.commitUntilMerged(h.topic, func() { h.send(0, 1) })
 	h.expectDecoded()
 	h.expectRejected(h.topic, bad)
 }
@@ -82,7 +75,7 @@ func (h *history) showEveryType() {
 func (h *history) showSchemaChanges() {
 	for _, v := range h.versions {
 		h.add(v)
-		h.expectDecoded()
+		h.expectFiltered(v, h.expectDecoded())
 		if status := h.ottla("storage", "status", h.topic); !strings.Contains(status, v.Reported) {
 			h.t.Errorf("the status does not report %s:\n%s", v.Reported, status)
 		}
@@ -91,6 +84,19 @@ func (h *history) showSchemaChanges() {
 		h.send(i, 1)
 	}
 	h.expectDecoded()
+}
+
+// expectFiltered wants each filter of a version to find its rows, and to skip files.
+func (h *history) expectFiltered(v version, rows []lake.Row) {
+	h.t.Helper()
+	for filter, offsets := range v.Filters {
+		var want []lake.Row
+		for _, offset := range offsets {
+			want = append(want, rows[offset])
+		}
+		h.expectTyped(filter, want)
+		need(h.t, atMost("files read for "+filter, h.plan(h.where(filter)).Files, len(rows)-1))
+	}
 }
 
 func (h *history) add(v version) {

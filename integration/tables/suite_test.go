@@ -47,6 +47,7 @@ func TestTables(t *testing.T) {
 		{"json", both, rowsEqualTheDecodedRecords("JSON")},
 		{"backfill", both, backfillReadsTheBucket},
 		{"no-catalog", both, readWithoutACatalog},
+		{"stream", []string{inDirectory}, aStreamSkipsMerges},
 		{"login", []string{inDirectory}, readWithALogin},
 		{"external", []string{inS3}, readThroughAnExternalCatalog},
 	} {

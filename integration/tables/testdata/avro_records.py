@@ -98,9 +98,11 @@ HISTORIES = {
         Version([Field("added", ["null", array("int")], "list<int>", [INTS, None], default=None), TITLE,
                  Field("count", "long", "long", LONGS), Field("ratio", "double", "double", DOUBLES),
                  Field("lines", array(LINE), "list<struct<n:long,note:string>>", [[{"n": 2**40, "note": "a"}]])],
-                moved={"title": "name"}),
+                moved={"title": "name"}, filters={  # the old files' statistics have the old types
+                    "count < 0": [0, 3, 6, 9], "count > 2147483647": [7, 10], "ratio < -1": [0, 6]}),
         Version([Field("count", "string", "string", ["many"]), TITLE, decimal_field("price", 30, 2)],
-                moved={"title": "name", "count": "count_string"}, incompatible=True, reported="count_string"),
+                moved={"title": "name", "count": "count_string"}, incompatible=True, reported="count_string",
+                filters={"price = -1.29": [5, 17], "count_string = 'many' AND name = ''": [12]}),
     ],
 }
 
