@@ -2,9 +2,8 @@ package table
 
 import (
 	"encoding/json"
+	"fmt"
 	"math/rand/v2"
-
-	"github.com/google/uuid"
 
 	"ottla/internal/storage/iceberg/datafile"
 )
@@ -112,7 +111,7 @@ func newMetadata(location string) Metadata {
 	day := PartitionField{Name: "timestamp_day", Transform: "day", SourceID: datafile.TimestampID, FieldID: 1000}
 	return Metadata{
 		FormatVersion:     2,
-		TableUUID:         uuid.NewString(),
+		TableUUID:         newUUID(),
 		Location:          location,
 		PartitionSpecs:    []PartitionSpec{{Fields: []PartitionField{day}}},
 		LastPartitionID:   day.FieldID,
@@ -124,6 +123,12 @@ func newMetadata(location string) Metadata {
 		SnapshotLog:       []SnapshotLogEntry{},
 		MetadataLog:       []MetadataLogEntry{},
 	}
+}
+
+// newUUID returns a random UUID of version 4.
+func newUUID() string {
+	return fmt.Sprintf("%08x-%04x-4%03x-%04x-%012x",
+		rand.Uint32(), rand.N(1<<16), rand.N(1<<12), 1<<15|rand.N(1<<14), rand.Int64N(1<<48))
 }
 
 // current returns the current snapshot, or the zero Snapshot.
