@@ -71,6 +71,12 @@ func (d *decision) maySwitchOff(topic string, after config.Values) error {
 				b.ID)
 		}
 	}
+	if config.TableMode(after.Override) != config.TableDisabled { // only the leaders know what the table lacks
+		return protocol.Errorf(kerr.InvalidConfig, "Switching tiered storage off may delete records that the topic's "+
+			"Iceberg table lacks. Stop the uploads with `remote.log.copy.disable=true`, run `ottla storage flush %s`, "+
+			"and then add `%s=disabled` to this request. When you set the mode again, the table goes on where it was.",
+			topic, config.IcebergMode)
+	}
 	if !after.Bool("remote.log.delete.on.disable") {
 		return protocol.Errorf(kerr.InvalidConfig, "Switching tiered storage off deletes the records that are only "+
 			"in the object store. To keep them readable, set `remote.storage.enable=true,remote.log.copy.disable=true`. "+
