@@ -10,6 +10,7 @@ import (
 	"ottla/internal/storage/iceberg"
 	"ottla/internal/storage/iceberg/columns"
 	"ottla/internal/storage/iceberg/export"
+	"ottla/internal/storage/iceberg/external"
 	"ottla/internal/storage/iceberg/state"
 	"ottla/protocol"
 	"ottla/protocol/peer"
@@ -38,6 +39,18 @@ func (n *Node) openTables() (*iceberg.Service, error) {
 		Call: func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {
 			return calls.Call(ctx, to, request)
 		},
+	}
+	if c := external.ConfigOf(n.static()); c.Wanted() {
+		c.Dial = n.storage.bucket.Dial
+		catalog, err := external.New(c)
+		if err != nil {
+			return nil, err
+		}
+		o.External = catalog
+		n.onClose(func(context.Context) error {
+			catalog.Close()
+			return nil
+		})
 	}
 	o.Jobs, o.FileBytes = tableBudget(runtime.GOMAXPROCS(0), n.budgets.Memory.Limit)
 	service := iceberg.New(o)

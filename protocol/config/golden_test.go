@@ -83,6 +83,8 @@ var differences = map[string]string{
 	"broker ottla.iceberg.snapshot.retention.ms":            "ours",
 	"broker ottla.iceberg.snapshots.max":                    "ours",
 	"broker ottla.iceberg.catalog.url":                      "ours",
+	"broker ottla.iceberg.catalog.oauth.scope":              "ours",
+	"broker ottla.iceberg.catalog.oauth.url":                "ours",
 	"broker ottla.iceberg.catalog.warehouse":                "ours",
 	"broker ottla.iceberg.catalog.token":                    "ours",
 	"broker ottla.iceberg.catalog.credential":               "ours",

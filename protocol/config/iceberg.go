@@ -41,4 +41,8 @@ var icebergRows = []row{
 		"A bearer token for the catalog at ottla.iceberg.catalog.url."},
 	{"ottla.iceberg.catalog.credential", Password, null, ReadOnly, applied, nil,
 		"OAuth client credentials, as ID:SECRET, for the catalog at ottla.iceberg.catalog.url."},
+	{"ottla.iceberg.catalog.oauth.scope", String, "", ReadOnly, applied, nil,
+		"The scope that ottla.iceberg.catalog.credential asks for. Empty means 'catalog'."},
+	{"ottla.iceberg.catalog.oauth.url", Password, null, ReadOnly, applied, nil,
+		"The token endpoint for ottla.iceberg.catalog.credential, if it is not the catalog's own."},
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/http/httptest"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -154,7 +155,7 @@ func TestASilentCatalogTimesOut(t *testing.T) {
 		dial := func(context.Context, string, string) (net.Conn, error) { return conn, nil }
 		c, err := New(Config{URL: "http://catalog.invalid", Dial: dial})
 		if err == nil {
-			err = c.send(t.Context(), "", http.MethodGet, "/config", nil, nil)
+			err = c.send(t.Context(), "", http.MethodGet, c.root+"/config", nil, nil)
 		}
 		if !errors.Is(err, context.DeadlineExceeded) {
 			t.Errorf("got %v", err)
@@ -166,8 +167,42 @@ func TestBadSettingsAreRefused(t *testing.T) {
 	for _, c := range []Config{
 		{}, {URL: "host:8181"}, {URL: "http://me:s3cret@host"}, {URL: "http://host?token=s3cret"},
 		{URL: "http://host", Credential: "s3cret"}, {URL: "http://host", Credential: "a:s3cret", Token: "s3cret"},
+		{URL: "http://host", Scope: "all"}, {URL: "http://host", Credential: "a:b", OAuthURL: "http://a:s3cret@host"},
 	} {
 		_, err := New(c)
 		expectError(t, err, "ottla.iceberg.catalog.")
+	}
+}
+
+func TestNamesSuitEveryCatalogAndStayApart(t *testing.T) {
+	for name, want := range map[string]string{
+		"a_1": "a_1",
+		"a-1": "a_1_2f8fe63a",
+		"a.1": "a_1_4a5f06ec",
+		"A_1": "a_1_47b34af5",
+		"_a_": "a_dee5fddd",
+		"-":   "3973e022",
+
+		strings.Repeat("a", 249): strings.Repeat("a", 200) + "_d2cdb8b7",
+	} {
+		if got := portableName(name); got != want {
+			t.Errorf("%s is called %s, want %s", name, got, want)
+		}
+	}
+}
+
+func TestTheTokenComesFromTheConfiguredEndpointAndScope(t *testing.T) {
+	issuer := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		fmt.Fprintf(w, `{"access_token": %q}`, r.FormValue("scope"))
+	}))
+	defer issuer.Close()
+	settings := Config{Credential: "a:b", Scope: "PRINCIPAL_ROLE:ALL", OAuthURL: issuer.URL}
+	c := connect(t, settings, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("Authorization") == "Bearer PRINCIPAL_ROLE:ALL" {
+			fmt.Fprint(w, "{}")
+		}
+	})
+	if _, err := c.login(t.Context()); err != nil {
+		t.Error(err)
 	}
 }

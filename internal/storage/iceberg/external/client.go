@@ -36,16 +36,24 @@ type Config struct {
 	Warehouse  string
 	Token      string // a bearer token
 	Credential string // ID:SECRET, for OAuth's client credentials grant
-	// Dial replaces the default dialer unless it is nil.
+	Scope      string // of that grant
+	OAuthURL   string // its endpoint; empty for the catalog's own
+	// Dial, if set, opens every connection, and no HTTP proxy is used.
 	Dial func(ctx context.Context, network, address string) (net.Conn, error)
 }
 
-// ConfigOf reads the broker's settings. URL is empty if there is no external catalog.
+// ConfigOf reads the broker's settings.
 func ConfigOf(v config.Values) Config {
 	return Config{
 		URL: v.String("ottla.iceberg.catalog.url"), Warehouse: v.String("ottla.iceberg.catalog.warehouse"),
 		Token: v.String("ottla.iceberg.catalog.token"), Credential: v.String("ottla.iceberg.catalog.credential"),
+		Scope: v.String("ottla.iceberg.catalog.oauth.scope"), OAuthURL: v.String("ottla.iceberg.catalog.oauth.url"),
 	}
+}
+
+// Wanted reports whether any setting is set, so that New refuses those that lack a URL.
+func (c Config) Wanted() bool {
+	return cmp.Or(c.URL, c.Warehouse, c.Token, c.Credential, c.Scope, c.OAuthURL) != ""
 }
 
 // Catalog is a client of one REST catalog. It is safe for concurrent use.
@@ -66,26 +74,40 @@ type session struct {
 
 // New checks the settings. It sends no request.
 func New(c Config) (*Catalog, error) {
-	u, err := url.Parse(c.URL)
+	const form = "http[s]://HOST[:PORT][/PATH], without user or query" // no URL is quoted: it may hold a password
 	id, secret, _ := strings.Cut(c.Credential, ":")
 	switch {
-	case err != nil, u.Scheme != "http" && u.Scheme != "https", u.Hostname() == "", u.User != nil,
-		strings.ContainsAny(c.URL, "?#"):
-		// The URL is not quoted, because it may hold a password.
-		return nil, errors.New("ottla.iceberg.catalog.url must be http[s]://HOST[:PORT][/PATH], without user or query")
+	case c.URL == "":
+		return nil, errors.New("the other ottla.iceberg.catalog.* settings need ottla.iceberg.catalog.url")
+	case !isPlainURL(c.URL):
+		return nil, errors.New("ottla.iceberg.catalog.url must be " + form)
+	case c.OAuthURL != "" && !isPlainURL(c.OAuthURL):
+		return nil, errors.New("ottla.iceberg.catalog.oauth.url must be " + form)
+	case c.Credential == "" && (c.Scope != "" || c.OAuthURL != ""):
+		return nil, errors.New("the ottla.iceberg.catalog.oauth.* settings need ottla.iceberg.catalog.credential")
 	case c.Token != "" && c.Credential != "":
 		return nil, errors.New("set either ottla.iceberg.catalog.token or ottla.iceberg.catalog.credential, not both")
 	case c.Credential != "" && (id == "" || secret == ""):
 		return nil, errors.New("ottla.iceberg.catalog.credential must be CLIENT_ID:CLIENT_SECRET")
 	}
+	transport := &http.Transport{
+		DialContext: c.Dial, TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: 30 * time.Second,
+		MaxResponseHeaderBytes: 64 << 10,
+	}
+	if c.Dial == nil {
+		transport.Proxy = http.ProxyFromEnvironment
+		transport.DialContext = (&net.Dialer{Timeout: requestTimeout}).DialContext
+	}
 	return &Catalog{
 		config: c, root: strings.TrimSuffix(strings.TrimRight(c.URL, "/"), "/v1") + "/v1",
-		clientID: id, clientSecret: secret,
-		transport: &http.Transport{
-			DialContext: c.Dial, TLSHandshakeTimeout: requestTimeout, IdleConnTimeout: 30 * time.Second,
-			MaxResponseHeaderBytes: 64 << 10,
-		},
+		clientID: id, clientSecret: secret, transport: transport,
 	}, nil
+}
+
+func isPlainURL(text string) bool {
+	u, err := url.Parse(text)
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Hostname() != "" && u.User == nil &&
+		!strings.ContainsAny(text, "?#")
 }
 
 // Close closes the idle connections.
@@ -94,7 +116,7 @@ func (c *Catalog) Close() { c.transport.CloseIdleConnections() }
 // call sends a request to a path below the catalog's prefix. It logs in again once if an earlier token is refused.
 func (c *Catalog) call(ctx context.Context, method, path string, in, out any) error {
 	if s := c.session.Load(); s != nil && time.Now().Before(s.renewAt) {
-		err := c.send(ctx, s.token, method, s.prefix+path, in, out)
+		err := c.send(ctx, s.token, method, c.root+s.prefix+path, in, out)
 		if status := statusOf(err); status != http.StatusUnauthorized && status != statusTokenExpired {
 			return err
 		}
@@ -104,7 +126,7 @@ func (c *Catalog) call(ctx context.Context, method, path string, in, out any) er
 		return errors.New(err.Error()) // without the status, or a 404 would pass for a missing table
 	}
 	c.session.Store(s)
-	return c.send(ctx, s.token, method, s.prefix+path, in, out)
+	return c.send(ctx, s.token, method, c.root+s.prefix+path, in, out)
 }
 
 func (c *Catalog) login(ctx context.Context) (*session, error) {
@@ -120,7 +142,7 @@ func (c *Catalog) login(ctx context.Context) (*session, error) {
 	}
 	// An override of the URI is ignored: the token goes only to the configured host.
 	var settings struct{ Defaults, Overrides struct{ Prefix string } }
-	if err := c.send(ctx, s.token, http.MethodGet, path, nil, &settings); err != nil {
+	if err := c.send(ctx, s.token, http.MethodGet, c.root+path, nil, &settings); err != nil {
 		return nil, fmt.Errorf("get the catalog's configuration (check ottla.iceberg.catalog.*): %w", err)
 	}
 	if prefix := strings.Trim(cmp.Or(settings.Overrides.Prefix, settings.Defaults.Prefix), "/"); prefix != "" {
@@ -131,14 +153,15 @@ func (c *Catalog) login(ctx context.Context) (*session, error) {
 
 func (c *Catalog) fetchToken(ctx context.Context, s *session) error {
 	form := url.Values{
-		"grant_type": {"client_credentials"}, "scope": {"catalog"},
+		"grant_type": {"client_credentials"}, "scope": {cmp.Or(c.config.Scope, "catalog")},
 		"client_id": {c.clientID}, "client_secret": {c.clientSecret},
 	}
 	var grant struct {
 		Token   string  `json:"access_token"`
 		Seconds float64 `json:"expires_in"`
 	}
-	if err := c.send(ctx, "", http.MethodPost, "/oauth/tokens", form, &grant); err != nil {
+	endpoint := cmp.Or(c.config.OAuthURL, c.root+"/oauth/tokens")
+	if err := c.send(ctx, "", http.MethodPost, endpoint, form, &grant); err != nil {
 		return err
 	}
 	if s.token = grant.Token; s.token == "" {
@@ -151,10 +174,10 @@ func (c *Catalog) fetchToken(ctx context.Context, s *session) error {
 }
 
 // send makes one request. in is nil, a form, or a value for JSON. out may be nil.
-func (c *Catalog) send(ctx context.Context, token, method, path string, in, out any) error {
+func (c *Catalog) send(ctx context.Context, token, method, address string, in, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
-	req, err := newRequest(ctx, method, c.root+path, in)
+	req, err := newRequest(ctx, method, address, in)
 	if err != nil {
 		return err
 	}
@@ -173,7 +196,7 @@ func (c *Catalog) send(ctx context.Context, token, method, path string, in, out 
 	case len(body) > maxResponseBytes:
 		return fmt.Errorf("the response is larger than %d MiB", maxResponseBytes>>20)
 	case resp.StatusCode/100 == 3:
-		return errors.New("the catalog answers with a redirect; set ottla.iceberg.catalog.url to its final address")
+		return fmt.Errorf("%s answers with a redirect; use the final address in ottla.iceberg.catalog.*", req.URL.Host)
 	case resp.StatusCode/100 != 2:
 		return &refusal{resp.StatusCode, redact(messageOf(body), token, c.clientSecret)}
 	case out == nil:
