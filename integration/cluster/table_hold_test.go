@@ -1,13 +1,36 @@
 package cluster
 
 import (
+	"crypto/rand"
+	"fmt"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla"
+	"ottla/internal/admin"
+	"ottla/internal/storage/status"
+	"ottla/log/vfs"
 	"ottla/protocol/config"
 )
+
+// stallTable puts a file in the place of the data directory of the empty table t.
+func (r *tableRig) stallTable() (resume func()) {
+	r.flush("t")
+	tables, _ := r.status()
+	obstacle := strings.TrimPrefix(tables["t"].Location, "file://") + "/data"
+	file, err := r.disk.Create(obstacle)
+	r.check(err)
+	r.check(file.Close())
+	return func() {
+		r.check(r.disk.Remove(obstacle))
+		time.Sleep(10 * time.Second)
+	}
+}
 
 func TestRetentionWaitsForAStalledTableAcrossARestart(t *testing.T) {
 	for name, configs := range map[string][]string{
@@ -28,21 +51,134 @@ func TestRetentionWaitsForAStalledTableAcrossARestart(t *testing.T) {
 				}
 				r.createTopic("t", 1,
 					append(configs, config.IcebergMode, config.TableKeyValue, "retention.ms", "5000")...)
-				r.flush("t")
-				tables, _ := r.status()
-				obstacle := strings.TrimPrefix(tables["t"].Location, "file://") + "/data"
-				file, err := r.disk.Create(obstacle) // in the place of the directory for data files
-				r.check(err)
-				r.check(file.Close())
+				resume := r.stallTable()
 
 				r.writeValues("t", 0, "a", "b")
 				time.Sleep(10 * time.Second)
 				r.restart(0, 1, 2)
 				expect(0, true)
-				r.check(r.disk.Remove(obstacle))
+				resume()
 				expect(2, false)
 				r.expectValues("t", "a", "b")
 			})
 		})
 	}
+}
+
+func TestCompactionWaitsForAStalledTable(t *testing.T) {
+	for _, tiered := range []string{"false", "true"} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newTableRig(t, 1, commitInterval, "2000")
+			r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue, "remote.storage.enable", tiered,
+				"cleanup.policy", "compact", "segment.ms", "1000", "min.cleanable.dirty.ratio", "0")
+			resume := r.stallTable()
+			for _, value := range []string{"first", "second", "third"} {
+				r.write(&kgo.Record{Topic: "t", Key: []byte("k"), Value: []byte(value)})
+				r.askAll(status.Request{Op: status.Flush})
+				time.Sleep(2 * time.Minute)
+			}
+			resume()
+			time.Sleep(5 * time.Minute)
+			r.expectValues("t", "first", "second", "third")
+			cl := r.all.client(t, kgo.ConsumeTopics("t"))
+			if cl.PollFetches(t.Context()).Records()[0].Offset == 0 {
+				t.Errorf("tiered=%s: compaction has not resumed", tiered)
+			}
+		})
+	}
+}
+
+func TestFinishedJobsWaitForAStalledTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTableRig(t, 1, commitInterval, "2000")
+		r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue, "ottla.retention", "until-finished")
+		resume := r.stallTable()
+		r.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"})
+		r.writeValues("t", 0, "a", "b")
+		r.all.finishJobs(t, "q", 2, kgo.AckAccept)
+		r.all.expectKeptFrom(t, 0)
+		r.all.expectExplained(t, "q", "table")
+		resume()
+		r.all.expectKeptFrom(t, 2)
+		r.expectValues("t", "a", "b")
+	})
+}
+
+func TestAMirrorKeepsWhatItsSourceDeletesForAStalledTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		m := newMirrorRig(t, 1, 1, func(m *mirrorRig) {
+			m.target.configure = func(c *ottla.Config) {
+				c.FS, c.Storage, c.Properties = disk, tableStoreURL, map[string]string{commitInterval: "2000"}
+			}
+		})
+		source, r := &tableRig{mirrorSide: m.source}, &tableRig{mirrorSide: m.target, disk: disk}
+		source.createTopic("t", 1)
+		m.create()
+		r.setMode("t", config.TableKeyValue)
+		resume := r.stallTable()
+		source.writeValues("t", 0, "a", "b")
+		m.awaitCaughtUp()
+		_, err := source.all.admin(t).DeleteRecords(t.Context(), kadm.Offsets{"t": {0: {Topic: "t", At: 2}}})
+		r.check(err)
+		r.all.expectKeptFrom(t, 0)
+		r.restart(0)
+		r.all.expectKeptFrom(t, 0)
+		m.awaitCaughtUp()
+		resume()
+		r.all.expectKeptFrom(t, 2)
+		r.expectValues("t", "a", "b")
+	})
+}
+
+func TestTieringIsNotSwitchedOffUnderALiveTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTableRig(t, 1)
+		r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue, "remote.storage.enable", "true",
+			"remote.log.delete.on.disable", "true")
+		off := []kadm.AlterConfig{{Name: "remote.storage.enable", Value: new("false")}}
+		resp, err := r.all.admin(t).AlterTopicConfigs(t.Context(), off, "t")
+		if r.check(err); !strings.Contains(resp[0].ErrMessage, "ottla storage flush t") {
+			t.Fatalf("got %+v", resp)
+		}
+		off = append(off, kadm.AlterConfig{Name: config.IcebergMode, Value: new(config.TableDisabled)})
+		resp, err = r.all.admin(t).AlterTopicConfigs(t.Context(), off, "t")
+		r.check(err)
+		r.check(resp[0].Err)
+	})
+}
+
+func TestATableLeavesRoomOnItsDiskAndNamesTheWayOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const minFree = 1 << 20
+		r := newTableRig(t, 1, commitInterval, "2000", "ottla.disk.free.min.bytes", fmt.Sprint(minFree))
+		r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue, "retention.ms", "5000")
+		resume := r.stallTable()
+		value := make([]byte, minFree*3/4)
+		rand.Read(value)
+		r.writeValues("t", 0, string(value))
+		r.all.expectKeptFrom(t, 0)
+		space, err := r.disk.Space("/store")
+		r.check(err)
+		r.disk.SetCapacity(space.Total - space.Free + minFree)
+		resume()
+		if tables, _ := r.status(); !strings.Contains(tables["t"].Commit.Error, "drop-table") {
+			t.Fatalf("got %+v", tables)
+		}
+		r.setMode("t", config.TableDisabled)
+		r.all.expectKeptFrom(t, 1)
+	})
+}
+
+func TestTheNodePublishesToTheConfiguredCatalog(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTableRig(t, 1, commitInterval, "2000", "ottla.iceberg.catalog.url", "http://127.0.0.1:1")
+		r.createTopic("a.b", 1, config.IcebergMode, config.TableKeyValue)
+		r.writeValues("a.b", 0, "a")
+		time.Sleep(time.Minute)
+		r.expectValues("a.b", "a") // although nothing listens at that address of the simulated network
+		if tables, _ := r.status(); !strings.Contains(tables["a.b"].Catalog.Error, "publish ottla.a_b_") {
+			t.Fatalf("got %+v", tables)
+		}
+	})
 }

@@ -25,7 +25,7 @@ func (n *Node) openTables() (*iceberg.Service, error) {
 	var calls *relay.Relay
 	o := iceberg.Options{
 		Options: export.Options{
-			Bucket: store.Bucket, Owner: store,
+			Bucket: n.tableBucket(), Owner: store,
 			Schemas: columns.NewSchemas(askRegistry, int(n.static().Int("ottla.registry.cache.bytes")), n.authorizer != nil),
 			Leader: func(id protocol.TopicID, partition int32) (export.Log, error) {
 				return replicas.TableLeader(id, partition)
