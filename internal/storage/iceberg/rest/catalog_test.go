@@ -174,6 +174,19 @@ func TestATokenWorksOnEveryBrokerUntilItOrItsPasswordEnds(t *testing.T) {
 	})
 }
 
+func TestATokenCannotRenewItselfForEver(t *testing.T) {
+	for _, renewal := range []string{credentialsGrant, exchangeGrant} {
+		inFixture(t, func(f *fixture) {
+			for began := time.Now(); time.Since(began) <= renewalPeriod; time.Sleep(tokenLifetime - time.Minute) {
+				f.useToken(renewal)
+			}
+			f.expect(grant+renewal, 401, "too old")
+			f.useToken(credentialsGrant + "&client_id=alice&client_secret=p:w")
+			f.useToken(renewal)
+		})
+	}
+}
+
 func TestBadTokenRequestsAreRefused(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.expect(grant+"password", 400, "unsupported_grant_type")

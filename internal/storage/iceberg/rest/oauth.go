@@ -2,7 +2,8 @@ package rest
 
 // Some readers, such as DuckDB, can send a password only as OAuth client credentials. The token that they get is
 // their user name and password, encrypted with an expiry time. So the brokers keep nothing, each accepts the others'
-// tokens, and a token ends with its password.
+// tokens, and a token ends with its password. Iceberg's Java library renews a token without the password, so
+// a token also says when that stops.
 
 import (
 	"cmp"
@@ -23,11 +24,12 @@ import (
 const (
 	tokenPrefix   = "ottla-iceberg-"
 	tokenLifetime = time.Hour
+	renewalPeriod = 7 * 24 * time.Hour // from the login with the password, as for delegation tokens
 	maxFormBytes  = 16 << 10
 	keyIterations = 200_000 // of PBKDF2, because an operator may have chosen the cluster secret
 
 	credentialsGrant = "client_credentials"
-	exchangeGrant    = "urn:ietf:params:oauth:grant-type:token-exchange" // Iceberg's Java library renews tokens by it
+	exchangeGrant    = "urn:ietf:params:oauth:grant-type:token-exchange"
 )
 
 func (c *Catalog) deriveTokenKey() (cipher.AEAD, error) {
@@ -77,9 +79,13 @@ func (c *Catalog) grantToken(w http.ResponseWriter, r *http.Request) (string, er
 	if form.Has("client_secret") {
 		r = withPassword(r, form.Get("client_id"), form.Get("client_secret"))
 	}
-	r, err := c.redeemToken(r)
+	r, loggedIn, err := c.redeemToken(r)
 	if err != nil {
 		return "", err
+	}
+	if time.Since(loggedIn) > renewalPeriod {
+		return "", errorf(http.StatusUnauthorized, "The token is too old to be renewed. Log in with the password, "+
+			"which Spark and Flink do if the catalog has token-exchange-enabled=false.")
 	}
 	user, password, ok := r.BasicAuth()
 	if !ok {
@@ -92,33 +98,37 @@ func (c *Catalog) grantToken(w http.ResponseWriter, r *http.Request) (string, er
 	if err != nil {
 		return "", err
 	}
-	expiry := binary.BigEndian.AppendUint64(nil, uint64(time.Now().Add(tokenLifetime).Unix()))
-	sealed := key.Seal(nil, nil, append(expiry, user+":"+password...), nil)
+	times := binary.BigEndian.AppendUint64(nil, uint64(time.Now().Add(tokenLifetime).Unix()))
+	times = binary.BigEndian.AppendUint64(times, uint64(loggedIn.Unix()))
+	sealed := key.Seal(nil, nil, append(times, user+":"+password...), nil)
 	return tokenPrefix + base64.RawURLEncoding.EncodeToString(sealed), nil
 }
 
 // redeemToken returns r with the password in place of a token of ours. It leaves other credentials as they are.
-func (c *Catalog) redeemToken(r *http.Request) (*http.Request, error) {
+// loggedIn is when the client has last sent the credentials themselves.
+func (c *Catalog) redeemToken(r *http.Request) (_ *http.Request, loggedIn time.Time, _ error) {
 	scheme, token, _ := strings.Cut(r.Header.Get("Authorization"), " ")
 	token, ours := strings.CutPrefix(token, tokenPrefix)
 	if !ours || !strings.EqualFold(scheme, "Bearer") {
-		return r, nil
+		return r, time.Now(), nil
 	}
 	key, err := c.tokenKey()
 	if err != nil {
-		return nil, err
+		return nil, time.Time{}, err
 	}
 	content, err := base64.RawURLEncoding.DecodeString(token)
 	if err == nil {
 		content, err = key.Open(nil, nil, content, nil)
 	}
-	if err != nil || time.Now().Unix() >= int64(binary.BigEndian.Uint64(content)) {
+	if err != nil || !time.Now().Before(readTime(content)) {
 		c.o.Audit.LoginFailed(httpserver.Client(r.RemoteAddr), "Bearer", "", "invalid or expired Iceberg catalog token")
-		return nil, errorf(http.StatusUnauthorized, "The token is invalid or has expired. Log in again.")
+		return nil, time.Time{}, errorf(http.StatusUnauthorized, "The token is invalid or has expired. Log in again.")
 	}
-	user, password, _ := strings.Cut(string(content[8:]), ":")
-	return withPassword(r, user, password), nil
+	user, password, _ := strings.Cut(string(content[16:]), ":")
+	return withPassword(r, user, password), readTime(content[8:]), nil
 }
+
+func readTime(b []byte) time.Time { return time.Unix(int64(binary.BigEndian.Uint64(b)), 0) }
 
 func withPassword(r *http.Request, user, password string) *http.Request {
 	r = r.Clone(r.Context())

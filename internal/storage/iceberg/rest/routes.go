@@ -62,7 +62,7 @@ func (c *Catalog) handler(answer func(*call) error) http.HandlerFunc {
 }
 
 func (c *call) begin() (err error) {
-	if c.r, err = c.redeemToken(c.r); err != nil {
+	if c.r, _, err = c.redeemToken(c.r); err != nil {
 		return err
 	}
 	if c.user, err = c.logIn(c.w, c.r); err != nil {
