@@ -28,22 +28,16 @@ func (c *call) mayReadTopic(name string) bool {
 
 // lacks returns a permission that a table needs and the user does not have.
 //
-// A table needs Read on its topic's name. Once the topic is deleted, allow.everyone.if.no.acl.found does not count,
-// or removing the topic's ACLs would open its table. Once the name is used again, its ACLs are about other records,
-// so the old table also needs the cluster administrator's permission.
+// A table needs Read on its topic's name. Once the topic is deleted, the ACLs of that name may be removed, also those
+// that deny, or be meant for another topic. So its table also needs the cluster administrator's permission, for which
+// allow.everyone.if.no.acl.found does not count.
 func (c *call) lacks(t *state.Table) (_ protocol.Operation, _ protocol.Resource, denied bool) {
-	a, topic := c.o.Authorizer, topicResource(t.Topic)
-	if a == nil || c.img.TopicByID(t.ID) != nil {
-		return protocol.OpRead, topic, !c.mayReadTopic(t.Topic)
-	}
-	granted := func(op protocol.Operation, on protocol.Resource) bool {
-		return a.IsSuperUser(c.user.Principal) || a.AllowedByACL(c.user.Principal, c.user.Address.Addr(), op, on)
-	}
-	reused := t.Renamed != "" || c.img.Topic(t.Topic) != nil
-	if reused && !granted(protocol.OpAlter, protocol.Cluster) {
+	a, user := c.o.Authorizer, c.user.Principal
+	if a != nil && c.img.TopicByID(t.ID) == nil && !a.IsSuperUser(user) &&
+		!a.AllowedByACL(user, c.user.Address.Addr(), protocol.OpAlter, protocol.Cluster) {
 		return protocol.OpAlter, protocol.Cluster, true
 	}
-	return protocol.OpRead, topic, !granted(protocol.OpRead, topic)
+	return protocol.OpRead, topicResource(t.Topic), !c.mayReadTopic(t.Topic)
 }
 
 func (c *call) mayRead(t *state.Table) bool {

@@ -125,16 +125,19 @@ func TestADeletedTopicsTableGainsNoReaders(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		old := f.table
 		f.apply(record.Of(&record.TopicDeletion{TopicId: old.ID[:]}))
-		f.expect(load, 200, "")
+		f.as("admin").expect(load, 200, "")
 		f.allowAlice(false)
 		f.as("bob").expect(load, 404, "does not exist")
 
+		f.allowAlice(true) // for the next topic
+		f.as("alice").expect(load, 404, "Alter on the cluster")
 		f.createTopic()
-		f.allowAlice(true)
-		f.as("alice").expect(load, 404, "does not exist")
+		f.expect(load, 404, "does not exist")
+		f.apply(record.Of(&record.TopicDeletion{TopicId: f.table.ID[:]}))
+		f.expect(load, 404, "does not exist")
+		f.expect("GET "+tables, 200, `[]`)
 		old.Renamed = topic + "_deleted_1"
 		f.apply(image.TableRecord(old))
-		f.apply(record.Of(&record.TopicDeletion{TopicId: f.table.ID[:]}))
 		f.expect(load+"_deleted_1", 404, "does not exist")
 		f.as("admin").expect(load+"_deleted_1", 200, "")
 	})

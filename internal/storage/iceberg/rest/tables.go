@@ -66,6 +66,9 @@ func (c *call) find() (state.Object, error) {
 	if namespace == state.SideNamespace {
 		hint = "A topic gets one there when its first record is rejected."
 	}
+	if c.o.Authorizer != nil {
+		hint += " A deleted topic's table is hidden from users without Alter on the cluster."
+	}
 	return state.Object{}, notFound(missing, "The table %.300q does not exist in %s. %s", name, namespace, hint)
 }
 
