@@ -41,7 +41,7 @@ func createTopics(r *request, req *kmsg.CreateTopicsRequest) kmsg.Response {
 			return protocol.Errorf(kerr.TopicAuthorizationFailed, "Authorization failed.")
 		}
 		told[t.Topic] = r.mayTopic(protocol.OpDescribeConfigs, t.Topic)
-		return nil
+		return r.checkNewTableMode(t)
 	}, fail)
 	req.Topics = rest
 

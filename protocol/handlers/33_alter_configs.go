@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 func alterConfigs(r *request, req *kmsg.AlterConfigsRequest) kmsg.Response {
@@ -36,6 +37,9 @@ func alterConfigs(r *request, req *kmsg.AlterConfigsRequest) kmsg.Response {
 			changes[c.Name] = c.Value
 		}
 		if err := r.checkOperatorReplacement(key(in), changes); err != nil {
+			return err
+		}
+		if err := r.checkTableMode(key(in), changes[config.IcebergMode]); err != nil {
 			return err
 		}
 		return r.checkBrokerChange(key(in), changes, true, req.ValidateOnly)

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 func incrementalAlterConfigs(r *request, req *kmsg.IncrementalAlterConfigsRequest) kmsg.Response {
@@ -50,6 +51,9 @@ func incrementalAlterConfigs(r *request, req *kmsg.IncrementalAlterConfigsReques
 			if err := r.checkStorageID(key(in), c.Name, changes[c.Name]); err != nil {
 				return err
 			}
+		}
+		if err := r.checkTableMode(key(in), changes[config.IcebergMode]); err != nil {
+			return err
 		}
 		return r.checkBrokerChange(key(in), changes, false, req.ValidateOnly)
 	}

@@ -61,7 +61,7 @@ type lacking struct {
 
 func (l lacking) Parts() (*kmsg.StreamsGroupHeartbeatResponse, []kmsg.CreateTopicsRequestTopic) {
 	l.Status = []kmsg.StreamsGroupHeartbeatResponseStatus{{StatusCode: statusMissingInternalTopics, StatusDetail: "missing"}}
-	return l.StreamsGroupHeartbeatResponse, []kmsg.CreateTopicsRequestTopic{{Topic: "log"}, {Topic: "rep"}}
+	return l.StreamsGroupHeartbeatResponse, []kmsg.CreateTopicsRequestTopic{topicInMode("log", "schema"), {Topic: "rep"}}
 }
 
 func TestStreamsGroupsAreRefusedUntilTheFeatureIsFinalized(t *testing.T) {
@@ -106,6 +106,11 @@ func TestStreamsTopicsAreAuthorized(t *testing.T) {
 		t.Fatalf("with Create on only one topic: %+v", resp)
 	}
 	with(func() { delete(b.authorizer.denied, question{protocol.OpCreate, protocol.ResourceTopic, "rep"}) })
+	b.authorizer.deny(protocol.OpRead, protocol.ResourceTopic, "log")
+	if resp = ask[*kmsg.StreamsGroupHeartbeatResponse](c, 1, streamsJoin("t")); len(b.controller.requests()) > 0 {
+		t.Fatalf("without Read on a topic that is to have a table: %+v", resp)
+	}
+	with(func() { delete(b.authorizer.denied, question{protocol.OpRead, protocol.ResourceTopic, "log"}) })
 	ask[*kmsg.StreamsGroupHeartbeatResponse](c, 1, streamsJoin("t"))
 	if asked := b.controller.requests(); len(asked) != 1 || len(asked[0].(*kmsg.CreateTopicsRequest).Topics) != 2 {
 		t.Fatalf("with Create on both topics, the controller was asked %+v", asked)

@@ -50,6 +50,12 @@ func (s *streamsTopics) create(
 		addDetail("; Unauthorized to CREATE on topics %.10000s.", strings.Join(denied, ", "))
 		return
 	}
+	for _, t := range missing {
+		if err := r.checkNewTableMode(&t); err != nil {
+			addDetail("; Creation failed: %s (%s).", t.Topic, *protocol.ErrorMessage(err))
+			return
+		}
+	}
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.Version = req.MaxVersion()
 	var failures []string
