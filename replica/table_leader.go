@@ -68,6 +68,9 @@ func (t *TableLeader) EpochEnd(wanted protocol.LeaderEpoch) (protocol.LeaderEpoc
 	return epoch, end, nil
 }
 
+// Mirrored reports whether the records and their offsets still come from a mirror's source.
+func (t *TableLeader) Mirrored() bool { return t.partition.log.Config().Mirrored() }
+
 // expiringRemote is a Remote that applies retention.
 type expiringRemote interface {
 	// ExpiredBelow is log.Log.ExpiredBelow for the objects.

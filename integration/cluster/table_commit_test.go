@@ -147,3 +147,35 @@ func TestARestoredClusterKeepsEveryCommitOfATable(t *testing.T) {
 		r.expectValues("t", "0 old", "1 new", "1 old", "2 new")
 	})
 }
+
+// Two replicas take turns. At last the leader has an older epoch's records below the table's position.
+func TestATableMissesNoRecordAfterUncleanElections(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTableRig(t, 5)
+		r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue, uncleanName, "true", "min.insync.replicas", "1")
+		r.reassign(r.all, "t", int32(r.nodes[3].NodeID()), int32(r.nodes[4].NodeID()))
+		time.Sleep(15 * time.Second)
+		replace := func(leader, successor int) {
+			closeNode(t, r.nodes[leader].Node)
+			r.start(successor, r.nodeConfig(successor))
+			time.Sleep(15 * time.Second)
+		}
+		r.writeValues("t", 0, "0")
+		closeNode(t, r.nodes[4].Node)
+		r.flush("t")
+		r.setMode("t", config.TableDisabled)
+		r.writeValues("t", 0, "1a", "2a")
+		replace(3, 4)
+		r.setMode("t", config.TableKeyValue)
+		r.writeValues("t", 0, "1b")
+		r.flush("t")
+		replace(4, 3)
+		r.flush("t")
+		r.expectValues("t", "0", "1a", "1b", "2a")
+		r.restart(3)
+		time.Sleep(15 * time.Second)
+		if tables, _ := r.status(); tables["t"].Rewound != 1 || tables["t"].Rows != 4 {
+			t.Errorf("the status is %+v", tables)
+		}
+	})
+}

@@ -33,7 +33,8 @@ const (
 var storageKinds = []string{
 	KindStoreFailing, KindHeld, KindObjectsDamaged, KindTieringFailing, KindUploadOverdue, KindJournalStale,
 	KindTableFailing, KindRetentionWaits, KindTableOverdue, KindTableCatalogFailing, KindTableMaintenanceFailing,
-	KindDeletionFailing, KindSecretsOmitted, KindObjectsSpared, KindTableSkipped, KindTableRejected, KindTableConflict,
+	KindDeletionFailing, KindSecretsOmitted, KindObjectsSpared, KindTableSkipped, KindTableRewound,
+	KindTableRejected, KindTableConflict,
 }
 
 // A journal is stale after this many intervals, and at least after minJournalAge.

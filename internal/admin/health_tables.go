@@ -16,6 +16,7 @@ const (
 	KindTableCatalogFailing     = "table_catalog_failing"     // the external catalog is not updated
 	KindTableMaintenanceFailing = "table_maintenance_failing" // files are not merged or deleted
 	KindTableSkipped            = "table_skipped"             // a notice: records were deleted before a table had them
+	KindTableRewound            = "table_rewound"             // a notice: a table has records that its topic has lost
 	KindTableRejected           = "table_rejected"            // a notice: a side table has records
 	KindTableConflict           = "table_conflict"            // a notice: a field has a second column
 )
@@ -74,6 +75,10 @@ func (s storageSurvey) addTableNotices(node int32, t *status.Table) {
 	if t.Skipped > 0 {
 		s.addTable(storageCause{KindTableSkipped, true, "records were deleted before the table had them",
 			"The table goes on after the gap"}, node, "", counted(t.Skipped, "offset"))
+	}
+	if t.Rewound > 0 {
+		s.addTable(storageCause{KindTableRewound, true, "the topic has lost records that the table keeps",
+			"New records get their offsets, so a partition and offset can occur twice"}, node, "", counted(t.Rewound, "offset"))
 	}
 	if t.Rejected > 0 {
 		s.addTable(storageCause{KindTableRejected, true, "records were rejected",

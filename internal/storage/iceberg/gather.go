@@ -32,7 +32,9 @@ func (c *committer) gather(ctx context.Context, topic *image.Topic, mode string,
 	byLeader := map[protocol.BrokerID][]export.Partition{}
 	for _, i := range rand.Perm(len(topic.Partitions)) { // so that no partition's backlog starves another
 		leader, partition := topic.Partitions[i].Leader, int32(i)
-		byLeader[leader] = append(byLeader[leader], export.Partition{Partition: partition, From: base.Position(partition)})
+		byLeader[leader] = append(byLeader[leader], export.Partition{
+			Partition: partition, From: base.Position(partition), Epochs: base.history.Epochs[partition],
+		})
 	}
 	responses := make(chan export.Response)
 	for leader, partitions := range byLeader {
@@ -89,7 +91,9 @@ func (s *Service) ask(ctx context.Context, to protocol.BrokerID, r export.Reques
 // failed returns the response of a leader that has done nothing.
 func failed(r export.Request, err error) (resp export.Response) {
 	for _, p := range r.Partitions {
-		resp.Partitions = append(resp.Partitions, export.Progress{Partition: p.Partition, Next: p.From, Error: err.Error()})
+		resp.Partitions = append(resp.Partitions, export.Progress{
+			Partition: p.Partition, Next: p.From, Epochs: p.Epochs, Error: err.Error(),
+		})
 	}
 	return resp
 }

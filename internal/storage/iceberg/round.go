@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -94,6 +95,7 @@ func (c *committer) advance(ctx context.Context, img *image.Image, base *version
 // move takes the new positions, and reports whether any has changed.
 func (v *version) move(partitions []export.Progress) (moved bool) {
 	v.Positions = slices.Clone(v.Positions)
+	v.history.Epochs = maps.Collect(maps.All(v.history.Epochs))
 	for _, p := range partitions {
 		for int(p.Partition) >= len(v.Positions) {
 			v.Positions = append(v.Positions, state.Start)
@@ -101,6 +103,8 @@ func (v *version) move(partitions []export.Progress) (moved bool) {
 		moved = moved || v.Positions[p.Partition] != p.Next
 		v.Positions[p.Partition] = p.Next
 		v.Skipped += p.Skipped
+		v.history.Epochs[p.Partition] = p.Epochs
+		v.history.Rewound += p.Lost
 	}
 	return moved
 }

@@ -3,6 +3,7 @@ package iceberg
 // This file loads a table's current version, and makes the next.
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -17,6 +18,8 @@ import (
 const (
 	// stateProperty, in the main table, has the state.Table of its version, without Main.
 	stateProperty = "ottla.state"
+	// historyProperty, also in the main table, has its history.
+	historyProperty = "ottla.history"
 	// controllerTimeout bounds each wait for the active controller.
 	controllerTimeout = 15 * time.Second
 )
@@ -25,6 +28,13 @@ const (
 type version struct {
 	state.Table
 	main, side *table.Table
+	history    history
+}
+
+// history is what only the committer has to know about the logs, so the cluster's metadata does not hold it.
+type history struct {
+	Epochs  map[int32][]state.Position `json:"epochs,omitempty"`  // by partition; see export.Partition
+	Rewound int64                      `json:"rewound,omitempty"` // offsets that the table has and a log has lost
 }
 
 // byNamespace returns those of the two tables that exist.
@@ -48,7 +58,7 @@ func (c *committer) empty() *version {
 		c.directory = fmt.Sprintf("%s%08x", c.directoryPrefix(), rand.Uint32())
 	}
 	t := state.Table{ID: c.id, Topic: c.topic, Directory: c.directory, CreatedMs: time.Now().UnixMilli()}
-	return &version{t, table.New(c.s.store, t.Directory), table.New(c.s.store, t.SideDirectory())}
+	return &version{Table: t, main: table.New(c.s.store, t.Directory), side: table.New(c.s.store, t.SideDirectory())}
 }
 
 // current returns the version that t points to.
@@ -73,7 +83,10 @@ func (c *committer) load(ctx context.Context, t *state.Table) (v *version, err e
 	if v.main, err = table.Load(ctx, c.s.store, t.Main); err == nil && t.Side.Key != "" {
 		v.side, err = table.Load(ctx, c.s.store, t.Side)
 	}
-	return v, err
+	if err != nil {
+		return nil, err
+	}
+	return v, json.Unmarshal([]byte(cmp.Or(v.main.Property(historyProperty), "{}")), &v.history)
 }
 
 // catchUpWithStore adopts the commits that a restored or recovered cluster has forgotten. Only a committed version
@@ -104,7 +117,11 @@ func (c *committer) commit(ctx context.Context, base, next *version, main, side 
 	if err != nil {
 		return err
 	}
-	main.Properties = map[string]string{stateProperty: string(property)}
+	past, err := json.Marshal(next.history)
+	if err != nil {
+		return err
+	}
+	main.Properties = map[string]string{stateProperty: string(property), historyProperty: string(past)}
 	if next.main, err = base.main.Next(ctx, *main); err != nil {
 		return err
 	}

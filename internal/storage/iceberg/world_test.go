@@ -234,6 +234,8 @@ func (l worldLog) EpochEnd(protocol.LeaderEpoch) (protocol.LeaderEpoch, protocol
 	return 0, o.LogEnd, err
 }
 
+func (worldLog) Mirrored() bool { return false }
+
 func (worldLog) HoldsRetention() bool { return false }
 
 func (l worldLog) Scan(ctx context.Context, from, to protocol.Offset, f func(batch.Header, []byte, bool) bool) error {

@@ -26,6 +26,7 @@ type Table struct {
 	Manifests   int      `json:"manifests"`
 	Snapshots   int      `json:"snapshots"`
 	CommitAgeMs int64    `json:"commit_age_ms"`
+	Rewound     int64    `json:"rewound,omitempty"`   // offsets that the table has and a log has lost
 	Conflicts   []string `json:"conflicts,omitempty"` // the schema changes that Iceberg could not express
 
 	Commit      Failure `json:"commit,omitzero"`

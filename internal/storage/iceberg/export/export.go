@@ -13,7 +13,6 @@ import (
 
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/iceberg/columns"
-	"ottla/internal/storage/iceberg/state"
 	"ottla/internal/storage/prefix"
 	"ottla/log"
 	"ottla/log/batch"
@@ -30,6 +29,7 @@ type Log interface {
 	EpochEnd(protocol.LeaderEpoch) (protocol.LeaderEpoch, protocol.Offset, error)
 	Scan(ctx context.Context, from, to protocol.Offset, visit func(batch.Header, []byte, bool) bool) error
 	HoldsRetention() bool
+	Mirrored() bool
 }
 
 // Options configure an Exporter.
@@ -57,7 +57,7 @@ func (e *Exporter) Export(ctx context.Context, r Request) (Response, error) {
 	resp := Response{Partitions: make([]Progress, len(r.Partitions))}
 	cursors := make([]cursor, len(r.Partitions))
 	for i, p := range r.Partitions {
-		resp.Partitions[i] = Progress{Partition: p.Partition, Next: p.From}
+		resp.Partitions[i] = Progress{Partition: p.Partition, Next: p.From, Epochs: slices.Clone(p.Epochs)}
 		c := &cursors[i]
 		c.Progress = &resp.Partitions[i]
 		c.fail(c.open(e.o.Leader(r.TopicID, p.Partition)))
@@ -93,70 +93,4 @@ func (e *Exporter) Export(ctx context.Context, r Request) (Response, error) {
 		resp.Proposal = new(j.converter.Proposal())
 	}
 	return resp, nil
-}
-
-// cursor is a partition during one request.
-type cursor struct {
-	*Progress
-	log   Log
-	epoch protocol.LeaderEpoch // the leader's
-}
-
-func (c *cursor) fail(err error) {
-	if err != nil {
-		c.Error = err.Error()
-	}
-}
-
-// open finds the offsets between which to read.
-func (c *cursor) open(l Log, err error) error {
-	if err != nil {
-		return err
-	}
-	o, err := l.Offsets()
-	if err != nil {
-		return err
-	}
-	from, err := Resume(l, o, c.Next)
-	if err != nil {
-		return err
-	}
-	if o.HighWatermark < o.EpochStart && o.LastStable <= max(from.Offset, o.LogStart) {
-		return errors.New("the new leader does not know the high watermark yet")
-	}
-	c.log, c.epoch, c.End = l, o.Epoch, o.LastStable
-	c.Lost, c.Next = int64(c.Next.Offset-from.Offset), from
-	if from.Offset < o.LogStart {
-		if from != state.Start {
-			c.Skipped = int64(o.LogStart - from.Offset)
-		}
-		c.skipTo(o.LogStart)
-	}
-	return nil
-}
-
-// skipTo passes committed offsets that have no batch. No later leader's log ends this leader's epoch below them,
-// unless it has lost records.
-func (c *cursor) skipTo(offset protocol.Offset) {
-	c.Next = state.Position{Offset: offset, Epoch: c.epoch}
-}
-
-// Resume returns the position from which a table goes on. That is p, unless the log has lost committed records,
-// as after an unclean election. Other records then get their offsets, and the table reads those too, as a consumer
-// does (KIP-320).
-func Resume(l Log, o log.Offsets, p state.Position) (state.Position, error) {
-	if p.Epoch < 0 || p.Epoch == o.Epoch && p.Offset <= o.LogEnd {
-		return p, nil
-	}
-	_, end, err := l.EpochEnd(p.Epoch)
-	if err != nil {
-		return p, err
-	}
-	if end < 0 { // the log knows nothing of that epoch, but its own one has new records only
-		end = o.EpochStart
-	}
-	if end < p.Offset {
-		return state.Position{Offset: end, Epoch: min(p.Epoch, o.Epoch)}, nil
-	}
-	return p, nil
 }

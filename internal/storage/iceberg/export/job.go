@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"ottla/internal/storage/iceberg/columns"
-	"ottla/internal/storage/iceberg/state"
 	"ottla/log/batch"
 )
 
@@ -63,7 +62,7 @@ func (j *job) readPartition(reading, storing context.Context, c *cursor) (stop e
 				return false
 			}
 		}
-		c.Next = state.Position{Offset: h.NextOffset(), Epoch: h.LeaderEpoch}
+		c.pass(&h, h.NextOffset())
 		if j.enough() {
 			stop = errEnough
 		}
@@ -95,7 +94,7 @@ func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.He
 			return err
 		}
 		j.files.add(storing, row)
-		c.Next = state.Position{Offset: r.Offset + 1, Epoch: h.LeaderEpoch}
+		c.pass(h, r.Offset+1)
 		if j.files.full {
 			return errEnough
 		}

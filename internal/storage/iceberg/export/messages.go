@@ -22,8 +22,9 @@ type Request struct {
 
 // Partition says where to begin.
 type Partition struct {
-	Partition int32          `json:"partition"`
-	From      state.Position `json:"from"`
+	Partition int32            `json:"partition"`
+	From      state.Position   `json:"from"`
+	Epochs    []state.Position `json:"epochs,omitempty"` // where the latest ones below From begin
 }
 
 // Response lists files that hold exactly the committed records from each partition's From up to its Next. So a
@@ -38,12 +39,13 @@ type Response struct {
 
 // Progress says how far a partition was read. Next is valid even beside an error.
 type Progress struct {
-	Partition int32           `json:"partition"`
-	Next      state.Position  `json:"next"`
-	End       protocol.Offset `json:"end"`               // the last stable offset when the request came
-	Skipped   int64           `json:"skipped,omitempty"` // offsets that were deleted before the table had them
-	Lost      int64           `json:"lost,omitempty"`    // offsets that the table has, and the log has truncated
-	Error     string          `json:"error,omitempty"`
+	Partition int32            `json:"partition"`
+	Next      state.Position   `json:"next"`
+	Epochs    []state.Position `json:"epochs,omitempty"`  // where the latest ones below Next begin
+	End       protocol.Offset  `json:"end"`               // the last stable offset when the request came
+	Skipped   int64            `json:"skipped,omitempty"` // offsets that were deleted before the table had them
+	Lost      int64            `json:"lost,omitempty"`    // offsets that the table has, and the log has truncated
+	Error     string           `json:"error,omitempty"`
 }
 
 // Unfinished reports whether another request would get further at once.
