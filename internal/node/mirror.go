@@ -37,7 +37,7 @@ func (n *Node) openMirrors() {
 			return calls.Call(ctx, to, request)
 		},
 	})
-	calls, n.mirrors = n.openRelay(peer.KeyMirror, "mirror", service.Serve, nil), service
+	calls, n.mirrors = n.openRelay("mirror", relay.Options{Key: peer.KeyMirror, Handle: service.Serve}), service
 	metadata.Subscribe(service.Apply)
 	n.metrics.registry.MustRegister(service)
 	n.addCoordinator(func(context.Context) error {

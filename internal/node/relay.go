@@ -8,21 +8,18 @@ import (
 )
 
 // openRelay opens both ends of a peer key with relayed calls. It must run before openHandlers.
-func (n *Node) openRelay(
-	key int16, purpose string, handle relay.Handler, undo func(request, response []byte) []byte,
-) *relay.Relay {
+func (n *Node) openRelay(purpose string, o relay.Options) *relay.Relay {
 	pool, metadata := n.openPool(purpose, n.self.BrokerConnection()), n.metadata
-	r := relay.New(relay.Options{
-		Key: key, Handle: handle, Undo: undo, Logger: n.Logger,
-		MetadataOffset: func() protocol.Offset { return metadata.Image().Offset() },
-		Connect: func(ctx context.Context, to protocol.BrokerID) (relay.Conn, error) {
-			return pool.ConnFor(ctx, to, key, 0)
-		},
-	})
+	o.Logger = n.Logger
+	o.MetadataOffset = func() protocol.Offset { return metadata.Image().Offset() }
+	o.Connect = func(ctx context.Context, to protocol.BrokerID) (relay.Conn, error) {
+		return pool.ConnFor(ctx, to, o.Key, 0)
+	}
+	r := relay.New(o)
 	if n.relays == nil {
 		n.relays = relayTable{}
 	}
-	n.relays[key] = r.Deliver
+	n.relays[o.Key] = r.Deliver
 	n.addCoordinator(func(context.Context) error {
 		r.Close()
 		return nil

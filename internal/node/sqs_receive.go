@@ -6,6 +6,7 @@ import (
 	"ottla/controller/image"
 	"ottla/internal/httpserver"
 	"ottla/internal/lease"
+	"ottla/internal/relay"
 	"ottla/internal/sqs"
 	"ottla/internal/sqs/receive"
 	"ottla/protocol"
@@ -15,7 +16,9 @@ import (
 
 func (n *Node) openSQSReceiver() {
 	self, local := n.id, n.shares
-	peers := n.openRelay(peer.KeyLease, "sqs-receive", receive.Handler(local), receive.Undo)
+	peers := n.openRelay("sqs-receive", relay.Options{
+		Key: peer.KeyLease, Handle: receive.Handler(local), Undo: receive.Undo,
+	})
 	receiver := receive.New(receive.Options{
 		Logger: n.Logger,
 		Leader: func(broker protocol.BrokerID) lease.Leader {

@@ -28,7 +28,7 @@ func (n *Node) openSQSSender() {
 		// A deduplication id takes less memory than a producer id.
 		MaxBytes: n.budgets.Memory.Requests / 2, MaxDeduplicationIDs: int64(n.budgets.Memory.Producers),
 	})
-	calls = n.openRelay(peer.KeySend, "sqs-send", sender.Serve, nil)
+	calls = n.openRelay("sqs-send", relay.Options{Key: peer.KeySend, Handle: sender.Serve})
 	n.sqs.sender = sender
 	n.onClose(func(context.Context) error {
 		sender.Close()

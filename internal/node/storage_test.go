@@ -67,7 +67,9 @@ func (c storageTestCluster) stop(n *Node) {
 }
 
 // createTiered returns the message with which the topic is refused, or "".
-func (c storageTestCluster) createTiered() string { return c.createWith("remote.storage.enable", "true") }
+func (c storageTestCluster) createTiered() string {
+	return c.createWith("remote.storage.enable", "true")
+}
 
 func (c storageTestCluster) createWith(name, value string) (refusal string) {
 	cl, err := kgo.NewClient(kgo.SeedBrokers(lagHost(0)+":9092"), kgo.Dialer(c.network.Dial))

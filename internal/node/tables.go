@@ -19,9 +19,9 @@ import (
 // openTables opens the Iceberg tables. It is a part of openStorage, once the store is open.
 func (n *Node) openTables() (*iceberg.Service, error) {
 	metadata, replicas, store := n.metadata, n.replicas, n.storage.store
-	askRegistry := func(ctx context.Context, r api.Request) (api.Response, error) {
+	askRegistry := export.FailFast(func(ctx context.Context, r api.Request) (api.Response, error) {
 		return n.registry.client(ctx, r) // which opens later
-	}
+	})
 	var calls *relay.Relay
 	o := iceberg.Options{
 		Options: export.Options{
@@ -54,7 +54,9 @@ func (n *Node) openTables() (*iceberg.Service, error) {
 	}
 	o.Jobs, o.FileBytes = tableBudget(runtime.GOMAXPROCS(0), n.budgets.Memory.Limit)
 	service := iceberg.New(o)
-	calls = n.openRelay(peer.KeyTables, "tables", service.Serve, nil)
+	calls = n.openRelay("tables", relay.Options{
+		Key: peer.KeyTables, Handle: service.Serve, CallTime: iceberg.ExportTimeout,
+	})
 	metadata.Subscribe(service.Apply)
 	n.metrics.registry.MustRegister(iceberg.NewMetrics(service))
 	n.addCoordinator(func(context.Context) error {

@@ -16,7 +16,7 @@ import (
 const MaxRequestBytes = 4 << 20
 
 const (
-	// maxCallTime bounds a call whose context has no earlier deadline.
+	// maxCallTime is the default of Options.CallTime.
 	maxCallTime = time.Minute
 	// maxSilence is how long a call must have waited without any reply from its broker before its timeout ends the
 	// connection, which may be dead.
@@ -44,7 +44,7 @@ func (r *Relay) Call(ctx context.Context, to protocol.BrokerID, request []byte) 
 	if len(request) > MaxRequestBytes {
 		return nil, protocol.Errorf(kerr.MessageTooLarge, "a call of %d bytes is too large to relay", len(request))
 	}
-	ctx, cancel := context.WithTimeout(ctx, maxCallTime)
+	ctx, cancel := context.WithTimeout(ctx, r.o.CallTime)
 	defer cancel()
 	conn, err := r.o.Connect(ctx, to)
 	if err == nil {

@@ -9,11 +9,13 @@
 package relay
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
 	"math/rand/v2"
 	"sync"
+	"time"
 
 	"ottla/protocol"
 )
@@ -29,7 +31,7 @@ type Conn interface {
 	End(cause error)
 }
 
-// Options configure a Relay. All but Undo are required.
+// Options configure a Relay. All but Undo and CallTime are required.
 type Options struct {
 	Key            int16
 	Connect        func(context.Context, protocol.BrokerID) (Conn, error)
@@ -39,6 +41,8 @@ type Options struct {
 	// Undo returns the request that takes back a call, or nil. Handle gets that request at most once, and only if
 	// the response is known to have reached no caller.
 	Undo func(request, response []byte) []byte
+	// CallTime bounds a call whose context has no earlier deadline. Zero is a minute.
+	CallTime time.Duration
 }
 
 // Relay is one broker's end of the calls of one peer key. It has goroutines only while it serves calls.
@@ -63,6 +67,7 @@ type callID struct {
 
 // New returns a Relay. Close must follow.
 func New(o Options) *Relay {
+	o.CallTime = cmp.Or(o.CallTime, maxCallTime)
 	r := &Relay{
 		o: o, lastID: rand.Int64(), outgoing: map[callID]*outgoing{}, incoming: map[callID]context.CancelFunc{},
 		received: map[protocol.BrokerID]int64{},

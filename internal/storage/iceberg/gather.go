@@ -16,8 +16,11 @@ import (
 	"ottla/protocol"
 )
 
-// exportTimeout includes a leader's wait for the backlogs of other tables.
-const exportTimeout = 10 * time.Minute
+// ExportTimeout is how long Options.Call must be able to take. It includes a leader's wait for other tables.
+const ExportTimeout = 5 * time.Minute
+
+// parallelRequests is how many requests a broker has at one leader. So a stuck leader holds up only its own tables.
+const parallelRequests = 16
 
 // gather has all leaders write the files of the version after base, and joins their responses. Of several
 // proposals one wins, and the other leaders propose again.
@@ -58,7 +61,12 @@ func (c *committer) gather(ctx context.Context, topic *image.Topic, mode string,
 }
 
 func (s *Service) ask(ctx context.Context, to protocol.BrokerID, r export.Request) (resp export.Response, err error) {
-	ctx, cancel := context.WithTimeout(ctx, exportTimeout)
+	requests := s.requestsAt(to)
+	if err := requests.acquire(ctx); err != nil {
+		return resp, err
+	}
+	defer requests.release()
+	ctx, cancel := context.WithTimeout(ctx, ExportTimeout)
 	defer cancel()
 	switch to {
 	case protocol.NoBroker:
@@ -86,6 +94,15 @@ func (s *Service) ask(ctx context.Context, to protocol.BrokerID, r export.Reques
 	}
 	err = json.Unmarshal(body, &resp)
 	return resp, err
+}
+
+func (s *Service) requestsAt(leader protocol.BrokerID) semaphore {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.requests[leader] == nil {
+		s.requests[leader] = make(semaphore, parallelRequests)
+	}
+	return s.requests[leader]
 }
 
 // failed returns the response of a leader that has done nothing.

@@ -65,7 +65,7 @@ func (c *committer) advance(ctx context.Context, img *image.Image, base *version
 		if wanted, changed := columns.ForMode(schema, mode); changed {
 			got.Proposal = &wanted
 		} else {
-			got = c.gather(ctx, img.TopicByID(c.id), mode, base)
+			c.s.rounds.without(func() { got = c.gather(ctx, img.TopicByID(c.id), mode, base) })
 		}
 	}
 	moved := next.move(got.Partitions)

@@ -21,7 +21,7 @@ import (
 	"ottla/protocol/config"
 )
 
-// parallelRounds is how many tables a broker commits at once.
+// parallelRounds is how many tables a broker commits at once, without those that wait for other servers.
 const parallelRounds = 16
 
 // Catalog is an external catalog. *external.Catalog documents the methods.
@@ -54,7 +54,7 @@ type Service struct {
 	image    atomic.Pointer[image.Image]
 	lags     lagMonitor
 
-	rounds, merges, sweeps semaphore
+	rounds, publications, merges, sweeps semaphore
 
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -63,6 +63,7 @@ type Service struct {
 	mu         sync.Mutex
 	topics     map[protocol.TopicID]string // that have a table, or should have one
 	committers map[protocol.TopicID]*committer
+	requests   map[protocol.BrokerID]semaphore
 	monitoring bool
 }
 
@@ -72,6 +73,7 @@ func New(o Options) *Service {
 		o: o, store: table.Store{Bucket: o.Bucket, URL: o.StoreURL}, exporter: export.New(o.Options),
 		rounds: make(semaphore, parallelRounds), merges: make(semaphore, 1), sweeps: make(semaphore, 1),
 		topics: map[protocol.TopicID]string{}, committers: map[protocol.TopicID]*committer{},
+		requests: map[protocol.BrokerID]semaphore{}, publications: make(semaphore, parallelRounds),
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.image.Store(image.Empty())

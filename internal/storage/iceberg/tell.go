@@ -4,6 +4,7 @@ package iceberg
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
@@ -32,7 +33,7 @@ func (c *committer) tell(ctx context.Context, v *version) error {
 		return fmt.Errorf("cannot update version-hint.text: %w", err)
 	}
 	if c.s.o.External != nil && !c.faults.catalog.backingOff() {
-		c.faults.catalog.record(ctx, c.publish(ctx, v, name))
+		c.s.rounds.without(func() { c.faults.catalog.record(ctx, c.publish(ctx, v, name)) })
 	}
 	if sweep && ctx.Err() == nil && !c.faults.catalog.failing() {
 		c.startSweep(v)
@@ -44,6 +45,10 @@ func (c *committer) publish(ctx context.Context, v *version, name string) error 
 	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
 	defer cancel()
 	return forEachNew(v, c.told.published, func(namespace string, t *table.Table) error {
+		if c.s.publications.acquire(ctx) != nil {
+			return errors.New("the external catalog is too slow for all tables")
+		}
+		defer c.s.publications.release()
 		if name != c.topic { // a new topic has taken the name
 			if err := c.s.o.External.Remove(ctx, namespace, c.topic, t.Metadata().TableUUID); err != nil {
 				return err

@@ -19,6 +19,13 @@ func (s semaphore) acquire(ctx context.Context) error {
 
 func (s semaphore) release() { <-s }
 
+// without lets another holder in while f runs.
+func (s semaphore) without(f func()) {
+	s.release()
+	f()
+	s <- struct{}{}
+}
+
 func sleep(ctx context.Context, d time.Duration) error {
 	select {
 	case <-time.After(d):

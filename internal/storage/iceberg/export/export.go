@@ -9,6 +9,7 @@ import (
 	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/storage/bucket"
@@ -45,8 +46,9 @@ type Options struct {
 
 // Exporter answers the requests of all tables' committers.
 type Exporter struct {
-	o     Options
-	slots chan struct{}
+	o       Options
+	slots   chan struct{}
+	waiting atomic.Int64 // for a slot
 }
 
 // New returns an Exporter, which has no goroutine of its own.
@@ -68,16 +70,14 @@ func (e *Exporter) Export(ctx context.Context, r Request) (Response, error) {
 	if _, err := e.o.Owner.Generation(ctx); err != nil {
 		return Response{}, err
 	}
-	select {
-	case e.slots <- struct{}{}:
-	case <-ctx.Done():
-		return Response{}, errors.New("the broker is busy with other tables")
+	if err := e.awaitSlot(ctx); err != nil {
+		return Response{}, err
 	}
 	release := sync.OnceFunc(func() { <-e.slots })
 	defer release()
 
 	j := &job{
-		files: newFiles(e.o.Bucket, r, e.o.FileBytes), deadline: time.Now().Add(jobTime),
+		files: newFiles(e.o.Bucket, r, e.o.FileBytes), turn: e.turn,
 		converter: columns.NewConverter(e.o.Schemas, r.Topic, r.Mode, r.Schema),
 	}
 	defer j.files.close()
@@ -93,4 +93,20 @@ func (e *Exporter) Export(ctx context.Context, r Request) (Response, error) {
 		resp.Proposal = new(j.converter.Proposal())
 	}
 	return resp, nil
+}
+
+func (e *Exporter) awaitSlot(ctx context.Context) error {
+	e.waiting.Add(1)
+	defer e.waiting.Add(-1)
+	select {
+	case e.slots <- struct{}{}:
+		return nil
+	case <-ctx.Done():
+		return errors.New("the broker is busy with other tables")
+	}
+}
+
+// turn shares jobTime among the requests, so that many backlogs do not starve a table that keeps up.
+func (e *Exporter) turn() time.Duration {
+	return max(jobTime/time.Duration(1+e.waiting.Load()/int64(e.o.Jobs)), shortestTurn)
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"ottla/internal/storage/iceberg/columns"
@@ -13,6 +14,8 @@ import (
 const (
 	// jobTime is how long a backlog keeps other tables waiting, and how much work a failed commit wastes.
 	jobTime = 10 * time.Second
+	// shortestTurn is still long enough to fill a file.
+	shortestTurn = 500 * time.Millisecond
 	// readGrace is how much longer a job waits for a tiered record or a schema.
 	readGrace = 20 * time.Second
 	// maxDecompressed is the most that the log lets a stored batch inflate to.
@@ -25,7 +28,9 @@ var errEnough = errors.New("the job has done enough")
 type job struct {
 	files        *files
 	converter    *columns.Converter
-	deadline     time.Time
+	turn         func() time.Duration
+	firstBatch   time.Time   // begins the turn, so that a slow start does not use it up
+	late         atomic.Bool // jobTime is over, which also stops the job in the middle of a batch
 	needsColumns bool
 
 	reader batch.Reader
@@ -33,8 +38,9 @@ type job struct {
 }
 
 func (j *job) run(ctx context.Context, cursors []cursor) {
-	reading, cancel := context.WithDeadline(ctx, j.deadline.Add(readGrace))
+	reading, cancel := context.WithTimeout(ctx, jobTime+readGrace)
 	defer cancel()
+	defer time.AfterFunc(jobTime, func() { j.late.Store(true) }).Stop()
 	for i := range cursors {
 		c := &cursors[i]
 		if !c.Unfinished() {
@@ -52,7 +58,9 @@ func (j *job) run(ctx context.Context, cursors []cursor) {
 	}
 }
 
-func (j *job) enough() bool { return j.files.full || time.Now().After(j.deadline) }
+func (j *job) enough() bool {
+	return j.files.full || j.late.Load() || !j.firstBatch.IsZero() && time.Since(j.firstBatch) > j.turn()
+}
 
 // readPartition moves c.Next along with the rows that it adds.
 func (j *job) readPartition(reading, storing context.Context, c *cursor) (stop error) {
@@ -63,6 +71,9 @@ func (j *job) readPartition(reading, storing context.Context, c *cursor) (stop e
 			}
 		}
 		c.pass(&h, h.NextOffset())
+		if j.firstBatch.IsZero() {
+			j.firstBatch = time.Now()
+		}
 		if j.enough() {
 			stop = errEnough
 		}
@@ -95,7 +106,7 @@ func (j *job) readBatch(reading, storing context.Context, c *cursor, h *batch.He
 		}
 		j.files.add(storing, row)
 		c.pass(h, r.Offset+1)
-		if j.files.full {
+		if j.files.full || j.late.Load() || storing.Err() != nil {
 			return errEnough
 		}
 	}
