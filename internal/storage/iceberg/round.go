@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"time"
@@ -47,6 +48,9 @@ func (c *committer) round(ctx context.Context) outcome {
 		return outcome{err: c.purge(ctx, t)}
 	}
 	base, err := c.current(ctx, t)
+	if damaged(err) {
+		err = fmt.Errorf("%w; put the file back, or disable the mode and run `ottla storage drop-table %s`", err, t.Name())
+	}
 	if err != nil {
 		return outcome{err: err}
 	}

@@ -6,11 +6,14 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
+	"iter"
 	"math/rand/v2"
 	"strings"
 	"time"
 
+	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/iceberg/state"
 	"ottla/internal/storage/iceberg/table"
 )
@@ -31,19 +34,21 @@ type version struct {
 	history    history
 }
 
-// history is what only the committer has to know about the logs, so the cluster's metadata does not hold it.
+// history is what only the committer has to know, so the cluster's metadata does not hold it.
 type history struct {
-	Epochs  map[int32][]state.Position `json:"epochs,omitempty"`  // by partition; see export.Partition
-	Rewound int64                      `json:"rewound,omitempty"` // offsets that the table has and a log has lost
+	Epochs     map[int32][]state.Position `json:"epochs,omitempty"`  // by partition; see export.Partition
+	Rewound    int64                      `json:"rewound,omitempty"` // offsets that the table has and a log has lost
+	Generation int64                      `json:"generation"`        // in which the cluster owned the store
 }
 
-// byNamespace returns those of the two tables that exist.
-func (v *version) byNamespace() map[string]*table.Table {
-	tables := map[string]*table.Table{state.Namespace: v.main}
-	if v.Side.Key != "" {
-		tables[state.SideNamespace] = v.side
+// byNamespace returns those of the two tables that exist. The main one is first, because a restore finds a version
+// only by that one's announcement.
+func (v *version) byNamespace() iter.Seq2[string, *table.Table] {
+	return func(yield func(string, *table.Table) bool) {
+		if yield(state.Namespace, v.main) && v.Side.Key != "" {
+			yield(state.SideNamespace, v.side)
+		}
 	}
-	return tables
 }
 
 // directoryPrefix begins the directory of every table that the topic ever has.
@@ -86,7 +91,20 @@ func (c *committer) load(ctx context.Context, t *state.Table) (v *version, err e
 	if err != nil {
 		return nil, err
 	}
-	return v, json.Unmarshal([]byte(cmp.Or(v.main.Property(historyProperty), "{}")), &v.history)
+	v.history, err = historyOf(v.main)
+	return v, err
+}
+
+func historyOf(t *table.Table) (h history, err error) {
+	if err := json.Unmarshal([]byte(cmp.Or(t.Property(historyProperty), "{}")), &h); err != nil {
+		return h, fmt.Errorf("the property %s of %s is corrupt: %w", historyProperty, t.Object().Key, err)
+	}
+	return h, nil
+}
+
+// damaged reports whether a file cannot be read, however often that is tried.
+func damaged(err error) bool {
+	return errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrShort) || errors.Is(err, table.ErrCorrupt)
 }
 
 // catchUpWithStore adopts the commits that a restored or recovered cluster has forgotten. Only a committed version
@@ -95,6 +113,16 @@ func (c *committer) catchUpWithStore(ctx context.Context, t *state.Table) (*stat
 	newer, err := table.Newer(ctx, c.s.store, t.Directory, t.Version)
 	if err != nil || newer == nil {
 		return t, err
+	}
+	theirs, err := historyOf(newer)
+	if err != nil {
+		return nil, err
+	}
+	switch ours, err := c.load(ctx, t); {
+	case err == nil && theirs.Generation < ours.history.Generation:
+		return t, nil // the cluster that a restore has replaced went on for a moment
+	case err != nil && !damaged(err): // an outdated version may have been swept
+		return nil, err
 	}
 	next := new(state.Table)
 	if err := json.Unmarshal([]byte(newer.Property(stateProperty)), next); err != nil {
@@ -117,6 +145,11 @@ func (c *committer) commit(ctx context.Context, base, next *version, main, side 
 	if err != nil {
 		return err
 	}
+	generation, err := c.s.o.Owner.Generation(ctx)
+	if err != nil {
+		return err
+	}
+	next.history.Generation = int64(generation)
 	past, err := json.Marshal(next.history)
 	if err != nil {
 		return err
