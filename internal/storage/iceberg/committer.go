@@ -26,6 +26,7 @@ type committer struct {
 
 	lock      semaphore // held during a round; it guards the remaining fields
 	directory string    // for the table, while that has not been created
+	dropping  time.Time // of the first attempt to purge the table
 	told      told
 	sweeper   sweeper
 }
@@ -38,6 +39,7 @@ func newCommitter(s *Service, id protocol.TopicID, topic string) *committer {
 	c.ctx, c.stop = context.WithCancel(s.ctx)
 	c.faults.commit.logger = c.logger.With("work", "commit")
 	c.faults.merge.logger = c.logger.With("work", "merging files")
+	c.faults.merge.urgent = true
 	c.faults.sweep.logger = c.logger.With("work", "deleting files")
 	c.faults.catalog.logger = c.logger.With("work", "external catalog")
 	return c

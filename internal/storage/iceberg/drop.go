@@ -2,14 +2,16 @@ package iceberg
 
 import (
 	"context"
-	"errors"
 	"fmt"
+	"time"
 
-	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/iceberg/state"
 	"ottla/internal/storage/iceberg/table"
 	"ottla/protocol/config"
 )
+
+// dropPatience is how long a failing external catalog keeps a dropped table's files, and holds up its successor.
+const dropPatience = 2 * time.Minute
 
 // Drop removes a table from the catalog. Its committer then deletes the files.
 func (s *Service) Drop(ctx context.Context, name string) error {
@@ -37,12 +39,18 @@ func (s *Service) Drop(ctx context.Context, name string) error {
 
 // purge deletes the files of a dropped table, and then has the metadata forget it.
 func (c *committer) purge(ctx context.Context, t *state.Table) error {
-	c.loaded.Store(nil)
 	if _, err := c.s.o.Owner.Confirm(ctx); err != nil {
 		return err
 	}
-	if err := c.unpublish(ctx, t); err != nil {
-		return err
+	if c.dropping.IsZero() {
+		c.dropping = time.Now()
+	}
+	var err error
+	if c.s.rounds.without(func() { err = c.unpublish(ctx, t) }); err != nil {
+		if ctx.Err() != nil || !damaged(err) && time.Since(c.dropping) < dropPatience {
+			return err
+		}
+		c.logger.Warn("the external catalog may still list a dropped Iceberg table; drop it there", "cause", err)
 	}
 	for _, directory := range []string{t.Directory, t.SideDirectory()} {
 		if err := table.Purge(ctx, c.s.store, directory); err != nil {
@@ -53,15 +61,17 @@ func (c *committer) purge(ctx context.Context, t *state.Table) error {
 	return c.s.swap(ctx, t, nil)
 }
 
-func (c *committer) unpublish(ctx context.Context, t *state.Table) error {
+func (c *committer) unpublish(ctx context.Context, t *state.Table) (err error) {
 	if c.s.o.External == nil {
 		return nil
 	}
-	v, err := c.load(ctx, t)
-	if errors.Is(err, bucket.ErrNotFound) { // an earlier attempt has got further
-		return nil
-	} else if err != nil {
-		return err
+	ctx, cancel := context.WithTimeout(ctx, publishTimeout)
+	defer cancel()
+	v := c.loaded.Load()
+	if v == nil || v.Main != t.Main {
+		if v, err = c.load(ctx, t); err != nil {
+			return err
+		}
 	}
 	for namespace, dropped := range v.byNamespace() {
 		for _, name := range []string{c.topic, c.name()} {

@@ -2,7 +2,6 @@ package iceberg
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"sync"
 	"time"
@@ -19,6 +18,7 @@ const (
 // fault remembers that one kind of a committer's work fails.
 type fault struct {
 	logger *slog.Logger
+	urgent bool // log at once, because the next attempt may pass over the cause
 
 	mu          sync.Mutex
 	err         error
@@ -26,9 +26,9 @@ type fault struct {
 	logged      bool
 }
 
-// record takes the outcome of an attempt, unless that was cancelled.
+// record takes the outcome of an attempt, unless its caller has given up.
 func (f *fault) record(ctx context.Context, err error) {
-	if errors.Is(ctx.Err(), context.Canceled) {
+	if ctx.Err() != nil {
 		return
 	}
 	f.mu.Lock()
@@ -40,7 +40,7 @@ func (f *fault) record(ctx context.Context, err error) {
 	case err == nil && f.logged:
 		f.logged = false
 		f.logger.Info("work on an Iceberg table succeeds again")
-	case err != nil && !f.logged && f.last.Sub(f.first) >= quietFault:
+	case err != nil && !f.logged && (f.urgent || f.last.Sub(f.first) >= quietFault):
 		f.logged = true
 		f.logger.Warn("work on an Iceberg table fails, and is retried", "cause", err)
 	}

@@ -1,12 +1,15 @@
 package iceberg
 
 import (
+	"context"
 	"encoding/json"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"ottla/internal/storage/iceberg/table"
+	"ottla/protocol/config"
 )
 
 func TestALateCommitOfAReplacedClusterIsNotAdopted(t *testing.T) {
@@ -30,4 +33,45 @@ func TestALateCommitOfAReplacedClusterIsNotAdopted(t *testing.T) {
 			t.Errorf("%+v has replaced %+v", after, before)
 		}
 	})
+}
+
+type brokenCatalog struct{}
+
+func (brokenCatalog) Publish(context.Context, string, string, *table.Metadata) error {
+	return errInjected
+}
+
+func (brokenCatalog) Remove(context.Context, string, string, string) error { return errInjected }
+
+func TestATableIsSweptDroppedAndFilledAgainWhateverFails(t *testing.T) {
+	for _, corrupt := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			w, want := newWorld(t, 0), map[place]string{}
+			w.external = brokenCatalog{}
+			w.restart(0)
+			for range 20 {
+				w.produce(0, want)
+				time.Sleep(time.Second)
+			}
+			w.settle()
+			w.expectNoGarbage()
+			_, old, _ := w.committed()
+			if corrupt {
+				w.memory.Set(old.Main.Key, make([]byte, old.Main.Size))
+				w.restart(0)
+				w.settle()
+				if tables, _ := w.service(0).Status("t"); !strings.Contains(tables[0].Commit.Error, "drop-table t") {
+					t.Errorf("the status is %+v", tables)
+				}
+			}
+			w.setMode(config.TableDisabled)
+			w.check(w.service(0).Drop(t.Context(), "t"))
+			w.setMode(config.TableKeyValue)
+			time.Sleep(dropPatience + longestBackoff)
+			w.settle()
+			if left := w.memory.Keys(old.Directory); len(left) > 0 || w.audit(want) != len(want) {
+				t.Errorf("the new table lacks records, or the old one has left %v", left)
+			}
+		})
+	}
 }

@@ -108,6 +108,10 @@ func (s *Service) Apply(img *image.Image, d *image.Delta) {
 		if t := img.Table(id); t != nil {
 			s.topics[id] = t.Topic
 		}
+		if c := s.committers[id]; c != nil && img.Table(id) == nil { // a successor inherits no fault and no sweep
+			c.stop()
+			delete(s.committers, id)
+		}
 		s.assign(img, id)
 	}
 	if len(d.Configs)+len(d.Topics)+len(d.Brokers) > 0 {

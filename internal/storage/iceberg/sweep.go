@@ -35,7 +35,13 @@ func (c *committer) sweepDue(v *version) bool {
 	if v.Version != s.version || c.faults.sweep.failing() {
 		pause = min(pause, max(commitsPerSweep*c.s.interval(), time.Duration(v.main.Summary().Files)*pausePerFile))
 	}
-	return !s.busy.Load() && time.Since(s.began) >= pause && !c.faults.catalog.failing()
+	return !s.busy.Load() && time.Since(s.began) >= pause && !c.catalogHoldsFiles()
+}
+
+// catalogHoldsFiles reports whether the external catalog may point to an earlier snapshot that is still promised.
+func (c *committer) catalogHoldsFiles() bool {
+	f := c.faults.catalog.status()
+	return f.Error != "" && f.FailingMs < c.s.policy().Retention.Milliseconds()
 }
 
 func (c *committer) startSweep(v *version) {

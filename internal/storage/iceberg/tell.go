@@ -35,7 +35,7 @@ func (c *committer) tell(ctx context.Context, v *version) error {
 	if c.s.o.External != nil && !c.faults.catalog.backingOff() {
 		c.s.rounds.without(func() { c.faults.catalog.record(ctx, c.publish(ctx, v, name)) })
 	}
-	if sweep && ctx.Err() == nil && !c.faults.catalog.failing() {
+	if sweep && ctx.Err() == nil && !c.catalogHoldsFiles() {
 		c.startSweep(v)
 	}
 	return nil

@@ -34,9 +34,10 @@ var (
 // world is real services in a bubble, around a modelled controller, logs and network.
 type world struct {
 	*testing.T
-	store   table.Store
-	memory  *buckettest.Memory
-	pending sync.WaitGroup // swaps on their way
+	store    table.Store
+	memory   *buckettest.Memory
+	external Catalog        // for the next restart
+	pending  sync.WaitGroup // swaps on their way
 
 	mu       sync.Mutex
 	rng      *rand.Rand
@@ -155,6 +156,7 @@ func (w *world) restart(broker int) {
 			Leader: func(_ protocol.TopicID, p int32) (export.Log, error) { return worldLog{w, p}, nil },
 		},
 		Broker: protocol.BrokerID(broker), StoreURL: w.store.URL, Logger: slog.New(slog.DiscardHandler),
+		External: w.external,
 		Settings: func(*image.Image) config.Values {
 			return config.Values{Static: map[string]string{
 				"ottla.iceberg.commit.interval.ms": "500", "ottla.iceberg.snapshot.retention.ms": "3000",
@@ -201,7 +203,11 @@ func (w *world) decide(c state.Change, kind string) bool {
 		return false
 	}
 	w.events[kind+" and applied"]++
-	w.image, _ = w.image.Apply(w.image.Offset()+1, 1, []*record.Record{image.TableRecord(c.Next)})
+	r := record.Of(&record.TableRemoval{TopicId: c.ID[:]})
+	if c.Next != nil {
+		r = image.TableRecord(c.Next)
+	}
+	w.image, _ = w.image.Apply(w.image.Offset()+1, 1, []*record.Record{r})
 	return true
 }
 
