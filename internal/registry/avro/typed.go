@@ -57,7 +57,7 @@ func (b *planner) plan(n *node, depth int) *plan {
 	p := &plan{node: n, column: typed.Type{Kind: columnKinds[n.kind]}}
 	switch fields := n.columnFields(); {
 	case slices.Contains(b.open, n), fields > 0 && !b.expansion.Admit(depth, fields):
-		p.form, p.column.Kind, p.note = formJSON, typed.String, "JSON"
+		p.form, p.column, p.note = formJSON, typed.JSONText(), "JSON"
 	case n.kind == kindRecord:
 		b.record(p, depth+1)
 	case n.kind == kindArray, n.kind == kindMap:
@@ -73,6 +73,11 @@ func (b *planner) plan(n *node, depth int) *plan {
 	case n.logical != nil && n.kind != kindString:
 		p.setBinaryForm(n.logical.binary)
 		b.expansion.Count(len(p.column.Fields))
+	case n.kind == kindInt, n.kind == kindLong:
+		if name := (&value{items: n.properties}).stringMember("connect.name"); name != nil {
+			p.column.Unit = typed.ConnectUnit(name.text)
+			p.note = string(p.column.Unit)
+		}
 	}
 	return p
 }
@@ -205,14 +210,14 @@ func (p *plan) setClock(c *clock) {
 	case c.unit == day:
 		p.column.Kind = typed.Date
 	case c.input == time.TimeOnly:
-		p.column.Kind, p.note = typed.Long, "microseconds since midnight"
+		p.column.Kind, p.column.Unit, p.note = typed.Long, typed.Micros, "microseconds since midnight"
 		if c.unit == time.Millisecond {
-			p.note = "milliseconds since midnight"
+			p.column.Unit, p.note = typed.Millis, "milliseconds since midnight"
 		}
 	case c.unit == time.Nanosecond && isLocal:
-		p.note = "nanoseconds since 1970, without a time zone"
+		p.column.Unit, p.note = typed.Nanos, "nanoseconds since 1970, without a time zone"
 	case c.unit == time.Nanosecond:
-		p.note = "nanoseconds since 1970 in UTC"
+		p.column.Unit, p.note = typed.Nanos, "nanoseconds since 1970 in UTC"
 	default:
 		if p.column.Kind = typed.TimestampTZ; isLocal {
 			p.column.Kind = typed.Timestamp

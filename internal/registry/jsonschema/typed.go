@@ -63,7 +63,7 @@ func scalarColumn(expects jsonType, kind typed.Kind) *column {
 	return &column{typ: typed.Type{Kind: kind}, expects: expects}
 }
 
-func textColumn() *column { return scalarColumn(nullType, typed.String) }
+func textColumn() *column { return &column{typ: typed.JSONText(), expects: nullType} }
 
 func (p *planner) nested(o *outline, isArray bool) *column {
 	depth := len(p.path)
@@ -80,8 +80,8 @@ func (p *planner) nested(o *outline, isArray bool) *column {
 			return p.structColumn(o.object, !closed || len(o.object.names) == 0) // Parquet has no empty struct
 		}
 	case o.object.others != nil && p.Admit(depth, 2):
-		element := p.column(o.object.others)
-		return &column{typ: typed.MapOf(textColumn().typ, element.typ), expects: objectType, element: element}
+		key, element := typed.Type{Kind: typed.String}, p.column(o.object.others)
+		return &column{typ: typed.MapOf(key, element.typ), expects: objectType, element: element}
 	}
 	return textColumn()
 }
@@ -103,7 +103,7 @@ func (p *planner) structColumn(o objectOutline, open bool) *column {
 	}
 	if c.open {
 		c.typ.Fields = append(c.typ.Fields, typed.Field{
-			Name: "_extra", Type: textColumn().typ, Doc: "The undeclared properties, as a JSON object",
+			Name: "_extra", Type: typed.JSONText(), Doc: "The undeclared properties, as a JSON object",
 			Identities: []string{"json:_extra"},
 		})
 	}
@@ -111,20 +111,26 @@ func (p *planner) structColumn(o objectOutline, open bool) *column {
 }
 
 // hint is an annotation that narrows a scalar: a format, or a type of Kafka Connect.
-type hint struct{ name, precision, scale string }
+type hint struct {
+	name, precision, scale string
+	unit                   typed.Unit
+}
 
 func hintOf(source *value) hint {
 	switch name, logical := strings.CutPrefix(source.textOf("title"), "org.apache.kafka.connect.data."); {
 	case logical && name != "Time":
 		parameters := source.get("connect.parameters")
-		return hint{name, parameters.textOf("connect.decimal.precision"), parameters.textOf("scale")}
+		return hint{
+			name: name, precision: parameters.textOf("connect.decimal.precision"), scale: parameters.textOf("scale"),
+		}
 	case source.textOf("format") == "date", source.textOf("format") == "date-time":
 		return hint{name: source.textOf("format")}
 	}
-	return hint{name: source.textOf("connect.type")}
+	return hint{name: source.textOf("connect.type"), unit: typed.ConnectUnit(source.textOf("title"))}
 }
 
 func (h hint) refine(c *column) *column {
+	c.typ.Unit = h.unit
 	switch c.typ.Kind.String() + " " + h.name {
 	case "string date", "long Date":
 		c.typ.Kind = typed.Date

@@ -143,7 +143,7 @@ func (p *planner) single(f *field) column {
 	if f.kind != protoreflect.MessageKind {
 		return c
 	}
-	if c.form = asJSON; f.message == nil {
+	if c.form, c.typ = asJSON, typed.JSONText(); f.message == nil {
 		return c
 	}
 	if form, t := wellKnownColumn(f); form != asStruct {

@@ -36,7 +36,7 @@ func wellKnownColumn(f *field) (columnForm, typed.Type) {
 	case formOf(m) == scalarForm && strings.HasSuffix(m.fullName, "Value"):
 		return asWrapped, scalarType(m.numbered[0].kind)
 	case formOf(m) != ordinaryForm:
-		return asJSON, typed.Type{Kind: typed.String}
+		return asJSON, typed.JSONText()
 	}
 	return asStruct, typed.Type{}
 }

@@ -37,6 +37,7 @@ type Type struct {
 	Kind      Kind `json:"kind"`
 	Precision int  `json:"precision,omitempty"` // of a decimal: at most 38 digits
 	Scale     int  `json:"scale,omitempty"`
+	Unit      Unit `json:"-"` // only in the type of a Reader
 	// Fields has at least one field for a struct, "element" for a list, and "key" and "value" for a map.
 	Fields []Field `json:"fields,omitempty"`
 }

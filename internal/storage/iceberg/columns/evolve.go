@@ -2,6 +2,7 @@ package columns
 
 import (
 	"slices"
+	"strings"
 
 	"ottla/internal/registry/typed"
 )
@@ -67,8 +68,7 @@ func (e *evolution) place(parent *typed.Type, fields []typed.Field) []int {
 		if added {
 			positions[i] = len(parent.Fields)
 			name := names.name(f, owners.unsuited(parent.Fields, f) >= 0)
-			parent.Fields = append(parent.Fields,
-				typed.Field{Name: name, Type: outline(f.Type), Doc: shorten(f.Doc, maxDocBytes)})
+			parent.Fields = append(parent.Fields, newColumn(name, f))
 		}
 		c := &parent.Fields[positions[i]]
 		for _, identity := range f.Identities {
@@ -81,8 +81,17 @@ func (e *evolution) place(parent *typed.Type, fields []typed.Field) []int {
 	return positions
 }
 
+func newColumn(name string, f typed.Field) typed.Field {
+	c := typed.Field{Name: name, Type: outline(f.Type), Doc: shorten(f.Doc, maxDocBytes)}
+	if unit := unitOf(f); unit != "" {
+		c.Identities = []string{unitPrefix + string(unit)}
+	}
+	return c
+}
+
 // outline returns the type of a new column. Its structs are empty, for fit to fill.
 func outline(t typed.Type) typed.Type {
+	t.Unit = ""
 	switch t.Kind {
 	case typed.Struct:
 		t.Fields = nil
@@ -126,7 +135,7 @@ func storable(identity string) string { return string([]rune(identity)) }
 func match(columns, fields []typed.Field, owners owners) []int {
 	positions, taken := slices.Repeat([]int{-1}, len(fields)), make([]bool, len(columns))
 	offer := func(i, at int) {
-		if positions[i] < 0 && !taken[at] && suits(columns[at].Type, fields[i].Type) {
+		if positions[i] < 0 && !taken[at] && takes(columns[at], fields[i]) {
 			positions[i], taken[at] = at, true
 		}
 	}
@@ -159,7 +168,9 @@ type owners map[string][]int
 
 func (o owners) add(at int, identities ...string) {
 	for _, identity := range identities {
-		o[identity] = append(o[identity], at)
+		if !strings.HasPrefix(identity, unitPrefix) {
+			o[identity] = append(o[identity], at)
+		}
 	}
 }
 
@@ -167,7 +178,7 @@ func (o owners) add(at int, identities ...string) {
 func (o owners) unsuited(columns []typed.Field, f typed.Field) int {
 	for _, identity := range f.Identities {
 		for _, at := range o[identity] {
-			if !suits(columns[at].Type, f.Type) {
+			if !takes(columns[at], f) {
 				return at
 			}
 		}

@@ -1,6 +1,7 @@
 package columns
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"unicode"
@@ -37,7 +38,7 @@ func (n namer) name(f typed.Field, sibling bool) string {
 		stem = "value_" + stem
 	}
 	if sibling && n.taken[fold(stem)] {
-		stem += "_" + f.Type.Kind.String()
+		stem += "_" + cmp.Or(string(unitOf(f)), f.Type.Kind.String())
 	}
 	name := stem
 	for n.taken[fold(name)] || name != f.Name && n.wanted[fold(name)] {

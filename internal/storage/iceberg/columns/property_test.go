@@ -36,6 +36,8 @@ func (g *generator) record(depth int) typed.Type {
 
 func (g *generator) anyType(depth int) typed.Type {
 	switch n := g.IntN(8); {
+	case n == 7:
+		return typed.JSONText()
 	case depth == 0 || n > 3:
 		return typeOf(g.pick("int", "long", "float", "double", "string", "binary",
 			"decimal(9,2)", "decimal(20,2)", "decimal(9,3)"))

@@ -52,7 +52,7 @@ func appendConflicts(sentences []string, path string, columns []typed.Field) []s
 		if at := owners.unsuited(columns, c); at >= 0 {
 			sentences = append(sentences, fmt.Sprintf(
 				"Column %s cannot change from %s to %s, so such values are in %s.",
-				path+columns[at].Name, describe(columns[at].Type), describe(c.Type), path+c.Name))
+				path+columns[at].Name, describeWithUnit(columns[at]), describeWithUnit(c), path+c.Name))
 		}
 		owners.add(i, c.Identities...)
 		sentences = appendConflicts(sentences, path+c.Name+".", c.Type.Fields)
