@@ -67,6 +67,8 @@ func (r *rowReader) read(c *column, v *typed.Value, depth int) (err error) {
 	case c.expects == nullType:
 		err = r.skip(depth)
 		*v = typed.OfBytes(r.payload[start:r.at])
+	case found == stringType && c.typ.Kind == typed.Decimal:
+		*v, err = r.fromUnscaled(&c.typ)
 	case found != c.expects:
 		err = cmp.Or(r.skip(depth), fmt.Errorf("expected %s, found %s", c.expects, found))
 	case found == booleanType:

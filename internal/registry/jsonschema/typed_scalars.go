@@ -76,16 +76,41 @@ func (r *rowReader) fromString(kind typed.Kind) (v typed.Value, err error) {
 		}
 		return typed.OfInt(t.Unix() / (24 * 60 * 60)), nil
 	case kind == typed.TimestampTZ:
-		// RFC 3339 also allows lower case, and a space for the T.
-		t, err := time.Parse(time.RFC3339, strings.ToUpper(strings.Replace(view(b), " ", "T", 1)))
-		if err != nil {
-			return v, fmt.Errorf("expected a time with a zone, such as 2024-12-31T23:59:59Z, found %.50q", b)
-		}
-		return typed.OfInt(t.UnixMicro()), nil
+		return timeValue(view(b))
 	case kind == typed.Binary:
 		b, err = base64.StdEncoding.AppendDecode(r.arena.Bytes(len(b))[:0], b)
 	}
 	return typed.OfBytes(b), err
+}
+
+// timeValue also takes the forms of ISO 8601 that Python and Java write. A time without a zone counts as UTC.
+func timeValue(written string) (typed.Value, error) {
+	text := strings.ToUpper(strings.Replace(written, " ", "T", 1)) // as RFC 3339 allows
+	layouts := []string{"2006-01-02T15:04:05", "2006-01-02T15:04"}
+	if strings.LastIndexAny(text, "Z+-") > len(time.DateOnly) {
+		layouts = []string{
+			time.RFC3339, "2006-01-02T15:04:05Z0700", "2006-01-02T15:04:05Z07", "2006-01-02T15:04Z07:00",
+		}
+	}
+	for _, layout := range layouts {
+		if t, err := time.Parse(layout, text); err == nil {
+			return typed.OfInt(t.UnixMicro()), nil
+		}
+	}
+	return typed.Value{}, fmt.Errorf("expected a time such as 2024-12-31T23:59:59Z, found %.50q", written)
+}
+
+// fromUnscaled reads a decimal in base64, which Kafka Connect writes by default although its schema says number.
+func (r *rowReader) fromUnscaled(t *typed.Type) (typed.Value, error) {
+	const maxBytes = 16
+	v, err := r.fromString(typed.Binary)
+	if err != nil {
+		return v, err
+	}
+	if len(v.Bytes) == 0 || len(v.Bytes) > maxBytes {
+		return v, fmt.Errorf("expected a decimal of 1 to %d bytes, found %d", maxBytes, len(v.Bytes))
+	}
+	return r.arena.Decimal(t, view(typed.AppendDigits(r.arena.Bytes(3 * maxBytes)[:0], v.Bytes)), -t.Scale)
 }
 
 func (r *rowReader) fromNumber(t *typed.Type) (v typed.Value, err error) {

@@ -64,7 +64,7 @@ func (s *parsed) Typed(indexes []int) (typed.Reader, error) {
 		return nil, err
 	}
 	t := root.structType(m)
-	t.Fields = append(t.Fields, addedField("_raw", typed.Binary, "The whole message, if it has unknown fields"))
+	t.Fields = append(t.Fields, addedField("_raw", typed.Binary, "The whole message, if the columns lack a part"))
 	return &typedReader{schema: s, indexes: slices.Clone(indexes), message: m, root: root, typ: t}, nil
 }
 
@@ -134,7 +134,7 @@ func (p *planner) column(f *field) column {
 	return c
 }
 
-// single returns the column for one value of f, which is never null.
+// single returns the column for one value of f.
 func (p *planner) single(f *field) column {
 	if c, ok := p.special[f]; ok {
 		return c

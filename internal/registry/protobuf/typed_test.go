@@ -48,7 +48,7 @@ params: [{key: "precision", value: "4"}, {key: "scale", value: "2"}]}]`
 		{"repeated google.type.Date v = 1", "list<date>", map[string]string{
 			`[{"year":1904,"month":2,"day":29}]`: "{v:[1904-02-29]}",
 			`[{"year":1900,"month":2,"day":29}]`: "field v[0]: 1900-02-29 is not",
-			`[{"month":2,"day":1}]`:              "field v[0]: 0000-02-01 is not",
+			`[{"month":2,"day":1}]`:              "{_raw:0x0a0410021801 v:[null]}",
 		}},
 		{"confluent.type.Decimal v = 1", "string", map[string]string{
 			`{}`:                                   "{v:'0'}",

@@ -2,7 +2,6 @@ package protobuf
 
 import (
 	"fmt"
-	"math/big"
 	"math/bits"
 	"slices"
 	"strconv"
@@ -79,6 +78,10 @@ func (r *rowReader) wellKnown(c *column, fields []typed.Value) (typed.Value, err
 	case asDuration:
 		return r.duration(fields[0].Int, fields[1].Int)
 	case asDate:
+		if fields[0].Int == 0 || fields[2].Int == 0 { // valid, as for a birthday or a card's expiry
+			r.lossy = true
+			return typed.Value{}, nil
+		}
 		return dateValue(int(fields[0].Int), time.Month(fields[1].Int), int(fields[2].Int))
 	case asDecimal:
 		return r.decimal(&c.typ, fields[0].Bytes, int(fields[2].Int))
@@ -115,7 +118,7 @@ func (r *rowReader) decimal(t *typed.Type, unscaled []byte, scale int) (typed.Va
 	if len(unscaled) > maxDecimalBytes {
 		return typed.Value{}, fmt.Errorf("%w: the decimal has more than %d bytes", schema.ErrLimit, maxDecimalBytes)
 	}
-	digits := string(appendTwosComplement(make([]byte, 0, 32), unscaled))
+	digits := string(typed.AppendDigits(make([]byte, 0, 32), unscaled))
 	switch {
 	case t.Kind == typed.Decimal:
 		return r.arena.Decimal(t, digits, -scale)
@@ -127,19 +130,4 @@ func (r *rowReader) decimal(t *typed.Type, unscaled []byte, scale int) (typed.Va
 	sign := digits[:strings.Count(digits, "-")]
 	padded := strings.Repeat("0", max(0, len(sign)+1+scale-len(digits))) + digits[len(sign):]
 	return r.text(sign + padded[:len(padded)-scale] + "." + padded[len(padded)-scale:])
-}
-
-func appendTwosComplement(digits, b []byte) []byte {
-	var n int64
-	if len(b) > 0 && b[0] >= 0x80 {
-		n = -1
-	}
-	if len(b) > 8 {
-		large := new(big.Int).Lsh(big.NewInt(n), uint(8*len(b)))
-		return large.Add(large, new(big.Int).SetBytes(b)).Append(digits, 10)
-	}
-	for _, c := range b {
-		n = n<<8 | int64(c)
-	}
-	return strconv.AppendInt(digits, n, 10)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"encoding/binary"
 	"fmt"
+	"math/big"
 	"math/bits"
 	"strconv"
 	"strings"
@@ -56,4 +57,20 @@ func (a *Arena) Unscaled(negative bool, high, low uint64) Value {
 		b = b[1:]
 	}
 	return OfBytes(b)
+}
+
+// AppendDigits appends the sign and digits of b, a number in big-endian two's complement.
+func AppendDigits(digits, b []byte) []byte {
+	var n int64
+	if len(b) > 0 && b[0] >= 0x80 {
+		n = -1
+	}
+	if len(b) > 8 {
+		large := new(big.Int).Lsh(big.NewInt(n), uint(8*len(b)))
+		return large.Add(large, new(big.Int).SetBytes(b)).Append(digits, 10)
+	}
+	for _, c := range b {
+		n = n<<8 | int64(c)
+	}
+	return strconv.AppendInt(digits, n, 10)
 }
