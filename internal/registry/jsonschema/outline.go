@@ -20,8 +20,8 @@ const (
 )
 
 // outline is what all values of a subschema have in common, with $ref, allOf, anyOf and oneOf worked out for one
-// level. It ignores keywords such as not and if, so it may allow more than the subschema, but never less.
-// A nil node allows everything.
+// level. It ignores keywords such as not and if, so it may allow more than the subschema, but never less,
+// unless its object is loose. A nil node allows everything.
 type outline struct {
 	types  typeSet
 	likely typeSet // as types, if "properties" implies an object and "items" an array
@@ -35,6 +35,7 @@ type objectOutline struct {
 	names      []string // as written
 	properties map[string]*node
 	others     *node
+	loose      bool // an alternative that does not declare a property may give it any type
 }
 
 func (o objectOutline) property(name string) *node { return cmp.Or(o.properties[name], o.others) }
@@ -111,7 +112,7 @@ func ownObject(r *objectRules) objectOutline {
 	names := slices.SortedFunc(maps.Keys(r.properties), func(a, b string) int {
 		return asWritten(*r.properties[a].source, *r.properties[b].source)
 	})
-	return objectOutline{names, r.properties, anyOf(others...)}
+	return objectOutline{names: names, properties: r.properties, others: anyOf(others...)}
 }
 
 func ownTypes(n *node) (set typeSet) {
@@ -151,6 +152,7 @@ func (l *outliner) intersect(a, b *outline) *outline {
 func (l *outliner) unite(a, b *outline) *outline {
 	o := l.combine(a, b, anyOf)
 	o.types, o.likely = a.types|b.types, a.likely|b.likely
+	o.object.preferDeclared(a.object, b.object)
 	for range 2 { // a branch says nothing about the types that it does not allow
 		if a.types&(1<<objectType) == 0 && b.types&(1<<objectType) != 0 {
 			o.object = b.object
@@ -166,12 +168,24 @@ func (l *outliner) unite(a, b *outline) *outline {
 	return o
 }
 
+// preferDeclared gives a property of the union of a and b the type of the only one that declares it. Objects are open
+// by default, so a union of event types would otherwise have hardly a typed column.
+func (o *objectOutline) preferDeclared(a, b objectOutline) {
+	for _, name := range o.names {
+		if a.properties[name] == nil || b.properties[name] == nil {
+			o.properties[name] = cmp.Or(a.properties[name], b.properties[name])
+			o.loose = o.loose || o.others == nil || !o.others.isFalse()
+		}
+	}
+}
+
 // combine joins what two outlines say about items and properties.
 func (l *outliner) combine(a, b *outline, join func(...*node) *node) *outline {
 	if !l.spend(1 + len(a.origin) + len(b.origin)) {
 		return &outline{}
 	}
 	object := objectOutline{properties: map[string]*node{}, others: join(a.object.others, b.object.others)}
+	object.loose = a.object.loose || b.object.loose
 	for _, name := range slices.Concat(a.object.names, b.object.names) {
 		if !l.spend(1 + len(name)/maxColumnNameBytes) {
 			return &outline{}

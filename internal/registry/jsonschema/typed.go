@@ -19,6 +19,7 @@ type column struct {
 	properties []*column      // of a struct
 	slots      map[string]int // the indexes of the properties
 	open       bool           // the field _extra follows the properties
+	loose      bool           // _extra also takes the properties that do not fit their columns
 }
 
 // Typed returns the reader of records as rows. It checks only that each value fits its column.
@@ -87,7 +88,8 @@ func (p *planner) nested(o *outline, isArray bool) *column {
 }
 
 func (p *planner) structColumn(o objectOutline, open bool) *column {
-	c := &column{typ: typed.Type{Kind: typed.Struct}, expects: objectType, slots: map[string]int{}, open: open}
+	c := &column{typ: typed.Type{Kind: typed.Struct}, expects: objectType, slots: map[string]int{}}
+	c.open, c.loose = open || o.loose, o.loose
 	for _, name := range o.names {
 		if len(name) > maxColumnNameBytes {
 			c.open = true

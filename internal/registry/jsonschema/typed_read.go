@@ -145,11 +145,16 @@ func (r *rowReader) key() (k propertyKey, err error) {
 	return k, err
 }
 
-// members calls visit at the value of each property. The last of several with one name counts, so a value that does
-// not fit is an error only at the end of the object.
-func (r *rowReader) members(depth int, visit func(propertyKey) error) error {
-	var misfits map[string]error
-	err := r.each('}', depth, func() error {
+// misfit is a property whose value is valid JSON that its column cannot hold.
+type misfit struct {
+	written []byte // with the name
+	cause   error
+}
+
+// members calls visit at the value of each property. The last of several with one name counts, so the misfits are
+// known only at the end of the object.
+func (r *rowReader) members(depth int, visit func(propertyKey) error) (misfits map[string]misfit, err error) {
+	err = r.each('}', depth, func() error {
 		k, err := r.key()
 		if err != nil {
 			return err
@@ -165,20 +170,20 @@ func (r *rowReader) members(depth int, visit func(propertyKey) error) error {
 			return within(string(k.name), err)
 		}
 		if misfits == nil {
-			misfits = map[string]error{}
+			misfits = map[string]misfit{}
 		}
-		misfits[string(k.name)] = err
+		misfits[string(k.name)] = misfit{r.payload[k.start:r.at], err}
 		return nil
 	})
-	if err == nil && len(misfits) > 0 {
-		return firstMisfit(misfits)
-	}
-	return err
+	return misfits, err
 }
 
-func firstMisfit(misfits map[string]error) error {
+func firstMisfit(misfits map[string]misfit) error {
+	if len(misfits) == 0 {
+		return nil
+	}
 	name := slices.Min(slices.Collect(maps.Keys(misfits)))
-	return within(name, misfits[name])
+	return within(name, misfits[name].cause)
 }
 
 func (r *rowReader) list(element *column, depth int) (typed.Value, error) {
@@ -198,7 +203,7 @@ func (r *rowReader) list(element *column, depth int) (typed.Value, error) {
 
 func (r *rowReader) entries(element *column, depth int) (typed.Value, error) {
 	var items []typed.Value
-	err := r.members(depth, func(k propertyKey) error {
+	misfits, err := r.members(depth, func(k propertyKey) error {
 		if !k.exact {
 			return errLoneSurrogate
 		}
@@ -210,7 +215,7 @@ func (r *rowReader) entries(element *column, depth int) (typed.Value, error) {
 		items[len(items)-2] = typed.OfBytes(k.name)
 		return r.read(element, &items[len(items)-1], depth)
 	})
-	return typed.OfItems(r.arena.Distinct(items)), err
+	return typed.OfItems(r.arena.Distinct(items)), cmp.Or(err, firstMisfit(misfits))
 }
 
 func (r *rowReader) fields(c *column, depth int) (typed.Value, error) {
@@ -220,7 +225,7 @@ func (r *rowReader) fields(c *column, depth int) (typed.Value, error) {
 	}
 	var extra []byte
 	next := 0
-	err = r.members(depth, func(k propertyKey) error {
+	misfits, err := r.members(depth, func(k propertyKey) error {
 		if i, declared := c.slotOf(view(k.name), next); declared && k.exact {
 			next = i + 1
 			return r.read(c.properties[i], &items[i], depth)
@@ -229,14 +234,24 @@ func (r *rowReader) fields(c *column, depth int) (typed.Value, error) {
 			return errors.New("the schema does not allow this property")
 		}
 		err := r.skip(depth)
-		extra = r.arena.AppendBytes(r.arena.AppendBytes(extra, ','), r.payload[k.start:r.at]...)
+		extra = r.appendMember(extra, r.payload[k.start:r.at])
 		return err
 	})
+	for i := 0; c.loose && len(misfits) > 0 && i < len(c.properties); i++ {
+		if m, ok := misfits[c.typ.Fields[i].Name]; ok {
+			items[i], extra = typed.Value{}, r.appendMember(extra, m.written)
+			delete(misfits, c.typ.Fields[i].Name)
+		}
+	}
 	if extra != nil {
 		extra[0] = '{'
 		items[len(c.properties)] = typed.OfBytes(r.arena.AppendBytes(extra, '}'))
 	}
-	return typed.OfItems(items), err
+	return typed.OfItems(items), cmp.Or(err, firstMisfit(misfits))
+}
+
+func (r *rowReader) appendMember(extra, written []byte) []byte {
+	return r.arena.AppendBytes(r.arena.AppendBytes(extra, ','), written...)
 }
 
 // slotOf tries a guess first, since most serializers write the properties in the schema's order.

@@ -105,6 +105,9 @@ func holdsObject(t *testing.T, c *column, items []typed.Value, x map[string]any)
 			maps.EqualFunc(entries, x, func(v typed.Value, x any) bool { return holds(t, c.element, v, x) })
 	}
 	for i, property := range c.properties {
+		if c.loose && !items[i].Valid && x[c.typ.Fields[i].Name] != nil {
+			continue // it must be in _extra
+		}
 		if !holds(t, property, items[i], x[c.typ.Fields[i].Name]) {
 			return false
 		}
