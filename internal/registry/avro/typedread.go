@@ -24,7 +24,7 @@ func (r *typedReader) Read(payload []byte, arena *typed.Arena) (v typed.Value, e
 	if r.root.node.kind == kindBytes {
 		v = c.fromBytes(r.root, payload)
 	} else {
-		v = c.convert(r.root)
+		c.convert(r.root, &v)
 	}
 	if c.err != nil {
 		return typed.Value{}, c.err
@@ -39,35 +39,38 @@ type converter struct {
 	textBytes int // of the strings that are not in the payload
 }
 
-func (c *converter) convert(p *plan) typed.Value {
+// convert sets single fields of v, which is null, because copying a Value costs more than reading most scalars.
+func (c *converter) convert(p *plan, v *typed.Value) {
 	if p.form == formJSON {
-		return c.asJSON(p.node)
+		*v = c.asJSON(p.node)
+		return
 	}
-	switch p.node.kind {
+	switch v.Valid = p.node.kind != kindNull; p.node.kind {
 	case kindBoolean:
-		return typed.OfInt(int64(c.take(1)[0]))
+		v.Int = int64(c.take(1)[0])
 	case kindInt, kindLong:
-		return c.fromInteger(p, c.long())
+		if v.Int = c.long(); p.form == formMillis {
+			v.Int = c.micros(v.Int)
+		}
 	case kindFloat:
-		return typed.OfFloat(float64(math.Float32frombits(binary.LittleEndian.Uint32(c.take(4)))))
+		v.SetFloat(float64(math.Float32frombits(binary.LittleEndian.Uint32(c.take(4)))))
 	case kindDouble:
-		return typed.OfFloat(math.Float64frombits(binary.LittleEndian.Uint64(c.take(8))))
+		v.SetFloat(math.Float64frombits(binary.LittleEndian.Uint64(c.take(8))))
 	case kindString:
-		return typed.OfBytes(c.bytes())
+		v.Bytes = c.bytes()
 	case kindBytes:
-		return c.fromBytes(p, c.bytes())
+		*v = c.fromBytes(p, c.bytes())
 	case kindFixed:
-		return c.fromBytes(p, c.take(int64(p.node.size)))
+		*v = c.fromBytes(p, c.take(int64(p.node.size)))
 	case kindEnum:
-		return c.fromText(p.symbols[c.long()])
+		v.Bytes = c.counted(p.symbols[c.long()])
 	case kindUnion:
-		return c.fromUnion(p)
+		c.fromUnion(p, v)
 	case kindRecord:
-		return c.fromRecord(p)
+		v.Items = c.fromRecord(p)
 	case kindArray, kindMap:
-		return c.fromCollection(p)
+		v.Items = c.fromCollection(p)
 	}
-	return typed.Value{}
 }
 
 // nulls returns n values, or sets c.err.
@@ -81,24 +84,21 @@ func (c *converter) asJSON(n *node) typed.Value {
 	if c.value(n, 0); string(c.out[start:]) == "null" {
 		return typed.Value{}
 	}
-	return c.fromText(c.out[start:])
+	return typed.OfBytes(c.counted(c.out[start:]))
 }
 
-func (c *converter) fromText(text []byte) typed.Value {
+func (c *converter) counted(text []byte) []byte {
 	if c.textBytes += len(text); c.textBytes > schema.MaxDecodedBytes {
 		c.err = errTooLarge
 	}
-	return typed.OfBytes(text)
+	return text
 }
 
-func (c *converter) fromInteger(p *plan, i int64) typed.Value {
-	if p.form != formMillis {
-		return typed.OfInt(i)
+func (c *converter) micros(millis int64) int64 {
+	if millis > math.MaxInt64/1000 || millis < math.MinInt64/1000 {
+		c.failf("%d milliseconds are out of range for a table's timestamp", millis)
 	}
-	if i > math.MaxInt64/1000 || i < math.MinInt64/1000 {
-		c.failf("%d milliseconds are out of range for a table's timestamp", i)
-	}
-	return typed.OfInt(i * 1000)
+	return millis * 1000
 }
 
 func (c *converter) fromBytes(p *plan, b []byte) typed.Value {
@@ -106,7 +106,7 @@ func (c *converter) fromBytes(p *plan, b []byte) typed.Value {
 	case formText:
 		start := len(c.out)
 		c.binary(p.node, b)
-		return c.fromText(bytes.Trim(c.out[start:], `"`))
+		return typed.OfBytes(c.counted(bytes.Trim(c.out[start:], `"`)))
 	case formDuration:
 		parts := c.nulls(len(p.column.Fields))
 		for i := range parts {
@@ -133,58 +133,51 @@ func (p *plan) holdsDecimal(b []byte) bool {
 	return bytes.Compare(b, p.highest) <= 0 || bytes.Compare(b, p.lowest) >= 0
 }
 
-func (c *converter) fromUnion(p *plan) typed.Value {
-	branch := p.parts[c.long()]
-	if p.form != formBranches || branch.node.kind == kindNull {
-		return c.convert(branch)
+func (c *converter) fromUnion(p *plan, v *typed.Value) {
+	if branch := p.parts[c.long()]; p.form != formBranches || branch.node.kind == kindNull {
+		c.convert(branch, v)
+	} else if v.Items = c.nulls(len(p.column.Fields)); c.err == nil {
+		c.convert(branch, &v.Items[branch.slot])
 	}
-	fields := c.nulls(len(p.column.Fields))
-	if c.err == nil {
-		fields[branch.slot] = c.convert(branch)
-	}
-	return typed.OfItems(fields)
 }
 
-func (c *converter) fromRecord(p *plan) typed.Value {
+func (c *converter) fromRecord(p *plan) []typed.Value {
 	fields := c.nulls(len(p.column.Fields))
 	if len(fields) > len(p.parts) {
 		fields[0] = typed.OfBool(true) // _empty
 	}
 	for i := 0; i < len(p.parts) && c.err == nil; i++ {
-		if fields[i] = c.convert(p.parts[i]); c.err != nil {
+		if c.convert(p.parts[i], &fields[i]); c.err != nil {
 			c.err = inField(p.node.fields[i].name, c.err)
 		}
 	}
-	return typed.OfItems(fields)
+	return fields
 }
 
-func (c *converter) fromCollection(p *plan) typed.Value {
+func (c *converter) fromCollection(p *plan) []typed.Value {
 	var items []typed.Value
 	for count, _ := c.block(); count > 0 && c.err == nil; count, _ = c.block() {
 		filled := len(items)
-		if items, c.err = c.arena.Grow(items, int(count)*len(p.column.Fields)); c.err != nil {
-			break
-		}
-		for items = items[:filled]; count > 0 && c.err == nil; count-- {
-			items = c.appendItem(items, p)
+		items, c.err = c.arena.Grow(items, int(count)*len(p.column.Fields))
+		for at := filled; at < len(items) && c.err == nil; at += len(p.column.Fields) {
+			c.fillItem(p, items, at)
 		}
 	}
 	if p.node.kind == kindMap {
 		items = c.arena.Distinct(items)
 	}
-	return typed.OfItems(items)
+	return items
 }
 
-func (c *converter) appendItem(items []typed.Value, p *plan) []typed.Value {
+func (c *converter) fillItem(p *plan, items []typed.Value, at int) {
 	if p.node.kind == kindArray {
-		if items = append(items, c.convert(p.parts[0])); c.err != nil {
-			c.err = inItem(len(items)-1, c.err)
+		if c.convert(p.parts[0], &items[at]); c.err != nil {
+			c.err = inItem(at, c.err)
 		}
-		return items
+		return
 	}
-	key := c.bytes()
-	if items = append(items, typed.OfBytes(key), c.convert(p.parts[0])); c.err != nil {
-		c.err = inEntry(string(key), c.err)
+	items[at].Valid, items[at].Bytes = true, c.bytes()
+	if c.convert(p.parts[0], &items[at+1]); c.err != nil {
+		c.err = inEntry(string(items[at].Bytes), c.err)
 	}
-	return items
 }

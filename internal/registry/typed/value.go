@@ -32,3 +32,6 @@ func OfItems(items []Value) Value { return Value{Valid: true, Items: items} }
 
 // Float is the inverse of OfFloat.
 func (v *Value) Float() float64 { return math.Float64frombits(uint64(v.Int)) }
+
+// SetFloat is OfFloat in place.
+func (v *Value) SetFloat(f float64) { v.Valid, v.Int = true, int64(math.Float64bits(f)) }
