@@ -72,13 +72,15 @@ func addedField(name string, kind typed.Kind, doc string) typed.Field {
 	return typed.Field{Name: name, Type: typed.Type{Kind: kind}, Doc: doc, Identities: []string{"protobuf:" + name}}
 }
 
+// structType identifies a field by its name first. Kafka Connect numbers fields by position, so a number passes to
+// another field when a database drops a column, and the registry takes that for a compatible change.
 func (l *layout) structType(m *message) typed.Type {
 	t := typed.Type{Kind: typed.Struct}
 	for i, f := range l.fields {
 		name := bare(f.key)
 		t.Fields = append(t.Fields, typed.Field{
 			Name: strings.ReplaceAll(name, ".", "_"), Type: l.columns[i].typ,
-			Identities: []string{fmt.Sprintf("number:%s.%d", m.fullName, f.number), "name:" + name},
+			Identities: []string{"name:" + name, fmt.Sprintf("number:%s.%d", m.fullName, f.number)},
 		})
 	}
 	return t

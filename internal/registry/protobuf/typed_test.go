@@ -93,9 +93,9 @@ func TestRowsLoseNoBytesSilently(t *testing.T) {
 	}
 }
 
-func TestAFieldIsIdentifiedByItsNumberFirst(t *testing.T) {
+func TestAFieldIsIdentifiedByItsNameFirst(t *testing.T) {
 	got := readerOf(parse(t, proto3+"package p; message M { bool a = 7; }")).Type().Fields[0].Identities
-	if !slices.Equal(got, []string{"number:p.M.7", "name:a"}) {
+	if !slices.Equal(got, []string{"name:a", "number:p.M.7"}) {
 		t.Error(got)
 	}
 }

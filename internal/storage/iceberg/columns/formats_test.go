@@ -45,3 +45,15 @@ func TestValuesWithAnotherUnitGetAnotherColumn(t *testing.T) {
 		}
 	}
 }
+
+func TestRenumberedFieldsKeepTheirColumns(t *testing.T) {
+	f := newFixture(t)
+	for _, c := range []struct{ fields, value, row string }{
+		{"string email = 1; string phone = 2;", `{"email":"e","phone":"p"}`, `email="e" phone="p"}`},
+		{"string phone = 1;", `{"phone":"p"}`, `phone="p"}`},
+		{"string phone = 1; string zip = 2;", `{"phone":"p","zip":"z"}`, `phone="p" zip="z"}`},
+	} {
+		f.register("t-value", protobufMessage(c.fields))
+		f.expect(f.encode("t-value", "", c.value), "] "+c.row)
+	}
+}
