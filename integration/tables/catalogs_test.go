@@ -57,7 +57,8 @@ func readWithALogin(t *testing.T, c *cluster) {
 func (c *cluster) expectRefusal(q lake.Query, pattern string) {
 	c.t.Helper()
 	for _, reader := range c.readers {
-		if err := reader.Call(q, new(lake.Result)); err == nil || !regexp.MustCompile(pattern).MatchString(err.Error()) {
+		err := reader.Call(q, new(lake.Result))
+		if err == nil || !regexp.MustCompile(pattern).MatchString(err.Error()) {
 			c.t.Errorf("%s with %v: got %v, want %s", reader.Name, q.Catalog, err, pattern)
 		}
 	}

@@ -12,6 +12,8 @@ import (
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/integration/lake"
 )
 
 // None of these bounds depends on the number of commits.
@@ -63,7 +65,8 @@ func (c *cluster) expectSnapshotsToSurviveASweep(m metadata, records []*kgo.Reco
 	current := c.plan(q)
 	c.t.Logf("after %d commits the snapshot has %d files and %d manifests, and the store %d data files and %d others",
 		len(records), current.Files, current.Manifests, count("data/*"), count("metadata/*"))
-	need(c.t, errors.Join(atMost("files", current.Files, maxFiles), atMost("manifests", current.Manifests, maxManifests)))
+	need(c.t, atMost("files", current.Files, maxFiles))
+	need(c.t, atMost("manifests", current.Manifests, maxManifests))
 
 	const spare = 3 // merges that are still due expire the very oldest
 	snapshots := c.awaitRows(c.nodes[0].catalog(), "ottla.t", len(records)).Snapshots[spare:]
@@ -74,7 +77,7 @@ func (c *cluster) expectSnapshotsToSurviveASweep(m metadata, records []*kgo.Reco
 	c.expect(q, rowsOf(records[:snapshots[0].Summary.Rows]))
 }
 
-func aStreamSkipsMerges(_ *testing.T, c *cluster) {
+func aStreamSkipsMerges(t *testing.T, c *cluster) {
 	c.form(1)
 	c.create("t", 2, keyValueMode, keepForever)
 	producer := c.client()
@@ -85,6 +88,13 @@ func aStreamSkipsMerges(_ *testing.T, c *cluster) {
 	q := c.query("ottla.t")
 	q.Stream = true
 	c.expect(q, rowsOf(c.consume("t")))
+	for _, reader := range c.readers {
+		if reader.Name == "spark" {
+			var files lake.Result
+			need(t, reader.Call(c.query("ottla.t.files"), &files))
+			need(t, atLeast("rows of Spark's metadata table", len(files.Rows), 1))
+		}
+	}
 }
 
 // commitUntilMerged commits what write produces, again and again, until a snapshot has replaced data files.

@@ -30,15 +30,17 @@ const (
 
 // Each step waits for the evidence of its fault, so it cannot pass without it.
 func eachRecordIsThereOnce(t *testing.T, c *cluster) {
-	maps.Copy(c.settings, map[string]string{"ottla.iceberg.snapshots.max": "100", "ottla.storage.delete.delay.ms": "1000"})
+	maps.Copy(c.settings, map[string]string{
+		"ottla.iceberg.snapshots.max": "100", "ottla.storage.delete.delay.ms": "1000",
+	})
 	c.form(3)
 	l := c.startLoad()
 	for _, step := range []struct {
 		name   string
 		inject func()
 	}{
-		{"a leader dies with its file", func() { c.killDuringUpload(c.otherLeader(), dataFile) }},
-		{"the committer dies with its manifest", func() { c.killDuringUpload(c.committer(), manifestFile) }},
+		{"a leader dies as it uploads a file", func() { c.killDuringUpload(c.otherLeader(), dataFile) }},
+		{"the committer dies as it uploads a manifest", func() { c.killDuringUpload(c.committer(), manifestFile) }},
 		{"the committer dies before the swap", func() { c.killDuringUpload(c.committer(), metadataFile) }},
 		{"the committer dies after the swap", func() { c.killDuringUpload(c.committer(), versionHint) }},
 		{"the controller dies before the swap", c.killControllerBeforeSwap},

@@ -19,7 +19,8 @@ func rowsEqualTheCommittedRecords(t *testing.T, c *cluster) {
 	c.expect(c.query("ottla.t"), nil)
 
 	for i, codec := range []kgo.CompressionCodec{
-		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression(),
+		kgo.NoCompression(), kgo.GzipCompression(), kgo.SnappyCompression(),
+		kgo.Lz4Compression(), kgo.ZstdCompression(),
 	} {
 		acrossMidnight := batch("t", 3, 20, "plain", day(i).Add(-30*time.Millisecond))
 		c.produce(c.client(kgo.ProducerBatchCompression(codec), kgo.ProducerLinger(time.Second)), acrossMidnight...)
@@ -46,7 +47,8 @@ func oddRecords(topic string) []*kgo.Record {
 		{Key: []byte{}, Value: []byte{}},
 		{Key: bytes.Repeat([]byte{0xff}, 40), Value: bytes.Repeat([]byte{0, 0xff, 0x80}, 300_000)},
 		{Headers: []kgo.RecordHeader{
-			{Key: "twice", Value: []byte("1")}, {Key: "twice", Value: []byte{0xff}}, {Key: "ohne Maß"}, {Value: []byte{}},
+			{Key: "twice", Value: []byte("1")}, {Key: "twice", Value: []byte{0xff}},
+			{Key: "ohne Maß"}, {Value: []byte{}},
 		}},
 		{Timestamp: time.UnixMilli(0)},
 		{Timestamp: time.UnixMilli(-1), Partition: 1}, // no timestamp
@@ -71,7 +73,9 @@ func (c *cluster) expectFiltersToSkipFiles(topic string, records []*kgo.Record) 
 	all := c.plan(q).Files
 	const leapDay = `"timestamp" >= '2024-02-29T00:00:00+00:00' AND "timestamp" <= '2024-03-01T00:00:00+00:00'`
 	for filter, matches := range map[string]func(*kgo.Record) bool{
-		leapDay:                              func(r *kgo.Record) bool { return !r.Timestamp.Before(day(1)) && !r.Timestamp.After(day(2)) },
+		leapDay: func(r *kgo.Record) bool {
+			return !r.Timestamp.Before(day(1)) && !r.Timestamp.After(day(2))
+		},
 		`"timestamp" IS NULL`:                func(r *kgo.Record) bool { return r.Timestamp.UnixMilli() == -1 },
 		`"partition" = 2 AND "offset" <= 10`: func(r *kgo.Record) bool { return r.Partition == 2 && r.Offset <= 10 },
 		`"offset" >= 99`:                     func(r *kgo.Record) bool { return r.Offset >= 99 },

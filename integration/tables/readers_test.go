@@ -22,7 +22,8 @@ func (n *node) catalog() string { return "http://" + n.http + "/iceberg" }
 func (c *cluster) query(table string) lake.Query {
 	catalog := cmp.Or(c.settings["ottla.iceberg.catalog.url"], c.nodes[0].catalog())
 	return lake.Query{Table: table, Catalog: map[string]string{"uri": catalog}, S3: lake.S3{
-		Address: c.store.Address, Region: seaweed.Region, AccessKey: seaweed.ReaderAccessKey, SecretKey: seaweed.SecretKey,
+		Address: c.store.Address, Region: seaweed.Region,
+		AccessKey: seaweed.ReaderAccessKey, SecretKey: seaweed.SecretKey,
 	}}
 }
 
@@ -78,7 +79,8 @@ func sameRows(got, want []lake.Row) error {
 		problems = append(problems, place+" is missing")
 	}
 	if len(problems) > 0 || len(got) != len(want) {
-		return fmt.Errorf("%d rows, want %d\n%s", len(got), len(want), strings.Join(problems[:min(5, len(problems))], "\n"))
+		problems = problems[:min(5, len(problems))]
+		return fmt.Errorf("%d rows, want %d\n%s", len(got), len(want), strings.Join(problems, "\n"))
 	}
 	return nil
 }

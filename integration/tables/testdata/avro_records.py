@@ -108,7 +108,8 @@ HISTORIES = {
 
 
 def schema_of(fields):
-    return json.dumps(record("Event") | {"fields": [{"name": f.name, "type": f.declaration} | f.options for f in fields]})
+    declared = [{"name": f.name, "type": f.declaration} | f.options for f in fields]
+    return json.dumps(record("Event") | {"fields": declared})
 
 
 def encode(schema, value):

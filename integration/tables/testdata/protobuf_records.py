@@ -44,7 +44,8 @@ TYPES = [
     Field("other", "Point", POINT, [None, {}, None], oneof=True),
     Field("chain", "Chain", "struct<n:int,next:string>", [{"n": 1, "next": {"n": 2, "next": {"n": 3}}}, {}]),
     Field("moment", "google.protobuf.Timestamp", "timestamptz", [
-        {"seconds": -62135596800}, {"seconds": 253402300799, "nanos": 999_999_999}, {"seconds": -1, "nanos": 1}, {}, None]),
+        {"seconds": -62135596800}, {"seconds": 253402300799, "nanos": 999_999_999},
+        {"seconds": -1, "nanos": 1}, {}, None]),
     Field("span", "google.protobuf.Duration", "decimal(21,9)", [
         {"seconds": -315576000000, "nanos": -999_999_999}, {"seconds": 315576000000}, {"nanos": -1}, {}, None]),
     *(Field("wrapped_" + t.lower(), f"google.protobuf.{t}Value", column, [{"value": value}, {}, None])
