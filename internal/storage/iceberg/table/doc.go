@@ -26,5 +26,5 @@
 // however late they came, and its name says when that is due.
 //
 // Only the manifest list grows with the table, by a line for thousands of large files or a hundred days. Unreferenced,
-// and the one commit that follows a moved store, read every manifest, one at a time.
+// Check and the one commit that follows a moved store read every manifest of one snapshot, one at a time.
 package table

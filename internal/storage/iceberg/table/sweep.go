@@ -1,6 +1,7 @@
 package table
 
 import (
+	"cmp"
 	"context"
 	"hash/maphash"
 	"slices"
@@ -15,7 +16,7 @@ const (
 )
 
 // Unreferenced returns files that neither t nor any version above the given one needs. The caller knows that t was
-// still the committed table at that version; both may be stale. If anything cannot be read, it returns no files.
+// still the committed table at that version; both may be stale. If a read fails, it returns no files.
 func (t *Table) Unreferenced(ctx context.Context, version int64) ([]string, error) {
 	a, err := t.announcements(ctx)
 	if err != nil {
@@ -28,7 +29,8 @@ func (t *Table) Unreferenced(ctx context.Context, version int64) ([]string, erro
 	if err != nil {
 		return nil, err
 	}
-	needed, err := t.neededKeys(ctx)
+	oldest, later := t.commits()
+	needed, err := t.neededKeys(ctx, oldest)
 	if err != nil {
 		return nil, err
 	}
@@ -42,6 +44,8 @@ func (t *Table) Unreferenced(ctx context.Context, version int64) ([]string, erro
 		// While Announce fails, readers and Newer depend on an old version.
 		case n.pattern == announcedPattern && (n.version == hinted || n.version == a.version):
 		case n.pattern == metadataPattern && n.version == a.version && a.version != t.version:
+		case later[n.version] != nil && n.pattern != metadataPattern && n.pattern != announcedPattern:
+			later[n.version].found(info.Key, n)
 		default:
 			keys = append(keys, info.Key)
 		}
@@ -50,7 +54,59 @@ func (t *Table) Unreferenced(ctx context.Context, version int64) ([]string, erro
 	if err != nil {
 		return nil, err
 	}
-	return keys, nil
+	for _, c := range later {
+		orphans, err := t.orphansOf(ctx, c)
+		if err != nil {
+			return nil, err
+		}
+		keys = append(keys, orphans...)
+	}
+	return keys[:min(len(keys), maxUnreferenced)], nil
+}
+
+// commit is a version with snapshots, and the data files, manifests and lists that are named for it.
+type commit struct {
+	snapshots []Snapshot
+	keys      []string
+	surplus   int64 // the data files and lists among keys, less those that the snapshots have added
+}
+
+// commits returns the snapshots of the oldest version that has any, and the later commits by version.
+func (t *Table) commits() (oldest []Snapshot, later map[int64]*commit) {
+	later = map[int64]*commit{}
+	for _, s := range t.metadata.Snapshots {
+		version := parseName(s.ManifestList).version
+		if len(oldest) == 0 || version == parseName(oldest[0].ManifestList).version {
+			oldest = append(oldest, s)
+			continue
+		}
+		c := cmp.Or(later[version], new(commit))
+		c.snapshots, c.surplus = append(c.snapshots, s), c.surplus-s.Summary.AddedFiles-1
+		later[version] = c
+	}
+	return oldest, later
+}
+
+func (c *commit) found(key string, n name) {
+	if len(c.keys) == maxUnreferenced {
+		return
+	}
+	if c.keys = append(c.keys, key); n.pattern != manifestPattern {
+		c.surplus++
+	}
+}
+
+// orphansOf returns what failed attempts at a commit have left. It reads nothing unless the count shows that there
+// was one, so an orphan that the count misses stays until the earlier snapshots have expired.
+func (t *Table) orphansOf(ctx context.Context, c *commit) ([]string, error) {
+	if c.surplus <= 0 {
+		return nil, nil
+	}
+	needed, err := t.neededKeys(ctx, c.snapshots)
+	if err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(c.keys, needed.has), nil
 }
 
 // keySet takes 8 bytes for a key. A collision keeps an unreferenced file until the next sweep.
@@ -66,7 +122,8 @@ func (s *keySet) has(key string) bool {
 	return found
 }
 
-func (t *Table) neededKeys(ctx context.Context) (*keySet, error) {
+// neededKeys returns the metadata files, and what the snapshots have added. The oldest counts as adding all it has.
+func (t *Table) neededKeys(ctx context.Context, snapshots []Snapshot) (*keySet, error) {
 	needed := &keySet{seed: maphash.MakeSeed()}
 	needed.add(t.object.Key)
 	needed.add(t.key(announcedPattern, t.version))
@@ -74,15 +131,15 @@ func (t *Table) neededKeys(ctx context.Context) (*keySet, error) {
 		needed.add(t.keyOf(previous.MetadataFile))
 		needed.add(t.key(announcedPattern, parseName(previous.MetadataFile).version))
 	}
-	for i, s := range t.metadata.Snapshots {
+	for _, s := range snapshots {
 		needed.add(t.keyOf(s.ManifestList))
 		manifests, err := t.readList(ctx, s)
 		if err != nil {
 			return nil, err
 		}
 		for _, m := range manifests {
-			if i > 0 && m.SnapshotID != s.SnapshotID {
-				continue // the previous snapshot has it too
+			if m.SnapshotID != s.SnapshotID && s != t.metadata.Snapshots[0] {
+				continue // an earlier snapshot has added it
 			}
 			needed.add(t.keyOf(m.Path))
 			if err := t.scan(ctx, m, func(e entry) { needed.add(t.keyOf(e.File.Path)) }); err != nil {

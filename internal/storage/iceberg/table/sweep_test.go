@@ -4,6 +4,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"ottla/internal/storage/bucket"
 )
 
 func (f *fixture) wantKeys(got []string, want ...string) {
@@ -33,6 +35,21 @@ func TestOnlyOurOwnOldFilesAreDeleted(t *testing.T) {
 	f.wantKeys(f.memory.Keys(""), foreign...)
 }
 
+func TestASweepReadsOnlyTheOldestSnapshotAndThoseWithOrphans(t *testing.T) {
+	f := newFixture(t)
+	f.policy.MaxSnapshots = 100
+	for range 40 {
+		f.add(1, today)
+		f.mergeAll()
+	}
+	f.sweep()
+	orphan, before := f.write(5, today, 1).Key, f.memory.Count(bucket.OpGet)
+	f.wantKeys(must(f.table.Unreferenced(t.Context(), f.table.Version())), orphan)
+	if gets := f.memory.Count(bucket.OpGet) - before; gets != 5 {
+		t.Fatalf("%d reads, want the hint, two lists and two manifests", gets)
+	}
+}
+
 func TestAStaleTableSparesItsSuccessors(t *testing.T) {
 	f := newFixture(t)
 	stale := f.table
@@ -53,7 +70,8 @@ func TestNothingIsUnreferencedIfAFileCannotBeRead(t *testing.T) {
 	f := newFixture(t)
 	f.add(1, today)
 	f.add(1, today)
-	f.write(1, today, 1)
+	f.write(3, today, 1)
+	f.write(3, today, 1)
 	for _, key := range f.memory.Keys("") {
 		if !strings.HasSuffix(key, ".avro") {
 			continue
