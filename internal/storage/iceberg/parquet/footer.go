@@ -144,6 +144,12 @@ func findChecksum(sum uint32, end []byte) (place, want []byte) {
 	return end[from:to], fmt.Appendf(nil, "%08x", updateChecksum(updateChecksum(sum, end[:from]), end[to:]))
 }
 
+// Verify checks the checksum of a file that this package wrote.
+func Verify(content []byte) error {
+	_, _, err := cutFooter(content)
+	return err
+}
+
 // cutFooter verifies a file's checksum, and returns its pages and its FileMetaData.
 func cutFooter(content []byte) (pages, metadata []byte, err error) {
 	end := len(content) - trailerBytes

@@ -16,6 +16,7 @@ const (
 	kindFresh   = 'a' // the files of one append
 	kindLeaf    = 'l' // the small files of a range of days
 	kindFinal   = 'f' // files that will not be merged
+	kindCorrupt = 'c' // like kindFinal, for files that a merge has found corrupt
 	kindDeleted = 'x' // the files that a snapshot deleted; the next snapshot drops it
 )
 

@@ -46,7 +46,7 @@ func (t *Table) WantsMerge(now time.Time, _ Policy) bool {
 
 // Merge merges a bounded number of manifests and small files for the given version. It works around files that it
 // cannot read, so its result can be committed even if there is an error. A data file that is missing or corrupt stays
-// in the table, and is not tried again once that result is committed.
+// in the table, and is not tried again once that result is committed. Check goes on reporting it.
 func (t *Table) Merge(ctx context.Context, version int64, now time.Time, p Policy) (Merged, error) {
 	if !t.WantsMerge(now, p) {
 		return Merged{}, nil
@@ -61,7 +61,7 @@ func (t *Table) Merge(ctx context.Context, version int64, now time.Time, p Polic
 	return Merged{m.draft}, nil
 }
 
-// merger is one call of Merge. Each entry that it takes from a manifest ends in a leaf, in final or in deleted.
+// merger is one call of Merge. Each entry that it takes from a manifest ends in a leaf, final, corrupt or deleted.
 type merger struct {
 	table  *Table
 	policy Policy
@@ -69,6 +69,7 @@ type merger struct {
 
 	draft   draft
 	final   []entry
+	corrupt []entry
 	deleted []entry
 	skipped []error // one for each file that could not be read
 
@@ -84,7 +85,10 @@ func (m *merger) run(ctx context.Context) error {
 	if err := m.updateLeaves(ctx, m.keepSmall(arrivals)); err != nil {
 		return err
 	}
-	if err := m.writeFinal(ctx); err != nil || len(m.deleted) == 0 {
+	if err := m.writeFinal(ctx, kindCorrupt, m.corrupt); err != nil {
+		return err
+	}
+	if err := m.writeFinal(ctx, kindFinal, m.final); err != nil || len(m.deleted) == 0 {
 		return err
 	}
 	return m.table.newManifest(label{kind: kindDeleted}, m.deleted...).upload(ctx, &m.draft)
@@ -129,12 +133,12 @@ func (m *merger) keepSmall(entries []entry) (small []entry) {
 
 // writeFinal writes a final manifest, which absorbs those of up to twice its size. So an entry is rewritten only when
 // its manifest grows by half.
-func (m *merger) writeFinal(ctx context.Context) error {
-	if len(m.final) == 0 {
+func (m *merger) writeFinal(ctx context.Context, kind rune, entries []entry) error {
+	if len(entries) == 0 {
 		return nil
 	}
-	w := m.table.newManifest(label{kind: kindFinal}, m.final...)
-	others := slices.DeleteFunc(m.table.manifestsOf(kindFinal), func(other manifest) bool {
+	w := m.table.newManifest(label{kind: kind}, entries...)
+	others := slices.DeleteFunc(m.table.manifestsOf(kind), func(other manifest) bool {
 		return other.files() >= fullManifestFiles || other.Length >= fullManifestBytes
 	})
 	slices.SortFunc(others, func(a, b manifest) int { return cmp.Compare(a.files(), b.files()) })

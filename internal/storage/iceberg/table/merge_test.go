@@ -75,7 +75,7 @@ func TestASchemaStaysUntilItsFilesAreMerged(t *testing.T) {
 	}
 }
 
-func TestABadFileBlocksNoOtherMerge(t *testing.T) {
+func TestABadFileBlocksNoMergeAndIsReportedUntilItIsBack(t *testing.T) {
 	for name, spoil := range map[string]func(*fixture, string){
 		"corrupt": (*fixture).corrupt,
 		"missing": func(f *fixture, key string) { f.memory.Remove(key) },
@@ -84,6 +84,7 @@ func TestABadFileBlocksNoOtherMerge(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			f := newFixture(t)
 			bad := f.add(1, times(10, today)...)[4].Key
+			content := f.memory.Bytes(bad)
 			spoil(f, bad)
 			if err := f.merge(); err == nil || !strings.Contains(err.Error(), bad) {
 				t.Fatalf("got %v", err)
@@ -91,6 +92,12 @@ func TestABadFileBlocksNoOtherMerge(t *testing.T) {
 			if f.idle(); len(f.files()) != 2 || f.table.Summary().Rows != 10 {
 				t.Fatalf("%+v", f.table.Summary())
 			}
+			f.reload()
+			if err := f.table.Check(t.Context()); !lost(err) || !strings.Contains(err.Error(), bad) {
+				t.Fatalf("a day later: %v", err)
+			}
+			f.memory.Set(bad, content)
+			f.check(f.table.Check(t.Context()))
 		})
 	}
 }

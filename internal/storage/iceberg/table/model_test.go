@@ -43,6 +43,7 @@ func TestThousandCommitsWithFailures(t *testing.T) {
 		if commit%40 == 0 {
 			m.reload()
 			m.verify()
+			m.check(m.table.Check(t.Context()))
 		}
 	}
 	m.idle()

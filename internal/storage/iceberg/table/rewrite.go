@@ -3,6 +3,7 @@ package table
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 
@@ -36,6 +37,9 @@ func (m *merger) mergeGroup(ctx context.Context, g group) ([]entry, error) {
 			g.remove(inputs...)
 		case bad == nil || ctx.Err() != nil:
 			return nil, err
+		case errors.Is(err, ErrCorrupt):
+			m.corrupt, m.skipped = append(m.corrupt, *bad), append(m.skipped, err)
+			g.remove(*bad)
 		case lost(err):
 			m.final, m.skipped = append(m.final, *bad), append(m.skipped, err)
 			g.remove(*bad)
