@@ -62,8 +62,8 @@ func (s storageSurvey) addTableFailures(node int32, t *status.Table, storeFails 
 	}
 	add(t.Commit, KindTableFailing, "commits fail, so queries lack recent records",
 		"The broker retries, and retention keeps the records meanwhile")
-	add(t.Maintenance, KindTableMaintenanceFailing, "maintenance fails, so small and unused files accumulate",
-		"Check that the credentials allow reading, listing and deleting, with `ottla storage check`")
+	add(t.Maintenance, KindTableMaintenanceFailing, "maintenance fails",
+		"Put a missing or corrupt file back. Otherwise check the credentials with `ottla storage check`")
 }
 
 // addTableNotices adds facts that stay true for as long as the table exists, and so must not fail a health check.

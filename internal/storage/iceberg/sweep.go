@@ -3,6 +3,7 @@ package iceberg
 // This file deletes the files of expired snapshots and of failed commits.
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -51,8 +52,21 @@ func (c *committer) startSweep(v *version) {
 	s.busy.Store(true)
 	s.running.Go(func() {
 		defer s.busy.Store(false)
-		c.faults.sweep.record(c.ctx, c.sweep(c.ctx, v, first))
+		damage := c.checkFiles(c.ctx, v)
+		if damage != nil { // the sweep takes as long as the delete delay
+			c.faults.sweep.record(c.ctx, damage)
+		}
+		c.faults.sweep.record(c.ctx, cmp.Or(damage, c.sweep(c.ctx, v, first)))
 	})
+}
+
+// checkFiles looks for missing and corrupt files, which otherwise only readers would notice.
+func (c *committer) checkFiles(ctx context.Context, v *version) error {
+	if err := c.s.sweeps.acquire(ctx); err != nil {
+		return err
+	}
+	defer c.s.sweeps.release()
+	return cmp.Or(v.main.Check(ctx), v.side.Check(ctx))
 }
 
 // sweep deletes the files that neither v nor any later version can refer to, once readers have had their time.
