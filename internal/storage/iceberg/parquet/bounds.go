@@ -14,14 +14,14 @@ const maxBoundBytes = 16
 
 func (p physical) isFloating() bool { return p == physicalFloat || p == physicalDouble }
 
-// parquetBounds returns the bounds for a footer. A nil upper bound means that the footer gets neither.
+// parquetBounds returns the bounds for a footer, which gets neither if the upper one is nil.
 func (s *summary) parquetBounds(f format) (lower, upper []byte) {
 	// SQL engines sort NaN above all numbers, and would skip it by bounds that leave it out.
 	if !s.bounded || s.nans > 0 {
 		return nil, nil
 	}
 	lower, upper = s.plainBounds(f)
-	if f.physical.isFloating() { // Parquet wants the bounds to include both zeros or neither
+	if f.physical.isFloating() { // the zeros are equal in SQL, but not where readers compare bounds
 		setSignOfZero(lower, signBit)
 		setSignOfZero(upper, 0)
 	}
@@ -36,13 +36,10 @@ func setSignOfZero(number []byte, sign byte) {
 
 // icebergBounds returns the bounds for a manifest.
 func (s *summary) icebergBounds(f format) (lower, upper []byte) {
-	switch {
-	case !s.bounded:
-		return nil, nil
-	case f.kind == typed.Decimal:
+	if s.bounded && f.kind == typed.Decimal {
 		return trimSign(s.lowest.signed()), trimSign(s.highest.signed())
 	}
-	return s.plainBounds(f)
+	return s.parquetBounds(f)
 }
 
 func trimSign(number []byte) []byte {

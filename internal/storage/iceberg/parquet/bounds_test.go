@@ -47,10 +47,10 @@ func TestBoundsOfNumbers(t *testing.T) {
 		a, b             typed.Value
 		manifest, footer string
 	}{
-		{float, f(0), f(0), "00000000..00000000", "00000080..00000000"},
-		{float, minusZero, minusZero, "00000080..00000080", "00000080..00000000"},
+		{float, f(0), f(0), "00000080..00000000", "00000080..00000000"},
+		{float, minusZero, minusZero, "00000080..00000000", "00000080..00000000"},
 		{float, f(-1), f(-2), "000000c0..000080bf", "000000c0..000080bf"},
-		{float, f(math.NaN()), f(1), "0000803f..0000803f", "none..none"},
+		{float, f(math.NaN()), f(1), "none..none", "none..none"},
 		{float, f(math.NaN()), typed.Value{}, "none..none", "none..none"},
 		{decimal(9), minusTwo, plus128, "fe..0080", "feffffff..80000000"},
 		{decimal(18), minusTwo, plus128, "fe..0080", "feffffffffffffff..8000000000000000"},
@@ -133,6 +133,13 @@ func checkColumn(t *testing.T, f typed.Field, values []typed.Value, got datafile
 		} else if want.Upper = icebergForm(kind, v); want.Lower == nil {
 			want.Lower = want.Upper
 		}
+	}
+	if want.NaNs > 0 {
+		want.Lower, want.Upper = nil, nil
+	} else if (kind == typed.Float || kind == typed.Double) && want.Lower != nil {
+		want.Lower = bytes.Clone(want.Lower)
+		setSignOfZero(want.Lower, signBit)
+		setSignOfZero(want.Upper, 0)
 	}
 	fits := func(b []byte) bool { return len(b) <= maxBoundBytes && (kind != typed.String || utf8.Valid(b)) }
 	if !fits(want.Lower) && fits(got.Lower) && bytes.HasPrefix(want.Lower, got.Lower) {

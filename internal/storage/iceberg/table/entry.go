@@ -69,7 +69,7 @@ func (t *Table) entryOf(f datafile.File, snapshotID int64) entry {
 	for _, c := range f.Columns {
 		d.Values = append(d.Values, statistic[int64]{c.ID, f.Rows})
 		d.Nulls = append(d.Nulls, statistic[int64]{c.ID, c.Nulls})
-		if floating[c.ID] {
+		if floating[c.ID] && c.NaNs < f.Rows { // Spark would skip a file of only NaNs for x > 0, which they match
 			d.NaNs = append(d.NaNs, statistic[int64]{c.ID, c.NaNs})
 		}
 		if c.Lower != nil {

@@ -46,6 +46,15 @@ func TestStatisticsSurviveAMergeOfManifests(t *testing.T) {
 	}
 }
 
+func TestAFileOfOnlyNaNsHasNoCountOfThem(t *testing.T) {
+	f := newFixture(t)
+	f.commit(Change{Schema: schemaWith(column(5, "d", typed.Double))})
+	stats := datafile.Stats{Rows: 2, Columns: []datafile.Column{{ID: 5, NaNs: 2}}}
+	if got := f.table.entryOf(datafile.File{Stats: stats}, 1).File.NaNs; got != nil {
+		t.Fatalf("got %v", got)
+	}
+}
+
 func TestBadChangesAreRefused(t *testing.T) {
 	f := newFixture(t)
 	f.add(1, times(fanIn, today)...)
