@@ -1,0 +1,37 @@
+package iceberg
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+)
+
+func TestAMissingFileIsReportedUntilItIsBack(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		for want := map[place]string{}; len(want) == 0; { // some batches are aborted
+			w.produce(0, want)
+		}
+		w.settle()
+		ctx, _, tables := w.committed()
+		files, err := tables[0].Files(ctx, tables[0].Metadata().CurrentSnapshotID)
+		w.check(err)
+		key := files[0].Key
+		content := w.memory.Bytes(key)
+		report := func() string {
+			w.settle()
+			described, _ := w.service(0).Status("")
+			return described[0].Maintenance.Error
+		}
+
+		w.memory.Remove(key)
+		w.restart(0)
+		if got := report(); !strings.Contains(got, key) {
+			t.Errorf("without %s: %q", key, got)
+		}
+		w.memory.Set(key, content)
+		if got := report(); got != "" {
+			t.Errorf("with the file back: %q", got)
+		}
+	})
+}
