@@ -148,20 +148,38 @@ func TestTieringIsNotSwitchedOffUnderALiveTable(t *testing.T) {
 	})
 }
 
-func TestATableLeavesRoomOnItsDiskAndNamesTheWayOut(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		const minFree = 1 << 20
-		r := newTableRig(t, 1, commitInterval, "2000", "ottla.disk.free.min.bytes", fmt.Sprint(minFree))
-		r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue, "retention.ms", "5000")
-		resume := r.stallTable()
-		value := make([]byte, minFree*3/4)
+// newFullTableRig returns a node whose disk is at its minimum, with expired records of 768 KiB that table t lacks.
+func newFullTableRig(t *testing.T, minFree int64, records int) *tableRig {
+	r := newTableRig(t, 1, commitInterval, "2000", "ottla.disk.free.min.bytes", fmt.Sprint(minFree))
+	r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue, "retention.ms", "5000", "segment.bytes", "1048576")
+	resume := r.stallTable()
+	value := make([]byte, 768<<10)
+	for range records {
 		rand.Read(value)
 		r.writeValues("t", 0, string(value))
+	}
+	time.Sleep(10 * time.Second)
+	space, err := r.disk.Space("/store")
+	r.check(err)
+	r.disk.SetCapacity(space.Total - space.Free + minFree)
+	resume()
+	return r
+}
+
+func TestATableAndRetentionTakeTurnsOnAFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newFullTableRig(t, 6<<20, 10)
+		r.all.expectKeptFrom(t, 10)
+		if rows, _ := r.rows("t"); len(rows) != 10 {
+			t.Fatalf("the table has %d rows", len(rows))
+		}
+	})
+}
+
+func TestATableLeavesRoomOnItsDiskAndNamesTheWayOut(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newFullTableRig(t, 1<<20, 1)
 		r.all.expectKeptFrom(t, 0)
-		space, err := r.disk.Space("/store")
-		r.check(err)
-		r.disk.SetCapacity(space.Total - space.Free + minFree)
-		resume()
 		if tables, _ := r.status(); !strings.Contains(tables["t"].Commit.Error, "drop-table") {
 			t.Fatalf("got %+v", tables)
 		}

@@ -22,10 +22,11 @@ func (n *Node) openTables() (*iceberg.Service, error) {
 	askRegistry := export.FailFast(func(ctx context.Context, r api.Request) (api.Response, error) {
 		return n.registry.client(ctx, r) // which opens later
 	})
+	files, room := n.tableBucket()
 	var calls *relay.Relay
 	o := iceberg.Options{
 		Options: export.Options{
-			Bucket: n.tableBucket(), Owner: store,
+			Bucket: files, Room: room, Owner: store,
 			Schemas: columns.NewSchemas(askRegistry, int(n.static().Int("ottla.registry.cache.bytes")), n.authorizer != nil),
 			Leader: func(id protocol.TopicID, partition int32) (export.Log, error) {
 				return replicas.TableLeader(id, partition)

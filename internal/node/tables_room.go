@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"net/url"
 	"strings"
 	"sync/atomic"
@@ -24,20 +25,21 @@ type sparingBucket struct {
 	writing atomic.Int64 // bytes
 }
 
-// tableBucket returns the store as tables use it.
-func (n *Node) tableBucket() bucket.Bucket {
+// tableBucket returns the store as tables use it, and for a directory export.Options.Room.
+func (n *Node) tableBucket() (bucket.Bucket, func() int64) {
 	b, c := n.storage.store.Bucket, n.storage.bucket
 	if u, err := url.Parse(c.URL); err == nil && u.Scheme == "file" {
-		return &sparingBucket{Bucket: b, fs: c.FS, dir: u.Path, minFree: &n.configs.minFree}
+		sparing := &sparingBucket{Bucket: b, fs: c.FS, dir: u.Path, minFree: &n.configs.minFree}
+		return sparing, sparing.room
 	}
-	return b
+	return b, nil
 }
 
 func (b *sparingBucket) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
 	if strings.HasSuffix(key, ".parquet") {
 		defer b.writing.Add(-size)
-		if b.lacksRoom(b.writing.Add(size)) {
-			return fmt.Errorf("the disk of %s is too full for the table's files, and retention waits for the table. "+
+		if b.writing.Add(size) > b.room() {
+			return fmt.Errorf("the disk of %s is too full for the table's files. "+
 				"Grow the volume, or set the topic's ottla.iceberg.mode to disabled, which lets retention delete "+
 				"records that the table lacks. `ottla storage drop-table` then frees the table's own space", b.dir)
 		}
@@ -45,14 +47,14 @@ func (b *sparingBucket) Put(ctx context.Context, key string, body io.ReaderAt, s
 	return b.Bucket.Put(ctx, key, body, size)
 }
 
-func (b *sparingBucket) lacksRoom(size int64) bool {
+func (b *sparingBucket) room() int64 {
 	space, err := b.fs.Space(b.dir)
 	if err != nil || space.Total == 0 { // some mounts report no size, and the write explains a missing store
-		return false
+		return math.MaxInt64
 	}
 	minFree := b.minFree.Load()
 	if minFree < 0 {
 		minFree = log.DefaultFreeMin(space.Total)
 	}
-	return space.Free-size < minFree/2
+	return space.Free - minFree/2
 }

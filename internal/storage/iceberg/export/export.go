@@ -42,6 +42,9 @@ type Options struct {
 	// Jobs requests are worked on at once, and each holds up to FileBytes, however many tables there are.
 	Jobs      int
 	FileBytes int64
+	// Room, if set, returns how many more bytes the store takes. A job stays well below that: one that fails
+	// commits nothing, and only a commit lets retention make more room.
+	Room func() int64
 }
 
 // Exporter answers the requests of all tables' committers.
@@ -81,6 +84,9 @@ func (e *Exporter) Export(ctx context.Context, r Request) (Response, error) {
 		converter: columns.NewConverter(e.o.Schemas, r.Topic, r.Mode, r.Schema),
 	}
 	defer j.files.close()
+	if e.o.Room != nil {
+		j.files.room = max(e.o.Room()/int64(e.o.Jobs+1), smallUpload)
+	}
 	j.run(ctx, cursors)
 	if j.files.held < smallUpload {
 		release()

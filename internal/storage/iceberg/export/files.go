@@ -3,6 +3,7 @@ package export
 import (
 	"context"
 	"fmt"
+	"math"
 
 	"golang.org/x/sync/errgroup"
 
@@ -27,6 +28,7 @@ type files struct {
 	begun      int
 	held       int64 // by the open files
 	budget     int64
+	room       int64 // in the store, for the files that are not ended yet
 
 	full bool  // the job must add no more rows
 	err  error // of an upload; it fails the whole job
@@ -46,7 +48,7 @@ type destination struct {
 
 func newFiles(b bucket.Bucket, r Request, budget int64) *files {
 	return &files{
-		bucket: b, budget: budget, open: map[destination]*parquet.Writer{},
+		bucket: b, budget: budget, room: math.MaxInt64, open: map[destination]*parquet.Writer{},
 		main: output{target: r.Main, schema: r.Schema}, side: output{target: r.Side, schema: columns.Side()},
 	}
 }
@@ -66,7 +68,9 @@ func (f *files) add(ctx context.Context, row columns.Row) {
 		f.held -= w.Size()
 	}
 	w.Append(row.Values)
-	if f.held += w.Size(); f.held >= f.budget {
+	if f.held += w.Size(); f.held >= f.room {
+		f.full = true
+	} else if f.held >= f.budget {
 		f.makeRoom(ctx)
 	}
 }
@@ -89,6 +93,7 @@ func (f *files) take(ctx context.Context, to destination) (upload func() error) 
 	delete(f.open, to)
 	f.held -= w.Size()
 	body, stats := w.Finish()
+	f.room -= stats.Size
 	key := to.output.target.NewKey()
 	to.output.stored = append(to.output.stored, datafile.File{Key: key, Day: to.day, Stats: stats})
 	return func() error {
