@@ -33,10 +33,14 @@ func (n *Node) admitIcebergClients(context.Context) error {
 	if n.http == nil || !n.http.iceberg.broker {
 		return nil
 	}
-	metadata := n.metadata
+	metadata, store := n.metadata, n.storage.store
 	n.http.iceberg.catalog.Store(rest.New(rest.Options{
 		Image: metadata.Image, CatchUp: func(ctx context.Context) error { return catchUpWithController(ctx, metadata) },
-		Bucket: n.storage.store.Bucket, Store: n.storage.bucket,
+		Bucket: store.Bucket, Store: n.storage.bucket,
+		CheckOwner: func(ctx context.Context) error {
+			_, err := store.Generation(ctx)
+			return err
+		},
 		LogIn: n.icebergLogin(), Authorizer: n.authorizer, Audit: n.audit, Secret: n.Secret,
 	}))
 	return nil

@@ -2,7 +2,7 @@
 //
 // Every broker answers by itself: the image names a table's metadata file, and the bucket has it. A broker first
 // catches up with the controller, so a reader sees each commit that came before its request, whichever broker it
-// asks. Without a metadata quorum the answer is 503, and never an old version.
+// asks. Without a metadata quorum, or while the cluster does not own the store, the answer is 503.
 //
 // The catalog guards a table's metadata (access.go). Readers fetch the rows from the store with credentials of their
 // own. They log in as at the other gateways, or trade a password for a token (oauth.go).
@@ -36,6 +36,8 @@ type Options struct {
 	CatchUp func(context.Context) error
 	Bucket  bucket.Bucket
 	Store   bucket.Config // of Bucket
+	// CheckOwner returns nil if the cluster owns Bucket.
+	CheckOwner func(context.Context) error
 
 	// LogIn finds the user of a request. If it cannot, it returns a status and the cause.
 	LogIn      func(http.ResponseWriter, *http.Request) (_ audit.Client, status int, cause string)

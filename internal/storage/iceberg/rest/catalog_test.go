@@ -60,6 +60,9 @@ func TestAReaderGetsTheNewestVersionOrAnError(t *testing.T) {
 	inFixture(t, func(f *fixture) {
 		f.header.Set("If-None-Match", f.expect(load, 200, `"v":1`).Header().Get("ETag"))
 		f.expect(load, 304, "")
+		f.ownerErr = errors.New("superseded")
+		f.expect(load, 503, "owns the object store")
+		f.ownerErr = nil
 		f.commit()
 		f.expect(load, 200, `"v":2`)
 

@@ -38,6 +38,7 @@ type fixture struct {
 	catalog         *Catalog
 	store           *buckettest.Memory
 	committed, seen *image.Image
+	ownerErr        error
 	quorumErr       error
 	table           *state.Table
 	password        string      // of every user
@@ -54,8 +55,8 @@ func inFixture(t *testing.T, test func(*fixture)) {
 		settings := authz.Settings{AllowIfNoACL: true, SuperUsers: []protocol.Principal{{Type: "User", Name: "admin"}}}
 		f.catalog = New(Options{
 			Image: seen, CatchUp: f.catchUp, Bucket: f.store, LogIn: f.logIn, Audit: log, Secret: "secret",
-			Authorizer: authz.New(settings, seen),
-			Store:      bucket.Config{URL: "s3://b/p/", Endpoint: "http://127.0.0.1:1/", AccessKey: "a", SecretKey: "s"},
+			Authorizer: authz.New(settings, seen), CheckOwner: func(context.Context) error { return f.ownerErr },
+			Store: bucket.Config{URL: "s3://b/p/", Endpoint: "http://127.0.0.1:1/", AccessKey: "a", SecretKey: "s"},
 		})
 		f.createTopic()
 		f.commit()

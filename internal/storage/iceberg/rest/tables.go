@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"context"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
@@ -20,6 +21,9 @@ import (
 
 // memoryBytes bounds the metadata files that all responses hold. A larger file is served alone.
 const memoryBytes = 16 << 20
+
+// ownerTimeout is much shorter than a takeover of the store.
+const ownerTimeout = 5 * time.Second
 
 // fileOf returns the metadata file that t, which may be nil, has in a namespace. Its key is empty if there is none.
 func fileOf(t *state.Table, namespace string) state.Object {
@@ -87,6 +91,9 @@ func (c *call) loadTable() error {
 		if err != nil {
 			return err
 		}
+		if err := c.checkOwner(); err != nil {
+			return err
+		}
 		if file == gone {
 			return fmt.Errorf("the table's metadata file %s is missing from the object store", file.Key)
 		}
@@ -98,6 +105,18 @@ func (c *call) loadTable() error {
 			return err
 		}
 	}
+}
+
+// checkOwner fails after another cluster has taken the store over, and while this one does. Either way, the store may
+// have later versions than the image.
+func (c *call) checkOwner() error {
+	ctx, cancel := context.WithTimeout(c.r.Context(), ownerTimeout)
+	defer cancel()
+	if c.o.CheckOwner(ctx) != nil { // its text may name the broker's credentials
+		return errorf(http.StatusServiceUnavailable, "This broker cannot confirm that its cluster owns the object "+
+			"store, so it may not know the table's newest version. `ottla storage status` has the cause.")
+	}
+	return nil
 }
 
 // send answers with a metadata file. After an error it has written nothing.
