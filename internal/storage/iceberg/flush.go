@@ -67,8 +67,11 @@ func (c *committer) catchUp(ctx context.Context) error {
 			}
 			done = done && p.Next.Offset >= goals[p.Partition]
 		}
+		if done {
+			result.err = c.probe(ctx, c.loaded.Load())
+		}
 		switch {
-		case done:
+		case done && result.err == nil:
 			return nil
 		case c.task().mode == config.TableDisabled:
 			return errors.New("the topic was deleted, or its table was switched off")

@@ -75,3 +75,22 @@ func TestATableIsSweptDroppedAndFilledAgainWhateverFails(t *testing.T) {
 		})
 	}
 }
+
+func TestADeletedDirectoryFailsFlushesAndCommits(t *testing.T) {
+	for batches := range 2 {
+		synctest.Test(t, func(t *testing.T) {
+			w := newWorld(t, 0)
+			w.settle()
+			ctx, before, _ := w.committed()
+			w.check(w.memory.Delete(ctx, w.memory.Keys("")))
+			for range batches {
+				w.produce(0, map[place]string{})
+			}
+			flushed, err := w.service(0).Flush(t.Context(), "t")
+			after := w.service(0).image.Load().Table(worldTopic)
+			if w.check(err); !strings.Contains(flushed[0].Error, "drop-table") || !after.Equal(before) {
+				t.Errorf("the flush reports %+v of %+v", flushed, after)
+			}
+		})
+	}
+}

@@ -55,7 +55,9 @@ func (c *committer) round(ctx context.Context) outcome {
 		return outcome{err: err}
 	}
 	result := c.advance(ctx, img, base)
-	result.err = cmp.Or(result.err, c.tell(ctx, c.loaded.Load()))
+	if v := c.loaded.Load(); v != nil {
+		result.err = cmp.Or(result.err, c.tell(ctx, v))
+	}
 	return result
 }
 

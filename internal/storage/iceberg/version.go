@@ -83,6 +83,19 @@ func (c *committer) current(ctx context.Context, t *state.Table) (*version, erro
 	return v, nil
 }
 
+// probe notices that someone has deleted the table's directory. The next round then loads the table again and fails,
+// so retention keeps the records, and no flush vouches for them.
+func (c *committer) probe(ctx context.Context, v *version) error {
+	if v == nil || v.Version == 0 {
+		return nil
+	}
+	err := c.s.o.Bucket.Get(ctx, v.Main.Key, 0, make([]byte, 1))
+	if damaged(err) {
+		c.loaded.CompareAndSwap(v, nil)
+	}
+	return err
+}
+
 func (c *committer) load(ctx context.Context, t *state.Table) (v *version, err error) {
 	v = &version{Table: *t, side: table.New(c.s.store, t.SideDirectory())}
 	if v.main, err = table.Load(ctx, c.s.store, t.Main); err == nil && t.Side.Key != "" {
@@ -134,6 +147,9 @@ func (c *committer) catchUpWithStore(ctx context.Context, t *state.Table) (*stat
 
 // commit writes the metadata files of next, and swaps it in. next has the tables of base so far. side may be nil.
 func (c *committer) commit(ctx context.Context, base, next *version, main, side *table.Change) (err error) {
+	if err := c.probe(ctx, base); err != nil {
+		return err
+	}
 	if side != nil {
 		if next.side, err = base.side.Next(ctx, *side); err != nil {
 			return err
