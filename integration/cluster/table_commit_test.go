@@ -31,6 +31,7 @@ func TestATableFollowsItsTopicUnasked(t *testing.T) {
 		grown, err := r.all.admin(t).CreatePartitions(t.Context(), 1, "t")
 		r.check(err)
 		r.check(grown.Error())
+		time.Sleep(time.Second) // until every broker knows the partition
 		r.writeValues("t", 2, "d")
 		r.restart(0, 1, 2)
 		time.Sleep(15 * time.Second)
