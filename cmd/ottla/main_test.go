@@ -27,9 +27,15 @@ type broker struct{ data, address string }
 
 func startBroker(t *testing.T) broker {
 	t.Helper()
+	return startBrokerWith(t, map[string]string{})
+}
+
+func startBrokerWith(t *testing.T, properties map[string]string) broker {
+	t.Helper()
+	properties["group.initial.rebalance.delay.ms"] = "0"
 	b := broker{data: t.TempDir()}
 	n, err := ottla.Start(t.Context(), ottla.Config{Data: b.data, Listen: "127.0.0.1:0", Logger: slog.New(slog.DiscardHandler),
-		Properties: map[string]string{"group.initial.rebalance.delay.ms": "0"}})
+		Properties: properties})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -205,12 +205,16 @@ func newStorageVerify(to *connection) *cobra.Command {
 	var deep bool
 	c := &cobra.Command{
 		Use:   "verify [TOPIC]",
-		Short: "Compare the catalog with the objects in the store",
+		Short: "Check that the store has the objects of tiered topics and tables",
 		Long: `Check that the store has every object of one tiered topic or of all, with its full size and an
 intact footer. With --deep the leaders download the objects, and check every batch. The
 command takes as long as the store needs, and goes on where it was after a leader change.
 
-The exit code is 1 if an object is missing or corrupt, or a partition could not be checked. The
+Also check the current snapshot of each Iceberg table and side table, including those of deleted
+topics: that it points to this store, its metadata, the sizes of its data files, and with --deep their
+checksums.
+
+The exit code is 1 if an object is missing or corrupt, or something could not be checked. The
 command needs Describe and Alter on the cluster, and DescribeConfigs on the topics.`,
 		Example:           "  ottla storage verify\n  ottla storage verify orders --deep",
 		Args:              cobra.MaximumNArgs(1),
@@ -227,7 +231,7 @@ command needs Describe and Alter on the cluster, and DescribeConfigs on the topi
 				timeout.failure(ctx, "the verification has failed", result.Problems))
 		}),
 	}
-	c.Flags().BoolVar(&deep, "deep", false, "download every object, and check its batches")
+	c.Flags().BoolVar(&deep, "deep", false, "download every object, and check its content")
 	timeout.flag(c, 0)
 	out.flag(c)
 	return c
@@ -243,8 +247,8 @@ func printVerifiedObjects(c *cobra.Command, out *output, result *admin.StorageVe
 		t.rows = append(t.rows, []any{p.Topic, p.Partition, p.Objects, byteSize(p.Bytes), len(p.Findings), p.Error == ""})
 		objects += int64(p.Objects)
 	}
-	if err := out.print(c, t); err != nil {
-		return err
+	if len(t.rows) > 0 {
+		fmt.Fprint(c.OutOrStdout(), t)
 	}
 	for _, p := range result.Partitions {
 		for _, f := range p.Findings {
@@ -252,6 +256,10 @@ func printVerifiedObjects(c *cobra.Command, out *output, result *admin.StorageVe
 				p.Topic, p.Partition, f.Base, f.Next-1, protocol.Printable(f.Error))
 		}
 	}
+	if len(t.rows) > 0 && len(result.Tables) > 0 {
+		fmt.Fprintln(c.OutOrStdout())
+	}
+	objects += printVerifiedTables(c.OutOrStdout(), result)
 	if len(result.Problems) == 0 {
 		fmt.Fprintf(c.OutOrStdout(), "verified %s: none is missing or corrupt\n", count(objects, "object"))
 	}

@@ -76,6 +76,25 @@ func tableLag(t *admin.TableStatus) any {
 	return fmt.Sprintf("%d, %s", *t.LagRecords, wholeSeconds(*t.LagMs))
 }
 
+// printVerifiedTables prints the tables of `ottla storage verify`, if there are any, and counts their files.
+func printVerifiedTables(w io.Writer, result *admin.StorageVerification) (files int64) {
+	if len(result.Tables) == 0 {
+		return 0
+	}
+	list := table{columns: []string{"table", "files", "size", "damaged", "checked"}}
+	for _, t := range result.Tables {
+		list.rows = append(list.rows, []any{t.Name, t.Files, byteSize(t.Bytes), t.Damaged, t.Error == ""})
+		files += t.Files
+	}
+	fmt.Fprint(w, list)
+	for _, t := range result.Tables {
+		for _, finding := range t.Findings {
+			fmt.Fprintf(w, "table %s: %s\n", t.Name, cell(finding))
+		}
+	}
+	return files
+}
+
 // tableGuard keeps a command from deleting records that an Iceberg table lacks.
 type tableGuard struct {
 	force bool

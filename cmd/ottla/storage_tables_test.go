@@ -1,7 +1,13 @@
 package main
 
 import (
+	"io/fs"
+	"net/http"
+	"net/http/httptest"
 	"net/url"
+	"os"
+	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
@@ -20,7 +26,7 @@ func TestStorageCommandsFollowATable(t *testing.T) {
 	b.prints(t, "storage status -o json", `"rejected": 1`, `"lag_records": 0`, `"state": "ok"`)
 	b.prints(t, "topic describe t", "TABLE LAG")
 	b.prints(t, "cluster health --wait 1m", "table t (1 record)", "ottla_errors")
-	b.failsWith(t, "storage verify t", "is not tiered")
+	b.prints(t, "storage verify t", "verified 1 object")
 
 	b.failsWith(t, "storage drop-table t", "add --yes")
 	b.failsWith(t, "storage drop-table t --yes", "cannot drop table t")
@@ -40,6 +46,66 @@ func TestDeletingRecordsCommitsThemToTheTableFirst(t *testing.T) {
 	b.ottla(t, "c\n", "produce", "t")
 	b.prints(t, "topic delete t", "the Iceberg table of topic t stays")
 	b.prints(t, "storage status t -o json", `"rows": 3`, `"state": "topic deleted"`)
+
+	b.prints(t, "topic create t --iceberg")
+	b.prints(t, "storage flush t")
+	renamed := regexp.MustCompile(`t_deleted_\w+`).FindString(b.ottla(t, "", "storage", "status"))
+	if renamed == "" {
+		t.Fatal("the old table is not renamed")
+	}
+	b.prints(t, "storage status "+renamed, "topic deleted")
+	b.prints(t, "storage verify "+renamed, "verified 2 objects")
+}
+
+func TestAFailingExternalCatalogDoesNotPreventADeletion(t *testing.T) {
+	t.Parallel()
+	catalog := httptest.NewServer(http.NotFoundHandler())
+	t.Cleanup(catalog.Close)
+	b := startBrokerWith(t, map[string]string{"ottla.iceberg.catalog.url": catalog.URL})
+	b.prints(t, "topic create t --iceberg")
+	b.failsWith(t, "storage flush t", "external catalog")
+	b.ottla(t, "a\n", "produce", "t")
+	b.prints(t, "topic delete t", "stays")
+}
+
+func TestVerifyFindsTheDamagedFilesOfATable(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	b.prints(t, "topic create t --iceberg")
+	b.ottla(t, "a\n", "produce", "t")
+	b.prints(t, "topic delete t")
+	b.prints(t, "storage verify --deep", "verified 1 object")
+	files, err := filepath.Glob(b.data + "/ottla.objects/tables/*/data/*.parquet")
+	if err != nil || len(files) != 1 {
+		t.Fatal(files, err)
+	}
+	for size, line := range map[int]string{1: "storage verify", 1 << 16: "storage verify --deep"} {
+		if err := os.WriteFile(files[0], make([]byte, size), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		b.failsWith(t, line, "table t: files are missing or corrupt")
+	}
+}
+
+func TestTheFileModeOpensOnlyTables(t *testing.T) {
+	t.Parallel()
+	b := startBrokerWith(t, map[string]string{"ottla.iceberg.file.mode": "0640"})
+	b.prints(t, "topic create tables --iceberg --tiered")
+	b.ottla(t, "a\n", "produce", "tables")
+	b.prints(t, "storage flush")
+	modes := map[bool]fs.FileMode{}
+	err := fs.WalkDir(os.DirFS(b.data+"/ottla.objects"), ".", func(key string, e fs.DirEntry, err error) error {
+		if err != nil || e.IsDir() || strings.HasPrefix(key, ".tmp/") {
+			return err
+		}
+		if info, err := e.Info(); err == nil { // or the journal has just deleted it
+			modes[strings.HasPrefix(key, "tables/")] |= info.Mode()
+		}
+		return nil
+	})
+	if err != nil || modes[true] != 0o640 || modes[false] != 0o600 {
+		t.Errorf("tables have %v, and other objects %v: %v", modes[true], modes[false], err)
+	}
 }
 
 func TestRecordsBehindAnOpenTransactionAreDeletedOnlyByForce(t *testing.T) {

@@ -28,7 +28,7 @@ const tableFailureGrace = 30 * time.Second
 func (s storageSurvey) addTables(node int32, b *status.Broker) {
 	storeFails := b.Store.Error != "" // the broker's finding covers what follows from it
 	for i := range b.Tables {
-		s.addTableFailures(node, &b.Tables[i], storeFails)
+		s.addTableFailures(node, &b.Tables[i])
 		s.addTableNotices(node, &b.Tables[i])
 	}
 	for _, p := range b.TablePartitions {
@@ -49,7 +49,8 @@ func (s storageSurvey) addTable(c storageCause, node int32, detail, table string
 	s[c].tables = append(s[c].tables, table)
 }
 
-func (s storageSurvey) addTableFailures(node int32, t *status.Table, storeFails bool) {
+// addTableFailures does not defer to a failure of the store, which may concern only the files of another table.
+func (s storageSurvey) addTableFailures(node int32, t *status.Table) {
 	add := func(f status.Failure, kind, what, advice string) {
 		if f.Error != "" {
 			s.addTable(storageCause{kind, f.FailingMs < tableFailureGrace.Milliseconds(), what, advice}, node, f.Error, t.Name)
@@ -57,9 +58,6 @@ func (s storageSurvey) addTableFailures(node int32, t *status.Table, storeFails 
 	}
 	add(t.Catalog, KindTableCatalogFailing, "the external catalog is not updated, so its readers lack recent records",
 		"Check ottla.iceberg.catalog.url and its login. The nodes' own catalog is not affected")
-	if storeFails {
-		return
-	}
 	add(t.Commit, KindTableFailing, "commits fail, so queries lack recent records",
 		"The broker retries, and retention keeps the records meanwhile")
 	add(t.Maintenance, KindTableMaintenanceFailing, "maintenance fails",

@@ -43,7 +43,7 @@ func askStorage(ctx context.Context, broker kmsg.Requestor, r status.Request) (s
 	switch r.Op {
 	case status.Describe:
 		tag, timeout = protocol.StorageStatusTag, reportTimeout
-	case status.Flush, status.FlushTables, status.FlushJournal, status.Verify, status.Reclaim:
+	case status.Flush, status.FlushTables, status.FlushJournal, status.Verify, status.VerifyTables, status.Reclaim:
 		timeout = StorageCommandTimeout
 	}
 	resp, err := taggedCall[status.Response]{tag, timeout, errNoTiering}.send(ctx, broker, r)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/storage/status"
@@ -14,47 +15,68 @@ import (
 
 // StorageVerification is the result of VerifyStorage, and the JSON output of `ottla storage verify`.
 type StorageVerification struct {
-	Partitions []status.Verified `json:"partitions"`
-	Warnings   []string          `json:"warnings"`
-	Problems   []string          `json:"problems"` // one for each cause; empty if all objects are intact
+	Partitions []status.Verified      `json:"partitions"`
+	Tables     []status.VerifiedTable `json:"tables"`
+	Warnings   []string               `json:"warnings"`
+	Problems   []string               `json:"problems"` // one for each cause; empty if all objects are intact
 }
 
-// VerifyStorage compares the catalog with the objects of a tiered topic, or of all if topic is empty.
-// deep reads every batch. It repeats across leader changes until ctx ends, which is among the problems.
+const verifyOperation = "verify the object store"
+
+// VerifyStorage checks the tiered objects and the tables of a topic, or of all if topic is empty. deep reads
+// every byte. It repeats across leader changes until ctx ends, which is among the problems.
 func VerifyStorage(ctx context.Context, cl *kgo.Client, topic string, deep bool) (*StorageVerification, error) {
-	r := &rounds{
-		cl: cl, request: status.Request{Op: status.Verify, Topic: topic, Deep: deep}, operation: "verify the object store",
+	result := &StorageVerification{Partitions: []status.Verified{}, Problems: []string{}}
+	err := result.addPartitions(ctx, cl, topic, deep)
+	if err != nil && !errors.Is(err, ErrNotStored) && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+		return nil, err // those two may have left a table behind
 	}
+	layout, answers, err := surveyStorage(ctx, cl, topic)
+	if err != nil && len(result.Partitions) > 0 {
+		result.Problems = append(result.Problems, "tables were not checked: "+err.Error())
+		return result, nil
+	} else if err != nil {
+		return nil, err
+	}
+	result.Warnings = layout.downWarnings()
+	request := status.Request{Op: status.VerifyTables, Topic: topic, Deep: deep}
+	tables, problems, err := verifyTables(ctx, cl, brokersWithTables(answers), request)
+	if err != nil {
+		return nil, err
+	}
+	result.Tables, result.Problems = tables, append(result.Problems, problems...)
+	if len(result.Partitions)+len(result.Tables)+len(result.Problems) == 0 {
+		return nil, errors.New("there is nothing to verify: no topic that you may describe is tiered, and no table has files")
+	}
+	return result, nil
+}
+
+func (s *StorageVerification) addPartitions(ctx context.Context, cl *kgo.Client, topic string, deep bool) error {
+	r := &rounds{cl: cl, request: status.Request{Op: status.Verify, Topic: topic, Deep: deep}, operation: verifyOperation}
 	pages := newVerifiedPages(r)
 	if err := r.begin(ctx); err != nil {
-		return nil, err
-	}
-	if len(r.layout.tiered) == 0 && topic != "" {
-		return nil, fmt.Errorf("topic %s is not tiered, and the files of tables are not verified", topic)
-	}
-	if len(r.layout.tiered) == 0 {
-		return nil, errors.New("there is nothing to verify: no topic that you may describe is tiered")
+		return err
 	}
 	if err := r.run(ctx); err != nil {
-		return nil, err
+		return err
 	}
-	result := &StorageVerification{Warnings: r.layout.downWarnings(), Problems: r.problems()}
+	s.Warnings, s.Problems = r.layout.downWarnings(), r.problems()
 	var damaged []string
 	ranges := 0
 	for _, tp := range r.partitions() {
 		v := pages.total[tp]
 		v.Topic, v.Partition, v.Error, v.Retry = tp.Topic, tp.Partition, r.outcomes[tp].problem, false
 		v.ResumeAt = nil
-		result.Partitions = append(result.Partitions, v)
+		s.Partitions = append(s.Partitions, v)
 		if len(v.Findings) > 0 {
 			damaged, ranges = append(damaged, tp.String()), ranges+len(v.Findings)
 		}
 	}
 	if ranges > 0 {
-		result.Problems = append(result.Problems, fmt.Sprintf("%s: the store cannot serve %s of offsets. %s",
+		s.Problems = append(s.Problems, fmt.Sprintf("%s: the store cannot serve %s of offsets. %s",
 			Abbreviate(damaged), quantity(ranges, "range"), damagedObjectAdvice))
 	}
-	return result, nil
+	return nil
 }
 
 // verifiedPages adds up the results of a verification's requests. A broker ends each after a while, and

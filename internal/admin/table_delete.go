@@ -56,11 +56,7 @@ func saveToTable(ctx context.Context, cl *kgo.Client, topic string, plan []Parti
 	if err != nil {
 		return err
 	}
-	answers := askBrokers(ctx, cl, layout.live, status.Request{Op: status.Describe, Topic: topic})
-	reported := tablePartitions(answers, layout.tableLeader)
-	lacking := slices.DeleteFunc(slices.Clone(plan), func(p PartitionTrim) bool {
-		return p.NewStart <= max(p.Start, reported[protocol.TopicPartition{Topic: topic, Partition: p.Partition}].Offset)
-	})
+	lacking := unsaved(ctx, cl, layout, topic, plan)
 	if len(lacking) == 0 {
 		return nil
 	}
@@ -68,14 +64,26 @@ func saveToTable(ctx context.Context, cl *kgo.Client, topic string, plan []Parti
 		return err
 	}
 	flushed, err := flushTables(ctx, cl, layout, topic)
-	switch problem := flushed[topic].Error; problem {
-	case "":
+	switch problem := flushed[topic].Error; {
+	case problem == "":
 		return err
-	case unfinished:
+	case len(unsaved(ctx, cl, layout, topic, lacking)) == 0:
+		return nil // only an external catalog has failed, or a partition that the plan spares
+	case problem == unfinished:
 		return fmt.Errorf("its commit has not finished within %s", saveTimeout)
 	default:
 		return errors.New(protocol.Printable(problem))
 	}
+}
+
+// unsaved returns the parts of a plan that would delete records which the table is not known to have.
+func unsaved(ctx context.Context, cl *kgo.Client, layout *storageLayout, topic string,
+	plan []PartitionTrim) []PartitionTrim {
+	answers := askBrokers(ctx, cl, layout.live, status.Request{Op: status.Describe, Topic: topic})
+	reported := tablePartitions(answers, layout.tableLeader)
+	return slices.DeleteFunc(slices.Clone(plan), func(p PartitionTrim) bool {
+		return p.NewStart <= max(p.Start, reported[protocol.TopicPartition{Topic: topic, Partition: p.Partition}].Offset)
+	})
 }
 
 func planTrimOfAll(ctx context.Context, cl *kgo.Client, topic string) (plan []PartitionTrim, _ error) {

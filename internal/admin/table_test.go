@@ -68,7 +68,7 @@ func TestHealthFailsOnlyForWhatATableCanRecoverFrom(t *testing.T) {
 		{[]string{KindTableFailing, KindTableCatalogFailing, KindTableMaintenanceFailing}, 3, func(b *B) {
 			b.Tables[0].Commit, b.Tables[0].Catalog, b.Tables[0].Maintenance = lasting, lasting, lasting
 		}},
-		{[]string{KindStoreFailing, KindRetentionWaits}, 2, func(b *B) {
+		{[]string{KindStoreFailing, KindTableFailing, KindRetentionWaits}, 3, func(b *B) {
 			b.Store.Error, b.Tables[0].Commit, b.TablePartitions[0].HoldsRetention = "refused", lasting, true
 		}},
 		{[]string{KindTableSkipped, KindTableRejected, KindTableConflict}, 0, func(b *B) {

@@ -26,6 +26,7 @@ func (s *Service) describe(topic string) *status.Broker {
 		b.Garbage = garbage(s.o.Collector.Status())
 	}
 	b.Tables, b.TablePartitions = s.o.Tables.Status(topic)
+	b.ClusterTables = s.o.Cluster.Image().TableCount()
 	for _, p := range s.o.Tier.Status() {
 		if topic != "" && p.Name.Topic != topic {
 			continue

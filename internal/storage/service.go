@@ -125,7 +125,7 @@ func (s *Service) Ask(request []byte, command bool, done func([]byte, error)) {
 	}
 	timeout := checkTimeout
 	switch r.Op {
-	case status.Flush, status.FlushTables, status.FlushJournal, status.Verify, status.Reclaim:
+	case status.Flush, status.FlushTables, status.FlushJournal, status.Verify, status.VerifyTables, status.Reclaim:
 		timeout = commandTimeout
 	}
 	err := s.start(timeout, func(ctx context.Context) {
@@ -161,6 +161,8 @@ func (s *Service) run(ctx context.Context, r status.Request) (resp status.Respon
 		resp.Flushed = flushed(s.o.Tier.Flush(ctx, r.Topic))
 	case status.FlushTables:
 		resp.FlushedTables, err = s.o.Tables.Flush(ctx, r.Topic)
+	case status.VerifyTables:
+		resp.VerifiedTables, resp.After, err = s.o.Tables.Verify(ctx, r, verifyPage)
 	case status.DropTable:
 		err = s.o.Tables.Drop(ctx, r.Topic)
 	case status.FlushJournal:

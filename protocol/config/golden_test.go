@@ -82,6 +82,7 @@ var differences = map[string]string{
 	"broker ottla.iceberg.commit.interval.ms":               "ours",
 	"broker ottla.iceberg.snapshot.retention.ms":            "ours",
 	"broker ottla.iceberg.snapshots.max":                    "ours",
+	"broker ottla.iceberg.file.mode":                        "ours",
 	"broker ottla.iceberg.catalog.url":                      "ours",
 	"broker ottla.iceberg.catalog.oauth.scope":              "ours",
 	"broker ottla.iceberg.catalog.oauth.url":                "ours",

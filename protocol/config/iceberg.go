@@ -33,6 +33,9 @@ var icebergRows = []row{
 		"How long a table's snapshot stays readable after a newer one has replaced it. Milliseconds."},
 	{"ottla.iceberg.snapshots.max", Int, "300", ClusterWide, applied, between(1, 10_000),
 		"The most snapshots that a table keeps. Beyond it, the oldest expire before their retention ends."},
+	{"ottla.iceberg.file.mode", String, "0600", ReadOnly, applied, oneOf("0600", "0640", "0644"),
+		"Mode of the new files of Iceberg tables in a directory store: 0640 lets their group read them, and 0644 " +
+			"every user, regardless of ACLs. The journal and tiered objects always have 0600."},
 	{"ottla.iceberg.catalog.url", Password, null, ReadOnly, applied, nil,
 		"URL of an external Iceberg REST catalog, which gets each version of each table."},
 	{"ottla.iceberg.catalog.warehouse", String, "", ReadOnly, applied, nil,

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"io/fs"
 	"net"
 	"net/url"
 	"path"
@@ -25,6 +26,8 @@ type Config struct {
 
 	// FS holds a directory store. The default is the operating system's.
 	FS vfs.FS
+	// TableFileMode, if set, is the mode of the new files below tables/ in a directory, which other programs read.
+	TableFileMode fs.FileMode
 	// InUse, if set, reports whether the cluster's store is known to be here. A directory store that is
 	// missing or empty is then an error, instead of a new store.
 	InUse func() bool
@@ -59,6 +62,8 @@ func Open(c Config) (Bucket, error) {
 	}
 	if u.Scheme == "file" {
 		s.backend, err = newDirectory(c, path.Clean(u.Path))
+	} else if c.TableFileMode != 0 {
+		err = errors.New("ottla.storage.url is a bucket, so ottla.iceberg.file.mode would have no effect: remove it")
 	} else {
 		s.backend, err = newS3(c, u.Host, strings.Trim(u.Path, "/"), s.stallTimeout)
 	}

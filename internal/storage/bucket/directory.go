@@ -41,6 +41,8 @@ type directory struct {
 	inUse func() bool
 	slots chan struct{}
 
+	tableMode fs.FileMode
+
 	seen    atomic.Bool  // this process has found or created the store
 	created atomic.Bool  // this process has made root and tempDir durable
 	swept   atomic.Int64 // when tempDir was last cleaned, in Unix seconds
@@ -52,7 +54,7 @@ func newDirectory(c Config, root string) (backend, error) {
 		return nil, errors.New("ottla.storage.url is a directory, so ottla.storage.endpoint, .region, .credentials, " +
 			".access.key and .secret.key would have no effect: remove them, or set the URL to s3://BUCKET/PREFIX")
 	}
-	d := &directory{fs: c.FS, root: root, inUse: c.InUse, slots: make(chan struct{}, maxFileCalls)}
+	d := &directory{fs: c.FS, root: root, inUse: c.InUse, slots: make(chan struct{}, maxFileCalls), tableMode: c.TableFileMode}
 	if d.fs == nil {
 		d.fs = vfs.OS{}
 	}
@@ -138,7 +140,7 @@ func (d *directory) put(a *attempt, key string, body io.ReaderAt, size int64) er
 		}
 		d.sweep()
 		temp := path.Join(d.root, tempDir, rand.Text())
-		err := d.write(temp, body, size)
+		err := d.write(temp, key, body, size)
 		if err == nil {
 			err = d.publish(a, temp, path.Join(d.root, key))
 		}
@@ -149,7 +151,7 @@ func (d *directory) put(a *attempt, key string, body io.ReaderAt, size int64) er
 	})
 }
 
-func (d *directory) write(name string, body io.ReaderAt, size int64) (err error) {
+func (d *directory) write(name, key string, body io.ReaderAt, size int64) (err error) {
 	f, err := d.fs.Create(name)
 	if err != nil {
 		return err
@@ -175,7 +177,22 @@ func (d *directory) write(name string, body io.ReaderAt, size int64) (err error)
 			return err
 		}
 	}
+	if err := d.share(f, key); err != nil {
+		return err
+	}
 	return f.Sync()
+}
+
+// share opens a table's file to its readers. All other objects stay private to the broker's user.
+func (d *directory) share(f vfs.File, key string) error {
+	fd, hasMode := f.FD()
+	if d.tableMode == 0 || !hasMode || !strings.HasPrefix(key, "tables/") {
+		return nil
+	}
+	if err := syscall.Fchmod(int(fd), uint32(d.tableMode)); err != nil {
+		return fmt.Errorf("apply ottla.iceberg.file.mode: %w", err)
+	}
+	return nil
 }
 
 // publish gives a temporary file its final name, durably.

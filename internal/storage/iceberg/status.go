@@ -23,7 +23,7 @@ func (s *Service) committersOf(topic string) (found []*committer) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, c := range s.committers {
-		if topic == "" || c.topic == topic {
+		if topic == "" || c.topic == topic || c.name() == topic {
 			found = append(found, c)
 		}
 	}

@@ -43,6 +43,8 @@ type Request struct {
 	// Verify leaves out the partitions below Partition, and that one's objects up to Offset.
 	Partition int32 `json:"partition,omitempty"`
 	Offset    int64 `json:"offset,omitempty"`
+	// VerifyTables leaves out the files up to the key After.
+	After string `json:"after,omitempty"`
 	// Incarnation is that of the broker process that sends TellHistory.
 	Incarnation string `json:"incarnation,omitempty"`
 }
@@ -55,7 +57,9 @@ type Response struct {
 	Flushed  []Flushed  `json:"flushed,omitempty"`
 	Verified []Verified `json:"verified,omitempty"`
 
-	FlushedTables []FlushedTable `json:"flushed_tables,omitempty"`
+	FlushedTables  []FlushedTable  `json:"flushed_tables,omitempty"`
+	VerifiedTables []VerifiedTable `json:"verified_tables,omitempty"`
+	After          string          `json:"after,omitempty"` // for the next VerifyTables; empty at the end
 
 	// History answers TellHistory. It is nil if the broker has not read the store yet, or does not know the sender.
 	History *History `json:"history,omitempty"`
@@ -79,6 +83,7 @@ type Broker struct {
 	Partitions []Partition `json:"partitions,omitempty"` // the tiered partitions that it leads
 
 	Tables          []Table          `json:"tables,omitempty"`           // that it commits
+	ClusterTables   int              `json:"cluster_tables,omitempty"`   // of all topics and committers
 	TablePartitions []TablePartition `json:"table_partitions,omitempty"` // that it leads
 
 	// Disabled says that the broker's settings or the cluster's ottla.metadata level allow no store.

@@ -4,6 +4,8 @@ package status
 const (
 	// FlushTables brings the tables that the broker commits up to date: that of Request.Topic, or all.
 	FlushTables Op = "flush-tables"
+	// VerifyTables checks the files of the cluster's tables: those that Request.Topic names, or all.
+	VerifyTables Op = "verify-tables"
 	// DropTable deletes the table that the catalog calls Request.Topic, with its side table and its files.
 	DropTable Op = "drop-table"
 )
@@ -61,4 +63,22 @@ type FlushedTable struct {
 	Rejected int64  `json:"rejected"`
 	Error    string `json:"error,omitempty"`
 	Retry    bool   `json:"retry,omitempty"` // Error is a change of the committer or the broker's time limit
+}
+
+// VerifiedTable is the outcome of VerifyTables for some or all files of a table and its side table.
+type VerifiedTable struct {
+	Name     string   `json:"name"`
+	Files    int64    `json:"files"` // data files
+	Bytes    int64    `json:"bytes"`
+	Damaged  int64    `json:"damaged"`            // files that are missing or corrupt
+	Findings []string `json:"findings,omitempty"` // about the first of them
+	Error    string   `json:"error,omitempty"`    // why the check is incomplete
+}
+
+const maxTableFindings = 10
+
+// AddDamage counts files that are missing or corrupt.
+func (v *VerifiedTable) AddDamage(files int64, findings ...string) {
+	v.Damaged += files
+	v.Findings = append(v.Findings, findings[:min(len(findings), maxTableFindings-len(v.Findings))]...)
 }
