@@ -13,7 +13,7 @@ func TestAMissingFileIsReportedUntilItIsBack(t *testing.T) {
 			w.produce(0, want)
 		}
 		w.settle()
-		ctx, _, tables := w.committed()
+		ctx, pointer, tables := w.committed()
 		files, err := tables[0].Files(ctx, tables[0].Metadata().CurrentSnapshotID)
 		w.check(err)
 		key := files[0].Key
@@ -24,6 +24,8 @@ func TestAMissingFileIsReportedUntilItIsBack(t *testing.T) {
 			return described[0].Maintenance.Error
 		}
 
+		w.deleteDelayMs.Store(3_600_000) // for which the sweep waits with this orphan
+		w.memory.Set(pointer.Directory+"/data/o1-s0-0000000000000000.parquet", content)
 		w.memory.Remove(key)
 		w.restart(0)
 		if got := report(); !strings.Contains(got, key) {

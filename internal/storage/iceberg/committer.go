@@ -22,7 +22,7 @@ type committer struct {
 	woken  chan struct{}
 
 	loaded atomic.Pointer[version] // a committed one, or nil
-	faults struct{ commit, merge, sweep, catalog fault }
+	faults struct{ commit, merge, sweep, check, catalog fault }
 
 	lock      semaphore // held during a round; it guards the remaining fields
 	directory string    // for the table, while that has not been created
@@ -41,6 +41,7 @@ func newCommitter(s *Service, id protocol.TopicID, topic string) *committer {
 	c.faults.merge.logger = c.logger.With("work", "merging files")
 	c.faults.merge.urgent = true
 	c.faults.sweep.logger = c.logger.With("work", "deleting files")
+	c.faults.check.logger = c.logger.With("work", "checking files")
 	c.faults.catalog.logger = c.logger.With("work", "external catalog")
 	return c
 }

@@ -19,14 +19,18 @@ const (
 	pausePerFile    = 100 * time.Millisecond
 	// idleSweep finds the uploads that have landed late, in a table that no longer changes.
 	idleSweep = 24 * time.Hour
+	// A failed check of the files is repeated after a multiple of the time that it has taken.
+	recheckFactor                   = 30
+	shortestRecheck, longestRecheck = 10 * time.Second, 10 * time.Minute
 )
 
-// sweeper runs one sweep of a table at a time, beside its rounds.
+// sweeper runs one sweep and one check of a table at a time, beside its rounds.
 type sweeper struct {
-	version int64 // of the last sweep
-	began   time.Time
-	busy    atomic.Bool
-	running sync.WaitGroup
+	version  int64 // of the last sweep
+	began    time.Time
+	busy     atomic.Bool
+	checking atomic.Bool
+	running  sync.WaitGroup
 }
 
 func (s *sweeper) wait() { s.running.Wait() }
@@ -52,21 +56,29 @@ func (c *committer) startSweep(v *version) {
 	s.busy.Store(true)
 	s.running.Go(func() {
 		defer s.busy.Store(false)
-		damage := c.checkFiles(c.ctx, v)
-		if damage != nil { // the sweep takes as long as the delete delay
-			c.faults.sweep.record(c.ctx, damage)
-		}
-		c.faults.sweep.record(c.ctx, cmp.Or(damage, c.sweep(c.ctx, v, first)))
+		c.faults.sweep.record(c.ctx, c.sweep(c.ctx, v, first))
 	})
+	if !s.checking.Swap(true) {
+		s.running.Go(func() {
+			defer s.checking.Store(false)
+			c.checkFiles(c.ctx, v)
+		})
+	}
 }
 
-// checkFiles looks for missing and corrupt files, which otherwise only readers would notice.
-func (c *committer) checkFiles(ctx context.Context, v *version) error {
-	if err := c.s.sweeps.acquire(ctx); err != nil {
-		return err
+// checkFiles reports missing and corrupt files, which otherwise only readers would notice, until they are back.
+func (c *committer) checkFiles(ctx context.Context, v *version) {
+	for c.s.sweeps.acquire(ctx) == nil {
+		v = cmp.Or(c.loaded.Load(), v)
+		began := time.Now()
+		err := cmp.Or(v.main.Check(ctx), v.side.Check(ctx))
+		c.s.sweeps.release()
+		c.faults.check.record(ctx, err)
+		pause := min(max(recheckFactor*time.Since(began), shortestRecheck), longestRecheck)
+		if err == nil || sleep(ctx, pause) != nil {
+			return
+		}
 	}
-	defer c.s.sweeps.release()
-	return cmp.Or(v.main.Check(ctx), v.side.Check(ctx))
 }
 
 // sweep deletes the files that neither v nor any later version can refer to, once readers have had their time.

@@ -3,10 +3,12 @@ package iceberg
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -34,10 +36,11 @@ var (
 // world is real services in a bubble, around a modelled controller, logs and network.
 type world struct {
 	*testing.T
-	store    table.Store
-	memory   *buckettest.Memory
-	external Catalog        // for the next restart
-	pending  sync.WaitGroup // swaps on their way
+	store         table.Store
+	memory        *buckettest.Memory
+	external      Catalog // for the next restart
+	deleteDelayMs atomic.Int64
+	pending       sync.WaitGroup // swaps on their way
 
 	mu       sync.Mutex
 	rng      *rand.Rand
@@ -160,7 +163,7 @@ func (w *world) restart(broker int) {
 		Settings: func(*image.Image) config.Values {
 			return config.Values{Static: map[string]string{
 				"ottla.iceberg.commit.interval.ms": "500", "ottla.iceberg.snapshot.retention.ms": "3000",
-				"ottla.storage.delete.delay.ms": "0",
+				"ottla.storage.delete.delay.ms": fmt.Sprint(w.deleteDelayMs.Load()),
 			}}
 		},
 		Refresh: func(context.Context) error {
