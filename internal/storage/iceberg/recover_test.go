@@ -2,13 +2,17 @@ package iceberg
 
 import (
 	"context"
+	"crypto/rand"
 	"encoding/json"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/bucket/buckettest"
 	"ottla/internal/storage/iceberg/table"
+	"ottla/log/batch"
 	"ottla/protocol/config"
 )
 
@@ -90,6 +94,34 @@ func TestADeletedDirectoryFailsFlushesAndCommits(t *testing.T) {
 			after := w.service(0).image.Load().Table(worldTopic)
 			if w.check(err); !strings.Contains(flushed[0].Error, "drop-table") || !after.Equal(before) {
 				t.Errorf("the flush reports %+v of %+v", flushed, after)
+			}
+		})
+	}
+}
+
+func TestAttemptsThatKeepFailingLeaveNoDataFiles(t *testing.T) {
+	for name, refused := range map[string]func(buckettest.Call) bool{
+		"one data file": func(c buckettest.Call) bool { return c.Size > 6000 },
+		"the manifest":  func(c buckettest.Call) bool { return strings.HasSuffix(c.Key, ".avro") },
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w, b, large := newWorld(t, 0), batch.NewBuilder(), make([]byte, 6000)
+			w.settle()
+			w.memory.After(func(context.Context, buckettest.Call) error { return nil })
+			w.memory.Before(func(_ context.Context, c buckettest.Call) error {
+				if c.Op == bucket.OpPut && refused(c) {
+					return errInjected
+				}
+				return nil
+			})
+			rand.Read(large)
+			b.Add(0, nil, make([]byte, 20_000)) // fills a file, which compression makes small
+			b.Add(0, nil, large)
+			w.append(0, 0, b, true, nil)
+			w.settle()
+			w.expectNoGarbage()
+			if tables, _ := w.service(0).Status("t"); !strings.Contains(tables[0].Commit.Error, errInjected.Error()) {
+				t.Errorf("without %s the status is %+v", name, tables)
 			}
 		})
 	}

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/iceberg/datafile"
 	"ottla/internal/storage/iceberg/state"
 	"ottla/internal/storage/iceberg/table"
 )
@@ -146,7 +147,20 @@ func (c *committer) catchUpWithStore(ctx context.Context, t *state.Table) (*stat
 }
 
 // commit writes the metadata files of next, and swaps it in. next has the tables of base so far. side may be nil.
-func (c *committer) commit(ctx context.Context, base, next *version, main, side *table.Change) (err error) {
+func (c *committer) commit(ctx context.Context, base, next *version, main, side *table.Change) error {
+	if err := c.write(ctx, base, next, main, side); err != nil {
+		side = cmp.Or(side, new(table.Change))
+		datafile.Discard(ctx, c.s.o.Bucket, main.Files, main.Merged.Files, side.Files, side.Merged.Files)
+		return err
+	}
+	if err := c.s.swap(ctx, &base.Table, &next.Table); err != nil {
+		return err // the swap may still take effect, so its files stay
+	}
+	c.loaded.Store(next)
+	return nil
+}
+
+func (c *committer) write(ctx context.Context, base, next *version, main, side *table.Change) (err error) {
 	if err := c.probe(ctx, base); err != nil {
 		return err
 	}
@@ -175,10 +189,6 @@ func (c *committer) commit(ctx context.Context, base, next *version, main, side 
 		return err
 	}
 	next.Main = next.main.Object()
-	if err := c.s.swap(ctx, &base.Table, &next.Table); err != nil {
-		return err
-	}
-	c.loaded.Store(next)
 	return nil
 }
 

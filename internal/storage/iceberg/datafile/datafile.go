@@ -2,10 +2,18 @@
 package datafile
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ottla/internal/storage/bucket"
 )
+
+// discardTimeout is how long a silent store delays the report of a failure.
+const discardTimeout = 5 * time.Second
 
 // Day is a table's partition: the days since 1970 of the column timestamp.
 type Day int32
@@ -55,4 +63,16 @@ type Target struct {
 // NewKey returns a key that no other file has.
 func (t Target) NewKey() string {
 	return fmt.Sprintf("%s/data/o%d-s%d-%016x.parquet", t.Directory, t.Version, t.SchemaID, rand.Uint64())
+}
+
+// Discard deletes files that no swap has named or ever will. A sweep takes them only once their version exists, so
+// attempts that keep failing would fill the store.
+func Discard(ctx context.Context, b bucket.Bucket, files ...[]File) {
+	var keys []string
+	for _, f := range slices.Concat(files...) {
+		keys = append(keys, f.Key)
+	}
+	ctx, cancel := context.WithTimeout(ctx, discardTimeout)
+	defer cancel()
+	_ = b.Delete(ctx, keys) // the caller reports its own failure, and a sweep finds what is left
 }

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"ottla/internal/storage/iceberg/datafile"
 )
 
 // The limits of one call of Merge. It also begins no new file after it has read twice Policy.FileBytes.
@@ -24,7 +26,10 @@ const (
 )
 
 // Merged is the uploaded result of Merge, which Next turns into a replace snapshot.
-type Merged struct{ draft draft }
+type Merged struct {
+	draft draft
+	Files []datafile.File // the new ones
+}
 
 // Empty reports whether there is nothing to commit.
 func (m Merged) Empty() bool { return len(m.draft.removed) == 0 }
@@ -53,12 +58,13 @@ func (t *Table) Merge(ctx context.Context, version int64, now time.Time, p Polic
 	}
 	m := &merger{table: t, policy: p, nowMs: now.UnixMilli(), draft: t.newDraft("replace", version, now)}
 	if err := m.run(ctx); err != nil {
+		datafile.Discard(ctx, t.store.Bucket, m.written)
 		return Merged{}, fmt.Errorf("merge files of %s: %w", t.directory, err)
 	}
 	if len(m.skipped) > 0 {
-		return Merged{m.draft}, fmt.Errorf("merge files of %s: skipped %d: %w", t.directory, len(m.skipped), m.skipped[0])
+		return Merged{m.draft, m.written}, fmt.Errorf("merge files of %s: skipped %d: %w", t.directory, len(m.skipped), m.skipped[0])
 	}
-	return Merged{m.draft}, nil
+	return Merged{m.draft, m.written}, nil
 }
 
 // merger is one call of Merge. Each entry that it takes from a manifest ends in a leaf, final, corrupt or deleted.
@@ -68,6 +74,7 @@ type merger struct {
 	nowMs  int64
 
 	draft   draft
+	written []datafile.File
 	final   []entry
 	corrupt []entry
 	deleted []entry

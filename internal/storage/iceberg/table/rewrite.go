@@ -108,5 +108,6 @@ func (m *merger) replace(inputs []entry, file datafile.File) entry {
 		d.summary.DeletedBytes += e.File.Size
 	}
 	d.countAdded(file)
+	m.written = append(m.written, file)
 	return m.table.entryOf(file, d.snapshotID)
 }
