@@ -74,7 +74,7 @@ func (s *Service) ask(ctx context.Context, to protocol.BrokerID, r export.Reques
 	case s.o.Broker:
 		return s.exporter.Export(ctx, r)
 	}
-	request, err := json.Marshal(r)
+	request, err := r.Encode()
 	if err != nil {
 		return resp, err
 	}

@@ -181,8 +181,8 @@ func modeOf(img *image.Image, id protocol.TopicID) string {
 
 // Serve answers the committer of another broker.
 func (s *Service) Serve(ctx context.Context, request []byte) ([]byte, error) {
-	var r export.Request
-	if err := json.Unmarshal(request, &r); err != nil {
+	r, err := export.DecodeRequest(request)
+	if err != nil {
 		return nil, fmt.Errorf("malformed request for a table's files: %w", err)
 	}
 	resp, err := s.exporter.Export(ctx, r)

@@ -3,6 +3,12 @@ package export
 // This file has version 0 of peer.KeyTables, in JSON.
 
 import (
+	"bytes"
+	"compress/gzip"
+	"encoding/json"
+	"errors"
+	"io"
+
 	"ottla/internal/registry/typed"
 	"ottla/internal/storage/iceberg/datafile"
 	"ottla/internal/storage/iceberg/state"
@@ -18,6 +24,34 @@ type Request struct {
 	Main       datafile.Target  `json:"main"`
 	Side       datafile.Target  `json:"side"`
 	Partitions []Partition      `json:"partitions"` // in the order in which they are read
+}
+
+// A request above maxPlainRequest is sent with gzip. The JSON of the largest schema alone can fill the relay's 4 MiB.
+const maxPlainRequest, maxInflatedRequest = 1 << 20, 64 << 20
+
+// Encode returns what DecodeRequest reads.
+func (r Request) Encode() ([]byte, error) {
+	plain, err := json.Marshal(r)
+	if err != nil || len(plain) <= maxPlainRequest {
+		return plain, err
+	}
+	var packed bytes.Buffer
+	w := gzip.NewWriter(&packed)
+	_, err = w.Write(plain)
+	err = errors.Join(err, w.Close())
+	return packed.Bytes(), err
+}
+
+// DecodeRequest reads the request of another broker.
+func DecodeRequest(body []byte) (r Request, err error) {
+	var from io.Reader = bytes.NewReader(body)
+	if !bytes.HasPrefix(body, []byte("{")) {
+		if from, err = gzip.NewReader(from); err != nil {
+			return r, err
+		}
+	}
+	err = json.NewDecoder(io.LimitReader(from, maxInflatedRequest)).Decode(&r)
+	return r, err
 }
 
 // Partition says where to begin.
