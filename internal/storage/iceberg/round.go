@@ -109,7 +109,7 @@ func (v *version) move(partitions []export.Progress) (moved bool) {
 		moved = moved || v.Positions[p.Partition] != p.Next
 		v.Positions[p.Partition] = p.Next
 		v.Skipped += p.Skipped
-		v.history.Epochs[p.Partition] = p.Epochs
+		v.history.Epochs[p.Partition] = export.TrimEpochs(p.Epochs, len(partitions))
 		v.history.Rewound += p.Lost
 	}
 	return moved

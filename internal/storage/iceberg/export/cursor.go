@@ -12,8 +12,9 @@ import (
 	"ottla/protocol"
 )
 
-// maxEpochs is how many leaderships with records a table remembers of each partition.
-const maxEpochs = 4
+// A table remembers between minEpochs and maxEpochs leaderships with records of each partition. Each version has
+// them all, so the partitions share epochsOfTable.
+const minEpochs, maxEpochs, epochsOfTable = 4, 64, 4096
 
 // cursor is a partition during one request.
 type cursor struct {
@@ -46,10 +47,13 @@ func (c *cursor) open(l Log, err error) error {
 	}
 	if l.Mirrored() {
 		c.Epochs = nil
-	} else if from.Offset, err = sharedBelow(l, c.Epochs, from.Offset); err != nil {
+	}
+	shared, err := sharedBelow(l, c.Epochs, from.Offset)
+	if err != nil {
 		return err
 	}
-	c.Epochs = slices.DeleteFunc(c.Epochs, func(start state.Position) bool { return start.Offset >= from.Offset })
+	from.Offset = min(from.Offset, max(shared, o.LogStart))
+	c.Epochs = slices.DeleteFunc(c.Epochs, func(start state.Position) bool { return start.Offset >= shared })
 	c.log, c.epoch, c.End = l, o.Epoch, o.LastStable
 	c.Lost, c.Next = int64(c.Next.Offset-from.Offset), from
 	if from.Offset < o.LogStart {
@@ -65,7 +69,7 @@ func (c *cursor) open(l Log, err error) error {
 func (c *cursor) pass(h *batch.Header, next protocol.Offset) {
 	if n := len(c.Epochs); n == 0 || c.Epochs[n-1].Epoch != h.LeaderEpoch {
 		start := state.Position{Offset: max(h.BaseOffset, c.Next.Offset), Epoch: h.LeaderEpoch}
-		c.Epochs = append(c.Epochs[max(n+1-maxEpochs, 0):], start)
+		c.Epochs = append(c.Epochs, start)
 	}
 	c.Next = state.Position{Offset: next, Epoch: h.LeaderEpoch}
 }
@@ -115,4 +119,16 @@ func sharedBelow(l Log, epochs []state.Position, offset protocol.Offset) (protoc
 		}
 	}
 	return offset, nil
+}
+
+// TrimEpochs returns what a table with so many partitions remembers of one's epochs. The oldest that stays takes
+// over the offsets of those that go. So a log that knows none of them is read again, and no record is skipped.
+func TrimEpochs(epochs []state.Position, partitions int) []state.Position {
+	surplus := len(epochs) - min(max(epochsOfTable/partitions, minEpochs), maxEpochs)
+	if surplus <= 0 {
+		return epochs
+	}
+	kept := slices.Clone(epochs[surplus:])
+	kept[0].Offset = epochs[0].Offset
+	return kept
 }
