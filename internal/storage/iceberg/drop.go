@@ -47,7 +47,7 @@ func (c *committer) purge(ctx context.Context, t *state.Table) error {
 	}
 	var err error
 	if c.s.rounds.without(func() { err = c.unpublish(ctx, t) }); err != nil {
-		if ctx.Err() != nil || !damaged(err) && time.Since(c.dropping) < dropPatience {
+		if ctx.Err() != nil || !table.Damaged(err) && time.Since(c.dropping) < dropPatience {
 			return err
 		}
 		c.logger.Warn("the external catalog may still list a dropped Iceberg table; drop it there", "cause", err)

@@ -48,7 +48,7 @@ func (c *committer) round(ctx context.Context) outcome {
 		return outcome{err: c.purge(ctx, t)}
 	}
 	base, err := c.current(ctx, t)
-	if damaged(err) {
+	if table.Damaged(err) {
 		err = fmt.Errorf("%w; put the file back, or disable the mode and run `ottla storage drop-table %s`", err, t.Name())
 	}
 	if err != nil {

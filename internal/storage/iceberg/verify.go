@@ -33,7 +33,7 @@ func (s *Service) Verify(ctx context.Context, r status.Request, page time.Durati
 			return results, p.prefix, nil
 		}
 		result, after, err := s.verifyPart(ctx, p, r, end)
-		if damaged(err) {
+		if table.Damaged(err) {
 			result.AddDamage(1, err.Error())
 		}
 		if err != nil {
@@ -81,7 +81,7 @@ func (s *Service) verifyPart(ctx context.Context, p part, r status.Request, end 
 		return v, "", err
 	}
 	for _, file := range files {
-		if err := s.store.VerifyData(ctx, file, r.Deep); damaged(err) {
+		if err := s.store.VerifyData(ctx, file, r.Deep); table.Damaged(err) {
 			v.AddDamage(1, err.Error())
 		} else if err != nil {
 			return v, "", err

@@ -6,14 +6,12 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"iter"
 	"math/rand/v2"
 	"strings"
 	"time"
 
-	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/iceberg/datafile"
 	"ottla/internal/storage/iceberg/state"
 	"ottla/internal/storage/iceberg/table"
@@ -91,7 +89,7 @@ func (c *committer) probe(ctx context.Context, v *version) error {
 		return nil
 	}
 	err := c.s.o.Bucket.Get(ctx, v.Main.Key, 0, make([]byte, 1))
-	if damaged(err) {
+	if table.Damaged(err) {
 		c.loaded.CompareAndSwap(v, nil)
 	}
 	return err
@@ -116,11 +114,6 @@ func historyOf(t *table.Table) (h history, err error) {
 	return h, nil
 }
 
-// damaged reports whether a file cannot be read, however often that is tried.
-func damaged(err error) bool {
-	return errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrShort) || errors.Is(err, table.ErrCorrupt)
-}
-
 // catchUpWithStore adopts the commits that a restored or recovered cluster has forgotten. Only a committed version
 // is ever announced, and its rows may be all that is left of their records.
 func (c *committer) catchUpWithStore(ctx context.Context, t *state.Table) (*state.Table, error) {
@@ -135,7 +128,7 @@ func (c *committer) catchUpWithStore(ctx context.Context, t *state.Table) (*stat
 	switch ours, err := c.load(ctx, t); {
 	case err == nil && theirs.Generation < ours.history.Generation:
 		return t, nil // the cluster that a restore has replaced went on for a moment
-	case err != nil && !damaged(err): // an outdated version may have been swept
+	case err != nil && !table.Damaged(err): // an outdated version may have been swept
 		return nil, err
 	}
 	next := new(state.Table)

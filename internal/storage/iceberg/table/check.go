@@ -18,7 +18,7 @@ func (t *Table) Check(ctx context.Context) error {
 		return nil
 	}
 	err := t.checkSnapshot(ctx)
-	if lost(err) {
+	if Damaged(err) {
 		return fmt.Errorf("queries can fail until you put a file back, or drop the table: %w", err)
 	}
 	return err

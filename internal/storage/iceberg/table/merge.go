@@ -104,7 +104,7 @@ func (m *merger) run(ctx context.Context) error {
 // take visits the entries of a manifest and removes it from the table. It skips one that is missing or corrupt.
 func (m *merger) take(ctx context.Context, from manifest, visit func(entry)) error {
 	switch err := m.table.scan(ctx, from, visit); {
-	case lost(err):
+	case Damaged(err):
 		m.skipped = append(m.skipped, err)
 	case err != nil:
 		return err

@@ -93,7 +93,7 @@ func TestABadFileBlocksNoMergeAndIsReportedUntilItIsBack(t *testing.T) {
 				t.Fatalf("%+v", f.table.Summary())
 			}
 			f.reload()
-			if err := f.table.Check(t.Context()); !lost(err) || !strings.Contains(err.Error(), bad) {
+			if err := f.table.Check(t.Context()); !Damaged(err) || !strings.Contains(err.Error(), bad) {
 				t.Fatalf("a day later: %v", err)
 			}
 			f.memory.Set(bad, content)

@@ -121,7 +121,7 @@ func (m *model) tolerate(err error) {
 
 func (m *model) sweepAs(t *Table, version int64) {
 	keys, err := t.Unreferenced(m.Context(), version)
-	if t == m.table || !lost(err) { // the files of a stale table may be gone
+	if t == m.table || !Damaged(err) { // the files of a stale table may be gone
 		m.check(err)
 	}
 	m.check(m.memory.Delete(m.Context(), keys))

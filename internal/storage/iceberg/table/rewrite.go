@@ -40,7 +40,7 @@ func (m *merger) mergeGroup(ctx context.Context, g group) ([]entry, error) {
 		case errors.Is(err, ErrCorrupt):
 			m.corrupt, m.skipped = append(m.corrupt, *bad), append(m.skipped, err)
 			g.remove(*bad)
-		case lost(err):
+		case Damaged(err):
 			m.final, m.skipped = append(m.final, *bad), append(m.skipped, err)
 			g.remove(*bad)
 		default:

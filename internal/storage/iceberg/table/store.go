@@ -63,7 +63,7 @@ func (s Store) readVerified(ctx context.Context, o state.Object) ([]byte, error)
 	return content, err
 }
 
-// lost reports whether a read failed in a way that a retry will not cure.
-func lost(err error) bool {
+// Damaged reports whether a read failed in a way that a retry will not cure.
+func Damaged(err error) bool {
 	return errors.Is(err, ErrCorrupt) || errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrShort)
 }

@@ -79,7 +79,7 @@ func TestNothingIsUnreferencedIfAFileCannotBeRead(t *testing.T) {
 		content := f.memory.Bytes(key)
 		for _, spoil := range []func(string){f.corrupt, f.memory.Remove} {
 			spoil(key)
-			if keys, err := f.table.Unreferenced(t.Context(), 3); !lost(err) || keys != nil {
+			if keys, err := f.table.Unreferenced(t.Context(), 3); !Damaged(err) || keys != nil {
 				t.Errorf("without %s: %q, %v", key, keys, err)
 			}
 		}
