@@ -28,6 +28,9 @@ import (
 
 const worldSize = 3 // brokers, and partitions
 
+// stuckBroker answers no call.
+const stuckBroker = worldSize
+
 var (
 	worldTopic  = protocol.TopicID{1, 15: 7}
 	errInjected = errors.New("injected failure")
@@ -40,6 +43,7 @@ type world struct {
 	memory        *buckettest.Memory
 	external      Catalog // for the next restart
 	deleteDelayMs atomic.Int64
+	stuckCalls    atomic.Int64
 	pending       sync.WaitGroup // swaps on their way
 
 	mu       sync.Mutex
@@ -172,6 +176,11 @@ func (w *world) restart(broker int) {
 		},
 		Submit: func(ctx context.Context, c state.Change) error { return w.submit(ctx, broker, c) },
 		Call: func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {
+			if to == stuckBroker {
+				w.stuckCalls.Add(1)
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
 			resp, err := w.service(int(to)).Serve(ctx, request)
 			return resp, errors.Join(err, w.hazard(ctx, 1))
 		},
