@@ -14,7 +14,6 @@ import (
 
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/iceberg/columns"
-	"ottla/internal/storage/iceberg/datafile"
 	"ottla/internal/storage/prefix"
 	"ottla/log"
 	"ottla/log/batch"
@@ -93,7 +92,7 @@ func (e *Exporter) Export(ctx context.Context, r Request) (Response, error) {
 		release()
 	}
 	if err := j.files.finish(ctx); err != nil {
-		datafile.Discard(ctx, e.o.Bucket, j.files.main.stored, j.files.side.stored)
+		j.files.discard(ctx)
 		return Response{}, err
 	}
 	resp.Main, resp.Side = j.files.main.stored, j.files.side.stored

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math"
+	"sync/atomic"
 
 	"golang.org/x/sync/errgroup"
 
@@ -30,8 +31,9 @@ type files struct {
 	budget     int64
 	room       int64 // in the store, for the files that are not ended yet
 
-	full bool  // the job must add no more rows
-	err  error // of an upload; it fails the whole job
+	full     bool        // the job must add no more rows
+	err      error       // of an upload; it fails the whole job
+	uploaded atomic.Bool // any file
 }
 
 // output is one of the two tables.
@@ -101,6 +103,7 @@ func (f *files) take(ctx context.Context, to destination) (upload func() error) 
 		if err := f.bucket.Put(ctx, key, body, stats.Size); err != nil {
 			return fmt.Errorf("cannot store a data file: %w", err)
 		}
+		f.uploaded.Store(true)
 		return nil
 	}
 }
@@ -116,6 +119,13 @@ func (f *files) finish(ctx context.Context) error {
 		uploads.Go(f.take(ctx, to))
 	}
 	return uploads.Wait()
+}
+
+// discard deletes the files of a failed job. A store that has taken none is probably down, and is left alone.
+func (f *files) discard(ctx context.Context) {
+	if f.uploaded.Load() {
+		datafile.Discard(ctx, f.bucket, f.main.stored, f.side.stored)
+	}
 }
 
 func (f *files) close() {
