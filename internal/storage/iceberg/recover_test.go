@@ -110,12 +110,13 @@ func TestAttemptsThatKeepFailingLeaveNoDataFiles(t *testing.T) {
 			w.memory.After(func(context.Context, buckettest.Call) error { return nil })
 			w.memory.Before(func(_ context.Context, c buckettest.Call) error {
 				if c.Op == bucket.OpPut && refused(c) {
+					time.Sleep(time.Nanosecond) // the other upload ends first
 					return errInjected
 				}
 				return nil
 			})
 			rand.Read(large)
-			b.Add(0, nil, make([]byte, 20_000)) // fills a file, which compression makes small
+			b.Add(86_400_000, nil, nil) // another day, so another file
 			b.Add(0, nil, large)
 			w.append(0, 0, b, true, nil)
 			w.settle()
