@@ -28,8 +28,6 @@ const (
 	// maxFileCalls bounds the threads that a hanging file system can take.
 	maxFileCalls = 64
 	chunkBytes   = 256 << 10
-	// syncBytes keeps a single fsync well below the stall timeout.
-	syncBytes = 32 << 20
 )
 
 var chunks = sync.Pool{New: func() any { return new([chunkBytes]byte) }}
@@ -163,11 +161,10 @@ func (d *directory) write(name, key string, body io.ReaderAt, size int64) (err e
 	}()
 	chunk := chunks.Get().(*[chunkBytes]byte)
 	defer chunks.Put(chunk)
+	var steps syncSteps
 	for offset := int64(0); offset < size; offset += chunkBytes {
-		if offset > 0 && offset%syncBytes == 0 {
-			if err := f.SyncData(); err != nil {
-				return err
-			}
+		if err := steps.wrote(offset, f.SyncData); err != nil {
+			return err
 		}
 		p := chunk[:min(chunkBytes, size-offset)]
 		if _, err := body.ReadAt(p, offset); err != nil {
