@@ -19,6 +19,11 @@ func (r *reader) failf(format string, args ...any) {
 }
 
 func (r *reader) long() int64 {
+	if len(r.rest) > 0 && r.rest[0] < 0x80 { // most lengths, counts and indexes
+		zigzag := int64(r.rest[0])
+		r.rest = r.rest[1:]
+		return zigzag>>1 ^ -(zigzag & 1)
+	}
 	i, n := binary.Varint(r.rest)
 	switch {
 	case n > 0:

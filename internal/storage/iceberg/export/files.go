@@ -26,6 +26,8 @@ type files struct {
 	bucket     bucket.Bucket
 	main, side output
 	open       map[destination]*parquet.Writer
+	last       destination // of the previous row, which spares most rows the lookup in open
+	lastWriter *parquet.Writer
 	begun      int
 	held       int64 // by the open files
 	budget     int64
@@ -60,21 +62,29 @@ func (f *files) add(ctx context.Context, row columns.Row) {
 	if row.Rejected {
 		to.output = &f.side
 	}
-	w := f.open[to]
-	if w == nil {
-		w = parquet.NewWriter(to.output.schema)
-		f.open[to] = w
-		f.begun++
-		f.full = f.begun >= maxFiles
-	} else {
-		f.held -= w.Size()
+	if to != f.last {
+		f.last, f.lastWriter = to, f.writer(to)
 	}
+	w := f.lastWriter
+	f.held -= w.Size()
 	w.Append(row.Values)
 	if f.held += w.Size(); f.held >= f.room {
 		f.full = true
 	} else if f.held >= f.budget {
 		f.makeRoom(ctx)
 	}
+}
+
+func (f *files) writer(to destination) *parquet.Writer {
+	w := f.open[to]
+	if w == nil {
+		w = parquet.NewWriter(to.output.schema)
+		f.open[to] = w
+		f.held += w.Size()
+		f.begun++
+		f.full = f.begun >= maxFiles
+	}
+	return w
 }
 
 // makeRoom uploads a large file. If all are small, going on would only make ever smaller ones.
@@ -93,6 +103,7 @@ func (f *files) makeRoom(ctx context.Context) {
 func (f *files) take(ctx context.Context, to destination) (upload func() error) {
 	w := f.open[to]
 	delete(f.open, to)
+	f.last = destination{}
 	f.held -= w.Size()
 	body, stats := w.Finish()
 	f.room -= stats.Size
