@@ -63,6 +63,7 @@ func (e *evolution) place(parent *typed.Type, fields []typed.Field) []int {
 	}
 	positions := match(parent.Fields, fields, owners)
 	names := newNamer(parent.Fields, fields, parent == &e.schema)
+	inUse := func(at int) bool { return slices.Contains(positions, at) }
 	for i, f := range fields {
 		added := positions[i] < 0
 		if added {
@@ -71,8 +72,9 @@ func (e *evolution) place(parent *typed.Type, fields []typed.Field) []int {
 			parent.Fields = append(parent.Fields, newColumn(name, f))
 		}
 		c := &parent.Fields[positions[i]]
-		for _, identity := range f.Identities {
-			if added || owners[identity] == nil {
+		for rank, identity := range f.Identities {
+			// A new column is no sibling of one that another field uses, even if it has that field's former number.
+			if owners[identity] == nil || added && (rank == 0 || !slices.ContainsFunc(owners[identity], inUse)) {
 				c.Identities, e.changed = append(c.Identities, identity), true
 				owners.add(positions[i], identity)
 			}

@@ -52,8 +52,12 @@ func TestRenumberedFieldsKeepTheirColumns(t *testing.T) {
 		{"string email = 1; string phone = 2;", `{"email":"e","phone":"p"}`, `email="e" phone="p"}`},
 		{"string phone = 1;", `{"phone":"p"}`, `phone="p"}`},
 		{"string phone = 1; string zip = 2;", `{"phone":"p","zip":"z"}`, `phone="p" zip="z"}`},
+		{"string phone = 1; int32 age = 2;", `{"phone":"p","age":7}`, `phone="p" age=7}`},
 	} {
 		f.register("t-value", protobufMessage(c.fields))
 		f.expect(f.encode("t-value", "", c.value), "] "+c.row)
+	}
+	if got := Conflicts(f.schema); len(got) > 0 {
+		t.Errorf("no field has changed its type, but got %q", got)
 	}
 }

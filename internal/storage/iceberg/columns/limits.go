@@ -19,8 +19,8 @@ const (
 
 // A text that exceeds one of these is shortened.
 const (
-	maxNameRunes   = 64 // without a prefix or suffix
-	maxDocBytes    = 200
+	maxNameRunes   = 64  // without a prefix or suffix
+	maxDocBytes    = 150 // so that a schema fits into a request to a leader, even if JSON escapes every byte
 	maxReasonBytes = 1000
 )
 
