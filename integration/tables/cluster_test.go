@@ -128,14 +128,21 @@ func (c *cluster) addresses() (addresses []string) {
 // ottla runs a command that must succeed, and returns its standard output.
 func (c *cluster) ottla(args ...string) string {
 	c.t.Helper()
+	stdout, err := c.try(args...)
+	need(c.t, err)
+	return stdout
+}
+
+// try is ottla for a command that may fail. The error has all of its output.
+func (c *cluster) try(args ...string) (string, error) {
 	var stderr strings.Builder
 	cmd := exec.CommandContext(patient(c.t), program, args...)
 	cmd.Env, cmd.Stderr = append(slices.Clip(c.env), "OTTLA_BROKERS="+strings.Join(c.addresses(), ",")), &stderr
 	stdout, err := cmd.Output()
 	if err != nil {
-		c.t.Fatalf("ottla %v: %v\n%s%s", args, err, stdout, &stderr)
+		return "", fmt.Errorf("ottla %v: %w\n%s%s", args, err, stdout, &stderr)
 	}
-	return string(stdout)
+	return string(stdout), nil
 }
 
 func (c *cluster) decode(into any, args ...string) {

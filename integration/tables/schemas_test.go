@@ -52,6 +52,9 @@ func rowsEqualTheDecodedRecords(format string) func(*testing.T, *cluster) {
 		c.form(1)
 		c.newHistory(format, "types").showEveryType()
 		c.newHistory(format, "changes").showSchemaChanges()
+		if format == "PROTOBUF" {
+			c.newHistory(format, "proto2").showSchemaChanges()
+		}
 	}
 }
 

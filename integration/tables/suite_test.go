@@ -48,6 +48,7 @@ func TestTables(t *testing.T) {
 		{"backfill", both, backfillReadsTheBucket},
 		{"no-catalog", both, readWithoutACatalog},
 		{"stream", []string{inDirectory}, aStreamSkipsMerges},
+		{"verify", []string{inS3}, verifyFindsDamageWithABrokerDown},
 		{"login", []string{inDirectory}, readWithALogin},
 		{"external", []string{inS3}, readThroughAnExternalCatalog},
 	} {

@@ -10,8 +10,8 @@ from uuid import UUID
 
 import fastavro
 
-from versions import (BINARIES, DATES, DOUBLES, EPOCH, FLOATS, INTS, LOCAL_TIMES, LONGS, STRINGS, TIMES, Field, Version,
-                      compact_json, scalar, struct)
+from versions import (BINARIES, DATES, DOUBLES, EPOCH, FLOATS, INTS, LOCAL_TIMES, LONGS, STRINGS, TIMES, UNSCALED, Field,
+                      Version, compact_json, scalar, scaled, struct, twos_complement)
 
 COLUMNS = {}
 decimal.getcontext().prec = 50
@@ -41,6 +41,13 @@ def decimal_field(name, precision, scale, base=None):
                  [Decimal(n).scaleb(-scale) for n in [-nines, nines, 0, -1, 128, -129]])
 
 
+def encode(schema, value):
+    payload = io.BytesIO()
+    fastavro.schemaless_writer(payload, json.loads(schema), value)
+    return payload.getvalue()
+
+
+BIG_DECIMAL = record("BigDecimal", unscaled="bytes", scale="int")  # within the bytes; fastavro lacks the type
 POINT = "struct<x:int,tags:list<string>>"
 POINTS = [{"x": -1, "tags": ["a", ""]}, {"x": 0, "tags": []}]
 UUIDS = [UUID(int=0), UUID(int=2**128 - 2)]
@@ -67,6 +74,9 @@ TYPES = [
     Field("nothing", record("Nothing"), "struct<_empty:boolean>", [{}]),
     *(decimal_field(f"decimal_{p}", p, s) for p, s in [(9, 2), (18, 0), (19, 19), (38, 10), (45, 3)]),
     decimal_field("fixed_decimal", 12, 4, fixed("Amount", 20)),
+    Field("big_decimal", logical("bytes", "big-decimal"), "string", [
+        encode(json.dumps(BIG_DECIMAL), {"unscaled": twos_complement(n * 1000), "scale": scale})
+        for scale, n in enumerate(UNSCALED)]),
     Field("a_uuid", logical("string", "uuid"), "string", UUIDS),
     Field("fixed_uuid", fixed("Id", 16, logicalType="uuid"), "string", [u.bytes for u in UUIDS]),
     Field("a_date", logical("int", "date"), "date", DATES),
@@ -112,12 +122,6 @@ def schema_of(fields):
     return json.dumps(record("Event") | {"fields": declared})
 
 
-def encode(schema, value):
-    payload = io.BytesIO()
-    fastavro.schemaless_writer(payload, json.loads(schema), value)
-    return payload.getvalue()
-
-
 def decode(schema, payload):
     return column_value(json.loads(schema), fastavro.schemaless_reader(io.BytesIO(payload), json.loads(schema)))
 
@@ -140,6 +144,8 @@ def column_value(schema, value):
             return [column_value(items, element) for element in value]
         case {"values": values}:
             return sorted([k, column_value(values, v)] for k, v in value.items())
+        case {"logicalType": "big-decimal"}:
+            return scalar(scaled(**fastavro.schemaless_reader(io.BytesIO(value), BIG_DECIMAL)))
         case {"logicalType": "uuid"}:
             return str(UUID(bytes=value) if isinstance(value, bytes) else value)
         case {"logicalType": "duration"}:

@@ -1,9 +1,13 @@
 """Histories of JSON schemas."""
 
 import json
+from base64 import b64decode, b64encode
+from ctypes import c_float
 from datetime import date, datetime
+from decimal import Decimal
 
-from versions import DATES, INTS, LONGS, STRINGS, TIMES, Field, Version, compact_json, scalar, struct
+from versions import (BINARIES, DATES, INTS, LONGS, STRINGS, TIMES, UNSCALED, Field, Version, compact_json, scalar,
+                      scaled, struct, twos_complement)
 
 COLUMNS = {}
 ABSENT = object()
@@ -16,6 +20,15 @@ def closed(**properties):
 
 def array(items):
     return {"type": "array", "items": items}
+
+
+def connect(json_type, connect_type, logical=None):
+    title = {"title": "org.apache.kafka.connect.data." + logical} if logical else {}
+    return {"type": json_type, "connect.type": connect_type} | title
+
+
+def connect_decimal(parameters):
+    return connect("number", "bytes", "Decimal") | {"connect.parameters": parameters}
 
 
 DEFINITIONS = {"point": closed(x=INTEGER, tags=array(STRING))}
@@ -32,6 +45,20 @@ TYPES = [
     Field("a_date", STRING | {"format": "date"}, "date", [d.isoformat() for d in DATES]),
     Field("moment", STRING | {"format": "date-time"}, "timestamptz",
           [t.isoformat() for t in TIMES] + ["2024-02-29T23:59:59.5-11:30"]),
+    Field("iso_moment", STRING | {"format": "date-time"}, "timestamptz",
+          ["2024-02-29T23:59:59.123456", "2024-02-29T23:59:59+0530", "2024-02-29 23:59:59-02", "2024-02-29T23:59Z"]),
+    *(Field(f"connect_int{n}", connect("integer", f"int{n}"), "int", [-2**(n - 1), 2**(n - 1) - 1])
+      for n in [8, 16, 32]),
+    Field("connect_float", connect("number", "float32"), "float", [-3.4028235e38, 1.4e-45, -0.0, 0.1]),
+    Field("connect_bytes", connect("string", "bytes"), "binary", [b64encode(b).decode() for b in BINARIES]),
+    Field("connect_date", connect("integer", "int32", "Date"), "date", [scalar(d) for d in DATES]),
+    Field("connect_time", connect("integer", "int32", "Time"), "int", [0, 86_399_999]),
+    Field("connect_moment", connect("integer", "int64", "Timestamp"), "timestamptz",
+          [scalar(t) // 1000 for t in TIMES]),
+    Field("numeric_decimal", connect_decimal({"scale": "2", "connect.decimal.precision": "9"}), "decimal(9,2)",
+          [-9999999.99, 12.5, 0, 0.01]),
+    Field("base64_decimal", connect_decimal({"scale": "4"}), "decimal(38,4)",
+          [b64encode(twos_complement(n)).decode() for n in UNSCALED]),
     Field("color", STRING | {"enum": ["red", "green"]}, "string", ["red", "green"]),
     Field("maybe", {"type": ["null", "integer"]}, "long", [0, None, ABSENT]),
     Field("point", {"oneOf": [{"type": "null"}, POINT]}, POINT_COLUMN, POINTS + [None]),
@@ -91,6 +118,15 @@ def column_value(schema, value):
             return [column_value(items, element) for element in value]
         case {"format": name}:
             return scalar({"date": date, "date-time": datetime}[name].fromisoformat(value))
+        case {"connect.parameters": {"scale": scale}}:
+            number = scaled(b64decode(value), int(scale)) if isinstance(value, str) else Decimal(str(value))
+            return f"{number:.{scale}f}"
+        case {"title": "org.apache.kafka.connect.data.Timestamp"}:
+            return value * 1000
+        case {"connect.type": "bytes"}:
+            return scalar(b64decode(value))
+        case {"connect.type": "float32"}:
+            return scalar(c_float(value).value)
         case {"type": "number"}:
             return scalar(float(value))
         case {"type": "integer"}:

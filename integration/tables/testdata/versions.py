@@ -12,6 +12,7 @@ LONGS = [-2**63, 2**63 - 1, 0, -1, 2**53 + 1, 7]
 FLOATS = [-3.4028234663852886e38, float("inf"), -0.0, float("nan"), 1e-45, 0.1]
 DOUBLES = [float("-inf"), 1.7976931348623157e308, -0.0, float("nan"), 5e-324, 0.1]
 STRINGS = ["", "\U0010ffff" * 20, "a\0\"\\\n", "longer than a bound: Straße", "x" * 70_000, "日本語" * 9]
+UNSCALED = [1 - 10**38, 10**38 - 1, 0, -1, 128, -129]
 BINARIES = [b"", b"\xff" * 40, bytes(range(256))]
 DATES = [date.min, date.max, date(1970, 1, 1), date(1969, 12, 31), date(1582, 10, 10), date(2024, 2, 29)]
 EPOCH = datetime(1970, 1, 1)
@@ -44,6 +45,15 @@ def struct(pairs):
 
 def compact_json(value):
     return json.dumps(value, separators=(",", ":"), ensure_ascii=False)
+
+
+def twos_complement(n):
+    return n.to_bytes(n.bit_length() // 8 + 1, "big", signed=True)
+
+
+def scaled(unscaled, scale):
+    """Returns the decimal whose digits are in two's complement."""
+    return Decimal(f"{int.from_bytes(unscaled, 'big', signed=True)}E{-scale}")
 
 
 def scalar(value):
