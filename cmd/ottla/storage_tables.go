@@ -59,8 +59,12 @@ func printTables(w io.Writer, tables []admin.TableStatus) {
 	}
 	fmt.Fprint(w, list)
 	for i := range tables {
-		for _, conflict := range tables[i].Conflicts {
-			fmt.Fprintf(w, "schema conflict in %s: %s\n", tables[i].Name, cell(conflict))
+		t := &tables[i]
+		if t.ExternalName != "" && t.ExternalName != t.Name {
+			fmt.Fprintf(w, "table %s is %s in the external catalog\n", t.Name, t.ExternalName)
+		}
+		for _, conflict := range t.Conflicts {
+			fmt.Fprintf(w, "schema conflict in %s: %s\n", t.Name, cell(conflict))
 		}
 	}
 	fmt.Fprintln(w)

@@ -62,10 +62,11 @@ func TestAFailingExternalCatalogDoesNotPreventADeletion(t *testing.T) {
 	catalog := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(catalog.Close)
 	b := startBrokerWith(t, map[string]string{"ottla.iceberg.catalog.url": catalog.URL})
-	b.prints(t, "topic create t --iceberg")
-	b.failsWith(t, "storage flush t", "external catalog")
-	b.ottla(t, "a\n", "produce", "t")
-	b.prints(t, "topic delete t", "stays")
+	b.prints(t, "topic create my-topic --iceberg")
+	b.failsWith(t, "storage flush my-topic", "external catalog")
+	b.prints(t, "storage status", "my-topic is my_topic_50918d47 in the external catalog")
+	b.ottla(t, "a\n", "produce", "my-topic")
+	b.prints(t, "topic delete my-topic", "stays")
 }
 
 func TestVerifyFindsTheDamagedFilesOfATable(t *testing.T) {

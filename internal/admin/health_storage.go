@@ -32,9 +32,9 @@ const (
 // storageKinds are in the order of severity.
 var storageKinds = []string{
 	KindStoreFailing, KindHeld, KindObjectsDamaged, KindTieringFailing, KindUploadOverdue, KindJournalStale,
-	KindTableFailing, KindRetentionWaits, KindTableOverdue, KindTableCatalogFailing, KindTableMaintenanceFailing,
-	KindDeletionFailing, KindSecretsOmitted, KindObjectsSpared, KindTableSkipped, KindTableRewound,
-	KindTableRejected, KindTableConflict,
+	KindTableDamaged, KindTableFailing, KindRetentionWaits, KindTableOverdue, KindTableCatalogFailing,
+	KindTableMaintenanceFailing, KindDeletionFailing, KindSecretsOmitted, KindObjectsSpared, KindTableSkipped,
+	KindTableRewound, KindTableRejected, KindTableConflict,
 }
 
 // A journal is stale after this many intervals, and at least after minJournalAge.
@@ -97,7 +97,7 @@ func storageFindings(answers []storageAnswer) (findings []Finding) {
 		s.addBroker(a.node, a.Broker)
 		s.addTables(a.node, a.Broker)
 		for i := range a.Broker.Partitions {
-			s.addPartition(a.node, &a.Broker.Partitions[i], a.Broker.Store.Error != "")
+			s.addPartition(a.node, &a.Broker.Partitions[i], storeFails(a.Broker))
 		}
 	}
 	for _, c := range slices.SortedFunc(maps.Keys(s), func(a, b storageCause) int {
@@ -126,8 +126,19 @@ func storageFindings(answers []storageAnswer) (findings []Finding) {
 
 const checkStoreAdvice = "Run `ottla storage check`"
 
+// storeFails reports whether a broker's store is known to fail for more than the files of tables.
+func storeFails(b *status.Broker) bool {
+	ofTable := strings.Contains(objectKey.FindString(b.Store.Error), " tables/")
+	return b.Store.Error != "" && (!ofTable || b.Journal.Error != "")
+}
+
 func (s storageSurvey) addBroker(node int32, b *status.Broker) {
-	if err := withoutObjectKeys(b.Store.Error); err != "" {
+	if b.Store.Error != "" && !storeFails(b) {
+		s.add(storageCause{KindStoreFailing, false, "requests for a table's files fail",
+			checkStoreAdvice + ". If that passes, check the table's directory and its permissions"}, node, b.Store.Error)
+	}
+	if storeFails(b) {
+		err := withoutObjectKeys(b.Store.Error)
 		c := storageCause{KindStoreFailing, false, "cannot use the object store: " + err,
 			"Nothing is uploaded, so local logs grow, and older records may be unreadable. " + checkStoreAdvice}
 		if !b.InUse {

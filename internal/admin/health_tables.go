@@ -8,8 +8,9 @@ import (
 	"ottla/protocol/config"
 )
 
-// Kinds of Finding about Iceberg tables. The three kinds of failure begin as notices.
+// Kinds of Finding about Iceberg tables. Damage and failures begin as notices.
 const (
+	KindTableDamaged            = "table_damaged"             // a file is missing or corrupt
 	KindTableFailing            = "table_failing"             // commits fail
 	KindRetentionWaits          = "retention_waits"           // logs keep records only because a table lacks them
 	KindTableOverdue            = "table_overdue"             // a table does not keep up
@@ -26,7 +27,6 @@ const tableFailureGrace = 30 * time.Second
 
 // addTables adds the tables that a broker commits, and the partitions that it leads.
 func (s storageSurvey) addTables(node int32, b *status.Broker) {
-	storeFails := b.Store.Error != "" // the broker's finding covers what follows from it
 	for i := range b.Tables {
 		s.addTableFailures(node, &b.Tables[i])
 		s.addTableNotices(node, &b.Tables[i])
@@ -37,7 +37,7 @@ func (s storageSurvey) addTables(node int32, b *status.Broker) {
 			s.add(storageCause{KindRetentionWaits, false, "retention waits for the Iceberg table, so the log grows",
 				"`ottla storage status` shows the lag. To free the space at the cost of records that the table lacks, " +
 					"set the topic's " + config.IcebergMode + " to disabled"}, node, "", name)
-		case p.Overdue && !storeFails:
+		case p.Overdue && !storeFails(b): // or the broker's finding covers it
 			s.add(storageCause{KindTableOverdue, false, "the Iceberg table is overdue, so queries lack recent records",
 				"`ottla storage status` shows the lag, and `ottla storage flush` names the cause"}, node, "", name)
 		}
@@ -60,8 +60,13 @@ func (s storageSurvey) addTableFailures(node int32, t *status.Table) {
 		"Check ottla.iceberg.catalog.url and its login. The nodes' own catalog is not affected")
 	add(t.Commit, KindTableFailing, "commits fail, so queries lack recent records",
 		"The broker retries, and retention keeps the records meanwhile")
-	add(t.Maintenance, KindTableMaintenanceFailing, "maintenance fails",
-		"Put a missing or corrupt file back. Otherwise check the credentials with `ottla storage check`")
+	if t.Maintenance.Damaged {
+		add(t.Maintenance, KindTableDamaged, "a file is missing or corrupt",
+			"Take it from a backup. `ottla storage verify --deep` looks for others")
+	} else {
+		add(t.Maintenance, KindTableMaintenanceFailing, "maintenance fails, so small or unused files accumulate",
+			checkStoreAdvice)
+	}
 }
 
 // addTableNotices adds facts that stay true for as long as the table exists, and so must not fail a health check.

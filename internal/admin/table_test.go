@@ -71,6 +71,10 @@ func TestHealthFailsOnlyForWhatATableCanRecoverFrom(t *testing.T) {
 		{[]string{KindStoreFailing, KindTableFailing, KindRetentionWaits}, 3, func(b *B) {
 			b.Store.Error, b.Tables[0].Commit, b.TablePartitions[0].HoldsRetention = "refused", lasting, true
 		}},
+		{[]string{KindTableDamaged}, 1, func(b *B) {
+			b.Tables[0].Maintenance = lasting
+			b.Tables[0].Maintenance.Damaged = true
+		}},
 		{[]string{KindTableSkipped, KindTableRejected, KindTableConflict}, 0, func(b *B) {
 			b.Tables[0].Skipped, b.Tables[0].Rejected, b.Tables[0].Conflicts = 1, 1, []string{"amount"}
 		}},
@@ -82,6 +86,19 @@ func TestHealthFailsOnlyForWhatATableCanRecoverFrom(t *testing.T) {
 		if Problems(got) != c.problems || !slices.EqualFunc(got, c.want, hasKind) {
 			t.Errorf("got %+v, want %q with %d problems", got, c.want, c.problems)
 		}
+	}
+}
+
+func TestOneFailingDirectoryIsNoOutageOfTheStore(t *testing.T) {
+	_, answers := tableOnTwoBrokers()
+	b := answers[0].Broker
+	b.Store.Error, b.Garbage.Error = "put tables/t-1/data/f in s3://b: denied", "another cause"
+	if got := storageHealth(answers); len(got) != 2 || !strings.Contains(got[0].Message, "files fail: put tables/t-1") {
+		t.Errorf("while the journal works: %+v", got)
+	}
+	b.Journal.Error = "denied"
+	if got := storageHealth(answers); len(got) != 1 || !strings.Contains(got[0].Message, "Nothing is uploaded") {
+		t.Errorf("while the journal fails too: %+v", got)
 	}
 }
 

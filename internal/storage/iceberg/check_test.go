@@ -21,6 +21,9 @@ func TestAMissingFileIsReportedUntilItIsBack(t *testing.T) {
 		report := func() string {
 			w.settle()
 			described, _ := w.service(0).Status("")
+			if f := described[0].Maintenance; f.Error != "" && !f.Damaged {
+				t.Errorf("%+v is not marked as damage", f)
+			}
 			return described[0].Maintenance.Error
 		}
 

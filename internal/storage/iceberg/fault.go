@@ -6,6 +6,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/storage/iceberg/table"
 	"ottla/internal/storage/status"
 )
 
@@ -66,5 +67,5 @@ func (f *fault) status() status.Failure {
 	if f.err == nil {
 		return status.Failure{}
 	}
-	return status.Failure{Error: f.err.Error(), FailingMs: time.Since(f.first).Milliseconds()}
+	return status.Failure{Error: f.err.Error(), FailingMs: time.Since(f.first).Milliseconds(), Damaged: table.Damaged(f.err)}
 }

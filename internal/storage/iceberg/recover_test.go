@@ -45,6 +45,8 @@ func (brokenCatalog) Publish(context.Context, string, string, *table.Metadata) e
 	return errInjected
 }
 
+func (brokenCatalog) NameOf(name string) string { return name }
+
 func (brokenCatalog) Remove(context.Context, string, string, string) error { return errInjected }
 
 func TestATableIsSweptDroppedAndFilledAgainWhateverFails(t *testing.T) {

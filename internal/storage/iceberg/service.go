@@ -28,6 +28,8 @@ const parallelRounds = 16
 type Catalog interface {
 	Publish(ctx context.Context, namespace, name string, m *table.Metadata) error
 	Remove(ctx context.Context, namespace, name, tableUUID string) error
+	// NameOf returns what the catalog calls the table that is published as name.
+	NameOf(name string) string
 }
 
 // Options connect a Service to the rest of the broker.

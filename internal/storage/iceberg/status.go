@@ -40,6 +40,9 @@ func (c *committer) describe() status.Table {
 		Commit: c.faults.commit.status(), Catalog: c.faults.catalog.status(),
 		Maintenance: cmp.Or(c.faults.check.status(), c.faults.merge.status(), c.faults.sweep.status()),
 	}
+	if c.s.o.External != nil {
+		d.ExternalName = c.s.o.External.NameOf(d.Name)
+	}
 	if t := img.Table(c.id); t != nil {
 		d.Dropping, d.Skipped = t.Dropped, t.Skipped
 	}

@@ -12,7 +12,8 @@ const (
 
 // Table describes an Iceberg table, as the broker that commits it sees it.
 type Table struct {
-	Name         string `json:"name"` // in the catalog, without the namespace
+	Name         string `json:"name"`                    // in the catalog, without the namespace
+	ExternalName string `json:"external_name,omitempty"` // in the external catalog, if there is one
 	Topic        string `json:"topic"`
 	TopicDeleted bool   `json:"topic_deleted,omitempty"`
 	Mode         string `json:"mode"` // ottla.iceberg.mode; disabled for a deleted topic
@@ -40,6 +41,7 @@ type Table struct {
 type Failure struct {
 	Error     string `json:"error"`
 	FailingMs int64  `json:"failing_ms"`
+	Damaged   bool   `json:"damaged,omitempty"` // the cause is a missing or corrupt file
 }
 
 // TablePartition says how far a table is behind a partition, as the partition's leader sees it.

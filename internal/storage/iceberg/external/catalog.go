@@ -39,7 +39,7 @@ func tablePath(namespace, name string) string {
 // Publish makes the catalog's table a copy of m, unless it is a copy of a later version. It creates the namespace
 // and the table if necessary. It fails while another table has the name, also one of ours: see Remove.
 func (c *Catalog) Publish(ctx context.Context, namespace, name string, m *table.Metadata) (err error) {
-	name = portableName(name)
+	name = c.NameOf(name)
 	for range publishAttempts {
 		if err = c.publish(ctx, namespace, name, m); statusOf(err) != http.StatusConflict {
 			break
@@ -108,7 +108,7 @@ func (c *Catalog) create(ctx context.Context, namespace, name string, m *table.M
 // Remove takes the copy of the table with the given UUID out of the catalog, without deleting any file of ours.
 // It does nothing if the name is free or another table's.
 func (c *Catalog) Remove(ctx context.Context, namespace, name, tableUUID string) error {
-	name = portableName(name)
+	name = c.NameOf(name)
 	path := tablePath(namespace, name)
 	theirs, err := c.callTable(ctx, http.MethodGet, path, nil)
 	if err == nil && theirs.isCopyOf(tableUUID) {

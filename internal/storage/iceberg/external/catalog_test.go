@@ -185,7 +185,7 @@ func TestNamesSuitEveryCatalogAndStayApart(t *testing.T) {
 
 		strings.Repeat("a", 249): strings.Repeat("a", 200) + "_d2cdb8b7",
 	} {
-		if got := portableName(name); got != want {
+		if got := new(Catalog).NameOf(name); got != want {
 			t.Errorf("%s is called %s, want %s", name, got, want)
 		}
 	}
