@@ -96,6 +96,7 @@ func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
 					// Set by the cluster, and they can stop its writes: see second_cluster_test.go.
 				case d.Name == config.MaxACLs:
 					// Read only by CreateACLs with an authorizer: see TestTheACLLimitAppliesWithoutARestart.
+				case ofTables(d): // see TestTableSettingsAreReadAfterAChange
 				case ofTieredTopics(d): // see TestTieringSettingsAreReadAfterAChange
 				case d.Name == "unclean.leader.election.enable":
 					// Read only while a partition is offline: see TestUncleanElectionHoweverItIsEnabled.
@@ -139,6 +140,24 @@ func TestTieringSettingsAreReadAfterAChange(t *testing.T) {
 					// Read only while objects wait for deletion: see internal/node/storage_deletion_test.go.
 				default:
 					c.expectChangesRead(admin, d, layer)
+				}
+			}
+		}
+	})
+}
+
+func ofTables(d *config.Definition) bool { return strings.HasPrefix(d.Name, "ottla.iceberg.") }
+
+// These configs are read only while a topic has a table. TestATableFollowsItsTopicUnasked changes the mode.
+func TestTableSettingsAreReadAfterAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTableRig(t, 1, commitInterval, "500")
+		r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue)
+		admin := r.all.admin(t)
+		for _, d := range config.All(config.Broker) {
+			if ofTables(d) && d.Mode != config.ReadOnly {
+				for _, layer := range dynamicLayers(d) {
+					r.expectChangesRead(admin, d, layer)
 				}
 			}
 		}

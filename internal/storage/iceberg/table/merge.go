@@ -61,10 +61,11 @@ func (t *Table) Merge(ctx context.Context, version int64, now time.Time, p Polic
 		datafile.Discard(ctx, t.store.Bucket, m.written)
 		return Merged{}, fmt.Errorf("merge files of %s: %w", t.directory, err)
 	}
+	merged := Merged{m.draft, m.written}
 	if len(m.skipped) > 0 {
-		return Merged{m.draft, m.written}, fmt.Errorf("merge files of %s: skipped %d: %w", t.directory, len(m.skipped), m.skipped[0])
+		return merged, fmt.Errorf("merge files of %s: skipped %d: %w", t.directory, len(m.skipped), m.skipped[0])
 	}
-	return Merged{m.draft, m.written}, nil
+	return merged, nil
 }
 
 // merger is one call of Merge. Each entry that it takes from a manifest ends in a leaf, final, corrupt or deleted.
