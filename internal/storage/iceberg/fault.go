@@ -67,5 +67,7 @@ func (f *fault) status() status.Failure {
 	if f.err == nil {
 		return status.Failure{}
 	}
-	return status.Failure{Error: f.err.Error(), FailingMs: time.Since(f.first).Milliseconds(), Damaged: table.Damaged(f.err)}
+	return status.Failure{
+		Error: f.err.Error(), FailingMs: time.Since(f.first).Milliseconds(), Damaged: table.Damaged(f.err),
+	}
 }
