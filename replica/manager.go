@@ -134,14 +134,20 @@ func (m *Manager) Newest() *image.Image { return m.newest.Load() }
 //
 // Errors: UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
 func (m *Manager) Leader(id protocol.TopicID, partition int32) (*Partition, error) {
+	p, _, err := m.leaderWithEpoch(id, partition)
+	return p, err
+}
+
+func (m *Manager) leaderWithEpoch(id protocol.TopicID, partition int32) (*Partition, protocol.LeaderEpoch, error) {
 	p := m.table.partition(id, partition)
 	if p == nil {
-		return nil, m.missing(id, partition)
+		return nil, protocol.NoLeaderEpoch, m.missing(id, partition)
 	}
-	if _, err := p.leads(protocol.NoLeaderEpoch); err != nil {
-		return nil, err
+	epoch, err := p.leads(protocol.NoLeaderEpoch)
+	if err != nil {
+		return nil, protocol.NoLeaderEpoch, err
 	}
-	return p, nil
+	return p, epoch, nil
 }
 
 // missing says why there is no replica here.

@@ -29,11 +29,7 @@ type MirroredLeader struct {
 //
 // Errors: those of Leader; POLICY_VIOLATION if the topic is not mirrored, or has been promoted.
 func (m *Manager) Mirrored(id protocol.TopicID, partition int32) (*MirroredLeader, error) {
-	p := m.table.partition(id, partition)
-	if p == nil {
-		return nil, m.missing(id, partition)
-	}
-	epoch, err := p.leads(protocol.NoLeaderEpoch)
+	p, epoch, err := m.leaderWithEpoch(id, partition)
 	if err != nil {
 		return nil, err
 	}

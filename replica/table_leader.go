@@ -23,11 +23,7 @@ type TableLeader struct {
 //
 // Errors: those of Leader.
 func (m *Manager) TableLeader(id protocol.TopicID, partition int32) (*TableLeader, error) {
-	p := m.table.partition(id, partition)
-	if p == nil {
-		return nil, m.missing(id, partition)
-	}
-	epoch, err := p.leads(protocol.NoLeaderEpoch)
+	p, epoch, err := m.leaderWithEpoch(id, partition)
 	if err != nil {
 		return nil, err
 	}
@@ -146,8 +142,7 @@ type tableScan struct {
 	stable   protocol.Offset // limits the reads, since to need not be a batch boundary
 	visit    func(batch.Header, []byte, bool) bool
 
-	found    log.ReadResult
-	aborting map[protocol.ProducerID]bool // the producers whose aborted transaction covers the current batch
+	found log.ReadResult
 }
 
 // read visits the batches of one range.
@@ -162,7 +157,7 @@ func (s *tableScan) read() error {
 		return nil
 	}
 	defer s.found.Range.Source.Release()
-	clear(s.aborting)
+	var aborts log.AbortFilter
 	var batches log.Batches
 	batches.Start(&s.found)
 	defer batches.Close()
@@ -175,25 +170,10 @@ func (s *tableScan) read() error {
 		}
 		h := &batches.Header
 		s.next = h.NextOffset()
-		if h.BaseOffset < s.to && !s.visit(*h, batches.Bytes, s.visible(h)) {
+		aborted := aborts.Aborted(&s.found, h)
+		if h.BaseOffset < s.to && !s.visit(*h, batches.Bytes, !aborted && !h.Attributes.Control()) {
 			s.next = s.to
 		}
 	}
 	return nil
-}
-
-// visible reports whether a read_committed consumer gets the records of the range's next batch.
-func (s *tableScan) visible(h *batch.Header) bool {
-	for len(s.found.Aborted) > 0 && s.found.Aborted[0].FirstOffset <= h.LastOffset() {
-		if s.aborting == nil {
-			s.aborting = map[protocol.ProducerID]bool{}
-		}
-		s.aborting[s.found.Aborted[0].ProducerID] = true
-		s.found.Aborted = s.found.Aborted[1:]
-	}
-	if h.Attributes.Control() {
-		delete(s.aborting, h.ProducerID)
-		return false
-	}
-	return !h.Attributes.Transactional() || !s.aborting[h.ProducerID]
 }

@@ -157,7 +157,7 @@ func TestADeletedTopicsTableGivesUpItsNameForGood(t *testing.T) {
 	drop := tableEdit(next, markDropped)
 	b.expect(b.swap(drop), "")
 	b.expect(b.swap(tableRemoval(drop.Next)), "")
-	if name := b.img.TableName(old); name != taken+"_2" || b.img.TableNamed("t") != nil {
+	if name := b.img.Table(old.ID).Name(); name != taken+"_2" || b.img.TableNamed("t") != nil {
 		t.Errorf("the old table is called %s, and t is %+v", name, b.img.TableNamed("t"))
 	}
 }

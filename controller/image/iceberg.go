@@ -2,7 +2,6 @@ package image
 
 import (
 	"bytes"
-	"cmp"
 	"hash/maphash"
 	"iter"
 	"slices"
@@ -15,9 +14,6 @@ import (
 
 // Table finds the Iceberg table of a topic, which may be deleted; nil if there is none. Not to be modified.
 func (i *Image) Table(id protocol.TopicID) *state.Table { return i.tables.shard(hashID(id))[id] }
-
-// TableName is a table's name in the catalog, without the namespace.
-func (i *Image) TableName(t *state.Table) string { return cmp.Or(i.Table(t.ID), t).Name() }
 
 // TableNamed finds a table by its name in the catalog, even if it is dropped; nil if there is none.
 func (i *Image) TableNamed(name string) *state.Table {

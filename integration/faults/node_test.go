@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"net/http"
 	"os"
 	"os/exec"
@@ -16,6 +15,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"ottla/integration/process"
 )
 
 // build makes the binary with a build tag ("" is the plain one), once.
@@ -95,12 +96,11 @@ func (r *rig) started(data string, set ...string) *node {
 	return n
 }
 
-// freeAddress is one of this machine that nobody listens on.
+// freeAddress returns a loopback address that is not in use.
 func freeAddress(r *rig) string {
-	l, err := net.Listen("tcp", "127.0.0.1:0")
+	address, err := process.FreeAddress()
 	r.must(err, "free address")
-	defer l.Close()
-	return l.Addr().String()
+	return address
 }
 
 func (n *node) mustStart() {

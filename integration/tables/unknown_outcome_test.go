@@ -16,7 +16,7 @@ import (
 )
 
 // interruptSwap freezes the quorum's other nodes while the controller commits a table. Once the swap is in the
-// controller's log, nobody can know its outcome. Then resolve brings the nodes back. An election may decide the
+// controller's log, its outcome is unknown. Then resolve brings the nodes back. An election may decide the
 // outcome either way, so the fault is repeated until the outcome is the wanted one.
 func (c *cluster) interruptSwap(succeeds bool, resolve func(committer *node)) {
 	c.t.Helper()

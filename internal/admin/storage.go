@@ -40,10 +40,10 @@ var (
 // askStorage sends a request to one broker.
 func askStorage(ctx context.Context, broker kmsg.Requestor, r status.Request) (status.Response, error) {
 	tag, timeout := uint32(protocol.StorageCommandTag), storageCheckTimeout
-	switch r.Op {
-	case status.Describe:
+	switch {
+	case r.Op == status.Describe:
 		tag, timeout = protocol.StorageStatusTag, reportTimeout
-	case status.Flush, status.FlushTables, status.FlushJournal, status.Verify, status.VerifyTables, status.Reclaim:
+	case r.Op.Slow():
 		timeout = StorageCommandTimeout
 	}
 	resp, err := taggedCall[status.Response]{tag, timeout, errNoTiering}.send(ctx, broker, r)

@@ -124,8 +124,7 @@ func (s *Service) Ask(request []byte, command bool, done func([]byte, error)) {
 		return
 	}
 	timeout := checkTimeout
-	switch r.Op {
-	case status.Flush, status.FlushTables, status.FlushJournal, status.Verify, status.VerifyTables, status.Reclaim:
+	if r.Op.Slow() {
 		timeout = commandTimeout
 	}
 	err := s.start(timeout, func(ctx context.Context) {

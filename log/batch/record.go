@@ -46,6 +46,16 @@ type RecordHeader struct {
 // Len is the number of headers.
 func (h Headers) Len() int { return int(h.count) }
 
+// Last returns the value of the last header with a key, or nil.
+func (h Headers) Last(key string) (last []byte) {
+	for k, value := range h.All() {
+		if string(k) == key {
+			last = value
+		}
+	}
+	return last
+}
+
 // All yields key and value (nil for null) of each header, in order.
 func (h Headers) All() iter.Seq2[[]byte, []byte] {
 	return func(yield func(key, value []byte) bool) {

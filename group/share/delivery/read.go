@@ -20,8 +20,7 @@ type reader struct {
 	found log.ReadResult
 	// aborted says that the current batch holds data of an aborted transaction.
 	aborted bool
-	// aborting holds the producers whose aborted transaction covers the current position.
-	aborting map[protocol.ProducerID]struct{}
+	aborts  log.AbortFilter
 }
 
 // open reads at most maxBytes from the batch that holds offset from. If it succeeds, the caller must
@@ -56,19 +55,7 @@ func (r *reader) next() (bool, error) {
 	if more, err := r.Next(); err != nil || !more {
 		return false, err
 	}
-	h := &r.Header
-	for len(r.found.Aborted) > 0 && r.found.Aborted[0].FirstOffset <= h.LastOffset() {
-		if r.aborting == nil {
-			r.aborting = map[protocol.ProducerID]struct{}{}
-		}
-		r.aborting[r.found.Aborted[0].ProducerID] = struct{}{}
-		r.found.Aborted = r.found.Aborted[1:]
-	}
-	_, aborting := r.aborting[h.ProducerID]
-	r.aborted = aborting && h.Attributes.Transactional() && !h.Attributes.Control()
-	if aborting && h.Attributes.Control() { // a producer's next marker ends its transaction
-		delete(r.aborting, h.ProducerID)
-	}
+	r.aborted = r.aborts.Aborted(&r.found, &r.Header)
 	return true, nil
 }
 

@@ -114,9 +114,7 @@ func (c *converter) fromBytes(p *plan, b []byte) typed.Value {
 		}
 		return typed.OfItems(parts)
 	case formDecimal:
-		for len(b) > 1 && int8(b[0]) == int8(b[1])>>7 { // the first byte only repeats the sign
-			b = b[1:]
-		}
+		b = typed.TrimSign(b)
 		if len(b) == 0 || !p.holdsDecimal(b) {
 			c.failf("the bytes 0x%.20x are not a decimal of at most %d digits", b, p.column.Precision)
 		}

@@ -53,10 +53,15 @@ func (a *Arena) Unscaled(negative bool, high, low uint64) Value {
 		high = -high - borrow
 	}
 	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(a.Bytes(16)[:0], high), low)
+	return OfBytes(TrimSign(b))
+}
+
+// TrimSign returns a number in big-endian two's complement without the leading bytes that only repeat its sign.
+func TrimSign(b []byte) []byte {
 	for len(b) > 1 && int8(b[0]) == int8(b[1])>>7 {
 		b = b[1:]
 	}
-	return OfBytes(b)
+	return b
 }
 
 // AppendDigits appends the sign and digits of b, a number in big-endian two's complement.

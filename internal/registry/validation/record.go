@@ -63,7 +63,7 @@ func (c *Check) Check(key, value []byte, headers batch.Headers) (err error) {
 
 // judge checks a key or value. Like the deserializers, it prefers an id in a header to one before the payload.
 func (c *Check) judge(s *side, data []byte, headers batch.Headers) error {
-	prefixed, header := data, lastHeader(headers, s.header)
+	prefixed, header := data, headers.Last(s.header)
 	if header != nil {
 		prefixed = header
 	}
@@ -91,15 +91,6 @@ func (c *Check) judge(s *side, data []byte, headers batch.Headers) error {
 		return fmt.Errorf("the %s does not match schema %s: %.*v", s.name, id, maxReason, err)
 	}
 	return nil
-}
-
-func lastHeader(headers batch.Headers, name string) (last []byte) {
-	for key, value := range headers.All() {
-		if string(key) == name {
-			last = value
-		}
-	}
-	return last
 }
 
 func (c *Check) verdictOn(s *side, id schema.ID) (v verdict, known bool) {

@@ -36,7 +36,7 @@ func NewMetrics(s *Service) *Metrics {
 	m.overdue = define(gauge, "ottla_table_overdue_partitions",
 		"Partitions whose table is two minutes late and does not catch up.")
 	m.holding = define(gauge, "ottla_table_retention_waiting_partitions",
-		"Partitions whose retention or compaction has waited for the table for longer than the commit interval.")
+		"Partitions whose retention has waited for the table for longer than the commit interval.")
 	m.rejected = define(counter, "ottla_table_rejected_records_total",
 		"Rows of the side table. Only the broker that commits the table reports it.")
 	m.skipped = define(counter, "ottla_table_skipped_offsets_total",

@@ -120,7 +120,7 @@ func (c *committer) plan(
 	ctx context.Context, t *table.Table, version int64, files []datafile.File,
 ) (change *table.Change, err error) {
 	change = &table.Change{Version: version, Now: time.Now(), Files: files, Policy: c.s.policy()}
-	if !t.WantsMerge(change.Now, change.Policy) || c.faults.merge.backingOff() {
+	if !t.WantsMerge(change.Now) || c.faults.merge.backingOff() {
 		return change, nil
 	}
 	waiting, cancel := context.WithTimeout(ctx, mergeWait)

@@ -73,9 +73,8 @@ func forEachNew(v *version, done map[string]state.Object, f func(namespace strin
 
 // name returns the table's name in the catalogs.
 func (c *committer) name() string {
-	img := c.s.image.Load()
-	if t := img.Table(c.id); t != nil {
-		return img.TableName(t)
+	if t := c.s.image.Load().Table(c.id); t != nil {
+		return t.Name()
 	}
 	return c.topic
 }

@@ -54,9 +54,8 @@ type part struct {
 
 // partsOf takes the name of a topic or of a table, or "" for all.
 func (s *Service) partsOf(wanted string) (parts []part) {
-	img := s.image.Load()
-	for _, t := range img.Tables() {
-		name := img.TableName(t)
+	for _, t := range s.image.Load().Tables() {
+		name := t.Name()
 		if t.Dropped || wanted != "" && wanted != t.Topic && wanted != name {
 			continue
 		}

@@ -83,7 +83,7 @@ func (c *committer) current(ctx context.Context, t *state.Table) (*version, erro
 }
 
 // probe notices that someone has deleted the table's directory. The next round then loads the table again and fails,
-// so retention keeps the records, and no flush vouches for them.
+// so retention keeps the records, and no flush reports them as committed.
 func (c *committer) probe(ctx context.Context, v *version) error {
 	if v == nil || v.Version == 0 {
 		return nil

@@ -34,6 +34,15 @@ const (
 	Verify Op = "verify"
 )
 
+// Slow reports whether an operation can take minutes, so that brokers and tools give it their longer time limit.
+func (op Op) Slow() bool {
+	switch op {
+	case Flush, FlushTables, FlushJournal, Verify, VerifyTables, Reclaim:
+		return true
+	}
+	return false
+}
+
 // Request is a question or command for one broker.
 type Request struct {
 	Op    Op     `json:"op"`

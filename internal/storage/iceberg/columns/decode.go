@@ -27,7 +27,7 @@ func (c *Converter) decode(ctx context.Context, r *Record) (err error) {
 	if clear(c.row[contentAt:]); r.Value == nil {
 		return nil
 	}
-	prefixed, header := r.Value, schemaHeader(r)
+	prefixed, header := r.Value, r.Headers.Last(schema.ValueHeader)
 	if header != nil {
 		prefixed = header
 	}
@@ -52,15 +52,6 @@ func (c *Converter) decode(ctx context.Context, r *Record) (err error) {
 		return c.fillFields(s, c.planOfMessage(s, schema.AppendMessage(nil, other.Message)), payload)
 	}
 	return err
-}
-
-func schemaHeader(r *Record) (last []byte) {
-	for key, value := range r.Headers.All() {
-		if string(key) == schema.ValueHeader {
-			last = value
-		}
-	}
-	return last
 }
 
 // catchPanic must be deferred around a format's code, so that a user's schema or record cannot stop the broker.

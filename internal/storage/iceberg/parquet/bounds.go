@@ -37,16 +37,9 @@ func setSignOfZero(number []byte, sign byte) {
 // icebergBounds returns the bounds for a manifest.
 func (s *summary) icebergBounds(f format) (lower, upper []byte) {
 	if s.bounded && f.kind == typed.Decimal {
-		return trimSign(s.lowest.signed()), trimSign(s.highest.signed())
+		return typed.TrimSign(s.lowest.signed()), typed.TrimSign(s.highest.signed())
 	}
 	return s.parquetBounds(f)
-}
-
-func trimSign(number []byte) []byte {
-	for len(number) > 1 && number[0] == signOf(number[1]) {
-		number = number[1:]
-	}
-	return number
 }
 
 // plainBounds returns the bounds as PLAIN values without a length. A truncated value may have no upper bound.

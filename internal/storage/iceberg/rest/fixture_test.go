@@ -2,6 +2,7 @@ package rest
 
 import (
 	"context"
+	"crypto/sha256"
 	"encoding/base64"
 	"encoding/json"
 	"fmt"
@@ -96,7 +97,7 @@ func (f *fixture) commit() {
 	f.store.Remove(f.table.Main.Key)
 	f.table.Version++
 	content := fmt.Appendf(nil, `{"v":%d}`, f.table.Version)
-	f.table.Main = state.Object{Key: "tables/" + checksum(content), Size: int64(len(content))}
+	f.table.Main = state.Object{Key: fmt.Sprintf("tables/%.8x", sha256.Sum256(content)), Size: int64(len(content))}
 	f.store.Set(f.table.Main.Key, content)
 	f.apply(image.TableRecord(f.table))
 }

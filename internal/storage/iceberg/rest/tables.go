@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"net/http"
-	"path"
 	"strconv"
 	"strings"
 	"time"
@@ -151,13 +150,10 @@ func (c *call) send(file state.Object) error {
 	return nil
 }
 
-// checksum is the part of a metadata file's name that package table takes from its content.
-func checksum(content []byte) string { return fmt.Sprintf("%.8x", sha256.Sum256(content)) }
-
 func (c *call) read(file state.Object) ([]byte, error) {
-	metadata, err := bucket.ReadAll(c.r.Context(), c.o.Bucket, bucket.Info{Key: file.Key, Size: file.Size})
+	metadata, err := table.Store{Bucket: c.o.Bucket}.ReadVerified(c.r.Context(), file)
 	switch {
-	case errors.Is(err, bucket.ErrShort), err == nil && !strings.Contains(path.Base(file.Key), checksum(metadata)):
+	case errors.Is(err, bucket.ErrShort), errors.Is(err, table.ErrCorrupt):
 		return nil, fmt.Errorf("the table's metadata file %s is corrupt", file.Key)
 	case err != nil && !errors.Is(err, bucket.ErrNotFound): // its text may name the broker's credentials
 		return nil, errorf(http.StatusServiceUnavailable,

@@ -33,7 +33,7 @@ func (t *Table) content(ctx context.Context) ([]byte, error) {
 	if err != nil || t.metadataObject(t.version, content) == t.object {
 		return content, err
 	}
-	return t.store.readVerified(ctx, t.object)
+	return t.store.ReadVerified(ctx, t.object)
 }
 
 // announcements is what Announce has left in the store.

@@ -86,7 +86,7 @@ func (f *avroFormat) newWriter(w io.Writer, header map[string][]byte) (*ocf.Writ
 
 // readAvro visits the records of a file. It visits none if the file is missing or corrupt.
 func readAvro[T any](ctx context.Context, store Store, o state.Object, visit func(T)) error {
-	content, err := store.readVerified(ctx, o)
+	content, err := store.ReadVerified(ctx, o)
 	if err != nil {
 		return err
 	}

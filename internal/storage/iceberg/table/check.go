@@ -38,17 +38,17 @@ func (t *Table) checkSnapshot(ctx context.Context) error {
 	}
 	slices.Sort(stored.hashes)
 	for _, m := range t.manifests {
-		var doubtful []state.Object
+		var suspect []state.Object
 		err := t.scan(ctx, m, func(e entry) {
 			o := state.Object{Key: t.keyOf(e.File.Path), Size: e.File.Size}
 			if m.label.kind == kindCorrupt || !stored.has(fmt.Sprint(o.Key, o.Size)) {
-				doubtful = append(doubtful, o)
+				suspect = append(suspect, o)
 			}
 		})
 		if err != nil {
 			return err
 		}
-		if err := t.store.checkData(ctx, doubtful); err != nil {
+		if err := t.store.checkData(ctx, suspect); err != nil {
 			return err
 		}
 	}

@@ -130,7 +130,7 @@ func (f *fixture) merge() error {
 
 func (f *fixture) mergeAll() {
 	f.Helper()
-	for i := 0; f.table.WantsMerge(f.now, f.policy); i++ {
+	for i := 0; f.table.WantsMerge(f.now); i++ {
 		if f.check(f.merge()); i == 100 {
 			f.Fatal("the merges do not end")
 		}

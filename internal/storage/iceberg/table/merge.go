@@ -36,7 +36,7 @@ func (m Merged) Empty() bool { return len(m.draft.removed) == 0 }
 
 // WantsMerge reports whether Merge has work, without a request. Each manifest's name says when it is due, by the
 // policy under which it was written.
-func (t *Table) WantsMerge(now time.Time, _ Policy) bool {
+func (t *Table) WantsMerge(now time.Time) bool {
 	if t.moved() {
 		return false
 	}
@@ -53,7 +53,7 @@ func (t *Table) WantsMerge(now time.Time, _ Policy) bool {
 // cannot read, so its result can be committed even if there is an error. A data file that is missing or corrupt stays
 // in the table, and is not tried again once that result is committed. Check goes on reporting it.
 func (t *Table) Merge(ctx context.Context, version int64, now time.Time, p Policy) (Merged, error) {
-	if !t.WantsMerge(now, p) {
+	if !t.WantsMerge(now) {
 		return Merged{}, nil
 	}
 	m := &merger{table: t, policy: p, nowMs: now.UnixMilli(), draft: t.newDraft("replace", version, now)}

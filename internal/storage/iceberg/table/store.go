@@ -54,8 +54,8 @@ func (s Store) read(ctx context.Context, o state.Object) ([]byte, error) {
 	return content, nil
 }
 
-// readVerified reads a file whose name has the hash of its content.
-func (s Store) readVerified(ctx context.Context, o state.Object) ([]byte, error) {
+// ReadVerified reads a file whose name has the hash of its content.
+func (s Store) ReadVerified(ctx context.Context, o state.Object) ([]byte, error) {
 	content, err := s.read(ctx, o)
 	if err == nil && !strings.Contains(path.Base(o.Key), hashOf(content)) {
 		return nil, fmt.Errorf("read %s: %w: its checksum is wrong", o.Key, ErrCorrupt)

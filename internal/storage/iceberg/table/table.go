@@ -38,7 +38,7 @@ func New(store Store, directory string) *Table {
 
 // Load reads a metadata file and its current manifest list.
 func Load(ctx context.Context, store Store, object state.Object) (*Table, error) {
-	content, err := store.readVerified(ctx, object)
+	content, err := store.ReadVerified(ctx, object)
 	if err != nil {
 		return nil, err
 	}

@@ -100,7 +100,7 @@ func TestACommitFollowsAMovedStore(t *testing.T) {
 	f.add(1, times(fanIn, today)...)
 	f.store.URL = bucket.DirectoryURL("/new home/")
 	f.reload()
-	if f.sweep(); !f.table.Due(f.now, f.policy) || f.table.WantsMerge(f.now, f.policy) {
+	if f.sweep(); !f.table.Due(f.now, f.policy) || f.table.WantsMerge(f.now) {
 		t.Fatal("the move does not come first")
 	}
 	f.add(1, today)
