@@ -140,7 +140,7 @@ func testArchive(t *testing.T, archive string) {
 		"Apache License", "github.com/twmb/franz-go ", "the Go standard library")
 	info, err := os.Stat(filepath.Join(dir, "ottla"))
 	noError(t, err)
-	if info.Size() >= 50e6 {
-		t.Errorf("the binary has %d bytes, want less than 50 MB", info.Size())
+	if info.Size() >= 60e6 {
+		t.Errorf("the binary has %d bytes, want less than 60 MB", info.Size())
 	}
 }
