@@ -58,13 +58,17 @@ func (s storageSurvey) addTableFailures(node int32, t *status.Table) {
 	}
 	add(t.Catalog, KindTableCatalogFailing, "the external catalog is not updated, so its readers lack recent records",
 		"Check ottla.iceberg.catalog.url and its login. The nodes' own catalog is not affected")
-	add(t.Commit, KindTableFailing, "commits fail, so queries lack recent records",
+	addWork := func(f status.Failure, kind, what, advice string) {
+		if f.Damaged {
+			kind, what = KindTableDamaged, "a file is missing or corrupt"
+			advice = "Take it from a backup. `ottla storage verify --deep` looks for others"
+		}
+		add(f, kind, what, advice)
+	}
+	addWork(t.Commit, KindTableFailing, "commits fail, so queries lack recent records",
 		"The broker retries, and retention keeps the records meanwhile")
-	if t.Maintenance.Damaged {
-		add(t.Maintenance, KindTableDamaged, "a file is missing or corrupt",
-			"Take it from a backup. `ottla storage verify --deep` looks for others")
-	} else {
-		add(t.Maintenance, KindTableMaintenanceFailing, "maintenance fails, so small or unused files accumulate",
+	if !t.Commit.Damaged || !t.Maintenance.Damaged { // or the table would be listed twice
+		addWork(t.Maintenance, KindTableMaintenanceFailing, "maintenance fails, so small or unused files accumulate",
 			checkStoreAdvice)
 	}
 }

@@ -75,6 +75,10 @@ func TestHealthFailsOnlyForWhatATableCanRecoverFrom(t *testing.T) {
 			b.Tables[0].Maintenance = lasting
 			b.Tables[0].Maintenance.Damaged = true
 		}},
+		{[]string{KindTableDamaged}, 1, func(b *B) {
+			b.Tables[0].Commit = lasting
+			b.Tables[0].Commit.Damaged = true
+		}},
 		{[]string{KindTableSkipped, KindTableRejected, KindTableConflict}, 0, func(b *B) {
 			b.Tables[0].Skipped, b.Tables[0].Rejected, b.Tables[0].Conflicts = 1, 1, []string{"amount"}
 		}},

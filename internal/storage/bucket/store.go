@@ -98,7 +98,7 @@ func (s *store) Delete(ctx context.Context, keys []string) error {
 		batch := slices.Clone(keys[:min(len(keys), s.backend.deleteLimit())])
 		subject := batch[0]
 		if len(batch) > 1 {
-			subject = fmt.Sprintf("%d objects", len(batch))
+			subject = fmt.Sprintf("%s(+%d)", batch[0], len(batch)-1)
 		}
 		err := s.call(ctx, OpDelete, subject, 0, func(a *attempt) error { return s.backend.delete(a, batch) })
 		if err == nil {

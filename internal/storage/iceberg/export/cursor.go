@@ -48,11 +48,13 @@ func (c *cursor) open(l Log, err error) error {
 	if l.Mirrored() {
 		c.Epochs = nil
 	}
-	shared, err := sharedBelow(l, c.Epochs, from.Offset)
+	shared, exact, err := sharedBelow(l, c.Epochs, from.Offset)
 	if err != nil {
 		return err
 	}
-	from.Offset = min(from.Offset, max(shared, o.LogStart))
+	if from.Offset = min(from.Offset, max(shared, o.LogStart)); exact {
+		from.Offset = shared // the offsets from there to the log start count as skipped
+	}
 	c.Epochs = slices.DeleteFunc(c.Epochs, func(start state.Position) bool { return start.Offset >= shared })
 	c.log, c.epoch, c.End = l, o.Epoch, o.LastStable
 	c.Lost, c.Next = int64(c.Next.Offset-from.Offset), from
@@ -104,21 +106,21 @@ func Resume(l Log, o log.Offsets, p state.Position) (state.Position, error) {
 }
 
 // sharedBelow lowers an offset past the latest epochs that the table has read and the log does not know. An unclean
-// leader can have records of its own there, from an older epoch (KIP-279).
-func sharedBelow(l Log, epochs []state.Position, offset protocol.Offset) (protocol.Offset, error) {
+// leader can have records of its own there, from an older epoch (KIP-279). exact says that both know an epoch.
+func sharedBelow(l Log, epochs []state.Position, offset protocol.Offset) (_ protocol.Offset, exact bool, _ error) {
 	for i, start := range slices.Backward(epochs) {
 		switch known, end, err := l.EpochEnd(start.Epoch); {
 		case err != nil || end < 0:
-			return offset, err
+			return offset, false, err
 		case known < start.Epoch:
 			offset = min(offset, start.Offset)
 		case i == len(epochs)-1:
-			return offset, nil
+			return offset, true, nil
 		default:
-			return min(offset, end), nil
+			return min(offset, end), true, nil
 		}
 	}
-	return offset, nil
+	return offset, false, nil
 }
 
 // TrimEpochs returns what a table with so many partitions remembers of one's epochs. The oldest that stays takes

@@ -53,3 +53,12 @@ func TestNoRecordIsSkippedHoweverManyEpochsALeaderHasMissed(t *testing.T) {
 		}
 	}
 }
+
+func TestDeletedRecordsOfAnUncleanLeaderCountAsSkipped(t *testing.T) {
+	c := cursor{Progress: new(Progress)}
+	c.pass(&batch.Header{LeaderEpoch: 0}, 1)
+	c.pass(&batch.Header{LeaderEpoch: 1}, 10)
+	if err := c.open(staleLog{}, nil); err != nil || c.Next.Offset != 3 || c.Lost != 9 || c.Skipped != 2 {
+		t.Errorf("the table goes on with %+v, %v; want offset 3, 9 lost and 2 skipped", c.Progress, err)
+	}
+}
