@@ -28,6 +28,7 @@ type Config struct {
 	Timestamps                               batch.TimestampRule
 	ProducerExpirationMs                     int64 // producer.id.expiration.ms; 0: StoreOptions.ProducerExpiration
 	Tiering                                  Tiering
+	Diskless                                 Diskless
 	// UntilFinished says that only AdvanceLogStart deletes records, and that their space is freed at once.
 	UntilFinished bool
 	Mirror        Mirror // see SetMirror
@@ -66,6 +67,8 @@ func ConfigFrom(v config.Values) Config {
 	c.setCompression(v)
 	c.setUntilFinished(v)
 	c.setTiering(v)
+	diskless := v.Bool(config.DisklessEnable)
+	c.Diskless = Diskless{Enabled: diskless, Pointers: diskless}
 	return c
 }
 

@@ -24,6 +24,7 @@ type topicSettings struct {
 func (m *Manager) topicSettings(img *image.Image, t *image.Topic) topicSettings {
 	s := m.configuredSettings(img, t.Name)
 	s.mirrored = img.MirroredTopic(t.ID)
+	s.log.Diskless.Pointers = img.HasPointers(t.Name)
 	return s
 }
 

@@ -50,6 +50,7 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 	if scope != config.Topic && scope != config.Broker && !isNamedScope(scope) {
 		return protocol.Errorf(kerr.InvalidRequest, "Unknown resource type %d", scope)
 	}
+	r = d.withImpliedTiering(r)
 	before := d.view.Config(scope, r.ResourceName)
 	after := make(map[string]string, len(before)+len(r.Configs))
 	for name, value := range before {
@@ -101,6 +102,9 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 	}
 	if err != nil {
 		return err
+	}
+	if scope == config.Topic && config.Diskless(after) {
+		d.records = append(d.records, d.view.PointerRecords(r.ResourceName, true)...)
 	}
 	d.records = append(d.records, changes...)
 	if scope == config.Broker && r.ResourceName == "" && after[config.StorageID] != before[config.StorageID] {

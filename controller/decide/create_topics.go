@@ -90,6 +90,7 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 	if err != nil {
 		return err
 	}
+	d.completeDiskless(t.Topic, configs)
 	if err := d.checkSQSConfigs(configs); err != nil {
 		return err
 	}
@@ -128,6 +129,7 @@ func (d *decision) createTopic(t *kmsg.CreateTopicsRequestTopic, reply *kmsg.Cre
 	for n, a := range assignments {
 		d.records = append(d.records, record.Of(a.partition(id[:], n)))
 	}
+	d.records = append(d.records, d.view.PointerRecords(t.Topic, config.Diskless(configs))...)
 	for _, name := range sortedKeys(configs) {
 		value := configs[name]
 		d.records = append(d.records, record.Of(&record.Config{

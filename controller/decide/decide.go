@@ -100,8 +100,11 @@ func Decide(env Env, v *image.Image, now time.Time, by protocol.Caller, req kmsg
 	case *kmsg.ControllerRegistrationRequest:
 		return d.registerController(r)
 	case *kmsg.EnvelopeRequest:
-		if string(r.RequestPrincipal) == tablePrincipal {
+		switch string(r.RequestPrincipal) {
+		case tablePrincipal:
 			return d.changeTable(r)
+		case storageEpochPrincipal:
+			return d.raiseStorageEpoch(r)
 		}
 		return d.changeMirror(r)
 	case *JoinRequest:

@@ -32,6 +32,9 @@ func (d *decision) checkTiering(topic string, overrides map[string]string) error
 	wasTiered := config.Tiered(d.view.Config(config.Topic, topic))
 	v := d.broker()
 	v.Override = overrides
+	if err := d.checkDiskless(topic, v); err != nil {
+		return err
+	}
 	if config.Tiered(overrides) && !wasTiered {
 		if err := d.mayTier(topic); err != nil {
 			return err

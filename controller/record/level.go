@@ -9,8 +9,8 @@ package record
 //	4  TopicChange; adding, removing and unasked of Partition and PartitionChange; and transactions: builds of level 3 coordinate none, and do not keep what is undecided from consumers
 //	5  ClientQuota
 //	6  ACLs, SCRAM credentials, delegation tokens, and Config records of groups and client metrics
-//	7  access keys; mirrors; tables; tiered topics: earlier builds would take a local log for the whole partition;
-//	   and the schema registry: they would neither protect its topic nor check records
+//	7  access keys; mirrors; tables; tiered and diskless topics: earlier builds would take a local log for the whole
+//	   partition; and the schema registry: they would neither protect its topic nor check records
 const Feature = "ottla.metadata"
 
 // Transactions is Kafka's feature of transactions. Producers go by its level: with 2 partitions are added as they are written to, and each transaction has an epoch of its own (KIP-890).
@@ -112,3 +112,6 @@ const LevelOfMirrors int16 = 7
 
 // LevelOfTables is the level of Feature from which topics can have Iceberg tables.
 const LevelOfTables int16 = 7
+
+// LevelOfDiskless is the level of Feature from which logs can hold pointers into shared objects.
+const LevelOfDiskless int16 = 7

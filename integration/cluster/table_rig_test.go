@@ -36,6 +36,12 @@ type tableRig struct {
 // newTableRig starts a cluster with the properties KEY, VALUE, ...
 func newTableRig(t *testing.T, nodes int, properties ...string) *tableRig {
 	t.Helper()
+	r := prepareTableRig(t, nodes, properties...)
+	r.startVoters()
+	return r
+}
+
+func prepareTableRig(t *testing.T, nodes int, properties ...string) *tableRig {
 	values := map[string]string{
 		"log.retention.check.interval.ms": "1000", "offsets.topic.num.partitions": "1",
 		"transaction.state.log.num.partitions": "1",
@@ -48,9 +54,12 @@ func newTableRig(t *testing.T, nodes int, properties ...string) *tableRig {
 		c.FS, c.Storage, c.Properties = r.disk, tableStoreURL, maps.Clone(values)
 		c.Data = fmt.Sprint("/data", slices.Index(r.addresses(), c.Listen))
 	}
+	return r
+}
+
+func (r *tableRig) startVoters() {
 	r.bootstrap()
 	time.Sleep(5 * time.Second) // until all nodes vote
-	return r
 }
 
 func (r *tableRig) check(err error) {

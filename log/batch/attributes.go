@@ -7,6 +7,7 @@ package batch
 //	bit  4    transactional
 //	bit  5    control: the records are markers, not data
 //	bit  6    the base timestamp is the delete horizon of tombstones and markers (KIP-534); set by compaction only
+//	bit  14   a Pointer stands in for the records; never seen by a client
 //	others    unused, 0
 type Attributes int16
 
@@ -16,7 +17,7 @@ const (
 	transactionalBit Attributes = 0x10
 	controlBit       Attributes = 0x20
 	deleteHorizonBit Attributes = 0x40
-	unusedBits       Attributes = ^0x7f
+	unusedBits       Attributes = ^(0x7f | pointerBit)
 )
 
 // Codec is how the records are compressed. A value beyond Zstd has no meaning.

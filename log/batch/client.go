@@ -97,6 +97,8 @@ func wholeBatch(b []byte) (int, error) {
 func (h *Header) checkClient() error {
 	invalid := kerr.InvalidRecord
 	switch {
+	case h.Attributes.Pointer(): // a forged one would read another topic
+		return protocol.Errorf(invalid, "batch sets unknown attribute bits: %#x", uint16(h.Attributes))
 	case h.BaseOffset != 0:
 		return protocol.Errorf(invalid, "the base offset of the record batch should be 0, but it is %d", h.BaseOffset)
 	case h.Count == 0:

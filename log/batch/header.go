@@ -178,7 +178,7 @@ func (h *Header) check() error {
 		return protocol.Errorf(kerr.InvalidRecord, "batch declares %d records in an offset range of %d", h.Count, int64(h.LastOffsetDelta)+1)
 	case h.Count > 0 && h.Length == HeaderSize-Overhead:
 		return protocol.Errorf(kerr.InvalidRecord, "batch declares %d records and holds none", h.Count)
-	case h.Attributes&unusedBits != 0:
+	case h.Attributes&unusedBits != 0, h.Attributes.Pointer() && (h.Size() != PointerSize || h.Attributes.Control()):
 		return protocol.Errorf(kerr.InvalidRecord, "batch sets unknown attribute bits: %#x", uint16(h.Attributes))
 	case h.Attributes.Codec() > Zstd:
 		return protocol.Errorf(kerr.UnsupportedCompressionType, "unknown compression type id: %d", h.Attributes.Codec())

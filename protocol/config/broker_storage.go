@@ -38,6 +38,16 @@ var storageRows = []row{
 	{"ottla.storage.cache.bytes", Long, "268435456", ReadOnly, applied, atLeast(1 << 20),
 		"Memory for records that are read from the object store. Under a memory limit the default is at most " +
 			"an eighth of that limit."},
+	{NewTopicsDiskless, Boolean, "false", ClusterWide, applied, nil,
+		"Sets diskless.enable=true on each new topic that does not say otherwise. Existing topics do not change."},
+	{"ottla.diskless.linger.ms", Long, "250", ClusterWide, applied, between(1, 5000),
+		"A broker uploads the records of diskless topics this long after its previous upload began. A lower value " +
+			"means less latency and more requests. Milliseconds."},
+	{"ottla.diskless.object.bytes", Long, "8388608", ClusterWide, applied, between(1024, 64<<20),
+		"A broker uploads the records of diskless topics at once when this many bytes wait."},
+	{"ottla.diskless.sweep.interval.ms", Long, "300000", ClusterWide, applied, atLeast(1000),
+		"How often the cluster looks for shared objects of diskless topics that it no longer needs. A produce " +
+			"request whose upload takes longer may have to be retried. Milliseconds."},
 	{StorageID, String, "", ClusterWide, applied, nil,
 		"Id of the object store that all brokers have seen. While there is a tiered topic or a table, a broker " +
 			"that does not see this store cannot register. Set by the cluster."},

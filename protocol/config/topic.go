@@ -28,6 +28,9 @@ var topicRows = []topicRow{
 		"Level used when this broker compresses with zstd, -131072 (fast) to 22 (small)."}, "compression.zstd.level"},
 	{row{"delete.retention.ms", Long, "86400000", ClusterWide, applied, atLeast(0),
 		"How long a compacted topic keeps the tombstone of a deleted key, so that a reader who started before can still see it. Milliseconds."}, "log.cleaner.delete.retention.ms"},
+	{row{DisklessEnable, Boolean, "false", ClusterWide, applied, nil,
+		"Writes records straight to the object store, and replicates only pointers to them. A produce request " +
+			"then takes some hundred milliseconds. It also sets remote.storage.enable."}, ""},
 	{row{"errors.deadletterqueue.group.enable", Boolean, "false", ClusterWide, applied, nil,
 		"Lets share groups write the records that they cannot deliver to this topic."}, ""},
 	{row{"file.delete.delay.ms", Long, "60000", ClusterWide, applied, atLeast(0),

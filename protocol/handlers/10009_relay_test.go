@@ -9,7 +9,9 @@ import (
 )
 
 func TestRelaysHearOnlyNodes(t *testing.T) {
-	for _, key := range []int16{peer.KeyLease, peer.KeySend, peer.KeyMirror, peer.KeyTables} {
+	for _, key := range []int16{
+		peer.KeyPointers, peer.KeyLease, peer.KeySend, peer.KeyMirror, peer.KeyTables, peer.KeySweep,
+	} {
 		inRig(t, server.Options{}, func(t *testing.T, r *rig) {
 			callers := make(chan protocol.BrokerID, 2)
 			r.Nodes.Relays = map[int16]func(protocol.BrokerID, []byte) error{

@@ -37,7 +37,7 @@ type Nodes struct {
 	Catalog Catalog
 	// ShareGroups answers KeyShareGroups under the rules of Catalog.Serve. It is nil on a node that is no broker.
 	ShareGroups func(body []byte, done func(response []byte)) error
-	// Relays take the bodies of KeyLease, KeySend, KeyMirror and KeyTables, under the same rules as Raft.
+	// Relays take the bodies of the keys in 10009_relay.go, under the same rules as Raft.
 	Relays map[int16]func(from protocol.BrokerID, body []byte) error
 }
 
@@ -57,6 +57,9 @@ type Joiner interface {
 // nodeTable is the keys of our own, in their order from peer.FirstKey on. They are answered to nobody but nodes of this cluster, and told to nobody: Hello tells their versions to nodes.
 func nodeTable() []row {
 	const proved = "a node of the cluster, which has proved it"
+	relayed := func(key int16) row {
+		return direct(key, ours(key), onPeers, forwardFrame, now, open(proved), (*Handlers).relay).when(hasNodes)
+	}
 	return []row{
 		direct(peer.KeyHello, ours(peer.KeyHello), everywhere, firstFrame, later, open("proves who calls"), (*Handlers).hello).when(hasNodes),
 		direct(peer.KeyRaft, ours(peer.KeyRaft), onPeers, raftFrame, now, open(proved), (*Handlers).raft).when(hasNodes),
@@ -68,16 +71,10 @@ func nodeTable() []row {
 			(*Handlers).catalog).when(hasCatalog),
 		direct(peer.KeyRegistry, ours(peer.KeyRegistry), onPeers, forwardFrame, later, open(proved),
 			(*Handlers).registry).when(hasRegistry),
-		direct(peer.KeyLease, ours(peer.KeyLease), onPeers, forwardFrame, now, open(proved),
-			(*Handlers).relay).when(hasNodes),
-		direct(peer.KeySend, ours(peer.KeySend), onPeers, forwardFrame, now, open(proved),
-			(*Handlers).relay).when(hasNodes),
 		direct(peer.KeyShareGroups, ours(peer.KeyShareGroups), onPeers, catalogFrame, later, open(proved),
 			(*Handlers).shareGroups).when(hasShareGroups),
-		direct(peer.KeyMirror, ours(peer.KeyMirror), onPeers, forwardFrame, now, open(proved),
-			(*Handlers).relay).when(hasNodes),
-		direct(peer.KeyTables, ours(peer.KeyTables), onPeers, forwardFrame, now, open(proved),
-			(*Handlers).relay).when(hasNodes),
+		relayed(peer.KeyPointers), relayed(peer.KeyLease), relayed(peer.KeySend), relayed(peer.KeyMirror),
+		relayed(peer.KeyTables), relayed(peer.KeySweep),
 	}
 }
 

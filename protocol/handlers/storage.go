@@ -42,7 +42,7 @@ func CheckSuperseded(s Storage, img *image.Image, topic string) error {
 // check their store; if that fails, so do the topics that need it.
 func (r *request) submitWithStore(req kmsg.Request, done func(kmsg.Response, error)) {
 	controller, caller := r.Controller, r.caller()
-	t, feature := findStoreUse(req)
+	t, feature := findStoreUse(req, r.Settings().Bool(config.NewTopicsDiskless))
 	if r.Storage == nil || t == nil || controller.Image().NeedsStore() {
 		controller.Submit(caller, req, done)
 		return
@@ -86,18 +86,21 @@ type tiering struct {
 }
 
 // findStoreUse returns nil if no topic of req needs the object store. feature names what needs it.
-func findStoreUse(req kmsg.Request) (t *tiering, feature string) {
+func findStoreUse(req kmsg.Request, disklessByDefault bool) (t *tiering, feature string) {
 	var tiers, tables bool
-	t = findTiering(req, func(name string, value *string) bool {
+	t = findTiering(req, disklessByDefault, func(name string, value *string) bool {
 		if value == nil {
 			return false
 		}
 		overrides := map[string]string{name: *value}
-		tiered, table := config.Tiered(overrides), config.TableMode(overrides) != config.TableDisabled
+		tiered := config.Tiered(overrides) || config.Diskless(overrides)
+		table := config.TableMode(overrides) != config.TableDisabled
 		tiers, tables = tiers || tiered, tables || table
 		return tiered || table
 	})
 	switch {
+	case !tiers && !tables:
+		return t, "Diskless topics (" + config.NewTopicsDiskless + ")"
 	case tiers && tables:
 		return t, "Tiered storage and Iceberg tables"
 	case tables:
@@ -106,15 +109,15 @@ func findStoreUse(req kmsg.Request) (t *tiering, feature string) {
 	return t, "Tiered storage"
 }
 
-// findTiering returns nil if enables is false for all topic configs of req.
-func findTiering(req kmsg.Request, enables func(name string, value *string) bool) *tiering {
+// findTiering returns nil if enables is false for all topic configs of req, and no topic becomes diskless by default.
+func findTiering(req kmsg.Request, disklessByDefault bool, enables func(name string, value *string) bool) *tiering {
 	switch req := req.(type) {
 	case *kmsg.CreateTopicsRequest:
 		rest := *req
 		return splitTiering(&rest, req.ValidateOnly, &rest.Topics, func(t kmsg.CreateTopicsRequestTopic) bool {
 			return slices.ContainsFunc(t.Configs, func(c kmsg.CreateTopicsRequestTopicConfig) bool {
 				return enables(c.Name, c.Value)
-			})
+			}) || disklessByDefault && takesDisklessDefault(t)
 		}, func(resp *kmsg.CreateTopicsResponse, t kmsg.CreateTopicsRequestTopic, code int16, message *string) {
 			o := kmsg.NewCreateTopicsResponseTopic()
 			o.Topic, o.ErrorCode, o.ErrorMessage = t.Topic, code, message
@@ -144,6 +147,13 @@ func findTiering(req kmsg.Request, enables func(name string, value *string) bool
 		})
 	}
 	return nil
+}
+
+func takesDisklessDefault(t kmsg.CreateTopicsRequestTopic) bool {
+	return !protocol.IsInternal(t.Topic) && !slices.ContainsFunc(t.Configs,
+		func(c kmsg.CreateTopicsRequestTopicConfig) bool {
+			return !config.DisklessByDefault(c.Name, orEmpty(c.Value))
+		})
 }
 
 // splitTiering takes the items that tier a topic out of the copy of a request, whose list is *items.

@@ -14,7 +14,9 @@ const (
 	KeyCommitted int16 = 10_004
 	// KeyReplicate asks the leader of partitions for their records.
 	KeyReplicate int16 = 10_005
-	// KeyCatalog brings a request to the catalog of tiered storage. Key 10006 is reserved.
+	// KeyPointers brings the pointer batches of diskless topics to their leaders, and the replies. One way.
+	KeyPointers int16 = 10_006
+	// KeyCatalog brings a request to the catalog of tiered storage.
 	KeyCatalog int16 = 10_007
 	// KeyRegistry brings a request to the coordinator of the schema registry.
 	KeyRegistry int16 = 10_008
@@ -27,6 +29,8 @@ const (
 	KeyMirror int16 = 10_012
 	// KeyTables brings calls about Iceberg tables to the other brokers, and their replies. One way.
 	KeyTables int16 = 10_013
+	// KeySweep asks brokers which shared objects they refer to, and brings their replies. One way.
+	KeySweep int16 = 10_014
 
 	// FirstKey is where the range of our own begins; KeysEnd is one past the last of its consecutive keys.
 	FirstKey = KeyHello
@@ -59,6 +63,7 @@ func Versions() []KeyVersions {
 		{KeyHello, 0, ActAsVersion}, {KeyRaft, 0, 0}, {KeyForward, 0, 0}, {KeyJoin, 0, 0}, {KeyCommitted, 0, 0},
 		{KeyReplicate, 0, TieredReplicateVersion}, {KeyCatalog, 0, 0}, {KeyRegistry, 0, 0},
 		{KeyLease, 0, 0}, {KeySend, 0, 0}, {KeyShareGroups, 0, 0}, {KeyMirror, 0, 0}, {KeyTables, 0, 0},
+		{KeyPointers, 0, 0}, {KeySweep, 0, 0},
 	}
 }
 

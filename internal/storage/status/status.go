@@ -90,6 +90,7 @@ type Broker struct {
 	Journal    Journal     `json:"journal"`
 	Garbage    Garbage     `json:"garbage"`
 	Partitions []Partition `json:"partitions,omitempty"` // the tiered partitions that it leads
+	Diskless   Diskless    `json:"diskless,omitzero"`
 
 	Tables          []Table          `json:"tables,omitempty"`           // that it commits
 	ClusterTables   int              `json:"cluster_tables,omitempty"`   // of all topics and committers
