@@ -1,0 +1,117 @@
+package sweep
+
+// This file finds the storage epoch below which no shared object is needed.
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"iter"
+	"slices"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/internal/storage/sabotage"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+// partition is a partition as one image has it.
+type partition struct {
+	*image.Partition
+	id   protocol.TopicIDPartition
+	name protocol.TopicPartition
+}
+
+// partitionsOf yields the partitions of the topics that wanted accepts.
+func partitionsOf(img *image.Image, wanted func(topic string) bool) iter.Seq[partition] {
+	return func(yield func(partition) bool) {
+		for t := range img.Topics() {
+			if !wanted(t.Name) {
+				continue
+			}
+			for n := range int32(len(t.Partitions)) {
+				id := protocol.TopicIDPartition{ID: t.ID, Partition: n}
+				if !yield(partition{&t.Partitions[n], id, protocol.TopicPartition{Topic: t.Name, Partition: n}}) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func isCatalog(topic string) bool { return topic == protocol.CatalogTopic }
+
+// raiseFloor asks the replicas, and then has the journal record what their answers rest on. A partition that
+// fails keeps the floor that it had, so the partitions need not all succeed in the same round.
+func (s *Sweeper) raiseFloor(ctx context.Context) (failure error) {
+	replicas := s.newPoll(ctx, askPointers)
+	before := replicas.image
+	accepted := batch.StorageEpoch(before.StorageEpoch() - 1)
+	if sabotage.On(sabotage.SweepAcceptedEpoch) {
+		accepted += 2
+	}
+	oldest := map[protocol.TopicIDPartition]batch.StorageEpoch{}
+	for p := range partitionsOf(before, before.HasPointers) {
+		var err error
+		oldest[p.id], err = oldestPointer(replicas, p, accepted)
+		failure = cmp.Or(failure, err)
+	}
+	leaders, err := s.journalCatalog(ctx, before.StorageEpoch()+1)
+	if err != nil {
+		return cmp.Or(failure, err)
+	}
+	floors, lowest := map[protocol.TopicIDPartition]batch.StorageEpoch{}, accepted
+	for p := range partitionsOf(leaders.image, leaders.image.HasPointers) {
+		floor, asked := oldest[p.id]
+		if !asked { // it is newer than the storage epoch
+			floor = accepted
+		} else if _, err := leaders.answer(p.Leader, p); err != nil {
+			floor, failure = 0, cmp.Or(failure, err)
+		}
+		floors[p.id] = max(floor, s.floors[p.id])
+		lowest = min(lowest, floors[p.id])
+	}
+	if s.floors = floors; lowest > s.floor {
+		s.floor, s.delayed = lowest, append(s.delayed, delayedFloor{lowest, time.Now()})
+	}
+	return failure
+}
+
+// oldestPointer returns the oldest storage epoch that a replica of p refers to or accepts, and 0 with an error.
+func oldestPointer(replicas *poll, p partition, oldest batch.StorageEpoch) (batch.StorageEpoch, error) {
+	for i, broker := range p.Replicas {
+		// A restore or recovery leaves empty replicas on brokers that do not exist.
+		vacant := p.Directories[i] == image.Copying && replicas.image.Broker(broker) == nil
+		if vacant || p.Directories[i] == image.Lost ||
+			sabotage.On(sabotage.SweepAsksOnlyISR) && !slices.Contains(p.ISR, broker) {
+			continue
+		}
+		a, err := replicas.answer(broker, p)
+		if err != nil {
+			return 0, err
+		}
+		oldest = min(oldest, a.Oldest)
+	}
+	return oldest, nil
+}
+
+// journalCatalog makes sure that every restore knows the deleted topics, and the tiered ends from which the replicas
+// have counted. Raising the storage epoch first shows who leads the catalog since those were committed.
+func (s *Sweeper) journalCatalog(ctx context.Context, nextEpoch int32) (*poll, error) {
+	limited, cancel := context.WithTimeout(ctx, callTimeout)
+	defer cancel()
+	if err := s.o.RaiseEpoch(limited, nextEpoch); err != nil {
+		return nil, fmt.Errorf("raise the storage epoch: %w", err)
+	}
+	leaders := s.newPoll(ctx, flushJournal)
+	if err := leaders.replyOf(s.o.Broker).err; err != nil {
+		return nil, err
+	}
+	for shard := range partitionsOf(leaders.image, isCatalog) {
+		if _, err := leaders.answer(shard.Leader, shard); err != nil {
+			return nil, err
+		}
+	}
+	return leaders, nil
+}

@@ -1,0 +1,243 @@
+// Package sweep deletes the shared objects that no replica and no restore can refer to. ../DESIGN.md has the
+// argument.
+package sweep
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"ottla/controller/image"
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/diskless/shared"
+	"ottla/internal/storage/prefix"
+	"ottla/internal/storage/status"
+	"ottla/log/batch"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+const (
+	stepInterval = 500 * time.Millisecond
+	callTimeout  = time.Minute
+	// maxDeletions bounds the keys that one round holds.
+	maxDeletions = 200_000
+)
+
+// Options are the parts of a Sweeper. All but Go are required.
+type Options struct {
+	Broker      protocol.BrokerID
+	Incarnation protocol.ID
+	Bucket      bucket.Bucket
+	Owner       prefix.Owner
+	// Image returns metadata that this broker's replicas have applied, and Newest that or what they are applying.
+	Image, Newest func() *image.Image
+	Settings      func() config.Values
+	// OldestPointer returns the oldest storage epoch that the local replica refers to from the tiered end on, or
+	// log.NoPointer. It fails unless the replica leads or follows in the given leader epoch throughout.
+	OldestPointer func(protocol.TopicIDPartition, protocol.LeaderEpoch) (batch.StorageEpoch, error)
+	// FlushJournal returns once the store has this broker's metadata, and what its leaders have committed.
+	FlushJournal func(context.Context) error
+	// RaiseEpoch raises the storage epoch. When it returns, Image has all that was committed before the call.
+	RaiseEpoch func(ctx context.Context, to int32) error
+	// Call runs Serve on another broker, once that one's metadata is as new as the caller's.
+	Call func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error)
+	// Go starts a round, which blocks only in the functions above. nil means a goroutine.
+	Go     func(func())
+	Logger *slog.Logger
+}
+
+// Sweeper answers the questions of the sweep on every broker, and runs its rounds on the first one that is not
+// fenced. It does no harm if two brokers do.
+type Sweeper struct {
+	o      Options
+	rounds sync.WaitGroup
+
+	// A floor is a storage epoch below which no object will ever be needed. The running round owns these.
+	floors  map[protocol.TopicIDPartition]batch.StorageEpoch
+	floor   batch.StorageEpoch // of the cluster
+	delayed []delayedFloor     // ascending
+	due     batch.StorageEpoch // the floor whose ottla.storage.delete.delay.ms is over
+
+	mu           sync.Mutex
+	running      bool
+	lastRound    time.Time     // zero while another broker sweeps
+	listed       *status.Sweep // nil before the first round
+	err          error
+	failingSince time.Time
+}
+
+type delayedFloor struct {
+	floor batch.StorageEpoch
+	since time.Time
+}
+
+// New returns a sweeper that only answers until Run or Step is called.
+func New(o Options) *Sweeper {
+	s := &Sweeper{o: o}
+	if o.Go == nil {
+		s.o.Go = s.rounds.Go
+	}
+	return s
+}
+
+// Run calls Step until ctx ends, and then waits for the round. It always returns nil.
+func (s *Sweeper) Run(ctx context.Context) error {
+	defer s.rounds.Wait()
+	for ticks := time.Tick(stepInterval); ; {
+		select {
+		case <-ticks:
+			s.Step(ctx, time.Now())
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// Step starts a round if one is due.
+func (s *Sweeper) Step(ctx context.Context, now time.Time) {
+	if s.begin(now) {
+		s.o.Go(func() { s.end(ctx, s.round(ctx)) })
+	}
+}
+
+// begin waits an interval before a broker's first round too, so that no storage epoch is shorter than that.
+func (s *Sweeper) begin(now time.Time) bool {
+	interval := s.o.Settings().Millis("ottla.diskless.sweep.interval.ms")
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	switch {
+	case s.running:
+	case !s.designated():
+		s.lastRound, s.listed, s.err = time.Time{}, nil, nil
+	case s.lastRound.IsZero():
+		s.lastRound = now
+	case now.Sub(s.lastRound) >= interval:
+		s.running = true
+		return true
+	}
+	return false
+}
+
+func (s *Sweeper) designated() bool {
+	img := s.o.Image()
+	if img == nil || img.StorageEpoch() == 0 || img.StorageID() == "" {
+		return false
+	}
+	for _, b := range img.Brokers() {
+		if !b.Fenced {
+			return b.ID == s.o.Broker
+		}
+	}
+	return false
+}
+
+func (s *Sweeper) end(ctx context.Context, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.running, s.lastRound = false, time.Now()
+	switch {
+	case ctx.Err() != nil:
+		return
+	case err != nil && s.err == nil:
+		s.failingSince = s.lastRound
+		s.o.Logger.Warn("cannot delete the unused shared objects of diskless topics; retrying later", "error", err)
+	case err == nil && s.err != nil:
+		s.o.Logger.Info("unused shared objects are being deleted again")
+	}
+	s.err = err
+}
+
+// Status returns nil unless this broker sweeps, and has tried to.
+func (s *Sweeper) Status() *status.Sweep {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.err == nil {
+		return s.listed
+	}
+	failed := &status.Sweep{}
+	if s.listed != nil {
+		*failed = *s.listed
+	}
+	failed.Failure = status.Failure{Error: s.err.Error(), FailingMs: time.Since(s.failingSince).Milliseconds()}
+	return failed
+}
+
+// round deletes what earlier rounds have released, and then raises the floor. Without an object to release it
+// writes nothing, so an idle cluster's metadata stays as it is.
+func (s *Sweeper) round(ctx context.Context) error {
+	delay := s.o.Settings().Millis("ottla.storage.delete.delay.ms")
+	for len(s.delayed) > 0 && time.Since(s.delayed[0].since) >= delay {
+		s.due, s.delayed = s.delayed[0].floor, s.delayed[1:]
+	}
+	garbage, needed, err := s.list(ctx)
+	if err != nil {
+		return err
+	}
+	if err = s.delete(ctx, garbage); needed {
+		err = errors.Join(err, s.raiseFloor(ctx))
+	}
+	return err
+}
+
+// list returns the objects that are due for deletion. needed says that others lie at or above the floor.
+func (s *Sweeper) list(ctx context.Context) (garbage []bucket.Info, needed bool, err error) {
+	generation, err := s.o.Owner.Generation(ctx)
+	if err != nil {
+		return nil, false, fmt.Errorf("confirm that the cluster owns the store: %w", err)
+	}
+	var sparedBefore prefix.Generation
+	if generation > 1 {
+		if sparedBefore, err = prefix.SparedBefore(ctx, s.o.Bucket); err != nil {
+			return nil, false, err
+		}
+	}
+	listed := &status.Sweep{}
+	err = s.o.Bucket.List(ctx, shared.KeyPrefix, func(info bucket.Info) error {
+		object, ok := shared.ParseKey(info.Key)
+		if !ok {
+			return nil
+		}
+		listed.Objects, listed.Bytes = listed.Objects+1, listed.Bytes+info.Size
+		switch {
+		case object.Generation < int32(sparedBefore) || object.Generation > int32(generation):
+		case object.Epoch >= s.floor:
+			needed = true
+		case object.Epoch < s.due && len(garbage) < maxDeletions:
+			garbage = append(garbage, info)
+		}
+		return nil
+	})
+	if err != nil {
+		return nil, false, fmt.Errorf("list the shared objects: %w", err)
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.listed = listed
+	return garbage, needed, nil
+}
+
+func (s *Sweeper) delete(ctx context.Context, garbage []bucket.Info) error {
+	const keysPerRequest = 1000
+	for objects := range slices.Chunk(garbage, keysPerRequest) {
+		var keys []string
+		var bytes int64
+		for _, o := range objects {
+			keys, bytes = append(keys, o.Key), bytes+o.Size
+		}
+		if _, err := s.o.Owner.Confirm(ctx); err != nil {
+			return fmt.Errorf("confirm that the cluster owns the store: %w", err)
+		}
+		if err := s.o.Bucket.Delete(ctx, keys); err != nil {
+			return err
+		}
+		s.mu.Lock()
+		s.listed = &status.Sweep{Objects: s.listed.Objects - int64(len(keys)), Bytes: s.listed.Bytes - bytes}
+		s.mu.Unlock()
+	}
+	return nil
+}
