@@ -23,6 +23,8 @@ package handlers
 // Addresses are those of the listener that the request came in on. A broker that lacks it is left out,
 // its replicas are offline, and its partitions have LISTENER_NOT_FOUND (from v6).
 //
+// A client that names its zone gets that zone's replicas as the leaders of diskless topics (zones.go).
+//
 // A missing topic is created, with the default number of partitions and replicas, if both the request and auto.create.topics.enable allow it and the caller may Create
 // it or topics in the cluster. The answer is UNKNOWN_TOPIC_OR_PARTITION all the same: clients ask again until it is there.
 // Differs from Apache Kafka: the controller named is the node that leads the metadata quorum if that is a broker too, where Kafka names any live broker.
@@ -42,6 +44,7 @@ func metadata(r *request, req *kmsg.MetadataRequest) kmsg.Response {
 		req.AllowAutoTopicCreation = true
 	}
 	img := r.Controller.Image()
+	r.warnOfUnknownRack(img)
 	m := &metadataAnswer{request: r, req: req}
 	if req.Topics == nil && r.version() > 0 || len(req.Topics) == 0 && r.version() == 0 {
 		return m.answer(img, allTopics(img))
@@ -215,21 +218,25 @@ func (m *metadataAnswer) topic(img *image.Image, w *wanted) kmsg.MetadataRespons
 	}
 	t.TopicID = w.found.ID
 	t.Partitions = slices.Grow(t.Partitions, len(w.found.Partitions))
+	zone := zoneOf(m.call, img, w.found)
 	for i := range w.found.Partitions {
-		t.Partitions = append(t.Partitions, m.partition(img, int32(i), &w.found.Partitions[i]))
+		t.Partitions = append(t.Partitions, m.partition(img, zone, int32(i), &w.found.Partitions[i]))
 	}
 	return t
 }
 
-func (m *metadataAnswer) partition(img *image.Image, index int32, state *image.Partition) kmsg.MetadataResponseTopicPartition {
+func (m *metadataAnswer) partition(
+	img *image.Image, zone string, index int32, state *image.Partition,
+) kmsg.MetadataResponseTopicPartition {
+	leader := m.leaderIn(zone, m.call, img, state)
 	p := kmsg.NewMetadataResponseTopicPartition()
-	p.Partition, p.Leader, p.LeaderEpoch = index, int32(state.Leader), int32(state.LeaderEpoch)
+	p.Partition, p.Leader, p.LeaderEpoch = index, int32(leader), int32(state.LeaderEpoch)
 	p.Replicas, p.OfflineReplicas = brokerIDs(state.Replicas), m.offline(img, state)
 	p.ISR = withDirectory(img, state, state.ISR)
 	switch {
-	case !m.reachable(img, state.Leader, m.call):
+	case !m.reachable(img, leader, m.call):
 		err := kerr.LeaderNotAvailable
-		if m.version() >= 6 && alive(img, state.Leader) {
+		if m.version() >= 6 && alive(img, leader) {
 			err = kerr.ListenerNotFound
 		}
 		p.Leader, p.ErrorCode = int32(protocol.NoBroker), m.code(err)

@@ -5,7 +5,7 @@ package handlers
 // Topics come in the order of their names, all of them if none is named. A page ends after response_partition_limit partitions, at most max.request.partition.size.limit; the cursor then says
 // where the next one begins. Names that the caller may not Describe are TOPIC_AUTHORIZATION_FAILED, at the end of each page, or left out where all topics were asked for.
 // A cursor with a negative partition, or whose topic is not among those named, is INVALID_REQUEST.
-// Differs from Apache Kafka: nothing known.
+// Differs from Apache Kafka: a client that names its zone gets other leaders for diskless topics (zones.go).
 
 import (
 	"slices"
@@ -115,14 +115,16 @@ func (r *request) describeTopic(img *image.Image, t *image.Topic, first, end int
 	d := kmsg.NewDescribeTopicPartitionsResponseTopic()
 	d.Topic, d.TopicID, d.IsInternal = &t.Name, t.ID, img.IsInternal(t.Name)
 	d.AuthorizedOperations = r.operations(protocol.Resource{Type: protocol.ResourceTopic, Name: t.Name})
+	zone := zoneOf(r.call, img, t)
 	for i := first; i < end; i++ {
 		state := &t.Partitions[i]
+		leader := r.leaderIn(zone, r.call, img, state)
 		p := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
-		p.Partition, p.LeaderID, p.LeaderEpoch = int32(i), int32(state.Leader), int32(state.LeaderEpoch)
+		p.Partition, p.LeaderID, p.LeaderEpoch = int32(i), int32(leader), int32(state.LeaderEpoch)
 		if state.Leader == protocol.NoBroker {
 			p.ErrorCode = r.code(kerr.LeaderNotAvailable)
 		}
-		if r.lacksListener(img, state.Leader, r.call) {
+		if r.lacksListener(img, leader, r.call) {
 			p.LeaderID = int32(protocol.NoBroker)
 		}
 		p.Replicas, p.OfflineReplicas = brokerIDs(state.Replicas), r.offline(img, state)

@@ -133,7 +133,8 @@ func (h *Handlers) currentLeader(to []wire.NodeEndpoint, topic protocol.TopicID,
 	if p == nil {
 		return wire.CurrentLeader{}, to
 	}
-	return wire.CurrentLeader{ID: p.Leader, Epoch: p.LeaderEpoch, Told: true}, h.endpoint(to, img, p.Leader, c)
+	leader := h.leaderIn(zoneOf(c, img, img.TopicByID(topic)), c, img, p)
+	return wire.CurrentLeader{ID: leader, Epoch: p.LeaderEpoch, Told: true}, h.endpoint(to, img, leader, c)
 }
 
 // endpoint appends a leader's address unless it is there already.

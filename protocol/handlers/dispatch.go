@@ -23,8 +23,9 @@ type Handlers struct {
 	// bytes of its cache.
 	tieredCopies, tieredLoans atomic.Int64
 
-	subscriptions      atomic.Pointer[subscriptionCheck]
-	autoCreateWarnedAt atomic.Int64 // Unix seconds
+	subscriptions       atomic.Pointer[subscriptionCheck]
+	autoCreateWarnedAt  atomic.Int64 // Unix seconds
+	unknownRackWarnedAt atomic.Int64 // likewise
 }
 
 // New plugs the broker's parts together.

@@ -1,0 +1,29 @@
+package image
+
+import (
+	"slices"
+
+	"ottla/protocol"
+)
+
+// ZoneLeader returns the broker that a rack's clients take for the leader of a diskless partition: the leader if
+// it is in that rack, else the rack's first in-sync replica, else the leader.
+func (i *Image) ZoneLeader(p *Partition, rack string) protocol.BrokerID {
+	if rack == "" || p.Leader == protocol.NoBroker || i.Rack(p.Leader) == rack {
+		return p.Leader
+	}
+	for _, id := range p.Replicas {
+		if i.Rack(id) == rack && slices.Contains(p.ISR, id) {
+			return id
+		}
+	}
+	return p.Leader
+}
+
+// Rack returns a broker's rack; "" if it has none or is not registered.
+func (i *Image) Rack(id protocol.BrokerID) string {
+	if b := i.Broker(id); b != nil && b.Rack != nil {
+		return *b.Rack
+	}
+	return ""
+}
