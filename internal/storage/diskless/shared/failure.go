@@ -1,0 +1,94 @@
+package shared
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/status"
+	"ottla/protocol"
+)
+
+const (
+	// reportTime is how long a failure is reported that no read meets again.
+	reportTime  = 5 * time.Minute
+	logInterval = time.Minute
+)
+
+// corruptError is about a batch that is not the one that its pointer describes.
+type corruptError struct{ error }
+
+// storageError makes err KAFKA_STORAGE_ERROR for clients. It keeps nil.
+func storageError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", protocol.Errorf(kerr.KafkaStorageError, "cannot read a diskless topic"), err)
+}
+
+// failure is the latest reason why reads fail. A missing or corrupt object goes before an outage.
+type failure struct {
+	err                 error
+	damaged             bool
+	at                  extent
+	since, last, logged time.Time
+}
+
+func (f *failure) current(now time.Time) bool { return f.err != nil && now.Sub(f.last) < reportTime }
+
+// loaded notes that the store works.
+func (f *failure) loaded() {
+	if !f.damaged {
+		f.err = nil
+	}
+}
+
+// read notes that the batch at e is intact.
+func (f *failure) read(e extent) {
+	if f.at.id == e.id && f.at.contains(e.interval) {
+		f.err = nil
+	}
+}
+
+// fail makes err the answer to the reads of s for a while, and reports it.
+func (c *Cache) fail(s *span, err error, now time.Time) {
+	if key := Key(s.id); !strings.Contains(err.Error(), key) {
+		err = fmt.Errorf("%s: %w", key, err)
+	}
+	c.free(s)
+	if s.err = err; s.reserved.IsZero() {
+		s.reserved = now.Add(failureTime)
+	}
+	if s.moveTo(&c.failed, now); c.failed.Len() > maxQueued {
+		c.remove(c.failed.Front().Value.(*span))
+	}
+	c.o.Metrics.failed()
+
+	_, corrupt := errors.AsType[corruptError](err)
+	f, damaged := &c.failure, corrupt || errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrShort)
+	if !f.current(now) {
+		f.since = now
+	} else if f.damaged && !damaged {
+		return
+	}
+	if now.Sub(f.logged) >= logInterval || damaged && !f.damaged {
+		f.logged = now
+		c.deferred = append(c.deferred, func() { c.o.Logger.Error("cannot read a diskless topic", "cause", err) })
+	}
+	f.err, f.damaged, f.at, f.last = err, damaged, s.extent, now
+}
+
+// Status returns why reads fail.
+func (c *Cache) Status() status.Failure {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	f, now := &c.failure, time.Now()
+	if !f.current(now) {
+		return status.Failure{}
+	}
+	return status.Failure{Error: f.err.Error(), FailingMs: f.last.Sub(f.since).Milliseconds(), Damaged: f.damaged}
+}
