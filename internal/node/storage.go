@@ -17,6 +17,7 @@ import (
 	"ottla/internal/storage"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/remote"
 	"ottla/internal/storage/status"
@@ -38,6 +39,7 @@ const (
 type tieredStorage struct {
 	bucket  bucket.Config
 	store   *storage.Store
+	shared  *shared.Cache
 	tier    *tier.Manager
 	catalog objectCatalog
 	service *storage.Service
@@ -111,6 +113,7 @@ func (n *Node) openStorage() (err error) {
 	cache := remote.NewCache(remote.Options{
 		Bucket: t.store.Bucket, Bytes: cacheBytes, Metrics: remote.NewMetrics(registry),
 	})
+	t.shared = n.openSharedCache(cache, cacheBytes)
 	t.tier = tier.New(tier.Options{
 		Bucket: t.store.Bucket, Owner: t.store, Catalog: t.catalog.client, Cache: cache,
 		Settings:   func() tier.Settings { return storage.TierSettings(configs.values()) },
@@ -123,7 +126,7 @@ func (n *Node) openStorage() (err error) {
 		return err
 	}
 	t.service = storage.NewService(storage.Options{
-		Broker: n.id, Cluster: cluster, Tables: tables,
+		Broker: n.id, Cluster: cluster, Tables: tables, Shared: t.shared,
 		Store: t.store, Tier: t.tier, Journal: j, Collector: t.catalog.collector, Settings: configs.values,
 		Logger: n.Logger,
 	})
@@ -134,6 +137,7 @@ func (n *Node) openStorage() (err error) {
 		var caching sync.WaitGroup
 		defer caching.Wait()
 		caching.Go(func() { cache.Run(ctx) })
+		caching.Go(func() { t.shared.Run(ctx) })
 		return t.tier.Run(ctx)
 	})
 	t.uploads.allow()

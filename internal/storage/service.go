@@ -13,6 +13,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/iceberg"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/status"
@@ -35,6 +36,7 @@ type Options struct {
 	Broker    protocol.BrokerID
 	Cluster   Cluster
 	Store     *Store
+	Shared    *shared.Cache
 	Tier      *tier.Manager
 	Tables    *iceberg.Service
 	Journal   *journal.Journal

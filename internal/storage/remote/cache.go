@@ -81,7 +81,8 @@ type Cache struct {
 
 // memory counts the bytes that are reserved for entries, from the start of a load until eviction.
 type memory struct {
-	limit  int64
+	limit  int64 // without lent
+	lent   int64
 	total  int64
 	blocks int64 // of total: entries with records
 	ahead  int64 // of total: entries that no read has asked for
@@ -103,10 +104,19 @@ func (c *Cache) SetLimits(bytes, bytesPerSecond int64) {
 	c.mu.Lock()
 	defer c.unlock()
 	now := time.Now()
-	c.memory.limit = bytes
+	c.memory.limit = bytes - c.memory.lent
 	c.rate.set(bytesPerSecond)
 	c.makeSpace(0, now, true)
 	c.admit(now)
+}
+
+// Lend sets how much of Options.Bytes another cache uses.
+func (c *Cache) Lend(bytes int64) {
+	c.mu.Lock()
+	defer c.unlock()
+	c.memory.limit += c.memory.lent - bytes
+	c.memory.lent = bytes
+	c.makeSpace(0, time.Now(), true)
 }
 
 // Run calls Step while the cache holds anything, and closes it when ctx ends.
