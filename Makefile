@@ -11,7 +11,7 @@ export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath $(if $
 UNITS = $$($(GO) list ./... | grep -v /integration/)
 
 .PHONY: run cluster build test check lint api race race-unit verify fuzz
-.PHONY: install uninstall portable cross cross-vet docs dist image-root browser deploy
+.PHONY: install uninstall portable cross cross-vet docs dist image-root browser deploy diskless
 .PHONY: histories sim sabotage clients franz-go faults skew storage tables mirror hostile gates microbench bench generate
 
 run: build
@@ -138,7 +138,7 @@ sabotage:
 # Apache Kafka's tools and Java clients, kcat and librdkafka against a node, one run each of Flink, Debezium and Spark,
 # and the manual's client examples (needs a JDK, Maven, kcat, npm, and Debian's python3-confluent-kafka and postgresql).
 clients: build
-	$(GO) test -count=1 -timeout 35m -tags clients ./integration/clients
+	$(GO) test -count=1 -timeout 35m -tags clients -skip Diskless ./integration/clients
 	$(GO) test -count=1 -timeout 10m -tags clients -run '^TestClientExample' ./integration/docs
 
 # The console in headless Chromium, on three nodes (needs chromium). SCREENSHOTS=DIR saves a picture of every page.
@@ -158,7 +158,7 @@ FRANZ_GO_1 := -run '^TestClientsOwnTestsPass$$'
 FRANZ_GO_3 := -run '^TestClientsOwnTestsPassOnThreeNodes$$'
 franz-go: build
 	$(GO) test -v -vet=off -count=1 -tags franzgo,$(TAGS) ./integration/franzgo \
-		$(if $(RESTARTS),-timeout 90m -run Restarts,-timeout 20m $(FRANZ_GO_$(NODES)))
+		$(if $(RESTARTS),-timeout 90m -run Restarts,-timeout 20m -skip Diskless $(FRANZ_GO_$(NODES)))
 
 # Faults on real processes, alone and in clusters: kills, pauses, network partitions, power cuts, and full, failing and
 # corrupt disks (most cases need root). CASE=C05,kill chooses cases, RUNS=100 repeats each fault, and FOR=1m replays each
@@ -176,7 +176,13 @@ skew:
 # `.ci/install verify` installs). STORAGE='-run TestStorage/restore' chooses cases.
 storage: build
 	$(GO) test -v -vet=off -count=1 -timeout 15m -parallel 4 -tags storage ./integration/seaweed ./integration/storage \
-		$(STORAGE)
+		-skip Diskless $(STORAGE)
+
+# Diskless topics on real processes: franz-go's tests, Kafka Streams, and kills, outages and a restore on SeaweedFS
+# (needs Linux, and what `make storage` needs). DISKLESS='-run DisklessCases/racks' chooses cases.
+diskless: build
+	$(GO) test -v -vet=off -count=1 -timeout 20m -p 1 -parallel 4 -tags clients,franzgo,storage \
+		./integration/franzgo ./integration/clients ./integration/storage -run Diskless $(DISKLESS)
 
 # Iceberg tables of real processes, read by pyiceberg, DuckDB and Spark (needs SeaweedFS, Java, Maven and python3-venv).
 # TABLES='-run TestTables/avro -readers duckdb' chooses cases, and leaves out Spark.

@@ -39,7 +39,12 @@ type node struct {
 func startCluster(ctx context.Context) (*cluster, error) { return programOf(ottla).startCluster(ctx) }
 
 // startCluster passes args to every start of a node.
-func (p program) startCluster(ctx context.Context, args ...string) (_ *cluster, err error) {
+func (p program) startCluster(ctx context.Context, args ...string) (*cluster, error) {
+	return p.startClusterWith(ctx, func(int) []string { return args })
+}
+
+// startClusterWith gives each node arguments of its own.
+func (p program) startClusterWith(ctx context.Context, args func(node int) []string) (_ *cluster, err error) {
 	c := &cluster{}
 	if c.dir, err = os.MkdirTemp("", "ottla-bench"); err != nil {
 		return nil, err
@@ -50,7 +55,7 @@ func (p program) startCluster(ctx context.Context, args ...string) (_ *cluster, 
 		}
 	}()
 	for i := range clusterSize {
-		n := &node{broker: broker{program: p}, data: filepath.Join(c.dir, fmt.Sprint(i)), args: args}
+		n := &node{broker: broker{program: p}, data: filepath.Join(c.dir, fmt.Sprint(i)), args: args(i)}
 		if n.address, err = process.FreeAddress(); err != nil {
 			return nil, err
 		}

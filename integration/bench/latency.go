@@ -33,8 +33,8 @@ type pacedProducer struct {
 }
 
 // newPacedProducer returns a producer that is connected to all leaders. The caller closes its client.
-func newPacedProducer(ctx context.Context, t *testbed, topic string) (*pacedProducer, error) {
-	client, err := t.client(kgo.MaxBufferedRecords(1 << 20))
+func newPacedProducer(ctx context.Context, t *testbed, topic string, more ...kgo.Opt) (*pacedProducer, error) {
+	client, err := t.client(append(more, kgo.MaxBufferedRecords(1<<20))...)
 	if err != nil {
 		return nil, err
 	}
@@ -58,6 +58,11 @@ func (p *pacedProducer) send(ctx context.Context, more func(id uint64) bool) err
 		setID(r.Value, id)
 		p.client.Produce(ctx, r, p.note)
 	}
+	return p.flush(ctx)
+}
+
+// flush waits for all records, and returns the error of the first that failed.
+func (p *pacedProducer) flush(ctx context.Context) error {
 	if err := cmp.Or(p.client.Flush(ctx), ctx.Err()); err != nil {
 		return fmt.Errorf("wait for acknowledgements: %w", err)
 	}
@@ -79,45 +84,62 @@ func (p *pacedProducer) note(r *kgo.Record, err error) {
 
 // endToEnd measures the time from when a record is due to be sent until a consumer has it.
 type endToEnd struct {
-	records float64 // that are counted, at scale 1
+	records            float64 // that are counted, at scale 1
+	producer, consumer []kgo.Opt
 }
 
+// delays are the times from when the counted records were due.
+type delays struct{ acked, received []time.Duration }
+
 func (e endToEnd) run(ctx context.Context, t *testbed, topic string) (work, error) {
-	consumer, err := t.client(kgo.ConsumeTopics(topic), kgo.FetchMaxWait(500*time.Millisecond))
+	did, took, err := e.measure(ctx, t, topic)
 	if err != nil {
 		return work{}, err
 	}
-	defer consumer.Close()
-	producer, err := newPacedProducer(ctx, t, topic)
+	did.figures = []figure{
+		{"end-to-end p50, ms", milliseconds(percentile(took.received, 500))},
+		{latencyP99, milliseconds(percentile(took.received, 990))},
+		{"end-to-end p99.9, ms", milliseconds(percentile(took.received, 999))},
+	}
+	return did, nil
+}
+
+func (e endToEnd) measure(ctx context.Context, t *testbed, topic string) (work, delays, error) {
+	consumer, err := t.client(append(e.consumer, kgo.ConsumeTopics(topic), kgo.FetchMaxWait(500*time.Millisecond))...)
 	if err != nil {
-		return work{}, err
+		return work{}, delays{}, err
+	}
+	defer consumer.Close()
+	producer, err := newPacedProducer(ctx, t, topic, e.producer...)
+	if err != nil {
+		return work{}, delays{}, err
 	}
 	defer producer.client.Close()
 	total := latencyWarmup + max(uint64(e.records**scale), 1)
 	received := contents{}
-	var delays []time.Duration
+	var took delays
 	did := work{requests: int64(total)}
 	did.counted, err = t.spent(func() error {
 		g, ctx := errgroup.WithContext(ctx)
 		g.Go(func() error { return producer.send(ctx, func(id uint64) bool { return id <= total }) })
 		g.Go(func() (err error) {
-			delays, err = receive(ctx, consumer, producer.due, total, received)
+			took.received, err = receive(ctx, consumer, producer.due, total, received)
 			return err
 		})
 		return g.Wait()
 	})
 	if err != nil {
-		return work{}, err
+		return work{}, delays{}, err
 	}
 	if err := audit(producer.acks, received); err != nil {
-		return work{}, err
+		return work{}, delays{}, err
 	}
-	did.figures = []figure{
-		{"end-to-end p50, ms", milliseconds(percentile(delays, 500))},
-		{latencyP99, milliseconds(percentile(delays, 990))},
-		{"end-to-end p99.9, ms", milliseconds(percentile(delays, 999))},
+	for _, a := range producer.acks {
+		if a.id > latencyWarmup {
+			took.acked = append(took.acked, a.at.Sub(producer.due(a.id)))
+		}
 	}
-	return did, nil
+	return did, took, nil
 }
 
 // receive consumes total tracked records into received. It returns the delays of those after the

@@ -30,7 +30,7 @@ var (
 	rounds = flag.Int("rounds", 5, "number of counted rounds of each workload")
 	warmup = flag.Duration("warmup", 0, "repeat the uncounted first round of each workload for at least this long")
 	only   = flag.String("run", "", "comma-separated workloads, run in this order, \"headline\", \"tiered\", "+
-		"\"tables\", \"mirror\", \"registry\" or \"sqs\" (default: all)")
+		"\"diskless\", \"tables\", \"mirror\", \"registry\" or \"sqs\" (default: all)")
 	list   = flag.Bool("list", false, "list the workloads and exit")
 	alone  = flag.Bool("alone", false, "measure ottla only, without Apache Kafka, NATS, ElasticMQ and Spark")
 	server = flag.String("ottla", "bin/ottla", "path of the ottla binary")
@@ -227,6 +227,9 @@ func choose(names string) ([]workload, error) {
 	}
 	if names == "tiered" {
 		return tieredWorkloads, nil
+	}
+	if names == "diskless" {
+		return disklessWorkloads, nil
 	}
 	if names == "registry" {
 		return registryWorkloads, nil

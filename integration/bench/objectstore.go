@@ -11,6 +11,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -29,15 +30,16 @@ var storeNice = flag.Int("store-nice", 10, "niceness of the tiered workloads' ob
 
 const (
 	// storeCommand and a directory are the arguments with which this program runs as the store.
-	storeCommand = "serve-store"
-	storeLatency = 30 * time.Millisecond
+	storeCommand   = "serve-store"
+	storeLatency   = 30 * time.Millisecond
+	slowPutLatency = 100 * time.Millisecond
 
 	// A parallel download has downloaders requests of downloadPart bytes in flight.
 	downloaders, downloadPart = 16, 8 << 20
 )
 
-// storeEndpoints are the two ways to one store.
-type storeEndpoints struct{ Direct, Delayed seaweed.Server }
+// storeEndpoints are the ways to one store. SlowPuts differs from Delayed in that a PUT takes slowPutLatency.
+type storeEndpoints struct{ Direct, Delayed, SlowPuts seaweed.Server }
 
 // serveStore prints the store's endpoints, and serves until its standard input is closed.
 func serveStore(ctx context.Context) error {
@@ -49,7 +51,17 @@ func serveStore(ctx context.Context) error {
 	proxy := seaweed.LaunchProxy(s.Address)
 	defer proxy.Close()
 	proxy.SetLatency(storeLatency)
-	endpoints := storeEndpoints{Direct: *s, Delayed: seaweed.Server{Endpoint: proxy.Endpoint}}
+	slow := seaweed.LaunchProxy(s.Address)
+	defer slow.Close()
+	slow.Intercept(func(r *http.Request) seaweed.Fault {
+		if r.Method == http.MethodPut {
+			time.Sleep(slowPutLatency)
+		} else {
+			time.Sleep(storeLatency)
+		}
+		return seaweed.NoFault
+	})
+	endpoints := storeEndpoints{*s, seaweed.Server{Endpoint: proxy.Endpoint}, seaweed.Server{Endpoint: slow.Endpoint}}
 	if err := json.NewEncoder(os.Stdout).Encode(endpoints); err != nil {
 		return err
 	}

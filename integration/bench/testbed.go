@@ -226,8 +226,13 @@ func describeQuorum() *kmsg.DescribeQuorumRequest {
 
 // writeToAll writes one untracked record to every partition and waits for the acknowledgements.
 func writeToAll(ctx context.Context, producer *kgo.Client, topic string) error {
+	return writeToFirst(ctx, producer, topic, testbedPartitions)
+}
+
+// writeToFirst is writeToAll for any number of partitions.
+func writeToFirst(ctx context.Context, producer *kgo.Client, topic string, partitions int32) error {
 	var records []*kgo.Record
-	for partition := range int32(testbedPartitions) {
+	for partition := range partitions {
 		records = append(records, &kgo.Record{Topic: topic, Partition: partition, Value: make([]byte, idBytes)})
 	}
 	if err := producer.ProduceSync(ctx, records...).FirstErr(); err != nil {

@@ -14,15 +14,31 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/integration/diskless"
 )
 
 // A stateful application with exactly-once processing runs as two instances. While input arrives, the
 // group's coordinator is killed, and then one instance. Each word's counts must be 1, 2, 3 and so on,
 // up to the number of times that it was produced.
 func TestStreamsApplicationCountsExactlyOnceThroughKills(t *testing.T) {
+	countThroughKills(t, formStreamsCluster(t), "first", "second")
+}
+
+// All topics are diskless, with the default linger, and each instance names a zone. Streams appends to its
+// client.id, so the zone comes first.
+func TestDisklessStreamsApplicationCountsExactlyOnce(t *testing.T) {
+	store := t.TempDir()
+	cluster := formStreamsCluster(t, "--storage", "file://"+store, "--set", "log.diskless.enable=true")
+	counted := countThroughKills(t, cluster, "diskless_az=rack1,first", "diskless_az=rack2,second")
+	const topics = 4 // input, repartition, changelog and output
+	diskless.ExpectRecords(t, store, topics*counted)
+}
+
+// countThroughKills takes the client ids of the two instances, and returns the number of input records.
+func countThroughKills(t *testing.T, cluster nodes, clientIDs ...string) int {
 	libs := kafkaLibs(t)
 	classes := compiled(t, libs)
-	cluster := formStreamsCluster(t)
 	var seeds []string
 	for _, b := range cluster {
 		seeds = append(seeds, b.address)
@@ -32,8 +48,9 @@ func TestStreamsApplicationCountsExactlyOnceThroughKills(t *testing.T) {
 	w := newWordCheck(ctx, t, seeds)
 
 	var instances []*member
-	for port := range 2 {
-		cmd := libs.Program(t.Context(), classes, "StreamsCounting", strings.Join(seeds, ","), t.TempDir(), strconv.Itoa(port+1))
+	for port, id := range clientIDs {
+		cmd := libs.Program(t.Context(), classes, "StreamsCounting", strings.Join(seeds, ","), t.TempDir(),
+			strconv.Itoa(port+1), id)
 		instances = append(instances, startMember(t, cmd, "running"))
 	}
 	t.Cleanup(func() {
@@ -70,11 +87,11 @@ func TestStreamsApplicationCountsExactlyOnceThroughKills(t *testing.T) {
 		}
 	}
 	t.Logf("%d records were counted", w.total)
+	return total
 }
 
-// formStreamsCluster starts three nodes whose streams groups have standbys and notice a death soon.
-func formStreamsCluster(t *testing.T) nodes {
-	var settings []string
+// formStreamsCluster starts a node in each of three racks. Streams groups have standbys and notice a death soon.
+func formStreamsCluster(t *testing.T, settings ...string) nodes {
 	for _, s := range []string{
 		"group.streams.min.session.timeout.ms=6000", "group.streams.session.timeout.ms=6000",
 		"group.streams.min.heartbeat.interval.ms=500", "group.streams.heartbeat.interval.ms=500",
@@ -83,11 +100,11 @@ func formStreamsCluster(t *testing.T) nodes {
 	} {
 		settings = append(settings, "--set", s)
 	}
-	all := nodes{startOttla(t, settings...)}
+	all := nodes{startOttla(t, append(settings, "--set", "broker.rack=rack1")...)}
 	t.Cleanup(all[0].Kill)
 	settings = append(settings, "--join", all[0].address, "--secret-file", filepath.Join(all[0].data, "cluster.secret"))
 	for len(all) < 3 {
-		b := startOttla(t, settings...)
+		b := startOttla(t, append(settings, "--set", fmt.Sprint("broker.rack=rack", len(all)+1))...)
 		t.Cleanup(b.Kill)
 		all = append(all, b)
 		all.await(t)

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/integration/diskless"
 	"ottla/integration/process"
 )
 
@@ -28,9 +29,26 @@ func TestClientsOwnTestsPass(t *testing.T) { run(t, 1) }
 // On three nodes every topic has three replicas.
 func TestClientsOwnTestsPassOnThreeNodes(t *testing.T) { run(t, 3) }
 
-func run(t *testing.T, count int) {
+// Every topic is diskless. Many tests wait for one small batch after the other, so the linger is 5 ms, or LINGER.
+func TestClientsOwnTestsPassOnDisklessTopics(t *testing.T) {
+	store := t.TempDir()
+	run(t, 3, "--storage", "file://"+store, "--set", "log.diskless.enable=true",
+		"--set", "ottla.diskless.linger.ms="+cmp.Or(os.Getenv("LINGER"), "5"))
+	least, err := strconv.Atoi(recordsPerTest())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if os.Getenv("ONLY") != "" {
+		least = 1
+	}
+	diskless.ExpectRecords(t, store, least)
+}
+
+func recordsPerTest() string { return cmp.Or(os.Getenv("RECORDS"), "50000") }
+
+func run(t *testing.T, count int, args ...string) {
 	s := newSuite(t)
-	said, err := s.run(t, addresses(startNodes(t, count)))
+	said, err := s.run(t, addresses(startNodes(t, count, args...)))
 	failed := named(said, "--- FAIL:")
 	t.Logf("%d passed, %d failed", len(named(said, "--- PASS:")), len(failed))
 	for _, name := range named(said, "--- SKIP:") {
@@ -53,7 +71,8 @@ func newSuite(t *testing.T) suite {
 func (s suite) run(t *testing.T, seeds []string) (said string, err error) {
 	cmd := exec.CommandContext(t.Context(), s.binary, "-test.v", "-test.timeout", "15m", "-test.run", os.Getenv("ONLY"))
 	cmd.Dir = s.folder // as go test does: one of the tests reads the sources
-	cmd.Env = append(os.Environ(), "KGO_SEEDS="+strings.Join(seeds, ","), "KGO_TEST_RF="+strconv.Itoa(len(seeds)), "KGO_TEST_RECORDS="+cmp.Or(os.Getenv("RECORDS"), "50000"), "KGO_TEST_MAX_TOPIC_PARTS=31")
+	cmd.Env = append(os.Environ(), "KGO_SEEDS="+strings.Join(seeds, ","), "KGO_TEST_RF="+strconv.Itoa(len(seeds)),
+		"KGO_TEST_RECORDS="+recordsPerTest(), "KGO_TEST_MAX_TOPIC_PARTS=31")
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -82,7 +101,7 @@ type node struct {
 }
 
 // startNodes starts so many nodes, which form a cluster. They end with the test.
-func startNodes(t *testing.T, count int) (nodes []*node) {
+func startNodes(t *testing.T, count int, args ...string) (nodes []*node) {
 	t.Helper()
 	for range count {
 		address, err := process.FreeAddress()
@@ -93,6 +112,7 @@ func startNodes(t *testing.T, count int) (nodes []*node) {
 	}
 	var starting sync.WaitGroup
 	for _, n := range nodes {
+		n.args = append(n.args, args...)
 		if count > 1 {
 			n.args = append(n.args, "--join", strings.Join(addresses(nodes), ","), "--bootstrap-expect", strconv.Itoa(count))
 		}

@@ -4,6 +4,7 @@ package storage
 
 import (
 	"bufio"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -14,7 +15,6 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,8 +27,9 @@ import (
 // programs runs testdata/Traffic.java, testdata/traffic.py and Kafka's tools against a cluster.
 type programs struct {
 	*cluster
-	jvm    *kafka.Toolbox
-	python string
+	jvm       *kafka.Toolbox
+	python    string
+	clientIDs map[string]string // of "java" and "rd"; by default these names
 }
 
 func newPrograms(c *cluster) programs {
@@ -56,15 +57,20 @@ func (p programs) java(class string, args ...string) []string {
 	return splitLines(out)
 }
 
+// arguments returns the command line of the client "java" or "rd".
+func (p programs) arguments(name string, command ...string) []string {
+	return append([]string{p.brokers(), cmp.Or(p.clientIDs[name], name)}, command...)
+}
+
 func (p programs) librdkafka(ctx context.Context, args ...string) *exec.Cmd {
-	return exec.CommandContext(ctx, p.python, append([]string{"testdata/traffic.py", p.brokers()}, args...)...)
+	return exec.CommandContext(ctx, p.python, append([]string{"testdata/traffic.py"}, p.arguments("rd", args...)...)...)
 }
 
 // client runs a command of the client "java" or "rd", and returns the lines that it prints.
 func (p programs) client(name string, args ...string) []string {
 	p.t.Helper()
 	if name == "java" {
-		return p.java("Traffic", append([]string{p.brokers()}, args...)...)
+		return p.java("Traffic", p.arguments(name, args...)...)
 	}
 	var stderr strings.Builder
 	cmd := p.librdkafka(patient(p.t), args...)
@@ -105,29 +111,21 @@ func writeUntil(stop <-chan struct{}, cmd *exec.Cmd, rounds *atomic.Int64) error
 	return nil
 }
 
-// writeThroughAKill has all clients write while a leader is killed and comes back, and returns their rounds.
-func (p programs) writeThroughAKill() map[string]int {
+// writeDuring has all clients write while faults runs, and returns their rounds. progress waits until each
+// client has written some more.
+func (p programs) writeDuring(goWriters []goTraffic, faults func(progress func())) map[string]int {
 	t := p.t
-	counts := map[string]*atomic.Int64{"java": {}, "rd": {}, "go": {}}
+	counts := map[string]*atomic.Int64{"java": {}, "rd": {}}
 	stop := make(chan struct{})
 	writers, ctx := errgroup.WithContext(t.Context())
-	java := p.jvm.Libs.Program(ctx, p.jvm.Classes, "Traffic", p.brokers(), "write")
+	java := p.jvm.Libs.Program(ctx, p.jvm.Classes, "Traffic", p.arguments("java", "write")...)
 	writers.Go(func() error { return writeUntil(stop, java, counts["java"]) })
 	writers.Go(func() error { return writeUntil(stop, p.librdkafka(ctx, "write"), counts["rd"]) })
-	traffic := p.newGoTraffic()
-	writers.Go(func() error {
-		for round := 0; ; round++ {
-			if err := traffic.round(ctx, round); err != nil {
-				return fmt.Errorf("franz-go: %w", err)
-			}
-			counts["go"].Add(1)
-			select {
-			case <-stop:
-				return traffic.finish(ctx)
-			case <-time.After(20 * time.Millisecond):
-			}
-		}
-	})
+	for _, g := range goWriters {
+		count := new(atomic.Int64)
+		counts[g.name] = count
+		writers.Go(func() error { return g.writeUntil(ctx, stop, count) })
+	}
 	progress := func() {
 		t.Helper()
 		for name, count := range counts {
@@ -141,12 +139,7 @@ func (p programs) writeThroughAKill() map[string]int {
 		}
 	}
 	progress()
-	await(t, func() error { return atLeast("the local start", p.offsets(earliestLocal, "orders")[0], 1) })
-	leader := p.leader("orders")
-	leader.kill()
-	progress()
-	p.start(leader)
-	p.awaitHealth()
+	faults(progress)
 	progress()
 	close(stop)
 	need(t, writers.Wait())
@@ -162,8 +155,26 @@ func everyClientReadsFromTheStore(t *testing.T, c *cluster) {
 	c.form(3)
 	c.ottla("storage", "check")
 	c.createTrafficTopics(tiered...)
-	rounds := p.writeThroughAKill()
+	rounds := p.writeDuring([]goTraffic{c.newGoTraffic()}, func(progress func()) {
+		await(t, func() error { return atLeast("the local start", p.offsets(earliestLocal, "orders")[0], 1) })
+		leader := p.leader("orders")
+		leader.kill()
+		progress()
+		p.start(leader)
+		p.awaitHealth()
+	})
 	t.Logf("rounds: %v", rounds)
+	orders, jobs := p.checkTraffic(rounds)
+	p.checkListedOffsets(orders)
+	p.checkGroupTools(int64(len(jobs)))
+	p.checkDeleteRecords(orders)
+	c.ottla("storage", "verify", "--deep")
+	c.awaitHealth()
+}
+
+// checkTraffic has every client read all topics, once their records are only in the store.
+func (p programs) checkTraffic(rounds map[string]int) (orders []*kgo.Record, jobs []string) {
+	t, c := p.t, p.cluster
 	for _, topic := range []string{"orders", "state", "jobs"} {
 		c.awaitOnlyInStore(topic)
 	}
@@ -175,32 +186,29 @@ func everyClientReadsFromTheStore(t *testing.T, c *cluster) {
 		return nil
 	})
 
-	orders := c.read("orders", kgo.ReadUncommitted())
+	orders = c.read("orders", kgo.ReadUncommitted())
 	checkOrders(t, lines(orders), rounds, false)
 	committed := lines(c.read("orders", kgo.ReadCommitted()))
 	checkOrders(t, committed, rounds, true)
 	compacted := lines(c.read("state", kgo.ReadCommitted()))
 	sameLines(t, "the compacted topic", latestValues(compacted), state)
-	jobs := lines(c.read("jobs", kgo.ReadUncommitted()))
+	jobs = lines(c.read("jobs", kgo.ReadUncommitted()))
 	checkSequence(t, jobs, 0, rounds, func(int) bool { return false })
+	untagged := p // a share consumer cannot name a zone
+	untagged.clientIDs = nil
 	for _, name := range []string{"java", "rd"} {
 		sameLines(t, name+", read_uncommitted", p.client(name, "read", "orders", "read_uncommitted"), lines(orders))
 		sameLines(t, name+", read_committed", p.client(name, "read", "orders", "read_committed"), committed)
 		sameLines(t, name+", compacted", p.client(name, "read", "state", "read_committed"), compacted)
 		c.ottla("queue", "create", name, "--topic", "jobs")
-		sameLines(t, name+", queue", p.client(name, "take", name, fmt.Sprint(len(jobs))), jobs)
+		sameLines(t, name+", queue", untagged.client(name, "take", name, fmt.Sprint(len(jobs))), jobs)
 	}
 	c.ottla("queue", "create", "go", "--topic", "jobs")
 	worker := c.worker("go", "jobs", int32(len(jobs)))
 	taken := poll(t, worker, len(jobs))
 	accept(t, worker, taken)
 	sameLines(t, "go, queue", lines(taken), jobs)
-
-	p.checkListedOffsets(orders)
-	p.checkGroupTools(int64(len(jobs)))
-	p.checkDeleteRecords(orders)
-	c.ottla("storage", "verify", "--deep")
-	c.awaitHealth()
+	return orders, jobs
 }
 
 const tools = "org.apache.kafka.tools."

@@ -31,6 +31,7 @@ type cluster struct {
 	settings map[string]string
 	env      []string
 	secret   string // a copy of the cluster's secret, which outlives the disks
+	racks    bool   // each node has a rack of its own
 	nodes    []*node
 }
 
@@ -122,6 +123,9 @@ func (c *cluster) start(n *node, args ...string) {
 	listeners := "listeners=PLAINTEXT://" + n.address
 	if c.settings["sasl.enabled.mechanisms"] != "" {
 		listeners += ",SASL_PLAINTEXT://" + n.sasl
+	}
+	if c.racks {
+		args = append(args, "--set", "broker.rack="+n.rack())
 	}
 	cmd := exec.Command(binary, append([]string{"serve", "--data", n.data, "--http", "", "--log-level", "debug",
 		"--config", c.configFile(), "--set", listeners}, args...)...)

@@ -40,12 +40,7 @@ func rideOutAnOutage(t *testing.T, c *cluster, begin func()) {
 	c.fill(producer, "t", 0, 300, 400)
 	expectNext(t, tail, 300, 400)
 
-	await(t, func() error {
-		if r := c.run("cluster", "health", "--check"); r.code != 1 || !strings.Contains(r.stdout, "object store") {
-			return fmt.Errorf("health does not report the store: %v", r)
-		}
-		return nil
-	})
+	await(t, c.healthReportsTheStore)
 	c.fails("the flush is incomplete", "storage", "flush", "--timeout", "3s") // outlasts the local retention
 	for _, n := range c.nodes {
 		if first, err := n.firstSegment("t", 0); first != 100 || err != nil {
@@ -61,6 +56,13 @@ func rideOutAnOutage(t *testing.T, c *cluster, begin func()) {
 	c.awaitHealth()
 	c.expect("t", 0, 0, 400)
 	c.ottla("storage", "verify", "--deep")
+}
+
+func (c *cluster) healthReportsTheStore() error {
+	if r := c.run("cluster", "health", "--check"); r.code != 1 || !strings.Contains(r.stdout, "object store") {
+		return fmt.Errorf("health does not report the store: %v", r)
+	}
+	return nil
 }
 
 func damagedObjectsAreErrors(t *testing.T, c *cluster) {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -173,7 +174,7 @@ func restoreAfterAKill(t *testing.T, c *cluster) {
 	topics := []string{"prompt", "lagging", "untiered"}
 	producer := c.client()
 	l := c.startLoad(producer, topics...)
-	stopTraffic := c.startTransactionsAndJobs()
+	stopTraffic := c.startTransactionsAndJobs(tiered...)
 	l.awaitMore(t, 20)
 	await(t, func() error { return atLeast("the queue's start", c.queueStart("jobs", "jobs"), 1) })
 	c.ottla("storage", "flush", "lagging")
@@ -195,7 +196,7 @@ func restoreAfterAKill(t *testing.T, c *cluster) {
 	stopTraffic()
 
 	report := c.restoreAndRejoin()
-	c.checkTransactionsAndJobs(report)
+	c.checkTransactionsAndJobs(report, false)
 	report.Partitions = slices.DeleteFunc(report.Partitions, func(p restore.Partition) bool {
 		return !slices.Contains(topics, p.Topic)
 	})
@@ -232,8 +233,8 @@ func restoreAfterAKill(t *testing.T, c *cluster) {
 
 // startTransactionsAndJobs runs franz-go's traffic and a worker of the queue "jobs". The nodes are to be
 // killed under them, so they go on until the returned function is called.
-func (c *cluster) startTransactionsAndJobs() (stop func()) {
-	c.createTrafficTopics(tiered...)
+func (c *cluster) startTransactionsAndJobs(configs ...string) (stop func()) {
+	c.createTrafficTopics(configs...)
 	c.ottla("queue", "create", "jobs")
 	ctx, cancel := context.WithCancel(c.t.Context())
 	traffic, worker := c.newGoTraffic(), c.worker("jobs", "jobs", 10, kgo.WithContext(ctx))
@@ -258,8 +259,9 @@ func (c *cluster) startTransactionsAndJobs() (stop func()) {
 }
 
 // checkTransactionsAndJobs wants each partition to have a beginning of the traffic, up to the listed end.
-// No transaction may be open, and the queue must deliver every job from its position on.
-func (c *cluster) checkTransactionsAndJobs(report restore.Report) {
+// No transaction may be open, and the queue must deliver every job from its position on. A journal,
+// unlike a range object, can end within a transaction, which the restore then aborts.
+func (c *cluster) checkTransactionsAndJobs(report restore.Report, journaled bool) {
 	t := c.t
 	for _, p := range report.Partitions {
 		if end := c.offsets(latest, p.Topic)[p.Partition]; end != int64(p.End) {
@@ -272,6 +274,12 @@ func (c *cluster) checkTransactionsAndJobs(report restore.Report) {
 		rounds[r.Partition]++
 	}
 	for p, count := range rounds {
+		isLast := func(l string) bool {
+			return strings.HasPrefix(l, fmt.Sprint(p, " ")) && strings.HasSuffix(l, fmt.Sprint(" go-", count-1))
+		}
+		if journaled && !slices.ContainsFunc(committed, isLast) {
+			count--
+		}
 		checkSequence(t, committed, p, map[string]int{"go": count}, aborts)
 	}
 	jobs, start := lines(c.read("jobs", kgo.ReadUncommitted())), c.queueStart("jobs", "jobs")

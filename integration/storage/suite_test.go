@@ -10,13 +10,8 @@ import (
 	"ottla/integration/seaweed"
 )
 
-// TestStorage runs all cases on one SeaweedFS, each under a prefix of its own.
 func TestStorage(t *testing.T) {
-	store := seaweed.Start(t)
-	for _, test := range []struct {
-		name string
-		run  func(*testing.T, *cluster)
-	}{
+	runCases(t, []testCase{
 		{"clients", everyClientReadsFromTheStore},
 		{"store-down", func(t *testing.T, c *cluster) { rideOutAnOutage(t, c, c.proxy.Refuse) }},
 		{"store-stalled", func(t *testing.T, c *cluster) { rideOutAnOutage(t, c, c.proxy.Stall) }},
@@ -28,7 +23,18 @@ func TestStorage(t *testing.T) {
 		{"empty-node", anEmptyNodeStartsAtTheTieredEnd},
 		{"switch", switchOnAndOffUnderLoad},
 		{"deletion", deletionEmptiesTheStore},
-	} {
+	})
+}
+
+type testCase struct {
+	name string
+	run  func(*testing.T, *cluster)
+}
+
+// runCases runs all cases on one SeaweedFS, each under a prefix of its own.
+func runCases(t *testing.T, cases []testCase) {
+	store := seaweed.Start(t)
+	for _, test := range cases {
 		t.Run(test.name, func(t *testing.T) {
 			t.Parallel()
 			test.run(t, newCluster(t, store, test.name))

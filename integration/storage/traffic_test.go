@@ -15,7 +15,9 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -32,14 +34,19 @@ func (c *cluster) createTrafficTopics(configs ...string) {
 		"max.compaction.lag.ms=1000"}, configs...)...)
 }
 
-type goTraffic struct{ transactional, idempotent *kgo.Client }
+type goTraffic struct {
+	name                      string
+	transactional, idempotent *kgo.Client
+}
 
-func (c *cluster) newGoTraffic() goTraffic {
-	return goTraffic{c.client(kgo.TransactionalID("go")), c.client()}
+func (c *cluster) newGoTraffic() goTraffic { return c.newNamedTraffic("go") }
+
+func (c *cluster) newNamedTraffic(name string, opts ...kgo.Opt) goTraffic {
+	return goTraffic{name, c.client(append(opts, kgo.TransactionalID(name))...), c.client(opts...)}
 }
 
 func (g goTraffic) round(ctx context.Context, round int) error {
-	value := fmt.Append(nil, "go-", round)
+	value := fmt.Append(nil, g.name+"-", round)
 	var orders []*kgo.Record
 	for p := range int32(orderPartitions) {
 		orders = append(orders, &kgo.Record{Topic: "orders", Partition: p, Value: value})
@@ -53,14 +60,30 @@ func (g goTraffic) round(ctx context.Context, round int) error {
 	if err := g.transactional.EndTransaction(ctx, kgo.TransactionEndTry(!aborts(round))); err != nil {
 		return err
 	}
-	state := &kgo.Record{Topic: "state", Key: fmt.Append(nil, "go-", round%stateKeys), Value: fmt.Append(nil, round)}
+	key := fmt.Append(nil, g.name+"-", round%stateKeys)
+	state := &kgo.Record{Topic: "state", Key: key, Value: fmt.Append(nil, round)}
 	return g.idempotent.ProduceSync(ctx, &kgo.Record{Topic: "jobs", Value: value}, state).FirstErr()
+}
+
+// writeUntil counts its rounds, and finishes once stop is closed.
+func (g goTraffic) writeUntil(ctx context.Context, stop <-chan struct{}, rounds *atomic.Int64) error {
+	for round := 0; ; round++ {
+		if err := g.round(ctx, round); err != nil {
+			return fmt.Errorf("the franz-go client %q: %w", g.name, err)
+		}
+		rounds.Add(1)
+		select {
+		case <-stop:
+			return g.finish(ctx)
+		case <-time.After(20 * time.Millisecond):
+		}
+	}
 }
 
 func (g goTraffic) finish(ctx context.Context) error {
 	var tombstones []*kgo.Record
 	for key := range deletedKeys {
-		tombstones = append(tombstones, &kgo.Record{Topic: "state", Key: fmt.Append(nil, "go-", key)})
+		tombstones = append(tombstones, &kgo.Record{Topic: "state", Key: fmt.Append(nil, g.name+"-", key)})
 	}
 	return g.idempotent.ProduceSync(ctx, tombstones...).FirstErr()
 }

@@ -8,8 +8,8 @@ import org.apache.kafka.streams.state.Stores;
 
 /**
  * One instance of an application that counts the values of the topic "words" exactly once, and writes
- * every new count to "counts". Arguments: bootstrap servers, a state directory, and a port to advertise
- * for interactive queries.
+ * every new count to "counts". Arguments: bootstrap servers, a state directory, a port to advertise
+ * for interactive queries, and optionally a client id.
  */
 public final class StreamsCounting {
     public static void main(String[] args) throws Exception {
@@ -18,6 +18,9 @@ public final class StreamsCounting {
         config.put("bootstrap.servers", args[0]);
         config.put("state.dir", args[1]);
         config.put("application.server", "localhost:" + args[2]);
+        if (args.length > 3) {
+            config.put("client.id", args[3]);
+        }
         config.put("group.protocol", "streams");
         config.put("processing.guarantee", "exactly_once_v2");
         config.put("statestore.cache.max.bytes", "0");

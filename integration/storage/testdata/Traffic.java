@@ -13,19 +13,22 @@ import org.apache.kafka.common.TopicPartition;
 import org.apache.kafka.common.serialization.StringDeserializer;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** The traffic of traffic_test.go. Usage: Traffic BROKERS (write | read TOPIC ISOLATION | take QUEUE COUNT). */
+/**
+ * The traffic of traffic_test.go.
+ * Usage: Traffic BROKERS CLIENT_ID (write | read TOPIC ISOLATION | take QUEUE COUNT).
+ */
 public final class Traffic {
     private static final Duration POLL = Duration.ofMillis(100);
     private static final StringSerializer OUT = new StringSerializer();
     private static final StringDeserializer IN = new StringDeserializer();
 
     public static void main(String[] args) throws Exception {
-        Map<String, Object> config = new HashMap<>(Map.of("bootstrap.servers", args[0]));
-        switch (args[1]) {
+        Map<String, Object> config = new HashMap<>(Map.of("bootstrap.servers", args[0], "client.id", args[1]));
+        switch (args[2]) {
             case "write" -> write(config);
-            case "read" -> read(config, args[2], args[3]);
-            case "take" -> take(config, args[2], Integer.parseInt(args[3]));
-            default -> throw new IllegalArgumentException(args[1]);
+            case "read" -> read(config, args[3], args[4]);
+            case "take" -> take(config, args[3], Integer.parseInt(args[4]));
+            default -> throw new IllegalArgumentException(args[2]);
         }
     }
 

@@ -1,4 +1,7 @@
-"""The traffic of traffic_test.go. Usage: traffic.py BROKERS (write | read TOPIC ISOLATION | take QUEUE COUNT)."""
+"""The traffic of traffic_test.go.
+
+Usage: traffic.py BROKERS CLIENT_ID (write | read TOPIC ISOLATION | take QUEUE COUNT).
+"""
 
 import itertools
 import select
@@ -6,7 +9,7 @@ import sys
 
 from confluent_kafka import Consumer, KafkaError, Producer, ShareConsumer, TopicPartition
 
-config = {"bootstrap.servers": sys.argv[1]}
+config = {"bootstrap.servers": sys.argv[1], "client.id": sys.argv[2]}
 
 
 def send(producer, records):
@@ -66,4 +69,4 @@ def take(queue, count):
                 sys.exit(str(failure))
 
 
-{"write": write, "read": read, "take": take}[sys.argv[2]](*sys.argv[3:])
+{"write": write, "read": read, "take": take}[sys.argv[3]](*sys.argv[4:])
