@@ -13,10 +13,12 @@ import (
 	"ottla/protocol"
 )
 
-// ReadCommitted is Read for a consumer with isolation.level=read_committed, whose limit is the last stable offset: it also lists the transactions that were aborted and have records in the range, by first offset.
+// ReadCommitted is Fetch for a consumer with isolation.level=read_committed, whose limit is the last stable offset: it also lists the transactions that were aborted and have records in the range, by first offset.
 func (l *Log) ReadCommitted(from, limit protocol.Offset, maxBytes int, atLeastOne bool, out *Range) (aborted []protocol.AbortedTransaction, err error) {
-	q := logReader{log: l, from: from, limit: limit, maxBytes: maxBytes, atLeastOne: atLeastOne}
-	return q.runCommitted(out)
+	var found ReadResult
+	err = l.Fetch(ReadOptions{From: from, MaxBytes: maxBytes, AtLeastOne: atLeastOne, Isolation: 1}, limit, &found)
+	*out = found.Range
+	return found.Aborted, err
 }
 
 // runCommitted executes q and lists the aborted transactions of its range.

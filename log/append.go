@@ -28,7 +28,7 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 		return err
 	}
 	info.reset(l.start.log())
-	if o.Origin == Client {
+	if o.Origin == Client || o.Origin == Pointer {
 		if err := l.admits(o.role); err != nil { // before any complaint about the batch
 			return err
 		}
@@ -46,7 +46,7 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 	now := nowMs()
 	records, err := l.prepare(records, &h, o, c, now, info)
 	if err != nil {
-		if o.Checker != nil {
+		if o.Checker != nil && mayBeStored(err, &h, info) {
 			return l.answerRefused(err, &h, o, info)
 		}
 		return err
@@ -63,8 +63,11 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 
 // prepare is what can be done before the lock: checks, and the rewriting that the topic's configuration demands. The batch that is to be written is returned.
 func (l *Log) prepare(records []byte, h *batch.Header, o AppendOptions, c *Config, now int64, info *AppendInfo) ([]byte, error) {
-	if o.Origin == Internal {
+	switch o.Origin {
+	case Internal:
 		return records, l.checkInternal(records, h)
+	case Pointer:
+		return records, pointers{l}.prepare(records, h, c, now, info)
 	}
 	records, err := batch.Single(records, h)
 	if err != nil {
@@ -101,6 +104,9 @@ func (l *Log) checkInternal(records []byte, h *batch.Header) error {
 	}
 	if h.Size() != len(records) || !batch.CheckCRC(records) {
 		return protocol.Errorf(kerr.CorruptMessage, "internal append to %s is not exactly one valid record batch", l.tp)
+	}
+	if h.Attributes.Pointer() {
+		return pointers{l}.foreign()
 	}
 	return nil
 }
@@ -160,6 +166,13 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 		}
 		l.producers.Resume(h)
 	}
+	size := len(records)
+	if o.Origin == Pointer {
+		var err error
+		if size, err = (pointers{l}).admitOne(records); err != nil {
+			return err
+		}
+	}
 	base := protocol.Offset(l.end.Load())
 	batch.Place(records, base, o.Epoch)
 	h.BaseOffset, h.LeaderEpoch = base, o.Epoch
@@ -174,7 +187,7 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 	if m := o.marker; m != nil {
 		l.producers.MarkerWritten(m.ProducerID, m.ProducerEpoch, m.Version)
 	}
-	info.BaseOffset, info.NextOffset, info.Bytes = base, h.NextOffset(), len(records)
+	info.BaseOffset, info.NextOffset, info.Bytes, info.StoredBytes = base, h.NextOffset(), size, len(records)
 	return nil
 }
 
@@ -267,94 +280,6 @@ func (l *Log) added(active *segment.Segment, h *batch.Header, b []byte, c *Confi
 	l.asFound = false
 	l.end.Store(int64(h.NextOffset()))
 	l.grown(h.Size(), c)
-}
-
-// appendReplica writes batches that carry their offsets already, all in one write. They follow the log's end: offsets and epochs never fall.
-func (l *Log) appendReplica(records []byte, o AppendOptions, c *Config, info *AppendInfo) error {
-	first, last, n, gaps, err := checkReplica(records, c)
-	if err != nil {
-		return err
-	}
-	if l.cleaned.Load() == neverCleaned && (gaps || first.BaseOffset > protocol.Offset(l.end.Load())) {
-		// The leader's log was compacted, be it long ago.
-		if err := l.noteCleaning(); err != nil {
-			return storageError(err)
-		}
-	}
-	now := nowMs()
-	skipped := false // the batches are too far ahead for a segment that starts at the log end offset
-	err = func() error {
-		l.mu.Lock()
-		defer l.mu.Unlock()
-		if err := l.mayAppend(&o, first.LeaderEpoch); err != nil {
-			return err
-		}
-		end := protocol.Offset(l.end.Load())
-		if first.BaseOffset < end {
-			return protocol.Errorf(kerr.OffsetOutOfRange, "cannot append to %s at offset %d: the log end offset is %d",
-				l.tp, first.BaseOffset, end)
-		}
-		span := first
-		span.LastOffsetDelta = 0
-		if d := last.LastOffset() - first.BaseOffset; d <= math.MaxInt32 {
-			span.LastOffsetDelta = int32(d)
-		} else {
-			return protocol.Errorf(kerr.CorruptMessage, "append to %s spans %d offsets, more than a segment can hold",
-				l.tp, d)
-		}
-		active, err := l.room(int64(n), &span, c, now)
-		if err != nil {
-			return err
-		}
-		skipped = active.Base() > end
-		if err := l.write(active, records, o, now); err != nil {
-			return err
-		}
-		var h batch.Header
-		for rest := records; len(rest) > 0; rest = rest[h.Size():] {
-			if err := batch.ParseHeader(rest, &h); err != nil {
-				panic(err) // checkReplica has seen it
-			}
-			l.added(active, &h, rest[:h.Size()], c, now)
-		}
-		info.BaseOffset, info.NextOffset, info.Bytes = first.BaseOffset, last.NextOffset(), n
-		return nil
-	}()
-	if err != nil {
-		l.dir().report()
-		return err
-	}
-	l.appended(c, n)
-	if skipped {
-		return l.keepGap(first.BaseOffset)
-	}
-	return nil
-}
-
-// checkReplica checks every batch that a leader has sent, and their order. gaps says that they show
-// traces of compaction: offsets are missing between them, or one holds no record.
-func checkReplica(records []byte, c *Config) (first, last batch.Header, n int, gaps bool, err error) {
-	if len(records) == 0 {
-		return first, last, 0, false, protocol.Errorf(kerr.CorruptMessage, "replica append contains no record batch")
-	}
-	for rest := records; len(rest) > 0; {
-		var h batch.Header
-		if err := batch.ParseHeader(rest, &h); err != nil {
-			return first, last, 0, false, err
-		}
-		if h.Size() > len(rest) || !batch.CheckCRC(rest) {
-			return first, last, 0, false, protocol.Errorf(kerr.CorruptMessage, "record batch at offset %d is corrupt", h.BaseOffset)
-		}
-		if n == 0 {
-			first = h
-		} else if h.BaseOffset <= last.LastOffset() || h.LeaderEpoch < last.LeaderEpoch {
-			return first, last, 0, false, protocol.Errorf(kerr.CorruptMessage, "record batch at offset %d of epoch %d follows offset %d of epoch %d", h.BaseOffset, h.LeaderEpoch, last.LastOffset(), last.LeaderEpoch)
-		}
-		gaps = gaps || emptiedByCompaction(&h, c) || n > 0 && h.BaseOffset > last.NextOffset()
-		last, n = h, n+h.Size()
-		rest = rest[h.Size():]
-	}
-	return first, last, n, gaps, nil
 }
 
 // flushDelay is how long an append that nobody waits for may stay in the page cache alone.

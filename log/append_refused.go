@@ -7,14 +7,23 @@ import (
 	"ottla/log/producer"
 )
 
+// mayBeStored reports whether a batch that has failed its validation with a Checker is intact and idempotent.
+func mayBeStored(refusal error, h *batch.Header, info *AppendInfo) bool {
+	return h.HasProducer() && (len(info.RecordErrors) > 0 || errors.Is(refusal, batch.ErrUndecided))
+}
+
+// isStored reports whether this replica has the batch with header h already.
+func (l *Log) isStored(h *batch.Header) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	verdict, _, err := l.producers.Check(h, producer.Proof{})
+	return err == nil && verdict == producer.Duplicate
+}
+
 // answerRefused returns the outcome for a batch that has failed its validation with a Checker. A Checker's
 // verdict can change, so the batch may be a retry of one that is in the log. Its producer must then get the
 // first answer again, or it would take stored records for lost.
 func (l *Log) answerRefused(refusal error, h *batch.Header, o AppendOptions, info *AppendInfo) error {
-	undecided := errors.Is(refusal, batch.ErrUndecided)
-	if intact := undecided || len(info.RecordErrors) > 0; !intact || !h.HasProducer() {
-		return refusal
-	}
 	refused := info.RecordErrors
 	info.RecordErrors = refused[:0]
 	l.mu.Lock()
@@ -28,7 +37,7 @@ func (l *Log) answerRefused(refusal error, h *batch.Header, o AppendOptions, inf
 	case verdict == producer.Duplicate:
 		info.duplicates(original)
 		return nil
-	case undecided:
+	case errors.Is(refusal, batch.ErrUndecided):
 		l.producers.Postpone(h)
 	default:
 		l.producers.Resume(h)

@@ -15,6 +15,9 @@ const (
 	Replica
 	// Internal is the broker itself: as Client, but control batches are allowed and sizes and timestamps are not limited.
 	Internal
+	// Pointer is as Client, but for one pointer to a batch that has passed Prepare. If its storage epoch is too old, or
+	// the topic is not known to be diskless, the error is NOT_ENOUGH_REPLICAS.
+	Pointer
 )
 
 // AppendOptions says how to append. Epoch is the leader epoch that is stamped on the batch (Client and Internal).
@@ -43,8 +46,9 @@ type AppendInfo struct {
 	NextOffset     protocol.Offset // one past the last record: what an acks=all reply waits for
 	LogAppendTime  int64           // milliseconds; -1 unless message.timestamp.type is LogAppendTime; of a Duplicate the max timestamp of the batch that is in the log
 	LogStartOffset protocol.Offset
-	Duplicate      bool // the batch was there already (idempotent producer); BaseOffset and NextOffset are those of the first time
-	Bytes          int
+	Duplicate      bool          // the batch was there already (idempotent producer); BaseOffset and NextOffset are those of the first time
+	Bytes          int           // a pointer counts as the batch that it stands for
+	StoredBytes    int           // a pointer counts as itself
 	RecordErrors   []RecordError // which records were refused (KIP-467), with an INVALID_RECORD or INVALID_TIMESTAMP error
 }
 

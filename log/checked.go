@@ -99,6 +99,14 @@ func (q *logReader) misplaced(at protocol.Offset) error {
 func walkTo(
 	s *segment.Segment, corrupt ranges, offset protocol.Offset, limits segment.Limits,
 ) (at segment.Boundary, next protocol.Offset, err error) {
+	return walkUntil(s, corrupt, offset, limits, func(*segment.CheckedCursor) bool { return true })
+}
+
+// walkUntil is walkTo that goes on from there, up to the first batch for which stop returns true.
+func walkUntil(
+	s *segment.Segment, corrupt ranges, offset protocol.Offset, limits segment.Limits,
+	stop func(*segment.CheckedCursor) bool,
+) (at segment.Boundary, next protocol.Offset, err error) {
 	h, err := s.Acquire()
 	if err != nil {
 		return at, 0, err
@@ -121,7 +129,7 @@ func walkTo(
 		} else if !more {
 			break
 		}
-		if c.Header.LastOffset() >= offset {
+		if c.Header.LastOffset() >= offset && stop(c) {
 			return segment.Boundary{Offset: c.Header.BaseOffset, Position: c.Position}, c.Header.NextOffset(), nil
 		}
 		at = segment.Boundary{Offset: c.Header.NextOffset(), Position: c.Position + int64(c.Header.Size())}

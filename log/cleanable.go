@@ -39,8 +39,9 @@ func (l *Log) cleanable(c *Config, now int64) (d dirty, err error) {
 	for n+1 < len(segs) && segs[n+1].Base() <= limit {
 		n++
 	}
-	if n == 0 {
-		return d, nil
+	// A topic with pointers is tiered, unless a recovery of the metadata has lost that.
+	if n, err = (pointers{l}).first(segs[:n]); n == 0 || err != nil {
+		return d, err
 	}
 	d.from = max(protocol.Offset(l.cleaned.Load()), segs[0].Base())
 	for d.firstNew < n && segs[d.firstNew+1].Base() <= d.from {

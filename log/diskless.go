@@ -12,11 +12,21 @@ type Diskless struct {
 // Resolver reads the batches that pointer batches stand for.
 type Resolver interface {
 	// Resolve returns a range in memory with one or more of the first batches of stored, in which each pointer
-	// batch is replaced by its original. It does not wait, and does not keep stored. If the first batch is not at
-	// hand, the error is a *PendingError; with cachedOnly the range is empty instead, and nothing is loaded.
-	// Every other error wraps KAFKA_STORAGE_ERROR.
+	// batch is replaced by its original, and sets its Next. It does not wait, and does not keep stored. If the first
+	// batch is not at hand, the error is a *PendingError; with cachedOnly the range is empty instead, and nothing
+	// is loaded. Every other error wraps KAFKA_STORAGE_ERROR.
 	Resolve(stored []byte, cachedOnly bool) (Range, error)
 }
 
 // NoPointer is the oldest storage epoch of a log that refers to no shared object.
 const NoPointer batch.StorageEpoch = 1<<31 - 1
+
+// PointerOwner may be an Observer of a log that holds pointers. Without it no pointer is resolved, and none is too
+// old to be appended.
+type PointerOwner interface {
+	// Resolver returns nil if the broker cannot read shared objects.
+	Resolver() Resolver
+	// AcceptedEpoch returns the oldest storage epoch that a leader may append. It never falls. It is called under
+	// the append lock, and must not use the log.
+	AcceptedEpoch() batch.StorageEpoch
+}

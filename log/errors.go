@@ -29,6 +29,14 @@ func storageError(err error) error {
 	return fmt.Errorf("%w: %w", kerr.KafkaStorageError, err)
 }
 
+// orStorageError is storageError for an err that may be nil.
+func orStorageError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return storageError(err)
+}
+
 // damaged makes what the files of a segment say of themselves ErrDamaged, unless it is that already.
 func damaged(err error) error {
 	var d *segment.DamageError

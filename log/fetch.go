@@ -12,6 +12,9 @@ import (
 // past one: the range starts at the first batch that holds a record, in whichever segment, and
 // out.Omitted lists the empty batches inside it. The exception is an empty batch that is the last
 // one below limit. It is sent, as in Kafka, because it moves the consumer's position to the end.
+//
+// Pointer batches are replaced by their records, and the range is then in memory. That can fail with a
+// *PendingError, and below the tiered end with OFFSET_MOVED_TO_TIERED_STORAGE.
 func (l *Log) Fetch(o ReadOptions, limit protocol.Offset, out *ReadResult) (err error) {
 	q := logReader{
 		log: l, from: o.From, limit: limit, maxBytes: o.MaxBytes, atLeastOne: o.AtLeastOne,
@@ -24,10 +27,21 @@ func (l *Log) Fetch(o ReadOptions, limit protocol.Offset, out *ReadResult) (err 
 	}
 	out.Omitted, out.Available, out.Partial = q.omitted, q.available, q.partial
 	out.start = q.start
-	if o.Prefetch && err == nil {
+	file := out.Range.Source
+	if file == nil {
+		return err
+	}
+	if !o.Unresolved {
+		if err := q.resolve(out); err != nil {
+			file.Release()
+			*out = ReadResult{Offsets: out.Offsets}
+			return err
+		}
+	}
+	if o.Prefetch && out.Range.Source == file {
 		out.Prefetched = q.prefetch(&out.Range)
 	}
-	return err
+	return nil
 }
 
 // maxOmitted bounds the spans omitted from one range. Each splits the response's sendfile in two.
@@ -53,7 +67,8 @@ func (q *logReader) omit(s *segment.Segment, r *Range) error {
 }
 
 // BytesBetween returns the size of the batches from offset from up to offset to. Both are batch
-// boundaries. It reads no file if both were recently appended or read.
+// boundaries. A pointer counts as the batch that it stands for. Without pointers it reads no file if
+// both offsets were recently appended or read.
 func (l *Log) BytesBetween(from, to protocol.Offset) (n int64, err error) {
 	if err := l.ensure(); err != nil || from >= to {
 		return 0, err
@@ -71,7 +86,11 @@ func (l *Log) BytesBetween(from, to protocol.Offset) (n int64, err error) {
 				return 0, err
 			}
 		}
-		n += span.Size()
+		size, err := pointers{l}.originalSize(segs[i], span)
+		if err != nil {
+			return 0, err
+		}
+		n += size
 	}
 	return n, nil
 }

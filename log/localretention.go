@@ -57,6 +57,10 @@ func (r localRetention) rollIfDue() error {
 	if active == nil || active.Size() == 0 || active.Base() >= l.start.tierState().End {
 		return nil
 	}
+	outlived, err := pointers{l}.outlived(active, r.nowMs-since)
+	if err != nil {
+		return err
+	}
 	// A segment that cannot be read counts from its creation, and the scrubber is told.
 	if first, err := active.FirstTimestamp(); err != nil {
 		l.corruption.suspectIn(err)
@@ -64,7 +68,7 @@ func (r localRetention) rollIfDue() error {
 		since = min(since, first)
 	}
 	tooLarge := r.limits.LocalRetentionBytes >= 0 && active.Size() > r.limits.LocalRetentionBytes
-	if !tooLarge && !r.tooOld(since) {
+	if !outlived && !tooLarge && !r.tooOld(since) {
 		return nil
 	}
 	return retention{l}.roll(active, r.nowMs)
@@ -73,7 +77,11 @@ func (r localRetention) rollIfDue() error {
 // expired returns the base offset of the first segment that stays.
 func (r localRetention) expired(segs []*segment.Segment) (protocol.Offset, error) {
 	l := r.log
-	start, tiered := l.start.local(), l.start.tierState().End
+	start, err := pointers{l}.retainedFrom(segs, r.nowMs)
+	if err != nil {
+		return 0, err
+	}
+	start, tiered := max(start, l.start.local()), l.start.tierState().End
 	excess := l.size() - r.limits.LocalRetentionBytes
 	for i := 0; i+1 < len(segs) && segs[i+1].Base() <= tiered; i++ {
 		s, next := segs[i], segs[i+1].Base()

@@ -74,8 +74,9 @@ func (l *Log) admits(role mirrorRole) error {
 }
 
 // AppendMirrored appends the first batches of a fetch response from the source at their own offsets, as many as
-// one segment can take, and stamps o.Epoch on them in place. info.Bytes tells how far it got, and is 0 if
+// one segment can take, and stamps o.Epoch on them in place. info.StoredBytes tells how far it got, and is 0 if
 // there is no whole batch. It returns the number of records. Only framing, CRCs and order are checked.
+// Pointers are INVALID_RECORD, unless o.Origin is Pointer: the caller has then made them itself.
 //
 // Errors: POLICY_VIOLATION once copying is over, OFFSET_OUT_OF_RANGE for a batch that starts below the log end,
 // those of batch.ParseHeader, CORRUPT_MESSAGE, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.

@@ -45,7 +45,8 @@ type ReadOptions struct {
 	// read proves that it has passed over no record and that ReadResult.Aborted is right. The caller gets
 	// the batches through Batches or ReadResult.AppendBatches. It excludes OmitEmpty.
 	Checked bool
-	// Unresolved returns pointer batches as they are stored. Such a read must never reach a client.
+	// Unresolved returns pointer batches as they are stored, and MaxBytes and Available count them so. Such a read
+	// must never reach a client.
 	Unresolved bool
 }
 

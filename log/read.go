@@ -12,6 +12,7 @@ import (
 // Read finds whole batches from the one that holds offset from, up to limit (a batch boundary, or the log's end), at most maxBytes of one segment; atLeastOne takes one batch
 // even if it is larger. A range ends on a batch boundary, so a fetch inside a batch returns the batch from its start and the next fetch hits a boundary. out is pinned: the
 // caller calls out.Source.Release once if Source is not nil. It is empty when there is nothing between from and limit. Nothing is allocated.
+// Pointer batches are returned as they are stored, so a client gets its records from Fetch.
 //
 // Errors: OFFSET_OUT_OF_RANGE outside [log start, log end], OFFSET_MOVED_TO_TIERED_STORAGE in
 // [log start, local start), KAFKA_STORAGE_ERROR.

@@ -59,10 +59,11 @@ func (r retention) advance() ([]*segment.Segment, error) {
 			old = r.belowLocalStart()
 		}
 	}
+	old, keptErr := pointers{l}.deletable(old)
 	if len(old) > 0 {
 		l.dir().dirty.Store(true)
 	}
-	return old, errors.Join(err, rollErr)
+	return old, errors.Join(err, rollErr, keptErr)
 }
 
 // rollIfFinished rolls the active segment once the queues have finished a part of it, because only whole
@@ -128,7 +129,13 @@ func (r retention) expired(segs []*segment.Segment, c *Config, heldFrom protocol
 		limit = protocol.Offset(l.end.Load())
 	}
 	limit = min(limit, max(heldFrom, start))
-	excess := l.size() - c.RetentionBytes // what is left to drop by size
+	bySize := c.Delete && c.RetentionBytes >= 0
+	var kept int64 // bytes of the segments after s
+	if bySize {
+		if kept, err = (pointers{l}).retainedSize(segs...); err != nil {
+			return 0, err
+		}
+	}
 	for i, s := range segs {
 		next := protocol.Offset(l.end.Load())
 		if i+1 < len(segs) {
@@ -147,13 +154,17 @@ func (r retention) expired(segs []*segment.Segment, c *Config, heldFrom protocol
 			}
 			drop = now-newest > c.RetentionMs
 		}
-		if !drop && c.Delete && c.RetentionBytes >= 0 {
-			drop = excess >= s.Size()
+		if bySize {
+			size, err := pointers{l}.retainedSize(s)
+			if err != nil {
+				return 0, err
+			}
+			kept -= size
+			drop = drop || kept >= c.RetentionBytes
 		}
 		if !drop {
 			return n, nil
 		}
-		excess -= s.Size()
 		n++
 	}
 	return n, nil

@@ -51,6 +51,12 @@ func (l *Log) full(active *segment.Segment, size int64, h *batch.Header, c *Conf
 	if active.Size()+size > c.SegmentBytes || !active.Fits(size, h.LastOffset()) || active.IndexFull(c.SegmentIndexBytes) {
 		return true, nil
 	}
+	if h.Attributes.Pointer() {
+		// Only a segment that begins with a pointer may hold any. If that is in doubt, a new one does no harm.
+		if holds, err := active.HoldsPointers(); !holds || err != nil {
+			return true, nil
+		}
+	}
 	first, err := active.FirstTimestamp()
 	if err != nil {
 		return false, storageError(err)

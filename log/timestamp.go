@@ -9,11 +9,10 @@ import (
 )
 
 // OffsetForTimestamp finds the first record whose timestamp (milliseconds) is at least ts, if it lies below limit. As in Kafka a search reads one index and at most a few batches.
-// It starts at the local start offset.
+// It starts at SearchStart, and fails as Fetch does if it needs the records of a pointer.
 func (l *Log) OffsetForTimestamp(ts int64, limit protocol.Offset) (TimestampOffset, bool, error) {
 	t := timestampSearch{l}
-	return t.run(limit, func(segs []*segment.Segment) (segment.Stamp, bool, error) {
-		start := l.start.local()
+	return t.run(limit, func(segs []*segment.Segment, start protocol.Offset) (segment.Stamp, bool, error) {
 		for _, s := range segs[max(0, segmentAt(segs, start)):] {
 			if found, ok, err := t.inSegment(s, ts, start); ok || err != nil {
 				return found, ok, t.check(s, found, err)
@@ -28,12 +27,12 @@ func (l *Log) OffsetForTimestamp(ts int64, limit protocol.Offset) (TimestampOffs
 // Records that are served from tiered storage do not count, because compaction may have removed them there.
 func (l *Log) MaxTimestamp(limit protocol.Offset) (TimestampOffset, bool, error) {
 	t := timestampSearch{l}
-	return t.run(limit, func(segs []*segment.Segment) (segment.Stamp, bool, error) {
-		if int64(l.start.local()) == l.end.Load() {
+	return t.run(limit, func(segs []*segment.Segment, start protocol.Offset) (segment.Stamp, bool, error) {
+		if int64(start) == l.end.Load() {
 			return segment.Stamp{}, false, nil
 		}
-		if l.start.split() {
-			return t.latestLocal(segs)
+		if l.start.split() || pointers(t).expected() { // the shared objects of deleted records may be gone
+			return t.latestLocal(segs, start)
 		}
 		var latest *segment.Segment
 		newest := protocol.NoTimestamp
@@ -64,7 +63,7 @@ type timestampSearch struct {
 
 // run calls search, and again if the segments changed meanwhile.
 func (t timestampSearch) run(
-	limit protocol.Offset, search func([]*segment.Segment) (segment.Stamp, bool, error),
+	limit protocol.Offset, search func([]*segment.Segment, protocol.Offset) (segment.Stamp, bool, error),
 ) (TimestampOffset, bool, error) {
 	l := t.log
 	none := TimestampOffset{Timestamp: protocol.NoTimestamp, Offset: protocol.NoOffset, LeaderEpoch: protocol.NoLeaderEpoch}
@@ -72,7 +71,12 @@ func (t timestampSearch) run(
 		return none, false, err
 	}
 	for try := 1; ; try++ {
-		found, ok, err := search(*l.segments.Load())
+		segs := *l.segments.Load()
+		start, err := l.SearchStart()
+		if err != nil {
+			return none, false, err
+		}
+		found, ok, err := search(segs, start)
 		if err != nil {
 			if try < lookAgain && gone(err) {
 				continue
@@ -86,9 +90,9 @@ func (t timestampSearch) run(
 	}
 }
 
-// latestLocal finds the first record at or after the local start offset that has the largest timestamp.
-func (t timestampSearch) latestLocal(segs []*segment.Segment) (segment.Stamp, bool, error) {
-	l, start := t.log, t.log.start.local()
+// latestLocal finds the first record at or after offset start that has the largest timestamp.
+func (t timestampSearch) latestLocal(segs []*segment.Segment, start protocol.Offset) (segment.Stamp, bool, error) {
+	l := t.log
 	var latest *segment.Segment
 	newest := protocol.NoTimestamp
 	for _, s := range segs[max(0, segmentAt(segs, start)):] {
@@ -117,9 +121,8 @@ func (t timestampSearch) latestLocal(segs []*segment.Segment) (segment.Stamp, bo
 	return found, ok, err
 }
 
-// inSegment finds the first record of s at or after the local start offset whose timestamp is at
-// least ts. Corrupt records that were deleted do not fail it.
-func (t timestampSearch) inSegment(s *segment.Segment, ts int64, start protocol.Offset) (segment.Stamp, bool, error) {
+// inStored is inSegment without following pointers. Corrupt records that were deleted do not fail it.
+func (t timestampSearch) inStored(s *segment.Segment, ts int64, start protocol.Offset) (segment.Stamp, bool, error) {
 	var (
 		found segment.Stamp
 		ok    bool

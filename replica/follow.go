@@ -21,14 +21,16 @@ type follow struct {
 	link      *link
 	epoch     protocol.LeaderEpoch
 	read      atomic.Bool // a consumer has come here
+	begun     atomic.Bool // the log is ready for the leader's records
 	notBefore time.Time   // see staggered
 
 	// The link's goroutine's.
-	begun bool // the log is ready for the leader's records
-	near  bool // it has all that is committed, as far as the leader has told
-	last  stand
+	near bool // it has all that is committed, as far as the leader has told
+	last stand
 	// questioned says that the last records were refused, so that the leader checks them.
 	questioned bool
+	// early is why the last records were refused, if they held pointers before the metadata allowed that.
+	early error
 
 	// Guarded by link.mu.
 	state followState
@@ -51,7 +53,7 @@ func (f *follow) current() bool { return f.part.follows.Load() == f }
 // want says where the log ends, false if that is not to be told yet. The first one of a leadership loads the log.
 func (f *follow) want(w *peer.Want) (ready bool, err error) {
 	p := f.part
-	if !f.begun {
+	if !f.begun.Load() {
 		if !f.enter() {
 			return false, kerr.NotLeaderForPartition // another follow is at its last portion
 		}
@@ -60,12 +62,15 @@ func (f *follow) want(w *peer.Want) (ready bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		f.begun = true
+		f.begun.Store(true)
 		if sabotage.On(sabotage.CutToHighWatermark) {
 			if err := p.log.Truncate(floor(p.log, protocol.Offset(p.high.Load()))); err != nil {
 				return false, err
 			}
 		}
+	}
+	if f.early != nil && !p.log.Config().Diskless.Pointers {
+		return false, f.early // a leader that is asked for the same records again and again suspects corruption
 	}
 	if err := p.log.Damage(); err != nil && !p.flags.has(inISR) {
 		return false, err // it is not to come in sync before it is whole
@@ -224,6 +229,9 @@ func (f *follow) append(o *peer.Portion) error {
 			return err
 		}
 		err = l.Append(o.Records, as, &info)
+	}
+	if errors.Is(err, kerr.NotEnoughReplicas) {
+		f.early = err
 	}
 	f.link.inMemory = f.link.inMemory || !as.Awaited
 	if err == nil && f.part.durable.Load() {

@@ -92,15 +92,19 @@ func (l *Leadership) EndTransaction(e log.TransactionEnd) (base protocol.Offset,
 // comes alone, in new memory. An empty result means that the log has no record from there on.
 //
 // Errors: those of a Leadership; OFFSET_OUT_OF_RANGE outside the log. A corrupt batch is
-// KAFKA_STORAGE_ERROR, and starts the repair of the replica. Below the local start offset: a
-// *log.PendingError, or another error of tiered storage.
+// KAFKA_STORAGE_ERROR, and starts the repair of the replica. Below the local start offset, and at
+// a pointer: a *log.PendingError, or another error of tiered storage.
 func (l *Leadership) Read(from protocol.Offset, buf []byte) ([]byte, error) {
+	return l.read(log.ReadOptions{From: from}, buf)
+}
+
+func (l *Leadership) read(o log.ReadOptions, buf []byte) ([]byte, error) {
 	p := l.partition
 	if _, err := l.now(); err != nil {
 		return nil, err
 	}
 	var found log.ReadResult
-	o := log.ReadOptions{From: from, MaxBytes: cap(buf), AtLeastOne: true, Checked: true}
+	o.MaxBytes, o.AtLeastOne, o.Checked = cap(buf), true, true
 	if err := p.fetch(o, p.log.LogEndOffset(), &found); err != nil || found.Range.Source == nil {
 		return nil, err
 	}

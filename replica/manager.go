@@ -17,7 +17,7 @@ import (
 	"ottla/protocol/config"
 )
 
-// Options of a Manager. All but Metrics and Tier are needed.
+// Options of a Manager. All but Metrics, Tier and Resolver are needed.
 type Options struct {
 	Store  *log.Store
 	Broker protocol.BrokerID
@@ -32,9 +32,11 @@ type Options struct {
 	Confirmed func() bool
 	// Tier is called when this broker begins to lead a tiered partition, or a partition that it leads becomes
 	// tiered. It runs on the controller's goroutine and must not block. Nil: the broker has no tiered storage.
-	Tier    func(*TieredLeader) Remote
-	Logger  *slog.Logger
-	Metrics *Metrics // nil: counted, but shown nowhere
+	Tier func(*TieredLeader) Remote
+	// Resolver reads the records of diskless topics. Nil: such reads fail.
+	Resolver log.Resolver
+	Logger   *slog.Logger
+	Metrics  *Metrics // nil: counted, but shown nowhere
 }
 
 // Manager keeps the partitions of this broker as the image wants them.
@@ -88,7 +90,7 @@ func New(o Options) *Manager {
 	}
 	m := &Manager{controller: o.Controller, leaders: o.Leaders, confirmed: o.Confirmed, lag: o.Settings().Millis("replica.lag.time.max.ms"), store: o.Store, broker: o.Broker, process: o.Incarnation, name: strconv.Itoa(int(o.Broker)), settings: o.Settings, logger: o.Logger, metrics: o.Metrics, waits: purgatory.New()}
 	m.rackAware = o.Settings().String("replica.selector.class") == rackAware
-	m.tiered.attach = o.Tier
+	m.tiered.attach, m.tiered.resolver = o.Tier, o.Resolver
 	m.drops.all = map[*Partition][]drop{}
 	m.wake = make(chan struct{}, 1)
 	m.deletions = deletions{wake: m.wake, waiting: make(map[protocol.TopicPartition]*log.Log)}

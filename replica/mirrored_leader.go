@@ -67,8 +67,18 @@ func (m *MirroredLeader) Offsets() log.Offsets {
 //
 // Errors: NOT_ENOUGH_REPLICAS, and those of log.Log.AppendMirrored.
 func (m *MirroredLeader) Append(batches []byte, catchingUp bool) error {
+	return m.append(batches, log.Client, catchingUp)
+}
+
+// AppendPointers is Append for batches of which the caller has replaced some by pointers. The source's own batches
+// must have had none. If a storage epoch is too old, the error is NOT_ENOUGH_REPLICAS.
+func (m *MirroredLeader) AppendPointers(batches []byte, catchingUp bool) error {
+	return m.append(batches, log.Pointer, catchingUp)
+}
+
+func (m *MirroredLeader) append(batches []byte, origin log.Origin, catchingUp bool) error {
 	p := m.partition
-	o := log.AppendOptions{Awaited: p.durable.Load()}
+	o := log.AppendOptions{Origin: origin, Awaited: p.durable.Load()}
 	if catchingUp && len(batches) > few {
 		o.Lag = log.Moving
 	}
@@ -85,7 +95,7 @@ func (m *MirroredLeader) Append(batches []byte, catchingUp bool) error {
 		}
 		p.bytesIn.Add(int64(info.Bytes))
 		p.recordsIn.Add(records)
-		batches = batches[info.Bytes:]
+		batches = batches[info.StoredBytes:]
 	}
 	return nil
 }
@@ -157,7 +167,16 @@ func (m *MirroredLeader) SkipTo(offset protocol.Offset) error {
 
 // Read returns intact batches from the one that holds from on, as Leadership.Read does.
 func (m *MirroredLeader) Read(from protocol.Offset, buf []byte) ([]byte, error) {
-	batches, err := (&Leadership{partition: m.partition, epoch: m.epoch}).Read(from, buf)
+	return m.read(log.ReadOptions{From: from}, buf)
+}
+
+// storedBatch is Read for one batch, and needs no shared object: the result may be a pointer.
+func (m *MirroredLeader) storedBatch(offset protocol.Offset) ([]byte, error) {
+	return m.read(log.ReadOptions{From: offset, Unresolved: true}, nil)
+}
+
+func (m *MirroredLeader) read(o log.ReadOptions, buf []byte) ([]byte, error) {
+	batches, err := (&Leadership{partition: m.partition, epoch: m.epoch}).read(o, buf)
 	if _, err := m.currentEpoch(); err != nil {
 		return nil, err // the next leadership may have truncated the log
 	}
@@ -195,7 +214,7 @@ func (m *MirroredLeader) HeaderAt(offset protocol.Offset) (h batch.Header, found
 	inRange := func() bool { return start() <= offset && offset < l.LogEndOffset() }
 	var first []byte
 	if inRange() {
-		first, err = m.Read(offset, nil)
+		first, err = m.storedBatch(offset)
 	}
 	if !inRange() { // retention may have overtaken the read
 		_, err = m.currentEpoch()
@@ -204,7 +223,9 @@ func (m *MirroredLeader) HeaderAt(offset protocol.Offset) (h batch.Header, found
 	if len(first) == 0 {
 		return h, false, err
 	}
-	err = batch.ParseHeader(first, &h)
+	if err = batch.ParseHeader(first, &h); err == nil {
+		err = batch.OriginalHeader(first, &h)
+	}
 	return h, err == nil && h.BaseOffset <= offset && h.Count > 0, err
 }
 
@@ -241,7 +262,7 @@ func (m *MirroredLeader) AbortOpenTransactions() (int, error) {
 func (m *MirroredLeader) CopiedEnd() (end protocol.Offset, aborted int32, err error) {
 	l := m.partition.log
 	for end = l.LogEndOffset(); end > l.LocalStartOffset(); end, aborted = end-1, aborted+1 {
-		last, err := m.Read(end-1, nil)
+		last, err := m.storedBatch(end - 1)
 		if errors.Is(err, log.ErrDamaged) {
 			break // the log reports it, and the topic must still become writable
 		}

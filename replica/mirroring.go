@@ -21,7 +21,7 @@ func (t *topicSettings) logConfig(partition int32) log.Config {
 // configure applies what has to be in force before a leadership of the same image begins.
 func (p *Partition) configure(c log.Config) {
 	p.configureTiering(&c)
-	if p.log.Config().Mirror != c.Mirror {
+	if old := p.log.Config(); old.Mirror != c.Mirror || old.Diskless != c.Diskless {
 		p.log.SetConfig(c)
 	}
 }

@@ -88,7 +88,8 @@ func (p *Partition) changeTiering(epoch protocol.LeaderEpoch, continues, enabled
 
 // tieredLeaders attaches the partitions that this broker leads to tiered storage, and detaches them.
 type tieredLeaders struct {
-	attach func(*TieredLeader) Remote // Options.Tier
+	attach   func(*TieredLeader) Remote // Options.Tier
+	resolver log.Resolver               // Options.Resolver
 
 	mu      sync.Mutex
 	offline []*TieredLeader // their logs have failed, and Step closes them

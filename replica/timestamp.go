@@ -90,12 +90,15 @@ func (p *Partition) withEpoch(offset protocol.Offset) log.TimestampOffset {
 }
 
 // search looks for a timestamp, or for maxTimestamp, in tiered storage and in the local log. Its result may
-// lie beyond limit. It starts again if local retention has moved records out of its sight meanwhile.
+// lie beyond limit. It starts again if local retention or an upload has moved records out of its sight meanwhile.
 func (p *Partition) search(ts int64, limit protocol.Offset) (log.TimestampOffset, bool, error) {
 	for {
 		// In this order, retention in between cannot make a log look tiered.
-		local, start := p.log.LocalStartOffset(), p.log.LogStartOffset()
-		remote, inRemote, err := p.searchRemote(ts, start, local)
+		local, err := p.log.SearchStart()
+		if err != nil {
+			return noTimestampOffset, false, err
+		}
+		remote, inRemote, err := p.searchRemote(ts, p.log.LogStartOffset(), local)
 		if err != nil || inRemote && ts != maxTimestamp {
 			return remote, inRemote, err
 		}
@@ -106,10 +109,12 @@ func (p *Partition) search(ts int64, limit protocol.Offset) (log.TimestampOffset
 		} else {
 			found, ok, err = p.log.OffsetForTimestamp(ts, limit)
 		}
-		switch {
+		switch now, startErr := p.log.SearchStart(); {
+		case startErr != nil:
+			return found, false, startErr
+		case now != local:
 		case err != nil:
 			return found, false, err
-		case p.log.LocalStartOffset() != local:
 		case inRemote && (!ok || remote.Timestamp >= found.Timestamp):
 			return remote, true, nil
 		default:
@@ -118,7 +123,7 @@ func (p *Partition) search(ts int64, limit protocol.Offset) (log.TimestampOffset
 	}
 }
 
-// searchRemote is search for the records from the log start offset up to the local start offset.
+// searchRemote is search for the records from the log start offset up to log.Log.SearchStart.
 func (p *Partition) searchRemote(ts int64, start, local protocol.Offset) (log.TimestampOffset, bool, error) {
 	if start >= local || !p.log.Config().Tiering.Enabled {
 		return noTimestampOffset, false, nil

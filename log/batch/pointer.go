@@ -3,6 +3,10 @@ package batch
 import (
 	"errors"
 	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/protocol"
 )
 
 // The log of a diskless topic holds pointer batches. One has the header of the batch that it stands for, with the
@@ -79,6 +83,28 @@ func ParsePointer(b []byte) (Pointer, error) {
 	return p, nil
 }
 
+// OriginalHeader gives h, the header of the batch at the start of b, the length, attributes and CRC of the batch in
+// the shared object. It leaves the header of an ordinary batch as it is.
+func OriginalHeader(b []byte, h *Header) error {
+	if !h.Attributes.Pointer() {
+		return nil
+	}
+	p, err := ParsePointer(b)
+	if err == nil {
+		h.Length, h.Attributes, h.CRC = p.Size-Overhead, h.Attributes&^pointerBit, p.CRC
+	}
+	return err
+}
+
+// parseResolved is ParseHeader for a caller that goes on to the records.
+func parseResolved(b []byte, h *Header) error {
+	err := ParseHeader(b, h)
+	if err == nil && h.Attributes.Pointer() {
+		return protocol.Errorf(kerr.InvalidRecord, "the batch at offset %d is a pointer to a shared object", h.BaseOffset)
+	}
+	return err
+}
+
 // Resolve turns b, a copy of the bytes that a pointer batch refers to, into the batch that the pointer stands for.
 // It checks them, and gives them the pointer's offset, leader epoch and append time.
 func Resolve(b, pointer []byte) error {
@@ -89,7 +115,7 @@ func Resolve(b, pointer []byte) error {
 	var h Header
 	h.decode(pointer)
 	if len(b) != int(p.Size) || be.Uint32(b[lengthAt:]) != uint32(len(b)-Overhead) || b[magicAt] != magicV2 ||
-		be.Uint32(b[crcAt:]) != p.CRC || checksum(b) != p.CRC {
+		be.Uint32(b[crcAt:]) != p.CRC || checksum(b) != p.CRC || Attributes(be.Uint16(b[attributesAt:])).Pointer() {
 		return fmt.Errorf("the batch of offset %d at position %d is corrupt", h.BaseOffset, p.Position)
 	}
 	Place(b, h.BaseOffset, h.LeaderEpoch)

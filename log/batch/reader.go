@@ -30,7 +30,7 @@ func NewReader(b []byte, maxDecompressed int) (*Reader, error) {
 // Reset closes the reader and begins another batch, as NewReader does.
 func (r *Reader) Reset(b []byte, maxDecompressed int) error {
 	r.Close()
-	if err := ParseHeader(b, &r.h); err != nil {
+	if err := parseResolved(b, &r.h); err != nil {
 		return err
 	}
 	if r.h.Size() > len(b) {

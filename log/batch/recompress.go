@@ -13,7 +13,7 @@ import (
 // Errors: those of NewReader. Records are not looked at: Validate first if they come from a client.
 func Recompress(b []byte, to Codec, level int, maxDecompressed int) ([]byte, error) {
 	var h Header
-	if err := ParseHeader(b, &h); err != nil {
+	if err := parseResolved(b, &h); err != nil {
 		return nil, err
 	}
 	if h.Size() > len(b) {

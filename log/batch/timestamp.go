@@ -18,7 +18,7 @@ type TimestampOffset struct {
 func Find(b []byte, fits func(*Record) bool, maxDecompressed int) (TimestampOffset, bool, error) {
 	none := TimestampOffset{}
 	var h Header
-	if err := ParseHeader(b, &h); err != nil {
+	if err := parseResolved(b, &h); err != nil {
 		return none, false, err
 	}
 	if h.Size() > len(b) {

@@ -50,6 +50,8 @@ type Segment struct {
 	first int64 // the max timestamp of the first batch, -1 if there is none
 
 	filled filledSpans // guarded by mu
+
+	pointers atomic.Pointer[summary] // nil until the first batch is known
 }
 
 func newSegment(files *Files, dir string, base protocol.Offset) *Segment {
@@ -224,6 +226,7 @@ func (s *Segment) Added(h *batch.Header, interval int64) {
 	s.mu.Lock()
 	if at == 0 {
 		s.first = h.MaxTimestamp
+		s.noteFirst(h)
 	}
 	if h.MaxTimestamp > s.max && h.Count > 0 { // what compaction has emptied has a time that no record has
 		s.max, s.maxAt = h.MaxTimestamp, h.LastOffset()

@@ -100,7 +100,7 @@ func (s *Segment) timeOffset(e *entry) protocol.Offset {
 }
 
 // FirstAtOrAfter finds the first record at or past offset from whose timestamp is at least ts, as Kafka's LogSegment.findOffsetByTimestamp does.
-// maxDecompressed bounds what one batch may inflate to.
+// maxDecompressed bounds what one batch may inflate to. At a pointer batch it may fail with an *UnresolvedError.
 func (s *Segment) FirstAtOrAfter(ts int64, from protocol.Offset, maxDecompressed int) (found Stamp, ok bool, err error) {
 	start, err := s.timeFloor(ts)
 	if err != nil {
@@ -159,6 +159,9 @@ func (s *Segment) scan(
 			return Stamp{Timestamp: only.Timestamp, Offset: only.Offset, Epoch: c.Header.LeaderEpoch}, true, nil
 		} else if single {
 			continue
+		}
+		if c.Header.Attributes.Pointer() {
+			return Stamp{}, false, &UnresolvedError{c.Header, c.Bytes}
 		}
 		if found, ok, err := batch.Find(c.Bytes, recordFits, maxDecompressed); err != nil || ok {
 			return Stamp{Timestamp: found.Timestamp, Offset: found.Offset, Epoch: c.Header.LeaderEpoch}, ok, err

@@ -102,6 +102,8 @@ func parseNext(b []byte, next protocol.Offset, first bool, h *batch.Header) erro
 	switch err := batch.ParseHeader(b, h); {
 	case err != nil:
 		return fmt.Errorf("no batch follows offset %d: %v", next-1, err)
+	case h.Attributes.Pointer():
+		return fmt.Errorf("the batch at offset %d is a pointer to a shared object", h.BaseOffset)
 	case h.Size() > len(b):
 		return fmt.Errorf("the batch at offset %d has only %d of its %d bytes", h.BaseOffset, len(b), h.Size())
 	case h.LastOffset() < next, h.BaseOffset < next && !first:

@@ -1,0 +1,62 @@
+package replica
+
+import (
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/log"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+var _ log.PointerOwner = (*observer)(nil)
+
+func (o *observer) Resolver() log.Resolver { return o.manager.tiered.resolver }
+
+// AcceptedEpoch leaves an object one storage epoch for its upload.
+func (o *observer) AcceptedEpoch() batch.StorageEpoch {
+	return batch.StorageEpoch(o.manager.Newest().StorageEpoch() - 1)
+}
+
+// Prepare is log.Log.Prepare. It works on a follower too.
+func (p *Partition) Prepare(records []byte, h *batch.Header, c batch.Checker, info *log.AppendInfo) ([]byte, error) {
+	return p.log.Prepare(records, h, c, info)
+}
+
+// OldestPointer is log.Log.OldestPointer of the local replica, which must lead or follow in the given leader epoch
+// throughout. It loads the log.
+//
+// Errors: those of Leader and of log.Log.OldestPointer.
+func (m *Manager) OldestPointer(id protocol.TopicIDPartition, epoch protocol.LeaderEpoch) (batch.StorageEpoch, error) {
+	p := m.table.partition(id.ID, id.Partition)
+	if p == nil {
+		return 0, m.missing(id.ID, id.Partition)
+	}
+	if err := p.checkWritersOf(epoch); err != nil {
+		return 0, err
+	}
+	oldest, err := p.log.OldestPointer()
+	if err != nil {
+		return 0, err
+	}
+	return oldest, p.checkWritersOf(epoch)
+}
+
+// checkWritersOf returns an error unless the replica is in a leader epoch, and can get no more records from the
+// leader of an earlier one.
+func (p *Partition) checkWritersOf(epoch protocol.LeaderEpoch) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	current, f := protocol.LeaderEpoch(p.epoch.Load()), p.follows.Load()
+	if f != nil {
+		current = f.epoch
+	}
+	switch {
+	case current != epoch || epoch == protocol.NoLeaderEpoch:
+		return protocol.Errorf(kerr.NotLeaderForPartition, "this broker neither leads nor follows %s in leader epoch %d",
+			p.log.TopicPartition(), epoch)
+	case p.written && (f == nil || !f.begun.Load()):
+		return protocol.Errorf(kerr.NotLeaderForPartition, "%s is still applying a response of its previous leader",
+			p.log.TopicPartition())
+	}
+	return nil
+}
