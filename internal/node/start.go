@@ -254,7 +254,7 @@ func (n *Node) openHandlers(context.Context) error {
 		o.Registry, o.Nodes.Relays = n.registry.service, n.relays
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
 		o.Mirrors, o.ProduceMirrored = n.mirrors, n.mirrors.Produce
-		o.NewRecordCheck = n.openRecordChecks()
+		o.NewRecordCheck, o.Diskless = n.openRecordChecks(), n.storage.writer
 	}
 	if n.has(protocol.RoleController) {
 		o.Metadata, o.Nodes.Raft = n.controller, peers.DeliverRaft

@@ -18,6 +18,7 @@ import (
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/diskless/shared"
+	"ottla/internal/storage/diskless/write"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/remote"
 	"ottla/internal/storage/status"
@@ -40,6 +41,7 @@ type tieredStorage struct {
 	bucket  bucket.Config
 	store   *storage.Store
 	shared  *shared.Cache
+	writer  *write.Writer
 	tier    *tier.Manager
 	catalog objectCatalog
 	service *storage.Service
@@ -114,6 +116,7 @@ func (n *Node) openStorage() (err error) {
 		Bucket: t.store.Bucket, Bytes: cacheBytes, Metrics: remote.NewMetrics(registry),
 	})
 	t.shared = n.openSharedCache(cache, cacheBytes)
+	t.writer = n.openWriter()
 	t.tier = tier.New(tier.Options{
 		Bucket: t.store.Bucket, Owner: t.store, Catalog: t.catalog.client, Cache: cache,
 		Settings:   func() tier.Settings { return storage.TierSettings(configs.values()) },
@@ -126,7 +129,7 @@ func (n *Node) openStorage() (err error) {
 		return err
 	}
 	t.service = storage.NewService(storage.Options{
-		Broker: n.id, Cluster: cluster, Tables: tables, Shared: t.shared,
+		Broker: n.id, Cluster: cluster, Tables: tables, Shared: t.shared, Writer: t.writer,
 		Store: t.store, Tier: t.tier, Journal: j, Collector: t.catalog.collector, Settings: configs.values,
 		Logger: n.Logger,
 	})
@@ -184,6 +187,7 @@ func (n *Node) startJournal(context.Context) error {
 	}
 	t.journal.allow()
 	n.onClose(func(context.Context) error { return t.journal.stop() })
+	n.onClose(n.drainWriter)
 	if n.static().String(storageURLKey) != "" {
 		n.run("store adoption", t.service.AdoptConfigured)
 	}

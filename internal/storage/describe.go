@@ -18,6 +18,7 @@ func (s *Service) describe(topic string) *status.Broker {
 	b := &status.Broker{URL: s.o.Store.url, InUse: s.o.Cluster.Image().StorageID() != "", Store: s.o.Store.describe()}
 	b.Disabled, b.DefaultDirectory = s.checkAllowed() != nil, s.o.Store.o.Default
 	if b.InUse {
+		b.Diskless.Writes = s.o.Writer.Status()
 		b.Diskless.Reads = s.o.Shared.Status()
 		j := s.o.Journal.Status()
 		b.Journal = status.Journal{

@@ -14,6 +14,7 @@ import (
 	"ottla/controller/image"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/diskless/shared"
+	"ottla/internal/storage/diskless/write"
 	"ottla/internal/storage/iceberg"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/status"
@@ -37,6 +38,7 @@ type Options struct {
 	Cluster   Cluster
 	Store     *Store
 	Shared    *shared.Cache
+	Writer    *write.Writer
 	Tier      *tier.Manager
 	Tables    *iceberg.Service
 	Journal   *journal.Journal

@@ -28,6 +28,9 @@ package handlers
 // A mirrored topic refuses a batch with POLICY_VIOLATION, forwards it to the source, or holds it and the connection's
 // next requests during a promotion (produce_mirrored.go).
 //
+// A diskless topic's batch is answered when its object is in the store and its pointer is committed, with acks 1 as
+// with -1. While the store fails, the answer is KAFKA_STORAGE_ERROR (produce_diskless.go).
+//
 // A client beyond its quota (producer_byte_rate) is told how long to wait, and its connection is not read until then. What it has sent is appended.
 //
 // Differs from Apache Kafka: an error tells its words where Kafka mostly leaves the message null. A partition that is named twice gets both batches and two answers, where Kafka appends the
@@ -84,6 +87,7 @@ type produceCall struct {
 	enlisted      []enlisted // those about which the coordinator was asked, in the request's order
 	at, asked     int        // the partition whose turn it is, and the next of enlisted
 
+	path        writePath   // of the topic whose turn it is
 	checked     bool        // the topic whose turn it is checks its records
 	recordCheck RecordCheck // nil until one does
 
@@ -98,7 +102,7 @@ type produceWait struct {
 	base, logStart          protocol.Offset
 	logAppendTime           int64
 	leadershipLostMeanwhile bool
-	forwarded               *forwardedBatch // if a mirror has taken the batch instead
+	forwarded               *forwardedBatch // if the batch was not appended here
 }
 
 func (h *Handlers) produce(row *row, c *server.Call) {
@@ -198,7 +202,7 @@ func (p *produceCall) run(whole error) {
 		if err == nil {
 			topic, err = p.topic(name, id)
 		}
-		p.checked = err == nil && p.checksRecords(topic.Name)
+		p.path, p.checked = p.pathOf(topic), err == nil && p.checksRecords(topic.Name)
 		b = w.Topic(b, name, id, p.scanner.Partitions())
 		for index, records, ok := p.scanner.NextPartition(); ok; index, records, ok = p.scanner.NextPartition() {
 			b = p.partition(w, b, topic, index, records, err)
@@ -247,7 +251,7 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, topic *image.Top
 	var since protocol.LeaderEpoch
 	p.info.RecordErrors = p.info.RecordErrors[:0]
 	if err == nil {
-		part, err = p.h.leader(topic, true, index)
+		part, err = p.receiver(topic, index)
 	}
 	if err == nil {
 		err = p.check(records)
@@ -260,18 +264,22 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, topic *image.Top
 			err = asked.err
 		}
 	}
+	var forwarded *forwardedBatch
 	if err == nil && topic.FromMirror {
-		var forwarded *forwardedBatch
-		if forwarded, err = p.offerToMirror(topic, index, records); forwarded != nil {
-			return p.awaitForwarded(w, b, protocol.TopicIDPartition{ID: topic.ID, Partition: index}, forwarded)
-		}
+		forwarded, err = p.offerToMirror(topic, index, records)
 	}
-	if err == nil {
+	if err == nil && forwarded == nil && p.path == toLogAfterStore {
+		err = p.awaitStored(topic, index, records)
+	}
+	if err == nil && forwarded == nil {
 		now := part.Offsets()
 		since, p.info.LogStartOffset = now.Since, now.LogStart
-		if p.checked {
+		switch {
+		case p.path == toStore:
+			forwarded, err = p.store(topic, index, part, records)
+		case p.checked:
 			err = p.appendChecked(topic.Name, part, records, o)
-		} else {
+		default:
 			err = part.Append(records, p.scanner.Acks, o, &p.info)
 		}
 		if err != nil && topic.FromMirror && p.mayFollowFailedForward(topic, err) {
@@ -281,7 +289,13 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, topic *image.Top
 			r.LogStart = p.info.LogStartOffset
 		}
 	}
+	if forwarded != nil {
+		return p.awaitForwarded(w, b, protocol.TopicIDPartition{ID: topic.ID, Partition: index}, forwarded)
+	}
 	if err != nil {
+		if p.path != toLog {
+			p.noteRefused(topic, index, records, err)
+		}
 		p.fail(&r, topic, err)
 		if len(b) > maxListingBytes && len(r.RecordErrors) > 1 {
 			r.RecordErrors = r.RecordErrors[:1]

@@ -9,6 +9,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/mirror/produce"
+	"ottla/internal/storage/diskless/intake"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/producer"
@@ -187,6 +188,9 @@ type Options struct {
 	Mirrors Mirrors
 	// ProduceMirrored takes a batch for a mirrored topic, or says why not; nil: the log refuses the batch.
 	ProduceMirrored func(produce.Request) error
+	// Diskless takes the batches of diskless topics; nil: they are appended like others. With it, each Partition
+	// must have the method Prepare of log.Log.
+	Diskless intake.Writer
 	// Registry is the schema registry; nil: protocol.RegistryTag is ignored.
 	Registry Registry
 	// OutOfContact returns how long the node has been without a leader of the metadata quorum, or 0.

@@ -59,6 +59,7 @@ func (p *produceCall) enlistment() (e Enlistment, whole error) {
 	p.scanner.Rewind()
 	for name, id, ok := p.scanner.NextTopic(); ok; name, id, ok = p.scanner.NextTopic() {
 		topic, err := p.topic(name, id)
+		diskless := p.pathOf(topic) == toStore // its leader asks when it gets the pointer
 		for index, records, ok := p.scanner.NextPartition(); ok; index, records, ok = p.scanner.NextPartition() {
 			at++
 			h := &p.header
@@ -69,7 +70,7 @@ func (p *produceCall) enlistment() (e Enlistment, whole error) {
 				return e, protocol.Errorf(kerr.InvalidProducerIDMapping, "transactional records contained more than one producer id")
 			}
 			e.ProducerID, e.ProducerEpoch = h.ProducerID, h.ProducerEpoch
-			if err != nil || p.unverified && !e.Add {
+			if err != nil || diskless || p.unverified && !e.Add {
 				continue
 			}
 			guard, err := p.begin(topic, index, records, h)

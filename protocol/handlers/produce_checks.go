@@ -28,6 +28,14 @@ func (p *produceCall) checker() RecordCheck {
 	return p.recordCheck
 }
 
+// withChecker calls try with the topic's checker, or with nil if it has none.
+func (p *produceCall) withChecker(topic string, try func(batch.Checker) error) error {
+	if !p.checksRecords(topic) {
+		return try(nil)
+	}
+	return p.checker().Append(topic, p.img.Config(config.Topic, topic), try, p.holdConnection)
+}
+
 func (p *produceCall) appendChecked(topic string, part Partition, records []byte, o log.AppendOptions) error {
 	return p.checker().Append(topic, p.img.Config(config.Topic, topic), func(c batch.Checker) error {
 		checked := o

@@ -2,7 +2,6 @@ package handlers
 
 import (
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -10,25 +9,8 @@ import (
 	"ottla/controller/image"
 	"ottla/internal/mirror/produce"
 	"ottla/log/batch"
-	"ottla/log/purgatory"
 	"ottla/protocol"
-	"ottla/protocol/config"
-	"ottla/protocol/wire"
 )
-
-// forwardedBatch is a batch that a mirror has taken.
-type forwardedBatch struct {
-	result   produce.Result // set before done is closed and finished advances
-	done     chan struct{}
-	finished purgatory.List
-	from, to int // the bytes of the reply that its answer replaces
-}
-
-func (f *forwardedBatch) finish(r produce.Result) {
-	f.result = r
-	close(f.done)
-	f.finished.Advance(1, 0)
-}
 
 // offerToMirror takes a batch for a topic that a mirror has created, and waits while the topic is being promoted.
 // It returns nil, nil if the batch is to be appended here.
@@ -53,12 +35,7 @@ func (p *produceCall) offerToMirror(topic *image.Topic, index int32, records []b
 			Await: p.holdConnection, FrameBytes: len(p.c.Body), PinnedBytes: pinned, Done: f.finish,
 		})
 	}
-	var err error
-	if p.checksRecords(topic.Name) {
-		err = p.checker().Append(topic.Name, p.img.Config(config.Topic, topic.Name), try, p.holdConnection)
-	} else {
-		err = try(nil)
-	}
+	err := p.withChecker(topic.Name, try)
 	if rejected, ok := errors.AsType[*batch.RecordErrors](err); ok {
 		p.info.RecordErrors = append(p.info.RecordErrors, rejected.Records...)
 	}
@@ -87,21 +64,6 @@ func (p *produceCall) mirrorDeadline() time.Time {
 	return p.c.Received.Add(min(p.timeout(), defaultTimeout) * 9 / 10)
 }
 
-// awaitForwarded writes a provisional answer, and registers the batch to wait for.
-func (p *produceCall) awaitForwarded(w wire.ProduceWriter, b []byte, id protocol.TopicIDPartition,
-	f *forwardedBatch,
-) []byte {
-	f.from = len(b)
-	b, _ = w.Partition(b, &wire.ProduceResult{Index: id.Partition})
-	f.to = len(b)
-	if p.scanner.Acks != acksNone {
-		p.startWaiting()
-		p.waiter.Offset(&f.finished, 1)
-	}
-	p.waits = append(p.waits, produceWait{partition: id, forwarded: f})
-	return b
-}
-
 // awaitUnacknowledged holds up the connection until the source has the forwarded batches of a request with acks=0.
 // Nothing else slows such a producer down, and only Dispatch can close its connection after an error.
 func (p *produceCall) awaitUnacknowledged() {
@@ -114,24 +76,6 @@ func (p *produceCall) awaitUnacknowledged() {
 			p.failed = err
 		}
 	}
-}
-
-// answerForwarded replaces a provisional answer. What follows it in the reply moves.
-func (p *produceCall) answerForwarded(w wire.ProduceWriter, wait *produceWait, outcome purgatory.Reason) {
-	f, result := wait.forwarded, produce.Failed(errSourceSilent)
-	if outcome == purgatory.Reached {
-		result = f.result
-	}
-	r := wire.ProduceResult{
-		Index: wait.partition.Partition, BaseOffset: result.BaseOffset, LogAppendTime: result.LogAppendTime,
-		LogStart: result.LogStart,
-	}
-	if result.Err != nil {
-		p.info.RecordErrors = p.info.RecordErrors[:0]
-		p.fail(&r, p.h.Controller.Image().TopicByID(wait.partition.ID), result.Err)
-	}
-	answer, _ := w.Partition(nil, &r)
-	p.c.Reply.SetBuf(slices.Replace(p.c.Reply.Buf(), f.from, f.to, answer...))
 }
 
 var errSourceSilent = protocol.Errorf(kerr.RequestTimedOut, "The mirror's source has not answered in time.")

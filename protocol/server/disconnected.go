@@ -15,3 +15,6 @@ func (c *Conn) KeepOpenUntil(t time.Time) {
 		c.keepUntil = t
 	}
 }
+
+// Abort closes the connection at once, and logs err. It is for a call without a reply that fails after its Dispatch.
+func (c *Conn) Abort(err error) { c.kill(err) }

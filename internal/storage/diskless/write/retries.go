@@ -1,0 +1,76 @@
+package write
+
+import (
+	"errors"
+	"math"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/storage/diskless/intake"
+	"ottla/protocol"
+)
+
+// retriesKept is how long after the last failure all are forgotten. No batch waits that long in a socket.
+const retriesKept = 5 * time.Minute
+
+// retries keeps an idempotent producer's batches from overtaking one that has failed. The leader cannot do that:
+// it has not seen the failed batch, and lets an unknown producer begin at any sequence.
+//
+// After a failure, a connection's batches are refused as long as their sequences rise, because the producer may
+// have sent them before it got the error. A sequence that does not rise is a retry, and producers retry their oldest
+// batch first. So a producer that has retried through another broker is refused only once when it comes back.
+type retries struct {
+	last    map[retryKey]failedBatch
+	expires time.Time // zero until Step has seen the last failure
+}
+
+type retryKey struct {
+	stream
+	producer protocol.ProducerID
+	epoch    protocol.ProducerEpoch
+}
+
+type failedBatch struct {
+	arrival  uint64
+	sequence protocol.Sequence
+}
+
+func retryKeyOf(b *intake.Batch) retryKey {
+	return retryKey{streamOf(b), b.Header.ProducerID, b.Header.ProducerEpoch}
+}
+
+// retriable reports whether a producer sends its batch again after err.
+func retriable(err error) bool {
+	return err != nil && (kerr.IsRetriable(err) || errors.Is(err, kerr.ConcurrentTransactions))
+}
+
+func (w *Writer) expectRetry(b *intake.Batch, arrival uint64) {
+	r, key := &w.retries, retryKeyOf(b)
+	if !b.Header.HasProducer() || r.last[key].arrival > arrival {
+		return
+	}
+	if r.last == nil || int64(len(r.last)) > w.o.MemoryBytes/entryBytes { // more than can fail at once
+		r.last = map[retryKey]failedBatch{}
+		w.signal()
+	}
+	r.last[key], r.expires = failedBatch{arrival, b.Header.BaseSequence}, time.Time{}
+}
+
+func (r *retries) overtakes(b *intake.Batch) bool {
+	failed, ok := r.last[retryKeyOf(b)]
+	ahead := (b.Header.BaseSequence - failed.sequence) & math.MaxInt32 // wraps
+	return ok && 0 < ahead && ahead < math.MaxInt32/2
+}
+
+func (r *retries) resume(b *intake.Batch) { delete(r.last, retryKeyOf(b)) }
+
+func (r *retries) expire(now time.Time) (next time.Time) {
+	if r.expires.IsZero() {
+		r.expires = now.Add(retriesKept)
+	}
+	if len(r.last) == 0 || !now.Before(r.expires) {
+		*r = retries{}
+	}
+	return r.expires
+}

@@ -1,0 +1,211 @@
+package write
+
+import (
+	"math"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/internal/mirror/produce"
+	"ottla/internal/storage/diskless/intake"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+const (
+	// entryBytes is the memory that a batch needs here and in the handler, besides its records.
+	entryBytes = 1024
+	// longLane is the number of waiting batches from which a lane counts as slow.
+	longLane = 64
+)
+
+type pointer = [batch.PointerSize]byte
+
+// entry is an accepted batch.
+type entry struct {
+	intake.Batch        // without Records
+	arrival      uint64 // counts all batches
+	lane         *lane  // nil for a batch of Store
+
+	// The upload's job owns these until stored is set.
+	records *buffer
+	pointer pointer
+
+	stored, finished bool
+	result           produce.Result
+}
+
+// overhead is reserved until the batch is answered.
+func (e *entry) overhead() int64 { return entryBytes + int64(len(e.TransactionalID)) }
+
+// recordBytes is reserved until the upload ends: for the batch's own copy, and for that in the sorted object.
+func (e *entry) recordBytes() int64 {
+	_, capacity := sizeClass(e.Header.Size())
+	return 2 * int64(capacity)
+}
+
+// stream is what one connection sends to one partition.
+type stream struct {
+	connection uint64
+	partition  protocol.TopicIDPartition
+}
+
+func streamOf(b *intake.Batch) stream { return stream{b.Connection, b.Partition} }
+
+// admission accounts for the unanswered batches.
+type admission struct {
+	batches               int
+	overhead, recordBytes int64
+	pending               map[stream]int
+	arrivals              uint64
+	stopping              bool
+	changed               chan struct{} // nil unless a caller waits
+}
+
+func (a *admission) watch() <-chan struct{} {
+	if a.changed == nil {
+		a.changed = make(chan struct{})
+	}
+	return a.changed
+}
+
+func (a *admission) wake() {
+	if a.changed != nil {
+		close(a.changed)
+		a.changed = nil
+	}
+}
+
+func (a *admission) reserve(e *entry) {
+	a.batches++
+	a.overhead += e.overhead()
+	a.recordBytes += e.recordBytes()
+	a.pending[streamOf(&e.Batch)]++
+}
+
+// release leaves the recordBytes, which belong to the batch's object.
+func (a *admission) release(e *entry) {
+	a.batches--
+	a.overhead -= e.overhead()
+	s := streamOf(&e.Batch)
+	if a.pending[s]--; a.pending[s] == 0 {
+		delete(a.pending, s)
+	}
+	a.wake()
+}
+
+// Submit implements intake.Writer.
+func (w *Writer) Submit(b intake.Batch) (wait <-chan struct{}, err error) {
+	if len(b.TransactionalID) > math.MaxInt16 {
+		return nil, protocol.Errorf(kerr.InvalidRequest, "The transactional id is longer than %d bytes.", math.MaxInt16)
+	}
+	return w.submit(&entry{Batch: b}, true)
+}
+
+// submit takes a batch. Its pointer goes to the leader if it is a client's.
+func (w *Writer) submit(e *entry, client bool) (wait <-chan struct{}, err error) {
+	if wait, err = w.reserve(e, client); wait != nil || err != nil {
+		return wait, err
+	}
+	e.records = w.buffers.get(len(e.Records))
+	copy(e.records.bytes, e.Records)
+	e.Records = nil
+
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err := w.refusal(&e.Batch, client); err != nil { // an earlier batch has failed during the copy
+		w.admission.recordBytes -= e.recordBytes()
+		w.admission.release(e)
+		e.records.release()
+		return nil, err
+	}
+	w.admission.arrivals++
+	e.arrival = w.admission.arrivals
+	if client {
+		w.retries.resume(&e.Batch)
+		w.routes.join(e)
+	}
+	w.addToObject(e)
+	return nil, nil
+}
+
+func (w *Writer) reserve(e *entry, client bool) (wait <-chan struct{}, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	if err := w.refusal(&e.Batch, client); err != nil {
+		return nil, err
+	}
+	a := &w.admission
+	// Slow partitions leave most of the memory to the others.
+	slow := a.overhead > w.o.MemoryBytes/4 && w.routes.waiting(e) >= longLane
+	if slow || a.overhead+a.recordBytes >= w.o.MemoryBytes {
+		w.counts.memoryWaits++
+		return a.watch(), nil
+	}
+	a.reserve(e)
+	return nil, nil
+}
+
+// refusal returns the error of a batch that cannot be accepted.
+func (w *Writer) refusal(b *intake.Batch, client bool) (err error) {
+	switch {
+	case w.admission.stopping:
+		err = w.errStopping()
+	case w.outage.err != nil:
+		err = w.outage.answer
+	case client && w.retries.overtakes(b):
+		err = produce.ErrEarlierBatch
+	}
+	if client {
+		w.refused(b, err)
+	}
+	return err
+}
+
+func (w *Writer) errStopping() error {
+	return protocol.Errorf(kerr.NotLeaderForPartition, "Broker %d is stopping.", w.o.Broker)
+}
+
+// Bypass implements intake.Writer.
+func (w *Writer) Bypass(b intake.Batch) (wait <-chan struct{}, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case w.admission.pending[streamOf(&b)] > 0:
+		return w.admission.watch(), nil
+	case w.retries.overtakes(&b):
+		w.refused(&b, produce.ErrEarlierBatch)
+		return nil, produce.ErrEarlierBatch
+	}
+	w.retries.resume(&b)
+	return nil, nil
+}
+
+// Refused implements intake.Writer.
+func (w *Writer) Refused(b intake.Batch, err error) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.refused(&b, err)
+}
+
+func (w *Writer) refused(b *intake.Batch, err error) {
+	if retriable(err) {
+		w.admission.arrivals++
+		w.expectRetry(b, w.admission.arrivals)
+	}
+}
+
+// finish gives a batch its answer, unless it has one.
+func (w *Writer) finish(e *entry, r produce.Result) {
+	if e.finished {
+		return
+	}
+	e.finished, e.result = true, r
+	w.finished = append(w.finished, e)
+	w.admission.release(e)
+	if e.lane != nil {
+		w.routes.touch(e.lane)
+		if retriable(r.Err) {
+			w.expectRetry(&e.Batch, e.arrival)
+		}
+	}
+}
