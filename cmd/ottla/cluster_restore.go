@@ -27,12 +27,12 @@ import (
 
 const restoreHelp = `Build the data directory of one node from the object store of a cluster whose disks are lost.
 The node gets the topics, configs, users, ACLs, quotas, and the positions of groups and queues.
-Tiered topics have what was uploaded, and other topics are empty. No record is downloaded.
-The node is both a broker and a controller.
+Tiered topics have what was uploaded, diskless topics all but the last journal interval, and other
+topics are empty. The records stay in the store. The node is both a broker and a controller.
 
 The new cluster has a new id, and takes the store over. The command refuses while the old cluster
-is writing to it, or if part of its journal is missing or corrupt. If the command is interrupted,
-run it again. To rehearse, use --dry-run or a copy of the store.
+is writing to it, or if part of its journal or of a diskless topic is missing or corrupt.
+If the command is interrupted, run it again. To rehearse, use --dry-run or a copy of the store.
 
 The store's endpoint and credentials come from --config and the environment, as for ottla serve.
 Users, access keys, tokens and password configs are encrypted, and need the old cluster's secret.`
@@ -71,7 +71,7 @@ func newClusterRestore() *cobra.Command {
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "list what would be restored and lost, and change nothing")
 	c.Flags().BoolVar(&f.force, "force", false, "take the store over although the old cluster is writing to it")
 	c.Flags().BoolVar(&f.acceptDamage, "accept-damage", false,
-		"restore although objects of the journal are missing or corrupt")
+		"restore although objects of the journal or of diskless topics are missing or corrupt")
 	c.Flags().BoolVar(&f.withoutSecret, "without-secret", false,
 		"restore without the old cluster's secret, and lose users, tokens and password configs")
 	f.out.flag(c)
@@ -203,6 +203,10 @@ func (f *restoreFlags) printReport(c *cobra.Command, r *restore.Report) error {
 		"original cluster's records and commits since that backup are lost as well, and are not listed above.")
 	if r.Aborted > 0 {
 		fmt.Fprintf(w, "The offset commits of %s are aborted.\n", count(int64(r.Aborted), "open transaction"))
+	}
+	if r.AbortedDiskless > 0 {
+		fmt.Fprintf(w, "Open transactions in diskless topics are aborted, with %s after the ends above.\n",
+			count(int64(r.AbortedDiskless), "marker"))
 	}
 	if len(r.Moved) > 0 {
 		fmt.Fprint(w, "\nThese positions move, so that their groups skip no new record:\n\n")

@@ -150,7 +150,8 @@ type memoryLog struct {
 	start, high, end, epochStart protocol.Offset
 	since                        protocol.LeaderEpoch
 	unused                       bool // until Offsets loads it
-	checkpoint                   protocol.Offset
+	checkpoint, tiered           protocol.Offset
+	readErr                      error // of ReadUnresolved
 }
 
 func (l *memoryLog) Unused() (protocol.Offset, bool) { return l.checkpoint, l.unused }
@@ -161,7 +162,7 @@ func (l *memoryLog) append(keys ...string) {
 	}
 	for _, key := range keys {
 		b := batch.NewBuilder()
-		b.BaseOffset = l.end
+		b.BaseOffset, b.LeaderEpoch = l.end, l.since
 		b.Add(0, []byte(key), []byte("value"))
 		l.batches[l.end] = b.Build(nil)
 		l.end++

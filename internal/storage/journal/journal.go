@@ -1,6 +1,6 @@
 // Package journal copies to the store what a restore needs besides range objects: the metadata, the
-// internal topics, and where each partition ends. A Journal writes it on each broker, and a View reads
-// it. DESIGN.md has the invariants and the formats.
+// internal topics, the untiered batches of diskless topics, and where each partition ends. A Journal writes it
+// on each broker, and a View reads it. DESIGN.md has the invariants and the formats.
 package journal
 
 import (
@@ -16,6 +16,7 @@ import (
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/prefix"
 	"ottla/log"
+	"ottla/log/checkpoint"
 	"ottla/protocol"
 )
 
@@ -48,6 +49,17 @@ type Log interface {
 	Unused() (committed protocol.Offset, unused bool)
 	// Read returns whole, checked batches from the one that holds from on, in buf if they fit.
 	Read(from protocol.Offset, buf []byte) ([]byte, error)
+	PointerLog
+}
+
+// PointerLog is the part of a Log that is used only if the topic is or was diskless.
+type PointerLog interface {
+	// History returns a lower bound of the tiered end, and the leader epochs.
+	History() (tiered protocol.Offset, epochs []checkpoint.Epoch, err error)
+	// PointerEnd returns an offset from which on the log has no pointer.
+	PointerEnd() (protocol.Offset, error)
+	// ReadUnresolved is Read for the batches below limit, as they are stored.
+	ReadUnresolved(from, limit protocol.Offset, buf []byte) ([]byte, error)
 }
 
 // Broker gives the journal what it copies.
@@ -92,18 +104,19 @@ type Status struct {
 type Journal struct {
 	o Options
 
-	turn   chan struct{} // a semaphore for writer and pruner, which is held across requests to the store
+	turn   chan struct{} // a semaphore for writer, which is held across requests to the store
 	writer writer
-	pruner pruner
+	pruner pruner // one goroutine of Run owns it
 
-	mu       sync.Mutex
-	durable  map[protocol.TopicIDPartition]chain // of the last durable manifest; replaced, never changed
-	beat     heartbeat
-	current  time.Time // see Status.Age; zero before Run
-	err      error
-	unready  time.Time // when the first round that met errNotReady began; zero after a complete round
-	pruneErr error
-	omitted  int
+	mu         sync.Mutex
+	durable    map[protocol.TopicIDPartition]chain // of the last durable manifest; replaced, never changed
+	beat       heartbeat
+	storedBeat int64     // the Count of the last heartbeat that was uploaded
+	current    time.Time // see Status.Age; zero before Run
+	err        error
+	unready    time.Time // when the first round that met errNotReady began; zero after a complete round
+	pruneErr   error
+	omitted    int
 }
 
 // New returns a journal that does nothing until Run or Flush is called.
@@ -123,27 +136,27 @@ func (j *Journal) Run(ctx context.Context) error {
 	j.mu.Lock()
 	j.current = time.Now()
 	j.mu.Unlock()
-	var heart sync.WaitGroup
-	heart.Go(func() { // apart from the rounds, which may take long
+	var background sync.WaitGroup
+	background.Go(func() { // apart from the rounds, which may take long
 		for period := time.Duration(0); wait(ctx, period); {
 			period = min(j.o.Interval(), maxHeartbeat)
 			j.sendHeartbeat(ctx, period)
 		}
 	})
-	nextPrune := time.Now().Add(pruneInterval)
+	background.Go(func() {
+		for wait(ctx, pruneInterval) {
+			j.prune(ctx)
+		}
+	})
 	for pause := time.Duration(0); wait(ctx, pause); {
 		began := time.Now()
 		err := j.round(ctx, false)
-		if err == nil && !began.Before(nextPrune) {
-			nextPrune = began.Add(pruneInterval)
-			j.prune(ctx)
-		}
 		pause = j.o.Interval() - time.Since(began)
 		if errors.Is(err, errNotReady) && !errors.Is(j.Status().Err, errNotReady) {
 			pause = min(pause, readyPause)
 		}
 	}
-	heart.Wait()
+	background.Wait()
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewellLimit)
 	defer cancel()
 	if err := j.round(last, true); err != nil {
@@ -166,8 +179,9 @@ func wait(ctx context.Context, d time.Duration) bool {
 	return ctx.Err() == nil
 }
 
-// Flush returns once the store has this broker's metadata, and all that was committed in the internal
-// partitions that it leads.
+// Flush returns once the store has this broker's metadata, and all that was committed in the internal and
+// diskless partitions that it leads, except behind a backlog of inline records. From then on no restore uses a
+// batch that the logs of those diskless partitions have lost or deleted.
 func (j *Journal) Flush(ctx context.Context) error { return j.round(ctx, true) }
 
 // Journaled returns the offset below which every restore has the records of an internal partition that
@@ -273,13 +287,14 @@ func (j *Journal) prune(ctx context.Context) {
 	if j.acquire(ctx) != nil {
 		return
 	}
-	defer j.release()
-	var err error
-	if img := j.o.Broker.Image(); j.designated(img) {
-		// What was journaled for a deleted topic stays until the store's metadata lacks the topic too.
-		if err = j.writer.storeImage(ctx, img); err == nil {
-			err = j.pruner.run(ctx, j.o.Bucket, j.o.Owner, img)
-		}
+	// What was journaled for a deleted topic stays until the store's metadata lacks the topic too.
+	img, err := j.writer.prepare(ctx, false)
+	j.release()
+	if err != nil { // the rounds report it
+		return
+	}
+	if j.designated(img) {
+		err = j.pruner.run(ctx, j.o.Bucket, j.o.Owner, img)
 	}
 	if err != nil && ctx.Err() == nil {
 		err = fmt.Errorf("delete superseded journal objects: %w", err)
@@ -312,6 +327,11 @@ func (j *Journal) sendHeartbeat(ctx context.Context, period time.Duration) {
 		key := sessionID{generation, j.o.BrokerID, j.o.Incarnation}.heartbeatKey()
 		if err = j.announce(generation, 0, beat.Count); err == nil {
 			err = j.put(ctx, key, beat.encode(key))
+		}
+		if err == nil {
+			j.mu.Lock()
+			j.storedBeat = beat.Count
+			j.mu.Unlock()
 		}
 	}
 	if err != nil && ctx.Err() == nil { // a round reports the same cause

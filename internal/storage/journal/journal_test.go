@@ -351,6 +351,10 @@ func FuzzObjects(f *testing.F) {
 		if len(m.chains)+len(m.marks)+len(chunks) > len(body)+2 {
 			t.Fatal("more entries than bytes")
 		}
+		index, err := decodeTailIndex(&decoder{b: body}, 100)
+		if slices.ContainsFunc(index.runs, func(r run) bool { return r.position+r.size > 100 }) {
+			t.Fatalf("a run lies beyond its object: %v", err)
+		}
 		if _, err := decodeMetadata(imageID{}, &decoder{b: body}); err != nil && !errors.Is(err, ErrCorrupt) &&
 			!errors.Is(err, ErrNewer) {
 			t.Fatal(err)

@@ -34,6 +34,7 @@ type mark struct {
 	epoch      protocol.LeaderEpoch
 	start, end protocol.Offset // the log start offset and the high watermark
 	untilMs    int64           // when the broker last saw it so; 0 while it leads the partition
+	tail       *tail           // nil unless the log may hold pointers
 }
 
 // estimated reports whether the mark is of an unused leadership, and has only a lower bound of the end.
@@ -87,7 +88,10 @@ func (m *manifest) encode(e *encoder) {
 	encodePartitions(e, m.chains, func(c chain) {
 		e.ints(c.id, int64(c.epoch), c.first, c.last, int64(c.start), int64(c.end))
 	})
-	encodePartitions(e, m.marks, func(k mark) { e.ints(int64(k.epoch), int64(k.start), int64(k.end), k.untilMs) })
+	encodePartitions(e, m.marks, func(k mark) {
+		e.ints(int64(k.epoch), int64(k.start), int64(k.end), k.untilMs)
+		encodeTail(e, k.tail)
+	})
 }
 
 func decodeManifest(d *decoder) *manifest {
@@ -98,7 +102,8 @@ func decodeManifest(d *decoder) *manifest {
 			start: d.offset(), end: d.offset()}
 	})
 	m.marks = decodePartitions(d, func() mark {
-		return mark{epoch: protocol.LeaderEpoch(d.int32()), start: d.offset(), end: d.offset(), untilMs: d.int()}
+		return mark{epoch: protocol.LeaderEpoch(d.int32()), start: d.offset(), end: d.offset(), untilMs: d.int(),
+			tail: decodeTail(d)}
 	})
 	return m
 }
@@ -124,11 +129,14 @@ type heartbeat struct {
 	Sequence    int64 // of the session's last durable object
 	CheckedMs   int64 // when the broker last found that object up to date
 	StoredImage int64 // see manifest.storedImage
+	// CopiedAfter is the Count of a heartbeat that was in the store before a round began that has journaled all the
+	// broker's internal partitions.
+	CopiedAfter int64
 }
 
 func (h heartbeat) encode(key string) []byte {
 	e := newObject(key)
-	for _, v := range []int64{h.Count, h.PeriodMs, h.Sequence, h.CheckedMs, h.StoredImage} {
+	for _, v := range []int64{h.Count, h.PeriodMs, h.Sequence, h.CheckedMs, h.StoredImage, h.CopiedAfter} {
 		e.b = binary.BigEndian.AppendUint64(e.b, uint64(v))
 	}
 	return e.finish()

@@ -16,7 +16,10 @@ const keptImages = 2
 
 // pruner deletes the objects that two successive runs have found superseded. The time between the runs
 // lets late uploads land, and readers finish.
-type pruner struct{ superseded map[string]bool }
+type pruner struct {
+	superseded map[string]bool
+	tails      tailPruner
+}
 
 // run needs img to be in the store.
 func (p *pruner) run(ctx context.Context, b bucket.Bucket, owner prefix.Owner, img *image.Image) error {
@@ -50,8 +53,12 @@ func (p *pruner) run(ctx context.Context, b bucket.Bucket, owner prefix.Owner, i
 		collect(&objects, listed.info.Key)
 	}
 	p.superseded = found
+	tails, err := p.tails.garbage(ctx, v, generation, img)
+	if err != nil {
+		return err
+	}
 	// A heartbeat that outlived its session's objects would have them reported as missing.
-	for _, keys := range [][]string{heartbeats, objects} {
+	for _, keys := range [][]string{heartbeats, objects, tails} {
 		if len(keys) == 0 {
 			continue
 		}

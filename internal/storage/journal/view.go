@@ -13,6 +13,7 @@ import (
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/prefix"
 	"ottla/log/batch"
+	"ottla/log/checkpoint"
 	"ottla/protocol"
 )
 
@@ -230,7 +231,8 @@ func (v *View) checkNewest(m *Metadata) {
 // Position is where a partition last stood, as far as the journal knows.
 type Position struct {
 	LogStart, HighWatermark protocol.Offset
-	At                      time.Time // by the leader's clock
+	At                      time.Time          // by the leader's clock
+	Epochs                  []checkpoint.Epoch // the latest leader epochs, if the log may hold pointers
 }
 
 // Position returns false if no leader of the partition has journaled it.
@@ -247,7 +249,11 @@ func (v *View) Position(p protocol.TopicIDPartition) (Position, bool) {
 	if s.beat.Sequence == s.manifestN {
 		at = max(at, s.beat.CheckedMs)
 	}
-	return Position{LogStart: k.start, HighWatermark: k.end, At: time.UnixMilli(cmp.Or(k.untilMs, at))}, true
+	last := Position{LogStart: k.start, HighWatermark: k.end, At: time.UnixMilli(cmp.Or(k.untilMs, at))}
+	if k.tail != nil {
+		last.Epochs = k.tail.epochs
+	}
+	return last, true
 }
 
 // NeverCopied reports whether an internal partition lacks a chain although nothing was lost: it has had only

@@ -35,6 +35,7 @@ type writer struct {
 	changed  bool     // the manifest is not the last one that was encoded
 	// unsent is an object whose upload has failed. That upload may still land, so the retry has the same bytes.
 	unsent *upload
+	tails  tailBuffer
 
 	lastChain int64
 	cursors   map[protocol.TopicIDPartition]cursor
@@ -56,46 +57,77 @@ type cursor struct {
 }
 
 func (w *writer) round(ctx context.Context, withImage bool) error {
-	o := &w.j.o
-	img := o.Broker.Image()
-	if img == nil || img.ClusterID() == "" {
-		return fmt.Errorf("the metadata is %w", errNotReady)
-	}
-	generation, err := o.Owner.Generation(ctx)
+	w.j.mu.Lock()
+	beat := w.j.storedBeat
+	w.j.mu.Unlock()
+	img, err := w.prepare(ctx, withImage)
 	if err != nil {
 		return err
 	}
-	if generation != w.session.generation {
-		w.begin(sessionID{generation, o.BrokerID, o.Incarnation})
+	chainErr := w.eachLed(img, func(topic string) bool { return Copies(img, topic) },
+		func(t *image.Topic, n int32) error { return w.follow(ctx, t, n) })
+	if errors.As(chainErr, new(uploadError)) {
+		return chainErr
 	}
-	if err := w.send(ctx); err != nil {
-		return err
-	}
-	if withImage || w.j.designated(img) {
-		if err := w.storeImage(ctx, img); err != nil {
-			return err
-		}
-	}
-	var failed error // one partition does not hold the others back
-	for _, name := range topics {
-		t := img.Topic(name)
-		for n := 0; t != nil && Copies(img, name) && n < len(t.Partitions); n++ {
-			if t.Partitions[n].Leader != o.BrokerID {
-				continue
-			}
-			err := w.follow(ctx, t, int32(n))
-			if errors.As(err, new(uploadError)) {
-				return err
-			}
-			if err != nil {
-				failed = cmp.Or(failed, fmt.Errorf("journal %s-%d: %w", name, n, err))
-			}
-		}
+	tailErr := w.eachLed(img, img.HasPointers,
+		func(t *image.Topic, n int32) error { return w.followTail(ctx, img, t, n) })
+	if errors.As(tailErr, new(uploadError)) {
+		return tailErr
 	}
 	w.readMarks(img)
 	if w.changed {
 		if err := w.upload(ctx, w.sequence+1); err != nil {
 			return err
+		}
+	}
+	if chainErr != nil {
+		return chainErr
+	}
+	w.j.mu.Lock()
+	defer w.j.mu.Unlock()
+	w.j.beat.CopiedAfter = beat
+	return tailErr
+}
+
+// prepare repeats a failed upload, and returns the metadata. It stores that if asked to, or if that is this
+// broker's job.
+func (w *writer) prepare(ctx context.Context, withImage bool) (*image.Image, error) {
+	o := &w.j.o
+	img := o.Broker.Image()
+	if img == nil || img.ClusterID() == "" {
+		return nil, fmt.Errorf("the metadata is %w", errNotReady)
+	}
+	generation, err := o.Owner.Generation(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if generation != w.session.generation {
+		w.begin(sessionID{generation, o.BrokerID, o.Incarnation})
+	}
+	if err = w.send(ctx); err == nil && (withImage || w.j.designated(img)) {
+		err = w.storeImage(ctx, img)
+	}
+	return img, err
+}
+
+// eachLed journals the led partitions of the wanted topics. One that fails does not hold the others back, unless
+// it is with an uploadError.
+func (w *writer) eachLed(img *image.Image, wanted func(topic string) bool, follow func(*image.Topic, int32) error) (
+	failed error,
+) {
+	for t := range img.Topics() {
+		if !wanted(t.Name) {
+			continue
+		}
+		for n := range int32(len(t.Partitions)) {
+			if t.Partitions[n].Leader != w.j.o.BrokerID {
+				continue
+			}
+			if err := follow(t, n); errors.As(err, new(uploadError)) {
+				return err
+			} else if err != nil {
+				failed = cmp.Or(failed, fmt.Errorf("journal %s-%d: %w", t.Name, n, err))
+			}
 		}
 	}
 	return failed
@@ -188,12 +220,16 @@ func (w *writer) copy(ctx context.Context, l Log, o log.Offsets, c *chain) error
 	return nil
 }
 
-// read returns some of the batches from offset from up to limit.
-func (w *writer) read(l Log, from, limit protocol.Offset) (chunk, error) {
+func (w *writer) readBuffer() []byte {
 	if w.buffer == nil {
 		w.buffer = make([]byte, 0, min(readBytes, w.objectBytes))
 	}
-	b, err := l.Read(from, w.buffer)
+	return w.buffer
+}
+
+// read returns some of the batches from offset from up to limit.
+func (w *writer) read(l Log, from, limit protocol.Offset) (chunk, error) {
+	b, err := l.Read(from, w.readBuffer())
 	if err != nil {
 		return chunk{}, err
 	}
@@ -216,7 +252,7 @@ func (w *writer) read(l Log, from, limit protocol.Offset) (chunk, error) {
 	return k, nil
 }
 
-// readMarks notes where the led partitions stand, and forgets deleted topics.
+// readMarks notes where the led partitions without pointers stand, and forgets deleted topics.
 func (w *writer) readMarks(img *image.Image) {
 	now := time.Now().UnixMilli()
 	for p, k := range w.manifest.marks {
@@ -229,7 +265,7 @@ func (w *writer) readMarks(img *image.Image) {
 	}
 	for t := range img.Topics() {
 		for n := range t.Partitions {
-			if t.Partitions[n].Leader != w.j.o.BrokerID || img.IsInternal(t.Name) {
+			if t.Partitions[n].Leader != w.j.o.BrokerID || img.IsInternal(t.Name) || img.HasPointers(t.Name) {
 				continue
 			}
 			p := protocol.TopicIDPartition{ID: t.ID, Partition: int32(n)}
@@ -255,7 +291,11 @@ func (w *writer) readMark(p protocol.TopicIDPartition, epoch protocol.LeaderEpoc
 		return mark{epoch: protocol.NoLeaderEpoch, end: committed}, nil
 	}
 	o, err := l.Offsets()
-	return mark{epoch: o.Since, start: o.LogStart, end: max(o.HighWatermark, o.EpochStart)}, err
+	return exactMark(o), err
+}
+
+func exactMark(o log.Offsets) mark {
+	return mark{epoch: o.Since, start: o.LogStart, end: max(o.HighWatermark, o.EpochStart)}
 }
 
 func (w *writer) freeze(p protocol.TopicIDPartition) {
@@ -267,6 +307,9 @@ func (w *writer) freeze(p protocol.TopicIDPartition) {
 
 // upload finishes the object that is being built, and sends it.
 func (w *writer) upload(ctx context.Context, floor int64) error {
+	if err := w.uploadTails(ctx); err != nil { // the marks refer to them
+		return err
+	}
 	img := w.j.o.Broker.Image() // read after the batches, so it is as new as what they were decided by
 	if err := w.storeImage(ctx, img); err != nil {
 		return err

@@ -21,6 +21,7 @@ import (
 	"ottla/internal/storage/prefix"
 	"ottla/log"
 	"ottla/log/batch"
+	"ottla/log/checkpoint"
 	"ottla/log/timeline"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -160,8 +161,9 @@ func (c *lostCluster) options(disk vfs.FS) Options {
 
 // memoryLog has one record in each batch.
 type memoryLog struct {
-	batches map[protocol.Offset][]byte
-	end     protocol.Offset
+	batches            map[protocol.Offset][]byte
+	start, tiered, end protocol.Offset
+	epochs             []checkpoint.Epoch
 }
 
 func (l *memoryLog) append(b *batch.Builder) {
@@ -175,7 +177,7 @@ func (l *memoryLog) append(b *batch.Builder) {
 func (l *memoryLog) Unused() (protocol.Offset, bool) { return 0, false }
 
 func (l *memoryLog) Offsets() (log.Offsets, error) {
-	return log.Offsets{HighWatermark: l.end, LogEnd: l.end}, nil
+	return log.Offsets{LogStart: l.start, HighWatermark: l.end, LogEnd: l.end}, nil
 }
 
 func (l *memoryLog) Read(from protocol.Offset, _ []byte) ([]byte, error) { return l.batches[from], nil }

@@ -230,6 +230,10 @@ func (p *plan) placePartitions(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	tails, err := p.rebuildTails(ctx, entries)
+	if err != nil {
+		return err
+	}
 	for t := range p.image.Topics() {
 		if p.image.IsInternal(t.Name) {
 			continue
@@ -245,6 +249,10 @@ func (p *plan) placePartitions(ctx context.Context) error {
 				e.Ranges = nil // tiering was off since, so the first leader's claim drops them
 			}
 			part, logStart := place(tiered, e, last)
+			if tail := tails[id]; tail != nil { // its log is written
+				part.Start, part.End, part.LostFrom, logStart = tail.start, tail.end, tail.end, 0
+				part.LostTo = last.HighWatermark
+			}
 			if part.Start == part.End && m.Mirrored() && !m.Forced && m.Stopped[n] == "" {
 				// At its old end, the copy would seem complete without its records.
 				if logStart = 0; tiered && e.Activation >= p.image.TieringActivations(t.Name) {
@@ -252,7 +260,7 @@ func (p *plan) placePartitions(ctx context.Context) error {
 				}
 				part.Start, part.End = logStart, logStart
 			}
-			if part.Start < part.End && e.End < e.InitialEnd {
+			if part.Start < part.End && part.End < e.InitialEnd {
 				p.warn("%s-%d was compacted before it was tiered, and its first upload had not finished: a key whose "+
 					"latest record is lost may have no value at all", t.Name, n)
 			}

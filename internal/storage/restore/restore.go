@@ -58,6 +58,8 @@ type Report struct {
 	Partitions []Partition `json:"partitions"` // all but those of internal topics
 	Moved      []Move      `json:"moved_positions"`
 	Aborted    int         `json:"aborted_offset_transactions"`
+	// AbortedDiskless counts the open transactions of diskless topics, once for each of their partitions.
+	AbortedDiskless int `json:"aborted_diskless_transactions"`
 
 	Objections []Objection `json:"objections"`
 	Warnings   []string    `json:"warnings"`
@@ -83,7 +85,7 @@ type Partition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
 	Tiered    bool   `json:"tiered"`
-	// The partition has the offsets from Start up to End.
+	// The partition has the offsets from Start up to End. Markers that end its open transactions follow.
 	Start protocol.Offset `json:"start_offset"`
 	End   protocol.Offset `json:"end_offset"`
 	// At the time AsOf it also had those from LostFrom up to LostTo. Later records are lost too. AsOf is

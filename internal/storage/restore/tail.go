@@ -1,0 +1,144 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/diskless/shared"
+	"ottla/internal/storage/object"
+	"ottla/log"
+	"ottla/log/batch"
+	"ottla/log/checkpoint"
+	"ottla/log/producer"
+	"ottla/protocol"
+)
+
+// tail rebuilds the log of one diskless partition. Tails work concurrently, and only read the plan.
+type tail struct {
+	plan   *plan
+	id     protocol.TopicIDPartition
+	name   protocol.TopicPartition
+	entry  catalog.Entry
+	epochs []checkpoint.Epoch // the latest of the lost log
+
+	start, end protocol.Offset // of the partition
+	begun      bool            // it has a batch
+	localStart protocol.Offset
+	producers  producer.State // as of end
+	log        *log.Log       // nil if nothing is written
+
+	missing   string // the key of the shared object before which the partition ends
+	footerErr error
+}
+
+// extend appends batches, up to the first whose records the store lacks.
+func (t *tail) extend(ctx context.Context, batches []byte, objects sharedSizes) error {
+	var h batch.Header
+	for ; len(batches) > 0 && t.missing == ""; batches = batches[h.Size():] {
+		if err := batch.ParseHeader(batches, &h); err != nil {
+			return err
+		}
+		b := batches[:h.Size()]
+		if h.Attributes.Pointer() {
+			pointer, err := batch.ParsePointer(b)
+			if err != nil {
+				return err
+			}
+			if objects[pointer.Object] != int64(pointer.ObjectSize) {
+				t.missing = shared.Key(pointer.Object)
+				break
+			}
+		}
+		if !t.begun {
+			if err := t.begin(ctx, min(t.end, h.BaseOffset)); err != nil { // the log may start within a batch
+				return err
+			}
+		}
+		if err := t.append(&h, b); err != nil {
+			return fmt.Errorf("offset %d: %w", h.BaseOffset, err)
+		}
+	}
+	return nil
+}
+
+// begin makes an empty log that ends at an offset.
+func (t *tail) begin(ctx context.Context, at protocol.Offset) (err error) {
+	t.begun, t.localStart = true, at
+	r := log.Restart{LogStart: min(t.start, at), Offset: at, Epochs: t.epochs}
+	if ranges := t.entry.Ranges; len(ranges) > 0 && at == t.entry.End {
+		switch f, err := object.ReadFooter(ctx, t.plan.o.Bucket, t.id, ranges[len(ranges)-1]); {
+		case err == nil:
+			r.Epochs, r.Producers = f.Epochs, f.Producers
+		case errors.Is(err, bucket.ErrNotFound), errors.Is(err, bucket.ErrShort), errors.Is(err, object.ErrCorrupt):
+			t.footerErr = err
+		default:
+			return err
+		}
+	}
+	if len(r.Producers) > 0 {
+		if err := t.producers.Load(r.Producers); err != nil {
+			return err
+		}
+	}
+	if t.plan.target == nil {
+		return nil
+	}
+	if t.log, err = t.plan.target.store.Open(t.name, t.id.ID, t.logConfig(), log.NopObserver{}); err != nil || at == 0 {
+		return err
+	}
+	return t.log.RestartAt(r)
+}
+
+// logConfig accepts what the lost log had, and deletes nothing.
+func (t *tail) logConfig() log.Config {
+	c := log.DefaultConfig()
+	c.RetentionMs, c.Diskless.Pointers = -1, true
+	c.Tiering = log.Tiering{Enabled: true, LocalRetentionMs: -1, LocalRetentionBytes: -1}
+	if m := t.plan.image.MirroredTopic(t.id.ID); m.Mirrored() {
+		c.SetMirror(log.Mirror{Name: m.Mirror})
+	}
+	return c
+}
+
+func (t *tail) append(h *batch.Header, b []byte) error {
+	nowMs := t.plan.now.UnixMilli()
+	if t.end = h.NextOffset(); !h.Attributes.Control() {
+		t.producers.Applied(h, nowMs)
+	} else if m, ok, err := batch.ParseMarker(b, maxDecompressed); err != nil {
+		return err
+	} else if ok {
+		t.producers.AppliedMarker(h, m, nowMs)
+		t.producers.Committed(t.end)
+	}
+	if t.log == nil {
+		return nil
+	}
+	return t.log.Append(b, log.AppendOptions{Origin: log.Replica}, new(log.AppendInfo))
+}
+
+// undecided returns the open transactions that nothing else will end. One that begins in the bucket was decided, and
+// the first leader ends it as the footer says. A mirror copies the markers from its source.
+func (t *tail) undecided() []producer.Info {
+	if t.logConfig().Mirrored() {
+		return nil
+	}
+	return slices.DeleteFunc(t.producers.Describe(), func(p producer.Info) bool { return p.TxnFirst < t.localStart })
+}
+
+// finish aborts the undecided transactions, and makes the log durable.
+func (t *tail) finish() error {
+	if t.log == nil {
+		return nil
+	}
+	for _, p := range t.undecided() {
+		abort := log.TransactionEnd{ProducerID: p.ID, ProducerEpoch: p.Epoch, CoordinatorEpoch: max(p.CoordinatorEpoch, 0)}
+		if err := t.log.EndTransaction(abort, t.plan.restoreEpoch(t.id), new(log.AppendInfo)); err != nil {
+			return fmt.Errorf("abort the transaction of producer %d in %s: %w", p.ID, t.name, err)
+		}
+	}
+	return errors.Join(t.log.Flush(), t.log.AdvanceLogStart(t.start))
+}
