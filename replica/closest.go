@@ -60,6 +60,7 @@ func (p *Partition) readFollowed(f *follow, o log.ReadOptions, out *log.ReadResu
 		return err
 	}
 	f.read.Store(true)
+	p.reviveWaiters()
 	out.Offsets = p.Offsets()
 	return p.readCommitted(o, out)
 }

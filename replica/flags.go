@@ -23,6 +23,8 @@ const (
 	// completeLog: this process has seen the log hold every committed record, and so every record of the
 	// bucket, and the replica has not been out of the ISR at an election since.
 	completeLog
+	// servesZone: the topic is diskless, so each follower may stand in for the leader in its zone.
+	servesZone
 )
 
 func (f *flags) has(bit flagBit) bool { return flagBit(f.bits.Load())&bit != 0 }

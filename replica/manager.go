@@ -35,8 +35,10 @@ type Options struct {
 	Tier func(*TieredLeader) Remote
 	// Resolver reads the records of diskless topics. Nil: such reads fail.
 	Resolver log.Resolver
-	Logger   *slog.Logger
-	Metrics  *Metrics // nil: counted, but shown nowhere
+	// ReadTiered is Remote.Read for the follower of a diskless partition. Nil: only leaders read the bucket.
+	ReadTiered func(l *log.Log, o log.ReadOptions, limit protocol.Offset, out *log.ReadResult) error
+	Logger     *slog.Logger
+	Metrics    *Metrics // nil: counted, but shown nowhere
 }
 
 // Manager keeps the partitions of this broker as the image wants them.
@@ -90,7 +92,7 @@ func New(o Options) *Manager {
 	}
 	m := &Manager{controller: o.Controller, leaders: o.Leaders, confirmed: o.Confirmed, lag: o.Settings().Millis("replica.lag.time.max.ms"), store: o.Store, broker: o.Broker, process: o.Incarnation, name: strconv.Itoa(int(o.Broker)), settings: o.Settings, logger: o.Logger, metrics: o.Metrics, waits: purgatory.New()}
 	m.rackAware = o.Settings().String("replica.selector.class") == rackAware
-	m.tiered.attach, m.tiered.resolver = o.Tier, o.Resolver
+	m.tiered.attach, m.tiered.resolver, m.tiered.readFollowed = o.Tier, o.Resolver, o.ReadTiered
 	m.drops.all = map[*Partition][]drop{}
 	m.wake = make(chan struct{}, 1)
 	m.deletions = deletions{wake: m.wake, waiting: make(map[protocol.TopicPartition]*log.Log)}

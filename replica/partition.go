@@ -117,6 +117,7 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 	}
 	p.durable.Store(t.log.Durable)
 	p.flags.set(inISR, slices.Contains(state.ISR, me))
+	p.flags.set(servesZone, t.log.Diskless.Enabled)
 	p.spare = isSpare(state, me)
 	p.flags.set(calmMove, isCalmMove(state))
 	paced := p.pacedAs(state, &t)

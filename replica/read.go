@@ -41,7 +41,8 @@ func (p *Partition) checkEpoch(current, epoch protocol.LeaderEpoch) error {
 //
 // Errors: those of leadership; OFFSET_OUT_OF_RANGE before the log start, beyond the log end, or for a last fetched epoch that this log does not know.
 // Below the local start offset: a *log.PendingError or another error of tiered storage, and on a follower
-// NOT_LEADER_OR_FOLLOWER. The same holds for a tiered pointer whose object is not cached. Any other may be pending.
+// NOT_LEADER_OR_FOLLOWER unless the topic is diskless.
+// The same holds for a tiered pointer whose object is not cached. Any other may be pending.
 func (p *Partition) Read(o log.ReadOptions, out *log.ReadResult) error {
 	*out = log.ReadResult{}
 	if f := p.follows.Load(); f != nil {

@@ -10,6 +10,9 @@ import (
 	"ottla/protocol/peer"
 )
 
+// maxCallBytes leaves room in a frame for its header and one more want.
+const maxCallBytes = peer.MaxReplicateFrame - 512
+
 // Session is what this broker tells one leader on one connection, and what it does with the answers: a machine, which changes logs but knows neither connection nor clock. It belongs to one goroutine.
 type Session struct {
 	link    *link
@@ -35,8 +38,8 @@ func (s *Session) Call(needed bool) []byte {
 	l := s.link
 	head := peer.Replicate{Session: s.id, Begins: !s.begun, BrokerEpoch: l.manager.leaders.Epoch(), MaxWaitMs: int32(maxWait.Milliseconds()), MaxBytes: maxReply}
 	s.body = head.Append(s.body[:0])
-	wants := 0
-	for wants < peer.MaxWants {
+	wants, writer := 0, peer.ReplicateWriter{Version: s.version}
+	for wants < peer.MaxWants && len(s.body) < maxCallBytes {
 		f := l.next()
 		if f == nil {
 			break
@@ -51,7 +54,7 @@ func (s *Session) Call(needed bool) []byte {
 			l.postpone(f, err)
 		case ready:
 			l.mark(f, told)
-			s.body = w.Append(s.body)
+			s.body = writer.Want(s.body, &w)
 			wants++
 		default:
 			f.flushed() // it may have been meanwhile

@@ -33,6 +33,7 @@ type Subscription struct {
 	turns  int        // of those that wait in old
 	floor  int        // bytes of the reply under way that old records leave free
 	full   bool       // the reply under way takes no further portion
+	urgent bool       // stale has a high watermark that the follower's consumers wait for
 	// quickest is the shortest time that the follower has taken from being given new records to having them; 0: it was given none yet.
 	quickest time.Duration
 }
@@ -199,6 +200,9 @@ func (at *place) want(w *peer.Want) {
 	if at.repeated == 2 && at.part != nil { // it cannot use what it was sent; once may be for another reason
 		defer at.part.log.Doubt(w.Offset)
 	}
+	if w.LeaderEpoch != at.epoch {
+		at.told = 0 // the follower ignores what was still on its way in the previous epoch
+	}
 	at.tiered.requested(w, at.from)
 	at.from, at.started, at.epoch, at.asked, at.behind, at.err, at.diverging = w.Offset, w.LogStart, w.LeaderEpoch, true, behind, err, d
 	s.mu.Unlock()
@@ -261,7 +265,13 @@ func (s *Subscription) tell(at *place) {
 	if at.queue == nil && at.asked && at.err == nil && !at.diverging.Found && at.hasNews() && !s.ended.Load() {
 		s.stale.push(at)
 	}
+	wake := at.part.flags.has(servesZone) && !s.urgent && at.queue == &s.stale &&
+		protocol.Offset(at.part.high.Load()) > at.told
+	s.urgent = s.urgent || wake
 	s.mu.Unlock()
+	if wake {
+		s.news.Advance(0, 1)
+	}
 }
 
 // hasNews reports whether the follower lacks the high watermark, the log start offset or the state of
@@ -298,8 +308,9 @@ func (s *Subscription) Next(most int, first bool, p *peer.Portion, r *log.Range)
 		s.mu.Lock()
 		at, portion := s.take(most, first)
 		if at == nil {
+			urgent := first && s.urgent
 			s.mu.Unlock()
-			return false
+			return urgent && s.Watermark(p)
 		}
 		at.asked = false
 		from, err, d, again := at.from, at.err, at.diverging, at.repeated > 0
@@ -413,12 +424,14 @@ func (s *Subscription) measure(at *place, end protocol.Offset) {
 	at.givenAt = time.Time{}
 }
 
-// Watermark is the next partition of which only the high watermark is new, false if there is none. That hastens no reply, but stands in those that leave.
+// Watermark is the next partition of which only the high watermark is new, false if there is none. That
+// hastens no reply unless the topic is diskless, but stands in those that leave.
 func (s *Subscription) Watermark(p *peer.Portion) bool {
 	for {
 		s.mu.Lock()
 		at := s.stale.pop()
 		if at == nil {
+			s.urgent = false
 			s.mu.Unlock()
 			return false
 		}

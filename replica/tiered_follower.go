@@ -14,7 +14,7 @@ import (
 	"ottla/protocol/peer"
 )
 
-// Followers never use the bucket. This file has both ends of what their leader tells them about it.
+// Followers never write the bucket. This file has both ends of what their leader tells them about it.
 
 const (
 	// maxRestartBytes bounds the epochs and the producer snapshot of one restart, which is more than tiered

@@ -21,12 +21,8 @@ func (p *Partition) fetch(o log.ReadOptions, limit protocol.Offset, out *log.Rea
 		if o.From < p.log.LogStartOffset() { // retention may have passed it since the read
 			return p.outOfRange(o.From, p.Offsets())
 		}
-		remote, err := p.remote()
-		if err != nil {
-			return err
-		}
 		*out = log.ReadResult{Offsets: out.Offsets}
-		if err := remote.Read(o, limit, out); err != nil || out.Range.Source != nil || out.Range.Next <= o.From {
+		if err := p.readTiered(o, limit, out); err != nil || out.Range.Source != nil || out.Range.Next <= o.From {
 			return err
 		}
 		// Compaction has left no record up to Range.Next.
@@ -40,12 +36,12 @@ func (p *Partition) fetch(o log.ReadOptions, limit protocol.Offset, out *log.Rea
 // isTiered reports whether tiered storage has the offset at which a local read has failed with err.
 func (p *Partition) isTiered(from protocol.Offset, err error) bool {
 	if errors.Is(err, log.ErrDamaged) {
-		return p.tiered.Load() != nil && from < p.log.TierState().End
+		return (p.tiered.Load() != nil || p.followerReadsBucket()) && from < p.log.TierState().End
 	}
 	return errors.Is(err, kerr.OffsetMovedToTieredStorage)
 }
 
-// remote returns the partition's records in tiered storage. Only the leader reads those.
+// remote returns the partition's records in tiered storage. Only the leader has a Remote.
 func (p *Partition) remote() (Remote, error) {
 	if t := p.tiered.Load(); t != nil {
 		return t.storage()

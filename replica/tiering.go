@@ -90,6 +90,8 @@ func (p *Partition) changeTiering(epoch protocol.LeaderEpoch, continues, enabled
 type tieredLeaders struct {
 	attach   func(*TieredLeader) Remote // Options.Tier
 	resolver log.Resolver               // Options.Resolver
+	// readFollowed is Options.ReadTiered.
+	readFollowed func(*log.Log, log.ReadOptions, protocol.Offset, *log.ReadResult) error
 
 	mu      sync.Mutex
 	offline []*TieredLeader // their logs have failed, and Step closes them

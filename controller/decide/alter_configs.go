@@ -107,6 +107,9 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 		d.records = append(d.records, d.view.PointerRecords(r.ResourceName, true)...)
 	}
 	d.records = append(d.records, changes...)
+	if scope == config.Topic && config.Diskless(after) != config.Diskless(before) {
+		d.switchZones(d.view.Topic(r.ResourceName))
+	}
 	if scope == config.Broker && r.ResourceName == "" && after[config.StorageID] != before[config.StorageID] {
 		d.admitStoreWriters()
 	}

@@ -27,6 +27,12 @@ type disklessRig struct {
 // newDisklessRig starts a cluster with the properties KEY, VALUE, ...
 func newDisklessRig(t *testing.T, nodes int, properties ...string) *disklessRig {
 	t.Helper()
+	r := prepareDisklessRig(t, nodes, properties...)
+	r.startVoters()
+	return r
+}
+
+func prepareDisklessRig(t *testing.T, nodes int, properties ...string) *disklessRig {
 	r := &disklessRig{tableRig: prepareTableRig(t, nodes, properties...)}
 	r.faults = vfs.NewFaulty(r.disk)
 	configure := r.configure
@@ -34,7 +40,6 @@ func newDisklessRig(t *testing.T, nodes int, properties ...string) *disklessRig 
 		configure(c)
 		c.FS, c.Properties["broker.rack"] = r.faults, fmt.Sprint("zone", slices.Index(r.addresses(), c.Listen))
 	}
-	r.startVoters()
 	return r
 }
 

@@ -21,6 +21,7 @@ func (n *Node) openReplicas() {
 		Leaders: replica.Leaders{
 			Connection: n.self.BrokerConnection(), Locate: brokerLocator(n.metadata, n.self), Epoch: n.member.Epoch,
 		},
+		ReadTiered: n.storage.zones.read,
 	})
 	n.metadata.Subscribe(n.replicas.Apply)
 }

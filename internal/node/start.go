@@ -252,6 +252,7 @@ func (n *Node) openHandlers(context.Context) error {
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
 		o.Storage, o.Nodes.Catalog = n.storage.service, n.storage.catalog.coordinator
 		o.Registry, o.Nodes.Relays = n.registry.service, n.relays
+		o.AskLeader = n.storage.zones.leaders.Call
 		o.Explainer, o.Telemetry = explainer{n.groups}, n.metrics.showClientMetrics(v)
 		o.Mirrors, o.ProduceMirrored = n.mirrors, n.mirrors.Produce
 		o.NewRecordCheck, o.Diskless = n.openRecordChecks(), n.storage.writer

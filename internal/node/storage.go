@@ -44,6 +44,7 @@ type tieredStorage struct {
 	writer  *write.Writer
 	tier    *tier.Manager
 	catalog objectCatalog
+	zones   zoneParts
 	service *storage.Service
 
 	uploads *optionalTask // the uploader and the cache
@@ -124,6 +125,7 @@ func (n *Node) openStorage() (err error) {
 		FS:         t.bucket.FS, ScratchDir: path.Join(n.dirs[0], scratchDirectory),
 		Logger: n.Logger, Metrics: tier.NewMetrics(registry), FirstSequence: rand.Int64N(1e9) * 1e6,
 	})
+	n.openZones(cache)
 	tables, err := n.openTables()
 	if err != nil {
 		return err

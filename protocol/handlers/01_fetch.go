@@ -34,6 +34,8 @@ package handlers
 // empty, or with OFFSET_NOT_AVAILABLE under protocol.FetchCheckedTag. A failure of the store is
 // KAFKA_STORAGE_ERROR, after the shorter of the two waits unless there are records to send.
 //
+// A client that names its zone reads diskless topics from the replica there, in every version (01_fetch_zones.go).
+//
 // A node of the cluster also gets the log of the metadata (see metadata_log.go); to everybody else there is no such topic, as on Apache Kafka's brokers.
 //
 // Who has a quota (consumer_byte_rate) gets no more at once than what it has for ten seconds. Beyond it answers are empty. Both tell how long to wait, and the connection is not read until then.
@@ -49,6 +51,7 @@ package handlers
 import (
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -81,6 +84,7 @@ type fetchCall struct {
 	resolver  imageResolver
 	minBytes  int
 	rack      string // of the consumer; "" if it does not tell
+	zone      zoneFetch
 	short     bool   // the call waits for more
 	postponed []byte // the body of a request whose session was in use; empty if not
 	maxBytes  int
@@ -111,6 +115,8 @@ type fetchRead struct {
 	omitted  []segment.Span // of from
 	inline   []byte         // the records, if from has no source any more; see unpinCache
 	included bool
+	inZone   bool // part is the leader, and must not send the client out of its zone
+	standsIn bool // part is the client's zone replica
 	stalled  bool // the read is pending, or tiered storage has failed
 	inMemory bool // from comes from tiered storage
 }
@@ -183,6 +189,7 @@ func (f *fetchCall) begin() error {
 		return nil
 	}
 	f.rack = string(f.scanner.RackID) // the frame does not last as long as the wait
+	f.zone.tagged = strings.Contains(f.c.ClientID, zoneTag)
 	f.resolver.img = f.img
 	err := f.h.Sessions.BeginAs(f.c.Conn.Principal(), &f.session, &f.scanner, &f.resolver, f.c.Received)
 	f.resolver.img = nil
@@ -193,6 +200,9 @@ func (f *fetchCall) begin() error {
 	f.maxBytes = f.h.mostBytes(f.c, f.img, f.maxBytes)
 	f.minBytes = min(int(f.scanner.MinBytes), f.maxBytes)
 	f.read(len(f.postponed) == 0)
+	if f.zone.forwarding != nil {
+		f.checkPositions()
+	}
 	wantsMore := f.available < int64(f.minBytes) && f.scanner.MaxWaitMs > 0 || f.awaitsLoads()
 	f.short = !f.urgent && wantsMore && f.found && f.holdReads()
 	if !f.short && (len(f.prefetches) == 0 || !f.holdReads()) {
@@ -291,7 +301,9 @@ func (f *fetchCall) read(prefetch bool) {
 		f.reads = append(f.reads, fetchRead{asked: p})
 		r := &f.reads[len(f.reads)-1]
 		topic, err := f.resolve(p, allowed)
-		if err == nil {
+		if err == nil && f.zone.tagged {
+			r.part, err = f.findInZone(r, topic)
+		} else if err == nil {
 			r.part, err = f.find(topic, p.Index)
 		}
 		if err == nil {
@@ -339,7 +351,7 @@ func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 	}
 	r.seen = r.waiters.Mark()
 	p := r.asked
-	if f.rack != "" {
+	if f.rack != "" && !r.inZone {
 		if closest := r.part.Closest(f.rack, p.FetchOffset); closest != protocol.NoBroker &&
 			!f.h.lacksListener(f.img, closest, f.c) {
 			f.urgent = true
@@ -353,7 +365,12 @@ func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 		Isolation: f.scanner.Isolation, CurrentEpoch: p.CurrentLeaderEpoch, LastFetchedEpoch: p.LastFetchedEpoch,
 		OmitEmpty: true, Prefetch: prefetch, Checked: f.scanner.Checked,
 	}
-	err := r.part.Read(o, &f.out)
+	var err error
+	if r.standsIn {
+		err = f.readAsZoneReplica(r, &o, prefetch)
+	} else {
+		err = r.part.Read(o, &f.out)
+	}
 	if err != nil && f.stall(r, o, err) {
 		return nil
 	}
@@ -498,7 +515,7 @@ func (f *fetchCall) end() {
 		f.tiered.watch.stop()
 	}
 	clear(f.reads)
-	f.prefetches, f.tiered = nil, nil
+	f.prefetches, f.tiered, f.zone = nil, nil, zoneFetch{}
 	if cap(f.reads) > keepPartitions {
 		f.reads, f.waiter = nil, purgatory.Waiter{}
 	}

@@ -19,6 +19,8 @@ package handlers
 // Lookups in tiered storage run in parallel while the call is parked. Those that outlast the request's
 // timeout, or without one remote.list.offsets.request.timeout.ms, are REQUEST_TIMED_OUT.
 //
+// A client's zone replica of a diskless partition asks the leader (zones_forward.go).
+//
 // With replica id -2 any replica answers, up to its log end. Every other id sees what a consumer
 // sees, as there are consumers that say 0 (kafka-python 3). Only the leader searches tiered storage,
 // so a follower that lacks some records refuses a search by time with NOT_LEADER_OR_FOLLOWER.
@@ -33,6 +35,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/image"
 	"ottla/log"
 	"ottla/log/purgatory"
 	"ottla/protocol"
@@ -80,7 +83,11 @@ type parkedOffsets struct {
 	twice   map[protocol.TopicPartition]bool // the partitions that req names more than once
 	waiter  purgatory.Waiter                 // for the promises
 	lookups map[*offsetQuery]*tieredLookup
-	tiered  *lookupWait // nil without lookups
+	tiered  *lookupWait // nil without lookups and forwarded queries
+
+	forwarded      map[*offsetQuery]*forwardedQuery
+	forwarding     forwarding
+	forwardsSearch bool // a leader may have to wait for tiered storage
 }
 
 // await parks the call if there is something to wait for.
@@ -95,6 +102,9 @@ func (p *parkedOffsets) await() bool {
 		topic, allowed := img.Topic(t.Topic), p.maySee(t.Topic) // response audits a denial
 		for i := range t.Partitions {
 			q := &t.Partitions[i]
+			if allowed && p.forwardQuery(img, topic, q) {
+				continue
+			}
 			part, err := p.leader(topic, allowed, q.Partition)
 			if err != nil || q.Timestamp == earliestTimestamp ||
 				p.twice[protocol.TopicPartition{Topic: t.Topic, Partition: q.Partition}] {
@@ -106,12 +116,13 @@ func (p *parkedOffsets) await() bool {
 			p.startLookup(part, q)
 		}
 	}
-	if len(promises) == 0 && len(p.lookups) == 0 {
+	pending := len(p.lookups)+len(p.forwarded) > 0
+	if len(promises) == 0 && !pending {
 		return false
 	}
 	p.call.Park(p)
 	var waker purgatory.Waker = p.call
-	if len(p.lookups) > 0 {
+	if pending {
 		waker = p.followLookups()
 	}
 	p.Purgatory.Start(&p.waiter, waker, p.call.Received.Add(promiseTimeout))
@@ -119,6 +130,26 @@ func (p *parkedOffsets) await() bool {
 		p.waiter.Offset(promised.waiters, promised.end)
 	}
 	p.waiter.Ready(0)
+	return true
+}
+
+// forwardQuery leaves q to the leader if this broker is the client's zone replica, and reports whether it did.
+func (p *parkedOffsets) forwardQuery(img *image.Image, topic *image.Topic, q *offsetQuery) bool {
+	if p.req.ReplicaID == debuggingReplica || !p.knowsTimestamp(q.Timestamp) {
+		return false
+	}
+	forwarded := p.forwardIfZoned(&p.forwarding, p.call, img, topic, q.Partition, leaderQuery{
+		API: kmsg.ListOffsets, Timestamp: q.Timestamp, Isolation: p.req.IsolationLevel,
+		CurrentEpoch: protocol.LeaderEpoch(q.CurrentLeaderEpoch),
+	})
+	if forwarded == nil {
+		return false
+	}
+	if p.forwarded == nil {
+		p.forwarded = map[*offsetQuery]*forwardedQuery{}
+	}
+	p.forwarded[q] = forwarded
+	p.forwardsSearch = p.forwardsSearch || q.Timestamp >= 0 || q.Timestamp == maxTimestamp
 	return true
 }
 
@@ -180,7 +211,8 @@ func (p *parkedOffsets) listOffset(id protocol.TopicID, q *offsetQuery,
 	anyReplica = anyReplica && req.ReplicaID == debuggingReplica
 	var leader Partition
 	var err error
-	if !anyReplica {
+	forwarded := p.forwarded[q]
+	if !anyReplica && forwarded == nil {
 		if leader, err = r.Partitions.Leader(id, q.Partition); err != nil {
 			return o, err
 		}
@@ -191,6 +223,8 @@ func (p *parkedOffsets) listOffset(id protocol.TopicID, q *offsetQuery,
 		err = kerr.InvalidRequest
 	case !r.knowsTimestamp(q.Timestamp):
 		err = kerr.UnsupportedVersion
+	case forwarded != nil:
+		found, err = forwarded.result()
 	case anyReplica:
 		found, err = lookUpReplica(replicas, r.Partitions, id, q)
 	default:

@@ -59,6 +59,7 @@ type lookupWait struct {
 	waiter   purgatory.Waiter
 	watch    *loadWatch
 	promises purgatory.List // reaches offset 1 when that wait is over
+	leaders  purgatory.List // reaches offset 1 when the forwarded queries are answered
 }
 
 // Wake ends the wait for the promises.
@@ -78,6 +79,14 @@ func (p *parkedOffsets) followLookups() purgatory.Waker {
 				l.done.Advance(1, 0)
 			}
 		})
+	}
+	if p.forwarding != nil {
+		var wait time.Duration
+		if p.forwardsSearch {
+			wait = time.Until(deadline) * 9 / 10 // so that a slow search does not fail the leader's other answers
+		}
+		w.waiter.Offset(&w.leaders, 1)
+		p.sendForwarded(p.forwarding, wait, func() { w.leaders.Advance(1, 0) })
 	}
 	w.waiter.Ready(0)
 	return w

@@ -1,6 +1,6 @@
 package handlers
 
-// Replicate (key 10005), versions 0 to 2: a follower asks the leader of partitions for their records, which
+// Replicate (key 10005), versions 0 to 3: a follower asks the leader of partitions for their records, which
 // also reports its log end offsets (protocol/peer). Only nodes may send it.
 //
 // It takes the place of Fetch between brokers. A follower tells what has changed since its last call, and the answer has what there is news of: neither side goes through partitions that are idle. The call waits for
@@ -36,7 +36,7 @@ type replicateCall struct {
 }
 
 func (h *Handlers) replicate(_ *row, c *server.Call) {
-	call, wants, err := peer.ScanReplicate(c.Body)
+	call, wants, err := peer.ScanReplicateVersion(c.Body, c.Version)
 	if err != nil {
 		c.Close(err)
 		return
@@ -76,16 +76,17 @@ func (r *replicateCall) answer(c *server.Call, now bool) bool {
 		found log.Range
 		any   bool
 	)
+	w := peer.ReplicateWriter{Version: c.Version}
 	c.Reply.SetBuf(peer.AppendReplicated(c.Reply.Buf(), nil))
 	for left := r.most; (left > 0 || !any) && r.sub.Next(left, !any, &p, &found); left -= found.Size {
 		any = true
-		c.Reply.SetBuf(p.Append(c.Reply.Buf(), c.Version))
+		c.Reply.SetBuf(w.Portion(c.Reply.Buf(), &p))
 		if found.Source != nil {
 			c.Reply.Range(found.Source.ForReply(), found.Position, found.Size)
 		}
 	}
 	for n := 0; (any || now) && n < maxWatermarks && r.sub.Watermark(&p); n++ {
-		c.Reply.SetBuf(p.Append(c.Reply.Buf(), c.Version))
+		c.Reply.SetBuf(w.Portion(c.Reply.Buf(), &p))
 	}
 	return any || now
 }

@@ -10,7 +10,7 @@ import (
 
 func TestRelaysHearOnlyNodes(t *testing.T) {
 	for _, key := range []int16{
-		peer.KeyPointers, peer.KeyLease, peer.KeySend, peer.KeyMirror, peer.KeyTables, peer.KeySweep,
+		peer.KeyPointers, peer.KeyLease, peer.KeySend, peer.KeyMirror, peer.KeyTables, peer.KeySweep, peer.KeyZones,
 	} {
 		inRig(t, server.Options{}, func(t *testing.T, r *rig) {
 			callers := make(chan protocol.BrokerID, 2)

@@ -9,6 +9,8 @@ package handlers
 // OFFSET_OUT_OF_RANGE for another negative offset or one beyond the high watermark, POLICY_VIOLATION where cleanup.policy does not have "delete", INVALID_TOPIC_EXCEPTION for internal topics.
 // The answer comes when every live replica has moved its start, or after timeout_ms with REQUEST_TIMED_OUT for those where one has not.
 //
+// A client's zone replica of a diskless partition asks the leader (zones_forward.go).
+//
 // Differs from Apache Kafka: nothing known.
 
 import (
@@ -28,6 +30,7 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	type out = kmsg.DeleteRecordsResponseTopicPartition
 	img := r.Controller.Image()
 	var waits []*pendingDeletion
+	var toLeaders forwarding
 	fail := func(p *in, err error) out {
 		o := kmsg.NewDeleteRecordsResponseTopicPartition()
 		o.Partition, o.ErrorCode, o.LowWatermark = p.Partition, r.code(err), -1
@@ -35,6 +38,12 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	}
 	call := func(p *in, t *image.Topic) (out, error) {
 		o := kmsg.NewDeleteRecordsResponseTopicPartition()
+		o.Partition = p.Partition
+		query := leaderQuery{API: kmsg.DeleteRecords, Offset: protocol.Offset(p.Offset)}
+		if q := r.forwardIfZoned(&toLeaders, r.call, img, t, p.Partition, query); q != nil {
+			waits = append(waits, &pendingDeletion{forwarded: q})
+			return o, nil
+		}
 		part, err := r.deletable(t.ID, p.Partition)
 		switch {
 		case err != nil:
@@ -48,7 +57,7 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		if err == nil {
 			waits = append(waits, &pendingDeletion{part: part, before: low, err: kerr.RequestTimedOut})
 		}
-		o.Partition, o.LowWatermark = p.Partition, int64(low)
+		o.LowWatermark = int64(low)
 		return o, err
 	}
 
@@ -68,7 +77,9 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	if len(waits) == 0 {
 		return resp
 	}
-	return await(r, time.Duration(req.TimeoutMillis)*time.Millisecond, func(done func(struct{}, error)) { awaitDeletions(waits, done) }, func(struct{}, error) kmsg.Response {
+	timeout := time.Duration(req.TimeoutMillis) * time.Millisecond
+	start := func(done func(struct{}, error)) { r.awaitDeletions(waits, toLeaders, timeout, done) }
+	return await(r, timeout, start, func(struct{}, error) kmsg.Response {
 		settleDeletions(r, resp, waits)
 		return resp
 	})
@@ -89,26 +100,41 @@ func (h *Handlers) deletable(id protocol.TopicID, partition int32) (Partition, e
 
 // pendingDeletion is a partition whose replicas have to follow.
 type pendingDeletion struct {
-	part   Partition
-	before protocol.Offset
+	part      Partition
+	before    protocol.Offset
+	forwarded *forwardedQuery // instead of part and before
 
 	mu  sync.Mutex
 	err error
 }
 
 // awaitDeletions calls done when all are over.
-func awaitDeletions(waits []*pendingDeletion, done func(struct{}, error)) {
+func (h *Handlers) awaitDeletions(
+	waits []*pendingDeletion, toLeaders forwarding, timeout time.Duration, done func(struct{}, error),
+) {
 	left := new(atomic.Int32)
-	left.Store(int32(len(waits)))
+	left.Store(1)
+	finish := func() {
+		if left.Add(-1) == 0 {
+			done(struct{}{}, nil)
+		}
+	}
 	for _, d := range waits {
+		if d.forwarded != nil {
+			continue
+		}
+		left.Add(1)
 		d.part.AwaitDeleted(d.before, func(err error) {
 			d.mu.Lock()
 			d.err = err
 			d.mu.Unlock()
-			if left.Add(-1) == 0 {
-				done(struct{}{}, nil)
-			}
+			finish()
 		})
+	}
+	if toLeaders == nil {
+		finish()
+	} else {
+		h.sendForwarded(toLeaders, timeout, finish)
 	}
 }
 
@@ -123,6 +149,10 @@ func settleDeletions(r *request, resp *kmsg.DeleteRecordsResponse, waits []*pend
 			d := waits[0]
 			waits = waits[1:]
 			d.mu.Lock()
+			if d.forwarded != nil {
+				low, err := d.forwarded.result()
+				answer.LowWatermark, d.err = int64(low.Offset), err
+			}
 			if d.err != nil {
 				answer.ErrorCode, answer.LowWatermark = r.code(d.err), -1
 			}

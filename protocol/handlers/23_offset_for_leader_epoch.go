@@ -7,39 +7,64 @@ package handlers
 //	v3  replica id (KIP-392): -1 a consumer, -2 anybody
 //	v4  flexible (KIP-482)
 //
+// A client's zone replica of a diskless partition asks the leader (zones_forward.go).
+//
 // Describe on the topic is enough, or ClusterAction as for a broker. Differs from Apache Kafka: nothing known.
 
 import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/controller/image"
+	"ottla/log"
 	"ottla/protocol"
 )
 
 func offsetForLeaderEpoch(r *request, req *kmsg.OffsetForLeaderEpochRequest) kmsg.Response {
-	type in = kmsg.OffsetForLeaderEpochRequestTopicPartition
 	type out = kmsg.OffsetForLeaderEpochResponseTopicPartition
 	img := r.Controller.Image()
 	broker := r.mayCluster(protocol.OpClusterAction)
-	fail := func(p *in, err error) out {
-		o := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-		o.Partition, o.ErrorCode = p.Partition, r.code(err)
-		return o
-	}
-	call := func(p *in, _ *image.Topic, part Partition) (out, error) {
-		epoch, end, err := part.EpochEnd(protocol.LeaderEpoch(p.CurrentLeaderEpoch), protocol.LeaderEpoch(p.LeaderEpoch))
-		o := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-		o.Partition, o.LeaderEpoch, o.EndOffset = p.Partition, int32(epoch), int64(end)
-		return o, err
+	set := func(o *out, end log.TimestampOffset, err error) {
+		if err != nil {
+			o.ErrorCode, end = r.code(err), noTimestampOffset
+		}
+		o.LeaderEpoch, o.EndOffset = int32(end.LeaderEpoch), int64(end.Offset)
 	}
 
 	resp := kmsg.NewPtrOffsetForLeaderEpochResponse()
+	var toLeaders forwarding
+	forwarded := map[*out]*forwardedQuery{}
 	for _, t := range req.Topics {
 		answer := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		answer.Topic = t.Topic
-		answer.Partitions = walk(r.Handlers, img.Topic(t.Topic), broker || r.mayTopic(protocol.OpDescribe, t.Topic), t.Partitions,
-			func(p *in) int32 { return p.Partition }, call, fail)
+		topic, allowed := img.Topic(t.Topic), broker || r.mayTopic(protocol.OpDescribe, t.Topic)
+		answer.Partitions = make([]out, len(t.Partitions))
+		for i, p := range t.Partitions {
+			o := &answer.Partitions[i]
+			o.Partition = p.Partition
+			current, wanted := protocol.LeaderEpoch(p.CurrentLeaderEpoch), protocol.LeaderEpoch(p.LeaderEpoch)
+			var end log.TimestampOffset
+			part, err := r.leader(topic, allowed, p.Partition)
+			if err == nil {
+				end.LeaderEpoch, end.Offset, err = part.EpochEnd(current, wanted)
+			} else if allowed {
+				query := leaderQuery{API: kmsg.OffsetForLeaderEpoch, CurrentEpoch: current, Epoch: wanted}
+				if q := r.forwardIfZoned(&toLeaders, r.call, img, topic, p.Partition, query); q != nil {
+					forwarded[o] = q
+					continue
+				}
+			}
+			set(o, end, err)
+		}
 		resp.Topics = append(resp.Topics, answer)
 	}
-	return resp
+	if toLeaders == nil {
+		return resp
+	}
+	send := func(done func(struct{}, error)) { r.sendForwarded(toLeaders, 0, func() { done(struct{}{}, nil) }) }
+	return await(r, defaultTimeout, send, func(struct{}, error) kmsg.Response {
+		for o, q := range forwarded {
+			end, err := q.result()
+			set(o, end, err)
+		}
+		return resp
+	})
 }

@@ -9,6 +9,7 @@ package handlers
 // ClusterAction on the cluster is needed, which nodes of the cluster have, or Alter. The answer comes when every marker is committed, or has failed.
 // UNKNOWN_TOPIC_OR_PARTITION, NOT_LEADER_OR_FOLLOWER, INVALID_PRODUCER_EPOCH, TRANSACTION_COORDINATOR_FENCED, REQUEST_TIMED_OUT after 10 s; CLUSTER_AUTHORIZATION_FAILED for all.
 // A mirrored partition takes no marker: a coordinator is told that all is well, an administrator POLICY_VIOLATION.
+// An administrator's zone replica of a diskless partition asks the leader (zones_forward.go).
 // Differs from Apache Kafka: nothing known.
 
 import (
@@ -22,6 +23,7 @@ import (
 	"ottla/log"
 	"ottla/log/purgatory"
 	"ottla/protocol"
+	"ottla/protocol/server"
 )
 
 func writeTxnMarkers(r *request, req *kmsg.WriteTxnMarkersRequest) kmsg.Response {
@@ -29,7 +31,7 @@ func writeTxnMarkers(r *request, req *kmsg.WriteTxnMarkersRequest) kmsg.Response
 		return markersFailed(req, r.code(kerr.ClusterAuthorizationFailed))
 	}
 	return await(r, defaultTimeout, func(done func(*kmsg.WriteTxnMarkersResponse, error)) {
-		r.writeMarkers(req, r.isNode(), func(resp *kmsg.WriteTxnMarkersResponse) { done(resp, nil) })
+		r.writeMarkers(req, r.call, func(resp *kmsg.WriteTxnMarkersResponse) { done(resp, nil) })
 	}, func(resp *kmsg.WriteTxnMarkersResponse, err error) kmsg.Response {
 		if err != nil { // it answers long before
 			return markersFailed(req, r.code(kerr.RequestTimedOut))
@@ -50,14 +52,15 @@ const markersTimeout = 10 * time.Second
 // WriteMarkers has the partitions that this broker leads told how transactions have ended, for whoever may ask that. done is called once, from any goroutine and possibly before WriteMarkers returns, when all of
 // them have been, or could not be.
 func (h *Handlers) WriteMarkers(req *kmsg.WriteTxnMarkersRequest, done func(*kmsg.WriteTxnMarkersResponse)) {
-	h.writeMarkers(req, true, done)
+	h.writeMarkers(req, nil, done)
 }
 
+// writeMarkers is WriteMarkers for a call, or with nil for this broker's coordinator.
 func (h *Handlers) writeMarkers(
-	req *kmsg.WriteTxnMarkersRequest, coordinator bool, done func(*kmsg.WriteTxnMarkersResponse),
+	req *kmsg.WriteTxnMarkersRequest, c *server.Call, done func(*kmsg.WriteTxnMarkersResponse),
 ) {
 	resp := markersResponse(req)
-	w := &markerWait{coordinator: coordinator, done: func() { done(resp) }}
+	w := &markerWait{coordinator: c == nil || isNode(c), done: func() { done(resp) }}
 	h.Purgatory.Start(&w.waiter, w, time.Now().Add(markersTimeout))
 	img := h.Controller.Image()
 	for i, m := range req.Markers {
@@ -65,14 +68,40 @@ func (h *Handlers) writeMarkers(
 			Version: int16(m.TransactionVersion)}
 		for _, t := range resp.Markers[i].Topics {
 			for n := range t.Partitions {
-				h.writeMarker(w, img.Topic(t.Topic), &t.Partitions[n], end)
+				topic, out := img.Topic(t.Topic), &t.Partitions[n]
+				if w.coordinator || !h.forwardMarker(w, c, img, topic, out, end) {
+					h.writeMarker(w, topic, out, end)
+				}
 			}
 		}
 	}
 	if len(w.skipped) > 0 {
 		h.confirmSkipped(w.skipped)
 	}
+	if w.toLeaders != nil {
+		h.sendForwarded(w.toLeaders, markersTimeout, func() {
+			for _, answer := range w.forwarded {
+				answer()
+			}
+		})
+	}
 	w.waiter.Ready(0)
+}
+
+// forwardMarker leaves a marker to the leader if this broker is the client's zone replica, and reports whether it did.
+func (h *Handlers) forwardMarker(w *markerWait, c *server.Call, img *image.Image, topic *image.Topic,
+	out *kmsg.WriteTxnMarkersResponseMarkerTopicPartition, end log.TransactionEnd) bool {
+	query := leaderQuery{API: kmsg.WriteTxnMarkers, Marker: end}
+	q := h.forwardIfZoned(&w.toLeaders, c, img, topic, out.Partition, query)
+	if q == nil {
+		return false
+	}
+	answer := w.awaitAnswer(out)
+	w.forwarded = append(w.forwarded, func() {
+		_, err := q.result()
+		answer(err)
+	})
+	return true
 }
 
 // skippedMarker is a coordinator's marker that a mirrored log has refused.
@@ -168,6 +197,8 @@ type markerWait struct {
 
 	coordinator bool // the markers come from a coordinator of this cluster, not from an administrator
 	skipped     []skippedMarker
+	toLeaders   forwarding
+	forwarded   []func() // each passes on the answer to one of toLeaders
 }
 
 type markerAwait struct {

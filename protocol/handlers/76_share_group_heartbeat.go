@@ -4,7 +4,8 @@ package handlers
 // its assignment (KIP-932).
 //
 // Needs Read on the group and Describe on each topic that it names. A topic with ottla.retention=until-finished
-// needs Read, because its subscribers decide which records it keeps.
+// needs Read, because its subscribers decide which records it keeps. A client that names its zone cannot
+// subscribe to a diskless topic: INVALID_REQUEST.
 //
 // Differs from Apache Kafka: the response to a group's first join waits for the partitions' state and
 // already has the assignment, and the heartbeat interval is shorter while an assignment is pending.
@@ -58,6 +59,12 @@ func shareGroupHeartbeat(r *request, req *kmsg.ShareGroupHeartbeatRequest) kmsg.
 	}
 	if !r.maySubscribeShareGroup(req.SubscribedTopicNames) {
 		return fail(kerr.TopicAuthorizationFailed)
+	}
+	img := r.Controller.Image()
+	for _, name := range req.SubscribedTopicNames {
+		if err := r.checkShareZone(img, img.Topic(name)); err != nil && req.MemberEpoch >= 0 { // it may still leave
+			return &kmsg.ShareGroupHeartbeatResponse{ErrorCode: r.code(err), ErrorMessage: protocol.ErrorMessage(err)}
+		}
 	}
 	return coordinate(r, req, fail, func(resp *kmsg.ShareGroupHeartbeatResponse) kmsg.Response {
 		r.call.Reply.SetError(resp.ErrorCode)

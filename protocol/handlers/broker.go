@@ -1,6 +1,7 @@
 package handlers
 
 import (
+	"context"
 	"log/slog"
 	"net/netip"
 	"time"
@@ -191,6 +192,8 @@ type Options struct {
 	// Diskless takes the batches of diskless topics; nil: they are appended like others. With it, each Partition
 	// must have the method Prepare of log.Log.
 	Diskless intake.Writer
+	// AskLeader calls another broker's Handlers.AnswerZoneReplica; nil: a zone's replica forwards nothing.
+	AskLeader func(ctx context.Context, leader protocol.BrokerID, request []byte) ([]byte, error)
 	// Registry is the schema registry; nil: protocol.RegistryTag is ignored.
 	Registry Registry
 	// OutOfContact returns how long the node has been without a leader of the metadata quorum, or 0.

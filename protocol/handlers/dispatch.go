@@ -22,10 +22,12 @@ type Handlers struct {
 	// Unsent Fetch responses hold tieredCopies bytes of records from tiered storage, and borrow tieredLoans
 	// bytes of its cache.
 	tieredCopies, tieredLoans atomic.Int64
+	// forwarded counts the queries that wait for the leaders of diskless partitions.
+	forwarded atomic.Int64
 
-	subscriptions       atomic.Pointer[subscriptionCheck]
-	autoCreateWarnedAt  atomic.Int64 // Unix seconds
-	unknownRackWarnedAt atomic.Int64 // likewise
+	subscriptions      atomic.Pointer[subscriptionCheck]
+	autoCreateWarnedAt atomic.Int64 // Unix seconds
+	zoneWarnedAt       atomic.Int64 // likewise
 }
 
 // New plugs the broker's parts together.

@@ -74,7 +74,7 @@ func nodeTable() []row {
 		direct(peer.KeyShareGroups, ours(peer.KeyShareGroups), onPeers, catalogFrame, later, open(proved),
 			(*Handlers).shareGroups).when(hasShareGroups),
 		relayed(peer.KeyPointers), relayed(peer.KeyLease), relayed(peer.KeySend), relayed(peer.KeyMirror),
-		relayed(peer.KeyTables), relayed(peer.KeySweep),
+		relayed(peer.KeyTables), relayed(peer.KeySweep), relayed(peer.KeyZones),
 	}
 }
 

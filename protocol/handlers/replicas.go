@@ -14,7 +14,7 @@ type Replicas interface {
 	ReplicaLog(id protocol.TopicID, partition int32) (*log.Log, protocol.LeaderEpoch, error)
 }
 
-// walkReplicas is walk for requests that any replica answers.
+// walkReplicas answers the partitions of one topic in order: allowed, then known, then whatever call finds.
 func walkReplicas[In, Out any](topic *image.Topic, allowed bool, in []In, index func(*In) int32,
 	call func(*In) (Out, error), fail func(*In, error) Out) []Out {
 	out := make([]Out, 0, len(in))

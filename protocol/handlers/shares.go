@@ -108,8 +108,12 @@ type shareCall struct {
 func (r *request) submitShare(req *sharefetch.Request, write func(*request, sharefetch.Response)) {
 	s := &shareCall{r: r, write: write, group: req.Group}
 	if check := req.Check; req.Fetch != nil {
+		img := r.Controller.Image()
 		req.Check = func(p protocol.TopicIDPartition) error {
 			err := check(p)
+			if err == nil {
+				err = r.checkShareZone(img, img.TopicByID(p.ID))
+			}
 			if err == nil && (len(s.topics) == 0 || s.topics[len(s.topics)-1] != p.ID) {
 				s.topics = append(s.topics, p.ID)
 			}

@@ -49,7 +49,7 @@ func table() []row {
 		api(upTo(0, 5), everywhere, adminFrame, later,
 			asks(optional(onCluster(protocol.OpIdempotentWrite)), optional(onTopic(protocol.OpWrite)),
 				onTransactionalID(protocol.OpWrite)), initProducerID).when(hasBroker),
-		api(upTo(2, 4), everywhere, metadataFrame, now,
+		api(upTo(2, 4), everywhere, metadataFrame, later,
 			asks(onTopic(protocol.OpDescribe), optional(onCluster(protocol.OpClusterAction))),
 			offsetForLeaderEpoch).when(hasBroker),
 		api(upTo(0, 5), everywhere, metadataFrame, later,

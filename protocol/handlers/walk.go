@@ -13,25 +13,6 @@ import (
 // The walkers below answer calls that carry many topics or partitions. Whatever goes wrong with one of them is an error of that one: its answer is made by fail, in one place per key,
 // and the others go on.
 
-// walk answers the partitions of one topic in order: allowed, then known, then led by this broker, then whatever call finds.
-// Whether a topic exists is told only to those who may know.
-func walk[In, Out any](h *Handlers, topic *image.Topic, allowed bool, in []In, index func(*In) int32,
-	call func(*In, *image.Topic, Partition) (Out, error), fail func(*In, error) Out) []Out {
-	out := make([]Out, 0, len(in))
-	for i := range in {
-		p, err := h.leader(topic, allowed, index(&in[i]))
-		var answer Out
-		if err == nil {
-			answer, err = call(&in[i], topic, p)
-		}
-		if err != nil {
-			answer = fail(&in[i], err)
-		}
-		out = append(out, answer)
-	}
-	return out
-}
-
 // leader resolves one partition for a caller who may, or may not, know about its topic. topic is nil if there is none of the name asked for.
 func (h *Handlers) leader(topic *image.Topic, allowed bool, partition int32) (Partition, error) {
 	if err := checkVisible(topic, allowed, partition); err != nil {

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/controller/image"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -16,7 +18,7 @@ import (
 
 const (
 	zoneTag = "diskless_az="
-	// zoneWarningSeconds is the least time between two warnings about unknown racks.
+	// zoneWarningSeconds is the least time between two warnings about clients' tags.
 	zoneWarningSeconds = 60
 )
 
@@ -72,16 +74,26 @@ func (h *Handlers) zoneReplica(c *server.Call, img *image.Image, topic *image.To
 	return part, err == nil
 }
 
-// warnOfUnknownRack logs a client whose tag has no effect.
+// checkShareZone refuses a share consumer that would be sent to zone replicas, which have no state of share groups.
+func (r *request) checkShareZone(img *image.Image, topic *image.Topic) error {
+	if zoneOf(r.call, img, topic) == "" {
+		return nil
+	}
+	r.warnOfTag("refused a share consumer of a diskless topic: remove diskless_az from its client.id")
+	return protocol.Errorf(kerr.InvalidRequest, "A share consumer must read the diskless topic %s from its leaders. "+
+		"Remove diskless_az from this consumer's client.id.", topic.Name)
+}
+
 func (r *request) warnOfUnknownRack(img *image.Image) {
-	if rack, tagged := clientRack(img.Brokers(), r.call.ClientID); !tagged || rack != "" {
-		return
+	if rack, tagged := clientRack(img.Brokers(), r.call.ClientID); tagged && rack == "" {
+		r.warnOfTag("diskless_az in a client.id matches no broker.rack, so the client's traffic may cross zones")
 	}
-	now, last := time.Now().Unix(), r.unknownRackWarnedAt.Load()
-	if now-last < zoneWarningSeconds || !r.unknownRackWarnedAt.CompareAndSwap(last, now) {
-		return
+}
+
+func (r *request) warnOfTag(message string) {
+	now, last, id := time.Now().Unix(), r.zoneWarnedAt.Load(), r.call.ClientID
+	if now-last >= zoneWarningSeconds && r.zoneWarnedAt.CompareAndSwap(last, now) {
+		r.Logger.Warn(message, slog.String("client_id", id[:min(len(id), 200)]),
+			slog.Any("address", r.call.Conn.RemoteAddr()))
 	}
-	id := r.call.ClientID
-	r.Logger.Warn("diskless_az in a client.id matches no broker.rack, so the client's traffic may cross zones",
-		slog.String("client_id", id[:min(len(id), 200)]), slog.Any("address", r.call.Conn.RemoteAddr()))
 }

@@ -31,6 +31,8 @@ const (
 	KeyTables int16 = 10_013
 	// KeySweep asks brokers which shared objects they refer to, and brings their replies. One way.
 	KeySweep int16 = 10_014
+	// KeyZones brings what a zone's replica forwards to the leaders of diskless partitions, and the replies. One way.
+	KeyZones int16 = 10_015
 
 	// FirstKey is where the range of our own begins; KeysEnd is one past the last of its consecutive keys.
 	FirstKey = KeyHello
@@ -61,9 +63,9 @@ type KeyVersions struct{ Key, Min, Max int16 }
 func Versions() []KeyVersions {
 	return []KeyVersions{
 		{KeyHello, 0, ActAsVersion}, {KeyRaft, 0, 0}, {KeyForward, 0, 0}, {KeyJoin, 0, 0}, {KeyCommitted, 0, 0},
-		{KeyReplicate, 0, TieredReplicateVersion}, {KeyCatalog, 0, 0}, {KeyRegistry, 0, 0},
+		{KeyReplicate, 0, PackedReplicateVersion}, {KeyCatalog, 0, 0}, {KeyRegistry, 0, 0},
 		{KeyLease, 0, 0}, {KeySend, 0, 0}, {KeyShareGroups, 0, 0}, {KeyMirror, 0, 0}, {KeyTables, 0, 0},
-		{KeyPointers, 0, 0}, {KeySweep, 0, 0},
+		{KeyPointers, 0, 0}, {KeySweep, 0, 0}, {KeyZones, 0, 0},
 	}
 }
 

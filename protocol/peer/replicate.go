@@ -73,9 +73,13 @@ func (w *Want) Append(b []byte) []byte {
 }
 
 // WantScanner reads the wants of a call. It allocates nothing.
-type WantScanner struct{ c cursor }
+type WantScanner struct {
+	c        cursor
+	packed   bool
+	previous packed
+}
 
-// ScanReplicate reads the front of a body, and checks all of it. ErrMalformed.
+// ScanReplicate reads the front of a body of versions 0 to 2, and checks all of it. ErrMalformed.
 func ScanReplicate(body []byte) (r Replicate, s WantScanner, err error) {
 	c := cursor{b: body}
 	r = Replicate{Session: c.uint64(), Begins: c.uint8() == 1, BrokerEpoch: protocol.BrokerEpoch(c.uint64()), MaxWaitMs: int32(c.uint32()), MaxBytes: int32(c.uint32())}
@@ -91,6 +95,9 @@ func ScanReplicate(body []byte) (r Replicate, s WantScanner, err error) {
 func (s *WantScanner) Next(w *Want) bool {
 	if len(s.c.b) == 0 {
 		return false
+	}
+	if s.packed {
+		return s.nextPacked(w)
 	}
 	copy(w.ID[:], s.c.take(int64(len(w.ID))))
 	w.Partition, w.LeaderEpoch = int32(s.c.uint32()), protocol.LeaderEpoch(s.c.uint32())
@@ -133,6 +140,7 @@ type Portion struct {
 const (
 	ReplicateVersion       = 1 // adds Portion.Remaining
 	TieredReplicateVersion = 2 // adds Portion.Tier and Portion.Restart
+	PackedReplicateVersion = 3 // has the same fields in fewer bytes; see ReplicateWriter
 )
 
 // Answers tells whether the want is answered. Else there is news of the high watermark alone.
@@ -143,7 +151,7 @@ func (p *Portion) Answers() bool {
 // AppendReplicated begins the body of the reply.
 func AppendReplicated(b []byte, err error) []byte { return appendError(b, err) }
 
-// Append appends a portion without its records, of which Size bytes have to follow.
+// Append appends a portion of versions 0 to 2 without its records, of which Size bytes have to follow.
 func (p *Portion) Append(b []byte, version int16) []byte {
 	b = append(b, p.ID[:]...)
 	b = binary.BigEndian.AppendUint32(b, uint32(p.Partition))
@@ -164,8 +172,9 @@ func (p *Portion) Append(b []byte, version int16) []byte {
 
 // PortionScanner reads a reply. It allocates nothing but a Restart.
 type PortionScanner struct {
-	c       cursor
-	version int16
+	c        cursor
+	version  int16
+	previous packed
 }
 
 // ScanReplicated begins to read the body of a reply. The error is the leader's word about the whole call, or ErrMalformed.
@@ -181,6 +190,9 @@ func ScanReplicated(body []byte, version int16) (s PortionScanner, err error) {
 func (s *PortionScanner) Next(p *Portion) bool {
 	if s.c.bad || len(s.c.b) == 0 {
 		return false
+	}
+	if s.version >= PackedReplicateVersion {
+		return s.nextPacked(p)
 	}
 	copy(p.ID[:], s.c.take(int64(len(p.ID))))
 	p.Partition, p.LeaderEpoch, p.ErrorCode = int32(s.c.uint32()), protocol.LeaderEpoch(s.c.uint32()), int16(s.c.uint16())

@@ -49,29 +49,41 @@ const (
 	isTiered
 )
 
-func (p *Portion) appendTiering(b []byte) []byte {
-	flags := len(b)
-	b = append(b, 0)
+func (p *Portion) tieringFlags() (flags byte) {
 	if p.Tier.Enabled {
-		b[flags] |= isTiered
+		flags |= isTiered
 	}
 	if p.Tier.Announced {
-		b[flags] |= hasTier
+		flags |= hasTier
+	}
+	if p.Restart != nil {
+		flags |= hasRestart
+	}
+	return flags
+}
+
+func (p *Portion) appendTiering(b []byte) []byte {
+	b = append(b, p.tieringFlags())
+	if p.Tier.Announced {
 		b = binary.BigEndian.AppendUint64(b, uint64(p.Tier.End))
 		b = binary.BigEndian.AppendUint64(b, uint64(p.Tier.Cleaned))
 	}
-	if r := p.Restart; r != nil {
-		b[flags] |= hasRestart
-		b = binary.BigEndian.AppendUint64(b, uint64(r.Offset))
-		b = binary.BigEndian.AppendUint32(b, uint32(len(r.Epochs)*epochStartSize))
-		for _, e := range r.Epochs {
-			b = binary.BigEndian.AppendUint32(b, uint32(e.Epoch))
-			b = binary.BigEndian.AppendUint64(b, uint64(e.Start))
-		}
-		b = binary.BigEndian.AppendUint32(b, uint32(len(r.Producers)))
-		b = append(b, r.Producers...)
+	return p.Restart.append(b)
+}
+
+// append appends nothing if r is nil.
+func (r *Restart) append(b []byte) []byte {
+	if r == nil {
+		return b
 	}
-	return b
+	b = binary.BigEndian.AppendUint64(b, uint64(r.Offset))
+	b = binary.BigEndian.AppendUint32(b, uint32(len(r.Epochs)*epochStartSize))
+	for _, e := range r.Epochs {
+		b = binary.BigEndian.AppendUint32(b, uint32(e.Epoch))
+		b = binary.BigEndian.AppendUint64(b, uint64(e.Start))
+	}
+	b = binary.BigEndian.AppendUint32(b, uint32(len(r.Producers)))
+	return append(b, r.Producers...)
 }
 
 func (c *cursor) tiering() (tier Tier, restart *Restart) {

@@ -80,7 +80,7 @@ func (c *Client) readRest(
 	ranges, revision := p.entry.Ranges, p.revision
 	for !p.last() {
 		from := ranges[len(ranges)-1].Next
-		if p = c.retry(ctx, call{Request{Op: Describe, Partition: partition}, from}); p.err != nil {
+		if p = c.retry(ctx, call{Request: Request{Op: Describe, Partition: partition}, from: from}); p.err != nil {
 			return Entry{}, false, p.err
 		}
 		if p.revision != revision {

@@ -1,6 +1,7 @@
 package catalog
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"log/slog"
@@ -153,7 +154,7 @@ func (c *Coordinator) Serve(body []byte, done func(response []byte)) error {
 			p = page{err: err}
 		}
 		ranges := p.entry.Ranges[endingBy(p.entry.Ranges, k.from):]
-		p.entry.Ranges = ranges[:min(len(ranges), pageSize)]
+		p.entry.Ranges = ranges[:min(len(ranges), cmp.Or(int(k.limit), pageSize))]
 		done(p.encode())
 	}
 	if shard, _, exists := c.o.Cluster.Locate(k.Partition.ID); exists {

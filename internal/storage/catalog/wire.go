@@ -21,14 +21,15 @@ const (
 // call is a request to another broker. The response has the ranges that end above from.
 type call struct {
 	Request
-	from protocol.Offset
+	from  protocol.Offset
+	limit uint8 // of those ranges; 0: pageSize
 }
 
 func (c *call) encode() []byte {
 	b := putPartition([]byte{byte(c.Op)}, c.Partition)
 	b = put64(put32(b, int32(c.LeaderEpoch), c.Activation, c.Claim), c.Floor)
 	b = put64(b, c.MetadataOffset, c.Offset, c.InitialEnd, c.from)
-	b = put32(b, int32(len(c.Old)))
+	b = put32(append(b, c.limit), int32(len(c.Old)))
 	for _, id := range c.Old {
 		b = putID(b, id)
 	}
@@ -40,7 +41,7 @@ func decodeCall(b []byte) (call, error) {
 	c := call{Request: Request{
 		Op: Op(d.byte()), Partition: d.partition(), LeaderEpoch: d.epoch(), Activation: d.int32(), Claim: d.int32(),
 		Floor: d.int64(), MetadataOffset: d.offset(), Offset: d.offset(), InitialEnd: d.offset(),
-	}, from: d.offset()}
+	}, from: d.offset(), limit: d.byte()}
 	for range d.count(idSize) {
 		c.Old = append(c.Old, d.id())
 	}

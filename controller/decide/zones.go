@@ -1,0 +1,34 @@
+package decide
+
+// Clients that name their zone take a replica there for the leader of a diskless partition, and some clients ignore
+// a new leader in an epoch that they know. So the leader epoch rises whenever a zone's replica changes.
+
+import (
+	"slices"
+
+	"ottla/controller/image"
+	"ottla/controller/record"
+	"ottla/protocol"
+	"ottla/protocol/config"
+)
+
+// movesZoneClients reports whether the clients of some zone must use another broker once p has become next.
+func (d *decision) movesZoneClients(t *image.Topic, p, next *image.Partition) bool {
+	return config.Diskless(d.view.Config(config.Topic, t.Name)) &&
+		slices.ContainsFunc(next.Replicas, func(id protocol.BrokerID) bool {
+			rack := d.view.Rack(id)
+			return d.view.ZoneLeader(p, rack) != d.view.ZoneLeader(next, rack)
+		})
+}
+
+// switchZones raises the leader epochs that a change of diskless.enable makes necessary.
+func (d *decision) switchZones(t *image.Topic) {
+	for n := range t.Partitions {
+		p := &t.Partitions[n]
+		standsIn := func(id protocol.BrokerID) bool { return d.view.ZoneLeader(p, d.view.Rack(id)) != p.Leader }
+		if slices.ContainsFunc(p.ISR, standsIn) {
+			change := &record.PartitionChange{TopicId: t.ID[:], Partition: int32(n), Leader: new(int32(p.Leader))}
+			d.records = append(d.records, record.Of(change))
+		}
+	}
+}

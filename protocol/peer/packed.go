@@ -1,0 +1,148 @@
+package peer
+
+// From PackedReplicateVersion on, each want or portion has only what differs from the one before it in the body.
+// A batch of a diskless topic is a pointer of about 100 bytes, which fields of fixed size would triple.
+//
+//	mask    uvarint  bit 0: the topic id differs; bit n+1: field n differs
+//	topic   16       if it differs
+//	fields  varint   the difference of each that differs
+//
+// The first is compared with zeros. A portion goes on with its restart, if it has one, and its records.
+
+import (
+	"encoding/binary"
+
+	"ottla/protocol"
+)
+
+// packed is a want or a portion as numbers. Those that change most often come first, to keep the mask short.
+type packed struct {
+	topic  protocol.TopicID
+	fields packedFields
+}
+
+type packedFields [12]int64
+
+// appendNext appends next, and makes it the previous one.
+func (previous *packed) appendNext(b []byte, next packed) []byte {
+	var mask uint64
+	if next.topic != previous.topic {
+		mask = 1
+	}
+	for n, v := range next.fields {
+		if v != previous.fields[n] {
+			mask |= 2 << n
+		}
+	}
+	if b = binary.AppendUvarint(b, mask); mask&1 != 0 {
+		b = append(b, next.topic[:]...)
+	}
+	for n, v := range next.fields {
+		if v != previous.fields[n] {
+			b = binary.AppendVarint(b, v-previous.fields[n])
+		}
+	}
+	*previous = next
+	return b
+}
+
+// readNext is the inverse of appendNext.
+func (previous *packed) readNext(c *cursor) {
+	mask := varint(c, binary.Uvarint)
+	if mask >= 2<<len(previous.fields) {
+		c.b, c.bad = nil, true
+	}
+	if mask&1 != 0 {
+		copy(previous.topic[:], c.take(int64(len(previous.topic))))
+	}
+	for n := range previous.fields {
+		if mask&(2<<n) != 0 {
+			previous.fields[n] += varint(c, binary.Varint)
+		}
+	}
+}
+
+func varint[T any](c *cursor, read func([]byte) (T, int)) T {
+	v, size := read(c.b)
+	if size == 0 {
+		size = -1 // the body has ended
+	}
+	c.take(int64(size))
+	return v
+}
+
+// ReplicateWriter appends the wants of one call or the portions of one reply, in any version of KeyReplicate.
+type ReplicateWriter struct {
+	Version  int16
+	previous packed
+}
+
+// Want appends a want.
+func (w *ReplicateWriter) Want(b []byte, want *Want) []byte {
+	if w.Version < PackedReplicateVersion {
+		return want.Append(b)
+	}
+	return w.previous.appendNext(b, packed{want.ID, packedFields{
+		int64(want.Partition), int64(want.Offset), int64(want.LogStart), int64(want.LeaderEpoch), int64(want.LastEpoch),
+	}})
+}
+
+func (s *WantScanner) nextPacked(w *Want) bool {
+	s.previous.readNext(&s.c)
+	f := &s.previous.fields
+	w.ID, w.Partition, w.Offset, w.LogStart = s.previous.topic, int32(f[0]), protocol.Offset(f[1]), protocol.Offset(f[2])
+	w.LeaderEpoch, w.LastEpoch = protocol.LeaderEpoch(f[3]), protocol.LeaderEpoch(f[4])
+	return !s.c.bad
+}
+
+// ScanReplicateVersion is ScanReplicate for any version.
+func ScanReplicateVersion(body []byte, version int16) (Replicate, WantScanner, error) {
+	if version < PackedReplicateVersion || len(body) < replicateSize {
+		return ScanReplicate(body)
+	}
+	r, _, err := ScanReplicate(body[:replicateSize])
+	if err != nil {
+		return r, WantScanner{}, err
+	}
+	s := WantScanner{c: cursor{b: body[replicateSize:]}, packed: true}
+	check := s
+	for len(check.c.b) > 0 {
+		check.previous.readNext(&check.c)
+	}
+	return r, s, check.c.end("replication request")
+}
+
+// Portion appends a portion without its records, of which Size bytes have to follow.
+func (w *ReplicateWriter) Portion(b []byte, p *Portion) []byte {
+	if w.Version < PackedReplicateVersion {
+		return p.Append(b, w.Version)
+	}
+	b = w.previous.appendNext(b, packed{p.ID, packedFields{
+		int64(p.Partition), int64(p.HighWatermark), int64(p.LogStart), int64(p.LeaderEpoch), int64(p.Size),
+		int64(p.Tier.End), int64(p.Tier.Cleaned), int64(p.tieringFlags()), p.Remaining, int64(p.ErrorCode),
+		int64(p.DivergingEpoch), int64(p.DivergingEnd),
+	}})
+	return p.Restart.append(b)
+}
+
+func (s *PortionScanner) nextPacked(p *Portion) bool {
+	s.previous.readNext(&s.c)
+	f := &s.previous.fields
+	flags := f[7]
+	*p = Portion{
+		TopicIDPartition: protocol.TopicIDPartition{ID: s.previous.topic, Partition: int32(f[0])},
+		HighWatermark:    protocol.Offset(f[1]), LogStart: protocol.Offset(f[2]),
+		LeaderEpoch: protocol.LeaderEpoch(f[3]), Size: int(f[4]),
+		Tier: Tier{
+			End: protocol.Offset(f[5]), Cleaned: protocol.Offset(f[6]),
+			Enabled: flags&isTiered != 0, Announced: flags&hasTier != 0,
+		},
+		Remaining: f[8], ErrorCode: int16(f[9]),
+		DivergingEpoch: protocol.LeaderEpoch(f[10]), DivergingEnd: protocol.Offset(f[11]),
+	}
+	if flags&hasRestart != 0 {
+		p.Restart = s.c.restart()
+	}
+	p.Records = s.c.take(f[4])
+	return !s.c.bad
+}
