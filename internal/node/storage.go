@@ -119,7 +119,7 @@ func (n *Node) openStorage() (err error) {
 	t.shared = n.openSharedCache(cache, cacheBytes)
 	t.writer = n.openWriter()
 	t.tier = tier.New(tier.Options{
-		Bucket: t.store.Bucket, Owner: t.store, Catalog: t.catalog.client, Cache: cache,
+		Bucket: t.store.Bucket, Owner: t.store, Catalog: t.catalog.client, Cache: cache, Shared: t.shared.Copy,
 		Settings:   func() tier.Settings { return storage.TierSettings(configs.values()) },
 		Activation: func(id protocol.TopicID) (int32, protocol.Offset) { return storage.Activation(newestImage(), id) },
 		FS:         t.bucket.FS, ScratchDir: path.Join(n.dirs[0], scratchDirectory),

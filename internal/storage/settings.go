@@ -43,6 +43,7 @@ func TierSettings(v config.Values) tier.Settings {
 		ObjectBytes: objectBytes, UploadMemoryBytes: max(objectsInMemory*objectBytes, 8<<20),
 		UploadInterval:     v.Millis("ottla.storage.upload.interval.ms"),
 		CopyBytesPerSecond: v.Int("remote.log.manager.copy.max.bytes.per.second"),
+		MinFreeBytes:       v.Int("ottla.disk.free.min.bytes"),
 		CompactionMapBytes: max(0, v.Int("log.cleaner.dedupe.buffer.size")),
 
 		CompactionBytesPerSecond: v.Float("log.cleaner.io.max.bytes.per.second"),

@@ -21,7 +21,7 @@ import (
 // running.
 func RemoveScratch(fs vfs.FS, dir string) error {
 	if err := fs.RemoveAll(dir); err != nil {
-		return fmt.Errorf("remove the scratch files of compaction: %w", err)
+		return fmt.Errorf("remove the scratch files: %w", err)
 	}
 	return nil
 }

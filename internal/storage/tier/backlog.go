@@ -144,11 +144,12 @@ func (p *Partition) uploadDue(now time.Time) (due bool, reason Wait) {
 	if b.log == nil || !b.waiting() {
 		return false, ""
 	}
-	c := b.log.Config()
-	if c.Tiering.CopyDisabled {
+	c, diskless := b.log.Config(), b.from < b.disklessEnd
+	if c.Tiering.CopyDisabled && !diskless {
 		return false, WaitCopyDisabled
 	}
-	if p.uploadsAtOnce() {
+	// A failed upload stays due, although the spool that called for it has dropped the partition.
+	if p.uploadsAtOnce() || diskless && (p.dueEarly(now) || p.jobs[uploadJob].failure != nil) {
 		return true, ""
 	}
 	bytes, waitMs := thresholds(&c, p.m.settings)
@@ -160,7 +161,7 @@ func (p *Partition) uploadDue(now time.Time) (due bool, reason Wait) {
 	if ageMs >= 0 {
 		ageMs = max(0, ageMs-waitMs)
 	}
-	if !copyLagOf(c.Tiering).passed(ageMs, b.localBytes-max(bytes, b.head.size)) {
+	if !diskless && !copyLagOf(c.Tiering).passed(ageMs, b.localBytes-max(bytes, b.head.size)) {
 		return false, WaitCopyLag
 	}
 	return true, ""

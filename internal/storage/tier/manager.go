@@ -3,10 +3,13 @@ package tier
 import (
 	"context"
 	"log/slog"
+	"path"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
+	"ottla/internal/storage/diskless/spool"
 	"ottla/internal/storage/rewrite"
 	"ottla/protocol"
 )
@@ -21,6 +24,9 @@ type Manager struct {
 	cancel context.CancelFunc
 	woken  chan struct{}
 	jobs   sync.WaitGroup
+	spool  *spool.Spool
+
+	pausedChecks atomic.Pointer[sharedChecks] // of the latest verification, between its pages
 
 	// mu guards the fields below and the state of all partitions. Its holder waits for no disk,
 	// store or Leader, so replicas may call Lead and Close under their own locks.
@@ -31,6 +37,7 @@ type Manager struct {
 	lanes      [jobKinds]lane
 	uploads    uploadLimits
 	rewrites   rewriteDebt
+	pass       passState
 	outages    map[Wait]*outage
 }
 
@@ -55,6 +62,9 @@ func New(o Options) *Manager {
 		o: o, woken: make(chan struct{}, 1), settings: Settings{}.withDefaults(),
 		outages: map[Wait]*outage{WaitStore: {}, WaitCatalog: {}},
 	}
+	m.spool = spool.New(spool.Options{
+		Bucket: o.Bucket, Cached: o.Shared, FS: o.FS, Dir: path.Join(o.ScratchDir, "spool"), Logger: o.Logger,
+	})
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	o.Metrics.manager.Store(m)
 	return m
@@ -75,11 +85,8 @@ func (m *Manager) Lead(l Leadership) *Partition {
 
 // Run calls Step until ctx ends. It then cancels the jobs, waits for them, and returns nil.
 func (m *Manager) Run(ctx context.Context) error {
-	if m.o.FS != nil && m.o.ScratchDir != "" {
-		if err := rewrite.RemoveScratch(m.o.FS, m.o.ScratchDir); err != nil {
-			m.o.Logger.Warn("cannot clean up after the previous run of tiered storage", slog.Any("error", err))
-		}
-	}
+	m.removeScratch()
+	defer m.removeScratch()
 	timer := time.NewTimer(scanInterval)
 	defer timer.Stop()
 	for {
@@ -97,10 +104,18 @@ func (m *Manager) Run(ctx context.Context) error {
 	}
 }
 
+func (m *Manager) removeScratch() {
+	if m.o.FS != nil && m.o.ScratchDir != "" {
+		if err := rewrite.RemoveScratch(m.o.FS, m.o.ScratchDir); err != nil {
+			m.o.Logger.Warn("cannot clean up after tiered storage", slog.Any("error", err))
+		}
+	}
+}
+
 // Step starts the jobs that are due and that the limits allow. It does no I/O.
 func (m *Manager) Step(now time.Time) { m.step(now) }
 
-// step returns whether there is any partition.
+// step returns whether there is any partition or scratch file.
 func (m *Manager) step(now time.Time) bool {
 	settings := m.o.Settings().withDefaults()
 	m.mu.Lock()
@@ -111,13 +126,17 @@ func (m *Manager) step(now time.Time) bool {
 		m.nextScan = now.Add(scanInterval)
 		m.partitions = slices.DeleteFunc(m.partitions, func(p *Partition) bool { return p.closed })
 		for _, p := range m.partitions {
-			if !now.Before(p.nextPlan) {
+			if !now.Before(p.nextPlan) || p.watchesSpool() {
 				p.plan(now)
 			}
 		}
 	}
-	jobs := m.dispatch(now)
-	busy := len(m.partitions) > 0
+	jobs := append(m.dispatch(now), m.spool.Step(m.ctx, settings.spoolLimits(), now)...)
+	if job := m.preparePass(now); job != nil {
+		jobs = append(jobs, job)
+	}
+	_, scratchBytes := m.spool.Usage()
+	busy := len(m.partitions) > 0 || scratchBytes > 0
 	m.mu.Unlock()
 
 	for _, job := range jobs {
@@ -125,6 +144,7 @@ func (m *Manager) step(now time.Time) bool {
 		m.o.Go(func() {
 			defer m.jobs.Done()
 			job()
+			m.wake()
 		})
 	}
 	return busy

@@ -38,8 +38,24 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	}
 	if r != nil {
 		r.MustRegister(m.uploadedBytes, m.uploadedObjects, m.rewrittenBytes, m.restarts, m.failures, statusCollector{m})
+		r.MustRegister(
+			m.spoolGauge("ottla_diskless_spool_memory_bytes",
+				"Records of diskless topics that wait in memory to be rewritten into range objects.",
+				func(memory, _ int64) int64 { return memory }),
+			m.spoolGauge("ottla_diskless_spool_scratch_bytes",
+				"Size of the scratch files in which records of diskless topics wait to be rewritten.",
+				func(_, scratch int64) int64 { return scratch }))
 	}
 	return m
+}
+
+func (m *Metrics) spoolGauge(name, help string, pick func(memory, scratch int64) int64) prometheus.Collector {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{Name: name, Help: help}, func() float64 {
+		if manager := m.manager.Load(); manager != nil {
+			return float64(pick(manager.spool.Usage()))
+		}
+		return 0
+	})
 }
 
 // statusGauge is the sum or the maximum of one value over the partitions.

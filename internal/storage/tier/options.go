@@ -8,6 +8,7 @@ import (
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/remote"
+	"ottla/log/batch"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )
@@ -18,6 +19,8 @@ type Options struct {
 	Owner   prefix.Owner
 	Catalog catalog.Service
 	Cache   *remote.Cache // its owner steps it
+	// Shared is spool.Options.Cached.
+	Shared func(p []byte, o batch.SharedObject, position int32) bool
 	// Settings returns the current settings. Each Step calls it, so it must be cheap. nil: the
 	// defaults.
 	Settings func() Settings
@@ -32,7 +35,7 @@ type Options struct {
 	FirstSequence int64
 
 	FS         vfs.FS
-	ScratchDir string // for compaction; Run removes it, and compaction creates it
+	ScratchDir string // for compaction and the spool, which create it; Run removes it
 
 	// Go starts a job. nil: in a goroutine. A job blocks only in Bucket, Owner, Catalog and Leader.
 	Go      func(func())
@@ -47,7 +50,7 @@ type Settings struct {
 	// CopyBytesPerSecond is remote.log.manager.copy.max.bytes.per.second. The default is no limit.
 	CopyBytesPerSecond int64
 	// UploadMemoryBytes bounds the records that all uploads hold in memory, and so the size of an
-	// object; 256 MiB. A single batch that is larger is uploaded alone.
+	// object; 256 MiB. A single batch that is larger is uploaded alone. The spool holds as much again.
 	UploadMemoryBytes int64
 	Uploads           int // at the same time; 8
 	// CompactionMapBytes bounds the key map of compaction; 128 MiB. One compaction or merge runs at
@@ -57,6 +60,9 @@ type Settings struct {
 	// downloads and uploads. The default is no limit.
 	CompactionBytesPerSecond float64
 	CompactionOff            bool // log.cleaner.enable is false, or log.cleaner.threads is 0
+
+	MinFreeBytes int64 // ottla.disk.free.min.bytes
+	SpoolRuns    int   // bounds the index of the spool, at 100 bytes each; 524,288
 }
 
 func (s Settings) withDefaults() Settings {
@@ -71,6 +77,9 @@ func (s Settings) withDefaults() Settings {
 	}
 	if s.Uploads <= 0 {
 		s.Uploads = 8
+	}
+	if s.SpoolRuns <= 0 {
+		s.SpoolRuns = 1 << 19
 	}
 	s.ObjectBytes = min(s.ObjectBytes, s.UploadMemoryBytes)
 	return s

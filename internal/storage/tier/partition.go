@@ -30,6 +30,7 @@ type Partition struct {
 	stored      stored
 	tail        tailState
 	backlog     backlog
+	diskless    disklessState
 	jobs        [jobKinds]jobState
 	nextPlan    time.Time
 	nextRewrite time.Time     // when rewrite.Due is asked again
@@ -54,6 +55,7 @@ func (p *Partition) Close() {
 		return
 	}
 	p.closed, p.claim = true, nil
+	p.diskless.close()
 	for kind := range jobKinds {
 		p.clearFailure(kind, false)
 	}

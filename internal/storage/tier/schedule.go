@@ -71,6 +71,7 @@ func (p *Partition) plan(now time.Time) {
 		return
 	}
 	p.poll(now)
+	p.followSpool(now)
 	p.nextPlan = p.backlog.nextPoll
 	prio := normal
 	if p.held || p.changed != nil || len(p.flushes) > 0 {
@@ -142,12 +143,14 @@ func (p *Partition) prepare(kind jobKind, now time.Time) func() error {
 	}
 }
 
-func (m *Manager) limit(kind jobKind) int {
+func (m *Manager) limit(kind jobKind, next *Partition) int {
 	switch {
 	case kind != uploadJob:
 		return jobLimits[kind]
 	case m.uploads.failures > 0:
 		return 1 // finds out when the store works again
+	case next.diskless.crowded():
+		return crowdedUploads * m.settings.Uploads
 	}
 	return m.settings.Uploads
 }
@@ -156,7 +159,7 @@ func (m *Manager) limit(kind jobKind) int {
 func (m *Manager) dispatch(now time.Time) (jobs []func()) {
 	for kind := range jobKinds {
 		l := &m.lanes[kind]
-		for p := l.first(kind); p != nil && l.running < m.limit(kind); p = l.first(kind) {
+		for p := l.first(kind); p != nil && l.running < m.limit(kind, p); p = l.first(kind) {
 			j := &p.jobs[kind]
 			if !p.needs(kind, now) {
 				j.queued = notQueued
@@ -191,5 +194,4 @@ func (p *Partition) finish(kind jobKind, err error) {
 		p.notify()
 	}
 	p.plan(now)
-	m.wake()
 }

@@ -71,8 +71,8 @@ type PartitionStatus struct {
 	Wait         Wait
 	Err          error // nil unless Wait is a failure
 	FailingSince time.Time
-	// Damaged lists the objects that readers or Verify have found missing or corrupt, and that are
-	// still listed.
+	// Damaged lists the objects that readers, uploads or Verify have found missing or corrupt, and
+	// that are still needed.
 	Damaged []Finding
 }
 
@@ -121,8 +121,10 @@ func (p *Partition) status(damaged []Finding, now time.Time) PartitionStatus {
 	s.Claimed, s.Start, s.End, s.Cleaned, s.InitialEnd = true, e.Start, e.End, e.Cleaned, e.InitialEnd
 	s.Objects, s.Bytes = len(e.Ranges), p.stored.objectBytes
 	damaged = p.verdict.merge(damaged)
-	if d := p.tail.damage; d != nil && !slices.ContainsFunc(damaged, func(f Finding) bool { return f.id == d.id }) {
-		damaged = append(damaged, *d)
+	for _, d := range [...]*Finding{p.tail.damage, p.sharedDamage()} {
+		if d != nil && !slices.ContainsFunc(damaged, func(f Finding) bool { return f.subject() == d.subject() }) {
+			damaged = append(damaged, *d)
+		}
 	}
 	for _, d := range damaged {
 		if d, ok := p.locate(e, d); ok {

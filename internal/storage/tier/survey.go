@@ -36,6 +36,9 @@ type survey struct {
 	stableBytes  int64 // up to stable
 	localBytes   int64 // up to the log end
 	head         head
+	// The records below disklessEnd may be pointers or precede some. No setting keeps them out of
+	// the bucket, because one pointer above a tiered end keeps all later shared objects.
+	disklessEnd protocol.Offset
 }
 
 // head describes the first batch that waits. Its size is 0 if there is none.
@@ -75,6 +78,7 @@ func (p *Partition) poll(now time.Time) {
 	p.followActivation()
 	l, o := b.log, &b.offsets
 	b.stale = b.stale || l == nil || l.Err() != nil || l.Hold() != b.hold ||
+		l.Config().Diskless.Enabled != (b.disklessEnd == unending) ||
 		l.LogEndOffset() != o.LogEnd || l.LogStartOffset() != o.LogStart || l.LocalStartOffset() != o.LocalStart ||
 		o.LastStable < o.LogEnd || b.entry != nil && (b.entry.Start != o.LogStart || l.TierState() != b.announced)
 }
@@ -151,6 +155,9 @@ func (p *Partition) measure(s *survey, e *catalog.Entry, previous *survey) (err 
 	if sabotage.On(sabotage.TierUploadsUnstable) {
 		s.stable = s.offsets.HighWatermark
 	}
+	if err := s.measureDiskless(); err != nil {
+		return overtakenIfDeleted(err)
+	}
 	return overtakenIfDeleted(s.measureBytes(previous))
 }
 
@@ -188,15 +195,18 @@ func (s *survey) measureBytes(previous *survey) (err error) {
 	}
 	defer r.Source.Release()
 	var (
-		raw [batch.HeaderSize]byte
+		raw [batch.PointerSize]byte
 		h   batch.Header
 	)
-	if _, err := r.Source.ReadAt(raw[:], r.Position); err != nil {
+	if _, err := r.Source.ReadAt(raw[:min(r.Size, len(raw))], r.Position); err != nil {
 		return fmt.Errorf("read offset %d: %w", s.from, err)
 	}
 	s.head = head{size: int64(r.Size), timestamp: protocol.NoTimestamp}
 	if batch.ParseHeader(raw[:], &h) == nil { // else the upload's checked read reports the corruption
 		s.head.timestamp = h.MaxTimestamp
+	}
+	if pointer, err := batch.ParsePointer(raw[:]); err == nil {
+		s.head.size = int64(pointer.Size)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/diskless/spool"
 	"ottla/internal/storage/object"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/sabotage"
@@ -22,7 +23,6 @@ const (
 	// putTimeout is the deadline of one object's upload, with the bucket's own retries.
 	putTimeout   = 10 * time.Minute
 	ownerTimeout = time.Minute
-	readBytes    = 4 << 20
 )
 
 // uploadLimits is what all uploads share. Manager.mu guards it.
@@ -89,12 +89,12 @@ func (p *Partition) canUpload(now time.Time) bool {
 		return false
 	}
 	due, _ := p.uploadDue(now)
-	return due
+	return due && !p.awaitsSpool(now)
 }
 
 // uploadBytes returns the most that the next object holds. The caller holds Manager.mu.
 func (p *Partition) uploadBytes() int64 {
-	return max(min(p.backlog.stableBytes, p.m.settings.ObjectBytes), p.backlog.head.size)
+	return max(min(p.backlog.stableBytes, p.m.settings.ObjectBytes, p.spooledBytes()), p.backlog.head.size)
 }
 
 // upload is the plan for one object.
@@ -104,6 +104,9 @@ type upload struct {
 	lag       copyLag
 	producers []byte // as of survey.from
 	cut       bool   // the object is full, and more records were due
+
+	spooled *spool.Reader
+	target  protocol.Offset // see disklessState
 }
 
 func (p *Partition) prepareUpload(now time.Time) func() error {
@@ -112,6 +115,10 @@ func (p *Partition) prepareUpload(now time.Time) func() error {
 	if !p.uploadsAtOnce() {
 		u.lag = copyLagOf(u.log.Config().Tiering)
 	}
+	if u.log.Config().Tiering.CopyDisabled {
+		u.stable = min(u.stable, u.disklessEnd)
+	}
+	u.spooled, u.target = m.spool.NewReader(p.diskless.queue), p.diskless.target
 	m.uploads.begin(u.maxBytes, m.settings, now)
 	m.rewrites.yieldTo(u.maxBytes)
 	return func() error {
@@ -153,6 +160,7 @@ func (p *Partition) runUpload(u *upload) error {
 	}
 	err = p.commit(u.claim, catalog.Request{Op: catalog.Add, Ranges: []object.Range{f.Range}}, func() {
 		p.tail.set(&tail{end: f.Next, producers: f.Producers})
+		p.diskless.dueSince = time.Time{}
 		if !u.cut {
 			p.backlog.progressAt = time.Time{} // it keeps up, even if the next upload is due already
 		}
@@ -172,7 +180,7 @@ func (p *Partition) put(u *upload, id object.ID) (*object.Footer, error) {
 	}
 	defer w.Close()
 	meta := object.Meta{ID: id, ProducerExpirationMs: u.log.Config().ProducerExpirationMs}
-	if meta.Next, err = u.copyTo(w); err == nil {
+	if meta.Next, err = u.copyTo(p.ctx, w); err == nil {
 		meta.Aborted, err = u.log.AbortedBetween(u.from, meta.Next)
 	}
 	meta.Epochs = u.log.LeaderEpochs()
@@ -206,45 +214,4 @@ func overtakenIfDeleted(err error) error {
 		return errOvertaken
 	}
 	return err
-}
-
-// copyTo appends the batches to w, and returns the offset at which the object ends.
-func (u *upload) copyTo(w *object.Writer) (protocol.Offset, error) {
-	for w.Next() < u.stable {
-		var r log.ReadResult
-		o := log.ReadOptions{From: w.Next(), MaxBytes: readBytes, AtLeastOne: true, Checked: true}
-		if err := u.log.Fetch(o, u.stable, &r); err != nil {
-			return 0, err
-		}
-		if r.Range.Source == nil {
-			return u.stable, nil // the checked read proves that compaction has removed the rest
-		}
-		if full, err := u.copyRange(w, &r); full || err != nil {
-			return w.Next(), err
-		}
-	}
-	return w.Next(), nil
-}
-
-func (u *upload) copyRange(w *object.Writer, r *log.ReadResult) (full bool, err error) {
-	defer r.Range.Source.Release()
-	var b log.Batches
-	b.Start(r)
-	defer b.Close()
-	nowMs := time.Now().UnixMilli()
-	for {
-		if more, err := b.Next(); !more || err != nil {
-			return false, err
-		}
-		size := w.Size() + int64(len(b.Bytes))
-		if !u.lag.passed(nowMs-b.Header.MaxTimestamp, u.localBytes-size) {
-			return true, nil
-		}
-		if u.cut = w.Size() > 0 && size > u.maxBytes; u.cut {
-			return true, nil
-		}
-		if err := w.Append(b.Bytes); err != nil {
-			return false, err
-		}
-	}
 }

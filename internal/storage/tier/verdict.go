@@ -1,12 +1,9 @@
 package tier
 
 import (
-	"errors"
 	"slices"
 	"time"
 
-	"ottla/internal/storage/bucket"
-	"ottla/internal/storage/object"
 	"ottla/protocol"
 )
 
@@ -51,11 +48,11 @@ func (v *verdict) record(p page, result *VerifyResult) {
 // merge returns others and the verdict's findings, one for each object, without those that a later
 // verification has refuted. Only a deep one refutes corruption.
 func (v *verdict) merge(others []Finding) (all []Finding) {
-	seen := map[object.ID]bool{}
+	seen := map[subject]bool{}
 	for _, f := range slices.Concat(others, v.findings) {
-		refuted := f.at.Before(v.checkedDeep) || f.at.Before(v.checked) && errors.Is(f.Err, bucket.ErrNotFound)
-		if !refuted && !seen[f.id] {
-			all, seen[f.id] = append(all, f), true
+		refuted := f.at.Before(v.checkedDeep) || f.at.Before(v.checked) && f.missing()
+		if !refuted && !seen[f.subject()] {
+			all, seen[f.subject()] = append(all, f), true
 		}
 	}
 	return all

@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/object"
 	"ottla/log"
@@ -25,9 +26,25 @@ type Finding struct {
 	Base, Next protocol.Offset // the offsets concerned
 	Err        error           // wraps bucket.ErrNotFound if the object is missing
 
-	id object.ID
-	at time.Time // when it was found
+	id     object.ID // of a range object
+	shared bool      // Key names a shared object
+	at     time.Time // when it was found
 }
+
+// subject is equal for a partition's findings about the same thing.
+type subject struct {
+	id      object.ID
+	pointer protocol.Offset
+}
+
+func (f *Finding) subject() subject {
+	if f.shared {
+		return subject{pointer: f.Base}
+	}
+	return subject{id: f.id}
+}
+
+func (f *Finding) missing() bool { return errors.Is(f.Err, bucket.ErrNotFound) }
 
 // VerifyRequest selects one page of a verification.
 type VerifyRequest struct {
@@ -53,8 +70,12 @@ type VerifyResult struct {
 	Next   protocol.Offset
 }
 
-// locate completes a finding about an object. ok is false if the entry does not list that.
+// locate completes a finding about an object. ok is false if the partition no longer needs that.
 func (p *Partition) locate(e *catalog.Entry, f Finding) (_ Finding, ok bool) {
+	if f.shared {
+		f.Name, f.Base = p.name, max(f.Base, e.End)
+		return f, f.Base < f.Next
+	}
 	i := slices.IndexFunc(e.Ranges, func(r object.Range) bool { return r.ID == f.id })
 	if i < 0 {
 		return f, false
@@ -65,7 +86,8 @@ func (p *Partition) locate(e *catalog.Entry, f Finding) (_ Finding, ok bool) {
 
 // Verify compares the catalog with the store, for partitions that this broker leads. It reads and
 // checks the footer of each object, which also proves that the object has its full size, and with
-// r.Deep every batch too. The results are sorted by topic name and partition.
+// r.Deep every batch too. It checks the shared objects of the pointers above the tiered end likewise.
+// The results are sorted by topic name and partition.
 func (m *Manager) Verify(ctx context.Context, r VerifyRequest) []VerifyResult {
 	m.mu.Lock()
 	partitions := m.led(r.Topic)
@@ -74,11 +96,15 @@ func (m *Manager) Verify(ctx context.Context, r VerifyRequest) []VerifyResult {
 	slices.SortFunc(partitions, func(a, b *Partition) int { return compareNames(a.name, b.name) })
 
 	v := verification{VerifyRequest: r, began: time.Now(), workers: make(chan struct{}, verifyWorkers)}
+	v.shared = m.resumeChecks(r)
 	results := make([]VerifyResult, len(partitions))
 	for i, p := range partitions {
 		v.begin(ctx, p, &results[i])
 	}
 	v.running.Wait()
+	if slices.ContainsFunc(results, func(r VerifyResult) bool { return r.Paused }) {
+		m.pausedChecks.Store(v.shared)
+	}
 	for i, p := range partitions {
 		p.completeFindings(&results[i], page{v.began, r.Deep, v.from(p)})
 	}
@@ -91,6 +117,7 @@ type verification struct {
 	started bool // the page has begun an object
 	workers chan struct{}
 	running sync.WaitGroup
+	shared  *sharedChecks
 	// catalogErr ends the comparisons with the catalog, each of which would wait for the same timeout.
 	catalogErr error
 
@@ -141,6 +168,9 @@ func (v *verification) begin(ctx context.Context, p *Partition, result *VerifyRe
 			defer func() { <-v.workers }()
 			v.record(p, r, v.check(ctx, p, r), result)
 		})
+	}
+	if p.lead.Leader.Log().Config().Diskless.Pointers {
+		v.checkPointers(ctx, p, e.End, result)
 	}
 }
 
