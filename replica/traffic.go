@@ -6,6 +6,7 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"ottla/controller/image"
 	"ottla/log"
@@ -29,6 +30,7 @@ func (t Traffic) minus(o Traffic) Traffic {
 type hostedTopic struct {
 	manager *Manager // here because Partition has no room for a second pointer
 	name    string
+	created time.Time
 
 	bytesIn, bytesOut, recordsIn, recordsOut atomic.Int64
 
@@ -76,7 +78,7 @@ func (m *Manager) hosted(t *image.Topic) *hostedTopic {
 		h.all = map[protocol.TopicID]*hostedTopic{}
 	}
 	if h.all[t.ID] == nil {
-		h.all[t.ID] = &hostedTopic{manager: m, name: t.Name}
+		h.all[t.ID] = &hostedTopic{manager: m, name: t.Name, created: time.Now()}
 	}
 	return h.all[t.ID]
 }
@@ -103,6 +105,17 @@ func (m *Manager) ClientTraffic() Traffic {
 		}
 	}
 	return sum
+}
+
+// Appended returns what this broker has appended to a topic as a leader, and since when it has counted.
+func (m *Manager) Appended(id protocol.TopicID) (bytes, records int64, since time.Time) {
+	h := &m.topics
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if t := h.all[id]; t != nil {
+		return t.bytesIn.Load(), t.recordsIn.Load(), t.created
+	}
+	return 0, 0, since
 }
 
 // SampleTraffic visits the topics that have had traffic since the previous call, with that traffic.

@@ -45,7 +45,8 @@ func newStorageStatus(to *connection) *cobra.Command {
 		Long: `Show each tiered partition as its leader saw it within the last second or two: the offsets, the
 size on the leader's disk and in the store, what is not uploaded yet (LAG), and what the upload waits
 for. Then show each broker's journal, the objects that wait for deletion (GARBAGE), its requests
-since it started, and an estimate of what a month would cost on S3.
+since it started, and an estimate of what a month would cost on S3. For each topic that has been written,
+estimate the cost with and without diskless.enable.
 
 For each Iceberg table, show its rows, the records in its side table (REJECTED), and the offsets that
 it lacks, with the longest wait (LAG). A dash means unknown. The JSON output has each partition.
@@ -102,6 +103,9 @@ func printStorageStatus(c *cobra.Command, out *output, s *admin.StorageStatus) e
 	} else if len(s.Missing)+len(s.Tables) == 0 {
 		fmt.Fprint(w, "no topic is tiered or has a table\n\n")
 	}
+	if s.SharedBytes > 0 {
+		fmt.Fprintf(w, "shared objects of diskless topics: %s at the latest sweep\n\n", byteSize(s.SharedBytes))
+	}
 	printTables(w, s.Tables)
 	brokers := table{columns: []string{
 		"node", "store", "state", "journal age", "garbage", "puts", "gets", "lists", "deletes", "written", "read", "uptime",
@@ -120,14 +124,7 @@ func printStorageStatus(c *cobra.Command, out *output, s *admin.StorageStatus) e
 	if err := out.print(c, brokers); err != nil {
 		return err
 	}
-	requests := fmt.Sprintf("requests are estimated once every broker has run for %.0f minutes",
-		admin.MinCostUptime.Minutes())
-	if usd := s.Cost.RequestsUSD; usd != nil {
-		requests = fmt.Sprintf("$%.2f for the requests of all topics, at each broker's average rate since its start", *usd)
-	}
-	_, err := fmt.Fprintf(w, "\nEstimate for a month at the list prices of S3 Standard, without data transfer:\n"+
-		"  $%.2f to store the %s above\n  %s\n", s.Cost.StorageUSD, byteSize(s.Bytes()), requests)
-	return err
+	return printStorageCosts(c, out, s)
 }
 
 func wholeSeconds(ms int64) time.Duration {

@@ -36,7 +36,7 @@ func newTopicCreate(to *connection) *cobra.Command {
 	var partitions int32
 	var factor int16
 	var configs []string
-	var tiered bool
+	var tiered, diskless bool
 	var tableMode string
 	var out output
 	c := &cobra.Command{
@@ -47,6 +47,7 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
 		Example: `  ottla topic create orders --partitions 6
   ottla topic create prices --replication-factor 3 --config cleanup.policy=compact
   ottla topic create events --tiered --config local.retention.ms=1h --config retention.ms=365d
+  ottla topic create clicks --diskless
   ottla topic create payments --iceberg=schema`,
 		Args: cobra.MinimumNArgs(1),
 		RunE: func(c *cobra.Command, names []string) error {
@@ -55,7 +56,12 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
 				return usageErrorf(c, "--config: %w", err)
 			}
 			if tiered {
-				if pairs, err = withTiering(pairs); err != nil {
+				if pairs, err = withEnabled(pairs, "--tiered", "remote.storage.enable"); err != nil {
+					return usageErrorf(c, "%w", err)
+				}
+			}
+			if diskless {
+				if pairs, err = withEnabled(pairs, "--diskless", config.DisklessEnable); err != nil {
 					return usageErrorf(c, "%w", err)
 				}
 			}
@@ -98,6 +104,8 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
 		"replicas of each partition; -1 uses the cluster's default")
 	c.Flags().StringArrayVarP(&configs, "config", "c", nil, "topic config, as `KEY=VALUE`; repeatable")
 	c.Flags().BoolVar(&tiered, "tiered", false, "keep older records in the object store; sets remote.storage.enable=true")
+	c.Flags().BoolVar(&diskless, "diskless", false,
+		"write records straight to the object store; sets diskless.enable=true")
 	c.Flags().StringVar(&tableMode, "iceberg", "",
 		"also write the records to an Iceberg table; sets ottla.iceberg.mode to `MODE`, key_value or schema")
 	c.Flags().Lookup("iceberg").NoOptDefVal = config.TableKeyValue
@@ -105,11 +113,10 @@ an ottla cluster gives each partition up to three replicas, and adds replicas as
 	return c
 }
 
-// withTiering adds the config of --tiered to those of --config.
-func withTiering(configs map[string]*string) (map[string]*string, error) {
-	const key = "remote.storage.enable"
-	if v := configs[key]; v != nil && !config.Tiered(map[string]string{key: *v}) {
-		return nil, fmt.Errorf("--tiered contradicts --config %s=%s", key, *v)
+// withEnabled adds the config that a flag sets to true to those of --config.
+func withEnabled(configs map[string]*string, flag, key string) (map[string]*string, error) {
+	if v := configs[key]; v != nil && !strings.EqualFold(strings.TrimSpace(*v), "true") {
+		return nil, fmt.Errorf("%s contradicts --config %s=%s", flag, key, *v)
 	}
 	all := map[string]*string{key: new("true")}
 	maps.Copy(all, configs)

@@ -327,6 +327,39 @@ groups:
           summary: "The journal of {{ $labels.instance }} in the object store is {{ with $value }}{{ . | humanizeDuration }} old{{ else }}stale{{ end }}."
           runbook_url: docs/troubleshooting.md#ottlajournalstale
 
+      - alert: OttlaDisklessWritesFailing
+        expr: |
+          ottla_diskless_write_failing_seconds > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaDisklessWritesFailing"}
+        for: 1m
+        keep_firing_for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} refuses writes to diskless topics."
+          runbook_url: docs/troubleshooting.md#ottladisklesswritesfailing
+
+      - alert: OttlaDisklessReadsFailing
+        expr: |
+          increase(ottla_diskless_read_failures_total[2m]) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaDisklessReadsFailing"}
+        for: 5m
+        keep_firing_for: 10m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} cannot read records of diskless topics."
+          runbook_url: docs/troubleshooting.md#ottladisklessreadsfailing
+
+      - alert: OttlaSweepBlocked
+        expr: |
+          max by (job) (ottla_diskless_sweep_failing_seconds) > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaSweepBlocked"}
+        for: 1h
+        keep_firing_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "Unused shared objects of diskless topics are not being deleted."
+          runbook_url: docs/troubleshooting.md#ottlasweepblocked
+
       - alert: OttlaTableOverdue
         expr: |
           sum by (job, topic) (ottla_table_overdue_partitions) > 0

@@ -425,6 +425,23 @@ tests:
           - {labels: '{alertname="OttlaTableOverdue"}', value: 1}
           - {labels: '{alertname="OttlaRetentionWaitsForTable"}', value: 1}
 
+  # A single failed read of a shared object is no alert, nor is a sweep that waits for a restart.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_diskless_write_failing_seconds{job="ottla", instance="a"}', values: 0x60 10+60x20}
+      - {series: 'ottla_diskless_read_failures_total{job="ottla", instance="a"}', values: 0x25 1x34 2+1x20}
+      - {series: 'ottla_diskless_sweep_failing_seconds{job="ottla", instance="a"}', values: 0+60x80}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 33m
+        exp_samples: []
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 75m
+        exp_samples:
+          - {labels: '{alertname="OttlaDisklessWritesFailing"}', value: 1}
+          - {labels: '{alertname="OttlaDisklessReadsFailing"}', value: 1}
+          - {labels: '{alertname="OttlaSweepBlocked"}', value: 1}
+
   # One failed commit is no alert.
   - interval: 1m
     input_series:

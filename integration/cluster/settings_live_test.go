@@ -96,6 +96,7 @@ func TestEveryDynamicSettingIsReadAfterAChange(t *testing.T) {
 					// Set by the cluster, and they can stop its writes: see second_cluster_test.go.
 				case d.Name == config.MaxACLs:
 					// Read only by CreateACLs with an authorizer: see TestTheACLLimitAppliesWithoutARestart.
+				case ofDiskless(d): // see TestDisklessSettingsAreReadAfterAChange
 				case ofTables(d): // see TestTableSettingsAreReadAfterAChange
 				case ofTieredTopics(d): // see TestTieringSettingsAreReadAfterAChange
 				case d.Name == "unclean.leader.election.enable":
@@ -140,6 +141,24 @@ func TestTieringSettingsAreReadAfterAChange(t *testing.T) {
 					// Read only while objects wait for deletion: see internal/node/storage_deletion_test.go.
 				default:
 					c.expectChangesRead(admin, d, layer)
+				}
+			}
+		}
+	})
+}
+
+func ofDiskless(d *config.Definition) bool { return strings.Contains(d.Name, "diskless.") }
+
+// These configs are read only while a topic is diskless. The two switches have tests of their own.
+func TestDisklessSettingsAreReadAfterAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 1)
+		r.createDiskless("t", 1)
+		admin := r.all.admin(t)
+		for _, d := range config.All(config.Broker) {
+			if ofDiskless(d) && d.Name != config.NewTopicsDiskless {
+				for _, layer := range dynamicLayers(d) {
+					r.expectChangesRead(admin, d, layer)
 				}
 			}
 		}
@@ -199,6 +218,9 @@ func (c *cluster) expectChangesRead(admin *kadm.Client, d *config.Definition, la
 func (c *cluster) exercise(admin *kadm.Client, d *config.Definition) {
 	if d.Name == "ottla.registry.max.bytes" {
 		c.nodes[0].expectRegistry(c.t, "GET /subjects", "200")
+	}
+	if ofDiskless(d) {
+		c.fill(c.nodes[0], "t", 0, 1)
 	}
 	c.lying(0, "/data", "t")
 	c.nodes[0].ask(c.t, kmsg.NewPtrDescribeTopicPartitionsRequest(), 0)

@@ -32,3 +32,7 @@ func TestTieredStorageRestores(t *testing.T) {
 		t.Errorf("the restored node lacks records:\n%s", out)
 	}
 }
+
+func TestDisklessTopicsFromTheShell(t *testing.T) {
+	runSections(t, newShell(t), gettingStarted+" docs/diskless.md", "Start a node", "Try it", "Switching on and off")
+}

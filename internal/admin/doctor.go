@@ -225,7 +225,8 @@ func diagnoseHealth(findings []Finding, err error, nodes []examined) (all []Diag
 		}):
 			continue // the node's own checks say more, and one wrong address can disturb the health check's client
 		case f.Kind == KindMirrorFailing: // a notice only for the sake of rolling restarts
-		case f.Kind == KindSecretsOmitted, f.Kind == KindObjectsSpared, f.Kind == KindDeletionFailing,
+		case f.Kind == KindSweepBlocked,
+			f.Kind == KindSecretsOmitted, f.Kind == KindObjectsSpared, f.Kind == KindDeletionFailing,
 			f.Kind == KindMirrorLagging, f.Kind == KindTableMaintenanceFailing:
 			status = StatusWarning
 		case f.Notice, f.Kind == KindCopying:

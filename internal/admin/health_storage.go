@@ -31,10 +31,10 @@ const (
 
 // storageKinds are in the order of severity.
 var storageKinds = []string{
-	KindStoreFailing, KindHeld, KindObjectsDamaged, KindTieringFailing, KindUploadOverdue, KindJournalStale,
-	KindTableDamaged, KindTableFailing, KindRetentionWaits, KindTableOverdue, KindTableCatalogFailing,
-	KindTableMaintenanceFailing, KindDeletionFailing, KindSecretsOmitted, KindObjectsSpared, KindTableSkipped,
-	KindTableRewound, KindTableRejected, KindTableConflict,
+	KindStoreFailing, KindDisklessFailing, KindHeld, KindObjectsDamaged, KindTieringFailing, KindUploadOverdue,
+	KindJournalStale, KindTableDamaged, KindTableFailing, KindRetentionWaits, KindTableOverdue, KindTableCatalogFailing,
+	KindTableMaintenanceFailing, KindDeletionFailing, KindSweepBlocked, KindSecretsOmitted, KindObjectsSpared,
+	KindTableSkipped, KindTableRewound, KindTableRejected, KindTableConflict,
 }
 
 // A journal is stale after this many intervals, and at least after minJournalAge.
@@ -96,6 +96,7 @@ func storageFindings(answers []storageAnswer) (findings []Finding) {
 		}
 		s.addBroker(a.node, a.Broker)
 		s.addTables(a.node, a.Broker)
+		s.addDiskless(a.node, a.Broker)
 		for i := range a.Broker.Partitions {
 			s.addPartition(a.node, &a.Broker.Partitions[i], storeFails(a.Broker))
 		}
@@ -273,6 +274,9 @@ func SummarizeStore(ctx context.Context, cl *kgo.Client, nodes []NodeReport) *St
 		}
 		for _, p := range a.Broker.Partitions {
 			s.Bytes, s.Partial = s.Bytes+p.RemoteBytes, s.Partial || !p.Claimed
+		}
+		if swept := a.Broker.Diskless.Sweep; swept != nil {
+			s.Bytes += swept.Bytes
 		}
 		for _, t := range a.Broker.Tables {
 			s.Bytes, s.Partial = s.Bytes+t.Bytes, s.Partial || !t.Loaded && !t.Dropping

@@ -23,11 +23,14 @@ type StorageStatus struct {
 	Tables     []TableStatus     `json:"tables"`
 	Brokers    []StorageBroker   `json:"brokers"` // those that have answered
 	Cost       StorageCost       `json:"estimated_monthly_cost"`
-	Warnings   []string          `json:"warnings"`
-	Missing    []string          `json:"missing"` // why the result is incomplete, one line for each cause
+	TopicCosts []TopicCost       `json:"estimated_monthly_topic_costs"`
+	// SharedBytes is the size of the shared objects of diskless topics. It is 0 in the status of one topic.
+	SharedBytes int64    `json:"shared_bytes"`
+	Warnings    []string `json:"warnings"`
+	Missing     []string `json:"missing"` // why the result is incomplete, one line for each cause
 }
 
-// Bytes is the size of the listed partitions and tables in the store.
+// Bytes is the size of the listed partitions, tables and shared objects in the store.
 func (s *StorageStatus) Bytes() (n int64) {
 	for i := range s.Partitions {
 		n += s.Partitions[i].RemoteBytes
@@ -35,7 +38,7 @@ func (s *StorageStatus) Bytes() (n int64) {
 	for i := range s.Tables {
 		n += s.Tables[i].Bytes
 	}
-	return n
+	return n + s.SharedBytes
 }
 
 // TieredPartition is a tiered partition as its leader sees it.
@@ -61,24 +64,6 @@ type StorageBroker struct {
 	status.Broker
 }
 
-// StorageCost estimates a month at the list prices of S3 Standard, in US dollars, without data transfer.
-type StorageCost struct {
-	StorageUSD float64 `json:"storage_usd"` // for the present size of the listed partitions and tables
-	// RequestsUSD is for all topics, at each broker's average rate since its start. It is nil while a broker
-	// has run for less than MinCostUptime.
-	RequestsUSD *float64 `json:"requests_usd"`
-}
-
-// MinCostUptime is how long the requests of a broker's start outweigh its usual ones.
-const MinCostUptime = 15 * time.Minute
-
-const (
-	usdPerGiBMonth  = 0.023
-	usdPerPutOrList = 5.0 / 1e6
-	usdPerGet       = 0.4 / 1e6
-	month           = 30 * 24 * time.Hour
-)
-
 // DescribeStorage returns the state of the store, and of what it has of one topic, or of all if topic is empty.
 func DescribeStorage(ctx context.Context, cl *kgo.Client, topic string) (*StorageStatus, error) {
 	t, answers, err := surveyStorage(ctx, cl, topic)
@@ -95,6 +80,9 @@ func DescribeStorage(ctx context.Context, cl *kgo.Client, topic string) (*Storag
 			b := StorageBroker{a.node, *a.Broker}
 			b.Partitions, b.Tables, b.TablePartitions = nil, nil, nil
 			s.Brokers = append(s.Brokers, b)
+			if swept := b.Diskless.Sweep; swept != nil && topic == "" {
+				s.SharedBytes = swept.Bytes
+			}
 		}
 	}
 	found := tieredPartitions(ctx, cl, answers, func(tp protocol.TopicPartition) int32 { return t.tiered[tp].node })
@@ -113,7 +101,7 @@ func DescribeStorage(ctx context.Context, cl *kgo.Client, topic string) (*Storag
 	for _, f := range storageFindings(answers) {
 		s.Warnings = append(s.Warnings, protocol.Printable(f.Message))
 	}
-	s.Cost = estimateCost(s.Bytes(), s.Brokers)
+	s.Cost, s.TopicCosts = estimateCost(s.Bytes(), s.Brokers), estimateTopicCosts(answers, topic)
 	return s, ctx.Err()
 }
 
@@ -131,25 +119,11 @@ func surveyStorage(ctx context.Context, cl *kgo.Client, topic string) (*storageL
 	if err != nil {
 		return nil, nil, err
 	}
-	answers := askBrokers(ctx, cl, t.live, status.Request{Op: status.Describe, Topic: topic})
+	answers := askBrokers(ctx, cl, t.live, status.Request{Op: status.Describe, Topic: topic, Usage: true})
 	if unused != nil && len(committedTables(t, answers)) == 0 {
 		return nil, nil, unused
 	}
 	return t, answers, requireStore(answers)
-}
-
-func estimateCost(bytes int64, brokers []StorageBroker) (c StorageCost) {
-	c.StorageUSD = float64(bytes) / (1 << 30) * usdPerGiBMonth
-	c.RequestsUSD = new(0.0)
-	for i := range brokers {
-		s := &brokers[i].Store
-		if s.ElapsedMs < MinCostUptime.Milliseconds() {
-			return StorageCost{StorageUSD: c.StorageUSD}
-		}
-		spent := float64(s.Requests["put"]+s.Requests["list"])*usdPerPutOrList + float64(s.Requests["get"])*usdPerGet
-		*c.RequestsUSD += spent * float64(month.Milliseconds()) / float64(s.ElapsedMs)
-	}
-	return c
 }
 
 // StoredPartitions returns the tiered ones among some partitions and those with a table, given their leaders. It

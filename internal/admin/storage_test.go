@@ -59,6 +59,13 @@ func TestHealthHasOneFindingForEachCauseInStorage(t *testing.T) {
 			change: func(b *B, _ *P) { b.Journal.Error = "x" }},
 		"secrets": {kind: KindSecretsOmitted, notice: true,
 			change: func(b *B, _ *P) { b.Journal.OmittedSecrets = 2 }},
+		"diskless writes": {kind: KindDisklessFailing, change: func(b *B, _ *P) { b.Diskless.Writes.Error = "denied" }},
+		"shared object": {kind: KindObjectsDamaged, change: func(b *B, _ *P) {
+			b.Diskless.Reads = status.Failure{Error: "missing", Damaged: true}
+		}},
+		"sweep": {kind: KindSweepBlocked, change: func(b *B, _ *P) {
+			b.Diskless.Sweep = &status.Sweep{Failure: status.Failure{Error: "down", FailingMs: sweepGrace.Milliseconds()}}
+		}},
 		"deletion": {kind: KindDeletionFailing, change: func(b *B, _ *P) { b.Garbage.Error = "denied" }},
 		"spared":   {kind: KindObjectsSpared, notice: true, change: func(b *B, _ *P) { b.Garbage.Spared = 1 }},
 	} {

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"time"
@@ -50,6 +51,12 @@ func storageNotes(s *admin.StorageStatus) []string {
 	return notes
 }
 
+func busiestTopics(all []admin.TopicCost) []admin.TopicCost {
+	const shown = 100
+	slices.SortStableFunc(all, func(a, b admin.TopicCost) int { return cmp.Compare(b.BytesPerSecond, a.BytesPerSecond) })
+	return all[:min(len(all), shown)]
+}
+
 func showStorage(r *request) error {
 	p := page{Template: "storage", Section: "storage", Title: "Storage"}
 	s, err := admin.DescribeStorage(r.ctx, r.client, "")
@@ -65,8 +72,9 @@ func showStorage(r *request) error {
 	p.Data = struct {
 		Status *admin.StorageStatus
 		Tables listing[tableRow]
+		Costs  []admin.TopicCost
 		Notes  []string
-	}{s, paged(r, sorted(r, tables, tableColumns())), storageNotes(s)}
+	}{s, paged(r, sorted(r, tables, tableColumns())), busiestTopics(s.TopicCosts), storageNotes(s)}
 	return r.render(p)
 }
 

@@ -132,6 +132,7 @@ func (n *Node) openStorage() (err error) {
 	}
 	t.service = storage.NewService(storage.Options{
 		Broker: n.id, Cluster: cluster, Tables: tables, Shared: t.shared, Writer: t.writer,
+		Sweeper: n.openSweeper(j), Appended: n.replicas.Appended,
 		Store: t.store, Tier: t.tier, Journal: j, Collector: t.catalog.collector, Settings: configs.values,
 		Logger: n.Logger,
 	})

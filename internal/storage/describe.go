@@ -25,7 +25,7 @@ func (s *Service) describe(topic string) *status.Broker {
 			AgeMs: j.Age.Milliseconds(), IntervalMs: s.o.Settings().Int("ottla.storage.journal.interval.ms"),
 			Error: errorText(j.Err), OmittedSecrets: j.OmittedSecrets,
 		}
-		b.Garbage = garbage(s.o.Collector.Status())
+		b.Garbage, b.Diskless.Sweep = garbage(s.o.Collector.Status()), s.o.Sweeper.Status()
 	}
 	b.Tables, b.TablePartitions = s.o.Tables.Status(topic)
 	b.ClusterTables = s.o.Cluster.Image().TableCount()

@@ -14,6 +14,7 @@ import (
 	"ottla/controller/image"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/diskless/shared"
+	"ottla/internal/storage/diskless/sweep"
 	"ottla/internal/storage/diskless/write"
 	"ottla/internal/storage/iceberg"
 	"ottla/internal/storage/journal"
@@ -45,6 +46,10 @@ type Options struct {
 	Collector *catalog.Collector
 	Settings  func() config.Values
 	Logger    *slog.Logger
+
+	Sweeper *sweep.Sweeper
+	// Appended returns what this broker has appended to a topic as a leader.
+	Appended func(protocol.TopicID) (bytes, records int64, since time.Time)
 }
 
 const (
@@ -116,7 +121,11 @@ func (s *Service) Ask(request []byte, command bool, done func([]byte, error)) {
 		return
 	}
 	if r.Op == status.Describe {
-		done(json.Marshal(status.Response{Broker: s.describe(r.Topic)}))
+		resp := status.Response{Broker: s.describe(r.Topic)}
+		if r.Usage {
+			resp.Usage = s.describeUsage()
+		}
+		done(json.Marshal(resp))
 		return
 	}
 	if !command {

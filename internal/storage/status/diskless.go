@@ -16,3 +16,31 @@ type Sweep struct {
 	// Failure says why none can be deleted.
 	Failure Failure `json:"failure,omitzero"`
 }
+
+// Usage is what an estimate of costs needs from a broker.
+type Usage struct {
+	LingerMs          int64 `json:"linger_ms"`
+	SharedObjectBytes int64 `json:"shared_object_bytes"`
+	UploadIntervalMs  int64 `json:"upload_interval_ms"`
+	RangeObjectBytes  int64 `json:"range_object_bytes"`
+	// Topics are those of users that have had records appended on this broker.
+	Topics []TopicUsage `json:"topics"`
+}
+
+// TopicUsage describes a whole topic, and its records on one broker.
+type TopicUsage struct {
+	Topic      string `json:"topic"`
+	Diskless   bool   `json:"diskless"`
+	Tiered     bool   `json:"tiered"`
+	Partitions int    `json:"partitions"`
+	Brokers    int    `json:"brokers"` // that have a replica
+	Racks      int    `json:"racks"`   // of those brokers; no rack counts as one
+	// RemoteFollowers is the number of a partition's replicas outside its first one's rack, and CoveredRacks that
+	// of the racks with a replica of it. Both are averages.
+	RemoteFollowers float64 `json:"remote_followers"`
+	CoveredRacks    float64 `json:"covered_racks"`
+
+	// The rates are averages since the broker's start or the topic's creation.
+	BytesPerSecond   float64 `json:"bytes_per_second"`
+	RecordsPerSecond float64 `json:"records_per_second"`
+}

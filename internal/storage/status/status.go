@@ -48,6 +48,7 @@ type Request struct {
 	Op    Op     `json:"op"`
 	Topic string `json:"topic,omitempty"` // for Describe, Flush and Verify; empty for all
 	Deep  bool   `json:"deep,omitempty"`  // Verify reads every batch
+	Usage bool   `json:"usage,omitempty"` // Describe adds Response.Usage
 	Probe string `json:"probe,omitempty"` // names one check: up to 64 letters and digits
 	// Verify leaves out the partitions below Partition, and that one's objects up to Offset.
 	Partition int32 `json:"partition,omitempty"`
@@ -63,6 +64,7 @@ type Response struct {
 	StoreID  string     `json:"store_id,omitempty"` // Identify; empty if the store has no id
 	Probes   []int32    `json:"probes,omitempty"`   // ReadProbes: the brokers whose probes are intact
 	Broker   *Broker    `json:"broker,omitempty"`   // Describe
+	Usage    *Usage     `json:"usage,omitempty"`
 	Flushed  []Flushed  `json:"flushed,omitempty"`
 	Verified []Verified `json:"verified,omitempty"`
 

@@ -1,0 +1,30 @@
+package main
+
+import (
+	"fmt"
+
+	"github.com/spf13/cobra"
+
+	"ottla/internal/admin"
+)
+
+func printStorageCosts(c *cobra.Command, out *output, s *admin.StorageStatus) error {
+	w := c.OutOrStdout()
+	requests := fmt.Sprintf("requests are estimated once every broker has run for %.0f minutes",
+		admin.MinCostUptime.Minutes())
+	if usd := s.Cost.RequestsUSD; usd != nil {
+		requests = fmt.Sprintf("$%.2f for the requests of all topics, at each broker's average rate since its start", *usd)
+	}
+	_, err := fmt.Fprintf(w, "\nEstimate for a month at the list prices of S3 Standard, without data transfer:\n"+
+		"  $%.2f to store the %s above\n  %s\n", s.Cost.StorageUSD, byteSize(s.Bytes()), requests)
+	if err != nil || len(s.TopicCosts) == 0 {
+		return err
+	}
+	fmt.Fprint(w, "\nEstimate for a month of each topic's writes: requests, and transfer if each rack is an AWS zone:\n")
+	topics := table{columns: []string{"topic", "diskless", "written", "racks", "without diskless", "with diskless"}}
+	for _, t := range s.TopicCosts {
+		topics.rows = append(topics.rows, []any{t.Topic, t.Diskless, byteSize(t.BytesPerSecond).String() + "/s", t.Racks,
+			fmt.Sprintf("$%.2f", t.ReplicatedUSD), fmt.Sprintf("$%.2f", t.DisklessUSD)})
+	}
+	return out.print(c, topics)
+}

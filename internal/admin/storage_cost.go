@@ -1,0 +1,136 @@
+package admin
+
+// This file estimates a month's costs at the list prices of AWS, in US dollars.
+
+import (
+	"maps"
+	"slices"
+	"time"
+
+	"ottla/internal/storage/status"
+)
+
+const (
+	usdPerGiBMonth        = 0.023
+	usdPerGiBBetweenZones = 0.02
+	usdPerPutOrList       = 5.0 / 1e6
+	usdPerGet             = 0.4 / 1e6
+	month                 = 30 * 24 * time.Hour
+	// pointerShare is what a pointer and its messages weigh beside a batch of 16 KiB.
+	pointerShare = 0.01
+)
+
+// StorageCost estimates a month at the list prices of S3 Standard, in US dollars, without data transfer.
+type StorageCost struct {
+	StorageUSD float64 `json:"storage_usd"` // for the present size of the listed partitions and tables
+	// RequestsUSD is for all topics, at each broker's average rate since its start. It is nil while a broker
+	// has run for less than MinCostUptime.
+	RequestsUSD *float64 `json:"requests_usd"`
+}
+
+// MinCostUptime is how long the requests of a broker's start outweigh its usual ones.
+const MinCostUptime = 15 * time.Minute
+
+func estimateCost(bytes int64, brokers []StorageBroker) (c StorageCost) {
+	c.StorageUSD = float64(bytes) / (1 << 30) * usdPerGiBMonth
+	c.RequestsUSD = new(0.0)
+	for i := range brokers {
+		s := &brokers[i].Store
+		if s.ElapsedMs < MinCostUptime.Milliseconds() {
+			return StorageCost{StorageUSD: c.StorageUSD}
+		}
+		spent := float64(s.Requests["put"]+s.Requests["list"])*usdPerPutOrList + float64(s.Requests["get"])*usdPerGet
+		*c.RequestsUSD += spent * float64(month.Milliseconds()) / float64(s.ElapsedMs)
+	}
+	return c
+}
+
+// TopicCost compares what writing a topic costs with and without diskless.enable: transfer between racks, and
+// requests to the store. Storage and consumers are left out, because tiering and fetching from followers make those
+// the same either way.
+type TopicCost struct {
+	Topic          string  `json:"topic"`
+	Diskless       bool    `json:"diskless"`
+	Racks          int     `json:"racks"`
+	BytesPerSecond int64   `json:"bytes_per_second"`
+	ReplicatedUSD  float64 `json:"replicated_usd"`
+	DisklessUSD    float64 `json:"diskless_usd"`
+}
+
+// estimateTopicCosts covers the topics that have been written, or only the named one.
+func estimateTopicCosts(answers []storageAnswer, named string) []TopicCost {
+	var m costModel
+	topics := map[string]status.TopicUsage{}
+	for _, a := range answers {
+		if a.Usage == nil {
+			continue
+		}
+		m.Usage = a.Usage
+		for _, t := range a.Usage.Topics {
+			if topics[t.Topic] = plusLoad(t, topics[t.Topic]); t.Diskless {
+				m.diskless = plusLoad(m.diskless, t)
+			}
+		}
+	}
+	costs := []TopicCost{}
+	for _, name := range slices.Sorted(maps.Keys(topics)) {
+		if t := topics[name]; named == "" || name == named {
+			costs = append(costs, TopicCost{
+				Topic: name, Diskless: t.Diskless, Racks: t.Racks, BytesPerSecond: int64(t.BytesPerSecond),
+				ReplicatedUSD: m.whenReplicated(t) * month.Seconds(), DisklessUSD: m.whenDiskless(t) * month.Seconds(),
+			})
+		}
+	}
+	return costs
+}
+
+func plusLoad(t, more status.TopicUsage) status.TopicUsage {
+	t.BytesPerSecond += more.BytesPerSecond
+	t.RecordsPerSecond += more.RecordsPerSecond
+	t.Brokers = max(t.Brokers, more.Brokers)
+	return t
+}
+
+// costModel gives dollars per second. It assumes producers that are spread evenly over the racks.
+type costModel struct {
+	*status.Usage
+	diskless status.TopicUsage // the sum of the topics that are
+}
+
+func (m *costModel) whenReplicated(t status.TopicUsage) float64 {
+	usd := transferCost(t, rackCrossings(t))
+	if t.Tiered {
+		usd += m.rangeObjects(t)
+	}
+	return usd
+}
+
+// whenDiskless gives t its share, by bytes, of the shared objects of all diskless topics.
+func (m *costModel) whenDiskless(t status.TopicUsage) float64 {
+	all := m.diskless
+	if !t.Diskless {
+		all = plusLoad(all, t)
+	}
+	brokers := float64(all.Brokers)
+	puts := objectsPerSecond(all, brokers, m.LingerMs, m.SharedObjectBytes)
+	getsPerPut := brokers - 1 + brokers // the other brokers for their consumers, and all for the range objects
+	sharedObjects := puts * (usdPerPutOrList + getsPerPut*usdPerGet) * t.BytesPerSecond / all.BytesPerSecond
+	withoutReplica := 1 - t.CoveredRacks/float64(t.Racks) // the producers that must still write to another rack
+	return sharedObjects + m.rangeObjects(t) + transferCost(t, withoutReplica+pointerShare*rackCrossings(t))
+}
+
+func (m *costModel) rangeObjects(t status.TopicUsage) float64 {
+	return objectsPerSecond(t, float64(t.Partitions), m.UploadIntervalMs, m.RangeObjectBytes) * usdPerPutOrList
+}
+
+// objectsPerSecond is the rate of writers that upload at an age or a size, and never an empty object.
+func objectsPerSecond(t status.TopicUsage, writers float64, ageMs, bytes int64) float64 {
+	return min(t.RecordsPerSecond, max(writers*1000/float64(ageMs), t.BytesPerSecond/float64(bytes)))
+}
+
+// rackCrossings is how often a batch goes from one rack to another, on its way to the leader and the followers.
+func rackCrossings(t status.TopicUsage) float64 { return 1 - 1/float64(t.Racks) + t.RemoteFollowers }
+
+func transferCost(t status.TopicUsage, crossings float64) float64 {
+	return t.BytesPerSecond / (1 << 30) * crossings * usdPerGiBBetweenZones
+}
