@@ -19,7 +19,8 @@ func sampleMessage(partitions int32) message {
 		r.partition = protocol.TopicIDPartition{ID: topicID, Partition: i}
 		h := batch.Header{
 			Length: 16000 + i, CRC: uint32(i) * 0x9e3779b1, BaseTimestamp: int64(i) * 300, MaxTimestamp: int64(i) * 301,
-			ProducerID: protocol.ProducerID(i), BaseSequence: protocol.Sequence(i * 100_000), Count: i, LastOffsetDelta: i,
+			ProducerID: protocol.ProducerID(i), BaseSequence: protocol.Sequence(i * 100_000),
+			Count: i, LastOffsetDelta: i,
 		}
 		batch.AppendPointer(r.batches[0].pointer[:0], h, batch.SharedObject{Serial: m.process}, 8<<20, i*16100)
 		m.runs = append(m.runs, r)

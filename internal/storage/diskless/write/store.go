@@ -58,7 +58,8 @@ func split(partition protocol.TopicIDPartition, batches []byte) (entries []*entr
 		if h.Size() > len(rest) || !batch.CheckCRC(rest) || h.Attributes.Pointer() {
 			return nil, protocol.Errorf(kerr.CorruptMessage, "record batch at offset %d is corrupt", h.BaseOffset)
 		}
-		entries = append(entries, &entry{Batch: intake.Batch{Partition: partition, Header: h, Records: rest[:h.Size()]}})
+		b := intake.Batch{Partition: partition, Header: h, Records: rest[:h.Size()]}
+		entries = append(entries, &entry{Batch: b})
 	}
 	return entries, nil
 }

@@ -120,7 +120,8 @@ func TestStoreKeepsOffsetsAndMarkers(t *testing.T) {
 		batches := append(bytes.Repeat(data.Records, 5), marker...) // more than the memory
 		stored, err := r.writers[0].Store(r.Context(), data.Partition, batches)
 		r.check(err)
-		if _, b := r.resolve(stored); !bytes.Equal(b, data.Records) || !bytes.Equal(stored[5*batch.PointerSize:], marker) {
+		_, first := r.resolve(stored)
+		if !bytes.Equal(first, data.Records) || !bytes.Equal(stored[5*batch.PointerSize:], marker) {
 			r.Errorf("stored %x", stored)
 		}
 		r.expectLog(0)
