@@ -16,8 +16,9 @@ import (
 const (
 	// pointerCallTime is long enough for the relay to give up a dead connection.
 	pointerCallTime = 6 * time.Second
-	// writerDrainTime bounds how long a stopping broker waits for its diskless batches.
-	writerDrainTime = 10 * time.Second
+	// writerDrainTime bounds how long a stopping broker waits for its diskless batches. It leaves most of the
+	// default --drain to the handover of leaderships.
+	writerDrainTime = 4 * time.Second
 )
 
 // writerMemory is the budget of the diskless batches that are not committed yet. memoryLimit is 0 without one.
