@@ -90,7 +90,8 @@ func verified(results []tier.VerifyResult) (out []status.Verified) {
 		out = append(out, status.Verified{
 			Topic: r.Name.Topic, Partition: r.Name.Partition, Objects: r.Objects, Bytes: r.Bytes,
 			Findings: findings(r.Findings), Error: errorText(r.Err),
-			Retry: errors.Is(r.Err, context.DeadlineExceeded) || errors.Is(r.Err, kerr.NotLeaderForPartition),
+			Retry: errors.Is(r.Err, context.DeadlineExceeded) || errors.Is(r.Err, kerr.NotLeaderForPartition) ||
+				errors.Is(r.Err, kerr.LeaderNotAvailable),
 		})
 		if r.Paused && r.Err == nil {
 			out[len(out)-1].ResumeAt = new(int64(r.Next))

@@ -104,18 +104,21 @@ type world struct {
 	bucket  *buckettest.Memory
 	catalog *memoryCatalog
 	logged  logLines
+	disk    *vfs.Mem // of the scratch files
+	faults  *vfs.Faulty
 
 	activation atomic.Int32
 }
 
 func newWorld(t testing.TB, s Settings, start func(func())) *world {
-	w := &world{TB: t, bucket: buckettest.NewMemory()}
+	w := &world{TB: t, bucket: buckettest.NewMemory(), disk: vfs.NewMem()}
+	w.faults = vfs.NewFaulty(w.disk)
 	w.catalog = &memoryCatalog{entries: map[protocol.TopicIDPartition]catalog.Entry{}}
 	w.m = New(Options{
 		Bucket: w.bucket, Owner: prefix.Fixed(1), Catalog: w.catalog, Settings: func() Settings { return s },
 		Cache: remote.NewCache(remote.Options{Bucket: w.bucket, Bytes: 64 << 20, Go: start}), Go: start,
 		Activation: func(protocol.TopicID) (int32, protocol.Offset) { return w.activation.Load(), 0 },
-		FS:         vfs.NewMem(), ScratchDir: "scratch", Logger: slog.New(slog.NewTextHandler(&w.logged, nil)),
+		FS:         w.faults, ScratchDir: "scratch", Logger: slog.New(slog.NewTextHandler(&w.logged, nil)),
 	})
 	return w
 }
@@ -192,6 +195,12 @@ func (w *world) broker(partition int32, c log.Config) *broker {
 	store, err := log.OpenStore(log.StoreOptions{FS: vfs.NewMem(), Dirs: []string{"d"}, Logger: quiet})
 	w.must(err)
 	w.Cleanup(func() { w.must(store.Close()) })
+	return w.brokerIn(store, partition, c)
+}
+
+func (w *world) brokerIn(store *log.Store, partition int32, c log.Config) *broker {
+	w.Helper()
+	var err error
 	b := &broker{world: w, id: protocol.TopicIDPartition{ID: topicID, Partition: partition}, store: store}
 	b.hold.Store(int64(log.NotHeld))
 	b.log, err = store.Open(protocol.TopicPartition{Topic: "t", Partition: partition}, topicID, c, observer{b})

@@ -69,7 +69,7 @@ func (c *pointerCheck) run(ctx context.Context) error {
 	l := c.p.lead.Leader.Log()
 	offsets, err := c.p.lead.Leader.Offsets()
 	if err != nil {
-		return err
+		return fmt.Errorf("cannot check the records above the tiered end: %w", err)
 	}
 	end, err := l.PointerEnd()
 	for end = min(end, offsets.HighWatermark); err == nil; c.started = true {
