@@ -39,15 +39,19 @@ func (l *Log) cleanable(c *Config, now int64) (d dirty, err error) {
 	for n+1 < len(segs) && segs[n+1].Base() <= limit {
 		n++
 	}
-	// A topic with pointers is tiered, unless a recovery of the metadata has lost that.
-	if n, err = (pointers{l}).first(segs[:n]); n == 0 || err != nil {
-		return d, err
+	if n == 0 {
+		return d, nil
 	}
 	d.from = max(protocol.Offset(l.cleaned.Load()), segs[0].Base())
 	for d.firstNew < n && segs[d.firstNew+1].Base() <= d.from {
 		d.firstNew++
 	}
-	if n, err = fresh(segs[:n], d.firstNew, c, now); err != nil {
+	// A topic with pointers is tiered, unless a recovery of the metadata has lost that.
+	ordinary, err := pointers{l}.first(segs[d.firstNew:n])
+	if err != nil {
+		return dirty{}, err
+	}
+	if n, err = fresh(segs[:d.firstNew+ordinary], d.firstNew, c, now); err != nil {
 		return dirty{}, err
 	}
 	d.segs, d.end = segs[:n], segs[n].Base()

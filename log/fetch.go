@@ -15,11 +15,21 @@ import (
 //
 // Pointer batches are replaced by their records, and the range is then in memory. That can fail with a
 // *PendingError, and below the tiered end with OFFSET_MOVED_TO_TIERED_STORAGE.
-func (l *Log) Fetch(o ReadOptions, limit protocol.Offset, out *ReadResult) (err error) {
+func (l *Log) Fetch(o ReadOptions, limit protocol.Offset, out *ReadResult) error {
 	q := logReader{
 		log: l, from: o.From, limit: limit, maxBytes: o.MaxBytes, atLeastOne: o.AtLeastOne,
 		omitEmpty: o.OmitEmpty && !o.Checked, checked: o.Checked,
 	}
+	for try := 1; ; try++ {
+		err := q.fetch(&o, out)
+		if err == nil || try == lookAgain || !gone(err) || q.segment == nil || l.has(q.segment) {
+			return err
+		}
+	}
+}
+
+// fetch is one attempt at Fetch. The segment that it finds may be removed before its pointers are resolved.
+func (q *logReader) fetch(o *ReadOptions, out *ReadResult) (err error) {
 	if o.Isolation > 0 {
 		out.Aborted, err = q.runCommitted(&out.Range)
 	} else {

@@ -36,7 +36,7 @@ func (h *history) restart(disk *vfs.Mem) (*restarted, error) {
 }
 
 func (r *restarted) open(p *part) (*log.Log, error) {
-	l, err := r.store.Open(p.tp, p.id, p.config, log.NopObserver{})
+	l, err := r.store.Open(p.tp, p.id, p.config, resolvingObserver{sharedObjects: sharedObjects{p}})
 	if err != nil {
 		return nil, err
 	}
@@ -277,8 +277,8 @@ func (h *history) compareRecords(p *part, l *log.Log, all []written, start, end 
 		}
 	}
 	// This comes later, because a checked read repairs a transaction index that a consumer would be misled by.
-	if got, err := readBytesChecked(l, start, end); err != nil || !bytes.Equal(got, whole) {
-		return fmt.Errorf("a checked read from %d finds %d bytes, want %d: %v", start, len(got), len(whole), err)
+	if err := compareResolved(l, all, start, end); err != nil {
+		return err
 	}
 	if gaps {
 		return nil // an epoch may begin with a record that is gone
@@ -352,11 +352,12 @@ func (h *history) compareTimes(l *log.Log, all []written, start, end protocol.Of
 	if gaps && l.Bases()[0] < start {
 		return nil // whole segments count, and what is left below the log's start nobody can read
 	}
+	wholeSegments := l.LogStartOffset() >= start && !l.Config().Diskless.Pointers
 	newest, want := int64(-1), protocol.NoOffset
 	for _, w := range from(all, l.Bases()[0]) {
 		for i, at := range w.times {
 			o := w.base + protocol.Offset(i)
-			if inBucket := o < start && l.LogStartOffset() < start; at > newest && !inBucket {
+			if at > newest && (o >= start || wholeSegments) {
 				newest, want = at, o
 			}
 		}

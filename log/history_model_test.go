@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"ottla/log"
+	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -22,6 +23,8 @@ type written struct {
 	txn        bool              // it is part of a transaction, or
 	marker     bool              // the end of one
 	commit     bool
+
+	storageEpoch batch.StorageEpoch // if it is stored as a pointer to sent; else 0
 }
 
 const noTime = -1

@@ -28,6 +28,7 @@ func (h *history) pickConfig() log.Config {
 	}
 	if h.rng.IntN(8) == 0 {
 		c.Tiering = h.pickTiering()
+		c.Diskless.Pointers = !c.Compact && h.rng.IntN(2) == 0
 	}
 	return c
 }
@@ -128,6 +129,9 @@ func (h *history) append(p *part) {
 	w, raw := h.batch(p)
 	var info log.AppendInfo
 	o := log.AppendOptions{Epoch: p.epoch, Origin: log.Client, Awaited: h.rng.IntN(4) > 0}
+	if p.config.Diskless.Pointers && h.rng.IntN(3) > 0 {
+		raw, o.Origin = h.pointerTo(&w, raw), log.Pointer
+	}
 	if (w.producer < 0 || w.txn) && h.rng.IntN(2) == 0 { // as a follower
 		o.Origin, o.Standby = log.Replica, h.rng.IntN(4) > 0
 		batch.Place(raw, w.base, w.epoch)

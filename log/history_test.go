@@ -296,7 +296,7 @@ func (h *history) open() {
 }
 
 func (h *history) openLog(p *part) *log.Log {
-	l, err := h.store.Open(p.tp, p.id, p.config, listener{h, p.tp})
+	l, err := h.store.Open(p.tp, p.id, p.config, resolvingListener{listener{h, p.tp}, sharedObjects{p}})
 	if err != nil {
 		h.failf("open %s: %w", p.tp, err)
 		return nil

@@ -75,11 +75,12 @@ func (h *history) stepTiering(p *part, l *log.Log) {
 
 func (h *history) switchTiering(p *part, l *log.Log) {
 	h.touch(p.tp)
-	if p.config.Tiering.Enabled {
+	if p.config.Tiering.Enabled && !p.config.Diskless.Pointers {
 		p.config.Tiering, p.tieredEnd = log.Tiering{}, 0
 		p.raiseLogStart(p.start)
 	} else {
 		p.config.Tiering = h.pickTiering()
+		p.config.Diskless.Pointers = p.config.Diskless.Pointers || !p.config.Compact && h.rng.IntN(2) == 0
 	}
 	h.say("%s: tiering is %+v", p.tp, p.config.Tiering)
 	_ = l.LogEndOffset() // a log that is not loaded would keep its log start if tiering came back first

@@ -140,23 +140,28 @@ func (t timestampSearch) inSegment(s *segment.Segment, ts int64, start protocol.
 		if !unresolved {
 			return found, ok, err
 		}
-		if found, ok, err = t.inPointer(at, ts, start); ok || err != nil {
+		found, ok, err = t.inBatch(at.Pointer, &at.Header, start, func(ms int64) bool { return ms >= ts })
+		if ok || err != nil {
 			return found, ok, err
 		}
 		start = at.Header.NextOffset()
 	}
 }
 
-func (t timestampSearch) inPointer(
-	at *segment.UnresolvedError, ts int64, start protocol.Offset,
+// inBatch finds the first record at or after offset start whose timestamp fits. b may be a pointer.
+func (t timestampSearch) inBatch(
+	b []byte, h *batch.Header, start protocol.Offset, fits func(ts int64) bool,
 ) (segment.Stamp, bool, error) {
-	r, err := pointers(t).follow(at.Pointer, max(start, at.Header.BaseOffset))
-	if err != nil {
-		return segment.Stamp{}, false, err
+	if h.Attributes.Pointer() {
+		r, err := pointers(t).follow(b, max(start, h.BaseOffset))
+		if err != nil {
+			return segment.Stamp{}, false, err
+		}
+		defer r.Source.Release()
+		all, _ := r.Source.Memory()
+		b = all[r.Position:]
 	}
-	defer r.Source.Release()
-	b, _ := r.Source.Memory()
-	fits := func(r *batch.Record) bool { return r.Timestamp >= ts && r.Offset >= start }
-	found, ok, err := batch.Find(b[r.Position:], fits, maxDecompressed)
-	return segment.Stamp{Timestamp: found.Timestamp, Offset: found.Offset, Epoch: at.Header.LeaderEpoch}, ok, err
+	wanted := func(r *batch.Record) bool { return r.Offset >= start && fits(r.Timestamp) }
+	found, ok, err := batch.Find(b, wanted, maxDecompressed)
+	return segment.Stamp{Timestamp: found.Timestamp, Offset: found.Offset, Epoch: h.LeaderEpoch}, ok, err
 }

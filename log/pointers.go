@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"syscall"
 
 	"ottla/log/batch"
 	"ottla/log/segment"
@@ -21,10 +22,10 @@ type pointers struct {
 // nothing that keeps a pointer from a client or from the cleaner depends on it.
 func (p pointers) expected() bool { return p.log.config.Load().Diskless.Pointers }
 
-// in reports whether s may hold pointers.
+// in reports whether s may hold pointers. If its first batch is unreadable, the others must still be served.
 func (p pointers) in(s *segment.Segment) (bool, error) {
 	holds, err := s.HoldsPointers()
-	if _, corrupt := errors.AsType[*segment.DamageError](err); corrupt {
+	if _, corrupt := errors.AsType[*segment.DamageError](err); corrupt || errors.Is(err, syscall.EIO) {
 		return p.expected(), nil
 	}
 	return holds, err

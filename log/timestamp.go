@@ -1,9 +1,13 @@
 package log
 
 import (
+	"errors"
 	"fmt"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/log/batch"
 	"ottla/log/segment"
 	"ottla/protocol"
 )
@@ -25,6 +29,7 @@ func (l *Log) OffsetForTimestamp(ts int64, limit protocol.Offset) (TimestampOffs
 // MaxTimestamp finds the first record that has the largest timestamp of the log, if it lies below limit (KIP-734). As in Kafka whole segments count: the record may lie below a log
 // start offset that DeleteRecords has moved. If no record has a timestamp, it is the first, with NoTimestamp.
 // Records that are served from tiered storage do not count, because compaction may have removed them there.
+// In a topic with pointers, none below SearchStart does.
 func (l *Log) MaxTimestamp(limit protocol.Offset) (TimestampOffset, bool, error) {
 	t := timestampSearch{l}
 	return t.run(limit, func(segs []*segment.Segment, start protocol.Offset) (segment.Stamp, bool, error) {
@@ -78,7 +83,7 @@ func (t timestampSearch) run(
 		}
 		found, ok, err := search(segs, start)
 		if err != nil {
-			if try < lookAgain && gone(err) {
+			if try < lookAgain && gone(err) && !errors.Is(err, kerr.KafkaStorageError) { // not a missing object
 				continue
 			}
 			return none, false, l.corruption.readFailed(err)
@@ -96,14 +101,7 @@ func (t timestampSearch) latestLocal(segs []*segment.Segment, start protocol.Off
 	var latest *segment.Segment
 	newest := protocol.NoTimestamp
 	for _, s := range segs[max(0, segmentAt(segs, start)):] {
-		ts, at, err := s.MaxTimestamp()
-		if err == nil && s.Base() < start && at < start {
-			ts = protocol.NoTimestamp
-			_, err = walkSegment(s, start, l.corruption.ranges().past(s, start), func(c *segment.Cursor) (bool, error) {
-				ts = max(ts, c.Header.MaxTimestamp)
-				return true, nil
-			})
-		}
+		ts, err := t.newestIn(s, start)
 		if err != nil {
 			return segment.Stamp{}, false, l.corruption.corruptIn(s, err)
 		}
@@ -119,6 +117,34 @@ func (t timestampSearch) latestLocal(segs []*segment.Segment, start protocol.Off
 		err = t.check(latest, found, err)
 	}
 	return found, ok, err
+}
+
+// newestIn returns the largest timestamp of the records of s from offset start on.
+func (t timestampSearch) newestIn(s *segment.Segment, start protocol.Offset) (int64, error) {
+	ts, at, err := s.MaxTimestamp()
+	if err != nil || s.Base() >= start {
+		return ts, err
+	}
+	newest := protocol.NoTimestamp
+	_, err = walkSegment(s, start, t.log.corruption.ranges().past(s, start), func(c *segment.Cursor) (bool, error) {
+		switch h := &c.Header; {
+		case at > h.LastOffset(): // the segment's newest batch is still to come
+			newest = ts
+			return false, nil
+		case h.BaseOffset >= start || h.Count == 0:
+			newest = max(newest, h.MaxTimestamp)
+			return true, nil
+		}
+		b, err := c.Batch(nil) // its header may have the time of a deleted record
+		if err != nil {
+			return false, err
+		} else if !batch.CheckCRC(b) {
+			return false, c.Corrupt(errBadCRC)
+		}
+		_, _, err = t.inBatch(b, &c.Header, start, func(ts int64) bool { newest = max(newest, ts); return false })
+		return true, err
+	})
+	return newest, err
 }
 
 // inStored is inSegment without following pointers. Corrupt records that were deleted do not fail it.

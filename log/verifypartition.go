@@ -30,6 +30,7 @@ type partitionVerifier struct {
 	epochs    epochs
 	next      protocol.Offset // behind the last batch; -1 before the first segment
 	gaps      int
+	pointers  int
 	cut       bool // a start ends the log before what comes now
 	report    PartitionVerification
 }
@@ -85,6 +86,10 @@ func (p *partitionVerifier) verify() error {
 	if p.gaps > 0 {
 		p.found(Note, "", -1, protocol.NoOffset,
 			"%d gaps between offsets, which is normal if the topic is or was compacted", p.gaps)
+	}
+	if p.pointers > 0 {
+		p.found(Note, "", -1, protocol.NoOffset,
+			"%d batches are pointers to records in the object store, which are not checked", p.pointers)
 	}
 	return errors.Join(p.checkEpochs(), p.checkSnapshots(), p.checkIdentity(), p.checkKnown())
 }
@@ -167,6 +172,9 @@ func (p *partitionVerifier) visit(position int64, h *batch.Header, indexes *inde
 	}
 	if h.BaseOffset > p.next {
 		p.gaps++
+	}
+	if h.Attributes.Pointer() {
+		p.pointers++
 	}
 	p.report.Batches++
 	p.epochs.assign(h.LeaderEpoch, h.BaseOffset)

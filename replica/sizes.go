@@ -10,9 +10,19 @@ import (
 func (m *Manager) Sizes() iter.Seq2[protocol.TopicIDPartition, int64] {
 	return func(yield func(protocol.TopicIDPartition, int64) bool) {
 		for p := range m.table.all() {
-			if p.begun.Load() && !yield(protocol.TopicIDPartition{ID: p.log.TopicID(), Partition: p.log.TopicPartition().Partition}, p.log.Size()) {
+			if p.begun.Load() && !yield(protocol.TopicIDPartition{ID: p.log.TopicID(), Partition: p.log.TopicPartition().Partition}, p.loadBytes()) {
 				return
 			}
 		}
 	}
+}
+
+// loadBytes counts pointers as their records, because the write rate is derived from it.
+func (p *Partition) loadBytes() int64 {
+	if p.log.Config().Diskless.Pointers {
+		if n, err := p.log.BytesBetween(0, p.log.LogEndOffset()); err == nil { // else a read reports the error
+			return n
+		}
+	}
+	return p.log.Size()
 }

@@ -14,7 +14,7 @@ import (
 )
 
 // Traffic is what was appended to a broker's partitions as their leader, and what consumers have
-// fetched from them. Replication does not count. Bytes are those of record batches as they are stored.
+// fetched from them. Replication does not count. Bytes are those of record batches as consumers get them.
 type Traffic struct{ BytesIn, BytesOut, RecordsIn, RecordsOut int64 }
 
 func (t Traffic) plus(o Traffic) Traffic {

@@ -134,6 +134,7 @@ type batchLine struct {
 	Producer   int64        `json:"producer_id"`
 	PEpoch     int16        `json:"producer_epoch"`
 	Sequence   int32        `json:"base_sequence"`
+	Pointer    *pointerLine `json:"pointer,omitempty"`
 	Damage     string       `json:"damage,omitempty"`
 	Records    []recordLine `json:"records,omitempty"`
 }
@@ -199,7 +200,7 @@ func (d *dumper) segment(f *os.File, r *bufio.Reader, listed int64) (err error) 
 		}
 		line := describe(&h, b)
 		line.File, line.Position = name, at
-		if d.records && line.Damage == "" {
+		if d.records && line.Damage == "" && line.Pointer == nil {
 			d.readRecords(b, line)
 		}
 		if err := d.batch(line); err != nil {
@@ -220,6 +221,8 @@ func describe(h *batch.Header, b []byte) *batchLine {
 	slices.Sort(l.Flags)
 	if !batch.CheckCRC(b) {
 		l.Damage = "the CRC does not match"
+	} else if h.Attributes.Pointer() {
+		l.describePointer(b)
 	}
 	return l
 }
@@ -261,6 +264,9 @@ func (d *dumper) batch(l *batchLine) error {
 	fmt.Fprintf(d.w, "  @%d offsets %d-%d epoch %d records %d size %d codec %s time %d", l.Position, l.BaseOffset, l.LastOffset, l.Epoch, l.Count, l.Size, l.Codec, l.Timestamp)
 	if l.Producer >= 0 {
 		fmt.Fprintf(d.w, " producer %d/%d sequence %d", l.Producer, l.PEpoch, l.Sequence)
+	}
+	if p := l.Pointer; p != nil {
+		fmt.Fprintf(d.w, " pointer to %d bytes at %d of %s", p.Size, p.Position, p.Object)
 	}
 	if len(l.Flags) > 0 {
 		fmt.Fprintf(d.w, " %s", strings.Join(l.Flags, " "))

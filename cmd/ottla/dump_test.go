@@ -2,9 +2,11 @@ package main
 
 import (
 	"bufio"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -40,5 +42,19 @@ func TestDumpWaitsForTheEndOfABatchThatIsBeingWritten(t *testing.T) {
 				}
 			})
 		}
+	}
+}
+
+func TestDumpSaysWhereAPointerLeads(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "0.log")
+	pointer := batch.AppendPointer(nil, batch.Header{Magic: 2, Length: 188, Count: 1}, batch.SharedObject{}, 900, 700)
+	if err := os.WriteFile(name, pointer, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	d := dumper{w: bufio.NewWriter(&out), records: true}
+	_, err := d.file(name)
+	if errors.Join(err, d.w.Flush()) != nil || d.bad > 0 || !strings.Contains(out.String(), "200 bytes at 700 of shared/") {
+		t.Errorf("%s%v", &out, err)
 	}
 }

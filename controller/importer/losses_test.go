@@ -163,3 +163,10 @@ func TestACommittedOffsetBeyondTheImportedLogIsNamed(t *testing.T) {
 		t.Errorf("a group at the end of the log is named: %q", warnings)
 	}
 }
+
+func TestAPointerIsNeverImported(t *testing.T) {
+	k := newKafka(t)
+	k.topic("a", batch.AppendPointer(nil, batch.Header{Magic: 2, Length: 188, Count: 1}, batch.SharedObject{}, 200, 0))
+	k.options.Force = true
+	k.refused("reserved for the pointers")
+}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"fmt"
 	"hash/crc32"
 	"io"
 	"math"
@@ -90,6 +91,10 @@ func (l *logScan) scanSegment(ctx context.Context, dir string, f segmentFile) er
 	first := l.firstSegmentMs < 0
 	err := walkSegment(ctx, filepath.Join(dir, f.name), func(c *segment.Cursor) error {
 		h := &c.Header
+		if h.Attributes.Pointer() { // not mere corruption, which a forced import would copy
+			return fmt.Errorf("%s: the batch at offset %d sets an attribute that is reserved for the pointers of "+
+				"diskless topics; have Kafka delete the segment first", filepath.Join(dir, f.name), h.BaseOffset)
+		}
 		l.end, l.bytes = max(l.end, h.NextOffset()), l.bytes+int64(h.Size())
 		if h.NextOffset() <= l.start || h.MaxTimestamp < 0 {
 			return nil

@@ -17,7 +17,8 @@ func (n *Node) openReplicas() {
 	n.replicas = replica.New(replica.Options{
 		Store: n.store, Broker: n.id, Incarnation: n.self.Incarnation(), Settings: n.configs.values,
 		Controller: replicaController{broker: n.id, epoch: n.member.Epoch, metadata: n.metadata},
-		Confirmed:  n.member.SessionValid, Logger: n.Logger, Metrics: n.metrics.replica, Resolver: n.storage, Tier: n.storage.lead,
+		Confirmed:  n.member.SessionValid, Logger: n.Logger, Metrics: n.metrics.replica, Tier: n.storage.lead,
+		Resolver: n.storage,
 		Leaders: replica.Leaders{
 			Connection: n.self.BrokerConnection(), Locate: brokerLocator(n.metadata, n.self), Epoch: n.member.Epoch,
 		},
