@@ -27,6 +27,9 @@ func (d *decision) moveTopics(m *state.Mirror, transitions []state.Transition) e
 		if next != t {
 			d.records = append(d.records, image.MirrorTopicRecords(next)...)
 		}
+		if t.Mirrored() && !next.Mirrored() {
+			d.promoteZones(t.ID)
+		}
 	}
 	return nil
 }

@@ -14,14 +14,21 @@ import (
 
 // movesZoneClients reports whether the clients of some zone must use another broker once p has become next.
 func (d *decision) movesZoneClients(t *image.Topic, p, next *image.Partition) bool {
-	return config.Diskless(d.view.Config(config.Topic, t.Name)) &&
+	return d.view.HasZoneLeaders(t) &&
 		slices.ContainsFunc(next.Replicas, func(id protocol.BrokerID) bool {
 			rack := d.view.Rack(id)
 			return d.view.ZoneLeader(p, rack) != d.view.ZoneLeader(next, rack)
 		})
 }
 
-// switchZones raises the leader epochs that a change of diskless.enable makes necessary.
+// promoteZones follows the promotion of a mirrored topic.
+func (d *decision) promoteZones(id protocol.TopicID) {
+	if t := d.view.TopicByID(id); t != nil && config.Diskless(d.view.Config(config.Topic, t.Name)) {
+		d.switchZones(t)
+	}
+}
+
+// switchZones raises the leader epochs of a topic that gains or loses its zone leaders.
 func (d *decision) switchZones(t *image.Topic) {
 	for n := range t.Partitions {
 		p := &t.Partitions[n]

@@ -4,7 +4,14 @@ import (
 	"slices"
 
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
+
+// HasZoneLeaders reports whether ZoneLeader applies to a topic. It does not while the topic is mirrored, because only
+// the leader can forward or hold a producer's batches then.
+func (i *Image) HasZoneLeaders(t *Topic) bool {
+	return config.Diskless(i.Config(config.Topic, t.Name)) && !i.MirroredTopic(t.ID).Mirrored()
+}
 
 // ZoneLeader returns the broker that a rack's clients take for the leader of a diskless partition: the leader if
 // it is in that rack, else the rack's first in-sync replica, else the leader.

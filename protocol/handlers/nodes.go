@@ -67,14 +67,15 @@ func nodeTable() []row {
 		direct(peer.KeyJoin, ours(peer.KeyJoin), onPeers, joinFrame, later, open(proved), (*Handlers).join).when(hasNodes),
 		direct(peer.KeyCommitted, ours(peer.KeyCommitted), onPeers, committedFrame, later, open(proved), (*Handlers).committed).when(hasNodes),
 		direct(peer.KeyReplicate, ours(peer.KeyReplicate), onPeers, replicateFrame, later, open(proved), (*Handlers).replicate).when(hasNodes),
+		relayed(peer.KeyPointers),
 		direct(peer.KeyCatalog, ours(peer.KeyCatalog), onPeers, catalogFrame, later, open(proved),
 			(*Handlers).catalog).when(hasCatalog),
 		direct(peer.KeyRegistry, ours(peer.KeyRegistry), onPeers, forwardFrame, later, open(proved),
 			(*Handlers).registry).when(hasRegistry),
+		relayed(peer.KeyLease), relayed(peer.KeySend),
 		direct(peer.KeyShareGroups, ours(peer.KeyShareGroups), onPeers, catalogFrame, later, open(proved),
 			(*Handlers).shareGroups).when(hasShareGroups),
-		relayed(peer.KeyPointers), relayed(peer.KeyLease), relayed(peer.KeySend), relayed(peer.KeyMirror),
-		relayed(peer.KeyTables), relayed(peer.KeySweep), relayed(peer.KeyZones),
+		relayed(peer.KeyMirror), relayed(peer.KeyTables), relayed(peer.KeySweep), relayed(peer.KeyZones),
 	}
 }
 

@@ -12,7 +12,6 @@ import (
 
 	"ottla/controller/image"
 	"ottla/protocol"
-	"ottla/protocol/config"
 	"ottla/protocol/server"
 )
 
@@ -47,7 +46,7 @@ func isAlphanumeric(c byte) bool {
 // zoneOf returns the rack within which a call's client uses a topic, or "" if it uses the real leaders.
 func zoneOf(c *server.Call, img *image.Image, topic *image.Topic) string {
 	rack, _ := clientRack(img.Brokers(), c.ClientID)
-	if rack == "" || topic == nil || !config.Diskless(img.Config(config.Topic, topic.Name)) {
+	if rack == "" || topic == nil || !img.HasZoneLeaders(topic) {
 		return ""
 	}
 	return rack
