@@ -121,8 +121,9 @@ histories:
 	$(GO) test -count=1 -timeout 6h -v -run '^$(if $(COMPACTED),TestCompactedLogIsAsTheMapSays,TestHistories)$$' ./log -histories $(N) -seed $(SEED)
 
 # N seeds of the cluster's simulator from SEED on, on all cores: see integration/sim. TWICE=1 plays each a second time and compares. SEED alone repeats one and tells every event. REPLICATED=1: with records,
-# replicas and clients. TIERED=1: with tiered storage as well.
-SIM := $(GO) test -count=1 -timeout 6h -v -run '^TestSeeds$$' ./integration/sim $(if $(REPLICATED),-replicated) $(if $(TIERED),-tiered)
+# replicas and clients. TIERED=1: with tiered storage as well. DISKLESS=1: and with diskless topics.
+SIM := $(GO) test -count=1 -timeout 6h -v -run '^TestSeeds$$' ./integration/sim $(if $(REPLICATED),-replicated) $(if $(TIERED),-tiered) \
+	$(if $(DISKLESS),-diskless)
 sim:
 ifeq ($(origin N),file)
 	$(SIM) -seeds 1 -seed $(SEED) -watch

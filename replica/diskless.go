@@ -6,6 +6,7 @@ import (
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
+	"ottla/replica/sabotage"
 )
 
 var _ log.PointerOwner = (*observer)(nil)
@@ -14,6 +15,9 @@ func (o *observer) Resolver() log.Resolver { return o.manager.tiered.resolver }
 
 // AcceptedEpoch leaves an object one storage epoch for its upload.
 func (o *observer) AcceptedEpoch() batch.StorageEpoch {
+	if sabotage.On(sabotage.AcceptExpiredPointers) {
+		return 0
+	}
 	return batch.StorageEpoch(o.manager.Newest().StorageEpoch() - 1)
 }
 

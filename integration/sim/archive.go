@@ -93,7 +93,7 @@ func (a *archive) requestDecided(r catalog.Request, e catalog.Entry, refusal err
 	if errors.Is(refusal, catalog.ErrFenced) {
 		a.l.s.cover.RequestsFenced++
 	}
-	if r.Op == catalog.Claim || a.l.deleted() {
+	if r.Op == catalog.Claim || r.Op == catalog.Describe || a.l.deleted() {
 		return
 	}
 	if r.Claim != e.Claim && refusal == nil {
@@ -267,6 +267,9 @@ func (a *archive) cleanedLocally(at protocol.Offset) bool {
 func (a *archive) copied(leader, follower *node, from protocol.Offset, batches []byte) {
 	if a == nil || !a.l.hasLocalGaps() {
 		return
+	}
+	if d := a.l.s.diskless; d != nil {
+		batches = d.resolve(batches)
 	}
 	had := from
 	gapUntil := func(end protocol.Offset) {

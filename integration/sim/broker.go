@@ -92,6 +92,9 @@ func (b *broker) registration() kmsg.Request {
 	if n.s.tiers != nil {
 		decide.SetSeenStore(req, storeID)
 	}
+	if n.s.diskless != nil {
+		req.Rack = new(n.rack())
+	}
 	if n.s.data != nil {
 		req.PreviousBrokerEpoch = int64(n.controller.store.Previous())
 	}
@@ -230,6 +233,7 @@ func (j *judge) brokersChanged(term uint64, next *image.Image, d *image.Delta) {
 	}
 	j.noteOutages(next, d)
 	j.s.tiers.imageChanged(next)
+	j.s.diskless.imageChanged(next)
 	j.s.data.movesPerEventAreBounded(next, d)
 	for _, c := range d.Topics {
 		j.epochsGrow(c)

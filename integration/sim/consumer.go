@@ -24,10 +24,14 @@ type consumer struct {
 	leader    *node
 	epoch     protocol.LeaderEpoch // in which that leads, as far as is known
 	tries     int
+
+	rack       string // "": it names no zone
+	asksLeader bool   // its last fetch has ended with errAskLeader
 }
 
 func newConsumer(d *data, l *ledger, isolation int8) *consumer {
 	c := &consumer{d: d, log: l, isolation: isolation, last: protocol.NoLeaderEpoch, epoch: protocol.NoLeaderEpoch}
+	c.rack = d.s.diskless.anyRack()
 	d.s.after(d.s.about(300*time.Millisecond), c.poll)
 	return c
 }
@@ -44,7 +48,7 @@ func (c *consumer) poll() {
 		}
 	})
 	if c.leader == nil {
-		leader, epoch := c.d.locate(c.log)
+		leader, epoch := c.d.locateIn(c.zone(), c.log)
 		if leader == nil || epoch < c.epoch {
 			return // that node knows less than the consumer has heard
 		}
@@ -61,8 +65,10 @@ func (c *consumer) arrive(to *node, try int, o log.ReadOptions) {
 	}
 	r.do(func() {
 		var out log.ReadResult
-		part, err := r.manager.Leader(c.log.topic.id, c.log.partition)
-		if err == nil {
+		part, follows, err := r.replicaFor(c.rack, c.log)
+		if err == nil && follows {
+			err = c.readFollower(part, o, &out)
+		} else if err == nil {
 			err = part.Read(o, &out)
 		}
 		again := func() {
@@ -84,7 +90,7 @@ func (c *consumer) arrive(to *node, try int, o log.ReadOptions) {
 		if err == nil && c.log.doubtful(to) {
 			err = kerr.CorruptMessage
 		}
-		if err == nil {
+		if err == nil && !follows {
 			c.log.highWatermarksNeverFall(out.Offsets.Epoch, out.Offsets.HighWatermark)
 			c.log.archive.served(r.storage, o, &out)
 		}
@@ -98,6 +104,10 @@ func (c *consumer) answered(try int, o log.ReadOptions, out *log.ReadResult, fou
 		return
 	}
 	c.tries++
+	if c.asksLeader {
+		c.leader = nil // back to its zone
+	}
+	c.asksLeader = errors.Is(err, errAskLeader)
 	switch {
 	case c.log.deleted():
 		return

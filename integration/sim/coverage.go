@@ -56,6 +56,17 @@ type Coverage struct {
 	CatalogMessagesLost, CatalogMessagesDoubled, RequestsFenced       int
 	DeleteRecords, SwitchedOn, SwitchedOff, TopicsDeleted, Isolations int
 
+	// Diskless runs.
+	PointersAcked, AckedByFollowers, AckedInTransactions int // batches
+	PointersRepeated, PointersExpired                    int // that a leader had already; of too old a storage epoch
+	MemoryWaits, BypassWaits, LateCalls                  int
+	FollowerReads, FollowerBucketReads                   int
+	SharedObjects, SharedPutTwice                        int
+	LateSharedPuts, LateSharedDeletes                    int
+	StorageEpochs, SweptDuringFaults                     int
+	SweptBesideDeadReplica, UncleanWithPointers          int // whose log had pointers beyond the catalog's end
+	DisklessOn, DisklessOff                              int // of topics in use
+
 	Uneventful int // runs without a change of a leader or of an in-sync set, in spite of all
 }
 
@@ -68,12 +79,26 @@ func (c *Coverage) Add(o Coverage) {
 }
 
 // missingFromTiered names what some hundred tiered runs must have exercised, and these have not.
-func (c Coverage) missingFromTiered() (missing []string) {
-	for _, name := range []string{
+func (c Coverage) missingFromTiered() []string {
+	return c.missing(
 		"ObjectsReplaced", "Trims", "InitialUploads", "OrphansDeleted", "TombstonesRemoved", "GapsUploaded",
 		"BucketReads", "FollowersAtTieredEnd", "LeadersBehindBucket", "LatePuts", "CatalogRecordsCompacted",
 		"LeadersDivergedFromBucket", "RequestsFenced", "DeleteRecords", "SwitchedOff", "TopicsDeleted",
-	} {
+	)
+}
+
+// missingFromDiskless is the same for diskless runs.
+func (c Coverage) missingFromDiskless() []string {
+	return c.missing(
+		"AckedByFollowers", "AckedInTransactions", "PointersRepeated", "PointersExpired", "MemoryWaits", "BypassWaits",
+		"LateCalls", "FollowerBucketReads", "SharedPutTwice", "LateSharedPuts", "LateSharedDeletes",
+		"SweptBesideDeadReplica", "UncleanWithPointers", "DisklessOn", "DisklessOff", "LeadersBehindBucket",
+		"LeadersDivergedFromBucket", "RecordsCompacted", "InitialUploads", "Trims", "TopicsDeleted",
+	)
+}
+
+func (c Coverage) missing(names ...string) (missing []string) {
+	for _, name := range names {
 		if reflect.ValueOf(c).FieldByName(name).Int() == 0 {
 			missing = append(missing, words(name))
 		}

@@ -41,8 +41,8 @@ type topic struct {
 	logs []*ledger        // by partition
 
 	// In a tiered run, as of the newest image.
-	isTiered, deleted bool
-	offAt             protocol.Offset // of the image in which tiering was last switched off; 0: never
+	isTiered, isDiskless, deleted bool
+	offAt                         protocol.Offset // of the image in which tiering was last switched off; 0: never
 }
 
 func newData(s *simulation) *data {

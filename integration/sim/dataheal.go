@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"math"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -47,6 +48,9 @@ func (d *data) progress() error {
 			return fmt.Errorf("producer %d of %s has no answer, try %d", p.number, p.log, p.tries)
 		}
 	}
+	if err := d.s.diskless.sharedObjectsGo(); err != nil {
+		return err
+	}
 	for _, t := range d.topics {
 		for _, l := range t.logs {
 			if err := l.replicasAreEqual(); err != nil {
@@ -85,7 +89,13 @@ func (l *ledger) replicasAreEqual() error {
 }
 
 // files is all records that a node has of the partition and would not lose with its process: the newest may be in its redo log alone.
-func (l *ledger) files(n *node) (all []byte, err error) {
+func (l *ledger) files(n *node) ([]byte, error) {
+	segments, err := l.segments(n, 0)
+	return slices.Concat(segments...), err
+}
+
+// segments is files by segment, from the one that holds an offset on.
+func (l *ledger) segments(n *node, from protocol.Offset) (all [][]byte, err error) {
 	dir := path.Join("data", l.String())
 	list, err := n.disk.mem.ReadDir(dir)
 	if errors.Is(err, fs.ErrNotExist) { // a log has no directory before its first append
@@ -94,7 +104,7 @@ func (l *ledger) files(n *node) (all []byte, err error) {
 	if err != nil {
 		return nil, err
 	}
-	for _, e := range list {
+	for _, e := range slices.Backward(list) {
 		name, isLog := strings.CutSuffix(e.Name(), ".log")
 		base, notBase := strconv.ParseInt(name, 10, 64)
 		if !isLog || notBase != nil {
@@ -107,8 +117,11 @@ func (l *ledger) files(n *node) (all []byte, err error) {
 		if err != nil {
 			return nil, err
 		}
-		all = append(all, b...)
+		if all = append(all, b); protocol.Offset(base) <= from {
+			break
+		}
 	}
+	slices.Reverse(all)
 	return all, nil
 }
 

@@ -24,7 +24,7 @@ func (t *tiers) isolate() {
 	s.cover.Isolations++
 	t.setIsolated(true)
 	if s.dice.IntN(4) > 0 {
-		t.store.downUntil = max(t.store.downUntil, s.now+turn) // the first leader keeps its records to itself
+		t.stopUploads(s.now + turn) // the first leader keeps its records to itself
 		s.after(turn, func() { t.diverge(l) })
 		return
 	}
@@ -36,6 +36,15 @@ func (t *tiers) isolate() {
 	s.after(turn, silence)
 	s.after(2*turn, silence)
 	s.after(2*turn+2*s.plan.session, func() { t.setIsolated(false) })
+}
+
+// stopUploads keeps range objects out of the store. Producers of diskless topics can still write.
+func (t *tiers) stopUploads(until time.Duration) {
+	if t.s.diskless != nil {
+		t.store.rangesRefusedUntil = max(t.store.rangesRefusedUntil, until)
+	} else {
+		t.store.downUntil = max(t.store.downUntil, until)
+	}
 }
 
 func (t *tiers) setIsolated(isolated bool) {
@@ -54,8 +63,16 @@ func (t *tiers) setIsolated(isolated bool) {
 // diverge has the leader fenced until a successor has uploaded a record of its own. It then has all other
 // replicas fenced, so that the first leader returns with other records than the bucket's. The brokers only
 // withhold their heartbeats: a paused node might be the active controller, which then fences no broker.
+//
+// In half of the diskless runs the successor gets no records, and leads for some rounds of the sweep. The first
+// leader then returns with pointers that no other replica has.
 func (t *tiers) diverge(l *ledger) {
 	s, first, deadline := t.s, l.newest(), t.s.now+divergeWithin
+	over := func() bool { return l.archive.entry.LastEpoch > first.LeaderEpoch }
+	if s.diskless != nil && s.dice.IntN(2) == 0 {
+		until := s.diskless.pauseProducers()
+		over = func() bool { return s.now >= until }
+	}
 	var poll func()
 	poll = func() {
 		p := l.newest()
@@ -63,17 +80,17 @@ func (t *tiers) diverge(l *ledger) {
 			t.setIsolated(false)
 			return
 		}
-		uploaded, leads := l.archive.entry.LastEpoch > first.LeaderEpoch, p.Leader == first.Leader
-		if uploaded && leads {
+		returns, leads := over(), p.Leader == first.Leader
+		if returns && leads {
 			t.setIsolated(false)
 			return
 		}
 		until := s.now + 2*isolationPoll
-		if uploaded || leads {
-			t.store.downUntil = max(t.store.downUntil, until)
+		if returns || leads {
+			t.stopUploads(until)
 		}
 		for _, id := range p.Replicas {
-			if (id == first.Leader) != uploaded {
+			if (id == first.Leader) != returns {
 				s.nodes[id-1].mutedUntil = until
 			}
 		}

@@ -196,6 +196,9 @@ func read(b []byte, from protocol.Offset, each func(at protocol.Offset, e entry)
 		if h.Size() > len(b) || !batch.CheckCRC(b[:h.Size()]) {
 			return next, fmt.Errorf("the batch at offset %d is no whole one", h.BaseOffset)
 		}
+		if h.Attributes.Pointer() {
+			return next, fmt.Errorf("the batch at offset %d is a pointer", h.BaseOffset)
+		}
 		if h.BaseOffset > next || h.NextOffset() <= next && next == from {
 			return next, fmt.Errorf("the batch at offset %d comes where %d is expected", h.BaseOffset, next)
 		}

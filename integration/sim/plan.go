@@ -53,8 +53,9 @@ type plan struct {
 	outages      time.Duration // the same for long outages
 	rebuildAfter time.Duration // ottla.rebuild.after.ms; 0: the default
 
-	data  dataPlan // of a replicated run
-	tiers tierPlan // of a tiered run
+	data     dataPlan     // of a replicated run
+	tiers    tierPlan     // of a tiered run
+	diskless disklessPlan // of a diskless run
 }
 
 // features are the levels that the cluster is founded with.

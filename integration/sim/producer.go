@@ -34,6 +34,7 @@ type producer struct {
 	base       protocol.Offset      // of the last batch that was acknowledged
 	txn        *transaction         // under way; nil: it writes none
 	pepoch     protocol.ProducerEpoch
+	pipeline   *pipeline // nil unless the run is diskless
 }
 
 // acksAll asks for every replica in sync.
@@ -48,6 +49,9 @@ func newProducer(d *data, number int, l *ledger) *producer {
 	if number%3 == 2 {
 		p.idempotent, p.acks = true, acksAll
 		p.begin()
+	}
+	if d.s.diskless != nil {
+		p.pipeline, p.acks = &pipeline{producer: p, rack: d.s.diskless.anyRack()}, acksAll
 	}
 	d.s.after(d.s.about(300*time.Millisecond), p.next)
 	return p
@@ -71,7 +75,17 @@ func (p *producer) next() {
 		p.values = nil
 		return
 	}
-	b := batch.NewBuilder()
+	if p.pipeline != nil {
+		p.pipeline.fill()
+		return
+	}
+	p.build()
+	p.send()
+}
+
+// build makes the next batch.
+func (p *producer) build() {
+	s, b := p.d.s, batch.NewBuilder()
 	if p.idempotent {
 		b.ProducerID, b.ProducerEpoch, b.BaseSequence, b.Transactional = p.id, p.pepoch, p.sequence, p.txn != nil
 	}
@@ -93,8 +107,10 @@ func (p *producer) next() {
 			p.log.outcomes[v] = undecided
 		}
 	}
-	p.send()
 }
+
+// advance moves the sequence past that batch.
+func (p *producer) advance() { p.sequence += protocol.Sequence(len(p.values)) }
 
 // add appends the record of a value. A tombstone carries it in a header.
 func (p *producer) add(b *batch.Builder, v value) {
@@ -142,7 +158,10 @@ func (p *producer) send() {
 }
 
 // locate is the leader of a partition as some node knows it; nil if none knows.
-func (d *data) locate(l *ledger) (*node, protocol.LeaderEpoch) {
+func (d *data) locate(l *ledger) (*node, protocol.LeaderEpoch) { return d.locateIn("", l) }
+
+// locateIn is locate for the clients of a rack.
+func (d *data) locateIn(rack string, l *ledger) (*node, protocol.LeaderEpoch) {
 	n := d.s.someone()
 	if n == nil || n.controller.image == nil {
 		return nil, protocol.NoLeaderEpoch
@@ -151,20 +170,26 @@ func (d *data) locate(l *ledger) (*node, protocol.LeaderEpoch) {
 	if p == nil || p.Leader == protocol.NoBroker {
 		return nil, protocol.NoLeaderEpoch
 	}
-	return d.s.nodes[p.Leader-1], p.LeaderEpoch
+	return d.s.nodes[l.leaderIn(rack, n.controller.image, p)-1], p.LeaderEpoch
 }
 
 // travel brings something from a client to a broker, or back.
 func (d *data) travel(arrive func()) {
+	if delay, arrives := d.travelTime(); arrives {
+		d.s.after(delay, arrive)
+	}
+}
+
+func (d *data) travelTime() (delay time.Duration, arrives bool) {
 	s := d.s
 	if !s.healed && s.chance(d.plan.lost) {
-		return
+		return 0, false
 	}
 	at := s.net.latency()
 	if !s.healed && s.chance(d.plan.late) {
 		at += s.about(2 * d.plan.patience)
 	}
-	s.after(at, arrive)
+	return at, true
 }
 
 func (p *producer) answered(try int, by protocol.LeaderEpoch, err error) {
@@ -184,22 +209,10 @@ func (p *producer) answered(try int, by protocol.LeaderEpoch, err error) {
 	case err == nil:
 		p.wrote++
 		p.tries++
-		p.sequence += protocol.Sequence(len(p.values))
+		p.advance()
 		s.after(s.about(p.d.plan.pause), p.next)
 		return
-	case errors.Is(err, kerr.OutOfOrderSequenceNumber), errors.Is(err, kerr.DuplicateSequenceNumber), errors.Is(err, kerr.UnknownProducerID):
-		if p.acks == acksAll && !p.log.mayLose(p.told) && !p.log.archive.forgets(p.base) {
-			p.log.failf("ProducersAreRemembered: producer %d is told %w", p.number, err)
-			return
-		}
-		if p.txn != nil {
-			p.txn.failed = true
-			p.decide(false)
-			return
-		}
-		p.renew()
-		p.tries++
-		p.next()
+	case p.startsOver(err):
 		return
 	}
 	p.leader = nil
@@ -210,6 +223,25 @@ func (p *producer) answered(try int, by protocol.LeaderEpoch, err error) {
 			p.send()
 		}
 	})
+}
+
+// startsOver gives up the unacknowledged records if err says that the leader expects other sequences.
+func (p *producer) startsOver(err error) bool {
+	switch {
+	case !errors.Is(err, kerr.OutOfOrderSequenceNumber) && !errors.Is(err, kerr.DuplicateSequenceNumber) &&
+		!errors.Is(err, kerr.UnknownProducerID):
+		return false
+	case p.acks == acksAll && !p.log.mayLose(p.told) && !p.log.archive.forgets(p.base):
+		p.log.failf("ProducersAreRemembered: producer %d is told %w", p.number, err)
+	case p.txn != nil:
+		p.txn.failed = true
+		p.decide(false)
+	default:
+		p.renew()
+		p.tries++
+		p.next()
+	}
+	return true
 }
 
 // produce is one request.
@@ -231,6 +263,11 @@ type produce struct {
 	by     protocol.LeaderEpoch // in which it was appended, or found
 	base   protocol.Offset
 	until  time.Duration
+
+	// Of a pipeline's request.
+	conn    *connection
+	replied bool
+	err     error
 }
 
 func (q *produce) Wake() { q.woken = true }
@@ -241,52 +278,57 @@ func (q *produce) arrive(to *node) {
 	if !to.up || r == nil || to.busy(func() { q.arrive(to) }) {
 		return
 	}
-	r.do(func() {
-		var h batch.Header
-		if err := batch.ParseHeader(q.records, &h); err != nil {
-			panic(err)
-		}
-		if q.txn != nil && !q.marker && !q.checked && q.enlist(to, &h) {
-			return
-		}
-		part, err := r.manager.Leader(q.log.topic.id, q.log.partition)
-		if err != nil {
-			q.answer(err)
-			return
-		}
-		q.by = part.Offsets().Epoch
-		var info log.AppendInfo
-		if q.marker {
-			err = part.EndTransaction(q.txn.end, &info)
-		} else {
-			err = part.Append(q.records, q.acks, log.AppendOptions{Origin: log.Client, Settles: true, Guard: q.guard, Bumps: true}, &info)
-		}
-		if err != nil {
-			q.answer(err)
-			return
-		}
-		q.base = info.BaseOffset
-		switch {
-		case q.marker:
-		case !info.Duplicate:
-			to.s.cover.RecordsAppended += len(q.values)
-			_ = batch.ParseHeader(q.records, &h) // the leader's epoch is in it now
-			q.log.epochsHaveOneHistory(to, h.LeaderEpoch, q.base, q.values)
-		default:
-			to.s.cover.Duplicates++
-		}
-		if q.acks != acksAll {
-			q.answer(nil)
-			return
-		}
-		r.waits.Start(&q.waiter, q, time.Time{})
-		q.waiter.Offset(part.Waiters(), info.NextOffset)
-		q.lost = part.Offsets().Epoch != q.by
-		q.waiter.Ready(0)
-		q.until = to.s.now + q.d.plan.patience
-		r.asked = append(r.asked, q)
-		r.plan(q.until)
-	})
+	r.do(func() { q.append(to, func() { q.arrive(to) }) })
+}
+
+// append tells whether it has to wait for the coordinator first, whose answer calls again.
+func (q *produce) append(to *node, again func()) (waits bool) {
+	r := to.replicas
+	var h batch.Header
+	if err := batch.ParseHeader(q.records, &h); err != nil {
+		panic(err)
+	}
+	if q.txn != nil && !q.marker && !q.checked && q.enlist(to, &h, again) {
+		return q.checked
+	}
+	part, err := r.manager.Leader(q.log.topic.id, q.log.partition)
+	if err != nil {
+		q.answer(err)
+		return false
+	}
+	q.by = part.Offsets().Epoch
+	var info log.AppendInfo
+	if q.marker {
+		err = part.EndTransaction(q.txn.end, &info)
+	} else {
+		err = part.Append(q.records, q.acks, log.AppendOptions{Origin: log.Client, Settles: true, Guard: q.guard, Bumps: true}, &info)
+	}
+	if err != nil {
+		q.answer(err)
+		return false
+	}
+	q.base = info.BaseOffset
+	switch {
+	case q.marker:
+	case !info.Duplicate:
+		to.s.cover.RecordsAppended += len(q.values)
+		_ = batch.ParseHeader(q.records, &h) // the leader's epoch is in it now
+		q.log.epochsHaveOneHistory(to, h.LeaderEpoch, q.base, q.values)
+	default:
+		to.s.cover.Duplicates++
+	}
+	if q.acks != acksAll {
+		q.answer(nil)
+		return false
+	}
+	r.waits.Start(&q.waiter, q, time.Time{})
+	q.waiter.Offset(part.Waiters(), info.NextOffset)
+	q.lost = part.Offsets().Epoch != q.by
+	q.waiter.Ready(0)
+	q.until = to.s.now + q.d.plan.patience
+	r.asked = append(r.asked, q)
+	r.plan(q.until)
+	return false
 }
 
 // answerClients answers those whose records are on all replicas, and those that have waited for too long.
@@ -306,7 +348,9 @@ func (r *replicas) answerClients() {
 		default:
 			r.n.s.say("%d acknowledges %v of %s at %d", r.n.number, q.values, q.log, q.base)
 			q.log.acknowledged(q.by, q.base, q.values)
-			q.producer.base = max(q.producer.base, q.base)
+			if q.pipeline == nil {
+				q.producer.base = max(q.producer.base, q.base)
+			}
 			q.answer(nil)
 		}
 	}
@@ -314,4 +358,10 @@ func (r *replicas) answerClients() {
 	r.asked = kept
 }
 
-func (q *produce) answer(err error) { q.d.travel(func() { q.answered(q.try, q.by, err) }) }
+func (q *produce) answer(err error) {
+	if q.conn != nil {
+		q.conn.answer(q, err)
+	} else {
+		q.d.travel(func() { q.answered(q.try, q.by, err) })
+	}
+}

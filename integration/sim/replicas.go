@@ -48,11 +48,15 @@ func newReplicas(n *node, c *controller) *replicas {
 	static := map[string]string{
 		"replica.lag.time.max.ms": strconv.FormatInt(d.plan.lag.Milliseconds(), 10), "log.segment.bytes": strconv.FormatInt(d.plan.segmentBytes, 10), "log.index.interval.bytes": "512",
 	}
-	r.manager = replica.New(replica.Options{
+	o := replica.Options{
 		Store: r.store, Broker: n.id, Incarnation: n.incarnation(), Settings: func() config.Values { return config.Values{Static: static} }, Controller: r, Logger: n.s.logger().With("node", n.number), Metrics: d.metrics,
 		Leaders: replica.Leaders{Epoch: func() protocol.BrokerEpoch { return n.broker.epoch }},
 		Tier:    r.storage.attach(),
-	})
+	}
+	if n.s.diskless != nil {
+		o.Resolver, o.ReadTiered = r.storage.diskless.shared, r.storage.diskless.reader.Read
+	}
+	r.manager = replica.New(o)
 	n.s.after(n.s.about(d.plan.checkpoint), r.checkpoint)
 	return r
 }

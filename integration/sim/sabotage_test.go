@@ -42,6 +42,14 @@ var finds = map[sabotage.Bug]string{
 	tiering.ForgetSpanningAborts:  "ConsumersSeeWhatWasDecided",
 	tiering.SkipCleanObjects:      "SupersededRecordsStayGone",
 	tiering.CleanedTooEarly:       "SupersededRecordsStayGone",
+
+	tiering.WriteIgnoresFailedPut:     "PointersLeadToStoredRecords",
+	tiering.WriteAcksUncommitted:      "AcknowledgedRecordsAreOnAllDisks",
+	tiering.WriteOvertakesRetry:       "ProducersAreRemembered",
+	tiering.WriteOvertakesUpload:      "RecordsKeepTheirOrder",
+	tiering.SweepAsksOnlyISR:          "ReferredObjectsExist",
+	tiering.SweepAcceptedEpoch:        "ReferredObjectsExist",
+	replication.AcceptExpiredPointers: "ReferredObjectsExist",
 }
 
 // TestPlantedBugsAreFound plants each bug in turn: its invariant must find it.
@@ -63,6 +71,13 @@ func TestPlantedBugsOfTieringAreFound(t *testing.T) {
 			tiering.TierIgnoresDivergence, tiering.TierUploadsUnstable, tiering.TierAnnouncesEarly,
 			tiering.TierFloorIgnoresOpen,
 		}, slices.Concat(tiering.Catalog, tiering.Objects)...))
+	})
+}
+
+// TestPlantedBugsOfDisklessTopicsAreFound does the same to diskless runs.
+func TestPlantedBugsOfDisklessTopicsAreFound(t *testing.T) {
+	withDiskless(t, func(t *testing.T) {
+		findAll(t, append(slices.Concat(tiering.Write, tiering.Sweep), replication.AcceptExpiredPointers))
 	})
 }
 

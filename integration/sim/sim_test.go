@@ -12,15 +12,16 @@ import (
 )
 
 var (
-	seeds      = flag.Int("seeds", 0, "how many seeds are played; 0: a few")
-	seed       = flag.Uint64("seed", 1, "the first of them; the next ones follow")
-	events     = flag.Int("events", 2000, "events of a seed before everything heals, at least")
-	twice      = flag.Bool("twice", false, "play each seed twice and compare the traces")
-	verbose    = flag.Bool("watch", false, "tell every event")
-	replicated = flag.Bool("replicated", false, "with records that are written, replicated and read")
-	tiered     = flag.Bool("tiered", false, "the same with tiered storage")
-	shards     = flag.Int("shards", 1, "how many processes share the seeds")
-	shard      = flag.Int("shard", -1, "which of them this one is; set by the first process")
+	seeds       = flag.Int("seeds", 0, "how many seeds are played; 0: a few")
+	seed        = flag.Uint64("seed", 1, "the first of them; the next ones follow")
+	events      = flag.Int("events", 2000, "events of a seed before everything heals, at least")
+	twice       = flag.Bool("twice", false, "play each seed twice and compare the traces")
+	verbose     = flag.Bool("watch", false, "tell every event")
+	replicated  = flag.Bool("replicated", false, "with records that are written, replicated and read")
+	tiered      = flag.Bool("tiered", false, "the same with tiered storage")
+	disklessRun = flag.Bool("diskless", false, "the same with diskless topics")
+	shards      = flag.Int("shards", 1, "how many processes share the seeds")
+	shard       = flag.Int("shard", -1, "which of them this one is; set by the first process")
 )
 
 var maxFailures = flag.Int("failures", 3, "how many seeds may fail before no more are played")
@@ -29,8 +30,8 @@ var maxFailures = flag.Int("failures", 3, "how many seeds may fail before no mor
 func play(t *testing.T, n uint64, watch io.Writer) (r Result) {
 	t.Run(fmt.Sprint(n), func(t *testing.T) {
 		cryptotest.SetGlobalRandom(t, n)
-		o := Options{Events: *events, Watch: watch, Replicated: *replicated || *tiered, Tiered: *tiered}
-		if !o.Replicated {
+		o := Options{Events: *events, Watch: watch, Tiered: *tiered || *disklessRun, Diskless: *disklessRun}
+		if o.Replicated = *replicated || o.Tiered; !o.Replicated {
 			r = Run(n, o)
 			return
 		}
@@ -46,7 +47,7 @@ func TestSeeds(t *testing.T) {
 		if n = few; *replicated {
 			n = few / 2
 		}
-		if *tiered {
+		if *tiered || *disklessRun {
 			n = few / 12
 		}
 		if testing.Short() {
@@ -67,6 +68,9 @@ func TestSeeds(t *testing.T) {
 	}
 	if *tiered {
 		mode = " TIERED=1"
+	}
+	if *disklessRun {
+		mode = " DISKLESS=1"
 	}
 	var total Coverage
 	var all uint64
@@ -104,9 +108,15 @@ func TestSeeds(t *testing.T) {
 	t.Logf("%d seeds from %d on, traces %016x\n%s", n, *seed, all, total)
 }
 
-// checkCoverage fails if many tiered seeds have left something unexercised.
+// checkCoverage fails if many tiered or diskless seeds have left something unexercised.
 func checkCoverage(t *testing.T, c Coverage) {
-	if missing := c.missingFromTiered(); *tiered && c.Seeds >= 200 && len(missing) > 0 {
+	var missing []string
+	if *disklessRun {
+		missing = c.missingFromDiskless()
+	} else if *tiered {
+		missing = c.missingFromTiered()
+	}
+	if c.Seeds >= 200 && len(missing) > 0 {
 		t.Errorf("%d seeds have had no %q", c.Seeds, missing)
 	}
 }
@@ -116,6 +126,15 @@ func TestReplicatedSeeds(t *testing.T) { withReplication(t, TestSeeds) }
 
 // TestTieredSeeds plays seeds with tiered storage.
 func TestTieredSeeds(t *testing.T) { withTiering(t, TestSeeds) }
+
+// TestDisklessSeeds plays seeds with diskless topics.
+func TestDisklessSeeds(t *testing.T) { withDiskless(t, TestSeeds) }
+
+func withDiskless(t *testing.T, test func(*testing.T)) {
+	defer func(was bool) { *disklessRun = was }(*disklessRun)
+	*disklessRun = true
+	test(t)
+}
 
 func withTiering(t *testing.T, test func(*testing.T)) {
 	defer func(was bool) { *tiered = was }(*tiered)

@@ -17,6 +17,8 @@ type Options struct {
 	Replicated bool
 	// Tiered adds tiered storage to a replicated run.
 	Tiered bool
+	// Diskless adds diskless topics to a tiered run.
+	Diskless bool
 	// Watch, if not nil, is told every event.
 	Watch io.Writer
 }
@@ -56,6 +58,8 @@ type simulation struct {
 	calm   time.Duration // when a node was started last, or a leader elected
 	healed bool          // no fault begins any more
 	err    error
+
+	diskless *diskless // nil: no topic is diskless
 }
 
 // Run plays a seed. testing/cryptotest.SetGlobalRandom has been called with it: raft and the ids draw from crypto/rand.
@@ -68,6 +72,9 @@ func Run(seed uint64, o Options) (r Result) {
 	}
 	if o.Tiered {
 		s.plan.tier(rand.New(rand.NewPCG(seed, tierStream)))
+	}
+	if o.Diskless {
+		s.plan.makeDiskless(rand.New(rand.NewPCG(seed, disklessStream)))
 	}
 	s.plan.drawHealing(rand.New(rand.NewPCG(seed, 4)))
 	s.net, s.judge, s.client = newNetwork(s), newJudge(s), newClient(s)
@@ -94,6 +101,7 @@ func Run(seed uint64, o Options) (r Result) {
 func (s *simulation) begin() {
 	s.data = newData(s)
 	s.tiers = newTiers(s)
+	s.diskless = newDiskless(s)
 	for range s.plan.nodes {
 		s.addNode()
 	}
@@ -103,6 +111,7 @@ func (s *simulation) begin() {
 		s.data.start()
 	}
 	s.tiers.start()
+	s.diskless.start()
 }
 
 // enough tells whether what belongs to every run has happened. A run without it shows nothing, and fails.

@@ -23,15 +23,16 @@ type storage struct {
 	tier      *tier.Manager
 	cache     *remote.Cache
 	collector *catalog.Collector
+	diskless  *disklessNode // nil unless the run is diskless
 
 	running *job
 	shard   *catalogShard // of the catalog, while this process believes that it leads it
-	reads   []pendingRead // of consumers
+	reads   []pendingRead
 	// heldFrom has the catalog's Start at the beginning of each partition's leadership, if it was held.
 	heldFrom map[*ledger]protocol.Offset
 }
 
-// pendingRead is a fetch that waits for tiered storage.
+// pendingRead is a fetch that waits for tiered storage, or a connection that waits for the writer.
 type pendingRead struct {
 	ready <-chan struct{}
 	again func()
@@ -48,16 +49,23 @@ func newStorage(r *replicas) *storage {
 	st := &storage{s: s, r: r, heldFrom: map[*ledger]protocol.Offset{}}
 	logger := s.logger().With("node", r.n.number)
 	st.cache = remote.NewCache(remote.Options{Bucket: st, Bytes: t.plan.cacheBytes, Go: st.start})
-	st.tier = tier.New(tier.Options{
+	o := tier.Options{
 		Bucket: st, Owner: st, Catalog: st, Cache: st.cache, FS: vfs.NewMem(), ScratchDir: "scratch",
 		Go: st.start, Logger: logger,
 		Activation: func(id protocol.TopicID) (int32, protocol.Offset) {
 			return production.Activation(r.manager.Newest(), id)
 		},
 		Settings: func() tier.Settings {
-			return tier.Settings{ObjectBytes: t.plan.objectBytes, UploadInterval: t.plan.uploadInterval}
+			return tier.Settings{
+				ObjectBytes: t.plan.objectBytes, UploadInterval: t.plan.uploadInterval,
+				SpoolRuns: s.plan.diskless.spoolRuns, UploadMemoryBytes: s.plan.diskless.spoolBytes,
+			}
 		},
-	})
+	}
+	if st.diskless = newDisklessNode(st); st.diskless != nil {
+		o.Shared = st.diskless.shared.Copy
+	}
+	st.tier = tier.New(o)
 	st.collector = catalog.NewCollector(catalog.CollectorOptions{
 		Host: st, Bucket: st, Owner: st, SweepInterval: t.plan.sweep, Go: st.start, Logger: logger,
 		Metadata:  func() catalog.Metadata { return metadata{r.n.controller.image} },
@@ -92,6 +100,7 @@ func (st *storage) step() {
 	}
 	st.tier.Step(time.Now())
 	st.cache.Step(time.Now())
+	st.diskless.stepWriter()
 	kept := st.reads[:0]
 	for _, read := range st.reads {
 		select {
@@ -134,7 +143,7 @@ func (st *storage) attach() func(*replica.TieredLeader) replica.Remote {
 			}
 		}
 		return st.tier.Lead(tier.Leadership{
-			Leader: countingLeader{t, st.s}, Partition: p, Epoch: t.Epoch(), MetadataOffset: t.MetadataOffset(),
+			Leader: countingLeader{t, st.s, st.r.n}, Partition: p, Epoch: t.Epoch(), MetadataOffset: t.MetadataOffset(),
 			Held: t.Held(),
 		})
 	}
@@ -154,6 +163,7 @@ func (m metadata) Topic(id protocol.TopicID) (exists, tiered bool) {
 type countingLeader struct {
 	*replica.TieredLeader
 	s *simulation
+	n *node
 }
 
 func (l countingLeader) Confirm(restart *log.Restart, markers []log.TransactionEnd) error {
@@ -164,7 +174,7 @@ func (l countingLeader) Confirm(restart *log.Restart, markers []log.TransactionE
 	l.s.cover.LostMarkers += len(markers)
 	if restart == nil {
 		p := l.Partition()
-		l.s.data.ledger(p.ID, int(p.Partition)).archive.confirmed(l.Log(), l.Epoch())
+		l.s.data.ledger(p.ID, int(p.Partition)).archive.confirmed(l.n, l.Log(), l.Epoch())
 		return nil
 	}
 	l.s.say("the leader of %s restarts at %d; its log ended at %d", l.Log().TopicPartition(), restart.Offset, end)

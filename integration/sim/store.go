@@ -20,6 +20,8 @@ type objectStore struct {
 	written   map[string][]byte // everything that was ever stored
 	downUntil time.Duration
 	pending   int // PUTs and DELETEs that will still take effect
+
+	rangesRefusedUntil time.Duration // only shared objects can be stored
 }
 
 var errStore = errors.New("the store has failed")
@@ -79,6 +81,15 @@ func (st *storage) request(ctx context.Context, op bucket.Op, effect func()) err
 	return err
 }
 
+// sharedRequest is request for shared objects. It counts an effect that comes after the error.
+func (st *storage) sharedRequest(ctx context.Context, op bucket.Op, late *int, effect func()) (err error) {
+	return st.request(ctx, op, func() {
+		if effect(); err != nil {
+			*late++
+		}
+	})
+}
+
 // Put implements bucket.Bucket.
 func (st *storage) Put(ctx context.Context, key string, body io.ReaderAt, size int64) error {
 	data := make([]byte, size)
@@ -86,6 +97,15 @@ func (st *storage) Put(ctx context.Context, key string, body io.ReaderAt, size i
 		return err
 	}
 	t := st.s.tiers
+	if isShared(key) {
+		return st.sharedRequest(ctx, bucket.OpPut, &st.s.cover.LateSharedPuts, func() {
+			st.s.diskless.stored(st.r.n, key, data)
+		})
+	}
+	if !st.s.healed && st.s.now < t.store.rangesRefusedUntil {
+		st.sleep(t.storeDelay())
+		return errStore
+	}
 	return st.request(ctx, bucket.OpPut, func() {
 		l, _, name := t.parseKey(key)
 		st.s.say("%s is stored by %d: %d bytes", name, st.r.n.number, size)
@@ -143,6 +163,11 @@ func (st *storage) List(ctx context.Context, keyPrefix string, visit func(bucket
 // Delete implements bucket.Bucket.
 func (st *storage) Delete(ctx context.Context, keys []string) error {
 	t, keys := st.s.tiers, slices.Clone(keys)
+	if slices.ContainsFunc(keys, isShared) {
+		return st.sharedRequest(ctx, bucket.OpDelete, &st.s.cover.LateSharedDeletes, func() {
+			st.s.diskless.deleted(st.r.n, keys)
+		})
+	}
 	return st.request(ctx, bucket.OpDelete, func() {
 		for _, key := range keys {
 			if t.store.objects[key] != nil {

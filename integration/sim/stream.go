@@ -246,6 +246,9 @@ func (f *stream) reply(body []byte) {
 			if err := f.session.Take(body); err != nil {
 				f.end(err.Error())
 			}
+			if f.from.n.s.diskless != nil {
+				f.checkCopiedPointers(body)
+			}
 		})
 	})
 }

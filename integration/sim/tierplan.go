@@ -33,7 +33,7 @@ type tierPlan struct {
 
 // tieredTopicPlan is a topic of a tiered run. A limit of 0 is none.
 type tieredTopicPlan struct {
-	startsOff                  bool
+	startsOff, diskless        bool
 	keys                       int // 0: it is not compacted
 	localRetention, retention  time.Duration
 	localBytes, retentionBytes int64
@@ -133,6 +133,9 @@ func (t *tieredTopicPlan) configs() []kmsg.CreateTopicsRequestTopicConfig {
 		property("remote.log.delete.on.disable", "true"),
 		limit("retention.ms", t.retention.Milliseconds(), -1), limit("retention.bytes", t.retentionBytes, -1),
 		limit("local.retention.ms", t.localRetention.Milliseconds(), -2), limit("local.retention.bytes", t.localBytes, -2),
+	}
+	if t.diskless {
+		configs = append(configs, property("diskless.enable", "true"))
 	}
 	if t.keys > 0 {
 		configs = append(configs, property("cleanup.policy", "compact"), property("min.cleanable.dirty.ratio", "0.1"),

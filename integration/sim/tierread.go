@@ -17,6 +17,9 @@ import (
 func (c *consumer) rewind() {
 	c.d.s.cover.Rewinds++
 	c.next, c.last = 0, protocol.NoLeaderEpoch
+	if c.rack != "" {
+		c.leader = nil // the audit may change its zone
+	}
 	c.poll()
 }
 
@@ -75,9 +78,12 @@ func (a *archive) wasRead(at protocol.Offset, v value, epoch protocol.LeaderEpoc
 }
 
 // confirmed checks the log with which a held leader begins to serve, whether or not a consumer reads it.
-func (a *archive) confirmed(local *log.Log, leader protocol.LeaderEpoch) {
+func (a *archive) confirmed(n *node, local *log.Log, leader protocol.LeaderEpoch) {
 	if a.l.deleted() {
 		return
+	}
+	if a.l.checkPointersOn(n, "begins to lead with") > 0 && a.l.abandoned == leader-1 {
+		a.l.s.cover.UncleanWithPointers++
 	}
 	end := local.LogEndOffset()
 	for _, e := range slices.Backward(local.LeaderEpochs()) {

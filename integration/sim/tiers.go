@@ -101,7 +101,7 @@ func (t *tiers) start() {
 
 // enough tells whether what belongs to every tiered run has happened.
 func (t *tiers) enough() bool {
-	return t == nil || t.s.now >= t.plan.length && !t.isolated && t.s.cover.ObjectsAdded > 0
+	return t == nil || t.s.now >= t.plan.length && !t.isolated && t.s.cover.ObjectsAdded > 0 && t.s.diskless.enough()
 }
 
 func (t *tiers) anyLedger() *ledger {

@@ -58,7 +58,7 @@ func (p *producer) ended() {
 }
 
 // enlist asks the coordinator whether a batch still belongs to a transaction, where the partition does not know that. The answer takes its time; then the batch is appended with the guard of the check.
-func (q *produce) enlist(to *node, h *batch.Header) (asked bool) {
+func (q *produce) enlist(to *node, h *batch.Header, again func()) (asked bool) {
 	part, err := to.replicas.manager.Leader(q.log.topic.id, q.log.partition)
 	if err != nil {
 		return false // the append meets it
@@ -72,7 +72,7 @@ func (q *produce) enlist(to *node, h *batch.Header) (asked bool) {
 		return true
 	}
 	q.checked = true
-	to.s.after(to.s.net.latency(), func() { q.arrive(to) })
+	to.s.after(to.s.net.latency(), again)
 	return true
 }
 

@@ -36,3 +36,6 @@ const (
 
 // Bugs lists all of them.
 var Bugs = []Bug{AckUnreplicated, CutToHighWatermark, IgnoreEpochs, JoinWithoutEpoch, ReadUncommitted, VouchUnflushed, ForgetAtFailover, HighWatermarkFalls, CountProposed, KeepOldVouches, MarkerTwice}
+
+// AcceptExpiredPointers lets a leader append pointers of any storage epoch. Only diskless topics show it.
+const AcceptExpiredPointers Bug = "accept-expired-pointers"

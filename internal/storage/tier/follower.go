@@ -26,12 +26,14 @@ const (
 	maxExcerpts = 16
 )
 
-// FollowerOptions configure a FollowerReader. All are required.
+// FollowerOptions configure a FollowerReader. All but Go are required.
 type FollowerOptions struct {
 	// Excerpt is catalog.Client.Excerpt.
 	Excerpt     func(context.Context, protocol.TopicIDPartition, protocol.Offset) (catalog.Entry, error)
 	Cache       *remote.Cache
 	DeleteDelay func() time.Duration
+	// Go starts a load, which blocks only in Excerpt. nil means a goroutine.
+	Go func(func())
 }
 
 // FollowerReader reads range objects without a claim, by excerpts of catalog entries that it loads on demand.
@@ -71,6 +73,9 @@ func (e *excerpt) answers(from, cleaned protocol.Offset) bool {
 func NewFollowerReader(o FollowerOptions) *FollowerReader {
 	r := &FollowerReader{o: o, partitions: map[protocol.TopicIDPartition]*followed{}}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
+	if o.Go == nil {
+		r.o.Go = r.loads.Go
+	}
 	return r
 }
 
@@ -125,7 +130,7 @@ func (r *FollowerReader) find(id protocol.TopicIDPartition, from, cleaned protoc
 		return nil, protocol.Errorf(kerr.KafkaStorageError, "cannot look up the objects in the catalog: %v", p.err)
 	case p.loading == nil:
 		p.loading = make(chan struct{})
-		r.loads.Go(func() { r.load(p, id, from, cleaned) })
+		r.o.Go(func() { r.load(p, id, from, cleaned) })
 	}
 	return nil, &log.PendingError{Ready: p.loading}
 }

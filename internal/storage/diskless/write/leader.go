@@ -10,6 +10,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/mirror/produce"
+	"ottla/internal/storage/sabotage"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/purgatory"
@@ -233,6 +234,7 @@ func (c *commit) outcome() []produce.Result {
 	c.waiter.Finish()
 	for condition, i := range c.awaited {
 		switch outcome := c.waiter.Outcome(condition); {
+		case sabotage.On(sabotage.WriteAcksUncommitted):
 		case outcome == purgatory.Failed || c.deposed:
 			c.results[i].Err = kerr.NotLeaderForPartition
 		case outcome != purgatory.Reached:

@@ -11,6 +11,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/storage/diskless/shared"
+	"ottla/internal/storage/sabotage"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -69,6 +70,9 @@ func (w *Writer) upload(ctx context.Context, o *object, img *image.Image) {
 
 func (w *Writer) put(ctx context.Context, o *object) {
 	err := w.o.Bucket.Put(ctx, shared.Key(o.id), &o.body, o.size)
+	if sabotage.On(sabotage.WriteIgnoresFailedPut) {
+		err = nil
+	}
 	if err == nil && len(o.entries) > 0 && !o.cached.Swap(true) {
 		o.body.users.Add(1)
 		w.o.Cache(o.id, o.body.bytes, o.body.buffer.release)

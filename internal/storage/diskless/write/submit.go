@@ -7,6 +7,7 @@ import (
 
 	"ottla/internal/mirror/produce"
 	"ottla/internal/storage/diskless/intake"
+	"ottla/internal/storage/sabotage"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -152,7 +153,7 @@ func (w *Writer) refusal(b *intake.Batch, client bool) (err error) {
 		err = w.errStopping()
 	case w.outage.err != nil:
 		err = w.outage.answer
-	case client && w.retries.overtakes(b):
+	case client && w.retries.overtakes(b) && !sabotage.On(sabotage.WriteOvertakesRetry):
 		err = produce.ErrEarlierBatch
 	}
 	if client {
@@ -170,7 +171,7 @@ func (w *Writer) Bypass(b intake.Batch) (wait <-chan struct{}, err error) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	switch {
-	case w.admission.pending[streamOf(&b)] > 0:
+	case w.admission.pending[streamOf(&b)] > 0 && !sabotage.On(sabotage.WriteOvertakesUpload):
 		return w.admission.watch(), nil
 	case w.retries.overtakes(&b):
 		w.refused(&b, produce.ErrEarlierBatch)
