@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/controller/recovery"
 	"ottla/internal/admin"
 	"ottla/internal/storage/restore"
 	"ottla/internal/storage/status"
@@ -19,15 +20,21 @@ import (
 
 const pastJournalInterval = 11 * time.Second
 
-// loseDisks ends all nodes without a last upload, and restores and starts the first. The only partition must
-// come back with the given end.
-func (r *disklessRig) loseDisks(end protocol.Offset) *restore.Report {
-	r.t.Helper()
+// crashAll ends all nodes without a last upload.
+func (r *disklessRig) crashAll() {
 	synctest.Wait()
 	r.disk = r.disk.CrashClone(nil, 0)
 	r.faults = vfs.NewFaulty(r.disk)
-	for i, n := range r.nodes {
+	for _, n := range r.nodes {
 		closeNode(r.t, n.Node)
+	}
+}
+
+// loseDisks crashes all nodes, and restores and starts the first. The only partition must have the given end.
+func (r *disklessRig) loseDisks(end protocol.Offset) *restore.Report {
+	r.t.Helper()
+	r.crashAll()
+	for i := range r.nodes {
 		r.check(r.disk.RemoveAll(r.nodeConfig(i).Data))
 	}
 	first := r.nodeConfig(0)
@@ -80,6 +87,26 @@ func TestADisklessTopicIsRestoredTwiceAndThenReplicatedTieredAndSwept(t *testing
 		}
 		r.loseDisks(9)
 		r.expect(r.nodes[0], "t", 9)
+	})
+}
+
+func TestARecoveredClusterKeepsADisklessTopicAndCanBeRestored(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 3, "ottla.diskless.sweep.interval.ms", "3000", "ottla.storage.delete.delay.ms", "1000")
+		r.createDiskless("t", 1)
+		r.fill(r.all, "t", 0, 2)
+		r.flushStore()
+		r.fill(r.all, "t", 2, 4)
+		r.crashAll()
+		o := recoveryOn(r.disk)
+		o.Dirs = []string{r.nodeConfig(0).Data}
+		_, err := recovery.Recover(o)
+		r.check(err)
+		r.start(0, r.nodeConfig(0))
+		r.fill(r.nodes[0], "t", 4, 6)
+		time.Sleep(2 * pastJournalInterval)
+		r.loseDisks(6)
+		r.expect(r.nodes[0], "t", 6)
 	})
 }
 
