@@ -18,6 +18,12 @@ type Resolver interface {
 	Resolve(stored []byte, cachedOnly bool) (Range, error)
 }
 
+// Preloader is a Resolver that reads ahead.
+type Preloader interface {
+	// Preload may start to load what the batches of stored refer to. It does not wait, and does not keep stored.
+	Preload(stored []byte)
+}
+
 // NoPointer is the oldest storage epoch of a log that refers to no shared object.
 const NoPointer batch.StorageEpoch = 1<<31 - 1
 

@@ -64,6 +64,8 @@ type ReadResult struct {
 	// Partial says that later appends cannot add to this read, because it ends at the end of a closed
 	// segment or earlier. A fetch does not wait for its minimum size then.
 	Partial bool
+	// Resolved says that Range comes from the Resolver.
+	Resolved bool
 	// Prefetched is nil unless ReadOptions.Prefetch is set and Range is being read from the disk. It is
 	// closed when that is over. Range can be sent before, but the sender would wait for the disk.
 	Prefetched <-chan struct{}

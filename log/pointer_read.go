@@ -16,6 +16,9 @@ import (
 // maxResolvedBytes bounds what one read asks of the Resolver, unless its first batch is larger.
 const maxResolvedBytes = 16 << 20
 
+// A read that MaxBytes has ended preloads up to aheadFactor times its size, from at most maxAhead pointers.
+const aheadFactor, maxAhead = 4, 256
+
 // resolve turns out, the result of q, into one without pointers. After an error the caller releases its range.
 func (q *logReader) resolve(out *ReadResult) error {
 	p, s, r := pointers{q.log}, q.segment, &out.Range
@@ -35,12 +38,13 @@ func (q *logReader) resolve(out *ReadResult) error {
 	}
 	var resolved Range
 	if len(found.stored) > 0 {
+		p.preload(&found)
 		if resolved, err = p.follow(found.stored, max(q.from, found.base)); err != nil {
 			return err
 		}
 	}
 	r.Source.Release()
-	out.Range, out.Omitted = resolved, nil
+	out.Range, out.Omitted, out.Resolved = resolved, nil, resolved.Source != nil
 	out.Partial = out.Partial || resolved.Size < found.size
 	out.Aborted = slices.DeleteFunc(out.Aborted, func(a protocol.AbortedTransaction) bool {
 		return a.FirstOffset >= resolved.Next
@@ -51,6 +55,7 @@ func (q *logReader) resolve(out *ReadResult) error {
 // gathered is a copy of the first batches of a range.
 type gathered struct {
 	stored     []byte
+	ahead      []byte          // the pointers that follow
 	base       protocol.Offset // of the first batch
 	size       int             // bytes, once resolved
 	hasPointer bool
@@ -86,12 +91,40 @@ func (q *logReader) gather(out *ReadResult) (g gathered, err error) {
 		case original.Count == 0 && out.omits(b.Position):
 			continue
 		case size > q.maxBytes && !(first && q.atLeastOne):
+			g.ahead = pointersAhead(&b, aheadFactor*g.size)
 			return g, nil
 		case first:
 			g.base = original.BaseOffset
 		}
 		g.stored, g.size = append(g.stored, b.Bytes...), g.size+original.Size()
 		g.hasPointer = g.hasPointer || b.Header.Attributes.Pointer()
+	}
+}
+
+// pointersAhead copies the pointers from the current batch of b on, until they stand for size bytes. It leaves an
+// error to the read that gets there.
+func pointersAhead(b *Batches, size int) (ahead []byte) {
+	for size > 0 && len(ahead) < maxAhead*batch.PointerSize {
+		original := b.Header
+		if original.Attributes.Pointer() && batch.OriginalHeader(b.Bytes, &original) == nil {
+			ahead = append(ahead, b.Bytes...)
+		}
+		size -= original.Size()
+		if more, _ := b.Next(); !more {
+			break
+		}
+	}
+	return ahead
+}
+
+// preload comes before follow, so that one request serves the batches of an object on both sides of the read's end.
+func (p pointers) preload(g *gathered) {
+	owner, ok := p.log.observer.(PointerOwner)
+	if !ok || len(g.ahead) == 0 || g.base < p.log.start.tierState().End {
+		return
+	}
+	if loader, ok := owner.Resolver().(Preloader); ok {
+		loader.Preload(slices.Concat(g.stored, g.ahead))
 	}
 }
 

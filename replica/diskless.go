@@ -21,6 +21,12 @@ func (o *observer) AcceptedEpoch() batch.StorageEpoch {
 	return batch.StorageEpoch(o.manager.Newest().StorageEpoch() - 1)
 }
 
+// HasPointers reports whether the topic is or was diskless, so that any read may be pending.
+func (p *Partition) HasPointers() bool { return p.log.Config().Diskless.Pointers }
+
+// Diskless reports whether new records belong in shared objects.
+func (m *MirroredLeader) Diskless() bool { return m.partition.log.Config().Diskless.Enabled }
+
 // Prepare is log.Log.Prepare. It works on a follower too.
 func (p *Partition) Prepare(records []byte, h *batch.Header, c batch.Checker, info *log.AppendInfo) ([]byte, error) {
 	return p.log.Prepare(records, h, c, info)

@@ -117,6 +117,8 @@ func (c *Cache) readAhead(pieces []piece, now time.Time) {
 		c.objects[p.id].want(p.rest())
 		if window -= s.size(); s.data == nil {
 			loads++
+		} else {
+			s.moveTo(s.list, now)
 		}
 	}
 }

@@ -74,9 +74,8 @@ func (c *Cache) Resolve(stored []byte, cachedOnly bool) (log.Range, error) {
 	if len(pieces) == 0 { // otherwise the read that begins at the corrupt batch gets the error
 		return log.Range{}, storageError(err)
 	}
-	wanted := len(pieces)
 	findRuns(pieces, c.memory.maxSpans/windowShare)
-	n, size, err := c.acquire(pieces, wanted, cachedOnly)
+	n, size, err := c.acquire(pieces, cachedOnly)
 	if n == 0 {
 		return log.Range{}, err
 	}
@@ -99,6 +98,17 @@ func (c *Cache) Resolve(stored []byte, cachedOnly bool) (log.Range, error) {
 	return log.Range{}, err
 }
 
+// Preload implements log.Preloader.
+func (c *Cache) Preload(stored []byte) {
+	pieces, _ := appendPieces(nil, stored) // the read of a corrupt batch reports it
+	findRuns(pieces, c.memory.maxSpans/windowShare)
+	c.mu.Lock()
+	defer c.unlock()
+	if c.ctx.Err() == nil {
+		c.readAhead(pieces, time.Now())
+	}
+}
+
 func (p *piece) copyTo(dst []byte) error {
 	if !p.pointer {
 		copy(dst, p.stored)
@@ -108,16 +118,16 @@ func (p *piece) copyTo(dst []byte) error {
 	return batch.Resolve(dst, p.stored)
 }
 
-// acquire pins the sources of the first n pieces, wanted at most, and reserves a copy of their size. It starts the
+// acquire pins the sources of the first n pieces, and reserves a copy of their size. It starts the
 // loads of the other pieces. If n is 0, the error is that of Resolve.
-func (c *Cache) acquire(pieces []piece, wanted int, cachedOnly bool) (n int, size int64, err error) {
+func (c *Cache) acquire(pieces []piece, cachedOnly bool) (n int, size int64, err error) {
 	c.mu.Lock()
 	defer c.unlock()
 	if c.ctx.Err() != nil {
 		return 0, 0, storageError(errClosed)
 	}
 	now, full := time.Now(), false
-	for ; n < wanted; n++ {
+	for ; n < len(pieces); n++ {
 		p := &pieces[n]
 		if p.pointer {
 			if p.source = c.find(p.extent, now); p.source == nil || p.source.data == nil {
