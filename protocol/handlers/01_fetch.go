@@ -32,7 +32,8 @@ package handlers
 // that has nothing else to send waits for the first of them, up to remote.fetch.max.wait.ms whatever
 // max_wait_ms is, and local records end that wait as usual. A partition that is still loading is answered
 // empty, or with OFFSET_NOT_AVAILABLE under protocol.FetchCheckedTag. A failure of the store is
-// KAFKA_STORAGE_ERROR, after the shorter of the two waits unless there are records to send.
+// KAFKA_STORAGE_ERROR, after the shorter of the two waits unless there are records to send. The same holds
+// for diskless topics, where that wait begins when new pointers wake the fetch. All sizes are the originals'.
 //
 // A client that names its zone reads diskless topics from the replica there, in every version (01_fetch_zones.go).
 //
@@ -72,7 +73,7 @@ const leadersSince = 16
 // errNoPartitions ends connections that ask a controller alone for anything but the metadata's log.
 var errNoPartitions = errors.New("fetch request sent to a controller-only node: clients must connect to a broker")
 
-// fetchCall is one Fetch request, read once or, if it waits, twice.
+// fetchCall is one Fetch request, read once, and again after each wait.
 type fetchCall struct {
 	h   *Handlers
 	row *row
@@ -100,7 +101,10 @@ type fetchCall struct {
 	// prefetches are closed when the records that the page cache lacks have been read from the disk.
 	prefetches []<-chan struct{}
 	tiered     *tieredFetch // nil unless a read of tiered storage was pending or has failed
-	inMemory   bool         // some read is from tiered storage
+	inMemory   bool         // some read is from the object store
+	// resolvedBytes of bytes come from shared objects. full says that there is no memory for more.
+	resolvedBytes int
+	full          bool
 }
 
 // fetchRead is what was found for one partition.
@@ -118,7 +122,8 @@ type fetchRead struct {
 	inZone   bool // part is the leader, and must not send the client out of its zone
 	standsIn bool // part is the client's zone replica
 	stalled  bool // the read is pending, or tiered storage has failed
-	inMemory bool // from comes from tiered storage
+	inMemory bool // from comes from the object store
+	resolved bool // and there from shared objects
 }
 
 func (h *Handlers) fetch(row *row, c *server.Call) {
@@ -153,6 +158,7 @@ func (h *Handlers) fetch(row *row, c *server.Call) {
 		c.Done()
 		f.end()
 	case f.short:
+		c.Park(f)
 		f.wait()
 	case len(f.prefetches) > 0:
 		f.awaitDisk()
@@ -203,13 +209,17 @@ func (f *fetchCall) begin() error {
 	if f.zone.forwarding != nil {
 		f.checkPositions()
 	}
-	wantsMore := f.available < int64(f.minBytes) && f.scanner.MaxWaitMs > 0 || f.awaitsLoads()
-	f.short = !f.urgent && wantsMore && f.found && f.holdReads()
+	f.short = f.wantsMore() && f.holdReads()
 	if !f.short && (len(f.prefetches) == 0 || !f.holdReads()) {
 		f.prefetches = nil
 		f.answer()
 	}
 	return nil
+}
+
+// wantsMore reports whether the latest pass over the partitions has found a reason to wait, and none not to.
+func (f *fetchCall) wantsMore() bool {
+	return !f.urgent && f.found && (f.available < int64(f.minBytes) && f.scanner.MaxWaitMs > 0 || f.awaitsLoads())
 }
 
 // fetchCost is about what one partition of a fetch takes in memory, in bytes: its read, its place in the session's request and in the purgatory.
@@ -290,6 +300,7 @@ func (r *imageResolver) Topic(name []byte) (string, protocol.TopicID) {
 func (f *fetchCall) read(prefetch bool) {
 	f.reads, f.leaders = f.reads[:0], f.leaders[:0]
 	f.bytes, f.available, f.found, f.urgent, f.inMemory = 0, 0, false, false, false
+	f.resolvedBytes, f.full = 0, false
 	if f.tiered != nil {
 		f.tiered.pending = nil
 	}
@@ -365,6 +376,9 @@ func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 		Isolation: f.scanner.Isolation, CurrentEpoch: p.CurrentLeaderEpoch, LastFetchedEpoch: p.LastFetchedEpoch,
 		OmitEmpty: true, Prefetch: prefetch, Checked: f.scanner.Checked,
 	}
+	if f.full && f.img.HasPointers(p.Topic) {
+		o.MaxBytes = 0
+	}
 	var err error
 	if r.standsIn {
 		err = f.readAsZoneReplica(r, &o, prefetch)
@@ -381,6 +395,9 @@ func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 		return err
 	}
 	out := &f.out
+	if out.Resolved {
+		f.noteResolved(r, o)
+	}
 	size := out.Size()
 	r.from, r.omitted = out.Range, out.Omitted
 	r.from.Source = r.from.Source.ForReply()
@@ -391,7 +408,7 @@ func (f *fetchCall) readOne(r *fetchRead, prefetch bool) error {
 		_, r.inMemory = r.from.Source.Memory()
 	}
 	f.inMemory = f.inMemory || r.inMemory
-	f.urgent = f.urgent || out.Partial || r.inMemory
+	f.urgent = f.urgent || out.Partial || r.inMemory && !r.resolved
 	if out.Prefetched != nil {
 		f.prefetches = append(f.prefetches, out.Prefetched)
 	}
@@ -441,16 +458,20 @@ func (f *fetchCall) fail(r *fetchRead, topic *image.Topic, err error) {
 	}
 }
 
-// wait parks the call until enough bytes became visible, counted from before each read, so that none in between is missed.
+// waitLimits returns until when the fetch may wait, and for how many more bytes.
+func (f *fetchCall) waitLimits() (deadline time.Time, need int64) {
+	deadline = f.c.Received.Add(min(time.Duration(f.scanner.MaxWaitMs)*time.Millisecond, maxWait))
+	if need = int64(f.minBytes) - f.available; f.tiered != nil {
+		return f.tieredWait(deadline, need)
+	}
+	return deadline, need
+}
+
+// wait wakes the parked call once enough bytes became visible, counted from before each read, so that none in between is missed.
 func (f *fetchCall) wait() {
 	f.release()
-	wait, need := min(time.Duration(f.scanner.MaxWaitMs)*time.Millisecond, maxWait), int64(f.minBytes)-f.available
-	if f.tiered != nil {
-		wait, need = f.tieredWait(wait, need)
-	}
+	deadline, need := f.waitLimits()
 	f.img = nil
-	f.c.Park(f)
-	deadline := f.c.Received.Add(wait)
 	f.h.Purgatory.Start(&f.waiter, f.c, deadline)
 	for i := range f.reads {
 		if r := &f.reads[i]; r.stalled {
@@ -492,8 +513,9 @@ func (f *fetchCall) release() {
 }
 
 // Finish reads again and answers, whatever woke it: records, a failure that the read will find, or the deadline. A postponed request is read now.
+// Only the object store can make it wait again.
 func (f *fetchCall) Finish(c *server.Call) {
-	f.waiter.Finish()
+	reason, bytesBefore := f.waiter.Finish(), f.bytes
 	switch {
 	case len(f.postponed) > 0 && c.Alive():
 		f.resume()
@@ -501,6 +523,13 @@ func (f *fetchCall) Finish(c *server.Call) {
 	case c.Alive():
 		f.img = f.h.Controller.Image()
 		f.read(false)
+		if f.tiered != nil && reason != purgatory.Failed && f.waitsAgain(bytesBefore) {
+			c.Reply.Reset()
+			c.Reply.SetFlexible(wire.FlexibleResponse(c.Key, c.Version))
+			c.ParkAgain()
+			f.wait()
+			return
+		}
 		f.answer()
 	default:
 		f.session.End()

@@ -1,13 +1,15 @@
 package handlers
 
-// This file is the part of Fetch that waits for tiered storage. Reads of local records never enter it.
+// This file is the part of Fetch that waits for the object store. Reads of local records never enter it.
 
 import (
 	"bytes"
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,11 +23,8 @@ import (
 )
 
 const (
-	// maxFollowed bounds the pending partitions that can end the wait of one fetch. The others load too.
+	// maxFollowed bounds the loads that can wake one fetch. The others go on too.
 	maxFollowed = 64
-	// pinGrace is how long after its deadline a fetch keeps loaded records in the cache. Earlier requests
-	// of its connection can delay its response for much longer.
-	pinGrace = time.Second
 	// maxTieredCopies bounds Handlers.tieredCopies, and maxInline what one response holds beyond it.
 	maxTieredCopies, maxInline = 64 << 20, 256 << 10
 	// Handlers.tieredLoans is at most the cache's size divided by loanDivisor. Each loan counts as minLoan
@@ -33,8 +32,7 @@ const (
 	loanDivisor, minLoan = 16, 4 << 20
 )
 
-// loadWatch follows the pending reads of one parked call. A call can park only once, and a read can be
-// pending several times, so goroutines repeat the reads and wake the call when they have an outcome.
+// loadWatch is the goroutines that wait for the loads of one parked call.
 type loadWatch struct {
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -45,19 +43,6 @@ func newLoadWatch(deadline time.Time) *loadWatch {
 	w := &loadWatch{}
 	w.ctx, w.cancel = context.WithDeadline(context.Background(), deadline)
 	return w
-}
-
-// repeat calls read each time a load is over, until it is no longer pending. It returns false if the
-// watch ends first.
-func (w *loadWatch) repeat(ready <-chan struct{}, read func() error) bool {
-	for ready != nil && w.ctx.Err() == nil {
-		select {
-		case <-ready:
-			ready = pendingUntil(read())
-		case <-w.ctx.Done():
-		}
-	}
-	return ready == nil
 }
 
 // stop ends the goroutines, none of which waits for the store. w may be nil.
@@ -78,18 +63,27 @@ func pendingUntil(err error) <-chan struct{} {
 
 // tieredFetch is the state of a fetch that has met a pending or failed read of tiered storage.
 type tieredFetch struct {
-	pending []pendingRead // of the latest pass over the partitions
+	pending []<-chan struct{} // the loads that the latest pass over the partitions has met
+	since   time.Time         // when the fetch began to wait for the store, or last got more from it
 	// failures has the errors of the store by index into fetchCall.reads. The cache soon forgets a
 	// failure and tries again, so the read after the wait may be pending and hide it.
 	failures map[int]error
 	watch    *loadWatch
-	loaded   purgatory.List // advanced when a pending read has an outcome
+	loaded   purgatory.List // advanced when a load is over
 }
 
-type pendingRead struct {
-	part    Partition
-	options log.ReadOptions
-	ready   <-chan struct{}
+// stalled notes that r waits for the store.
+func (f *fetchCall) stalled(r *fetchRead) *tieredFetch {
+	if r.stalled = true; f.tiered == nil {
+		f.tiered = &tieredFetch{failures: map[int]error{}, since: time.Now()}
+	}
+	return f.tiered
+}
+
+func (t *tieredFetch) await(ready <-chan struct{}) {
+	if len(t.pending) < maxFollowed && !slices.Contains(t.pending, ready) {
+		t.pending = append(t.pending, ready)
+	}
 }
 
 // stall takes the error of the latest read if the read is pending or the store has failed, and reports
@@ -99,18 +93,14 @@ func (f *fetchCall) stall(r *fetchRead, o log.ReadOptions, err error) bool {
 		return false
 	}
 	ready, at := pendingUntil(err), r.part.Offsets()
-	if ready == nil && (o.From < at.LogStart || o.From >= at.LocalStart) {
+	if ready == nil && (o.From < at.LogStart || o.From >= at.LocalStart && !f.img.HasPointers(r.asked.Topic)) {
 		return false
 	}
-	if f.tiered == nil {
-		f.tiered = &tieredFetch{failures: map[int]error{}}
-	}
-	t, index := f.tiered, len(f.reads)-1
-	r.stalled = true
+	t, index := f.stalled(r), len(f.reads)-1
 	if ready == nil {
 		t.failures[index] = err
 	} else {
-		t.pending = append(t.pending, pendingRead{r.part, o, ready})
+		t.await(ready)
 		if err = t.failures[index]; err == nil && f.scanner.Checked {
 			err = kerr.OffsetNotAvailable // the caller takes an empty response for a gap
 		}
@@ -132,44 +122,67 @@ func (f *fetchCall) awaitsLoads() bool {
 	return f.tiered != nil && len(f.tiered.pending) > 0 && f.bytes == 0 && len(f.postponed) == 0
 }
 
-// tieredWait adjusts how long the fetch waits and for how many more bytes.
-func (f *fetchCall) tieredWait(wait time.Duration, need int64) (time.Duration, int64) {
-	remoteWait := f.h.limitsOf(f.img).remoteFetchWait
-	if f.awaitsLoads() && wait < remoteWait {
-		return remoteWait, 1 // local records must not wait longer than the client allows
+// tieredWait adjusts until when the fetch waits and for how many more bytes.
+func (f *fetchCall) tieredWait(deadline time.Time, need int64) (time.Time, int64) {
+	switch remote := f.tiered.since.Add(f.h.limitsOf(f.img).remoteFetchWait); {
+	case remote.Before(deadline):
+		deadline = remote
+	case f.awaitsLoads():
+		return remote, 1 // local records must not wait longer than the client allows
 	}
-	return min(wait, remoteWait), max(need, 1)
+	return deadline, max(need, 1)
 }
 
-// follow makes the started waiter fire as soon as one of the pending reads has records or an error.
+// follow makes the started waiter fire as soon as one of the loads is over.
 func (t *tieredFetch) follow(waiter *purgatory.Waiter, deadline time.Time) {
-	waiter.Bytes(&t.loaded, 0)
-	t.watch = newLoadWatch(deadline.Add(pinGrace))
-	for _, p := range t.pending[:min(len(t.pending), maxFollowed)] {
+	waiter.Bytes(&t.loaded, t.loaded.Visible())
+	t.watch = newLoadWatch(deadline)
+	for _, ready := range t.pending {
 		t.watch.running.Go(func() {
-			var out log.ReadResult
-			var err error
-			if !t.watch.repeat(p.ready, func() error { err = p.part.Read(p.options, &out); return err }) {
-				return
-			}
-			t.loaded.Advance(0, math.MaxInt32)
-			if err == nil && out.Range.Source != nil {
-				<-t.watch.ctx.Done() // the pin keeps the records in the cache until Finish has read them
-				out.Range.Source.Release()
+			select {
+			case <-ready:
+				t.loaded.Advance(0, math.MaxInt32)
+			case <-t.watch.ctx.Done():
 			}
 		})
 	}
 }
 
+// waitsAgain reports whether a fetch that has been woken, and has read again, should go on waiting: new pointers
+// need a load first, and a load may bring too little or lead to another. The pass before had found bytesBefore.
+func (f *fetchCall) waitsAgain(bytesBefore int) bool {
+	t, now := f.tiered, time.Now()
+	t.watch.stop()
+	switch {
+	case len(t.failures) > 0:
+		return false
+	case len(t.pending) == 0:
+		f.tiered = nil
+	case f.bytes > bytesBefore:
+		t.since = now
+	}
+	deadline, _ := f.waitLimits()
+	return f.short && f.wantsMore() && now.Before(deadline)
+}
+
 // borrow reports whether the response may send r from the cache without a copy, and then counts the loan.
 func (f *fetchCall) borrow(r *fetchRead) bool {
-	source, loans := r.from.Source, &f.h.tieredLoans
-	block, _ := source.Memory()
-	size := max(int64(len(block)), minLoan)
-	if loans.Add(size) > f.h.limitsOf(f.img).maxTieredLoans {
+	block, _ := r.from.Source.Memory()
+	limits := f.h.limitsOf(f.img)
+	if r.resolved {
+		return r.lend(&f.h.resolvedLoans, int64(cap(block)), limits.maxResolvedLoans)
+	}
+	return r.lend(&f.h.tieredLoans, max(int64(len(block)), minLoan), limits.maxTieredLoans)
+}
+
+// lend adds size to loans until the range is released, and reports whether that is within the limit.
+func (r *fetchRead) lend(loans *atomic.Int64, size, limit int64) bool {
+	if loans.Add(size) > limit {
 		loans.Add(-size)
 		return false
 	}
+	source := r.from.Source
+	block, _ := source.Memory()
 	r.from.Source = segment.NewMemoryHandle(block, func() {
 		source.Release()
 		loans.Add(-size)
@@ -180,7 +193,8 @@ func (f *fetchCall) borrow(r *fetchRead) bool {
 // unpinCache replaces the ranges in the cache of tiered storage by copies, except the few that it can
 // borrow. A range pins a whole block until its client has taken the response, so a few slow clients could
 // fill the cache. Beyond maxTieredCopies a response takes maxInline bytes or one batch into its own
-// buffer, which the server's memory budget covers, and leaves the rest for the next fetch.
+// buffer, which the server's memory budget covers, and leaves the rest for the next fetch. So does one
+// that cannot borrow a resolved range, which is a copy already.
 func (f *fetchCall) unpinCache() {
 	copies, inline := &f.h.tieredCopies, 0
 	for i := range f.reads {
@@ -189,7 +203,7 @@ func (f *fetchCall) unpinCache() {
 			continue
 		}
 		source, at, size := r.from.Source, r.from.Position, int64(r.from.Size)
-		if copies.Add(size) <= maxTieredCopies {
+		if copies.Add(size) <= maxTieredCopies && !r.resolved {
 			block, _ := source.Memory()
 			r.from.Source = segment.NewMemoryHandle(bytes.Clone(block[at:at+size]), func() { copies.Add(-size) })
 			r.from.Position = 0

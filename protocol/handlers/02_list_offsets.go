@@ -113,7 +113,7 @@ func (p *parkedOffsets) await() bool {
 			if end := part.Promised(); end > part.Offsets().HighWatermark {
 				promises = append(promises, promise{part.Waiters(), end})
 			}
-			p.startLookup(part, q)
+			p.startLookup(part, q, img.HasPointers(t.Topic))
 		}
 	}
 	pending := len(p.lookups)+len(p.forwarded) > 0

@@ -24,9 +24,10 @@ type tieredLookup struct {
 }
 
 // startLookup starts to load what a query needs, and notes the query if it is pending.
-func (p *parkedOffsets) startLookup(part Partition, q *offsetQuery) {
+func (p *parkedOffsets) startLookup(part Partition, q *offsetQuery, hasPointers bool) {
 	searches := q.Timestamp >= 0 || q.Timestamp == maxTimestamp
-	if at := part.Offsets(); !searches || at.LocalStart <= at.LogStart || !p.knowsTimestamp(q.Timestamp) {
+	at := part.Offsets()
+	if !searches || at.LocalStart <= at.LogStart && !hasPointers || !p.knowsTimestamp(q.Timestamp) {
 		return
 	}
 	isolation := p.req.IsolationLevel
@@ -90,6 +91,19 @@ func (p *parkedOffsets) followLookups() purgatory.Waker {
 	}
 	w.waiter.Ready(0)
 	return w
+}
+
+// repeat calls read each time a load is over, until it is no longer pending. It returns false if the
+// watch ends first.
+func (w *loadWatch) repeat(ready <-chan struct{}, read func() error) bool {
+	for ready != nil && w.ctx.Err() == nil {
+		select {
+		case <-ready:
+			ready = pendingUntil(read())
+		case <-w.ctx.Done():
+		}
+	}
+	return ready == nil
 }
 
 // outcome answers a query whose final lookup is pending. The cache may have dropped what the wait has

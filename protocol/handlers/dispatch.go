@@ -22,6 +22,7 @@ type Handlers struct {
 	// Unsent Fetch responses hold tieredCopies bytes of records from tiered storage, and borrow tieredLoans
 	// bytes of its cache.
 	tieredCopies, tieredLoans atomic.Int64
+	resolvedLoans             atomic.Int64 // likewise, of the cache of shared objects
 	// forwarded counts the queries that wait for the leaders of diskless partitions.
 	forwarded atomic.Int64
 

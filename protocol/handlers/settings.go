@@ -28,6 +28,7 @@ type limits struct {
 
 	remoteFetchWait          time.Duration // remote.fetch.max.wait.ms
 	remoteListOffsetsTimeout time.Duration // remote.list.offsets.request.timeout.ms
+	maxResolvedLoans         int64         // a share of ottla.storage.cache.bytes
 	maxTieredLoans           int64         // a share of ottla.storage.cache.bytes
 }
 
@@ -48,6 +49,7 @@ func (h *Handlers) limitsOf(img *image.Image) *limits {
 
 		remoteFetchWait:          min(v.Millis("remote.fetch.max.wait.ms"), maxWait),
 		remoteListOffsetsTimeout: v.Millis("remote.list.offsets.request.timeout.ms"),
+		maxResolvedLoans:         v.Int("ottla.storage.cache.bytes") / resolvedDivisor,
 		maxTieredLoans:           v.Int("ottla.storage.cache.bytes") / loanDivisor,
 	}
 	if v.IsSet("offsets.commit.timeout.ms") {

@@ -93,6 +93,13 @@ func (c *Call) Park(f Finisher) {
 	c.finisher = f
 }
 
+// ParkAgain is for a Finish that has written no reply, of a call that is alive: Finish runs again after another Wake.
+func (c *Call) ParkAgain() {
+	c.Conn.mu.Lock()
+	defer c.Conn.mu.Unlock()
+	c.woken, c.finished = false, false
+}
+
 // Wake never blocks: it marks the call, and when that is the connection's oldest, Finish runs on the connection's writer goroutine (or on its reader, at the end
 // of a pass). A Wake that comes after the connection has gone does nothing.
 func (c *Call) Wake() { c.Conn.wake(c) }

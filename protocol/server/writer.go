@@ -10,9 +10,9 @@ func (c *Conn) writeFinished() {
 	for c.claimFinished() {
 		if err := c.sendClaimed(); err != nil {
 			c.kill(err)
-			continue
+		} else if len(c.out.claimed) > 0 {
+			c.retireClaimed()
 		}
-		c.retireClaimed()
 	}
 }
 
@@ -43,7 +43,10 @@ func (c *Conn) sendClaimed() error {
 	for i, call := range c.out.claimed {
 		if call.answer == replyLater {
 			call.finished = true
-			call.finisher.Finish(call)
+			if call.finisher.Finish(call); !call.finished {
+				c.out.claimed = c.out.claimed[:i] // it has parked again
+				break
+			}
 			call.charge()
 		}
 		if size += call.Reply.Len() + maxReplyHeader; size >= maxUnsent {
@@ -53,6 +56,9 @@ func (c *Conn) sendClaimed() error {
 	}
 	if c.gone.Load() {
 		return ErrShutdown // a Finish may have seen it and left its reply empty; whoever killed the connection gave the cause
+	}
+	if len(c.out.claimed) == 0 {
+		return nil
 	}
 	return c.out.sendAll(size)
 }
