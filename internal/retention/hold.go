@@ -1,12 +1,14 @@
 package retention
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"time"
 
 	"ottla/group/share/state"
 	"ottla/internal/sqs/api"
+	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/sharestatus"
@@ -65,6 +67,7 @@ func (p *partition) firstHold(readers []reader, mayFinish func(group, topic stri
 	if fifo >= 0 && first.from > p.offsets.LogStart {
 		switch recent, err := p.log.OffsetForTimestamp(now.Add(-deduplicationTail).UnixMilli(), 0); {
 		case err != nil:
+			p.loading, _ = errors.AsType[*log.PendingError](err)
 			lower(hold{reason: sharestatus.KeptUnavailable})
 		case recent.Offset != protocol.NoOffset:
 			lower(hold{recent.Offset, sharestatus.KeptForDeduplication, readers[fifo].name})

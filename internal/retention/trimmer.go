@@ -23,6 +23,7 @@ import (
 	"errors"
 	"log/slog"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -40,6 +41,8 @@ const (
 	// checkTimeout bounds one pass over at most maxPartitions, and so the age of what a deletion rests on.
 	checkTimeout  = 5 * time.Second
 	maxPartitions = 1000
+	// loadWait is how much of a pass may go to waiting for the object store.
+	loadWait = time.Second
 )
 
 // Log is a partition that this broker leads. *replica.Partition documents the methods.
@@ -85,6 +88,7 @@ type partition struct {
 	log     Log
 	offsets log.Offsets // from before any coordinator was asked
 	hold    hold
+	loading *log.PendingError // set if the hold could not be found without the object store
 }
 
 // New returns a Trimmer that answers other brokers. It deletes nothing without Run.
@@ -143,7 +147,8 @@ func (t *Trimmer) withRecords() (partitions []*partition) {
 				continue // another broker leads it
 			}
 			if o := l.Offsets(); o.LogStart < o.HighWatermark {
-				partitions = append(partitions, &partition{id, topic.Name, l, o, hold{reason: sharestatus.KeptUnavailable}})
+				unknown := hold{reason: sharestatus.KeptUnavailable}
+				partitions = append(partitions, &partition{id, topic.Name, l, o, unknown, nil})
 			}
 		}
 	}
@@ -198,7 +203,7 @@ func (t *Trimmer) survey(ctx context.Context, img *image.Image, partitions []*pa
 			keys = append(keys, state.Key{Group: name, TopicID: p.ID, Partition: p.Partition})
 		}
 	}
-	var due []*partition
+	var loads sync.WaitGroup
 	mayFinish := func(group, topic string) bool { return t.o.MayFinish(img, group, topic) }
 	positions := t.o.Positions(ctx, keys)
 	for _, p := range partitions {
@@ -207,11 +212,28 @@ func (t *Trimmer) survey(ctx context.Context, img *image.Image, partitions []*pa
 			readers = append(readers, reader{name, img.Config(config.Group, name), positions[i]})
 		}
 		positions = positions[len(readers):]
-		if p.hold = p.firstHold(readers, mayFinish, time.Now()); p.hold.from > p.offsets.LogStart {
-			due = append(due, p)
+		now := time.Now()
+		find := func() { p.loading = nil; p.hold = p.firstHold(readers, mayFinish, now) }
+		if find(); p.loading != nil {
+			loads.Go(func() { p.whileLoading(ctx, find) })
 		}
 	}
-	return due, nil
+	loads.Wait()
+	keepsAll := func(p *partition) bool { return p.hold.from <= p.offsets.LogStart }
+	return slices.DeleteFunc(slices.Clone(partitions), keepsAll), nil
+}
+
+// whileLoading repeats find after each load. The next round would look up a later time, and so need another load.
+func (p *partition) whileLoading(ctx context.Context, find func()) {
+	ctx, cancel := context.WithTimeout(ctx, loadWait)
+	defer cancel()
+	for p.loading != nil && ctx.Err() == nil {
+		select {
+		case <-p.loading.Ready:
+			find()
+		case <-ctx.Done():
+		}
+	}
 }
 
 func sameLeaders(before, after *image.Image, topic string) bool {

@@ -84,7 +84,7 @@ func (p *partition) nextRead() (from, frontier protocol.Offset, config *groupCon
 func (p *partition) acquireFrom(
 	d *demand, h *headers, from, frontier protocol.Offset, config *groupConfig, result *sharefetch.Result,
 ) error {
-	maxBytes := d.MaxBytes
+	maxBytes := p.readLimit(d.MaxBytes, maxResolvedRun)
 	if p.copiesExhausted(from) {
 		maxBytes = 0
 	}
@@ -171,7 +171,7 @@ func (p *partition) unacquire(member string, ranges []sharefetch.Acquired) {
 func (p *partition) bytesFrom(from protocol.Offset, config *groupConfig) int64 {
 	var found log.ReadResult
 	if config.Scans() || from < p.log.Offsets().LocalStart ||
-		p.log.Read(readOptions(from, math.MaxInt32, true, config.isolation()), &found) != nil {
+		p.log.Read(readOptions(from, p.readLimit(math.MaxInt32, 0), true, config.isolation()), &found) != nil {
 		return math.MaxInt32
 	}
 	if found.Range.Source != nil {

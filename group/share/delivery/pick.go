@@ -117,8 +117,9 @@ func (g *gatherer) run() error {
 // readOnce continues at g.next, for as long as the wanted batches are close together.
 func (g *gatherer) readOnce() error {
 	var r reader
+	maxBytes := g.partition.readLimit(math.MaxInt32, maxResolvedPick)
 	// The scan has applied the isolation level.
-	if err := r.open(g.partition.log, g.next, math.MaxInt32, true, 0); err != nil {
+	if err := r.open(g.partition.log, g.next, maxBytes, true, 0); err != nil {
 		return err
 	}
 	defer r.close()

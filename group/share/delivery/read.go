@@ -91,7 +91,7 @@ func (r *reader) appendFile(chunks []sharefetch.Chunk, position int64, size int)
 // copiesExhausted reports whether records at the offset would have to be copied from tiered storage while
 // responses hold too many copies already. A response then takes them only as its first batch.
 func (p *partition) copiesExhausted(offset protocol.Offset) bool {
-	return p.m.copiedBytes.Load() > maxCopiedBytes && offset < p.log.Offsets().LocalStart
+	return p.m.copiedBytes.Load() > maxCopiedBytes && p.inStore(offset)
 }
 
 // forReply lets go of the chunks' descriptors if the broker is short of them. It copies what comes from

@@ -1,6 +1,6 @@
 package delivery
 
-// This file waits for records that are only in tiered storage.
+// This file waits for records that are only in the object store: in tiered storage, or behind pointers.
 
 import (
 	"context"
@@ -23,6 +23,9 @@ const (
 	// scanLoadWait is how long a scan waits for a load. A queue has one scan at a time, and the next one
 	// may need only local records.
 	scanLoadWait = time.Second
+	// A read that follows pointers copies all that it finds, however little of it is delivered. These bound one for
+	// consecutive records and one for picked records, in bytes.
+	maxResolvedRun, maxResolvedPick = 1 << 20, 64 << 10
 )
 
 // tieredReads is the state of a partition's reads from tiered storage. partition.mu guards the flags.
@@ -37,6 +40,24 @@ type readFailure struct {
 	offset protocol.Offset
 	err    error
 	at     time.Time
+}
+
+func (p *partition) hasPointers() bool {
+	l, ok := p.log.(interface{ HasPointers() bool })
+	return ok && l.HasPointers()
+}
+
+// inStore reports whether a read at the offset may need the object store.
+func (p *partition) inStore(offset protocol.Offset) bool {
+	return offset < p.log.Offsets().LocalStart || p.hasPointers()
+}
+
+// readLimit returns maxBytes, but at most ifResolved for a log with pointers.
+func (p *partition) readLimit(maxBytes, ifResolved int) int {
+	if p.hasPointers() {
+		return min(maxBytes, ifResolved)
+	}
+	return maxBytes
 }
 
 // pendingUntil returns the channel that a pending read waits for, and nil after any other outcome.
@@ -107,7 +128,7 @@ func (p *partition) resumeReads(ready <-chan struct{}) {
 // noteFailure keeps the error of a read for the status if it comes from tiered storage, and reports
 // whether it does.
 func (p *partition) noteFailure(offset protocol.Offset, err error) bool {
-	if !errors.Is(err, kerr.KafkaStorageError) || offset >= p.log.Offsets().LocalStart {
+	if !errors.Is(err, kerr.KafkaStorageError) || !p.inStore(offset) {
 		return false
 	}
 	p.tiered.failure.Store(&readFailure{offset: offset, err: err, at: time.Now()})
