@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/internal/mirror/copier"
 	"ottla/internal/mirror/groups"
 	"ottla/internal/mirror/source"
 	"ottla/internal/mirror/state"
@@ -27,6 +28,7 @@ type Options struct {
 	Logger *slog.Logger
 	Dial   source.DialFunc
 	Leader func(id protocol.TopicID, partition int32) (*replica.MirroredLeader, error)
+	Store  copier.Store
 	Groups *groups.Coordinator
 	Local  survey.Local
 	// MemoryLimit is the node's, in bytes, or 0 if it has none.

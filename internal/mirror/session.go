@@ -68,6 +68,7 @@ func (s *Service) newSession(mirror *state.Mirror) *session {
 	m.copier = copier.New(m.link, func(id protocol.TopicIDPartition) (copier.Log, error) {
 		return s.o.Leader(id.ID, id.Partition)
 	})
+	m.copier.UseStore(s.o.Store)
 	m.forwarder = forward.New(m.link, s.o.ForwardBytes, func(id protocol.TopicIDPartition) (forward.Log, error) {
 		return s.o.Leader(id.ID, id.Partition)
 	})

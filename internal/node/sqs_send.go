@@ -56,7 +56,11 @@ func (l sendLogs) leader(id protocol.TopicIDPartition) (send.Log, error) {
 	if err != nil {
 		return nil, err
 	}
-	return &sendLog{Partition: p, logs: l, id: id, topic: t.Name, overrides: img.Config(config.Topic, t.Name)}, nil
+	led := &sendLog{Partition: p, logs: l, id: id, topic: t.Name, overrides: img.Config(config.Topic, t.Name)}
+	if config.Diskless(led.overrides) {
+		return disklessSendLog{led}, nil
+	}
+	return led, nil
 }
 
 func (l sendLogs) admit(img *image.Image, t *image.Topic) error {
@@ -84,9 +88,14 @@ type sendLog struct {
 
 func (l *sendLog) Append(ctx context.Context, build func() []byte) (base protocol.Offset, err error) {
 	var info log.AppendInfo
-	try := func(c batch.Checker) error {
+	err = l.checked(ctx, func(c batch.Checker) error {
 		return l.Partition.Append(build(), acksAll, log.AppendOptions{Origin: log.Client, Checker: c}, &info)
-	}
+	})
+	return info.BaseOffset, err
+}
+
+// checked calls try with the topic's schema checks, and again after each wait for the registry.
+func (l *sendLog) checked(ctx context.Context, try func(batch.Checker) error) error {
 	awaitRegistry := func(done <-chan struct{}) error {
 		select {
 		case <-done:
@@ -96,11 +105,9 @@ func (l *sendLog) Append(ctx context.Context, build func() []byte) (base protoco
 		}
 	}
 	if config.ChecksSchemas(l.overrides) {
-		err = l.logs.gate.handlers.Load().NewRecordCheck().Append(l.topic, l.overrides, try, awaitRegistry)
-	} else {
-		err = try(nil)
+		return l.logs.gate.handlers.Load().NewRecordCheck().Append(l.topic, l.overrides, try, awaitRegistry)
 	}
-	return info.BaseOffset, err
+	return try(nil)
 }
 
 func (l *sendLog) Read(from protocol.Offset, buf []byte) ([]byte, error) {
@@ -109,4 +116,29 @@ func (l *sendLog) Read(from protocol.Offset, buf []byte) ([]byte, error) {
 		return nil, err
 	}
 	return leadership.Read(from, buf)
+}
+
+// disklessSendLog implements send.DisklessLog.
+type disklessSendLog struct{ *sendLog }
+
+func (l disklessSendLog) Upload(ctx context.Context, build func() []byte) ([]byte, error) {
+	var records []byte
+	err := l.checked(ctx, func(c batch.Checker) (err error) {
+		records, err = l.Prepare(build(), new(batch.Header), c, new(log.AppendInfo))
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	pointer, err := l.logs.storage.storeBatches(ctx, l.id, records)
+	if ctx.Err() != nil {
+		return nil, protocol.Errorf(kerr.KafkaStorageError, "the object store has not taken the message in time")
+	}
+	return pointer, err
+}
+
+func (l disklessSendLog) AppendPointer(pointer []byte) (base protocol.Offset, err error) {
+	var info log.AppendInfo
+	err = l.Partition.Append(pointer, acksAll, log.AppendOptions{Origin: log.Pointer}, &info)
+	return info.BaseOffset, err
 }

@@ -51,6 +51,7 @@ type Copier struct {
 	link       *link.Link
 	leader     func(protocol.TopicIDPartition) (Log, error)
 	pacer      pacer
+	uploads    uploads
 	reroute    signal        // wakes the router
 	turns      atomic.Uint64 // see partition.turn
 	fetchBytes atomic.Int32  // see fetchSize

@@ -71,7 +71,8 @@ type reply struct {
 	err                 error
 	start, stable, high protocol.Offset
 	data                []byte
-	diverged            bool // the source disputes lastEpoch, and sends epochEnd instead of data
+	pointers            []byte // stand for all of data, once that is uploaded
+	diverged            bool   // the source disputes lastEpoch, and sends epochEnd instead of data
 	epochEnd            protocol.Offset
 	crowded             bool // other partitions or a quota may have left no space for data
 }
@@ -80,6 +81,7 @@ type reply struct {
 type step struct {
 	padTo protocol.Offset // the source has deleted what lies below
 	run
+	pointers []byte // if set, they are appended in place of the run
 	skipTo   protocol.Offset
 	logStart protocol.Offset
 
@@ -238,7 +240,7 @@ func (c *cursor) copy(r reply, now time.Time) (step, error) {
 	if err != nil {
 		return step{}, c.unreadable(err)
 	}
-	s := step{run: batches, contact: true}
+	s := step{run: batches, pointers: r.pointers, contact: true}
 	c.gone = suspicion{} // the leader outweighs another broker's metadata
 	c.sourceStart, c.sourceEnd = max(r.start, 0), max(c.sourceEnd, r.high, s.next)
 	if c.stage == resuming {

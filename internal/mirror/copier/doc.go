@@ -31,6 +31,7 @@
 //	cursor.go, batches.go, route.go   the decisions about one partition; pure
 //	meter.go                          lag and rates; pure
 //	partition.go, progress.go         carry the decisions out on the log, and report
+//	diskless.go                       uploads for diskless topics, beside the lanes
 //	markers.go, warnings.go           what the source has removed before it was copied
 //	lane.go, session.go               fetching
 //	sizes.go, pacer.go                how much, and how often

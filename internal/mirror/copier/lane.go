@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -51,6 +52,7 @@ type lane struct {
 	backedOff   halvings
 	asks        []ask
 	uncommitted []appended // by a bulk lane's previous fetch
+	uploading   sync.WaitGroup
 }
 
 type appended struct {
@@ -59,6 +61,7 @@ type appended struct {
 }
 
 func (l *lane) run(ctx context.Context) {
+	defer l.uploading.Wait()
 	for ctx.Err() == nil {
 		if idle := l.gather(time.Now()); len(l.asks) == 0 {
 			sleep(ctx, idle, l.woken)
@@ -148,7 +151,7 @@ func (l *lane) fetch(ctx context.Context) error {
 			return err
 		}
 	}
-	written := l.deliver(bytes, time.Duration(resp.ThrottleMillis)*time.Millisecond)
+	written := l.deliver(ctx, bytes, time.Duration(resp.ThrottleMillis)*time.Millisecond)
 	if l.kind == bulk {
 		l.pace(ctx, written, l.copier.pacer.charge(bytes, began))
 	}
@@ -158,7 +161,7 @@ func (l *lane) fetch(ctx context.Context) error {
 	return nil
 }
 
-func (l *lane) deliver(bytes int, throttle time.Duration) (written []appended) {
+func (l *lane) deliver(ctx context.Context, bytes int, throttle time.Duration) (written []appended) {
 	now := time.Now()
 	for _, a := range l.asks {
 		r, ok := l.session.reply(a.p, throttle > 0)
@@ -167,7 +170,9 @@ func (l *lane) deliver(bytes int, throttle time.Duration) (written []appended) {
 			a.p.health.throttledUntil = now.Add(throttle)
 			a.p.mu.Unlock()
 		}
-		if !ok && (throttle > 0 || bytes > 0) {
+		// ottla does not keep records waiting for a partition that it is loading from its object store.
+		loading := errors.Is(r.err, kerr.OffsetNotAvailable)
+		if (!ok || loading) && (throttle > 0 || bytes > 0) {
 			continue
 		}
 		if !ok {
@@ -175,6 +180,9 @@ func (l *lane) deliver(bytes int, throttle time.Duration) (written []appended) {
 			l.session.reset()
 		}
 		r.crowded = bytes > len(r.data) || throttle > 0
+		if l.upload(ctx, a, r) {
+			continue
+		}
 		if end := a.p.take(l, a.query, r, now); end > 0 {
 			written = append(written, appended{a.p.log, end})
 		}

@@ -40,10 +40,11 @@ type partition struct {
 	meter    meter
 	health   health
 
-	watched bool      // the tail's current poll includes it
-	peekDue bool      // it has been without contact for a while
-	retryAt time.Time // after a failure
-	turn    uint64    // rises when it is served; the lowest is asked for first
+	watched   bool      // the tail's current poll includes it
+	uploading bool      // its next batches are on their way to a shared object
+	peekDue   bool      // it has been without contact for a while
+	retryAt   time.Time // after a failure
+	turn      uint64    // rises when it is served; the lowest is asked for first
 }
 
 func newPartition(id protocol.TopicIDPartition, t *state.Topic, l Log, now time.Time) *partition {
@@ -98,7 +99,8 @@ func (p *partition) ask(l *lane, now time.Time) (a ask, delay time.Duration) {
 		return ask{}, 0
 	}
 	own := p.lane()
-	if !p.frozen() && (own == l.kind || own == tail && l.kind == prompt && !p.watched) {
+	held := p.frozen() || p.uploading || l.copier.uploadsFull() && p.diskless()
+	if !held && (own == l.kind || own == tail && l.kind == prompt && !p.watched) {
 		if delay = p.delay(now); delay <= 0 {
 			a = ask{p.cursor.query(), p, p.maxBytes(), p.turn}
 		}
@@ -154,7 +156,7 @@ func (p *partition) take(l *lane, q query, r reply, now time.Time) (end protocol
 		return 0
 	case q.stage == peeking && q.route == p.cursor.route && p.cursor.stage == copying:
 		p.peeked(r, now)
-	case q != p.cursor.query() || p.frozen() && r.err == nil:
+	case q != p.cursor.query() || r.err == nil && (p.frozen() || p.uploading && r.pointers == nil):
 		return 0
 	default:
 		if starved := p.advance(r, l.kind == bulk, now); !starved && (len(r.data) > 0 || l.kind != tail) {
@@ -238,7 +240,9 @@ func (p *partition) write(s step, catchingUp bool) (err error) {
 	if err == nil && s.padTo > p.cursor.end {
 		err = p.log.FollowLogStart(s.padTo)
 	}
-	if err == nil && len(s.batches) > 0 {
+	if err == nil && s.pointers != nil {
+		err = p.log.(disklessLog).AppendPointers(s.pointers, catchingUp)
+	} else if err == nil && len(s.batches) > 0 {
 		err = p.log.Append(s.batches, catchingUp)
 	}
 	if err == nil && s.skipTo > p.cursor.end {

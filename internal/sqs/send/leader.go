@@ -36,6 +36,9 @@ var (
 // write is the leader's side of a request. It sets the outcome of each message.
 func (s *Sender) write(ctx context.Context, r *request) {
 	l, err := s.o.Leader(r.to)
+	if diskless, ok := l.(DisklessLog); ok && err == nil {
+		l, err = upload(ctx, diskless, r.messages)
+	}
 	if err != nil {
 		fail(r.messages, err)
 		return
@@ -93,7 +96,7 @@ func appendAll(ctx context.Context, l Log, messages []*message) error {
 	if len(messages) == 0 {
 		return nil
 	}
-	base, err := l.Append(ctx, func() []byte { return batchOf(messages, time.Now().UnixMilli()) })
+	base, err := appendBatch(ctx, l, messages)
 	if err != nil {
 		return err
 	}
