@@ -33,15 +33,18 @@ const (
 	cacheIdleTime = 35 * time.Second
 )
 
-func slowSharedGets() vfs.Rule {
+// slowSharedGets must be called before the nodes start, so that the bubble outlasts their last request.
+func slowSharedGets(t *testing.T) vfs.Rule {
+	t.Cleanup(func() { time.Sleep(sharedGetTime) })
 	return vfs.Rule{Ops: vfs.OpOpen, Path: "/shared/", Before: func() { time.Sleep(sharedGetTime) }}
 }
 
 // withSlowGets runs a test on one node, which it also passes.
 func withSlowGets(t *testing.T, test func(*testing.T, *disklessRig, *node), properties ...string) {
 	synctest.Test(t, func(t *testing.T) {
+		slow := slowSharedGets(t)
 		r := newDisklessRig(t, 1, append(properties, "share.coordinator.state.topic.num.partitions", "1")...)
-		r.faults.Set(slowSharedGets())
+		r.faults.Set(slow)
 		test(t, r, r.nodes[0])
 	})
 }
@@ -213,7 +216,8 @@ func TestAMirrorCopiesBetweenDisklessTopics(t *testing.T) {
 		m := newMirrorRig(t, 1, 1, func(m *mirrorRig) {
 			for _, side := range []*mirrorSide{m.source, m.target} {
 				disk := vfs.NewMem()
-				r := &disklessRig{tableRig: &tableRig{mirrorSide: side, disk: disk}, faults: vfs.NewFaulty(disk, slowSharedGets())}
+				r := &disklessRig{tableRig: &tableRig{mirrorSide: side, disk: disk}}
+				r.faults = vfs.NewFaulty(disk, slowSharedGets(t))
 				side.configure = func(c *ottla.Config) { c.FS, c.Storage = r.faults, tableStoreURL }
 				sides = append(sides, r)
 			}

@@ -124,7 +124,8 @@ func (c *Cache) readAhead(pieces []piece, now time.Time) {
 }
 
 func (c *Cache) beginAhead(e extent, now time.Time) *span {
-	if c.queue.Len() > 0 || c.loads >= maxLoadsAhead || c.memory.ahead+e.cost() > c.memory.maxSpans/2 ||
+	outage := c.failure.err != nil && !c.failure.damaged
+	if outage || c.queue.Len() > 0 || c.loads >= maxLoadsAhead || c.memory.ahead+e.cost() > c.memory.maxSpans/2 ||
 		!c.evict(&c.used, e.cost(), now) {
 		return nil
 	}
