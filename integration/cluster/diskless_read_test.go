@@ -232,7 +232,7 @@ func TestAMirrorCopiesBetweenDisklessTopics(t *testing.T) {
 		target.setDiskless("t", true)
 		writeAll()
 		m.awaitCaughtUp()
-		if objects := len(target.sharedObjects()); objects == 0 || objects > 2 {
+		if objects := len(target.sharedObjects()); objects == 0 || objects >= partitions {
 			t.Errorf("the copy has taken %d objects", objects)
 		}
 
