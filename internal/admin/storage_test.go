@@ -67,7 +67,10 @@ func TestHealthHasOneFindingForEachCauseInStorage(t *testing.T) {
 			b.Diskless.Sweep = &status.Sweep{Failure: status.Failure{Error: "down", FailingMs: sweepGrace.Milliseconds()}}
 		}},
 		"deletion": {kind: KindDeletionFailing, change: func(b *B, _ *P) { b.Garbage.Error = "denied" }},
-		"spared":   {kind: KindObjectsSpared, notice: true, change: func(b *B, _ *P) { b.Garbage.Spared = 1 }},
+		"spared shared objects": {kind: KindObjectsSpared, notice: true, change: func(b *B, _ *P) {
+			b.Diskless.Sweep = &status.Sweep{Spared: 1}
+		}},
+		"spared": {kind: KindObjectsSpared, notice: true, change: func(b *B, _ *P) { b.Garbage.Spared = 1 }},
 	} {
 		got := storageHealth(threeBrokers(c.change))
 		if c.kind == "" && len(got) == 0 {

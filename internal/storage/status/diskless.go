@@ -13,6 +13,8 @@ type Diskless struct {
 type Sweep struct {
 	Objects int64 `json:"objects"`
 	Bytes   int64 `json:"bytes"`
+	// Spared counts those from before a recovery, which stay until the operator gives them up.
+	Spared int `json:"spared,omitempty"`
 	// Failure says why none can be deleted.
 	Failure Failure `json:"failure,omitzero"`
 }

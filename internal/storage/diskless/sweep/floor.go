@@ -51,11 +51,13 @@ func (s *Sweeper) raiseFloor(ctx context.Context) (failure error) {
 	if sabotage.On(sabotage.SweepAcceptedEpoch) {
 		accepted += 2
 	}
-	oldest := map[protocol.TopicIDPartition]batch.StorageEpoch{}
+	oldest, longest := map[protocol.TopicIDPartition]batch.StorageEpoch{}, hold{epoch: accepted}
 	for p := range partitionsOf(before, before.HasPointers) {
-		var err error
-		oldest[p.id], err = oldestPointer(replicas, p, accepted)
-		failure = cmp.Or(failure, err)
+		h, err := oldestPointer(replicas, p, accepted)
+		oldest[p.id], failure = h.epoch, cmp.Or(failure, err)
+		if h.epoch < longest.epoch {
+			longest = h
+		}
 	}
 	leaders, err := s.journalCatalog(ctx, before.StorageEpoch()+1)
 	if err != nil {
@@ -75,11 +77,43 @@ func (s *Sweeper) raiseFloor(ctx context.Context) (failure error) {
 	if s.floors = floors; lowest > s.floor {
 		s.floor, s.delayed = lowest, append(s.delayed, delayedFloor{lowest, time.Now()})
 	}
-	return failure
+	if failure != nil {
+		return failure
+	}
+	return s.checkOverdue(longest, accepted)
+}
+
+// hold is the oldest storage epoch that a replica refers to.
+type hold struct {
+	epoch     batch.StorageEpoch
+	partition partition
+	broker    protocol.BrokerID
+}
+
+// holdGrace outlasts a transaction with the default transaction.max.timeout.ms, and its upload.
+const holdGrace = 30 * time.Minute
+
+// checkOverdue returns an error for a hold that an upload should have ended long ago. It takes the age from the
+// storage epochs, which outlast a change of the sweeper.
+func (s *Sweeper) checkOverdue(h hold, accepted batch.StorageEpoch) error {
+	v := s.o.Settings()
+	interval := v.Millis("ottla.diskless.sweep.interval.ms")
+	planned := v.Millis("ottla.storage.upload.interval.ms")/interval + holdGrace/interval
+	switch p := h.partition; {
+	case int64(accepted-h.epoch) <= int64(planned):
+		return nil
+	case h.broker == p.Leader:
+		return fmt.Errorf("%s needs them for old records that are not tiered, for example behind an open "+
+			"transaction; `ottla storage status %s` says what it waits for", p.name, p.name.Topic)
+	default:
+		return fmt.Errorf("the replica of %s on broker %d needs them until it catches up with its leader",
+			p.name, h.broker)
+	}
 }
 
 // oldestPointer returns the oldest storage epoch that a replica of p refers to or accepts, and 0 with an error.
-func oldestPointer(replicas *poll, p partition, oldest batch.StorageEpoch) (batch.StorageEpoch, error) {
+func oldestPointer(replicas *poll, p partition, accepted batch.StorageEpoch) (hold, error) {
+	oldest := hold{accepted, p, p.Leader}
 	for i, broker := range p.Replicas {
 		// A restore or recovery leaves empty replicas on brokers that do not exist.
 		vacant := p.Directories[i] == image.Copying && replicas.image.Broker(broker) == nil
@@ -89,9 +123,11 @@ func oldestPointer(replicas *poll, p partition, oldest batch.StorageEpoch) (batc
 		}
 		a, err := replicas.answer(broker, p)
 		if err != nil {
-			return 0, err
+			return hold{}, err
 		}
-		oldest = min(oldest, a.Oldest)
+		if a.Oldest < oldest.epoch || a.Oldest == oldest.epoch && broker == p.Leader {
+			oldest = hold{a.Oldest, p, broker}
+		}
 	}
 	return oldest, nil
 }

@@ -204,7 +204,9 @@ func (s *Sweeper) list(ctx context.Context) (garbage []bucket.Info, needed bool,
 		}
 		listed.Objects, listed.Bytes = listed.Objects+1, listed.Bytes+info.Size
 		switch {
-		case object.Generation < int32(sparedBefore) || object.Generation > int32(generation):
+		case object.Generation > int32(generation):
+		case object.Generation < int32(sparedBefore):
+			listed.Spared++
 		case object.Epoch >= s.floor:
 			needed = true
 		case object.Epoch < s.due && len(garbage) < maxDeletions:
@@ -236,7 +238,9 @@ func (s *Sweeper) delete(ctx context.Context, garbage []bucket.Info) error {
 			return err
 		}
 		s.mu.Lock()
-		s.listed = &status.Sweep{Objects: s.listed.Objects - int64(len(keys)), Bytes: s.listed.Bytes - bytes}
+		left := *s.listed // Status has handed it out
+		left.Objects, left.Bytes = left.Objects-int64(len(keys)), left.Bytes-bytes
+		s.listed = &left
 		s.mu.Unlock()
 	}
 	return nil

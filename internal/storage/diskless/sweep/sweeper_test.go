@@ -122,7 +122,10 @@ func TestAReplicaThatIsNotInSyncKeepsItsObjects(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		c.oldest[3] = 3
-		c.expectAfter(60, 3, "")
+		c.expectAfter(45, 3, "")
+		c.expectAfter(15, 3, "the replica of t-0 on broker 3 needs them")
+		c.oldest[2], c.sweepers[1] = 3, New(c.options(1))
+		c.expectAfter(6, 3, "t-0 needs them for old records")
 		c.apply(record.Of(&record.TopicDeletion{TopicId: topicID[:]}))
 		c.expectAfter(60, 0, "")
 	})
@@ -147,11 +150,6 @@ func TestNothingIsDeletedInDoubt(t *testing.T) {
 				return nil
 			}
 		},
-		"": func(c *cluster) {
-			if err := prefix.Spare(c.Context(), c.bucket, 2); err != nil {
-				c.Fatal(err)
-			}
-		},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c := newCluster(t)
@@ -159,4 +157,19 @@ func TestNothingIsDeletedInDoubt(t *testing.T) {
 			c.expectAfter(60, 5, failure)
 		})
 	}
+}
+
+func TestSparedObjectsAreCountedUntilTheyAreGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		if err := prefix.Spare(t.Context(), c.bucket, 2); err != nil {
+			t.Fatal(err)
+		}
+		c.bucket.Set(shared.Key(batch.SharedObject{Generation: 2, Epoch: 3}), []byte("x"))
+		if c.expectAfter(16, 5, ""); c.sweepers[1].Status().Spared != 5 {
+			t.Errorf("the status is %+v, want 5 spared objects", c.sweepers[1].Status())
+		}
+		c.bucket.Remove(prefix.SpareDir + "2")
+		c.expectAfter(30, 0, "")
+	})
 }
