@@ -7,6 +7,9 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"ottla/internal/admin"
 )
 
@@ -42,6 +45,37 @@ func TestSharedObjectsGoOnceEveryReplicaKnowsThatTheyAreTiered(t *testing.T) {
 		r.restart(2)
 		if s = expect(0); len(s.Warnings) > 0 || len(r.batches("t", 0)) != 1 {
 			t.Errorf("after the sweep the warnings are %q, and the batches %v", s.Warnings, r.batches("t", 0))
+		}
+	})
+}
+
+func TestTheSweepWaitsForATransactionAndGoesOnWithoutClientsOrALostBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 3, "ottla.diskless.sweep.interval.ms", "2000", "ottla.storage.delete.delay.ms", "0",
+			"ottla.storage.upload.interval.ms", "1000")
+		r.createDiskless("t", 1)
+		cl := r.all.client(t, kgo.TransactionalID("id"), kgo.DefaultProduceTopic("t"))
+		for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
+			r.check(cl.BeginTransaction())
+			r.check(cl.ProduceSync(t.Context(), kgo.StringRecord("a")).FirstErr())
+			if time.Sleep(15 * time.Second); len(r.sharedObjects()) != 1 {
+				t.Fatalf("the store has %v, want the object of the open transaction", r.sharedObjects())
+			}
+			r.check(cl.EndTransaction(t.Context(), end))
+		}
+		cl.Close()
+
+		closeNode(t, r.nodes[0].Node)
+		moved, err := r.all.admin(t).AlterPartitionAssignments(t.Context(),
+			kadm.AlterPartitionAssignmentsReq{"t": {0: {2, 3}}})
+		r.check(err)
+		r.check(moved.Error())
+		r.restart(1, 2)
+		if time.Sleep(40 * time.Second); len(r.sharedObjects()) > 0 {
+			t.Errorf("the store still has %v", r.sharedObjects())
+		}
+		if got := r.all.consumeAll(t, "t", 1, kgo.FetchIsolationLevel(kgo.ReadCommitted())); got[0].Offset != 2 {
+			t.Errorf("the first committed record is %+v, want offset 2", got[0])
 		}
 	})
 }
