@@ -47,8 +47,9 @@ type tieredStorage struct {
 	zones   zoneParts
 	service *storage.Service
 
-	uploads *optionalTask // the uploader and the cache
-	journal *optionalTask
+	uploads  *optionalTask // the uploader and the cache
+	journal  *optionalTask
+	adoption *optionalTask
 }
 
 // isStoragePluginSetting reports whether a property is for the plugins of Kafka's tiered storage.
@@ -147,12 +148,15 @@ func (n *Node) openStorage() (err error) {
 		return t.tier.Run(ctx)
 	})
 	t.uploads.allow()
+	t.adoption = newOptionalTask("store adoption", n.failure, t.service.AdoptConfigured)
 	n.metadata.Subscribe(func(img *image.Image, _ *image.Delta) {
 		t.store.Follow(img.StorageID())
 		if img.StorageID() != "" {
 			cache.SetLimits(cacheBytes, configs.valuesIn(img).Int("remote.log.manager.fetch.max.bytes.per.second"))
 			t.uploads.want()
 			t.journal.want()
+		} else if configs.valuesIn(img).Bool(config.NewTopicsDiskless) {
+			t.adoption.want()
 		}
 	})
 	return nil
@@ -192,8 +196,10 @@ func (n *Node) startJournal(context.Context) error {
 	n.onClose(func(context.Context) error { return t.journal.stop() })
 	n.onClose(n.drainWriter)
 	if n.static().String(storageURLKey) != "" {
-		n.run("store adoption", t.service.AdoptConfigured)
+		t.adoption.want()
 	}
+	t.adoption.allow()
+	n.onClose(func(context.Context) error { return t.adoption.stop() })
 	return nil
 }
 

@@ -1,8 +1,8 @@
 package storage
 
 // A cluster adopts a store by recording its id in ottla.storage.id, once all brokers have read that id
-// from their own store. That happens before the first tiered topic or table, or by itself if ottla.storage.url is
-// set. Until then nothing is written to the store.
+// from their own store. That happens before the first tiered topic or table, or by itself if ottla.storage.url or
+// log.diskless.enable is set. Until then nothing is written to the store.
 
 import (
 	"context"
@@ -15,6 +15,7 @@ import (
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // Adopt implements handlers.Storage. Where the cluster cannot use a store at all, it leaves the
@@ -169,7 +170,8 @@ const (
 
 // AdoptConfigured is for a broker whose operator has named a store. Until ctx ends, it has the cluster
 // adopt that one, unless it has tiered topics or tables. So a cluster can be restored even without them,
-// and wrong settings are logged at the start.
+// and wrong settings are logged at the start. The default directory counts as named while log.diskless.enable is
+// set, because topics that the cluster creates by itself do not pass Adopt.
 func (s *Service) AdoptConfigured(ctx context.Context) error {
 	return s.o.Store.forEachID(ctx, func(ctx context.Context, current string) error {
 		for pause := adoptionPause; ; pause = min(2*pause, maxAdoptionPause) {
@@ -195,6 +197,12 @@ var errNotYet = errors.New("the metadata is about to change")
 
 // adoptConfigured makes one attempt. current is the newest ottla.storage.id.
 func (s *Service) adoptConfigured(ctx context.Context, current string) error {
+	if s.o.Store.o.Default && !s.o.Settings().Bool(config.NewTopicsDiskless) {
+		if current == "" {
+			s.o.Store.forgetRefusal() // of an attempt while it was set
+		}
+		return errNotYet
+	}
 	if err := s.checkAllowed(); err != nil {
 		return err
 	}

@@ -37,10 +37,14 @@ func (u *use) watch() (id string, changed <-chan struct{}) {
 // Follow must be called with the ottla.storage.id of each new image. It does not block.
 func (s *Store) Follow(id string) {
 	if s.use.set(id) {
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		s.refusal = nil
+		s.forgetRefusal()
 	}
+}
+
+func (s *Store) forgetRefusal() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.refusal = nil
 }
 
 // WhileInUse calls run whenever the cluster has adopted a store, with a context that ends when that
