@@ -36,11 +36,15 @@ func DefaultURL(logDir string) (string, error) {
 // objectsInMemory is how many objects of full size all uploads may hold at a time.
 const objectsInMemory = 3
 
+// memoryPerRun makes the spool's index a quarter of that memory, which follows the memory limit.
+const memoryPerRun = 384
+
 // TierSettings reads the settings of uploads and compaction.
 func TierSettings(v config.Values) tier.Settings {
 	objectBytes := v.Int("ottla.storage.object.bytes")
+	memoryBytes := max(objectsInMemory*objectBytes, 8<<20)
 	return tier.Settings{
-		ObjectBytes: objectBytes, UploadMemoryBytes: max(objectsInMemory*objectBytes, 8<<20),
+		ObjectBytes: objectBytes, UploadMemoryBytes: memoryBytes, SpoolRuns: int(memoryBytes / memoryPerRun),
 		UploadInterval:     v.Millis("ottla.storage.upload.interval.ms"),
 		CopyBytesPerSecond: v.Int("remote.log.manager.copy.max.bytes.per.second"),
 		MinFreeBytes:       v.Int("ottla.disk.free.min.bytes"),
