@@ -6,6 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -65,7 +66,13 @@ func startRacks(ctx context.Context, s *objectStore) (*racks, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.onStop(c.close)
+	s.onStop(func() error {
+		c.client.Close()
+		for _, n := range c.nodes {
+			n.Kill() // the data is thrown away, so a controlled shutdown would only take time
+		}
+		return os.RemoveAll(c.dir)
+	})
 	r := &racks{c, &testbed{admin: c.admin, caller: c.client}}
 	for _, n := range c.nodes {
 		r.bed.nodes = append(r.bed.nodes, &testbedNode{broker: n.broker})

@@ -128,13 +128,16 @@ func (p programs) writeDuring(goWriters []goTraffic, faults func(progress func()
 	}
 	progress := func() {
 		t.Helper()
+		wants := map[string]int64{}
 		for name, count := range counts {
-			want := count.Load() + 2*stateKeys
+			wants[name] = count.Load() + 2*stateKeys
+		}
+		for name, want := range wants {
 			await(t, func() error {
 				if ctx.Err() != nil {
 					t.Fatal(writers.Wait())
 				}
-				return atLeast("rounds of "+name, count.Load(), want)
+				return atLeast("rounds of "+name, counts[name].Load(), want)
 			})
 		}
 	}
