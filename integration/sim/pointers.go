@@ -139,7 +139,7 @@ func (l *ledger) checkPointersOn(n *node, how string) (pointers int) {
 // have taken it.
 func (f *stream) checkCopiedPointers(reply []byte) {
 	s := f.from.n.s
-	portions, err := peer.ScanReplicated(reply, peer.TieredReplicateVersion)
+	portions, err := peer.ScanReplicated(reply, peer.PackedReplicateVersion)
 	for p := new(peer.Portion); err == nil && portions.Next(p); {
 		for h, b := range batchesOf(p.Records) {
 			if h.Attributes.Pointer() && s.tiers.store.objects[shared.Key(s.diskless.parse(b).Object)] == nil {

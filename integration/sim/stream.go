@@ -100,7 +100,11 @@ func (r *replicas) connect(leader *node) *stream {
 		return nil
 	}
 	s.cover.Sessions++
-	f := &stream{from: r, to: to, session: r.manager.Follow(leader.id), there: pipe{from: r.n, to: leader}, back: pipe{from: leader, to: r.n}, heard: s.now, wants: map[protocol.TopicIDPartition]protocol.Offset{}}
+	f := &stream{
+		from: r, to: to, session: r.manager.FollowVersion(leader.id, peer.PackedReplicateVersion),
+		there: pipe{from: r.n, to: leader}, back: pipe{from: leader, to: r.n},
+		heard: s.now, wants: map[protocol.TopicIDPartition]protocol.Offset{},
+	}
 	r.streams[leader] = f
 	return f
 }
@@ -154,7 +158,7 @@ func (f *stream) arrive(body []byte) {
 		return
 	}
 	r.do(func() {
-		call, wants, err := peer.ScanReplicate(body)
+		call, wants, err := peer.ScanReplicateVersion(body, peer.PackedReplicateVersion)
 		if err != nil {
 			panic(err)
 		}
@@ -198,11 +202,11 @@ func (c *parked) answer(now bool) bool {
 		found log.Range
 		any   bool
 	)
-	reply := peer.AppendReplicated(nil, nil)
+	w, reply := peer.ReplicateWriter{Version: peer.PackedReplicateVersion}, peer.AppendReplicated(nil, nil)
 	const most = 1 << 20
 	for left := most; (left > 0 || !any) && c.sub.Next(left, !any, &p, &found); left -= found.Size {
 		any = true
-		reply = p.Append(reply, peer.TieredReplicateVersion)
+		reply = w.Portion(reply, &p)
 		s.say("%d answers %d: %d-%d %d bytes, error %d, diverging %d at %d", c.to.n.number, c.from.n.number, p.ID[15], p.Partition, p.Size, p.ErrorCode, p.DivergingEpoch, p.DivergingEnd)
 		if p.Restart != nil {
 			s.cover.FollowersAtTieredEnd++
@@ -227,7 +231,7 @@ func (c *parked) answer(now bool) bool {
 		}
 	}
 	for (any || now) && c.sub.Watermark(&p) {
-		reply = p.Append(reply, peer.TieredReplicateVersion)
+		reply = w.Portion(reply, &p)
 	}
 	if any || now {
 		c.reply(reply)

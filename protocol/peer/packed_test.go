@@ -1,9 +1,12 @@
 package peer
 
 import (
+	"bytes"
 	"errors"
 	"math"
+	"math/rand/v2"
 	"reflect"
+	"slices"
 	"testing"
 
 	"ottla/protocol"
@@ -57,6 +60,93 @@ func TestPackedWantsSurviveTheRoundTrip(t *testing.T) {
 	for _, bad := range [][]byte{body[:3], body[:len(body)-1], append(body, 0x80, 0x40)} {
 		if _, _, err := ScanReplicateVersion(bad, w.Version); !errors.Is(err, ErrMalformed) {
 			t.Errorf("%x: %v", bad, err)
+		}
+	}
+}
+
+// scramble changes about half of the numbers and flags in v. It finds fields that are added later, too.
+func scramble(dice *rand.Rand, v reflect.Value) {
+	switch {
+	case v.Kind() == reflect.Struct:
+		for i := range v.NumField() {
+			scramble(dice, v.Field(i))
+		}
+	case dice.IntN(2) == 0:
+	case v.Kind() == reflect.Array:
+		v.Index(dice.IntN(v.Len())).SetUint(dice.Uint64N(256))
+	case v.Kind() == reflect.Bool:
+		v.SetBool(!v.Bool())
+	case v.CanInt():
+		v.SetInt(int64(dice.Uint64()) >> (dice.IntN(8) * 9))
+	}
+}
+
+func packWants(wants []Want) []byte {
+	w, body := ReplicateWriter{Version: PackedReplicateVersion}, new(Replicate).Append(nil)
+	for i := range wants {
+		body = w.Want(body, &wants[i])
+	}
+	return body
+}
+
+func unpackWants(body []byte) (wants []Want) {
+	_, s, err := ScanReplicateVersion(body, PackedReplicateVersion)
+	for w := new(Want); err == nil && s.Next(w); {
+		wants = append(wants, *w)
+	}
+	return wants
+}
+
+func packPortions(portions []Portion) []byte {
+	w, body := ReplicateWriter{Version: PackedReplicateVersion}, AppendReplicated(nil, nil)
+	for _, p := range portions {
+		body = append(w.Portion(body, &p), p.Records...)
+	}
+	return body
+}
+
+func unpackPortions(body []byte) (portions []Portion) {
+	s, err := ScanReplicated(body, PackedReplicateVersion)
+	for p := new(Portion); err == nil && s.Next(p); {
+		portions = append(portions, *p)
+	}
+	return portions
+}
+
+// Whatever can be read from body, followed by random values, survives the round trip.
+func FuzzPackedReplication(f *testing.F) {
+	f.Add(packWants([]Want{aWant}), uint64(1))
+	f.Add(packPortions([]Portion{tieredPortion()}), uint64(2))
+	f.Fuzz(func(t *testing.T, body []byte, seed uint64) {
+		dice, wants, portions := rand.New(rand.NewPCG(seed, 0)), unpackWants(body), unpackPortions(body)
+		var w Want
+		var p Portion
+		for range 100 {
+			scramble(dice, reflect.ValueOf(&w).Elem())
+			scramble(dice, reflect.ValueOf(&p).Elem())
+			p.Size = dice.IntN(4)
+			p.Records, p.Restart = []byte("abc")[:p.Size], []*Restart{nil, tieredPortion().Restart}[dice.IntN(2)]
+			wants, portions = append(wants, w), append(portions, p)
+		}
+		if got := unpackWants(packWants(wants)); !slices.Equal(got, wants) {
+			t.Errorf("got %+v, want %+v", got, wants)
+		}
+		if got := unpackPortions(packPortions(portions)); !reflect.DeepEqual(got, portions) {
+			t.Errorf("got %+v, want %+v", got, portions)
+		}
+	})
+}
+
+func TestOlderNodesReplicateUnpacked(t *testing.T) {
+	for theirs := range int16(PackedReplicateVersion) {
+		version, _ := Highest([]KeyVersions{{KeyReplicate, 0, theirs}}, KeyReplicate)
+		w := ReplicateWriter{Version: version}
+		if !bytes.Equal(w.Portion(w.Want(nil, &aWant), &aPortion), aPortion.Append(aWant.Append(nil), theirs)) {
+			t.Errorf("a node of version %d gets other bytes", theirs)
+		}
+		_, s, err := ScanReplicateVersion(aWant.Append(new(Replicate).Append(nil)), theirs)
+		if got := new(Want); err != nil || !s.Next(got) || *got != aWant {
+			t.Errorf("version %d: %+v, %v", theirs, got, err)
 		}
 	}
 }
