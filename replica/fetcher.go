@@ -29,6 +29,8 @@ func (l *link) use(ctx context.Context, c *client.Conn) {
 		c.End(errCannotReplicate)
 		return
 	}
+	l.up.Store(true)
+	defer l.up.Store(false)
 	replies := make(chan reply, maxCalls)
 	done := func(body []byte, err error) { replies <- reply{body, err} }
 	calls := context.WithoutCancel(ctx) // they end with the connection

@@ -104,6 +104,7 @@ type link struct {
 	peer    *client.Peer
 	wake    chan struct{} // one token: there is something to tell
 	follows atomic.Int64  // partitions
+	up      atomic.Bool   // it has a connection, which ends if the leader is silent
 	memory  memory
 
 	// Its goroutine's.

@@ -30,3 +30,14 @@ func (p *Partition) reviveWaiters() {
 		s.waiters.Advance(0, 0)
 	}
 }
+
+// Replicating reports whether this replica is a follower whose leader answers it, and without errors.
+func (p *Partition) Replicating() bool {
+	f := p.follows.Load()
+	if f == nil || !f.link.up.Load() {
+		return false
+	}
+	f.link.mu.Lock()
+	defer f.link.mu.Unlock()
+	return f.state != pausing
+}

@@ -92,6 +92,13 @@ func (r *zoneRig) askIn(zone int, req kmsg.Request, version int16) kmsg.Response
 	return resp
 }
 
+func (r *zoneRig) describeIn(zone int) kmsg.DescribeTopicPartitionsResponseTopic {
+	r.t.Helper()
+	req := kmsg.NewPtrDescribeTopicPartitionsRequest()
+	req.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: "t"}}
+	return r.askIn(zone, req, 0).(*kmsg.DescribeTopicPartitionsResponse).Topics[0]
+}
+
 // fetchIn fetches partition 0 without a current leader epoch.
 func (r *zoneRig) fetchIn(zone int, version int16, offset int64, lastEpoch int32) kmsg.FetchResponseTopicPartition {
 	r.t.Helper()

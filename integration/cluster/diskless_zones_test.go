@@ -98,6 +98,18 @@ func TestZoneReplicaAnswersLikeTheLeader(t *testing.T) {
 			t.Error(*refusal.ErrorMessage)
 		}
 
+		shared := r.askIn(r.leader, &kmsg.ShareFetchRequest{
+			GroupID: new("q"), MemberID: new("AAAAAAAAAAAAAAAAAAAAAg"), MaxBytes: 1, MaxRecords: 1, BatchSize: 1,
+			Topics: []kmsg.ShareFetchRequestTopic{
+				{TopicID: r.describeIn(0).TopicID, Partitions: make([]kmsg.ShareFetchRequestTopicPartition, 1)},
+			},
+		}, 1).(*kmsg.ShareFetchResponse)
+		r.expectCode(shared.ErrorCode, nil)
+		r.expectCode(shared.Topics[0].Partitions[0].ErrorCode, kerr.InvalidRequest)
+		if p := r.describeIn(r.follower).Partitions[0]; int(p.LeaderID-1) != r.follower {
+			t.Errorf("node %d describes %+v", r.follower+1, p)
+		}
+
 		_, err := r.all.admin(t).CreateACLs(t.Context(), kadm.NewACLs().Topics("t").Clusters().
 			ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:other").Operations(kadm.OpAll))
 		r.check(err)
@@ -105,6 +117,7 @@ func TestZoneReplicaAnswersLikeTheLeader(t *testing.T) {
 		for _, code := range []int16{list(-1).ErrorCode, epochEnd().ErrorCode, deleteTwo().ErrorCode} {
 			r.expectCode(code, kerr.TopicAuthorizationFailed)
 		}
+		r.expectCode(r.fetchIn(r.follower, 12, 2, -1).ErrorCode, kerr.TopicAuthorizationFailed)
 	})
 }
 
@@ -150,6 +163,41 @@ func TestZoneClientsMoveWithTheISRAndTheSetting(t *testing.T) {
 		r.setDiskless("t", true)
 		passOn(4)
 		expect(r.follower, 4, 3)
+	})
+}
+
+func TestZoneReplicaSendsConsumersAwayOnlyIfItIsCutOff(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := &zoneRig{disklessRig: newDisklessRig(t, 5, "ottla.quorum.voters", "5"), follower: 1}
+		r.askIn(0, &kmsg.CreateTopicsRequest{TimeoutMillis: 5000, Topics: []kmsg.CreateTopicsRequestTopic{{
+			Topic: "t", NumPartitions: -1, ReplicationFactor: -1,
+			ReplicaAssignment: []kmsg.CreateTopicsRequestTopicReplicaAssignment{{Replicas: []int32{1, 2}}},
+		}}}, 5)
+		r.setDiskless("t", true)
+		producer := r.clientIn(r.leader, kgo.TransactionalID("open"), kgo.TransactionTimeout(10*time.Minute))
+		r.check(producer.BeginTransaction())
+		r.check(producer.ProduceSync(t.Context(), &kgo.Record{}).FirstErr())
+		expect := func(want error) {
+			t.Helper()
+			time.Sleep(15 * time.Second)
+			r.expectCode(r.fetchIn(r.follower, 12, 1, -1).ErrorCode, want)
+			committed := kmsg.NewPtrFetchRequest()
+			committed.IsolationLevel, committed.Topics = 1, []kmsg.FetchRequestTopic{{
+				TopicID:    r.describeIn(0).TopicID,
+				Partitions: []kmsg.FetchRequestTopicPartition{kmsg.NewFetchRequestTopicPartition()},
+			}}
+			p := r.askIn(r.follower, committed, 16).(*kmsg.FetchResponse).Topics[0].Partitions[0]
+			if r.expectCode(p.ErrorCode, want); p.CurrentLeader.LeaderID >= 0 {
+				t.Errorf("the consumer is sent to node %d", p.CurrentLeader.LeaderID)
+			}
+		}
+		for node := 2; node < 5; node++ {
+			r.isolate(node)
+		}
+		expect(nil) // replication goes on without the metadata quorum
+		r.isolate(r.follower)
+		expect(kerr.NotLeaderForPartition)
+		r.heal()
 	})
 }
 

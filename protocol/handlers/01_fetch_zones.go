@@ -44,7 +44,7 @@ func (f *fetchCall) readAsZoneReplica(r *fetchRead, o *log.ReadOptions, canWait 
 	}
 	err := r.part.Read(*o, &f.out)
 	if !f.out.Diverging.Found && !errors.Is(err, kerr.OffsetOutOfRange) {
-		if err == nil && o.From >= f.out.Offsets.HighWatermark && f.h.OutOfContact != nil && f.h.OutOfContact() > 0 {
+		if err == nil && f.out.Size() == 0 && f.h.isCutOff(r.part) {
 			return kerr.NotLeaderForPartition // the consumer might wait here for ever
 		}
 		return err
@@ -65,6 +65,15 @@ func (f *fetchCall) readAsZoneReplica(r *fetchRead, o *log.ReadOptions, canWait 
 		})
 	}
 	return nil
+}
+
+// isCutOff reports whether a follower gets no more records, and cannot learn that it has left the ISR.
+func (h *Handlers) isCutOff(part Partition) bool {
+	if h.OutOfContact == nil || h.OutOfContact() == 0 {
+		return false
+	}
+	follower, ok := part.(interface{ Replicating() bool })
+	return !ok || !follower.Replicating()
 }
 
 // checkPositions asks the leaders, and makes the fetch wait for them as it would for the disk.

@@ -134,6 +134,9 @@ func (h *Handlers) currentLeader(to []wire.NodeEndpoint, topic protocol.TopicID,
 		return wire.CurrentLeader{}, to
 	}
 	leader := h.leaderIn(zoneOf(c, img, img.TopicByID(topic)), c, img, p)
+	if leader == h.Broker && leader != p.Leader {
+		return wire.CurrentLeader{}, to // a zone replica that refuses may be cut off, so the client needs new metadata
+	}
 	return wire.CurrentLeader{ID: leader, Epoch: p.LeaderEpoch, Told: true}, h.endpoint(to, img, leader, c)
 }
 

@@ -19,8 +19,9 @@ import (
 
 const (
 	// forwardTime is what a forwarded call may take besides its wait on the leader. It is short, because the
-	// responses for the client's other partitions queue behind it.
-	forwardTime = 3 * time.Second
+	// responses for the client's other partitions queue behind it, but longer than the silence after which the relay
+	// replaces a dead connection.
+	forwardTime = 6 * time.Second
 	// maxForwarded bounds Handlers.forwarded, in which a call counts as its queries plus forwardedCallCost.
 	maxForwarded, forwardedCallCost = 200_000, 50
 )
