@@ -42,6 +42,8 @@ type archive struct {
 	expired protocol.Offset
 	starts  map[protocol.LeaderEpoch]protocol.Offset // the highest log start offset that each leader has served
 	audit   *audit
+
+	returned map[spot]bool // the batches that were on a disk when it was put back, in a diskless run
 }
 
 // archived is a record that was uploaded.
@@ -74,8 +76,8 @@ func newArchive(l *ledger) *archive {
 	return &archive{
 		l: l, places: map[value]protocol.Offset{}, objects: map[string]*listedObject{}, decided: map[object.ID]bool{},
 		compacted: map[protocol.Offset]bool{}, copiedGaps: map[copiedGap]protocol.Offset{},
-		leaders: map[protocol.LeaderEpoch]*node{},
-		made:    map[value]time.Duration{}, starts: map[protocol.LeaderEpoch]protocol.Offset{},
+		leaders: map[protocol.LeaderEpoch]*node{}, returned: map[spot]bool{},
+		made: map[value]time.Duration{}, starts: map[protocol.LeaderEpoch]protocol.Offset{},
 	}
 }
 

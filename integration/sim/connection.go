@@ -38,6 +38,9 @@ func (c *connection) send(q *produce) {
 	if c.broken = c.broken || !arrives; c.broken {
 		return
 	}
+	if !s.healed && s.dice.IntN(8) == 0 { // so that it arrives when an earlier batch has failed
+		delay += resend + s.about(resend)
+	}
 	c.last = max(c.last+1, s.now+delay)
 	s.at(c.last, func() {
 		if c.queue = append(c.queue, q); len(c.queue) == 1 {

@@ -66,6 +66,7 @@ type Coverage struct {
 	StorageEpochs, SweptDuringFaults                     int
 	SweptBesideDeadReplica, UncleanWithPointers          int // whose log had pointers beyond the catalog's end
 	DisklessOn, DisklessOff                              int // of topics in use
+	HangingTransactions, DanglingPointers                int // that the operator has removed after a loss
 
 	Uneventful int // runs without a change of a leader or of an in-sync set, in spite of all
 }

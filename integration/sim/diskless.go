@@ -36,8 +36,14 @@ func (p *plan) makeDiskless(rng *rand.Rand) {
 		spoolBytes: int64(r.between(2000, 1<<20)), switches: r.maybe(300*ms, 4*second),
 	}
 	p.tiers.switches = 0 // a topic with pointers stays tiered
-	p.tiers.length, p.data.pause = r.duration(5*second, 9*second), r.duration(100*ms, 600*ms)
+	p.tiers.length, p.data.pause = r.duration(4*second, 8*second), r.duration(100*ms, 600*ms)
 	p.data.patience += p.diskless.linger
+	// The sweep needs every replica and the quorum at once, so faults are brief, and in most runs fewer.
+	p.downFor, p.data.lag, p.requests = min(p.downFor, 400*ms), min(p.data.lag, second), 20*second
+	p.cutFor, p.pauseFor = min(p.cutFor, second), min(p.pauseFor, second)
+	if r.IntN(4) > 0 {
+		p.drop, p.double, p.badStarts, p.jumps, p.slow, p.diskErrors, p.diskFull = 0, 0, 0, 0, 0, 0, 0
+	}
 	for i := range p.data.topics {
 		t := &p.data.topics[i].tiered
 		t.diskless = !t.startsOff && r.IntN(4) > 0
@@ -69,12 +75,13 @@ func newDiskless(s *simulation) *diskless {
 	}}}
 }
 
-// start lets an operator switch diskless.enable.
+// start begins the work of the operator, who switches diskless.enable.
 func (d *diskless) start() {
 	if d == nil {
 		return
 	}
 	s, t := d.s, d.s.tiers
+	d.applyRemedies()
 	s.often(d.plan.switches, func() {
 		topic := t.anyLedger().topic
 		t.ask(setConfigs(topic, config.DisklessEnable, strconv.FormatBool(!topic.isDiskless)))

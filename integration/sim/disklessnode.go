@@ -36,6 +36,8 @@ type disklessNode struct {
 const (
 	// callPatience is the deadline of a call to another broker.
 	callPatience = 500 * time.Millisecond
+	// maxCallDelay is long enough for the sweep to delete the objects of the pointers in a call.
+	maxCallDelay = 4 * time.Second
 	metadataPoll = 10 * time.Millisecond
 )
 
@@ -113,7 +115,7 @@ func (dn *disklessNode) whenApplied(offset protocol.Offset, run func()) {
 // delay is the time that a message between brokers takes.
 func (d *diskless) delay() time.Duration {
 	if !d.s.healed && d.s.chance(d.plan.callsLate) {
-		return d.s.about(d.s.plan.tiers.lateBy)
+		return time.Duration(d.s.dice.Int64N(int64(maxCallDelay)))
 	}
 	return d.s.net.latency()
 }

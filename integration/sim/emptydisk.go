@@ -54,6 +54,7 @@ func (s *simulation) returnDisk(n *node) {
 	old := n.replacement.removed
 	n.removeDisk()
 	n.controller, n.promised, n.disk, n.replacement.waiting = old.controller, old.promised, old.disk, false
+	s.diskless.diskReturned(n)
 	delete(s.judge.wiped, n.raftID())
 	s.net.home[n.raftID()] = n
 	n.restartLater()

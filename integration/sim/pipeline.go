@@ -22,7 +22,7 @@ func (p *pipeline) fill() {
 	n := 1 + s.dice.IntN(s.diskless.plan.window)
 	if p.txn != nil {
 		n = min(n, p.txn.batches)
-	} else if s.dice.IntN(4) == 0 {
+	} else if s.dice.IntN(2) == 0 {
 		p.renew() // a leader cannot check the sequence of a new producer's first batch
 	}
 	p.unacked = nil

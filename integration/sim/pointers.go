@@ -72,6 +72,11 @@ func (d *diskless) parse(pointer []byte) batch.Pointer {
 	return p
 }
 
+// dangles tells whether a batch is a pointer to an object that the store lacks.
+func (d *diskless) dangles(h *batch.Header, b []byte) bool {
+	return h.Attributes.Pointer() && d.s.tiers.store.objects[shared.Key(d.parse(b).Object)] == nil
+}
+
 // batchesOf yields the batches of b up to the first torn one, which the log of a dead node may have.
 func batchesOf(b []byte) iter.Seq2[*batch.Header, []byte] {
 	return func(yield func(*batch.Header, []byte) bool) {
@@ -114,9 +119,9 @@ func (l *ledger) referredObjectsExist(n *node, batches []byte, how string) (poin
 			continue
 		}
 		pointers++
-		if key := shared.Key(l.s.diskless.parse(b).Object); l.s.tiers.store.objects[key] == nil {
+		if d := l.s.diskless; d.dangles(h, b) && !l.mayDangle(h) {
 			l.failf("ReferredObjectsExist: node %d %s a pointer at offset %d to the deleted %s; %s",
-				n.number, how, h.BaseOffset, key, l.archive)
+				n.number, how, h.BaseOffset, shared.Key(d.parse(b).Object), l.archive)
 		}
 	}
 	return pointers
@@ -142,7 +147,7 @@ func (f *stream) checkCopiedPointers(reply []byte) {
 	portions, err := peer.ScanReplicated(reply, peer.PackedReplicateVersion)
 	for p := new(peer.Portion); err == nil && portions.Next(p); {
 		for h, b := range batchesOf(p.Records) {
-			if h.Attributes.Pointer() && s.tiers.store.objects[shared.Key(s.diskless.parse(b).Object)] == nil {
+			if s.diskless.dangles(h, b) {
 				s.data.ledger(p.ID, int(p.Partition)).checkPointersOn(f.from.n, "has copied")
 				break
 			}

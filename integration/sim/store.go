@@ -164,6 +164,9 @@ func (st *storage) List(ctx context.Context, keyPrefix string, visit func(bucket
 func (st *storage) Delete(ctx context.Context, keys []string) error {
 	t, keys := st.s.tiers, slices.Clone(keys)
 	if slices.ContainsFunc(keys, isShared) {
+		if st.s.dice.IntN(4) == 0 { // these requests are so few that they would hardly ever meet a fault
+			t.store.downUntil = max(t.store.downUntil, st.s.now+1)
+		}
 		return st.sharedRequest(ctx, bucket.OpDelete, &st.s.cover.LateSharedDeletes, func() {
 			st.s.diskless.deleted(st.r.n, keys)
 		})
