@@ -19,6 +19,8 @@ type disklessPlan struct {
 	window               int // the most batches that a producer has in flight
 	callsLost, callsLate float64
 	switches             time.Duration
+	// From stallAt on, the store withholds its answers to PUTs of shared objects for maxCallDelay. 0: never.
+	stallAt time.Duration
 }
 
 // disklessStream is the random stream from which a seed draws its disklessPlan.
@@ -34,6 +36,9 @@ func (p *plan) makeDiskless(rng *rand.Rand) {
 		cacheBytes: int64(r.between(3000, 200_000)), spoolRuns: int(r.between(8, 1000)),
 		window: 2 + r.IntN(4), callsLost: r.chance(0.005, 0.1), callsLate: r.chance(0.005, 0.1),
 		spoolBytes: int64(r.between(2000, 1<<20)), switches: r.maybe(300*ms, 4*second),
+	}
+	if r.IntN(6) == 0 {
+		p.diskless.stallAt = r.duration(2*second, 4*second)
 	}
 	p.tiers.switches = 0 // a topic with pointers stays tiered
 	p.tiers.length, p.data.pause = r.duration(4*second, 8*second), r.duration(100*ms, 600*ms)

@@ -25,7 +25,7 @@ func runShards(t *testing.T, n int) {
 			fmt.Sprintf("-twice=%v", *twice), fmt.Sprintf("-replicated=%v", *replicated), fmt.Sprintf("-tiered=%v", *tiered),
 			fmt.Sprintf("-diskless=%v", *disklessRun), fmt.Sprintf("-shards=%d", *shards), fmt.Sprintf("-shard=%d", k))
 		// Little lives, and much is thrown away. A second thread would only be woken at each step of the clock.
-		cmd.Env = append(os.Environ(), "GOGC=1000", "GOMAXPROCS=1")
+		cmd.Env = append(os.Environ(), "GOGC=off", "GOMEMLIMIT=256MiB", "GOMAXPROCS=1")
 		out, err := cmd.StdoutPipe()
 		if err != nil {
 			t.Fatal(err)

@@ -98,9 +98,7 @@ func (st *storage) Put(ctx context.Context, key string, body io.ReaderAt, size i
 	}
 	t := st.s.tiers
 	if isShared(key) {
-		return st.sharedRequest(ctx, bucket.OpPut, &st.s.cover.LateSharedPuts, func() {
-			st.s.diskless.stored(st.r.n, key, data)
-		})
+		return st.putShared(ctx, key, data)
 	}
 	if !st.s.healed && st.s.now < t.store.rangesRefusedUntil {
 		st.sleep(t.storeDelay())
@@ -115,6 +113,15 @@ func (st *storage) Put(ctx context.Context, key string, body io.ReaderAt, size i
 		}
 		t.store.objects[key], t.store.written[key] = data, data
 	})
+}
+
+func (st *storage) putShared(ctx context.Context, key string, data []byte) error {
+	s, stallAt := st.s, st.s.plan.diskless.stallAt
+	err := st.sharedRequest(ctx, bucket.OpPut, &s.cover.LateSharedPuts, func() { s.diskless.stored(st.r.n, key, data) })
+	if stallAt > 0 && stallAt < s.now && s.now < stallAt+maxCallDelay {
+		st.sleep(stallAt + maxCallDelay - s.now)
+	}
+	return err
 }
 
 // Get implements bucket.Bucket.
