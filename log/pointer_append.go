@@ -32,6 +32,16 @@ func (l *Log) Prepare(records []byte, h *batch.Header, checker batch.Checker, in
 	return prepared, batch.ParseHeader(prepared, h) // an append time has changed the CRC
 }
 
+// KnowsProducer reports whether this replica checks a producer's sequences. Any other may begin anywhere.
+func (l *Log) KnowsProducer(id protocol.ProducerID) bool {
+	if l.ensure() != nil {
+		return false
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	return l.producers.Knows(id)
+}
+
 // prepare is Log.prepare for a pointer to a batch that has passed Prepare.
 func (p pointers) prepare(b []byte, h *batch.Header, c *Config, now int64, info *AppendInfo) error {
 	_, err := batch.ParsePointer(b)

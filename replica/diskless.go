@@ -32,6 +32,9 @@ func (p *Partition) Prepare(records []byte, h *batch.Header, c batch.Checker, in
 	return p.log.Prepare(records, h, c, info)
 }
 
+// KnowsProducer is log.Log.KnowsProducer.
+func (p *Partition) KnowsProducer(id protocol.ProducerID) bool { return p.log.KnowsProducer(id) }
+
 // OldestPointer is log.Log.OldestPointer of the local replica, which must lead or follow in the given leader epoch
 // throughout. It loads the log.
 //

@@ -20,32 +20,43 @@ import (
 
 	"ottla/log/batch"
 	"ottla/log/vfs"
+	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
-// produceConn pipelines Produce requests to node 0, and retries nothing. Its records count from 0.
+// produceConn pipelines Produce requests to a node, and retries nothing. Its records count from 0.
 type produceConn struct {
 	net.Conn
 	r    *disklessRig
 	sent int
+
+	clientID   string
+	idempotent bool // its sequences count like its records
 }
 
 func (r *disklessRig) dialProducer() *produceConn {
 	time.Sleep(2 * time.Second) // until new topics have leaders
-	conn, err := r.network.Dial(r.t.Context(), "tcp", r.address(0))
+	return r.dialZone(0)
+}
+
+func (r *disklessRig) dialZone(node int) *produceConn {
+	conn, err := r.network.Dial(r.t.Context(), "tcp", r.address(node))
 	r.check(err)
 	r.t.Cleanup(func() { conn.Close() })
-	return &produceConn{Conn: conn, r: r}
+	return &produceConn{Conn: conn, r: r, clientID: "diskless_az=zone" + strconv.Itoa(node)}
 }
 
 func (c *produceConn) send(topic string, acks int16) {
 	b := batch.NewBuilder()
+	if c.idempotent {
+		b.ProducerID, b.ProducerEpoch, b.BaseSequence = 1, 0, protocol.Sequence(c.sent)
+	}
 	b.Add(time.Now().UnixMilli(), nil, []byte(strconv.Itoa(c.sent)))
 	c.sent++
 	req := &kmsg.ProduceRequest{Version: 8, Acks: acks, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{
 		{Topic: topic, Partitions: []kmsg.ProduceRequestTopicPartition{{Records: b.Build(nil)}}},
 	}}
-	_, err := c.Write(kmsg.NewRequestFormatter().AppendRequest(nil, req, 0))
+	_, err := c.Write(kmsg.NewRequestFormatter(kmsg.FormatterClientID(c.clientID)).AppendRequest(nil, req, 0))
 	c.r.check(err)
 }
 
@@ -178,5 +189,33 @@ func TestDisklessTransactionsOfBothVersionsPassThroughAFollower(t *testing.T) {
 				t.Errorf("an aborted record is visible: %+v", got)
 			}
 		}
+	})
+}
+
+func TestAFirstDisklessBatchIsNotOvertakenThroughAnotherBroker(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 3, "ottla.diskless.linger.ms", "5000")
+		r.createDiskless("t", 1)
+		r.createDiskless("forgotten", 1)
+		before, after := r.dialProducer(), r.dialZone(1)
+		before.idempotent, after.idempotent = true, true
+		for _, want := range []error{kerr.NotEnoughReplicas, nil} {
+			before.sent = 50
+			before.send("forgotten", -1)
+			before.expect(want)
+		}
+
+		before.sent, after.sent = 0, 1
+		before.send("t", -1) // lingers
+		after.send("t", -1)
+		after.expect(kerr.NotEnoughReplicas)
+		before.expect(nil)
+		after.sent = 1
+		after.send("t", -1)
+		after.expect(nil)
+		before.sent = 2
+		before.send("t", -1)
+		before.expect(nil)
+		before.expectAllIn("t")
 	})
 }

@@ -73,6 +73,9 @@ type producer struct {
 // Len is the number of producer ids that are remembered.
 func (s *State) Len() int { return len(s.producers) }
 
+// Knows reports whether a producer id is remembered.
+func (s *State) Knows(id protocol.ProducerID) bool { return s.producers[id] != nil }
+
 // Check decides about a batch that is to be appended by a leader; h's offsets are not looked at. It changes nothing. Sequences are checked if h has one:
 // a client's idempotent batch always has (batch.Validate), a coordinator's never.
 //

@@ -269,7 +269,7 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, topic *image.Top
 		forwarded, err = p.offerToMirror(topic, index, records)
 	}
 	if err == nil && forwarded == nil && p.path == toLogAfterStore {
-		err = p.awaitStored(topic, index, records)
+		err = p.awaitStored(topic, index, part, records)
 	}
 	if err == nil && forwarded == nil {
 		now := part.Offsets()

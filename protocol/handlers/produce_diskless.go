@@ -15,6 +15,7 @@ import (
 // preparer is a Partition of a broker with Options.Diskless; see log.Log.Prepare.
 type preparer interface {
 	Prepare(records []byte, h *batch.Header, c batch.Checker, info *log.AppendInfo) ([]byte, error)
+	KnowsProducer(protocol.ProducerID) bool
 }
 
 // writePath is the way that a topic's batches take.
@@ -80,23 +81,25 @@ func (p *produceCall) store(topic *image.Topic, index int32, part Partition, rec
 		f = &forwardedBatch{diskless: true}
 		b.Done = f.finish
 	}
-	if err := p.offer(p.h.Diskless.Submit, b); err != nil {
+	if err := p.offer(p.h.Diskless.Submit, part, b); err != nil {
 		return nil, err
 	}
 	return f, nil
 }
 
 // awaitStored returns when a batch can be appended without overtaking the diskless ones of its connection.
-func (p *produceCall) awaitStored(topic *image.Topic, index int32, records []byte) error {
+func (p *produceCall) awaitStored(topic *image.Topic, index int32, part Partition, records []byte) error {
 	if batch.ParseHeader(records, &p.header) != nil {
 		return nil // the log refuses it
 	}
-	return p.offer(p.h.Diskless.Bypass, p.intakeBatch(topic, index))
+	return p.offer(p.h.Diskless.Bypass, part, p.intakeBatch(topic, index))
 }
 
 // offer calls a method of intake.Writer until that has decided.
-func (p *produceCall) offer(method func(intake.Batch) (<-chan struct{}, error), b intake.Batch) error {
+func (p *produceCall) offer(method func(intake.Batch) (<-chan struct{}, error), part Partition, b intake.Batch) error {
+	continues := b.Header.HasProducer() && b.Header.BaseSequence > 0 && p.scanner.Acks != acksNone
 	for {
+		b.UnknownProducer = continues && !part.(preparer).KnowsProducer(b.Header.ProducerID)
 		wait, err := method(b)
 		if wait == nil {
 			return err

@@ -12,6 +12,8 @@ type Batch struct {
 	Connection uint64
 	Partition  protocol.TopicIDPartition
 	Header     batch.Header
+	// UnknownProducer says that the sequence is above 0, and the local replica does not know the producer.
+	UnknownProducer bool
 
 	// Only Submit needs the other fields.
 

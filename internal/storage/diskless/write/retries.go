@@ -20,6 +20,9 @@ const retriesKept = 5 * time.Minute
 // After a failure, a connection's batches are refused as long as their sequences rise, because the producer may
 // have sent them before it got the error. A sequence that does not rise is a retry, and producers retry their oldest
 // batch first. So a producer that has retried through another broker is refused only once when it comes back.
+//
+// A producer's first batch may also be in another broker's upload, if the producer has just been sent here. So one that
+// is unknown and does not begin at 0 is refused too, until a retry shows that it has no older batch.
 type retries struct {
 	last    map[retryKey]failedBatch
 	expires time.Time // zero until Step has seen the last failure
@@ -57,10 +60,14 @@ func (w *Writer) expectRetry(b *intake.Batch, arrival uint64) {
 	r.last[key], r.expires = failedBatch{arrival, b.Header.BaseSequence}, time.Time{}
 }
 
-func (r *retries) overtakes(b *intake.Batch) bool {
-	failed, ok := r.last[retryKeyOf(b)]
+// mayOvertake reports whether b's producer may have an older batch that is neither in the log nor in b's lane.
+func (w *Writer) mayOvertake(b *intake.Batch) bool {
+	failed, ok := w.retries.last[retryKeyOf(b)]
+	if !ok {
+		return b.UnknownProducer && w.admission.pending[streamOf(b)] == 0
+	}
 	ahead := (b.Header.BaseSequence - failed.sequence) & math.MaxInt32 // wraps
-	return ok && 0 < ahead && ahead < math.MaxInt32/2
+	return 0 < ahead && ahead < math.MaxInt32/2
 }
 
 func (r *retries) resume(b *intake.Batch) { delete(r.last, retryKeyOf(b)) }

@@ -153,7 +153,7 @@ func (w *Writer) refusal(b *intake.Batch, client bool) (err error) {
 		err = w.errStopping()
 	case w.outage.err != nil:
 		err = w.outage.answer
-	case client && w.retries.overtakes(b) && !sabotage.On(sabotage.WriteOvertakesRetry):
+	case client && w.mayOvertake(b) && !sabotage.On(sabotage.WriteOvertakesRetry):
 		err = produce.ErrEarlierBatch
 	}
 	if client {
@@ -173,7 +173,7 @@ func (w *Writer) Bypass(b intake.Batch) (wait <-chan struct{}, err error) {
 	switch {
 	case w.admission.pending[streamOf(&b)] > 0 && !sabotage.On(sabotage.WriteOvertakesUpload):
 		return w.admission.watch(), nil
-	case w.retries.overtakes(&b):
+	case w.mayOvertake(&b):
 		w.refused(&b, produce.ErrEarlierBatch)
 		return nil, produce.ErrEarlierBatch
 	}
