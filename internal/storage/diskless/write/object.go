@@ -16,7 +16,7 @@ import (
 	"ottla/protocol"
 )
 
-// object is a shared object on its way to the store. One without entries is a probe.
+// object is a shared object on its way to the store.
 type object struct {
 	entries     []*entry // in arrival order
 	size, limit int64
@@ -37,6 +37,8 @@ type object struct {
 	err          error // counts unless stored
 	retired      bool
 }
+
+func (o *object) isProbe() bool { return len(o.entries) == 0 }
 
 // body is the content of a PUT.
 type body struct {
@@ -73,7 +75,7 @@ func (w *Writer) put(ctx context.Context, o *object) {
 	if sabotage.On(sabotage.WriteIgnoresFailedPut) {
 		err = nil
 	}
-	if err == nil && len(o.entries) > 0 && !o.cached.Swap(true) {
+	if err == nil && !o.isProbe() && !o.cached.Swap(true) {
 		o.body.users.Add(1)
 		w.o.Cache(o.id, o.body.bytes, o.body.buffer.release)
 	}
@@ -89,7 +91,7 @@ func (o *object) assemble(buffers *bufferPool, img *image.Image) {
 		position += copy(o.body.bytes[position:], b)
 		o.body.crc = crc32.Update(o.body.crc, castagnoli, b) // while b is in the processor's cache
 	}
-	if len(o.entries) == 0 {
+	if o.isProbe() {
 		write([]byte(probeContent))
 	}
 	for _, e := range byLeader(o.entries, img) {

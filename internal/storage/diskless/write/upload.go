@@ -20,8 +20,9 @@ const (
 	minSlow      = 200 * time.Millisecond
 	firstTypical = 300 * time.Millisecond
 
-	// An upload fails after stallTimeout without progress. That is short, because the connections' answers for
-	// other topics wait behind it. uploadTimeout ends before a producer's default request timeout.
+	// An upload fails after stallTimeout without progress, unless the store is known to be slow. That is short,
+	// because the connections' answers for other topics wait behind it. uploadTimeout ends before a producer's
+	// default request timeout.
 	stallTimeout  = 5 * time.Second
 	uploadTimeout = 25 * time.Second
 )
@@ -88,18 +89,26 @@ func (w *Writer) start(ctx context.Context, o *object, now time.Time) {
 	w.jobs = append(w.jobs, func() { w.upload(ctx, o, img) })
 }
 
-// checkUploads duplicates the PUTs that are slow, and gives up those that hang.
+// checkUploads duplicates the PUTs that are slow, and gives up those that hang. A probe gets all of
+// uploadTimeout, to find out whether the store is only slow, and is repeated meanwhile in case it is not.
 func (w *Writer) checkUploads(now time.Time) {
+	slow := max(minSlow, slowFactor*w.uploads.typical)
 	for _, o := range w.uploads.started {
 		if sent := o.body.sent.Load(); sent > o.sent {
 			o.sent, o.moved = sent, now
 		}
 		switch age := now.Sub(o.began); {
 		case o.stored || o.err != nil:
-		case age >= uploadTimeout || now.Sub(o.moved) >= stallTimeout:
+		case age >= uploadTimeout || !o.isProbe() && now.Sub(o.moved) >= max(stallTimeout, 2*slow):
 			o.err = fmt.Errorf("the object store has not completed an upload of %d bytes in %v: %w",
 				o.size, age.Round(time.Second), context.DeadlineExceeded)
-		case o.again != nil && len(o.entries) > 0 && age >= max(minSlow, slowFactor*w.uploads.typical):
+		case o.again == nil:
+		case o.isProbe():
+			if now.Sub(o.moved) >= stallTimeout {
+				w.jobs, o.moved = append(w.jobs, o.again), now
+				o.jobs++
+			}
+		case age >= slow:
 			w.jobs, o.again = append(w.jobs, o.again), nil
 			o.jobs++
 			w.counts.duplicatedPuts++
@@ -125,6 +134,9 @@ func (w *Writer) retireObjects(now time.Time) {
 		o := u.started[0]
 		u.started, u.window = slices.Delete(u.started, 0, 1), min(u.window+1, maxWindow)
 		u.typical += (now.Sub(o.began) - u.typical) / 8
+		if o.isProbe() {
+			u.typical = max(u.typical, now.Sub(o.began))
+		}
 		w.counts.objects++
 		w.counts.bytes += o.size
 		for _, e := range o.entries {

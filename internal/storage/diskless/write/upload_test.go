@@ -132,3 +132,13 @@ func TestStoreKeepsOffsetsAndMarkers(t *testing.T) {
 		}
 	})
 }
+
+func TestASlowStoreFailsBatchesOnlyOnce(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.setPutTimes(slices.Repeat([]time.Duration{10 * time.Second}, 100)...)
+		r.expect(kerr.KafkaStorageError, r.send(0, 0))
+		time.Sleep(11 * time.Second)
+		r.expectAfter(10*time.Second, nil, r.send(0, 0))
+		r.expectAfter(10*time.Second, nil, r.send(0, 1))
+	})
+}
