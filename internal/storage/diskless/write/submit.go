@@ -57,6 +57,7 @@ type admission struct {
 	batches               int
 	overhead, recordBytes int64
 	pending               map[stream]int
+	held                  map[uint64]int64 // by connection: what its unanswered batches have reserved
 	arrivals              uint64
 	stopping              bool
 	changed               chan struct{} // nil unless a caller waits
@@ -81,6 +82,7 @@ func (a *admission) reserve(e *entry) {
 	a.overhead += e.overhead()
 	a.recordBytes += e.recordBytes()
 	a.pending[streamOf(&e.Batch)]++
+	a.held[e.Connection] += e.overhead() + e.recordBytes()
 }
 
 // release leaves the recordBytes, which belong to the batch's object.
@@ -90,6 +92,9 @@ func (a *admission) release(e *entry) {
 	s := streamOf(&e.Batch)
 	if a.pending[s]--; a.pending[s] == 0 {
 		delete(a.pending, s)
+	}
+	if a.held[e.Connection] -= e.overhead() + e.recordBytes(); a.held[e.Connection] == 0 {
+		delete(a.held, e.Connection)
 	}
 	a.wake()
 }
@@ -138,7 +143,11 @@ func (w *Writer) reserve(e *entry, client bool) (wait <-chan struct{}, err error
 	a := &w.admission
 	// Slow partitions leave most of the memory to the others.
 	slow := a.overhead > w.o.MemoryBytes/4 && w.routes.waiting(e) >= longLane
-	if slow || a.overhead+a.recordBytes >= w.o.MemoryBytes {
+	limit := w.o.MemoryBytes
+	if a.held[e.Connection] > limit/32 { // the last eighth is for connections that send little
+		limit -= limit / 8
+	}
+	if slow || a.overhead+a.recordBytes >= limit {
 		w.counts.memoryWaits++
 		return a.watch(), nil
 	}

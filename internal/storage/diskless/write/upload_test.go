@@ -142,3 +142,20 @@ func TestASlowStoreFailsBatchesOnlyOnce(t *testing.T) {
 		r.expectAfter(10*time.Second, nil, r.send(0, 1))
 	})
 }
+
+func TestAGreedyConnectionLeavesMemoryToOthers(t *testing.T) {
+	withRig(t, func(r *rig) {
+		greedy := r.batch(1, 0, func(b *batch.Builder) { b.Add(0, nil, make([]byte, memory/100)) })
+		greedy.Connection, greedy.Done = 1, func(produce.Result) {}
+		for full := false; !full; {
+			wait, err := r.writers[0].Submit(greedy)
+			r.check(err)
+			full = wait != nil
+		}
+		began, answer := time.Now(), r.send(0, 0)
+		if time.Since(began) > 0 {
+			r.Errorf("the other connection was held for %v", time.Since(began))
+		}
+		r.expect(nil, answer)
+	})
+}
