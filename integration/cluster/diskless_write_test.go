@@ -219,3 +219,24 @@ func TestAFirstDisklessBatchIsNotOvertakenThroughAnotherBroker(t *testing.T) {
 		before.expectAllIn("t")
 	})
 }
+
+func TestManySmallDisklessRequestsShareAnUpload(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 1)
+		r.createDiskless("t", 1)
+		c := r.dialProducer()
+		for range 3 {
+			began := time.Now()
+			for range 800 {
+				c.send("t", -1)
+			}
+			for range 800 {
+				c.expect(nil)
+			}
+			if time.Since(began) >= time.Second {
+				t.Errorf("the requests took %v", time.Since(began))
+			}
+		}
+		c.expectAllIn("t")
+	})
+}

@@ -143,7 +143,7 @@ func (h *Handlers) produce(row *row, c *server.Call) {
 	case len(p.waits) == 0:
 		c.Done()
 	default:
-		c.Park(p)
+		p.park()
 		p.waiter.Ready(0)
 		return // Finish ends it
 	}

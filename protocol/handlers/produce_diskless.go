@@ -87,6 +87,16 @@ func (p *produceCall) store(topic *image.Topic, index int32, part Partition, rec
 	return f, nil
 }
 
+// park lets many requests with one diskless batch wait at once. librdkafka sends a request for each partition, and
+// would otherwise get only 64 batches into each upload.
+func (p *produceCall) park() {
+	if p.path == toStore && p.scanner.AllPartitions == 1 {
+		p.c.ParkLight(p)
+	} else {
+		p.c.Park(p)
+	}
+}
+
 // awaitStored returns when a batch can be appended without overtaking the diskless ones of its connection.
 func (p *produceCall) awaitStored(topic *image.Topic, index int32, part Partition, records []byte) error {
 	if batch.ParseHeader(records, &p.header) != nil {

@@ -49,6 +49,7 @@ type Call struct {
 	// Guarded by the connection's lock.
 	returned bool // Dispatch is over: the call may be finished and sent
 	woken    bool
+	light    bool // counted in ring.light
 }
 
 // answer is what Dispatch decided.
@@ -98,6 +99,18 @@ func (c *Call) ParkAgain() {
 	c.Conn.mu.Lock()
 	defer c.Conn.mu.Unlock()
 	c.woken, c.finished = false, false
+}
+
+// ParkLight is Park for a call that waits long and holds little. Up to 2,048 of them do not count towards
+// Options.MaxInFlight.
+func (c *Call) ParkLight(f Finisher) {
+	c.Park(f)
+	c.Conn.mu.Lock()
+	defer c.Conn.mu.Unlock()
+	if r := &c.Conn.ring; r.light < maxLight {
+		c.light = true
+		r.light++
+	}
 }
 
 // Wake never blocks: it marks the call, and when that is the connection's oldest, Finish runs on the connection's writer goroutine (or on its reader, at the end

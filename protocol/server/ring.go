@@ -8,10 +8,14 @@ type ring struct {
 	slots      []*Call
 	head, tail int // numbers of the oldest call and of the next one; the slot of a number is its remainder
 	limit      int
+	light      int // calls that do not count towards limit
 }
 
+// maxLight bounds the calls of a connection for which ParkLight makes a difference.
+const maxLight = 2048
+
 func (r *ring) len() int   { return r.tail - r.head }
-func (r *ring) full() bool { return r.len() == r.limit }
+func (r *ring) full() bool { return r.len()-r.light == r.limit }
 
 func (r *ring) at(number int) *Call { return r.slots[number%len(r.slots)] }
 
@@ -37,7 +41,7 @@ func (r *ring) push(c *Conn) *Call {
 }
 
 func (r *ring) grow() {
-	slots := make([]*Call, min(max(1, 2*len(r.slots)), r.limit))
+	slots := make([]*Call, min(max(1, 2*len(r.slots)), r.limit+2*r.light))
 	for i := range r.len() {
 		slots[i] = r.at(r.head + i)
 	}
@@ -46,6 +50,14 @@ func (r *ring) grow() {
 
 // pop removes the oldest.
 func (r *ring) pop() {
+	i := r.head % len(r.slots)
+	if call := r.slots[i]; call.light {
+		call.light = false
+		r.light--
+	}
+	if i >= r.limit {
+		r.slots[i] = nil // an idle connection keeps no more calls than any other
+	}
 	r.head++
 	r.rewind()
 }
