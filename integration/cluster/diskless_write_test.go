@@ -18,6 +18,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"ottla"
+	"ottla/internal/mirror/api"
 	"ottla/log/batch"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -238,5 +240,46 @@ func TestManySmallDisklessRequestsShareAnUpload(t *testing.T) {
 			}
 		}
 		c.expectAllIn("t")
+	})
+}
+
+func TestADisklessMirrorIsPromotedUnderItsProducers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk := vfs.NewMem()
+		m := newMirrorRig(t, 1, 1, func(m *mirrorRig) {
+			m.target.configure = func(c *ottla.Config) { c.FS, c.Storage = disk, tableStoreURL }
+		})
+		m.source.createTopic("t", 2)
+		m.create()
+		target := disklessRig{tableRig: &tableRig{mirrorSide: m.target}}
+		target.setDiskless("t", true)
+		m.must(api.Request{Op: api.Forward})
+		check := m.countInto(2, 30*time.Millisecond, nil, nil)
+		time.Sleep(time.Second)
+		m.must(api.Request{Op: api.Promote})
+		time.Sleep(time.Second)
+		check()
+	})
+}
+
+func TestAPointerThatComesAfterItsTransactionIsRefused(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 1, "ottla.diskless.linger.ms", "5000")
+		r.createDiskless("t", 1)
+		version1 := kgo.MaxVersions(kversion.V3_7_0()) // the epoch stays
+		cl := r.all.client(t, version1, kgo.TransactionalID("id"), kgo.DefaultProduceTopic("t"))
+		r.check(cl.BeginTransaction())
+		first, late := kgo.StringRecord("first"), make(chan error, 1)
+		r.check(cl.ProduceSync(t.Context(), first).FirstErr())
+		cl.Produce(t.Context(), kgo.StringRecord("late"), func(_ *kgo.Record, err error) { late <- err })
+		time.Sleep(time.Second)
+		abort := kmsg.EndTxnRequest{TransactionalID: "id", ProducerID: first.ProducerID, ProducerEpoch: first.ProducerEpoch}
+		resp, err := abort.RequestWith(t.Context(), r.all.client(t, version1))
+		r.check(err)
+		r.check(kerr.ErrorForCode(resp.ErrorCode))
+		if err := <-late; !errors.Is(err, kerr.InvalidTxnState) {
+			t.Errorf("the late batch is answered with %v", err)
+		}
+		r.all.expectEndOffset(t, "t", 2)
 	})
 }
