@@ -25,7 +25,10 @@ const (
 // start needs no recovery. The clean-shutdown marker is written only if no log is offline and none
 // is still unrecovered after a crash.
 func (d *directory) close() error {
-	if d.err() != nil {
+	if err := d.err(); err != nil {
+		if d.store.options.Staging {
+			return err
+		}
 		return nil // reported already
 	}
 	d.start()
@@ -39,6 +42,8 @@ func (d *directory) close() error {
 		l.takeTurn()
 		defer func() { <-l.turn }()
 		switch {
+		case l.Err() != nil && d.store.options.Staging:
+			return l.Err()
 		case l.Err() != nil:
 			whole = false
 			continue
@@ -87,7 +92,7 @@ func (d *directory) closeLogs(logs map[protocol.TopicPartition]*Log, work []flus
 		w.l.mu.Unlock()
 	}
 	d.dirty.Store(true)
-	err := d.checkpoint()
+	err := d.writeCheckpoints()
 	for _, l := range logs {
 		closed := error(ErrClosed)
 		l.offline.CompareAndSwap(nil, &closed)

@@ -404,8 +404,16 @@ func (d *directory) changed() {
 	}
 }
 
-// checkpoint writes both offset files, if something changed.
+// checkpoint is writeCheckpoints, unless StoreOptions.Staging leaves that to Close.
 func (d *directory) checkpoint() error {
+	if d.store.options.Staging {
+		return d.err()
+	}
+	return d.writeCheckpoints()
+}
+
+// writeCheckpoints writes both offset files, if something changed.
+func (d *directory) writeCheckpoints() error {
 	d.checkpointTurn <- struct{}{}
 	defer func() { <-d.checkpointTurn }()
 	if !d.dirty.Swap(false) || d.err() != nil {

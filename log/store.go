@@ -41,6 +41,10 @@ type StoreOptions struct {
 
 	CleanerOff bool // log.cleaner.enable is false: nothing is compacted
 	Cleaner    CleanerOptions
+
+	// Staging is for a caller that fills new directories, and discards them unless Close succeeds. Only Close
+	// writes the offset checkpoints, which list all partitions.
+	Staging bool
 }
 
 const maxCheckpoint = 5 * time.Second

@@ -149,3 +149,15 @@ func TestAMirroredTailKeepsItsTransactionsOpen(t *testing.T) {
 		c.expectTail(c.options(vfs.NewMem()), "local", 0, 6, 0)
 	})
 }
+
+func TestTheCheckpointsAreNotWrittenForEachPartition(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *lostCluster) {
+		c.makeDiskless("tiered", 100, 7).start = 103
+		c.flush()
+		writes := 0
+		count := vfs.Rule{Ops: vfs.OpRename, Path: "recovery-point", Before: func() { writes++ }}
+		if restore(t, c.options(vfs.NewFaulty(vfs.NewMem(), count))); writes != 1 {
+			t.Errorf("the recovery points were written %d times", writes)
+		}
+	})
+}

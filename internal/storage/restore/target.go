@@ -105,7 +105,9 @@ func openTarget(o Options, clusterID string) (_ *target, err error) {
 		return nil, err
 	}
 	if err = t.clear(); err == nil {
-		t.store, err = log.OpenStore(log.StoreOptions{FS: o.FS, Dirs: []string{o.Data}, Logger: o.Logger, CleanerOff: true})
+		t.store, err = log.OpenStore(log.StoreOptions{
+			FS: o.FS, Dirs: []string{o.Data}, Logger: o.Logger, CleanerOff: true, Staging: true,
+		})
 	}
 	if err == nil {
 		err = t.store.Format(clusterID, o.NodeID, t.directory)
