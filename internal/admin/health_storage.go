@@ -172,8 +172,15 @@ func (s storageSurvey) addBroker(node int32, b *status.Broker) {
 
 func (s storageSurvey) addJournal(node int32, j status.Journal) {
 	age := time.Duration(j.AgeMs) * time.Millisecond
+	stale := max(minJournalAge, staleJournalIntervals*time.Duration(j.IntervalMs)*time.Millisecond)
+	if behind := time.Duration(j.BehindMs) * time.Millisecond; len(j.Behind) > 0 {
+		s.add(storageCause{KindJournalStale, behind <= stale,
+			"a restore would lack the newest diskless records, until dead letters or records from before the switch " +
+				"are tiered", "Run `ottla storage flush`, which waits for that or names the cause"},
+			node, fmt.Sprintf("waiting for %s", roundedDuration(behind)), j.Behind...)
+	}
 	switch {
-	case age > max(minJournalAge, staleJournalIntervals*time.Duration(j.IntervalMs)*time.Millisecond):
+	case age > stale:
 		s.add(storageCause{KindJournalStale, false,
 			"the journal is stale, so a restore would lack recent topics, uploads and commits",
 			"Run `ottla storage flush`, which names the cause"},

@@ -36,6 +36,12 @@ func TestHealthHasOneFindingForEachCauseInStorage(t *testing.T) {
 	}{
 		"planned waiting": {change: func(_ *B, p *P) { p.Wait, p.LagMs = status.WaitCopyDisabled, 1e9 }},
 		"long interval":   {change: func(b *B, _ *P) { b.Journal = status.Journal{AgeMs: 1e6, IntervalMs: 1e6} }},
+		"short backlog": {kind: KindJournalStale, notice: true, change: func(b *B, _ *P) {
+			b.Journal.Behind, b.Journal.BehindMs = []string{"t-0"}, 1000
+		}},
+		"long backlog": {kind: KindJournalStale, change: func(b *B, _ *P) {
+			b.Journal.Behind, b.Journal.BehindMs = []string{"t-0"}, 1e6
+		}},
 		"store down": {kind: KindStoreFailing, change: func(b *B, p *P) {
 			b.Store.Error = []string{"put objects/a/0/1", "list id/*", "get journal/2"}[p.Partition] + " in s3://b: refused"
 			b.Journal.AgeMs, b.Garbage.Error = 1e6, "refused"

@@ -24,6 +24,7 @@ func (s *Service) describe(topic string) *status.Broker {
 		b.Journal = status.Journal{
 			AgeMs: j.Age.Milliseconds(), IntervalMs: s.o.Settings().Int("ottla.storage.journal.interval.ms"),
 			Error: errorText(j.Err), OmittedSecrets: j.OmittedSecrets,
+			Behind: j.Behind, BehindMs: j.BehindFor.Milliseconds(),
 		}
 		b.Garbage, b.Diskless.Sweep = garbage(s.o.Collector.Status()), s.o.Sweeper.Status()
 	}

@@ -98,6 +98,9 @@ type Status struct {
 	// OmittedSecrets counts the SCRAM credentials, access keys, delegation tokens and passwords that a restore would
 	// lack, because the cluster has no secret. Only a broker that has uploaded the metadata knows it.
 	OmittedSecrets int
+	// Behind names the diskless partitions whose tails wait for the uploader, and BehindFor is the longest wait.
+	Behind    []string
+	BehindFor time.Duration
 }
 
 // Journal writes one broker's part of the journal.
@@ -105,6 +108,7 @@ type Journal struct {
 	o Options
 
 	turn   chan struct{} // a semaphore for writer, which is held across requests to the store
+	early  chan struct{} // has a value if the next round is not to wait for its time
 	writer writer
 	pruner pruner // one goroutine of Run owns it
 
@@ -117,6 +121,7 @@ type Journal struct {
 	unready    time.Time // when the first round that met errNotReady began; zero after a complete round
 	pruneErr   error
 	omitted    int
+	behind     backlogs
 }
 
 // New returns a journal that does nothing until Run or Flush is called.
@@ -124,7 +129,10 @@ func New(o Options) *Journal {
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil)
 	}
-	j := &Journal{o: o, turn: make(chan struct{}, 1), beat: heartbeat{StoredImage: int64(protocol.NoOffset)}}
+	j := &Journal{
+		o: o, turn: make(chan struct{}, 1), early: make(chan struct{}, 1),
+		beat: heartbeat{StoredImage: int64(protocol.NoOffset)},
+	}
 	j.writer = writer{j: j, objectBytes: defaultObjects, images: imageWriter{secret: o.Secret, security: o.Security}}
 	o.Metrics.journal.Store(j)
 	return j
@@ -148,13 +156,9 @@ func (j *Journal) Run(ctx context.Context) error {
 			j.prune(ctx)
 		}
 	})
-	for pause := time.Duration(0); wait(ctx, pause); {
+	for ctx.Err() == nil {
 		began := time.Now()
-		err := j.round(ctx, false)
-		pause = j.o.Interval() - time.Since(began)
-		if errors.Is(err, errNotReady) && !errors.Is(j.Status().Err, errNotReady) {
-			pause = min(pause, readyPause)
-		}
+		j.awaitRound(ctx, began, j.round(ctx, false))
 	}
 	background.Wait()
 	last, cancel := context.WithTimeout(context.WithoutCancel(ctx), farewellLimit)
@@ -165,7 +169,7 @@ func (j *Journal) Run(ctx context.Context) error {
 	j.sendHeartbeat(last, 0)
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.current, j.unready, j.err, j.pruneErr = time.Time{}, time.Time{}, nil, nil
+	j.current, j.unready, j.err, j.pruneErr, j.behind = time.Time{}, time.Time{}, nil, nil, backlogs{}
 	return nil
 }
 
@@ -220,6 +224,9 @@ func (j *Journal) Status() Status {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	s := Status{Err: j.err, OmittedSecrets: j.omitted}
+	if s.Behind = j.behind.partitions; len(s.Behind) > 0 {
+		s.BehindFor = time.Since(j.behind.since)
+	}
 	if s.Err == nil {
 		s.Err = j.pruneErr
 	}

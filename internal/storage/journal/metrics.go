@@ -29,7 +29,8 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 		Help: "Time since this broker's journal in the store was last up to date; 0 while the store is not in use.",
 	}, func() float64 {
 		if j := m.journal.Load(); j != nil {
-			return j.Status().Age.Seconds()
+			s := j.Status()
+			return max(s.Age, s.BehindFor).Seconds()
 		}
 		return 0
 	})

@@ -2,11 +2,13 @@ package journal
 
 import (
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
 
+	"ottla/controller/image"
 	"ottla/protocol"
 )
 
@@ -48,5 +50,67 @@ func TestALeadershipThatIsNotReadyIsAFailureOnlyIfThatLasts(t *testing.T) {
 		wantAfter(j.o.Interval(), errNotReady)
 		broker.ready.Store(true)
 		wantAfter(j.o.Interval(), nil)
+	})
+}
+
+func TestANewLeaderOfADisklessPartitionDoesNotWaitForItsRound(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l, first, second := newDisklessCluster(t)
+		l.point("a")
+		c.round(first)
+		l.point("bc")
+		l.high = 2
+		go second.Run(t.Context())
+		time.Sleep(3 * time.Second)
+		synctest.Wait()
+		old := c.img.Topic("orders")
+		c.elect(orders, 2)
+		second.Follow(c.img, &image.Delta{Topics: []image.TopicChange{{Old: old, New: c.img.Topic("orders")}}})
+		synctest.Wait()
+		c.expectTail(0, "ab")
+		c.mu.Lock()
+		l.high = 3
+		c.mu.Unlock()
+		time.Sleep(readyPause)
+		synctest.Wait()
+		c.expectTail(0, "abc")
+
+		c.mu.Lock()
+		l.point("d")
+		c.mu.Unlock()
+		time.Sleep(6 * time.Second) // until the round of all brokers
+		synctest.Wait()
+		c.expectTail(0, "abcd")
+	})
+}
+
+func TestTheStatusNamesATailThatWaitsForTheUploader(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c, l, j, _ := newDisklessCluster(t)
+		large := strings.Repeat("x", maxInlineBytes)
+		expect := func(partitions string, wait time.Duration) {
+			t.Helper()
+			c.round(j)
+			time.Sleep(time.Minute)
+			if s := j.Status(); strings.Join(s.Behind, " ") != partitions || s.BehindFor != wait {
+				t.Fatalf("the status is %+v, want %q for %v", s, partitions, wait)
+			}
+		}
+		l.commit(large, large)
+		expect("orders-0", time.Minute)
+		l.tiered = 1
+		l.commit(large)
+		l.point("a")
+		expect("orders-0", 2*time.Minute)
+		l.tiered = 2
+		c.setDiskless(false)
+		expect("orders-0", time.Minute)
+		l.tiered = 3
+		l.commit(large)
+		expect("", 0)
+		c.setDiskless(true)
+		expect("orders-0", time.Minute)
+		c.elect(orders, 2)
+		expect("", 0)
 	})
 }

@@ -24,7 +24,9 @@ type tail struct {
 	from, to protocol.Offset    // the leadership has journaled these offsets without a gap
 	epochs   []checkpoint.Epoch // the latest of the leader's log
 
-	inlineBytes int // of the records that the writer has met since tiered has moved; not stored
+	// These are not stored.
+	inlineBytes int // of the records that the writer has met since tiered has moved
+	backlog     backlog
 }
 
 func (t *tail) equal(other *tail) bool {

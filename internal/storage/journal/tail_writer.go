@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"hash/crc32"
+	"math"
 	"slices"
 	"sort"
 	"time"
@@ -57,14 +58,16 @@ func (w *writer) followTail(ctx context.Context, img *image.Image, topic *image.
 	}
 	t.epochs = latestEpochs(t.epochs, t.tiered)
 	t.resume(old, o)
-	wanted := config.Diskless(img.Config(config.Topic, topic.Name))
-	if !wanted {
-		var pointerEnd protocol.Offset
-		pointerEnd, err = l.PointerEnd()
-		wanted = err == nil && pointerEnd > t.tiered
+	promised := protocol.Offset(math.MaxInt64) // a restore is to have the offsets below it
+	if !config.Diskless(img.Config(config.Topic, topic.Name)) {
+		promised, err = l.PointerEnd()
 	}
-	if wanted { // beyond the last pointer too, for its marker
+	if err == nil && promised > t.tiered { // beyond the last pointer too, for its marker
 		err = w.copyTail(ctx, p, l, o, t)
+		t.noteBacklog(old, min(promised, o.HighWatermark))
+		if err == nil && o.HighWatermark < o.EpochStart { // the previous leader may have acknowledged more
+			err = fmt.Errorf("the new leader's high watermark is %w", errNotReady)
+		}
 	}
 	k := exactMark(o)
 	k.tail = old.tail

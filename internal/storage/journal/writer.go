@@ -75,6 +75,7 @@ func (w *writer) round(ctx context.Context, withImage bool) error {
 		return tailErr
 	}
 	w.readMarks(img)
+	w.reportBacklogs(img)
 	if w.changed {
 		if err := w.upload(ctx, w.sequence+1); err != nil {
 			return err

@@ -123,6 +123,10 @@ type Journal struct {
 	Error      string `json:"error,omitempty"`
 	// OmittedSecrets counts the credentials that a restore would lack, because the cluster has no secret.
 	OmittedSecrets int `json:"omitted_secrets,omitempty"`
+	// Behind names the diskless partitions whose newest records are not journaled, because ordinary records must be
+	// tiered first. BehindMs is the longest wait.
+	Behind   []string `json:"behind,omitempty"`
+	BehindMs int64    `json:"behind_ms,omitempty"`
 }
 
 // Garbage describes the deletion of objects, for the catalog's partitions that a broker leads.
