@@ -23,7 +23,7 @@ func (l *Leadership) History() (tiered protocol.Offset, epochs []checkpoint.Epoc
 	return tiered, epochs, err
 }
 
-// PointerEnd is log.Log.PointerEnd.
+// PointerEnd is log.Log.PointerEnd. It works whether or not the replica leads.
 func (l *Leadership) PointerEnd() (protocol.Offset, error) { return l.partition.log.PointerEnd() }
 
 // ReadUnresolved is Read for the local log below limit, and returns pointer batches as they are stored.

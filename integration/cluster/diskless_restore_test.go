@@ -183,3 +183,54 @@ func TestATableGoesOnAtTheEndOfARestoredTail(t *testing.T) {
 		r.expectValues("t", "0 old", "1 new", "1 old")
 	})
 }
+
+func TestARecoveryRepeatsASwitchThatTheSurvivorMissed(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 3)
+		r.createTopic("t", 1)
+		r.createTopic("u", 1, "remote.storage.enable", "true") // the first tiered topic needs all brokers
+		r.fill(r.all, "t", 0, 2)
+		r.reassign(r.all, "t", int32(r.nodes[1].NodeID()), int32(r.nodes[2].NodeID()))
+		time.Sleep(5 * time.Second)
+		closeNode(t, r.nodes[0].Node)
+		r.setDiskless("t", true)
+		r.fill(r.nodes[1], "t", 2, 4)
+		r.crashAll()
+		o := recoveryOn(r.disk)
+		o.Dirs = []string{r.nodeConfig(0).Data}
+		report, err := recovery.Recover(o)
+		r.check(err)
+		r.start(0, r.nodeConfig(0))
+		o.Dirs = []string{r.nodeConfig(1).Data}
+		_, err = recovery.Rejoin(o, report.ClusterID, r.address(0))
+		r.check(err)
+		r.start(1, r.nodeConfig(1))
+		time.Sleep(time.Minute)
+		if p := r.partition(r.nodes[0], "t"); len(p.ISR) != 2 {
+			t.Fatalf("the pointers are not replicated: %+v", p)
+		}
+		r.fill(r.nodes[0], "t", 4, 6)
+		time.Sleep(pastJournalInterval)
+		r.loseDisks(6)
+		r.expect(r.nodes[0], "t", 6)
+	})
+}
+
+func TestARestoreFollowsAnUncleanElection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 3)
+		r.createDiskless("t", 1, "min.insync.replicas", "1", "unclean.leader.election.enable", "true")
+		r.fill(r.all, "t", 0, 2)
+		r.reassign(r.all, "t", int32(r.nodes[1].NodeID()), int32(r.nodes[2].NodeID()))
+		time.Sleep(5 * time.Second)
+		closeNode(t, r.nodes[2].Node)
+		r.fill(r.nodes[0], "t", 100, 104)
+		time.Sleep(pastJournalInterval)
+		closeNode(t, r.nodes[1].Node)
+		r.start(2, r.nodeConfig(2))
+		r.fill(r.nodes[0], "t", 2, 3)
+		time.Sleep(pastJournalInterval)
+		r.loseDisks(3)
+		r.expect(r.nodes[0], "t", 3)
+	})
+}

@@ -108,6 +108,7 @@ func (n *Node) openStorage() (err error) {
 	journalOptions.Metrics = journal.NewMetrics(registry)
 	journalOptions.Interval = func() time.Duration { return configs.values().Millis("ottla.storage.journal.interval.ms") }
 	j := journal.New(journalOptions)
+	n.metadata.Subscribe(j.Follow)
 	t.catalog = n.openCatalog(catalog.CollectorOptions{
 		Bucket: t.store.Bucket, Owner: t.store,
 		Journaled: func(shard int32) protocol.Offset { return j.Journaled(catalog.Topic, shard) },
@@ -197,6 +198,9 @@ func (n *Node) startJournal(context.Context) error {
 	n.onClose(n.drainWriter)
 	if n.static().String(storageURLKey) != "" {
 		t.adoption.want()
+		if _, recovered := protocol.ParseLineage(n.clusterID); recovered && n.static().String(storageURLKey) != "" {
+			n.run("search for diskless topics", n.recoverDiskless)
+		}
 	}
 	t.adoption.allow()
 	n.onClose(func(context.Context) error { return t.adoption.stop() })
