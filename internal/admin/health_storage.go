@@ -141,7 +141,8 @@ func (s storageSurvey) addBroker(node int32, b *status.Broker) {
 	if storeFails(b) {
 		err := withoutObjectKeys(b.Store.Error)
 		c := storageCause{KindStoreFailing, false, "cannot use the object store: " + err,
-			"Nothing is uploaded, so local logs grow, and older records may be unreadable. " + checkStoreAdvice}
+			"Nothing is uploaded, so local logs grow, a restore would lack recent records, and older records may be " +
+				"unreadable. " + checkStoreAdvice}
 		if !b.InUse {
 			c = storageCause{KindStoreFailing, b.Disabled, "the object store is not in use: " + err,
 				"Until it is, no topic can be tiered or have a table, and the cluster cannot be restored. " + checkStoreAdvice}
@@ -154,6 +155,7 @@ func (s storageSurvey) addBroker(node int32, b *status.Broker) {
 				"Check that the credentials allow listing and deleting, with `ottla storage check`"}, node, b.Garbage.Error)
 		}
 	}
+	s.addWaitingTails(node, b.Journal)
 	if n := b.Journal.OmittedSecrets; n > 0 {
 		s.add(storageCause{KindSecretsOmitted, true,
 			"a restored cluster would lack its users' credentials, because the journal has no secret to encrypt them with",
@@ -170,17 +172,23 @@ func (s storageSurvey) addBroker(node int32, b *status.Broker) {
 	}
 }
 
-func (s storageSurvey) addJournal(node int32, j status.Journal) {
-	age := time.Duration(j.AgeMs) * time.Millisecond
-	stale := max(minJournalAge, staleJournalIntervals*time.Duration(j.IntervalMs)*time.Millisecond)
+func staleAge(j status.Journal) time.Duration {
+	return max(minJournalAge, staleJournalIntervals*time.Duration(j.IntervalMs)*time.Millisecond)
+}
+
+func (s storageSurvey) addWaitingTails(node int32, j status.Journal) {
 	if behind := time.Duration(j.BehindMs) * time.Millisecond; len(j.Behind) > 0 {
-		s.add(storageCause{KindJournalStale, behind <= stale,
+		s.add(storageCause{KindJournalStale, behind <= staleAge(j),
 			"a restore would lack the newest diskless records, until dead letters or records from before the switch " +
 				"are tiered", "Run `ottla storage flush`, which waits for that or names the cause"},
 			node, fmt.Sprintf("waiting for %s", roundedDuration(behind)), j.Behind...)
 	}
+}
+
+func (s storageSurvey) addJournal(node int32, j status.Journal) {
+	age := time.Duration(j.AgeMs) * time.Millisecond
 	switch {
-	case age > stale:
+	case age > staleAge(j):
 		s.add(storageCause{KindJournalStale, false,
 			"the journal is stale, so a restore would lack recent topics, uploads and commits",
 			"Run `ottla storage flush`, which names the cause"},
