@@ -198,7 +198,7 @@ func (n *Node) startJournal(context.Context) error {
 	n.onClose(n.drainWriter)
 	if n.static().String(storageURLKey) != "" {
 		t.adoption.want()
-		if _, recovered := protocol.ParseLineage(n.clusterID); recovered && n.static().String(storageURLKey) != "" {
+		if _, recovered := protocol.ParseLineage(n.clusterID); recovered {
 			n.run("search for diskless topics", n.recoverDiskless)
 		}
 	}
