@@ -25,6 +25,12 @@ func (q *logReader) resolve(out *ReadResult) error {
 	if holds, err := p.in(s); !holds {
 		return orStorageError(err)
 	}
+	if err := q.startChecking(out); err != nil {
+		if segment.Unreadable(err) {
+			q.log.corruption.unreadable(err)
+		}
+		return storageError(err)
+	}
 	end, err := s.PointerEnd()
 	if err != nil || r.Position >= end.Position {
 		return orStorageError(err)
@@ -52,6 +58,23 @@ func (q *logReader) resolve(out *ReadResult) error {
 	return nil
 }
 
+// startChecking makes a consumer's read a checked one. No CRC covers a pointer's offset, and a corrupt one may have
+// made the lookup pass over records.
+func (q *logReader) startChecking(out *ReadResult) (err error) {
+	switch {
+	case q.checked:
+	case q.skipped == protocol.NoOffset:
+		err = q.checkStart(&out.Range)
+		out.start = q.start
+	default: // the range starts after empty batches, and not at q.from
+		out.start = checkedStart{
+			log: q.log, segment: q.segment, limits: segment.Limits{End: out.Range.Next},
+			at: segment.Boundary{Offset: q.segment.Base(), Position: out.Range.Position},
+		}
+	}
+	return err
+}
+
 // gathered is a copy of the first batches of a range.
 type gathered struct {
 	stored     []byte
@@ -64,12 +87,6 @@ type gathered struct {
 
 // gather copies the intact batches of out that are to be sent, as far as their original sizes fit.
 func (q *logReader) gather(out *ReadResult) (g gathered, err error) {
-	if !q.checked {
-		out.start = checkedStart{
-			log: q.log, segment: q.segment, limits: segment.Limits{End: out.Range.Next},
-			at: segment.Boundary{Offset: q.segment.Base(), Position: out.Range.Position},
-		}
-	}
 	var b Batches
 	b.Start(out)
 	defer b.Close()

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"syscall"
 
 	"ottla/log/batch"
 	"ottla/log/segment"
@@ -25,7 +24,7 @@ func (p pointers) expected() bool { return p.log.config.Load().Diskless.Pointers
 // in reports whether s may hold pointers. If its first batch is unreadable, the others must still be served.
 func (p pointers) in(s *segment.Segment) (bool, error) {
 	holds, err := s.HoldsPointers()
-	if _, corrupt := errors.AsType[*segment.DamageError](err); corrupt || errors.Is(err, syscall.EIO) {
+	if segment.Unreadable(err) {
 		return p.expected(), nil
 	}
 	return holds, err

@@ -8,6 +8,8 @@ import (
 	"math"
 	"sort"
 	"sync"
+	"sync/atomic"
+	"syscall"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -27,6 +29,9 @@ func (e *UnresolvedError) Unwrap() error { return kerr.KafkaStorageError }
 
 // summary is what readers have learned about the pointers of a segment. Each extends it to the segment's end.
 type summary struct {
+	// proven says that the first batch is a pointer. Readers also summarize a segment whose first batch is unreadable.
+	proven atomic.Bool
+
 	mu    sync.Mutex // never held across I/O
 	total tally
 	marks []sizeMark // ascending, one for each batchesPerMark batches
@@ -55,13 +60,19 @@ func (s *Segment) noteFirst(h *batch.Header) {
 	}
 }
 
+// Unreadable reports whether err is corruption or a bad sector, which may leave the other batches readable.
+func Unreadable(err error) bool {
+	_, corrupt := errors.AsType[*DamageError](err)
+	return corrupt || errors.Is(err, syscall.EIO)
+}
+
 // HoldsPointers reports whether the segment begins with a pointer batch. It reads the file at most once, unless it
-// fails. After a *DamageError the answer is not known.
+// fails. After an error the answer is not known.
 func (s *Segment) HoldsPointers() (bool, error) {
 	if s.Size() == 0 {
 		return false, nil
 	}
-	if known := s.pointers.Load(); known != nil {
+	if known := s.pointers.Load(); known == &noPointers || known != nil && known.proven.Load() {
 		return known != &noPointers, nil
 	}
 	h, err := s.Acquire()
@@ -76,7 +87,7 @@ func (s *Segment) HoldsPointers() (bool, error) {
 		return false, err
 	}
 	if c.Header.Attributes.Pointer() {
-		s.summary()
+		s.summary().proven.Store(true)
 		return true, nil
 	}
 	if c.Header.Size() == batch.PointerSize && !batch.CheckCRC(c.data()) { // the attribute may have been lost
@@ -93,7 +104,7 @@ func (s *Segment) summary() *summary {
 	return s.pointers.Load()
 }
 
-// PointerEnd returns the boundary after the last pointer batch of a segment that HoldsPointers. Corrupt batches
+// PointerEnd returns the boundary after the last pointer batch of a segment that HoldsPointers. Unreadable batches
 // count as pointers, and make the offset the largest there is.
 func (s *Segment) PointerEnd() (Boundary, error) {
 	total, _, err := s.summarize()
@@ -165,7 +176,7 @@ func (t *tally) advance(s *Segment, end int64) (marks []sizeMark, err error) {
 			marks = append(marks, t.sizeMark)
 		}
 	}
-	if _, corrupt := errors.AsType[*DamageError](err); corrupt { // a read of these batches reports it
+	if Unreadable(err) { // a read of these batches reports it
 		t.sizeMark, t.pointerEnd = sizeMark{end, t.original + end - t.position}, Boundary{unknownOffset, end}
 		return append(marks, t.sizeMark), nil
 	}
@@ -179,16 +190,16 @@ func (t *tally) countNext(c *Cursor, buf []byte) error {
 		return err
 	}
 	size := int64(c.Header.Size())
-	if c.Header.Attributes.Pointer() {
+	if size == batch.PointerSize {
 		b, err := c.Batch(buf)
 		if err != nil {
 			return err
 		}
-		p, err := batch.ParsePointer(b)
-		if err != nil {
+		if p, err := batch.ParsePointer(b); err == nil {
+			size, t.pointerEnd = int64(p.Size), Boundary{c.Header.NextOffset(), c.next}
+		} else if c.Header.Attributes.Pointer() || !batch.CheckCRC(b) { // the attribute may have been lost
 			return c.Corrupt(err)
 		}
-		size, t.pointerEnd = int64(p.Size), Boundary{c.Header.NextOffset(), c.next}
 	}
 	t.position, t.original, t.batches = c.next, t.original+size, t.batches+1
 	return nil
