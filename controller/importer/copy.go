@@ -75,7 +75,7 @@ func (r *replica) importedAs(name string, active bool) (string, int64) {
 	base, suffix, ok := segment.ParseName(name)
 	switch suffix {
 	case segment.LogSuffix, segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix,
-		segment.SnapshotSuffix, segment.LogSuffix + ".swap":
+		segment.SnapshotSuffix, swapSuffix:
 	default:
 		ok = false
 	}

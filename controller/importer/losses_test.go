@@ -165,8 +165,12 @@ func TestACommittedOffsetBeyondTheImportedLogIsNamed(t *testing.T) {
 }
 
 func TestAPointerIsNeverImported(t *testing.T) {
-	k := newKafka(t)
-	k.topic("a", batch.AppendPointer(nil, batch.Header{Magic: 2, Length: 188, Count: 1}, batch.SharedObject{}, 200, 0))
-	k.options.Force = true
-	k.refused("reserved for the pointers")
+	pointer := batch.AppendPointer(nil, batch.Header{Magic: 2, Length: 188, Count: 1}, batch.SharedObject{}, 200, 0)
+	for _, suffix := range []string{".log", ".log.swap"} {
+		k := newKafka(t)
+		k.topic("a", batches(0, 1, farAhead))
+		k.write("a-0/00000000000000000000"+suffix, pointer)
+		k.options.Force = true
+		k.refused("reserved for the pointers")
+	}
 }

@@ -83,17 +83,47 @@ func scanLog(ctx context.Context, dir string, start protocol.Offset) (logScan, e
 			return l, err
 		}
 	}
-	return l, nil
+	return l, scanSwaps(ctx, dir)
+}
+
+// swapSuffix ends the name of a compacted segment that the node's first start puts in the place of others.
+const swapSuffix = segment.LogSuffix + ".swap"
+
+// scanSwaps looks for pointers in the swap files. The node itself refuses one that is corrupt.
+func scanSwaps(ctx context.Context, dir string) error {
+	entries, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		if _, suffix, ok := segment.ParseName(e.Name()); !ok || suffix != swapSuffix {
+			continue
+		}
+		path := filepath.Join(dir, e.Name())
+		check := func(c *segment.Cursor) error { return refusePointer(path, &c.Header) }
+		if err := walkSegment(ctx, path, check, func(legacyEnd) {}); err != nil && !isCorruption(err) {
+			return err
+		}
+	}
+	return nil
+}
+
+// refusePointer does not report a pointer as corruption, which a forced import would copy.
+func refusePointer(path string, h *batch.Header) error {
+	if !h.Attributes.Pointer() {
+		return nil
+	}
+	return fmt.Errorf("%s: the batch at offset %d sets an attribute that is reserved for the pointers of "+
+		"diskless topics; have Kafka delete the segment first", path, h.BaseOffset)
 }
 
 func (l *logScan) scanSegment(ctx context.Context, dir string, f segmentFile) error {
 	l.end = max(l.end, f.base)
-	first := l.firstSegmentMs < 0
-	err := walkSegment(ctx, filepath.Join(dir, f.name), func(c *segment.Cursor) error {
+	path, first := filepath.Join(dir, f.name), l.firstSegmentMs < 0
+	err := walkSegment(ctx, path, func(c *segment.Cursor) error {
 		h := &c.Header
-		if h.Attributes.Pointer() { // not mere corruption, which a forced import would copy
-			return fmt.Errorf("%s: the batch at offset %d sets an attribute that is reserved for the pointers of "+
-				"diskless topics; have Kafka delete the segment first", filepath.Join(dir, f.name), h.BaseOffset)
+		if err := refusePointer(path, h); err != nil {
+			return err
 		}
 		l.end, l.bytes = max(l.end, h.NextOffset()), l.bytes+int64(h.Size())
 		if h.NextOffset() <= l.start || h.MaxTimestamp < 0 {
