@@ -89,13 +89,27 @@ func (d *diskless) start() {
 	d.applyRemedies()
 	s.often(d.plan.switches, func() {
 		topic := t.anyLedger().topic
-		t.ask(setConfigs(topic, config.DisklessEnable, strconv.FormatBool(!topic.isDiskless)))
+		d.switchTopic(topic, !topic.isDiskless)
 	})
 	s.often(500*time.Millisecond, func() {
 		if topic := t.anyLedger().topic; !d.enough() && !topic.isDiskless && s.now > t.plan.length/3 {
-			t.ask(setConfigs(topic, config.DisklessEnable, "true"))
+			d.switchTopic(topic, true)
 		}
 	})
+}
+
+func (d *diskless) switchTopic(t *topic, on bool) {
+	if !d.s.healed {
+		d.s.tiers.ask(setConfigs(t, config.DisklessEnable, strconv.FormatBool(on)))
+	}
+}
+
+// interrupt sometimes switches a topic off for a moment, just when a producer begins to send several batches.
+func (d *diskless) interrupt(t *topic) {
+	if d.plan.switches > 0 && t.isDiskless && d.s.dice.IntN(3) == 0 {
+		d.switchTopic(t, false)
+		d.s.after(d.s.about(300*time.Millisecond), func() { d.switchTopic(t, true) })
+	}
 }
 
 // enough tells whether what belongs to every diskless run has happened.

@@ -25,6 +25,9 @@ func (p *pipeline) fill() {
 	} else if s.dice.IntN(2) == 0 {
 		p.renew() // a leader cannot check the sequence of a new producer's first batch
 	}
+	if n > 2 {
+		s.diskless.interrupt(p.log.topic)
+	}
 	p.unacked = nil
 	for range n {
 		p.build()
