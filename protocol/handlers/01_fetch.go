@@ -34,6 +34,7 @@ package handlers
 // empty, or with OFFSET_NOT_AVAILABLE under protocol.FetchCheckedTag. A failure of the store is
 // KAFKA_STORAGE_ERROR, after the shorter of the two waits unless there are records to send. The same holds
 // for diskless topics, where that wait begins when new pointers wake the fetch. All sizes are the originals'.
+// A slow consumer's fetch waits for a load even if it has other records (01_fetch_overdue.go).
 //
 // A client that names its zone reads diskless topics from the replica there, in every version (01_fetch_zones.go).
 //
@@ -219,7 +220,8 @@ func (f *fetchCall) begin() error {
 
 // wantsMore reports whether the latest pass over the partitions has found a reason to wait, and none not to.
 func (f *fetchCall) wantsMore() bool {
-	return !f.urgent && f.found && (f.available < int64(f.minBytes) && f.scanner.MaxWaitMs > 0 || f.awaitsLoads())
+	return f.awaitsOverdue() ||
+		!f.urgent && f.found && (f.available < int64(f.minBytes) && f.scanner.MaxWaitMs > 0 || f.awaitsLoads())
 }
 
 // fetchCost is about what one partition of a fetch takes in memory, in bytes: its read, its place in the session's request and in the purgatory.
@@ -302,7 +304,7 @@ func (f *fetchCall) read(prefetch bool) {
 	f.bytes, f.available, f.found, f.urgent, f.inMemory = 0, 0, false, false, false
 	f.resolvedBytes, f.full = 0, false
 	if f.tiered != nil {
-		f.tiered.pending = nil
+		f.tiered.pending, f.tiered.overdue = nil, nil
 	}
 	name, allowed := "", false
 	f.session.Each(func(p *session.Partition) {
@@ -482,7 +484,7 @@ func (f *fetchCall) wait() {
 		}
 	}
 	if f.tiered != nil {
-		f.tiered.follow(&f.waiter, deadline)
+		f.followLoads(deadline)
 	}
 	f.waiter.Ready(need)
 }
@@ -557,6 +559,9 @@ func (f *fetchCall) end() {
 
 // answer writes the reply. Records are not copied: the reply takes over the pinned ranges.
 func (f *fetchCall) answer() {
+	if f.inMemory || f.tiered != nil {
+		f.h.skipped.note(f.reads)
+	}
 	if f.inMemory {
 		f.unpinCache()
 	}

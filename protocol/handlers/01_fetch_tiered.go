@@ -25,6 +25,9 @@ import (
 const (
 	// maxFollowed bounds the loads that can wake one fetch. The others go on too.
 	maxFollowed = 64
+	// maxFutilePasses bounds how often a fetch that has records reads them again without finding more. It may be
+	// waiting for the memory that those records take, and then wakes itself by releasing them.
+	maxFutilePasses = 16
 	// maxTieredCopies bounds Handlers.tieredCopies, and maxInline what one response holds beyond it.
 	maxTieredCopies, maxInline = 64 << 20, 256 << 10
 	// Handlers.tieredLoans is at most the cache's size divided by loanDivisor. Each loan counts as minLoan
@@ -64,6 +67,8 @@ func pendingUntil(err error) <-chan struct{} {
 // tieredFetch is the state of a fetch that has met a pending or failed read of tiered storage.
 type tieredFetch struct {
 	pending []<-chan struct{} // the loads that the latest pass over the partitions has met
+	overdue <-chan struct{}   // the first load of that pass whose read is overdue
+	futile  int               // see maxFutilePasses
 	since   time.Time         // when the fetch began to wait for the store, or last got more from it
 	// failures has the errors of the store by index into fetchCall.reads. The cache soon forgets a
 	// failure and tries again, so the read after the wait may be pending and hide it.
@@ -101,6 +106,9 @@ func (f *fetchCall) stall(r *fetchRead, o log.ReadOptions, err error) bool {
 		t.failures[index] = err
 	} else {
 		t.await(ready)
+		if t.overdue == nil && t.failures[index] == nil && f.h.skipped.overdue(r) {
+			t.overdue = ready
+		}
 		if err = t.failures[index]; err == nil && f.scanner.Checked {
 			err = kerr.OffsetNotAvailable // the caller takes an empty response for a gap
 		}
@@ -125,6 +133,8 @@ func (f *fetchCall) awaitsLoads() bool {
 // tieredWait adjusts until when the fetch waits and for how many more bytes.
 func (f *fetchCall) tieredWait(deadline time.Time, need int64) (time.Time, int64) {
 	switch remote := f.tiered.since.Add(f.h.limitsOf(f.img).remoteFetchWait); {
+	case f.awaitsOverdue():
+		return remote, math.MaxInt32 // appends do not help
 	case remote.Before(deadline):
 		deadline = remote
 	case f.awaitsLoads():
@@ -133,11 +143,15 @@ func (f *fetchCall) tieredWait(deadline time.Time, need int64) (time.Time, int64
 	return deadline, max(need, 1)
 }
 
-// follow makes the started waiter fire as soon as one of the loads is over.
-func (t *tieredFetch) follow(waiter *purgatory.Waiter, deadline time.Time) {
-	waiter.Bytes(&t.loaded, t.loaded.Visible())
+// followLoads makes the started waiter fire as soon as one of the loads is over.
+func (f *fetchCall) followLoads(deadline time.Time) {
+	t, loads := f.tiered, f.tiered.pending
+	if f.awaitsOverdue() {
+		loads = []<-chan struct{}{t.overdue}
+	}
+	f.waiter.Bytes(&t.loaded, t.loaded.Visible())
 	t.watch = newLoadWatch(deadline)
-	for _, ready := range t.pending {
+	for _, ready := range loads {
 		t.watch.running.Go(func() {
 			select {
 			case <-ready:
@@ -154,15 +168,19 @@ func (f *fetchCall) waitsAgain(bytesBefore int) bool {
 	t, now := f.tiered, time.Now()
 	t.watch.stop()
 	switch {
-	case len(t.failures) > 0:
+	case len(t.failures) > 0 && !f.awaitsOverdue():
 		return false
 	case len(t.pending) == 0:
 		f.tiered = nil
 	case f.bytes > bytesBefore:
-		t.since = now
+		if !f.awaitsOverdue() {
+			t.since = now
+		}
+	case f.bytes > 0:
+		t.futile++
 	}
 	deadline, _ := f.waitLimits()
-	return f.short && f.wantsMore() && now.Before(deadline)
+	return f.short && f.wantsMore() && now.Before(deadline) && t.futile < maxFutilePasses
 }
 
 // borrow reports whether the response may send r from the cache without a copy, and then counts the loan.

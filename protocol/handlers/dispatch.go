@@ -23,6 +23,7 @@ type Handlers struct {
 	// bytes of its cache.
 	tieredCopies, tieredLoans atomic.Int64
 	resolvedLoans             atomic.Int64 // likewise, of the cache of shared objects
+	skipped                   skippedReads
 	// forwarded counts the queries that wait for the leaders of diskless partitions.
 	forwarded atomic.Int64
 

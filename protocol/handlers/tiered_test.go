@@ -147,6 +147,34 @@ func TestFetchFromTieredStorage(t *testing.T) {
 			}
 		}
 	})
+	withTieredBroker(t, "delays local records only for a slow consumer", func(t *testing.T, b *broker, c *client) {
+		b.p0.tier(t, 100*ms, 100*ms, 100*ms)
+		b.p1.fill(t, 1)
+		fetch(c, both(0), 0)
+		time.Sleep(time.Minute)
+		if got := fetch(c, both(0), 200*ms); len(got[0].RecordBatches) == 0 || len(got[1].RecordBatches) == 0 {
+			t.Errorf("got %+v", got)
+		}
+		with(func() { b.p0.store.loads = []time.Duration{time.Hour} })
+		for range 10 {
+			fetch(c, both(0), 0)
+			time.Sleep(time.Second)
+		}
+		time.Sleep(time.Minute)
+		fetch(c, both(5000), 500*ms)
+	})
+	withTieredBroker(t, "does not spin if its loads bring nothing", func(t *testing.T, b *broker, c *client) {
+		b.p0.tier(t, make([]time.Duration, 100)...)
+		b.p1.fill(t, 1)
+		req := both(5000)
+		req.MinBytes = 1 << 20
+		fetch(c, req, 0)
+		with(func() {
+			if reads := b.p0.store.reads; reads != 1+maxFutilePasses {
+				t.Errorf("%d reads", reads)
+			}
+		})
+	})
 	withTieredBroker(t, "reports a failure without spinning", func(t *testing.T, b *broker, c *client) {
 		b.p0.tier(t, 40*ms)
 		with(func() { b.p0.store.err = errStoreDown })
