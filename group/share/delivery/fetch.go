@@ -95,10 +95,16 @@ func (r *request) attempt() {
 		return
 	}
 	due := r.urgent() || !now.Before(deadline)
-	if s.deliverable && (due || r.enoughBytes()) && r.acquire() {
-		r.acquiredAt.Store(now.UnixNano())
-		r.end()
-		return
+	if s.deliverable && (due || r.enoughBytes()) {
+		switch found, overdue := r.acquire(); {
+		case found:
+			r.acquiredAt.Store(now.UnixNano())
+			r.end()
+			return
+		case overdue:
+			r.park(r.began.Add(stallGrace), true)
+			return
+		}
 	}
 	if s.unready {
 		deadline = deadline.Add(stallGrace)
@@ -110,14 +116,19 @@ func (r *request) attempt() {
 		r.end()
 		return
 	}
+	if now.Before(r.limits.Deadline) {
+		deadline = r.limits.Deadline
+	}
+	r.park(deadline, due)
+}
+
+// park waits for the partitions' events. For a fetch that is due, the end of a scan or a load is one.
+func (r *request) park(deadline time.Time, due bool) {
 	for i := range r.targets {
 		if t := &r.targets[i]; t.result.Err == nil {
 			t.parked = true
 			t.partition.park(r, t.view.events, t.view.unready || t.view.scanning && due)
 		}
-	}
-	if now.Before(r.limits.Deadline) {
-		deadline = r.limits.Deadline
 	}
 	r.setAlarm(deadline)
 }
@@ -190,8 +201,9 @@ func (r *request) enoughBytes() bool {
 	return r.limits.MinBytes <= 1 || missing <= 0
 }
 
-// acquire takes records from the partitions in order, and reports whether it got any.
-func (r *request) acquire() (found bool) {
+// acquire takes records from the partitions in order, and reports whether it got any, or else has stopped at a
+// partition whose load it should wait for.
+func (r *request) acquire() (found, overdue bool) {
 	d := demand{
 		Request: queue.Request{
 			Member: r.member, MaxRecords: r.limits.MaxRecords, BatchSize: r.limits.BatchSize,
@@ -201,12 +213,9 @@ func (r *request) acquire() (found bool) {
 	}
 	for i := 0; i < len(r.targets) && d.MaxRecords > 0 && d.MaxBytes > 0; i++ {
 		t := &r.targets[i]
-		if !t.view.deliverable {
-			continue
-		}
-		if t.view.config.Scans() {
+		if t.view.deliverable && t.view.config.Scans() {
 			t.result.Err = t.partition.pick(&d, &t.result)
-		} else {
+		} else if t.view.deliverable {
 			t.result.Err = t.partition.acquire(&d, &t.result)
 		}
 		if len(t.result.Acquired) > 0 {
@@ -214,8 +223,12 @@ func (r *request) acquire() (found bool) {
 			d.MaxRecords -= countOffsets(t.result.Acquired)
 			d.MaxBytes -= t.result.Size()
 		}
+		if !found && t.result.Err == nil && t.partition.tiered.overdue() && time.Since(r.began) < stallGrace &&
+			!r.urgent() {
+			return false, true
+		}
 	}
-	return found
+	return found, false
 }
 
 // The bounds of the wait of a fetch whose member's own locks hold up other records.

@@ -104,7 +104,7 @@ func checkDuration(d time.Duration) error {
 	return nil
 }
 
-// gather fills c.grants. A partition that is not ready does not hold up the others.
+// gather fills c.grants. A partition that is not ready does not hold up the others, unless it is overdue.
 func (c *leaseCall) gather(ctx context.Context) {
 	sources := make([]leaseSource, len(c.demand.Partitions))
 	for i, id := range c.demand.Partitions {
@@ -152,6 +152,9 @@ func (c *leaseCall) round(sources []leaseSource, patient bool) (waiting bool) {
 		}
 		c.err, s.done = cmp.Or(c.err, err), s.done || err != nil
 		waiting = waiting || !s.done
+		if patient && !s.done && len(c.grants) == 0 && s.partition.tiered.overdue() {
+			break
+		}
 	}
 	return waiting
 }

@@ -73,7 +73,7 @@ func (p *partition) tryScan(s queue.Scan, config *groupConfig) error {
 	if err != nil {
 		return err
 	}
-	p.readSucceeded(s.From)
+	p.forgetFailure(s.From)
 	p.update(func(now int64) {
 		p.scanning = false
 		p.machine.Scanned(now, s, buffers.entries, next)

@@ -23,17 +23,42 @@ const (
 	// scanLoadWait is how long a scan waits for a load. A queue has one scan at a time, and the next one
 	// may need only local records.
 	scanLoadWait = time.Second
+	// overdueAfter is less than the time for which the caches reserve a load for its reader.
+	overdueAfter = 4 * time.Second
 	// A read that follows pointers copies all that it finds, however little of it is delivered. These bound one for
 	// consecutive records and one for picked records, in bytes.
 	maxResolvedRun, maxResolvedPick = 1 << 20, 64 << 10
 )
 
-// tieredReads is the state of a partition's reads from tiered storage. partition.mu guards the flags.
+// tieredReads is the state of a partition's reads from tiered storage. partition.mu guards what is not atomic.
 type tieredReads struct {
 	// paused says that fetches get no records, because the next ones cannot be read yet. loading says that
 	// the reason is a load, and not a failure.
 	paused, loading bool
 	failure         atomic.Pointer[readFailure]
+	// pendingAt is when a read was last pending, in Unix nanoseconds, or 0 if one has had an outcome since.
+	pendingAt    atomic.Int64
+	overdueUntil atomic.Int64 // likewise; see overdue
+}
+
+// noteRead takes the outcome of a read for a consumer.
+func (t *tieredReads) noteRead(pending bool) {
+	if pending {
+		now := time.Now().UnixNano()
+		if before := t.pendingAt.Swap(now); before != 0 && time.Duration(now-before) >= overdueAfter {
+			t.overdueUntil.Store(now + int64(stallGrace))
+		}
+	} else if t.pendingAt.Load() != 0 {
+		t.pendingAt.Store(0)
+		t.overdueUntil.Store(0)
+	}
+}
+
+// overdue reports whether a consumer should wait for this partition's load instead of turning to the next partition.
+// The cache has dropped the previous load before a consumer came back, so the partition could starve.
+func (t *tieredReads) overdue() bool {
+	until := t.overdueUntil.Load()
+	return until != 0 && time.Now().UnixNano() < until
 }
 
 type readFailure struct {
@@ -90,7 +115,7 @@ func untilLoaded(ctx context.Context, read func() error) error {
 // read makes sense.
 func (p *partition) readFailed(offset protocol.Offset, err error) error {
 	ready := pendingUntil(err)
-	if ready != nil {
+	if p.tiered.noteRead(ready != nil); ready != nil {
 		err = nil
 	} else if !p.noteFailure(offset, err) {
 		return err
@@ -135,8 +160,14 @@ func (p *partition) noteFailure(offset protocol.Offset, err error) bool {
 	return true
 }
 
-// readSucceeded forgets the failure of an earlier read at the same offset.
+// readSucceeded is the counterpart of readFailed.
 func (p *partition) readSucceeded(offset protocol.Offset) {
+	p.tiered.noteRead(false)
+	p.forgetFailure(offset)
+}
+
+// forgetFailure forgets the failure of an earlier read at the same offset.
+func (p *partition) forgetFailure(offset protocol.Offset) {
 	if f := p.tiered.failure.Load(); f != nil && f.offset == offset {
 		p.tiered.failure.CompareAndSwap(f, nil)
 	}
