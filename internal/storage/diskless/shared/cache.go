@@ -15,8 +15,8 @@ import (
 // Options configure a Cache. Only Bucket and Bytes are required.
 type Options struct {
 	Bucket bucket.Bucket
-	// Bytes bounds the memory: two thirds for objects, and one for the copies that readers hold. In each part a
-	// batch that does not fit is admitted all the same, alone.
+	// Bytes bounds the memory: two thirds for objects, and one for the copies that readers hold. Each part may
+	// be exceeded by one batch.
 	Bytes int64
 	// Claim is told how much of Bytes the cache needs at present. It must neither block nor call the cache.
 	Claim func(bytes int64)

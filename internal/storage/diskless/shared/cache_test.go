@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"runtime"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -86,6 +87,7 @@ func (f *fixture) read(partition int) error {
 		} else if err != nil {
 			return err
 		}
+		runtime.Gosched() // other readers would now overwrite a buffer that was freed too early
 		if got, _ := r.Source.Memory(); !bytes.Equal(got[:r.Size], want[:r.Size]) {
 			f.Errorf("partition %d has other batches than were written", partition)
 		}
@@ -183,7 +185,7 @@ func TestEveryReadEndsInASmallCache(t *testing.T) {
 
 func TestAReadWaitsForTheMemoryOfItsCopy(t *testing.T) {
 	withCache(t, 30_000, func(f *fixture) {
-		f.write(1, 6000)
+		f.write(1, 8000)
 		f.mustRead(0)
 		held, err := f.Resolve(f.pointers[0], false)
 		if err != nil {
@@ -192,6 +194,24 @@ func TestAReadWaitsForTheMemoryOfItsCopy(t *testing.T) {
 		began := time.Now()
 		time.AfterFunc(time.Second, held.Source.Release)
 		if f.mustRead(0); time.Since(began) != time.Second {
+			f.Errorf("the read took %v", time.Since(began))
+		}
+	})
+}
+
+func TestALargeBatchDoesNotWaitForASlowClient(t *testing.T) {
+	withCache(t, 30_000, func(f *fixture) {
+		f.write(1, 100)
+		f.mustRead(0)
+		held, err := f.Resolve(f.pointers[0], false)
+		if err != nil {
+			f.Fatal(err)
+		}
+		time.AfterFunc(time.Second, held.Source.Release)
+		f.readAll()
+		f.write(1, 15_000)
+		began := time.Now()
+		if f.mustRead(0); time.Since(began) != latency {
 			f.Errorf("the read took %v", time.Since(began))
 		}
 	})

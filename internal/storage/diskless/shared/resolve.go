@@ -134,8 +134,9 @@ func (c *Cache) acquire(pieces []piece, cachedOnly bool) (n int, size int64, err
 				break
 			}
 		}
-		alone := n == 0 && c.memory.copies == 0
-		if full = !alone && c.memory.copies+bufferSize(size+p.size()) > c.memory.maxCopies; full {
+		// A large batch must not wait for the copies of slow clients, which stay below this share.
+		mayExceed := n == 0 && c.memory.copies <= c.memory.maxCopies/4*3
+		if full = !mayExceed && c.memory.copies+bufferSize(size+p.size()) > c.memory.maxCopies; full {
 			break
 		}
 		if size += p.size(); p.pointer {
