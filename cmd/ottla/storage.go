@@ -208,7 +208,8 @@ func newStorageVerify(to *connection) *cobra.Command {
 		Short: "Check that the store has the objects of tiered topics and tables",
 		Long: `Check that the store has every object of one tiered topic or of all, with its full size and an
 intact footer. With --deep the leaders download the objects, and check every batch. The
-command takes as long as the store needs, and goes on where it was after a leader change.
+command takes as long as the store needs, and goes on where it was after a leader change. A shared
+object of diskless topics is checked too, and counted for the first partition that needs it.
 
 Also check the current snapshot of each Iceberg table and side table, including those of deleted
 topics: that it points to this store, its metadata, the sizes of its data files, and with --deep their

@@ -148,7 +148,10 @@ func TestSweptPointersAreReportedAfterTheCatalogHasLostRecords(t *testing.T) {
 		if s := b.wantWait(WaitDamaged, true); s.End != 2 || !strings.Contains(s.Err.Error(), "unclean election") {
 			t.Errorf("status %+v", s)
 		}
-		w.wantFinding(w.m.Verify(w.Context(), VerifyRequest{})[0].Findings, swept[0], 2, 6)
+		found := w.m.Verify(w.Context(), VerifyRequest{})[0].Findings
+		if w.wantFinding(found, swept[0], 2, 6); strings.Count(found[0].Err.Error(), swept[1]) != 1 {
+			t.Errorf("the second object is not named once: %v", found[0].Err)
+		}
 		w.must(b.log.AdvanceLogStart(6))
 		w.flush()
 		b.wantTiered(values(0, 6, 8))

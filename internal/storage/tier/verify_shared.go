@@ -38,9 +38,9 @@ func (m *Manager) resumeChecks(r VerifyRequest) *sharedChecks {
 // pointerCheck is the verification of one partition's pointers.
 type pointerCheck struct {
 	*verification
-	p      *Partition
-	found  VerifyResult
-	inLoss bool // the latest batch of records has a finding
+	p     *Partition
+	found VerifyResult
+	lost  []batch.SharedObject // of the latest finding; empty once a batch of records could be read
 }
 
 // checkPointers continues a partition's result from the tiered end.
@@ -170,7 +170,9 @@ func checkShared(ctx context.Context, b bucket.Bucket, p batch.Pointer) error {
 // checkBatch makes one finding of consecutive batches that cannot be read, under the key of the first.
 func (c *pointerCheck) checkBatch(ctx context.Context, reader *spool.Reader, h *batch.Header, b []byte) error {
 	if !h.Attributes.Pointer() {
-		c.inLoss = c.inLoss && h.Attributes.Control()
+		if !h.Attributes.Control() {
+			c.lost = nil
+		}
 		return nil
 	}
 	p, err := batch.ParsePointer(b)
@@ -183,11 +185,27 @@ func (c *pointerCheck) checkBatch(ctx context.Context, reader *spool.Reader, h *
 			return failed(WaitStore, err)
 		}
 	}
-	if findings := c.found.Findings; err != nil && c.inLoss {
-		findings[len(findings)-1].Next = h.NextOffset()
-	} else if err != nil {
-		c.found.Findings = append(findings, sharedFinding(h, p, err))
+	switch {
+	case err == nil:
+		c.lost = nil
+	case len(c.lost) == 0:
+		c.found.Findings, c.lost = append(c.found.Findings, sharedFinding(h, p, err)), []batch.SharedObject{p.Object}
+	default:
+		c.extendFinding(h.NextOffset(), p.Object)
 	}
-	c.inLoss = err != nil
 	return nil
+}
+
+// extendFinding adds a batch to the latest finding, and names its object, which must be put back too.
+func (c *pointerCheck) extendFinding(next protocol.Offset, o batch.SharedObject) {
+	const maxNamed = 10
+	f := &c.found.Findings[len(c.found.Findings)-1]
+	if f.Next = next; len(c.lost) > maxNamed || slices.Contains(c.lost, o) {
+		return
+	}
+	if c.lost = append(c.lost, o); len(c.lost) > maxNamed {
+		f.Err = fmt.Errorf("%w; and further objects", f.Err)
+	} else {
+		f.Err = fmt.Errorf("%w; also %s", f.Err, shared.Key(o))
+	}
 }
