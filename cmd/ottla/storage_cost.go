@@ -26,5 +26,9 @@ func printStorageCosts(c *cobra.Command, out *output, s *admin.StorageStatus) er
 		topics.rows = append(topics.rows, []any{t.Topic, t.Diskless, byteSize(t.BytesPerSecond).String() + "/s", t.Racks,
 			fmt.Sprintf("$%.2f", t.ReplicatedUSD), fmt.Sprintf("$%.2f", t.DisklessUSD)})
 	}
-	return out.print(c, topics)
+	if err := out.print(c, topics); err != nil {
+		return err
+	}
+	_, err = fmt.Fprintln(w, "Diskless topics share their uploads, so switching several on costs less than their sum.")
+	return err
 }

@@ -89,8 +89,9 @@ type leadership struct{ node, epoch int32 }
 
 // storageLayout is what the storage commands need of the metadata.
 type storageLayout struct {
-	live, down []int32  // brokers, by id
-	untiered   []string // the users' other topics, sorted
+	live, down []int32         // brokers, by id
+	untiered   []string        // the users' other topics, sorted
+	topics     map[string]bool // those that were asked for, and that the caller may describe
 	// tiered has the partitions of tiered topics, and internal those that the journal copies.
 	tiered, internal map[protocol.TopicPartition]leadership
 
@@ -119,7 +120,7 @@ func readStorageLayout(ctx context.Context, r kmsg.Requestor, topic string) (*st
 	defer cancel()
 	t := &storageLayout{
 		tiered: map[protocol.TopicPartition]leadership{}, internal: map[protocol.TopicPartition]leadership{},
-		modes: map[string]string{}, tabled: map[protocol.TopicPartition]leadership{},
+		modes: map[string]string{}, tabled: map[protocol.TopicPartition]leadership{}, topics: map[string]bool{},
 	}
 	if err := t.readBrokers(ctx, r); err != nil {
 		return nil, err
@@ -141,17 +142,16 @@ func readStorageLayout(ctx context.Context, r kmsg.Requestor, topic string) (*st
 	if err != nil {
 		return nil, err
 	}
-	listed := false
 	for _, mt := range metadata.Topics {
 		c, known := configs[*mt.Topic]
 		if known && topic == "" && !config.Tiered(c) {
 			t.untiered = append(t.untiered, *mt.Topic)
 		}
 		t.addTopic(mt, c)
-		listed = listed || known
+		t.topics[*mt.Topic] = known
 	}
 	slices.Sort(t.untiered)
-	if topic != "" && !listed {
+	if topic != "" && !t.topics[topic] {
 		return nil, Cannot("describe topic "+topic, kerr.UnknownTopicOrPartition, "")
 	}
 	return t, nil

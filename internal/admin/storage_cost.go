@@ -57,26 +57,29 @@ type TopicCost struct {
 	DisklessUSD    float64 `json:"diskless_usd"`
 }
 
-// estimateTopicCosts covers the topics that have been written, or only the named one.
-func estimateTopicCosts(answers []storageAnswer, named string) []TopicCost {
+// estimateTopicCosts covers the listed topics that have been written.
+func estimateTopicCosts(answers []storageAnswer, listed map[string]bool) []TopicCost {
 	var m costModel
 	topics := map[string]status.TopicUsage{}
 	for _, a := range answers {
-		if a.Usage == nil {
+		if a.Usage == nil || a.Usage.Brokers == 0 {
 			continue
 		}
 		m.Usage = a.Usage
 		for _, t := range a.Usage.Topics {
-			if topics[t.Topic] = plusLoad(t, topics[t.Topic]); t.Diskless {
-				m.diskless = plusLoad(m.diskless, t)
-			}
+			topics[t.Topic] = plusLoad(t, topics[t.Topic])
+		}
+	}
+	for _, t := range topics {
+		if t.Diskless {
+			m.diskless = m.disklessWith(t)
 		}
 	}
 	costs := []TopicCost{}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
-		if t := topics[name]; named == "" || name == named {
+		if t := topics[name]; listed[name] {
 			costs = append(costs, TopicCost{
-				Topic: name, Diskless: t.Diskless, Racks: t.Racks, BytesPerSecond: int64(t.BytesPerSecond),
+				Topic: name, Diskless: t.Diskless, Racks: m.Racks, BytesPerSecond: int64(t.BytesPerSecond),
 				ReplicatedUSD: m.whenReplicated(t) * month.Seconds(), DisklessUSD: m.whenDiskless(t) * month.Seconds(),
 			})
 		}
@@ -87,7 +90,6 @@ func estimateTopicCosts(answers []storageAnswer, named string) []TopicCost {
 func plusLoad(t, more status.TopicUsage) status.TopicUsage {
 	t.BytesPerSecond += more.BytesPerSecond
 	t.RecordsPerSecond += more.RecordsPerSecond
-	t.Brokers = max(t.Brokers, more.Brokers)
 	return t
 }
 
@@ -98,29 +100,46 @@ type costModel struct {
 }
 
 func (m *costModel) whenReplicated(t status.TopicUsage) float64 {
-	usd := transferCost(t, rackCrossings(t))
+	usd := transferCost(t, m.rackCrossings(t))
 	if t.Tiered {
-		usd += m.rangeObjects(t)
+		usd += m.rangeObjects(t, m.RangeObjectBytes)
 	}
 	return usd
 }
 
-// whenDiskless gives t its share, by bytes, of the shared objects of all diskless topics.
-func (m *costModel) whenDiskless(t status.TopicUsage) float64 {
-	all := m.diskless
-	if !t.Diskless {
-		all = plusLoad(all, t)
-	}
-	brokers := float64(all.Brokers)
-	puts := objectsPerSecond(all, brokers, m.LingerMs, m.SharedObjectBytes)
-	getsPerPut := brokers - 1 + brokers // the other brokers for their consumers, and all for the range objects
-	sharedObjects := puts * (usdPerPutOrList + getsPerPut*usdPerGet) * t.BytesPerSecond / all.BytesPerSecond
-	withoutReplica := 1 - t.CoveredRacks/float64(t.Racks) // the producers that must still write to another rack
-	return sharedObjects + m.rangeObjects(t) + transferCost(t, withoutReplica+pointerShare*rackCrossings(t))
+// disklessWith adds t to the diskless topics. Placement spreads topics, so it assumes that t uses further brokers.
+func (m *costModel) disklessWith(t status.TopicUsage) status.TopicUsage {
+	all := plusLoad(m.diskless, t)
+	all.Brokers = min(all.Brokers+t.Brokers, m.Brokers)
+	return all
 }
 
-func (m *costModel) rangeObjects(t status.TopicUsage) float64 {
-	return objectsPerSecond(t, float64(t.Partitions), m.UploadIntervalMs, m.RangeObjectBytes) * usdPerPutOrList
+// whenDiskless charges a diskless topic its share of the shared objects, by bytes, and any other what it would add.
+func (m *costModel) whenDiskless(t status.TopicUsage) float64 {
+	usd := m.sharedObjects(m.diskless)
+	if t.Diskless {
+		usd *= t.BytesPerSecond / m.diskless.BytesPerSecond
+	} else {
+		usd = m.sharedObjects(m.disklessWith(t)) - usd
+	}
+	// A leader's partitions share the spool's memory, so more than two upload smaller objects.
+	perLeader := int64(t.Partitions / max(t.Brokers, 1))
+	usd += m.rangeObjects(t, m.RangeObjectBytes/min(max(perLeader/2, 1), 8))
+	withoutReplica := 1 - t.CoveredRacks/float64(m.Racks) // the producers that must still write to another rack
+	return usd + transferCost(t, withoutReplica+pointerShare*m.rackCrossings(t))
+}
+
+// sharedObjects counts their uploads, a read of each by the other leaders, and the journals' copies of the pointers.
+func (m *costModel) sharedObjects(all status.TopicUsage) float64 {
+	brokers := float64(all.Brokers)
+	puts := objectsPerSecond(all, brokers, m.LingerMs, m.SharedObjectBytes)
+	gets := min(all.RecordsPerSecond, puts*(brokers-1))
+	journals := min(all.RecordsPerSecond, brokers*1000/float64(m.JournalIntervalMs))
+	return (puts+journals)*usdPerPutOrList + gets*usdPerGet
+}
+
+func (m *costModel) rangeObjects(t status.TopicUsage, objectBytes int64) float64 {
+	return objectsPerSecond(t, float64(t.Partitions), m.UploadIntervalMs, objectBytes) * usdPerPutOrList
 }
 
 // objectsPerSecond is the rate of writers that upload at an age or a size, and never an empty object.
@@ -129,7 +148,9 @@ func objectsPerSecond(t status.TopicUsage, writers float64, ageMs, bytes int64) 
 }
 
 // rackCrossings is how often a batch goes from one rack to another, on its way to the leader and the followers.
-func rackCrossings(t status.TopicUsage) float64 { return 1 - 1/float64(t.Racks) + t.RemoteFollowers }
+func (m *costModel) rackCrossings(t status.TopicUsage) float64 {
+	return 1 - 1/float64(m.Racks) + t.RemoteFollowers
+}
 
 func transferCost(t status.TopicUsage, crossings float64) float64 {
 	return t.BytesPerSecond / (1 << 30) * crossings * usdPerGiBBetweenZones

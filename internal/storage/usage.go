@@ -14,9 +14,14 @@ const minUsagePeriod = time.Minute
 
 func (s *Service) describeUsage() *status.Usage {
 	img, v := s.o.Cluster.Image(), s.o.Settings()
+	racks := map[string]bool{}
+	for _, b := range img.Brokers() {
+		racks[rackOf(b)] = true
+	}
 	u := &status.Usage{
 		LingerMs: v.Int("ottla.diskless.linger.ms"), SharedObjectBytes: v.Int("ottla.diskless.object.bytes"),
 		UploadIntervalMs: v.Int("ottla.storage.upload.interval.ms"), RangeObjectBytes: v.Int("ottla.storage.object.bytes"),
+		JournalIntervalMs: v.Int("ottla.storage.journal.interval.ms"), Brokers: len(img.Brokers()), Racks: len(racks),
 	}
 	for t := range img.Topics() {
 		bytes, records, since := s.o.Appended(t.ID)
@@ -30,20 +35,21 @@ func (s *Service) describeUsage() *status.Usage {
 	return u
 }
 
-func describePlacement(img *image.Image, t *image.Topic) status.TopicUsage {
-	rackOf := func(id protocol.BrokerID) string {
-		if b := img.Broker(id); b != nil && b.Rack != nil {
-			return *b.Rack
-		}
+func rackOf(b *image.Broker) string {
+	if b == nil || b.Rack == nil {
 		return ""
 	}
-	brokers, racks := map[protocol.BrokerID]bool{}, map[string]bool{}
+	return *b.Rack
+}
+
+func describePlacement(img *image.Image, t *image.Topic) status.TopicUsage {
+	brokers := map[protocol.BrokerID]bool{}
 	var remote, covered float64
 	for i := range t.Partitions {
 		replicas, own := t.Partitions[i].Replicas, map[string]bool{}
 		for _, id := range replicas {
-			rack := rackOf(id)
-			if brokers[id], racks[rack], own[rack] = true, true, true; rack != rackOf(replicas[0]) {
+			rack := rackOf(img.Broker(id))
+			if brokers[id], own[rack] = true, true; rack != rackOf(img.Broker(replicas[0])) {
 				remote++
 			}
 		}
@@ -52,6 +58,6 @@ func describePlacement(img *image.Image, t *image.Topic) status.TopicUsage {
 	configs, n := img.Config(config.Topic, t.Name), len(t.Partitions)
 	return status.TopicUsage{
 		Topic: t.Name, Diskless: config.Diskless(configs), Tiered: config.Tiered(configs), Partitions: n,
-		Brokers: len(brokers), Racks: len(racks), RemoteFollowers: remote / float64(n), CoveredRacks: covered / float64(n),
+		Brokers: len(brokers), RemoteFollowers: remote / float64(n), CoveredRacks: covered / float64(n),
 	}
 }

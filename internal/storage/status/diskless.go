@@ -25,6 +25,9 @@ type Usage struct {
 	SharedObjectBytes int64 `json:"shared_object_bytes"`
 	UploadIntervalMs  int64 `json:"upload_interval_ms"`
 	RangeObjectBytes  int64 `json:"range_object_bytes"`
+	JournalIntervalMs int64 `json:"journal_interval_ms"`
+	Brokers           int   `json:"brokers"`
+	Racks             int   `json:"racks"` // no rack counts as one
 	// Topics are those of users that have had records appended on this broker.
 	Topics []TopicUsage `json:"topics"`
 }
@@ -36,7 +39,6 @@ type TopicUsage struct {
 	Tiered     bool   `json:"tiered"`
 	Partitions int    `json:"partitions"`
 	Brokers    int    `json:"brokers"` // that have a replica
-	Racks      int    `json:"racks"`   // of those brokers; no rack counts as one
 	// RemoteFollowers is the number of a partition's replicas outside its first one's rack, and CoveredRacks that
 	// of the racks with a replica of it. Both are averages.
 	RemoteFollowers float64 `json:"remote_followers"`
