@@ -268,7 +268,11 @@ func (p *production) send(ctx context.Context, opts []kgo.Opt) error {
 	flushErr := cl.Flush(alive)
 	if failure := p.failure.Load(); failure != nil {
 		text := cmp.Or(refusalText(p.topic, *failure), admin.ExplainMirrorPolicy(alive, cl, p.topic, *failure))
-		return errors.Join(cannot("produce to topic "+p.topic, *failure, text), readErr)
+		err := cannot("produce to topic "+p.topic, *failure, text)
+		if errors.Is(*failure, kgo.ErrRecordTimeout) { // franz-go does not say which error it has retried
+			err = fmt.Errorf(`%w; "ottla cluster health" shows failed brokers, disks and object stores`, err)
+		}
+		return errors.Join(err, readErr)
 	}
 	return cmp.Or(readErr, flushErr)
 }

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -103,9 +104,7 @@ func printStorageStatus(c *cobra.Command, out *output, s *admin.StorageStatus) e
 	} else if len(s.Missing)+len(s.Tables) == 0 {
 		fmt.Fprint(w, "no topic is tiered or has a table\n\n")
 	}
-	if s.SharedBytes > 0 {
-		fmt.Fprintf(w, "shared objects of diskless topics: %s at the latest sweep\n\n", byteSize(s.SharedBytes))
-	}
+	fmt.Fprint(w, sharedObjectsNote(s))
 	printTables(w, s.Tables)
 	brokers := table{columns: []string{
 		"node", "store", "state", "journal age", "garbage", "puts", "gets", "lists", "deletes", "written", "read", "uptime",
@@ -125,6 +124,17 @@ func printStorageStatus(c *cobra.Command, out *output, s *admin.StorageStatus) e
 		return err
 	}
 	return printStorageCosts(c, out, s)
+}
+
+func sharedObjectsNote(s *admin.StorageStatus) string {
+	const lag = "LAG includes diskless records, which are already in the store's shared objects"
+	switch {
+	case s.SharedBytes > 0:
+		return fmt.Sprintf("%s: %s at the latest sweep\n\n", lag, byteSize(s.SharedBytes))
+	case slices.ContainsFunc(s.Partitions, func(p admin.TieredPartition) bool { return p.Diskless }):
+		return lag + "; REMOTE SIZE does not\n\n"
+	}
+	return ""
 }
 
 func wholeSeconds(ms int64) time.Duration {

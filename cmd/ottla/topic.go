@@ -188,7 +188,9 @@ func newTopicDescribe(to *connection) *cobra.Command {
 		Long: `Show each partition's leader, leader epoch, replicas, in-sync replicas (ISR), and start and end
 offsets. If you may describe the cluster, also show a tiered topic's size on the leader's disk and in
 the object store, and how many offsets a topic's Iceberg table lacks. For a mirrored topic, also show
-its mirror and state. With --configs, show the topic's configs and where each value comes from.`,
+its mirror and state. With --configs, show the topic's configs and where each value comes from.
+
+The newest records of a diskless topic are in shared objects, and count only in UNTIERED SIZE.`,
 		Example: `  ottla topic describe orders
   ottla topic describe orders --configs`,
 		Args:              cobra.MinimumNArgs(1),
@@ -234,6 +236,13 @@ func describePartitions(ctx context.Context, cl *kgo.Client, names []string) (ta
 	if len(tiered) > 0 {
 		t.columns = append(t.columns, "local size", "remote size")
 	}
+	diskless := false
+	for _, p := range tiered {
+		diskless = diskless || p.Diskless
+	}
+	if diskless {
+		t.columns = append(t.columns, "diskless", "untiered size")
+	}
 	if len(tabled) > 0 {
 		t.columns = append(t.columns, "table lag")
 	}
@@ -253,6 +262,9 @@ func describePartitions(ctx context.Context, cl *kgo.Client, names []string) (ta
 				local, remote := tieredSizeCells(tiered[tp])
 				row = append(row, local, remote)
 			}
+			if diskless {
+				row = append(row, disklessCells(tiered[tp])...)
+			}
 			if at, known := tabled[tp]; len(tabled) > 0 {
 				row = append(row, knownIf(known, at.LagRecords))
 			}
@@ -261,6 +273,13 @@ func describePartitions(ctx context.Context, cl *kgo.Client, names []string) (ta
 	}
 	addMirrorColumns(&t, admin.MirroredAmong(ctx, cl, names))
 	return t, cannot("list offsets", cmp.Or(startsErr, endsErr), "")
+}
+
+func disklessCells(p *admin.TieredPartition) []any {
+	if p == nil {
+		return []any{nil, nil}
+	}
+	return []any{p.Diskless, knownIf(p.Claimed, byteSize(p.LagBytes))}
 }
 
 func describeConfigs(ctx context.Context, cl *kgo.Client, names []string) (table, error) {

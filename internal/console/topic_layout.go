@@ -31,6 +31,7 @@ type topicLayout struct {
 	Internal   bool
 	Partitions []*partitionLayout // by index
 	Tiered     bool               // a leader has said so to readRemoteSizes
+	Diskless   bool               // likewise
 	Rates      byteRates          // see readRates
 
 	outage func() admin.Outage // as far as the request knows when it is called
@@ -272,7 +273,7 @@ func (r *request) readSizes(partitions []*partitionLayout) {
 	})
 }
 
-// readRemoteSizes sets RemoteSize, Damaged and the topics' Tiered. It needs the same permission as readSizes.
+// readRemoteSizes sets RemoteSize, Damaged and the topics' Tiered and Diskless. It needs readSizes' permission.
 func (r *request) readRemoteSizes(partitions []*partitionLayout) {
 	name := func(p *partitionLayout) protocol.TopicPartition {
 		return protocol.TopicPartition{Topic: p.topic.Name, Partition: p.Partition}
@@ -286,6 +287,7 @@ func (r *request) readRemoteSizes(partitions []*partitionLayout) {
 	sizes, _ := admin.StoredPartitions(ctx, r.client, leaders)
 	for _, p := range partitions {
 		if tiered := sizes[name(p)]; tiered != nil {
+			p.topic.Diskless = tiered.Diskless
 			if p.topic.Tiered, p.Damaged = true, tiered.LacksRecords(); tiered.Claimed {
 				p.RemoteSize = tiered.RemoteBytes
 			}

@@ -12,10 +12,12 @@ import (
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/status"
 	"ottla/internal/storage/tier"
+	"ottla/protocol/config"
 )
 
 func (s *Service) describe(topic string) *status.Broker {
-	b := &status.Broker{URL: s.o.Store.url, InUse: s.o.Cluster.Image().StorageID() != "", Store: s.o.Store.describe()}
+	img := s.o.Cluster.Image()
+	b := &status.Broker{URL: s.o.Store.url, InUse: img.StorageID() != "", Store: s.o.Store.describe()}
 	b.Disabled, b.DefaultDirectory = s.checkAllowed() != nil, s.o.Store.o.Default
 	if b.InUse {
 		b.Diskless.Writes = s.o.Writer.Status()
@@ -29,7 +31,7 @@ func (s *Service) describe(topic string) *status.Broker {
 		b.Garbage, b.Diskless.Sweep = garbage(s.o.Collector.Status()), s.o.Sweeper.Status()
 	}
 	b.Tables, b.TablePartitions = s.o.Tables.Status(topic)
-	b.ClusterTables = s.o.Cluster.Image().TableCount()
+	b.ClusterTables = img.TableCount()
 	for _, p := range s.o.Tier.Status() {
 		if topic != "" && p.Name.Topic != topic {
 			continue
@@ -40,7 +42,7 @@ func (s *Service) describe(topic string) *status.Broker {
 			LogStart: int64(p.LogStart), LocalStart: int64(p.LocalStart), HighWatermark: int64(p.HighWatermark),
 			LagBytes: p.LagBytes, LagMs: p.LagAge.Milliseconds(), Overdue: p.Overdue,
 			Wait: string(p.Wait), Error: errorText(p.Err), FailingMs: msSince(p.FailingSince),
-			Damaged: findings(p.Damaged),
+			Damaged: findings(p.Damaged), Diskless: config.Diskless(img.Config(config.Topic, p.Name.Topic)),
 		})
 	}
 	return b

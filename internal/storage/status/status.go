@@ -142,6 +142,7 @@ type Garbage struct {
 type Partition struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
+	Diskless  bool   `json:"diskless,omitempty"`
 	Held      bool   `json:"held,omitempty"` // it serves no client until it has been compared with the catalog
 	Claimed   bool   `json:"claimed"`        // the leader knows the next three fields
 
