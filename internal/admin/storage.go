@@ -89,9 +89,8 @@ type leadership struct{ node, epoch int32 }
 
 // storageLayout is what the storage commands need of the metadata.
 type storageLayout struct {
-	live, down []int32         // brokers, by id
-	untiered   []string        // the users' other topics, sorted
-	topics     map[string]bool // those that were asked for, and that the caller may describe
+	live, down []int32  // brokers, by id
+	untiered   []string // the users' other topics, sorted
 	// tiered has the partitions of tiered topics, and internal those that the journal copies.
 	tiered, internal map[protocol.TopicPartition]leadership
 
@@ -120,7 +119,7 @@ func readStorageLayout(ctx context.Context, r kmsg.Requestor, topic string) (*st
 	defer cancel()
 	t := &storageLayout{
 		tiered: map[protocol.TopicPartition]leadership{}, internal: map[protocol.TopicPartition]leadership{},
-		modes: map[string]string{}, tabled: map[protocol.TopicPartition]leadership{}, topics: map[string]bool{},
+		modes: map[string]string{}, tabled: map[protocol.TopicPartition]leadership{},
 	}
 	if err := t.readBrokers(ctx, r); err != nil {
 		return nil, err
@@ -142,16 +141,17 @@ func readStorageLayout(ctx context.Context, r kmsg.Requestor, topic string) (*st
 	if err != nil {
 		return nil, err
 	}
+	listed := false
 	for _, mt := range metadata.Topics {
 		c, known := configs[*mt.Topic]
 		if known && topic == "" && !config.Tiered(c) {
 			t.untiered = append(t.untiered, *mt.Topic)
 		}
 		t.addTopic(mt, c)
-		t.topics[*mt.Topic] = known
+		listed = listed || known
 	}
 	slices.Sort(t.untiered)
-	if topic != "" && !t.topics[topic] {
+	if topic != "" && !listed {
 		return nil, Cannot("describe topic "+topic, kerr.UnknownTopicOrPartition, "")
 	}
 	return t, nil

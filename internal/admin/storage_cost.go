@@ -57,8 +57,8 @@ type TopicCost struct {
 	DisklessUSD    float64 `json:"diskless_usd"`
 }
 
-// estimateTopicCosts covers the listed topics that have been written.
-func estimateTopicCosts(answers []storageAnswer, listed map[string]bool) []TopicCost {
+// estimateTopicCosts covers the topics that have been written, or only the named one.
+func estimateTopicCosts(answers []storageAnswer, named string) []TopicCost {
 	var m costModel
 	topics := map[string]status.TopicUsage{}
 	for _, a := range answers {
@@ -77,7 +77,7 @@ func estimateTopicCosts(answers []storageAnswer, listed map[string]bool) []Topic
 	}
 	costs := []TopicCost{}
 	for _, name := range slices.Sorted(maps.Keys(topics)) {
-		if t := topics[name]; listed[name] {
+		if t := topics[name]; named == "" || name == named {
 			costs = append(costs, TopicCost{
 				Topic: name, Diskless: t.Diskless, Racks: m.Racks, BytesPerSecond: int64(t.BytesPerSecond),
 				ReplicatedUSD: m.whenReplicated(t) * month.Seconds(), DisklessUSD: m.whenDiskless(t) * month.Seconds(),

@@ -21,7 +21,7 @@ func costsOf(brokers, racks int, topics ...status.TopicUsage) []TopicCost {
 		u.Topics = append(u.Topics, t)
 	}
 	a := storageAnswer{Response: status.Response{Usage: u}}
-	return estimateTopicCosts([]storageAnswer{a, a, a, {}}, map[string]bool{"t": true})
+	return estimateTopicCosts([]storageAnswer{a, a, a, {}}, "t")
 }
 
 func TestTopicCosts(t *testing.T) {

@@ -101,7 +101,7 @@ func DescribeStorage(ctx context.Context, cl *kgo.Client, topic string) (*Storag
 	for _, f := range storageFindings(answers) {
 		s.Warnings = append(s.Warnings, protocol.Printable(f.Message))
 	}
-	s.Cost, s.TopicCosts = estimateCost(s.Bytes(), s.Brokers), estimateTopicCosts(answers, t.topics)
+	s.Cost, s.TopicCosts = estimateCost(s.Bytes(), s.Brokers), estimateTopicCosts(answers, topic)
 	return s, ctx.Err()
 }
 

@@ -115,6 +115,12 @@ func (s *Service) start(timeout time.Duration, command func(context.Context)) er
 
 // Ask answers an encoded status.Request.
 func (s *Service) Ask(request []byte, command bool, done func([]byte, error)) {
+	s.AskAs(func(protocol.Resource) bool { return false }, request, command, done)
+}
+
+// AskAs is Ask with the usage of the topics that the caller may describe.
+func (s *Service) AskAs(mayDescribe func(protocol.Resource) bool, request []byte, command bool,
+	done func([]byte, error)) {
 	var r status.Request
 	if err := json.Unmarshal(request, &r); err != nil {
 		done(nil, protocol.Errorf(kerr.InvalidRequest, "malformed storage request: %v", err))
@@ -123,7 +129,7 @@ func (s *Service) Ask(request []byte, command bool, done func([]byte, error)) {
 	if r.Op == status.Describe {
 		resp := status.Response{Broker: s.describe(r.Topic)}
 		if r.Usage {
-			resp.Usage = s.describeUsage()
+			resp.Usage = s.describeUsage(mayDescribe)
 		}
 		done(json.Marshal(resp))
 		return

@@ -12,7 +12,7 @@ import (
 // minUsagePeriod keeps the first records of a topic from counting as a lasting rate.
 const minUsagePeriod = time.Minute
 
-func (s *Service) describeUsage() *status.Usage {
+func (s *Service) describeUsage(mayDescribe func(protocol.Resource) bool) *status.Usage {
 	img, v := s.o.Cluster.Image(), s.o.Settings()
 	racks := map[string]bool{}
 	for _, b := range img.Brokers() {
@@ -25,7 +25,8 @@ func (s *Service) describeUsage() *status.Usage {
 	}
 	for t := range img.Topics() {
 		bytes, records, since := s.o.Appended(t.ID)
-		if bytes == 0 || protocol.IsInternal(t.Name) {
+		if bytes == 0 || protocol.IsInternal(t.Name) ||
+			!mayDescribe(protocol.Resource{Type: protocol.ResourceTopic, Name: t.Name}) {
 			continue
 		}
 		topic, seconds := describePlacement(img, t), max(time.Since(since), minUsagePeriod).Seconds()

@@ -25,6 +25,12 @@ type Storage interface {
 	Superseded() bool
 }
 
+// filteringStorage is a Storage that also tells the rates of the topics that the caller may describe. It calls
+// mayDescribe only before AskAs returns.
+type filteringStorage interface {
+	AskAs(mayDescribe func(protocol.Resource) bool, request []byte, command bool, done func([]byte, error))
+}
+
 var errSuperseded = protocol.Errorf(kerr.PolicyViolation, "tiered topics refuse writes, because a restored or "+
 	"recovered cluster has taken over this cluster's object store; use that cluster, or see `ottla cluster health`")
 
@@ -228,6 +234,11 @@ func (r *request) askStorage(body []byte, command bool, resp *kmsg.DescribeClust
 		return resp
 	}
 	ask := func(done func([]byte, error)) { r.Storage.Ask(body, command, done) }
+	if s, ok := r.Storage.(filteringStorage); ok {
+		caller := r.requesterOf(r.call)
+		mayDescribe := func(on protocol.Resource) bool { return caller.permits(protocol.OpDescribe, on) }
+		ask = func(done func([]byte, error)) { s.AskAs(mayDescribe, body, command, done) }
+	}
 	return await(r, maxWait, ask, func(answer []byte, err error) kmsg.Response {
 		if err != nil {
 			resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
