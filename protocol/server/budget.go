@@ -55,7 +55,7 @@ func (b *budget) overdraw(n int64) {
 	b.mu.Unlock()
 }
 
-// repay gives back what overdraw or tryHalf took.
+// repay gives back what overdraw or tryPart took.
 func (b *budget) repay(n int64) {
 	b.mu.Lock()
 	b.add(-n)
@@ -63,11 +63,11 @@ func (b *budget) repay(n int64) {
 	b.mu.Unlock()
 }
 
-// tryHalf takes n bytes if half of the budget stays free: for what may be kept for long.
-func (b *budget) tryHalf(n int64) bool {
+// tryPart takes n bytes if at most one of so many parts of the budget is then in use: for what may be kept for long.
+func (b *budget) tryPart(n, parts int64) bool {
 	b.mu.Lock()
 	defer b.mu.Unlock()
-	if b.used+n > b.total/2 {
+	if b.used+n > b.total/parts {
 		return false
 	}
 	b.add(n)

@@ -102,12 +102,17 @@ func (c *Call) ParkAgain() {
 }
 
 // ParkLight is Park for a call that waits long and holds little. Up to 2,048 of them do not count towards
-// Options.MaxInFlight.
+// Options.MaxInFlight. Those beyond that number need room in a quarter of the memory for replies, which leaves
+// another quarter to Hold.
 func (c *Call) ParkLight(f Finisher) {
 	c.Park(f)
+	r := &c.Conn.ring
 	c.Conn.mu.Lock()
-	defer c.Conn.mu.Unlock()
-	if r := &c.Conn.ring; r.light < maxLight {
+	light := r.light // only this goroutine raises it
+	c.Conn.mu.Unlock()
+	if light < r.limit || light < maxLight && c.holdOfPart(lightCost, 4) {
+		c.Conn.mu.Lock()
+		defer c.Conn.mu.Unlock()
 		c.light = true
 		r.light++
 	}
@@ -190,12 +195,14 @@ func (c *Call) made() {
 
 // Hold takes n bytes of the node's memory for what the call keeps while it is parked; they come back when its reply has left. False if there are not that many to
 // spare: then it had better be answered now.
-func (c *Call) Hold(n int) bool {
+func (c *Call) Hold(n int) bool { return c.holdOfPart(n, 2) }
+
+func (c *Call) holdOfPart(n int, parts int64) bool {
 	if c.Conn.server == nil {
 		return true // a Conn{} that no server made has memory enough
 	}
 	from := c.budget()
-	if !from.tryHalf(int64(n)) {
+	if !from.tryPart(int64(n), parts) {
 		return false
 	}
 	c.take(int64(n), from)

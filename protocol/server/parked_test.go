@@ -326,3 +326,37 @@ func TestHangUpIsNoticedBehindAFullRing(t *testing.T) {
 	<-park.ends
 	<-park.ends
 }
+
+func TestLightCallsOfAllConnectionsShareABudget(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const connections, requests, inFlight = 3, 200, 4
+		park := newParking()
+		f := startMem(t, Options{MemoryBudget: 4 << 20, MaxInFlight: inFlight, Dispatcher: dispatcherFunc(func(c *Call) {
+			c.ParkLight(park)
+			park.calls <- c
+		})})
+		var clients sync.WaitGroup
+		for range connections {
+			c := f.dial()
+			for i := range int32(requests) {
+				send(t, c, request(keyEcho, i, ""))
+			}
+			clients.Go(func() {
+				defer c.Close()
+				for i := range int32(requests) {
+					wantReply(t, c, i, fmt.Sprint("late ", i))
+				}
+			})
+		}
+		synctest.Wait()
+		if got, want := len(park.calls), connections*2*inFlight+512/5; got != want { // 5 KiB each of 512
+			t.Errorf("%d calls wait, want %d", got, want)
+		}
+		for range connections * requests {
+			(<-park.calls).Wake()
+		}
+		clients.Wait()
+		f.shutdown()
+		f.nothingIsHeld()
+	})
+}

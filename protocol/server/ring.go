@@ -14,6 +14,9 @@ type ring struct {
 // maxLight bounds the calls of a connection for which ParkLight makes a difference.
 const maxLight = 2048
 
+// lightCost is about the memory of such a call: its reply's buffer, its slot and its handler's state.
+const lightCost = smallBuffer + 1<<10
+
 func (r *ring) len() int   { return r.tail - r.head }
 func (r *ring) full() bool { return r.len()-r.light == r.limit }
 
