@@ -246,3 +246,19 @@ func TestZoneReplicaReadsRangeObjectsAndTheirReplacements(t *testing.T) {
 		}
 	})
 }
+
+func TestZoneFetchWithAnOlderEpochWaitsOnAnEmptyPartition(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newZoneRig(t, 1)
+		r.setDiskless("t", false) // each switch raises the leader epoch
+		r.setDiskless("t", true)
+		time.Sleep(time.Second)
+		for _, node := range []int{r.leader, r.follower} {
+			began := time.Now()
+			if r.expectCode(r.fetchIn(node, 12, 0, 0).ErrorCode, nil); time.Since(began) == 0 {
+				t.Errorf("the fetch did not wait on node %d", node+1)
+			}
+			r.expectCode(r.fetchIn(node, 12, 0, 9).ErrorCode, kerr.OffsetOutOfRange)
+		}
+	})
+}

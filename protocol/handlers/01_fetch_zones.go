@@ -39,10 +39,15 @@ func (f *fetchCall) findInZone(r *fetchRead, topic *image.Topic) (part Partition
 // which needs canWait.
 func (f *fetchCall) readAsZoneReplica(r *fetchRead, o *log.ReadOptions, canWait bool) error {
 	topic, index := f.img.TopicByID(r.asked.ID), r.asked.Index
-	if o.LastFetchedEpoch == topic.Partitions[index].LeaderEpoch {
+	epoch := topic.Partitions[index].LeaderEpoch
+	if o.LastFetchedEpoch == epoch {
 		o.LastFetchedEpoch = protocol.NoLeaderEpoch // it cannot diverge, and a follower learns epochs only from records
 	}
 	err := r.part.Read(*o, &f.out)
+	atEmptyLog := o.From == f.out.Offsets.LogStart && o.From == f.out.Offsets.LogEnd
+	if atEmptyLog && o.LastFetchedEpoch < epoch && errors.Is(err, kerr.OffsetOutOfRange) {
+		err = nil // the consumer's epoch is checked once there is a record
+	}
 	if !f.out.Diverging.Found && !errors.Is(err, kerr.OffsetOutOfRange) {
 		if err == nil && f.out.Size() == 0 && f.h.isCutOff(r.part) {
 			return kerr.NotLeaderForPartition // the consumer might wait here for ever
