@@ -77,3 +77,17 @@ func TestUnreadablePointersAreReportedAndDoNotStopRetention(t *testing.T) {
 	d.store.retain()
 	wantOffsets(t, d.Log, 3, 3, 4)
 }
+
+func TestPointersKeepAPositiveSizeAfterAReadError(t *testing.T) {
+	d := newDisklessLog(t)
+	d.fill("pppppppp")
+	disk := d.reopenFaulty()
+	_, err := d.active().HoldsPointers()
+	noError(t, err)
+	disk.Set(vfs.Rule{Ops: vfs.OpRead, Glob: "*.log", Nth: 1, Err: syscall.EIO})
+	_, err = d.PointerEnd()
+	noError(t, err)
+	if n, err := d.BytesBetween(7, 8); n <= 0 {
+		t.Errorf("the last batch has %d bytes: %v", n, err)
+	}
+}

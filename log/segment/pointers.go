@@ -119,6 +119,9 @@ func (s *Segment) OriginalSize(span Span) (int64, error) {
 		return 0, err
 	}
 	to, err := s.originalBefore(span.To)
+	if to <= from { // a read error has hidden batches from only one of the two walks
+		return span.Size(), err
+	}
 	return to - from, err
 }
 
