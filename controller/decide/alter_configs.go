@@ -117,7 +117,7 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 		d.countTable(r.ResourceName, after)
 	}
 	if scope == config.Topic && config.Tiered(after) && !config.Tiered(before) {
-		n := d.view.TieringActivations(r.ResourceName) + 1
+		n := d.nextActivation(r.ResourceName)
 		d.records = append(d.records, d.view.TieringActivationRecords(r.ResourceName, n)...)
 	}
 	if scope == config.Group {

@@ -5,6 +5,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/record"
+	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
@@ -66,5 +68,23 @@ func TestTheStorageEpochOnlyRises(t *testing.T) {
 	b.expect(b.createWith("b", config.DisklessEnable, "true"), "")
 	if got := b.img.StorageEpoch(); got != 3 {
 		t.Errorf("the storage epoch is %d, want 3", got)
+	}
+}
+
+func TestARecoveredClusterRepeatsNoTieringActivation(t *testing.T) {
+	b := newTableBench(t)
+	b.expect(b.createWith("t"), "")
+	survivor := b.img
+	b.expect(b.set(config.Topic, "t", config.DisklessEnable, "true"), "")
+	forgotten := b.img.TieringActivations("t")
+
+	lineage, err := protocol.NewLineage(survivor.ClusterID(), survivor.Offset())
+	if err != nil {
+		t.Fatal(err)
+	}
+	b.img, _ = survivor.Apply(b.img.Offset(), 1, []*record.Record{record.Of(&record.Cluster{Id: lineage.String()})})
+	b.expect(b.set(config.Topic, "t", config.DisklessEnable, "true"), "")
+	if got := b.img.TieringActivations("t"); got <= forgotten {
+		t.Errorf("the activation is %d, want more than %d", got, forgotten)
 	}
 }

@@ -51,6 +51,18 @@ func (d *decision) checkTiering(topic string, overrides map[string]string) error
 	return nil
 }
 
+// nextActivation skips the activations that a recovery may have forgotten. Otherwise the topic could continue such
+// an entry of the catalog, and delete its objects up to a log start offset that rose while it counted as untiered.
+func (d *decision) nextActivation(topic string) int32 {
+	const gap = 1_000_000
+	n := d.view.TieringActivations(topic)
+	if lineage, recovered := protocol.ParseLineage(d.view.ClusterID()); recovered {
+		recoveries := int32(lineage[0])
+		n = max(n, recoveries*gap)
+	}
+	return n + 1
+}
+
 const compactedLoss = "Switching tiered storage off deletes every record that has been compacted in the object " +
 	"store, whatever the local retention. To keep them, leave it on and set `remote.log.copy.disable=true`. " +
 	"To accept the loss, first set `cleanup.policy=delete`."
