@@ -2,7 +2,9 @@ package sim
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
+	"io/fs"
 	"iter"
 	"maps"
 	"slices"
@@ -12,6 +14,7 @@ import (
 	"ottla/internal/storage/diskless/write"
 	"ottla/log"
 	"ottla/log/batch"
+	"ottla/log/checkpoint"
 	"ottla/protocol"
 	"ottla/protocol/peer"
 	"ottla/replica"
@@ -132,7 +135,13 @@ func (l *ledger) checkPointersOn(n *node, how string) (pointers int) {
 	if l.s.diskless == nil {
 		return 0
 	}
-	segments, err := l.segments(n, l.archive.entry.End)
+	// A power failure can bring back the files below the checkpointed log start offset, but no process uses them.
+	starts, err := checkpoint.ReadOffsets(n.disk.mem, "data", checkpoint.LogStarts)
+	if !errors.Is(err, fs.ErrNotExist) {
+		l.s.fail(err)
+	}
+	start := starts[protocol.TopicPartition{Topic: l.topic.name, Partition: l.partition}]
+	segments, err := l.segments(n, max(start, l.archive.entry.End))
 	l.s.fail(err)
 	for _, b := range segments {
 		pointers += l.referredObjectsExist(n, b, how)

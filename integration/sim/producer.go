@@ -301,7 +301,8 @@ func (q *produce) append(to *node, again func()) (waits bool) {
 	if q.marker {
 		err = part.EndTransaction(q.txn.end, &info)
 	} else {
-		err = part.Append(q.records, q.acks, log.AppendOptions{Origin: log.Client, Settles: true, Guard: q.guard, Bumps: true}, &info)
+		o := log.AppendOptions{Origin: log.Client, Settles: true, Guard: q.guard, Bumps: true}
+		err = part.Append(q.records, q.acks, o, &info)
 	}
 	if err != nil {
 		q.answer(err)
