@@ -91,6 +91,9 @@ func (c *connection) describe(q *produce) intake.Batch {
 	b := intake.Batch{Connection: c.id}
 	b.Partition = protocol.TopicIDPartition{ID: q.log.topic.id, Partition: q.log.partition}
 	q.d.s.fail(batch.ParseHeader(q.records, &b.Header))
+	if part, _, err := c.to.replicaFor(c.rack, q.log); err == nil {
+		b.UnknownProducer = b.Header.HasProducer() && b.Header.BaseSequence > 0 && !part.KnowsProducer(b.Header.ProducerID)
+	}
 	return b
 }
 
