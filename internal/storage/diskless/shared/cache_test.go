@@ -16,6 +16,7 @@ import (
 
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/bucket/buckettest"
+	"ottla/internal/storage/diskless/pool"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -40,7 +41,7 @@ func withCache(t *testing.T, size int64, test func(*fixture)) {
 		f.store.Before(func(_ context.Context, call buckettest.Call) error {
 			f.downloaded.Add(call.Size)
 			f.mu.Lock()
-			if m := f.memory; m.spans > max(m.maxSpans, bufferSize(call.Size)+spanOverhead) {
+			if m := f.memory; m.spans > max(m.maxSpans, pool.Capacity(call.Size)+spanOverhead) {
 				t.Errorf("the memory is %+v", m)
 			}
 			f.mu.Unlock()

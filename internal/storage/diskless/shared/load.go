@@ -5,6 +5,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/storage/diskless/pool"
 	"ottla/log"
 )
 
@@ -158,14 +159,14 @@ func (c *Cache) begin(s *span) {
 
 // load is the job that gets one span from the store.
 func (c *Cache) load(s *span) {
-	buffer := takeBuffer(s.size())
+	buffer := pool.Take(s.size())
 	err := c.o.Bucket.Get(c.ctx, Key(s.id), int64(s.from), *buffer)
 
 	c.mu.Lock()
 	defer c.unlock()
 	now := time.Now()
 	c.loads--
-	s.data, s.release = *buffer, func() { freeBuffer(buffer) }
+	s.data, s.release = *buffer, func() { pool.Free(buffer) }
 	if !s.ahead {
 		s.reserved = now.Add(reserveTime)
 	}

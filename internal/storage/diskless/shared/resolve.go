@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"ottla/internal/storage/diskless/pool"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/segment"
@@ -79,7 +80,7 @@ func (c *Cache) Resolve(stored []byte, cachedOnly bool) (log.Range, error) {
 	if n == 0 {
 		return log.Range{}, err
 	}
-	buffer := takeBuffer(size)
+	buffer := pool.Take(size)
 	r := log.Range{Source: segment.NewMemoryHandle(*buffer, func() { c.releaseCopy(buffer) })}
 	intact := 0
 	for ; intact < n; intact++ {
@@ -136,7 +137,7 @@ func (c *Cache) acquire(pieces []piece, cachedOnly bool) (n int, size int64, err
 		}
 		// A large batch must not wait for the copies of slow clients, which stay below this share.
 		mayExceed := n == 0 && c.memory.copies <= c.memory.maxCopies/4*3
-		if full = !mayExceed && c.memory.copies+bufferSize(size+p.size()) > c.memory.maxCopies; full {
+		if full = !mayExceed && c.memory.copies+pool.Capacity(size+p.size()) > c.memory.maxCopies; full {
 			break
 		}
 		if size += p.size(); p.pointer {
@@ -145,7 +146,7 @@ func (c *Cache) acquire(pieces []piece, cachedOnly bool) (n int, size int64, err
 	}
 	switch {
 	case n > 0:
-		c.memory.copies += bufferSize(size)
+		c.memory.copies += pool.Capacity(size)
 	case cachedOnly:
 	case full:
 		if c.copyFreed == nil {
@@ -203,7 +204,7 @@ func (c *Cache) releaseCopy(buffer *[]byte) {
 	c.mu.Lock()
 	defer c.unlock()
 	c.memory.copies -= int64(cap(*buffer))
-	freeBuffer(buffer)
+	pool.Free(buffer)
 	c.wakeCopiers()
 }
 

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/storage/diskless/pool"
 	"ottla/log/batch"
 )
 
@@ -28,7 +29,7 @@ type extent struct {
 const spanOverhead = 512
 
 // cost returns the memory that loading e takes.
-func (e extent) cost() int64 { return bufferSize(e.size()) + spanOverhead }
+func (e extent) cost() int64 { return pool.Capacity(e.size()) + spanOverhead }
 
 // object is what the cache has of one shared object. It is forgotten with its last span.
 type object struct {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/diskless/pool"
 	"ottla/internal/storage/diskless/shared"
 	"ottla/log/batch"
 )
@@ -92,7 +93,7 @@ func (s *Spool) load(ctx context.Context, o *object) {
 	defer s.mu.Unlock()
 	for i, r := range o.runs {
 		if err != nil || r.queue == nil {
-			buffers[i].free()
+			pool.Free(buffers[i])
 			continue
 		}
 		r.memory = buffers[i]
@@ -105,15 +106,15 @@ func (s *Spool) load(ctx context.Context, o *object) {
 }
 
 // read returns a buffer for each run of o, even with an error. It makes at most one request.
-func (s *Spool) read(ctx context.Context, o *object) (buffers []*buffer, err error) {
+func (s *Spool) read(ctx context.Context, o *object) (buffers []*[]byte, err error) {
 	var (
 		missed  []*run
 		targets [][]byte
 	)
 	for _, r := range o.runs {
-		b := newBuffer(r.size)
-		if buffers = append(buffers, b); !s.o.Cached(b.bytes, o.id, r.position) {
-			missed, targets = append(missed, r), append(targets, b.bytes)
+		b := pool.Take(int64(r.size))
+		if buffers = append(buffers, b); !s.o.Cached(*b, o.id, r.position) {
+			missed, targets = append(missed, r), append(targets, *b)
 		}
 	}
 	position, size := span(missed)
@@ -123,13 +124,13 @@ func (s *Spool) read(ctx context.Context, o *object) (buffers []*buffer, err err
 	case 1:
 		return buffers, s.get(ctx, o.id, position, targets[0])
 	}
-	all := newBuffer(size)
-	defer all.free()
-	if err := s.get(ctx, o.id, position, all.bytes); err != nil {
+	all := pool.Take(int64(size))
+	defer pool.Free(all)
+	if err := s.get(ctx, o.id, position, *all); err != nil {
 		return buffers, err
 	}
 	for i, r := range missed {
-		copy(targets[i], all.bytes[r.position-position:])
+		copy(targets[i], (*all)[r.position-position:])
 	}
 	return buffers, nil
 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sort"
 
+	"ottla/internal/storage/diskless/pool"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -16,7 +17,7 @@ type run struct {
 	position, size int32
 
 	// A loaded run is in memory, or at a position of a scratch file.
-	memory *buffer
+	memory *[]byte
 	file   *file
 	at     int64
 }
@@ -124,7 +125,7 @@ func (q *Queue) release(n int) {
 		if r.memory != nil {
 			change.memory = -int64(r.size)
 			if !q.spilling {
-				r.memory.free()
+				pool.Free(r.memory)
 			}
 		}
 		if r.file != nil {

@@ -80,7 +80,7 @@ func (r *Reader) fromQueue(b []byte, o protocol.Offset, pointer []byte, p batch.
 	}
 	f, at, skip := in.file, in.at, int64(p.Position-in.position)
 	if f == nil {
-		copy(b, in.memory.bytes[skip:])
+		copy(b, (*in.memory)[skip:])
 	}
 	r.s.mu.Unlock()
 	if f != nil {

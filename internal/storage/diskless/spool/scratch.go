@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"time"
 
+	"ottla/internal/storage/diskless/pool"
 	"ottla/log"
 )
 
@@ -193,7 +194,7 @@ func (s *Spool) beginSpill(q *Queue) *fileWrite {
 	w := &fileWrite{file: q.file, at: q.file.size}
 	for _, r := range q.runs {
 		if r.memory != nil {
-			w.runs, w.content = append(w.runs, r), append(w.content, r.memory.bytes)
+			w.runs, w.content = append(w.runs, r), append(w.content, *r.memory)
 		}
 	}
 	w.file.users++
@@ -220,7 +221,7 @@ func (s *Spool) endSpill(q *Queue, w *fileWrite, written bool) {
 	at := w.at
 	for _, r := range w.runs {
 		if written && r.queue != nil {
-			r.memory.free()
+			pool.Free(r.memory)
 			r.memory, r.file, r.at = nil, w.file, at
 			w.file.users++
 			q.account(usage{memory: -int64(r.size), onDisk: int64(r.size)})

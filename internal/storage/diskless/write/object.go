@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/controller/image"
+	"ottla/internal/storage/diskless/pool"
 	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/sabotage"
 	"ottla/log/batch"
@@ -64,7 +65,7 @@ func (w *Writer) upload(ctx context.Context, o *object, img *image.Image) {
 		return
 	}
 	o.id.Generation = int32(generation)
-	o.assemble(&w.buffers, img)
+	o.assemble(img)
 	put := func() { w.put(ctx, o) }
 	w.record(func() { o.again = put })
 	put()
@@ -83,9 +84,9 @@ func (w *Writer) put(ctx context.Context, o *object) {
 }
 
 // assemble moves the batches into the body, and makes their pointers.
-func (o *object) assemble(buffers *bufferPool, img *image.Image) {
+func (o *object) assemble(img *image.Image) {
 	castagnoli := crc32.MakeTable(crc32.Castagnoli)
-	o.body.buffer = buffers.get(int(o.size))
+	o.body.buffer = newBuffer(o.size)
 	position := 0
 	write := func(b []byte) {
 		position += copy(o.body.bytes[position:], b)
@@ -96,8 +97,8 @@ func (o *object) assemble(buffers *bufferPool, img *image.Image) {
 	}
 	for _, e := range byLeader(o.entries, img) {
 		batch.AppendPointer(e.pointer[:0], e.Header, o.id, int32(o.size), int32(position))
-		write(e.records.bytes)
-		e.records.release()
+		write(*e.records)
+		pool.Free(e.records)
 		e.records = nil
 	}
 }

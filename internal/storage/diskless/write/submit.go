@@ -7,6 +7,7 @@ import (
 
 	"ottla/internal/mirror/produce"
 	"ottla/internal/storage/diskless/intake"
+	"ottla/internal/storage/diskless/pool"
 	"ottla/internal/storage/sabotage"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -28,7 +29,7 @@ type entry struct {
 	lane         *lane  // nil for a batch of Store
 
 	// The upload's job owns these until stored is set.
-	records *buffer
+	records *[]byte
 	pointer pointer
 
 	stored, finished bool
@@ -40,8 +41,7 @@ func (e *entry) overhead() int64 { return entryBytes + int64(len(e.Transactional
 
 // recordBytes is reserved until the upload ends: for the batch's own copy, and for that in the sorted object.
 func (e *entry) recordBytes() int64 {
-	_, capacity := sizeClass(e.Header.Size())
-	return 2 * int64(capacity)
+	return 2 * pool.Capacity(int64(e.Header.Size()))
 }
 
 // stream is what one connection sends to one partition.
@@ -112,8 +112,8 @@ func (w *Writer) submit(e *entry, client bool) (wait <-chan struct{}, err error)
 	if wait, err = w.reserve(e, client); wait != nil || err != nil {
 		return wait, err
 	}
-	e.records = w.buffers.get(len(e.Records))
-	copy(e.records.bytes, e.Records)
+	e.records = pool.Take(int64(len(e.Records)))
+	copy(*e.records, e.Records)
 	e.Records = nil
 
 	w.mu.Lock()
@@ -121,7 +121,7 @@ func (w *Writer) submit(e *entry, client bool) (wait <-chan struct{}, err error)
 	if err := w.refusal(&e.Batch, client); err != nil { // an earlier batch has failed during the copy
 		w.admission.recordBytes -= e.recordBytes()
 		w.admission.release(e)
-		e.records.release()
+		pool.Free(e.records)
 		return nil, err
 	}
 	w.admission.arrivals++

@@ -60,7 +60,6 @@ type Writer struct {
 	o       Options
 	due     chan struct{}
 	running sync.WaitGroup
-	buffers bufferPool
 
 	mu        sync.Mutex
 	admission admission

@@ -1,11 +1,13 @@
-package shared
+// Package pool reuses the memory of batches and shared objects, which spares clearing and collecting every byte that
+// passes. The garbage collector takes what stays unused.
+package pool
 
 import (
 	"math/bits"
 	"sync"
 )
 
-// buffers has a pool for each size class, which spares clearing and collecting memory for every read.
+// buffers has a pool for each size class.
 var buffers [8 * 32]sync.Pool
 
 // sizeClass rounds n up, by an eighth at most unless it is small.
@@ -15,13 +17,14 @@ func sizeClass(n int64) (class int, size int64) {
 	return 8*shift + int(n>>shift)&7, (n>>shift + 1) << shift
 }
 
-func bufferSize(n int64) int64 {
+// Capacity is the memory that Take(n) holds.
+func Capacity(n int64) int64 {
 	_, size := sizeClass(n)
 	return size
 }
 
-// takeBuffer returns n bytes of any content, with the capacity bufferSize(n).
-func takeBuffer(n int64) *[]byte {
+// Take returns n bytes of any content, in a slice of Capacity(n).
+func Take(n int64) *[]byte {
 	class, size := sizeClass(n)
 	if b, ok := buffers[class].Get().(*[]byte); ok {
 		*b = (*b)[:n]
@@ -30,7 +33,8 @@ func takeBuffer(n int64) *[]byte {
 	return new(make([]byte, n, size))
 }
 
-func freeBuffer(b *[]byte) {
+// Free takes back what Take has returned.
+func Free(b *[]byte) {
 	class, _ := sizeClass(int64(cap(*b)))
 	buffers[class].Put(b)
 }
