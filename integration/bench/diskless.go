@@ -34,7 +34,7 @@ var disklessWorkloads = []workload{
 	},
 	{
 		name: "diskless-cpu", what: "40 MB/s to 10 diskless partitions, and to Apache Kafka with three replicas",
-		variants: ottlaOnly, tiered: disklessCPU{bytes: 200e6, jvmWarmup: 40 * time.Second}.load, cold: true,
+		variants: ottlaOnly, tiered: disklessCPU{bytes: 600e6, jvmWarmup: 40 * time.Second}.load, cold: true,
 		targets: map[string]figureTarget{"16 KiB" + overKafka: {atMost: 0.15}, "128 KiB" + overKafka: {atMost: 0.15}},
 	},
 }
