@@ -63,11 +63,10 @@ portable:
 	$(MAKE) franz-go NODES=1 TAGS=portable
 
 # Builds bin/ottla-OS-ARCH for, or vets every package and test of, the platforms that CI cannot run.
-# CROSS_FLAGS adds flags of go build.
 PLATFORMS = darwin/arm64 linux/arm64
 cross:
 	for p in $(PLATFORMS); do \
-		GOOS=$${p%/*} GOARCH=$${p#*/} $(BUILD) $(CROSS_FLAGS) -o bin/ottla-$${p%/*}-$${p#*/} ./cmd/ottla || exit; \
+		GOOS=$${p%/*} GOARCH=$${p#*/} $(BUILD) -o bin/ottla-$${p%/*}-$${p#*/} ./cmd/ottla || exit; \
 	done
 
 cross-vet:
