@@ -49,28 +49,41 @@ func (p *produceCall) receiver(topic *image.Topic, index int32) (Partition, erro
 
 // intakeBatch describes the batch whose header is p.header.
 func (p *produceCall) intakeBatch(topic *image.Topic, index int32) intake.Batch {
-	return intake.Batch{
+	b := intake.Batch{
 		Connection: p.c.Conn.ID(), Partition: protocol.TopicIDPartition{ID: topic.ID, Partition: index},
 		Header: p.header,
 	}
+	if b.Header.Attributes.Transactional() {
+		b.TransactionalID, b.AddsPartition = string(p.scanner.TransactionalID), p.c.Version >= addsSince
+	}
+	return b
+}
+
+// prepare validates a batch. A schema check's verdict can change, so a retry is not refused for good while its first
+// attempt may still be appended: the producer would take stored records for lost.
+func (p *produceCall) prepare(topic *image.Topic, index int32, part Partition, records []byte,
+) (prepared []byte, err error) {
+	retry := p.checked && batch.ParseHeader(records, &p.header) == nil &&
+		p.h.Diskless.Repeats(p.intakeBatch(topic, index))
+	err = p.withChecker(topic.Name, func(c batch.Checker) (err error) {
+		prepared, err = part.(preparer).Prepare(records, &p.header, c, &p.info)
+		return err
+	})
+	if err != nil && retry {
+		p.info.RecordErrors, err = p.info.RecordErrors[:0], produce.ErrEarlierBatch
+	}
+	return prepared, err
 }
 
 // store validates a batch and hands it to the writer. With acks=0 there is nothing to wait for, and f is nil.
 func (p *produceCall) store(topic *image.Topic, index int32, part Partition, records []byte,
 ) (f *forwardedBatch, err error) {
-	var prepared []byte
-	err = p.withChecker(topic.Name, func(c batch.Checker) (err error) {
-		prepared, err = part.(preparer).Prepare(records, &p.header, c, &p.info)
-		return err
-	})
+	prepared, err := p.prepare(topic, index, part, records)
 	if err != nil {
 		return nil, err
 	}
 	b := p.intakeBatch(topic, index)
 	b.Records, b.Unacknowledged = prepared, p.scanner.Acks == acksNone
-	if b.Header.Attributes.Transactional() {
-		b.TransactionalID, b.AddsPartition = string(p.scanner.TransactionalID), p.c.Version >= addsSince
-	}
 	if conn := p.c.Conn; b.Unacknowledged {
 		b.Done = func(r produce.Result) {
 			if r.Err != nil {

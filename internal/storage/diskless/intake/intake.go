@@ -15,7 +15,7 @@ type Batch struct {
 	// UnknownProducer says that the sequence is above 0, and the local replica does not know the producer.
 	UnknownProducer bool
 
-	// Only Submit needs the other fields.
+	// Only Submit and Repeats need the other fields.
 
 	Records         []byte // from log.Log.Prepare; not kept
 	Unacknowledged  bool   // acks=0: Done does not wait for the commit
@@ -33,6 +33,8 @@ type Writer interface {
 	Submit(Batch) (wait <-chan struct{}, err error)
 	// Bypass asks whether a batch may go straight to the log, which it may if it overtakes no earlier one.
 	Bypass(Batch) (wait <-chan struct{}, err error)
+	// Repeats reports whether an earlier attempt of an idempotent batch, on any connection, is not answered yet.
+	Repeats(Batch) bool
 	// Refused notes that the caller has answered a batch with an error.
 	Refused(Batch, error)
 }
