@@ -72,19 +72,21 @@ func TestTheStorageEpochOnlyRises(t *testing.T) {
 }
 
 func TestARecoveredClusterRepeatsNoTieringActivation(t *testing.T) {
-	b := newTableBench(t)
-	b.expect(b.createWith("t"), "")
-	survivor := b.img
-	b.expect(b.set(config.Topic, "t", config.DisklessEnable, "true"), "")
-	forgotten := b.img.TieringActivations("t")
-
-	lineage, err := protocol.NewLineage(survivor.ClusterID(), survivor.Offset())
-	if err != nil {
-		t.Fatal(err)
-	}
-	b.img, _ = survivor.Apply(b.img.Offset(), 1, []*record.Record{record.Of(&record.Cluster{Id: lineage.String()})})
-	b.expect(b.set(config.Topic, "t", config.DisklessEnable, "true"), "")
-	if got := b.img.TieringActivations("t"); got <= forgotten {
-		t.Errorf("the activation is %d, want more than %d", got, forgotten)
+	var forgotten int32
+	for recoveries := range int32(3) {
+		b, id := newTableBench(t), protocol.NewID()
+		b.img, _ = b.img.Apply(b.img.Offset()+1, 1, []*record.Record{
+			record.Of(&record.Topic{Name: "t", Id: id[:]}),
+			record.Of(&record.Partition{
+				TopicId: id[:], Replicas: []int32{1}, Isr: []int32{1}, Directories: make([]byte, 16), Leader: 1,
+				LeaderEpoch: 5 + recoveries*1_000_000,
+			}),
+		})
+		b.expect(b.set(config.Topic, "t", config.DisklessEnable, "true"), "")
+		got := b.img.TieringActivations("t")
+		if got <= forgotten {
+			t.Errorf("after %d recoveries the activation is %d, want more than %d", recoveries, got, forgotten)
+		}
+		forgotten = got
 	}
 }

@@ -54,13 +54,9 @@ func (d *decision) checkTiering(topic string, overrides map[string]string) error
 // nextActivation skips the activations that a recovery may have forgotten. Otherwise the topic could continue such
 // an entry of the catalog, and delete its objects up to a log start offset that rose while it counted as untiered.
 func (d *decision) nextActivation(topic string) int32 {
-	const gap = 1_000_000
-	n := d.view.TieringActivations(topic)
-	if lineage, recovered := protocol.ParseLineage(d.view.ClusterID()); recovered {
-		recoveries := int32(lineage[0])
-		n = max(n, recoveries*gap)
-	}
-	return n + 1
+	const gap = 1_000_000 // what each recovery and restore adds to the leader epochs
+	epoch := int32(d.view.Topic(topic).Partitions[0].LeaderEpoch)
+	return max(d.view.TieringActivations(topic), epoch-epoch%gap) + 1
 }
 
 const compactedLoss = "Switching tiered storage off deletes every record that has been compacted in the object " +
