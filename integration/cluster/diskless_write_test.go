@@ -300,9 +300,12 @@ func TestARetryIsNotRefusedByASchemaCheckWhileItsFirstAttemptIsUploaded(t *testi
 		r.check(err)
 		r.check(resp[0].Err)
 
-		second.sent = 1
-		second.send("t", -1)
-		second.expect(kerr.NotEnoughReplicas)
+		for _, diskless := range []bool{false, true} {
+			r.setDiskless("t", diskless)
+			second.sent = 1
+			second.send("t", -1)
+			second.expect(kerr.NotEnoughReplicas)
+		}
 		first.expect(nil)
 		second.sent = 1
 		second.send("t", -1)

@@ -115,7 +115,11 @@ func (p *produceCall) awaitStored(topic *image.Topic, index int32, part Partitio
 	if batch.ParseHeader(records, &p.header) != nil {
 		return nil // the log refuses it
 	}
-	return p.offer(p.h.Diskless.Bypass, part, p.intakeBatch(topic, index))
+	b := p.intakeBatch(topic, index)
+	if p.checked && p.h.Diskless.Repeats(b) { // as in prepare
+		return produce.ErrEarlierBatch
+	}
+	return p.offer(p.h.Diskless.Bypass, part, b)
 }
 
 // offer calls a method of intake.Writer until that has decided.
