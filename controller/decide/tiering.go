@@ -55,8 +55,11 @@ func (d *decision) checkTiering(topic string, overrides map[string]string) error
 // an entry of the catalog, and delete its objects up to a log start offset that rose while it counted as untiered.
 func (d *decision) nextActivation(topic string) int32 {
 	const gap = 1_000_000 // what each recovery and restore adds to the leader epochs
-	epoch := int32(d.view.Topic(topic).Partitions[0].LeaderEpoch)
-	return max(d.view.TieringActivations(topic), epoch-epoch%gap) + 1
+	n := d.view.TieringActivations(topic)
+	for _, p := range d.view.Topic(topic).Partitions {
+		n = max(n, int32(p.LeaderEpoch-p.LeaderEpoch%gap))
+	}
+	return n + 1
 }
 
 const compactedLoss = "Switching tiered storage off deletes every record that has been compacted in the object " +
