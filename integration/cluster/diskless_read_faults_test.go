@@ -119,12 +119,18 @@ func TestDisklessQueuesOutlastLeadersAndTheStore(t *testing.T) {
 			})
 		}
 		// The client waits for a producer id under a mutex, which would stop virtual time.
-		producer, sent := r.all.client(t, kgo.DisableIdempotentWrite()), 0
+		producer, sent := r.all.client(t, kgo.DisableIdempotentWrite(), kgo.AlwaysRetryEOF()), 0
 		r.disturb(slow, func() {
 			for range perState {
 				sent++
 				job := &kgo.Record{Topic: "t", Key: fmt.Append(nil, sent%12), Value: fmt.Append(nil, sent)}
-				producer.Produce(ctx, job, nil)
+				workers.Add(1)
+				producer.Produce(ctx, job, func(job *kgo.Record, err error) {
+					defer workers.Done()
+					if err != nil {
+						t.Errorf("produce job %s to partition %d: %v", job.Value, job.Partition, err)
+					}
+				})
 			}
 		})
 		workers.Wait()
