@@ -169,7 +169,7 @@ func (l *Log) appendOne(records []byte, h *batch.Header, o AppendOptions, c *Con
 	size := len(records)
 	if o.Origin == Pointer {
 		var err error
-		if size, err = (pointers{l}).admitOne(records); err != nil {
+		if size, err = (pointers{l}).admitOne(records, h, &o); err != nil {
 			return err
 		}
 	}

@@ -12,12 +12,14 @@ func mayBeStored(refusal error, h *batch.Header, info *AppendInfo) bool {
 	return h.HasProducer() && (len(info.RecordErrors) > 0 || errors.Is(refusal, batch.ErrUndecided))
 }
 
-// isStored reports whether this replica has the batch with header h already.
-func (l *Log) isStored(h *batch.Header) bool {
+// HasBatch reports whether this replica would take a client's batch for a retry of one that it has.
+func (l *Log) HasBatch(id batch.Identity) bool {
+	if l.ensure() != nil {
+		return false
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	verdict, _, err := l.producers.Check(h, producer.Proof{})
-	return err == nil && verdict == producer.Duplicate
+	return l.producers.Has(id)
 }
 
 // answerRefused returns the outcome for a batch that has failed its validation with a Checker. A Checker's

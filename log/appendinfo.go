@@ -30,6 +30,8 @@ type AppendOptions struct {
 	Standby bool // of a Replica: no consumer reads here, so the records need not be in the page cache
 
 	Checker batch.Checker // of a Client: judges each record, before any lock is taken; may be nil
+	// SameEpoch refuses a Pointer whose header has an earlier leader epoch than Epoch: NOT_LEADER_OR_FOLLOWER.
+	SameEpoch bool
 
 	// Of a transactional batch (KIP-890):
 	Guard      Guard // what Enlisted gave before the coordinator was asked
@@ -46,7 +48,7 @@ type AppendInfo struct {
 	NextOffset     protocol.Offset // one past the last record: what an acks=all reply waits for
 	LogAppendTime  int64           // milliseconds; -1 unless message.timestamp.type is LogAppendTime; of a Duplicate the max timestamp of the batch that is in the log
 	LogStartOffset protocol.Offset
-	Duplicate      bool          // the batch was there already (idempotent producer); BaseOffset and NextOffset are those of the first time
+	Duplicate      bool          // an idempotent producer's retry, which gets the offsets of the first attempt
 	Bytes          int           // a pointer counts as the batch that it stands for
 	StoredBytes    int           // a pointer counts as itself
 	RecordErrors   []RecordError // which records were refused (KIP-467), with an INVALID_RECORD or INVALID_TIMESTAMP error

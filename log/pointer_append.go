@@ -23,7 +23,7 @@ func (l *Log) Prepare(records []byte, h *batch.Header, checker batch.Checker, in
 		return nil, err
 	}
 	prepared, err := l.prepare(records, h, AppendOptions{Checker: checker}, l.config.Load(), nowMs(), info)
-	if checker != nil && mayBeStored(err, h, info) && l.isStored(h) {
+	if checker != nil && mayBeStored(err, h, info) && l.HasBatch(h.Identity()) {
 		return l.Prepare(records, h, nil, info)
 	}
 	if err != nil {
@@ -56,7 +56,10 @@ func (p pointers) prepare(b []byte, h *batch.Header, c *Config, now int64, info 
 }
 
 // admitOne is admit for a producer's pointer. It returns the size of the original batch.
-func (p pointers) admitOne(b []byte) (size int, err error) {
+func (p pointers) admitOne(b []byte, h *batch.Header, o *AppendOptions) (size int, err error) {
+	if o.SameEpoch && h.LeaderEpoch < o.Epoch {
+		return 0, p.log.over(h.LeaderEpoch)
+	}
 	pointer, err := batch.ParsePointer(b)
 	if err == nil {
 		err = p.admit(Pointer, pointer.Object.Epoch)

@@ -35,6 +35,9 @@ func (p *Partition) Prepare(records []byte, h *batch.Header, c batch.Checker, in
 // KnowsProducer is log.Log.KnowsProducer.
 func (p *Partition) KnowsProducer(id protocol.ProducerID) bool { return p.log.KnowsProducer(id) }
 
+// HasBatch is log.Log.HasBatch.
+func (p *Partition) HasBatch(id batch.Identity) bool { return p.log.HasBatch(id) }
+
 // OldestPointer is log.Log.OldestPointer of the local replica, which must lead or follow in the given leader epoch
 // throughout. It loads the log.
 //

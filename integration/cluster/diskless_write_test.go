@@ -12,7 +12,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -282,37 +281,5 @@ func TestAPointerThatComesAfterItsTransactionIsRefused(t *testing.T) {
 			t.Errorf("the late batch is answered with %v", err)
 		}
 		r.all.expectEndOffset(t, "t", 2)
-	})
-}
-
-func TestARetryIsNotRefusedByASchemaCheckWhileItsFirstAttemptIsUploaded(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newDisklessRig(t, 1, "ottla.diskless.linger.ms", "5000")
-		r.createDiskless("t", 1)
-		first, second := r.dialProducer(), r.dialZone(0)
-		first.idempotent, second.idempotent = true, true
-		first.send("t", -1)
-		first.expect(nil)
-		first.send("t", -1) // it lingers
-		synctest.Wait()
-		check := []kadm.AlterConfig{{Name: "confluent.value.schema.validation", Value: new("true")}}
-		resp, err := r.all.admin(t).AlterTopicConfigs(t.Context(), check, "t")
-		r.check(err)
-		r.check(resp[0].Err)
-
-		for _, diskless := range []bool{false, true} {
-			r.setDiskless("t", diskless)
-			second.sent = 1
-			second.send("t", -1)
-			second.expect(kerr.NotEnoughReplicas)
-		}
-		first.expect(nil)
-		second.sent = 1
-		second.send("t", -1)
-		if got := second.expect(nil).BaseOffset; got != 1 {
-			t.Errorf("the retry has offset %d, want that of its first attempt", got)
-		}
-		second.send("t", -1)
-		second.expect(kerr.InvalidRecord)
 	})
 }

@@ -76,6 +76,14 @@ func (s *State) Len() int { return len(s.producers) }
 // Knows reports whether a producer id is remembered.
 func (s *State) Knows(id protocol.ProducerID) bool { return s.producers[id] != nil }
 
+// Has reports whether Check would find a client's batch to be a Duplicate.
+func (s *State) Has(id batch.Identity) (found bool) {
+	if p := s.producers[id.ProducerID]; p != nil {
+		_, found = p.find(id)
+	}
+	return found
+}
+
 // Check decides about a batch that is to be appended by a leader; h's offsets are not looked at. It changes nothing. Sequences are checked if h has one:
 // a client's idempotent batch always has (batch.Validate), a coordinator's never.
 //
@@ -88,7 +96,7 @@ func (s *State) Check(h *batch.Header, proof Proof) (v Verdict, duplicateOf Entr
 	}
 	p := s.producers[h.ProducerID]
 	if p != nil && h.BaseSequence >= 0 {
-		if e, ok := p.find(h); ok {
+		if e, ok := p.find(h.Identity()); ok {
 			return Duplicate, e, nil
 		}
 	}
@@ -115,13 +123,12 @@ func (s *State) Check(h *batch.Header, proof Proof) (v Verdict, duplicateOf Entr
 }
 
 // find looks for the very batch: same epoch, same first and last sequence.
-func (p *producer) find(h *batch.Header) (Entry, bool) {
-	if h.ProducerEpoch != p.epoch {
+func (p *producer) find(id batch.Identity) (Entry, bool) {
+	if id.ProducerEpoch != p.epoch {
 		return Entry{}, false
 	}
-	last := h.LastSequence()
 	for _, e := range p.window {
-		if e.LastSequence == last && e.FirstSequence() == h.BaseSequence {
+		if e.LastSequence == id.LastSequence && e.FirstSequence() == id.FirstSequence {
 			return e, true
 		}
 	}

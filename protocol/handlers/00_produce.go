@@ -282,6 +282,9 @@ func (p *produceCall) partition(w wire.ProduceWriter, b []byte, topic *image.Top
 		default:
 			err = part.Append(records, p.scanner.Acks, o, &p.info)
 		}
+		if err != nil && p.checked && p.path != toLog {
+			err = p.confirmRefusal(topic, index, part, err)
+		}
 		if err != nil && topic.FromMirror && p.mayFollowFailedForward(topic, err) {
 			err = produce.ErrEarlierBatch
 		}

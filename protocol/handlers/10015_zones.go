@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/log"
+	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -33,6 +34,7 @@ type leaderQuery struct {
 	Timestamp    int64                // ListOffsets
 	Isolation    int8                 // ListOffsets
 	Marker       log.TransactionEnd   // WriteTxnMarkers
+	Batch        batch.Identity       // Produce
 }
 
 type leaderAnswer struct {
@@ -73,6 +75,8 @@ func (h *Handlers) answerQuery(ctx context.Context, q *leaderQuery) (found log.T
 		return found, err
 	}
 	switch q.API {
+	case kmsg.Produce:
+		err = h.checkNoAttempt(part, q)
 	case kmsg.Fetch:
 		return checkPosition(part, q)
 	case kmsg.ListOffsets:

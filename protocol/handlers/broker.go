@@ -190,7 +190,7 @@ type Options struct {
 	// ProduceMirrored takes a batch for a mirrored topic, or says why not; nil: the log refuses the batch.
 	ProduceMirrored func(produce.Request) error
 	// Diskless takes the batches of diskless topics; nil: they are appended like others. With it, each Partition
-	// must have the method Prepare of log.Log.
+	// must have the methods Prepare, KnowsProducer and HasBatch of log.Log.
 	Diskless intake.Writer
 	// AskLeader calls another broker's Handlers.AnswerZoneReplica; nil: a zone's replica forwards nothing.
 	AskLeader func(ctx context.Context, leader protocol.BrokerID, request []byte) ([]byte, error)

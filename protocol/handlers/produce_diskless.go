@@ -16,6 +16,7 @@ import (
 type preparer interface {
 	Prepare(records []byte, h *batch.Header, c batch.Checker, info *log.AppendInfo) ([]byte, error)
 	KnowsProducer(protocol.ProducerID) bool
+	HasBatch(batch.Identity) bool
 }
 
 // writePath is the way that a topic's batches take.
@@ -53,32 +54,21 @@ func (p *produceCall) intakeBatch(topic *image.Topic, index int32) intake.Batch 
 		Connection: p.c.Conn.ID(), Partition: protocol.TopicIDPartition{ID: topic.ID, Partition: index},
 		Header: p.header,
 	}
+	b.Header.LeaderEpoch = topic.Partitions[index].LeaderEpoch
 	if b.Header.Attributes.Transactional() {
 		b.TransactionalID, b.AddsPartition = string(p.scanner.TransactionalID), p.c.Version >= addsSince
 	}
 	return b
 }
 
-// prepare validates a batch. A schema check's verdict can change, so a retry is not refused for good while its first
-// attempt may still be appended: the producer would take stored records for lost.
-func (p *produceCall) prepare(topic *image.Topic, index int32, part Partition, records []byte,
-) (prepared []byte, err error) {
-	retry := p.checked && batch.ParseHeader(records, &p.header) == nil &&
-		p.h.Diskless.Repeats(p.intakeBatch(topic, index))
+// store validates a batch and hands it to the writer. With acks=0 there is nothing to wait for, and f is nil.
+func (p *produceCall) store(topic *image.Topic, index int32, part Partition, records []byte,
+) (f *forwardedBatch, err error) {
+	var prepared []byte
 	err = p.withChecker(topic.Name, func(c batch.Checker) (err error) {
 		prepared, err = part.(preparer).Prepare(records, &p.header, c, &p.info)
 		return err
 	})
-	if err != nil && retry {
-		p.info.RecordErrors, err = p.info.RecordErrors[:0], produce.ErrEarlierBatch
-	}
-	return prepared, err
-}
-
-// store validates a batch and hands it to the writer. With acks=0 there is nothing to wait for, and f is nil.
-func (p *produceCall) store(topic *image.Topic, index int32, part Partition, records []byte,
-) (f *forwardedBatch, err error) {
-	prepared, err := p.prepare(topic, index, part, records)
 	if err != nil {
 		return nil, err
 	}
@@ -115,11 +105,7 @@ func (p *produceCall) awaitStored(topic *image.Topic, index int32, part Partitio
 	if batch.ParseHeader(records, &p.header) != nil {
 		return nil // the log refuses it
 	}
-	b := p.intakeBatch(topic, index)
-	if p.checked && p.h.Diskless.Repeats(b) { // as in prepare
-		return produce.ErrEarlierBatch
-	}
-	return p.offer(p.h.Diskless.Bypass, part, b)
+	return p.offer(p.h.Diskless.Bypass, part, p.intakeBatch(topic, index))
 }
 
 // offer calls a method of intake.Writer until that has decided.

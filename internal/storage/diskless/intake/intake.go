@@ -11,11 +11,11 @@ import (
 type Batch struct {
 	Connection uint64
 	Partition  protocol.TopicIDPartition
-	Header     batch.Header
+	Header     batch.Header // with the leader epoch in which this broker has received it
 	// UnknownProducer says that the sequence is above 0, and the local replica does not know the producer.
 	UnknownProducer bool
 
-	// Only Submit and Repeats need the other fields.
+	// Only Submit needs the other fields.
 
 	Records         []byte // from log.Log.Prepare; not kept
 	Unacknowledged  bool   // acks=0: Done does not wait for the commit
@@ -33,8 +33,8 @@ type Writer interface {
 	Submit(Batch) (wait <-chan struct{}, err error)
 	// Bypass asks whether a batch may go straight to the log, which it may if it overtakes no earlier one.
 	Bypass(Batch) (wait <-chan struct{}, err error)
-	// Repeats reports whether an earlier attempt of an idempotent batch, on any connection, is not answered yet.
-	Repeats(Batch) bool
+	// Holds reports whether an attempt of an idempotent batch, on any connection, is not answered yet.
+	Holds(protocol.TopicIDPartition, batch.Identity) bool
 	// Refused notes that the caller has answered a batch with an error.
 	Refused(Batch, error)
 }

@@ -15,6 +15,7 @@ import (
 	"ottla/log/batch"
 	"ottla/log/purgatory"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // commitTimeout is a producer's default request timeout.
@@ -186,9 +187,13 @@ func (c *commit) appendBatch(i int, info *log.AppendInfo) produce.Result {
 	if b.unacknowledged {
 		acks = 0
 	}
-	if _, err := c.check(b, c.w.o.Image()); err != nil {
+	img := c.w.o.Image()
+	h, err := c.check(b, img)
+	if err != nil {
 		return produce.Failed(err)
 	}
+	// In a later leader epoch, another broker's schema check may have refused a retry of the batch for good.
+	c.options.SameEpoch = h.HasProducer() && config.ChecksSchemas(img.Config(config.Topic, c.name.Topic))
 	if err := c.part.Append(b.pointer[:], acks, c.options, info); err != nil {
 		failed := produce.Failed(err)
 		failed.LogStart = c.part.Offsets().LogStart

@@ -3,7 +3,6 @@ package write
 import (
 	"errors"
 	"math"
-	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -69,19 +68,6 @@ func (w *Writer) mayOvertake(b *intake.Batch) bool {
 	}
 	ahead := (b.Header.BaseSequence - failed.sequence) & math.MaxInt32 // wraps
 	return 0 < ahead && ahead < math.MaxInt32/2
-}
-
-// Repeats implements intake.Writer.
-func (w *Writer) Repeats(b intake.Batch) bool {
-	same := func(e *entry) bool {
-		return !e.finished && e.Header.ProducerID == b.Header.ProducerID &&
-			e.Header.ProducerEpoch == b.Header.ProducerEpoch && e.Header.BaseSequence == b.Header.BaseSequence
-	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	l := w.routes.lanes[(&entry{Batch: b}).laneKey()]
-	return b.Header.HasProducer() && l != nil &&
-		(slices.ContainsFunc(l.sent, same) || slices.ContainsFunc(l.waiting, same))
 }
 
 func (r *retries) resume(b *intake.Batch) { delete(r.last, retryKeyOf(b)) }

@@ -52,11 +52,18 @@ type stream struct {
 
 func streamOf(b *intake.Batch) stream { return stream{b.Connection, b.Partition} }
 
+// attempt is equal for a batch and its retries.
+type attempt struct {
+	partition protocol.TopicIDPartition
+	batch.Identity
+}
+
 // admission accounts for the unanswered batches.
 type admission struct {
 	batches               int
 	overhead, recordBytes int64
-	pending               map[stream]int
+	pending               map[stream]int64
+	attempts              map[attempt]int64
 	held                  map[uint64]int64 // by connection: what its unanswered batches have reserved
 	arrivals              uint64
 	stopping              bool
@@ -78,25 +85,36 @@ func (a *admission) wake() {
 }
 
 func (a *admission) reserve(e *entry) {
-	a.batches++
-	a.overhead += e.overhead()
 	a.recordBytes += e.recordBytes()
-	a.pending[streamOf(&e.Batch)]++
-	a.held[e.Connection] += e.overhead() + e.recordBytes()
+	a.count(e, 1)
 }
 
 // release leaves the recordBytes, which belong to the batch's object.
 func (a *admission) release(e *entry) {
-	a.batches--
-	a.overhead -= e.overhead()
-	s := streamOf(&e.Batch)
-	if a.pending[s]--; a.pending[s] == 0 {
-		delete(a.pending, s)
-	}
-	if a.held[e.Connection] -= e.overhead() + e.recordBytes(); a.held[e.Connection] == 0 {
-		delete(a.held, e.Connection)
-	}
+	a.count(e, -1)
 	a.wake()
+}
+
+func (a *admission) count(e *entry, sign int64) {
+	a.batches += int(sign)
+	a.overhead += sign * e.overhead()
+	addTo(a.pending, streamOf(&e.Batch), sign)
+	addTo(a.attempts, attempt{e.Partition, e.Header.Identity()}, sign)
+	addTo(a.held, e.Connection, sign*(e.overhead()+e.recordBytes()))
+}
+
+// addTo keeps no zero in sums.
+func addTo[K comparable](sums map[K]int64, key K, n int64) {
+	if sums[key] += n; sums[key] == 0 {
+		delete(sums, key)
+	}
+}
+
+// Holds implements intake.Writer.
+func (w *Writer) Holds(partition protocol.TopicIDPartition, id batch.Identity) bool {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.admission.attempts[attempt{partition, id}] > 0
 }
 
 // Submit implements intake.Writer.

@@ -80,7 +80,7 @@ type Writer struct {
 // New returns a writer that does nothing until Run or Step is called.
 func New(o Options) *Writer {
 	w := &Writer{o: o, due: make(chan struct{}, 1)}
-	w.admission = admission{pending: map[stream]int{}, held: map[uint64]int64{}}
+	w.admission = admission{pending: map[stream]int64{}, attempts: map[attempt]int64{}, held: map[uint64]int64{}}
 	w.uploads = uploads{serial: o.FirstSerial, window: firstWindow, typical: firstTypical}
 	w.routes = routes{lanes: map[laneKey]*lane{}, sent: map[uint64]*lane{}, lastRun: o.FirstSerial}
 	w.leading.senders = map[uint64]*sender{}
