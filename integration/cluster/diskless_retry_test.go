@@ -83,3 +83,17 @@ func TestABatchIsNotAppendedAfterAnotherBrokerHasRefusedItsRetry(t *testing.T) {
 		r.all.expectEndOffset(t, "t", 1)
 	})
 }
+
+func TestAnUnknownProducerMayRetryOnANewConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 1)
+		r.createDiskless("t", 1)
+		first := r.dialProducer()
+		first.sendSequence(5).expect(kerr.NotEnoughReplicas)
+		first.sendSequence(6).expect(kerr.NotEnoughReplicas)
+		second := r.dialZone(0).sendSequence(5).sendSequence(6)
+		second.expect(nil)
+		second.expect(nil)
+		r.all.expectEndOffset(t, "t", 2)
+	})
+}

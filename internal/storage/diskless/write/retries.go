@@ -22,7 +22,8 @@ const retriesKept = 5 * time.Minute
 // batch first. So a producer that has retried through another broker is refused only once when it comes back.
 //
 // A producer's first batch may also be in another broker's upload, if the producer has just been sent here. So one that
-// is unknown and does not begin at 0 is refused too, until a retry shows that it has no older batch.
+// is unknown and does not begin at 0 is refused too, until a retry shows that it has no older batch. That retry
+// may come on a new connection.
 type retries struct {
 	last    map[retryKey]failedBatch
 	expires time.Time // zero until Step has seen the last failure
@@ -43,6 +44,12 @@ func retryKeyOf(b *intake.Batch) retryKey {
 	return retryKey{streamOf(b), b.Header.ProducerID, b.Header.ProducerEpoch}
 }
 
+// onAnyConnection is the key of an unknown producer's batch that was the first to fail on its connection.
+func (k retryKey) onAnyConnection() retryKey {
+	k.connection = math.MaxUint64
+	return k
+}
+
 // retriable reports whether a producer sends its batch again after err.
 func retriable(err error) bool {
 	return err != nil && (kerr.IsRetriable(err) || errors.Is(err, kerr.ConcurrentTransactions))
@@ -53,18 +60,24 @@ func (w *Writer) expectRetry(b *intake.Batch, arrival uint64) {
 	if !b.Header.HasProducer() || r.last[key].arrival > arrival {
 		return
 	}
-	if r.last == nil || int64(len(r.last)) > w.o.MemoryBytes/entryBytes { // more than can fail at once
+	if r.last == nil || int64(len(r.last)) > 2*w.o.MemoryBytes/entryBytes { // more than can fail at once
 		r.last = map[retryKey]failedBatch{}
 		w.signal()
 	}
-	r.last[key], r.expires = failedBatch{arrival, b.Header.BaseSequence}, time.Time{}
+	failed := failedBatch{arrival, b.Header.BaseSequence}
+	if _, follows := r.last[key]; b.UnknownProducer && !follows {
+		r.last[key.onAnyConnection()] = failed
+	}
+	r.last[key], r.expires = failed, time.Time{}
 }
 
 // mayOvertake reports whether b's producer may have an older batch that is neither in the log nor in b's lane.
 func (w *Writer) mayOvertake(b *intake.Batch) bool {
-	failed, ok := w.retries.last[retryKeyOf(b)]
+	key := retryKeyOf(b)
+	failed, ok := w.retries.last[key]
 	if !ok {
-		return b.UnknownProducer && w.admission.pending[streamOf(b)] == 0
+		return b.UnknownProducer && w.admission.pending[key.stream] == 0 &&
+			w.retries.last[key.onAnyConnection()].sequence != b.Header.BaseSequence
 	}
 	ahead := (b.Header.BaseSequence - failed.sequence) & math.MaxInt32 // wraps
 	return 0 < ahead && ahead < math.MaxInt32/2
