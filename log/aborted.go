@@ -13,7 +13,8 @@ import (
 	"ottla/protocol"
 )
 
-// ReadCommitted is Fetch for a consumer with isolation.level=read_committed, whose limit is the last stable offset: it also lists the transactions that were aborted and have records in the range, by first offset.
+// ReadCommitted is Fetch for a consumer with isolation.level=read_committed, whose limit is the last stable offset.
+// It also lists the transactions that were aborted and have records in the range, by first offset.
 func (l *Log) ReadCommitted(from, limit protocol.Offset, maxBytes int, atLeastOne bool, out *Range) (aborted []protocol.AbortedTransaction, err error) {
 	var found ReadResult
 	err = l.Fetch(ReadOptions{From: from, MaxBytes: maxBytes, AtLeastOne: atLeastOne, Isolation: 1}, limit, &found)

@@ -1,6 +1,6 @@
 package log
 
-// This file replaces the pointers that a read has found by their records.
+// This file resolves the pointers in the result of a read.
 
 import (
 	"errors"

@@ -36,10 +36,7 @@ func (p *Partition) Closest(rack string, from protocol.Offset) protocol.BrokerID
 		return protocol.NoBroker // a follower may have deleted its copy
 	}
 	img := m.image.Load()
-	in := func(id protocol.BrokerID) bool {
-		b := img.Broker(id)
-		return b != nil && b.Rack != nil && *b.Rack == rack && !b.Fenced
-	}
+	in := func(id protocol.BrokerID) bool { return img.Rack(id) == rack && !img.Broker(id).Fenced }
 	if in(m.broker) {
 		return protocol.NoBroker
 	}

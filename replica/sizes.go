@@ -10,7 +10,8 @@ import (
 func (m *Manager) Sizes() iter.Seq2[protocol.TopicIDPartition, int64] {
 	return func(yield func(protocol.TopicIDPartition, int64) bool) {
 		for p := range m.table.all() {
-			if p.begun.Load() && !yield(protocol.TopicIDPartition{ID: p.log.TopicID(), Partition: p.log.TopicPartition().Partition}, p.loadBytes()) {
+			id := protocol.TopicIDPartition{ID: p.log.TopicID(), Partition: p.log.TopicPartition().Partition}
+			if p.begun.Load() && !yield(id, p.loadBytes()) {
 				return
 			}
 		}

@@ -60,8 +60,8 @@ func (s *standing) change(t *image.Topic, n int) *record.PartitionChange {
 	if s.elect(t, p, next); s.fresh {
 		s.replaceDirectory(next, at)
 	}
-	k := difference(p, next)
-	if s.fresh && next.Leader == s.broker || s.movesZoneClients(t, p, next) {
+	k := s.zonedDifference(t, p, next)
+	if s.fresh && next.Leader == s.broker {
 		k.Leader = (*int32)(&next.Leader)
 	}
 	if k.Isr == nil && k.Elr == nil && k.LastKnownElr == nil && k.Leader == nil && k.Directories == nil {
@@ -205,10 +205,7 @@ func (d *decision) serves(p *image.Partition, id protocol.BrokerID) bool {
 
 // change adds the record that makes of a partition what next is.
 func (d *decision) change(t *image.Topic, n int32, next *image.Partition) *record.PartitionChange {
-	k := difference(&t.Partitions[n], next)
-	if d.movesZoneClients(t, &t.Partitions[n], next) {
-		k.Leader = (*int32)(&next.Leader)
-	}
+	k := d.zonedDifference(t, &t.Partitions[n], next)
 	k.TopicId, k.Partition = t.ID[:], n
 	d.records = append(d.records, record.Of(k))
 	return k

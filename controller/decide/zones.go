@@ -12,13 +12,17 @@ import (
 	"ottla/protocol/config"
 )
 
-// movesZoneClients reports whether the clients of some zone must use another broker once p has become next.
-func (d *decision) movesZoneClients(t *image.Topic, p, next *image.Partition) bool {
-	return d.view.HasZoneLeaders(t) &&
-		slices.ContainsFunc(next.Replicas, func(id protocol.BrokerID) bool {
-			rack := d.view.Rack(id)
-			return d.view.ZoneLeader(p, rack) != d.view.ZoneLeader(next, rack)
-		})
+// zonedDifference is difference, with a new leader epoch if the clients of some zone must use another broker.
+func (d *decision) zonedDifference(t *image.Topic, p, next *image.Partition) *record.PartitionChange {
+	k := difference(p, next)
+	movesClients := func(id protocol.BrokerID) bool {
+		rack := d.view.Rack(id)
+		return d.view.ZoneLeader(p, rack) != d.view.ZoneLeader(next, rack)
+	}
+	if d.view.HasZoneLeaders(t) && slices.ContainsFunc(next.Replicas, movesClients) {
+		k.Leader = (*int32)(&next.Leader)
+	}
+	return k
 }
 
 // promoteZones follows the promotion of a mirrored topic.

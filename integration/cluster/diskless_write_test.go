@@ -165,7 +165,7 @@ func TestDisklessBatchesAreCheckedAndRewrittenLikeOthers(t *testing.T) {
 			c.send("stamped", 1)
 			answer, got := c.expect(nil), r.all.consumeAll(t, "stamped", i+1)[i]
 			if got.Timestamp.UnixMilli() != answer.LogAppendTime || got.Attrs.CompressionType() != uint8(batch.LZ4) {
-				t.Errorf("the producer is told %+v, and the consumer reads %+v", answer, got)
+				t.Errorf("the producer gets %+v, and the consumer reads %+v", answer, got)
 			}
 		}
 	})

@@ -95,7 +95,7 @@ func (p *pipeline) takeReplies() {
 	for len(p.sent) > 0 && p.sent[0].replied {
 		q := p.sent[0]
 		if q.err != nil {
-			s.say("producer %d is told for %v: %v", p.number, q.values, q.err)
+			s.say("producer %d gets for %v: %v", p.number, q.values, q.err)
 			if p.sent = nil; !p.startsOver(q.err) {
 				p.retryAfter(s.about(100 * time.Millisecond))
 			}

@@ -232,7 +232,7 @@ func (p *producer) startsOver(err error) bool {
 		!errors.Is(err, kerr.UnknownProducerID):
 		return false
 	case p.acks == acksAll && !p.log.mayLose(p.told) && !p.log.archive.forgets(p.base):
-		p.log.failf("ProducersAreRemembered: producer %d is told %w", p.number, err)
+		p.log.failf("ProducersAreRemembered: producer %d gets %w", p.number, err)
 	case p.txn != nil:
 		p.txn.failed = true
 		p.decide(false)

@@ -81,7 +81,7 @@ func (c *cluster) awaitZoneLeaders(topic string) {
 			}
 			for _, p := range topics[topic].Partitions {
 				if p.Leader != n.id {
-					return fmt.Errorf("a client in %s is told %+v", n.rack(), p)
+					return fmt.Errorf("a client in %s gets %+v", n.rack(), p)
 				}
 			}
 			return topics.Error()

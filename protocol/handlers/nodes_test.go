@@ -523,7 +523,8 @@ func TestNodesConnectToAFullBroker(t *testing.T) {
 func TestMaxPeerFrame(t *testing.T) {
 	clients, nodes := MaxFrame(50<<20), MaxPeerFrame(50<<20)
 	for key, want := range map[int16]int{0: 50 << 20, 3: wire.MaxMetadataFrame, 62: wire.MaxAdminFrame, 999: wire.MaxUnauthenticatedFrame, peer.KeyHello: wire.MaxUnauthenticatedFrame,
-		peer.KeyRaft: peer.MaxRaftFrame, peer.KeyForward: peer.MaxForwardFrame, peer.KeyJoin: peer.MaxJoinFrame, peer.KeyCommitted: peer.MaxCommittedFrame, peer.FirstKey + 999: wire.MaxUnauthenticatedFrame} {
+		peer.KeyRaft: peer.MaxRaftFrame, peer.KeyForward: peer.MaxForwardFrame, peer.KeyJoin: peer.MaxJoinFrame,
+		peer.KeyCommitted: peer.MaxCommittedFrame, peer.FirstKey + 999: wire.MaxUnauthenticatedFrame} {
 		if got := nodes(key); got != want {
 			t.Errorf("key %d of a node: %d, want %d", key, got, want)
 		}

@@ -1,7 +1,7 @@
 package handlers
 
-// A client with diskless_az=RACK in its client id is told that an in-sync replica in that rack, its zone replica,
-// leads each diskless partition. This file decides which broker that is.
+// A client with diskless_az=RACK in its client id gets an in-sync replica in that rack, its zone replica, as the
+// leader of each diskless partition. This file decides which broker that is.
 
 import (
 	"log/slog"
