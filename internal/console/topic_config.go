@@ -41,6 +41,15 @@ func configReading(name, value string) string {
 	return ""
 }
 
+// withDisklessSwitch adds diskless.enable, which DescribeConfigs lists only where it is set.
+func withDisklessSwitch(configs []kadm.Config) []kadm.Config {
+	off := kadm.Config{Key: config.DisklessEnable, Value: new("false"), Source: kmsg.ConfigSourceDefaultConfig}
+	if slices.ContainsFunc(configs, func(c kadm.Config) bool { return c.Key == off.Key }) {
+		return configs
+	}
+	return append(configs, off)
+}
+
 func showTopicConfig(r *request) error {
 	t, err := r.readTopic()
 	if err != nil {
@@ -58,6 +67,9 @@ func showTopicConfig(r *request) error {
 		Edited *topicConfig
 	}
 	data.Topic = t
+	if !t.Internal {
+		topic.Configs = withDisklessSwitch(topic.Configs)
+	}
 	for _, c := range topic.Configs {
 		row := topicConfig{Name: c.Key, Value: c.MaybeValue(), Own: c.Source == kmsg.ConfigSourceDynamicTopicConfig}
 		row.FromBroker = !row.Own && c.Source != kmsg.ConfigSourceDefaultConfig
