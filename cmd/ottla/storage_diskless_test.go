@@ -1,6 +1,10 @@
 package main
 
 import (
+	"errors"
+	"io/fs"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -32,4 +36,49 @@ func TestOperatorsSeeDisklessTopicsAndTheCostsOfThoseTheyMayDescribe(t *testing.
 	u.allow("describe,describe-configs topic/payroll")
 	u.sees(n, "storage", "", 200, "payroll")
 	u.says("storage status", "payroll")
+}
+
+func TestCostsAreEstimatedBeforeAStoreIsUsed(t *testing.T) {
+	t.Parallel()
+	b := startBroker(t)
+	b.prints(t, "topic create plain")
+	b.prints(t, "storage status", "uses no object store", "once producers write")
+	b.ottla(t, "a\n", "produce", "plain")
+	b.prints(t, "storage status", "--storage URL", "WITH DISKLESS", "plain", "set broker.rack")
+	b.prints(t, "storage status plain", "topic plain is not tiered", "--storage URL", "WITH DISKLESS")
+	b.prints(t, "storage status -o json", "uses no object store", `"diskless_usd"`)
+	b.failsWith(t, "storage status absent", "the topic does not exist")
+	if _, err := os.Stat(filepath.Join(b.data, "ottla.objects")); !errors.Is(err, fs.ErrNotExist) {
+		t.Errorf("the estimate has touched the default store: %v", err)
+	}
+
+	b.prints(t, "storage check")
+	b.prints(t, "storage status plain", "topic plain is not tiered", "WITH DISKLESS")
+	b.prints(t, "storage status -o json", `"unused": []`)
+}
+
+func TestCostsWithoutAStoreNeedTheSameRights(t *testing.T) {
+	t.Parallel()
+	b, n := startSecuredNode(t, nil, "127.0.0.1:0")
+	b.admin("topic create payroll")
+	writer := newQueueUser(b, "writer", "write,describe-configs topic/payroll")
+	operator := newQueueUser(b, "operator", "describe cluster")
+	if _, err := run(t.Context(), strings.NewReader("a\n"),
+		b.as(writer.name, writer.password, "produce payroll")...); err != nil {
+		t.Fatal(err)
+	}
+	for name, password := range map[string]string{writer.name: writer.password, operator.name: operator.password} {
+		_, err := run(t.Context(), nil, b.as(name, password, "storage status payroll")...)
+		if err == nil || !strings.Contains(err.Error(), "allow "+name) {
+			t.Errorf("%s is not denied: %v", name, err)
+		}
+	}
+	writer.sees(n, "storage", "", 403, "")
+	writer.sees(n, "topic/table?name=payroll", "", 200, "No table")
+	if strings.Contains(operator.sees(n, "storage", "", 200, "No object store in use"), "payroll") {
+		t.Error("the costs name a topic that the user may not describe")
+	}
+	operator.allow("describe,describe-configs topic/payroll")
+	operator.sees(n, "storage", "", 200, "With diskless")
+	operator.sees(n, "topic/config?name=payroll", "", 200, "edit=diskless.enable")
 }

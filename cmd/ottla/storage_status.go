@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -47,14 +48,13 @@ func newStorageStatus(to *connection) *cobra.Command {
 size on the leader's disk and in the store, what is not uploaded yet (LAG), and what the upload waits
 for. Then show each broker's journal, the objects that wait for deletion (GARBAGE), its requests
 since it started, and an estimate of what a month would cost on S3. For each topic that has been written,
-estimate the cost with and without diskless.enable.
+estimate the cost with and without diskless.enable. That estimate needs no store.
 
 For each Iceberg table, show its rows, the records in its side table (REJECTED), and the offsets that
 it lacks, with the longest wait (LAG). A dash means unknown. The JSON output has each partition.
 
-The exit code is 1 if the cluster uses no store or the output is incomplete. To test for problems,
-use "ottla cluster health --check". The command needs Describe on the cluster, and DescribeConfigs
-on the topics.`,
+The exit code is 1 if the output is incomplete. To test for problems, use "ottla cluster health --check".
+The command needs Describe on the cluster, and DescribeConfigs on the topics.`,
 		Example:           "  ottla storage status\n  ottla storage status orders --output json",
 		Args:              cobra.MaximumNArgs(1),
 		ValidArgsFunction: to.completeTopics,
@@ -77,6 +77,10 @@ func printStorageStatus(c *cobra.Command, out *output, s *admin.StorageStatus) e
 		return out.value(c, s)
 	}
 	w := c.OutOrStdout()
+	if len(s.Unused) > 0 {
+		fmt.Fprintln(w, strings.Join(s.Unused, "\n"))
+		return printTopicCosts(c, out, s.TopicCosts)
+	}
 	partitions := table{columns: []string{"topic", "partition", "leader", "start", "local start", "tiered end", "end",
 		"local size", "remote size", "objects", "lag", "waits for"}}
 	for i := range s.Partitions {

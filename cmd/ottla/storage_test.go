@@ -38,7 +38,7 @@ func TestStorageCommandsFollowATieredTopic(t *testing.T) {
 	t.Parallel()
 	b := startBroker(t)
 	b.prints(t, "topic create plain")
-	for _, command := range []string{"status", "flush", "verify"} {
+	for _, command := range []string{"flush", "verify"} {
 		b.failsWith(t, "storage "+command, "the cluster uses no object store")
 		b.failsWith(t, "storage "+command+" plain", "topic plain is not tiered")
 		b.failsWith(t, "storage "+command+" absent", "the topic does not exist")
@@ -103,6 +103,7 @@ func TestAStoreOfAnotherClusterFailsTheCheck(t *testing.T) {
 	start().prints(t, "storage check", "belongs to this cluster")
 	second := start()
 	second.failsWith(t, "storage check", "belongs to another cluster")
+	second.failsWith(t, "storage status", "belongs to another cluster")
 	second.failsWith(t, "storage flush", "belongs to another cluster")
 	second.prints(t, "cluster health -o json", `"store_failing"`, "belongs to another cluster")
 }

@@ -32,9 +32,9 @@ var (
 	errNoTiering = errors.New("its version has no tiered storage; upgrade it")
 	// ErrNotStored follows the name of a topic that writes nothing to the store.
 	ErrNotStored = errors.New("is not tiered and is not written to a table")
-	// ErrNoStore says that no topic or setting has made the cluster adopt a store.
-	ErrNoStore = errors.New(`the cluster uses no object store; create a topic with --tiered or --iceberg, or ` +
-		`start the brokers with --storage URL; "ottla storage check" tests the store`)
+	// errNoStore says that no topic or setting has made the cluster adopt a store.
+	errNoStore = errors.New(`the cluster uses no object store; create a topic with --tiered, --diskless or ` +
+		`--iceberg, or start the brokers with --storage URL; "ottla storage check" tests the store`)
 )
 
 // askStorage sends a request to one broker.

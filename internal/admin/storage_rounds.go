@@ -92,7 +92,7 @@ func requireStore(answers []storageAnswer) error {
 		}
 	}
 	if len(failed.order) == 0 {
-		return ErrNoStore
+		return errNoStore
 	}
 	return JoinLines(failed.lines(nodeList))
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -28,6 +29,8 @@ type StorageStatus struct {
 	SharedBytes int64    `json:"shared_bytes"`
 	Warnings    []string `json:"warnings"`
 	Missing     []string `json:"missing"` // why the result is incomplete, one line for each cause
+	// Unused says why no store has anything of the cluster or the named topic, and how to begin. It is empty otherwise.
+	Unused []string `json:"unused"`
 }
 
 // Bytes is the size of the listed partitions, tables and shared objects in the store.
@@ -65,12 +68,42 @@ type StorageBroker struct {
 }
 
 // DescribeStorage returns the state of the store, and of what it has of one topic, or of all if topic is empty.
+// It estimates the topics' costs even if they, or the whole cluster, use no store.
 func DescribeStorage(ctx context.Context, cl *kgo.Client, topic string) (*StorageStatus, error) {
+	t, answers, err := askLiveBrokers(ctx, cl, status.Request{Op: status.Describe, Topic: topic, Usage: true})
+	if err != nil {
+		return nil, err
+	}
+	storeErr := requireStore(answers)
+	if storeErr != nil && !errors.Is(storeErr, errNoStore) {
+		return nil, storeErr
+	}
+	s := mergeStorage(ctx, cl, topic, t, answers)
+	for _, reason := range []error{t.requireUseOrTable(topic, answers), storeErr} {
+		if reason != nil {
+			s.Unused = append(s.Unused, reason.Error())
+		}
+	}
+	s.Cost, s.TopicCosts = estimateCost(s.Bytes(), s.Brokers), estimateTopicCosts(answers, topic)
+	if len(s.Brokers) < len(t.live)+len(t.down) {
+		s.Warnings = append(s.Warnings, "the estimates count only the brokers that have answered")
+	}
+	return s, ctx.Err()
+}
+
+// DescribeStoredTopic is DescribeStorage without the estimates. It fails with ErrNotStored if the store has nothing
+// of the topic.
+func DescribeStoredTopic(ctx context.Context, cl *kgo.Client, topic string) (*StorageStatus, error) {
 	t, answers, err := surveyStorage(ctx, cl, topic)
 	if err != nil {
 		return nil, err
 	}
-	s := &StorageStatus{Partitions: []TieredPartition{}, Warnings: t.downWarnings()}
+	return mergeStorage(ctx, cl, topic, t, answers), ctx.Err()
+}
+
+func mergeStorage(ctx context.Context, cl *kgo.Client, topic string, t *storageLayout,
+	answers []storageAnswer) *StorageStatus {
+	s := &StorageStatus{Partitions: []TieredPartition{}, Warnings: t.downWarnings(), Unused: []string{}}
 	var silent causes[int32]
 	failures := map[int32]error{}
 	for _, a := range answers {
@@ -101,29 +134,42 @@ func DescribeStorage(ctx context.Context, cl *kgo.Client, topic string) (*Storag
 	for _, f := range storageFindings(answers) {
 		s.Warnings = append(s.Warnings, protocol.Printable(f.Message))
 	}
-	s.Cost, s.TopicCosts = estimateCost(s.Bytes(), s.Brokers), estimateTopicCosts(answers, topic)
-	return s, ctx.Err()
+	return s
 }
 
-// surveyStorage asks all live brokers. A topic that is deleted or no longer uses the store is an error only if
-// it has left no table behind.
+// surveyStorage asks all live brokers, and fails unless the topic, if one is named, and the cluster use a store.
 func surveyStorage(ctx context.Context, cl *kgo.Client, topic string) (*storageLayout, []storageAnswer, error) {
-	var unused error
-	t, err := readStorageLayout(ctx, cl, topic)
+	t, answers, err := askLiveBrokers(ctx, cl, status.Request{Op: status.Describe, Topic: topic})
+	if err != nil {
+		return nil, nil, err
+	}
+	return t, answers, cmp.Or(t.requireUseOrTable(topic, answers), requireStore(answers))
+}
+
+// askLiveBrokers fails for a topic that does not exist, unless it has left a table behind.
+func askLiveBrokers(ctx context.Context, cl *kgo.Client, r status.Request) (*storageLayout, []storageAnswer, error) {
+	var unknown error
+	t, err := readStorageLayout(ctx, cl, r.Topic)
 	if errors.Is(err, kerr.UnknownTopicOrPartition) {
-		t, unused = &storageLayout{}, err
+		t, unknown = &storageLayout{}, err
 		err = t.readBrokers(ctx, cl)
-	} else if err == nil {
-		unused = t.requireUse(topic)
 	}
 	if err != nil {
 		return nil, nil, err
 	}
-	answers := askBrokers(ctx, cl, t.live, status.Request{Op: status.Describe, Topic: topic, Usage: true})
-	if unused != nil && len(committedTables(t, answers)) == 0 {
-		return nil, nil, unused
+	answers := askBrokers(ctx, cl, t.live, r)
+	if unknown != nil && len(committedTables(t, answers)) == 0 {
+		return nil, nil, unknown
 	}
-	return t, answers, requireStore(answers)
+	return t, answers, nil
+}
+
+// requireUseOrTable is requireUse, but accepts a topic that has left a table behind.
+func (t *storageLayout) requireUseOrTable(topic string, answers []storageAnswer) error {
+	if len(committedTables(t, answers)) > 0 {
+		return nil
+	}
+	return t.requireUse(topic)
 }
 
 // StoredPartitions returns the tiered ones among some partitions and those with a table, given their leaders. It

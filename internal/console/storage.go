@@ -60,9 +60,7 @@ func busiestTopics(all []admin.TopicCost) []admin.TopicCost {
 func showStorage(r *request) error {
 	p := page{Template: "storage", Section: "storage", Title: "Storage"}
 	s, err := admin.DescribeStorage(r.ctx, r.client, "")
-	if errors.Is(err, admin.ErrNoStore) {
-		return r.render(p)
-	} else if err != nil {
+	if err != nil {
 		return err
 	}
 	var tables []tableRow
@@ -97,7 +95,7 @@ func showTopicTable(r *request) error {
 	if r.http.TLS != nil {
 		data.Catalog = "https://" + r.http.Host + "/iceberg"
 	}
-	switch s, err := admin.DescribeStorage(r.ctx, r.client, t.Name); {
+	switch s, err := admin.DescribeStoredTopic(r.ctx, r.client, t.Name); {
 	case errors.Is(err, admin.ErrNotStored):
 	case denied(err):
 		if modes, modesErr := admin.TableModes(r.ctx, r.client, t.Name); len(modes) == 0 {

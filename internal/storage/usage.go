@@ -16,7 +16,7 @@ func (s *Service) describeUsage(mayDescribe func(protocol.Resource) bool) *statu
 	img, v := s.o.Cluster.Image(), s.o.Settings()
 	racks := map[string]bool{}
 	for _, b := range img.Brokers() {
-		racks[rackOf(b)] = true
+		racks[img.Rack(b.ID)] = true
 	}
 	u := &status.Usage{
 		LingerMs: v.Int("ottla.diskless.linger.ms"), SharedObjectBytes: v.Int("ottla.diskless.object.bytes"),
@@ -36,21 +36,14 @@ func (s *Service) describeUsage(mayDescribe func(protocol.Resource) bool) *statu
 	return u
 }
 
-func rackOf(b *image.Broker) string {
-	if b == nil || b.Rack == nil {
-		return ""
-	}
-	return *b.Rack
-}
-
 func describePlacement(img *image.Image, t *image.Topic) status.TopicUsage {
 	brokers := map[protocol.BrokerID]bool{}
 	var remote, covered float64
 	for i := range t.Partitions {
 		replicas, own := t.Partitions[i].Replicas, map[string]bool{}
 		for _, id := range replicas {
-			rack := rackOf(img.Broker(id))
-			if brokers[id], own[rack] = true, true; rack != rackOf(img.Broker(replicas[0])) {
+			rack := img.Rack(id)
+			if brokers[id], own[rack] = true, true; rack != img.Rack(replicas[0]) {
 				remote++
 			}
 		}
