@@ -11,6 +11,7 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol/config"
 )
@@ -189,6 +190,15 @@ func shown(v kadm.Config) string {
 	return v.MaybeValue()
 }
 
+// withUnlistedDefault appends the default of a topic config that DescribeConfigs lists only where it is set.
+func (t target) withUnlistedDefault(configs []kadm.Config, key string) []kadm.Config {
+	d := config.Lookup(config.Topic, key)
+	if t.topic == "" || d == nil || !d.HasDefault || (config.Values{}).Describes(d) {
+		return configs
+	}
+	return append(configs, kadm.Config{Key: key, Value: new(d.Default), Source: kmsg.ConfigSourceDefaultConfig})
+}
+
 func newConfigGet(to *connection) *cobra.Command {
 	var out output
 	c := &cobra.Command{
@@ -204,7 +214,7 @@ TARGET is topic/NAME, broker/ID, cluster, group/ID or client-metrics/NAME.`,
 				if err != nil {
 					return err
 				}
-				for _, v := range configs {
+				for _, v := range t.withUnlistedDefault(configs, args[1]) {
 					switch {
 					case v.Key != args[1]:
 					case out.json():

@@ -103,3 +103,12 @@ func TestLogDirs(t *testing.T) {
 		t.Errorf("%+v", dirs)
 	}
 }
+
+func TestConfigGetPrintsADefaultThatTheBrokerDoesNotList(t *testing.T) {
+	b := startBroker(t)
+	b.ottla(t, "", "topic", "create", "a")
+	b.says(t, "", "config get topic/a diskless.enable", "false")
+	b.says(t, "", "config get topic/a confluent.value.schema.validation", "false")
+	b.says(t, "", "config set topic/a confluent.value.schema.validation=true")
+	b.says(t, "", "config get topic/a confluent.value.schema.validation", "true")
+}
