@@ -67,7 +67,7 @@ func (c storageTestCluster) ask(n *Node, op status.Op) (resp status.Response) {
 	request, err := json.Marshal(status.Request{Op: op})
 	c.check(err)
 	done := make(chan error, 1)
-	n.storage.service.Ask(request, true, func(answer []byte, err error) {
+	n.storage.service.Ask(nil, request, true, func(answer []byte, err error) {
 		if err == nil {
 			err = json.Unmarshal(answer, &resp)
 		}

@@ -113,13 +113,8 @@ func (s *Service) start(timeout time.Duration, command func(context.Context)) er
 	return nil
 }
 
-// Ask answers an encoded status.Request.
-func (s *Service) Ask(request []byte, command bool, done func([]byte, error)) {
-	s.AskAs(func(protocol.Resource) bool { return false }, request, command, done)
-}
-
-// AskAs is Ask with the usage of the topics that the caller may describe.
-func (s *Service) AskAs(mayDescribe func(protocol.Resource) bool, request []byte, command bool,
+// Ask answers an encoded status.Request. The usage has only the topics that the caller may describe.
+func (s *Service) Ask(mayDescribe func(protocol.Resource) bool, request []byte, command bool,
 	done func([]byte, error)) {
 	var r status.Request
 	if err := json.Unmarshal(request, &r); err != nil {

@@ -19,16 +19,10 @@ type Storage interface {
 	// validateOnly it writes nothing. Unlike err, summary does not reveal the store's settings.
 	Adopt(validateOnly bool, done func(summary string, err error))
 	// Ask answers the value of protocol.StorageCommandTag if command is set, else of
-	// protocol.StorageStatusTag.
-	Ask(request []byte, command bool, done func([]byte, error))
+	// protocol.StorageStatusTag. It calls mayDescribe only before it returns.
+	Ask(mayDescribe func(protocol.Resource) bool, request []byte, command bool, done func([]byte, error))
 	// Superseded reports, from memory, whether another cluster has taken the store over.
 	Superseded() bool
-}
-
-// filteringStorage is a Storage that also tells the rates of the topics that the caller may describe. It calls
-// mayDescribe only before AskAs returns.
-type filteringStorage interface {
-	AskAs(mayDescribe func(protocol.Resource) bool, request []byte, command bool, done func([]byte, error))
 }
 
 var errSuperseded = protocol.Errorf(kerr.PolicyViolation, "tiered topics refuse writes, because a restored or "+
@@ -233,12 +227,9 @@ func (r *request) askStorage(body []byte, command bool, resp *kmsg.DescribeClust
 		resp.ErrorCode = r.code(kerr.ClusterAuthorizationFailed)
 		return resp
 	}
-	ask := func(done func([]byte, error)) { r.Storage.Ask(body, command, done) }
-	if s, ok := r.Storage.(filteringStorage); ok {
-		caller := r.requesterOf(r.call)
-		mayDescribe := func(on protocol.Resource) bool { return caller.permits(protocol.OpDescribe, on) }
-		ask = func(done func([]byte, error)) { s.AskAs(mayDescribe, body, command, done) }
-	}
+	caller := r.requesterOf(r.call)
+	mayDescribe := func(on protocol.Resource) bool { return caller.permits(protocol.OpDescribe, on) }
+	ask := func(done func([]byte, error)) { r.Storage.Ask(mayDescribe, body, command, done) }
 	return await(r, maxWait, ask, func(answer []byte, err error) kmsg.Response {
 		if err != nil {
 			resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
