@@ -158,6 +158,16 @@ func (i *Image) PartitionCount() int { return i.partitions }
 // Brokers is every registered broker, fenced ones too, by id. Not to be modified.
 func (i *Image) Brokers() []*Broker { return i.brokers }
 
+// FirstUnfenced returns the lowest id of a broker that is not fenced, or NoBroker.
+func (i *Image) FirstUnfenced() protocol.BrokerID {
+	for _, b := range i.brokers {
+		if !b.Fenced {
+			return b.ID
+		}
+	}
+	return protocol.NoBroker
+}
+
 // Broker finds a broker by id; nil if it is not registered.
 func (i *Image) Broker(id protocol.BrokerID) *Broker {
 	if n, ok := i.searchBroker(id); ok {

@@ -219,18 +219,8 @@ func (s *Service) adoptConfigured(ctx context.Context, current string) error {
 		return err
 	case id != "" && id == current:
 		return nil
-	case s.firstBroker() != s.o.Broker:
+	case s.o.Cluster.Image().FirstUnfenced() != s.o.Broker:
 		return errNotYet
 	}
 	return s.adopt(ctx, false)
-}
-
-// firstBroker returns the unfenced broker with the lowest id.
-func (s *Service) firstBroker() protocol.BrokerID {
-	for _, b := range s.o.Cluster.Image().Brokers() {
-		if !b.Fenced {
-			return b.ID
-		}
-	}
-	return protocol.NoBroker
 }

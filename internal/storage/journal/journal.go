@@ -315,12 +315,8 @@ func (j *Journal) prune(ctx context.Context) {
 // designated reports whether this broker uploads the metadata and prunes: it is the first that is not
 // fenced. It does no harm if two brokers think so.
 func (j *Journal) designated(img *image.Image) bool {
-	for _, b := range img.Brokers() {
-		if !b.Fenced {
-			return b.ID == j.o.BrokerID
-		}
-	}
-	return true
+	first := img.FirstUnfenced()
+	return first == j.o.BrokerID || first == protocol.NoBroker
 }
 
 func (j *Journal) sendHeartbeat(ctx context.Context, period time.Duration) {

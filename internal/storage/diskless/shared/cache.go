@@ -18,7 +18,7 @@ type Options struct {
 	// Bytes bounds the memory: two thirds for objects, and one for the copies that readers hold. Each part may
 	// be exceeded by one batch.
 	Bytes int64
-	// Claim is told how much of Bytes the cache needs at present. It must neither block nor call the cache.
+	// Claim receives the part of Bytes that the cache needs at present. It must neither block nor call the cache.
 	Claim func(bytes int64)
 	// Go starts a load, and is never called with the cache's lock held. nil starts a goroutine.
 	Go      func(func())

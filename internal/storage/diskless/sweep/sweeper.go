@@ -125,15 +125,7 @@ func (s *Sweeper) begin(now time.Time) bool {
 
 func (s *Sweeper) designated() bool {
 	img := s.o.Image()
-	if img == nil || img.StorageEpoch() == 0 || img.StorageID() == "" {
-		return false
-	}
-	for _, b := range img.Brokers() {
-		if !b.Fenced {
-			return b.ID == s.o.Broker
-		}
-	}
-	return false
+	return img != nil && img.StorageEpoch() > 0 && img.StorageID() != "" && img.FirstUnfenced() == s.o.Broker
 }
 
 func (s *Sweeper) end(ctx context.Context, err error) {
