@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/diskless/sweep"
 	"ottla/internal/storage/prefix"
 )
 
@@ -23,6 +24,8 @@ type objectStore struct {
 
 	rangesRefusedUntil time.Duration // only shared objects can be stored
 }
+
+func isSweepNote(key string) bool { return strings.HasPrefix(key, sweep.NotePrefix) }
 
 var errStore = errors.New("the store has failed")
 
@@ -99,6 +102,9 @@ func (st *storage) Put(ctx context.Context, key string, body io.ReaderAt, size i
 	t := st.s.tiers
 	if isShared(key) {
 		return st.putShared(ctx, key, data)
+	}
+	if isSweepNote(key) {
+		return st.request(ctx, bucket.OpPut, func() { t.store.objects[key] = data })
 	}
 	if !st.s.healed && st.s.now < t.store.rangesRefusedUntil {
 		st.sleep(t.storeDelay())
@@ -180,12 +186,12 @@ func (st *storage) Delete(ctx context.Context, keys []string) error {
 	}
 	return st.request(ctx, bucket.OpDelete, func() {
 		for _, key := range keys {
-			if t.store.objects[key] != nil {
+			if t.store.objects[key] != nil && !isSweepNote(key) {
 				l, id, name := t.parseKey(key)
 				st.s.say("%s is deleted by %d", name, st.r.n.number)
 				l.archive.objectDeleted(key, id, name)
-				delete(t.store.objects, key)
 			}
+			delete(t.store.objects, key)
 		}
 	})
 }

@@ -128,7 +128,7 @@ func (t *tiers) noObjectLeaks() error {
 			}
 		}
 	}
-	for _, key := range slices.Sorted(maps.Keys(t.store.objects)) {
+	for _, key := range slices.DeleteFunc(slices.Sorted(maps.Keys(t.store.objects)), isSweepNote) {
 		// The sweep spares an object at or beyond the tiered end. Only a loss leaves one there for good.
 		l, _, name := t.parseKey(key)
 		_, _, base, _ := object.ParseKey(key)

@@ -24,6 +24,8 @@ import (
 const (
 	stepInterval = 500 * time.Millisecond
 	callTimeout  = time.Minute
+	// firstPause precedes a broker's first round. It outlasts an upload, so that every storage epoch does.
+	firstPause = time.Minute
 	// maxDeletions bounds the keys that one round holds.
 	maxDeletions = 200_000
 )
@@ -58,10 +60,8 @@ type Sweeper struct {
 	rounds sync.WaitGroup
 
 	// A floor is a storage epoch below which no object will ever be needed. The running round owns these.
-	floors  map[protocol.TopicIDPartition]batch.StorageEpoch
-	floor   batch.StorageEpoch // of the cluster
-	delayed []delayedFloor     // ascending
-	due     batch.StorageEpoch // the floor whose ottla.storage.delete.delay.ms is over
+	floors map[protocol.TopicIDPartition]batch.StorageEpoch
+	floor  batch.StorageEpoch // of the cluster
 
 	mu           sync.Mutex
 	running      bool
@@ -69,11 +69,6 @@ type Sweeper struct {
 	listed       *status.Sweep // nil before the first round
 	err          error
 	failingSince time.Time
-}
-
-type delayedFloor struct {
-	floor batch.StorageEpoch
-	since time.Time
 }
 
 // New returns a sweeper that only answers until Run or Step is called.
@@ -105,7 +100,6 @@ func (s *Sweeper) Step(ctx context.Context, now time.Time) {
 	}
 }
 
-// begin waits an interval before a broker's first round too, so that no storage epoch is shorter than that.
 func (s *Sweeper) begin(now time.Time) bool {
 	interval := s.o.Settings().Millis("ottla.diskless.sweep.interval.ms")
 	s.mu.Lock()
@@ -115,7 +109,7 @@ func (s *Sweeper) begin(now time.Time) bool {
 	case !s.designated():
 		s.lastRound, s.listed, s.err = time.Time{}, nil, nil
 	case s.lastRound.IsZero():
-		s.lastRound = now
+		s.lastRound = now.Add(min(0, firstPause-interval))
 	case now.Sub(s.lastRound) >= interval:
 		s.running = true
 		return true
@@ -159,29 +153,40 @@ func (s *Sweeper) Status() *status.Sweep {
 	return failed
 }
 
-// round deletes what earlier rounds have released, and then raises the floor. Without an object to release it
-// writes nothing, so an idle cluster's metadata stays as it is.
+// round raises the floor, and deletes what earlier rounds have released. Without an object to release it writes
+// nothing, so an idle cluster's metadata stays as it is.
 func (s *Sweeper) round(ctx context.Context) error {
-	delay := s.o.Settings().Millis("ottla.storage.delete.delay.ms")
-	for len(s.delayed) > 0 && time.Since(s.delayed[0].since) >= delay {
-		s.due, s.delayed = s.delayed[0].floor, s.delayed[1:]
+	generation, err := s.o.Owner.Generation(ctx)
+	if err != nil {
+		return fmt.Errorf("confirm that the cluster owns the store: %w", err)
 	}
-	garbage, needed, err := s.list(ctx)
+	due, spentNotes, err := s.dueFloor(ctx, generation)
 	if err != nil {
 		return err
 	}
-	if err = s.delete(ctx, garbage); needed {
-		err = errors.Join(err, s.raiseFloor(ctx))
+	garbage, needed, err := s.list(ctx, generation, due)
+	if err != nil {
+		return err
 	}
-	return err
+	if needed {
+		err = s.raiseFloor(ctx, generation)
+	}
+	garbage = slices.DeleteFunc(garbage, func(o listedObject) bool { return o.Epoch >= s.floor })
+	if err = errors.Join(s.delete(ctx, garbage), err); err != nil || len(spentNotes) == 0 {
+		return err
+	}
+	return s.deleteKeys(ctx, spentNotes)
 }
 
-// list returns the objects that are due for deletion. needed says that others lie at or above the floor.
-func (s *Sweeper) list(ctx context.Context) (garbage []bucket.Info, needed bool, err error) {
-	generation, err := s.o.Owner.Generation(ctx)
-	if err != nil {
-		return nil, false, fmt.Errorf("confirm that the cluster owns the store: %w", err)
-	}
+type listedObject struct {
+	batch.SharedObject
+	size int64
+}
+
+// list returns the objects below the storage epoch due. needed says that some object lies at or above the floor.
+func (s *Sweeper) list(ctx context.Context, generation prefix.Generation, due batch.StorageEpoch) (
+	garbage []listedObject, needed bool, err error,
+) {
 	var sparedBefore prefix.Generation
 	if generation > 1 {
 		if sparedBefore, err = prefix.SparedBefore(ctx, s.o.Bucket); err != nil {
@@ -199,10 +204,11 @@ func (s *Sweeper) list(ctx context.Context) (garbage []bucket.Info, needed bool,
 		case object.Generation > int32(generation):
 		case object.Generation < int32(sparedBefore):
 			listed.Spared++
-		case object.Epoch >= s.floor:
-			needed = true
-		case object.Epoch < s.due && len(garbage) < maxDeletions:
-			garbage = append(garbage, info)
+		default:
+			needed = needed || object.Epoch >= s.floor
+			if object.Epoch < due && len(garbage) < maxDeletions {
+				garbage = append(garbage, listedObject{object, info.Size})
+			}
 		}
 		return nil
 	})
@@ -215,18 +221,15 @@ func (s *Sweeper) list(ctx context.Context) (garbage []bucket.Info, needed bool,
 	return garbage, needed, nil
 }
 
-func (s *Sweeper) delete(ctx context.Context, garbage []bucket.Info) error {
+func (s *Sweeper) delete(ctx context.Context, garbage []listedObject) error {
 	const keysPerRequest = 1000
 	for objects := range slices.Chunk(garbage, keysPerRequest) {
 		var keys []string
 		var bytes int64
 		for _, o := range objects {
-			keys, bytes = append(keys, o.Key), bytes+o.Size
+			keys, bytes = append(keys, shared.Key(o.SharedObject)), bytes+o.size
 		}
-		if _, err := s.o.Owner.Confirm(ctx); err != nil {
-			return fmt.Errorf("confirm that the cluster owns the store: %w", err)
-		}
-		if err := s.o.Bucket.Delete(ctx, keys); err != nil {
+		if err := s.deleteKeys(ctx, keys); err != nil {
 			return err
 		}
 		s.mu.Lock()
@@ -236,4 +239,11 @@ func (s *Sweeper) delete(ctx context.Context, garbage []bucket.Info) error {
 		s.mu.Unlock()
 	}
 	return nil
+}
+
+func (s *Sweeper) deleteKeys(ctx context.Context, keys []string) error {
+	if _, err := s.o.Owner.Confirm(ctx); err != nil {
+		return fmt.Errorf("confirm that the cluster owns the store: %w", err)
+	}
+	return s.o.Bucket.Delete(ctx, keys)
 }

@@ -108,13 +108,37 @@ func (c *cluster) expectAfter(minutes, objects int, failure string) {
 func TestObjectsGoAfterTheDelayOnceNoLeaderAcceptsThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
-		c.expectAfter(15, 5, "")
+		c.expectAfter(11, 5, "")
 		c.expectAfter(1, 2, "")
 		c.expectAfter(10, 0, "")
 		idle := c.img
 		if c.expectAfter(60, 0, ""); c.img != idle {
 			t.Error("the metadata of an idle cluster changes")
 		}
+	})
+}
+
+func TestTheDelayOutlastsTheSweeper(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		for _, objects := range []int{5, 5, 5, 5, 5, 2, 1, 0} {
+			c.sweepers[1] = New(c.options(1))
+			c.expectAfter(2, objects, "")
+		}
+		if c.expectAfter(20, 0, ""); len(c.bucket.Keys(NotePrefix)) != 1 {
+			t.Errorf("the notes are %v, want only the last", c.bucket.Keys(NotePrefix))
+		}
+	})
+}
+
+func TestANoteOfAnotherHistoryDeletesNothingThatIsNeeded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.oldest[3] = 3
+		c.bucket.Set(note{generation: 1, floor: 100}.key(), []byte("x"))
+		c.expectAfter(2, 5, "")
+		c.bucket.Set(note{generation: 2, floor: 100}.key(), []byte("x"))
+		c.expectAfter(30, 3, "")
 	})
 }
 
