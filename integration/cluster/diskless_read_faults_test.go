@@ -11,45 +11,70 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
 	"ottla/internal/mirror/api"
 	"ottla/log/vfs"
 )
 
-func TestSlowConsumersGetTheRecordsOfAColdPartition(t *testing.T) {
-	withSlowGets(t, func(t *testing.T, r *disklessRig, n *node) {
-		r.createDiskless("t", 2)
-		r.writeValues("t", 1, "cold")
-		r.setDiskless("t", false)
-		for range 8 {
-			r.writeValues("t", 0, strings.Repeat("local", 20))
-		}
-		time.Sleep(cacheIdleTime)
-		expectCold := func(who string, fetch func() bool) {
-			for range 5 {
-				found := fetch()
-				if time.Sleep(cacheIdleTime); found {
-					return
-				}
-			}
-			t.Errorf("the %s gets only local records", who)
-		}
-		cl := n.client(t, kgo.ConsumeTopics("t"), kgo.FetchMaxPartitionBytes(100))
-		expectCold("consumer", func() (found bool) {
-			cl.PollFetches(t.Context()).EachRecord(func(r *kgo.Record) { found = found || r.Partition == 1 })
-			return found
-		})
-		cl.Close()
+func TestSlowConsumersGetTheRecordsOfAColdPartitionFromASlowStore(t *testing.T) {
+	for name, k := range map[string]coldPartitionCase{
+		"diskless, beside local records": {localBatches: 8},
+		"tiered, alone":                  {tiered: true},
+	} {
+		t.Run(name, func(t *testing.T) { synctest.Test(t, k.run) })
+	}
+}
 
-		g := rigShareGroup(t, n)
-		g.resetTo(0, 0)
-		m := g.member("a")
-		m.partitions, m.client = 2, n.client(t, kgo.ConnIdleTimeout(10*time.Minute))
-		expectCold("share consumer", func() bool {
-			return strings.Contains(m.fetch(atMostRecords(1)), "1:0-0")
-		})
-	})
+type coldPartitionCase struct {
+	tiered       bool
+	localBatches int // in another partition
+}
+
+func (k coldPartitionCase) run(t *testing.T) {
+	const getTime = 2 * time.Second
+	t.Cleanup(func() { time.Sleep(getTime) })
+	r := newDisklessRig(t, 1, "share.coordinator.state.topic.num.partitions", "1")
+	r.createDiskless("t", 2)
+	if r.writeValues("t", 1, "cold"); k.tiered {
+		r.rewriteAll()
+	}
+	r.setDiskless("t", false)
+	for range k.localBatches {
+		r.writeValues("t", 0, strings.Repeat("local", 20))
+	}
+	time.Sleep(cacheIdleTime)
+	r.faults.Set(vfs.Rule{Ops: vfs.OpRead, Path: "/store/", Before: func() { time.Sleep(getTime) }})
+	expectCold := func(who string, fetch func() bool) {
+		for range 5 {
+			found := fetch()
+			if time.Sleep(cacheIdleTime); found {
+				return
+			}
+		}
+		t.Errorf("the %s never gets the cold records", who)
+	}
+	n, req := r.nodes[0], kmsg.NewPtrFetchRequest()
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: "t"}}
+	for p := range int32(2) {
+		wanted := kmsg.NewFetchRequestTopicPartition()
+		wanted.Partition, wanted.PartitionMaxBytes = p, 1<<20
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, wanted)
+	}
+	hasCold := func() bool {
+		return len(n.ask(t, req, 12).(*kmsg.FetchResponse).Topics[0].Partitions[1].RecordBatches) > 0
+	}
+	expectCold("consumer", hasCold)
+	req.MinBytes, req.MaxWaitMillis = 1<<20, 60_000 // the cache drops the records during such a wait
+	expectCold("consumer that waits for more", hasCold)
+
+	g := rigShareGroup(t, n)
+	g.resetTo(0, 0)
+	m := g.member("a")
+	m.partitions, m.client = 2, n.client(t, kgo.ConnIdleTimeout(10*time.Minute))
+	expectCold("share consumer", func() bool { return strings.Contains(m.fetch(atMostRecords(1)), "1:0-0") })
+	r.faults.Set()
 }
 
 // disturb takes each node away in turn, with and without a working store, and calls work in each state.

@@ -34,7 +34,7 @@ package handlers
 // empty, or with OFFSET_NOT_AVAILABLE under protocol.FetchCheckedTag. A failure of the store is
 // KAFKA_STORAGE_ERROR, after the shorter of the two waits unless there are records to send. The same holds
 // for diskless topics, where that wait begins when new pointers wake the fetch. All sizes are the originals'.
-// A slow consumer's fetch waits for a load even if it has other records (01_fetch_overdue.go).
+// A slow consumer's fetch waits longer for a load, and even if it has other records (01_fetch_overdue.go).
 //
 // A client that names its zone reads diskless topics from the replica there, in every version (01_fetch_zones.go).
 //
@@ -117,8 +117,9 @@ type fetchRead struct {
 	counted  int64           // bytes that count towards minBytes
 	result   wire.FetchResult
 	from     log.Range
-	omitted  []segment.Span // of from
-	inline   []byte         // the records, if from has no source any more; see unpinCache
+	omitted  []segment.Span  // of from
+	inline   []byte          // the records, if from has no source any more; see unpinCache
+	load     <-chan struct{} // that the read waits for, unless it has failed before
 	included bool
 	inZone   bool // part is the leader, and must not send the client out of its zone
 	standsIn bool // part is the client's zone replica
@@ -209,6 +210,9 @@ func (f *fetchCall) begin() error {
 	f.read(len(f.postponed) == 0)
 	if f.zone.forwarding != nil {
 		f.checkPositions()
+	}
+	if f.tiered != nil {
+		f.chooseOverdue()
 	}
 	f.short = f.wantsMore() && f.holdReads()
 	if !f.short && (len(f.prefetches) == 0 || !f.holdReads()) {
@@ -304,7 +308,7 @@ func (f *fetchCall) read(prefetch bool) {
 	f.bytes, f.available, f.found, f.urgent, f.inMemory = 0, 0, false, false, false
 	f.resolvedBytes, f.full = 0, false
 	if f.tiered != nil {
-		f.tiered.pending, f.tiered.overdue = nil, nil
+		f.tiered.pending = nil
 	}
 	name, allowed := "", false
 	f.session.Each(func(p *session.Partition) {

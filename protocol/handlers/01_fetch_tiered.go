@@ -67,7 +67,7 @@ func pendingUntil(err error) <-chan struct{} {
 // tieredFetch is the state of a fetch that has met a pending or failed read of tiered storage.
 type tieredFetch struct {
 	pending []<-chan struct{} // the loads that the latest pass over the partitions has met
-	overdue <-chan struct{}   // the first load of that pass whose read is overdue
+	overdue int               // the index into fetchCall.reads that chooseOverdue has found, or -1
 	futile  int               // see maxFutilePasses
 	since   time.Time         // when the fetch began to wait for the store, or last got more from it
 	// failures has the errors of the store by index into fetchCall.reads. The cache soon forgets a
@@ -80,7 +80,7 @@ type tieredFetch struct {
 // stalled notes that r waits for the store.
 func (f *fetchCall) stalled(r *fetchRead) *tieredFetch {
 	if r.stalled = true; f.tiered == nil {
-		f.tiered = &tieredFetch{failures: map[int]error{}, since: time.Now()}
+		f.tiered = &tieredFetch{overdue: -1, failures: map[int]error{}, since: time.Now()}
 	}
 	return f.tiered
 }
@@ -106,8 +106,8 @@ func (f *fetchCall) stall(r *fetchRead, o log.ReadOptions, err error) bool {
 		t.failures[index] = err
 	} else {
 		t.await(ready)
-		if t.overdue == nil && t.failures[index] == nil && f.h.skipped.overdue(r) {
-			t.overdue = ready
+		if t.failures[index] == nil {
+			r.load = ready
 		}
 		if err = t.failures[index]; err == nil && f.scanner.Checked {
 			err = kerr.OffsetNotAvailable // the caller takes an empty response for a gap
@@ -132,9 +132,10 @@ func (f *fetchCall) awaitsLoads() bool {
 
 // tieredWait adjusts until when the fetch waits and for how many more bytes.
 func (f *fetchCall) tieredWait(deadline time.Time, need int64) (time.Time, int64) {
-	switch remote := f.tiered.since.Add(f.h.limitsOf(f.img).remoteFetchWait); {
+	wait := f.h.limitsOf(f.img).remoteFetchWait
+	switch remote := f.tiered.since.Add(wait); {
 	case f.awaitsOverdue():
-		return remote, math.MaxInt32 // appends do not help
+		return f.c.Received.Add(max(wait, overdueWait)), math.MaxInt32 // appends do not help
 	case remote.Before(deadline):
 		deadline = remote
 	case f.awaitsLoads():
@@ -147,7 +148,7 @@ func (f *fetchCall) tieredWait(deadline time.Time, need int64) (time.Time, int64
 func (f *fetchCall) followLoads(deadline time.Time) {
 	t, loads := f.tiered, f.tiered.pending
 	if f.awaitsOverdue() {
-		loads = []<-chan struct{}{t.overdue}
+		loads = []<-chan struct{}{f.reads[t.overdue].load}
 	}
 	f.waiter.Bytes(&t.loaded, t.loaded.Visible())
 	t.watch = newLoadWatch(deadline)
@@ -173,9 +174,7 @@ func (f *fetchCall) waitsAgain(bytesBefore int) bool {
 	case len(t.pending) == 0:
 		f.tiered = nil
 	case f.bytes > bytesBefore:
-		if !f.awaitsOverdue() {
-			t.since = now
-		}
+		t.since = now
 	case f.bytes > 0:
 		t.futile++
 	}

@@ -161,7 +161,25 @@ func TestFetchFromTieredStorage(t *testing.T) {
 			time.Sleep(time.Second)
 		}
 		time.Sleep(time.Minute)
-		fetch(c, both(5000), 500*ms)
+		fetch(c, both(5000), 0) // the same load hangs
+	})
+	withTieredBroker(t, "waits for a slow consumer's partitions in turn", func(t *testing.T, b *broker, c *client) {
+		b.p0.tier(t, slices.Repeat([]time.Duration{20 * time.Second}, 3)...)
+		b.p1.tier(t, 20*time.Second, 20*time.Second, 3*time.Second)
+		for _, want := range []time.Duration{500 * ms, overdueWait, 3 * time.Second} {
+			fetch(c, both(0), want)
+			time.Sleep(time.Minute)
+		}
+	})
+	withTieredBroker(t, "does not delay the retry of an impatient client", func(t *testing.T, b *broker, c *client) {
+		b.p0.tier(t, time.Second, time.Hour)
+		b.p1.fill(t, 1)
+		fetch(c, both(0), 0)
+		time.Sleep(time.Minute)
+		c.send(12, both(0))
+		time.Sleep(5 * time.Second)
+		c.conn.Close()
+		fetch(b.dialOver(t, memnet.New()), both(0), 0)
 	})
 	withTieredBroker(t, "does not spin if its loads bring nothing", func(t *testing.T, b *broker, c *client) {
 		b.p0.tier(t, make([]time.Duration, 100)...)

@@ -102,11 +102,13 @@ func (r *request) attempt() {
 			r.end()
 			return
 		case overdue:
-			r.park(r.began.Add(stallGrace), true)
+			r.park(r.began.Add(overdueWait), true)
 			return
 		}
 	}
-	if s.unready {
+	if patience := r.began.Add(overdueWait); s.overdue && deadline.Before(patience) {
+		deadline = patience
+	} else if s.unready {
 		deadline = deadline.Add(stallGrace)
 	} else if grace := r.began.Add(stallGrace); s.scanning && deadline.Before(grace) {
 		deadline = grace
@@ -140,7 +142,7 @@ func (r *request) setAlarm(at time.Time) {
 
 // summary combines the views of a fetch's partitions.
 type summary struct {
-	deliverable, unready, scanning, holdsUp, picks bool
+	deliverable, unready, overdue, scanning, holdsUp, picks bool
 }
 
 // survey looks at each partition, and starts to load those that are not in memory.
@@ -169,6 +171,7 @@ func (r *request) survey() (s summary) {
 		s.deliverable = s.deliverable || t.view.deliverable
 		s.picks = s.picks || t.view.deliverable && t.view.config.Scans()
 		s.unready = s.unready || t.view.unready
+		s.overdue = s.overdue || (t.view.scanning || t.view.unready) && t.partition.tiered.overdue()
 		s.scanning = s.scanning || t.view.scanning
 		s.holdsUp = s.holdsUp || t.view.holdsUp
 	}
@@ -223,7 +226,7 @@ func (r *request) acquire() (found, overdue bool) {
 			d.MaxRecords -= countOffsets(t.result.Acquired)
 			d.MaxBytes -= t.result.Size()
 		}
-		if !found && t.result.Err == nil && t.partition.tiered.overdue() && time.Since(r.began) < stallGrace &&
+		if !found && t.result.Err == nil && t.partition.tiered.overdue() && time.Since(r.began) < overdueWait &&
 			!r.urgent() {
 			return false, true
 		}

@@ -25,6 +25,8 @@ const (
 	scanLoadWait = time.Second
 	// overdueAfter is less than the time for which the caches reserve a load for its reader.
 	overdueAfter = 4 * time.Second
+	// overdueWait is how long a fetch waits for an overdue partition. Clients allow it 10 s or more by default.
+	overdueWait = 8 * time.Second
 	// A read that follows pointers copies all that it finds, however little of it is delivered. These bound one for
 	// consecutive records and one for picked records, in bytes.
 	maxResolvedRun, maxResolvedPick = 1 << 20, 64 << 10
@@ -46,7 +48,7 @@ func (t *tieredReads) noteRead(pending bool) {
 	if pending {
 		now := time.Now().UnixNano()
 		if before := t.pendingAt.Swap(now); before != 0 && time.Duration(now-before) >= overdueAfter {
-			t.overdueUntil.Store(now + int64(stallGrace))
+			t.overdueUntil.Store(now + int64(overdueWait))
 		}
 	} else if t.pendingAt.Load() != 0 {
 		t.pendingAt.Store(0)
