@@ -24,7 +24,8 @@ func (s storageSurvey) addDiskless(node int32, b *status.Broker) {
 	switch {
 	case d.Reads.Damaged:
 		s.add(storageCause{KindObjectsDamaged, false, "shared objects are missing or corrupt, so consumers stop at them",
-			"`ottla storage verify --deep` lists all. " + damagedObjectAdvice}, node, d.Reads.Error)
+			"`ottla storage verify --deep` lists all. " + damagedObjectAdvice +
+				". This finding ends a minute after the last failed read"}, node, d.Reads.Error)
 	case d.Reads.Error != "":
 		s.add(storageCause{KindDisklessFailing, false, "recent records of diskless topics cannot be read",
 			checkStoreAdvice}, node, withoutObjectKeys(d.Reads.Error))

@@ -46,6 +46,7 @@ func (d *disklessState) close() {
 }
 
 func (d *disklessState) crowded() bool { return d.queue != nil && d.queue.Progress().Crowded }
+func (d *disklessState) missing() bool { return d.queue != nil && d.queue.Progress().Missing }
 
 // measureDiskless sets s.disklessEnd.
 func (s *survey) measureDiskless() (err error) {
@@ -102,14 +103,14 @@ func (p *Partition) spoolAhead(s spool.Progress) bool {
 // watchesSpool tells whether the partition's next upload depends on the spool's progress.
 func (p *Partition) watchesSpool() bool {
 	d := &p.diskless
-	return d.queue != nil && (!d.dueSince.IsZero() || p.spoolFull(d.queue.Progress()))
+	return d.queue != nil && (!d.dueSince.IsZero() || d.missing() || p.spoolFull(d.queue.Progress()))
 }
 
 // dueEarly tells whether the spool needs space, or ordinary records precede pointers. A restore cannot use the
-// journal's pointers without those records.
+// journal's pointers without those records. A missing object is a reason too, because only an upload reports it.
 func (p *Partition) dueEarly(now time.Time) bool {
 	d, b := &p.diskless, &p.backlog
-	return d.crowded() || d.ordinaryEnd > b.from && b.age(now) >= minUploadWait
+	return d.crowded() || d.missing() || d.ordinaryEnd > b.from && b.age(now) >= minUploadWait
 }
 
 // awaitsSpool tells whether an upload that is due would be larger, or need fewer requests, if it waited.

@@ -14,8 +14,8 @@ import (
 )
 
 const (
-	// reportTime is how long a failure is reported that no read meets again.
-	reportTime  = 5 * time.Minute
+	// reportTime is how long a failure is reported that no read meets again. Its records may have been deleted.
+	reportTime  = time.Minute
 	logInterval = time.Minute
 )
 

@@ -92,6 +92,9 @@ func (s *Spool) load(ctx context.Context, o *object) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for i, r := range o.runs {
+		if absent(err) && r.queue != nil {
+			r.queue.missingEnd = max(r.queue.missingEnd, r.next)
+		}
 		if err != nil || r.queue == nil {
 			pool.Free(buffers[i])
 			continue

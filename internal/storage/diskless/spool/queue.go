@@ -34,6 +34,7 @@ type Queue struct {
 	// The first ready runs are not awaited.
 	ready      int
 	readyBytes int64
+	missingEnd protocol.Offset // of the last run that the store was found to lack
 
 	file     *file // to which the next spill appends; nil for a new one
 	spilling bool  // a job is reading the memory of the runs
@@ -79,6 +80,7 @@ type Progress struct {
 	Ready      protocol.Offset
 	ReadyBytes int64
 	Crowded    bool // the spool needs their space
+	Missing    bool // the store lacks a batch of the queue
 }
 
 // Progress tells how far the queue has got.
@@ -89,6 +91,7 @@ func (q *Queue) Progress() Progress {
 		q.readyBytes += int64(q.runs[q.ready].size)
 	}
 	p := Progress{Scanned: q.end, Ready: q.end, ReadyBytes: q.readyBytes, Crowded: q.ready > 0 && q.s.crowdedBy(q)}
+	p.Missing = q.missingEnd > q.from
 	if q.ready < len(q.runs) {
 		p.Ready = q.runs[q.ready].base
 	}
