@@ -3,6 +3,8 @@ package log
 // This file decides which pointer batches enter a log.
 
 import (
+	"math"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log/batch"
@@ -24,7 +26,11 @@ func (l *Log) Prepare(records []byte, h *batch.Header, checker batch.Checker, in
 	}
 	prepared, err := l.prepare(records, h, AppendOptions{Checker: checker}, l.config.Load(), nowMs(), info)
 	if checker != nil && mayBeStored(err, h, info) && l.HasBatch(h.Identity()) {
-		return l.Prepare(records, h, nil, info)
+		lenient := *l.config.Load() // the verdicts on keys and times can change too
+		lenient.Compact = false
+		lenient.Timestamps = batch.TimestampRule{BeforeMaxMs: math.MaxInt64, AfterMaxMs: math.MaxInt64}
+		info.reset(l.start.log())
+		prepared, err = l.prepare(records, h, AppendOptions{}, &lenient, nowMs(), info)
 	}
 	if err != nil {
 		return nil, err
