@@ -97,3 +97,34 @@ func TestAnUnknownProducerMayRetryOnANewConnection(t *testing.T) {
 		r.all.expectEndOffset(t, "t", 2)
 	})
 }
+
+func TestAStoredBatchGetsItsFirstAnswerWhicheverRuleRefusesItsRetry(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newZoneRig(t, 1)
+		c := r.dialZone(r.follower)
+		c.sendSequence(0).expect(nil)
+		r.setTopicConfig("confluent.value.schema.validation", "true")
+		r.setTopicConfig("cleanup.policy", "compact") // the records have no keys
+		time.Sleep(time.Second)
+		c.sendSequence(0).expect(nil)
+		c.sendSequence(1).expect(kerr.InvalidRecord)
+		r.all.expectEndOffset(t, "t", 1)
+	})
+}
+
+func TestABatchFromAnEarlierEpochDoesNotFailThoseOfOtherProducers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newZoneRig(t, 1, "ottla.diskless.linger.ms", "5000")
+		r.setTopicConfig("confluent.key.schema.validation", "true") // null keys pass
+		time.Sleep(time.Second)
+		idempotent, plain := r.dialZone(r.leader), r.dialZone(r.leader)
+		idempotent.sendSequence(0).expect(nil)
+		idempotent.sendSequence(1)
+		time.Sleep(time.Second)
+		plain.send("t", -1)
+		time.Sleep(time.Second)
+		r.setDiskless("t", false)
+		idempotent.expect(kerr.NotLeaderForPartition)
+		plain.expect(nil)
+	})
+}

@@ -1,6 +1,7 @@
 package write
 
 import (
+	"cmp"
 	"errors"
 	"slices"
 	"sync"
@@ -154,8 +155,8 @@ func (w *Writer) enlist(t transaction, commits []*commit) {
 	})
 }
 
-// append appends the pointers unless there is a refusal, and begins to wait for their commit. It stops at the first
-// batch that will be retried.
+// append appends the pointers unless there is a refusal, and begins to wait for their commit. A batch that will be
+// retried fails the later ones of its producer id.
 func (c *commit) append(refusal error) {
 	c.w.leading.purgatory.Start(&c.waiter, c, time.Time{})
 	if refusal == nil && !c.stillLeads() {
@@ -163,11 +164,16 @@ func (c *commit) append(refusal error) {
 	}
 	c.results = make([]produce.Result, len(c.batches))
 	var info log.AppendInfo
+	img, failed := c.w.o.Image(), map[protocol.ProducerID]error{}
+	checksSchemas := config.ChecksSchemas(img.Config(config.Topic, c.name.Topic))
 	for i := range c.batches {
-		if refusal != nil {
-			c.results[i] = produce.Failed(refusal)
+		h, err := c.check(&c.batches[i], img)
+		// In a later leader epoch, another broker's schema check may have refused a retry of the batch for good.
+		c.options.SameEpoch = checksSchemas && h.HasProducer()
+		if err := cmp.Or(refusal, failed[h.ProducerID], err); err != nil {
+			c.results[i] = produce.Failed(err)
 		} else if c.results[i] = c.appendBatch(i, &info); retriable(c.results[i].Err) {
-			refusal = c.results[i].Err
+			failed[h.ProducerID] = c.results[i].Err
 		}
 	}
 	c.deposed = len(c.awaited) > 0 && !c.stillLeads()
@@ -187,13 +193,6 @@ func (c *commit) appendBatch(i int, info *log.AppendInfo) produce.Result {
 	if b.unacknowledged {
 		acks = 0
 	}
-	img := c.w.o.Image()
-	h, err := c.check(b, img)
-	if err != nil {
-		return produce.Failed(err)
-	}
-	// In a later leader epoch, another broker's schema check may have refused a retry of the batch for good.
-	c.options.SameEpoch = h.HasProducer() && config.ChecksSchemas(img.Config(config.Topic, c.name.Topic))
 	if err := c.part.Append(b.pointer[:], acks, c.options, info); err != nil {
 		failed := produce.Failed(err)
 		failed.LogStart = c.part.Offsets().LogStart
