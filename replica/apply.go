@@ -25,6 +25,9 @@ func (m *Manager) topicSettings(img *image.Image, t *image.Topic) topicSettings 
 	s := m.configuredSettings(img, t.Name)
 	s.mirrored = img.MirroredTopic(t.ID)
 	s.log.Diskless.Pointers = img.HasPointers(t.Name)
+	if img.InheritedGeneration() == image.JournalUnread { // the topic may be tiered, and have another retention
+		s.log.Tiering, s.log.Delete = log.Tiering{Enabled: true, LocalRetentionMs: -1, LocalRetentionBytes: -1}, false
+	}
 	return s
 }
 
@@ -196,13 +199,15 @@ func hosts(state *image.Partition, broker protocol.BrokerID) bool {
 
 // reconfigure applies changed configs to open partitions: those of a topic, or of all if the broker's changed.
 func (m *Manager) reconfigure(img *image.Image, d *image.Delta) {
+	all := img.InheritedGeneration() != m.image.Load().InheritedGeneration()
 	for _, c := range d.Configs {
-		if c.Scope == config.Broker && (c.Name == "" || c.Name == m.name) {
-			for t := range img.Topics() {
-				m.reconfigureTopic(img, t)
-			}
-			return
+		all = all || c.Scope == config.Broker && (c.Name == "" || c.Name == m.name)
+	}
+	if all {
+		for t := range img.Topics() {
+			m.reconfigureTopic(img, t)
 		}
+		return
 	}
 	for _, c := range d.Configs {
 		if c.Scope != config.Topic {

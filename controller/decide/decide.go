@@ -105,6 +105,8 @@ func Decide(env Env, v *image.Image, now time.Time, by protocol.Caller, req kmsg
 			return d.changeTable(r)
 		case storageEpochPrincipal:
 			return d.raiseStorageEpoch(r)
+		case inheritPrincipal:
+			return d.inherit(r)
 		}
 		return d.changeMirror(r)
 	case *JoinRequest:

@@ -73,19 +73,20 @@ func TestTheStorageEpochOnlyRises(t *testing.T) {
 
 func TestARecoveredClusterRepeatsNoTieringActivation(t *testing.T) {
 	var forgotten int32
-	for recoveries := range int32(3) {
+	// The third is a recovery from before the old cluster had reached the second.
+	for _, epoch := range []int32{5, 1_000_005, 1_999_990} {
 		b, id := newTableBench(t), protocol.NewID()
 		b.img, _ = b.img.Apply(b.img.Offset()+1, 1, []*record.Record{
 			record.Of(&record.Topic{Name: "t", Id: id[:]}),
 			record.Of(&record.Partition{
 				TopicId: id[:], Replicas: []int32{1}, Isr: []int32{1}, Directories: make([]byte, 16), Leader: 1,
-				LeaderEpoch: 5 + recoveries*1_000_000,
+				LeaderEpoch: epoch,
 			}),
 		})
 		b.expect(b.set(config.Topic, "t", config.DisklessEnable, "true"), "")
 		got := b.img.TieringActivations("t")
 		if got <= forgotten {
-			t.Errorf("after %d recoveries the activation is %d, want more than %d", recoveries, got, forgotten)
+			t.Errorf("in leader epoch %d the activation is %d, want more than %d", epoch, got, forgotten)
 		}
 		forgotten = got
 	}

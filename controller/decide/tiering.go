@@ -54,10 +54,9 @@ func (d *decision) checkTiering(topic string, overrides map[string]string) error
 // nextActivation skips the activations that a recovery may have forgotten. Otherwise the topic could continue such
 // an entry of the catalog, and delete its objects up to a log start offset that rose while it counted as untiered.
 func (d *decision) nextActivation(topic string) int32 {
-	const gap = 1_000_000 // what each recovery and restore adds to the leader epochs
 	n := d.view.TieringActivations(topic)
 	for _, p := range d.view.Topic(topic).Partitions {
-		n = max(n, int32(p.LeaderEpoch-p.LeaderEpoch%gap))
+		n = max(n, int32(p.LeaderEpoch-image.EpochGap/2))
 	}
 	return n + 1
 }
@@ -144,6 +143,10 @@ func (d *decision) checkStoreChange(broker string, after map[string]string) erro
 	if broker != "" || id == d.view.StorageID() {
 		return nil
 	}
+	if d.view.InheritedGeneration() == image.JournalUnread {
+		return protocol.Errorf(kerr.InvalidRequest, "%s cannot change until a broker has started after the recovery.",
+			config.StorageID)
+	}
 	if topic := d.view.FirstTieredTopic(); topic != "" {
 		return protocol.Errorf(kerr.InvalidRequest, "%s cannot change while topics are tiered, such as %s.",
 			config.StorageID, topic)
@@ -171,6 +174,10 @@ func (d *decision) admitStoreWriters() {
 // tells it which store that is.
 func (d *decision) checkBrokerStore(req *kmsg.BrokerRegistrationRequest, resp *kmsg.BrokerRegistrationResponse) error {
 	id := d.view.StorageID()
+	if d.view.InheritedGeneration() == image.JournalUnread {
+		resp.UnknownTags.Set(inheritTag, []byte(id))
+		return protocol.Errorf(kerr.InvalidRegistration, "The broker must read the journal in the object store %s.", id)
+	}
 	if tagValue(&req.UnknownTags, storeTag) == id || !d.view.NeedsStore() {
 		return nil
 	}

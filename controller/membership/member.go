@@ -7,6 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla/controller/image"
 	"ottla/protocol"
 	"ottla/protocol/client"
@@ -25,6 +27,9 @@ type Options struct {
 	// CheckStore returns nil if this broker sees the object store with the given id. Without it, the
 	// broker cannot register while a topic is tiered.
 	CheckStore func(ctx context.Context, id string) error
+	// Inherit returns a decide.InheritRequest from the object store with the given id. Without it, the broker
+	// cannot be the first to register after the recovery of a cluster that has a store.
+	Inherit func(ctx context.Context, id string) (kmsg.Request, error)
 }
 
 // Member keeps a node registered: as a broker, as a controller, or as both.

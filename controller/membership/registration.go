@@ -62,6 +62,12 @@ func (m *Member) registerOnce(ctx context.Context) (epoch int64, err error) {
 	if err != nil {
 		return -1, err
 	}
+	if id := decide.StoreToInherit(resp.(*kmsg.BrokerRegistrationResponse)); id != "" && m.o.Inherit != nil {
+		if err := m.inherit(ctx, id); err != nil {
+			return -1, err
+		}
+		return m.registerOnce(ctx)
+	}
 	if id := decide.RequiredStore(resp.(*kmsg.BrokerRegistrationResponse)); id != "" && m.o.CheckStore != nil {
 		if err := m.o.CheckStore(ctx, id); err != nil {
 			return -1, err
@@ -75,6 +81,22 @@ func (m *Member) registerOnce(ctx context.Context) (epoch int64, err error) {
 	m.timing.adopt(decide.SessionTimeout(resp), m.logger)
 	r := resp.(*kmsg.BrokerRegistrationResponse)
 	return r.BrokerEpoch, kerr.ErrorForCode(r.ErrorCode)
+}
+
+func (m *Member) inherit(ctx context.Context, storeID string) error {
+	req, err := m.o.Inherit(ctx, storeID)
+	if err != nil {
+		return err
+	}
+	resp, err := m.submit(ctx, req)
+	if err != nil {
+		return err
+	}
+	if topics := resp.(*kmsg.EnvelopeResponse).ResponseData; len(topics) > 0 {
+		m.logger.Warn("the recovery had missed that topics became tiered or diskless; took their storage and "+
+			"retention configs from the object store", "topics", string(topics))
+	}
+	return nil
 }
 
 // submit has the active controller decide one of the node's own requests, and waits for the result.

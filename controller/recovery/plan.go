@@ -17,10 +17,9 @@ import (
 // The lost quorum may have gone on without the survivor, and clients and logs remember what it handed
 // out. The new quorum continues far beyond the survivor's last values, so that it repeats none.
 const (
-	offsetGap      = 10_000_000 // metadata offsets, which are also broker epochs
-	termGap        = 100_000
-	leaderEpochGap = 1_000_000
-	producerIDGap  = 1_000_000_000
+	offsetGap     = 10_000_000 // metadata offsets, which are also broker epochs
+	termGap       = 100_000
+	producerIDGap = 1_000_000_000
 )
 
 // State says what the survivor has of a partition.
@@ -87,11 +86,14 @@ func (p *planner) records(clusterID string) iter.Seq[*record.Record] {
 	if old.MetadataLevel() >= record.LevelOfRegistry { // the lost quorum may even have created the topic
 		changes = append(changes, old.RegistryLossRecord(1))
 	}
+	if old.StorageID() != "" {
+		changes = append(changes, old.InheritedGenerationRecords(image.JournalUnread)...)
+	}
 	recovered, _ := old.Apply(old.Offset()+1, old.Term(), changes)
 	return func(yield func(*record.Record) bool) {
 		for r := range recovered.Snapshot() {
 			if k := r.GetPartition(); k != nil { // a PartitionChange cannot raise epochs by more than one
-				k.LeaderEpoch, k.PartitionEpoch = k.LeaderEpoch+leaderEpochGap, k.PartitionEpoch+leaderEpochGap
+				k.LeaderEpoch, k.PartitionEpoch = k.LeaderEpoch+image.EpochGap, k.PartitionEpoch+image.EpochGap
 			}
 			if !yield(r) {
 				return

@@ -1,7 +1,12 @@
 package node
 
 import (
+	"cmp"
 	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
 	"slices"
 	"time"
 
@@ -12,16 +17,42 @@ import (
 	"ottla/protocol/config"
 )
 
-// recoverDiskless repeats the switches to diskless that recovered metadata has missed. Otherwise those topics'
-// pointers would be neither replicated, tiered nor journaled. `ottla cluster recover` cannot do it, because the logs
-// that show them may be on a node that rejoins later. It returns nil when ctx ends.
+// searchedFile is an empty file, which says that recoverDiskless has finished with a log directory.
+func (n *Node) searchedFile(dir string) string { return path.Join(dir, "ottla.recovered."+n.clusterID) }
+
+func (n *Node) searchedForPointers() bool {
+	return !slices.ContainsFunc(n.dirs, func(dir string) bool {
+		_, err := n.FS.Stat(n.searchedFile(dir))
+		return err != nil
+	})
+}
+
+// noteSearched syncs nothing, because a lost file only repeats the search.
+func (n *Node) noteSearched() {
+	if len(n.store.Directories()) < len(n.dirs) { // an offline one has not been searched
+		return
+	}
+	for _, dir := range n.dirs {
+		f, err := n.FS.Create(n.searchedFile(dir))
+		if err == nil {
+			err = f.Close()
+		}
+		if err != nil && !errors.Is(err, fs.ErrExist) {
+			n.Logger.Warn("the next start will search all logs for diskless records again", "error", err)
+		}
+	}
+}
+
+// recoverDiskless repeats the switches to diskless that both the recovered metadata and the old cluster's journal have
+// missed. Otherwise those topics' pointers would be neither replicated, tiered nor journaled. It returns nil when ctx
+// ends.
 func (n *Node) recoverDiskless(ctx context.Context) error {
 	topics := slices.Collect(n.metadata.Image().Topics())
 	for pause := time.Second; ; pause = min(2*pause, time.Minute) {
 		topics = slices.DeleteFunc(topics, func(t *image.Topic) bool {
 			err := n.repeatSwitch(ctx, t.ID)
 			if err != nil && ctx.Err() == nil {
-				n.Logger.Warn("cannot make a topic diskless again after the recovery, so it is not replicated; retrying",
+				n.Logger.Warn("a topic may have diskless records from before the recovery that are not replicated; retrying",
 					"topic", t.Name, "error", err)
 			}
 			return err == nil
@@ -29,6 +60,8 @@ func (n *Node) recoverDiskless(ctx context.Context) error {
 		var retry <-chan time.Time
 		if len(topics) > 0 {
 			retry = time.After(pause)
+		} else {
+			n.noteSearched()
 		}
 		select {
 		case <-retry:
@@ -41,20 +74,19 @@ func (n *Node) recoverDiskless(ctx context.Context) error {
 func (n *Node) repeatSwitch(ctx context.Context, id protocol.TopicID) error {
 	img := n.metadata.Image()
 	t := img.TopicByID(id)
-	if t == nil || img.IsInternal(t.Name) || img.HasPointers(t.Name) || !n.holdsPointers(ctx, t) {
+	if t == nil || img.IsInternal(t.Name) || img.HasPointers(t.Name) {
 		return nil
 	}
-	adopted := make(chan error, 1) // it may be the first topic that needs the store
-	n.storage.service.Adopt(false, func(_ string, err error) { adopted <- err })
-	select {
-	case err := <-adopted:
-		if err != nil {
-			return err
-		}
-	case <-ctx.Done():
-		return ctx.Err()
+	if holds, err := n.holdsPointers(ctx, t); !holds {
+		return err
 	}
-	err := storageCluster{metadata: n.metadata}.alterConfigs(ctx, kmsg.IncrementalAlterConfigsRequestResource{
+	refusal, err := awaitResult(ctx, func(done func(error)) { // it may be the first topic that needs the store
+		n.storage.service.Adopt(false, func(_ string, err error) { done(err) })
+	})
+	if err := cmp.Or(err, refusal); err != nil {
+		return err
+	}
+	err = storageCluster{metadata: n.metadata}.alterConfigs(ctx, kmsg.IncrementalAlterConfigsRequestResource{
 		ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: config.DisklessEnable, Value: new("true")}},
 	})
@@ -66,18 +98,17 @@ func (n *Node) repeatSwitch(ctx context.Context, id protocol.TopicID) error {
 }
 
 // holdsPointers loads the local replicas of a topic.
-func (n *Node) holdsPointers(ctx context.Context, t *image.Topic) bool {
+func (n *Node) holdsPointers(ctx context.Context, t *image.Topic) (_ bool, failure error) {
 	for i := 0; i < len(t.Partitions) && ctx.Err() == nil; i++ {
 		l, err := n.replicas.Leadership(t.ID, int32(i), t.Partitions[i].LeaderEpoch)
 		if err != nil { // no replica is here
 			continue
 		}
 		if end, err := l.PointerEnd(); err != nil {
-			n.Logger.Warn("cannot tell whether a replica has diskless records from before the recovery",
-				"topic", t.Name, "partition", i, "error", err)
+			failure = fmt.Errorf("read partition %d: %w", i, err)
 		} else if end > 0 {
-			return true
+			return true, nil
 		}
 	}
-	return false
+	return false, cmp.Or(ctx.Err(), failure)
 }

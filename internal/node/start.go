@@ -176,6 +176,7 @@ func (n *Node) openComponents(context.Context) error {
 	n.member = membership.NewMember(n.discovery, membership.Options{
 		Disks: n.store, Epochs: n.store, Failure: n.failure, Settings: n.configs.values, Given: n.given,
 		CheckStore: n.storage.checkStore(n.static().Bool("remote.log.storage.system.enable")),
+		Inherit:    n.inheritRequest,
 	})
 	if err := n.openMetadata(); err != nil {
 		return err

@@ -47,6 +47,8 @@ type tieredStorage struct {
 	zones   zoneParts
 	service *storage.Service
 
+	inheriting *storage.InheritingCatalog // the catalog as tier sees it
+
 	uploads  *optionalTask // the uploader and the cache
 	journal  *optionalTask
 	adoption *optionalTask
@@ -120,8 +122,9 @@ func (n *Node) openStorage() (err error) {
 	})
 	t.shared = n.openSharedCache(cache, cacheBytes)
 	t.writer = n.openWriter()
+	t.inheriting = storage.NewInheritingCatalog(t.catalog.client, t.store)
 	t.tier = tier.New(tier.Options{
-		Bucket: t.store.Bucket, Owner: t.store, Catalog: t.catalog.client, Cache: cache, Shared: t.shared.Copy,
+		Bucket: t.store.Bucket, Owner: t.store, Catalog: t.inheriting, Cache: cache, Shared: t.shared.Copy,
 		Settings:   func() tier.Settings { return storage.TierSettings(configs.values()) },
 		Activation: func(id protocol.TopicID) (int32, protocol.Offset) { return storage.Activation(newestImage(), id) },
 		FS:         t.bucket.FS, ScratchDir: path.Join(n.dirs[0], scratchDirectory),
@@ -165,6 +168,7 @@ func (n *Node) openStorage() (err error) {
 
 // close stops what uses the replicas.
 func (t *tieredStorage) close(context.Context) error {
+	defer t.inheriting.Close()
 	t.service.Close()
 	return t.uploads.stop()
 }
@@ -198,7 +202,7 @@ func (n *Node) startJournal(context.Context) error {
 	n.onClose(n.drainWriter)
 	if n.static().String(storageURLKey) != "" {
 		t.adoption.want()
-		if _, recovered := protocol.ParseLineage(n.clusterID); recovered {
+		if _, recovered := protocol.ParseLineage(n.clusterID); recovered && !n.searchedForPointers() {
 			n.run("search for diskless topics", n.recoverDiskless)
 		}
 	}

@@ -21,7 +21,7 @@ func (e Entry) Apply(r Request) (Entry, error) {
 		return e, err
 	}
 	switch r.Op {
-	case Add, Replace:
+	case Add, Inherit, Replace:
 		next.Ranges = splice(next.Ranges, r.Ranges)
 	case Reset:
 		next.Ranges = nil
@@ -45,9 +45,12 @@ func (e Entry) advance(r Request) (Entry, error) {
 		return e, err
 	}
 	switch r.Op {
-	case Add:
+	case Add, Inherit:
 		last := &r.Ranges[len(r.Ranges)-1]
 		e.End, e.LastEpoch = last.Next, last.LastEpoch
+		if r.Op == Inherit {
+			e.Cleaned = max(e.Cleaned, min(r.Offset, e.End))
+		}
 	case Replace:
 		e.Cleaned = max(e.Cleaned, r.Offset)
 	case Trim:
@@ -111,11 +114,15 @@ func (e Entry) check(r Request) error {
 		return err
 	}
 	switch r.Op {
-	case Add:
+	case Add, Inherit:
 		if err := e.checkNew(r); err != nil {
 			return err
 		}
-		if base := r.Ranges[0].Base; base != e.End {
+		base := r.Ranges[0].Base
+		if r.Op == Inherit && r.Ranges[0].Next > e.Start {
+			base = max(base, e.Start)
+		}
+		if base != e.End {
 			return conflict("the object begins at offset %d, but the tiered end is %d", base, e.End)
 		}
 	case Replace:
@@ -151,6 +158,7 @@ func (e Entry) checkNew(r Request) error {
 			return conflict("an object cannot stand for the offsets from %d up to %d", o.Base, o.Next)
 		case i > 0 && o.Base != r.Ranges[i-1].Next:
 			return conflict("an object ends at offset %d, but the next begins at %d", r.Ranges[i-1].Next, o.Base)
+		case r.Op == Inherit: // the sweep spares the objects from before a recovery
 		case o.ID.Claim != r.Claim:
 			return conflict("claim %d cannot list an object of claim %d", r.Claim, o.ID.Claim)
 		case o.ID.Sequence < e.Floor:

@@ -67,6 +67,9 @@ const (
 	// Reset drops all objects, and begins an initial upload from Offset up to InitialEnd. It must
 	// precede the claim's other Resets, Adds and Replaces, so that a duplicate drops nothing.
 	Reset
+	// Inherit is Add for objects that the catalog listed before a recovery. The first of an entry may begin
+	// below Start. It raises Cleaned to Offset, or to the new End if that is lower.
+	Inherit
 )
 
 // MaxObjects is the most objects that a request may name, in Old and Ranges together. It makes the

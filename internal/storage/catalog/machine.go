@@ -94,7 +94,7 @@ func (m *Machine) decide(r Request) ([]runtime.Record, state, error) {
 			records = append(records, garbageRecord(keyOf(r.Partition, &s.Ranges[first+i])))
 		}
 		fallthrough
-	case Add:
+	case Add, Inherit:
 		for i := range r.Ranges {
 			if _, doomed := m.garbage.Get(keyOf(r.Partition, &r.Ranges[i])); doomed {
 				return nil, state{}, conflict("the object at offset %d is about to be deleted", r.Ranges[i].Base)

@@ -31,6 +31,10 @@ func (p *pruner) run(ctx context.Context, b bucket.Bucket, owner prefix.Owner, i
 	if err != nil {
 		return err
 	}
+	kept, err := inherited(ctx, b, img)
+	if err != nil {
+		return err
+	}
 	var heartbeats, objects []string
 	found := map[string]bool{}
 	collect := func(keys *[]string, key string) {
@@ -39,6 +43,9 @@ func (p *pruner) run(ctx context.Context, b bucket.Bucket, owner prefix.Owner, i
 		}
 	}
 	for _, s := range v.sessions {
+		if s.id.generation <= kept {
+			continue
+		}
 		needed, whole := v.needed(s, generation, img)
 		if whole && s.beatInfo.Key != "" {
 			collect(&heartbeats, s.beatInfo.Key)
@@ -50,7 +57,9 @@ func (p *pruner) run(ctx context.Context, b bucket.Bucket, owner prefix.Owner, i
 		}
 	}
 	for _, listed := range v.images[min(keptImages, len(v.images)):] {
-		collect(&objects, listed.info.Key)
+		if listed.id.generation > kept {
+			collect(&objects, listed.info.Key)
+		}
 	}
 	p.superseded = found
 	tails, err := p.tails.garbage(ctx, v, generation, img)
@@ -70,6 +79,19 @@ func (p *pruner) run(ctx context.Context, b bucket.Bucket, owner prefix.Owner, i
 		}
 	}
 	return nil
+}
+
+// inherited returns the last generation whose journal a recovered cluster keeps, or 0. A partition that has had no
+// leader since needs its catalog, for as long as the objects are spared.
+func inherited(ctx context.Context, b bucket.Bucket, img *image.Image) (prefix.Generation, error) {
+	g := prefix.Generation(img.InheritedGeneration())
+	if g <= 0 {
+		return 0, nil
+	}
+	if before, err := prefix.SparedBefore(ctx, b); err != nil || before <= g {
+		return 0, err
+	}
+	return g, nil
 }
 
 // needed tells which objects of a session a restore may read, now or later. superseded is true if the

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -78,6 +79,11 @@ func readHeartbeat(ctx context.Context, b bucket.Bucket, info bucket.Info) (hear
 // It reads heartbeats before it lists objects, and objects before it lists images. So whatever one of
 // them refers to is listed, even while brokers write.
 func Open(ctx context.Context, b bucket.Bucket) (*View, error) {
+	return OpenUpTo(ctx, b, math.MaxInt32)
+}
+
+// OpenUpTo is Open without the sessions and images of the generations after last.
+func OpenUpTo(ctx context.Context, b bucket.Bucket, last prefix.Generation) (*View, error) {
 	v := &View{bucket: b, chains: map[protocol.TopicIDPartition]*session{},
 		marks: map[protocol.TopicIDPartition]*session{}, estimates: map[protocol.TopicIDPartition]*session{}}
 	earlier, err := listSessions(ctx, b)
@@ -85,7 +91,7 @@ func Open(ctx context.Context, b bucket.Bucket) (*View, error) {
 		return nil, err
 	}
 	for _, s := range earlier {
-		if s.beatInfo.Key == "" {
+		if s.beatInfo.Key == "" || s.id.generation > last {
 			continue
 		}
 		if s.beat, err = readHeartbeat(ctx, b, s.beatInfo); v.note(err) != nil {
@@ -96,6 +102,7 @@ func Open(ctx context.Context, b bucket.Bucket) (*View, error) {
 	if err != nil {
 		return nil, err
 	}
+	maps.DeleteFunc(all, func(id sessionID, _ *session) bool { return id.generation > last })
 	v.sessions = slices.SortedFunc(maps.Values(all), func(a, b *session) int {
 		return strings.Compare(a.id.directory(), b.id.directory())
 	})
@@ -108,6 +115,7 @@ func Open(ctx context.Context, b bucket.Bucket) (*View, error) {
 		}
 	}
 	v.images, err = listImages(ctx, b)
+	v.images = slices.DeleteFunc(v.images, func(i listedImage) bool { return i.id.generation > last })
 	return v, err
 }
 

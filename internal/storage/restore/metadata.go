@@ -14,11 +14,10 @@ import (
 )
 
 // The old cluster went on after its last image, and clients and objects remember what it handed out. The
-// new cluster skips these gaps once for each generation since the image's, so it also passes a cluster that
-// was restored from the same image.
+// new cluster skips these gaps and image.EpochGap once for each generation since the image's, so it also
+// passes a cluster that was restored from the same image.
 const (
 	offsetGap     = 10_000_000 // metadata offsets, which are also broker epochs
-	epochGap      = 1_000_000  // leader and partition epochs
 	producerIDGap = 1_000_000_000
 )
 
@@ -31,7 +30,7 @@ var nodeConfigs = []string{
 func (p *plan) checkEpochs() error {
 	for t := range p.image.Topics() {
 		for n, state := range t.Partitions {
-			if max(int64(state.LeaderEpoch), int64(state.PartitionEpoch))+(p.gaps+1)*epochGap > math.MaxInt32 {
+			if max(int64(state.LeaderEpoch), int64(state.PartitionEpoch))+(p.gaps+1)*image.EpochGap > math.MaxInt32 {
 				return fmt.Errorf("%s-%d has run out of leader epochs, after too many restores and recoveries", t.Name, n)
 			}
 		}
@@ -41,7 +40,7 @@ func (p *plan) checkEpochs() error {
 
 // restoreEpoch is the leader epoch of the records that the restore adds to a partition.
 func (p *plan) restoreEpoch(id protocol.TopicIDPartition) protocol.LeaderEpoch {
-	return p.image.Partition(id.ID, id.Partition).LeaderEpoch + protocol.LeaderEpoch(p.gaps*epochGap) - 1
+	return p.image.Partition(id.ID, id.Partition).LeaderEpoch + protocol.LeaderEpoch(p.gaps*image.EpochGap) - 1
 }
 
 // replicas returns a partition's replicas with this node among them. A reassignment counts as complete.
@@ -105,7 +104,7 @@ func (p *plan) records(clusterID string, dir protocol.DirectoryID) iter.Seq[*rec
 			}
 		}
 		// These are last, because they replace the old cluster's values.
-		last := slices.Concat(p.pushStopRecords(), p.unforwardRecords())
+		last := slices.Concat(p.pushStopRecords(), p.unforwardRecords(), p.image.InheritedGenerationRecords(0))
 		for _, r := range append(last, p.image.RegistryLossRecord(int32(p.gaps))) {
 			if !yield(r) {
 				return
@@ -128,7 +127,7 @@ func aboutOldNodes(r *record.Record) bool {
 // partitionRecord makes this node the leader. The other replicas are copies that have yet to catch up, so
 // they cannot lead, and min.insync.replicas does not count them.
 func (p *plan) partitionRecord(old *record.Partition, dir protocol.DirectoryID) *record.Partition {
-	self, gap := int32(p.o.NodeID), int32(p.gaps*epochGap)
+	self, gap := int32(p.o.NodeID), int32(p.gaps*image.EpochGap)
 	k := &record.Partition{
 		TopicId: old.TopicId, Partition: old.Partition, Isr: []int32{self}, Leader: self,
 		LeaderEpoch: old.LeaderEpoch + gap, PartitionEpoch: old.PartitionEpoch + gap,

@@ -144,7 +144,8 @@ func TestEachRestoreRaisesEpochsAndLosesNothingMore(t *testing.T) {
 				t.Fatalf("generation %d of %s, report %+v: %v", latest, owner, r, err)
 			}
 			p, was := img.Partition(topicIDs["local"], 0), before.Partition(topicIDs["local"], 0)
-			if p.LeaderEpoch < was.LeaderEpoch+epochGap || img.NextProducerID() < before.NextProducerID()+producerIDGap ||
+			if p.LeaderEpoch < was.LeaderEpoch+image.EpochGap ||
+				img.NextProducerID() < before.NextProducerID()+producerIDGap ||
 				img.Offset() < before.Offset()+offsetGap {
 				t.Errorf("epoch %d, producer id %d, offset %d", p.LeaderEpoch, img.NextProducerID(), img.Offset())
 			}
