@@ -33,7 +33,7 @@ type Writer interface {
 	Submit(Batch) (wait <-chan struct{}, err error)
 	// Bypass asks whether a batch may go straight to the log, which it may if it overtakes no earlier one.
 	Bypass(Batch) (wait <-chan struct{}, err error)
-	// Holds reports whether an attempt of an idempotent batch, on any connection, is not answered yet.
+	// Holds reports whether an attempt of an idempotent batch, on any connection, may be on its way to the log.
 	Holds(protocol.TopicIDPartition, batch.Identity) bool
 	// Refused notes that the caller has answered a batch with an error.
 	Refused(Batch, error)

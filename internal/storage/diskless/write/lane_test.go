@@ -24,6 +24,22 @@ func TestALateCallDoesNotFollowALaterOne(t *testing.T) {
 	})
 }
 
+func TestABatchIsHeldUntilItsLateCallCannotSucceed(t *testing.T) {
+	withRig(t, func(r *rig) {
+		late, b := r.loseNextCall(1), r.batch(0, 0)
+		r.expect(kerr.RequestTimedOut, r.send(0, 0))
+		for _, want := range []bool{true, false} {
+			if got := r.writers[0].Holds(b.Partition, b.Header.Identity()); got != want {
+				r.Errorf("held: %v, want %v", got, want)
+			}
+			time.Sleep(time.Second)
+		}
+		if err := r.writers[1].Serve(<-late); err != errOvertaken {
+			r.Errorf("the late call: %v", err)
+		}
+	})
+}
+
 func TestARunForAnEarlierLeadershipIsRefused(t *testing.T) {
 	withRig(t, func(r *rig) {
 		r.partitions[0].since = 2

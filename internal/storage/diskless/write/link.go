@@ -18,6 +18,8 @@ type link struct {
 	lastMessage uint64
 	busy        bool
 	notBefore   time.Time
+	// late says that runs which were given up may still arrive. That ends with any later message, and fence asks for one.
+	late, fence bool
 }
 
 func (w *Writer) linkTo(broker protocol.BrokerID) *link {
@@ -28,13 +30,24 @@ func (w *Writer) linkTo(broker protocol.BrokerID) *link {
 	return w.links[i]
 }
 
+// fenceLateRuns reports whether a partition's leader may still get runs that were given up, and begins to end that.
+func (w *Writer) fenceLateRuns(id protocol.TopicIDPartition) bool {
+	p := w.o.Image().Partition(id.ID, id.Partition)
+	if p == nil || p.Leader == protocol.NoBroker || !w.linkTo(p.Leader).late {
+		return false
+	}
+	w.linkTo(p.Leader).fence = true
+	w.signal()
+	return true
+}
+
 // sendMessages reports whether anything is left to send.
 func (w *Writer) sendMessages(ctx context.Context, now time.Time) (unsent bool) {
 	for _, l := range w.links {
 		if !l.busy && !now.Before(l.notBefore) {
 			w.sendMessage(ctx, l, now)
 		}
-		unsent = unsent || len(l.runs)+len(l.reports) > 0
+		unsent = unsent || l.fence || len(l.runs)+len(l.reports) > 0
 	}
 	return unsent
 }
@@ -42,10 +55,10 @@ func (w *Writer) sendMessages(ctx context.Context, now time.Time) (unsent bool) 
 func (w *Writer) sendMessage(ctx context.Context, l *link, now time.Time) {
 	l.runs = slices.DeleteFunc(l.runs, func(r run) bool { return w.routes.sent[r.id] == nil })
 	l.reports = slices.DeleteFunc(l.reports, func(r report) bool { return now.After(r.expires) })
-	if len(l.runs)+len(l.reports) == 0 {
+	if len(l.runs)+len(l.reports) == 0 && !l.fence {
 		return
 	}
-	l.busy = true
+	l.busy, l.fence = true, false
 	l.lastMessage++
 	m := message{
 		from: w.o.Broker, process: w.o.FirstSerial, number: l.lastMessage,
@@ -54,6 +67,7 @@ func (w *Writer) sendMessage(ctx context.Context, l *link, now time.Time) {
 	w.jobs = append(w.jobs, func() {
 		err := w.deliver(ctx, l.to, m)
 		w.record(func() {
+			l.late = err != nil && (l.late || len(m.runs) > 0)
 			if l.busy = false; err == nil {
 				return
 			}

@@ -87,7 +87,8 @@ func withRig(t *testing.T, test func(*rig)) {
 		synctest.Wait()
 		for id, w := range r.writers {
 			a := w.admission
-			kept := a.batches + len(a.pending) + len(w.routes.lanes) + len(w.routes.sent) + len(w.retries.last)
+			kept := a.batches + len(a.pending) + len(a.attempts) + len(w.routes.lanes) + len(w.routes.sent)
+			kept += len(w.retries.last)
 			if kept+len(a.held) > 0 || a.overhead != 0 || a.recordBytes != 0 || !w.Step(t.Context(), time.Now()).IsZero() {
 				t.Errorf("broker %d is not idle: %+v, %+v", id, a, w.routes)
 			}

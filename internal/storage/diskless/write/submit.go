@@ -114,7 +114,7 @@ func addTo[K comparable](sums map[K]int64, key K, n int64) {
 func (w *Writer) Holds(partition protocol.TopicIDPartition, id batch.Identity) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.admission.attempts[attempt{partition, id}] > 0
+	return w.admission.attempts[attempt{partition, id}] > 0 || w.fenceLateRuns(partition)
 }
 
 // Submit implements intake.Writer.
