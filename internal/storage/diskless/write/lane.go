@@ -170,6 +170,7 @@ func (w *Writer) checkRuns(now time.Time) {
 		case deposed:
 			w.failRun(id, kerr.NotLeaderForPartition)
 		default:
+			w.linkTo(l.leader).late = true // the run's message may be in flight
 			w.failRun(id, errSilent(l.leader))
 		}
 	}

@@ -28,12 +28,9 @@ func TestABatchIsHeldUntilItsLateCallCannotSucceed(t *testing.T) {
 	withRig(t, func(r *rig) {
 		late, b := r.loseNextCall(1), r.batch(0, 0)
 		r.expect(kerr.RequestTimedOut, r.send(0, 0))
-		for _, want := range []bool{true, false} {
-			if got := r.writers[0].Holds(b.Partition, b.Header.Identity()); got != want {
-				r.Errorf("held: %v, want %v", got, want)
-			}
-			time.Sleep(time.Second)
-		}
+		r.expectHeld(0, b, true)
+		time.Sleep(time.Second)
+		r.expectHeld(0, b, false)
 		if err := r.writers[1].Serve(<-late); err != errOvertaken {
 			r.Errorf("the late call: %v", err)
 		}
@@ -105,5 +102,29 @@ func TestALeaderChangeFailsOnlyWhatWasSent(t *testing.T) {
 		r.setLeaders(0, 2, 0)
 		r.expectAfter(checkInterval/2+handoverTime, kerr.NotLeaderForPartition, sent)
 		r.expect(nil, lingering)
+	})
+}
+
+func TestABatchIsHeldIfItsRunTimesOutDuringItsCall(t *testing.T) {
+	withRig(t, func(r *rig) {
+		arrive, b := make(chan error), r.batch(0, 0)
+		r.intercept.Store(new(func(protocol.BrokerID, []byte) error { return <-arrive }))
+		r.expect(kerr.RequestTimedOut, r.send(0, 0))
+		r.expectHeld(0, b, true)
+		close(arrive)
+		r.expectLog(0, 0)
+		r.expectHeld(0, b, false)
+	})
+}
+
+func TestALeaderHoldsABatchThatWaitsForItsCoordinator(t *testing.T) {
+	withRig(t, func(r *rig) {
+		late, b := r.loseNextCall(1), r.batch(0, 0, transactional)
+		r.expect(kerr.RequestTimedOut, r.send(0, 0, transactional))
+		r.check(r.writers[1].Serve(<-late))
+		r.expectHeld(1, b, true)
+		(<-r.enlisted)([]error{nil})
+		r.expectLog(0, 0)
+		r.expectHeld(1, b, false)
 	})
 }

@@ -144,15 +144,29 @@ func (w *Writer) enlist(t transaction, commits []*commit) {
 	e := Enlistment{TransactionalID: t.id, ProducerID: t.producer, ProducerEpoch: t.epoch, Add: t.addsPartition}
 	for _, c := range commits {
 		e.Partitions = append(e.Partitions, c.name)
+		c.countAttempts(1)
 	}
 	w.o.Enlist(e, func(errs []error) {
 		job := func() { // the coordinator's goroutine must not wait for the disk
 			for i, c := range commits {
 				c.append(errs[i])
+				c.countAttempts(-1)
 			}
 		}
 		w.record(func() { w.jobs = append(w.jobs, job) })
 	})
+}
+
+// countAttempts lets Holds see a run that waits for its coordinator, since its sender may give it up meanwhile.
+func (c *commit) countAttempts(sign int64) {
+	c.w.mu.Lock()
+	defer c.w.mu.Unlock()
+	var h batch.Header
+	for i := range c.batches {
+		if batch.ParseHeader(c.batches[i].pointer[:], &h) == nil { // append refuses the others
+			addTo(c.w.admission.attempts, attempt{c.partition, h.Identity()}, sign)
+		}
+	}
 }
 
 // append appends the pointers unless there is a refusal, and begins to wait for their commit. A batch that will be

@@ -249,3 +249,10 @@ func (r *rig) expectLog(index int, want ...protocol.Sequence) {
 		r.Fatalf("partition %d has the sequences %v, want %v", index, got, want)
 	}
 }
+
+func (r *rig) expectHeld(broker protocol.BrokerID, b intake.Batch, want bool) {
+	r.Helper()
+	if got := r.writers[broker].Holds(b.Partition, b.Header.Identity()); got != want {
+		r.Errorf("broker %d holds the batch: %v, want %v", broker, got, want)
+	}
+}
