@@ -35,29 +35,38 @@ func (s *Sweeper) beginDelay(ctx context.Context, g prefix.Generation, floor bat
 	return nil
 }
 
-// dueFloor returns the highest floor whose delay is over, and the keys of the notes that are of no more use.
-func (s *Sweeper) dueFloor(ctx context.Context, g prefix.Generation) (_ batch.StorageEpoch, spent []string, _ error) {
+// delays is what the notes say.
+type delays struct {
+	begun, due batch.StorageEpoch // the highest floor that has a note, and the highest whose delay is over
+	spent      []string           // the keys of the notes that are of no more use
+}
+
+func (s *Sweeper) readNotes(ctx context.Context, g prefix.Generation) (d delays, _ error) {
 	var notes []note
-	var due note
-	delay := s.o.Settings().Millis("ottla.storage.delete.delay.ms")
 	err := s.o.Bucket.List(ctx, NotePrefix, func(info bucket.Info) error {
 		var n note
-		if _, err := fmt.Sscanf(info.Key, noteFormat, &n.generation, &n.floor, &n.unixMs); err != nil {
-			return nil // not a note
-		}
-		notes = append(notes, n)
-		if n.generation == g && n.floor > due.floor && time.Since(time.UnixMilli(n.unixMs)) >= delay {
-			due = n
+		switch _, err := fmt.Sscanf(info.Key, noteFormat, &n.generation, &n.floor, &n.unixMs); {
+		case err != nil || n.generation > g:
+		case n.generation < g || n.floor > batch.StorageEpoch(s.o.Image().StorageEpoch()): // from another history
+			d.spent = append(d.spent, info.Key)
+		default:
+			notes = append(notes, n)
 		}
 		return nil
 	})
 	if err != nil {
-		return 0, nil, fmt.Errorf("list %s: %w", NotePrefix, err)
+		return d, fmt.Errorf("list %s: %w", NotePrefix, err)
 	}
+	delay := s.o.Settings().Millis("ottla.storage.delete.delay.ms")
 	for _, n := range notes {
-		if n.generation < g || n.generation == g && n.floor < due.floor {
-			spent = append(spent, n.key())
+		if d.begun = max(d.begun, n.floor); time.Since(time.UnixMilli(n.unixMs)) >= delay {
+			d.due = max(d.due, n.floor)
 		}
 	}
-	return due.floor, spent, nil
+	for _, n := range notes {
+		if n.floor < d.due {
+			d.spent = append(d.spent, n.key())
+		}
+	}
+	return d, nil
 }

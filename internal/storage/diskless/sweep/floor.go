@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"ottla/controller/image"
-	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/sabotage"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -45,7 +44,7 @@ func isCatalog(topic string) bool { return topic == protocol.CatalogTopic }
 
 // raiseFloor asks the replicas, and then has the journal record what their answers rest on. A partition that
 // fails keeps the floor that it had, so the partitions need not all succeed in the same round.
-func (s *Sweeper) raiseFloor(ctx context.Context, generation prefix.Generation) (failure error) {
+func (s *Sweeper) raiseFloor(ctx context.Context) (failure error) {
 	replicas := s.newPoll(ctx, askPointers)
 	before := replicas.image
 	accepted := batch.StorageEpoch(before.StorageEpoch() - 1)
@@ -75,12 +74,7 @@ func (s *Sweeper) raiseFloor(ctx context.Context, generation prefix.Generation) 
 		floors[p.id] = max(floor, s.floors[p.id])
 		lowest = min(lowest, floors[p.id])
 	}
-	if s.floors = floors; lowest > s.floor {
-		if err := s.beginDelay(ctx, generation, lowest); err != nil {
-			return cmp.Or(failure, err)
-		}
-		s.floor = lowest
-	}
+	s.floors, s.floor = floors, max(s.floor, lowest)
 	if failure != nil {
 		return failure
 	}

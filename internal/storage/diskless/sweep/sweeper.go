@@ -3,6 +3,7 @@
 package sweep
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -160,22 +161,25 @@ func (s *Sweeper) round(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("confirm that the cluster owns the store: %w", err)
 	}
-	due, spentNotes, err := s.dueFloor(ctx, generation)
+	delays, err := s.readNotes(ctx, generation)
 	if err != nil {
 		return err
 	}
-	garbage, needed, err := s.list(ctx, generation, due)
+	garbage, needed, err := s.list(ctx, generation, delays.due)
 	if err != nil {
 		return err
 	}
 	if needed {
-		err = s.raiseFloor(ctx, generation)
+		err = s.raiseFloor(ctx)
+	}
+	if s.floor > delays.begun {
+		err = cmp.Or(err, s.beginDelay(ctx, generation, s.floor))
 	}
 	garbage = slices.DeleteFunc(garbage, func(o listedObject) bool { return o.Epoch >= s.floor })
-	if err = errors.Join(s.delete(ctx, garbage), err); err != nil || len(spentNotes) == 0 {
+	if err = errors.Join(s.delete(ctx, garbage), err); len(delays.spent) == 0 {
 		return err
 	}
-	return s.deleteKeys(ctx, spentNotes)
+	return cmp.Or(err, s.deleteKeys(ctx, delays.spent))
 }
 
 type listedObject struct {

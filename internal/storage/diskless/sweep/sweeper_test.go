@@ -135,10 +135,44 @@ func TestANoteOfAnotherHistoryDeletesNothingThatIsNeeded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t)
 		c.oldest[3] = 3
-		c.bucket.Set(note{generation: 1, floor: 100}.key(), []byte("x"))
-		c.expectAfter(2, 5, "")
-		c.bucket.Set(note{generation: 2, floor: 100}.key(), []byte("x"))
+		c.bucket.Set(note{generation: 2, floor: 4}.key(), []byte("x"))
 		c.expectAfter(30, 3, "")
+	})
+}
+
+func TestNotesOfOtherGenerationsAndFutureEpochsDoNotShortenTheDelay(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		for _, n := range []note{{generation: 1, floor: 4}, {generation: 3, floor: 4}, {generation: 2, floor: 6}} {
+			c.bucket.Set(n.key(), []byte("x"))
+		}
+		c.expectAfter(11, 5, "")
+		c.expectAfter(1, 2, "")
+	})
+}
+
+func TestALostNoteIsWrittenAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.expectAfter(12, 2, "")
+		if err := c.bucket.Delete(t.Context(), c.bucket.Keys(NotePrefix)); err != nil {
+			t.Fatal(err)
+		}
+		c.expectAfter(15, 0, "")
+	})
+}
+
+func TestRestartsAddNoNotesWhileTheFloorStays(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.oldest[3] = 1
+		for range 3 {
+			c.sweepers[1] = New(c.options(1))
+			c.expectAfter(2, 5, "")
+		}
+		if notes := c.bucket.Keys(NotePrefix); len(notes) != 1 {
+			t.Errorf("the notes are %v, want one", notes)
+		}
 	})
 }
 
