@@ -56,6 +56,13 @@ func (t *tieredReads) noteRead(pending bool) {
 	}
 }
 
+// noteLoaded takes the end of a load. The time that the store has taken does not make a consumer late.
+func (t *tieredReads) noteLoaded() {
+	if at := t.pendingAt.Load(); at != 0 {
+		t.pendingAt.CompareAndSwap(at, time.Now().UnixNano())
+	}
+}
+
 // overdue reports whether a consumer should wait for this partition's load instead of turning to the next partition.
 // The cache has dropped the previous load before a consumer came back, so the partition could starve.
 func (t *tieredReads) overdue() bool {
@@ -143,6 +150,7 @@ func (p *partition) resumeReads(ready <-chan struct{}) {
 	} else {
 		select {
 		case <-ready:
+			p.tiered.noteLoaded()
 		case <-p.ctx.Done():
 		}
 	}

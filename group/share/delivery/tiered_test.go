@@ -202,6 +202,24 @@ func TestPendingReadsDeliverEveryRecordOnce(t *testing.T) {
 	})
 }
 
+func TestOnlyALateConsumerWaitsForASecondLoad(t *testing.T) {
+	for pause, wantRecords := range map[time.Duration]bool{time.Second: false, time.Minute: true} {
+		withTieredLog(t, "earliest", func(t *testing.T, b *tieredBench) {
+			const loadTime = overdueAfter + time.Second
+			b.fetch(0)
+			time.Sleep(20 * time.Second) // a queue scans meanwhile
+			b.partition().readSucceeded(0)
+			b.set(func() { clear(b.loads); b.loadTime = loadTime })
+			b.fetch(0)
+			time.Sleep(loadTime + pause)
+			b.set(func() { clear(b.loads) })
+			if got := b.fetch(0); len(got.Acquired) > 0 != wantRecords {
+				t.Errorf("%v after the first load, a fetch gets %+v", pause, got.Acquired)
+			}
+		})
+	}
+}
+
 func TestResponsesPinNoBlockWhenCopiesAreExhausted(t *testing.T) {
 	withTieredLog(t, "earliest", func(t *testing.T, b *tieredBench) {
 		b.fetch(0)
