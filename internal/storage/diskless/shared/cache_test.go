@@ -252,6 +252,21 @@ func TestADamagedObjectIsAnErrorUntilItIsRepaired(t *testing.T) {
 	}
 }
 
+func TestAnOutageIsReportedForLongerThanALoadHangs(t *testing.T) {
+	withCache(t, 1<<20, func(f *fixture) {
+		const timeout = 2 * time.Minute
+		f.write(1, 100)
+		f.store.Before(func(context.Context, buckettest.Call) error {
+			time.Sleep(timeout)
+			return context.DeadlineExceeded
+		})
+		err := f.read(0)
+		if time.Sleep(timeout); err == nil || f.Status().Error == "" {
+			f.Errorf("after the error %v the status is %+v", err, f.Status())
+		}
+	})
+}
+
 func TestCloseEndsAPendingRead(t *testing.T) {
 	withCache(t, 1<<20, func(f *fixture) {
 		f.write(1, 100)

@@ -14,8 +14,10 @@ import (
 )
 
 const (
-	// reportTime is how long a failure is reported that no read meets again. Its records may have been deleted.
-	reportTime  = time.Minute
+	// How long a failure is reported that no read meets again.
+	outageReportTime = 5 * time.Minute // outlasts a load that hangs
+	damageReportTime = time.Minute     // its records may have been deleted
+
 	logInterval = time.Minute
 )
 
@@ -38,7 +40,13 @@ type failure struct {
 	since, last, logged time.Time
 }
 
-func (f *failure) current(now time.Time) bool { return f.err != nil && now.Sub(f.last) < reportTime }
+func (f *failure) current(now time.Time) bool {
+	limit := outageReportTime
+	if f.damaged {
+		limit = damageReportTime
+	}
+	return f.err != nil && now.Sub(f.last) < limit
+}
 
 // loaded notes that the store works.
 func (f *failure) loaded() {
