@@ -36,6 +36,7 @@ type leaseSource struct {
 	partition *partition      // nil until it is needed
 	end       protocol.Offset // covers the records that were acknowledged before the call
 	stalled   bool            // the partition may refer to the call
+	unready   bool            // its state was not confirmed at the last try
 	done      bool
 }
 
@@ -112,18 +113,26 @@ func (c *leaseCall) gather(ctx context.Context) {
 	}
 	for began := time.Now(); ctx.Err() == nil; {
 		patient := time.Since(began) < c.patience()
-		if waiting := c.round(sources, patient); !waiting || !patient {
+		waiting := c.round(sources, patient)
+		left := c.patience() - time.Since(began)
+		if !patient && len(c.grants) == 0 {
+			left += stallGrace // to renew the confirmations that have expired during the wait
+		}
+		if !waiting || !patient && left <= 0 {
 			break
 		}
 		select {
 		case <-c.woken:
-		case <-time.After(c.patience() - time.Since(began)):
+		case <-time.After(left):
 		case <-ctx.Done():
 		}
 	}
 	for _, s := range sources {
 		if s.stalled {
 			s.partition.stopStalling(c.woken)
+		}
+		if s.unready && len(c.grants) == 0 {
+			c.err = cmp.Or(c.err, errStateUnavailable)
 		}
 	}
 }
@@ -192,16 +201,14 @@ func (c *leaseCall) reserve(s *leaseSource, patient bool) (records []lease.Recor
 	defer p.mu.Unlock()
 	now := time.Now()
 	p.leases.askedAt = now
-	ready := p.readyForLeases(now, 0)
+	s.unready = !p.readyForLeases(now, 0)
 	switch {
 	case p.err != nil:
 		return nil, p.leaseError()
-	case patient && (!ready || p.catchingUp(c.demand.MaxRecords, s.end)):
+	case s.unready || patient && p.catchingUp(c.demand.MaxRecords, s.end):
 		s.stalled = true
 		p.stall(c.woken)
 		return nil, nil
-	case !ready:
-		return nil, errStateUnavailable
 	}
 	if s.done = true; p.leasesPaused() {
 		return nil, p.leases.readErr

@@ -129,8 +129,9 @@ func withTieredLog(t *testing.T, reset string, test func(*testing.T, *tieredBenc
 					"share.auto.offset.reset": reset, "ottla.share.priority.enable": priority,
 					"share.record.lock.duration.ms": "60000",
 				}}
+				logs := []Log{l, &tieredLog{loads: map[protocol.Offset]chan struct{}{}}} // the second loads at once
 				m := New(Options{
-					Leader:  func(protocol.TopicIDPartition) (Log, error) { return l, nil },
+					Leader:  func(id protocol.TopicIDPartition) (Log, error) { return logs[id.Partition], nil },
 					Cluster: func() kind.Cluster { return g }, States: g, Logger: slog.New(slog.DiscardHandler),
 					MaxSessions: 1, MaxSessionPartitions: 1, MaxPartitions: 10, MaxEntries: 1 << 16,
 				})
@@ -218,6 +219,28 @@ func TestOnlyALateConsumerWaitsForASecondLoad(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestALeaseThatWaitsForTheStoreInVainTurnsToTheNextPartition(t *testing.T) {
+	withTieredLog(t, "earliest", func(t *testing.T, b *tieredBench) {
+		expect := func(records int, partitions ...protocol.TopicIDPartition) {
+			t.Helper()
+			d := forAnHour(1)
+			d.Partitions = partitions
+			if got, err := b.m.Lease(t.Context(), d); len(got) != records || err != nil {
+				t.Errorf("got %d records and %v, want %d", len(got), err, records)
+			}
+		}
+		cold, warm := protocol.TopicIDPartition{}, protocol.TopicIDPartition{Partition: 1}
+		expect(1, cold, warm)
+		for range 2 { // the second time, cold is overdue
+			time.Sleep(20 * time.Second)
+			b.set(func() { clear(b.loads) })
+			expect(1, cold, warm)
+			time.Sleep(time.Millisecond)
+			expect(0, cold)
+		}
+	})
 }
 
 func TestResponsesPinNoBlockWhenCopiesAreExhausted(t *testing.T) {
