@@ -128,3 +128,12 @@ func TestALeaderHoldsABatchThatWaitsForItsCoordinator(t *testing.T) {
 		r.expectHeld(1, b, false)
 	})
 }
+
+func TestAStoppingWriterRulesOutNoAttempt(t *testing.T) {
+	withRig(t, func(r *rig) {
+		r.check(r.writers[0].Drain(r.Context()))
+		if b := r.batch(0, 0); !r.writers[0].Holds(b.Partition, b.Header.Identity()) {
+			r.Error("a schema check may refuse the batch for good")
+		}
+	})
+}

@@ -110,11 +110,11 @@ func addTo[K comparable](sums map[K]int64, key K, n int64) {
 	}
 }
 
-// Holds implements intake.Writer.
+// Holds implements intake.Writer. A stopping writer may have given up runs that are still in flight.
 func (w *Writer) Holds(partition protocol.TopicIDPartition, id batch.Identity) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return w.admission.attempts[attempt{partition, id}] > 0 || w.fenceLateRuns(partition)
+	return w.admission.stopping || w.admission.attempts[attempt{partition, id}] > 0 || w.fenceLateRuns(partition)
 }
 
 // Submit implements intake.Writer.
