@@ -25,6 +25,8 @@ const (
 
 type inheritance struct {
 	Generation int32
+	Offset     protocol.Offset   // of the journal's metadata
+	Defaults   map[string]string // its retentionDefaults
 	Topics     []inheritedTopic
 }
 
@@ -48,13 +50,24 @@ func storageConfigs(img *image.Image, topic string) map[string]string {
 	return configs
 }
 
+// retentionDefaults returns the cluster-wide defaults that delete tiered records, by their names in a topic.
+func retentionDefaults(img *image.Image) map[string]string {
+	defaults := map[string]string{}
+	for _, name := range []string{"cleanup.policy", "retention.bytes", "retention.ms"} {
+		if value, set := img.Config(config.Broker, "")["log."+name]; set {
+			defaults[name] = value
+		}
+	}
+	return defaults
+}
+
 // InheritRequest returns the request that ends image.JournalUnread. old is the last metadata in that generation of the
 // store, or nil to go on without it. The response's data names the topics that have changed. As with MirrorRequest,
 // a client cannot make a broker pass one on.
 func InheritRequest(old *image.Image, generation int32) (kmsg.Request, error) {
 	var in inheritance
 	if old != nil {
-		in.Generation = generation
+		in.Generation, in.Offset, in.Defaults = generation, old.Offset(), retentionDefaults(old)
 		for t := range old.Topics() {
 			if configs := storageConfigs(old, t.Name); config.Tiered(configs) {
 				in.Topics = append(in.Topics,
@@ -75,9 +88,14 @@ func (d *decision) inherit(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	if d.view.InheritedGeneration() != image.JournalUnread { // another broker was first
 		return d.outcome(resp, false)
 	}
+	if in.Offset < d.view.SurvivorOffset()-image.OffsetGap/2 {
+		in.Topics = nil // an earlier recovery has taken them, or has given them up and used their offsets again
+	}
+	known := retentionDefaults(d.view)
+	maps.DeleteFunc(in.Defaults, func(name, value string) bool { return value == known[name] })
 	var changed []string
 	for _, old := range in.Topics {
-		if t := d.view.TopicByID(old.ID); t != nil && d.inheritTopic(t.Name, old) {
+		if t := d.view.TopicByID(old.ID); t != nil && config.Tiered(old.Configs) && d.inheritTopic(t.Name, old, &in) {
 			changed = append(changed, t.Name)
 		}
 	}
@@ -86,13 +104,21 @@ func (d *decision) inherit(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	return d.divisible(resp)
 }
 
-// inheritTopic repeats a switch that the metadata has missed, and reports whether there was one. Switching off leaves
-// the count of activations as it is, so a journal that is older than the metadata undoes nothing.
-func (d *decision) inheritTopic(topic string, old inheritedTopic) bool {
-	if old.Activation <= d.view.TieringActivations(topic) && (!old.Pointers || d.view.HasPointers(topic)) {
+// inheritTopic repeats the changes that the metadata has missed, and reports whether there were any. An outdated
+// retention would delete the objects that the topic inherits.
+func (d *decision) inheritTopic(topic string, old inheritedTopic, in *inheritance) bool {
+	for name, value := range in.Defaults { // as defaults they would also apply to topics whose configs are outdated
+		if _, set := old.Configs[name]; !set && !config.UntilFinished(old.Configs) {
+			old.Configs[name] = value
+		}
+	}
+	// A switch counts at any offset, because the survivor's last entries may never have been committed. Switching off
+	// leaves the count of activations as it is, so an older journal undoes nothing.
+	switched := old.Activation > d.view.TieringActivations(topic) || old.Pointers && !d.view.HasPointers(topic)
+	names := storageConfigs(d.view, topic)
+	if !switched && (in.Offset <= d.view.SurvivorOffset() || maps.Equal(names, old.Configs)) {
 		return false
 	}
-	names := storageConfigs(d.view, topic)
 	maps.Copy(names, old.Configs)
 	for _, name := range sortedKeys(names) {
 		k := &record.Config{ResourceType: int32(config.Topic), ResourceName: topic, Name: name}
@@ -103,7 +129,7 @@ func (d *decision) inheritTopic(topic string, old inheritedTopic) bool {
 	}
 	// These are last, so that the next request completes a decision that was cut short.
 	d.records = append(d.records, d.view.TieringActivationRecords(topic, old.Activation)...)
-	d.records = append(d.records, d.view.PointerRecords(topic, old.Pointers)...)
+	d.records = append(d.records, d.view.PointerRecords(topic, old.Pointers || d.view.HasPointers(topic))...)
 	return true
 }
 

@@ -4,14 +4,21 @@ import (
 	"strconv"
 
 	"ottla/controller/record"
+	"ottla/protocol"
 )
 
 // EpochGap is what each recovery and restore adds to the leader and partition epochs. The old cluster is taken to
 // have used less than half of it after the metadata from which the new one starts.
 const EpochGap = 1_000_000
 
-// inheritedName is an internal config of the cluster.
-const inheritedName = "recovery.generation"
+// OffsetGap is the same for metadata offsets, which are also broker epochs.
+const OffsetGap = 10_000_000
+
+// These are internal configs of the cluster.
+const (
+	inheritedName      = "recovery.generation"
+	survivorOffsetName = "recovery.offset"
+)
 
 // JournalUnread is the InheritedGeneration from a recovery until a broker has read the old cluster's journal.
 // Meanwhile any topic may turn out to be tiered, and no broker can register.
@@ -19,16 +26,32 @@ const JournalUnread = -1
 
 // InheritedGeneration is the generation of the object store in which the cluster before the last recovery has left
 // its journal, or 0 if there is none.
-func (i *Image) InheritedGeneration() int32 {
-	value := i.Config(internalScope, "")[inheritedName]
+func (i *Image) InheritedGeneration() int32 { return int32(i.recoveryNumber(inheritedName)) }
+
+// SurvivorOffset is the offset of the metadata that was recovered, during JournalUnread.
+func (i *Image) SurvivorOffset() protocol.Offset {
+	return protocol.Offset(i.recoveryNumber(survivorOffsetName))
+}
+
+func (i *Image) recoveryNumber(name string) int64 {
+	value := i.Config(internalScope, "")[name]
 	if value == "" {
 		return 0
 	}
-	g, err := strconv.ParseInt(value, 10, 32)
+	n, err := strconv.ParseInt(value, 10, 64)
 	if err != nil {
-		panic(err) // only InheritedGenerationRecords writes it
+		panic(err) // only this file writes it
 	}
-	return int32(g)
+	return n
+}
+
+// JournalUnreadRecords returns the records that begin JournalUnread, unless an earlier recovery has.
+func (i *Image) JournalUnreadRecords() []*record.Record {
+	if i.InheritedGeneration() == JournalUnread {
+		return nil
+	}
+	offset := i.ownerRecords("", survivorOffsetName, strconv.FormatInt(int64(i.Offset()), 10))
+	return append(offset, i.InheritedGenerationRecords(JournalUnread)...)
 }
 
 // InheritedGenerationRecords returns the records that set InheritedGeneration, if that changes it.

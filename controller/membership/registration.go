@@ -93,7 +93,7 @@ func (m *Member) inherit(ctx context.Context, storeID string) error {
 		return err
 	}
 	if topics := resp.(*kmsg.EnvelopeResponse).ResponseData; len(topics) > 0 {
-		m.logger.Warn("the recovery had missed that topics became tiered or diskless; took their storage and "+
+		m.logger.Warn("the recovery had missed changes to tiered or diskless topics; took their storage and "+
 			"retention configs from the object store", "topics", string(topics))
 	}
 	return nil

@@ -17,7 +17,6 @@ import (
 // The lost quorum may have gone on without the survivor, and clients and logs remember what it handed
 // out. The new quorum continues far beyond the survivor's last values, so that it repeats none.
 const (
-	offsetGap     = 10_000_000 // metadata offsets, which are also broker epochs
 	termGap       = 100_000
 	producerIDGap = 1_000_000_000
 )
@@ -87,7 +86,7 @@ func (p *planner) records(clusterID string) iter.Seq[*record.Record] {
 		changes = append(changes, old.RegistryLossRecord(1))
 	}
 	if old.StorageID() != "" {
-		changes = append(changes, old.InheritedGenerationRecords(image.JournalUnread)...)
+		changes = append(changes, old.JournalUnreadRecords()...)
 	}
 	recovered, _ := old.Apply(old.Offset()+1, old.Term(), changes)
 	return func(yield func(*record.Record) bool) {

@@ -8,6 +8,7 @@ import (
 
 	pb "go.etcd.io/raft/v3/raftpb"
 
+	"ottla/controller/image"
 	"ottla/controller/raftlog"
 	"ottla/controller/record"
 	"ottla/log"
@@ -162,7 +163,7 @@ func (n *node) recover(o Options, h *history, report *Report) (err error) {
 		return err
 	}
 	snapshot := &pb.SnapshotMetadata{
-		Index: new(uint64(last.Offset()) + offsetGap), Term: new(h.term + termGap),
+		Index: new(uint64(last.Offset()) + image.OffsetGap), Term: new(h.term + termGap),
 		ConfState: pb.EnsureConfState(&pb.ConfState{Voters: []uint64{h.raftID}}),
 	}
 	if err := raftlog.Rebrand(n.fs, n.quorumPath(), id.String(), snapshot.GetTerm()); err != nil {

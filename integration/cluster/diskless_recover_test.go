@@ -57,7 +57,6 @@ func TestARecoveryKeepsTheRecordsOfTopicsWhoseTieringTheSurvivorMissed(t *testin
 		for _, topic := range []string{"elsewhere", "diskless", "off"} {
 			r.placedTopic(topic, int32(r.nodes[1].NodeID()), int32(r.nodes[2].NodeID()))
 		}
-		r.setConfigsVia(r.all, "known", "retention.ms", "-1")
 		r.fill(r.all, "here", 0, 2)
 		time.Sleep(time.Second)
 		staleDisk := r.disk.CrashClone(nil, 0) // on which the first node is in sync, also for the catalog
@@ -152,5 +151,56 @@ func TestARecoveryGoesOnWithoutTheStoreOnlyOnRequest(t *testing.T) {
 		}
 		r.start(0, r.nodeConfig(0))
 		r.expect(r.nodes[0], "t", 2)
+	})
+}
+
+func TestASecondRecoveryLeavesWhatTheFirstHasGivenUp(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 3)
+		topics := []string{"known", "missed"}
+		r.createTopic("known", 1, "remote.storage.enable", "true")
+		r.createTopic("missed", 1)
+		time.Sleep(time.Second)
+		staleDisk := r.disk.CrashClone(nil, 0)
+		r.setConfigsVia(r.all, "missed", "remote.storage.enable", "true")
+		for _, topic := range topics {
+			r.fill(r.all, topic, 0, 1)
+		}
+		r.flushStore()
+		r.crashAll()
+		withStore := r.disk.CrashClone(nil, 0)
+		r.check(r.disk.RemoveAll("/store"))
+		r.copyTree(staleDisk, r.nodeConfig(0).Data)
+		o := recoveryOn(r.disk)
+		o.Dirs = []string{r.nodeConfig(2).Data}
+		_, err := recovery.Rejoin(o, r.recoverFromFirst(), r.address(0))
+		r.check(err)
+		c := r.nodeConfig(0)
+		c.Properties["remote.log.storage.system.enable"] = "false"
+		if _, err := ottla.Start(t.Context(), c); err == nil {
+			t.Fatal("a broker without a store serves tiered topics")
+		}
+		for i := range r.nodes {
+			r.start(i, r.nodeConfig(i))
+		}
+		time.Sleep(time.Minute) // they become voters
+		for _, topic := range topics {
+			r.fill(r.nodes[0], topic, 0, 3)
+		}
+
+		for _, n := range slices.Backward(r.nodes) {
+			closeNode(t, n.Node)
+		}
+		r.copyTree(withStore, "/store")
+		r.recoverFromFirst()
+		r.start(0, r.nodeConfig(0))
+		time.Sleep(5 * time.Second)
+		ends, err := r.nodes[0].admin(t).ListEndOffsets(t.Context(), topics...)
+		r.check(err)
+		for _, topic := range topics {
+			if ends[topic][0].Offset != 3 {
+				t.Errorf("%s ends at %+v, want 3", topic, ends[topic][0])
+			}
+		}
 	})
 }

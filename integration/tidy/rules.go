@@ -201,7 +201,7 @@ var Rules = []Rule{
 	{"internal/storage/status", []string{"protocol"}, "a format that nodes and tools share"},
 	{"internal/storage/object", []string{"protocol", "log/...", "internal/storage/bucket", "internal/storage/sabotage"},
 		"the format of range objects"},
-	{"internal/storage/catalog", []string{"protocol", "protocol/peer", "log/timeline", "group/runtime",
+	{"internal/storage/catalog", []string{"protocol", "protocol/peer", "log/batch", "log/timeline", "group/runtime",
 		"internal/storage/bucket", "internal/storage/object", "internal/storage/prefix", "internal/storage/sabotage"},
 		"lists objects, and knows no partition's log"},
 	{"internal/storage/remote", []string{"protocol", "log", "log/...", "internal/storage/bucket",

@@ -15,6 +15,7 @@ func (n *Node) inheritRequest(ctx context.Context, storeID string) (kmsg.Request
 		n.Logger.Warn("completing the recovery without the object store, because remote.log.storage.system.enable is false")
 		return decide.InheritRequest(nil, 0)
 	}
+	n.Logger.Info("reading the old cluster's journal in the object store, to complete the recovery")
 	old, generation, err := n.storage.store.OldMetadata(ctx, storeID)
 	if err != nil {
 		return nil, fmt.Errorf("the first broker after a recovery must read in the object store which topics were "+

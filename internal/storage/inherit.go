@@ -4,7 +4,6 @@ package storage
 // takes from there what it needs to read the records that are only in the store.
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -18,9 +17,6 @@ import (
 	"ottla/log/batch"
 	"ottla/protocol"
 )
-
-// maxCatalogBatch bounds what one batch of the catalog may inflate to.
-const maxCatalogBatch = 256 << 20
 
 // OldMetadata returns the last metadata of the cluster that this one was recovered from, and its generation. It
 // returns nil if the store, which must have the given id, has none. It writes nothing there.
@@ -82,12 +78,20 @@ func (c *InheritingCatalog) Close() {
 
 // Do implements catalog.Service.
 func (c *InheritingCatalog) Do(ctx context.Context, r catalog.Request) (catalog.Entry, error) {
-	if r.Op == catalog.Claim && r.LeaderEpoch >= image.EpochGap && c.store.o.Image().InheritedGeneration() > 0 {
+	if r.Op == catalog.Claim && tieredBeforeRecovery(c.store.o.Image(), r) {
 		if err := c.inherit(ctx, r); err != nil {
 			return catalog.Entry{}, err
 		}
 	}
 	return c.catalog.Do(ctx, r)
+}
+
+// tieredBeforeRecovery reports whether the old cluster's journal may have objects for a claim. An activation is half a
+// gap below the topic's leader epochs of its time, and the first partition has had every gap.
+func tieredBeforeRecovery(img *image.Image, claim catalog.Request) bool {
+	first := img.Partition(claim.Partition.ID, 0)
+	return img.InheritedGeneration() > 0 && claim.LeaderEpoch >= image.EpochGap &&
+		first != nil && claim.Activation < int32(first.LeaderEpoch)-image.EpochGap*3/4
 }
 
 func (c *InheritingCatalog) inherit(ctx context.Context, claim catalog.Request) error {
@@ -98,6 +102,9 @@ func (c *InheritingCatalog) inherit(ctx context.Context, claim catalog.Request) 
 	old, err := c.oldEntries(ctx)
 	if err != nil {
 		return fmt.Errorf("read the catalog from before the recovery in the object store: %w", err)
+	}
+	if old[claim.Partition].LeaderEpoch < e.LeaderEpoch { // an earlier recovery may have used its offsets again
+		return nil
 	}
 	claim.LeaderEpoch = e.LeaderEpoch // if this attempt fails, the next leader goes on with it
 	fits, err := catalog.CatchUp(ctx, c.catalog, claim, old[claim.Partition])
@@ -177,12 +184,8 @@ func replayCatalog(ctx context.Context, v *journal.View) (map[int32]*catalog.Rep
 			shards[n], names[id] = catalog.NewReplay(), fmt.Sprintf("%s-%d", t.Name, n)
 		}
 	}
-	return shards, v.Replay(ctx, names, func(id protocol.TopicIDPartition, _ *batch.Header, b []byte) (err error) {
-		malformed := batch.Visit(b, maxCatalogBatch, func(r *batch.Record) bool {
-			err = shards[id.Partition].Apply(r.Offset, r.Key, r.Value)
-			return err == nil
-		})
-		if err = cmp.Or(malformed, err); err != nil {
+	return shards, v.Replay(ctx, names, func(id protocol.TopicIDPartition, _ *batch.Header, b []byte) error {
+		if err := shards[id.Partition].ApplyBatch(b); err != nil {
 			return fmt.Errorf("%s is %w: %w", names[id], journal.ErrCorrupt, err)
 		}
 		return nil

@@ -1,11 +1,13 @@
 package catalog
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
 
 	"ottla/group/runtime"
+	"ottla/log/batch"
 	"ottla/log/timeline"
 	"ottla/protocol"
 )
@@ -22,6 +24,16 @@ func (r *Replay) Apply(at protocol.Offset, key, value []byte) error {
 		return fmt.Errorf("record %d of %s: %w", at, Topic, err)
 	}
 	return nil
+}
+
+// ApplyBatch is Apply for each record of a batch.
+func (r *Replay) ApplyBatch(b []byte) (err error) {
+	const maxDecompressed = 256 << 20 // as in the coordinators
+	malformed := batch.Visit(b, maxDecompressed, func(k *batch.Record) bool {
+		err = r.Apply(k.Offset, k.Key, k.Value)
+		return err == nil
+	})
+	return cmp.Or(malformed, err)
 }
 
 func (r *Replay) finish() {

@@ -14,12 +14,9 @@ import (
 )
 
 // The old cluster went on after its last image, and clients and objects remember what it handed out. The
-// new cluster skips these gaps and image.EpochGap once for each generation since the image's, so it also
-// passes a cluster that was restored from the same image.
-const (
-	offsetGap     = 10_000_000 // metadata offsets, which are also broker epochs
-	producerIDGap = 1_000_000_000
-)
+// new cluster skips this gap, image.OffsetGap and image.EpochGap once for each generation since the image's,
+// so it also passes a cluster that was restored from the same image.
+const producerIDGap = 1_000_000_000
 
 // nodeConfigs are the dynamic broker configs that describe the old nodes or their disks.
 var nodeConfigs = []string{

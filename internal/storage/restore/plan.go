@@ -163,7 +163,7 @@ func (p *plan) replay(ctx context.Context) error {
 				return p.shares[id].Apply(r.Offset, runtime.Record{Key: r.Key, Value: r.Value})
 			})
 		case p.catalogs[id] != nil:
-			err = eachRecord(b, func(r *batch.Record) error { return p.catalogs[id].Apply(r.Offset, r.Key, r.Value) })
+			err = p.catalogs[id].ApplyBatch(b)
 		}
 		if err == nil && p.target != nil && p.catalogs[id] == nil {
 			err = p.target.copyBatch(p.image, id, h, b)

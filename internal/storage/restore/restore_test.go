@@ -146,7 +146,7 @@ func TestEachRestoreRaisesEpochsAndLosesNothingMore(t *testing.T) {
 			p, was := img.Partition(topicIDs["local"], 0), before.Partition(topicIDs["local"], 0)
 			if p.LeaderEpoch < was.LeaderEpoch+image.EpochGap ||
 				img.NextProducerID() < before.NextProducerID()+producerIDGap ||
-				img.Offset() < before.Offset()+offsetGap {
+				img.Offset() < before.Offset()+image.OffsetGap {
 				t.Errorf("epoch %d, producer id %d, offset %d", p.LeaderEpoch, img.NextProducerID(), img.Offset())
 			}
 			defaults := img.Config(config.Broker, "")

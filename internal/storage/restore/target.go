@@ -261,7 +261,7 @@ func (t *target) writeQuorum(p *plan) error {
 		return errors.Join(err, storage.Close())
 	}
 	snapshot := &pb.SnapshotMetadata{
-		Index: new(uint64(p.image.Offset()) + uint64(p.gaps*offsetGap)), Term: new(uint64(snapshotTerm)),
+		Index: new(uint64(p.image.Offset()) + uint64(p.gaps*image.OffsetGap)), Term: new(uint64(snapshotTerm)),
 		ConfState: pb.EnsureConfState(&pb.ConfState{Voters: []uint64{storage.RaftID()}}),
 	}
 	if err := storage.Close(); err != nil {
