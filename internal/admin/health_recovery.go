@@ -37,7 +37,8 @@ func (l *layout) offlineSinceRecovery(p *partitionState) string {
 	if !slices.ContainsFunc(p.replicas, l.lostInRecovery) {
 		return ""
 	}
-	if p.Topic == protocol.CatalogTopic { // the controller refuses both of the steps below
+	live := slices.ContainsFunc(p.replicas, l.isLive)
+	if p.Topic == protocol.CatalogTopic && live { // the controller refuses the config below
 		return ". If those nodes are lost for good, `ottla cluster restore` has the list of objects. A live replica " +
 			"may lack some of it, and leads only after kafka-leader-election.sh --election-type unclean for the partition"
 	}
@@ -46,8 +47,9 @@ func (l *layout) offlineSinceRecovery(p *partitionState) string {
 			"kafka-leader-election.sh --election-type unclean for the partition. If the cluster has an object store, " +
 			"`ottla cluster restore` has the schemas"
 	}
-	if !slices.ContainsFunc(p.replicas, l.isLive) {
-		return ". If those nodes are lost for good, delete the topic and create it again"
+	if !live {
+		return fmt.Sprintf(". If those nodes are lost for good, start an empty node under each of their ids and run "+
+			"`ottla topic accept-loss %s`, which keeps tiered records and the other partitions", p.Topic)
 	}
 	return fmt.Sprintf(". To go on with a replica that may lack records, run "+
 		"`ottla config set topic/%s unclean.leader.election.enable=true`", p.Topic)

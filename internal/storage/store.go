@@ -196,7 +196,8 @@ func (s *Store) wrong(evidence string) error {
 			DefaultDirectory + " of the first node, stop that node and copy the directory to a bucket. Start every " +
 			"broker with --storage URL"
 	}
-	if img := s.o.Image(); img.StorageID() != "" && !img.NeedsStore() && img.InheritedGeneration() != image.JournalUnread {
+	img := s.o.Image()
+	if img.StorageID() != "" && !img.NeedsStore() && img.InheritedGeneration() != image.JournalUnread {
 		advice += ". Or, since no topic or table needs it, give the store up with `ottla config unset cluster " +
 			config.StorageID + "`"
 	}
