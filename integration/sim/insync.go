@@ -60,10 +60,27 @@ func (l *ledger) acknowledgedRecordsAreOnAllDisks(end protocol.Offset) {
 		if !n.serves(img.Broker(id)) || l.rotten(n) {
 			continue
 		}
-		if has, err := l.durableEnd(n, end-1); err != nil || has < end {
+		if has, err := l.durableEnd(n, end-1); err != nil || has < end && !l.compactedOn(n, end-1) {
 			l.failf("AcknowledgedRecordsAreOnAllDisks: they go up to %d, on the disk of node %d up to %d (%v)", end, n.number, has, err)
 		}
 	}
+}
+
+// compactedOn reports whether the topic is compacted, and a replica has a gap at an offset below its log end.
+func (l *ledger) compactedOn(n *node, at protocol.Offset) bool {
+	if l.archive == nil || l.topic.tiered.keys == 0 {
+		return false
+	}
+	segments, err := l.segments(n, at)
+	if err != nil {
+		return false
+	}
+	for h := range batchesOf(slices.Concat(segments...)) {
+		if h.LastOffset() >= at {
+			return h.BaseOffset > at
+		}
+	}
+	return false
 }
 
 // durableEnd is where the records end that a power cut would leave, in the segment that holds an offset.

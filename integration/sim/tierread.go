@@ -89,7 +89,8 @@ func (a *archive) confirmed(n *node, local *log.Log, leader protocol.LeaderEpoch
 	for _, e := range slices.Backward(local.LeaderEpochs()) {
 		for at := max(e.Start, local.LocalStartOffset()); at < end; at++ {
 			v, ok := a.l.appended[spot{e.Epoch, at}]
-			if ok && a.binds(at) && a.records[at].value != v && leader >= a.records[at].epoch {
+			// A follower that copies a compacted log counts a gap to the epoch before it.
+			if ok && a.binds(at) && a.records[at].value != v && leader >= a.records[at].epoch && !a.l.compactedOn(n, at) {
 				a.l.failf("TheBucketWins: offset %d is %v in the bucket, and %v in the log of the leader of epoch %d",
 					at, a.records[at].value, v, leader)
 				return
