@@ -111,7 +111,7 @@ func (w *Writer) sendRun(l *lane, now time.Time) {
 	w.routes.lastRun++
 	r := run{id: w.routes.lastRun, laneKey: l.key, batches: make([]runBatch, n)}
 	for i, e := range l.sent {
-		r.batches[i] = runBatch{e.pointer, e.Unacknowledged}
+		r.batches[i] = runBatch{e.pointer, e.Unacknowledged, e.oldest}
 	}
 	w.routes.sent[r.id] = l
 	switch p := w.o.Image().Partition(r.partition.ID, r.partition.Partition); {

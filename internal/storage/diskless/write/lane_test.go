@@ -137,3 +137,14 @@ func TestAStoppingWriterRulesOutNoAttempt(t *testing.T) {
 		}
 	})
 }
+
+func TestALeaderThatLacksAProducersFirstBatchWaitsForARetry(t *testing.T) {
+	for _, oldest := range []protocol.Sequence{0, 1} { // 1: the producer has only expired
+		withRig(t, func(r *rig) {
+			r.partitions[0].forgetful = true
+			r.expect(kerr.NotEnoughReplicas, r.send(0, 1), r.send(0, 2))
+			r.expect(nil, r.send(0, oldest), r.send(0, oldest+1))
+			r.expectLog(0, oldest, oldest+1)
+		})
+	}
+}

@@ -26,6 +26,7 @@ const commitTimeout = 30 * time.Second
 type Partition interface {
 	Enlisted(*batch.Header) (log.Guard, error)
 	Append(records []byte, acks int16, o log.AppendOptions, info *log.AppendInfo) error
+	KnowsProducer(protocol.ProducerID) bool
 	Offsets() log.Offsets
 	Waiters() *purgatory.List
 }
@@ -186,7 +187,7 @@ func (c *commit) append(refusal error) {
 		c.options.SameEpoch = checksSchemas && h.HasProducer()
 		if err := cmp.Or(refusal, failed[h.ProducerID], err); err != nil {
 			c.results[i] = produce.Failed(err)
-		} else if c.results[i] = c.appendBatch(i, &info); retriable(c.results[i].Err) {
+		} else if c.results[i] = c.appendBatch(i, &h, &info); retriable(c.results[i].Err) {
 			failed[h.ProducerID] = c.results[i].Err
 		}
 	}
@@ -202,10 +203,12 @@ func (c *commit) stillLeads() bool {
 	return since != protocol.NoLeaderEpoch && since <= c.leaderEpoch
 }
 
-func (c *commit) appendBatch(i int, info *log.AppendInfo) produce.Result {
+func (c *commit) appendBatch(i int, h *batch.Header, info *log.AppendInfo) produce.Result {
 	b, acks := &c.batches[i], int16(-1)
 	if b.unacknowledged {
 		acks = 0
+	} else if h.HasProducer() && h.BaseSequence > 0 && !b.oldest && !c.part.KnowsProducer(h.ProducerID) {
+		return produce.Failed(produce.ErrEarlierBatch) // see retries
 	}
 	if err := c.part.Append(b.pointer[:], acks, c.options, info); err != nil {
 		failed := produce.Failed(err)

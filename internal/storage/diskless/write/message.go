@@ -18,7 +18,7 @@ import (
 //	from · process int64 · number
 //	runs    [ id · topic id · partition · leader epoch
 //	          in a transaction? ( adds partition? · transactional id · producer id · producer epoch )
-//	          batches [ unacknowledged? · pointer ] ]
+//	          batches [ unacknowledged? · oldest? · pointer ] ]
 //	reports [ run id · results [ error code ( text ) · base offset · log append time · log start offset ] ]
 type message struct {
 	from    protocol.BrokerID
@@ -39,6 +39,7 @@ type run struct {
 type runBatch struct {
 	pointer        pointer
 	unacknowledged bool
+	oldest         bool // see entry
 }
 
 // report has a result for each batch of a run.
@@ -135,7 +136,7 @@ func (e *encoder) run(r *run) {
 	}
 	e.numbers(int64(len(r.batches)))
 	for i := range r.batches {
-		e.b = kbin.AppendBool(e.b, r.batches[i].unacknowledged)
+		e.b = kbin.AppendBool(kbin.AppendBool(e.b, r.batches[i].unacknowledged), r.batches[i].oldest)
 		e.difference(e.last.pointer[:], r.batches[i].pointer[:])
 	}
 }
@@ -207,9 +208,9 @@ func (d *decoder) run() run {
 		}
 	}
 	r.batches = decodeList(d, func() runBatch {
-		unacknowledged := d.Bool()
+		unacknowledged, oldest := d.Bool(), d.Bool()
 		d.difference(d.last.pointer[:])
-		return runBatch{d.last.pointer, unacknowledged}
+		return runBatch{d.last.pointer, unacknowledged, oldest}
 	})
 	return r
 }

@@ -21,9 +21,9 @@ const retriesKept = 5 * time.Minute
 // have sent them before it got the error. A sequence that does not rise is a retry, and producers retry their oldest
 // batch first. So a producer that has retried through another broker is refused only once when it comes back.
 //
-// A producer's first batch may also be in another broker's upload, if the producer has just been sent here. So one that
-// is unknown and does not begin at 0 is refused too, until a retry shows that it has no older batch. That retry
-// may come on a new connection.
+// A producer's first batch may also be in another broker's upload, or have been lost with a leader. So one that is
+// unknown and does not begin at 0 is refused too, here and by the leader, until a retry shows that it has no older
+// batch. That retry may come on a new connection.
 type retries struct {
 	last    map[retryKey]failedBatch
 	expires time.Time // zero until Step has seen the last failure
@@ -44,7 +44,7 @@ func retryKeyOf(b *intake.Batch) retryKey {
 	return retryKey{streamOf(b), b.Header.ProducerID, b.Header.ProducerEpoch}
 }
 
-// onAnyConnection is the key of an unknown producer's batch that was the first to fail on its connection.
+// onAnyConnection is the key of a batch that was the first to fail on its connection.
 func (k retryKey) onAnyConnection() retryKey {
 	k.connection = math.MaxUint64
 	return k
@@ -65,7 +65,7 @@ func (w *Writer) expectRetry(b *intake.Batch, arrival uint64) {
 		w.signal()
 	}
 	failed := failedBatch{arrival, b.Header.BaseSequence}
-	if _, follows := r.last[key]; b.UnknownProducer && !follows {
+	if _, follows := r.last[key]; !follows {
 		r.last[key.onAnyConnection()] = failed
 	}
 	r.last[key], r.expires = failed, time.Time{}
@@ -73,17 +73,25 @@ func (w *Writer) expectRetry(b *intake.Batch, arrival uint64) {
 
 // mayOvertake reports whether b's producer may have an older batch that is neither in the log nor in b's lane.
 func (w *Writer) mayOvertake(b *intake.Batch) bool {
-	key := retryKeyOf(b)
-	failed, ok := w.retries.last[key]
-	if !ok {
-		return b.UnknownProducer && w.admission.pending[key.stream] == 0 &&
-			w.retries.last[key.onAnyConnection()].sequence != b.Header.BaseSequence
-	}
-	ahead := (b.Header.BaseSequence - failed.sequence) & math.MaxInt32 // wraps
-	return 0 < ahead && ahead < math.MaxInt32/2
+	_, failed := w.retries.last[retryKeyOf(b)]
+	return (failed || b.UnknownProducer && w.admission.pending[streamOf(b)] == 0) && !w.retries.beginsRetry(b)
 }
 
-func (r *retries) resume(b *intake.Batch) { delete(r.last, retryKeyOf(b)) }
+// beginsRetry reports whether b is the first batch that its producer sends again, and thus its oldest.
+func (r *retries) beginsRetry(b *intake.Batch) bool {
+	key := retryKeyOf(b)
+	if failed, ok := r.last[key]; ok {
+		ahead := (b.Header.BaseSequence - failed.sequence) & math.MaxInt32 // wraps
+		return ahead == 0 || ahead >= math.MaxInt32/2
+	}
+	failed, ok := r.last[key.onAnyConnection()]
+	return ok && failed.sequence == b.Header.BaseSequence
+}
+
+func (r *retries) resume(b *intake.Batch) {
+	delete(r.last, retryKeyOf(b))
+	delete(r.last, retryKeyOf(b).onAnyConnection())
+}
 
 func (r *retries) expire(now time.Time) (next time.Time) {
 	if r.expires.IsZero() {

@@ -47,17 +47,22 @@ type rig struct {
 
 // partition accepts any sequence, as a log does from an unknown producer.
 type partition struct {
-	mu       sync.Mutex
-	pointers [][]byte
-	refusal  error // of the next append
-	stalled  bool
-	since    protocol.LeaderEpoch
-	waiters  purgatory.List
+	mu        sync.Mutex
+	pointers  [][]byte
+	refusal   error // of the next append
+	stalled   bool
+	forgetful bool // it knows no producer while it is empty
+	since     protocol.LeaderEpoch
+	waiters   purgatory.List
 }
 
 func (p *partition) Enlisted(*batch.Header) (log.Guard, error) { return 1, nil }
 func (p *partition) Offsets() log.Offsets                      { return log.Offsets{Since: p.since} }
 func (p *partition) Waiters() *purgatory.List                  { return &p.waiters }
+
+func (p *partition) KnowsProducer(protocol.ProducerID) bool {
+	return !p.forgetful || len(p.pointers) > 0
+}
 
 func (p *partition) Append(b []byte, _ int16, _ log.AppendOptions, info *log.AppendInfo) (err error) {
 	p.mu.Lock()

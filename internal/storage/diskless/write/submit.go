@@ -27,6 +27,7 @@ type entry struct {
 	intake.Batch        // without Records
 	arrival      uint64 // counts all batches
 	lane         *lane  // nil for a batch of Store
+	oldest       bool   // its producer has no earlier batch that is unanswered
 
 	// The upload's job owns these until stored is set.
 	records *[]byte
@@ -145,6 +146,7 @@ func (w *Writer) submit(e *entry, client bool) (wait <-chan struct{}, err error)
 	w.admission.arrivals++
 	e.arrival = w.admission.arrivals
 	if client {
+		e.oldest = w.retries.beginsRetry(&e.Batch)
 		w.retries.resume(&e.Batch)
 		w.routes.join(e)
 	}
