@@ -17,6 +17,12 @@ type Committer interface {
 	Committed(l *Log) protocol.Offset
 }
 
+// Replicator may be an Observer that knows the high watermark, which retention does not pass.
+type Replicator interface {
+	// HighWatermark returns a lower bound. It is called with no lock held.
+	HighWatermark() protocol.Offset
+}
+
 // Mender may be an Observer that can have the log replaced.
 type Mender interface {
 	// Damaged says that some of l's records are bad, or cannot be read; Log.Damage tells which. The others are served as before. It is called by whoever has found them, with the log's token taken: it must not use the log.

@@ -108,6 +108,9 @@ func (r retention) advanceLogStart() ([]*segment.Segment, error) {
 	end, segs := l.end.Load(), *l.segments.Load()
 	c := l.config.Load() // before the hold, which a change of both sets first
 	n, err := r.expired(segs, c, l.HeldFrom())
+	if err == nil && n > 0 {
+		n = min(n, r.committed(segs, protocol.Offset(end)))
+	}
 	if err != nil || n == 0 {
 		return nil, err
 	}
@@ -118,6 +121,18 @@ func (r retention) advanceLogStart() ([]*segment.Segment, error) {
 	}
 	defer l.dir().report()
 	return r.startAfter(segs, n, end)
+}
+
+// committed counts the segments below the high watermark. A log start offset beyond that would raise it, and
+// acknowledge offsets that the next leader assigns again. Only a full disk does not wait, since it may be what keeps
+// the replica from learning the high watermark.
+func (r retention) committed(segs []*segment.Segment, end protocol.Offset) int {
+	if o, ok := r.log.observer.(Replicator); ok && r.log.dir().room.refusal.Load() == nil {
+		if high := o.HighWatermark(); high < end {
+			return max(0, segmentAt(segs, high))
+		}
+	}
+	return len(segs)
 }
 
 // expired counts the segments, from the oldest on, that may go. Their records must be durable, unless the

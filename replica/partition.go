@@ -57,9 +57,10 @@ type Partition struct {
 type observer Partition
 
 var (
-	_ log.Observer  = (*observer)(nil)
-	_ log.Committer = (*observer)(nil)
-	_ log.Mender    = (*observer)(nil)
+	_ log.Observer   = (*observer)(nil)
+	_ log.Committer  = (*observer)(nil)
+	_ log.Replicator = (*observer)(nil)
+	_ log.Mender     = (*observer)(nil)
 )
 
 // Durable runs on the flusher's goroutine.
@@ -83,13 +84,19 @@ func (o *observer) Offline(l *log.Log, _ error) {
 // Damaged has the replica replaced, if there is another one.
 func (o *observer) Damaged(l *log.Log) { (*Partition)(o).manager.mendings.found(l) }
 
-// Committed bounds compaction. A leader that nobody has asked for anything yet finds out where it stands first.
-func (o *observer) Committed(*log.Log) protocol.Offset {
+// Committed bounds compaction.
+func (o *observer) Committed(*log.Log) protocol.Offset { return o.offsets().LastStable }
+
+// HighWatermark bounds retention.
+func (o *observer) HighWatermark() protocol.Offset { return floor(o.log, o.offsets().HighWatermark) }
+
+// offsets first begins a leadership that no client has used yet.
+func (o *observer) offsets() log.Offsets {
 	p := (*Partition)(o)
 	if !p.begun.Load() && p.epoch.Load() >= 0 {
-		_ = p.begin() // who cannot lead knows of nothing committed; the next use of the partition meets the error
+		_ = p.begin() // the offsets then stay low, and the next use of the partition meets the error
 	}
-	return p.Offsets().LastStable
+	return p.Offsets()
 }
 
 // update follows the image: leadership, in-sync set and configuration.

@@ -55,6 +55,7 @@ func TestRetentionWaitsForTheTableOnEveryReplica(t *testing.T) {
 		f.tableAt(5, 0)
 		f.must(f.brokers[2].store.Close())
 		f.restart(2, f.brokers[2].disk)
+		f.catchUp(1, 2) // brings the high watermark
 		f.expectRetained("inside a segment", 3, true)
 
 		dropped := *f.image.Table(topicID("t"))

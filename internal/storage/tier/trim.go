@@ -34,7 +34,7 @@ func (p *Partition) nextTrim(now time.Time) (r catalog.Request, ok bool) {
 }
 
 // committedStart returns the log start offset, as far as it is known to be committed; known is.
-// Retention can pass the high watermark of an under-replicated partition. If the entry followed it
+// On a full disk, retention can pass the high watermark. If the entry followed it
 // there, the next leader might write new records below the entry's Start.
 func (s *survey) committedStart(known protocol.Offset) protocol.Offset {
 	o := &s.offsets
