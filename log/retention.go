@@ -105,7 +105,9 @@ func (r retention) advanceLogStart() ([]*segment.Segment, error) {
 	if l.start.split() {
 		return nil, nil
 	}
-	end, segs := l.end.Load(), *l.segments.Load()
+	// In this order, only the last segment can have records beyond end.
+	segs := *l.segments.Load()
+	end := l.end.Load()
 	c := l.config.Load() // before the hold, which a change of both sets first
 	n, err := r.expired(segs, c, l.HeldFrom())
 	if err == nil && n > 0 {
@@ -124,8 +126,8 @@ func (r retention) advanceLogStart() ([]*segment.Segment, error) {
 }
 
 // committed counts the segments below the high watermark. A log start offset beyond that would raise it, and
-// acknowledge offsets that the next leader assigns again. Only a full disk does not wait, since it may be what keeps
-// the replica from learning the high watermark.
+// acknowledge offsets that the next leader assigns again. Only a full disk does not wait, since acks=1 can fill it
+// while too few replicas are in sync for the high watermark to move.
 func (r retention) committed(segs []*segment.Segment, end protocol.Offset) int {
 	if o, ok := r.log.observer.(Replicator); ok && r.log.dir().room.refusal.Load() == nil {
 		if high := o.HighWatermark(); high < end {
