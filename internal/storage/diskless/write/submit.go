@@ -146,7 +146,7 @@ func (w *Writer) submit(e *entry, client bool) (wait <-chan struct{}, err error)
 	w.admission.arrivals++
 	e.arrival = w.admission.arrivals
 	if client {
-		e.oldest = w.retries.beginsRetry(&e.Batch)
+		e.oldest = w.retries.beginsRetry(&e.Batch) || sabotage.On(sabotage.WriteOvertakesRetry)
 		w.retries.resume(&e.Batch)
 		w.routes.join(e)
 	}
