@@ -6,6 +6,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/controller/record"
 	"ottla/protocol/config"
 )
 
@@ -15,7 +16,7 @@ func recovered(survivor *image.Image) *image.Image {
 }
 
 func inheritFrom(t *testing.T, journaled *image.Image) kmsg.Request {
-	req, err := InheritRequest(journaled, 3)
+	req, err := InheritRequest(journaled, 3, config.Values{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -63,6 +64,26 @@ func TestAJournalSwitchesTieringOnOnlyIfTheRecoveryMissedThat(t *testing.T) {
 			if g := b.img.InheritedGeneration(); got != want || g != 3 {
 				t.Errorf("metadata after %d switches, journal after %d: tiered is %t, generation %d", i, j, got, g)
 			}
+		}
+	}
+}
+
+func TestARemovedDefaultOnlyLengthensARecoveredRetention(t *testing.T) {
+	b := newTableBench(t)
+	b.expect(b.createWith("t", tieringConfig, "true"), "")
+	b.expect(b.set(config.Broker, "", "log.retention.ms", "5000000"), "")
+	survivor := b.img
+	removed, _ := b.img.Apply(b.img.Offset()+1, 1,
+		[]*record.Record{record.Of(&record.Config{ResourceType: int32(config.Broker), Name: "log.retention.ms"})})
+	for hours, want := range map[string]string{"1": "", "2": "7200000", "-2": "-1"} {
+		req, err := InheritRequest(removed, 3, config.Values{Static: map[string]string{"log.retention.hours": hours}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		b.img = recovered(survivor)
+		b.apply(req)
+		if got := b.img.Config(config.Topic, "t")["retention.ms"]; got != want {
+			t.Errorf("with %s hours on the broker, retention.ms is %q, want %q", hours, got, want)
 		}
 	}
 }
