@@ -66,9 +66,9 @@ func (l *ledger) acknowledgedRecordsAreOnAllDisks(end protocol.Offset) {
 	}
 }
 
-// compactedOn reports whether the topic is compacted, and a replica has a gap at an offset below its log end.
+// compactedOn reports whether a replica has a gap at an offset below its log end, and a cleaner was allowed to make it.
 func (l *ledger) compactedOn(n *node, at protocol.Offset) bool {
-	if l.archive == nil || l.topic.tiered.keys == 0 {
+	if l.archive == nil || !l.archive.cleanedLocally(at) {
 		return false
 	}
 	segments, err := l.segments(n, at)

@@ -114,13 +114,13 @@ func (l *ledger) acknowledged(by protocol.LeaderEpoch, base protocol.Offset, val
 		return
 	}
 	l.s.cover.RecordsAcked += len(values)
+	for n, v := range values {
+		l.committedRecordsNeverChange(base+protocol.Offset(n), entry{v, -1, by}, "is acknowledged")
+	}
 	epoch := l.newest().LeaderEpoch
 	if l.acks++; (l.acks%ackedLook == 0 || epoch != l.acksIn) && by > l.abandoned { // else the ISR is a later history's
 		l.acksIn = epoch
 		l.acknowledgedRecordsAreOnAllDisks(base + protocol.Offset(len(values)))
-	}
-	for n, v := range values {
-		l.committedRecordsNeverChange(base+protocol.Offset(n), entry{v, -1, by}, "is acknowledged")
 	}
 }
 
