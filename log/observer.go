@@ -19,8 +19,8 @@ type Committer interface {
 
 // Replicator may be an Observer that knows the high watermark, which retention does not pass.
 type Replicator interface {
-	// HighWatermark returns a lower bound. It is called with no lock held.
-	HighWatermark() protocol.Offset
+	// HighWatermark returns a lower bound, and whether it may not move for a long time. It is called with no lock held.
+	HighWatermark() (high protocol.Offset, stalled bool)
 }
 
 // Mender may be an Observer that can have the log replaced.

@@ -126,11 +126,12 @@ func (r retention) advanceLogStart() ([]*segment.Segment, error) {
 }
 
 // committed counts the segments below the high watermark. A log start offset beyond that would raise it, and
-// acknowledge offsets that the next leader assigns again. Only a full disk does not wait, since acks=1 can fill it
-// while too few replicas are in sync for the high watermark to move.
+// acknowledge offsets that the next leader assigns again. Only a full disk does not wait for a stalled high
+// watermark, since acks=1 can fill it meanwhile.
 func (r retention) committed(segs []*segment.Segment, end protocol.Offset) int {
-	if o, ok := r.log.observer.(Replicator); ok && r.log.dir().room.refusal.Load() == nil {
-		if high := o.HighWatermark(); high < end {
+	if o, ok := r.log.observer.(Replicator); ok {
+		hasSpace := r.log.dir().room.refusal.Load() == nil
+		if high, stalled := o.HighWatermark(); high < end && (hasSpace || !stalled) {
 			return max(0, segmentAt(segs, high))
 		}
 	}

@@ -10,6 +10,7 @@ import (
 
 	"ottla/log"
 	"ottla/log/batch"
+	"ottla/log/vfs"
 	"ottla/protocol"
 	"ottla/protocol/peer"
 	"ottla/replica/sabotage"
@@ -151,11 +152,19 @@ func (f *follow) take(o *peer.Portion) error {
 	case o.DivergingEpoch >= 0:
 		err = f.cut(o)
 	case len(o.Records) > 0:
-		err = f.append(o)
+		if err = f.append(o); vfs.DiskFull(err) { // retention needs the high watermark to free space
+			return errors.Join(err, f.takeOffsets(o))
+		}
 	}
 	if err != nil {
 		return err
 	}
+	return f.takeOffsets(o)
+}
+
+// takeOffsets adopts the leader's tiered state, high watermark and log start offset, as far as the log reaches.
+func (f *follow) takeOffsets(o *peer.Portion) error {
+	p := f.part
 	if err := f.takeTierState(o); err != nil {
 		return err
 	}

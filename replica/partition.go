@@ -87,8 +87,10 @@ func (o *observer) Damaged(l *log.Log) { (*Partition)(o).manager.mendings.found(
 // Committed bounds compaction.
 func (o *observer) Committed(*log.Log) protocol.Offset { return o.offsets().LastStable }
 
-// HighWatermark bounds retention.
-func (o *observer) HighWatermark() protocol.Offset { return floor(o.log, o.offsets().HighWatermark) }
+// HighWatermark bounds retention. It stalls below min.insync.replicas, where no acks=all write is acknowledged.
+func (o *observer) HighWatermark() (high protocol.Offset, stalled bool) {
+	return floor(o.log, o.offsets().HighWatermark), o.flags.has(belowMinISR)
+}
 
 // offsets first begins a leadership that no client has used yet.
 func (o *observer) offsets() log.Offsets {
@@ -140,7 +142,7 @@ func (p *Partition) update(state *image.Partition, t topicSettings) {
 	if renewed {
 		p.sync.calm(time.Now()) // followers tell again where they are
 	}
-	p.flags.set(belowMinISR, !p.sync.enough())
+	p.flags.set(belowMinISR, len(state.ISR) < state.MinISR(int(t.minInSync)))
 	ended, begun := p.changeTiering(epoch, goesOn, t.log.Tiering.Enabled)
 	p.epoch.Store(int32(epoch))
 	watch := p.begun.Load() && p.attend() // who has caught up while another change was decided may join now
