@@ -6,8 +6,6 @@ package decide
 import (
 	"encoding/json"
 	"maps"
-	"math"
-	"strconv"
 	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -29,7 +27,6 @@ type inheritance struct {
 	Generation int32
 	Offset     protocol.Offset   // of the journal's metadata
 	Defaults   map[string]string // its retentionDefaults
-	Fallbacks  map[string]string // what the broker uses where there is no such default
 	Topics     []inheritedTopic
 }
 
@@ -53,13 +50,13 @@ func storageConfigs(img *image.Image, topic string) map[string]string {
 	return configs
 }
 
-// retentionConfigs are the topic configs that delete tiered records.
-var retentionConfigs = []string{"cleanup.policy", "retention.bytes", "retention.ms"}
+// keepAll has the topic configs that delete tiered records, each with the value that deletes none.
+var keepAll = map[string]string{"cleanup.policy": "", "retention.bytes": "-1", "retention.ms": "-1"}
 
-// retentionDefaults returns the cluster-wide defaults of retentionConfigs.
+// retentionDefaults returns the cluster-wide defaults of the configs in keepAll.
 func retentionDefaults(img *image.Image) map[string]string {
 	defaults := map[string]string{}
-	for _, name := range retentionConfigs {
+	for name := range keepAll {
 		if value, set := img.Config(config.Broker, "")["log."+name]; set {
 			defaults[name] = value
 		}
@@ -68,13 +65,10 @@ func retentionDefaults(img *image.Image) map[string]string {
 }
 
 // InheritRequest returns the request that ends image.JournalUnread. old is the last metadata in that generation of the
-// store, or nil to go on without it. own has the broker's configs without the cluster-wide defaults. The response's
-// data names the topics that have changed. As with MirrorRequest, a client cannot make a broker pass one on.
-func InheritRequest(old *image.Image, generation int32, own config.Values) (kmsg.Request, error) {
-	in := inheritance{Fallbacks: map[string]string{}}
-	for _, name := range retentionConfigs {
-		in.Fallbacks[name], _ = own.Value(config.Lookup(config.Topic, name))
-	}
+// store, or nil to go on without it. The response's data names the topics that have changed. As with MirrorRequest,
+// a client cannot make a broker pass one on.
+func InheritRequest(old *image.Image, generation int32) (kmsg.Request, error) {
+	var in inheritance
 	if old != nil {
 		in.Generation, in.Offset, in.Defaults = generation, old.Offset(), retentionDefaults(old)
 		for t := range old.Topics() {
@@ -100,7 +94,7 @@ func (d *decision) inherit(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	if in.Offset < d.view.SurvivorOffset()-image.OffsetGap/2 {
 		in.Topics = nil // an earlier recovery has taken them, or has given them up and used their offsets again
 	}
-	in.Defaults = in.missedDefaults(retentionDefaults(d.view))
+	in.Defaults = missedDefaults(retentionDefaults(d.view), in.Defaults)
 	var changed []string
 	for _, old := range in.Topics {
 		if t := d.view.TopicByID(old.ID); t != nil && config.Tiered(old.Configs) && d.inheritTopic(t.Name, old, &in) {
@@ -112,36 +106,19 @@ func (d *decision) inherit(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	return d.divisible(resp)
 }
 
-// missedDefaults returns the values that were in force where the old cluster had set, changed or removed a default.
-func (in *inheritance) missedDefaults(known map[string]string) map[string]string {
+// missedDefaults returns the defaults that the old cluster had set, changed or removed. A removed one keeps all
+// records, because the properties that each broker used instead are unknown.
+func missedDefaults(known, journaled map[string]string) map[string]string {
 	missed := map[string]string{}
-	for name, value := range in.Fallbacks {
-		// Other brokers may have had other values, so a fallback never shortens a retention.
-		switch was, set := known[name]; {
-		case !set:
-		case name == "cleanup.policy":
-			missed[name] = value
-		case retentionLimit(value) == math.MaxUint64:
-			missed[name] = "-1" // the only negative value that a topic accepts
-		case retentionLimit(value) > retentionLimit(was):
-			missed[name] = value
-		}
+	for name := range known {
+		missed[name] = keepAll[name]
 	}
-	maps.Copy(missed, in.Defaults)
+	maps.Copy(missed, journaled)
 	maps.DeleteFunc(missed, func(name, value string) bool {
 		was, set := known[name]
 		return set && value == was
 	})
 	return missed
-}
-
-// retentionLimit orders the values of retention.ms or retention.bytes. A negative one is unlimited.
-func retentionLimit(value string) uint64 {
-	limit, err := strconv.ParseUint(strings.TrimSpace(value), 10, 64)
-	if err != nil {
-		return math.MaxUint64
-	}
-	return limit
 }
 
 // inheritTopic repeats the changes that the metadata has missed, and reports whether there were any. An outdated

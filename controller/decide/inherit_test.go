@@ -16,7 +16,7 @@ func recovered(survivor *image.Image) *image.Image {
 }
 
 func inheritFrom(t *testing.T, journaled *image.Image) kmsg.Request {
-	req, err := InheritRequest(journaled, 3, config.Values{})
+	req, err := InheritRequest(journaled, 3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -68,22 +68,21 @@ func TestAJournalSwitchesTieringOnOnlyIfTheRecoveryMissedThat(t *testing.T) {
 	}
 }
 
-func TestARemovedDefaultOnlyLengthensARecoveredRetention(t *testing.T) {
-	b := newTableBench(t)
-	b.expect(b.createWith("t", tieringConfig, "true"), "")
-	b.expect(b.set(config.Broker, "", "log.retention.ms", "5000000"), "")
-	survivor := b.img
-	removed, _ := b.img.Apply(b.img.Offset()+1, 1,
-		[]*record.Record{record.Of(&record.Config{ResourceType: int32(config.Broker), Name: "log.retention.ms"})})
-	for hours, want := range map[string]string{"1": "", "2": "7200000", "-2": "-1"} {
-		req, err := InheritRequest(removed, 3, config.Values{Static: map[string]string{"log.retention.hours": hours}})
-		if err != nil {
-			t.Fatal(err)
+func TestARecoveredTopicKeepsAllIfADefaultWasRemoved(t *testing.T) {
+	for _, c := range []struct{ name, was, want string }{
+		{"retention.ms", "5000000", "-1"}, {"retention.bytes", "5000000", "-1"}, {"cleanup.policy", "compact", ""},
+	} {
+		b := newTableBench(t)
+		b.expect(b.set(config.Broker, "", "log."+c.name, c.was), "")
+		b.expect(b.createWith("t", tieringConfig, "true"), "")
+		removed, _ := b.img.Apply(b.img.Offset()+1, 1,
+			[]*record.Record{record.Of(&record.Config{ResourceType: int32(config.Broker), Name: "log." + c.name})})
+		b.img = recovered(b.img)
+		b.apply(inheritFrom(t, removed))
+		if got, set := b.img.Config(config.Topic, "t")[c.name]; !set || got != c.want {
+			t.Errorf("%s is %q (set: %t), want %q", c.name, got, set, c.want)
 		}
-		b.img = recovered(survivor)
-		b.apply(req)
-		if got := b.img.Config(config.Topic, "t")["retention.ms"]; got != want {
-			t.Errorf("with %s hours on the broker, retention.ms is %q, want %q", hours, got, want)
-		}
+		b.expect(b.set(config.Topic, "t", "max.message.bytes", "4096"), "") // the configs are valid
+		b.expect(b.set(config.Topic, "t", c.name, c.was), "")
 	}
 }

@@ -7,14 +7,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/decide"
-	"ottla/protocol/config"
 )
 
 // inheritRequest implements membership.Options.Inherit.
 func (n *Node) inheritRequest(ctx context.Context, storeID string) (kmsg.Request, error) {
 	if !n.static().Bool("remote.log.storage.system.enable") {
 		n.Logger.Warn("completing the recovery without the object store, because remote.log.storage.system.enable is false")
-		return decide.InheritRequest(nil, 0, n.static())
+		return decide.InheritRequest(nil, 0)
 	}
 	n.Logger.Info("reading the old cluster's journal in the object store, to complete the recovery")
 	old, generation, err := n.storage.store.OldMetadata(ctx, storeID)
@@ -23,9 +22,5 @@ func (n *Node) inheritRequest(ctx context.Context, storeID string) (kmsg.Request
 			"tiered: %w. To give up what was uploaded after the recovered metadata, start once with "+
 			"remote.log.storage.system.enable=false", err)
 	}
-	own := n.static()
-	if old != nil {
-		own.DynamicBroker = old.Config(config.Broker, fmt.Sprint(n.id))
-	}
-	return decide.InheritRequest(old, int32(generation), own)
+	return decide.InheritRequest(old, int32(generation))
 }
