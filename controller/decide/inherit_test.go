@@ -86,3 +86,11 @@ func TestARecoveredTopicKeepsAllIfADefaultWasRemoved(t *testing.T) {
 		b.expect(b.set(config.Topic, "t", c.name, c.was), "")
 	}
 }
+
+func TestAnEmptyPolicyDoesNotAcceptTheLossOfCompactedRecords(t *testing.T) {
+	b := newTableBench(t)
+	b.expect(b.createWith("t", tieringConfig, "true", "remote.log.delete.on.disable", "true", "cleanup.policy", ""), "")
+	b.expect(b.set(config.Topic, "t", tieringConfig, "false"), compactedLoss)
+	b.expect(b.set(config.Topic, "t", "cleanup.policy", "delete"), "")
+	b.expect(b.set(config.Topic, "t", tieringConfig, "false"), "")
+}

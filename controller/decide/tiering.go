@@ -73,7 +73,8 @@ func (d *decision) maySwitchOff(topic string, after config.Values) error {
 		return nil
 	}
 	shared := d.settings(t)
-	if shared.Static = nil; config.Compacted(shared) {
+	// An empty policy may stand in for compact: see missedDefaults.
+	if shared.Static = nil; config.Compacted(shared) || len(shared.List("cleanup.policy")) == 0 {
 		return protocol.Errorf(kerr.InvalidConfig, compactedLoss)
 	}
 	for _, b := range d.view.Brokers() {
