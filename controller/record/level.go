@@ -11,6 +11,7 @@ package record
 //	6  ACLs, SCRAM credentials, delegation tokens, and Config records of groups and client metrics
 //	7  access keys; mirrors; tables; tiered and diskless topics: earlier builds would take a local log for the whole
 //	   partition; and the schema registry: they would neither protect its topic nor check records
+//	8  what protects the last copy of a record in the object store; FORMAT.md lists it
 const Feature = "ottla.metadata"
 
 // Transactions is Kafka's feature of transactions. Producers go by its level: with 2 partitions are added as they are written to, and each transaction has an epoch of its own (KIP-890).
@@ -25,7 +26,7 @@ const (
 // The levels that this build reads and writes.
 const (
 	MinLevel int16 = 1
-	MaxLevel int16 = 7
+	MaxLevel int16 = 8
 )
 
 // The levels of Feature from which a cluster can store ACLs, SCRAM credentials and delegation
@@ -115,3 +116,7 @@ const LevelOfTables int16 = 7
 
 // LevelOfDiskless is the level of Feature from which logs can hold pointers into shared objects.
 const LevelOfDiskless int16 = 7
+
+// LevelOfCustody is the level of Feature from which a cluster writes what keeps operators from losing the records
+// in its object store.
+const LevelOfCustody int16 = 8
