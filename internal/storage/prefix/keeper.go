@@ -12,6 +12,10 @@ import (
 // DefaultMaxAge is the default of Keeper.MaxAge.
 const DefaultMaxAge = 10 * time.Second
 
+// FenceTime is how long after another cluster's Claim a broker that reaches the store may still
+// acknowledge a write to a tiered topic. No broker acknowledges a write to a diskless topic later.
+const FenceTime = DefaultMaxAge + 5*time.Second
+
 // Keeper is the Owner of a running cluster. It claims a prefix that has no owner, or whose owner this
 // cluster was recovered from. It holds no lock while it calls the bucket, and starts no goroutine.
 type Keeper struct {
