@@ -188,7 +188,7 @@ func (m *Manager) delete(p *Partition) {
 	p.resign()
 	m.count--
 	m.checkpoint.moved()
-	m.deletions.add(p.log)
+	m.discard(p.log)
 }
 
 // hosts tells whether a broker is to have a replica. It has none of a partition that it has given up: see mend.go.

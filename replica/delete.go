@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"log/slog"
 	"sync"
 
@@ -16,20 +17,42 @@ type deletions struct {
 
 	mu      sync.Mutex
 	waiting map[protocol.TopicPartition]*log.Log
-	order   []protocol.TopicPartition // in which they came; who was claimed since is not waiting any more
-	running protocol.TopicPartition   // the one that Run deletes now; no topic: none
-	done    chan struct{}             // closed when it is
+	held    map[protocol.TopicPartition]*log.Log // until the custodian releases them
+	order   []protocol.TopicPartition            // in which they came; who was claimed since is not waiting any more
+	running protocol.TopicPartition              // the one that Run deletes now; no topic: none
+	done    chan struct{}                        // closed when it is
 }
 
 // add has l deleted, some time soon.
 func (d *deletions) add(l *log.Log) {
 	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.enqueue(l)
+}
+
+// enqueue is add for a caller that holds mu.
+func (d *deletions) enqueue(l *log.Log) {
 	d.waiting[l.TopicPartition()] = l
 	d.order = append(d.order, l.TopicPartition())
-	d.mu.Unlock()
 	select {
 	case d.wake <- struct{}{}:
 	default:
+	}
+}
+
+// hold keeps l until release is called, or until a new replica needs its name.
+func (d *deletions) hold(l *log.Log) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.held[l.TopicPartition()] = l
+}
+
+func (d *deletions) release(l *log.Log) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if tp := l.TopicPartition(); d.held[tp] == l {
+		delete(d.held, tp)
+		d.enqueue(l)
 	}
 }
 
@@ -68,8 +91,9 @@ func (d *deletions) pending(tp protocol.TopicPartition) bool {
 func (d *deletions) claim(tp protocol.TopicPartition) (*log.Log, <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if l := d.waiting[tp]; l != nil {
+	if l := cmp.Or(d.waiting[tp], d.held[tp]); l != nil {
 		delete(d.waiting, tp)
+		delete(d.held, tp)
 		return l, nil
 	}
 	if d.running == tp {
@@ -114,7 +138,7 @@ func (m *Manager) removeStrays(img *image.Image) {
 		if f.Topic == protocol.MetadataTopic || m.belongs(img, f) {
 			continue
 		}
-		l, err := m.store.Open(tp, f.ID, log.DefaultConfig(), log.NopObserver{})
+		l, err := m.openStray(img, f)
 		if err != nil {
 			m.logger.Error("cannot remove stray replica", slog.String("partition", tp.String()), slog.Any("error", err))
 			continue
@@ -122,7 +146,7 @@ func (m *Manager) removeStrays(img *image.Image) {
 		m.logger.Warn("removing stray replica: the cluster metadata does not assign it to this broker",
 			slog.String("partition", tp.String()), slog.String("topic_id", f.ID.String()),
 			slog.String("directory", f.Directory))
-		m.deletions.add(l)
+		m.discard(l)
 	}
 }
 

@@ -37,8 +37,10 @@ type Options struct {
 	Resolver log.Resolver
 	// ReadTiered is Remote.Read for the follower of a diskless partition. Nil: only leaders read the bucket.
 	ReadTiered func(l *log.Log, o log.ReadOptions, limit protocol.Offset, out *log.ReadResult) error
-	Logger     *slog.Logger
-	Metrics    *Metrics // nil: counted, but shown nowhere
+	// Custodian is asked before a replica deletes tiered records. Nil: the tiered end is trusted.
+	Custodian Custodian
+	Logger    *slog.Logger
+	Metrics   *Metrics // nil: counted, but shown nowhere
 }
 
 // Manager keeps the partitions of this broker as the image wants them.
@@ -53,6 +55,7 @@ type Manager struct {
 
 	controller Controller
 	leaders    Leaders
+	custodian  Custodian
 	confirmed  func() bool
 	lag        time.Duration // replica.lag.time.max.ms
 	rackAware  bool          // replica.selector.class
@@ -90,12 +93,18 @@ func New(o Options) *Manager {
 	if o.Confirmed == nil {
 		o.Confirmed = func() bool { return true }
 	}
+	if o.Custodian == nil {
+		o.Custodian = trustingCustodian{}
+	}
 	m := &Manager{controller: o.Controller, leaders: o.Leaders, confirmed: o.Confirmed, lag: o.Settings().Millis("replica.lag.time.max.ms"), store: o.Store, broker: o.Broker, process: o.Incarnation, name: strconv.Itoa(int(o.Broker)), settings: o.Settings, logger: o.Logger, metrics: o.Metrics, waits: purgatory.New()}
 	m.rackAware = o.Settings().String("replica.selector.class") == rackAware
 	m.tiered.attach, m.tiered.resolver, m.tiered.readFollowed = o.Tier, o.Resolver, o.ReadTiered
+	m.custodian = o.Custodian
 	m.drops.all = map[*Partition][]drop{}
 	m.wake = make(chan struct{}, 1)
-	m.deletions = deletions{wake: m.wake, waiting: make(map[protocol.TopicPartition]*log.Log)}
+	m.deletions = deletions{
+		wake: m.wake, waiting: map[protocol.TopicPartition]*log.Log{}, held: map[protocol.TopicPartition]*log.Log{},
+	}
 	m.checkpoint.wake = m.wake
 	m.checkpoint.delay = o.Settings().Millis("replica.high.watermark.checkpoint.interval.ms")
 	m.subscriptions.all = map[protocol.BrokerID]*Subscription{}

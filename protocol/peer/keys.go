@@ -33,6 +33,8 @@ const (
 	KeySweep int16 = 10_014
 	// KeyZones brings what a zone's replica forwards to the leaders of diskless partitions, and the replies. One way.
 	KeyZones int16 = 10_015
+	// KeyRepair brings calls about missing or corrupt objects to the other brokers, and their replies. One way.
+	KeyRepair int16 = 10_016
 
 	// FirstKey is where the range of our own begins; KeysEnd is one past the last of its consecutive keys.
 	FirstKey = KeyHello
@@ -65,7 +67,7 @@ func Versions() []KeyVersions {
 		{KeyHello, 0, ActAsVersion}, {KeyRaft, 0, 0}, {KeyForward, 0, 0}, {KeyJoin, 0, 0}, {KeyCommitted, 0, 0},
 		{KeyReplicate, 0, PackedReplicateVersion}, {KeyPointers, 0, 0}, {KeyCatalog, 0, 0}, {KeyRegistry, 0, 0},
 		{KeyLease, 0, 0}, {KeySend, 0, 0}, {KeyShareGroups, 0, 0}, {KeyMirror, 0, 0}, {KeyTables, 0, 0},
-		{KeySweep, 0, 0}, {KeyZones, 0, 0},
+		{KeySweep, 0, 0}, {KeyZones, 0, 0}, {KeyRepair, 0, 0},
 	}
 }
 
