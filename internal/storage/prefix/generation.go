@@ -16,7 +16,8 @@ const generationsDir = "generations/"
 func generationDir(g Generation) string { return fmt.Sprintf("%s%d/", generationsDir, g) }
 
 // Latest returns the newest generation and the id of the cluster that owns it, or 0 and "" if no cluster
-// has claimed the prefix.
+// has claimed the prefix. If the store has lost all claims, the generation is the highest that has left an
+// object there, and the id is "".
 func Latest(ctx context.Context, b bucket.Bucket) (Generation, string, error) {
 	o, err := readOwners(ctx, b)
 	return o.latest, o.owner, err
@@ -40,6 +41,22 @@ func (o owners) includes(clusterID string) bool {
 }
 
 func readOwners(ctx context.Context, b bucket.Bucket) (owners, error) {
+	o, err := readClaims(ctx, b)
+	if err != nil || o.latest > 0 {
+		return o, err
+	}
+	g, err := traced(ctx, b)
+	if err != nil || g == 0 {
+		return o, err
+	}
+	o, err = readClaims(ctx, b) // the first owner may have begun to write just now
+	if err == nil && o.latest == 0 {
+		o.latest = g
+	}
+	return o, err
+}
+
+func readClaims(ctx context.Context, b bucket.Bucket) (owners, error) {
 	var latest Generation
 	all := map[Generation]votes{}
 	err := b.List(ctx, generationsDir, func(info bucket.Info) error {
@@ -80,15 +97,28 @@ func Claim(ctx context.Context, b bucket.Bucket, after Generation, clusterID str
 		return 0, errLost(after)
 	}
 	if latest == after {
-		latest++
-		if owner, err = agree(ctx, b, generationDir(latest), clusterID); err != nil {
-			return 0, fmt.Errorf("claim generation %d of the store: %w", latest, err)
+		if err := Assign(ctx, b, after+1, clusterID); err != nil {
+			return 0, err
 		}
+		return after + 1, nil
 	}
 	if owner != clusterID {
 		return 0, errForeign(latest, owner, clusterID)
 	}
 	return latest, nil
+}
+
+// Assign records that a cluster owns generation g, whatever earlier ones the store shows. It fails with
+// ErrForeign if another cluster has that generation.
+func Assign(ctx context.Context, b bucket.Bucket, g Generation, clusterID string) error {
+	owner, err := agree(ctx, b, generationDir(g), clusterID)
+	if err != nil {
+		return fmt.Errorf("claim generation %d of the store: %w", g, err)
+	}
+	if owner != clusterID {
+		return errForeign(g, owner, clusterID)
+	}
+	return nil
 }
 
 func errForeign(g Generation, owner, clusterID string) error {
@@ -98,6 +128,7 @@ func errForeign(g Generation, owner, clusterID string) error {
 }
 
 func errLost(g Generation) error {
-	return fmt.Errorf("the store no longer has generation %d under %s: it was emptied, or replaced by an older "+
-		"copy; put its objects back, or correct ottla.storage.url", g, generationsDir)
+	return fmt.Errorf("%w: generation %d is missing under %s, so the store was emptied, or replaced by an older "+
+		"copy. Put its objects back, or correct ottla.storage.url. If it is this cluster's store, `ottla storage "+
+		"reclaim` goes on with it. If its cluster is gone, run `ottla cluster restore`", ErrLost, g, generationsDir)
 }

@@ -41,6 +41,21 @@ func EnsureID(ctx context.Context, b bucket.Bucket) (protocol.ID, error) {
 	return parseID(text)
 }
 
+// RestoreID gives a store the id that it has lost. The caller must know that the store had that id.
+func RestoreID(ctx context.Context, b bucket.Bucket, id string) error {
+	if has, err := ReadID(ctx, b); err == nil && has.String() == id {
+		return nil
+	}
+	got, err := agree(ctx, b, idDir, id)
+	if err != nil {
+		return fmt.Errorf("restore the store's id: %w", err)
+	}
+	if got != id {
+		return fmt.Errorf("restore the store's id %s: it has the id %s", id, got)
+	}
+	return nil
+}
+
 func parseID(text string) (protocol.ID, error) {
 	id, err := protocol.ParseID(text)
 	if err != nil {

@@ -24,6 +24,8 @@ type Keeper struct {
 	// BeforeTakeover, unless it is nil, must succeed before a recovered cluster takes the prefix from the
 	// owner of generation g. Set it before the first call.
 	BeforeTakeover func(ctx context.Context, g Generation, owner string) error
+	// Repair, unless it is nil, may put back a claim that the store has lost. Set it before the first call.
+	Repair func(ctx context.Context) error
 
 	bucket    bucket.Bucket
 	clusterID string
@@ -52,21 +54,12 @@ func (k *Keeper) Generation(ctx context.Context) (Generation, error) {
 
 // Confirm implements Owner.
 func (k *Keeper) Confirm(ctx context.Context) (Generation, error) {
-	k.mu.Lock()
-	known := k.latest
-	k.mu.Unlock()
 	began := time.Now()
-	o, err := readOwners(ctx, k.bucket)
+	o, err := k.read(ctx)
 	if err != nil {
 		return 0, err
 	}
 	latest, owner := o.latest, o.owner
-	if latest < known {
-		k.mu.Lock()
-		defer k.mu.Unlock()
-		k.checked = time.Time{}
-		return 0, errLost(known)
-	}
 	if k.mayClaim(o) {
 		if latest > 0 && k.BeforeTakeover != nil {
 			if err := k.BeforeTakeover(ctx, latest, owner); err != nil {
@@ -91,9 +84,35 @@ func (k *Keeper) Confirm(ctx context.Context) (Generation, error) {
 	return k.verdict(k.latest, k.owner)
 }
 
+// Known returns the newest generation that the store has shown, whoever owns it.
+func (k *Keeper) Known() Generation {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return k.latest
+}
+
+// read returns the owners, unless the store has lost the newest claim and Repair does not put it back.
+func (k *Keeper) read(ctx context.Context) (owners, error) {
+	known := k.Known()
+	lost := func(o owners) bool { return o.latest < known || (o.latest > 0 && o.owner == "") }
+	o, err := readOwners(ctx, k.bucket)
+	if err == nil && lost(o) && k.Repair != nil {
+		if err = k.Repair(ctx); err == nil {
+			o, err = readOwners(ctx, k.bucket)
+		}
+	}
+	if err != nil || !lost(o) {
+		return o, err
+	}
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.checked = time.Time{}
+	return owners{}, errLost(max(known, o.latest))
+}
+
 // Check is Confirm without the claim. It returns 0 if the cluster has yet to claim the prefix, and may.
 func (k *Keeper) Check(ctx context.Context) (Generation, error) {
-	o, err := readOwners(ctx, k.bucket)
+	o, err := k.read(ctx)
 	if err != nil || k.mayClaim(o) {
 		return 0, err
 	}

@@ -24,6 +24,9 @@ type Owner interface {
 // ErrForeign is wrapped by the errors of an Owner whose prefix belongs to another cluster.
 var ErrForeign = errors.New("the store belongs to another cluster")
 
+// ErrLost is wrapped by the errors of an Owner whose prefix does not show its newest generation.
+var ErrLost = errors.New("the store has lost the record of its owner")
+
 // Fixed is an Owner that always owns the given generation, for tests and offline tools.
 type Fixed Generation
 

@@ -42,6 +42,26 @@ func TestADamagedJournalCausesNoDeletion(t *testing.T) {
 	})
 }
 
+func TestAStoreThatHasLostItsMarkersCanBeRestored(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *lostCluster) {
+		c.flush()
+		id, err := prefix.ReadID(t.Context(), c.store)
+		check(t, err)
+		check(t, c.store.Delete(t.Context(), append(c.store.Keys("id/"), c.store.Keys("generations/")...)))
+		o := c.options(vfs.NewMem())
+		o.Force = true
+		c.refused(o, "has lost its key id/")
+		o.AcceptDamage = true
+		restore(t, o)
+		if g, owner, err := prefix.Latest(t.Context(), c.store); g != 2 || owner == "" || err != nil {
+			t.Errorf("generation %d belongs to %q: %v", g, owner, err)
+		}
+		if got, err := prefix.ReadID(t.Context(), c.store); got != id || err != nil {
+			t.Errorf("the store has the id %v, want %v: %v", got, id, err)
+		}
+	})
+}
+
 func TestTheSecondOfTwoRestoresIsToldOfTheFirst(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *lostCluster) {
 		c.flush()

@@ -33,6 +33,8 @@ func objectOf(base protocol.Offset) batch.SharedObject {
 func (c *lostCluster) makeDiskless(topic string, tiered protocol.Offset, epoch protocol.LeaderEpoch) *memoryLog {
 	c.apply(append(c.img.PointerRecords(topic, true), setting(config.Topic, topic, config.DisklessEnable, "true"),
 		setting(config.Topic, topic, "remote.storage.enable", "true"))...)
+	_, err := prefix.Claim(c.t.Context(), c.store, 0, oldCluster) // before the first object, as a broker does
+	check(c.t, err)
 	l := &memoryLog{
 		batches: map[protocol.Offset][]byte{}, tiered: tiered, end: tiered, epochs: []checkpoint.Epoch{{Epoch: epoch}},
 	}

@@ -100,8 +100,14 @@ func (p *plan) checkStore(ctx context.Context) error {
 	switch want := p.image.StorageID(); {
 	case err != nil && !errors.Is(err, bucket.ErrNotFound):
 		return err
-	case want != "" && (err != nil || id.String() != want):
-		return fmt.Errorf("%s lacks the id %s of the cluster's store: it is an incomplete copy", p.o.URL, want)
+	case want == "":
+	case err != nil:
+		p.incomplete = true
+		p.object(damageFlag, "%s has lost its key id/: an expiry rule has deleted its oldest objects, or it is an "+
+			"incomplete copy", p.o.URL)
+	case id.String() != want:
+		return fmt.Errorf("%s has the id %s, and its journal is that of the store %s: two stores were copied into one",
+			p.o.URL, id, want)
 	}
 	return nil
 }

@@ -3,6 +3,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -135,7 +136,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 		}
 		if alive {
 			p.object(forceFlag, "cluster %s is still running: its node %d has just written to the store. Stop it; "+
-				"a restore would take the store away from it", owner, broker)
+				"a restore would take the store away from it", cmp.Or(owner, p.image.ClusterID()), broker)
 		}
 	}
 	if o.DryRun {
@@ -193,6 +194,11 @@ func write(ctx context.Context, o Options, latest prefix.Generation) (_ *Report,
 	}
 	if p.incomplete {
 		if err := prefix.Spare(ctx, o.Bucket, generation); err != nil {
+			return nil, err
+		}
+	}
+	if id := p.image.StorageID(); id != "" { // in case the store has lost it
+		if err := prefix.RestoreID(ctx, o.Bucket, id); err != nil {
 			return nil, err
 		}
 	}
