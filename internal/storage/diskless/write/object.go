@@ -76,6 +76,11 @@ func (w *Writer) put(ctx context.Context, o *object) {
 	if sabotage.On(sabotage.WriteIgnoresFailedPut) {
 		err = nil
 	}
+	if err == nil { // another cluster may have claimed the store during a slow PUT; see prefix.FenceTime
+		if _, err = w.o.Owner.Generation(ctx); err != nil {
+			err = ownerError{err}
+		}
+	}
 	if err == nil && !o.isProbe() && !o.cached.Swap(true) {
 		o.body.users.Add(1)
 		w.o.Cache(o.id, o.body.bytes, o.body.buffer.release)
