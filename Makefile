@@ -12,7 +12,7 @@ UNITS = $$($(GO) list ./... | grep -v /integration/)
 
 .PHONY: run cluster build test check lint api race race-unit verify fuzz
 .PHONY: install uninstall portable cross cross-vet docs dist image-root browser deploy diskless
-.PHONY: histories sim sabotage clients franz-go faults skew storage tables mirror hostile gates microbench bench generate
+.PHONY: histories sim operator sabotage clients franz-go faults skew storage tables mirror hostile gates microbench bench generate
 
 run: build
 	bin/ottla serve
@@ -130,10 +130,22 @@ else
 	$(SIM) -seeds $(N) -seed $(SEED) -shards $(shell getconf _NPROCESSORS_ONLN) $(if $(TWICE),-twice)
 endif
 
+# N histories of an operator's commands on whole nodes, from SEED on, on all cores: see integration/DESIGN.md. SEED
+# alone repeats one, and prints its steps and the nodes' logs. WITHOUT='trim,move store' leaves steps out.
+OPERATOR := $(GO) test -count=1 -vet=off -timeout 6h -v -run '^TestHistories$$' ./integration/operator \
+	-seed $(SEED) -without '$(WITHOUT)'
+operator:
+ifeq ($(origin N),file)
+	$(OPERATOR) -seeds 1 -watch
+else
+	$(OPERATOR) -seeds $(N) -shards $(shell getconf _NPROCESSORS_ONLN)
+endif
+
 # Histories and simulator with a bug planted, each in turn: every one has to be caught.
 sabotage:
 	$(GO) test -count=1 -timeout 1h -v -tags sabotage -run '^TestPlantedBugs.*AreCaught$$' ./log
 	$(GO) test -count=1 -timeout 1h -v -tags sabotage -run '^TestPlantedBugs.*AreFound$$' ./integration/sim
+	$(GO) test -count=1 -timeout 1h -v -tags sabotage -run '^TestPlantedBugsAreFound$$' ./integration/operator
 
 # Apache Kafka's tools and Java clients, kcat and librdkafka against a node, one run each of Flink, Debezium and Spark,
 # and the manual's client examples (needs a JDK, Maven, kcat, npm, and Debian's python3-confluent-kafka and postgresql).

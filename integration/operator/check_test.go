@@ -1,0 +1,195 @@
+package operator
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ottla/internal/admin"
+)
+
+type invariant string
+
+const (
+	// A record leaves the cluster only because its retention, its compaction or a command that said so
+	// asked for that, or because the history has destroyed its last copy.
+	recordsStay invariant = "RecordsStay"
+	// No offset is given to two records, unless a command has said that the first is lost.
+	offsetsAreUnique invariant = "OffsetsAreUnique"
+	// Health is not well while a record is unreadable, and no command reports what the store lacks.
+	reportsAreTrue invariant = "ReportsAreTrue"
+	// Once the operator has followed the advice, the cluster takes writes and health is well.
+	adviceWorks invariant = "AdviceWorks"
+	// The set-up succeeds, and so does what a history does to the files.
+	rigWorks invariant = "RigWorks"
+)
+
+// noticeWithin is the time that an undisturbed cluster has to notice a missing object.
+const noticeWithin = 2 * time.Minute
+
+// health runs `ottla cluster health`, and reports whether all is well.
+func (h *history) health() bool {
+	ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
+	defer cancel()
+	findings, err := admin.CheckHealth(ctx, h.seeds())
+	if err != nil {
+		findings = append(findings, admin.Finding{Kind: admin.KindUnreachable, Message: err.Error()})
+	}
+	h.findings = findings
+	well := admin.Problems(findings) == 0
+	if well && time.Since(h.disturbedAt) > noticeWithin {
+		h.journalLost = false
+	}
+	return well
+}
+
+// awaitReplicas waits as the manual asks before a disk is replaced, and reports whether all nodes are up
+// and in sync. Problems of the store do not count.
+func (h *history) awaitReplicas() bool {
+	kinds := []string{
+		admin.KindNoQuorum, admin.KindIsolated, admin.KindVoterDown, admin.KindVotersChanging, admin.KindJoining,
+		admin.KindUnavailable, admin.KindDown, admin.KindUnreachable, admin.KindCatchingUp, admin.KindCopying,
+		admin.KindGrowing, admin.KindWaiting,
+	}
+	for range 20 {
+		h.health()
+		if !slices.ContainsFunc(h.findings, func(f admin.Finding) bool {
+			return !f.Notice && slices.Contains(kinds, f.Kind)
+		}) {
+			return true
+		}
+		time.Sleep(time.Second)
+	}
+	return false
+}
+
+// audit reads every topic, and checks the first three invariants. It reports whether all is well.
+func (h *history) audit() bool {
+	h.say("ottla cluster health; ottla consume  # every topic")
+	h.awaitBackgroundCheck()
+	var unreadable string
+	for deadline := time.Now().Add(noticeWithin); ; time.Sleep(3 * time.Second) {
+		wasWell := h.health()
+		unreadable = ""
+		for _, t := range h.topics {
+			if problem := h.compare(t, h.read(t)); problem != "" {
+				unreadable = problem
+			}
+		}
+		if unreadable == "" {
+			return wasWell
+		}
+		if !h.health() {
+			h.note("%s", unreadable)
+			return false
+		}
+		if time.Now().After(deadline) {
+			h.fail(reportsAreTrue, "health is well, but %s", unreadable)
+		}
+	}
+}
+
+// awaitBackgroundCheck requires health to report a record that has no copy left. No consumer may read
+// before that, because a failed read would tell the broker.
+func (h *history) awaitBackgroundCheck() {
+	for h.objectsLost && h.health() {
+		r := h.listedWithoutCopy()
+		if r == nil {
+			return
+		}
+		if time.Since(h.disturbedAt) > noticeWithin {
+			h.fail(reportsAreTrue, "health is well, but no disk and no object has %s", r)
+		}
+		time.Sleep(10 * time.Second)
+	}
+}
+
+// listedWithoutCopy returns a record that has vanished, and that its partition still claims to have.
+func (h *history) listedWithoutCopy() *record {
+	copies := h.copies()
+	for _, t := range h.topics {
+		start, end, err := h.bounds(t)
+		for _, r := range t.records {
+			listed := err == nil && start <= r.offset && r.offset < end && r.forfeited == "" && !r.superseded
+			if listed && r.wounded && !copies[r.value] {
+				return r
+			}
+		}
+	}
+	return nil
+}
+
+// compare fails if a consumer has passed over a record that is owed. It describes what is unreadable, and
+// may yet come back.
+func (h *history) compare(t *topic, v view) (unreadable string) {
+	if v.err != nil {
+		return fmt.Sprintf("%s is not served: %v", t.name, v.err)
+	}
+	t.stranded = false
+	for offset, value := range v.values {
+		h.claimOffset(t, offset, value)
+	}
+	for _, r := range t.records {
+		switch {
+		case v.values[r.offset] == r.value:
+			r.forfeited = ""
+		case !r.owed() || v.stuck[r.offset] != nil:
+		case r.offset >= v.end: // a high watermark can lag, for example below min.insync.replicas
+			unreadable = fmt.Sprintf("%s is beyond the end, %d", r, v.end)
+		default:
+			h.fail(recordsStay, "%s is gone: the partition has the offsets from %d up to %d", r, v.start, v.end)
+		}
+	}
+	if stuck := slices.Sorted(maps.Keys(v.stuck)); len(stuck) > 0 {
+		return fmt.Sprintf("the offsets %v of %s cannot be read: %v", stuck, t.name, v.stuck[stuck[0]])
+	}
+	return unreadable
+}
+
+// checkGivenUp runs before the operator gives up offsets that a verification calls lost. Otherwise
+// following the advice would excuse any loss.
+func (h *history) checkGivenUp(t *topic, base, next int64) {
+	copies := h.copies()
+	for _, r := range t.owed() {
+		switch {
+		case r.offset < base || r.offset >= next:
+		case !copies[r.value]:
+			h.fail(recordsStay, "the cluster has deleted the last copy of %s", r)
+		case !r.wounded:
+			h.fail(recordsStay, "the advice is to give up %s, which has never lost an object", r)
+		}
+	}
+}
+
+// finish repairs the cluster, and then proves that neither a cache nor one replica was hiding a loss.
+func (h *history) finish() {
+	h.say("# the end")
+	h.audit()
+	h.repair()
+	if len(h.machines) > 1 {
+		h.restart(h.victim(h.topics[0]))
+		h.repair()
+	}
+	for attempt := 0; !h.flush() || !h.verify(); attempt++ {
+		if attempt == 3 {
+			h.fail(adviceWorks, "health is well, but a flush or a verification keeps failing")
+		}
+		h.giveUpDamaged()
+		h.repair()
+	}
+	h.objectsLost, h.markersLost = false, false
+	h.deleteFormerStore()
+	h.crash(h.machines...)
+	h.restore(1, false)
+	for deadline := time.Now().Add(time.Minute); !h.allReadable(); time.Sleep(time.Second) {
+		if time.Now().After(deadline) {
+			h.fail(reportsAreTrue, "a flush and a verification have passed, but a restored cluster cannot be read")
+		}
+	}
+}
+
+func (h *history) allReadable() bool {
+	return !slices.ContainsFunc(h.topics, func(t *topic) bool { return h.compare(t, h.read(t)) != "" })
+}

@@ -1,0 +1,171 @@
+package operator
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"testing/synctest"
+
+	"ottla/log/vfs"
+)
+
+// model is what the operator has been told, and what the history has done to the cluster.
+type model struct {
+	topics []*topic
+	values int // how many records have been sent
+
+	// What has vanished from the store since a flush and a verification have both last passed.
+	objectsLost, markersLost bool
+	// journalLost also ends with a flush, or when the background check has had its time.
+	journalLost bool
+}
+
+type topicKind int
+
+const (
+	plain topicKind = iota
+	tiered
+	compacted // and tiered
+	diskless
+)
+
+// topic has one partition. Its configs change, so steps ask the cluster for them.
+type topic struct {
+	name    string
+	kind    topicKind // when it was created
+	records []*record // in the order in which they were sent
+	expires bool      // it has been given a retention that its old records exceed
+	// stranded says that the history has destroyed every replica that was in sync, and that the partition
+	// has not been served since.
+	stranded bool
+}
+
+// record has a value that no other has, and that is stored as it is. So a search of the files finds
+// its copies, whatever their format.
+type record struct {
+	topic      *topic
+	key, value string
+	offset     int64 // -1 unless it was acknowledged
+	old        bool
+	superseded bool // compaction may remove it
+
+	// released names the command or the vanished object because of which the record may be gone. Its
+	// offset stays taken.
+	released string
+	// forfeited names the recovery that may have dropped the record and freed its offset. It ends when
+	// the record is read again.
+	forfeited string
+
+	flushed bool       // a flush has reported it to be in the store
+	wounded bool       // an object that had it has vanished
+	missed  []*machine // were down when it was acknowledged
+}
+
+func (r *record) String() string {
+	return fmt.Sprintf("record %s at offset %d of %s", r.value, r.offset, r.topic.name)
+}
+
+// owed reports whether the cluster must have the record.
+func (r *record) owed() bool {
+	return r.offset >= 0 && r.released == "" && r.forfeited == "" && !r.superseded && !(r.old && r.topic.expires)
+}
+
+func (t *topic) owed() []*record {
+	return slices.DeleteFunc(slices.Clone(t.records), func(r *record) bool { return !r.owed() })
+}
+
+// release excuses the loss of the records below an offset.
+func (t *topic) release(below int64, why string) {
+	for _, r := range t.records {
+		if r.offset < below {
+			r.released = why
+		}
+	}
+}
+
+func (r *record) forfeit(why string) { r.forfeited, r.flushed = why, false }
+
+// claimOffset checks that no other record has the offset at which a value was acknowledged or read.
+func (h *history) claimOffset(t *topic, offset int64, value string) {
+	for _, r := range t.records {
+		if r.offset == offset && r.value != value && r.forfeited == "" {
+			h.fail(offsetsAreUnique, "%s was given the offset of %s", value, r)
+		}
+	}
+}
+
+// storeDamaged reports whether the history may have taken something from the store that a restore needs.
+func (h *history) storeDamaged() bool { return h.objectsLost || h.markersLost || h.journalLost }
+
+// files lists the files below a path, or the path itself if it is a file.
+func files(disk vfs.FS, name string) (all []string) {
+	if info, err := disk.Stat(name); err != nil {
+		return nil
+	} else if !info.IsDir() {
+		return []string{name}
+	}
+	entries, _ := disk.ReadDir(name) // a node may have removed it meanwhile
+	for _, e := range entries {
+		all = append(all, files(disk, path.Join(name, e.Name()))...)
+	}
+	return all
+}
+
+const maxFileBytes = 64 << 20
+
+var valuePattern = regexp.MustCompile(`<r\d+>`)
+
+// valuesIn returns the values of the records that are in the files.
+func valuesIn(disk vfs.FS, names []string) map[string]bool {
+	found := map[string]bool{}
+	for _, name := range names {
+		content, _ := vfs.ReadFile(disk, name, maxFileBytes) // likewise
+		for _, value := range valuePattern.FindAll(bytes.TrimRight(content, "\x00"), -1) {
+			found[string(value)] = true
+		}
+	}
+	return found
+}
+
+// objects lists the files below some directories of the store.
+func (h *history) objects(dirs ...string) (all []string) {
+	for _, dir := range dirs {
+		all = append(all, files(h.stores, path.Join(h.store, dir))...)
+	}
+	return all
+}
+
+// copies returns the values that are in a range object, a shared object, or a segment of a replica.
+func (h *history) copies() map[string]bool {
+	synctest.Wait()
+	found := valuesIn(h.stores, h.objects("objects", "shared"))
+	for _, m := range h.machines {
+		for _, t := range h.topics {
+			segments := slices.DeleteFunc(files(m.disk, path.Join(dataDir, t.name+"-0")), func(name string) bool {
+				return !strings.HasSuffix(name, ".log")
+			})
+			maps.Copy(found, valuesIn(m.disk, segments))
+		}
+	}
+	return found
+}
+
+// destroy runs something that takes objects or disks away, in no time. It releases the records that have
+// lost an object, and whose last copy it has taken.
+func (h *history) destroy(why string, f func()) {
+	before := h.copies()
+	f()
+	after := h.copies()
+	for _, t := range h.topics {
+		for _, r := range t.records {
+			if r.wounded && before[r.value] && !after[r.value] {
+				r.released = why
+				h.trace.count("last copies destroyed")
+			}
+		}
+	}
+}
