@@ -39,7 +39,7 @@ func (p *Partition) KnowsProducer(id protocol.ProducerID) bool { return p.log.Kn
 func (p *Partition) HasBatch(id batch.Identity) bool { return p.log.HasBatch(id) }
 
 // OldestPointer is log.Log.OldestPointer of the local replica, which must lead or follow in the given leader epoch
-// throughout. It loads the log.
+// throughout. It loads the log. It fails for a held leader, which may yet take pointers from the journal.
 //
 // Errors: those of Leader and of log.Log.OldestPointer.
 func (m *Manager) OldestPointer(id protocol.TopicIDPartition, epoch protocol.LeaderEpoch) (batch.StorageEpoch, error) {
@@ -70,6 +70,8 @@ func (p *Partition) checkWritersOf(epoch protocol.LeaderEpoch) error {
 	case current != epoch || epoch == protocol.NoLeaderEpoch:
 		return protocol.Errorf(kerr.NotLeaderForPartition, "this broker neither leads nor follows %s in leader epoch %d",
 			p.log.TopicPartition(), epoch)
+	case p.flags.has(heldLeader):
+		return p.heldError(kerr.NotLeaderForPartition)
 	case p.written && (f == nil || !f.begun.Load()):
 		return protocol.Errorf(kerr.NotLeaderForPartition, "%s is still applying a response of its previous leader",
 			p.log.TopicPartition())

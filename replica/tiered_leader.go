@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -49,6 +50,17 @@ func (t *TieredLeader) MetadataOffset() protocol.Offset { return t.metadata }
 // Held reports whether the leadership waits for Confirm.
 func (t *TieredLeader) Held() bool { return t.partition.flags.has(heldLeader) && t.check() == nil }
 
+// LossEpoch is image.LossEpoch. It also knows the unclean elections that this process has seen, which the metadata
+// does not record below record.LevelOfCustody.
+func (t *TieredLeader) LossEpoch() protocol.LeaderEpoch {
+	img, id := t.partition.manager.Newest(), t.Partition()
+	seen := max(0, protocol.LeaderEpoch(t.partition.unclean.Load()))
+	if img.Partition(id.ID, id.Partition) == nil {
+		return seen
+	}
+	return max(seen, img.LossEpoch(img.TopicByID(id.ID), id.Partition))
+}
+
 // Log returns the replica's log, which the caller only reads. It may hold the records of a later
 // leadership, so the caller checks Offsets after it has read.
 func (t *TieredLeader) Log() *log.Log { return t.partition.log }
@@ -96,10 +108,8 @@ func (t *TieredLeader) Confirm(restart *log.Restart, markers []log.TransactionEn
 		return t.confirmServing(restart, markers)
 	}
 	defer p.endWrite()
-	if t.interrupted {
-		t.interrupted = false
-		return protocol.Errorf(kerr.LeaderNotAvailable, "the log of %s may have changed since it was compared",
-			p.log.TopicPartition())
+	if err := t.checkUninterrupted(); err != nil {
+		return err
 	}
 	if restart != nil {
 		p.high.Store(0) // it belongs to the old log; the leadership begins at the new local start offset
@@ -118,6 +128,43 @@ func (t *TieredLeader) Confirm(restart *log.Restart, markers []log.TransactionEn
 	p.flags.set(completeLog, true)
 	p.flags.set(heldLeader, false)
 	return nil
+}
+
+// Rebuild lets change truncate, replace or extend the log of a held leadership, which stays held. The log has no
+// leader epoch without records then, so it takes batches of earlier epochs.
+//
+// Errors: those of Confirm and of change.
+func (t *TieredLeader) Rebuild(change func(*log.Log) error) error {
+	p := t.partition
+	held, err := t.lockIfHeld()
+	if err != nil {
+		return err
+	}
+	if !held {
+		return fmt.Errorf("%w: cannot rebuild %s: its leader is already serving clients",
+			kerr.KafkaStorageError, p.log.TopicPartition())
+	}
+	defer p.endWrite()
+	epoch := protocol.LeaderEpoch(p.epoch.Load())
+	if err := cmp.Or(t.check(), t.checkUninterrupted()); err != nil {
+		return err
+	}
+	if err := p.log.Follow(epoch); err != nil {
+		return err
+	}
+	err = change(p.log)
+	p.high.Store(min(p.high.Load(), int64(p.log.LogEndOffset())))
+	return err
+}
+
+// checkUninterrupted fails once if t was interrupted. The caller has the right to change the log.
+func (t *TieredLeader) checkUninterrupted() error {
+	if !t.interrupted {
+		return nil
+	}
+	t.interrupted = false
+	return protocol.Errorf(kerr.LeaderNotAvailable, "the log of %s may have changed since it was compared",
+		t.partition.log.TopicPartition())
 }
 
 // lockIfHeld takes the right to change the log if the leadership is held. A later follower or leader waits

@@ -33,6 +33,10 @@ type Remote interface {
 // partition that the previous image did not have.
 func (p *Partition) noteElection(img *image.Image, was, is *image.Partition, settings *topicSettings) {
 	m := p.manager
+	if was != nil && is.Leader == m.broker && was.Leader == protocol.NoBroker && was.DirectoryGone(img, m.broker) &&
+		!slices.Equal(was.Directories, is.Directories) { // an empty replica leads in place of the lost one
+		p.unclean.Store(int32(is.LeaderEpoch))
+	}
 	switch {
 	case was == nil:
 		// The first image says nothing about when its partitions were created, or restored.

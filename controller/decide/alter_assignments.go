@@ -143,6 +143,7 @@ func (d *decision) revert(t *image.Topic, n int32, next *image.Partition) error 
 	if at < 0 {
 		return protocol.Errorf(kerr.InvalidReplicaAssignment, "Unable to revert partition assignment for %s:%d because it would require an unclean leader election.", t.Name, n)
 	}
+	d.records = append(d.records, d.view.LossRecords(t, n)...)
 	next.ISR = []protocol.BrokerID{next.Replicas[at]}
 	return nil
 }

@@ -55,6 +55,7 @@ func (d *decision) deleteTopic(topic *image.Topic) {
 	d.records = append(d.records, record.Of(&record.TopicDeletion{TopicId: topic.ID[:]}))
 	d.records = append(d.records, d.view.TieringActivationRecords(topic.Name, 0)...)
 	d.records = append(d.records, d.view.PointerRecords(topic.Name, false)...)
+	d.records = append(d.records, d.view.ForgetLossRecords(topic.Name)...)
 }
 
 // deletion finds the topics of one request and sees to it that each is meant once.

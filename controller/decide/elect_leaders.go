@@ -119,6 +119,9 @@ func (d *decision) changeLeader(t *image.Topic, n int32, leader protocol.BrokerI
 	if protected := d.protectionOf(t.Name); protected != nil && p.Leader == protocol.NoBroker {
 		protected.noteLoss(d)
 	}
+	if p.Leader == protocol.NoBroker {
+		d.records = append(d.records, d.view.LossRecords(t, n)...)
+	}
 	next := new(*p)
 	next.Leader = leader
 	d.lead(t, next)

@@ -30,17 +30,27 @@ type standing struct {
 	fresh bool
 	// forgot says that the page cache was lost with the process before; careless, that the broker's own settings let records count that were nowhere else.
 	forgot, careless bool
+	// outdated says that the directories were last used by an earlier process than the one that was registered.
+	outdated bool
 }
 
 // settle adds the changes of all partitions.
 func (s *standing) settle() {
 	for t := range s.view.Topics() {
 		for n := range t.Partitions {
+			if s.mayLeadIncomplete(t, &t.Partitions[n]) {
+				s.records = append(s.records, s.view.LossRecords(t, int32(n))...)
+			}
 			if k := s.change(t, n); k != nil {
 				s.records = append(s.records, record.Of(k))
 			}
 		}
 	}
+}
+
+// mayLeadIncomplete tells whether the broker may have lost committed records, and may lead all the same.
+func (s *standing) mayLeadIncomplete(t *image.Topic, p *image.Partition) bool {
+	return (s.outdated || s.forgot) && isEligible(p, s.broker) && !s.outlived(p) && (s.outdated || s.inMemory(t))
 }
 
 // change is what becomes of one partition; nil if nothing does.

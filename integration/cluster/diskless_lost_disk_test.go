@@ -27,10 +27,7 @@ func (r *disklessRig) assignReplicas(brokers ...int32) {
 // electDisk restarts node 3, which has the only replica of t-0, on another directory, and accepts the loss.
 func (r *disklessRig) electDisk(directory string) {
 	r.t.Helper()
-	closeNode(r.t, r.nodes[2].Node)
-	c := r.nodeConfig(2, r.address(0))
-	c.Data, c.NodeID = directory, new(int32(3))
-	r.start(2, c)
+	r.startOn(directory)
 	_, err := admin.AcceptLoss(r.t.Context(), r.nodes[0].client(r.t), "t", []int32{0})
 	r.check(err)
 }
@@ -49,6 +46,9 @@ func TestTrimmingRepairsAWrittenOffDiskWithPointersToSweptObjects(t *testing.T) 
 		r.flushStore()
 		r.writeValues("t", 0, "swept")
 		r.writeValues("t", 0, "swept too")
+		closeNode(t, r.nodes[2].Node)
+		r.check(r.disk.RemoveAll(tailsDirectory)) // or the replacement would keep the records
+		r.check(r.disk.RemoveAll("/store/journal/brokers"))
 		r.electDisk("/replacement")
 		r.awaitSweep()
 		r.electDisk(r.nodeConfig(2).Data)

@@ -34,7 +34,7 @@ var storageKinds = []string{
 	KindStoreFailing, KindDisklessFailing, KindHeld, KindObjectsDamaged, KindTieringFailing, KindUploadOverdue,
 	KindJournalStale, KindTableDamaged, KindTableFailing, KindRetentionWaits, KindTableOverdue, KindTableCatalogFailing,
 	KindTableMaintenanceFailing, KindDeletionFailing, KindSweepBlocked, KindSecretsOmitted, KindObjectsSpared,
-	KindTableSkipped, KindTableRewound, KindTableRejected, KindTableConflict,
+	KindTableSkipped, KindTableRewound, KindTableRejected, KindTableConflict, KindRecordsLost,
 }
 
 // A journal is stale after this many intervals, and at least after minJournalAge.
@@ -220,6 +220,7 @@ var partitionCauses = map[string]storageCause{
 
 func (s storageSurvey) addPartition(node int32, p *status.Partition, storeFails bool) {
 	name := fmt.Sprintf("%s-%d", p.Topic, p.Partition)
+	s.addLostRecords(node, name, p)
 	if len(p.Damaged) > 0 && (p.Wait != status.WaitDamaged || p.Held) {
 		s.add(partitionCauses[status.WaitDamaged], node, p.Damaged[0].Error, name)
 	}

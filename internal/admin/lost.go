@@ -48,17 +48,17 @@ func (l *layout) readLost(ctx context.Context, r kmsg.Requestor) error {
 func (p *partitionState) lostFinding() Finding {
 	f := Finding{Kind: KindUnavailable, Node: -1, Partitions: []string{p.String()}, Message: fmt.Sprintf(
 		"%s is offline: its only complete copy is in a log directory that %s no longer has, because the disk was "+
-			"replaced or has failed. Start the node on that directory, or give up the records with "+
-			"`ottla topic accept-loss %s`", p, anyOfNodes(p.lostOn), p.Topic)}
+			"replaced or has failed. Start the node on that directory, or go on without it with "+
+			"`ottla topic accept-loss %s`, which first lists what would be lost. A tiered or diskless topic keeps "+
+			"what the object store has", p, anyOfNodes(p.lostOn), p.Topic)}
 	if len(p.lostOn) == 1 {
 		f.Node = p.lostOn[0]
 	}
 	return f
 }
 
-// LostPartitions lists the partitions of a topic whose only complete copy is in a log directory that
-// a live broker no longer has.
-func LostPartitions(ctx context.Context, r kmsg.Requestor, topic string) (partitions []int32, _ error) {
+// findLosses lists the lost partitions of a topic.
+func findLosses(ctx context.Context, r kmsg.Requestor, topic string) (losses []Loss, _ error) {
 	l, err := readLayout(ctx, r)
 	if err != nil {
 		return nil, err
@@ -72,14 +72,18 @@ func LostPartitions(ctx context.Context, r kmsg.Requestor, topic string) (partit
 	}
 	for i := range l.partitions {
 		if p := &l.partitions[i]; len(p.lostOn) > 0 {
-			partitions = append(partitions, p.Partition)
+			survivors := slices.DeleteFunc(slices.Clone(p.replicas), func(id int32) bool {
+				return !l.isLive(id) || slices.Contains(p.lostOn, id)
+			})
+			losses = append(losses, Loss{Topic: topic, Partition: p.Partition, lostOn: p.lostOn, survivors: survivors})
 		}
 	}
-	return partitions, nil
+	return losses, nil
 }
 
 // AcceptLoss brings offline partitions back by an unclean election: from a replica that was out of
-// sync if one is live, and otherwise empty. It returns those that have got a leader by it.
+// sync if one is live, and otherwise from an empty one. The leader adds what the object store has. It
+// returns the partitions that have got a leader by it.
 func AcceptLoss(ctx context.Context, r kmsg.Requestor, topic string, partitions []int32) (elected []int32, _ error) {
 	const unclean = 1
 	req := kmsg.NewPtrElectLeadersRequest()

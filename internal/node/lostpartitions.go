@@ -28,8 +28,8 @@ func logLostPartitions(logger *slog.Logger) func(*image.Image, *image.Delta) {
 		for _, b := range img.Brokers() {
 			if names := lost[b.ID]; changed[b.ID] && len(names) > 0 {
 				logger.Error("partitions are offline: their only complete copy is in a log directory that the broker "+
-					"no longer has. Start the broker on that directory, or give up the records with "+
-					"`ottla topic accept-loss TOPIC`",
+					"no longer has. Start the broker on that directory, or go on without it with "+
+					"`ottla topic accept-loss TOPIC`, which first lists what would be lost",
 					"broker", b.ID, "count", len(names), "partitions", names[:min(len(names), maxLostListed)])
 			}
 		}

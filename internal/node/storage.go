@@ -125,6 +125,7 @@ func (n *Node) openStorage() (err error) {
 	t.inheriting = storage.NewInheritingCatalog(t.catalog.client, t.store)
 	t.tier = tier.New(tier.Options{
 		Bucket: t.store.Bucket, Owner: t.store, Catalog: t.inheriting, Cache: cache, Shared: t.shared.Copy,
+		Journal:    func(ctx context.Context) (*journal.View, error) { return journal.Open(ctx, t.store.Bucket) },
 		Settings:   func() tier.Settings { return storage.TierSettings(configs.values()) },
 		Activation: func(id protocol.TopicID) (int32, protocol.Offset) { return storage.Activation(newestImage(), id) },
 		FS:         t.bucket.FS, ScratchDir: path.Join(n.dirs[0], scratchDirectory),
@@ -177,6 +178,7 @@ func (t *tieredStorage) close(context.Context) error {
 func (t *tieredStorage) lead(l *replica.TieredLeader) replica.Remote {
 	return t.tier.Lead(tier.Leadership{
 		Leader: l, Partition: l.Partition(), Epoch: l.Epoch(), MetadataOffset: l.MetadataOffset(), Held: l.Held(),
+		LossEpoch: l.LossEpoch(),
 	})
 }
 

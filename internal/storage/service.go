@@ -180,6 +180,8 @@ func (s *Service) run(ctx context.Context, r status.Request) (resp status.Respon
 		err = s.o.Tables.Drop(ctx, r.Topic)
 	case status.FlushJournal:
 		err = s.flushJournal(ctx)
+	case status.PreviewLoss:
+		resp.Outlooks, err = s.previewLoss(ctx, r.Topic)
 	case status.Verify:
 		resp.Verified = verified(s.o.Tier.Verify(ctx, tier.VerifyRequest{
 			Topic: r.Topic, Deep: r.Deep, Partition: r.Partition, Offset: protocol.Offset(r.Offset), Page: verifyPage,

@@ -35,6 +35,11 @@ func (p *tailPruner) garbage(ctx context.Context, v *View, current prefix.Genera
 	if err != nil {
 		return nil, err
 	}
+	kept, err := inherited(ctx, v.bucket, img)
+	if err != nil {
+		return nil, err
+	}
+	objects = slices.DeleteFunc(objects, func(o *tailObject) bool { return o.generation <= kept })
 	journaled := p.catalogJournaledSince(v, current, img)
 	for _, o := range objects {
 		needed := func(r run) bool { return v.needsRun(o, r, current, img) }

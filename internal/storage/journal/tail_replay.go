@@ -36,6 +36,33 @@ func (v *View) newestTail(p protocol.TopicIDPartition) (mark, *session) {
 	return mark{}, nil
 }
 
+// TieredEnd returns the tiered end in the newest mark of a partition that may hold pointers, or 0.
+func (v *View) TieredEnd(p protocol.TopicIDPartition) protocol.Offset {
+	if k, s := v.newestTail(p); s != nil {
+		return k.tail.tiered
+	}
+	return 0
+}
+
+// Continues reports whether the marked log has the history of a bucket that ends at an offset, with a record of
+// lastEpoch (-1: not known). It is false for a log without pointers.
+func (p Position) Continues(end protocol.Offset, lastEpoch protocol.LeaderEpoch) bool {
+	for _, epoch := range slices.Backward(p.Epochs) {
+		if epoch.Start < end {
+			return lastEpoch < 0 || epoch.Epoch == lastEpoch
+		}
+	}
+	return len(p.Epochs) > 0 && p.Epochs[0].Epoch >= lastEpoch
+}
+
+// LatestEpoch returns the last of Epochs, or -1.
+func (p Position) LatestEpoch() protocol.LeaderEpoch {
+	if len(p.Epochs) == 0 {
+		return protocol.NoLeaderEpoch
+	}
+	return p.Epochs[len(p.Epochs)-1].Epoch
+}
+
 // ReplayTails passes on the journaled batches of diskless partitions that the newest marked leadership had, in the
 // order of each partition's offsets. It holds one object at a time. A partition ends before its first gap, which is
 // added to Problems if that leadership had journaled it.
@@ -47,6 +74,9 @@ func (v *View) ReplayTails(ctx context.Context, starts map[protocol.TopicIDParti
 		if _, s := v.newestTail(p); s != nil {
 			t.next[p] = start.From
 		}
+	}
+	if len(t.next) == 0 {
+		return nil
 	}
 	objects, err := t.readIndexes(ctx)
 	if err != nil {

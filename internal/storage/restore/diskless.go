@@ -11,12 +11,9 @@ import (
 	"sync"
 
 	"ottla/controller/image"
-	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/journal"
-	"ottla/log/batch"
-	"ottla/log/checkpoint"
 	"ottla/protocol"
 )
 
@@ -41,7 +38,7 @@ func (p *plan) rebuildTails(ctx context.Context, entries map[protocol.TopicIDPar
 	if len(tails) == 0 {
 		return nil, nil
 	}
-	objects, err := listShared(ctx, p.o.Bucket)
+	objects, err := shared.List(ctx, p.o.Bucket)
 	if err != nil {
 		return nil, err
 	}
@@ -71,23 +68,13 @@ func (p *plan) newTail(topic *image.Topic, id protocol.TopicIDPartition, e catal
 	}
 	last, _ := p.view.Position(id)
 	start, end := max(e.Start, last.LogStart), max(e.End, last.LogStart)
-	if end >= last.HighWatermark || !continues(last.Epochs, e) {
+	if end >= last.HighWatermark || !last.Continues(e.End, e.LastEpoch) {
 		return nil
 	}
 	return &tail{
 		plan: p, id: id, name: protocol.TopicPartition{Topic: topic.Name, Partition: id.Partition},
 		entry: e, epochs: last.Epochs, start: start, end: end,
 	}
-}
-
-// continues reports whether a log with these epochs has the history of the bucket, as its first leader will ask.
-func continues(epochs []checkpoint.Epoch, e catalog.Entry) bool {
-	for _, epoch := range slices.Backward(epochs) {
-		if epoch.Start < e.End {
-			return e.LastEpoch < 0 || epoch.Epoch == e.LastEpoch
-		}
-	}
-	return len(epochs) > 0 && epochs[0].Epoch >= e.LastEpoch
 }
 
 // objectToTails has one objection for each object, of which a shared one serves many partitions.
@@ -106,23 +93,6 @@ func (p *plan) objectToTails(tails []*tail) {
 		p.object(damageFlag, "%s is missing or has the wrong size, so %s lacks its offsets from %d on (partitions "+
 			"that end early: %d)", key, first.name, first.end, len(ended[key]))
 	}
-}
-
-// sharedSizes has the size in bytes of each shared object in the store.
-type sharedSizes map[batch.SharedObject]int64
-
-func listShared(ctx context.Context, b bucket.Bucket) (sharedSizes, error) {
-	sizes := sharedSizes{}
-	err := b.List(ctx, shared.KeyPrefix, func(info bucket.Info) error {
-		if object, ok := shared.ParseKey(info.Key); ok {
-			sizes[object] = info.Size
-		}
-		return nil
-	})
-	if err != nil {
-		return nil, fmt.Errorf("list %s: %w", shared.KeyPrefix, err)
-	}
-	return sizes, nil
 }
 
 // inParallel returns one of the errors.

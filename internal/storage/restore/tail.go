@@ -36,7 +36,7 @@ type tail struct {
 }
 
 // extend appends batches, up to the first whose records the store lacks.
-func (t *tail) extend(ctx context.Context, batches []byte, objects sharedSizes) error {
+func (t *tail) extend(ctx context.Context, batches []byte, objects shared.Listing) error {
 	var h batch.Header
 	for ; len(batches) > 0 && t.missing == ""; batches = batches[h.Size():] {
 		if err := batch.ParseHeader(batches, &h); err != nil {
@@ -48,7 +48,7 @@ func (t *tail) extend(ctx context.Context, batches []byte, objects sharedSizes) 
 			if err != nil {
 				return err
 			}
-			if objects[pointer.Object] != int64(pointer.ObjectSize) {
+			if !objects.Has(pointer) {
 				t.missing = shared.Key(pointer.Object)
 				break
 			}

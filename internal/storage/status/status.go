@@ -37,7 +37,7 @@ const (
 // Slow reports whether an operation can take minutes, so that brokers and tools give it their longer time limit.
 func (op Op) Slow() bool {
 	switch op {
-	case Flush, FlushTables, FlushJournal, Verify, VerifyTables, Reclaim:
+	case Flush, FlushTables, FlushJournal, Verify, VerifyTables, Reclaim, PreviewLoss:
 		return true
 	}
 	return false
@@ -67,6 +67,7 @@ type Response struct {
 	Usage    *Usage     `json:"usage,omitempty"`
 	Flushed  []Flushed  `json:"flushed,omitempty"`
 	Verified []Verified `json:"verified,omitempty"`
+	Outlooks []Outlook  `json:"outlooks,omitempty"` // PreviewLoss
 
 	FlushedTables  []FlushedTable  `json:"flushed_tables,omitempty"`
 	VerifiedTables []VerifiedTable `json:"verified_tables,omitempty"`
@@ -161,6 +162,8 @@ type Partition struct {
 	Error     string    `json:"error,omitempty"`
 	FailingMs int64     `json:"failing_ms,omitempty"`
 	Damaged   []Finding `json:"damaged,omitempty"`
+	// Lost has the committed offsets that this leadership has found neither in its log nor in the store.
+	Lost Offsets `json:"lost,omitzero"`
 }
 
 // The values of Wait that the tools tell apart. Others are shown as they are.

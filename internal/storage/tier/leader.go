@@ -20,6 +20,8 @@ type Leader interface {
 	// not nil, the log is replaced first, which fails if the leadership is not held. It then
 	// appends the markers, before any client can write.
 	Confirm(restart *log.Restart, markers []log.TransactionEnd) error
+	// Rebuild lets change truncate, replace or extend the log of a held leadership, which stays held.
+	Rebuild(change func(*log.Log) error) error
 	// Announce tells the log and the followers what the bucket has.
 	Announce(log.TierState) error
 	// AdvanceLogStart raises the log start offset, here and on the followers.

@@ -38,6 +38,7 @@ type Manager struct {
 	uploads    uploadLimits
 	rewrites   rewriteDebt
 	pass       passState
+	salvages   salvageQueue
 	outages    map[Wait]*outage
 }
 
@@ -133,6 +134,9 @@ func (m *Manager) step(now time.Time) bool {
 	}
 	jobs := append(m.dispatch(now), m.spool.Step(m.ctx, settings.spoolLimits(), now)...)
 	if job := m.preparePass(now); job != nil {
+		jobs = append(jobs, job)
+	}
+	if job := m.prepareSalvage(now); job != nil {
 		jobs = append(jobs, job)
 	}
 	_, scratchBytes := m.spool.Usage()

@@ -1,11 +1,13 @@
 package tier
 
 import (
+	"context"
 	"log/slog"
 	"time"
 
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/journal"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/remote"
 	"ottla/log/batch"
@@ -19,6 +21,8 @@ type Options struct {
 	Owner   prefix.Owner
 	Catalog catalog.Service
 	Cache   *remote.Cache // its owner steps it
+	// Journal opens the journal, for the tails of diskless partitions. nil: there is none.
+	Journal func(context.Context) (*journal.View, error)
 	// Shared is spool.Options.Cached.
 	Shared func(p []byte, o batch.SharedObject, position int32) bool
 	// Settings returns the current settings. Each Step calls it, so it must be cheap. nil: the
@@ -92,4 +96,7 @@ type Leadership struct {
 	Epoch          protocol.LeaderEpoch
 	MetadataOffset protocol.Offset // of an image in which the topic is tiered
 	Held           bool            // it serves nothing until Leader.Confirm
+	// LossEpoch is image.LossEpoch: a log without a record of this leader epoch or a later one may lack committed
+	// records. 0: no loss is known.
+	LossEpoch protocol.LeaderEpoch
 }

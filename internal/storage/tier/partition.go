@@ -29,6 +29,7 @@ type Partition struct {
 	claim       *claim // nil before the first claim and after a failed request
 	stored      stored
 	tail        tailState
+	salvage     salvageState
 	backlog     backlog
 	diskless    disklessState
 	jobs        [jobKinds]jobState

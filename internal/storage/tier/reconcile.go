@@ -53,8 +53,9 @@ func (p *Partition) reconcile(l *log.Log, e *catalog.Entry, held bool, t *tail) 
 		return failed(WaitDiverged,
 			fmt.Errorf("%w; move the leadership to another replica, or restart this broker", mismatch))
 	}
+	salvages := held && p.needsSalvage(l, mismatch)
 	if mismatch != nil {
-		return p.restart(l, e, t, mismatch)
+		return p.restart(l, e, t, mismatch, salvages)
 	}
 	if start := agreedStart(l, e); start > l.LogStartOffset() {
 		if err := p.lead.Leader.AdvanceLogStart(start); err != nil {
@@ -63,6 +64,9 @@ func (p *Partition) reconcile(l *log.Log, e *catalog.Entry, held bool, t *tail) 
 	}
 	if !held {
 		return nil
+	}
+	if salvages {
+		return p.awaitSalvage(e)
 	}
 	producers, err := l.Producers()
 	if err != nil {
@@ -133,7 +137,9 @@ func restartedStart(l *log.Log, e *catalog.Entry, t *tail) protocol.Offset {
 	return e.Start
 }
 
-func (p *Partition) restart(l *log.Log, e *catalog.Entry, t *tail, reason error) error {
+// restart replaces the log by one that begins at the tiered end. That ends the hold, unless the journal's tail is to
+// follow.
+func (p *Partition) restart(l *log.Log, e *catalog.Entry, t *tail, reason error, salvages bool) (err error) {
 	if t == nil {
 		return p.awaitTail(false)
 	}
@@ -149,13 +155,21 @@ func (p *Partition) restart(l *log.Log, e *catalog.Entry, t *tail, reason error)
 	if end == l.LogStartOffset() { // the log was empty, as every log is after a restore
 		report = p.m.o.Logger.Info
 	}
-	if err := p.lead.Leader.Confirm(r, markers(withoutMarker(state.Describe(), e), t)); err != nil {
+	if salvages {
+		err = p.lead.Leader.Rebuild(func(l *log.Log) error { return l.RestartAt(*r) })
+	} else {
+		err = p.lead.Leader.Confirm(r, markers(withoutMarker(state.Describe(), e), t))
+	}
+	if err != nil {
 		return fmt.Errorf("restart the log at offset %d: %w", e.End, err)
 	}
 	p.m.o.Metrics.restarts.Inc()
 	report("restarted the log at the end of tiered storage", slog.String("partition", p.name.String()),
 		slog.Int64("tiered_end", int64(e.End)), slog.Int64("previous_log_end_offset", int64(end)),
 		slog.Any("reason", reason))
+	if salvages {
+		return p.awaitSalvage(e)
+	}
 	return nil
 }
 

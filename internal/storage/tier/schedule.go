@@ -106,7 +106,7 @@ func (p *Partition) needs(kind jobKind, now time.Time) bool {
 	case claimJob:
 		return p.claim == nil
 	case reconcileJob:
-		return p.claim != nil && !p.claim.reconciled && (!p.held || !p.tail.wanted)
+		return p.claim != nil && !p.claim.reconciled && (!p.held || !p.tail.wanted && !p.salvage.waiting)
 	case surveyJob:
 		// Without a claim, a survey only serves the status.
 		return !p.held && p.backlog.stale && (p.reconciled() || now.Sub(p.began) >= catalogPatience)

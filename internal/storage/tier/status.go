@@ -74,6 +74,8 @@ type PartitionStatus struct {
 	// Damaged lists the objects that readers, uploads or Verify have found missing or corrupt, and
 	// that are still needed.
 	Damaged []Finding
+	// Lost has the committed offsets that this leadership has found neither in its log nor in the store.
+	Lost Offsets
 }
 
 // Status describes the partitions, by topic name and partition. It does no I/O.
@@ -106,7 +108,7 @@ func compareNames(a, b protocol.TopicPartition) int {
 func (p *Partition) status(damaged []Finding, now time.Time) PartitionStatus {
 	b, f := &p.backlog, p.blockedBy(now)
 	s := PartitionStatus{
-		Name: p.name, Partition: p.lead.Partition, Held: p.held,
+		Name: p.name, Partition: p.lead.Partition, Held: p.held, Lost: p.salvage.lost,
 		LogStart: b.offsets.LogStart, LocalStart: b.offsets.LocalStart,
 		LastStable: b.offsets.LastStable, HighWatermark: b.offsets.HighWatermark,
 		LagBytes: b.stableBytes, LagAge: b.age(now), Overdue: b.overdue(f, now), Wait: p.plannedWait(now),

@@ -1,0 +1,192 @@
+package admin
+
+// This file tells what accepting the loss of a partition's only complete copy keeps and loses.
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/storage/status"
+)
+
+// KindRecordsLost is a notice: a new leader has found committed offsets neither in its log nor in the object store.
+const KindRecordsLost = "records_lost"
+
+// onlinePatience is how long AwaitOnline waits for the new leaders, which may first read the object store.
+const onlinePatience = 30 * time.Second
+
+// Loss is a partition whose only complete copy is in a log directory that a live broker no longer has.
+type Loss struct {
+	Topic     string
+	Partition int32
+
+	lostOn    []int32
+	survivors []int32         // live brokers with a replica that was out of sync
+	stored    *status.Outlook // nil if there is no store, or if it cannot be read
+	storeErr  error
+	online    *status.Offsets // of the new leader, once it serves
+}
+
+// PreviewLoss lists the lost partitions of a topic, with what the object store has of them. The client needs
+// StorageCommandTimeout.
+func PreviewLoss(ctx context.Context, cl *kgo.Client, topic string) ([]Loss, error) {
+	losses, err := findLosses(ctx, cl, topic)
+	if err != nil || len(losses) == 0 {
+		return nil, err
+	}
+	broker := cl.Broker(int(losses[0].lostOn[0]))
+	resp, err := askStorage(ctx, broker, status.Request{Op: status.PreviewLoss, Topic: topic})
+	outlooks := map[int32]*status.Outlook{}
+	for i := range resp.Outlooks {
+		outlooks[resp.Outlooks[i].Partition] = &resp.Outlooks[i]
+	}
+	for i := range losses {
+		if losses[i].stored = outlooks[losses[i].Partition]; !errors.Is(err, errNoTiering) {
+			losses[i].storeErr = err
+		}
+	}
+	return losses, nil
+}
+
+// AwaitOnline waits for the new leaders of a topic's partitions, and corrects the predictions by what they have.
+func AwaitOnline(ctx context.Context, cl *kgo.Client, losses []Loss) {
+	ctx, cancel := context.WithTimeout(ctx, onlinePatience)
+	defer cancel()
+	offline := func(l Loss) bool { return l.online == nil }
+	for slices.ContainsFunc(losses, offline) && ctx.Err() == nil {
+		// A partition that fails is asked again, and Result reports one that never answers.
+		starts, _ := kadm.NewClient(cl).ListStartOffsets(ctx, losses[0].Topic)
+		ends, _ := kadm.NewClient(cl).ListEndOffsets(ctx, losses[0].Topic)
+		for i := range losses {
+			l := &losses[i]
+			start, hasStart := starts.Lookup(l.Topic, l.Partition)
+			end, hasEnd := ends.Lookup(l.Topic, l.Partition)
+			if l.online == nil && hasStart && hasEnd && start.Err == nil && end.Err == nil {
+				l.online = &status.Offsets{From: start.Offset, Next: end.Offset}
+			}
+		}
+		if slices.ContainsFunc(losses, offline) {
+			select {
+			case <-ctx.Done():
+			case <-time.After(250 * time.Millisecond):
+			}
+		}
+	}
+	correctByLeaders(context.WithoutCancel(ctx), cl, losses)
+}
+
+// correctByLeaders sets the end of what each partition that is online has kept.
+func correctByLeaders(ctx context.Context, cl *kgo.Client, losses []Loss) {
+	var brokers []int32
+	for _, l := range losses {
+		if l.stored != nil && l.online != nil {
+			brokers = slices.Concat(brokers, l.lostOn, l.survivors)
+		}
+	}
+	if len(brokers) == 0 {
+		return
+	}
+	slices.Sort(brokers)
+	skipped := map[int32]status.Offsets{}
+	request := status.Request{Op: status.Describe, Topic: losses[0].Topic}
+	for _, a := range askBrokers(ctx, cl, slices.Compact(brokers), request) {
+		for i := 0; a.Broker != nil && i < len(a.Broker.Partitions); i++ {
+			skipped[a.Broker.Partitions[i].Partition] = a.Broker.Partitions[i].Lost
+		}
+	}
+	for _, l := range losses {
+		switch lost := skipped[l.Partition]; {
+		case l.stored == nil || l.online == nil:
+		case lost.From < lost.Next:
+			l.stored.End, l.stored.Committed = lost.From, lost.Next
+		case len(l.survivors) > 0 || l.online.Next < l.stored.End: // otherwise the rest is newly written
+			l.stored.End = l.online.Next
+		}
+	}
+}
+
+// Forecast says what accepting the loss would do.
+func (l Loss) Forecast() string {
+	name, s := fmt.Sprintf("%s-%d", l.Topic, l.Partition), l.stored
+	var sentences []string
+	switch {
+	case l.storeErr != nil:
+		sentences = append(sentences, fmt.Sprintf("%s would keep what the object store has, if the topic is tiered or "+
+			"diskless, and lose the rest. That cannot be counted: %v", name, l.storeErr))
+	case s == nil:
+		sentences = append(sentences, name+" would lose all records of the lost disk")
+	case s.Start < s.End:
+		sentences = append(sentences, fmt.Sprintf("%s would keep %s from the object store", name, spanOf(s.Start, s.End)))
+	default:
+		sentences = append(sentences, name+" would keep no record from the object store")
+	}
+	if s != nil {
+		sentences = append(sentences, lossSentences(s, "would lose")...)
+	}
+	if len(l.survivors) > 0 {
+		sentences = append(sentences, fmt.Sprintf("An out-of-sync replica on %s may have some of those records, and "+
+			"would keep them", anyOfNodes(l.survivors)))
+	}
+	return strings.Join(sentences, ". ") + "."
+}
+
+// Result says what accepting the loss has done. It follows AwaitOnline.
+func (l Loss) Result() string {
+	name := fmt.Sprintf("%s-%d", l.Topic, l.Partition)
+	if l.online == nil {
+		return name + " has a leader again, which serves no client yet. `ottla cluster health` says what it waits for."
+	}
+	kept := *l.online
+	if l.stored != nil {
+		kept.Next = min(kept.Next, l.stored.End)
+	}
+	sentences := []string{name + " is online again, without the records of the lost disk"}
+	if kept.From < kept.Next {
+		sentences[0] = fmt.Sprintf("%s is online again, and has kept %s", name, spanOf(kept.From, kept.Next))
+	}
+	if l.stored != nil {
+		sentences = append(sentences, lossSentences(l.stored, "has lost")...)
+	} else if kept.From < kept.Next {
+		sentences = append(sentences, "Any later record of the lost disk is lost")
+	}
+	return strings.Join(sentences, ". ") + "."
+}
+
+func lossSentences(s *status.Outlook, loses string) (sentences []string) {
+	at := time.UnixMilli(s.JournaledMs).UTC().Format(time.RFC3339)
+	switch {
+	case s.JournaledMs == 0:
+		sentences = append(sentences, fmt.Sprintf("It %s all other records, which the journal has not counted", loses))
+	case s.End < s.Committed:
+		sentences = append(sentences, fmt.Sprintf("It %s %s, and any written after %s", loses,
+			spanOf(s.End, s.Committed), at))
+	default:
+		sentences = append(sentences, fmt.Sprintf("It %s only records written after %s, if there were any", loses, at))
+	}
+	if s.Unreadable > 0 {
+		sentences = append(sentences, fmt.Sprintf("Shared objects are missing for %s of those kept, and consumers stop "+
+			"there: `ottla storage verify --deep` lists them", quantity(int(s.Unreadable), "record")))
+	}
+	return sentences
+}
+
+// spanOf counts each offset as a record, although transaction markers and compaction leave fewer.
+func spanOf(from, next int64) string {
+	return fmt.Sprintf("%s (offsets %d to %d)", quantity(int(next-from), "record"), from, next-1)
+}
+
+func (s storageSurvey) addLostRecords(node int32, name string, p *status.Partition) {
+	if lost := p.Lost; lost.From < lost.Next && p.LogStart < lost.Next {
+		s.add(storageCause{KindRecordsLost, true,
+			"committed records were lost with a replica, because the object store lacked them too",
+			"Consumers skip their offsets. The leader's log names them for each partition, and this notice ends " +
+				"with its leadership"}, node, name+" lacks "+spanOf(lost.From, lost.Next), name)
+	}
+}
