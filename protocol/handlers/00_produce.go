@@ -400,6 +400,9 @@ func (p *produceCall) Finish(c *server.Call) {
 		case outcome != purgatory.Reached:
 			err = kerr.RequestTimedOut
 		default:
+			err = p.supersededMeanwhile(wait)
+		}
+		if err == nil {
 			continue
 		}
 		code := protocol.ErrorCode(err)

@@ -48,6 +48,9 @@ func (p *produceCall) answerForwarded(w wire.ProduceWriter, wait *produceWait, o
 	} else if f.diskless {
 		result.Err = errNotStoredYet
 	}
+	if err := p.supersededMeanwhile(wait); err != nil && result.Err == nil && f.diskless {
+		result = produce.Failed(err)
+	}
 	r := wire.ProduceResult{Index: wait.partition.Partition}
 	if result.Err != nil {
 		topic := p.h.Controller.Image().TopicByID(wait.partition.ID)
