@@ -35,6 +35,7 @@ var storageKinds = []string{
 	KindJournalStale, KindTableDamaged, KindTableFailing, KindRetentionWaits, KindTableOverdue, KindTableCatalogFailing,
 	KindTableMaintenanceFailing, KindDeletionFailing, KindSweepBlocked, KindSecretsOmitted, KindObjectsSpared,
 	KindTableSkipped, KindTableRewound, KindTableRejected, KindTableConflict, KindRecordsLost,
+	KindRecordsKept, KindCheckFailing,
 }
 
 // A journal is stale after this many intervals, and at least after minJournalAge.
@@ -97,6 +98,7 @@ func storageFindings(answers []storageAnswer) (findings []Finding) {
 		s.addBroker(a.node, a.Broker)
 		s.addTables(a.node, a.Broker)
 		s.addDiskless(a.node, a.Broker)
+		s.addCustody(a.node, a.Broker)
 		for i := range a.Broker.Partitions {
 			s.addPartition(a.node, &a.Broker.Partitions[i], storeFails(a.Broker))
 		}
@@ -214,8 +216,7 @@ var partitionCauses = map[string]storageCause{
 	status.WaitMissing: {KindObjectsDamaged, false, "records are neither on the leader's disk nor in the catalog",
 		"`ottla storage verify` lists their offsets"},
 	status.WaitDamaged: {KindObjectsDamaged, false, "objects are missing or corrupt, so consumers stop at them",
-		"`ottla storage verify --deep` lists all. " + damagedObjectAdvice + ". A restart or a leader change " +
-			"repairs nothing, but hides this until the objects are read again"},
+		"`ottla storage verify --deep` lists all. " + damagedObjectAdvice},
 }
 
 func (s storageSurvey) addPartition(node int32, p *status.Partition, storeFails bool) {
@@ -261,7 +262,7 @@ func diagnoseStores(nodes []examined, healthy bool) (all []Diagnosis) {
 	}
 	if all == nil && healthy && url != "" {
 		return []Diagnosis{wholeCluster.finds(checkStorage, StatusOK,
-			"%s works, no upload is overdue, and the journal is recent; only `ottla storage verify` checks its objects", url)}
+			"%s works, no upload is overdue, the journal is recent, and the background check has found no object missing", url)}
 	}
 	return all
 }

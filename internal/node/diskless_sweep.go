@@ -17,7 +17,7 @@ func (n *Node) openSweeper(j *journal.Journal) *sweep.Sweeper {
 	metadata, store := n.metadata, n.storage.store
 	var calls *relay.Relay
 	s := sweep.New(sweep.Options{
-		Broker: n.id, Incarnation: n.self.Incarnation(), Bucket: store.Bucket, Owner: store, Logger: n.Logger,
+		Broker: n.id, Incarnation: n.self.Incarnation(), Bucket: n.storage.objects, Owner: store, Logger: n.Logger,
 		Image: metadata.Image, Newest: n.replicas.Newest, Settings: n.configs.values,
 		OldestPointer: n.replicas.OldestPointer, FlushJournal: j.Flush,
 		RaiseEpoch: func(ctx context.Context, to int32) error {

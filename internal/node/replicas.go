@@ -18,7 +18,7 @@ func (n *Node) openReplicas() {
 		Store: n.store, Broker: n.id, Incarnation: n.self.Incarnation(), Settings: n.configs.values,
 		Controller: replicaController{broker: n.id, epoch: n.member.Epoch, metadata: n.metadata},
 		Confirmed:  n.member.SessionValid, Logger: n.Logger, Metrics: n.metrics.replica, Tier: n.storage.lead,
-		Resolver: n.storage,
+		Resolver: n.storage, Custodian: &n.storage.custody,
 		Leaders: replica.Leaders{
 			Connection: n.self.BrokerConnection(), Locate: brokerLocator(n.metadata, n.self), Epoch: n.member.Epoch,
 		},

@@ -40,6 +40,8 @@ const (
 type tieredStorage struct {
 	bucket  bucket.Config
 	store   *storage.Store
+	objects bucket.Bucket // the store for all that deletes there: it asks the custodian
+	custody custodyParts
 	shared  *shared.Cache
 	writer  *write.Writer
 	tier    *tier.Manager
@@ -105,14 +107,15 @@ func (n *Node) openStorage() (err error) {
 	if err != nil {
 		return err
 	}
-	journalOptions.Bucket, journalOptions.Owner = t.store.Bucket, t.store
+	n.openCustody()
+	journalOptions.Bucket, journalOptions.Owner = t.objects, t.store
 	journalOptions.BeforeUpload = t.store.RecordProgress
 	journalOptions.Metrics = journal.NewMetrics(registry)
 	journalOptions.Interval = func() time.Duration { return configs.values().Millis("ottla.storage.journal.interval.ms") }
 	j := journal.New(journalOptions)
 	n.metadata.Subscribe(j.Follow)
 	t.catalog = n.openCatalog(catalog.CollectorOptions{
-		Bucket: t.store.Bucket, Owner: t.store,
+		Bucket: t.objects, Owner: t.store,
 		Journaled: func(shard int32) protocol.Offset { return j.Journaled(catalog.Topic, shard) },
 	})
 	n.metrics.catalog = t.catalog.metrics
@@ -130,7 +133,9 @@ func (n *Node) openStorage() (err error) {
 		Activation: func(id protocol.TopicID) (int32, protocol.Offset) { return storage.Activation(newestImage(), id) },
 		FS:         t.bucket.FS, ScratchDir: path.Join(n.dirs[0], scratchDirectory),
 		Logger: n.Logger, Metrics: tier.NewMetrics(registry), FirstSequence: rand.Int64N(1e9) * 1e6,
+		OtherBrokers: t.custody.repairs.OtherBrokers,
 	})
+	t.custody.repairs.Tier = t.tier
 	n.openZones(cache)
 	tables, err := n.openTables()
 	if err != nil {
@@ -138,7 +143,7 @@ func (n *Node) openStorage() (err error) {
 	}
 	t.service = storage.NewService(storage.Options{
 		Broker: n.id, Cluster: cluster, Tables: tables, Shared: t.shared, Writer: t.writer,
-		Sweeper: n.openSweeper(j), Appended: n.replicas.Appended,
+		Sweeper: n.openSweeper(j), Appended: n.replicas.Appended, Custodian: t.custody.Custodian,
 		Store: t.store, Tier: t.tier, Journal: j, Collector: t.catalog.collector, Settings: configs.values,
 		Logger: n.Logger,
 	})
@@ -146,10 +151,12 @@ func (n *Node) openStorage() (err error) {
 		return t.store.WhileInUse(ctx, j.Run)
 	})
 	t.uploads = newOptionalTask("tiered storage", n.failure, func(ctx context.Context) error {
-		var caching sync.WaitGroup
-		defer caching.Wait()
-		caching.Go(func() { cache.Run(ctx) })
-		caching.Go(func() { t.shared.Run(ctx) })
+		var background sync.WaitGroup
+		defer background.Wait()
+		background.Go(func() { cache.Run(ctx) })
+		background.Go(func() { t.shared.Run(ctx) })
+		background.Go(func() { t.custody.Run(ctx) })
+		background.Go(func() { t.tier.RunScrubber(ctx) })
 		return t.tier.Run(ctx)
 	})
 	t.uploads.allow()

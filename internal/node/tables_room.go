@@ -27,7 +27,7 @@ type sparingBucket struct {
 
 // tableBucket returns the store as tables use it, and for a directory export.Options.Room.
 func (n *Node) tableBucket() (bucket.Bucket, func() int64) {
-	b, c := n.storage.store.Bucket, n.storage.bucket
+	b, c := n.storage.objects, n.storage.bucket
 	if u, err := url.Parse(c.URL); err == nil && u.Scheme == "file" {
 		sparing := &sparingBucket{Bucket: b, fs: c.FS, dir: u.Path, minFree: &n.configs.minFree}
 		return sparing, sparing.room

@@ -13,6 +13,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/custody"
 	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/diskless/sweep"
 	"ottla/internal/storage/diskless/write"
@@ -47,7 +48,8 @@ type Options struct {
 	Settings  func() config.Values
 	Logger    *slog.Logger
 
-	Sweeper *sweep.Sweeper
+	Sweeper   *sweep.Sweeper
+	Custodian *custody.Custodian
 	// Appended returns what this broker has appended to a topic as a leader.
 	Appended func(protocol.TopicID) (bytes, records int64, since time.Time)
 }
@@ -171,7 +173,9 @@ func (s *Service) run(ctx context.Context, r status.Request) (resp status.Respon
 	case status.DeleteProbes:
 		err = s.deleteProbes(ctx, r.Probe)
 	case status.Flush:
-		resp.Flushed = flushed(s.o.Tier.Flush(ctx, r.Topic))
+		results := s.o.Tier.Flush(ctx, r.Topic)
+		s.o.Tier.CheckFlushed(ctx, r.Topic, results)
+		resp.Flushed = flushed(results)
 	case status.FlushTables:
 		resp.FlushedTables, err = s.o.Tables.Flush(ctx, r.Topic)
 	case status.VerifyTables:

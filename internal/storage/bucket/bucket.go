@@ -47,6 +47,8 @@ var (
 	ErrNotFound = errors.New("object not found")
 	// ErrShort says that an object is shorter than the bytes that were asked for.
 	ErrShort = errors.New("object is too short")
+	// ErrKept says that a guarded bucket has deleted only some of the objects, and keeps the others on purpose.
+	ErrKept = errors.New("an object is kept")
 )
 
 // Op names a kind of request.

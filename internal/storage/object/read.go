@@ -24,6 +24,11 @@ func Get(ctx context.Context, b bucket.Bucket, key string, position int64, p []b
 	return err
 }
 
+// Damaged reports whether an error says that the store works, and that an object is missing or corrupt.
+func Damaged(err error) bool {
+	return errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrShort) || errors.Is(err, ErrCorrupt)
+}
+
 // CheckSizes fails with ErrCorrupt if no object can have the sizes of r. It precedes allocations.
 func (r *Range) CheckSizes() error {
 	if r.DataSize < 0 || r.FooterSize < tailSize || r.FooterSize > maxFooterSize {

@@ -94,6 +94,7 @@ type Broker struct {
 	Garbage    Garbage     `json:"garbage"`
 	Partitions []Partition `json:"partitions,omitempty"` // the tiered partitions that it leads
 	Diskless   Diskless    `json:"diskless,omitzero"`
+	Custody    Custody     `json:"custody,omitzero"`
 
 	Tables          []Table          `json:"tables,omitempty"`           // that it commits
 	ClusterTables   int              `json:"cluster_tables,omitempty"`   // of all topics and committers

@@ -149,7 +149,8 @@ func (p *Partition) uploadDue(now time.Time) (due bool, reason Wait) {
 		return false, WaitCopyDisabled
 	}
 	// A failed upload stays due, although the spool that called for it has dropped the partition.
-	if p.uploadsAtOnce() || diskless && (p.dueEarly(now) || p.jobs[uploadJob].failure != nil) {
+	failing := p.jobs[uploadJob].failure != nil
+	if p.uploadsAtOnce() || diskless && (p.dueEarly(now) || p.verdict.lacksShared(b.from) || failing) {
 		return true, ""
 	}
 	bytes, waitMs := thresholds(&c, p.m.settings)

@@ -154,7 +154,7 @@ func (p *Partition) beginCommit(c *claim, r *catalog.Request) error {
 			return errOvertaken
 		}
 	case catalog.Replace:
-		if c.trimming || len(r.Old) > 0 && !lists(e, r.Old[0]) {
+		if c.trimming || c.replacing || len(r.Old) > 0 && !lists(e, r.Old[0]) {
 			return errOvertaken
 		}
 	}

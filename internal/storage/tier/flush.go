@@ -143,3 +143,28 @@ func (p *Partition) flushOver(f *flush, now time.Time) bool {
 	r.Wait, r.Err = blocked.cause, blocked.err
 	return true
 }
+
+// CheckFlushed completes the results of a Flush, on which an operator may rely before giving up the disks. It checks
+// that the store still has the earlier objects, uploads lost ones again, and fails the partitions that lack records.
+func (m *Manager) CheckFlushed(ctx context.Context, topic string, results []FlushResult) {
+	if !slices.ContainsFunc(results, func(r FlushResult) bool { return r.Err == nil }) {
+		return
+	}
+	_, err := m.scrub(ctx, topic)
+	if err == nil {
+		m.repairAll(ctx, topic, true)
+	}
+	damage := map[protocol.TopicIDPartition][]Finding{}
+	for _, s := range m.Status() {
+		damage[s.Partition] = s.Damaged
+	}
+	for i := range results {
+		switch r := &results[i]; {
+		case r.Err != nil:
+		case err != nil:
+			r.Wait, r.Err = WaitStore, fmt.Errorf("check the earlier objects: %w", err)
+		case len(damage[r.Partition]) > 0:
+			r.Wait, r.Err = WaitDamaged, damage[r.Partition][0].Err
+		}
+	}
+}

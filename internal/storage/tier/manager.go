@@ -26,6 +26,7 @@ type Manager struct {
 	jobs   sync.WaitGroup
 	spool  *spool.Spool
 
+	scrubber     scrubber
 	pausedChecks atomic.Pointer[sharedChecks] // of the latest verification, between its pages
 
 	// mu guards the fields below and the state of all partitions. Its holder waits for no disk,
@@ -53,6 +54,9 @@ func New(o Options) *Manager {
 	if o.Go == nil {
 		o.Go = func(job func()) { go job() }
 	}
+	if o.OtherBrokers == nil {
+		o.OtherBrokers = func() []Rebuilder { return nil }
+	}
 	if o.Logger == nil {
 		o.Logger = slog.Default()
 	}
@@ -61,7 +65,8 @@ func New(o Options) *Manager {
 	}
 	m := &Manager{
 		o: o, woken: make(chan struct{}, 1), settings: Settings{}.withDefaults(),
-		outages: map[Wait]*outage{WaitStore: {}, WaitCatalog: {}},
+		scrubber: scrubber{repairing: make(chan struct{}, 1), rebuilding: make(chan struct{}, 1)},
+		outages:  map[Wait]*outage{WaitStore: {}, WaitCatalog: {}},
 	}
 	m.spool = spool.New(spool.Options{
 		Bucket: o.Bucket, Cached: o.Shared, FS: o.FS, Dir: path.Join(o.ScratchDir, "spool"), Logger: o.Logger,

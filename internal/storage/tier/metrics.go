@@ -11,6 +11,7 @@ type Metrics struct {
 	manager atomic.Pointer[Manager]
 
 	uploadedBytes, uploadedObjects, rewrittenBytes, restarts prometheus.Counter
+	repairedObjects                                          prometheus.Counter
 	failures                                                 *prometheus.CounterVec
 }
 
@@ -28,6 +29,8 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 			"Bytes of the objects that compaction and merging have written and committed."),
 		restarts: counter("ottla_storage_log_restarts_total",
 			"Logs that were restarted at the tiered end, because they were behind the bucket or diverged from it."),
+		repairedObjects: counter("ottla_storage_repaired_objects_total",
+			"Missing or corrupt objects whose records were uploaded again from a broker's disk."),
 		failures: prometheus.NewCounterVec(prometheus.CounterOpts{
 			Name: "ottla_storage_job_failures_total",
 			Help: "Failed attempts of the jobs for tiered partitions. All are retried.",
@@ -38,7 +41,7 @@ func NewMetrics(r prometheus.Registerer) *Metrics {
 	}
 	if r != nil {
 		r.MustRegister(m.uploadedBytes, m.uploadedObjects, m.rewrittenBytes, m.restarts, m.failures, statusCollector{m})
-		r.MustRegister(
+		r.MustRegister(m.repairedObjects,
 			m.spoolGauge("ottla_diskless_spool_memory_bytes",
 				"Records of diskless topics that wait in memory to be rewritten into range objects.",
 				func(memory, _ int64) int64 { return memory }),

@@ -23,6 +23,8 @@ type Options struct {
 	Cache   *remote.Cache // its owner steps it
 	// Journal opens the journal, for the tails of diskless partitions. nil: there is none.
 	Journal func(context.Context) (*journal.View, error)
+	// OtherBrokers returns a Rebuilder for each running broker but this one. nil: there are none.
+	OtherBrokers func() []Rebuilder
 	// Shared is spool.Options.Cached.
 	Shared func(p []byte, o batch.SharedObject, position int32) bool
 	// Settings returns the current settings. Each Step calls it, so it must be cheap. nil: the

@@ -38,6 +38,7 @@ type Partition struct {
 	changed     chan struct{} // closed when pending readers should try again; nil if there is none
 	flushes     []*flush
 	verdict     verdict
+	repair      repairState
 }
 
 // stored sums up an entry's objects.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/storage/catalog"
 	"ottla/protocol"
 )
 
@@ -122,6 +123,13 @@ func (p *Partition) status(damaged []Finding, now time.Time) PartitionStatus {
 	}
 	s.Claimed, s.Start, s.End, s.Cleaned, s.InitialEnd = true, e.Start, e.End, e.Cleaned, e.InitialEnd
 	s.Objects, s.Bytes = len(e.Ranges), p.stored.objectBytes
+	s.Damaged = p.explain(p.damage(e, damaged))
+	return s
+}
+
+// damage adds the partition's own findings to those of readers, and returns the ones about records that e needs. The
+// caller holds Manager.mu.
+func (p *Partition) damage(e *catalog.Entry, damaged []Finding) (needed []Finding) {
 	damaged = p.verdict.merge(damaged)
 	for _, d := range [...]*Finding{p.tail.damage, p.sharedDamage()} {
 		if d != nil && !slices.ContainsFunc(damaged, func(f Finding) bool { return f.subject() == d.subject() }) {
@@ -130,10 +138,10 @@ func (p *Partition) status(damaged []Finding, now time.Time) PartitionStatus {
 	}
 	for _, d := range damaged {
 		if d, ok := p.locate(e, d); ok {
-			s.Damaged = append(s.Damaged, d)
+			needed = append(needed, d)
 		}
 	}
-	return s
+	return needed
 }
 
 // blockedBy returns the failure that keeps the partition from uploading, or nil. The caller holds

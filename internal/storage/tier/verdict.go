@@ -13,7 +13,8 @@ type verdict struct {
 	// When the latest complete verification began, and the latest deep one.
 	checked, checkedDeep time.Time
 	// paused is the next page of a verification that has checked all before it, with its first page's time.
-	paused page
+	paused   page
+	scrubbed bool // the background check has covered the partition
 }
 
 // page is the part of a verification that one request does in a partition.
@@ -56,4 +57,10 @@ func (v *verdict) merge(others []Finding) (all []Finding) {
 		}
 	}
 	return all
+}
+
+// lacksShared reports whether the shared object of a pointer from an offset on is missing or corrupt. The spool may have
+// the last copy of its records, so they are uploaded at once.
+func (v *verdict) lacksShared(from protocol.Offset) bool {
+	return slices.ContainsFunc(v.findings, func(f Finding) bool { return f.shared && f.Next > from })
 }

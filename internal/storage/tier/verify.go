@@ -209,7 +209,7 @@ func (v *verification) check(ctx context.Context, p *Partition, r object.Range) 
 func (v *verification) record(p *Partition, r object.Range, err error, result *VerifyResult) {
 	v.mu.Lock()
 	defer v.mu.Unlock()
-	if err != nil && !damaged(err) {
+	if err != nil && !object.Damaged(err) {
 		v.storeErr = fmt.Errorf("verification stopped: %w", err)
 		result.Err = v.storeErr
 		return
@@ -256,6 +256,7 @@ func (p *Partition) completeFindings(result *VerifyResult, checked page) {
 		}
 	}
 	p.verdict.record(checked, result)
+	p.explain(result.Findings)
 	if result.Paused && result.Err == nil {
 		return // the last page has the rest
 	}

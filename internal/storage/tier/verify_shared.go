@@ -32,6 +32,10 @@ func (m *Manager) resumeChecks(r VerifyRequest) *sharedChecks {
 	if c != nil && c.topic == r.Topic && c.deep == r.Deep && (r.Partition > 0 || r.Offset > 0) {
 		return c
 	}
+	return newSharedChecks(r)
+}
+
+func newSharedChecks(r VerifyRequest) *sharedChecks {
 	return &sharedChecks{topic: r.Topic, deep: r.Deep, outcomes: map[batch.SharedObject]error{}}
 }
 
@@ -143,7 +147,7 @@ func (c *pointerCheck) checkObjects(ctx context.Context, pointers []batch.Pointe
 	}
 	running.Wait()
 	for i, p := range pointers {
-		if outcomes[i] != nil && !damaged(outcomes[i]) {
+		if outcomes[i] != nil && !object.Damaged(outcomes[i]) {
 			return outcomes[i]
 		}
 		c.shared.outcomes[p.Object] = outcomes[i]

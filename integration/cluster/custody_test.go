@@ -1,0 +1,263 @@
+package cluster
+
+import (
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/object"
+	"ottla/internal/storage/status"
+	"ottla/log/vfs"
+)
+
+// custodyRig has the tiered topic t, with one partition whose values are their offsets.
+type custodyRig struct {
+	*disklessRig
+	next int
+}
+
+func newCustodyRig(t *testing.T, nodes int, properties ...string) *custodyRig {
+	r := &custodyRig{disklessRig: newDisklessRig(t, nodes, properties...)}
+	r.createTopic("t", 1, "remote.storage.enable", "true", "min.insync.replicas", "1")
+	return r
+}
+
+func (r *custodyRig) append(count int) {
+	r.t.Helper()
+	var values []string
+	for range count {
+		values = append(values, strconv.Itoa(r.next))
+		r.next++
+	}
+	r.writeValues("t", 0, values...)
+}
+
+// upload writes records, and returns the key of their object.
+func (r *custodyRig) upload(count int) string {
+	r.t.Helper()
+	before := r.rangeKeys()
+	r.append(count)
+	r.flushStore()
+	added := slices.DeleteFunc(r.rangeKeys(), func(key string) bool { return slices.Contains(before, key) })
+	if len(added) != 1 {
+		r.t.Fatalf("the flush has added the objects %v, want one", added)
+	}
+	return added[0]
+}
+
+func (r *custodyRig) rangeKeys() (keys []string) {
+	r.check(r.store().Bucket.List(r.t.Context(), object.KeyPrefix, func(info bucket.Info) error {
+		keys = append(keys, info.Key)
+		return nil
+	}))
+	return keys
+}
+
+func (r *custodyRig) lose(key string) { r.check(r.disk.Remove("/store/" + key)) }
+
+// corrupt changes a byte of the first batch, and leaves the size and the footer alone.
+func (r *custodyRig) corrupt(key string) {
+	f, err := r.disk.Open("/store/" + key)
+	r.check(err)
+	defer f.Close()
+	_, err = f.WriteAt([]byte{0xa5, 0x5a}, 62)
+	r.check(err)
+}
+
+func (r *custodyRig) localStart() int64 {
+	for _, answer := range r.askAll(status.Request{Op: status.Describe, Topic: "t"}) {
+		for _, p := range answer.Broker.Partitions {
+			return p.LocalStart
+		}
+	}
+	return -1
+}
+
+// evict has the leader's disk give up all that is tiered.
+func (r *custodyRig) evict() {
+	r.t.Helper()
+	r.setConfigsVia(r.all, "t", "local.retention.ms", "1")
+	await(r.t, time.Minute, "the local log is empty", func() bool { return r.localStart() == int64(r.next) })
+}
+
+// expectOnlyInStore reads the records from an offset on, once no disk has them.
+func (r *custodyRig) expectOnlyInStore(from int) {
+	r.t.Helper()
+	r.evict()
+	r.awaitHealthy(0)
+	for i, record := range r.all.consumeAll(r.t, "t", r.next-from) {
+		if want := from + i; int(record.Offset) != want || string(record.Value) != strconv.Itoa(want) {
+			r.t.Fatalf("offset %d has %q, want offset and value %d", record.Offset, record.Value, want)
+		}
+	}
+}
+
+func TestLocalRetentionHasALostObjectUploadedAgainFirst(t *testing.T) {
+	for name, damage := range map[string]func(*custodyRig, string){
+		"missing": (*custodyRig).lose, "corrupt": (*custodyRig).corrupt,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newCustodyRig(t, 1)
+				r.upload(3)
+				damage(r, r.upload(3))
+				damage(r, r.upload(3))
+				r.expectOnlyInStore(0)
+			})
+		})
+	}
+}
+
+func TestAFollowerUploadsALostObjectThatItsLeaderNeverHad(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 3)
+		r.reassign(r.all, "t", 1)
+		key := r.upload(5)
+		r.reassign(r.all, "t", 2, 1)
+		r.restart(0)
+		await(t, time.Minute, "broker 1 follows again", func() bool { return len(r.partition(r.all, "t").ISR) == 2 })
+		if leader, start := r.partition(r.all, "t").Leader, r.localStart(); leader != 2 || start != 5 {
+			t.Fatalf("broker %d leads from local offset %d, want broker 2 from the tiered end", leader, start)
+		}
+		r.lose(key)
+		await(t, 2*time.Minute, "the store has an object again", func() bool { return len(r.rangeKeys()) == 1 })
+		r.expectOnlyInStore(0)
+	})
+}
+
+func TestAReplicaThatIsMovedAwayStaysUntilTheStoreHasItsRecords(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 3)
+		r.reassign(r.all, "t", 3)
+		key := r.upload(5)
+		r.upload(5)
+		r.reassign(r.all, "t", 3, 2)
+		r.faults.Set(vfs.Rule{Ops: vfs.OpWrite, Path: "/store/", Err: syscall.EACCES})
+		r.lose(key)
+		r.reassign(r.all, "t", 2)
+		r.restart(2)
+		r.awaitHealth(0, "node 3")
+		time.Sleep(20 * time.Second)
+		if _, err := r.disk.Stat("/data2/t-0"); err != nil {
+			t.Fatalf("broker 3 has deleted the last copy: %v", err)
+		}
+
+		r.faults.Set()
+		await(t, 3*time.Minute, "broker 3 deletes the replica", func() bool {
+			_, err := r.disk.Stat("/data2/t-0")
+			return err != nil
+		})
+		r.expectOnlyInStore(0)
+	})
+}
+
+func TestWhatIsLeftOfALostObjectIsKeptAndUploadedAfterATrim(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 1)
+		r.append(2)
+		r.append(3)
+		key := r.upload(5)
+		r.check(r.deleteBefore("t", 2))
+		r.lose(key)
+		r.expectOnlyInStore(2)
+	})
+}
+
+func TestAnObjectWithoutAnotherCopyIsReportedWithoutAReaderAndFailsAFlush(t *testing.T) {
+	for name, damage := range map[string]func(*custodyRig, string){
+		"missing": (*custodyRig).lose, "corrupt": (*custodyRig).corrupt,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newCustodyRig(t, 1)
+				key := r.upload(3)
+				r.upload(3)
+				r.evict()
+				damage(r, key)
+				r.restart(0)
+				r.awaitHealth(0, "no running broker has its records")
+				flushed, err := admin.FlushStorage(t.Context(), r.all.client(t), "")
+				r.check(err)
+				if len(flushed.Problems) == 0 || !strings.Contains(flushed.Problems[0], key) {
+					t.Errorf("the flush has the problems %q, want one about %s", flushed.Problems, key)
+				}
+				r.check(r.deleteBefore("t", 3))
+				r.expectOnlyInStore(3)
+			})
+		})
+	}
+}
+
+func TestAnObjectThatIsUploadedAgainKeepsItsAbortedTransactions(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 1)
+		cl := r.all.client(t, kgo.TransactionalID("id"), kgo.DefaultProduceTopic("t"))
+		for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
+			r.check(cl.BeginTransaction())
+			r.check(cl.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprint(end))).FirstErr())
+			r.check(cl.EndTransaction(t.Context(), end))
+		}
+		r.next = 4
+		r.lose(r.upload(1))
+		r.evict()
+		got := r.all.consumeAll(t, "t", 2, kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		if got[0].Offset != 2 || got[1].Offset != 4 {
+			t.Errorf("the committed offsets are %d and %d, want 2 and 4", got[0].Offset, got[1].Offset)
+		}
+	})
+}
+
+func TestTheSweepKeepsTheSharedObjectsOfALostRangeObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 1, "ottla.diskless.sweep.interval.ms", "2000", "ottla.storage.delete.delay.ms", "0")
+		r.setDiskless("t", true)
+		r.lose(r.upload(3))
+		r.awaitSweep()
+		r.restart(0) // empties the cache of shared objects
+		r.expectOnlyInStore(0)
+	})
+}
+
+func TestRecordsOfALostSharedObjectAreTieredFromTheLeadersCopy(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 1)
+		r.setDiskless("t", true)
+		r.append(3)
+		time.Sleep(3 * time.Second)
+		r.check(r.disk.Remove(r.sharedObjects()[0]))
+		await(t, 2*time.Minute, "the records are tiered", func() bool { return len(r.rangeKeys()) == 1 })
+		r.restart(0)
+		r.expectOnlyInStore(0)
+	})
+}
+
+func TestMergedObjectsStayWhileTheirReplacementIsLost(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 1, "ottla.storage.delete.delay.ms", "30000")
+		r.setConfigsVia(r.all, "t", "retention.ms", "-1")
+		var originals []string
+		for range 7 {
+			originals = append(originals, r.upload(1))
+		}
+		r.append(1)
+		r.flushStore()
+		r.evict()
+		await(t, time.Minute, "the objects are merged", func() bool { return len(r.rangeKeys()) == 9 })
+		for _, key := range r.rangeKeys() {
+			if strings.HasSuffix(key, "-0.range") && key != originals[0] {
+				r.lose(key)
+			}
+		}
+		time.Sleep(90 * time.Second)
+		r.expectOnlyInStore(0)
+	})
+}

@@ -1,0 +1,51 @@
+package node
+
+import (
+	"context"
+	"time"
+
+	"ottla/internal/relay"
+	"ottla/internal/storage"
+	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/custody"
+	"ottla/log"
+	"ottla/protocol"
+	"ottla/protocol/peer"
+)
+
+// repairCallTime lets another broker build and upload one object.
+const repairCallTime = 10 * time.Minute
+
+// custodyParts are the owner of all deletions, and its calls to other brokers.
+type custodyParts struct {
+	*custody.Custodian // the replicas, which are opened earlier, call it through this struct
+	repairs            *storage.Repairs
+}
+
+// openCustody is a part of openStorage, once the store is open. It sets tieredStorage.objects.
+func (n *Node) openCustody() {
+	t, replicas := n.storage, n.replicas
+	images := journalBroker{replicas, n.metadata}
+	repairs := &storage.Repairs{Broker: n.id, Image: images.Image}
+	repairs.Call = n.openRelay("repairs", relay.Options{
+		Key: peer.KeyRepair, Handle: repairs.Serve, CallTime: repairCallTime,
+	}).Call
+	repairs.Log = func(p protocol.TopicIDPartition) *log.Log {
+		if l, _, err := replicas.ReplicaLog(p.ID, p.Partition); err == nil {
+			return l
+		}
+		return t.custody.Retired(p)
+	}
+	t.custody = custodyParts{repairs: repairs, Custodian: custody.New(custody.Options{
+		Bucket: t.store.Bucket, Owner: t.store, Suspect: repairs.Suspect, Logger: n.Logger,
+		Excerpt: func(ctx context.Context, p protocol.TopicIDPartition, from protocol.Offset) (catalog.Entry, error) {
+			return t.catalog.client.Excerpt(ctx, p, from)
+		},
+		Tiered: func(id protocol.TopicID) bool {
+			_, tiered := catalogImage{images.Image()}.Topic(id)
+			return tiered
+		},
+	})}
+	t.custody.RegisterMetrics(n.metrics.registry)
+	t.objects = t.custody.Bucket()
+}

@@ -1,0 +1,124 @@
+// Package custody owns one rule: a record leaves the cluster only because its retention, its compaction or a command
+// asked for that. Every other deletion relies on another copy, and asks the Custodian first:
+//
+//	what is deleted                       the copy that must be readable now
+//	a local segment of a tiered topic     the listed objects for its offsets
+//	a replica that was reassigned away    the same
+//	a shared object                       the same, for each replica's pointers into it
+//	a range object that was replaced      the listed object that stands for its offsets
+//
+// A copy counts if the catalog lists it, the store is the cluster's, and the object has just been read. In doubt the
+// Custodian keeps the bytes, says why in its Status, and has the partition's leader upload a lost object again.
+package custody
+
+import (
+	"context"
+	"log/slog"
+	"sync"
+	"time"
+
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/object"
+	"ottla/internal/storage/prefix"
+	"ottla/log"
+	"ottla/protocol"
+)
+
+// Options are the parts of a Custodian. All are required.
+type Options struct {
+	Bucket bucket.Bucket
+	Owner  prefix.Owner
+	// Excerpt is catalog.Client.Excerpt.
+	Excerpt func(context.Context, protocol.TopicIDPartition, protocol.Offset) (catalog.Entry, error)
+	// Tiered reports whether a topic exists and is tiered. It does not block.
+	Tiered func(protocol.TopicID) bool
+	// Suspect tells a partition's leader about an object that is missing or corrupt.
+	Suspect func(context.Context, protocol.TopicIDPartition, object.Range) error
+	Logger  *slog.Logger
+}
+
+// Custodian is one broker's owner of the rule. It is safe for concurrent use, and releases no local record before
+// Run is called.
+type Custodian struct {
+	o        Options
+	readBack allowance
+	woken    chan struct{}
+
+	mu       sync.Mutex
+	replicas map[*log.Log]*replica // until the log is closed
+	queue    []*replica            // those that wait for a check
+	running  int
+}
+
+// New returns a custodian. It does no I/O.
+func New(o Options) *Custodian {
+	return &Custodian{o: o, woken: make(chan struct{}, 1), replicas: map[*log.Log]*replica{}}
+}
+
+const (
+	maxChecks = 8 // at the same time
+	// retryPause follows a check that has left a doubt.
+	retryPause = 5 * time.Second
+)
+
+// Run checks the store for the replicas until ctx ends.
+func (c *Custodian) Run(ctx context.Context) {
+	var checks sync.WaitGroup
+	defer checks.Wait()
+	for retries := time.Tick(retryPause); ; {
+		for r := c.next(); r != nil && ctx.Err() == nil; r = c.next() {
+			checks.Go(func() { c.check(ctx, r) })
+		}
+		select {
+		case <-c.woken:
+		case <-retries:
+			c.retry()
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+func (c *Custodian) wake() {
+	select {
+	case c.woken <- struct{}{}:
+	default:
+	}
+}
+
+// next takes the replica whose check may begin, or returns nil.
+func (c *Custodian) next() *replica {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.queue) == 0 || c.running == maxChecks {
+		return nil
+	}
+	r := c.queue[0]
+	c.queue[0], c.queue = nil, c.queue[1:]
+	c.running++
+	return r
+}
+
+// retry queues the replicas with a doubt, and forgets closed logs.
+func (c *Custodian) retry() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for l, r := range c.replicas {
+		switch {
+		case l.Err() != nil && r.release == nil:
+			delete(c.replicas, l)
+		case r.doubt != nil:
+			c.enqueue(r)
+		}
+	}
+}
+
+// enqueue has a replica checked, unless that is planned or under way. The caller holds mu.
+func (c *Custodian) enqueue(r *replica) {
+	if !r.busy {
+		r.busy = true
+		c.queue = append(c.queue, r)
+		c.wake()
+	}
+}

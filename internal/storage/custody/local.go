@@ -1,0 +1,229 @@
+package custody
+
+// This file answers the replicas that are about to give up local records.
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"log/slog"
+	"slices"
+	"time"
+
+	"ottla/internal/storage/object"
+	"ottla/internal/storage/sabotage"
+	"ottla/internal/storage/status"
+	"ottla/log"
+	"ottla/protocol"
+)
+
+// evidenceAge is how long a check allows the deletion of local segments. It covers the wait for the log's next round.
+const evidenceAge = 10 * time.Second
+
+// replica is what is known about the copy of one log's records in the store. Custodian.mu guards it.
+type replica struct {
+	log  *log.Log
+	busy bool // queued, or being checked
+
+	// The local segments below dropTo wait for a check from the local start offset, and the sweep waits for one of the
+	// records from confirmed up to confirmTo.
+	dropTo, confirmTo protocol.Offset
+	release           func() // deletes the whole log; nil unless it is retired
+
+	confirmed protocol.Offset // the objects below it have been seen at some time
+	readBack  protocol.Offset // those below it have been read whole, as far as the allowance went
+	// The objects from the local start offset up to seen were there at seenAt.
+	seen   protocol.Offset
+	seenAt time.Time
+
+	doubt      error // why the latest check has stopped
+	doubtSince time.Time
+}
+
+// replicaOf returns the state of a log. The caller holds mu.
+func (c *Custodian) replicaOf(l *log.Log) *replica {
+	r := c.replicas[l]
+	if r == nil {
+		r = &replica{log: l}
+		c.replicas[l] = r
+	}
+	return r
+}
+
+// Release implements log.Custodian.
+func (c *Custodian) Release(l *log.Log, to protocol.Offset) protocol.Offset {
+	if sabotage.On(sabotage.CustodyTrustsCatalog) {
+		return to
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r, allowed := c.replicaOf(l), protocol.Offset(0)
+	if time.Since(r.seenAt) < evidenceAge {
+		allowed = min(to, r.seen)
+	}
+	if allowed < to {
+		r.dropTo = to
+		c.request(r)
+	}
+	return allowed
+}
+
+// Confirmed implements log.Custodian. The next call has the result of the check that this one begins.
+func (c *Custodian) Confirmed(l *log.Log) protocol.Offset {
+	end := l.TierState().End
+	if sabotage.On(sabotage.CustodyTrustsCatalog) {
+		return end
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.replicaOf(l)
+	r.confirmed = min(r.confirmed, end)
+	if r.confirmed < end {
+		r.confirmTo = end
+		c.request(r)
+	}
+	return r.confirmed
+}
+
+// Retire implements replica.Custodian.
+func (c *Custodian) Retire(l *log.Log, release func()) {
+	if sabotage.On(sabotage.CustodyTrustsCatalog) {
+		release()
+		return
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r := c.replicaOf(l)
+	r.release = release
+	c.enqueue(r)
+}
+
+// Retired returns the log of a former replica that is still kept, or nil.
+func (c *Custodian) Retired(p protocol.TopicIDPartition) *log.Log {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for l, r := range c.replicas {
+		if r.release != nil && l.Err() == nil && partitionOf(l) == p {
+			return l
+		}
+	}
+	return nil
+}
+
+func partitionOf(l *log.Log) protocol.TopicIDPartition {
+	return protocol.TopicIDPartition{ID: l.TopicID(), Partition: l.TopicPartition().Partition}
+}
+
+// request leaves a replica with a doubt to the retries. The caller holds mu.
+func (c *Custodian) request(r *replica) {
+	if r.doubt == nil {
+		c.enqueue(r)
+	}
+}
+
+// check looks in the store for what the replica waits for.
+func (c *Custodian) check(ctx context.Context, r *replica) {
+	c.mu.Lock()
+	asked := *r
+	c.mu.Unlock()
+	began := time.Now()
+	s := c.planSurvey(&asked)
+	reached, err := c.run(ctx, s)
+	if lost, ok := errors.AsType[*lostObject](err); ok {
+		c.suspect(ctx, partitionOf(r.log), lost.Range)
+	}
+
+	if ctx.Err() != nil {
+		return
+	}
+	c.mu.Lock()
+	r.readBack = max(r.readBack, reached)
+	if err != nil || reached > r.confirmed {
+		r.confirmed = reached
+	}
+	if s.fromLocalStart {
+		r.seen, r.seenAt = reached, time.Now()
+	}
+	c.noteDoubt(r, err, began)
+	c.endCheck(r, &asked)
+	c.mu.Unlock()
+	switch {
+	case err == nil && asked.release != nil:
+		asked.release()
+	case s.fromLocalStart && reached > s.from:
+		r.log.CheckLocalRetention()
+	}
+}
+
+// endCheck queues the replica again if it has asked for more meanwhile. The caller holds mu.
+func (c *Custodian) endCheck(r, asked *replica) {
+	r.busy = false
+	c.running--
+	c.wake()
+	switch {
+	case r.doubt != nil:
+	case asked.release != nil:
+		delete(c.replicas, r.log)
+	case r.dropTo != asked.dropTo || r.confirmTo != asked.confirmTo || r.release != nil:
+		c.enqueue(r)
+	default:
+		r.dropTo, r.confirmTo = 0, 0
+	}
+}
+
+// planSurvey may load the log.
+func (c *Custodian) planSurvey(r *replica) survey {
+	l := r.log
+	s := survey{partition: partitionOf(l), from: l.LocalStartOffset(), readBack: r.readBack}
+	if l.Err() != nil || !c.o.Tiered(l.TopicID()) {
+		return s // switching tiering off and deleting the topic are commands
+	}
+	end := l.TierState().End
+	s.to = min(max(r.dropTo, r.confirmTo), end)
+	s.fromLocalStart = r.dropTo > s.from || r.release != nil
+	if !s.fromLocalStart {
+		s.from = max(s.from, r.confirmed)
+	}
+	if r.release != nil { // it does not know what has been tiered since its last contact with the leader
+		s.to, s.toIfListed = end, l.LogEndOffset()
+	}
+	return s
+}
+
+func (c *Custodian) suspect(ctx context.Context, p protocol.TopicIDPartition, r object.Range) {
+	if err := c.o.Suspect(ctx, p, r); err != nil { // the retry repeats it, and the doubt is reported
+		c.o.Logger.Debug("cannot tell the leader about a missing or corrupt object", slog.Any("error", err))
+	}
+}
+
+// noteDoubt records the outcome of a check. The caller holds mu.
+func (c *Custodian) noteDoubt(r *replica, err error, began time.Time) {
+	if err != nil && r.doubt == nil {
+		r.doubtSince = began
+	}
+	if isLost(err) && !isLost(r.doubt) { // an outage is logged once, by the uploads
+		c.o.Logger.Warn("keeping local records, because their object is missing or corrupt",
+			slog.String("partition", r.log.TopicPartition().String()), slog.Any("error", err))
+	}
+	r.doubt = err
+}
+
+// Status lists the replicas that keep records because of a doubt. It does no I/O.
+func (c *Custodian) Status() (kept []status.Kept) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for l, r := range c.replicas {
+		if r.doubt == nil || l.Err() != nil {
+			continue
+		}
+		name := l.TopicPartition()
+		kept = append(kept, status.Kept{
+			Topic: name.Topic, Partition: name.Partition, Offset: int64(r.confirmed), Lost: isLost(r.doubt),
+			Error: r.doubt.Error(), FailingMs: time.Since(r.doubtSince).Milliseconds(),
+		})
+	}
+	slices.SortFunc(kept, func(a, b status.Kept) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
+	})
+	return kept
+}

@@ -1,0 +1,103 @@
+package storage
+
+// This file has both ends of version 0 of peer.KeyRepair. Requests and responses are JSON.
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+
+	"ottla/controller/image"
+	"ottla/internal/storage/object"
+	"ottla/internal/storage/tier"
+	"ottla/log"
+	"ottla/protocol"
+)
+
+// Repairs connects the broker that finds a missing or corrupt object, the partition's leader, and the broker that has
+// the records. All fields must be set before the first call.
+type Repairs struct {
+	Broker protocol.BrokerID
+	Image  func() *image.Image
+	Tier   *tier.Manager
+	// Log returns this broker's log of a partition, even if it is no longer a replica, or nil.
+	Log func(protocol.TopicIDPartition) *log.Log
+	// Call runs Serve on another broker.
+	Call func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error)
+}
+
+// repairRequest has one field set. The response to Rebuild is a tier.Rebuilt, and that to Suspect is empty.
+type repairRequest struct {
+	Rebuild *tier.Rebuild `json:",omitempty"`
+	Suspect *suspect      `json:",omitempty"`
+}
+
+type suspect struct {
+	Partition protocol.TopicIDPartition
+	Range     object.Range
+}
+
+// Serve answers another broker.
+func (r *Repairs) Serve(ctx context.Context, body []byte) ([]byte, error) {
+	var request repairRequest
+	if err := json.Unmarshal(body, &request); err != nil {
+		return nil, fmt.Errorf("decode a repair request: %w", err)
+	}
+	if s := request.Suspect; s != nil {
+		return nil, r.Tier.Suspect(ctx, s.Partition, s.Range)
+	}
+	if request.Rebuild == nil {
+		return nil, errors.New("this version does not know the repair request")
+	}
+	l := r.Log(request.Rebuild.Partition)
+	if l == nil {
+		return json.Marshal(tier.Rebuilt{LocalStart: tier.NoRecords})
+	}
+	rebuilt, err := r.Tier.Rebuild(ctx, l, *request.Rebuild)
+	if err != nil {
+		return nil, err
+	}
+	return json.Marshal(rebuilt)
+}
+
+func (r *Repairs) call(ctx context.Context, to protocol.BrokerID, request repairRequest) ([]byte, error) {
+	body, err := json.Marshal(request)
+	if err == nil {
+		body, err = r.Call(ctx, to, body)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("broker %d: %w", to, err)
+	}
+	return body, nil
+}
+
+// Suspect implements custody.Options.Suspect.
+func (r *Repairs) Suspect(ctx context.Context, p protocol.TopicIDPartition, lost object.Range) (err error) {
+	switch state := r.Image().Partition(p.ID, p.Partition); {
+	case state == nil || state.Leader == protocol.NoBroker:
+		err = errors.New("the partition has no leader")
+	case state.Leader == r.Broker:
+		err = r.Tier.Suspect(ctx, p, lost)
+	default:
+		_, err = r.call(ctx, state.Leader, repairRequest{Suspect: &suspect{p, lost}})
+	}
+	return err
+}
+
+// OtherBrokers implements tier.Options.OtherBrokers.
+func (r *Repairs) OtherBrokers() (all []tier.Rebuilder) {
+	for _, b := range r.Image().Brokers() {
+		if b.ID == r.Broker || b.Fenced {
+			continue
+		}
+		all = append(all, func(ctx context.Context, rebuild tier.Rebuild) (rebuilt tier.Rebuilt, _ error) {
+			body, err := r.call(ctx, b.ID, repairRequest{Rebuild: &rebuild})
+			if err == nil {
+				err = json.Unmarshal(body, &rebuilt)
+			}
+			return rebuilt, err
+		})
+	}
+	return all
+}

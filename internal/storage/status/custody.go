@@ -1,0 +1,18 @@
+package status
+
+// Custody describes a broker's care for the last copy of records.
+type Custody struct {
+	Kept []Kept `json:"kept,omitempty"`
+	// CheckError says why the latest background check of the objects has failed.
+	CheckError string `json:"check_error,omitempty"`
+}
+
+// Kept is a replica, or a former one, that keeps tiered records because their copy in the store is in doubt.
+type Kept struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	Offset    int64  `json:"offset"`         // of the first such record
+	Lost      bool   `json:"lost,omitempty"` // their object is missing or corrupt
+	Error     string `json:"error"`
+	FailingMs int64  `json:"failing_ms"`
+}
