@@ -31,7 +31,11 @@ Tiered topics have what was uploaded, diskless topics all but the last journal i
 topics are empty. The records stay in the store. The node is both a broker and a controller.
 
 The new cluster has a new id, and takes the store over. The command refuses while the old cluster
-is writing to it, or if part of its journal or of a diskless topic is missing or corrupt.
+is writing to it, or if part of its journal or an object with records is missing. A store inside
+the old data directory must be moved out of it first, for example to DIR/ottla.objects of --data.
+
+The old brokers' static retention becomes cluster-wide configs, where it kept more than the defaults.
+The node does not start with other settings that keep less, or admit more, than theirs.
 If the command is interrupted, run it again. To rehearse, use --dry-run or a copy of the store.
 
 The store's endpoint and credentials come from --config and the environment, as for ottla serve.
@@ -69,9 +73,10 @@ func newClusterRestore() *cobra.Command {
 	c.Flags().StringVar(&f.serve.secretFile, "secret-file", "",
 		"`FILE` with the old cluster's secret, which the new one keeps (default: the secret in $OTTLA_SECRET)")
 	c.Flags().BoolVar(&f.dryRun, "dry-run", false, "list what would be restored and lost, and change nothing")
-	c.Flags().BoolVar(&f.force, "force", false, "take the store over although the old cluster is writing to it")
+	c.Flags().BoolVar(&f.force, "force", false,
+		"take the store over although the old cluster is writing to it, and wait until that has stopped")
 	c.Flags().BoolVar(&f.acceptDamage, "accept-damage", false,
-		"restore although objects of the journal or of diskless topics are missing or corrupt")
+		"restore although objects of the journal or of topics are missing or corrupt")
 	c.Flags().BoolVar(&f.withoutSecret, "without-secret", false,
 		"restore without the old cluster's secret, and lose users, tokens and password configs")
 	f.out.flag(c)
@@ -112,6 +117,10 @@ func (f *restoreFlags) options(c *cobra.Command) (o restore.Options, err error) 
 		Waiting: func(d time.Duration) {
 			fmt.Fprintf(stderr, "Watching the store for %s, to see whether the old cluster is still writing.\n",
 				d.Round(time.Second))
+		},
+		Fencing: func(d time.Duration) {
+			fmt.Fprintf(stderr, "The store is claimed. Waiting up to %s for the old cluster to notice that, so that it "+
+				"acknowledges\nno record that the new one lacks.\n", d.Round(time.Second))
 		},
 	}
 	if o.Data, err = filepath.Abs(f.data); err != nil {
@@ -192,6 +201,9 @@ func (f *restoreFlags) printReport(c *cobra.Command, r *restore.Report) error {
 		if p.LostFrom < p.LostTo {
 			lost = fmt.Sprintf("%d-%d", p.LostFrom, p.LostTo-1)
 		}
+		if p.MissingOffsets > 0 {
+			lost = strings.TrimPrefix(lost+", ", "none, ") + fmt.Sprint(p.MissingOffsets, " in missing objects")
+		}
 		partitions.rows = append(partitions.rows,
 			[]any{fmt.Sprintf("%s-%d", p.Topic, p.Partition), p.Tiered, p.Start, p.End, lost, asOf})
 	}
@@ -225,6 +237,15 @@ func (f *restoreFlags) printReport(c *cobra.Command, r *restore.Report) error {
 			return err
 		}
 	}
+	if len(r.InheritedConfigs) > 0 {
+		fmt.Fprintf(w, "\nTo keep what the old brokers kept, the new cluster has these cluster-wide configs. They override\n"+
+			"static settings, until `ottla config unset cluster NAME`:\n  %s\n",
+			strings.Join(restore.Assignments(r.InheritedConfigs), "\n  "))
+	}
+	if len(r.RequiredSettings) > 0 {
+		fmt.Fprintf(w, "\nEach node needs these static settings of the old brokers:\n  %s\n",
+			strings.Join(restore.Assignments(r.RequiredSettings), "\n  "))
+	}
 	for _, objection := range r.Objections {
 		fmt.Fprintf(w, "\nWarning: %s.\n", objection.Problem)
 	}
@@ -251,11 +272,13 @@ func (f *restoreFlags) printNextSteps(w io.Writer, o restore.Options, r *restore
 	if f.serve.file != "" || secured {
 		command += " --config " + admin.ShellQuote(cmp.Or(f.serve.file, "FILE"))
 	}
+	for _, setting := range restore.Assignments(r.RequiredSettings) {
+		command += " --set " + admin.ShellQuote(setting)
+	}
 	fmt.Fprintf(w, "\nRestored as node %d of the new cluster %s. Start it, in the same environment, with\n  %s\n",
 		r.Node, r.ClusterID, command)
 	if secured {
-		fmt.Fprintln(w, "The store has no static settings. The node does not start without the old cluster's settings\n"+
-			"for listeners, logins and ACLs.")
+		fmt.Fprintln(w, "The node does not start without the old cluster's settings for listeners, logins and ACLs.")
 	}
 	if len(r.LostNodes) > 0 {
 		fmt.Fprintln(w, "Then start empty nodes with --join and the same store. They are filled automatically;\n"+

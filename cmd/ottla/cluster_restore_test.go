@@ -157,6 +157,15 @@ func TestRestoreFromACopyOfTheDefaultStore(t *testing.T) {
 
 	var report restore.Report
 	third := filepath.Join(dir, "third")
+	if _, err := run(t.Context(), nil, "cluster", "restore", "--from", store, "--data", third); err == nil ||
+		!strings.Contains(err.Error(), "inside the old data directory "+data) {
+		t.Fatalf("a restore from a store in a data directory: %v", err)
+	}
+	outside := filepath.Join(dir, "store")
+	if err := os.Rename(store, outside); err != nil {
+		t.Fatal(err)
+	}
+	store = outside
 	if err := json.Unmarshal([]byte(command("-o json --data "+third)), &report); err != nil {
 		t.Fatal(err)
 	}

@@ -15,7 +15,7 @@ import (
 func (n *Node) journalOptions() journal.Options {
 	return journal.Options{
 		Broker: journalBroker{n.replicas, n.metadata}, BrokerID: n.id, Incarnation: n.self.Incarnation(),
-		Secret: n.Secret, Security: n.journalSecurity(), Logger: n.Logger,
+		Secret: n.Secret, Security: n.journalSecurity(), Settings: n.safeguards(), Logger: n.Logger,
 	}
 }
 
@@ -25,7 +25,7 @@ func (n *Node) journalSecurity() journal.Security {
 
 // checkRestored refuses a directory that a restore has not finished, and settings that do not fit it.
 func (n *Node) checkRestored() error {
-	return restore.CheckStart(n.FS, n.dirs[0], n.static().String("ottla.storage.url"), n.journalSecurity())
+	return restore.CheckStart(n.FS, n.dirs[0], n.static().String(storageURLKey), n.journalSecurity(), n.safeguards())
 }
 
 // journalBroker implements journal.Broker.

@@ -176,7 +176,7 @@ func (n *Node) openComponents(context.Context) error {
 	n.member = membership.NewMember(n.discovery, membership.Options{
 		Disks: n.store, Epochs: n.store, Failure: n.failure, Settings: n.configs.values, Given: n.given,
 		CheckStore: n.storage.checkStore(n.static().Bool("remote.log.storage.system.enable")),
-		Inherit:    n.inheritRequest,
+		Inherit:    n.inheritAfterRecovery,
 	})
 	if err := n.openMetadata(); err != nil {
 		return err
@@ -295,6 +295,7 @@ func (n *Node) register(ctx context.Context) (err error) {
 	case err != nil:
 		return err
 	case mustJoin:
+		n.adoptRetentionAfterJoining(ctx)
 		return n.discovery.Joined()
 	case broker:
 		n.run("membership", n.member.Run)
@@ -314,8 +315,8 @@ func (n *Node) admitClients(context.Context) error {
 		n.onClose(n.pusher.Close) // again, so that its requests end while the node can store their outcomes
 	}
 	if n.http != nil {
-		member, store := n.member, n.store
-		n.http.obstacle.Store(new(func() string { return cmp.Or(member.WriteRefusal(), store.Stalled()) }))
+		member, store, restored := n.member, n.store, n.restoredObstacle()
+		n.http.obstacle.Store(new(func() string { return cmp.Or(member.WriteRefusal(), store.Stalled(), restored()) }))
 		n.http.catchUp = &catchUp{broker: n.id, images: n.metadata}
 		n.http.ready.Store(true)
 	}

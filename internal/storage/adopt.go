@@ -65,6 +65,8 @@ func (s *Service) summarize(err error) string {
 	}
 	cause := "cannot use the object store"
 	switch {
+	case errors.As(err, new(restoreAdvice)):
+		return restoreSummary
 	case errors.Is(err, prefix.ErrForeign):
 		return prefix.ErrForeign.Error()
 	case errors.Is(err, errBehind):
@@ -127,7 +129,7 @@ func (s *Service) adopt(ctx context.Context, validateOnly bool) error {
 	}
 	g, err := own(ctx)
 	if err != nil {
-		return err
+		return store.adviseRestore(err)
 	}
 	if _, err := store.checkMarkers(ctx, g); err != nil {
 		return err

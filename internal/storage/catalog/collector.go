@@ -36,7 +36,8 @@ type CollectorOptions struct {
 	Bucket   bucket.Bucket
 	Owner    prefix.Owner
 	Metadata func() Metadata
-	// Journaled returns the offset of a shard below which every restore sees its records.
+	// Journaled returns the offset of a shard below which every restore sees its records. While
+	// it returns NoOffset, nothing of that shard is deleted.
 	Journaled func(shard int32) protocol.Offset
 	// Delay returns ottla.storage.delete.delay.ms.
 	Delay func() time.Duration
@@ -212,15 +213,17 @@ func (c *Collector) collect(id int32, j *shardJob) error {
 	if err != nil {
 		return fmt.Errorf("read %s-%d: %w", Topic, id, err)
 	}
+	held := false
 	if s.garbage > 0 {
 		journaled := min(c.o.Journaled(id), s.end)
 		if sabotage.On(sabotage.DeleteBeforeJournal) {
 			journaled = s.end
 		}
 		p.advance(journaled, s.newest, time.Now(), c.o.Delay())
+		held = journaled == protocol.NoOffset
 	}
 	c.report(j, s.garbage)
-	if s.garbage == 0 || p.due == p.deleted {
+	if s.garbage == 0 || held || p.due == p.deleted {
 		return nil
 	}
 	return c.deleteDue(id, j, s.garbage)

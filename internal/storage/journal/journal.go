@@ -4,6 +4,7 @@
 package journal
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -72,7 +73,7 @@ type Broker interface {
 	DeleteRetention(p protocol.TopicIDPartition) (time.Duration, error)
 }
 
-// Options are the arguments of New. Secret, Security and Metrics are optional.
+// Options are the arguments of New. Secret, Security, Settings and Metrics are optional.
 type Options struct {
 	Bucket      bucket.Bucket
 	Owner       prefix.Owner
@@ -83,6 +84,8 @@ type Options struct {
 	// Secret is the cluster secret. Without one, the secret parts of the metadata are not uploaded.
 	Secret   string
 	Security Security
+	// Settings are the broker's static settings that a restore must know. The journal does not interpret them.
+	Settings map[string]string
 	Logger   *slog.Logger
 	Metrics  *Metrics
 	// BeforeUpload, unless it is nil, must succeed before an object or a heartbeat is uploaded. The
@@ -101,6 +104,13 @@ type Status struct {
 	// Behind names the diskless partitions whose tails wait for the uploader, and BehindFor is the longest wait.
 	Behind    []string
 	BehindFor time.Duration
+
+	// Checked is when the broker last compared the store with its journal; zero before the first time.
+	Checked time.Time
+	// Damage names an object that a restore needs, and that is missing or corrupt. Repaired is the last one that the
+	// broker has written again.
+	Damage, Repaired error
+	RepairedAt       time.Time
 }
 
 // Journal writes one broker's part of the journal.
@@ -122,6 +132,7 @@ type Journal struct {
 	pruneErr   error
 	omitted    int
 	behind     backlogs
+	checks     checkResults
 }
 
 // New returns a journal that does nothing until Run or Flush is called.
@@ -145,15 +156,14 @@ func (j *Journal) Run(ctx context.Context) error {
 	j.current = time.Now()
 	j.mu.Unlock()
 	var background sync.WaitGroup
-	background.Go(func() { // apart from the rounds, which may take long
-		for period := time.Duration(0); wait(ctx, period); {
-			period = min(j.o.Interval(), maxHeartbeat)
-			j.sendHeartbeat(ctx, period)
-		}
-	})
+	background.Go(func() { j.keepBeating(ctx) }) // apart from the rounds, which may take long
+	background.Go(func() { j.checkInBackground(ctx) })
 	background.Go(func() {
-		for wait(ctx, pruneInterval) {
-			j.prune(ctx)
+		for pause := pruneInterval; wait(ctx, pause); {
+			pause = pruneInterval
+			if errors.Is(j.prune(ctx), errDamaged) { // to see soon that it is repaired
+				pause = j.checkPause()
+			}
 		}
 	})
 	for ctx.Err() == nil {
@@ -166,10 +176,11 @@ func (j *Journal) Run(ctx context.Context) error {
 	if err := j.round(last, true); err != nil {
 		j.o.Logger.Info("stopping without a last upload of the journal", "error", err)
 	}
-	j.sendHeartbeat(last, 0)
+	_ = j.sendHeartbeat(last, 0) // without it, a restore only waits longer
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.current, j.unready, j.err, j.pruneErr, j.behind = time.Time{}, time.Time{}, nil, nil, backlogs{}
+	j.checks = checkResults{}
 	return nil
 }
 
@@ -185,12 +196,18 @@ func wait(ctx context.Context, d time.Duration) bool {
 
 // Flush returns once the store has this broker's metadata, and all that was committed in the internal and
 // diskless partitions that it leads, except behind a backlog of inline records. From then on no restore uses a
-// batch that the logs of those diskless partitions have lost or deleted.
-func (j *Journal) Flush(ctx context.Context) error { return j.round(ctx, true) }
+// batch that the logs of those diskless partitions have lost or deleted. It repairs what Check would.
+func (j *Journal) Flush(ctx context.Context) error {
+	if _, err := j.look(ctx, new(readPass)); err != nil {
+		return err
+	}
+	return j.round(ctx, true)
+}
 
 // Journaled returns the offset below which every restore has the records of an internal partition that
 // this broker leads, and metadata at least as new as that by which they were decided. It returns
-// NoOffset until the current leadership has uploaded a full copy. It does not wait for the store.
+// NoOffset until the current leadership has uploaded a full copy, and while this broker's journal awaits a
+// repair. It does not wait for the store.
 func (j *Journal) Journaled(topic string, partition int32) protocol.Offset {
 	img := j.o.Broker.Image()
 	if img == nil || img.Topic(topic) == nil {
@@ -199,15 +216,22 @@ func (j *Journal) Journaled(topic string, partition int32) protocol.Offset {
 	p := protocol.TopicIDPartition{ID: img.Topic(topic).ID, Partition: partition}
 	j.mu.Lock()
 	c, found := j.durable[p]
+	damaged := j.checks.damage != nil
 	j.mu.Unlock()
-	state := img.Partition(p.ID, partition)
-	if !found || state == nil {
-		return protocol.NoOffset
-	}
-	if _, o, err := j.lead(p, state); err != nil || o.Since != c.epoch {
+	if !found || damaged || !j.continues(p, c) {
 		return protocol.NoOffset
 	}
 	return c.end
+}
+
+// continues reports whether the leadership that has written a chain lasts.
+func (j *Journal) continues(p protocol.TopicIDPartition, c chain) bool {
+	state := j.o.Broker.Image().Partition(p.ID, p.Partition)
+	if state == nil || state.Leader != j.o.BrokerID {
+		return false
+	}
+	_, o, err := j.lead(p, state)
+	return err == nil && o.Since == c.epoch
 }
 
 func (j *Journal) lead(p protocol.TopicIDPartition, state *image.Partition) (Log, log.Offsets, error) {
@@ -219,15 +243,23 @@ func (j *Journal) lead(p protocol.TopicIDPartition, state *image.Partition) (Log
 	return l, o, err
 }
 
+// Settings returns Options.Settings.
+func (j *Journal) Settings() map[string]string { return j.o.Settings }
+
 // Status returns the zero value before Run.
 func (j *Journal) Status() Status {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	s := Status{Err: j.err, OmittedSecrets: j.omitted}
+	s := Status{
+		Err: j.err, OmittedSecrets: j.omitted,
+		Checked: j.checks.at, Damage: j.checks.damage, Repaired: j.checks.repaired, RepairedAt: j.checks.repairedAt,
+	}
 	if s.Behind = j.behind.partitions; len(s.Behind) > 0 {
 		s.BehindFor = time.Since(j.behind.since)
 	}
-	if s.Err == nil {
+	if errors.Is(j.pruneErr, errDamaged) {
+		s.Damage = cmp.Or(s.Damage, j.pruneErr)
+	} else if s.Err == nil {
 		s.Err = j.pruneErr
 	}
 	if !j.current.IsZero() {
@@ -269,6 +301,9 @@ func (j *Journal) noteRound(began time.Time, err error) {
 	switch {
 	case err == nil:
 		j.current, j.unready, j.beat.CheckedMs = began, time.Time{}, began.UnixMilli()
+		if j.checks.damage != nil {
+			j.checks = checkResults{at: j.checks.at, repaired: j.checks.damage, repairedAt: time.Now()}
+		}
 	case errors.Is(err, errNotReady):
 		if j.unready.IsZero() {
 			j.unready = began
@@ -290,26 +325,32 @@ func (j *Journal) noteRound(began time.Time, err error) {
 	}
 }
 
-func (j *Journal) prune(ctx context.Context) {
-	if j.acquire(ctx) != nil {
-		return
+// prune records its own failures for Status, and returns the one that stands.
+func (j *Journal) prune(ctx context.Context) error {
+	if err := j.acquire(ctx); err != nil {
+		return err
 	}
 	// What was journaled for a deleted topic stays until the store's metadata lacks the topic too.
 	img, err := j.writer.prepare(ctx, false)
 	j.release()
 	if err != nil { // the rounds report it
-		return
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		return j.pruneErr
 	}
 	if j.designated(img) {
 		err = j.pruner.run(ctx, j.o.Bucket, j.o.Owner, img)
 	}
 	if err != nil && ctx.Err() == nil {
-		err = fmt.Errorf("delete superseded journal objects: %w", err)
+		if !errors.Is(err, errDamaged) {
+			err = fmt.Errorf("delete superseded journal objects: %w", err)
+		}
 		j.o.Logger.Warn("cannot delete superseded journal objects; retrying later", "error", err)
 	}
 	j.mu.Lock()
 	j.pruneErr = err
 	j.mu.Unlock()
+	return err
 }
 
 // designated reports whether this broker uploads the metadata and prunes: it is the first that is not
@@ -319,28 +360,53 @@ func (j *Journal) designated(img *image.Image) bool {
 	return first == j.o.BrokerID || first == protocol.NoBroker
 }
 
-func (j *Journal) sendHeartbeat(ctx context.Context, period time.Duration) {
+func (j *Journal) heartbeatPeriod() time.Duration { return min(j.o.Interval(), maxHeartbeat) }
+
+// keepBeating sends heartbeats until ctx ends, and hands the journal over if another cluster claims the store.
+func (j *Journal) keepBeating(ctx context.Context) {
+	var last time.Time // of the last heartbeat that was stored
+	for period := time.Duration(0); wait(ctx, period); {
+		period = j.heartbeatPeriod()
+		switch err := j.sendHeartbeat(ctx, period); {
+		case err == nil:
+			last = time.Now()
+		case errors.Is(err, prefix.ErrForeign) && time.Since(last) < maxHandoverDelay:
+			j.handOver(ctx)
+			last = time.Time{}
+		}
+	}
+}
+
+// sendHeartbeat also counts and logs a failure.
+func (j *Journal) sendHeartbeat(ctx context.Context, period time.Duration) error {
 	generation, err := j.o.Owner.Generation(ctx)
 	if err == nil {
-		j.mu.Lock()
-		j.beat.Count++
-		j.beat.PeriodMs = (period + time.Millisecond - 1).Milliseconds()
-		beat := j.beat
-		j.mu.Unlock()
-		key := sessionID{generation, j.o.BrokerID, j.o.Incarnation}.heartbeatKey()
-		if err = j.announce(generation, 0, beat.Count); err == nil {
-			err = j.put(ctx, key, beat.encode(key))
-		}
-		if err == nil {
-			j.mu.Lock()
-			j.storedBeat = beat.Count
-			j.mu.Unlock()
-		}
+		err = j.putHeartbeat(ctx, generation, period)
 	}
 	if err != nil && ctx.Err() == nil { // a round reports the same cause
 		j.o.Metrics.failures.Inc()
 		j.o.Logger.Debug("cannot upload the journal's heartbeat", "error", err)
 	}
+	return err
+}
+
+func (j *Journal) putHeartbeat(ctx context.Context, generation prefix.Generation, period time.Duration) error {
+	j.mu.Lock()
+	j.beat.Count++
+	j.beat.PeriodMs = (period + time.Millisecond - 1).Milliseconds()
+	beat := j.beat
+	j.mu.Unlock()
+	key := sessionID{generation, j.o.BrokerID, j.o.Incarnation}.heartbeatKey()
+	if err := j.announce(generation, 0, beat.Count); err != nil {
+		return err
+	}
+	if err := j.put(ctx, key, beat.encode(key)); err != nil {
+		return err
+	}
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.storedBeat = max(j.storedBeat, beat.Count)
+	return nil
 }
 
 func (j *Journal) put(ctx context.Context, key string, object []byte) error {

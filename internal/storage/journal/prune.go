@@ -2,6 +2,8 @@ package journal
 
 import (
 	"context"
+	"errors"
+	"fmt"
 	"maps"
 	"slices"
 
@@ -13,6 +15,9 @@ import (
 
 // keptImages includes one for a restore to fall back on.
 const keptImages = 2
+
+// errDamaged stops the pruner until the partitions' leaders have replaced what is lost.
+var errDamaged = errors.New("a broker's last objects are lost")
 
 // pruner deletes the objects that two successive runs have found superseded. The time between the runs
 // lets late uploads land, and readers finish.
@@ -30,6 +35,11 @@ func (p *pruner) run(ctx context.Context, b bucket.Bucket, owner prefix.Owner, i
 	generation, err := owner.Confirm(ctx)
 	if err != nil {
 		return err
+	}
+	v.dropReplaced(img, generation)
+	if len(v.Problems) > 0 { // what looks superseded may be all that is left
+		p.superseded = nil
+		return fmt.Errorf("%w: %s", errDamaged, v.Problems[0])
 	}
 	kept, err := inherited(ctx, b, img)
 	if err != nil {

@@ -22,12 +22,17 @@ func (j *Journal) Follow(img *image.Image, d *image.Delta) {
 			continue
 		}
 		if c.Old == nil || !slices.EqualFunc(c.Old.Partitions, c.New.Partitions, sameLeader) {
-			select {
-			case j.early <- struct{}{}:
-			default:
-			}
+			j.hurry()
 			return
 		}
+	}
+}
+
+// hurry brings the next round forward.
+func (j *Journal) hurry() {
+	select {
+	case j.early <- struct{}{}:
+	default:
 	}
 }
 

@@ -18,6 +18,11 @@ const (
 	tailFormat  = tailsPrefix + "%d-%d-%x-%012d-%d.tail"
 )
 
+// tailsPrefix begins the keys of the session's tail objects.
+func (s sessionID) tailsPrefix() string {
+	return fmt.Sprintf("%s%d-%d-%x-", tailsPrefix, s.generation, s.broker, s.incarnation[:])
+}
+
 // tail is the part of a mark that only partitions with pointers have.
 type tail struct {
 	tiered   protocol.Offset    // the leader's tiered end, which the journaled catalog may not have reached
@@ -27,10 +32,11 @@ type tail struct {
 	// These are not stored.
 	inlineBytes int // of the records that the writer has met since tiered has moved
 	backlog     backlog
+	lost        bool // an object with its batches is missing or corrupt
 }
 
 func (t *tail) equal(other *tail) bool {
-	return other != nil && t.tiered == other.tiered && t.from == other.from && t.to == other.to &&
+	return other != nil && !other.lost && t.tiered == other.tiered && t.from == other.from && t.to == other.to &&
 		slices.Equal(t.epochs, other.epochs)
 }
 

@@ -88,7 +88,7 @@ func (t *tail) resume(old mark, o log.Offsets) {
 	t.from = max(t.tiered, o.LocalStart, o.LogStart)
 	t.to = t.from
 	was := old.tail
-	if was == nil || old.epoch != o.Since || t.tiered < was.tiered {
+	if was == nil || was.lost || old.epoch != o.Since || t.tiered < was.tiered {
 		return
 	}
 	if keptUp := was.to >= max(old.end, o.LocalStart, o.LogStart); keptUp || was.to >= t.from {
@@ -141,14 +141,19 @@ func (w *writer) uploadTails(ctx context.Context) error {
 	if len(t.runs) == 0 {
 		return nil
 	}
-	if _, err := w.j.o.Owner.Generation(ctx); err != nil {
+	if _, err := w.generation(ctx); err != nil {
 		return err
 	}
 	t.sequence++
 	index := tailIndex{writtenMs: time.Now().UnixMilli(), metadataOffset: w.j.o.Broker.Image().Offset(), runs: t.runs}
 	key, frame := index.encode(w.session, t.sequence, len(t.batches))
-	if err := w.j.put(ctx, key, append(frame, t.batches...)); err != nil {
+	object := append(frame, t.batches...)
+	if err := w.j.put(ctx, key, object); err != nil {
 		return err
+	}
+	w.uploaded[key] = fingerprintOf(object)
+	for _, r := range t.runs {
+		w.tailEnds[key] = append(w.tailEnds[key], tailEnd{r.partition, r.since, r.next})
 	}
 	t.runs, t.batches = nil, nil
 	return nil

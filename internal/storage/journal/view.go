@@ -24,14 +24,17 @@ type session struct {
 	objects   map[int64]bucket.Info
 	beatInfo  bucket.Info // without a key if there is no heartbeat
 	beat      heartbeat
-	manifest  *manifest // of the last readable object; nil if there is none
-	manifestN int64     // that object's sequence
+	manifest  *manifest         // of the last readable object; nil if there is none
+	manifestN int64             // that object's sequence
+	settings  map[string]string // of that object; nil if it has none
+	problems  []string          // with its heartbeat and its last objects
 }
 
 // View is the journal as it was listed at one time. For each partition it selects the chain and the mark
 // of the newest generation and, within that, of the newest leadership.
 type View struct {
-	// Problems describes each missing or corrupt object that the view's methods have met.
+	// Problems describes each missing or corrupt object that the view's methods have met. Metadata removes those
+	// that other objects have replaced.
 	Problems []string
 
 	bucket   bucket.Bucket
@@ -94,7 +97,7 @@ func OpenUpTo(ctx context.Context, b bucket.Bucket, last prefix.Generation) (*Vi
 		if s.beatInfo.Key == "" || s.id.generation > last {
 			continue
 		}
-		if s.beat, err = readHeartbeat(ctx, b, s.beatInfo); v.note(err) != nil {
+		if s.beat, err = readHeartbeat(ctx, b, s.beatInfo); s.note(err) != nil {
 			return nil, err
 		}
 	}
@@ -108,11 +111,12 @@ func OpenUpTo(ctx context.Context, b bucket.Bucket, last prefix.Generation) (*Vi
 	})
 	for _, s := range v.sessions {
 		if e := earlier[s.id]; e != nil {
-			s.beat = e.beat
+			s.beat, s.problems = e.beat, e.problems
 		}
 		if err := v.readManifest(ctx, s); err != nil {
 			return nil, err
 		}
+		v.Problems = append(v.Problems, s.problems...)
 	}
 	v.images, err = listImages(ctx, b)
 	v.images = slices.DeleteFunc(v.images, func(i listedImage) bool { return i.id.generation > last })
@@ -120,11 +124,11 @@ func OpenUpTo(ctx context.Context, b bucket.Bucket, last prefix.Generation) (*Vi
 }
 
 // note records an error that is about an object, and returns any other.
-func (v *View) note(err error) error {
+func (s *session) note(err error) error {
 	if !unreadable(err) {
 		return err
 	}
-	v.problem("%v", err)
+	s.problems = append(s.problems, err.Error())
 	return nil
 }
 
@@ -137,19 +141,19 @@ func (v *View) problem(format string, args ...any) {
 func (v *View) readManifest(ctx context.Context, s *session) error {
 	sequences := slices.Sorted(maps.Keys(s.objects))
 	if s.beat.Sequence > 0 && (len(sequences) == 0 || sequences[len(sequences)-1] < s.beat.Sequence) {
-		v.problem("%s is missing", s.id.key(s.beat.Sequence))
+		s.problems = append(s.problems, s.id.key(s.beat.Sequence)+" is missing")
 	}
 	for _, n := range slices.Backward(sequences) {
-		m, _, err := v.readJournal(ctx, s.objects[n])
+		m, chunks, err := v.readJournal(ctx, s.objects[n])
 		if err == nil {
-			s.manifest, s.manifestN = m, n
+			s.manifest, s.manifestN, s.settings = m, n, decodeSettings(chunks)
 			choose(v.chains, s, m.chains, func(s *session, p protocol.TopicIDPartition) protocol.LeaderEpoch {
 				return s.manifest.chains[p].epoch
 			})
 			v.chooseMarks(s)
 			return nil
 		}
-		if v.note(err) != nil {
+		if s.note(err) != nil {
 			return err
 		}
 	}
@@ -198,6 +202,7 @@ var ErrNoMetadata = errors.New("the store has no copy of a cluster's metadata")
 
 // Metadata returns the newest image that can be read.
 func (v *View) Metadata(ctx context.Context) (*Metadata, error) {
+	damage := map[imageID]error{}
 	for _, listed := range v.images {
 		d, err := readObject(ctx, v.bucket, listed.info)
 		var m *Metadata
@@ -205,17 +210,33 @@ func (v *View) Metadata(ctx context.Context) (*Metadata, error) {
 			m, err = decodeMetadata(listed.id, d)
 		}
 		if err == nil {
+			// Another broker's upload of the same image is as good.
+			maps.DeleteFunc(damage, func(id imageID, _ error) bool {
+				return id.generation == listed.id.generation && id.offset == listed.id.offset
+			})
+			v.noteImages(damage)
 			v.checkNewest(m)
+			v.dropReplaced(m.Image, m.Generation)
 			return m, nil
 		}
-		if v.note(err) != nil {
+		if !unreadable(err) {
 			return nil, err
 		}
+		damage[listed.id] = err
 	}
+	v.noteImages(damage)
 	if len(v.Problems) > 0 {
 		return nil, fmt.Errorf("%w: %s", ErrNoMetadata, v.Problems[len(v.Problems)-1])
 	}
 	return nil, ErrNoMetadata
+}
+
+func (v *View) noteImages(damage map[imageID]error) {
+	for _, listed := range v.images {
+		if err := damage[listed.id]; err != nil {
+			v.problem("%v", err)
+		}
+	}
 }
 
 // checkNewest reports an image that a broker has seen in the store, and that is newer than m.
@@ -335,10 +356,10 @@ func (v *View) replaySession(ctx context.Context, s *session, replays []*replay,
 		}
 		_, chunks, err := v.readJournal(ctx, s.objects[n])
 		if err != nil {
-			if v.note(err) != nil {
+			if !unreadable(err) {
 				return err
 			}
-			delete(s.objects, n)
+			delete(s.objects, n) // Replay names it if a chain needs it
 			continue
 		}
 		for _, k := range chunks {
@@ -405,29 +426,40 @@ type Pulse struct{ beats, sequence int64 }
 
 // pulses also returns the longest heartbeat period of the sessions that have not stopped.
 func pulses(ctx context.Context, b bucket.Bucket, g prefix.Generation) (map[sessionID]Pulse, time.Duration, error) {
-	sessions, err := listSessions(ctx, b)
+	sessions, err := heartbeats(ctx, b, g)
 	if err != nil {
 		return nil, 0, err
 	}
 	all, longest := map[sessionID]Pulse{}, time.Duration(0)
-	for id, s := range sessions {
-		if id.generation != g {
-			continue
-		}
-		beat := heartbeat{PeriodMs: maxHeartbeat.Milliseconds()} // for a heartbeat that is missing or corrupt
-		if s.beatInfo.Key != "" {
-			if read, err := readHeartbeat(ctx, b, s.beatInfo); err == nil {
-				beat = read
-			} else if !unreadable(err) {
-				return nil, 0, err
-			}
-		}
-		p := Pulse{beats: beat.Count}
+	for _, s := range sessions {
+		p := Pulse{beats: s.beat.Count}
 		for n := range s.objects {
 			p.sequence = max(p.sequence, n)
 		}
-		all[id] = p
-		longest = max(longest, time.Duration(min(beat.PeriodMs, maxHeartbeat.Milliseconds()))*time.Millisecond)
+		all[s.id] = p
+		longest = max(longest, time.Duration(min(s.beat.PeriodMs, maxHeartbeat.Milliseconds()))*time.Millisecond)
 	}
 	return all, longest, nil
+}
+
+// heartbeats returns the sessions of a generation with their heartbeats. One whose heartbeat is missing or corrupt
+// counts as running.
+func heartbeats(ctx context.Context, b bucket.Bucket, g prefix.Generation) (map[sessionID]*session, error) {
+	sessions, err := listSessions(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	maps.DeleteFunc(sessions, func(id sessionID, _ *session) bool { return id.generation != g })
+	for _, s := range sessions {
+		s.beat = heartbeat{PeriodMs: maxHeartbeat.Milliseconds()}
+		if s.beatInfo.Key == "" {
+			continue
+		}
+		if read, err := readHeartbeat(ctx, b, s.beatInfo); err == nil {
+			s.beat = read
+		} else if !unreadable(err) {
+			return nil, err
+		}
+	}
+	return sessions, nil
 }

@@ -41,6 +41,14 @@ type writer struct {
 	cursors   map[protocol.TopicIDPartition]cursor
 	markedMs  int64 // when the marks were last read
 	buffer    []byte
+
+	// For check.go: the objects that a restore may need, and what those of tails have.
+	uploaded  map[string]fingerprint
+	tailEnds  map[string][]tailEnd
+	imageLost bool
+
+	hasSettings bool // the last manifest that was encoded has them
+	handingOver bool // see handover.go
 }
 
 type upload struct {
@@ -54,6 +62,9 @@ type cursor struct {
 	copied time.Time // when its full copy was made
 	grown  bool      // it has increments
 	seen   time.Time // the records beyond its end were committed after this time
+
+	objects []int64 // the sequences of those that have its chunks
+	lost    bool    // one of them is missing or corrupt
 }
 
 func (w *writer) round(ctx context.Context, withImage bool) error {
@@ -76,7 +87,7 @@ func (w *writer) round(ctx context.Context, withImage bool) error {
 	}
 	w.readMarks(img)
 	w.reportBacklogs(img)
-	if w.changed {
+	if w.changed || w.recordsSettings(img) && !w.hasSettings {
 		if err := w.upload(ctx, w.sequence+1); err != nil {
 			return err
 		}
@@ -98,7 +109,7 @@ func (w *writer) prepare(ctx context.Context, withImage bool) (*image.Image, err
 	if img == nil || img.ClusterID() == "" {
 		return nil, fmt.Errorf("the metadata is %w", errNotReady)
 	}
-	generation, err := o.Owner.Generation(ctx)
+	generation, err := w.generation(ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -142,7 +153,8 @@ func (e uploadError) Unwrap() error { return e.error }
 func (w *writer) begin(session sessionID) {
 	*w = writer{
 		j: w.j, objectBytes: w.objectBytes, images: w.images, session: session, sequence: 1,
-		cursors: map[protocol.TopicIDPartition]cursor{},
+		cursors:  map[protocol.TopicIDPartition]cursor{},
+		uploaded: map[string]fingerprint{}, tailEnds: map[string][]tailEnd{},
 		manifest: manifest{storedImage: protocol.NoOffset, chains: map[protocol.TopicIDPartition]chain{},
 			marks: map[protocol.TopicIDPartition]mark{}},
 	}
@@ -167,7 +179,7 @@ func (w *writer) follow(ctx context.Context, t *image.Topic, n int32) error {
 	}
 	c, exists := w.manifest.chains[p]
 	at := w.cursors[p]
-	fresh := !exists || c.epoch != o.Since || c.end < o.LogStart || c.end > o.HighWatermark ||
+	fresh := !exists || at.lost || c.epoch != o.Since || c.end < o.LogStart || c.end > o.HighWatermark ||
 		at.grown && began.Sub(at.copied) >= copyInterval
 	if !fresh && c.end == o.HighWatermark {
 		at.seen = began
@@ -181,7 +193,7 @@ func (w *writer) follow(ctx context.Context, t *image.Topic, n int32) error {
 		c = chain{id: w.lastChain, epoch: o.Since, first: w.sequence, start: o.LogStart, end: o.LogStart}
 		at = cursor{copied: began}
 	}
-	if err := w.copy(ctx, l, o, &c); err != nil {
+	if err := w.copy(ctx, l, o, &c, &at); err != nil {
 		return err
 	}
 	c.last, at.seen, at.grown = w.sequence, began, !fresh
@@ -193,7 +205,7 @@ func (w *writer) follow(ctx context.Context, t *image.Topic, n int32) error {
 // copy reads the log from the chain's end to the high watermark. Meanwhile compaction may remove a record
 // in favour of one beyond that offset, so copy goes on to the new high watermark, until a further pass
 // has needed no upload.
-func (w *writer) copy(ctx context.Context, l Log, o log.Offsets, c *chain) error {
+func (w *writer) copy(ctx context.Context, l Log, o log.Offsets, c *chain, at *cursor) error {
 	floor := w.sequence
 	for pass := 1; c.end < o.HighWatermark; pass++ {
 		before := w.sequence
@@ -209,6 +221,9 @@ func (w *writer) copy(ctx context.Context, l Log, o log.Offsets, c *chain) error
 			}
 			k.chain, c.end = c.id, k.next
 			k.encode(&w.chunks)
+			if n := len(at.objects); n == 0 || at.objects[n-1] != w.sequence {
+				at.objects = append(at.objects, w.sequence)
+			}
 		}
 		var err error
 		if o, err = l.Offsets(); err != nil { // the reads count only if the leadership has lasted
@@ -318,6 +333,10 @@ func (w *writer) upload(ctx context.Context, floor int64) error {
 	w.manifest.writtenMs, w.manifest.metadataOffset, w.manifest.floor = w.markedMs, img.Offset(), floor
 	e := newObject(w.session.key(w.sequence))
 	w.manifest.encode(e)
+	w.hasSettings = w.recordsSettings(img)
+	if w.hasSettings {
+		settingsChunk(w.j.o.Settings).encode(e)
+	}
 	e.b = append(e.b, w.chunks.b...)
 	w.unsent = &upload{sequence: w.sequence, object: e.finish(), chains: maps.Clone(w.manifest.chains)}
 	w.sequence++
@@ -330,7 +349,7 @@ func (w *writer) send(ctx context.Context) error {
 	if u == nil {
 		return nil
 	}
-	if _, err := w.j.o.Owner.Generation(ctx); err != nil {
+	if _, err := w.generation(ctx); err != nil {
 		return err
 	}
 	if err := w.j.announce(w.session.generation, u.sequence, 0); err != nil {
@@ -339,7 +358,7 @@ func (w *writer) send(ctx context.Context) error {
 	if err := w.j.put(ctx, w.session.key(u.sequence), u.object); err != nil {
 		return err
 	}
-	w.unsent = nil
+	w.unsent, w.uploaded[w.session.key(u.sequence)] = nil, fingerprintOf(u.object)
 	w.j.mu.Lock()
 	defer w.j.mu.Unlock()
 	w.j.durable, w.j.beat.Sequence = u.chains, u.sequence
@@ -349,10 +368,13 @@ func (w *writer) send(ctx context.Context) error {
 // storeImage makes sure that the store has img or a newer image.
 func (w *writer) storeImage(ctx context.Context, img *image.Image) error {
 	j, stored := w.j, w.manifest.storedImage
+	if w.imageLost {
+		stored = protocol.NoOffset
+	}
 	if stored >= img.Offset() {
 		return nil
 	}
-	if !j.designated(img) { // the designated broker may have been first
+	if !j.designated(img) && !w.imageLost { // the designated broker may have been first
 		all, err := listImages(ctx, j.o.Bucket)
 		if err != nil {
 			return err
@@ -373,7 +395,7 @@ func (w *writer) storeImage(ctx context.Context, img *image.Image) error {
 		stored = img.Offset()
 		j.noteOmitted(omitted)
 	}
-	w.manifest.storedImage = stored
+	w.manifest.storedImage, w.imageLost = stored, false
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	j.beat.StoredImage = int64(stored)

@@ -78,7 +78,8 @@ func TestTheSecondOfTwoRestoresIsToldOfTheFirst(t *testing.T) {
 		if _, err := Run(t.Context(), o); !errors.Is(err, errOvertaken) || strings.Contains(err.Error(), "again") {
 			t.Fatal(err)
 		}
-		if r := restore(t, o); len(r.Warnings) != 1 || !strings.Contains(r.Warnings[0], "an earlier restore") {
+		if r := restore(t, o); len(r.Warnings) != 2 || !strings.Contains(r.Warnings[0], "an earlier restore") ||
+			!strings.Contains(r.Warnings[1], "have not confirmed") {
 			t.Error(r.Warnings)
 		}
 		if keys := c.store.Keys(prefix.SpareDir); len(keys) > 0 {

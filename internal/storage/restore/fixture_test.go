@@ -19,6 +19,7 @@ import (
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/object"
 	"ottla/internal/storage/prefix"
+	"ottla/internal/storage/safeguard"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/checkpoint"
@@ -82,11 +83,23 @@ func newLostCluster(t *testing.T, security journal.Security) *lostCluster {
 			c.write(catalog.Topic, protocol.NoProducerID, one)
 		}
 	}
-	c.journal = journal.New(journal.Options{
-		Bucket: c.store, Owner: prefix.NewKeeper(c.store, oldCluster), Broker: c, BrokerID: 2, Secret: oldSecret,
-		Security: security, Interval: func() time.Duration { return time.Second }, Logger: quiet,
-	})
+	_, err = prefix.Claim(t.Context(), c.store, 0, oldCluster)
+	check(t, err)
+	c.store.Set(rangeKey, []byte("..")) // of the right size, without a footer
+	c.journal = c.newJournal(2, security, nil)
 	return c
+}
+
+var rangeKey = object.Key(protocol.TopicIDPartition{ID: topicIDs["tiered"]}, object.ID{Generation: 1, Claim: 1}, 0)
+
+// newJournal registers a broker with the given static settings.
+func (c *lostCluster) newJournal(id protocol.BrokerID, security journal.Security, static map[string]string) *journal.Journal {
+	c.apply(record.Of(&record.BrokerRegistration{Id: int32(id), IncarnationId: make([]byte, 16)}))
+	return journal.New(journal.Options{
+		Bucket: c.store, Owner: prefix.NewKeeper(c.store, oldCluster), Broker: c, BrokerID: id, Secret: oldSecret,
+		Security: security, Interval: func() time.Duration { return time.Second }, Logger: quiet,
+		Settings: safeguard.Of(static, nil),
+	})
 }
 
 func check(t *testing.T, err error) {

@@ -44,28 +44,43 @@ type plan struct {
 	groups     map[string]bool
 	incomplete bool // the catalog may lack objects that are the only copy of records
 	report     *Report
+
+	entries    map[protocol.TopicIDPartition]catalog.Entry // that the new cluster uses
+	safeguards safeguards
+	inspection inspection
 }
 
 // readPlan reads the journal for the cluster of the given generation, and writes its logs to t, if any.
 func readPlan(ctx context.Context, o Options, generation prefix.Generation, t *target) (*plan, error) {
-	p := &plan{
+	p := newPlan(o, generation, t)
+	return p, p.read(ctx)
+}
+
+func newPlan(o Options, generation prefix.Generation, t *target) *plan {
+	return &plan{
 		o: o, target: t, now: time.Now(), groups: map[string]bool{},
 		offsets:    map[protocol.TopicIDPartition]*commits{},
 		shares:     map[protocol.TopicIDPartition]*state.Replay{},
 		catalogs:   map[protocol.TopicIDPartition]*catalog.Replay{},
 		partitions: map[protocol.TopicIDPartition]Partition{},
+		entries:    map[protocol.TopicIDPartition]catalog.Entry{},
 		report: &Report{Node: o.NodeID, Generation: generation, Partitions: []Partition{}, Moved: []Move{},
-			Objections: []Objection{}, Warnings: []string{}},
+			Objections: []Objection{}, Warnings: []string{},
+			InheritedConfigs: map[string]string{}, RequiredSettings: map[string]string{}},
 	}
+}
+
+func (p *plan) read(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
-		p.readMetadata, p.checkStore, p.unseal, p.replay, p.placePartitions, p.fitCommits, p.fitShares,
+		p.readMetadata, p.checkStore, p.unseal, p.replay, p.placePartitions, p.checkObjects, p.fitCommits, p.fitShares,
 	} {
 		if err := cmp.Or(ctx.Err(), step(ctx)); err != nil {
-			return nil, err
+			return err
 		}
 	}
+	p.inheritSafeguards()
 	p.summarize()
-	return p, nil
+	return nil
 }
 
 func (p *plan) object(flag, format string, args ...any) {
@@ -145,13 +160,14 @@ func (p *plan) replay(ctx context.Context) error {
 				continue
 			}
 			names[id] = fmt.Sprintf("%s-%d", t.Name, n)
-			switch t.Name {
-			case offsetsTopic:
-				p.offsets[id] = newCommits()
-			case state.Topic:
-				p.shares[id] = state.NewReplay()
-			case catalog.Topic:
+			switch {
+			case t.Name == catalog.Topic:
 				p.catalogs[id] = catalog.NewReplay()
+			case p.inspection != noInspection: // one broker has no memory for the groups of all
+			case t.Name == offsetsTopic:
+				p.offsets[id] = newCommits()
+			case t.Name == state.Topic:
+				p.shares[id] = state.NewReplay()
 			}
 		}
 		if uncopied > 0 {
@@ -254,6 +270,7 @@ func (p *plan) placePartitions(ctx context.Context) error {
 			if e.Activation < p.image.TieringActivations(t.Name) {
 				e.Ranges = nil // tiering was off since, so the first leader's claim drops them
 			}
+			p.entries[id] = e
 			part, logStart := place(tiered, e, last)
 			if tail := tails[id]; tail != nil { // its log is written
 				part.Start, part.End, part.LostFrom, logStart = tail.start, tail.end, tail.end, 0

@@ -8,12 +8,14 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/prefix"
+	"ottla/internal/storage/sabotage"
 	"ottla/log/vfs"
 	"ottla/protocol"
 )
@@ -34,6 +36,9 @@ type Options struct {
 	Logger *slog.Logger
 	// Waiting is told how long at most Run is about to watch for the old cluster's signs of life.
 	Waiting func(time.Duration)
+	// Fencing, unless it is nil, is told how long at most Run is about to wait for the old cluster to stop
+	// acknowledging records.
+	Fencing func(time.Duration)
 }
 
 // Report describes a restore. Its JSON form is the output of `ottla cluster restore`.
@@ -53,6 +58,10 @@ type Report struct {
 	// The old cluster's static settings, without which the new node does not start.
 	NeedsAuthorizer      bool `json:"needs_authorizer"`
 	NeedsSecuredListener bool `json:"needs_secured_listener"`
+	// RequiredSettings are further ones, as far as they can be passed on the command line.
+	RequiredSettings map[string]string `json:"required_settings"`
+	// InheritedConfigs are static settings of the old brokers that have become cluster-wide configs.
+	InheritedConfigs map[string]string `json:"inherited_configs"`
 	// LostNodes are the ids that hold the place of replicas until other nodes join.
 	LostNodes []protocol.BrokerID `json:"lost_nodes"`
 
@@ -94,6 +103,8 @@ type Partition struct {
 	LostFrom protocol.Offset `json:"lost_from"`
 	LostTo   protocol.Offset `json:"lost_to"`
 	AsOf     *time.Time      `json:"as_of"`
+	// MissingOffsets counts those from Start up to End whose objects the store lacks.
+	MissingOffsets int64 `json:"missing_offsets"`
 }
 
 // Move is a group's position that did not fit the restored partition.
@@ -124,6 +135,11 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err != nil {
 		return nil, err
 	}
+	if err := checkStoreLocation(o); err != nil && o.DryRun {
+		p.warn("%v", err)
+	} else if err != nil {
+		return nil, err
+	}
 	if !o.DryRun {
 		if err := refuse(o, p.report); err != nil { // without the wait
 			return nil, err
@@ -145,7 +161,7 @@ func Run(ctx context.Context, o Options) (*Report, error) {
 	if err := refuse(o, p.report); err != nil {
 		return nil, err
 	}
-	return write(ctx, o, latest)
+	return write(ctx, o, latest, p.metadata.Generation)
 }
 
 func refuse(o Options, r *Report) error {
@@ -162,12 +178,33 @@ func refuse(o Options, r *Report) error {
 	return errors.New(strings.Join(standing, "\n  "))
 }
 
+func (o Options) fencing(limit time.Duration) {
+	if o.Fencing != nil {
+		o.Fencing(limit)
+	}
+}
+
+// warnOfUnconfirmed names the brokers that may have acknowledged records after their last journal.
+func (p *plan) warnOfUnconfirmed(incarnations []protocol.ID) {
+	var ids []protocol.BrokerID
+	for _, b := range p.image.Brokers() {
+		if !b.Fenced && slices.Contains(incarnations, b.Incarnation) {
+			ids = append(ids, b.ID)
+		}
+	}
+	if len(ids) > 0 {
+		p.warn("the old nodes %v have not confirmed that they have stopped: they are down, cannot reach the store, or "+
+			"run an older version. What they have acknowledged after the times above is not restored", ids)
+	}
+}
+
 // errOvertaken must not advise to run the command again, which would take the store from the winner.
 var errOvertaken = errors.New("another restore or recovery has claimed the store meanwhile; use its cluster")
 
 // write claims the store, and only then reads the journal from which it builds the directory. The old
 // cluster confirms its ownership before it deletes an object, so it deletes none that this journal lists.
-func write(ctx context.Context, o Options, latest prefix.Generation) (_ *Report, err error) {
+// journaled is the last generation that has written a journal.
+func write(ctx context.Context, o Options, latest, journaled prefix.Generation) (_ *Report, err error) {
 	clusterID := protocol.NewID().String()
 	t, err := openTarget(o, clusterID)
 	if err != nil {
@@ -185,10 +222,17 @@ func write(ctx context.Context, o Options, latest prefix.Generation) (_ *Report,
 	if err != nil {
 		return nil, err
 	}
+	var unconfirmed []protocol.ID
+	if mayRun := o.Force || journaled < latest; mayRun && !sabotage.On(sabotage.RestoreSkipsHandover) {
+		if unconfirmed, err = journal.AwaitHandover(ctx, o.Bucket, journaled, o.fencing); err != nil {
+			return nil, err
+		}
+	}
 	p, err := readPlan(ctx, o, generation, t)
 	if err != nil {
 		return nil, err
 	}
+	p.warnOfUnconfirmed(unconfirmed)
 	if err := refuse(o, p.report); err != nil {
 		return nil, err
 	}

@@ -80,7 +80,7 @@ func TestPositionsFitTheRestoredPartitions(t *testing.T) {
 			t.Errorf("moved %v, aborted %d", r.Moved, r.Aborted)
 		}
 		for n, want := range []Partition{
-			{"local", 0, false, 70, 70, 0, 70, nil}, {"tiered", 0, true, 0, 100, 100, 150, nil},
+			{"local", 0, false, 70, 70, 0, 70, nil, 0}, {"tiered", 0, true, 0, 100, 100, 150, nil, 0},
 		} {
 			if want.AsOf = r.Partitions[n].AsOf; r.Partitions[n] != want || want.AsOf == nil {
 				t.Errorf("got %+v, want %+v", r.Partitions[n], want)
@@ -149,10 +149,10 @@ func TestEachRestoreRaisesEpochsAndLosesNothingMore(t *testing.T) {
 				img.Offset() < before.Offset()+image.OffsetGap {
 				t.Errorf("epoch %d, producer id %d, offset %d", p.LeaderEpoch, img.NextProducerID(), img.Offset())
 			}
-			defaults := img.Config(config.Broker, "")
+			configs := img.Config(config.Broker, "")
 			if !slices.Equal(p.Replicas, []protocol.BrokerID{1, 3, 4}) || p.Directories[1] != image.Copying ||
-				p.MinISR(2) != 1 || defaults[config.LostNodes] != "3@,4@" || defaults["ottla.drained"] != "" {
-				t.Errorf("partition %+v, configs %v", p, defaults)
+				p.MinISR(2) != 1 || configs[config.LostNodes] != "3@,4@" || configs["ottla.drained"] != "" {
+				t.Errorf("partition %+v, configs %v", p, configs)
 			}
 			before, owners[owner] = img, true
 		}
@@ -194,9 +194,9 @@ func TestARunningClusterNeedsForceAndIsThenFenced(t *testing.T) {
 func TestBadInputIsRefused(t *testing.T) {
 	withCluster(t, func(t *testing.T, c *lostCluster) {
 		o := c.options(vfs.NewMem())
-		c.refused(o, "no cluster has used s3://bucket/prefix")
-		_, err := prefix.Claim(t.Context(), c.store, 0, oldCluster)
-		check(t, err)
+		unused := o
+		unused.Bucket = buckettest.NewMemory()
+		c.refused(unused, "no cluster has used s3://bucket/prefix")
 		c.refused(o, "has no copy of a cluster's metadata")
 		c.flush()
 
@@ -218,6 +218,7 @@ func TestBadInputIsRefused(t *testing.T) {
 		}
 		c.refused(o, "/data is not empty")
 
+		c = newLostCluster(t, journal.Security{})
 		c.apply(record.Of(&record.FeatureLevel{Name: record.Feature, Level: int32(record.MaxLevel) + 1}))
 		c.flush()
 		c.refused(c.options(vfs.NewMem()), "written by a newer version of ottla")
@@ -246,15 +247,15 @@ func TestARestoreNeverOpensAClosedCluster(t *testing.T) {
 			t.Fatal("without the secret, the ACLs must stay and the users must go")
 		}
 		for want, err := range map[string]error{
-			"--storage s3://bucket/prefix": CheckStart(o.FS, dataDir, "", closed),
-			"enforced ACLs":                CheckStart(o.FS, dataDir, o.URL, journal.Security{Listeners: true}),
-			"TLS or SASL":                  CheckStart(o.FS, dataDir, o.URL, journal.Security{Authorizer: true}),
+			"--storage s3://bucket/prefix": CheckStart(o.FS, dataDir, "", closed, defaults),
+			"enforced ACLs":                CheckStart(o.FS, dataDir, o.URL, journal.Security{Listeners: true}, defaults),
+			"TLS or SASL":                  CheckStart(o.FS, dataDir, o.URL, journal.Security{Authorizer: true}, defaults),
 		} {
 			if err == nil || !strings.Contains(err.Error(), want) {
 				t.Errorf("got %v, want %q", err, want)
 			}
 		}
-		check(t, CheckStart(o.FS, dataDir, o.URL, closed))
+		check(t, CheckStart(o.FS, dataDir, o.URL, closed, defaults))
 
 		o = c.options(vfs.NewMem())
 		o.Secret = oldSecret
@@ -285,7 +286,7 @@ func TestAPowerCutAtAnySyncLeavesADirectoryThatCanBeRestoredAgain(t *testing.T) 
 		for n, disk := range crashed {
 			if _, err := disk.Stat(dataDir + "/" + quorumDir); err != nil {
 				entries, _ := disk.ReadDir(dataDir) // it need not exist
-				if len(entries) > 0 && CheckStart(disk, dataDir, "s3://bucket/prefix", journal.Security{}) == nil {
+				if len(entries) > 0 && CheckStart(disk, dataDir, "s3://bucket/prefix", journal.Security{}, defaults) == nil {
 					t.Fatalf("sync %d: a node would start on an unfinished directory", n)
 				}
 				restore(t, c.options(disk))

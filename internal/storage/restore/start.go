@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"ottla/internal/storage/journal"
+	"ottla/internal/storage/safeguard"
 	"ottla/log/vfs"
 	"ottla/protocol/config"
 )
@@ -22,6 +23,8 @@ type requirements struct {
 	Storage         string `json:"storage,omitempty"` // the store's URL, unless it is the default
 	Authorizer      bool   `json:"authorizer"`
 	SecuredListener bool   `json:"secured_listener"`
+	// Safeguards is safeguards.accepted.
+	Safeguards map[string][]string `json:"safeguards,omitempty"`
 }
 
 func (r requirements) write(disk vfs.FS, dir string) error {
@@ -38,9 +41,9 @@ func (r requirements) write(disk vfs.FS, dir string) error {
 }
 
 // CheckStart refuses to start a node on a directory that a restore has not finished. On a restored one, it
-// refuses settings that name no store, or that would open what the old cluster kept closed. storage is
+// refuses settings that name no store, or that would open or delete what the old cluster kept. storage is
 // ottla.storage.url.
-func CheckStart(disk vfs.FS, dir, storage string, security journal.Security) error {
+func CheckStart(disk vfs.FS, dir, storage string, security journal.Security, node safeguard.Values) error {
 	if _, err := disk.Stat(path.Join(dir, stagingDir)); err == nil {
 		return fmt.Errorf("`ottla cluster restore` has not finished with %s: run the same command again", dir)
 	}
@@ -66,6 +69,9 @@ func CheckStart(disk vfs.FS, dir, storage string, security journal.Security) err
 	case r.SecuredListener && !security.Listeners:
 		return fmt.Errorf("this node was restored from a cluster with TLS or SASL: start it with that cluster's "+
 			"listeners and security settings%s%s", override, name)
+	}
+	if err := checkSafeguards(r.Safeguards, node); err != nil {
+		return fmt.Errorf("%w%s%s", err, override, name)
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"net/url"
 	"path"
 	"strings"
 	"time"
@@ -77,6 +78,28 @@ func checkTarget(o Options) error {
 	}
 	_, err := leftovers(o)
 	return err
+}
+
+// checkStoreLocation refuses a store in the data directory of another node. It would go on as the new cluster's only
+// copy of its records, in a directory that looks obsolete.
+func checkStoreLocation(o Options) error {
+	u, err := url.Parse(o.URL)
+	if err != nil {
+		return err
+	}
+	if u.Scheme != "file" || storeInData(o) {
+		return nil
+	}
+	store := path.Clean(u.Path)
+	for dir := path.Dir(store); dir != path.Dir(dir); dir = path.Dir(dir) {
+		if _, err := o.FS.Stat(path.Join(dir, "meta.properties")); err == nil {
+			moved := path.Join(o.Data, defaultStore)
+			return fmt.Errorf("the store is inside the old data directory %s, and deleting that would delete the new "+
+				"cluster's records. Move the store first, with `mkdir -p %q && mv %q %q`, and restore with --from %q",
+				dir, o.Data, store, moved, moved)
+		}
+	}
+	return nil
 }
 
 // target is the data directory while it is written.
@@ -232,7 +255,10 @@ func (t *target) commit(p *plan) error {
 			return err
 		}
 	}
-	needs := requirements{Authorizer: p.report.NeedsAuthorizer, SecuredListener: p.report.NeedsSecuredListener}
+	needs := requirements{
+		Authorizer: p.report.NeedsAuthorizer, SecuredListener: p.report.NeedsSecuredListener,
+		Safeguards: p.safeguards.accepted,
+	}
 	if !storeInData(t.o) {
 		needs.Storage = t.o.URL
 	}

@@ -1,0 +1,101 @@
+package journal
+
+// This file hands the journal over to a restore that has claimed the store while the cluster was running.
+
+import (
+	"context"
+	"time"
+
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/prefix"
+	"ottla/protocol"
+)
+
+const (
+	// handoverPause separates the rounds of a handover.
+	handoverPause = time.Second
+	// handoverSettle lets the writes that were admitted last be committed and journaled.
+	handoverSettle = 3 * handoverPause
+	// HandoverTime is the longest time from a claim until the old brokers have journaled all that they acknowledge. A
+	// broker learns of the claim from its first heartbeat after prefix.DefaultMaxAge.
+	HandoverTime = max(prefix.FenceTime, prefix.DefaultMaxAge+maxHeartbeat+handoverPause) + handoverSettle
+	// maxHandoverDelay is how long after its last heartbeat a broker may begin a handover. By then no restore waits.
+	maxHandoverDelay = time.Minute
+)
+
+// handOver goes on with the session's rounds for HandoverTime, although another cluster has claimed the store. It
+// deletes nothing, and whatever the new generation journals takes precedence. The heartbeat after each round says
+// that the broker has stopped: it admits no more writes, but still journals those that other brokers admit.
+func (j *Journal) handOver(ctx context.Context) {
+	for deadline := time.Now().Add(HandoverTime); time.Now().Before(deadline); {
+		if err := j.handoverRound(ctx); err != nil && ctx.Err() == nil {
+			j.o.Logger.Warn("cannot journal the last records for the cluster that has taken the store over", "error", err)
+		}
+		if !wait(ctx, handoverPause) {
+			return
+		}
+	}
+}
+
+func (j *Journal) handoverRound(ctx context.Context) error {
+	if err := j.acquire(ctx); err != nil {
+		return err
+	}
+	defer j.release()
+	w, began := &j.writer, time.Now()
+	if w.session.generation == 0 {
+		return nil
+	}
+	w.handingOver = true
+	defer func() { w.handingOver = false }()
+	if err := w.round(ctx, false); err != nil {
+		return err
+	}
+	j.mu.Lock()
+	j.beat.CheckedMs = began.UnixMilli()
+	j.mu.Unlock()
+	return j.putHeartbeat(ctx, w.session.generation, 0)
+}
+
+// generation returns the generation in which the writer may upload.
+func (w *writer) generation(ctx context.Context) (prefix.Generation, error) {
+	if w.handingOver {
+		return w.session.generation, nil
+	}
+	return w.j.o.Owner.Generation(ctx)
+}
+
+// AwaitHandover follows a claim of the store. It returns once the brokers of generation g can acknowledge nothing
+// more, and have had the time to journal all that they have acknowledged. It returns the incarnations that have not
+// confirmed that. It calls waiting with its time limit before it waits, which it does not if all have stopped.
+func AwaitHandover(ctx context.Context, b bucket.Bucket, g prefix.Generation, waiting func(time.Duration)) (
+	unconfirmed []protocol.ID, err error,
+) {
+	deadline := time.Now().Add(HandoverTime - handoverSettle)
+	for first := true; ; first = false {
+		sessions, err := heartbeats(ctx, b, g)
+		if err != nil {
+			return nil, err
+		}
+		unconfirmed = nil
+		for _, s := range sessions {
+			if s.beat.PeriodMs != 0 {
+				unconfirmed = append(unconfirmed, s.id.incarnation)
+			}
+		}
+		stopped := len(sessions) > 0 && len(unconfirmed) == 0
+		if first && stopped {
+			return nil, nil
+		}
+		if first {
+			waiting(HandoverTime)
+		}
+		if stopped || !time.Now().Before(deadline) {
+			wait(ctx, handoverSettle)
+			return unconfirmed, ctx.Err()
+		}
+		if !wait(ctx, handoverPause) {
+			return nil, ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,84 @@
+package restore
+
+// This file looks whether the store has the range objects that the restored catalog lists.
+
+import (
+	"context"
+	"fmt"
+	"strings"
+
+	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/object"
+	"ottla/protocol"
+)
+
+// maxNamedPartitions is how many partitions with missing objects the objection names.
+const maxNamedPartitions = 5
+
+// checkObjects lists the range objects, and objects to those that are missing or have the wrong size. They stay in
+// the catalog, so that they can be put back.
+func (p *plan) checkObjects(ctx context.Context) error {
+	if p.inspection == journalOnly {
+		return nil
+	}
+	absent := map[string]int64{} // the sizes of the needed objects that the listing has not shown yet
+	for id, part := range p.partitions {
+		for _, r := range neededRanges(p.entries[id], part) {
+			absent[object.Key(id, r.ID, r.Base)] = r.Size()
+		}
+	}
+	if len(absent) == 0 {
+		return nil
+	}
+	err := p.o.Bucket.List(ctx, object.KeyPrefix, func(info bucket.Info) error {
+		if absent[info.Key] == info.Size {
+			delete(absent, info.Key)
+		}
+		return nil
+	})
+	if err != nil {
+		return fmt.Errorf("list %s: %w", object.KeyPrefix, err)
+	}
+	if len(absent) > 0 {
+		p.objectToAbsent(absent)
+	}
+	return nil
+}
+
+// neededRanges returns the objects that have records of a restored partition.
+func neededRanges(e catalog.Entry, part Partition) []object.Range {
+	ranges := e.Ranges
+	if !part.Tiered || part.Start == part.End {
+		return nil
+	}
+	for len(ranges) > 0 && ranges[0].Next <= part.Start {
+		ranges = ranges[1:]
+	}
+	return ranges
+}
+
+func (p *plan) objectToAbsent(absent map[string]int64) {
+	var named []string
+	var offsets, partitions int64
+	for n := range p.report.Partitions {
+		part := &p.report.Partitions[n]
+		id := protocol.TopicIDPartition{ID: p.image.Topic(part.Topic).ID, Partition: part.Partition}
+		for _, r := range neededRanges(p.entries[id], *part) {
+			key, from := object.Key(id, r.ID, r.Base), max(r.Base, part.Start)
+			if _, missing := absent[key]; !missing {
+				continue
+			}
+			if part.MissingOffsets == 0 {
+				partitions++
+				named = append(named, fmt.Sprintf("%s-%d at offset %d (%s)", part.Topic, part.Partition, from, key))
+			}
+			part.MissingOffsets += int64(r.Next - from)
+		}
+		offsets += part.MissingOffsets
+	}
+	p.incomplete = true // a newer catalog may have listed their replacements
+	p.object(damageFlag, "range objects are missing or have the wrong size (objects: %d, offsets: %d, partitions: %d), "+
+		"so consumers stop at them until they are put back, or deleted with `ottla topic trim`: %s",
+		len(absent), offsets, partitions, strings.Join(named[:min(len(named), maxNamedPartitions)], ", "))
+}

@@ -1,0 +1,131 @@
+package restore
+
+// This file passes the old brokers' static settings on, as far as they decide what is kept and who may read it.
+
+import (
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"ottla/controller/record"
+	"ottla/internal/storage/sabotage"
+	"ottla/internal/storage/safeguard"
+	"ottla/protocol/config"
+)
+
+// safeguards is what the new cluster gets of them.
+type safeguards struct {
+	records []*record.Record // of dynamic configs
+	// accepted has the old values of each safeguard that the node's static settings decide. The node must be as strict
+	// as one of them.
+	accepted map[string][]string
+}
+
+// inheritSafeguards makes cluster-wide configs of the static settings that kept more than the new cluster would.
+func (p *plan) inheritSafeguards() {
+	p.safeguards.accepted = map[string][]string{}
+	if sabotage.On(sabotage.RestoreForgetsRetention) {
+		return
+	}
+	brokers := safeguard.OfBrokers(p.image, p.view.Settings(p.metadata))
+	if len(brokers) == 0 {
+		p.keepAllInDoubt()
+		return
+	}
+	defaults := config.Values{DynamicDefault: p.image.Config(config.Broker, "")}
+	var dropped []string
+	for _, s := range safeguard.All {
+		values := s.Among(brokers)
+		if len(values) == 0 {
+			continue
+		}
+		old, fallback := values[0], s.In(defaults)
+		if s.Kind != safeguard.Entrance {
+			old = s.Strictest(values)
+			values = []string{old}
+		}
+		lost := s.Settable() && !slices.ContainsFunc(values, func(v string) bool { return !s.Laxer(fallback, v) })
+		if s.Kind == safeguard.Inherited {
+			p.dropLaxerOverrides(s, old)
+		}
+		switch {
+		case lost && s.Kind == safeguard.Inherited:
+			p.inherit(s.Name, old)
+			continue
+		case lost:
+			p.report.RequiredSettings[s.Name] = old
+		case s.Settable() && s.Kind != safeguard.Entrance && old != fallback:
+			dropped = append(dropped, s.Name+"="+old)
+		}
+		if !s.Settable() || !s.IsSet(defaults) {
+			p.safeguards.accepted[s.Name] = values
+		}
+	}
+	if len(dropped) > 0 {
+		p.warn("the new cluster does not inherit these static settings, because no stored record depends on them. "+
+			"Set them again if you want them: %s", strings.Join(dropped, " "))
+	}
+}
+
+func (p *plan) inherit(name, value string) {
+	p.report.InheritedConfigs[name] = value
+	p.setConfig("", name, &value)
+}
+
+func (p *plan) setConfig(broker, name string, value *string) {
+	p.safeguards.records = append(p.safeguards.records, record.Of(&record.Config{
+		ResourceType: int32(config.Broker), ResourceName: broker, Name: name, Value: value,
+	}))
+}
+
+// dropLaxerOverrides removes the configs of single brokers by which a node with the same id would keep less.
+func (p *plan) dropLaxerOverrides(s safeguard.Safeguard, strictest string) {
+	for _, broker := range p.image.ConfigResources(config.Broker) {
+		own := config.Values{DynamicBroker: p.image.Config(config.Broker, broker)}
+		if broker != "" && s.IsSet(own) && s.Laxer(s.In(own), strictest) {
+			p.setConfig(broker, s.Name, nil)
+		}
+	}
+}
+
+// keepAllInDoubt is for a journal without settings. It lifts the time limit of the tiered topics that relied on them.
+func (p *plan) keepAllInDoubt() {
+	text := fmt.Sprintf("the store has no record of the old brokers' static settings, which they journal from level %d "+
+		"of %s on. Start the nodes with those settings", record.LevelOfCustody, record.Feature)
+	relies := func(part Partition) bool {
+		_, own := p.image.Config(config.Topic, part.Topic)["retention.ms"]
+		return part.Start < part.End && !own
+	}
+	_, decided := p.image.Config(config.Broker, "")[safeguard.RetentionMs]
+	if !decided && slices.ContainsFunc(p.report.Partitions, relies) {
+		p.inherit(safeguard.RetentionMs, "-1")
+		text += ". They may have kept records for good, so the new cluster does, and its disks can fill. Once the nodes " +
+			"have the right retention, run `ottla config unset cluster " + safeguard.RetentionMs + "`"
+	}
+	p.warn("%s", text)
+}
+
+// checkSafeguards refuses a node that is laxer than the old brokers in any safeguard.
+func checkSafeguards(accepted map[string][]string, node safeguard.Values) error {
+	var laxer []string
+	for _, s := range safeguard.All {
+		old, value := accepted[s.Name], node[s.Name]
+		if len(old) > 0 && !slices.ContainsFunc(old, func(v string) bool { return !s.Laxer(value, v) }) {
+			laxer = append(laxer, fmt.Sprintf("%s is %q, and was %q", s.Name, value, old[0]))
+		}
+	}
+	if len(laxer) == 0 {
+		return nil
+	}
+	return fmt.Errorf("this node's settings would keep less, or admit more, than those of the cluster that it was "+
+		"restored from: %s. Start it with that cluster's settings", strings.Join(laxer, "; "))
+}
+
+// Assignments returns settings as NAME=VALUE, sorted by name.
+func Assignments(settings map[string]string) (all []string) {
+	for _, name := range slices.Sorted(maps.Keys(settings)) {
+		all = append(all, name+"="+settings[name])
+	}
+	return all
+}
