@@ -26,7 +26,7 @@ const (
 )
 
 // releases are the commits whose programs must keep working, oldest first.
-var releases = []string{"5ca6ea7", "3d1223e"}
+var releases = []string{"5ca6ea7", "3d1223e", "44850e5"}
 
 func TestReleasedAPIStillCompiles(t *testing.T) {
 	after := load(t, root, compiled)
