@@ -68,6 +68,15 @@ func (p *Partition) notEnough() error {
 // Errors: OFFSET_OUT_OF_RANGE beyond the high watermark, POLICY_VIOLATION for a topic that is mirrored, or
 // compacted and never deletes, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
 func (p *Partition) DeleteRecords(before protocol.Offset) (low protocol.Offset, err error) {
+	return p.deleteRecords(before, false)
+}
+
+// DeleteCompactedRecords is DeleteRecords whatever the cleanup.policy. Keys without a later record are lost.
+func (p *Partition) DeleteCompactedRecords(before protocol.Offset) (low protocol.Offset, err error) {
+	return p.deleteRecords(before, true)
+}
+
+func (p *Partition) deleteRecords(before protocol.Offset, anyPolicy bool) (low protocol.Offset, err error) {
 	held, end := p.awaitsDeletion()
 	if _, err := p.leads(protocol.NoLeaderEpoch); err != nil && held == nil {
 		return 0, err
@@ -76,7 +85,7 @@ func (p *Partition) DeleteRecords(before protocol.Offset) (low protocol.Offset, 
 		return 0, protocol.Errorf(kerr.PolicyViolation, "records of %[1]s cannot be deleted while mirror %[2]s copies "+
 			"it: delete them on the source, or run `ottla mirror promote %[2]s`", p.log.TopicPartition(), mirror)
 	}
-	if c := p.log.Config(); c.Compact && !c.Delete {
+	if c := p.log.Config(); c.Compact && !c.Delete && !anyPolicy {
 		return 0, protocol.Errorf(kerr.PolicyViolation, "records of %s can not be deleted due to its cleanup.policy", p.log.TopicPartition())
 	}
 	if held != nil {

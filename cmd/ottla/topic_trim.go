@@ -15,6 +15,7 @@ type trimOptions struct {
 	offset      string // pflag would read the zero-padded offset of a file's name as octal
 	time        string
 	all, dryRun bool
+	acceptLoss  bool
 	partitions  []int32
 	tables      tableGuard
 	out         output
@@ -28,8 +29,11 @@ func newTopicTrim(to *connection) *cobra.Command {
 		Long: `Delete the records before an offset or a time, or all records, by moving the start offset of each
 partition. This cannot be undone; --dry-run shows what would be deleted.
 
-The topic, its configs and the offsets of its groups stay. Its cleanup.policy must include delete.
-Its Iceberg table keeps its rows, and first gets the records that it lacks.`,
+The topic, its configs and the offsets of its groups stay. Its Iceberg table keeps its rows, and
+first gets the records that it lacks.
+
+Two cases need --accept-loss: a compacted topic, which loses each key that has no later record, and
+a tiered partition that is unavailable because of a missing or corrupt object.`,
 		Example: `  ottla topic trim orders --all --dry-run
   ottla topic trim orders --before-offset 1500 --partition 0,2
   ottla topic trim orders --before-time 2026-01-02T15:04:05Z`,
@@ -43,6 +47,8 @@ Its Iceberg table keeps its rows, and first gets the records that it lacks.`,
 	c.Flags().BoolVar(&o.all, "all", false, "delete all records")
 	c.Flags().Int32SliceVarP(&o.partitions, "partition", "p", nil, "trim only these `PARTITIONS` (default: all)")
 	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would be deleted, and change nothing")
+	c.Flags().BoolVar(&o.acceptLoss, "accept-loss", false,
+		"also trim a compacted topic or an unavailable tiered partition")
 	o.tables.flag(c)
 	o.out.flag(c)
 	return c
@@ -91,14 +97,21 @@ func (o *trimOptions) run(c *cobra.Command, to *connection, topic string) error 
 	}
 	defer cl.Close()
 	trims, err := admin.PlanTrim(c.Context(), cl, topic, o.partitions, before)
-	if err != nil {
+	trim := admin.Trim
+	loss, lossy := errors.AsType[*admin.TrimLoss](err)
+	switch {
+	case lossy && o.acceptLoss:
+		trims, trim = loss.Plan, admin.TrimAcceptingLoss
+	case lossy:
+		return fmt.Errorf("nothing was deleted: %w; add --accept-loss to give them up", err)
+	case err != nil:
 		return err
 	}
 	if o.dryRun {
 		fmt.Fprintln(c.ErrOrStderr(), "dry run: nothing is deleted")
 	} else if err = o.tables.check(c, cl, trims, topic); err != nil {
 		return err
-	} else if trims, err = admin.Trim(c.Context(), cl, topic, trims); len(trims) == 0 {
+	} else if trims, err = trim(c.Context(), cl, topic, trims); len(trims) == 0 {
 		return err
 	}
 	o.tables.remark(c, topic)

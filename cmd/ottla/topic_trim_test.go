@@ -44,6 +44,13 @@ func TestTrimDeletesWhatItPreviews(t *testing.T) {
 		}
 	}
 
+	b.ottla(t, "a\nb\nc\n", "produce", "table", "--key", "k")
+	b.failsWith(t, "topic trim table --before-offset 2", "up to 2 records")
+	b.ottla(t, "", "topic", "trim", "table", "--before-offset", "2", "--accept-loss")
+	if got := b.ottla(t, "", "consume", "table", "-e"); got != "c\n" {
+		t.Errorf("the compacted topic has %q", got)
+	}
+
 	const page = "/console/topic/trim?name=orders&before=end"
 	_, preview := n.browse(t, page, nil)
 	b.ottla(t, "", "topic", "delete", "orders")

@@ -59,8 +59,7 @@ func corruptReplicaMessage(tp protocol.TopicPartition, node int32, r handlers.Re
 		return message + "It has no other replica: restore a backup, or delete the topic and create it again"
 	}
 	return message + "It has no other replica: restore a backup, or give up the corrupt records and all earlier ones " +
-		fmt.Sprintf("with `ottla topic trim %s --partition %d --before-offset OFFSET`, ", tp.Topic, tp.Partition) +
-		`which needs "delete" in the topic's cleanup.policy`
+		fmt.Sprintf("with `ottla topic trim %s --partition %d --before-offset OFFSET`", tp.Topic, tp.Partition)
 }
 
 // failedCompactions reports the replicas that the log cleaner has set aside after an error.

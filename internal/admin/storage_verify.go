@@ -123,5 +123,4 @@ func (p *verifiedPages) absorb(request status.Request, resp status.Response) {
 }
 
 const damagedObjectAdvice = "Put the objects back from a backup or an earlier version in the bucket, or give their " +
-	"records up with `ottla topic trim`. For that, a topic with cleanup.policy=compact first " +
-	"needs cleanup.policy=compact,delete together with retention.ms=-1 and retention.bytes=-1"
+	"records up with `ottla topic trim`"

@@ -8,6 +8,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -15,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // PartitionTrim is the deletion of a partition's oldest records: Start <= NewStart <= End.
@@ -29,17 +31,39 @@ func (p PartitionTrim) Deleted() int64 { return p.NewStart - p.Start }
 // Kept counts the offsets that remain.
 func (p PartitionTrim) Kept() int64 { return p.End - p.NewStart }
 
+// TrimLoss is the error of a trim that loses more than old records. TrimAcceptingLoss carries its plan out.
+type TrimLoss struct {
+	Plan         []PartitionTrim
+	reason, loss string
+}
+
+func (e *TrimLoss) Error() string {
+	var deleted int64
+	for _, p := range e.Plan {
+		deleted += p.Deleted()
+	}
+	return fmt.Sprintf("%s: the trim would delete up to %d records, and %s", e.reason, deleted, e.loss)
+}
+
 // PlanTrim returns what deleting the records before a position would do to the given partitions, or
-// to all if none is given. It changes nothing.
+// to all if none is given. It changes nothing. Its error may be a *TrimLoss.
 func PlanTrim(ctx context.Context, cl *kgo.Client, topic string, partitions []int32,
 	before Position) ([]PartitionTrim, error) {
+	_, configs, configsErr := readConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic)
+	if config.Tiered(configs) {
+		if err := checkHeld(ctx, cl, topic, partitions, before); err != nil {
+			return nil, err
+		}
+	}
 	adm := kadm.NewClient(cl)
 	starts, err := Position{Text: "start"}.Resolve(ctx, adm, topic, partitions)
-	if err != nil {
+	switch {
+	case err != nil:
 		return nil, err
-	}
-	if err := checkTrimmable(ctx, cl, topic); err != nil {
-		return nil, err
+	case protocol.IsInternal(topic):
+		return nil, fmt.Errorf("cannot delete records of topic %s: it is internal", topic)
+	case configsErr != nil && !errors.Is(configsErr, kerr.TopicAuthorizationFailed): // deleting needs no DescribeConfigs
+		return nil, Cannot("read the configs of topic "+topic, configsErr, "")
 	}
 	partitions = slices.Sorted(maps.Keys(starts))
 	kept, err := before.Resolve(ctx, adm, topic, partitions)
@@ -53,44 +77,69 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, topic string, partitions []in
 		newStart := min(kept[p].Next, starts[p].End)
 		plan = append(plan, PartitionTrim{p, starts[p].Next, newStart, kept[p].End})
 	}
+	if policy := configs["cleanup.policy"]; policy != "" && !strings.Contains(policy, "delete") {
+		return nil, &TrimLoss{
+			Plan:   plan,
+			reason: fmt.Sprintf("the cleanup.policy of topic %s is %s, and must include delete", topic, policy),
+			loss:   "lose each key that has no later record",
+		}
+	}
 	return plan, nil
-}
-
-// checkTrimmable keeps a plan from promising what the brokers would refuse.
-func checkTrimmable(ctx context.Context, cl *kgo.Client, topic string) error {
-	if protocol.IsInternal(topic) {
-		return fmt.Errorf("cannot delete records of topic %s: it is internal", topic)
-	}
-	_, configs, err := readConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic)
-	switch policy := configs["cleanup.policy"]; {
-	case errors.Is(err, kerr.TopicAuthorizationFailed): // deleting does not need DescribeConfigs
-	case err != nil:
-		return Cannot("read the configs of topic "+topic, err, "")
-	case policy != "" && !strings.Contains(policy, "delete"):
-		return fmt.Errorf("cannot delete records of topic %s: its cleanup.policy is %s, and must include delete",
-			topic, policy)
-	}
-	return nil
 }
 
 // Trim moves the start of each partition to NewStart. It returns the partitions that have succeeded,
 // also with an error.
-func Trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTrim) (done []PartitionTrim, _ error) {
-	var offsets kadm.Offsets
-	for _, p := range plan {
-		offsets.Add(kadm.Offset{Topic: topic, Partition: p.Partition, At: p.NewStart})
+func Trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTrim) ([]PartitionTrim, error) {
+	return trim(ctx, cl, topic, plan, false)
+}
+
+// TrimAcceptingLoss is Trim for the plan of a TrimLoss. It needs the permission AlterConfigs on the topic too.
+func TrimAcceptingLoss(ctx context.Context, cl *kgo.Client, topic string,
+	plan []PartitionTrim) ([]PartitionTrim, error) {
+	return trim(ctx, cl, topic, plan, true)
+}
+
+// trimTimeout is how long a leader waits for its followers to move their starts.
+const trimTimeout = 15 * time.Second
+
+func trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTrim,
+	anyPolicy bool) (done []PartitionTrim, _ error) {
+	if len(plan) == 0 {
+		return nil, nil
 	}
-	results, requestErr := kadm.NewClient(cl).DeleteRecords(ctx, offsets)
+	req := kmsg.NewPtrDeleteRecordsRequest()
+	req.TimeoutMillis = int32(trimTimeout.Milliseconds())
+	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: topic}}
+	for _, p := range plan {
+		wanted := kmsg.DeleteRecordsRequestTopicPartition{Partition: p.Partition, Offset: p.NewStart}
+		if anyPolicy {
+			wanted.UnknownTags.Set(protocol.DeleteCompactedTag, []byte{})
+		}
+		req.Topics[0].Partitions = append(req.Topics[0].Partitions, wanted)
+	}
+	var requestErr error
+	results := map[int32]error{}
+	for _, shard := range cl.RequestSharded(ctx, req) {
+		if shard.Err != nil {
+			requestErr = shard.Err
+			continue
+		}
+		for _, t := range shard.Resp.(*kmsg.DeleteRecordsResponse).Topics {
+			for _, p := range t.Partitions {
+				results[p.Partition] = kerr.ErrorForCode(p.ErrorCode)
+			}
+		}
+	}
 	var failure error
 	for _, p := range plan {
-		result, answered := results.Lookup(topic, p.Partition)
+		err, answered := results[p.Partition]
 		if !answered {
-			result.Err = cmp.Or(requestErr, errors.New("the leader's response leaves the partition out"))
+			err = cmp.Or(requestErr, errors.New("the leader's response leaves the partition out"))
 		}
-		if result.Err == nil {
+		if err == nil {
 			done = append(done, p)
 		} else if failure == nil {
-			failure = Cannot("delete records of partition "+partitionName(topic, p.Partition), result.Err, "")
+			failure = Cannot("delete records of partition "+partitionName(topic, p.Partition), err, "")
 		}
 	}
 	if failure != nil && len(done) > 0 {

@@ -66,6 +66,18 @@ func (d *damageTest) deleteBefore(offset int64) error {
 	return errors.Join(err, resp.Error())
 }
 
+// trimAcceptingLoss does what `ottla topic trim --accept-loss` does, and expects the refusal without that flag.
+func (d *damageTest) trimAcceptingLoss(before, refusal string) {
+	d.Helper()
+	_, err := admin.PlanTrim(d.Context(), d.cl, "t", nil, admin.Position{Text: before})
+	loss, ok := errors.AsType[*admin.TrimLoss](err)
+	if !ok || !strings.Contains(err.Error(), refusal) {
+		d.Fatalf("the plan's error is %v, want a loss with %q", err, refusal)
+	}
+	_, err = admin.TrimAcceptingLoss(d.Context(), d.cl, "t", loss.Plan)
+	d.succeeds(err)
+}
+
 // health returns the messages of the health check.
 func (d *damageTest) health() string {
 	d.Helper()
@@ -141,11 +153,11 @@ func TestDeletingRecordsEndsAHoldForADamagedFooter(t *testing.T) {
 		d.succeeds(err)
 		time.Sleep(15 * time.Second)
 
-		c.wantCause(d.health(), "delete the records before offset 2 with DeleteRecords")
+		c.wantCause(d.health(), "delete the records before offset 2 with `ottla topic trim`")
 		if err := d.deleteBefore(1); !errors.Is(err, kerr.OffsetOutOfRange) {
 			c.Errorf("a deletion that leaves a part of the object: %v", err)
 		}
-		d.succeeds(d.deleteBefore(2))
+		d.trimAcceptingLoss("2", "up to 2 records")
 		d.succeeds(d.cl.ProduceSync(c.Context(), kgo.KeyStringRecord("later", "1")).FirstErr())
 		d.wantKeys("later")
 		if health := d.health(); strings.Contains(health, "corrupt") || strings.Contains(health, admin.KindHeld) {
@@ -171,13 +183,11 @@ func TestTheAdviceForADamagedObjectWorksForACompactedTopic(t *testing.T) {
 		put("kept")
 
 		d.wantKeys()
-		c.wantCause(d.health(), "cleanup.policy=compact,delete together with retention.ms=-1 and retention.bytes=-1")
+		c.wantCause(d.health(), "`ottla topic trim`")
 		if err := d.deleteBefore(1); !errors.Is(err, kerr.PolicyViolation) {
 			c.Errorf("a deletion under the policy compact: %v", err)
 		}
-		d.set("cleanup.policy=compact,delete", "retention.ms=-1", "retention.bytes=-1")
-		d.succeeds(d.deleteBefore(1))
-		d.set("cleanup.policy=compact")
+		d.trimAcceptingLoss("1", "lose each key")
 		put("later")
 		d.wantKeys("kept", "later")
 		if health := d.health(); strings.Contains(health, "corrupt") || strings.Contains(health, "fails") {

@@ -11,7 +11,7 @@ package handlers
 //
 // A client's zone replica of a diskless partition asks the leader (zones_forward.go).
 //
-// Differs from Apache Kafka: nothing known.
+// Differs from Apache Kafka: protocol.DeleteCompactedTag overrides the cleanup.policy.
 
 import (
 	"sync"
@@ -53,7 +53,7 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		case p.Offset < -1:
 			return o, kerr.OffsetOutOfRange
 		}
-		low, err := part.DeleteRecords(protocol.Offset(p.Offset))
+		low, err := r.deleteBefore(part, t.Name, p)
 		if err == nil {
 			waits = append(waits, &pendingDeletion{part: part, before: low, err: kerr.RequestTimedOut})
 		}
@@ -83,6 +83,26 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		settleDeletions(r, resp, waits)
 		return resp
 	})
+}
+
+// compactedPartition is an optional part of Partition, for protocol.DeleteCompactedTag.
+type compactedPartition interface {
+	DeleteCompactedRecords(before protocol.Offset) (protocol.Offset, error)
+}
+
+func (r *request) deleteBefore(
+	part Partition, topic string, p *kmsg.DeleteRecordsRequestTopicPartition,
+) (protocol.Offset, error) {
+	var anyPolicy bool
+	p.UnknownTags.Each(func(tag uint32, _ []byte) { anyPolicy = anyPolicy || tag == protocol.DeleteCompactedTag })
+	compacted, ok := part.(compactedPartition)
+	if !anyPolicy || !ok {
+		return part.DeleteRecords(protocol.Offset(p.Offset))
+	}
+	if !r.mayTopic(protocol.OpAlterConfigs, topic) {
+		return 0, kerr.TopicAuthorizationFailed
+	}
+	return compacted.DeleteCompactedRecords(protocol.Offset(p.Offset))
 }
 
 // deletablePartitions is an optional part of Partitions. Deletable is Leader, but also finds a tiered

@@ -73,7 +73,7 @@ func sharedFinding(h *batch.Header, p batch.Pointer, err error) Finding {
 type lossError struct{ Finding }
 
 func (e *lossError) Error() string {
-	return fmt.Sprintf("%v; put the object back, or delete the records before offset %d with DeleteRecords; "+
+	return fmt.Sprintf("%v; put the object back, or delete the records before offset %d with `ottla topic trim`; "+
 		"`ottla storage verify` shows whether later ones are affected; if %s has had an unclean election, first copy "+
 		"the store, which may have them unlisted", e.Err, e.Next, catalog.Topic)
 }

@@ -115,7 +115,7 @@ func (p *Partition) prepareTail() func() error {
 			case vital:
 				return failed(WaitDamaged, fmt.Errorf("%w; only it tells how a transaction ended: put it back, "+
 					"move the leadership to a replica that has the marker, or delete the records before offset %d "+
-					"with DeleteRecords, which aborts the rest of that transaction", err, last.Next))
+					"with `ottla topic trim`, which aborts the rest of that transaction", err, last.Next))
 			case !lastAttempt:
 				return failed(WaitDamaged, fmt.Errorf("%w; the partition goes on without it after %.0f minutes",
 					err, footerPatience.Minutes()))
