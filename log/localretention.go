@@ -37,7 +37,8 @@ func (r localRetention) advance() error {
 	l.mu.Lock()
 	current := *l.segments.Load()
 	unchanged := len(segs) <= len(current) && slices.Equal(segs, current[:len(segs)]) && !l.reshaping
-	raised := unchanged && to > l.start.local() && to <= min(l.start.tierState().End, protocol.Offset(l.end.Load()))
+	limit := min(l.start.tierState().End, protocol.Offset(l.end.Load()))
+	raised := unchanged && to > l.start.local() && to <= limit && !l.LocalStartPinned()
 	if raised {
 		l.start.raiseLocal(to)
 	}

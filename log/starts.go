@@ -15,6 +15,8 @@ import (
 type startOffsets struct {
 	offsets atomic.Pointer[startPair] // nil is the zero value
 	tier    atomic.Pointer[TierState] // likewise
+
+	pinnedUntilMs atomic.Int64 // see Log.PinLocalStart
 }
 
 // startPair is replaced as a whole. Otherwise a reader could see a log that is not tiered as split.

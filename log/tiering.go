@@ -107,6 +107,7 @@ func (l *Log) followTiering() {
 	tiered, split, end := l.config.Load().Tiering.Enabled, l.start.split(), l.start.tierState().End
 	if !tiered {
 		l.start.set(l.start.local(), l.start.local())
+		l.start.pinnedUntilMs.Store(0)
 		l.trimEpochs()
 	}
 	l.mu.Unlock()

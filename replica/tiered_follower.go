@@ -117,6 +117,9 @@ func (at *place) isEmpty() bool {
 // restartFor returns the restart of a follower whose log ends at from.
 func (t *TieredLeader) restartFor(from protocol.Offset) (*peer.Restart, error) {
 	l := t.partition.log
+	if l.LocalStartPinned() { // the follower would start above the offset on which the replicas have agreed
+		return nil, fmt.Errorf("tiered storage is about to be switched off for %s", l.TopicPartition())
+	}
 	remote, err := t.storage()
 	if err != nil {
 		return nil, err

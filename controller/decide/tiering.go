@@ -83,6 +83,22 @@ func (d *decision) maySwitchOff(topic string, after config.Values) error {
 			"in the object store. To keep them readable, set `remote.storage.enable=true,remote.log.copy.disable=true`. "+
 			"To delete them, set `remote.storage.enable=false,remote.log.delete.on.disable=true`.")
 	}
+	return requireAllInSync(t)
+}
+
+// requireAllInSync refuses to switch tiering off while a replica may have missed the offset on which the others have
+// agreed. If it began above that offset, it would delete the records in between as soon as it leads.
+func requireAllInSync(t *image.Topic) error {
+	for n := range t.Partitions {
+		p := &t.Partitions[n]
+		for _, id := range p.Replicas {
+			if !slices.Contains(p.ISR, id) {
+				return protocol.Errorf(kerr.InvalidConfig, "Tiered storage can be switched off only while all replicas "+
+					"are in sync, and that of %s-%d on broker %d is not. Wait until it is, or remove it with "+
+					"`ottla topic alter --replication-factor` or `ottla cluster decommission`.", t.Name, n, id)
+			}
+		}
+	}
 	return nil
 }
 

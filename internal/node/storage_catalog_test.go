@@ -61,6 +61,10 @@ func TestTieringStaysOnWhileAnyReplicaMayCompact(t *testing.T) {
 					c.wantCause(resp[0].ErrMessage, fmt.Sprintf("%s of broker %d", policy, test.refused))
 					d.set("cleanup.policy=delete")
 				}
+				if test.down { // all replicas must be in sync
+					start(1)
+					time.Sleep(time.Minute)
+				}
 				d.set("remote.storage.enable=false")
 			})
 		})

@@ -41,6 +41,9 @@ func CheckSuperseded(s Storage, img *image.Image, topic string) error {
 // submitWithStore has the controller decide req. Before the cluster's first tiered topic or table, the brokers
 // check their store; if that fails, so do the topics that need it.
 func (r *request) submitWithStore(req kmsg.Request, done func(kmsg.Response, error)) {
+	if r.submitSwitchOff(req, done) {
+		return
+	}
 	controller, caller := r.Controller, r.caller()
 	t, feature := findStoreUse(req, r.Settings().Bool(config.NewTopicsDiskless))
 	if r.Storage == nil || t == nil || controller.Image().NeedsStore() {
