@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"slices"
+	"time"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -26,7 +27,8 @@ Without --yes the command lists what each partition would keep and lose, and cha
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: to.completeTopics,
 		RunE: func(c *cobra.Command, args []string) error {
-			cl, err := to.client(c.Context(), kgo.RequestTimeoutOverhead(admin.StorageCommandTimeout))
+			cl, err := to.client(c.Context(), kgo.RequestTimeoutOverhead(admin.StorageCommandTimeout),
+				kgo.MetadataMinAge(250*time.Millisecond)) // to find the new leaders soon
 			if err != nil {
 				return err
 			}

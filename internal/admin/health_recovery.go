@@ -49,7 +49,8 @@ func (l *layout) offlineSinceRecovery(p *partitionState) string {
 	}
 	if !live {
 		return fmt.Sprintf(". If those nodes are lost for good, start an empty node under each of their ids and run "+
-			"`ottla topic accept-loss %s`, which keeps tiered records and the other partitions", p.Topic)
+			"`ottla topic accept-loss %s`, which keeps the other partitions, and what the object store has of a tiered "+
+			"or diskless topic", p.Topic)
 	}
 	return fmt.Sprintf(". To go on with a replica that may lack records, run "+
 		"`ottla config set topic/%s unclean.leader.election.enable=true`", p.Topic)

@@ -107,7 +107,7 @@ func correctByLeaders(ctx context.Context, cl *kgo.Client, losses []Loss) {
 		case lost.From < lost.Next:
 			l.stored.End, l.stored.Committed = lost.From, lost.Next
 		case len(l.survivors) > 0 || l.online.Next < l.stored.End: // otherwise the rest is newly written
-			l.stored.End = l.online.Next
+			l.stored.End = max(l.stored.Start, l.online.Next)
 		}
 	}
 }
@@ -144,8 +144,11 @@ func (l Loss) Result() string {
 		return name + " has a leader again, which serves no client yet. `ottla cluster health` says what it waits for."
 	}
 	kept := *l.online
-	if l.stored != nil {
-		kept.Next = min(kept.Next, l.stored.End)
+	switch s := l.stored; { // producers may have written since
+	case s != nil && s.Start < s.End:
+		kept.Next = min(kept.Next, s.End)
+	case len(l.survivors) == 0 && l.storeErr == nil:
+		kept.Next = kept.From
 	}
 	sentences := []string{name + " is online again, without the records of the lost disk"}
 	if kept.From < kept.Next {
