@@ -5,6 +5,7 @@ import (
 	"crypto/rand"
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
@@ -128,4 +129,15 @@ func (c *storageChecker) hasFailed(id int32) bool {
 	return slices.ContainsFunc(c.failed.order, func(cause string) bool {
 		return slices.Contains(c.failed.affected[cause], id)
 	})
+}
+
+// wrongStores names the brokers whose stores are not the cluster's, once for each cause.
+func wrongStores(described []storageAnswer) []string {
+	var wrong causes[int32]
+	for _, a := range described {
+		if a.Broker != nil && strings.Contains(a.Broker.Store.Error, status.WrongStore) {
+			wrong.add(a.Broker.Store.Error, a.node)
+		}
+	}
+	return wrong.lines(nodeList)
 }

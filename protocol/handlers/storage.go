@@ -26,7 +26,8 @@ type Storage interface {
 }
 
 var errSuperseded = protocol.Errorf(kerr.PolicyViolation, "tiered topics refuse writes, because a restored or "+
-	"recovered cluster has taken over this cluster's object store; use that cluster, or see `ottla cluster health`")
+	"recovered cluster, or another copy of this one, has the object store; use that cluster, or see "+
+	"`ottla cluster health`")
 
 // CheckSuperseded returns POLICY_VIOLATION if a topic is tiered to a store that its records can no longer
 // reach. Each append of records to a user's topic calls it first. Transaction markers are exempt: they only
