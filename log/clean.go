@@ -160,8 +160,8 @@ func (l *Log) cleanGroup(ctx context.Context, p *compact.Pass, group []*segment.
 	defer l.dir().store.mustOpen()()
 	next, renamed, committed, err := draft.Replace(group, nowMs())
 	if err != nil {
-		if committed {
-			l.dir().fail(err) // nobody knows what is on disk
+		if committed && passing(err) {
+			l.fail(err) // only a load can finish the swap
 		}
 		l.cleanBroke(err)
 		return nil, err

@@ -3,9 +3,11 @@ package log
 import (
 	"errors"
 	"io/fs"
+	"path"
 	"strings"
 
 	"ottla/log/segment"
+	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -66,7 +68,7 @@ func (d *directory) preventGaps(l *Log, unsynced []*segment.Segment, inUse bool)
 		return storageError(w.err)
 	}
 	switch err := d.fs.SyncDir(l.path()); {
-	case err == nil || gone(err):
+	case err == nil || gone(err) || vfs.DiskFull(err): // on a full disk the space matters more
 	case inUse || !errors.Is(err, fs.ErrPermission):
 		return d.deletionFailed(err)
 	default: // it may be deleted because it cannot be opened, which is no fault of the log directory
@@ -106,8 +108,11 @@ func (d *directory) deleteFolder(tp protocol.TopicPartition) error {
 		d.mu.Unlock()
 		return nil
 	}
+	if vfs.DiskFull(err) {
+		err = d.removeInPlace(d.join(tp.String()))
+	}
 	if err == nil {
-		err = d.fs.SyncDir(d.path)
+		err = d.syncIfSpace(d.path)
 	}
 	if err != nil {
 		return d.deletionFailed(err)
@@ -117,6 +122,34 @@ func (d *directory) deleteFolder(tp protocol.TopicPartition) error {
 	d.mu.Unlock()
 	d.changed()
 	d.removeLater(0, to)
+	return nil
+}
+
+// removeInPlace removes a partition's directory that a full disk cannot rename. By the order of the names, the
+// oldest segment goes first, so that a load after a crash drops the rest (Log.dropHeadless). The topic id goes last,
+// so that no later topic of the same name takes the rest for its own.
+func (d *directory) removeInPlace(dir string) error {
+	entries, err := d.fs.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	for _, e := range entries {
+		err := d.fs.RemoveAll(path.Join(dir, e.Name()))
+		if err == nil && strings.HasSuffix(e.Name(), segment.LogSuffix) {
+			err = d.syncIfSpace(dir)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return d.fs.RemoveAll(dir)
+}
+
+// syncIfSpace syncs a directory between deletions. Those must go on if the disk is too full for the sync.
+func (d *directory) syncIfSpace(dir string) error {
+	if err := d.fs.SyncDir(dir); !vfs.DiskFull(err) {
+		return err
+	}
 	return nil
 }
 

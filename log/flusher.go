@@ -450,7 +450,7 @@ func (w *flush) sync() {
 	}
 	if !w.plain() && !sabotage.On(sabotage.SkipDirSync) {
 		w.err = w.l.dir().fs.SyncDir(w.l.path())
-		w.retry = noDescriptor(w.err) // the folder was not even opened
+		w.retry = passing(w.err) // unlike pages, names stay in memory until a sync succeeds
 	}
 }
 

@@ -121,6 +121,7 @@ func (s *Store) applyRetention(logs []*Log) {
 		if l.Err() != nil {
 			continue
 		}
+		retention{l}.retryRemoval()
 		segs, err := retention{l}.advance()
 		if err != nil {
 			s.logger.Warn("cannot apply retention", slog.String("partition", l.tp.String()), slog.Any("error", err))

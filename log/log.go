@@ -35,6 +35,10 @@ type Log struct {
 	cleaned  atomic.Int64 // see cleaned.go
 	recent   recent
 
+	// undeleted has the segments that retention has dropped, and whose files a full disk has refused to delete.
+	// It changes only under turn.
+	undeleted atomic.Pointer[[]*segment.Segment]
+
 	corruption corruption
 	cleaning   cleanerState
 	flushing   flushState

@@ -12,6 +12,7 @@ import (
 
 	"ottla/log/batch"
 	"ottla/log/segment"
+	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -162,9 +163,13 @@ func (m *move) finish(refusing bool) (done bool, err error) {
 		return false, err
 	}
 	l.recent.drop()
+	l.takeUndeleted() // they go with the old directory
 	defer m.to.store.mustOpen()()
-	if err := m.to.fs.SyncDir(m.to.path); err != nil {
-		m.to.fail(err)
+	unsynced := vfs.AwaitSpace(func() error { return m.to.fs.SyncDir(m.to.path) })
+	if passing(unsynced) {
+		l.fail(unsynced)
+	} else if unsynced != nil {
+		m.to.fail(unsynced)
 	}
 	for _, s := range old {
 		s.Close()
@@ -172,7 +177,7 @@ func (m *move) finish(refusing bool) (done bool, err error) {
 	if err := m.to.err(); err != nil {
 		l.fail(err) // it may have been told before the log was there
 	}
-	m.from.release(l, m.to.err() == nil)
+	m.from.release(l, unsynced == nil && m.to.err() == nil)
 	return true, nil
 }
 
@@ -279,7 +284,7 @@ func (m *move) abandon() {
 	}
 	if m.adopted {
 		defer m.to.store.mustOpen()()
-		if err := m.to.disown(m.l.tp); err != nil {
+		if err := vfs.AwaitSpace(func() error { return m.to.disown(m.l.tp) }); err != nil {
 			m.to.fail(err)
 		}
 		m.to.mu.Lock()

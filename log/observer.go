@@ -19,7 +19,7 @@ type Committer interface {
 
 // Replicator may be an Observer that knows the high watermark, which retention does not pass.
 type Replicator interface {
-	// HighWatermark returns a lower bound, and whether it may not move for a long time. It is called with no lock held.
+	// HighWatermark returns a lower bound. The log ignores stalled. It is called with no lock held.
 	HighWatermark() (high protocol.Offset, stalled bool)
 }
 

@@ -174,7 +174,9 @@ func TestFailedDeletionIsTheDirectorysEnd(t *testing.T) {
 }
 
 // TestTruncationWithoutRoomEndsOneLog: what it left on disk is for a recovery to look at; the directory is sound.
-func TestTruncationWithoutRoomEndsOneLog(t *testing.T) {
+func TestTruncationWithoutRoomEndsOneLog(t *testing.T) { synctest.Test(t, truncateWithoutRoom) }
+
+func truncateWithoutRoom(t *testing.T) {
 	mem := vfs.NewMem()
 	faulty := vfs.NewFaulty(mem)
 	s := openStore(t, faulty)

@@ -151,10 +151,10 @@ func (p pointers) oldestIn(s *segment.Segment, from protocol.Offset, limits segm
 }
 
 // deletable shortens old, the segments below the local start offset, to those that OldestPointer does not need: a
-// follower may be about to append their pointers. Only a full disk does not wait for the tiered end.
+// follower may be about to append their pointers.
 func (p pointers) deletable(old []*segment.Segment) ([]*segment.Segment, error) {
 	l := p.log
-	if !p.expected() || l.dir().room.refusal.Load() != nil {
+	if !p.expected() {
 		return old, nil
 	}
 	tiered := min(len(old), max(0, segmentAt(*l.segments.Load(), l.start.tierState().End)))

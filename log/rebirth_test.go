@@ -251,7 +251,7 @@ func TestAnInterruptedDeletionLeavesNoGapInACompactedLog(t *testing.T) {
 			}
 			mustFlush(t, l)
 			before(t, s, l)
-			disk.Set(vfs.Rule{Ops: vfs.OpRename, Path: "t-0", Err: syscall.ENOSPC, Since: true})
+			disk.Set(vfs.Rule{Ops: vfs.OpRename | vfs.OpRemove, Path: "t-0", Err: syscall.ENOSPC, Since: true})
 			if s.Delete(l) == nil {
 				t.Fatal("the deletion was not interrupted")
 			}

@@ -94,7 +94,7 @@ func (r *restarter) parseProducers() error {
 // reset is for a log that is not tiered. A crash may leave a part of the old segments.
 func (r *restarter) reset() error {
 	old := r.publish()
-	if err := r.log.checkpointNewEnd(); err != nil {
+	if err := vfs.AwaitSpace(r.log.checkpointNewEnd); err != nil {
 		return err
 	}
 	if err := r.replaceFiles(old); err != nil {
@@ -106,7 +106,7 @@ func (r *restarter) reset() error {
 
 // run restarts the log atomically.
 func (r *restarter) run() error {
-	if err := r.writeIntent(); err != nil {
+	if err := vfs.AwaitSpace(r.writeIntent); err != nil {
 		return err
 	}
 	return r.complete(r.publish())
@@ -140,72 +140,74 @@ func (r *restarter) publish() []*segment.Segment {
 // replaceFiles deletes the old segments, and durably creates an empty one with the epochs and producers.
 func (r *restarter) replaceFiles(old []*segment.Segment) error {
 	l, d := r.log, r.log.dir()
-	if err := d.fs.MkdirAll(l.path()); err != nil {
-		return err
-	}
-	if err := errors.Join(l.corruption.keepRanges(0, 0), l.removeStartNote()); err != nil {
-		return err
-	}
+	old = slices.Concat(l.takeUndeleted(), old)
 	// The segments go before the snapshots, without which the producer state of segments that a crash
 	// leaves could not be restored. The snapshots go before the new segment, which would believe them.
+	return vfs.AwaitSpace(
+		func() error { return d.fs.MkdirAll(l.path()) },
+		r.forgetOldState,
+		func() error { return r.deleteSegments(old) },
+		l.syncDir,
+		func() error { return l.removeAborted(old) },
+		l.dropAllSnapshots,
+		l.syncDir,
+		r.addSegment,
+		r.writeProducers,
+		l.saveEpochs,
+		l.syncDir,
+	)
+}
+
+// forgetOldState removes the corrupt ranges and the start note. The ranges may be on disk only: a load that
+// completes a restart has not read them.
+func (r *restarter) forgetOldState() error {
+	l := r.log
+	return errors.Join(l.corruption.keepRanges(0, 0), checkpoint.WriteDamage(l.dir().fs, l.path(), nil),
+		l.removeStartNote())
+}
+
+func (r *restarter) deleteSegments(old []*segment.Segment) error {
 	for _, s := range slices.Backward(old) {
 		renamed, err := s.Delete()
+		r.log.dir().removeLater(r.log.config.Load().FileDeleteDelayMs, renamed...)
 		if err != nil {
 			return err
 		}
-		d.removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
 	}
-	if err := d.fs.SyncDir(l.path()); err != nil {
-		return err
-	}
-	if err := l.removeAborted(old); err != nil {
-		return err
-	}
-	if err := l.dropAllSnapshots(); err != nil {
-		return err
-	}
+	return nil
+}
+
+func (r *restarter) addSegment() error {
+	l := r.log
+	defer l.recent.drop()
 	l.mu.Lock()
-	l.pending.folder = l.pending.folder || !d.vouched(l.tp)
+	defer l.mu.Unlock()
+	l.pending.folder = l.pending.folder || !l.dir().vouched(l.tp)
 	_, err := l.add(r.Offset, l.config.Load(), nowMs())
-	l.mu.Unlock()
-	if err != nil {
-		return err
+	return err
+}
+
+func (r *restarter) writeProducers() error {
+	if len(r.Producers) == 0 {
+		return nil
 	}
-	l.recent.drop()
-	if len(r.Producers) > 0 {
-		if err := l.writeSnapshots([]snapshot{{r.Offset, r.Producers}}); err != nil {
-			return err
-		}
-	}
-	if err := l.saveEpochs(); err != nil {
-		return err
-	}
-	return d.fs.SyncDir(l.path())
+	return r.log.writeSnapshots([]snapshot{{r.Offset, r.Producers}})
 }
 
 // complete does everything on disk that the intent file calls for, and removes that file.
 func (r *restarter) complete(old []*segment.Segment) error {
 	l, d := r.log, r.log.dir()
-	// A load that completes a restart has not read the corrupt ranges.
-	if err := checkpoint.WriteDamage(d.fs, l.path(), nil); err != nil {
-		return err
-	}
 	if err := r.replaceFiles(old); err != nil {
 		return err
 	}
 	if !d.vouched(l.tp) {
-		if err := r.addToManifest(); err != nil {
+		if err := vfs.AwaitSpace(r.addToManifest); err != nil {
 			return err
 		}
 	}
 	l.durable.Store(int64(r.Offset)) // with a lower recovery point, a load would drop the epochs
-	if err := l.checkpointNewEnd(); err != nil {
-		return err
-	}
-	if err := d.fs.Remove(path.Join(l.path(), restartName)); err != nil {
-		return err
-	}
-	if err := d.fs.SyncDir(l.path()); err != nil {
+	removeIntent := func() error { return d.fs.Remove(path.Join(l.path(), restartName)) }
+	if err := vfs.AwaitSpace(l.checkpointNewEnd, removeIntent, l.syncDir); err != nil {
 		return err
 	}
 	l.followTiering()

@@ -125,13 +125,11 @@ func (r retention) advanceLogStart() ([]*segment.Segment, error) {
 	return r.startAfter(segs, n, end)
 }
 
-// committed counts the segments below the high watermark. A log start offset beyond that would raise it, and
-// acknowledge offsets that the next leader assigns again. Only a full disk does not wait for a stalled high
-// watermark, since acks=1 can fill it meanwhile.
+// committed counts the segments below the high watermark. A log start offset beyond that would raise it, and show
+// clients offsets that the next leader assigns again. So not even a full disk passes it.
 func (r retention) committed(segs []*segment.Segment, end protocol.Offset) int {
 	if o, ok := r.log.observer.(Replicator); ok {
-		hasSpace := r.log.dir().room.refusal.Load() == nil
-		if high, stalled := o.HighWatermark(); high < end && (hasSpace || !stalled) {
+		if high, _ := o.HighWatermark(); high < end {
 			return max(0, segmentAt(segs, high))
 		}
 	}
@@ -280,16 +278,10 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 		}
 	}
 	err := l.corruption.keepRanges(segs[0].Base(), math.MaxInt64)
-	if err != nil && passing(err) {
+	if passing(err) {
 		err = nil // outdated ranges do no harm
 	}
-	err = errors.Join(err, r.remove(old, early))
-	if err == nil {
-		if err = l.removeAborted(old); err != nil && passing(err) {
-			err = nil // the next load removes a transaction index without a segment
-		}
-	}
-	if err != nil {
+	if err = errors.Join(err, r.remove(old, early)); err != nil {
 		l.dir().fail(err)
 		return
 	}
@@ -306,20 +298,62 @@ func (r retention) drop(old []*segment.Segment, early bool) {
 		slog.Int64("log_start_offset", int64(l.start.log())))
 }
 
-// remove deletes the files of segments that have left the log. If that is early, neither an error nor a
-// power loss may leave a hole above the checkpointed start, so each deletion is durable before the next.
-func (r retention) remove(old []*segment.Segment, early bool) (err error) {
+// remove deletes the files of segments that have left the log, oldest first. If that is early, neither an error nor
+// a power loss may leave a hole above the checkpointed start, so each deletion is durable before the next. What a
+// full disk refuses stays for retryRemoval. The caller holds Log.turn.
+func (r retention) remove(old []*segment.Segment, early bool) error {
 	l := r.log
 	for _, s := range old {
-		if early && err != nil {
-			s.Close()
-			continue
-		}
-		if err = errors.Join(err, l.remove(s)); early && err == nil {
-			if err = l.dir().fs.SyncDir(l.path()); err != nil && passing(err) {
-				err = nil // the space matters more
+		s.Close()
+	}
+	refused := l.takeUndeleted()
+	early = early || len(refused) > 0
+	old = slices.Concat(refused, old)
+	for i, s := range old {
+		err := l.remove(s)
+		if passing(err) {
+			if len(refused) == 0 {
+				l.dir().logger().Warn("cannot delete a segment; retrying at each retention check",
+					slog.String("partition", l.tp.String()), slog.Any("error", err))
 			}
+			l.undeleted.Store(new(old[i:]))
+			old = old[:i]
+			break
+		}
+		if err == nil && early {
+			err = l.syncDir()
+		}
+		if err != nil && !passing(err) { // the space matters more than the sync
+			return err
 		}
 	}
-	return err
+	// The next load removes a transaction index without a segment.
+	if err := l.removeAborted(old); !passing(err) {
+		return err
+	}
+	return nil
+}
+
+// retryRemoval deletes the files that a full disk has refused to delete.
+func (r retention) retryRemoval() {
+	l := r.log
+	if l.undeleted.Load() == nil {
+		return
+	}
+	l.takeTurn()
+	defer l.endTurn()
+	if l.Err() != nil {
+		return // deleted, so that the names may be another log's
+	}
+	if err := r.remove(nil, true); err != nil {
+		l.dir().fail(err)
+	}
+}
+
+// takeUndeleted hands Log.undeleted to the caller, who holds Log.turn.
+func (l *Log) takeUndeleted() []*segment.Segment {
+	if segs := l.undeleted.Swap(nil); segs != nil {
+		return *segs
+	}
+	return nil
 }

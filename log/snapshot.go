@@ -131,18 +131,7 @@ func (l *Log) dropAllSnapshots() error {
 			return err
 		}
 	}
-	return l.dir().fs.SyncDir(l.path())
-}
-
-// retireSnapshot renames the snapshot at offset away, if there is one.
-func (l *Log) retireSnapshot(offset protocol.Offset) (renamed string, ok bool, err error) {
-	name := l.snapshotName(offset)
-	renamed = name + segment.DeletedSuffix
-	err = l.dir().fs.Rename(name, renamed)
-	if errors.Is(err, fs.ErrNotExist) {
-		return "", false, nil
-	}
-	return renamed, err == nil, err
+	return l.syncDir()
 }
 
 // restoreProducers makes the state that before end: the newest good snapshot not beyond it, and the batches since. Snapshots beyond end are removed, and so are those that stand

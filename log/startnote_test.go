@@ -165,7 +165,7 @@ func TestAFailedDeletionOnAFullDiskLeavesNoHole(t *testing.T) {
 	d := newFullDisk(t, DefaultConfig())
 	noError(t, d.log.AdvanceLogStart(9))
 	d.faulty.Set(vfs.Rule{Ops: vfs.OpCreate, Err: syscall.ENOSPC},
-		vfs.Rule{Ops: vfs.OpRename, Path: segment.Name(3, segment.LogSuffix), Err: syscall.ENOSPC})
+		vfs.Rule{Ops: vfs.OpRename | vfs.OpRemove, Path: segment.Name(3, segment.LogSuffix), Err: syscall.ENOSPC})
 	d.store.retain()
 	noError(t, d.mem.SyncDir(d.log.path()))
 	d.wantAfterCrashes(t, 3, 3)

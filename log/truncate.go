@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"ottla/log/segment"
+	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -119,10 +120,7 @@ func (l *Log) truncate(to protocol.Offset) error {
 	l.publish(slices.Clone(kept)) // readers stay below the new end from here on
 	l.shrink(end)
 	l.mu.Unlock()
-	if err := l.checkpointNewEnd(); err != nil {
-		return err
-	}
-	if err := l.discard(dropped); err != nil {
+	if err := vfs.AwaitSpace(l.checkpointNewEnd, func() error { return l.discard(dropped) }); err != nil {
 		return err
 	}
 	cut, err := kept[i].Shorten(position, l.config.Load().IndexIntervalBytes, now)
@@ -144,20 +142,22 @@ func (l *Log) truncate(to protocol.Offset) error {
 		l.pending.names = true
 		l.mu.Unlock()
 	}
-	if err := l.restoreProducers(end); err != nil {
+	if err := vfs.AwaitSpace(func() error { return l.restoreProducers(end) }); err != nil {
 		return err
 	}
 	l.decide()
 	if err := l.corruption.keepRanges(0, end); err != nil {
 		return err
 	}
-	if err := l.saveEpochs(); err != nil {
+	if err := vfs.AwaitSpace(l.saveEpochs, l.syncDir); err != nil {
 		return err
 	}
 	l.dir().changed()
 	l.dir().logger().Info("log truncated", slog.String("partition", l.tp.String()), slog.Int64("offset", int64(end)))
-	return l.dir().fs.SyncDir(l.path())
+	return nil
 }
+
+func (l *Log) syncDir() error { return l.dir().fs.SyncDir(l.path()) }
 
 // replaceLast has another segment stand for the last one.
 func (l *Log) replaceLast(by *segment.Segment, nowMs int64) {
@@ -242,16 +242,11 @@ func (l *Log) discard(segs []*segment.Segment) error {
 // file.delete.delay.ms.
 func (l *Log) remove(s *segment.Segment) error {
 	renamed, err := s.Delete()
-	if err != nil {
-		return err
-	}
-	if name, ok, err := l.retireSnapshot(s.Base()); err != nil {
-		return err
-	} else if ok {
-		renamed = append(renamed, name)
+	if err == nil {
+		renamed, err = vfs.Retire(l.dir().fs, renamed, l.snapshotName(s.Base()), segment.DeletedSuffix)
 	}
 	l.dir().removeLater(l.config.Load().FileDeleteDelayMs, renamed...)
-	return nil
+	return err
 }
 
 // removeAborted deletes the transaction indexes of segments that were deleted.
@@ -260,7 +255,7 @@ func (l *Log) removeAborted(segs []*segment.Segment) error {
 	if len(segs) == 0 {
 		return nil
 	}
-	if err := l.dir().fs.SyncDir(l.path()); err != nil {
+	if err := l.syncDir(); err != nil {
 		return err
 	}
 	for _, s := range segs {

@@ -87,9 +87,9 @@ func (o *observer) Damaged(l *log.Log) { (*Partition)(o).manager.mendings.found(
 // Committed bounds compaction.
 func (o *observer) Committed(*log.Log) protocol.Offset { return o.offsets().LastStable }
 
-// HighWatermark bounds retention. It stalls below min.insync.replicas, where no acks=all write is acknowledged.
+// HighWatermark bounds retention.
 func (o *observer) HighWatermark() (high protocol.Offset, stalled bool) {
-	return floor(o.log, o.offsets().HighWatermark), o.flags.has(belowMinISR)
+	return floor(o.log, o.offsets().HighWatermark), false
 }
 
 // offsets first begins a leadership that no client has used yet.

@@ -116,8 +116,8 @@ func (p *Partition) outOfRange(at protocol.Offset, s log.Offsets) error {
 
 // Offsets tells where the partition stands.
 func (p *Partition) Offsets() log.Offsets {
-	// In this order each is at most the next, whatever moves meanwhile. On a full disk, retention may pass the
-	// high watermark.
+	// In this order each is at most the next, whatever moves meanwhile. A replica that has just been loaded
+	// or reset may not know yet that its start is committed.
 	high := protocol.Offset(p.high.Load())
 	local := p.log.LocalStartOffset()
 	start := p.log.LogStartOffset()

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -32,15 +31,14 @@ func TestRetentionStaysBelowTheHighWatermark(t *testing.T) {
 	})
 }
 
-func TestAFullDiskPassesOnlyAStalledHighWatermark(t *testing.T) {
+func TestRetentionOnAFullDiskStaysBelowTheHighWatermark(t *testing.T) {
 	for name, c := range map[string]struct {
 		isr    []int32
 		minISR string
-		passes []protocol.BrokerID
 	}{
-		"a follower lags":           {[]int32{1, 2, 3}, "2", nil},
-		"outside the ISR":           {[]int32{1, 3}, "2", nil},
-		"below min.insync.replicas": {[]int32{1, 2}, "3", []protocol.BrokerID{1, 2}},
+		"a follower lags":           {[]int32{1, 2, 3}, "2"},
+		"outside the ISR":           {[]int32{1, 3}, "2"},
+		"below min.insync.replicas": {[]int32{1, 2}, "3"},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			f := onThree(t)
@@ -52,7 +50,7 @@ func TestAFullDiskPassesOnlyAStalledHighWatermark(t *testing.T) {
 			for _, id := range []protocol.BrokerID{1, 2} {
 				f.fillDisk(id)
 				f.brokers[id].store.Retain()
-				if o := f.part(id).Offsets(); o.LogStart < 9 || (o.LogStart > 10) != slices.Contains(c.passes, id) {
+				if o := f.part(id).Offsets(); o.LogStart < 9 || o.LogStart > 10 || o.HighWatermark > 10 {
 					t.Errorf("%s: broker %d has %+v", name, id, o)
 				}
 			}

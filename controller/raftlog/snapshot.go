@@ -116,7 +116,10 @@ func (s *Storage) Adopt(m *pb.SnapshotMetadata) error {
 		if name >= snapshotName(m) {
 			continue
 		}
-		if err := s.fs.Remove(path.Join(s.dir, name)); err != nil {
+		switch err := s.fs.Remove(path.Join(s.dir, name)); {
+		case vfs.DiskFull(err):
+			s.logger.Warn("an old metadata snapshot stays until the next one is written", "error", err)
+		case err != nil:
 			return fmt.Errorf("remove old snapshots: %w", err)
 		}
 	}
@@ -245,9 +248,11 @@ func (s *Storage) install(snapshot *pb.Snapshot) error {
 	if err != nil {
 		return err
 	}
-	err = writeFile(s.fs, s.dir, snapshotName(m), func(f vfs.File) error {
-		_, err := f.WriteAt(snapshot.GetData(), 0)
-		return err
+	err = s.untilRoom(func() error {
+		return writeFile(s.fs, s.dir, snapshotName(m), func(f vfs.File) error {
+			_, err := f.WriteAt(snapshot.GetData(), 0)
+			return err
+		})
 	})
 	if err != nil {
 		return err

@@ -214,7 +214,7 @@ func (l *Log) open() error {
 		}
 	}
 	if err == nil {
-		err = final(l.fs.SyncDir(l.dir))
+		err = l.fs.SyncDir(l.dir)
 	}
 	if err == nil {
 		l.files = files

@@ -8,6 +8,7 @@ import (
 
 	"ottla/log/batch"
 	"ottla/log/sabotage"
+	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -254,7 +255,7 @@ func (s *Segment) Prefix(size, interval, nowMs int64) (*Segment, error) {
 	if err := s.seclude(); err != nil {
 		return nil, err
 	}
-	if err := next.log.files.fs.Rename(swap.log.name, next.log.name); err != nil {
+	if err := vfs.AwaitSpace(func() error { return next.log.files.fs.Rename(swap.log.name, next.log.name) }); err != nil {
 		return nil, err
 	}
 	return next, next.walk(to, size, interval)

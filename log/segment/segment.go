@@ -393,6 +393,7 @@ func (s *Segment) seclude() error {
 }
 
 // Delete renames the files away, but that of DeleteAborted, and returns the new paths, for removal after file.delete.delay.ms. Files that do not exist are no error.
+// A disk that is too full for a rename has the file removed at once.
 func (s *Segment) Delete() (renamed []string, err error) {
 	s.Close()
 	return s.deleteFiles(s.log.name, s.offsets.path(), s.times.path())
@@ -400,13 +401,9 @@ func (s *Segment) Delete() (renamed []string, err error) {
 
 func (s *Segment) deleteFiles(names ...string) (renamed []string, err error) {
 	for _, name := range names {
-		to := name + DeletedSuffix
-		switch e := s.log.files.fs.Rename(name, to); {
-		case e == nil:
-			renamed = append(renamed, to)
-		case !notExist(e):
-			err = errors.Join(err, e)
-		}
+		var failed error
+		renamed, failed = vfs.Retire(s.log.files.fs, renamed, name, DeletedSuffix)
+		err = errors.Join(err, failed)
 	}
 	return renamed, err
 }

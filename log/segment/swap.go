@@ -30,6 +30,10 @@ import (
 // After an error the draft is gone. committed tells whether step 2 may be on disk then; if not, everything is as it was. renamed are the paths that may be removed later.
 func (d *Draft) Replace(old []*Segment, nowMs int64) (next *Segment, renamed []string, committed bool, err error) {
 	fsys, s, first := d.s.log.files.fs, d.s, old[0]
+	syncDir := func() error { return fsys.SyncDir(s.dir) }
+	if err := syncDir(); err != nil { // a disk that refuses it now could neither finish step 2 nor undo it
+		return nil, nil, false, errors.Join(err, d.Discard())
+	}
 	unpin, err := pinAll(old)
 	if err != nil {
 		return nil, nil, false, errors.Join(err, d.Discard())
@@ -37,23 +41,29 @@ func (d *Draft) Replace(old []*Segment, nowMs int64) (next *Segment, renamed []s
 	swap := path.Join(s.dir, Name(s.base, LogSuffix+swapSuffix))
 	d.close()
 	if err = fsys.Rename(s.log.name, swap); err == nil {
-		err = fsys.SyncDir(s.dir)
+		err = syncDir()
 	}
 	if err != nil {
 		unpin()
-		undone := d.takeBack(swap)
+		undone := vfs.AwaitSpace(func() error { return d.takeBack(swap) })
 		return nil, nil, undone != nil, errors.Join(err, undone)
 	}
 	for _, o := range old {
 		o.shut()
 	}
-	renamed, err = removeReplaced(fsys, s.dir, s.base, bases(old[1:]))
-	if err == nil && len(d.trailer) > 0 {
-		err = truncateFile(fsys, swap, s.Size())
+	retire := func() error {
+		more, err := removeReplaced(fsys, s.dir, s.base, bases(old[1:]))
+		renamed = append(renamed, more...)
+		return err
 	}
-	if err == nil {
-		err = installSwap(fsys, s.dir, s.base)
+	dropTrailer := func() error {
+		if len(d.trailer) == 0 {
+			return nil
+		}
+		return truncateFile(fsys, swap, s.Size())
 	}
+	install := func() error { return installSwap(fsys, s.dir, s.base) }
+	err = vfs.AwaitSpace(retire, dropTrailer, install, syncDir)
 	if err != nil {
 		return nil, nil, true, err
 	}
@@ -72,12 +82,12 @@ func (d *Draft) Replace(old []*Segment, nowMs int64) (next *Segment, renamed []s
 	if err = next.Seal(next.modified); err != nil {
 		return nil, nil, true, err
 	}
-	if err = next.SyncIndexes(); err != nil {
+	if err = vfs.AwaitSpace(next.SyncIndexes, syncDir); err != nil {
 		return nil, nil, true, err
 	}
 	next.offsets.letGo()
 	next.times.letGo()
-	return next, renamed, true, fsys.SyncDir(s.dir)
+	return next, renamed, true, nil
 }
 
 // takeBack makes step 2 undone, for sure: otherwise the next start would finish it, over what was appended or deleted since.
@@ -157,12 +167,8 @@ func removeReplaced(fsys vfs.FS, dir string, base protocol.Offset, others []prot
 		}
 	}
 	for _, name := range names {
-		name = path.Join(dir, name)
-		switch err := fsys.Rename(name, name+DeletedSuffix); {
-		case err == nil:
-			renamed = append(renamed, name+DeletedSuffix)
-		case !notExist(err):
-			return nil, err
+		if renamed, err = vfs.Retire(fsys, renamed, path.Join(dir, name), DeletedSuffix); err != nil {
+			return renamed, err
 		}
 	}
 	return renamed, fsys.SyncDir(dir)
@@ -180,13 +186,10 @@ func truncateFile(fsys vfs.FS, name string, size int64) error {
 	return errors.Join(err, f.Close())
 }
 
-// installSwap does step 4 for the swap file at base.
+// installSwap does step 4 for the swap file at base. The caller syncs the directory.
 func installSwap(fsys vfs.FS, dir string, base protocol.Offset) error {
 	name := path.Join(dir, Name(base, LogSuffix))
-	if err := fsys.Rename(name+swapSuffix, name); err != nil {
-		return err
-	}
-	return fsys.SyncDir(dir)
+	return fsys.Rename(name+swapSuffix, name)
 }
 
 // FinishSwaps finishes the swaps that a crash has interrupted in a partition's folder, whose entries are given; it tells whether there were any. A swap file is durable when it has its
@@ -211,6 +214,9 @@ func FinishSwaps(files *Files, dir string, entries []fs.DirEntry) (found bool, e
 			return found, err
 		}
 		if err := installSwap(files.fs, dir, base); err != nil {
+			return found, err
+		}
+		if err := files.fs.SyncDir(dir); err != nil {
 			return found, err
 		}
 		found = true

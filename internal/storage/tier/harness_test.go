@@ -385,7 +385,6 @@ type leader struct {
 
 	mu         sync.Mutex
 	held, over bool
-	high       *protocol.Offset // overrides the high watermark
 	restart    *log.Restart
 	markers    []log.TransactionEnd
 	calls      int // of Offsets
@@ -411,9 +410,7 @@ func (l *leader) Offsets() (log.Offsets, error) {
 	}
 	o := log.Offsets{LogStart: l.log.LogStartOffset(), LogEnd: l.log.LogEndOffset()}
 	o.LocalStart = l.log.LocalStartOffset()
-	if o.HighWatermark = o.LogEnd; l.high != nil {
-		o.HighWatermark = max(*l.high, o.LogStart)
-	}
+	o.HighWatermark = o.LogEnd
 	o.LastStable = max(l.log.LastStable(o.HighWatermark), o.LogStart)
 	return o, nil
 }

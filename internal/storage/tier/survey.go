@@ -25,7 +25,6 @@ type survey struct {
 	entry *catalog.Entry
 
 	offsets   log.Offsets
-	committed protocol.Offset // the checkpointed high watermark
 	announced log.TierState
 	hold      log.Hold        // the position of the topic's table
 	heldFrom  protocol.Offset // what that means in this log
@@ -141,7 +140,7 @@ func (p *Partition) measure(s *survey, e *catalog.Entry, previous *survey) (err 
 	if s.offsets, err = leader.Offsets(); err != nil {
 		return err
 	}
-	s.offsets.LocalStart, s.committed = max(localStart, s.offsets.LogStart), l.Committed()
+	s.offsets.LocalStart = max(localStart, s.offsets.LogStart)
 
 	end := s.announced.End
 	if e != nil {

@@ -21,27 +21,15 @@ func (p *Partition) nextTrim(now time.Time) (r catalog.Request, ok bool) {
 	}
 	s := &p.backlog.survey
 	if p.claim.needsReset {
-		r = catalog.Request{Op: catalog.Reset, InitialEnd: s.offsets.LastStable}
-		r.Offset = s.committedStart(s.entry.Start)
+		r = catalog.Request{Op: catalog.Reset, Offset: s.offsets.LogStart, InitialEnd: s.offsets.LastStable}
 		return r, s.knowsHighWatermark()
 	}
-	r = catalog.Request{Op: catalog.Trim, Offset: s.committedStart(s.entry.End)}
+	r = catalog.Request{Op: catalog.Trim, Offset: s.offsets.LogStart}
 	if j := &p.jobs[rewriteJob]; !j.running() || now.Sub(j.started) >= rewriteGrace {
 		c := s.log.Config() // before the hold, which a change of both sets first
 		r.Offset = max(r.Offset, p.retainedFrom(&c, s.keptFrom(), now))
 	}
 	return r, r.Offset > s.entry.Start && !p.claim.replacing
-}
-
-// committedStart returns the log start offset, as far as it is known to be committed; known is.
-// On a full disk, retention can pass the high watermark. If the entry followed it
-// there, the next leader might write new records below the entry's Start.
-func (s *survey) committedStart(known protocol.Offset) protocol.Offset {
-	o := &s.offsets
-	if o.HighWatermark > o.LogStart { // else it has only been raised to the log start offset
-		return o.LogStart
-	}
-	return min(o.LogStart, max(known, s.committed))
 }
 
 // retainedFrom returns the offset below which retention.ms and retention.bytes delete the objects.

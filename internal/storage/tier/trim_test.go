@@ -72,23 +72,6 @@ func TestUploadsContinueFromALogStartInsideABatch(t *testing.T) {
 	})
 }
 
-func TestTheEntryFollowsOnlyACommittedLogStart(t *testing.T) {
-	run(t, tenBatches, func(w *world) {
-		b := w.broker(0, tieredConfig()).lead(0, false)
-		b.leader.change(func(l *leader) { l.high = new(protocol.Offset(5)) })
-		b.produce(20)
-		w.flush()
-		w.must(b.log.AdvanceLogStart(20)) // as retention may in an under-replicated partition
-		pass(time.Minute)
-		b.wantEntry(5, 5)
-
-		w.must(b.log.Flush())
-		w.must(b.store.CheckpointHighWatermarks([]log.HighWatermark{{Log: b.log, Offset: 20}}))
-		pass(2 * time.Second)
-		b.wantEntry(20, 20)
-	})
-}
-
 func TestRetentionInTheBucketWaitsForTheTable(t *testing.T) {
 	run(t, tenBatches, func(w *world) {
 		b := w.broker(0, tieredConfig()).lead(0, false)
