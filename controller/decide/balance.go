@@ -39,6 +39,11 @@ func (d *decision) drained(id protocol.BrokerID) bool {
 	return slices.Contains(k.leaders, id) || slices.Contains(k.replicas, id)
 }
 
+// spared tells whether a broker is to lead no partition of t that another replica can lead.
+func (d *decision) spared(t *image.Topic, id protocol.BrokerID) bool {
+	return d.drained(id) || d.view.CutOffFor(t, id)
+}
+
 // Spread is how the replicas of a cluster lie, for placement.Balance and placement.Leaders.
 type Spread struct {
 	Holders []placement.Holder
@@ -193,14 +198,18 @@ func (s *Spread) move(env Env, v *image.Image, moves []placement.Move, wanted fu
 	return d.records
 }
 
-// Relieve has others lead what is led by brokers that are to lead nothing, or have no room for what clients send; no more than so many partitions at once. Internal topics have room of their own.
+// Relieve moves leaderships to in-sync replicas, for at most so many partitions. It takes them from brokers that are
+// drained, that are cut off from the object store which the topic needs, or whose disk is full. Internal topics have
+// reserved space, so a full disk keeps those.
 func Relieve(env Env, v *image.Image, most int, roomy func(protocol.BrokerID) bool) []*record.Record {
 	d := &decision{Env: env, view: v}
-	if !slices.ContainsFunc(v.Brokers(), func(b *image.Broker) bool { return d.drained(b.ID) || !roomy(b.ID) }) {
+	if !slices.ContainsFunc(v.Brokers(), func(b *image.Broker) bool { return d.drained(b.ID) || b.CutOff || !roomy(b.ID) }) {
 		return nil
 	}
 	for t := range v.Topics() {
-		idle := func(id protocol.BrokerID) bool { return d.drained(id) || !roomy(id) && !protocol.IsInternal(t.Name) }
+		idle := func(id protocol.BrokerID) bool {
+			return d.spared(t, id) || (!roomy(id) && !protocol.IsInternal(t.Name))
+		}
 		for n := range t.Partitions {
 			p := &t.Partitions[n]
 			if p.Leader == protocol.NoBroker || !idle(p.Leader) {

@@ -149,7 +149,7 @@ func GiveBack(env Env, v *image.Image, most int, rested func(protocol.BrokerID) 
 			continue
 		}
 		for n := range t.Partitions {
-			if p := &t.Partitions[n]; p.Leader == protocol.NoBroker || p.Leader == p.Replicas[0] || !rested(p.Replicas[0]) || d.drained(p.Replicas[0]) {
+			if p := &t.Partitions[n]; p.Leader == protocol.NoBroker || p.Leader == p.Replicas[0] || !rested(p.Replicas[0]) || d.spared(t, p.Replicas[0]) {
 				continue
 			}
 			if d.electLeader(t, int32(n), preferredElection) == nil && len(d.records) == most {

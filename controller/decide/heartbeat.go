@@ -45,7 +45,22 @@ func (d *decision) heartbeat(req *kmsg.BrokerHeartbeatRequest) (Outcome, error) 
 	if len(d.records) == 0 {
 		d.loseDirectories(b, req.OfflineLogDirs)
 	}
+	if len(d.records) == 0 {
+		d.noteCutOff(b, hasTag(&req.UnknownTags, cutOffTag))
+	}
 	return d.divisible(resp)
+}
+
+// noteCutOff records whether a broker is cut off from the object store. Relieve then moves its leaderships.
+func (d *decision) noteCutOff(b *image.Broker, cutOff bool) {
+	if cutOff == b.CutOff || d.view.MetadataLevel() < record.LevelOfCustody {
+		return
+	}
+	k := b.Registration()
+	k.CutOff = cutOff
+	after, _ := d.view.Apply(d.At, d.view.Term(), []*record.Record{record.Of(k)})
+	d.moveZone(d.view.Rack(b.ID), after)
+	d.records = append(d.records, record.Of(k))
 }
 
 // replaced reports whether a broker's id has gone to another directory since it registered.

@@ -17,6 +17,9 @@ const (
 	// compactTag is an empty field of a heartbeat: the log.cleanup.policy of the broker's properties
 	// includes compact.
 	compactTag = 10_003
+	// cutOffTag is an empty field of a heartbeat: the broker cannot use the object store, although
+	// other brokers can.
+	cutOffTag = 10_004
 	// sessionTag is a field of the responses to heartbeats and registrations: the controller's
 	// broker.session.timeout.ms as a uvarint.
 	sessionTag = 10_000
@@ -37,6 +40,9 @@ func SetStaticCompact(req *kmsg.BrokerHeartbeatRequest) { req.UnknownTags.Set(co
 func StaticCompact(req *kmsg.BrokerHeartbeatRequest) bool {
 	return hasTag(&req.UnknownTags, compactTag)
 }
+
+// SetCutOff marks a heartbeat of a broker that is cut off from the object store.
+func SetCutOff(req *kmsg.BrokerHeartbeatRequest) { req.UnknownTags.Set(cutOffTag, []byte{}) }
 
 // HasLoads tells whether TellLoads wrote to the heartbeat.
 func HasLoads(req *kmsg.BrokerHeartbeatRequest) bool { return hasTag(&req.UnknownTags, loadsTag) }

@@ -82,6 +82,7 @@ const (
 	targetFull
 	targetTooSmall
 	successorFull
+	successorCutOff
 	targetDrained
 	noTarget
 	noLeader
@@ -108,6 +109,8 @@ var causeTexts = map[causeKind]string{
 	replicaBehind:  "the replica on node %d must be in sync first",
 	copyLimit:      "the controller copies only a few replicas at a time, and other copies must finish first",
 	levelTooLow:    "the upgrade is not finalized; run `ottla cluster finalize`",
+
+	successorCutOff: "node %d, which is to lead, cannot use the object store; run `ottla storage check`",
 }
 
 type cause struct {
@@ -211,19 +214,21 @@ func (s *survey) visitLeader(t *image.Topic, n int) {
 	if !slices.Contains(s.drains().leaders, p.Leader) {
 		return
 	}
-	full := protocol.NoBroker
+	waits := cause{node: protocol.NoBroker}
 	for _, id := range p.ISR {
 		switch {
 		case s.drained(id) || !s.serves(p, id):
 		case slices.Contains(s.pacing.Full, id) && !protocol.IsInternal(t.Name):
-			full = id
+			waits = cause{successorFull, id}
+		case s.view.CutOffFor(t, id):
+			waits = cause{successorCutOff, id}
 		default:
 			s.add(protocol.WorkDrain, p.Leader, cause{kind: electionNext}, t, n)
 			return
 		}
 	}
-	if full != protocol.NoBroker {
-		s.add(protocol.WorkDrain, p.Leader, cause{successorFull, full}, t, n)
+	if waits.node != protocol.NoBroker {
+		s.add(protocol.WorkDrain, p.Leader, waits, t, n)
 	}
 }
 

@@ -38,8 +38,26 @@ func (d *decision) switchZones(t *image.Topic) {
 		p := &t.Partitions[n]
 		standsIn := func(id protocol.BrokerID) bool { return d.view.ZoneLeader(p, d.view.Rack(id)) != p.Leader }
 		if slices.ContainsFunc(p.ISR, standsIn) {
-			change := &record.PartitionChange{TopicId: t.ID[:], Partition: int32(n), Leader: new(int32(p.Leader))}
-			d.records = append(d.records, record.Of(change))
+			d.raiseLeaderEpoch(t, n)
 		}
 	}
+}
+
+// moveZone raises the leader epochs of the partitions that have another zone leader for rack in the image after.
+func (d *decision) moveZone(rack string, after *image.Image) {
+	for t := range d.view.Topics() {
+		if !d.view.HasZoneLeaders(t) {
+			continue
+		}
+		for n := range t.Partitions {
+			if p := &t.Partitions[n]; d.view.ZoneLeader(p, rack) != after.ZoneLeader(p, rack) {
+				d.raiseLeaderEpoch(t, n)
+			}
+		}
+	}
+}
+
+func (d *decision) raiseLeaderEpoch(t *image.Topic, n int) {
+	change := &record.PartitionChange{TopicId: t.ID[:], Partition: int32(n), Leader: new(int32(t.Partitions[n].Leader))}
+	d.records = append(d.records, record.Of(change))
 }

@@ -14,6 +14,7 @@ func (e *editor) register(k *record.BrokerRegistration) {
 		Incarnation: protocol.ID(k.IncarnationId),
 		Rack:        k.Rack,
 		Fenced:      k.Fenced,
+		CutOff:      k.CutOff,
 
 		InControlledShutdown: k.InControlledShutdown,
 		Dirs:                 directoryIDs(k.Directories),

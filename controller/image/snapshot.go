@@ -91,6 +91,7 @@ func (b *Broker) Registration() *record.BrokerRegistration {
 	return &record.BrokerRegistration{
 		Id: int32(b.ID), IncarnationId: b.Incarnation[:], Epoch: &epoch, Rack: b.Rack, Directories: idBytes(b.Dirs), Fenced: b.Fenced,
 		InControlledShutdown: b.InControlledShutdown, Endpoints: endpointRecords(b.Endpoints), Features: featureRecords(b.Features),
+		CutOff: b.CutOff,
 	}
 }
 

@@ -70,6 +70,8 @@ type Broker struct {
 	InControlledShutdown bool
 	Dirs                 []protocol.DirectoryID // log directories that are online
 	Features             map[string]FeatureRange
+	// CutOff says that the broker cannot use the object store, although other brokers can.
+	CutOff bool
 }
 
 // Active tells whether the broker may lead, and be in an ISR.

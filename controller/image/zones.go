@@ -14,13 +14,13 @@ func (i *Image) HasZoneLeaders(t *Topic) bool {
 }
 
 // ZoneLeader returns the broker that a rack's clients take for the leader of a diskless partition: the leader if
-// it is in that rack, else the rack's first in-sync replica, else the leader.
+// it is in that rack, else the rack's first in-sync replica that is not cut off from the store, else the leader.
 func (i *Image) ZoneLeader(p *Partition, rack string) protocol.BrokerID {
 	if rack == "" || p.Leader == protocol.NoBroker || i.Rack(p.Leader) == rack {
 		return p.Leader
 	}
 	for _, id := range p.Replicas {
-		if i.Rack(id) == rack && slices.Contains(p.ISR, id) {
+		if i.Rack(id) == rack && slices.Contains(p.ISR, id) && !i.CutOff(id) {
 			return id
 		}
 	}

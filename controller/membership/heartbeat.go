@@ -45,10 +45,19 @@ func (m *Member) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 	if config.Compacted(static) {
 		decide.SetStaticCompact(req)
 	}
+	if m.cutOff.Load() {
+		decide.SetCutOff(req)
+	}
 	if loads := m.loads.nextReport(m.image()); len(loads) > 0 {
 		decide.TellLoads(req, m.o.Disks.Free(), loads)
 	}
 	return req
+}
+
+// SetCutOff tells the controller whether this broker cannot use the object store, although other brokers can.
+func (m *Member) SetCutOff(cutOff bool) {
+	m.cutOff.Store(cutOff)
+	m.self.Wake()
 }
 
 // heartbeatLocally gives a heartbeat to the active controller if that is this node. The session of
@@ -56,7 +65,8 @@ func (m *Member) heartbeatRequest() *kmsg.BrokerHeartbeatRequest {
 func (m *Member) heartbeatLocally() {
 	b := m.registered()
 	full := m.o.Disks.Full()
-	changed := m.wasFull.Swap(full) || full || m.hasUnreportedFailure(b) || m.loads.pending(m.image())
+	changed := m.wasFull.Swap(full) || full || m.hasUnreportedFailure(b) || m.loads.pending(m.image()) ||
+		m.cutOff.Load() != m.image().CutOff(m.id)
 	if b == nil || !m.Peers.leads() || !b.Fenced && !m.stopping.Load() && !changed {
 		return
 	}

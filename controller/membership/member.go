@@ -54,6 +54,7 @@ type Member struct {
 	loads      *loadReporter
 	split      *splitState
 	wasFull    atomic.Bool // whether a disk was full at the last local heartbeat
+	cutOff     atomic.Bool // see SetCutOff
 
 	maySearch     chan struct{} // closed by FindPeers
 	maySearchOnce sync.Once

@@ -55,6 +55,9 @@ func Level(r *Record) int16 {
 	case *Record_ControllerRegistration, *Record_ControllerUnregistration, *Record_NodeAssignment:
 		return 2
 	case *Record_BrokerRegistration:
+		if k.BrokerRegistration.CutOff {
+			return LevelOfCustody
+		}
 		if k.BrokerRegistration.InControlledShutdown {
 			return 2
 		}

@@ -745,6 +745,7 @@ type BrokerRegistration struct {
 	Features             []*FeatureRange `protobuf:"bytes,7,rep,name=features,proto3" json:"features,omitempty"`
 	Fenced               bool            `protobuf:"varint,8,opt,name=fenced,proto3" json:"fenced,omitempty"`
 	InControlledShutdown bool            `protobuf:"varint,9,opt,name=in_controlled_shutdown,json=inControlledShutdown,proto3" json:"in_controlled_shutdown,omitempty"` // from level 2 on
+	CutOff               bool            `protobuf:"varint,10,opt,name=cut_off,json=cutOff,proto3" json:"cut_off,omitempty"`                                            // from level 8 on: it cannot use the object store, although other brokers can
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
 }
@@ -838,6 +839,13 @@ func (x *BrokerRegistration) GetFenced() bool {
 func (x *BrokerRegistration) GetInControlledShutdown() bool {
 	if x != nil {
 		return x.InControlledShutdown
+	}
+	return false
+}
+
+func (x *BrokerRegistration) GetCutOff() bool {
+	if x != nil {
+		return x.CutOff
 	}
 	return false
 }
@@ -3222,7 +3230,7 @@ const file_metadata_proto_rawDesc = "" +
 	"\anode_id\x18\x01 \x01(\x05R\x06nodeId\"8\n" +
 	"\fFeatureLevel\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
-	"\x05level\x18\x02 \x01(\x05R\x05level\"\xf4\x02\n" +
+	"\x05level\x18\x02 \x01(\x05R\x05level\"\x8d\x03\n" +
 	"\x12BrokerRegistration\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x05R\x02id\x12%\n" +
 	"\x0eincarnation_id\x18\x02 \x01(\fR\rincarnationId\x12\x19\n" +
@@ -3232,7 +3240,9 @@ const file_metadata_proto_rawDesc = "" +
 	"\vdirectories\x18\x06 \x01(\fR\vdirectories\x128\n" +
 	"\bfeatures\x18\a \x03(\v2\x1c.ottla.metadata.FeatureRangeR\bfeatures\x12\x16\n" +
 	"\x06fenced\x18\b \x01(\bR\x06fenced\x124\n" +
-	"\x16in_controlled_shutdown\x18\t \x01(\bR\x14inControlledShutdownB\b\n" +
+	"\x16in_controlled_shutdown\x18\t \x01(\bR\x14inControlledShutdown\x12\x17\n" +
+	"\acut_off\x18\n" +
+	" \x01(\bR\x06cutOffB\b\n" +
 	"\x06_epochB\a\n" +
 	"\x05_rack\"s\n" +
 	"\bEndpoint\x12\x12\n" +
