@@ -53,7 +53,7 @@ func (s *Sweeper) raiseFloor(ctx context.Context) (failure error) {
 	}
 	oldest, longest := map[protocol.TopicIDPartition]batch.StorageEpoch{}, hold{epoch: accepted}
 	for p := range partitionsOf(before, before.HasPointers) {
-		h, err := oldestPointer(replicas, p, accepted)
+		h, err := s.oldestPointer(replicas, p, accepted)
 		oldest[p.id], failure = h.epoch, cmp.Or(failure, err)
 		if h.epoch < longest.epoch {
 			longest = h
@@ -110,13 +110,18 @@ func (s *Sweeper) checkOverdue(h hold, accepted batch.StorageEpoch) error {
 }
 
 // oldestPointer returns the oldest storage epoch that a replica of p refers to or accepts, and 0 with an error.
-func oldestPointer(replicas *poll, p partition, accepted batch.StorageEpoch) (hold, error) {
+func (s *Sweeper) oldestPointer(replicas *poll, p partition, accepted batch.StorageEpoch) (hold, error) {
 	oldest := hold{accepted, p, p.Leader}
 	for i, broker := range p.Replicas {
 		// A restore or recovery leaves empty replicas on brokers that do not exist.
 		vacant := p.Directories[i] == image.Copying && replicas.image.Broker(broker) == nil
 		if vacant || p.Directories[i] == image.Lost ||
 			sabotage.On(sabotage.SweepAsksOnlyISR) && !slices.Contains(p.ISR, broker) {
+			continue
+		}
+		if skip, err := s.absent.check(replicas.image, p, broker); err != nil {
+			return hold{}, err
+		} else if skip {
 			continue
 		}
 		a, err := replicas.answer(broker, p)

@@ -107,7 +107,7 @@ func (s *Sweeper) ask(ctx context.Context, broker protocol.BrokerID, q question)
 	var response []byte
 	switch b := s.o.Image().Broker(broker); {
 	case b == nil || b.Fenced:
-		err = errors.New("it is down; start or decommission it")
+		err = errors.New("it is down")
 	case broker == s.o.Broker:
 		response, err = s.Serve(ctx, []byte(q))
 	default:

@@ -54,8 +54,8 @@ type Options struct {
 	Logger *slog.Logger
 }
 
-// Sweeper answers the questions of the sweep on every broker, and runs its rounds on the first one that is not
-// fenced. It does no harm if two brokers do.
+// Sweeper answers the questions of the sweep on every broker, and runs its rounds on the first one that can
+// use the store. It does no harm if two brokers do.
 type Sweeper struct {
 	o      Options
 	rounds sync.WaitGroup
@@ -63,6 +63,7 @@ type Sweeper struct {
 	// A floor is a storage epoch below which no object will ever be needed. The running round owns these.
 	floors map[protocol.TopicIDPartition]batch.StorageEpoch
 	floor  batch.StorageEpoch // of the cluster
+	absent absences
 
 	mu           sync.Mutex
 	running      bool
@@ -74,7 +75,7 @@ type Sweeper struct {
 
 // New returns a sweeper that only answers until Run or Step is called.
 func New(o Options) *Sweeper {
-	s := &Sweeper{o: o}
+	s := &Sweeper{o: o, absent: absences{}}
 	if o.Go == nil {
 		s.o.Go = s.rounds.Go
 	}
@@ -120,7 +121,7 @@ func (s *Sweeper) begin(now time.Time) bool {
 
 func (s *Sweeper) designated() bool {
 	img := s.o.Image()
-	return img != nil && img.StorageEpoch() > 0 && img.StorageID() != "" && img.FirstUnfenced() == s.o.Broker
+	return img != nil && img.StorageEpoch() > 0 && img.StorageID() != "" && img.FirstWithStore() == s.o.Broker
 }
 
 func (s *Sweeper) end(ctx context.Context, err error) {

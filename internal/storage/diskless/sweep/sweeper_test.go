@@ -189,6 +189,22 @@ func TestAReplicaThatIsNotInSyncKeepsItsObjects(t *testing.T) {
 	})
 }
 
+func TestTheSweepGoesOnWithoutADeadBrokerThatCannotLead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t)
+		c.oldest[2], c.oldest[3] = 4, 1
+		setELR := func(ids ...int32) {
+			c.apply(record.Of(&record.PartitionChange{TopicId: topicID[:], Elr: &record.BrokerList{Ids: ids}}))
+		}
+		c.apply(record.Of(&record.BrokerFencing{Id: 3, Epoch: int64(c.img.Broker(3).Epoch), Fenced: true}))
+		c.expectAfter(25, 5, "goes on without it in about")
+		setELR(3)
+		c.expectAfter(60, 5, "topic/t min.insync.replicas=1")
+		setELR()
+		c.expectAfter(25, 2, "t-0 needs them for old records") // those of the leader
+	})
+}
+
 func TestNothingIsDeletedInDoubt(t *testing.T) {
 	broken := errors.New("broken")
 	for failure, fault := range map[string]func(c *cluster){
