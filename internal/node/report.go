@@ -39,6 +39,7 @@ type reporter struct {
 	image        func() *image.Image
 	memoryLimits func() ([]report.MemoryLimit, error)
 	namesStore   bool // ottla.storage.url is set
+	pauses       pauseFinder
 
 	mu      sync.Mutex // held from reading the counters until the ring has them, so that no sample is negative
 	ring    report.Ring
@@ -63,6 +64,7 @@ func (n *Node) openReporter(o *handlers.Options) {
 		}
 		r.memoryLimits = memoryLimitsOf(n.groups, n.transactions.Local)
 		r.namesStore = n.static().String(storageURLKey) != ""
+		r.pauses = pauseFinder{n.id, r.started, configs, n.replicas, n.storage.tier}
 		r.image, r.lastLag = images.Image, report.UnknownLag
 		r.series = &seriesKeeper{
 			started: r.started, image: images.Image, replicas: n.replicas, coordinator: n.groups, shares: n.shares,
@@ -146,6 +148,7 @@ func (r *reporter) encode(history bool) ([]byte, error) {
 		n.GrowingPartitions = countUnfinished(r.image())[protocol.WorkGrowth]
 		n.HasStore = r.namesStore || r.image().StorageID() != ""
 		n.HasMirrors = len(r.image().Mirrors()) > 0
+		n.CutOff, n.Paused = r.image().CutOff(r.id), r.pauses.find(r.image())
 		var err error
 		if n.MemoryLimits, err = r.memoryLimits(); err != nil {
 			return nil, err

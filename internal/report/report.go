@@ -42,6 +42,10 @@ type Node struct {
 	HasStore bool `json:"has_store,omitempty"`
 	// HasMirrors says that the cluster has a mirror.
 	HasMirrors bool `json:"has_mirrors,omitempty"`
+	// CutOff says that the broker cannot use the object store although others can, so that those lead in its place.
+	CutOff bool `json:"cut_off,omitempty"`
+	// Paused is the work that does not go on until an operator acts.
+	Paused []Pause `json:"paused,omitempty"`
 
 	// Samples cover the last hour without gaps, oldest first. They are sent only on request.
 	Samples []Sample `json:"samples,omitempty"`
