@@ -353,10 +353,10 @@ func (j *Journal) prune(ctx context.Context) error {
 	return err
 }
 
-// designated reports whether this broker uploads the metadata and prunes: it is the first that is not
-// fenced. It does no harm if two brokers think so.
+// designated reports whether this broker uploads the metadata and prunes: it is the first that can
+// use the store. It does no harm if two brokers think so.
 func (j *Journal) designated(img *image.Image) bool {
-	first := img.FirstUnfenced()
+	first := img.FirstWithStore()
 	return first == j.o.BrokerID || first == protocol.NoBroker
 }
 
