@@ -8,7 +8,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/log"
-	"ottla/protocol"
 )
 
 func TestRetentionBytesCountsTheBucketAndTheLogOnce(t *testing.T) {
