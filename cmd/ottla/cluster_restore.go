@@ -238,8 +238,8 @@ func (f *restoreFlags) printReport(c *cobra.Command, r *restore.Report) error {
 		}
 	}
 	if len(r.InheritedConfigs) > 0 {
-		fmt.Fprintf(w, "\nTo keep what the old brokers kept, the new cluster has these cluster-wide configs. They override\n"+
-			"static settings, until `ottla config unset cluster NAME`:\n  %s\n",
+		fmt.Fprintf(w, "\nTo keep what the old brokers kept, the new cluster has these cluster-wide configs.\n"+
+			"They override static settings, until `ottla config unset cluster NAME`:\n  %s\n",
 			strings.Join(restore.Assignments(r.InheritedConfigs), "\n  "))
 	}
 	if len(r.RequiredSettings) > 0 {

@@ -119,6 +119,8 @@ func printStorageStatus(c *cobra.Command, out *output, s *admin.StorageStatus) e
 			state = "failing"
 		} else if !b.InUse {
 			state = "not in use"
+		} else if b.Journal.Damage != "" {
+			state = "journal damaged"
 		}
 		brokers.rows = append(brokers.rows, []any{b.Node, b.URL, state, wholeSeconds(b.Journal.AgeMs), b.Garbage.Objects,
 			n["put"], n["get"], n["list"], n["delete"], byteSize(b.Store.BytesWritten), byteSize(b.Store.BytesRead),

@@ -168,7 +168,7 @@ func (s Seeds) examine(ctx context.Context, n *examined) {
 	}
 	if n.Report != nil && n.Report.HasStore {
 		// The health check reports a failure.
-		if resp, err := askStorage(ctx, p.node, status.Request{Op: status.Describe}); err == nil {
+		if resp, err := askStorage(ctx, p.node, status.Request{Op: status.Describe, Look: true}); err == nil {
 			n.store = resp.Broker
 		}
 	}
@@ -225,7 +225,7 @@ func diagnoseHealth(findings []Finding, err error, nodes []examined) (all []Diag
 		}):
 			continue // the node's own checks say more, and one wrong address can disturb the health check's client
 		case f.Kind == KindMirrorFailing: // a notice only for the sake of rolling restarts
-		case f.Kind == KindSweepBlocked,
+		case f.Kind == KindSweepBlocked, f.Kind == KindSettingsDiffer, f.Kind == KindJournalDamaged && f.Notice,
 			f.Kind == KindSecretsOmitted, f.Kind == KindObjectsSpared, f.Kind == KindDeletionFailing,
 			f.Kind == KindMirrorLagging, f.Kind == KindTableMaintenanceFailing:
 			status = StatusWarning

@@ -32,6 +32,7 @@ const (
 // storageKinds are in the order of severity.
 var storageKinds = []string{
 	KindStoreFailing, KindDisklessFailing, KindHeld, KindObjectsDamaged, KindTieringFailing, KindUploadOverdue,
+	KindJournalDamaged,
 	KindJournalStale, KindTableDamaged, KindTableFailing, KindRetentionWaits, KindTableOverdue, KindTableCatalogFailing,
 	KindTableMaintenanceFailing, KindDeletionFailing, KindSweepBlocked, KindSecretsOmitted, KindObjectsSpared,
 	KindTableSkipped, KindTableRewound, KindTableRejected, KindTableConflict, KindRecordsLost,
@@ -124,7 +125,7 @@ func storageFindings(answers []storageAnswer) (findings []Finding) {
 		f.Message += ". " + c.advice
 		findings = append(findings, f)
 	}
-	return findings
+	return append(findings, differingSettings(answers)...)
 }
 
 const checkStoreAdvice = "Run `ottla storage check`"
@@ -152,6 +153,7 @@ func (s storageSurvey) addBroker(node int32, b *status.Broker) {
 		s.add(c, node, "")
 	} else { // or these only repeat it
 		s.addJournal(node, b.Journal)
+		s.addJournalChecks(node, b.Journal.JournalChecks)
 		if b.Garbage.Error != "" {
 			s.add(storageCause{KindDeletionFailing, false, "cannot delete unused objects, so the store grows",
 				"Check that the credentials allow listing and deleting, with `ottla storage check`"}, node, b.Garbage.Error)
@@ -247,6 +249,9 @@ func diagnoseStores(nodes []examined, healthy bool) (all []Diagnosis) {
 	for _, n := range nodes {
 		switch b := n.store; {
 		case b == nil || !b.InUse:
+		case b.Journal.Damage != "" && healthy: // the broker has looked after the health check
+			all = append(all, subject(n.ID).finds(checkStorage, StatusProblem,
+				"the journal of node %d is damaged: %s", n.ID, b.Journal.Damage).advise("Run `ottla storage flush`"))
 		case b.DefaultDirectory && len(b.Partitions)+len(b.Tables) > 0:
 			what := "tiered topics"
 			if len(b.Partitions) == 0 {

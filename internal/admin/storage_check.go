@@ -15,6 +15,7 @@ import (
 // StorageCheck is the result of CheckStorage, and the JSON output of `ottla storage check`.
 type StorageCheck struct {
 	Brokers  []CheckedBroker `json:"brokers"`
+	Warnings []string        `json:"warnings,omitempty"`
 	Problems []string        `json:"problems"` // one for each cause; empty if the cluster can use the store
 }
 
@@ -28,7 +29,7 @@ type CheckedBroker struct {
 }
 
 // CheckStorage has every broker write a probe, read those of all brokers, and delete its own. If all
-// succeed, the cluster adopts the store, which fails if another cluster owns it.
+// succeed, the cluster adopts the store, which fails if another cluster owns it. Then it verifies the journal.
 func CheckStorage(ctx context.Context, cl *kgo.Client) (*StorageCheck, error) {
 	var t storageLayout
 	if err := t.readBrokers(ctx, cl); err != nil {
@@ -68,6 +69,10 @@ func CheckStorage(ctx context.Context, cl *kgo.Client) (*StorageCheck, error) {
 		return nil, c.denied
 	}
 	result.Problems = c.failed.lines(nodeList)
+	if len(result.Problems) == 0 {
+		warnings, problems := verifyJournal(ctx, cl, writers, false)
+		result.Warnings, result.Problems = warnings, append(result.Problems, problems...)
+	}
 	return result, ctx.Err()
 }
 

@@ -37,8 +37,8 @@ type FlushedPartition struct {
 const flushOperation = "flush to the object store"
 
 // FlushStorage uploads a tiered topic, or all if topic is empty, up to the high watermarks at its start. It
-// then commits the Iceberg tables, and uploads the journal, which points to both. It repeats across leader
-// changes until ctx ends, which is among the problems.
+// then commits the Iceberg tables, and uploads the journal, which points to both. At last it reads the store
+// as a restore would. It repeats across leader changes until ctx ends, which is among the problems.
 func FlushStorage(ctx context.Context, cl *kgo.Client, topic string) (*StorageFlush, error) {
 	r := &rounds{cl: cl, request: status.Request{Op: status.Flush, Topic: topic}, operation: flushOperation}
 	flushed := map[protocol.TopicPartition]FlushedPartition{}
@@ -70,10 +70,14 @@ func FlushStorage(ctx context.Context, cl *kgo.Client, topic string) (*StorageFl
 	if err != nil {
 		return nil, err
 	}
+	var repairs, damage []string
+	if len(journalProblems) == 0 {
+		repairs, damage = verifyJournal(ctx, cl, r.layout.live, true)
+	}
 	result := &StorageFlush{
 		Partitions: []FlushedPartition{}, Tables: tables, JournalFlushed: len(journalProblems) == 0,
-		Untiered: append([]string{}, r.layout.untiered...), Warnings: r.layout.downWarnings(),
-		Problems: append(append(r.problems(), tableProblems...), journalProblems...),
+		Untiered: append([]string{}, r.layout.untiered...), Warnings: append(r.layout.downWarnings(), repairs...),
+		Problems: append(append(r.problems(), tableProblems...), append(journalProblems, damage...)...),
 	}
 	for _, tp := range r.partitions() {
 		p, ok := flushed[tp]

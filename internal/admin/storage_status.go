@@ -70,7 +70,7 @@ type StorageBroker struct {
 // DescribeStorage returns the state of the store, and of what it has of one topic, or of all if topic is empty.
 // It estimates the topics' costs even if they, or the whole cluster, use no store.
 func DescribeStorage(ctx context.Context, cl *kgo.Client, topic string) (*StorageStatus, error) {
-	t, answers, err := askLiveBrokers(ctx, cl, status.Request{Op: status.Describe, Topic: topic, Usage: true})
+	t, answers, err := askLiveBrokers(ctx, cl, status.Request{Op: status.Describe, Topic: topic, Usage: true, Look: true})
 	if err != nil {
 		return nil, err
 	}

@@ -23,8 +23,8 @@ type StorageVerification struct {
 
 const verifyOperation = "verify the object store"
 
-// VerifyStorage checks the tiered objects and the tables of a topic, or of all if topic is empty. deep reads
-// every byte. It repeats across leader changes until ctx ends, which is among the problems.
+// VerifyStorage checks the tiered objects and the tables of a topic, or of all if topic is empty, and the journal.
+// deep reads every byte. It repeats across leader changes until ctx ends, which is among the problems.
 func VerifyStorage(ctx context.Context, cl *kgo.Client, topic string, deep bool) (*StorageVerification, error) {
 	result := &StorageVerification{Partitions: []status.Verified{}, Problems: []string{}}
 	err := result.addPartitions(ctx, cl, topic, deep)
@@ -46,6 +46,8 @@ func VerifyStorage(ctx context.Context, cl *kgo.Client, topic string, deep bool)
 		return nil, err
 	}
 	result.Tables, result.Problems = tables, append(result.Problems, problems...)
+	repairs, damage := verifyJournal(ctx, cl, layout.live, false)
+	result.Warnings, result.Problems = append(result.Warnings, repairs...), append(result.Problems, damage...)
 	if len(result.Partitions)+len(result.Tables)+len(result.Problems) == 0 {
 		return nil, errors.New("there is nothing to verify: no topic that you may describe is tiered, and no table has files")
 	}

@@ -24,7 +24,8 @@ func TestARestoredNodeIsReadyOnceItsPartitionsAreServed(t *testing.T) {
 				leader = catalogLeader
 			}
 			records = append(records, record.Of(&record.Topic{Name: name, Id: id[:]}), record.Of(&record.Partition{
-				TopicId: id[:], Replicas: []int32{leader}, Directories: make([]byte, 16), Isr: []int32{leader}, Leader: leader,
+				TopicId: id[:], Replicas: []int32{leader}, Directories: make([]byte, 16), Isr: []int32{leader},
+				Leader: leader,
 			}))
 		}
 		img, _ := image.Empty().Apply(1, 1, append(records, record.Of(&record.Config{

@@ -10,6 +10,7 @@ import (
 
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/safeguard"
 	"ottla/internal/storage/status"
 	"ottla/internal/storage/tier"
 	"ottla/protocol/config"
@@ -27,8 +28,9 @@ func (s *Service) describe(topic string) *status.Broker {
 		b.Journal = status.Journal{
 			AgeMs: j.Age.Milliseconds(), IntervalMs: s.o.Settings().Int("ottla.storage.journal.interval.ms"),
 			Error: errorText(j.Err), OmittedSecrets: j.OmittedSecrets,
-			Behind: j.Behind, BehindMs: j.BehindFor.Milliseconds(),
+			Behind: j.Behind, BehindMs: j.BehindFor.Milliseconds(), JournalChecks: journalChecks(j),
 		}
+		b.Safeguards = safeguard.InForce(s.o.Journal.Settings(), s.o.Settings())
 		b.Garbage, b.Diskless.Sweep = garbage(s.o.Collector.Status()), s.o.Sweeper.Status()
 	}
 	b.Tables, b.TablePartitions = s.o.Tables.Status(topic)

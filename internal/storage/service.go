@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -71,6 +72,7 @@ type Service struct {
 	ctx      context.Context
 	cancel   context.CancelFunc
 	adopting chan struct{} // a semaphore for one adoption
+	looking  atomic.Bool   // see lookThen
 
 	mu       sync.Mutex
 	commands int
@@ -124,11 +126,14 @@ func (s *Service) Ask(mayDescribe func(protocol.Resource) bool, request []byte, 
 		return
 	}
 	if r.Op == status.Describe {
-		resp := status.Response{Broker: s.describe(r.Topic)}
+		var resp status.Response
 		if r.Usage {
 			resp.Usage = s.describeUsage(mayDescribe)
 		}
-		done(json.Marshal(resp))
+		s.lookThen(r.Look, func() {
+			resp.Broker = s.describe(r.Topic)
+			done(json.Marshal(resp))
+		})
 		return
 	}
 	if !command {
@@ -186,6 +191,10 @@ func (s *Service) run(ctx context.Context, r status.Request) (resp status.Respon
 		err = s.flushJournal(ctx)
 	case status.PreviewLoss:
 		resp.Outlooks, err = s.previewLoss(ctx, r.Topic)
+	case status.VerifyJournal:
+		resp.Repaired, err = s.verifyJournal(ctx)
+	case status.Inspect:
+		resp.Damage, err = s.inspect(ctx, r.Deep)
 	case status.Verify:
 		resp.Verified = verified(s.o.Tier.Verify(ctx, tier.VerifyRequest{
 			Topic: r.Topic, Deep: r.Deep, Partition: r.Partition, Offset: protocol.Offset(r.Offset), Page: verifyPage,

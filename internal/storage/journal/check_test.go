@@ -3,8 +3,6 @@ package journal
 import (
 	"context"
 	"errors"
-	"slices"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -124,15 +122,16 @@ func TestAnEndedSessionsDamageCountsUntilItsPartitionsAreJournaledAgain(t *testi
 		c.elect(orders, 2)
 		c.round(second)
 		c.apply(record.Of(&record.BrokerFencing{Id: 1, Epoch: int64(c.img.Broker(1).Epoch), Fenced: true}))
-		if _, problems := c.restored(catalogShard); len(problems) == 0 || !errors.Is(second.prune(t.Context()), errDamaged) ||
+		_, problems := c.restored(catalogShard)
+		if len(problems) == 0 || !errors.Is(second.prune(t.Context()), errDamaged) ||
 			second.Status().Damage == nil {
 			t.Fatalf("%s: the only copy of a partition is lost unnoticed: %q", name, problems)
 		}
 		c.elect(offsetsShard, 2)
 		c.round(second)
 		c.expect(catalogShard, "a")
-		if err := errors.Join(second.prune(t.Context()), second.prune(t.Context()), second.Status().Damage); err != nil ||
-			slices.ContainsFunc(c.store.Keys(sessionsPrefix), func(key string) bool { return strings.Contains(key, "/1-1-") }) {
+		err := errors.Join(second.prune(t.Context()), second.prune(t.Context()), second.Status().Damage)
+		if err != nil || len(c.store.Keys(first.writer.session.directory())) > 0 {
 			t.Fatalf("%s: left %q: %v", name, c.store.Keys(sessionsPrefix), err)
 		}
 	}
@@ -143,8 +142,9 @@ func TestSettingsAreJournaledFromTheirLevelOn(t *testing.T) {
 	j := c.journal(2) // it leads nothing
 	j.o.Settings = map[string]string{"log.retention.ms": "-1", "log.cleanup.policy": ""}
 	c.round(c.journal(1))
-	for level, want := range []int{0, 2} {
-		c.apply(record.Of(&record.FeatureLevel{Name: record.Feature, Level: int32(record.LevelOfCustody) - 1 + int32(level)}))
+	for n, want := range []int{0, 2} {
+		level := int32(record.LevelOfCustody) - 1 + int32(n)
+		c.apply(record.Of(&record.FeatureLevel{Name: record.Feature, Level: level}))
 		c.round(j)
 		v := c.view()
 		m, err := v.Metadata(t.Context())

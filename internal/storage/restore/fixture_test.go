@@ -93,7 +93,7 @@ func newLostCluster(t *testing.T, security journal.Security) *lostCluster {
 var rangeKey = object.Key(protocol.TopicIDPartition{ID: topicIDs["tiered"]}, object.ID{Generation: 1, Claim: 1}, 0)
 
 // newJournal registers a broker with the given static settings.
-func (c *lostCluster) newJournal(id protocol.BrokerID, security journal.Security, static map[string]string) *journal.Journal {
+func (c *lostCluster) newJournal(id protocol.BrokerID, security journal.Security, static settings) *journal.Journal {
 	c.apply(record.Of(&record.BrokerRegistration{Id: int32(id), IncarnationId: make([]byte, 16)}))
 	return journal.New(journal.Options{
 		Bucket: c.store, Owner: prefix.NewKeeper(c.store, oldCluster), Broker: c, BrokerID: id, Secret: oldSecret,

@@ -23,12 +23,14 @@ func TestAMissingOrTruncatedRangeObjectIsDamage(t *testing.T) {
 			o := c.options(vfs.NewMem())
 			c.refused(o, "(objects: 1, offsets: 100, partitions: 1)")
 			for _, rangeObjects := range []bool{false, true} {
-				if damage, err := Inspect(t.Context(), c.store, o.URL, 1, rangeObjects); err != nil || len(damage) > 0 != rangeObjects {
+				damage, err := Inspect(t.Context(), c.store, o.URL, 1, rangeObjects)
+				if err != nil || (len(damage) > 0) != rangeObjects {
 					t.Errorf("an inspection finds %q: %v", damage, err)
 				}
 			}
 			o.DryRun = true
-			if r := restore(t, o); r.Partitions[1].MissingOffsets != 100 || !strings.Contains(r.Objections[0].Problem, rangeKey) {
+			r := restore(t, o)
+			if r.Partitions[1].MissingOffsets != 100 || !strings.Contains(r.Objections[0].Problem, rangeKey) {
 				t.Errorf("%+v", r)
 			}
 		})

@@ -286,7 +286,8 @@ func TestAPowerCutAtAnySyncLeavesADirectoryThatCanBeRestoredAgain(t *testing.T) 
 		for n, disk := range crashed {
 			if _, err := disk.Stat(dataDir + "/" + quorumDir); err != nil {
 				entries, _ := disk.ReadDir(dataDir) // it need not exist
-				if len(entries) > 0 && CheckStart(disk, dataDir, "s3://bucket/prefix", journal.Security{}, defaults) == nil {
+				refusal := CheckStart(disk, dataDir, "s3://bucket/prefix", journal.Security{}, defaults)
+				if len(entries) > 0 && refusal == nil {
 					t.Fatalf("sync %d: a node would start on an unfinished directory", n)
 				}
 				restore(t, c.options(disk))

@@ -6,7 +6,7 @@ package status
 // Op is the kind of a Request.
 type Op string
 
-// Describe does no I/O, and is the only operation that protocol.StorageStatusTag takes.
+// Describe does no I/O without Request.Look, and is the only operation that protocol.StorageStatusTag takes.
 const Describe Op = "describe"
 
 // The operations of protocol.StorageCommandTag.
@@ -37,7 +37,7 @@ const (
 // Slow reports whether an operation can take minutes, so that brokers and tools give it their longer time limit.
 func (op Op) Slow() bool {
 	switch op {
-	case Flush, FlushTables, FlushJournal, Verify, VerifyTables, Reclaim, PreviewLoss:
+	case Flush, FlushTables, FlushJournal, Verify, VerifyTables, VerifyJournal, Inspect, Reclaim, PreviewLoss:
 		return true
 	}
 	return false
@@ -49,6 +49,7 @@ type Request struct {
 	Topic string `json:"topic,omitempty"` // for Describe, Flush and Verify; empty for all
 	Deep  bool   `json:"deep,omitempty"`  // Verify reads every batch
 	Usage bool   `json:"usage,omitempty"` // Describe adds Response.Usage
+	Look  bool   `json:"look,omitempty"`  // Describe first compares the journal with a listing of the store
 	Probe string `json:"probe,omitempty"` // names one check: up to 64 letters and digits
 	// Verify leaves out the partitions below Partition, and that one's objects up to Offset.
 	Partition int32 `json:"partition,omitempty"`
@@ -72,6 +73,9 @@ type Response struct {
 	FlushedTables  []FlushedTable  `json:"flushed_tables,omitempty"`
 	VerifiedTables []VerifiedTable `json:"verified_tables,omitempty"`
 	After          string          `json:"after,omitempty"` // for the next VerifyTables; empty at the end
+
+	Repaired string   `json:"repaired,omitempty"` // VerifyJournal: what the broker has found and written again
+	Damage   []string `json:"damage,omitempty"`   // Inspect: why a restore would refuse
 
 	// History answers TellHistory. It is nil if the broker has not read the store yet, or does not know the sender.
 	History *History `json:"history,omitempty"`
@@ -99,6 +103,9 @@ type Broker struct {
 	Tables          []Table          `json:"tables,omitempty"`           // that it commits
 	ClusterTables   int              `json:"cluster_tables,omitempty"`   // of all topics and committers
 	TablePartitions []TablePartition `json:"table_partitions,omitempty"` // that it leads
+
+	// Safeguards are the settings in force that decide which records the broker keeps.
+	Safeguards map[string]string `json:"safeguards,omitempty"`
 
 	// Disabled says that the broker's settings or the cluster's ottla.metadata level allow no store.
 	Disabled bool `json:"disabled,omitempty"`
@@ -129,6 +136,8 @@ type Journal struct {
 	// tiered first. BehindMs is the longest wait.
 	Behind   []string `json:"behind,omitempty"`
 	BehindMs int64    `json:"behind_ms,omitempty"`
+
+	JournalChecks
 }
 
 // Garbage describes the deletion of objects, for the catalog's partitions that a broker leads.
