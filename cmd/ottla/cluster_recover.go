@@ -144,6 +144,17 @@ var partitionRisks = map[recovery.State][2]string{
 	recovery.NoReplica:   {"no replica here", "offline"},
 }
 
+const recoveryWithStore = `
+Tiered and diskless topics get back what the object store has, once they and __ottla_objects have leaders.
+That includes such topics and partitions that this node does not know, unless another topic here has the
+name or the store's journal is lost. Those stay unused in the store. To read them, copy the store before
+you start this node, and run "ottla cluster restore" on the copy.
+`
+
+const recoveryWithoutStore = `- Tiered and diskless topics, if the cluster began to use an object store after that offset. In that case
+  run "ottla cluster restore" instead.
+`
+
 func printRecoveryPlan(c *cobra.Command, out *output, r *recovery.Report) error {
 	w := c.OutOrStdout()
 	switch r.Action {
@@ -172,6 +183,11 @@ What may be lost:
 - Of %s, this node serves %d; %d stay offline.
 `, r.MetadataTerm, r.MetadataOffset, r.Unconfirmed, count(int64(r.Partitions), "partition"), r.Served,
 		r.Partitions-r.Served)
+	if r.UsesStore {
+		fmt.Fprint(w, recoveryWithStore)
+	} else {
+		fmt.Fprint(w, recoveryWithoutStore)
+	}
 	if len(r.AtRisk) == 0 {
 		return nil
 	}

@@ -28,6 +28,12 @@ type inheritance struct {
 	Offset     protocol.Offset   // of the journal's metadata
 	Defaults   map[string]string // its retentionDefaults
 	Topics     []inheritedTopic
+
+	Broker protocol.BrokerID // that sends the request
+	// WithoutStore says that the operator gives up what only the store has.
+	WithoutStore bool
+	// Relist makes it a RelistRequest, which has no other field.
+	Relist bool
 }
 
 // inheritedTopic is a topic that the old cluster had tiered.
@@ -36,6 +42,14 @@ type inheritedTopic struct {
 	Activation int32
 	Pointers   bool
 	Configs    map[string]string
+
+	Name       string
+	Partitions []inheritedPartition
+}
+
+type inheritedPartition struct {
+	Replicas    []protocol.BrokerID
+	LeaderEpoch protocol.LeaderEpoch
 }
 
 // storageConfigs returns those of a topic's configs that say where and how long its records are kept.
@@ -64,20 +78,39 @@ func retentionDefaults(img *image.Image) map[string]string {
 	return defaults
 }
 
-// InheritRequest returns the request that ends image.JournalUnread. old is the last metadata in that generation of the
-// store, or nil to go on without it. The response's data names the topics that have changed. As with MirrorRequest,
-// a client cannot make a broker pass one on.
-func InheritRequest(old *image.Image, generation int32) (kmsg.Request, error) {
-	var in inheritance
-	if old != nil {
-		in.Generation, in.Offset, in.Defaults = generation, old.Offset(), retentionDefaults(old)
-		for t := range old.Topics() {
-			if configs := storageConfigs(old, t.Name); config.Tiered(configs) {
-				in.Topics = append(in.Topics,
-					inheritedTopic{t.ID, old.TieringActivations(t.Name), old.HasPointers(t.Name), configs})
-			}
-		}
+// InheritRequest returns the request with which a broker ends image.JournalUnread. old is the last metadata in that
+// generation of the store, or nil if there is none. The response's data names the topics that have changed. As with
+// MirrorRequest, a client cannot make a broker pass one on.
+func InheritRequest(from protocol.BrokerID, old *image.Image, generation int32) (kmsg.Request, error) {
+	in := inheritance{Broker: from}
+	if old == nil {
+		return in.request()
 	}
+	in.Generation, in.Offset, in.Defaults = generation, old.Offset(), retentionDefaults(old)
+	for t := range old.Topics() {
+		configs := storageConfigs(old, t.Name)
+		if !config.Tiered(configs) {
+			continue
+		}
+		topic := inheritedTopic{
+			ID: t.ID, Activation: old.TieringActivations(t.Name), Pointers: old.HasPointers(t.Name), Configs: configs,
+			Name: t.Name,
+		}
+		for _, p := range t.Partitions {
+			topic.Partitions = append(topic.Partitions, inheritedPartition{p.Replicas, p.LeaderEpoch})
+		}
+		in.Topics = append(in.Topics, topic)
+	}
+	return in.request()
+}
+
+// InheritNothingRequest is the InheritRequest of a broker that must not read the store. No leader will wait for it.
+func InheritNothingRequest() (kmsg.Request, error) { return inheritance{WithoutStore: true}.request() }
+
+// RelistRequest returns the request that has all leaders list their objects again: see image.CatalogLoss.
+func RelistRequest() (kmsg.Request, error) { return inheritance{Relist: true}.request() }
+
+func (in inheritance) request() (kmsg.Request, error) {
 	data, err := json.Marshal(in)
 	return &kmsg.EnvelopeRequest{RequestPrincipal: []byte(inheritPrincipal), RequestData: data}, err
 }
@@ -88,7 +121,11 @@ func (d *decision) inherit(req *kmsg.EnvelopeRequest) (Outcome, error) {
 		return Outcome{}, protocol.Errorf(kerr.InvalidRequest, "The old cluster's topics are malformed: %v", err)
 	}
 	resp := req.ResponseKind().(*kmsg.EnvelopeResponse)
-	if d.view.InheritedGeneration() != image.JournalUnread { // another broker was first
+	unread, loss := d.view.InheritedGeneration() == image.JournalUnread, d.view.Offset()+1
+	if in.Relist && !unread {
+		d.records = append(d.records, d.view.CatalogLossRecords(loss)...)
+	}
+	if in.Relist || !unread { // or another broker was first
 		return d.outcome(resp, false)
 	}
 	if in.Offset < d.view.SurvivorOffset()-image.OffsetGap/2 {
@@ -97,13 +134,58 @@ func (d *decision) inherit(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	in.Defaults = missedDefaults(retentionDefaults(d.view), in.Defaults)
 	var changed []string
 	for _, old := range in.Topics {
-		if t := d.view.TopicByID(old.ID); t != nil && config.Tiered(old.Configs) && d.inheritTopic(t.Name, old, &in) {
-			changed = append(changed, t.Name)
+		if !config.Tiered(old.Configs) {
+			continue
+		}
+		// Older metadata may have a topic that the survivor knows to be deleted.
+		added := in.Offset > d.view.SurvivorOffset() && d.inheritPartitions(old, in.Broker)
+		if t := d.view.TopicByID(old.ID); t != nil {
+			old.Name = t.Name
+		} else if !added {
+			continue
+		}
+		if d.inheritTopic(old.Name, old, &in) || added {
+			changed = append(changed, old.Name)
 		}
 	}
+	if in.WithoutStore {
+		loss = 0
+	}
 	d.records = append(d.records, d.view.InheritedGenerationRecords(in.Generation)...)
+	d.records = append(d.records, d.view.CatalogLossRecords(loss)...)
 	resp.ResponseData = []byte(strings.Join(changed, ","))
 	return d.divisible(resp)
+}
+
+// inheritPartitions creates the topic and the partitions that the metadata has missed, and reports whether there
+// were any. The broker leads them once it has registered, and continues them at their tiered ends. A topic whose
+// name another one has stays away.
+func (d *decision) inheritPartitions(old inheritedTopic, broker protocol.BrokerID) bool {
+	known := 0
+	switch t := d.view.TopicByID(old.ID); {
+	case t != nil:
+		known = len(t.Partitions)
+	case len(old.Partitions) == 0 || d.view.Topic(old.Name) != nil:
+		return false
+	default:
+		d.records = append(d.records, record.Of(&record.Topic{Name: old.Name, Id: old.ID[:]}))
+	}
+	for n := known; n < len(old.Partitions); n++ {
+		p := old.Partitions[n]
+		k := &record.Partition{
+			TopicId: old.ID[:], Partition: int32(n), Leader: int32(protocol.NoBroker),
+			Replicas: []int32{int32(broker)}, Elr: []int32{int32(broker)},
+			Directories: make([]byte, len(protocol.DirectoryID{})),
+			LeaderEpoch: int32(p.LeaderEpoch) + image.EpochGap, PartitionEpoch: image.EpochGap,
+		}
+		for _, id := range p.Replicas { // ReplaceLost gives these to the brokers that join
+			if id != broker && IsLost(d.view, id) && len(k.Replicas) < len(p.Replicas) {
+				k.Replicas, k.Directories = append(k.Replicas, int32(id)), append(k.Directories, image.Copying[:]...)
+			}
+		}
+		d.records = append(d.records, record.Of(k))
+	}
+	return known < len(old.Partitions)
 }
 
 // missedDefaults returns the defaults that the old cluster had set, changed or removed. A removed one keeps all

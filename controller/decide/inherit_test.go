@@ -7,6 +7,7 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
@@ -16,7 +17,7 @@ func recovered(survivor *image.Image) *image.Image {
 }
 
 func inheritFrom(t *testing.T, journaled *image.Image) kmsg.Request {
-	req, err := InheritRequest(journaled, 3)
+	req, err := InheritRequest(1, journaled, 3)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,6 +65,42 @@ func TestAJournalSwitchesTieringOnOnlyIfTheRecoveryMissedThat(t *testing.T) {
 			if g := b.img.InheritedGeneration(); got != want || g != 3 {
 				t.Errorf("metadata after %d switches, journal after %d: tiered is %t, generation %d", i, j, got, g)
 			}
+		}
+	}
+}
+
+func TestARecoveryCreatesTheTieredTopicsThatItHasMissed(t *testing.T) {
+	b := newTableBench(t)
+	before := b.img
+	b.expect(b.createWith("t", tieringConfig, "true"), "")
+	with := b.img
+	id, other := with.Topic("t").ID, protocol.TopicID{99}
+	next := func(img *image.Image, r *record.Record) *image.Image {
+		img, _ = img.Apply(img.Offset()+1, 1, []*record.Record{r})
+		return img
+	}
+	grown := next(with, record.Of(&record.Partition{
+		TopicId: id[:], Partition: int32(len(with.Topic("t").Partitions)), Replicas: []int32{1}, Isr: []int32{1},
+		Directories: make([]byte, 16),
+	}))
+	for name, c := range map[string]struct {
+		survivor, journaled *image.Image
+		want                bool
+	}{
+		"a topic":         {before, with, true},
+		"a partition":     {with, grown, true},
+		"a deleted topic": {next(with, record.Of(&record.TopicDeletion{TopicId: id[:]})), with, false},
+		"a name in use":   {next(before, record.Of(&record.Topic{Name: "t", Id: other[:]})), grown, false},
+	} {
+		b.img = recovered(c.survivor)
+		b.apply(inheritFrom(t, c.journaled))
+		last := b.img.Partition(id, int32(len(c.journaled.Topic("t").Partitions)-1))
+		if (last != nil) != c.want || config.Tiered(b.img.Config(config.Topic, "t")) != c.want ||
+			c.want && last.LeaderEpoch < image.EpochGap {
+			t.Errorf("%s: the last partition is %+v, with the configs %v", name, last, b.img.Config(config.Topic, "t"))
+		}
+		if loss := b.img.CatalogLoss(); loss != b.img.Offset() {
+			t.Errorf("%s: the catalog's loss is at offset %d, want %d", name, loss, b.img.Offset())
 		}
 	}
 }

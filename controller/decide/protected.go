@@ -32,11 +32,11 @@ type protection struct {
 var protections = []protection{
 	{
 		topic: protocol.CatalogTopic, level: record.LevelOfTiering, maxBatch: "1048588",
-		mark: image.CatalogMark, noteLoss: (*decision).keepUnlisted,
+		mark: image.CatalogMark, noteLoss: (*decision).noteCatalogLoss,
 		purpose:      "lists the objects of tiered topics",
 		whyFixed:     "their number locates the objects of tiered topics",
 		configRisk:   "tiered topics could lose records",
-		electionRisk: "make records of tiered topics unreadable, although the object store has them",
+		electionRisk: "bring back deleted records of tiered topics, whose objects are listed again from the store",
 	},
 	{
 		topic: protocol.RegistryTopic, level: record.LevelOfRegistry, partitions: 1, maxBatch: "9437184",
@@ -114,13 +114,15 @@ func (p *protection) electionError() error {
 		"replica, or use `ottla cluster restore`. To accept the loss, name the partition.", p.topic, p.electionRisk)
 }
 
-// keepUnlisted protects the objects that an unclean election makes the catalog forget.
-func (d *decision) keepUnlisted() {
+// noteCatalogLoss has the leaders list the objects again that an unclean election makes the catalog forget, and
+// protects those that they cannot.
+func (d *decision) noteCatalogLoss() {
 	sets := func(r *record.Record) bool { return r.GetConfig().GetName() == config.KeepUnlisted }
 	if !slices.ContainsFunc(d.records, sets) {
 		d.records = append(d.records, record.Of(&record.Config{
 			ResourceType: int32(config.Broker), Name: config.KeepUnlisted, Value: new("true"),
 		}))
+		d.records = append(d.records, d.view.CatalogLossRecords(d.view.Offset()+1)...)
 	}
 }
 

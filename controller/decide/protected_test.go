@@ -54,10 +54,13 @@ func TestAnUncleanElectionOfTheCatalogMustNameItAndKeepsUnlistedObjects(t *testi
 		len(d.records) > 0 {
 		t.Errorf("electing all partitions: %v, %v", d.records, err)
 	}
-	if err := d.electNamed(protocol.CatalogTopic, 0, uncleanElection); err != nil || len(d.records) != 2 {
+	if err := d.electNamed(protocol.CatalogTopic, 0, uncleanElection); err != nil || len(d.records) != 3 {
 		t.Fatalf("electing it by name: %v, %v", d.records, err)
 	}
-	v, _ = v.Apply(v.Offset()+1, 0, d.records[:1]) // the election may be cut after any record
+	v, _ = v.Apply(v.Offset()+1, 0, d.records[:2]) // the election may be cut after any record
+	if v.CatalogLoss() != v.Offset() {
+		t.Errorf("the loss is at offset %d, want %d", v.CatalogLoss(), v.Offset())
+	}
 	replace := &kmsg.AlterConfigsRequest{
 		Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}},
 	}
@@ -87,7 +90,7 @@ func TestAnUncleanElectionOfTheRegistryMustNameItAndCountsAsALoss(t *testing.T) 
 	if err := d.electUnnamed(v.Registry(), 0, uncleanElection); err == nil {
 		t.Error("an election of all partitions includes the registry's")
 	}
-	if err := d.electNamed(protocol.RegistryTopic, 0, uncleanElection); err != nil || len(d.records) != 2 {
+	if err := d.electNamed(protocol.RegistryTopic, 0, uncleanElection); err != nil || len(d.records) != 3 {
 		t.Fatalf("electing it by name: %v, %v", d.records, err)
 	}
 	if v, _ = v.Apply(v.Offset()+1, 0, d.records[:1]); v.RegistryLosses() != 3 {

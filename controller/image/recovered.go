@@ -33,6 +33,19 @@ func (i *Image) SurvivorOffset() protocol.Offset {
 	return protocol.Offset(i.recoveryNumber(survivorOffsetName))
 }
 
+// CatalogLoss is the metadata offset at which __ottla_objects may last have fallen behind the object store, or 0.
+// A partition's first leader from there on lists its objects again. It takes the place of SurvivorOffset after
+// JournalUnread, when older releases no longer read that.
+func (i *Image) CatalogLoss() protocol.Offset { return i.SurvivorOffset() }
+
+// CatalogLossRecords returns the records that set CatalogLoss, if that changes it.
+func (i *Image) CatalogLossRecords(at protocol.Offset) []*record.Record {
+	if at == 0 {
+		return i.ownerRecords("", survivorOffsetName, "")
+	}
+	return i.ownerRecords("", survivorOffsetName, strconv.FormatInt(int64(at), 10))
+}
+
 func (i *Image) recoveryNumber(name string) int64 {
 	value := i.Config(internalScope, "")[name]
 	if value == "" {

@@ -93,8 +93,8 @@ func (m *Member) inherit(ctx context.Context, storeID string) error {
 		return err
 	}
 	if topics := resp.(*kmsg.EnvelopeResponse).ResponseData; len(topics) > 0 {
-		m.logger.Warn("the recovery had missed changes to tiered or diskless topics; took their storage and "+
-			"retention configs from the object store", "topics", string(topics))
+		m.logger.Warn("the recovery had missed changes to tiered or diskless topics; took their partitions, and "+
+			"their storage and retention configs, from the object store", "topics", string(topics))
 	}
 	return nil
 }

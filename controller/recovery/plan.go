@@ -85,7 +85,8 @@ func (p *planner) records(clusterID string) iter.Seq[*record.Record] {
 	if old.MetadataLevel() >= record.LevelOfRegistry { // the lost quorum may even have created the topic
 		changes = append(changes, old.RegistryLossRecord(1))
 	}
-	if old.StorageID() != "" {
+	p.report.UsesStore = old.StorageID() != ""
+	if p.report.UsesStore {
 		changes = append(changes, old.JournalUnreadRecords()...)
 	}
 	recovered, _ := old.Apply(old.Offset()+1, old.Term(), changes)

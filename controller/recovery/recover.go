@@ -66,6 +66,8 @@ type Report struct {
 	Partitions int         `json:"partitions"`
 	Served     int         `json:"served_partitions"`
 	AtRisk     []Partition `json:"at_risk"` // all partitions that are not InSync
+	// UsesStore says that the node knows of an object store, from which the cluster completes its tiered topics.
+	UsesStore bool `json:"uses_store"`
 }
 
 func newReport(n *node) *Report {

@@ -33,7 +33,7 @@ func (s storageSurvey) addDiskless(node int32, b *status.Broker) {
 	if d.Sweep != nil && d.Sweep.Spared > 0 {
 		s.add(storageCause{KindObjectsSpared, true,
 			"shared objects from before a recovery are kept, because they may be the only copy of records",
-			"If no records are missing, delete keep-unlisted/ in the store"}, node, quantity(d.Sweep.Spared, "object"))
+			"If no records are missing, run `ottla storage release`"}, node, quantity(d.Sweep.Spared, "object"))
 	}
 	if d.Sweep != nil && d.Sweep.Failure.Error != "" && !storeFails(b) {
 		f := d.Sweep.Failure

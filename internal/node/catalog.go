@@ -43,13 +43,16 @@ func (n *Node) openCatalog(collect catalog.CollectorOptions) objectCatalog {
 		CreateTopic: func(done func(error)) {
 			createOwnTopic(metadata, handlers.AutomaticTopic(catalog.Topic, configs.values()), done)
 		},
+		MayDiscard: func() bool { return metadata.Image().MetadataLevel() >= record.LevelOfCustody },
 	})
 	collect.Host = collectedShards{c.coordinator, metadata}
 	collect.Logger, collect.Metrics = n.Logger, catalog.NewMetrics(n.metrics.registry)
 	collect.Metadata = func() catalog.Metadata { return catalogImage{metadata.Image()} }
 	collect.Delay = func() time.Duration { return configs.values().Millis("ottla.storage.delete.delay.ms") }
 	var keepUnlisted atomic.Bool // set before a shard is led, whereas metadata.Image() changes afterwards
+	var loss atomic.Int64        // likewise
 	collect.KeepUnlisted = keepUnlisted.Load
+	collect.Loss = func() protocol.Offset { return protocol.Offset(loss.Load()) }
 	c.collector = catalog.NewCollector(collect)
 
 	lifetime, stop := context.WithCancel(context.Background())
@@ -67,6 +70,7 @@ func (n *Node) openCatalog(collect catalog.CollectorOptions) objectCatalog {
 			v := configs.valuesIn(img)
 			v.DynamicBroker = nil
 			keepUnlisted.Store(v.Bool(config.KeepUnlisted))
+			loss.Store(int64(img.CatalogLoss()))
 			shards.apply(img, d)
 		}
 	})

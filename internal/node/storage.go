@@ -49,8 +49,6 @@ type tieredStorage struct {
 	zones   zoneParts
 	service *storage.Service
 
-	inheriting *storage.InheritingCatalog // the catalog as tier sees it
-
 	uploads  *optionalTask // the uploader and the cache
 	journal  *optionalTask
 	adoption *optionalTask
@@ -125,10 +123,10 @@ func (n *Node) openStorage() (err error) {
 	})
 	t.shared = n.openSharedCache(cache, cacheBytes)
 	t.writer = n.openWriter()
-	t.inheriting = storage.NewInheritingCatalog(t.catalog.client, t.store)
 	t.tier = tier.New(tier.Options{
-		Bucket: t.store.Bucket, Owner: t.store, Catalog: t.inheriting, Cache: cache, Shared: t.shared.Copy,
+		Bucket: t.store.Bucket, Owner: t.store, Catalog: t.catalog.client, Cache: cache, Shared: t.shared.Copy,
 		Journal:    func(ctx context.Context) (*journal.View, error) { return journal.Open(ctx, t.store.Bucket) },
+		Losses:     storage.NewLosses(t.store),
 		Settings:   func() tier.Settings { return storage.TierSettings(configs.values()) },
 		Activation: func(id protocol.TopicID) (int32, protocol.Offset) { return storage.Activation(newestImage(), id) },
 		FS:         t.bucket.FS, ScratchDir: path.Join(n.dirs[0], scratchDirectory),
@@ -176,7 +174,6 @@ func (n *Node) openStorage() (err error) {
 
 // close stops what uses the replicas.
 func (t *tieredStorage) close(context.Context) error {
-	defer t.inheriting.Close()
 	t.service.Close()
 	return t.uploads.stop()
 }

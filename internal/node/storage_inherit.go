@@ -1,19 +1,22 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/decide"
+	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // inheritRequest implements membership.Options.Inherit.
 func (n *Node) inheritRequest(ctx context.Context, storeID string) (kmsg.Request, error) {
 	if !n.static().Bool("remote.log.storage.system.enable") {
 		n.Logger.Warn("completing the recovery without the object store, because remote.log.storage.system.enable is false")
-		return decide.InheritRequest(nil, 0)
+		return decide.InheritNothingRequest()
 	}
 	n.Logger.Info("reading the old cluster's journal in the object store, to complete the recovery")
 	old, generation, err := n.storage.store.OldMetadata(ctx, storeID)
@@ -22,5 +25,27 @@ func (n *Node) inheritRequest(ctx context.Context, storeID string) (kmsg.Request
 			"tiered: %w. To give up what was uploaded after the recovered metadata, start once with "+
 			"remote.log.storage.system.enable=false", err)
 	}
-	return decide.InheritRequest(old, int32(generation))
+	return decide.InheritRequest(n.id, old, int32(generation))
+}
+
+// relist implements storage.Options.Relist.
+func (c storageCluster) relist(ctx context.Context) error {
+	req, err := decide.RelistRequest()
+	if err != nil {
+		return err
+	}
+	refusal, err := awaitResult(ctx, func(done func(error)) {
+		c.metadata.Submit(protocol.Itself, req, func(_ kmsg.Response, err error) { done(err) })
+	})
+	return cmp.Or(err, refusal)
+}
+
+// stopKeepingUnlisted implements storage.Options.StopKeepingUnlisted.
+func (c storageCluster) stopKeepingUnlisted(ctx context.Context) error {
+	return c.alterConfigs(ctx, kmsg.IncrementalAlterConfigsRequestResource{
+		ResourceType: kmsg.ConfigResourceTypeBroker,
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+			{Name: config.KeepUnlisted, Op: kmsg.IncrementalAlterConfigOpDelete},
+		},
+	})
 }

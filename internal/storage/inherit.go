@@ -1,18 +1,21 @@
 package storage
 
-// A recovered cluster may have older metadata and an older catalog than the journal of the cluster before it. It
-// takes from there what it needs to read the records that are only in the store.
+// After a recovery the metadata and the catalog may be older than the store, and so may the catalog after an unclean
+// election. This file reads what they have missed.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"maps"
-	"sync"
+	"math"
 
 	"ottla/controller/image"
+	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/journal"
+	"ottla/internal/storage/object"
 	"ottla/internal/storage/prefix"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -43,134 +46,110 @@ func (s *Store) OldMetadata(ctx context.Context, id string) (*image.Image, prefi
 	return m.Image, m.Generation, nil
 }
 
-// InheritingCatalog is a catalog.Service that completes each entry from the old cluster's journal, before its first
-// claim after a recovery.
-type InheritingCatalog struct {
-	catalog catalog.Service
-	store   *Store
-	ctx     context.Context // of a reading, which may take longer than a claim waits
-	stop    context.CancelFunc
-	readers sync.WaitGroup
+// Losses implements tier.Losses. It reads the journal once for each loss.
+type Losses struct {
+	store *Store
 
-	mu      sync.Mutex
-	reading *catalogReading // nil until a claim needs one, and after a failure
+	reading  chan struct{} // a semaphore, which guards the fields below
+	readFor  protocol.Offset
+	journals []journaled // nil until they have been read
 }
 
-type catalogEntries = map[protocol.TopicIDPartition]catalog.Entry
-
-type catalogReading struct {
-	done    chan struct{}
-	entries catalogEntries
-	err     error
+// journaled is one view of the journal, with its catalog.
+type journaled struct {
+	view    *journal.View
+	entries map[protocol.TopicIDPartition]catalog.Entry
 }
 
-// NewInheritingCatalog does no I/O.
-func NewInheritingCatalog(c catalog.Service, s *Store) *InheritingCatalog {
-	ctx, stop := context.WithCancel(context.Background())
-	return &InheritingCatalog{catalog: c, store: s, ctx: ctx, stop: stop}
-}
+// NewLosses does no I/O.
+func NewLosses(s *Store) *Losses { return &Losses{store: s, reading: make(chan struct{}, 1)} }
 
-// Close must follow the last call of Do.
-func (c *InheritingCatalog) Close() {
-	c.stop()
-	c.readers.Wait()
-}
+// Offset implements tier.Losses.
+func (l *Losses) Offset() protocol.Offset { return l.store.o.Image().CatalogLoss() }
 
-// Do implements catalog.Service.
-func (c *InheritingCatalog) Do(ctx context.Context, r catalog.Request) (catalog.Entry, error) {
-	if r.Op == catalog.Claim && tieredBeforeRecovery(c.store.o.Image(), r) {
-		if err := c.inherit(ctx, r); err != nil {
-			return catalog.Entry{}, err
+// Evidence implements tier.Losses. It does not wait until the cluster owns the store.
+func (l *Losses) Evidence(
+	ctx context.Context, p protocol.TopicIDPartition, e *catalog.Entry, epoch protocol.LeaderEpoch, withJournal bool,
+) (ev catalog.Evidence, err error) {
+	if err := l.store.checkID(ctx, l.store.o.Image().StorageID()); err != nil { // a wrong store seems to have lost all
+		return ev, err
+	}
+	var journals []journaled
+	if withJournal {
+		if journals, err = l.readJournals(ctx); err != nil {
+			return ev, fmt.Errorf("read the journal: %w", err)
 		}
 	}
-	return c.catalog.Do(ctx, r)
-}
-
-// tieredBeforeRecovery reports whether the old cluster's journal may have objects for a claim. An activation is half a
-// gap below the topic's leader epochs of its time, and the first partition has had every gap.
-func tieredBeforeRecovery(img *image.Image, claim catalog.Request) bool {
-	first := img.Partition(claim.Partition.ID, 0)
-	return img.InheritedGeneration() > 0 && claim.LeaderEpoch >= image.EpochGap &&
-		first != nil && claim.Activation < int32(first.LeaderEpoch)-image.EpochGap*3/4
-}
-
-func (c *InheritingCatalog) inherit(ctx context.Context, claim catalog.Request) error {
-	e, err := c.catalog.Do(ctx, catalog.Request{Op: catalog.Describe, Partition: claim.Partition})
-	if claimedSince := e.LeaderEpoch > claim.LeaderEpoch-image.EpochGap/2; err != nil || claimedSince {
-		return err
+	// A cluster before the entry's has had its offsets used again, and one after the leader's is another's.
+	minEpoch := max(e.LeaderEpoch-image.EpochGap/2, 0)
+	ev.MaxEpoch = epoch + image.EpochGap/2
+	for _, j := range journals {
+		if other, ok := j.entries[p]; ok && minEpoch <= other.LeaderEpoch && other.LeaderEpoch <= ev.MaxEpoch {
+			ev.Copies = append(ev.Copies, other)
+		}
+		if last, ok := j.view.Position(p); ok && minEpoch <= last.LeaderEpoch && last.LeaderEpoch <= ev.MaxEpoch {
+			ev.Logs = append(ev.Logs, catalog.Log{End: last.HighWatermark, Epochs: last.Epochs, DeletedBelow: last.LogStart})
+		}
 	}
-	old, err := c.oldEntries(ctx)
-	if err != nil {
-		return fmt.Errorf("read the catalog from before the recovery in the object store: %w", err)
-	}
-	if old[claim.Partition].LeaderEpoch < e.LeaderEpoch { // an earlier recovery may have used its offsets again
+	err = l.store.Bucket.List(ctx, object.PartitionPrefix(p), func(info bucket.Info) error {
+		ev.Objects = append(ev.Objects, info)
 		return nil
+	})
+	if err != nil {
+		return ev, fmt.Errorf("list the partition's objects: %w", err)
 	}
-	claim.LeaderEpoch = e.LeaderEpoch // if this attempt fails, the next leader goes on with it
-	fits, err := catalog.CatchUp(ctx, c.catalog, claim, old[claim.Partition])
-	if !fits {
-		c.store.o.Logger.Warn("the recovered catalog has missed a rewrite of objects; run `ottla storage verify`",
-			"topic_id", claim.Partition.ID, "partition", claim.Partition.Partition)
-	}
-	return err
+	return ev, nil
 }
 
-func (c *InheritingCatalog) oldEntries(ctx context.Context) (catalogEntries, error) {
-	c.mu.Lock()
-	r := c.reading
-	if r == nil {
-		r = &catalogReading{done: make(chan struct{})}
-		c.reading = r
-		c.readers.Go(func() { c.read(r) })
-	}
-	c.mu.Unlock()
+// readJournals returns the newest journal. After a recovery it adds the old cluster's, which the recovered catalog
+// may have replaced there.
+func (l *Losses) readJournals(ctx context.Context) ([]journaled, error) {
 	select {
-	case <-r.done:
-		return r.entries, r.err
+	case l.reading <- struct{}{}:
+		defer func() { <-l.reading }()
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
-}
-
-func (c *InheritingCatalog) read(r *catalogReading) {
-	defer close(r.done)
-	switch r.entries, r.err = c.store.oldCatalog(c.ctx); {
-	case errors.Is(r.err, journal.ErrNoMetadata), errors.Is(r.err, journal.ErrCorrupt):
-		c.store.o.Logger.Warn("cannot complete the recovered catalog; run `ottla storage verify`", "cause", r.err)
-		r.err = nil // the partitions must not stay offline for good
-	case r.err != nil:
-		c.mu.Lock()
-		defer c.mu.Unlock()
-		c.reading = nil
+	img := l.store.o.Image()
+	if l.journals != nil && l.readFor == img.CatalogLoss() {
+		return l.journals, nil
 	}
-}
-
-// oldCatalog refuses a journal with any damage: an earlier state of an entry may list objects that are deleted.
-func (s *Store) oldCatalog(ctx context.Context) (catalogEntries, error) {
-	img := s.o.Image()
-	if err := s.checkID(ctx, img.StorageID()); err != nil {
-		return nil, err
+	generations := []prefix.Generation{math.MaxInt32}
+	if g := img.InheritedGeneration(); g > 0 {
+		generations = append(generations, prefix.Generation(g))
 	}
-	v, err := journal.OpenUpTo(ctx, s.Bucket, prefix.Generation(img.InheritedGeneration()))
-	if err != nil {
-		return nil, err
-	}
-	shards, err := replayCatalog(ctx, v)
-	if err != nil {
-		return nil, err
-	}
-	if len(v.Problems) > 0 {
-		return nil, fmt.Errorf("the journal is %w: %s", journal.ErrCorrupt, v.Problems[0])
-	}
-	all := catalogEntries{}
-	for _, shard := range shards {
-		entries, err := shard.Entries()
+	var journals []journaled
+	for _, g := range generations {
+		j, err := l.readJournal(ctx, g)
 		if err != nil {
-			return nil, fmt.Errorf("the journal is %w: %w", journal.ErrCorrupt, err)
+			return nil, err
 		}
-		maps.Copy(all, entries)
+		journals = append(journals, j)
 	}
-	return all, nil
+	l.journals, l.readFor = journals, img.CatalogLoss()
+	return journals, nil
+}
+
+// readJournal takes what a damaged journal still has. The objects themselves tell the rest.
+func (l *Losses) readJournal(ctx context.Context, last prefix.Generation) (j journaled, err error) {
+	if j.view, err = journal.OpenUpTo(ctx, l.store.Bucket, last); err != nil {
+		return j, err
+	}
+	shards, err := replayCatalog(ctx, j.view)
+	if err != nil && !errors.Is(err, journal.ErrNoMetadata) && !errors.Is(err, journal.ErrCorrupt) {
+		return j, err
+	}
+	j.entries = map[protocol.TopicIDPartition]catalog.Entry{}
+	for _, shard := range shards {
+		entries, corrupt := shard.Entries()
+		maps.Copy(j.entries, entries)
+		err = cmp.Or(err, corrupt)
+	}
+	if err != nil {
+		l.store.o.Logger.Warn("listing objects again without a part of the journal, so records that were deleted "+
+			"recently may return", "cause", err)
+	}
+	return j, nil
 }
 
 func replayCatalog(ctx context.Context, v *journal.View) (map[int32]*catalog.Replay, error) {

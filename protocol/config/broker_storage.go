@@ -34,7 +34,7 @@ var storageRows = []row{
 			"progress can finish. Milliseconds."},
 	{KeepUnlisted, Boolean, "false", ClusterWide, applied, nil,
 		"Keeps the objects of tiered topics that the catalog does not list, because they may be the only copy of " +
-			"records. An unclean election of __ottla_objects sets it. Unset it to give those objects up."},
+			"records. An unclean election of __ottla_objects sets it. 'ottla storage release' unsets it."},
 	{"ottla.storage.cache.bytes", Long, "268435456", ReadOnly, applied, atLeast(1 << 20),
 		"Memory for records that are read from the object store. Under a memory limit the default is at most " +
 			"an eighth of that limit."},

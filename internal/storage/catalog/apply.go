@@ -47,7 +47,9 @@ func (e Entry) advance(r Request) (Entry, error) {
 	switch r.Op {
 	case Add, Inherit:
 		last := &r.Ranges[len(r.Ranges)-1]
-		e.End, e.LastEpoch = last.Next, last.LastEpoch
+		if last.Next >= e.End {
+			e.End, e.LastEpoch = last.Next, last.LastEpoch
+		}
 		if r.Op == Inherit {
 			e.Cleaned = max(e.Cleaned, min(r.Offset, e.End))
 		}
@@ -70,6 +72,9 @@ func (e Entry) advance(r Request) (Entry, error) {
 }
 
 func (e Entry) claim(r Request) (Entry, error) {
+	if e.MetadataOffset < 0 && r.Claim == 0 {
+		return e, ErrCorrupt
+	}
 	if e.Claim == 0 {
 		e.LastEpoch = protocol.NoLeaderEpoch
 	} else if r.LeaderEpoch < e.LeaderEpoch {
@@ -80,6 +85,7 @@ func (e Entry) claim(r Request) (Entry, error) {
 		e = e.emptied()
 		e.Activation = r.Activation
 	}
+	e.Claim = max(e.Claim, r.Claim)
 	e.fence()
 	e.LeaderEpoch, e.MetadataOffset = r.LeaderEpoch, max(e.MetadataOffset, r.MetadataOffset)
 	return e, nil
@@ -114,16 +120,20 @@ func (e Entry) check(r Request) error {
 		return err
 	}
 	switch r.Op {
-	case Add, Inherit:
+	case Add:
 		if err := e.checkNew(r); err != nil {
 			return err
 		}
-		base := r.Ranges[0].Base
-		if r.Op == Inherit && r.Ranges[0].Next > e.Start {
-			base = max(base, e.Start)
-		}
-		if base != e.End {
+		if base := r.Ranges[0].Base; base != e.End {
 			return conflict("the object begins at offset %d, but the tiered end is %d", base, e.End)
+		}
+	case Inherit:
+		if err := e.checkNew(r); err != nil {
+			return err
+		}
+		base, next := r.Ranges[0].Base, r.Ranges[len(r.Ranges)-1].Next
+		if r.Ranges[0].Next <= e.Start || base > e.End || !e.dividesAt(base) || !e.dividesAt(next) {
+			return conflict("the objects from offset %d up to %d would leave a gap", base, next)
 		}
 	case Replace:
 		if len(r.Old)+len(r.Ranges) == 0 {
@@ -133,7 +143,7 @@ func (e Entry) check(r Request) error {
 			return err
 		}
 		return e.checkReplace(r)
-	case Trim:
+	case Trim, Discard:
 	case Reset:
 		if e.Written {
 			return conflict("a reset must be the first change of claim %d", e.Claim)
@@ -158,7 +168,7 @@ func (e Entry) checkNew(r Request) error {
 			return conflict("an object cannot stand for the offsets from %d up to %d", o.Base, o.Next)
 		case i > 0 && o.Base != r.Ranges[i-1].Next:
 			return conflict("an object ends at offset %d, but the next begins at %d", r.Ranges[i-1].Next, o.Base)
-		case r.Op == Inherit: // the sweep spares the objects from before a recovery
+		case r.Op == Inherit: // the sweep spares the objects of an entry that needs Relist
 		case o.ID.Claim != r.Claim:
 			return conflict("claim %d cannot list an object of claim %d", r.Claim, o.ID.Claim)
 		case o.ID.Sequence < e.Floor:
@@ -182,6 +192,11 @@ func (e Entry) checkReplace(r Request) error {
 		return conflict("the new objects begin at offset %d, and the old ones at %d", base, first)
 	}
 	return nil
+}
+
+// dividesAt reports whether no listed object has records on both sides of an offset.
+func (e *Entry) dividesAt(o protocol.Offset) bool {
+	return o <= e.Start || o >= e.End || e.Ranges[endingBy(e.Ranges, o)].Base == o
 }
 
 // endingBy counts the ranges that end at or below an offset.

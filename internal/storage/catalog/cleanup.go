@@ -80,11 +80,13 @@ const (
 	inUse  verdict = iota // listed, known as garbage, or still to be committed
 	orphan                // never to be listed
 	spared                // never to be listed, but perhaps the only copy of its records
+	unread                // its partition's next leader may list it again
 )
 
 // judge classifies an object. The caller has listed the bucket before, so the claim that uploaded the
-// object has been applied. suspect says that the entry may have lost changes.
-func (m *Machine) judge(k objectKey, md Metadata, g prefix.Generation, suspect bool) verdict {
+// object has been applied. suspect says that the entry may have lost changes. loss is the metadata offset below
+// which an entry needs Relist.
+func (m *Machine) judge(k objectKey, md Metadata, g prefix.Generation, loss protocol.Offset, suspect bool) verdict {
 	s, exists := m.entries.Get(k.partition)
 	if _, known := m.garbage.Get(k); known || s.lists(k) || k.id.Generation > int32(g) {
 		return inUse
@@ -94,8 +96,8 @@ func (m *Machine) judge(k objectKey, md Metadata, g prefix.Generation, suspect b
 	}
 	belowFloor := k.id.Sequence < s.Floor || sabotage.On(sabotage.SweepAboveFloor)
 	switch {
-	case !exists || s.corrupt:
-		return spared
+	case !exists || s.corrupt || s.MetadataOffset < loss && !untiered(md, k.partition, &s):
+		return unread
 	case k.id.Generation == int32(g) && k.id.Claim > s.Claim: // the catalog has lost a claim
 		return spared
 	case k.id.Generation == int32(g) && k.id.Claim == s.Claim && !belowFloor:

@@ -23,7 +23,7 @@ const (
 	maxRereads = 10
 )
 
-// ClientOptions configure a Client. All are required.
+// ClientOptions configure a Client. All but MayDiscard are required.
 type ClientOptions struct {
 	Broker  protocol.BrokerID // this broker
 	Cluster Cluster
@@ -32,6 +32,8 @@ type ClientOptions struct {
 	Remote func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error)
 	// CreateTopic asks the controller to create Topic, and calls done once, from any goroutine.
 	CreateTopic func(done func(error))
+	// MayDiscard reports whether all brokers know the operation Discard. nil means true.
+	MayDiscard func() bool
 }
 
 // Client implements Service. It creates Topic for the first claim, and retries while a shard moves or
@@ -54,10 +56,13 @@ func (c *Client) Do(ctx context.Context, r Request) (Entry, error) {
 	if err := r.checkSize(); err != nil {
 		return Entry{}, err
 	}
+	if r.Op == Discard && c.o.MayDiscard != nil && !c.o.MayDiscard() {
+		return Entry{}, conflict("it needs level 8 of the feature ottla.metadata")
+	}
 	for range maxRereads {
 		first := c.retry(ctx, call{Request: r})
-		if first.err != nil {
-			return Entry{}, first.err
+		if first.err != nil || r.Op == Describe && len(r.Ranges) > 0 {
+			return first.entry, first.err
 		}
 		e, consistent, err := c.readRest(ctx, r.Partition, first)
 		switch {

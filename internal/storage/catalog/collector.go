@@ -44,6 +44,8 @@ type CollectorOptions struct {
 	// KeepUnlisted returns ottla.storage.keep.unlisted, from an image that is at least as new as the
 	// shards' leaderships. nil means false.
 	KeepUnlisted func() bool
+	// Loss returns image.CatalogLoss, from such an image too. nil means 0.
+	Loss func() protocol.Offset
 	// SweepInterval separates two searches for orphans. 0 means an hour.
 	SweepInterval time.Duration
 	// Go starts a job, which blocks only in calls of Host, Bucket and Owner. nil means a goroutine.
@@ -90,13 +92,13 @@ type progress struct {
 
 	// Offsets of the shard: deleted ≤ due ≤ the offsets of delayed ≤ journaled.
 	journaled protocol.Offset
-	delayed   []checkpoint
+	delayed   []milestone
 	due       protocol.Offset // garbage below it may be deleted
 	deleted   protocol.Offset // no garbage is left below it
 }
 
-// checkpoint says since when the shard is known to be committed and journaled up to an offset.
-type checkpoint struct {
+// milestone says since when the shard is known to be committed and journaled up to an offset.
+type milestone struct {
 	offset protocol.Offset
 	since  time.Time
 }
@@ -108,6 +110,9 @@ func NewCollector(o CollectorOptions) *Collector {
 	}
 	if o.KeepUnlisted == nil {
 		o.KeepUnlisted = func() bool { return false }
+	}
+	if o.Loss == nil {
+		o.Loss = func() protocol.Offset { return 0 }
 	}
 	if o.Metrics == nil {
 		o.Metrics = NewMetrics(nil)
@@ -253,7 +258,7 @@ func (c *Collector) surveyShard(id int32, p *progress) (survey, error) {
 // advance starts the delay of newly journaled garbage, and raises due where the delay is over.
 func (p *progress) advance(journaled, newestGarbage protocol.Offset, now time.Time, delay time.Duration) {
 	if journaled > p.journaled && newestGarbage >= p.journaled {
-		p.journaled, p.delayed = journaled, append(p.delayed, checkpoint{journaled, now})
+		p.journaled, p.delayed = journaled, append(p.delayed, milestone{journaled, now})
 	}
 	for len(p.delayed) > 0 && now.Sub(p.delayed[0].since) >= delay {
 		p.due, p.delayed = p.delayed[0].offset, p.delayed[1:]

@@ -37,7 +37,8 @@ type Entry struct {
 	Floor int64
 	// Written tells whether the current claim has committed an Add, a Replace or a Reset.
 	Written bool
-	// MetadataOffset is the highest that a claim has named.
+	// MetadataOffset is the highest that a claim has named. An entry needs Relist while that is below the
+	// offset at which the catalog has last lost records. It is -1 after the entry was corrupt.
 	MetadataOffset protocol.Offset
 	// Activation is the highest that a claim has named.
 	Activation int32
@@ -50,7 +51,8 @@ type Entry struct {
 type Op int8
 
 const (
-	// Describe changes nothing, and returns the entry. A partition without one has Claim 0.
+	// Describe changes nothing, and returns the entry. A partition without one has Claim 0. With
+	// Ranges, it returns only those of them that are garbage.
 	Describe Op = iota
 	// Claim starts a leader's work, creates the entry if there is none, and returns it. A new entry
 	// is empty, with Start and End at 0. It fails with ErrFenced if a newer leader epoch has claimed.
@@ -67,9 +69,12 @@ const (
 	// Reset drops all objects, and begins an initial upload from Offset up to InitialEnd. It must
 	// precede the claim's other Resets, Adds and Replaces, so that a duplicate drops nothing.
 	Reset
-	// Inherit is Add for objects that the catalog listed before a recovery. The first of an entry may begin
-	// below Start. It raises Cleaned to Offset, or to the new End if that is lower.
+	// Inherit lists objects of any claim, at End or in place of those that they overlap, which become
+	// unlisted but not garbage. The first of an entry may begin below Start. It raises Cleaned to Offset, or
+	// to the new End if that is lower. Without objects, it takes a step towards emptying a corrupt entry.
 	Inherit
+	// Discard makes garbage of those Ranges that are not listed. It needs level 8 of ottla.metadata.
+	Discard
 )
 
 // MaxObjects is the most objects that a request may name, in Old and Ranges together. It makes the
@@ -91,6 +96,7 @@ type Request struct {
 
 	// For the operations that change ranges: the caller's claim, and the lowest sequence of that claim
 	// that it may still commit after this request. Unlisted objects below it are orphans.
+	// Only Relist names a claim in a Claim, which then gets a higher number.
 	Claim int32
 	Floor int64
 

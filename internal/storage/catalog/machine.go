@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 	"time"
 
@@ -48,8 +49,8 @@ func NewMachine(t *timeline.Timeline) *Machine {
 	}
 }
 
-// errCorrupt fails the requests for a partition whose records are incomplete.
-var errCorrupt = errors.New("the catalog's list of this partition's objects is incomplete, because " + Topic +
+// ErrCorrupt fails the requests for a partition whose records are incomplete, until Relist.
+var ErrCorrupt = errors.New("the catalog's list of this partition's objects is incomplete, because " + Topic +
 	" has lost records")
 
 // Decide returns the records of a request, and for Describe and Claim the entry that results from them.
@@ -61,8 +62,17 @@ func (m *Machine) Decide(r Request) ([]runtime.Record, Entry, error) {
 
 func (m *Machine) decide(r Request) ([]runtime.Record, state, error) {
 	old, _ := m.entries.Get(r.Partition)
-	if old.corrupt {
-		return nil, state{}, errCorrupt
+	switch {
+	case old.corrupt && r.Op == Inherit && len(r.Ranges) == 0:
+		return emptyCorrupt(r.Partition, old), state{}, nil
+	case old.corrupt:
+		return nil, state{}, ErrCorrupt
+	case r.Op == Describe && len(r.Ranges) > 0:
+		garbage := slices.DeleteFunc(slices.Clone(r.Ranges), func(o object.Range) bool {
+			_, doomed := m.garbage.Get(keyOf(r.Partition, &o))
+			return !doomed
+		})
+		return nil, state{Entry: Entry{Ranges: garbage}}, nil
 	}
 	s := old
 	var err error
@@ -84,17 +94,19 @@ func (m *Machine) decide(r Request) ([]runtime.Record, state, error) {
 	case Reset:
 		s.series++
 		s.revision++
-	case Replace:
-		if len(r.Ranges) == 0 {
-			break
+	case Discard:
+		for i := range r.Ranges {
+			if k := keyOf(r.Partition, &r.Ranges[i]); !s.lists(k) {
+				records = append(records, garbageRecord(k))
+			}
 		}
-		s.revision++
-		first := endingBy(s.Ranges, r.Ranges[0].Base)
-		for i := range r.Old {
-			records = append(records, garbageRecord(keyOf(r.Partition, &s.Ranges[first+i])))
+	case Add, Inherit, Replace:
+		if records = dropOverlapped(r, s.Ranges); len(records) > 0 {
+			s.revision++
 		}
-		fallthrough
-	case Add, Inherit:
+		if n := len(records) + len(r.Ranges); n > MaxObjects {
+			return nil, state{}, conflict("it changes %d objects, more than the limit of %d", n, MaxObjects)
+		}
 		for i := range r.Ranges {
 			if _, doomed := m.garbage.Get(keyOf(r.Partition, &r.Ranges[i])); doomed {
 				return nil, state{}, conflict("the object at offset %d is about to be deleted", r.Ranges[i].Base)
@@ -107,6 +119,43 @@ func (m *Machine) decide(r Request) ([]runtime.Record, state, error) {
 		return nil, state{}, nil
 	}
 	return append(records, last), state{}, nil
+}
+
+// dropOverlapped returns the records for the listed objects whose place a request's objects take.
+func dropOverlapped(r Request, listed []object.Range) (records []runtime.Record) {
+	if len(r.Ranges) == 0 {
+		return nil
+	}
+	for i := endingBy(listed, r.Ranges[0].Base); i < endingBy(listed, r.Ranges[len(r.Ranges)-1].Next); i++ {
+		if k := keyOf(r.Partition, &listed[i]); r.Op == Replace {
+			records = append(records, garbageRecord(k))
+		} else {
+			records = append(records, runtime.Record{Key: k.encode()})
+		}
+	}
+	return records
+}
+
+// emptyCorrupt unlists some objects of a corrupt entry. With the last of them, all of the entry's offsets count as
+// lost, until Relist has found their objects.
+func emptyCorrupt(p protocol.TopicIDPartition, s state) (records []runtime.Record) {
+	for i := range min(len(s.Ranges), stepSize) {
+		records = append(records, runtime.Record{Key: keyOf(p, &s.Ranges[i]).encode()})
+	}
+	if len(s.Ranges) > stepSize {
+		return records
+	}
+	if s.Start < s.End {
+		gap := object.Lost(s.Start, s.End, s.LastEpoch, 0)
+		gap.MaxTimestamp = math.MaxInt64 // its age is unknown, so retention must not pass it
+		records = append(records, listedRecord(p, s.series, &gap))
+	} else if s.Claim == 0 {
+		s.LastEpoch = protocol.NoLeaderEpoch
+	}
+	s.fence()
+	s.MetadataOffset = protocol.NoOffset
+	s.revision++
+	return append(records, entryRecord(p, &s))
 }
 
 // Apply implements runtime.Machine.
@@ -124,6 +173,11 @@ func (m *Machine) Apply(at protocol.Offset, raw runtime.Record) error {
 	case r.tombstone:
 		delete(m.replayed, r.key)
 		m.garbage.Delete(r.key)
+		if s, _ := m.entries.Get(r.key.partition); s.corrupt && len(s.Ranges) > 0 &&
+			keyOf(r.key.partition, &s.Ranges[0]) == r.key { // see emptyCorrupt
+			s.Ranges = s.Ranges[1:]
+			m.entries.Set(r.key.partition, s)
+		}
 	case !r.listed:
 		delete(m.replayed, r.key)
 		m.addGarbage(r.key)
@@ -142,7 +196,10 @@ func (m *Machine) applyEntry(p protocol.TopicIDPartition, s state) {
 	old, _ := m.entries.Get(p)
 	if n := len(m.staged); n > 0 { // the journal must have the replacements too
 		for i := endingBy(old.Ranges, m.staged[0].Base); i < endingBy(old.Ranges, m.staged[n-1].Next); i++ {
-			m.addGarbage(keyOf(p, &old.Ranges[i]))
+			k := keyOf(p, &old.Ranges[i])
+			if _, replaced := m.garbage.Get(k); replaced {
+				m.addGarbage(k)
+			}
 		}
 	}
 	ranges := splice(old.Ranges, m.staged)

@@ -96,10 +96,10 @@ func TestAnEntryWithMissingRecordsIsAnError(t *testing.T) {
 		s.compact(func() bool { return true })
 		s.log = slices.Delete(s.log, lost, lost+1)
 		s.reload()
-		if _, err := s.try(Request{Op: Claim, LeaderEpoch: 2}); !errors.Is(err, errCorrupt) {
+		if _, err := s.try(Request{Op: Claim, LeaderEpoch: 2}); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("without record %d: %v", lost, err)
 		}
-		if _, err := s.replay().Entries(); !errors.Is(err, errCorrupt) {
+		if _, err := s.replay().Entries(); !errors.Is(err, ErrCorrupt) {
 			t.Errorf("a replay without record %d: %v", lost, err)
 		}
 		if n := s.machine.garbage.Len(); n != 0 {

@@ -2,6 +2,7 @@ package catalog
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -42,11 +43,21 @@ func (r *Replay) finish() {
 	}
 }
 
+// Do implements Service, so that Relist can complete the entries. It must not follow Forget.
+func (r *Replay) Do(_ context.Context, request Request) (Entry, error) {
+	r.finish()
+	records, e, err := r.m.Decide(request)
+	for _, record := range records {
+		err = cmp.Or(err, r.m.Apply(r.m.end.Get(), record))
+	}
+	return e, err
+}
+
 // Entries returns the entries. It fails if records are missing.
 func (r *Replay) Entries() (map[protocol.TopicIDPartition]Entry, error) {
 	r.finish()
 	if bad := r.m.partitions(func(_ protocol.TopicIDPartition, s *state) bool { return s.corrupt }); len(bad) > 0 {
-		return nil, fmt.Errorf("%s: %w", describePartition(bad[0]), errCorrupt)
+		return nil, fmt.Errorf("%s: %w", describePartition(bad[0]), ErrCorrupt)
 	}
 	entries := map[protocol.TopicIDPartition]Entry{}
 	for p, s := range r.m.entries.All() {
@@ -78,5 +89,15 @@ func (r *Replay) Records() (records []runtime.Record) {
 }
 
 // Forget leaves an entry out of Records, so that its objects are unlisted and not garbage. It must follow
-// Entries.
+// Entries or Do.
 func (r *Replay) Forget(p protocol.TopicIDPartition) { r.m.entries.Delete(p) }
+
+// ForgetCorrupt leaves the corrupt entries out of Entries and Records, and reports whether there were any.
+func (r *Replay) ForgetCorrupt() bool {
+	r.finish()
+	corrupt := r.m.partitions(func(_ protocol.TopicIDPartition, s *state) bool { return s.corrupt })
+	for _, p := range corrupt {
+		r.Forget(p)
+	}
+	return len(corrupt) > 0
+}

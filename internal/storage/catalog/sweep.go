@@ -17,6 +17,12 @@ import (
 // sweepPause precedes the first sweep of a newly led shard, and follows a sweep that has failed.
 const sweepPause = time.Minute
 
+// unreadPause follows a sweep that has met objects which a leader may list again at any time.
+const unreadPause = 5 * time.Minute
+
+// tally counts the objects of each verdict.
+type tally [unread + 1]int
+
 // sweepJob is the schedule of the search for orphans. Collector.mu guards it.
 type sweepJob struct {
 	running   bool
@@ -31,13 +37,16 @@ func (j *sweepJob) noLaterThan(t time.Time) {
 }
 
 func (c *Collector) runSweep(led []int32) {
-	spared, err := c.sweepShards(led)
+	found, err := c.sweepShards(led, false)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	j := &c.sweep
 	j.running = false
 	if err == nil {
-		j.status = SweepStatus{Finished: time.Now(), Spared: spared}
+		j.status = SweepStatus{Finished: time.Now(), Spared: found[spared] + found[unread]}
+		if found[unread] > 0 {
+			j.noLaterThan(time.Now().Add(unreadPause))
+		}
 		return
 	}
 	j.noLaterThan(time.Now().Add(sweepPause))
@@ -51,6 +60,19 @@ func (c *Collector) runSweep(led []int32) {
 	j.status.Err = err
 }
 
+// Release sweeps the shards that this broker leads at once, and makes garbage of the objects that a sweep would
+// spare. It returns how many stay, because their partitions' leaders have yet to look at them.
+func (c *Collector) Release() (kept int, _ error) {
+	found, err := c.sweepShards(c.o.Host.Led(), true)
+	if err != nil {
+		return 0, err
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.sweep.status = SweepStatus{Finished: time.Now(), Spared: found[unread]}
+	return found[unread], nil
+}
+
 // census compares the bucket with the entries of one shard, as they were before the bucket was listed.
 type census struct {
 	entries  map[protocol.TopicIDPartition]*Entry
@@ -60,10 +82,10 @@ type census struct {
 
 // sweepShards turns the orphans of some shards into garbage. It lists the bucket once for all of them,
 // and keeps in memory only the objects that are not listed. A shard that fails does not stop the others.
-func (c *Collector) sweepShards(led []int32) (spared int, failure error) {
+func (c *Collector) sweepShards(led []int32, release bool) (found tally, failure error) {
 	generation, err := c.o.Owner.Generation(c.ctx)
 	if err != nil {
-		return 0, fmt.Errorf("confirm that the cluster owns the store: %w", err)
+		return found, fmt.Errorf("confirm that the cluster owns the store: %w", err)
 	}
 	counts := map[int32]*census{}
 	for _, id := range led {
@@ -75,7 +97,7 @@ func (c *Collector) sweepShards(led []int32) (spared int, failure error) {
 	}
 	shards := c.o.Metadata().Shards()
 	if len(counts) == 0 || shards == 0 {
-		return 0, failure
+		return found, failure
 	}
 	err = c.o.Bucket.List(c.ctx, object.KeyPrefix, func(info bucket.Info) error {
 		if partition, id, base, ok := object.ParseKey(info.Key); ok {
@@ -86,25 +108,23 @@ func (c *Collector) sweepShards(led []int32) (spared int, failure error) {
 		return nil
 	})
 	if err != nil {
-		return 0, fmt.Errorf("list the objects: %w", err)
+		return found, fmt.Errorf("list the objects: %w", err)
 	}
 	var sparedBefore prefix.Generation
 	if generation > 1 {
 		if sparedBefore, err = prefix.SparedBefore(c.ctx, c.o.Bucket); err != nil {
-			return 0, err
+			return found, err
 		}
 	}
 	for _, id := range led {
 		if counts[id] == nil {
 			continue
 		}
-		kept, err := c.markOrphans(id, counts[id], generation, sparedBefore)
-		if err != nil {
+		if err := c.markOrphans(id, counts[id], generation, sparedBefore, release, &found); err != nil {
 			failure = errors.Join(failure, fmt.Errorf("record orphans in %s-%d: %w", Topic, id, err))
 		}
-		spared += kept
 	}
-	return spared, failure
+	return found, failure
 }
 
 func (c *Collector) beginCensus(id int32) (*census, error) {
@@ -132,17 +152,22 @@ func (n *census) incomplete(p protocol.TopicIDPartition) bool {
 	return e != nil && n.found[p] < len(e.Ranges)
 }
 
-func (c *Collector) markOrphans(id int32, n *census, g, sparedBefore prefix.Generation) (kept int, _ error) {
+func (c *Collector) markOrphans(
+	id int32, n *census, g, sparedBefore prefix.Generation, release bool, found *tally,
+) error {
 	slices.SortFunc(n.unlisted, compareObjects)
 	for step := range slices.Chunk(n.unlisted, stepSize) {
-		var verdicts [spared + 1]int
+		var verdicts tally
 		md := c.o.Metadata()
 		err := c.o.Host.Write(c.ctx, id, func(m *Machine) (records []runtime.Record) {
-			keep := c.o.KeepUnlisted()
+			keep, loss := c.o.KeepUnlisted(), c.o.Loss()
 			for _, k := range step {
-				v := m.judge(k, md, g, keep || n.incomplete(k.partition))
+				v := m.judge(k, md, g, loss, keep || n.incomplete(k.partition))
 				if v == orphan && k.id.Generation < int32(sparedBefore) {
 					v = spared
+				}
+				if v == spared && release {
+					v = orphan
 				}
 				verdicts[v]++
 				if v == orphan {
@@ -152,10 +177,11 @@ func (c *Collector) markOrphans(id int32, n *census, g, sparedBefore prefix.Gene
 			return records
 		})
 		if err != nil {
-			return kept, err
+			return err
 		}
-		kept += verdicts[spared]
+		found[spared] += verdicts[spared]
+		found[unread] += verdicts[unread]
 		c.o.Metrics.orphans.Add(float64(verdicts[orphan]))
 	}
-	return kept, nil
+	return nil
 }

@@ -260,8 +260,9 @@ func (v *View) checkNewest(m *Metadata) {
 // Position is where a partition last stood, as far as the journal knows.
 type Position struct {
 	LogStart, HighWatermark protocol.Offset
-	At                      time.Time          // by the leader's clock
-	Epochs                  []checkpoint.Epoch // the latest leader epochs, if the log may hold pointers
+	LeaderEpoch             protocol.LeaderEpoch // of the leadership; -1 if the offsets are only estimates
+	At                      time.Time            // by the leader's clock
+	Epochs                  []checkpoint.Epoch   // the latest leader epochs, if the log may hold pointers
 }
 
 // Position returns false if no leader of the partition has journaled it.
@@ -279,6 +280,7 @@ func (v *View) Position(p protocol.TopicIDPartition) (Position, bool) {
 		at = max(at, s.beat.CheckedMs)
 	}
 	last := Position{LogStart: k.start, HighWatermark: k.end, At: time.UnixMilli(cmp.Or(k.untilMs, at))}
+	last.LeaderEpoch = k.epoch
 	if k.tail != nil {
 		last.Epochs = k.tail.epochs
 	}

@@ -9,14 +9,14 @@ import (
 	"ottla/internal/storage/bucket"
 )
 
-// SpareDir holds an object for each generation that began with a catalog that may be incomplete. The
-// operator deletes them to let the unlisted objects go.
+// SpareDir holds an object for each generation that began with a catalog that may be incomplete. Release
+// deletes them to let the unlisted objects go.
 const SpareDir = "keep-unlisted/"
 
 // Spare asks every later owner to keep the unlisted objects of the generations before g.
 func Spare(ctx context.Context, b bucket.Bucket, g Generation) error {
 	text := fmt.Sprintf("While this object exists, ottla keeps the objects from before generation %d that its "+
-		"catalog does not list.\n", g)
+		"catalog does not list. `ottla storage release` gives them up.\n", g)
 	if err := bucket.PutBytes(ctx, b, fmt.Sprint(SpareDir, g), []byte(text)); err != nil {
 		return fmt.Errorf("protect the objects of earlier generations: %w", err)
 	}
@@ -35,4 +35,20 @@ func SparedBefore(ctx context.Context, b bucket.Bucket) (g Generation, _ error) 
 		return 0, fmt.Errorf("list %s: %w", SpareDir, err)
 	}
 	return g, nil
+}
+
+// Release undoes every Spare.
+func Release(ctx context.Context, b bucket.Bucket) error {
+	var keys []string
+	err := b.List(ctx, SpareDir, func(info bucket.Info) error {
+		keys = append(keys, info.Key)
+		return nil
+	})
+	if err == nil && len(keys) > 0 {
+		err = b.Delete(ctx, keys)
+	}
+	if err != nil {
+		return fmt.Errorf("delete %s: %w", SpareDir, err)
+	}
+	return nil
 }

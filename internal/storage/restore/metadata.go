@@ -102,7 +102,7 @@ func (p *plan) records(clusterID string, dir protocol.DirectoryID) iter.Seq[*rec
 		}
 		// These are last, because they replace the old cluster's values.
 		last := slices.Concat(p.pushStopRecords(), p.unforwardRecords(), p.safeguards.records,
-			p.image.InheritedGenerationRecords(0))
+			p.image.InheritedGenerationRecords(0), p.image.CatalogLossRecords(0))
 		for _, r := range append(last, p.image.RegistryLossRecord(int32(p.gaps))) {
 			if !yield(r) {
 				return

@@ -72,7 +72,8 @@ func newPlan(o Options, generation prefix.Generation, t *target) *plan {
 
 func (p *plan) read(ctx context.Context) error {
 	for _, step := range []func(context.Context) error{
-		p.readMetadata, p.checkStore, p.unseal, p.replay, p.placePartitions, p.checkObjects, p.fitCommits, p.fitShares,
+		p.readMetadata, p.checkStore, p.unseal, p.replay, p.relist, p.placePartitions, p.checkObjects,
+		p.fitCommits, p.fitShares,
 	} {
 		if err := cmp.Or(ctx.Err(), step(ctx)); err != nil {
 			return err
@@ -360,8 +361,8 @@ func (p *plan) summarize() {
 		p.object(damageFlag, "%s", problem)
 	}
 	if p.incomplete = p.incomplete || len(p.view.Problems) > 0; p.incomplete {
-		p.warn("the store may have records that the journal does not list. The new cluster does not serve them, "+
-			"and keeps their objects until you delete %s in the store", prefix.SpareDir)
+		p.warn("the journal is incomplete, so the objects of tiered topics are listed from the store. The new cluster " +
+			"keeps those that fit no partition until you run `ottla storage release`")
 	}
 	p.warnOfLostState()
 	p.warnOfStoppedPush()

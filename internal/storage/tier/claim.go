@@ -66,16 +66,16 @@ func (p *Partition) send(r catalog.Request) (catalog.Entry, error) {
 
 func (p *Partition) runClaim() error {
 	activation, at := p.m.o.Activation(p.lead.Partition.ID)
-	e, err := p.send(catalog.Request{
+	e, err := p.claimEntry(catalog.Request{
 		Op: catalog.Claim, LeaderEpoch: p.lead.Epoch, MetadataOffset: max(p.lead.MetadataOffset, at),
 		Activation: activation,
 	})
 	if err != nil {
-		return failed(WaitCatalog, fmt.Errorf("claim the partition in the catalog: %w", err))
+		return fmt.Errorf("claim the partition in the catalog: %w", err)
 	}
 	p.m.mu.Lock()
 	defer p.m.mu.Unlock()
-	if p.closed {
+	if p.closed || p.m.predatesLoss(&e) { // the loss may have happened while the claim was under way
 		return errOvertaken
 	}
 	if old := p.entry.Load(); old != nil && (e.End < old.End || e.Activation != old.Activation) {
@@ -89,12 +89,13 @@ func (p *Partition) runClaim() error {
 
 // followActivation gives the claim up if tiering has been switched off and on since, which the replica
 // misses if one image has both changes. Left to a later leader, that would discard newer objects too.
-// The caller holds Manager.mu.
+// It does the same after the catalog has lost changes. The caller holds Manager.mu.
 func (p *Partition) followActivation() {
 	if p.claim == nil {
 		return
 	}
-	if activation, _ := p.m.o.Activation(p.lead.Partition.ID); activation > p.entry.Load().Activation {
+	activation, _ := p.m.o.Activation(p.lead.Partition.ID)
+	if e := p.entry.Load(); activation > e.Activation || p.m.predatesLoss(e) {
 		p.claim = nil
 	}
 }

@@ -36,6 +36,9 @@ type Options struct {
 	// cheap. nil: always zeros.
 	Activation func(protocol.TopicID) (int32, protocol.Offset)
 
+	// Losses has leaders list their objects again after the catalog has lost changes. nil: it never has.
+	Losses Losses
+
 	// FirstSequence is the sequence of each claim's first object. A random one keeps the keys of two
 	// processes apart, even if the catalog has gone back and repeats a claim.
 	FirstSequence int64

@@ -119,8 +119,8 @@ func (s *survey) missingError(e *catalog.Entry, previous *survey) error {
 
 func missingRecords(from, to protocol.Offset) error {
 	return fmt.Errorf("the records from offset %d up to %d are neither in tiered storage nor in the local log; "+
-		"move the leadership to a replica that has them, or delete the records before offset %d; if %s has had an "+
-		"unclean election, first copy the store, which may have them unlisted", from, to, to, catalog.Topic)
+		"move the leadership to a replica that has them, put their objects back and run `ottla storage reclaim`, or "+
+		"delete the records before offset %d", from, to, to)
 }
 
 func (p *Partition) measure(s *survey, e *catalog.Entry, previous *survey) (err error) {

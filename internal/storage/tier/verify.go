@@ -175,7 +175,7 @@ func (v *verification) begin(ctx context.Context, p *Partition, result *VerifyRe
 }
 
 // compareWithCatalog fails if the catalog has lost some of the leader's entry, as an unclean election
-// can make it. The leader itself notices that only at its next commit.
+// can make it. The leader lists them again once the metadata tells it of the loss.
 func (v *verification) compareWithCatalog(ctx context.Context, p *Partition, e *catalog.Entry) error {
 	if v.catalogErr != nil {
 		return v.catalogErr
@@ -192,8 +192,7 @@ func (v *verification) compareWithCatalog(ctx context.Context, p *Partition, e *
 		return nil
 	}
 	return fmt.Errorf("%s has lost the objects from offset %d up to %d, which only this leader still knows; "+
-		"copy the records that you need now, because its next upload, or the next leader, keeps only those in the "+
-		"local log", catalog.Topic, max(listed.End, e.Start), e.End)
+		"if that lasts, `ottla storage reclaim` lists them again", catalog.Topic, max(listed.End, e.Start), e.End)
 }
 
 func (v *verification) check(ctx context.Context, p *Partition, r object.Range) error {
