@@ -76,7 +76,8 @@ func (h *storeHistory) write(n *node, b build) {
 	var records []*kgo.Record
 	for topic := range storedTopics {
 		for offset := from; offset < from+storeKeys; offset++ {
-			records = append(records, &kgo.Record{Topic: topic, Key: []byte(storeKey(offset)), Value: fmt.Append(nil, offset)})
+			key, value := []byte(storeKey(offset)), fmt.Append(nil, offset)
+			records = append(records, &kgo.Record{Topic: topic, Key: key, Value: value})
 		}
 	}
 	if err := cl.ProduceSync(h.t.Context(), records...).FirstErr(); err != nil {
