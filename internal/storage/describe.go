@@ -42,7 +42,8 @@ func (s *Service) describe(topic string) *status.Broker {
 		b.Partitions = append(b.Partitions, status.Partition{
 			Topic: p.Name.Topic, Partition: p.Name.Partition, Held: p.Held, Claimed: p.Claimed,
 			TieredEnd: int64(p.End), Objects: p.Objects, RemoteBytes: p.Bytes,
-			LogStart: int64(p.LogStart), LocalStart: int64(p.LocalStart), HighWatermark: int64(p.HighWatermark),
+			LogStart:   int64(max(p.LogStart, p.Start)), // a held leader knows only that of the catalog
+			LocalStart: int64(p.LocalStart), HighWatermark: int64(p.HighWatermark),
 			LagBytes: p.LagBytes, LagMs: p.LagAge.Milliseconds(), Overdue: p.Overdue,
 			Wait: string(p.Wait), Error: errorText(p.Err), FailingMs: msSince(p.FailingSince),
 			Lost:    lostOffsets(p.Lost),
