@@ -146,7 +146,7 @@ func (n *Node) openStorage() (err error) {
 		Logger: n.Logger,
 	})
 	t.journal = newOptionalTask("journal", n.failure, func(ctx context.Context) error {
-		return t.store.WhileInUse(ctx, j.Run)
+		return t.store.RunJournal(ctx, j)
 	})
 	t.uploads = newOptionalTask("tiered storage", n.failure, func(ctx context.Context) error {
 		var background sync.WaitGroup

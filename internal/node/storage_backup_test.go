@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/storage/status"
@@ -131,7 +132,8 @@ func TestABackupNeitherWritesNorDeletesInANewerStore(t *testing.T) {
 			c.stop(n)
 		}
 		n = c.start(0, liveStore)
-		c.wantCause(c.upload(n), "the store is newer")
+		c.wantBehind(n)
+		c.wantProduce("t", kerr.PolicyViolation)
 		c.start(1, liveStore) // has no memory of its own
 		time.Sleep(2 * time.Minute)
 		c.stop(n)
@@ -224,6 +226,7 @@ func TestARepeatedClaimOverwritesNoObject(t *testing.T) {
 		for range 2 {
 			c.replaceFiles("/data0", backup)
 			c.check(c.fs.RemoveAll("/live/writers"))
+			c.check(c.fs.RemoveAll("/live/journal"))
 			n := c.start(0, liveStore)
 			c.wantUpload(n)
 			c.stop(n)

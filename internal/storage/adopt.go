@@ -69,6 +69,8 @@ func (s *Service) summarize(err error) string {
 		return restoreSummary
 	case errors.Is(err, prefix.ErrForeign):
 		return prefix.ErrForeign.Error()
+	case errors.Is(err, prefix.ErrLost):
+		return prefix.ErrLost.Error()
 	case errors.Is(err, errBehind):
 		return errBehind.Error()
 	case errors.Is(err, errUnanswered):
@@ -111,7 +113,10 @@ func (s *Service) adopt(ctx context.Context, validateOnly bool) error {
 		return summarized(nil, "broker %d has no ottla.storage.url, and a cluster of several brokers needs a store "+
 			"that they share: start each with the same --storage URL", s.o.Broker)
 	}
-	id, err := store.id(ctx)
+	id, err := store.repairedID(ctx, img.StorageID())
+	if err == nil && id == "" { // a store that has lost its id may still be another cluster's
+		_, err = store.keeper.Check(ctx)
+	}
 	if err == nil && id == "" && !validateOnly {
 		var created protocol.ID
 		created, err = prefix.EnsureID(ctx, store.Bucket)
@@ -134,7 +139,10 @@ func (s *Service) adopt(ctx context.Context, validateOnly bool) error {
 	if _, err := store.checkMarkers(ctx, g); err != nil {
 		return err
 	}
-	if validateOnly || img.StorageID() == id {
+	if img.StorageID() == id {
+		return store.wrongCopy()
+	}
+	if validateOnly {
 		return nil
 	}
 	if err := s.o.Cluster.SetStoreID(ctx, id); err != nil {

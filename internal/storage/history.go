@@ -58,9 +58,8 @@ func (s *Store) behind(evidence string) error {
 		"producers, and copy those records from this cluster", errBehind, evidence, s.url, adviceForCopy)
 }
 
-// checkMarkers returns the store's markers, unless one of them is another copy's.
-func (s *Store) checkMarkers(ctx context.Context, g prefix.Generation) (markers []marker, _ error) {
-	err := s.Bucket.List(ctx, writersPrefix, func(info bucket.Info) error {
+func listMarkers(ctx context.Context, b bucket.Bucket) (markers []marker, _ error) {
+	err := b.List(ctx, writersPrefix, func(info bucket.Info) error {
 		if m, ok := parseMarker(info.Key); ok {
 			markers = append(markers, m)
 		}
@@ -69,17 +68,38 @@ func (s *Store) checkMarkers(ctx context.Context, g prefix.Generation) (markers 
 	if err != nil {
 		return nil, fmt.Errorf("list %s: %w", writersPrefix, err)
 	}
+	return markers, nil
+}
+
+// checkMarkers returns the store's markers, unless one of them is another copy's.
+func (s *Store) checkMarkers(ctx context.Context, g prefix.Generation) ([]marker, error) {
+	markers, err := listMarkers(ctx, s.raw)
+	if err != nil {
+		return nil, err
+	}
+	if i := slices.IndexFunc(markers, func(m marker) bool { return g > 0 && m.generation > g }); i >= 0 {
+		if err := s.repair(ctx, s.o.Image().StorageID()); err != nil {
+			return nil, err
+		}
+		return nil, fmt.Errorf("%w: %s has been written in a later generation than %d (%s). If that cluster has "+
+			"stopped for good, run `ottla storage reclaim`", prefix.ErrLost, s.url, g, markers[i].key())
+	}
+	return markers, s.checkKnown(ctx, g, markers)
+}
+
+// checkKnown returns nil if the metadata lists the processes of the markers of generation g.
+func (s *Store) checkKnown(ctx context.Context, g prefix.Generation, markers []marker) error {
 	unknown := func(m marker) bool { return m.generation == g && !s.o.Image().IsStoreWriter(m.incarnation) }
 	if !slices.ContainsFunc(markers, unknown) {
-		return markers, nil
+		return nil
 	}
 	if err := s.o.CatchUp(ctx); err != nil { // the writer may have registered just now
-		return nil, fmt.Errorf("ask the controller about a new writer of the store: %w", err)
+		return fmt.Errorf("ask the controller about a new writer of the store: %w", err)
 	}
 	if i := slices.IndexFunc(markers, unknown); i >= 0 {
-		return nil, s.behind("a broker process that this cluster does not know has written it (" + markers[i].key() + ")")
+		return s.behind("a broker process that this cluster does not know has written it (" + markers[i].key() + ")")
 	}
-	return markers, nil
+	return nil
 }
 
 // checkHistory returns nil if this process may write generation g, which the cluster owns.
@@ -97,6 +117,7 @@ func (s *Store) checkHistory(ctx context.Context, g prefix.Generation) error {
 	}
 	markers, err := s.checkMarkers(ctx, g)
 	if err == nil {
+		s.refresh(ctx, g, markers)
 		s.removeEnded(ctx, g, markers, slog.LevelDebug) // enter has warned
 	}
 	return err
@@ -107,25 +128,22 @@ func (s *Store) enter(ctx context.Context, g prefix.Generation) error {
 	if !s.o.Image().IsStoreWriter(s.o.Incarnation) {
 		return errors.New("the broker has not registered yet")
 	}
-	markers, err := s.checkMarkers(ctx, g)
-	if err != nil {
-		return err
-	}
-	if err := s.checkSnapshot(ctx, g, markers); err != nil {
+	if err := s.awaitAdmission(ctx, g); err != nil {
 		return err
 	}
 	own := marker{g, s.o.Incarnation}.key()
-	if err := bucket.PutBytes(ctx, s.Bucket, own, []byte(own)); err != nil {
+	if err := bucket.PutBytes(ctx, s.raw, own, []byte(own)); err != nil {
 		return err
 	}
-	markers, err = s.checkMarkers(ctx, g)
+	markers, err := s.checkMarkers(ctx, g)
 	if errors.Is(err, errBehind) { // let the other copy go on
-		return errors.Join(err, s.Bucket.Delete(ctx, []string{own}))
+		return errors.Join(err, s.raw.Delete(ctx, []string{own}))
 	}
 	if err != nil {
 		return err
 	}
 	s.entered.Store(int32(g))
+	s.inquiry = inquiry{}
 	s.removeEnded(ctx, g, markers, slog.LevelWarn)
 	return nil
 }
@@ -144,7 +162,7 @@ func (s *Store) removeEnded(ctx context.Context, g prefix.Generation, markers []
 		}
 	}
 	if len(ended) > 0 {
-		if err := s.Bucket.Delete(ctx, ended); err != nil {
+		if err := s.raw.Delete(ctx, ended); err != nil {
 			s.o.Logger.Log(ctx, level, "cannot delete the markers of ended processes from the object store", "error", err)
 		}
 	}

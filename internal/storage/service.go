@@ -171,6 +171,8 @@ func (s *Service) run(ctx context.Context, r status.Request) (resp status.Respon
 		}
 	case status.Reclaim:
 		err = s.o.Store.reclaim(ctx)
+	case status.AcceptLoss:
+		err = s.o.Store.acceptLoss(ctx)
 	case status.WriteProbe:
 		err = s.writeProbe(ctx, r.Probe)
 	case status.ReadProbes:

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,7 +23,14 @@ import (
 const idMaxAge = time.Minute
 
 // errWrongStore is wrapped by the errors about a store that works but is not the cluster's.
-var errWrongStore = errors.New("not the cluster's object store")
+var errWrongStore = errors.New(status.WrongStore)
+
+// These accompany errWrongStore. `ottla storage reclaim` is a way out of the first two.
+var (
+	errNoID      = errors.New("it is empty, or has lost its key id/ and its journal")
+	errOutdated  = errors.New("it is an outdated or incomplete copy")
+	errOtherCopy = errors.New("another copy of it")
+)
 
 // Store is a broker's object store. As the prefix.Owner of all writers, it lets them write only while
 // the store has the cluster's store id, the cluster owns the prefix, and no other copy of the cluster has
@@ -31,6 +39,7 @@ var errWrongStore = errors.New("not the cluster's object store")
 type Store struct {
 	Bucket bucket.Bucket
 
+	raw      bucket.Bucket // for the markers, which are written and deleted before the process may write
 	o        StoreOptions
 	url      string // without secrets
 	metrics  *bucket.Metrics
@@ -44,12 +53,15 @@ type Store struct {
 	inquiry  inquiry                        // guarded by entering
 	checked  atomic.Pointer[status.History] // the last result of checkProgress
 
-	superseded atomic.Bool // see superseded.go
+	journal    atomic.Pointer[journal.Journal] // nil before RunJournal
+	repairing  chan struct{}                   // a semaphore for repair
+	superseded atomic.Bool                     // see superseded.go
 
 	mu           sync.Mutex
 	writtenID    string // of the store that this process has been allowed to write
 	confirmedID  string
 	confirmedAt  time.Time
+	refreshedAt  time.Time
 	refusal      error // why the store, although it answers, must not be written
 	refusedSince time.Time
 }
@@ -81,15 +93,14 @@ func OpenStore(o StoreOptions) (*Store, error) {
 	}
 	keeper := prefix.NewKeeper(b, o.ClusterID)
 	keeper.BeforeTakeover = (&takeoverGuard{bucket: b, logger: o.Logger, watching: make(chan struct{}, 1)}).check
-	return &Store{
-		Bucket: b, o: o, url: o.Config.String(), metrics: o.Config.Metrics, keeper: keeper,
+	s := &Store{
+		Bucket: b, raw: b, o: o, url: o.Config.String(), metrics: o.Config.Metrics, keeper: keeper,
 		seen: seen, progress: progressFile{fs: o.Config.FS, dir: o.LogDir},
-		entering: make(chan struct{}, 1),
-	}, nil
+		entering: make(chan struct{}, 1), repairing: make(chan struct{}, 1),
+	}
+	keeper.Repair = func(ctx context.Context) error { return s.repair(ctx, o.Image().StorageID()) }
+	return s, nil
 }
-
-// RecordProgress implements journal.Options.BeforeUpload.
-func (s *Store) RecordProgress(p journal.Progress) error { return s.progress.raise(p) }
 
 // Generation implements prefix.Owner.
 func (s *Store) Generation(ctx context.Context) (prefix.Generation, error) {
@@ -104,6 +115,9 @@ func (s *Store) Generation(ctx context.Context) (prefix.Generation, error) {
 	if err != nil {
 		return 0, s.noted(err)
 	}
+	if g != prefix.Generation(s.entered.Load()) {
+		return s.Confirm(ctx)
+	}
 	return g, nil
 }
 
@@ -117,6 +131,9 @@ func (s *Store) Confirm(ctx context.Context) (prefix.Generation, error) {
 	if err == nil {
 		err = s.checkHistory(ctx, g)
 	}
+	if err == nil { // from memory, unless the process has had to wait for its admission
+		_, err = s.keeper.Generation(ctx)
+	}
 	if err != nil {
 		return 0, s.noted(err)
 	}
@@ -129,16 +146,19 @@ func (s *Store) Confirm(ctx context.Context) (prefix.Generation, error) {
 
 // noted remembers, for the status, whether err is a refusal. A store that does not answer changes nothing.
 func (s *Store) noted(err error) error {
-	if errors.Is(err, prefix.ErrForeign) {
+	if isAny(err, prefix.ErrForeign, errBehind, errSnapshot) {
 		err = s.noteSuperseded(err)
 	}
-	if errors.Is(err, errWrongStore) || errors.Is(err, prefix.ErrForeign) || errors.Is(err, errBehind) ||
-		errors.Is(err, errOldClusterWrites) || errors.Is(err, errUnanswered) {
+	if isAny(err, errWrongStore, prefix.ErrForeign, prefix.ErrLost, errBehind, errOldClusterWrites, errUnanswered) {
 		if s.refuse(err) {
 			s.o.Logger.Error("the broker must not write the object store", "cause", err)
 		}
 	}
 	return err
+}
+
+func isAny(err error, targets ...error) bool {
+	return slices.ContainsFunc(targets, func(target error) bool { return errors.Is(err, target) })
 }
 
 // refuse records why the store is not written, until a writer is next allowed to. It reports whether
@@ -154,9 +174,19 @@ func (s *Store) refuse(why error) (changed bool) {
 	return changed
 }
 
+// wrongCopy returns the current refusal if it is about a copy that has the cluster's store id.
+func (s *Store) wrongCopy() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if isAny(s.refusal, errOutdated, errOtherCopy) {
+		return s.refusal
+	}
+	return nil
+}
+
 // id returns the id that the store has, or "" if it has none.
 func (s *Store) id(ctx context.Context) (string, error) {
-	id, err := prefix.ReadID(ctx, s.Bucket)
+	id, err := prefix.ReadID(ctx, s.raw)
 	switch {
 	case errors.Is(err, bucket.ErrNotFound):
 		return "", nil
@@ -168,16 +198,16 @@ func (s *Store) id(ctx context.Context) (string, error) {
 
 // checkID asks the store whether it has the wanted id.
 func (s *Store) checkID(ctx context.Context, wanted string) error {
-	id, err := s.id(ctx)
+	id, err := s.repairedID(ctx, wanted)
 	switch {
 	case err != nil:
 		return err
 	case wanted == "":
 		return errors.New("the cluster has not adopted an object store")
 	case id == "":
-		return s.wrong("it is empty, or its key id/ was deleted")
+		return fmt.Errorf("%w. If it is the right store, %s", s.wrong(errNoID), adviceToAcceptLoss)
 	case id != wanted:
-		return s.wrong(fmt.Sprintf("its id is %s and not %s", id, wanted))
+		return s.wrong(fmt.Errorf("its id is %s and not %s", id, wanted))
 	}
 	s.mu.Lock()
 	replaced := s.writtenID != "" && s.writtenID != id
@@ -189,7 +219,7 @@ func (s *Store) checkID(ctx context.Context, wanted string) error {
 }
 
 // wrong returns the error about a store that is not the cluster's, with the ways out.
-func (s *Store) wrong(evidence string) error {
+func (s *Store) wrong(evidence error) error {
 	advice := "Check ottla.storage.url"
 	if s.o.Default {
 		advice = "This broker has no ottla.storage.url, but all brokers need the same store. If that is the directory " +
@@ -201,19 +231,19 @@ func (s *Store) wrong(evidence string) error {
 		advice += ". Or, since no topic or table needs it, give the store up with `ottla config unset cluster " +
 			config.StorageID + "`"
 	}
-	return fmt.Errorf("%s is %w: %s. %s", s.url, errWrongStore, evidence, advice)
+	return fmt.Errorf("%s is %w: %w. %s", s.url, errWrongStore, evidence, advice)
 }
 
 // CheckBeforeRegistering returns nil if the broker sees the store with the given id. A broker that has
 // seen it at the same URL before needs no answer, so that it can restart while the store is down.
 func (s *Store) CheckBeforeRegistering(ctx context.Context, id string) error {
 	if s.seen.has(id) {
-		s.checkSuperseded(ctx)
+		s.checkSuperseded(ctx, ownerCheckTimeout)
 		return nil
 	}
 	if err := s.checkID(ctx, id); err != nil {
 		return fmt.Errorf("the cluster has tiered topics or tables, so every broker must see its object store: %w", err)
 	}
-	s.checkSuperseded(ctx)
+	s.checkSuperseded(ctx, ownerCheckTimeout)
 	return nil
 }

@@ -98,7 +98,8 @@ func (d *directory) present() error {
 		d.seen.Store(true)
 	case used:
 		return errors.New("the directory is missing or empty, but this cluster has stored objects in it: " +
-			"mount its file system, or correct ottla.storage.url")
+			"mount its file system, or correct ottla.storage.url. If the objects are gone for good, run " +
+			"`ottla storage reclaim --accept-loss`")
 	}
 	return nil
 }

@@ -19,29 +19,74 @@ type Progress struct {
 	Heartbeats  int64
 }
 
-// Exceeded reports whether the store has more of that run.
-func (p Progress) Exceeded(ctx context.Context, b bucket.Bucket) (exceeded bool, _ error) {
+// Stored returns how far the store has that run, and whether it shows that the run has ended. Counts that the
+// store does not show are 0.
+func (p Progress) Stored(ctx context.Context, b bucket.Bucket) (stored Progress, stopped bool, _ error) {
+	stored = Progress{Generation: p.Generation, Broker: p.Broker, Incarnation: p.Incarnation}
 	directory := sessionID{p.Generation, p.Broker, p.Incarnation}.directory()
 	var beatInfo bucket.Info
 	err := b.List(ctx, directory, func(info bucket.Info) error {
 		if _, sequence, ok := parseSessionKey(info.Key); ok && sequence == 0 {
 			beatInfo = info
-		} else if ok && sequence > p.Sequence {
-			exceeded = true
+		} else if ok {
+			stored.Sequence = max(stored.Sequence, sequence)
 		}
 		return nil
 	})
 	if err != nil {
-		return false, fmt.Errorf("list %s: %w", directory, err)
+		return stored, false, fmt.Errorf("list %s: %w", directory, err)
 	}
-	if exceeded || beatInfo.Key == "" {
-		return exceeded, nil
+	if beatInfo.Key == "" {
+		return stored, false, nil
 	}
 	beat, err := readHeartbeat(ctx, b, beatInfo)
 	if unreadable(err) {
-		return false, nil
+		return stored, false, nil
 	}
-	return beat.Count > p.Heartbeats, err
+	stored.Heartbeats = beat.Count
+	return stored, err == nil && beat.PeriodMs == 0, err
+}
+
+// Exceeds reports whether p counts an upload that other does not.
+func (p Progress) Exceeds(other Progress) bool {
+	return p.Sequence > other.Sequence || p.Heartbeats > other.Heartbeats
+}
+
+// StoredHeartbeats returns the count of the last heartbeat that the store has confirmed.
+func (j *Journal) StoredHeartbeats() int64 {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	return j.storedBeat
+}
+
+// NewestImage returns the offset of the newest metadata of generation g in the store, or protocol.NoOffset.
+func NewestImage(ctx context.Context, b bucket.Bucket, g prefix.Generation) (protocol.Offset, error) {
+	images, err := listImages(ctx, b)
+	for _, listed := range images {
+		if listed.id.generation == g {
+			return listed.id.offset, nil
+		}
+	}
+	return protocol.NoOffset, err
+}
+
+// Writers returns the incarnations that have a journal in generation g, and whether each has stopped cleanly.
+func Writers(ctx context.Context, b bucket.Bucket, g prefix.Generation) (stopped map[protocol.ID]bool, _ error) {
+	sessions, err := listSessions(ctx, b)
+	if err != nil {
+		return nil, err
+	}
+	stopped = map[protocol.ID]bool{}
+	for id := range sessions {
+		if id.generation != g {
+			continue
+		}
+		p := Progress{Generation: g, Broker: id.broker, Incarnation: id.incarnation}
+		if _, stopped[id.incarnation], err = p.Stored(ctx, b); err != nil {
+			return nil, err
+		}
+	}
+	return stopped, nil
 }
 
 // MaxSilence is the time within which a running broker changes its Pulse, even if one heartbeat fails.

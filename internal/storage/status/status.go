@@ -37,7 +37,8 @@ const (
 // Slow reports whether an operation can take minutes, so that brokers and tools give it their longer time limit.
 func (op Op) Slow() bool {
 	switch op {
-	case Flush, FlushTables, FlushJournal, Verify, VerifyTables, VerifyJournal, Inspect, Reclaim, PreviewLoss:
+	case Flush, FlushTables, FlushJournal, Verify, VerifyTables, VerifyJournal, Inspect, Reclaim, PreviewLoss,
+		AcceptLoss:
 		return true
 	}
 	return false
@@ -85,8 +86,9 @@ type Response struct {
 type History struct {
 	Generation int32  `json:"generation"`
 	Writes     bool   `json:"writes,omitempty"`   // the process has been allowed to write
-	Previous   string `json:"previous,omitempty"` // the incarnation that last wrote from its data directory
+	Previous   string `json:"previous,omitempty"` // the incarnation that last wrote from its directory, if it has ended
 	Exceeded   bool   `json:"exceeded,omitempty"` // the store has more of Previous than that directory knows
+	Outdated   bool   `json:"outdated,omitempty"` // the store has less than that directory knows
 }
 
 // Broker is one broker's view of tiered storage.
