@@ -59,6 +59,8 @@ type Request struct {
 	After string `json:"after,omitempty"`
 	// Incarnation is that of the broker process that sends TellHistory.
 	Incarnation string `json:"incarnation,omitempty"`
+
+	SwitchOff *SwitchOff `json:"switch_off,omitempty"` // for LocalStarts
 }
 
 // Response has the fields that belong to the request's operation.
@@ -77,6 +79,8 @@ type Response struct {
 
 	Repaired string   `json:"repaired,omitempty"` // VerifyJournal: what the broker has found and written again
 	Damage   []string `json:"damage,omitempty"`   // Inspect: why a restore would refuse
+
+	LocalStarts []ReplicaStart `json:"local_starts,omitempty"`
 
 	// History answers TellHistory. It is nil if the broker has not read the store yet, or does not know the sender.
 	History *History `json:"history,omitempty"`
