@@ -23,38 +23,46 @@ const (
 	maxHandoverDelay = time.Minute
 )
 
-// handOver goes on with the session's rounds for HandoverTime, although another cluster has claimed the store. It
+// handOver goes on with the session's rounds, although another cluster has claimed the store. It ends one round
+// after all brokers have stopped, and so before the restore reads the journal, or else after HandoverTime. It
 // deletes nothing, and whatever the new generation journals takes precedence. The heartbeat after each round says
 // that the broker has stopped: it admits no more writes, but still journals those that other brokers admit.
 func (j *Journal) handOver(ctx context.Context) {
-	for deadline := time.Now().Add(HandoverTime); time.Now().Before(deadline); {
-		if err := j.handoverRound(ctx); err != nil && ctx.Err() == nil {
+	deadline, last := time.Now().Add(HandoverTime), false
+	for time.Now().Before(deadline) {
+		allStopped, err := j.handoverRound(ctx)
+		if err != nil && ctx.Err() == nil {
 			j.o.Logger.Warn("cannot journal the last records for the cluster that has taken the store over", "error", err)
 		}
-		if !wait(ctx, handoverPause) {
+		if last && err == nil || !wait(ctx, handoverPause) {
 			return
 		}
+		last = allStopped
 	}
 }
 
-func (j *Journal) handoverRound(ctx context.Context) error {
+func (j *Journal) handoverRound(ctx context.Context) (allStopped bool, _ error) {
 	if err := j.acquire(ctx); err != nil {
-		return err
+		return false, err
 	}
 	defer j.release()
 	w, began := &j.writer, time.Now()
 	if w.session.generation == 0 {
-		return nil
+		return true, nil
 	}
 	w.handingOver = true
 	defer func() { w.handingOver = false }()
 	if err := w.round(ctx, false); err != nil {
-		return err
+		return false, err
 	}
 	j.mu.Lock()
 	j.beat.CheckedMs = began.UnixMilli()
 	j.mu.Unlock()
-	return j.putHeartbeat(ctx, w.session.generation, 0)
+	if err := j.putHeartbeat(ctx, w.session.generation, 0); err != nil {
+		return false, err
+	}
+	_, period, err := pulses(ctx, j.o.Bucket, w.session.generation)
+	return err == nil && period == 0, err
 }
 
 // generation returns the generation in which the writer may upload.

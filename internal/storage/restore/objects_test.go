@@ -7,7 +7,6 @@ import (
 	"testing/synctest"
 	"time"
 
-	"ottla/internal/storage/journal"
 	"ottla/internal/storage/prefix"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -46,16 +45,17 @@ func TestAForcedRestoreHasWhatWasCommittedUntilTheFence(t *testing.T) {
 		o := c.options(vfs.NewMem())
 		o.Force = true
 		o.Fencing = func(time.Duration) {
-			time.Sleep(prefix.FenceTime - time.Second/2)
+			time.Sleep(prefix.DefaultMaxAge + time.Second/2) // the broker has just noticed the claim
 			synctest.Wait()
 			c.commit(protocol.NoProducerID, "late", "tiered", 1)
+			c.journal.Status() // its lock orders the commit before the next round
 		}
 		if r := restore(t, o); r.Groups != 1 || len(r.Warnings) > 0 {
 			t.Errorf("%+v", r)
 		}
-		time.Sleep(2 * journal.HandoverTime)
 		keys := len(c.store.Keys(""))
 		c.commit(protocol.NoProducerID, "too late", "tiered", 1)
+		c.journal.Status()
 		time.Sleep(time.Minute)
 		if len(c.store.Keys("")) != keys {
 			t.Error("the old cluster goes on writing")
