@@ -102,9 +102,14 @@ func (h *history) followAdvice() {
 func (h *history) acceptLoss(name string) {
 	h.trace.count("advice: accept-loss")
 	_ = h.command("ottla topic accept-loss --yes "+name, commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
-		lost, err := admin.LostPartitions(ctx, cl, name)
+		lost, err := admin.PreviewLoss(ctx, cl, name)
+		var partitions []int32
+		for _, l := range lost {
+			h.note("%s", l.Forecast())
+			partitions = append(partitions, l.Partition)
+		}
 		if len(lost) > 0 {
-			_, err = admin.AcceptLoss(ctx, cl, name, lost)
+			_, err = admin.AcceptLoss(ctx, cl, name, partitions)
 		}
 		return err
 	})

@@ -76,7 +76,11 @@ func (h *history) switchTiering(t *topic) {
 	err := h.set(t, off...)
 	if advises(err, "first set `cleanup.policy=delete`") && h.chance(50) {
 		_ = h.set(t, "cleanup.policy=delete")
-		_ = h.set(t, off...)
+		err = h.set(t, off...)
+	}
+	if advises(err, "add `local.retention.bytes=0`") && h.chance(50) {
+		onlyInStore = math.MaxInt64
+		_ = h.set(t, append(off, "local.retention.bytes=0")...)
 	}
 	time.Sleep(3 * time.Second)
 	if h.configs(t)[tieringConfig] == "true" {
@@ -96,7 +100,8 @@ func (h *history) switchTiering(t *topic) {
 // onlyInStore returns the offset below which switching tiering off says that it deletes the records.
 func (h *history) onlyInStore(t *topic, configs map[string]string) int64 {
 	offset := int64(math.MaxInt64)
-	if t.kind == compacted || configs["local.retention.ms"] != "-2" { // it can rise at any moment
+	hasLocalRetention := configs["local.retention.ms"] != "-2" || configs["local.retention.bytes"] != "-2"
+	if t.kind == compacted || hasLocalRetention { // it can rise at any moment
 		return offset
 	}
 	_ = h.call(commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
@@ -137,26 +142,21 @@ func (h *history) trimSomewhere(t *topic) {
 	}
 }
 
-// trim deletes the records below an offset. An operator who insists changes the policy of a compacted topic.
-func (h *history) trim(t *topic, below int64, insist bool) {
-	run := func() error {
-		line := fmt.Sprintf("ottla topic trim %s --before %d", t.name, below)
-		return h.command(line, commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
-			plan, err := admin.PlanTrim(ctx, cl, t.name, nil, admin.Position{Text: fmt.Sprint(below)})
-			if err != nil {
-				return err
-			}
-			t.release(plan[0].NewStart, "a trim") // even after an error, whose outcome is not known
-			_, err = admin.Trim(ctx, cl, t.name, plan)
+// trim deletes the records below an offset.
+func (h *history) trim(t *topic, below int64, acceptLoss bool) {
+	line := fmt.Sprintf("ottla topic trim %s --before %d --accept-loss=%t", t.name, below, acceptLoss)
+	_ = h.command(line, commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
+		trim := admin.Trim
+		plan, err := admin.PlanTrim(ctx, cl, t.name, nil, admin.Position{Text: fmt.Sprint(below)})
+		if loss, ok := errors.AsType[*admin.TrimLoss](err); ok && acceptLoss {
+			plan, trim = loss.Plan, admin.TrimAcceptingLoss
+		} else if err != nil {
 			return err
-		})
-	}
-	if advises(run(), "must include delete") && insist {
-		_ = h.set(t, "cleanup.policy=compact,delete", "retention.ms=-1", "retention.bytes=-1")
-		time.Sleep(time.Second)
-		_ = run()
-		_ = h.set(t, "cleanup.policy=compact")
-	}
+		}
+		t.release(plan[0].NewStart, "a trim") // even if it fails, because its outcome is then not known
+		_, err = trim(ctx, cl, t.name, plan)
+		return err
+	})
 }
 
 func (h *history) changeReplication(t *topic) {
