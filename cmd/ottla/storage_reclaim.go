@@ -18,8 +18,10 @@ func newStorageReclaim(to *connection) *cobra.Command {
 writes. To keep the old cluster instead, stop the new one and run this command against the old one.
 It takes about 20 seconds if the new cluster was killed, and refuses while that is still writing.
 
-The records that clients wrote to the new cluster do not come back. That cluster may also have
-deleted or compacted objects, which "ottla storage verify" then reports as missing.
+The records that clients wrote to the new cluster do not come back. Each leader then lists its objects
+again, and takes those that the other cluster has merged or compacted, unless that involved such
+records. "ottla storage verify" reports what is missing. In a cluster that owns its store the command
+only repeats that listing, which finds the objects that you have put back.
 
 The brokers do not write a store that is empty, or an outdated copy. If its objects cannot be put
 back, --accept-loss goes on with it. The brokers then upload again what their disks still have.

@@ -170,8 +170,8 @@ func (s storageSurvey) addBroker(node int32, b *status.Broker) {
 		s.add(storageCause{KindObjectsSpared, true,
 			"objects that the catalog does not list are kept, because they may be the only copy of records",
 			"Run `ottla storage verify`, and compare the tiered ends of `ottla storage status` with what you expect. " +
-				"To give them up after an unclean election of __ottla_objects, unset ottla.storage.keep.unlisted. " +
-				"After a restore or a recovery, deleting keep-unlisted/ in the store releases the older ones"},
+				"To read a topic that a recovery has not brought back, restore a cluster from an earlier copy of the " +
+				"store. To delete the objects, run `ottla storage release`"},
 			node, quantity(n, "object"))
 	}
 }

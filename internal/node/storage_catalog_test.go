@@ -99,7 +99,7 @@ func TestUnlistedObjectsStayWhileTheClusterKeepsThem(t *testing.T) {
 		if !keptAfter(kadm.AlterConfig{Name: config.KeepUnlisted, Value: new("true")}) {
 			c.Fatal("the unlisted object was deleted")
 		}
-		c.wantCause(newDamageTest(c).health(), "unset "+config.KeepUnlisted)
+		c.wantCause(newDamageTest(c).health(), "ottla storage release")
 		if keptAfter(kadm.AlterConfig{Name: config.KeepUnlisted, Op: kadm.DeleteConfig}) {
 			c.Error("the unlisted object was kept")
 		}

@@ -28,8 +28,8 @@ func (n *Node) inheritRequest(ctx context.Context, storeID string) (kmsg.Request
 	return decide.InheritRequest(n.id, old, int32(generation))
 }
 
-// relist implements storage.Options.Relist.
-func (c storageCluster) relist(ctx context.Context) error {
+// Relist implements storage.Cluster.
+func (c storageCluster) Relist(ctx context.Context) error {
 	req, err := decide.RelistRequest()
 	if err != nil {
 		return err
@@ -40,8 +40,8 @@ func (c storageCluster) relist(ctx context.Context) error {
 	return cmp.Or(err, refusal)
 }
 
-// stopKeepingUnlisted implements storage.Options.StopKeepingUnlisted.
-func (c storageCluster) stopKeepingUnlisted(ctx context.Context) error {
+// StopKeepingUnlisted implements storage.Cluster.
+func (c storageCluster) StopKeepingUnlisted(ctx context.Context) error {
 	return c.alterConfigs(ctx, kmsg.IncrementalAlterConfigsRequestResource{
 		ResourceType: kmsg.ConfigResourceTypeBroker,
 		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{

@@ -33,6 +33,10 @@ type Cluster interface {
 	Ask(ctx context.Context, to protocol.BrokerID, r status.Request) (status.Response, error)
 	// SetStoreID sets ottla.storage.id, and returns once this broker's image has it.
 	SetStoreID(ctx context.Context, id string) error
+	// Relist has all leaders list their objects again.
+	Relist(ctx context.Context) error
+	// StopKeepingUnlisted unsets config.KeepUnlisted, and returns once this broker's image lacks it.
+	StopKeepingUnlisted(ctx context.Context) error
 }
 
 // Options are the parts of a Service.
@@ -170,7 +174,11 @@ func (s *Service) run(ctx context.Context, r status.Request) (resp status.Respon
 			err = s.adopt(ctx, false)
 		}
 	case status.Reclaim:
-		err = s.o.Store.reclaim(ctx)
+		if err = s.o.Store.reclaim(ctx); err == nil { // the other cluster may have replaced objects
+			err = s.o.Cluster.Relist(ctx)
+		}
+	case status.Release:
+		err = s.release(ctx)
 	case status.AcceptLoss:
 		err = s.o.Store.acceptLoss(ctx)
 	case status.WriteProbe:

@@ -19,6 +19,8 @@ const (
 	Adopt Op = "adopt"
 	// Reclaim takes the store back from a stopped cluster that was restored or recovered from this one.
 	Reclaim Op = "reclaim"
+	// Release gives up the objects that are kept although nothing lists them.
+	Release Op = "release"
 	// WriteProbe writes the broker's probe object for Request.Probe.
 	WriteProbe Op = "write-probe"
 	// ReadProbes lists and reads the probe objects of all brokers for Request.Probe.
@@ -37,7 +39,7 @@ const (
 // Slow reports whether an operation can take minutes, so that brokers and tools give it their longer time limit.
 func (op Op) Slow() bool {
 	switch op {
-	case Flush, FlushTables, FlushJournal, Verify, VerifyTables, VerifyJournal, Inspect, Reclaim, PreviewLoss,
+	case Flush, FlushTables, FlushJournal, Verify, VerifyTables, VerifyJournal, Inspect, Reclaim, Release, PreviewLoss,
 		AcceptLoss:
 		return true
 	}
