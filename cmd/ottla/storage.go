@@ -61,6 +61,7 @@ func newStorageCheck(to *connection) *cobra.Command {
 		Short: "Test that every broker can use the same object store",
 		Long: `Have every broker write a small object, read what the others wrote, and delete its own. If that
 works, the cluster adopts the store and begins to upload its journal, unless another cluster owns it.
+Then check the journal, as "ottla storage verify" does.
 
 The exit code is 0 only if all brokers pass. The command needs Describe and Alter on the cluster.`,
 		Example: "  ottla storage check",
@@ -70,6 +71,7 @@ The exit code is 0 only if all brokers pass. The command needs Describe and Alte
 			if err != nil {
 				return err
 			}
+			warnEach(c, result.Warnings)
 			failure := storageFailure("the object store has failed the check", result.Problems)
 			if out.json() {
 				return errors.Join(out.value(c, result), failure)
@@ -124,6 +126,7 @@ func newStorageFlush(to *connection) *cobra.Command {
 		Long: `Upload the records of one tiered topic or of all, and then the journal, which holds the metadata,
 the committed offsets and the positions of queues. Afterwards "ottla cluster restore" recovers all
 that these topics held when the command began. Topics that are not tiered are named in a warning.
+At last read the store as a restore would, and fail if that would refuse.
 
 Before the journal, commit the Iceberg table of that topic or of all. A table then has every record
 that a read_committed consumer could read when the command began.
@@ -213,7 +216,8 @@ object of diskless topics is checked too, and counted for the first partition th
 
 Also check the current snapshot of each Iceberg table and side table, including those of deleted
 topics: that it points to this store, its metadata, the sizes of its data files, and with --deep their
-checksums.
+checksums. Each broker reads its journal and writes again what is missing or corrupt, and one then
+reads all of it as a restore would.
 
 The exit code is 1 if an object is missing or corrupt, or something could not be checked. The
 command needs Describe and Alter on the cluster, and DescribeConfigs on the topics.`,

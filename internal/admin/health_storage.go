@@ -148,7 +148,8 @@ func (s storageSurvey) addBroker(node int32, b *status.Broker) {
 				"unreadable. " + checkStoreAdvice}
 		if !b.InUse {
 			c = storageCause{KindStoreFailing, b.Disabled, "the object store is not in use: " + err,
-				"Until it is, no topic can be tiered or have a table, and the cluster cannot be restored. " + checkStoreAdvice}
+				"Until the store is in use, this cluster can tier no topic, have no table, and keeps no journal. " +
+					checkStoreAdvice}
 		}
 		s.add(c, node, "")
 	} else { // or these only repeat it
