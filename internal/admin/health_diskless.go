@@ -19,7 +19,8 @@ func (s storageSurvey) addDiskless(node int32, b *status.Broker) {
 	d := &b.Diskless
 	if d.Writes.Error != "" {
 		s.add(storageCause{KindDisklessFailing, false, "diskless topics refuse writes", checkStoreAdvice +
-			". To write to the disks meanwhile, set diskless.enable=false"}, node, withoutObjectKeys(d.Writes.Error))
+			". If it fails on all nodes, set diskless.enable=false to write to the disks meanwhile"},
+			node, withoutObjectKeys(d.Writes.Error))
 	}
 	switch {
 	case d.Reads.Damaged:

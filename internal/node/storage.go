@@ -145,9 +145,7 @@ func (n *Node) openStorage() (err error) {
 		Store: t.store, Tier: t.tier, Journal: j, Collector: t.catalog.collector, Settings: configs.values,
 		Logger: n.Logger,
 	})
-	t.journal = newOptionalTask("journal", n.failure, func(ctx context.Context) error {
-		return t.store.RunJournal(ctx, j)
-	})
+	t.journal = newOptionalTask("journal", n.failure, n.journalAndWatch(j, cluster))
 	t.uploads = newOptionalTask("tiered storage", n.failure, func(ctx context.Context) error {
 		var background sync.WaitGroup
 		defer background.Wait()

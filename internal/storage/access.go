@@ -76,8 +76,8 @@ func NewAccessWatch(o AccessOptions) *AccessWatch { return &AccessWatch{o: o} }
 // Written implements AccessOptions.Written.
 func (s *Store) Written() int64 { return s.metrics.Stats().BytesWritten }
 
-// Run watches until ctx ends. The journal must run meanwhile. It may be called again.
-func (w *AccessWatch) Run(ctx context.Context) {
+// Run watches until ctx ends. The journal must run meanwhile. It returns nil, and may be called again.
+func (w *AccessWatch) Run(ctx context.Context) error {
 	w.wroteAt, w.suspicion = time.Now(), nil
 	for ticks := time.Tick(accessStep); ; {
 		select {
@@ -87,7 +87,7 @@ func (w *AccessWatch) Run(ctx context.Context) {
 			if w.cutOff && w.o.Cluster.Image().StorageID() == "" {
 				w.set(false)
 			}
-			return
+			return nil
 		}
 	}
 }

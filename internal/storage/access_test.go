@@ -58,12 +58,15 @@ func cutOffTimes(t *testing.T, own, other uploader, diskless bool) (changes []in
 		describe := func() *status.Broker { return &status.Broker{Store: status.Store{BytesWritten: other.written(now())}} }
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
-		NewAccessWatch(AccessOptions{
+		err := NewAccessWatch(AccessOptions{
 			Broker: 1, Cluster: accessPeer{img: img, describe: describe}, Logger: slog.New(slog.DiscardHandler),
 			Written:  func() int64 { return own.written(now()) },
 			Refusing: func() bool { return diskless && own.fails(now()) },
 			Changed:  func(bool) { changes = append(changes, now()) },
 		}).Run(ctx)
+		if err != nil {
+			t.Fatal(err)
+		}
 	})
 	return changes
 }

@@ -100,6 +100,10 @@ func (s *Sweeper) checkOverdue(h hold, accepted batch.StorageEpoch) error {
 	switch p := h.partition; {
 	case int64(accepted-h.epoch) <= int64(planned):
 		return nil
+	case s.o.Image().CutOff(h.broker):
+		return fmt.Errorf("broker %d cannot use the store, so it cannot confirm that the records of %s are tiered; "+
+			"`ottla storage check` names the cause. Or stop that broker, and the sweep goes on without it",
+			h.broker, p.name)
 	case h.broker == p.Leader:
 		return fmt.Errorf("%s needs them for old records that are not tiered, for example behind an open "+
 			"transaction; `ottla storage status %s` says what it waits for", p.name, p.name.Topic)
