@@ -34,7 +34,11 @@ var remedies = []struct {
 		h.finishDecommission()
 	}},
 	{regexp.MustCompile("`ottla storage reclaim"), func(h *history, _ admin.Finding, _ []string) {
-		_ = h.command("ottla storage reclaim", time.Minute, admin.ReclaimStorage)
+		h.trace.count("advice: reclaim")
+		err := h.command("ottla storage reclaim", time.Minute, admin.ReclaimStorage)
+		if advises(err, "--accept-loss") && h.storeDamaged() { // excuses nothing that has not vanished
+			_ = h.command("ottla storage reclaim --accept-loss", time.Minute, admin.AcceptStorageLoss)
+		}
 	}},
 	{regexp.MustCompile("`ottla (storage verify|topic trim)"), func(h *history, _ admin.Finding, _ []string) {
 		h.flush()

@@ -20,6 +20,21 @@ func (h *history) restart(machines ...*machine) {
 	h.start(machines...)
 }
 
+// startClone runs a snapshot of the only node's disk for a while, with the same store.
+func (h *history) startClone(t *topic) {
+	if !h.health() { // an original that does not write the store cannot be told from a stopped one
+		return
+	}
+	original := h.machines[0]
+	h.say("# a snapshot of the disk is started beside node %d", original.id)
+	clone := h.newMachine(original.id)
+	clone.disk, clone.properties = original.disk.CrashClone(nil, 1), original.properties
+	h.start(clone)
+	time.Sleep(pick(h, time.Second, 30*time.Second))
+	h.produceToSome(t)
+	h.halt(clone)
+}
+
 // replaceNode adds a node, and decommissions another.
 func (h *history) replaceNode(t *topic) {
 	h.leaving = h.victim(t)

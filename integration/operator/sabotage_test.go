@@ -27,6 +27,10 @@ var planted = []struct {
 	{bug: tiering.JournalLossIgnored, steps: []string{"lose journal"}},
 	{bug: tiering.RestoreForgetsRetention, forever: true},
 	{bug: tiering.RestoreSkipsHandover, steps: []string{"forced restore"}},
+	{bug: tiering.TierTrustsStaleCatalog, steps: []string{"leave down", "recover"}, cluster: true},
+	{bug: tiering.StoreTrustsID, steps: []string{"move store"}, cluster: true},
+	{bug: tiering.StoreAcceptsOutdatedCopy, steps: []string{"move store", "former URL"}},
+	{bug: tiering.StoreTrustsClone, steps: []string{"clone"}},
 	{bug: tiering.SwitchOffUnprepared, steps: []string{"tiering", "replication factor"}, cluster: true},
 }
 

@@ -46,6 +46,7 @@ var steps = []step{
 	{name: "replace node", weight: 1, then: []string{"tiering"}, when: isWhole, run: (*history).replaceNode},
 	{name: "wipe", weight: 2, then: []string{"repair", "tiering"}, when: isWholeCluster, run: (*history).wipe},
 	{name: "recover", weight: 2, then: []string{"repair"}, when: mayRecover, run: (*history).recoverQuorum},
+	{name: "clone", weight: 1, when: isSingleNode, run: (*history).startClone},
 	{name: "restore", weight: 2, when: usesOneStore, run: func(h *history, _ *topic) { h.loseCluster(false) }},
 	{name: "forced restore", weight: 1, when: usesOneStore, run: func(h *history, _ *topic) { h.loseCluster(true) }},
 
@@ -72,6 +73,8 @@ func usesOneStore(h *history) bool {
 func isWhole(h *history) bool { return usesOneStore(h) && h.leaving == nil && len(h.stopped()) == 0 }
 
 func isCluster(h *history) bool { return len(h.running()) > 1 }
+
+func isSingleNode(h *history) bool { return isWhole(h) && !isCluster(h) }
 
 func isWholeCluster(h *history) bool { return isWhole(h) && isCluster(h) }
 

@@ -44,15 +44,17 @@ func copyFile(disk vfs.FS, from, to string) error {
 	return errors.Join(err, f.Close())
 }
 
-// returnToFormerStore restarts a node with the settings from before the move.
+// returnToFormerStore restarts one node, or all, with the settings from before the move.
 func (h *history) returnToFormerStore(t *topic) {
 	if !h.awaitReplicas() || !h.flush() { // so that the copies differ
 		return
 	}
-	m := h.victim(t)
-	h.stop(m)
-	m.store = h.formerStore
-	h.start(m)
+	machines := pick(h, h.machines, []*machine{h.victim(t)})
+	h.stop(machines...)
+	for _, m := range machines {
+		m.store = h.formerStore
+	}
+	h.start(machines...)
 }
 
 func (h *history) deleteFormerStore() {
