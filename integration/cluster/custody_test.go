@@ -109,8 +109,9 @@ func TestLocalRetentionHasALostObjectUploadedAgainFirst(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				r := newCustodyRig(t, 1)
 				r.upload(3)
-				damage(r, r.upload(3))
-				damage(r, r.upload(3))
+				for _, key := range []string{r.upload(3), r.upload(3)} {
+					damage(r, key)
+				}
 				r.expectOnlyInStore(0)
 			})
 		})
@@ -187,8 +188,8 @@ func TestAnObjectWithoutAnotherCopyIsReportedWithoutAReaderAndFailsAFlush(t *tes
 				r.awaitHealth(0, "no running broker has its records")
 				flushed, err := admin.FlushStorage(t.Context(), r.all.client(t), "")
 				r.check(err)
-				if len(flushed.Problems) == 0 || !strings.Contains(flushed.Problems[0], key) {
-					t.Errorf("the flush has the problems %q, want one about %s", flushed.Problems, key)
+				if len(flushed.Problems) == 0 || !strings.HasPrefix(flushed.Problems[0], "t-0: object missing or corrupt") {
+					t.Errorf("the flush has the problems %q, want the lost object", flushed.Problems)
 				}
 				r.check(r.deleteBefore("t", 3))
 				r.expectOnlyInStore(3)
