@@ -64,7 +64,7 @@ func (l *Log) AbortedBetween(from, to protocol.Offset) ([]segment.Aborted, error
 	}
 	for try := 1; ; try++ {
 		segs := l.segments.Load()
-		if end := protocol.Offset(l.end.Load()); from < l.start.local() || from > end {
+		if end := protocol.Offset(l.end.Load()); from < l.storedStart() || from > end {
 			return nil, l.start.notLocal(from, end)
 		}
 		check := func(s *segment.Segment) error { return l.checkAborted(s, s.Base() < to) }

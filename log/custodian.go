@@ -1,39 +1,55 @@
 package log
 
-import "ottla/protocol"
+import (
+	"ottla/log/segment"
+	"ottla/protocol"
+)
 
 // Custodian is an Observer that knows whether tiered storage really has the records below the tiered end. Without
-// one, a log trusts the tiered end. The methods must not wait, and are called with no lock held.
+// one, a log trusts the tiered end.
 type Custodian interface {
 	// Release returns the offset, at most to, below which the log may delete its copy of tiered records now. If that
-	// is less than to, the custodian calls Log.CheckLocalRetention once it may be more.
+	// is less than to, the custodian calls Log.CheckLocalRetention once it may be more. It must not wait, and is called
+	// with no lock held.
 	Release(l *Log, to protocol.Offset) protocol.Offset
-	// Confirmed returns the offset below which tiered storage has been seen to have the log's records.
-	Confirmed(l *Log) protocol.Offset
 }
 
 // CheckLocalRetention has the log apply its retention within about a second.
 func (l *Log) CheckLocalRetention() { l.dir().store.localChecks.schedule(l, nowMs()) }
 
-// released lowers a new local start offset to what the custodian allows.
+// StoredStartOffset returns the first offset that the segments still have. It is below the local start offset if that
+// has risen into a segment, as it does when tiered storage is compacted. See ReadOptions.Unserved.
+func (l *Log) StoredStartOffset() protocol.Offset {
+	_ = l.ensure() // as in LogStartOffset
+	return l.storedStart()
+}
+
+func (l *Log) storedStart() protocol.Offset {
+	start, segs := l.start.load(), *l.segments.Load()
+	if len(segs) == 0 {
+		return start.local
+	}
+	return min(start.local, max(start.log, segs[0].Base()))
+}
+
+// released lowers an offset below which the log is about to give up tiered records to what the custodian allows.
 func (l *Log) released(to protocol.Offset) protocol.Offset {
 	c, ok := l.observer.(Custodian)
-	if !ok || to <= l.start.local() {
+	if !ok || to <= l.storedStart() {
 		return to
 	}
-	allowed := c.Release(l, to)
+	allowed := max(c.Release(l, to), l.storedStart())
 	if allowed >= to {
 		return to
 	}
-	// Only whole segments free any space, and the rest of a segment may be needed to upload an object again.
-	return l.SegmentBefore(allowed + 1)
+	return l.SegmentBefore(allowed + 1) // only whole segments free any space
 }
 
-// confirmedEnd returns the offset from which on the log's pointers may be the only way to their records.
-func (l *Log) confirmedEnd() protocol.Offset {
-	end := l.start.tierState().End
-	if c, ok := l.observer.(Custodian); ok {
-		return min(end, max(c.Confirmed(l), l.start.local()))
+// releasedSegments shortens old, the oldest segments, to those that the custodian allows to be deleted.
+func (l *Log) releasedSegments(old []*segment.Segment) []*segment.Segment {
+	segs := *l.segments.Load()
+	if len(old) == 0 || len(old) >= len(segs) {
+		return old
 	}
-	return end
+	return old[:min(len(old), max(0, segmentAt(segs, l.released(segs[len(old)].Base()))))]
 }

@@ -33,7 +33,9 @@ func (r localRetention) advance() error {
 			to = max(to, bad.To) // tiered storage serves what is corrupt or missing here
 		}
 	}
-	to = l.released(to)
+	if to > l.start.local() {
+		to = l.released(to)
+	}
 	l.mu.Lock()
 	current := *l.segments.Load()
 	unchanged := len(segs) <= len(current) && slices.Equal(segs, current[:len(segs)]) && !l.reshaping

@@ -48,6 +48,8 @@ type ReadOptions struct {
 	// Unresolved returns pointer batches as they are stored, and MaxBytes and Available count them so. Such a read
 	// must never reach a client.
 	Unresolved bool
+	// Unserved lets the read begin at Log.StoredStartOffset. Such a read must never reach a client either.
+	Unserved bool
 }
 
 // ReadResult is the answer to ReadOptions. Range is empty when nothing is visible yet, or when the fetcher's log diverges.

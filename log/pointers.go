@@ -96,9 +96,8 @@ func (p pointers) end() (protocol.Offset, error) {
 	return 0, nil
 }
 
-// OldestPointer returns the oldest storage epoch that the log refers to from the tiered end on, or NoPointer. The
-// tiered end counts only as far as the Custodian has confirmed it. A leader's pointer that it does not see is checked
-// against PointerOwner.AcceptedEpoch after the call has begun.
+// OldestPointer returns the oldest storage epoch that the log refers to from the tiered end on, or NoPointer. A
+// leader's pointer that it does not see is checked against PointerOwner.AcceptedEpoch after the call has begun.
 //
 // Pointers below the log start offset count too, because a crash or another leader may lower that. The tiered end
 // follows it once it is committed.
@@ -108,10 +107,9 @@ func (l *Log) OldestPointer() (batch.StorageEpoch, error) {
 	if err := l.ensure(); err != nil {
 		return 0, err
 	}
-	confirmed := l.confirmedEnd()
 	l.mu.Lock()
 	v := segmentView{segs: *l.segments.Load(), end: protocol.Offset(l.end.Load())}
-	from, truncating := min(confirmed, l.start.tierState().End), l.reshaping
+	from, truncating := l.start.tierState().End, l.reshaping
 	l.mu.Unlock()
 	if truncating { // a crash would bring the records back
 		return 0, storageError(errors.New("the log is being truncated"))

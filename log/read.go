@@ -31,6 +31,7 @@ type logReader struct {
 	atLeastOne  bool
 	omitEmpty   bool // see Fetch
 	checked     bool // see ReadOptions.Checked
+	unserved    bool // see ReadOptions.Unserved
 
 	skipped   protocol.Offset // in the last empty batch that was skipped; NoOffset if none was
 	omitted   []segment.Span  // see ReadResult for these three
@@ -82,12 +83,20 @@ const lookAgain = 5
 
 func gone(err error) bool { return errors.Is(err, segment.ErrGone) || errors.Is(err, fs.ErrNotExist) }
 
+// floor returns the lowest offset at which q may begin.
+func (q *logReader) floor() protocol.Offset {
+	if q.unserved {
+		return q.log.storedStart()
+	}
+	return q.log.start.local()
+}
+
 // read is one attempt at q. It does not change the arguments in q.
 func (q *logReader) read(out *Range) error {
 	l := q.log
 	q.skipped, q.omitted, q.available, q.partial = protocol.NoOffset, nil, 0, false
 	from, end := q.from, protocol.Offset(l.end.Load())
-	if from < l.start.local() || from > end {
+	if from < q.floor() || from > end {
 		return l.start.notLocal(from, end)
 	}
 	limit := min(q.limit, end)
@@ -103,7 +112,7 @@ func (q *logReader) read(out *Range) error {
 	}
 	segs := *l.segments.Load()
 	q.view.segs = segs
-	if from < l.start.local() {
+	if from < q.floor() {
 		return l.start.notLocal(from, end) // retention took its segment between the two looks
 	}
 	// Compaction may have left nothing at or past from in a segment: then a later one has it. In a

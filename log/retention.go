@@ -56,7 +56,7 @@ func (r retention) advance() ([]*segment.Segment, error) {
 	if c := l.config.Load(); c.Tiering.Enabled && err == nil {
 		err = localRetention{l, c.Tiering, nowMs()}.advance()
 		if l.start.split() {
-			old = r.belowLocalStart()
+			old = l.releasedSegments(r.belowLocalStart())
 		}
 	}
 	old, keptErr := pointers{l}.deletable(old)

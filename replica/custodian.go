@@ -23,17 +23,12 @@ type Custodian interface {
 type trustingCustodian struct{}
 
 func (trustingCustodian) Release(_ *log.Log, to protocol.Offset) protocol.Offset { return to }
-func (trustingCustodian) Confirmed(l *log.Log) protocol.Offset                   { return l.TierState().End }
 func (trustingCustodian) Retire(_ *log.Log, release func())                      { release() }
 
 var _ log.Custodian = (*observer)(nil)
 
 func (o *observer) Release(l *log.Log, to protocol.Offset) protocol.Offset {
 	return o.manager.custodian.Release(l, to)
-}
-
-func (o *observer) Confirmed(l *log.Log) protocol.Offset {
-	return o.manager.custodian.Confirmed(l)
 }
 
 // leftTiered returns the topic of a replica that was reassigned away from this broker, if that topic is tiered. The

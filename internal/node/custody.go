@@ -26,7 +26,7 @@ type custodyParts struct {
 func (n *Node) openCustody() {
 	t, replicas := n.storage, n.replicas
 	images := journalBroker{replicas, n.metadata}
-	repairs := &storage.Repairs{Broker: n.id, Image: images.Image}
+	repairs := &storage.Repairs{Broker: n.id, Image: images.Image, Settings: n.configs.values}
 	repairs.Call = n.openRelay("repairs", relay.Options{
 		Key: peer.KeyRepair, Handle: repairs.Serve, CallTime: repairCallTime,
 	}).Call
@@ -37,7 +37,8 @@ func (n *Node) openCustody() {
 		return t.custody.Retired(p)
 	}
 	t.custody = custodyParts{repairs: repairs, Custodian: custody.New(custody.Options{
-		Bucket: t.store.Bucket, Owner: t.store, Suspect: repairs.Suspect, Logger: n.Logger,
+		Bucket: t.store.Bucket, Owner: t.store, Logger: n.Logger,
+		Suspect: repairs.Suspect, CheckRewritten: repairs.CheckRewritten,
 		Excerpt: func(ctx context.Context, p protocol.TopicIDPartition, from protocol.Offset) (catalog.Entry, error) {
 			return t.catalog.client.Excerpt(ctx, p, from)
 		},

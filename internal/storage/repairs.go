@@ -7,30 +7,37 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
+	"ottla/controller/record"
 	"ottla/internal/storage/object"
 	"ottla/internal/storage/tier"
 	"ottla/log"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // Repairs connects the broker that finds a missing or corrupt object, the partition's leader, and the broker that has
 // the records. All fields must be set before the first call.
 type Repairs struct {
-	Broker protocol.BrokerID
-	Image  func() *image.Image
-	Tier   *tier.Manager
+	Broker   protocol.BrokerID
+	Image    func() *image.Image
+	Tier     *tier.Manager
+	Settings func() config.Values
 	// Log returns this broker's log of a partition, even if it is no longer a replica, or nil.
 	Log func(protocol.TopicIDPartition) *log.Log
 	// Call runs Serve on another broker.
 	Call func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error)
 }
 
-// repairRequest has one field set. The response to Rebuild is a tier.Rebuilt, and that to Suspect is empty.
+// repairRequest has one field set. The response to Rebuild is a tier.Rebuilt, and the others are empty.
 type repairRequest struct {
-	Rebuild *tier.Rebuild `json:",omitempty"`
-	Suspect *suspect      `json:",omitempty"`
+	Rebuild        *tier.Rebuild `json:",omitempty"`
+	Suspect        *suspect      `json:",omitempty"`
+	CheckRewritten bool          `json:",omitempty"`
 }
 
 type suspect struct {
@@ -46,6 +53,9 @@ func (r *Repairs) Serve(ctx context.Context, body []byte) ([]byte, error) {
 	}
 	if s := request.Suspect; s != nil {
 		return nil, r.Tier.Suspect(ctx, s.Partition, s.Range)
+	}
+	if request.CheckRewritten {
+		return nil, r.checkOwnRewritten(ctx)
 	}
 	if request.Rebuild == nil {
 		return nil, errors.New("this version does not know the repair request")
@@ -83,6 +93,33 @@ func (r *Repairs) Suspect(ctx context.Context, p protocol.TopicIDPartition, lost
 		_, err = r.call(ctx, state.Leader, repairRequest{Suspect: &suspect{p, lost}})
 	}
 	return err
+}
+
+// CheckRewritten implements custody.Options.CheckRewritten. During an upgrade it does without the answers of brokers
+// that cannot be asked, since earlier releases do not know the request.
+func (r *Repairs) CheckRewritten(ctx context.Context) error {
+	img := r.Image()
+	for _, b := range img.Brokers() {
+		if b.ID == r.Broker || b.Fenced {
+			continue
+		}
+		_, err := r.call(ctx, b.ID, repairRequest{CheckRewritten: true})
+		if errors.Is(err, kerr.KafkaStorageError) || err != nil && img.MetadataLevel() >= record.LevelOfCustody {
+			return err
+		}
+	}
+	return r.checkOwnRewritten(ctx)
+}
+
+// checkOwnRewritten covers the objects whose shared objects are due: a round finds that out, and deletes them in the
+// first round after the delay.
+func (r *Repairs) checkOwnRewritten(ctx context.Context) error {
+	v := r.Settings()
+	age := v.Millis("ottla.storage.delete.delay.ms") + 2*v.Millis("ottla.diskless.sweep.interval.ms") + time.Minute
+	if err := r.Tier.CheckRewritten(ctx, age); err != nil {
+		return protocol.Errorf(kerr.KafkaStorageError, "%v", err)
+	}
+	return nil
 }
 
 // OtherBrokers implements tier.Options.OtherBrokers.

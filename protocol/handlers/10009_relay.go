@@ -1,7 +1,8 @@
 package handlers
 
 // Pointers (key 10006), Lease (10009), Send (10010), Mirror (10012), Tables (10013), Sweep (10014), Zones (10015) and
-// Repair (10016), version 0: a broker calls another one for a diskless topic, an SQS client, a mirror or an Iceberg table.
+// Repair (10016), version 0: a broker calls another one for a diskless topic, an SQS client, a mirror, an Iceberg
+// table or a lost object.
 //
 // Only nodes of the cluster may use them, because the caller has checked the ACLs. None has a
 // response: a reply travels as a request in the other direction. internal/relay defines the body.

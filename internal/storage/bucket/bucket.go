@@ -48,7 +48,7 @@ var (
 	// ErrShort says that an object is shorter than the bytes that were asked for.
 	ErrShort = errors.New("object is too short")
 	// ErrKept says that a guarded bucket has deleted only some of the objects, and keeps the others on purpose.
-	ErrKept = errors.New("an object is kept")
+	ErrKept = errors.New("the deletion is postponed")
 )
 
 // Op names a kind of request.

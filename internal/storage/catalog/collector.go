@@ -304,7 +304,10 @@ func (c *Collector) deleteObjects(id int32, keys []objectKey) error {
 		names[i] = object.Key(k.partition, k.id, k.base)
 	}
 	if len(names) > 0 {
-		if err := c.o.Bucket.Delete(c.ctx, names); err != nil {
+		// An object that is kept becomes unlisted, and a later sweep finds it again.
+		if err := c.o.Bucket.Delete(c.ctx, names); errors.Is(err, bucket.ErrKept) {
+			c.o.Logger.Warn("keeping replaced objects", slog.Any("error", err))
+		} else if err != nil {
 			return fmt.Errorf("delete %d objects: %w", len(names), err)
 		}
 	}

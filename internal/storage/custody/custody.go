@@ -4,7 +4,7 @@
 //	what is deleted                       the copy that must be readable now
 //	a local segment of a tiered topic     the listed objects for its offsets
 //	a replica that was reassigned away    the same
-//	a shared object                       the same, for each replica's pointers into it
+//	a shared object                       the recent objects of all diskless partitions
 //	a range object that was replaced      the listed object that stands for its offsets
 //
 // A copy counts if the catalog lists it, the store is the cluster's, and the object has just been read. In doubt the
@@ -35,7 +35,9 @@ type Options struct {
 	Tiered func(protocol.TopicID) bool
 	// Suspect tells a partition's leader about an object that is missing or corrupt.
 	Suspect func(context.Context, protocol.TopicIDPartition, object.Range) error
-	Logger  *slog.Logger
+	// CheckRewritten has the leaders of all diskless partitions run tier.Manager.CheckRewritten.
+	CheckRewritten func(context.Context) error
+	Logger         *slog.Logger
 }
 
 // Custodian is one broker's owner of the rule. It is safe for concurrent use, and releases no local record before
@@ -49,6 +51,7 @@ type Custodian struct {
 	replicas map[*log.Log]*replica // until the log is closed
 	queue    []*replica            // those that wait for a check
 	running  int
+	swept    time.Time // when the latest deletion of shared objects ended
 }
 
 // New returns a custodian. It does no I/O.

@@ -28,9 +28,8 @@ type survey struct {
 	partition protocol.TopicIDPartition
 	from, to  protocol.Offset
 	// toIfListed extends the survey over whatever the catalog lists below it.
-	toIfListed     protocol.Offset
-	readBack       protocol.Offset // the objects below it need not be read whole again
-	fromLocalStart bool
+	toIfListed protocol.Offset
+	readBack   protocol.Offset // the objects below it need not be read whole again
 }
 
 // lostObject is the error about a listed object that is missing or corrupt.
@@ -52,11 +51,7 @@ func (c *Custodian) run(ctx context.Context, s survey) (reached protocol.Offset,
 		if err != nil {
 			return reached, err
 		}
-		// Retention or a command has deleted the offsets below Start, and compaction has replaced those below Cleaned.
-		if asked := max(e.Start, e.Cleaned); asked > reached {
-			reached = asked
-			continue
-		}
+		reached = max(reached, e.Start) // retention or a command has deleted the offsets below it
 		if len(e.Ranges) == 0 {
 			break
 		}

@@ -25,14 +25,11 @@ type replica struct {
 	log  *log.Log
 	busy bool // queued, or being checked
 
-	// The local segments below dropTo wait for a check from the local start offset, and the sweep waits for one of the
-	// records from confirmed up to confirmTo.
-	dropTo, confirmTo protocol.Offset
-	release           func() // deletes the whole log; nil unless it is retired
+	dropTo  protocol.Offset // the segments below it wait for a check
+	release func()          // deletes the whole log; nil unless it is retired
 
-	confirmed protocol.Offset // the objects below it have been seen at some time
-	readBack  protocol.Offset // those below it have been read whole, as far as the allowance went
-	// The objects from the local start offset up to seen were there at seenAt.
+	readBack protocol.Offset // the objects below it have been read whole, as far as the allowance went
+	// The objects for the log's records below seen were there at seenAt.
 	seen   protocol.Offset
 	seenAt time.Time
 
@@ -62,27 +59,12 @@ func (c *Custodian) Release(l *log.Log, to protocol.Offset) protocol.Offset {
 		allowed = min(to, r.seen)
 	}
 	if allowed < to {
-		r.dropTo = to
-		c.request(r)
+		r.dropTo = max(r.dropTo, to)
+		if r.doubt == nil { // otherwise the retries check it
+			c.enqueue(r)
+		}
 	}
 	return allowed
-}
-
-// Confirmed implements log.Custodian. The next call has the result of the check that this one begins.
-func (c *Custodian) Confirmed(l *log.Log) protocol.Offset {
-	end := l.TierState().End
-	if sabotage.On(sabotage.CustodyTrustsCatalog) {
-		return end
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	r := c.replicaOf(l)
-	r.confirmed = min(r.confirmed, end)
-	if r.confirmed < end {
-		r.confirmTo = end
-		c.request(r)
-	}
-	return r.confirmed
 }
 
 // Retire implements replica.Custodian.
@@ -114,13 +96,6 @@ func partitionOf(l *log.Log) protocol.TopicIDPartition {
 	return protocol.TopicIDPartition{ID: l.TopicID(), Partition: l.TopicPartition().Partition}
 }
 
-// request leaves a replica with a doubt to the retries. The caller holds mu.
-func (c *Custodian) request(r *replica) {
-	if r.doubt == nil {
-		c.enqueue(r)
-	}
-}
-
 // check looks in the store for what the replica waits for.
 func (c *Custodian) check(ctx context.Context, r *replica) {
 	c.mu.Lock()
@@ -137,20 +112,14 @@ func (c *Custodian) check(ctx context.Context, r *replica) {
 		return
 	}
 	c.mu.Lock()
-	r.readBack = max(r.readBack, reached)
-	if err != nil || reached > r.confirmed {
-		r.confirmed = reached
-	}
-	if s.fromLocalStart {
-		r.seen, r.seenAt = reached, time.Now()
-	}
+	r.seen, r.seenAt, r.readBack = reached, time.Now(), max(r.readBack, reached)
 	c.noteDoubt(r, err, began)
 	c.endCheck(r, &asked)
 	c.mu.Unlock()
 	switch {
 	case err == nil && asked.release != nil:
 		asked.release()
-	case s.fromLocalStart && reached > s.from:
+	case reached > s.from:
 		r.log.CheckLocalRetention()
 	}
 }
@@ -164,26 +133,22 @@ func (c *Custodian) endCheck(r, asked *replica) {
 	case r.doubt != nil:
 	case asked.release != nil:
 		delete(c.replicas, r.log)
-	case r.dropTo != asked.dropTo || r.confirmTo != asked.confirmTo || r.release != nil:
+	case r.dropTo != asked.dropTo || r.release != nil:
 		c.enqueue(r)
 	default:
-		r.dropTo, r.confirmTo = 0, 0
+		r.dropTo = 0
 	}
 }
 
 // planSurvey may load the log.
 func (c *Custodian) planSurvey(r *replica) survey {
 	l := r.log
-	s := survey{partition: partitionOf(l), from: l.LocalStartOffset(), readBack: r.readBack}
+	s := survey{partition: partitionOf(l), from: l.StoredStartOffset(), readBack: r.readBack}
 	if l.Err() != nil || !c.o.Tiered(l.TopicID()) {
 		return s // switching tiering off and deleting the topic are commands
 	}
 	end := l.TierState().End
-	s.to = min(max(r.dropTo, r.confirmTo), end)
-	s.fromLocalStart = r.dropTo > s.from || r.release != nil
-	if !s.fromLocalStart {
-		s.from = max(s.from, r.confirmed)
-	}
+	s.to = min(r.dropTo, end)
 	if r.release != nil { // it does not know what has been tiered since its last contact with the leader
 		s.to, s.toIfListed = end, l.LogEndOffset()
 	}
@@ -218,7 +183,7 @@ func (c *Custodian) Status() (kept []status.Kept) {
 		}
 		name := l.TopicPartition()
 		kept = append(kept, status.Kept{
-			Topic: name.Topic, Partition: name.Partition, Offset: int64(r.confirmed), Lost: isLost(r.doubt),
+			Topic: name.Topic, Partition: name.Partition, Offset: int64(r.seen), Lost: isLost(r.doubt),
 			Error: r.doubt.Error(), FailingMs: time.Since(r.doubtSince).Milliseconds(),
 		})
 	}

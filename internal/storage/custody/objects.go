@@ -8,16 +8,20 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
+	"strings"
+	"time"
 
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
+	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/object"
 	"ottla/internal/storage/sabotage"
 	"ottla/protocol"
 )
 
 // Bucket returns the store as the broker's features must use it. Its Delete deletes nothing unless the store is the
-// cluster's. It leaves out each range object that may be the last copy of its records, and then fails with
+// cluster's. It leaves out each object that may be the last copy of its records, and then fails with
 // bucket.ErrKept.
 func (c *Custodian) Bucket() bucket.Bucket { return guardedBucket{c.o.Bucket, c} }
 
@@ -32,6 +36,12 @@ func (b guardedBucket) Delete(ctx context.Context, keys []string) (kept error) {
 	}
 	if _, err := b.c.o.Owner.Generation(ctx); err != nil {
 		return err
+	}
+	if slices.ContainsFunc(keys, isShared) {
+		if err := b.c.checkRewritten(ctx); err != nil {
+			return err
+		}
+		defer b.c.noteSwept()
 	}
 	var allowed []string
 	successors := successors{c: b.c}
@@ -51,6 +61,32 @@ func (b guardedBucket) Delete(ctx context.Context, keys []string) (kept error) {
 		}
 	}
 	return kept
+}
+
+func isShared(key string) bool { return strings.HasPrefix(key, shared.KeyPrefix) }
+
+// sweepGap is the longest pause between the deletions of one sweep, which share a check.
+const sweepGap = 500 * time.Millisecond
+
+// checkRewritten fails unless the range objects that have replaced shared objects are still there. The sweep has
+// found out long before that no replica needs these.
+func (c *Custodian) checkRewritten(ctx context.Context) error {
+	c.mu.Lock()
+	checked := time.Since(c.swept) < sweepGap
+	c.mu.Unlock()
+	if checked || sabotage.On(sabotage.CustodyTrustsCatalog) {
+		return nil
+	}
+	if err := c.o.CheckRewritten(ctx); err != nil {
+		return fmt.Errorf("%w, because shared objects may have the last copy of records: %w", bucket.ErrKept, err)
+	}
+	return nil
+}
+
+func (c *Custodian) noteSwept() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.swept = time.Now()
 }
 
 // successors finds the listed objects that have taken the place of others. Keys in the order of their partitions and

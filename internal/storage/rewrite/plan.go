@@ -27,6 +27,11 @@ type Plan struct {
 	horizonLagMs      int64
 }
 
+// Merge returns the plan that merges some contiguous objects of an entry with this cleaned offset.
+func Merge(ranges []object.Range, cleaned protocol.Offset) Plan {
+	return Plan{Ranges: ranges, cleaned: cleaned}
+}
+
 // Due returns the job that the partition needs at the time now, if any. objectBytes is
 // ottla.storage.object.bytes. Compaction comes before merging, and nothing is due during an initial upload.
 // No record from heldFrom on is compacted.

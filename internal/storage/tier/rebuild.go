@@ -4,16 +4,19 @@ package tier
 // has the records, and the leader commits the result.
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
 
+	"ottla/internal/storage/diskless/spool"
 	"ottla/internal/storage/object"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/producer"
+	"ottla/log/segment"
 	"ottla/protocol"
 )
 
@@ -22,9 +25,12 @@ type Rebuild struct {
 	Partition protocol.TopicIDPartition
 	Lost      object.Range
 	From      protocol.Offset // Lost.Base, or the entry's start if that is higher
+	Cleaned   protocol.Offset // of the entry; at most From, or at least Lost.Next
 	Previous  *object.Range   // the object that ends at From, for its producer state; nil if there is none
 	ID        object.ID       // of the new object, from the leader's claim
 }
+
+func (r *Rebuild) compacted() bool { return r.From < r.Cleaned }
 
 // Rebuilt is the answer to a Rebuild.
 type Rebuilt struct {
@@ -42,10 +48,10 @@ const NoRecords protocol.Offset = math.MaxInt64
 // Rebuild uploads the records of r from l, which need not be a leader's log. One call at a time does so, because the
 // object is built in memory.
 func (m *Manager) Rebuild(ctx context.Context, l *log.Log, r Rebuild) (Rebuilt, error) {
-	if usable, err := hasHistory(l, r.Lost); !usable {
+	if usable, err := hasHistory(l, r); !usable {
 		return Rebuilt{LocalStart: NoRecords}, err
 	}
-	result := Rebuilt{LocalStart: l.LocalStartOffset()}
+	result := Rebuilt{LocalStart: l.StoredStartOffset()}
 	if result.LocalStart > r.From {
 		return result, nil
 	}
@@ -65,14 +71,15 @@ func (m *Manager) Rebuild(ctx context.Context, l *log.Log, r Rebuild) (Rebuilt, 
 
 // hasHistory reports whether the log agrees with the bucket up to the end of an object, and knows how that object's
 // transactions ended. Two logs that have the same leader epoch at an offset are equal up to there.
-func hasHistory(l *log.Log, r object.Range) (bool, error) {
+func hasHistory(l *log.Log, r Rebuild) (bool, error) {
 	open, err := l.OpenTransactions()
 	if err != nil {
 		return false, err
 	}
-	undecided := slices.ContainsFunc(open, func(p producer.Info) bool { return p.TxnFirst < r.Next })
-	sameEpoch := epochBefore(l.LeaderEpochs(), r.Next) == r.LastEpoch
-	return l.LogEndOffset() >= r.Next && sameEpoch && !undecided, nil
+	undecided := slices.ContainsFunc(open, func(p producer.Info) bool { return p.TxnFirst < max(r.Lost.Next, r.Cleaned) })
+	sameEpoch := epochBefore(l.LeaderEpochs(), r.Lost.Next) == r.Lost.LastEpoch
+	hasCompacted := !r.compacted() || l.TierState().End >= r.Cleaned // a tiered end is announced only to a log that agrees
+	return l.LogEndOffset() >= r.Lost.Next && sameEpoch && hasCompacted && !undecided, nil
 }
 
 func (m *Manager) putAgain(ctx context.Context, l *log.Log, r Rebuild) (*object.Footer, error) {
@@ -119,23 +126,25 @@ func (m *Manager) producersBefore(ctx context.Context, r Rebuild) ([]byte, error
 	return f.Producers, nil
 }
 
-// copyAgain appends the records to w. The shared objects of pointers are still there, unless the sweep has seen the
-// lost object intact.
-func (m *Manager) copyAgain(ctx context.Context, l *log.Log, r Rebuild, w *object.Writer) (object.Meta, error) {
-	meta := object.Meta{ID: r.ID, Next: r.Lost.Next, ProducerExpirationMs: l.Config().ProducerExpirationMs}
-	pointers := m.spool.NewReader(nil)
-	defer pointers.Close()
-	_, err := walk(l, r.From, r.Lost.Next, func(h *batch.Header, b []byte) (bool, error) {
-		if h.Attributes.Pointer() {
-			pointer, err := batch.ParsePointer(b)
-			if err != nil {
-				return false, err
-			}
-			if b, err = pointers.Fetch(ctx, b, pointer); err != nil {
-				return false, sharedFinding(h, pointer, err).Err
-			}
+// copyAgain appends the records to w.
+func (m *Manager) copyAgain(ctx context.Context, l *log.Log, r Rebuild, w *object.Writer) (meta object.Meta, err error) {
+	meta = object.Meta{ID: r.ID, Next: r.Lost.Next, ProducerExpirationMs: l.Config().ProducerExpirationMs}
+	source := logSource{ctx: ctx, log: l, pointers: m.spool.NewReader(nil)}
+	defer source.pointers.Close()
+	filter := func(_ *batch.Header, b []byte) ([]byte, error) { return b, nil }
+	if r.compacted() {
+		c, err := source.newRecompaction(r, m.o.Settings().CompactionMapBytes)
+		if err != nil {
+			return meta, err
 		}
-		return true, w.Append(b)
+		filter = c.filter
+	}
+	err = source.each(r.From, r.Lost.Next, func(h *batch.Header, b []byte) error {
+		kept, err := filter(h, b)
+		if err != nil {
+			return err
+		}
+		return w.Append(kept)
 	})
 	if err != nil {
 		return meta, err
@@ -143,13 +152,41 @@ func (m *Manager) copyAgain(ctx context.Context, l *log.Log, r Rebuild, w *objec
 	if meta.Aborted, err = l.AbortedBetween(r.From, r.Lost.Next); err != nil {
 		return meta, err
 	}
+	if r.compacted() { // their records are gone, and their markers may be
+		meta.Aborted = slices.DeleteFunc(meta.Aborted, func(a segment.Aborted) bool { return a.Last < r.Cleaned })
+	}
 	meta.Epochs = l.LeaderEpochs()
-	if usable, err := hasHistory(l, r.Lost); !usable {
+	if usable, err := hasHistory(l, r); !usable {
 		return meta, errors.Join(errors.New("the log has been truncated meanwhile"), err)
 	}
 	// Replicas compact independently. This one may have removed a tombstone whose value is in an earlier object.
-	if l.MayHaveGaps() && r.Previous != nil && w.Size() != r.Lost.DataSize {
+	if l.MayHaveGaps() && !r.compacted() && r.Previous != nil && w.Size() != r.Lost.DataSize {
 		return meta, errors.New("the log has been compacted differently from the object")
 	}
 	return meta, nil
+}
+
+// logSource reads all that a log's segments still have, with each pointer replaced by its original.
+type logSource struct {
+	ctx      context.Context
+	log      *log.Log
+	pointers *spool.Reader
+}
+
+// each visits the batches between two offsets. visit must not keep them.
+func (s *logSource) each(from, to protocol.Offset, visit func(*batch.Header, []byte) error) error {
+	o := log.ReadOptions{From: from, Unserved: true}
+	_, err := walkWith(s.log, o, to, func(h *batch.Header, b []byte) (bool, error) {
+		if h.Attributes.Pointer() {
+			pointer, err := batch.ParsePointer(b)
+			if err != nil {
+				return false, err
+			}
+			if b, err = s.pointers.Fetch(s.ctx, b, pointer); err != nil {
+				return false, sharedFinding(h, pointer, err).Err
+			}
+		}
+		return true, cmp.Or(s.ctx.Err(), visit(h, b))
+	})
+	return err
 }

@@ -142,12 +142,12 @@ func (p *Partition) repairRanges(ctx context.Context, lost []object.Range) {
 	p.repair = repairState{left: len(errs), start: start, pause: pause, notBefore: time.Now().Add(pause), errs: errs}
 }
 
-// repairRange tries the leader's log, and then the other brokers. One that is no longer a replica may still have its
-// log.
+// repairRange tries the leader's log, the other brokers, and then the store. A broker that is no longer a replica may
+// still have its log.
 func (p *Partition) repairRange(ctx context.Context, lost object.Range) (failure error) {
 	own := func(ctx context.Context, r Rebuild) (Rebuilt, error) { return p.m.Rebuild(ctx, p.lead.Leader.Log(), r) }
 	localStart := NoRecords
-	for _, rebuild := range append([]Rebuilder{own}, p.m.o.OtherBrokers()...) {
+	for _, rebuild := range slices.Concat([]Rebuilder{own}, p.m.o.OtherBrokers(), []Rebuilder{p.mergeAgain}) {
 		answer, err := p.replaceLost(ctx, lost, rebuild)
 		switch {
 		case err != nil:
@@ -180,15 +180,16 @@ func (p *Partition) replaceLost(ctx context.Context, lost object.Range, rebuild 
 		p.m.mu.Unlock()
 		return answer, errOvertaken
 	}
-	r := Rebuild{Partition: p.lead.Partition, Lost: lost, From: max(lost.Base, e.Start), ID: c.newID(g)}
+	r := Rebuild{Partition: p.lead.Partition, Lost: lost, From: max(lost.Base, e.Start), Cleaned: e.Cleaned}
+	r.ID = c.newID(g)
 	p.m.mu.Unlock()
 	defer func() {
 		p.m.mu.Lock()
 		defer p.m.mu.Unlock()
 		c.retire(r.ID)
 	}()
-	if r.From < e.Cleaned { // a log may have values there whose tombstones the bucket has removed
-		return answer, errors.New("it has been compacted, so no broker has its records")
+	if r.compacted() && e.Cleaned < lost.Next {
+		return answer, errors.New("only a part of it has been compacted")
 	}
 	if i := rangeAt(e, r.From); i > 0 {
 		r.Previous = &e.Ranges[i-1]

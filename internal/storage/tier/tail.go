@@ -4,12 +4,10 @@ package tier
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"time"
 
-	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/object"
 	"ottla/log/checkpoint"
 	"ottla/log/segment"
@@ -89,11 +87,6 @@ func (p *Partition) AwaitsDeletion() (end protocol.Offset, ok bool) {
 	return p.entry.Load().End, true
 }
 
-// damaged tells whether the store works, and an object is missing or corrupt.
-func damaged(err error) bool {
-	return errors.Is(err, bucket.ErrNotFound) || errors.Is(err, bucket.ErrShort) || errors.Is(err, object.ErrCorrupt)
-}
-
 func (p *Partition) prepareTail() func() error {
 	e, f, held, vital := p.entry.Load(), p.jobs[tailJob].failure, p.held, p.tail.vital
 	last := e.Ranges[len(e.Ranges)-1]
@@ -101,7 +94,7 @@ func (p *Partition) prepareTail() func() error {
 	return func() error {
 		t, err := p.readTail(last)
 		if err != nil {
-			if !damaged(err) {
+			if !object.Damaged(err) {
 				return failed(WaitStore, err)
 			}
 			// Only the cluster that owns the prefix can tell that an object is lost.

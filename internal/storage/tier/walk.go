@@ -14,10 +14,16 @@ type visitor func(h *batch.Header, b []byte) (bool, error)
 // walk checks and visits the batches between two batch boundaries, as they are stored, until one is not accepted.
 // It returns the offset that it has reached, also with an error.
 func walk(l *log.Log, from, to protocol.Offset, visit visitor) (next protocol.Offset, err error) {
-	next = from
+	return walkWith(l, log.ReadOptions{From: from}, to, visit)
+}
+
+// walkWith is walk from o.From, and heeds o.Unserved.
+func walkWith(l *log.Log, o log.ReadOptions, to protocol.Offset, visit visitor) (next protocol.Offset, err error) {
+	next = o.From
+	o.MaxBytes, o.AtLeastOne, o.Checked, o.Unresolved = readBytes, true, true, true
 	for more := true; more && err == nil && next < to; {
 		var r log.ReadResult
-		o := log.ReadOptions{From: next, MaxBytes: readBytes, AtLeastOne: true, Checked: true, Unresolved: true}
+		o.From = next
 		if err := l.Fetch(o, to, &r); err != nil {
 			return next, err
 		}
