@@ -309,7 +309,7 @@ var ThirdParty = []Rule{
 	{"github.com/go-jose/go-jose", []string{"protocol/sasl", "integration/..."}, "JWTs only where logins are checked"},
 	{"go.opentelemetry.io/proto", []string{"protocol/telemetry"}, "the format of client metrics"},
 	{"golang.org/x/sync", []string{"integration/...", "internal/console", "internal/sqs/...", "internal/mirror/...",
-		"internal/storage/iceberg/...", "internal/storage/diskless/..."},
+		"internal/storage/iceberg/...", "internal/storage/diskless/...", "internal/storage/tier"},
 		"goroutines that end together, and weighted semaphores"},
 	{"github.com/google/uuid", []string{"internal/sqs/...", "internal/storage/iceberg/table"},
 		"message ids and table ids"},
