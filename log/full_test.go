@@ -75,7 +75,8 @@ func TestATopicIsDeletedOnADiskThatCannotRename(t *testing.T) {
 		noError(t, err)
 		for i, mem := range cuts {
 			back := openLog(t, openStore(t, mem), d.config, NopObserver{})
-			if start, end := back.LogStartOffset(), back.LogEndOffset(); len(readAll(t, back, start, end, 1<<20)) != int(end-start) {
+			start, end := back.LogStartOffset(), back.LogEndOffset()
+			if len(readAll(t, back, start, end, 1<<20)) != int(end-start) {
 				t.Errorf("power loss %d leaves a hole", i)
 			}
 		}
@@ -119,7 +120,8 @@ func TestADiskThatIsFullForAWhileTakesNoLogOffline(t *testing.T) {
 					fill(t, l, 12, 2)
 					s.Checkpoint()
 					met = false
-					disk.Set(vfs.Rule{Ops: nameChanges, Nth: nth, Since: true, Err: syscall.ENOSPC, Before: func() { met = true }})
+					meet := func() { met = true }
+					disk.Set(vfs.Rule{Ops: nameChanges, Nth: nth, Since: true, Err: syscall.ENOSPC, Before: meet})
 					time.AfterFunc(10*time.Second, func() { disk.Set() })
 					c.do(t, s, l)
 					time.Sleep(time.Minute)

@@ -56,7 +56,8 @@ func TestABrokerWithoutTheStoreHandsOverItsWorkUntilItRecovers(t *testing.T) {
 		for partition := range int32(3) {
 			r.check(r.clientIn(0).ProduceSync(t.Context(), &kgo.Record{Partition: partition}).FirstErr())
 		}
-		if slices.Contains(leaders("t"), 1) || slices.Contains(leaders("tiered"), 1) || !slices.Contains(leaders("plain"), 1) {
+		if slices.Contains(leaders("t"), 1) || slices.Contains(leaders("tiered"), 1) ||
+			!slices.Contains(leaders("plain"), 1) {
 			t.Errorf("the leaders are %v, %v and %v", leaders("t"), leaders("tiered"), leaders("plain"))
 		}
 		if p := r.partition(inZone(0)); p.Leader == 1 || p.LeaderEpoch == zoned.LeaderEpoch || len(p.ISR) != 3 {
@@ -84,7 +85,8 @@ func TestHealthNamesPausedWorkAndItsRemedyEndsThat(t *testing.T) {
 		r := newDisklessRig(t, 3, "log.cleaner.threads", "0")
 		set := func(topic, name, value string) {
 			t.Helper()
-			resp, err := r.all.admin(t).AlterTopicConfigs(t.Context(), []kadm.AlterConfig{{Name: name, Value: &value}}, topic)
+			change := []kadm.AlterConfig{{Name: name, Value: &value}}
+			resp, err := r.all.admin(t).AlterTopicConfigs(t.Context(), change, topic)
 			r.check(err)
 			r.check(resp[0].Err)
 		}

@@ -35,7 +35,8 @@ func (f pauseFinder) find(img *image.Image) []report.Pause {
 		v.Override = img.Config(config.Topic, t.Name)
 		copyDisabled = copyDisabled || v.Bool(report.CopyDisabled)
 		if cleanerOff != "" && config.Compacted(v) && f.hasReplica(t) {
-			uncompacted = append(uncompacted, report.Pause{Cause: cleanerOff, Topic: t.Name, Compacted: true, ForMs: uptimeMs})
+			uncompacted = append(uncompacted,
+				report.Pause{Cause: cleanerOff, Topic: t.Name, Compacted: true, ForMs: uptimeMs})
 		}
 		if inSync := f.stalledISR(t, v); inSync > 0 {
 			uncommitted = append(uncommitted, report.Pause{Cause: report.BelowMinISR, Topic: t.Name, InSync: inSync})

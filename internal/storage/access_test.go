@@ -55,7 +55,9 @@ func cutOffTimes(t *testing.T, own, other uploader, diskless bool) (changes []in
 			record.Of(&record.BrokerRegistration{Id: 2, IncarnationId: make([]byte, 16)}),
 			record.Of(&record.Config{ResourceType: 4, Name: "ottla.storage.id", Value: new("id")}),
 		})
-		describe := func() *status.Broker { return &status.Broker{Store: status.Store{BytesWritten: other.written(now())}} }
+		describe := func() *status.Broker {
+			return &status.Broker{Store: status.Store{BytesWritten: other.written(now())}}
+		}
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
 		err := NewAccessWatch(AccessOptions{
