@@ -16,7 +16,7 @@ const (
 	// ownerInterval is shorter than the keeper's memory, so that writers seldom wait for the store's owner.
 	ownerInterval = prefix.DefaultMaxAge - time.Second
 	// peerInterval is the time within which the heartbeats of all other brokers must appear in the store.
-	peerInterval = time.Minute
+	peerInterval = 30 * time.Second
 )
 
 // RunJournal runs the journal whenever the cluster has adopted a store, and meanwhile checks that the store
