@@ -143,7 +143,7 @@ func (n *Node) openStorage() (err error) {
 		Broker: n.id, Cluster: cluster, Tables: tables, Shared: t.shared, Writer: t.writer,
 		Sweeper: n.openSweeper(j), Appended: n.replicas.Appended, Custodian: t.custody.Custodian,
 		Store: t.store, Tier: t.tier, Journal: j, Collector: t.catalog.collector, Settings: configs.values,
-		Logger: n.Logger,
+		Logger: n.Logger, ReplicaLog: n.replicas.ReplicaLog,
 	})
 	t.journal = newOptionalTask("journal", n.failure, n.journalAndWatch(j, cluster))
 	t.uploads = newOptionalTask("tiered storage", n.failure, func(ctx context.Context) error {

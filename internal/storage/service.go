@@ -22,6 +22,7 @@ import (
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/status"
 	"ottla/internal/storage/tier"
+	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -57,6 +58,8 @@ type Options struct {
 	Custodian *custody.Custodian
 	// Appended returns what this broker has appended to a topic as a leader.
 	Appended func(protocol.TopicID) (bytes, records int64, since time.Time)
+	// ReplicaLog returns the log of any replica on this broker.
+	ReplicaLog func(id protocol.TopicID, partition int32) (*log.Log, protocol.LeaderEpoch, error)
 }
 
 const (
@@ -187,6 +190,8 @@ func (s *Service) run(ctx context.Context, r status.Request) (resp status.Respon
 		resp.Probes, err = s.readProbes(ctx, r.Probe)
 	case status.DeleteProbes:
 		err = s.deleteProbes(ctx, r.Probe)
+	case status.LocalStarts:
+		resp.LocalStarts, err = s.localStarts(r)
 	case status.Flush:
 		results := s.o.Tier.Flush(ctx, r.Topic)
 		s.o.Tier.CheckFlushed(ctx, r.Topic, results)

@@ -1,0 +1,116 @@
+package cluster
+
+import (
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kmsg"
+)
+
+var acceptedSwitchOff = []string{"remote.storage.enable", "false", "remote.log.delete.on.disable", "true"}
+
+// newUnevenRig returns a cluster whose topic t has 12 records. The first node has all of them on its disk, and the
+// others, which have begun at the tiered end, the last two.
+func newUnevenRig(t *testing.T) (r *disklessRig, ids []int32) {
+	r = newDisklessRig(t, 3)
+	for _, n := range r.nodes {
+		ids = append(ids, int32(n.NodeID()))
+	}
+	r.placedTopic("t", ids[0])
+	r.setConfigsVia(r.all, "t", "remote.storage.enable", "true")
+	r.fill(r.all, "t", 0, 10)
+	r.flushStore()
+	r.reassign(r.all, "t", ids...)
+	r.fill(r.all, "t", 10, 12)
+	return r, ids
+}
+
+// refusalOf sets the configs KEY, VALUE, ... of topic t, and returns the error message.
+func (r *disklessRig) refusalOf(legacy bool, configs ...string) string {
+	r.t.Helper()
+	var changes []kadm.AlterConfig
+	for i := 0; i < len(configs); i += 2 {
+		changes = append(changes, kadm.AlterConfig{Name: configs[i], Value: &configs[i+1]})
+	}
+	alter := r.nodes[1].admin(r.t).AlterTopicConfigs
+	if legacy {
+		alter = r.nodes[1].admin(r.t).AlterTopicConfigsState
+	}
+	resp, err := alter(r.t.Context(), changes, "t")
+	r.check(err)
+	return resp[0].ErrMessage
+}
+
+func (r *disklessRig) expectRefusalOf(want string, legacy bool, configs ...string) {
+	r.t.Helper()
+	if got := r.refusalOf(legacy, configs...); !strings.Contains(got, want) {
+		r.t.Fatalf("%v: got %q, want %q", configs, got, want)
+	}
+}
+
+// expectReplicasStartAt asks each node for the log start offset of its own replica of t.
+func (r *disklessRig) expectReplicasStartAt(want int64) {
+	r.t.Helper()
+	for i, n := range r.nodes {
+		req := kmsg.NewPtrListOffsetsRequest()
+		req.ReplicaID = -2
+		req.Topics = []kmsg.ListOffsetsRequestTopic{{
+			Topic: "t", Partitions: []kmsg.ListOffsetsRequestTopicPartition{{Timestamp: -2, CurrentLeaderEpoch: -1}},
+		}}
+		got := askNode[*kmsg.ListOffsetsResponse](r.t, n, req).Topics[0].Partitions[0]
+		if got.ErrorCode != 0 || got.Offset != want {
+			r.t.Fatalf("node %d: %+v, want offset %d", i, got, want)
+		}
+	}
+}
+
+func TestTieringStaysOnWhileAReplicaLacksRecordsThatLocalRetentionKeeps(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, ids := newUnevenRig(t)
+		r.expectRefusalOf("now would delete 10 records", false, "remote.storage.enable", "false")
+		r.expectRefusalOf("also delete 10 records", false, acceptedSwitchOff...)
+		r.expectRefusalOf("also delete 10 records", true, "remote.log.delete.on.disable", "true")
+		r.reassign(r.all, "t", ids[1], ids[0], ids[2])
+		r.restart(0)
+		r.awaitHealthy(1)
+		r.expectRefusalOf("also delete 10 records", false, acceptedSwitchOff...)
+
+		r.reassign(r.all, "t", ids[0])
+		r.setConfigsVia(r.all, "t", acceptedSwitchOff...)
+		r.reassign(r.all, "t", ids[1], ids[2])
+		r.expect(r.all, "t", 12)
+	})
+}
+
+func TestReplicasAgreeOnTheLogStartWhenTieringIsSwitchedOff(t *testing.T) {
+	for _, limit := range [][]string{{"local.retention.bytes", "0"}, {"local.retention.ms", "1000"}} {
+		t.Run(limit[0], func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r, _ := newUnevenRig(t)
+				time.Sleep(2 * time.Second)
+				r.setConfigsVia(r.all, "t", append(limit, acceptedSwitchOff...)...)
+				r.expectLogStart("t", 10)
+				time.Sleep(time.Second)
+				r.expectReplicasStartAt(10)
+				r.restart(0)
+				r.awaitHealthy(1)
+				r.expectReplicasStartAt(10)
+			})
+		})
+	}
+}
+
+func TestTieringStaysOnWhileAReplicaIsDown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := newUnevenRig(t)
+		r.setConfigsVia(r.all, "t", "cleanup.policy", "delete")
+		r.stopAll(2)
+		time.Sleep(time.Second)
+		r.expectRefusalOf("only while all replicas are in sync", false,
+			append([]string{"local.retention.bytes", "0"}, acceptedSwitchOff...)...)
+		r.expect(r.nodes[0], "t", 12)
+	})
+}
