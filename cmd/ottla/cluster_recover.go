@@ -146,9 +146,8 @@ var partitionRisks = map[recovery.State][2]string{
 
 const recoveryWithStore = `
 Tiered and diskless topics get back what the object store has, once they and __ottla_objects have leaders.
-That includes such topics and partitions that this node does not know, unless another topic here has the
-name or the store's journal is lost. Those stay unused in the store. To read them, copy the store before
-you start this node, and run "ottla cluster restore" on the copy.
+Unless the store's journal is lost, that includes such topics and partitions that this node does not know.
+If the old cluster had deleted a topic and created a tiered one of that name, the new one replaces it.
 `
 
 const recoveryWithoutStore = `- Tiered and diskless topics, if the cluster began to use an object store after that offset. In that case

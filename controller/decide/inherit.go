@@ -132,6 +132,7 @@ func (d *decision) inherit(req *kmsg.EnvelopeRequest) (Outcome, error) {
 		in.Topics = nil // an earlier recovery has taken them, or has given them up and used their offsets again
 	}
 	in.Defaults = missedDefaults(retentionDefaults(d.view), in.Defaults)
+	d.deleteReplaced(&in)
 	var changed []string
 	for _, old := range in.Topics {
 		if !config.Tiered(old.Configs) {
@@ -155,6 +156,23 @@ func (d *decision) inherit(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	d.records = append(d.records, d.view.CatalogLossRecords(loss)...)
 	resp.ResponseData = []byte(strings.Join(changed, ","))
 	return d.divisible(resp)
+}
+
+// deleteReplaced repeats the deletion of each topic whose name the old cluster has since given to a tiered one. The
+// rest of the decision sees the metadata without them. Metadata from beyond a gap is another cluster's, whose
+// deletions do not count.
+func (d *decision) deleteReplaced(in *inheritance) {
+	if ahead := in.Offset - d.view.SurvivorOffset(); ahead <= 0 || ahead >= image.OffsetGap/2 {
+		return
+	}
+	for _, old := range in.Topics {
+		if t := d.view.Topic(old.Name); t != nil && t.ID != old.ID {
+			d.deleteTopic(t)
+		}
+	}
+	if len(d.records) > 0 {
+		d.view, _ = d.view.Apply(d.At, d.view.Term(), d.records)
+	}
 }
 
 // inheritPartitions creates the topic and the partitions that the metadata has missed, and reports whether there

@@ -83,6 +83,7 @@ func TestARecoveryCreatesTheTieredTopicsThatItHasMissed(t *testing.T) {
 		TopicId: id[:], Partition: int32(len(with.Topic("t").Partitions)), Replicas: []int32{1}, Isr: []int32{1},
 		Directories: make([]byte, 16),
 	}))
+	namesake := next(before, record.Of(&record.Topic{Name: "t", Id: other[:]}))
 	for name, c := range map[string]struct {
 		survivor, journaled *image.Image
 		want                bool
@@ -90,7 +91,8 @@ func TestARecoveryCreatesTheTieredTopicsThatItHasMissed(t *testing.T) {
 		"a topic":         {before, with, true},
 		"a partition":     {with, grown, true},
 		"a deleted topic": {next(with, record.Of(&record.TopicDeletion{TopicId: id[:]})), with, false},
-		"a name in use":   {next(before, record.Of(&record.Topic{Name: "t", Id: other[:]})), grown, false},
+		"a topic that was deleted and created again": {namesake, grown, true},
+		"a name that another cluster has used again": {namesake, recovered(grown), false},
 	} {
 		b.img = recovered(c.survivor)
 		b.apply(inheritFrom(t, c.journaled))

@@ -75,6 +75,30 @@ func TestARecoveryFindsMergedObjectsAndUnknownTopics(t *testing.T) {
 	}
 }
 
+func TestARecoveryTakesATopicThatWasDeletedAndCreatedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newMergingRig(t)
+		r.createDiskless("t", 1)
+		r.uploadEach("t", 100, 101)
+		staleDisk := r.disk.CrashClone(nil, 0)
+		deleted, err := r.all.admin(t).DeleteTopics(t.Context(), "t")
+		r.check(err)
+		r.check(deleted.Error())
+		r.createDiskless("t", 1)
+		r.uploadEach("t", 0, 2)
+		r.fill(r.all, "t", 2, 3)
+		time.Sleep(pastJournalInterval)
+
+		r.crashAll()
+		r.copyTree(staleDisk, r.nodeConfig(0).Data)
+		r.recoverFromFirst()
+		r.start(0, r.nodeConfig(0))
+		r.fill(r.nodes[0], "t", 3, 4)
+		r.expect(r.nodes[0], "t", 4)
+		r.expectIntactStore(r.nodes[0])
+	})
+}
+
 func TestLosingEveryReplicaOfTheCatalogLosesNoRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newMergingRig(t)
