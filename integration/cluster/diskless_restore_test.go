@@ -2,7 +2,9 @@ package cluster
 
 import (
 	"fmt"
+	"io/fs"
 	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -216,6 +218,7 @@ func TestARecoveryRepeatsASwitchThatTheSurvivorMissed(t *testing.T) {
 	})
 }
 
+// The old leader's journal reaches the store too late for the new leader, which uses its offsets again.
 func TestARestoreFollowsAnUncleanElection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newDisklessRig(t, 3)
@@ -227,8 +230,15 @@ func TestARestoreFollowsAnUncleanElection(t *testing.T) {
 		r.fill(r.nodes[0], "t", 100, 104)
 		time.Sleep(pastJournalInterval)
 		closeNode(t, r.nodes[1].Node)
+		sessions, err := r.disk.ReadDir("/store/journal/brokers")
+		r.check(err)
+		old := slices.IndexFunc(sessions, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), "1-2-") })
+		late := "/store/journal/brokers/" + sessions[old].Name()
+		withJournal := r.disk.CrashClone(nil, 0)
+		r.check(r.disk.RemoveAll(late))
 		r.start(2, r.nodeConfig(2))
 		r.fill(r.nodes[0], "t", 2, 3)
+		r.copyTree(withJournal, late)
 		time.Sleep(pastJournalInterval)
 		r.loseDisks(3)
 		r.expect(r.nodes[0], "t", 3)
