@@ -18,7 +18,7 @@ import (
 // out. The new quorum continues far beyond the survivor's last values, so that it repeats none.
 const (
 	termGap       = 100_000
-	producerIDGap = 1_000_000_000
+	ProducerIDGap = 1_000_000_000
 )
 
 // State says what the survivor has of a partition.
@@ -80,7 +80,7 @@ func (p *planner) records(clusterID string) iter.Seq[*record.Record] {
 		record.Of(&record.ControllerChange{NodeId: int32(p.self)}),
 		record.Of(&record.NodeAssignment{NodeId: int32(p.self), DirectoryId: p.home[:]}),
 		record.Of(&record.ProducerIDs{
-			Next: int64(old.NextProducerID()) + producerIDGap, BrokerId: int32(protocol.NoBroker), BrokerEpoch: -1,
+			Next: int64(old.NextProducerID()) + ProducerIDGap, BrokerId: int32(protocol.NoBroker), BrokerEpoch: -1,
 		}))
 	if old.MetadataLevel() >= record.LevelOfRegistry { // the lost quorum may even have created the topic
 		changes = append(changes, old.RegistryLossRecord(1))

@@ -38,7 +38,8 @@ type OpenTransactions map[OpenTransaction]int32
 // therefore aborted only if, in two scans in a row, its producer belongs to no transactional id at
 // all, according to every partition of __transaction_state in its current leader epoch. That is safe
 // because an id is in the coordinator's log before its producer writes anything, and keeps its
-// producer while a transaction remains to be ended.
+// producer while a transaction remains to be ended. After a recovery the coordinator may have missed
+// the transaction, so an id that has none to end does not count for a producer from before.
 func (r *Router) AbortHanging(ctx context.Context, open func() OpenTransactions) error {
 	s := hangingScanner{router: r, logger: r.Local.Logger}
 	timer := time.NewTimer(scanInterval)
@@ -79,6 +80,7 @@ func (s *hangingScanner) scan(ctx context.Context, open OpenTransactions) {
 		return
 	}
 	s.failures = 0
+	states.forgetOutdated(s.router.Locator.PredatesRecovery)
 	var orphaned, stale []OpenTransaction
 	s.suspects, orphaned, stale = s.suspects.next(maps.Keys(open), states)
 	for _, t := range orphaned {
@@ -92,6 +94,13 @@ func (s *hangingScanner) scan(ctx context.Context, open OpenTransactions) {
 
 // producerStates has, for each producer, the states of the transactional ids that it belongs to.
 type producerStates map[protocol.ProducerID][]string
+
+// forgetOutdated removes the outdated producers that have no transaction to end.
+func (s producerStates) forgetOutdated(outdated func(protocol.ProducerID) bool) {
+	maps.DeleteFunc(s, func(id protocol.ProducerID, states []string) bool {
+		return outdated(id) && !slices.ContainsFunc(states, isUnfinished)
+	})
+}
 
 // suspects are the open transactions that no coordinator was going to end at the last scan.
 type suspects map[OpenTransaction]suspect

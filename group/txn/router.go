@@ -22,6 +22,9 @@ type Locator interface {
 	// Leaderships has one entry for each partition of __transaction_state, all from the same
 	// metadata image. It is empty if the topic does not exist.
 	Leaderships() []Leadership
+	// PredatesRecovery reports whether a producer id is from before a recovery of the quorum. Its
+	// coordinator may know less about it than the partitions do.
+	PredatesRecovery(protocol.ProducerID) bool
 }
 
 // Sender sends requests to other brokers; see client.Pool.Send.

@@ -228,3 +228,35 @@ func TestARecoveryFromAStaleSurvivorKeepsJournaledDisklessRecords(t *testing.T) 
 		}
 	})
 }
+
+func TestTransactionsThatARecoveredCoordinatorHasMissedBlockNobody(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newDisklessRig(t, 3, "transaction.state.log.num.partitions", "1")
+		r.createDiskless("t", 1)
+		write := func(via *node, id, value string, commit bool) {
+			cl := via.client(t, kgo.TransactionalID(id), kgo.DefaultProduceTopic("t"))
+			defer cl.Close()
+			r.check(cl.BeginTransaction())
+			r.check(cl.ProduceSync(t.Context(), kgo.StringRecord(value)).FirstErr())
+			if commit {
+				r.check(cl.EndTransaction(t.Context(), kgo.TryCommit))
+			}
+			time.Sleep(time.Second) // for the marker
+		}
+		write(r.all, "returns", "a", true)
+		write(r.all, "stays away", "b", true)
+		staleDisk := r.disk.CrashClone(nil, 0)
+		write(r.all, "returns", "c", true)
+		write(r.all, "returns", "open", false)
+		write(r.all, "stays away", "open", false)
+		time.Sleep(pastJournalInterval)
+		r.crashAll()
+		r.copyTree(staleDisk, r.nodeConfig(0).Data)
+		r.recoverFromFirst()
+		r.start(0, r.nodeConfig(0))
+
+		write(r.nodes[0], "returns", "d", true)
+		time.Sleep(3 * time.Minute)
+		r.expectCommitted("0 a", "2 b", "4 c", "8 d")
+	})
+}

@@ -7,7 +7,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller"
+	"ottla/controller/image"
 	"ottla/controller/record"
+	"ottla/controller/recovery"
 	"ottla/group"
 	"ottla/group/txn"
 	"ottla/protocol"
@@ -28,7 +30,9 @@ func (n *Node) openTransactions(router *txn.Router) {
 		Settings: txn.SettingsOf(n.configs.values()), Cluster: cluster, Settle: n.store.Settle,
 		Logger: n.Logger, Metrics: n.metrics.transactions,
 		MaxBytes: func() int64 { return configs.values().Int("ottla.transactional.ids.max.bytes") },
-		Retired:  func(id protocol.ProducerID) bool { return cluster.images.Image().ProducerIDRetired(id) },
+		Retired: func(id protocol.ProducerID) bool {
+			return cluster.images.Image().ProducerIDRetired(id) || cluster.PredatesRecovery(id)
+		},
 	})
 	coordinator.RegisterMemoryMetrics(n.metrics.registry)
 	*router = txn.Router{Broker: n.id, Local: coordinator, Remote: pool, Locator: cluster, Settings: n.configs.values}
@@ -118,6 +122,14 @@ func (c *txnCluster) Leaderships() []txn.Leadership {
 		}
 	}
 	return all
+}
+
+// PredatesRecovery needs no record of the recovery, which has left gaps in leader epochs and producer ids.
+func (c *txnCluster) PredatesRecovery(id protocol.ProducerID) bool {
+	img := c.images.Image()
+	t := img.Topic(txn.Topic)
+	recovered := t != nil && t.Partitions[0].LeaderEpoch >= image.EpochGap
+	return recovered && id < img.NextProducerID()-recovery.ProducerIDGap/2
 }
 
 // transactions implements handlers.Transactions.
