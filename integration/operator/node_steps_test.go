@@ -22,7 +22,7 @@ func (h *history) restart(machines ...*machine) {
 
 // startClone runs a snapshot of the only node's disk for a while, with the same store.
 func (h *history) startClone(t *topic) {
-	if !h.health() { // an original that does not write the store cannot be told from a stopped one
+	if !h.flush() { // an original that does not write the store yet cannot be told from its clone
 		return
 	}
 	original := h.machines[0]
