@@ -18,6 +18,9 @@ const (
 	// maxSilence is the longest time without an upload on a broker that works: it sends the journal's heartbeat
 	// every ten seconds at least.
 	maxSilence = 15 * time.Second
+	// maxLatency is the slowest heartbeat of a broker that shows the store to work. A store that is slow for all
+	// lets some uploads of each broker through, and other leaders would do no better.
+	maxLatency = 3 * time.Second
 
 	// After another broker has been seen to upload, this one has so long to succeed too: for some probes of the
 	// diskless writer, for the next heartbeat, or for a request that has hung since an outage of the whole store.
@@ -48,8 +51,8 @@ type AccessOptions struct {
 	Logger  *slog.Logger
 }
 
-// AccessWatch compares this broker's uploads with those of the others. While the store is down for all, no broker
-// becomes cut off.
+// AccessWatch compares this broker's uploads with those of the others. While the store is down or slow for all, no
+// broker becomes cut off.
 type AccessWatch struct {
 	o AccessOptions
 
@@ -114,7 +117,11 @@ func (w *AccessWatch) step(ctx context.Context, now time.Time) {
 		w.suspicion = &suspicion{since: now, nextAsk: now.Add(askInterval), written: map[protocol.BrokerID]int64{}}
 	case s.witnessedAt.IsZero():
 		w.seekWitness(ctx, s, now)
-	case now.Sub(s.witnessedAt) >= s.patience(refusing):
+	case now.Sub(s.witnessedAt) < s.patience(refusing):
+	case !storesWell(w.describe(ctx, s.witness)): // the fault has reached the witness too
+		s.witnessedAt = time.Time{}
+		clear(s.written)
+	default:
 		w.o.Logger.Error("this broker cannot use the object store, although another can; its tiered and diskless "+
 			"partitions get other leaders. `ottla storage check` names the cause", "other_broker", s.witness)
 		w.probation = min(2*w.probation, maxProbation)
@@ -159,11 +166,15 @@ func (w *AccessWatch) seekWitness(ctx context.Context, s *suspicion, now time.Ti
 		}
 		before, asked := s.written[b.ID]
 		s.written[b.ID] = other.Store.BytesWritten
-		if asked && other.Store.BytesWritten > before && other.Diskless.Writes.Error == "" {
+		if asked && other.Store.BytesWritten > before && storesWell(other) {
 			s.witness, s.witnessedAt = b.ID, time.Now()
 			return
 		}
 	}
+}
+
+func storesWell(b *status.Broker) bool {
+	return b != nil && b.Diskless.Writes.Error == "" && b.Journal.LatencyMs <= maxLatency.Milliseconds()
 }
 
 // describe returns nil for a broker that does not answer, which proves nothing.

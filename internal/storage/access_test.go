@@ -18,6 +18,14 @@ import (
 type uploader struct {
 	phase   int
 	outages [][2]int // from and to, in seconds
+	slowAt  int      // from this second on, unless it is 0, its uploads take 20 seconds
+}
+
+func (u uploader) latency(second int) time.Duration {
+	if u.slowAt == 0 {
+		return 0
+	}
+	return time.Duration(min(20, max(0, second-u.slowAt))) * time.Second
 }
 
 func (u uploader) fails(second int) bool {
@@ -56,7 +64,10 @@ func cutOffTimes(t *testing.T, own, other uploader, diskless bool) (changes []in
 			record.Of(&record.Config{ResourceType: 4, Name: "ottla.storage.id", Value: new("id")}),
 		})
 		describe := func() *status.Broker {
-			return &status.Broker{Store: status.Store{BytesWritten: other.written(now())}}
+			return &status.Broker{
+				Store:   status.Store{BytesWritten: other.written(now())},
+				Journal: status.Journal{LatencyMs: other.latency(now()).Milliseconds()},
+			}
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 		defer cancel()
@@ -77,7 +88,7 @@ func TestOnlyABrokerThatFailsAloneIsCutOff(t *testing.T) {
 	for phase := range 10 {
 		for diskless, limit := range map[bool]int{true: 20, false: 42} {
 			times := func(own, other [][2]int) []int {
-				return cutOffTimes(t, uploader{0, own}, uploader{phase, other}, diskless)
+				return cutOffTimes(t, uploader{outages: own}, uploader{phase: phase, outages: other}, diskless)
 			}
 			alone := times([][2]int{{101, 200}}, nil)
 			if len(alone) != 2 || alone[0] > 101+limit || alone[1] < 215 || alone[1] > 230 {
@@ -92,6 +103,19 @@ func TestOnlyABrokerThatFailsAloneIsCutOff(t *testing.T) {
 			} {
 				if got := times(c[0], c[1]); len(got) > 0 {
 					t.Errorf("phase %d, diskless %t: %s gives changes at %v", phase, diskless, name, got)
+				}
+			}
+		}
+	}
+}
+
+func TestNoBrokerIsCutOffFromAStoreThatIsSlowForAll(t *testing.T) {
+	own := uploader{outages: [][2]int{{101, 300}}}
+	for phase := range 10 {
+		for _, slowAt := range []int{90, 105} { // before the first witness, and after it
+			for _, diskless := range []bool{false, true} {
+				if got := cutOffTimes(t, own, uploader{phase: phase, slowAt: slowAt}, diskless); len(got) > 0 {
+					t.Errorf("phase %d, slow from %d s, diskless %t: changes at %v", phase, slowAt, diskless, got)
 				}
 			}
 		}

@@ -27,7 +27,7 @@ func (s *Service) describe(topic string) *status.Broker {
 		j := s.o.Journal.Status()
 		b.Journal = status.Journal{
 			AgeMs: j.Age.Milliseconds(), IntervalMs: s.o.Settings().Int("ottla.storage.journal.interval.ms"),
-			Error: errorText(j.Err), OmittedSecrets: j.OmittedSecrets,
+			Error: errorText(j.Err), LatencyMs: j.Latency.Milliseconds(), OmittedSecrets: j.OmittedSecrets,
 			Behind: j.Behind, BehindMs: j.BehindFor.Milliseconds(), JournalChecks: journalChecks(j),
 		}
 		b.Safeguards = safeguard.InForce(s.o.Journal.Settings(), s.o.Settings())

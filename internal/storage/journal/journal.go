@@ -98,6 +98,8 @@ type Status struct {
 	// Age is the time since the store last had everything that this broker journals, or since Run began.
 	Age time.Duration
 	Err error // of the latest attempt, unless that only waits briefly for a new leadership
+	// Latency is how long the last heartbeat took, or how long the running one has taken if that is longer.
+	Latency time.Duration
 	// OmittedSecrets counts the SCRAM credentials, access keys, delegation tokens and passwords that a restore would
 	// lack, because the cluster has no secret. Only a broker that has uploaded the metadata knows it.
 	OmittedSecrets int
@@ -133,6 +135,9 @@ type Journal struct {
 	omitted    int
 	behind     backlogs
 	checks     checkResults
+
+	beatBegan time.Time // zero unless a heartbeat is running
+	beatTook  time.Duration
 }
 
 // New returns a journal that does nothing until Run or Flush is called.
@@ -265,6 +270,10 @@ func (j *Journal) Status() Status {
 	if !j.current.IsZero() {
 		s.Age = time.Since(j.current)
 	}
+	s.Latency = j.beatTook
+	if !j.beatBegan.IsZero() {
+		s.Latency = max(s.Latency, time.Since(j.beatBegan))
+	}
 	return s
 }
 
@@ -379,6 +388,7 @@ func (j *Journal) keepBeating(ctx context.Context) {
 
 // sendHeartbeat also counts and logs a failure.
 func (j *Journal) sendHeartbeat(ctx context.Context, period time.Duration) error {
+	defer j.timeHeartbeat()()
 	generation, err := j.o.Owner.Generation(ctx)
 	if err == nil {
 		err = j.putHeartbeat(ctx, generation, period)
@@ -388,6 +398,19 @@ func (j *Journal) sendHeartbeat(ctx context.Context, period time.Duration) error
 		j.o.Logger.Debug("cannot upload the journal's heartbeat", "error", err)
 	}
 	return err
+}
+
+// timeHeartbeat measures Status.Latency until end is called.
+func (j *Journal) timeHeartbeat() (end func()) {
+	began := time.Now()
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.beatBegan = began
+	return func() {
+		j.mu.Lock()
+		defer j.mu.Unlock()
+		j.beatBegan, j.beatTook = time.Time{}, time.Since(began)
+	}
 }
 
 func (j *Journal) putHeartbeat(ctx context.Context, generation prefix.Generation, period time.Duration) error {

@@ -138,6 +138,8 @@ type Journal struct {
 	AgeMs      int64  `json:"age_ms"` // since the store last had all that the broker journals
 	IntervalMs int64  `json:"interval_ms"`
 	Error      string `json:"error,omitempty"`
+	// LatencyMs is how long the store takes to accept the journal's heartbeat.
+	LatencyMs int64 `json:"latency_ms,omitempty"`
 	// OmittedSecrets counts the credentials that a restore would lack, because the cluster has no secret.
 	OmittedSecrets int `json:"omitted_secrets,omitempty"`
 	// Behind names the diskless partitions whose newest records are not journaled, because ordinary records must be
