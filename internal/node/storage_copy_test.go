@@ -99,6 +99,28 @@ func TestABrokerThatAMoveHasLeftBehindWritesNothing(t *testing.T) {
 	})
 }
 
+func TestABrokerThatAMoveHasLeftBehindWaitsWhileTheNewStoreIsDown(t *testing.T) {
+	inStorageCluster(t, func(c storageTestCluster) {
+		c.stopAll(c.startThree())
+		c.copyStore()
+		old := c.files("/live")
+		c.wantWriters(c.restartWith(movedStore, movedStore)...)
+		moved := c.files("/moved")
+		c.check(c.fs.RemoveAll("/moved"))
+
+		left := c.restartWith("", "", liveStore)[2]
+		c.wantCause(c.storeError(left), "broker 1 is running, but has not confirmed")
+		c.wantUnchanged("/live", old)
+
+		c.replaceFiles("/moved", moved)
+		time.Sleep(2 * time.Minute)
+		c.wantCause(c.storeError(left), "write another copy")
+		if n := left.storage.store.Written(); n > 0 {
+			c.Errorf("the refused broker has uploaded %d bytes, so it may keep its leaderships", n)
+		}
+	})
+}
+
 func TestARollingMoveWaitsForACompleteCopy(t *testing.T) {
 	inStorageCluster(t, func(c storageTestCluster) {
 		nodes := c.startThree()

@@ -140,6 +140,7 @@ func TestABrokerThatDoesNotSeeTheStoreCannotRegister(t *testing.T) {
 		}
 		_, err := c.try(1, "")
 		c.wantCause(err, "every broker must see its object store")
+		c.wantCause(err, "To move the store, copy it first")
 		if img := first.metadata.Image(); len(img.Brokers()) != 1 || len(img.Controllers()) != 1 {
 			c.Errorf("%d brokers and %d controllers are registered", len(img.Brokers()), len(img.Controllers()))
 		}

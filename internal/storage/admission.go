@@ -188,8 +188,9 @@ func (s *Store) isMajority(all answers) bool {
 	return 2*(1+len(all.brokers(answer.here))) > len(s.o.Image().Brokers())
 }
 
-// checkAbsent is for a minority that has been down while the others moved the store. The metadata then names a
-// process that began after the store's last upload, and has no marker there.
+// checkAbsent is for a minority that the others have left behind when they moved the store. Those that run may be
+// silent only because their own copy is down. Of those that have stopped, the metadata names a process that began
+// after this store's last upload, and has no marker here.
 func (s *Store) checkAbsent(ctx context.Context, markers []marker, silent []protocol.BrokerID) error {
 	q := &s.inquiry
 	if s.isMajority(q.answers) {
@@ -201,8 +202,12 @@ func (s *Store) checkAbsent(ctx context.Context, markers []marker, silent []prot
 	}
 	for _, id := range silent {
 		b := s.o.Image().Broker(id)
-		if b != nil && b.Fenced && int64(b.Epoch) > int64(newest) &&
-			!slices.Contains(markers, marker{q.generation, b.Incarnation}) {
+		switch {
+		case b == nil:
+		case !b.Fenced:
+			return fmt.Errorf("%w: broker %d is running, but has not confirmed that it uses %s too. If that lasts, "+
+				"run `ottla storage check`, and repair or stop that broker", errUnanswered, id, s.url)
+		case int64(b.Epoch) > int64(newest) && !slices.Contains(markers, marker{q.generation, b.Incarnation}):
 			return s.outdated(fmt.Sprintf("it has no trace of the last run of broker %d, unless that broker starts "+
 				"and sees it too", id))
 		}
@@ -251,8 +256,8 @@ func (s *Store) otherCopy(brokers []protocol.BrokerID, verb string) error {
 }
 
 func (s *Store) outdated(evidence string) error {
-	return fmt.Errorf("%s is %w: %w, because %s. Nothing is written or deleted there. Copy the store once more, or "+
-		"set ottla.storage.url back. If the newer copy is gone, %s",
+	return fmt.Errorf("%s is %w: %w, because %s. Nothing is written or deleted there. Copy the newer store into "+
+		"this one, or set ottla.storage.url to it. If the newer store is gone, %s",
 		s.url, errWrongStore, errOutdated, evidence, adviceToAcceptLoss)
 }
 

@@ -60,7 +60,7 @@ func (s *Store) askBrokers(ctx context.Context, g prefix.Generation, all answers
 	var asking sync.WaitGroup
 	for i, b := range brokers {
 		asking.Go(func() {
-			got[i], failures[i] = s.askBroker(ctx, questions, b, all[b.ID])
+			got[i], failures[i] = s.askBroker(ctx, questions, g, b, all[b.ID])
 			if failures[i] == nil && got[i].writesHere() && got[i].Generation == int32(g) {
 				enough()
 			}
@@ -91,13 +91,19 @@ func (s *Store) askBrokers(ctx context.Context, g prefix.Generation, all answers
 	return silent
 }
 
-func (s *Store) askBroker(ctx, questions context.Context, b *image.Broker, a answer) (answer, error) {
+func (s *Store) askBroker(
+	ctx, questions context.Context, g prefix.Generation, b *image.Broker, a answer,
+) (answer, error) {
 	resp, err := s.o.Ask(questions, b.ID, status.Request{Op: status.TellHistory, Incarnation: s.o.Incarnation.String()})
 	if err != nil {
 		return a, err
 	}
 	if resp.History == nil {
 		return a, errors.New("it has not read the store yet, or does not know this process")
+	}
+	// A writer compares itself only with writers. A probe would make a refused broker seem to upload.
+	if !resp.History.Writes && s.entered.Load() == int32(g) {
+		return a, errors.New("it does not write")
 	}
 	if a.incarnation != b.Incarnation || time.Since(a.probed) >= askTimeout {
 		found, err := s.findsProbeOf(ctx, b.ID)

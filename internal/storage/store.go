@@ -241,7 +241,12 @@ func (s *Store) CheckBeforeRegistering(ctx context.Context, id string) error {
 		s.checkSuperseded(ctx, ownerCheckTimeout)
 		return nil
 	}
-	if err := s.checkID(ctx, id); err != nil {
+	err := s.checkID(ctx, id)
+	if errors.Is(err, errNoID) { // this broker ends, so it cannot run the command that checkID names
+		err = fmt.Errorf("%w. To move the store, copy it first. If it has lost its objects, start the brokers with "+
+			"the URL that they have had, and follow `ottla cluster health`", s.wrong(errNoID))
+	}
+	if err != nil {
 		return fmt.Errorf("the cluster has tiered topics or tables, so every broker must see its object store: %w", err)
 	}
 	s.checkSuperseded(ctx, ownerCheckTimeout)
