@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/storage/status"
+	"ottla/protocol"
 )
 
 // KindRecordsLost is a notice: a new leader has found committed offsets neither in its log nor in the object store.
@@ -117,6 +118,9 @@ func (l Loss) Forecast() string {
 	name, s := fmt.Sprintf("%s-%d", l.Topic, l.Partition), l.stored
 	var sentences []string
 	switch {
+	case l.Topic == protocol.CatalogTopic:
+		sentences = append(sentences, name+" would lose its lists of objects, which leaders then rebuild from the "+
+			"object store. Records that were deleted recently may return")
 	case l.storeErr != nil:
 		sentences = append(sentences, fmt.Sprintf("%s would keep what the object store has, if the topic is tiered or "+
 			"diskless, and lose the rest. That cannot be counted: %v", name, l.storeErr))
@@ -142,6 +146,9 @@ func (l Loss) Result() string {
 	name := fmt.Sprintf("%s-%d", l.Topic, l.Partition)
 	if l.online == nil {
 		return name + " has a leader again, which serves no client yet. `ottla cluster health` says what it waits for."
+	}
+	if l.Topic == protocol.CatalogTopic {
+		return name + " is online again, and leaders list their objects again. Check them with `ottla storage verify`."
 	}
 	kept := *l.online
 	switch s := l.stored; { // producers may have written since
