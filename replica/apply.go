@@ -147,12 +147,22 @@ func moved(img *image.Image, was, is *image.Partition) bool {
 	return was.Reassignment != nil && is.Reassignment == nil && slices.Contains(was.Reassignment.Adding, is.Leader) && leader != nil && leader.Active()
 }
 
-// open makes the replica known; its log touches nothing on disk before its first use. Nil if the store refuses it.
-func (m *Manager) open(t *image.Topic, partition int32, settings topicSettings) *Partition {
+// newPartition returns a replica without a log.
+func (m *Manager) newPartition(t *image.Topic) *Partition {
 	p := &Partition{hostedTopic: m.hosted(t), past: protocol.NoLeaderEpoch}
 	p.epoch.Store(int32(protocol.NoLeaderEpoch))
 	p.since.Store(int32(protocol.NoLeaderEpoch))
 	p.unclean.Store(int32(protocol.NoLeaderEpoch))
+	return p
+}
+
+// open makes the replica known; its log touches nothing on disk before its first use. Nil if the store refuses it.
+func (m *Manager) open(t *image.Topic, partition int32, settings topicSettings) *Partition {
+	if p := m.takeBack(t, partition, settings); p != nil {
+		m.count++
+		return p
+	}
+	p := m.newPartition(t)
 	tp := protocol.TopicPartition{Topic: t.Name, Partition: partition}
 	m.vacate(tp)
 	settings.log = settings.logConfig(partition)
@@ -188,7 +198,7 @@ func (m *Manager) delete(p *Partition) {
 	p.resign()
 	m.count--
 	m.checkpoint.moved()
-	m.discard(p.log)
+	m.discard(p)
 }
 
 // hosts tells whether a broker is to have a replica. It has none of a partition that it has given up: see mend.go.

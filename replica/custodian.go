@@ -17,6 +17,9 @@ type Custodian interface {
 	// Retire takes the log of a tiered partition that is no longer assigned to this broker. It calls release once the
 	// log may be deleted, unless the log is closed first. It must not wait.
 	Retire(l *log.Log, release func())
+	// MayRestartFollower reports whether a follower may give up its records, and continue at the tiered end. It must
+	// not wait, and is asked again while it refuses.
+	MayRestartFollower(l *log.Log) bool
 }
 
 // trustingCustodian stands in where Options has none.
@@ -24,6 +27,7 @@ type trustingCustodian struct{}
 
 func (trustingCustodian) Release(_ *log.Log, to protocol.Offset) protocol.Offset { return to }
 func (trustingCustodian) Retire(_ *log.Log, release func())                      { release() }
+func (trustingCustodian) MayRestartFollower(*log.Log) bool                       { return true }
 
 var _ log.Custodian = (*observer)(nil)
 
@@ -42,28 +46,44 @@ func (m *Manager) leftTiered(img *image.Image, id protocol.TopicID, partition in
 }
 
 // discard has the log of a former replica deleted, as soon as the custodian allows.
-func (m *Manager) discard(l *log.Log) {
+func (m *Manager) discard(p *Partition) {
+	l := p.log
 	if m.leftTiered(m.Newest(), l.TopicID(), l.TopicPartition().Partition) == nil {
 		m.deletions.add(l)
 		return
 	}
-	m.deletions.hold(l)
-	m.custodian.Retire(l, func() { m.deletions.release(l) })
+	m.deletions.hold(p)
+	m.custodian.Retire(l, func() { m.deletions.release(p) })
 }
 
-// strayObserver observes a tiered log that waits for its deletion.
-type strayObserver struct {
-	log.NopObserver
-	log.Custodian
+// takeBack returns the former replica that waits for the custodian, or nil. It goes on like one whose broker has been
+// down while the partition moved away and back.
+func (m *Manager) takeBack(t *image.Topic, partition int32, settings topicSettings) *Partition {
+	p := m.deletions.takeHeld(protocol.TopicPartition{Topic: t.Name, Partition: partition}, t.ID)
+	if p == nil {
+		return nil
+	}
+	p.mu.Lock()
+	p.flags.set(completeLog, false)
+	p.mu.Unlock()
+	p.log.SetConfig(settings.logConfig(partition))
+	return p
 }
 
-// openStray opens a directory that the metadata does not assign to this broker.
-func (m *Manager) openStray(img *image.Image, f log.Folder) (*log.Log, error) {
+// discardStray has a directory deleted that the metadata does not assign to this broker.
+func (m *Manager) discardStray(img *image.Image, f log.Folder) (err error) {
 	tp := protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}
 	t := m.leftTiered(img, f.ID, f.Partition)
 	if t == nil {
-		return m.store.Open(tp, f.ID, log.DefaultConfig(), log.NopObserver{})
+		l, err := m.store.Open(tp, f.ID, log.DefaultConfig(), log.NopObserver{})
+		if err == nil {
+			m.deletions.add(l)
+		}
+		return err
 	}
-	settings := m.topicSettings(img, t)
-	return m.store.Open(tp, f.ID, settings.logConfig(f.Partition), strayObserver{Custodian: m.custodian})
+	p, settings := m.newPartition(t), m.topicSettings(img, t)
+	if p.log, err = m.store.Open(tp, f.ID, settings.logConfig(f.Partition), (*observer)(p)); err == nil {
+		m.discard(p)
+	}
+	return err
 }

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"log/slog"
 	"sync"
 
@@ -17,10 +16,10 @@ type deletions struct {
 
 	mu      sync.Mutex
 	waiting map[protocol.TopicPartition]*log.Log
-	held    map[protocol.TopicPartition]*log.Log // until the custodian releases them
-	order   []protocol.TopicPartition            // in which they came; who was claimed since is not waiting any more
-	running protocol.TopicPartition              // the one that Run deletes now; no topic: none
-	done    chan struct{}                        // closed when it is
+	held    map[protocol.TopicPartition]*Partition // until the custodian releases them
+	order   []protocol.TopicPartition              // in which they came; who was claimed since is not waiting any more
+	running protocol.TopicPartition                // the one that Run deletes now; no topic: none
+	done    chan struct{}                          // closed when it is
 }
 
 // add has l deleted, some time soon.
@@ -40,20 +39,32 @@ func (d *deletions) enqueue(l *log.Log) {
 	}
 }
 
-// hold keeps l until release is called, or until a new replica needs its name.
-func (d *deletions) hold(l *log.Log) {
+// hold keeps a former replica until release or takeHeld is called, or until another topic needs its name.
+func (d *deletions) hold(p *Partition) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.held[l.TopicPartition()] = l
+	d.held[p.log.TopicPartition()] = p
 }
 
-func (d *deletions) release(l *log.Log) {
+func (d *deletions) release(p *Partition) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if tp := l.TopicPartition(); d.held[tp] == l {
+	if tp := p.log.TopicPartition(); d.held[tp] == p {
 		delete(d.held, tp)
-		d.enqueue(l)
+		d.enqueue(p.log)
 	}
+}
+
+// takeHeld returns the held replica of a partition if its log is online, or nil.
+func (d *deletions) takeHeld(tp protocol.TopicPartition, id protocol.TopicID) *Partition {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	p := d.held[tp]
+	if p == nil || p.log.TopicID() != id || p.log.Err() != nil {
+		return nil
+	}
+	delete(d.held, tp)
+	return p
 }
 
 // take is a log to delete, nil if there is none. The caller calls end afterwards.
@@ -91,9 +102,12 @@ func (d *deletions) pending(tp protocol.TopicPartition) bool {
 func (d *deletions) claim(tp protocol.TopicPartition) (*log.Log, <-chan struct{}) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if l := cmp.Or(d.waiting[tp], d.held[tp]); l != nil {
-		delete(d.waiting, tp)
+	if p := d.held[tp]; p != nil {
 		delete(d.held, tp)
+		return p.log, nil
+	}
+	if l := d.waiting[tp]; l != nil {
+		delete(d.waiting, tp)
 		return l, nil
 	}
 	if d.running == tp {
@@ -138,15 +152,13 @@ func (m *Manager) removeStrays(img *image.Image) {
 		if f.Topic == protocol.MetadataTopic || m.belongs(img, f) {
 			continue
 		}
-		l, err := m.openStray(img, f)
-		if err != nil {
+		if err := m.discardStray(img, f); err != nil {
 			m.logger.Error("cannot remove stray replica", slog.String("partition", tp.String()), slog.Any("error", err))
 			continue
 		}
 		m.logger.Warn("removing stray replica: the cluster metadata does not assign it to this broker",
 			slog.String("partition", tp.String()), slog.String("topic_id", f.ID.String()),
 			slog.String("directory", f.Directory))
-		m.discard(l)
 	}
 }
 

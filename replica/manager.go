@@ -103,7 +103,7 @@ func New(o Options) *Manager {
 	m.drops.all = map[*Partition][]drop{}
 	m.wake = make(chan struct{}, 1)
 	m.deletions = deletions{
-		wake: m.wake, waiting: map[protocol.TopicPartition]*log.Log{}, held: map[protocol.TopicPartition]*log.Log{},
+		wake: m.wake, waiting: map[protocol.TopicPartition]*log.Log{}, held: map[protocol.TopicPartition]*Partition{},
 	}
 	m.checkpoint.wake = m.wake
 	m.checkpoint.delay = o.Settings().Millis("replica.high.watermark.checkpoint.interval.ms")

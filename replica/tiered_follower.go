@@ -168,6 +168,8 @@ func (f *follow) restartTiered(o *peer.Portion) error {
 			"the leader of %s uses tiered storage, but this broker's metadata does not say so", l.TopicPartition())
 	case o.Restart.Offset <= l.LogEndOffset():
 		return nil // the answer to a request that was sent twice
+	case o.LogStart < l.LogEndOffset() && !f.part.manager.custodian.MayRestartFollower(l):
+		return fmt.Errorf("%s keeps its records until their copy in the store is confirmed", l.TopicPartition())
 	}
 	r := log.Restart{LogStart: o.LogStart, Offset: o.Restart.Offset, Producers: o.Restart.Producers}
 	for _, e := range o.Restart.Epochs {

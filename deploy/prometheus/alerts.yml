@@ -304,7 +304,18 @@ groups:
           summary: "The uploads of {{ or $value `some` }} tiered partitions are overdue."
           runbook_url: docs/troubleshooting.md#ottlauploadsoverdue
 
-      # A new leader knows of a damaged object only once it is read again, so this looks back.
+      - alert: OttlaRecordsKept
+        expr: |
+          ottla_storage_unconfirmed_replicas > 0
+          or ignoring (alertname) ottla:held_alerts{alertname="OttlaRecordsKept"}
+        for: 15m
+        keep_firing_for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} keeps tiered records on its disk, because it cannot confirm their objects."
+          runbook_url: docs/troubleshooting.md#ottlarecordskept
+
+      # A new leader finds a corrupt object only once it is read again, so this looks back.
       - alert: OttlaObjectsDamaged
         expr: |
           sum by (job) (max_over_time(ottla_storage_damaged_objects[6h])) > 0

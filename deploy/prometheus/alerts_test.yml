@@ -328,6 +328,16 @@ tests:
         eval_time: 80m
         exp_samples: []
 
+  # Records that are kept for a moment raise no alert.
+  - interval: 1m
+    input_series:
+      - {series: 'ottla_storage_unconfirmed_replicas{job="ottla", instance="a"}', values: 3x60}
+      - {series: 'ottla_storage_unconfirmed_replicas{job="ottla", instance="b"}', values: 0x40 1x4 0x20}
+    promql_expr_test:
+      - expr: count by (alertname) (ALERTS{alertstate="firing"})
+        eval_time: 45m
+        exp_samples: [{labels: '{alertname="OttlaRecordsKept"}', value: 1}]
+
   # Planned waiting raises no alert.
   - interval: 1m
     input_series:

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla"
 	"ottla/internal/admin"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/object"
@@ -157,6 +158,49 @@ func TestAReplicaThatIsMovedAwayStaysUntilTheStoreHasItsRecords(t *testing.T) {
 			_, err := r.disk.Stat("/data2/t-0")
 			return err != nil
 		})
+		r.expectOnlyInStore(0)
+	})
+}
+
+func TestAReplicaThatIsMovedAwayAndBackKeepsTheLastCopy(t *testing.T) {
+	for _, restarts := range []bool{false, true} {
+		t.Run(fmt.Sprint("restarts=", restarts), func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newCustodyRig(t, 3)
+				r.reassign(r.all, "t", 3)
+				key := r.upload(5)
+				r.upload(5)
+				r.reassign(r.all, "t", 3, 2)
+				r.faults.Set(vfs.Rule{Ops: vfs.OpWrite, Path: "/store/objects/", Err: syscall.EACCES})
+				r.lose(key)
+				r.reassign(r.all, "t", 2)
+				if restarts {
+					r.restart(2)
+				}
+				r.append(2)
+				r.reassign(r.all, "t", 2, 3)
+				r.faults.Set()
+				await(t, 3*time.Minute, "the object is uploaded again", func() bool { return len(r.rangeKeys()) == 2 })
+				r.reassign(r.all, "t", 3)
+				r.upload(1)
+				r.expectOnlyInStore(0)
+			})
+		})
+	}
+}
+
+func TestAFollowerThatHasBeenDownUploadsALostObjectBeforeItRestarts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 3)
+		r.reassign(r.all, "t", 1, 3)
+		key := r.upload(5)
+		closeNode(t, r.nodes[2].Node)
+		r.append(5)
+		r.setConfigsVia(r.all, "t", "local.retention.ms", "1")
+		await(t, time.Minute, "the leader's log is empty", func() bool { return r.localStart() == int64(r.next) })
+		r.lose(key)
+		r.startAll(0, map[int]ottla.Config{2: r.nodeConfig(2)})
+		await(t, 3*time.Minute, "broker 3 is in sync", func() bool { return len(r.partition(r.all, "t").ISR) == 2 })
 		r.expectOnlyInStore(0)
 	})
 }

@@ -8,6 +8,7 @@ import (
 	"ottla/internal/storage"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/custody"
+	"ottla/internal/storage/tier"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/peer"
@@ -38,7 +39,7 @@ func (n *Node) openCustody() {
 	}
 	t.custody = custodyParts{repairs: repairs, Custodian: custody.New(custody.Options{
 		Bucket: t.store.Bucket, Owner: t.store, Logger: n.Logger,
-		Suspect: repairs.Suspect, CheckRewritten: repairs.CheckRewritten,
+		Suspect: repairs.Suspect, CheckRewritten: repairs.CheckRewritten, CanRebuild: tier.CanRebuild,
 		Excerpt: func(ctx context.Context, p protocol.TopicIDPartition, from protocol.Offset) (catalog.Entry, error) {
 			return t.catalog.client.Excerpt(ctx, p, from)
 		},

@@ -131,7 +131,7 @@ func (n *Node) openStorage() (err error) {
 		Activation: func(id protocol.TopicID) (int32, protocol.Offset) { return storage.Activation(newestImage(), id) },
 		FS:         t.bucket.FS, ScratchDir: path.Join(n.dirs[0], scratchDirectory),
 		Logger: n.Logger, Metrics: tier.NewMetrics(registry), FirstSequence: rand.Int64N(1e9) * 1e6,
-		OtherBrokers: t.custody.repairs.OtherBrokers,
+		OtherBrokers: t.custody.repairs.OtherBrokers, MayRestart: t.custody.MayRestartLeader,
 	})
 	t.custody.repairs.Tier = t.tier
 	n.openZones(cache)

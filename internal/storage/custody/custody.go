@@ -4,6 +4,7 @@
 //	what is deleted                       the copy that must be readable now
 //	a local segment of a tiered topic     the listed objects for its offsets
 //	a replica that was reassigned away    the same
+//	a log that restarts at the tiered end those of them that it could upload again
 //	a shared object                       the recent objects of all diskless partitions
 //	a range object that was replaced      the listed object that stands for its offsets
 //
@@ -37,7 +38,9 @@ type Options struct {
 	Suspect func(context.Context, protocol.TopicIDPartition, object.Range) error
 	// CheckRewritten has the leaders of all diskless partitions run tier.Manager.CheckRewritten.
 	CheckRewritten func(context.Context) error
-	Logger         *slog.Logger
+	// CanRebuild is tier.CanRebuild.
+	CanRebuild func(*log.Log, *catalog.Entry, object.Range) bool
+	Logger     *slog.Logger
 }
 
 // Custodian is one broker's owner of the rule. It is safe for concurrent use, and releases no local record before
@@ -45,10 +48,12 @@ type Options struct {
 type Custodian struct {
 	o        Options
 	readBack allowance
+	corrupt  corruptObjects
 	woken    chan struct{}
 
 	mu       sync.Mutex
 	replicas map[*log.Log]*replica // until the log is closed
+	restarts map[*log.Log]*replica // with checks of their own, which pass over some lost objects
 	queue    []*replica            // those that wait for a check
 	running  int
 	swept    time.Time // when the latest deletion of shared objects ended
@@ -56,7 +61,9 @@ type Custodian struct {
 
 // New returns a custodian. It does no I/O.
 func New(o Options) *Custodian {
-	return &Custodian{o: o, woken: make(chan struct{}, 1), replicas: map[*log.Log]*replica{}}
+	return &Custodian{
+		o: o, woken: make(chan struct{}, 1), replicas: map[*log.Log]*replica{}, restarts: map[*log.Log]*replica{},
+	}
 }
 
 const (
@@ -77,6 +84,7 @@ func (c *Custodian) Run(ctx context.Context) {
 		case <-c.woken:
 		case <-retries:
 			c.retry()
+			c.corrupt.expire()
 		case <-ctx.Done():
 			return
 		}
@@ -115,6 +123,7 @@ func (c *Custodian) retry() {
 			c.enqueue(r)
 		}
 	}
+	c.retryRestarts()
 }
 
 // enqueue has a replica checked, unless that is planned or under way. The caller holds mu.

@@ -12,6 +12,7 @@ import (
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/object"
+	"ottla/log"
 	"ottla/protocol"
 )
 
@@ -30,6 +31,8 @@ type survey struct {
 	// toIfListed extends the survey over whatever the catalog lists below it.
 	toIfListed protocol.Offset
 	readBack   protocol.Offset // the objects below it need not be read whole again
+	// replaceableBy, unless it is nil, makes the survey pass over the lost objects that this log cannot replace.
+	replaceableBy *log.Log
 }
 
 // lostObject is the error about a listed object that is missing or corrupt.
@@ -59,7 +62,11 @@ func (c *Custodian) run(ctx context.Context, s survey) (reached protocol.Offset,
 			if reached >= end {
 				break
 			}
-			if err := c.inspect(ctx, s.partition, r, r.Next > s.readBack); err != nil {
+			err := c.inspect(ctx, s.partition, r, r.Next > s.readBack)
+			if isLost(err) && s.replaceableBy != nil && !c.o.CanRebuild(s.replaceableBy, &e, r) {
+				err = nil
+			}
+			if err != nil {
 				return reached, err
 			}
 			reached = r.Next
@@ -87,9 +94,14 @@ func (c *Custodian) excerpt(ctx context.Context, p protocol.TopicIDPartition, fr
 func (c *Custodian) inspect(ctx context.Context, p protocol.TopicIDPartition, r object.Range, whole bool) (err error) {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	if whole && c.readBack.take(r.Size()) {
+	key := object.Key(p, r.ID, r.Base)
+	switch found, known := c.corrupt.get(key); {
+	case known && time.Since(found.at) < corruptPause:
+		err = found.err
+	case known || whole && c.readBack.take(r.Size()):
 		err = c.readWhole(ctx, p, r)
-	} else {
+		c.corrupt.note(key, err)
+	default:
 		_, err = object.ReadFooter(ctx, c.o.Bucket, p, r)
 	}
 	if object.Damaged(err) {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"maps"
 	"slices"
 	"time"
 
@@ -27,6 +28,7 @@ type replica struct {
 
 	dropTo  protocol.Offset // the segments below it wait for a check
 	release func()          // deletes the whole log; nil unless it is retired
+	restart *restart        // nil unless it is in Custodian.restarts
 
 	readBack protocol.Offset // the objects below it have been read whole, as far as the allowance went
 	// The objects for the log's records below seen were there at seenAt.
@@ -119,7 +121,7 @@ func (c *Custodian) check(ctx context.Context, r *replica) {
 	switch {
 	case err == nil && asked.release != nil:
 		asked.release()
-	case reached > s.from:
+	case reached > s.from && asked.restart == nil:
 		r.log.CheckLocalRetention()
 	}
 }
@@ -152,6 +154,9 @@ func (c *Custodian) planSurvey(r *replica) survey {
 	if r.release != nil { // it does not know what has been tiered since its last contact with the leader
 		s.to, s.toIfListed = end, l.LogEndOffset()
 	}
+	if r.restart != nil {
+		s.toIfListed, s.replaceableBy = l.LogEndOffset(), l
+	}
 	return s
 }
 
@@ -177,7 +182,13 @@ func (c *Custodian) noteDoubt(r *replica, err error, began time.Time) {
 func (c *Custodian) Status() (kept []status.Kept) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	all := maps.Clone(c.restarts)
 	for l, r := range c.replicas {
+		if r.doubt != nil {
+			all[l] = r
+		}
+	}
+	for l, r := range all {
 		if r.doubt == nil || l.Err() != nil {
 			continue
 		}

@@ -10,6 +10,7 @@ import (
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/remote"
+	"ottla/log"
 	"ottla/log/batch"
 	"ottla/log/vfs"
 	"ottla/protocol"
@@ -25,6 +26,9 @@ type Options struct {
 	Journal func(context.Context) (*journal.View, error)
 	// OtherBrokers returns a Rebuilder for each running broker but this one. nil: there are none.
 	OtherBrokers func() []Rebuilder
+	// MayRestart reports whether a held leader may give up the records in its log now. It must not wait, and is
+	// asked again while it refuses. nil: always.
+	MayRestart func(*log.Log) bool
 	// Shared is spool.Options.Cached.
 	Shared func(p []byte, o batch.SharedObject, position int32) bool
 	// Settings returns the current settings. Each Step calls it, so it must be cheap. nil: the

@@ -11,6 +11,7 @@ import (
 	"math"
 	"slices"
 
+	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/diskless/spool"
 	"ottla/internal/storage/object"
 	"ottla/log"
@@ -24,17 +25,20 @@ import (
 type Rebuild struct {
 	Partition protocol.TopicIDPartition
 	Lost      object.Range
-	From      protocol.Offset // Lost.Base, or the entry's start if that is higher
+	From      protocol.Offset // Lost.Base, the entry's start if that is higher, or the end of the previous part
 	Cleaned   protocol.Offset // of the entry; at most From, or at least Lost.Next
 	Previous  *object.Range   // the object that ends at From, for its producer state; nil if there is none
 	ID        object.ID       // of the new object, from the leader's claim
 }
 
-func (r *Rebuild) compacted() bool { return r.From < r.Cleaned }
+func (r *Rebuild) compacted() bool       { return r.From < r.Cleaned }
+func (r *Rebuild) partlyCompacted() bool { return r.compacted() && r.Cleaned < r.Lost.Next }
 
 // Rebuilt is the answer to a Rebuild.
 type Rebuilt struct {
-	Range *object.Range // of the uploaded object; nil if the replica lacks some of the records
+	// Range is that of the uploaded object, or nil if the replica lacks some of the records. It ends before
+	// Rebuild.Lost if they do not fit one object, as those of an object.Lost may not.
+	Range *object.Range
 	// LocalStart is the offset from which on the replica has records of the partition, or NoRecords.
 	LocalStart protocol.Offset
 }
@@ -69,6 +73,13 @@ func (m *Manager) Rebuild(ctx context.Context, l *log.Log, r Rebuild) (Rebuilt, 
 	return result, nil
 }
 
+// CanRebuild reports whether a log seems to have all the records of one of e's objects.
+func CanRebuild(l *log.Log, e *catalog.Entry, lost object.Range) bool {
+	r := Rebuild{Lost: lost, From: max(lost.Base, e.Start), Cleaned: e.Cleaned}
+	usable, err := hasHistory(l, r)
+	return err == nil && usable && !r.partlyCompacted() && !initial(e) && l.StoredStartOffset() <= r.From
+}
+
 // hasHistory reports whether the log agrees with the bucket up to the end of an object, and knows how that object's
 // transactions ended. Two logs that have the same leader epoch at an offset are equal up to there.
 func hasHistory(l *log.Log, r Rebuild) (bool, error) {
@@ -100,7 +111,7 @@ func (m *Manager) putAgain(ctx context.Context, l *log.Log, r Rebuild) (*object.
 	if err != nil {
 		return nil, err
 	}
-	f.UploadedMs = r.Lost.UploadedMs // retention counts from it if the records have no timestamps
+	f.UploadedMs = cmp.Or(r.Lost.UploadedMs, f.UploadedMs) // retention counts from it if the records have no timestamps
 	if f, err = w.FinishReplacement(*f); err != nil {
 		return nil, err
 	}
@@ -126,7 +137,10 @@ func (m *Manager) producersBefore(ctx context.Context, r Rebuild) ([]byte, error
 	return f.Producers, nil
 }
 
-// copyAgain appends the records to w.
+// errObjectFull ends the walk over a log at the size of an object.
+var errObjectFull = errors.New("the object is full")
+
+// copyAgain appends as many of the records to w as fit an object.
 func (m *Manager) copyAgain(ctx context.Context, l *log.Log, r Rebuild, w *object.Writer) (meta object.Meta, err error) {
 	meta = object.Meta{ID: r.ID, Next: r.Lost.Next, ProducerExpirationMs: l.Config().ProducerExpirationMs}
 	source := logSource{ctx: ctx, log: l, pointers: m.spool.NewReader(nil)}
@@ -139,17 +153,22 @@ func (m *Manager) copyAgain(ctx context.Context, l *log.Log, r Rebuild, w *objec
 		}
 		filter = c.filter
 	}
+	maxBytes := max(m.o.Settings().withDefaults().ObjectBytes, r.Lost.DataSize)
 	err = source.each(r.From, r.Lost.Next, func(h *batch.Header, b []byte) error {
 		kept, err := filter(h, b)
 		if err != nil {
 			return err
 		}
+		if w.Size() > 0 && w.Size()+int64(len(kept)) > maxBytes {
+			meta.Next = h.BaseOffset
+			return errObjectFull
+		}
 		return w.Append(kept)
 	})
-	if err != nil {
+	if err != nil && !errors.Is(err, errObjectFull) {
 		return meta, err
 	}
-	if meta.Aborted, err = l.AbortedBetween(r.From, r.Lost.Next); err != nil {
+	if meta.Aborted, err = l.AbortedBetween(r.From, meta.Next); err != nil {
 		return meta, err
 	}
 	if r.compacted() { // their records are gone, and their markers may be
@@ -160,7 +179,8 @@ func (m *Manager) copyAgain(ctx context.Context, l *log.Log, r Rebuild, w *objec
 		return meta, errors.Join(errors.New("the log has been truncated meanwhile"), err)
 	}
 	// Replicas compact independently. This one may have removed a tombstone whose value is in an earlier object.
-	if l.MayHaveGaps() && !r.compacted() && r.Previous != nil && w.Size() != r.Lost.DataSize {
+	differs := meta.Next < r.Lost.Next || r.Previous != nil && w.Size() != r.Lost.DataSize
+	if l.MayHaveGaps() && !r.compacted() && differs {
 		return meta, errors.New("the log has been compacted differently from the object")
 	}
 	return meta, nil

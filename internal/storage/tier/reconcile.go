@@ -143,6 +143,9 @@ func (p *Partition) restart(l *log.Log, e *catalog.Entry, t *tail, reason error,
 	if t == nil {
 		return p.awaitTail(false)
 	}
+	if may := p.m.o.MayRestart; may != nil && !may(l) {
+		return errOvertaken // the custodian reports a long wait
+	}
 	var state producer.State
 	if len(t.producers) > 0 {
 		if err := state.Load(t.producers); err != nil {

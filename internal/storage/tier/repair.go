@@ -168,7 +168,7 @@ func (p *Partition) repairRange(ctx context.Context, lost object.Range) (failure
 	return &notOnDisk{localStart, lost.Next}
 }
 
-// replaceLost has one broker upload the object under a new ID, and commits it.
+// replaceLost has one broker upload the object's records under new IDs, and commits them.
 func (p *Partition) replaceLost(ctx context.Context, lost object.Range, rebuild Rebuilder) (answer Rebuilt, _ error) {
 	g, err := p.generation()
 	if err != nil {
@@ -176,31 +176,48 @@ func (p *Partition) replaceLost(ctx context.Context, lost object.Range, rebuild 
 	}
 	p.m.mu.Lock()
 	c, e := p.claim, p.entry.Load()
+	p.m.mu.Unlock()
 	if c == nil || !lists(e, lost.ID) {
-		p.m.mu.Unlock()
 		return answer, errOvertaken
 	}
 	r := Rebuild{Partition: p.lead.Partition, Lost: lost, From: max(lost.Base, e.Start), Cleaned: e.Cleaned}
-	r.ID = c.newID(g)
-	p.m.mu.Unlock()
-	defer func() {
-		p.m.mu.Lock()
-		defer p.m.mu.Unlock()
-		c.retire(r.ID)
-	}()
-	if r.compacted() && e.Cleaned < lost.Next {
+	if r.partlyCompacted() {
 		return answer, errors.New("only a part of it has been compacted")
 	}
 	if i := rangeAt(e, r.From); i > 0 {
 		r.Previous = &e.Ranges[i-1]
 	}
+	var ids []object.ID
+	defer func() {
+		p.m.mu.Lock()
+		defer p.m.mu.Unlock()
+		for _, id := range ids {
+			c.retire(id)
+		}
+	}()
+	replace := catalog.Request{Op: catalog.Replace, Old: []object.ID{lost.ID}}
+	for r.From < lost.Next {
+		if len(replace.Old)+len(replace.Ranges) == catalog.MaxObjects {
+			return answer, fmt.Errorf("its records need more than %d objects; raise ottla.storage.object.bytes",
+				len(replace.Ranges))
+		}
+		p.m.mu.Lock()
+		r.ID = c.newID(g)
+		p.m.mu.Unlock()
+		ids = append(ids, r.ID)
+		if answer, err = rebuild.inTime(ctx, r); err != nil || answer.Range == nil {
+			return answer, err
+		}
+		replace.Ranges = append(replace.Ranges, *answer.Range)
+		r.From, r.Previous = answer.Range.Next, answer.Range
+	}
+	return answer, p.commit(c, replace, nil)
+}
+
+func (rebuild Rebuilder) inTime(ctx context.Context, r Rebuild) (Rebuilt, error) {
 	ctx, cancel := context.WithTimeout(ctx, putTimeout)
 	defer cancel()
-	if answer, err = rebuild(ctx, r); err != nil || answer.Range == nil {
-		return answer, err
-	}
-	replace := catalog.Request{Op: catalog.Replace, Old: []object.ID{lost.ID}, Ranges: []object.Range{*answer.Range}}
-	return answer, p.commit(c, replace, nil)
+	return rebuild(ctx, r)
 }
 
 // rangeAt returns the index of the object that stands for an offset, or the number of objects.

@@ -1,0 +1,49 @@
+package custody
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"ottla/internal/storage/bucket/buckettest"
+	"ottla/internal/storage/object"
+	"ottla/log/batch"
+	"ottla/protocol"
+)
+
+func TestAnIntactFooterDoesNotClearACorruptObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		must := func(err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		store, p := buckettest.NewMemory(), protocol.TopicIDPartition{ID: protocol.TopicID{1}}
+		w, err := object.NewWriter(p, 0, nil)
+		must(err)
+		defer w.Close()
+		builder := batch.NewBuilder()
+		builder.Add(1, nil, []byte("value"))
+		must(w.Append(builder.Build(nil)))
+		f, err := w.Finish(object.Meta{ID: object.ID{Generation: 1, Claim: 1}})
+		must(err)
+		must(w.Put(t.Context(), store))
+		key := object.Key(p, f.ID, 0)
+		intact, corrupt := store.Bytes(key), store.Bytes(key)
+		corrupt[batch.HeaderSize]++
+		store.Set(key, corrupt)
+
+		c := New(Options{Bucket: store})
+		for range 3 {
+			if err := c.inspect(t.Context(), p, f.Range, true); !isLost(err) {
+				t.Fatalf("the corrupt object counts as a copy: %v", err)
+			}
+			time.Sleep(corruptPause * 2 / 3)
+			c.readBack = allowance{used: readBackBurst, at: time.Now()}
+		}
+		store.Set(key, intact)
+		time.Sleep(corruptPause)
+		must(c.inspect(t.Context(), p, f.Range, true))
+	})
+}

@@ -1,0 +1,72 @@
+package custody
+
+// This file answers the replicas whose logs are about to restart at the tiered end. One that has been down may have
+// the last copy of an object that was lost meanwhile.
+
+import (
+	"log/slog"
+	"time"
+
+	"ottla/internal/storage/sabotage"
+	"ottla/log"
+)
+
+const (
+	// restartPatience bounds the wait for a check, since an outage of the store must not keep a replica out of sync.
+	restartPatience = time.Minute
+	// leaderPatience bounds a leader's wait for the upload of a lost object, since its partition is offline meanwhile.
+	leaderPatience = 5 * time.Minute
+	// restartExpiry is how long after its latest question a restart is forgotten.
+	restartExpiry = 30 * time.Second
+)
+
+// restart is the wait of one log for its restart.
+type restart struct{ firstAsked, lastAsked time.Time }
+
+// MayRestartFollower implements replica.Custodian.
+func (c *Custodian) MayRestartFollower(l *log.Log) bool { return c.mayRestart(l, false) }
+
+// MayRestartLeader implements tier.Options.MayRestart.
+func (c *Custodian) MayRestartLeader(l *log.Log) bool { return c.mayRestart(l, true) }
+
+func (c *Custodian) mayRestart(l *log.Log, leads bool) bool {
+	// The pointers of a diskless log are no copy.
+	if l.StoredStartOffset() >= l.LogEndOffset() || l.Config().Diskless.Pointers ||
+		sabotage.On(sabotage.CustodyTrustsCatalog) {
+		return true
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	r, now := c.restarts[l], time.Now()
+	if r == nil {
+		r = &replica{log: l, restart: &restart{firstAsked: now}}
+		c.restarts[l] = r
+	}
+	r.restart.lastAsked = now
+	waited := now.Sub(r.restart.firstAsked)
+	switch {
+	case r.doubt == nil && now.Sub(r.seenAt) < evidenceAge:
+	case !isLost(r.doubt) && waited >= restartPatience, leads && waited >= leaderPatience:
+		c.o.Logger.Warn("giving up local records, although their copy in the store is not confirmed",
+			slog.String("partition", l.TopicPartition().String()), slog.Any("error", r.doubt))
+	default:
+		if r.doubt == nil { // otherwise the retries check it
+			c.enqueue(r)
+		}
+		return false
+	}
+	delete(c.restarts, l)
+	return true
+}
+
+// retryRestarts is a part of retry. The caller holds mu.
+func (c *Custodian) retryRestarts() {
+	for l, r := range c.restarts {
+		switch {
+		case time.Since(r.restart.lastAsked) > restartExpiry:
+			delete(c.restarts, l)
+		case r.doubt != nil:
+			c.enqueue(r)
+		}
+	}
+}
