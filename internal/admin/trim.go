@@ -96,7 +96,8 @@ func Trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTri
 // TrimAcceptingLoss is Trim for the plan of a TrimLoss. It needs the permission AlterConfigs on the topic too.
 func TrimAcceptingLoss(ctx context.Context, cl *kgo.Client, topic string,
 	plan []PartitionTrim) ([]PartitionTrim, error) {
-	return trim(ctx, cl, topic, plan, true)
+	done, err := trim(ctx, cl, topic, plan, true)
+	return done, Needs(err, "delete,alter-configs", "topic", topic)
 }
 
 // trimTimeout is how long a leader waits for its followers to move their starts.
