@@ -281,8 +281,8 @@ func (f *restoreFlags) printNextSteps(w io.Writer, o restore.Options, r *restore
 		fmt.Fprintln(w, "The node does not start without the old cluster's settings for listeners, logins and ACLs.")
 	}
 	if len(r.LostNodes) > 0 {
-		fmt.Fprintln(w, "Then start empty nodes with --join and the same store. They are filled automatically;\n"+
-			"until then, writes are acknowledged with fewer copies than min.insync.replicas.")
+		fmt.Fprintln(w, "Then start empty nodes with --join and the same store and settings. They are filled\n"+
+			"automatically; until then, writes are acknowledged with fewer copies than min.insync.replicas.")
 	}
 	fmt.Fprintln(w, "Restart the clients: transactional and idempotent producers may fail until then.")
 }

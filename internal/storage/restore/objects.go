@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"strings"
 
-	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/object"
 	"ottla/protocol"
@@ -16,29 +15,22 @@ import (
 // maxNamedPartitions is how many partitions with missing objects the objection names.
 const maxNamedPartitions = 5
 
-// checkObjects lists the range objects, and objects to those that are missing or have the wrong size. They stay in
-// the catalog, so that they can be put back.
-func (p *plan) checkObjects(ctx context.Context) error {
+// checkObjects objects to the range objects that are missing or have the wrong size. They stay in the catalog, so
+// that they can be put back.
+func (p *plan) checkObjects(context.Context) error {
 	if p.inspection == journalOnly {
 		return nil
 	}
-	absent := map[string]int64{} // the sizes of the needed objects that the listing has not shown yet
+	absent := map[string]int64{} // the sizes of the needed objects that the listing does not show
 	for id, part := range p.partitions {
 		for _, r := range neededRanges(p.entries[id], part) {
 			absent[object.Key(id, r.ID, r.Base)] = r.Size()
 		}
-	}
-	if len(absent) == 0 {
-		return nil
-	}
-	err := p.o.Bucket.List(ctx, object.KeyPrefix, func(info bucket.Info) error {
-		if absent[info.Key] == info.Size {
-			delete(absent, info.Key)
+		for _, info := range p.objects[id] {
+			if absent[info.Key] == info.Size {
+				delete(absent, info.Key)
+			}
 		}
-		return nil
-	})
-	if err != nil {
-		return fmt.Errorf("list %s: %w", object.KeyPrefix, err)
 	}
 	if len(absent) > 0 {
 		p.objectToAbsent(absent)

@@ -46,8 +46,11 @@ type plan struct {
 	report     *Report
 
 	entries    map[protocol.TopicIDPartition]catalog.Entry // that the new cluster uses
+	objects    map[protocol.TopicIDPartition][]bucket.Info // the range objects that relist has found
 	safeguards safeguards
 	inspection inspection
+
+	oldestCommitAge time.Duration
 }
 
 // readPlan reads the journal for the cluster of the given generation, and writes its logs to t, if any.

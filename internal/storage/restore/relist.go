@@ -22,10 +22,10 @@ func (p *plan) relist(ctx context.Context) error {
 	if topic == nil || p.inspection == journalOnly {
 		return nil
 	}
-	objects := map[protocol.TopicIDPartition][]bucket.Info{}
+	p.objects = map[protocol.TopicIDPartition][]bucket.Info{}
 	err := p.o.Bucket.List(ctx, object.KeyPrefix, func(info bucket.Info) error {
 		if id, _, _, ok := object.ParseKey(info.Key); ok {
-			objects[id] = append(objects[id], info)
+			p.objects[id] = append(p.objects[id], info)
 		}
 		return nil
 	})
@@ -39,7 +39,7 @@ func (p *plan) relist(ctx context.Context) error {
 		shard := protocol.TopicIDPartition{ID: topic.ID, Partition: catalog.ShardOf(t.ID, len(topic.Partitions))}
 		for n := range int32(len(t.Partitions)) {
 			id := protocol.TopicIDPartition{ID: t.ID, Partition: n}
-			if err := p.relistPartition(ctx, shard, id, objects[id]); err != nil {
+			if err := p.relistPartition(ctx, shard, id, p.objects[id]); err != nil {
 				return fmt.Errorf("list the objects of %s-%d: %w", t.Name, n, err)
 			}
 		}

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
+	"time"
 
 	"ottla/controller/record"
 	"ottla/internal/storage/sabotage"
@@ -89,21 +91,47 @@ func (p *plan) dropLaxerOverrides(s safeguard.Safeguard, strictest string) {
 	}
 }
 
-// keepAllInDoubt is for a journal without settings. It lifts the time limit of the tiered topics that relied on them.
+// keepAllInDoubt is for a journal without settings. It lifts the limits that the old brokers may not have had.
 func (p *plan) keepAllInDoubt() {
-	text := fmt.Sprintf("the store has no record of the old brokers' static settings, which they journal from level %d "+
-		"of %s on. Start the nodes with those settings", record.LevelOfCustody, record.Feature)
-	relies := func(part Partition) bool {
-		_, own := p.image.Config(config.Topic, part.Topic)["retention.ms"]
-		return part.Start < part.End && !own
+	var usesRetention, wasCompacted bool // by a setting that the topic does not have itself
+	for id, part := range p.partitions {
+		if part.Start == part.End {
+			continue
+		}
+		own, e := p.image.Config(config.Topic, part.Topic), p.entries[id]
+		_, hasRetention := own["retention.ms"]
+		_, hasPolicy := own["cleanup.policy"]
+		usesRetention = usesRetention || !hasRetention
+		wasCompacted = wasCompacted || !hasPolicy && max(e.Cleaned, e.InitialEnd) > 0
 	}
-	_, decided := p.image.Config(config.Broker, "")[safeguard.RetentionMs]
-	if !decided && slices.ContainsFunc(p.report.Partitions, relies) {
+	cluster := config.Values{DynamicDefault: p.image.Config(config.Broker, "")}
+	if usesRetention && !cluster.IsSet(safeguard.RetentionMs) {
 		p.inherit(safeguard.RetentionMs, "-1")
+	}
+	if wasCompacted && !cluster.IsSet(safeguard.CleanupPolicy) {
+		p.inherit(safeguard.CleanupPolicy, "") // neither deletes nor compacts
+	}
+	p.keepOldCommits()
+	text := fmt.Sprintf("the store has no record of the old brokers' static settings: it has lost that, or they ran "+
+		"below level %d of %s. Start the nodes with those settings, above all for retention, %s and %s",
+		record.LevelOfCustody, record.Feature, safeguard.CleanupPolicy, safeguard.OffsetsRetention)
+	if names := slices.Sorted(maps.Keys(p.report.InheritedConfigs)); len(names) > 0 {
 		text += ". They may have kept records for good, so the new cluster does, and its disks can fill. Once the nodes " +
-			"have the right retention, run `ottla config unset cluster " + safeguard.RetentionMs + "`"
+			"have the right settings, run `ottla config unset cluster " + strings.Join(names, " ") + "`"
 	}
 	p.warn("%s", text)
+}
+
+// keepOldCommits gives the committed offsets one more default retention period, if the default could expire one at once.
+func (p *plan) keepOldCommits() {
+	const day = 24 * time.Hour
+	retention := time.Duration(config.Values{}.Int(safeguard.OffsetsRetention)) * time.Minute
+	if p.oldestCommitAge <= retention {
+		return
+	}
+	minutes := strconv.Itoa(int((p.oldestCommitAge.Truncate(day) + day + retention).Minutes()))
+	p.report.RequiredSettings[safeguard.OffsetsRetention] = minutes
+	p.safeguards.accepted[safeguard.OffsetsRetention] = []string{minutes}
 }
 
 // checkSafeguards refuses a node that is laxer than the old brokers in any safeguard.

@@ -4,8 +4,12 @@ import (
 	"maps"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/record"
+	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/safeguard"
 	"ottla/log/vfs"
@@ -109,4 +113,34 @@ func TestARestoredNodeRefusesLaxerSettings(t *testing.T) {
 			}
 		}
 	})
+}
+
+func TestAJournalWithoutSettingsKeepsCompactedTopicsAndOldCommits(t *testing.T) {
+	withCluster(t, func(t *testing.T, c *lostCluster) {
+		c.apply(setting(config.Topic, "tiered", "retention.ms", "5"))
+		id := protocol.TopicIDPartition{ID: topicIDs["tiered"]}
+		p := newPlan(c.options(vfs.NewMem()), 2, nil)
+		p.image, p.safeguards.accepted = c.img, map[string][]string{}
+		p.partitions[id] = Partition{Topic: "tiered", End: 100}
+		p.keepAllInDoubt()
+		if len(p.report.InheritedConfigs)+len(p.report.RequiredSettings) > 0 {
+			t.Errorf("without a sign of other settings: %+v", p.report)
+		}
+		p.entries[id] = catalog.Entry{Cleaned: 100}
+		old := kmsg.OffsetCommitValue{Version: 3, CommitTimestamp: p.now.Add(-29*24*time.Hour - time.Hour).UnixMilli()}
+		_, _, err := p.fitCommit(commitKey{"group", "tiered", 0}, commit{value: old.AppendTo(nil)})
+		check(t, err)
+		p.keepAllInDoubt()
+		if !maps.Equal(p.report.InheritedConfigs, settings{"log.cleanup.policy": ""}) ||
+			!maps.Equal(p.report.RequiredSettings, settings{"offsets.retention.minutes": "53280"}) { // 37 days
+			t.Errorf("%+v", p.report)
+		}
+	})
+}
+
+func TestARefusedStartNamesAllThatDeletingTheFileWouldAccept(t *testing.T) {
+	r := requirements{Storage: "s3://b/p", Authorizer: true, Safeguards: map[string][]string{"ottla.sqs": {"off"}}}
+	if unmet := r.unmet("", journal.Security{}, defaults); len(unmet) != 3 {
+		t.Errorf("%q", unmet)
+	}
 }

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"strings"
 
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/safeguard"
@@ -56,22 +57,30 @@ func CheckStart(disk vfs.FS, dir, storage string, security journal.Security, nod
 	if err == nil {
 		err = json.Unmarshal(text, &r)
 	}
-	const override = "; to start without, delete "
-	switch {
-	case err != nil:
+	if err != nil {
 		return fmt.Errorf("read %s: %w", name, err)
-	case r.Storage != "" && storage == "":
-		return fmt.Errorf("this node was restored from a store that has its records: start it with --storage %s%s%s",
-			r.Storage, override, name)
-	case r.Authorizer && !security.Authorizer:
-		return fmt.Errorf("this node was restored from a cluster that enforced ACLs: start it with that cluster's "+
-			"security settings, including %s%s%s", config.AuthorizerClass, override, name)
-	case r.SecuredListener && !security.Listeners:
-		return fmt.Errorf("this node was restored from a cluster with TLS or SASL: start it with that cluster's "+
-			"listeners and security settings%s%s", override, name)
 	}
-	if err := checkSafeguards(r.Safeguards, node); err != nil {
-		return fmt.Errorf("%w%s%s", err, override, name)
+	if unmet := r.unmet(storage, security, node); len(unmet) > 0 {
+		return fmt.Errorf("%s\n  To accept all of that instead, delete %s", strings.Join(unmet, "\n  "), name)
 	}
 	return nil
+}
+
+// unmet names every requirement that a node does not meet, because deleting the file gives all of them up.
+func (r requirements) unmet(storage string, security journal.Security, node safeguard.Values) (all []string) {
+	if r.Storage != "" && storage == "" {
+		all = append(all, "this node was restored from a store that has its records: start it with --storage "+r.Storage)
+	}
+	if r.Authorizer && !security.Authorizer {
+		all = append(all, "this node was restored from a cluster that enforced ACLs: start it with that cluster's "+
+			"security settings, including "+config.AuthorizerClass)
+	}
+	if r.SecuredListener && !security.Listeners {
+		all = append(all, "this node was restored from a cluster with TLS or SASL: start it with that cluster's "+
+			"listeners and security settings")
+	}
+	if err := checkSafeguards(r.Safeguards, node); err != nil {
+		all = append(all, err.Error())
+	}
+	return all
 }

@@ -95,8 +95,8 @@ func checkStoreLocation(o Options) error {
 		if _, err := o.FS.Stat(path.Join(dir, "meta.properties")); err == nil {
 			moved := path.Join(o.Data, defaultStore)
 			return fmt.Errorf("the store is inside the old data directory %s, and deleting that would delete the new "+
-				"cluster's records. Move the store first, with `mkdir -p %q && mv %q %q`, and restore with --from %q",
-				dir, o.Data, store, moved, moved)
+				"cluster's records. Stop the old node, move the store with `mkdir -p %q && mv %q %q`, and restore "+
+				"with --from %q", dir, o.Data, store, moved, moved)
 		}
 	}
 	return nil

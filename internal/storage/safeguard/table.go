@@ -47,7 +47,7 @@ type Safeguard struct {
 var All = []Safeguard{
 	{Name: RetentionMs, topic: "retention.ms", laxer: lower},
 	{Name: "log.retention.bytes", topic: "retention.bytes", laxer: lower},
-	{Name: "log.cleanup.policy", laxer: hasMore(",")},
+	{Name: CleanupPolicy, laxer: hasMore(",")},
 	{Name: "log.cleaner.delete.retention.ms", laxer: lower},
 	{Name: "log.cleaner.min.compaction.lag.ms", laxer: lower},
 	{Name: "log.message.timestamp.type", laxer: earlierIn("CreateTime", "LogAppendTime")},
@@ -58,7 +58,7 @@ var All = []Safeguard{
 	{Name: "ottla.iceberg.snapshots.max", laxer: lower},
 	{Name: "unclean.leader.election.enable", laxer: unless("false")},
 
-	{Name: "offsets.retention.minutes", Kind: Required, laxer: lower},
+	{Name: OffsetsRetention, Kind: Required, laxer: lower},
 	{Name: "delete.topic.enable", Kind: Required, laxer: unless("false")},
 	{Name: "log.cleaner.enable", Kind: Required, laxer: unless("false")},
 	{Name: "log.cleaner.threads", Kind: Required, laxer: unless("0")},
@@ -87,8 +87,12 @@ var All = []Safeguard{
 	{Name: "min.insync.replicas", Kind: Reported, laxer: never},
 }
 
-// RetentionMs is the safeguard that also stands for log.retention.minutes and log.retention.hours.
-const RetentionMs = "log.retention.ms"
+// The safeguards that a restore guesses if the journal lacks them.
+const (
+	RetentionMs      = "log.retention.ms" // also stands for log.retention.minutes and log.retention.hours
+	CleanupPolicy    = "log.cleanup.policy"
+	OffsetsRetention = "offsets.retention.minutes"
+)
 
 const (
 	mappingRules = "ssl.principal.mapping.rules"
