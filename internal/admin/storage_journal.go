@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/storage/status"
+	"ottla/protocol/config"
 )
 
 // Kinds of Finding about what a restore needs.
@@ -54,6 +55,9 @@ func verifyJournal(ctx context.Context, cl *kgo.Client, brokers []int32, rangeOb
 		return warnings, []string{fmt.Sprintf("node %d cannot read the store as a restore would: %v", a.node, a.err)}
 	}
 	for _, damage := range a.Damage {
+		if strings.Contains(damage, "journal") {
+			damage += ". A partition's leader writes its journal again, so start any node that is down"
+		}
 		problems = append(problems, "a restore would refuse: "+damage)
 	}
 	return warnings, problems
@@ -95,10 +99,14 @@ func differingSettings(answers []storageAnswer) (findings []Finding) {
 			values = append(values, fmt.Sprintf("%q on %s", value, nodeList(byName[name].affected[value])))
 		}
 		if len(values) > 1 {
-			findings = append(findings, Finding{Kind: KindSettingsDiffer, Node: -1, Notice: true, Message: fmt.Sprintf(
-				"%s is %s. Each broker applies its own value to what it leads, so the one that keeps the least, or "+
-					"admits the most, decides in the end. Give all brokers the same value",
-				name, strings.Join(values, ", and "))})
+			text := fmt.Sprintf("%s is %s. Each broker applies its own value to what it leads, so the one that keeps the "+
+				"least, or admits the most, decides in the end. Give all brokers the same value",
+				name, strings.Join(values, ", and "))
+			if d := config.Lookup(config.Broker, name); d != nil && d.Mode != config.ReadOnly {
+				text += ". A new node takes the others' value as a dynamic config, which overrides its static one until " +
+					"`ottla config unset broker/ID " + name + "`"
+			}
+			findings = append(findings, Finding{Kind: KindSettingsDiffer, Node: -1, Notice: true, Message: text})
 		}
 	}
 	return findings

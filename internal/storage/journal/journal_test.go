@@ -393,6 +393,11 @@ func TestANewInternalPartitionIsToldFromALostOne(t *testing.T) {
 	want(false, "without the leader's session")
 	c.journal(2).sendHeartbeat(t.Context(), time.Second)
 	want(true, "with it")
+	wrote := c.journal(2)
+	wrote.beat.Sequence = 1
+	wrote.sendHeartbeat(t.Context(), time.Second)
+	want(false, "after the loss of its last object")
+	c.journal(2).sendHeartbeat(t.Context(), time.Second)
 	c.apply(record.Of(&record.PartitionChange{TopicId: id[:], Leader: new(int32(2))}))
 	c.round(c.journal(1))
 	want(false, "after an election")

@@ -288,7 +288,7 @@ func (v *View) Position(p protocol.TopicIDPartition) (Position, bool) {
 }
 
 // NeverCopied reports whether an internal partition lacks a chain although nothing was lost: it has had only
-// one leader, and the store has that leader's session.
+// one leader, and the store has that leader's session intact.
 func (v *View) NeverCopied(m *Metadata, p protocol.TopicIDPartition) bool {
 	state := m.Image.Partition(p.ID, p.Partition)
 	leader := m.Image.Broker(state.Leader)
@@ -296,8 +296,11 @@ func (v *View) NeverCopied(m *Metadata, p protocol.TopicIDPartition) bool {
 		return false
 	}
 	id := sessionID{m.Generation, leader.ID, leader.Incarnation}
-	return slices.ContainsFunc(v.sessions, func(s *session) bool { return s.id == id })
+	return slices.ContainsFunc(v.sessions, func(s *session) bool { return s.id == id && len(s.problems) == 0 })
 }
+
+// maxNamedPartitions is how many partitions without a chain a problem names.
+const maxNamedPartitions = 5
 
 // Replay calls apply with each batch of the given internal partitions, in the order of each partition's
 // offsets. It holds one object at a time, and a batch is valid only during the call. A partition whose
@@ -306,13 +309,20 @@ func (v *View) Replay(ctx context.Context, names map[protocol.TopicIDPartition]s
 	apply func(p protocol.TopicIDPartition, h *batch.Header, b []byte) error,
 ) error {
 	bySession := map[*session][]*replay{}
+	var uncopied []string
 	for _, p := range slices.SortedFunc(maps.Keys(names), comparePartitions) {
 		if s := v.chains[p]; s == nil {
-			v.problem("the journal has no copy of %s", names[p])
+			uncopied = append(uncopied, names[p])
 		} else {
 			c := s.manifest.chains[p]
 			bySession[s] = append(bySession[s], &replay{chain: c, partition: p, next: c.start, after: c.first - 1})
 		}
+	}
+	if more := len(uncopied) - maxNamedPartitions; more > 0 {
+		uncopied = append(uncopied[:maxNamedPartitions], fmt.Sprintf("and %d more", more))
+	}
+	if len(uncopied) > 0 {
+		v.problem("the journal has no copy of %s", strings.Join(uncopied, ", "))
 	}
 	for _, s := range v.sessions {
 		if err := v.replaySession(ctx, s, bySession[s], apply); err != nil {
