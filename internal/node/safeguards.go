@@ -9,12 +9,17 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/image"
+	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/safeguard"
+	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // retentionTimeout is how long a store that does not answer delays the first start of a node that joins.
@@ -24,10 +29,39 @@ func (n *Node) safeguards() safeguard.Values {
 	return safeguard.Of(n.Properties, n.addresses.Listeners)
 }
 
-// adoptRetentionAfterJoining must follow the first registration. The broker leads nothing yet that has records. If it
-// fails, health reports that the brokers disagree.
+// checkSafeguardsBeforeJoining refuses an empty node that lacks static safeguards of the restored cluster in its store.
+// It must precede any contact with that cluster, whose quorum would otherwise wait for the refused node. If it cannot
+// read the store, health reports that the brokers disagree.
+func (n *Node) checkSafeguardsBeforeJoining(ctx context.Context) error {
+	joins := !n.formatted && len(n.seeds.Addresses) > 0
+	if !joins || n.storage == nil || n.static().String(storageURLKey) == "" {
+		return nil
+	}
+	b, err := bucket.Open(n.storage.bucket)
+	if err != nil {
+		return err
+	}
+	ctx, cancel := context.WithTimeout(ctx, retentionTimeout)
+	defer cancel()
+	img, brokers, err := journaledBrokers(ctx, b)
+	if err != nil {
+		n.Logger.Debug("cannot compare this node's settings with those in the store", "error", err)
+		return nil
+	}
+	if lacking := safeguard.Lacking(n.static(), n.safeguards(), brokers); img.Restored() && len(lacking) > 0 {
+		return fmt.Errorf("this node would keep less, or admit more, than the restored cluster that it joins: start it "+
+			"with the static settings of the other nodes, including %s. To accept other values, set them explicitly",
+			strings.Join(lacking, " "))
+	}
+	return nil
+}
+
+// adoptRetentionAfterJoining must follow the registration. It does nothing at a restart, at which a node that is only
+// a broker joins too. The broker leads nothing yet that has records. If it fails, health reports that the brokers
+// disagree.
 func (n *Node) adoptRetentionAfterJoining(ctx context.Context) {
-	if n.storage == nil || !n.metadata.Image().NeedsStore() {
+	first := !n.formatted || n.has(protocol.RoleController)
+	if !first || n.storage == nil || !n.metadata.Image().NeedsStore() {
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, retentionTimeout)
@@ -50,19 +84,28 @@ func (n *Node) inheritAfterRecovery(ctx context.Context, storeID string) (kmsg.R
 	return req, nil
 }
 
-// adoptRetention sets the result of safeguard.Missed as dynamic configs of this broker.
-func (n *Node) adoptRetention(ctx context.Context) error {
-	v, err := journal.Open(ctx, n.storage.store.Bucket)
+// journaledBrokers returns the metadata in a store's journal, and the safeguards of its brokers.
+func journaledBrokers(ctx context.Context, b bucket.Bucket) (*image.Image, []config.Values, error) {
+	v, err := journal.Open(ctx, b)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	m, err := v.Metadata(ctx)
 	if err != nil {
-		return err
+		return nil, nil, err
 	}
 	brokers := safeguard.OfBrokers(m.Image, v.Settings(m))
 	for i := range brokers {
 		brokers[i].DynamicDefault = nil // the journal's may be outdated, and the current ones apply to this broker too
+	}
+	return m.Image, brokers, nil
+}
+
+// adoptRetention sets the result of safeguard.Missed as dynamic configs of this broker.
+func (n *Node) adoptRetention(ctx context.Context) error {
+	_, brokers, err := journaledBrokers(ctx, n.storage.store.Bucket)
+	if err != nil {
+		return err
 	}
 	missed := safeguard.Missed(n.configs.values(), brokers)
 	if len(missed) == 0 {

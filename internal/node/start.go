@@ -106,6 +106,9 @@ func (n *Node) listen(ctx context.Context) error {
 func (n *Node) discover(ctx context.Context) (err error) {
 	n.explainUnready(func() string { return joiningReason })
 	defer n.explainUnready(n.startObstacle)
+	if err := n.checkSafeguardsBeforeJoining(ctx); err != nil {
+		return err
+	}
 	n.discovery = membership.NewDiscovery(n.self, membership.DiscoveryOptions{
 		Dir: n.dirs[0], ClusterID: n.clusterID, NodeID: n.id, FixedID: n.nodeID != nil,
 		Seeds: n.seeds, BootstrapExpect: n.BootstrapExpect, LookupHost: n.lookupHost, Logger: n.clusterLogger(),
@@ -295,8 +298,10 @@ func (n *Node) register(ctx context.Context) (err error) {
 	case err != nil:
 		return err
 	case mustJoin:
+		if err := n.discovery.Joined(); err != nil {
+			return err
+		}
 		n.adoptRetentionAfterJoining(ctx)
-		return n.discovery.Joined()
 	case broker:
 		n.run("membership", n.member.Run)
 	}

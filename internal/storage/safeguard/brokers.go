@@ -46,3 +46,19 @@ func Missed(node config.Values, brokers []config.Values) Values {
 	}
 	return missed
 }
+
+// Lacking returns, as NAME=VALUE, the Required safeguards that a node leaves unset, although every broker is
+// stricter. own is the result of Of for that node.
+func Lacking(node config.Values, own Values, brokers []config.Values) (lacking []string) {
+	for _, s := range All {
+		if s.Kind != Required || s.IsSet(node) {
+			continue
+		}
+		values := s.Among(brokers)
+		asLax := func(value string) bool { return !s.Laxer(own[s.Name], value) }
+		if len(values) > 0 && !slices.ContainsFunc(values, asLax) {
+			lacking = append(lacking, s.Name+"="+s.Strictest(values))
+		}
+	}
+	return lacking
+}

@@ -88,8 +88,14 @@ func (s Safeguard) In(v config.Values) string {
 // Settable reports whether a value of the safeguard can be passed to a node as it is.
 func (s Safeguard) Settable() bool { return !s.derived }
 
-// IsSet reports whether any layer sets a Settable safeguard.
-func (s Safeguard) IsSet(v config.Values) bool { return v.IsSet(cmp.Or(s.topic, s.Name)) }
+// IsSet reports whether any layer sets the safeguard.
+func (s Safeguard) IsSet(v config.Values) bool {
+	if s.derived {
+		_, set := v.Static[s.Name]
+		return set
+	}
+	return v.IsSet(cmp.Or(s.topic, s.Name))
+}
 
 // Laxer reports whether value keeps less, or admits more, than another one. Each of two can be laxer than the other.
 func (s Safeguard) Laxer(value, than string) bool { return s.laxer(value, than) }
