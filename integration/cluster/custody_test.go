@@ -171,7 +171,7 @@ func TestAReplicaThatIsMovedAwayAndBackKeepsTheLastCopy(t *testing.T) {
 				key := r.upload(5)
 				r.upload(5)
 				r.reassign(r.all, "t", 3, 2)
-				r.faults.Set(vfs.Rule{Ops: vfs.OpWrite, Path: "/store/objects/", Err: syscall.EACCES})
+				r.faults.Set(vfs.Rule{Ops: vfs.OpWrite, Path: "/store/", Err: syscall.EACCES})
 				r.lose(key)
 				r.reassign(r.all, "t", 2)
 				if restarts {
@@ -179,6 +179,9 @@ func TestAReplicaThatIsMovedAwayAndBackKeepsTheLastCopy(t *testing.T) {
 				}
 				r.append(2)
 				r.reassign(r.all, "t", 2, 3)
+				if keys := r.rangeKeys(); len(keys) != 1 {
+					t.Fatalf("the store has %v, although it refuses writes", keys)
+				}
 				r.faults.Set()
 				await(t, 3*time.Minute, "the object is uploaded again", func() bool { return len(r.rangeKeys()) == 2 })
 				r.reassign(r.all, "t", 3)
@@ -187,6 +190,50 @@ func TestAReplicaThatIsMovedAwayAndBackKeepsTheLastCopy(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestACorruptObjectThatIsPutBackLeavesHealth(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 1)
+		key := r.upload(3)
+		r.evict()
+		r.restart(0)
+		intact, err := vfs.ReadFile(r.disk, "/store/"+key, 1<<20)
+		r.check(err)
+		r.corrupt(key)
+		time.Sleep(time.Minute)
+		r.awaitHealth(0, "no running broker has its records")
+		r.check(bucket.PutBytes(t.Context(), r.store().Bucket, key, intact))
+		time.Sleep(2 * time.Minute)
+		r.awaitHealthy(0)
+	})
+}
+
+func TestADecommissionWaitsForTheLastCopyOnItsNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 4)
+		r.reassign(r.all, "t", 4)
+		key := r.upload(5)
+		r.upload(5)
+		r.reassign(r.all, "t", 4, 2)
+		r.faults.Set(vfs.Rule{Ops: vfs.OpWrite, Path: "/store/", Err: syscall.EACCES})
+		r.lose(key)
+		r.reassign(r.all, "t", 2)
+		decommission := func() error {
+			return admin.Decommission(t.Context(), r.all.client(t), 4, func(p admin.DecommissionProgress) {
+				if p.Step == admin.AwaitingShutdown {
+					closeNode(t, r.nodes[3].Node)
+				}
+			})
+		}
+		if err := decommission(); !strings.Contains(fmt.Sprint(err), "may have the last copy of records of t-0") {
+			t.Fatalf("the decommission has ended with %v, want a refusal", err)
+		}
+		r.faults.Set()
+		time.Sleep(time.Minute)
+		r.check(decommission())
+		r.expectOnlyInStore(0)
+	})
 }
 
 func TestAFollowerThatHasBeenDownUploadsALostObjectBeforeItRestarts(t *testing.T) {

@@ -48,6 +48,9 @@ func Decommission(ctx context.Context, cl *kgo.Client, id int32, progress func(D
 			return err
 		}
 	}
+	if err := awaitRelease(ctx, cl, l, id); err != nil {
+		return err
+	}
 	progress(DecommissionProgress{Step: ReplicasMoved})
 	if l.broker(id) != nil {
 		if err := retireBroker(ctx, cl, id, progress); err != nil {

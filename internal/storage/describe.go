@@ -24,6 +24,7 @@ func (s *Service) describe(topic string) *status.Broker {
 		b.Diskless.Writes = s.o.Writer.Status()
 		b.Diskless.Reads = s.o.Shared.Status()
 		b.Custody = status.Custody{Kept: s.o.Custodian.Status(), CheckError: errorText(s.o.Tier.ScrubError())}
+		b.Custody.Retired = s.o.Custodian.CountRetired()
 		j := s.o.Journal.Status()
 		b.Journal = status.Journal{
 			AgeMs: j.Age.Milliseconds(), IntervalMs: s.o.Settings().Int("ottla.storage.journal.interval.ms"),

@@ -94,6 +94,18 @@ func (c *Custodian) Retired(p protocol.TopicIDPartition) *log.Log {
 	return nil
 }
 
+// CountRetired returns how many former replicas are still kept.
+func (c *Custodian) CountRetired() (n int) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for l, r := range c.replicas {
+		if r.release != nil && l.Err() == nil {
+			n++
+		}
+	}
+	return n
+}
+
 func partitionOf(l *log.Log) protocol.TopicIDPartition {
 	return protocol.TopicIDPartition{ID: l.TopicID(), Partition: l.TopicPartition().Partition}
 }

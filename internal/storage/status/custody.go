@@ -3,6 +3,8 @@ package status
 // Custody describes a broker's care for the last copy of records.
 type Custody struct {
 	Kept []Kept `json:"kept,omitempty"`
+	// Retired counts the replicas that were moved away, and whose copy in the store is not confirmed yet.
+	Retired int `json:"retired,omitempty"`
 	// CheckError says why the latest background check of the objects has failed.
 	CheckError string `json:"check_error,omitempty"`
 }

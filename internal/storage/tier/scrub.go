@@ -232,12 +232,19 @@ func (m *Manager) readInTurn(ctx context.Context) error {
 	return nil
 }
 
-// examine reads a whole object, and records a finding if it is missing or corrupt.
+// examine reads a whole object, and records a finding if it is missing or corrupt. Otherwise it drops earlier ones.
 func (p *Partition) examine(ctx context.Context, r object.Range) error {
 	ctx, cancel := context.WithTimeout(ctx, putTimeout)
 	defer cancel()
 	began := time.Now()
 	err := object.Verify(ctx, p.m.o.Bucket, p.lead.Partition, r)
+	if err == nil {
+		p.m.mu.Lock()
+		defer p.m.mu.Unlock()
+		p.verdict.findings = slices.DeleteFunc(p.verdict.findings, func(f Finding) bool {
+			return !f.shared && f.id == r.ID && f.at.Before(began)
+		})
+	}
 	if !object.Damaged(err) {
 		return err
 	}
