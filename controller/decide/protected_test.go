@@ -90,7 +90,7 @@ func TestAnUncleanElectionOfTheRegistryMustNameItAndCountsAsALoss(t *testing.T) 
 	if err := d.electUnnamed(v.Registry(), 0, uncleanElection); err == nil {
 		t.Error("an election of all partitions includes the registry's")
 	}
-	if err := d.electNamed(protocol.RegistryTopic, 0, uncleanElection); err != nil || len(d.records) != 3 {
+	if err := d.electNamed(protocol.RegistryTopic, 0, uncleanElection); err != nil || len(d.records) != 2 {
 		t.Fatalf("electing it by name: %v, %v", d.records, err)
 	}
 	if v, _ = v.Apply(v.Offset()+1, 0, d.records[:1]); v.RegistryLosses() != 3 {

@@ -49,7 +49,7 @@ func (d *decision) nextActivation(topic string) int32 {
 }
 
 const compactedLoss = "Switching tiered storage off deletes every record that has been compacted in the object " +
-	"store, whatever the local retention. To keep them, leave it on and set `remote.log.copy.disable=true`. " +
+	"store, whatever the local retention. To keep them, leave it on. " +
 	"To accept the loss, first set `cleanup.policy=delete`."
 
 // maySwitchOff checks that the operator accepts what switching tiering off deletes. The cleanup.policy

@@ -20,7 +20,8 @@ func lossName(partition int32) string { return lossPrefix + strconv.Itoa(int(par
 // record of this epoch, or of a later one, may still be incomplete.
 func (i *Image) LossEpoch(t *Topic, partition int32) protocol.LeaderEpoch {
 	current := t.Partitions[partition].LeaderEpoch
-	earliest := max(0, current-EpochGap/2)                                                     // lower epochs are from before the last recovery or restore
+	// Lower epochs are from before the last recovery or restore.
+	earliest := max(0, current-EpochGap/2)
 	noted, _ := strconv.ParseInt(i.Config(internalScope, t.Name)[lossName(partition)], 10, 32) // 0 if it is not set
 	switch epoch := protocol.LeaderEpoch(noted); {
 	case earliest < epoch && epoch <= current:

@@ -6,6 +6,6 @@ import "github.com/prometheus/client_golang/prometheus"
 func (c *Custodian) RegisterMetrics(r prometheus.Registerer) {
 	r.MustRegister(prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "ottla_storage_unconfirmed_replicas",
-		Help: "Replicas that keep tiered records on the disk, because their copy in the object store cannot be confirmed.",
+		Help: "Replicas that keep tiered records on the disk, because their copy in the store cannot be confirmed.",
 	}, func() float64 { return float64(len(c.Status())) }))
 }
