@@ -154,8 +154,8 @@ func (h *history) copies() map[string]bool {
 	return found
 }
 
-// destroy runs something that takes objects or disks away, in no time. It releases the records that have
-// lost an object, and whose last copy it has taken.
+// destroy runs something that takes objects or disks away. It releases the records that have lost an object,
+// and whose last copy it has taken.
 func (h *history) destroy(why string, f func()) {
 	before := h.copies()
 	f()

@@ -106,7 +106,7 @@ func (h *history) forfeitStranded() {
 
 // recoverQuorum makes one node the only voter. The others lose their disks, or one of them rejoins. A node
 // that is down, and so is stale, is most often the one that is recovered.
-func (h *history) recoverQuorum(*topic) {
+func (h *history) recoverQuorum(t *topic) {
 	survivor := pick(h, h.machines...)
 	switch down := h.stopped(); {
 	case len(down) == 0 && !h.awaitReplicas():
@@ -117,6 +117,11 @@ func (h *history) recoverQuorum(*topic) {
 		survivor = down[0]
 	}
 	stale := survivor.node == nil
+	if stale && h.chance(60) { // the store goes on without it
+		h.produceToSome(t)
+		h.flush()
+		time.Sleep(pick(h, 0, 10*time.Second))
+	}
 	h.crash(h.machines...)
 	o := recovery.Options{
 		FS: survivor.disk, Dirs: []string{dataDir}, Logger: h.logger(survivor.id, nil), Dial: h.network.Dial,

@@ -65,6 +65,10 @@ func (h *history) deleteFormerStore() {
 	}
 }
 
+// checkToDeletion is how long a broker may take from finding an object intact to deleting its own copy. No
+// broker can know that the object has vanished in between, so such a copy counts as gone with the object.
+const checkToDeletion = 2 * time.Second
+
 // lose removes one or all of the objects below some directories of the store. It reports whether there were any.
 func (h *history) lose(onlyOne bool, dirs ...string) bool {
 	synctest.Wait()
@@ -87,6 +91,9 @@ func (h *history) lose(onlyOne bool, dirs ...string) bool {
 		}
 		for _, name := range names {
 			h.must(h.stores.Remove(name))
+		}
+		if dirs[0] == "objects" {
+			time.Sleep(checkToDeletion)
 		}
 	})
 	h.disturbedAt = time.Now()
