@@ -104,6 +104,9 @@ func (h *history) loseRecordObjects(dir string) {
 	if h.lose(h.chance(60), dir) {
 		h.objectsLost = true
 		h.forfeitStranded()
+		if h.chance(40) { // before another command comes across the loss
+			h.awaitBackgroundCheck()
+		}
 	}
 }
 
