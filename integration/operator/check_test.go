@@ -7,6 +7,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kgo"
+
 	"ottla/internal/admin"
 )
 
@@ -106,13 +108,21 @@ func (h *history) awaitBackgroundCheck() {
 	}
 }
 
-// listedWithoutCopy returns a record that has vanished, and that its partition still claims to have.
+// listedWithoutCopy returns a record that has vanished, and that its partition still claims to have. It
+// avoids ListOffsets, for which a leader reads an object.
 func (h *history) listedWithoutCopy() *record {
+	var partitions []admin.TieredPartition
+	_ = h.call(commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
+		status, err := admin.DescribeStorage(ctx, cl, "")
+		if err == nil {
+			partitions = status.Partitions
+		}
+		return err
+	})
 	copies := h.copies()
-	for _, t := range h.topics {
-		start, end, err := h.bounds(t)
-		for _, r := range t.records {
-			listed := err == nil && start <= r.offset && r.offset < end && r.forfeited == "" && !r.superseded
+	for _, p := range partitions {
+		for _, r := range h.topic(p.Topic).records {
+			listed := p.LogStart <= r.offset && r.offset < p.HighWatermark && r.forfeited == "" && !r.superseded
 			if listed && r.wounded && !copies[r.value] {
 				return r
 			}

@@ -24,16 +24,16 @@ var planted = []struct {
 	from    uint64 // where the search begins, for a bug that few histories meet
 }{
 	{bug: tiering.CustodyTrustsCatalog, offends: recordsStay, steps: []string{"lose range objects", "local retention"}},
-	{bug: tiering.TierChecksNothing, offends: reportsAreTrue, steps: []string{"lose range objects", "local retention"}, nodes: 1},
+	{bug: tiering.TierChecksNothing, offends: reportsAreTrue, steps: []string{"lose range objects"}, nodes: 1},
 	{bug: tiering.TierIgnoresTails, offends: reportsAreTrue, steps: []string{"wipe"}, nodes: 3},
 	{bug: tiering.TierTrustsStaleCatalog, offends: offsetsAreUnique, steps: []string{"recover"}, nodes: 3, from: 108},
 	{bug: tiering.JournalLossIgnored, offends: adviceWorks, steps: []string{"lose journal"}},
 	{bug: tiering.RestoreForgetsRetention, offends: recordsStay, forever: true},
 	{bug: tiering.RestoreSkipsHandover, offends: recordsStay, steps: []string{"forced restore"}},
-	{bug: tiering.StoreTrustsID, offends: recordsStay, steps: []string{"move store"}, nodes: 3},
+	{bug: tiering.StoreTrustsID, offends: recordsStay, steps: []string{"move store"}, nodes: 3, from: 51},
 	{bug: tiering.StoreAcceptsOutdatedCopy, offends: recordsStay, steps: []string{"move store", "former URL"}, nodes: 1},
 	{bug: tiering.StoreTrustsClone, offends: adviceWorks, steps: []string{"clone"}, nodes: 1},
-	{bug: tiering.SwitchOffUnprepared, offends: recordsStay, steps: []string{"tiering"}, nodes: 3, from: 363},
+	{bug: tiering.SwitchOffUnprepared, offends: recordsStay, steps: []string{"tiering"}, nodes: 3, from: 415},
 }
 
 // TestPlantedBugsAreFound wants a history for each bug that fails with it, and passes without it.
