@@ -24,7 +24,7 @@ var (
 	watch     = flag.Bool("watch", false, "print the steps and the nodes' logs as they happen")
 )
 
-// countsLine begins the line with which a shard ends.
+// countsLine begins the line in which a shard reports its counts.
 const countsLine = "COUNTS "
 
 func TestHistories(t *testing.T) {
@@ -80,10 +80,11 @@ func runShards(t *testing.T, total map[string]int) {
 			output, err := cmd.CombinedOutput()
 			mu.Lock()
 			defer mu.Unlock()
-			text, last, _ := strings.Cut(string(output), countsLine)
+			before, rest, _ := strings.Cut(string(output), countsLine)
+			line, after, _ := strings.Cut(rest, "\n")
 			var counts map[string]int
-			if json.NewDecoder(strings.NewReader(last)).Decode(&counts) != nil || err != nil {
-				t.Errorf("shard %d: %v\n%s%s", k, err, text, last)
+			if json.Unmarshal([]byte(line), &counts) != nil || err != nil {
+				t.Errorf("shard %d: %v\n%s%s", k, err, before, after)
 			}
 			for event, n := range counts {
 				total[event] += n

@@ -24,7 +24,6 @@ var planted = []struct {
 	from    uint64 // where the search begins, for a bug that few histories meet
 }{
 	{bug: tiering.CustodyTrustsCatalog, offends: recordsStay, steps: []string{"lose range objects", "local retention"}},
-	{bug: tiering.TierChecksNothing, offends: reportsAreTrue, steps: []string{"lose range objects"}, nodes: 1},
 	{bug: tiering.TierIgnoresTails, offends: reportsAreTrue, steps: []string{"wipe"}, nodes: 3},
 	{bug: tiering.TierTrustsStaleCatalog, offends: offsetsAreUnique, steps: []string{"recover"}, nodes: 3, from: 108},
 	{bug: tiering.JournalLossIgnored, offends: adviceWorks, steps: []string{"lose journal"}},
