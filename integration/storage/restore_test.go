@@ -78,7 +78,10 @@ func restoreAfterAFlush(t *testing.T, c *cluster) {
 			t.Errorf("the restore lists a loss: %+v", p)
 		}
 	}
-	if len(report.Moved) > 0 || len(report.Warnings) > 0 {
+	// The suite's delete delay keeps less than the default, so the restore names it and does not inherit it.
+	const notInherited = "Set them again if you want them: ottla.storage.delete.delay.ms=1000"
+	warnsOnlyOfTheDelay := len(report.Warnings) == 1 && strings.HasSuffix(report.Warnings[0], notInherited)
+	if len(report.Moved) > 0 || !warnsOnlyOfTheDelay {
 		t.Errorf("the restore has moved %+v, and warns of %q", report.Moved, report.Warnings)
 	}
 	sameLines(t, "after the restore", c.contents(), before)
