@@ -103,7 +103,7 @@ func (l *Log) loadFolder(c *Config) (err error) {
 	}
 	point, known := l.dir().checkpointedPoint(l.tp)
 	logStart, start, startKnown := l.dir().checkpointedStarts(l.tp, c)
-	if found, err = l.dropDeleted(found, start); err != nil {
+	if found, err = l.dropDeleted(found, logStart, start); err != nil {
 		return err
 	}
 	if found, err = l.dropHeadless(found, start, known && point <= start); err != nil {
@@ -227,8 +227,8 @@ func swapFailed(err error) error {
 
 // dropDeleted deletes the segments that lie wholly below the local start offset. A crash may have left any
 // of them. Those that no producer snapshot covers yet stay until the next retention check, because they may
-// hold a producer's newest batches.
-func (l *Log) dropDeleted(found []*segment.Segment, start protocol.Offset) ([]*segment.Segment, error) {
+// hold a producer's newest batches. So do those with tiered records, because that check asks the Custodian.
+func (l *Log) dropDeleted(found []*segment.Segment, logStart, start protocol.Offset) ([]*segment.Segment, error) {
 	if len(found) < 2 || found[1].Base() > start {
 		return found, nil
 	}
@@ -243,7 +243,7 @@ func (l *Log) dropDeleted(found []*segment.Segment, start protocol.Offset) ([]*s
 		}
 	}
 	n := 0
-	for n+1 < len(found) && found[n+1].Base() <= told {
+	for n+1 < len(found) && found[n+1].Base() <= min(told, logStart) {
 		n++
 	}
 	// What is kept has to lead up to the rest: names go in any order, so there may be gaps.

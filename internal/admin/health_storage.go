@@ -137,6 +137,10 @@ func storeFails(b *status.Broker) bool {
 }
 
 func (s storageSurvey) addBroker(node int32, b *status.Broker) {
+	if b.Store.Waiting {
+		s.add(storageCause{KindStoreFailing, true, "uploads and diskless writes wait until no copy of the cluster " +
+			"can be writing the object store", "That takes up to 21 seconds"}, node, "")
+	}
 	if b.Store.Error != "" && !storeFails(b) {
 		s.add(storageCause{KindStoreFailing, false, "requests for a table's files fail",
 			checkStoreAdvice + ". If that passes, check the table's directory and its permissions"}, node, b.Store.Error)

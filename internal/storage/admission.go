@@ -51,6 +51,7 @@ func (s *Store) awaitAdmission(ctx context.Context, g prefix.Generation) error {
 	case time.Since(q.asked) > journal.MaxSilence: // the store may have been down, which silences every writer
 		q.pulses = nil
 	}
+	defer s.waiting.Store(false)
 	for {
 		err := s.inquire(ctx, g)
 		q.asked = time.Now()
@@ -63,6 +64,7 @@ func (s *Store) awaitAdmission(ctx context.Context, g prefix.Generation) error {
 		if q.refusal != nil {
 			return q.refusal
 		}
+		s.waiting.Store(q.pulses != nil)
 		if !sleep(ctx, askPause) {
 			return fmt.Errorf("wait for earlier writers of the store to answer or end: %w", ctx.Err())
 		}

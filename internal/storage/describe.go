@@ -58,7 +58,7 @@ func (s *Store) describe() status.Store {
 	stats := s.metrics.Stats()
 	d := status.Store{
 		ElapsedMs: msSince(stats.Since), Requests: map[string]int64{},
-		BytesWritten: stats.BytesWritten, BytesRead: stats.BytesRead,
+		BytesWritten: stats.BytesWritten, BytesRead: stats.BytesRead, Waiting: s.waiting.Load(),
 	}
 	for _, op := range []bucket.Op{bucket.OpPut, bucket.OpGet, bucket.OpList, bucket.OpDelete} {
 		d.Requests[string(op)] = stats.Total(op)

@@ -48,6 +48,7 @@ type Store struct {
 	progress progressFile
 	use      use
 
+	waiting  atomic.Bool                    // the process watches the journals of earlier writers
 	entering chan struct{}                  // a semaphore for enter
 	entered  atomic.Int32                   // the generation in which this process has a marker
 	inquiry  inquiry                        // guarded by entering

@@ -131,6 +131,8 @@ type Store struct {
 	// cluster. It is empty while the store works.
 	Error     string `json:"error,omitempty"`
 	FailingMs int64  `json:"failing_ms,omitempty"`
+	// Waiting says that the broker writes nothing until earlier writers of the store are known to have ended.
+	Waiting bool `json:"waiting,omitempty"`
 }
 
 // Journal describes the uploads from which a cluster is restored.
