@@ -381,3 +381,27 @@ func TestACompactedObjectIsUploadedAgainWithoutItsDeletedValues(t *testing.T) {
 		}
 	})
 }
+
+func TestALostDiskAndALostObjectLeaveTheSharedObjectsAndAreCounted(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 3, "ottla.diskless.sweep.interval.ms", "2000", "ottla.storage.delete.delay.ms", "20000")
+		r.setDiskless("t", true)
+		r.reassign(r.all, "t", 3)
+		key := r.upload(3)
+		time.Sleep(12 * time.Second) // the sweep has begun the delay
+		closeNode(t, r.nodes[2].Node)
+		r.lose(key)
+		empty := r.nodeConfig(2, r.address(0))
+		empty.Data, empty.NodeID = "/replacement", new(int32(3))
+		r.start(2, empty)
+		time.Sleep(time.Minute)
+		if len(r.sharedObjects()) == 0 {
+			t.Error("the sweep has deleted the last copy")
+		}
+		losses, err := admin.PreviewLoss(t.Context(), r.nodes[0].client(t), "t")
+		r.check(err)
+		if said := losses[0].Forecast(); !strings.Contains(said, "Objects are missing for 3 records") {
+			t.Errorf("the forecast does not count the lost object: %s", said)
+		}
+	})
+}

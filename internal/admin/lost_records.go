@@ -181,7 +181,7 @@ func lossSentences(s *status.Outlook, loses string) (sentences []string) {
 		sentences = append(sentences, fmt.Sprintf("It %s only records written after %s, if there were any", loses, at))
 	}
 	if s.Unreadable > 0 {
-		sentences = append(sentences, fmt.Sprintf("Shared objects are missing for %s of those kept, and consumers stop "+
+		sentences = append(sentences, fmt.Sprintf("Objects are missing for %s of those kept, and consumers stop "+
 			"there: `ottla storage verify --deep` lists them", quantity(int(s.Unreadable), "record")))
 	}
 	return sentences

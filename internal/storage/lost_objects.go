@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -99,6 +100,12 @@ func (r *Repairs) Suspect(ctx context.Context, p protocol.TopicIDPartition, lost
 // that cannot be asked, since earlier releases do not know the request.
 func (r *Repairs) CheckRewritten(ctx context.Context) error {
 	img := r.Image()
+	for t := range img.Topics() {
+		offline := slices.IndexFunc(t.Partitions, func(p image.Partition) bool { return p.Leader == protocol.NoBroker })
+		if offline >= 0 && img.HasPointers(t.Name) {
+			return fmt.Errorf("%s-%d has no leader that could check its objects", t.Name, offline)
+		}
+	}
 	for _, b := range img.Brokers() {
 		if b.ID == r.Broker || b.Fenced {
 			continue

@@ -188,6 +188,9 @@ func (c *Custodian) noteDoubt(r *replica, err error, began time.Time) {
 			slog.String("partition", r.log.TopicPartition().String()), slog.Any("error", err))
 	}
 	r.doubt = err
+	if answered := err == nil || isLost(err); answered && r.restart != nil {
+		r.restart.lost, c.answered = err != nil, time.Now()
+	}
 }
 
 // Status lists the replicas that keep records because of a doubt. It does no I/O.

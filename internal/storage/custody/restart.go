@@ -21,7 +21,10 @@ const (
 )
 
 // restart is the wait of one log for its restart.
-type restart struct{ firstAsked, lastAsked time.Time }
+type restart struct {
+	firstAsked, lastAsked time.Time
+	lost                  bool // the latest check that got an answer has found an object missing or corrupt
+}
 
 // MayRestartFollower implements replica.Custodian.
 func (c *Custodian) MayRestartFollower(l *log.Log) bool { return c.mayRestart(l, false) }
@@ -44,9 +47,11 @@ func (c *Custodian) mayRestart(l *log.Log, leads bool) bool {
 	}
 	r.restart.lastAsked = now
 	waited := now.Sub(r.restart.firstAsked)
+	// A check that only waits for its turn is no outage.
+	outage := now.Sub(c.answered) >= restartPatience || r.doubt != nil && now.Sub(r.doubtSince) >= restartPatience
 	switch {
 	case r.doubt == nil && now.Sub(r.seenAt) < evidenceAge:
-	case !isLost(r.doubt) && waited >= restartPatience, leads && waited >= leaderPatience:
+	case outage && !r.restart.lost && waited >= restartPatience, leads && waited >= leaderPatience:
 		c.o.Logger.Warn("giving up local records, although their copy in the store is not confirmed",
 			slog.String("partition", l.TopicPartition().String()), slog.Any("error", r.doubt))
 	default:

@@ -10,7 +10,7 @@ type Outlook struct {
 	// The store has the offsets from Start up to End.
 	Start int64 `json:"start"`
 	End   int64 `json:"end"`
-	// Unreadable counts the records among those whose shared objects are missing.
+	// Unreadable counts the records among those whose objects are missing.
 	Unreadable int64 `json:"unreadable,omitempty"`
 	// Committed was the high watermark at JournaledMs, in Unix time. That is 0 if the journal knows none.
 	Committed   int64 `json:"committed"`

@@ -7,9 +7,11 @@ import (
 	"fmt"
 	"time"
 
+	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/diskless/shared"
 	"ottla/internal/storage/journal"
+	"ottla/internal/storage/object"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -17,17 +19,28 @@ import (
 // Outlook is what a partition keeps if an empty replica becomes its leader.
 type Outlook struct {
 	Kept       Offsets
-	Unreadable int64 // of those records, because their shared objects are missing
+	Unreadable int64 // of those records, because their objects are missing
 	// Committed was the high watermark at the time Journaled, which is zero if the journal knows none.
 	Committed protocol.Offset
 	Journaled time.Time
 }
 
-// Outlooks reads the catalog and the journal, and changes nothing. The result is in the order of ids.
+// Outlooks reads the catalog and the journal, and changes nothing. The result is in the order of ids, which are
+// partitions of one topic.
 func (m *Manager) Outlooks(ctx context.Context, ids []protocol.TopicIDPartition, tiered bool) ([]Outlook, error) {
 	view, err := m.o.Journal(ctx)
 	if err != nil {
 		return nil, err
+	}
+	sizes := map[string]int64{} // of the topic's objects, by key
+	if tiered && len(ids) > 0 {
+		err := m.o.Bucket.List(ctx, object.TopicPrefix(ids[0].ID), func(info bucket.Info) error {
+			sizes[info.Key] = info.Size
+			return nil
+		})
+		if err != nil {
+			return nil, fmt.Errorf("list the topic's objects: %w", err)
+		}
 	}
 	all := make([]Outlook, len(ids))
 	byID, starts := map[protocol.TopicIDPartition]*Outlook{}, map[protocol.TopicIDPartition]journal.TailStart{}
@@ -44,6 +57,11 @@ func (m *Manager) Outlooks(ctx context.Context, ids []protocol.TopicIDPartition,
 		}
 		o.Kept.From = max(e.Start, last.LogStart)
 		o.Kept.Next = max(e.End, last.LogStart)
+		for _, r := range e.Ranges {
+			if sizes[object.Key(id, r.ID, r.Base)] != r.Size() {
+				o.Unreadable += int64(max(0, r.Next-max(r.Base, o.Kept.From)))
+			}
+		}
 		marked := view.TieredEnd(id)
 		if marked > e.End || last.Continues(e.End, e.LastEpoch) { // after a recovery, the claim completes the entry
 			o.Kept.Next = max(o.Kept.Next, marked)
