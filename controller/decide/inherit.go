@@ -81,7 +81,12 @@ func retentionDefaults(img *image.Image) map[string]string {
 // InheritRequest returns the request with which a broker ends image.JournalUnread. old is the last metadata in that
 // generation of the store, or nil if there is none. The response's data names the topics that have changed. As with
 // MirrorRequest, a client cannot make a broker pass one on.
-func InheritRequest(from protocol.BrokerID, old *image.Image, generation int32) (kmsg.Request, error) {
+func InheritRequest(old *image.Image, generation int32) (kmsg.Request, error) {
+	return InheritRequestFrom(protocol.NoBroker, old, generation)
+}
+
+// InheritRequestFrom is InheritRequest with the sender, which can take the partitions that the recovery has missed.
+func InheritRequestFrom(from protocol.BrokerID, old *image.Image, generation int32) (kmsg.Request, error) {
 	in := inheritance{Broker: from}
 	if old == nil {
 		return in.request()
@@ -181,6 +186,8 @@ func (d *decision) deleteReplaced(in *inheritance) {
 func (d *decision) inheritPartitions(old inheritedTopic, broker protocol.BrokerID) bool {
 	known := 0
 	switch t := d.view.TopicByID(old.ID); {
+	case broker == protocol.NoBroker:
+		return false
 	case t != nil:
 		known = len(t.Partitions)
 	case len(old.Partitions) == 0 || d.view.Topic(old.Name) != nil:

@@ -17,7 +17,7 @@ func recovered(survivor *image.Image) *image.Image {
 }
 
 func inheritFrom(t *testing.T, journaled *image.Image) kmsg.Request {
-	req, err := InheritRequest(1, journaled, 3)
+	req, err := InheritRequestFrom(1, journaled, 3)
 	if err != nil {
 		t.Fatal(err)
 	}

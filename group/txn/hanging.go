@@ -80,7 +80,9 @@ func (s *hangingScanner) scan(ctx context.Context, open OpenTransactions) {
 		return
 	}
 	s.failures = 0
-	states.forgetOutdated(s.router.Locator.PredatesRecovery)
+	if outdated := s.router.PredatesRecovery; outdated != nil {
+		states.forgetOutdated(outdated)
+	}
 	var orphaned, stale []OpenTransaction
 	s.suspects, orphaned, stale = s.suspects.next(maps.Keys(open), states)
 	for _, t := range orphaned {

@@ -22,9 +22,6 @@ type Locator interface {
 	// Leaderships has one entry for each partition of __transaction_state, all from the same
 	// metadata image. It is empty if the topic does not exist.
 	Leaderships() []Leadership
-	// PredatesRecovery reports whether a producer id is from before a recovery of the quorum. Its
-	// coordinator may know less about it than the partitions do.
-	PredatesRecovery(protocol.ProducerID) bool
 }
 
 // Sender sends requests to other brokers; see client.Pool.Send.
@@ -32,8 +29,9 @@ type Sender interface {
 	Send(to protocol.BrokerID, req kmsg.Request, timeout time.Duration, done func(kmsg.Response, error))
 }
 
-// Router lets a partition leader reach any transaction coordinator, on this broker or another. All
-// fields are required and must not change; the methods are then safe for concurrent use.
+// Router lets a partition leader reach any transaction coordinator, on this broker or another. The
+// fields must not change, and all but PredatesRecovery are required. The methods are safe for
+// concurrent use.
 type Router struct {
 	Broker  protocol.BrokerID // this broker
 	Local   *Coordinator
@@ -41,6 +39,9 @@ type Router struct {
 	Locator Locator
 	// Settings returns the broker configs in force.
 	Settings func() config.Values
+	// PredatesRecovery reports whether a producer id is from before a recovery of the quorum. Its
+	// coordinator may know less about it than the partitions do. It does not block. nil: none is.
+	PredatesRecovery func(protocol.ProducerID) bool
 }
 
 // coordinatorTimeout is how long a remote coordinator may take. It may have to wait for its log,

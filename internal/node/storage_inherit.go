@@ -25,7 +25,7 @@ func (n *Node) inheritRequest(ctx context.Context, storeID string) (kmsg.Request
 			"tiered: %w. To give up what was uploaded after the recovered metadata, start once with "+
 			"remote.log.storage.system.enable=false", err)
 	}
-	return decide.InheritRequest(n.id, old, int32(generation))
+	return decide.InheritRequestFrom(n.id, old, int32(generation))
 }
 
 // Relist implements storage.Cluster.

@@ -35,7 +35,10 @@ func (n *Node) openTransactions(router *txn.Router) {
 		},
 	})
 	coordinator.RegisterMemoryMetrics(n.metrics.registry)
-	*router = txn.Router{Broker: n.id, Local: coordinator, Remote: pool, Locator: cluster, Settings: n.configs.values}
+	*router = txn.Router{
+		Broker: n.id, Local: coordinator, Remote: pool, Locator: cluster, Settings: n.configs.values,
+		PredatesRecovery: cluster.PredatesRecovery,
+	}
 	shards := &shardFollower{
 		topic: txn.Topic, broker: n.id, replicas: n.replicas, logger: n.Logger, resign: coordinator.Resign,
 		lead: func(shard int32, now protocol.LeaderEpoch, l *replica.Leadership) {

@@ -55,7 +55,7 @@ type Custodian struct {
 	replicas map[*log.Log]*replica // until the log is closed
 	restarts map[*log.Log]*replica // with checks of their own, which pass over some lost objects
 	queue    []*replica            // those that wait for a check
-	answered time.Time             // when the store last answered the check for a restart
+	answered time.Time             // when the store last answered for an object
 	running  int
 	swept    time.Time // when the latest deletion of shared objects ended
 }

@@ -104,10 +104,19 @@ func (c *Custodian) inspect(ctx context.Context, p protocol.TopicIDPartition, r 
 	default:
 		_, err = object.ReadFooter(ctx, c.o.Bucket, p, r)
 	}
+	if err == nil || object.Damaged(err) {
+		c.noteAnswer()
+	}
 	if object.Damaged(err) {
 		return &lostObject{r, err}
 	}
 	return err
+}
+
+func (c *Custodian) noteAnswer() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.answered = time.Now()
 }
 
 // readWhole takes one request for a small object, since a store charges by requests.

@@ -115,7 +115,6 @@ func (c *Custodian) check(ctx context.Context, r *replica) {
 	c.mu.Lock()
 	asked := *r
 	c.mu.Unlock()
-	began := time.Now()
 	s := c.planSurvey(&asked)
 	reached, err := c.run(ctx, s)
 	if lost, ok := errors.AsType[*lostObject](err); ok {
@@ -127,7 +126,7 @@ func (c *Custodian) check(ctx context.Context, r *replica) {
 	}
 	c.mu.Lock()
 	r.seen, r.seenAt, r.readBack = reached, time.Now(), max(r.readBack, reached)
-	c.noteDoubt(r, err, began)
+	c.noteDoubt(r, err)
 	c.endCheck(r, &asked)
 	c.mu.Unlock()
 	switch {
@@ -179,9 +178,9 @@ func (c *Custodian) suspect(ctx context.Context, p protocol.TopicIDPartition, r 
 }
 
 // noteDoubt records the outcome of a check. The caller holds mu.
-func (c *Custodian) noteDoubt(r *replica, err error, began time.Time) {
+func (c *Custodian) noteDoubt(r *replica, err error) {
 	if err != nil && r.doubt == nil {
-		r.doubtSince = began
+		r.doubtSince = time.Now()
 	}
 	if isLost(err) && !isLost(r.doubt) { // an outage is logged once, by the uploads
 		c.o.Logger.Warn("keeping local records, because their object is missing or corrupt",
@@ -189,7 +188,7 @@ func (c *Custodian) noteDoubt(r *replica, err error, began time.Time) {
 	}
 	r.doubt = err
 	if answered := err == nil || isLost(err); answered && r.restart != nil {
-		r.restart.lost, c.answered = err != nil, time.Now()
+		r.restart.lost = err != nil
 	}
 }
 

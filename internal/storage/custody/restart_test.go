@@ -34,11 +34,11 @@ func TestAFollowerGivesUpItsRecordsOnlyInAnOutageThatHidesNoLostObject(t *testin
 					t.Fatal("the follower restarts before any check")
 				}
 				for _, err := range c.outcomes {
-					custodian.noteDoubt(custodian.restarts[l], err, time.Now())
+					custodian.noteDoubt(custodian.restarts[l], err)
 				}
 				time.Sleep(2 * restartPatience)
 				if c.othersSucceed {
-					custodian.noteDoubt(&replica{log: l, restart: &restart{}}, nil, time.Now())
+					custodian.noteAnswer()
 				}
 				if got := custodian.MayRestartFollower(l); got != c.restarts {
 					t.Errorf("the follower restarts: %v, want %v", got, c.restarts)

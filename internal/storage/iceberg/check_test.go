@@ -40,3 +40,28 @@ func TestAMissingFileIsReportedUntilItIsBack(t *testing.T) {
 		}
 	})
 }
+
+func TestUnusedFilesStayWhileAFileOfTheTableIsMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t, 1)
+		for want := map[place]string{}; len(want) == 0; { // some batches are aborted
+			w.produce(0, want)
+		}
+		w.settle()
+		ctx, pointer, tables := w.committed()
+		files, err := tables[0].Files(ctx, tables[0].Metadata().CurrentSnapshotID)
+		w.check(err)
+		key, unused := files[0].Key, pointer.Directory+"/data/o1-s0-0000000000000000.parquet"
+		content := w.memory.Bytes(key)
+		w.memory.Set(unused, content)
+		w.memory.Remove(key)
+		w.restart(0)
+		w.settle()
+		if len(w.memory.Keys(unused)) == 0 {
+			t.Fatal("the sweep has deleted the last copy")
+		}
+		w.memory.Set(key, content)
+		w.settle()
+		w.expectNoGarbage()
+	})
+}

@@ -5,6 +5,7 @@ package iceberg
 import (
 	"cmp"
 	"context"
+	"fmt"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -102,6 +103,10 @@ func (c *committer) sweep(ctx context.Context, v *version, first bool) error {
 	}
 	if t := c.s.image.Load().Table(c.id); t == nil || t.Directory != directory {
 		return nil // what looked abandoned may be the topic's next table
+	}
+	current := cmp.Or(c.loaded.Load(), v)
+	if err := cmp.Or(current.main.Check(ctx), current.side.Check(ctx)); err != nil {
+		return fmt.Errorf("keeping unused files, which may have the last copy of a lost file's rows: %w", err)
 	}
 	if _, err := c.s.o.Owner.Confirm(ctx); err != nil {
 		return err
