@@ -39,6 +39,9 @@ type switchOff struct {
 // findSwitchOff returns nil if req leaves all tiered topics tiered.
 func findSwitchOff(req kmsg.Request, img *image.Image) *switchOff {
 	const enable = "remote.storage.enable"
+	if key := kmsg.Key(req.Key()); key != kmsg.AlterConfigs && key != kmsg.IncrementalAlterConfigs {
+		return nil
+	}
 	s := &switchOff{req: req, topics: map[string]map[string]string{}}
 	note := func(of kmsg.ConfigResourceType, topic string, set map[string]string) {
 		staysTiered := config.Tiered(set) || config.Diskless(set) || img.HasPointers(topic)
