@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/restore"
+	"ottla/protocol/config"
 )
 
 const sharedStore = "file:///shared"
@@ -46,4 +47,27 @@ func TestNodesOfTheOldClusterDoNotStopTheRestoredOne(t *testing.T) {
 			c.Fatalf("the alarm is %t, and writes are refused with %q", restored.member.Split(), refusal)
 		}
 	})
+}
+
+func TestANodeWithMoreSuperUsersCannotJoinARestoredCluster(t *testing.T) {
+	inStorageCluster(t, func(c storageTestCluster) {
+		lax := c
+		c.properties, lax.properties = withSuperUsers("User:ANONYMOUS"), withSuperUsers("User:ANONYMOUS;User:eve")
+		old := c.start(0, sharedStore)
+		time.Sleep(time.Minute)
+		c.stop(old)
+		c.restore()
+		c.start(0, sharedStore)
+		for range 2 { // before and after the restored node has written its journal
+			_, err := lax.try(1, sharedStore)
+			c.wantCause(err, `super.users is "User:ANONYMOUS;User:eve" here`)
+			time.Sleep(time.Minute)
+		}
+		c.stop(c.start(1, sharedStore))
+		lax.start(1, sharedStore) // as the refusal advises
+	})
+}
+
+func withSuperUsers(users string) map[string]string {
+	return map[string]string{config.AuthorizerClass: config.StandardAuthorizer, config.SuperUsers: users}
 }

@@ -14,9 +14,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/controller/image"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/journal"
+	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/safeguard"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -43,15 +43,28 @@ func (n *Node) checkSafeguardsBeforeJoining(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, retentionTimeout)
 	defer cancel()
-	img, brokers, err := journaledBrokers(ctx, b)
+	m, brokers, err := journaledBrokers(ctx, b)
+	var latest prefix.Generation
+	if err == nil {
+		latest, _, err = prefix.Latest(ctx, b)
+	}
 	if err != nil {
 		n.Logger.Debug("cannot compare this node's settings with those in the store", "error", err)
 		return nil
 	}
-	if lacking := safeguard.Lacking(n.static(), n.safeguards(), brokers); img.Restored() && len(lacking) > 0 {
+	// A restored node that starts together with this one has claimed the store, but has journaled nothing yet.
+	if !m.Image.Restored() && latest <= m.Generation {
+		return nil
+	}
+	if lacking := safeguard.Lacking(n.static(), n.safeguards(), brokers); len(lacking) > 0 {
 		return fmt.Errorf("this node would keep less, or admit more, than the restored cluster that it joins: start it "+
 			"with the static settings of the other nodes, including %s. To accept other values, set them explicitly",
 			strings.Join(lacking, " "))
+	}
+	if opened := safeguard.Opened(n.safeguards(), brokers); len(opened) > 0 {
+		return fmt.Errorf("this node would admit more than the restored cluster that it joins: %s. Start it with the "+
+			"security settings of the other nodes. To accept other values, restart it with them once it has joined",
+			strings.Join(opened, "; "))
 	}
 	return nil
 }
@@ -85,7 +98,7 @@ func (n *Node) inheritAfterRecovery(ctx context.Context, storeID string) (kmsg.R
 }
 
 // journaledBrokers returns the metadata in a store's journal, and the safeguards of its brokers.
-func journaledBrokers(ctx context.Context, b bucket.Bucket) (*image.Image, []config.Values, error) {
+func journaledBrokers(ctx context.Context, b bucket.Bucket) (*journal.Metadata, []config.Values, error) {
 	v, err := journal.Open(ctx, b)
 	if err != nil {
 		return nil, nil, err
@@ -98,7 +111,7 @@ func journaledBrokers(ctx context.Context, b bucket.Bucket) (*image.Image, []con
 	for i := range brokers {
 		brokers[i].DynamicDefault = nil // the journal's may be outdated, and the current ones apply to this broker too
 	}
-	return m.Image, brokers, nil
+	return m, brokers, nil
 }
 
 // adoptRetention sets the result of safeguard.Missed as dynamic configs of this broker.

@@ -47,7 +47,7 @@ func (p *plan) inheritSafeguards() {
 			old = s.Strictest(values)
 			values = []string{old}
 		}
-		lost := s.Settable() && !slices.ContainsFunc(values, func(v string) bool { return !s.Laxer(fallback, v) })
+		lost := s.Settable() && s.LaxerThanAll(fallback, values)
 		if s.Kind == safeguard.Inherited {
 			p.dropLaxerOverrides(s, old)
 		}
@@ -139,7 +139,7 @@ func checkSafeguards(accepted map[string][]string, node safeguard.Values) error 
 	var laxer []string
 	for _, s := range safeguard.All {
 		old, value := accepted[s.Name], node[s.Name]
-		if len(old) > 0 && !slices.ContainsFunc(old, func(v string) bool { return !s.Laxer(value, v) }) {
+		if s.LaxerThanAll(value, old) {
 			laxer = append(laxer, fmt.Sprintf("%s is %q, and was %q", s.Name, value, old[0]))
 		}
 	}

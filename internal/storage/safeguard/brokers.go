@@ -1,6 +1,7 @@
 package safeguard
 
 import (
+	"fmt"
 	"maps"
 	"slices"
 	"strconv"
@@ -47,18 +48,25 @@ func Missed(node config.Values, brokers []config.Values) Values {
 	return missed
 }
 
-// Lacking returns, as NAME=VALUE, the Required safeguards that a node leaves unset, although every broker is
-// stricter. own is the result of Of for that node.
+// Lacking returns, as NAME=VALUE, the static settings that a node leaves unset, although every broker is stricter.
+// own is the result of Of for that node.
 func Lacking(node config.Values, own Values, brokers []config.Values) (lacking []string) {
 	for _, s := range All {
-		if s.Kind != Required || s.IsSet(node) {
-			continue
-		}
-		values := s.Among(brokers)
-		asLax := func(value string) bool { return !s.Laxer(own[s.Name], value) }
-		if len(values) > 0 && !slices.ContainsFunc(values, asLax) {
+		static := s.Kind == Required || (s.Kind == Entrance && s.Settable())
+		if values := s.Among(brokers); static && !s.IsSet(node) && s.LaxerThanAll(own[s.Name], values) {
 			lacking = append(lacking, s.Name+"="+s.Strictest(values))
 		}
 	}
 	return lacking
+}
+
+// Opened describes how a node's super users and listeners admit more than those of every broker. That they are set
+// shows no intent, because every secured node sets them. own is the result of Of for that node.
+func Opened(own Values, brokers []config.Values) (opened []string) {
+	for _, s := range All {
+		if values := s.Among(brokers); s.Kind == Entrance && !s.Settable() && s.LaxerThanAll(own[s.Name], values) {
+			opened = append(opened, fmt.Sprintf("%s is %q here, and %q there", s.Name, own[s.Name], values[0]))
+		}
+	}
+	return opened
 }

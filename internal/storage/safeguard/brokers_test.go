@@ -1,10 +1,12 @@
 package safeguard
 
 import (
+	"maps"
 	"strings"
 	"testing"
 
 	"ottla/protocol/config"
+	"ottla/protocol/listener"
 )
 
 func TestANodeLacksWhatItLeavesUnsetAndAllBrokersHaveStricter(t *testing.T) {
@@ -19,6 +21,7 @@ func TestANodeLacksWhatItLeavesUnsetAndAllBrokersHaveStricter(t *testing.T) {
 		"unset":           {nil, []Values{long, long}, "offsets.retention.minutes=99999"},
 		"set explicitly":  {Values{OffsetsRetention: "10080"}, []Values{long}, ""},
 		"brokers differ":  {nil, []Values{long, nil}, ""},
+		"console":         {nil, []Values{{"ottla.console": "off"}}, "ottla.console=off"},
 		"same authorizer": {secured, []Values{secured}, ""},
 		"no authorizer": {nil, []Values{secured},
 			"authorizer.class.name=" + config.StandardAuthorizer + " allow.everyone.if.no.acl.found=false"},
@@ -30,6 +33,28 @@ func TestANodeLacksWhatItLeavesUnsetAndAllBrokersHaveStricter(t *testing.T) {
 		got := strings.Join(Lacking(config.Values{Static: test.node}, Of(test.node, nil), brokers), " ")
 		if got != test.want {
 			t.Errorf("%s: %q", name, got)
+		}
+	}
+}
+
+func TestSuperUsersAndListenersAreCompared(t *testing.T) {
+	node := func(superUsers string, p listener.Protocol) Values {
+		static := Values{config.AuthorizerClass: config.StandardAuthorizer, config.SuperUsers: superUsers}
+		return Of(static, []listener.Listener{{Route: listener.Route{Protocol: p}}})
+	}
+	login, anonymous := listener.SASLSSL, listener.SSL
+	strict := node("User:a", login)
+	for name, lax := range map[string]Values{
+		config.SuperUsers: node("User:a;User:b", login), anonymousListener: node("User:a", anonymous),
+	} {
+		if got := Opened(lax, []config.Values{{Static: strict}}); len(got) != 1 || !strings.HasPrefix(got[0], name) {
+			t.Errorf("%s: %q", name, got)
+		}
+		if got := Opened(lax, []config.Values{{Static: strict}, {Static: lax}}); got != nil {
+			t.Errorf("%s, beside a broker that is as lax: %q", name, got)
+		}
+		if maps.Equal(InForce(lax, config.Values{}), InForce(strict, config.Values{})) {
+			t.Errorf("health sees no difference in %s", name)
 		}
 	}
 }

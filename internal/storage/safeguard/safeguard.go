@@ -5,6 +5,8 @@ package safeguard
 
 import (
 	"cmp"
+	"fmt"
+	"hash/crc32"
 	"slices"
 	"strconv"
 	"strings"
@@ -100,8 +102,13 @@ func (s Safeguard) IsSet(v config.Values) bool {
 // Laxer reports whether value keeps less, or admits more, than another one. Each of two can be laxer than the other.
 func (s Safeguard) Laxer(value, than string) bool { return s.laxer(value, than) }
 
-// Strictest returns a value that is laxer than none of the given ones, of which there must be one. The safeguard must
-// not be an Entrance.
+// LaxerThanAll reports whether there are other values, and value is laxer than each.
+func (s Safeguard) LaxerThanAll(value string, others []string) bool {
+	return len(others) > 0 && !slices.ContainsFunc(others, func(other string) bool { return !s.laxer(value, other) })
+}
+
+// Strictest returns a value that is laxer than none of the given ones, of which there must be one. An Entrance must
+// be Settable.
 func (s Safeguard) Strictest(values []string) string {
 	strictest := values[0]
 	for _, value := range values[1:] {
@@ -115,15 +122,18 @@ func (s Safeguard) Strictest(values []string) string {
 	return strictest
 }
 
-// InForce returns the safeguards that decide what a broker keeps, for a comparison with other brokers. static is the
-// result of Of, and v has the broker's dynamic configs.
+// InForce returns the safeguards that decide what a broker keeps and whom it admits, for a comparison with other
+// brokers. static is the result of Of, and v has the broker's dynamic configs.
 func InForce(static Values, v config.Values) Values {
 	v.Static = static
 	all := Values{}
 	for _, s := range All {
-		if s.Kind == Inherited || s.Kind == Required {
+		if s.Kind == Inherited || s.Kind == Required || s.Name == anonymousListener {
 			all[s.Name] = s.In(v)
 		}
 	}
+	// The right to read health does not include the names of the super users.
+	checksum := crc32.ChecksumIEEE([]byte(static[config.SuperUsers]))
+	all[config.SuperUsers] = fmt.Sprintf("a list with checksum %08x", checksum)
 	return all
 }
