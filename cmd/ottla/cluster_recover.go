@@ -114,6 +114,8 @@ func (f *recoverFlags) confirm(c *cobra.Command, r *recovery.Report) (bool, erro
 		if err := printRecoveryPlan(c, &f.out, r); err != nil {
 			return false, err
 		}
+	} else if r.Action == recovery.ActionRecover {
+		printRecoveryLosses(c.ErrOrStderr(), r)
 	}
 	if f.dryRun || f.yes {
 		return !f.dryRun, nil
@@ -148,6 +150,9 @@ const recoveryWithStore = `
 Tiered and diskless topics get back what the object store has, once they and __ottla_objects have leaders.
 Unless the store's journal is lost, that includes such topics and partitions that this node does not know.
 If the old cluster had deleted a topic and created a tiered one of that name, the new one replaces it.
+If the journal and objects are both lost, the loss of the newest objects can go unnoticed, and compacted
+topics can get old values of deleted keys back. After the start, "ottla cluster health" reports a damaged
+journal, and names the topics, ACLs and credentials that the journal knows to be outdated.
 `
 
 const recoveryWithoutStore = `- Tiered and diskless topics, if the cluster began to use an object store after that offset. In that case
@@ -174,19 +179,7 @@ func printRecoveryPlan(c *cobra.Command, out *output, r *recovery.Report) error 
 	if r.Objection != "" {
 		fmt.Fprintf(w, "\nWarning: %s. This recovery needs --force.\n", r.Objection)
 	}
-	fmt.Fprintf(w, `
-What may be lost:
-- Metadata changes after term %d, offset %d, where this node's log ends: topics, partitions, configs
-  and ACLs. Entries that are kept although they may not have been committed: %d.
-- Records that other nodes acknowledged while this node was down or cut off from them.
-- Of %s, this node serves %d; %d stay offline.
-`, r.MetadataTerm, r.MetadataOffset, r.Unconfirmed, count(int64(r.Partitions), "partition"), r.Served,
-		r.Partitions-r.Served)
-	if r.UsesStore {
-		fmt.Fprint(w, recoveryWithStore)
-	} else {
-		fmt.Fprint(w, recoveryWithoutStore)
-	}
+	printRecoveryLosses(w, r)
 	if len(r.AtRisk) == 0 {
 		return nil
 	}
@@ -201,6 +194,25 @@ What may be lost:
 	}
 	fmt.Fprintln(w)
 	return out.print(c, t)
+}
+
+func printRecoveryLosses(w io.Writer, r *recovery.Report) {
+	fmt.Fprintf(w, `
+What may be lost:
+- Metadata changes after term %d, offset %d, where this node's log ends: topics, partitions, configs
+  and ACLs. Entries that are kept although they may not have been committed: %d.
+- Deletions and revocations after that offset: deleted topics come back, and revoked ACLs, deleted users
+  and old passwords work again. Repeat those changes before you let clients in.
+- Records that other nodes acknowledged while this node was down or cut off from them.
+- Of %s, this node serves %d; %d stay offline.
+`, r.MetadataTerm, r.MetadataOffset, r.Unconfirmed, count(int64(r.Partitions), "partition"), r.Served,
+		r.Partitions-r.Served)
+	if r.UsesStore {
+		fmt.Fprint(w, recoveryWithStore)
+	} else {
+		fmt.Fprint(w, recoveryWithoutStore)
+	}
+	fmt.Fprintf(w, "\nWarning: %s.\n", splitTransactions)
 }
 
 func printRejoinPlan(w io.Writer, r *recovery.Report) {

@@ -213,6 +213,9 @@ func (f *restoreFlags) printReport(c *cobra.Command, r *restore.Report) error {
 	fmt.Fprintln(w, "\nRecords, commits, topics and other changes after these times are lost too.")
 	fmt.Fprintln(w, "If a cluster that was started from a backup or disk snapshot has written to this store, the\n"+
 		"original cluster's records and commits since that backup are lost as well, and are not listed above.")
+	if r.TransactionsMaySplit {
+		fmt.Fprintf(w, "Unless the store was flushed with the clients stopped,\n%s.\n", splitTransactions)
+	}
 	if r.Aborted > 0 {
 		fmt.Fprintf(w, "The offset commits of %s are aborted.\n", count(int64(r.Aborted), "open transaction"))
 	}

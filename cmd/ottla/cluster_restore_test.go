@@ -120,7 +120,7 @@ func TestRestoreFromACopyOfTheDefaultStore(t *testing.T) {
 		return out
 	}
 	command("--dry-run --data "+data, "tiered-0 true 0 3 3-3", "local-0 false 2 2 0-1", "fast consumer tiered-0 4 3",
-		"jobs share tiered-0 4 3", "nothing was changed")
+		"jobs share tiered-0 4 3", "transactions may no longer be atomic", "nothing was changed")
 	command("--data "+data, "ottla serve --data "+data)
 
 	restored, stop := startStoppable(t, data, "")

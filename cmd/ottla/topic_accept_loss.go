@@ -9,7 +9,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/protocol"
 )
+
+// splitTransactions holds for every command that gives up the end of a log. None of them can name the transactions,
+// because the lost records are the evidence.
+const splitTransactions = "committed transactions may no longer be atomic. One that loses records or its commit\n" +
+	"marker in a partition is incomplete or aborted there, and stays committed in the others"
 
 func newTopicAcceptLoss(to *connection) *cobra.Command {
 	var yes bool
@@ -45,6 +51,9 @@ Without --yes the command lists what each partition would keep and lose, and cha
 			var partitions []int32
 			for _, l := range lost {
 				partitions = append(partitions, l.Partition)
+			}
+			if topic != protocol.CatalogTopic { // after the forecast or the result
+				defer fmt.Fprintf(c.OutOrStdout(), "Warning: %s.\n", splitTransactions)
 			}
 			if !yes {
 				for _, l := range lost {

@@ -38,7 +38,8 @@ func TestAKilledNodeReturnsWithAnEmptyDisk(t *testing.T) {
 	matches(t, "health", first.mustFail(t, "cluster", "health", "--check"), lost)
 	matches(t, "without --yes", first.mustFail(t, "topic", "accept-loss", "single"), "nothing was changed")
 	matches(t, "an intact topic", first.mustFail(t, "topic", "accept-loss", "copied", "--yes"), "no partition")
-	matches(t, "with --yes", first.mustRun(t, "topic", "accept-loss", "single", "--yes"), `^single-\d is online`)
+	matches(t, "with --yes", first.mustRun(t, "topic", "accept-loss", "single", "--yes"),
+		`(?s)^single-\d is online.*transactions may no longer be atomic`)
 	first.mustRun(t, "cluster", "health", "--wait", "1m")
 
 	first.kill() // the quorum needs the new disk's vote

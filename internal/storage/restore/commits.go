@@ -18,7 +18,10 @@ import (
 	"ottla/protocol"
 )
 
-const offsetsTopic = "__consumer_offsets"
+const (
+	offsetsTopic      = "__consumer_offsets"
+	transactionsTopic = "__transaction_state"
+)
 
 // Keys up to this version are those of committed offsets.
 const commitKeyVersion = 1

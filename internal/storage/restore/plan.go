@@ -360,12 +360,14 @@ func (p *plan) summarize() {
 	r.Users, r.ACLs, r.Groups = len(users), p.image.ACLs().Len(), len(p.groups)
 	r.NeedsAuthorizer, r.NeedsSecuredListener = p.metadata.Security.Authorizer, p.metadata.Security.Listeners
 	r.LostNodes = p.lostNodes()
+	r.TransactionsMaySplit = p.image.Topic(transactionsTopic) != nil || r.Aborted+r.AbortedDiskless > 0
 	for _, problem := range p.view.Problems {
 		p.object(damageFlag, "%s", problem)
 	}
 	if p.incomplete = p.incomplete || len(p.view.Problems) > 0; p.incomplete {
 		p.warn("the journal is incomplete, so the objects of tiered topics are listed from the store. The new cluster " +
-			"keeps those that fit no partition until you run `ottla storage release`")
+			"keeps those that fit no partition until you run `ottla storage release`. If objects are lost too, the " +
+			"newest ones may be missed, and compacted topics may get old values of deleted keys back")
 	}
 	p.warnOfLostState()
 	p.warnOfStoppedPush()

@@ -70,6 +70,9 @@ type Report struct {
 	Aborted    int         `json:"aborted_offset_transactions"`
 	// AbortedDiskless counts the open transactions of diskless topics, once for each of their partitions.
 	AbortedDiskless int `json:"aborted_diskless_transactions"`
+	// TransactionsMaySplit says that the old cluster used transactions. Each partition is restored up to its own point
+	// in time, so a committed one may survive in only some.
+	TransactionsMaySplit bool `json:"transactions_may_split"`
 
 	Objections []Objection `json:"objections"`
 	Warnings   []string    `json:"warnings"`
