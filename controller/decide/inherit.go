@@ -28,6 +28,8 @@ type inheritance struct {
 	Offset     protocol.Offset   // of the journal's metadata
 	Defaults   map[string]string // its retentionDefaults
 	Topics     []inheritedTopic
+	Inventory  *inventory // nil without a journal
+	Gaps       JournalGaps
 
 	Broker protocol.BrokerID // that sends the request
 	// WithoutStore says that the operator gives up what only the store has.
@@ -82,16 +84,19 @@ func retentionDefaults(img *image.Image) map[string]string {
 // generation of the store, or nil if there is none. The response's data names the topics that have changed. As with
 // MirrorRequest, a client cannot make a broker pass one on.
 func InheritRequest(old *image.Image, generation int32) (kmsg.Request, error) {
-	return InheritRequestFrom(protocol.NoBroker, old, generation)
+	return InheritRequestFrom(protocol.NoBroker, old, generation, JournalGaps{})
 }
 
 // InheritRequestFrom is InheritRequest with the sender, which can take the partitions that the recovery has missed.
-func InheritRequestFrom(from protocol.BrokerID, old *image.Image, generation int32) (kmsg.Request, error) {
+func InheritRequestFrom(
+	from protocol.BrokerID, old *image.Image, generation int32, gaps JournalGaps,
+) (kmsg.Request, error) {
 	in := inheritance{Broker: from}
 	if old == nil {
 		return in.request()
 	}
 	in.Generation, in.Offset, in.Defaults = generation, old.Offset(), retentionDefaults(old)
+	in.Inventory, in.Gaps = inventoryOf(old), gaps
 	for t := range old.Topics() {
 		configs := storageConfigs(old, t.Name)
 		if !config.Tiered(configs) {
@@ -138,6 +143,7 @@ func (d *decision) inherit(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	}
 	in.Defaults = missedDefaults(retentionDefaults(d.view), in.Defaults)
 	d.deleteReplaced(&in)
+	d.noteUndone(&in)
 	var changed []string
 	for _, old := range in.Topics {
 		if !config.Tiered(old.Configs) {

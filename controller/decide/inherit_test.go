@@ -2,6 +2,7 @@ package decide
 
 import (
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -17,7 +18,7 @@ func recovered(survivor *image.Image) *image.Image {
 }
 
 func inheritFrom(t *testing.T, journaled *image.Image) kmsg.Request {
-	req, err := InheritRequestFrom(1, journaled, 3)
+	req, err := InheritRequestFrom(1, journaled, 3, JournalGaps{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -132,4 +133,17 @@ func TestAnEmptyPolicyDoesNotAcceptTheLossOfCompactedRecords(t *testing.T) {
 	b.expect(b.set(config.Topic, "t", tieringConfig, "false"), compactedLoss)
 	b.expect(b.set(config.Topic, "t", "cleanup.policy", "delete"), "")
 	b.expect(b.set(config.Topic, "t", tieringConfig, "false"), "")
+}
+
+func TestAnUncleanElectionOfTheCatalogIsReportedForAWeek(t *testing.T) {
+	level := &record.FeatureLevel{Name: record.Feature, Level: int32(record.LevelOfCustody)}
+	view, _ := image.Empty().Apply(0, 1, []*record.Record{record.Of(level)})
+	d := &decision{view: view, now: time.Unix(1e9, 0)}
+	d.noteCatalogLoss()
+	img, _ := d.view.Apply(d.view.Offset()+1, 1, d.records)
+	for days, want := range map[int]int{0: 1, 6: 1, 8: 0} {
+		if got := img.RecoveryNotices(d.now.AddDate(0, 0, days)); len(got) != want {
+			t.Errorf("after %d days: %q", days, got)
+		}
+	}
 }

@@ -20,6 +20,9 @@ import (
 // KindRecordsLost is a notice: a new leader has found committed offsets neither in its log nor in the object store.
 const KindRecordsLost = "records_lost"
 
+// KindRecoveryIncomplete is a notice: a recovery has undone changes, or could not check what it has lost.
+const KindRecoveryIncomplete = "recovery_incomplete"
+
 // onlinePatience is how long AwaitOnline waits for the new leaders, which may first read the object store.
 const onlinePatience = 30 * time.Second
 
@@ -120,7 +123,8 @@ func (l Loss) Forecast() string {
 	switch {
 	case l.Topic == protocol.CatalogTopic:
 		sentences = append(sentences, name+" would lose its lists of objects, which leaders then rebuild from the "+
-			"object store. Records that were deleted recently may return")
+			"object store. Records that were deleted recently may return. If the store has lost objects too, the "+
+			"loss of the newest ones may go unnoticed, and compacted topics may get old values of deleted keys back")
 	case l.storeErr != nil:
 		sentences = append(sentences, fmt.Sprintf("%s would keep what the object store has, if the topic is tiered or "+
 			"diskless, and lose the rest. That cannot be counted: %v", name, l.storeErr))
@@ -199,4 +203,21 @@ func (s storageSurvey) addLostRecords(node int32, name string, p *status.Partiti
 			"Consumers skip their offsets. The leader's log names them for each partition, and this notice ends " +
 				"with its leadership"}, node, name+" lacks "+spanOf(lost.From, lost.Next), name)
 	}
+}
+
+// recoveryNotices reports each notice once, although every broker has it.
+func recoveryNotices(nodes []NodeReport) (findings []Finding) {
+	var all []string
+	for _, n := range nodes {
+		if n.Report != nil {
+			all = append(all, n.Report.RecoveryNotices...)
+		}
+	}
+	slices.Sort(all)
+	for _, text := range slices.Compact(all) {
+		findings = append(findings, Finding{
+			Kind: KindRecoveryIncomplete, Node: -1, Notice: true, Message: text + ". This notice stays for seven days",
+		})
+	}
+	return findings
 }

@@ -4,6 +4,7 @@ import (
 	"strings"
 	"testing"
 
+	"ottla/internal/report"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
@@ -14,5 +15,13 @@ func TestTheLossOfTheCatalogIsNotDescribedAsALossOfRecords(t *testing.T) {
 		if !strings.Contains(text, "objects") || strings.Contains(text, "records of the lost disk") {
 			t.Error(text)
 		}
+	}
+}
+
+func TestARecoveryNoticeOfAllBrokersIsReportedOnce(t *testing.T) {
+	r := &report.Node{RecoveryNotices: []string{"a recovery lost ACLs"}}
+	got := recoveryNotices([]NodeReport{{ID: 1, Report: r}, {ID: 2}, {ID: 3, Report: r}})
+	if len(got) != 1 || got[0].Kind != KindRecoveryIncomplete || !strings.Contains(got[0].Message, "lost ACLs") {
+		t.Errorf("%+v", got)
 	}
 }

@@ -148,6 +148,7 @@ func (r *reporter) encode(history bool) ([]byte, error) {
 		n.GrowingPartitions = countUnfinished(r.image())[protocol.WorkGrowth]
 		n.HasStore = r.namesStore || r.image().StorageID() != ""
 		n.HasMirrors = len(r.image().Mirrors()) > 0
+		n.RecoveryNotices = r.image().RecoveryNotices(time.Now())
 		n.CutOff, n.Paused = r.image().CutOff(r.id), r.pauses.find(r.image())
 		var err error
 		if n.MemoryLimits, err = r.memoryLimits(); err != nil {

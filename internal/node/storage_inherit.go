@@ -19,13 +19,22 @@ func (n *Node) inheritRequest(ctx context.Context, storeID string) (kmsg.Request
 		return decide.InheritNothingRequest()
 	}
 	n.Logger.Info("reading the old cluster's journal in the object store, to complete the recovery")
-	old, generation, err := n.storage.store.OldMetadata(ctx, storeID)
+	m, damaged, err := n.storage.store.OldMetadata(ctx, storeID)
 	if err != nil {
 		return nil, fmt.Errorf("the first broker after a recovery must read in the object store which topics were "+
 			"tiered: %w. To give up what was uploaded after the recovered metadata, start once with "+
 			"remote.log.storage.system.enable=false", err)
 	}
-	return decide.InheritRequestFrom(n.id, old, int32(generation))
+	if m == nil {
+		return decide.InheritRequest(nil, 0)
+	}
+	old, gaps := m.Image, decide.JournalGaps{Damaged: damaged, Credentials: m.Secrets > 0}
+	if m.Sealed() {
+		if whole, err := m.Unseal(n.Secret); err == nil { // otherwise health reports the gap
+			old, gaps.Credentials = whole, false
+		}
+	}
+	return decide.InheritRequestFrom(n.id, old, int32(m.Generation), gaps)
 }
 
 // Relist implements storage.Cluster.

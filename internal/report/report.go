@@ -46,6 +46,8 @@ type Node struct {
 	CutOff bool `json:"cut_off,omitempty"`
 	// Paused is the work that does not go on until an operator acts.
 	Paused []Pause `json:"paused,omitempty"`
+	// RecoveryNotices say what recent recoveries have undone or could not check.
+	RecoveryNotices []string `json:"recovery_notices,omitempty"`
 
 	// Samples cover the last hour without gaps, oldest first. They are sent only on request.
 	Samples []Sample `json:"samples,omitempty"`

@@ -21,13 +21,12 @@ import (
 	"ottla/protocol"
 )
 
-// OldMetadata returns the last metadata of the cluster that this one was recovered from, and its generation. It
-// returns nil if the store, which must have the given id, has none. It writes nothing there.
-func (s *Store) OldMetadata(ctx context.Context, id string) (*image.Image, prefix.Generation, error) {
+// OldMetadata returns the last metadata of the cluster that this one was recovered from, and whether its journal is
+// damaged. It returns nil if the store, which must have the given id, has none. It writes nothing there.
+func (s *Store) OldMetadata(ctx context.Context, id string) (m *journal.Metadata, damaged bool, _ error) {
 	if err := s.checkID(ctx, id); err != nil {
-		return nil, 0, err
+		return nil, false, err
 	}
-	var m *journal.Metadata
 	var v *journal.View
 	_, err := s.keeper.Check(ctx)
 	if err == nil {
@@ -39,11 +38,15 @@ func (s *Store) OldMetadata(ctx context.Context, id string) (*image.Image, prefi
 	switch {
 	case errors.Is(err, journal.ErrNoMetadata), errors.Is(err, prefix.ErrForeign):
 		s.o.Logger.Warn("cannot tell whether the recovery has missed that a topic became tiered", "cause", err)
-		return nil, 0, nil
+		return nil, false, nil
 	case err != nil:
-		return nil, 0, err
+		return nil, false, err
 	}
-	return m.Image, m.Generation, nil
+	_, err = replayCatalog(ctx, v)
+	if errors.Is(err, journal.ErrCorrupt) {
+		return m, true, nil
+	}
+	return m, len(v.Problems) > 0, err
 }
 
 // Losses implements tier.Losses. It reads the journal once for each loss.
