@@ -20,7 +20,9 @@ func compareLogs(a, b *Log) int {
 
 // Delete takes a log out of the store, whatever state it is in, and removes its folder in the background: it is renamed before Delete returns, and durably so. The partition
 // may then be opened anew. The observer is not called.
-func (s *Store) Delete(l *Log) error {
+func (s *Store) Delete(l *Log) error { return s.delete(l, false) }
+
+func (s *Store) delete(l *Log, setAside bool) error {
 	l.takeTurn() // a load, a flush or a move that was under way is over, and none comes any more
 	defer func() { <-l.turn }()
 	d := l.dir()
@@ -34,8 +36,14 @@ func (s *Store) Delete(l *Log) error {
 	l.pending = pending{}
 	l.mu.Unlock()
 	err := d.preventGaps(l, unsynced, inUse)
+	if setAside {
+		l.writeOutForAside(segs)
+	}
 	for _, seg := range segs {
 		seg.Close()
+	}
+	if err == nil && setAside {
+		err = l.setDirectoryAside(segs)
 	}
 	if err == nil {
 		err = d.forget(l)

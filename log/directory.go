@@ -65,6 +65,7 @@ type directory struct {
 	vouch   map[protocol.TopicPartition]protocol.TopicID // what the manifest says
 	logs    map[protocol.TopicPartition]*Log
 	futures []protocol.TopicPartition // what was on its way here when the last run ended
+	asides  []Aside
 
 	recoveries recoveries
 }
@@ -187,6 +188,8 @@ func (d *directory) readNames() error {
 			d.folders[tp] = protocol.TopicID{}
 		} else if tp, ok := parseFuture(e.Name()); ok && e.IsDir() {
 			d.futures = append(d.futures, tp)
+		} else if a, ok := d.parseAside(e.Name()); ok && e.IsDir() {
+			d.asides = append(d.asides, a)
 		}
 	}
 	return nil

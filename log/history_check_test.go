@@ -26,7 +26,7 @@ type restarted struct {
 
 func (h *history) restart(disk *vfs.Mem) (*restarted, error) {
 	h.reopens++
-	s, err := log.OpenStore(log.StoreOptions{FS: disk, Dirs: []string{"d"}, Logger: quiet, OpenFiles: 64})
+	s, err := log.OpenStore(log.StoreOptions{FS: disk, Dirs: []string{"d"}, Logger: quiet, OpenFiles: 64, SetAside: true})
 	if err != nil {
 		return nil, fmt.Errorf("open the store: %w", err)
 	}

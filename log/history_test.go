@@ -280,7 +280,7 @@ func (o listener) Committed(l *log.Log) protocol.Offset {
 
 // open opens the store and all partitions of the world; they are loaded when used.
 func (h *history) open() {
-	store, err := log.OpenStore(log.StoreOptions{FS: h.disk, Dirs: []string{"d"}, Logger: quiet, OpenFiles: 64})
+	store, err := log.OpenStore(log.StoreOptions{FS: h.disk, Dirs: []string{"d"}, Logger: quiet, OpenFiles: 64, SetAside: true})
 	if err != nil {
 		h.failf("open the store: %w", err)
 		return

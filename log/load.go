@@ -247,10 +247,18 @@ func (l *Log) dropDeleted(found []*segment.Segment, logStart, start protocol.Off
 		n++
 	}
 	// What is kept has to lead up to the rest: names go in any order, so there may be gaps.
+	expired := n
 	for i := n; i+1 < len(found) && found[i+1].Base() <= start; i++ {
-		if next, err := found[i].NextOffset(); err != nil || next != found[i+1].Base() {
+		next, err := found[i].NextOffset()
+		if noDescriptor(err) {
+			return nil, err
+		}
+		if err != nil || next != found[i+1].Base() {
 			n = i + 1
 		}
+	}
+	if err := l.setSegmentsAside(found[expired:n], logStart, found[n].Base()); err != nil {
+		return nil, err
 	}
 	return found[n:], l.discard(found[:n])
 }

@@ -109,7 +109,8 @@ func (r *restarter) run() error {
 	if err := vfs.AwaitSpace(r.writeIntent); err != nil {
 		return err
 	}
-	return r.complete(r.publish())
+	oldEnd := protocol.Offset(r.log.end.Load())
+	return r.complete(r.publish(), min(oldEnd, r.Offset))
 }
 
 // publish replaces the log's state in memory, and returns the old segments.
@@ -194,9 +195,13 @@ func (r *restarter) writeProducers() error {
 	return r.log.writeSnapshots([]snapshot{{r.Offset, r.Producers}})
 }
 
-// complete does everything on disk that the intent file calls for, and removes that file.
-func (r *restarter) complete(old []*segment.Segment) error {
+// complete does everything on disk that the intent file calls for, and removes that file. The old segments have no
+// tiered record from oldEnd on.
+func (r *restarter) complete(old []*segment.Segment, oldEnd protocol.Offset) error {
 	l, d := r.log, r.log.dir()
+	if err := vfs.AwaitSpace(func() error { return l.setSegmentsAside(old, r.LogStart, oldEnd) }); err != nil {
+		return err
+	}
 	if err := r.replaceFiles(old); err != nil {
 		return err
 	}
@@ -257,7 +262,7 @@ func resumeRestart(l *Log, found []*segment.Segment) error {
 	defer l.refuse(false)
 	r.publish()
 	l.loaded.Store(true) // the checkpoints take their offsets only from loaded logs
-	return r.complete(found)
+	return r.complete(found, r.Offset)
 }
 
 // restartName is the intent file. All numbers are big-endian:

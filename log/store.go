@@ -45,6 +45,9 @@ type StoreOptions struct {
 	// Staging is for a caller that fills new directories, and discards them unless Close succeeds. Only Close
 	// writes the offset checkpoints, which list all partitions.
 	Staging bool
+	// SetAside keeps the segments that a tiered log gives up without the consent of its Custodian. The caller removes
+	// each of Store.Asides once tiered storage is known to have its records.
+	SetAside bool
 }
 
 const maxCheckpoint = 5 * time.Second

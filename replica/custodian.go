@@ -45,6 +45,17 @@ func (m *Manager) leftTiered(img *image.Image, id protocol.TopicID, partition in
 	return t
 }
 
+// isUnconfirmed reports whether a log that is being deleted may have tiered records whose copy the custodian has not
+// checked. It checks only a replica that was reassigned away, and only while its log is online.
+func (m *Manager) isUnconfirmed(l *log.Log) bool {
+	img := m.Newest()
+	t := img.TopicByID(l.TopicID())
+	if t == nil || !config.Tiered(img.Config(config.Topic, t.Name)) {
+		return false
+	}
+	return l.Err() != nil || m.leftTiered(img, t.ID, l.TopicPartition().Partition) == nil
+}
+
 // discard has the log of a former replica deleted, as soon as the custodian allows.
 func (m *Manager) discard(p *Partition) {
 	l := p.log

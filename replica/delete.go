@@ -138,7 +138,11 @@ func (m *Manager) vacate(tp protocol.TopicPartition) {
 }
 
 func (m *Manager) deleteLog(l *log.Log) {
-	if err := m.store.Delete(l); err != nil {
+	remove := m.store.Delete
+	if m.isUnconfirmed(l) {
+		remove = m.store.SetAside
+	}
+	if err := remove(l); err != nil {
 		m.logger.Error("cannot delete replica", slog.String("partition", l.TopicPartition().String()),
 			slog.Any("error", err))
 	}

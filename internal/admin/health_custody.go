@@ -28,7 +28,13 @@ func (s storageSurvey) addCustody(node int32, b *status.Broker) {
 		c := storageCause{KindRecordsKept, k.FailingMs < keptGrace.Milliseconds(),
 			"tiered records stay on the disk, because their copy in the store cannot be confirmed",
 			"That needs the store, and a leader for __ottla_objects"}
-		if k.Lost {
+		switch {
+		case k.Lost && k.Directory != "":
+			c.what = "segments that were set aside may have the last copy of a missing or corrupt object's records"
+			c.advice = "Put the object back, or save the records with `ottla dump --records` before you follow " +
+				"`ottla storage verify`. The segments are then deleted"
+			k.Error = k.Directory + ": " + k.Error
+		case k.Lost:
 			c.what = "tiered records stay on the disk, because their object is missing or corrupt"
 			c.advice = "The leader uploads them again if it can; `ottla storage verify` says why not"
 		}

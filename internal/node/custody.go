@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"ottla/controller/image"
 	"ottla/internal/relay"
 	"ottla/internal/storage"
 	"ottla/internal/storage/catalog"
@@ -11,6 +12,7 @@ import (
 	"ottla/internal/storage/tier"
 	"ottla/log"
 	"ottla/protocol"
+	"ottla/protocol/config"
 	"ottla/protocol/peer"
 )
 
@@ -43,9 +45,19 @@ func (n *Node) openCustody() {
 		Excerpt: func(ctx context.Context, p protocol.TopicIDPartition, from protocol.Offset) (catalog.Entry, error) {
 			return t.catalog.client.Excerpt(ctx, p, from)
 		},
-		Tiered: func(id protocol.TopicID) bool {
-			_, tiered := catalogImage{images.Image()}.Topic(id)
-			return tiered
+		CatalogLoss: storage.NewLosses(t.store).Offset,
+		Topic: func(id protocol.TopicID) (name string, tiered bool) {
+			img := images.Image()
+			if topic := img.TopicByID(id); topic != nil {
+				return topic.Name, config.Tiered(img.Config(config.Topic, topic.Name))
+			}
+			return "", false
+		},
+		Asides: func() []log.Aside {
+			if img := replicas.Newest(); img == nil || img.InheritedGeneration() == image.JournalUnread {
+				return nil
+			}
+			return n.store.Asides()
 		},
 	})}
 	t.custody.RegisterMetrics(n.metrics.registry)

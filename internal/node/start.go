@@ -142,7 +142,7 @@ func (n *Node) openStore(context.Context) error {
 	v := n.static()
 	n.configs.minFree.Store(v.Int(minFreeKey))
 	store, err := log.OpenStore(log.StoreOptions{
-		FS: n.FS, Dirs: n.dirs, Logger: n.Logger, Metrics: n.metrics.log,
+		FS: n.FS, Dirs: n.dirs, Logger: n.Logger, Metrics: n.metrics.log, SetAside: true,
 		RetentionCheck: v.Millis("log.retention.check.interval.ms"), Checkpoint: checkpointInterval(v),
 		RetentionDelay: retentionDelay(v), ProducerCheck: producerCheckInterval(v),
 		MaxProducers: n.budgets.Memory.Producers,

@@ -132,6 +132,7 @@ func (n *Node) openStorage() (err error) {
 		FS:         t.bucket.FS, ScratchDir: path.Join(n.dirs[0], scratchDirectory),
 		Logger: n.Logger, Metrics: tier.NewMetrics(registry), FirstSequence: rand.Int64N(1e9) * 1e6,
 		OtherBrokers: t.custody.repairs.OtherBrokers, MayRestart: t.custody.MayRestartLeader,
+		Distrust: t.custody.Distrust,
 	})
 	t.custody.repairs.Tier = t.tier
 	n.openZones(cache)
@@ -156,6 +157,9 @@ func (n *Node) openStorage() (err error) {
 		return t.tier.Run(ctx)
 	})
 	t.uploads.allow()
+	if len(n.store.Asides()) > 0 { // the custodian deletes them, even if the cluster has given its store up
+		t.uploads.want()
+	}
 	t.adoption = newOptionalTask("store adoption", n.failure, t.service.AdoptConfigured)
 	n.metadata.Subscribe(func(img *image.Image, _ *image.Delta) {
 		t.store.Follow(img.StorageID())

@@ -8,6 +8,7 @@ import (
 
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/object"
+	"ottla/protocol"
 )
 
 const (
@@ -25,7 +26,7 @@ type corruptObjects struct {
 }
 
 type corruption struct {
-	err error
+	err error // nil if only the partition's leader has read the object
 	at  time.Time
 }
 
@@ -44,10 +45,17 @@ func (c *corruptObjects) note(key string, err error) {
 	case err == nil, errors.Is(err, bucket.ErrNotFound):
 		delete(c.all, key)
 	case object.Damaged(err):
-		if c.all == nil {
-			c.all = map[string]corruption{}
-		}
 		c.all[key] = corruption{err, time.Now()}
+	}
+}
+
+// Distrust has an object read whole before it counts as a copy again. It implements tier.Options.Distrust.
+func (c *Custodian) Distrust(p protocol.TopicIDPartition, r object.Range) {
+	c.corrupt.mu.Lock()
+	defer c.corrupt.mu.Unlock()
+	key := object.Key(p, r.ID, r.Base)
+	if _, known := c.corrupt.all[key]; !known {
+		c.corrupt.all[key] = corruption{at: time.Now()}
 	}
 }
 

@@ -4,7 +4,7 @@
 //	what is deleted                       the copy that must be readable now
 //	a local segment of a tiered topic     the listed objects for its offsets
 //	a replica that was reassigned away    the same
-//	a log that restarts at the tiered end those of them that it could upload again
+//	segments that a log has set aside     the same
 //	a shared object                       the recent objects of all diskless partitions
 //	a range object that was replaced      the listed object that stands for its offsets
 //
@@ -32,8 +32,12 @@ type Options struct {
 	Owner  prefix.Owner
 	// Excerpt is catalog.Client.Excerpt.
 	Excerpt func(context.Context, protocol.TopicIDPartition, protocol.Offset) (catalog.Entry, error)
-	// Tiered reports whether a topic exists and is tiered. It does not block.
-	Tiered func(protocol.TopicID) bool
+	// CatalogLoss is tier.Losses.Offset.
+	CatalogLoss func() protocol.Offset
+	// Topic returns a topic's name, and whether it exists and is tiered. It does not block.
+	Topic func(protocol.TopicID) (name string, tiered bool)
+	// Asides is log.Store.Asides. It returns nothing while Topic may be outdated.
+	Asides func() []log.Aside
 	// Suspect tells a partition's leader about an object that is missing or corrupt.
 	Suspect func(context.Context, protocol.TopicIDPartition, object.Range) error
 	// CheckRewritten has the leaders of all diskless partitions run tier.Manager.CheckRewritten.
@@ -56,6 +60,7 @@ type Custodian struct {
 	restarts map[*log.Log]*replica // with checks of their own, which pass over some lost objects
 	queue    []*replica            // those that wait for a check
 	answered time.Time             // when the store last answered for an object
+	asides   map[log.Aside]asideDoubt
 	running  int
 	swept    time.Time // when the latest deletion of shared objects ended
 }
@@ -64,6 +69,7 @@ type Custodian struct {
 func New(o Options) *Custodian {
 	return &Custodian{
 		o: o, woken: make(chan struct{}, 1), replicas: map[*log.Log]*replica{}, restarts: map[*log.Log]*replica{},
+		asides: map[log.Aside]asideDoubt{}, corrupt: corruptObjects{all: map[string]corruption{}},
 	}
 }
 
@@ -77,6 +83,7 @@ const (
 func (c *Custodian) Run(ctx context.Context) {
 	var checks sync.WaitGroup
 	defer checks.Wait()
+	checks.Go(func() { c.runAsides(ctx) })
 	for retries := time.Tick(retryPause); ; {
 		for r := c.next(); r != nil && ctx.Err() == nil; r = c.next() {
 			checks.Go(func() { c.check(ctx, r) })

@@ -54,6 +54,9 @@ func (c *Custodian) run(ctx context.Context, s survey) (reached protocol.Offset,
 		if err != nil {
 			return reached, err
 		}
+		if s.toIfListed > s.to && e.MetadataOffset < c.o.CatalogLoss() {
+			return reached, fmt.Errorf("%s has lost records, and no leader has listed the objects again", catalog.Topic)
+		}
 		reached = max(reached, e.Start) // retention or a command has deleted the offsets below it
 		if len(e.Ranges) == 0 {
 			break
@@ -96,7 +99,7 @@ func (c *Custodian) inspect(ctx context.Context, p protocol.TopicIDPartition, r 
 	defer cancel()
 	key := object.Key(p, r.ID, r.Base)
 	switch found, known := c.corrupt.get(key); {
-	case known && time.Since(found.at) < corruptPause:
+	case found.err != nil && time.Since(found.at) < corruptPause:
 		err = found.err
 	case known || whole && c.readBack.take(r.Size()):
 		err = c.readWhole(ctx, p, r)

@@ -42,6 +42,12 @@ func TestAnIntactFooterDoesNotClearACorruptObject(t *testing.T) {
 			time.Sleep(corruptPause * 2 / 3)
 			c.readBack = allowance{used: readBackBurst, at: time.Now()}
 		}
+		follower := New(Options{Bucket: store})
+		must(follower.inspect(t.Context(), p, f.Range, false))
+		follower.Distrust(p, f.Range)
+		if err := follower.inspect(t.Context(), p, f.Range, false); !isLost(err) {
+			t.Fatalf("the object that the leader has found corrupt counts as a copy: %v", err)
+		}
 		store.Set(key, intact)
 		time.Sleep(corruptPause)
 		must(c.inspect(t.Context(), p, f.Range, true))

@@ -94,8 +94,9 @@ func (c *Custodian) Retired(p protocol.TopicIDPartition) *log.Log {
 	return nil
 }
 
-// CountRetired returns how many former replicas are still kept.
-func (c *Custodian) CountRetired() (n int) {
+// CountRetired returns how many former replicas are still kept, including those that were set aside.
+func (c *Custodian) CountRetired() int {
+	n := len(c.o.Asides())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for l, r := range c.replicas {
@@ -157,8 +158,8 @@ func (c *Custodian) endCheck(r, asked *replica) {
 func (c *Custodian) planSurvey(r *replica) survey {
 	l := r.log
 	s := survey{partition: partitionOf(l), from: l.StoredStartOffset(), readBack: r.readBack}
-	if l.Err() != nil || !c.o.Tiered(l.TopicID()) {
-		return s // switching tiering off and deleting the topic are commands
+	if _, tiered := c.o.Topic(l.TopicID()); !tiered || l.Err() != nil {
+		return s // switching tiering off and deleting the topic are commands, and an offline log is set aside
 	}
 	end := l.TierState().End
 	s.to = min(r.dropTo, end)
@@ -193,7 +194,8 @@ func (c *Custodian) noteDoubt(r *replica, err error) {
 }
 
 // Status lists the replicas that keep records because of a doubt. It does no I/O.
-func (c *Custodian) Status() (kept []status.Kept) {
+func (c *Custodian) Status() []status.Kept {
+	kept := c.asideStatus()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	all := maps.Clone(c.restarts)

@@ -1,7 +1,8 @@
 package custody
 
 // This file answers the replicas whose logs are about to restart at the tiered end. One that has been down may have
-// the last copy of an object that was lost meanwhile.
+// the last copy of an object that was lost meanwhile. A restart only sets the segments aside, but they cannot be
+// uploaded from there.
 
 import (
 	"log/slog"
@@ -14,8 +15,9 @@ import (
 const (
 	// restartPatience bounds the wait for a check, since an outage of the store must not keep a replica out of sync.
 	restartPatience = time.Minute
-	// leaderPatience bounds a leader's wait for the upload of a lost object, since its partition is offline meanwhile.
-	leaderPatience = 5 * time.Minute
+	// uploadPatience bounds the wait for the upload of a lost object: for a leader, since its partition is offline
+	// meanwhile, and for a log with pointers, since their shared objects may be gone.
+	uploadPatience = 5 * time.Minute
 	// restartExpiry is how long after its latest question a restart is forgotten.
 	restartExpiry = 30 * time.Second
 )
@@ -27,15 +29,15 @@ type restart struct {
 }
 
 // MayRestartFollower implements replica.Custodian.
-func (c *Custodian) MayRestartFollower(l *log.Log) bool { return c.mayRestart(l, false) }
+func (c *Custodian) MayRestartFollower(l *log.Log) bool {
+	return c.mayRestart(l, l.Config().Diskless.Pointers)
+}
 
 // MayRestartLeader implements tier.Options.MayRestart.
 func (c *Custodian) MayRestartLeader(l *log.Log) bool { return c.mayRestart(l, true) }
 
-func (c *Custodian) mayRestart(l *log.Log, leads bool) bool {
-	// The pointers of a diskless log are no copy.
-	if l.StoredStartOffset() >= l.LogEndOffset() || l.Config().Diskless.Pointers ||
-		sabotage.On(sabotage.CustodyTrustsCatalog) {
+func (c *Custodian) mayRestart(l *log.Log, bounded bool) bool {
+	if l.StoredStartOffset() >= l.LogEndOffset() || sabotage.On(sabotage.CustodyTrustsCatalog) {
 		return true
 	}
 	c.mu.Lock()
@@ -51,8 +53,8 @@ func (c *Custodian) mayRestart(l *log.Log, leads bool) bool {
 	outage := now.Sub(c.answered) >= restartPatience || r.doubt != nil && now.Sub(r.doubtSince) >= restartPatience
 	switch {
 	case r.doubt == nil && now.Sub(r.seenAt) < evidenceAge:
-	case outage && !r.restart.lost && waited >= restartPatience, leads && waited >= leaderPatience:
-		c.o.Logger.Warn("giving up local records, although their copy in the store is not confirmed",
+	case outage && !r.restart.lost && waited >= restartPatience, bounded && waited >= uploadPatience:
+		c.o.Logger.Warn("setting local records aside, because their copy in the store is not confirmed",
 			slog.String("partition", l.TopicPartition().String()), slog.Any("error", r.doubt))
 	default:
 		if r.doubt == nil { // otherwise the retries check it

@@ -17,4 +17,6 @@ type Kept struct {
 	Lost      bool   `json:"lost,omitempty"` // their object is missing or corrupt
 	Error     string `json:"error"`
 	FailingMs int64  `json:"failing_ms"`
+	// Directory has the records if their segments were set aside, and is empty if a log has them.
+	Directory string `json:"directory,omitempty"`
 }

@@ -8,6 +8,7 @@ import (
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/journal"
+	"ottla/internal/storage/object"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/remote"
 	"ottla/log"
@@ -29,6 +30,8 @@ type Options struct {
 	// MayRestart reports whether a held leader may give up the records in its log now. It must not wait, and is
 	// asked again while it refuses. nil: always.
 	MayRestart func(*log.Log) bool
+	// Distrust is called with each lost object that a leader asks this broker to upload again. It may be nil.
+	Distrust func(protocol.TopicIDPartition, object.Range)
 	// Shared is spool.Options.Cached.
 	Shared func(p []byte, o batch.SharedObject, position int32) bool
 	// Settings returns the current settings. Each Step calls it, so it must be cheap. nil: the

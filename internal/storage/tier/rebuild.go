@@ -52,6 +52,9 @@ const NoRecords protocol.Offset = math.MaxInt64
 // Rebuild uploads the records of r from l, which need not be a leader's log. One call at a time does so, because the
 // object is built in memory.
 func (m *Manager) Rebuild(ctx context.Context, l *log.Log, r Rebuild) (Rebuilt, error) {
+	if m.o.Distrust != nil {
+		m.o.Distrust(r.Partition, r.Lost)
+	}
 	if usable, err := hasHistory(l, r); !usable {
 		return Rebuilt{LocalStart: NoRecords}, err
 	}
