@@ -8,8 +8,10 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/controller/recovery"
+	"ottla/internal/admin"
 )
 
 // recoverAfter recovers a node that has missed a change, and returns its notices. The store loses the objects whose
@@ -36,7 +38,18 @@ func (c storageTestCluster) recoverAfter(change func(*kadm.Client), lose func(ke
 		FS: c.fs, Dirs: []string{"/data0"}, Logger: slog.New(slog.DiscardHandler), Dial: c.network.Dial,
 		Confirm: func(*recovery.Report) (bool, error) { return true, nil },
 	}))
-	return strings.Join(c.start(0, liveStore).metadata.Image().RecoveryNotices(time.Now()), "\n")
+	c.start(0, liveStore)
+	findings, err := admin.CheckHealth(c.Context(), admin.Seeds{
+		Addresses: []string{lagHost(0) + ":9092"}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)},
+	})
+	c.check(err)
+	var notices []string
+	for _, f := range findings {
+		if f.Kind == admin.KindRecoveryIncomplete {
+			notices = append(notices, f.Message)
+		}
+	}
+	return strings.Join(notices, "\n")
 }
 
 func (c storageTestCluster) answered(_ any, err error) {
