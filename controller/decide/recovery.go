@@ -55,6 +55,19 @@ func IsLost(v *image.Image, id protocol.BrokerID) bool {
 		func(n protocol.NodeAddress) bool { return n.ID == id })
 }
 
+// HasLostReplicas reports whether any replica still waits for a broker to take it over from a lost node.
+func HasLostReplicas(v *image.Image) bool {
+	lost := func(id protocol.BrokerID) bool { return IsLost(v, id) }
+	for t := range v.Topics() {
+		for n := range t.Partitions {
+			if slices.ContainsFunc(t.Partitions[n].Replicas, lost) {
+				return true
+			}
+		}
+	}
+	return false
+}
+
 // ReplaceLost releases the lost replicas of each partition that has a leader, and moves them to live
 // brokers, with at most the given number of copies at a time. A partition without a leader keeps them,
 // since one of them may be its only complete copy. A node that registers is no longer lost.

@@ -6,6 +6,7 @@ import (
 	"ottla/controller/image"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/restore"
+	"ottla/internal/storage/safeguard"
 	"ottla/protocol"
 	"ottla/replica"
 )
@@ -15,7 +16,8 @@ import (
 func (n *Node) journalOptions() journal.Options {
 	return journal.Options{
 		Broker: journalBroker{n.replicas, n.metadata}, BrokerID: n.id, Incarnation: n.self.Incarnation(),
-		Secret: n.Secret, Security: n.journalSecurity(), Settings: n.safeguards(), Logger: n.Logger,
+		Secret: n.Secret, Security: n.journalSecurity(), Logger: n.Logger,
+		Settings: safeguard.WithFingerprints(n.safeguards(), n.Secret),
 	}
 }
 

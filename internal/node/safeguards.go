@@ -14,6 +14,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/decide"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/prefix"
@@ -52,18 +53,24 @@ func (n *Node) checkSafeguardsBeforeJoining(ctx context.Context) error {
 		n.Logger.Debug("cannot compare this node's settings with those in the store", "error", err)
 		return nil
 	}
-	// A restored node that starts together with this one has claimed the store, but has journaled nothing yet.
-	if !m.Image.Restored() && latest <= m.Generation {
+	// A restored node that starts together with this one has claimed the store, but has journaled nothing yet. A
+	// recovery and a reclaim look the same, for the few seconds until they have journaled.
+	justClaimed := latest > m.Generation
+	if !m.Image.Restored() && !justClaimed {
 		return nil
 	}
 	if lacking := safeguard.Lacking(n.static(), n.safeguards(), brokers); len(lacking) > 0 {
-		return fmt.Errorf("this node would keep less, or admit more, than the restored cluster that it joins: start it "+
+		return fmt.Errorf("this node would keep less, or admit more, than the cluster that it joins: start it "+
 			"with the static settings of the other nodes, including %s. To accept other values, set them explicitly",
 			strings.Join(lacking, " "))
 	}
+	// No setting overrides the next refusal, so it applies only to the nodes that replace those that were lost.
+	if !justClaimed && !decide.HasLostReplicas(m.Image) {
+		return nil
+	}
 	if opened := safeguard.Opened(n.safeguards(), brokers); len(opened) > 0 {
-		return fmt.Errorf("this node would admit more than the restored cluster that it joins: %s. Start it with the "+
-			"security settings of the other nodes. To accept other values, restart it with them once it has joined",
+		return fmt.Errorf("this node would admit more than the cluster that it joins: %s. Start it with the security "+
+			"settings of the other nodes. To accept other values, restart it with them once it has joined",
 			strings.Join(opened, "; "))
 	}
 	return nil

@@ -58,3 +58,18 @@ func TestSuperUsersAndListenersAreCompared(t *testing.T) {
 		}
 	}
 }
+
+func TestHealthComparesAccessRulesByFingerprintsThatNeedTheSecret(t *testing.T) {
+	for _, name := range fingerprinted {
+		shown := func(value, secret string) string {
+			return InForce(WithFingerprints(Values{name: value}, secret), config.Values{})[name]
+		}
+		got := shown("User:a", "secret")
+		if got != shown("User:a", "secret\n") || strings.Contains(got, "User:a") {
+			t.Errorf("%s is shown as %q", name, got)
+		}
+		if got == shown("User:b", "secret") || got == shown("User:a", "guess") || shown("User:a", "") != "" {
+			t.Errorf("%s: %q does not depend on both the value and the secret", name, got)
+		}
+	}
+}

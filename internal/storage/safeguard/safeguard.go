@@ -5,8 +5,10 @@ package safeguard
 
 import (
 	"cmp"
+	"crypto/hmac"
+	"crypto/sha256"
 	"fmt"
-	"hash/crc32"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -122,18 +124,45 @@ func (s Safeguard) Strictest(values []string) string {
 	return strictest
 }
 
+// fingerprinted are the safeguards that name users. The right to read health does not include their values.
+var fingerprinted = []string{config.SuperUsers, mappingRules, subjectClaim}
+
+const (
+	fingerprintOf  = "fingerprint of "
+	superUserCount = "the number of " + config.SuperUsers
+)
+
+// WithFingerprints adds to the result of Of what InForce shows in place of the safeguards that name users. Only a
+// holder of the cluster secret can test a guess against a fingerprint, so a node without a secret has none.
+func WithFingerprints(static Values, secret string) Values {
+	all := maps.Clone(static)
+	secret = strings.TrimSpace(secret)
+	for _, name := range fingerprinted {
+		inUse := name == config.SuperUsers || static[name] != ""
+		if secret != "" && inUse {
+			mac := hmac.New(sha256.New, []byte(secret))
+			mac.Write([]byte(fingerprintOf + name + "=" + static[name]))
+			all[fingerprintOf+name] = fmt.Sprintf("%x", mac.Sum(nil)[:4])
+		}
+	}
+	return all
+}
+
 // InForce returns the safeguards that decide what a broker keeps and whom it admits, for a comparison with other
-// brokers. static is the result of Of, and v has the broker's dynamic configs.
+// brokers. static is the result of WithFingerprints, and v has the broker's dynamic configs.
 func InForce(static Values, v config.Values) Values {
 	v.Static = static
 	all := Values{}
 	for _, s := range All {
-		if s.Kind == Inherited || s.Kind == Required || s.Name == anonymousListener {
+		if s.Kind == Inherited || s.Kind == Required || s.Name == anonymousListener || s.Name == unencryptedListener {
 			all[s.Name] = s.In(v)
 		}
 	}
-	// The right to read health does not include the names of the super users.
-	checksum := crc32.ChecksumIEEE([]byte(static[config.SuperUsers]))
-	all[config.SuperUsers] = fmt.Sprintf("a list with checksum %08x", checksum)
+	for _, name := range fingerprinted {
+		if fingerprint := static[fingerprintOf+name]; fingerprint != "" {
+			all[name] = "an access rule with fingerprint " + fingerprint
+		}
+	}
+	all[superUserCount] = strconv.Itoa(len(split(static[config.SuperUsers], ";"))) // for nodes without a secret
 	return all
 }
