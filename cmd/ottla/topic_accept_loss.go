@@ -2,6 +2,7 @@ package main
 
 import (
 	"fmt"
+	"io"
 	"slices"
 	"time"
 
@@ -52,25 +53,28 @@ Without --yes the command lists what each partition would keep and lose, and cha
 			for _, l := range lost {
 				partitions = append(partitions, l.Partition)
 			}
-			if topic != protocol.CatalogTopic { // after the forecast or the result
-				defer fmt.Fprintf(c.OutOrStdout(), "Warning: %s.\n", splitTransactions)
-			}
 			if !yes {
-				for _, l := range lost {
-					fmt.Fprintln(c.OutOrStdout(), l.Forecast())
-				}
+				printLosses(c.OutOrStdout(), lost, admin.Loss.Forecast)
 				return fmt.Errorf("nothing was changed: add --yes to accept this loss in partitions %v of topic %s "+
 					"for good", partitions, topic)
 			}
 			elected, err := admin.AcceptLoss(c.Context(), cl, topic, partitions)
 			lost = slices.DeleteFunc(lost, func(l admin.Loss) bool { return !slices.Contains(elected, l.Partition) })
 			admin.AwaitOnline(c.Context(), cl, lost)
-			for _, l := range lost {
-				fmt.Fprintln(c.OutOrStdout(), l.Result())
-			}
+			printLosses(c.OutOrStdout(), lost, admin.Loss.Result)
 			return err
 		},
 	}
 	c.Flags().BoolVar(&yes, "yes", false, "give up the records that only the lost disk had")
 	return c
+}
+
+// printLosses describes the losses of one topic, and warns of split transactions if there are any losses.
+func printLosses(w io.Writer, lost []admin.Loss, describe func(admin.Loss) string) {
+	for _, l := range lost {
+		fmt.Fprintln(w, describe(l))
+	}
+	if len(lost) > 0 && lost[0].Topic != protocol.CatalogTopic {
+		fmt.Fprintf(w, "Warning: %s.\n", splitTransactions)
+	}
 }

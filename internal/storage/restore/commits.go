@@ -18,10 +18,7 @@ import (
 	"ottla/protocol"
 )
 
-const (
-	offsetsTopic      = "__consumer_offsets"
-	transactionsTopic = "__transaction_state"
-)
+const offsetsTopic = "__consumer_offsets"
 
 // Keys up to this version are those of committed offsets.
 const commitKeyVersion = 1

@@ -14,6 +14,7 @@ import (
 	"ottla/controller/record"
 	"ottla/group/runtime"
 	"ottla/group/share/state"
+	"ottla/group/txn"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/journal"
@@ -360,7 +361,7 @@ func (p *plan) summarize() {
 	r.Users, r.ACLs, r.Groups = len(users), p.image.ACLs().Len(), len(p.groups)
 	r.NeedsAuthorizer, r.NeedsSecuredListener = p.metadata.Security.Authorizer, p.metadata.Security.Listeners
 	r.LostNodes = p.lostNodes()
-	r.TransactionsMaySplit = p.image.Topic(transactionsTopic) != nil || r.Aborted+r.AbortedDiskless > 0
+	r.TransactionsMaySplit = p.image.Topic(txn.Topic) != nil || r.Aborted+r.AbortedDiskless > 0
 	for _, problem := range p.view.Problems {
 		p.object(damageFlag, "%s", problem)
 	}
