@@ -113,6 +113,9 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 	if scope == config.Broker && r.ResourceName == "" && after[config.StorageID] != before[config.StorageID] {
 		d.admitStoreWriters()
 	}
+	if scope == config.Broker && r.ResourceName == "" && slices.ContainsFunc(r.Configs, dismissesNotices) {
+		d.records = append(d.records, d.view.RecoveryDismissalRecords()...)
+	}
 	if scope == config.Topic {
 		d.countTable(r.ResourceName, after)
 	}
@@ -127,6 +130,10 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 		d.records = append(d.records, d.ownQueue(r, before, after)...)
 	}
 	return nil
+}
+
+func dismissesNotices(c kmsg.IncrementalAlterConfigsRequestResourceConfig) bool {
+	return c.Name == config.RecoveryIncomplete && c.Op == kmsg.IncrementalAlterConfigOpDelete
 }
 
 func checkKeys(list []kmsg.IncrementalAlterConfigsRequestResourceConfig) error {

@@ -4,12 +4,13 @@ package decide
 // no change of access, because a cluster that was started from a backup may have written the journal.
 
 import (
+	"cmp"
 	"fmt"
 	"hash/crc32"
 	"slices"
-	"strings"
 
 	"ottla/controller/image"
+	"ottla/protocol"
 )
 
 // maxNamed bounds the names in one notice.
@@ -25,31 +26,39 @@ type JournalGaps struct {
 	Credentials bool // it lacks them, or they cannot be decrypted
 }
 
-// inventory is what an image has. Each map gives a name for the operator by an identity, and holds no secret.
-type inventory struct{ Topics, ACLs, Credentials map[string]string }
+// inventory is what an image has. The keys are identities, and hold no secret.
+type inventory struct{ Topics, ACLs, Credentials subjects }
+
+type subjects = map[string]image.NoticeSubject
 
 func inventoryOf(img *image.Image) *inventory {
-	in := &inventory{map[string]string{}, map[string]string{}, map[string]string{}}
+	in := &inventory{subjects{}, subjects{}, subjects{}}
 	for t := range img.Topics() {
-		in.Topics[t.ID.String()] = t.Name
+		in.Topics[t.ID.String()] = image.NoticeSubject{
+			Name: t.Name, Needs: protocol.Resource{Type: protocol.ResourceTopic, Name: t.Name},
+		}
 	}
 	for a := range img.ACLs().All() {
-		in.ACLs[a.String()] = a.String()
+		in.ACLs[a.String()] = image.NoticeSubject{Name: a.String()}
 	}
 	for _, c := range img.ScramCredentials() {
-		in.Credentials[fmt.Sprint(c.User, " ", crc32.ChecksumIEEE(c.StoredKey))] = "a password of " + c.User
+		id := fmt.Sprint(c.User, " ", crc32.ChecksumIEEE(c.StoredKey))
+		in.Credentials[id] = image.NoticeSubject{Name: "a password of " + c.User}
 	}
 	for _, k := range img.AccessKeys(func(_, _ string) bool { return true }) {
-		in.Credentials[k.ID] = "an access key of " + k.User
+		in.Credentials[k.ID] = image.NoticeSubject{Name: "an access key of " + k.User}
 	}
 	for _, t := range img.DelegationTokens() {
-		in.Credentials[t.ID] = "a delegation token of " + t.Owner
+		in.Credentials[t.ID] = image.NoticeSubject{
+			Name:  "a delegation token of " + t.Owner,
+			Needs: protocol.Resource{Type: protocol.ResourceDelegationToken, Name: t.ID},
+		}
 	}
 	return in
 }
 
 func (d *decision) addNotice(text string) {
-	d.records = append(d.records, d.view.RecoveryNoticeRecords(text, d.now)...)
+	d.records = append(d.records, d.view.RecoveryNoticeRecords(image.Notice{Text: text}, d.now)...)
 }
 
 // noteUndone compares the recovered metadata with the journal's, if that is the same cluster's and newer.
@@ -64,32 +73,39 @@ func (d *decision) noteUndone(in *inheritance) {
 		return
 	}
 	own, old := inventoryOf(d.view), in.Inventory
-	d.noteSurplus(own.Topics, old.Topics, "brought back topics that the newer journal lacks: %s. "+
-		"If you had deleted them, do so again")
-	d.noteSurplus(own.ACLs, old.ACLs, "brought back deleted ACLs: %s. Delete them again")
-	d.noteSurplus(old.ACLs, own.ACLs, "lost ACLs: %s. Create them again")
+	d.noteSurplus(own.Topics, old.Topics, image.Notice{
+		Text: "a recovery brought back topics that the newer journal lacks", Remedy: "If you had deleted them, do so again",
+	})
+	d.noteSurplus(own.ACLs, old.ACLs, image.Notice{
+		Text: "a recovery brought back deleted ACLs", Remedy: "Delete them again", Access: true,
+	})
+	d.noteSurplus(old.ACLs, own.ACLs, image.Notice{Text: "a recovery lost ACLs", Remedy: "Create them again", Access: true})
 	if in.Gaps.Credentials {
 		d.addNotice("a recovery could not read the credentials in the journal, so deleted users and old passwords " +
 			"may work again. Check the users, access keys and delegation tokens")
 		return
 	}
-	d.noteSurplus(own.Credentials, old.Credentials, "brought back revoked credentials: %s. Delete or change them again")
+	d.noteSurplus(own.Credentials, old.Credentials, image.Notice{
+		Text: "a recovery brought back revoked credentials", Remedy: "Delete or change them again", Access: true,
+	})
 }
 
-// noteSurplus adds a notice with the names of those items that others lacks, if there are any.
-func (d *decision) noteSurplus(items, others map[string]string, format string) {
-	var names []string
-	for id, name := range items {
+// noteSurplus adds the notice with those items that others lacks as its subjects, if there are any.
+func (d *decision) noteSurplus(items, others subjects, n image.Notice) {
+	for id, subject := range items {
 		if _, found := others[id]; !found {
-			names = append(names, name)
+			n.Subjects = append(n.Subjects, subject)
 		}
 	}
-	slices.Sort(names)
-	names = slices.Compact(names)
-	if more := len(names) - maxNamed; more > 0 {
-		names = append(names[:maxNamed], fmt.Sprintf("and %d more", more))
+	if len(n.Subjects) == 0 {
+		return
 	}
-	if len(names) > 0 {
-		d.addNotice("a recovery " + fmt.Sprintf(format, strings.Join(names, ", ")))
+	slices.SortFunc(n.Subjects, func(a, b image.NoticeSubject) int {
+		return cmp.Or(cmp.Compare(a.Name, b.Name), cmp.Compare(a.Needs.Name, b.Needs.Name))
+	})
+	n.Subjects = slices.Compact(n.Subjects)
+	if len(n.Subjects) > maxNamed {
+		n.Subjects, n.Omitted = n.Subjects[:maxNamed], len(n.Subjects)-maxNamed
 	}
+	d.records = append(d.records, d.view.RecoveryNoticeRecords(n, d.now)...)
 }

@@ -135,15 +135,39 @@ func TestAnEmptyPolicyDoesNotAcceptTheLossOfCompactedRecords(t *testing.T) {
 	b.expect(b.set(config.Topic, "t", tieringConfig, "false"), "")
 }
 
-func TestAnUncleanElectionOfTheCatalogIsReportedForAWeek(t *testing.T) {
+func TestAnUncleanElectionOfTheCatalogIsReportedUntilItIsDismissed(t *testing.T) {
 	level := &record.FeatureLevel{Name: record.Feature, Level: int32(record.LevelOfCustody)}
-	view, _ := image.Empty().Apply(0, 1, []*record.Record{record.Of(level)})
-	d := &decision{view: view, now: time.Unix(1e9, 0)}
-	d.noteCatalogLoss()
-	img, _ := d.view.Apply(d.view.Offset()+1, 1, d.records)
-	for days, want := range map[int]int{0: 1, 6: 1, 8: 0} {
-		if got := img.RecoveryNotices(d.now.AddDate(0, 0, days)); len(got) != want {
-			t.Errorf("after %d days: %q", days, got)
+	img, _ := image.Empty().Apply(0, 1, []*record.Record{record.Of(level)})
+	expect := func(want int, after string, change func(*decision) (Outcome, error)) {
+		t.Helper()
+		d := &decision{view: img, now: time.Unix(1e9, 0)}
+		if _, err := change(d); err != nil {
+			t.Fatal(err)
 		}
+		img, _ = img.Apply(img.Offset()+1, 1, d.records)
+		if got := img.RecoveryNotices(); len(got) != want {
+			t.Fatalf("after %s: %+v", after, got)
+		}
+	}
+	expect(1, "the election", func(d *decision) (Outcome, error) {
+		d.noteCatalogLoss()
+		return Outcome{}, nil
+	})
+	expect(1, "a replacement of all configs", func(d *decision) (Outcome, error) {
+		return d.replaceConfigs(&kmsg.AlterConfigsRequest{
+			Resources: []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker}},
+		})
+	})
+	expect(0, "the dismissal", func(d *decision) (Outcome, error) {
+		cluster := []kmsg.IncrementalAlterConfigsRequestResource{{
+			ResourceType: kmsg.ConfigResourceTypeBroker,
+			Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{
+				{Name: config.RecoveryIncomplete, Op: kmsg.IncrementalAlterConfigOpDelete},
+			},
+		}}
+		return d.alterConfigs(&kmsg.IncrementalAlterConfigsRequest{Resources: cluster})
+	})
+	if left := img.RecoveryDismissalRecords(); len(left) > 0 {
+		t.Errorf("the metadata keeps %v", left)
 	}
 }

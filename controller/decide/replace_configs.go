@@ -41,8 +41,9 @@ func (d *decision) replacement(r *kmsg.AlterConfigsRequestResource) kmsg.Increme
 		add(c.Name, c.Value, kmsg.IncrementalAlterConfigOpSet)
 	}
 	for _, name := range sortedKeys(d.view.Config(config.Scope(r.ResourceType), r.ResourceName)) {
-		// The cluster sets these two itself, so no client would repeat them.
-		if !kept[name] && name != config.StorageID && name != config.KeepUnlisted {
+		// The cluster sets these itself, so no client would repeat them.
+		own := name == config.StorageID || name == config.KeepUnlisted || name == config.RecoveryIncomplete
+		if !kept[name] && !own {
 			add(name, nil, kmsg.IncrementalAlterConfigOpDelete)
 		}
 	}

@@ -13,14 +13,17 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/report"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // KindRecordsLost is a notice: a new leader has found committed offsets neither in its log nor in the object store.
 const KindRecordsLost = "records_lost"
 
-// KindRecoveryIncomplete is a notice: a recovery has undone changes, or could not check what it has lost.
+// KindRecoveryIncomplete says that a recovery has undone changes, or could not check what it has lost. It is a
+// notice unless the changes were to ACLs or credentials.
 const KindRecoveryIncomplete = "recovery_incomplete"
 
 // onlinePatience is how long AwaitOnline waits for the new leaders, which may first read the object store.
@@ -207,17 +210,17 @@ func (s storageSurvey) addLostRecords(node int32, name string, p *status.Partiti
 
 // recoveryNotices reports each notice once, although every broker has it.
 func recoveryNotices(nodes []NodeReport) (findings []Finding) {
-	var all []string
+	var all []report.RecoveryNotice
 	for _, n := range nodes {
 		if n.Report != nil {
 			all = append(all, n.Report.RecoveryNotices...)
 		}
 	}
-	slices.Sort(all)
-	for _, text := range slices.Compact(all) {
-		findings = append(findings, Finding{
-			Kind: KindRecoveryIncomplete, Node: -1, Notice: true, Message: text + ". This notice stays for seven days",
-		})
+	slices.SortFunc(all, func(a, b report.RecoveryNotice) int { return strings.Compare(a.Message, b.Message) })
+	for _, n := range slices.Compact(all) {
+		findings = append(findings, Finding{Kind: KindRecoveryIncomplete, Node: -1, Notice: !n.Access, Message: fmt.Sprintf(
+			"%s. Once you have dealt with all findings about the recovery, run `ottla config unset cluster %s` to "+
+				"dismiss them", n.Message, config.RecoveryIncomplete)})
 	}
 	return findings
 }

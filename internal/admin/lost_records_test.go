@@ -19,7 +19,7 @@ func TestTheLossOfTheCatalogIsNotDescribedAsALossOfRecords(t *testing.T) {
 }
 
 func TestARecoveryNoticeOfAllBrokersIsReportedOnce(t *testing.T) {
-	r := &report.Node{RecoveryNotices: []string{"a recovery lost ACLs"}}
+	r := &report.Node{RecoveryNotices: []report.RecoveryNotice{{Message: "a recovery lost ACLs"}}}
 	got := recoveryNotices([]NodeReport{{ID: 1, Report: r}, {ID: 2}, {ID: 3, Report: r}})
 	if len(got) != 1 || got[0].Kind != KindRecoveryIncomplete || !strings.Contains(got[0].Message, "lost ACLs") {
 		t.Errorf("%+v", got)

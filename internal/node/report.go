@@ -46,7 +46,7 @@ type reporter struct {
 	lastLag int64
 }
 
-// openReporter starts sampling, and sets o.Report and o.Inquiries.
+// openReporter starts sampling, and sets o.ReportFor and o.Inquiries.
 func (n *Node) openReporter(o *handlers.Options) {
 	r := &reporter{
 		id: n.id, roles: n.roles, started: time.Now(), budgets: n.budgets, metrics: n.metrics, store: n.store,
@@ -78,10 +78,10 @@ func (n *Node) openReporter(o *handlers.Options) {
 		}}
 	}
 	n.run("history", r.run)
-	o.Report = r.encode
+	o.ReportFor = r.encode
 }
 
-// describeCheck reports whether the caller may describe a topic or a group.
+// describeCheck reports whether the caller may describe a resource.
 type describeCheck = func(protocol.Resource) bool
 
 // inquiryOf reads the query of answer from JSON, and writes its result as JSON.
@@ -133,7 +133,7 @@ func (r *reporter) totals() report.Totals {
 	return t
 }
 
-func (r *reporter) encode(history bool) ([]byte, error) {
+func (r *reporter) encode(history bool, mayDescribe describeCheck) ([]byte, error) {
 	n := report.Node{
 		ID: int32(r.id), Roles: r.roles.String(), Version: report.Version,
 		Descriptors: report.Descriptors{
@@ -148,7 +148,10 @@ func (r *reporter) encode(history bool) ([]byte, error) {
 		n.GrowingPartitions = countUnfinished(r.image())[protocol.WorkGrowth]
 		n.HasStore = r.namesStore || r.image().StorageID() != ""
 		n.HasMirrors = len(r.image().Mirrors()) > 0
-		n.RecoveryNotices = r.image().RecoveryNotices(time.Now())
+		for _, notice := range r.image().RecoveryNotices() {
+			n.RecoveryNotices = append(n.RecoveryNotices,
+				report.RecoveryNotice{Message: notice.Message(mayDescribe), Access: notice.Access})
+		}
 		n.CutOff, n.Paused = r.image().CutOff(r.id), r.pauses.find(r.image())
 		var err error
 		if n.MemoryLimits, err = r.memoryLimits(); err != nil {

@@ -8,15 +8,15 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/controller/recovery"
 	"ottla/internal/admin"
+	"ottla/protocol/config"
 )
 
-// recoverAfter recovers a node that has missed a change, and returns its notices. The store loses the objects whose
-// keys lose accepts.
-func (c storageTestCluster) recoverAfter(change func(*kadm.Client), lose func(key string) bool) string {
+// recoverAfter recovers a node that has missed a change, and returns it with its notices. The store loses the objects
+// whose keys lose accepts.
+func (c storageTestCluster) recoverAfter(change func(*kadm.Client), lose func(key string) bool) (*Node, string) {
 	c.properties = withSuperUsers("User:ANONYMOUS")
 	nodes := []*Node{c.startTiered(), c.start(1, liveStore), c.start(2, liveStore)}
 	cl := kadm.NewClient(c.client())
@@ -38,16 +38,14 @@ func (c storageTestCluster) recoverAfter(change func(*kadm.Client), lose func(ke
 		FS: c.fs, Dirs: []string{"/data0"}, Logger: slog.New(slog.DiscardHandler), Dial: c.network.Dial,
 		Confirm: func(*recovery.Report) (bool, error) { return true, nil },
 	}))
-	c.start(0, liveStore)
-	findings, err := admin.CheckHealth(c.Context(), admin.Seeds{
-		Addresses: []string{lagHost(0) + ":9092"}, Options: []kgo.Opt{kgo.Dialer(c.network.Dial)},
-	})
-	c.check(err)
+	recovered := c.start(0, liveStore)
+	return recovered, c.recoveryNotices()
+}
+
+func (c storageTestCluster) recoveryNotices() string {
 	var notices []string
-	for _, f := range findings {
-		if f.Kind == admin.KindRecoveryIncomplete {
-			notices = append(notices, f.Message)
-		}
+	for _, f := range c.findings(admin.KindRecoveryIncomplete) {
+		notices = append(notices, f.Message)
 	}
 	return strings.Join(notices, "\n")
 }
@@ -67,7 +65,7 @@ func login(user string) kadm.UpsertSCRAM {
 
 func TestARecoveryNamesTheDeletionsAndRevocationsThatItUndoes(t *testing.T) {
 	inStorageCluster(t, func(c storageTestCluster) {
-		said := c.recoverAfter(func(cl *kadm.Client) {
+		_, said := c.recoverAfter(func(cl *kadm.Client) {
 			c.answered(cl.DeleteTopic(c.Context(), "gone"))
 			c.answered(cl.DeleteACLs(c.Context(), readingT().Allow("User:eve").AllowHosts("*")))
 			c.answered(cl.CreateACLs(c.Context(), readingT().Deny("User:bob").DenyHosts("*")))
@@ -83,13 +81,39 @@ func TestARecoveryNamesTheDeletionsAndRevocationsThatItUndoes(t *testing.T) {
 		if strings.Contains(said, "kept") || strings.Contains(said, "complete journal") {
 			c.Error(said)
 		}
+		for _, f := range c.findings(admin.KindRecoveryIncomplete) {
+			if aboutTopics := strings.Contains(f.Message, "gone"); f.Notice != aboutTopics {
+				c.Errorf("only changes of access must fail health: %+v", f)
+			}
+			c.wantCause(f.Message, "`ottla config unset cluster "+config.RecoveryIncomplete+"`")
+		}
+		dismissal := []kadm.AlterConfig{{Name: config.RecoveryIncomplete, Op: kadm.DeleteConfig}}
+		c.answered(kadm.NewClient(c.client()).AlterBrokerConfigs(c.Context(), dismissal))
+		time.Sleep(time.Second)
+		if said := c.recoveryNotices(); said != "" {
+			c.Errorf("after the dismissal: %s", said)
+		}
+	})
+}
+
+func TestARecoveryCountsTheTopicsThatTheReaderOfHealthMayNotDescribe(t *testing.T) {
+	inStorageCluster(t, func(c storageTestCluster) {
+		recovered, _ := c.recoverAfter(func(cl *kadm.Client) { c.answered(cl.DeleteTopic(c.Context(), "gone")) },
+			func(string) bool { return false })
+		monitor := kadm.NewACLs().Clusters().Operations(kadm.OpDescribe, kadm.OpDescribeConfigs, kadm.OpClusterAction).
+			ResourcePatternType(kadm.ACLPatternLiteral).Allow("User:ANONYMOUS").AllowHosts("*")
+		c.answered(kadm.NewClient(c.client()).CreateACLs(c.Context(), monitor))
+		c.stop(recovered)
+		c.properties = withSuperUsers("User:admin")
+		c.start(0, liveStore)
+		c.wantCause(c.recoveryNotices(), "lacks: 1 that you may not describe.")
 	})
 }
 
 func TestARecoveryWithoutACompleteJournalIsReported(t *testing.T) {
 	for lost, want := range map[string]bool{"nothing": false, "journal/": true, "journal/brokers/": true} {
 		inStorageCluster(t, func(c storageTestCluster) {
-			said := c.recoverAfter(func(*kadm.Client) {}, func(key string) bool { return strings.Contains(key, lost) })
+			_, said := c.recoverAfter(func(*kadm.Client) {}, func(key string) bool { return strings.Contains(key, lost) })
 			if (said != "") != want || strings.Contains(said, "without a complete journal") != want {
 				c.Errorf("after the loss of %s: %q", lost, said)
 			}

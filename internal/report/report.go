@@ -46,8 +46,8 @@ type Node struct {
 	CutOff bool `json:"cut_off,omitempty"`
 	// Paused is the work that does not go on until an operator acts.
 	Paused []Pause `json:"paused,omitempty"`
-	// RecoveryNotices say what recent recoveries have undone or could not check.
-	RecoveryNotices []string `json:"recovery_notices,omitempty"`
+	// RecoveryNotices say what recoveries have undone or could not check, until an operator dismisses them.
+	RecoveryNotices []RecoveryNotice `json:"recovery_notices,omitempty"`
 
 	// Samples cover the last hour without gaps, oldest first. They are sent only on request.
 	Samples []Sample `json:"samples,omitempty"`
@@ -144,3 +144,10 @@ type Sample struct {
 
 // UnknownLag is the value of a lag that could not be measured.
 const UnknownLag = -1
+
+// RecoveryNotice names only what the caller may describe.
+type RecoveryNotice struct {
+	Message string `json:"message"`
+	// Access says that the recovery has undone changes of ACLs or credentials.
+	Access bool `json:"access,omitempty"`
+}

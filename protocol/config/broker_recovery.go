@@ -20,7 +20,13 @@ var recoveryRows = []row{
 		"Clusters, as CLUSTER-ID@HOST:PORT, that 'ottla cluster recover' has made from this one and that run " +
 			"beside it. No node stops for a cluster in this list. Set by the cluster, and reported by 'ottla " +
 			"cluster health'."},
+	{RecoveryIncomplete, Boolean, "false", ClusterWide, applied, nil,
+		"Whether 'ottla cluster health' reports what a recovery has undone or could not check. Set by the " +
+			"cluster. Unset it to dismiss those findings."},
 }
+
+// RecoveryIncomplete is the cluster-wide config that an operator unsets to dismiss the notices of a recovery.
+const RecoveryIncomplete = "ottla.recovery.incomplete"
 
 // SecondClusters is the cluster-wide config in which a working cluster lists those recovered from it.
 const SecondClusters = "ottla.recovery.second.clusters"

@@ -20,7 +20,7 @@ var (
 		"ottla.balance.enable", "ottla.balance.not.before.ms", "ottla.decommissioned", "ottla.drained",
 		"ottla.quorum.voters", "ottla.rebuild.after.ms", "ottla.finalize.after.ms", "ottla.partitions.max",
 		LostNodes, RunningOldNodes, StoppedOldNodes, SecondClusters, SplitNodes, SplitClaimedBy, StorageID,
-		KeepUnlisted, NewTopicsDiskless,
+		KeepUnlisted, NewTopicsDiskless, RecoveryIncomplete,
 	}
 )
 

@@ -39,6 +39,7 @@ var differences = map[string]string{
 	"broker ottla.recovery.running.old.nodes":               "ours",
 	"broker ottla.recovery.stopped.old.nodes":               "ours",
 	"broker ottla.recovery.second.clusters":                 "ours",
+	"broker ottla.recovery.incomplete":                      "ours",
 	"broker ottla.split.nodes":                              "ours",
 	"broker ottla.split.claimed.by":                         "ours",
 	"broker ottla.drained":                                  "ours",

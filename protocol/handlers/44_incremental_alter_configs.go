@@ -48,7 +48,7 @@ func incrementalAlterConfigs(r *request, req *kmsg.IncrementalAlterConfigsReques
 			case kmsg.IncrementalAlterConfigOpDelete:
 				changes[c.Name] = nil
 			}
-			if err := r.checkStorageID(key(in), c.Name, changes[c.Name]); err != nil {
+			if err := r.checkUnsetOnly(key(in), c.Name, changes[c.Name]); err != nil {
 				return err
 			}
 		}

@@ -181,6 +181,8 @@ type Options struct {
 	Telemetry *telemetry.Manager
 	// Report returns the value of protocol.ReportTag in a response; nil: the tagged field is ignored.
 	Report func(history bool) ([]byte, error)
+	// ReportFor takes the place of Report, and must not name the resources for which mayDescribe is false.
+	ReportFor func(history bool, mayDescribe func(protocol.Resource) bool) ([]byte, error)
 	// Inquiries answer further tagged fields of DescribeCluster, by tag.
 	Inquiries map[uint32]Inquiry
 	// Storage is the broker's tiered storage; nil: its tagged fields are ignored.

@@ -34,18 +34,24 @@ func (r *request) requireAlter(name string) error {
 	return protocol.Errorf(kerr.ClusterAuthorizationFailed, "Changing %s needs the permission Alter on the cluster.", name)
 }
 
-// checkStorageID lets a client only unset ottla.storage.id, which stops the journal, and so needs Alter on
-// the cluster. The brokers alone set it, once they have compared their stores. value is nil for a deletion.
-func (r *request) checkStorageID(of configResource, name string, value *string) error {
-	if of.of != kmsg.ConfigResourceTypeBroker || name != config.StorageID {
+// unsetOnlyConfigs are set by the cluster alone. Each has the advice for a client that tries to set it.
+var unsetOnlyConfigs = map[string]string{
+	config.StorageID:          "To change the store, change ottla.storage.url.",
+	config.RecoveryIncomplete: "That dismisses what health reports about a recovery.",
+}
+
+// checkUnsetOnly lets a client only unset one of unsetOnlyConfigs. That stops the journal, or dismisses a finding
+// about access, and so needs Alter on the cluster. value is nil for a deletion.
+func (r *request) checkUnsetOnly(of configResource, name string, value *string) error {
+	advice, listed := unsetOnlyConfigs[name]
+	if of.of != kmsg.ConfigResourceTypeBroker || !listed {
 		return nil
 	}
-	switch id := orEmpty(value); {
-	case id != "" && id == r.Controller.Image().Config(config.Broker, of.name)[name]:
+	switch v := orEmpty(value); {
+	case v != "" && v == r.Controller.Image().Config(config.Broker, of.name)[name]:
 		return nil
-	case id != "":
-		return protocol.Errorf(kerr.InvalidRequest,
-			"%s is set by the cluster, and can only be unset. To change the store, change ottla.storage.url.", name)
+	case v != "":
+		return protocol.Errorf(kerr.InvalidRequest, "%s is set by the cluster, and can only be unset. %s", name, advice)
 	}
 	return r.requireAlter(name)
 }
@@ -56,8 +62,8 @@ func (r *request) checkOperatorReplacement(of configResource, values map[string]
 	if of.of != kmsg.ConfigResourceTypeBroker {
 		return nil
 	}
-	if id, named := values[config.StorageID]; named { // the controller keeps one that is not named
-		if err := r.checkStorageID(of, config.StorageID, id); err != nil {
+	for name, value := range values { // the controller keeps those of unsetOnlyConfigs that are not named
+		if err := r.checkUnsetOnly(of, name, value); err != nil {
 			return err
 		}
 	}

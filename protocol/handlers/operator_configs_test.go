@@ -37,6 +37,7 @@ func TestConfigsThatOperateNodesNeedAlterOnTheCluster(t *testing.T) {
 		"shrink the quorum":  {change(kmsg.IncrementalAlterConfigOpSet, "ottla.quorum.voters", "1"), true},
 		"name an address":    {change(kmsg.IncrementalAlterConfigOpSet, config.LostNodes, "9@other.invalid:1"), true},
 		"allow a push":       {change(kmsg.IncrementalAlterConfigOpAppend, config.PushAllow, "other.invalid"), true},
+		"dismiss a recovery": {change(kmsg.IncrementalAlterConfigOpDelete, config.RecoveryIncomplete, ""), true},
 		"replace, repeating": {replace("ottla.drained", "2", "log.retention.ms", "5"), false},
 		"replace, omitting":  {replace("log.retention.ms", "5"), true},
 		"replace, adding":    {replace("ottla.drained", "2", "ottla.finalize.after.ms", "0"), true},

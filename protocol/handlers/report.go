@@ -31,7 +31,7 @@ func (r *request) tellReport(req *kmsg.DescribeClusterRequest, resp *kmsg.Descri
 			asked, history = true, len(value) > 0 && value[0] == 1
 		}
 	})
-	if !asked || r.Report == nil {
+	if !asked || (r.Report == nil && r.ReportFor == nil) {
 		return false
 	}
 	if !r.mayCluster(protocol.OpDescribe) {
@@ -39,7 +39,7 @@ func (r *request) tellReport(req *kmsg.DescribeClusterRequest, resp *kmsg.Descri
 		resp.ErrorCode = r.code(kerr.ClusterAuthorizationFailed)
 		return true
 	}
-	encoded, err := r.Report(history)
+	encoded, err := r.encodeReport(history)
 	if err != nil {
 		resp.ErrorCode, resp.ErrorMessage = r.code(err), protocol.ErrorMessage(err)
 		return true
@@ -47,4 +47,12 @@ func (r *request) tellReport(req *kmsg.DescribeClusterRequest, resp *kmsg.Descri
 	resp.ClusterID = r.Controller.Image().ClusterID()
 	resp.UnknownTags.Set(protocol.ReportTag, encoded)
 	return true
+}
+
+func (r *request) encodeReport(history bool) ([]byte, error) {
+	if r.ReportFor == nil {
+		return r.Report(history)
+	}
+	caller := r.requesterOf(r.call)
+	return r.ReportFor(history, func(on protocol.Resource) bool { return caller.permits(protocol.OpDescribe, on) })
 }
