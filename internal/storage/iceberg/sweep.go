@@ -104,14 +104,32 @@ func (c *committer) sweep(ctx context.Context, v *version, first bool) error {
 	if t := c.s.image.Load().Table(c.id); t == nil || t.Directory != directory {
 		return nil // what looked abandoned may be the topic's next table
 	}
-	current := cmp.Or(c.loaded.Load(), v)
-	if err := cmp.Or(current.main.Check(ctx), current.side.Check(ctx)); err != nil {
-		return fmt.Errorf("keeping unused files, which may have the last copy of a lost file's rows: %w", err)
+	keys, kept := c.withoutLastCopies(ctx, v, keys)
+	if len(keys) == 0 {
+		return kept
 	}
 	if _, err := c.s.o.Owner.Confirm(ctx); err != nil {
 		return err
 	}
-	return c.s.o.Bucket.Delete(ctx, keys)
+	return cmp.Or(c.s.o.Bucket.Delete(ctx, keys), kept)
+}
+
+// withoutLastCopies leaves out the keys that may have the rows of a missing or corrupt file. Its error says why.
+func (c *committer) withoutLastCopies(ctx context.Context, v *version, keys []string) ([]string, error) {
+	if err := c.s.sweeps.acquire(ctx); err != nil {
+		return nil, err
+	}
+	defer c.s.sweeps.release()
+	v = cmp.Or(c.loaded.Load(), v)
+	mainErr, sideErr := v.main.Check(ctx), v.side.Check(ctx)
+	found := len(keys)
+	keys = slices.DeleteFunc(keys, func(key string) bool {
+		return table.MayRestore(key, mainErr) || table.MayRestore(key, sideErr)
+	})
+	if len(keys) < found {
+		return keys, fmt.Errorf("check the table before deleting unused files: %w", cmp.Or(mainErr, sideErr))
+	}
+	return keys, nil
 }
 
 // findGarbage also looks for failed attempts to create the table, if first is set.

@@ -43,7 +43,7 @@ func (t *Table) FilesAfter(ctx context.Context, key string, limit int) (files []
 // VerifyData checks that a data file has its full size, and with deep also its checksums.
 func (s Store) VerifyData(ctx context.Context, o state.Object, deep bool) error {
 	if deep {
-		return s.checkData(ctx, []state.Object{o})
+		return s.checkData(ctx, o)
 	}
 	if err := s.Bucket.Get(ctx, o.Key, o.Size-1, make([]byte, 1)); err != nil {
 		return fmt.Errorf("read %s: %w", o.Key, err)
