@@ -5,6 +5,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"path"
+	"slices"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -25,6 +27,11 @@ const releasedLevel = 5
 // formatAsReleased makes dir that of a node which has bootstrapped a cluster at the first release's levels.
 func formatAsReleased(t *testing.T, disk vfs.FS, dir string) {
 	t.Helper()
+	formatAtLevel(t, disk, dir, releasedLevel)
+}
+
+func formatAtLevel(t *testing.T, disk vfs.FS, dir string, level int16) {
+	t.Helper()
 	must := func(err error) {
 		t.Helper()
 		if err != nil {
@@ -42,7 +49,7 @@ func formatAsReleased(t *testing.T, disk vfs.FS, dir string) {
 	must(err)
 	machine, err := quorum.Open(quorum.Options{
 		Storage: storage, NodeID: 1, ClusterID: id, Publish: func(*image.Image, *image.Delta) {},
-		Features:   map[string]int16{record.Feature: releasedLevel, record.Transactions: record.MaxTransactions},
+		Features:   map[string]int16{record.Feature: level, record.Transactions: record.MaxTransactions},
 		NewTopicID: protocol.NewID, Rand: rand.New(rand.NewPCG(1, 1)), Logger: quiet, Metrics: quorum.NewMetrics(nil),
 		SnapshotEntries: 1000, SnapshotBytes: 1 << 20,
 	})
@@ -89,6 +96,25 @@ func TestTheUpgradeClockSurvivesRestartsAndAChangeOfController(t *testing.T) {
 		time.Sleep(3 * time.Second)
 		same(t, "notices afterwards", len(c.awaitHealthy(0)), 0)
 	})
+}
+
+func TestHealthSaysWhatAStoreLacksUntilTheUpgradeIsFinalized(t *testing.T) {
+	for _, store := range []string{"", tableStoreURL} {
+		synctest.Test(t, func(t *testing.T) {
+			c := newCluster(t, 1)
+			formatAtLevel(t, c.disks[0], "/data", record.LevelOfTiering)
+			config := c.config(0)
+			config.Storage = store
+			c.start(0, config)
+			notices := c.awaitHealthy(0)
+			warns := slices.ContainsFunc(notices, func(f admin.Finding) bool {
+				return f.Kind == admin.KindNotFinalized && strings.Contains(f.Message, "outdated copy")
+			})
+			if warns != (store != "") {
+				t.Errorf("with the store %q, health says %+v", store, notices)
+			}
+		})
+	}
 }
 
 func TestAnUpgradedNodeKeepsItsLevelUntilFinalize(t *testing.T) {

@@ -111,11 +111,11 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 	if err != nil {
 		return nil, err
 	}
-	upgrade, err := l.pendingUpgrade(ctx, via.client, quorum.state)
+	reports := l.readReports(ctx, via.client)
+	upgrade, err := l.pendingUpgrade(ctx, via.client, quorum.state, reports)
 	if err != nil {
 		return nil, err
 	}
-	reports := l.readReports(ctx, via.client)
 	return withPlannedWork(slices.Concat(
 		quorum.findings, l.bootstrappedTwice(), l.secondClusters(), l.runningOldNodes(),
 		l.offlinePartitions(), l.downBrokers(quorum.state), voters, changingVoters(quorum.state),

@@ -137,7 +137,9 @@ func askForUpgrade(ctx context.Context, cl *kgo.Client, q *Quorum, ids []int32) 
 }
 
 // pendingUpgrade reports the features that wait for finalization. It follows readLogDirs.
-func (l *layout) pendingUpgrade(ctx context.Context, cl *kgo.Client, q *Quorum) ([]Finding, error) {
+func (l *layout) pendingUpgrade(
+	ctx context.Context, cl *kgo.Client, q *Quorum, reports []NodeReport,
+) ([]Finding, error) {
 	if q == nil {
 		return nil, nil
 	}
@@ -151,7 +153,20 @@ func (l *layout) pendingUpgrade(ctx context.Context, cl *kgo.Client, q *Quorum) 
 	if err != nil || len(f.Features) == 0 {
 		return nil, err
 	}
-	return []Finding{{Kind: KindNotFinalized, Node: -1, Notice: true, Message: f.describe()}}, nil
+	return []Finding{{Kind: KindNotFinalized, Node: -1, Notice: true, Message: f.describe() + f.storeRisks(reports)}}, nil
+}
+
+// storeRisks returns a sentence about the protection that a cluster with an object store lacks, or "".
+func (f *Finalization) storeRisks(reports []NodeReport) string {
+	hasStore := slices.ContainsFunc(reports, func(n NodeReport) bool { return n.Report != nil && n.Report.HasStore })
+	unprotected := slices.ContainsFunc(f.Features, func(p protocol.PendingFeature) bool {
+		return p.Name == record.Feature && p.Level >= record.LevelOfTiering && p.Level < record.LevelOfCustody
+	})
+	if !hasStore || !unprotected {
+		return ""
+	}
+	return ". Until then, an outdated copy of the object store can go unnoticed, and a crash after an unclean " +
+		"election can reuse the offsets of diskless records"
 }
 
 func (f *Finalization) describe() string {
