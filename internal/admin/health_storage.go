@@ -92,6 +92,7 @@ func (s storageSurvey) add(c storageCause, node int32, detail string, partitions
 // storageFindings returns one finding for each cause, the most severe first.
 func storageFindings(answers []storageAnswer) (findings []Finding) {
 	s := storageSurvey{}
+	s.addOtherCopy(answers)
 	for _, a := range answers {
 		if a.Broker == nil {
 			continue

@@ -39,6 +39,7 @@ func VerifyStorage(ctx context.Context, cl *kgo.Client, topic string, deep bool)
 		return nil, err
 	}
 	result.Warnings = layout.downWarnings()
+	result.adviseOtherCopy(answers)
 	result.Problems = append(result.Problems, wrongStores(answers)...)
 	request := status.Request{Op: status.VerifyTables, Topic: topic, Deep: deep}
 	tables, problems, err := verifyTables(ctx, cl, brokersWithTables(answers), request)

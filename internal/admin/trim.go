@@ -77,6 +77,11 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, topic string, partitions []in
 		newStart := min(kept[p].Next, starts[p].End)
 		plan = append(plan, PartitionTrim{p, starts[p].Next, newStart, kept[p].End})
 	}
+	if config.Tiered(configs) {
+		if err := checkOtherCopy(ctx, cl, topic, plan); err != nil {
+			return nil, err
+		}
+	}
 	if policy := configs["cleanup.policy"]; policy != "" && !strings.Contains(policy, "delete") {
 		return nil, &TrimLoss{
 			Plan:   plan,

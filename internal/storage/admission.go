@@ -12,6 +12,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/prefix"
 	"ottla/internal/storage/status"
@@ -31,6 +32,7 @@ var (
 // inquiry is what a process has learnt before it may write a generation.
 type inquiry struct {
 	generation prefix.Generation
+	root       bucket.Root
 	answers    answers
 	asked      time.Time // when the last round ended
 	refusal    error     // the last one
@@ -41,11 +43,11 @@ type inquiry struct {
 
 // awaitAdmission returns nil if the process may put its marker. It waits for the other brokers until it has
 // refused once. The caller holds s.entering.
-func (s *Store) awaitAdmission(ctx context.Context, g prefix.Generation) error {
+func (s *Store) awaitAdmission(ctx context.Context, g prefix.Generation, root bucket.Root) error {
 	q := &s.inquiry
 	switch {
-	case q.generation != g:
-		*q = inquiry{generation: g, answers: answers{}}
+	case q.generation != g || q.root != root:
+		*q = inquiry{generation: g, root: root, answers: answers{}}
 	case q.refusal != nil && time.Since(q.asked) < askPause: // callers that have queued share one round
 		return q.refusal
 	case time.Since(q.asked) > journal.MaxSilence: // the store may have been down, which silences every writer
@@ -82,6 +84,11 @@ func (s *Store) inquire(ctx context.Context, g prefix.Generation) error {
 	if err != nil {
 		return err
 	}
+	if !own.Outdated {
+		if own.Outdated, err = s.lacksLastObject(ctx, g, q.root); err != nil {
+			return err
+		}
+	}
 	writers, err := s.earlierWriters(ctx, g, markers)
 	if err != nil {
 		return err
@@ -92,6 +99,9 @@ func (s *Store) inquire(ctx context.Context, g prefix.Generation) error {
 		return fmt.Errorf("ask the other brokers before writing the store: %w", err)
 	}
 	if len(q.answers.brokers(answer.writesHere)) > 0 {
+		if own.Outdated { // so what this node has written last is in another copy
+			s.strayed.Store(true)
+		}
 		return nil
 	}
 	if err := s.checkAgreement(q.answers); err != nil {

@@ -119,7 +119,7 @@ func (s *Service) adopt(ctx context.Context, validateOnly bool) error {
 	}
 	if err == nil && id == "" && !validateOnly {
 		var created protocol.ID
-		created, err = prefix.EnsureID(ctx, store.Bucket)
+		created, err = prefix.EnsureID(ctx, store.raw)
 		id = created.String()
 	}
 	if err != nil {

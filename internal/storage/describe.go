@@ -59,6 +59,7 @@ func (s *Store) describe() status.Store {
 	d := status.Store{
 		ElapsedMs: msSince(stats.Since), Requests: map[string]int64{},
 		BytesWritten: stats.BytesWritten, BytesRead: stats.BytesRead, Waiting: s.waiting.Load(),
+		WroteOtherCopy: s.strayed.Load(),
 	}
 	for _, op := range []bucket.Op{bucket.OpPut, bucket.OpGet, bucket.OpList, bucket.OpDelete} {
 		d.Requests[string(op)] = stats.Total(op)

@@ -104,6 +104,9 @@ func (s *Store) checkKnown(ctx context.Context, g prefix.Generation, markers []m
 
 // checkHistory returns nil if this process may write generation g, which the cluster owns.
 func (s *Store) checkHistory(ctx context.Context, g prefix.Generation) error {
+	if err := s.checkRoot(ctx, s.admitted.Load()); err != nil && !errors.Is(err, errRootChanged) {
+		return err
+	}
 	if prefix.Generation(s.entered.Load()) != g {
 		select {
 		case s.entering <- struct{}{}:
@@ -128,7 +131,11 @@ func (s *Store) enter(ctx context.Context, g prefix.Generation) error {
 	if !s.o.Image().IsStoreWriter(s.o.Incarnation) {
 		return errors.New("the broker has not registered yet")
 	}
-	if err := s.awaitAdmission(ctx, g); err != nil {
+	root, err := bucket.RootOf(ctx, s.raw)
+	if err != nil {
+		return err
+	}
+	if err := s.awaitAdmission(ctx, g, root); err != nil {
 		return err
 	}
 	own := marker{g, s.o.Incarnation}.key()
@@ -141,6 +148,9 @@ func (s *Store) enter(ctx context.Context, g prefix.Generation) error {
 	}
 	if err != nil {
 		return err
+	}
+	if root != (bucket.Root{}) {
+		s.admitted.Store(&admittedRoot{root: root, generation: g})
 	}
 	s.entered.Store(int32(g))
 	s.inquiry = inquiry{}

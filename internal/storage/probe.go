@@ -35,7 +35,13 @@ func (s *Service) writeProbe(ctx context.Context, name string) error {
 		return err
 	}
 	key := s.ownProbes() + name
-	return bucket.PutBytes(ctx, s.o.Store.Bucket, key, []byte(key))
+	store := s.o.Store
+	if store.entered.Load() != 0 { // the asker may take the probe as proof that this broker writes its store
+		if err := store.checkRoot(ctx, store.admitted.Load()); err != nil {
+			return err
+		}
+	}
+	return bucket.PutBytes(ctx, store.raw, key, []byte(key))
 }
 
 func (s *Service) readProbes(ctx context.Context, name string) (brokers []int32, err error) {

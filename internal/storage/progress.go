@@ -178,6 +178,9 @@ func (s *Store) checkProgress(ctx context.Context, g prefix.Generation, markers 
 	if stopped || from.Stopped || sameFile || h.Exceeded || sabotage.On(sabotage.StoreTrustsClone) {
 		h.Previous = p.Incarnation.String()
 	}
+	if j := s.journal.Load(); j != nil && p.Incarnation == s.o.Incarnation { // the file is a heartbeat behind
+		from.StoredHeartbeats = j.StoredHeartbeats()
+	}
 	if current && sameStore && !sabotage.On(sabotage.StoreAcceptsOutdatedCopy) {
 		h.Outdated, err = s.lacks(ctx, p, stored, from, markers)
 	}

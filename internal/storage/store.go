@@ -39,7 +39,7 @@ var (
 type Store struct {
 	Bucket bucket.Bucket
 
-	raw      bucket.Bucket // for the markers, which are written and deleted before the process may write
+	raw      bucket.Bucket // for the markers and probes, which are written before the process may write
 	o        StoreOptions
 	url      string // without secrets
 	metrics  *bucket.Metrics
@@ -53,6 +53,8 @@ type Store struct {
 	entered  atomic.Int32                   // the generation in which this process has a marker
 	inquiry  inquiry                        // guarded by entering
 	checked  atomic.Pointer[status.History] // the last result of checkProgress
+	admitted atomic.Pointer[admittedRoot]   // nil unless the store is a directory
+	strayed  atomic.Bool                    // this node has written another copy of the store
 
 	journal    atomic.Pointer[journal.Journal] // nil before RunJournal
 	repairing  chan struct{}                   // a semaphore for repair
@@ -95,10 +97,11 @@ func OpenStore(o StoreOptions) (*Store, error) {
 	keeper := prefix.NewKeeper(b, o.ClusterID)
 	keeper.BeforeTakeover = (&takeoverGuard{bucket: b, logger: o.Logger, watching: make(chan struct{}, 1)}).check
 	s := &Store{
-		Bucket: b, raw: b, o: o, url: o.Config.String(), metrics: o.Config.Metrics, keeper: keeper,
+		raw: b, o: o, url: o.Config.String(), metrics: o.Config.Metrics, keeper: keeper,
 		seen: seen, progress: progressFile{fs: o.Config.FS, dir: o.LogDir},
 		entering: make(chan struct{}, 1), repairing: make(chan struct{}, 1),
 	}
+	s.Bucket = admittedBucket{b, s}
 	keeper.Repair = func(ctx context.Context) error { return s.repair(ctx, o.Image().StorageID()) }
 	return s, nil
 }
@@ -109,7 +112,7 @@ func (s *Store) Generation(ctx context.Context) (prefix.Generation, error) {
 	s.mu.Lock()
 	recent := s.confirmedID != "" && s.confirmedID == id && time.Since(s.confirmedAt) < idMaxAge
 	s.mu.Unlock()
-	if !recent {
+	if !recent || s.checkRoot(ctx, s.admitted.Load()) != nil {
 		return s.Confirm(ctx)
 	}
 	g, err := s.keeper.Generation(ctx)

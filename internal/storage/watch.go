@@ -62,7 +62,7 @@ func (s *Store) watchOwner(ctx context.Context) {
 	}
 }
 
-// watchPeers finds out if a mount or an endpoint has begun to lead to another copy of the store. The brokers
+// watchPeers finds out if an S3 endpoint has begun to lead to another copy of the store. The brokers
 // that are not the majority then have to be admitted again.
 func (s *Store) watchPeers(ctx context.Context) {
 	var before map[protocol.ID]journal.Pulse
@@ -90,6 +90,7 @@ func (s *Store) leaveIfOutvoted(ctx context.Context, g prefix.Generation) {
 	s.askBrokers(ctx, g, all)
 	here, elsewhere := all.brokers(answer.writesHere), all.brokers(answer.writesElsewhere)
 	if len(elsewhere) > len(here) {
+		s.strayed.Store(true)
 		s.entered.Store(0)
 		_ = s.noted(s.otherCopy(elsewhere, "write")) // the writers meet the error themselves
 	}

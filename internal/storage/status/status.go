@@ -133,6 +133,8 @@ type Store struct {
 	FailingMs int64  `json:"failing_ms,omitempty"`
 	// Waiting says that the broker writes nothing until earlier writers of the store are known to have ended.
 	Waiting bool `json:"waiting,omitempty"`
+	// WroteOtherCopy says that objects of this broker may be in a copy of the store, and not in the store.
+	WroteOtherCopy bool `json:"wrote_other_copy,omitempty"`
 }
 
 // Journal describes the uploads from which a cluster is restored.
