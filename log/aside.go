@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"ottla/log/segment"
+	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -26,7 +27,8 @@ type Aside struct {
 	dir *directory
 }
 
-// The name of such a directory is ottla.aside.TOPIC_ID.PARTITION.FROM.NEXT.UNIQUE. Earlier releases ignore it.
+// The name of such a directory is ottla.aside.TOPIC_ID.PARTITION.FROM.NEXT.UNIQUE. It holds ordinary segments
+// that no load needs, and earlier releases ignore it, so no feature level gates it.
 const asidePrefix = "ottla.aside."
 
 func (l *Log) newAside(from, next protocol.Offset) Aside {
@@ -81,7 +83,7 @@ func (a Aside) list() {
 }
 
 // setSegmentsAside closes the segments and durably moves their .log files away, if they may have tiered records in
-// [from, next). The caller deletes their other files. It can be repeated after an error.
+// [from, next). The caller deletes their other files.
 func (l *Log) setSegmentsAside(segs []*segment.Segment, from, next protocol.Offset) error {
 	d := l.dir()
 	if len(segs) == 0 || !d.store.options.SetAside || !l.config.Load().Tiering.Enabled {
@@ -92,21 +94,29 @@ func (l *Log) setSegmentsAside(segs []*segment.Segment, from, next protocol.Offs
 		return nil
 	}
 	a := l.newAside(from, next)
-	if err := d.fs.MkdirAll(a.Path); err != nil {
+	if err := vfs.AwaitSpace(func() error { return d.fs.MkdirAll(a.Path) }); err != nil {
 		return err
 	}
 	defer a.list()
-	if err := d.fs.SyncDir(d.path); err != nil {
+	if err := d.syncIfSpace(d.path); err != nil {
 		return err
 	}
 	l.writeOutForAside(segs)
+	if err := vfs.AwaitSpace(func() error { return a.take(segs) }); err != nil {
+		return err
+	}
+	return d.syncIfSpace(a.Path)
+}
+
+// take can be repeated after an error.
+func (a Aside) take(segs []*segment.Segment) error {
 	for _, s := range segs {
 		s.Close()
-		if err := d.fs.Rename(s.Name(), path.Join(a.Path, path.Base(s.Name()))); err != nil && !gone(err) {
+		if err := a.dir.fs.Rename(s.Name(), path.Join(a.Path, path.Base(s.Name()))); err != nil && !gone(err) {
 			return err
 		}
 	}
-	return d.fs.SyncDir(a.Path)
+	return nil
 }
 
 // writeOutForAside writes what still waits in memory. A disk that refuses that must not keep the replica unrepaired.
@@ -120,17 +130,19 @@ func (l *Log) writeOutForAside(segs []*segment.Segment) {
 }
 
 // SetAside is Delete for a tiered log whose records are not known to be in tiered storage. Its directory becomes
-// an Aside. After an error the directory is still the partition's.
+// an Aside. After an error the directory may still be the partition's, and the call can be repeated until the
+// partition is opened again.
 func (s *Store) SetAside(l *Log) error { return s.delete(l, s.options.SetAside) }
 
 // setDirectoryAside durably renames the directory of a log that is being deleted. segs is empty unless it was loaded.
 func (l *Log) setDirectoryAside(segs []*segment.Segment) error {
-	d, a := l.dir(), l.newAside(0, math.MaxInt64)
+	var from, next protocol.Offset
 	if len(segs) > 0 {
-		a = l.newAside(segs[0].Base(), protocol.Offset(l.end.Load()))
-	} else if base, ok := l.firstBaseOnDisk(); ok {
-		a = l.newAside(base, math.MaxInt64)
+		from, next = segs[0].Base(), protocol.Offset(l.end.Load())
+	} else {
+		from, next = l.firstBaseOnDisk(), math.MaxInt64
 	}
+	d, a := l.dir(), l.newAside(from, next)
 	err := d.fs.Rename(l.path(), a.Path)
 	if err == nil {
 		a.list()
@@ -142,13 +154,16 @@ func (l *Log) setDirectoryAside(segs []*segment.Segment) error {
 	return nil
 }
 
-// firstBaseOnDisk returns false if the partition's directory has no segment, or cannot be read.
-func (l *Log) firstBaseOnDisk() (protocol.Offset, bool) {
+// firstBaseOnDisk returns 0 if the partition's directory has no segment, or cannot be read.
+func (l *Log) firstBaseOnDisk() protocol.Offset {
 	entries, err := l.dir().fs.ReadDir(l.path())
+	if err != nil {
+		return 0
+	}
 	for _, e := range entries { // sorted by name, and so by offset
 		if base, suffix, ok := segment.ParseName(e.Name()); ok && suffix == segment.LogSuffix {
-			return base, err == nil
+			return base
 		}
 	}
-	return 0, false
+	return 0
 }

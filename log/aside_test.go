@@ -5,6 +5,7 @@ import (
 	"slices"
 	"syscall"
 	"testing"
+	"testing/synctest"
 
 	"ottla/log/segment"
 	"ottla/log/vfs"
@@ -72,6 +73,32 @@ func TestARestartSetsNoExpiredSegmentAside(t *testing.T) {
 	if all := s.Asides(); len(all) > 0 {
 		t.Errorf("%v is set aside", all)
 	}
+}
+
+func TestARestartNeedsNoSpaceForSegmentsThatTheCustodianReleases(t *testing.T) {
+	faults := vfs.NewFaulty(vfs.NewMem())
+	s, l := openSettingAside(t, faults)
+	appendDurably(t, l, 3)
+	l.observer.(*fixedCustodian).released = 3
+	faults.Set(vfs.Rule{Ops: vfs.OpMkdir, Path: asidePrefix, Err: syscall.ENOSPC})
+	noError(t, l.RestartAt(Restart{Offset: 10}))
+	expectAside(t, s)
+}
+
+func TestARestartThatWaitsForSpaceSetsItsSegmentsAsideInOneDirectory(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		faults := vfs.NewFaulty(vfs.NewMem())
+		s, l := openSettingAside(t, faults)
+		appendDurably(t, l, 3)
+		faults.Set(vfs.Rule{Ops: vfs.OpRename, Path: asidePrefix, Nth: 2, Err: syscall.ENOSPC},
+			vfs.Rule{Ops: vfs.OpSyncDir, Path: asidePrefix, Err: syscall.ENOSPC})
+		noError(t, l.RestartAt(Restart{Offset: 10}))
+		expectAside(t, s, 0, 1, 2)
+		if all := s.Asides(); len(all) != 1 {
+			t.Errorf("the segments are in the directories %v, want one", all)
+		}
+		noError(t, s.Close())
+	})
 }
 
 func TestALoadSetsTheKeptSegmentsBeforeAGapAside(t *testing.T) {

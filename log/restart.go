@@ -109,8 +109,11 @@ func (r *restarter) run() error {
 	if err := vfs.AwaitSpace(r.writeIntent); err != nil {
 		return err
 	}
-	oldEnd := protocol.Offset(r.log.end.Load())
-	return r.complete(r.publish(), min(oldEnd, r.Offset))
+	unconfirmedEnd := min(protocol.Offset(r.log.end.Load()), r.Offset)
+	if r.log.released(unconfirmedEnd) == unconfirmedEnd {
+		unconfirmedEnd = 0
+	}
+	return r.complete(r.publish(), unconfirmedEnd)
 }
 
 // publish replaces the log's state in memory, and returns the old segments.
@@ -195,11 +198,11 @@ func (r *restarter) writeProducers() error {
 	return r.log.writeSnapshots([]snapshot{{r.Offset, r.Producers}})
 }
 
-// complete does everything on disk that the intent file calls for, and removes that file. The old segments have no
-// tiered record from oldEnd on.
-func (r *restarter) complete(old []*segment.Segment, oldEnd protocol.Offset) error {
+// complete does everything on disk that the intent file calls for, and removes that file. It sets the old
+// segments aside if they have records below unconfirmedEnd.
+func (r *restarter) complete(old []*segment.Segment, unconfirmedEnd protocol.Offset) error {
 	l, d := r.log, r.log.dir()
-	if err := vfs.AwaitSpace(func() error { return l.setSegmentsAside(old, r.LogStart, oldEnd) }); err != nil {
+	if err := l.setSegmentsAside(old, r.LogStart, unconfirmedEnd); err != nil {
 		return err
 	}
 	if err := r.replaceFiles(old); err != nil {

@@ -38,19 +38,26 @@ func (o *observer) Release(l *log.Log, to protocol.Offset) protocol.Offset {
 // leftTiered returns the topic of a replica that was reassigned away from this broker, if that topic is tiered. The
 // new replicas begin at the tiered end, so this one may have the last copy of a lost object's records.
 func (m *Manager) leftTiered(img *image.Image, id protocol.TopicID, partition int32) *image.Topic {
-	t, state := img.TopicByID(id), img.Partition(id, partition)
-	if state == nil || slices.Contains(state.Replicas, m.broker) || !config.Tiered(img.Config(config.Topic, t.Name)) {
+	if state := img.Partition(id, partition); state == nil || slices.Contains(state.Replicas, m.broker) {
 		return nil
 	}
-	return t
+	return tieredTopic(img, id)
+}
+
+// tieredTopic returns nil unless the topic exists and is tiered.
+func tieredTopic(img *image.Image, id protocol.TopicID) *image.Topic {
+	if t := img.TopicByID(id); t != nil && config.Tiered(img.Config(config.Topic, t.Name)) {
+		return t
+	}
+	return nil
 }
 
 // isUnconfirmed reports whether a log that is being deleted may have tiered records whose copy the custodian has not
 // checked. It checks only a replica that was reassigned away, and only while its log is online.
 func (m *Manager) isUnconfirmed(l *log.Log) bool {
 	img := m.Newest()
-	t := img.TopicByID(l.TopicID())
-	if t == nil || !config.Tiered(img.Config(config.Topic, t.Name)) {
+	t := tieredTopic(img, l.TopicID())
+	if t == nil {
 		return false
 	}
 	return l.Err() != nil || m.leftTiered(img, t.ID, l.TopicPartition().Partition) == nil

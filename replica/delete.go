@@ -3,9 +3,11 @@ package replica
 import (
 	"log/slog"
 	"sync"
+	"time"
 
 	"ottla/controller/image"
 	"ottla/log"
+	"ottla/log/vfs"
 	"ottla/protocol"
 )
 
@@ -20,7 +22,13 @@ type deletions struct {
 	order   []protocol.TopicPartition              // in which they came; who was claimed since is not waiting any more
 	running protocol.TopicPartition                // the one that Run deletes now; no topic: none
 	done    chan struct{}                          // closed when it is
+
+	postponed []protocol.TopicPartition // these wait too, and return to order at retryAt
+	retryAt   time.Time
 }
+
+// deleteRetryPause follows a deletion for which the disk was too full.
+const deleteRetryPause = 30 * time.Second
 
 // add has l deleted, some time soon.
 func (d *deletions) add(l *log.Log) {
@@ -91,6 +99,24 @@ func (d *deletions) end() {
 	close(done)
 }
 
+// postpone keeps a deletion pending after an error, so that the directory is not taken for a new replica's.
+func (d *deletions) postpone(l *log.Log, now time.Time) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.waiting[l.TopicPartition()] = l
+	d.postponed, d.retryAt = append(d.postponed, l.TopicPartition()), now.Add(deleteRetryPause)
+}
+
+// resume queues the postponed deletions if they are due. Otherwise it returns when they are, or the zero time.
+func (d *deletions) resume(now time.Time) time.Time {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if !now.Before(d.retryAt) {
+		d.order, d.postponed, d.retryAt = append(d.order, d.postponed...), nil, time.Time{}
+	}
+	return d.retryAt
+}
+
 // pending tells whether tp's log has still to be deleted.
 func (d *deletions) pending(tp protocol.TopicPartition) bool {
 	d.mu.Lock()
@@ -117,12 +143,14 @@ func (d *deletions) claim(tp protocol.TopicPartition) (*log.Log, <-chan struct{}
 }
 
 // deleteNext deletes one log; false if there is none to delete.
-func (m *Manager) deleteNext() bool {
+func (m *Manager) deleteNext(now time.Time) bool {
 	l := m.deletions.take()
 	if l == nil {
 		return false
 	}
-	m.deleteLog(l)
+	if err := m.deleteLog(l); vfs.DiskFull(err) {
+		m.deletions.postpone(l, now)
+	}
 	m.deletions.end()
 	return true
 }
@@ -131,21 +159,24 @@ func (m *Manager) deleteNext() bool {
 func (m *Manager) vacate(tp protocol.TopicPartition) {
 	switch l, done := m.deletions.claim(tp); {
 	case l != nil:
-		m.deleteLog(l)
+		_ = m.deleteLog(l) // it has logged the error, and the store then opens or replaces the old directory
 	case done != nil:
 		<-done
+		m.vacate(tp) // the deletion may have been postponed
 	}
 }
 
-func (m *Manager) deleteLog(l *log.Log) {
+func (m *Manager) deleteLog(l *log.Log) error {
 	remove := m.store.Delete
 	if m.isUnconfirmed(l) {
 		remove = m.store.SetAside
 	}
-	if err := remove(l); err != nil {
+	err := remove(l)
+	if err != nil {
 		m.logger.Error("cannot delete replica", slog.String("partition", l.TopicPartition().String()),
 			slog.Any("error", err))
 	}
+	return err
 }
 
 // removeStrays has the folders deleted that the cluster does not know, or not here: their topic went while this broker was down. img must hold all that was ever

@@ -40,10 +40,11 @@ func (m *Manager) Step(now time.Time) (next time.Time) {
 		m.agenda.checkpoint = time.Time{}
 		m.writeCheckpoints()
 	}
-	if m.deleteNext() {
+	retryDeletions := m.deletions.resume(now)
+	if m.deleteNext(now) {
 		plan(now) // the next one comes after whatever has come up meanwhile
 	}
-	for _, at := range []time.Time{m.agenda.look, m.agenda.checkpoint, m.mend(now)} {
+	for _, at := range []time.Time{m.agenda.look, m.agenda.checkpoint, retryDeletions, m.mend(now)} {
 		if !at.IsZero() {
 			plan(at)
 		}

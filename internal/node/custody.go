@@ -45,7 +45,7 @@ func (n *Node) openCustody() {
 		Excerpt: func(ctx context.Context, p protocol.TopicIDPartition, from protocol.Offset) (catalog.Entry, error) {
 			return t.catalog.client.Excerpt(ctx, p, from)
 		},
-		CatalogLoss: storage.NewLosses(t.store).Offset,
+		CatalogLoss: func() protocol.Offset { return images.Image().CatalogLoss() },
 		Topic: func(id protocol.TopicID) (name string, tiered bool) {
 			img := images.Image()
 			if topic := img.TopicByID(id); topic != nil {

@@ -32,7 +32,7 @@ type Options struct {
 	Owner  prefix.Owner
 	// Excerpt is catalog.Client.Excerpt.
 	Excerpt func(context.Context, protocol.TopicIDPartition, protocol.Offset) (catalog.Entry, error)
-	// CatalogLoss is tier.Losses.Offset.
+	// CatalogLoss is image.Image.CatalogLoss of the newest metadata.
 	CatalogLoss func() protocol.Offset
 	// Topic returns a topic's name, and whether it exists and is tiered. It does not block.
 	Topic func(protocol.TopicID) (name string, tiered bool)

@@ -12,7 +12,6 @@ import (
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/object"
-	"ottla/log"
 	"ottla/protocol"
 )
 
@@ -31,8 +30,8 @@ type survey struct {
 	// toIfListed extends the survey over whatever the catalog lists below it.
 	toIfListed protocol.Offset
 	readBack   protocol.Offset // the objects below it need not be read whole again
-	// replaceableBy, unless it is nil, makes the survey pass over the lost objects that this log cannot replace.
-	replaceableBy *log.Log
+	// passOver, unless it is nil, reports whether the survey goes on after a lost object.
+	passOver func(*catalog.Entry, object.Range) bool
 }
 
 // lostObject is the error about a listed object that is missing or corrupt.
@@ -66,7 +65,7 @@ func (c *Custodian) run(ctx context.Context, s survey) (reached protocol.Offset,
 				break
 			}
 			err := c.inspect(ctx, s.partition, r, r.Next > s.readBack)
-			if isLost(err) && s.replaceableBy != nil && !c.o.CanRebuild(s.replaceableBy, &e, r) {
+			if isLost(err) && s.passOver != nil && s.passOver(&e, r) {
 				err = nil
 			}
 			if err != nil {

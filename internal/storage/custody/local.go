@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/object"
 	"ottla/internal/storage/sabotage"
 	"ottla/internal/storage/status"
@@ -117,6 +118,19 @@ func (c *Custodian) check(ctx context.Context, r *replica) {
 	asked := *r
 	c.mu.Unlock()
 	s := c.planSurvey(&asked)
+	passedOver := false
+	if asked.restart != nil { // it waits only for the lost objects that it can replace
+		s.passOver = func(e *catalog.Entry, lost object.Range) bool {
+			if c.o.CanRebuild(r.log, e, lost) {
+				return false
+			}
+			if !passedOver {
+				c.suspect(ctx, s.partition, lost)
+			}
+			passedOver = true
+			return true
+		}
+	}
 	reached, err := c.run(ctx, s)
 	if lost, ok := errors.AsType[*lostObject](err); ok {
 		c.suspect(ctx, partitionOf(r.log), lost.Range)
@@ -127,6 +141,9 @@ func (c *Custodian) check(ctx context.Context, r *replica) {
 	}
 	c.mu.Lock()
 	r.seen, r.seenAt, r.readBack = reached, time.Now(), max(r.readBack, reached)
+	if r.restart != nil {
+		r.restart.passedOver = passedOver
+	}
 	c.noteDoubt(r, err)
 	c.endCheck(r, &asked)
 	c.mu.Unlock()
@@ -167,7 +184,7 @@ func (c *Custodian) planSurvey(r *replica) survey {
 		s.to, s.toIfListed = end, l.LogEndOffset()
 	}
 	if r.restart != nil {
-		s.toIfListed, s.replaceableBy = l.LogEndOffset(), l
+		s.toIfListed = l.LogEndOffset()
 	}
 	return s
 }

@@ -1,7 +1,7 @@
 package custody
 
 // This file answers the replicas whose logs are about to restart at the tiered end. One that has been down may have
-// the last copy of an object that was lost meanwhile. A restart only sets the segments aside, but they cannot be
+// the last copy of an object that was lost meanwhile. A restart then sets the segments aside, but they cannot be
 // uploaded from there.
 
 import (
@@ -26,6 +26,7 @@ const (
 type restart struct {
 	firstAsked, lastAsked time.Time
 	lost                  bool // the latest check that got an answer has found an object missing or corrupt
+	passedOver            bool // the latest check has gone on after such an object
 }
 
 // MayRestartFollower implements replica.Custodian.
@@ -53,6 +54,10 @@ func (c *Custodian) mayRestart(l *log.Log, bounded bool) bool {
 	outage := now.Sub(c.answered) >= restartPatience || r.doubt != nil && now.Sub(r.doubtSince) >= restartPatience
 	switch {
 	case r.doubt == nil && now.Sub(r.seenAt) < evidenceAge:
+		if !r.restart.passedOver { // Release then lets the restart delete the segments, which a full disk needs
+			own := c.replicaOf(l)
+			own.seen, own.seenAt = r.seen, r.seenAt
+		}
 	case outage && !r.restart.lost && waited >= restartPatience, bounded && waited >= uploadPatience:
 		c.o.Logger.Warn("setting local records aside, because their copy in the store is not confirmed",
 			slog.String("partition", l.TopicPartition().String()), slog.Any("error", r.doubt))
