@@ -27,6 +27,8 @@ type dumper struct {
 	records bool
 	limit   int // bytes that the records of one batch may inflate to
 	bad     int // batches and files that are not what they should be
+
+	pointers int64 // batches whose records are in the object store
 }
 
 func newDump() *cobra.Command {
@@ -50,6 +52,11 @@ records it prints asterisks in place of SCRAM credentials and sensitive configs.
 				d.json = json.NewEncoder(d.w)
 			}
 			err := errors.Join(d.dump(c, args), d.w.Flush())
+			if d.records && d.pointers > 0 {
+				warnf(c, "found %s, whose records are not printed. To keep those, copy the shared objects that they "+
+					"name from the store. The named bytes are a batch, which this command reads from a .log file",
+					count(d.pointers, "pointer"))
+			}
 			if err == nil && d.bad > 0 {
 				err = fmt.Errorf("found corruption in %s", count(int64(d.bad), "place"))
 			}
@@ -257,6 +264,9 @@ func (d *dumper) readRecords(b []byte, l *batchLine) {
 func (d *dumper) batch(l *batchLine) error {
 	if l.Damage != "" {
 		d.bad++
+	}
+	if l.Pointer != nil {
+		d.pointers++
 	}
 	if d.json != nil {
 		return d.json.Encode(l)

@@ -58,3 +58,19 @@ func TestDumpSaysWhereAPointerLeads(t *testing.T) {
 		t.Errorf("%s%v", &out, err)
 	}
 }
+
+func TestDumpWarnsThatItPrintsNoRecordsOfAPointer(t *testing.T) {
+	name := filepath.Join(t.TempDir(), "0.log")
+	pointer := batch.AppendPointer(nil, batch.Header{Magic: 2, Length: 188, Count: 1}, batch.SharedObject{}, 900, 700)
+	if err := os.WriteFile(name, pointer, 0o600); err != nil {
+		t.Fatal(err)
+	}
+	var warnings strings.Builder
+	c := newDump()
+	c.SetArgs([]string{"--records", name})
+	c.SetOut(io.Discard)
+	c.SetErr(&warnings)
+	if err := c.Execute(); err != nil || !strings.Contains(warnings.String(), "copy the shared objects") {
+		t.Errorf("the dump has the error %v and the warnings %q", err, &warnings)
+	}
+}

@@ -32,8 +32,9 @@ partition. This cannot be undone; --dry-run shows what would be deleted.
 The topic, its configs and the offsets of its groups stay. Its Iceberg table keeps its rows, and
 first gets the records that it lacks.
 
-Two cases need --accept-loss: a compacted topic, which loses each key that has no later record, and
-a tiered partition that is unavailable because of a missing or corrupt object.`,
+Three cases need --accept-loss: a compacted topic, which loses each key that has no later record, a
+tiered partition that is unavailable because of a missing or corrupt object, and records of such an
+object that a broker has set aside or has written to another copy of the store.`,
 		Example: `  ottla topic trim orders --all --dry-run
   ottla topic trim orders --before-offset 1500 --partition 0,2
   ottla topic trim orders --before-time 2026-01-02T15:04:05Z`,
@@ -48,7 +49,7 @@ a tiered partition that is unavailable because of a missing or corrupt object.`,
 	c.Flags().Int32SliceVarP(&o.partitions, "partition", "p", nil, "trim only these `PARTITIONS` (default: all)")
 	c.Flags().BoolVar(&o.dryRun, "dry-run", false, "show what would be deleted, and change nothing")
 	c.Flags().BoolVar(&o.acceptLoss, "accept-loss", false,
-		"also trim a compacted topic or an unavailable tiered partition")
+		"also trim a compacted topic, an unavailable tiered partition, or records that can still be saved")
 	o.tables.flag(c)
 	o.out.flag(c)
 	return c

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"strings"
 	"syscall"
 	"testing"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"ottla"
+	"ottla/internal/admin"
 	"ottla/internal/storage/bucket"
 	"ottla/log/vfs"
 )
@@ -26,11 +28,23 @@ func (r *custodyRig) setAside() string {
 	return ""
 }
 
-// leaveFollowerBehind stops broker 3, and has its leader upload more records and empty its log.
-func (r *custodyRig) leaveFollowerBehind() {
+// leaveFollowerBehind stops broker 3, and has its leader write more records and empty its log. It returns the key of
+// the one object that has those, and all others that were not uploaded yet.
+func (r *custodyRig) leaveFollowerBehind() string {
 	closeNode(r.t, r.nodes[2].Node)
-	r.append(5)
+	key := r.upload(5)
 	r.evict()
+	return key
+}
+
+// corruptFollower shortens the first segment of broker 3, which must be stopped.
+func (r *custodyRig) corruptFollower() {
+	f, err := r.disk.Open("/data2/t-0" + firstSegment)
+	r.check(err)
+	info, err := r.disk.Stat("/data2/t-0" + firstSegment)
+	r.check(err)
+	r.check(f.Truncate(info.Size() - 5))
+	r.check(f.Close())
 }
 
 func (r *custodyRig) awaitFollower() {
@@ -45,7 +59,7 @@ func (r *custodyRig) expectSetAside() {
 	r.awaitFollower()
 	r.restart(2)
 	time.Sleep(time.Minute)
-	r.awaitHealth(0, "last copy of a missing or corrupt object's records: "+r.setAside())
+	r.awaitHealth(0, "t-0 on node 3: the segments in "+r.setAside()+" may have the last copy")
 	if info, err := r.disk.Stat(r.setAside() + firstSegment); err != nil || info.Size() == 0 {
 		r.t.Fatalf("broker 3 has lost its segment: %v", err)
 	}
@@ -61,12 +75,23 @@ func TestAFollowerSetsAsideItsPartOfALostObjectUntilATrim(t *testing.T) {
 		r := newCustodyRig(t, 3)
 		r.reassign(r.all, "t", 1, 3)
 		r.append(5)
-		r.leaveFollowerBehind()
-		r.lose(r.rangeKeys()[0])
+		r.lose(r.leaveFollowerBehind())
 		r.startAll(0, map[int]ottla.Config{2: r.nodeConfig(2)})
 		r.expectSetAside()
 
-		r.check(r.deleteBefore("t", 10))
+		cl, directory := r.all.client(t), r.setAside()
+		verified, err := admin.VerifyStorage(t.Context(), cl, "t", false)
+		r.check(err)
+		if !strings.Contains(strings.Join(verified.Problems, "\n"), directory) {
+			t.Errorf("the verification has the problems %q, want one about %s", verified.Problems, directory)
+		}
+		_, err = admin.PlanTrim(t.Context(), cl, "t", nil, admin.Position{Text: "10"})
+		loss, refused := errors.AsType[*admin.TrimLoss](err)
+		if !refused || !strings.Contains(err.Error(), directory) {
+			t.Fatalf("the plan of the trim has the error %v, want a refusal that names %s", err, directory)
+		}
+		_, err = admin.TrimAcceptingLoss(t.Context(), cl, "t", loss.Plan)
+		r.check(err)
 		r.awaitNothingAside()
 		r.append(1)
 		r.expectOnlyInStore(10)
@@ -101,12 +126,7 @@ func TestACorruptReplicaIsSetAsideUntilItsLostObjectIsBack(t *testing.T) {
 		intact, err := vfs.ReadFile(r.disk, "/store/"+key, 1<<20)
 		r.check(err)
 		r.lose(key)
-		f, err := r.disk.Open("/data2/t-0" + firstSegment)
-		r.check(err)
-		info, err := r.disk.Stat("/data2/t-0" + firstSegment)
-		r.check(err)
-		r.check(f.Truncate(info.Size() - 5))
-		r.check(f.Close())
+		r.corruptFollower()
 		r.startAll(0, map[int]ottla.Config{2: r.nodeConfig(2)})
 		r.expectSetAside()
 
@@ -114,6 +134,41 @@ func TestACorruptReplicaIsSetAsideUntilItsLostObjectIsBack(t *testing.T) {
 		r.awaitNothingAside()
 		time.Sleep(2 * time.Minute)
 		r.expectOnlyInStore(0)
+	})
+}
+
+func TestACorruptReplicaThatAFullDiskCannotSetAsideIsNotOpenedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 3)
+		r.reassign(r.all, "t", 1, 3)
+		r.upload(5)
+		r.leaveFollowerBehind()
+		r.corruptFollower()
+		r.faults.Set(vfs.Rule{Ops: vfs.OpRename, Path: "ottla.aside.", Err: syscall.ENOSPC})
+		var logged logText
+		config := r.nodeConfig(2)
+		config.Logger = logged.logger()
+		r.startAll(0, map[int]ottla.Config{2: config})
+		time.Sleep(2 * time.Minute)
+		if n := strings.Count(logged.String(), "discarding corrupt replica"); n != 1 {
+			t.Errorf("broker 3 has given its replica up %d times, want once", n)
+		}
+		r.awaitHealth(0, "t-0")
+		r.faults.Set()
+		r.awaitFollower()
+		r.awaitNothingAside()
+	})
+}
+
+func TestAFollowerWhoseObjectsAreIntactRestartsWithoutSettingAnythingAside(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 3)
+		r.reassign(r.all, "t", 1, 3)
+		r.upload(5)
+		r.leaveFollowerBehind()
+		r.faults.Set(vfs.Rule{Ops: vfs.OpMkdir, Path: "ottla.aside.", Err: syscall.ENOSPC})
+		r.startAll(0, map[int]ottla.Config{2: r.nodeConfig(2)})
+		r.awaitFollower()
 	})
 }
 

@@ -30,14 +30,47 @@ func (s storageSurvey) addCustody(node int32, b *status.Broker) {
 			"That needs the store, and a leader for __ottla_objects"}
 		switch {
 		case k.Lost && k.Directory != "":
-			c.what = "segments that were set aside may have the last copy of a missing or corrupt object's records"
-			c.advice = "Put the object back, or save the records with `ottla dump --records` before you follow " +
-				"`ottla storage verify`. The segments are then deleted"
-			k.Error = k.Directory + ": " + k.Error
+			c.notice, c.what = false, describeAside(k)
+			c.advice = "Put the object back. Otherwise " + saveAsideAdvice + ", and then delete them with " +
+				"`ottla topic trim --accept-loss`"
 		case k.Lost:
 			c.what = "tiered records stay on the disk, because their object is missing or corrupt"
 			c.advice = "The leader uploads them again if it can; `ottla storage verify` says why not"
 		}
 		s.add(c, node, k.Error, fmt.Sprintf("%s-%d", k.Topic, k.Partition))
 	}
+}
+
+// saveAsideAdvice saves the records of segments that were set aside. The sweep may delete their shared objects as
+// soon as no object is lost any more.
+const saveAsideAdvice = "save them with `ottla dump --records`, together with the shared objects that it names " +
+	"for diskless records"
+
+func describeAside(k status.Kept) string {
+	return "the segments in " + k.Directory + " may have the last copy of a missing or corrupt object's records"
+}
+
+// asideCopy is a directory of segments that a broker has set aside, and whose object is lost.
+type asideCopy struct {
+	node int32
+	status.Kept
+}
+
+func (a asideCopy) String() string {
+	return fmt.Sprintf("%s on node %d: %s", partitionName(a.Topic, a.Partition), a.node, describeAside(a.Kept))
+}
+
+// asideCopies returns those of a topic, or of all if topic is empty.
+func asideCopies(answers []storageAnswer, topic string) (all []asideCopy) {
+	for _, a := range answers {
+		if a.Broker == nil {
+			continue
+		}
+		for _, k := range a.Broker.Custody.Kept {
+			if k.Lost && k.Directory != "" && (topic == "" || k.Topic == topic) {
+				all = append(all, asideCopy{a.node, k})
+			}
+		}
+	}
+	return all
 }

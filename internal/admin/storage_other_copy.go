@@ -4,10 +4,7 @@ package admin
 // have lost them, and a trim would give their records up.
 
 import (
-	"context"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/storage/status"
 )
@@ -48,20 +45,5 @@ func (s *StorageVerification) adviseOtherCopy(answers []storageAnswer) {
 	damaged := slices.ContainsFunc(s.Partitions, func(v status.Verified) bool { return len(v.Findings) > 0 })
 	if nodes := otherCopyWriters(answers); damaged && len(nodes) > 0 {
 		s.Problems = slices.Insert(s.Problems, 0, nodeList(nodes)+": "+wroteOtherCopy+". "+otherCopyAdvice)
-	}
-}
-
-// checkOtherCopy returns a *TrimLoss if the topic lacks objects that another copy of the store may have. It returns
-// nil if that cannot be found out, because deleting does not need the permission to describe the cluster.
-func checkOtherCopy(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTrim) error {
-	_, answers, err := askLiveBrokers(ctx, cl, status.Request{Op: status.Describe, Topic: topic})
-	nodes := otherCopyWriters(answers)
-	if err != nil || len(nodes) == 0 || !slices.ContainsFunc(answers, lacksObjects) {
-		return nil
-	}
-	return &TrimLoss{
-		Plan:   plan,
-		reason: "topic " + topic + " lacks objects, and " + nodeList(nodes) + " wrote to another copy of the store",
-		loss:   "lose those that you can still copy back from there",
 	}
 }

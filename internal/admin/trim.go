@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/storage/status"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -33,8 +34,31 @@ func (p PartitionTrim) Kept() int64 { return p.End - p.NewStart }
 
 // TrimLoss is the error of a trim that loses more than old records. TrimAcceptingLoss carries its plan out.
 type TrimLoss struct {
-	Plan         []PartitionTrim
-	reason, loss string
+	Plan            []PartitionTrim
+	reasons, losses []string
+}
+
+func (e *TrimLoss) add(reason, loss string) {
+	e.reasons, e.losses = append(e.reasons, reason), append(e.losses, loss)
+}
+
+// addOtherCopies adds the copies of lost objects' records that the operator can still save.
+func (e *TrimLoss) addOtherCopies(answers []storageAnswer, topic string) {
+	if nodes := otherCopyWriters(answers); len(nodes) > 0 && slices.ContainsFunc(answers, lacksObjects) {
+		e.add("topic "+topic+" lacks objects, and "+nodeList(nodes)+" wrote to another copy of the store",
+			"lose those that you can still copy back from there")
+	}
+	var deleted []string
+	for _, a := range asideCopies(answers, topic) {
+		if slices.ContainsFunc(e.Plan, func(p PartitionTrim) bool {
+			return p.Partition == a.Partition && p.NewStart > max(p.Start, a.Offset)
+		}) {
+			deleted = append(deleted, a.String())
+		}
+	}
+	if len(deleted) > 0 {
+		e.add(strings.Join(deleted, "; "), "remove those segments (first "+saveAsideAdvice+")")
+	}
 }
 
 func (e *TrimLoss) Error() string {
@@ -42,7 +66,8 @@ func (e *TrimLoss) Error() string {
 	for _, p := range e.Plan {
 		deleted += p.Deleted()
 	}
-	return fmt.Sprintf("%s: the trim would delete up to %d records, and %s", e.reason, deleted, e.loss)
+	return fmt.Sprintf("%s: the trim would delete up to %d records, and %s",
+		strings.Join(e.reasons, "; "), deleted, strings.Join(e.losses, ", and "))
 }
 
 // PlanTrim returns what deleting the records before a position would do to the given partitions, or
@@ -50,9 +75,14 @@ func (e *TrimLoss) Error() string {
 func PlanTrim(ctx context.Context, cl *kgo.Client, topic string, partitions []int32,
 	before Position) ([]PartitionTrim, error) {
 	_, configs, configsErr := readConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic)
+	var answers []storageAnswer
 	if config.Tiered(configs) {
-		if err := checkHeld(ctx, cl, topic, partitions, before); err != nil {
-			return nil, err
+		// Deleting does not need the permission to describe the cluster, so an error only leaves these checks out.
+		if layout, err := readStorageLayout(ctx, cl, topic); err == nil {
+			answers = askBrokers(ctx, cl, layout.live, status.Request{Op: status.Describe, Topic: topic})
+			if err := checkHeld(layout, answers, topic, partitions, before); err != nil {
+				return nil, err
+			}
 		}
 	}
 	adm := kadm.NewClient(cl)
@@ -77,17 +107,14 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, topic string, partitions []in
 		newStart := min(kept[p].Next, starts[p].End)
 		plan = append(plan, PartitionTrim{p, starts[p].Next, newStart, kept[p].End})
 	}
-	if config.Tiered(configs) {
-		if err := checkOtherCopy(ctx, cl, topic, plan); err != nil {
-			return nil, err
-		}
-	}
+	loss := &TrimLoss{Plan: plan}
 	if policy := configs["cleanup.policy"]; policy != "" && !strings.Contains(policy, "delete") {
-		return nil, &TrimLoss{
-			Plan:   plan,
-			reason: fmt.Sprintf("the cleanup.policy of topic %s is %s, and must include delete", topic, policy),
-			loss:   "lose each key that has no later record",
-		}
+		loss.add(fmt.Sprintf("the cleanup.policy of topic %s is %s, and must include delete", topic, policy),
+			"lose each key that has no later record")
+	}
+	loss.addOtherCopies(answers, topic)
+	if len(loss.reasons) > 0 {
+		return nil, loss
 	}
 	return plan, nil
 }

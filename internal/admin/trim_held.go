@@ -1,13 +1,10 @@
 package admin
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/storage/status"
 	"ottla/protocol"
@@ -15,21 +12,10 @@ import (
 
 // checkHeld is PlanTrim for a tiered partition that is unavailable because of a missing or corrupt object. Its leader
 // lists no offsets, and accepts at most a deletion up to the tiered end. checkHeld returns nil if no such partition
-// is among the chosen ones, or if that cannot be found out.
-func checkHeld(ctx context.Context, cl *kgo.Client, topic string, chosen []int32, before Position) error {
-	layout, err := readStorageLayout(ctx, cl, topic)
-	if err != nil {
-		return nil // deleting does not need the permission to describe the cluster
-	}
-	var leaders []int32
-	for tp, leader := range layout.tiered {
-		if leader.node >= 0 && (len(chosen) == 0 || slices.Contains(chosen, tp.Partition)) {
-			leaders = append(leaders, leader.node)
-		}
-	}
+// is among the chosen ones.
+func checkHeld(layout *storageLayout, answers []storageAnswer, topic string, chosen []int32, before Position) error {
 	alone := len(chosen) == 1 || len(layout.tiered) == 1
-	slices.Sort(leaders)
-	for _, a := range askBrokers(ctx, cl, slices.Compact(leaders), status.Request{Op: status.Describe, Topic: topic}) {
+	for _, a := range answers {
 		if a.err != nil || a.Broker == nil {
 			continue
 		}
@@ -37,7 +23,7 @@ func checkHeld(ctx context.Context, cl *kgo.Client, topic string, chosen []int32
 			leads := layout.tiered[protocol.TopicPartition{Topic: topic, Partition: p.Partition}].node == a.node
 			waits := leads && p.Held && p.Wait == status.WaitDamaged
 			if waits && (len(chosen) == 0 || slices.Contains(chosen, p.Partition)) {
-				return planHeld(p, alone, before)
+				return planHeld(p, alone, before, answers)
 			}
 		}
 	}
@@ -48,7 +34,7 @@ func checkHeld(ctx context.Context, cl *kgo.Client, topic string, chosen []int32
 const undecidedTransaction = "only it tells how a transaction ended"
 
 // planHeld returns the *TrimLoss that ends a partition's wait for an object, or why the trim would not.
-func planHeld(p status.Partition, alone bool, before Position) error {
+func planHeld(p status.Partition, alone bool, before Position, answers []storageAnswer) error {
 	name := partitionName(p.Topic, p.Partition)
 	switch {
 	case !strings.Contains(p.Error, undecidedTransaction):
@@ -57,9 +43,8 @@ func planHeld(p status.Partition, alone bool, before Position) error {
 		return fmt.Errorf("cannot delete these records of %s: it waits for a missing or corrupt object, and "+
 			"can be trimmed only by itself, before offset %d of partition %d", name, p.TieredEnd, p.Partition)
 	}
-	return &TrimLoss{
-		Plan:   []PartitionTrim{{p.Partition, min(p.LogStart, p.TieredEnd), p.TieredEnd, p.TieredEnd}},
-		reason: name + " waits for a missing or corrupt object",
-		loss:   "abort a transaction whose outcome only that object has",
-	}
+	loss := &TrimLoss{Plan: []PartitionTrim{{p.Partition, min(p.LogStart, p.TieredEnd), p.TieredEnd, p.TieredEnd}}}
+	loss.add(name+" waits for a missing or corrupt object", "abort a transaction whose outcome only that object has")
+	loss.addOtherCopies(answers, p.Topic)
+	return loss
 }

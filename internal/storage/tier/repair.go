@@ -107,9 +107,9 @@ type notOnDisk struct {
 
 func (e *notOnDisk) Error() string {
 	if e.localStart >= e.next {
-		return "no running broker has its records"
+		return "no running replica has its records"
 	}
-	return fmt.Sprintf("the running brokers have only its records from offset %d on, and upload those again once the "+
+	return fmt.Sprintf("the running replicas have only its records from offset %d on, and upload those again once the "+
 		"earlier ones are deleted", e.localStart)
 }
 
