@@ -27,7 +27,7 @@ type deletions struct {
 	retryAt   time.Time
 }
 
-// deleteRetryPause follows a deletion for which the disk was too full.
+// deleteRetryPause follows a deletion that has lacked disk space or file descriptors.
 const deleteRetryPause = 30 * time.Second
 
 // add has l deleted, some time soon.
@@ -148,7 +148,7 @@ func (m *Manager) deleteNext(now time.Time) bool {
 	if l == nil {
 		return false
 	}
-	if err := m.deleteLog(l); vfs.DiskFull(err) {
+	if err := m.deleteLog(l); vfs.DiskFull(err) || vfs.NoDescriptor(err) {
 		m.deletions.postpone(l, now)
 	}
 	m.deletions.end()
