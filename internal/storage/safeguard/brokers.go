@@ -60,11 +60,11 @@ func Lacking(node config.Values, own Values, brokers []config.Values) (lacking [
 	return lacking
 }
 
-// Opened describes how a node's super users and listeners admit more than those of every broker. That they are set
-// shows no intent, because every secured node sets them. own is the result of Of for that node.
+// Opened describes how a node's authorizer, super users and listeners admit more than those of every broker. That
+// they are set shows no intent, because every secured node sets them. own is the result of Of for that node.
 func Opened(own Values, brokers []config.Values) (opened []string) {
 	for _, s := range All {
-		if values := s.Among(brokers); s.Kind == Entrance && !s.Settable() && s.LaxerThanAll(own[s.Name], values) {
+		if values := s.Among(brokers); !s.Settable() && s.LaxerThanAll(own[s.Name], values) {
 			opened = append(opened, fmt.Sprintf("%s is %q here, and %q there", s.Name, own[s.Name], values[0]))
 		}
 	}

@@ -43,9 +43,11 @@ func TestSuperUsersAndListenersAreCompared(t *testing.T) {
 		return Of(static, []listener.Listener{{Route: listener.Route{Protocol: p}}})
 	}
 	login, anonymous := listener.SASLSSL, listener.SSL
-	strict := node("User:a", login)
+	strict, open := node("User:a", login), node("User:a", login)
+	open[config.AllowIfNoACL] = "true"
 	for name, lax := range map[string]Values{
 		config.SuperUsers: node("User:a;User:b", login), anonymousListener: node("User:a", anonymous),
+		config.AllowIfNoACL: open,
 	} {
 		if got := Opened(lax, []config.Values{{Static: strict}}); len(got) != 1 || !strings.HasPrefix(got[0], name) {
 			t.Errorf("%s: %q", name, got)
