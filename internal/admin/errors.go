@@ -47,7 +47,11 @@ func Cannot(operation string, err error, message string) error {
 	}
 	_, explained := errors.AsType[*BrokerError](err)
 	if code, ok := errors.AsType[*kerr.Error](err); ok && err == error(code) {
-		text := cmp.Or(denialText(code, operation), advice[code], message, code.Description)
+		denial := denialText(code, operation)
+		if strings.Contains(message, "needs the permission Alter on") { // as a few configs do, beside AlterConfigs
+			denial = denialText(code, "alter")
+		}
+		text := cmp.Or(denial, advice[code], message, code.Description)
 		err = &BrokerError{code, strings.TrimSuffix(text, ".")}
 	} else if ok && !explained && denialText(code, operation) != "" {
 		err = explainDenial(err, &BrokerError{code, denialText(code, operation)})
