@@ -129,5 +129,5 @@ func (p *verifiedPages) absorb(request status.Request, resp status.Response) {
 	}
 }
 
-const damagedObjectAdvice = "Put the objects back from a backup or an earlier version in the bucket, or give their " +
-	"records up with `ottla topic trim`"
+const damagedObjectAdvice = "Put the objects back from a backup, an earlier version in the bucket or another copy " +
+	"of the store, or give their records up with `ottla topic trim`"
