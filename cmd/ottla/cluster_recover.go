@@ -152,7 +152,8 @@ Unless the store's journal is lost, that includes such topics and partitions tha
 If the old cluster had deleted a topic and created a tiered one of that name, the new one replaces it.
 If the journal and objects are both lost, the loss of the newest objects can go unnoticed, and compacted
 topics can get old values of deleted keys back. After the start, "ottla cluster health" reports a damaged
-journal, and names the topics, ACLs and credentials that the journal knows to be outdated.
+journal, and names the topics, ACLs and credentials that the journal knows to be outdated. That needs
+level 8 of ottla.metadata, which an upgrade reaches only when it is finalized.
 `
 
 const recoveryWithoutStore = `- Tiered and diskless topics, if the cluster began to use an object store after that offset. In that case

@@ -8,8 +8,10 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
+	"time"
 
 	"ottla/controller/image"
+	"ottla/controller/record"
 	"ottla/protocol"
 )
 
@@ -57,22 +59,38 @@ func inventoryOf(img *image.Image) *inventory {
 	return in
 }
 
-func (d *decision) addNotice(text string) {
-	d.records = append(d.records, d.view.RecoveryNoticeRecords(image.Notice{Text: text}, d.now)...)
+func (in *inventory) controlsAccess() bool { return len(in.ACLs)+len(in.Credentials) > 0 }
+
+// UncheckedAccessRecords returns the notice with which a recovery of img says that revoked rights may work again.
+// No journal shows the last revocations, and a cluster may have none.
+func UncheckedAccessRecords(img *image.Image, now time.Time) []*record.Record {
+	if !inventoryOf(img).controlsAccess() {
+		return nil
+	}
+	return img.RecoveryNoticeRecords(image.Notice{Text: "the cluster was recovered from one node, so ACLs and " +
+		"credentials that were revoked without that node work again. Other findings name them only if an object " +
+		"store's journal has the change, which takes some seconds. Repeat the latest revocations"}, now)
+}
+
+func (d *decision) addNotice(n image.Notice) {
+	d.records = append(d.records, d.view.RecoveryNoticeRecords(n, d.now)...)
 }
 
 // noteUndone compares the recovered metadata with the journal's, if that is the same cluster's and newer.
 func (d *decision) noteUndone(in *inheritance) {
 	ahead := in.Offset - d.view.SurvivorOffset()
 	usable := in.Inventory != nil && max(ahead, -ahead) < image.OffsetGap/2
+	own, old := inventoryOf(d.view), in.Inventory
 	if !usable || in.Gaps.Damaged {
-		d.addNotice("the cluster was recovered without a complete journal. Deleted topics, users and ACLs may be back, " +
-			"and diskless records that were not tiered may be lost. " + uncheckedObjects)
+		d.addNotice(image.Notice{
+			Text: "the cluster was recovered without a complete journal. Deleted topics, users and ACLs may be back, " +
+				"and diskless records that were not tiered may be lost. " + uncheckedObjects,
+			Access: own.controlsAccess(),
+		})
 	}
 	if !usable || ahead <= 0 {
 		return
 	}
-	own, old := inventoryOf(d.view), in.Inventory
 	d.noteSurplus(own.Topics, old.Topics, image.Notice{
 		Text: "a recovery brought back topics that the newer journal lacks", Remedy: "If you had deleted them, do so again",
 	})
@@ -81,8 +99,11 @@ func (d *decision) noteUndone(in *inheritance) {
 	})
 	d.noteSurplus(old.ACLs, own.ACLs, image.Notice{Text: "a recovery lost ACLs", Remedy: "Create them again", Access: true})
 	if in.Gaps.Credentials {
-		d.addNotice("a recovery could not read the credentials in the journal, so deleted users and old passwords " +
-			"may work again. Check the users, access keys and delegation tokens")
+		d.addNotice(image.Notice{
+			Text: "a recovery could not read the credentials in the journal, so deleted users and old passwords " +
+				"may work again. Check the users, access keys and delegation tokens",
+			Access: len(own.Credentials) > 0,
+		})
 		return
 	}
 	d.noteSurplus(own.Credentials, old.Credentials, image.Notice{
@@ -107,5 +128,5 @@ func (d *decision) noteSurplus(items, others subjects, n image.Notice) {
 	if len(n.Subjects) > maxNamed {
 		n.Subjects, n.Omitted = n.Subjects[:maxNamed], len(n.Subjects)-maxNamed
 	}
-	d.records = append(d.records, d.view.RecoveryNoticeRecords(n, d.now)...)
+	d.addNotice(n)
 }

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"ottla/controller/decide"
 	"ottla/controller/image"
@@ -85,6 +86,7 @@ func (p *planner) records(clusterID string) iter.Seq[*record.Record] {
 	if old.MetadataLevel() >= record.LevelOfRegistry { // the lost quorum may even have created the topic
 		changes = append(changes, old.RegistryLossRecord(1))
 	}
+	changes = append(changes, decide.UncheckedAccessRecords(old, time.Now())...)
 	p.report.UsesStore = old.StorageID() != ""
 	if p.report.UsesStore {
 		changes = append(changes, old.JournalUnreadRecords()...)

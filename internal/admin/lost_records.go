@@ -23,7 +23,7 @@ import (
 const KindRecordsLost = "records_lost"
 
 // KindRecoveryIncomplete says that a recovery has undone changes, or could not check what it has lost. It is a
-// notice unless the changes were to ACLs or credentials.
+// notice unless ACLs or credentials have changed, or the journal that would tell is incomplete.
 const KindRecoveryIncomplete = "recovery_incomplete"
 
 // onlinePatience is how long AwaitOnline waits for the new leaders, which may first read the object store.

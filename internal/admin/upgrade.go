@@ -165,8 +165,8 @@ func (f *Finalization) storeRisks(reports []NodeReport) string {
 	if !hasStore || !unprotected {
 		return ""
 	}
-	return ". Until then, an outdated copy of the object store can go unnoticed, and a crash after an unclean " +
-		"election can reuse the offsets of diskless records"
+	return ". Until then, an outdated copy of the object store can go unnoticed, a crash after an unclean " +
+		"election can reuse the offsets of diskless records, and health does not show what a recovery undoes"
 }
 
 func (f *Finalization) describe() string {

@@ -3,6 +3,7 @@ package node
 import (
 	"log/slog"
 	"maps"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -82,8 +83,9 @@ func TestARecoveryNamesTheDeletionsAndRevocationsThatItUndoes(t *testing.T) {
 			c.Error(said)
 		}
 		for _, f := range c.findings(admin.KindRecoveryIncomplete) {
-			if aboutTopics := strings.Contains(f.Message, "gone"); f.Notice != aboutTopics {
-				c.Errorf("only changes of access must fail health: %+v", f)
+			aboutTopics, general := strings.Contains(f.Message, "gone"), strings.Contains(f.Message, "from one node")
+			if f.Notice != (aboutTopics || general) {
+				c.Errorf("only known changes of access must fail health: %+v", f)
 			}
 			c.wantCause(f.Message, "`ottla config unset cluster "+config.RecoveryIncomplete+"`")
 		}
@@ -114,8 +116,11 @@ func TestARecoveryWithoutACompleteJournalIsReported(t *testing.T) {
 	for lost, want := range map[string]bool{"nothing": false, "journal/": true, "journal/brokers/": true} {
 		inStorageCluster(t, func(c storageTestCluster) {
 			_, said := c.recoverAfter(func(*kadm.Client) {}, func(key string) bool { return strings.Contains(key, lost) })
-			if (said != "") != want || strings.Contains(said, "without a complete journal") != want {
-				c.Errorf("after the loss of %s: %q", lost, said)
+			c.wantCause(said, "Repeat the latest revocations")
+			findings := c.findings(admin.KindRecoveryIncomplete)
+			fails := slices.ContainsFunc(findings, func(f admin.Finding) bool { return !f.Notice })
+			if (len(findings) > 1) != want || fails != want || strings.Contains(said, "without a complete journal") != want {
+				c.Errorf("after the loss of %s: %+v", lost, findings)
 			}
 		})
 	}
