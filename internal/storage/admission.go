@@ -84,6 +84,7 @@ func (s *Store) inquire(ctx context.Context, g prefix.Generation) error {
 	if err != nil {
 		return err
 	}
+	wroteElsewhere := own.Outdated // a missing last object proves less, since other brokers may have deleted it
 	if !own.Outdated {
 		if own.Outdated, err = s.lacksLastObject(ctx, g, q.root); err != nil {
 			return err
@@ -99,7 +100,7 @@ func (s *Store) inquire(ctx context.Context, g prefix.Generation) error {
 		return fmt.Errorf("ask the other brokers before writing the store: %w", err)
 	}
 	if len(q.answers.brokers(answer.writesHere)) > 0 {
-		if own.Outdated { // so what this node has written last is in another copy
+		if wroteElsewhere {
 			s.strayed.Store(true)
 		}
 		return nil

@@ -94,28 +94,42 @@ func (s *Store) askBrokers(ctx context.Context, g prefix.Generation, all answers
 func (s *Store) askBroker(
 	ctx, questions context.Context, g prefix.Generation, b *image.Broker, a answer,
 ) (answer, error) {
-	resp, err := s.o.Ask(questions, b.ID, status.Request{Op: status.TellHistory, Incarnation: s.o.Incarnation.String()})
+	history, err := s.askHistory(questions, b.ID)
 	if err != nil {
 		return a, err
 	}
-	if resp.History == nil {
-		return a, errors.New("it has not read the store yet, or does not know this process")
-	}
 	// A writer compares itself only with writers. A probe would make a refused broker seem to upload.
-	if !resp.History.Writes && s.entered.Load() == int32(g) {
+	if !history.Writes && s.entered.Load() == int32(g) {
 		return a, errors.New("it does not write")
 	}
-	if a.incarnation != b.Incarnation || time.Since(a.probed) >= askTimeout {
+	// A probe shows the store that a broker writes only if that broker writes both before and after it. Otherwise its
+	// mount may have changed in between.
+	beganWriting := history.Writes && !a.Writes
+	if a.incarnation != b.Incarnation || time.Since(a.probed) >= askTimeout || beganWriting {
 		found, err := s.findsProbeOf(ctx, b.ID)
+		if err == nil && history.Writes {
+			history, err = s.askHistory(ctx, b.ID)
+		}
 		if err != nil {
 			return a, err
 		}
 		a.incarnation, a.probed = b.Incarnation, time.Now()
 		a.elsewhere = !found && !sabotage.On(sabotage.StoreTrustsID)
 	}
-	a.History = *resp.History
+	a.History = history
 	a.wroteElsewhere = a.elsewhere && (a.wroteElsewhere || a.Writes)
 	return a, nil
+}
+
+func (s *Store) askHistory(ctx context.Context, broker protocol.BrokerID) (status.History, error) {
+	resp, err := s.o.Ask(ctx, broker, status.Request{Op: status.TellHistory, Incarnation: s.o.Incarnation.String()})
+	if err != nil {
+		return status.History{}, err
+	}
+	if resp.History == nil {
+		return status.History{}, errors.New("it has not read the store yet, or does not know this process")
+	}
+	return *resp.History, nil
 }
 
 // findsProbeOf has another broker write a probe, and looks for it. This broker writes nothing.
@@ -141,11 +155,12 @@ func (s *Store) tellHistory(asker string) *status.History {
 	if !slices.ContainsFunc(img.Brokers(), func(b *image.Broker) bool { return b.Incarnation.String() == asker }) {
 		return nil
 	}
+	entered := s.entered.Load() // first, because checkRoot resets the two in the other order
 	checked := s.checked.Load()
 	if checked == nil {
 		return nil
 	}
-	if s.entered.Load() != checked.Generation {
+	if entered != checked.Generation {
 		return checked
 	}
 	s.mu.Lock()

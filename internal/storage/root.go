@@ -32,7 +32,8 @@ func (s *Store) checkRoot(ctx context.Context, admitted *admittedRoot) error {
 	if err != nil || root == admitted.root {
 		return err
 	}
-	if s.admitted.Load() == admitted {
+	if s.admitted.Load() == admitted && s.entered.Load() != 0 {
+		s.checked.Store(nil) // it describes the other directory
 		s.entered.Store(0)
 	}
 	return fmt.Errorf("%s %w", s.url, errRootChanged)
