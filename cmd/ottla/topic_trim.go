@@ -34,7 +34,7 @@ first gets the records that it lacks.
 
 Three cases need --accept-loss: a compacted topic, which loses each key that has no later record, a
 tiered partition that is unavailable because of a missing or corrupt object, and records of such an
-object that a broker has set aside or has written to another copy of the store.`,
+object that may still have a copy, such as on a broker that is down.`,
 		Example: `  ottla topic trim orders --all --dry-run
   ottla topic trim orders --before-offset 1500 --partition 0,2
   ottla topic trim orders --before-time 2026-01-02T15:04:05Z`,

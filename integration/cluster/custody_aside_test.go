@@ -172,6 +172,22 @@ func TestAFollowerWhoseObjectsAreIntactRestartsWithoutSettingAnythingAside(t *te
 	})
 }
 
+func TestHealthAdvisesSavingTheSharedObjectsOfALostObjectWithoutPointers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 1)
+		r.setDiskless("t", true)
+		key := r.upload(5)
+		r.evict()
+		r.lose(key)
+		time.Sleep(time.Minute)
+		r.awaitHealth(0, "copy those before a trim")
+		_, err := admin.PlanTrim(t.Context(), r.all.client(t), "t", nil, admin.Position{Text: "end"})
+		if _, refused := errors.AsType[*admin.TrimLoss](err); !refused || len(r.sharedObjects()) == 0 {
+			t.Errorf("the plan of the trim has the error %v, and the shared objects are %v", err, r.sharedObjects())
+		}
+	})
+}
+
 func TestADisklessFollowerUploadsALostObjectFromItsPointersBeforeItRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newCustodyRig(t, 3)

@@ -43,14 +43,14 @@ func (s storageSurvey) addCustody(node int32, b *status.Broker) {
 
 // saveAsideAdvice saves the records of segments that were set aside. The sweep may delete their shared objects as
 // soon as no object is lost any more.
-const saveAsideAdvice = "save them with `ottla dump --records`, together with the shared objects that it names " +
-	"for diskless records"
+const saveAsideAdvice = "save the records with `ottla dump --records`, and for a diskless topic copy the store's " +
+	"shared/ objects too"
 
 func describeAside(k status.Kept) string {
 	return "the segments in " + k.Directory + " may have the last copy of a missing or corrupt object's records"
 }
 
-// asideCopy is a directory of segments that a broker has set aside, and whose object is lost.
+// asideCopy is a directory of segments that a broker has set aside.
 type asideCopy struct {
 	node int32
 	status.Kept
@@ -67,7 +67,7 @@ func asideCopies(answers []storageAnswer, topic string) (all []asideCopy) {
 			continue
 		}
 		for _, k := range a.Broker.Custody.Kept {
-			if k.Lost && k.Directory != "" && (topic == "" || k.Topic == topic) {
+			if k.Directory != "" && (topic == "" || k.Topic == topic) {
 				all = append(all, asideCopy{a.node, k})
 			}
 		}

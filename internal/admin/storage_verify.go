@@ -42,7 +42,9 @@ func VerifyStorage(ctx context.Context, cl *kgo.Client, topic string, deep bool)
 	result.adviseOtherCopy(answers)
 	result.Problems = append(result.Problems, wrongStores(answers)...)
 	for _, a := range asideCopies(answers, topic) {
-		result.Problems = append(result.Problems, fmt.Sprintf("%s. Before a trim, %s", a, saveAsideAdvice))
+		if a.Lost {
+			result.Problems = append(result.Problems, fmt.Sprintf("%s. Before a trim, %s", a, saveAsideAdvice))
+		}
 	}
 	request := status.Request{Op: status.VerifyTables, Topic: topic, Deep: deep}
 	tables, problems, err := verifyTables(ctx, cl, brokersWithTables(answers), request)

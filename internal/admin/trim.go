@@ -42,25 +42,6 @@ func (e *TrimLoss) add(reason, loss string) {
 	e.reasons, e.losses = append(e.reasons, reason), append(e.losses, loss)
 }
 
-// addOtherCopies adds the copies of lost objects' records that the operator can still save.
-func (e *TrimLoss) addOtherCopies(answers []storageAnswer, topic string) {
-	if nodes := otherCopyWriters(answers); len(nodes) > 0 && slices.ContainsFunc(answers, lacksObjects) {
-		e.add("topic "+topic+" lacks objects, and "+nodeList(nodes)+" wrote to another copy of the store",
-			"lose those that you can still copy back from there")
-	}
-	var deleted []string
-	for _, a := range asideCopies(answers, topic) {
-		if slices.ContainsFunc(e.Plan, func(p PartitionTrim) bool {
-			return p.Partition == a.Partition && p.NewStart > max(p.Start, a.Offset)
-		}) {
-			deleted = append(deleted, a.String())
-		}
-	}
-	if len(deleted) > 0 {
-		e.add(strings.Join(deleted, "; "), "remove those segments (first "+saveAsideAdvice+")")
-	}
-}
-
 func (e *TrimLoss) Error() string {
 	var deleted int64
 	for _, p := range e.Plan {
@@ -75,12 +56,13 @@ func (e *TrimLoss) Error() string {
 func PlanTrim(ctx context.Context, cl *kgo.Client, topic string, partitions []int32,
 	before Position) ([]PartitionTrim, error) {
 	_, configs, configsErr := readConfigs(ctx, cl, kmsg.ConfigResourceTypeTopic, topic)
-	var answers []storageAnswer
+	var brokers trimSurvey
 	if config.Tiered(configs) {
 		// Deleting does not need the permission to describe the cluster, so an error only leaves these checks out.
 		if layout, err := readStorageLayout(ctx, cl, topic); err == nil {
-			answers = askBrokers(ctx, cl, layout.live, status.Request{Op: status.Describe, Topic: topic})
-			if err := checkHeld(layout, answers, topic, partitions, before); err != nil {
+			answers := askBrokers(ctx, cl, layout.live, status.Request{Op: status.Describe, Topic: topic})
+			brokers = trimSurvey{topic, answers, layout.down}
+			if err := checkHeld(layout, brokers, partitions, before); err != nil {
 				return nil, err
 			}
 		}
@@ -112,7 +94,7 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, topic string, partitions []in
 		loss.add(fmt.Sprintf("the cleanup.policy of topic %s is %s, and must include delete", topic, policy),
 			"lose each key that has no later record")
 	}
-	loss.addOtherCopies(answers, topic)
+	loss.addOtherCopies(brokers)
 	if len(loss.reasons) > 0 {
 		return nil, loss
 	}

@@ -13,17 +13,17 @@ import (
 // checkHeld is PlanTrim for a tiered partition that is unavailable because of a missing or corrupt object. Its leader
 // lists no offsets, and accepts at most a deletion up to the tiered end. checkHeld returns nil if no such partition
 // is among the chosen ones.
-func checkHeld(layout *storageLayout, answers []storageAnswer, topic string, chosen []int32, before Position) error {
+func checkHeld(layout *storageLayout, brokers trimSurvey, chosen []int32, before Position) error {
 	alone := len(chosen) == 1 || len(layout.tiered) == 1
-	for _, a := range answers {
+	for _, a := range brokers.answers {
 		if a.err != nil || a.Broker == nil {
 			continue
 		}
 		for _, p := range a.Broker.Partitions {
-			leads := layout.tiered[protocol.TopicPartition{Topic: topic, Partition: p.Partition}].node == a.node
+			leads := layout.tiered[protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}].node == a.node
 			waits := leads && p.Held && p.Wait == status.WaitDamaged
 			if waits && (len(chosen) == 0 || slices.Contains(chosen, p.Partition)) {
-				return planHeld(p, alone, before, answers)
+				return planHeld(p, alone, before, brokers)
 			}
 		}
 	}
@@ -34,7 +34,7 @@ func checkHeld(layout *storageLayout, answers []storageAnswer, topic string, cho
 const undecidedTransaction = "only it tells how a transaction ended"
 
 // planHeld returns the *TrimLoss that ends a partition's wait for an object, or why the trim would not.
-func planHeld(p status.Partition, alone bool, before Position, answers []storageAnswer) error {
+func planHeld(p status.Partition, alone bool, before Position, brokers trimSurvey) error {
 	name := partitionName(p.Topic, p.Partition)
 	switch {
 	case !strings.Contains(p.Error, undecidedTransaction):
@@ -45,6 +45,6 @@ func planHeld(p status.Partition, alone bool, before Position, answers []storage
 	}
 	loss := &TrimLoss{Plan: []PartitionTrim{{p.Partition, min(p.LogStart, p.TieredEnd), p.TieredEnd, p.TieredEnd}}}
 	loss.add(name+" waits for a missing or corrupt object", "abort a transaction whose outcome only that object has")
-	loss.addOtherCopies(answers, p.Topic)
+	loss.addOtherCopies(brokers)
 	return loss
 }

@@ -20,6 +20,8 @@ type asideDoubt struct {
 	reached protocol.Offset // the check has stopped here
 }
 
+var errUnchecked = errors.New("segments were set aside, and their objects have not been read yet")
+
 // runAsides checks one directory at a time until ctx ends. No replica waits for that.
 func (c *Custodian) runAsides(ctx context.Context) {
 	for ticks := time.Tick(retryPause); ; {
@@ -82,7 +84,10 @@ func (c *Custodian) asideStatus() (kept []status.Kept) {
 		c.mu.Lock()
 		doubt, known := c.asides[a]
 		c.mu.Unlock()
-		if topic, tiered := c.o.Topic(a.Partition.ID); known && tiered {
+		if !known { // a trim must know of it at once
+			doubt = asideDoubt{errUnchecked, time.Now(), a.From}
+		}
+		if topic, tiered := c.o.Topic(a.Partition.ID); tiered {
 			kept = append(kept, status.Kept{
 				Topic: topic, Partition: a.Partition.Partition, Offset: int64(doubt.reached), Directory: a.Path,
 				Lost: isLost(doubt.err), Error: doubt.err.Error(), FailingMs: time.Since(doubt.since).Milliseconds(),

@@ -20,3 +20,6 @@ type Kept struct {
 	// Directory has the records if their segments were set aside, and is empty if a log has them.
 	Directory string `json:"directory,omitempty"`
 }
+
+// SharedMayRemain is part of a Finding's error about a lost object of a topic that is or was diskless.
+const SharedMayRemain = "the store's shared/ objects may still have its diskless records, so copy those before a trim"

@@ -15,6 +15,7 @@ import (
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/object"
 	"ottla/internal/storage/sabotage"
+	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
 
@@ -103,14 +104,23 @@ func (p *Partition) explain(findings []Finding) []Finding {
 type notOnDisk struct {
 	localStart protocol.Offset // the lowest of all replicas
 	next       protocol.Offset // where the object ends
+	pointers   bool            // the topic is or was diskless
+}
+
+func (p *Partition) notOnDisk(localStart protocol.Offset, lost object.Range) error {
+	return &notOnDisk{localStart, lost.Next, p.lead.Leader.Log().Config().Diskless.Pointers}
 }
 
 func (e *notOnDisk) Error() string {
-	if e.localStart >= e.next {
-		return "no running replica has its records"
+	text := "no running replica has its records"
+	if e.localStart < e.next {
+		text = fmt.Sprintf("the running replicas have only its records from offset %d on, and upload those again once "+
+			"the earlier ones are deleted", e.localStart)
 	}
-	return fmt.Sprintf("the running replicas have only its records from offset %d on, and upload those again once the "+
-		"earlier ones are deleted", e.localStart)
+	if e.pointers { // the sweep pauses only until the object is no longer listed
+		text += "; " + status.SharedMayRemain
+	}
+	return text
 }
 
 // repairRanges goes from the oldest object on, because each footer continues the producer state of the one before.
@@ -120,7 +130,7 @@ func (p *Partition) repairRanges(ctx context.Context, lost []object.Range) {
 	failures := 0
 	for _, r := range lost {
 		if max(r.Base, start) < localStart {
-			errs[r.ID] = &notOnDisk{localStart, r.Next}
+			errs[r.ID] = p.notOnDisk(localStart, r)
 			continue
 		}
 		if failures == maxRepairFailures || ctx.Err() != nil {
@@ -165,7 +175,7 @@ func (p *Partition) repairRange(ctx context.Context, lost object.Range) (failure
 	if failure != nil {
 		return failure
 	}
-	return &notOnDisk{localStart, lost.Next}
+	return p.notOnDisk(localStart, lost)
 }
 
 // replaceLost has one broker upload the object's records under new IDs, and commits them.
