@@ -4,6 +4,7 @@ package storage
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -36,12 +37,15 @@ func (s *Service) writeProbe(ctx context.Context, name string) error {
 	}
 	key := s.ownProbes() + name
 	store := s.o.Store
-	if store.entered.Load() != 0 { // the asker may take the probe as proof that this broker writes its store
-		if err := store.checkRoot(ctx, store.admitted.Load()); err != nil {
-			return err
-		}
+	if err := bucket.PutBytes(ctx, store.raw, key, []byte(key)); err != nil || store.entered.Load() == 0 {
+		return err
 	}
-	return bucket.PutBytes(ctx, store.raw, key, []byte(key))
+	// The asker may take the probe as proof that this broker writes its store. A changed root ends the admission, which
+	// the asker's next question shows.
+	if err := store.checkRoot(ctx, store.admitted.Load()); !errors.Is(err, errRootChanged) {
+		return err
+	}
+	return nil
 }
 
 func (s *Service) readProbes(ctx context.Context, name string) (brokers []int32, err error) {

@@ -15,7 +15,6 @@ import (
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/object"
 	"ottla/internal/storage/sabotage"
-	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
 
@@ -104,23 +103,14 @@ func (p *Partition) explain(findings []Finding) []Finding {
 type notOnDisk struct {
 	localStart protocol.Offset // the lowest of all replicas
 	next       protocol.Offset // where the object ends
-	pointers   bool            // the topic is or was diskless
-}
-
-func (p *Partition) notOnDisk(localStart protocol.Offset, lost object.Range) error {
-	return &notOnDisk{localStart, lost.Next, p.lead.Leader.Log().Config().Diskless.Pointers}
 }
 
 func (e *notOnDisk) Error() string {
-	text := "no running replica has its records"
-	if e.localStart < e.next {
-		text = fmt.Sprintf("the running replicas have only its records from offset %d on, and upload those again once "+
-			"the earlier ones are deleted", e.localStart)
+	if e.localStart >= e.next {
+		return "no running replica has its records"
 	}
-	if e.pointers { // the sweep pauses only until the object is no longer listed
-		text += "; " + status.SharedMayRemain
-	}
-	return text
+	return fmt.Sprintf("the running replicas have only its records from offset %d on, and upload those again once the "+
+		"earlier ones are deleted", e.localStart)
 }
 
 // repairRanges goes from the oldest object on, because each footer continues the producer state of the one before.
@@ -130,7 +120,7 @@ func (p *Partition) repairRanges(ctx context.Context, lost []object.Range) {
 	failures := 0
 	for _, r := range lost {
 		if max(r.Base, start) < localStart {
-			errs[r.ID] = p.notOnDisk(localStart, r)
+			errs[r.ID] = &notOnDisk{localStart, r.Next}
 			continue
 		}
 		if failures == maxRepairFailures || ctx.Err() != nil {
@@ -175,7 +165,7 @@ func (p *Partition) repairRange(ctx context.Context, lost object.Range) (failure
 	if failure != nil {
 		return failure
 	}
-	return p.notOnDisk(localStart, lost)
+	return &notOnDisk{localStart, lost.Next}
 }
 
 // replaceLost has one broker upload the object's records under new IDs, and commits them.
