@@ -31,7 +31,7 @@ func (e *TrimLoss) lostObjects(answers []storageAnswer) (errs []string) {
 			continue
 		}
 		for _, p := range a.Broker.Partitions {
-			if p.Wait == status.WaitDamaged && e.passes(p.Partition, p.LogStart) {
+			if p.Wait == status.WaitDamaged && len(p.Damaged) == 0 && e.passes(p.Partition, p.LogStart) {
 				errs = append(errs, p.Error)
 			}
 			for _, f := range p.Damaged {
@@ -45,22 +45,22 @@ func (e *TrimLoss) lostObjects(answers []storageAnswer) (errs []string) {
 }
 
 func (e *TrimLoss) addOtherCopies(s trimSurvey) {
-	lost := e.lostObjects(s.answers)
 	var aside []string
 	for _, a := range asideCopies(s.answers, s.topic) {
-		if (a.Lost || len(lost) > 0) && e.passes(a.Partition, a.Offset) {
+		if e.passes(a.Partition, a.Offset) { // a new leader may not know of the loss yet
 			aside = append(aside, a.String())
 		}
 	}
 	if len(aside) > 0 {
 		e.add(strings.Join(aside, "; "), "remove those segments (first "+saveAsideAdvice+")")
 	}
+	lacks := "topic " + s.topic + " lacks objects, and "
+	if nodes := otherCopyWriters(s.answers); len(nodes) > 0 && slices.ContainsFunc(s.answers, lacksObjects) {
+		e.add(lacks+nodeList(nodes)+" wrote to another copy of the store", "lose those that you can still copy back")
+	}
+	lost := e.lostObjects(s.answers)
 	if len(lost) == 0 {
 		return
-	}
-	lacks := "topic " + s.topic + " lacks objects, and "
-	if nodes := otherCopyWriters(s.answers); len(nodes) > 0 {
-		e.add(lacks+nodeList(nodes)+" wrote to another copy of the store", "lose those that you can still copy back")
 	}
 	silent := slices.Clone(s.down)
 	for _, a := range s.answers {

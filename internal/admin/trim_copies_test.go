@@ -18,10 +18,10 @@ func TestATrimOfALostObjectIsRefusedWhileItsRecordsMayHaveACopy(t *testing.T) {
 		want   string
 	}{
 		"no copy":                  {broker: status.Broker{Partitions: lostAt(0, "")}},
-		"nothing is lost":          {broker: status.Broker{Custody: unchecked}, down: []int32{3}},
+		"nothing is lost":          {down: []int32{3}},
 		"the lost object stays":    {broker: status.Broker{Partitions: lostAt(10, "")}, down: []int32{3}},
 		"a broker is down":         {status.Broker{Partitions: lostAt(0, "")}, []int32{3}, "node 3 cannot be asked"},
-		"segments are not checked": {status.Broker{Partitions: lostAt(0, ""), Custody: unchecked}, nil, "/data/aside"},
+		"segments are not checked": {status.Broker{Custody: unchecked}, nil, "/data/aside"},
 		"shared objects":           {status.Broker{Partitions: lostAt(0, status.SharedMayRemain)}, nil, "shared/"},
 	} {
 		loss := &TrimLoss{Plan: []PartitionTrim{{NewStart: 10, End: 20}}}

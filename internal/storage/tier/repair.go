@@ -15,6 +15,7 @@ import (
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/object"
 	"ottla/internal/storage/sabotage"
+	"ottla/internal/storage/status"
 	"ottla/protocol"
 )
 
@@ -94,6 +95,10 @@ func (p *Partition) explain(findings []Finding) []Finding {
 		f := &findings[i]
 		if err := p.repair.errs[f.id]; err != nil && !f.shared {
 			f.Err = fmt.Errorf("%w; it cannot be uploaded again: %v", f.Err, err)
+		}
+		// The sweep pauses only while the object is listed.
+		if !f.shared && object.Damaged(f.Err) && p.lead.Leader.Log().Config().Diskless.Pointers {
+			f.Err = fmt.Errorf("%w; %s", f.Err, status.SharedMayRemain)
 		}
 	}
 	return findings
