@@ -30,7 +30,7 @@ type archive struct {
 
 	objects map[string]*listedObject // all that were ever listed
 	decided map[object.ID]bool       // that a decision has listed, committed or not
-	made    map[value]time.Duration  // the timestamps of all records
+	made    map[value]time.Time      // the timestamps of all records
 
 	grownIn     protocol.Offset // the metadata offset of the claim that has last raised End
 	highestEnd  protocol.Offset // of any entry
@@ -77,7 +77,7 @@ func newArchive(l *ledger) *archive {
 		l: l, places: map[value]protocol.Offset{}, objects: map[string]*listedObject{}, decided: map[object.ID]bool{},
 		compacted: map[protocol.Offset]bool{}, copiedGaps: map[copiedGap]protocol.Offset{},
 		leaders: map[protocol.LeaderEpoch]*node{}, returned: map[spot]bool{},
-		made: map[value]time.Duration{}, starts: map[protocol.LeaderEpoch]protocol.Offset{},
+		made: map[value]time.Time{}, starts: map[protocol.LeaderEpoch]protocol.Offset{},
 	}
 }
 
@@ -340,7 +340,7 @@ func (a *archive) mayCompact(at protocol.Offset) bool {
 		return false
 	}
 	key, tombstone := topic.key(v)
-	if tombstone && a.l.s.now-a.made[v] >= topic.deleteRetention-time.Millisecond {
+	if tombstone && time.Since(a.made[v]) >= topic.deleteRetention-time.Millisecond {
 		a.l.s.cover.TombstonesRemoved++
 		return true
 	}
@@ -385,11 +385,11 @@ func (a *archive) onlyExpiredRecordsAreDeleted(start protocol.Offset, epoch prot
 		e := l.known[at]
 		switch {
 		case !l.certain(at) && !a.binds(at), e.value == 0, l.mayLose(epoch) && e.told > epoch:
-		case topic.retention > 0 && l.s.now-a.made[e.value] >= topic.retention-time.Millisecond:
+		case topic.retention > 0 && time.Since(a.made[e.value]) >= topic.retention-time.Millisecond:
 		case topic.retentionBytes > 0 && int64(a.appended-at)*maxRecordBytes >= topic.retentionBytes:
 		default:
 			l.failf("OnlyExpiredRecordsAreDeleted: %s starts at offset %d in epoch %d, but %v at offset %d is %v old",
-				whose, start, epoch, e.value, at, l.s.now-a.made[e.value])
+				whose, start, epoch, e.value, at, time.Since(a.made[e.value]))
 			return
 		}
 	}

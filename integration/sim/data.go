@@ -60,13 +60,16 @@ func newData(s *simulation) *data {
 	return d
 }
 
-// clock brings the time of the bubble to that of the queue.
+// clock brings the time of the bubble to that of the queue. A log that waits for space sleeps within an event. The
+// brokers' clock has then jumped ahead, and must go on from there.
 func (d *data) clock() {
 	if d == nil {
 		return
 	}
 	if behind := d.s.now - time.Since(d.began); behind > 0 {
 		time.Sleep(behind)
+	} else {
+		d.began = d.began.Add(-behind)
 	}
 }
 

@@ -116,7 +116,7 @@ func (p *producer) advance() { p.sequence += protocol.Sequence(len(p.values)) }
 func (p *producer) add(b *batch.Builder, v value) {
 	now, raw := time.Now().UnixMilli(), binary.BigEndian.AppendUint64(nil, uint64(v))
 	if a := p.log.archive; a != nil {
-		a.made[v] = p.d.s.now
+		a.made[v] = time.Now()
 	}
 	topic := &p.log.topic.tiered
 	if topic.keys == 0 {
