@@ -17,6 +17,7 @@ import (
 type failingNode struct {
 	*ottla.Node
 	fs            *vfs.Mem
+	faults        *vfs.Faulty // over fs
 	frozen, ended chan struct{}
 
 	mu      sync.Mutex
@@ -26,13 +27,14 @@ type failingNode struct {
 func startFailingNode(t *testing.T, join ...string) *failingNode {
 	t.Helper()
 	n := &failingNode{fs: vfs.NewMem(), frozen: make(chan struct{}), ended: make(chan struct{})}
+	n.faults = vfs.NewFaulty(n.fs)
 	free, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
 		t.Fatal(err)
 	}
 	n.keep(free)
 	n.Node, err = ottla.Start(t.Context(), ottla.Config{
-		Data: "/data", FS: n.fs, Listen: free.Addr().String(), Advertise: free.Addr().String(),
+		Data: "/data", FS: n.faults, Listen: free.Addr().String(), Advertise: free.Addr().String(),
 		HTTP: "127.0.0.1:0", Join: join, Secret: strings.Repeat("secret", 8), Logger: slog.New(slog.DiscardHandler),
 		Properties: map[string]string{
 			"group.initial.rebalance.delay.ms": "0", "offsets.topic.num.partitions": "3",

@@ -7,10 +7,12 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"ottla"
 	"ottla/internal/admin"
+	"ottla/log/vfs"
 )
 
 // failsWith runs a command that must fail with an error that contains want, and returns its output.
@@ -152,6 +154,8 @@ func TestTheConsoleShowsRemoteSizesOnlyWithAStore(t *testing.T) {
 
 	b.ottla(t, "a\n", "produce", "t")
 	b.prints(t, "storage flush")
+	// The log still has the record, and would otherwise replace the object within seconds.
+	n.faults.Set(vfs.Rule{Ops: vfs.OpRename, Path: "/ottla.objects/objects/", Err: syscall.EACCES})
 	if err := n.fs.RemoveAll("/data/ottla.objects/objects"); err != nil {
 		t.Fatal(err)
 	}
