@@ -104,7 +104,7 @@ func (s *Store) checkKnown(ctx context.Context, g prefix.Generation, markers []m
 
 // checkHistory returns nil if this process may write generation g, which the cluster owns.
 func (s *Store) checkHistory(ctx context.Context, g prefix.Generation) error {
-	if err := s.checkRoot(ctx, s.admitted.Load()); err != nil && !errors.Is(err, errRootChanged) {
+	if err := s.followRoot(ctx); err != nil {
 		return err
 	}
 	if prefix.Generation(s.entered.Load()) != g {

@@ -4,7 +4,6 @@ package storage
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"regexp"
 	"slices"
@@ -36,16 +35,15 @@ func (s *Service) writeProbe(ctx context.Context, name string) error {
 		return err
 	}
 	key := s.ownProbes() + name
-	store := s.o.Store
-	if err := bucket.PutBytes(ctx, store.raw, key, []byte(key)); err != nil || store.entered.Load() == 0 {
-		return err
-	}
 	// The asker may take the probe as proof that this broker writes its store. A changed root ends the admission, which
 	// the asker's next question shows.
-	if err := store.checkRoot(ctx, store.admitted.Load()); !errors.Is(err, errRootChanged) {
+	if err := s.o.Store.followRoot(ctx); err != nil {
 		return err
 	}
-	return nil
+	if err := bucket.PutBytes(ctx, s.o.Store.raw, key, []byte(key)); err != nil {
+		return err
+	}
+	return s.o.Store.followRoot(ctx)
 }
 
 func (s *Service) readProbes(ctx context.Context, name string) (brokers []int32, err error) {

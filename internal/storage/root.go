@@ -39,6 +39,14 @@ func (s *Store) checkRoot(ctx context.Context, admitted *admittedRoot) error {
 	return fmt.Errorf("%s %w", s.url, errRootChanged)
 }
 
+// followRoot is checkRoot for a caller that goes on without an admission.
+func (s *Store) followRoot(ctx context.Context) error {
+	if err := s.checkRoot(ctx, s.admitted.Load()); !errors.Is(err, errRootChanged) {
+		return err
+	}
+	return nil
+}
+
 // lacksLastObject reports whether another root than the admitted one lacks the last object that this process has
 // stored. That tells a copy which is newer than the last heartbeat.
 func (s *Store) lacksLastObject(ctx context.Context, g prefix.Generation, root bucket.Root) (bool, error) {
