@@ -188,6 +188,24 @@ func TestHealthAdvisesSavingTheSharedObjectsOfALostObjectWithoutPointers(t *test
 	})
 }
 
+func TestATrimRightAfterAFailoverKnowsOfTheLostObject(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newCustodyRig(t, 3)
+		r.reassign(r.all, "t", 3, 1)
+		key := r.upload(5)
+		r.upload(5)
+		r.evict()
+		time.Sleep(time.Minute)
+		closeNode(t, r.nodes[2].Node)
+		r.lose(key)
+		time.Sleep(time.Second)
+		_, err := admin.PlanTrim(t.Context(), r.nodes[0].client(t), "t", nil, admin.Position{Text: "5"})
+		if _, refused := errors.AsType[*admin.TrimLoss](err); !refused || !strings.Contains(err.Error(), "node 3") {
+			t.Errorf("the plan of the trim has the error %v, want a refusal that names node 3", err)
+		}
+	})
+}
+
 func TestADisklessFollowerUploadsALostObjectFromItsPointersBeforeItRestarts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newCustodyRig(t, 3)

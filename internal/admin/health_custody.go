@@ -47,6 +47,9 @@ const saveAsideAdvice = "save the records with `ottla dump --records`, and for a
 	"shared/ objects too"
 
 func describeAside(k status.Kept) string {
+	if !k.Lost {
+		return "the segments in " + k.Directory + " wait until their copy in the store is confirmed"
+	}
 	return "the segments in " + k.Directory + " may have the last copy of a missing or corrupt object's records"
 }
 

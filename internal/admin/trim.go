@@ -60,7 +60,7 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, topic string, partitions []in
 	if config.Tiered(configs) {
 		// Deleting does not need the permission to describe the cluster, so an error only leaves these checks out.
 		if layout, err := readStorageLayout(ctx, cl, topic); err == nil {
-			answers := askBrokers(ctx, cl, layout.live, status.Request{Op: status.Describe, Topic: topic})
+			answers := askBrokers(ctx, cl, layout.live, status.Request{Op: status.Describe, Topic: topic, Look: true})
 			brokers = trimSurvey{topic, answers, layout.down}
 			if err := checkHeld(layout, brokers, partitions, before); err != nil {
 				return nil, err

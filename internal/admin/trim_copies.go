@@ -54,6 +54,7 @@ func (e *TrimLoss) addOtherCopies(s trimSurvey) {
 	if len(aside) > 0 {
 		e.add(strings.Join(aside, "; "), "remove those segments (first "+saveAsideAdvice+")")
 	}
+	// Any lost object counts here, because those of other partitions may not have been missed yet.
 	lacks := "topic " + s.topic + " lacks objects, and "
 	if nodes := otherCopyWriters(s.answers); len(nodes) > 0 && slices.ContainsFunc(s.answers, lacksObjects) {
 		e.add(lacks+nodeList(nodes)+" wrote to another copy of the store", "lose those that you can still copy back")

@@ -19,10 +19,12 @@ const (
 )
 
 // lookThen calls describe after a check of the journal, or at once if none is needed or another one is running. A check
-// that fails leaves the time of the last one in the description, beside the store's failure.
-func (s *Service) lookThen(wanted bool, describe func()) {
+// that fails leaves the time of the last one in the description, beside the store's failure. If the request names a
+// topic, a new leader also lists its objects, because it does not know what its predecessor has found.
+func (s *Service) lookThen(r status.Request, describe func()) {
 	recent := time.Since(s.o.Journal.Status().Checked) < lookMaxAge
-	if !wanted || recent || s.o.Cluster.Image().StorageID() == "" || !s.looking.CompareAndSwap(false, true) {
+	unlisted := r.Look && r.Topic != "" && s.o.Tier.HasUnscrubbed()
+	if !r.Look || (recent && !unlisted) || s.o.Cluster.Image().StorageID() == "" || !s.looking.CompareAndSwap(false, true) {
 		describe()
 		return
 	}
@@ -31,6 +33,11 @@ func (s *Service) lookThen(wanted bool, describe func()) {
 		describe()
 	}
 	err := s.start(lookTimeout, func(ctx context.Context) {
+		if unlisted {
+			if err := s.o.Tier.Scrub(ctx, r.Topic); err != nil {
+				s.o.Logger.Debug("cannot list the objects of a topic", "topic", r.Topic, "error", err)
+			}
+		}
 		if err := s.o.Journal.Check(ctx); err != nil {
 			s.o.Logger.Debug("cannot check the journal", "error", err)
 		}

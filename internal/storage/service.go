@@ -137,7 +137,7 @@ func (s *Service) Ask(mayDescribe func(protocol.Resource) bool, request []byte, 
 		if r.Usage {
 			resp.Usage = s.describeUsage(mayDescribe)
 		}
-		s.lookThen(r.Look, func() {
+		s.lookThen(r, func() {
 			resp.Broker = s.describe(r.Topic)
 			done(json.Marshal(resp))
 		})

@@ -15,7 +15,7 @@ import (
 // reads the footers of those that are younger than age, and uploads lost ones again. Shared objects may otherwise be
 // the last copy of their records.
 func (m *Manager) CheckRewritten(ctx context.Context, age time.Duration) error {
-	if m.hasUnscrubbed() { // a partition may have had no leader for longer than age
+	if m.HasUnscrubbed() { // a partition may have had no leader for longer than age
 		if _, err := m.scrub(ctx, ""); err != nil {
 			return err
 		}

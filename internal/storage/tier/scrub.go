@@ -53,7 +53,7 @@ func (m *Manager) RunScrubber(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		if waited := time.Since(last); waited >= pause || waited >= pause/earlyPasses && m.hasUnscrubbed() {
+		if waited := time.Since(last); waited >= pause || waited >= pause/earlyPasses && m.HasUnscrubbed() {
 			listed, err := m.scrub(ctx, "")
 			if err == nil {
 				err = m.readInTurn(ctx)
@@ -66,7 +66,8 @@ func (m *Manager) RunScrubber(ctx context.Context) {
 	}
 }
 
-func (m *Manager) hasUnscrubbed() bool {
+// HasUnscrubbed reports whether a leadership has had no pass yet, or the latest pass has failed.
+func (m *Manager) HasUnscrubbed() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	unscrubbed := func(p *Partition) bool { return !p.closed && !p.verdict.scrubbed }
@@ -94,6 +95,12 @@ type census struct {
 	p     *Partition
 	entry *catalog.Entry // from before the listing
 	sizes []int64        // that the store lists for entry.Ranges; 0 if it lacks the object
+}
+
+// Scrub finds the missing objects of a topic now.
+func (m *Manager) Scrub(ctx context.Context, topic string) error {
+	_, err := m.scrub(ctx, topic)
+	return err
 }
 
 // scrub finds the missing objects of a topic, or of all if topic is empty. It returns how many the store has listed.
