@@ -163,12 +163,14 @@ func (s *Server) createBucket(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	put := func() error {
+		_, err := client.PutObject(ctx, Bucket, "ready", strings.NewReader("ready"), 5, minio.PutObjectOptions{})
+		return err
+	}
 	steps := []func() error{
 		func() error { return client.MakeBucket(ctx, Bucket, minio.MakeBucketOptions{Region: Region}) },
-		func() error {
-			_, err := client.PutObject(ctx, Bucket, "ready", strings.NewReader("ready"), 5, minio.PutObjectOptions{})
-			return err
-		},
+		put,
+		put, // once it has a volume, the master holds PUTs back until it has warmed up, for about 15 seconds
 		func() error { return client.RemoveObject(ctx, Bucket, "ready", minio.RemoveObjectOptions{}) },
 	}
 	for _, step := range steps {
