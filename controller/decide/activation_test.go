@@ -47,3 +47,15 @@ func TestSwitchingTieringOnIsCountedUntilTheTopicIsDeleted(t *testing.T) {
 	}}}, 2)
 	apply(&kmsg.DeleteTopicsRequest{TopicNames: []string{"t"}}, 0)
 }
+
+func TestSwitchingTieringOffFencesFollowersThatHaveMissedIt(t *testing.T) {
+	b := newTableBench(t)
+	b.expect(b.createWith("t", tieringConfig, "true", "remote.log.delete.on.disable", "true"), "")
+	before := b.img.Topic("t").Partitions
+	b.expect(b.set(config.Topic, "t", tieringConfig, "false"), "")
+	for n, p := range b.img.Topic("t").Partitions {
+		if p.Leader != before[n].Leader || p.LeaderEpoch <= before[n].LeaderEpoch {
+			t.Errorf("partition %d was %+v and is %+v, want the same leader in a new epoch", n, before[n], p)
+		}
+	}
+}

@@ -123,6 +123,9 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 		n := d.nextActivation(r.ResourceName)
 		d.records = append(d.records, d.view.TieringActivationRecords(r.ResourceName, n)...)
 	}
+	if scope == config.Topic && config.Tiered(before) && !config.Tiered(after) {
+		d.fenceTieredFollowers(d.view.Topic(r.ResourceName))
+	}
 	if scope == config.Group {
 		d.records = append(d.records, d.ownDeadLetters(r, after)...)
 		d.records = append(d.records, d.ownFilter(r, after)...)

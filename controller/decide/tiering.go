@@ -132,3 +132,12 @@ func (d *decision) mayTier(topic string) error {
 	}
 	return d.requireStore()
 }
+
+// fenceTieredFollowers raises the leader epochs of a topic whose tiering is switched off. A follower with outdated
+// metadata could otherwise give up local records for the objects of a later activation. When it then applied the
+// switch, it would take those records for deleted, and as a leader delete their objects.
+func (d *decision) fenceTieredFollowers(t *image.Topic) {
+	for n := range t.Partitions {
+		d.raiseLeaderEpoch(t, n)
+	}
+}

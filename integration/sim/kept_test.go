@@ -19,6 +19,7 @@ var keptTiered = []uint64{
 	1823, // a follower has diverged below its leader's log start offset
 	1959, // a follower lags behind its leader's cleaner
 	2051, // the entry of an empty log has to reach its end
+	2149, // a follower with older metadata misses that tiering was switched off and on
 	2499, // a node ends on a full disk, right after retention of the metadata log
 	2528, // retention on a full disk, before the first checkpoint
 	2661, // an empty leader has a log start offset from a replaced history
