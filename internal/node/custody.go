@@ -53,6 +53,7 @@ func (n *Node) openCustody() {
 			}
 			return "", false
 		},
+		Activation: func(id protocol.TopicID) (int32, protocol.Offset) { return storage.Activation(images.Image(), id) },
 		Asides: func() []log.Aside {
 			if img := replicas.Newest(); img == nil || img.InheritedGeneration() == image.JournalUnread {
 				return nil

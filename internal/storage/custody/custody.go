@@ -36,6 +36,8 @@ type Options struct {
 	CatalogLoss func() protocol.Offset
 	// Topic returns a topic's name, and whether it exists and is tiered. It does not block.
 	Topic func(protocol.TopicID) (name string, tiered bool)
+	// Activation is tier.Options.Activation.
+	Activation func(protocol.TopicID) (int32, protocol.Offset)
 	// Asides is log.Store.Asides. It returns nothing while Topic may be outdated.
 	Asides func() []log.Aside
 	// Suspect tells a partition's leader about an object that is missing or corrupt.

@@ -53,6 +53,10 @@ func (c *Custodian) run(ctx context.Context, s survey) (reached protocol.Offset,
 		if err != nil {
 			return reached, err
 		}
+		// When this broker learns that tiering was switched off in between, its local start becomes its log start.
+		if known, at := c.o.Activation(s.partition.ID); e.Activation > known && e.MetadataOffset > at {
+			return reached, errors.New("tiering has been switched off and on, which this broker's metadata lacks")
+		}
 		if s.toIfListed > s.to && e.MetadataOffset < c.o.CatalogLoss() {
 			return reached, fmt.Errorf("%s has lost records, and no leader has listed the objects again", catalog.Topic)
 		}

@@ -1,12 +1,15 @@
 package custody
 
 import (
+	"context"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"ottla/internal/storage/bucket/buckettest"
+	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/object"
+	"ottla/internal/storage/prefix"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -52,4 +55,27 @@ func TestAnIntactFooterDoesNotClearACorruptObject(t *testing.T) {
 		time.Sleep(corruptPause)
 		must(c.inspect(t.Context(), p, f.Range, true))
 	})
+}
+
+type owner struct{ prefix.Owner }
+
+func (owner) Generation(context.Context) (prefix.Generation, error) { return 1, nil }
+
+func TestTheEntryOfAnActivationThatTheBrokerHasMissedReleasesNothing(t *testing.T) {
+	for name, c := range map[string]struct {
+		activation int32
+		image      protocol.Offset
+		want       protocol.Offset
+	}{"current": {2, 40, 10}, "missed": {1, 40, 0}, "lost in a recovery": {1, 60, 10}} {
+		custodian := New(Options{
+			Owner: owner{},
+			Excerpt: func(context.Context, protocol.TopicIDPartition, protocol.Offset) (catalog.Entry, error) {
+				return catalog.Entry{Start: 10, End: 10, Activation: 2, MetadataOffset: 50}, nil
+			},
+			Activation: func(protocol.TopicID) (int32, protocol.Offset) { return c.activation, c.image },
+		})
+		if got, err := custodian.run(t.Context(), survey{to: 10}); got != c.want || (err != nil) != (c.want == 0) {
+			t.Errorf("%s: the survey reaches offset %d with the error %v, want %d", name, got, err, c.want)
+		}
+	}
 }
