@@ -158,6 +158,9 @@ func (m *Manager) newPartition(t *image.Topic) *Partition {
 
 // open makes the replica known; its log touches nothing on disk before its first use. Nil if the store refuses it.
 func (m *Manager) open(t *image.Topic, partition int32, settings topicSettings) *Partition {
+	if m.copiesAfterSwitchOff(t, partition, settings) {
+		m.dropFormerReplica(t, partition)
+	}
 	if p := m.takeBack(t, partition, settings); p != nil {
 		m.count++
 		return p

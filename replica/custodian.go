@@ -3,6 +3,7 @@ package replica
 // This file asks the custodian before a replica gives up its copy of tiered records.
 
 import (
+	"log/slog"
 	"slices"
 
 	"ottla/controller/image"
@@ -86,6 +87,33 @@ func (m *Manager) takeBack(t *image.Topic, partition int32, settings topicSettin
 	p.mu.Unlock()
 	p.log.SetConfig(settings.logConfig(partition))
 	return p
+}
+
+// copiesAfterSwitchOff reports whether a replica is being copied from its leader, in a topic that was tiered once.
+func (m *Manager) copiesAfterSwitchOff(t *image.Topic, partition int32, settings topicSettings) bool {
+	state := &t.Partitions[partition]
+	if settings.log.Tiering.Enabled || state.Directories[slices.Index(state.Replicas, m.broker)] != image.Copying {
+		return false
+	}
+	eligible := slices.Contains(state.ISR, m.broker) || slices.Contains(state.ELR, m.broker)
+	return !eligible && state.Leader != protocol.NoBroker && m.Newest().TieringActivations(t.Name) > 0
+}
+
+// dropFormerReplica deletes what this broker has of a partition. A former replica had no part in the agreement on the
+// log start when tiering was switched off. It would start at its local start, and as a leader delete the earlier
+// records.
+func (m *Manager) dropFormerReplica(t *image.Topic, partition int32) {
+	tp := protocol.TopicPartition{Topic: t.Name, Partition: partition}
+	m.vacate(tp)
+	folders := m.store.Folders()
+	i := slices.IndexFunc(folders, func(f log.Folder) bool { return f.Topic == t.Name && f.Partition == partition })
+	if i < 0 {
+		return
+	}
+	if err := m.discardStray(m.Newest(), folders[i]); err != nil {
+		m.logger.Error("cannot delete former replica", slog.String("partition", tp.String()), slog.Any("error", err))
+	}
+	m.vacate(tp)
 }
 
 // discardStray has a directory deleted that the metadata does not assign to this broker.

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla"
 )
 
 var acceptedSwitchOff = []string{"remote.storage.enable", "false", "remote.log.delete.on.disable", "true"}
@@ -81,7 +83,23 @@ func TestTieringStaysOnWhileAReplicaLacksRecordsThatLocalRetentionKeeps(t *testi
 		r.reassign(r.all, "t", ids[0])
 		r.setConfigsVia(r.all, "t", acceptedSwitchOff...)
 		r.reassign(r.all, "t", ids[1], ids[2])
+		r.expectLogStart("t", 0)
 		r.expect(r.all, "t", 12)
+	})
+}
+
+func TestAFormerReplicaThatMissedTheSwitchOffIsCopiedAgain(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, ids := newUnevenRig(t)
+		r.stopAll(2)
+		time.Sleep(time.Second)
+		r.reassign(r.nodes[0], "t", ids[0])
+		r.setConfigsVia(r.nodes[0], "t", acceptedSwitchOff...)
+		r.move(r.nodes[0], "t", 0, ids[2])
+		r.startAll(0, map[int]ottla.Config{2: r.nodeConfig(2)})
+		r.reassign(r.nodes[0], "t", ids[2])
+		r.expectLogStart("t", 0)
+		r.expect(r.nodes[0], "t", 12)
 	})
 }
 
