@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/decide"
+	"ottla/controller/record"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/journal"
 	"ottla/internal/storage/prefix"
@@ -44,7 +45,7 @@ func (n *Node) checkSafeguardsBeforeJoining(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(ctx, retentionTimeout)
 	defer cancel()
-	m, brokers, err := journaledBrokers(ctx, b)
+	m, brokers, err := awaitJournaledBrokers(ctx, b)
 	var latest prefix.Generation
 	if err == nil {
 		latest, _, err = prefix.Latest(ctx, b)
@@ -119,6 +120,22 @@ func journaledBrokers(ctx context.Context, b bucket.Bucket) (*journal.Metadata, 
 		brokers[i].DynamicDefault = nil // the journal's may be outdated, and the current ones apply to this broker too
 	}
 	return m, brokers, nil
+}
+
+// awaitJournaledBrokers is journaledBrokers, but waits while a restored node has journaled its metadata and not yet its
+// settings.
+func awaitJournaledBrokers(ctx context.Context, b bucket.Bucket) (*journal.Metadata, []config.Values, error) {
+	for {
+		m, brokers, err := journaledBrokers(ctx, b)
+		if err != nil || len(brokers) > 0 || !m.Image.Restored() || m.Image.MetadataLevel() < record.LevelOfCustody {
+			return m, brokers, err
+		}
+		select {
+		case <-time.After(200 * time.Millisecond):
+		case <-ctx.Done():
+			return nil, nil, ctx.Err()
+		}
+	}
 }
 
 // adoptRetention sets the result of safeguard.Missed as dynamic configs of this broker.
