@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -70,6 +71,11 @@ func (r *disklessRig) writeToAll(partitions int32, size int) {
 func TestAFetchOfADisklessTopicCountsOriginalSizesAndReadsAhead(t *testing.T) {
 	withSlowGets(t, func(t *testing.T, r *disklessRig, _ *node) {
 		const size = 10_000
+		// A load that ends in the middle of a read lets the fetch answer early, so each GET ends at its own instant.
+		var gets atomic.Int64
+		r.faults.Set(vfs.Rule{Ops: vfs.OpOpen, Path: "/shared/", Before: func() {
+			time.Sleep(sharedGetTime + time.Duration(gets.Add(1)))
+		}})
 		r.createDiskless("t", 1)
 		for range 8 {
 			r.writeToAll(1, size)
