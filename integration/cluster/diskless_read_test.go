@@ -9,8 +9,8 @@ import (
 	"net/http/httptest"
 	"slices"
 	"strings"
-	"syscall"
 	"sync/atomic"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -74,7 +74,7 @@ func TestAFetchOfADisklessTopicCountsOriginalSizesAndReadsAhead(t *testing.T) {
 		// A load that ends in the middle of a read lets the fetch answer early, so each GET ends at its own instant.
 		var gets atomic.Int64
 		r.faults.Set(vfs.Rule{Ops: vfs.OpOpen, Path: "/shared/", Before: func() {
-			time.Sleep(sharedGetTime + time.Duration(gets.Add(1)))
+			time.Sleep(sharedGetTime - time.Microsecond + time.Duration(gets.Add(1)))
 		}})
 		r.createDiskless("t", 1)
 		for range 8 {
