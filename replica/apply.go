@@ -26,9 +26,14 @@ func (m *Manager) topicSettings(img *image.Image, t *image.Topic) topicSettings 
 	s.mirrored = img.MirroredTopic(t.ID)
 	s.log.Diskless.Pointers = img.HasPointers(t.Name)
 	if img.InheritedGeneration() == image.JournalUnread { // the topic may be tiered, and have another retention
-		s.log.Tiering, s.log.Delete = log.Tiering{Enabled: true, LocalRetentionMs: -1, LocalRetentionBytes: -1}, false
+		s.keepAsTiered()
 	}
 	return s
+}
+
+// keepAsTiered has a log keep all its segments, and a log start offset below them.
+func (s *topicSettings) keepAsTiered() {
+	s.log.Tiering, s.log.Delete = log.Tiering{Enabled: true, LocalRetentionMs: -1, LocalRetentionBytes: -1}, false
 }
 
 func (m *Manager) configuredSettings(img *image.Image, topic string) topicSettings {
@@ -158,8 +163,11 @@ func (m *Manager) newPartition(t *image.Topic) *Partition {
 
 // open makes the replica known; its log touches nothing on disk before its first use. Nil if the store refuses it.
 func (m *Manager) open(t *image.Topic, partition int32, settings topicSettings) *Partition {
-	if m.copiesAfterSwitchOff(t, partition, settings) {
-		m.dropFormerReplica(t, partition)
+	if m.copiesAfterSwitchOff(t, partition, settings) && m.holdsOutdatedReplica(t, partition, settings) {
+		if t.Partitions[partition].Leader == protocol.NoBroker {
+			return nil // it may be the best copy, so it waits for a leader
+		}
+		m.vacate(protocol.TopicPartition{Topic: t.Name, Partition: partition})
 	}
 	if p := m.takeBack(t, partition, settings); p != nil {
 		m.count++

@@ -3,7 +3,6 @@ package replica
 // This file asks the custodian before a replica gives up its copy of tiered records.
 
 import (
-	"log/slog"
 	"slices"
 
 	"ottla/controller/image"
@@ -96,24 +95,30 @@ func (m *Manager) copiesAfterSwitchOff(t *image.Topic, partition int32, settings
 		return false
 	}
 	eligible := slices.Contains(state.ISR, m.broker) || slices.Contains(state.ELR, m.broker)
-	return !eligible && state.Leader != protocol.NoBroker && m.Newest().TieringActivations(t.Name) > 0
+	return !eligible && m.Newest().TieringActivations(t.Name) > 0
 }
 
-// dropFormerReplica deletes what this broker has of a partition. A former replica had no part in the agreement on the
-// log start when tiering was switched off. It would start at its local start, and as a leader delete the earlier
-// records.
-func (m *Manager) dropFormerReplica(t *image.Topic, partition int32) {
+// holdsOutdatedReplica reports whether this broker has a log from before tiering was switched off that lacks tiered
+// records. A former replica had no part in the agreement on the log start. It would start at its local start, and as a
+// leader delete the earlier records. Any log that the function has opened is held afterwards.
+func (m *Manager) holdsOutdatedReplica(t *image.Topic, partition int32, settings topicSettings) bool {
 	tp := protocol.TopicPartition{Topic: t.Name, Partition: partition}
-	m.vacate(tp)
-	folders := m.store.Folders()
-	i := slices.IndexFunc(folders, func(f log.Folder) bool { return f.Topic == t.Name && f.Partition == partition })
-	if i < 0 {
-		return
+	p := m.deletions.takeHeld(tp, t.ID)
+	if p == nil {
+		m.vacate(tp)
+		exists := func(f log.Folder) bool { return f.Topic == t.Name && f.Partition == partition }
+		if !slices.ContainsFunc(m.store.Folders(), exists) {
+			return false
+		}
+		p, settings.log = m.newPartition(t), settings.logConfig(partition)
+		settings.keepAsTiered()
+		var err error
+		if p.log, err = m.opened(tp, t, settings, p); err != nil {
+			return false // the caller meets the error too
+		}
 	}
-	if err := m.discardStray(m.Newest(), folders[i]); err != nil {
-		m.logger.Error("cannot delete former replica", slog.String("partition", tp.String()), slog.Any("error", err))
-	}
-	m.vacate(tp)
+	m.deletions.hold(p)
+	return p.log.LocalStartOffset() > p.log.LogStartOffset()
 }
 
 // discardStray has a directory deleted that the metadata does not assign to this broker.

@@ -53,6 +53,9 @@ func TestSwitchingTieringOffFencesFollowersThatHaveMissedIt(t *testing.T) {
 	b.expect(b.createWith("t", tieringConfig, "true", "remote.log.delete.on.disable", "true"), "")
 	before := b.img.Topic("t").Partitions
 	b.expect(b.set(config.Topic, "t", tieringConfig, "false"), "")
+	if n := b.img.TieringActivations("t"); n != 1 {
+		t.Errorf("a topic that was created as tiered has %d activations after the switch, want 1", n)
+	}
 	for n, p := range b.img.Topic("t").Partitions {
 		if p.Leader != before[n].Leader || p.LeaderEpoch <= before[n].LeaderEpoch {
 			t.Errorf("partition %d was %+v and is %+v, want the same leader in a new epoch", n, before[n], p)

@@ -140,4 +140,6 @@ func (d *decision) fenceTieredFollowers(t *image.Topic) {
 	for n := range t.Partitions {
 		d.raiseLeaderEpoch(t, n)
 	}
+	// A topic that was created as tiered has no count yet. Brokers tell by the count that former replicas may be outdated.
+	d.records = append(d.records, d.view.TieringActivationRecords(t.Name, max(1, d.view.TieringActivations(t.Name)))...)
 }

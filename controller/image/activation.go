@@ -10,7 +10,7 @@ import (
 const activationsName = "tiering.activations"
 
 // TieringActivations counts the times that tiered storage was switched on for an existing topic. It
-// reveals a switch off and on to those who see only the state afterwards.
+// reveals a switch off and on to those who see only the state afterwards. It is at least 1 after a switch off.
 func (i *Image) TieringActivations(topic string) int32 {
 	n, err := strconv.ParseInt(i.Config(internalScope, topic)[activationsName], 10, 32)
 	if err != nil {

@@ -89,18 +89,28 @@ func TestTieringStaysOnWhileAReplicaLacksRecordsThatLocalRetentionKeeps(t *testi
 }
 
 func TestAFormerReplicaThatMissedTheSwitchOffIsCopiedAgain(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r, ids := newUnevenRig(t)
-		r.stopAll(2)
-		time.Sleep(time.Second)
-		r.reassign(r.nodes[0], "t", ids[0])
-		r.setConfigsVia(r.nodes[0], "t", acceptedSwitchOff...)
-		r.move(r.nodes[0], "t", 0, ids[2])
-		r.startAll(0, map[int]ottla.Config{2: r.nodeConfig(2)})
-		r.reassign(r.nodes[0], "t", ids[2])
-		r.expectLogStart("t", 0)
-		r.expect(r.nodes[0], "t", 12)
-	})
+	for _, leaderStops := range []bool{false, true} {
+		synctest.Test(t, func(t *testing.T) {
+			r, ids := newUnevenRig(t)
+			via := r.nodes[1]
+			r.stopAll(2)
+			time.Sleep(time.Second)
+			r.reassign(via, "t", ids[0])
+			r.setConfigsVia(via, "t", acceptedSwitchOff...)
+			r.move(via, "t", 0, ids[2])
+			if leaderStops {
+				r.stopAll(0)
+			}
+			r.startAll(0, map[int]ottla.Config{2: r.nodeConfig(2)})
+			if leaderStops {
+				time.Sleep(30 * time.Second)
+				r.startAll(0, map[int]ottla.Config{0: r.nodeConfig(0)})
+			}
+			r.reassign(via, "t", ids[2])
+			r.expectLogStart("t", 0)
+			r.expect(via, "t", 12)
+		})
+	}
 }
 
 func TestReplicasAgreeOnTheLogStartWhenTieringIsSwitchedOff(t *testing.T) {
