@@ -163,11 +163,13 @@ func (m *Manager) newPartition(t *image.Topic) *Partition {
 
 // open makes the replica known; its log touches nothing on disk before its first use. Nil if the store refuses it.
 func (m *Manager) open(t *image.Topic, partition int32, settings topicSettings) *Partition {
-	if m.copiesAfterSwitchOff(t, partition, settings) && m.holdsOutdatedReplica(t, partition, settings) {
+	if m.copiesAfterSwitchOff(t, partition, settings) {
 		if t.Partitions[partition].Leader == protocol.NoBroker {
-			return nil // it may be the best copy, so it waits for a leader
+			return nil // an outdated log may be the best copy, so it stays untouched until there is a leader
 		}
-		m.vacate(protocol.TopicPartition{Topic: t.Name, Partition: partition})
+		if m.holdsOutdatedReplica(t, partition, settings) {
+			m.vacate(protocol.TopicPartition{Topic: t.Name, Partition: partition})
+		}
 	}
 	if p := m.takeBack(t, partition, settings); p != nil {
 		m.count++

@@ -118,7 +118,8 @@ func (m *Manager) holdsOutdatedReplica(t *image.Topic, partition int32, settings
 		}
 	}
 	m.deletions.hold(p)
-	return p.log.LocalStartOffset() > p.log.LogStartOffset()
+	_, err := p.log.OpenTransactions() // loads the log; one that cannot be loaded may be outdated too
+	return err != nil || p.log.LocalStartOffset() > p.log.LogStartOffset()
 }
 
 // discardStray has a directory deleted that the metadata does not assign to this broker.

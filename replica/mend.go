@@ -147,7 +147,7 @@ func (m *Manager) mend(now time.Time) (next time.Time) {
 func (q *mendings) due(now time.Time) (to protocol.DirectoryID, due []*mending) {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if q.flying || len(q.all) == 0 {
+	if q.flying || len(q.all) == 0 || q.manager.image.Load() == nil { // the first Apply may load a log
 		return to, nil
 	}
 	var given, begun []*mending

@@ -243,7 +243,7 @@ func (d *decision) inheritTopic(topic string, old inheritedTopic, in *inheritanc
 		}
 	}
 	// A switch counts at any offset, because the survivor's last entries may never have been committed. Switching off
-	// leaves the count of activations as it is, so an older journal undoes nothing.
+	// never lowers the count of activations, so an older journal undoes nothing.
 	switched := old.Activation > d.view.TieringActivations(topic) || old.Pointers && !d.view.HasPointers(topic)
 	names := storageConfigs(d.view, topic)
 	if !switched && (in.Offset <= d.view.SurvivorOffset() || maps.Equal(names, old.Configs)) {
