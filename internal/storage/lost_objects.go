@@ -34,11 +34,12 @@ type Repairs struct {
 	Call func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error)
 }
 
-// repairRequest has one field set. The response to Rebuild is a tier.Rebuilt, and the others are empty.
+// repairRequest has one request set. The response to Rebuild is a tier.Rebuilt, and the others are empty.
 type repairRequest struct {
 	Rebuild        *tier.Rebuild `json:",omitempty"`
 	Suspect        *suspect      `json:",omitempty"`
 	CheckRewritten bool          `json:",omitempty"`
+	Paused         time.Duration `json:",omitempty"` // goes with CheckRewritten
 }
 
 type suspect struct {
@@ -56,7 +57,7 @@ func (r *Repairs) Serve(ctx context.Context, body []byte) ([]byte, error) {
 		return nil, r.Tier.Suspect(ctx, s.Partition, s.Range)
 	}
 	if request.CheckRewritten {
-		return nil, r.checkOwnRewritten(ctx)
+		return nil, r.checkOwnRewritten(ctx, request.Paused)
 	}
 	if request.Rebuild == nil {
 		return nil, errors.New("this version does not know the repair request")
@@ -98,7 +99,7 @@ func (r *Repairs) Suspect(ctx context.Context, p protocol.TopicIDPartition, lost
 
 // CheckRewritten implements custody.Options.CheckRewritten. During an upgrade it does without the answers of brokers
 // that cannot be asked, since earlier releases do not know the request.
-func (r *Repairs) CheckRewritten(ctx context.Context) error {
+func (r *Repairs) CheckRewritten(ctx context.Context, paused time.Duration) error {
 	img := r.Image()
 	for t := range img.Topics() {
 		offline := slices.IndexFunc(t.Partitions, func(p image.Partition) bool { return p.Leader == protocol.NoBroker })
@@ -110,20 +111,27 @@ func (r *Repairs) CheckRewritten(ctx context.Context) error {
 		if b.ID == r.Broker || b.Fenced {
 			continue
 		}
-		_, err := r.call(ctx, b.ID, repairRequest{CheckRewritten: true})
+		_, err := r.call(ctx, b.ID, repairRequest{CheckRewritten: true, Paused: paused})
 		if errors.Is(err, kerr.KafkaStorageError) || err != nil && img.MetadataLevel() >= record.LevelOfCustody {
 			return err
 		}
 	}
-	return r.checkOwnRewritten(ctx)
+	return r.checkOwnRewritten(ctx, paused)
 }
 
 // checkOwnRewritten covers the objects whose shared objects are due: a round finds that out, and deletes them in the
-// first round after the delay.
-func (r *Repairs) checkOwnRewritten(ctx context.Context) error {
+// first round after the delay. After a pause of the sweep older ones are due too, and a long one takes a listing.
+func (r *Repairs) checkOwnRewritten(ctx context.Context, paused time.Duration) error {
 	v := r.Settings()
 	age := v.Millis("ottla.storage.delete.delay.ms") + 2*v.Millis("ottla.diskless.sweep.interval.ms") + time.Minute
-	if err := r.Tier.CheckRewritten(ctx, age); err != nil {
+	var err error
+	if paused > age {
+		err = r.Tier.Scrub(ctx, "")
+	}
+	if err == nil {
+		err = r.Tier.CheckRewritten(ctx, age+min(paused, age))
+	}
+	if err != nil {
 		return protocol.Errorf(kerr.KafkaStorageError, "%v", err)
 	}
 	return nil
