@@ -38,6 +38,12 @@ func (c *cluster) restoreAndRejoin() (report restore.Report) {
 		c.join(n)
 	}
 	c.awaitHealth()
+	await(c.t, func() error { // the controller updates the list in its next round
+		if configs := c.ottla("config", "list", "cluster"); strings.Contains(configs, "ottla.recovery.lost.nodes") {
+			return fmt.Errorf("nodes are still listed as lost:\n%s", configs)
+		}
+		return nil
+	})
 	return report
 }
 
