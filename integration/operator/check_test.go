@@ -161,7 +161,7 @@ func (h *history) compare(t *topic, v view) (unreadable string) {
 // checkGivenUp runs before the operator gives up offsets that a verification calls lost. Otherwise
 // following the advice would excuse any loss.
 func (h *history) checkGivenUp(t *topic, base, next int64) {
-	copies := h.copies()
+	copies := h.keptValues()
 	for _, r := range t.owed() {
 		switch {
 		case r.offset < base || r.offset >= next:

@@ -154,12 +154,24 @@ func (h *history) copies() map[string]bool {
 	return found
 }
 
+// keptValues adds to copies the values in segments that were set aside, which only an operator can read.
+func (h *history) keptValues() map[string]bool {
+	found := h.copies()
+	for _, m := range h.machines {
+		aside := slices.DeleteFunc(files(m.disk, dataDir), func(name string) bool {
+			return !strings.HasPrefix(name, path.Join(dataDir, "ottla.aside.")) || !strings.HasSuffix(name, ".log")
+		})
+		maps.Copy(found, valuesIn(m.disk, aside))
+	}
+	return found
+}
+
 // destroy runs something that takes objects or disks away. It releases the records that have lost an object,
 // and whose last copy it has taken.
 func (h *history) destroy(why string, f func()) {
-	before := h.copies()
+	before := h.keptValues()
 	f()
-	after := h.copies()
+	after := h.keptValues()
 	for _, t := range h.topics {
 		for _, r := range t.records {
 			if r.wounded && before[r.value] && !after[r.value] {
