@@ -106,6 +106,7 @@ func TestWhatAPromotionLacksOutlastsTheSourceAndARestart(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.create()
+		r.poll("offsets copied", true, func(m api.Mirror) bool { return api.OldestOffsetsMs(m.Groups) > 0 })
 		r.source.stopAll(0)
 		lost := time.Now()
 		time.Sleep(time.Minute)
