@@ -229,6 +229,15 @@ func (s *Store) Folders() []Folder {
 	return out
 }
 
+// HasDirectory reports whether a partition has a directory, and whether the checkpoints count for it. They do not
+// before its first flush, or once its deletion has begun.
+func (s *Store) HasDirectory(tp protocol.TopicPartition) (exists, checkpointed bool) {
+	for _, d := range s.dirs {
+		exists, checkpointed = exists || d.knows(tp), checkpointed || d.vouched(tp)
+	}
+	return exists, checkpointed
+}
+
 // Open returns the log of a partition, which is not open yet. It is loaded on first use; a new one has no folder before its first append.
 // Errors: INCONSISTENT_TOPIC_ID if the folder on disk is that of another topic of the name, KAFKA_STORAGE_ERROR if no directory is online.
 func (s *Store) Open(tp protocol.TopicPartition, id protocol.TopicID, c Config, o Observer) (*Log, error) {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 
@@ -161,37 +162,36 @@ func (m *Manager) newPartition(t *image.Topic) *Partition {
 	return p
 }
 
-// open makes the replica known; its log touches nothing on disk before its first use. Nil if the store refuses it.
+// open returns a replica that is newly assigned to this broker, or nil if it cannot have a log now. The next change of
+// the topic tries again. The log is loaded at its first use, unless an earlier assignment has left it.
 func (m *Manager) open(t *image.Topic, partition int32, settings topicSettings) *Partition {
-	if m.copiesAfterSwitchOff(t, partition, settings) {
-		if t.Partitions[partition].Leader == protocol.NoBroker {
-			return nil // an outdated log may be the best copy, so it stays untouched until there is a leader
-		}
-		if m.holdsOutdatedReplica(t, partition, settings) {
-			m.vacate(protocol.TopicPartition{Topic: t.Name, Partition: partition})
-		}
-	}
-	if p := m.takeBack(t, partition, settings); p != nil {
+	p, err := m.openLog(t, partition, settings)
+	if err == nil {
 		m.count++
 		return p
 	}
-	p := m.newPartition(t)
+	level := slog.LevelError
+	if errors.Is(err, errAwaitsLeader) || m.lacksDirectory(&t.Partitions[partition]) {
+		level = slog.LevelDebug // the controller elects a leader or assigns a directory, or the node reports the loss
+	}
+	tp := protocol.TopicPartition{Topic: t.Name, Partition: partition}
+	m.logger.Log(context.Background(), level, "cannot open replica",
+		slog.String("partition", tp.String()), slog.Any("error", err))
+	return nil
+}
+
+func (m *Manager) openLog(t *image.Topic, partition int32, settings topicSettings) (p *Partition, err error) {
+	if err := m.removeOutdated(t, partition, settings); err != nil {
+		return nil, err
+	}
+	if p = m.takeBack(t, partition, settings); p != nil {
+		return p, nil
+	}
 	tp := protocol.TopicPartition{Topic: t.Name, Partition: partition}
 	m.vacate(tp)
-	settings.log = settings.logConfig(partition)
-	l, err := m.opened(tp, t, settings, p)
-	if err != nil {
-		level := slog.LevelError
-		if m.lacksDirectory(&t.Partitions[partition]) {
-			level = slog.LevelDebug // the controller assigns another one, or the node reports the partition as lost
-		}
-		m.logger.Log(context.Background(), level, "cannot open replica",
-			slog.String("partition", tp.String()), slog.Any("error", err))
-		return nil
-	}
-	p.log = l
-	m.count++
-	return p
+	p, settings.log = m.newPartition(t), settings.logConfig(partition)
+	p.log, err = m.opened(tp, t, settings, p)
+	return p, err
 }
 
 func (m *Manager) deleteTopic(t *image.Topic) {

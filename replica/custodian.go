@@ -88,40 +88,6 @@ func (m *Manager) takeBack(t *image.Topic, partition int32, settings topicSettin
 	return p
 }
 
-// copiesAfterSwitchOff reports whether a replica is being copied from its leader, in a topic that was tiered once.
-func (m *Manager) copiesAfterSwitchOff(t *image.Topic, partition int32, settings topicSettings) bool {
-	state := &t.Partitions[partition]
-	if settings.log.Tiering.Enabled || state.Directories[slices.Index(state.Replicas, m.broker)] != image.Copying {
-		return false
-	}
-	eligible := slices.Contains(state.ISR, m.broker) || slices.Contains(state.ELR, m.broker)
-	return !eligible && m.Newest().TieringActivations(t.Name) > 0
-}
-
-// holdsOutdatedReplica reports whether this broker has a log from before tiering was switched off that lacks tiered
-// records. A former replica had no part in the agreement on the log start. It would start at its local start, and as a
-// leader delete the earlier records. Any log that the function has opened is held afterwards.
-func (m *Manager) holdsOutdatedReplica(t *image.Topic, partition int32, settings topicSettings) bool {
-	tp := protocol.TopicPartition{Topic: t.Name, Partition: partition}
-	p := m.deletions.takeHeld(tp, t.ID)
-	if p == nil {
-		m.vacate(tp)
-		exists := func(f log.Folder) bool { return f.Topic == t.Name && f.Partition == partition }
-		if !slices.ContainsFunc(m.store.Folders(), exists) {
-			return false
-		}
-		p, settings.log = m.newPartition(t), settings.logConfig(partition)
-		settings.keepAsTiered()
-		var err error
-		if p.log, err = m.opened(tp, t, settings, p); err != nil {
-			return false // the caller meets the error too
-		}
-	}
-	m.deletions.hold(p)
-	_, err := p.log.OpenTransactions() // loads the log; one that cannot be loaded may be outdated too
-	return err != nil || p.log.LocalStartOffset() > p.log.LogStartOffset()
-}
-
 // discardStray has a directory deleted that the metadata does not assign to this broker.
 func (m *Manager) discardStray(img *image.Image, f log.Folder) (err error) {
 	tp := protocol.TopicPartition{Topic: f.Topic, Partition: f.Partition}

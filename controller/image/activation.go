@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"ottla/controller/record"
+	"ottla/protocol/config"
 )
 
 // activationsName is an internal config of a topic.
@@ -17,6 +18,12 @@ func (i *Image) TieringActivations(topic string) int32 {
 		return 0 // it is not set
 	}
 	return int32(n)
+}
+
+// TieringWasSwitchedOff reports whether a topic has ever gone from tiered to untiered.
+func (i *Image) TieringWasSwitchedOff(topic string) bool {
+	n := i.TieringActivations(topic)
+	return n > 1 || (n == 1 && !config.Tiered(i.Config(config.Topic, topic)))
 }
 
 // TieringActivationRecords returns the records that set TieringActivations, if that changes it.

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
+	"ottla/log/vfs"
 )
 
 var acceptedSwitchOff = []string{"remote.storage.enable", "false", "remote.log.delete.on.disable", "true"}
@@ -111,6 +113,47 @@ func TestAFormerReplicaThatMissedTheSwitchOffIsCopiedAgain(t *testing.T) {
 			r.expect(via, "t", 12)
 		})
 	}
+}
+
+func TestAFormerReplicaThatMissedASwitchOffAndOnHasTheRecordsThatAreNotUploaded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, ids := newUnevenRig(t)
+		r.createTopic("keeps-the-store-in-use", 1, "remote.storage.enable", "true")
+		via := r.nodes[1]
+		r.stopAll(2)
+		time.Sleep(time.Second)
+		r.reassign(via, "t", ids[0])
+		r.setConfigsVia(via, "t", acceptedSwitchOff...)
+		r.setConfigsVia(via, "t", "remote.storage.enable", "true", "remote.copy.lag.ms", "3600000")
+		r.move(via, "t", 0, ids[2])
+		r.startAll(0, map[int]ottla.Config{2: r.nodeConfig(2)})
+		r.reassign(via, "t", ids[2])
+		r.expectLogStart("t", 0)
+		r.expect(via, "t", 12)
+	})
+}
+
+func TestAnOutdatedReplicaThatCannotBeDeletedIsNotContinued(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, ids := newUnevenRig(t)
+		via := r.nodes[1]
+		r.stopAll(2)
+		time.Sleep(time.Second)
+		r.reassign(via, "t", ids[0])
+		r.setConfigsVia(via, "t", acceptedSwitchOff...)
+		r.move(via, "t", 0, ids[2])
+		r.faults.Set(vfs.Rule{Ops: vfs.OpRename, Path: "/data2/t-0.", Err: syscall.EMFILE})
+		r.startAll(0, map[int]ottla.Config{2: r.nodeConfig(2)})
+		time.Sleep(time.Minute)
+		if isr := r.partition(via, "t").ISR; len(isr) != 1 || isr[0] != ids[0] {
+			t.Fatalf("the ISR is %v, want only node %d", isr, ids[0])
+		}
+		r.faults.Set()
+		r.restart(2)
+		r.reassign(via, "t", ids[2])
+		r.expectLogStart("t", 0)
+		r.expect(via, "t", 12)
+	})
 }
 
 func TestReplicasAgreeOnTheLogStartWhenTieringIsSwitchedOff(t *testing.T) {
