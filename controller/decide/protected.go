@@ -123,8 +123,8 @@ func (d *decision) noteCatalogLoss() {
 			ResourceType: int32(config.Broker), Name: config.KeepUnlisted, Value: new("true"),
 		}))
 		d.records = append(d.records, d.view.CatalogLossRecords(d.view.Offset()+1)...)
-		d.addNotice(image.Notice{Text: protocol.CatalogTopic + " had an unclean election, so leaders list their objects again. " +
-			uncheckedObjects})
+		d.addNotice(image.Notice{Text: protocol.CatalogTopic + " had an unclean election, so leaders list their " +
+			"objects again. " + uncheckedObjects})
 	}
 }
 

@@ -286,6 +286,56 @@ func TestAnObjectWithoutAnotherCopyIsReportedWithoutAReaderAndFailsAFlush(t *tes
 	}
 }
 
+func TestANewLeaderReportsWhatItsPredecessorHasFound(t *testing.T) {
+	for name, damage := range map[string]func(*custodyRig, string){
+		"missing": (*custodyRig).lose, "corrupt": (*custodyRig).corrupt,
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newCustodyRig(t, 3)
+				r.reassign(r.all, "t", 1, 3)
+				key := r.upload(3)
+				r.upload(3)
+				r.evict()
+				time.Sleep(time.Minute)
+				intact, err := vfs.ReadFile(r.disk, "/store/"+key, 1<<20)
+				r.check(err)
+				damage(r, key)
+				r.restart(0) // empties its cache
+				time.Sleep(3 * time.Minute)
+				r.awaitHealth(0, "objects are missing or corrupt")
+
+				for _, leader := range []int32{3, 1} {
+					r.reassign(r.all, "t", leader)
+					time.Sleep(100 * time.Millisecond)
+					if got := r.damagedKeys(); !slices.Equal(got, []string{key}) {
+						t.Fatalf("node %d reports the objects %v, want %s", leader, got, key)
+					}
+				}
+				r.check(bucket.PutBytes(t.Context(), r.store().Bucket, key, intact))
+				r.reassign(r.all, "t", 3)
+				time.Sleep(5 * time.Second)
+				r.reassign(r.all, "t", 1)
+				time.Sleep(100 * time.Millisecond)
+				if got := r.damagedKeys(); len(got) > 0 {
+					t.Errorf("the objects %v are reported although they are back", got)
+				}
+			})
+		})
+	}
+}
+
+func (r *custodyRig) damagedKeys() (keys []string) {
+	for _, answer := range r.askAll(status.Request{Op: status.Describe, Topic: "t"}) {
+		for _, p := range answer.Broker.Partitions {
+			for _, f := range p.Damaged {
+				keys = append(keys, f.Key)
+			}
+		}
+	}
+	return keys
+}
+
 func TestAnObjectThatIsUploadedAgainKeepsItsAbortedTransactions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newCustodyRig(t, 1)

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/controller/record"
 	"ottla/internal/storage"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
@@ -132,7 +133,8 @@ func (n *Node) openStorage() (err error) {
 		FS:         t.bucket.FS, ScratchDir: path.Join(n.dirs[0], scratchDirectory),
 		Logger: n.Logger, Metrics: tier.NewMetrics(registry), FirstSequence: rand.Int64N(1e9) * 1e6,
 		OtherBrokers: t.custody.repairs.OtherBrokers, MayRestart: t.custody.MayRestartLeader,
-		Distrust: t.custody.Distrust,
+		Distrust:      t.custody.Distrust,
+		MayNoteDamage: func() bool { return newestImage().MetadataLevel() >= record.LevelOfCustody },
 	})
 	t.custody.repairs.Tier = t.tier
 	n.openZones(cache)

@@ -20,7 +20,7 @@ const (
 
 // lookThen calls describe after a check of the journal, or at once if none is needed or another one is running. A check
 // that fails leaves the time of the last one in the description, beside the store's failure. If the request names a
-// topic, a new leader also lists its objects, because it does not know what its predecessor has found.
+// topic, a new leader also lists its objects, because some may have been lost while the partition had no leader.
 func (s *Service) lookThen(r status.Request, describe func()) {
 	recent := time.Since(s.o.Journal.Status().Checked) < lookMaxAge
 	unlisted := r.Look && r.Topic != "" && s.o.Tier.HasUnscrubbed()

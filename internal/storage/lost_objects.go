@@ -120,18 +120,11 @@ func (r *Repairs) CheckRewritten(ctx context.Context, paused time.Duration) erro
 }
 
 // checkOwnRewritten covers the objects whose shared objects are due: a round finds that out, and deletes them in the
-// first round after the delay. After a pause of the sweep older ones are due too, and a long one takes a listing.
+// first round after the delay.
 func (r *Repairs) checkOwnRewritten(ctx context.Context, paused time.Duration) error {
 	v := r.Settings()
 	age := v.Millis("ottla.storage.delete.delay.ms") + 2*v.Millis("ottla.diskless.sweep.interval.ms") + time.Minute
-	var err error
-	if paused > age {
-		err = r.Tier.Scrub(ctx, "")
-	}
-	if err == nil {
-		err = r.Tier.CheckRewritten(ctx, age+min(paused, age))
-	}
-	if err != nil {
+	if err := r.Tier.CheckRewritten(ctx, age, paused); err != nil {
 		return protocol.Errorf(kerr.KafkaStorageError, "%v", err)
 	}
 	return nil

@@ -66,8 +66,11 @@ func (e Entry) advance(r Request) (Entry, error) {
 		}
 		e.Start, e.End, e.InitialEnd = r.Offset, r.Offset, r.InitialEnd
 		e.Cleaned, e.LastEpoch = 0, protocol.NoLeaderEpoch
+	case NoteDamage:
+		e.Damage = r.Damage
 	}
-	e.Floor, e.Written = max(e.Floor, r.Floor), e.Written || r.Op != Trim
+	e.Floor = max(e.Floor, r.Floor)
+	e.Written = e.Written || (r.Op != Trim && r.Op != NoteDamage)
 	return e, nil
 }
 
@@ -144,6 +147,10 @@ func (e Entry) check(r Request) error {
 		}
 		return e.checkReplace(r)
 	case Trim, Discard:
+	case NoteDamage:
+		if len(r.Damage) > MaxDamage {
+			return conflict("it names %d damaged objects, more than the limit of %d", len(r.Damage), MaxDamage)
+		}
 	case Reset:
 		if e.Written {
 			return conflict("a reset must be the first change of claim %d", e.Claim)

@@ -13,8 +13,9 @@ import (
 var errMalformed = errors.New("malformed catalog data")
 
 const (
-	idSize    = 4 + 4 + 8
-	rangeSize = idSize + 6*8 + 2*4
+	idSize     = 4 + 4 + 8
+	rangeSize  = idSize + 6*8 + 2*4
+	damageSize = idSize + 2*8
 )
 
 func put32[T ~int32](b []byte, values ...T) []byte {
@@ -60,7 +61,15 @@ func putRanges(b []byte, ranges []object.Range) []byte {
 	return b
 }
 
-// putHeader appends all fields of an entry but its ranges.
+// putDamage ends a record, a call or a page. It appends nothing for an empty list, which leaves the format of level 7.
+func putDamage(b []byte, all []Damage) []byte {
+	for _, d := range all {
+		b = put64(putID(b, d.ID), d.Base, d.Next)
+	}
+	return b
+}
+
+// putHeader appends all fields of an entry but its ranges and its damage.
 func putHeader(b []byte, e *Entry) []byte {
 	b = put64(b, e.Start, e.End, e.Cleaned, e.InitialEnd, e.Discarded, e.MetadataOffset)
 	b = put32(put32(b, e.LastEpoch, e.LeaderEpoch), e.Claim, e.Activation)
@@ -132,6 +141,13 @@ func (d *decoder) ranges() (ranges []object.Range) {
 		ranges = append(ranges, d.objectRange())
 	}
 	return ranges
+}
+
+func (d *decoder) damage() (all []Damage) {
+	for range min(len(d.b)/damageSize, MaxDamage) {
+		all = append(all, Damage{ID: d.id(), Base: d.offset(), Next: d.offset()})
+	}
+	return all
 }
 
 func (d *decoder) header() Entry {

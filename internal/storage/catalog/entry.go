@@ -45,7 +45,18 @@ type Entry struct {
 
 	// Ranges are ascending and contiguous. The first may begin below Start, and the last ends at End.
 	Ranges []object.Range
+	// Damage is what the latest leader knows to be missing or corrupt. It may name objects that are no longer listed.
+	Damage []Damage
 }
+
+// Damage names records that cannot be read.
+type Damage struct {
+	ID         object.ID // of their range object; zero if they are in shared objects
+	Base, Next protocol.Offset
+}
+
+// MaxDamage bounds Entry.Damage, which each change of the entry writes again.
+const MaxDamage = 32
 
 // Op is the kind of a Request.
 type Op int8
@@ -75,6 +86,8 @@ const (
 	Inherit
 	// Discard makes garbage of those Ranges that are not listed. It needs level 8 of ottla.metadata.
 	Discard
+	// NoteDamage replaces the entry's Damage. It needs level 8 of ottla.metadata.
+	NoteDamage
 )
 
 // MaxObjects is the most objects that a request may name, in Old and Ranges together. It makes the
@@ -103,6 +116,7 @@ type Request struct {
 	Offset, InitialEnd protocol.Offset
 	Old                []object.ID
 	Ranges             []object.Range
+	Damage             []Damage
 }
 
 // Service reaches the catalog from any broker.

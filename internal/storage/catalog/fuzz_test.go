@@ -18,6 +18,7 @@ func FuzzWire(f *testing.F) {
 		{Op: Replace, Claim: 2, Offset: 10},
 		{Op: Trim, Claim: 2, Offset: 15},
 		{Op: Reset, Claim: 2, Offset: 5, InitialEnd: 50},
+		{Op: NoteDamage, Claim: 2, Damage: []Damage{{ID: object.ID{Generation: 2, Claim: 1}, Next: 10}, {Base: 30, Next: 31}}},
 	} {
 		f.Add((&call{Request: r, from: 6}).encode())
 	}

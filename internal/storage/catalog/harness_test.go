@@ -45,7 +45,8 @@ func objects(claim int32, sequence int64, base protocol.Offset, n int) []object.
 func nameOf(r object.Range) string { return object.Key(orders, r.ID, r.Base) }
 
 func equalEntries(a, b Entry) bool {
-	return slices.Equal(putHeader(nil, &a), putHeader(nil, &b)) && slices.Equal(a.Ranges, b.Ranges)
+	return slices.Equal(putHeader(nil, &a), putHeader(nil, &b)) && slices.Equal(a.Ranges, b.Ranges) &&
+		slices.Equal(a.Damage, b.Damage)
 }
 
 type loggedRecord struct {

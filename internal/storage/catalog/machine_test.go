@@ -159,3 +159,24 @@ func TestARestoreEndsAnUnfinishedInitialUpload(t *testing.T) {
 		}
 	})
 }
+
+func TestNotedDamageReachesTheNextClaimAndDoesNotPreventAReset(t *testing.T) {
+	s := newShard(t)
+	s.claim(1)
+	lost := s.upload(2)[0]
+	damage := []Damage{{lost.ID, lost.Base, lost.Next}, {Base: 20, Next: 25}}
+	s.do(Request{Op: NoteDamage, Claim: s.claim(1).Claim, Damage: damage})
+	s.reload()
+	e := s.claim(2)
+	if !slices.Equal(e.Damage, damage) {
+		t.Fatalf("the next leader gets %v, want %v", e.Damage, damage)
+	}
+	if _, err := s.try(Request{Op: NoteDamage, Claim: e.Claim - 1}); !errors.Is(err, ErrFenced) {
+		t.Errorf("the deposed leader gets %v, want ErrFenced", err)
+	}
+	s.do(Request{Op: NoteDamage, Claim: e.Claim})
+	s.do(Request{Op: Reset, Claim: e.Claim, InitialEnd: 20})
+	if got := s.entry().Damage; len(got) > 0 {
+		t.Errorf("the entry still has %v", got)
+	}
+}

@@ -16,6 +16,8 @@ const (
 	kindObject = 2
 
 	recordVersion = 0
+	// damageVersion is that of an entry which ends with its Damage.
+	damageVersion = 1
 )
 
 // state is an entry with the fields that only the catalog needs.
@@ -64,8 +66,12 @@ func (k objectKey) encode() []byte {
 }
 
 func entryRecord(p protocol.TopicIDPartition, s *state) runtime.Record {
-	value := put64(putHeader([]byte{recordVersion}, &s.Entry), s.series, s.revision)
-	return runtime.Record{Key: entryKey(p), Value: putBool(value, s.dropped)}
+	version := byte(recordVersion)
+	if len(s.Damage) > 0 {
+		version = damageVersion
+	}
+	value := put64(putHeader([]byte{version}, &s.Entry), s.series, s.revision)
+	return runtime.Record{Key: entryKey(p), Value: putDamage(putBool(value, s.dropped), s.Damage)}
 }
 
 func listedRecord(p protocol.TopicIDPartition, series int64, r *object.Range) runtime.Record {
@@ -99,11 +105,16 @@ func decodeRecord(raw runtime.Record) (record, error) {
 	if r.tombstone {
 		return r, nil
 	}
-	if version := value.byte(); version != recordVersion {
+	version := value.byte()
+	hasDamage := r.kind == kindEntry && version == damageVersion
+	if version != recordVersion && !hasDamage {
 		return r, fmt.Errorf("the record has version %d, which needs a newer version of ottla", version)
 	}
 	if r.kind == kindEntry {
 		r.state = state{Entry: value.header(), series: value.int64(), revision: value.int64(), dropped: value.bool()}
+		if hasDamage {
+			r.state.Damage = value.damage()
+		}
 	} else if r.listed = value.bool(); r.listed {
 		r.listing = listing{series: value.int64(), Range: value.objectRange()}
 		if keyOf(r.key.partition, &r.listing.Range) != r.key {

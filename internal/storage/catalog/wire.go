@@ -33,7 +33,7 @@ func (c *call) encode() []byte {
 	for _, id := range c.Old {
 		b = putID(b, id)
 	}
-	return putRanges(b, c.Ranges)
+	return putDamage(putRanges(b, c.Ranges), c.Damage)
 }
 
 func decodeCall(b []byte) (call, error) {
@@ -46,6 +46,7 @@ func decodeCall(b []byte) (call, error) {
 		c.Old = append(c.Old, d.id())
 	}
 	c.Ranges = d.ranges()
+	c.Damage = d.damage()
 	return c, d.end()
 }
 
@@ -76,7 +77,8 @@ func (e *remoteError) Unwrap() error { return e.kind }
 
 func (p *page) encode() []byte {
 	if p.err == nil {
-		return putRanges(put64(putHeader([]byte{0}, &p.entry), p.revision), p.entry.Ranges)
+		b := put64(putHeader([]byte{0}, &p.entry), p.revision)
+		return putDamage(putRanges(b, p.entry.Ranges), p.entry.Damage)
 	}
 	cause := p.err
 	if retriable(cause) {
@@ -100,6 +102,7 @@ func decodePage(b []byte) (page, error) {
 	}
 	p := page{entry: d.header(), revision: d.int64()}
 	p.entry.Ranges = d.ranges()
+	p.entry.Damage = d.damage()
 	return p, d.end()
 }
 

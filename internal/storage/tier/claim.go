@@ -81,6 +81,9 @@ func (p *Partition) runClaim() error {
 	if old := p.entry.Load(); old != nil && (e.End < old.End || e.Activation != old.Activation) {
 		p.ownsInitial = false // the catalog has dropped or lost the entry
 	}
+	if p.entry.Load() == nil {
+		p.inherit(&e)
+	}
 	e.Ranges = slices.Clip(e.Ranges) // Add would append into memory that the service may share
 	p.claim = &claim{number: e.Claim, next: p.m.o.FirstSequence}
 	p.setEntry(e)

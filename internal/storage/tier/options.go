@@ -30,6 +30,8 @@ type Options struct {
 	// MayRestart reports whether a held leader may give up the records in its log now. It must not wait, and is
 	// asked again while it refuses. nil: always.
 	MayRestart func(*log.Log) bool
+	// MayNoteDamage reports whether all brokers know catalog.NoteDamage. nil: they do not.
+	MayNoteDamage func() bool
 	// Distrust is called with each lost object that a leader asks this broker to upload again. It may be nil.
 	Distrust func(protocol.TopicIDPartition, object.Range)
 	// Shared is spool.Options.Cached.

@@ -13,9 +13,9 @@ import (
 
 // CheckRewritten returns nil if the led partitions that are or were diskless have no missing or corrupt object. It
 // reads the footers of those that are younger than age, and uploads lost ones again. Shared objects may otherwise be
-// the last copy of their records.
-func (m *Manager) CheckRewritten(ctx context.Context, age time.Duration) error {
-	if m.HasUnscrubbed() { // a partition may have had no leader for longer than age
+// the last copy of their records. After a pause of the sweep older objects count too, and a long one takes a listing.
+func (m *Manager) CheckRewritten(ctx context.Context, age, paused time.Duration) error {
+	if paused > age || m.HasUnscrubbed() { // a partition may have had no leader for longer than age
 		if _, err := m.scrub(ctx, ""); err != nil {
 			return err
 		}
@@ -28,7 +28,7 @@ func (m *Manager) CheckRewritten(ctx context.Context, age time.Duration) error {
 	})
 	checks, checking := errgroup.WithContext(ctx)
 	checks.SetLimit(verifyWorkers)
-	sinceMs := time.Now().Add(-age).UnixMilli()
+	sinceMs := time.Now().Add(-age - min(paused, age)).UnixMilli()
 	for _, p := range partitions {
 		checks.Go(func() error { return p.checkSince(checking, sinceMs) })
 	}

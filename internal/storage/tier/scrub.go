@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
 	"ottla/internal/storage/bucket"
@@ -23,8 +24,8 @@ const (
 	// The pause between two passes grows with the store, so that its listing costs about as much as the journal.
 	minScrubPause, maxScrubPause = time.Minute, time.Hour
 	scrubPausePerObject          = 10 * time.Millisecond
-	// earlyPasses is how many times as often passes run while a leadership has had none. What its predecessor had
-	// found is known again only then.
+	// earlyPasses is how many times as often passes run while a leadership has had none. Objects may have been lost
+	// while the partition had no leader.
 	earlyPasses = 6
 	// One pass reads objects until it has reached one of these.
 	scrubObjects, scrubBytes = 8, 64 << 20
@@ -46,6 +47,9 @@ type scrubber struct {
 
 // RunScrubber checks and repairs objects until ctx ends.
 func (m *Manager) RunScrubber(ctx context.Context) {
+	var noting sync.WaitGroup
+	defer noting.Wait()
+	noting.Go(func() { m.keepNotingDamage(ctx) })
 	last, pause := time.Now(), minScrubPause
 	for ticks := time.Tick(scrubTick); ; {
 		select {
@@ -61,6 +65,9 @@ func (m *Manager) RunScrubber(ctx context.Context) {
 			}
 			m.noteScrub(ctx, err)
 			last = time.Now()
+		}
+		if err := m.confirmInherited(ctx); err != nil {
+			m.noteScrub(ctx, err)
 		}
 		m.repairAll(ctx, "", false)
 	}
