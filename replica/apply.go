@@ -114,6 +114,11 @@ func (m *Manager) updateTopic(img *image.Image, was, t *image.Topic) {
 		case !here && p != nil:
 			m.delete(p)
 			next[n] = nil
+		case here && m.missedSwitchOff(img, t, int32(n)):
+			p.resign()
+			m.count--
+			m.deletions.hold(p)
+			next[n] = m.open(t, int32(n), settings)
 		}
 		hosted = hosted || next[n] != nil
 		m.mendings.follow(t, int32(n))

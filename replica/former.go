@@ -20,11 +20,9 @@ var errAwaitsLeader = errors.New("the partition has no leader")
 // removeOutdated deletes the log of a replica that is being copied, or sets it aside, if it must not be continued.
 func (m *Manager) removeOutdated(t *image.Topic, partition int32, settings topicSettings) error {
 	state, tp := &t.Partitions[partition], protocol.TopicPartition{Topic: t.Name, Partition: partition}
-	copying := state.Directories[slices.Index(state.Replicas, m.broker)] == image.Copying
-	eligible := slices.Contains(state.ISR, m.broker) || slices.Contains(state.ELR, m.broker)
 	tiered, switchedOff := settings.log.Tiering.Enabled, m.Newest().TieringWasSwitchedOff(t.Name)
 	switch {
-	case !copying || eligible || (!tiered && !switchedOff):
+	case !m.isCopying(state) || (!tiered && !switchedOff):
 		return nil
 	case switchedOff && state.Leader == protocol.NoBroker:
 		return errAwaitsLeader
@@ -56,6 +54,23 @@ func (m *Manager) removeOutdated(t *image.Topic, partition int32, settings topic
 		return fmt.Errorf("an outdated log is in the way; remove the cause, and restart the broker: %w", err)
 	}
 	return nil
+}
+
+// isCopying reports whether this broker's replica is being copied, and cannot be elected yet.
+func (m *Manager) isCopying(state *image.Partition) bool {
+	eligible := slices.Contains(state.ISR, m.broker) || slices.Contains(state.ELR, m.broker)
+	return !eligible && state.Directories[slices.Index(state.Replicas, m.broker)] == image.Copying
+}
+
+// missedSwitchOff reports whether img may combine three changes for an open replica, as a snapshot does: it was moved
+// away, tiering was switched off, and it was assigned again.
+func (m *Manager) missedSwitchOff(img *image.Image, t *image.Topic, partition int32) bool {
+	was := m.image.Load()
+	if was == nil || !m.isCopying(&t.Partitions[partition]) || !img.TieringWasSwitchedOff(t.Name) {
+		return false
+	}
+	wasTiered, isTiered := tieredTopic(was, t.ID) != nil, tieredTopic(img, t.ID) != nil
+	return wasTiered && (!isTiered || was.TieringActivations(t.Name) != img.TieringActivations(t.Name))
 }
 
 // lacksTieredRecords reports whether the local start is above the log start. A log that cannot be loaded counts too.
