@@ -367,17 +367,19 @@ func TestTheSweepKeepsTheSharedObjectsOfALostRangeObject(t *testing.T) {
 }
 
 func TestASweepAfterALongPauseKeepsTheSharedObjectsOfAnOldLostObject(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r := newCustodyRig(t, 3, "ottla.diskless.sweep.interval.ms", "2000", "ottla.storage.delete.delay.ms", "0")
-		r.setDiskless("t", true)
-		r.reassign(r.all, "t", 1)
-		r.faults.Set(vfs.Rule{Ops: vfs.OpReadDir, Path: sharedDirectory, Err: syscall.EACCES})
-		key := r.upload(3)
-		time.Sleep(200 * time.Second)
-		r.lose(key)
-		r.faults.Set()
-		await(t, 3*time.Minute, "the object is uploaded again", func() bool { return len(r.rangeKeys()) == 1 })
-	})
+	for _, failing := range []vfs.Op{vfs.OpReadDir, vfs.OpRemove} {
+		synctest.Test(t, func(t *testing.T) {
+			r := newCustodyRig(t, 3, "ottla.diskless.sweep.interval.ms", "2000", "ottla.storage.delete.delay.ms", "0")
+			r.setDiskless("t", true)
+			r.reassign(r.all, "t", 1)
+			r.faults.Set(vfs.Rule{Ops: failing, Path: sharedDirectory, Err: syscall.EACCES})
+			key := r.upload(3)
+			time.Sleep(200 * time.Second)
+			r.lose(key)
+			r.faults.Set()
+			await(t, 3*time.Minute, "the object is uploaded again", func() bool { return len(r.rangeKeys()) == 1 })
+		})
+	}
 }
 
 func TestRecordsOfALostSharedObjectAreTieredFromTheLeadersCopy(t *testing.T) {

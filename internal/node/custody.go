@@ -29,7 +29,7 @@ type custodyParts struct {
 func (n *Node) openCustody() {
 	t, replicas := n.storage, n.replicas
 	images := journalBroker{replicas, n.metadata}
-	repairs := &storage.Repairs{Broker: n.id, Image: images.Image, Settings: n.configs.values}
+	repairs := &storage.Repairs{Broker: n.id, Image: images.Image}
 	repairs.Call = n.openRelay("repairs", relay.Options{
 		Key: peer.KeyRepair, Handle: repairs.Serve, CallTime: repairCallTime,
 	}).Call

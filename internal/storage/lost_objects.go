@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -18,16 +17,14 @@ import (
 	"ottla/internal/storage/tier"
 	"ottla/log"
 	"ottla/protocol"
-	"ottla/protocol/config"
 )
 
 // Repairs connects the broker that finds a missing or corrupt object, the partition's leader, and the broker that has
 // the records. All fields must be set before the first call.
 type Repairs struct {
-	Broker   protocol.BrokerID
-	Image    func() *image.Image
-	Tier     *tier.Manager
-	Settings func() config.Values
+	Broker protocol.BrokerID
+	Image  func() *image.Image
+	Tier   *tier.Manager
 	// Log returns this broker's log of a partition, even if it is no longer a replica, or nil.
 	Log func(protocol.TopicIDPartition) *log.Log
 	// Call runs Serve on another broker.
@@ -39,7 +36,6 @@ type repairRequest struct {
 	Rebuild        *tier.Rebuild `json:",omitempty"`
 	Suspect        *suspect      `json:",omitempty"`
 	CheckRewritten bool          `json:",omitempty"`
-	Paused         time.Duration `json:",omitempty"` // goes with CheckRewritten
 }
 
 type suspect struct {
@@ -57,7 +53,7 @@ func (r *Repairs) Serve(ctx context.Context, body []byte) ([]byte, error) {
 		return nil, r.Tier.Suspect(ctx, s.Partition, s.Range)
 	}
 	if request.CheckRewritten {
-		return nil, r.checkOwnRewritten(ctx, request.Paused)
+		return nil, r.checkOwnRewritten(ctx)
 	}
 	if request.Rebuild == nil {
 		return nil, errors.New("this version does not know the repair request")
@@ -99,7 +95,7 @@ func (r *Repairs) Suspect(ctx context.Context, p protocol.TopicIDPartition, lost
 
 // CheckRewritten implements custody.Options.CheckRewritten. During an upgrade it does without the answers of brokers
 // that cannot be asked, since earlier releases do not know the request.
-func (r *Repairs) CheckRewritten(ctx context.Context, paused time.Duration) error {
+func (r *Repairs) CheckRewritten(ctx context.Context) error {
 	img := r.Image()
 	for t := range img.Topics() {
 		offline := slices.IndexFunc(t.Partitions, func(p image.Partition) bool { return p.Leader == protocol.NoBroker })
@@ -111,20 +107,16 @@ func (r *Repairs) CheckRewritten(ctx context.Context, paused time.Duration) erro
 		if b.ID == r.Broker || b.Fenced {
 			continue
 		}
-		_, err := r.call(ctx, b.ID, repairRequest{CheckRewritten: true, Paused: paused})
+		_, err := r.call(ctx, b.ID, repairRequest{CheckRewritten: true})
 		if errors.Is(err, kerr.KafkaStorageError) || err != nil && img.MetadataLevel() >= record.LevelOfCustody {
 			return err
 		}
 	}
-	return r.checkOwnRewritten(ctx, paused)
+	return r.checkOwnRewritten(ctx)
 }
 
-// checkOwnRewritten covers the objects whose shared objects are due: a round finds that out, and deletes them in the
-// first round after the delay.
-func (r *Repairs) checkOwnRewritten(ctx context.Context, paused time.Duration) error {
-	v := r.Settings()
-	age := v.Millis("ottla.storage.delete.delay.ms") + 2*v.Millis("ottla.diskless.sweep.interval.ms") + time.Minute
-	if err := r.Tier.CheckRewritten(ctx, age, paused); err != nil {
+func (r *Repairs) checkOwnRewritten(ctx context.Context) error {
+	if err := r.Tier.CheckRewritten(ctx); err != nil {
 		return protocol.Errorf(kerr.KafkaStorageError, "%v", err)
 	}
 	return nil

@@ -42,9 +42,8 @@ type Options struct {
 	Asides func() []log.Aside
 	// Suspect tells a partition's leader about an object that is missing or corrupt.
 	Suspect func(context.Context, protocol.TopicIDPartition, object.Range) error
-	// CheckRewritten has the leaders of all diskless partitions run tier.Manager.CheckRewritten. paused is the time
-	// since this process last deleted shared objects.
-	CheckRewritten func(ctx context.Context, paused time.Duration) error
+	// CheckRewritten has the leaders of all diskless partitions run tier.Manager.CheckRewritten.
+	CheckRewritten func(context.Context) error
 	// CanRebuild is tier.CanRebuild.
 	CanRebuild func(*log.Log, *catalog.Entry, object.Range) bool
 	Logger     *slog.Logger

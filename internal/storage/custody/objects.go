@@ -72,12 +72,12 @@ const sweepGap = 500 * time.Millisecond
 // found out long before that no replica needs these.
 func (c *Custodian) checkRewritten(ctx context.Context) error {
 	c.mu.Lock()
-	paused := time.Since(c.swept) // the longest duration before the first deletion
+	paused := time.Since(c.swept)
 	c.mu.Unlock()
 	if paused < sweepGap || sabotage.On(sabotage.CustodyTrustsCatalog) {
 		return nil
 	}
-	if err := c.o.CheckRewritten(ctx, paused); err != nil {
+	if err := c.o.CheckRewritten(ctx); err != nil {
 		return fmt.Errorf("%w, because shared objects may have the last copy of records: %w", bucket.ErrKept, err)
 	}
 	return nil

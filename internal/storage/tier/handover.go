@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"log/slog"
 	"slices"
+	"sync"
 	"time"
 
-	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/catalog"
 	"ottla/internal/storage/object"
 )
@@ -20,27 +20,25 @@ import (
 const noteInterval = 500 * time.Millisecond
 
 // inheritedError is the error of a finding that this leadership has not confirmed yet.
-type inheritedError struct {
-	subject string
-	kind    error // decides which check refutes the finding: see verdict.merge
-}
+type inheritedError struct{ subject string }
 
 func (e *inheritedError) Error() string {
 	return "an earlier leader has found " + e.subject + " missing or corrupt"
 }
 
-func (e *inheritedError) Unwrap() error { return e.kind }
+// Unwrap makes it corruption, which a listing does not refute.
+func (e *inheritedError) Unwrap() error { return object.ErrCorrupt }
 
 // inherit takes over the findings in the entry of the first claim. The caller holds Manager.mu.
 func (p *Partition) inherit(e *catalog.Entry) {
 	for _, d := range e.Damage {
 		f := Finding{Base: d.Base, Next: d.Next, id: d.ID, shared: d.ID == object.ID{}, at: p.began}
 		switch i := rangeAt(e, d.Next-1); {
-		case f.shared: // the finding makes an upload due, which meets corruption again
-			f.Err = &inheritedError{fmt.Sprintf("the shared object of offset %d", d.Base), bucket.ErrNotFound}
+		case f.shared: // the finding makes an upload due, which confirms or ends it
+			f.Err = &inheritedError{fmt.Sprintf("the shared object of offset %d", d.Base)}
 		case i < len(e.Ranges) && e.Ranges[i].ID == d.ID:
 			f.Key = object.Key(p.lead.Partition, d.ID, e.Ranges[i].Base)
-			f.Err = &inheritedError{f.Key, object.ErrCorrupt}
+			f.Err = &inheritedError{f.Key}
 		default:
 			continue
 		}
@@ -89,8 +87,10 @@ func (m *Manager) keepNotingDamage(ctx context.Context) {
 // noteDamage updates the entries whose Damage differs from what their leaders know.
 func (m *Manager) noteDamage() {
 	found := m.damagedObjects()
-	var commits []func()
+	var commits sync.WaitGroup
+	defer commits.Wait()
 	m.mu.Lock()
+	defer m.mu.Unlock()
 	for _, p := range m.led("") {
 		c, e := p.claim, p.entry.Load()
 		if c == nil {
@@ -100,17 +100,13 @@ func (m *Manager) noteDamage() {
 		if slices.Equal(damage, e.Damage) {
 			continue
 		}
-		commits = append(commits, func() {
+		commits.Go(func() {
 			// A failure ends the claim, and the status reports the next claim if that fails too.
 			if err := p.commit(c, catalog.Request{Op: catalog.NoteDamage, Damage: damage}, nil); err != nil {
 				m.o.Logger.Debug("cannot note the damaged objects in the catalog",
 					slog.String("partition", p.name.String()), slog.Any("error", err))
 			}
 		})
-	}
-	m.mu.Unlock()
-	for _, commit := range commits {
-		commit()
 	}
 }
 

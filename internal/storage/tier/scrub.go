@@ -104,7 +104,7 @@ type census struct {
 	sizes []int64        // that the store lists for entry.Ranges; 0 if it lacks the object
 }
 
-// Scrub finds the missing objects of a topic now.
+// Scrub finds the missing objects of a topic now, or of all if topic is empty.
 func (m *Manager) Scrub(ctx context.Context, topic string) error {
 	_, err := m.scrub(ctx, topic)
 	return err
