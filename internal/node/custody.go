@@ -45,6 +45,9 @@ func (n *Node) openCustody() {
 		Excerpt: func(ctx context.Context, p protocol.TopicIDPartition, from protocol.Offset) (catalog.Entry, error) {
 			return t.catalog.client.Excerpt(ctx, p, from)
 		},
+		SweepGap: func() time.Duration {
+			return min(n.configs.values().Millis("ottla.diskless.sweep.interval.ms")/2, 30*time.Second)
+		},
 		CatalogLoss: func() protocol.Offset { return images.Image().CatalogLoss() },
 		Topic: func(id protocol.TopicID) (name string, tiered bool) {
 			img := images.Image()

@@ -112,7 +112,25 @@ func (r *Repairs) CheckRewritten(ctx context.Context) error {
 			return err
 		}
 	}
-	return r.checkOwnRewritten(ctx)
+	if err := r.checkOwnRewritten(ctx); err != nil {
+		return err
+	}
+	return sameLeaders(img, r.Image())
+}
+
+// sameLeaders fails if a partition with pointers has changed its leader, since no broker may have checked it then.
+func sameLeaders(before, after *image.Image) error {
+	for t := range before.Topics() {
+		if !before.HasPointers(t.Name) {
+			continue
+		}
+		for n, was := range t.Partitions {
+			if is := after.Partition(t.ID, int32(n)); is != nil && is.LeaderEpoch != was.LeaderEpoch {
+				return fmt.Errorf("%s-%d has changed its leader during the check of its objects", t.Name, n)
+			}
+		}
+	}
+	return nil
 }
 
 func (r *Repairs) checkOwnRewritten(ctx context.Context) error {

@@ -44,6 +44,8 @@ type Options struct {
 	Suspect func(context.Context, protocol.TopicIDPartition, object.Range) error
 	// CheckRewritten has the leaders of all diskless partitions run tier.Manager.CheckRewritten.
 	CheckRewritten func(context.Context) error
+	// SweepGap returns the longest pause between the deletions of one sweep, which share a check.
+	SweepGap func() time.Duration
 	// CanRebuild is tier.CanRebuild.
 	CanRebuild func(*log.Log, *catalog.Entry, object.Range) bool
 	Logger     *slog.Logger

@@ -65,16 +65,13 @@ func (b guardedBucket) Delete(ctx context.Context, keys []string) (kept error) {
 
 func isShared(key string) bool { return strings.HasPrefix(key, shared.KeyPrefix) }
 
-// sweepGap is the longest pause between the deletions of one sweep, which share a check.
-const sweepGap = 500 * time.Millisecond
-
 // checkRewritten fails unless the range objects that have replaced shared objects are still there. The sweep has
 // found out long before that no replica needs these.
 func (c *Custodian) checkRewritten(ctx context.Context) error {
 	c.mu.Lock()
 	paused := time.Since(c.swept)
 	c.mu.Unlock()
-	if paused < sweepGap || sabotage.On(sabotage.CustodyTrustsCatalog) {
+	if paused < c.o.SweepGap() || sabotage.On(sabotage.CustodyTrustsCatalog) {
 		return nil
 	}
 	if err := c.o.CheckRewritten(ctx); err != nil {
