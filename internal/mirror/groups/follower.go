@@ -52,7 +52,9 @@ type Follower struct {
 
 // New returns a follower that does nothing until Run or Sync.
 func New(l *link.Link, c *Coordinator) *Follower {
-	return &Follower{link: l, local: c, source: &kafkaSource{link: l}, roundLock: make(chan struct{}, 1)}
+	return &Follower{
+		link: l, local: c, source: &kafkaSource{link: l}, roundLock: make(chan struct{}, 1), order: newOrder(),
+	}
 }
 
 // Run does rounds and refreshes until ctx ends.

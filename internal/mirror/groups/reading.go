@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"sync"
 	"time"
 
 	"ottla/internal/mirror/api"
@@ -197,8 +196,19 @@ func (f *Follower) store(ctx context.Context, id position.ID, positions position
 type order [64]orderStripe
 
 type orderStripe struct {
-	sync.Mutex // a round holds it from claim until the positions are stored
-	readAt     map[groupPartition]time.Time
+	// held is a semaphore. A round holds it from claim until the positions are stored, which can take seconds.
+	held   chan struct{}
+	readAt map[groupPartition]time.Time
+}
+
+func (s *orderStripe) Lock()   { s.held <- struct{}{} }
+func (s *orderStripe) Unlock() { <-s.held }
+
+func newOrder() (o order) {
+	for n := range o {
+		o[n].held = make(chan struct{}, 1)
+	}
+	return o
 }
 
 type groupPartition struct {
