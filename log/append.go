@@ -38,6 +38,11 @@ func (l *Log) Append(records []byte, o AppendOptions, info *AppendInfo) error {
 	}
 	c := l.config.Load()
 	if o.Origin == Replica {
+		if c.Mirrored() && !c.Mirror.Forced { // a forced promotion waits for the followers
+			if err := l.dir().room.admitMirrored(records); err != nil {
+				return err
+			}
+		}
 		l.flushing.lag.Store(uint32(o.Lag))
 		l.cache.standby.Store(o.Standby)
 		return l.appendReplica(records, o, c, info)

@@ -32,7 +32,7 @@ func (s *Store) keepHouse(ctx context.Context) {
 	defer timer.Stop()
 	for {
 		now := time.Now()
-		full := s.Full()
+		full := s.needsSpace()
 		if full && retention.After(now.Add(retentionWhenFull)) {
 			retention = now // it has just become full: what may go goes now
 		}

@@ -90,11 +90,11 @@ func (l *Log) AppendMirrored(batches []byte, o AppendOptions, info *AppendInfo) 
 		return 0, err
 	}
 	c := l.config.Load()
-	size, records, err := stampRun(batches, o.Epoch, c.SegmentBytes)
+	size, records, err := stampRun(batches, o.Epoch, l.dir().room.mirrorRunBytes(c.SegmentBytes))
 	if size == 0 {
 		return 0, err // otherwise the next call meets the error
 	}
-	if err := l.dir().room.refused(size); err != nil {
+	if err := l.dir().room.admitMirrored(batches[:size]); err != nil {
 		return 0, err
 	}
 	l.flushing.lag.Store(uint32(o.Lag))

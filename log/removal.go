@@ -83,7 +83,7 @@ func (s *Store) runRemovals(ctx context.Context) {
 func (s *Store) remove(ctx context.Context, now time.Time) time.Time {
 	for ctx.Err() == nil {
 		until := now
-		if s.Full() {
+		if s.needsSpace() {
 			until = now.Add(time.Duration(1<<63 - 1))
 		}
 		r, taken := s.removals.next(until)
@@ -92,7 +92,7 @@ func (s *Store) remove(ctx context.Context, now time.Time) time.Time {
 		}
 		var piece int64
 		gently := func(took time.Duration) int64 {
-			if ctx.Err() != nil || s.Full() {
+			if ctx.Err() != nil || s.needsSpace() {
 				return math.MaxInt64
 			}
 			piece = nextPiece(piece, took, time.Since(r.due))

@@ -66,11 +66,12 @@ func (r retention) advance() ([]*segment.Segment, error) {
 	return old, errors.Join(err, rollErr, keptErr)
 }
 
-// rollIfFinished rolls the active segment once the queues have finished a part of it, because only whole
-// segments can be deleted.
+// rollIfFinished rolls the active segment once the queues have finished a part of it, or all its records are
+// deleted and the space is needed, because only whole segments can be deleted.
 func (r retention) rollIfFinished() error {
 	l := r.log
-	if !l.config.Load().UntilFinished {
+	emptied := l.start.log() >= protocol.Offset(l.end.Load()) && l.tp != metadataLog
+	if !l.config.Load().UntilFinished && !(emptied && l.dir().store.needsSpace()) {
 		return nil
 	}
 	l.mu.Lock()

@@ -48,7 +48,8 @@ func (l *Log) room(size int64, h *batch.Header, c *Config, now int64) (*segment.
 
 // full tells whether a write wants a new segment, by Kafka's rules (LogSegment.shouldRoll): size, age in terms of record time, index space, reach of offsets.
 func (l *Log) full(active *segment.Segment, size int64, h *batch.Header, c *Config, now int64) (bool, error) {
-	if active.Size()+size > c.SegmentBytes || !active.Fits(size, h.LastOffset()) || active.IndexFull(c.SegmentIndexBytes) {
+	limit := l.dir().room.segmentBytes(c.SegmentBytes)
+	if active.Size()+size > limit || !active.Fits(size, h.LastOffset()) || active.IndexFull(c.SegmentIndexBytes) {
 		return true, nil
 	}
 	if h.Attributes.Pointer() {

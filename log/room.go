@@ -51,6 +51,9 @@ type room struct {
 	wake    chan struct{}         // one token: it is the first since a rest
 	hurry   chan struct{}         // one token: nothing is left
 
+	reserve        atomic.Int64 // the part of left that mirrors may not use
+	mirrorPausedMs atomic.Int64 // when a mirror last found only that
+
 	// The looker's:
 	failing bool // the last look failed
 	hurried bool // this one was hurried: an append is being refused
@@ -159,6 +162,7 @@ func (r *room) look() {
 	r.failing = false
 	r.free.Store(space.Free)
 	r.total.Store(space.Total)
+	r.setReserve(space.Total)
 	ballast := r.ballastSize(space)
 	// What was given up belongs to those who must not fail: clients get no part of it.
 	limit := r.freeMin(space.Total) + r.ballast.GivenUp(ballast)
@@ -179,6 +183,15 @@ func (r *room) freeMin(total int64) int64 {
 		}
 	}
 	return DefaultFreeMin(total)
+}
+
+// segmentBytes lowers the size of a segment on a small disk, because deletions free only whole segments.
+func (r *room) segmentBytes(configured int64) int64 {
+	const least = 4 << 20
+	if total := r.total.Load(); total > 0 {
+		return min(configured, max(total/freeMinShare, least))
+	}
+	return configured
 }
 
 func (r *room) ballastSize(s vfs.Space) int64 {

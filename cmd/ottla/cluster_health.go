@@ -26,8 +26,8 @@ gain when brokers join. Each finding names the next step, the reason for a wait,
 Without findings the command prints "all is well". Notices, such as load balancing or the features
 that wait for "ottla cluster finalize", follow that line and do not count as findings.
 
-A mirror's stopped partitions are findings, and so are writes to its source after a promotion. Its
-lag and a failing source are notices, so that they do not hold up a rolling restart, but they replace
+A mirror that has stopped or stalled is a finding, and so are writes to its source after a promotion.
+While it makes progress, its lag and other problems are notices, which replace
 "all is well". "ottla doctor --strict" fails if a mirror lags or fails.
 
 The exit code is 0 whenever the cluster could be examined. With --check or --wait it is 0 only if

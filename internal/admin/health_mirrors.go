@@ -14,15 +14,18 @@ import (
 	"ottla/protocol"
 )
 
-// Kinds of Finding about mirrors. Only what needs a decision in this cluster makes it unhealthy. The others are
-// notices, so that neither a source that is down nor a copy of several days holds up a rolling restart.
+// Kinds of Finding about mirrors. A mirror that makes progress has only notices, so that a copy of several days does
+// not hold up a rolling restart.
 const (
 	KindMirrorStopped  = "mirror_stopped"  // partitions will not be copied any more
 	KindMirrorDiverged = "mirror_diverged" // the source has got records after the promotion
-	KindMirrorFailing  = "mirror_failing"  // a notice: the source is unreachable, or something is not copied
+	KindMirrorFailing  = "mirror_failing"  // something is not copied; a notice unless that is records
 	KindMirrorLagging  = "mirror_lagging"  // a notice: see isLagging
 	KindMirrorCopying  = "mirror_copying"  // a notice: it is catching up, as during the first copy
 )
+
+// maxMirrorIdle is how long a mirror may be behind without progress. Its leaders report an error sooner.
+const maxMirrorIdle = 30 * time.Second
 
 // isLagging reports whether a mirror is a minute behind. A leader knows no lag in time until it has caught up
 // once, so in the first copy and after a restart the question is whether the backlog shrinks.
@@ -75,16 +78,19 @@ func mirrorFindings(m *api.Mirror) (findings []Finding) {
 	if lines := problemsOf(m, isPromoted); len(lines) > 0 {
 		add(KindMirrorDiverged, false, "has promoted topics that differ from the source: "+firstOf(lines))
 	}
-	failing := withMirrorProblems(m,
-		problemsOf(m, func(t api.Topic) bool { return t.State != state.Promoted && !IsStopped(t) }))
+	stalled := problemsOf(m, func(t api.Topic) bool { return t.State != state.Promoted && !IsStopped(t) })
+	if idle := time.Duration(m.IdleMs) * time.Millisecond; len(stalled) == 0 && idle >= maxMirrorIdle {
+		stalled = []string{fmt.Sprint("it has copied nothing for ", idle.Round(time.Second))}
+	}
+	failing := withMirrorProblems(m, stalled)
 	behind := slices.ContainsFunc(m.Topics, func(t api.Topic) bool {
 		return t.State != state.Promoted && !IsStopped(t) && !t.CaughtUp
 	})
 	switch {
 	case len(failing) > 0 && behind:
-		add(KindMirrorFailing, true, "is failing: "+firstOf(failing)+". It is "+MirrorProgress(m.Lag))
+		add(KindMirrorFailing, len(stalled) == 0, "is failing: "+firstOf(failing)+". It is "+MirrorProgress(m.Lag))
 	case len(failing) > 0:
-		add(KindMirrorFailing, true, "is failing: "+firstOf(failing))
+		add(KindMirrorFailing, len(stalled) == 0, "is failing: "+firstOf(failing))
 	case behind:
 		if isLagging(m.Lag) {
 			add(KindMirrorLagging, true, "is lagging: "+MirrorProgress(m.Lag))

@@ -111,7 +111,8 @@ func TestTheWaitForAMirrorPollsFromMemoryAndOutlastsARestart(t *testing.T) {
 
 func TestHowHealthAndDoctorRateAMirror(t *testing.T) {
 	lagging := api.Topic{State: state.Forwarding, Lag: api.Lag{LagRecords: 9, LagMs: 90_000, RemainingMs: api.Unknown}}
-	stuck, gaining := copyingTopic, copyingTopic
+	stuck, gaining, idle := copyingTopic, copyingTopic, copyingTopic
+	idle.IdleMs = maxMirrorIdle.Milliseconds()
 	stuck.RemainingMs, gaining.LagMs = api.Unknown, time.Hour.Milliseconds()
 	diverged := api.Topic{State: state.Promoted, Problems: []string{"written since"}}
 	for _, c := range []struct {
@@ -127,6 +128,7 @@ func TestHowHealthAndDoctorRateAMirror(t *testing.T) {
 		{mirrorOf(stuck, api.Report{}), KindMirrorLagging, false, StatusWarning, "status old --wait"},
 		{mirrorOf(gaining, api.Report{}), KindMirrorLagging, false, StatusWarning, "status old --wait"},
 		{mirrorOf(lagging, deadSource), KindMirrorFailing, false, StatusProblem, "fix the problems"},
+		{mirrorOf(idle, api.Report{}), KindMirrorFailing, true, StatusProblem, "status old --wait"},
 		{mirrorOf(stoppedTopic, api.Report{}), KindMirrorStopped, true, StatusProblem, "promote old orders --force"},
 		{mirrorOf(diverged, api.Report{}), KindMirrorDiverged, true, StatusProblem, "produce the missing records"},
 		{mirrorOf(api.Topic{State: state.Promoted, Stopped: 1}, api.Report{}), "", false, StatusOK, "mirror delete old"},

@@ -63,12 +63,16 @@ func (a assessed) blocker() string {
 // lagSum adds up partitions. The numbers are those of the partitions that are known.
 type lagSum struct {
 	records, sourceRecords, ms  int64
+	idleMs                      int64 // the least of the partitions that are behind
 	bytesPerSecond              float64
 	gainPerSecond               float64 // records by which the lag shrinks
 	behind, noRecords, noMillis bool
 }
 
 func (s *lagSum) add(p assessed) {
+	if !p.caughtUp && (!s.behind || p.IdleMs < s.idleMs) {
+		s.idleMs = p.IdleMs
+	}
 	s.behind = s.behind || !p.caughtUp
 	s.noRecords = s.noRecords || p.SourceEnd < 0 || p.problem != "" || p.unconfirmed // the source may have grown unseen
 	s.noMillis = s.noMillis || p.LagMs == api.Unknown
@@ -82,7 +86,7 @@ func (s *lagSum) add(p assessed) {
 func (s *lagSum) lag() api.Lag {
 	l := api.Lag{
 		CaughtUp: !s.behind, LagRecords: s.records, LagMs: s.ms, SourceRecords: s.sourceRecords,
-		BytesPerSecond: int64(s.bytesPerSecond), RemainingMs: api.Unknown,
+		BytesPerSecond: int64(s.bytesPerSecond), RemainingMs: api.Unknown, IdleMs: s.idleMs,
 	}
 	if s.noMillis {
 		l.LagMs = api.Unknown

@@ -33,6 +33,7 @@ type call struct {
 	Progress   bool              `json:"progress,omitempty"`
 	Topics     []string          `json:"topics,omitempty"` // of Progress; empty: all
 	Report     bool              `json:"report,omitempty"`
+	Space      bool              `json:"space,omitempty"`
 }
 
 // reply is one broker's reply to a call, or the sum of all.
@@ -41,6 +42,8 @@ type reply struct {
 	Answers    []promotion.Answer `json:"answers,omitempty"`
 	Partitions []api.Partition    `json:"partitions,omitempty"`
 	Report     api.Report         `json:"report,omitzero"`
+
+	ShortOfSpace []protocol.BrokerID `json:"short_of_space,omitempty"`
 }
 
 func (r *reply) fail(err error) {
@@ -53,6 +56,7 @@ func (r *reply) add(other reply) {
 	r.Failures = append(r.Failures, other.Failures...)
 	r.Answers = append(r.Answers, other.Answers...)
 	r.Partitions = append(r.Partitions, other.Partitions...)
+	r.ShortOfSpace = append(r.ShortOfSpace, other.ShortOfSpace...)
 	r.Report = joinReports(r.Report, other.Report)
 }
 
@@ -112,6 +116,9 @@ func (s *Service) serve(ctx context.Context, c call) (r reply, _ error) {
 	r.Answers = m.obey(c.Orders)
 	if c.Progress {
 		r.Partitions = m.localProgress(c.Topics)
+	}
+	if c.Space && s.o.ShortOfSpace() {
+		r.ShortOfSpace = []protocol.BrokerID{s.o.Broker}
 	}
 	if c.Report {
 		r.Report = m.localReport()

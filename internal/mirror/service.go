@@ -31,6 +31,8 @@ type Options struct {
 	Store  copier.Store
 	Groups *groups.Coordinator
 	Local  survey.Local
+	// ShortOfSpace reports whether a disk of this broker refuses the records of mirrors.
+	ShortOfSpace func() bool
 	// MemoryLimit is the node's, in bytes, or 0 if it has none.
 	MemoryLimit int64
 

@@ -6,6 +6,7 @@ import (
 	"net"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -39,7 +40,8 @@ type session struct {
 	survey    *survey.Follower
 	groups    *groups.Follower
 
-	foreign foreignWrites
+	foreign      foreignWrites
+	shortOfSpace atomic.Pointer[[]protocol.BrokerID] // see watchSpace
 
 	ctx            context.Context
 	cancel         context.CancelFunc
@@ -65,9 +67,7 @@ func (s *Service) newSession(mirror *state.Mirror) *session {
 	if err != nil { // another version of ottla has accepted them
 		m.link.Client = failingClient(fmt.Errorf("broker %d cannot use the mirror's settings: %w", s.o.Broker, err))
 	}
-	m.copier = copier.New(m.link, func(id protocol.TopicIDPartition) (copier.Log, error) {
-		return s.o.Leader(id.ID, id.Partition)
-	})
+	m.copier = copier.New(m.link, m.copiedLog)
 	m.copier.UseStore(s.o.Store)
 	m.forwarder = forward.New(m.link, s.o.ForwardBytes, func(id protocol.TopicIDPartition) (forward.Log, error) {
 		return s.o.Leader(id.ID, id.Partition)
@@ -97,7 +97,7 @@ func (m *session) run(previous *session) {
 	var parts sync.WaitGroup
 	for _, run := range []func(context.Context){
 		m.copier.Run, m.forwarder.Run, m.survey.Run, m.groups.Run, prober.Run,
-		m.watchForeignWrites, m.resumePromotions, m.watchLeftBehind,
+		m.watchForeignWrites, m.resumePromotions, m.watchLeftBehind, m.watchSpace,
 	} {
 		parts.Go(func() { run(m.ctx) })
 	}

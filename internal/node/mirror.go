@@ -29,6 +29,7 @@ func (n *Node) openMirrors() {
 		ForwardBytes: n.budgets.Memory.Requests / 4,
 		Store:        n.storage.storeBatches,
 		MemoryLimit:  n.budgets.Memory.Limit,
+		ShortOfSpace: n.store.PausesMirrors,
 		AdmitCommand: n.admitMirrorCommand,
 		Refresh:      func(ctx context.Context) error { return catchUpWithController(ctx, metadata) },
 		Submit: func(ctx context.Context, c state.Change) error {

@@ -41,6 +41,8 @@ type Lag struct {
 	SourceRecords  int64 `json:"source_records"` // offsets between the source's start and end, as far as known
 	BytesPerSecond int64 `json:"bytes_per_second"`
 	RemainingMs    int64 `json:"remaining_ms"` // estimated time until it has caught up, or Unknown
+	// IdleMs is how long none of the partitions that are behind has made progress.
+	IdleMs int64 `json:"idle_ms,omitempty"`
 }
 
 // Topic is the status of a mirrored or promoted topic.
@@ -81,6 +83,8 @@ type Partition struct {
 	// LagMs is how long ago the source had nothing that is not committed here, or Unknown. It is 0 while the
 	// partition is level with a source that answers, and grows while the source does not.
 	LagMs int64 `json:"lag_ms"`
+	// IdleMs is how long nothing has been copied, if the source has more. Waiting for the throttle does not count.
+	IdleMs int64 `json:"idle_ms,omitempty"`
 
 	// Recent rates.
 	BytesPerSecond         float64 `json:"bytes_per_second,omitempty"`

@@ -29,6 +29,13 @@ func (p *pacer) charge(bytes int, began time.Time) time.Time {
 	return p.paid
 }
 
+// idle returns for how long the limit has not held the lanes back.
+func (p *pacer) idle(now time.Time) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return max(now.Sub(p.paid), 0)
+}
+
 // limit lowers the size of a fetch to what is allowed in a quarter of a second.
 func (p *pacer) limit(bytes int32) int32 {
 	if p.bytesPerSecond <= 0 {

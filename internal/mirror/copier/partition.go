@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/mirror/state"
+	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -134,7 +135,9 @@ func (p *partition) delay(now time.Time) time.Duration {
 func (p *partition) maxBytes() int32 {
 	switch p.cursor.stage {
 	case copying:
-		return 0
+		if !errors.Is(p.health.failure, log.ErrMirrorPaused) { // or the batches would be dropped
+			return 0
+		}
 	case tracing:
 		return searchBytes
 	case comparing:

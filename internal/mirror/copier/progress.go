@@ -64,6 +64,9 @@ func (c *Copier) Progress(id protocol.TopicIDPartition) (api.Partition, bool) {
 	if !m.contact.IsZero() {
 		out.ContactMs, out.SourceStart, out.SourceEnd = m.contact.UnixMilli(), p.cursor.sourceStart, p.cursor.sourceEnd
 	}
+	if offsets.HighWatermark < out.SourceEnd {
+		out.IdleMs = min(now.Sub(m.began), now.Sub(m.bytes.at), c.pacer.idle(now)).Milliseconds()
+	}
 	if err == nil {
 		err = p.problem(offsets, now)
 	}
