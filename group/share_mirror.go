@@ -137,3 +137,13 @@ func (c *Coordinator) shareHeartbeatRefreshed(
 		c.Mirrors.Refresh(position.Request{ID: id, Asker: position.Consumer}, join)
 	}, refuse)
 }
+
+// CopyDeleted deletes the share groups that have consumed nothing but a mirror's topics, now deleted. It must come
+// before TopicDeleted.
+func (c *Coordinator) CopyDeleted(topic protocol.TopicID) {
+	for shard := range c.Topics.GroupPartitions() {
+		c.shards.Write(shard, func(s *Shard, _ time.Time) runtime.Effects {
+			return runtime.Effects{Records: s.shares.DeleteVacant(topic)}
+		}, func(error) {}) // a group that stays is vacant, and expires
+	}
+}

@@ -38,6 +38,9 @@ func (d *decision) checkNamedConfigs(scope config.Scope, after map[string]string
 		_, err := config.ParseSubscription(after)
 		return err
 	}
+	if err := d.checkCallersMirror(); err != nil {
+		return err
+	}
 	if err := d.checkSQSConfigs(after); err != nil {
 		return err
 	}

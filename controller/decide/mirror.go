@@ -71,6 +71,8 @@ func (d *decision) applyMirrorChange(c *state.Change) error {
 		return d.setMirrorPhase(*m, c.Phase)
 	case len(c.Topics) > 0:
 		return d.followTopics(m, c.Topics)
+	case c.Queue != nil:
+		return d.noteQueue(m, *c.Queue)
 	case c.ACLs != nil:
 		return d.followACLs(m, c.ACLs)
 	case len(c.Transitions) > 0:
@@ -143,6 +145,12 @@ func (d *decision) deleteMirror(m *state.Mirror, withTopics bool) error {
 		default:
 			d.deleteTopic(d.view.TopicByID(t.ID))
 		}
+	}
+	if withTopics {
+		d.removeCopiedACLs(m)
+	}
+	if err := d.releaseQueues(m, withTopics); err != nil {
+		return err
 	}
 	d.records = append(d.records, record.Of(&record.MirrorRemoval{Name: m.Name}))
 	return nil

@@ -3,6 +3,9 @@ package decide
 // This file keeps a mirror's topics and ACLs like the source's, and keeps users from changing what it follows.
 
 import (
+	"maps"
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -32,7 +35,24 @@ func (d *decision) followTopics(m *state.Mirror, topics []state.SourceTopic) err
 				"Topic %s cannot be mirrored: %s", source.Name, *protocol.ErrorMessage(err))
 		}
 	}
+	if slices.ContainsFunc(topics, func(t state.SourceTopic) bool {
+		return known[t.Name] != nil && t.Initial[minISRConfig] != ""
+	}) {
+		d.releaseELRs()
+	}
 	return nil
+}
+
+// configsToSet returns the followed configs of a topic, and those of its initial ones that it lacks.
+func (d *decision) configsToSet(source state.SourceTopic) map[string]string {
+	set, present := map[string]string{}, d.view.Config(config.Topic, source.Name)
+	maps.Copy(set, source.Configs)
+	for name, value := range source.Initial {
+		if _, has := present[name]; !has {
+			set[name] = value
+		}
+	}
+	return set
 }
 
 func (d *decision) createMirroredTopic(m *state.Mirror, source state.SourceTopic, alike map[string]string) error {
@@ -43,7 +63,7 @@ func (d *decision) createMirroredTopic(m *state.Mirror, source state.SourceTopic
 		return errTooManyPartitions
 	}
 	t := kmsg.CreateTopicsRequestTopic{Topic: source.Name, NumPartitions: source.Partitions, ReplicationFactor: -1}
-	for name, value := range source.Configs {
+	for name, value := range d.configsToSet(source) {
 		t.Configs = append(t.Configs, kmsg.CreateTopicsRequestTopicConfig{Name: name, Value: &value})
 	}
 	var created kmsg.CreateTopicsResponseTopic
@@ -76,8 +96,9 @@ func (d *decision) updateMirroredTopic(t *state.Topic, source state.SourceTopic)
 func (d *decision) followConfigs(source state.SourceTopic) error {
 	type change = kmsg.IncrementalAlterConfigsRequestResourceConfig
 	var changes []change
-	for _, name := range sortedKeys(source.Configs) {
-		changes = append(changes, change{Name: name, Value: new(source.Configs[name])})
+	set := d.configsToSet(source)
+	for _, name := range sortedKeys(set) {
+		changes = append(changes, change{Name: name, Value: new(set[name])})
 	}
 	for _, name := range sortedKeys(d.view.Config(config.Topic, source.Name)) {
 		if _, kept := source.Configs[name]; !kept && state.FollowedConfig(name) {

@@ -35,12 +35,13 @@ type Topic struct {
 	Name       string
 	ID         protocol.TopicID
 	Partitions int32
+	Mirrored   bool // its records come from a mirror's source
 }
 
 // Versions are counters that start at 1 and grow with each change. They are local to a process.
 type Versions struct {
 	Topics  int64 // a topic was created or deleted, or got more partitions, or an ACL changed
-	Configs int64 // a group or broker config changed
+	Configs int64 // a group or broker config changed, or a mirror
 }
 
 // MetadataHash summarizes those of the named topics that exist, for a group's metadata record

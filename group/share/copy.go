@@ -52,7 +52,56 @@ func (gs *Groups) copiedStarts(id string) copiedStarts {
 }
 
 // TakesCopies reports whether a mirror may set the start offsets of a group.
-func (gs *Groups) TakesCopies(id string) bool { return !gs.Exists(id) || gs.copiedStarts(id) != nil }
+func (gs *Groups) TakesCopies(id string) bool {
+	g, isShareGroup := gs.groups.Get(id)
+	return !gs.Exists(id) || gs.copiedStarts(id) != nil || isShareGroup && gs.isVacant(g)
+}
+
+// isVacant reports whether a group has no member, and no position in a topic that exists. A copy then undoes nothing.
+func (gs *Groups) isVacant(g *group) bool {
+	p, cluster := or(g.partitions.Get(), partitionStates{}), gs.Cluster()
+	for _, set := range []topicSet{p.initializing, p.initialized} {
+		for topic := range set {
+			if _, exists := cluster.TopicByID(topic); exists {
+				return false
+			}
+		}
+	}
+	return g.isEmpty()
+}
+
+// reopenForCopies lets a vacant queue go on taking copies when it takes up a mirrored successor of its topic. That has
+// the same records again, and only the source knows which are finished.
+func (c *change) reopenForCopies(next partitionStates) {
+	if c.info.copied != nil || !c.gs.isVacant(c.g) {
+		return
+	}
+	for id := range next.initializing {
+		if t, _ := c.cluster.TopicByID(id); t.Mirrored {
+			c.info.copied = copiedStarts{}
+			c.write(groupRecord, c.info.encode())
+			return
+		}
+	}
+}
+
+// DeleteVacant returns the tombstones of the vacant groups without configs that have consumed a deleted topic, as far
+// as they go into one write.
+func (gs *Groups) DeleteVacant(topic protocol.TopicID) (records []runtime.Record) {
+	size := 0
+	for id, g := range gs.groups.All() {
+		if p := g.partitions.Get(); p == nil || !p.hasTopic(topic) || isQueue(gs.Cluster(), id) || !gs.isVacant(g) {
+			continue
+		}
+		for _, r := range gs.Delete(id) {
+			records, size = append(records, r), size+kind.RecordSize(r)
+		}
+		if size > kind.MaxExpireBytes {
+			break
+		}
+	}
+	return records
+}
 
 // Copied returns a group's initialized partitions, each with the start offset that a mirror gave it, or NoOffset.
 func (gs *Groups) Copied(id string) position.Group {

@@ -70,6 +70,7 @@ func (c *change) initializeAdded() bool {
 	if next.initializing == nil || len(next.encode()) > 2*kind.MaxExpireBytes {
 		return false
 	}
+	c.reopenForCopies(next)
 	c.setPartitions(next)
 	return true
 }

@@ -165,10 +165,11 @@ func (s *mirrorSide) expectQueueAt(queue string, want int64) {
 func TestMirroredGroupsIncludeQueues(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newGroupsRig(t, 1)
-		r.source.all.createQueue(t, admin.QueueSpec{Name: "standby", Topic: "t"}, "ottla.share.ttl.ms=3600000")
+		r.source.all.createQueue(t, admin.QueueSpec{Name: "standby", Topic: "t"}, "ottla.share.ttl.ms=3600000",
+			"ottla.sqs.move.cancel=x")
 		r.create()
 		r.source.all.finishJobs(t, "standby", 5, kgo.AckAccept)
-		r.awaitGroupWarning("not copied: ottla.share.ttl.ms.")
+		r.awaitGroupWarning("not copied: ottla.sqs.move.cancel.")
 
 		r.source.all.createQueue(t, admin.QueueSpec{Name: "moving", Topic: "t"})
 		r.source.all.finishJobs(t, "moving", 3, kgo.AckAccept)
@@ -181,7 +182,7 @@ func TestMirroredGroupsIncludeQueues(t *testing.T) {
 		r.must(api.Request{Op: api.Promote, Force: true})
 		r.target.all.finishJobs(t, "standby", 1, kgo.AckReject)
 		time.Sleep(5 * time.Second)
-		r.awaitGroupWarning("not copied: ottla.share.ttl.ms.")
+		r.awaitGroupWarning("not copied: ottla.sqs.move.cancel.")
 		r.target.expectQueueAt("standby", 6)
 		r.target.all.expectEndOffset(t, "dlq.standby", 1)
 	})

@@ -191,7 +191,7 @@ func TestMirrorPlanListsEverythingInTheWay(t *testing.T) {
 func TestMirrorPlanCountsAndWarns(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newSurveyRig(t, "", "authorizer.class.name= super.users=")
-		r.source.createTopic("t", 2, "ottla.durability", "memory")
+		r.source.createTopic("t", 2, "local.retention.ms", "1000")
 		r.source.fill(r.source.all, "t", 0, 20)
 		r.target.createTopic("ours", 1)
 		r.addACLs(mirrorDescribesCluster, "allow mirror all topic *", "allow mirror describe group open",
@@ -217,7 +217,7 @@ func TestMirrorPlanCountsAndWarns(t *testing.T) {
 			plan.ACLs != 7 || !slices.Equal(plan.UsersToCreate, []string{"alice", "bob", "mirror"}) {
 			t.Errorf("got %+v", plan)
 		}
-		r.expectFindings(plan.Warnings, "ottla.durability=memory", "enforces none", "also match topic ours",
+		r.expectFindings(plan.Warnings, "local.retention.ms=1000", "enforces none", "also match topic ours",
 			"User:alice may administer", "Group closed", "Access keys", "quotas")
 		r.expectTopics("ours 1")
 	})

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -121,12 +122,30 @@ func (m *session) delete(ctx context.Context, req api.Request) (api.Response, er
 		if refused, err := m.checkDeletion(ctx); err != nil || len(refused) > 0 {
 			return api.Response{Refused: refused}, err
 		}
+		if refused := m.checkReaders(ctx, req); len(refused) > 0 {
+			return api.Response{Refused: refused}, nil
+		}
 	}
 	err := m.Submit(ctx, state.Change{Delete: &state.Deletion{Topics: req.DeleteTopics}})
 	if err == nil {
 		m.spread(ctx)
 	}
 	return api.Response{}, err
+}
+
+// checkReaders refuses to delete the topics under running consumers. A later mirror would take their groups for moved,
+// and not give them the source's positions.
+func (m *session) checkReaders(ctx context.Context, req api.Request) (refused []api.Finding) {
+	if !req.DeleteTopics {
+		return nil
+	}
+	for _, g := range m.callAll(ctx, call{Report: true}).Report.Groups {
+		if g.ReadsCopy {
+			refused = append(refused, api.Finding{Group: g.Name, Text: fmt.Sprintf(
+				"Group %s still has members here. Stop them first, or add --force.", protocol.Printable(g.Name))})
+		}
+	}
+	return refused
 }
 
 // syncGroupsBriefly copies the groups' offsets a last time, for a command that must work without the source too.

@@ -48,6 +48,9 @@ func (n *Node) openGroups() {
 		shards.apply(img, d)
 		for _, c := range d.Topics {
 			if c.New == nil && c.Old.Name != group.Topic {
+				if c.Old.FromMirror && d.Mirrors {
+					groups.CopyDeleted(c.Old.ID)
+				}
 				groups.TopicDeleted(c.Old.Name, c.Old.ID)
 			}
 		}

@@ -52,7 +52,7 @@ func (m *groupMetadata) apply(img *image.Image, d *image.Delta) {
 	}) {
 		next.versions.Topics++
 	}
-	if slices.ContainsFunc(d.Configs, func(c image.ConfigChange) bool { return c.Scope != config.Topic }) {
+	if d.Mirrors || slices.ContainsFunc(d.Configs, func(c image.ConfigChange) bool { return c.Scope != config.Topic }) {
 		next.versions.Configs++
 	}
 	m.current.Store(&next)
@@ -75,25 +75,26 @@ func (c *groupCluster) Config(group string) config.Values {
 	return v
 }
 
-func (c *groupCluster) Topic(name string) (kind.Topic, bool) { return groupTopic(c.img.Topic(name)) }
+func (c *groupCluster) Topic(name string) (kind.Topic, bool) { return c.groupTopic(c.img.Topic(name)) }
 
 func (c *groupCluster) TopicByID(id protocol.TopicID) (kind.Topic, bool) {
-	return groupTopic(c.img.TopicByID(id))
+	return c.groupTopic(c.img.TopicByID(id))
 }
 
 func (c *groupCluster) AllTopics() iter.Seq[kind.Topic] {
 	return func(yield func(kind.Topic) bool) {
 		for t := range c.img.Topics() {
-			if topic, _ := groupTopic(t); !yield(topic) {
+			if topic, _ := c.groupTopic(t); !yield(topic) {
 				return
 			}
 		}
 	}
 }
 
-func groupTopic(t *image.Topic) (kind.Topic, bool) {
+func (c *groupCluster) groupTopic(t *image.Topic) (kind.Topic, bool) {
 	if t == nil {
 		return kind.Topic{}, false
 	}
-	return kind.Topic{Name: t.Name, ID: t.ID, Partitions: int32(len(t.Partitions))}, true
+	mirrored := c.img.MirroredTopic(t.ID).Mirrored()
+	return kind.Topic{Name: t.Name, ID: t.ID, Partitions: int32(len(t.Partitions)), Mirrored: mirrored}, true
 }

@@ -18,12 +18,15 @@ type groupConfig struct {
 	shareVersion int16
 	leasing      bool
 	queue.Settings
+	// suspendsTTL says that the group has a TTL, but that the topic is a mirror's copy, whose source applies it.
+	suspendsTTL bool
 	offsetReset string
 	scanner     func() (*scan.Scanner, error) // parses the filter on first use
 }
 
 // configCache keeps a group's parsed configs until the metadata changes.
 type configCache struct {
+	topic  protocol.TopicID // zero if the cache is not a partition's
 	cached atomic.Pointer[groupConfig]
 	// leasing says that the partition serves leases, and so needs the scheduler. It is never cleared.
 	leasing atomic.Bool
@@ -39,6 +42,9 @@ func (c *configCache) get(cluster kind.Cluster, group string) *groupConfig {
 	g := &groupConfig{
 		version: version, shareVersion: shareVersion, leasing: leasing, Settings: scan.Settings(values),
 		offsetReset: values.String("share.auto.offset.reset"),
+	}
+	if t, _ := cluster.TopicByID(c.topic); t.Mirrored && g.expires() {
+		g.suspendsTTL, g.TTLHeaders, g.TTLMs = true, false, 0
 	}
 	g.DeadLetters = g.DeadLetters && shareVersion >= protocol.DeadLettersLevel
 	g.LongHolds = g.LongHolds || leasing && !g.Scans()
@@ -68,4 +74,4 @@ func (g *groupConfig) end(o log.Offsets) protocol.Offset {
 }
 
 // expires reports whether records can expire, which they do without any consumer.
-func (g *groupConfig) expires() bool { return g.TTLHeaders || g.TTLMs > 0 }
+func (g *groupConfig) expires() bool { return g.TTLHeaders || g.TTLMs > 0 || g.suspendsTTL }

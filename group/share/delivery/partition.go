@@ -55,6 +55,7 @@ type partition struct {
 
 func newPartition(m *Manager, key state.Key, l Log) *partition {
 	p := &partition{m: m, key: key, log: l, since: l.Offsets().Since, usedAt: time.Now()}
+	p.configs.topic = key.TopicID
 	p.ctx, p.cancel = context.WithCancel(m.ctx)
 	return p
 }

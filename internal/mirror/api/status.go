@@ -116,7 +116,8 @@ type Group struct {
 	Name           string     `json:"name"`
 	State          GroupState `json:"state"`
 	ActiveOnSource bool       `json:"active_on_source,omitempty"`
-	CopiedMs       int64      `json:"copied_ms,omitempty"` // when the source had the offsets that are stored here
+	ReadsCopy      bool       `json:"reads_copy,omitempty"` // it has members here, and a topic that is not promoted
+	CopiedMs       int64      `json:"copied_ms,omitempty"`  // when the source had the offsets that are stored here
 }
 
 // OldestOffsetsMs returns when the oldest offsets of the groups were read from the source, or 0 if that is unknown.

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"ottla/controller/record"
 	"ottla/internal/mirror/position"
 	"ottla/internal/mirror/state"
 	"ottla/protocol"
@@ -21,12 +22,30 @@ func (f *Follower) owner() protocol.Principal {
 	return protocol.Principal{Type: state.PrincipalType, Name: f.link.Mirror.Name}
 }
 
-// isCopied reports whether a share group's config is safe on a standby. Push, expiry and move tasks would act on
-// records without a consumer here. Dead letters need one, as long as nothing expires.
-func isCopied(name string) bool {
+// isCopied reports whether a share group's config is safe on a standby. Push and move tasks would act on records
+// without a consumer here, and the source does not tell the URL and secret of push. A TTL is safe once all brokers
+// suspend it in mirrored topics.
+func isCopied(name string, level int16) bool {
 	has := func(prefix string) bool { return strings.HasPrefix(name, prefix) }
-	return config.Lookup(config.Group, name) != nil && !has("ottla.share.ttl.") && !has("ottla.sqs.move.") &&
-		(has("share.") || has("ottla.share.") || has("ottla.sqs.") || has("errors.deadletterqueue."))
+	switch d := config.Lookup(config.Group, name); {
+	case d == nil, d.Type == config.Password, has("ottla.sqs.move."):
+		return false
+	case has("ottla.share.ttl."):
+		return level >= record.LevelOfCustody
+	}
+	return has("share.") || has("ottla.share.") || has("ottla.sqs.") || has("errors.deadletterqueue.") ||
+		has("ottla.push.") && name != config.PushTopic // which changes only together with the URL
+}
+
+// noteQueue stores that the mirror copies a queue's configs, so that they can be deleted with its topics.
+func (f *Follower) noteQueue(ctx context.Context, group string, topics []string) error {
+	img := f.local.Image()
+	mirror, noted := img.CopiedQueue(group)
+	all := slices.Compact(slices.Sorted(slices.Values(slices.Concat(noted, topics))))
+	if img.MetadataLevel() < record.LevelOfCustody || mirror == f.link.Mirror.Name && slices.Equal(all, noted) {
+		return nil
+	}
+	return f.link.Submit(ctx, state.Change{Queue: &state.Queue{Group: group, Topics: all}})
 }
 
 // followConfigs reads the configs that are due, and copies those of share groups that have not moved.
@@ -52,7 +71,7 @@ func (f *Follower) followConfigs(ctx context.Context, ids []position.ID, thoroug
 				if st.configsAt.IsZero() { // the previous coordinator may have died between a change and its rewind
 					f.refiltered.Store(id.Name, true)
 				}
-				st.configsErr = f.copyConfigs(ctx, id.Name, answer.configs, st.mirrored)
+				st.configsErr = f.copyConfigs(ctx, id.Name, answer.configs, st.topics, st.mirrored)
 			}
 		}
 		if st.configsErr == nil || isFinal(st.configsErr) {
@@ -62,13 +81,13 @@ func (f *Follower) followConfigs(ctx context.Context, ids []position.ID, thoroug
 }
 
 // refreshConfigs copies the configs of one share group. It leaves a refusal to the rounds, which report it.
-func (f *Follower) refreshConfigs(ctx context.Context, group string, mirrored bool) error {
+func (f *Follower) refreshConfigs(ctx context.Context, group string, topics []string, mirrored bool) error {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
 	answer := f.source.configs(ctx, []string{group})[group]
 	err := answer.err
 	if err == nil {
-		err = f.copyConfigs(ctx, group, answer.configs, mirrored)
+		err = f.copyConfigs(ctx, group, answer.configs, topics, mirrored)
 	}
 	if isFinal(err) {
 		return nil
@@ -78,7 +97,9 @@ func (f *Follower) refreshConfigs(ctx context.Context, group string, mirrored bo
 
 // copyConfigs makes a group's safe configs equal to the source's. Once none of its topics is mirrored, the configs
 // that it has belong to this cluster's users.
-func (f *Follower) copyConfigs(ctx context.Context, group string, theirs map[string]string, mirrored bool) error {
+func (f *Follower) copyConfigs(
+	ctx context.Context, group string, theirs map[string]string, topics []string, mirrored bool,
+) error {
 	ours, changes := f.local.Image().Config(config.Group, group), map[string]*string{}
 	for _, name := range differing(theirs, ours) {
 		changes[name] = new(theirs[name])
@@ -88,7 +109,13 @@ func (f *Follower) copyConfigs(ctx context.Context, group string, theirs map[str
 			changes[name] = nil
 		}
 	}
-	maps.DeleteFunc(changes, func(name string, _ *string) bool { return !isCopied(name) })
+	level := f.local.Image().MetadataLevel()
+	maps.DeleteFunc(changes, func(name string, _ *string) bool { return !isCopied(name, level) })
+	if len(theirs) > 0 && (len(ours) == 0 || mirrored) {
+		if err := f.noteQueue(ctx, group, topics); err != nil {
+			return fmt.Errorf("note the queue in this cluster: %w", err)
+		}
+	}
 	if len(changes) > 0 && (len(ours) == 0 || mirrored) {
 		err := f.local.AlterConfigs(ctx, f.owner(), group, changes)
 		if _, changed := changes[config.ShareFilter]; changed { // a change that timed out may take effect too
@@ -130,4 +157,15 @@ func (s scope) isMirrored(positions position.Set) bool {
 		}
 	}
 	return false
+}
+
+// topicsOf returns the mirror's topics among those of the positions.
+func (s scope) topicsOf(positions position.Set) (topics []string) {
+	for tp := range positions {
+		if s.topic(tp.Topic) != nil {
+			topics = append(topics, tp.Topic)
+		}
+	}
+	slices.Sort(topics)
+	return slices.Compact(topics)
 }

@@ -31,11 +31,11 @@ func TestAFailedRewindIsRepeated(t *testing.T) {
 		Store: store, Image: image.Empty,
 		AlterConfigs: func(context.Context, protocol.Principal, string, map[string]*string) error { return nil },
 	})
-	if f.copyConfigs(t.Context(), "q", map[string]string{config.ShareFilter: "new"}, true) == nil {
+	if f.copyConfigs(t.Context(), "q", map[string]string{config.ShareFilter: "new"}, nil, true) == nil {
 		t.Fatal("the failure is not reported")
 	}
 	for range 2 { // the configs no longer differ
-		if err := f.copyConfigs(t.Context(), "q", nil, true); err != nil || store.rewinds != 2 {
+		if err := f.copyConfigs(t.Context(), "q", nil, nil, true); err != nil || store.rewinds != 2 {
 			t.Fatalf("%d rewinds, want 2; error %v", store.rewinds, err)
 		}
 	}

@@ -104,7 +104,7 @@ func (f *Follower) refreshNow(ctx context.Context, req position.Request) outcome
 		return f.unstorable(id, err)
 	}
 	if id.Share && len(theirs) > 0 && !g.Closed {
-		if err := f.refreshConfigs(ctx, id.Name, s.isMirrored(theirs)); err != nil {
+		if err := f.refreshConfigs(ctx, id.Name, s.topicsOf(theirs), s.isMirrored(theirs)); err != nil {
 			return f.unreadable(req, err)
 		}
 	}

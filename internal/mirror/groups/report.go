@@ -37,6 +37,7 @@ type status struct {
 	err     error
 	failing outage
 
+	topics     []string          // those of the mirror in which it has positions
 	configs    map[string]string // the source's
 	configsAt  time.Time
 	configsErr error
@@ -85,12 +86,13 @@ func (st *status) observe(s scope, at time.Time, theirs position.Set, g position
 	if now.moved == st.moved && now.movedSum != st.movedSum {
 		st.conflictAt = at
 	}
-	st.observation, st.readAt = now, at
+	st.observation, st.readAt, st.topics = now, at, s.topicsOf(theirs)
 }
 
 func (st *status) describe(id position.ID, sourceUp, waits bool) api.Group {
 	g := api.Group{Name: id.Name, State: api.GroupCopied}
 	g.ActiveOnSource = sourceUp && (st.members || st.opaque && time.Since(st.changedAt) < activeWindow)
+	g.ReadsCopy = st.membersHere && st.mirrored
 	if !st.copiedAt.IsZero() {
 		g.CopiedMs = st.copiedAt.UnixMilli()
 	}

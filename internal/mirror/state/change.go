@@ -21,6 +21,7 @@ type Change struct {
 
 	Topics      []SourceTopic `json:"topics,omitempty"`
 	ACLs        *ACLChange    `json:"acls,omitempty"`
+	Queue       *Queue        `json:"queue,omitempty"`
 	Transitions []Transition  `json:"transitions,omitempty"`
 	Stops       []Stop        `json:"stops,omitempty"`
 	Warnings    []Warning     `json:"warnings,omitempty"`
@@ -43,9 +44,10 @@ func (a *Alteration) Apply(m Mirror) *Mirror {
 	return &m
 }
 
-// Deletion removes a mirror. Promoted topics and copied ACLs stay. It is refused while a topic is promoting.
+// Deletion removes a mirror. Promoted topics stay. It is refused while a topic is promoting.
 type Deletion struct {
-	// Topics deletes the topics that are not promoted. Without it, such a topic refuses the deletion.
+	// Topics deletes the topics that are not promoted, with the queues and ACLs that were copied for them. Without
+	// it, such a topic refuses the deletion.
 	Topics bool `json:"topics,omitempty"`
 }
 
@@ -57,6 +59,14 @@ type SourceTopic struct {
 	Partitions int32            `json:"partitions"`
 	// Configs has the followed configs that the topic is to set. Its other followed configs are removed.
 	Configs map[string]string `json:"configs,omitempty"`
+	// Initial has the configs that the topic is to set unless it has a value; see InitialConfig.
+	Initial map[string]string `json:"initial,omitempty"`
+}
+
+// Queue says that the mirror copies the configs of a share group, which consumes the topics.
+type Queue struct {
+	Group  string   `json:"group"`
+	Topics []string `json:"topics"`
 }
 
 // ACLChange follows the source's ACLs. The mirror owns those that it has added, and removes no others.

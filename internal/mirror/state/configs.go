@@ -5,12 +5,7 @@ package state
 const PrincipalType = "Mirror"
 
 // FollowedConfig reports whether a mirrored topic takes a config from its source. Those are the configs that say
-// which records the topic accepts and how long it keeps them. The others stay this cluster's:
-//
-//   - Throttles, tiering, flushing and durability depend on its brokers and disks. So does min.insync.replicas,
-//     because the replication factor is not copied.
-//   - Schema checks refer to a registry that is not copied.
-//   - ottla.sqs.owned would let the SQS API delete the copy.
+// which records the topic accepts and how long it keeps them. See InitialConfig for the others.
 func FollowedConfig(key string) bool {
 	switch key {
 	case "cleanup.policy", "retention.ms", "retention.bytes", "ottla.retention",
@@ -21,6 +16,18 @@ func FollowedConfig(key string) bool {
 		"max.message.bytes", "max.decompressed.message.bytes", "ottla.validation",
 		"message.timestamp.type", "message.timestamp.before.max.ms", "message.timestamp.after.max.ms",
 		"errors.deadletterqueue.group.enable", "ottla.sqs.redrive.enable":
+		return true
+	}
+	return false
+}
+
+// InitialConfig reports whether a mirrored topic takes a config from its source only while it has no value here.
+// Users may change those, because most depend on this cluster's brokers and disks. The remaining configs are never
+// copied: throttles name brokers, tiering and tables need an object store, and schema checks a registry.
+func InitialConfig(key string) bool {
+	switch key {
+	case "min.insync.replicas", "unclean.leader.election.enable", "ottla.durability", "flush.messages", "flush.ms",
+		"file.delete.delay.ms", "ottla.sqs.owned":
 		return true
 	}
 	return false

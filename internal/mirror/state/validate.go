@@ -26,6 +26,7 @@ func (c *Change) Validate() error {
 	parts := []bool{
 		c.Create != nil, c.Alter != nil, c.Delete != nil, c.Phase != "", c.ACLs != nil, len(c.Warnings) > 0,
 		len(c.Topics) > 0, len(c.Transitions) > 0, len(c.Stops) > 0, len(c.Compactions) > 0, len(c.LeftBehind) > 0,
+		c.Queue != nil,
 	}
 	switch first := slices.Index(parts, true); {
 	case len(c.Mirror) > maxNameBytes || protocol.ValidateTopicName(c.Mirror) != nil || c.Mirror[0] == '-':
@@ -88,6 +89,11 @@ func (t SourceTopic) validate() error {
 		return invalid("The internal topic %s cannot be mirrored.", t.Name)
 	case t.Partitions < 1:
 		return invalid("Topic %s cannot be mirrored without partitions.", t.Name)
+	}
+	for name := range t.Initial {
+		if !InitialConfig(name) {
+			return invalid("Topic %s cannot take %s from its source.", t.Name, name)
+		}
 	}
 	for name := range t.Configs {
 		if !FollowedConfig(name) {

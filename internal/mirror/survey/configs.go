@@ -32,13 +32,14 @@ type setting struct {
 // topicConfigs is what a topic of the source is to set here.
 type topicConfigs struct {
 	values  map[string]string
-	remarks []string // about what is not copied, without the topic's name
-	err     error    // if set, nothing else is
+	initial map[string]string // see state.InitialConfig
+	remarks []string          // about what is not copied, without the topic's name
+	err     error             // if set, nothing else is
 }
 
 // readConfigs returns an entry for each of at most topicsPerRequest topics.
 func readConfigs(
-	ctx context.Context, from kmsg.Requestor, topics []*source.Topic, here config.Values,
+	ctx context.Context, from kmsg.Requestor, topics []*source.Topic, v *view,
 ) (map[string]topicConfigs, error) {
 	req, all := kmsg.NewPtrDescribeConfigsRequest(), map[string]topicConfigs{}
 	for _, t := range topics {
@@ -57,7 +58,8 @@ func readConfigs(
 		answer := answers[t.Name]
 		c := topicConfigs{err: kerr.ErrorForCode(answer.ErrorCode)}
 		if c.err == nil {
-			c = translate(settingsOf(answer), here)
+			c = translate(settingsOf(answer), v.here)
+			v.chooseInitial(t.Name, &c)
 		}
 		if errors.Is(c.err, kerr.TopicAuthorizationFailed) {
 			c.err = lacks("DescribeConfigs", t.Name)
@@ -97,7 +99,7 @@ func translate(settings map[string]setting, here config.Values) topicConfigs {
 			return topicConfigs{err: err}
 		}
 	}
-	c := topicConfigs{values: map[string]string{}}
+	c := topicConfigs{values: map[string]string{}, initial: map[string]string{}}
 	for name, s := range settings {
 		if remark := c.take(name, s, here); remark != "" {
 			c.remarks = append(c.remarks, remark)
@@ -125,6 +127,8 @@ func (c *topicConfigs) take(name string, s setting, here config.Values) (remark 
 			return fmt.Sprintf("ottla does not accept %s=%.100s, so %s applies", name, s.value, local)
 		}
 		c.values[name] = s.value
+	case state.InitialConfig(name) && (s.explicit || weaker(name, local, s.value)) && d.Validate(s.value) == nil:
+		c.initial[name] = s.value
 	case !differs || strings.HasSuffix(name, ".throttled.replicas"):
 	case config.IsSchemaConfig(name):
 		return fmt.Sprintf("%s is not copied; set it here once this cluster's registry has the schemas", name)
@@ -138,7 +142,7 @@ func (c *topicConfigs) take(name string, s setting, here config.Values) (remark 
 // weaker reports whether a value here protects records less than the source's other value.
 func weaker(name, here, there string) bool {
 	switch name {
-	case "min.insync.replicas":
+	case minISRConfig:
 		return number(here) < number(there)
 	case "unclean.leader.election.enable":
 		return strings.EqualFold(here, "true")

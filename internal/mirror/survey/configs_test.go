@@ -34,7 +34,8 @@ func TestATopicBehavesAsOnTheSource(t *testing.T) {
 		"our default size":      {here: "log.retention.bytes=1000", want: "retention.bytes=-1"},
 		"tombstones for good":   {defaults: "delete.retention.ms=-1", want: "delete.retention.ms=3153600000000"},
 		"our unclean elections": {
-			defaults: "unclean.leader.election.enable=false", here: "unclean.leader.election.enable=true", says: "not copied",
+			defaults: "unclean.leader.election.enable=false", here: "unclean.leader.election.enable=true",
+			want: "unclean.leader.election.enable=false",
 		},
 		"Kafka 2": {
 			defaults: timestamp + "difference.max.ms" + unlimited, want: timestamp + "after.max.ms" + unlimited,
@@ -46,7 +47,7 @@ func TestATopicBehavesAsOnTheSource(t *testing.T) {
 		"throttle":       {explicit: "leader.replication.throttled.replicas=0:7"},
 		"unknown":        {explicit: "redpanda.remote.read=true", says: "no setting redpanda.remote.read"},
 		"invalid":        {explicit: "segment.bytes=100", says: "does not accept segment.bytes=100"},
-		"more replicas":  {defaults: "min.insync.replicas=2", says: "min.insync.replicas=2 is not copied"},
+		"more replicas":  {defaults: "min.insync.replicas=2", want: "min.insync.replicas=2"},
 		"fewer replicas": {defaults: "min.insync.replicas=1", here: "min.insync.replicas=2"},
 		"tiering":        {explicit: "remote.storage.enable=true", says: "is not copied"},
 		"schemas":        {explicit: "ottla.schema.value.validation=id", says: "registry"},
@@ -58,6 +59,7 @@ func TestATopicBehavesAsOnTheSource(t *testing.T) {
 			settings[key] = setting{value, pairs(c.explicit)[key] != ""}
 		}
 		got := translate(settings, config.Values{Static: pairs(c.here)})
+		maps.Copy(got.values, got.initial)
 		says := strings.Join(got.remarks, "")
 		if got.err != nil || !maps.Equal(got.values, pairs(c.want)) || !strings.Contains(says, c.says) ||
 			c.says == "" && says != "" {

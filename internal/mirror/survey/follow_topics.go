@@ -50,10 +50,10 @@ func (f *Follower) followTopics(ctx context.Context, v *view, due []*source.Topi
 		from = []kmsg.Requestor{f.link.Client.Broker(int(slices.Min(v.cluster.Brokers))), f.link.Client}
 	}
 	for topics := range slices.Chunk(due, topicsPerRequest) {
-		configs, err := readConfigs(ctx, from[0], topics, v.here)
+		configs, err := readConfigs(ctx, from[0], topics, v)
 		if err != nil && len(from) > 1 {
 			from = from[1:]
-			configs, err = readConfigs(ctx, from[0], topics, v.here)
+			configs, err = readConfigs(ctx, from[0], topics, v)
 		}
 		if err != nil {
 			return err
@@ -74,13 +74,14 @@ func (f *Follower) differences(v *view, topics []*source.Topic, configs map[stri
 			c.err = f.awaitSameTopic(t.Name, !maps.Equal(c.values, current))
 		}
 		if f.remarks[t.Name] = c.remarks; c.err != nil {
-			f.failures[t.Name], c.values = c.err, current // an existing topic still gets its new partitions
+			f.failures[t.Name], c.values, c.initial = c.err, current, nil // an existing topic still gets its new partitions
 		}
 		switch own := v.own[t.Name]; {
 		case own == nil && c.err != nil, own != nil && own.Phase == state.Promoting:
-		case v.newPartitions(t.Name) > 0, !maps.Equal(c.values, current):
-			changed = append(changed,
-				state.SourceTopic{Name: t.Name, SourceID: t.ID, Partitions: int32(len(t.Partitions)), Configs: c.values})
+		case v.newPartitions(t.Name) > 0, !maps.Equal(c.values, current), len(c.initial) > 0:
+			changed = append(changed, state.SourceTopic{
+				Name: t.Name, SourceID: t.ID, Partitions: int32(len(t.Partitions)), Configs: c.values, Initial: c.initial,
+			})
 		}
 	}
 	return changed

@@ -101,7 +101,7 @@ func (p *planner) checkTopics(ctx context.Context) {
 	remarks := map[string][]string{}
 	for topics := range slices.Chunk(p.topics, topicsPerRequest) {
 		denied, fetchErr := unreadable(ctx, p.brokers[0], topics)
-		configs, configsErr := readConfigs(ctx, p.brokers[0], topics, p.here)
+		configs, configsErr := readConfigs(ctx, p.brokers[0], topics, p.view)
 		p.refused.add("", fetchErr)
 		p.refused.add("", configsErr)
 		if fetchErr != nil || configsErr != nil {

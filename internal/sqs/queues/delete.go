@@ -33,7 +33,9 @@ func (d *Directory) delete(ctx context.Context, c *api.Call, cl *kgo.Client, nam
 		return api.ErrNoQueue
 	}
 	parts := admin.QueueParts{Name: name, Configs: group.Override}
-	if madeBySQS(group) && d.values(img, config.Topic, name).Bool(ownedConfig) {
+	t := img.Topic(name)
+	isCopy := t != nil && img.MirroredTopic(t.ID).Mirrored() // after a failure of the source, the only one
+	if madeBySQS(group) && d.values(img, config.Topic, name).Bool(ownedConfig) && !isCopy {
 		shared, err := d.othersUse(ctx, name)
 		if err == nil && !shared {
 			parts.Topic, err = name, d.require(c, protocol.OpDelete, onTopic(name))

@@ -1,0 +1,162 @@
+package cluster
+
+import (
+	"maps"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla"
+	"ottla/internal/admin"
+	"ottla/internal/mirror/api"
+)
+
+// explicitConfigs returns the configs that a topic or group sets itself.
+func (s *mirrorSide) explicitConfigs(kind kmsg.ConfigResourceType, name string) map[string]string {
+	s.t.Helper()
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kind, ResourceName: name}}
+	resp, err := req.RequestWith(s.t.Context(), s.all.client(s.t))
+	if err != nil || resp.Resources[0].ErrorCode != 0 {
+		s.t.Fatalf("%+v: %v", resp, err)
+	}
+	set := map[string]string{}
+	for _, c := range resp.Resources[0].Configs {
+		if c.Source == kmsg.ConfigSourceDynamicTopicConfig || c.Source == kmsg.ConfigSourceGroupConfig {
+			set[c.Name] = *c.Value
+		}
+	}
+	return set
+}
+
+func TestMirrorRehearsalLeavesNoQueueOrOffset(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newGroupsRig(t, 1)
+		r.source.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"})
+		r.source.resetGroup("g", 2)
+		r.create()
+		r.target.all.finishJobs(t, "q", 1, kgo.AckAccept)
+		r.target.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"}, "ottla.share.delay.ms=5")
+		r.target.consumeNext("g", 2)
+
+		running := r.target.all.client(t, kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
+		running.PollRecords(t.Context(), 1)
+		deletion := api.Request{Op: api.Delete, DeleteTopics: true}
+		if resp, err := r.ask(deletion); err != nil || len(resp.Refused) != 1 {
+			t.Fatalf("with a running consumer: %+v, %v", resp, err)
+		}
+		running.Close()
+		r.must(deletion)
+		time.Sleep(time.Second)
+		same(t, "the queue's configs", r.target.explicitConfigs(kmsg.ConfigResourceTypeGroupConfig, "q"), map[string]string{})
+		if groups, err := r.target.all.admin(t).ListGroups(t.Context()); err != nil || groups["q"].Group != "" {
+			t.Errorf("groups %v: %v", groups.Groups(), err)
+		}
+
+		r.source.all.finishJobs(t, "q", 8, kgo.AckAccept)
+		r.source.resetGroup("g", 1)
+		r.create()
+		r.must(api.Request{Op: api.Promote})
+		r.target.expectQueueAt("q", 8)
+		r.target.consumeNext("g", 1)
+	})
+}
+
+func TestMirrorGivesAQueueItsPositionInATopicThatIsCopiedAnew(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newGroupsRig(t, 1)
+		r.source.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"})
+		r.create()
+		r.target.all.finishJobs(t, "q", 1, kgo.AckAccept)
+		r.source.all.finishJobs(t, "q", 8, kgo.AckAccept)
+		if _, err := r.target.all.admin(t).DeleteTopic(t.Context(), "t"); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(20 * time.Second)
+		r.must(api.Request{Op: api.Promote})
+		r.target.expectQueueAt("q", 8)
+	})
+}
+
+func TestMirrorRehearsalLeavesNoACL(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		promote []string
+		left    int
+	}{"nothing promoted": {nil, 1}, "one topic promoted": {[]string{"a"}, 3}} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newMirrorRig(t, 1, 1, func(r *mirrorRig) {
+					r.source.configure = func(c *ottla.Config) {
+						c.Properties = map[string]string{"super.users": "User:ANONYMOUS",
+							"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+					}
+					r.target.configure = r.source.configure
+				})
+				allow := func(s *mirrorSide, b *kadm.ACLBuilder) {
+					b.Allow("User:app").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
+					if _, err := s.all.admin(t).CreateACLs(t.Context(), b); err != nil {
+						t.Fatal(err)
+					}
+				}
+				r.source.createTopic("a", 1)
+				r.source.createTopic("b", 1)
+				allow(r.source, kadm.NewACLs().Topics("a", "b").Groups("g"))
+				allow(r.target, kadm.NewACLs().Topics("own"))
+				r.create()
+				if c.promote != nil {
+					r.must(api.Request{Op: api.Promote, Topics: c.promote})
+				}
+				r.must(api.Request{Op: api.Delete, DeleteTopics: true})
+				all := kadm.NewACLs().AnyResource().Allow().AllowHosts().Operations().ResourcePatternType(kadm.ACLPatternAny)
+				found, err := r.target.all.admin(t).DescribeACLs(t.Context(), all)
+				if err != nil || len(found[0].Described) != c.left {
+					t.Errorf("got %+v, want %d ACLs: %v", found, c.left, err)
+				}
+			})
+		})
+	}
+}
+
+func TestMirrorPromotesTopicsAndQueuesAsTheyWere(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newGroupsRig(t, 2)
+		r.source.createTopic("set", 1, "min.insync.replicas", "2", "ottla.sqs.owned", "true", "flush.ms", "5",
+			"unclean.leader.election.enable", "false", "cleanup.policy", "delete")
+		r.source.createTopic("wide", 1, "min.insync.replicas", "3")
+		queue := admin.QueueSpec{Name: "q", Topic: "t"}
+		r.source.all.createQueue(t, queue, "ottla.share.ttl.ms=600000", "ottla.share.ttl.action=drop",
+			"ottla.push.concurrency=3", `ottla.sqs.tags={"a":"b"}`)
+		r.create()
+		r.await("a remark", func(m api.Mirror) bool {
+			for _, w := range m.Warnings {
+				if strings.Contains(w.Text, "min.insync.replicas=3 is not copied") {
+					return true
+				}
+			}
+			return false
+		})
+		r.setReachable(false)
+		time.Sleep(11 * time.Minute)
+		r.target.expectQueueAt("q", 0) // the source may have raised the TTL
+		r.must(api.Request{Op: api.Promote, Force: true})
+		time.Sleep(time.Minute)
+		r.target.expectQueueAt("q", 20)
+		for name, kind := range map[string]kmsg.ConfigResourceType{
+			"set": kmsg.ConfigResourceTypeTopic, "q": kmsg.ConfigResourceTypeGroupConfig,
+		} {
+			got, want := r.target.explicitConfigs(kind, name), r.source.explicitConfigs(kind, name)
+			if !maps.Equal(got, want) || len(want) < 5 {
+				t.Errorf("%s has %v, want %v", name, got, want)
+			}
+		}
+	})
+}
