@@ -21,7 +21,7 @@ type schemaSettings struct {
 
 func newSchemaConfig(f *schemaFlags) *cobra.Command {
 	var s schemaSettings
-	var normalize bool
+	var normalize, validate bool
 	c := &cobra.Command{
 		Use:   "config [SUBJECT]",
 		Short: "Show or change the compatibility level and the mode",
@@ -35,6 +35,9 @@ argument, for the registry. Flags change them first.`,
 		RunE: func(c *cobra.Command, _ []string) error {
 			if c.Flags().Changed("normalize") {
 				s.config.Normalize = &normalize
+			}
+			if c.Flags().Changed("validate-new-schemas") {
+				s.config.ValidateNewSchemas = &validate
 			}
 			if err := s.check(c); err != nil {
 				return err
@@ -55,6 +58,8 @@ argument, for the registry. Flags change them first.`,
 		"`LEVEL`: none, backward, forward or full; the last three also with -transitive")
 	c.Flags().StringVar((*string)(&s.mode), "mode", "", "`MODE`: readwrite, readonly, readonly-override or import")
 	c.Flags().BoolVar(&normalize, "normalize", false, "normalize every new schema; --normalize=false turns it off")
+	c.Flags().BoolVar(&validate, "validate-new-schemas", true,
+		"refuse new flaws, such as a hyphen in an Avro namespace; --validate-new-schemas=false allows them")
 	c.Flags().BoolVar(&s.reset, "reset", false, "remove the mode and all other settings, so that inherited ones apply")
 	c.Flags().BoolVar(&s.force, "force", false, "allow --mode import where there are schemas already")
 	return c
@@ -123,6 +128,7 @@ func (f *schemaFlags) printSettings(c *cobra.Command, registry client.Client, su
 	if _, name := api.SplitSubject(subject); name != "" && isNewSubject(ctx, registry, subject) {
 		warnf(c, "subject %s has no versions yet", cell(subject))
 	}
-	return f.out.print(c, table{[]string{"compatibility", "mode", "normalize"},
-		[][]any{{config.Level, mode, config.Normalize != nil && *config.Normalize}}})
+	validate := config.ValidateNewSchemas == nil || *config.ValidateNewSchemas
+	return f.out.print(c, table{[]string{"compatibility", "mode", "normalize", "validate new schemas"},
+		[][]any{{config.Level, mode, config.Normalize != nil && *config.Normalize, validate}}})
 }

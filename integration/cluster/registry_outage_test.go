@@ -45,7 +45,7 @@ func TestTheRegistryHasNoTopicBeforeItsFirstChangeAndSurvivesAPowerCut(t *testin
 		n.expectRegistry(t, registerInt, `"id":1`)
 		n.expectRegistry(t, `PUT /config/s {"compatibility":"FULL"}`, "200")
 		after := startBubbleNode(t, disk.CrashClone(nil, 0), nil)
-		after.expectRegistry(t, registerLong, "409")
+		after.expectRegistry(t, registerLong, `409 {"error_code":40901`)
 	})
 }
 

@@ -24,7 +24,7 @@ const (
 	LevelNotConfigured    Code = 40408
 	ModeNotConfigured     Code = 40409
 	MethodNotAllowed      Code = 405
-	Incompatible          Code = 409
+	Incompatible          Code = 40901
 	Unprocessable         Code = 422
 	InvalidSchema         Code = 42201
 	InvalidVersion        Code = 42202

@@ -70,7 +70,7 @@ func (r Response) Err() error {
 	if json.Unmarshal(r.Body, &e) != nil || e.Code == 0 { // a proxy's page, or another server's
 		return Errorf(Code(r.Status), "HTTP status %d (%s)", r.Status, http.StatusText(r.Status))
 	}
-	if e.Code == 40901 { // newer releases of Confluent's registry
+	if e.Code == http.StatusConflict { // earlier releases, of Confluent's registry too
 		e.Code = Incompatible
 	}
 	return &e

@@ -21,7 +21,7 @@ func Parse(source schema.Source) (schema.Schema, error) {
 	s := &parsed{}
 	named := map[name]*node{}
 	for _, dependency := range source.Dependencies {
-		root, err := parseText(dependency.Text, named, false)
+		root, err := parseText(dependency.Text, named, schema.Strictness{})
 		if err != nil {
 			return nil, fmt.Errorf("reference %.100q: %w", dependency.Name, err)
 		}
@@ -30,7 +30,7 @@ func Parse(source schema.Source) (schema.Schema, error) {
 		}
 	}
 	var err error
-	if s.root, err = parseText(source.Text, named, source.Strict); err != nil {
+	if s.root, err = parseText(source.Text, named, source.Strictness()); err != nil {
 		return nil, err
 	}
 	p := newPrinter(canonical, s.referenced)

@@ -35,8 +35,8 @@ func (p *parser) checkDefaults() error {
 		if c.err != nil {
 			return p.errorf(f.defaultValue, "the default of the field %.100q: %w", f.name, c.err)
 		}
-		if !fits {
-			return p.invalidDefault(f, f.defaultValue)
+		if !fits && p.Refuses("default", f.record.space, f.record.simple, f.name) {
+			return p.invalidDefault(f.field, f.defaultValue)
 		}
 	}
 	return nil

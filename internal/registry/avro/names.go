@@ -65,9 +65,9 @@ func (p *parser) fullName(k kind, v *value, space string) (name, error) {
 		return name{}, p.errorf(v, "%w", errLongName)
 	case full.space == "" && kindOf(full.simple).isPrimitive():
 		return name{}, p.errorf(given, "%v is the name of a primitive type", given)
-	case p.strict && full.space != "":
+	case p.Strict && full.space != "":
 		for part := range strings.SplitSeq(full.space, ".") {
-			if err := p.checkName(cmp.Or(namespace, given), part); err != nil {
+			if err := p.checkNewName(cmp.Or(namespace, given), part); err != nil {
 				return name{}, err
 			}
 		}
@@ -79,16 +79,34 @@ func (p *parser) checkName(at *value, name string) error {
 	if len(name) > maxNameBytes {
 		return p.errorf(at, "%w", errLongName)
 	}
+	if !isName(name, unicode.MaxRune) {
+		return p.invalidName(at, name)
+	}
+	return p.checkNewName(at, name)
+}
+
+// checkNewName has the rule that only a new schema must keep.
+func (p *parser) checkNewName(at *value, name string) error {
+	if p.Strict && !isName(name, unicode.MaxASCII) && p.Refuses("name", name) {
+		return p.invalidName(at, name)
+	}
+	return nil
+}
+
+func isName(name string, maxRune rune) bool {
+	for i, r := range name {
+		if valid := r == '_' || unicode.IsLetter(r) || i > 0 && unicode.IsDigit(r); !valid || r > maxRune {
+			return false
+		}
+	}
+	return name != ""
+}
+
+func (p *parser) invalidName(at *value, name string) error {
 	if name == "" {
 		return p.errorf(at, "a name, or a part of one, is empty")
 	}
-	for i, r := range name {
-		valid := r == '_' || unicode.IsLetter(r) || i > 0 && unicode.IsDigit(r)
-		if !valid || p.strict && r > unicode.MaxASCII {
-			return p.errorf(at, "the name %.100q must consist of A-Z, a-z, _ and, after the first character, 0-9", name)
-		}
-	}
-	return nil
+	return p.errorf(at, "the name %.100q must consist of A-Z, a-z, _ and, after the first character, 0-9", name)
 }
 
 func (p *parser) aliases(v *value) ([]string, error) {
@@ -122,10 +140,8 @@ func (p *parser) typeAliases(v *value, space string) ([]name, error) {
 	for _, text := range texts {
 		alias := qualify(text, "")
 		alias.space = cmp.Or(alias.space, space) // also for ".Old", whose dot the canonical text drops
-		if p.strict {
-			if err := p.checkName(at, alias.simple); err != nil {
-				return nil, err
-			}
+		if err := p.checkNewName(at, alias.simple); err != nil {
+			return nil, err
 		}
 		aliases = append(aliases, alias)
 	}

@@ -15,15 +15,21 @@ var (
 
 // parser turns one text into nodes.
 type parser struct {
-	text   string
-	strict bool
-	named  map[name]*node // shared with the dependencies
+	schema.Strictness
+	text  string
+	named map[name]*node // shared with the dependencies
 
 	// These wait for finish, because they need the definitions of all names.
 	forward   []mention
 	redefined []mention
 	unions    []*union
-	defaults  []field
+	defaults  []recordField
+}
+
+// recordField is a field with the name of its record.
+type recordField struct {
+	record name
+	field
 }
 
 // mention is a named type at a place in the text.
@@ -32,12 +38,12 @@ type mention struct {
 	at   *value
 }
 
-func parseText(text string, named map[name]*node, strict bool) (*node, error) {
+func parseText(text string, named map[name]*node, strictness schema.Strictness) (*node, error) {
 	v, err := (&scanner{text: text, isSchema: true}).document()
 	if err != nil {
 		return nil, err
 	}
-	p := parser{text: text, strict: strict, named: named}
+	p := parser{Strictness: strictness, text: text, named: named}
 	root, err := p.node(v, "", 0)
 	if err != nil {
 		return nil, err
@@ -207,8 +213,8 @@ func (p *parser) record(n *node, v *value, depth int) error {
 			return err
 		}
 		n.fields = append(n.fields, f)
-		if p.strict && f.defaultValue != nil {
-			p.defaults = append(p.defaults, f)
+		if p.Strict && f.defaultValue != nil {
+			p.defaults = append(p.defaults, recordField{n.name, f})
 		}
 	}
 	return nil

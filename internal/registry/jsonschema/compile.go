@@ -17,7 +17,7 @@ const (
 // compiler turns documents into nodes. It works from a queue, so a chain of $refs takes no stack.
 type compiler struct {
 	budget
-	strict    bool
+	schema.Strictness
 	documents []document
 	byName    map[string]*resource
 	byAddress map[string]*resource
@@ -34,13 +34,13 @@ type document struct {
 
 func compile(root *value, source schema.Source) (*parsed, error) {
 	c := compiler{
-		budget:    budget{limit: maxCompileSteps},
-		strict:    source.Strict,
-		byName:    map[string]*resource{},
-		byAddress: map[string]*resource{},
-		byRoot:    map[*value]*resource{},
-		nodes:     map[*value]*node{},
-		patterns:  patternSet{byText: map[string]*pattern{}},
+		budget:     budget{limit: maxCompileSteps},
+		Strictness: source.Strictness(),
+		byName:     map[string]*resource{},
+		byAddress:  map[string]*resource{},
+		byRoot:     map[*value]*resource{},
+		nodes:      map[*value]*node{},
+		patterns:   patternSet{byText: map[string]*pattern{}},
 	}
 	main := c.addDocument("", root, &resource{base: &url.URL{Scheme: "registry", Path: "/"}, draft: 7})
 	for _, d := range source.Dependencies {

@@ -71,12 +71,15 @@ func (k keywords) read() {
 			n.objects = k.objectRules()
 		}
 	}
-	if k.strict {
-		k.typed("title", stringType)
-		k.typed("description", stringType)
-		k.typed("format", stringType)
+	for _, keyword := range []string{"title", "description", "format"} {
+		if v := k.get(keyword); v != nil && !v.is(stringType) && k.refusesFlawIn(v) {
+			k.expect(v, stringType)
+		}
 	}
 }
+
+// refusesFlawIn identifies a flaw by its keyword, and by the property or definition that has it.
+func (k keywords) refusesFlawIn(v *value) bool { return k.Refuses(k.n.source.name, v.name, v.text) }
 
 func (k keywords) types() (types []jsonType) {
 	add := func(name *value) {
@@ -144,7 +147,12 @@ func (k keywords) numberRules() *numberRules {
 
 // exclusive reads a keyword that is a boolean in draft 4, and a number since. A stored schema may have either.
 func (k keywords) exclusive(keyword string) (*bound, bool) {
-	if k.strict && k.draft == 4 || !k.strict && k.get(keyword).is(booleanType) {
+	v := k.get(keyword)
+	asBoolean := v.is(booleanType)
+	if v != nil && asBoolean != (k.draft == 4) && k.refusesFlawIn(v) {
+		asBoolean = !asBoolean // the draft's type, which v lacks
+	}
+	if asBoolean {
 		return nil, k.typed(keyword, booleanType).isTrue()
 	}
 	return k.bound(keyword), false
@@ -255,7 +263,7 @@ func (k keywords) bound(keyword string) *bound {
 func (k keywords) counts(minimum, maximum string) interval {
 	counts := interval{k.bound(minimum), k.bound(maximum)}
 	for _, b := range []*bound{counts.min, counts.max} {
-		if k.strict && b != nil && !b.isInteger() {
+		if b != nil && !b.isInteger() && k.refusesFlawIn(b.source) {
 			k.refuse(b.source, "expected an integer")
 		}
 	}
@@ -264,7 +272,7 @@ func (k keywords) counts(minimum, maximum string) interval {
 
 func (k keywords) pattern(text string, place *value) *pattern {
 	p := k.patterns.add(text)
-	if k.strict && p.malformed() {
+	if p.malformed() && k.Refuses("pattern", text) {
 		k.refuse(place, fmt.Sprintf("invalid pattern: %.200s", p.err))
 	}
 	return p

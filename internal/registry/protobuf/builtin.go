@@ -19,6 +19,8 @@ import (
 	"google.golang.org/protobuf/types/known/timestamppb"
 	"google.golang.org/protobuf/types/known/typepb"
 	"google.golang.org/protobuf/types/known/wrapperspb"
+
+	"ottla/internal/registry/schema"
 )
 
 //go:embed builtin.txt
@@ -26,7 +28,7 @@ var builtinDeclarations string
 
 // builtins are the files that clients import without uploading them. All schemas share them.
 var builtins = sync.OnceValue(func() *symbols {
-	l := &linker{budget: parseBudget, strict: true}
+	l := &linker{budget: parseBudget, Strictness: schema.Strictness{Strict: true}}
 	l.symbols = newSymbols(func() *symbols { return l.symbols })
 	add := func(f *file, err error) {
 		if err != nil {

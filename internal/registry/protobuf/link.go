@@ -6,6 +6,8 @@ import (
 
 	"github.com/bufbuild/protocompile/ast"
 	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"ottla/internal/registry/schema"
 )
 
 // impliedMessageBytes is the memory for the entry type of a map field.
@@ -16,7 +18,7 @@ type linker struct {
 	*symbols
 	budget
 	mistakes
-	strict     bool
+	schema.Strictness
 	file       *file
 	extraBytes int // for ExtraSize
 }
@@ -115,7 +117,7 @@ func (l *linker) declareMembers(m *message) {
 	seen := map[string]bool{}
 	declare := func(d *declaration, symbol any) string {
 		name := l.fullName(m.fullName, d)
-		if l.strict && seen[name] {
+		if seen[name] && l.Refuses("declared twice", name) {
 			l.fail(d.at, "%s is declared twice", name)
 		}
 		seen[name], l.names[name] = true, symbol
@@ -213,7 +215,7 @@ func (l *linker) resolveType(t *typeRef, scope, user string, at ast.Token) {
 	case *enum:
 		t.kind, t.enum, l.file.needs[found.file.path] = protoreflect.EnumKind, found, true
 	default:
-		if l.strict {
+		if l.Refuses("undefined", t.typeName) {
 			l.fail(at, "%.200s: the type %s is not defined in the schema or its references",
 				join(scope, user), t.typeName)
 		}
@@ -232,11 +234,15 @@ func (l *linker) linkService(s *service) {
 
 // checkFields refuses the fields of a new schema that no serializer could use.
 func (l *linker) checkFields(m *message) {
-	if !l.strict {
+	if !l.Strict {
 		return
 	}
 	for _, f := range append(m.allFields(), m.extensionFields()...) {
-		fail := func(mistake string) { l.fail(f.at, "the field %s %s", join(m.fullName, f.name), mistake) }
+		fail := func(mistake string) {
+			if l.Refuses(mistake, m.fullName, f.name) {
+				l.fail(f.at, "the field %s %s", join(m.fullName, f.name), mistake)
+			}
+		}
 		switch {
 		case l.err != nil:
 			return

@@ -37,7 +37,7 @@ func Parse(source schema.Source) (schema.Schema, error) {
 		}
 		l.files[d.Name] = f
 	}
-	l.strict = source.Strict
+	l.Strictness = source.Strictness()
 	s, err := parseRoot(l, source.Text)
 	if err != nil {
 		return nil, err

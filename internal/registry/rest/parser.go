@@ -81,11 +81,11 @@ func hashOf(s schema.Source) sourceHash {
 	return sourceHash(h.Sum(nil))
 }
 
-// parse parses a schema under a subject. Errors and resolved texts reveal the references, so the user must be
+// source resolves a schema under a subject. Errors and resolved texts reveal the references, so the user must be
 // allowed to read them. With strict they must not be deleted.
-func (c *Call) parse(subject string, content api.Content, strict bool) (parsed, error) {
+func (c *Call) source(subject string, content api.Content, strict bool) (schema.Source, error) {
 	if c.ctx.Err() != nil { // even a cached schema takes time to resolve and hash
-		return parsed{}, errTooSlow
+		return schema.Source{}, errTooSlow
 	}
 	source, err := format.Resolve(subject, content, func(name api.SubjectVersion) (api.Content, error) {
 		if err := c.require(protocol.OpDescribe, name.Subject); err != nil {
@@ -97,9 +97,18 @@ func (c *Call) parse(subject string, content api.Content, strict bool) (parsed, 
 		return api.Content{}, fmt.Errorf("there is no %s", name)
 	})
 	if err != nil {
-		return parsed{}, invalidSchema(err)
+		return source, invalidSchema(err)
 	}
 	source.Strict = strict
+	return source, nil
+}
+
+// parse parses what source resolves.
+func (c *Call) parse(subject string, content api.Content, strict bool) (parsed, error) {
+	source, err := c.source(subject, content, strict)
+	if err != nil {
+		return parsed{}, err
+	}
 	cache, hash := c.env.Parser.cache, hashOf(source)
 	if p, ok := cache.Get(hash); ok {
 		return p, nil

@@ -137,22 +137,6 @@ func (c *Call) newVersion(subject string, request api.Schema) (*store.Version, e
 	return c.addVersion(store.Version{SubjectVersion: name, Schema: stored})
 }
 
-// prepareNew is prepare with the checks for a new schema, unless the subject's config turns them off.
-func (c *Call) prepareNew(subject string, content api.Content) (candidate, error) {
-	config := c.configOf(subject)
-	strict := config.ValidateNewSchemas == nil || *config.ValidateNewSchemas
-	s, err := c.prepare(subject, content, strict)
-	if err != nil || !strict || !isTrue(config.ValidateFields) {
-		return s, err
-	}
-	if p, ok := s.parsed.Schema.(interface{ CheckImports() error }); ok {
-		if err := p.CheckImports(); err != nil {
-			return candidate{}, invalidSchema(err)
-		}
-	}
-	return s, nil
-}
-
 func (c *Call) checkCompatible(subject string, s candidate) error {
 	if c.flag("force") { // as if the level were set to NONE
 		return c.require(protocol.OpAlterConfigs, subject)

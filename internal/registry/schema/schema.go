@@ -39,6 +39,23 @@ type Source struct {
 	Dependencies []Dependency
 	// Strict adds the checks that only a new schema must pass. A stored or imported one is parsed without.
 	Strict bool
+	// Tolerate is asked about each flaw that only Strict refuses, and lets it pass by returning true. The words
+	// identify the flaw, and are the same in every version of a schema that keeps it. It may be nil.
+	Tolerate func(flaw ...string) bool
+}
+
+// Strictness is how a parser treats the flaws that only a new schema must not have. The zero value refuses none.
+type Strictness struct {
+	Strict   bool
+	tolerate func(flaw ...string) bool
+}
+
+// Strictness returns the rules for the schema's own text.
+func (s Source) Strictness() Strictness { return Strictness{s.Strict, s.Tolerate} }
+
+// Refuses reports whether a flaw that the parser has found makes the schema invalid.
+func (s Strictness) Refuses(flaw ...string) bool {
+	return s.Strict && (s.tolerate == nil || !s.tolerate(flaw...))
 }
 
 // Dependency is a referenced schema.
