@@ -158,7 +158,7 @@ func newGroupDelete(to *connection) *cobra.Command {
 				return admin.Needs(cannot("delete group "+strings.Join(names, ", "), err, ""), "delete", "group", names...)
 			}
 			return joinEach(rs.Sorted(), func(r kadm.DeleteGroupResponse) error {
-				return cannot("delete group "+r.Group, r.Err, "")
+				return cannot("delete group "+r.Group, r.Err, r.ErrMessage)
 			})
 		},
 	}

@@ -114,6 +114,9 @@ func TestAFilterTellsNothingToAUserWhoMayNotReadTheTopic(t *testing.T) {
 	b.admin("produce salaries --header pay=7")
 	guest := newQueueUser(b, "guest", "describe,alter-configs group/q",
 		"describe topic/salaries topic/dlq.q group/ottla.redrive.q")
+	guest.fails("Read or Delete on topic salaries", guest.as(guest.name, guest.password,
+		"config set group/q ottla.share.filter=pay>5")...)
+	guest.allow("delete topic/salaries")
 	for _, filter := range []string{"pay>5", "pay<5"} {
 		guest.says("config set group/q ottla.share.filter="+filter, "")
 		guest.says("queue explain q", `User:guest, who set the group's filter, lacks Read on topic "salaries"`)
@@ -126,4 +129,18 @@ func TestAFilterTellsNothingToAUserWhoMayNotReadTheTopic(t *testing.T) {
 	if got := b.admin("consume salaries --share --group q --count 1"); got != "hello" {
 		t.Errorf("the queue delivered %q", got)
 	}
+}
+
+func TestCommandsSayWhichRightGivesUpABacklog(t *testing.T) {
+	b := startSecuredBroker(t)
+	b.admin("queue create jobs --retention until-finished")
+	u := newQueueUser(b, "ops", "all group/jobs group/ottla.redrive.jobs", "describe,alter-configs topic/jobs topic/dlq.jobs")
+	for _, line := range []string{
+		"queue delete jobs", "group delete jobs", "queue create jobs --default-ttl 1ms",
+		"topic alter jobs --unset ottla.retention", "config unset topic/jobs ottla.retention",
+	} {
+		u.fails("needs the permission Read or Delete on topic jobs", u.as(u.name, u.password, line)...)
+	}
+	u.allow("delete topic/jobs")
+	u.says("queue delete jobs", "")
 }

@@ -71,7 +71,7 @@ func TestQueuePushReadsAsTheUserWhoSetItsURL(t *testing.T) {
 	b.admin("config set cluster ottla.push.allow=" + address)
 	b.admin("queue create jobs --no-dead-letters")
 	b.admin("produce jobs")
-	u := newQueueUser(b, "hooks", "describe,alter-configs group/jobs", "describe topic/jobs")
+	u := newQueueUser(b, "hooks", "describe,alter-configs group/jobs", "delete topic/jobs")
 	u.says("queue create jobs --push http://"+address, "User:hooks, who set the push URL, lacks Read on group")
 	u.allow("read group/jobs")
 	b.admin("queue create jobs --push-concurrency 1") // does not lend the administrator's rights
@@ -89,7 +89,7 @@ func TestQueuePushSendsOnlyTheTopicThatItsOwnerChose(t *testing.T) {
 	b.admin(create + " --topic work --no-dead-letters")
 	b.admin("queue create hooks --topic salaries") // as a member's subscription would
 	b.admin("produce salaries")
-	u := newQueueUser(b, "hooks", "read,alter-configs group/hooks", "describe topic/salaries", "read topic/work")
+	u := newQueueUser(b, "hooks", "read,alter-configs group/hooks", "delete topic/salaries", "read topic/work")
 	u.says("queue explain hooks", `the push URL was set for topic "work"`)
 	for line, refusal := range map[string]string{
 		"config set group/hooks ottla.push.topic=salaries": "set ottla.push.url again",
@@ -100,5 +100,24 @@ func TestQueuePushSendsOnlyTheTopicThatItsOwnerChose(t *testing.T) {
 	}
 	u.says(create+" --topic salaries", "lacks Read on topic")
 	u.allow("read topic/salaries")
+	expect("hello 1")
+}
+
+func TestQueuePushStopsWhenItsUserIsDeleted(t *testing.T) {
+	address, expect := startEndpoint(t)
+	b, create := startSecuredBroker(t), "queue create jobs --no-dead-letters --push http://"+address
+	b.admin("config set cluster ottla.push.allow=" + address)
+	newQueueUser(b, "hooks", "all group/jobs topic/jobs").says(create, "")
+	b.admin("user set-password hooks")
+	b.admin("produce jobs")
+	expect("hello 1")
+
+	b.admin("user delete hooks")
+	namesake := newQueueUser(b, "hooks")
+	const cause = "User:hooks, who set the push URL, has been deleted"
+	namesake.says("queue create jobs --push-concurrency 1", "") // does not name the URL
+	b.admin("produce jobs")
+	namesake.says("queue explain jobs", cause)
+	namesake.says(create, "")
 	expect("hello 1")
 }

@@ -5,6 +5,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"ottla/controller/image"
 	"ottla/internal/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/acl"
@@ -29,6 +30,9 @@ func (a *Authorizer) CheckDeadLetters(group, from, to string, copies bool) error
 	source := protocol.Resource{Type: protocol.ResourceTopic, Name: from}
 	letters := protocol.Resource{Type: protocol.ResourceTopic, Name: to}
 	if owner, ok := a.images().DeadLetterOwner(group, to); ok {
+		if image.IsDeleted(owner) {
+			return image.DeletedOwnerError(owner, "configured the group's dead letters")
+		}
 		lacks := func(op protocol.Operation, topic string) error {
 			return fmt.Errorf("%s, who configured the group's dead letters, lacks %s on topic %q: grant it, or set "+
 				"the group's errors.deadletterqueue.topic.name again as a user who has it",
@@ -63,7 +67,8 @@ var otherHost = netip.MustParseAddr("2001:db8::")
 
 // allowedAnywhere reports whether there is a host from which p may perform op.
 func (a *Authorizer) allowedAnywhere(x *index, p protocol.Principal, op protocol.Operation, on protocol.Resource) bool {
-	if p.Type == state.PrincipalType { // "User:*" would match it, but not the denies of the user behind it
+	// "User:*" would match these, but not the denies of the user behind them.
+	if p.Type == state.PrincipalType || image.IsDeleted(p) {
 		return false
 	}
 	allowedFrom := func(host netip.Addr) bool {

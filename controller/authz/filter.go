@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 
+	"ottla/controller/image"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -22,7 +23,11 @@ func (a *Authorizer) CheckFilter(group, topic, filter string) error {
 		return errors.New("the filter has just been changed") // and the owner is that of another filter
 	}
 	source := protocol.Resource{Type: protocol.ResourceTopic, Name: topic}
-	if owner, ok := img.FilterOwner(group); ok && !a.allowedAnywhere(x, owner, protocol.OpRead, source) {
+	owner, ok := img.FilterOwner(group)
+	if image.IsDeleted(owner) {
+		return image.DeletedOwnerError(owner, "set the group's filter")
+	}
+	if ok && !a.allowedAnywhere(x, owner, protocol.OpRead, source) {
 		return fmt.Errorf("%s, who set the group's filter, lacks Read on topic %q: grant it, or set the group's "+
 			"%s again as a user who has it", protocol.Printable(owner.String()), topic, config.ShareFilter)
 	}

@@ -9,6 +9,7 @@ import (
 	"ottla/controller/record"
 	"ottla/internal/accesskey"
 	"ottla/protocol"
+	"ottla/protocol/sasl"
 )
 
 const (
@@ -72,7 +73,12 @@ func (d *decision) createAccessKey(c accesskey.Change) error {
 	return nil
 }
 
+// deleteAccessKeys takes the deletion of all keys of a user without a password for the deletion of the user.
 func (d *decision) deleteAccessKeys(c accesskey.Change) error {
+	if c.ID == "" && !d.hasPassword(c.User, sasl.SHA256) && !d.hasPassword(c.User, sasl.SHA512) {
+		d.retireUsers(map[string]bool{c.User: true})
+		return nil
+	}
 	if d.removeAccessKeys(accesskey.Filter{User: c.User, ID: c.ID}.Matches) == 0 && c.ID != "" {
 		return protocol.Errorf(kerr.ResourceNotFound, "The user has no such access key.")
 	}

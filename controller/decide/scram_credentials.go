@@ -54,22 +54,22 @@ func (d *decision) alterScramCredentials(req *kmsg.AlterUserSCRAMCredentialsRequ
 	for _, c := range changes {
 		if c.err == nil {
 			d.records = append(d.records, c.record)
-			deleted[c.user] = d.removesLastPassword(c.record)
+			if d.removesLastPassword(c.record) {
+				deleted[c.user] = true
+			}
 		}
 		resp.Results = append(resp.Results, kmsg.AlterUserSCRAMCredentialsResponseResult{
 			User: c.user, ErrorCode: protocol.ErrorCode(c.err), ErrorMessage: protocol.ErrorMessage(c.err),
 		})
 	}
-	// Kafka's tools delete a user by deleting its passwords, and cannot show that access keys are left.
-	d.removeAccessKeys(func(user, _ string) bool { return deleted[user] })
+	d.retireUsers(deleted)
 	return d.outcome(resp, false)
 }
 
 // removesLastPassword takes a valid record that is the request's only change of its user.
 func (d *decision) removesLastPassword(r *record.Record) bool {
 	removal := r.GetScramCredentialRemoval()
-	has := func(m sasl.ScramMechanism) bool { return d.view.ScramCredential(removal.User, int8(m)) != nil }
-	return removal != nil && has(sasl.SHA256) != has(sasl.SHA512)
+	return removal != nil && d.hasPassword(removal.User, sasl.SHA256) != d.hasPassword(removal.User, sasl.SHA512)
 }
 
 func validUserName(name string) bool { return len(name) <= maxUserNameBytes && utf8.ValidString(name) }

@@ -8,6 +8,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"ottla/protocol/sharestatus"
 )
 
 // advice replaces Kafka's generic description of the errors that users meet most with the cause and
@@ -50,6 +52,9 @@ func Cannot(operation string, err error, message string) error {
 		denial := denialText(code, operation)
 		if strings.Contains(message, "needs the permission Alter on") { // as a few configs do, beside AlterConfigs
 			denial = denialText(code, "alter")
+		}
+		if strings.HasPrefix(message, sharestatus.BacklogDenial) {
+			denial = message
 		}
 		text := cmp.Or(denial, advice[code], message, code.Description)
 		err = &BrokerError{code, strings.TrimSuffix(text, ".")}

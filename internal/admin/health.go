@@ -120,7 +120,7 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 		quorum.findings, l.bootstrappedTwice(), l.secondClusters(), l.runningOldNodes(),
 		l.offlinePartitions(), l.downBrokers(quorum.state), voters, changingVoters(quorum.state),
 		joiningNodes(quorum.state),
-		l.unreachableBrokers(), l.corruptReplicas(), failingServices(reports),
+		l.unreachableBrokers(), l.corruptReplicas(), failingServices(reports), queueProblems(reports),
 		storageHealth(describeStores(ctx, via.client, reports)),
 		copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
 		mirrorHealth(ctx, via.client, reports), l.stoppedOldNodes(), recoveryNotices(reports), upgrade,

@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/protocol/config"
+	"ottla/protocol/sharestatus"
 )
 
 const (
@@ -286,7 +287,7 @@ func deleteShareGroup(ctx context.Context, cl *kgo.Client, group string) error {
 	if err = cmp.Or(err, deleted.Err); errors.Is(err, kerr.GroupIDNotFound) {
 		return nil
 	}
-	return Cannot("delete share group "+group, err, "")
+	return Cannot("delete share group "+group, err, deleted.ErrMessage)
 }
 
 // SetGroupConfigs sets configs of a group, and deletes those whose value is nil.
@@ -326,7 +327,7 @@ func configError(code int16, message *string) error {
 	worded := []int16{
 		kerr.InvalidConfig.Code, kerr.InvalidRequest.Code, kerr.UnsupportedVersion.Code, kerr.PolicyViolation.Code,
 	}
-	if slices.Contains(worded, code) && message != nil {
+	if message != nil && (slices.Contains(worded, code) || strings.HasPrefix(*message, sharestatus.BacklogDenial)) {
 		return &BrokerError{kerr.TypedErrorForCode(code), *message}
 	}
 	return kerr.ErrorForCode(code)

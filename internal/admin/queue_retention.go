@@ -231,9 +231,12 @@ func (q *Queue) wordRetention(reason, group string) (why, advice string) {
 	case sharestatus.KeptForTable:
 		return "because its Iceberg table does not have the oldest yet", `"ottla storage status" shows the table's lag.`
 	case sharestatus.KeptDenied:
-		return "because the user who configured " + holder + " lacks Read on the topic",
-			`Delete that queue if you do not know it. To delete the records that it has finished, grant Read, or run ` +
+		return "because the user who configured " + holder + " lacks Read on the topic, or has been deleted",
+			`Delete that queue if you do not know it. To delete the records that it has finished, run ` +
 				`"ottla queue create" for it again as a user who has Read.`
+	case sharestatus.KeptWithoutConsumer:
+		return "because " + holder + " has no position there, and no ACL lets a user consume the topic in it",
+			`Delete that queue if you do not know it, or give its consumers Read on the group and the topic.`
 	case sharestatus.KeptWithoutQueue:
 		return "because none of its share groups is a queue", `"ottla queue create" makes a share group a queue.`
 	}

@@ -249,8 +249,8 @@ func deleteGroup(r *request) error {
 	if err != nil {
 		return err
 	}
-	if _, err := r.adm.DeleteGroup(r.ctx, r.arg("name")); err != nil {
-		return admin.Cannot("delete group "+name, err, "")
+	if deleted, err := r.adm.DeleteGroup(r.ctx, r.arg("name")); err != nil {
+		return admin.Cannot("delete group "+name, err, deleted.ErrMessage)
 	}
 	return r.done("/console/groups", "Deleted group %s.", name)
 }

@@ -76,7 +76,7 @@ func (c pushCluster) Leaders(id protocol.TopicID) (name string, leaders []protoc
 
 func (c pushCluster) Authorize(group, topic, url string) error {
 	if c.authorizer == nil {
-		return c.images.Image().CheckPushTopic(group, topic)
+		return c.images.Image().CheckPush(group, topic)
 	}
 	return c.authorizer.CheckPush(group, topic, url)
 }

@@ -17,6 +17,7 @@ import (
 	"ottla/group/share/state"
 	"ottla/internal/limits"
 	"ottla/internal/report"
+	"ottla/internal/retention"
 	"ottla/log"
 	"ottla/protocol"
 	"ottla/protocol/handlers"
@@ -40,6 +41,7 @@ type reporter struct {
 	memoryLimits func() ([]report.MemoryLimit, error)
 	namesStore   bool // ottla.storage.url is set
 	pauses       pauseFinder
+	trimmer      *retention.Trimmer
 
 	mu      sync.Mutex // held from reading the counters until the ring has them, so that no sample is negative
 	ring    report.Ring
@@ -50,7 +52,7 @@ type reporter struct {
 func (n *Node) openReporter(o *handlers.Options) {
 	r := &reporter{
 		id: n.id, roles: n.roles, started: time.Now(), budgets: n.budgets, metrics: n.metrics, store: n.store,
-		replicas: n.replicas,
+		replicas: n.replicas, trimmer: n.trimmer,
 	}
 	if n.has(protocol.RoleBroker) {
 		configs, images, logs := n.configs, n.metadata, n.metrics
@@ -145,6 +147,7 @@ func (r *reporter) encode(history bool, mayDescribe describeCheck) ([]byte, erro
 	}
 	if r.replicas != nil {
 		n.DeadLetterFailures = r.deadLetters()
+		n.QueueProblems = queueProblems(r.image(), r.trimmer.Blockages(), mayDescribe)
 		n.GrowingPartitions = countUnfinished(r.image())[protocol.WorkGrowth]
 		n.HasStore = r.namesStore || r.image().StorageID() != ""
 		n.HasMirrors = len(r.image().Mirrors()) > 0

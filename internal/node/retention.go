@@ -25,7 +25,8 @@ func (n *Node) openRetention() {
 		MayFinish: func(img *image.Image, group, topic string) bool {
 			return authorizer == nil || authorizer.MayFinish(img, group, topic)
 		},
-		Refresh: func(ctx context.Context) error { return catchUpWithController(ctx, metadata) },
+		HasConsumer: func(group, topic string) bool { return authorizer == nil || authorizer.HasConsumer(group, topic) },
+		Refresh:     func(ctx context.Context) error { return catchUpWithController(ctx, metadata) },
 		Leader: func(id protocol.TopicIDPartition) (retention.Log, error) {
 			return replicas.Leader(id.ID, id.Partition)
 		},

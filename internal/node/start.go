@@ -253,6 +253,7 @@ func (n *Node) openHandlers(context.Context) error {
 		o.Partitions, o.Nodes.Subscribe = partitions, partitions.subscribe
 		o.Shares = sharesWithRetention{sharesWithPush{n.shares, n.pusher}, n.trimmer}
 		o.Nodes.ShareCoordinator, o.Nodes.ShareGroups = n.shareState.coordinator, n.trimmer.Serve
+		o.ShareGroupsIn = n.trimmer.GroupsIn
 		o.Groups, o.Transactions, o.ProducerIDs = n.groups, transactions{n.transactions}, n.producerIDs
 		o.Storage, o.Nodes.Catalog = n.storage.service, n.storage.catalog.coordinator
 		o.Registry, o.Nodes.Relays = n.registry.service, n.relays

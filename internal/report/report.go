@@ -34,6 +34,8 @@ type Node struct {
 
 	LoadFailures       []LoadFailure       `json:"load_failures,omitempty"`
 	DeadLetterFailures []DeadLetterFailure `json:"dead_letter_failures,omitempty"`
+	// QueueProblems are the first MaxQueueProblems of each kind.
+	QueueProblems []QueueProblem `json:"queue_problems,omitempty"`
 	// GrowingPartitions counts those that are about to get more replicas, by this broker's metadata.
 	GrowingPartitions int `json:"growing_partitions,omitempty"`
 	// MemoryLimits are those of the broker's coordinators.
@@ -113,6 +115,20 @@ type DeadLetterFailure struct {
 	Topic      string  `json:"topic"`
 	Partitions []int32 `json:"partitions"`
 	Cause      string  `json:"cause"`
+}
+
+// MaxQueueProblems bounds Node.QueueProblems.
+const MaxQueueProblems = 20
+
+// QueueProblem is a share group that waits for an operator because of a user's rights. It has either Cause, or Topic
+// and Kept. A name that the caller may not describe is empty.
+type QueueProblem struct {
+	Group string `json:"group"`
+	// Cause says which deleted user owns the group's configs. Every broker reports it.
+	Cause string `json:"cause,omitempty"`
+	// Kept is why the group keeps all records of Topic, as in sharestatus.Retention.
+	Topic string `json:"topic,omitempty"`
+	Kept  string `json:"kept,omitempty"`
 }
 
 // Latency summarizes a Histogram. The quantiles are estimates, and 0 if Count is 0.

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"sync"
+	"time"
 
 	"ottla/controller/image"
 	"ottla/group"
@@ -37,21 +38,49 @@ func (t *Trimmer) GroupsOf(ctx context.Context, img *image.Image, topics []strin
 		}
 	}
 	for broker := range shards {
-		resp, err := t.ask(ctx, broker, request{shards[broker], topics})
-		if err == nil && resp.Error != "" {
-			err = errors.New(resp.Error)
-		}
-		if err != nil {
-			return nil, fmt.Errorf("list the share groups of broker %d: %w", broker, err)
-		}
-		for topic, ids := range resp.Groups {
-			for _, id := range ids {
-				groups[topic] = append(groups[topic], string(id))
-			}
-			slices.Sort(groups[topic])
+		if err := t.addGroups(ctx, groups, broker, request{shards[broker], topics}); err != nil {
+			return nil, err
 		}
 	}
 	return groups, nil
+}
+
+// GroupsIn is GroupsOf for one partition of group.Topic. It tries again until ctx ends.
+func (t *Trimmer) GroupsIn(ctx context.Context, shard int32, topics []string) (map[string][]string, error) {
+	const pause = 100 * time.Millisecond
+	for groups := map[string][]string{}; ; {
+		leader := protocol.NoBroker
+		if offsets := t.o.Image().Topic(group.Topic); offsets != nil && int(shard) < len(offsets.Partitions) {
+			leader = offsets.Partitions[shard].Leader
+		}
+		err := t.addGroups(ctx, groups, leader, request{[]int32{shard}, topics})
+		if err == nil {
+			return groups, nil
+		}
+		select {
+		case <-time.After(pause):
+		case <-ctx.Done():
+			return nil, err
+		}
+	}
+}
+
+// addGroups adds the answer of one broker to groups. It adds nothing if it fails.
+func (t *Trimmer) addGroups(ctx context.Context, groups map[string][]string, to protocol.BrokerID, req request) error {
+	resp, err := t.ask(ctx, to, req)
+	if err == nil && resp.Error != "" {
+		err = errors.New(resp.Error)
+	}
+	if err != nil {
+		return fmt.Errorf("list the share groups of broker %d: %w", to, err)
+	}
+	for topic, ids := range resp.Groups {
+		for _, id := range ids {
+			groups[topic] = append(groups[topic], string(id))
+		}
+		slices.Sort(groups[topic])
+	}
+	return nil
 }
 
 // addLostQueues adds the queues that have configs and state, but no group. Their next consumer creates it again.

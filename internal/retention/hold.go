@@ -46,11 +46,13 @@ func (r reader) lettersArePositions() bool {
 
 // firstHold returns the hold with the lowest offset. readers must be all share groups of the topic.
 func (p *partition) firstHold(readers []reader, mayFinish func(group, topic string) bool, now time.Time) hold {
-	switch queue := slices.IndexFunc(readers, reader.isQueue); {
-	case queue < 0:
+	if !slices.ContainsFunc(readers, reader.isQueue) {
 		return hold{reason: sharestatus.KeptWithoutQueue}
-	case !slices.ContainsFunc(readers, func(r reader) bool { return r.isQueue() && mayFinish(r.name, p.topic) }):
-		return hold{reason: sharestatus.KeptDenied, group: readers[queue].name}
+	}
+	for _, r := range readers {
+		if r.isQueue() && !mayFinish(r.name, p.topic) { // its configs may have finished what it should have delivered
+			return hold{reason: sharestatus.KeptDenied, group: r.name}
+		}
 	}
 	first := hold{from: p.offsets.HighWatermark, reason: sharestatus.KeptUntilCheck}
 	lower := func(h hold) {

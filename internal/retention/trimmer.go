@@ -19,6 +19,7 @@
 package retention
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -64,6 +65,8 @@ type Options struct {
 	Leader func(protocol.TopicIDPartition) (Log, error)
 	// MayFinish is authz.Authorizer.MayFinish.
 	MayFinish func(img *image.Image, group, topic string) bool
+	// HasConsumer is authz.Authorizer.HasConsumer.
+	HasConsumer func(group, topic string) bool
 	// Groups is group.Coordinator.ShareGroupsOf.
 	Groups func(shard int32, topics []string, done func(map[string][]string, error))
 	// Remote calls Trimmer.Serve on another broker.
@@ -126,6 +129,9 @@ func (t *Trimmer) round(ctx context.Context) {
 		for _, p := range partitions {
 			if start := p.log.Offsets().LogStart; p.hold.from > start {
 				p.hold = hold{reason: sharestatus.KeptUnavailable}
+			}
+			if p.hold.reason == sharestatus.KeptNotStarted && !t.o.HasConsumer(p.hold.group, p.topic) {
+				p.hold.reason = sharestatus.KeptWithoutConsumer
 			}
 			holds[p.TopicIDPartition] = p.hold
 		}
@@ -259,4 +265,28 @@ func (t *Trimmer) Explain(id protocol.TopicIDPartition) sharestatus.Retention {
 		}
 	}
 	return kept
+}
+
+// Blockage is a group that keeps all records of a topic until an operator acts.
+type Blockage struct {
+	Topic, Group string
+	Reason       string // sharestatus.KeptDenied or KeptWithoutConsumer
+}
+
+// Blockages returns what the last round has found, sorted by topic and group.
+func (t *Trimmer) Blockages() (all []Blockage) {
+	holds, img := t.holds.Load(), t.o.Image()
+	if holds == nil {
+		return nil
+	}
+	for id, h := range *holds {
+		blocks := h.reason == sharestatus.KeptDenied || h.reason == sharestatus.KeptWithoutConsumer
+		if topic := img.TopicByID(id.ID); blocks && topic != nil {
+			all = append(all, Blockage{topic.Name, h.group, h.reason})
+		}
+	}
+	slices.SortFunc(all, func(a, b Blockage) int {
+		return cmp.Or(cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Group, b.Group))
+	})
+	return slices.Compact(all)
 }

@@ -47,7 +47,7 @@ func TestTheLowestHoldKeepsTheRecords(t *testing.T) {
 		"a slower plain group":   {[]reader{a, {"b", nil, at(20)}}, hold{20, "unfinished", "b"}},
 		"a faster plain group":   {[]reader{a, {"b", nil, at(999)}}, hold{80, "unfinished", "a"}},
 		"only a denied queue":    {[]reader{{"x", queue, at(80)}}, hold{0, "denied", "x"}},
-		"also a denied queue":    {[]reader{{"x", queue, at(20)}, a}, hold{20, "unfinished", "x"}},
+		"also a denied queue":    {[]reader{{"x", queue, at(80)}, a}, hold{0, "denied", "x"}},
 		"no state yet":           {[]reader{a, {"b", queue, at(-1)}}, hold{0, "not-started", "b"}},
 		"state without an epoch": {[]reader{a, {"b", queue, in(-1)}}, hold{0, "not-started", "b"}},
 		"state of lost records":  {[]reader{a, {"b", queue, in(epoch - 1)}}, hold{30, "unfinished", "b"}},

@@ -27,7 +27,7 @@ func alterConfigs(r *request, req *kmsg.AlterConfigsRequest) kmsg.Response {
 		return o
 	}
 	key := func(in *in) configResource { return configResource{in.ResourceType, in.ResourceName} }
-	twice := repeated(req.Resources, key)
+	twice, backlogs := repeated(req.Resources, key), r.guardBacklogs()
 	check := func(in *in) error {
 		if err := r.alterable(key(in), twice[key(in)]); err != nil {
 			return err
@@ -40,6 +40,9 @@ func alterConfigs(r *request, req *kmsg.AlterConfigsRequest) kmsg.Response {
 			return err
 		}
 		if err := r.checkTableMode(key(in), changes[config.IcebergMode]); err != nil {
+			return err
+		}
+		if err := backlogs.checkConfigs(key(in), changes, true); err != nil {
 			return err
 		}
 		return r.checkBrokerChange(key(in), changes, true, req.ValidateOnly)

@@ -7,7 +7,10 @@ package handlers
 //	v2  flexible (KIP-482)
 //	v3  error message (KIP-1331)
 //
-// Delete on each group, else it is GROUP_AUTHORIZATION_FAILED; those come last. A group that is named twice is answered once. Differs from Apache Kafka: nothing known.
+// Delete on each group, else it is GROUP_AUTHORIZATION_FAILED; those come last. A group that is named twice is answered once.
+//
+// Differs from Apache Kafka: giving up a backlog needs Read or Delete on its topic (backlog.go), else the group is
+// TOPIC_AUTHORIZATION_FAILED.
 
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -21,13 +24,17 @@ func deleteGroups(r *request, req *kmsg.DeleteGroupsRequest) kmsg.Response {
 	fail := func(group *string, err error) out {
 		o := kmsg.NewDeleteGroupsResponseGroup()
 		o.Group, o.ErrorCode = *group, r.code(err)
+		if o.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+			o.ErrorMessage = protocol.ErrorMessage(err)
+		}
 		return o
 	}
+	backlogs := r.guardBacklogs()
 	rest, refused := split(onceEach(req.Groups, func(group *string) string { return *group }), func(group *string) error {
 		if !r.mayGroup(protocol.OpDelete, *group) {
 			return kerr.GroupAuthorizationFailed
 		}
-		return nil
+		return backlogs.checkDeletion(*group)
 	}, fail)
 	resp := kmsg.NewPtrDeleteGroupsResponse()
 	if req.Groups = rest; len(rest) == 0 {

@@ -10,7 +10,7 @@ package handlers
 // A broker takes its own configs and the defaults of all, and no other broker's. A controller alone takes any broker's.
 // Differs from Apache Kafka: listeners or a protocol map that ask for TLS or SASL are INVALID_REQUEST.
 // Groups and client metrics subscriptions are resources too, from level 6 of ottla.metadata; below it
-// a change to one is UNSUPPORTED_VERSION.
+// a change to one is UNSUPPORTED_VERSION. A change that can give up a queue's backlog needs more: see backlog.go.
 
 import (
 	"strconv"
@@ -32,7 +32,7 @@ func incrementalAlterConfigs(r *request, req *kmsg.IncrementalAlterConfigsReques
 		return o
 	}
 	key := func(in *in) configResource { return configResource{in.ResourceType, in.ResourceName} }
-	twice := repeated(req.Resources, key)
+	twice, backlogs := repeated(req.Resources, key), r.guardBacklogs()
 	check := func(in *in) error {
 		if err := r.alterable(key(in), twice[key(in)]); err != nil {
 			return err
@@ -53,6 +53,9 @@ func incrementalAlterConfigs(r *request, req *kmsg.IncrementalAlterConfigsReques
 			}
 		}
 		if err := r.checkTableMode(key(in), changes[config.IcebergMode]); err != nil {
+			return err
+		}
+		if err := backlogs.checkConfigs(key(in), changes, false); err != nil {
 			return err
 		}
 		return r.checkBrokerChange(key(in), changes, false, req.ValidateOnly)
@@ -98,7 +101,12 @@ func (r *request) alterable(in configResource, twice bool) error {
 		return err
 	}
 	switch in.of {
-	case kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeGroupConfig, kmsg.ConfigResourceTypeClientMetrics:
+	case kmsg.ConfigResourceTypeTopic, kmsg.ConfigResourceTypeClientMetrics:
+		return nil
+	case kmsg.ConfigResourceTypeGroupConfig:
+		if r.loginIsDeleted() { // the user would own the configs
+			return protocol.Errorf(kerr.GroupAuthorizationFailed, "The connection's user or token has been deleted.")
+		}
 		return nil
 	case kmsg.ConfigResourceTypeBroker:
 		return r.configuresItself(in.name)

@@ -94,8 +94,11 @@ func (r *request) may(op protocol.Operation, of protocol.ResourceType, name stri
 
 // maySee checks Describe on a topic without recording a denial. It is for listings, where leaving a
 // topic out does not deny the request.
-func (r *request) maySee(topic string) bool {
-	rule := r.row.access.find(protocol.OpDescribe, protocol.ResourceTopic)
+func (r *request) maySee(topic string) bool { return r.permitsTopic(protocol.OpDescribe, topic) }
+
+// permitsTopic checks one of the row's permissions without recording a denial.
+func (r *request) permitsTopic(op protocol.Operation, topic string) bool {
+	rule := r.row.access.find(op, protocol.ResourceTopic)
 	return r.requesterOf(r.call).permits(rule.op, protocol.Resource{Type: rule.on, Name: topic})
 }
 

@@ -163,6 +163,9 @@ type Options struct {
 	NewRecordCheck func() RecordCheck
 	LogDirs        LogDirs
 	Groups         Groups // nil: this broker coordinates none, and serves none of their keys
+	// ShareGroupsIn returns the share groups of each topic that one partition of __consumer_offsets has. It waits
+	// for that partition's coordinator until ctx ends. It is nil on a node that is no broker.
+	ShareGroupsIn func(ctx context.Context, shard int32, topics []string) (map[string][]string, error)
 	// Explainer answers AskExplanation in DescribeGroups; nil: the tagged field is ignored.
 	Explainer GroupExplainer
 	// Shares is nil on a node that serves neither ShareFetch nor ShareAcknowledge.

@@ -79,6 +79,7 @@ func (s *scramServer) userAccount(name string) account {
 		a.identity.NodeOnly = true
 	} else {
 		a.Credential, exists = s.credentials.User(s.hash, name)
+		a.identity.StoredAs = name
 	}
 	switch {
 	case exists:
@@ -97,7 +98,7 @@ func (s *scramServer) tokenAccount(id string) account {
 	a := derivedAccount(id, encode(s.tokenKey.HMAC(id)))
 	owner, expires, exists := s.credentials.Token(id)
 	a.identity = userIdentity(owner)
-	a.identity.Delegated, a.identity.Expires = true, expires
+	a.identity.Delegated, a.identity.Expires, a.identity.StoredAs = true, expires, id
 	switch {
 	case s.tokenKey == "":
 		a.refusal = failure(InvalidCredentials, id,

@@ -23,6 +23,9 @@ type Identity struct {
 	// NodeOnly says that the password was checked against the node's settings instead of the
 	// cluster's metadata. Such a login permits the handshake between nodes and nothing else.
 	NodeOnly bool
+	// StoredAs is the SCRAM user or the id of the delegation token that was checked against the cluster's
+	// metadata. It is empty for any other login.
+	StoredAs string
 }
 
 func userIdentity(name string) *Identity {

@@ -132,9 +132,14 @@ const (
 	KeptInTransaction    = "open-transaction" // the record is at the last stable offset
 	KeptForTable         = "table"            // the topic's Iceberg table does not have the record yet
 	KeptWithoutQueue     = "no-queue"
-	KeptDenied           = "denied"      // the owner of Group, as of every queue of the topic, lacks Read on it
+	KeptDenied           = "denied"      // the owner of Group is deleted, or may neither read nor delete the topic
+	KeptWithoutConsumer  = "no-consumer" // Group has no position, and no ACL lets a user consume the topic in it
 	KeptUnavailable      = "unavailable" // a coordinator, the metadata quorum or the log did not answer
 )
+
+// BacklogDenial begins the message of a TOPIC_AUTHORIZATION_FAILED for a request that can give up a backlog. Tools
+// show that message, because the permission that the request usually needs would not help.
+const BacklogDenial = "This can give up a queue's backlog, so it needs the permission Read or Delete on "
 
 // The values of Explanation.State.
 const (

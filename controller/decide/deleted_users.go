@@ -1,0 +1,27 @@
+package decide
+
+import (
+	"strings"
+
+	"ottla/controller/record"
+	"ottla/protocol/sasl"
+)
+
+// retireUsers ends all that acts for deleted users without their passwords: access keys, delegation tokens, and the
+// group configs that they own. Kafka's tools delete a user by deleting its passwords, and show none of these.
+func (d *decision) retireUsers(users map[string]bool) {
+	if len(users) == 0 {
+		return
+	}
+	d.removeAccessKeys(func(user, _ string) bool { return users[user] })
+	for _, t := range d.view.DelegationTokens() {
+		if owner, isUser := strings.CutPrefix(t.Owner, "User:"); isUser && users[owner] {
+			d.records = append(d.records, record.Of(&record.DelegationTokenRemoval{Id: t.ID}))
+		}
+	}
+	d.records = append(d.records, d.view.DeletedOwnerRecords(users)...)
+}
+
+func (d *decision) hasPassword(user string, m sasl.ScramMechanism) bool {
+	return d.view.ScramCredential(user, int8(m)) != nil
+}

@@ -1,0 +1,102 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+	"testing/synctest"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"ottla/internal/admin"
+)
+
+// startNodeWithCarol returns the static user alice and the SCRAM user carol. The ACLs allow both everything.
+func startNodeWithCarol(t *testing.T) (n *saslNode, alice, carol *node) {
+	properties := maps.Clone(smallShareTopics)
+	properties["authorizer.class.name"] = "org.apache.kafka.metadata.authorizer.StandardAuthorizer"
+	properties["allow.everyone.if.no.acl.found"], properties["delegation.token.secret.key"] = "true", "key"
+	n = startSASLNode(t, properties)
+	setScramUser(t, n.as(asAlice()), "carol", "first")
+	return n, n.as(asAlice()), n.as(withScram("carol", "first"))
+}
+
+func (n *node) expectQueueProblems(t *testing.T, want ...string) {
+	t.Helper()
+	findings, err := admin.CheckHealth(t.Context(), admin.Seeds{Addresses: []string{n.Addr().String()}, Options: n.opts})
+	if err != nil || admin.Problems(findings) != len(want) {
+		t.Fatalf("health finds %+v, want %q: %v", findings, want, err)
+	}
+	for _, text := range want {
+		if !strings.Contains(fmt.Sprint(findings), text) {
+			t.Errorf("health finds %+v, want %q", findings, text)
+		}
+	}
+}
+
+func TestTheQueueOfADeletedUserWaitsUntilItIsTakenOver(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		_, alice, carol := startNodeWithCarol(t)
+		alice.topic(t, "t", 1, "ottla.retention", "until-finished")
+		carol.createQueue(t, admin.QueueSpec{Name: "letters", Topic: "t"}, "ottla.share.ttl.ms=1")
+		carol.createQueue(t, admin.QueueSpec{Name: "filter", Topic: "t", NoDeadLetters: true}, "ottla.share.filter=a=1")
+		alice.createQueue(t, admin.QueueSpec{Name: "static", Topic: "t"}, "ottla.share.ttl.ms=1")
+		setScramUser(t, alice, "carol", "second")
+		alice.produce(t, "t", 0, 1)
+		alice.expectKeptFrom(t, 1)
+		alice.expectQueueProblems(t)
+
+		setScramUser(t, alice, "carol", "")
+		setScramUser(t, alice, "carol", "of a namesake")
+		alice.produce(t, "t", 0, 1)
+		alice.expectKeptFrom(t, 1)
+		alice.expectEndOffset(t, "dlq.letters", 1)
+		alice.expectEndOffset(t, "dlq.static", 2)
+		const filter, letters = "User:carol, who set the group's filter, has been deleted",
+			"User:carol, who configured the group's dead letters, has been deleted"
+		alice.expectExplained(t, "filter", filter)
+		alice.expectExplained(t, "letters", letters)
+		alice.expectQueueProblems(t, filter, letters, "cannot write the dead letters", "topic t deletes no finished records")
+
+		alice.createQueue(t, admin.QueueSpec{Name: "letters"})
+		alice.createQueue(t, admin.QueueSpec{Name: "filter"})
+		alice.expectKeptFrom(t, 2)
+		alice.expectEndOffset(t, "dlq.letters", 2)
+		alice.expectQueueProblems(t)
+	})
+}
+
+func TestADeletedUserKeepsNoTokenAndSetsUpNothingOnAnOpenConnection(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n, alice, carol := startNodeWithCarol(t)
+		for _, user := range []*node{alice, carol} {
+			if _, err := user.admin(t).CreateDelegationToken(t.Context(), kadm.CreateDelegationToken{}); err != nil {
+				t.Fatal(err)
+			}
+		}
+		open := n.loggedIn(withScram("carol", "first"))
+		setScramUser(t, alice, "carol", "")
+		tokens, err := alice.admin(t).DescribeDelegationTokens(t.Context())
+		if err != nil || len(tokens) != 1 || tokens[0].Owner.Name != "alice" {
+			t.Errorf("the tokens are %+v: %v", tokens, err)
+		}
+
+		created := open.ask(2, &kmsg.CreateDelegationTokenRequest{}).(*kmsg.CreateDelegationTokenResponse)
+		if err := kerr.ErrorForCode(created.ErrorCode); !errors.Is(err, kerr.DelegationTokenRequestNotAllowed) {
+			t.Errorf("a new token: %v", err)
+		}
+		altered := open.ask(1, &kmsg.IncrementalAlterConfigsRequest{
+			Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+				ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: "g",
+				Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "ottla.share.filter", Value: new("a=1")}},
+			}},
+		}).(*kmsg.IncrementalAlterConfigsResponse)
+		if err := kerr.ErrorForCode(altered.Resources[0].ErrorCode); !errors.Is(err, kerr.GroupAuthorizationFailed) {
+			t.Errorf("a new config: %v", err)
+		}
+	})
+}

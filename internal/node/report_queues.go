@@ -1,0 +1,28 @@
+package node
+
+import (
+	"ottla/controller/image"
+	"ottla/internal/report"
+	"ottla/internal/retention"
+	"ottla/protocol"
+)
+
+// queueProblems finds the share groups that wait for an operator because of a user's rights.
+func queueProblems(img *image.Image, blockages []retention.Blockage, may describeCheck) (all []report.QueueProblem) {
+	shown := func(of protocol.ResourceType, name string) string {
+		if may(protocol.Resource{Type: of, Name: name}) {
+			return name
+		}
+		return ""
+	}
+	orphans := img.OrphanedQueues()
+	for _, q := range orphans[:min(len(orphans), report.MaxQueueProblems)] {
+		all = append(all, report.QueueProblem{Group: shown(protocol.ResourceGroup, q.Group), Cause: q.Cause.Error()})
+	}
+	for _, b := range blockages[:min(len(blockages), report.MaxQueueProblems)] {
+		all = append(all, report.QueueProblem{
+			Group: shown(protocol.ResourceGroup, b.Group), Topic: shown(protocol.ResourceTopic, b.Topic), Kept: b.Reason,
+		})
+	}
+	return all
+}
