@@ -169,7 +169,12 @@ func (r retention) expired(segs []*segment.Segment, c *Config, heldFrom protocol
 			if err != nil {
 				return 0, err
 			}
-			drop = now-newest > c.RetentionMs
+			if now-newest > c.RetentionMs {
+				if newest, err = r.lastWrite(s, i+1 == len(segs)); err != nil {
+					return 0, err
+				}
+				drop = now-newest > c.RetentionMs
+			}
 		}
 		if bySize {
 			size, err := pointers{l}.retainedSize(s)
@@ -199,6 +204,25 @@ func (r retention) newest(s *segment.Segment) (int64, error) {
 		l.Doubt(s.Base())
 	}
 	return s.ModifiedMs(), nil
+}
+
+// lastWrite returns when s was last written if it ends in records without a timestamp, and otherwise 0. Such records
+// may be much newer than both the segment's timestamps and its creation.
+func (r retention) lastWrite(s *segment.Segment, active bool) (int64, error) {
+	unstamped, err := s.EndsWithoutTimestamp()
+	switch {
+	case r.log.corruption.segmentOf(err) == s: // corruption must not stop retention
+		return 0, nil
+	case err != nil || !unstamped:
+		return 0, err
+	case !active:
+		return s.ModifiedMs(), nil
+	}
+	info, err := r.log.dir().fs.Stat(s.Name())
+	if err != nil {
+		return 0, err
+	}
+	return info.ModTime().UnixMilli(), nil
 }
 
 // startAfter moves the log start offset past the first n of the segments that were looked at when the log

@@ -4,6 +4,8 @@ import (
 	"math"
 	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"ottla/log/vfs"
 )
@@ -170,5 +172,35 @@ func TestRetentionLeavesTheNextTopicAlone(t *testing.T) {
 	retention{l}.drop(segs, false)
 	if end := restarted(t, mem.CrashClone(nil, 1)); end != 1 {
 		t.Errorf("the next log ends at %d", end)
+	}
+}
+
+func TestRecordsWithoutATimestampAgeFromTheLastWrite(t *testing.T) {
+	for name, first := range map[string]int64{"alone": -1, "after an old timestamp": old} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				c := DefaultConfig()
+				c.RetentionMs = 1000
+				l := openLog(t, openStore(t, vfs.NewMem()), c, NopObserver{})
+				expired := func() int {
+					n, err := (retention{l}).expired(*l.segments.Load(), l.config.Load(), NotHeld)
+					if err != nil {
+						t.Fatal(err)
+					}
+					return n
+				}
+				mustAppend(t, l, records(first, "a"), 0)
+				time.Sleep(2 * time.Second)
+				mustAppend(t, l, records(-1, "b"), 0)
+				mustFlush(t, l)
+				if expired() != 0 {
+					t.Error("a new record has expired")
+				}
+				time.Sleep(2 * time.Second)
+				if expired() != 1 {
+					t.Error("the segment does not expire")
+				}
+			})
+		})
 	}
 }

@@ -44,6 +44,29 @@ func (s *Segment) Newest() (int64, error) {
 	return max, err
 }
 
+// EndsWithoutTimestamp reports whether the last batch has records, and none of them has a timestamp.
+func (s *Segment) EndsWithoutTimestamp() (unstamped bool, err error) {
+	h, err := s.Acquire()
+	if err != nil {
+		return false, err
+	}
+	defer h.Release()
+	size := s.Size()
+	from, err := s.FloorPosition(size - 1)
+	if err != nil {
+		return false, err
+	}
+	var c Cursor
+	c.Start(h, from.Position, size)
+	defer c.Close()
+	for {
+		if more, err := c.Next(); err != nil || !more {
+			return unstamped, err
+		}
+		unstamped = c.Header.Count > 0 && c.Header.MaxTimestamp < 0
+	}
+}
+
 // ModifiedMs is when the file was last written, for a segment that was found on disk.
 func (s *Segment) ModifiedMs() int64 { return s.modified }
 
