@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 
+	"ottla/internal/mirror/source"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -61,11 +62,15 @@ func (s search) sample(from protocol.Offset) (protocol.Offset, error) {
 	if err != nil {
 		return 0, err
 	}
-	source, err := headers(s.source(from))
+	theirs, err := s.source(from)
+	if err == nil {
+		theirs, err = source.Convert(theirs)
+	}
+	remote, err := headers(theirs, err)
 	if err != nil {
 		return 0, err
 	}
-	return compactedBelow(local, source), nil
+	return compactedBelow(local, remote), nil
 }
 
 // headers parses the result of a read, whose last batch may be incomplete.
@@ -96,9 +101,17 @@ func compactedBelow(local, source []batch.Header) (below protocol.Offset) {
 		case ours.Count == 0:
 		case theirs.BaseOffset > ours.LastOffset() || theirs.Count == 0:
 			below = ours.NextOffset()
-		case theirs.BaseOffset == ours.BaseOffset && theirs.LastOffset() == ours.LastOffset() && theirs.Count < ours.Count:
+		case sameBatch(&ours, &theirs) && theirs.Count < ours.Count:
 			below = ours.BaseOffset + protocol.Offset(ours.Count-theirs.Count)
 		}
 	}
 	return below
+}
+
+// sameBatch compares offset ranges. Compaction keeps that of a batch, but narrows that of a converted message.
+func sameBatch(ours, theirs *batch.Header) bool {
+	if source.Converted(theirs) {
+		return theirs.BaseOffset >= ours.BaseOffset && theirs.LastOffset() <= ours.LastOffset()
+	}
+	return theirs.BaseOffset == ours.BaseOffset && theirs.LastOffset() == ours.LastOffset()
 }

@@ -24,6 +24,7 @@ func TestOnlyARemovedRecordShowsCompaction(t *testing.T) {
 		"a batch is gone":      {[]batch.Header{local[0], local[3]}, 30},
 		"a batch is empty":     {[]batch.Header{ten(0, 0), local[1]}, 10},
 		"a batch has shrunk":   {[]batch.Header{local[0], ten(20, 3)}, 22},
+		"a message has shrunk": {[]batch.Header{{BaseOffset: 7, LastOffsetDelta: 1, Count: 2, LeaderEpoch: -1, ProducerID: -1}}, 8},
 		"all batches are gone": {[]batch.Header{ten(900, 1)}, 50},
 	} {
 		if got := compactedBelow(local, c.source); got != c.want {

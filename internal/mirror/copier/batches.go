@@ -7,13 +7,7 @@ import (
 	"ottla/protocol"
 )
 
-// magicAt is the position of the format's version, in every format.
-const magicAt = 16
-
-var (
-	errOldFormat = errors.New("message format v0 or v1")
-	errOverlap   = errors.New("a batch spans the end of the copy")
-)
+var errOverlap = errors.New("a batch spans the end of the copy")
 
 // run is consecutive whole batches of a response.
 type run struct {
@@ -25,9 +19,6 @@ type run struct {
 
 // parseWhole decodes the first batch's header, and reports whether data has all of that batch.
 func parseWhole(data []byte, h *batch.Header) (bool, error) {
-	if len(data) > magicAt && data[magicAt] < 2 {
-		return false, errOldFormat
-	}
 	if len(data) < batch.HeaderSize {
 		return false, nil
 	}

@@ -40,6 +40,7 @@ type Log interface {
 type logReader interface {
 	Offsets() log.Offsets
 	HeaderAt(protocol.Offset) (batch.Header, bool, error)
+	Read(from protocol.Offset, buf []byte) ([]byte, error)
 	EndsBeforeRecovery() bool
 	OpenTransactions() ([]producer.Info, error)
 	AwaitCopied(ctx context.Context, end protocol.Offset) error

@@ -50,6 +50,9 @@ type cursor struct {
 	needsProof             bool            // the log may end in local records, until the source shows its last batch
 	inSight                time.Time       // the latest answer from this same log; zero after an error of the source
 
+	evidence evidence
+	split    bool // an old message of the source spans end, and agrees with the copy below it
+
 	trace                 trace
 	gone, short, withheld suspicion
 }
@@ -64,6 +67,7 @@ type query struct {
 	route     route
 	offset    protocol.Offset
 	lastEpoch protocol.LeaderEpoch
+	split     bool // the records below offset are to be cut off an old message
 }
 
 // reply answers a query. With OFFSET_OUT_OF_RANGE it has start, as read after the fetch.
@@ -71,6 +75,8 @@ type reply struct {
 	err                 error
 	start, stable, high protocol.Offset
 	data                []byte
+	invalid             error  // why the source's first message cannot be converted
+	ours                []byte // the copy's last batch, if the comparison needs it
 	pointers            []byte // stand for all of data, once that is uploaded
 	diverged            bool   // the source disputes lastEpoch, and sends epochEnd instead of data
 	epochEnd            protocol.Offset
@@ -91,6 +97,7 @@ type step struct {
 
 func (c *cursor) query() query {
 	q := query{stage: c.stage, route: c.route, offset: c.from, lastEpoch: -1}
+	q.split = c.split && (c.stage == resuming || c.stage == copying)
 	switch {
 	case c.stage == comparing:
 		q.offset = c.end - 1
@@ -113,6 +120,8 @@ func (c *cursor) decide(r reply, now time.Time) (step, error) {
 	case r.err != nil:
 		c.stage = unrouted
 		return step{}, r.err
+	case r.invalid != nil:
+		return step{}, c.unreadable(r.invalid)
 	case r.diverged && r.epochEnd < c.end:
 		return step{}, c.diverged()
 	case r.diverged: // a replica that has copied a compacted log lacks the epochs of which nothing was left
@@ -199,38 +208,9 @@ func (c *cursor) resumeUnproven() error {
 	return nil
 }
 
-func (c *cursor) compare(r reply, now time.Time) (step, error) {
-	var theirs batch.Header
-	whole, err := parseWhole(dropBelow(r.data, c.end-1), &theirs)
-	switch {
-	case err != nil:
-		return step{}, c.unreadable(err)
-	case !whole && r.high < c.end:
-		c.stage = probingEnd
-		return step{}, nil
-	case !whole && r.crowded:
-		return step{starved: true}, nil
-	case !whole && !c.withheld.heldFor(gapPatience, now):
-		return step{}, errWithheld
-	case !whole || theirs.BaseOffset >= c.end:
-		return step{}, c.resumeUnproven()
-	case theirs.NextOffset() != c.end || c.last.Count > 0 && !sameOrigin(&c.last, &theirs):
-		return step{}, c.diverged()
-	case c.last.Count > 0 && c.last.CRC == theirs.CRC:
-		c.epoch, c.short, c.needsProof, c.inSight = theirs.LeaderEpoch, suspicion{}, false, now
-	case c.last.Count > 0 && c.last.HasProducer() && c.last.ProducerID == theirs.ProducerID:
-		c.needsProof = false // compaction has rewritten it
-	}
-	return step{}, c.resumeUnproven()
-}
-
 func (c *cursor) unreadable(err error) error {
-	switch {
-	case errors.Is(err, errOverlap):
+	if errors.Is(err, errOverlap) {
 		return c.diverged()
-	case errors.Is(err, errOldFormat):
-		return stopf("The source has messages of format v0 or v1 at offset %d, which ottla cannot store. They must "+
-			"expire or be deleted there first, and its message.format.version must be 0.11 or later", c.from)
 	}
 	return fmt.Errorf("the source has sent an invalid batch: %w", err)
 }
@@ -273,6 +253,7 @@ func (c *cursor) moved(s step, end protocol.Offset) {
 		return
 	}
 	c.end, c.from, c.epoch, c.last, c.trace = end, max(c.from, end), -1, batch.Header{}, trace{}
+	c.split = false
 	if len(s.batches) > 0 && end == s.next {
 		c.epoch, c.last = s.last.LeaderEpoch, s.last
 	}

@@ -20,7 +20,8 @@
 // source's log start. Every fetch names the source's leader epoch, so every election there leads to that check.
 // Where compaction or retention has removed the batch, the source's epoch of it decides (KIP-320), if this
 // leadership has seen it and the source has Fetch v12. Without topic ids, a log start beyond the copy's end deletes
-// records here only if the source has answered throughout, with no error and no silence of 30 seconds.
+// records here only if the source has answered throughout, with no error and no silence of 30 seconds. If
+// there is no batch to compare on one side, and nothing else vouches for the source, the copy goes on with a warning.
 //
 // A stop is final. Different committed records stop a partition at once. What a stale broker could also say, such
 // as a shorter log or a missing topic, must be said for 30 seconds in which no fetch succeeds. A missing topic does
@@ -29,6 +30,7 @@
 // # Files
 //
 //	cursor.go, batches.go, route.go   the decisions about one partition; pure
+//	compare.go, legacy.go             the check of the last batch; messages of format 0 and 1
 //	meter.go                          lag and rates; pure
 //	partition.go, progress.go         carry the decisions out on the log, and report
 //	diskless.go                       uploads for diskless topics, beside the lanes

@@ -180,6 +180,7 @@ func (l *lane) deliver(ctx context.Context, bytes int, throttle time.Duration) (
 			l.session.reset()
 		}
 		r.crowded = bytes > len(r.data) || throttle > 0
+		r = convert(a.query, r)
 		if l.upload(ctx, a, r) {
 			continue
 		}

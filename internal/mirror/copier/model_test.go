@@ -37,6 +37,8 @@ type memoryLog struct {
 	start, end protocol.Offset
 	open       []producer.Info
 	stuck      bool
+	localStart protocol.Offset // HeaderAt finds nothing below
+	readErr    error
 	refuse     func() bool
 }
 
@@ -73,11 +75,20 @@ func (l *memoryLog) SkipTo(offset protocol.Offset) error {
 
 func (l *memoryLog) HeaderAt(offset protocol.Offset) (batch.Header, bool, error) {
 	for _, b := range l.batches {
-		if max(b.BaseOffset, l.start) <= offset && offset < b.NextOffset() {
+		if max(b.BaseOffset, l.start, l.localStart) <= offset && offset < b.NextOffset() {
 			return b.Header, true, nil
 		}
 	}
 	return batch.Header{}, false, nil
+}
+
+func (l *memoryLog) Read(from protocol.Offset, _ []byte) ([]byte, error) {
+	for _, b := range l.batches {
+		if from < b.NextOffset() && l.readErr == nil {
+			return b.data, nil
+		}
+	}
+	return nil, l.readErr
 }
 
 func (l *memoryLog) OpenTransactions() ([]producer.Info, error) { return slices.Clone(l.open), nil }
@@ -189,7 +200,7 @@ func (w *world) answer(q query) reply {
 func (w *world) tick(l listing, r reply) {
 	w.now = w.now.Add(500 * time.Millisecond)
 	if w.p.fetchable() {
-		w.p.advance(r, false, w.now)
+		w.p.advance(convert(w.p.cursor.query(), r), false, w.now)
 	} else if w.p.health.stop == "" {
 		w.p.locate(l, w.now, w.now)
 	}

@@ -113,7 +113,7 @@ func (p *partition) ask(l *lane, now time.Time) (a ask, delay time.Duration) {
 		}
 		p.watched = a.p != nil
 	case l.kind == prompt && a.p == nil && p.peekDue && p.cursor.stage == copying:
-		a = ask{query{peeking, p.cursor.route, p.cursor.sourceEnd, -1}, p, 1, p.turn}
+		a = ask{query{peeking, p.cursor.route, p.cursor.sourceEnd, -1, false}, p, 1, p.turn}
 	}
 	return a, delay
 }
@@ -144,7 +144,11 @@ func (p *partition) maxBytes() int32 {
 		if p.cursor.last.Count == 0 {
 			return searchBytes
 		}
-		return int32(p.cursor.last.Size())
+		size := p.cursor.last.Size()
+		if !p.cursor.last.HasProducer() && p.cursor.last.Attributes.Codec() != batch.None {
+			size = min(4*size, maxBatchBytes) // the source may have it in an old format, which compresses worse
+		}
+		return int32(size)
 	}
 	return 1
 }
@@ -192,10 +196,7 @@ func (p *partition) peeked(r reply, now time.Time) {
 }
 
 func (p *partition) advance(r reply, catchingUp bool, now time.Time) (starved bool) {
-	s, err := p.cursor.decide(r, now)
-	if err == nil && p.cursor.stage == resuming {
-		err = p.cursor.checkOvertaken(p.logStart, p.topic.SourceID, now)
-	}
+	s, err := p.decide(r, now)
 	if s.contact {
 		p.peekDue, p.cursor.inSight = false, now
 		p.meter.sawEnd(p.cursor.sourceEnd, now)
@@ -210,6 +211,24 @@ func (p *partition) advance(r reply, catchingUp bool, now time.Time) (starved bo
 		}
 	}
 	return s.starved
+}
+
+// decide is cursor.decide with the checks that need the log or the topic.
+func (p *partition) decide(r reply, now time.Time) (s step, err error) {
+	c := &p.cursor
+	if c.needsLastBatch(r) {
+		if r.ours, err = p.readLastBatch(now); err != nil {
+			return step{}, err
+		}
+	}
+	wasComparing := c.stage == comparing
+	if s, err = c.decide(r, now); err != nil || c.stage != resuming {
+		return s, err
+	}
+	if err = c.checkOvertaken(p.logStart, p.topic.SourceID, now); err == nil && wasComparing {
+		p.warnIfUnchecked(now)
+	}
+	return s, err
 }
 
 func (p *partition) carryOut(s step, catchingUp bool, now time.Time) error {

@@ -30,18 +30,6 @@ func expectText[S ~string](t *testing.T, got S, want string) {
 	}
 }
 
-func TestAnOldMessageFormatStopsAfterTheBatchesBeforeIt(t *testing.T) {
-	w := levelWorld()
-	w.produce(1)
-	r := w.answer(w.p.cursor.query())
-	old := make([]byte, 26)
-	r.data = append(r.data, old...)
-	w.tick(w.listing(), r)
-	w.expectCopied(t)
-	w.tick(w.listing(), reply{data: old, high: w.high + 1})
-	expectText(t, w.p.health.stop, "format v0 or v1")
-}
-
 func TestWithheldRecordsAreNoGap(t *testing.T) {
 	for _, compacted := range []bool{false, true} {
 		w := levelWorld()

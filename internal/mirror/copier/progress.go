@@ -27,6 +27,7 @@ type health struct {
 	failingSince   time.Time
 	throttledUntil time.Time
 	stop           stopError // decided, and to be submitted
+	unreadable     suspicion // the copy's last batch cannot be read
 	warning        notice    // the latest loss in this leadership
 
 	completeAt  time.Time // the copy has every tombstone from before; estimated in a new leadership

@@ -27,7 +27,8 @@ func (e stopError) Error() string { return string(e) }
 
 func stopf(format string, args ...any) error {
 	return stopError(fmt.Sprintf(format, args...) + ". Nothing was deleted here. Promote this topic with --force to " +
-		"keep its records, or delete it here to discard them and copy what the source has now.")
+		"keep only what was copied, which leaves behind every other record that the source has or gets. Or delete it " +
+		"here to discard the copy, and copy what the source has now.")
 }
 
 // suspicion is a sign that counts only once it has been seen repeatedly for some time.
@@ -93,6 +94,7 @@ func (c *cursor) locate(l listing, sourceID protocol.TopicID, now time.Time) err
 	}
 	if c.stage == unrouted {
 		c.stage, c.from, c.withheld, c.trace = comparing, c.end, suspicion{}, trace{}
+		c.evidence, c.split = goneThere, false
 		if c.end == 0 {
 			c.stage = resuming
 		}
@@ -100,10 +102,15 @@ func (c *cursor) locate(l listing, sourceID protocol.TopicID, now time.Time) err
 	return nil
 }
 
+// mayBeReplaced reports whether the source could have deleted the topic and created it again unobserved.
+func (c *cursor) mayBeReplaced(sourceID protocol.TopicID, now time.Time) bool {
+	return !c.route.identifies(sourceID) && now.Sub(c.inSight) >= patience
+}
+
 // checkOvertaken keeps the records from logStart on if the source's log start has passed them all unobserved.
 // Without topic ids, a new topic of the same name looks just like that.
 func (c *cursor) checkOvertaken(logStart protocol.Offset, sourceID protocol.TopicID, now time.Time) error {
-	if c.from <= c.end || logStart >= c.end || c.route.identifies(sourceID) || now.Sub(c.inSight) < patience {
+	if c.from <= c.end || logStart >= c.end || !c.mayBeReplaced(sourceID, now) {
 		return nil
 	}
 	return stopf("After an interruption the source's log starts at offset %d, beyond the copy's end at %d. Without "+
