@@ -39,11 +39,12 @@ func (l *Log) clean(ctx context.Context, d dirty, budget int64, pace *compact.Pa
 	o := compact.Options{Now: nowMs(), DeleteRetention: c.DeleteRetentionMs, MaxDecompressed: maxDecompressed, Pace: pace}
 	o.End = d.end
 	if c.Mirrored() {
-		newest, err := d.segs[len(d.segs)-1].Newest()
+		last := d.segs[len(d.segs)-1]
+		newest, err := last.Newest()
 		if err != nil {
 			return stats, l.cleanFailed(err)
 		}
-		o.HorizonLag = c.HorizonLagMs(newest, o.Now)
+		o.HorizonLag = c.HorizonLagMs(min(newest, last.ModifiedMs()), o.Now)
 	}
 	l.mu.Lock()
 	o.Producers = l.producers.Last(stable)

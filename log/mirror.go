@@ -40,7 +40,8 @@ func (c Config) CompactionLimit(limit protocol.Offset) protocol.Offset {
 }
 
 // HorizonLagMs returns compact.Options.HorizonLag for a cleaning whose newest record has the time newestMs. The
-// source has compacted after that record was written, so it has seen the horizons up to then pass.
+// source has compacted after that record was written, so it has seen the horizons up to then pass. A producer
+// may have set a timestamp in the future, so the caller limits newestMs to when the record was stored here.
 func (c Config) HorizonLagMs(newestMs, nowMs int64) int64 {
 	if c.Mirrored() {
 		return max(nowMs-newestMs, 0)

@@ -14,6 +14,7 @@ import (
 
 	"ottla/controller/record"
 	"ottla/log"
+	"ottla/log/batch"
 	"ottla/protocol"
 )
 
@@ -227,6 +228,31 @@ func TestCompactionStaysBehindTheSource(t *testing.T) {
 		}
 		copyRecords("d=1", "e=1")
 		expectKept(6, 3, 4, 5, 6)
+	})
+}
+
+func TestFutureTimestampsDropNoTombstoneBeforeTheSourceDoes(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f, m := mirroredFleet(t, "cleanup.policy", "compact", "min.cleanable.dirty.ratio", "0",
+			"delete.retention.ms", "1000", "internal.segment.bytes", "100")
+		for offset, key := range []string{"a", "b", "c", "d"} {
+			b := batch.NewBuilder()
+			b.BaseOffset = protocol.Offset(offset)
+			b.Add(time.Now().Add(24*time.Hour).UnixMilli(), []byte(key), nil)
+			f.must(m.Append(b.Build(nil), false))
+		}
+		f.commitAll()
+		for _, compacted := range []int64{2, 3} {
+			topic := topicID("t")
+			f.apply(record.Of(&record.MirrorPartition{TopicId: topic[:], CompactedBelow: compacted}))
+			for id, b := range f.brokers {
+				b.store.CleanAll()
+				if first := header(f.checkedBatches(id)); first.BaseOffset != 0 || !first.Attributes.DeleteHorizon() {
+					t.Errorf("compacted below %d: broker %d begins with %+v", compacted, id, first)
+				}
+			}
+			time.Sleep(time.Hour)
+		}
 	})
 }
 

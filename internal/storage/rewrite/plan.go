@@ -44,7 +44,8 @@ func Due(e catalog.Entry, c log.Config, heldFrom protocol.Offset, objectBytes in
 		p.Ranges = toCompact(&e, &c, heldFrom, p.nowMs)
 	}
 	if p.Compact = len(p.Ranges) > 0; p.Compact {
-		p.horizonLagMs = c.HorizonLagMs(p.Ranges[len(p.Ranges)-1].NewestMs(), p.nowMs)
+		last := &p.Ranges[len(p.Ranges)-1]
+		p.horizonLagMs = c.HorizonLagMs(min(last.NewestMs(), last.UploadedMs), p.nowMs)
 	} else {
 		p.Ranges = toMerge(&e, &c, objectBytes, p.nowMs)
 	}
