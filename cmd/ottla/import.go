@@ -25,8 +25,8 @@ which the import stores in the new cluster, and the listeners and security setti
 writes to server.properties in the data directory. Without it the node listens on loopback only.
 
 The import is refused if it would lose data: a replica that is missing, out of sync or corrupt, a
-topic with tiered storage, message format v0 or v1, or a node that crashed. --force imports what
-is there and lists what is missing.`
+topic with tiered storage, or a node that crashed. --force imports what is there and lists what
+is missing.`
 
 func newImport() *cobra.Command {
 	var o ottla.ImportOptions

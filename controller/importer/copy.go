@@ -11,6 +11,7 @@ import (
 
 	"ottla/log/checkpoint"
 	"ottla/log/segment"
+	"ottla/protocol"
 )
 
 // copyChunk is how many bytes are copied between two checks for cancellation.
@@ -45,17 +46,32 @@ func (j *job) copyReplica(ctx context.Context, r *replica) error {
 			active = e.Name() // the last by name
 		}
 	}
+	lastParts := map[protocol.Offset]protocol.Offset{} // by the base offset of a converted segment
 	for _, e := range entries {
-		name, skip := r.importedAs(e.Name(), e.Name() == active)
-		if name == "" {
+		name := e.Name()
+		base, suffix, _ := segment.ParseName(name)
+		if _, legacy := r.log.legacy[name]; legacy {
+			last, err := j.convertSegment(ctx, r, name, target)
+			if err != nil {
+				return fmt.Errorf("converting %s: %w", name, err)
+			}
+			if suffix == segment.LogSuffix {
+				lastParts[base] = last
+			}
 			continue
 		}
-		from, to := filepath.Join(r.path(), e.Name()), filepath.Join(target, name)
+		if !r.copies(name) {
+			continue
+		}
+		from, to := filepath.Join(r.path(), name), filepath.Join(target, name)
+		if last, converted := lastParts[base]; converted && suffix == segment.TxnIndexSuffix { // it sorts after .log
+			to = filepath.Join(target, segment.Name(last, suffix))
+		}
 		var n int64
-		if j.Link && filepath.Ext(name) == segment.LogSuffix && e.Name() != active && skip == 0 {
+		if j.Link && suffix == segment.LogSuffix && name != active {
 			n, err = linkFile(from, to)
 		} else {
-			n, err = copyFile(ctx, from, to, skip)
+			n, err = copyFile(ctx, from, to)
 		}
 		if err != nil {
 			return err
@@ -65,33 +81,22 @@ func (j *job) copyReplica(ctx context.Context, r *replica) error {
 	return j.fs.SyncDir(target)
 }
 
-// importedAs returns the name that a file of the replica gets, and how many bytes at its start are left
-// out. The name is empty for what interrupted operations have left, and for what precedes the last
-// message of format v0 or v1. A compacted segment that is about to take its place (.swap) is imported.
-func (r *replica) importedAs(name string, active bool) (string, int64) {
+// copies reports whether a file of the replica is imported as it is. What interrupted operations have left is not,
+// except for a compacted segment that is about to take its place (.swap). The node builds the indexes of a converted
+// segment anew.
+func (r *replica) copies(name string) bool {
 	if name == checkpoint.EpochsName || name == checkpoint.PartitionName {
-		return name, 0
+		return true
 	}
 	base, suffix, ok := segment.ParseName(name)
 	switch suffix {
-	case segment.LogSuffix, segment.IndexSuffix, segment.TimeIndexSuffix, segment.TxnIndexSuffix,
-		segment.SnapshotSuffix, swapSuffix:
-	default:
-		ok = false
+	case segment.IndexSuffix, segment.TimeIndexSuffix:
+		_, converted := r.log.legacy[segment.Name(base, segment.LogSuffix)]
+		return ok && !converted
+	case segment.LogSuffix, segment.TxnIndexSuffix, segment.SnapshotSuffix, swapSuffix:
+		return ok
 	}
-	legacy := r.log.legacy
-	switch {
-	case !ok:
-		return "", 0
-	case legacy == nil || base >= legacy.next:
-		return name, 0
-	case name == legacy.segment && (active || !legacy.last):
-		// The rest becomes a segment of its own, whose indexes the node builds.
-		return segment.Name(legacy.next, suffix), legacy.position
-	case base == legacy.base && suffix == segment.TxnIndexSuffix && !legacy.last:
-		return segment.Name(legacy.next, suffix), 0
-	}
-	return "", 0
+	return false
 }
 
 func linkFile(from, to string) (int64, error) {
@@ -106,9 +111,9 @@ func linkFile(from, to string) (int64, error) {
 	return info.Size(), nil
 }
 
-// copyFile copies a file from byte skip on. The copy keeps the modification time, by which retention
+// copyFile copies a file. The copy keeps the modification time, by which retention
 // goes for records without a timestamp.
-func copyFile(ctx context.Context, from, to string, skip int64) (n int64, err error) {
+func copyFile(ctx context.Context, from, to string) (n int64, err error) {
 	in, err := os.Open(from)
 	if err != nil {
 		return 0, err
@@ -118,15 +123,12 @@ func copyFile(ctx context.Context, from, to string, skip int64) (n int64, err er
 	if err != nil {
 		return 0, err
 	}
-	if _, err := in.Seek(skip, io.SeekStart); err != nil {
-		return 0, err
-	}
 	out, err := os.OpenFile(to, os.O_CREATE|os.O_EXCL|os.O_WRONLY, fileMode)
 	if err != nil {
 		return 0, err
 	}
 	defer func() { err = errors.Join(err, out.Close()) }()
-	for size := info.Size() - skip; n < size; {
+	for size := info.Size(); n < size; {
 		if err := ctx.Err(); err != nil {
 			return n, err
 		}

@@ -71,9 +71,10 @@ func (g *groupScan) readPartition(ctx context.Context, dir string) error {
 		}
 		return g.readBatch(buf)
 	}
+	readConverted := func(_ *batch.Header, converted []byte) error { return g.readBatch(converted) }
 	for _, f := range files {
-		// checkLog has already reported corruption and old message formats.
-		err := walkSegment(ctx, filepath.Join(dir, f.name), readBatch, func(legacyEnd) {})
+		// checkLog has already reported corruption.
+		err := walkSegment(ctx, filepath.Join(dir, f.name), readBatch, readConverted)
 		if err != nil && !isCorruption(err) {
 			return err
 		}

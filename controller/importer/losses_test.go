@@ -5,6 +5,7 @@ import (
 	"path/filepath"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -57,7 +58,7 @@ func TestATieredTopicNeedsForce(t *testing.T) {
 	n.wantConfig("a", "remote.storage.enable", "false")
 }
 
-func TestOldMessageFormatsNeedForce(t *testing.T) {
+func TestOldMessageFormatsAreConverted(t *testing.T) {
 	type segments = map[protocol.Offset][]byte
 	for name, c := range map[string]struct {
 		segments segments
@@ -79,9 +80,31 @@ func TestOldMessageFormatsNeedForce(t *testing.T) {
 			k.checkpoint(checkpoint.RecoveryPoints, "a", protocol.Offset(c.end))
 			k.checkpoint(checkpoint.HighWatermarks, "a", protocol.Offset(c.end))
 			k.options.Link = true
-			k.forced("a-0", "v0/v1", ".log", "offsets 0 to 4")
-			k.serve(nil).wantOffsets("a", 5, c.end)
+			wantLine(t, k.imported().Warnings, "1 partitions", "converted")
+			k.serve(nil).wantOffsets("a", 0, c.end)
 		})
+	}
+}
+
+func TestACorruptOldMessageNeedsForce(t *testing.T) {
+	k := newKafka(t)
+	content := messages(0, 5, 1)
+	content[len(content)-1]++
+	k.topic("a", content)
+	k.forced("a-0 is corrupt", "offset 4", "CRC")
+	k.serve(nil).wantOffsets("a", 0, 4)
+}
+
+func TestMessagesWithoutATimestampKeepTheTimeOfTheirFile(t *testing.T) {
+	k := newKafka(t)
+	k.topic("a", messages(0, 5, 0))
+	name, written := "a-0/00000000000000000000.log", time.Now().Add(-30*24*time.Hour).Truncate(time.Second)
+	must(t, os.Chtimes(filepath.Join(k.dir, name), written, written))
+	wantLine(t, k.imported().Warnings, "topic a would lose records")
+	info, err := os.Stat(filepath.Join(k.options.Data, name))
+	must(t, err)
+	if !info.ModTime().Equal(written) {
+		t.Errorf("the segment has the time %v, want %v", info.ModTime(), written)
 	}
 }
 
@@ -98,8 +121,8 @@ func TestACorruptMagicIsNotTakenForAnOldFormat(t *testing.T) {
 	second := batches(1, 2, farAhead)
 	second[16] = 1
 	k.topic("a", slices.Concat(batches(0, 1, farAhead), second))
-	if done := k.forced("a-0 is corrupt"); hasLine(done.Missing, "v0/v1") {
-		t.Errorf("missing: %q", done.Missing)
+	if done := k.forced("a-0 is corrupt"); hasLine(done.Warnings, "converted") {
+		t.Errorf("warnings: %q", done.Warnings)
 	}
 }
 

@@ -86,7 +86,7 @@ func (j *job) locate(r *replica) error {
 
 // checkReplicas scans every replica and records what it lacks.
 func (j *job) checkReplicas(ctx context.Context) (err error) {
-	shared := 0
+	shared, converted := 0, 0
 	for _, r := range j.replicas {
 		if r.tp.Partition == 0 && j.tiered(r.topic) {
 			j.lose("topic %s uses tiered storage, and its remote segments are not imported", r.topic.Name)
@@ -107,6 +107,13 @@ func (j *job) checkReplicas(ctx context.Context) (err error) {
 			shared++
 		}
 		j.checkLog(r)
+		if len(r.log.legacy) > 0 {
+			converted++
+		}
+	}
+	if converted > 0 {
+		j.warn("%d partitions have messages of format v0 or v1. They are converted at their offsets, so their "+
+			"segments are not linked, and uncompressed messages need about 45 bytes more each", converted)
 	}
 	if shared > 0 {
 		j.warn("%d partitions had other in-sync replicas when node %d stopped. If those brokers accepted records "+
@@ -152,10 +159,6 @@ func (j *job) checkLog(r *replica) {
 	l, start := &r.log, r.checkpointed(checkpoint.LogStarts)
 	if j.tiered(r.topic) && l.base > start {
 		j.lose("partition %s: offsets %d to %d are only in remote storage", r.tp, start, l.base-1)
-	}
-	if start = max(start, l.base); l.legacy != nil && l.legacy.next > start {
-		j.lose("partition %s: message format v0/v1 is not supported, and its last message is in %s: "+
-			"offsets %d to %d are missing", r.tp, l.legacy.segment, start, l.legacy.next-1)
 	}
 	for _, c := range l.corrupt {
 		if r.dir.crashed && c.limit > r.checkpointed(checkpoint.RecoveryPoints) {

@@ -2,11 +2,8 @@ package importer
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
-	"hash/crc32"
-	"io"
 	"math"
 	"os"
 	"path/filepath"
@@ -23,19 +20,12 @@ type logScan struct {
 	start, end protocol.Offset
 	bytes      int64
 	// oldestMs is the lowest timestamp of a batch, and firstSegmentMs the highest in the first segment
-	// that has records. Both are protocol.NoTimestamp if no batch has a timestamp.
+	// that has records. A batch without one has its file's time. Both are protocol.NoTimestamp in an empty log.
 	oldestMs, firstSegmentMs int64
-	legacy                   *legacyEnd // nil: all batches are of format v2
-	corrupt                  []corruption
-}
-
-// legacyEnd is where the last message of format v0 or v1 ends. The import takes what follows.
-type legacyEnd struct {
-	segment  string // file name
-	base     protocol.Offset
-	position int64
-	next     protocol.Offset
-	last     bool // nothing follows in the segment
+	epoch                    protocol.LeaderEpoch // the highest so far
+	// legacy has the names of the files with messages of format v0 or v1, and the epoch that precedes each file.
+	legacy  map[string]protocol.LeaderEpoch
+	corrupt []corruption
 }
 
 // corruption is a segment whose bytes stop being batches.
@@ -70,7 +60,10 @@ func listSegments(dir string) ([]segmentFile, error) {
 // scanLog reads every batch header in a partition's directory. A look at the start of each segment
 // would not do: a change of message format does not begin a new segment.
 func scanLog(ctx context.Context, dir string, start protocol.Offset) (logScan, error) {
-	l := logScan{start: start, oldestMs: protocol.NoTimestamp, firstSegmentMs: protocol.NoTimestamp}
+	l := logScan{
+		start: start, oldestMs: protocol.NoTimestamp, firstSegmentMs: protocol.NoTimestamp,
+		epoch: protocol.NoLeaderEpoch, legacy: map[string]protocol.LeaderEpoch{},
+	}
 	files, err := listSegments(dir)
 	if err != nil {
 		return l, err
@@ -83,14 +76,15 @@ func scanLog(ctx context.Context, dir string, start protocol.Offset) (logScan, e
 			return l, err
 		}
 	}
-	return l, scanSwaps(ctx, dir)
+	err = l.scanSwaps(ctx, dir)
+	return l, err
 }
 
 // swapSuffix ends the name of a compacted segment that the node's first start puts in the place of others.
 const swapSuffix = segment.LogSuffix + ".swap"
 
-// scanSwaps looks for pointers in the swap files. The node itself refuses one that is corrupt.
-func scanSwaps(ctx context.Context, dir string) error {
+// scanSwaps looks for pointers and old messages in the swap files. The node itself refuses one that is corrupt.
+func (l *logScan) scanSwaps(ctx context.Context, dir string) error {
 	entries, err := os.ReadDir(dir)
 	if err != nil {
 		return err
@@ -101,7 +95,13 @@ func scanSwaps(ctx context.Context, dir string) error {
 		}
 		path := filepath.Join(dir, e.Name())
 		check := func(c *segment.Cursor) error { return refusePointer(path, &c.Header) }
-		if err := walkSegment(ctx, path, check, func(legacyEnd) {}); err != nil && !isCorruption(err) {
+		err := walkSegment(ctx, path, check, func(*batch.Header, []byte) error {
+			l.legacy[e.Name()] = protocol.NoLeaderEpoch
+			return nil
+		})
+		if isCorruption(err) {
+			delete(l.legacy, e.Name()) // a conversion would hide the corruption from the node
+		} else if err != nil {
 			return err
 		}
 	}
@@ -119,27 +119,34 @@ func refusePointer(path string, h *batch.Header) error {
 
 func (l *logScan) scanSegment(ctx context.Context, dir string, f segmentFile) error {
 	l.end = max(l.end, f.base)
-	path, first := filepath.Join(dir, f.name), l.firstSegmentMs < 0
-	err := walkSegment(ctx, path, func(c *segment.Cursor) error {
-		h := &c.Header
-		if err := refusePointer(path, h); err != nil {
-			return err
+	path, first, epochBefore := filepath.Join(dir, f.name), l.firstSegmentMs < 0, l.epoch
+	info, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
+	note := func(h *batch.Header) {
+		l.end, l.bytes, l.epoch = max(l.end, h.NextOffset()), l.bytes+int64(h.Size()), max(l.epoch, h.LeaderEpoch)
+		if h.NextOffset() <= l.start || h.MaxTimestamp < 0 && h.Count == 0 {
+			return
 		}
-		l.end, l.bytes = max(l.end, h.NextOffset()), l.bytes+int64(h.Size())
-		if h.NextOffset() <= l.start || h.MaxTimestamp < 0 {
-			return nil
+		ms := h.MaxTimestamp
+		if ms < 0 {
+			ms = info.ModTime().UnixMilli()
 		}
-		if l.oldestMs < 0 || h.MaxTimestamp < l.oldestMs {
-			l.oldestMs = h.MaxTimestamp
+		if l.oldestMs < 0 || ms < l.oldestMs {
+			l.oldestMs = ms
 		}
 		if first {
-			l.firstSegmentMs = max(l.firstSegmentMs, h.MaxTimestamp)
+			l.firstSegmentMs = max(l.firstSegmentMs, ms)
 		}
+	}
+	err = walkSegment(ctx, path, func(c *segment.Cursor) error {
+		note(&c.Header)
+		return refusePointer(path, &c.Header)
+	}, func(h *batch.Header, _ []byte) error {
+		note(h)
+		l.legacy[f.name] = epochBefore
 		return nil
-	}, func(end legacyEnd) {
-		end.segment, end.base = f.name, f.base
-		l.legacy, l.start, l.end = &end, max(l.start, end.next), max(l.end, end.next)
-		l.bytes, l.oldestMs, l.firstSegmentMs, first = 0, protocol.NoTimestamp, protocol.NoTimestamp, true
 	})
 	if isCorruption(err) {
 		l.corrupt = append(l.corrupt, corruption{err: err, limit: f.limit})
@@ -156,7 +163,7 @@ func isCorruption(err error) bool {
 // walkSegment calls onBatch for each batch of a segment, and onLegacy for each message of format v0
 // or v1. It returns a *segment.DamageError where the file holds neither.
 func walkSegment(ctx context.Context, path string, onBatch func(*segment.Cursor) error,
-	onLegacy func(legacyEnd)) error {
+	onLegacy onConverted) error {
 	f, err := os.Open(path)
 	if err != nil {
 		return err
@@ -179,14 +186,11 @@ func walkSegment(ctx context.Context, path string, onBatch func(*segment.Cursor)
 		if !errors.As(stopped, &damage) {
 			return stopped
 		}
-		end, found, err := readLegacy(f, damage.Position, info.Size())
-		if err != nil {
+		if position, err = walkMessages(ctx, f, damage.Position, info.Size(), onLegacy); err != nil {
 			return err
-		} else if !found {
+		} else if position == damage.Position {
 			return stopped
 		}
-		onLegacy(end)
-		position = end.position
 	}
 }
 
@@ -208,35 +212,4 @@ func walkBatches(ctx context.Context, h *segment.Handle, from, end int64, visit 
 		}
 	}
 	return ctx.Err()
-}
-
-// A message of format v0 or v1 begins with offset (8 bytes), length (4), CRC (4) and magic (1). The CRC
-// covers the magic and all that follows. A compressed message carries the offset of its last record.
-const (
-	legacyCRCAt     = 12
-	legacyMagicAt   = 16
-	legacyMinLength = 14
-)
-
-// readLegacy reports whether a whole message of format v0 or v1 is at position. The CRC tells it from
-// a v2 batch with a corrupt magic byte.
-func readLegacy(f io.ReaderAt, position, size int64) (end legacyEnd, found bool, err error) {
-	var head [legacyMagicAt + 1]byte
-	if size-position < int64(len(head)) {
-		return end, false, nil
-	}
-	if _, err := f.ReadAt(head[:], position); err != nil {
-		return end, false, err
-	}
-	length := int64(binary.BigEndian.Uint32(head[8:]))
-	end.position = position + batch.Overhead + length
-	if head[legacyMagicAt] > 1 || length < legacyMinLength || end.position > size {
-		return end, false, nil
-	}
-	crc, from := crc32.NewIEEE(), position+legacyMagicAt
-	if _, err := io.CopyN(crc, io.NewSectionReader(f, from, end.position-from), end.position-from); err != nil {
-		return end, false, err
-	}
-	end.next, end.last = protocol.Offset(binary.BigEndian.Uint64(head[:]))+1, end.position == size
-	return end, crc.Sum32() == binary.BigEndian.Uint32(head[legacyCRCAt:]), nil
 }
