@@ -117,7 +117,7 @@ func TestMirrorLeavesAnOpenClusterOpenToItsUsers(t *testing.T) {
 
 		r.addACLsTo(r.target, groups)
 		r.expectFindings(r.must(r.creation(state.Settings{})).Plan.Warnings, "lets every client here read it",
-			"locks out everyone else")
+			"locks out everyone else", "not compared")
 		r.addACLs("allow mirror all topic *")
 		r.expectFindings(r.statusAfter(5*time.Second).Warnings, "also match topic ours", "locks out everyone else")
 		r.expectTopics("ours 1")

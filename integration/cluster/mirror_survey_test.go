@@ -183,7 +183,7 @@ func TestMirrorPlanListsEverythingInTheWay(t *testing.T) {
 			"taken already exists", "a.b collides", "Read on the source's topic unreadable", "ottla.partitions.max is 5",
 			"DescribeConfigs on the source's topic opaque", "Describe on the source's topic hidden", "--skip-acls")
 		r.expectFindings(resp.Plan.Warnings, "a.b and 3 more: the mirror's user lacks the permission Write",
-			"Groups may be missing", "absent does not exist")
+			"Groups may be missing", "absent does not exist", "lacks the permission DescribeConfigs on the source cluster")
 		r.expectTopics("a_b 1", "taken 1")
 	})
 }
@@ -223,6 +223,20 @@ func TestMirrorPlanCountsAndWarns(t *testing.T) {
 	})
 }
 
+func TestMirrorWarnsOfBrokerSettingsUntilTheyMatch(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newSurveyRig(t, "log.retention.hours=1 offsets.retention.minutes=60", "")
+		r.source.createTopic("t", 1)
+		r.addACLs("allow mirror all cluster kafka-cluster", "allow mirror all topic *")
+		const static, dynamic = "--set offsets.retention.minutes=60`", "config set cluster log.retention.ms=3600000`"
+		r.expectFindings(r.must(r.creation(state.Settings{SkipACLs: true})).Plan.Warnings, static, dynamic)
+		r.expectFindings(r.statusAfter(5*time.Second).Warnings, static, dynamic)
+		r.check(r.target.all.admin(t).AlterBrokerConfigs(t.Context(),
+			[]kadm.AlterConfig{{Name: "log.retention.ms", Value: new("3600000")}}))
+		r.expectFindings(r.statusAfter(5*time.Second).Warnings, static)
+	})
+}
+
 func TestMirrorPlanKnowsWhoseTopicsAndSourceTheyAre(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := newSurveyRig(t, "", "")
@@ -236,7 +250,7 @@ func TestMirrorPlanKnowsWhoseTopicsAndSourceTheyAre(t *testing.T) {
 		r.expectRefused(api.Request{Op: api.Alter, Source: here}, "but the mirror copies")
 
 		plan := r.must(api.Request{Op: api.Alter, Settings: &state.Settings{Topics: "x.*"}}).Plan
-		r.expectFindings(plan.Warnings, "still mirrored")
+		r.expectFindings(plan.Warnings, "still mirrored", "not compared")
 		r.source.createTopic("u", 1)
 		r.check(r.source.all.admin(t).UpdatePartitions(t.Context(), 2, "t"))
 		r.addACLs("deny mirror write topic t")

@@ -193,7 +193,7 @@ func stoppedAdvice(m *api.Mirror) string {
 	if stopped := MirrorTopics(m, IsStopped); len(stopped) == 1 {
 		topic = stopped[0]
 	}
-	return fmt.Sprintf("Keep what was copied with `%s`.\n"+
+	return fmt.Sprintf("Keep what was copied with `%s`; that leaves behind all that is not copied yet.\n"+
 		"Or discard it, even what the source has lost, with `ottla topic delete %s`; the source's topic is copied anew",
 		MirrorCommand("promote", m.Name, topic, "--force"), topic)
 }

@@ -23,6 +23,10 @@ const topicsPerRequest = 250
 // centuryMs stands for no limit, and can be added to a timestamp.
 const centuryMs = 100 * 365 * 24 * 3600 * 1000
 
+// oldFormatRemark applies where the source would refuse or rewrite the batches that a mirror forwards.
+const oldFormatRemark = "its message.format.version at the source is below 0.11, so producers cannot be forwarded: " +
+	"raise it there, or stop them for the promotion"
+
 // setting is the value of a topic config that is in force on the source.
 type setting struct {
 	value    string
@@ -35,6 +39,8 @@ type topicConfigs struct {
 	initial map[string]string // see state.InitialConfig
 	remarks []string          // about what is not copied, without the topic's name
 	err     error             // if set, nothing else is
+
+	oldFormat bool // the source stores new records in format 0 or 1
 }
 
 // readConfigs returns an entry for each of at most topicsPerRequest topics.
@@ -84,11 +90,9 @@ func settingsOf(r kmsg.DescribeConfigsResponseResource) map[string]setting {
 // translate chooses the configs with which a topic behaves here as on the source: those that it sets itself, and
 // those in which the two clusters' defaults differ. It changes settings.
 func translate(settings map[string]setting, here config.Values) topicConfigs {
-	if v := settings["message.format.version"].value; strings.HasPrefix(v, "0.") && !strings.HasPrefix(v, "0.11") {
-		return topicConfigs{err: fmt.Errorf("its message.format.version is %.20s, and ottla stores only the format "+
-			"of 0.11 and later: raise or remove that config at the source, and let older messages expire, or leave "+
-			"the topic out with --exclude-topics", v)}
-	}
+	format := settings["message.format.version"].value
+	oldFormat := strings.HasPrefix(format, "0.") && !strings.HasPrefix(format, "0.11")
+	delete(settings, "message.format.version") // ottla has one format
 	modernize(settings)
 	for _, name := range []string{"cleanup.policy", "retention.ms", "retention.bytes"} { // a guess could delete records
 		s, told := settings[name]
@@ -99,7 +103,10 @@ func translate(settings map[string]setting, here config.Values) topicConfigs {
 			return topicConfigs{err: err}
 		}
 	}
-	c := topicConfigs{values: map[string]string{}, initial: map[string]string{}}
+	c := topicConfigs{values: map[string]string{}, initial: map[string]string{}, oldFormat: oldFormat}
+	if oldFormat {
+		c.remarks = append(c.remarks, oldFormatRemark)
+	}
 	for name, s := range settings {
 		if remark := c.take(name, s, here); remark != "" {
 			c.remarks = append(c.remarks, remark)

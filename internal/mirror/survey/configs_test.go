@@ -78,13 +78,13 @@ func TestRetentionIsNeverGuessed(t *testing.T) {
 	}
 }
 
-func TestAnOldMessageFormatIsRefused(t *testing.T) {
-	for version, refused := range map[string]bool{"0.9.0": true, "0.10.2-IV0": true, "0.11.0-IV2": false, "2.7": false} {
+func TestAnOldMessageFormatIsNoted(t *testing.T) {
+	for version, old := range map[string]bool{"0.9.0": true, "0.10.2-IV0": true, "0.11.0-IV2": false, "2.7": false} {
 		got := translate(map[string]setting{
 			"cleanup.policy": {value: "delete"}, "retention.ms": {value: "1"}, "message.format.version": {value: version},
 		}, config.Values{})
-		if (got.err != nil) != refused {
-			t.Errorf("%s: got %v", version, got.err)
+		if got.err != nil || got.oldFormat != old || (len(got.remarks) > 0) != old {
+			t.Errorf("%s: got %+v", version, got)
 		}
 	}
 }

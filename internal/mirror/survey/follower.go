@@ -51,6 +51,9 @@ type memory struct {
 	aclWarnings       findings
 	scramUsers, users []string
 	usersRead         time.Time
+
+	brokerSettings  map[string]string // of the source; read together with the users
+	settingWarnings findings
 }
 
 func newMemory() memory {
@@ -132,7 +135,11 @@ func (f *Follower) follow(ctx context.Context, complete bool) error {
 	}
 	if complete || time.Since(f.usersRead) >= usersInterval {
 		f.scramUsers, f.usersRead = readSCRAMUsers(ctx, f.link.Client), time.Now()
+		if settings, err := readBrokerSettings(ctx, f.link.Client, cluster); err == nil { // the dry run reports errors
+			f.brokerSettings = settings
+		}
 	}
+	f.settingWarnings = differingSettings(f.brokerSettings, v.here)
 	f.users = v.usersToCreate(f.scramUsers, chosen)
 	return nil
 }
@@ -196,7 +203,7 @@ func (f *Follower) problems(err error, atOnce bool) findings {
 }
 
 func (f *Follower) publish(problems findings) {
-	warnings := slices.Clone(f.aclWarnings)
+	warnings := slices.Concat(f.aclWarnings, f.settingWarnings)
 	warnings.addRemarks(f.remarks)
 	report := api.Report{UsersToCreate: f.users, Problems: problems.bounded(), Warnings: warnings.bounded()}
 	f.mu.Lock()

@@ -3,6 +3,8 @@ package survey
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -11,6 +13,7 @@ import (
 	"ottla/internal/mirror/api"
 	"ottla/internal/mirror/source"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 func lacks(permission, topic string) error {
@@ -33,6 +36,28 @@ func CheckForward(ctx context.Context, cl *kgo.Client, topics []string) []api.Fi
 			refused.addf(name, "%v, which forwarding needs", lacks("Write", name))
 		}
 	}
+	if len(refused) > 0 {
+		return refused
+	}
+	return checkFormats(ctx, cl, slices.Collect(maps.Values(cluster.Topics)))
+}
+
+// checkFormats refuses the topics that the source writes in format 0 or 1.
+func checkFormats(ctx context.Context, cl *kgo.Client, topics []*source.Topic) (refused findings) {
+	remarks := map[string][]string{}
+	for some := range slices.Chunk(topics, topicsPerRequest) {
+		configs, err := readConfigs(ctx, cl, some, config.Values{})
+		if err != nil {
+			refused.add("", err)
+			return refused
+		}
+		for name, c := range configs {
+			if c.oldFormat {
+				remarks[name] = []string{oldFormatRemark}
+			}
+		}
+	}
+	refused.addRemarks(remarks)
 	return refused
 }
 

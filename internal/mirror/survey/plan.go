@@ -51,6 +51,7 @@ func Plan(
 	if len(p.brokers) == len(p.cluster.Brokers) { // or it would wait for the others again
 		p.measure(ctx)
 		p.checkSpace(local.FreeBytes())
+		p.compareSettings(ctx)
 	}
 	p.plan.Warnings = p.warnings
 	return p.plan, p.refused

@@ -12,9 +12,11 @@ import (
 	"ottla/protocol"
 )
 
-// measure lists the topics with their sizes.
+// measure lists the topics with their sizes, and samples their records.
 func (p *planner) measure(ctx context.Context) {
-	records, sizes := p.countRecords(ctx), p.readSizes(ctx)
+	records, starts := p.countRecords(ctx)
+	sizes := p.readSizes(ctx)
+	p.checkRecords(ctx, starts)
 	for _, t := range p.topics {
 		planned := api.PlannedTopic{Name: t.Name, Partitions: int32(len(t.Partitions)), Records: records[t.Name]}
 		for _, partition := range t.Partitions {
@@ -29,19 +31,19 @@ func (p *planner) measure(ctx context.Context) {
 	}
 }
 
-func (p *planner) countRecords(ctx context.Context) map[string]int64 {
+func (p *planner) countRecords(ctx context.Context) (records map[string]int64, starts source.Offsets) {
 	starts, startErrs := source.ListOffsets(ctx, p.client, p.topics, source.Earliest)
 	ends, endErrs := source.ListOffsets(ctx, p.client, p.topics, source.Latest)
 	if errs := append(startErrs, endErrs...); len(errs) > 0 {
 		p.warnings.addf("", "not all records are counted: %v", errs[0])
 	}
-	records := map[string]int64{}
+	records = map[string]int64{}
 	for tp, end := range ends {
 		if start, told := starts[tp]; told {
 			records[tp.Topic] += int64(max(end-start, 0))
 		}
 	}
-	return records
+	return records, starts
 }
 
 // readSizes returns the size on disk of each partition's largest replica. Managed services do not tell it.
