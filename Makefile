@@ -201,8 +201,8 @@ diskless: build
 tables: build
 	$(GO) test -v -vet=off -count=1 -timeout 20m -parallel 3 -tags tables ./integration/tables $(TABLES)
 
-# Mirrors of three Apache Kafka nodes and of another ottla, on real processes (needs a JDK, Maven and python3-venv).
-# MIRROR='-run TestKafka/crashes' chooses cases.
+# Mirrors of three Apache Kafka nodes, of Kafka 2.8 with ZooKeeper and of another ottla, on real processes (needs a JDK,
+# Maven, python3-venv, jq and curl). MIRROR='-run TestKafka/crashes' chooses cases.
 mirror: build
 	$(GO) test -v -vet=off -count=1 -timeout 20m -parallel 3 -tags mirror ./integration/mirror $(MIRROR)
 

@@ -33,24 +33,34 @@ type cluster struct {
 
 func startCluster(t *testing.T, size int) *cluster {
 	t.Helper()
+	c := newCluster(t, size)
+	c.startAll()
+	return c
+}
+
+func newCluster(t *testing.T, size int) *cluster {
+	t.Helper()
 	var addresses []string
 	for range size {
 		address, err := process.FreeAddress()
 		need(t, err)
 		addresses = append(addresses, address)
 	}
-	c := &cluster{endpoint: newEndpoint(t, addresses), dir: t.TempDir(), nodes: make([]*process.Process, size)}
+	return &cluster{endpoint: newEndpoint(t, addresses), dir: t.TempDir(), nodes: make([]*process.Process, size)}
+}
+
+func (c *cluster) startAll() {
+	c.t.Helper()
 	var join []string
-	for i := range size {
+	for i := range c.nodes {
 		c.start(i, join...)
-		await(t, func() error {
+		await(c.t, func() error {
 			return unless(strings.Contains(c.nodes[i].Said(), "listening on"), "node %d is not ready", i+1)
 		})
-		join = []string{"--join", addresses[0], "--secret-file", filepath.Join(c.data(0), "cluster.secret")}
+		join = []string{"--join", c.addresses[0], "--secret-file", filepath.Join(c.data(0), "cluster.secret")}
 	}
 	_, err := c.run("cluster", "health", "--wait", patience.String())
-	need(t, err)
-	return c
+	need(c.t, err)
 }
 
 func (c *cluster) data(i int) string { return filepath.Join(c.dir, fmt.Sprint("node-", i+1)) }
