@@ -23,6 +23,14 @@ const topicsPerRequest = 250
 // centuryMs stands for no limit, and can be added to a timestamp.
 const centuryMs = 100 * 365 * 24 * 3600 * 1000
 
+const formatConfig = "message.format.version"
+
+// writesOldFormat reports whether the source stores a topic's new records in format 0 or 1.
+func writesOldFormat(settings map[string]setting) bool {
+	version := settings[formatConfig].value
+	return strings.HasPrefix(version, "0.") && !strings.HasPrefix(version, "0.11")
+}
+
 // oldFormatRemark applies where the source would refuse or rewrite the batches that a mirror forwards.
 const oldFormatRemark = "its message.format.version at the source is below 0.11, so producers cannot be forwarded: " +
 	"raise it there, or stop them for the promotion"
@@ -39,8 +47,6 @@ type topicConfigs struct {
 	initial map[string]string // see state.InitialConfig
 	remarks []string          // about what is not copied, without the topic's name
 	err     error             // if set, nothing else is
-
-	oldFormat bool // the source stores new records in format 0 or 1
 }
 
 // readConfigs returns an entry for each of at most topicsPerRequest topics.
@@ -90,9 +96,8 @@ func settingsOf(r kmsg.DescribeConfigsResponseResource) map[string]setting {
 // translate chooses the configs with which a topic behaves here as on the source: those that it sets itself, and
 // those in which the two clusters' defaults differ. It changes settings.
 func translate(settings map[string]setting, here config.Values) topicConfigs {
-	format := settings["message.format.version"].value
-	oldFormat := strings.HasPrefix(format, "0.") && !strings.HasPrefix(format, "0.11")
-	delete(settings, "message.format.version") // ottla has one format
+	oldFormat := writesOldFormat(settings)
+	delete(settings, formatConfig) // ottla has one format
 	modernize(settings)
 	for _, name := range []string{"cleanup.policy", "retention.ms", "retention.bytes"} { // a guess could delete records
 		s, told := settings[name]
@@ -103,7 +108,7 @@ func translate(settings map[string]setting, here config.Values) topicConfigs {
 			return topicConfigs{err: err}
 		}
 	}
-	c := topicConfigs{values: map[string]string{}, initial: map[string]string{}, oldFormat: oldFormat}
+	c := topicConfigs{values: map[string]string{}, initial: map[string]string{}}
 	if oldFormat {
 		c.remarks = append(c.remarks, oldFormatRemark)
 	}

@@ -83,7 +83,7 @@ func TestAnOldMessageFormatIsNoted(t *testing.T) {
 		got := translate(map[string]setting{
 			"cleanup.policy": {value: "delete"}, "retention.ms": {value: "1"}, "message.format.version": {value: version},
 		}, config.Values{})
-		if got.err != nil || got.oldFormat != old || (len(got.remarks) > 0) != old {
+		if got.err != nil || (len(got.remarks) > 0) != old {
 			t.Errorf("%s: got %+v", version, got)
 		}
 	}

@@ -3,7 +3,6 @@ package survey
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -13,7 +12,6 @@ import (
 	"ottla/internal/mirror/api"
 	"ottla/internal/mirror/source"
 	"ottla/protocol"
-	"ottla/protocol/config"
 )
 
 func lacks(permission, topic string) error {
@@ -39,21 +37,27 @@ func CheckForward(ctx context.Context, cl *kgo.Client, topics []string) []api.Fi
 	if len(refused) > 0 {
 		return refused
 	}
-	return checkFormats(ctx, cl, slices.Collect(maps.Values(cluster.Topics)))
+	return checkFormats(ctx, cl, topics)
 }
 
 // checkFormats refuses the topics that the source writes in format 0 or 1.
-func checkFormats(ctx context.Context, cl *kgo.Client, topics []*source.Topic) (refused findings) {
+func checkFormats(ctx context.Context, cl *kgo.Client, topics []string) (refused findings) {
 	remarks := map[string][]string{}
 	for some := range slices.Chunk(topics, topicsPerRequest) {
-		configs, err := readConfigs(ctx, cl, some, config.Values{})
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, name := range some {
+			req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
+				ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name, ConfigNames: []string{formatConfig},
+			})
+		}
+		resp, err := req.RequestWith(ctx, cl)
 		if err != nil {
-			refused.add("", err)
+			refused.addf("", "cannot read topic configs: %v", source.Explain(err))
 			return refused
 		}
-		for name, c := range configs {
-			if c.oldFormat {
-				remarks[name] = []string{oldFormatRemark}
+		for _, r := range resp.Resources { // the follower reports a topic whose configs cannot be read
+			if writesOldFormat(settingsOf(r)) {
+				remarks[r.ResourceName] = []string{oldFormatRemark}
 			}
 		}
 	}
