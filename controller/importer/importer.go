@@ -6,8 +6,8 @@
 // configs.go, security.go), and collects what would be lost or left behind (replicas.go, groups.go,
 // retention.go). A loss ends the import there, unless the caller forces it.
 //
-// The second phase writes the new directory (target.go, copy.go)
-// and bootstraps its metadata quorum (quorum.go).
+// The second phase writes the new directory (target.go, copy.go), converts messages of format v0 and v1
+// (legacy.go), and bootstraps its metadata quorum (quorum.go).
 package importer
 
 import (
