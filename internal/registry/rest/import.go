@@ -53,6 +53,10 @@ func (c *Call) importSchema(subject string, request api.Schema) (*store.Schema, 
 	context := api.ContextOf(subject)
 	stored := c.state.Schema(context, *request.ID)
 	if stored == nil {
+		// Subjects are moving one by one while others take new schemas, which must not get an id that is yet to come.
+		if c.modeOf(api.JoinSubject(context, "")) != api.Import {
+			c.write(c.state.ReserveIDsAfter(context, *request.ID)...)
+		}
 		return c.addSchema(context, *request.ID, request.GUID, s)
 	}
 	if !s.equals(stored) {

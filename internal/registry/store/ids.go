@@ -48,3 +48,14 @@ func (s *State) NextID(context string, losses int32) (int32, []Change, error) {
 	}
 	return int32(id), changes, nil
 }
+
+// ReserveIDsAfter returns the changes that keep new schemas from getting the ids which follow an imported one. There
+// are none if that would use up the context's ids.
+func (s *State) ReserveIDsAfter(context string, imported int32) []Change {
+	s.mu.RLock()
+	defer s.mu.RUnlock()
+	if imported > math.MaxInt32-2*idGap {
+		return nil
+	}
+	return []Change{PutContext(context, Context{LastID: max(imported+idGap, s.contexts[context].LastID)})}
+}
