@@ -12,6 +12,7 @@ import (
 
 // Kinds of Finding about queues that wait for an operator.
 const (
+	KindPushHeld         = "push_held"         // a broker runs on a copy of its files, and so pushes nothing
 	KindQueueOrphaned    = "queue_orphaned"    // the user who set a queue's push URL, filter or dead letters is deleted
 	KindRetentionBlocked = "retention_blocked" // a share group without the right to read a topic keeps all its records
 )
@@ -22,6 +23,10 @@ func queueProblems(nodes []NodeReport) (findings []Finding) {
 	for _, n := range nodes {
 		if n.Report == nil {
 			continue
+		}
+		if held := n.Report.PushHeld; held != "" {
+			findings = append(findings, Finding{Kind: KindPushHeld, Node: n.ID,
+				Message: fmt.Sprintf("node %d pushes no records, because %s", n.ID, held)})
 		}
 		for _, p := range n.Report.QueueProblems {
 			if !slices.Contains(seen, p) {

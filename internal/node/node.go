@@ -64,6 +64,7 @@ type brokerRole struct {
 	shareState   shareState
 	shares       *delivery.Manager
 	pusher       *push.Pusher
+	pushOrigin   *push.Origin // nil unless the log directories are on disk
 	trimmer      *retention.Trimmer
 	storage      *tieredStorage
 	mirrors      *mirror.Service

@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"ottla/controller/authz"
+	"ottla/controller/image"
 	"ottla/group/share/delivery"
 	"ottla/group/share/state"
 	"ottla/internal/lease"
 	"ottla/internal/push"
 	"ottla/internal/sqs/api"
+	"ottla/log/vfs"
 	"ottla/protocol"
 	"ottla/protocol/config"
 	"ottla/protocol/sharestatus"
@@ -25,8 +27,20 @@ const heldPushPause = 100 * time.Millisecond
 
 // openPush opens push delivery. It must run after openSQS, and before the metadata does.
 func (n *Node) openPush() {
+	// Every broker records its origin, because a copy may lead other partitions than the original.
+	origin, logger := n.pushOrigin, n.Logger
+	n.metadata.Subscribe(func(img *image.Image, d *image.Delta) {
+		for _, c := range d.Configs {
+			if c.Scope == config.Group && pushes(img, c.Name) {
+				if err := origin.Check(); err != nil {
+					logger.Warn("this broker pushes no records", "err", err)
+				}
+				return
+			}
+		}
+	})
 	o := push.Options{
-		Broker: n.id, Cluster: pushCluster{n.metadata, n.configs, n.authorizer},
+		Broker: n.id, Cluster: pushCluster{n.metadata, n.configs, n.authorizer, origin},
 		Leases:   pushLeases{n.shares, n.sqs.receiver, n.gate},
 		Network:  push.Network{Resolve: net.DefaultResolver.LookupNetIP, Dial: new(net.Dialer).DialContext},
 		MaxBytes: maxPushBytes, Logger: n.Logger,
@@ -39,11 +53,23 @@ func (n *Node) openPush() {
 	n.metrics.registry.MustRegister(n.pusher)
 }
 
+// newPushOrigin takes the file system before the log store wraps it.
+func newPushOrigin(fsys vfs.FS, dir string) *push.Origin {
+	if _, onDisk := fsys.(vfs.OS); !onDisk {
+		return nil
+	}
+	return push.NewOrigin(dir, vfs.OS{}.BirthTime)
+}
+
+func pushes(img *image.Image, group string) bool {
+	return img.Config(config.Group, group)[config.PushURL] != ""
+}
+
 // assignPush picks the push queues from the share partitions that this broker leads.
 func (n *Node) assignPush(led iter.Seq[state.Key]) {
 	img, pushed := n.metadata.Image(), map[string][]protocol.TopicIDPartition{}
 	for key := range led {
-		if img.Config(config.Group, key.Group)[config.PushURL] != "" {
+		if pushes(img, key.Group) {
 			id := protocol.TopicIDPartition{ID: key.TopicID, Partition: key.Partition}
 			pushed[key.Group] = append(pushed[key.Group], id)
 		}
@@ -56,6 +82,7 @@ type pushCluster struct {
 	images     imageSource
 	configs    *liveConfigs
 	authorizer *authz.Authorizer // nil without ACLs
+	origin     *push.Origin
 }
 
 func (c pushCluster) GroupConfig(group string) config.Values {
@@ -75,6 +102,9 @@ func (c pushCluster) Leaders(id protocol.TopicID) (name string, leaders []protoc
 }
 
 func (c pushCluster) Authorize(group, topic, url string) error {
+	if err := c.origin.Check(); err != nil {
+		return err
+	}
 	if c.authorizer == nil {
 		return c.images.Image().CheckPush(group, topic)
 	}

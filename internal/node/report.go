@@ -16,6 +16,7 @@ import (
 	"ottla/group"
 	"ottla/group/share/state"
 	"ottla/internal/limits"
+	"ottla/internal/push"
 	"ottla/internal/report"
 	"ottla/internal/retention"
 	"ottla/log"
@@ -42,6 +43,7 @@ type reporter struct {
 	namesStore   bool // ottla.storage.url is set
 	pauses       pauseFinder
 	trimmer      *retention.Trimmer
+	pushOrigin   *push.Origin
 
 	mu      sync.Mutex // held from reading the counters until the ring has them, so that no sample is negative
 	ring    report.Ring
@@ -52,7 +54,7 @@ type reporter struct {
 func (n *Node) openReporter(o *handlers.Options) {
 	r := &reporter{
 		id: n.id, roles: n.roles, started: time.Now(), budgets: n.budgets, metrics: n.metrics, store: n.store,
-		replicas: n.replicas, trimmer: n.trimmer,
+		replicas: n.replicas, trimmer: n.trimmer, pushOrigin: n.pushOrigin,
 	}
 	if n.has(protocol.RoleBroker) {
 		configs, images, logs := n.configs, n.metadata, n.metrics
@@ -147,6 +149,7 @@ func (r *reporter) encode(history bool, mayDescribe describeCheck) ([]byte, erro
 	}
 	if r.replicas != nil {
 		n.DeadLetterFailures = r.deadLetters()
+		n.PushHeld = pushHeld(r.image(), r.pushOrigin)
 		n.QueueProblems = queueProblems(r.image(), r.trimmer.Blockages(), mayDescribe)
 		n.GrowingPartitions = countUnfinished(r.image())[protocol.WorkGrowth]
 		n.HasStore = r.namesStore || r.image().StorageID() != ""

@@ -1,10 +1,14 @@
 package node
 
 import (
+	"slices"
+
 	"ottla/controller/image"
+	"ottla/internal/push"
 	"ottla/internal/report"
 	"ottla/internal/retention"
 	"ottla/protocol"
+	"ottla/protocol/config"
 )
 
 // queueProblems finds the share groups that wait for an operator because of a user's rights.
@@ -25,4 +29,15 @@ func queueProblems(img *image.Image, blockages []retention.Blockage, may describ
 		})
 	}
 	return all
+}
+
+// pushHeld returns why the broker pushes for no queue. It is empty if the cluster has no such queue.
+func pushHeld(img *image.Image, origin *push.Origin) string {
+	if !slices.ContainsFunc(img.ConfigResources(config.Group), func(group string) bool { return pushes(img, group) }) {
+		return ""
+	}
+	if err := origin.Check(); err != nil {
+		return err.Error()
+	}
+	return ""
 }

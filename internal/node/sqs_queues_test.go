@@ -250,3 +250,19 @@ func TestSQSDeadLetterQueueGetsTheLettersWrittenWhileItWasDeleted(t *testing.T) 
 		d.take("dead", "a", lease.Accept)
 	})
 }
+
+func TestSQSGivesUpABacklogOnlyForAUserWhoMayReadOrDeleteIt(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.createWithCLI(admin.QueueSpec{Name: "q"})
+		d.send("q", "a")
+		d.grant(kadm.NewACLs().Allow("User:ops").Groups("q"), kadm.OpAll)
+		d.grant(kadm.NewACLs().Allow("User:ops").Topics("q"), kadm.OpDescribe)
+		ops := d.as("ops")
+		ops.set("q", `"VisibilityTimeout":"40"`, "ok ")
+		ops.set("q", `"MessageRetentionPeriod":"60"`, "Read or Delete on topic q")
+		ops.expect("DeleteQueue", `"QueueUrl":"q"`, "AccessDenied", "Read or Delete on topic q")
+		d.holds("q", 1)
+		d.grant(kadm.NewACLs().Allow("User:ops").Topics("q"), kadm.OpDelete)
+		ops.expect("DeleteQueue", `"QueueUrl":"q"`, "ok ")
+	})
+}

@@ -34,6 +34,8 @@ type Node struct {
 
 	LoadFailures       []LoadFailure       `json:"load_failures,omitempty"`
 	DeadLetterFailures []DeadLetterFailure `json:"dead_letter_failures,omitempty"`
+	// PushHeld is why the broker pushes the records of no queue, or empty.
+	PushHeld string `json:"push_held,omitempty"`
 	// QueueProblems are the first MaxQueueProblems of each kind.
 	QueueProblems []QueueProblem `json:"queue_problems,omitempty"`
 	// GrowingPartitions counts those that are about to get more replicas, by this broker's metadata.

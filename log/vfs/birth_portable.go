@@ -1,0 +1,6 @@
+//go:build !linux || portable
+
+package vfs
+
+// BirthTime is empty, because no portable call tells when a file was created.
+func (OS) BirthTime(string) string { return "" }
