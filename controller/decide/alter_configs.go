@@ -89,7 +89,7 @@ func (d *decision) alterResource(r *kmsg.IncrementalAlterConfigsRequestResource,
 	if err := d.checkResult(scope, r, after); err != nil {
 		return err
 	}
-	if err := cmp.Or(d.checkPushLevel(r), checkPushTopic(r, before, after)); err != nil {
+	if err := cmp.Or(d.checkPushLevel(r), checkPushTopic(r, before, after), d.checkMoveOrder(before, after)); err != nil {
 		return err
 	}
 	// Last, as in Kafka: a client that tries out configs learns first what is wrong with them.

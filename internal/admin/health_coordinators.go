@@ -34,6 +34,7 @@ func failingServices(nodes []NodeReport) (findings []Finding) {
 		case n.Report != nil:
 			findings = append(findings, diskFindings(n.ID, n.Report)...)
 			findings = append(findings, serviceFindings(n.ID, n.Report)...)
+			findings = append(findings, heldQueueFindings(n.ID, n.Report)...)
 			findings = append(findings, pausedWork(n.ID, n.Report)...)
 		case n.Err != nil && !errors.Is(n.Err, ErrNoReport) && !errors.Is(n.Err, kerr.ClusterAuthorizationFailed):
 			findings = append(findings, Finding{Kind: KindUnreachable, Node: n.ID, Message: fmt.Sprintf(

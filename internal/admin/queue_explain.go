@@ -247,7 +247,7 @@ func (q *Queue) notStarted(partitions []string) QueueFinding {
 
 // findings explains the queue's counts.
 func (q *Queue) findings() []QueueFinding {
-	findings := append(q.PushFindings(), q.partitionFindings()...)
+	findings := slices.Concat(q.PushFindings(), q.heldFindings(), q.partitionFindings())
 	add := func(count int64, problem, advice string) {
 		if count > 0 {
 			findings = append(findings, QueueFinding{fmt.Sprintf(problem, quantity(int(count), "record")), advice})

@@ -36,8 +36,9 @@ type reporter struct {
 	replicas *replica.Manager // nil on a controller-only node, and so are series and lag
 	series   *seriesKeeper
 	lag      *lagSampler
-	// These three are nil on a controller-only node too.
+	// These four are nil on a controller-only node too.
 	deadLetters  func() []report.DeadLetterFailure
+	heldQueues   func() []report.HeldQueue
 	image        func() *image.Image
 	memoryLimits func() ([]report.MemoryLimit, error)
 	namesStore   bool // ottla.storage.url is set
@@ -66,6 +67,8 @@ func (n *Node) openReporter(o *handlers.Options) {
 		r.deadLetters = func() []report.DeadLetterFailure {
 			return deadLetterFailures(writer.AllStalled(), images.Image())
 		}
+		shares, pusher := n.shares, n.pusher
+		r.heldQueues = func() []report.HeldQueue { return heldQueues(shares, pusher, images.Image()) }
 		r.memoryLimits = memoryLimitsOf(n.groups, n.transactions.Local)
 		r.namesStore = n.static().String(storageURLKey) != ""
 		r.pauses = pauseFinder{n.id, r.started, configs, n.replicas, n.storage.tier}
@@ -151,6 +154,7 @@ func (r *reporter) encode(history bool, mayDescribe describeCheck) ([]byte, erro
 		n.DeadLetterFailures = r.deadLetters()
 		n.PushHeld = pushHeld(r.image(), r.pushOrigin)
 		n.QueueProblems = queueProblems(r.image(), r.trimmer.Blockages(), mayDescribe)
+		n.HeldQueues = hideHeldQueues(r.heldQueues(), mayDescribe)
 		n.GrowingPartitions = countUnfinished(r.image())[protocol.WorkGrowth]
 		n.HasStore = r.namesStore || r.image().StorageID() != ""
 		n.HasMirrors = len(r.image().Mirrors()) > 0

@@ -1,15 +1,18 @@
 package node
 
 import (
+	"errors"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
 	"ottla/internal/lease"
+	"ottla/protocol/config"
 	"ottla/protocol/queueheader"
 )
 
@@ -73,11 +76,11 @@ func TestSQSMoveTasksKeepToTheirUsersRights(t *testing.T) {
 	})
 }
 
-func TestSQSMoveTasksAreSeenAtEveryNodeAndEndWithTheirOwn(t *testing.T) {
+func TestSQSMoveTasksAreSeenAtEveryNodeAndOutliveTheirOwn(t *testing.T) {
 	withDirectory(t, 3, func(d directoryTest) {
 		d.create("dead", "", "ok ")
 		d.create("q", redriveTo("dead"), "ok ")
-		d.send("dead", strings.Repeat("a ", 30))
+		d.send("dead", strings.Repeat("a ", 60))
 		handle := d.at(1).startMove(slowMove)
 		d.wantTask(0, "dead", "RUNNING", handle)
 		d.at(2).expect("StartMessageMoveTask", slowMove, "already a task running")
@@ -89,19 +92,51 @@ func TestSQSMoveTasksAreSeenAtEveryNodeAndEndWithTheirOwn(t *testing.T) {
 		for i := range 2 {
 			d.network.Cut(lagHost(i), lagHost(2))
 		}
-		d.wantTask(35*time.Second, "dead", "FAILED", "has stopped")
+		d.wantTask(40*time.Second, "dead", "RUNNING")
 		for i := range 2 {
 			d.network.Heal(lagHost(i), lagHost(2))
 		}
-		time.Sleep(20 * time.Second)
+		d.wantTask(70*time.Second, "dead", "COMPLETED")
+		d.holds("dead", 0)
+		d.holds("q", 60)
+
+		d.send("dead", "b b b b b")
 		d.at(1).startMove(slowMove)
 		d.stop(d.nodes[1])
-		d.wantTask(35*time.Second, "dead", "FAILED", "has stopped")
-
-		d.startMove(`"SourceArn":"@dead","DestinationArn":"@q","MaxNumberOfMessagesPerSecond":10`)
 		d.send("dead", "new new new")
-		d.wantTask(20*time.Second, "dead", "COMPLETED")
+		d.wantTask(45*time.Second, "dead", "COMPLETED", `Moved":5`)
 		d.holds("dead", 3)
+		d.holds("q", 65)
+	})
+}
+
+func TestSQSMoveTasksResumeAfterARestartWithTheirStartersRights(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		restart := func() {
+			d.stop(d.node)
+			d.node = d.start(0, "")
+		}
+		d.create("dead", "", "ok ")
+		d.create("q", redriveTo("dead"), "ok ")
+		d.send("dead", strings.Repeat("a ", 100))
+		forged := map[string]*string{config.SQSMoveOrder: new(`{"user":{"Type":"User","Name":"root"}}`)}
+		if err := admin.SetGroupConfigs(d.deadline(), d.kafka, "dead", forged); !errors.Is(err, kerr.InvalidConfig) {
+			d.Fatalf("a client sets the order of a task: %v", err)
+		}
+		handle := d.startMove(slowMove)
+		restart()
+		d.expect("CancelMessageMoveTask", handle, "ok ")
+		d.wantTask(35*time.Second, "dead", "CANCELLED")
+
+		d.grant(kadm.NewACLs().Allow("User:u").Topics("dead", "q").Groups("dead", "q"), kadm.OpRead, kadm.OpWrite)
+		d.as("u").startMove(slowMove)
+		restart()
+		d.wantTask(40*time.Second, "dead", "RUNNING")
+		d.grant(kadm.NewACLs().Deny("User:u").Topics("q"), kadm.OpWrite)
+		d.wantTask(2*time.Second, "dead", "FAILED", "Write on topic q")
+		if order := d.node.metadata.Image().Config(config.Group, "dead")[config.SQSMoveOrder]; order != "" {
+			d.Errorf("the order %s outlasts its task", order)
+		}
 	})
 }
 

@@ -26,7 +26,7 @@ import (
 func (n *Node) openSQSQueues() {
 	authorizer := n.authorizer
 	directory := queues.New(queues.Options{
-		Metadata: queueMetadata{n.metadata, n.configs, n.metrics.controller.OutOfContact},
+		Broker: n.id, Metadata: queueMetadata{n.metadata, n.configs, n.metrics.controller.OutOfContact},
 		Brokers: &queueBrokers{
 			consoleCluster: consoleCluster{
 				id: n.id, self: n.self, images: n.metadata, server: n.server, listeners: n.listeners,
@@ -60,11 +60,17 @@ func (m queueMetadata) CatchUp(ctx context.Context) error {
 	return storageCluster{metadata: m.metadataSource}.catchUp(ctx)
 }
 
-func (m queueMetadata) SetGroupConfig(ctx context.Context, group, name, value string) error {
-	return storageCluster{metadata: m.metadataSource}.alterConfigs(ctx, kmsg.IncrementalAlterConfigsRequestResource{
-		ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group,
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: name, Value: &value}},
-	})
+func (m queueMetadata) SetGroupConfigs(ctx context.Context, group string, configs map[string]*string) error {
+	r := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeGroupConfig, ResourceName: group}
+	for name, value := range configs {
+		c := kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: value}
+		if value == nil {
+			c.Op = kmsg.IncrementalAlterConfigOpDelete
+		}
+		r.Configs = append(r.Configs, c)
+	}
+	writer := protocol.Caller{Principal: protocol.Principal{Type: config.SQSWriterType, Name: "broker"}}
+	return storageCluster{metadata: m.metadataSource}.alterConfigsAs(ctx, writer, r)
 }
 
 // queueBrokers implements queues.Brokers.

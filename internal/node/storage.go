@@ -271,10 +271,16 @@ func (c storageCluster) SetStoreID(ctx context.Context, id string) error {
 func (c storageCluster) catchUp(ctx context.Context) error { return c.alterConfigs(ctx) }
 
 func (c storageCluster) alterConfigs(ctx context.Context, list ...kmsg.IncrementalAlterConfigsRequestResource) error {
+	return c.alterConfigsAs(ctx, protocol.Itself, list...)
+}
+
+func (c storageCluster) alterConfigsAs(
+	ctx context.Context, by protocol.Caller, list ...kmsg.IncrementalAlterConfigsRequestResource,
+) error {
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Version, req.Resources = req.MaxVersion(), list
 	result := make(chan error, 1)
-	c.metadata.Submit(protocol.Itself, req, func(resp kmsg.Response, err error) {
+	c.metadata.Submit(by, req, func(resp kmsg.Response, err error) {
 		if err == nil {
 			for _, r := range resp.(*kmsg.IncrementalAlterConfigsResponse).Resources {
 				err = responseError(r.ErrorCode, r.ErrorMessage)

@@ -68,7 +68,7 @@ func (p *Pusher) post(d *delivery, now time.Time) problem {
 	defer cancel()
 	req, err := d.request(now)
 	if err != nil {
-		return problem{cause: causeRecord, text: err.Error()}
+		return problem{causeRecord, err.Error(), blameOnlyRecord}
 	}
 	resp, err := p.transports.get(d.source.allow, p.guard(d.settings)).RoundTrip(req.WithContext(ctx))
 	switch {
@@ -101,6 +101,8 @@ func statusProblem(code int) problem {
 		return problem{causeStatus, text, blameEndpoint}
 	case http.StatusBadGateway, http.StatusGatewayTimeout:
 		return problem{causeStatus, text, blameEither}
+	case http.StatusRequestEntityTooLarge, http.StatusUnprocessableEntity:
+		return problem{causeStatus, text, blameOnlyRecord}
 	}
 	return problem{causeStatus, text, blameRecord}
 }

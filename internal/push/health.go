@@ -37,6 +37,7 @@ const (
 	blameRecord blame = iota // probably not, so the pause between probes stays short
 	blameEither
 	blameEndpoint
+	blameOnlyRecord // certainly not, so the failure does not slow the queue
 )
 
 // problem is why a queue does not push. The zero value is none.
@@ -98,7 +99,7 @@ func (h *health) failed(d *delivery, p problem) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.set(&h.request, p)
-	if p.cause != causeRecord && h.counts(d) {
+	if p.blame != blameOnlyRecord && h.counts(d) {
 		h.failures++
 	}
 }
@@ -121,7 +122,7 @@ func (h *health) admit(n int) (int, time.Duration) {
 	if h.failures < throttleAfter {
 		return n, 0
 	}
-	if h.request.blame == blameRecord {
+	if h.request.blame == blameRecord || h.request.blame == blameOnlyRecord {
 		h.probePause = min(h.probePause, maxProbePause)
 	}
 	if wait := h.probePause - time.Since(h.probedAt); wait > 0 {
@@ -134,6 +135,18 @@ func (h *health) lastFailure() (text string, throttled bool) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return cmp.Or(h.lease, h.request).text, h.failures >= throttleAfter
+}
+
+// Throttled reports whether this broker sends only probes for a queue.
+func (p *Pusher) Throttled(group string) bool {
+	p.mu.Lock()
+	q := p.queues[group]
+	p.mu.Unlock()
+	if q == nil {
+		return false
+	}
+	_, throttled := q.health.lastFailure()
+	return throttled
 }
 
 // cause is empty for a queue without a problem. A failed request stops counting when none has started for a

@@ -120,6 +120,20 @@ func TestRetriesOfBadRecordsDoNotHoldUpGoodOnes(t *testing.T) {
 	}
 }
 
+func TestOnlyFailuresThatMayBeTheEndpointsSlowTheQueue(t *testing.T) {
+	for status, slows := range map[int]bool{http.StatusUnprocessableEntity: false, http.StatusInternalServerError: true} {
+		inWorld(t, func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(status) }, func(w *world) {
+			w.run(time.Second, func() { w.backlog["q"] = 100 })
+			if got := w.pusher.Throttled("q"); got != slows {
+				w.t.Errorf("status %d: throttled is %t", status, got)
+			}
+			if !slows {
+				w.expect(0, 100, "422")
+			}
+		})
+	}
+}
+
 func TestLeadersDivideTheConcurrency(t *testing.T) {
 	for want, leaders := range map[int][]protocol.BrokerID{16: {1, 1, -1}, 5: {1, 2, 3}, 8: {1, 0}, 0: {2, 1}} {
 		inWorld(t, hang, func(w *world) {

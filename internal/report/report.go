@@ -38,6 +38,7 @@ type Node struct {
 	PushHeld string `json:"push_held,omitempty"`
 	// QueueProblems are the first MaxQueueProblems of each kind.
 	QueueProblems []QueueProblem `json:"queue_problems,omitempty"`
+	HeldQueues    []HeldQueue    `json:"held_queues,omitempty"`
 	// GrowingPartitions counts those that are about to get more replicas, by this broker's metadata.
 	GrowingPartitions int `json:"growing_partitions,omitempty"`
 	// MemoryLimits are those of the broker's coordinators.

@@ -5,6 +5,12 @@ import "strings"
 // SQSPrefix starts the group and topic configs that hold what only the SQS API knows of a queue.
 const SQSPrefix = "ottla.sqs."
 
+// SQSMoveOrder names the group config from which a broker resumes a message move task with its starter's rights.
+const SQSMoveOrder = "ottla.sqs.move.order"
+
+// SQSWriterType is the type of the principal with which a broker writes the SQS API's own configs. No client has it.
+const SQSWriterType = "SQS"
+
 // sqsGroupRows do not make a group a queue.
 var sqsGroupRows = []groupRow{
 	extension("ottla.sqs.created.ms", Long, "0", atLeast(0),
@@ -34,6 +40,11 @@ var sqsGroupRows = []groupRow{
 	extension("ottla.sqs.tags", String, "", nil, "The queue's tags, as a JSON object."),
 	extension("ottla.sqs.move.tasks", String, "", nil, "Progress of the latest message move tasks. Brokers write it."),
 	extension("ottla.sqs.move.cancel", String, "", nil, "Id of the message move task that has to stop."),
+	extension(SQSMoveOrder, Password, null, nil,
+		"Who started the active message move task, and what it moves. Only brokers can set it."),
+	extension(SQSEarlierDelays, String, "", parsedBy(ParseEarlierDelays),
+		"Default delays from before DelaySeconds changed, as TIMESTAMP:DELAY in milliseconds, separated by spaces. "+
+			"Each applies to the records up to its timestamp."),
 }
 
 var sqsTopicRows = []topicRow{

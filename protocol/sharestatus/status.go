@@ -83,6 +83,8 @@ type Partition struct {
 	// and nil if none has since the leader loaded it. Such consumers are not members of the group.
 	LeaseIdleMs *int64 `json:"lease_idle_ms,omitempty"`
 
+	// HeldBy names a limit at which some records keep others from their first delivery: retries, leases or window.
+	HeldBy string `json:"held_by,omitempty"`
 	// DeadLetterError is why the last dead-letter write failed, or empty if it succeeded.
 	DeadLetterError string `json:"dead_letter_error,omitempty"`
 	// LogError is why some records of the leader's log cannot be read, or empty if none is known to be corrupt

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/controller/record"
 	"ottla/group/kind"
 	"ottla/group/share/queue"
 	"ottla/group/share/scan"
@@ -17,6 +18,7 @@ type groupConfig struct {
 	version      int64 // kind.Versions.Configs
 	shareVersion int16
 	leasing      bool
+	mayRest      bool // the share coordinators know state.Forgotten
 	queue.Settings
 	// suspendsTTL says that the group has a TTL, but that the topic is a mirror's copy, whose source applies it.
 	suspendsTTL bool
@@ -34,13 +36,14 @@ type configCache struct {
 
 func (c *configCache) get(cluster kind.Cluster, group string) *groupConfig {
 	version, shareVersion := cluster.Versions().Configs, cluster.Feature(protocol.ShareFeature)
-	leasing := c.leasing.Load()
-	if g := c.cached.Load(); g != nil && g.version == version && g.shareVersion == shareVersion && g.leasing == leasing {
+	leasing, mayRest := c.leasing.Load(), cluster.Feature(record.Feature) >= record.LevelOfCustody
+	if g := c.cached.Load(); g != nil && g.version == version && g.shareVersion == shareVersion &&
+		g.leasing == leasing && g.mayRest == mayRest {
 		return g
 	}
 	values := cluster.Config(group)
 	g := &groupConfig{
-		version: version, shareVersion: shareVersion, leasing: leasing, Settings: scan.Settings(values),
+		version: version, shareVersion: shareVersion, leasing: leasing, mayRest: mayRest, Settings: scan.Settings(values),
 		offsetReset: values.String("share.auto.offset.reset"),
 	}
 	if t, _ := cluster.TopicByID(c.topic); t.Mirrored && g.expires() {
@@ -48,6 +51,7 @@ func (c *configCache) get(cluster kind.Cluster, group string) *groupConfig {
 	}
 	g.DeadLetters = g.DeadLetters && shareVersion >= protocol.DeadLettersLevel
 	g.LongHolds = g.LongHolds || leasing && !g.Scans()
+	g.Rests = g.NoDeliveryLimit && mayRest
 	g.scanner = sync.OnceValues(func() (*scan.Scanner, error) { return scan.New(g.Settings) })
 	c.cached.Store(g)
 	return g

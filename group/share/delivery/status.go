@@ -208,7 +208,7 @@ func (p *partition) status(q sharestatus.Query) (sharestatus.Partition, error) {
 		s.InFlight, s.DeadLettering, s.Failed = c.InFlight, c.DeadLettering, c.Failed
 		s.DeadLettered, s.MalformedHeaders = p.totals.DeadLettered, p.totals.Malformed
 		s.LostToRetention = p.totals.LostToRetention
-		s.Leased, s.LeaseIdleMs = c.Leased, p.leases.idleMs()
+		s.Leased, s.LeaseIdleMs, s.HeldBy = c.Leased, p.leases.idleMs(), string(c.Hold)
 		if q.ListFinished && isRedrivePosition(p.key.Group) {
 			s.Finished = new(p.finishedRanges())
 		}

@@ -190,7 +190,7 @@ func appendAcquired(ranges []Acquired, s *span, merge bool) []Acquired {
 
 func (m *Machine) lock(s *span, member string) {
 	m.spans.setState(s, state.Acquired)
-	s.member, s.count = member, min(s.count, math.MaxInt16-1)+1
+	s.member, s.count = member, s.nextCount()
 	m.end = max(m.end, s.unitLast+1)
 	m.renew(s)
 }

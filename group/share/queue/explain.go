@@ -10,7 +10,7 @@ import (
 func (m *Machine) Counts(now int64) Counts {
 	m.Tick(now)
 	c := Counts{StartOffset: m.start, InFlight: int64(m.spans.locked + m.spans.leased)}
-	c.Leased, c.DeadLettering = int64(m.spans.leased), int64(m.spans.archiving)
+	c.Leased, c.DeadLettering, c.Hold = int64(m.spans.leased), int64(m.spans.archiving), m.hold()
 	end := max(m.logEnd, m.end, m.spans.end())
 	c.Lag = m.unfinished(m.start, end)
 	waiting := c.Lag - c.InFlight - c.DeadLettering
@@ -33,6 +33,8 @@ func (m *Machine) Counts(now int64) Counts {
 		}
 	}
 	coldDue, coldDelayed := s.cold.counts(now)
+	restingDue, restingDelayed := s.resting.counts(now)
+	coldDue, coldDelayed = coldDue+restingDue, coldDelayed+restingDelayed
 	known := waiting - c.Failed - c.Unscanned
 	c.Delayed = min(known, int64(s.timed.len()+s.backoffs.len())+coldDelayed)
 	if c.Blocked = c.Failed; m.settings.KeyOrder {

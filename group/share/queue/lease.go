@@ -4,7 +4,7 @@ package queue
 // have settings for which Scans is true.
 
 import (
-	"math"
+	"cmp"
 	"slices"
 	"time"
 
@@ -76,11 +76,11 @@ func (m *Machine) reserve(n *node, d *lease.Demand) lease.Record {
 		m.spans.insert(s)
 	}
 	m.spans.setLease(s, m.after(d.Duration), true)
-	s.member, s.count = d.Holder, min(s.count, math.MaxInt16-1)+1
+	s.member, s.count = d.Holder, s.nextCount()
 	if s.firstLeasedMs == 0 {
 		s.firstLeasedMs = m.now
 	}
-	m.end = max(m.end, n.offset+1)
+	m.end, m.firstLeaseMs = max(m.end, n.offset+1), cmp.Or(m.firstLeaseMs, m.now)
 	m.scheduler.takeTurn(n, s.count, d.KeyRuns)
 	m.scheduler.place(n)
 	return lease.Record{
@@ -149,7 +149,7 @@ func (m *Machine) storeLease(s *span) {
 	if r.RetryAtMs, r.Lease = s.untilMs, state.Leased; s.accepted {
 		r.Lease = state.LeasedAccepted
 	}
-	s.revision = max(s.revision, 1)
+	s.revision = max(s.revision, m.forgottenRevision, 1)
 	m.storeRevision(s, r)
 }
 

@@ -36,9 +36,14 @@ func TestFailingRecordsTakeTurns(t *testing.T) {
 	}{
 		"standard":  {longHolds, []Entry{a, b, c}, []int{0, 0, 1, 0, 1, 2, 0, 1, 2}},
 		"key order": {func(s *Settings) { s.KeyOrder = true }, []Entry{a, a, b, c}, []int{0, 2, 0, 3, 2, 0, 3, 2}},
-		"priority":  {func(s *Settings) { s.Priority = true }, []Entry{a, urgent, urgent}, []int{1, 1, 2, 1, 2, 1, 2}},
-		"aging": {
-			func(s *Settings) { s.Priority, s.AgingMs = true, 4 }, []Entry{a, urgent}, []int{1, 1, 1, 1, 0, 1, 0, 1},
+		"priority":  {func(s *Settings) { s.Priority = true }, []Entry{a, urgent, urgent}, []int{1, 2, 1, 0, 2, 1, 0}},
+		"priority with few deliveries": {
+			func(s *Settings) { s.Priority, s.DeliveryLimit, s.NoDeliveryLimit = true, 10, false },
+			[]Entry{a, urgent, urgent}, []int{1, 1, 2, 1, 2, 1, 2},
+		},
+		"aging with few deliveries": {
+			func(s *Settings) { s.Priority, s.AgingMs, s.DeliveryLimit, s.NoDeliveryLimit = true, 4, 10, false },
+			[]Entry{a, urgent}, []int{1, 1, 1, 1, 0, 1, 0, 1},
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -50,7 +55,7 @@ func TestFailingRecordsTakeTurns(t *testing.T) {
 }
 
 func TestNewRecordsAndARetryAlternateBetweenUrgentOnes(t *testing.T) {
-	p := newUnlimitedPartition(t, func(s *Settings) { s.Priority = true })
+	p := newPartition(t, func(s *Settings) { s.Priority, s.DeliveryLimit = true, 10 })
 	p.append(4)
 	p.expectFailures(0)
 	for o := 1; o < 4; o++ {
@@ -61,7 +66,7 @@ func TestNewRecordsAndARetryAlternateBetweenUrgentOnes(t *testing.T) {
 }
 
 func TestRetriesTakeTurnsUnderANewLeaderButNotForMembers(t *testing.T) {
-	p := newUnlimitedPartition(t, longHolds)
+	p := newPartition(t, func(s *Settings) { s.LongHolds, s.DeliveryLimit = true, 10 })
 	p.append(2)
 	p.expectLeases(2, "[0 1]")
 	p.wait(60_000)

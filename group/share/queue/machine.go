@@ -1,6 +1,8 @@
 package queue
 
 import (
+	"cmp"
+
 	"ottla/group/share/state"
 	"ottla/protocol"
 )
@@ -29,6 +31,10 @@ type Machine struct {
 	scheduler *scheduler      // nil without queue features
 	scans     uint64          // the id of the latest Scan
 	examined  protocol.Offset // malformed headers below it have been counted
+
+	startMovedMs      int64 // when the start offset last moved, or the log was first reported
+	firstLeaseMs      int64 // when this machine granted its first lease, or 0
+	forgottenRevision int64 // the highest revision with which a record's state was dropped
 }
 
 // New returns the machine for stored state, and takes ownership of it. If stored.StartOffset is
@@ -88,7 +94,7 @@ func (m *Machine) Configure(now int64, settings Settings) {
 		return
 	}
 	m.now = now
-	rebuild := settings.scheduling() != m.settings.scheduling()
+	rebuild := settings.scheduling() != m.settings.scheduling() || settings.takesTurns() != m.settings.takesTurns()
 	m.settings = settings
 	if rebuild {
 		m.grant.adjust(false)
@@ -109,7 +115,7 @@ func (m *Machine) Configure(now int64, settings Settings) {
 // SetLog reports the log start offset and the end of what the group may read: the high watermark,
 // or the last stable offset with read_committed.
 func (m *Machine) SetLog(now int64, start, end protocol.Offset) {
-	m.logEnd = end
+	m.logEnd, m.startMovedMs = end, cmp.Or(m.startMovedMs, now)
 	m.Tick(now)
 	if start <= m.start {
 		return
@@ -182,7 +188,7 @@ func (m *Machine) finish(first, last protocol.Offset) int64 {
 	} else {
 		n = int64(last-first+1) - m.finished.Count(first, last)
 		m.start = m.finished.NextAbsent(last + 1)
-		m.end = max(m.end, m.start)
+		m.end, m.startMovedMs = max(m.end, m.start), m.now
 		m.finished.RemoveBelow(m.start)
 	}
 	if m.scheduler != nil && n > 0 {

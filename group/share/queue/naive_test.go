@@ -244,7 +244,7 @@ func (w *world) checkStructure() {
 	if unpinned > s.limit || len(s.nodes) != unpinned+s.retries.len()+s.backoffs.len()+s.busy {
 		w.fatalf("%d nodes, %d of them unpinned, with a limit of %d", len(s.nodes), unpinned, s.limit)
 	}
-	if s.turns.len() != s.retries.len() {
+	if s.turns.len()+s.resting.woken.len() != s.retries.len() {
 		w.fatalf("%d turns for %d retries", s.turns.len(), s.retries.len())
 	}
 	w.seen["cold"] += min(1, len(s.cold.pages))

@@ -95,6 +95,9 @@ func (s *scheduler) choose(r Request) []protocol.Offset {
 		if len(offsets) >= allowed || len(offsets) > 0 && r.MaxBytes > 0 && bytes > r.MaxBytes {
 			break
 		}
+		if m.settings.takesTurns() {
+			s.takeTurn(n, sp.nextCount(), false)
+		}
 		s.unplace(n)
 		n.class = busy
 		s.busy++
@@ -110,6 +113,9 @@ func (s *scheduler) mayPick() bool {
 // candidate returns the record to deliver next, or nil. With priority, it waits for the scanner
 // rather than pass over a better cold record, whose rank is coldRank.
 func (s *scheduler) candidate(coldRank int64) *node {
+	if s.m.settings.takesTurns() {
+		return s.leaseCandidate(coldRank)
+	}
 	if !s.mayPick() {
 		return nil
 	}

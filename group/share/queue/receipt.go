@@ -12,6 +12,9 @@ import (
 func (m *Machine) ChangeLease(now int64, c lease.Change) (write uint64, err error) {
 	m.Tick(now)
 	accepts := c.Action == lease.Accept || c.Action == lease.AcceptHeld
+	if c.Action == lease.Accept {
+		m.recallLease(c.Receipt)
+	}
 	s, finished := m.spans.cut(c.Offset, c.Offset), m.isFinished(c.Offset)
 	switch {
 	case !finished && !s.mayHaveIssued(c.Receipt):

@@ -21,6 +21,7 @@ type source uint8
 const (
 	fromTail     source = iota // records that have never been scanned
 	fromPage                   // cold records that a page answers for
+	fromResting                // retries that have rested
 	fromParked                 // the next records of parked keys
 	fromSearches               // the heads of spilled keys
 	sources
@@ -59,6 +60,8 @@ func (m *Machine) NextScan(now int64) (Scan, bool) {
 			scan = s.tailScan()
 		case from == fromPage && admitting:
 			scan = s.pageScan()
+		case from == fromResting:
+			scan = s.restingScan()
 		case from == fromParked || from == fromSearches:
 			if o, ok := s.nextResume(from == fromSearches, s.sweep[from]); ok {
 				scan = Scan{From: o, To: s.scanned}
@@ -159,6 +162,7 @@ func (s *scheduler) scanDeadline() int64 {
 		}
 	}
 	consider(s.retryAt)
+	consider(s.resting.waking.dueMs)
 	for _, p := range s.cold.pages {
 		if p.minDue != Never {
 			consider(p.minDue - leadMs)
@@ -223,6 +227,9 @@ func (s *scheduler) process(entries []Entry, from, end protocol.Offset) {
 	}
 	s.m.passOver(at, end-1)
 	s.moveTo(end)
+	if s.source == fromResting {
+		s.resting.waking.offsets.RemoveBelow(end)
+	}
 	for _, k := range s.keys.hungry {
 		if s.continues(k) && k.resume < end {
 			s.advance(k, end)
@@ -246,13 +253,14 @@ func (s *scheduler) moveTo(o protocol.Offset) {
 // returns false if the scan has to stop before the record.
 func (s *scheduler) take(e *Entry) bool {
 	m, tail := s.m, s.source == fromTail
-	if s.seeking() && (e.Flags&HasKey == 0 || !s.continues(s.keys.byHash[e.Key])) {
+	wakes := s.source == fromResting && s.resting.waking.offsets.Contains(e.Offset)
+	if s.seeking() && !wakes && (e.Flags&HasKey == 0 || !s.continues(s.keys.byHash[e.Key])) {
 		return true
 	}
 	if m.isFinished(e.Offset) || !tail && s.nodes[e.Offset] != nil {
 		return true
 	}
-	if tail && !s.eager() && s.ready.len() >= s.ready.limit*3/4 {
+	if wakes && !s.mayWake() || tail && !s.eager() && s.ready.len() >= s.ready.limit*3/4 {
 		return false
 	}
 	if e.Offset >= m.examined {
@@ -273,6 +281,12 @@ func (s *scheduler) take(e *Entry) bool {
 	r := record{offset: e.Offset, due: m.settings.dueMs(e), expiry: m.settings.expiryMs(e), size: e.Size}
 	r.rank, r.priority = m.settings.rank(e, r.due), e.Priority
 	s.moveTo(e.Offset + 1) // if the record stays cold, it is not among those still to be read
+	if sp == nil {
+		if s.staysAtRest(e, &r) {
+			return true
+		}
+		sp = m.spans.at(e.Offset)
+	}
 	if u := &s.cold.unread; s.source == fromPage && r.due > m.now {
 		u.timed = max(0, u.timed-1)
 	} else if s.source == fromPage {
@@ -291,8 +305,8 @@ func (s *scheduler) take(e *Entry) bool {
 	return true
 }
 
-// seeking reports whether the current scan serves only parked keys.
-func (s *scheduler) seeking() bool { return s.source == fromParked || s.source == fromSearches }
+// seeking reports whether the current scan serves only parked keys and resting records.
+func (s *scheduler) seeking() bool { return s.source != fromTail && s.source != fromPage }
 
 // wants reports whether r would stay in memory as the head of its key.
 func (s *scheduler) wants(r *record, sp *span) bool {

@@ -34,7 +34,7 @@ const (
 )
 
 // node is a record in memory. An unfinished record below scheduler.scanned that has no node, and is
-// not Archiving, is cold: a page or a parked key remembers to find it in the log again.
+// not Archiving, is cold or resting: a page, a parked key or a round remembers to find it in the log again.
 type node struct {
 	record
 	key        *key  // nil if the record is unordered
@@ -42,6 +42,7 @@ type node struct {
 	pos        [slots]int32
 	class      class
 	yields     bool // as a retry, it lets one first delivery be leased before it
+	woken      bool // as a retry, it is in resting.woken and not in turns
 	turn       turn
 }
 
@@ -53,8 +54,8 @@ type scheduler struct {
 	nodes map[protocol.Offset]*node
 
 	ready, timed pool
-	// Records that have been delivered are pinned: they are never evicted, and pinnedLimit bounds them
-	// by holding back first deliveries.
+	// Records that have been delivered are pinned: pinnedLimit bounds them, by sending some to rest
+	// or else by holding back first deliveries.
 	retries, backoffs heap
 	busy              int
 	expiries          heap
@@ -62,8 +63,9 @@ type scheduler struct {
 	turns    heap  // the retries again, in the order of their next leases
 	sequence int64 // of the latest turn
 
-	keys keyTable
-	cold coldPages
+	keys    keyTable
+	cold    coldPages
+	resting resting
 	scanner
 
 	// catchUpTo is the log end when a member last asked in vain. With priority, nothing is picked
@@ -84,11 +86,13 @@ func newScheduler(m *Machine) *scheduler {
 		expiries:      heap{slot: expirySlot, order: byExpiry},
 		keys:          keyTable{byHash: map[uint64]*key{}, followers: heap{slot: worstSlot, order: byOffset, reversed: true}},
 		cold:          coldPages{bits: m.grant.budget.pageBits},
+		resting:       resting{woken: heap{slot: worstSlot, order: byTurn}},
 		scanner:       scanner{scanned: m.start},
 		catchUpTo:     protocol.NoOffset,
 		budgetCheckAt: Never,
 	}
 	s.setLimit(m.grant.adjust(false))
+	s.inheritResting()
 	return s
 }
 
@@ -125,7 +129,7 @@ func (s *scheduler) setLimit(limit int) {
 		s.nodes, s.keys.byHash = maps.Collect(maps.All(s.nodes)), maps.Collect(maps.All(s.keys.byHash))
 		for _, h := range []*heap{
 			&s.ready.best, &s.ready.worst, &s.timed.best, &s.timed.worst,
-			&s.retries, &s.turns, &s.backoffs, &s.expiries, &s.keys.followers,
+			&s.retries, &s.turns, &s.backoffs, &s.expiries, &s.keys.followers, &s.resting.woken,
 		} {
 			h.items = append([]item(nil), h.items...)
 		}
@@ -165,10 +169,11 @@ func (s *scheduler) place(n *node) {
 	default:
 		n.class = retry
 		if n.turn.sequence == 0 {
-			n.turn = s.nextTurn(n.rank)
+			n.turn, n.yields = s.nextTurn(n.rank), sp.woken || sp.count > 1
 		}
+		n.woken = sp.woken && s.resting.woken.len() < s.wokenLimit()*3/2 // a search may wake a record too
 		s.retries.push(n)
-		s.turns.push(n)
+		s.turnsOf(n).push(n)
 	}
 }
 
@@ -182,7 +187,7 @@ func (s *scheduler) unplace(n *node) {
 		s.keys.followers.remove(n)
 	case retry:
 		s.retries.remove(n)
-		s.turns.remove(n)
+		s.turnsOf(n).remove(n)
 	case backoff:
 		s.backoffs.remove(n)
 	case busy:
@@ -293,6 +298,7 @@ func (s *scheduler) tick() {
 		}
 	}
 	s.trim()
+	s.restRetries()
 	if m.now >= s.budgetCheckAt {
 		s.adjustLimit(0)
 	}

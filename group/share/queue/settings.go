@@ -30,15 +30,19 @@ type Settings struct {
 	RecordLimit bool
 	// NoDeliveryLimit is for a limit above the highest delivery count, which stays at math.MaxInt16.
 	NoDeliveryLimit bool
+	// Rests lets the machine drop the state of failing records to make room for others. It needs
+	// NoDeliveryLimit, and share coordinators that know state.Forgotten.
+	Rests bool
 	// LongHolds says that a record may stay unfinished for longer than Kafka allows. The group then
 	// needs the scheduler, without which one such record would hold up its partition.
 	LongHolds bool
 	// LeasesAreLocks counts leases toward MaxLocks, for a group that sets that limit itself.
 	LeasesAreLocks bool
 
-	DelayHeaders bool  // ottla.share.delay.enable: records may set their own delay
-	DelayMs      int64 // ottla.share.delay.ms: the delay of all other records; 0 is none
-	DelayMaxMs   int64 // ottla.share.delay.max.ms: a longer delay is shortened to it; 0 is no limit
+	DelayHeaders  bool          // ottla.share.delay.enable: records may set their own delay
+	DelayMs       int64         // ottla.share.delay.ms: the delay of all other records; 0 is none
+	DelayMaxMs    int64         // ottla.share.delay.max.ms: a longer delay is shortened to it; 0 is no limit
+	EarlierDelays EarlierDelays // ottla.sqs.earlier.delays: they replace DelayMs for older records
 
 	TTLHeaders  bool  // ottla.share.ttl.enable: records may set their own TTL
 	TTLMs       int64 // ottla.share.ttl.ms: the TTL of all other records; 0 is none
@@ -71,7 +75,11 @@ func (s Settings) Scans() bool {
 // exhausted reports whether a record with this delivery count must not be delivered again.
 func (s *Settings) exhausted(count int16) bool { return count >= s.DeliveryLimit && !s.NoDeliveryLimit }
 
-func (s *Settings) delays() bool  { return s.DelayHeaders || s.DelayMs > 0 }
+// takesTurns reports whether a failing record may be delivered more often than Kafka allows by default. Retries
+// then alternate with first deliveries, for members too and whatever their priority.
+func (s *Settings) takesTurns() bool { return s.DeliveryLimit > 10 }
+
+func (s *Settings) delays() bool  { return s.DelayHeaders || s.DelayMs > 0 || s.EarlierDelays != "" }
 func (s *Settings) expires() bool { return s.TTLHeaders || s.TTLMs > 0 }
 func (s *Settings) blocks() bool  { return s.KeyOrder && s.BlockOnFailure }
 
@@ -79,18 +87,18 @@ func (s *Settings) blocks() bool  { return s.KeyOrder && s.BlockOnFailure }
 func (s Settings) scheduling() Settings {
 	s.LockDurationMs, s.DeliveryLimit, s.MaxLocks, s.Renew, s.DeadLetters = 0, 0, 0, false, false
 	s.DropExpired, s.BackoffMs, s.BackoffMaxMs = false, 0, 0
-	s.RecordLimit, s.NoDeliveryLimit, s.LeasesAreLocks = false, false, false
+	s.RecordLimit, s.NoDeliveryLimit, s.Rests, s.LeasesAreLocks = false, false, false, false
 	return s
 }
 
 // dueMs returns the time before which e must not be delivered, or 0 if it has no delay.
 func (s *Settings) dueMs(e *Entry) int64 {
 	var due int64
-	switch {
+	switch defaultMs := s.EarlierDelays.at(e.TimestampMs, s.DelayMs); {
 	case s.DelayHeaders && e.Flags&HasDeliverAt != 0:
 		due = e.DeliverAtMs
-	case s.DelayMs > 0:
-		due = addMs(e.TimestampMs, s.DelayMs)
+	case defaultMs > 0:
+		due = addMs(e.TimestampMs, defaultMs)
 	default:
 		return 0
 	}

@@ -2,6 +2,7 @@ package queue
 
 import (
 	"iter"
+	"math"
 	"slices"
 	"sort"
 
@@ -25,6 +26,7 @@ type span struct {
 	cause   state.Cause         // of a failed record, if known
 	pending bool                // a change is being stored; nothing else may change the span
 	gone    bool                // there is nothing to deliver again
+	woken   bool                // the record has rested, and has not been delivered since
 
 	leased   bool  // the lock is a lease; the span then has one offset
 	reserved bool  // the lease has not been handed out, and cannot expire yet
@@ -40,6 +42,14 @@ func newSpan(first, last protocol.Offset) *span {
 
 func (s *span) size() int { return int(s.last - s.first + 1) }
 
+// nextCount returns the count of the next delivery, which is 1 for a nil span.
+func (s *span) nextCount() int16 {
+	if s == nil {
+		return 1
+	}
+	return min(s.count, math.MaxInt16-1) + 1
+}
+
 func (s *span) failed() bool { return s.state == state.Available && s.untilMs == Never }
 
 // idle reports whether the records wait for their next delivery. It is true of a nil span.
@@ -48,7 +58,7 @@ func (s *span) idle() bool {
 }
 
 // fresh reports whether the records are idle and have never been delivered.
-func (s *span) fresh() bool { return s == nil || s.count == 0 && s.idle() }
+func (s *span) fresh() bool { return s == nil || s.count == 0 && !s.woken && s.idle() }
 
 func (s *span) heldBy(member string) bool {
 	return s.state == state.Acquired && !s.pending && !s.leased && s.member == member
@@ -182,13 +192,13 @@ func (l *spans) untrack(s *span) {
 // setState also ends a lease.
 func (l *spans) setState(s *span, st state.DeliveryState) {
 	l.untrack(s)
-	s.state, s.leased, s.reserved = st, false, false
+	s.state, s.leased, s.reserved, s.woken = st, false, false, false
 	l.track(s)
 }
 
 func (l *spans) setLease(s *span, untilMs int64, reserved bool) {
 	l.untrack(s)
-	s.state, s.leased, s.reserved, s.untilMs = state.Acquired, true, reserved, untilMs
+	s.state, s.leased, s.reserved, s.woken, s.untilMs = state.Acquired, true, reserved, false, untilMs
 	l.track(s)
 }
 

@@ -23,6 +23,10 @@ func (s *store) apply(u state.Update) {
 			if old.State.Finished() || !r.State.Finished() && !supersedes(r, old) {
 				continue
 			}
+			if r.Lease == state.Forgotten {
+				delete(s.offsets, o)
+				continue
+			}
 			one := r
 			one.First, one.Last = o, o
 			s.offsets[o] = one

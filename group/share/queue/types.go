@@ -121,6 +121,7 @@ type Counts struct {
 	Leased        int64 // part of InFlight
 	Unscanned     int64 // not examined yet, so some of them may turn out to be delayed or blocked
 	Failed        int64 // records that block their key until an operator steps in
+	Hold          Hold
 }
 
 // Totals counts the records that met each fate since the last call of TakeTotals.

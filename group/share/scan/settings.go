@@ -44,6 +44,9 @@ func Settings(v config.Values) queue.Settings {
 
 		Filter: v.String("ottla.share.filter"),
 	}
+	for _, d := range v.EarlierDelays() {
+		s.EarlierDelays = s.EarlierDelays.With(d.UntilMs, d.DelayMs)
+	}
 	_, s.LeasesAreLocks = v.Override["share.partition.max.record.locks"]
 	if config.IsQueue(v.Override) {
 		s.RecordLimit, s.NoDeliveryLimit = true, limit > math.MaxInt16

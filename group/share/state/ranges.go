@@ -27,7 +27,7 @@ func (r Range) validLease() bool {
 	if r.Revision == 0 {
 		return r.Lease == NotLeased && r.FirstLeasedMs == 0
 	}
-	return r.Revision > 0 && r.State == Available && r.Lease >= NotLeased && r.Lease <= LeasedAccepted
+	return r.Revision > 0 && r.State == Available && r.Lease >= NotLeased && r.Lease <= Forgotten
 }
 
 // between returns r's state for other offsets.
@@ -85,8 +85,11 @@ func (l *rangeList) from(o protocol.Offset) iter.Seq[Range] {
 	}
 }
 
-// insert adds a range that overlaps none.
+// insert adds a range that overlaps none, unless it is Forgotten.
 func (l *rangeList) insert(r Range) {
+	if r.Lease == Forgotten {
+		return
+	}
 	if len(l.blocks) == 0 {
 		l.blocks = append(l.blocks, []Range{r})
 		return

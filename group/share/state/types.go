@@ -78,6 +78,9 @@ const (
 	// LeasedAccepted is a record that an earlier holder has accepted. It blocks its key until the lease
 	// ends, and is finished then.
 	LeasedAccepted LeaseState = 2
+	// Forgotten is only in updates, from level 8 of ottla.metadata. It removes the Available states with a lower
+	// revision, so that the record counts as never delivered. A late update can bring such a state back.
+	Forgotten LeaseState = 3
 )
 
 // Update is one change to a share partition's stored state.

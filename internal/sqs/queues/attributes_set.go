@@ -63,7 +63,11 @@ func (e *edit) setAttribute(ctx context.Context, name, value string) error {
 	case "MessageRetentionPeriod":
 		return cmp.Or(duration(time.Minute, maxRetention, e.setRetention), e.checkRetention())
 	case "DelaySeconds":
-		return duration(0, api.MaxDelay, func(d time.Duration) { e.set(delayConfig, d.Milliseconds()) })
+		seconds, err := parseNumber(name, value, 0, int64(api.MaxDelay.Seconds()))
+		if err != nil {
+			return err
+		}
+		return e.setDelay(ctx, time.Duration(seconds)*time.Second)
 	case "ReceiveMessageWaitTimeSeconds":
 		return duration(0, api.MaxWait, func(d time.Duration) { e.set(receiveWaitConfig, d.Milliseconds()) })
 	case "MaximumMessageSize":

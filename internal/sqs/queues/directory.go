@@ -10,9 +10,9 @@
 //	directory.go, change.go   finding a queue; changing one as the caller
 //	queue.go, access.go       a queue's configs; who may see what
 //	create.go, delete.go, list.go, tags.go, forget.go
-//	attributes*.go, depth.go  reading and setting attributes
+//	attributes*.go, depth.go, delay.go  reading and setting attributes
 //	redrive.go, security.go   the attributes that are policies
-//	move*.go                  message move tasks: the actions, the stored progress, the worker
+//	move*.go                  message move tasks: the actions, the stored progress, the worker, its successor
 package queues
 
 import (
@@ -38,8 +38,8 @@ type Metadata interface {
 	BrokerConfig(*image.Image) config.Values
 	// CatchUp returns when Image has every change that was committed before the call.
 	CatchUp(context.Context) error
-	// SetGroupConfig acts as the node, and returns when Image has the change.
-	SetGroupConfig(ctx context.Context, group, name, value string) error
+	// SetGroupConfigs acts as the node, and returns when Image has the change. A nil value deletes a config.
+	SetGroupConfigs(ctx context.Context, group string, configs map[string]*string) error
 }
 
 // Brokers reaches this broker and the others. Topics, Readers and Status act as the node.
@@ -58,6 +58,7 @@ type Brokers interface {
 
 // Options are the dependencies of a Directory.
 type Options struct {
+	Broker   protocol.BrokerID
 	Metadata Metadata
 	Brokers  Brokers
 	Sender   api.Sender
@@ -99,13 +100,23 @@ func (d *Directory) Actions() map[string]api.Action {
 	}
 }
 
-// MetadataChanged takes changed and deleted queues out of the cache.
-func (d *Directory) MetadataChanged(_ *image.Image, delta *image.Delta) {
+// MetadataChanged takes changed and deleted queues out of the cache, and notices move tasks.
+func (d *Directory) MetadataChanged(img *image.Image, delta *image.Delta) {
 	for _, change := range delta.Configs {
-		if change.Scope == config.Group {
-			d.cache.Delete(change.Name)
+		if change.Scope != config.Group {
+			continue
+		}
+		d.cache.Delete(change.Name)
+		if hasOrder(img, change.Name) {
+			d.watchTask(change.Name)
 		}
 	}
+}
+
+func (d *Directory) hasLevel(level int16) bool { return d.o.Metadata.Image().MetadataLevel() >= level }
+
+func (d *Directory) setConfig(ctx context.Context, group, name, value string) error {
+	return d.o.Metadata.SetGroupConfigs(ctx, group, map[string]*string{name: &value})
 }
 
 // Find implements api.Directory.

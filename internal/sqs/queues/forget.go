@@ -19,7 +19,7 @@ func (d *Directory) Forget(ctx context.Context, c *api.Call, q *api.Queue) error
 			return err
 		}
 		purgedMs := max(time.Now().UnixMilli(), current.PurgedMs+1)
-		if err := d.o.Metadata.SetGroupConfig(ctx, q.Name, purgedConfig, strconv.FormatInt(purgedMs, 10)); err != nil {
+		if err := d.setConfig(ctx, q.Name, purgedConfig, strconv.FormatInt(purgedMs, 10)); err != nil {
 			return err
 		}
 		d.spread(ctx, c)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/uuid"
 
+	"ottla/controller/record"
 	"ottla/internal/sqs/api"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -75,7 +76,11 @@ func (d *Directory) startMoveTask(ctx context.Context, c *api.Call, r *startMove
 			return api.InvalidParameterValue.Errorf("There is already a task running. " +
 				"Only one active task is allowed for a source queue arn at a given time.")
 		}
-		return d.movers.start(func() error { return d.storeTask(ctx, name, &m.task, older) }, m.run)
+		configs := map[string]*string{}
+		if d.hasLevel(record.LevelOfCustody) {
+			configs[config.SQSMoveOrder] = new(encode(m.order))
+		}
+		return d.movers.start(func() error { return m.store(ctx, older, configs) }, m.run)
 	})
 	if err != nil {
 		return taskHandle{}, err
@@ -87,7 +92,7 @@ func (d *Directory) startMoveTask(ctx context.Context, c *api.Call, r *startMove
 
 func (d *Directory) planMove(ctx context.Context, c *api.Call, r *startMoveRequest) (m *mover, err error) {
 	m = &mover{d: d, call: new(*c)}
-	m.task = task{ID: uuid.NewString(), Status: running, StartedMs: time.Now().UnixMilli()}
+	m.task = task{ID: uuid.NewString(), Runner: uuid.NewString(), Status: running, StartedMs: time.Now().UnixMilli()}
 	if r.Rate != nil {
 		if m.task.Rate = *r.Rate; *r.Rate < 1 || *r.Rate > maxMoveRate {
 			return nil, api.Invalid("MaxNumberOfMessagesPerSecond", *r.Rate, "It must be from 1 to 500")
@@ -111,9 +116,16 @@ func (d *Directory) planMove(ctx context.Context, c *api.Call, r *startMoveReque
 			return nil, err
 		}
 	}
-	m.atStart, err = d.depth(ctx, &m.source.Queue)
-	visible, inFlight, delayed := m.atStart.counts()
+	atStart, err := d.depth(ctx, &m.source.Queue)
+	visible, inFlight, delayed := atStart.counts()
 	m.task.ToMove = visible + inFlight + delayed
+	m.order = order{
+		TaskID: m.task.ID, Destination: m.task.Destination, Rate: m.task.Rate, TopicID: m.source.TopicID.String(),
+		Ends: map[int32]int64{}, User: c.User.Principal, Address: c.User.Address, KeyID: c.KeyID,
+	}
+	for index, p := range atStart {
+		m.order.Ends[index] = p.EndOffset
+	}
 	return m, err
 }
 
@@ -135,7 +147,7 @@ func (d *Directory) cancelMoveTask(ctx context.Context, c *api.Call, r *taskHand
 	} else if !tasks[at].active() {
 		return nil, api.UnsupportedOperation.Errorf("The task is not running: it is %s.", tasks[at].Status)
 	}
-	if err := d.o.Metadata.SetGroupConfig(ctx, q.Name, moveCancelConfig, handle.ID); err != nil {
+	if err := d.setConfig(ctx, q.Name, moveCancelConfig, handle.ID); err != nil {
 		return nil, err
 	}
 	d.o.Audit.Changed(c.User, c.Action, "cancel move task "+handle.ID+" of queue "+q.Name, "")

@@ -28,7 +28,7 @@ func (m *mover) move(ctx context.Context, records []lease.Record) (failure error
 	batches := map[api.Queue][]int{} // indexes of records
 	for i, r := range records {
 		changes[i] = lease.Change{Receipt: r.Receipt, Action: lease.Return}
-		if failure != nil || int64(r.Offset) >= m.atStart[r.Partition.Partition].EndOffset {
+		if failure != nil || int64(r.Offset) >= m.order.Ends[r.Partition.Partition] {
 			continue
 		}
 		var to *queue

@@ -1,6 +1,7 @@
 package queues
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -19,25 +20,31 @@ const (
 	roundTimeout = abandonedAfter * 2 / 3
 	// stallTimeout is how long a task waits for messages that are delayed or held by a consumer.
 	stallTimeout = 2 * time.Minute
+	// outagePause follows a batch that may have been sent. Each further attempt may send it again.
+	outagePause = 10 * time.Second
+	// stopGrace is how long a batch may go on when its node stops, so that its messages are not sent twice.
+	stopGrace = 3 * time.Second
 )
 
 var (
 	errStopping   = api.ServiceUnavailable.Errorf(nodeStopped)
-	errSuperseded = errors.New("the source queue no longer lists the task as active")
+	errNotMoved   = errors.New("cannot move a batch")
+	errSuperseded = errors.New("the source queue no longer lists the task as active on this node")
 )
 
 // movers are the goroutines of this node's move tasks.
 type movers struct {
-	ctx   context.Context
-	stop  context.CancelCauseFunc
-	mu    sync.Mutex // orders start and stop
-	slots chan struct{}
-	all   sync.WaitGroup
+	ctx     context.Context
+	stop    context.CancelCauseFunc
+	mu      sync.Mutex      // orders start and stop, and guards watched
+	watched map[string]bool // the queues whose task a goroutine is ready to resume
+	slots   chan struct{}
+	all     sync.WaitGroup
 }
 
 func newMovers() *movers {
 	ctx, stop := context.WithCancelCause(context.Background())
-	return &movers{ctx: ctx, stop: stop, slots: make(chan struct{}, maxMovers)}
+	return &movers{ctx: ctx, stop: stop, slots: make(chan struct{}, maxMovers), watched: map[string]bool{}}
 }
 
 // start reserves a goroutine, and gives it to run if prepare succeeds.
@@ -61,7 +68,7 @@ func (ms *movers) start(prepare func() error, run func(context.Context)) error {
 	return nil
 }
 
-// Close ends this node's move tasks as failed, and waits for them.
+// Close stops this node's move tasks after their present batch, and waits for them.
 func (d *Directory) Close() {
 	d.movers.mu.Lock()
 	d.movers.stop(errStopping)
@@ -71,15 +78,17 @@ func (d *Directory) Close() {
 
 // mover runs one task, with the rights that its caller has at each moment.
 type mover struct {
-	d       *Directory
-	call    *api.Call
-	source  *queue
-	atStart depth // the task moves only the records before these end offsets
-	task    task
+	d      *Directory
+	call   *api.Call
+	source *queue
+	order  order
+	task   task
 }
 
 func (m *mover) run(ctx context.Context) {
-	if err := m.moveAll(ctx); err != nil {
+	err := m.moveAll(ctx)
+	resumable := hasOrder(m.d.o.Metadata.Image(), m.source.Name)
+	if err != nil && (ctx.Err() == nil || !resumable) {
 		m.task.Status, m.task.Failure = failed, fmt.Sprintf("%.400s", err)
 		if ctx.Err() != nil {
 			m.task.Failure = nodeStopped
@@ -91,27 +100,38 @@ func (m *mover) run(ctx context.Context) {
 	defer cancel()
 	logger := m.d.o.Logger.With("queue", m.source.Name, "task", m.task.ID, "status", m.task.Status,
 		"moved", m.task.Moved, "failure", m.task.Failure)
-	if err := m.synchronize(ctx); err != nil {
-		logger.Warn("a move task has ended, and its outcome could not be stored", "error", err)
-		return
+	switch err := m.synchronize(ctx, true); {
+	case errors.Is(err, errSuperseded):
+		logger.Info("a move task has ended on this node", "reason", err)
+	case err != nil:
+		logger.Warn("a move task has stopped, and its progress could not be stored", "error", err)
+	case m.task.Status == running:
+		logger.Info("a move task waits for a node to resume it")
+	default:
+		logger.Info("a move task has ended")
 	}
-	logger.Info("a move task has ended")
 }
 
 func (m *mover) moveAll(ctx context.Context) error {
 	for progressed := time.Now(); ; {
 		began, before := time.Now(), m.task.Moved
-		if err := m.round(ctx); err != nil || m.task.Status != running {
+		err := m.round(ctx)
+		outage := outlasts(err)
+		if err != nil && !outage || m.task.Status != running {
 			return err
 		}
 		var wait time.Duration
 		switch moved := m.task.Moved - before; {
+		case outage && !errors.Is(err, errNotMoved): // nothing was sent, so waiting does no harm
+			progressed, wait = time.Now(), time.Second
 		case moved > 0:
 			if progressed = time.Now(); m.task.Rate > 0 {
 				wait = time.Duration(moved) * time.Second / time.Duration(m.task.Rate)
 			}
 		case time.Since(progressed) > stallTimeout:
-			return api.UnsupportedOperation.Errorf("The remaining messages are delayed, in flight or without a leader.")
+			return cmp.Or[error](err, api.UnsupportedOperation.Errorf("The remaining messages are delayed or in flight."))
+		case outage:
+			wait = outagePause
 		default:
 			wait = retryPause
 		}
@@ -122,10 +142,14 @@ func (m *mover) moveAll(ctx context.Context) error {
 }
 
 // round moves one batch, or finds that the task is at its end.
-func (m *mover) round(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, roundTimeout)
+func (m *mover) round(stopping context.Context) error {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(stopping), roundTimeout)
 	defer cancel()
-	if err := m.synchronize(ctx); err != nil || m.task.Status != running {
+	defer context.AfterFunc(stopping, func() {
+		_ = pause(ctx, stopGrace) // it ends early with the round
+		cancel()
+	})()
+	if err := m.synchronize(ctx, false); err != nil || m.task.Status != running {
 		return err
 	}
 	if err := m.checkCaller(); err != nil {
@@ -140,13 +164,16 @@ func (m *mover) round(ctx context.Context) error {
 	}
 	records, err := m.d.o.Receiver.Receive(ctx, &m.source.Queue, demand, 0)
 	if err != nil {
-		return unlessOutage(err)
-	}
-	before := m.task.Moved
-	if err := m.move(ctx, records); err != nil || m.task.Moved > before {
 		return err
 	}
-	return unlessOutage(m.checkCompleted(ctx))
+	before := m.task.Moved
+	switch err := m.move(ctx, records); {
+	case outlasts(err):
+		return fmt.Errorf("%w: %w", errNotMoved, err)
+	case err != nil || m.task.Moved > before:
+		return err
+	}
+	return m.checkCompleted(ctx)
 }
 
 // checkCaller cannot use Call.Recheck, because a task may outlast its request's signature.
@@ -158,12 +185,12 @@ func (m *mover) checkCaller() error {
 	return m.d.requireConsumer(m.call, m.source)
 }
 
-// unlessOutage lets the task go on through a change of leader. stallTimeout bounds that.
-func unlessOutage(err error) error {
-	if isOutage(err) {
-		return nil
+// outlasts reports whether a task goes on after err, as it does through the failure of another node.
+func outlasts(err error) bool {
+	if e, ok := errors.AsType[*api.Error](err); ok {
+		return e.Code == api.ServiceUnavailable.Code
 	}
-	return err
+	return isOutage(err) || errors.Is(err, context.DeadlineExceeded)
 }
 
 func (m *mover) checkCompleted(ctx context.Context) error {
@@ -172,7 +199,7 @@ func (m *mover) checkCompleted(ctx context.Context) error {
 		return err
 	}
 	for index, p := range now {
-		if max(p.StartOffset, 0) < min(p.EndOffset, m.atStart[index].EndOffset) {
+		if max(p.StartOffset, 0) < min(p.EndOffset, m.order.Ends[index]) {
 			return nil
 		}
 	}
@@ -189,17 +216,26 @@ func (m *mover) storedTasks(ctx context.Context) ([]task, error) {
 }
 
 // synchronize takes notice of a cancellation, and stores the progress when that is due. Of two tasks that
-// different nodes start at once, the one that was stored first ends here.
-func (m *mover) synchronize(ctx context.Context) error {
+// different nodes start or resume at once, the one that was stored first ends here.
+func (m *mover) synchronize(ctx context.Context, last bool) error {
+	due := last || m.task.progressIsDue()
+	if due { // a node that was cut off must not overwrite its successor's progress
+		if err := m.d.o.Metadata.CatchUp(ctx); err != nil {
+			return err
+		}
+	}
 	switch stored, err := m.storedTasks(ctx); {
 	case err != nil:
 		return err
-	case len(stored) == 0 || stored[0].ID != m.task.ID || !stored[0].active():
+	case len(stored) == 0 || stored[0].ID != m.task.ID || stored[0].Runner != m.task.Runner || !stored[0].active():
 		return errSuperseded
 	case m.task.Status == running && stored[0].Status == cancelling:
 		m.task.Status = cancelled
-	case m.task.Status != running || m.task.progressIsDue():
-		return m.d.storeTask(ctx, m.source.Name, &m.task, stored[1:])
+		if last {
+			return m.store(ctx, stored[1:], map[string]*string{})
+		}
+	case due:
+		return m.store(ctx, stored[1:], map[string]*string{})
 	}
 	return nil
 }

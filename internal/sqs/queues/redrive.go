@@ -40,7 +40,7 @@ func (e *edit) setRedrivePolicy(ctx context.Context, value string) error {
 		e.set(deadLetterTopicConfig, "")
 		e.set(deliveryLimitConfig, unlimitedDeliveries)
 		e.group[redriveTargetConfig] = nil
-		return nil
+		return e.checkNoLetterWaits(ctx)
 	}
 	invalid := func(reason string) error { return api.Invalid("RedrivePolicy", value, reason) }
 	var policy redrivePolicy
@@ -66,6 +66,22 @@ func (e *edit) setRedrivePolicy(ctx context.Context, value string) error {
 		return nil
 	}
 	return e.setRedriveTarget(ctx, name, invalid)
+}
+
+// checkNoLetterWaits refuses to remove a RedrivePolicy while messages wait for their dead-letter queue. They cannot
+// return to their own queue, and would be dropped.
+func (e *edit) checkNoLetterWaits(ctx context.Context) error {
+	if e.q.group.String(deadLetterTopicConfig) == "" {
+		return nil
+	}
+	partitions, err := e.d.depth(ctx, &e.q.Queue)
+	for _, p := range partitions {
+		if p.DeadLettering > 0 {
+			return invalidValue("RedrivePolicy", "Messages are on their way to the dead-letter queue, and would be "+
+				"lost. Try again. If that queue is gone, first create it again or name another one")
+		}
+	}
+	return err
 }
 
 func (e *edit) setRedriveTarget(ctx context.Context, name string, invalid func(reason string) error) error {
