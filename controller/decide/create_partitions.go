@@ -70,6 +70,9 @@ func (d *decision) growTopic(t *kmsg.CreatePartitionsRequestTopic) error {
 	if err := d.checkNotFollowed(t.Topic, "its partition count"); err != nil {
 		return err
 	}
+	if err := d.checkDeduplicationScope(topic); err != nil {
+		return err
+	}
 	added := int(t.Count) - before
 	if t.Assignment != nil && len(t.Assignment) != added {
 		return protocol.Errorf(kerr.InvalidReplicaAssignment,

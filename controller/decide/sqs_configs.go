@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -25,6 +26,20 @@ func (d *decision) checkSQSConfigs(overrides map[string]string) error {
 		}
 	}
 	return nil
+}
+
+// checkDeduplicationScope keeps the topic of a FIFO queue at one partition while the queue promises to find duplicates
+// among all message groups. A leader finds them only in its own partition.
+func (d *decision) checkDeduplicationScope(t *image.Topic) error {
+	const scope = "ottla.sqs.deduplication.scope"
+	queue := d.view.Config(config.Group, t.Name)
+	isFIFO := strings.HasSuffix(t.Name, ".fifo") && queue["ottla.share.order"] == "key"
+	if !isFIFO || len(t.Partitions) > 1 || queue[scope] == "messageGroup" || d.byMirror {
+		return nil
+	}
+	return protocol.Errorf(kerr.PolicyViolation, "With several partitions, the FIFO queue %s would find duplicates only "+
+		"within a message group. To accept that, first set its DeduplicationScope (the group config %s) to messageGroup.",
+		t.Name, scope)
 }
 
 // checkMoveOrder lets only brokers say with whose rights a move task acts. A client may remove the order.

@@ -1,10 +1,14 @@
 package node
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/internal/admin"
 	"ottla/internal/lease"
@@ -38,6 +42,26 @@ func TestSQSDelaySecondsMovesWaitingMessagesOnlyInAFIFOQueue(t *testing.T) {
 		if kept := d.node.metadata.Image().Config(config.Group, "q")[config.SQSEarlierDelays]; strings.Contains(kept, " ") {
 			d.Errorf("elapsed delays are kept: %s", kept)
 		}
+	})
+}
+
+func TestSQSFIFOQueueHasSeveralPartitionsOnlyWithTheScopeOfAMessageGroup(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		grow := func() error {
+			resp, err := kadm.NewClient(d.kafka).UpdatePartitions(d.deadline(), 2, "q.fifo")
+			d.check(err)
+			return resp.Error()
+		}
+		d.create("q.fifo", `"FifoQueue":"true"`, "ok ")
+		if err := grow(); !errors.Is(err, kerr.PolicyViolation) {
+			d.Errorf("adding a partition: %v", err)
+		}
+		d.set("q.fifo", `"DeduplicationScope":"messageGroup"`, "ok ")
+		d.check(grow())
+
+		d.check(admin.CreateTopic(d.deadline(), d.kafka, "wide.fifo", 2, nil))
+		d.create("wide.fifo", `"FifoQueue":"true"`, "must be messageGroup")
+		d.create("wide.fifo", `"FifoQueue":"true","DeduplicationScope":"messageGroup"`, "ok ")
 	})
 }
 

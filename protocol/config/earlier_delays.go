@@ -41,9 +41,3 @@ func FormatEarlierDelays(delays []EarlierDelay) string {
 	}
 	return strings.Join(entries, " ")
 }
-
-// EarlierDelays returns a group's SQSEarlierDelays.
-func (v Values) EarlierDelays() []EarlierDelay {
-	delays, _ := ParseEarlierDelays(v.String(SQSEarlierDelays)) // String hides an invalid value
-	return delays
-}

@@ -44,7 +44,8 @@ func Settings(v config.Values) queue.Settings {
 
 		Filter: v.String("ottla.share.filter"),
 	}
-	for _, d := range v.EarlierDelays() {
+	earlier, _ := config.ParseEarlierDelays(v.String(config.SQSEarlierDelays)) // String hides an invalid value
+	for _, d := range earlier {
 		s.EarlierDelays = s.EarlierDelays.With(d.UntilMs, d.DelayMs)
 	}
 	_, s.LeasesAreLocks = v.Override["share.partition.max.record.locks"]

@@ -87,6 +87,9 @@ func (d *Directory) create(ctx context.Context, c *api.Call, cl *kgo.Client, r *
 	if err != nil {
 		return err
 	}
+	if q := e.result(); q.FIFO && q.DeduplicatePerGroup && q.group.String(scopeConfig) != perGroup {
+		return invalidValue("DeduplicationScope", "It must be messageGroup, because the topic has several partitions")
+	}
 	if err := e.checkNewQueue(ctx, cl); err != nil {
 		return err
 	}

@@ -19,7 +19,11 @@ func (e *edit) setDelay(ctx context.Context, delay time.Duration) error {
 		return nil
 	}
 	nowMs := time.Now().UnixMilli()
-	earlier := withoutElapsed(append(e.q.group.EarlierDelays(), config.EarlierDelay{UntilMs: nowMs, DelayMs: oldMs}), nowMs)
+	earlier, err := config.ParseEarlierDelays(e.q.group.String(config.SQSEarlierDelays))
+	if err != nil {
+		return err
+	}
+	earlier = withoutElapsed(append(earlier, config.EarlierDelay{UntilMs: nowMs, DelayMs: oldMs}), nowMs)
 	if len(earlier) > config.MaxEarlierDelays {
 		return api.OverLimit.Errorf("DelaySeconds has changed %d times within the longest delay. Try again later.",
 			config.MaxEarlierDelays)
