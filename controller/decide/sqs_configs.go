@@ -19,7 +19,7 @@ func (d *decision) checkSQSConfigs(overrides map[string]string) error {
 		}
 		level := record.LevelOfLeases
 		if name == config.SQSMoveOrder || name == config.SQSEarlierDelays {
-			level = record.LevelOfCustody
+			level = protocol.QueueStateLevel
 		}
 		if err := RequireLevel(d.view, level, "The config "+name); err != nil {
 			return err

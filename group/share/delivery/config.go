@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"ottla/controller/record"
 	"ottla/group/kind"
 	"ottla/group/share/queue"
 	"ottla/group/share/scan"
@@ -36,7 +35,7 @@ type configCache struct {
 
 func (c *configCache) get(cluster kind.Cluster, group string) *groupConfig {
 	version, shareVersion := cluster.Versions().Configs, cluster.Feature(protocol.ShareFeature)
-	leasing, mayRest := c.leasing.Load(), cluster.Feature(record.Feature) >= record.LevelOfCustody
+	leasing, mayRest := c.leasing.Load(), cluster.Feature(protocol.MetadataFeature) >= protocol.QueueStateLevel
 	if g := c.cached.Load(); g != nil && g.version == version && g.shareVersion == shareVersion &&
 		g.leasing == leasing && g.mayRest == mayRest {
 		return g

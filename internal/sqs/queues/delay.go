@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"ottla/controller/record"
 	"ottla/internal/sqs/api"
 	"ottla/protocol/config"
 )
@@ -15,7 +14,7 @@ func (e *edit) setDelay(ctx context.Context, delay time.Duration) error {
 	e.set(delayConfig, delay.Milliseconds())
 	oldMs := e.q.group.Int(delayConfig)
 	exists := config.IsQueue(e.q.group.Override)
-	if !exists || e.q.FIFO || oldMs == delay.Milliseconds() || !e.d.hasLevel(record.LevelOfCustody) {
+	if !exists || e.q.FIFO || oldMs == delay.Milliseconds() || !e.d.hasQueueState() {
 		return nil
 	}
 	nowMs := time.Now().UnixMilli()

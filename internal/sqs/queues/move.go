@@ -10,7 +10,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"ottla/controller/record"
 	"ottla/internal/sqs/api"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -77,7 +76,7 @@ func (d *Directory) startMoveTask(ctx context.Context, c *api.Call, r *startMove
 				"Only one active task is allowed for a source queue arn at a given time.")
 		}
 		configs := map[string]*string{}
-		if d.hasLevel(record.LevelOfCustody) {
+		if d.hasQueueState() {
 			configs[config.SQSMoveOrder] = new(encode(m.order))
 		}
 		return d.movers.start(func() error { return m.store(ctx, older, configs) }, m.run)
