@@ -35,7 +35,7 @@ type Follower struct {
 	source sourceCluster
 
 	outage    outage // of the whole source
-	order     order
+	order     *order
 	refreshes refreshes
 
 	refiltered sync.Map // the names of the queues that await a rewind

@@ -204,7 +204,8 @@ type orderStripe struct {
 func (s *orderStripe) Lock()   { s.held <- struct{}{} }
 func (s *orderStripe) Unlock() { <-s.held }
 
-func newOrder() (o order) {
+func newOrder() *order {
+	o := new(order)
 	for n := range o {
 		o[n].held = make(chan struct{}, 1)
 	}
