@@ -114,7 +114,9 @@ func (d *Directory) MetadataChanged(img *image.Image, delta *image.Delta) {
 }
 
 // hasQueueState reports whether every node knows config.SQSEarlierDelays and config.SQSMoveOrder.
-func (d *Directory) hasQueueState() bool { return d.o.Metadata.Image().MetadataLevel() >= protocol.QueueStateLevel }
+func (d *Directory) hasQueueState() bool {
+	return d.o.Metadata.Image().MetadataLevel() >= protocol.QueueStateLevel
+}
 
 func (d *Directory) setConfig(ctx context.Context, group, name, value string) error {
 	return d.o.Metadata.SetGroupConfigs(ctx, group, map[string]*string{name: &value})
