@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"log/slog"
 	"net"
 	"time"
 
@@ -54,11 +55,11 @@ func (n *Node) openPush() {
 }
 
 // newPushOrigin takes the file system before the log store wraps it.
-func newPushOrigin(fsys vfs.FS, dir string) *push.Origin {
+func newPushOrigin(fsys vfs.FS, dir string, logger *slog.Logger) *push.Origin {
 	if _, onDisk := fsys.(vfs.OS); !onDisk {
 		return nil
 	}
-	return push.NewOrigin(dir, vfs.OS{}.BirthTime)
+	return push.NewOrigin(dir, vfs.OS{}.BirthTime, logger)
 }
 
 func pushes(img *image.Image, group string) bool {

@@ -163,7 +163,7 @@ func (n *Node) openStore(context.Context) error {
 	if err != nil {
 		return err
 	}
-	n.pushOrigin = newPushOrigin(n.FS, n.dirs[0])
+	n.pushOrigin = newPushOrigin(n.FS, n.dirs[0], n.Logger)
 	n.store, n.FS = store, store.FS()
 	n.onClose(func(context.Context) error { return store.Close() })
 	err = errors.Join(n.checkPartitions(), n.discovery.Save(n.FS, n.Secret),

@@ -4,8 +4,10 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"log/slog"
 	"os"
 	"path/filepath"
+	"strings"
 	"sync"
 )
 
@@ -18,6 +20,7 @@ const originName = "push.origin"
 type Origin struct {
 	path    string
 	created func(path string) string
+	logger  *slog.Logger
 
 	mu       sync.Mutex
 	original bool
@@ -25,8 +28,8 @@ type Origin struct {
 
 // NewOrigin takes a directory of the operating system's, and writes nothing there before the first Check. created
 // returns a file's time of creation, or "" if the file system does not tell it.
-func NewOrigin(dir string, created func(path string) string) *Origin {
-	return &Origin{path: filepath.Join(dir, originName), created: created}
+func NewOrigin(dir string, created func(path string) string, logger *slog.Logger) *Origin {
+	return &Origin{path: filepath.Join(dir, originName), created: created, logger: logger}
 }
 
 // Check returns why the broker must not push, or nil. A nil Origin refuses nothing.
@@ -39,15 +42,18 @@ func (o *Origin) Check() error {
 	if o.original {
 		return nil
 	}
-	recorded, err := os.ReadFile(o.path)
-	if errors.Is(err, fs.ErrNotExist) || err == nil && len(recorded) == 0 {
-		err = o.record()
-	} else if now := o.created(o.path); err == nil && now != "" && now != string(recorded) {
-		return fmt.Errorf("the broker's log directory is a copy, as from a backup, so it could push records again: "+
-			"unless this is a rehearsal, delete the file %s in it", originName)
-	}
-	if err != nil {
+	content, err := os.ReadFile(o.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
 		return fmt.Errorf("the broker cannot tell whether its log directory is a copy: %w", err)
+	}
+	// The file is not synced, so a crash can leave it empty or full of zeros.
+	if recorded := strings.Trim(string(content), "\x00"); recorded == "" {
+		if err := o.record(); err != nil { // a full disk must not stop push, which lets finished records go
+			o.logger.Warn("a copy of this broker's files would push records too", "err", err)
+		}
+	} else if now := o.created(o.path); now != "" && now != recorded {
+		return fmt.Errorf("the broker's files are a copy, from a backup or another disk, so it could push records "+
+			"again: unless this is a rehearsal, delete the file %s in its first log directory", originName)
 	}
 	o.original = true
 	return nil
