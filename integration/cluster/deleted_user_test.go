@@ -40,7 +40,7 @@ func (n *node) expectQueueProblems(t *testing.T, want ...string) {
 
 func TestTheQueueOfADeletedUserWaitsUntilItIsTakenOver(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		_, alice, carol := startNodeWithCarol(t)
+		n, alice, carol := startNodeWithCarol(t)
 		alice.topic(t, "t", 1, "ottla.retention", "until-finished")
 		carol.createQueue(t, admin.QueueSpec{Name: "letters", Topic: "t"}, "ottla.share.ttl.ms=1")
 		carol.createQueue(t, admin.QueueSpec{Name: "filter", Topic: "t", NoDeadLetters: true}, "ottla.share.filter=a=1")
@@ -61,6 +61,7 @@ func TestTheQueueOfADeletedUserWaitsUntilItIsTakenOver(t *testing.T) {
 		alice.expectExplained(t, "filter", filter)
 		alice.expectExplained(t, "letters", letters)
 		alice.expectQueueProblems(t, filter, letters, "cannot write the dead letters", "topic t deletes no finished records")
+		n.expectLog("keeps a topic from deleting finished records", "topic=t", "group=filter")
 
 		alice.createQueue(t, admin.QueueSpec{Name: "letters"})
 		alice.createQueue(t, admin.QueueSpec{Name: "filter"})

@@ -231,7 +231,7 @@ func (q *Queue) wordRetention(reason, group string) (why, advice string) {
 	case sharestatus.KeptForTable:
 		return "because its Iceberg table does not have the oldest yet", `"ottla storage status" shows the table's lag.`
 	case sharestatus.KeptDenied:
-		return "because the user who configured " + holder + " lacks Read on the topic, or has been deleted",
+		return "because the user who configured " + holder + " lacks Read on the topic, has been deleted, or is not known",
 			`Delete that queue if you do not know it. To delete the records that it has finished, run ` +
 				`"ottla queue create" for it again as a user who has Read.`
 	case sharestatus.KeptWithoutConsumer:

@@ -90,9 +90,9 @@ func deleteUser(r *request) error {
 	name := protocol.Printable(r.arg("name"))
 	question := confirmation{
 		Section: "users", Title: "Delete user " + name + "?", Button: "Delete user", Cancel: "/console/users",
-		Text: "The user cannot log in any more, and its access keys are deleted. Its ACLs and quotas stay, and so " +
-			"do its open connections until connections.max.reauth.ms makes them log in again. To stop its " +
-			"delegation tokens and push queues, delete its ACLs.",
+		Text: "The user cannot log in any more, and its access keys and delegation tokens are deleted. The queues " +
+			"that it has set up wait until they are taken over. Its ACLs and quotas stay, and so do its open " +
+			"connections until connections.max.reauth.ms makes them log in again.",
 	}
 	if r.arg("name") == r.caller.Principal.Name {
 		question.Details, question.Type = []string{"You are logged in as this user."}, name

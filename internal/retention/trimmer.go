@@ -82,6 +82,7 @@ type Trimmer struct {
 	o        Options
 	holds    atomic.Pointer[map[protocol.TopicIDPartition]hold] // of the last round
 	listings map[int]state.Listing                              // by partition of state.Topic; only Run uses them
+	logged   map[Blockage]bool                                  // those of the last round; only Run uses them
 }
 
 // partition is one round's view of a partition.
@@ -137,6 +138,19 @@ func (t *Trimmer) round(ctx context.Context) {
 		}
 	}
 	t.holds.Store(&holds)
+	t.logBlockages()
+}
+
+// logBlockages warns of each blockage when it begins. An upgrade or a change of ACLs can cause one unasked.
+func (t *Trimmer) logBlockages() {
+	now := map[Blockage]bool{}
+	for _, b := range t.Blockages() {
+		if now[b] = true; !t.logged[b] {
+			t.o.Logger.Warn("a share group keeps a topic from deleting finished records; run `ottla cluster health`",
+				"topic", b.Topic, "group", b.Group, "reason", b.Reason)
+		}
+	}
+	t.logged = now
 }
 
 // withRecords returns the partitions to check.
