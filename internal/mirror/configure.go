@@ -52,14 +52,25 @@ func (s *Service) alter(ctx context.Context, linked *state.Mirror, req api.Reque
 		return api.Response{}, err
 	}
 	answer := s.plan(ctx, m)
-	if len(answer.Refused) > 0 && reachedSource(answer) {
+	switch {
+	case len(answer.Refused) == 0:
+	case reachedSource(answer):
 		s.excuseStanding(ctx, old, m, &answer)
+	case answer.Plan != nil && req.Source == nil && onlyExclusionsDiffer(old.Settings, m.Settings):
+		// This is how an operator frees a name for a topic here while the source is down.
+		answer.Plan.Warnings, answer.Refused = append(answer.Plan.Warnings, answer.Refused...), nil
 	}
 	if len(answer.Refused) > 0 || req.DryRun {
 		return answer, nil
 	}
 	alteration.SourceClusterID = answer.Plan.SourceClusterID
 	return s.store(ctx, state.Change{Mirror: m.Name, ID: m.ID, Alter: alteration}, answer.Plan)
+}
+
+func onlyExclusionsDiffer(a, b state.Settings) bool {
+	differ := a.ExcludeTopics != b.ExcludeTopics
+	a.ExcludeTopics = b.ExcludeTopics
+	return differ && a == b
 }
 
 // excuseStanding turns the refusals that an alteration does not cause into warnings, so that one bad topic or broker

@@ -55,6 +55,7 @@ type Service struct {
 	view atomic.Pointer[view]
 
 	questions, commands chan struct{} // semaphores for the tools' requests
+	topicChecks         chan struct{} // and for CheckNewTopics
 
 	ctx     context.Context // ends with Close
 	cancel  context.CancelFunc
@@ -74,6 +75,7 @@ var errClosed = protocol.Errorf(kerr.BrokerNotAvailable, "The broker is shutting
 // New returns a Service. Close must follow.
 func New(o Options) *Service {
 	s := &Service{o: o, questions: make(chan struct{}, maxQuestions), commands: make(chan struct{}, maxCommands)}
+	s.topicChecks = make(chan struct{}, maxTopicChecks)
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.view.Store(&view{img: image.Empty(), replaced: make(chan struct{})})
 	return s

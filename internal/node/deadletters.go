@@ -19,7 +19,7 @@ import (
 
 func (n *Node) openDeadLetters() *deadletter.Writer {
 	o := deadletter.Options{
-		Cluster: deadLetterCluster{metadata: n.metadata, configs: n.configs},
+		Cluster: deadLetterCluster{metadata: n.metadata, configs: n.configs, gate: n.gate},
 		Logs: deadLetterLogs{
 			broker: n.id, images: n.metadata, replicas: n.replicas, storage: n.storage,
 			pool: n.openPool("dead-letters", n.self.BrokerConnection()),
@@ -36,6 +36,7 @@ func (n *Node) openDeadLetters() *deadletter.Writer {
 type deadLetterCluster struct {
 	metadata metadataSource
 	configs  *liveConfigs
+	gate     *gate
 }
 
 func (c deadLetterCluster) GroupConfig(group string) config.Values {
@@ -58,7 +59,19 @@ func (c deadLetterCluster) TopicName(id protocol.TopicID) (string, bool) {
 }
 
 func (c deadLetterCluster) CreateTopic(ctx context.Context, t kmsg.CreateTopicsRequestTopic) error {
-	return awaitError(ctx, func(done func(error)) { createOwnTopic(c.metadata, t, done) })
+	h := c.gate.handlers.Load()
+	if h == nil {
+		return errors.New("the broker is still starting")
+	}
+	return awaitError(ctx, func(done func(error)) {
+		h.Mirrors.CheckNewTopics([]string{t.Topic}, false, func(refused map[string]error) {
+			if err := refused[t.Topic]; err != nil {
+				done(err)
+			} else {
+				createOwnTopic(c.metadata, t, done)
+			}
+		})
+	})
 }
 
 // awaitError waits until start's callback is called or ctx ends.

@@ -71,14 +71,14 @@ func (r *request) respond(resp kmsg.Response) {
 // audit log records the topics that were created.
 func (r *request) autoCreate(req *kmsg.CreateTopicsRequest) {
 	h := r.Handlers
-	r.autoCreateThen(req, func(resp kmsg.Response, err error) {
+	r.autoCreateThen(r.guardedController(true), req, func(resp kmsg.Response, err error) {
 		if err == nil { // after a failure the client asks again
 			h.warnOfRefusedTopics(resp.(*kmsg.CreateTopicsResponse))
 		}
 	})
 }
 
-// warnOfRefusedTopics logs, at most once a minute, that a limit keeps a topic from being created
+// warnOfRefusedTopics logs, at most once a minute, that a limit or a mirror keeps a topic from being created
 // automatically. The client learns only that the topic does not exist.
 func (h *Handlers) warnOfRefusedTopics(resp *kmsg.CreateTopicsResponse) {
 	for _, t := range resp.Topics {
@@ -91,13 +91,13 @@ func (h *Handlers) warnOfRefusedTopics(resp *kmsg.CreateTopicsResponse) {
 }
 
 // autoCreateThen is autoCreate with a callback for the controller's answer.
-func (r *request) autoCreateThen(req *kmsg.CreateTopicsRequest, done func(kmsg.Response, error)) {
+func (r *request) autoCreateThen(controller Controller, req *kmsg.CreateTopicsRequest, done func(kmsg.Response, error)) {
 	if r.Audit == nil {
-		r.Controller.Submit(r.caller(), req, done)
+		controller.Submit(r.caller(), req, done)
 		return
 	}
 	client, api := auditedClient(r.call), kmsg.NameForKey(r.call.Key)
-	r.Controller.Submit(r.caller(), req, func(resp kmsg.Response, err error) {
+	controller.Submit(r.caller(), req, func(resp kmsg.Response, err error) {
 		defer done(resp, err)
 		if err != nil {
 			return

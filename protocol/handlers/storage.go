@@ -45,7 +45,7 @@ func (r *request) submitWithStore(req kmsg.Request, done func(kmsg.Response, err
 	if r.submitSwitchOff(req, done) {
 		return
 	}
-	controller, caller := r.Controller, r.caller()
+	controller, caller := r.guardedController(false), r.caller()
 	t, feature := findStoreUse(req, r.Settings().Bool(config.NewTopicsDiskless))
 	if r.Storage == nil || t == nil || controller.Image().NeedsStore() {
 		controller.Submit(caller, req, done)

@@ -69,7 +69,7 @@ func (s *streamsTopics) create(
 		return
 	}
 	pause, topics := 2*time.Duration(resp.HeartbeatIntervalMillis)*time.Millisecond, req.Topics
-	r.autoCreateThen(req, func(created kmsg.Response, err error) {
+	r.autoCreateThen(r.guardedController(false), req, func(created kmsg.Response, err error) {
 		s.end(time.Now().Add(pause), topics, created, err)
 	})
 }

@@ -15,6 +15,7 @@ import (
 type Query struct {
 	Topics      []string // nil: all that the mirror's user may describe
 	Permissions bool     // costs the source several ACL checks for each topic
+	Create      bool     // lets the source create the named topics, if it does so automatically
 }
 
 // Cluster is the source's metadata.
@@ -46,7 +47,8 @@ func (t *Topic) Denies(op protocol.Operation) bool {
 	return t.operations&(1<<protocol.OpDescribe) != 0 && t.operations&(1<<op) == 0
 }
 
-// Describe reads fresh metadata, and creates no topic. It fails if clusterID is set and the source has another.
+// Describe reads fresh metadata, and creates no topic unless q says so. It fails if clusterID is set and the source
+// has another.
 func Describe(ctx context.Context, cl *kgo.Client, clusterID string, q Query) (*Cluster, error) {
 	resp, err := q.request().RequestWith(ctx, cl)
 	if err == nil {
@@ -80,7 +82,7 @@ func Describe(ctx context.Context, cl *kgo.Client, clusterID string, q Query) (*
 }
 
 func (q Query) request() *kmsg.MetadataRequest {
-	req := &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: q.Permissions}
+	req := &kmsg.MetadataRequest{IncludeTopicAuthorizedOperations: q.Permissions, AllowAutoTopicCreation: q.Create}
 	if q.Topics != nil {
 		req.Topics = make([]kmsg.MetadataRequestTopic, len(q.Topics))
 	}

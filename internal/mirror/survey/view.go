@@ -45,7 +45,7 @@ func newView(m *state.Mirror, s state.Selection, img *image.Image, local Local, 
 func (v *view) copies(t *source.Topic) bool {
 	own := v.own[t.Name]
 	if own == nil {
-		return v.mirror.Phase != state.Promoted && v.selection.Topic(t.Name) && !isInternal(t)
+		return v.mirror.Phase != state.Promoted && v.selection.Topic(t.Name) && !IsInternal(t)
 	}
 	// The retention of a topic's successor must not delete the copy. Without ids, a stop is the only sign of one.
 	mayBeReplaced := own.SourceID.IsZero() && len(own.Stopped) > 0
@@ -59,7 +59,8 @@ var brokerTopics = []string{
 	"_confluent_balancer_", "__confluent.support.metrics", "__CruiseControlMetrics", "strimzi.cruisecontrol.metrics",
 }
 
-func isInternal(t *source.Topic) bool {
+// IsInternal reports whether a topic belongs to the source's brokers, so that no mirror copies it.
+func IsInternal(t *source.Topic) bool {
 	return t.Internal && t.Name != "_schemas" || protocol.IsInternal(t.Name) ||
 		slices.ContainsFunc(brokerTopics, func(prefix string) bool { return strings.HasPrefix(t.Name, prefix) })
 }
@@ -84,10 +85,11 @@ func (v *view) obstacle(t *source.Topic) error {
 		return fmt.Errorf("topic %s already exists here and belongs to mirror %s: %s",
 			t.Name, v.img.MirroredTopic(here.ID).Mirror, exclude)
 	case here != nil:
-		return fmt.Errorf("topic %s already exists here: delete it here, or %s", t.Name, exclude)
+		return fmt.Errorf("topic %s already exists here, and may have the only copy of its records: %s, or move "+
+			"those records and their producers to the source before you free the name here", t.Name, exclude)
 	case alike != nil:
-		return fmt.Errorf("topic %s collides with a topic here whose name differs only in '.' and '_': delete that "+
-			"one, or %s", t.Name, exclude)
+		return fmt.Errorf("topic %s collides with a topic here whose name differs only in '.' and '_': %s, or move "+
+			"the records of that one elsewhere before you free its name", t.Name, exclude)
 	case len(t.Partitions) > maxNewPartitions:
 		return fmt.Errorf("topic %s has %d partitions, but a new topic may have at most %d: %s",
 			t.Name, len(t.Partitions), maxNewPartitions, exclude)
