@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"ottla/internal/mirror/api"
+	"ottla/internal/mirror/forward"
 	"ottla/internal/mirror/link"
 	"ottla/internal/mirror/promotion"
 	"ottla/protocol"
@@ -33,6 +34,7 @@ type call struct {
 	Progress   bool              `json:"progress,omitempty"`
 	Topics     []string          `json:"topics,omitempty"` // of Progress; empty: all
 	Report     bool              `json:"report,omitempty"`
+	ReadBack   *forward.Range    `json:"read_back,omitempty"` // of a partition that the broker leads
 	Space      bool              `json:"space,omitempty"`
 }
 
@@ -42,6 +44,7 @@ type reply struct {
 	Answers    []promotion.Answer `json:"answers,omitempty"`
 	Partitions []api.Partition    `json:"partitions,omitempty"`
 	Report     api.Report         `json:"report,omitzero"`
+	Copy       forward.Copy       `json:"copy,omitzero"`
 
 	ShortOfSpace []protocol.BrokerID `json:"short_of_space,omitempty"`
 }
@@ -123,7 +126,10 @@ func (s *Service) serve(ctx context.Context, c call) (r reply, _ error) {
 	if c.Report {
 		r.Report = m.localReport()
 	}
-	return r, nil
+	if c.ReadBack != nil {
+		r.Copy, err = s.readBack(ctx, *c.ReadBack)
+	}
+	return r, err
 }
 
 func (m *session) coordinates() bool { return link.Coordinator(m.Image()) == m.link.Broker }

@@ -93,14 +93,18 @@ func (s *Service) Apply(img *image.Image, d *image.Delta) {
 		for _, m := range img.Mirrors() {
 			kept := old.sessions[m.Name]
 			if kept == nil || !sameLink(kept.link.Mirror, m) {
-				kept = s.newSession(m)
+				kept = s.newSession(m, kept)
 			}
 			next.sessions[m.Name] = kept
 		}
 	}
 	for name, previous := range old.sessions {
-		if next.sessions[name] != previous {
+		m := next.sessions[name]
+		if m != previous {
 			previous.cancel()
+		}
+		if m == nil || m.lasting != previous.lasting {
+			previous.stopForwarder()
 		}
 	}
 	s.view.Store(next)

@@ -14,7 +14,6 @@ import (
 	"ottla/controller/image"
 	"ottla/internal/mirror/compaction"
 	"ottla/internal/mirror/copier"
-	"ottla/internal/mirror/forward"
 	"ottla/internal/mirror/groups"
 	"ottla/internal/mirror/link"
 	"ottla/internal/mirror/promotion"
@@ -35,12 +34,11 @@ type session struct {
 	service *Service
 	link    *link.Link
 
-	copier    *copier.Copier
-	forwarder *forward.Forwarder
-	survey    *survey.Follower
-	groups    *groups.Follower
+	copier *copier.Copier
+	survey *survey.Follower
+	groups *groups.Follower
 
-	foreign      foreignWrites
+	*lasting
 	shortOfSpace atomic.Pointer[[]protocol.BrokerID] // see watchSpace
 
 	ctx            context.Context
@@ -48,7 +46,8 @@ type session struct {
 	started, ended chan struct{}
 }
 
-func (s *Service) newSession(mirror *state.Mirror) *session {
+// newSession continues what lasts of the previous session, which may be nil or belong to a deleted mirror.
+func (s *Service) newSession(mirror *state.Mirror, previous *session) *session {
 	m := &session{service: s, started: make(chan struct{}), ended: make(chan struct{})}
 	m.ctx, m.cancel = context.WithCancel(s.ctx)
 	m.link = &link.Link{
@@ -69,9 +68,12 @@ func (s *Service) newSession(mirror *state.Mirror) *session {
 	}
 	m.copier = copier.New(m.link, m.copiedLog)
 	m.copier.UseStore(s.o.Store)
-	m.forwarder = forward.New(m.link, s.o.ForwardBytes, func(id protocol.TopicIDPartition) (forward.Log, error) {
-		return s.o.Leader(id.ID, id.Partition)
-	})
+	if previous != nil && previous.link.Mirror.ID == mirror.ID {
+		m.lasting = previous.lasting
+		m.forwarder.Relink(m.link)
+	} else {
+		m.lasting = s.startLasting(m.link)
+	}
 	m.survey, m.groups = survey.New(m.link, s.o.Local), groups.New(m.link, s.o.Groups)
 	return m
 }
@@ -96,7 +98,7 @@ func (m *session) run(previous *session) {
 	})
 	var parts sync.WaitGroup
 	for _, run := range []func(context.Context){
-		m.copier.Run, m.forwarder.Run, m.survey.Run, m.groups.Run, prober.Run,
+		m.copier.Run, m.survey.Run, m.groups.Run, prober.Run,
 		m.watchForeignWrites, m.resumePromotions, m.watchLeftBehind, m.watchSpace,
 	} {
 		parts.Go(func() { run(m.ctx) })

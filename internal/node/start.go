@@ -318,6 +318,9 @@ func (n *Node) admitClients(context.Context) error {
 		n.member.Leave(ctx)
 		return nil
 	})
+	if n.mirrors != nil {
+		n.onClose(n.mirrors.Drain)
+	}
 	if n.pusher != nil {
 		n.onClose(n.pusher.Close) // again, so that its requests end while the node can store their outcomes
 	}

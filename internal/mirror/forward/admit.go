@@ -138,8 +138,8 @@ func (f *Forwarder) enqueue(d *delivery, t *state.Topic, r produce.Request) erro
 	if current, _ := f.topic(t.ID); current == nil || current.Phase != t.Phase {
 		return errPhaseChanged
 	}
-	if f.ctx.Err() != nil {
-		return retryLater("Mirror %s is restarting on this broker.", f.mirror)
+	if f.draining || f.ctx.Err() != nil {
+		return retryLater("Mirror %s is stopping on this broker.", f.mirror)
 	}
 	if f.streams[key] == nil {
 		f.streams[key] = &stream{key: key}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/mirror/link"
 	"ottla/protocol"
 )
 
@@ -55,6 +56,7 @@ type queued struct {
 // connection is a client that talks to one address. kgo does not retry such requests once a byte is written.
 type connection struct {
 	client *kgo.Client // nil until it is needed, and after an error
+	link   *link.Link  // whose login the client has
 	used   time.Time
 }
 
@@ -67,7 +69,7 @@ func (c *connection) close() {
 
 func (b *broker) send(ctx context.Context, to destination, records []byte) outcome {
 	if err := ctx.Err(); err != nil {
-		return unreachable(b.router.link.Mirror, err)
+		return unreachable(b.router.mirror(), err)
 	}
 	q := &queued{to, records, make(chan outcome, 1)}
 	b.enqueue(q)
@@ -103,7 +105,7 @@ func (b *broker) withdraw(q *queued, cause error) {
 	defer b.mu.Unlock()
 	if i := slices.Index(b.queue, q); i >= 0 {
 		b.queue = slices.Delete(b.queue, i, i+1)
-		q.done <- unreachable(b.router.link.Mirror, cause)
+		q.done <- unreachable(b.router.mirror(), cause)
 	}
 }
 
@@ -117,7 +119,7 @@ func (b *broker) serve(c *connection) {
 		if err != nil {
 			c.close()
 			for _, q := range batches {
-				q.done <- failure(b.router.link.Mirror, err)
+				q.done <- failure(b.router.mirror(), err)
 			}
 		}
 	}
@@ -144,8 +146,10 @@ func (b *broker) next(c *connection) map[destination]*queued {
 
 // connect makes sure that the source answers at the address, while a failure still leaves no batch in doubt.
 func (b *broker) connect(c *connection) (err error) {
-	if c.client == nil {
-		c.client, err = b.router.link.NewClient(kgo.SeedBrokers(b.address), kgo.RequiredAcks(kgo.AllISRAcks()))
+	if current := b.router.link.Load(); c.client == nil || c.link != current {
+		c.close()
+		c.link = current
+		c.client, err = current.NewClient(kgo.SeedBrokers(b.address), kgo.RequiredAcks(kgo.AllISRAcks()))
 	}
 	if err == nil && time.Since(c.used) > recheckAfter {
 		_, err = b.router.metadata(c.client.SeedBrokers()[0], []kmsg.MetadataRequestTopic{})
@@ -171,7 +175,7 @@ func (b *broker) exchange(c *connection, batches map[destination]*queued) error 
 		for _, p := range t.Partitions {
 			if q := batches[destination{t.Topic, ids[t.Topic], p.Partition}]; q != nil {
 				delete(batches, q.to)
-				q.done <- answered(b.router.link.Mirror, &p)
+				q.done <- answered(b.router.mirror(), &p)
 			}
 		}
 	}

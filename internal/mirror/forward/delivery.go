@@ -147,17 +147,15 @@ func (d *delivery) attempt(ctx context.Context) outcome {
 
 // confirm waits until the batch is committed here, at the offset that the source has named.
 func (d *delivery) confirm(ctx context.Context, r produce.Result) produce.Result {
-	if err := d.log.AwaitCopied(ctx, d.spanAt(r.BaseOffset).to); err != nil {
+	copied, err := d.readBack(ctx, d.spanAt(r.BaseOffset))
+	if err != nil {
 		if ctx.Err() != nil {
 			err = protocol.Errorf(kerr.RequestTimedOut, "The source has the batch, but mirror %[1]s has not "+
 				"copied it back yet. See `ottla mirror status %[1]s`.", d.f.mirror)
 		}
 		return produce.Failed(err)
 	}
-	stored, found, err := d.log.HeaderAt(r.BaseOffset)
-	if err != nil {
-		return produce.Failed(err)
-	}
+	stored, found := copied.Header, copied.Found
 	if !d.cameBack(r, &stored, found) {
 		return produce.Failed(protocol.Errorf(kerr.RequestTimedOut, "The source gave the batch offset %d, where "+
 			"mirror %[2]s has other records. See `ottla mirror status %[2]s`.", r.BaseOffset, d.f.mirror))
@@ -168,7 +166,7 @@ func (d *delivery) confirm(ctx context.Context, r produce.Result) produce.Result
 	if found && stored.Attributes.LogAppendTime() {
 		r.LogAppendTime = stored.MaxTimestamp
 	}
-	r.LogStart = d.log.Offsets().LogStart
+	r.LogStart = copied.LogStart
 	d.f.budget.noteProgress()
 	return r
 }

@@ -21,6 +21,9 @@
 // that clients retry, so do the batches queued behind it. One that arrives afterwards cannot be told from the
 // retry, as in Kafka.
 //
+// Planned events therefore fail no batch that the source may have. A Forwarder outlives the alterations of its
+// mirror, a broker that stops drains it first, and a former leader has its successor confirm the copy.
+//
 // # Promotion
 //
 // Batches are admitted under the lock that Busy takes, and only while the image says Forwarding. Later ones hold
@@ -32,6 +35,7 @@
 //	admit.go       refusing, holding or queueing, on the connection's goroutine
 //	budget.go      the bound on memory
 //	delivery.go    one batch's way to the source and back, on its own goroutine
+//	read_back.go   waiting for the copy, here or at the next leader
 //	gaps.go        when a producer is told of a gap in its sequences
 //	outcome.go     what the source's answers mean
 //	routes.go      the source's leaders

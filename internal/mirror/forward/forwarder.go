@@ -22,9 +22,10 @@ type Log interface {
 	HeaderAt(offset protocol.Offset) (batch.Header, bool, error)
 }
 
-// Forwarder takes the produces to one mirror's topics on one broker.
+// Forwarder takes the produces to one mirror's topics on one broker, until the mirror is deleted.
 type Forwarder struct {
-	leader func(protocol.TopicIDPartition) (Log, error)
+	leader    func(protocol.TopicIDPartition) (Log, error)
+	askLeader AskLeader
 	// topic returns a topic's state, and a channel that is closed when that may have changed.
 	topic  func(protocol.TopicID) (*state.Topic, <-chan struct{})
 	mirror string
@@ -37,6 +38,7 @@ type Forwarder struct {
 	running sync.WaitGroup
 
 	mu         sync.Mutex
+	draining   bool // no more batches are admitted
 	partitions map[protocol.TopicIDPartition]*partition
 	streams    map[streamKey]*stream
 }
@@ -45,6 +47,7 @@ type Forwarder struct {
 type sender interface {
 	// send makes one attempt. Once the batch is on the wire, it waits for the response even if ctx ends.
 	send(ctx context.Context, t *state.Topic, partition int32, records []byte) outcome
+	relink(*link.Link)
 	dropIdle()
 	close()
 }
@@ -56,9 +59,11 @@ type partition struct {
 }
 
 // New returns a Forwarder that keeps at most budgetBytes of batches. Run must follow if Produce is called.
-func New(l *link.Link, budgetBytes int64, leader func(protocol.TopicIDPartition) (Log, error)) *Forwarder {
+func New(
+	l *link.Link, budgetBytes int64, leader func(protocol.TopicIDPartition) (Log, error), askLeader AskLeader,
+) *Forwarder {
 	f := &Forwarder{
-		leader: leader, mirror: l.Mirror.Name, budget: newBudget(budgetBytes),
+		leader: leader, askLeader: askLeader, mirror: l.Mirror.Name, budget: newBudget(budgetBytes),
 		partitions: map[protocol.TopicIDPartition]*partition{}, streams: map[streamKey]*stream{},
 	}
 	f.topic = func(id protocol.TopicID) (*state.Topic, <-chan struct{}) {
@@ -82,6 +87,25 @@ func (f *Forwarder) Run(ctx context.Context) {
 	f.mu.Unlock()
 	f.running.Wait()
 	f.source.close()
+}
+
+// Relink has later requests use the addresses and the login of an altered mirror. Those on the wire are not disturbed.
+func (f *Forwarder) Relink(l *link.Link) { f.source.relink(l) }
+
+// Drain refuses further batches, and waits until the others are answered or ctx ends. The copier must still run.
+func (f *Forwarder) Drain(ctx context.Context) {
+	f.mu.Lock()
+	f.draining = true
+	f.mu.Unlock()
+	answered := make(chan struct{})
+	go func() {
+		f.running.Wait()
+		close(answered)
+	}()
+	select {
+	case <-answered:
+	case <-ctx.Done():
+	}
 }
 
 func (f *Forwarder) dropUnused() {

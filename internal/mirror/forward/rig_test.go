@@ -56,7 +56,8 @@ func withRig(t *testing.T, test func(*rig)) {
 }
 
 func (r *rig) start() {
-	r.f = New(&link.Link{Mirror: mirror}, budgetBytes, func(protocol.TopicIDPartition) (Log, error) { return r, nil })
+	r.f = New(&link.Link{Mirror: mirror}, budgetBytes, func(protocol.TopicIDPartition) (Log, error) { return r, nil },
+		func(ctx context.Context, at Range) (Copy, error) { return ReadBack(ctx, r, at) })
 	r.f.source, r.f.topic = r, r.state
 	ctx, stop := context.WithCancel(r.Context())
 	r.stop = stop
@@ -157,8 +158,9 @@ func (r *rig) send(ctx context.Context, _ *state.Topic, _ int32, records []byte)
 	}
 }
 
-func (*rig) dropIdle() {}
-func (*rig) close()    {}
+func (*rig) relink(*link.Link) {}
+func (*rig) dropIdle()         {}
+func (*rig) close()            {}
 
 func (*rig) Validate([]byte, *batch.Header, batch.Checker) error { return nil }
 

@@ -6,6 +6,7 @@ import (
 	"net"
 	"strconv"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -25,7 +26,7 @@ const (
 // router sends each batch to the source's leader of its partition.
 type router struct {
 	ctx     context.Context
-	link    *link.Link
+	link    atomic.Pointer[link.Link]
 	running sync.WaitGroup
 
 	mu      sync.Mutex
@@ -43,7 +44,19 @@ type route struct {
 }
 
 func newRouter(ctx context.Context, l *link.Link) *router {
-	return &router{ctx: ctx, link: l, routes: map[protocol.TopicID]*route{}, brokers: map[string]*broker{}}
+	r := &router{ctx: ctx, routes: map[protocol.TopicID]*route{}, brokers: map[string]*broker{}}
+	r.link.Store(l)
+	return r
+}
+
+func (r *router) mirror() *state.Mirror { return r.link.Load().Mirror }
+
+// relink forgets the routes, because the new addresses may be those of another listener.
+func (r *router) relink(l *link.Link) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	r.link.Store(l)
+	clear(r.routes)
 }
 
 func (r *router) send(ctx context.Context, t *state.Topic, partition int32, records []byte) (o outcome) {
@@ -51,15 +64,15 @@ func (r *router) send(ctx context.Context, t *state.Topic, partition int32, reco
 	select {
 	case <-route.ready:
 	case <-ctx.Done():
-		return unreachable(r.link.Mirror, ctx.Err())
+		return unreachable(r.mirror(), ctx.Err())
 	}
 	switch address := route.leaders[partition]; {
 	case route.err == kerr.TopicAuthorizationFailed:
-		o = answered(r.link.Mirror, &kmsg.ProduceResponseTopicPartition{ErrorCode: protocol.ErrorCode(route.err)})
+		o = answered(r.mirror(), &kmsg.ProduceResponseTopicPartition{ErrorCode: protocol.ErrorCode(route.err)})
 	case route.err != nil:
-		o = unreachable(r.link.Mirror, route.err)
+		o = unreachable(r.mirror(), route.err)
 	case address == "":
-		o = unreachable(r.link.Mirror, fmt.Errorf("partition %s-%d has no leader there", t.Name, partition))
+		o = unreachable(r.mirror(), fmt.Errorf("partition %s-%d has no leader there", t.Name, partition))
 	default:
 		o = r.broker(address).send(ctx, destination{t.Name, route.sourceID, partition}, records)
 	}
@@ -98,7 +111,7 @@ func (r *router) forget(id protocol.TopicID, stale *route) {
 }
 
 func (r *router) load(into *route, t *state.Topic) error {
-	resp, err := r.metadata(r.link.Client, []kmsg.MetadataRequestTopic{{Topic: &t.Name}})
+	resp, err := r.metadata(r.link.Load().Client, []kmsg.MetadataRequestTopic{{Topic: &t.Name}})
 	if err != nil {
 		return err
 	}
@@ -129,7 +142,7 @@ func (r *router) metadata(from kmsg.Requestor, topics []kmsg.MetadataRequestTopi
 	ctx, cancel := context.WithTimeout(r.ctx, metadataTimeout)
 	defer cancel()
 	resp, err := (&kmsg.MetadataRequest{Topics: topics}).RequestWith(ctx, from)
-	want := r.link.Mirror.SourceClusterID
+	want := r.mirror().SourceClusterID
 	if err == nil && want != "" && resp.ClusterID != nil && *resp.ClusterID != want {
 		return nil, fmt.Errorf("cluster %s answers at the address of cluster %s", *resp.ClusterID, want)
 	}
@@ -147,7 +160,7 @@ func (r *router) broker(address string) *broker {
 
 // dropIdle closes idle connections, and forgets the routes of topics that are not forwarded any more.
 func (r *router) dropIdle() {
-	img, _ := r.link.Image()
+	img, _ := r.link.Load().Image()
 	r.mu.Lock()
 	for id := range r.routes {
 		if t := img.MirroredTopic(id); t == nil || t.Phase != state.Forwarding {

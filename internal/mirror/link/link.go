@@ -13,7 +13,7 @@ import (
 	"ottla/protocol"
 )
 
-// Link is one mirror on one broker. It is replaced, with all its parts, when the mirror is altered.
+// Link is one mirror on one broker. It is replaced, with all parts but the forwarder, when the mirror is altered.
 type Link struct {
 	// Mirror is as it was when the link was made. Its current Phase is in the image.
 	Mirror    *state.Mirror
