@@ -120,14 +120,14 @@ time. Transactional producers are not forwarded. The mirror's user needs Write a
 
 func newMirrorPromote(to *connection) *cobra.Command {
 	var out output
-	var force bool
+	var force, ignoreSlow bool
 	c := &cobra.Command{
 		Use:   "promote NAME [TOPIC...]",
 		Short: "Finish the copy, and make mirrored topics ordinary ones",
 		Long: `Copy the last records of the mirror's topics, or of the named ones, and make them ordinary topics.
-This cannot be undone. The command refuses while another producer writes to the source, but it
-watches for a few seconds only. Until the mirror is deleted, "ottla mirror status" reports records
-that the source gets later.
+This cannot be undone. The command refuses while another producer writes to the source. One that
+pauses between its writes counts as gone after twice its usual pause. Until the mirror is deleted,
+"ottla mirror status" reports records that the source gets later.
 
 --force does not wait for the source. It aborts open transactions, and prints what each partition
 may lack. The command does not ask for confirmation.`,
@@ -138,10 +138,13 @@ may lack. The command does not ask for confirmation.`,
 		ValidArgsFunction: to.completeMirrors,
 		RunE: to.withMirrorClient(func(c *cobra.Command, cl *kgo.Client, args []string) error {
 			r := api.Request{Op: api.Promote, Mirror: args[0], Topics: args[1:], Force: force}
+			r.IgnoreSlowProducers = ignoreSlow
 			return changeMirror(c, cl, &out, r, func(resp api.Response) string { return formatTransition(r, resp) })
 		}),
 	}
 	c.Flags().BoolVar(&force, "force", false, "give up what has not been copied, because the source is gone")
+	c.Flags().BoolVar(&ignoreSlow, "ignore-slow-producers", false,
+		"do not wait for producers that write rarely, because they are known to be gone; everything is still copied")
 	out.flag(c)
 	return c
 }

@@ -134,7 +134,11 @@ func TestForcedPromotionReportsWhatItMayLack(t *testing.T) {
 		}
 		r.expectCommandRefused(api.Request{Op: api.Promote}, "source", "--force")
 
-		topic := r.must(api.Request{Op: api.Promote, Force: true}).Mirrors[0].Topics[0]
+		promoted := r.must(api.Request{Op: api.Promote, Force: true}).Mirrors[0]
+		if !strings.Contains(fmt.Sprint(promoted.Warnings), "reset its group") {
+			t.Errorf("the warnings are %+v", promoted.Warnings)
+		}
+		topic := promoted.Topics[0]
 		end := topic.Ends[0]
 		if !topic.Forced || end.Offset != 4 || end.Aborted != 1 || time.Since(time.UnixMilli(end.ContactMs)) < time.Minute {
 			t.Errorf("the report is %+v", topic)

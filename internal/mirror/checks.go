@@ -22,7 +22,8 @@ const (
 )
 
 // preparePromotion copies everything that the source has, and returns the topics if nothing else writes there.
-func (m *session) preparePromotion(ctx context.Context, names []string) ([]*state.Topic, []api.Finding, error) {
+func (m *session) preparePromotion(ctx context.Context, run *promotionRun) ([]*state.Topic, []api.Finding, error) {
+	names := run.names
 	hint := api.Finding{Text: "If the source is gone for good, promote with --force."}
 	if ends, err := m.SourceEnds(ctx, m.mirrored(names)); err != nil && len(ends) == 0 {
 		return nil, []api.Finding{{Text: err.Error()}, hint}, nil
@@ -41,10 +42,15 @@ func (m *session) preparePromotion(ctx context.Context, names []string) ([]*stat
 		return nil, refused, nil
 	}
 	leaders, obstacles := m.catchUp(ctx, topics)
-	if len(obstacles) == 0 {
-		obstacles = m.awaitQuiet(ctx, topics, leaders)
-	}
 	if len(obstacles) > 0 {
+		return nil, obstacles.Findings(), nil
+	}
+	slow := m.findSlowProducers(ctx, topics, run.ignoreSlowProducers)
+	if len(slow.refused) > 0 {
+		return nil, slow.refused, nil
+	}
+	run.warnings = slow.warnings
+	if obstacles := m.awaitQuiet(ctx, topics, leaders, slow.goneAt); len(obstacles) > 0 {
 		return nil, obstacles.Findings(), nil
 	}
 	return topics, m.sync(ctx, call{SyncGroups: true}, names), nil
@@ -104,7 +110,10 @@ func (m *session) awaitCopied(
 }
 
 // awaitQuiet waits until other producers count as gone. It fails for the partitions that they write meanwhile.
-func (m *session) awaitQuiet(ctx context.Context, topics []*state.Topic, before progress) promotion.Obstacles {
+// goneAt has the time for each topic with a slow producer.
+func (m *session) awaitQuiet(
+	ctx context.Context, topics []*state.Topic, before progress, goneAt map[string]time.Time,
+) promotion.Obstacles {
 	for deadline := time.Now().Add(maxQuiet + minQuiet); ; {
 		var refused, waiting promotion.Obstacles
 		img, leaders := m.Image(), m.progress(ctx, namesOf(topics)...)
@@ -123,6 +132,8 @@ func (m *session) awaitQuiet(ctx context.Context, topics []*state.Topic, before 
 					waiting.Add(id, "the leader is new, and has not watched the source for long enough")
 				case p.OpenTransactions > 0:
 					refused.Add(id, promotion.OpenTransaction)
+				case time.Now().Before(goneAt[t.Name]):
+					waiting.Add(id, promotion.OtherProducers)
 				}
 			}
 		}

@@ -32,7 +32,9 @@ type call struct {
 	Claim      string            `json:"claim,omitempty"` // a queue that the broker coordinates
 	Orders     []promotion.Order `json:"orders,omitempty"`
 	Progress   bool              `json:"progress,omitempty"`
-	Topics     []string          `json:"topics,omitempty"` // of Progress; empty: all
+	Writes     bool              `json:"writes,omitempty"`
+	ScanWrites bool              `json:"scan_writes,omitempty"` // with Writes
+	Topics     []string          `json:"topics,omitempty"`      // of Progress and Writes; empty: all
 	Report     bool              `json:"report,omitempty"`
 	ReadBack   *forward.Range    `json:"read_back,omitempty"` // of a partition that the broker leads
 	Space      bool              `json:"space,omitempty"`
@@ -40,11 +42,12 @@ type call struct {
 
 // reply is one broker's reply to a call, or the sum of all.
 type reply struct {
-	Failures   []api.Finding      `json:"failures,omitempty"` // of the syncs, and brokers that did not reply
-	Answers    []promotion.Answer `json:"answers,omitempty"`
-	Partitions []api.Partition    `json:"partitions,omitempty"`
-	Report     api.Report         `json:"report,omitzero"`
-	Copy       forward.Copy       `json:"copy,omitzero"`
+	Failures   []api.Finding          `json:"failures,omitempty"` // of the syncs, and brokers that did not reply
+	Answers    []promotion.Answer     `json:"answers,omitempty"`
+	Partitions []api.Partition        `json:"partitions,omitempty"`
+	Writes     map[string]topicWrites `json:"writes,omitempty"` // by topic
+	Report     api.Report             `json:"report,omitzero"`
+	Copy       forward.Copy           `json:"copy,omitzero"`
 
 	ShortOfSpace []protocol.BrokerID `json:"short_of_space,omitempty"`
 }
@@ -61,6 +64,12 @@ func (r *reply) add(other reply) {
 	r.Partitions = append(r.Partitions, other.Partitions...)
 	r.ShortOfSpace = append(r.ShortOfSpace, other.ShortOfSpace...)
 	r.Report = joinReports(r.Report, other.Report)
+	if r.Writes == nil {
+		r.Writes = map[string]topicWrites{}
+	}
+	for topic, w := range other.Writes {
+		r.Writes[topic] = r.Writes[topic].join(w)
+	}
 }
 
 func joinReports(a, b api.Report) api.Report {
@@ -120,6 +129,9 @@ func (s *Service) serve(ctx context.Context, c call) (r reply, _ error) {
 	if c.Progress {
 		r.Partitions = m.localProgress(c.Topics)
 	}
+	if c.Writes {
+		r.Writes = m.localWrites(ctx, c.Topics, c.ScanWrites)
+	}
 	if c.Space && s.o.ShortOfSpace() {
 		r.ShortOfSpace = []protocol.BrokerID{s.o.Broker}
 	}
@@ -145,7 +157,7 @@ func (m *session) localReport() api.Report {
 func (m *session) callAll(ctx context.Context, c call) (sum reply) {
 	c.Mirror, c.ID = m.link.Mirror.Name, m.link.Mirror.ID
 	timeout := callTimeout
-	if c.SyncTopics || c.SyncGroups {
+	if c.SyncTopics || c.SyncGroups || c.ScanWrites {
 		timeout += syncTimeout
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)

@@ -22,7 +22,9 @@ func (m *session) changePhase(ctx context.Context, req api.Request) (api.Respons
 	if _, err := selectTopics(m.Image(), req.Mirror, req.Topics); err != nil {
 		return api.Response{}, err
 	}
-	to, change := state.Promoted, m.promote
+	run := &promotionRun{names: req.Topics, ignoreSlowProducers: req.IgnoreSlowProducers}
+	to := state.Promoted
+	change := func(ctx context.Context, _ []string) ([]api.Finding, error) { return m.promote(ctx, run) }
 	switch {
 	case req.Op == api.Forward:
 		to, change = state.Forwarding, m.forward
@@ -46,6 +48,7 @@ func (m *session) changePhase(ctx context.Context, req api.Request) (api.Respons
 	}
 	m.link.Logger.Info("mirror command succeeded", "command", req.String())
 	status, err := m.describe(ctx, api.Request{Topics: req.Topics}) // which every broker answers with the new state
+	status.Warnings = append(status.Warnings, run.warnings...)
 	return api.Response{Mirrors: []api.Mirror{status}}, err
 }
 
@@ -119,7 +122,15 @@ func (m *session) transition(ctx context.Context, topics []*state.Topic, tr stat
 	return m.Submit(ctx, change)
 }
 
-func (m *session) promote(ctx context.Context, names []string) ([]api.Finding, error) {
+// promotionRun is one command to promote without force.
+type promotionRun struct {
+	names               []string
+	ignoreSlowProducers bool
+	warnings            []api.Finding // for the answer
+}
+
+func (m *session) promote(ctx context.Context, run *promotionRun) ([]api.Finding, error) {
+	names := run.names
 	// An earlier command may have been interrupted.
 	if refused, err := m.finishPromotions(ctx, m.mirrored(names)); err != nil || len(refused) > 0 {
 		return refused, err
@@ -127,7 +138,7 @@ func (m *session) promote(ctx context.Context, names []string) ([]api.Finding, e
 	if len(m.mirrored(names)) == 0 && (len(names) > 0 || m.promoted()) {
 		return nil, nil
 	}
-	topics, refused, err := m.preparePromotion(ctx, names)
+	topics, refused, err := m.preparePromotion(ctx, run)
 	if err != nil || len(refused) > 0 {
 		return refused, err
 	}

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"ottla/internal/mirror/api"
+	"ottla/internal/mirror/promotion"
 	"ottla/protocol"
 )
 
@@ -16,6 +17,7 @@ const minQuiet, maxQuiet = 3 * time.Second, 15 * time.Second
 type foreignWrites struct {
 	mu         sync.Mutex
 	partitions map[protocol.TopicIDPartition]writeHistory
+	topics     map[protocol.TopicID]promotion.Activity // also what other leaders have seen
 }
 
 type writeHistory struct {
@@ -39,6 +41,7 @@ func (f *foreignWrites) observe(id protocol.TopicIDPartition, p *api.Partition, 
 			h.gaps = [2]time.Duration{h.gaps[1], now.Sub(h.since)}
 		}
 		h.end, h.since, h.written = p.ForeignEnd, now, true
+		f.addLocked(id.ID, promotion.Activity{Bursts: []promotion.Burst{{FromMs: now.UnixMilli(), ToMs: now.UnixMilli()}}})
 	}
 	if f.partitions == nil {
 		f.partitions = map[protocol.TopicIDPartition]writeHistory{}
@@ -49,8 +52,28 @@ func (f *foreignWrites) observe(id protocol.TopicIDPartition, p *api.Partition, 
 	p.ForeignWrites = h.written && p.QuietInMs > 0
 }
 
-func (f *foreignWrites) forget(gone func(protocol.TopicIDPartition) bool) {
+func (f *foreignWrites) addLocked(topic protocol.TopicID, a promotion.Activity) {
+	if f.topics == nil {
+		f.topics = map[protocol.TopicID]promotion.Activity{}
+	}
+	f.topics[topic] = promotion.Merge(f.topics[topic], a).Latest()
+}
+
+func (f *foreignWrites) learn(topic protocol.TopicID, a promotion.Activity) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	maps.DeleteFunc(f.partitions, func(id protocol.TopicIDPartition, _ writeHistory) bool { return gone(id) })
+	f.addLocked(topic, a)
+}
+
+func (f *foreignWrites) activity(topic protocol.TopicID) promotion.Activity {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.topics[topic]
+}
+
+func (f *foreignWrites) forget(gone func(protocol.TopicID) bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	maps.DeleteFunc(f.partitions, func(id protocol.TopicIDPartition, _ writeHistory) bool { return gone(id.ID) })
+	maps.DeleteFunc(f.topics, func(id protocol.TopicID, _ promotion.Activity) bool { return gone(id) })
 }

@@ -99,7 +99,7 @@ func (m *session) run(previous *session) {
 	var parts sync.WaitGroup
 	for _, run := range []func(context.Context){
 		m.copier.Run, m.survey.Run, m.groups.Run, prober.Run,
-		m.watchForeignWrites, m.resumePromotions, m.watchLeftBehind, m.watchSpace,
+		m.watchForeignWrites, m.shareForeignWrites, m.resumePromotions, m.watchLeftBehind, m.watchSpace,
 	} {
 		parts.Go(func() { run(m.ctx) })
 	}
@@ -118,7 +118,7 @@ func (m *session) watchForeignWrites(ctx context.Context) {
 			m.progressOf(t, id)
 		}
 		img := m.Image()
-		m.foreign.forget(func(id protocol.TopicIDPartition) bool { return !img.MirroredTopic(id.ID).Mirrored() })
+		m.foreign.forget(func(id protocol.TopicID) bool { return !img.MirroredTopic(id).Mirrored() })
 	}
 }
 

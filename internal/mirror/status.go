@@ -69,7 +69,7 @@ func (m *session) describe(ctx context.Context, req api.Request) (api.Mirror, er
 			f.Report.Problems = refusal(err).Refused
 		}
 	}
-	f.add(m.callAll(ctx, call{Progress: true, Topics: req.Topics, Report: true}))
+	f.add(m.callAll(ctx, call{Progress: true, Writes: true, Topics: req.Topics, Report: true}))
 	f.img, f.listPartitions = m.Image(), req.Partitions
 	mirror := f.img.Mirror(m.link.Mirror.Name)
 	if mirror == nil {
@@ -143,8 +143,16 @@ func (f *facts) warnings(topics []*state.Topic) []api.Finding {
 	for _, p := range f.Partitions {
 		warnings.Add(protocol.TopicPartition{Topic: p.Topic, Partition: p.Partition}, p.Warning)
 	}
+	if slices.ContainsFunc(topics, func(t *state.Topic) bool { return t.Forced }) {
+		warnings.Add(protocol.TopicPartition{}, skippedOutput)
+	}
 	return warnings.Findings()
 }
+
+// skippedOutput cannot name the groups, because only an application knows which topics are its output.
+const skippedOutput = "After a forced promotion, a group's offsets can be past input whose output was not copied or " +
+	"was aborted. If an application writes to a topic that may lack records, reset its group to a time before them " +
+	"(`ottla group reset-offsets`) before you start it here. Otherwise that output is never produced."
 
 func (f *facts) describeTopic(t *state.Topic, leaders progress, total *lagSum) api.Topic {
 	partitions := promotion.Partitions(f.img, t)
@@ -174,6 +182,9 @@ func (f *facts) describeTopic(t *state.Topic, leaders progress, total *lagSum) a
 	}
 	status.Lag, status.Stopped = sum.lag(), len(t.Stopped)
 	status.Problems, status.Blockers = problems.Texts(), blockers.Texts()
+	if r, now := f.Writes[t.Name].Seen.Rhythm(), time.Now(); r.GoneAt().Sub(now) > maxQuiet {
+		status.Blockers = append(status.Blockers, slowProducerBlocker(t.Name, r, now))
+	}
 	return status
 }
 

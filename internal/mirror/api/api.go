@@ -40,6 +40,8 @@ type Request struct {
 	DryRun       bool `json:"dry_run,omitempty"`       // Create, Alter
 	Force        bool `json:"force,omitempty"`         // Promote, Delete
 	DeleteTopics bool `json:"delete_topics,omitempty"` // Delete
+	// IgnoreSlowProducers has Promote watch the source for a few seconds only, whatever it has seen before.
+	IgnoreSlowProducers bool `json:"ignore_slow_producers,omitempty"`
 
 	// Partitions has Describe list every partition.
 	Partitions bool `json:"partitions,omitempty"`
@@ -59,6 +61,9 @@ func (r Request) String() string {
 	}
 	if r.Force {
 		text += " by force"
+	}
+	if r.IgnoreSlowProducers {
+		text += " despite slow producers"
 	}
 	if len(r.Topics) > 0 {
 		text += ": " + strings.Join(r.Topics, ", ")
