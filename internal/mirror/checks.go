@@ -46,12 +46,13 @@ func (m *session) preparePromotion(ctx context.Context, run *promotionRun) ([]*s
 		return nil, obstacles.Findings(), nil
 	}
 	slow := m.findSlowProducers(ctx, topics, run.ignoreSlowProducers)
-	if len(slow.refused) > 0 {
-		return nil, slow.refused, nil
+	if slow.hopeless {
+		return nil, slow.blockers, nil
 	}
 	run.warnings = slow.warnings
 	if obstacles := m.awaitQuiet(ctx, topics, leaders, slow.goneAt); len(obstacles) > 0 {
-		return nil, obstacles.Findings(), nil
+		slow = m.findSlowProducers(ctx, topics, run.ignoreSlowProducers) // one may have written meanwhile
+		return nil, append(obstacles.Findings(), slow.blockers...), nil
 	}
 	return topics, m.sync(ctx, call{SyncGroups: true}, names), nil
 }
@@ -114,7 +115,11 @@ func (m *session) awaitCopied(
 func (m *session) awaitQuiet(
 	ctx context.Context, topics []*state.Topic, before progress, goneAt map[string]time.Time,
 ) promotion.Obstacles {
-	for deadline := time.Now().Add(maxQuiet + minQuiet); ; {
+	patience := maxQuiet
+	if len(goneAt) > 0 {
+		patience = maxSlowWait
+	}
+	for deadline := time.Now().Add(patience + minQuiet); ; {
 		var refused, waiting promotion.Obstacles
 		img, leaders := m.Image(), m.progress(ctx, namesOf(topics)...)
 		for _, t := range topics {

@@ -23,6 +23,8 @@ import (
 
 const (
 	shareWritesInterval = 10 * time.Second
+	// maxSlowWait is how long a promotion waits for a slow producer to count as gone, instead of refusing.
+	maxSlowWait = 30 * time.Second
 
 	// What one broker reads for a promotion. Its partitions have equal shares.
 	scanBatches, scanBytes = 100_000, 128 << 20
@@ -96,7 +98,7 @@ func (m *session) localWrites(ctx context.Context, names []string, scan bool) ma
 func (m *session) scanWrites(
 	ctx context.Context, t *state.Topic, id protocol.TopicIDPartition, shares int,
 ) topicWrites {
-	img, nowMs := m.Image(), time.Now().UnixMilli()
+	img, nowMs := m.service.o.Local.Image(), time.Now().UnixMilli()
 	w := topicWrites{Stored: map[protocol.ProducerID][]promotion.Burst{}, StoredSinceMs: nowMs}
 	log, err := m.service.o.Leader(id.ID, id.Partition)
 	if err != nil { // the promotion's other checks report that
@@ -121,7 +123,8 @@ func (m *session) scanWrites(
 		}
 		w.StoredSinceMs = h.MaxTimestamp
 		if !issuedHere(img, h.ProducerID) {
-			w.Stored[h.ProducerID] = append(w.Stored[h.ProducerID], promotion.Burst{FromMs: h.MaxTimestamp, ToMs: h.MaxTimestamp})
+			write := promotion.Burst{FromMs: h.MaxTimestamp, ToMs: h.MaxTimestamp}
+			w.Stored[h.ProducerID] = append(w.Stored[h.ProducerID], write)
 		}
 	}
 	if at < offsets.LogStart {
@@ -157,23 +160,25 @@ func (m *session) shareForeignWrites(ctx context.Context) {
 
 // slowProducers is the verdict on the topics of a promotion.
 type slowProducers struct {
-	goneAt            map[string]time.Time // by topic, if that is soon enough to wait for
-	refused, warnings []api.Finding
+	goneAt             map[string]time.Time // by topic
+	hopeless           bool                 // waiting would take too long, or a broker has not answered
+	blockers, warnings []api.Finding
 }
 
-// findSlowProducers refuses a promotion for the rhythms that the mirror has witnessed. Older timestamps may be those
+// findSlowProducers holds up a promotion for the rhythms that the mirror has witnessed. Older timestamps may be those
 // of imported events, so a rhythm that only they show gives a warning.
 func (m *session) findSlowProducers(ctx context.Context, topics []*state.Topic, ignore bool) slowProducers {
 	r := m.callAll(ctx, call{Writes: true, ScanWrites: true, Topics: namesOf(topics)})
-	found, now := slowProducers{goneAt: map[string]time.Time{}, refused: r.Failures}, time.Now()
+	found := slowProducers{goneAt: map[string]time.Time{}, hopeless: len(r.Failures) > 0, blockers: r.Failures}
+	now := time.Now()
 	for _, name := range slices.Sorted(maps.Keys(r.Writes)) {
 		witnessed, suspected := r.Writes[name].slowest(m.link.Mirror.CreatedMs), r.Writes[name].slowest(0)
-		switch wait := witnessed.GoneAt().Sub(now); {
-		case wait > maxQuiet && !ignore:
-			found.refused = append(found.refused, api.Finding{Topic: name, Text: slowProducerBlocker(name, witnessed, now)})
-		case wait > 0 && !ignore:
+		if witnessed.GoneAt().After(now) && !ignore {
 			found.goneAt[name] = witnessed.GoneAt()
-		case suspected.GoneAt().Sub(now) > maxQuiet:
+			found.hopeless = found.hopeless || witnessed.GoneAt().Sub(now) > maxSlowWait
+			found.blockers = append(found.blockers, api.Finding{Topic: name, Text: slowProducerBlocker(name, witnessed, now)})
+		}
+		if suspected.GoneAt().After(now.Add(minQuiet)) && suspected.GoneAt().After(found.goneAt[name]) {
 			found.warnings = append(found.warnings, api.Finding{Topic: name, Text: describeRhythm(name, suspected, now) +
 				" Make sure that it has moved, because its next records at the source are not copied."})
 		}
@@ -183,7 +188,8 @@ func (m *session) findSlowProducers(ctx context.Context, topics []*state.Topic, 
 
 func describeRhythm(topic string, r promotion.Rhythm, now time.Time) string {
 	return fmt.Sprintf("A producer has been writing to topic %s at the source with pauses of about %v, last at %s "+
-		"(%v ago).", topic, r.Pause.Round(time.Second), r.Last.UTC().Format(time.RFC3339), now.Sub(r.Last).Round(time.Second))
+		"(%v ago).", topic, r.Pause.Round(time.Second), r.Last.UTC().Format(time.RFC3339),
+		now.Sub(r.Last).Round(time.Second))
 }
 
 func slowProducerBlocker(topic string, r promotion.Rhythm, now time.Time) string {
