@@ -27,8 +27,7 @@ func TestAutomaticTopicsOfAForwardingMirrorBelongToTheSource(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r := forwardingRig(t, 1, 1)
 		r.source.createTopic("theirs", 3)
-		cl := r.target.all.client(t, kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1),
-			kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		cl := r.target.all.client(t, kgo.AllowAutoTopicCreation(), kgo.RecordPartitioner(kgo.ManualPartitioner()))
 		for _, topic := range []string{"theirs", "nobodys"} {
 			if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic}).FirstErr(); err != nil {
 				t.Fatal(err)

@@ -103,6 +103,10 @@ func (m *session) checkNewTopics(names []string, automatic bool, refused map[str
 		query.Create = true
 		cluster, sourceErr = source.Describe(ctx, m.link.Client, mirror.SourceClusterID, query)
 	}
+	expected := func(name string) bool { return query.Create || cluster.Topics[name].Err == nil }
+	if sourceErr == nil && slices.ContainsFunc(names, expected) {
+		m.callAll(ctx, call{NewTopic: true}) // after a failure the regular round finds it
+	}
 	deadline := time.Now().Add(newTopicWait)
 	for _, name := range names {
 		exists, err := false, sourceErr

@@ -28,6 +28,7 @@ type call struct {
 	ID     protocol.ID `json:"id"`
 
 	SyncTopics bool              `json:"sync_topics,omitempty"` // only the coordinator does
+	NewTopic   bool              `json:"new_topic,omitempty"`   // the coordinator is to look for one soon
 	SyncGroups bool              `json:"sync_groups,omitempty"`
 	Claim      string            `json:"claim,omitempty"` // a queue that the broker coordinates
 	Orders     []promotion.Order `json:"orders,omitempty"`
@@ -118,6 +119,9 @@ func (s *Service) serve(ctx context.Context, c call) (r reply, _ error) {
 	defer cancel()
 	if c.SyncTopics && m.coordinates() {
 		r.fail(m.survey.Sync(ctx))
+	}
+	if c.NewTopic {
+		m.survey.Hurry()
 	}
 	if c.SyncGroups {
 		r.fail(m.groups.Sync(ctx))

@@ -17,8 +17,9 @@ import (
 )
 
 const (
-	interval     = 3 * time.Second
-	roundTimeout = time.Minute
+	interval        = 3 * time.Second
+	hurriedInterval = 200 * time.Millisecond // bounds the rounds that clients can cause
+	roundTimeout    = time.Minute
 	// lasting is how long a problem must persist before Run reports it. Restarts and elections take less.
 	lasting = 10 * time.Second
 	// usersInterval is long because a source with ZooKeeper reads each user from there.
@@ -29,6 +30,7 @@ const (
 type Follower struct {
 	link  *link.Link
 	local Local
+	hurry chan struct{} // has a capacity of one
 
 	// busy is held during a round, and guards memory.
 	busy chan struct{}
@@ -62,7 +64,9 @@ func newMemory() memory {
 
 // New returns a follower that does nothing until Run or Sync is called.
 func New(l *link.Link, local Local) *Follower {
-	return &Follower{link: l, local: local, busy: make(chan struct{}, 1), memory: newMemory()}
+	return &Follower{
+		link: l, local: local, hurry: make(chan struct{}, 1), busy: make(chan struct{}, 1), memory: newMemory(),
+	}
 }
 
 // Run follows the source while this broker is the coordinator, until ctx ends.
@@ -72,8 +76,22 @@ func (f *Follower) Run(ctx context.Context) {
 		select {
 		case <-ctx.Done():
 			return
-		case <-time.After(interval):
+		case <-time.After(hurriedInterval):
 		}
+		select {
+		case <-ctx.Done():
+			return
+		case <-f.hurry:
+		case <-time.After(interval - hurriedInterval):
+		}
+	}
+}
+
+// Hurry has Run begin its next round early, because a client waits for a new topic of the source.
+func (f *Follower) Hurry() {
+	select {
+	case f.hurry <- struct{}{}:
+	default:
 	}
 }
 
