@@ -50,7 +50,8 @@ func TestRestartsAndLeaderMovesRepeatNoForwardedBatch(t *testing.T) {
 					time.Sleep(2 * time.Second)
 					r.target.restart(i)
 					time.Sleep(3 * time.Second)
-					if _, err := r.target.all.admin(t).ElectLeaders(t.Context(), kadm.ElectPreferredReplica, nil); err != nil {
+					_, err := r.target.all.admin(t).ElectLeaders(t.Context(), kadm.ElectPreferredReplica, nil)
+					if err != nil {
 						t.Fatal(err)
 					}
 				}

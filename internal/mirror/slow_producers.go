@@ -176,7 +176,8 @@ func (m *session) findSlowProducers(ctx context.Context, topics []*state.Topic, 
 		if witnessed.GoneAt().After(now) && !ignore {
 			found.goneAt[name] = witnessed.GoneAt()
 			found.hopeless = found.hopeless || witnessed.GoneAt().Sub(now) > maxSlowWait
-			found.blockers = append(found.blockers, api.Finding{Topic: name, Text: slowProducerBlocker(name, witnessed, now)})
+			blocker := api.Finding{Topic: name, Text: slowProducerBlocker(name, witnessed, now)}
+			found.blockers = append(found.blockers, blocker)
 		}
 		if suspected.GoneAt().After(now.Add(minQuiet)) && suspected.GoneAt().After(found.goneAt[name]) {
 			found.warnings = append(found.warnings, api.Finding{Topic: name, Text: describeRhythm(name, suspected, now) +
