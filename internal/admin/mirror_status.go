@@ -194,6 +194,6 @@ func stoppedAdvice(m *api.Mirror) string {
 		topic = stopped[0]
 	}
 	return fmt.Sprintf("Keep what was copied with `%s`; that leaves behind all that is not copied yet.\n"+
-		"Or discard it, even what the source has lost, with `ottla topic delete %s`; the source's topic is copied anew",
+		"It may be the only copy. Once you have saved its records, `ottla topic delete %s` has the topic copied anew",
 		MirrorCommand("promote", m.Name, topic, "--force"), topic)
 }

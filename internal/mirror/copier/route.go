@@ -27,8 +27,8 @@ func (e stopError) Error() string { return string(e) }
 
 func stopf(format string, args ...any) error {
 	return stopError(fmt.Sprintf(format, args...) + ". Nothing was deleted here. Promote this topic with --force to " +
-		"keep only what was copied, which leaves behind every other record that the source has or gets. Or delete it " +
-		"here to discard the copy, and copy what the source has now.")
+		"keep only what was copied, which leaves behind every other record that the source has or gets. This may " +
+		"be the only copy, so save its records before you have the topic copied anew.")
 }
 
 // suspicion is a sign that counts only once it has been seen repeatedly for some time.
