@@ -6,6 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/controller/image"
 	"ottla/controller/liveness"
 	"ottla/controller/quorum"
 	"ottla/controller/record"
@@ -54,6 +55,8 @@ type Options struct {
 	// A snapshot is written after so many entries, or so many bytes of them. Zero means 10,000 and 20 MiB (Kafka's metadata.log.max.record.bytes.between.snapshots).
 	SnapshotEntries uint64
 	SnapshotBytes   int64
+	// Sealer encrypts the secrets in the log and the snapshots. Without one they are neither encrypted nor erased.
+	Sealer *image.Sealer
 	// MaxQueued is how many requests may wait for the driver; zero means 1,000. More are refused with REQUEST_TIMED_OUT.
 	MaxQueued int
 }
@@ -62,6 +65,7 @@ type Options struct {
 func LogConfig() log.Config {
 	c := log.DefaultConfig()
 	c.SegmentBytes, c.RetentionMs, c.RetentionBytes = 64<<20, -1, -1
+	c.FileDeleteDelayMs = 0 // a deleted segment may hold old secrets
 	return c
 }
 

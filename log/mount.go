@@ -24,7 +24,7 @@ func isOwnEntry(name string) bool {
 		strings.HasPrefix(name, "ottla.") || strings.HasSuffix(name, "-checkpoint") ||
 		slices.Contains([]string{
 			"lost+found", lockName, ".kafka_cleanshutdown", "meta.properties", "quorum",
-			checkpoint.SecretName, checkpoint.JoiningName,
+			checkpoint.SecretName, checkpoint.OldKeysName, checkpoint.JoiningName,
 		}, name)
 }
 

@@ -177,7 +177,7 @@ func (r *redoLog) note(taken []*flush) {
 
 // little tells whether the redo log can stand for w.
 func (w *flush) little() bool {
-	if w.active == nil || !w.plain() {
+	if w.active == nil || !w.plain() || w.l.tp == metadataLog { // its secrets could not be erased here
 		return false
 	}
 	from := w.active.Durable()

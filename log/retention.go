@@ -38,6 +38,29 @@ func (l *Log) AdvanceLogStart(to protocol.Offset) error {
 	return nil
 }
 
+// Roll starts a new segment, unless the active one is empty.
+func (l *Log) Roll() error {
+	if err := l.ensure(); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	active := l.active()
+	l.mu.Unlock()
+	if active == nil || active.Size() == 0 {
+		return nil
+	}
+	return retention{l}.roll(active, nowMs())
+}
+
+// Erase is AdvanceLogStart, and has the closed segments below deleted without waiting for the next retention check.
+func (l *Log) Erase(to protocol.Offset) error {
+	err := l.AdvanceLogStart(to)
+	if err == nil {
+		l.dir().store.localChecks.schedule(l, nowMs())
+	}
+	return err
+}
+
 // retention deletes the oldest segments of one log, in three steps: advance moves the start offsets past
 // them, the caller checkpoints that, and drop removes the files.
 type retention struct {

@@ -39,7 +39,7 @@ func (i *Image) edit(at protocol.Offset, term protocol.Term) *editor {
 		next: &Image{
 			term: term, offset: at, clusterID: i.clusterID, controller: i.controller, partitions: i.partitions,
 			brokers: i.brokers, controllers: i.controllers, features: i.features, producers: i.producers, assigned: i.assigned, quotas: i.quotas,
-			acls: i.acls, mirrors: i.mirrors,
+			acls: i.acls, mirrors: i.mirrors, sealer: i.sealer, secretsOutdatedAt: i.secretsOutdatedAt,
 		},
 		topics: edit(i.topics), byID: edit(i.byID), alike: edit(i.alike), configs: edit(i.configs),
 		scram: edit(i.scram), tokens: edit(i.tokens), accessKeys: edit(i.accessKeys),
@@ -97,6 +97,7 @@ type editor struct {
 
 // apply keeps nothing of r but strings and pointers to scalars: it may be used again (record.Each).
 func (e *editor) apply(r *record.Record) {
+	r = e.openSecret(r)
 	switch k := r.Kind.(type) {
 	case *record.Record_Cluster:
 		e.next.clusterID = k.Cluster.Id

@@ -42,6 +42,10 @@ type Image struct {
 	tables      table[protocol.TopicID, *state.Table]
 	tableIDs    table[string, protocol.TopicID] // by the name in the catalog
 
+	// These are the node's, and no part of the state; see secrets.go.
+	sealer            *Sealer
+	secretsOutdatedAt protocol.Offset
+
 	// byName is made by the first reader who wants it: a cache, no state.
 	byName atomic.Pointer[[]*Topic]
 }

@@ -180,7 +180,7 @@ func (b *Observer) fetchChunk(ctx context.Context, c *client.Conn, id raftlog.Sn
 
 // restore makes a snapshot the state.
 func (b *Observer) restore(data []byte, id raftlog.SnapshotID) error {
-	restored, err := decode(data, id)
+	restored, err := decode(data, id, b.o.Sealer)
 	if err != nil {
 		return err
 	}
@@ -190,9 +190,9 @@ func (b *Observer) restore(data []byte, id raftlog.SnapshotID) error {
 }
 
 // decode reads a snapshot, to its last byte.
-func decode(data []byte, id raftlog.SnapshotID) (restored *image.Image, err error) {
+func decode(data []byte, id raftlog.SnapshotID, sealer *image.Sealer) (restored *image.Image, err error) {
 	defer refuse(&err)
-	restored = image.Empty()
+	restored = image.EmptyWith(sealer)
 	err = raftlog.EachChunk(data, id, func(chunk []byte) (err error) {
 		restored, _, err = restored.ApplyList(id.End-1, id.Term, chunk)
 		return err

@@ -87,26 +87,26 @@ func TestDamagedSnapshot(t *testing.T) {
 			t.Fatal(err)
 		}
 		id := raftlog.SnapshotID{End: end, Term: term}
-		whole, err := decode(data, id)
+		whole, err := decode(data, id, nil)
 		if err != nil || whole.Offset() != end-1 {
 			t.Fatalf("%v", err)
 		}
 		for i := range data {
 			bad := bytes.Clone(data)
 			bad[i] ^= 0x10
-			if got, err := decode(bad, id); err == nil && !bytes.Equal(contents(got), contents(whole)) {
+			if got, err := decode(bad, id, nil); err == nil && !bytes.Equal(contents(got), contents(whole)) {
 				t.Errorf("byte %d changed makes another image", i)
 			}
-			if _, err := decode(data[:i], id); !errors.Is(err, raftlog.ErrDamaged) {
+			if _, err := decode(data[:i], id, nil); !errors.Is(err, raftlog.ErrDamaged) {
 				t.Errorf("%d bytes: %v", i, err)
 			}
 		}
 		for name, other := range map[string]raftlog.SnapshotID{"another end": {End: end + 1, Term: term}, "another term": {End: end, Term: term + 1}} {
-			if _, err := decode(data, other); !errors.Is(err, raftlog.ErrDamaged) {
+			if _, err := decode(data, other, nil); !errors.Is(err, raftlog.ErrDamaged) {
 				t.Errorf("%s: %v", name, err)
 			}
 		}
-		if _, err := decode(append(data, 0), id); !errors.Is(err, raftlog.ErrDamaged) {
+		if _, err := decode(append(data, 0), id, nil); !errors.Is(err, raftlog.ErrDamaged) {
 			t.Errorf("a byte more: %v", err)
 		}
 	})

@@ -43,7 +43,7 @@ type Observer struct {
 // New returns an observer that knows nothing until Run.
 func New(o Options) *Observer {
 	o.setDefaults()
-	b := &Observer{o: o, state: image.Empty(), tried: map[client.Target]struct{}{}}
+	b := &Observer{o: o, state: image.EmptyWith(o.Sealer), tried: map[client.Target]struct{}{}}
 	b.published.Store(b.state)
 	b.contact = newContactWatch(&o)
 	b.peer = client.NewPeer(client.PeerOptions{Options: o.Connection, Target: b.next, Use: b.use, Logger: o.Logger.With("purpose", "observe")})

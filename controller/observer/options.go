@@ -24,6 +24,7 @@ type Options struct {
 	Forward func(by protocol.Caller, req kmsg.Request, done func(kmsg.Response, error))
 	// Published is told of every change, as subscribers are, but when Image shows it: for those who wake others that look there. It must not block. May be nil.
 	Published func(*image.Image, *image.Delta)
+	Sealer    *image.Sealer // opens the secrets in the metadata; may be nil
 	Logger    *slog.Logger
 	Metrics   *quorum.Metrics // for ottla_raft_has_leader; may be nil
 

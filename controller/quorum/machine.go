@@ -67,6 +67,7 @@ type Machine struct {
 	ticks      uint64    // so far
 	messages   []*pb.Message
 	snapshot   snapshotState
+	erasure    erasure
 	shipped    shipments
 	heard      hearing
 	contact    uint64 // tick of the last word of our leader; our own counts
@@ -101,7 +102,7 @@ type Ready struct {
 //
 // Errors: ErrOtherCluster; those of the storage.
 func Open(o Options) (*Machine, error) {
-	q := &Machine{o: o, storage: o.Storage, committed: image.Empty(), conf: &pb.ConfState{}, questions: newQuestions(), shipped: make(shipments)}
+	q := &Machine{o: o, storage: o.Storage, committed: image.EmptyWith(o.Sealer), conf: &pb.ConfState{}, questions: newQuestions(), shipped: make(shipments)}
 	q.o.setDefaults()
 	static := config.Values{Static: o.Static}
 	q.mutations = quota.NewBuckets(quota.Windows{Length: time.Duration(static.Int("controller.quota.window.size.seconds")) * time.Second, Count: int(static.Int("controller.quota.window.num"))})
@@ -111,7 +112,10 @@ func Open(o Options) (*Machine, error) {
 	if err := q.restore(); err != nil {
 		return nil, err
 	}
-	var err error
+	err := q.resumeErasure()
+	if err != nil {
+		return nil, err
+	}
 	if q.lastIndex, err = q.storage.LastIndex(); err != nil {
 		return nil, err
 	}
@@ -246,7 +250,7 @@ func (q *Machine) Deadline() (first time.Time) {
 	if q.turn.rest {
 		return q.now
 	}
-	for _, at := range []time.Time{q.tick, q.sessionsEnd(), q.arrangeAt(), q.finalizeAt} {
+	for _, at := range []time.Time{q.tick, q.sessionsEnd(), q.arrangeAt(), q.finalizeAt, q.erasure.rollAt} {
 		if first.IsZero() || !at.IsZero() && at.Before(first) {
 			first = at
 		}

@@ -53,6 +53,8 @@ type Options struct {
 	// A snapshot is due after so many entries, or so many bytes of them.
 	SnapshotEntries uint64
 	SnapshotBytes   int64
+	// Sealer encrypts the secrets in the log and the snapshots. Without one they are neither encrypted nor erased.
+	Sealer *image.Sealer
 	// Patience is how long load has to be uneven before replicas move for that alone. Zero means a minute.
 	Patience time.Duration
 	// Rest is how long a broker has to be in service before anything is moved to it. Zero means five seconds.

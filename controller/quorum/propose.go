@@ -128,6 +128,10 @@ const maxInFlight = 16 << 20
 
 // propose puts records into the log as one entry and parks p behind it. An error means that nothing was proposed.
 func (q *Machine) propose(p pending, rs []*record.Record) error {
+	rs = slices.Clone(rs)
+	for n, r := range rs {
+		rs[n] = q.speculative.Seal(r)
+	}
 	list, ok := record.TryEncode(rs)
 	if !ok {
 		return errTooLarge

@@ -3,6 +3,7 @@ package quorum
 import (
 	"fmt"
 	"iter"
+	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -30,6 +31,7 @@ type SnapshotWork struct {
 	storage  *raftlog.Storage
 	metadata *pb.SnapshotMetadata
 	state    *image.Image
+	erases   bool // see erase.go
 	size     int64
 	err      error
 }
@@ -44,7 +46,7 @@ func (q *Machine) restore() error {
 		q.speculative = q.committed
 		return nil
 	}
-	restored, was := image.Empty(), q.committed
+	restored, was := image.EmptyWith(q.o.Sealer), q.committed
 	err := q.storage.ReadSnapshot(func(chunk []byte) (err error) {
 		restored, _, err = restored.ApplyList(protocol.Offset(m.GetIndex()), protocol.Term(m.GetTerm()), chunk)
 		return err
@@ -57,6 +59,7 @@ func (q *Machine) restore() error {
 		return err
 	}
 	q.snapshot.index, q.snapshot.bytes = m.GetIndex(), 0
+	q.noteOutdatedSecrets()
 	q.rebuilding.countFrom(q.now, restored)
 	q.dropSpeculation()
 	if q.catchUp.done {
@@ -71,14 +74,18 @@ const snapshotRetries = 10
 // maybeSnapshot has the committed state written when enough has been applied since the last time.
 func (q *Machine) maybeSnapshot() {
 	due := q.applied-q.snapshot.index >= q.o.SnapshotEntries || q.snapshot.bytes >= q.o.SnapshotBytes || q.snapshot.wanted && q.applied > q.snapshot.index
-	if !due || q.snapshot.writing || q.applied < q.snapshot.notYet {
+	erases := q.prepareErasure()
+	if q.snapshot.writing || !erases && (!due || q.applied < q.snapshot.notYet) {
 		return
 	}
 	m := &pb.SnapshotMetadata{Index: new(q.applied), Term: new(uint64(q.committed.Term())), ConfState: proto.CloneOf(q.conf)}
 	if sabotage.On(sabotage.SnapshotWithoutLearners) {
 		m.ConfState.Learners = nil
 	}
-	q.snapshot.due = &SnapshotWork{storage: q.storage, metadata: m, state: q.committed}
+	q.snapshot.due = &SnapshotWork{storage: q.storage, metadata: m, state: q.committed, erases: erases}
+	if erases {
+		q.erasure.index, q.erasure.term = 0, 0
+	}
 	q.snapshot.writing, q.snapshot.wanted, q.snapshot.bytes = true, false, 0
 }
 
@@ -89,6 +96,9 @@ const chunkBytes = 1 << 20
 func chunks(state *image.Image) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for rs := range record.Split(state.Snapshot(), chunkBytes) {
+			for n, r := range rs {
+				rs[n] = state.Seal(r)
+			}
 			if !yield(record.Encode(rs)) {
 				return
 			}
@@ -102,6 +112,9 @@ func (q *Machine) Wrote(w *SnapshotWork) error {
 	if w.err != nil && vfs.DiskFull(w.err) {
 		// The log goes on without it, and keeps what the snapshot would have replaced.
 		q.snapshot.notYet = q.applied + q.o.SnapshotEntries/snapshotRetries
+		if w.erases {
+			q.erasure = erasure{wanted: true, rollAt: q.now.Add(time.Minute)}
+		}
 		q.o.Logger.Warn("postponing metadata snapshot: the disk is full",
 			"index", w.metadata.GetIndex(), "error", w.err)
 		return nil
@@ -119,5 +132,8 @@ func (q *Machine) Wrote(w *SnapshotWork) error {
 	q.snapshot.index = max(q.snapshot.index, w.metadata.GetIndex())
 	q.o.Metrics.snapshotSize.Set(float64(w.size))
 	q.o.Logger.Info("wrote metadata snapshot", "index", w.metadata.GetIndex(), "bytes", w.size)
+	if w.erases {
+		return q.storage.Erase(w.metadata.GetIndex())
+	}
 	return q.storage.Compact(compact)
 }

@@ -190,3 +190,23 @@ func (s *Storage) Compact(index uint64) error {
 	s.recent.compact(index)
 	return nil
 }
+
+// Roll ends the log's active segment, and returns the last entry.
+func (s *Storage) Roll() (index, term uint64, err error) {
+	return s.last, s.terms.at(s.last), s.log.Roll()
+}
+
+// Erase is Compact that keeps no batch for its term, and has the segments up to index deleted at once. The log then
+// starts as it does after a snapshot from another member.
+func (s *Storage) Erase(index uint64) error {
+	if index != s.snapshot.GetIndex() { // one from another member has come meanwhile, and has reset the log
+		return nil
+	}
+	if err := s.Compact(index); err != nil {
+		return err
+	}
+	if err := s.log.Erase(protocol.Offset(index + 1)); err != nil {
+		return fmt.Errorf("erase the metadata log up to %d: %w", index, err)
+	}
+	return nil
+}

@@ -2,7 +2,9 @@ package mirror
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"maps"
 	"net"
 	"slices"
 	"sync"
@@ -62,6 +64,12 @@ func (s *Service) newSession(mirror *state.Mirror, previous *session) *session {
 	var err error
 	if m.link.Selection, err = mirror.Settings.Selection(); err == nil {
 		m.link.Client, err = m.link.NewClient()
+	}
+	if slices.ContainsFunc(slices.Collect(maps.Values(mirror.Source.Properties)), image.IsSealed) {
+		if err == nil {
+			m.link.Client.Close()
+		}
+		err = errors.New("its login was encrypted with another cluster secret; run `ottla mirror alter --from-config`")
 	}
 	if err != nil { // another version of ottla has accepted them
 		m.link.Client = failingClient(fmt.Errorf("broker %d cannot use the mirror's settings: %w", s.o.Broker, err))

@@ -38,7 +38,7 @@ func (n *Node) openMetadata() error {
 	}
 	o := observer.New(observer.Options{
 		Connection: n.self.Connection(), Members: n.member.Peers.Controllers, Forward: n.member.Peers.Submit,
-		Published: n.member.Published, Logger: n.clusterLogger(), Metrics: n.metrics.controller,
+		Published: n.member.Published, Logger: n.clusterLogger(), Metrics: n.metrics.controller, Sealer: n.sealer,
 	})
 	n.metadata = o
 	if n.Properties[clusterIDKey] == n.clusterID {
@@ -71,7 +71,7 @@ func (n *Node) openController() error {
 		Liveness: liveness.New(n.member.SessionTimeout(), liveness.Self{ID: n.id, Incarnation: n.self.Incarnation()}),
 		Features: decide.Founding(), Founding: append(users, assignment), Defaults: initialDefaults(n.Properties),
 		Send: n.member.Peers.SendRaft, Forward: n.member.Peers.Submit,
-		LeaderChanged: n.member.LeaderChanged, Published: n.member.Published,
+		LeaderChanged: n.member.LeaderChanged, Published: n.member.Published, Sealer: n.sealer,
 		SnapshotBytes: v.Int("metadata.log.max.record.bytes.between.snapshots"),
 		Static:        n.Properties, Logger: n.clusterLogger(), Metrics: n.metrics.controller,
 	})

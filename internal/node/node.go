@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"ottla/controller"
+	"ottla/controller/image"
 	"ottla/controller/membership"
 	"ottla/group"
 	"ottla/group/share/delivery"
@@ -46,6 +47,7 @@ type Node struct {
 	member    *membership.Member
 
 	store      *log.Store
+	sealer     *image.Sealer
 	metadata   metadataSource
 	controller *controller.Controller // the same as metadata; nil on a broker-only node
 	registry   schemaRegistry

@@ -40,7 +40,7 @@ func (l *keyLogins) logIn(r *http.Request, readBody func() ([]byte, error)) (aud
 	if err != nil {
 		return refuse(err)
 	}
-	if key == nil {
+	if key == nil || image.IsSealed(key.Secret) { // the ciphertext must not pass for the secret
 		return refuse(errUnknownAccessKey)
 	}
 	body, err := readBody()

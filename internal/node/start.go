@@ -166,6 +166,9 @@ func (n *Node) openStore(context.Context) error {
 	n.pushOrigin = newPushOrigin(n.FS, n.dirs[0], n.Logger)
 	n.store, n.FS = store, store.FS()
 	n.onClose(func(context.Context) error { return store.Close() })
+	if err := n.openSealer(); err != nil {
+		return err
+	}
 	err = errors.Join(n.checkPartitions(), n.discovery.Save(n.FS, n.Secret),
 		store.Format(n.clusterID, n.id, n.directory))
 	if err != nil {

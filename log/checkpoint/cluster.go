@@ -11,6 +11,7 @@ import (
 // Files of the first log directory that say which cluster a node is of, besides MetaName.
 const (
 	SecretName  = "cluster.secret" // what the nodes of the cluster prove to one another; one line
+	OldKeysName = "metadata.keys"  // decrypt what earlier secrets have encrypted in the metadata; 64 bytes each
 	JoiningName = "joining"        // the node has been given its id by a cluster, and has to join it; the addresses that it was told, one a line
 )
 
@@ -23,6 +24,16 @@ func ReadSecret(fsys vfs.FS, dir string) (string, error) {
 // WriteSecret replaces the secret.
 func WriteSecret(fsys vfs.FS, dir, text string) error {
 	return replace(fsys, dir, SecretName, []byte(text+"\n"))
+}
+
+// ReadOldKeys returns the content of the file OldKeysName. fs.ErrNotExist: the secret has never changed.
+func ReadOldKeys(fsys vfs.FS, dir string) ([]byte, error) {
+	return read(fsys, dir, OldKeysName, maxSmall)
+}
+
+// WriteOldKeys replaces that file.
+func WriteOldKeys(fsys vfs.FS, dir string, keys []byte) error {
+	return replace(fsys, dir, OldKeysName, keys)
 }
 
 // ReadJoining is the addresses of the cluster that this node has to join. fs.ErrNotExist: it joins none.
