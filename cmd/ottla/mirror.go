@@ -155,9 +155,9 @@ func newMirrorDelete(to *connection) *cobra.Command {
 	c := &cobra.Command{
 		Use:   "delete NAME",
 		Short: "Delete a mirror, and keep its promoted topics",
-		Long: `Delete a mirror and its login for the source. Promoted topics and copied ACLs stay, and the source
-is not changed. While a topic is not promoted, the command is refused without --delete-topics. It
-does not ask for confirmation.`,
+		Long: `Delete a mirror and its login for the source. Promoted topics stay, and the source is not changed.
+While a topic is not promoted, the command is refused without --delete-topics, which also deletes the
+queues and ACLs that were copied for such topics. It does not ask for confirmation.`,
 		Example:           "  ottla mirror delete old\n  ottla mirror delete trial --delete-topics",
 		Args:              cobra.ExactArgs(1),
 		ValidArgsFunction: to.completeMirrors,
@@ -173,7 +173,7 @@ does not ask for confirmation.`,
 	}
 	c.Flags().BoolVar(&topics, "delete-topics", false, "also delete the topics here that are not promoted")
 	c.Flags().BoolVar(&force, "force", false,
-		"delete it although records or groups of promoted topics are left on the source")
+		"delete it although records or groups of promoted topics are left on the source, or consumers run here")
 	out.flag(c)
 	return c
 }

@@ -6,8 +6,6 @@ package image
 import (
 	"fmt"
 
-	"google.golang.org/protobuf/proto"
-
 	"ottla/controller/record"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -53,7 +51,7 @@ func isSecretConfig(c *record.Config) bool {
 }
 
 func withSecret(r *record.Record, value string) *record.Record {
-	r = proto.CloneOf(r)
+	r = record.Clone(r)
 	field, _ := secretOf(r)
 	*field = value
 	return r

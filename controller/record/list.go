@@ -95,3 +95,6 @@ func Split(rs iter.Seq[*Record], size int) iter.Seq[[]*Record] {
 		}
 	}
 }
+
+// Clone returns a deep copy of r.
+func Clone(r *Record) *Record { return proto.CloneOf(r) }

@@ -2,7 +2,6 @@ package cluster
 
 import (
 	"maps"
-	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -136,20 +135,13 @@ func TestMirrorPromotesTopicsAndQueuesAsTheyWere(t *testing.T) {
 		r.source.all.createQueue(t, queue, "ottla.share.ttl.ms=600000", "ottla.share.ttl.action=drop",
 			"ottla.push.concurrency=3", `ottla.sqs.tags={"a":"b"}`)
 		r.create()
-		r.await("a remark", func(m api.Mirror) bool {
-			for _, w := range m.Warnings {
-				if strings.Contains(w.Text, "min.insync.replicas=3 is not copied") {
-					return true
-				}
-			}
-			return false
-		})
 		r.setReachable(false)
 		time.Sleep(11 * time.Minute)
 		r.target.expectQueueAt("q", 0) // the source may have raised the TTL
 		r.must(api.Request{Op: api.Promote, Force: true})
 		time.Sleep(time.Minute)
 		r.target.expectQueueAt("q", 20)
+		r.awaitGroupWarning("min.insync.replicas=3 is not copied")
 		for name, kind := range map[string]kmsg.ConfigResourceType{
 			"set": kmsg.ConfigResourceTypeTopic, "q": kmsg.ConfigResourceTypeGroupConfig,
 		} {

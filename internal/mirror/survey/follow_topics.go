@@ -24,7 +24,10 @@ const partitionsPerChange = 1000
 func (f *Follower) dueTopics(v *view, complete, mayCreate bool) (due []*source.Topic) {
 	gone := func(name string) bool { return v.cluster.Topics[name] == nil || !v.copies(v.cluster.Topics[name]) }
 	maps.DeleteFunc(f.failures, func(name string, _ error) bool { return gone(name) })
-	maps.DeleteFunc(f.remarks, func(name string, _ []string) bool { return gone(name) })
+	maps.DeleteFunc(f.remarks, func(name string, _ []string) bool {
+		promoted := v.own[name] != nil && !v.own[name].Mirrored()
+		return gone(name) && !promoted // the promotion names what it has left out
+	})
 	maps.DeleteFunc(f.changedAt, func(name string, _ time.Time) bool { return gone(name) })
 	if f.cursor >= len(v.topics) {
 		f.cursor = 0

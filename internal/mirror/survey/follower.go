@@ -121,7 +121,11 @@ func (f *Follower) round(ctx context.Context, complete bool) error {
 	m := img.Mirror(f.link.Mirror.Name)
 	if m == nil || m.ID != f.link.Mirror.ID || m.Phase == state.Promoted ||
 		!complete && link.Coordinator(img) != f.link.Broker {
+		remarks := f.remarks
 		f.memory = newMemory()
+		if m != nil && m.Phase == state.Promoted {
+			f.remarks = remarks
+		}
 		f.publish(nil)
 		return nil
 	}
