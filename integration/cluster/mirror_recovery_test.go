@@ -87,12 +87,12 @@ func TestAFullDiskStillFollowsTheSourcesLogStart(t *testing.T) {
 		}
 		reserve(1 << 60)
 		r.source.fill(r.source.all, "t", 5, 10)
-		r.await("the cause", func(m api.Mirror) bool { return strings.Contains(fmt.Sprint(m), "nearly full") })
+		r.await("the cause", func(m api.Mirror) bool { return strings.Contains(fmt.Sprint(m), "more disk space") })
 		for _, start := range []int64{3, 7} {
 			if err := r.source.deleteBefore("t", start); err != nil {
 				t.Fatal(err)
 			}
-			n.expectKeptFrom(t, min(start, 5))
+			n.expectKeptFrom(t, start)
 		}
 		reserve(0)
 		r.awaitCaughtUp()
