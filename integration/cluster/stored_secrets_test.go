@@ -8,6 +8,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"ottla"
 	"ottla/internal/admin"
 	"ottla/internal/mirror/api"
@@ -112,9 +114,8 @@ func TestStoredSecretsAreEncryptedAndLeaveTheDisk(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newLoginRig(t, 4, func(s *mirrorSide, c *ottla.Config) {
-			c.Properties = map[string]string{"ottla.push.allow": "hooks.example"}
 			if c.Listen == s.address(3) {
-				c.Properties["process.roles"] = "broker"
+				c.Properties = map[string]string{"process.roles": "broker"}
 			}
 		})
 		r.createWithLogin()
@@ -139,9 +140,8 @@ func TestStoredSecretsAreEncryptedAndLeaveTheDisk(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		r.target.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "q"},
-			"ottla.push.url=https://hooks.example/token", "ottla.push.secret="+pushSecret)
-		same(t, "encrypted values", len(r.target.sealedValues(keySecret, pushSecret, "example/token")), 3)
+		r.target.nodes[0].setResourceConfigs(t, kmsg.ConfigResourceTypeGroupConfig, "q", "ottla.push.secret", pushSecret)
+		same(t, "encrypted values", len(r.target.sealedValues(keySecret, pushSecret)), 2)
 	})
 }
 
