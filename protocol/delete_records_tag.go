@@ -1,5 +1,27 @@
 package protocol
 
+import "github.com/twmb/franz-go/pkg/kmsg"
+
 // DeleteCompactedTag is an empty tagged field of a partition in a DeleteRecords request. With it, the leader deletes
-// records even if the topic's cleanup.policy lacks delete. It needs AlterConfigs on the topic, like a change of that.
+// records even if the topic's cleanup.policy lacks delete, or if that aborts a transaction whose outcome only a lost
+// object has. It needs AlterConfigs on the topic, like a change of the policy.
 const DeleteCompactedTag = 10_000
+
+// SkipTableTag is an empty tagged field of a DeleteRecords or DeleteTopics request. With it, the deletion does not
+// wait until the topic's Iceberg table has the records.
+const SkipTableTag = 10_001
+
+// DeleteRefusalTag, of a partition in a DeleteRecords response, has the text of a POLICY_VIOLATION.
+const DeleteRefusalTag = 10_000
+
+// SkipsTable reports whether the tags of a request have SkipTableTag.
+func SkipsTable(tags *kmsg.Tags) (found bool) {
+	tags.Each(func(tag uint32, _ []byte) { found = found || tag == SkipTableTag })
+	return found
+}
+
+// DeleteOverrides are the checks that a DeleteRecords request switches off.
+type DeleteOverrides struct {
+	AcceptLoss bool // DeleteCompactedTag
+	SkipTable  bool // SkipTableTag
+}

@@ -19,7 +19,17 @@ func (p *Partition) Append(records []byte, acks int16, o log.AppendOptions, info
 	if err != nil {
 		return err
 	}
-	return p.appendIn(epoch, records, acks, o, info)
+	closing := p.closing()
+	if closing != nil && (closing.Drained || !p.continuesTransaction(records)) {
+		return p.closed(kerr.NotEnoughReplicas)
+	}
+	if err := p.appendIn(epoch, records, acks, o, info); err != nil {
+		return err
+	}
+	if closing == nil && p.closing() != nil { // the table may have read the log end before this batch
+		return p.closed(kerr.NotEnoughReplicasAfterAppend)
+	}
+	return nil
 }
 
 // appendIn appends in a leader epoch, that of this broker's leadership a moment ago, or in the next one if that goes on.
@@ -66,17 +76,19 @@ func (p *Partition) notEnough() error {
 // change nothing.
 //
 // Errors: OFFSET_OUT_OF_RANGE beyond the high watermark, POLICY_VIOLATION for a topic that is mirrored, or
-// compacted and never deletes, NOT_LEADER_OR_FOLLOWER, KAFKA_STORAGE_ERROR.
+// compacted and never deletes, or whose Iceberg table lacks the records, NOT_LEADER_OR_FOLLOWER,
+// KAFKA_STORAGE_ERROR.
 func (p *Partition) DeleteRecords(before protocol.Offset) (low protocol.Offset, err error) {
-	return p.deleteRecords(before, false)
+	return p.DeleteRecordsWith(before, protocol.DeleteOverrides{})
 }
 
 // DeleteCompactedRecords is DeleteRecords whatever the cleanup.policy. Keys without a later record are lost.
 func (p *Partition) DeleteCompactedRecords(before protocol.Offset) (low protocol.Offset, err error) {
-	return p.deleteRecords(before, true)
+	return p.DeleteRecordsWith(before, protocol.DeleteOverrides{AcceptLoss: true})
 }
 
-func (p *Partition) deleteRecords(before protocol.Offset, anyPolicy bool) (low protocol.Offset, err error) {
+// DeleteRecordsWith is DeleteRecords without some of its checks.
+func (p *Partition) DeleteRecordsWith(before protocol.Offset, o protocol.DeleteOverrides) (low protocol.Offset, err error) {
 	held, end := p.awaitsDeletion()
 	if _, err := p.leads(protocol.NoLeaderEpoch); err != nil && held == nil {
 		return 0, err
@@ -85,11 +97,11 @@ func (p *Partition) deleteRecords(before protocol.Offset, anyPolicy bool) (low p
 		return 0, protocol.Errorf(kerr.PolicyViolation, "records of %[1]s cannot be deleted while mirror %[2]s copies "+
 			"it: delete them on the source, or run `ottla mirror promote %[2]s`", p.log.TopicPartition(), mirror)
 	}
-	if c := p.log.Config(); c.Compact && !c.Delete && !anyPolicy {
+	if c := p.log.Config(); c.Compact && !c.Delete && !o.AcceptLoss {
 		return 0, protocol.Errorf(kerr.PolicyViolation, "records of %s can not be deleted due to its cleanup.policy", p.log.TopicPartition())
 	}
 	if held != nil {
-		return end, held.deleteRecords(before, end)
+		return end, held.deleteRecords(before, end, o)
 	}
 	high := protocol.Offset(p.high.Load())
 	if (before == protocol.NoOffset || before > high) && p.Promised() > high {
@@ -106,6 +118,9 @@ func (p *Partition) deleteRecords(before protocol.Offset, anyPolicy bool) (low p
 		return 0, protocol.Errorf(kerr.OffsetOutOfRange, "records of %s before %d can not be deleted: the high watermark is %d", p.log.TopicPartition(), before, high)
 	}
 	if before > p.log.LogStartOffset() {
+		if !o.SkipTable && before > p.log.HeldFrom() {
+			return 0, p.tableBehind(before)
+		}
 		if err := p.log.AdvanceLogStart(before); err != nil {
 			return 0, err
 		}

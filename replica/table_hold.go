@@ -1,14 +1,19 @@
 package replica
 
-// This file makes retention and compaction wait for the topic's Iceberg table, on every replica. The position
-// comes from the newest image. No log is open before the first one, so nothing is deleted without it.
+// This file makes retention, compaction and deletions wait for the topic's Iceberg table, on every replica. The
+// position comes from the newest image. No log is open before the first one, so nothing is deleted without it.
 
 import (
 	"log/slog"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/image"
 	"ottla/internal/storage/iceberg/state"
 	"ottla/log"
+	"ottla/log/batch"
+	"ottla/log/producer"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -28,8 +33,36 @@ func (o *observer) Hold(l *log.Log) log.Hold {
 	return log.Hold{Offset: at.Offset, Epoch: at.Epoch}
 }
 
-// HeldFrom returns the first offset that the topic's table still needs, or log.NotHeld. DeleteRecords ignores it.
+// HeldFrom returns the first offset that the topic's table still needs, or log.NotHeld.
 func (p *Partition) HeldFrom() protocol.Offset { return p.log.HeldFrom() }
+
+func (p *Partition) tableBehind(before protocol.Offset) error {
+	tp := p.log.TopicPartition()
+	return &state.BehindError{Before: before, Err: protocol.Errorf(kerr.PolicyViolation,
+		"the Iceberg table lacks records of %s below offset %d, because it is behind or a transaction is open; see "+
+			"`ottla storage status %s`. To give those records up, set the topic's %s to disabled",
+		tp, before, tp.Topic, config.IcebergMode)}
+}
+
+func (p *Partition) closing() *state.Closing { return p.manager.Newest().TableClosing(p.log.TopicID()) }
+
+// continuesTransaction reports whether a batch belongs to a transaction that is open here. That may go on during a
+// state.Closing, because the table waits for its end.
+func (p *Partition) continuesTransaction(records []byte) bool {
+	var h batch.Header
+	if batch.ParseHeader(records, &h) != nil || !h.Attributes.Transactional() {
+		return false
+	}
+	producers, err := p.log.Producers()
+	return err == nil && slices.ContainsFunc(producers, func(i producer.Info) bool {
+		return i.ID == h.ProducerID && i.TxnFirst != protocol.NoOffset
+	})
+}
+
+// closed returns an error that producers retry, in case the topic stays.
+func (p *Partition) closed(code *kerr.Error) error {
+	return protocol.Errorf(code, "%s takes no records while its topic is being deleted", p.log.TopicPartition())
+}
 
 // followTables lets mirrored partitions delete what their tables have released. A copier reports each log start
 // offset of its source only once, whereas retention and compaction look again by themselves.

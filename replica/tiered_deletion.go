@@ -33,10 +33,18 @@ func (p *Partition) awaitsDeletion() (held *TieredLeader, end protocol.Offset) {
 }
 
 // deleteRecords accepts only the tiered end. A held leader has no high watermark, and less would not help.
-func (t *TieredLeader) deleteRecords(before, end protocol.Offset) error {
+func (t *TieredLeader) deleteRecords(before, end protocol.Offset, o protocol.DeleteOverrides) error {
 	if before != end {
 		return protocol.Errorf(kerr.OffsetOutOfRange, "while %s waits for a damaged object, records can be "+
 			"deleted only before offset %d, not %d", t.Log().TopicPartition(), end, before)
+	}
+	if !o.AcceptLoss {
+		return protocol.Errorf(kerr.PolicyViolation, "deleting these records of %s would also abort a transaction "+
+			"whose outcome only a missing or corrupt object has: put the object back, or run "+
+			"`ottla topic trim --accept-loss`", t.Log().TopicPartition())
+	}
+	if !o.SkipTable && end > t.Log().Hold().Offset {
+		return t.partition.tableBehind(end)
 	}
 	return t.AdvanceLogStart(end)
 }

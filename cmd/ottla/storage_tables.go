@@ -4,11 +4,13 @@ import (
 	"cmp"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/protocol/config"
 )
 
 func newStorageDropTable(to *connection) *cobra.Command {
@@ -99,28 +101,25 @@ func printVerifiedTables(w io.Writer, result *admin.StorageVerification) (files 
 	return files
 }
 
-// tableGuard keeps a command from deleting records that an Iceberg table lacks.
+// tableGuard is what a command that deletes records says about Iceberg tables. The brokers do the waiting.
 type tableGuard struct {
 	force bool
-	modes map[string]string // of the topics with a table, after check
+	modes map[string]string // of the topics with a table, after look
 }
 
 func (g *tableGuard) flag(c *cobra.Command) {
 	c.Flags().BoolVar(&g.force, "force", false, "also delete records that the topic's Iceberg table lacks")
 }
 
-// check precedes the deletion of a plan's records, or of all if plan is nil.
-func (g *tableGuard) check(c *cobra.Command, cl *kgo.Client, plan []admin.PartitionTrim, topics ...string) (err error) {
-	if g.modes, err = admin.TableModes(c.Context(), cl, topics...); g.force {
-		return nil // without the modes only a remark is missing
-	}
-	for _, topic := range topics {
-		if g.modes[topic] == "" {
-			continue
-		}
-		if err := admin.SaveToTable(c.Context(), cl, topic, plan); err != nil {
-			return fmt.Errorf("nothing was deleted: %w, or add --force to give those records up", err)
-		}
+// look precedes a deletion.
+func (g *tableGuard) look(c *cobra.Command, cl *kgo.Client, topics ...string) {
+	g.modes, _ = admin.TableModes(c.Context(), cl, topics...) // without the modes only a remark is missing
+}
+
+// explain adds the flag to a broker's refusal.
+func (g *tableGuard) explain(err error) error {
+	if err != nil && strings.Contains(err.Error(), config.IcebergMode) {
+		return fmt.Errorf("%w, or add --force", err)
 	}
 	return err
 }

@@ -1,11 +1,13 @@
 package main
 
 import (
-	"strings"
+	"maps"
+	"slices"
 
 	"github.com/spf13/cobra"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/internal/admin"
 )
 
 func newTopicDelete(to *connection) *cobra.Command {
@@ -16,24 +18,22 @@ func newTopicDelete(to *connection) *cobra.Command {
 		Short:   "Delete topics and all their records",
 		Long: `Delete topics and all their records. The command does not ask for confirmation.
 
-A topic's Iceberg table stays. The command first commits the records that the table lacks, and
-deletes nothing if that fails. Stop the producers before.`,
+A topic's Iceberg table stays. The brokers first commit the records that the table lacks, and keep
+the topic if that fails.`,
 		Example:           `  ottla topic delete orders prices`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: to.completeTopics,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, names []string) error {
-			if err := tables.check(c, cl, nil, names...); err != nil {
+			tables.look(c, cl, names...)
+			results, err := admin.DeleteTopics(c.Context(), cl, tables.force, names...)
+			if err != nil {
 				return err
 			}
-			rs, err := kadm.NewClient(cl).DeleteTopics(c.Context(), names...)
-			if err != nil {
-				return cannot("delete topic "+strings.Join(names, ", "), err, "")
-			}
-			return joinEach(rs.Sorted(), func(r kadm.DeleteTopicResponse) error {
-				if r.Err == nil {
-					tables.remark(c, r.Topic)
+			return joinEach(slices.Sorted(maps.Keys(results)), func(topic string) error {
+				if results[topic] == nil {
+					tables.remark(c, topic)
 				}
-				return cannot("delete topic "+r.Topic, r.Err, r.ErrMessage)
+				return tables.explain(results[topic])
 			})
 		}),
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"ottla/internal/admin"
+	"ottla/protocol"
 )
 
 type trimOptions struct {
@@ -98,11 +99,10 @@ func (o *trimOptions) run(c *cobra.Command, to *connection, topic string) error 
 	}
 	defer cl.Close()
 	trims, err := admin.PlanTrim(c.Context(), cl, topic, o.partitions, before)
-	trim := admin.Trim
 	loss, lossy := errors.AsType[*admin.TrimLoss](err)
 	switch {
 	case lossy && o.acceptLoss:
-		trims, trim = loss.Plan, admin.TrimAcceptingLoss
+		trims = loss.Plan
 	case lossy:
 		return fmt.Errorf("nothing was deleted: %w; add --accept-loss to give them up", err)
 	case err != nil:
@@ -110,10 +110,14 @@ func (o *trimOptions) run(c *cobra.Command, to *connection, topic string) error 
 	}
 	if o.dryRun {
 		fmt.Fprintln(c.ErrOrStderr(), "dry run: nothing is deleted")
-	} else if err = o.tables.check(c, cl, trims, topic); err != nil {
-		return err
-	} else if trims, err = trim(c.Context(), cl, topic, trims); len(trims) == 0 {
-		return err
+	} else {
+		o.tables.look(c, cl, topic)
+		overrides := protocol.DeleteOverrides{AcceptLoss: lossy, SkipTable: o.tables.force}
+		trims, err = admin.TrimWith(c.Context(), cl, topic, trims, overrides)
+		err = o.tables.explain(err)
+		if len(trims) == 0 {
+			return err
+		}
 	}
 	o.tables.remark(c, topic)
 	rows := table{columns: []string{"topic", "partition", "start", "end", "deleted"}}

@@ -21,6 +21,7 @@ func (d *decision) deleteTopics(req *kmsg.DeleteTopicsRequest) (Outcome, error) 
 	}
 	d.strict = req.Version >= 5
 	req.UnknownTags.Each(func(tag uint32, _ []byte) { d.strict = d.strict && tag != quota.PermissiveTag })
+	skipTables := protocol.SkipsTable(&req.UnknownTags)
 	list := req.Topics
 	for n := range req.TopicNames {
 		list = append(list, kmsg.DeleteTopicsRequestTopic{Topic: &req.TopicNames[n]})
@@ -36,6 +37,9 @@ func (d *decision) deleteTopics(req *kmsg.DeleteTopicsRequest) (Outcome, error) 
 		topic, err := del.resolve(t)
 		if err == nil && d.protectionOf(topic.Name) != nil {
 			err = d.protectionOf(topic.Name).deletionError()
+		}
+		if err == nil && !skipTables {
+			err = d.closeForTable(topic)
 		}
 		if err == nil {
 			err = d.charge(len(topic.Partitions))
@@ -56,6 +60,7 @@ func (d *decision) deleteTopic(topic *image.Topic) {
 	d.records = append(d.records, d.view.TieringActivationRecords(topic.Name, 0)...)
 	d.records = append(d.records, d.view.PointerRecords(topic.Name, false)...)
 	d.records = append(d.records, d.view.ForgetLossRecords(topic.Name)...)
+	d.endClosing(topic.ID)
 }
 
 // deletion finds the topics of one request and sees to it that each is meant once.

@@ -37,6 +37,10 @@ func (d *decision) changeTable(req *kmsg.EnvelopeRequest) (Outcome, error) {
 	if err := json.Unmarshal(req.RequestData, &c); err != nil {
 		return Outcome{}, protocol.Errorf(kerr.InvalidRequest, "The change of a table is malformed: %v.", err)
 	}
+	if c.Closing != nil {
+		d.changeClosing(c.ID, *c.Closing)
+		return d.outcome(req.ResponseKind(), false)
+	}
 	if c.Next != nil && (c.Next.ID != c.ID || c.Next.Version <= c.Version || c.Next.Directory == "") {
 		return Outcome{}, protocol.Errorf(kerr.InvalidRequest,
 			"The change of a table needs the same topic id, a higher version and a directory.")
@@ -67,6 +71,7 @@ func (d *decision) swapTable(c state.Change) error {
 	case !was.Dropped:
 		return protocol.Errorf(kerr.InvalidRequest, "Table %s must be dropped before it is removed.", was.Name())
 	}
+	d.endClosing(c.ID)
 	d.records = append(d.records, record.Of(&record.TableRemoval{TopicId: c.ID[:]}))
 	return nil
 }

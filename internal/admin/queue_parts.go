@@ -92,21 +92,30 @@ func IsRedriveGroup(group string) bool { return strings.HasPrefix(group, redrive
 func (p QueueParts) Delete(ctx context.Context, cl *kgo.Client) error {
 	// Configs can outlive their share group, and a group of another type can then take the name.
 	g, err := FindGroup(ctx, cl, p.Name)
-	if err == nil && g.Type == "share" {
-		err = deleteShareGroup(ctx, cl, p.Name)
-	}
 	if err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
 		return err
+	}
+	isShare := err == nil && g.Type == "share"
+	if isShare && g.State != "Empty" { // the coordinator refuses that
+		if err := deleteShareGroup(ctx, cl, p.Name); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			return err
+		}
+		isShare = false
+	}
+	if p.Topic != "" { // first, so that the queue stays whole if the topic's Iceberg table refuses
+		resp, err := kadm.NewClient(cl).DeleteTopic(ctx, p.Topic)
+		if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return Cannot("delete topic "+p.Topic, err, resp.ErrMessage)
+		}
+	}
+	if isShare {
+		if err := deleteShareGroup(ctx, cl, p.Name); err != nil && !errors.Is(err, kerr.GroupIDNotFound) {
+			return err
+		}
 	}
 	if p.Redrive {
 		if err := deleteShareGroup(ctx, cl, p.RedriveGroup()); err != nil {
 			return err
-		}
-	}
-	if p.Topic != "" {
-		resp, err := kadm.NewClient(cl).DeleteTopic(ctx, p.Topic)
-		if err != nil && !errors.Is(err, kerr.UnknownTopicOrPartition) {
-			return Cannot("delete topic "+p.Topic, err, resp.ErrMessage)
 		}
 	}
 	unset := map[string]*string{}

@@ -104,36 +104,48 @@ func PlanTrim(ctx context.Context, cl *kgo.Client, topic string, partitions []in
 // Trim moves the start of each partition to NewStart. It returns the partitions that have succeeded,
 // also with an error.
 func Trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTrim) ([]PartitionTrim, error) {
-	return trim(ctx, cl, topic, plan, false)
+	return TrimWith(ctx, cl, topic, plan, protocol.DeleteOverrides{})
 }
 
 // TrimAcceptingLoss is Trim for the plan of a TrimLoss. It needs the permission AlterConfigs on the topic too.
 func TrimAcceptingLoss(ctx context.Context, cl *kgo.Client, topic string,
 	plan []PartitionTrim) ([]PartitionTrim, error) {
-	done, err := trim(ctx, cl, topic, plan, true)
-	return done, Needs(err, "delete,alter-configs", "topic", topic)
+	return TrimWith(ctx, cl, topic, plan, protocol.DeleteOverrides{AcceptLoss: true})
 }
 
-// trimTimeout is how long a leader waits for its followers to move their starts.
+// TrimWith is Trim without some of the leaders' checks.
+func TrimWith(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTrim,
+	o protocol.DeleteOverrides) ([]PartitionTrim, error) {
+	done, err := trim(ctx, cl, topic, plan, o)
+	if o.AcceptLoss {
+		err = Needs(err, "delete,alter-configs", "topic", topic)
+	}
+	return done, err
+}
+
+// trimTimeout is how long a leader waits for the table, and for its followers to move their starts.
 const trimTimeout = 15 * time.Second
 
 func trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTrim,
-	anyPolicy bool) (done []PartitionTrim, _ error) {
+	o protocol.DeleteOverrides) (done []PartitionTrim, _ error) {
 	if len(plan) == 0 {
 		return nil, nil
 	}
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.TimeoutMillis = int32(trimTimeout.Milliseconds())
+	if o.SkipTable {
+		req.UnknownTags.Set(protocol.SkipTableTag, []byte{})
+	}
 	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: topic}}
 	for _, p := range plan {
 		wanted := kmsg.DeleteRecordsRequestTopicPartition{Partition: p.Partition, Offset: p.NewStart}
-		if anyPolicy {
+		if o.AcceptLoss {
 			wanted.UnknownTags.Set(protocol.DeleteCompactedTag, []byte{})
 		}
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, wanted)
 	}
 	var requestErr error
-	results := map[int32]error{}
+	results, refusals := map[int32]error{}, map[int32]string{}
 	for _, shard := range cl.RequestSharded(ctx, req) {
 		if shard.Err != nil {
 			requestErr = shard.Err
@@ -142,6 +154,11 @@ func trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTri
 		for _, t := range shard.Resp.(*kmsg.DeleteRecordsResponse).Topics {
 			for _, p := range t.Partitions {
 				results[p.Partition] = kerr.ErrorForCode(p.ErrorCode)
+				p.UnknownTags.Each(func(tag uint32, text []byte) {
+					if tag == protocol.DeleteRefusalTag {
+						refusals[p.Partition] = protocol.Printable(string(text))
+					}
+				})
 			}
 		}
 	}
@@ -154,7 +171,7 @@ func trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTri
 		if err == nil {
 			done = append(done, p)
 		} else if failure == nil {
-			failure = Cannot("delete records of partition "+partitionName(topic, p.Partition), err, "")
+			failure = Cannot("delete records of partition "+partitionName(topic, p.Partition), err, refusals[p.Partition])
 		}
 	}
 	if failure != nil && len(done) > 0 {

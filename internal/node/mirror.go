@@ -33,6 +33,9 @@ func (n *Node) openMirrors() {
 		AdmitCommand: n.admitMirrorCommand,
 		Refresh:      func(ctx context.Context) error { return catchUpWithController(ctx, metadata) },
 		Submit: func(ctx context.Context, c state.Change) error {
+			if err := n.saveMirroredTables(ctx, metadata.Image(), c); err != nil {
+				return err
+			}
 			return awaitDecision(ctx, metadata, decide.MirrorRequest(c))
 		},
 		Call: func(ctx context.Context, to protocol.BrokerID, request []byte) ([]byte, error) {

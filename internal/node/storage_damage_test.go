@@ -157,6 +157,9 @@ func TestDeletingRecordsEndsAHoldForADamagedFooter(t *testing.T) {
 		if err := d.deleteBefore(1); !errors.Is(err, kerr.OffsetOutOfRange) {
 			c.Errorf("a deletion that leaves a part of the object: %v", err)
 		}
+		if err := d.deleteBefore(2); !errors.Is(err, kerr.PolicyViolation) {
+			c.Errorf("a deletion that would abort a transaction: %v", err)
+		}
 		d.trimAcceptingLoss("2", "up to 2 records")
 		d.succeeds(d.cl.ProduceSync(c.Context(), kgo.KeyStringRecord("later", "1")).FirstErr())
 		d.wantKeys("later")

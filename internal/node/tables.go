@@ -3,8 +3,13 @@ package node
 import (
 	"context"
 	"runtime"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/decide"
+	"ottla/controller/image"
+	mirrorstate "ottla/internal/mirror/state"
 	"ottla/internal/registry/api"
 	"ottla/internal/relay"
 	"ottla/internal/storage/iceberg"
@@ -13,6 +18,7 @@ import (
 	"ottla/internal/storage/iceberg/external"
 	"ottla/internal/storage/iceberg/state"
 	"ottla/protocol"
+	"ottla/protocol/config"
 	"ottla/protocol/peer"
 )
 
@@ -65,6 +71,29 @@ func (n *Node) openTables() (*iceberg.Service, error) {
 		return nil
 	})
 	return service, nil
+}
+
+// mirroredTablesWait ends before the command that deletes a mirror does.
+const mirroredTablesWait = 15 * time.Second
+
+// saveMirroredTables commits the tables of the topics that a change deletes with their mirror. The copiers need
+// not stop, because the source has every record that arrives later.
+func (n *Node) saveMirroredTables(ctx context.Context, img *image.Image, c mirrorstate.Change) error {
+	if c.Delete == nil || !c.Delete.Topics {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, mirroredTablesWait)
+	defer cancel()
+	for _, t := range img.MirrorTopics(c.Mirror) {
+		if !t.Mirrored() {
+			continue
+		}
+		if _, err := n.storage.service.SaveTable(ctx, t.ID); err != nil {
+			return protocol.Errorf(kerr.PolicyViolation, "Nothing was deleted, because the Iceberg table of topic %s "+
+				"lacks records: %v. To give them up, set the topic's %s to disabled.", t.Name, err, config.IcebergMode)
+		}
+	}
+	return nil
 }
 
 // tableBudget lets the writing of data files take half of the processors, and a sixteenth of a memory limit.

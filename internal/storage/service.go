@@ -226,3 +226,8 @@ func (s *Service) flushJournal(ctx context.Context) error {
 	}
 	return s.o.Journal.Flush(ctx)
 }
+
+// SaveTable is iceberg.Service.Save, for the handlers that delete records.
+func (s *Service) SaveTable(ctx context.Context, id protocol.TopicID) (held bool, err error) {
+	return s.o.Tables.Save(ctx, id)
+}

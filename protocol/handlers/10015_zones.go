@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/storage/iceberg/state"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -84,7 +85,13 @@ func (h *Handlers) answerQuery(ctx context.Context, q *leaderQuery) (found log.T
 	case kmsg.OffsetForLeaderEpoch:
 		found.LeaderEpoch, found.Offset, err = part.EpochEnd(q.CurrentEpoch, q.Epoch)
 	case kmsg.DeleteRecords:
-		if found.Offset, err = part.DeleteRecords(q.Offset); err == nil {
+		found.Offset, err = part.DeleteRecords(q.Offset)
+		if behind, ok := errors.AsType[*state.BehindError](err); ok {
+			found.Offset = behind.Before
+			h.deleteWhenSaved(ctx, q.Partition.ID, []*pendingDeletion{{part: part, before: behind.Before}},
+				func(_ *pendingDeletion, outcome error) { err = outcome })
+		}
+		if err == nil {
 			err = awaitCallback(ctx, func(done func(error)) { part.AwaitDeleted(found.Offset, done) })
 		}
 	case kmsg.WriteTxnMarkers:

@@ -11,7 +11,8 @@ package handlers
 //
 // Delete on the cluster, or on the topic, is needed. Who may not Describe a topic gets TOPIC_AUTHORIZATION_FAILED whether it exists or not, without its name if it was asked for by id; who may
 // Describe but not Delete it gets the same error with the name. A topic that is named twice, or by name and by id, is INVALID_REQUEST.
-// The answer waits until this broker has applied the change.
+// The answer waits until this broker has applied the change. A topic's Iceberg table first gets the records that it
+// lacks, or the answer is POLICY_VIOLATION (table_deletion.go).
 // Differs from Apache Kafka: errors come first and in the order of the request, where Kafka shuffles its answer: the error itself tells who is denied from what is absent no more than theirs.
 
 import (
@@ -52,7 +53,7 @@ func deleteTopics(r *request, req *kmsg.DeleteTopicsRequest) kmsg.Response {
 	if len(rest) == 0 {
 		return resp
 	}
-	return submit(r, req.TimeoutMillis, byID(rest, req), func(decided *kmsg.DeleteTopicsResponse, err error) kmsg.Response {
+	return submitDeletion(r, img, byID(rest, req), func(decided *kmsg.DeleteTopicsResponse, err error) kmsg.Response {
 		if err != nil {
 			resp.Topics = append(resp.Topics, failAll(rest, err, fail)...)
 			return resp
@@ -171,6 +172,9 @@ func topicsNamed(names []string) []kmsg.DeleteTopicsRequestTopic {
 func byID(topics []kmsg.DeleteTopicsRequestTopic, asked *kmsg.DeleteTopicsRequest) *kmsg.DeleteTopicsRequest {
 	req := kmsg.NewPtrDeleteTopicsRequest()
 	req.Version, req.TimeoutMillis = req.MaxVersion(), asked.TimeoutMillis
+	if protocol.SkipsTable(&asked.UnknownTags) {
+		req.UnknownTags.Set(protocol.SkipTableTag, nil)
+	}
 	if asked.Version < 5 {
 		req.UnknownTags.Set(quota.PermissiveTag, nil)
 	}

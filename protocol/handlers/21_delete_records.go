@@ -11,9 +11,11 @@ package handlers
 //
 // A client's zone replica of a diskless partition asks the leader (zones_forward.go).
 //
-// Differs from Apache Kafka: protocol.DeleteCompactedTag overrides the cleanup.policy.
+// Differs from Apache Kafka: protocol.DeleteCompactedTag overrides the cleanup.policy. The topic's Iceberg table
+// first gets the records that it lacks, or the answer is POLICY_VIOLATION (table_deletion.go).
 
 import (
+	"errors"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -22,6 +24,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/internal/storage/iceberg/state"
 	"ottla/protocol"
 )
 
@@ -31,9 +34,12 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	img := r.Controller.Image()
 	var waits []*pendingDeletion
 	var toLeaders forwarding
+	behind := map[protocol.TopicID][]*pendingDeletion{} // those of waits that a table has refused
+	skipTable := protocol.SkipsTable(&req.UnknownTags)
 	fail := func(p *in, err error) out {
 		o := kmsg.NewDeleteRecordsResponseTopicPartition()
-		o.Partition, o.ErrorCode, o.LowWatermark = p.Partition, r.code(err), -1
+		o.Partition = p.Partition
+		r.failDeletion(&o, err)
 		return o
 	}
 	call := func(p *in, t *image.Topic) (out, error) {
@@ -53,9 +59,18 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		case p.Offset < -1:
 			return o, kerr.OffsetOutOfRange
 		}
-		low, err := r.deleteBefore(part, t.Name, p)
+		overrides := protocol.DeleteOverrides{AcceptLoss: acceptsLoss(p), SkipTable: skipTable}
+		if overrides.AcceptLoss && !r.mayTopic(protocol.OpAlterConfigs, t.Name) {
+			return o, kerr.TopicAuthorizationFailed
+		}
+		low, err := deleteWith(part, protocol.Offset(p.Offset), overrides)
+		d := &pendingDeletion{part: part, before: low, overrides: overrides, err: kerr.RequestTimedOut}
+		if refusal, ok := errors.AsType[*state.BehindError](err); ok {
+			d.before, d.behind, low, err = refusal.Before, true, refusal.Before, nil
+			behind[t.ID] = append(behind[t.ID], d)
+		}
 		if err == nil {
-			waits = append(waits, &pendingDeletion{part: part, before: low, err: kerr.RequestTimedOut})
+			waits = append(waits, d)
 		}
 		o.LowWatermark = int64(low)
 		return o, err
@@ -78,31 +93,39 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		return resp
 	}
 	timeout := time.Duration(req.TimeoutMillis) * time.Millisecond
-	start := func(done func(struct{}, error)) { r.awaitDeletions(waits, toLeaders, timeout, done) }
-	return await(r, timeout, start, func(struct{}, error) kmsg.Response {
+	wait := timeout
+	if len(behind) > 0 {
+		wait = max(timeout, tableWait(timeout)+time.Second)
+	}
+	start := func(done func(struct{}, error)) { r.awaitDeletions(waits, behind, toLeaders, timeout, done) }
+	return await(r, wait, start, func(struct{}, error) kmsg.Response {
 		settleDeletions(r, resp, waits)
 		return resp
 	})
 }
 
-// compactedPartition is an optional part of Partition, for protocol.DeleteCompactedTag.
-type compactedPartition interface {
-	DeleteCompactedRecords(before protocol.Offset) (protocol.Offset, error)
+func (r *request) failDeletion(answer *kmsg.DeleteRecordsResponseTopicPartition, err error) {
+	answer.ErrorCode, answer.LowWatermark = r.code(err), -1
+	if errors.Is(err, kerr.PolicyViolation) {
+		answer.UnknownTags.Set(protocol.DeleteRefusalTag, []byte(*protocol.ErrorMessage(err)))
+	}
 }
 
-func (r *request) deleteBefore(
-	part Partition, topic string, p *kmsg.DeleteRecordsRequestTopicPartition,
-) (protocol.Offset, error) {
-	var anyPolicy bool
-	p.UnknownTags.Each(func(tag uint32, _ []byte) { anyPolicy = anyPolicy || tag == protocol.DeleteCompactedTag })
-	compacted, ok := part.(compactedPartition)
-	if !anyPolicy || !ok {
-		return part.DeleteRecords(protocol.Offset(p.Offset))
+func acceptsLoss(p *kmsg.DeleteRecordsRequestTopicPartition) (found bool) {
+	p.UnknownTags.Each(func(tag uint32, _ []byte) { found = found || tag == protocol.DeleteCompactedTag })
+	return found
+}
+
+// overridingPartition is an optional part of Partition.
+type overridingPartition interface {
+	DeleteRecordsWith(before protocol.Offset, o protocol.DeleteOverrides) (protocol.Offset, error)
+}
+
+func deleteWith(part Partition, before protocol.Offset, o protocol.DeleteOverrides) (protocol.Offset, error) {
+	if overriding, ok := part.(overridingPartition); ok {
+		return overriding.DeleteRecordsWith(before, o)
 	}
-	if !r.mayTopic(protocol.OpAlterConfigs, topic) {
-		return 0, kerr.TopicAuthorizationFailed
-	}
-	return compacted.DeleteCompactedRecords(protocol.Offset(p.Offset))
+	return part.DeleteRecords(before)
 }
 
 // deletablePartitions is an optional part of Partitions. Deletable is Leader, but also finds a tiered
@@ -122,15 +145,18 @@ func (h *Handlers) deletable(id protocol.TopicID, partition int32) (Partition, e
 type pendingDeletion struct {
 	part      Partition
 	before    protocol.Offset
-	forwarded *forwardedQuery // instead of part and before
+	overrides protocol.DeleteOverrides
+	behind    bool            // nothing is deleted yet, because the table lacks records
+	forwarded *forwardedQuery // instead of all the above
 
 	mu  sync.Mutex
 	err error
 }
 
 // awaitDeletions calls done when all are over.
-func (h *Handlers) awaitDeletions(
-	waits []*pendingDeletion, toLeaders forwarding, timeout time.Duration, done func(struct{}, error),
+func (r *request) awaitDeletions(
+	waits []*pendingDeletion, behind map[protocol.TopicID][]*pendingDeletion, toLeaders forwarding,
+	timeout time.Duration, done func(struct{}, error),
 ) {
 	left := new(atomic.Int32)
 	left.Store(1)
@@ -139,17 +165,35 @@ func (h *Handlers) awaitDeletions(
 			done(struct{}{}, nil)
 		}
 	}
+	settle := func(d *pendingDeletion, err error) {
+		end := func(err error) {
+			d.mu.Lock()
+			d.err = err
+			d.mu.Unlock()
+			finish()
+		}
+		if err != nil {
+			end(err)
+		} else {
+			d.part.AwaitDeleted(d.before, end)
+		}
+	}
 	for _, d := range waits {
 		if d.forwarded != nil {
 			continue
 		}
 		left.Add(1)
-		d.part.AwaitDeleted(d.before, func(err error) {
-			d.mu.Lock()
-			d.err = err
-			d.mu.Unlock()
-			finish()
-		})
+		if !d.behind {
+			settle(d, nil)
+		}
+	}
+	h := r.Handlers
+	for topic, refused := range behind {
+		ctx, cancel := r.contextFor(tableWait(timeout))
+		go func() {
+			defer cancel()
+			h.deleteWhenSaved(ctx, topic, refused, settle)
+		}()
 	}
 	if toLeaders == nil {
 		finish()
@@ -174,7 +218,7 @@ func settleDeletions(r *request, resp *kmsg.DeleteRecordsResponse, waits []*pend
 				answer.LowWatermark, d.err = int64(low.Offset), err
 			}
 			if d.err != nil {
-				answer.ErrorCode, answer.LowWatermark = r.code(d.err), -1
+				r.failDeletion(answer, d.err)
 			}
 			d.mu.Unlock()
 		}

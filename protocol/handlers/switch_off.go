@@ -96,15 +96,7 @@ func (r *request) submitSwitchOff(req kmsg.Request, done func(kmsg.Response, err
 	}
 	controller, caller := r.Controller, r.caller()
 	s.submit = func(req kmsg.Request, done func(kmsg.Response, error)) { controller.Submit(caller, req, done) }
-	ctx, cancel := context.WithDeadline(context.Background(), r.call.Received.Add(defaultTimeout))
-	disconnected := r.call.Conn.Disconnected()
-	go func() {
-		select {
-		case <-disconnected: // the client may retry elsewhere and make later changes, which req would undo
-			cancel()
-		case <-ctx.Done():
-		}
-	}()
+	ctx, cancel := r.contextFor(defaultTimeout)
 	go func() {
 		defer cancel()
 		done(s.run(ctx))

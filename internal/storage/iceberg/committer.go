@@ -21,6 +21,8 @@ type committer struct {
 	stop   context.CancelFunc
 	woken  chan struct{}
 
+	closingSince protocol.Offset // of the last state.Closing that it has taken on; guarded by Service.mu
+
 	loaded atomic.Pointer[version] // a committed one, or nil
 	faults struct{ commit, merge, sweep, check, catalog fault }
 

@@ -1,12 +1,14 @@
 package iceberg
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"ottla/internal/storage/iceberg/export"
 	"ottla/internal/storage/status"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -38,7 +40,7 @@ func (c *committer) flush(ctx context.Context) status.FlushedTable {
 	defer cancel()
 	defer context.AfterFunc(c.ctx, cancel)()
 	defer c.wake() // it may have to retry
-	err := c.catchUp(ctx)
+	_, err := c.catchUp(ctx)
 	now := c.describe()
 	result := status.FlushedTable{Topic: c.topic, Rows: now.Rows, Rejected: now.Rejected}
 	switch {
@@ -55,8 +57,9 @@ func (c *committer) flush(ctx context.Context) status.FlushedTable {
 	return result
 }
 
-// catchUp runs rounds until each partition has reached the first end that its leader has named.
-func (c *committer) catchUp(ctx context.Context) error {
+// catchUp runs rounds until each partition has reached the first end that its leader has named. held says
+// that an open transaction has kept later records from the table.
+func (c *committer) catchUp(ctx context.Context) (held bool, _ error) {
 	goals := map[int32]protocol.Offset{}
 	for progressed := time.Now(); ; {
 		result := c.attempt(ctx)
@@ -72,15 +75,15 @@ func (c *committer) catchUp(ctx context.Context) error {
 		}
 		switch {
 		case done && result.err == nil:
-			return nil
+			return slices.ContainsFunc(result.partitions, func(p export.Progress) bool { return p.Held }), nil
 		case c.task().mode == config.TableDisabled:
-			return errors.New("the topic was deleted, or its table was switched off")
+			return false, errors.New("the topic was deleted, or its table was switched off")
 		case result.again:
 			progressed = time.Now()
 		case result.err != nil && time.Since(progressed) > flushPatience:
-			return result.err
+			return false, result.err
 		case sleep(ctx, shortestBackoff) != nil:
-			return ctx.Err()
+			return false, cmp.Or(result.err, ctx.Err())
 		}
 	}
 }

@@ -66,13 +66,17 @@ func (s *Service) ask(ctx context.Context, to protocol.BrokerID, r export.Reques
 		return resp, err
 	}
 	defer requests.release()
+	return s.call(ctx, to, r)
+}
+
+func (s *Service) call(ctx context.Context, to protocol.BrokerID, r export.Request) (resp export.Response, err error) {
 	ctx, cancel := context.WithTimeout(ctx, ExportTimeout)
 	defer cancel()
 	switch to {
 	case protocol.NoBroker:
 		return resp, errors.New("no leader")
 	case s.o.Broker:
-		return s.exporter.Export(ctx, r)
+		return s.answer(ctx, r)
 	}
 	request, err := r.Encode()
 	if err != nil {

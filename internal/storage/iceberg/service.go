@@ -144,8 +144,10 @@ func (s *Service) assign(img *image.Image, id protocol.TopicID) {
 		c = newCommitter(s, id, s.topics[id])
 		s.committers[id] = c
 		s.running.Go(c.run)
+		c.followClosing(img)
 	case ours:
 		c.wake()
+		c.followClosing(img)
 	case c != nil:
 		c.stop()
 		delete(s.committers, id)
@@ -187,11 +189,18 @@ func (s *Service) Serve(ctx context.Context, request []byte) ([]byte, error) {
 	if err != nil {
 		return nil, fmt.Errorf("malformed request for a table's files: %w", err)
 	}
-	resp, err := s.exporter.Export(ctx, r)
+	resp, err := s.answer(ctx, r)
 	if err != nil {
 		return nil, err
 	}
 	return json.Marshal(resp)
+}
+
+func (s *Service) answer(ctx context.Context, r export.Request) (export.Response, error) {
+	if r.Save {
+		return s.saveHere(ctx, r.TopicID)
+	}
+	return s.exporter.Export(ctx, r)
 }
 
 func (s *Service) settings() config.Values { return s.o.Settings(s.image.Load()) }

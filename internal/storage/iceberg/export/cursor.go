@@ -57,6 +57,7 @@ func (c *cursor) open(l Log, err error) error {
 	}
 	c.Epochs = slices.DeleteFunc(c.Epochs, func(start state.Position) bool { return start.Offset >= shared })
 	c.log, c.epoch, c.End = l, o.Epoch, o.LastStable
+	c.Held, c.Final = o.LastStable < o.HighWatermark, o.LastStable == o.LogEnd || l.Mirrored()
 	c.Lost, c.Next = int64(c.Next.Offset-from.Offset), from
 	if from.Offset < o.LogStart {
 		if from != state.Start {

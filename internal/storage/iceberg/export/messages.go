@@ -24,6 +24,9 @@ type Request struct {
 	Main       datafile.Target  `json:"main"`
 	Side       datafile.Target  `json:"side"`
 	Partitions []Partition      `json:"partitions"` // in the order in which they are read
+
+	// Save, with TopicID alone, asks the table's committer to catch up. An earlier release does nothing.
+	Save bool `json:"save,omitempty"`
 }
 
 // A request above maxPlainRequest is sent with gzip. The JSON of the largest schema alone can fill the relay's 4 MiB.
@@ -69,6 +72,10 @@ type Response struct {
 	Partitions []Progress      `json:"partitions"`
 	// Proposal is a schema with the columns for which a partition waits.
 	Proposal *typed.Type `json:"proposal,omitempty"`
+
+	// Saved answers Request.Save. Held says that an open transaction has kept records from the table.
+	Saved bool `json:"saved,omitempty"`
+	Held  bool `json:"held,omitempty"`
 }
 
 // Progress says how far a partition was read. Next is valid even beside an error.
@@ -79,6 +86,8 @@ type Progress struct {
 	End       protocol.Offset  `json:"end"`               // the last stable offset when the request came
 	Skipped   int64            `json:"skipped,omitempty"` // offsets that were deleted before the table had them
 	Lost      int64            `json:"lost,omitempty"`    // offsets that the table has, and the log has truncated
+	Held      bool             `json:"held,omitempty"`    // an open transaction begins at End
+	Final     bool             `json:"final,omitempty"`   // End was the log end too, or a mirror's source has the rest
 	Error     string           `json:"error,omitempty"`
 }
 

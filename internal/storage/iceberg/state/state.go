@@ -78,4 +78,7 @@ type Change struct {
 	Directory string // tells a table from an earlier one of the topic that was dropped
 	Version   int64  // 0 if there was no table
 	Next      *Table // with a higher version; nil forgets a dropped table
+
+	// Closing, with ID alone, marks the topic's current Closing as drained, or else ends it.
+	Closing *Closing `json:",omitempty"`
 }
