@@ -1,6 +1,7 @@
 package columns
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -47,9 +48,9 @@ func (c *Converter) decode(ctx context.Context, r *Record) (err error) {
 		payload = r.Value
 	}
 	c.row[c.contentAt] = typed.OfInt(int64(s.number))
-	err = c.fillFields(s, p, payload)
+	err = c.fillFields(ctx, s, p, payload)
 	if other, ok := errors.AsType[*typed.OtherMessageError](err); ok {
-		return c.fillFields(s, c.planOfMessage(s, schema.AppendMessage(nil, other.Message)), payload)
+		return c.fillFields(ctx, s, c.planOfMessage(s, schema.AppendMessage(nil, other.Message)), payload)
 	}
 	return err
 }
@@ -61,7 +62,7 @@ func catchPanic(err *error) {
 	}
 }
 
-func (c *Converter) fillFields(s *source, p *plan, payload []byte) error {
+func (c *Converter) fillFields(ctx context.Context, s *source, p *plan, payload []byte) error {
 	if p.refusal != nil {
 		return p.refusal
 	}
@@ -78,22 +79,34 @@ func (c *Converter) fillFields(s *source, p *plan, payload []byte) error {
 	case p.mapping.repeats && p.mapping.cells(fields) > maxCells:
 		return fmt.Errorf("the entries of the value's lists and maps, times their columns, exceed %d", maxCells)
 	case p.needsColumns:
-		c.propose(p)
-		return ErrNeedsColumns
+		return cmp.Or(c.propose(ctx, s, p), ErrNeedsColumns)
 	}
 	return p.mapping.spread(c.row, fields, &c.arena)
 }
 
 // propose leaves out columns that exceed a limit only together with the proposed ones, which may never be committed.
 // A later Converter decides about their record.
-func (c *Converter) propose(p *plan) {
+func (c *Converter) propose(ctx context.Context, s *source, p *plan) error {
 	if p.proposed {
-		return
+		return nil
+	}
+	value := p.reader.Type()
+	var former map[fieldName][]string
+	if !p.whole {
+		var err error
+		if former, err = c.sources.schemas.formerNames(ctx, s.version, value); err != nil {
+			return fmt.Errorf("cannot read the versions before schema %d: %w", s.number, err)
+		}
 	}
 	p.proposed = true
-	if e, err := evolve(c.proposal, p.reader.Type()); err == nil {
+	e, err := evolve(c.proposal, withFormerNames(value, former))
+	if err != nil { // perhaps only the former names exceed a limit
+		e, err = evolve(c.proposal, withFormerNames(value, nil))
+	}
+	if err == nil {
 		c.proposal = e.schema
 	}
+	return nil
 }
 
 // planOf returns the plan for the bytes after a schema id, and the bytes after any message indexes.
@@ -146,7 +159,7 @@ func newPlan(table typed.Type, codec schema.Codec, indexes []byte) (*plan, error
 	if err != nil {
 		return nil, err
 	}
-	e, err := evolve(table, reader.Type())
+	e, err := evolve(table, withFormerNames(reader.Type(), nil)) // a column keeps every name that it has matched
 	if err != nil {
 		return nil, err
 	}

@@ -73,7 +73,7 @@ func (e *evolution) place(parent *typed.Type, fields []typed.Field) []int {
 		}
 		c := &parent.Fields[positions[i]]
 		for rank, identity := range f.Identities {
-			// A new column is no sibling of one that another field uses, even if it has that field's former number.
+			// A new column is no sibling of one that another field uses, even if it has that field's name as an alias.
 			if owners[identity] == nil || added && (rank == 0 || !slices.ContainsFunc(owners[identity], inUse)) {
 				c.Identities, e.changed = append(c.Identities, identity), true
 				owners.add(positions[i], identity)

@@ -41,6 +41,7 @@ type use struct {
 
 type parsed struct {
 	number  int32
+	version api.SubjectVersion
 	codec   schema.Codec
 	indexed indexed // nil unless message indexes follow the id, as in Protobuf
 	size    int
@@ -109,6 +110,7 @@ func (s *Schemas) fetch(ctx context.Context, u use, last parsed, timeout time.Du
 
 func (s *Schemas) parse(ctx context.Context, version api.Schema) (parsed, error) {
 	p := parsed{number: *version.ID, guid: version.GUID, registeredMs: version.TimestampMs}
+	p.version = api.SubjectVersion{Subject: version.Subject, Version: version.Version}
 	source, err := s.registry.Source(ctx, version)
 	if err == nil {
 		p.codec, err = format.Parse(source)

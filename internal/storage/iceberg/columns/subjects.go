@@ -50,7 +50,11 @@ func (s *Schemas) find(ctx context.Context, topic string, id schema.ID) (api.Sch
 			*version.ID, url.QueryEscape(api.JoinSubject(api.ContextOf(version.Subject), "")))
 		err = s.registry.Do(ctx, http.MethodGet, target, nil, &subjects)
 		title := titleOf(version)
-		found = slices.ContainsFunc(subjects, func(subject string) bool { return s.belongs(topic, subject, title) })
+		ours := slices.IndexFunc(subjects, func(subject string) bool { return s.belongs(topic, subject, title) })
+		found = ours >= 0
+		if found && !s.belongs(topic, version.Subject, title) { // the history that counts is that of the topic's subject
+			version, err = s.registry.ByID(ctx, id, subjects[ours])
+		}
 	}
 	switch {
 	case api.CodeOf(err) == api.SchemaNotFound, err == nil && !found:
