@@ -7,14 +7,14 @@ import "github.com/twmb/franz-go/pkg/kmsg"
 // object has. It needs AlterConfigs on the topic, like a change of the policy.
 const DeleteCompactedTag = 10_000
 
-// SkipTableTag is an empty tagged field of a DeleteRecords or DeleteTopics request. With it, the deletion does not
-// wait until the topic's Iceberg table has the records.
+// SkipTableTag is an empty tagged field of a DeleteTopics request, or of a partition in a DeleteRecords request.
+// With it, the deletion does not wait until the topic's Iceberg table has the records.
 const SkipTableTag = 10_001
 
 // DeleteRefusalTag, of a partition in a DeleteRecords response, has the text of a POLICY_VIOLATION.
 const DeleteRefusalTag = 10_000
 
-// SkipsTable reports whether the tags of a request have SkipTableTag.
+// SkipsTable reports whether tags have SkipTableTag.
 func SkipsTable(tags *kmsg.Tags) (found bool) {
 	tags.Each(func(tag uint32, _ []byte) { found = found || tag == SkipTableTag })
 	return found

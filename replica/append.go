@@ -88,7 +88,9 @@ func (p *Partition) DeleteCompactedRecords(before protocol.Offset) (low protocol
 }
 
 // DeleteRecordsWith is DeleteRecords without some of its checks.
-func (p *Partition) DeleteRecordsWith(before protocol.Offset, o protocol.DeleteOverrides) (low protocol.Offset, err error) {
+func (p *Partition) DeleteRecordsWith(
+	before protocol.Offset, o protocol.DeleteOverrides,
+) (low protocol.Offset, err error) {
 	held, end := p.awaitsDeletion()
 	if _, err := p.leads(protocol.NoLeaderEpoch); err != nil && held == nil {
 		return 0, err

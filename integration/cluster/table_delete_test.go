@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
+	"ottla/controller/record"
 	"ottla/internal/admin"
 	"ottla/internal/mirror/api"
 	"ottla/log/vfs"
@@ -178,6 +179,24 @@ func TestDeletingAMirrorWithItsTopicsCommitsTheirTables(t *testing.T) {
 		m.awaitCaughtUp()
 		_, err := m.askNode(0, api.Request{Op: api.Delete, DeleteTopics: true})
 		r.check(err)
+		r.expectValues("t", "a", "b")
+	})
+}
+
+func TestADeletionCommitsTheTableBeforeTheUpgradeIsFinalized(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := prepareTableRig(t, 1, commitInterval, noCommits)
+		formatAtLevel(t, r.disk, "/data0", record.LevelOfTables)
+		r.startVoters()
+		r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue)
+		r.flush("t")
+		cl := r.all.client(t, kgo.TransactionalID("x"), kgo.TransactionTimeout(10*time.Minute))
+		r.check(cl.BeginTransaction())
+		r.check(cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("a")}).FirstErr())
+		r.expectTableRefusal(r.deleteTopic())
+		r.check(cl.EndTransaction(t.Context(), kgo.TryCommit))
+		r.writeValues("t", 0, "b")
+		r.check(r.deleteTopic())
 		r.expectValues("t", "a", "b")
 	})
 }

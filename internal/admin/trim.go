@@ -133,14 +133,14 @@ func trim(ctx context.Context, cl *kgo.Client, topic string, plan []PartitionTri
 	}
 	req := kmsg.NewPtrDeleteRecordsRequest()
 	req.TimeoutMillis = int32(trimTimeout.Milliseconds())
-	if o.SkipTable {
-		req.UnknownTags.Set(protocol.SkipTableTag, []byte{})
-	}
 	req.Topics = []kmsg.DeleteRecordsRequestTopic{{Topic: topic}}
 	for _, p := range plan {
 		wanted := kmsg.DeleteRecordsRequestTopicPartition{Partition: p.Partition, Offset: p.NewStart}
 		if o.AcceptLoss {
 			wanted.UnknownTags.Set(protocol.DeleteCompactedTag, []byte{})
+		}
+		if o.SkipTable {
+			wanted.UnknownTags.Set(protocol.SkipTableTag, []byte{})
 		}
 		req.Topics[0].Partitions = append(req.Topics[0].Partitions, wanted)
 	}

@@ -35,7 +35,6 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 	var waits []*pendingDeletion
 	var toLeaders forwarding
 	behind := map[protocol.TopicID][]*pendingDeletion{} // those of waits that a table has refused
-	skipTable := protocol.SkipsTable(&req.UnknownTags)
 	fail := func(p *in, err error) out {
 		o := kmsg.NewDeleteRecordsResponseTopicPartition()
 		o.Partition = p.Partition
@@ -59,7 +58,7 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		case p.Offset < -1:
 			return o, kerr.OffsetOutOfRange
 		}
-		overrides := protocol.DeleteOverrides{AcceptLoss: acceptsLoss(p), SkipTable: skipTable}
+		overrides := protocol.DeleteOverrides{AcceptLoss: acceptsLoss(p), SkipTable: protocol.SkipsTable(&p.UnknownTags)}
 		if overrides.AcceptLoss && !r.mayTopic(protocol.OpAlterConfigs, t.Name) {
 			return o, kerr.TopicAuthorizationFailed
 		}
