@@ -196,7 +196,8 @@ diskless: build
 	$(GO) test -v -vet=off -count=1 -timeout 20m -p 1 -parallel 4 -tags clients,franzgo,storage \
 		./integration/franzgo ./integration/clients ./integration/storage -run Diskless $(DISKLESS)
 
-# Iceberg tables of real processes, read by pyiceberg, DuckDB and Spark (needs SeaweedFS, Java, Maven and python3-venv).
+# Iceberg tables of real processes, read by pyiceberg, DuckDB, ClickHouse and Spark (needs SeaweedFS, Java, Maven and
+# python3-venv).
 # TABLES='-run TestTables/avro -readers duckdb' chooses cases, and leaves out Spark.
 tables: build
 	$(GO) test -v -vet=off -count=1 -timeout 20m -parallel 3 -tags tables ./integration/tables $(TABLES)

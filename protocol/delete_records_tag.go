@@ -1,7 +1,5 @@
 package protocol
 
-import "github.com/twmb/franz-go/pkg/kmsg"
-
 // DeleteCompactedTag is an empty tagged field of a partition in a DeleteRecords request. With it, the leader deletes
 // records even if the topic's cleanup.policy lacks delete, or if that aborts a transaction whose outcome only a lost
 // object has. It needs AlterConfigs on the topic, like a change of the policy.
@@ -15,7 +13,7 @@ const SkipTableTag = 10_001
 const DeleteRefusalTag = 10_000
 
 // SkipsTable reports whether tags have SkipTableTag.
-func SkipsTable(tags *kmsg.Tags) (found bool) {
+func SkipsTable(tags interface{ Each(func(uint32, []byte)) }) (found bool) {
 	tags.Each(func(tag uint32, _ []byte) { found = found || tag == SkipTableTag })
 	return found
 }

@@ -36,9 +36,18 @@ func (o *observer) Hold(l *log.Log) log.Hold {
 // HeldFrom returns the first offset that the topic's table still needs, or log.NotHeld.
 func (p *Partition) HeldFrom() protocol.Offset { return p.log.HeldFrom() }
 
+// tableBehindError refuses the deletion of records that a table lacks. The handlers repeat that with Before.
+type tableBehindError struct {
+	error
+	before protocol.Offset
+}
+
+func (e *tableBehindError) Before() protocol.Offset { return e.before }
+func (e *tableBehindError) Unwrap() error           { return e.error }
+
 func (p *Partition) tableBehind(before protocol.Offset) error {
 	tp := p.log.TopicPartition()
-	return &state.BehindError{Before: before, Err: protocol.Errorf(kerr.PolicyViolation,
+	return &tableBehindError{before: before, error: protocol.Errorf(kerr.PolicyViolation,
 		"the Iceberg table lacks records of %s below offset %d, because it is behind or a transaction is open; see "+
 			"`ottla storage status %s`. To give those records up, set the topic's %s to disabled",
 		tp, before, tp.Topic, config.IcebergMode)}

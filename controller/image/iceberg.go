@@ -94,3 +94,6 @@ func (d *Delta) addTables(old, next *Image, ids iter.Seq[protocol.TopicID]) {
 	slices.SortFunc(d.Tables, func(a, b protocol.TopicID) int { return bytes.Compare(a[:], b[:]) })
 	d.Tables = slices.Compact(d.Tables)
 }
+
+// TablesKeepLegacyNames reports whether earlier releases must still be able to read the names of metadata files.
+func (i *Image) TablesKeepLegacyNames() bool { return i.MetadataLevel() < record.LevelOfCustody }

@@ -2,11 +2,15 @@ package image
 
 import (
 	"fmt"
+	"time"
 
 	"ottla/controller/record"
 	"ottla/internal/storage/iceberg/state"
 	"ottla/protocol"
 )
+
+// TableClosingTime is how long a deletion waits for a state.Closing to drain.
+const TableClosingTime = 10 * time.Second
 
 // closingName is an internal config of a topic, from record.LevelOfCustody on.
 const closingName, closingFormat = "table.closing", "%d %t"

@@ -10,7 +10,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/internal/admin"
 	"ottla/internal/storage/bucket"
+	"ottla/internal/storage/iceberg/table"
 	"ottla/internal/storage/restore"
 	"ottla/internal/storage/status"
 	"ottla/protocol/config"
@@ -163,6 +165,7 @@ func TestATableMissesNoRecordAfterUncleanElections(t *testing.T) {
 		}
 		r.writeValues("t", 0, "0")
 		closeNode(t, r.nodes[4].Node)
+		time.Sleep(time.Second) // until no broker lists it
 		r.flush("t")
 		r.setMode("t", config.TableDisabled)
 		r.writeValues("t", 0, "1a", "2a")
@@ -177,6 +180,46 @@ func TestATableMissesNoRecordAfterUncleanElections(t *testing.T) {
 		time.Sleep(15 * time.Second)
 		if tables, _ := r.status(); tables["t"].Rewound != 1 || tables["t"].Rows != 4 {
 			t.Errorf("the status is %+v", tables)
+		}
+	})
+}
+
+func TestARestoredClusterReportsATableThatItsMetadataPredates(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTableRig(t, 1)
+		r.createTopic("known", 1, config.IcebergMode, config.TableKeyValue)
+		r.flush("known")
+		r.askAll(status.Request{Op: status.FlushJournal})
+		r.createTopic("late", 1, config.IcebergMode, config.TableKeyValue)
+		r.flush("late")
+		tables, _ := r.status()
+		synctest.Wait()
+		r.disk = r.disk.CrashClone(nil, 0)
+		closeNode(t, r.nodes[0].Node)
+
+		restored := r.nodeConfig(0)
+		restored.Data = "/restored"
+		_, err := restore.Run(t.Context(), restore.Options{
+			Bucket: r.store().Bucket, URL: tableStoreURL, FS: r.disk, Data: restored.Data, NodeID: 1,
+			Secret: testSecret, Logger: quiet, Waiting: func(time.Duration) {},
+		})
+		r.check(err)
+		r.start(0, restored)
+		reported := func() (messages string) {
+			time.Sleep(3 * time.Minute)
+			for _, f := range r.awaitHealthy(0) {
+				if f.Kind == admin.KindTableForgotten {
+					messages += f.Message
+				}
+			}
+			return messages
+		}
+		if got := reported(); !strings.Contains(got, tables["late"].Location) || strings.Contains(got, "/known") {
+			t.Fatalf("health says %q", got)
+		}
+		r.check(table.Purge(t.Context(), r.store(), strings.TrimPrefix(tables["late"].Location, tableStoreURL+"/")))
+		if got := reported(); got != "" {
+			t.Fatalf("without the directory, health says %q", got)
 		}
 	})
 }

@@ -1,5 +1,5 @@
-// Package lake installs and runs real readers of Iceberg tables: pyiceberg, DuckDB and Spark. They stay in the
-// user's cache directory. Python 3 with venv must be installed, and for Spark also Java 17 and Maven.
+// Package lake installs and runs real readers of Iceberg tables: pyiceberg, DuckDB, ClickHouse and Spark. They stay
+// in the user's cache directory. Python 3 with venv must be installed, and for Spark also Java 17 and Maven.
 package lake
 
 import (
@@ -26,6 +26,11 @@ func Python(ctx context.Context) (string, error) {
 	return install(ctx, "lake", "--only-binary=:all:", "pyiceberg[pyarrow]==0.12.0", "pyarrow==27.0.0", "pytz==2026.6",
 		"duckdb"+duckDB, "duckdb-extension-iceberg"+duckDB, "duckdb-extension-avro"+duckDB,
 		"duckdb-extension-httpfs"+duckDB, "fastavro==1.14.0", "protobuf==7.37.1", "grpcio-tools==1.86.1")
+}
+
+// ClickHouse returns a Python with chdb, which is ClickHouse as a library.
+func ClickHouse(ctx context.Context) (string, error) {
+	return install(ctx, "chdb", "--only-binary=:all:", "chdb==4.6.0", "chdb-core==26.11.1", "pyarrow==27.0.0")
 }
 
 // Spark returns a command that runs Python with args. A Spark session in it runs locally, listens only on loopback,

@@ -57,9 +57,17 @@ type Program struct {
 	responses *json.Decoder
 }
 
-// StartReader starts "pyiceberg", "duckdb" or "spark", which answer a Query with a Result.
+// StartReader starts "pyiceberg", "duckdb", "spark" or "clickhouse", which answer a Query with a Result. ClickHouse
+// has one type for strings and binaries, and returns both as binaries.
 func StartReader(t testing.TB, name string) *Program {
 	t.Helper()
+	if name == "clickhouse" {
+		python, err := ClickHouse(t.Context())
+		if err != nil {
+			t.Fatal(err)
+		}
+		return start(t, name, Command(t.Context(), t.TempDir(), python, "-c", readerScript, name))
+	}
 	if name != "spark" {
 		return StartPython(t, name, "-c", readerScript, name)
 	}

@@ -1,4 +1,4 @@
-"""reader.py pyiceberg|duckdb|spark: answers each line of JSON, a lake.Query, with a line that is a lake.Result."""
+"""reader.py pyiceberg|duckdb|spark|clickhouse: answers each line of JSON, a lake.Query, with a lake.Result."""
 
 import functools
 import importlib.resources
@@ -59,6 +59,26 @@ def duckdb_login(catalog):
         user, password = catalog["credential"].split(":", 1)
         return f"CLIENT_ID '{user}', CLIENT_SECRET '{password}'"
     return "AUTHORIZATION_TYPE 'none'"
+
+
+def read_clickhouse(query):
+    from chdb.session import Session
+
+    s3, table = query["s3"], query["table"]
+    endpoint = "http://" + s3["address"]
+    with Session() as db:
+        db.query("SET allow_experimental_database_iceberg = 1, output_format_arrow_string_as_string = 0")
+        if catalog := query.get("catalog"):
+            db.query(f"""CREATE DATABASE lake ENGINE = DataLakeCatalog('{catalog["uri"]}') SETTINGS
+                catalog_type = 'rest', warehouse = 'ottla', vended_credentials = 0""")
+            source = f"lake.`{table}`"
+        elif table.startswith("s3://"):
+            url = endpoint + table.removeprefix("s3:/")
+            source = f"icebergS3('{url}', '{s3['access_key']}', '{s3['secret_key']}')"
+        else:
+            source = f"icebergLocal('{table.removeprefix('file://')}')"
+        result = db.query(f"SELECT * FROM {source} WHERE {query.get('filter', 'true')}", "ArrowStream")
+        return pa.ipc.open_stream(result.bytes()).read_all(), {}
 
 
 @functools.cache

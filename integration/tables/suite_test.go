@@ -47,6 +47,7 @@ func TestTables(t *testing.T) {
 		{"json", both, rowsEqualTheDecodedRecords("JSON")},
 		{"backfill", both, backfillReadsTheBucket},
 		{"no-catalog", both, readWithoutACatalog},
+		{"clickhouse", both, clickHouseReadsATable},
 		{"stream", []string{inDirectory}, aStreamSkipsMerges},
 		{"verify", []string{inS3}, verifyFindsDamageWithABrokerDown},
 		{"login", []string{inDirectory}, readWithALogin},

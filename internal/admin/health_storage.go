@@ -35,7 +35,7 @@ var storageKinds = []string{
 	KindJournalDamaged,
 	KindJournalStale, KindTableDamaged, KindTableFailing, KindRetentionWaits, KindTableOverdue, KindTableCatalogFailing,
 	KindTableMaintenanceFailing, KindDeletionFailing, KindSweepBlocked, KindSecretsOmitted, KindObjectsSpared,
-	KindTableSkipped, KindTableRewound, KindTableRejected, KindTableConflict, KindRecordsLost,
+	KindTableSkipped, KindTableRewound, KindTableForgotten, KindTableRejected, KindTableConflict, KindRecordsLost,
 	KindRecordsKept, KindCheckFailing,
 }
 

@@ -18,6 +18,7 @@ const (
 	KindTableMaintenanceFailing = "table_maintenance_failing" // files are not merged or deleted
 	KindTableSkipped            = "table_skipped"             // a notice: records were deleted before a table had them
 	KindTableRewound            = "table_rewound"             // a notice: a table has records that its topic has lost
+	KindTableForgotten          = "table_forgotten"           // a notice: the store has a table that the metadata lacks
 	KindTableRejected           = "table_rejected"            // a notice: a side table has records
 	KindTableConflict           = "table_conflict"            // a notice: a field has a second column
 )
@@ -30,6 +31,11 @@ func (s storageSurvey) addTables(node int32, b *status.Broker) {
 	for i := range b.Tables {
 		s.addTableFailures(node, &b.Tables[i])
 		s.addTableNotices(node, &b.Tables[i])
+	}
+	if len(b.ForgottenTables) > 0 {
+		s.add(storageCause{KindTableForgotten, true, "the store has Iceberg tables that are newer than the restored or " +
+			"recovered metadata, so no catalog lists them", "They may have records that are nowhere else. Read them by " +
+			"their locations, and then move or delete those directories"}, node, Abbreviate(b.ForgottenTables))
 	}
 	for _, p := range b.TablePartitions {
 		switch name := partitionName(p.Topic, p.Partition); {

@@ -35,7 +35,7 @@ func (s *Service) describe(topic string) *status.Broker {
 		b.Garbage, b.Diskless.Sweep = garbage(s.o.Collector.Status()), s.o.Sweeper.Status()
 	}
 	b.Tables, b.TablePartitions = s.o.Tables.Status(topic)
-	b.ClusterTables = img.TableCount()
+	b.ClusterTables, b.ForgottenTables = img.TableCount(), s.o.Tables.Forgotten()
 	for _, p := range s.o.Tier.Status() {
 		if topic != "" && p.Name.Topic != topic {
 			continue

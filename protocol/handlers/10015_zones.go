@@ -16,7 +16,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"ottla/internal/storage/iceberg/state"
 	"ottla/log"
 	"ottla/log/batch"
 	"ottla/protocol"
@@ -86,9 +85,9 @@ func (h *Handlers) answerQuery(ctx context.Context, q *leaderQuery) (found log.T
 		found.LeaderEpoch, found.Offset, err = part.EpochEnd(q.CurrentEpoch, q.Epoch)
 	case kmsg.DeleteRecords:
 		found.Offset, err = part.DeleteRecords(q.Offset)
-		if behind, ok := errors.AsType[*state.BehindError](err); ok {
-			found.Offset = behind.Before
-			h.deleteWhenSaved(ctx, q.Partition.ID, []*pendingDeletion{{part: part, before: behind.Before}},
+		if behind, ok := errors.AsType[tableBehind](err); ok {
+			found.Offset = behind.Before()
+			h.deleteWhenSaved(ctx, q.Partition.ID, []*pendingDeletion{{part: part, before: behind.Before()}},
 				func(_ *pendingDeletion, outcome error) { err = outcome })
 		}
 		if err == nil {

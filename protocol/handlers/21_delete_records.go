@@ -24,7 +24,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
-	"ottla/internal/storage/iceberg/state"
 	"ottla/protocol"
 )
 
@@ -64,8 +63,8 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 		}
 		low, err := deleteWith(part, protocol.Offset(p.Offset), overrides)
 		d := &pendingDeletion{part: part, before: low, overrides: overrides, err: kerr.RequestTimedOut}
-		if refusal, ok := errors.AsType[*state.BehindError](err); ok {
-			d.before, d.behind, low, err = refusal.Before, true, refusal.Before, nil
+		if refusal, ok := errors.AsType[tableBehind](err); ok {
+			d.before, d.behind, low, err = refusal.Before(), true, refusal.Before(), nil
 			behind[t.ID] = append(behind[t.ID], d)
 		}
 		if err == nil {

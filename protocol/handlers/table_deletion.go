@@ -14,7 +14,6 @@ import (
 
 	"ottla/controller/image"
 	"ottla/controller/record"
-	"ottla/internal/storage/iceberg/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
 )
@@ -27,6 +26,13 @@ const (
 // tableSaver is an optional part of Storage. *iceberg.Service documents it as Save.
 type tableSaver interface {
 	SaveTable(ctx context.Context, id protocol.TopicID) (held bool, err error)
+}
+
+// tableBehind is the error of Partition.DeleteRecords for records that a table lacks.
+type tableBehind interface {
+	error
+	// Before is the offset that the deletion has named, or for -1 the high watermark.
+	Before() protocol.Offset
 }
 
 // tableWait ends before a request's timeout, so that the client gets the refusal. A timeout that is too short for
@@ -72,7 +78,7 @@ func (h *Handlers) deleteWhenSaved(
 		}
 		waits = slices.DeleteFunc(waits, func(d *pendingDeletion) bool {
 			_, err := deleteWith(d.part, d.before, d.overrides)
-			if _, behind := errors.AsType[*state.BehindError](err); behind {
+			if _, behind := errors.AsType[tableBehind](err); behind {
 				if !last {
 					return false
 				}
@@ -166,7 +172,7 @@ func (d *tableDeletion) saveTable(ctx context.Context, id protocol.TopicID) erro
 
 // decide asks the controller again while it waits for a state.Closing.
 func (d *tableDeletion) decide(ctx context.Context) {
-	ctx, cancel := context.WithTimeout(ctx, state.ClosingTime)
+	ctx, cancel := context.WithTimeout(ctx, image.TableClosingTime)
 	defer cancel()
 	for open := d.req.Topics; len(open) > 0; {
 		answers := d.ask(open)

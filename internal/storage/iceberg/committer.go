@@ -29,6 +29,7 @@ type committer struct {
 	lock      semaphore // held during a round; it guards the remaining fields
 	directory string    // for the table, while that has not been created
 	dropping  time.Time // of the first attempt to purge the table
+	hasLegacy bool      // files with legacy names may be left
 	told      told
 	sweeper   sweeper
 }
@@ -71,14 +72,15 @@ func (c *committer) run() {
 
 // task is what the operator wants of the table. A change takes effect at once.
 type task struct {
-	mode string
-	drop bool
+	mode        string
+	drop        bool
+	legacyNames bool
 }
 
 func (c *committer) task() task {
 	img := c.s.image.Load()
 	t := img.Table(c.id)
-	return task{modeOf(img, c.id), t != nil && t.Dropped}
+	return task{modeOf(img, c.id), t != nil && t.Dropped, img.TablesKeepLegacyNames()}
 }
 
 // rest waits until the next round is due.

@@ -64,7 +64,7 @@ func (c *committer) followClosing(img *image.Image) {
 	}
 	c.closingSince = closing.Since
 	c.s.running.Go(func() {
-		ctx, cancel := context.WithTimeout(c.ctx, state.ClosingTime+closingGrace)
+		ctx, cancel := context.WithTimeout(c.ctx, image.TableClosingTime+closingGrace)
 		defer cancel()
 		if c.drain(ctx) {
 			c.reportClosing(ctx, state.Closing{Since: closing.Since, Drained: true})

@@ -54,6 +54,7 @@ func (c *committer) round(ctx context.Context) outcome {
 	if err != nil {
 		return outcome{err: err}
 	}
+	c.hasLegacy = c.hasLegacy || table.HasLegacyName(base.Main) || table.HasLegacyName(base.Side)
 	result := c.advance(ctx, img, base)
 	if v := c.loaded.Load(); v != nil {
 		result.err = cmp.Or(result.err, c.tell(ctx, v))

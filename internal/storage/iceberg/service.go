@@ -67,6 +67,8 @@ type Service struct {
 	committers map[protocol.TopicID]*committer
 	requests   map[protocol.BrokerID]semaphore
 	monitoring bool
+	searching  bool     // for forgotten
+	forgotten  []string // directories
 }
 
 // New returns a Service. Close must follow.
@@ -116,10 +118,14 @@ func (s *Service) Apply(img *image.Image, d *image.Delta) {
 		}
 		s.assign(img, id)
 	}
-	if len(d.Configs)+len(d.Topics)+len(d.Brokers) > 0 {
+	if len(d.Configs)+len(d.Topics)+len(d.Brokers) > 0 || d.Features {
 		for id := range s.topics {
 			s.assign(img, id)
 		}
+	}
+	if !s.searching && s.looksForForgotten(img) {
+		s.searching = true
+		s.running.Go(s.watchForgotten)
 	}
 	if len(s.topics) > 0 && !s.monitoring {
 		s.monitoring = true
@@ -214,5 +220,6 @@ func (s *Service) policy() table.Policy {
 	return table.Policy{
 		Retention:    v.Millis("ottla.iceberg.snapshot.retention.ms"),
 		MaxSnapshots: int(v.Int("ottla.iceberg.snapshots.max")), FileBytes: s.o.FileBytes,
+		LegacyNames: s.image.Load().TablesKeepLegacyNames(),
 	}
 }

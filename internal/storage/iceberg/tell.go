@@ -32,12 +32,37 @@ func (c *committer) tell(ctx context.Context, v *version) error {
 	if err := forEachNew(v, c.told.announced, announce); err != nil {
 		return fmt.Errorf("cannot update version-hint.text: %w", err)
 	}
+	if err := c.deleteLegacyFiles(ctx, v); err != nil {
+		return fmt.Errorf("cannot delete the metadata files of an earlier release: %w", err)
+	}
 	if c.s.o.External != nil && !c.faults.catalog.backingOff() {
 		c.s.rounds.without(func() { c.faults.catalog.record(ctx, c.publish(ctx, v, name)) })
 	}
 	if sweep && ctx.Err() == nil && !c.catalogHoldsFiles() {
 		c.startSweep(v)
 	}
+	return nil
+}
+
+// deleteLegacyFiles does not wait for a sweep, because ClickHouse cannot read the directory until they are gone.
+// Readers that use the directory open the announced copies, and those of a catalog get the content from it.
+func (c *committer) deleteLegacyFiles(ctx context.Context, v *version) error {
+	if !c.hasLegacy || table.HasLegacyName(v.Main) || table.HasLegacyName(v.Side) {
+		return nil
+	}
+	if _, err := c.s.o.Owner.Confirm(ctx); err != nil {
+		return err
+	}
+	for _, t := range v.byNamespace() {
+		keys, err := t.LegacyFiles(ctx)
+		if err == nil && len(keys) > 0 {
+			err = c.s.o.Bucket.Delete(ctx, keys)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	c.hasLegacy = false
 	return nil
 }
 

@@ -62,7 +62,13 @@ type storedBatch struct {
 	visible bool
 }
 
-func newWorld(t *testing.T, seed uint64) *world {
+func newWorld(t *testing.T, seed uint64) *world { return newWorldAt(t, seed, record.LevelOfCustody) }
+
+func (w *world) setLevel(level int16) {
+	w.apply(record.Of(&record.FeatureLevel{Name: record.Feature, Level: int32(level)}))
+}
+
+func newWorldAt(t *testing.T, seed uint64, level int16) *world {
 	w := &world{
 		T: t, memory: buckettest.NewMemory(), rng: rand.New(rand.NewPCG(seed, 0)), image: image.Empty(),
 		events: map[string]int{},
@@ -71,6 +77,7 @@ func newWorld(t *testing.T, seed uint64) *world {
 	hook := func(ctx context.Context, _ buckettest.Call) error { return w.hazard(ctx, 10) }
 	w.memory.Before(hook)
 	w.memory.After(hook)
+	w.setLevel(level)
 	w.apply(record.Of(&record.Topic{Name: "t", Id: worldTopic[:]}))
 	for i := range int32(worldSize) {
 		broker := image.Broker{ID: protocol.BrokerID(i), Endpoints: []image.Endpoint{{}}}

@@ -110,6 +110,7 @@ type Broker struct {
 
 	Tables          []Table          `json:"tables,omitempty"`           // that it commits
 	ClusterTables   int              `json:"cluster_tables,omitempty"`   // of all topics and committers
+	ForgottenTables []string         `json:"forgotten_tables,omitempty"` // locations that the metadata lacks
 	TablePartitions []TablePartition `json:"table_partitions,omitempty"` // that it leads
 
 	// Safeguards are the settings in force that decide which records the broker keeps.

@@ -120,7 +120,7 @@ func (c *call) checkOwner() error {
 
 // send answers with a metadata file. After an error it has written nothing.
 func (c *call) send(file state.Object) error {
-	location := table.Store{URL: c.o.Store.URL}.Location(file.Key)
+	location := table.Store{URL: c.o.Store.URL}.Location(c.publicKey(file))
 	etag := fmt.Sprintf(`"%.16x"`, sha256.Sum256([]byte(location)))
 	if strings.Contains(c.r.Header.Get("If-None-Match"), etag) {
 		c.w.Header().Set("ETag", etag)
@@ -148,6 +148,17 @@ func (c *call) send(file state.Object) error {
 	_ = http.NewResponseController(c.w).SetWriteDeadline(time.Now().Add(requestTimeout))
 	_, _ = (&net.Buffers{head, metadata, {'}'}}).WriteTo(c.w)
 	return nil
+}
+
+// publicKey prefers the announced copy of a file with a legacy name, which ClickHouse would refuse. Just after a
+// commit there is none yet.
+func (c *call) publicKey(file state.Object) string {
+	if table.HasLegacyName(file) {
+		if key := table.AnnouncedKey(file); c.o.Bucket.Get(c.r.Context(), key, 0, make([]byte, 1)) == nil {
+			return key
+		}
+	}
+	return file.Key
 }
 
 func (c *call) read(file state.Object) ([]byte, error) {

@@ -30,7 +30,7 @@ func (t *Table) Announce(ctx context.Context) error {
 // content returns the bytes of the metadata file. It has to read them only if another release wrote them differently.
 func (t *Table) content(ctx context.Context) ([]byte, error) {
 	content, err := json.Marshal(&t.metadata)
-	if err != nil || t.metadataObject(t.version, content) == t.object {
+	if err != nil || t.metadataObject(t.version, content, HasLegacyName(t.object)) == t.object {
 		return content, err
 	}
 	return t.store.ReadVerified(ctx, t.object)
@@ -85,9 +85,35 @@ func Newer(ctx context.Context, store Store, directory string, version int64) (*
 		return nil, err
 	}
 	// The hash of the copy leads to the original, among those of abandoned attempts.
-	newer, err := Load(ctx, store, t.metadataObject(a.version, content))
+	newer, err := Load(ctx, store, t.metadataObject(a.version, content, false))
+	if errors.Is(err, bucket.ErrNotFound) {
+		var legacyErr error
+		if newer, legacyErr = Load(ctx, store, t.metadataObject(a.version, content, true)); !Damaged(legacyErr) {
+			err = legacyErr
+		}
+	}
 	if errors.Is(err, bucket.ErrNotFound) {
 		return nil, fmt.Errorf("read %s: %w, or one that it needs is missing: %w", a.latest.Key, ErrCorrupt, err)
 	}
 	return newer, err
+}
+
+// Announced returns the directories below prefix that have a version for readers without a catalog.
+func Announced(ctx context.Context, store Store, prefix string) (directories []string, err error) {
+	err = store.Bucket.List(ctx, prefix, func(info bucket.Info) error {
+		if directory, relative := split(info.Key); relative == hintName {
+			directories = append(directories, directory)
+		}
+		return nil
+	})
+	return directories, err
+}
+
+// IsAnnounced reports whether a directory is still one of Announced.
+func IsAnnounced(ctx context.Context, store Store, directory string) (bool, error) {
+	err := store.Bucket.Get(ctx, New(store, directory).key(hintName), 0, make([]byte, 1))
+	if errors.Is(err, bucket.ErrNotFound) {
+		return false, nil
+	}
+	return err == nil, err
 }

@@ -8,7 +8,7 @@
 //	data/oVERSION-sSCHEMA-RANDOM.parquet
 //	metadata/oVERSION-KIND-dDUE-sSCHEMA-HASH.avro   a manifest; see label
 //	metadata/oVERSION-list-SIZE-HASH.avro           a manifest list
-//	metadata/oVERSION-HASH.metadata.json
+//	metadata/VERSION-HASH.metadata.json             oVERSION-HASH under Policy.LegacyNames
 //	metadata/vVERSION.metadata.json                 its announced copy
 //	metadata/version-hint.text
 //

@@ -11,7 +11,8 @@ const (
 	dataPattern      = "data/o%d-s%d-%16s.parquet"
 	manifestPattern  = "metadata/o%d-%c-d%d-s%d-%16s.avro"
 	listPattern      = "metadata/o%d-list-%d-%16s.avro"
-	metadataPattern  = "metadata/o%d-%16s.metadata.json"
+	metadataPattern  = "metadata/%05d-%16s.metadata.json"
+	legacyPattern    = "metadata/o%d-%16s.metadata.json" // see Policy.LegacyNames
 	announcedPattern = "metadata/v%d.metadata.json"
 	hintName         = "metadata/version-hint.text"
 )
@@ -20,6 +21,7 @@ const (
 type name struct {
 	pattern  string
 	version  int64
+	legacy   bool  // a metadata file with a name of legacyPattern
 	schemaID int32 // of a data file
 	size     int64 // of a manifest list
 	label    label // of a manifest
@@ -42,10 +44,15 @@ func parseName(key string) name {
 		_, err := fmt.Sscanf(relative+"/", pattern+"/", parts...) // the slash anchors the end
 		return err == nil && n.version >= 0 && strings.Trim(hash, "0123456789abcdef") == ""
 	}
+	if matches(legacyPattern, &n.version, &hash) {
+		return name{pattern: metadataPattern, version: n.version, legacy: true}
+	}
+	if matches(strings.Replace(metadataPattern, "%05d", "%d", 1), &n.version, &hash) { // a width limits a scan
+		return name{pattern: metadataPattern, version: n.version}
+	}
 	if matches(dataPattern, &n.version, &n.schemaID, &hash) ||
 		matches(manifestPattern, &n.version, &n.label.kind, &n.label.dueMs, &n.label.schemaID, &hash) ||
 		matches(listPattern, &n.version, &n.size, &hash) ||
-		matches(metadataPattern, &n.version, &hash) ||
 		matches(announcedPattern, &n.version) ||
 		matches(hintName) {
 		return n

@@ -34,6 +34,8 @@ type Policy struct {
 	Retention    time.Duration // of a snapshot, from when it was replaced
 	MaxSnapshots int           // the current snapshot always stays
 	FileBytes    int64         // the most that is merged into one file
+	// LegacyNames keeps the names of metadata files that earlier releases need, while a cluster can roll back.
+	LegacyNames bool
 }
 
 // Next uploads the next version. Readers see nothing of it, so the caller may abandon it.
@@ -49,8 +51,11 @@ func (t *Table) Next(ctx context.Context, c Change) (*Table, error) {
 	return next, nil
 }
 
-// Due reports whether a change without files would expire snapshots or follow a moved store.
-func (t *Table) Due(now time.Time, p Policy) bool { return t.moved() || t.expired(now, p) > 0 }
+// Due reports whether a change without files would expire snapshots, follow a moved store or replace a
+// legacy name.
+func (t *Table) Due(now time.Time, p Policy) bool {
+	return t.moved() || t.expired(now, p) > 0 || !p.LegacyNames && HasLegacyName(t.object)
+}
 
 func (t *Table) check(c Change) error {
 	switch {
@@ -94,17 +99,26 @@ func (t *Table) apply(ctx context.Context, c Change) error {
 	m.LastUpdatedMs = max(m.LastUpdatedMs, updatedMs)
 	t.dropSnapshots(t.expired(c.Now, c.Policy))
 	t.dropUnusedSchemas()
+	if !c.Policy.LegacyNames {
+		m.MetadataLog = slices.DeleteFunc(m.MetadataLog, func(e MetadataLogEntry) bool {
+			return parseName(e.MetadataFile).legacy
+		})
+	}
 
 	content, err := json.Marshal(m)
 	if err != nil {
 		return err
 	}
-	t.object = t.metadataObject(t.version, content)
+	t.object = t.metadataObject(t.version, content, c.Policy.LegacyNames)
 	return bucket.PutBytes(ctx, t.store.Bucket, t.object.Key, content)
 }
 
-func (t *Table) metadataObject(version int64, content []byte) state.Object {
-	return state.Object{Key: t.key(metadataPattern, version, hashOf(content)), Size: int64(len(content))}
+func (t *Table) metadataObject(version int64, content []byte, legacy bool) state.Object {
+	pattern := metadataPattern
+	if legacy {
+		pattern = legacyPattern
+	}
+	return state.Object{Key: t.key(pattern, version, hashOf(content)), Size: int64(len(content))}
 }
 
 func (t *Table) addSnapshots(ctx context.Context, c Change) error {
