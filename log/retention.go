@@ -193,10 +193,11 @@ func (r retention) expired(segs []*segment.Segment, c *Config, heldFrom protocol
 				return 0, err
 			}
 			if now-newest > c.RetentionMs {
-				if newest, err = r.lastWrite(s, i+1 == len(segs)); err != nil {
+				recent, err := r.hasUnstampedSince(s, i+1 == len(segs), now-c.RetentionMs)
+				if err != nil {
 					return 0, err
 				}
-				drop = now-newest > c.RetentionMs
+				drop = !recent
 			}
 		}
 		if bySize {
@@ -229,23 +230,23 @@ func (r retention) newest(s *segment.Segment) (int64, error) {
 	return s.ModifiedMs(), nil
 }
 
-// lastWrite returns when s was last written if it ends in records without a timestamp, and otherwise 0. Such records
-// may be much newer than both the segment's timestamps and its creation.
-func (r retention) lastWrite(s *segment.Segment, active bool) (int64, error) {
+// hasUnstampedSince reports whether s ends in records without a timestamp, and was written at sinceMs or later. Such
+// records may be much newer than both the segment's timestamps and its creation. An older segment is not read, so one
+// that cannot be read expires in the end.
+func (r retention) hasUnstampedSince(s *segment.Segment, active bool, sinceMs int64) (bool, error) {
+	if active {
+		info, err := r.log.dir().fs.Stat(s.Name())
+		if err != nil || info.ModTime().UnixMilli() < sinceMs {
+			return false, err
+		}
+	} else if s.ModifiedMs() < sinceMs {
+		return false, nil
+	}
 	unstamped, err := s.EndsWithoutTimestamp()
-	switch {
-	case r.log.corruption.segmentOf(err) == s: // corruption must not stop retention
-		return 0, nil
-	case err != nil || !unstamped:
-		return 0, err
-	case !active:
-		return s.ModifiedMs(), nil
+	if r.log.corruption.segmentOf(err) == s { // corruption must not stop retention
+		return false, nil
 	}
-	info, err := r.log.dir().fs.Stat(s.Name())
-	if err != nil {
-		return 0, err
-	}
-	return info.ModTime().UnixMilli(), nil
+	return unstamped, err
 }
 
 // startAfter moves the log start offset past the first n of the segments that were looked at when the log

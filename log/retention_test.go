@@ -204,3 +204,21 @@ func TestRecordsWithoutATimestampAgeFromTheLastWrite(t *testing.T) {
 		})
 	}
 }
+
+func TestAnUnreadableSegmentExpires(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		disk, c := vfs.NewFaulty(vfs.NewMem()), DefaultConfig()
+		c.RetentionMs, c.SegmentBytes = 1000, 100
+		l := openLog(t, openStore(t, disk), c, NopObserver{})
+		for range 3 {
+			mustAppend(t, l, records(old, "a"), 0)
+		}
+		mustFlush(t, l)
+		time.Sleep(2 * time.Second)
+		disk.Set(vfs.Rule{Ops: vfs.OpOpen | vfs.OpRead, Err: syscall.EIO})
+		defer disk.Set()
+		if n, err := (retention{l}).expired(*l.segments.Load(), l.config.Load(), NotHeld); n != 3 || err != nil {
+			t.Errorf("%d segments have expired: %v", n, err)
+		}
+	})
+}
