@@ -42,8 +42,8 @@ type message struct {
 // same offsets. The result for a message does not depend on its neighbours. It keeps the codec and the timestamp
 // type, and has no producer and no leader epoch. Records of format 0 get protocol.NoTimestamp.
 //
-// data is a sequence of messages and batches, as in a fetch response. Batches pass unchecked. If there is no whole
-// message, data itself is returned. Otherwise an incomplete last entry is left out.
+// data is a sequence of messages and batches, as in a fetch response. Batches pass unchecked. If there is no message,
+// data itself is returned. Otherwise an incomplete last entry is left out.
 //
 // With an error, the result has what precedes the faulty message. Errors: CORRUPT_MESSAGE, INVALID_RECORD,
 // UNSUPPORTED_COMPRESSION_TYPE, and MESSAGE_TOO_LARGE for a wrapper of more than maxDecompressed bytes.
@@ -54,6 +54,9 @@ func Upconvert(data []byte, maxDecompressed int) ([]byte, error) {
 		size := entrySize(data[at:])
 		legacy := data[at+magicAt] < magicV2
 		if size > int64(len(data)-at) {
+			if legacy {
+				data = data[:at] // it would look like a corrupt batch
+			}
 			break
 		}
 		if !legacy {

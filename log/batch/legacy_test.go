@@ -88,6 +88,7 @@ func TestUpconvertKeepsOffsetsTimesAndNulls(t *testing.T) {
 		},
 		"batch last":      {slices.Concat(plain, modern), "7@-1:null= | 8@5:null=new |"},
 		"partial message": {slices.Concat(plain, plain[:20]), "7@-1:null= |"},
+		"after a batch":   {slices.Concat(modern, plain[:20]), "8@5:null=new |"},
 		"partial batch":   {slices.Concat(plain, modern[:65]), "7@-1:null= |"},
 	}
 	for _, codec := range []Codec{Gzip, Snappy, LZ4} {

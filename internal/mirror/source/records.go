@@ -7,14 +7,7 @@ const MaxDecompressed = 256 << 20
 
 // Convert returns the records of a fetch response with each message of format 0 or 1 turned into a batch. The last
 // batch may be incomplete. With an error it returns what precedes the faulty message.
-func Convert(records []byte) ([]byte, error) {
-	const magicAt = 16
-	batches, err := batch.Upconvert(records, MaxDecompressed)
-	if len(batches) > magicAt && batches[magicAt] < 2 { // the response has only a part of one message
-		return nil, err
-	}
-	return batches, err
-}
+func Convert(records []byte) ([]byte, error) { return batch.Upconvert(records, MaxDecompressed) }
 
 // Converted reports whether a batch of the source stands for a message of format 0 or 1. The cleaner of Kafka 4
 // makes such batches too.

@@ -19,6 +19,9 @@ const (
 	sampleBudget   = 4 << 20
 	maxSampleBytes = 64 << 10
 	minSampleBytes = 256
+
+	// conversionBytes is about what an uncompressed message of format 0 or 1 grows by when it becomes a batch.
+	conversionBytes = 45
 )
 
 // sample is the oldest records of a partition.
@@ -28,7 +31,9 @@ type sample struct {
 }
 
 // checkRecords reads the start of the partitions that are not mirrored yet. Old formats are found there.
-func (p *planner) checkRecords(ctx context.Context, starts source.Offsets) {
+// It returns the fraction by which the conversion enlarges each sample.
+func (p *planner) checkRecords(ctx context.Context, starts source.Offsets) map[protocol.TopicPartition]float64 {
+	growth := map[protocol.TopicPartition]float64{}
 	requests, names := p.sampleRequests(starts), map[protocol.TopicID]string{}
 	for _, t := range p.topics {
 		names[t.ID] = t.Name
@@ -41,10 +46,12 @@ func (p *planner) checkRecords(ctx context.Context, starts source.Offsets) {
 		}
 		for _, s := range samples {
 			topic := s.partition.Topic
-			old, err := checkSample(s.records)
+			old, grows, err := checkSample(s.records)
 			if old {
+				growth[s.partition] = grows
 				remarks[topic] = []string{"it has messages of format 0 or 1, which are converted at their offsets; " +
-					"uncompressed ones then need about 45 bytes more each"}
+					"uncompressed ones then need about 45 bytes more each, which the size assumes of every record " +
+					"in a partition that begins with such"}
 			}
 			if err != nil && !refused[topic] {
 				refused[topic] = true
@@ -54,6 +61,7 @@ func (p *planner) checkRecords(ctx context.Context, starts source.Offsets) {
 		}
 	}
 	p.warnings.addRemarks(remarks)
+	return growth
 }
 
 func (p *planner) sampleRequests(starts source.Offsets) map[int32]*kmsg.FetchRequest {
@@ -101,11 +109,13 @@ func readSamples(
 	return samples, nil
 }
 
-// checkSample reports whether records begin in an old format, and why the log here would refuse them.
-func checkSample(records []byte) (old bool, err error) {
+// checkSample reports whether records begin in an old format, by what fraction the conversion enlarges them, and why
+// the log here would refuse them.
+func checkSample(records []byte) (old bool, growth float64, err error) {
 	const magicAt = 16
 	old = len(records) > magicAt && records[magicAt] < 2
 	batches, err := source.Convert(records)
+	var size, added int
 	for err == nil && len(batches) >= batch.HeaderSize {
 		var h batch.Header
 		if err = batch.ParseHeader(batches, &h); err != nil || h.Size() > len(batches) {
@@ -117,7 +127,10 @@ func checkSample(records []byte) (old bool, err error) {
 		case h.Attributes.Pointer():
 			err = errors.New("a batch sets an attribute that is reserved for diskless topics")
 		}
-		batches = batches[h.Size():]
+		if old && source.Converted(&h) && h.Attributes.Codec() == batch.None {
+			added += conversionBytes
+		}
+		size, batches = size+h.Size(), batches[h.Size():]
 	}
-	return old, err
+	return old, float64(added) / float64(max(size-added, 1)), err
 }

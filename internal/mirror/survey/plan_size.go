@@ -16,16 +16,19 @@ import (
 func (p *planner) measure(ctx context.Context) {
 	records, starts := p.countRecords(ctx)
 	sizes := p.readSizes(ctx)
-	p.checkRecords(ctx, starts)
+	growth := p.checkRecords(ctx, starts)
 	for _, t := range p.topics {
 		planned := api.PlannedTopic{Name: t.Name, Partitions: int32(len(t.Partitions)), Records: records[t.Name]}
+		room := conversionBytes * planned.Records // the later records may be larger than those of the sample
 		for _, partition := range t.Partitions {
-			size, told := sizes[protocol.TopicPartition{Topic: t.Name, Partition: partition.Partition}]
+			tp := protocol.TopicPartition{Topic: t.Name, Partition: partition.Partition}
+			size, told := sizes[tp]
 			if !told {
 				planned.Bytes = api.Unknown
 				break
 			}
-			planned.Bytes += size
+			added := min(int64(float64(size)*growth[tp]), room)
+			planned.Bytes, room = planned.Bytes+size+added, room-added
 		}
 		p.plan.Topics = append(p.plan.Topics, planned)
 	}

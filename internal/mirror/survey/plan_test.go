@@ -38,11 +38,29 @@ func TestTheSuggestedSettingsTakeEffect(t *testing.T) {
 	}
 }
 
+// message is of format 0, with neither key nor value.
+const message = "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x0e\xa7\xec\x68\x03\x00\x00\xff\xff\xff\xff\xff\xff\xff\xff"
+
+func TestASampleShowsWhatTheConversionAdds(t *testing.T) {
+	records := []byte(strings.Repeat(message, 10))
+	batches, err := batch.Upconvert(records, 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_, growth, err := checkSample(records)
+	if got := float64(len(records)) * (1 + growth) / float64(len(batches)); err != nil || got < 1 || got > 1.2 {
+		t.Errorf("the estimate is %.2f times the size: %v", got, err)
+	}
+	if _, growth, err := checkSample(batches); growth != 0 || err != nil {
+		t.Errorf("batches grow by %.2f: %v", growth, err)
+	}
+}
+
 func TestASampleShowsOldFormatsAndCorruption(t *testing.T) {
 	b := batch.NewBuilder()
 	b.Add(1, nil, []byte("value"))
 	whole := string(b.Build(nil))
-	const message = "\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x00\x0e\xa7\xec\x68\x03\x00\x00\xff\xff\xff\xff\xff\xff\xff\xff"
+	longMessage := message[:11] + "\xff" + message[12:] + strings.Repeat("x", 100)
 	for name, c := range map[string]struct {
 		records     string
 		old, faulty bool
@@ -51,9 +69,10 @@ func TestASampleShowsOldFormatsAndCorruption(t *testing.T) {
 		"corrupt batch":   {whole + strings.Replace(whole, "value", "other", 1), false, true},
 		"message":         {message + whole, true, false},
 		"partial message": {message[:20], true, false},
+		"after a batch":   {whole + longMessage, false, false},
 		"corrupt message": {message[:25] + "\x00", true, true},
 	} {
-		if old, err := checkSample([]byte(c.records)); old != c.old || (err != nil) != c.faulty {
+		if old, _, err := checkSample([]byte(c.records)); old != c.old || (err != nil) != c.faulty {
 			t.Errorf("%s: got %t and %v", name, old, err)
 		}
 	}
