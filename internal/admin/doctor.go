@@ -227,7 +227,7 @@ func diagnoseHealth(findings []Finding, err error, nodes []examined) (all []Diag
 		case f.Kind == KindMirrorFailing: // a notice only for the sake of rolling restarts
 		case f.Kind == KindSweepBlocked, f.Kind == KindSettingsDiffer, f.Kind == KindJournalDamaged && f.Notice,
 			f.Kind == KindSecretsOmitted, f.Kind == KindObjectsSpared, f.Kind == KindDeletionFailing,
-			f.Kind == KindMirrorLagging, f.Kind == KindTableMaintenanceFailing:
+			f.Kind == KindMirrorLagging, f.Kind == KindMirrorMissed, f.Kind == KindTableMaintenanceFailing:
 			status = StatusWarning
 		case f.Notice, f.Kind == KindCopying:
 			status = StatusNotice

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -20,6 +21,7 @@ const (
 	KindMirrorStopped  = "mirror_stopped"  // partitions will not be copied any more
 	KindMirrorDiverged = "mirror_diverged" // the source has got records after the promotion
 	KindMirrorFailing  = "mirror_failing"  // something is not copied; a notice unless that is records
+	KindMirrorMissed   = "mirror_missed"   // a notice, as it lasts as long as the mirror: see api.Mirror.Missed
 	KindMirrorLagging  = "mirror_lagging"  // a notice: see isLagging
 	KindMirrorCopying  = "mirror_copying"  // a notice: it is catching up, as during the first copy
 )
@@ -42,8 +44,10 @@ func MirrorCaveat(findings []Finding) (caveat string) {
 		switch f.Kind {
 		case KindMirrorFailing:
 			return "a mirror is failing"
+		case KindMirrorMissed:
+			caveat = "a mirror may have missed records"
 		case KindMirrorLagging, KindMirrorCopying:
-			caveat = "a mirror is behind its source"
+			caveat = cmp.Or(caveat, "a mirror is behind its source")
 		}
 	}
 	return caveat
@@ -77,6 +81,9 @@ func mirrorFindings(m *api.Mirror) (findings []Finding) {
 	}
 	if lines := problemsOf(m, isPromoted); len(lines) > 0 {
 		add(KindMirrorDiverged, false, "has promoted topics that differ from the source: "+firstOf(lines))
+	}
+	if missed := FindingTexts(m.Missed()); len(missed) > 0 {
+		add(KindMirrorMissed, true, "may have missed records: "+firstOf(missed))
 	}
 	stalled := problemsOf(m, func(t api.Topic) bool { return t.State != state.Promoted && !IsStopped(t) })
 	if idle := time.Duration(m.IdleMs) * time.Millisecond; len(stalled) == 0 && idle >= maxMirrorIdle {

@@ -61,7 +61,8 @@ func (r *request) checkHealth(ctx context.Context, limit int) healthSummary {
 	for _, f := range findings[:len(findings)-h.More] {
 		shown := shownFinding{Tone: "warn", Text: asSentence(admin.PlainText(f.Message))}
 		switch {
-		case f.Notice && f.Kind != admin.KindMirrorFailing && f.Kind != admin.KindMirrorLagging:
+		case f.Notice && f.Kind != admin.KindMirrorFailing && f.Kind != admin.KindMirrorLagging &&
+			f.Kind != admin.KindMirrorMissed:
 			shown.Tone = "info"
 		case slices.Contains(severe, f.Kind):
 			shown.Tone = "bad"

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"ottla/internal/mirror/api"
 	"ottla/internal/mirror/state"
 	"ottla/protocol"
 )
@@ -17,7 +18,7 @@ func (p *partition) warning(now time.Time) notice {
 	case recorded != "":
 		return notice{"recorded", recorded}
 	case now.Sub(p.health.throttledUntil) < grace:
-		return notice{"quota", "a quota of the source slows the copy down"}
+		return notice{"quota", api.QuotaWarning}
 	}
 	return notice{}
 }
