@@ -100,7 +100,7 @@ func startOldSource(t *testing.T) *oldSource {
 	return s
 }
 
-// upgrade raises the format of the topic upgraded. and waits until the broker applies it.
+// upgrade sets the format of the topic upgraded, and waits until the broker applies it.
 func (s *oldSource) upgrade(version string) {
 	s.alterConfigs(upgraded, kadm.AlterConfig{Name: "message.format.version", Value: &version})
 	s.formats[upgraded] = version
@@ -212,6 +212,14 @@ func (s *oldSource) migrateUntilForwarding(c *cluster) {
 	c.refused("message.format.version", "forward", format1)
 	c.mirror("forward", upgraded)
 	s.fill(c.endpoint, upgraded, 1)
+	for _, version := range []string{"0.10.0", "2.8"} {
+		s.upgrade(version)
+		await(s.t, func() error {
+			out, err := c.run("cluster", "health", "--check")
+			reported := err != nil && strings.Contains(fmt.Sprint(out, err), "message.format.version")
+			return unless(reported == (version != "2.8"), "with format %s, health says: %s %v", version, out, err)
+		})
+	}
 	s.expectCopy(c.endpoint)
 }
 

@@ -75,6 +75,7 @@ type reply struct {
 	err                 error
 	start, stable, high protocol.Offset
 	data                []byte
+	converted           bool   // data had old messages
 	invalid             error  // why the source's first message cannot be converted
 	ours                []byte // the copy's last batch, if the comparison needs it
 	pointers            []byte // stand for all of data, once that is uploaded

@@ -8,10 +8,25 @@ package copier
 
 import (
 	"bytes"
+	"errors"
 
 	"ottla/internal/mirror/source"
+	"ottla/internal/mirror/state"
 	"ottla/log/batch"
 )
+
+var errOldFormat = errors.New("the source stores new records in a format from before Kafka 0.11, so forwarded " +
+	"producers fail or write twice: raise the topic's message.format.version there, or undo the forwarding")
+
+// noteFormat finds a source whose format was lowered after forwarding began. The forwarder does not recognize a batch
+// that comes back converted, so its producer sends it again. Messages from before the first catching up prove nothing.
+func (p *partition) noteFormat(r reply, s step) {
+	if p.topic.Phase != state.Forwarding {
+		p.health.oldFormat = false
+	} else if len(s.batches) > 0 {
+		p.health.oldFormat = r.converted && source.Converted(&s.last) && !p.meter.level.IsZero()
+	}
+}
 
 // convert returns a reply whose data has no old messages.
 func convert(q query, r reply) reply {
@@ -23,7 +38,7 @@ func convert(q query, r reply) reply {
 		r.data, r.invalid = nil, err
 		return r
 	}
-	r.data = data
+	r.data, r.converted = data, len(data) > 0 && &data[0] != &r.data[0]
 	if !q.split {
 		return r
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"ottla/internal/mirror/state"
 	"ottla/log/batch"
 	"ottla/protocol"
 )
@@ -104,6 +105,27 @@ func TestACorruptOldMessageIsReportedAndRetried(t *testing.T) {
 	expectText(t, fmt.Sprint(w.p.problem(w.copy.Offsets(), w.now)), "message of format 0 at offset 1")
 	w.serveOld(good)
 	w.expectOffsets(t, 0, 1)
+}
+
+func TestAFormatThatIsLoweredDuringForwardingIsReported(t *testing.T) {
+	w, first := newWorld(1), oldMessage(0, batch.None, nil)
+	w.p.topic.Phase = state.Forwarding
+	expect := func(want error) {
+		t.Helper()
+		if err := w.p.problem(w.copy.Offsets(), w.now); err != want {
+			t.Fatalf("the problem is %v, want %v", err, want)
+		}
+	}
+	w.serveOld(first)
+	expect(nil)
+	w.serveOld(first, oldMessage(1, batch.None, nil))
+	expect(errOldFormat)
+	b := batch.NewBuilder()
+	b.BaseOffset = 2
+	b.Add(0, nil, nil)
+	w.serveOld(b.Build(nil))
+	w.expectOffsets(t, 0, 1, 2)
+	expect(nil)
 }
 
 // rewriteLastBatch has a new leader of the source put other records at the offsets of the last batch.

@@ -206,6 +206,7 @@ func (p *partition) advance(r reply, catchingUp bool, now time.Time) (starved bo
 		p.fail(err, now)
 	} else if s.contact {
 		p.health.failure = nil
+		p.noteFormat(r, s)
 		if p.cursor.end >= p.cursor.sourceEnd {
 			p.meter.level, p.health.completeAt, p.health.decided = now, now, min(r.stable, r.high)
 		}

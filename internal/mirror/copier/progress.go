@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"ottla/internal/mirror/api"
+	"ottla/internal/mirror/state"
 	"ottla/log"
 	"ottla/protocol"
 )
@@ -28,6 +29,7 @@ type health struct {
 	throttledUntil time.Time
 	stop           stopError // decided, and to be submitted
 	unreadable     suspicion // the copy's last batch cannot be read
+	oldFormat      bool      // the latest record came as an old message, during forwarding
 	warning        notice    // the latest loss in this leadership
 
 	completeAt  time.Time // the copy has every tombstone from before; estimated in a new leadership
@@ -102,6 +104,8 @@ func (p *partition) problem(offsets log.Offsets, now time.Time) error {
 		return errSilent
 	case offsets.HighWatermark < p.window.required && long(p.meter.bytes.at):
 		return errUncommitted
+	case h.oldFormat && p.topic.Phase == state.Forwarding:
+		return errOldFormat
 	}
 	return nil
 }
