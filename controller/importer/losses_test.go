@@ -87,12 +87,17 @@ func TestOldMessageFormatsAreConverted(t *testing.T) {
 }
 
 func TestACorruptOldMessageNeedsForce(t *testing.T) {
-	k := newKafka(t)
-	content := messages(0, 5, 1)
-	content[len(content)-1]++
-	k.topic("a", content)
-	k.forced("a-0 is corrupt", "offset 4", "CRC")
-	k.serve(nil).wantOffsets("a", 0, 4)
+	for _, crashed := range []bool{false, true} {
+		k := newKafka(t)
+		content := messages(0, 5, 1)
+		content[len(content)-1]++
+		k.topic("a", content)
+		if crashed {
+			must(t, os.Remove(filepath.Join(k.dir, checkpoint.CleanShutdownName)))
+		}
+		k.forced("a-0 is corrupt", "rest of that segment is missing", "offset 4", "CRC")
+		k.serve(nil).wantOffsets("a", 0, 4)
+	}
 }
 
 func TestMessagesWithoutATimestampKeepTheTimeOfTheirFile(t *testing.T) {

@@ -161,10 +161,14 @@ func (j *job) checkLog(r *replica) {
 		j.lose("partition %s: offsets %d to %d are only in remote storage", r.tp, start, l.base-1)
 	}
 	for _, c := range l.corrupt {
-		if r.dir.crashed && c.limit > r.checkpointed(checkpoint.RecoveryPoints) {
-			continue // not flushed before the crash; recovery truncates it
+		switch {
+		case c.cut: // the node never sees the corruption, so its recovery truncates nothing
+			j.lose("partition %s is corrupt, and the rest of that segment is missing: %v", r.tp, c.err)
+		case r.dir.crashed && c.limit > r.checkpointed(checkpoint.RecoveryPoints):
+			// not flushed before the crash; recovery truncates it
+		default:
+			j.lose("partition %s is corrupt, and may go offline: %v", r.tp, c.err)
 		}
-		j.lose("partition %s is corrupt, and may go offline: %v", r.tp, c.err)
 	}
 	if high := r.checkpointed(checkpoint.HighWatermarks); high > l.end {
 		j.lose("partition %s ends before its high watermark: offsets %d to %d are missing", r.tp, l.end, high-1)

@@ -32,6 +32,7 @@ type logScan struct {
 type corruption struct {
 	err   error
 	limit protocol.Offset // base of the next segment
+	cut   bool            // the segment is converted, which leaves out the rest of it
 }
 
 // segmentFile is a .log file.
@@ -149,7 +150,8 @@ func (l *logScan) scanSegment(ctx context.Context, dir string, f segmentFile) er
 		return nil
 	})
 	if isCorruption(err) {
-		l.corrupt = append(l.corrupt, corruption{err: err, limit: f.limit})
+		_, cut := l.legacy[f.name]
+		l.corrupt = append(l.corrupt, corruption{err: err, limit: f.limit, cut: cut})
 		return nil
 	}
 	return err
