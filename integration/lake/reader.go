@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
+	"path/filepath"
 	"sync"
 	"testing"
 	"time"
@@ -66,7 +67,8 @@ func StartReader(t testing.TB, name string) *Program {
 		if err != nil {
 			t.Fatal(err)
 		}
-		return start(t, name, Command(t.Context(), t.TempDir(), python, "-c", readerScript, name))
+		// ClickHouse reads local files only below its working directory, so it gets that of the whole test.
+		return start(t, name, Command(t.Context(), filepath.Dir(t.TempDir()), python, "-c", readerScript, name))
 	}
 	if name != "spark" {
 		return StartPython(t, name, "-c", readerScript, name)
