@@ -24,6 +24,13 @@ const (
 	reportsAreTrue invariant = "ReportsAreTrue"
 	// Once the operator has followed the advice, the cluster takes writes and health is well.
 	adviceWorks invariant = "AdviceWorks"
+	// Each record that either cluster of a migration has acknowledged is at its offset, once: at the source until the
+	// promotion, and here afterwards.
+	oneHistory invariant = "OneHistory"
+	// A queue or a group goes on here where it was at the source, whatever it has done in a rehearsal.
+	positionsMove invariant = "PositionsMove"
+	// A table has each record of its topic once, also if the records or the topic are deleted.
+	tablesAreWhole invariant = "TablesAreWhole"
 	// The set-up succeeds, and so does what a history does to the files.
 	rigWorks invariant = "RigWorks"
 )

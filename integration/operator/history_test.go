@@ -23,11 +23,12 @@ type plan struct {
 	kinds   []topicKind // one for each topic
 	forever bool        // log.retention.ms=-1 is a static setting, and some records are 30 days old
 	steps   []step      // a subset of the table, so that its members meet often
+	without []string    // the names of steps that are left out
 }
 
 func newPlan(seed uint64, without ...string) plan {
 	rng := rand.New(rand.NewPCG(seed, 0))
-	p := plan{seed: seed, nodes: []int{1, 3, 3}[rng.IntN(3)], forever: rng.IntN(4) == 0}
+	p := plan{seed: seed, without: without, nodes: []int{1, 3, 3}[rng.IntN(3)], forever: rng.IntN(4) == 0}
 	p.kinds = []topicKind{tiered, compacted, diskless, []topicKind{plain, tiered}[rng.IntN(2)]}
 	rng.Shuffle(len(p.kinds), func(i, j int) { p.kinds[i], p.kinds[j] = p.kinds[j], p.kinds[i] })
 	for _, s := range steps {
@@ -67,10 +68,34 @@ type site struct {
 	disturbedAt time.Time // the latest start or stop of a node, or loss of an object
 }
 
-// play runs a history inside a bubble. It returns nil if every invariant has held.
-func play(p plan, tr *trace) (failure *violation) {
+func newHistory(p plan, tr *trace) *history {
 	h := &history{plan: p, rng: rand.New(rand.NewPCG(p.seed, 1)), trace: tr, began: time.Now()}
 	h.site = site{network: memnet.New(), properties: maps.Clone(pace), stores: vfs.NewMem(), store: storesDir + "/0"}
+	return h
+}
+
+// play runs a history inside a bubble. It returns nil if every invariant has held.
+func play(p plan, tr *trace) *violation {
+	h := newHistory(p, tr)
+	return h.guard(func() {
+		h.setUp()
+		var last step
+		for i := range 9 + h.rng.IntN(7) {
+			// Each step has its own generator, so that another interleaving changes the later steps less.
+			h.rng = rand.New(rand.NewPCG(p.seed, uint64(2+i)))
+			last = h.nextStep(last)
+			tr.count(last.name)
+			last.run(h, h.someTopic())
+			time.Sleep(pick(h, 0, 0, time.Second, 3*time.Second))
+		}
+		h.rng = rand.New(rand.NewPCG(p.seed, 100))
+		h.finish()
+	})
+}
+
+// guard returns the violation that ends f, if any, and then ends the nodes.
+func (h *history) guard(f func()) (failure *violation) {
+	defer h.end()
 	defer func() {
 		if r := recover(); r != nil {
 			var ok bool
@@ -79,23 +104,15 @@ func play(p plan, tr *trace) (failure *violation) {
 			}
 			failure.report = h.report(failure)
 		}
-		h.crash(h.everyMachine...)
-		time.Sleep(time.Minute) // the bubble must outlast the clients' last back-off
 	}()
-	h.setUp()
-	var last step
-	for i := range 9 + h.rng.IntN(7) {
-		// Each step has its own generator, so that another interleaving changes the later steps less.
-		h.rng = rand.New(rand.NewPCG(p.seed, uint64(2+i)))
-		last = h.nextStep(last)
-		tr.count(last.name)
-		last.run(h, h.someTopic())
-		time.Sleep(pick(h, 0, 0, time.Second, 3*time.Second))
-	}
-	h.rng = rand.New(rand.NewPCG(p.seed, 100))
-	h.finish()
-	tr.add("virtual seconds", int(time.Since(h.began).Seconds()))
+	f()
+	h.trace.add("virtual seconds", int(time.Since(h.began).Seconds()))
 	return nil
+}
+
+func (h *history) end() {
+	h.crash(h.everyMachine...)
+	time.Sleep(time.Minute) // the bubble must outlast the clients' last back-off
 }
 
 func (h *history) setUp() {

@@ -21,6 +21,7 @@ var (
 	shards    = flag.Int("shards", 1, "how many processes play them")
 	shard     = flag.Int("shard", -1, "which of those processes this is")
 	without   = flag.String("without", "", "the names of steps to leave out, with commas between them")
+	kinds     = flag.String("kinds", "store,migration", "the kinds of history that each seed plays")
 	watch     = flag.Bool("watch", false, "print the steps and the nodes' logs as they happen")
 )
 
@@ -33,8 +34,11 @@ func TestHistories(t *testing.T) {
 		runShards(t, counts)
 	} else {
 		for i := max(0, *shard); i < *seedCount; i += *shards {
-			if v := run(t, newPlan(*firstSeed+uint64(i), strings.Split(*without, ",")...), counts); v != nil {
-				t.Error(v.report)
+			p := newPlan(*firstSeed+uint64(i), strings.Split(*without, ",")...)
+			for _, kind := range strings.Split(*kinds, ",") {
+				if v := run(t, kind, p, counts); v != nil {
+					t.Error(v.report)
+				}
 			}
 		}
 	}
@@ -51,7 +55,11 @@ func TestHistories(t *testing.T) {
 }
 
 // run plays one history in a bubble of its own.
-func run(t *testing.T, p plan, counts map[string]int) (v *violation) {
+func run(t *testing.T, kind string, p plan, counts map[string]int) (v *violation) {
+	play := map[string]func(plan, *trace) *violation{"store": play, "migration": playMigration}[kind]
+	if play == nil {
+		t.Fatalf("%q is no kind of history", kind)
+	}
 	tr := &trace{counts: counts}
 	if *watch {
 		tr.live = os.Stdout
@@ -60,7 +68,7 @@ func run(t *testing.T, p plan, counts map[string]int) (v *violation) {
 	hang := time.AfterFunc(10*time.Minute, func() { panic(fmt.Sprintf("seed %d hangs\n%s", p.seed, tr)) })
 	defer hang.Stop()
 	synctest.Test(t, func(*testing.T) { v = play(p, tr) })
-	tr.count("histories")
+	tr.count("histories: " + kind)
 	if v != nil {
 		tr.count("histories that have failed")
 	}
@@ -73,7 +81,7 @@ func runShards(t *testing.T, total map[string]int) {
 	var running sync.WaitGroup
 	for k := range *shards {
 		cmd := exec.Command(os.Args[0], "-test.run=^TestHistories$", "-test.timeout=6h", "-without="+*without,
-			fmt.Sprint("-seed=", *firstSeed), fmt.Sprint("-seeds=", *seedCount),
+			"-kinds="+*kinds, fmt.Sprint("-seed=", *firstSeed), fmt.Sprint("-seeds=", *seedCount),
 			fmt.Sprint("-shards=", *shards), fmt.Sprint("-shard=", k))
 		cmd.Env = append(os.Environ(), "GOGC=off", "GOMEMLIMIT=512MiB", "GOMAXPROCS=1")
 		running.Go(func() {

@@ -51,13 +51,13 @@ func TestPlantedBugsAreFound(t *testing.T) {
 				}
 				played++
 				t.Setenv(variable, string(c.bug))
-				v := run(t, p, counts)
+				v := run(t, "store", p, counts)
 				t.Setenv(variable, "")
 				if v == nil {
 					continue
 				}
 				t.Logf("history %d, seed %d: %s: %s", played, seed, v.invariant, v.detail)
-				if v.invariant == c.offends && run(t, p, counts) == nil {
+				if v.invariant == c.offends && run(t, "store", p, counts) == nil {
 					return
 				}
 			}
