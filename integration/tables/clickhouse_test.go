@@ -10,6 +10,7 @@ import (
 
 // ClickHouse has its own case, because its types cannot be compared with those of the other readers.
 func clickHouseReadsATable(t *testing.T, c *cluster) {
+	c.suite = new(*c.suite) // the other cases keep their readers
 	c.readers = []*lake.Program{lake.StartReader(t, "clickhouse")}
 	c.form(1)
 	c.create("t", 2, keyValueMode, keepForever)
