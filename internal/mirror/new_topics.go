@@ -6,6 +6,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"maps"
 	"slices"
 	"time"
 
@@ -22,23 +23,27 @@ const (
 	maxTopicChecks = 256 // requests that wait for a source
 	// newTopicWait is long enough for the coordinator's next round, which copies a new topic of the source.
 	newTopicWait = 5 * time.Second
+	// creationWait is about how long a source takes to create a topic. The client's next request finds a later one.
+	creationWait = 200 * time.Millisecond
 )
 
 // CheckNewTopics calls done once, with the reason for each topic that must not be created here. If no mirror selects
 // any of the names, it does so before it returns. automatic says that a client has only asked for their metadata.
 func (s *Service) CheckNewTopics(names []string, automatic bool, done func(refused map[string]error)) {
 	v := s.view.Load()
-	var selected []string
+	selecting := map[string]int{} // the number of mirrors, by topic
 	for _, m := range v.sessions {
-		selected = append(selected, m.selects(v.img, names)...)
+		for _, name := range m.selects(v.img, names) {
+			selecting[name]++
+		}
 	}
-	if len(selected) == 0 {
+	if len(selecting) == 0 {
 		done(nil)
 		return
 	}
 	refused := map[string]error{}
 	refuseAll := func(err error) {
-		for _, name := range selected {
+		for name := range selecting {
 			refused[name] = err
 		}
 		done(refused)
@@ -52,7 +57,7 @@ func (s *Service) CheckNewTopics(names []string, automatic bool, done func(refus
 	}
 	if !s.spawn(func() {
 		for _, m := range v.sessions {
-			m.checkNewTopics(m.selects(v.img, names), automatic, refused)
+			m.checkNewTopics(m.selects(v.img, names), automatic, selecting, refused)
 		}
 		<-s.topicChecks
 		done(refused)
@@ -85,8 +90,9 @@ func (m *session) selects(img *image.Image, names []string) (selected []string) 
 // checkNewTopics asks the source about names that the mirror selects, and adds to refused.
 //
 // While the mirror forwards, an automatic creation goes to the source, as it did before the client moved. Otherwise
-// the clients that have not moved would create a second topic of that name there.
-func (m *session) checkNewTopics(names []string, automatic bool, refused map[string]error) {
+// the clients that have not moved would create a second topic of that name there. If several mirrors select
+// the name, nothing tells which source the client came from.
+func (m *session) checkNewTopics(names []string, automatic bool, selecting map[string]int, refused map[string]error) {
 	mirror := m.Image().Mirror(m.link.Mirror.Name)
 	if len(names) == 0 || mirror == nil {
 		return
@@ -97,14 +103,13 @@ func (m *session) checkNewTopics(names []string, automatic bool, refused map[str
 
 	ctx, cancel := context.WithTimeout(m.ctx, sourceTimeout)
 	defer cancel()
-	query := source.Query{Topics: names}
-	cluster, sourceErr := source.Describe(ctx, m.link.Client, mirror.SourceClusterID, query)
+	cluster, sourceErr := source.Describe(ctx, m.link.Client, mirror.SourceClusterID, source.Query{Topics: names})
 	if sourceErr == nil && automatic && forwardsAll { // the first answer has shown that this is the right cluster
-		query.Create = true
-		cluster, sourceErr = source.Describe(ctx, m.link.Client, mirror.SourceClusterID, query)
+		sourceErr = m.createAtSource(ctx, cluster, slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+			return selecting[name] > 1 || !errors.Is(cluster.Topics[name].Err, kerr.UnknownTopicOrPartition)
+		}))
 	}
-	expected := func(name string) bool { return query.Create || cluster.Topics[name].Err == nil }
-	if sourceErr == nil && slices.ContainsFunc(names, expected) {
+	if sourceErr == nil && slices.ContainsFunc(names, func(name string) bool { return cluster.Topics[name].Err == nil }) {
 		m.callAll(ctx, call{NewTopic: true}) // after a failure the regular round finds it
 	}
 	deadline := time.Now().Add(newTopicWait)
@@ -132,6 +137,26 @@ func (m *session) checkNewTopics(names []string, automatic bool, refused map[str
 				"so automatically")
 		}
 	}
+}
+
+// createAtSource lets the source create topics automatically, and updates cluster. The source's first answer is the
+// same whether it creates a topic or not, so this looks again.
+func (m *session) createAtSource(ctx context.Context, cluster *source.Cluster, names []string) error {
+	if len(names) == 0 {
+		return nil
+	}
+	_, err := source.Describe(ctx, m.link.Client, cluster.ID, source.Query{Topics: names, Create: true})
+	if err != nil {
+		return err
+	}
+	if !sleep(ctx, creationWait) {
+		return source.Explain(ctx.Err())
+	}
+	later, err := source.Describe(ctx, m.link.Client, cluster.ID, source.Query{Topics: names})
+	if err == nil {
+		maps.Copy(cluster.Topics, later.Topics)
+	}
+	return err
 }
 
 // existsToCopy reports whether the source has a topic that a mirror copies. One that it hides is never copied.
