@@ -108,7 +108,7 @@ func (l *Log) pass(ctx context.Context, p *compact.Pass, segs []*segment.Segment
 	if n < len(segs) {
 		end = segs[n].Base()
 	}
-	groups := compact.Groups(segs[:n], end, c.SegmentBytes)
+	groups := compact.Groups(segs[:n], end, l.dir().room.segmentBytes(c.SegmentBytes))
 	var out []*segment.Segment
 	for i, group := range groups {
 		next := end

@@ -248,3 +248,25 @@ func TestRollWithoutDescriptors(t *testing.T) {
 		stop()
 	}
 }
+
+func TestCompactionKeepsSegmentsSmallOnASmallDisk(t *testing.T) {
+	mem := vfs.NewMem()
+	s := smallDisk(t, mem)
+	mem.SetCapacity(64 * mib)
+	s.dirs[0].room.look()
+	c := compacted()
+	c.SegmentBytes = 1 << 30
+	l := openLog(t, s, c, NopObserver{})
+	for i := range 56 {
+		mustAppend(t, l, keyedBatch(nowMs(), fmt.Sprint(i), strings.Repeat("v", mib/4)), 0)
+	}
+	if err := l.Flush(); err != nil {
+		t.Fatal(err)
+	}
+	cleanNow(t, s)
+	for _, seg := range *l.segments.Load() {
+		if seg.Size() > 4*mib {
+			t.Errorf("segment %d has %d bytes", seg.Base(), seg.Size())
+		}
+	}
+}
