@@ -13,7 +13,7 @@ import (
 
 func newClusterHealth(to *connection) *cobra.Command {
 	var out output
-	var check bool
+	var check, ignoreStalled bool
 	var timeout time.Duration
 	c := &cobra.Command{
 		Use:   "health",
@@ -41,7 +41,12 @@ there is no finding, and 1 otherwise.`,
 			if err != nil {
 				return err
 			}
-			findings, err := admin.AwaitHealthy(c.Context(), admin.Seeds{Addresses: to.brokers, Options: opts}, timeout)
+			var ignored []string
+			if ignoreStalled {
+				ignored = []string{admin.KindMirrorFailing}
+			}
+			seeds := admin.Seeds{Addresses: to.brokers, Options: opts}
+			findings, err := admin.AwaitHealthy(c.Context(), seeds, timeout, ignored...)
 			err = cmp.Or(to.rejected(err), err)
 			if err == nil {
 				err = printFindings(c, &out, findings)
@@ -58,6 +63,8 @@ there is no finding, and 1 otherwise.`,
 	c.Flags().BoolVar(&check, "check", false, "exit with code 1 if there is a finding")
 	c.Flags().DurationVar(&timeout, "wait", 0,
 		"retry for up to this `duration` until a node answers and there is no finding; implies --check")
+	c.Flags().BoolVar(&ignoreStalled, "ignore-stalled-mirrors", false,
+		"report a stalled mirror as a notice, to restart or replace nodes while its source is down")
 	out.flag(c)
 	return c
 }

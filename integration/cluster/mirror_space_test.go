@@ -136,5 +136,10 @@ func TestHealthFailsOnlyForAMirrorThatHasStalled(t *testing.T) {
 		r.setReachable(false)
 		time.Sleep(20 * time.Second)
 		same(t, "health fails without the source", r.target.failsHealthCheck("mirror old is failing"), true)
+		seeds := admin.Seeds{Addresses: r.target.addresses(), Options: r.target.all.opts}
+		findings, err := admin.AwaitHealthy(t.Context(), seeds, 0, admin.KindMirrorFailing)
+		if err != nil || admin.Problems(findings) > 0 || admin.MirrorCaveat(findings) == "" {
+			t.Errorf("with stalled mirrors ignored: %+v, %v", findings, err)
+		}
 	})
 }

@@ -224,7 +224,7 @@ func diagnoseHealth(findings []Finding, err error, nodes []examined) (all []Diag
 			return n.ID == f.Node && (n.unreachable || n.Report != nil)
 		}):
 			continue // the node's own checks say more, and one wrong address can disturb the health check's client
-		case f.Kind == KindMirrorFailing: // a notice only for the sake of rolling restarts
+		case f.Kind == KindMirrorFailing: // also as a notice
 		case f.Kind == KindSweepBlocked, f.Kind == KindSettingsDiffer, f.Kind == KindJournalDamaged && f.Notice,
 			f.Kind == KindSecretsOmitted, f.Kind == KindObjectsSpared, f.Kind == KindDeletionFailing,
 			f.Kind == KindMirrorLagging, f.Kind == KindMirrorMissed, f.Kind == KindTableMaintenanceFailing:

@@ -128,10 +128,14 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 }
 
 // AwaitHealthy repeats CheckHealth until it returns neither problems nor an error, or until timeout
-// has passed, and returns the last result. A check that has begun runs to its end.
-func AwaitHealthy(ctx context.Context, seeds Seeds, timeout time.Duration) ([]Finding, error) {
+// has passed, and returns the last result. A check that has begun runs to its end. Findings of the
+// ignored kinds become notices.
+func AwaitHealthy(ctx context.Context, seeds Seeds, timeout time.Duration, ignored ...string) ([]Finding, error) {
 	for deadline := time.Now().Add(timeout); ; {
 		findings, err := CheckHealth(ctx, seeds)
+		for i, f := range findings {
+			findings[i].Notice = f.Notice || slices.Contains(ignored, f.Kind)
+		}
 		left := time.Until(deadline)
 		if err == nil && Problems(findings) == 0 || left <= 0 {
 			return findings, err
