@@ -73,6 +73,8 @@ func (d *decision) applyMirrorChange(c *state.Change) error {
 		return d.followTopics(m, c.Topics)
 	case c.Queue != nil:
 		return d.noteQueue(m, *c.Queue)
+	case len(c.Omissions) > 0:
+		return d.noteOmissions(m, c.Omissions)
 	case c.ACLs != nil:
 		return d.followACLs(m, c.ACLs)
 	case len(c.Transitions) > 0:
@@ -151,6 +153,10 @@ func (d *decision) deleteMirror(m *state.Mirror, withTopics bool) error {
 	}
 	if err := d.releaseQueues(m, withTopics); err != nil {
 		return err
+	}
+	for _, o := range d.view.Omissions(m.Name) {
+		o.Lines = nil
+		d.records = append(d.records, d.view.OmissionRecords(m.Name, o)...)
 	}
 	d.records = append(d.records, record.Of(&record.MirrorRemoval{Name: m.Name}))
 	return nil

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/controller/image"
+	"ottla/controller/record"
 	"ottla/internal/mirror/state"
 	"ottla/protocol"
 	"ottla/protocol/config"
@@ -39,6 +40,19 @@ func (d *decision) followTopics(m *state.Mirror, topics []state.SourceTopic) err
 		return known[t.Name] != nil && t.Initial[minISRConfig] != ""
 	}) {
 		d.releaseELRs()
+	}
+	return nil
+}
+
+func (d *decision) noteOmissions(m *state.Mirror, omissions []state.Omission) error {
+	if err := RequireLevel(d.view, record.LevelOfCustody, "The list of configs that are not copied"); err != nil {
+		return err
+	}
+	for _, o := range omissions {
+		if err := checkNamedResource(config.Group, o.Name); err != nil { // which every topic's name passes
+			return err
+		}
+		d.records = append(d.records, d.view.OmissionRecords(m.Name, o)...)
 	}
 	return nil
 }

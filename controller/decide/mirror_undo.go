@@ -63,24 +63,69 @@ func (d *decision) releaseQueues(m *state.Mirror, withTopics bool) error {
 	return nil
 }
 
-// removeCopiedACLs removes all of the mirror's ACLs if it leaves no topic. Otherwise applications depend on them, and
-// only those go that are about deleted topics alone.
+// removeCopiedACLs removes the mirror's ACLs, except those without which a client of a remaining topic would lose
+// access, or a user would gain it.
 func (d *decision) removeCopiedACLs(m *state.Mirror) {
-	var kept, deleted []string
-	for _, t := range d.view.MirrorTopics(m.Name) {
-		if d.keepsTopic(m, t.Name) {
-			kept = append(kept, t.Name)
-		} else {
+	var remaining, deleted []string
+	for t := range d.view.Topics() {
+		if !d.keepsTopic(m, t.Name) {
 			deleted = append(deleted, t.Name)
+		} else if !d.view.IsInternal(t.Name) {
+			remaining = append(remaining, t.Name)
 		}
 	}
-	for a := range d.view.MirrorACLs(m.Name).All() {
-		matches := func(name string) bool {
-			f := acl.Filter{Resource: protocol.ResourceTopic, Type: acl.Match, Name: &name}
-			return f.MatchesPattern(a.Pattern)
+	slices.Sort(remaining)
+	slices.Sort(deleted)
+	promoted := slices.ContainsFunc(d.view.MirrorTopics(m.Name), func(t *state.Topic) bool {
+		return d.keepsTopic(m, t.Name)
+	})
+	copied, clients := d.view.MirrorACLs(m.Name), d.clientsByCopiedACLs(remaining)
+	stays := func(a acl.ACL) bool {
+		if a.Resource == protocol.ResourceTopic {
+			return matchesTopic(a.Pattern, remaining) || promoted && !matchesTopic(a.Pattern, deleted)
 		}
-		if len(kept) == 0 || !slices.ContainsFunc(kept, matches) && slices.ContainsFunc(deleted, matches) {
+		return promoted || clients[a.Principal] || clients[acl.Everyone] || a.Principal == acl.Everyone && len(clients) > 0
+	}
+	allows := map[protocol.ResourceType][]acl.ACL{} // that stay, and that a deny may limit
+	for a := range d.view.ACLs().All() {
+		if a.Permission == acl.Allow && a.Resource != protocol.ResourceTopic && (!copied.Contains(a) || stays(a)) {
+			allows[a.Resource] = append(allows[a.Resource], a)
+		}
+	}
+	for a := range copied.All() {
+		limits := func(allow acl.ACL) bool { return overlap(a, allow) }
+		if !stays(a) && (a.Permission == acl.Allow || !slices.ContainsFunc(allows[a.Resource], limits)) {
 			d.records = append(d.records, image.ACLRecord(a, true))
 		}
 	}
+}
+
+// clientsByCopiedACLs returns the principals whom any mirror's ACL allows something on one of the sorted topics.
+func (d *decision) clientsByCopiedACLs(topics []string) map[string]bool {
+	clients := map[string]bool{}
+	for _, m := range d.view.Mirrors() {
+		for a := range d.view.MirrorACLs(m.Name).All() {
+			if a.Permission == acl.Allow && a.Resource == protocol.ResourceTopic && matchesTopic(a.Pattern, topics) {
+				clients[a.Principal] = true
+			}
+		}
+	}
+	return clients
+}
+
+func matchesName(p acl.Pattern, name string) bool {
+	f := acl.Filter{Resource: p.Resource, Type: acl.Match, Name: &name}
+	return f.MatchesPattern(p)
+}
+
+// matchesTopic reports whether a pattern matches one of the sorted topics.
+func matchesTopic(p acl.Pattern, topics []string) bool {
+	at, _ := slices.BinarySearch(topics, p.Name)
+	return len(topics) > 0 && matchesName(p, topics[min(at, len(topics)-1)])
+}
+
+// overlap reports whether two ACLs of one resource type can apply to the same user and resource.
+func overlap(a, b acl.ACL) bool {
+	return (a.Principal == b.Principal || a.Principal == acl.Everyone || b.Principal == acl.Everyone) &&
+		(matchesName(a.Pattern, b.Name) || matchesName(b.Pattern, a.Name))
 }

@@ -13,6 +13,7 @@ import (
 	"ottla"
 	"ottla/internal/admin"
 	"ottla/internal/mirror/api"
+	"ottla/internal/mirror/state"
 )
 
 // explicitConfigs returns the configs that a topic or group sets itself.
@@ -84,6 +85,67 @@ func TestMirrorGivesAQueueItsPositionInATopicThatIsCopiedAnew(t *testing.T) {
 	})
 }
 
+func newAuthorizingRig(t *testing.T) *mirrorRig {
+	return newMirrorRig(t, 1, 1, func(r *mirrorRig) {
+		r.source.configure = func(c *ottla.Config) {
+			c.Properties = map[string]string{"super.users": "User:ANONYMOUS",
+				"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
+		}
+		r.target.configure = r.source.configure
+	})
+}
+
+func TestMirrorDeletionOpensAndLocksNothingThatRemains(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newAuthorizingRig(t)
+		add := func(s *mirrorSide, b *kadm.ACLBuilder) {
+			b.Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternPrefixed)
+			if _, err := s.all.admin(t).CreateACLs(t.Context(), b); err != nil {
+				t.Fatal(err)
+			}
+		}
+		r.source.createTopic("app.a", 1)
+		r.source.createTopic("old.a", 1)
+		add(r.source, kadm.NewACLs().Allow("User:app").Topics("app.").Groups("app."))
+		add(r.source, kadm.NewACLs().Allow("User:old").Topics("old.").Groups("old."))
+		add(r.source, kadm.NewACLs().Allow("User:guest").Topics("old."))
+		add(r.source, kadm.NewACLs().Deny("User:guest").Topics("app.").Groups("app."))
+		r.must(r.creation(state.Settings{ExcludeTopics: "app.own"}))
+		r.awaitCaughtUp()
+		r.target.createTopic("app.own", 1)
+		add(r.target, kadm.NewACLs().Allow("User:guest").Topics("a").Groups("a"))
+		r.must(api.Request{Op: api.Delete, DeleteTopics: true})
+
+		found, err := r.target.all.admin(t).DescribeACLs(t.Context(), kadm.NewACLs().AnyResource().
+			Allow().AllowHosts().Deny().DenyHosts().Operations().ResourcePatternType(kadm.ACLPatternAny))
+		if err != nil {
+			t.Fatal(err)
+		}
+		left := map[string]int{}
+		for _, result := range found {
+			for _, a := range result.Described {
+				left[a.Principal+" "+a.Permission.String()]++
+			}
+		}
+		same(t, "the ACLs", left, map[string]int{"User:app ALLOW": 2, "User:guest ALLOW": 2, "User:guest DENY": 2})
+	})
+}
+
+func TestMirrorDeletionKeepsAQueueThatConsumesALocalTopic(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newGroupsRig(t, 1)
+		r.target.createTopic("own", 1)
+		r.source.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"})
+		r.create()
+		r.target.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "own"}, "ottla.share.delay.ms=5")
+		r.setReachable(false)
+		r.must(api.Request{Op: api.Delete, DeleteTopics: true})
+		same(t, "the delay", r.target.explicitConfigs(kmsg.ConfigResourceTypeGroupConfig, "q")["ottla.share.delay.ms"], "5")
+	})
+}
+
 func TestMirrorRehearsalLeavesNoACL(t *testing.T) {
 	t.Parallel()
 	for name, c := range map[string]struct {
@@ -92,13 +154,7 @@ func TestMirrorRehearsalLeavesNoACL(t *testing.T) {
 	}{"nothing promoted": {nil, 1}, "one topic promoted": {[]string{"a"}, 3}} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				r := newMirrorRig(t, 1, 1, func(r *mirrorRig) {
-					r.source.configure = func(c *ottla.Config) {
-						c.Properties = map[string]string{"super.users": "User:ANONYMOUS",
-							"authorizer.class.name": "org.apache.kafka.metadata.authorizer.StandardAuthorizer"}
-					}
-					r.target.configure = r.source.configure
-				})
+				r := newAuthorizingRig(t)
 				allow := func(s *mirrorSide, b *kadm.ACLBuilder) {
 					b.Allow("User:app").Operations(kadm.OpRead).ResourcePatternType(kadm.ACLPatternLiteral)
 					if _, err := s.all.admin(t).CreateACLs(t.Context(), b); err != nil {
@@ -122,6 +178,25 @@ func TestMirrorRehearsalLeavesNoACL(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestMirrorRemembersTheConfigsThatItHasLeftOut(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newGroupsRig(t, 1)
+		r.source.createTopic("wide", 1, "min.insync.replicas", "3")
+		r.source.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"}, "ottla.sqs.move.cancel=x")
+		r.create()
+		r.source.stopAll(0)
+		restartAndExpectWarnings := func() {
+			r.target.restart(0)
+			r.awaitGroupWarning("min.insync.replicas=3 is not copied")
+			r.awaitGroupWarning("not copied: ottla.sqs.move.cancel.")
+		}
+		restartAndExpectWarnings()
+		r.must(api.Request{Op: api.Promote, Force: true})
+		restartAndExpectWarnings()
+	})
 }
 
 func TestMirrorPromotesTopicsAndQueuesAsTheyWere(t *testing.T) {

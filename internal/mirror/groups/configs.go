@@ -2,11 +2,14 @@ package groups
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/record"
 	"ottla/internal/mirror/position"
@@ -48,6 +51,36 @@ func (f *Follower) noteQueue(ctx context.Context, group string, topics []string)
 	return f.link.Submit(ctx, state.Change{Queue: &state.Queue{Group: group, Topics: all}})
 }
 
+// noteLocalTopics adds the topics that copied queues have taken up here, so that those keep their configs.
+func (f *Follower) noteLocalTopics(ctx context.Context) error {
+	img := f.local.Image()
+	var ids []position.ID
+	for _, q := range img.CopiedQueues(f.link.Mirror.Name) {
+		if BrokerOf(img, q.Group) == f.link.Broker {
+			ids = append(ids, position.ID{Name: q.Group, Share: true})
+		}
+	}
+	failures := make(chan error, len(ids))
+	inParallel(ids, func(id position.ID) {
+		g, err := f.local.Store.Group(ctx, id)
+		if errors.Is(err, kerr.GroupIDNotFound) { // a group of another type has the name
+			return
+		}
+		if err == nil {
+			var topics []string
+			for tp := range g.Stored {
+				topics = append(topics, tp.Topic)
+			}
+			err = f.noteQueue(ctx, id.Name, topics)
+		}
+		if err != nil {
+			failures <- fmt.Errorf("note the topics of queue %s: %w", protocol.Printable(id.Name), err)
+		}
+	})
+	close(failures)
+	return <-failures
+}
+
 // followConfigs reads the configs that are due, and copies those of share groups that have not moved.
 func (f *Follower) followConfigs(ctx context.Context, ids []position.ID, thorough bool) {
 	var due []position.ID
@@ -73,11 +106,24 @@ func (f *Follower) followConfigs(ctx context.Context, ids []position.ID, thoroug
 				}
 				st.configsErr = f.copyConfigs(ctx, id.Name, answer.configs, st.topics, st.mirrored)
 			}
+			if st.configsErr == nil {
+				st.configsErr = f.storeOmission(ctx, id.Name, answer.configs)
+			}
 		}
 		if st.configsErr == nil || isFinal(st.configsErr) {
 			st.configsAt = time.Now()
 		}
 	})
+}
+
+// storeOmission stores the names of the source's configs that a group does not have here.
+func (f *Follower) storeOmission(ctx context.Context, group string, theirs map[string]string) error {
+	img := f.local.Image()
+	o := state.Omission{Group: true, Name: group, Lines: differing(theirs, img.Config(config.Group, group))}
+	if img.OmissionRecords(f.link.Mirror.Name, o) == nil {
+		return nil
+	}
+	return f.link.Submit(ctx, state.Change{Omissions: []state.Omission{o}})
 }
 
 // refreshConfigs copies the configs of one share group. It leaves a refusal to the rounds, which report it.

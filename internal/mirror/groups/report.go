@@ -136,6 +136,9 @@ func (f *Follower) publish(err error) {
 			r.Warnings = append(r.Warnings, f.warnings(s, id, st, sourceUp)...)
 		}
 	}
+	if !sourceUp {
+		r.Warnings = append(r.Warnings, f.storedOmissions(s)...)
+	}
 	slices.SortFunc(r.Groups, func(a, b api.Group) int { return cmp.Compare(a.Name, b.Name) })
 	r.Problems, r.Warnings = shorten(r.Problems, "problems"), shorten(r.Warnings, "warnings")
 	f.mu.Lock()
@@ -157,7 +160,7 @@ func (f *Follower) warnings(s scope, id position.ID, st *status, sourceUp bool) 
 	if st.configsErr != nil {
 		warn("may have configs that are not copied: %v", st.configsErr)
 	} else if names := differing(st.configs, s.img.Config(config.Group, id.Name)); len(names) > 0 {
-		warn("has configs that are not copied: %s. Set them here when it moves.", strings.Join(names, ", "))
+		warn(notCopied, strings.Join(names, ", "))
 	}
 	if owner, ok := s.img.QueueOwner(id.Name); ok && owner == f.owner() {
 		warn("is a queue without its owner's rights, which dead letters, a filter and the deletion of finished " +
@@ -166,6 +169,24 @@ func (f *Follower) warnings(s scope, id position.ID, st *status, sourceUp bool) 
 	if id.Share && !st.closed {
 		found = append(found, api.Finding{Text: "Share groups go on here at each partition's oldest unfinished " +
 			"record. Later acknowledgements, delivery counts and locks are not copied."})
+	}
+	return found
+}
+
+const notCopied = "has configs that are not copied: %s. Set them here when it moves."
+
+// storedOmissions warns of the configs that are still unset in the groups whose configs this broker has not read.
+func (f *Follower) storedOmissions(s scope) (found []api.Finding) {
+	read := map[string]bool{}
+	for id, st := range f.known {
+		read[id.Name] = read[id.Name] || !st.configsAt.IsZero()
+	}
+	for _, o := range s.img.Omissions(f.link.Mirror.Name) {
+		ours := s.img.Config(config.Group, o.Name)
+		unset := slices.DeleteFunc(o.Lines, func(name string) bool { _, set := ours[name]; return set })
+		if o.Group && len(unset) > 0 && !read[o.Name] && BrokerOf(s.img, o.Name) == f.link.Broker {
+			found = append(found, finding(position.ID{Name: o.Name}, notCopied, strings.Join(unset, ", ")))
+		}
 	}
 	return found
 }

@@ -22,6 +22,7 @@ type Change struct {
 	Topics      []SourceTopic `json:"topics,omitempty"`
 	ACLs        *ACLChange    `json:"acls,omitempty"`
 	Queue       *Queue        `json:"queue,omitempty"`
+	Omissions   []Omission    `json:"omissions,omitempty"`
 	Transitions []Transition  `json:"transitions,omitempty"`
 	Stops       []Stop        `json:"stops,omitempty"`
 	Warnings    []Warning     `json:"warnings,omitempty"`
@@ -67,6 +68,15 @@ type SourceTopic struct {
 type Queue struct {
 	Group  string   `json:"group"`
 	Topics []string `json:"topics"`
+}
+
+// Omission says which configs of a topic or group are not copied. It is stored, because after a failover the source
+// cannot be asked again.
+type Omission struct {
+	Group bool   `json:"group,omitempty"`
+	Name  string `json:"name"`
+	// Lines has the remarks on a topic, or the names of a group's configs. Without any, the omission is removed.
+	Lines []string `json:"lines,omitempty"`
 }
 
 // ACLChange follows the source's ACLs. The mirror owns those that it has added, and removes no others.

@@ -26,7 +26,7 @@ func (c *Change) Validate() error {
 	parts := []bool{
 		c.Create != nil, c.Alter != nil, c.Delete != nil, c.Phase != "", c.ACLs != nil, len(c.Warnings) > 0,
 		len(c.Topics) > 0, len(c.Transitions) > 0, len(c.Stops) > 0, len(c.Compactions) > 0, len(c.LeftBehind) > 0,
-		c.Queue != nil,
+		c.Queue != nil, len(c.Omissions) > 0,
 	}
 	switch first := slices.Index(parts, true); {
 	case len(c.Mirror) > maxNameBytes || protocol.ValidateTopicName(c.Mirror) != nil || c.Mirror[0] == '-':

@@ -12,12 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/internal/mirror/link"
 	"ottla/internal/mirror/source"
 	"ottla/internal/mirror/state"
 )
 
 // partitionsPerChange bounds the logs that one change has the brokers create, unless one topic has more.
 const partitionsPerChange = 1000
+
+const omissionsPerChange = 100
 
 // dueTopics returns the topics whose configs a round reads: those with new partitions, and the next
 // topicsPerRequest in turn. One that has failed waits for its turn, so that many failures cost no more than none.
@@ -64,8 +67,43 @@ func (f *Follower) followTopics(ctx context.Context, v *view, due []*source.Topi
 		if err := f.submitTopics(ctx, v, f.differences(v, topics, configs)); err != nil {
 			return fmt.Errorf("this cluster's controller has not stored the source's topics: %w", err)
 		}
+		if err := f.storeRemarks(ctx, topics, configs); err != nil {
+			return fmt.Errorf("this cluster's controller has not stored which configs are left out: %w", err)
+		}
 	}
 	return nil
+}
+
+func (f *Follower) storeRemarks(ctx context.Context, topics []*source.Topic, configs map[string]topicConfigs) error {
+	img := f.local.Image()
+	var changed []state.Omission
+	for _, t := range topics {
+		o := state.Omission{Name: t.Name, Lines: slices.Sorted(slices.Values(configs[t.Name].remarks))}
+		if configs[t.Name].err == nil && img.OmissionRecords(f.link.Mirror.Name, o) != nil {
+			changed = append(changed, o)
+		}
+	}
+	for some := range slices.Chunk(changed, omissionsPerChange) {
+		if err := f.link.Submit(ctx, state.Change{Omissions: some}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// allRemarks adds the stored remarks of the topics that this coordinator has not compared.
+func (f *Follower) allRemarks() map[string][]string {
+	img, mirror := f.local.Image(), f.link.Mirror.Name
+	if link.Coordinator(img) != f.link.Broker {
+		return f.remarks
+	}
+	all := maps.Clone(f.remarks)
+	for _, t := range img.MirrorTopics(mirror) {
+		if _, compared := all[t.Name]; !compared {
+			all[t.Name] = img.Omission(mirror, false, t.Name)
+		}
+	}
+	return all
 }
 
 func (f *Follower) differences(v *view, topics []*source.Topic, configs map[string]topicConfigs) []state.SourceTopic {

@@ -226,7 +226,7 @@ func (f *Follower) problems(err error, atOnce bool) findings {
 
 func (f *Follower) publish(problems findings) {
 	warnings := slices.Concat(f.aclWarnings, f.settingWarnings)
-	warnings.addRemarks(f.remarks)
+	warnings.addRemarks(f.allRemarks())
 	report := api.Report{UsersToCreate: f.users, Problems: problems.bounded(), Warnings: warnings.bounded()}
 	f.mu.Lock()
 	defer f.mu.Unlock()
