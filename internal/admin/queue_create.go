@@ -71,10 +71,14 @@ func CreateQueue(ctx context.Context, cl *kgo.Client, spec QueueSpec) (*CreatedQ
 	if err := alterGroupConfigs(ctx, cl, spec.Name, configs, true); err != nil {
 		return nil, err
 	}
-	if spec.Partitions <= 0 && strings.HasSuffix(created.Topic, fifoSuffix) {
+	isFIFO := strings.HasSuffix(created.Topic, fifoSuffix) || strings.HasSuffix(spec.Name, fifoSuffix)
+	if spec.Partitions <= 0 && isFIFO {
 		spec.Partitions = 1 // so that duplicates are found in the whole queue
 	}
 	if err := created.ensureTopic(ctx, cl, created.Topic, spec.Partitions, spec.ReplicationFactor, nil); err != nil {
+		return nil, err
+	}
+	if err := created.checkDeduplication(ctx, cl, spec.Partitions); err != nil {
 		return nil, err
 	}
 	if created.DeadLetterTopic != "" {
@@ -192,6 +196,26 @@ func (c *CreatedQueue) ensureTopic(ctx context.Context, cl *kgo.Client, topic st
 		return nil
 	}
 	return SetTopicConfigs(ctx, cl, topic, configs)
+}
+
+// checkDeduplication warns if partitions narrow a FIFO queue's deduplication. asked is the count of a new topic.
+func (c *CreatedQueue) checkDeduplication(ctx context.Context, cl *kgo.Client, asked int32) error {
+	if !strings.HasSuffix(c.Name, fifoSuffix) || c.Configs["ottla.share.order"] != "key" {
+		return nil
+	}
+	partitions := int(asked)
+	if !slices.Contains(c.NewTopics, c.Topic) {
+		leaders, err := topicLeaders(ctx, cl, c.Topic)
+		if err != nil {
+			return err
+		}
+		partitions = len(leaders)
+	}
+	if partitions > 1 {
+		c.Warnings = append(c.Warnings, fmt.Sprintf("topic %s has %d partitions, so the SQS API finds duplicates only "+
+			"within a message group, and not in the whole queue", c.Topic, partitions))
+	}
+	return nil
 }
 
 func (c *CreatedQueue) ensureDeadLetterTopic(ctx context.Context, cl *kgo.Client, factor int16) error {

@@ -65,6 +65,27 @@ func TestSQSFIFOQueueHasSeveralPartitionsOnlyWithTheScopeOfAMessageGroup(t *test
 	})
 }
 
+func TestCreatingAFIFOQueueWarnsOfSeveralPartitions(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		for _, c := range []struct {
+			spec  admin.QueueSpec
+			scope string
+		}{
+			{admin.QueueSpec{Name: "a.fifo"}, "queue"},
+			{admin.QueueSpec{Name: "b.fifo", Topic: "b"}, "queue"},
+			{admin.QueueSpec{Name: "c.fifo", Partitions: 2}, "messageGroup"},
+			{admin.QueueSpec{Name: "d.fifo", Topic: "c.fifo"}, "messageGroup"},
+		} {
+			created, err := admin.CreateQueue(d.deadline(), d.kafka, c.spec)
+			d.check(err)
+			if warns := strings.Contains(strings.Join(created.Warnings, ""), "duplicates"); warns != (c.scope != "queue") {
+				d.Errorf("%s: warnings %q", c.spec.Name, created.Warnings)
+			}
+			d.has(c.spec.Name, `"DeduplicationScope":"`+c.scope+`"`)
+		}
+	})
+}
+
 func TestSQSRedrivePolicyStaysWhileItsLettersWait(t *testing.T) {
 	withDirectory(t, 1, func(d directoryTest) {
 		d.create("dead", "", "ok ")
