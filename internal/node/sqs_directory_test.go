@@ -34,12 +34,18 @@ type directoryTest struct {
 }
 
 func withDirectory(t *testing.T, nodes int, test func(directoryTest)) {
+	withPreparedDirectory(t, nodes, func(storageTestCluster) {}, test)
+}
+
+// withPreparedDirectory calls prepare before the first node starts.
+func withPreparedDirectory(t *testing.T, nodes int, prepare func(storageTestCluster), test func(directoryTest)) {
 	inStorageCluster(t, func(c storageTestCluster) {
 		c.properties = map[string]string{
 			config.AuthorizerClass: config.StandardAuthorizer, config.SuperUsers: "User:ANONYMOUS;User:root",
 			"num.partitions": "3", "offsets.topic.num.partitions": "3",
 			"share.coordinator.state.topic.num.partitions": "3",
 		}
+		prepare(c)
 		d := directoryTest{storageTestCluster: c, user: "root"}
 		for i := range nodes {
 			d.nodes = append(d.nodes, c.start(i, ""))

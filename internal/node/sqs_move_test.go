@@ -140,6 +140,42 @@ func TestSQSMoveTasksResumeAfterARestartWithTheirStartersRights(t *testing.T) {
 	})
 }
 
+func TestSQSMoveTasksCountWhatTheirEarlierNodeHasNotStored(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("dead", "", "ok ")
+		d.create("q", redriveTo("dead"), "ok ")
+		d.send("dead", strings.Repeat("a ", 20))
+		d.startMove(slowMove)
+		const tasks = "ottla.sqs.move.tasks"
+		atStart := d.node.metadata.Image().Config(config.Group, "dead")[tasks]
+		time.Sleep(5500 * time.Millisecond)
+		d.stop(d.node)
+		d.node = d.start(0, "")
+		d.check(admin.SetGroupConfigs(d.deadline(), d.kafka, "dead", map[string]*string{tasks: &atStart})) // as a crash
+		d.send("dead", "new new")
+		d.wantTask(time.Minute, "dead", "COMPLETED", `Moved":20,`, `ToMove":20`)
+		d.holds("q", 20)
+	})
+}
+
+func TestSQSMoveTasksDoNotResumeForADeletedUser(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("dead", "", "ok ")
+		d.create("q", redriveTo("dead"), "ok ")
+		d.send("dead", "a b c")
+		id, _, err := admin.CreateAccessKey(d.deadline(), d.kafka, d.user)
+		d.check(err)
+		d.keyID = id
+		d.startMove(slowMove)
+		time.Sleep(500 * time.Millisecond)
+		d.stop(d.node)
+		d.node = d.start(0, "")
+		d.check(admin.DeleteUser(d.deadline(), d.kafka, d.user))
+		d.wantTask(40*time.Second, "dead", "FAILED", "access key")
+		d.holds("dead", 2)
+	})
+}
+
 func TestSQSLettersThatHaveLeftTheirQueueAreNotPending(t *testing.T) {
 	withDirectory(t, 1, func(d directoryTest) {
 		d.create("dead.fifo", `"FifoQueue":"true"`, "ok ")

@@ -44,7 +44,26 @@ func (d *Directory) newMover(source *queue, o order, t task) *mover {
 	call := &api.Call{
 		Action: "StartMessageMoveTask", User: audit.Client{Principal: o.User, Address: o.Address}, KeyID: o.KeyID,
 	}
-	return &mover{d: d, call: call, source: source, order: o, task: t}
+	return &mover{d: d, call: call, source: source, order: o, task: t, behind: true}
+}
+
+// recount takes the messages that have left the source since the task's start as moved. Otherwise a completed task
+// would seem to have lost some.
+func (m *mover) recount(ctx context.Context) error {
+	if !m.behind {
+		return nil
+	}
+	now, err := m.d.askLeaders(ctx, &m.source.Queue)
+	if err != nil {
+		return err
+	}
+	visible, inFlight, delayed := now.counts()
+	left := visible + inFlight + delayed
+	for index, p := range now {
+		left -= max(0, p.EndOffset-m.order.Ends[index])
+	}
+	m.task.Moved, m.behind = max(m.task.Moved, m.task.ToMove-max(0, left)), false
+	return nil
 }
 
 func hasOrder(img *image.Image, group string) bool {

@@ -83,6 +83,7 @@ type mover struct {
 	source *queue
 	order  order
 	task   task
+	behind bool // the task is resumed, and its stored count may lack the last batches of its earlier node
 }
 
 func (m *mover) run(ctx context.Context) {
@@ -153,6 +154,9 @@ func (m *mover) round(stopping context.Context) error {
 		return err
 	}
 	if err := m.checkCaller(); err != nil {
+		return err
+	}
+	if err := m.recount(ctx); err != nil {
 		return err
 	}
 	// Without KeyRuns a batch has one record of each key, so none can overtake one whose send has failed.
