@@ -28,7 +28,8 @@ func TestHealthReportsSlowedPushUntilARequestSucceeds(t *testing.T) {
 		}})
 		d.send("q", strings.Repeat("a ", 100))
 		time.Sleep(10 * time.Second)
-		if held := d.findings(admin.KindQueueHeld); len(held) != 1 || !strings.Contains(held[0].Message, "push has slowed") {
+		held := d.findings(admin.KindQueueHeld)
+		if len(held) != 1 || !strings.Contains(held[0].Message, "push has slowed") {
 			d.Errorf("while the endpoint fails: %+v", held)
 		}
 		repaired.Store(true)

@@ -78,7 +78,8 @@ func TestCreatingAFIFOQueueWarnsOfSeveralPartitions(t *testing.T) {
 		} {
 			created, err := admin.CreateQueue(d.deadline(), d.kafka, c.spec)
 			d.check(err)
-			if warns := strings.Contains(strings.Join(created.Warnings, ""), "duplicates"); warns != (c.scope != "queue") {
+			warns := strings.Contains(strings.Join(created.Warnings, ""), "duplicates")
+			if warns != (c.scope != "queue") {
 				d.Errorf("%s: warnings %q", c.spec.Name, created.Warnings)
 			}
 			d.has(c.spec.Name, `"DeduplicationScope":"`+c.scope+`"`)

@@ -94,7 +94,8 @@ func (m *Machine) Configure(now int64, settings Settings) {
 		return
 	}
 	m.now = now
-	rebuild := settings.scheduling() != m.settings.scheduling() || settings.takesTurns() != m.settings.takesTurns()
+	rebuild := settings.scheduling() != m.settings.scheduling() || settings.takesTurns() != m.settings.takesTurns() ||
+		m.settings.Rests && !settings.Rests // nothing would make room for the records that wake
 	m.settings = settings
 	if rebuild {
 		m.grant.adjust(false)

@@ -129,10 +129,8 @@ func (s *scheduler) restingScan() Scan {
 	if r.waking.offsets.Len() == 0 {
 		r.waking, r.next = r.next, round{}
 	}
-	// If the queue has been given a delivery limit, no retry makes room for a woken record.
-	hasRoom := s.m.settings.Rests || s.pinned() < s.pinnedLimit()*3/4
 	from, found := r.waking.offsets.NextPresent(s.m.start)
-	if !found || !hasRoom || r.waking.dueMs > s.m.now || r.woken.len() > s.wokenLimit()/2 || !s.mayWake() {
+	if !found || r.waking.dueMs > s.m.now || r.woken.len() > s.wokenLimit()/2 || !s.mayWake() {
 		return Scan{}
 	}
 	return Scan{From: from, To: s.scanned}

@@ -15,6 +15,7 @@ import (
 type crowd struct {
 	*partition
 	members    bool
+	maxSpans   int
 	good       map[protocol.Offset]bool
 	accepted   map[protocol.Offset]bool
 	deliveries map[protocol.Offset]int
@@ -26,7 +27,7 @@ const crowdEntries = 128 // so that 32 records may be pinned
 func newCrowd(t *testing.T, members bool, change func(*Settings)) *crowd {
 	c := &crowd{
 		members: members, good: map[protocol.Offset]bool{}, accepted: map[protocol.Offset]bool{},
-		deliveries: map[protocol.Offset]int{},
+		deliveries: map[protocol.Offset]int{}, maxSpans: crowdEntries / 2,
 	}
 	c.partition = newUnlimitedPartition(t, func(s *Settings) {
 		s.LongHolds, s.Rests, s.MaxLocks = true, true, 8
@@ -72,7 +73,7 @@ func (c *crowd) deliver() {
 			c.expectChange(r, action, nil)
 		}
 	}
-	if n := c.spans.count; n > crowdEntries/2 || len(c.scheduler.nodes) > crowdEntries {
+	if n := c.spans.count; n > c.maxSpans || len(c.scheduler.nodes) > 2*c.maxSpans {
 		c.t.Fatalf("%d spans and %d nodes", n, len(c.scheduler.nodes))
 	}
 }
@@ -188,6 +189,8 @@ func TestRestingLosesNoRecordAndKeepsTheOrderOfKeys(t *testing.T) {
 				settings := c.settings
 				settings.DeliveryLimit, settings.NoDeliveryLimit, settings.Rests = 1000, false, false
 				c.Configure(c.now, settings)
+				clear(c.notBefore)
+				c.work()
 			}
 			for o := range c.good {
 				c.good[o] = true
@@ -196,6 +199,95 @@ func TestRestingLosesNoRecordAndKeepsTheOrderOfKeys(t *testing.T) {
 				c.expectAccepted(o, 2000)
 			}
 			expectEqual(t, "lag", c.Counts(c.now).Lag, 0)
+		}
+	})
+}
+
+func TestADeliveryLimitLetsNoRestingKeysFillTheMemory(t *testing.T) {
+	const keys = 4 * crowdEntries
+	c := newCrowd(t, false, func(s *Settings) { s.KeyOrder = true })
+	for key := range uint64(keys) {
+		c.add(false, Entry{Flags: HasKey, Key: key})
+		c.deliver()
+	}
+	settings := c.settings
+	settings.DeliveryLimit, settings.NoDeliveryLimit, settings.Rests = 1000, false, false
+	c.Configure(c.now, settings)
+	c.maxSpans = 2 * crowdEntries
+	for key := range uint64(keys) {
+		c.add(false, Entry{Flags: HasKey, Key: key})
+		c.deliver()
+	}
+}
+
+// upset does something that an operator or a fault may do while records rest.
+func (c *crowd) upset(r *rand.Rand) {
+	settings := c.settings
+	switch r.IntN(7) {
+	case 0:
+		c.restart()
+	case 1: // retention
+		end := min(c.start+protocol.Offset(r.IntN(20)), c.logEnd())
+		for ; c.logStart < end; c.logStart++ {
+			c.accepted[c.logStart] = true
+		}
+	case 2: // a redrive, or a partial purge
+		from := protocol.Offset(r.Int64N(int64(c.logEnd())))
+		to := min(from+5, c.logEnd())
+		_, err := c.Finish(c.now, from, to)
+		expectEqual(c.t, "error", err, nil)
+		for o := from; o < to; o++ {
+			c.accepted[o] = true
+		}
+	case 3: // the notes of resting records arrive after later writes
+		c.now += lazyWriteMs
+		late, taken := c.TakeWrite(c.now)
+		if taken && len(late.changes) == 0 {
+			c.deliver()
+			c.deliver()
+		}
+		if taken {
+			c.store.apply(late.Update)
+			c.Written(c.now, late, errNoCoordinator)
+			c.wait(retryMs)
+		}
+	case 4: // a delivery limit comes or goes
+		settings.Rests, settings.NoDeliveryLimit = !settings.Rests, !settings.Rests
+		clear(c.notBefore)
+	case 5:
+		settings.Priority, c.notBefore = !settings.Priority, map[protocol.Offset]int64{}
+	case 6:
+		c.members = !c.members
+	}
+	c.Configure(c.now, settings)
+	c.work()
+}
+
+func TestRestingRecordsAreFinishedOnceWhateverHappens(t *testing.T) {
+	forEachCrowd(t, func(t *testing.T, members bool, change func(*Settings)) {
+		for seed := range uint64(5) {
+			c, r := newCrowd(t, members, change), rand.New(rand.NewPCG(seed, 2))
+			c.maxSpans = crowdEntries // a late write brings back the states that a restart then loads
+			for range 500 {
+				c.add(r.IntN(3) == 0, Entry{Flags: HasKey, Key: r.Uint64N(150), Priority: uint8(r.IntN(3))})
+				if c.deliver(); r.IntN(15) == 0 {
+					c.upset(r)
+				}
+				// Retention until finished and mirrors rely on the stored start offset.
+				for o := range c.store.start {
+					if !c.accepted[o] {
+						t.Fatalf("seed %d: the stored start offset %d has passed %d", seed, c.store.start, o)
+					}
+				}
+			}
+			for o := range c.good {
+				c.good[o] = true
+			}
+			for o := range c.logEnd() {
+				c.expectAccepted(o, 2000)
+			}
+			c.wait(1000)
+			expectEqual(t, "stored start offset", c.store.start, c.logEnd())
 		}
 	})
 }
