@@ -223,7 +223,7 @@ func (c *Controller) ready() error {
 	if len(rd.Messages) > 0 && c.o.Send != nil {
 		c.o.Send(rd.Messages)
 	}
-	c.follow.show(c.Image().Offset()+1, c.machine.InContact())
+	c.follow.show(c.Image().Offset()+1, c.machine.InContact() && !c.machine.Reencrypting())
 	c.reportContact()
 	if w := rd.Snapshot; w != nil {
 		c.writing = true

@@ -15,6 +15,10 @@ import (
 // erasureDelay gathers changes, and lets the other nodes fetch the entries that would cost them a snapshot.
 const erasureDelay = 5 * time.Second
 
+// erasureRate adds to the delay, in bytes of the last snapshot per second. Otherwise a client that keeps changing a
+// secret could have a large snapshot replaced faster than a node can fetch it.
+const erasureRate = 1 << 20
+
 type erasure struct {
 	wanted bool      // by a change since the last roll
 	rollAt time.Time // zero until the wish is seen
@@ -23,7 +27,25 @@ type erasure struct {
 }
 
 func (q *Machine) noteOutdatedSecrets() {
-	q.erasure.wanted = q.erasure.wanted || q.applied > 0 && uint64(q.committed.SecretsOutdatedAt()) == q.applied
+	if q.applied > 0 && uint64(q.committed.SecretsOutdatedAt()) == q.applied {
+		q.wantErasure()
+	}
+}
+
+func (q *Machine) wantErasure() {
+	q.erasure.wanted = true
+	if !q.catchUp.done && len(q.o.Sealer.Previous) > 0 {
+		q.oldKeyUpTo = q.applied
+	}
+}
+
+// Reencrypting reports whether the disk may still have values that an earlier cluster secret has encrypted. A node that
+// never had that secret could not read them, so it must be sent neither entries nor a snapshot meanwhile.
+func (q *Machine) Reencrypting() bool { return q.oldKeyUpTo > 0 }
+
+// postponeErasure follows a failure, such as a full disk, which must not keep the metadata from the other nodes.
+func (q *Machine) postponeErasure() {
+	q.erasure, q.oldKeyUpTo = erasure{wanted: true, rollAt: q.now.Add(time.Minute)}, 0
 }
 
 // resumeErasure looks at the entries that a start does not apply. The node may have stopped between an erasure's
@@ -34,7 +56,9 @@ func (q *Machine) resumeErasure() error {
 		var entries []*pb.Entry
 		entries, err = q.storage.Entries(next, q.applied+1, chunkBytes)
 		for _, e := range entries {
-			q.erasure.wanted = q.erasure.wanted || mayHaveSecret(e)
+			if mayHaveSecret(e) {
+				q.wantErasure()
+			}
 			next++
 		}
 	}
@@ -61,13 +85,13 @@ func (q *Machine) prepareErasure() bool {
 		}
 	}
 	if e.wanted && e.index == 0 && e.rollAt.IsZero() {
-		e.rollAt = q.now.Add(erasureDelay)
+		e.rollAt = q.now.Add(erasureDelay + time.Duration(q.snapshot.size/erasureRate)*time.Second)
 	}
-	if !e.rollAt.IsZero() && !q.now.Before(e.rollAt) {
+	if !e.rollAt.IsZero() && (q.Reencrypting() || !q.now.Before(e.rollAt)) {
 		index, term, err := q.storage.Roll()
 		if err != nil {
 			q.o.Logger.Warn("postponing the removal of old secrets from the metadata log", "error", err)
-			e.rollAt = q.now.Add(time.Minute)
+			q.postponeErasure()
 			return false
 		}
 		*e = erasure{index: index, term: term}

@@ -68,6 +68,7 @@ type Machine struct {
 	messages   []*pb.Message
 	snapshot   snapshotState
 	erasure    erasure
+	oldKeyUpTo uint64 // the last index that an earlier cluster secret may have encrypted; see Reencrypting
 	shipped    shipments
 	heard      hearing
 	contact    uint64 // tick of the last word of our leader; our own counts

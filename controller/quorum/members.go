@@ -30,7 +30,7 @@ type review struct {
 
 // reviewMembers proposes the next change of the members, if one is due. It is for a leader with Options.Govern.
 func (q *Machine) reviewMembers() {
-	if !q.o.Govern || !q.mayDecide() || q.changing() || q.ending() {
+	if !q.o.Govern || !q.mayDecide() || q.changing() || q.ending() || q.Reencrypting() {
 		return
 	}
 	due := q.review.due || !q.Alone() && q.ticks-q.review.at >= reviewTicks

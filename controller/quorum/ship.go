@@ -20,6 +20,9 @@ type raftStorage struct {
 // Snapshot implements raft.Storage: it is for another node. One in which that node is no member would be ignored there, so there is none until a new one is written,
 // which raft asks for again with the next heartbeat.
 func (s raftStorage) Snapshot() (*pb.Snapshot, error) {
+	if s.q.Reencrypting() && s.q.snapshot.writing { // until then the erasure may need that node for a majority
+		return nil, raft.ErrSnapshotTemporarilyUnavailable
+	}
 	newest := s.SnapshotMetadata().GetConfState()
 	if !covers(newest, s.q.conf) {
 		s.q.snapshot.wanted = true

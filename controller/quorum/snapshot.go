@@ -3,7 +3,6 @@ package quorum
 import (
 	"fmt"
 	"iter"
-	"time"
 
 	pb "go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
@@ -19,6 +18,7 @@ import (
 // snapshotState is when the next snapshot is due, and the one being written.
 type snapshotState struct {
 	index   uint64 // of the newest one
+	size    int64  // of the last one that was written
 	bytes   int64  // of entries applied since
 	notYet  uint64 // none before this index: the disk was full
 	wanted  bool   // by raft, for another node
@@ -113,7 +113,7 @@ func (q *Machine) Wrote(w *SnapshotWork) error {
 		// The log goes on without it, and keeps what the snapshot would have replaced.
 		q.snapshot.notYet = q.applied + q.o.SnapshotEntries/snapshotRetries
 		if w.erases {
-			q.erasure = erasure{wanted: true, rollAt: q.now.Add(time.Minute)}
+			q.postponeErasure()
 		}
 		q.o.Logger.Warn("postponing metadata snapshot: the disk is full",
 			"index", w.metadata.GetIndex(), "error", w.err)
@@ -130,9 +130,13 @@ func (q *Machine) Wrote(w *SnapshotWork) error {
 		compact = min(compact, q.snapshot.index)
 	}
 	q.snapshot.index = max(q.snapshot.index, w.metadata.GetIndex())
+	q.snapshot.size = w.size
 	q.o.Metrics.snapshotSize.Set(float64(w.size))
 	q.o.Logger.Info("wrote metadata snapshot", "index", w.metadata.GetIndex(), "bytes", w.size)
 	if w.erases {
+		if w.metadata.GetIndex() >= q.oldKeyUpTo {
+			q.oldKeyUpTo = 0
+		}
 		return q.storage.Erase(w.metadata.GetIndex())
 	}
 	return q.storage.Compact(compact)

@@ -2,8 +2,10 @@ package cluster
 
 import (
 	"bytes"
+	"log/slog"
 	"path"
 	"regexp"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -14,6 +16,7 @@ import (
 	"ottla/internal/admin"
 	"ottla/internal/mirror/api"
 	"ottla/internal/mirror/state"
+	"ottla/log/checkpoint"
 	"ottla/log/vfs"
 )
 
@@ -169,5 +172,70 @@ func TestStoredSecretsFollowTheClusterSecret(t *testing.T) {
 		}
 		same(t, "encrypted values", len(r.target.sealedValues("first-password", testSecret)), 3)
 		r.target.expectNoneOf(old)
+	})
+}
+
+// The nodes that join have never had the earlier secret, so they must not be sent what it has encrypted.
+func TestNodesThatJoinRightAfterAChangeOfTheSecretCanReadTheStoredSecrets(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 4)
+		c.start(0, c.config(0))
+		if _, _, err := admin.CreateAccessKey(t.Context(), c.nodes[0].client(t), "app"); err != nil {
+			t.Fatal(err)
+		}
+		closeNode(t, c.nodes[0].Node)
+
+		var unreadable unreadableSecrets
+		configs := map[int]ottla.Config{}
+		for i := range c.nodes {
+			config := c.config(i, c.address(0))
+			config.Secret, config.Logger = "another secret of the cluster", unreadable.logger()
+			if i == 0 {
+				config.Join = nil
+			} else if i == 3 {
+				config.Properties = map[string]string{"process.roles": "broker"}
+			}
+			configs[i] = config
+		}
+		c.startAll(0, configs)
+		time.Sleep(15 * time.Second)
+		same(t, "nodes that cannot read the access key", unreadable.Load(), int32(0))
+	})
+}
+
+// unreadableSecrets counts the nodes that report secrets which they cannot decrypt.
+type unreadableSecrets struct{ atomic.Int32 }
+
+func (u *unreadableSecrets) logger() *slog.Logger { return slog.New(slog.NewTextHandler(u, nil)) }
+
+func (u *unreadableSecrets) Write(line []byte) (int, error) {
+	if bytes.Contains(line, []byte("encrypted with another cluster secret")) {
+		u.Add(1)
+	}
+	return len(line), nil
+}
+
+// A deployment may generate a new secret for each start of a single node.
+func TestANodeStartsAfterAThousandChangesOfTheSecret(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, 1)
+		c.start(0, c.config(0))
+		if _, _, err := admin.CreateAccessKey(t.Context(), c.nodes[0].client(t), "app"); err != nil {
+			t.Fatal(err)
+		}
+		closeNode(t, c.nodes[0].Node)
+		if err := checkpoint.WriteOldKeys(c.disks[0], "/data", make([]byte, 1024*64)); err != nil {
+			t.Fatal(err)
+		}
+		var unreadable unreadableSecrets
+		for _, secret := range []string{"another secret of the cluster", "a third secret of the cluster"} {
+			config := c.config(0)
+			config.Secret, config.Logger = secret, unreadable.logger()
+			c.start(0, config)
+			closeNode(t, c.nodes[0].Node)
+		}
+		same(t, "starts that cannot read the access key", unreadable.Load(), int32(0))
 	})
 }

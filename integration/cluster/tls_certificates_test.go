@@ -17,6 +17,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla"
+	"ottla/log/checkpoint"
 	"ottla/protocol/listener/certs"
 )
 
@@ -207,6 +209,35 @@ func TestAKeyStoreIsRenewedThroughDynamicConfigs(t *testing.T) {
 		r.expectServed("static")
 		if _, err := r.disks[1].Stat("/data/ottla.tls-configs"); err == nil {
 			t.Error("the copy of the configs outlives them")
+		}
+	})
+}
+
+func TestDynamicStoresOutliveALostClusterSecret(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := startRenewal(t)
+		r.set(outPrefix + "keystore.password=only-copy")
+		synctest.Wait()
+		r.stop(1)
+		if err := r.disks[1].Remove("/data/cluster.secret"); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			config := r.config(1, r.lines)
+			config.Secret = "another secret of the cluster"
+			n, err := ottla.Start(t.Context(), config)
+			if err != nil {
+				t.Fatal(err)
+			}
+			r.expectServed("static")
+			closeNode(t, n)
+		}
+		saved, _, err := checkpoint.ReadTLSConfigs(r.disks[1], "/data")
+		if got := saved[outPrefix+"keystore.password"]; err != nil || got != "only-copy" {
+			t.Errorf("the node's copy has the password %q (%v)", got, err)
+		}
+		if !strings.Contains(r.logged(), "encrypted with another cluster secret") {
+			t.Error("the operator is not told")
 		}
 	})
 }

@@ -51,6 +51,13 @@ func (c *localCopy) hasAccepted(name, value string) bool {
 	return saved || accepted && last == value
 }
 
+func (c *localCopy) savedValue(name string) (string, bool) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	value, ok := c.saved[name]
+	return value, ok
+}
+
 // accept records configs before they are committed, so that a crash in between does not lose them.
 func (c *localCopy) accept(configs map[string]string) error {
 	c.mu.Lock()

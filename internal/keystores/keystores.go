@@ -18,6 +18,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"ottla/controller/image"
 	"ottla/log/checkpoint"
 	"ottla/log/vfs"
 	"ottla/protocol/config"
@@ -171,7 +172,14 @@ func (s *Set) requested(after map[string]string, touched []string) map[string]st
 
 // inForce returns those of the dynamic configs that override the node's properties.
 func (s *Set) inForce(dynamic map[string]string) map[string]string {
-	return selected(dynamic, func(name string) bool { return s.inUse(name) && s.local.applies(name, dynamic[name]) })
+	all := selected(dynamic, func(name string) bool { return s.inUse(name) && s.local.applies(name, dynamic[name]) })
+	for name, value := range all {
+		// With a lost cluster secret, the node's copy is the only readable one.
+		if saved, ok := s.local.savedValue(name); ok && image.IsSealed(value) {
+			all[name] = saved
+		}
+	}
+	return all
 }
 
 // WithoutIgnored removes the dynamic configs for the node's stores that are not in force.

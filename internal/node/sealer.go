@@ -11,6 +11,9 @@ import (
 	"ottla/log/checkpoint"
 )
 
+// maxOldKeyBytes keeps the newest 512 keys, so that their file stays small enough to be read.
+const maxOldKeyBytes = 512 * len(image.SealingKey{})
+
 // openSealer prepares the encryption of the metadata's secrets. It must run before a new cluster secret replaces the
 // stored one, because it keeps the key of that one: the metadata on this and other nodes may still need it.
 func (n *Node) openSealer() error {
@@ -39,5 +42,6 @@ func (n *Node) openSealer() error {
 		return nil
 	}
 	n.sealer.Previous = append(n.sealer.Previous, old)
-	return checkpoint.WriteOldKeys(n.FS, n.dirs[0], append(data, old[:]...))
+	data = append(data, old[:]...)
+	return checkpoint.WriteOldKeys(n.FS, n.dirs[0], data[max(0, len(data)-maxOldKeyBytes):])
 }
