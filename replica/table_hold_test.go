@@ -5,6 +5,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"ottla/controller/image"
 	"ottla/controller/record"
 	"ottla/internal/storage/iceberg/state"
@@ -81,11 +83,14 @@ func TestRetentionKeepsWhatReplacedTheTablesLostRecords(t *testing.T) {
 	})
 }
 
-func TestDeleteRecordsFreesWhatTheTableHolds(t *testing.T) {
+func TestOnlyAForcedDeleteRecordsFreesWhatTheTableHolds(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := expiredFleet(t)
 		size := f.part(1).log.Size()
-		_, err := f.part(1).DeleteRecords(7)
+		if _, err := f.part(1).DeleteRecords(7); protocol.ErrorCode(err) != kerr.PolicyViolation.Code {
+			t.Fatalf("got %v, want a refusal", err)
+		}
+		_, err := f.part(1).DeleteRecordsWith(7, protocol.DeleteOverrides{SkipTable: true})
 		f.must(err)
 		f.produce(1, 1) // carries the log start offset to the followers
 		f.catchUp(1, 2, 3)

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -126,13 +127,17 @@ func TestRecordsBehindAnOpenTransactionAreDeletedOnlyByForce(t *testing.T) {
 	if err := cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t"}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	const cause = "an open transaction holds back t-0"
-	b.failsWith(t, "topic trim t --all", cause)
-	b.failsWith(t, "topic delete t", cause)
+	const cause = "a transaction is open"
+	var attempts sync.WaitGroup // together, because each waits for the transaction
+	for _, line := range []string{"topic trim t --all", "topic delete t"} {
+		attempts.Go(func() { t.Run(line, func(t *testing.T) { b.failsWith(t, line, cause) }) })
+	}
+	defer attempts.Wait()
 	confirmed := url.Values{"confirmed": {"yes"}, "confirmation": {"t"}}
 	if _, body := n.browse(t, "/console/topic/delete?name=t", confirmed); !strings.Contains(body, cause) {
 		t.Errorf("the console does not refuse:\n%s", body)
 	}
+	attempts.Wait()
 	b.prints(t, "topic delete t --force", "stays")
 }
 
@@ -146,11 +151,15 @@ func TestATablesRecordsAreNotLostForLackOfAPermission(t *testing.T) {
 	if _, err := run(t.Context(), strings.NewReader("a\n"), b.as(u.name, u.password, "produce t")...); err != nil {
 		t.Fatal(err)
 	}
-	for _, line := range []string{"topic delete t", "storage drop-table t --yes"} {
-		_, err := run(t.Context(), nil, b.as(u.name, u.password, line)...)
-		if err == nil || !strings.Contains(err.Error(), "allow alice alter cluster") {
-			t.Errorf("ottla %s: %v", line, err)
-		}
+	if _, err := run(t.Context(), nil, b.as(u.name, u.password, "topic delete t")...); err != nil {
+		t.Fatal(err)
+	}
+	_, err := run(t.Context(), nil, b.as(u.name, u.password, "storage drop-table t --yes")...)
+	if err == nil || !strings.Contains(err.Error(), "allow alice alter cluster") {
+		t.Errorf("dropping the table: %v", err)
+	}
+	if status := b.admin("storage status"); !strings.Contains(status, " t disabled topic deleted 1 0 ") {
+		t.Errorf("the table lacks the record:\n%s", status)
 	}
 }
 
