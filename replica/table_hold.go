@@ -53,7 +53,18 @@ func (p *Partition) tableBehind(before protocol.Offset) error {
 		tp, before, tp.Topic, config.IcebergMode)}
 }
 
-func (p *Partition) closing() *state.Closing { return p.manager.Newest().TableClosing(p.log.TopicID()) }
+// closing runs twice for each append, so it looks an open topic up only once in each image.
+func (p *Partition) closing() *state.Closing {
+	img := p.manager.Newest()
+	if img.TableCount() == 0 || p.openAt.Load() == int64(img.Offset()) {
+		return nil
+	}
+	closing := img.TableClosing(p.log.TopicID())
+	if closing == nil {
+		p.openAt.Store(int64(img.Offset()))
+	}
+	return closing
+}
 
 // continuesTransaction reports whether a batch belongs to a transaction that is open here. That may go on during a
 // state.Closing, because the table waits for its end.

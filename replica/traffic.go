@@ -41,6 +41,8 @@ type hostedTopic struct {
 	named   bool    // the last scrape showed the topic's own series
 
 	sampled Traffic // the counters at the last SampleTraffic; guarded likewise
+
+	openAt atomic.Int64 // the offset of an image in which the topic has no state.Closing
 }
 
 func (t *hostedTopic) traffic() Traffic {
