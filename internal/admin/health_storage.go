@@ -35,8 +35,8 @@ var storageKinds = []string{
 	KindJournalDamaged,
 	KindJournalStale, KindTableDamaged, KindTableFailing, KindRetentionWaits, KindTableOverdue, KindTableCatalogFailing,
 	KindTableMaintenanceFailing, KindDeletionFailing, KindSweepBlocked, KindSecretsOmitted, KindObjectsSpared,
-	KindTableSkipped, KindTableRewound, KindTableForgotten, KindTableRejected, KindTableConflict, KindRecordsLost,
-	KindRecordsKept, KindCheckFailing,
+	KindTableSkipped, KindTableRewound, KindTableForgotten, KindTableRejected, KindTableConflict, KindTableRenamed,
+	KindRecordsLost, KindRecordsKept, KindCheckFailing,
 }
 
 // A journal is stale after this many intervals, and at least after minJournalAge.

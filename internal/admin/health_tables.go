@@ -21,6 +21,7 @@ const (
 	KindTableForgotten          = "table_forgotten"           // a notice: the store has a table that the metadata lacks
 	KindTableRejected           = "table_rejected"            // a notice: a side table has records
 	KindTableConflict           = "table_conflict"            // a notice: a field has a second column
+	KindTableRenamed            = "table_renamed"             // a notice: Protobuf fields share a column
 )
 
 // tableFailureGrace is how long a failure is only a notice. Any leader change can fail one commit.
@@ -101,5 +102,10 @@ func (s storageSurvey) addTableNotices(node int32, t *status.Table) {
 	if len(t.Conflicts) > 0 {
 		s.addTable(storageCause{KindTableConflict, true, "a field's type has changed in a way that Iceberg cannot express",
 			"Nothing is lost, but queries must read both columns"}, node, t.Conflicts[0], t.Name)
+	}
+	if len(t.Renames) > 0 {
+		s.addTable(storageCause{KindTableRenamed, true, "a Protobuf field has taken the number and column of another",
+			"That is right for a renamed field. If it means something else, queries must tell the rows apart by their " +
+				"schema_id"}, node, t.Renames[0], t.Name)
 	}
 }

@@ -82,6 +82,7 @@ func TestHealthFailsOnlyForWhatATableCanRecoverFrom(t *testing.T) {
 		{[]string{KindTableSkipped, KindTableRejected, KindTableConflict}, 0, func(b *B) {
 			b.Tables[0].Skipped, b.Tables[0].Rejected, b.Tables[0].Conflicts = 1, 1, []string{"amount"}
 		}},
+		{[]string{KindTableRenamed}, 0, func(b *B) { b.Tables[0].Renames = []string{"price"} }},
 	} {
 		_, answers := tableOnTwoBrokers()
 		c.change(answers[0].Broker)

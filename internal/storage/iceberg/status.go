@@ -50,6 +50,7 @@ func (c *committer) describe() status.Table {
 		main, side := v.main.Summary(), v.side.Summary()
 		schema, _ := v.main.Schema()
 		d.Loaded, d.Location, d.Conflicts = true, v.main.Metadata().Location, columns.Conflicts(schema)
+		d.Renames = columns.Renames(schema)
 		d.Rows, d.Rejected, d.Bytes, d.Files = main.Rows, side.Rows, main.Bytes+side.Bytes, main.Files+side.Files
 		d.Manifests, d.Snapshots, d.Rewound = main.Manifests, main.Snapshots, v.history.Rewound
 		d.CommitAgeMs = max(time.Since(main.Committed).Milliseconds(), 0)

@@ -31,6 +31,7 @@ type Table struct {
 	CommitAgeMs int64    `json:"commit_age_ms"`
 	Rewound     int64    `json:"rewound,omitempty"`   // offsets that the table has and a log has lost
 	Conflicts   []string `json:"conflicts,omitempty"` // the schema changes that Iceberg could not express
+	Renames     []string `json:"renames,omitempty"`   // the columns that take Protobuf fields of several names
 
 	Commit      Failure `json:"commit,omitzero"`
 	Maintenance Failure `json:"maintenance,omitzero"`

@@ -7,6 +7,7 @@ package columns
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"strings"
 
@@ -17,8 +18,9 @@ import (
 )
 
 const (
-	numberPrefix = "number:" // of the identity number:MESSAGE.NUMBER
-	maxHistory   = 100       // versions that are searched for former names
+	numberPrefix  = "number:"  // of the identity number:MESSAGE.NUMBER
+	renamedPrefix = "renamed:" // of an identity that only marks a column for Renames
+	maxHistory    = 100        // versions that are searched for former names
 )
 
 // fieldName is a Protobuf field: the full name of its message, and its first identity.
@@ -83,10 +85,37 @@ func withFormerNames(t typed.Type, former map[fieldName][]string) typed.Type {
 	for i, f := range t.Fields {
 		if name, _, ok := numberOf(f); ok {
 			t.Fields[i].Identities = append([]string{name.name}, former[name]...)
+			if len(former[name]) > 0 {
+				t.Fields[i].Identities = append(t.Fields[i].Identities, renamedPrefix+name.name)
+			}
 		}
 		t.Fields[i].Type = withFormerNames(f.Type, former)
 	}
 	return t
+}
+
+// Renames has a sentence for each column that takes Protobuf fields of several names. They may mean different
+// things, because a field that replaces another of its number and type looks like a renamed one.
+func Renames(schema typed.Type) []string { return appendRenames(nil, "", schema.Fields) }
+
+func appendRenames(sentences []string, path string, columns []typed.Field) []string {
+	for _, c := range columns {
+		var names []string
+		byNumber := false
+		for _, identity := range c.Identities {
+			if name, ok := strings.CutPrefix(identity, "name:"); ok {
+				names = append(names, name)
+			}
+			byNumber = byNumber || strings.HasPrefix(identity, renamedPrefix) ||
+				strings.HasPrefix(identity, numberPrefix) // as earlier releases stored it
+		}
+		if byNumber && len(names) > 1 {
+			sentences = append(sentences, fmt.Sprintf("Column %s takes the values of the fields %s.",
+				path+c.Name, strings.Join(names, " and ")))
+		}
+		sentences = appendRenames(sentences, path+c.Name+".", c.Type.Fields)
+	}
+	return sentences
 }
 
 // formerNames returns them for the fields of a value of a version, the latest first. It fails only with

@@ -60,6 +60,10 @@ func TestOnlyARenamedProtobufFieldSharesAColumn(t *testing.T) {
 					f.expect(first, ofFirst+"=7")
 					f.expect(last, ofLast+"=4")
 					f.commit(throughJSON(t, f.schema))
+					got := strings.Join(Renames(f.schema), " ")
+					if both := strings.Contains(got, "price") && strings.Contains(got, "quantity"); both != c.shared {
+						t.Errorf("the reported renames are %q", got)
+					}
 					f.expect(first, ofFirst+"=7")
 				})
 			}
@@ -107,4 +111,14 @@ func TestNumbersThatAnEarlierReleaseHasStoredMatchNothing(t *testing.T) {
 		f.register("t-value", protobufMessage(fields))
 	}
 	f.expect(f.encode("t-value", "", `{"quantity":4}`), "quantity=4")
+}
+
+func TestAColumnThatAnEarlierReleaseHasSharedByNumberIsReported(t *testing.T) {
+	table := structOf("price:long alias:long")
+	table.Fields[0].Identities = []string{"name:price", "number:M.1", "name:quantity"}
+	table.Fields[1].Identities = []string{"name:alias", "name:avro"}
+	const want = "Column price takes the values of the fields price and quantity."
+	if got := Renames(table); len(got) != 1 || got[0] != want {
+		t.Errorf("got %q", got)
+	}
 }
