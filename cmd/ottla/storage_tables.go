@@ -68,6 +68,9 @@ func printTables(w io.Writer, tables []admin.TableStatus) {
 		for _, conflict := range t.Conflicts {
 			fmt.Fprintf(w, "schema conflict in %s: %s\n", t.Name, cell(conflict))
 		}
+		for _, rename := range t.Renames {
+			fmt.Fprintf(w, "renamed field in %s: %s\n", t.Name, cell(rename))
+		}
 	}
 	fmt.Fprintln(w)
 }
@@ -101,19 +104,30 @@ func printVerifiedTables(w io.Writer, result *admin.StorageVerification) (files 
 	return files
 }
 
-// tableGuard is what a command that deletes records says about Iceberg tables. The brokers do the waiting.
+// tableGuard keeps a command from deleting records that an Iceberg table lacks, also on brokers of earlier releases.
 type tableGuard struct {
 	force bool
-	modes map[string]string // of the topics with a table, after look
+	modes map[string]string // of the topics with a table, after check
 }
 
 func (g *tableGuard) flag(c *cobra.Command) {
 	c.Flags().BoolVar(&g.force, "force", false, "also delete records that the topic's Iceberg table lacks")
 }
 
-// look precedes a deletion.
-func (g *tableGuard) look(c *cobra.Command, cl *kgo.Client, topics ...string) {
-	g.modes, _ = admin.TableModes(c.Context(), cl, topics...) // without the modes only a remark is missing
+// check precedes the deletion of a plan's records, or of all if plan is nil.
+func (g *tableGuard) check(c *cobra.Command, cl *kgo.Client, plan []admin.PartitionTrim, topics ...string) (err error) {
+	if g.modes, err = admin.TableModes(c.Context(), cl, topics...); g.force {
+		return nil // without the modes only a remark is missing
+	}
+	for _, topic := range topics {
+		if g.modes[topic] == "" {
+			continue
+		}
+		if err := admin.SaveToTable(c.Context(), cl, topic, plan); err != nil {
+			return fmt.Errorf("nothing was deleted: %w, or add --force to give those records up", err)
+		}
+	}
+	return err
 }
 
 // explain adds the flag to a broker's refusal.

@@ -24,7 +24,9 @@ the topic if that fails.`,
 		Args:              cobra.MinimumNArgs(1),
 		ValidArgsFunction: to.completeTopics,
 		RunE: to.withClient(func(c *cobra.Command, cl *kgo.Client, names []string) error {
-			tables.look(c, cl, names...)
+			if err := tables.check(c, cl, nil, names...); err != nil {
+				return err
+			}
 			results, err := admin.DeleteTopics(c.Context(), cl, tables.force, names...)
 			if err != nil {
 				return err

@@ -110,8 +110,9 @@ func (o *trimOptions) run(c *cobra.Command, to *connection, topic string) error 
 	}
 	if o.dryRun {
 		fmt.Fprintln(c.ErrOrStderr(), "dry run: nothing is deleted")
+	} else if err = o.tables.check(c, cl, trims, topic); err != nil {
+		return err
 	} else {
-		o.tables.look(c, cl, topic)
 		overrides := protocol.DeleteOverrides{AcceptLoss: lossy, SkipTable: o.tables.force}
 		trims, err = admin.TrimWith(c.Context(), cl, topic, trims, overrides)
 		err = o.tables.explain(err)

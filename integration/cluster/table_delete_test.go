@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla"
 	"ottla/controller/record"
@@ -197,6 +198,76 @@ func TestADeletionCommitsTheTableBeforeTheUpgradeIsFinalized(t *testing.T) {
 		r.check(cl.EndTransaction(t.Context(), kgo.TryCommit))
 		r.writeValues("t", 0, "b")
 		r.check(r.deleteTopic())
+		r.expectValues("t", "a", "b")
+	})
+}
+
+// A broker of an earlier release does not wait, and a cluster can have one until the upgrade is finalized.
+func TestTheCLICommitsATableItselfOnlyBeforeTheUpgradeIsFinalized(t *testing.T) {
+	for level, want := range map[int16]int64{record.LevelOfTables: 1, record.LevelOfCustody: 0} {
+		synctest.Test(t, func(t *testing.T) {
+			r := prepareTableRig(t, 1, commitInterval, noCommits)
+			formatAtLevel(t, r.disk, "/data0", level)
+			r.startVoters()
+			r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue)
+			r.flush("t")
+			r.writeValues("t", 0, "a")
+			r.check(admin.SaveToTable(t.Context(), r.all.client(t), "t", nil))
+			if tables, _ := r.status(); tables["t"].Rows != want {
+				t.Errorf("at level %d the table has %d rows, want %d", level, tables["t"].Rows, want)
+			}
+		})
+	}
+}
+
+func TestOneRequestWithoutATimeoutDeletesManyTopicsBesideOneThatIsHeld(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := newTableRig(t, 3, commitInterval, noCommits)
+		r.createTopic("t", 1, config.IcebergMode, config.TableKeyValue)
+		r.createTopic("plain", 1)
+		topics := []string{"t", "plain"}
+		for i := range 40 {
+			topics = append(topics, fmt.Sprint("t", i))
+			r.createTopic(topics[i+2], 1, config.IcebergMode, config.TableKeyValue)
+			r.writeValues(topics[i+2], 0, "a")
+		}
+		cl := r.all.client(t, kgo.TransactionalID("x"), kgo.TransactionTimeout(10*time.Minute))
+		r.check(cl.BeginTransaction())
+		r.check(cl.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("a")}).FirstErr())
+		adm := r.all.admin(t)
+		adm.SetTimeoutMillis(0)
+		deleted, err := adm.DeleteTopics(t.Context(), topics...)
+		r.check(err)
+		r.expectTableRefusal(admin.Cannot("delete t", deleted["t"].Err, deleted["t"].ErrMessage))
+		r.writeValues("t", 0, "the topic opens again")
+		tables, _ := r.status()
+		for _, topic := range topics[1:] {
+			if table := tables[topic]; deleted[topic].Err != nil || topic != "plain" && table.Rows != 1 {
+				t.Fatalf("%s: %v, and the table is %+v", topic, deleted[topic].Err, table)
+			}
+		}
+	})
+}
+
+func TestAControllerOnlyNodeWaitsForTheTable(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r := prepareTableRig(t, 2, commitInterval, noCommits)
+		for i, roles := range []string{"controller", "broker"} {
+			c := r.nodeConfig(i, r.addresses()[:i]...)
+			c.Properties["process.roles"] = roles
+			r.start(i, c)
+		}
+		r.all = r.nodes[1]
+		_, err := r.all.admin(t).CreateTopic(t.Context(), 1, 1,
+			map[string]*string{config.IcebergMode: new(config.TableKeyValue)}, "t")
+		r.check(err)
+		r.writeValues("t", 0, "a", "b")
+		req := kmsg.NewPtrDeleteTopicsRequest()
+		req.Topics = []kmsg.DeleteTopicsRequestTopic{{Topic: new("t")}}
+		resp, err := req.RequestWith(t.Context(), r.nodes[0].client(t).SeedBrokers()[0])
+		r.check(err)
+		r.check(kerr.ErrorForCode(resp.Topics[0].ErrorCode))
+		time.Sleep(time.Second)
 		r.expectValues("t", "a", "b")
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ottla/internal/admin"
+	"ottla/protocol/config"
 )
 
 const storagePath, topicTablePath = Prefix + "storage", topicPath + "/table"
@@ -111,14 +112,23 @@ func showTopicTable(r *request) error {
 	return r.render(topicPage(t, "topic_table", topicTablePath, data))
 }
 
-// confirmDeletion is confirmFor for the deletion of a topic or of its records.
-func (r *request) confirmDeletion(t *topicLayout, c confirmation) error {
+// confirmDeletion is confirmFor for the deletion of a plan's records, or of all if plan is nil. After the
+// confirmation it makes sure that the topic's table has them.
+func (r *request) confirmDeletion(t *topicLayout, plan []admin.PartitionTrim, c confirmation) error {
 	modes, err := admin.TableModes(r.ctx, r.client, t.Name)
 	if err != nil {
 		return err
 	}
-	if len(modes) > 0 {
-		c.Text += " The topic’s Iceberg table first gets the records that it lacks, and stays with all its rows."
+	if len(modes) == 0 {
+		return r.confirmFor(t, c)
 	}
-	return r.confirmFor(t, c)
+	c.Text += " The topic’s Iceberg table first gets the records that it lacks, and stays with all its rows."
+	if err := r.confirmFor(t, c); err != nil {
+		return err
+	}
+	if err := admin.SaveToTable(r.ctx, r.client, t.Name, plan); err != nil {
+		return badInput("Nothing was deleted: %v, or run `ottla topic alter %s --set %s=disabled` to give those records up.",
+			err, t.Name, config.IcebergMode)
+	}
+	return nil
 }

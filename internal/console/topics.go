@@ -156,7 +156,7 @@ func deleteTopic(r *request) error {
 	if err != nil {
 		return err
 	}
-	err = r.confirmDeletion(t, confirmation{
+	err = r.confirmDeletion(t, nil, confirmation{
 		Section: "topics", Title: "Delete topic " + t.Name + "?", Button: "Delete topic", Type: t.Name,
 		Text:   "All its records and the offsets that groups have committed for it are deleted. This cannot be undone.",
 		Cancel: link(topicPath, "name", t.Name),
