@@ -72,8 +72,8 @@ func (i *Image) OrphanedQueues() (queues []OrphanedQueue) {
 
 // DeletedOwnerError says how to take a queue over from a deleted owner. did is what made the user the owner.
 func DeletedOwnerError(owner protocol.Principal, did string) error {
-	return fmt.Errorf("User:%s, who %s, has been deleted: to take the queue over, run `ottla queue create` for it again",
-		protocol.Printable(owner.Name), did)
+	return fmt.Errorf("%s, who %s, has been deleted: to take the queue over, run `ottla queue create` for it again",
+		"User:"+protocol.Printable(owner.Name), did)
 }
 
 func deletedPushOwnerError(owner protocol.Principal) error {
