@@ -5,6 +5,8 @@ package image
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 
 	"ottla/controller/record"
 	"ottla/protocol"
@@ -64,6 +66,41 @@ func (i *Image) Seal(r *record.Record) *record.Record {
 		return r
 	}
 	return withSecret(r, i.sealer.Key().seal(place, *field))
+}
+
+// UnreadableSecrets returns the sorted names of the secrets that this node could not decrypt. It names a group only to
+// a reader who may describe it. It visits every access key and every resource with configs.
+func (i *Image) UnreadableSecrets(mayDescribeGroup func(string) bool) (names []string) {
+	for _, k := range i.accessKeys.all() {
+		if IsSealed(k.Secret) {
+			names = append(names, "access key "+k.ID)
+		}
+	}
+	for _, m := range i.Mirrors() {
+		if slices.ContainsFunc(slices.Collect(maps.Values(m.Source.Properties)), IsSealed) {
+			names = append(names, fmt.Sprintf("the login of mirror %q", m.Name))
+		}
+	}
+	for r := range i.configs.all() {
+		if r.scope != config.Broker && r.scope != config.Group {
+			continue
+		}
+		for name, value := range i.Config(r.scope, r.name) {
+			switch {
+			case !IsSealed(value) || !config.MayBeSecret(r.scope, name):
+			case r.scope == config.Broker && r.name == "":
+				names = append(names, name+" of the cluster")
+			case r.scope == config.Broker:
+				names = append(names, name+" of broker "+r.name)
+			case mayDescribeGroup(r.name):
+				names = append(names, fmt.Sprintf("%s of group %q", name, r.name))
+			default:
+				names = append(names, name+" of a group that you may not describe")
+			}
+		}
+	}
+	slices.Sort(names)
+	return names
 }
 
 // HasSecret reports whether a record sets or removes a secret.

@@ -2,9 +2,12 @@ package cluster
 
 import (
 	"bytes"
+	"fmt"
 	"log/slog"
 	"path"
 	"regexp"
+	"slices"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -214,6 +217,68 @@ func (u *unreadableSecrets) Write(line []byte) (int, error) {
 		u.Add(1)
 	}
 	return len(line), nil
+}
+
+func TestHealthNamesTheSecretsThatANodeCannotDecrypt(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const pushSecret, newSecret = "whsec_MDEyMzQ1Njc4OTAxMjM0NTY3ODkwMTIz", "another secret of the cluster"
+		secret := testSecret
+		r := newLoginRig(t, 1, func(_ *mirrorSide, c *ottla.Config) { c.Secret = secret })
+		setPushSecret := func() {
+			r.target.nodes[0].setResourceConfigs(t, kmsg.ConfigResourceTypeGroupConfig, "q", "ottla.push.secret", pushSecret)
+		}
+		expect := func(names string) {
+			t.Helper()
+			synctest.Wait()
+			seeds := admin.Seeds{Addresses: r.target.addresses(), Options: r.target.all.opts}
+			findings, err := admin.CheckHealth(t.Context(), seeds)
+			if err != nil {
+				t.Fatal(err)
+			}
+			got := ""
+			for _, f := range findings {
+				if f.Kind == admin.KindSecretsUnreadable && !f.Notice {
+					got, _, _ = strings.Cut(f.Message, ". Start the node once with the old secret")
+				}
+			}
+			if names != "" {
+				names = "node 1 cannot use what was encrypted with another cluster secret: " + names
+			}
+			same(t, "the finding", got, names)
+		}
+		r.createWithLogin()
+		setPushSecret()
+		var keys [2]string
+		for i := range keys {
+			var err error
+			if keys[i], _, err = admin.CreateAccessKey(t.Context(), r.target.all.client(t), "app"); err != nil {
+				t.Fatal(err)
+			}
+		}
+		slices.Sort(keys[:])
+		expect("")
+
+		if err := r.target.disks[0].Remove("/data/cluster.secret"); err != nil {
+			t.Fatal(err)
+		}
+		secret = newSecret
+		r.target.restart(0)
+		expect(fmt.Sprintf(`access key %s, access key %s, ottla.push.secret of group "q", the login of mirror %q`,
+			keys[0], keys[1], rigMirror))
+
+		setPushSecret()
+		r.must(api.Request{Op: api.Alter, Source: r.login("mirror", "first-password")})
+		if err := admin.DeleteAccessKey(t.Context(), r.target.all.client(t), keys[0]); err != nil {
+			t.Fatal(err)
+		}
+		expect("access key " + keys[1])
+
+		for _, secret = range []string{testSecret, newSecret} {
+			r.target.restart(0)
+			expect("")
+		}
+	})
 }
 
 // A deployment may generate a new secret for each start of a single node.

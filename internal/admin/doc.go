@@ -15,6 +15,7 @@
 //	health_coordinators.go  coordinators that cannot load, and failing dead letters
 //	health_logs.go    corrupt replicas and failed compactions
 //	health_mirrors.go mirrors that have stopped, fail or lag
+//	health_secrets.go stored secrets that a broker cannot decrypt
 //	reports.go        the nodes' reports on their hosts, and the cluster's last hour
 //	inquiries.go      the last hour of a topic, group or queue, and the connected clients
 //	replication*.go   changing a replication factor: the plan, starting it and waiting for it

@@ -33,6 +33,7 @@ func failingServices(nodes []NodeReport) (findings []Finding) {
 		switch {
 		case n.Report != nil:
 			findings = append(findings, diskFindings(n.ID, n.Report)...)
+			findings = append(findings, unreadableSecrets(n.ID, n.Report)...)
 			findings = append(findings, serviceFindings(n.ID, n.Report)...)
 			findings = append(findings, heldQueueFindings(n.ID, n.Report)...)
 			findings = append(findings, pausedWork(n.ID, n.Report)...)

@@ -162,6 +162,11 @@ func (r *reporter) encode(history bool, mayDescribe describeCheck) ([]byte, erro
 			n.RecoveryNotices = append(n.RecoveryNotices,
 				report.RecoveryNotice{Message: notice.Message(mayDescribe), Access: notice.Access})
 		}
+		unreadable := r.image().UnreadableSecrets(func(id string) bool {
+			return mayDescribe(protocol.Resource{Type: protocol.ResourceGroup, Name: id})
+		})
+		n.UnreadableSecrets = unreadable[:min(len(unreadable), report.MaxUnreadableSecrets)]
+		n.UnreadableSecretCount = len(unreadable)
 		n.CutOff, n.Paused = r.image().CutOff(r.id), r.pauses.find(r.image())
 		var err error
 		if n.MemoryLimits, err = r.memoryLimits(); err != nil {

@@ -18,6 +18,9 @@ import "time"
 // Version is the version that the nodes of this process report. The binary sets it before it starts one.
 var Version = "embedded"
 
+// MaxUnreadableSecrets bounds Node.UnreadableSecrets.
+const MaxUnreadableSecrets = 50
+
 // Node is one node's report.
 type Node struct {
 	ID       int32     `json:"id"`
@@ -53,6 +56,10 @@ type Node struct {
 	Paused []Pause `json:"paused,omitempty"`
 	// RecoveryNotices say what recoveries have undone or could not check, until an operator dismisses them.
 	RecoveryNotices []RecoveryNotice `json:"recovery_notices,omitempty"`
+	// UnreadableSecrets names the first MaxUnreadableSecrets of the stored secrets that the broker cannot decrypt.
+	// UnreadableSecretCount counts them all.
+	UnreadableSecrets     []string `json:"unreadable_secrets,omitempty"`
+	UnreadableSecretCount int      `json:"unreadable_secret_count,omitempty"`
 
 	// Samples cover the last hour without gaps, oldest first. They are sent only on request.
 	Samples []Sample `json:"samples,omitempty"`
