@@ -88,7 +88,7 @@ func (d *decision) removeCopiedACLs(m *state.Mirror) {
 	}
 	allows := map[protocol.ResourceType][]acl.ACL{} // that stay, and that a deny may limit
 	for a := range d.view.ACLs().All() {
-		if a.Permission == acl.Allow && a.Resource != protocol.ResourceTopic && (!copied.Contains(a) || stays(a)) {
+		if a.Permission == acl.Allow && (!copied.Contains(a) || stays(a)) {
 			allows[a.Resource] = append(allows[a.Resource], a)
 		}
 	}

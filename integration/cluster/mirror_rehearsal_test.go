@@ -111,6 +111,7 @@ func TestMirrorDeletionOpensAndLocksNothingThatRemains(t *testing.T) {
 		add(r.source, kadm.NewACLs().Allow("User:old").Topics("old.").Groups("old."))
 		add(r.source, kadm.NewACLs().Allow("User:guest").Topics("old."))
 		add(r.source, kadm.NewACLs().Deny("User:guest").Topics("app.").Groups("app."))
+		add(r.source, kadm.NewACLs().Deny("User:app").Topics("app.payroll")) // matches no topic yet
 		r.must(r.creation(state.Settings{ExcludeTopics: "app.own"}))
 		r.awaitCaughtUp()
 		r.target.createTopic("app.own", 1)
@@ -128,7 +129,9 @@ func TestMirrorDeletionOpensAndLocksNothingThatRemains(t *testing.T) {
 				left[a.Principal+" "+a.Permission.String()]++
 			}
 		}
-		same(t, "the ACLs", left, map[string]int{"User:app ALLOW": 2, "User:guest ALLOW": 2, "User:guest DENY": 2})
+		same(t, "the ACLs", left, map[string]int{
+			"User:app ALLOW": 2, "User:app DENY": 1, "User:guest ALLOW": 2, "User:guest DENY": 2,
+		})
 	})
 }
 
