@@ -118,6 +118,11 @@ func (m *session) spread(ctx context.Context) {
 
 func (m *session) delete(ctx context.Context, req api.Request) (api.Response, error) {
 	m.syncGroupsBriefly(ctx)
+	// The deletion removes the configs of copied queues, unless they are known to consume a topic that stays.
+	if failures := m.callAll(ctx, call{NoteQueues: true}).Failures; len(failures) > 0 && req.DeleteTopics && !req.Force {
+		return api.Response{Refused: append(failures, api.Finding{Text: "Try again. With --force, a copied queue " +
+			"may lose its configs although it consumes a topic of this cluster."})}, nil
+	}
 	if !req.Force {
 		if refused, err := m.checkDeletion(ctx); err != nil || len(refused) > 0 {
 			return api.Response{Refused: refused}, err

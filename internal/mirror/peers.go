@@ -30,6 +30,7 @@ type call struct {
 	SyncTopics bool              `json:"sync_topics,omitempty"` // only the coordinator does
 	NewTopic   bool              `json:"new_topic,omitempty"`   // the coordinator is to look for one soon
 	SyncGroups bool              `json:"sync_groups,omitempty"`
+	NoteQueues bool              `json:"note_queues,omitempty"`
 	Claim      string            `json:"claim,omitempty"` // a queue that the broker coordinates
 	Orders     []promotion.Order `json:"orders,omitempty"`
 	Progress   bool              `json:"progress,omitempty"`
@@ -125,6 +126,9 @@ func (s *Service) serve(ctx context.Context, c call) (r reply, _ error) {
 	}
 	if c.SyncGroups {
 		r.fail(m.groups.Sync(ctx))
+	}
+	if c.NoteQueues {
+		r.fail(m.groups.NoteLocalTopics(ctx))
 	}
 	if c.Claim != "" {
 		r.fail(s.o.Groups.Claim(ctx, c.Claim))

@@ -51,8 +51,9 @@ func (f *Follower) noteQueue(ctx context.Context, group string, topics []string)
 	return f.link.Submit(ctx, state.Change{Queue: &state.Queue{Group: group, Topics: all}})
 }
 
-// noteLocalTopics adds the topics that copied queues have taken up here, so that those keep their configs.
-func (f *Follower) noteLocalTopics(ctx context.Context) error {
+// NoteLocalTopics adds the topics that copied queues have taken up here, so that those keep their configs.
+// It does not need the source.
+func (f *Follower) NoteLocalTopics(ctx context.Context) error {
 	img := f.local.Image()
 	var ids []position.ID
 	for _, q := range img.CopiedQueues(f.link.Mirror.Name) {

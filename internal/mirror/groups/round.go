@@ -24,11 +24,6 @@ const (
 
 // round copies all groups once. If it is thorough, it also reads the configs that are not due.
 func (f *Follower) round(ctx context.Context, thorough bool) error {
-	if thorough { // as before the mirror's deletion, which must work without the source
-		if err := f.noteLocalTopics(ctx); err != nil {
-			return err
-		}
-	}
 	if f.scope().isIdle() {
 		f.held = nil // the groups stay in the report, which tells how old their offsets are
 		return nil
