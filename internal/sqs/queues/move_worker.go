@@ -127,7 +127,8 @@ func (m *mover) moveAll(ctx context.Context) error {
 			progressed, wait = time.Now(), time.Second
 		case moved > 0:
 			if progressed = time.Now(); m.task.Rate > 0 {
-				wait = time.Duration(moved) * time.Second / time.Duration(m.task.Rate)
+				sent := min(moved, int64(m.task.Rate)) // the rest comes from a recount
+				wait = time.Duration(sent) * time.Second / time.Duration(m.task.Rate)
 			}
 		case time.Since(progressed) > stallTimeout:
 			return cmp.Or[error](err, api.UnsupportedOperation.Errorf("The remaining messages are delayed or in flight."))
