@@ -11,8 +11,9 @@ import (
 	"ottla/internal/storage/object"
 )
 
-// recentAge covers the range objects whose shared objects a sweep deletes with the default settings.
-const recentAge = 21 * time.Minute
+// recentAge covers the range objects whose shared objects a sweep deletes with the default settings: the upload
+// interval of the slowest partition, the delete delay, and three rounds.
+const recentAge = 40 * time.Minute
 
 // CheckRewritten returns nil if the led partitions that are or were diskless have no missing or corrupt object. It
 // lists the store, reads the footers of the recent objects, and uploads lost ones again. Shared objects may otherwise
