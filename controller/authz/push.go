@@ -20,7 +20,7 @@ func (a *Authorizer) CheckPush(group, topic, url string) error {
 	if url != strings.TrimSpace(img.Config(config.Group, group)[config.PushURL]) {
 		return errors.New("the push URL has just been changed") // and the owner is that of another URL
 	}
-	if err := img.CheckPush(group, topic); err != nil {
+	if err := img.CheckPushTopic(group, topic); err != nil {
 		return err
 	}
 	owner, ok := img.PushOwner(group)

@@ -27,10 +27,10 @@ func (i *Image) PushOwnerRecords(group string, owner *protocol.Principal) []*rec
 	return i.ownerRecords(group, pushOwnerName, fmt.Sprintf(filterOwnerFormat, owner.Type, owner.Name))
 }
 
-// CheckPush has the rules that hold without ACLs too. It refuses a deleted owner, and any topic but the one that the
-// owner has chosen. A member needs only Describe on a topic to add it to a group, and must not have it read with
+// CheckPushTopic has the rules that hold without ACLs too. It refuses a deleted owner, and any topic but the one that
+// the owner has chosen. A member needs only Describe on a topic to add it to a group, and must not have it read with
 // the owner's rights.
-func (i *Image) CheckPush(group, topic string) error {
+func (i *Image) CheckPushTopic(group, topic string) error {
 	if owner, _ := i.PushOwner(group); IsDeleted(owner) {
 		return deletedPushOwnerError(owner)
 	}

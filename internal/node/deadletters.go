@@ -64,7 +64,7 @@ func (c deadLetterCluster) CreateTopic(ctx context.Context, t kmsg.CreateTopicsR
 		return errors.New("the broker is still starting")
 	}
 	return awaitError(ctx, func(done func(error)) {
-		h.Mirrors.CheckNewTopics([]string{t.Topic}, false, func(refused map[string]error) {
+		h.Mirrors.(handlers.MirrorSources).CheckNewTopics([]string{t.Topic}, false, func(refused map[string]error) {
 			if err := refused[t.Topic]; err != nil {
 				done(err)
 			} else {

@@ -107,7 +107,7 @@ func (c pushCluster) Authorize(group, topic, url string) error {
 		return err
 	}
 	if c.authorizer == nil {
-		return c.images.Image().CheckPush(group, topic)
+		return c.images.Image().CheckPushTopic(group, topic)
 	}
 	return c.authorizer.CheckPush(group, topic, url)
 }

@@ -13,12 +13,13 @@ import (
 // mirrorGuard is a Controller that creates no topic that belongs to a mirror's source.
 type mirrorGuard struct {
 	Controller
-	mirrors   Mirrors // nil on a node that is no broker
-	automatic bool    // see Mirrors.CheckNewTopics
+	mirrors   MirrorSources // nil on a node that is no broker
+	automatic bool          // see MirrorSources.CheckNewTopics
 }
 
 func (r *request) guardedController(automatic bool) mirrorGuard {
-	return mirrorGuard{r.Controller, r.Mirrors, automatic}
+	sources, _ := r.Mirrors.(MirrorSources)
+	return mirrorGuard{r.Controller, sources, automatic}
 }
 
 func (g mirrorGuard) Submit(by protocol.Caller, req kmsg.Request, done func(kmsg.Response, error)) {
