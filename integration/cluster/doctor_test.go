@@ -20,6 +20,7 @@ import (
 // addresses lead elsewhere. It leaves out the limits of the process that runs the test.
 func (c *cluster) doctor(redirected map[string]string) string {
 	c.t.Helper()
+	synctest.Wait() // a node that has just started measures its disks in the background
 	dial := func(ctx context.Context, network, address string) (net.Conn, error) {
 		if to, ok := redirected[address]; ok {
 			address = to
