@@ -20,9 +20,12 @@ var errAwaitsLeader = errors.New("the partition has no leader")
 // removeOutdated deletes the log of a replica that is being copied, or sets it aside, if it must not be continued.
 func (m *Manager) removeOutdated(t *image.Topic, partition int32, settings topicSettings) error {
 	state, tp := &t.Partitions[partition], protocol.TopicPartition{Topic: t.Name, Partition: partition}
+	if !m.isCopying(state) {
+		return nil
+	}
 	tiered, switchedOff := settings.log.Tiering.Enabled, m.Newest().TieringWasSwitchedOff(t.Name)
 	switch {
-	case !m.isCopying(state) || (!tiered && !switchedOff):
+	case !tiered && !switchedOff:
 		return nil
 	case switchedOff && state.Leader == protocol.NoBroker:
 		return errAwaitsLeader

@@ -128,9 +128,14 @@ const maxInFlight = 16 << 20
 
 // propose puts records into the log as one entry and parks p behind it. An error means that nothing was proposed.
 func (q *Machine) propose(p pending, rs []*record.Record) error {
-	rs = slices.Clone(rs)
+	cloned := false
 	for n, r := range rs {
-		rs[n] = q.speculative.Seal(r)
+		if sealed := q.speculative.Seal(r); sealed != r {
+			if !cloned {
+				rs, cloned = slices.Clone(rs), true
+			}
+			rs[n] = sealed
+		}
 	}
 	list, ok := record.TryEncode(rs)
 	if !ok {

@@ -27,8 +27,11 @@ func (s *Service) Forgotten() (locations []string) {
 }
 
 func (s *Service) looksForForgotten(img *image.Image) bool {
+	if img.StorageID() == "" {
+		return false
+	}
 	_, recovered := protocol.ParseLineage(img.ClusterID())
-	return (recovered || img.Restored()) && img.StorageID() != "" && committerOf(img, protocol.TopicID{}) == s.o.Broker
+	return (recovered || img.Restored()) && committerOf(img, protocol.TopicID{}) == s.o.Broker
 }
 
 // watchForgotten lists the store once, and then follows what it has found.
