@@ -24,7 +24,7 @@ import (
 const (
 	dataFile     = `/data/.*\.parquet`
 	manifestFile = `/metadata/.*\.avro`
-	metadataFile = `/metadata/o\d+-.*\.json`
+	metadataFile = `/metadata/\d+-.*\.json`
 	versionHint  = `/metadata/version-hint\.text`
 )
 
