@@ -29,6 +29,13 @@ func (q *queueModel) sourceStart() (start int64) {
 	return start
 }
 
+func (h *history) createQueue() error {
+	return h.command("ottla queue create "+jobsTopic, commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
+		_, err := admin.CreateQueue(ctx, cl, admin.QueueSpec{Name: jobsTopic, Partitions: 1})
+		return err
+	})
+}
+
 // work finishes up to n jobs, and returns how many it has got.
 func (m *migration) work(at *history, n int) (taken int) {
 	q, here := &m.queue, at != m.source

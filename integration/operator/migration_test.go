@@ -12,7 +12,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"ottla/internal/admin"
 	"ottla/log/vfs"
 )
 
@@ -118,10 +117,7 @@ func (m *migration) setUp() {
 	m.awaitWhole()
 	m.network.SetLatency(pick(m.history, 0, time.Millisecond)) // so that commands meet requests that are under way
 	m.addStream(ordersTopic)
-	m.must(m.source.command("ottla queue create "+jobsTopic, commandTimeout, func(ctx context.Context, cl *kgo.Client) error {
-		_, err := admin.CreateQueue(ctx, cl, admin.QueueSpec{Name: jobsTopic, Partitions: 1})
-		return err
-	}))
+	m.must(m.source.createQueue())
 	m.streams = append(m.streams, &stream{name: jobsTopic})
 	for _, s := range m.streams {
 		m.write(m.source, s)

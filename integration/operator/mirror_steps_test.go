@@ -174,6 +174,9 @@ func (m *migration) promoteByForce() {
 	m.source.crash(m.source.machines...)
 	m.eventually(adviceWorks, repairWithin, func() error { return m.mirror(api.Request{Op: api.Promote, Force: true}) })
 	m.promoted, m.forced = true, true
+	if !m.stream(jobsTopic).records[0].copied { // the mirror has never caught up, so it may not have seen the queue
+		m.eventually(adviceWorks, noticeWithin, m.createQueue)
+	}
 	for _, s := range m.streams {
 		for _, r := range s.records {
 			if r.atSource && !r.copied {
