@@ -6,6 +6,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -71,6 +72,9 @@ func brokerDoubled(c *cluster) {
 	c.operate()
 	dir := filepath.Join(c.dir, c.name("copy"))
 	wake := c.pause(n) // a copy of one moment
+	// The other threads run on until one has taken the signal, which a thread in fsync does late.
+	_, err := syscall.Wait4(n.cmd.Process.Pid, nil, syscall.WUNTRACED, nil)
+	c.must(err, "wait until the node has stopped")
 	c.must(os.CopyFS(dir, os.DirFS(n.data)), "copy")
 	wake()
 	double := c.place(dir)

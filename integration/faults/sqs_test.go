@@ -60,6 +60,7 @@ func (c *cluster) sqsLoad(queue string) *sqsLoad {
 	attributes := sqsFields{"VisibilityTimeout": fmt.Sprint(visibilitySeconds)}
 	if rules.KeyOrder {
 		attributes["FifoQueue"] = "true"
+		attributes["DeduplicationScope"] = "messageGroup" // the topic has several partitions
 	}
 	var created struct{ QueueURL string }
 	c.must(l.retry("CreateQueue", sqsFields{"QueueName": queue, "Attributes": attributes}, &created), "create %s", queue)
