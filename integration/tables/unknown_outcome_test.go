@@ -93,7 +93,8 @@ func (c *cluster) snapshotAddedBy(key string) snapshot {
 		}
 		return json.Unmarshal(content, &m)
 	}))
-	if version, _, _ := strings.Cut(path.Base(key), "-"); !strings.Contains(m.current().ManifestList, "/"+version+"-") {
+	version, _, _ := strings.Cut(path.Base(key), "-")
+	if !strings.Contains(m.current().ManifestList, "/o"+strings.TrimLeft(version, "0")+"-") {
 		return snapshot{}
 	}
 	return m.current()
