@@ -104,7 +104,8 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 
 func (r *request) failDeletion(answer *kmsg.DeleteRecordsResponseTopicPartition, err error) {
 	answer.ErrorCode, answer.LowWatermark = r.code(err), -1
-	if errors.Is(err, kerr.PolicyViolation) {
+	// Without a store there is no table or object to wait for, and the code means what it does in Kafka.
+	if errors.Is(err, kerr.PolicyViolation) && r.Controller.Image().StorageID() != "" {
 		answer.UnknownTags.Set(protocol.DeleteRefusalTag, []byte(*protocol.ErrorMessage(err)))
 	}
 }
