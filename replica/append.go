@@ -19,17 +19,12 @@ func (p *Partition) Append(records []byte, acks int16, o log.AppendOptions, info
 	if err != nil {
 		return err
 	}
-	closing := p.closing()
-	if closing != nil && (closing.Drained || !p.continuesTransaction(records)) {
-		return p.closed(kerr.NotEnoughReplicas)
+	if closing := p.beginAppend(); closing == nil {
+		defer p.endAppend()
+	} else if closing.Drained || !p.continuesTransaction(records) {
+		return p.closed()
 	}
-	if err := p.appendIn(epoch, records, acks, o, info); err != nil {
-		return err
-	}
-	if closing == nil && p.closing() != nil { // the table may have read the log end before this batch
-		return p.closed(kerr.NotEnoughReplicasAfterAppend)
-	}
-	return nil
+	return p.appendIn(epoch, records, acks, o, info)
 }
 
 // appendIn appends in a leader epoch, that of this broker's leadership a moment ago, or in the next one if that goes on.

@@ -53,7 +53,20 @@ func (p *Partition) tableBehind(before protocol.Offset) error {
 		tp, before, tp.Topic, config.IcebergMode)}
 }
 
-// closing runs twice for each append, so it looks an open topic up only once in each image.
+// beginAppend returns the topic's Closing, if it has one. Otherwise the caller must call endAppend, and a Closing that
+// begins meanwhile cannot drain until then.
+func (p *Partition) beginAppend() *state.Closing {
+	p.appending.Add(1) // before the lookup, so either this sees the Closing, or TableLeader.Offsets sees this
+	closing := p.closing()
+	if closing != nil {
+		p.endAppend()
+	}
+	return closing
+}
+
+func (p *Partition) endAppend() { p.appending.Add(-1) }
+
+// closing runs for each append, so it looks an open topic up only once in each image.
 func (p *Partition) closing() *state.Closing {
 	img := p.manager.Newest()
 	if img.TableCount() == 0 || p.openAt.Load() == int64(img.Offset()) {
@@ -80,8 +93,9 @@ func (p *Partition) continuesTransaction(records []byte) bool {
 }
 
 // closed returns an error that producers retry, in case the topic stays.
-func (p *Partition) closed(code *kerr.Error) error {
-	return protocol.Errorf(code, "%s takes no records while its topic is being deleted", p.log.TopicPartition())
+func (p *Partition) closed() error {
+	return protocol.Errorf(kerr.NotEnoughReplicas, "%s takes no records while its topic is being deleted",
+		p.log.TopicPartition())
 }
 
 // followTables lets mirrored partitions delete what their tables have released. A copier reports each log start

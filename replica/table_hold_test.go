@@ -132,3 +132,26 @@ func TestAMirrorFollowsItsSourcesLogStartUpToTheTable(t *testing.T) {
 		f.expectRetained("disabled", 100, false)
 	})
 }
+
+func TestAClosingTableWaitsForAnAppendThatBeganEarlier(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := expiredFleet(t)
+		f.tableAt(10, 0)
+		if f.part(1).beginAppend() != nil {
+			t.Fatal("the topic is closing already")
+		}
+		_, err := f.tableLeader(1).Offsets()
+		f.must(err)
+
+		f.apply(f.image.TableClosingRecords("t", &state.Closing{Since: f.image.Offset()})...)
+		if _, err := f.tableLeader(1).Offsets(); protocol.ErrorCode(err) != kerr.OffsetNotAvailable.Code {
+			t.Errorf("the log end during an append: %v", err)
+		}
+		if f.part(1).beginAppend() == nil {
+			t.Error("a later append does not see that the topic is closing")
+		}
+		f.part(1).endAppend()
+		_, err = f.tableLeader(1).Offsets()
+		f.must(err)
+	})
+}

@@ -40,8 +40,12 @@ func (t *TableLeader) check() error {
 	return p.ready()
 }
 
-// Offsets tells where the partition stands. It touches no file.
+// Offsets tells where the partition stands. It touches no file. While the topic is closing for its deletion, it fails
+// with OFFSET_NOT_AVAILABLE until the appends that began earlier are in the log.
 func (t *TableLeader) Offsets() (log.Offsets, error) {
+	if p := t.partition; p.closing() != nil && p.appending.Load() > 0 {
+		return log.Offsets{}, protocol.Errorf(kerr.OffsetNotAvailable, "topic %s is taking its last records", p.name)
+	}
 	offsets := t.partition.Offsets()
 	if err := t.check(); err != nil {
 		return log.Offsets{}, err

@@ -42,7 +42,8 @@ type hostedTopic struct {
 
 	sampled Traffic // the counters at the last SampleTraffic; guarded likewise
 
-	openAt atomic.Int64 // the offset of an image in which the topic has no state.Closing
+	openAt    atomic.Int64 // the offset of an image in which the topic has no state.Closing
+	appending atomic.Int32 // appends in progress that have not seen a state.Closing
 }
 
 func (t *hostedTopic) traffic() Traffic {
