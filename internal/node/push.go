@@ -59,7 +59,7 @@ func newPushOrigin(fsys vfs.FS, dir string, logger *slog.Logger) *push.Origin {
 	if _, onDisk := fsys.(vfs.OS); !onDisk {
 		return nil
 	}
-	return push.NewOrigin(dir, vfs.OS{}.BirthTime, logger)
+	return push.NewOrigin(dir, logger, vfs.OS{}.BirthTime, vfs.OS{}.VolumeID)
 }
 
 func pushes(img *image.Image, group string) bool {

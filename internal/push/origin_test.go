@@ -10,7 +10,7 @@ import (
 
 func TestACopyOfALogDirectoryPushesOnlyOnceItsOperatorAllowsIt(t *testing.T) {
 	// The directory's name stands for the time, because it differs whatever the file system and the clock.
-	open := func(dir string) *Origin { return NewOrigin(dir, filepath.Dir, slog.New(slog.DiscardHandler)) }
+	open := func(dir string) *Origin { return NewOrigin(dir, slog.New(slog.DiscardHandler), filepath.Dir) }
 	original, restored := t.TempDir(), t.TempDir()
 	for range 2 { // the second is a restart
 		if err := open(original).Check(); err != nil {
@@ -41,14 +41,32 @@ func TestAnOriginalPushesWhenItsOriginWasNotStored(t *testing.T) {
 	if err := os.WriteFile(filepath.Join(crashed, originName), make([]byte, 20), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if err := NewOrigin(crashed, filepath.Dir, slog.New(slog.DiscardHandler)).Check(); err != nil {
+	if err := NewOrigin(crashed, slog.New(slog.DiscardHandler), filepath.Dir).Check(); err != nil {
 		t.Errorf("after a crash: %v", err)
 	}
 
 	var logged strings.Builder
 	unwritable := filepath.Join(t.TempDir(), "missing")
-	err := NewOrigin(unwritable, filepath.Dir, slog.New(slog.NewTextHandler(&logged, nil))).Check()
+	err := NewOrigin(unwritable, slog.New(slog.NewTextHandler(&logged, nil)), filepath.Dir).Check()
 	if err != nil || !strings.Contains(logged.String(), "would push records too") {
 		t.Errorf("after a failed write: %v, with the log %q", err, &logged)
+	}
+}
+
+func TestASnapshotOnAnotherVolumeDoesNotPush(t *testing.T) {
+	for _, c := range []struct {
+		then, now string
+		held      bool
+	}{{"a", "a", false}, {"a", "b", true}, {"a", "", false}, {"", "b", false}} {
+		dir := t.TempDir()
+		check := func(volume string) error {
+			return NewOrigin(dir, slog.New(slog.DiscardHandler), filepath.Dir, func(string) string { return volume }).Check()
+		}
+		if err := check(c.then); err != nil {
+			t.Fatal(err)
+		}
+		if err := check(c.now); (err != nil) != c.held {
+			t.Errorf("from volume %q to %q: %v", c.then, c.now, err)
+		}
 	}
 }

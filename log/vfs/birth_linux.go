@@ -4,6 +4,8 @@ package vfs
 
 import (
 	"fmt"
+	"os"
+	"strings"
 
 	"golang.org/x/sys/unix"
 )
@@ -15,4 +17,29 @@ func (OS) BirthTime(name string) string {
 		return ""
 	}
 	return fmt.Sprintf("%d.%09d", x.Btime.Sec, x.Btime.Nsec)
+}
+
+// VolumeID identifies the block device that holds a file. The id stays when the volume is attached to another machine,
+// and a volume made from a snapshot has another. It is empty if the device has none, as with NFS, btrfs and ZFS.
+func (OS) VolumeID(name string) string {
+	var s unix.Stat_t
+	if unix.Stat(name, &s) != nil {
+		return ""
+	}
+	device := uint64(s.Dev)
+	return volumeID(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(device), unix.Minor(device)))
+}
+
+// volumeID reads the id of an NVMe, SCSI, virtio, LVM or loop device from its directory in sysfs.
+func volumeID(dir string) string {
+	if _, err := os.Stat(dir + "/partition"); err == nil {
+		dir += "/.." // not cleaned, because dir is a link
+	}
+	for _, attribute := range []string{"wwid", "device/wwid", "serial", "dm/uuid", "loop/backing_file"} {
+		content, err := os.ReadFile(dir + "/" + attribute)
+		if id := strings.Trim(string(content), " \n\x00"); err == nil && id != "" {
+			return id
+		}
+	}
+	return ""
 }

@@ -4,3 +4,6 @@ package vfs
 
 // BirthTime is empty, because no portable call tells when a file was created.
 func (OS) BirthTime(string) string { return "" }
+
+// VolumeID is empty, because no portable call identifies a block device.
+func (OS) VolumeID(string) string { return "" }
