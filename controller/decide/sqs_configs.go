@@ -32,9 +32,8 @@ func (d *decision) checkSQSConfigs(overrides map[string]string) error {
 // among all message groups. A leader finds them only in its own partition.
 func (d *decision) checkDeduplicationScope(t *image.Topic) error {
 	const scope = "ottla.sqs.deduplication.scope"
-	queue := d.view.Config(config.Group, t.Name)
-	isFIFO := strings.HasSuffix(t.Name, ".fifo") && queue["ottla.share.order"] == "key"
-	if !isFIFO || len(t.Partitions) > 1 || queue[scope] == "messageGroup" || d.byMirror {
+	wholeQueue := config.DeduplicatesWholeQueue(t.Name, d.view.Config(config.Group, t.Name))
+	if !wholeQueue || len(t.Partitions) > 1 || d.byMirror {
 		return nil
 	}
 	return protocol.Errorf(kerr.PolicyViolation, "With several partitions, the FIFO queue %s would find duplicates only "+

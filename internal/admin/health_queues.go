@@ -13,6 +13,7 @@ import (
 // Kinds of Finding about queues that wait for an operator.
 const (
 	KindPushHeld         = "push_held"         // a broker runs on a copy of its files, and so pushes nothing
+	KindQueueNarrowed    = "queue_narrowed"    // partitions keep a FIFO queue from finding duplicates in the whole queue
 	KindQueueOrphaned    = "queue_orphaned"    // the user who set a queue's push URL, filter or dead letters is deleted
 	KindRetentionBlocked = "retention_blocked" // a share group without the right to read a topic keeps all its records
 )
@@ -20,6 +21,7 @@ const (
 // queueProblems reports each problem once, however many brokers know it.
 func queueProblems(nodes []NodeReport) (findings []Finding) {
 	var seen []report.QueueProblem
+	var narrowed []string
 	for _, n := range nodes {
 		if n.Report == nil {
 			continue
@@ -27,6 +29,12 @@ func queueProblems(nodes []NodeReport) (findings []Finding) {
 		if held := n.Report.PushHeld; held != "" {
 			findings = append(findings, Finding{Kind: KindPushHeld, Node: n.ID,
 				Message: fmt.Sprintf("node %d pushes no records, because %s", n.ID, held)})
+		}
+		for _, name := range n.Report.NarrowedQueues {
+			if !slices.Contains(narrowed, name) {
+				narrowed = append(narrowed, name)
+				findings = append(findings, describeNarrowedQueue(name))
+			}
 		}
 		for _, p := range n.Report.QueueProblems {
 			if !slices.Contains(seen, p) {
@@ -37,14 +45,23 @@ func queueProblems(nodes []NodeReport) (findings []Finding) {
 	return findings
 }
 
+const undescribable = "(which you may not describe)"
+
+// describeNarrowedQueue returns a notice, so that such a queue does not stop a rolling upgrade.
+func describeNarrowedQueue(name string) Finding {
+	return Finding{Kind: KindQueueNarrowed, Node: -1, Notice: true, Message: fmt.Sprintf(
+		"FIFO queue %s finds duplicates only within a message group, because its topic has several partitions. Move it "+
+			"to a topic with one, or accept that: set its group config ottla.sqs.deduplication.scope to messageGroup",
+		cmp.Or(protocol.Printable(name), undescribable))}
+}
+
 func describeQueueProblem(p report.QueueProblem) Finding {
-	const hidden = "(which you may not describe)"
 	group := protocol.Printable(p.Group)
 	if p.Cause != "" {
 		return Finding{Kind: KindQueueOrphaned, Node: -1,
-			Message: fmt.Sprintf("records of queue %s wait, because %s", cmp.Or(group, hidden), p.Cause)}
+			Message: fmt.Sprintf("records of queue %s wait, because %s", cmp.Or(group, undescribable), p.Cause)}
 	}
 	why, advice := new(Queue).wordRetention(p.Kept, group)
 	return Finding{Kind: KindRetentionBlocked, Node: -1, Message: fmt.Sprintf(
-		"topic %s deletes no finished records %s. %s", cmp.Or(p.Topic, hidden), why, strings.TrimSuffix(advice, "."))}
+		"topic %s deletes no finished records %s. %s", cmp.Or(p.Topic, undescribable), why, strings.TrimSuffix(advice, "."))}
 }

@@ -67,6 +67,7 @@ type brokerRole struct {
 	shares       *delivery.Manager
 	pusher       *push.Pusher
 	pushOrigin   *push.Origin // nil unless the log directories are on disk
+	narrowed     narrowedQueues
 	trimmer      *retention.Trimmer
 	storage      *tieredStorage
 	mirrors      *mirror.Service

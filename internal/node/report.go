@@ -45,6 +45,7 @@ type reporter struct {
 	pauses       pauseFinder
 	trimmer      *retention.Trimmer
 	pushOrigin   *push.Origin
+	narrowed     *narrowedQueues
 
 	mu      sync.Mutex // held from reading the counters until the ring has them, so that no sample is negative
 	ring    report.Ring
@@ -55,7 +56,7 @@ type reporter struct {
 func (n *Node) openReporter(o *handlers.Options) {
 	r := &reporter{
 		id: n.id, roles: n.roles, started: time.Now(), budgets: n.budgets, metrics: n.metrics, store: n.store,
-		replicas: n.replicas, trimmer: n.trimmer, pushOrigin: n.pushOrigin,
+		replicas: n.replicas, trimmer: n.trimmer, pushOrigin: n.pushOrigin, narrowed: &n.narrowed,
 	}
 	if n.has(protocol.RoleBroker) {
 		configs, images, logs := n.configs, n.metadata, n.metrics
@@ -155,6 +156,7 @@ func (r *reporter) encode(history bool, mayDescribe describeCheck) ([]byte, erro
 		n.PushHeld = pushHeld(r.image(), r.pushOrigin)
 		n.QueueProblems = queueProblems(r.image(), r.trimmer.Blockages(), mayDescribe)
 		n.HeldQueues = hideHeldQueues(r.heldQueues(), mayDescribe)
+		n.NarrowedQueues = r.narrowed.report(mayDescribe)
 		n.GrowingPartitions = countUnfinished(r.image())[protocol.WorkGrowth]
 		n.HasStore = r.namesStore || r.image().StorageID() != ""
 		n.HasMirrors = len(r.image().Mirrors()) > 0

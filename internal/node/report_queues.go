@@ -1,9 +1,12 @@
 package node
 
 import (
+	"iter"
 	"slices"
+	"sync"
 
 	"ottla/controller/image"
+	"ottla/group/share/state"
 	"ottla/internal/push"
 	"ottla/internal/report"
 	"ottla/internal/retention"
@@ -40,4 +43,46 @@ func pushHeld(img *image.Image, origin *push.Origin) string {
 		return err.Error()
 	}
 	return ""
+}
+
+// narrowedQueues finds the FIFO queues of report.Node.NarrowedQueues. The controller refuses a second partition for the
+// topic of a FIFO queue's own name, but it does not know which other topics a share group consumes.
+type narrowedQueues struct {
+	mu    sync.Mutex
+	names []string
+}
+
+// find replaces the names, given the share partitions that this broker leads.
+func (q *narrowedQueues) find(img *image.Image, led iter.Seq[state.Key]) {
+	var names []string
+	for key := range led {
+		if key.Partition != 0 || !config.DeduplicatesWholeQueue(key.Group, img.Config(config.Group, key.Group)) {
+			continue
+		}
+		if t := img.TopicByID(key.TopicID); t != nil && len(t.Partitions) > 1 {
+			names = append(names, key.Group)
+		}
+	}
+	slices.Sort(names)
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	q.names = names[:min(len(names), report.MaxQueueProblems)]
+}
+
+func (q *narrowedQueues) report(may describeCheck) []string {
+	q.mu.Lock()
+	names := slices.Clone(q.names)
+	q.mu.Unlock()
+	for i, name := range names {
+		if !may(protocol.Resource{Type: protocol.ResourceGroup, Name: name}) {
+			names[i] = ""
+		}
+	}
+	return names
+}
+
+// followLedQueues gets the share partitions that this broker leads, every few seconds.
+func (n *Node) followLedQueues(led iter.Seq[state.Key]) {
+	n.assignPush(led)
+	n.narrowed.find(n.metadata.Image(), led)
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
 	"ottla/internal/lease"
@@ -84,6 +85,31 @@ func TestCreatingAFIFOQueueWarnsOfSeveralPartitions(t *testing.T) {
 			}
 			d.has(c.spec.Name, `"DeduplicationScope":"`+c.scope+`"`)
 		}
+	})
+}
+
+func TestHealthNamesAFIFOQueueWhoseOtherTopicHasGainedPartitions(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		wantReported := func(want bool) {
+			d.Helper()
+			time.Sleep(10 * time.Second)
+			findings, err := admin.CheckHealth(d.deadline(), admin.Seeds{
+				Addresses: []string{lagHost(0) + ":9092"}, Options: []kgo.Opt{kgo.Dialer(d.network.Dial)},
+			})
+			d.check(err)
+			if want != slices.ContainsFunc(findings, func(f admin.Finding) bool {
+				return f.Kind == admin.KindQueueNarrowed && strings.Contains(f.Message, "q.fifo")
+			}) {
+				d.Errorf("findings: %+v", findings)
+			}
+		}
+		d.createWithCLI(admin.QueueSpec{Name: "q.fifo", Topic: "other"})
+		wantReported(false)
+		resp, err := kadm.NewClient(d.kafka).UpdatePartitions(d.deadline(), 2, "other")
+		d.check(errors.Join(err, resp.Error()))
+		wantReported(true)
+		d.set("q.fifo", `"DeduplicationScope":"messageGroup"`, "ok ")
+		wantReported(false)
 	})
 }
 

@@ -42,6 +42,9 @@ type Node struct {
 	// QueueProblems are the first MaxQueueProblems of each kind.
 	QueueProblems []QueueProblem `json:"queue_problems,omitempty"`
 	HeldQueues    []HeldQueue    `json:"held_queues,omitempty"`
+	// NarrowedQueues are the first MaxQueueProblems FIFO queues that are set to find duplicates in the whole queue, but
+	// whose topic has several partitions. A name that the caller may not describe is empty.
+	NarrowedQueues []string `json:"narrowed_queues,omitempty"`
 	// GrowingPartitions counts those that are about to get more replicas, by this broker's metadata.
 	GrowingPartitions int `json:"growing_partitions,omitempty"`
 	// MemoryLimits are those of the broker's coordinators.

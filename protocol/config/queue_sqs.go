@@ -63,3 +63,10 @@ func RedriveTarget(group Values) string {
 	}
 	return queue
 }
+
+// DeduplicatesWholeQueue reports whether a group with these configs is a FIFO queue that is set to find duplicates
+// among all its message groups. That needs a topic with one partition.
+func DeduplicatesWholeQueue(group string, overrides map[string]string) bool {
+	isFIFO := strings.HasSuffix(group, ".fifo") && overrides["ottla.share.order"] == "key"
+	return isFIFO && overrides["ottla.sqs.deduplication.scope"] != "messageGroup"
+}
