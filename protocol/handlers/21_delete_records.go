@@ -104,8 +104,9 @@ func deleteRecords(r *request, req *kmsg.DeleteRecordsRequest) kmsg.Response {
 
 func (r *request) failDeletion(answer *kmsg.DeleteRecordsResponseTopicPartition, err error) {
 	answer.ErrorCode, answer.LowWatermark = r.code(err), -1
-	// Without a store there is no table or object to wait for, and the code means what it does in Kafka.
-	if errors.Is(err, kerr.PolicyViolation) && r.Controller.Image().StorageID() != "" {
+	// Without a store or a mirror only the cleanup.policy refuses, so the code means what it does in Kafka.
+	img := r.Controller.Image()
+	if errors.Is(err, kerr.PolicyViolation) && (img.StorageID() != "" || len(img.Mirrors()) > 0) {
 		answer.UnknownTags.Set(protocol.DeleteRefusalTag, []byte(*protocol.ErrorMessage(err)))
 	}
 }
