@@ -1,7 +1,11 @@
 package cluster
 
 import (
+	"context"
+	"fmt"
 	"maps"
+	"net"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -146,6 +150,57 @@ func TestMirrorDeletionKeepsAQueueThatConsumesALocalTopic(t *testing.T) {
 		r.setReachable(false)
 		r.must(api.Request{Op: api.Delete, DeleteTopics: true})
 		same(t, "the delay", r.target.explicitConfigs(kmsg.ConfigResourceTypeGroupConfig, "q")["ottla.share.delay.ms"], "5")
+	})
+}
+
+func TestMirrorDeletionIsRefusedWhileTheTopicsOfAQueueAreUnknown(t *testing.T) {
+	t.Parallel()
+	// Each function causes its reason for the refusal, and returns the node to ask.
+	for reason, disturb := range map[string]func(*mirrorSide) int{
+		"does not answer": func(s *mirrorSide) int {
+			controller, _, _ := s.quorum(0)
+			a, b := int(controller)%3, int(controller+1)%3 // the other two nodes, so neither is fenced
+			s.network.Cut(s.host(a), s.host(b))
+			return a
+		},
+		"has no coordinator": func(s *mirrorSide) int {
+			coordinator := s.partition(s.all, "__consumer_offsets").Leader
+			s.silence(int(coordinator) - 1)
+			time.Sleep(time.Minute) // until it is fenced
+			return int(coordinator) % 3
+		},
+	} {
+		t.Run(reason, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				r := newGroupsRig(t, 3, "offsets.topic.num.partitions", "1", "offsets.topic.replication.factor", "1")
+				r.target.createTopic("own", 1)
+				r.source.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "t"})
+				r.create()
+				r.target.all.createQueue(t, admin.QueueSpec{Name: "q", Topic: "own"})
+				asked := r.target.address(disturb(r.target))
+				r.target.all.opts = append(r.target.all.opts, kgo.Dialer(
+					func(ctx context.Context, network, _ string) (net.Conn, error) {
+						return r.target.network.Dial(ctx, network, asked)
+					}))
+				resp, err := r.ask(api.Request{Op: api.Delete, DeleteTopics: true})
+				if err != nil || !strings.Contains(fmt.Sprint(resp.Refused), reason) {
+					t.Fatalf("error %v, refused %+v", err, resp.Refused)
+				}
+				r.must(api.Request{Op: api.Delete, DeleteTopics: true, Force: true})
+			})
+		})
+	}
+}
+
+func TestTrimOfAMirroredTopicNamesTheMirror(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		r := newGroupsRig(t, 1)
+		r.create()
+		_, err := admin.Trim(t.Context(), r.target.all.client(t), "t", []admin.PartitionTrim{{NewStart: 1}})
+		if err == nil || !strings.Contains(err.Error(), "ottla mirror promote "+rigMirror) {
+			t.Fatalf("the refusal names no remedy: %v", err)
+		}
 	})
 }
 

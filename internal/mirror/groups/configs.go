@@ -1,6 +1,7 @@
 package groups
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"ottla/controller/record"
+	"ottla/internal/mirror/link"
 	"ottla/internal/mirror/position"
 	"ottla/internal/mirror/state"
 	"ottla/protocol"
@@ -56,9 +58,13 @@ func (f *Follower) noteQueue(ctx context.Context, group string, topics []string)
 func (f *Follower) NoteLocalTopics(ctx context.Context) error {
 	img := f.local.Image()
 	var ids []position.ID
+	var offline error // reported by one broker only
 	for _, q := range img.CopiedQueues(f.link.Mirror.Name) {
-		if BrokerOf(img, q.Group) == f.link.Broker {
+		switch broker := BrokerOf(img, q.Group); {
+		case broker == f.link.Broker:
 			ids = append(ids, position.ID{Name: q.Group, Share: true})
+		case broker == protocol.NoBroker && img.Topic(offsetsTopic) != nil && link.Coordinator(img) == f.link.Broker:
+			offline = fmt.Errorf("queue %s has no coordinator; see `ottla cluster health`", protocol.Printable(q.Group))
 		}
 	}
 	failures := make(chan error, len(ids))
@@ -79,7 +85,7 @@ func (f *Follower) NoteLocalTopics(ctx context.Context) error {
 		}
 	})
 	close(failures)
-	return <-failures
+	return cmp.Or(<-failures, offline)
 }
 
 // followConfigs reads the configs that are due, and copies those of share groups that have not moved.
