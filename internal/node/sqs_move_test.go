@@ -158,6 +158,24 @@ func TestSQSMoveTasksCountWhatTheirEarlierNodeHasNotStored(t *testing.T) {
 	})
 }
 
+func TestSQSMoveTasksDoNotPauseForRecountedMessages(t *testing.T) {
+	withDirectory(t, 1, func(d directoryTest) {
+		d.create("dead", "", "ok ")
+		d.create("q", redriveTo("dead"), "ok ")
+		d.send("dead", strings.Repeat("a ", 50))
+		d.startMove(slowMove)
+		const tasks = "ottla.sqs.move.tasks"
+		atStart := d.node.metadata.Image().Config(config.Group, "dead")[tasks]
+		time.Sleep(45500 * time.Millisecond)
+		d.stop(d.node)
+		d.node = d.start(0, "")
+		// This progress is old enough for the node to resume the task at once. It recounts 46 messages, and moves 4.
+		d.check(admin.SetGroupConfigs(d.deadline(), d.kafka, "dead", map[string]*string{tasks: &atStart}))
+		d.wantTask(20*time.Second, "dead", "COMPLETED", `Moved":50,`)
+		d.holds("q", 50)
+	})
+}
+
 func TestSQSMoveTasksDoNotResumeForADeletedUser(t *testing.T) {
 	withDirectory(t, 1, func(d directoryTest) {
 		d.create("dead", "", "ok ")
