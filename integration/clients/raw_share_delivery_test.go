@@ -96,11 +96,11 @@ func shareLostConnection(x *exchange) {
 	a.fetch()
 	b.fetch(briefly)
 	a.conn.hangUp()
-	soon := func(r *shareFetch) { r.MaxWaitMillis = 2000 } // Apache Kafka may answer only when the wait is over
-	b.fetch(soon)
+	b.fetchReleased()
 	a.fetch()
 	b.leave()
-	a.fetch(soon, inEpoch(0))
+	a.epoch = 0
+	a.fetchReleased()
 	a.leave()
 }
 

@@ -186,6 +186,21 @@ func (m *shareMember) request(changes ...func(*shareFetch)) *shareFetch {
 
 func (m *shareMember) fetch(changes ...func(*shareFetch)) { m.ask(m.request(changes...)) }
 
+// fetchReleased notes the first answer that has records. A broker releases those of a closed session in the background,
+// and no response tells when it has. The wait is shorter than the records' locks.
+func (m *shareMember) fetchReleased() {
+	eventually("the released records of "+m.group, func() error {
+		resp := must[*kmsg.ShareFetchResponse](m.conn, m.version, m.request(briefly))
+		mustCode("fetch", resp.ErrorCode)
+		m.epoch++
+		if len(resp.Topics) == 0 || len(resp.Topics[0].Partitions[0].AcquiredRecords) == 0 {
+			return fmt.Errorf("none in %d fetches", m.epoch)
+		}
+		m.x.note("the released records", resp, 0, nil)
+		return nil
+	})
+}
+
 // briefly is for a fetch that is expected to find nothing.
 func briefly(req *shareFetch) { req.MaxWaitMillis = 100 }
 
