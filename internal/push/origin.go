@@ -1,12 +1,14 @@
 package push
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
 	"log/slog"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 )
@@ -49,33 +51,39 @@ func (o *Origin) Check() error {
 		return fmt.Errorf("the broker cannot tell whether its log directory is a copy: %w", err)
 	}
 	// The file is not synced, so a crash can leave it empty or full of zeros.
-	if recorded := strings.Trim(string(content), "\x00"); recorded == "" {
-		if err := o.record(); err != nil { // a full disk must not stop push, which lets finished records go
-			o.logger.Warn("a copy of this broker's files would push records too", "err", err)
-		}
-	} else if o.differsFrom(strings.Split(recorded, "\n")) {
+	recorded := make([]string, len(o.traits))
+	copy(recorded, strings.Split(strings.Trim(string(content), "\x00"), "\n"))
+	if o.differsFrom(recorded) {
 		return fmt.Errorf("the broker's files are a copy, from a backup or another disk, so it could push records "+
 			"again: unless this is a rehearsal, delete the file %s in its first log directory", originName)
+	}
+	if err := o.complete(recorded); err != nil { // a full disk must not stop push, which lets finished records go
+		o.logger.Warn("a copy of this broker's files would push records too", "err", err)
 	}
 	o.original = true
 	return nil
 }
 
-func (o *Origin) record() error {
-	if err := os.WriteFile(o.path, nil, 0o600); err != nil {
+// complete records the traits that the file lacks. The content only grows, so it is written in place.
+func (o *Origin) complete(recorded []string) error {
+	if !slices.Contains(recorded, "") {
+		return nil
+	}
+	file, err := os.OpenFile(o.path, os.O_WRONLY|os.O_CREATE, 0o600)
+	if err != nil {
 		return err
 	}
-	var lines []string
-	for _, trait := range o.traits {
-		lines = append(lines, trait(o.path))
+	for i, trait := range o.traits {
+		recorded[i] = cmp.Or(recorded[i], trait(o.path))
 	}
-	return os.WriteFile(o.path, []byte(strings.Join(lines, "\n")), 0o600)
+	_, err = file.WriteString(strings.Join(recorded, "\n"))
+	return errors.Join(err, file.Close())
 }
 
 // differsFrom compares the traits that were known then, and are known now.
 func (o *Origin) differsFrom(recorded []string) bool {
-	for i := range min(len(recorded), len(o.traits)) {
-		if now := o.traits[i](o.path); now != "" && recorded[i] != "" && now != recorded[i] {
+	for i, trait := range o.traits {
+		if now := trait(o.path); now != "" && recorded[i] != "" && now != recorded[i] {
 			return true
 		}
 	}

@@ -68,5 +68,8 @@ func TestASnapshotOnAnotherVolumeDoesNotPush(t *testing.T) {
 		if err := check(c.now); (err != nil) != c.held {
 			t.Errorf("from volume %q to %q: %v", c.then, c.now, err)
 		}
+		if check("c") == nil {
+			t.Errorf("after the volumes %q and %q, a third one pushes", c.then, c.now)
+		}
 	}
 }

@@ -21,6 +21,7 @@ func (OS) BirthTime(name string) string {
 
 // VolumeID identifies the block device that holds a file. The id stays when the volume is attached to another machine,
 // and a volume made from a snapshot has another. It is empty if the device has none, as with NFS, btrfs and ZFS.
+// The id of a loop device is only the path of its image.
 func (OS) VolumeID(name string) string {
 	var s unix.Stat_t
 	if unix.Stat(name, &s) != nil {
