@@ -56,6 +56,9 @@ func (p *Partition) tableBehind(before protocol.Offset) error {
 // beginAppend returns the topic's Closing, if it has one. Otherwise the caller must call endAppend, and a Closing that
 // begins meanwhile cannot drain until then.
 func (p *Partition) beginAppend() *state.Closing {
+	if closing := p.closing(); closing != nil { // so that producers which retry do not hold the table up
+		return closing
+	}
 	p.appending.Add(1) // before the lookup, so either this sees the Closing, or TableLeader.Offsets sees this
 	closing := p.closing()
 	if closing != nil {
@@ -66,7 +69,7 @@ func (p *Partition) beginAppend() *state.Closing {
 
 func (p *Partition) endAppend() { p.appending.Add(-1) }
 
-// closing runs for each append, so it looks an open topic up only once in each image.
+// closing runs twice for each append, so it looks an open topic up only once in each image.
 func (p *Partition) closing() *state.Closing {
 	img := p.manager.Newest()
 	if img.TableCount() == 0 || p.openAt.Load() == int64(img.Offset()) {
