@@ -50,8 +50,9 @@ const undescribable = "(which you may not describe)"
 // describeNarrowedQueue returns a notice, so that such a queue does not stop a rolling upgrade.
 func describeNarrowedQueue(name string) Finding {
 	return Finding{Kind: KindQueueNarrowed, Node: -1, Notice: true, Message: fmt.Sprintf(
-		"FIFO queue %s finds duplicates only within a message group, because its topic has several partitions. Move it "+
-			"to a topic with one, or accept that: set its group config ottla.sqs.deduplication.scope to messageGroup",
+		"FIFO queue %s finds duplicates only within a message group, because its topic has several partitions. To accept "+
+			"that, set its group config ottla.sqs.deduplication.scope to messageGroup. Otherwise drain the queue, "+
+			"delete it, and create it on a topic with one partition",
 		cmp.Or(protocol.Printable(name), undescribable))}
 }
 
