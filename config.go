@@ -32,7 +32,7 @@ type Config struct {
 	BootstrapExpect int
 	// Secret authenticates the nodes of a cluster to each other: one line of at least 16 characters.
 	// Empty means ottla.cluster.secret of Properties, else the secret in the data directory, which a new
-	// cluster generates. With Kafka's quorum settings, nodes can do without; see docs/listeners.md.
+	// cluster generates. With Kafka's quorum settings, nodes can do without; see docs/operate/listeners.md.
 	Secret string
 	// Storage is the object store of tiered topics: file:///DIR or s3://BUCKET/PREFIX. Empty means
 	// ottla.storage.url of Properties, else the directory ottla.objects in the data directory.

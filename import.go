@@ -66,7 +66,7 @@ type Imported struct {
 // Import makes a node's data directory out of Apache Kafka's log directories: cluster id, node id,
 // topics with their ids and configs, records, offsets, leader epochs, producer state, committed
 // offsets, transactions, ACLs, SCRAM credentials, delegation tokens and quotas. Each partition is left
-// with this one replica. See docs/importing.md.
+// with this one replica. See docs/start/importing.md.
 //
 // Import reads the header of every batch before it writes anything, and names in its error all that
 // would be lost. If it fails, it removes what it has written. If its process is killed, Start refuses

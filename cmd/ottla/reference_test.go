@@ -13,9 +13,9 @@ import (
 	"github.com/spf13/cobra"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write docs/cli.md")
+var rewrite = flag.Bool("rewrite", false, "write docs/reference/cli.md")
 
-const referencePage = "../../docs/cli.md"
+const referencePage = "../../docs/reference/cli.md"
 
 // referenceHead is the part of the page that the command tree cannot tell.
 const referenceHead = `# Command reference
@@ -24,7 +24,7 @@ const referenceHead = `# Command reference
 
 Every command prints its own part of this page with ´--help´ or ´-h´. Results go to standard output;
 progress, warnings and errors go to standard error. For scripts, use ´--output json´ where a command
-has it. [Topics and groups](topics-and-groups.md) and [Operations](operations.md) show the commands
+has it. [Topics and groups](../use/topics-and-groups.md) and [Operations](../operate/operations.md) show the commands
 at work. ´ottla --version´ prints the version and the commit.
 
 ## Environment variables
@@ -42,10 +42,10 @@ at work. ´ottla --version´ prints the version and the commit.
 | ´OTTLA_CLIENT_MECHANISM´ | default of ´--sasl-mechanism´ |
 | ´OTTLA_CLIENT_TOKEN´ | the OAUTHBEARER token, unless ´--sasl-token-file´ is given |
 | ´OTTLA_HTTP´ | default of ´--http´ in ´ottla group explain´ |
-| ´OTTLA_RECORD_´ | starts the names of the variables that ´ottla consume --exec´ sets for its command: see [Queues](queues.md) |
+| ´OTTLA_RECORD_´ | starts the names of the variables that ´ottla consume --exec´ sets for its command: see [Queues](../use/queues.md) |
 | ´OTTLA_SECRET´ | the cluster's secret for ´ottla serve´, unless ´--secret-file´ is given. No flag takes the secret itself, because other users of a host can read a command line. |
 | ´GOMEMLIMIT´, ´GOMAXPROCS´ | the Go runtime's limits; if set, ´ottla serve´ leaves them as they are |
-| ´KAFKA_*´, other ´OTTLA_*´, ´CLUSTER_ID´ | properties for ´ottla serve´: see [Listeners](listeners.md) |
+| ´KAFKA_*´, other ´OTTLA_*´, ´CLUSTER_ID´ | properties for ´ottla serve´: see [Listeners](../operate/listeners.md) |
 
 ## Exit codes
 
@@ -104,7 +104,8 @@ func renderReference(commands []*cobra.Command) string {
 	var b strings.Builder
 	b.WriteString(strings.ReplaceAll(referenceHead, "´", "`"))
 	b.WriteString("## Login flags\n\nEvery command with `--brokers` has these too. A flag overrides its variable, and both\n" +
-		"override the properties file. See [Security](security.md).\n\n" + flagHeader + strings.Join(loginRows(), "") + "\n")
+		"override the properties file. See [Security](../operate/security.md).\n\n" +
+		flagHeader + strings.Join(loginRows(), "") + "\n")
 	b.WriteString("## Commands\n\n| command | purpose |\n|---|---|\n")
 	for _, c := range commands[1:] {
 		path := c.CommandPath()
@@ -219,7 +220,7 @@ func TestReferencePageIsCurrent(t *testing.T) {
 		t.Fatal(err)
 	}
 	if string(got) != want {
-		t.Error("docs/cli.md is out of date: go test ./cmd/ottla -run Reference -rewrite")
+		t.Error("docs/reference/cli.md is out of date: go test ./cmd/ottla -run Reference -rewrite")
 	}
 }
 

@@ -1,4 +1,4 @@
-# Alert rules for ottla. docs/monitoring.md says how to install them.
+# Alert rules for ottla. docs/operate/monitoring.md says how to install them.
 #
 # The rules expect one job for each cluster, with "ottla" in its name. Each runbook_url is a path in
 # ottla's source tree: put the address of your copy of the manual in front of it.

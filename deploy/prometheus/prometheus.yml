@@ -1,4 +1,4 @@
-# An example that scrapes the three nodes of docs/getting-started.md:
+# An example that scrapes the three nodes of docs/start/getting-started.md:
 #
 #   prometheus --config.file=deploy/prometheus/prometheus.yml
 global:
@@ -13,7 +13,7 @@ scrape_configs:
   - job_name: ottla
     static_configs:
       - targets: [127.0.0.1:9080, 127.0.0.1:9180, 127.0.0.1:9280]
-    # For a secured cluster (docs/tls.md):
+    # For a secured cluster (docs/operate/tls.md):
     # scheme: https
     # tls_config: {ca_file: ca.pem}
     # basic_auth: {username: prometheus, password_file: prometheus.password}

@@ -16,8 +16,8 @@ import (
 func TestReleasedCommandsFlagsMetricsAndSettingsRemain(t *testing.T) {
 	release := releases[len(releases)-1]
 	source := checkout(t, release)
-	for _, page := range []string{"docs/cli.md", "docs/metrics.md", "docs/configuration.md"} {
-		before, after := namesIn(t, source, page), namesIn(t, root, page)
+	for _, page := range []string{"cli.md", "metrics.md", "configuration.md"} {
+		before, after := namesIn(t, source, "docs/"+page), namesIn(t, root, "docs/reference/"+page)
 		if len(before) < 100 {
 			t.Errorf("found only %d names in %s of %s", len(before), page, release)
 		}

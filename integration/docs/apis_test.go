@@ -13,5 +13,5 @@ func TestGeneratedAPITable(t *testing.T) {
 		Groups: &group.Coordinator{}, Transactions: struct{ handlers.Transactions }{}, Telemetry: &telemetry.Manager{},
 		Shares: struct{ handlers.Shares }{},
 	}
-	Generated(t, "docs/compatibility.md", "apis", handlers.SupportTable(broker))
+	Generated(t, "docs/reference/compatibility.md", "apis", handlers.SupportTable(broker))
 }

@@ -10,7 +10,7 @@ import (
 	"testing"
 )
 
-const gettingStarted = "docs/getting-started.md"
+const gettingStarted = "docs/start/getting-started.md"
 
 // runSections runs the shell blocks below some headings of a page, in order and in one shell. A
 // "text" block shows the output of the block before it, where "..." stands for any text. page may name
@@ -72,9 +72,9 @@ func TestBackupAndRestore(t *testing.T) {
 	const start = "ottla serve --data data > node.log 2>&1 & node=$!; ottla cluster health --wait 60s > /dev/null\n"
 	const stop = "kill $node; wait $node\n"
 	s.run(t, start+"seq 100 | ottla produce orders; ottla consume orders --group billing --count 40\n"+stop)
-	runSections(t, s, "docs/backup-and-upgrade.md", "Back up a stopped node")
+	runSections(t, s, "docs/operate/backup-and-upgrade.md", "Back up a stopped node")
 	must(t, os.WriteFile(filepath.Join(s.dir, "data", "orders-0", "00000000000000000000.log"), nil, 0o600))
-	runSections(t, s, "docs/backup-and-upgrade.md", "Restore")
+	runSections(t, s, "docs/operate/backup-and-upgrade.md", "Restore")
 	got := strings.Fields(s.run(t, start+"ottla consume orders --group billing --exit-at-end 2> consume.log\n"+stop))
 	if len(got) != 60 || got[0] != "41" {
 		t.Errorf("after the restore the group reads %v, want 41 to 100", got)

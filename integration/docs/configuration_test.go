@@ -46,7 +46,7 @@ func TestGeneratedConfigurationReference(t *testing.T) {
 	}
 	sections := map[string]*table{"own": own, "topic": topic, "group": group, "broker": broker, "inert": inert}
 	for section, rows := range sections {
-		Generated(t, "docs/configuration.md", section, rows.String())
+		Generated(t, "docs/reference/configuration.md", section, rows.String())
 	}
 }
 

@@ -5,6 +5,7 @@ import (
 	"path"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 )
@@ -47,11 +48,37 @@ func anchors(page string) map[string]bool {
 	return found
 }
 
-func TestReadmeListsEveryPage(t *testing.T) {
-	readme := read(t, "README.md")
+// forwardingPages only link to another page. Released binaries and their configuration files name these paths.
+var forwardingPages = []string{"getting-started.md", "monitoring.md", "tables.md", "tls.md"}
+
+func TestPathsThatReleasesNameLeadToTheirPages(t *testing.T) {
+	for _, name := range forwardingPages {
+		if !strings.Contains(read(t, "docs/"+name), "/"+name+")") {
+			t.Errorf("docs/%s does not link to its page", name)
+		}
+	}
+}
+
+func TestSourceFilesNamePagesThatExist(t *testing.T) {
+	pagePath := regexp.MustCompile(`\bdocs/[a-z/-]+\.md`)
+	for _, file := range slices.Concat(productFiles(t), files(t, "*.html"), files(t, "*.y*ml"), files(t, "Makefile")) {
+		for _, page := range pagePath.FindAllString(read(t, file), -1) {
+			if _, err := os.Stat(filepath.Join(root, page)); err != nil {
+				t.Errorf("%s names %s: %v", file, page, err)
+			}
+		}
+	}
+}
+
+func TestIndexListsEveryPage(t *testing.T) {
+	index := read(t, "docs/README.md")
 	for _, page := range files(t, "*.md") {
-		if path.Dir(page) == "docs" && !strings.Contains(readme, "]("+page+")") {
-			t.Errorf("README.md has no link to %s", page)
+		name, inManual := strings.CutPrefix(page, "docs/")
+		if !inManual || name == "README.md" || slices.Contains(forwardingPages, name) {
+			continue
+		}
+		if !strings.Contains(index, "]("+name+")") {
+			t.Errorf("docs/README.md has no link to %s", page)
 		}
 	}
 }

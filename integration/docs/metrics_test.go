@@ -52,7 +52,7 @@ func TestGeneratedMetricsReference(t *testing.T) {
 		m := metrics[name]
 		rows.row(code(name), m.kind, code(slices.Sorted(maps.Keys(m.labels))...), m.help)
 	}
-	Generated(t, "docs/metrics.md", "metrics", rows.String())
+	Generated(t, "docs/reference/metrics.md", "metrics", rows.String())
 }
 
 // parseMetrics reads ottla's own metrics from Prometheus's text format.

@@ -17,7 +17,7 @@ import (
 )
 
 func TestAStandbyFromTheShell(t *testing.T) {
-	runSections(t, newShell(t), "docs/standby.md", "Setup", "Failover", "Failback")
+	runSections(t, newShell(t), "docs/operate/standby.md", "Setup", "Failover", "Failback")
 }
 
 // mirrorANewNode gives the cluster of client a mirror that has caught up.

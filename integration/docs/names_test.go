@@ -34,7 +34,7 @@ var (
 )
 
 func TestPagesNameSettingsMetricsAndTargetsThatExist(t *testing.T) {
-	makefile, metrics := read(t, "Makefile"), read(t, "docs/metrics.md")
+	makefile, metrics := read(t, "Makefile"), read(t, "docs/reference/metrics.md")
 	_, metrics, _ = strings.Cut(metrics, "<!-- metrics: generated -->")
 	metrics, _, _ = strings.Cut(metrics, "<!-- end -->")
 	histogramSuffix := regexp.MustCompile(`_(bucket|sum|count)$`)

@@ -9,7 +9,7 @@ import (
 	"ottla/protocol/queueheader"
 )
 
-const queuesPage = "docs/queues.md"
+const queuesPage = "docs/use/queues.md"
 
 func TestQueuesFromTheShell(t *testing.T) {
 	runSections(t, newShell(t), gettingStarted+" "+queuesPage, "Start a node", "A first queue", "Dead letters",

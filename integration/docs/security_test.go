@@ -7,7 +7,7 @@ import (
 
 func TestSecurityFromNothingToThreeNodes(t *testing.T) {
 	s := newShell(t)
-	runSections(t, s, "docs/security.md docs/authorization.md",
+	runSections(t, s, "docs/operate/security.md docs/operate/authorization.md",
 		"Create the cluster", "Add a user", "Keep it running", "Managing ACLs")
 	for _, node := range []string{"1", "2", "3"} {
 		if log := s.run(t, "cat node-"+node+".log"); strings.Contains(log, "level=ERROR") {

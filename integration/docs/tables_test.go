@@ -10,7 +10,7 @@ import (
 	"ottla/protocol/config"
 )
 
-const tablesPage = "docs/tables.md"
+const tablesPage = "docs/use/tables.md"
 
 func TestTablesFromTheShell(t *testing.T) {
 	runSections(t, newShell(t), gettingStarted+" "+tablesPage, "Start a node", "Fill a table", "Modes",

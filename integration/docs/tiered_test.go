@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-const tieredPage = "docs/tiered-storage.md"
+const tieredPage = "docs/use/tiered-storage.md"
 
 func TestTieredStorageFromTheShell(t *testing.T) {
 	runSections(t, newShell(t), gettingStarted+" "+tieredPage, "Start a node", "Start on one node",
@@ -34,5 +34,5 @@ func TestTieredStorageRestores(t *testing.T) {
 }
 
 func TestDisklessTopicsFromTheShell(t *testing.T) {
-	runSections(t, newShell(t), gettingStarted+" docs/diskless.md", "Start a node", "Try it", "Switching on and off")
+	runSections(t, newShell(t), gettingStarted+" docs/use/diskless.md", "Start a node", "Try it", "Switching on and off")
 }

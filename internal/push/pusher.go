@@ -1,4 +1,4 @@
-// Package push posts the records of queues to HTTP endpoints. docs/push.md is the manual.
+// Package push posts the records of queues to HTTP endpoints. docs/use/push.md is the manual.
 //
 // Each broker pushes the partitions that it leads. A queue has one goroutine, which leases as many records as it
 // may send (queue.go), and one for each request, which accepts or releases its record (deliver.go). Push stores

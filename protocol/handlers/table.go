@@ -298,7 +298,7 @@ func MaxFrame(data int) func(key int16) int {
 	}
 }
 
-// SupportTable is the table of API keys in docs/compatibility.md, for a broker of these parts.
+// SupportTable is the table of API keys in docs/reference/compatibility.md, for a broker of these parts.
 func SupportTable(o Options) string {
 	var b strings.Builder
 	b.WriteString("| key | API | versions | authorised by | answered |\n|---|---|---|---|---|\n")
