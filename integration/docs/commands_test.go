@@ -74,7 +74,7 @@ func TestBackupAndRestore(t *testing.T) {
 	s.run(t, start+"seq 100 | ottla produce orders; ottla consume orders --group billing --count 40\n"+stop)
 	runSections(t, s, "docs/operate/backup-and-upgrade.md", "Back up a stopped node")
 	must(t, os.WriteFile(filepath.Join(s.dir, "data", "orders-0", "00000000000000000000.log"), nil, 0o600))
-	runSections(t, s, "docs/operate/backup-and-upgrade.md", "Restore")
+	runSections(t, s, "docs/operate/restore-backup.md", "1. Unpack the backup")
 	got := strings.Fields(s.run(t, start+"ottla consume orders --group billing --exit-at-end 2> consume.log\n"+stop))
 	if len(got) != 60 || got[0] != "41" {
 		t.Errorf("after the restore the group reads %v, want 41 to 100", got)
