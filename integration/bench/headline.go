@@ -127,27 +127,53 @@ func (r *report) clusterMemory(v variant) (most float64) {
 	return most
 }
 
+// medians returns a row's figures for ottla and for Apache Kafka.
+func (r *report) medians(h row) (ours, theirs float64) {
+	v := ottlaDefault
+	if h.headerOnly {
+		v = ottlaHeaderOnly
+	}
+	return r.middle(h.workload, v, h.of), r.middle(h.workload, kafkaDefault, h.of)
+}
+
 func (r *report) headlineTable() string {
 	var b strings.Builder
-	b.WriteString("| workload | ottla | Apache Kafka | ratio | target |\n|---|---|---|---|---|\n")
+	b.WriteString("| workload | ottla | Apache Kafka | ratio |\n|---|---|---|---|\n")
 	for _, h := range headline {
-		ours, theirs := r.middle(h.workload, ottlaDefault, h.of), r.middle(h.workload, kafkaDefault, h.of)
-		if h.headerOnly {
-			ours = r.middle(h.workload, ottlaHeaderOnly, h.of)
-		}
-		ratio, goal := ratioOf(ours, theirs), ""
-		if h.ratio > 0 {
-			goal = target(fmt.Sprint("ratio ", h.ratio), ratio <= h.ratio)
-		} else if h.leastRatio > 0 {
-			goal = target(fmt.Sprint("ratio ", h.leastRatio, " or more"), ratio >= h.leastRatio)
-		} else if h.most > 0 {
-			goal = target(fmt.Sprint(h.most), ours <= h.most)
-		}
-		fmt.Fprintf(&b, "| %s | %s | %s | %s | %s |\n", h.label, number(ours), number(theirs), number(ratio), goal)
+		ours, theirs := r.medians(h)
+		fmt.Fprintf(&b, "| %s | %s | %s | %s |\n", h.label, number(ours), number(theirs), number(ratioOf(ours, theirs)))
 	}
 	ours, theirs := r.clusterMemory(ottlaDefault), r.clusterMemory(kafkaDefault)
-	fmt.Fprintf(&b, "| three nodes, highest memory of these workloads, MB | %s | %s | %s |  |\n",
+	fmt.Fprintf(&b, "| three nodes, highest memory of these workloads, MB | %s | %s | %s |\n",
 		number(ours), number(theirs), number(ratioOf(ours, theirs)))
+	if len(r.unsteady) > 0 {
+		fmt.Fprintf(&b, "\nApache Kafka's warm-up ended before its cost was steady in these workloads, which "+
+			"favours ottla:\n`%s`. The chart leaves them out.\n", strings.Join(r.unsteady, "`, `"))
+	}
+	return b.String()
+}
+
+// targetsTable compares the headline figures with the project's own targets.
+func (r *report) targetsTable() string {
+	var b strings.Builder
+	b.WriteString("| workload | figure | result | target |\n|---|---|---|---|\n")
+	for _, h := range headline {
+		ours, theirs := r.medians(h)
+		result, goal := ratioOf(ours, theirs), ""
+		switch {
+		case h.ratio > 0:
+			goal = target(fmt.Sprint("ratio ", h.ratio), result <= h.ratio)
+		case h.leastRatio > 0:
+			goal = target(fmt.Sprint("ratio ", h.leastRatio, " or more"), result >= h.leastRatio)
+		case h.most > 0:
+			result = ours
+			goal = target(fmt.Sprint(h.most), result <= h.most)
+		default:
+			continue
+		}
+		label := strings.TrimPrefix(h.label, "the same, ") // the row that it refers to may have no target
+		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", h.workload, label, number(result), goal)
+	}
 	wide := r.middle("produce-16k-wide", ottlaDefault, cpuOf) / r.middle("produce-16k", ottlaDefault, cpuOf)
 	disk := 0.0
 	for _, l := range limits[:3] { // those with as many bytes in flight as the workload has
@@ -157,10 +183,6 @@ func (r *report) headlineTable() string {
 	fmt.Fprintf(&b, "\n500 partitions cost ottla %.1f times as much as 16 (%s). With 128 KiB batches it\n"+
 		"reaches %.0f %% of the disk's synced rate (%s).\n",
 		wide, target("target 1.3", wide <= 1.3), share, target("target 90 %", share >= 90))
-	if len(r.unsteady) > 0 {
-		fmt.Fprintf(&b, "\nApache Kafka's warm-up ended before its cost was steady in these workloads, which "+
-			"favours ottla:\n`%s`. The chart leaves them out.\n", strings.Join(r.unsteady, "`, `"))
-	}
 	return b.String()
 }
 
@@ -193,10 +215,9 @@ func describeRun() (string, error) {
 		*rounds, *scale, *patience), nil
 }
 
-// writeManual replaces the generated part of performance.md, and its charts.
-func (r *report) writeManual(dir string) error {
+// replaceGenerated replaces the generated part of a page.
+func replaceGenerated(page, generated string) error {
 	const begin, end = "<!-- headline: generated -->\n", "<!-- end -->"
-	page := filepath.Join(dir, "performance.md")
 	text, err := os.ReadFile(page)
 	if err != nil {
 		return err
@@ -206,19 +227,27 @@ func (r *report) writeManual(dir string) error {
 	if !found {
 		return fmt.Errorf("%s lacks the lines %s and %s", page, strings.TrimSpace(begin), end)
 	}
+	return os.WriteFile(page, []byte(head+begin+generated+end+tail), 0o644)
+}
+
+// writeManual writes the comparison and its charts into dir, the repository's docs directory, and the targets
+// into this package's README.md.
+func (r *report) writeManual(dir string) error {
 	run, err := describeRun()
 	if err != nil {
 		return err
 	}
 	generated := strings.Join([]string{
 		run, "![ottla's CPU time and throughput as a share of Apache Kafka's](images/comparison.svg)\n",
-		r.headlineTable(), r.limitsTable(),
+		r.headlineTable(),
 		"![Time until a record is acknowledged, by the rate of records](images/latency.svg)\n",
 	}, "\n")
 	return errors.Join(
 		os.MkdirAll(filepath.Join(dir, "images"), 0o755),
 		os.WriteFile(filepath.Join(dir, "images", "comparison.svg"), r.comparisonChart(), 0o644),
 		os.WriteFile(filepath.Join(dir, "images", "latency.svg"), r.latencyChart(), 0o644),
-		os.WriteFile(page, []byte(head+begin+generated+end+tail), 0o644),
+		replaceGenerated(filepath.Join(dir, "performance.md"), generated),
+		replaceGenerated(filepath.Join(dir, "..", "integration", "bench", "README.md"),
+			r.targetsTable()+"\n"+r.limitsTable()),
 	)
 }

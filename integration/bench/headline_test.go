@@ -2,6 +2,8 @@ package main
 
 import (
 	"encoding/xml"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 )
@@ -21,7 +23,7 @@ func TestKafkaIsWarmOnceItStopsGettingCheaper(t *testing.T) {
 	}
 }
 
-func TestTheManualGetsRatiosMissedTargetsAndValidCharts(t *testing.T) {
+func TestAReportHasRatiosSeparateTargetsAndValidCharts(t *testing.T) {
 	names := []string{toolRate, backfillRate, backfillP99, memoryPerPartition, latencyP99, "end-to-end p50, ms",
 		idleNodeMemory, keptUp}
 	for _, l := range limits {
@@ -42,15 +44,22 @@ func TestTheManualGetsRatiosMissedTargetsAndValidCharts(t *testing.T) {
 		}
 	}
 	for _, want := range []string{
-		"| produce, 128 KiB batches, CPU s/GB | 3.0 | 10 | 0.30 | **ratio 0.25, missed** |",
-		"| the same, MB/s | 3.0 | 10 | 0.30 | **ratio 1.1 or more, missed** |",
-		"| fetch from the page cache, CPU s/GB | 3.0 | 10 | 0.30 | ratio 0.5 |",
-		"| memory per written partition, KB | 3.0 |  |  | 4 |",
-		"| memory of an idle node, MB | 3.0 |  |  |  |",
-		"| three nodes, highest memory of these workloads, MB | 3.0 | 10 | 0.30 |  |",
+		"| produce, 128 KiB batches, CPU s/GB | 3.0 | 10 | 0.30 |\n",
+		"| memory of an idle node, MB | 3.0 |  |  |\n",
+		"| three nodes, highest memory of these workloads, MB | 3.0 | 10 | 0.30 |\n",
+	} {
+		if table := r.headlineTable(); !strings.Contains(table, want) || strings.Contains(table, "target") {
+			t.Errorf("want %q and no target in:\n%s", want, table)
+		}
+	}
+	for _, want := range []string{
+		"| `produce-128k` | produce, 128 KiB batches, CPU s/GB | 0.30 | **ratio 0.25, missed** |",
+		"| `producer-perf-test` | MB/s | 0.30 | **ratio 1.1 or more, missed** |",
+		"| fetch from the page cache, CPU s/GB | 0.30 | ratio 0.5 |",
+		"| memory per written partition, KB | 3.0 | 4 |",
 		"reaches 100 % of the disk's synced rate (target 90 %)",
 	} {
-		if table := r.headlineTable(); !strings.Contains(table, want) {
+		if table := r.targetsTable(); !strings.Contains(table, want) {
 			t.Errorf("want %q in:\n%s", want, table)
 		}
 	}
@@ -62,6 +71,22 @@ func TestTheManualGetsRatiosMissedTargetsAndValidCharts(t *testing.T) {
 	for _, svg := range [][]byte{r.comparisonChart(), r.latencyChart()} {
 		if err := xml.Unmarshal(svg, new(struct{})); err != nil || strings.Contains(string(svg), "NaN") {
 			t.Errorf("invalid chart (%v):\n%s", err, svg)
+		}
+	}
+}
+
+func TestBothPagesHaveAGeneratedPart(t *testing.T) {
+	for _, page := range []string{"README.md", "../../docs/performance.md"} {
+		text, err := os.ReadFile(page)
+		if err != nil {
+			t.Fatal(err)
+		}
+		scratch := filepath.Join(t.TempDir(), filepath.Base(page))
+		if err := os.WriteFile(scratch, text, 0o644); err != nil {
+			t.Fatal(err)
+		}
+		if err := replaceGenerated(scratch, ""); err != nil {
+			t.Error(err)
 		}
 	}
 }

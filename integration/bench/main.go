@@ -42,7 +42,7 @@ var (
 	patience  = flag.Duration("steady", 0, "go on warming a JVM up until its cost is steady, for at most this long")
 	earlier   = flag.String("before", "", "path of an earlier ottla binary, which takes turns with the others")
 	defaults  = flag.Bool("defaults", false, "leave out the variants that change the durability")
-	manual    = flag.String("docs", "", "write the headline figures and charts into performance.md in this directory")
+	manual    = flag.String("docs", "", "the docs directory: rewrite its performance.md, and the benchmark's README.md")
 )
 
 func main() {

@@ -1,6 +1,6 @@
 package main
 
-// This file has what the workloads of mirroring share. docs/performance.md explains their method.
+// This file has what the workloads of mirroring share. README.md explains their method.
 
 import (
 	"context"

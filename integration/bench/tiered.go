@@ -1,6 +1,6 @@
 package main
 
-// This file has what the workloads of tiered storage share. docs/performance.md explains their method.
+// This file has what the workloads of tiered storage share. README.md explains their method.
 
 import (
 	"context"

@@ -17,7 +17,8 @@ import (
 )
 
 func TestAStandbyFromTheShell(t *testing.T) {
-	runSections(t, newShell(t), "docs/operate/standby.md", "Setup", "Failover", "Failback")
+	runSections(t, newShell(t), "docs/operate/standby.md docs/operate/failover.md", "Setup",
+		"1. Fence the primary", "2. Promote the standby", "4. Move the clients", "6. Make a new standby")
 }
 
 // mirrorANewNode gives the cluster of client a mirror that has caught up.
