@@ -19,11 +19,11 @@ func runSQSExample(t *testing.T, heading, file, install, command string) {
 		return strings.HasPrefix(v, "AWS_") || strings.HasPrefix(v, "CELERY_")
 	})
 	s.env = append(s.env, "HOME="+s.dir, "AWS_EC2_METADATA_DISABLED=true", "no_proxy=localhost,127.0.0.1")
-	_, blocks := parse(read(t, queuesPage))
+	_, blocks := parse(read(t, workersPage))
 	codeUnder := func(heading string) string {
 		i := slices.IndexFunc(blocks, func(b block) bool { return b.heading == heading })
 		if i < 0 {
-			t.Fatalf("%s has no code under %q", queuesPage, heading)
+			t.Fatalf("%s has no code under %q", workersPage, heading)
 		}
 		return blocks[i].text + "\n"
 	}

@@ -9,11 +9,12 @@ import (
 	"ottla/protocol/queueheader"
 )
 
-const queuesPage = "docs/use/queues.md"
+const workersPage = "docs/use/queue-clients.md"
 
 func TestQueuesFromTheShell(t *testing.T) {
-	runSections(t, newShell(t), gettingStarted+" "+queuesPage, "Start a node", "A first queue", "Dead letters",
-		"Filters", "When a queue does not move", "Request and reply")
+	pages := gettingStarted + " docs/use/queues.md docs/use/queue-features.md " + workersPage
+	runSections(t, newShell(t), pages, "Start a node", "A first queue", "Dead letters",
+		"Filters", "When a queue does not move", "Running a command for each record", "Request and reply")
 }
 
 // isOwnName reports whether a dotted name that starts with "ottla." is a setting or a record header.
