@@ -30,11 +30,11 @@ func TestClientExampleTables(t *testing.T) {
 	s := newShell(t)
 	s.env = append(s.env, "AWS_EC2_METADATA_DISABLED=true")
 	must(t, os.WriteFile(filepath.Join(s.dir, "cli.py"), []byte(duckDB), 0o644))
-	_, blocks := parse(read(t, gettingStarted) + read(t, tablesPage))
+	_, blocks := parse(read(t, gettingStarted) + read(t, tablesPage) + read(t, "docs/reference/table-readers.md"))
 	text := func(heading, language string) string {
 		i := slices.IndexFunc(blocks, func(b block) bool { return b.heading == heading && b.language == language })
 		if i < 0 {
-			t.Fatalf("%s has no %s block below the heading %q", tablesPage, language, heading)
+			t.Fatalf("the manual has no %s block below the heading %q", language, heading)
 		}
 		return blocks[i].text
 	}

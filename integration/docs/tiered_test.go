@@ -5,11 +5,14 @@ import (
 	"testing"
 )
 
-const tieredPage = "docs/use/tiered-storage.md"
+const (
+	tieredPage       = "docs/use/tiered-storage.md"
+	storeRestorePage = "docs/operate/restore-from-store.md"
+)
 
 func TestTieredStorageFromTheShell(t *testing.T) {
-	runSections(t, newShell(t), gettingStarted+" "+tieredPage, "Start a node", "Start on one node",
-		"Switching on and off")
+	runSections(t, newShell(t), gettingStarted+" "+tieredPage+" docs/operate/lost-objects.md", "Start a node",
+		"Start on one node", "Switching on and off", "1. Find what is missing")
 }
 
 // TestTieredStorageRestores follows the steps that the page gives in prose too.
@@ -24,7 +27,8 @@ func TestTieredStorageRestores(t *testing.T) {
 		return script
 	}
 	out := newShell(t).run(t, commands(gettingStarted, "Start a node")+commands(tieredPage, "Start on one node")+
-		commands(gettingStarted, "Stop the node")+"{\n"+commands(tieredPage, "Restore")+`} > report
+		commands(gettingStarted, "Stop the node")+"{\n"+commands(storeRestorePage, "2. Read what would be lost")+
+		commands(storeRestorePage, "3. Restore one node")+`} > report
 		eval "$(grep '^  ottla serve' report)" > restored.log 2>&1 &
 		ottla cluster health --wait 60s
 		echo "read $(ottla consume orders --exit-at-end | grep -c .) records"`)
