@@ -50,10 +50,9 @@ func newRoot() *cobra.Command {
 		Short: "A Kafka broker and its command-line tools in one binary",
 		Long: `ottla is a Kafka broker and its command-line tools in one binary.
 
-"ottla serve" runs a node and needs no configuration. The topic, group, queue, txn, config,
-cluster, schema, storage, mirror, user, acl, quota, produce and consume commands connect to the
-brokers given with --brokers. The security, dump, log and import commands work on files and need no
-running node.
+"ottla serve" runs a node and needs no configuration. "ottla demo" runs a throw-away one with sample
+data. Both have a web console, at http://127.0.0.1:9080/. Most other commands are clients of the
+brokers given with --brokers, by default 127.0.0.1:9092.
 
 A duration is written as 500ms, 30s, 10m, 12h, 7d or 1d12h. So can the value of a config whose
 name ends in a unit of time, such as retention.ms=7d.`,
@@ -65,9 +64,14 @@ name ends in a unit of time, such as retention.ms=7d.`,
 		Args:          cobra.NoArgs,
 		RunE:          showHelp,
 	}
-	root.AddCommand(newServe(), newTopic(), newGroup(), newQueue(), newTxn(), newConfig(), newCluster(),
-		newSchema(), newStorage(), newMirror(), newSecurity(), newUser(), newACL(), newQuota(),
-		newProduce(), newConsume(), newDump(), newLog(), newImport(), newDoctor(), newVersion())
+	addGroup(root, "Run", newServe(), newDemo())
+	addGroup(root, "Work with records", newProduce(), newConsume(), newTopic(), newGroup(), newQueue(), newSchema(),
+		newTxn())
+	addGroup(root, "Operate a cluster", newCluster(), newDoctor(), newConfig(), newStorage(), newQuota())
+	addGroup(root, "Secure a cluster", newSecurity(), newUser(), newACL())
+	addGroup(root, "Move from Kafka", newMirror(), newImport())
+	addGroup(root, "Inspect files, without a running node", newLog(), newDump())
+	root.AddCommand(newVersion())
 	root.Version = versionLine()
 	root.Flags().Bool("version", false, "print the version and commit")
 	root.SetHelpFunc(printHelp)

@@ -67,7 +67,8 @@ func commandTree(t *testing.T) (all []*cobra.Command) {
 	var walk func(c *cobra.Command)
 	walk = func(c *cobra.Command) {
 		all = append(all, c)
-		for _, sub := range c.Commands() {
+		byName := func(a, b *cobra.Command) int { return strings.Compare(a.Name(), b.Name()) }
+		for _, sub := range slices.SortedFunc(slices.Values(c.Commands()), byName) {
 			if sub.IsAvailableCommand() {
 				walk(sub)
 			}

@@ -38,7 +38,7 @@ func newServe() *cobra.Command {
 		Use:   "serve",
 		Short: "Run a node",
 		Long: `Run a node in the foreground. Without flags, the node stores its data in ./ottla-data, accepts
-Kafka clients on port 9092, and serves /readyz, /healthz and /metrics on 127.0.0.1:9080.
+Kafka clients on port 9092, and serves the console, /readyz, /healthz and /metrics on 127.0.0.1:9080.
 
 A node with an empty data directory starts a new cluster, unless --join names an existing one.
 Every other setting is a Kafka property. From weakest to strongest, properties come from --config,
@@ -58,7 +58,8 @@ error. SIGTERM or SIGINT stops the node cleanly; a second signal stops it at onc
 		"`HOST:PORT` that clients and other nodes are told to connect to (default: advertised.listeners, or else "+
 			"the address that the client connected to)")
 	c.Flags().StringVar(&f.node.HTTP, "http", "127.0.0.1:9080",
-		"`HOST:PORT` for /readyz, /healthz and /metrics; port 0 picks a free port, and \"\" turns HTTP off")
+		"`HOST:PORT` for the console, /readyz, /healthz and /metrics; port 0 picks a free port, "+
+			"and \"\" turns HTTP off")
 	c.Flags().Int32Var(&f.nodeID, "node-id", 1,
 		"this node's `ID`; if not given, it comes from node.id or the data directory, or the cluster assigns one "+
 			"to a joining node")

@@ -22,6 +22,18 @@ func printHelp(c *cobra.Command, _ []string) {
 	fmt.Fprintf(c.OutOrStdout(), "%s\n\n%s", strings.TrimSpace(cmp.Or(c.Long, c.Short)), usage)
 }
 
+// The help lists commands in the order in which they are added, which begins with the most used.
+func init() { cobra.EnableCommandSorting = false }
+
+// addGroup adds commands that the help lists under the title of a task.
+func addGroup(root *cobra.Command, title string, commands ...*cobra.Command) {
+	root.AddGroup(&cobra.Group{ID: title, Title: title + ":"})
+	for _, c := range commands {
+		c.GroupID = title
+	}
+	root.AddCommand(commands...)
+}
+
 // usageErrorf reports a wrong command line, and points to the command's help.
 func usageErrorf(c *cobra.Command, format string, args ...any) error {
 	return fmt.Errorf("%w\nSee \"%s --help\"", fmt.Errorf(format, args...), c.CommandPath())

@@ -1,0 +1,102 @@
+package demo
+
+// This file has the shop's clients. Each runs until ctx ends, and outlasts whatever the user does to the cluster.
+
+import (
+	"context"
+	"errors"
+	"math/rand/v2"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// billingRate is in orders a second. It is a little less than takeOrders produces on average.
+const billingRate = 9
+
+func (s *shop) takeOrders(ctx context.Context) error {
+	nextID := firstOrders + 1
+	s.repeat(ctx, "checkout", 500*time.Millisecond, func() error {
+		first, count := nextID, rand.N(11)
+		nextID += count
+		err := s.produceOrders(ctx, first, count)
+		if err != nil {
+			s.client.PurgeTopicsFromProducing(ordersTopic, emailQueue) // the user may create a deleted topic again
+		}
+		return err
+	})
+	return nil
+}
+
+func (s *shop) produceOrders(ctx context.Context, firstID, count int) error {
+	var records []*kgo.Record
+	for id := firstID; id < firstID+count; id++ {
+		order, err := s.newOrder(id)
+		if err != nil {
+			return err
+		}
+		records = append(records, order)
+		if id%ordersPerEmail == 0 {
+			records = append(records, newEmail(id, order.Key))
+		}
+	}
+	return s.client.ProduceSync(ctx, records...).FirstErr()
+}
+
+func (s *shop) ship(ctx context.Context) error { return s.consumeOrders(ctx, shippingGroup, 0) }
+
+func (s *shop) bill(ctx context.Context) error {
+	return s.consumeOrders(ctx, billingGroup, billingRate, kgo.FetchMaxPartitionBytes(512))
+}
+
+// consumeOrders commits at most perSecond orders each second; 0 means all.
+func (s *shop) consumeOrders(ctx context.Context, group string, perSecond int, opts ...kgo.Opt) error {
+	opts = append(opts, kgo.ConsumerGroup(group), kgo.ConsumeTopics(ordersTopic), kgo.DisableAutoCommit())
+	consumer, err := s.newClient(ctx, group, opts...)
+	if err != nil {
+		return err
+	}
+	defer consumer.Close()
+	s.repeat(ctx, group, time.Second, func() error {
+		fetches := consumer.PollRecords(ctx, perSecond)
+		return errors.Join(fetches.Err(), consumer.CommitUncommittedOffsets(ctx))
+	})
+	return nil
+}
+
+// sendEmails rejects the queue's first records. A redrive gives them new offsets, so they succeed then.
+func (s *shop) sendEmails(ctx context.Context) error {
+	worker, err := s.newClient(ctx, "mailer", kgo.ShareGroup(emailQueue), kgo.ConsumeTopics(emailQueue),
+		kgo.FetchMaxWait(500*time.Millisecond))
+	if err != nil {
+		return err
+	}
+	defer worker.Close()
+	s.repeat(ctx, "mailer", 500*time.Millisecond, func() error {
+		fetches := worker.PollFetches(ctx)
+		for record := range fetches.RecordsAll() {
+			if record.Offset < deadLetters {
+				record.Ack(kgo.AckReject)
+			} else {
+				record.Ack(kgo.AckAccept)
+			}
+		}
+		return errors.Join(fetches.Err(), worker.FlushAcks(ctx))
+	})
+	return nil
+}
+
+// repeat runs a client's step until ctx ends. Of several failures in a row, it prints the first.
+func (s *shop) repeat(ctx context.Context, name string, interval time.Duration, step func() error) {
+	failing := false
+	for {
+		err := step()
+		if !pause(ctx, interval) {
+			return
+		}
+		if err != nil && !failing {
+			s.out.Printf("The client %q keeps trying after an error: %v", name, err)
+		}
+		failing = err != nil
+	}
+}
