@@ -11,7 +11,7 @@ import (
 	"ottla/internal/report"
 )
 
-// The thresholds of `ottla doctor`. docs/operate/monitoring.md lists them.
+// The thresholds of `ottla doctor`. docs/reference/health.md lists them.
 const (
 	fewDescriptors    = 4096
 	nearLimit         = 0.8 // of descriptors and connections

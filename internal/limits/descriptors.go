@@ -1,5 +1,5 @@
 // Package limits reads what the host allows the process, the limit of open files and the cgroup's
-// memory limit, and divides both into the budgets of a node. docs/start/installation.md has the formulas.
+// memory limit, and divides both into the budgets of a node. docs/reference/limits.md has the formulas.
 package limits
 
 import (

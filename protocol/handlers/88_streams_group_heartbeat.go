@@ -9,7 +9,7 @@ package handlers
 //
 // The sender needs Read on the group, and Describe on every topic of the topology that it sends.
 // Missing internal topics are created on its behalf if it has Create on the cluster or on all of them.
-// Differs from Apache Kafka: see docs/use/consumer-groups.md.
+// Differs from Apache Kafka: see group/streams/DESIGN.md.
 
 import (
 	"slices"
