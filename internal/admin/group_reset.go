@@ -25,8 +25,10 @@ type ResetPlan struct {
 var ErrNoOffsets = errors.New("the group does not exist or has no committed offsets; name the topics to reset")
 
 // PlanReset resolves a position for every partition of the topics, or without topics for those in
-// which the group has offsets. It changes nothing.
-func PlanReset(ctx context.Context, cl *kgo.Client, group string, topics []string, to Position) (ResetPlan, error) {
+// which the group has offsets. If partitions are given, it takes only those of each topic. It changes nothing.
+func PlanReset(
+	ctx context.Context, cl *kgo.Client, group string, topics []string, to Position, partitions ...int32,
+) (ResetPlan, error) {
 	share, err := checkNoMembers(ctx, cl, group)
 	if err != nil {
 		return ResetPlan{}, err
@@ -51,7 +53,7 @@ func PlanReset(ctx context.Context, cl *kgo.Client, group string, topics []strin
 	}
 	after := kadm.Offsets{}
 	for _, topic := range topics {
-		spans, err := to.Resolve(ctx, adm, topic, nil)
+		spans, err := to.Resolve(ctx, adm, topic, partitions)
 		if err != nil {
 			return ResetPlan{}, err
 		}

@@ -58,7 +58,16 @@ func (r *request) previewReset(group string) (*resetPreview, error) {
 		return nil, err
 	}
 	topics := strings.Fields(strings.ReplaceAll(r.arg("topics"), ",", " "))
-	plan, err := admin.PlanReset(r.ctx, r.client, group, topics, admin.Position{Text: to, Name: "offset"})
+	var partitions []int32
+	for text := range strings.FieldsSeq(strings.ReplaceAll(r.arg("partitions"), ",", " ")) {
+		index, err := parseInt("A partition", text, 0, math.MaxInt32)
+		if err != nil {
+			return nil, err
+		}
+		partitions = append(partitions, int32(index))
+	}
+	position := admin.Position{Text: to, Name: "offset"}
+	plan, err := admin.PlanReset(r.ctx, r.client, group, topics, position, partitions...)
 	if errors.Is(err, admin.ErrNoOffsets) {
 		return nil, badInput("The group has no offsets yet. Name the topics to reset.")
 	}
