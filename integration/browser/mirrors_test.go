@@ -41,6 +41,12 @@ func TestAMirrorIsFollowedToItsPromotion(t *testing.T) {
 		b.see("producers are refused here")
 		b.seeNo("Add partitions")
 		b.screenshot("topic-mirrored")
+		topicPage := b.location()
+		b.press("Produce")
+		b.press("Produce")
+		b.see("read-only copy that mirror old keeps", "ottla mirror promote old "+topic)
+		b.screenshot("produce-mirrored")
+		b.open(topicPage)
 		b.press("The page of mirror old")
 
 		if c.secured {

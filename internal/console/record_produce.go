@@ -84,8 +84,10 @@ func produceRecord(r *request) error {
 	closeProducer := sync.OnceFunc(producer.Close)
 	defer closeProducer()
 	defer context.AfterFunc(r.ctx, closeProducer)() // nothing else fails a record whose leader is frozen
-	if err := producer.ProduceSync(r.ctx, record).FirstErr(); err != nil {
-		return admin.Cannot("produce to topic "+t.Name, err, "")
+	if failure := producer.ProduceSync(r.ctx, record).FirstErr(); failure != nil {
+		if err := r.explainRefused(t, record, failure); err != nil {
+			return err
+		}
 	}
 	// Back to the form, which links to the record: a producer may lack the permission to read it.
 	return r.done(link(topicPath+"/produce", "name", t.Name, "partition", record.Partition, "offset", record.Offset),
