@@ -59,6 +59,7 @@ type Console struct {
 	jobs     jobs
 	requests chan struct{} // one element for each request that has a Kafka client
 	scans    chan struct{} // one element for each of those that reads records
+	exports  chan struct{} // one element for each download of a list of records
 }
 
 const (
@@ -71,6 +72,7 @@ func New(o Options) *Console {
 	c := &Console{
 		Options: o, mux: http.NewServeMux(),
 		requests: make(chan struct{}, maxRequests), scans: make(chan struct{}, maxScans),
+		exports: make(chan struct{}, maxExports),
 	}
 	for _, route := range routes() {
 		c.handle(route.method+" "+route.path, func(r *request) error { return r.serve(route) })

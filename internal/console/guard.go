@@ -21,13 +21,17 @@ var securityHeaders = [][2]string{
 // transferTimeout bounds a whole request, so that a slow browser cannot hold one of the maxRequests.
 const transferTimeout = 2 * requestTimeout
 
+func limitTransfer(w http.ResponseWriter, timeout time.Duration) {
+	control, deadline := http.NewResponseController(w), time.Now().Add(timeout)
+	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline) // they fail if the browser has gone
+}
+
 // ServeHTTP applies the checks that do not depend on the route.
 func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	for _, header := range securityHeaders {
 		w.Header().Set(header[0], header[1])
 	}
-	control, deadline := http.NewResponseController(w), time.Now().Add(transferTimeout)
-	_, _ = control.SetReadDeadline(deadline), control.SetWriteDeadline(deadline) // they fail if the browser has gone
+	limitTransfer(w, transferTimeout)
 	switch {
 	case !httpserver.KnowsHost(c.Hosts, r.Host):
 		http.Error(w, "The console does not answer under this host name. Add the name to ottla.console.hosts, "+

@@ -14,10 +14,7 @@ import (
 	"ottla/log/batch"
 )
 
-const (
-	maxShownHeaders    = 200
-	headerPreviewBytes = 1024
-)
+const maxShownHeaders = 200
 
 // shownHeader is a header of a record.
 type shownHeader struct{ Name, Value preview }
@@ -32,9 +29,18 @@ type wholeRecord struct {
 	HeaderCount int
 }
 
+// readLinkedTopic is readTopic for a link from a list of records, which has the parameter topic-id.
+func (r *request) readLinkedTopic() (*topicLayout, error) {
+	t, err := r.readTopic()
+	if err != nil || r.arg("topic-id") == "" {
+		return t, err
+	}
+	return t, t.checkSame(r.arg("topic-id"), "Load the list of records again.")
+}
+
 // readRecord returns the record that the parameters name, partition and offset name.
 func (r *request) readRecord() (*wholeRecord, error) {
-	t, err := r.readTopic()
+	t, err := r.readLinkedTopic()
 	if err != nil {
 		return nil, err
 	}
@@ -79,7 +85,8 @@ func copyRecord(p *partitionLayout, record *batch.Record) *wholeRecord {
 		if len(w.Headers) == maxShownHeaders {
 			break
 		}
-		w.Headers = append(w.Headers, shownHeader{previewOf(name, previewBytes), previewOf(value, headerPreviewBytes)})
+		share := maxTextBytes / min(w.HeaderCount, maxShownHeaders)
+		w.Headers = append(w.Headers, shownHeader{previewOf(name, previewBytes), previewOf(value, share)})
 	}
 	return w
 }

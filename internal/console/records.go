@@ -34,10 +34,15 @@ type recordList struct {
 	Undecoded string   // a note on the records that a search could not decode
 	Newest    bool     // newest first
 	Partial   bool     // this is not the first step
+
+	TopicID  string
+	Columns  []string // the chosen fields
+	Offered  []string // other fields that the records have
+	Download string   // the URL of the whole result, without its format
 }
 
 // browseRecords reads the parameters partition, from (newest, oldest, offset, time, live), offset,
-// time, q, in, where, key and value (their formats), committed and cursor. A step after the first also
+// time, q, in, where, key and value (their formats), column, committed and cursor. A later step also
 // has topic-id; missed, the partitions that earlier steps could not read to the end; and undecoded, if
 // they have left out a record that did not decode.
 func browseRecords(r *request) error {
@@ -46,6 +51,9 @@ func browseRecords(r *request) error {
 		return err
 	}
 	list := &recordList{Topic: t, Wanted: pageSize, Partial: r.arg("cursor") != ""}
+	list.TopicID = t.identity()
+	list.Columns, _ = r.chosenColumns() // planScan reports the error
+	list.Download = withQuery(recordsPath+"/download", r.http.URL.Query(), []any{"cursor", "", "topic-id", list.TopicID})
 	if err := r.fillRecordList(list); err != nil {
 		r.problem = r.problemOf(err) // shown above the form, in which the person can correct it
 	}
@@ -67,10 +75,7 @@ func (r *request) fillRecordList(list *recordList) error {
 	}
 	defer end()
 	began, budget := time.Now(), scanStep
-	var isolation int8
-	if r.arg("committed") != "" {
-		isolation = readCommitted
-	}
+	isolation := r.isolation()
 	s, err := r.planScan(list.Topic, isolation)
 	if err != nil {
 		return err
@@ -88,6 +93,7 @@ func (r *request) fillRecordList(list *recordList) error {
 		}
 	}
 	list.Read, list.Newest = s.read, s.backward
+	list.Offered = s.columns.others()
 	r.planNextStep(list, s, live)
 	if live {
 		list.Follow = "tail"
@@ -95,6 +101,13 @@ func (r *request) fillRecordList(list *recordList) error {
 		list.Follow = "search"
 	}
 	return nil
+}
+
+func (r *request) isolation() int8 {
+	if r.arg("committed") != "" {
+		return readCommitted
+	}
+	return 0
 }
 
 // planNextStep sets the URL of the next step, and the notes on what the scan has left out so far.
@@ -190,9 +203,11 @@ func (r *request) planScan(t *topicLayout, isolation int8) (*recordScan, error) 
 		backward: from == "" || from == "newest" || from == "live",
 		decoder:  r.newRecordDecoder(),
 	}
-	if err := s.filter.parse(r); err != nil {
+	columns, columnsErr := r.chosenColumns()
+	if err := cmp.Or(s.filter.parse(r), columnsErr); err != nil {
 		return nil, err
 	}
+	s.columns.chosen = columns
 	r.readOffsets(partitions, isolation)
 	positions, err := r.startPositions(partitions, cmp.Or(from, "newest"), isolation)
 	for _, p := range partitions {

@@ -28,7 +28,7 @@ const (
 
 // request is one HTTP request, with a Kafka client that lives as long as it and acts as its user.
 type request struct {
-	ctx     context.Context // ends after requestTimeout, or when the browser gives up
+	ctx     context.Context // ends after the route's timeout, or when the browser gives up
 	client  *kgo.Client
 	adm     *kadm.Client // over client
 	brokers []string     // the seeds of its clients
@@ -65,7 +65,12 @@ func (r *request) serve(route route) error {
 	if err := r.readForm(maxFormBytes); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(r.ctx, requestTimeout)
+	timeout := requestTimeout
+	if route.timeout != 0 {
+		timeout = route.timeout
+		limitTransfer(r.w, timeout+requestTimeout)
+	}
+	ctx, cancel := context.WithTimeout(r.ctx, timeout)
 	defer cancel()
 	select {
 	case r.console.requests <- struct{}{}:

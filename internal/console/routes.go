@@ -3,6 +3,7 @@ package console
 import (
 	"net/http"
 	"slices"
+	"time"
 )
 
 // Prefix begins the path of every page but the overview, which is at "/".
@@ -18,11 +19,17 @@ type route struct {
 	handle       handler
 	form         handler // of an action: the page that is shown again with the action's error, or nil
 	changes      bool
+	timeout      time.Duration // if not 0, it replaces requestTimeout
 }
 
 // get declares a page. It must not change anything.
 func get(path string, page handler) route {
 	return route{method: http.MethodGet, path: path, handle: page}
+}
+
+// download declares a file that may take longer than a page. It must not change anything.
+func download(path string, file handler) route {
+	return route{method: http.MethodGet, path: path, handle: file, timeout: exportTimeout}
 }
 
 // post declares an action, which the read-only mode refuses. If it fails, form is shown with the

@@ -25,6 +25,7 @@ type recordRow struct {
 	Time       time.Time
 	Key, Value preview
 	Size       int
+	Fields     []preview // the chosen columns
 }
 
 // recordScan reads partitions in one direction and merges their records by timestamp. Its caller
@@ -33,6 +34,7 @@ type recordScan struct {
 	partitions []*partitionScan
 	backward   bool
 	filter     recordFilter
+	columns    fieldColumns
 	decoder    *recordDecoder
 	read       int64 // offsets that the partitions have advanced by
 }
@@ -130,8 +132,12 @@ func (s *recordScan) consume(p *partitionScan, f fetched) {
 		if len(rows) == keep { // only backward, where the last ones count
 			rows, dropped = rows[1:], true
 		}
-		key, value := s.decoder.previews(r)
-		rows = append(rows, recordRow{p.Partition, r.Offset, r.Timestamp, key, value, len(r.Key) + len(r.Value)})
+		key, value := s.decoder.key(r), s.decoder.value(r)
+		rows = append(rows, recordRow{
+			Partition: p.Partition, Offset: r.Offset, Time: r.Timestamp, Size: len(r.Key) + len(r.Value),
+			Key: key.preview(s.decoder.keyFormat), Value: value.preview(s.decoder.valueFormat),
+			Fields: s.columns.cells(r, key, value),
+		})
 		return s.backward || len(rows) < keep
 	})
 	grown := p.fetchBytes < maxFetchBytes

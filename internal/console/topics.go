@@ -30,6 +30,7 @@ func topicRoutes() []route {
 		get(topicPath+"/config", showTopicConfig),
 		post(topicPath+"/config", changeTopicConfig, showTopicConfig),
 		get(recordsPath, browseRecords),
+		download(recordsPath+"/download", exportRecords),
 		get(topicPath+"/record", showRecord),
 		get(topicPath+"/record/download", downloadRecord),
 		get(topicPath+"/produce", showProduce),

@@ -70,13 +70,13 @@ async function refreshFrom(element) {
   }
 }
 
-const maxTailRows = 200;
+const maxTailRows = 200, maxChoices = 60;
 
 // follow continues a live tail or a search. Each response names the URL of the next step.
 async function follow(card) {
   const tail = card.dataset.follow === "tail";
   const button = document.getElementById("follow"), status = document.getElementById("scan-status");
-  const rows = card.querySelector("tbody");
+  const rows = card.querySelector("tbody"), records = rows.getElementsByClassName("record");
   let running = null, scanned = Number(card.dataset.scanned);
   const show = () => {
     button.textContent = running ? button.dataset.stop : button.dataset.start;
@@ -87,22 +87,27 @@ async function follow(card) {
     const next = (await load(card.dataset.next, signal)).getElementById(card.id);
     const found = next.querySelectorAll("tbody tr");
     if (tail) rows.prepend(...found); else rows.append(...found);
-    while (tail && rows.children.length > maxTailRows) rows.lastElementChild.remove();
+    while (tail && records.length > maxTailRows) rows.lastElementChild.remove();
+    const choices = document.querySelector("#columns .choices");
+    const known = [...choices.querySelectorAll("input")].map(box => box.value);
+    for (const box of next.ownerDocument.querySelectorAll("#columns .choices input")) {
+      if (known.length < maxChoices && !known.includes(box.value)) choices.append(box.parentElement);
+    }
     scanned += Number(next.dataset.scanned);
     card.dataset.next = next.dataset.next;
-    card.querySelector(".scroll").hidden = rows.children.length === 0;
+    card.querySelector(".scroll").hidden = records.length === 0;
     card.querySelector(".empty").replaceWith(next.querySelector(".empty"));
-    card.querySelector(".empty").hidden = rows.children.length > 0;
-    card.querySelector(".card-foot").replaceWith(next.querySelector(".card-foot"));
+    card.querySelector(".empty").hidden = records.length > 0;
+    card.querySelector(":scope > .card-foot").replaceWith(next.querySelector(".card-foot"));
     card.querySelector(".notes").replaceWith(next.querySelector(".notes"));
-    status.textContent = `${rows.children.length} shown, ${scanned.toLocaleString("en")} read`;
+    status.textContent = `${records.length} shown, ${scanned.toLocaleString("en")} read`;
   };
   const start = async () => {
     const { signal } = running = new AbortController();
-    const enough = rows.children.length + Number(card.dataset.wanted);
+    const enough = records.length + Number(card.dataset.wanted);
     show();
     try {
-      while (card.dataset.next && (tail || rows.children.length < enough)) {
+      while (card.dataset.next && (tail || records.length < enough)) {
         if (!document.hidden || !tail) await step(signal);
         if (tail) await sleep(1);
         signal.throwIfAborted();
@@ -115,9 +120,43 @@ async function follow(card) {
     button.hidden = !card.dataset.next;
   };
   button.hidden = false;
+  if (tail) card.addEventListener("record-opened", stop); // or new rows would push the record away
   button.addEventListener("click", () => running ? stop() : start());
   start();
 }
+
+// showParts fills an opened row with the key, value and headers from the record's own page.
+async function showParts(opened, url) {
+  const box = opened.querySelector(".parts");
+  opened.querySelector(".own-page").href = url;
+  try {
+    const parts = (await load(url)).querySelectorAll(".record-part");
+    parts.forEach(part => part.removeAttribute("id")); // several records may be open
+    box.replaceChildren(...parts);
+  } catch (error) {
+    box.textContent = error.message;
+  }
+}
+
+function toggleRecord(row) {
+  const link = row.querySelector("a"), wasOpen = link.ariaExpanded === "true";
+  link.ariaExpanded = String(!wasOpen);
+  if (wasOpen) return row.nextElementSibling.remove();
+  const opened = document.getElementById("opened").content.firstElementChild.cloneNode(true);
+  opened.cells[0].colSpan = row.cells.length;
+  row.after(opened);
+  row.dispatchEvent(new Event("record-opened", { bubbles: true }));
+  showParts(opened, link.href);
+}
+
+// A click with a modifier key is left to the browser, which opens the record's page in a new tab.
+addEventListener("click", event => {
+  const row = event.target.closest("tr.record"), view = event.target.closest(".opened .segments a");
+  if (!(row || view) || event.ctrlKey || event.metaKey || event.shiftKey) return;
+  event.preventDefault();
+  if (view) showParts(view.closest(".opened"), view.href);
+  else if (event.target.closest("a") || getSelection().isCollapsed) toggleRecord(row);
+});
 
 // inspect shows in a chart's legend the values under the pointer, or else the latest.
 function inspect(svg, x) {
@@ -140,10 +179,12 @@ addEventListener("pointerout", ({ target }) => {
   if (svg) inspect(svg, null);
 });
 
+const closeMenu = () => document.querySelector("details.menu[open]")?.removeAttribute("open");
+
 addEventListener("click", ({ target }) => {
   if (target.closest("[data-theme-switch]")) switchTheme();
   if (target.closest("[data-back]")) history.back();
-  if (!target.closest("a") && getSelection().isCollapsed) target.closest(".records tbody tr")?.querySelector("a").click();
+  if (!target.closest("details.menu") || target.closest("a")) closeMenu();
   target.closest("[data-menu]")?.setAttribute("aria-expanded", document.querySelector(".sidebar").classList.toggle("open"));
 });
 
@@ -152,6 +193,7 @@ addEventListener("change", ({ target }) => {
 });
 
 addEventListener("keydown", event => {
+  if (event.key === "Escape") closeMenu();
   if (event.key === "Escape") document.querySelector("[data-escape]")?.click();
   const search = document.querySelector("input[type=search]");
   if (event.key === "/" && search && !event.target.matches("input, textarea, select") && !event.ctrlKey && !event.metaKey) {
