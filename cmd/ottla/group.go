@@ -24,6 +24,18 @@ func newGroup() *cobra.Command {
 	return c
 }
 
+// groupState is a table cell. JSON has Kafka's name. Text avoids "Empty", which reads as if no records were waiting.
+type groupState string
+
+const noMembers = "NoMembers"
+
+func (s groupState) String() string {
+	if s == "Empty" {
+		return noMembers
+	}
+	return string(s)
+}
+
 func newGroupList(to *connection) *cobra.Command {
 	var states, types []string
 	var out output
@@ -36,6 +48,11 @@ func newGroupList(to *connection) *cobra.Command {
   ottla group list --type consumer`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
+			for i, state := range states {
+				if strings.EqualFold(state, noMembers) {
+					states[i] = "Empty"
+				}
+			}
 			states, err := chooseFrom(c, "state", states, "Stable", "Empty", "PreparingRebalance", "CompletingRebalance",
 				"Assigning", "Reconciling", "NotReady", "Dead")
 			if err != nil {
@@ -56,14 +73,14 @@ func newGroupList(to *connection) *cobra.Command {
 			}
 			t := table{columns: []string{"name", "state", "protocol type", "coordinator", "type"}}
 			for _, g := range groups {
-				t.rows = append(t.rows, []any{g.Group, g.State, g.ProtocolType, g.Coordinator, g.Type})
+				t.rows = append(t.rows, []any{g.Group, groupState(g.State), g.ProtocolType, g.Coordinator, g.Type})
 			}
 			return out.printPart(c, t, err)
 		},
 	}
 	c.Flags().StringSliceVar(&states, "state", nil,
-		"list only groups in these `STATES`: Stable, Empty, PreparingRebalance, CompletingRebalance, Assigning, "+
-			"Reconciling, NotReady, Dead")
+		"list only groups in these `STATES`: Stable, Empty (shown as NoMembers), PreparingRebalance, "+
+			"CompletingRebalance, Assigning, Reconciling, NotReady, Dead")
 	c.Flags().StringSliceVar(&types, "type", nil, "list only groups of these `TYPES`: classic, consumer, streams, share")
 	out.flag(c)
 	return c
@@ -102,7 +119,11 @@ partitions, such as Kafka Connect's workers or a schema registry, has a row for 
 					return err
 				}
 			}
-			return printLag(c, out, lagTable(lags, unread))
+			if err := printLag(c, out, lagTable(lags, unread)); err != nil || out.json() {
+				return err
+			}
+			noteUncommitted(c, lags)
+			return nil
 		},
 	}
 	c.Flags().BoolVar(&members, "members", false, "show the members instead of the partitions")

@@ -82,12 +82,16 @@ func (f *explainFlags) run(c *cobra.Command, group string) error {
 func formatGroup(r *admin.GroupReport, now time.Time) string {
 	var b strings.Builder
 	name, e := protocol.Printable(r.Group), r.Coordinator
-	if e != nil && !e.Since.IsZero() {
-		fmt.Fprintf(&b, "Group %s has been %s since %s", name, r.State, pastTime(e.Since, now))
-	} else {
-		fmt.Fprintf(&b, "Group %s is %s", name, r.State)
+	is, hasBeen, members := "is "+r.State, "has been "+r.State, ", with "+count(int64(r.Members), "member")
+	if r.State == "Empty" {
+		is, hasBeen, members = "has no members", "has had no members", ""
 	}
-	rest := fmt.Sprintf(", with %s. %s", count(int64(r.Members), "member"), r.StateMeaning())
+	if e != nil && !e.Since.IsZero() {
+		fmt.Fprintf(&b, "Group %s %s since %s", name, hasBeen, pastTime(e.Since, now))
+	} else {
+		fmt.Fprintf(&b, "Group %s %s", name, is)
+	}
+	rest := members + ". " + r.StateMeaning()
 	fmt.Fprintln(&b, strings.TrimSpace(rest))
 	if e != nil {
 		writeMembers(&b, e, now)
@@ -203,6 +207,9 @@ func writeLag(b *strings.Builder, r *admin.GroupReport) {
 	}
 	fmt.Fprintf(b, ". Partition %s-%d is furthest behind, by %s.\n", worst.Topic, worst.Partition,
 		count(worst.Lag, "record"))
+	if note := r.UncommittedNote(); note != "" {
+		fmt.Fprintln(b, note)
+	}
 }
 
 // pastTime is "2026-01-02 11:59:00 (1m0s ago)".

@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"time"
 
@@ -10,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/internal/admin"
+	"ottla/protocol"
 )
 
 // groupLags describes groups in the order of their names. It fails if one of them does not exist.
@@ -67,4 +69,13 @@ func printLag(c *cobra.Command, out output, t table) error {
 		}
 	}
 	return out.print(c, t)
+}
+
+// noteUncommitted says why the metrics show less lag. It uses standard error, so that the output stays a table.
+func noteUncommitted(c *cobra.Command, lags []kadm.DescribedGroupLag) {
+	for _, l := range lags {
+		if note := admin.NewGroupReport(&l, nil, time.Now()).UncommittedNote(); note != "" {
+			fmt.Fprintf(c.ErrOrStderr(), "\nGroup %s: %s\n", protocol.Printable(l.Group), note)
+		}
+	}
 }

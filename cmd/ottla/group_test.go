@@ -115,14 +115,14 @@ The group has no lag.
 			e.State, e.Members = "Empty", nil
 			e.Rebalance = &handlers.ExplainedRebalance{Reason: "removing member m1 on heartbeat expiration.", Began: noon.Add(-time.Minute), Ended: noon.Add(-time.Minute)}
 		})},
-			`Group g has been Empty since 2026-01-02 11:59:00 (1m0s ago), with 0 members. No consumer is running.
+			`Group g has had no members since 2026-01-02 11:59:00 (1m0s ago). No consumer is running.
 
 The last rebalance started at 2026-01-02 11:59:00 (1m0s ago) and took 0s. Reason: removing member m1 on heartbeat expiration.
 
 The group has no lag.
 `},
 		"outside": {admin.GroupReport{Group: "g", State: "Empty", Lag: 5, FurthestBehind: &admin.PartitionLag{Topic: "t", Partition: 0, Lag: 5}},
-			"Group g is Empty, with 0 members. No consumer is running.\n\nThe lag is 5 records. Partition t-0 is furthest behind, by 5 records.\n"},
+			"Group g has no members. No consumer is running.\n\nThe lag is 5 records. Partition t-0 is furthest behind, by 5 records.\n"},
 	} {
 		if got := formatGroup(&c.report, noon); got != c.want {
 			t.Errorf("%s:\n%s\nwant:\n%s", name, got, c.want)

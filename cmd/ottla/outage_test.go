@@ -213,7 +213,7 @@ var outagePages = map[string]string{
 	"GET /console/topic":                "Node DEAD No answer",
 	"GET /console/topic/records":        "1 shown.* is left out",
 	"GET /console/topic/consumers":      "incomplete.* GROUP",
-	"GET /console/groups":               "incomplete.* GROUP classic Empty 0 ≥ 1",
+	"GET /console/groups":               "incomplete.* GROUP classic No members 0 ≥ 1",
 	"GET /console/group":                "≥ 1 unknown in 2 partitions",
 	"GET /console/queues":               "incomplete.* jobs Counts incomplete",
 	"GET /console/queue":                "Ready – ",

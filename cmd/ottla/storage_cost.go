@@ -9,6 +9,12 @@ import (
 )
 
 func printStorageCosts(c *cobra.Command, out *output, s *admin.StorageStatus) error {
+	if s.InDirectory() {
+		return nil
+	}
+	if len(s.Unused) > 0 {
+		return printTopicCosts(c, out, s.TopicCosts)
+	}
 	w := c.OutOrStdout()
 	requests := fmt.Sprintf("requests are estimated once every broker has run for %.0f minutes",
 		admin.MinCostUptime.Minutes())

@@ -7,6 +7,10 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/spf13/cobra"
+
+	"ottla/internal/admin"
 )
 
 func TestOperatorsSeeDisklessTopicsAndTheCostsOfThoseTheyMayDescribe(t *testing.T) {
@@ -27,15 +31,14 @@ func TestOperatorsSeeDisklessTopicsAndTheCostsOfThoseTheyMayDescribe(t *testing.
 	u := newQueueUser(b, "operator", "describe cluster", "describe,describe-configs topic/clicks")
 	u.says("topic describe clicks -o json", `"diskless": true`)
 	u.says("storage status", "LAG includes diskless records")
-	for _, page := range []string{"topics", "topic?name=clicks", "storage"} {
+	for _, page := range []string{"topics", "topic?name=clicks"} {
 		u.sees(n, page, "", 200, ">Diskless</span>")
 	}
-	if strings.Contains(u.sees(n, "storage", "", 200, "With diskless"), "payroll") {
+	if strings.Contains(b.must(b.as(u.name, u.password, "storage status -o json")...), "payroll") {
 		t.Error("the costs name a topic that the user may not describe")
 	}
 	u.allow("describe,describe-configs topic/payroll")
-	u.sees(n, "storage", "", 200, "payroll")
-	u.says("storage status", "payroll")
+	u.says("storage status -o json", "payroll")
 }
 
 func TestCostsAreEstimatedBeforeAStoreIsUsed(t *testing.T) {
@@ -53,7 +56,7 @@ func TestCostsAreEstimatedBeforeAStoreIsUsed(t *testing.T) {
 	}
 
 	b.prints(t, "storage check")
-	b.prints(t, "storage status plain", "topic plain is not tiered", "WITH DISKLESS")
+	b.prints(t, "storage status plain", "topic plain is not tiered")
 	b.prints(t, "storage status -o json", `"unused": []`)
 }
 
@@ -81,4 +84,17 @@ func TestCostsWithoutAStoreNeedTheSameRights(t *testing.T) {
 	operator.allow("describe,describe-configs topic/payroll")
 	operator.sees(n, "storage", "", 200, "With diskless")
 	operator.sees(n, "topic/config?name=payroll", "", 200, "edit=diskless.enable")
+}
+
+func TestOnlyABucketHasAPrice(t *testing.T) {
+	for url, priced := range map[string]bool{"s3://bucket": true, "file:///objects": false} {
+		s := &admin.StorageStatus{Brokers: make([]admin.StorageBroker, 1)}
+		s.Brokers[0].URL = url
+		var text strings.Builder
+		c := new(cobra.Command)
+		c.SetOut(&text)
+		if err := printStorageStatus(c, new(output), s); err != nil || strings.Contains(text.String(), "$") != priced {
+			t.Errorf("%s: %v\n%s", url, err, &text)
+		}
+	}
 }

@@ -59,7 +59,9 @@ func TestStorageCommandsFollowATieredTopic(t *testing.T) {
 	if p := s.Partitions[0]; p.TieredEnd != 3 || p.RemoteBytes == 0 || p.LocalBytes == nil || s.Cost.StorageUSD == 0 {
 		t.Errorf("the status is %+v", s)
 	}
-	b.prints(t, "storage status", "Estimate for a month")
+	if out := b.ottla(t, "", "storage", "status"); strings.Contains(out, "$") {
+		t.Errorf("a directory has a price:\n%s", out)
+	}
 	b.prints(t, "storage verify --deep", "verified 1 object")
 	b.prints(t, "topic describe t -o json", `"local_size": `, `"remote_size": `)
 	if out := b.ottla(t, "", "topic", "describe", "plain"); strings.Contains(out, "SIZE") {

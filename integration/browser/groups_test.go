@@ -229,7 +229,7 @@ func TestGroupsFollowTheACLs(t *testing.T) {
 	commit(t, cl, "payroll-hidden", "payroll", 1)
 	b := secured.visitAs(t, "auditor", "describe group/payroll-seen", "describe topic/payroll")
 	b.open("/console/groups")
-	b.await("payroll-seen classic Empty 0 2 payroll")
+	b.await("payroll-seen classic No members 0 2 payroll")
 	b.seeNo("payroll-hidden")
 	b.open("/console/group", "name", "payroll-hidden")
 	b.see("Permission denied", "GROUP_AUTHORIZATION_FAILED")

@@ -78,13 +78,13 @@ func TestChartsOfATopicAGroupAndAQueue(t *testing.T) {
 		b.screenshot("queue-charts-filled")
 		b.open("/console/group", "name", group)
 		b.press("Charts")
-		b.await("Lag Records 540")
+		b.await("Lag In partitions with a commit 540")
 
 		b.open("/console/topics", "q", "charted", "sort", "-in")
 		if c.secured {
 			partial := c.visitAs(t, "chart-reader", "describe cluster", "describe group/charted*", "describe topic/charted")
 			partial.open("/console/group/charts", "name", group)
-			partial.await("Lag Records 40")
+			partial.await("Lag In partitions with a commit 40")
 			outsider := c.visitAs(t, "chart-outsider", "describe topic/charted")
 			outsider.open("/console/topic/charts", "name", "charted")
 			outsider.await("No charts to show")

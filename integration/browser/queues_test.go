@@ -74,7 +74,7 @@ func TestAQueueShowsWhatItsRecordsWaitFor(t *testing.T) {
 
 		worker.Close()
 		b.open("/console/groups", "q", "mail ")
-		b.await(queue + " share Empty 0")
+		b.await(queue + " share No members 0")
 		b.press(queue)
 		b.press("Reset offsets")
 		b.fill("to", "end")

@@ -15,9 +15,10 @@ import (
 func TestOverviewShowsTheWholeClusterFromEveryNode(t *testing.T) {
 	t.Parallel()
 	eachCluster(t, func(t *testing.T, c *cluster) {
+		c.createTopic(t, "overviewed", 1) // without a topic, the overview shows the first steps
 		b := c.visitNode(t, 2)
 		b.open("/")
-		b.see("Node 1", "Node 2", "Node 3", "Active controller", "Throughput", "Produce latency", "Consumer lag", "free")
+		b.await("Node 1", "Node 2", "Node 3", "Active controller", "Throughput", "Produce latency", "Consumer lag", "free")
 		b.press("1 h")
 		b.see("1 h ago")
 		b.open("/console/health")

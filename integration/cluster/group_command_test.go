@@ -126,7 +126,7 @@ $`)
 		return rows, reflect.DeepEqual(rows, [][]any{{"g", "Empty"}})
 	})
 	text, _, _ = p.run(t, "group", "explain", "g")
-	matches(t, "explain of an empty group", text, "^Group g has been Empty since \\S+ \\S+ \\(\\S+ ago\\), with 0 members. No consumer is running.\n"+
+	matches(t, "explain of an empty group", text, "^Group g has had no members since \\S+ \\S+ \\(\\S+ ago\\). No consumer is running.\n"+
 		"\nThe last rebalance started at \\S+ \\S+ \\(\\S+ ago\\) and took 0s. Reason: explicit `LeaveGroup` request for \\(the-reader-\\S+\\) members; client reason: .*\n"+
 		"\nThe lag is 5 records, or \\S+ in time. Partition t-0 is furthest behind, by 5 records.\n$")
 

@@ -37,7 +37,17 @@ type GroupReport struct {
 	// Mirrored has the group's topics that a mirror copies. Lag leaves out what has not been copied.
 	Mirrored []api.MirroredTopic `json:"mirrored_topics,omitempty"`
 
-	share bool
+	share       bool
+	uncommitted int64 // the part of Lag that is in partitions without a committed offset
+}
+
+// UncommittedNote explains why Lag is more than the coordinator measures, or returns "" if it is not.
+func (r *GroupReport) UncommittedNote() string {
+	if r.uncommitted == 0 {
+		return ""
+	}
+	return fmt.Sprintf("The lag of %d includes %d in partitions without a committed offset. "+
+		"Charts and metrics leave those partitions out, and count %d.", r.Lag, r.uncommitted, r.Lag-r.uncommitted)
 }
 
 // StateMeaning explains the group's state, or returns "" for an unknown one.
@@ -74,6 +84,9 @@ func NewGroupReport(l *kadm.DescribedGroupLag, unread UnreadTimes, now time.Time
 			continue
 		}
 		r.Lag += p.Lag
+		if p.Commit.At < 0 {
+			r.uncommitted += p.Lag
+		}
 		if s := unread.LagSeconds(&p, now); s != nil && (r.LagSeconds == nil || *s > *r.LagSeconds) {
 			r.LagSeconds = s
 		}

@@ -5,6 +5,7 @@ package admin
 import (
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"ottla/internal/storage/status"
@@ -26,6 +27,14 @@ type StorageCost struct {
 	// RequestsUSD is for all topics, at each broker's average rate since its start. It is nil while a broker
 	// has run for less than MinCostUptime.
 	RequestsUSD *float64 `json:"requests_usd"`
+}
+
+// InDirectory reports whether the cluster's store is a directory, to which the prices of S3 do not apply.
+// The default directory counts only once it is in use: until then, the estimates help to choose a store.
+func (s *StorageStatus) InDirectory() bool {
+	return slices.ContainsFunc(s.Brokers, func(b StorageBroker) bool {
+		return strings.HasPrefix(b.URL, "file:") && (b.InUse || !b.DefaultDirectory)
+	})
 }
 
 // MinCostUptime is how long the requests of a broker's start outweigh its usual ones.

@@ -19,6 +19,9 @@ type activity struct {
 	Denied bool
 }
 
+// committedLag labels the lag that coordinators measure.
+const committedLag = "In partitions with a commit"
+
 func showTopicCharts(r *request) error {
 	t, err := r.readTopic()
 	if err != nil {
@@ -48,6 +51,12 @@ func (s groupSection) showCharts(r *request) error {
 	a, err := r.readActivity(query, coordinator)
 	if err != nil {
 		return err
+	}
+	if coordinator != nil && len(a.Charts) > 0 {
+		described := admin.DescribeGroups(r.ctx, r.client, g)[0]
+		if note := newGroupRow(described, nil).UncommittedNote(); note != "" {
+			a.Notes = append(a.Notes, note)
+		}
 	}
 	return renderGroup(r, s, "group_charts", g, a)
 }
@@ -147,7 +156,7 @@ func seriesCharts(kind report.Kind, points []report.SeriesPoint, span time.Durat
 	}
 	switch kind {
 	case report.GroupSeries:
-		return []chart{p.plot("Lag", recordScale, line("Records", report.Lag))}
+		return []chart{p.plot("Lag", recordScale, line(committedLag, report.Lag))}
 	case report.QueueSeries:
 		return []chart{
 			p.plot("Backlog", recordScale, line("Ready", report.Ready), line("In flight", report.InFlight)),

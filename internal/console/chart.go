@@ -103,7 +103,7 @@ func historyCharts(history []report.Point, span time.Duration, now time.Time) []
 				return known(history[i].Produce.P99Seconds, history[i].Produce.Count > 0)
 			}}),
 		p.plot("Consumer lag", recordScale,
-			measure{"Records", func(i int) float64 {
+			measure{committedLag, func(i int) float64 {
 				return known(float64(history[i].Lag), history[i].Lag != report.UnknownLag)
 			}}),
 	}

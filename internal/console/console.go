@@ -19,6 +19,8 @@ type Options struct {
 	ReadOnly bool
 	// Endpoints returns the listeners of a broker, with the inter-broker one last. It may be nil.
 	Endpoints func(protocol.BrokerID) []Endpoint
+	// Logins has this node's listeners by name, for the snippets of the first steps.
+	Logins map[string]ListenerLogin
 	// Hosts are the names, besides IP addresses and localhost, that a Host header may have. "*.a.com"
 	// stands for all names under a.com.
 	Hosts []string

@@ -24,7 +24,7 @@ const (
 )
 
 func overviewRoutes() []route {
-	return []route{get("/{$}", showOverview), get(healthPath, showHealth)}
+	return []route{get("/{$}", showOverview), get(healthPath, showHealth), get(firstStepsPath, showFirstSteps)}
 }
 
 // healthSummary is the argument of the template "health". The zero value means "not checked yet".
@@ -98,7 +98,8 @@ type overview struct {
 	Store                    *admin.StoreSummary // nil without an object store
 	Charts                   []chart
 	Ranges                   []tab
-	Denied                   bool // the user may not describe the cluster
+	Denied                   bool        // the user may not describe the cluster
+	FirstSteps               *firstSteps // in place of the totals and charts, if the cluster is unused
 }
 
 // overviewNode is a row of the overview's table of nodes.
@@ -179,8 +180,22 @@ func showOverview(r *request) error {
 	o.countPartitions(topics) // after the reports, which find the brokers that do not answer
 	o.addNodes(reports.Nodes, cluster, topics)
 	o.Nodes = sorted(r, o.Nodes, overviewColumns())
-	o.addCharts(r, reports.History)
+	if o.unused(reports.History) && !r.outage().Stale() {
+		if o.FirstSteps, err = r.firstSteps(topics); err != nil {
+			return err
+		}
+	} else {
+		o.addCharts(r, reports.History)
+	}
 	return r.render(page{Template: "overview", Section: "overview", Title: "Overview", Data: o})
+}
+
+// unused reports whether the totals and charts have nothing to tell. ACLs may hide every topic of a busy
+// cluster, so it also looks at the traffic.
+func (o *overview) unused(history []report.Point) bool {
+	troubled := o.BrokersUp < o.Brokers || o.Offline+o.Unreachable+o.UnderReplicated > 0
+	traffic := slices.ContainsFunc(history, func(p report.Point) bool { return p.BytesIn+p.BytesOut > 0 })
+	return o.Topics == 0 && o.Groups <= 0 && !o.Denied && !troubled && !traffic
 }
 
 func (o *overview) countPartitions(topics []*topicLayout) {

@@ -33,6 +33,7 @@ type topicLayout struct {
 	Tiered     bool               // a leader has said so to readRemoteSizes
 	Diskless   bool               // likewise
 	Rates      byteRates          // see readRates
+	Kind       topicKind          // see readKinds
 
 	outage func() admin.Outage // as far as the request knows when it is called
 }

@@ -3,6 +3,7 @@ package console
 import (
 	"errors"
 	"slices"
+	"sync"
 
 	"ottla/internal/admin"
 	"ottla/internal/report"
@@ -37,7 +38,11 @@ func listTopics(r *request) error {
 		r.readRemoteSizes(partitionsOf(topics))
 	}
 	list.listing = paged(r, sorted(r, topics, topicColumns()))
-	if r.readDetails(list.Rows...); !byRate {
+	var reading sync.WaitGroup
+	reading.Go(func() { r.readKinds(list.Rows) })
+	r.readDetails(list.Rows...)
+	reading.Wait()
+	if !byRate {
 		list.Notes = r.readRates(list.Rows)
 	}
 	list.Tiered = slices.ContainsFunc(list.Rows, func(t *topicLayout) bool { return t.Tiered })

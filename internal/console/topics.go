@@ -91,7 +91,11 @@ func createTopic(r *request) error {
 	if created, err := r.adm.CreateTopic(r.ctx, int32(partitions), int16(replicas), configs, name); err != nil {
 		return admin.Cannot("create topic "+protocol.Printable(name), err, created.ErrMessage)
 	}
-	return r.done(link(topicPath, "name", name), "Created topic %s.", name)
+	next := link(topicPath, "name", name)
+	if r.arg("first") != "" {
+		next = firstStepsPath
+	}
+	return r.done(next, "Created topic %s.", name)
 }
 
 // intOrDefault reads a positive number. An empty field gives -1, which asks for the broker's default.

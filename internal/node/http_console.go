@@ -56,7 +56,7 @@ func (n *Node) openConsole(context.Context) error {
 	}
 	cluster := &consoleCluster{id: n.id, self: n.self, images: n.metadata, server: n.server, listeners: n.listeners}
 	o := console.Options{
-		Cluster: cluster, Endpoints: cluster.endpoints, Registry: external,
+		Cluster: cluster, Endpoints: cluster.endpoints, Logins: n.listenerLogins(), Registry: external,
 		ReadOnly: v.Bool("ottla.console.read.only"), Hosts: append(n.ownHosts(), v.List("ottla.console.hosts")...),
 		SessionLifetime: v.Millis("ottla.console.session.ms"), Node: n.id, Logger: n.Logger,
 	}
@@ -70,6 +70,21 @@ func (n *Node) openConsole(context.Context) error {
 	n.onClose(func(context.Context) error { c.Close(); return nil })
 	n.http.console.Store(c)
 	return nil
+}
+
+// listenerLogins is console.Options.Logins.
+func (n *Node) listenerLogins() map[string]console.ListenerLogin {
+	logins := map[string]console.ListenerLogin{}
+	for _, l := range n.listeners {
+		clientAuth, _ := l.Lookup(n.Properties)(clientAuthKey)
+		required := l.Protocol.TLS() && strings.EqualFold(strings.TrimSpace(clientAuth), "required")
+		login := console.ListenerLogin{Certificate: required || namesUsersByCertificate(l.Route, n.Properties)}
+		if server := n.security.logins.For(l.Name); server != nil {
+			login.Mechanisms = server.Mechanisms()
+		}
+		logins[l.Name] = login
+	}
+	return logins
 }
 
 // ownHosts returns the names under which the node knows itself.
