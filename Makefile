@@ -1,21 +1,28 @@
-# ottla: `make run` serves on 9092, `make test` runs every test that needs Go alone.
+# ottla: `make run` serves on 9092, `make test` runs the quick tests. CONTRIBUTING.md says when to run the others.
 GO ?= go
 export CGO_ENABLED ?= 0
-# The binary is built with -trimpath. Tests and linters use it too, so that they share one set of compiled packages.
+# The binary, the tests and the linters get the same flags, so that they share one set of compiled packages. The compiler
+# saves a fifth of its time by collecting garbage less often and by writing no DWARF. Stack traces and profiles do not
+# need that, but a debugger does: use DEBUG=1.
+DEBUG =
+BUILD_FLAGS = -trimpath '-toolexec=env GOGC=400' $(if $(DEBUG),,-gcflags=all=-dwarf=false -ldflags=-w)
 # TAGS=portable selects, on Linux, the fallbacks that macOS uses. It is in GOFLAGS so that it also reaches the binaries
 # that tests build. A -tags on a command line replaces it, so such a line names $(TAGS) again.
 TAGS =
-export GOFLAGS := $(sort $(shell $(GO) env GOFLAGS 2>/dev/null) -trimpath $(if $(TAGS),-tags=$(TAGS)))
+export GOFLAGS := $(strip $(BUILD_FLAGS) $(shell $(GO) env GOFLAGS 2>/dev/null) $(if $(TAGS),-tags=$(TAGS)))
 
 # The packages of the unit tests. Those below integration run whole nodes.
 UNITS = $$($(GO) list ./... | grep -v /integration/)
 
-.PHONY: run cluster build test check lint api race race-unit verify fuzz
+.PHONY: run demo cluster build test test-slow check lint api race race-unit verify fuzz
 .PHONY: install uninstall portable cross cross-vet docs dist image-root browser deploy diskless
 .PHONY: histories sim operator sabotage clients franz-go faults skew storage tables mirror hostile gates microbench bench generate
 
 run: build
 	bin/ottla serve
+
+demo: build
+	bin/ottla demo
 
 # Three nodes on loopback, clients on 9092, 9192 and 9292, data in bin/cluster; ^C stops them.
 cluster: build
@@ -27,7 +34,7 @@ VERSION =
 GIT_COMMIT = $(if $(wildcard .git),$(shell git show -s --no-show-signature --format=%H:%ct HEAD 2>/dev/null))
 GIT_STAMP = $(if $(GIT_COMMIT),$(GIT_COMMIT)$(if $(shell git --no-optional-locks status --porcelain),:dirty))
 STAMP = -X 'main.gitStamp=$(GIT_STAMP)' -X 'main.packagedVersion=$(VERSION)'
-BUILD = $(GO) build -buildvcs=false -ldflags "$(STAMP)"
+BUILD = $(GO) build -buildvcs=false -ldflags "$(if $(DEBUG),,-w )$(STAMP)"
 build:
 	$(BUILD) -o bin/ottla ./cmd/ottla
 
@@ -72,15 +79,15 @@ cross:
 cross-vet:
 	for p in $(PLATFORMS); do GOOS=$${p%/*} GOARCH=$${p#*/} $(GO) vet ./... || exit; done
 
-# The parallel tests run real processes and mostly wait, so more of them run at a time than there are cores.
+# For after every change: the unit tests, and the manual's commands on real nodes and clusters.
 test:
-	$(GO) test -vet=off -parallel 4 -timeout 5m ./...
-	$(GO) test -vet=off -timeout 1m -tags failpoint,$(TAGS) -run Failpoint ./internal/node ./log/vfs
-	$(GO) test -vet=off -timeout 2m -short -tags portable ./log/vfs ./protocol/server
+	@GO=$(GO) .ci/test quick
 
-# For every few minutes: format, vet, staticcheck, import direction, unit tests. Whole nodes are for `make test`.
-check: lint
-	$(GO) test -short -timeout 2m ./integration/tidy $(UNITS)
+# The other tests that need only Go: the large suites of whole nodes, long seeded tests, and other build tags.
+test-slow:
+	@GO=$(GO) TAGS=$(TAGS) .ci/test slow
+
+check: lint test
 
 # Format, vet and staticcheck, over the suites behind build tags too.
 SUITE_TAGS := api,browser,clients,deploy,faults,franzgo,gates,hostile,mirror,skew,storage,tables
@@ -100,9 +107,9 @@ api:
 race:
 	CGO_ENABLED=1 $(GO) test -race -cpu 1 -vet=off -count=1 -timeout 60m $(RACE) ./...
 
-# The race detector over the unit tests of concurrent code.
+# The race detector over the unit tests of concurrent code. RACE_UNIT=--build only compiles them.
 race-unit:
-	GO=$(GO) .ci/race
+	GO=$(GO) .ci/race $(RACE_UNIT)
 
 # Every long suite, with one summary at the end. SUITES='faults fuzz' chooses some; .ci/verify lists them.
 verify:
@@ -227,7 +234,7 @@ microbench:
 
 # Measures the main workloads beside Apache Kafka, and rewrites their table and charts in docs/performance.md (needs
 # Linux, Java, Maven, 15 GB of disk and about 45 minutes). BENCH=-list names all workloads, and BENCH='-run failover'
-# runs some without touching the docs.
+# runs some without touching the docs. integration/bench/README.md has the targets.
 BENCH ?= -run headline -rounds 3 -steady 90s -docs docs
 bench: build
 	$(GO) run ./integration/bench -json bin/bench.json $(BENCH)

@@ -15,7 +15,21 @@ import (
 // the secret in use even if none was given. They are for reading only.
 type Node struct {
 	settings
-	running *node.Node
+	running runningNode
+}
+
+// runningNode is a *node.Node. As a field, that type would make each package that imports this one compile the generic
+// types of the whole broker again, which takes seconds.
+type runningNode interface {
+	Addr() net.Addr
+	Listeners() []node.ListenerInfo
+	HTTPAddr() net.Addr
+	RegistryAddr() net.Addr
+	ConsoleURL() string
+	ClusterID() string
+	ID() protocol.BrokerID
+	Done() <-chan struct{}
+	Close(context.Context) error
 }
 
 // settings promotes Config and its fields to Node.

@@ -68,6 +68,6 @@ func TestTheDemoHasLifeInItAndHeals(t *testing.T) {
 	b.await("2 of 3")
 	b.screenshot("demo-node-down")
 	printed(`(Node 3) is starting again`)
-	b.await("3 of 3", "All is well")
+	b.await("3 of 3", "The cluster is healthy")
 	b.screenshot("demo-healed")
 }
