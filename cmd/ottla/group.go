@@ -24,18 +24,6 @@ func newGroup() *cobra.Command {
 	return c
 }
 
-// groupState is a table cell. JSON has Kafka's name. Text avoids "Empty", which reads as if no records were waiting.
-type groupState string
-
-const noMembers = "NoMembers"
-
-func (s groupState) String() string {
-	if s == "Empty" {
-		return noMembers
-	}
-	return string(s)
-}
-
 func newGroupList(to *connection) *cobra.Command {
 	var states, types []string
 	var out output
@@ -48,11 +36,6 @@ func newGroupList(to *connection) *cobra.Command {
   ottla group list --type consumer`,
 		Args: cobra.NoArgs,
 		RunE: func(c *cobra.Command, _ []string) error {
-			for i, state := range states {
-				if strings.EqualFold(state, noMembers) {
-					states[i] = "Empty"
-				}
-			}
 			states, err := chooseFrom(c, "state", states, "Stable", "Empty", "PreparingRebalance", "CompletingRebalance",
 				"Assigning", "Reconciling", "NotReady", "Dead")
 			if err != nil {
@@ -73,14 +56,14 @@ func newGroupList(to *connection) *cobra.Command {
 			}
 			t := table{columns: []string{"name", "state", "protocol type", "coordinator", "type"}}
 			for _, g := range groups {
-				t.rows = append(t.rows, []any{g.Group, groupState(g.State), g.ProtocolType, g.Coordinator, g.Type})
+				t.rows = append(t.rows, []any{g.Group, g.State, g.ProtocolType, g.Coordinator, g.Type})
 			}
 			return out.printPart(c, t, err)
 		},
 	}
 	c.Flags().StringSliceVar(&states, "state", nil,
-		"list only groups in these `STATES`: Stable, Empty (shown as NoMembers), PreparingRebalance, "+
-			"CompletingRebalance, Assigning, Reconciling, NotReady, Dead")
+		"list only groups in these `STATES`: Stable, Empty, PreparingRebalance, CompletingRebalance, Assigning, "+
+			"Reconciling, NotReady, Dead")
 	c.Flags().StringSliceVar(&types, "type", nil, "list only groups of these `TYPES`: classic, consumer, streams, share")
 	out.flag(c)
 	return c

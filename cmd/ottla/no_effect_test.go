@@ -93,8 +93,7 @@ func TestNoArgumentIsIgnoredInSilence(t *testing.T) {
 		{"config set topic/t max.compaction.lag.ms=2d", "does not include compact"},
 		{"cluster drain --end 1", "neither drained nor"},
 		{"cluster balance -o json", `"replicas_moved": 0`},
-		{"group list --state nomembers -o json", `"Empty"`},
-		{"group list --state empty --type Classic", "g NoMembers"},
+		{"group list --state empty --type Classic", "g Empty"},
 	} {
 		b.says(t, "", c[0], c[1])
 	}
@@ -170,7 +169,7 @@ func TestACommandThatAlsoDoesSomethingUsefulOnlyWarns(t *testing.T) {
 	for _, c := range [][]string{
 		{"consume t5 -e -c -2", "means no limit"},
 		{"group reset-offsets g --topic= --to start", "--topic is empty", "t0", "t5"},
-		{"group list --state Empty,active", `invalid --state "active"`, "g NoMembers"},
+		{"group list --state Empty,active", `invalid --state "active"`, "g Empty"},
 		{"txn list --longer -1m", "counts as 0"},
 		{"topic alter t0 -p 0 --set flush.ms=1234 --unset retention", "--partitions 0", "no such config"},
 		{"config get topic/t0 flush.ms", "1234"},

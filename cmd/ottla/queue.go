@@ -46,7 +46,7 @@ func newQueueList(to *connection) *cobra.Command {
 			}
 			t := table{columns: []string{"name", "state", "coordinator"}}
 			for _, q := range queues {
-				t.rows = append(t.rows, []any{q.Group, groupState(q.State), q.Coordinator})
+				t.rows = append(t.rows, []any{q.Group, q.State, q.Coordinator})
 			}
 			return out.printPart(c, t, err)
 		}),
