@@ -41,3 +41,17 @@ func TestEveryJSONRowOfAGroupHasATopic(t *testing.T) {
 		}
 	}
 }
+
+func TestLagAndStateSayWhatTheyMean(t *testing.T) {
+	t.Parallel()
+	n := startFailingNode(t)
+	defer n.stop(t)
+	b := broker{address: n.Addr().String()}
+	b.says(t, "a\nb\n", "produce t")
+	b.says(t, "", "group reset-offsets g --topic t --to start")
+	b.says(t, "", "topic alter t --partitions 2")
+	b.says(t, "c\nd\ne\n", "produce t -p 1")
+	b.says(t, "", "group describe g", "The lag of 5 includes 3 in partitions without a committed offset", "count 2")
+	b.says(t, "", "queue create t")
+	b.says(t, "", "queue list", "t Empty", "Records may be waiting")
+}

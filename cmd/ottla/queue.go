@@ -45,10 +45,17 @@ func newQueueList(to *connection) *cobra.Command {
 				return err
 			}
 			t := table{columns: []string{"name", "state", "coordinator"}}
+			anyEmpty := false
 			for _, q := range queues {
 				t.rows = append(t.rows, []any{q.Group, q.State, q.Coordinator})
+				anyEmpty = anyEmpty || q.State == "Empty"
 			}
-			return out.printPart(c, t, err)
+			err = out.printPart(c, t, err)
+			if anyEmpty && !out.json() {
+				fmt.Fprintln(c.ErrOrStderr(), "\nEmpty means that no share consumer is running. Records may be waiting: "+
+					`"ottla queue describe" counts them.`)
+			}
+			return err
 		}),
 	}
 	out.flag(c)

@@ -67,6 +67,11 @@ func TestGettingStartedThreeNodes(t *testing.T) {
 	runSections(t, newShell(t), gettingStarted, "Start three nodes", "Kill a node", "Stop the cluster")
 }
 
+func TestReadmeProducesAndConsumes(t *testing.T) {
+	_, blocks := parse(read(t, "README.md"))
+	runClient(t, newShell(t), strings.ReplaceAll(blocks[1].text, "bin/ottla", "ottla"))
+}
+
 func TestBackupAndRestore(t *testing.T) {
 	s := newShell(t)
 	const start = "ottla serve --data data > node.log 2>&1 & node=$!; ottla cluster health --wait 60s > /dev/null\n"
