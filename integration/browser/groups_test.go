@@ -118,6 +118,27 @@ func TestAResetCommitsExactlyItsPreview(t *testing.T) {
 	})
 }
 
+func TestARowResetsOnlyItsPartition(t *testing.T) {
+	t.Parallel()
+	for _, topic := range []string{"row-a", "row-b"} {
+		open.createTopic(t, topic, 2, &kgo.Record{}, &kgo.Record{Partition: 1})
+		commit(t, open.client(t), "by-row", topic, 0)
+	}
+	b := open.visit(t)
+	b.open("/console/group", "name", "by-row")
+	b.pressInRow("row-b", "Reset")
+	b.fill("to", "end")
+	b.press("Preview")
+	b.press("Apply these offsets")
+	b.see("Reset the offsets of 1 partition", "row-a 0 0 1 1", "row-b 0 1 1 0", "row-b 1 – 1 1")
+	b.screenshot("group-row-reset")
+
+	readOnly := open.visitNode(t, readOnlyNode)
+	readOnly.open("/console/group", "name", "by-row")
+	readOnly.see("row-b 0 1 1 0")
+	readOnly.seeNo("Reset")
+}
+
 // join joins a classic group. It returns when the rebalance has ended.
 func join(ctx context.Context, at *kgo.Broker, group string) error {
 	req := kmsg.NewPtrJoinGroupRequest()
