@@ -4,11 +4,14 @@ package browser
 
 import (
 	"fmt"
+	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/integration/process"
 )
 
 func TestLagSaysWhatTheChartLeavesOut(t *testing.T) {
@@ -52,4 +55,47 @@ func TestTopicsAreMarkedByKindAndADirectoryHasNoPrice(t *testing.T) {
 	b.open("/console/storage")
 	b.see("file://")
 	b.seeNo("$", "cost of writes")
+}
+
+func TestADefaultNodeShowsNoPrice(t *testing.T) {
+	t.Parallel()
+	kafka, err := process.FreeAddress()
+	must(t, err)
+	http, err := process.FreeAddress()
+	must(t, err)
+	serve := exec.Command(binary, "serve", "--data", t.TempDir(), "--listen", kafka, "--http", http)
+	p, err := process.Start(t.Context(), boundToSuite(serve), kafka)
+	must(t, err)
+	c := &cluster{name: "default", nodes: []*node{{p, kafka, http}}}
+	t.Cleanup(c.stop)
+	c.run(t, "cluster", "health", "--wait", patience.String())
+	c.run(t, "topic", "create", "free")
+	c.produce(t, "free", filler(100)...)
+	if out := c.run(t, "storage", "status", "-o", "json"); !strings.Contains(out, "diskless_usd") {
+		t.Fatalf("there is no estimate to hide: %s", out)
+	}
+	b := c.visit(t)
+	b.open("/console/storage")
+	b.see("No object store in use")
+	b.seeNo("$", "cost of writes")
+}
+
+func TestTheTopicListAsksOnlyForConfigsThatTheUserMayRead(t *testing.T) {
+	t.Parallel()
+	for _, topic := range []string{"marks-hidden", "marks-shown"} {
+		secured.run(t, "topic", "create", topic)
+		secured.run(t, "topic", "alter", topic, "--set", "cleanup.policy=compact")
+	}
+	b := secured.visitAs(t, "onlooker", "describe topic/marks-*", "all topic/marks-shown")
+	b.open("/console/topics")
+	b.await("marks-hidden Healthy", "marks-shown Compacted Healthy")
+	b.open("/console/topics", "q", "hidden")
+	b.see("marks-hidden Healthy")
+	for _, n := range secured.nodes {
+		for line := range strings.Lines(n.Said()) {
+			if strings.Contains(line, "audit=denied") && strings.Contains(line, "resource=marks-hidden") {
+				t.Errorf("the list has caused a denial: %s", line)
+			}
+		}
+	}
 }

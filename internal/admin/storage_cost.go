@@ -33,9 +33,12 @@ type StorageCost struct {
 // The default directory counts only once it is in use: until then, the estimates help to choose a store.
 func (s *StorageStatus) InDirectory() bool {
 	return slices.ContainsFunc(s.Brokers, func(b StorageBroker) bool {
-		return strings.HasPrefix(b.URL, "file:") && (b.InUse || !b.DefaultDirectory)
+		return b.HasDirectory() && (b.InUse || !b.DefaultDirectory)
 	})
 }
+
+// HasDirectory reports whether the broker's store is a directory, in use or not.
+func (b StorageBroker) HasDirectory() bool { return strings.HasPrefix(b.URL, "file:") }
 
 // MinCostUptime is how long the requests of a broker's start outweigh its usual ones.
 const MinCostUptime = 15 * time.Minute

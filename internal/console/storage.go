@@ -63,6 +63,9 @@ func showStorage(r *request) error {
 	if err != nil {
 		return err
 	}
+	if slices.ContainsFunc(s.Brokers, admin.StorageBroker.HasDirectory) {
+		s.TopicCosts = nil // they are at the prices of S3
+	}
 	var tables []tableRow
 	for i := range s.Tables {
 		tables = append(tables, tableRow{s.Tables[i]})

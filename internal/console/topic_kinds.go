@@ -7,6 +7,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"ottla/internal/admin"
+	"ottla/protocol"
 	"ottla/protocol/config"
 )
 
@@ -23,12 +24,14 @@ func (r *request) readKinds(topics []*topicLayout) {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, brokerTimeout)
 	defer cancel()
-	req := kmsg.NewPtrDescribeConfigsRequest()
 	var names []string
 	for _, t := range topics {
 		names = append(names, t.Name)
+	}
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for _, name := range r.withReadableConfigs(ctx, names) {
 		req.Resources = append(req.Resources, kmsg.DescribeConfigsRequestResource{
-			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: t.Name,
+			ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name,
 			ConfigNames: []string{"cleanup.policy", "remote.storage.enable", config.DisklessEnable, config.IcebergMode},
 		})
 	}
@@ -46,6 +49,26 @@ func (r *request) readKinds(topics []*topicLayout) {
 		t.Kind = kinds[t.Name]
 		t.Kind.Mirror = mirrors[t.Name]
 	}
+}
+
+// withReadableConfigs returns the topics on which the user has DescribeConfigs. Asking for the configs
+// of the others would put a denial for each into the audit log, at every refresh.
+func (r *request) withReadableConfigs(ctx context.Context, topics []string) (allowed []string) {
+	req := kmsg.NewPtrMetadataRequest()
+	req.IncludeTopicAuthorizedOperations = true
+	for _, name := range topics {
+		req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+	}
+	resp, err := req.RequestWith(ctx, r.client)
+	if err != nil {
+		return nil
+	}
+	for _, t := range resp.Topics {
+		if t.AuthorizedOperations&(1<<protocol.OpDescribeConfigs) != 0 {
+			allowed = append(allowed, *t.Topic)
+		}
+	}
+	return allowed
 }
 
 func topicKindOf(configs []kmsg.DescribeConfigsResponseResourceConfig) topicKind {
