@@ -36,9 +36,13 @@ node. With --nodes 3 you can kill a node, and watch the cluster heal.`,
 				return fmt.Errorf("cannot find the ottla binary, which runs the nodes: %w", err)
 			}
 			o.Out = log.New(c.OutOrStdout(), "", 0)
-			// Neither a closed terminal nor a closed pipe may end the demo before it has cleaned up.
+			// A second Ctrl-C, a closed terminal or a closed pipe must not end the demo before it has cleaned up.
 			signal.Ignore(syscall.SIGPIPE)
-			ctx, stop := signal.NotifyContext(c.Context(), syscall.SIGHUP)
+			signals := []os.Signal{syscall.SIGINT, syscall.SIGTERM}
+			if !signal.Ignored(syscall.SIGHUP) { // nohup ignores it
+				signals = append(signals, syscall.SIGHUP)
+			}
+			ctx, stop := signal.NotifyContext(c.Context(), signals...)
 			defer stop()
 			return demo.Run(ctx, o)
 		},

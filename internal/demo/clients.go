@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -52,27 +53,16 @@ func (s *shop) bill(ctx context.Context) error {
 // consumeOrders commits at most perSecond orders each second; 0 means all.
 func (s *shop) consumeOrders(ctx context.Context, group string, perSecond int, opts ...kgo.Opt) error {
 	opts = append(opts, kgo.ConsumerGroup(group), kgo.ConsumeTopics(ordersTopic), kgo.DisableAutoCommit())
-	consumer, err := s.newClient(ctx, group, opts...)
-	if err != nil {
-		return err
-	}
-	defer consumer.Close()
-	s.repeat(ctx, group, time.Second, func() error {
+	return s.consume(ctx, group, time.Second, opts, func(consumer *kgo.Client) error {
 		fetches := consumer.PollRecords(ctx, perSecond)
 		return errors.Join(fetches.Err(), consumer.CommitUncommittedOffsets(ctx))
 	})
-	return nil
 }
 
 // sendEmails rejects the queue's first records. A redrive gives them new offsets, so they succeed then.
 func (s *shop) sendEmails(ctx context.Context) error {
-	worker, err := s.newClient(ctx, "mailer", kgo.ShareGroup(emailQueue), kgo.ConsumeTopics(emailQueue),
-		kgo.FetchMaxWait(500*time.Millisecond))
-	if err != nil {
-		return err
-	}
-	defer worker.Close()
-	s.repeat(ctx, "mailer", 500*time.Millisecond, func() error {
+	opts := []kgo.Opt{kgo.ShareGroup(emailQueue), kgo.ConsumeTopics(emailQueue), kgo.FetchMaxWait(500 * time.Millisecond)}
+	return s.consume(ctx, "mailer", 500*time.Millisecond, opts, func(worker *kgo.Client) error {
 		fetches := worker.PollFetches(ctx)
 		for record := range fetches.RecordsAll() {
 			if record.Offset < deadLetters {
@@ -83,6 +73,28 @@ func (s *shop) sendEmails(ctx context.Context) error {
 		}
 		return errors.Join(fetches.Err(), worker.FlushAcks(ctx))
 	})
+}
+
+// consume repeats a consumer's step. A client stays with the id of a deleted topic, so it is replaced then.
+func (s *shop) consume(
+	ctx context.Context, name string, interval time.Duration, opts []kgo.Opt, step func(*kgo.Client) error,
+) error {
+	for ctx.Err() == nil {
+		consumer, err := s.newClient(ctx, name, opts...)
+		if err != nil {
+			return err
+		}
+		usable, replace := context.WithCancel(ctx)
+		s.repeat(usable, name, interval, func() error {
+			err := step(consumer)
+			if errors.Is(err, kerr.UnknownTopicID) {
+				replace()
+			}
+			return err
+		})
+		replace()
+		consumer.Close()
+	}
 	return nil
 }
 

@@ -21,7 +21,8 @@ Three things to try in another terminal:
      {ottla} consume orders --decode --count 5{flags}
      {ottla} group describe billing{flags}
 
-2. Look at the queue, and send its dead letters back:
+2. Take a job from the queue, look at the queue, and send its dead letters back:
+     {ottla} consume emails --share --count 1{flags}
      {ottla} queue describe emails{flags}
      {ottla} queue redrive emails{flags}
 
