@@ -77,7 +77,8 @@ func produceRecord(r *request) error {
 		}
 		record.Partition, options = p.Partition, append(options, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	}
-	producer, err := r.newClient(options...)
+	var attempts produceAttempts
+	producer, err := r.newClient(append(options, kgo.WithHooks(&attempts))...)
 	if err != nil {
 		return err
 	}
@@ -85,7 +86,7 @@ func produceRecord(r *request) error {
 	defer closeProducer()
 	defer context.AfterFunc(r.ctx, closeProducer)() // nothing else fails a record whose leader is frozen
 	if failure := producer.ProduceSync(r.ctx, record).FirstErr(); failure != nil {
-		if err := r.explainRefused(t, record, failure); err != nil {
+		if err := r.explainRefused(t, record, failure, &attempts); err != nil {
 			return err
 		}
 	}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -23,13 +25,29 @@ var produceRemedies = map[*kerr.Error]string{
 	kerr.RecordListTooLarge:    "Shorten the record, or raise the topic's segment.bytes.",
 }
 
+// produceAttempts counts a client's Produce requests.
+type produceAttempts struct{ atomic.Int32 }
+
+var _ kgo.HookBrokerWrite = (*produceAttempts)(nil)
+
+func (a *produceAttempts) OnBrokerWrite(_ kgo.BrokerMetadata, key int16, _ int, _, _ time.Duration, _ error) {
+	if key == kmsg.Produce.Int16() {
+		a.Add(1)
+	}
+}
+
 // explainRefused gives a producer's error its cause and remedy. franz-go's producer drops the leader's
 // message, so a refused record is sent once more in a plain request. If the leader accepts it this
 // time, explainRefused sets the record's offset and returns nil.
-func (r *request) explainRefused(t *topicLayout, record *kgo.Record, err error) error {
+func (r *request) explainRefused(t *topicLayout, record *kgo.Record, err error, attempts *produceAttempts) error {
 	operation := "produce to topic " + t.Name
 	code, _ := errors.AsType[*kerr.Error](err)
 	_, refused := produceRemedies[code]
+	if refused && attempts.Load() > 1 { // another request could double the record
+		shown := describeError(admin.Cannot(operation, err, ""))
+		shown.Hint = "An earlier attempt may have written the record. Look at the topic before you try again."
+		return shown
+	}
 	p, partitionErr := t.partition(fmt.Sprint(record.Partition))
 	if !refused || partitionErr != nil {
 		return admin.Cannot(operation, err, "")
