@@ -48,8 +48,8 @@ func newStorageStatus(to *connection) *cobra.Command {
 size on the leader's disk and in the store, what is not uploaded yet (LAG), and what the upload waits
 for. Then show each broker's journal, the objects that wait for deletion (GARBAGE), its requests
 since it started, and an estimate of what a month would cost on S3. For each topic that has been written,
-estimate the cost with and without diskless.enable. That estimate needs no store. If the store is a
-directory, only the JSON output has the estimates.
+estimate the cost with and without diskless.enable. That estimate needs no store. Once a directory is
+configured or used as the store, only the JSON output has the estimates.
 
 For each Iceberg table, show its rows, the records in its side table (REJECTED), and the offsets that
 it lacks, with the longest wait (LAG). A dash means unknown. The JSON output has each partition.
