@@ -104,10 +104,7 @@ func TestARefusedRecordShowsTheCauseAndTheRemedy(t *testing.T) {
 	b.fill("partition", "1", "value", "v")
 	b.press("Produce")
 	b.see("without key", "choosy-1", "Correct the key")
-	b.fill("value", strings.Repeat("v", 500)) // fits once it is compressed
-	b.press("Produce")
-	b.see("without key", "Correct the key")
-	b.fill("key", "k", "value", strings.Repeat("long ", 5000))
+	b.fill("key", "k", "value", strings.Repeat("v", 500)) // would fit if the console compressed it
 	b.press("Produce")
 	b.see("raise the topic's max.message.bytes")
 }

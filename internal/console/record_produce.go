@@ -65,6 +65,8 @@ func produceRecord(r *request) error {
 	options := []kgo.Opt{
 		kgo.ProducerLinger(0), kgo.ProducerBatchMaxBytes(2 * maxFormBytes), kgo.RecordDeliveryTimeout(requestTimeout / 2),
 		kgo.AllowIdempotentProduceCancellation(), // or no timeout applies to a record in flight; it is never sent again
+		// KafkaJS cannot read the default, Snappy.
+		kgo.ProducerBatchCompression(kgo.NoCompression()),
 	}
 	if text := strings.TrimSpace(r.field("partition")); text != "" {
 		p, err := t.partition(text)

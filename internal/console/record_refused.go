@@ -60,9 +60,6 @@ func (r *request) explainRefused(t *topicLayout, record *kgo.Record, err error, 
 		record.Offset = answer.BaseOffset
 		return nil
 	}
-	if answer.ErrorCode == kerr.MessageTooLarge.Code && code != kerr.MessageTooLarge {
-		return admin.Cannot(operation, code, "") // the second batch can be a few bytes larger than the first
-	}
 	message := cmp.Or(answer.ErrorMessage, new(""))
 	if len(answer.ErrorRecords) > 0 {
 		message = cmp.Or(answer.ErrorRecords[0].ErrorMessage, message)
@@ -83,7 +80,6 @@ func (r *request) producePlainly(p *partitionLayout, record *kgo.Record) (*kmsg.
 		headers = append(headers, batch.RecordHeader(h))
 	}
 	b := batch.NewBuilder()
-	b.Codec = batch.Snappy // as the producer does: max.message.bytes applies to the compressed size
 	b.Add(record.Timestamp.UnixMilli(), record.Key, record.Value, headers...)
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = -1, int32(brokerTimeout.Milliseconds())

@@ -17,13 +17,16 @@ var snippets = []snippet{
 	{"Java", "java.txt", "With kafka-clients and its dependencies in `libs`, run `java -cp 'libs/*' Hello.java`."},
 	{"Python", "python.txt", "Run `pip install confluent-kafka`, then `python3 hello.py`."},
 	{"Go", "go.txt", "Save it as `hello.go`, and run `go mod init hello && go mod tidy && go run .`"},
-	{"Node", "node.txt", "Run `npm install kafkajs`, then `node hello.mjs`."},
+	{"Node", "node.txt", "Run `npm install kafkajs`, then `node hello.mjs`. For IPv6, KafkaJS needs a host name."},
 }
 
 func (s *snippet) code(c *connection) (string, error) {
 	t, err := template.ParseFS(files, "templates/snippets/"+s.file)
 	if err != nil {
 		return "", err
+	}
+	if strings.ContainsAny(c.Address, `'"\`) { // it can come from the Host header, and must stay inside its quotes
+		return "", badInput("The node's address is not a host name.")
 	}
 	var code strings.Builder
 	err = t.Execute(&code, c)
