@@ -78,11 +78,14 @@ func TestCostsWithoutAStoreNeedTheSameRights(t *testing.T) {
 	}
 	writer.sees(n, "storage", "", 403, "")
 	writer.sees(n, "topic/table?name=payroll", "", 200, "No table")
-	if strings.Contains(operator.sees(n, "storage", "", 200, "No object store in use"), "payroll") {
+	if strings.Contains(b.must(b.as(operator.name, operator.password, "storage status")...), "payroll") {
 		t.Error("the costs name a topic that the user may not describe")
 	}
 	operator.allow("describe,describe-configs topic/payroll")
-	operator.sees(n, "storage", "", 200, "With diskless")
+	operator.says("storage status", "WITH DISKLESS")
+	if strings.Contains(operator.sees(n, "storage", "", 200, "No object store in use"), "With diskless") {
+		t.Error("the console has prices for a directory")
+	}
 	operator.sees(n, "topic/config?name=payroll", "", 200, "edit=diskless.enable")
 }
 

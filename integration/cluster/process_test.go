@@ -46,7 +46,7 @@ func TestServeKeepsItsContract(t *testing.T) {
 
 func TestHelpIsPrintedWithoutACommand(t *testing.T) {
 	out, err := command(t).CombinedOutput()
-	if err != nil || !strings.Contains(string(out), "Available Commands") {
+	if err != nil || !strings.Contains(string(out), "Run:\n  serve ") {
 		t.Fatalf("%v: %s", err, out)
 	}
 }
