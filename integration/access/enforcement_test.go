@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
+
+	"ottla/integration/txnclient"
 )
 
 func rule(permission kmsg.ACLPermissionType, name string, op kmsg.ACLOperation, of kmsg.ACLResourceType, resource string) ACL {
@@ -176,7 +178,7 @@ func TestTheNodesOwnRequestsNeedNoACLs(t *testing.T) {
 		defer cancel()
 		err := errors.Join(client.BeginTransaction(),
 			client.ProduceSync(ctx, &kgo.Record{Topic: orders}, &kgo.Record{Topic: orders}, &kgo.Record{Topic: orders}).FirstErr(),
-			client.EndTransaction(ctx, kgo.TryCommit))
+			txnclient.End(ctx, client, kgo.TryCommit))
 		for seen := 0; seen < 3 && err == nil; {
 			fetches := client.PollFetches(ctx)
 			seen, err = seen+fetches.NumRecords(), fetches.Err()

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
+	"ottla/integration/txnclient"
 	"ottla/internal/admin"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/object"
@@ -343,7 +344,7 @@ func TestAnObjectThatIsUploadedAgainKeepsItsAbortedTransactions(t *testing.T) {
 		for _, end := range []kgo.TransactionEndTry{kgo.TryAbort, kgo.TryCommit} {
 			r.check(cl.BeginTransaction())
 			r.check(cl.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprint(end))).FirstErr())
-			r.check(cl.EndTransaction(t.Context(), end))
+			r.check(txnclient.End(t.Context(), cl, end))
 		}
 		r.next = 4
 		r.lose(r.upload(1))

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla/controller/recovery"
+	"ottla/integration/txnclient"
 	"ottla/internal/admin"
 	"ottla/internal/storage/restore"
 	"ottla/internal/storage/status"
@@ -125,7 +126,7 @@ func TestARestoreDecidesTheTransactionsOfADisklessTopic(t *testing.T) {
 		committed, aborted := begin("committed"), begin("aborted")
 		begin("open") // the tiered end stays here, within the other two
 		r.check(aborted.ProduceSync(t.Context(), kgo.StringRecord("aborted too")).FirstErr())
-		r.check(committed.EndTransaction(t.Context(), kgo.TryCommit))
+		r.check(txnclient.End(t.Context(), committed, kgo.TryCommit))
 		r.check(aborted.EndTransaction(t.Context(), kgo.TryAbort))
 		r.writeValues("t", 0, "plain")
 		_, err := admin.FlushStorage(t.Context(), r.all.client(t), "")

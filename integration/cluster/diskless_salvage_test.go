@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
+	"ottla/integration/txnclient"
 	"ottla/internal/admin"
 	"ottla/log/vfs"
 )
@@ -239,7 +240,7 @@ func TestTransactionsThatARecoveredCoordinatorHasMissedBlockNobody(t *testing.T)
 			r.check(cl.BeginTransaction())
 			r.check(cl.ProduceSync(t.Context(), kgo.StringRecord(value)).FirstErr())
 			if commit {
-				r.check(cl.EndTransaction(t.Context(), kgo.TryCommit))
+				r.check(txnclient.End(t.Context(), cl, kgo.TryCommit))
 			}
 			time.Sleep(time.Second) // for the marker
 		}

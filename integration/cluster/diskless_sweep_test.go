@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/integration/txnclient"
 	"ottla/internal/admin"
 )
 
@@ -61,7 +62,7 @@ func TestTheSweepWaitsForATransactionAndGoesOnWithoutClientsOrALostBroker(t *tes
 			if time.Sleep(15 * time.Second); len(r.sharedObjects()) != 1 {
 				t.Fatalf("the store has %v, want the object of the open transaction", r.sharedObjects())
 			}
-			r.check(cl.EndTransaction(t.Context(), end))
+			r.check(txnclient.End(t.Context(), cl, end))
 		}
 		cl.Close()
 

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"ottla"
+	"ottla/integration/txnclient"
 	"ottla/internal/mirror/api"
 	"ottla/log/batch"
 	"ottla/log/vfs"
@@ -183,7 +184,7 @@ func TestDisklessTransactionsOfBothVersionsPassThroughAFollower(t *testing.T) {
 				r.check(cl.BeginTransaction())
 				records := []*kgo.Record{kgo.StringRecord(value), kgo.StringRecord(value), kgo.StringRecord(value)}
 				r.check(cl.ProduceSync(t.Context(), records...).FirstErr())
-				r.check(cl.EndTransaction(t.Context(), kgo.TransactionEndTry(commit)))
+				r.check(txnclient.End(t.Context(), cl, kgo.TransactionEndTry(commit)))
 			}
 		}
 		for _, got := range r.all.consumeAll(t, "t", 6, kgo.FetchIsolationLevel(kgo.ReadCommitted())) {

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
+	"ottla/integration/txnclient"
 	"ottla/log/vfs"
 	"ottla/protocol/listener/certs"
 	"ottla/protocol/memnet"
@@ -283,7 +284,7 @@ func (s *site) transact(seed string, brokers int16, opts ...kgo.Opt) {
 			s.t.Fatal(err)
 		}
 	}
-	if err := cl.EndTransaction(ctx, kgo.TryCommit); err != nil {
+	if err := txnclient.End(ctx, cl, kgo.TryCommit); err != nil {
 		s.t.Fatal(err)
 	}
 	s.read(seed, int(brokers), opts...)

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/integration/txnclient"
 	"ottla/internal/admin"
 	"ottla/internal/mirror/api"
 	"ottla/internal/mirror/state"
@@ -183,7 +184,7 @@ func TestProducersWorkAfterAMoveAFailoverAndAFailback(t *testing.T) {
 		b.bootstrap()
 		write := func(s *mirrorSide) { // three offsets
 			s.fill(s.all, "t", 0, 1)
-			if err := s.leaveTransactionOpen("t").EndTransaction(t.Context(), kgo.TryCommit); err != nil {
+			if err := txnclient.End(t.Context(), s.leaveTransactionOpen("t"), kgo.TryCommit); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Second)

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"ottla/integration/txnclient"
 	"ottla/internal/mirror/api"
 	"ottla/log/batch"
 	"ottla/log/vfs"
@@ -224,7 +225,7 @@ func TestTransactionThatIsNotForwardedCanBeAborted(t *testing.T) {
 					t.Helper()
 					begun := cl.BeginTransaction()
 					got := cl.ProduceSync(t.Context(), &kgo.Record{Topic: topic}).FirstErr()
-					if err := errors.Join(begun, cl.EndTransaction(t.Context(), got == nil)); err != nil || !errors.Is(got, want) {
+					if err := errors.Join(begun, txnclient.End(t.Context(), cl, got == nil)); err != nil || !errors.Is(got, want) {
 						t.Fatalf("produce to %s: %v, want %v; transaction: %v", topic, got, want, err)
 					}
 				}

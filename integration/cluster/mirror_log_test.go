@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"ottla"
+	"ottla/integration/txnclient"
 	"ottla/internal/admin"
 	"ottla/internal/mirror/api"
 	"ottla/internal/storage/bucket"
@@ -217,7 +218,7 @@ func TestOnlyTheSourceEndsACopiedTransaction(t *testing.T) {
 		}
 		commit := func(cl *kgo.Client, err error) {
 			t.Helper()
-			if err := errors.Join(err, cl.EndTransaction(t.Context(), kgo.TryCommit)); err != nil {
+			if err := errors.Join(err, txnclient.End(t.Context(), cl, kgo.TryCommit)); err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Second) // for the marker

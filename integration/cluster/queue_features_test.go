@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/integration/txnclient"
 	"ottla/log/vfs"
 )
 
@@ -113,7 +114,7 @@ func (q *featureQueue) produce(records ...string) {
 		}
 		check(cl.Flush(q.t.Context()))
 		if q.rough {
-			check(cl.EndTransaction(q.t.Context(), commit))
+			check(txnclient.End(q.t.Context(), cl, commit))
 		}
 	}
 }

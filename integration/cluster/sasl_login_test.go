@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
+	"ottla/integration/txnclient"
 	"ottla/protocol/peer"
 	"ottla/protocol/sasl"
 )
@@ -35,7 +36,7 @@ func useFully(t *testing.T, n *node, name string) {
 	if err := cl.ProduceSync(t.Context(), &kgo.Record{Value: make([]byte, 100<<10)}).FirstErr(); err != nil {
 		t.Fatal(err)
 	}
-	if err := cl.EndTransaction(t.Context(), kgo.TryCommit); err != nil {
+	if err := txnclient.End(t.Context(), cl, kgo.TryCommit); err != nil {
 		t.Fatal(err)
 	}
 	n.consumeAll(t, name, 1, kgo.ConsumerGroup(name), kgo.FetchIsolationLevel(kgo.ReadCommitted()))

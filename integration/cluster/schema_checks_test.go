@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/integration/txnclient"
 	"ottla/internal/registry/api"
 	"ottla/internal/registry/client"
 	"ottla/internal/registry/schema"
@@ -186,7 +187,7 @@ func TestSchemaChecksApplyInTransactions(t *testing.T) {
 			if err := cl.ProduceSync(t.Context(), kgo.SliceRecord(value)).FirstErr(); !errors.Is(err, want) {
 				t.Fatalf("produce %q: got %v, want %v", value, err, want)
 			}
-			if err := cl.EndTransaction(t.Context(), want == nil); err != nil {
+			if err := txnclient.End(t.Context(), cl, want == nil); err != nil {
 				t.Fatal(err)
 			}
 		}

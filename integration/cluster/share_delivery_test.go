@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/integration/txnclient"
 	"ottla/log/vfs"
 	"ottla/protocol/sharestatus"
 )
@@ -243,7 +244,7 @@ func TestReadCommittedShareGroupGetsNoAbortedRecords(t *testing.T) {
 				if r.Offset == 0 {
 					a.expect("", waitingFor(time.Second))
 				}
-				if err := cl.EndTransaction(t.Context(), commit); err != nil {
+				if err := txnclient.End(t.Context(), cl, commit); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"ottla/integration/txnclient"
 	"ottla/internal/admin"
 	"ottla/internal/storage/bucket"
 	"ottla/internal/storage/iceberg/table"
@@ -59,7 +60,7 @@ func TestATableHasCommittedTransactionsOnly(t *testing.T) {
 			r.check(cl.ProduceSync(t.Context(), kgo.StringRecord(fmt.Sprint("committed: ", end))).FirstErr())
 			r.flush("t")
 			r.expectValues("t")
-			r.check(cl.EndTransaction(t.Context(), end))
+			r.check(txnclient.End(t.Context(), cl, end))
 		}
 		time.Sleep(time.Second) // for the marker
 		r.flush("t")

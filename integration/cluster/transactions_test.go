@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"ottla"
+	"ottla/integration/txnclient"
 	"ottla/log/vfs"
 )
 
@@ -30,7 +31,7 @@ func produceIn(t *testing.T, cl *kgo.Client, n int, commit bool, value string) {
 	if err := cl.Flush(t.Context()); err != nil {
 		t.Fatal(err)
 	}
-	if err := cl.EndTransaction(t.Context(), kgo.TransactionEndTry(commit)); err != nil {
+	if err := txnclient.End(t.Context(), cl, kgo.TransactionEndTry(commit)); err != nil {
 		t.Fatal(err)
 	}
 }

@@ -8,6 +8,8 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"ottla/integration/txnclient"
 )
 
 // Producer is a kind of producer.
@@ -76,7 +78,7 @@ func produce(ctx context.Context, opts []kgo.Opt, kind Producer, commit bool, ba
 	if kind != Transactional {
 		return nil
 	}
-	return cl.EndTransaction(ctx, kgo.TransactionEndTry(commit))
+	return txnclient.End(ctx, cl, kgo.TransactionEndTry(commit))
 }
 
 // Reference reads what ReadAll should return, up to offset end, with franz-go, which copes with empty
