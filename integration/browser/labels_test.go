@@ -86,7 +86,7 @@ func TestTheTopicListAsksOnlyForConfigsThatTheUserMayRead(t *testing.T) {
 		secured.run(t, "topic", "create", topic)
 		secured.run(t, "topic", "alter", topic, "--set", "cleanup.policy=compact")
 	}
-	b := secured.visitAs(t, "onlooker", "describe topic/marks-*", "all topic/marks-shown")
+	b := secured.visitAs(t, "topic-lister", "describe topic/marks-*", "all topic/marks-shown")
 	b.open("/console/topics")
 	b.await("marks-hidden Healthy", "marks-shown Compacted Healthy")
 	b.open("/console/topics", "q", "hidden")
