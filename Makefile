@@ -2,7 +2,7 @@
 GO ?= go
 export CGO_ENABLED ?= 0
 # The binary, the tests and the linters get the same flags, so that they share one set of compiled packages. The compiler
-# saves a fifth of its time by collecting garbage less often and by writing no DWARF. Stack traces and profiles do not
+# saves time by collecting garbage less often and by writing no DWARF. Stack traces and profiles do not
 # need that, but a debugger does: use DEBUG=1.
 DEBUG =
 BUILD_FLAGS = -trimpath '-toolexec=env GOGC=400' $(if $(DEBUG),,-gcflags=all=-dwarf=false -ldflags=-w)
