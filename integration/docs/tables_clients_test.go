@@ -24,12 +24,18 @@ result = db.sql(sys.argv[-1])
 csv.writer(sys.stdout, lineterminator="\n").writerows([result.columns] + result.fetchall())
 `
 
-func TestClientExampleTables(t *testing.T) {
+// newLakeShell returns a shell, a Python that has the table readers, and a script that defines the command duckdb.
+func newLakeShell(t *testing.T) (s *shell, python, defineDuckDB string) {
 	python, err := lake.Python(t.Context())
 	must(t, err)
-	s := newShell(t)
+	s = newShell(t)
 	s.env = append(s.env, "AWS_EC2_METADATA_DISABLED=true")
 	must(t, os.WriteFile(filepath.Join(s.dir, "cli.py"), []byte(duckDB), 0o644))
+	return s, python, fmt.Sprintf("duckdb() { %q cli.py \"$@\"; }\n", python)
+}
+
+func TestClientExampleTables(t *testing.T) {
+	s, python, defineDuckDB := newLakeShell(t)
 	_, blocks := parse(read(t, gettingStarted) + read(t, tablesPage) + read(t, "docs/reference/table-readers.md"))
 	text := func(heading, language string) string {
 		i := slices.IndexFunc(blocks, func(b block) bool { return b.heading == heading && b.language == language })
@@ -39,7 +45,7 @@ func TestClientExampleTables(t *testing.T) {
 		return blocks[i].text
 	}
 	attach, _, _ := strings.Cut(text("Query it", "sh"), "SELECT")
-	out := s.run(t, fmt.Sprintf("duckdb() { %q cli.py \"$@\"; }\n", python)+
+	out := s.run(t, defineDuckDB+
 		text("Start a node", "sh")+text("Fill a table", "sh")+text("Query it", "sh")+text("Modes", "sh")+
 		fmt.Sprintf("%s\"'%s'\n", attach, text("The side table", "sql"))+
 		fmt.Sprintf("%q - <<'EOF'\n%sEOF\n", python, text("pyiceberg", "python")))

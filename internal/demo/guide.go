@@ -5,6 +5,8 @@ import (
 	"os"
 	"strings"
 	"time"
+
+	"ottla/internal/admin"
 )
 
 const guideText = `
@@ -45,14 +47,7 @@ func guide(nodes []*node, downtime time.Duration) string {
 	}
 	brokers := strings.Join(kafkaAddresses(nodes), ",")
 	return strings.NewReplacer(
-		"{ottla}", shellWord(os.Args[0]), "{http}", nodes[0].http, "{brokers}", brokers,
+		"{ottla}", admin.ShellQuote(os.Args[0]), "{http}", nodes[0].http, "{brokers}", brokers,
 		"{flags}", " -b "+nodes[0].kafka, // always, because the other terminal's variables may name a real cluster
 	).Replace(text) + "\nCtrl-C stops the demo, and deletes its data."
-}
-
-func shellWord(word string) string {
-	if !strings.ContainsAny(word, " \t'\"\\$`&;|<>()*?[") {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
