@@ -305,6 +305,9 @@ func formatRedrive(done *admin.Redriven, o admin.RedriveOptions) string {
 		if o.To == "" {
 			text += admin.RedriveWarning + "\n"
 		}
+		if done.Warning != "" {
+			text += done.Warning + "\n"
+		}
 	}
 	if done.MissingCount > 0 {
 		text += fmt.Sprintf("Cannot send %s with only a position, because the original is gone: %s.\n",

@@ -13,6 +13,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"ottla/protocol"
+	"ottla/protocol/config"
 	"ottla/protocol/queueheader"
 	"ottla/protocol/sharestatus"
 )
@@ -38,6 +40,8 @@ type Redriven struct {
 	// Missing names the first 100 as TOPIC-PARTITION@OFFSET.
 	MissingCount int64    `json:"missing_count"`
 	Missing      []string `json:"missing,omitempty"`
+	// Warning says that the letters that were sent could be sent once more.
+	Warning string `json:"warning,omitempty"`
 }
 
 // Redrive produces a queue's dead letters to the partitions that they came from. It stores its position
@@ -58,6 +62,10 @@ func Redrive(ctx context.Context, cl *kgo.Client, newClient ClientFactory, name 
 	}
 	if o.To == r.queue.DeadLetterTopic {
 		return &r.result, errors.New("cannot redrive to the dead-letter topic itself")
+	}
+	if target := config.RedriveTarget(config.Values{Override: r.queue.Configs}); target != "" {
+		r.result.Warning = fmt.Sprintf("The messages also stay in SQS queue %s. Delete them there before you start "+
+			"a move task, which would send them again.", protocol.Printable(target))
 	}
 	step := func(b letterBatch) error { return r.step(ctx, b) }
 	if o.Chosen != nil {

@@ -200,6 +200,10 @@ func TestSQSLettersThatHaveLeftTheirQueueAreNotPending(t *testing.T) {
 		d.create("q.fifo", `"FifoQueue":"true",`+redriveTo("dead.fifo"), "ok ")
 		d.send("q.fifo", "a b c d e")
 		d.take("q.fifo", "a b c d e", lease.Release)
+		planned, err := admin.Redrive(d.deadline(), d.kafka, nil, "q.fifo", admin.RedriveOptions{DryRun: true})
+		if err != nil || !strings.Contains(planned.Warning, "also stay in SQS queue dead.fifo") {
+			d.Errorf("a redrive warns %q (%v)", planned.Warning, err)
+		}
 		for _, step := range []struct{ deleted, oldest string }{{"a", "b"}, {"b c", "d"}, {"", "e"}} {
 			d.take("dead.fifo", step.deleted, lease.Accept)
 			letters, err := admin.DeadLetters(d.deadline(), d.kafka, "q.fifo", admin.LetterID{}, 1)

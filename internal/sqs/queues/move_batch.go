@@ -96,15 +96,17 @@ func header(r lease.Record, name string) string {
 	return ""
 }
 
-// outgoing makes a new message of a dead letter, with a new id as in SQS.
+// outgoing makes a new message of a dead letter, with a new id as in SQS. A letter that is sent again after a crash
+// gets the same id, so consumers see an ordinary redelivery.
 func outgoing(r lease.Record, to *api.Queue) api.Outgoing {
+	position := fmt.Appendf(nil, "%s-%d-%d-%d", r.Partition.ID, r.Partition.Partition, r.Offset, r.TimestampMs)
+	id := uuid.NewSHA1(uuid.Nil, slices.Concat(position, []byte(header(r, api.IDHeader)), r.Value))
 	headers := slices.DeleteFunc(r.Headers, func(h kmsg.Header) bool {
 		return strings.HasPrefix(h.Key, queueheader.DeadLetterPrefix) || queueheader.IsTiming(h.Key) ||
 			h.Key == api.DeduplicationHeader || h.Key == api.IDHeader || h.Key == queueheader.RedriveGroup
 	})
-	headers = append(headers, kmsg.Header{Key: api.IDHeader, Value: []byte(uuid.NewString())})
+	headers = append(headers, kmsg.Header{Key: api.IDHeader, Value: []byte(id.String())})
 	if to.FIFO { // the original id would make it a duplicate; this one does so only if the letter is moved twice
-		position := fmt.Appendf(nil, "%s-%d-%d-%d", r.Partition.ID, r.Partition.Partition, r.Offset, r.TimestampMs)
 		headers = append(headers, kmsg.Header{Key: api.DeduplicationHeader, Value: position})
 	}
 	if to.Name != to.Topic { // for the filters of the topic's other queues
