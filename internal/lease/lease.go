@@ -51,8 +51,11 @@ type Record struct {
 	TimestampMs int64
 	// FirstLeasedMs is when the record was first leased.
 	FirstLeasedMs int64
-	Key, Value    []byte
-	Headers       []kmsg.Header
+	// StateID names the queue's state in the partition. A reset of offsets and a loss of records change it, and a
+	// restored snapshot does not. It does not travel between nodes.
+	StateID    uint64
+	Key, Value []byte
+	Headers    []kmsg.Header
 }
 
 // Receipt names one delivery of one record.

@@ -186,8 +186,9 @@ func TestRequestsCarryTheRecordSigned(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const metadata = "ottla-delivery-count:2\nottla-headers:Authorization=%26%FF&null\nottla-key:a%20b%0D%0A\n" +
-		"ottla-offset:0\nottla-partition:0\nottla-queue:q\nottla-timestamp:0\nottla-topic:t\n"
+	metadata := "ottla-delivery-count:2\nottla-headers:Authorization=%26%FF&null\nottla-key:a%20b%0D%0A\n" +
+		"ottla-offset:0\nottla-partition:0\nottla-queue:q\nottla-record-id:" + req.Header.Get("Ottla-Record-Id") +
+		"\nottla-timestamp:0\nottla-topic:t\n"
 	for name, want := range map[string]string{
 		"Webhook-Id": id, "Authorization": "Basic dTpw", "Content-Type": "application/json", "Ottla-Key": "a%20b%0D%0A",
 		"Webhook-Signature": sign(s.keys, id, "1000", d.Value),
@@ -203,5 +204,28 @@ func TestRequestsCarryTheRecordSigned(t *testing.T) {
 	d.Headers[1].Value = make([]byte, maxMetadataBytes/3)
 	if _, err := d.request(time.Unix(1000, 0)); err == nil {
 		t.Error("oversized headers were sent")
+	}
+}
+
+func TestTheRecordIDDependsOnTheRecordAndNotOnItsLease(t *testing.T) {
+	idOf := func(r lease.Record) string {
+		fields, err := (&delivery{Record: r}).metadata()
+		if err != nil {
+			t.Fatal(err)
+		}
+		return fields["ottla-record-id"]
+	}
+	if idOf(lease.Record{}) != idOf(lease.Record{Receipt: lease.Receipt{Incarnation: 5, DeliveryCount: 2, Seal: 1}}) {
+		t.Error("another lease of the same record has another id")
+	}
+	seen := map[string]bool{}
+	for _, r := range []lease.Record{
+		{}, {StateID: 1}, {Receipt: lease.Receipt{Offset: 1}}, {TimestampMs: 1}, {Key: []byte("a")},
+		{Value: []byte{}}, {Value: []byte("a")}, {Headers: []kmsg.Header{{Key: "a"}}},
+	} {
+		if seen[idOf(r)] {
+			t.Errorf("%+v has the id of another record", r)
+		}
+		seen[idOf(r)] = true
 	}
 }

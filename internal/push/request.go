@@ -65,6 +65,15 @@ func (d *delivery) id() string {
 	return fmt.Sprintf("msg_%x", sum[:16])
 }
 
+// recordID is like id, but does not depend on the first lease, so it also stays the same when a snapshot is restored.
+// It covers the contents, because another record may then take the offset. The key and the headers are encoded.
+func (d *delivery) recordID(key, headers string) string {
+	hash := sha256.New()
+	hash.Write(fmt.Appendf(nil, "%d %d %d %s %s %t ", d.StateID, d.Offset, d.TimestampMs, key, headers, d.Value == nil))
+	hash.Write(d.Value)
+	return fmt.Sprintf("rec_%x", hash.Sum(nil)[:16])
+}
+
 // metadata returns the HTTP headers that Ottla-Signature covers. None is empty, since proxies drop those.
 func (d *delivery) metadata() (map[string]string, error) {
 	key, headers := escape(d.Key), d.encodeHeaders()
@@ -79,6 +88,7 @@ func (d *delivery) metadata() (map[string]string, error) {
 		"ottla-offset":         strconv.FormatInt(int64(d.Offset), 10),
 		"ottla-timestamp":      strconv.FormatInt(d.TimestampMs, 10),
 		"ottla-delivery-count": strconv.Itoa(int(d.DeliveryCount)),
+		"ottla-record-id":      d.recordID(key, headers),
 		"ottla-key":            key,
 		"ottla-headers":        headers,
 	}

@@ -20,7 +20,9 @@ import (
 // at the lowest offset that fails, so it never leaves out an earlier record of a key.
 func (p *partition) readReserved(records []lease.Record) ([]lease.Record, error) {
 	f := filler{partition: p, left: make([]*lease.Record, len(records))}
+	stateID := p.seal(lease.Receipt{Offset: protocol.NoOffset})
 	for i := range records {
+		records[i].StateID = stateID
 		records[i].Partition, f.left[i] = p.id(), &records[i]
 		records[i].Seal = p.seal(records[i].Receipt)
 	}

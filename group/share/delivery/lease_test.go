@@ -229,3 +229,19 @@ func TestALargeBatchIsDecompressedInParts(t *testing.T) {
 		}
 	})
 }
+
+func TestTheStateIDOutlivesARollbackButNotAReset(t *testing.T) {
+	withLeases(t, func(t *testing.T, b *leaseBench) {
+		first := b.expect(1, 0, 1)[0]
+		clear(b.states.offsets) // as in a snapshot from before the lease
+		b.newLeader()
+		if again := b.expect(1, 0, 1)[0]; again.StateID != first.StateID || again.Incarnation == first.Incarnation {
+			t.Errorf("leased as %+v, and after a rollback as %+v", first, again)
+		}
+		b.states.reset()
+		b.newLeader()
+		if b.expect(1, 0, 1)[0].StateID == first.StateID {
+			t.Error("a reset has kept the id")
+		}
+	})
+}
