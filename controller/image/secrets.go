@@ -70,14 +70,25 @@ func (i *Image) Seal(r *record.Record) *record.Record {
 
 // UnreadableSecrets returns the sorted names of the secrets that this node could not decrypt. It names a group only to
 // a reader who may describe it. It visits every access key and every resource with configs.
-func (i *Image) UnreadableSecrets(mayDescribeGroup func(string) bool) (names []string) {
+func (i *Image) UnreadableSecrets(mayDescribeGroup func(string) bool) []string {
+	return i.secretsThat(IsSealed, mayDescribeGroup)
+}
+
+// HasSecrets reports whether the metadata holds an access key, a mirror's login or a secret config.
+func (i *Image) HasSecrets() bool {
+	always := func(string) bool { return true }
+	return len(i.secretsThat(always, always)) > 0
+}
+
+// secretsThat returns the sorted names of the secrets whose values match.
+func (i *Image) secretsThat(match, mayDescribeGroup func(string) bool) (names []string) {
 	for _, k := range i.accessKeys.all() {
-		if IsSealed(k.Secret) {
+		if match(k.Secret) {
 			names = append(names, "access key "+k.ID)
 		}
 	}
 	for _, m := range i.Mirrors() {
-		if slices.ContainsFunc(slices.Collect(maps.Values(m.Source.Properties)), IsSealed) {
+		if slices.ContainsFunc(slices.Collect(maps.Values(m.Source.Properties)), match) {
 			names = append(names, fmt.Sprintf("the login of mirror %q", m.Name))
 		}
 	}
@@ -87,7 +98,7 @@ func (i *Image) UnreadableSecrets(mayDescribeGroup func(string) bool) (names []s
 		}
 		for name, value := range i.Config(r.scope, r.name) {
 			switch {
-			case !IsSealed(value) || !config.MayBeSecret(r.scope, name):
+			case !match(value) || !config.MayBeSecret(r.scope, name):
 			case r.scope == config.Broker && r.name == "":
 				names = append(names, name+" of the cluster")
 			case r.scope == config.Broker:

@@ -123,7 +123,8 @@ func CheckHealth(ctx context.Context, seeds Seeds) ([]Finding, error) {
 		l.unreachableBrokers(), l.corruptReplicas(), failingServices(reports), queueProblems(reports),
 		storageHealth(describeStores(ctx, via.client, reports)),
 		copies, l.failedCompactions(time.Now()), l.drainedBrokers(),
-		mirrorHealth(ctx, via.client, reports), l.stoppedOldNodes(), recoveryNotices(reports), upgrade,
+		mirrorHealth(ctx, via.client, reports), l.stoppedOldNodes(), recoveryNotices(reports), riskNotices(reports),
+		upgrade,
 	), withReportedGrowth(work, reports)), ctx.Err()
 }
 

@@ -45,6 +45,19 @@ func failingServices(nodes []NodeReport) (findings []Finding) {
 	return findings
 }
 
+func riskNotices(nodes []NodeReport) (findings []Finding) {
+	for _, n := range nodes {
+		if n.Report == nil {
+			continue
+		}
+		for _, risk := range n.Report.Risks {
+			message := fmt.Sprintf("node %d %s", n.ID, risk.Message)
+			findings = append(findings, Finding{Kind: risk.Kind, Node: n.ID, Notice: true, Message: message})
+		}
+	}
+	return findings
+}
+
 func diskFindings(id int32, r *report.Node) (findings []Finding) {
 	for _, disk := range r.Disks {
 		if d := subject(id).diagnoseDisk(disk, true); d.Status == StatusProblem {

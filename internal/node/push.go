@@ -6,6 +6,7 @@ import (
 	"iter"
 	"log/slog"
 	"net"
+	"slices"
 	"time"
 
 	"ottla/controller/authz"
@@ -64,6 +65,10 @@ func newPushOrigin(fsys vfs.FS, dir string, logger *slog.Logger) *push.Origin {
 
 func pushes(img *image.Image, group string) bool {
 	return img.Config(config.Group, group)[config.PushURL] != ""
+}
+
+func hasPushQueue(img *image.Image) bool {
+	return slices.ContainsFunc(img.ConfigResources(config.Group), func(group string) bool { return pushes(img, group) })
 }
 
 // assignPush picks the push queues from the share partitions that this broker leads.

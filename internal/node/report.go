@@ -46,6 +46,7 @@ type reporter struct {
 	trimmer      *retention.Trimmer
 	pushOrigin   *push.Origin
 	narrowed     *narrowedQueues
+	risks        riskFinder
 
 	mu      sync.Mutex // held from reading the counters until the ring has them, so that no sample is negative
 	ring    report.Ring
@@ -57,6 +58,7 @@ func (n *Node) openReporter(o *handlers.Options) {
 	r := &reporter{
 		id: n.id, roles: n.roles, started: time.Now(), budgets: n.budgets, metrics: n.metrics, store: n.store,
 		replicas: n.replicas, trimmer: n.trimmer, pushOrigin: n.pushOrigin, narrowed: &n.narrowed,
+		risks: n.newRiskFinder(),
 	}
 	if n.has(protocol.RoleBroker) {
 		configs, images, logs := n.configs, n.metadata, n.metrics
@@ -149,7 +151,7 @@ func (r *reporter) encode(history bool, mayDescribe describeCheck) ([]byte, erro
 			Connections: r.metrics.connections(), MaxConnections: r.budgets.Descriptors.Connections,
 		},
 		Memory: report.Memory{ResidentBytes: limits.ResidentBytes(), LimitBytes: r.budgets.Memory.Limit},
-		Disks:  r.disks(), Certificates: r.certificates(), LoadFailures: r.loadFailures(),
+		Disks:  r.disks(), Certificates: r.certificates(), LoadFailures: r.loadFailures(), Risks: r.risks.find(),
 	}
 	if r.replicas != nil {
 		n.DeadLetterFailures = r.deadLetters()

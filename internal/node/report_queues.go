@@ -36,7 +36,7 @@ func queueProblems(img *image.Image, blockages []retention.Blockage, may describ
 
 // pushHeld returns why the broker pushes for no queue. It is empty if the cluster has no such queue.
 func pushHeld(img *image.Image, origin *push.Origin) string {
-	if !slices.ContainsFunc(img.ConfigResources(config.Group), func(group string) bool { return pushes(img, group) }) {
+	if !hasPushQueue(img) {
 		return ""
 	}
 	if err := origin.Check(); err != nil {

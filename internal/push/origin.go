@@ -64,6 +64,11 @@ func (o *Origin) Check() error {
 	return nil
 }
 
+// MissesCopies reports whether the system withholds a trait, so that some copies would pass Check.
+func (o *Origin) MissesCopies() bool {
+	return o != nil && slices.ContainsFunc(o.traits, func(trait Trait) bool { return trait(o.path) == "" })
+}
+
 // complete records the traits that the file lacks. The content only grows, so it is written in place.
 func (o *Origin) complete(recorded []string) error {
 	if !slices.Contains(recorded, "") {

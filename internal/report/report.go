@@ -63,6 +63,8 @@ type Node struct {
 	// UnreadableSecretCount counts them all.
 	UnreadableSecrets     []string `json:"unreadable_secrets,omitempty"`
 	UnreadableSecretCount int      `json:"unreadable_secret_count,omitempty"`
+	// Risks are properties of the node's set-up that weaken a guarantee.
+	Risks []Risk `json:"risks,omitempty"`
 
 	// Samples cover the last hour without gaps, oldest first. They are sent only on request.
 	Samples []Sample `json:"samples,omitempty"`
@@ -179,4 +181,10 @@ type RecoveryNotice struct {
 	Message string `json:"message"`
 	// Access says that the recovery has undone changes of ACLs or credentials.
 	Access bool `json:"access,omitempty"`
+}
+
+// Risk becomes a notice in the cluster's health. Message continues a sentence that begins with "node N".
+type Risk struct {
+	Kind    string `json:"kind"`
+	Message string `json:"message"`
 }

@@ -31,6 +31,16 @@ func (OS) VolumeID(name string) string {
 	return volumeID(fmt.Sprintf("/sys/dev/block/%d:%d", unix.Major(device), unix.Minor(device)))
 }
 
+// OnNetwork reports whether a file is on NFS or SMB.
+func (OS) OnNetwork(name string) bool {
+	var s unix.Statfs_t
+	if unix.Statfs(name, &s) != nil {
+		return false
+	}
+	kind := uint32(s.Type)
+	return kind == unix.NFS_SUPER_MAGIC || kind == unix.CIFS_SUPER_MAGIC || kind == unix.SMB2_SUPER_MAGIC
+}
+
 // volumeID reads the id of an NVMe, SCSI, virtio, LVM or loop device from its directory in sysfs.
 func volumeID(dir string) string {
 	if _, err := os.Stat(dir + "/partition"); err == nil {
