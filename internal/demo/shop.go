@@ -47,8 +47,9 @@ func (s *shop) newClient(ctx context.Context, name string, opts ...kgo.Opt) (*kg
 }
 
 func (s *shop) connect(ctx context.Context) (err error) {
-	// Small batches let billing take a few orders at a time from every partition.
-	s.client, err = s.newClient(ctx, "checkout", kgo.ProducerBatchMaxBytes(512))
+	// Small batches let billing take a few orders at a time from every partition. Not every client can decompress.
+	s.client, err = s.newClient(ctx, "checkout",
+		kgo.ProducerBatchMaxBytes(512), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	return err
 }
 
