@@ -5,7 +5,6 @@ package image
 
 import (
 	"fmt"
-	"maps"
 	"slices"
 
 	"ottla/controller/record"
@@ -71,25 +70,31 @@ func (i *Image) Seal(r *record.Record) *record.Record {
 // UnreadableSecrets returns the sorted names of the secrets that this node could not decrypt. It names a group only to
 // a reader who may describe it. It visits every access key and every resource with configs.
 func (i *Image) UnreadableSecrets(mayDescribeGroup func(string) bool) []string {
-	return i.secretsThat(IsSealed, mayDescribeGroup)
+	return i.secretsThat(func(_, value string) bool { return IsSealed(value) }, mayDescribeGroup)
 }
 
 // HasSecrets reports whether the metadata holds an access key, a mirror's login or a secret config.
 func (i *Image) HasSecrets() bool {
-	always := func(string) bool { return true }
-	return len(i.secretsThat(always, always)) > 0
+	notPublic := func(name, _ string) bool {
+		return name != "security.protocol" && name != "ssl.endpoint.identification.algorithm" &&
+			name != "ssl.truststore.type" && name != "ssl.truststore.certificates"
+	}
+	return len(i.secretsThat(notPublic, func(string) bool { return true })) > 0
 }
 
-// secretsThat returns the sorted names of the secrets whose values match.
-func (i *Image) secretsThat(match, mayDescribeGroup func(string) bool) (names []string) {
+// secretsThat returns the sorted names of the secrets that match.
+func (i *Image) secretsThat(match func(name, value string) bool, mayDescribeGroup func(string) bool) (names []string) {
 	for _, k := range i.accessKeys.all() {
-		if match(k.Secret) {
+		if match(k.ID, k.Secret) {
 			names = append(names, "access key "+k.ID)
 		}
 	}
 	for _, m := range i.Mirrors() {
-		if slices.ContainsFunc(slices.Collect(maps.Values(m.Source.Properties)), match) {
-			names = append(names, fmt.Sprintf("the login of mirror %q", m.Name))
+		for name, value := range m.Source.Properties {
+			if match(name, value) {
+				names = append(names, fmt.Sprintf("the login of mirror %q", m.Name))
+				break
+			}
 		}
 	}
 	for r := range i.configs.all() {
@@ -98,7 +103,7 @@ func (i *Image) secretsThat(match, mayDescribeGroup func(string) bool) (names []
 		}
 		for name, value := range i.Config(r.scope, r.name) {
 			switch {
-			case !match(value) || !config.MayBeSecret(r.scope, name):
+			case !match(name, value) || !config.MayBeSecret(r.scope, name):
 			case r.scope == config.Broker && r.name == "":
 				names = append(names, name+" of the cluster")
 			case r.scope == config.Broker:

@@ -63,10 +63,7 @@ func Redrive(ctx context.Context, cl *kgo.Client, newClient ClientFactory, name 
 	if o.To == r.queue.DeadLetterTopic {
 		return &r.result, errors.New("cannot redrive to the dead-letter topic itself")
 	}
-	if target := config.RedriveTarget(config.Values{Override: r.queue.Configs}); target != "" {
-		r.result.Warning = fmt.Sprintf("The messages also stay in SQS queue %s. Delete them there before you start "+
-			"a move task, which would send them again.", protocol.Printable(target))
-	}
+	defer r.warnOfSecondCopies()
 	step := func(b letterBatch) error { return r.step(ctx, b) }
 	if o.Chosen != nil {
 		return &r.result, readChosenLetters(ctx, cl, r.queue, o.Chosen, step)
@@ -84,6 +81,14 @@ type redrive struct {
 	queue     *Queue
 	result    Redriven
 	mayStore  bool // the position has been stored once
+}
+
+func (r *redrive) warnOfSecondCopies() {
+	target := config.RedriveTarget(config.Values{Override: r.queue.Configs})
+	if target != "" && r.result.Sent > 0 {
+		r.result.Warning = fmt.Sprintf("Messages that a redrive sends also stay in SQS queue %s, so a move task "+
+			"from that queue would send them again.", protocol.Printable(target))
+	}
 }
 
 // step sends the dead letters of one fetch.

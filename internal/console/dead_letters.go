@@ -119,7 +119,7 @@ func (r *request) startRedrive(count int64, o admin.RedriveOptions) error {
 	return r.startJob(redriveKey(name), target, "Sending the dead letters back.", func(j jobRun) (string, error) {
 		done, err := admin.Redrive(j.ctx, j.client, j.newClient, name, o)
 		outcome := fmt.Sprintf("Sent %s back.", plural(done.Sent, "record"))
-		if done.Sent > 0 && done.Warning != "" {
+		if done.Warning != "" {
 			outcome += " " + done.Warning
 		}
 		if done.MissingCount > 0 {

@@ -66,7 +66,7 @@ func (o *Origin) Check() error {
 
 // MissesCopies reports whether the system withholds a trait, so that some copies would pass Check.
 func (o *Origin) MissesCopies() bool {
-	return o != nil && slices.ContainsFunc(o.traits, func(trait Trait) bool { return trait(o.path) == "" })
+	return o != nil && slices.ContainsFunc(o.traits, func(trait Trait) bool { return trait(filepath.Dir(o.path)) == "" })
 }
 
 // complete records the traits that the file lacks. The content only grows, so it is written in place.

@@ -18,6 +18,7 @@ import (
 // Random values notice a field that is added to the types of package lease but not to the format.
 func TestEveryFieldTravelsAndTruncationIsNoticed(t *testing.T) {
 	travels := func(d lease.Demand, c lease.Change, r lease.Record) bool {
+		r.StateID = 0 // only push reads it, and push leases on its own broker
 		d.Partitions = append(d.Partitions, protocol.TopicIDPartition{})
 		r.Headers = append(r.Headers, kmsg.Header{Key: "null"}, kmsg.Header{Key: "empty", Value: []byte{}})
 		req, resp := request{methodChange, d, []lease.Change{c}}, response{ownErrors, []lease.Record{r, {}}}
