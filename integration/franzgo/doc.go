@@ -1,4 +1,4 @@
-// Package franzgo runs franz-go's own integration tests, compiled unchanged from its module, against a node.
+// Package franzgo runs franz-go's own integration tests, compiled from its module, against a node.
 //
 // The suite is built only with the tag "franzgo": make franz-go.
 package franzgo

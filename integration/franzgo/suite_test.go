@@ -86,7 +86,7 @@ func compile(t *testing.T) (folder, binary string) {
 	}
 	folder, binary = filepath.Join(strings.TrimSpace(string(module)), "pkg", "kgo"), filepath.Join(t.TempDir(), "kgo.test")
 	cmd := exec.CommandContext(t.Context(), "go", "test", "-c", "-vet=off", "-o", binary,
-		"github.com/twmb/franz-go/pkg/kgo")
+		"-modfile", withCorrectedWait(t, strings.TrimSpace(string(module))), "github.com/twmb/franz-go/pkg/kgo")
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("compile franz-go's tests: %v\n%s", err, out)
 	}
