@@ -56,6 +56,7 @@ type redoLog struct {
 
 	turn   chan struct{} // the token of who writes; what follows is theirs
 	file   *redo.Log
+	placed bool      // the disk has had space for the files
 	pause  time.Time // nothing is written before
 	waits  bool      // late is set
 	writes uint      // how often it has come
@@ -187,6 +188,12 @@ func (w *flush) little() bool {
 // ready tells whether this lap takes more, or begins the next if the one before can be overwritten.
 func (r *redoLog) ready() bool {
 	if !r.pause.IsZero() && time.Now().Before(r.pause) {
+		return false
+	}
+	if !r.placed {
+		r.placed = r.dir.room.takeSpare(2 * (r.bytes + 2*passBytes))
+	}
+	if !r.placed {
 		return false
 	}
 	if len(r.now) == 0 {

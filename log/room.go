@@ -103,6 +103,16 @@ func (r *room) refused(size int) error {
 	return r.noRoom()
 }
 
+// takeSpare takes space for a file that only adds speed, unless the records are about to need it. On a small disk, it
+// leaves them all that mirrors leave.
+func (r *room) takeSpare(size int64) bool {
+	if r.left.Load()-size < min(r.reserve.Load(), 4*size) {
+		return false
+	}
+	r.left.Add(-size)
+	return true
+}
+
 func (r *room) noRoom() error {
 	return storageError(fmt.Errorf("the disk of %s is nearly full: free space is below ottla.disk.free.min.bytes",
 		r.dir.path))

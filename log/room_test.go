@@ -270,3 +270,22 @@ func TestCompactionKeepsSegmentsSmallOnASmallDisk(t *testing.T) {
 		}
 	}
 }
+
+func TestTheRedoLogIsCreatedOnlyWhenTheDiskCanSpareTheSpace(t *testing.T) {
+	mem := vfs.NewMem()
+	s := openStore(t, mem)
+	l := openLog(t, s, DefaultConfig(), NopObserver{})
+	mustAppend(t, l, records(nowMs(), "a"), 0)
+	mustFlush(t, l)
+	d := l.dir()
+	d.room.reserve.Store(30 << 20)
+	for _, left := range []int64{30 << 20, 1 << 30} {
+		d.room.left.Store(left)
+		mustAppend(t, l, records(nowMs(), "b"), 0)
+		l.RequestFlush()
+		s.Pass()
+		if used := d.redo.has(l); used != (left == 1<<30) || l.DurableEndOffset() != l.LogEndOffset() {
+			t.Errorf("with %d bytes left: redo log used %t, durable up to %d", left, used, l.DurableEndOffset())
+		}
+	}
+}
