@@ -117,7 +117,7 @@ func (r *redoLog) record(work []flush) {
 	}
 	r.file.Drop() // what an error has left
 	if err != nil && passing(err) {
-		r.pause = time.Now().Add(redoPause)
+		r.pause, r.placed = time.Now().Add(redoPause), false
 		return
 	}
 	for _, w := range taken {

@@ -103,8 +103,8 @@ func (r *room) refused(size int) error {
 	return r.noRoom()
 }
 
-// takeSpare takes space for a file that only adds speed, unless the records are about to need it. On a small disk, it
-// leaves them all that mirrors leave.
+// takeSpare takes space for a file that only adds speed, unless the records are about to need it. It leaves them
+// what mirrors leave, or four times the size if that is less.
 func (r *room) takeSpare(size int64) bool {
 	if r.left.Load()-size < min(r.reserve.Load(), 4*size) {
 		return false

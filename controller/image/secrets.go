@@ -77,7 +77,7 @@ func (i *Image) UnreadableSecrets(mayDescribeGroup func(string) bool) []string {
 func (i *Image) HasSecrets() bool {
 	notPublic := func(name, _ string) bool {
 		return name != "security.protocol" && name != "ssl.endpoint.identification.algorithm" &&
-			name != "ssl.truststore.type" && name != "ssl.truststore.certificates"
+			name != "ssl.enabled.protocols" && name != "ssl.cipher.suites" && name != "ssl.truststore.certificates"
 	}
 	return len(i.secretsThat(notPublic, func(string) bool { return true })) > 0
 }
